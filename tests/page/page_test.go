@@ -124,10 +124,20 @@ func TestThePageOfACluster(t *testing.T) {
 	b.picture("scope")
 	b.do(chromedp.Click(chromedp.CSS(`[aria-label="Close"]`)))
 
+	// From the election, by the registrar's clock on the same machine, until the row says it.
+	b.do(chromedp.Evaluate[chromedp.Void](`var late = []; new MutationObserver(changes => {
+		for (const { target } of changes) {
+			const row = target.closest('tr')
+			if (target.cellIndex === 1 && target.className !== 'bad') late.push(Date.now() - new Date(row.cells[2].title))
+		}
+	}).observe(document.querySelector('#body'), { childList: true, subtree: true })`))
 	dev.KillNode(to)
 	b.await("somebody else leading", leader(scope)+` && !`+leader(scope)+`.startsWith('nobody') && `+leader(scope)+` !== '`+to+`'`)
 	b.await("the dead member shown", `document.querySelector('[data-member="`+to+`"]').closest('tr').innerText.includes('dead')`)
 	b.await("live", `document.querySelector('#state').innerText === 'live'`)
+
+	b.await("rows that changed", `late.length > 0`)
+	t.Logf("FIGURE page: from an election to the changed row, ms: %s", value[string](b, `late.sort((a, b) => a - b), late.length + " rows, median " + late[late.length >> 1] + ", longest " + late.at(-1)`))
 
 	b.picture("page")
 	dark := emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: "dark"}}}
@@ -161,6 +171,19 @@ func TestManyScopes(t *testing.T) {
 	if drawn := value[int](b, `document.querySelector('#body').rows.length`); drawn > 100 {
 		t.Errorf("%d rows are drawn", drawn)
 	}
+	t.Logf("FIGURE page: scrolling through %d scopes, ms from frame to frame: %s", many, value[string](b, `new Promise(done => {
+		const frames = []
+		let before
+		const next = now => {
+			if (before) frames.push(now - before)
+			before = now
+			document.querySelector('#rows').scrollTop += 500
+			if (frames.length < 300) return requestAnimationFrame(next)
+			frames.sort((a, b) => a - b)
+			done("median " + frames[150].toFixed(1) + ", p99 " + frames[297].toFixed(1) + ", longest " + frames[299].toFixed(1))
+		}
+		requestAnimationFrame(next)
+	})`))
 	b.do(chromedp.Evaluate[chromedp.Void](`document.querySelector('#rows').scrollTop = 1e9`))
 	b.await("the last scope", `document.querySelector('[data-scope="shard/mesh.demo/63"]') !== null`)
 	b.do(chromedp.SendKeys(chromedp.CSS("#search"), "many/04711"))
