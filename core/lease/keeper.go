@@ -135,7 +135,8 @@ func (k *Keeper) Open(now core.Time, g *registry.Registry, notedAt map[core.Sess
 		t.ttl, t.held = time.Duration(s.TTL), s.Noted
 		if !t.heard {
 			// A member that lives gets half its TTL to be heard here.
-			t.base, t.silence, t.lastAlive = now, min(now.Sub(k.former), t.ttl/2), before
+			t.base, t.silence = now, min(now.Sub(k.former), t.ttl/2)
+			t.lastAlive = min(before, now.Add(-t.silence)) // the metric counts no less than the lease does
 			if s.Noted {
 				t.silence = time.Duration(s.NotedAge) + now.Sub(notedAt[s.ID])
 				t.lastAlive = now.Add(-t.silence)
