@@ -21,7 +21,7 @@ const (
 	MaxNodes           = 12       // voters, learners and nodes being added or removed
 	MaxRemovedNodes    = 4_096    // names of removed nodes, which are never reused
 	MaxNodeName        = 63       // bytes
-	MaxNodeAddress     = 261      // bytes: a host name, a colon and a port
+	MaxAddress         = 261      // bytes: a host name, a colon and a port
 	MaxStands          = 256      // stands of one session
 	MaxStandBytes      = 16 << 10 // all selectors of one session, encoded
 	MaxLabels          = 16       // labels of a scope, session or selector

@@ -47,7 +47,7 @@ func ParseScopeID(id string) error {
 	return nil
 }
 
-// CheckScopePattern checks a pattern of scope ids in an access grant: one id, or PREFIX/* for all
+// CheckScopePattern checks a pattern of scope ids, as grants and streams take it: one id, or PREFIX/* for all
 // ids that begin with PREFIX/.
 func CheckScopePattern(pattern string) error {
 	prefix, open := strings.CutSuffix(pattern, "/*")

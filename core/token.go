@@ -26,6 +26,7 @@ type Token struct {
 	Scope     string
 	ScopeKind string
 	LeaderID  string // member id
+	Address   string // host:port at which the leader takes calls; empty: it has published none
 	Session   SessionID
 	Term      uint64 // counts from 1 for each scope
 	Fence     uint64 // unique in the registry, never reused

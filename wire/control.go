@@ -24,6 +24,7 @@ type Token struct {
 	// ExpiresAt is when the leadership ends unless it is renewed before. It is advisory.
 	ExpiresAt time.Time         `json:"expiresAt,omitzero"`
 	Labels    map[string]string `json:"labels"`
+	Address   string            `json:"address"` // host:port of the leader; empty: it has published none
 }
 
 // Event is one event of a leadership stream.
@@ -97,13 +98,14 @@ type AuditRecord struct {
 	Hash          string            `json:"hash"`         // hex
 	Why           string            `json:"why"`          // as the caller gave it; empty: no reason was given
 	Subject       string            `json:"subject"`      // what else the event is about, such as a node
+	Address       string            `json:"address"`      // that the session published
 }
 
 // TokenOf converts t.
 func TokenOf(t core.Token) Token {
 	token := Token{
 		Scope: t.Scope, ScopeKind: t.ScopeKind, LeaderID: t.LeaderID, Term: t.Term, FenceToken: t.Fence,
-		IssuedAt: wallTime(t.IssuedAtWall), Labels: labels(t.Labels),
+		IssuedAt: wallTime(t.IssuedAtWall), Labels: labels(t.Labels), Address: t.Address,
 	}
 	if t.ExpiresAtWall != 0 {
 		token.ExpiresAt = wallTime(t.ExpiresAtWall)
@@ -137,7 +139,7 @@ func EventOfRecord(r *core.Record) Event {
 	if r.Fence != 0 && ofLeadership(core.EventKind(r.Kind)) {
 		e.Token = &Token{
 			Scope: r.Scope, ScopeKind: r.ScopeKind, LeaderID: r.MemberId, Term: r.Term, FenceToken: r.Fence,
-			IssuedAt: wallTime(r.IssuedWallNs), ExpiresAt: wallTime(r.WallNs + r.LeaseNs), Labels: labels(r.Labels),
+			IssuedAt: wallTime(r.IssuedWallNs), ExpiresAt: wallTime(r.WallNs + r.LeaseNs), Labels: labels(r.Labels), Address: r.Address,
 		}
 	}
 	return e
@@ -169,7 +171,7 @@ func AuditRecordOf(r *core.Record) AuditRecord {
 		Session: r.Session, Term: r.Term, FenceToken: r.Fence, Reason: r.Reason,
 		CorrelationID: r.CorrelationId, Actor: r.Actor, OccurredAt: wallTime(r.WallNs),
 		PreviousHash: hex.EncodeToString(r.PrevHash), Hash: hex.EncodeToString(r.Hash),
-		Why: r.Why, Subject: r.Subject,
+		Why: r.Why, Subject: r.Subject, Address: r.Address,
 	}
 	if r.IssuedWallNs != 0 {
 		a.IssuedAt = wallTime(r.IssuedWallNs)

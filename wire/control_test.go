@@ -30,13 +30,13 @@ const (
 )
 
 func token() core.Token {
-	return core.Token{Scope: "shard/mesh.demo/07", ScopeKind: "shard", LeaderID: "node-2", Session: 4, Term: 3, Fence: 42,
+	return core.Token{Scope: "shard/mesh.demo/07", ScopeKind: "shard", LeaderID: "node-2", Address: "10.0.0.2:80", Session: 4, Term: 3, Fence: 42,
 		IssuedAtWall: electedAt, Labels: map[string]string{"namespace": "mesh.demo", "shardId": "07"}}
 }
 
 func record() *core.Record {
 	return &core.Record{Seq: 9, Revision: 1042, Ordinal: 3, Kind: uint32(core.EventElected), Scope: "shard/mesh.demo/07",
-		ScopeKind: "shard", Labels: map[string]string{"namespace": "mesh.demo"}, MemberId: "node-2", Session: 4, Term: 3,
+		ScopeKind: "shard", Labels: map[string]string{"namespace": "mesh.demo"}, MemberId: "node-2", Address: "10.0.0.2:80", Session: 4, Term: 3,
 		Fence: 42, Reason: core.ReasonElected, CorrelationId: "c-1", Actor: "node/node-1", WallNs: loggedAt,
 		IssuedWallNs: electedAt, LeaseNs: int64(1200 * time.Millisecond), PrevHash: []byte{0xab, 0x01}, Hash: []byte{0xcd, 0x02}}
 }

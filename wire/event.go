@@ -32,7 +32,7 @@ func (t *Token) Proto() *controlpb.LeadershipToken {
 	return &controlpb.LeadershipToken{
 		Scope: t.Scope, ScopeKind: t.ScopeKind, LeaderId: t.LeaderID,
 		Term: int64(t.Term), FenceToken: int64(t.FenceToken),
-		IssuedAt: timestamp(t.IssuedAt), ExpiresAt: timestamp(t.ExpiresAt), Labels: labels(t.Labels),
+		IssuedAt: timestamp(t.IssuedAt), ExpiresAt: timestamp(t.ExpiresAt), Labels: labels(t.Labels), Address: t.Address,
 	}
 }
 
@@ -83,7 +83,7 @@ func tokenFromProto(p *controlpb.LeadershipToken) (*Token, error) {
 	return &Token{
 		Scope: p.GetScope(), ScopeKind: p.GetScopeKind(), LeaderID: p.GetLeaderId(),
 		Term: uint64(p.GetTerm()), FenceToken: uint64(p.GetFenceToken()),
-		IssuedAt: issued, ExpiresAt: expires, Labels: labels(p.GetLabels()),
+		IssuedAt: issued, ExpiresAt: expires, Labels: labels(p.GetLabels()), Address: p.GetAddress(),
 	}, nil
 }
 

@@ -119,7 +119,7 @@ func AttachRequestOf(m core.MemberMessage) (*controlpb.AttachRequest, error) {
 
 func openSessionProto(c *logpb.Command, o *logpb.OpenSession) *controlpb.OpenSessionRequest {
 	p := &controlpb.OpenSessionRequest{RequestId: c.RequestId, CorrelationId: c.CorrelationId, Base: c.Base, MemberId: o.GetMemberId(),
-		Labels: o.GetLabels(), Ttl: durationpb.New(time.Duration(o.GetTtlNs())), Replaces: o.GetReplaces(), Rests: o.GetRests(), Prepares: o.GetPrepares()}
+		Labels: o.GetLabels(), Ttl: durationpb.New(time.Duration(o.GetTtlNs())), Replaces: o.GetReplaces(), Rests: o.GetRests(), Prepares: o.GetPrepares(), Address: o.GetAddress()}
 	if o.GetWeight() > 0 {
 		p.Weight = &o.Weight
 	}
@@ -230,7 +230,7 @@ func grantFrom(field string, p *controlpb.Grant, session core.SessionID) (core.G
 	if err != nil {
 		return core.Grant{}, err
 	}
-	g := core.Grant{Token: core.Token{Scope: t.GetScope(), ScopeKind: t.GetScopeKind(), LeaderID: t.GetLeaderId(), Session: session,
+	g := core.Grant{Token: core.Token{Scope: t.GetScope(), ScopeKind: t.GetScopeKind(), LeaderID: t.GetLeaderId(), Address: t.GetAddress(), Session: session,
 		Term: uint64(t.GetTerm()), Fence: uint64(t.GetFenceToken()), Labels: t.GetLabels()}}
 	if !issued.IsZero() {
 		g.IssuedAtWall = issued.UnixNano()

@@ -164,7 +164,7 @@ func OpenSessionCommand(r *controlpb.OpenSessionRequest) (*logpb.Command, error)
 		}
 		open.Stands = append(open.Stands, &logpb.Stand{Selector: sel, Priority: w.GetPriority()})
 	}
-	open.Rests, open.Prepares = r.GetRests(), r.GetPrepares()
+	open.Rests, open.Prepares, open.Address = r.GetRests(), r.GetPrepares(), r.GetAddress()
 	c.Kind = &logpb.Command_OpenSession{OpenSession: open}
 	return c, nil
 }

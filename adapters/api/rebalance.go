@@ -40,7 +40,7 @@ func (s *Service) Rebalance(ctx context.Context, r *controlpb.RebalanceRequest) 
 	if err := s.barrier(ctx); err != nil { // a plan of a copy that is behind moves what has moved
 		return nil, err
 	}
-	b := balancing{service: s, caller: caller, base: base}
+	b := balancing{service: s, caller: caller, base: base, takers: map[string]core.SessionID{}}
 	answer, err := b.plan(ctx, limit)
 	if err != nil || r.GetDryRun() {
 		return answer, err
@@ -53,6 +53,7 @@ type balancing struct {
 	service *Service
 	caller  access.Caller
 	base    *logpb.Command
+	takers  map[string]core.SessionID // by scope
 }
 
 // plan tells what was asked for under this request before, and what is to follow.
@@ -65,6 +66,7 @@ func (b *balancing) plan(ctx context.Context, limit int) (*controlpb.RebalanceRe
 		answer.Remaining = uint32(len(moves) - len(next))
 		for _, m := range next {
 			from, _ := g.Token(m.Scope)
+			b.takers[m.Scope] = m.Session
 			answer.Moves = append(answer.Moves, &controlpb.Move{Scope: m.Scope, FromMember: from.LeaderID, ToMember: m.To, FenceToken: m.Fence})
 		}
 	})
@@ -135,7 +137,7 @@ func (b *balancing) ask(ctx context.Context, answer *controlpb.RebalanceResponse
 func (b *balancing) move(ctx context.Context, m *controlpb.Move) (revision uint64, err error) {
 	c := proto.Clone(b.base).(*logpb.Command)
 	c.Kind = &logpb.Command_Transfer{Transfer: &logpb.Transfer{
-		Scope: m.GetScope(), ToMember: m.GetToMember(), Fence: m.GetFenceToken(), Reason: core.AskRebalance}}
+		Scope: m.GetScope(), ToMember: m.GetToMember(), ToSession: uint64(b.takers[m.GetScope()]), Fence: m.GetFenceToken(), Reason: core.AskRebalance}}
 	c.RequestId = b.idOf(m.GetScope())
 	b.service.attribute(c, b.caller)
 	result, err := b.service.do(ctx, c)

@@ -50,7 +50,7 @@ func documented(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, rest, found := strings.Cut(string(page), "\n```sh\n")
+	_, rest, found := strings.Cut(string(page), "\n```sh\n#!/bin/sh\n")
 	script, _, closed := strings.Cut(rest, "\n```\n")
 	quick := strings.Replace(script, "ttl=30 ", "ttl=5 ", 1) // renews every second
 	if !found || !closed || quick == script {

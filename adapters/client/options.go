@@ -53,6 +53,9 @@ type Options struct {
 	// are two candidates that cannot be told apart in the audit trail. Empty: whom the
 	// certificate names; if it names no member, the client can only watch.
 	MemberID string
+	// Address is the host:port at which this process takes calls for what it leads. It is in its tokens,
+	// where package route finds it. Empty: none.
+	Address string
 	// Labels describe this process to people. nil: its host and pid.
 	Labels map[string]string
 	// Weight is the share of this member when scopes are balanced; 0: 1.
@@ -76,8 +79,8 @@ type Options struct {
 	// ClockDrift is by how many parts per thousand clocks may be wrong; below 500. What
 	// the cluster reckons with counts when it is more. 0: core.DefaultEpsilon.
 	ClockDrift core.Epsilon
-	// UnsignedTokens leaves out signed tokens; else one is fetched for every scope that
-	// Run leads, where the cluster signs them.
+	// UnsignedTokens leaves out signed tokens; else one is fetched for a scope when the
+	// first call is stamped under it, where the cluster signs them.
 	UnsignedTokens bool
 
 	// Dial connects to an endpoint; nil: over TLS as the options above say.
@@ -168,7 +171,7 @@ func (o *Options) newMember(now core.Time) (*lease.Member, error) {
 		id = "nobody" // never told to anyone: it does not stand
 	}
 	return lease.NewMember(lease.MemberConfig{
-		MemberID: id, Labels: o.Labels, Weight: o.Weight, TTL: o.TTL, Epsilon: o.ClockDrift,
+		MemberID: id, Address: o.Address, Labels: o.Labels, Weight: o.Weight, TTL: o.TTL, Epsilon: o.ClockDrift,
 		Instance: newInstance(), Manual: true, Prepares: o.Prepare != nil,
 	}, now)
 }

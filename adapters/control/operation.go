@@ -179,8 +179,8 @@ func (r *request) fill(body []byte, m proto.Message) error {
 		if !given {
 			continue
 		}
-		if field.Name() == "scope" { // an empty one was not meant for all
-			if err := core.ParseScopeID(text); err != nil {
+		if field.Name() == "scope" { // an empty one was not meant for all; operations that take no pattern refuse it themselves
+			if err := core.CheckScopePattern(text); err != nil {
 				return err
 			}
 		}

@@ -80,7 +80,7 @@ type Event struct {
 type Reader struct {
 	Caller   access.Caller
 	Protocol string
-	Scope    string       // empty: all
+	Scope    string       // an id or a pattern; empty: all
 	Resume   *core.Cursor // nil: from the beginning, with a snapshot
 	Renewals bool
 	// Patient readers are admitted by a node that cannot vouch for its copy yet: they hear
@@ -137,7 +137,7 @@ func (f *Feed) admit(r *Reader) (err error) {
 		switch {
 		case !st.Ready && !r.Patient:
 			err = &core.Error{Code: core.CodeUnavailable, Message: st.NotReadyReason}
-		case st.Ready && r.Scope != "" && r.Resume == nil && !known:
+		case st.Ready && (registry.Filter{Scope: r.Scope}).Single() && r.Resume == nil && !known:
 			err = &core.Error{Code: core.CodeNotFound, Field: "scope", Message: "no scope " + r.Scope + " is declared"}
 		}
 	})

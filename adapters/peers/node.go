@@ -64,7 +64,7 @@ func (p *Peers) learn(id core.NodeID, name, addr string) {
 // reachable reports whether an address looks like one that can be connected to.
 func reachable(addr string) bool {
 	host, port, err := net.SplitHostPort(addr)
-	return err == nil && host != "" && port != "" && port != "0" && len(addr) <= core.MaxNodeAddress
+	return err == nil && host != "" && port != "" && port != "0" && len(addr) <= core.MaxAddress
 }
 
 // connect begins to connect to a node, in place of where it was before.

@@ -20,7 +20,7 @@ func (s *Server) Subscribe(req *controlpb.LeadershipSubscribeRequest, out grpc.S
 		return err
 	}
 	if req.GetScope() != "" {
-		if err := core.ParseScopeID(req.GetScope()); err != nil {
+		if err := core.CheckScopePattern(req.GetScope()); err != nil {
 			return err
 		}
 	}

@@ -168,7 +168,7 @@ func recordOf(a *controlpb.AuditRecord) (*core.Record, error) {
 	}
 	r := &core.Record{Seq: a.GetSeq(), Revision: a.GetRevision(), Ordinal: a.GetOrdinal(), Kind: kind, Scope: a.GetScope(), ScopeKind: a.GetScopeKind(), Labels: a.GetLabels(),
 		MemberId: a.GetMemberId(), Session: a.GetSession(), Term: a.GetTerm(), Fence: a.GetFenceToken(), Reason: a.GetReason(), CorrelationId: a.GetCorrelationId(),
-		Actor: a.GetActor(), WallNs: a.GetOccurredAt().AsTime().UnixNano(), PrevHash: previous, Hash: hash, Why: a.GetWhy(), Subject: a.GetSubject()}
+		Actor: a.GetActor(), WallNs: a.GetOccurredAt().AsTime().UnixNano(), PrevHash: previous, Hash: hash, Why: a.GetWhy(), Subject: a.GetSubject(), Address: a.GetAddress()}
 	if a.GetIssuedAt() != nil {
 		r.IssuedWallNs = a.GetIssuedAt().AsTime().UnixNano()
 	}

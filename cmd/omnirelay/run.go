@@ -70,6 +70,7 @@ func newRunCommand() *cobra.Command {
 	cmd.Flags().SetInterspersed(false) // what follows CMD is CMD's
 	f := cmd.Flags()
 	f.StringVar(&r.scope, "scope", "", "the scope to lead; it is declared if nobody has")
+	f.StringVar(&r.member.Address, "address", "", "host:port at which CMD takes calls, for whoever looks for the leader")
 	f.Int32Var(&r.priority, "priority", 0, "among those who stand for the scope; the highest is elected")
 	f.DurationVar(&r.limit, "timeout", 0, "the longest wait to be elected; 0: for ever")
 	f.DurationVar(&r.member.TTL, "ttl", runTTL, "how long after the last renewal another can be elected")

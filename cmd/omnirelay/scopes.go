@@ -40,7 +40,7 @@ func (a *asker) scopesNamed(ctx context.Context, id string) (proto.Message, *lis
 	l := &list{heads: []string{"SCOPE", "LEADER", "TERM", "FENCE", "SINCE", "STATE"}, volatile: "EXPIRES",
 		empty: "no scope is declared; " + a.hint("mesh", "scopes", "declare", "SCOPE") + " declares one"}
 	if a.wide() {
-		l.heads = append(l.heads, "EXPIRES", "KIND", "PREFERRED", "FAILOVER", "LABELS")
+		l.heads = append(l.heads, "EXPIRES", "ADDRESS", "KIND", "PREFERRED", "FAILOVER", "LABELS")
 	}
 	for _, s := range answer.GetScopes() {
 		token, leader := s.GetLeader(), terminal.Cell{Text: s.GetLeader().GetLeaderId()}
@@ -54,7 +54,7 @@ func (a *asker) scopesNamed(ctx context.Context, id string) (proto.Message, *lis
 			if s.GetFailover() == controlpb.Failover_FAILOVER_FAST {
 				failover = "fast"
 			}
-			row = append(row, terminal.Text(at(token.GetExpiresAt()), s.GetKind(), dash(s.GetPreferredMember()), failover, labelsText(s.GetLabels()))...)
+			row = append(row, terminal.Text(at(token.GetExpiresAt()), dash(token.GetAddress()), s.GetKind(), dash(s.GetPreferredMember()), failover, labelsText(s.GetLabels()))...)
 		}
 		l.rows = append(l.rows, row)
 	}

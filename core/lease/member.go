@@ -16,6 +16,7 @@ import (
 // MemberConfig configures a Member.
 type MemberConfig struct {
 	MemberID string
+	Address  string // see core.Token
 	Labels   map[string]string
 	Weight   uint32 // 0 means 1
 	// TTL is the session's TTL; 0 means DefaultTTL. The member believes in its grants for at most
@@ -163,7 +164,7 @@ func NewMember(cfg MemberConfig, now core.Time) (*Member, error) {
 	core.DefaultTo(&cfg.TTL, core.DefaultTTL)
 	core.DefaultTo(&cfg.Backoff, cfg.TTL/10)
 	core.DefaultTo(&cfg.Weight, 1)
-	open := &logpb.OpenSession{MemberId: cfg.MemberID, Labels: cfg.Labels, Weight: cfg.Weight, TtlNs: int64(cfg.TTL)}
+	open := &logpb.OpenSession{MemberId: cfg.MemberID, Address: cfg.Address, Labels: cfg.Labels, Weight: cfg.Weight, TtlNs: int64(cfg.TTL)}
 	if err := registry.ValidateOpen(open); err != nil {
 		return nil, err
 	}
@@ -310,6 +311,11 @@ func (m *Member) Holds(scope string, now core.Time) (core.Token, bool) {
 
 // Leads reports whether any grant is valid at now.
 func (m *Member) Leads(now core.Time) bool { return m.believes(now) && len(m.grants) > 0 }
+
+// LeadsAny reports whether wanted accepts a grant that is valid at now.
+func (m *Member) LeadsAny(now core.Time, wanted func(core.Token) bool) bool {
+	return m.believes(now) && slices.ContainsFunc(m.granted, func(scope string) bool { return wanted(m.grants[scope].Token) })
+}
 
 // Held lists all grants valid at now, sorted by scope.
 func (m *Member) Held(now core.Time) []Holding {

@@ -46,8 +46,8 @@ type Config struct {
 	// FormationWindow how long the first of them waits for the others.
 	FormationMembers int
 	FormationWindow  time.Duration
-	// RebalanceInterval is the pause between two rounds of rebalancing, each of at most
-	// rebalanceMoves scopes; negative: never.
+	// RebalanceInterval is the pause between two rounds of rebalancing, each of some
+	// scopes; negative: never.
 	RebalanceInterval time.Duration
 	// SnapshotEntries is the most entries that are applied between two snapshots; one is
 	// taken earlier when they hold MaxLogBytes.
@@ -120,7 +120,7 @@ func (c *Config) Validate() error {
 // Usable clears addresses that nobody could connect to, such as one with port 0.
 func (a NodeAddresses) Usable() NodeAddresses {
 	for _, address := range []*string{&a.Peer, &a.HTTP, &a.GRPC} {
-		if registry.CheckNodeAddress("", *address) != nil {
+		if registry.CheckAddress("", *address) != nil {
 			*address = ""
 		}
 	}

@@ -932,7 +932,9 @@ type OpenSession struct {
 	// The scopes for which the session rests from the start; see Resign.
 	Rests []string `protobuf:"bytes,8,rep,name=rests,proto3" json:"rests,omitempty"`
 	// The member prepares before it takes a scope over from a live leader.
-	Prepares      bool `protobuf:"varint,9,opt,name=prepares,proto3" json:"prepares,omitempty"`
+	Prepares bool `protobuf:"varint,9,opt,name=prepares,proto3" json:"prepares,omitempty"`
+	// host:port at which the process takes calls for what it leads; empty: not published.
+	Address       string `protobuf:"bytes,10,opt,name=address,proto3" json:"address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1028,6 +1030,13 @@ func (x *OpenSession) GetPrepares() bool {
 		return x.Prepares
 	}
 	return false
+}
+
+func (x *OpenSession) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
 }
 
 type CloseSession struct {
@@ -1515,7 +1524,9 @@ type Transfer struct {
 	// The fence of the leader to ask; 0: any. Without it a late rebalance would move a scope again.
 	Fence uint64 `protobuf:"varint,4,opt,name=fence,proto3" json:"fence,omitempty"`
 	// How long the leader may take; absent: as long as it wants. See Ask.
-	WithinNs      *int64 `protobuf:"varint,5,opt,name=within_ns,json=withinNs,proto3,oneof" json:"within_ns,omitempty"`
+	WithinNs *int64 `protobuf:"varint,5,opt,name=within_ns,json=withinNs,proto3,oneof" json:"within_ns,omitempty"`
+	// Which session of to_member; 0: its best. With it a scope can move between processes of one member.
+	ToSession     uint64 `protobuf:"varint,6,opt,name=to_session,json=toSession,proto3" json:"to_session,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1581,6 +1592,13 @@ func (x *Transfer) GetFence() uint64 {
 func (x *Transfer) GetWithinNs() int64 {
 	if x != nil && x.WithinNs != nil {
 		return *x.WithinNs
+	}
+	return 0
+}
+
+func (x *Transfer) GetToSession() uint64 {
+	if x != nil {
+		return x.ToSession
 	}
 	return 0
 }
@@ -2795,7 +2813,9 @@ type Record struct {
 	SilentNs int64 `protobuf:"varint,21,opt,name=silent_ns,json=silentNs,proto3" json:"silent_ns,omitempty"`
 	// How long after wall_ns the leadership lasts at least without a renewal; 0 if it ended.
 	// Informational; not shown in the audit trail.
-	LeaseNs       int64 `protobuf:"varint,22,opt,name=lease_ns,json=leaseNs,proto3" json:"lease_ns,omitempty"`
+	LeaseNs int64 `protobuf:"varint,22,opt,name=lease_ns,json=leaseNs,proto3" json:"lease_ns,omitempty"`
+	// What the session published; see OpenSession.
+	Address       string `protobuf:"bytes,23,opt,name=address,proto3" json:"address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2982,6 +3002,13 @@ func (x *Record) GetLeaseNs() int64 {
 		return x.LeaseNs
 	}
 	return 0
+}
+
+func (x *Record) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
 }
 
 // State is the replicated state of the registry. A field added here, or to a message within it, is
@@ -3339,6 +3366,7 @@ type Session struct {
 	// The number of the last stand or withdrawal that took effect.
 	Wish          uint64 `protobuf:"varint,12,opt,name=wish,proto3" json:"wish,omitempty"`
 	Prepares      bool   `protobuf:"varint,13,opt,name=prepares,proto3" json:"prepares,omitempty"`
+	Address       string `protobuf:"bytes,14,opt,name=address,proto3" json:"address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3462,6 +3490,13 @@ func (x *Session) GetPrepares() bool {
 		return x.Prepares
 	}
 	return false
+}
+
+func (x *Session) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
 }
 
 // Scope is what one leader is elected for.
@@ -3616,7 +3651,9 @@ type Ask struct {
 	// and until_ns is when the next is looked for.
 	Preparing uint64 `protobuf:"varint,9,opt,name=preparing,proto3" json:"preparing,omitempty"`
 	// How long the leader may take from when it is asked; absent: as long as it wants.
-	WithinNs      *int64 `protobuf:"varint,10,opt,name=within_ns,json=withinNs,proto3,oneof" json:"within_ns,omitempty"`
+	WithinNs *int64 `protobuf:"varint,10,opt,name=within_ns,json=withinNs,proto3,oneof" json:"within_ns,omitempty"`
+	// See Transfer.
+	ToSession     uint64 `protobuf:"varint,11,opt,name=to_session,json=toSession,proto3" json:"to_session,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3717,6 +3754,13 @@ func (x *Ask) GetPreparing() uint64 {
 func (x *Ask) GetWithinNs() int64 {
 	if x != nil && x.WithinNs != nil {
 		return *x.WithinNs
+	}
+	return 0
+}
+
+func (x *Ask) GetToSession() uint64 {
+	if x != nil {
+		return x.ToSession
 	}
 	return 0
 }
@@ -4750,7 +4794,7 @@ const file_log_proto_rawDesc = "" +
 	"\areplica\x18\x01 \x01(\x04R\areplica\x12\x1f\n" +
 	"\vmax_version\x18\x02 \x01(\rR\n" +
 	"maxVersion\x125\n" +
-	"\x04node\x18\x03 \x01(\v2!.omnirelay.leadership.log.v1.NodeR\x04node\"\x9a\x03\n" +
+	"\x04node\x18\x03 \x01(\v2!.omnirelay.leadership.log.v1.NodeR\x04node\"\xb4\x03\n" +
 	"\vOpenSession\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\tR\bmemberId\x12L\n" +
 	"\x06labels\x18\x02 \x03(\v24.omnirelay.leadership.log.v1.OpenSession.LabelsEntryR\x06labels\x12\x16\n" +
@@ -4760,7 +4804,9 @@ const file_log_proto_rawDesc = "" +
 	"\x06stands\x18\x06 \x03(\v2\".omnirelay.leadership.log.v1.StandR\x06stands\x12,\n" +
 	"\x12replaced_silent_ns\x18\a \x01(\x03R\x10replacedSilentNs\x12\x14\n" +
 	"\x05rests\x18\b \x03(\tR\x05rests\x12\x1a\n" +
-	"\bprepares\x18\t \x01(\bR\bprepares\x1a9\n" +
+	"\bprepares\x18\t \x01(\bR\bprepares\x12\x18\n" +
+	"\aaddress\x18\n" +
+	" \x01(\tR\aaddress\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"(\n" +
@@ -4804,13 +4850,15 @@ const file_log_proto_rawDesc = "" +
 	"\n" +
 	"Leadership\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x14\n" +
-	"\x05fence\x18\x02 \x01(\x04R\x05fence\"\x9b\x01\n" +
+	"\x05fence\x18\x02 \x01(\x04R\x05fence\"\xba\x01\n" +
 	"\bTransfer\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x1b\n" +
 	"\tto_member\x18\x02 \x01(\tR\btoMember\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x14\n" +
 	"\x05fence\x18\x04 \x01(\x04R\x05fence\x12 \n" +
-	"\twithin_ns\x18\x05 \x01(\x03H\x00R\bwithinNs\x88\x01\x01B\f\n" +
+	"\twithin_ns\x18\x05 \x01(\x03H\x00R\bwithinNs\x88\x01\x01\x12\x1d\n" +
+	"\n" +
+	"to_session\x18\x06 \x01(\x04R\ttoSessionB\f\n" +
 	"\n" +
 	"_within_ns\"S\n" +
 	"\x06Insist\x12I\n" +
@@ -4908,7 +4956,7 @@ const file_log_proto_rawDesc = "" +
 	"\x05field\x18\x03 \x01(\tR\x05field\x12\x1a\n" +
 	"\brevision\x18\x04 \x01(\x04R\brevision\x12\x18\n" +
 	"\asession\x18\x05 \x01(\x04R\asession\x12\x14\n" +
-	"\x05fence\x18\x06 \x01(\x04R\x05fence\"\xa7\x05\n" +
+	"\x05fence\x18\x06 \x01(\x04R\x05fence\"\xc1\x05\n" +
 	"\x06Record\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x18\n" +
@@ -4933,7 +4981,8 @@ const file_log_proto_rawDesc = "" +
 	"\x03why\x18\x13 \x01(\tR\x03why\x12\x18\n" +
 	"\asubject\x18\x14 \x01(\tR\asubject\x12\x1b\n" +
 	"\tsilent_ns\x18\x15 \x01(\x03R\bsilentNs\x12\x19\n" +
-	"\blease_ns\x18\x16 \x01(\x03R\aleaseNs\x1a9\n" +
+	"\blease_ns\x18\x16 \x01(\x03R\aleaseNs\x12\x18\n" +
+	"\aaddress\x18\x17 \x01(\tR\aaddress\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8b\x10\n" +
@@ -4997,7 +5046,7 @@ const file_log_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a;\n" +
 	"\rVersionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x04R\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xda\x03\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xf4\x03\n" +
 	"\aSession\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\tmember_id\x18\x02 \x01(\tR\bmemberId\x12H\n" +
@@ -5013,7 +5062,8 @@ const file_log_proto_rawDesc = "" +
 	"notedAgeNs\x12\x19\n" +
 	"\bnoted_at\x18\v \x01(\x04R\anotedAt\x12\x12\n" +
 	"\x04wish\x18\f \x01(\x04R\x04wish\x12\x1a\n" +
-	"\bprepares\x18\r \x01(\bR\bprepares\x1a9\n" +
+	"\bprepares\x18\r \x01(\bR\bprepares\x12\x18\n" +
+	"\aaddress\x18\x0e \x01(\tR\aaddress\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa5\x03\n" +
@@ -5030,7 +5080,7 @@ const file_log_proto_rawDesc = "" +
 	"\bfailover\x18\t \x01(\x0e2/.omnirelay.leadership.log.v1.ScopeSpec.FailoverR\bfailover\x12\x18\n" +
 	"\achanged\x18\n" +
 	" \x01(\x04R\achanged\x12\x14\n" +
-	"\x05rests\x18\v \x03(\x04R\x05rests\"\xa3\x02\n" +
+	"\x05rests\x18\v \x03(\x04R\x05rests\"\xc2\x02\n" +
 	"\x03Ask\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x1b\n" +
 	"\tto_member\x18\x02 \x01(\tR\btoMember\x12%\n" +
@@ -5042,7 +5092,9 @@ const file_log_proto_rawDesc = "" +
 	"\x05final\x18\b \x01(\bR\x05final\x12\x1c\n" +
 	"\tpreparing\x18\t \x01(\x04R\tpreparing\x12 \n" +
 	"\twithin_ns\x18\n" +
-	" \x01(\x03H\x00R\bwithinNs\x88\x01\x01B\f\n" +
+	" \x01(\x03H\x00R\bwithinNs\x88\x01\x01\x12\x1d\n" +
+	"\n" +
+	"to_session\x18\v \x01(\x04R\ttoSessionB\f\n" +
 	"\n" +
 	"_within_ns\"\x7f\n" +
 	"\x05Reply\x12\x1d\n" +

@@ -181,6 +181,9 @@ func ValidateOpen(o *logpb.OpenSession) error {
 	if err := checkTTL(time.Duration(o.TtlNs)); err != nil {
 		return err
 	}
+	if err := CheckAddress("address", o.Address); err != nil {
+		return err
+	}
 	if len(o.Stands) > core.MaxStands {
 		return &core.Error{Code: core.CodeLimit, Field: "stands", Message: fmt.Sprintf("%d selectors; at most %d are allowed", len(o.Stands), core.MaxStands)}
 	}

@@ -58,7 +58,7 @@ func (g *Registry) drainWithin(member string) *int64 {
 // hurry gives a session the drain's time for what it was asked for already.
 func (g *Registry) hurry(s *session) {
 	for _, id := range core.SortedKeys(s.drained) {
-		g.askLeader(s.drained[id], core.AskDrain, "", g.drainWithin(s.MemberId))
+		g.askLeader(s.drained[id], core.AskDrain, successor{}, g.drainWithin(s.MemberId))
 	}
 }
 
@@ -73,7 +73,7 @@ func (g *Registry) drainNext(s *session, after string) {
 		if len(s.drained) >= drainSlice {
 			return
 		}
-		if sc := s.leads[id]; g.canMove(sc) && !g.askLeader(sc, core.AskDrain, "", g.drainWithin(s.MemberId)) {
+		if sc := s.leads[id]; g.canMove(sc) && !g.askLeader(sc, core.AskDrain, successor{}, g.drainWithin(s.MemberId)) {
 			return // the registrar asks again
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/logpb"
 )
 
 // The election rule. A vacant scope goes to the best candidate among the sessions that stand for
@@ -128,14 +129,23 @@ func (g *Registry) newBallot(planned loads) ballot {
 	return ballot{g: g, loads: planned, rankings: map[*slate]ranking{}}
 }
 
-// best returns the candidate that the rule elects for sc among the members except one. There may be none.
-func (b *ballot) best(sc *scope, except string) candidate {
+// exclusion says which sessions a ballot passes over.
+type exclusion func(*session) bool
+
+func nobody(*session) bool { return false }
+
+func (s *session) itself(other *session) bool { return other == s }
+
+func (s *session) sameMember(other *session) bool { return other.MemberId == s.MemberId }
+
+// best returns the candidate that the rule elects for sc, except for some. There may be none.
+func (b *ballot) best(sc *scope, except exclusion) candidate {
 	// The rankings know neither the preferred member nor who resigned the scope.
-	best := candidate{}
-	if sc.Spec.PreferredMember != except {
-		best = b.g.bestOf(sc.Spec.PreferredMember, sc)
+	best := b.g.bestOf(sc.Spec.PreferredMember, sc)
+	if best.session != nil && except(best.session) {
+		best = candidate{}
 	}
-	if s := b.g.sessions[core.SessionID(sc.ResignedBy)]; s != nil && s.MemberId != except {
+	if s := b.g.sessions[core.SessionID(sc.ResignedBy)]; s != nil && !except(s) {
 		if c, ok := b.g.candidateFor(s, sc); ok && c.better(&best) {
 			best = c
 		}
@@ -169,8 +179,8 @@ func (b *ballot) rankingOf(l *slate) ranking {
 }
 
 // first returns the best candidate in the part of the heap below i, except for who resigned the scope,
-// for one member, and for those who are full or rest.
-func (b *ballot) first(r ranking, i int, sc *scope, except string) candidate {
+// for those excluded, and for those who are full or rest.
+func (b *ballot) first(r ranking, i int, sc *scope, except exclusion) candidate {
 	if i >= len(r) {
 		return candidate{}
 	}
@@ -179,7 +189,7 @@ func (b *ballot) first(r ranking, i int, sc *scope, except string) candidate {
 		r[i].load = b.loads.of(r[i].session) + 1
 		r.sink(i)
 	}
-	if s := r[i].session; s.Id != sc.ResignedBy && s.MemberId != except && !b.g.full(s) && !sc.rests(s) {
+	if s := r[i].session; s.Id != sc.ResignedBy && !except(s) && !b.g.full(s) && !sc.rests(s) {
 		return r[i]
 	}
 	left, right := b.first(r, 2*i+1, sc, except), b.first(r, 2*i+2, sc, except)
@@ -216,12 +226,31 @@ func (g *Registry) bestOf(member string, sc *scope) (best candidate) {
 	return best
 }
 
-// electNamed elects the member named by a transfer, if it can still lead.
-func (g *Registry) electNamed(sc *scope, member string) bool {
+// successor is who a scope is to go to.
+type successor struct {
+	member  string // empty: chosen by the election rule
+	session uint64 // which of its sessions; 0: the best
+}
+
+func successorIn(a *logpb.Ask) successor { return successor{a.ToMember, a.ToSession} }
+
+// named returns the session of a successor or, if that cannot lead the scope or has fallen silent, the
+// best of its member; nil: there is none.
+func (g *Registry) named(to successor, sc *scope) *session {
+	if s := g.sessions[core.SessionID(to.session)]; s != nil && s.MemberId == to.member && !s.Noted {
+		if _, may := g.candidateFor(s, sc); may {
+			return s
+		}
+	}
+	return g.bestOf(to.member, sc).session
+}
+
+// electNamed elects the successor named by a transfer, if it can still lead.
+func (g *Registry) electNamed(sc *scope, to successor) bool {
 	if g.state.Forming {
 		return false
 	}
-	best := g.bestOf(member, sc).session
+	best := g.named(to, sc)
 	if best != nil {
 		g.elect(sc, best)
 	}

@@ -22,6 +22,9 @@ func hashRecord(r *core.Record) []byte {
 	b = appendTexts(b, r.Reason, r.CorrelationId, r.Actor)
 	b = appendNumbers(b, uint64(r.WallNs), uint64(r.IssuedWallNs))
 	b = appendTexts(b, string(r.PrevHash), r.Why, r.Subject)
+	if r.Address != "" {
+		b = appendTexts(b, r.Address)
+	}
 	sum := sha256.Sum256(b)
 	return sum[:]
 }

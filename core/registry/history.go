@@ -78,7 +78,7 @@ func (h *History) forget() {
 // recordBytes is an upper bound for the size of a record in a snapshot: its texts, plus 200 bytes
 // for numbers, hashes and lengths.
 func recordBytes(r *core.Record) int {
-	n := 200 + len(r.Scope) + len(r.ScopeKind) + len(r.MemberId) + len(r.Reason) + len(r.CorrelationId) + len(r.Actor) + len(r.Why) + len(r.Subject)
+	n := 200 + len(r.Scope) + len(r.ScopeKind) + len(r.MemberId) + len(r.Reason) + len(r.CorrelationId) + len(r.Actor) + len(r.Why) + len(r.Subject) + len(r.Address)
 	if carriesLabels(r) {
 		for _, k := range core.SortedKeys(r.Labels) {
 			n += len(k) + len(r.Labels[k]) + 10

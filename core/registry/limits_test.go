@@ -143,6 +143,10 @@ func TestRefusalsNameTheField(t *testing.T) {
 		"a replica's own":       {&logpb.Command{RequestId: "r", Kind: &logpb.Command_Bootstrap{Bootstrap: &logpb.Bootstrap{}}}, core.CodeInvalid, "kind"},
 		"no member id":          {open(func(o *logpb.OpenSession) { o.MemberId = "" }), core.CodeInvalid, "memberId"},
 		"long member id":        {open(func(o *logpb.OpenSession) { o.MemberId = long(core.MaxMemberID + 1) }), core.CodeInvalid, "memberId"},
+		"address without port":  {open(func(o *logpb.OpenSession) { o.Address = "host" }), core.CodeInvalid, "address"},
+		"URL as address":        {open(func(o *logpb.OpenSession) { o.Address = "http://host:80" }), core.CodeInvalid, "address"},
+		"control in address":    {open(func(o *logpb.OpenSession) { o.Address = "\x1b[2J:80" }), core.CodeInvalid, "address"},
+		"long address":          {open(func(o *logpb.OpenSession) { o.Address = long(core.MaxAddress) + ":80" }), core.CodeInvalid, "address"},
 		"heavy member":          {open(func(o *logpb.OpenSession) { o.Weight = core.MaxWeight + 1 }), core.CodeInvalid, "weight"},
 		"short ttl":             {open(func(o *logpb.OpenSession) { o.TtlNs = int64(core.MinTTL) - 1 }), core.CodeInvalid, "ttl"},
 		"long ttl":              {open(func(o *logpb.OpenSession) { o.TtlNs = int64(core.MaxTTL) + 1 }), core.CodeInvalid, "ttl"},
@@ -277,6 +281,7 @@ func TestADamagedStateIsRefused(t *testing.T) {
 	for name, damage := range map[string]func(*logpb.State){
 		"format":        func(s *logpb.State) { s.Format++ },
 		"record":        func(s *logpb.State) { s.History[0].Scope = "other" },
+		"address":       func(s *logpb.State) { s.History[0].Address = "other:80" },
 		"no spec":       func(s *logpb.State) { s.Scopes[0].Spec = nil },
 		"no result":     func(s *logpb.State) { s.Replies[0].Result = nil },
 		"no leader":     func(s *logpb.State) { s.Scopes[0].Leader = 77 },

@@ -66,14 +66,14 @@ func (f *firstIDs) sorted() []string {
 // Tokens returns the tokens of all leaders, sorted by scope.
 func (l *Listing) Tokens() []core.Token {
 	sortScopes(l.scopes)
-	return (&Listing{l.scopes, l.sessions}).take(len(l.scopes))
+	return (&Listing{l.scopes, l.sessions}).take(len(l.scopes), Filter{})
 }
 
-// take removes up to limit leaders from the listing and returns their tokens.
-func (l *Listing) take(limit int) (tokens []core.Token) {
+// take removes scopes from the listing until it has the tokens of limit leaders that pass the filter.
+func (l *Listing) take(limit int, f Filter) (tokens []core.Token) {
 	for len(l.scopes) > 0 && len(tokens) < limit {
-		if leader := l.leaderOf(l.scopes[0]); leader != nil {
-			tokens = append(tokens, tokenOf(l.scopes[0], leader))
+		if sc := l.scopes[0]; sc.Leader != 0 && f.admits(sc.Spec.Id) {
+			tokens = append(tokens, tokenOf(sc, l.leaderOf(sc)))
 		}
 		l.scopes = l.scopes[1:]
 	}

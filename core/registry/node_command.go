@@ -37,7 +37,7 @@ func checkNodeAddresses(field string, n *logpb.Node) *core.Error {
 	for _, a := range []struct{ name, address string }{
 		{"peerAddress", n.PeerAddress}, {"httpAddress", n.HttpAddress}, {"grpcAddress", n.GrpcAddress},
 	} {
-		if err := CheckNodeAddress(field+"."+a.name, a.address); err != nil {
+		if err := CheckAddress(field+"."+a.name, a.address); err != nil {
 			return err
 		}
 	}
@@ -59,19 +59,19 @@ func checkNodeName(field, name string) *core.Error {
 	return nil
 }
 
-// CheckNodeAddress accepts host:port, or an empty address, which means unknown.
-func CheckNodeAddress(field, address string) *core.Error {
+// CheckAddress accepts host:port, or an empty address, which means unknown.
+func CheckAddress(field, address string) *core.Error {
 	if address == "" {
 		return nil
 	}
 	colon := strings.LastIndexByte(address, ':')
-	good := colon > 0 && len(address) <= core.MaxNodeAddress && !strings.ContainsAny(address, " /\t\r\n")
+	good := colon > 0 && core.CheckText(field, address, core.MaxAddress) == nil && !strings.ContainsAny(address, " /@?#")
 	if good {
 		port, err := core.ParseDecimal(address[colon+1:], 16)
 		good = err == nil && port > 0
 	}
 	if !good {
-		return core.Invalid(field, "%.80q is no address; write host:port that other nodes can connect to", address)
+		return core.Invalid(field, "%.80q is no address; write host:port that others can connect to", address)
 	}
 	return nil
 }

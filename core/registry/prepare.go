@@ -12,17 +12,17 @@ import (
 // successor cannot, or takes longer than MaxPrepare, the next is asked; if there is none, the leader
 // stays.
 
-// preparer returns the session that has to prepare for a scope that is to go to a member, empty: to
-// whom the election rule says. possible is false if nobody can take it over.
-func (g *Registry) preparer(sc *scope, to string) (s *session, possible bool) {
-	if to != "" {
-		s = g.bestOf(to, sc).session
+// preparer returns the session that has to prepare for a scope that is to go to a successor.
+// possible is false if nobody can take it over.
+func (g *Registry) preparer(sc *scope, to successor) (s *session, possible bool) {
+	if to.member != "" {
+		s = g.named(to, sc)
 	} else if g.canMove(sc) {
 		if g.heirs == nil {
 			ballot := g.newBallot(g.loads())
 			g.heirs = &ballot
 		}
-		s = g.heirs.best(sc, sc.leader.MemberId).session
+		s = g.heirs.best(sc, sc.leader.sameMember).session
 	}
 	if s == nil || s == sc.leader {
 		return nil, false
@@ -38,7 +38,7 @@ func (g *Registry) prepare(sc *scope, ask *logpb.Ask) {
 	if g.preparers == 0 || ask.Final || ask.Reason == core.AskRetire {
 		return
 	}
-	if s, _ := g.preparer(sc, ask.ToMember); s != nil {
+	if s, _ := g.preparer(sc, successorIn(ask)); s != nil {
 		g.await(s, ask)
 	}
 }
@@ -59,7 +59,7 @@ func (g *Registry) prepared(sc *scope, s *session) {
 		return
 	}
 	ask := proto.CloneOf(sc.Ask)
-	ask.Preparing, ask.ToMember, ask.SinceNs = 0, s.MemberId, g.entry.WallNs
+	ask.Preparing, ask.ToMember, ask.ToSession, ask.SinceNs = 0, s.MemberId, s.Id, g.entry.WallNs
 	allow(ask, g.entry.WallNs)
 	g.replaceAsk(sc, ask)
 }
@@ -68,7 +68,7 @@ func (g *Registry) prepared(sc *scope, s *session) {
 func (g *Registry) unprepared(sc *scope) {
 	ask := proto.CloneOf(sc.Ask)
 	ask.Preparing = 0
-	s, possible := g.preparer(sc, ask.ToMember)
+	s, possible := g.preparer(sc, successorIn(ask))
 	switch {
 	case !possible:
 		g.withdrawAsk(sc)

@@ -472,17 +472,20 @@ func TestRebalanceComesToRest(t *testing.T) {
 
 func (m *registryMachine) carryOut(t *rapid.T, mv Move) {
 	tok, led := m.g.Token(mv.Scope)
-	if !led || tok.Fence != mv.Fence || tok.LeaderID == mv.To {
+	if !led || tok.Fence != mv.Fence || tok.Session == mv.Session {
 		t.Fatalf("a move that makes no sense: %+v of %+v", mv, tok)
 	}
 	m.requests++
 	ask := &logpb.Command{RequestId: fmt.Sprint("ask", m.requests), Base: m.g.state.Revision, Kind: &logpb.Command_Transfer{
-		Transfer: &logpb.Transfer{Scope: mv.Scope, ToMember: mv.To, Fence: mv.Fence, Reason: core.AskRebalance},
+		Transfer: &logpb.Transfer{Scope: mv.Scope, ToMember: mv.To, ToSession: uint64(mv.Session), Fence: mv.Fence, Reason: core.AskRebalance},
 	}}
 	acknowledge := &logpb.Command{RequestId: fmt.Sprint("ack", m.requests), Base: m.g.state.Revision, Kind: &logpb.Command_Resign{
 		Resign: &logpb.Resign{Session: uint64(tok.Session), GivenUp: []*logpb.Leadership{{Scope: mv.Scope, Fence: mv.Fence}}},
 	}}
 	m.apply(t, []*logpb.Command{ask, acknowledge})
+	if now, _ := m.g.Token(mv.Scope); now.Session != mv.Session {
+		t.Fatalf("%+v ends with %+v", mv, now)
+	}
 }
 
 // A plan is empty only if no candidate should replace a leader.
@@ -502,7 +505,7 @@ func TestRebalanceFindsAMoveIfThereIsOne(t *testing.T) {
 	})
 }
 
-// shouldMove returns a scope that another member should lead, empty if there is none.
+// shouldMove returns a scope that another session should lead, empty if there is none.
 func (m *registryMachine) shouldMove() string {
 	loads := m.g.loads()
 	for _, sc := range m.g.scopes {
@@ -512,7 +515,7 @@ func (m *registryMachine) shouldMove() string {
 		leader, stands := m.g.candidateFor(sc.leader, sc)
 		for _, s := range m.g.sessions {
 			c, ok := m.g.candidateFor(s, sc)
-			if !ok || !stands || s.barred || !c.mayFollow() || s.MemberId == sc.leader.MemberId {
+			if !ok || !stands || s.barred || !c.mayFollow() || s == sc.leader || sc.leader.MemberId == sc.Spec.PreferredMember {
 				continue
 			}
 			wish := c.compareWish(&leader)

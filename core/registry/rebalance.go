@@ -9,18 +9,19 @@ import (
 
 // Move is one step of a rebalance or drain: ask the leader under Fence to hand over Scope.
 type Move struct {
-	Scope string
-	Fence uint64
-	To    string // member id; empty: chosen by the election rule
+	Scope   string
+	Fence   uint64
+	To      string         // member id; empty: chosen by the election rule
+	Session core.SessionID // of that member
 }
 
-// A scope should move to the best candidate of another member, by the election rule, if
+// A scope should move to the best other candidate, which may be a process of the same member, by the election rule, if
 //
 //   - the scope prefers that member, or it stands with a higher priority than the leader, or
 //   - these are equal, and with the scope it would lead fewer per weight than the leader without it.
 //
 // So no scope moves back and forth. A scope stays if its leader was asked to hand it over already,
-// no longer stands for it or is cordoned.
+// is its preferred member, no longer stands for it or is cordoned.
 
 // PlanRebalance plans the moves that restore balance: the fewest possible if every member stands for
 // every scope. Otherwise a few more may follow, since a plan moves no scope twice. Each move makes
@@ -66,8 +67,8 @@ func (g *Registry) loads() loads {
 	for _, name := range core.SortedKeysWhere(g.asked, func(sc *scope) bool { return sc.Ask.ToMember != "" || sc.Ask.Preparing != 0 }) {
 		sc := g.asked[name]
 		to := g.sessions[core.SessionID(sc.Ask.Preparing)]
-		if id, ok := g.SessionOf(sc.Ask.ToMember); ok && to == nil {
-			to = g.sessions[id]
+		if to == nil {
+			to = g.named(successorIn(sc.Ask), sc)
 		}
 		if to != nil {
 			loads[sc.leader]--
@@ -91,7 +92,7 @@ func (g *Registry) plan(scopes []*scope) (moves []Move) {
 	loads := g.loads()
 	move := func(l leadership) {
 		loads[l.taker.session]++
-		moves = append(moves, Move{Scope: l.scope.Spec.Id, Fence: l.scope.Fence, To: l.taker.session.MemberId})
+		moves = append(moves, Move{Scope: l.scope.Spec.Id, Fence: l.scope.Fence, To: l.taker.session.MemberId, Session: l.taker.session.id()})
 	}
 	// Scopes that are wanted more elsewhere must move in any case, so they go first.
 	wanted, others := g.leaderships(scopes, loads)
@@ -100,7 +101,7 @@ func (g *Registry) plan(scopes []*scope) (moves []Move) {
 	}
 	ballot := g.newBallot(loads)
 	for _, l := range wanted {
-		l.taker = ballot.best(l.scope, l.leader.session.MemberId)
+		l.taker = ballot.best(l.scope, l.leader.session.itself)
 		move(l)
 	}
 	// Then those who lead most give scopes to those who lead least. Who gave some may have room for
@@ -131,7 +132,7 @@ func (g *Registry) plan(scopes []*scope) (moves []Move) {
 	}
 }
 
-// leaderships returns the scopes that another member can take over: those for which it is preferred
+// leaderships returns the scopes that another session can take over: those for which it is preferred
 // or has a higher priority than the leader, and those for which it is equal.
 func (g *Registry) leaderships(scopes []*scope, loads loads) (wanted, others []leadership) {
 	ballot := g.newBallot(loads)
@@ -140,7 +141,7 @@ func (g *Registry) leaderships(scopes []*scope, loads loads) (wanted, others []l
 		if !stands || leader.merit&meritPreferred != 0 {
 			continue
 		}
-		best := ballot.best(sc, sc.leader.MemberId)
+		best := ballot.best(sc, sc.leader.itself)
 		if !best.mayFollow() {
 			continue
 		}
@@ -157,7 +158,7 @@ func (g *Registry) leaderships(scopes []*scope, loads loads) (wanted, others []l
 // unbalanced finds the best taker and reports whether it would lead less with the scope than the
 // leader without it, for their weights.
 func (l *leadership) unbalanced(b *ballot) bool {
-	l.taker = b.best(l.scope, l.leader.session.MemberId)
+	l.taker = b.best(l.scope, l.leader.session.itself)
 	l.leader.load = b.loads.of(l.leader.session) - 1
 	return l.taker.compareLoad(&l.leader) < 0
 }

@@ -9,7 +9,7 @@ func (g *Registry) record(kind core.EventKind, sc *scope, s *session, reason str
 		Reason: reason, IssuedWallNs: sc.IssuedWallNs,
 	}
 	if s != nil {
-		r.MemberId, r.Session = s.MemberId, uint64(s.id())
+		r.MemberId, r.Session, r.Address = s.MemberId, uint64(s.id()), s.Address
 	}
 	if kind == core.EventDrainRequested && sc.Ask.GetFinal() {
 		r.Subject = core.AtOnce

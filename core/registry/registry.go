@@ -290,7 +290,7 @@ func (s *scope) token() core.Token { return tokenOf(s.Scope, s.leader.Session) }
 
 func tokenOf(s *logpb.Scope, leader *logpb.Session) core.Token {
 	t := core.Token{
-		Scope: s.Spec.Id, ScopeKind: s.Spec.Kind, LeaderID: leader.MemberId, Session: core.SessionID(leader.Id), Term: s.Term,
+		Scope: s.Spec.Id, ScopeKind: s.Spec.Kind, LeaderID: leader.MemberId, Address: leader.Address, Session: core.SessionID(leader.Id), Term: s.Term,
 		Fence: s.Fence, IssuedAtWall: s.IssuedWallNs, Labels: s.Spec.Labels,
 	}
 	if s.Failover == logpb.ScopeSpec_FAILOVER_FAST {

@@ -80,7 +80,7 @@ func (s *Subscription) renew(now, heard core.Time, g *Registry, room int) (next 
 
 // leaders lists the sessions that lead scopes the reader is interested in.
 func (s *Subscription) leaders(g *Registry) (leading []*session) {
-	if s.filter.Scope != "" {
+	if s.filter.Single() {
 		if sc := g.scopes[s.filter.Scope]; sc != nil && sc.leader != nil {
 			leading = append(leading, sc.leader)
 		}
@@ -95,10 +95,8 @@ func (s *Subscription) leaders(g *Registry) (leading []*session) {
 }
 
 func (s *Subscription) queueRenewals(leader *session) {
-	for _, scope := range core.SortedKeys(leader.leads) {
-		if s.filter.admits(scope) {
-			t := leader.leads[scope].token()
-			s.pending = append(s.pending, StreamItem{Kind: core.EventRenewed, Token: &t})
-		}
+	for _, scope := range core.SortedKeysWhere(leader.leads, func(sc *scope) bool { return s.filter.admits(sc.Spec.Id) }) {
+		t := leader.leads[scope].token()
+		s.pending = append(s.pending, StreamItem{Kind: core.EventRenewed, Token: &t})
 	}
 }

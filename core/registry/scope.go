@@ -104,7 +104,7 @@ func (g *Registry) retireScopes(c *logpb.RetireScopes) *core.Error {
 			return core.Refuse(core.CodeNotFound, "scope %q is not declared", id)
 		}
 		if sc.leader != nil {
-			asks += proto.Size(g.newAsk(core.AskRetire, "", c.WithinNs))
+			asks += proto.Size(g.newAsk(core.AskRetire, successor{}, c.WithinNs))
 		}
 	}
 	if asks > core.MaxAskBytes {
@@ -118,7 +118,7 @@ func (g *Registry) retireScopes(c *logpb.RetireScopes) *core.Error {
 		if sc.leader == nil {
 			g.remove(sc)
 		} else {
-			g.askLeader(sc, core.AskRetire, "", c.WithinNs)
+			g.askLeader(sc, core.AskRetire, successor{}, c.WithinNs)
 		}
 	}
 	return nil

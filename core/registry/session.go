@@ -27,7 +27,7 @@ func (g *Registry) openSession(c *logpb.OpenSession, result *core.Result) *core.
 	}
 	s := &session{
 		Session: &logpb.Session{
-			Id: g.state.NextSession, MemberId: c.MemberId, Labels: maps.Clone(c.Labels), Weight: c.Weight, TtlNs: c.TtlNs, OpenedAt: g.state.Revision, Prepares: c.Prepares,
+			Id: g.state.NextSession, MemberId: c.MemberId, Labels: maps.Clone(c.Labels), Weight: c.Weight, TtlNs: c.TtlNs, OpenedAt: g.state.Revision, Prepares: c.Prepares, Address: c.Address,
 		},
 		made: g.state.Revision, leads: map[string]*scope{}, drained: map[string]*scope{}, preparing: map[string]*scope{},
 	}
@@ -211,10 +211,10 @@ func (g *Registry) stand(c *logpb.Stand) *core.Error {
 	return nil
 }
 
-// held is the size of a session's labels and stands, encoded. 32 bytes are more than a stand has
+// held is the size of a session's labels, address and stands, encoded. 32 bytes are more than a stand has
 // beside its selector.
 func held(s *logpb.Session) int {
-	return proto.Size(&logpb.Session{Labels: s.Labels}) + standBytes(s.Stands) + 32*len(s.Stands)
+	return proto.Size(&logpb.Session{Labels: s.Labels, Address: s.Address}) + standBytes(s.Stands) + 32*len(s.Stands)
 }
 
 // mayHold refuses what would exceed the limit for all sessions together.
@@ -331,7 +331,7 @@ func (g *Registry) failOverFast(s *session) {
 		if sc.retiring() || g.state.Forming {
 			continue
 		}
-		if best := ballot.best(sc, "").session; best != nil && !best.Noted {
+		if best := ballot.best(sc, nobody).session; best != nil && !best.Noted {
 			g.vacate(sc, core.EventExpired, core.ReasonSuspected)
 			g.elect(sc, best)
 			taken = true

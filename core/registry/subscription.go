@@ -1,13 +1,20 @@
 package registry
 
-import "github.com/omnirelay/leadership/core"
+import (
+	"strings"
 
-// Filter limits a stream to one scope.
+	"github.com/omnirelay/leadership/core"
+)
+
+// Filter limits a stream to some scopes.
 type Filter struct {
-	Scope string // empty: all scopes
+	Scope string // an id or a pattern, see core.CheckScopePattern; empty: all scopes
 }
 
-func (f Filter) admits(scope string) bool { return f.Scope == "" || f.Scope == scope }
+func (f Filter) admits(scope string) bool { return f.Scope == "" || core.MatchScope(f.Scope, scope) }
+
+// Single reports whether the filter names one scope.
+func (f Filter) Single() bool { return f.Scope != "" && !strings.HasSuffix(f.Scope, "*") }
 
 // Subscription is one reader's position in the event stream of one replica. It is a cursor into
 // the history and not a queue, so a slow reader costs nothing and nobody waits for it.
@@ -71,7 +78,7 @@ func (s *Subscription) Poll(g *Registry, limit int) []StreamItem {
 			continue
 		}
 		if s.shown != nil {
-			for _, t := range s.shown.take(limit - len(items)) {
+			for _, t := range s.shown.take(limit-len(items), s.filter) {
 				items = append(items, StreamItem{Kind: core.EventSnapshot, Token: &t})
 			}
 			if len(s.shown.scopes) == 0 {
@@ -92,7 +99,7 @@ func (s *Subscription) Poll(g *Registry, limit int) []StreamItem {
 // snapshot begins a snapshot of the current leaders that pass the filter.
 func (s *Subscription) snapshot(g *Registry) {
 	s.shown = &Listing{}
-	if s.filter.Scope == "" {
+	if !s.filter.Single() {
 		s.shown = g.List()
 	} else if t, led := g.Token(s.filter.Scope); led {
 		s.pending = append(s.pending, StreamItem{Kind: core.EventSnapshot, Token: &t})

@@ -28,14 +28,15 @@ func (g *Registry) transfer(c *logpb.Transfer, result *core.Result) *core.Error 
 	if sc.leader == nil {
 		return core.Refuse(core.CodeConflict, "scope %q has no leader to ask; it is elected as soon as a member stands", c.Scope)
 	}
-	if sc.leader.MemberId == c.ToMember {
+	to := successor{c.ToMember, c.ToSession}
+	if sc.leader.MemberId == to.member && (to.session == 0 || g.named(to, sc) == sc.leader) {
 		return nil
 	}
 	if c.Reason == core.AskDrain && (!g.state.Draining[sc.leader.MemberId] || sc.Ask != nil) {
 		// While the command was on its way, the cordon was lifted or the leader was asked already.
 		return core.Refuse(core.CodeConflict, "scope %q is not to be drained, or is asked for already", c.Scope)
 	}
-	if !g.askLeader(sc, c.Reason, c.ToMember, c.WithinNs) {
+	if !g.askLeader(sc, c.Reason, to, c.WithinNs) {
 		return tooManyAsks()
 	}
 	return nil
@@ -66,8 +67,8 @@ func (g *Registry) cancelTransfer(c *logpb.CancelTransfer) *core.Error {
 // askLeader asks the leader to give the scope up within a time, nil: as long as it wants. It never
 // replaces a request to retire the scope, and a final request stays final. ok is false if too much is
 // asked for already.
-func (g *Registry) askLeader(sc *scope, reason, to string, within *int64) (ok bool) {
-	same := sc.Ask != nil && sc.Ask.Reason == reason && (to == "" || sc.Ask.ToMember == to)
+func (g *Registry) askLeader(sc *scope, reason string, to successor, within *int64) (ok bool) {
+	same := sc.Ask != nil && sc.Ask.Reason == reason && (to.member == "" || sc.Ask.ToMember == to.member)
 	if same && within == nil || sc.retiring() && reason != core.AskRetire {
 		return true
 	}
@@ -93,8 +94,8 @@ func (g *Registry) replaceAsk(sc *scope, ask *logpb.Ask) {
 	g.markChanged(sc.leader, sc)
 }
 
-func (g *Registry) newAsk(reason, to string, within *int64) *logpb.Ask {
-	ask := &logpb.Ask{Reason: reason, ToMember: to, CorrelationId: g.command.CorrelationId, Actor: g.command.Actor, Why: g.command.Why, SinceNs: g.entry.WallNs, WithinNs: within}
+func (g *Registry) newAsk(reason string, to successor, within *int64) *logpb.Ask {
+	ask := &logpb.Ask{Reason: reason, ToMember: to.member, ToSession: to.session, CorrelationId: g.command.CorrelationId, Actor: g.command.Actor, Why: g.command.Why, SinceNs: g.entry.WallNs, WithinNs: within}
 	allow(ask, g.entry.WallNs)
 	return ask
 }
@@ -183,7 +184,7 @@ func (g *Registry) resignScope(sc *scope, ballot *ballot) {
 	switch {
 	case asked != nil && asked.Reason == core.AskRetire:
 		g.remove(sc)
-	case asked != nil && asked.ToMember != "" && g.electNamed(sc, asked.ToMember):
+	case asked != nil && asked.ToMember != "" && g.electNamed(sc, successorIn(asked)):
 	default:
 		g.fillBy(ballot)
 	}

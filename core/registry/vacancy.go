@@ -178,7 +178,7 @@ func (g *Registry) fillBy(ballot *ballot) {
 			continue // elected or retired meanwhile
 		}
 		if !g.state.Forming && g.elected < g.mostElections {
-			if best := ballot.best(sc, "").session; best != nil {
+			if best := ballot.best(sc, nobody).session; best != nil {
 				g.elect(sc, best)
 				g.elected++
 				continue

@@ -8,8 +8,9 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 )
 
-// rebalanceMoves is how many scopes one round of rebalancing moves at most.
-const rebalanceMoves = 4
+// movesAtOnce is how many of the planned moves one round of rebalancing asks for: an eighth, so that a
+// thousand shards are spread in half a minute, or else 4.
+func movesAtOnce(planned int) int { return min(planned, max(4, planned/8)) }
 
 // duties are what a registrar does on its own initiative, besides the keeper's decisions:
 // bootstrap, announce versions, end a formation, rebalance, continue drains, put what gossip
@@ -220,9 +221,9 @@ func (r *Replica) rebalance() {
 			d.rebalanceAt = r.env.Now.Add(r.env.Config.RebalanceInterval / 16)
 		}
 	}
-	for _, m := range moves[:min(len(moves), rebalanceMoves)] {
+	for _, m := range moves[:movesAtOnce(len(moves))] {
 		r.requests.enqueue(r.env.Own(&logpb.Command{Kind: &logpb.Command_Transfer{
-			Transfer: &logpb.Transfer{Scope: m.Scope, ToMember: m.To, Fence: m.Fence, Reason: core.AskRebalance},
+			Transfer: &logpb.Transfer{Scope: m.Scope, ToMember: m.To, ToSession: uint64(m.Session), Fence: m.Fence, Reason: core.AskRebalance},
 		}}))
 	}
 }

@@ -141,7 +141,7 @@ func (LeadershipEventKind) EnumDescriptor() ([]byte, []int) {
 
 type LeadershipSubscribeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Only events of this scope; empty for all.
+	// Only events of this scope, or of those that a pattern like billing/* matches; empty for all.
 	Scope string `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
 	// Resume after the event (from_revision, from_ordinal). 0: from a snapshot.
 	FromRevision uint64 `protobuf:"varint,2,opt,name=from_revision,json=fromRevision,proto3" json:"from_revision,omitempty"`
@@ -222,8 +222,10 @@ type LeadershipToken struct {
 	IssuedAt   *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=issued_at,json=issuedAt,proto3" json:"issued_at,omitempty"`
 	// When the leadership ends unless it is renewed before; advisory. While the leader lives,
 	// every read returns a later time.
-	ExpiresAt     *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`
-	Labels        map[string]string      `protobuf:"bytes,8,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	ExpiresAt *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`
+	Labels    map[string]string      `protobuf:"bytes,8,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// host:port at which the leader takes calls; empty: it has published none.
+	Address       string `protobuf:"bytes,9,opt,name=address,proto3" json:"address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -312,6 +314,13 @@ func (x *LeadershipToken) GetLabels() map[string]string {
 		return x.Labels
 	}
 	return nil
+}
+
+func (x *LeadershipToken) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
 }
 
 type LeadershipEvent struct {
@@ -458,7 +467,7 @@ const file_leadership_control_proto_rawDesc = "" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12#\n" +
 	"\rfrom_revision\x18\x02 \x01(\x04R\ffromRevision\x12!\n" +
 	"\ffrom_ordinal\x18\x03 \x01(\rR\vfromOrdinal\x12)\n" +
-	"\x10include_renewals\x18\x04 \x01(\bR\x0fincludeRenewals\"\x97\x03\n" +
+	"\x10include_renewals\x18\x04 \x01(\bR\x0fincludeRenewals\"\xb1\x03\n" +
 	"\x0fLeadershipToken\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x1d\n" +
 	"\n" +
@@ -470,7 +479,8 @@ const file_leadership_control_proto_rawDesc = "" +
 	"\tissued_at\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\bissuedAt\x129\n" +
 	"\n" +
 	"expires_at\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\texpiresAt\x12N\n" +
-	"\x06labels\x18\b \x03(\v26.omnirelay.mesh.control.v1.LeadershipToken.LabelsEntryR\x06labels\x1a9\n" +
+	"\x06labels\x18\b \x03(\v26.omnirelay.mesh.control.v1.LeadershipToken.LabelsEntryR\x06labels\x12\x18\n" +
+	"\aaddress\x18\t \x01(\tR\aaddress\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc6\x03\n" +

@@ -174,7 +174,9 @@ type OpenSessionRequest struct {
 	// The scopes for which the session rests from the start, at most 200; see ResignRequest.
 	Rests []string `protobuf:"bytes,10,rep,name=rests,proto3" json:"rests,omitempty"`
 	// The member prepares before it takes a scope over from a live leader: see Grant.prepare.
-	Prepares      bool `protobuf:"varint,11,opt,name=prepares,proto3" json:"prepares,omitempty"`
+	Prepares bool `protobuf:"varint,11,opt,name=prepares,proto3" json:"prepares,omitempty"`
+	// host:port at which this process takes calls for what it leads; it is in its tokens. Empty: none.
+	Address       string `protobuf:"bytes,12,opt,name=address,proto3" json:"address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -284,6 +286,13 @@ func (x *OpenSessionRequest) GetPrepares() bool {
 		return x.Prepares
 	}
 	return false
+}
+
+func (x *OpenSessionRequest) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
 }
 
 type OpenSessionResponse struct {
@@ -2061,7 +2070,7 @@ const file_leadership_member_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"c\n" +
 	"\x04Wish\x12?\n" +
 	"\bselector\x18\x01 \x01(\v2#.omnirelay.mesh.control.v1.SelectorR\bselector\x12\x1a\n" +
-	"\bpriority\x18\x02 \x01(\x05R\bpriority\"\xf5\x03\n" +
+	"\bpriority\x18\x02 \x01(\x05R\bpriority\"\x8f\x04\n" +
 	"\x12OpenSessionRequest\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12%\n" +
@@ -2075,7 +2084,8 @@ const file_leadership_member_proto_rawDesc = "" +
 	"\breplaces\x18\t \x01(\x04R\breplaces\x12\x14\n" +
 	"\x05rests\x18\n" +
 	" \x03(\tR\x05rests\x12\x1a\n" +
-	"\bprepares\x18\v \x01(\bR\bprepares\x1a9\n" +
+	"\bprepares\x18\v \x01(\bR\bprepares\x12\x18\n" +
+	"\aaddress\x18\f \x01(\tR\aaddress\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\t\n" +

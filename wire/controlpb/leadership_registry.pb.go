@@ -887,7 +887,9 @@ type AuditRecord struct {
 	// Why the change was requested, as the caller gave it.
 	Why string `protobuf:"bytes,19,opt,name=why,proto3" json:"why,omitempty"`
 	// The other subject of the event, such as the node that was added.
-	Subject       string `protobuf:"bytes,20,opt,name=subject,proto3" json:"subject,omitempty"`
+	Subject string `protobuf:"bytes,20,opt,name=subject,proto3" json:"subject,omitempty"`
+	// What the session published as its address.
+	Address       string `protobuf:"bytes,21,opt,name=address,proto3" json:"address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1058,6 +1060,13 @@ func (x *AuditRecord) GetWhy() string {
 func (x *AuditRecord) GetSubject() string {
 	if x != nil {
 		return x.Subject
+	}
+	return ""
+}
+
+func (x *AuditRecord) GetAddress() string {
+	if x != nil {
+		return x.Address
 	}
 	return ""
 }
@@ -2233,7 +2242,7 @@ const file_leadership_registry_proto_rawDesc = "" +
 	"\x06_afterB\b\n" +
 	"\x06_limit\"U\n" +
 	"\x11ReadAuditResponse\x12@\n" +
-	"\arecords\x18\x01 \x03(\v2&.omnirelay.mesh.control.v1.AuditRecordR\arecords\"\xc1\x05\n" +
+	"\arecords\x18\x01 \x03(\v2&.omnirelay.mesh.control.v1.AuditRecordR\arecords\"\xdb\x05\n" +
 	"\vAuditRecord\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x18\n" +
@@ -2258,7 +2267,8 @@ const file_leadership_registry_proto_rawDesc = "" +
 	"\rprevious_hash\x18\x11 \x01(\tR\fpreviousHash\x12\x12\n" +
 	"\x04hash\x18\x12 \x01(\tR\x04hash\x12\x10\n" +
 	"\x03why\x18\x13 \x01(\tR\x03why\x12\x18\n" +
-	"\asubject\x18\x14 \x01(\tR\asubject\x1a9\n" +
+	"\asubject\x18\x14 \x01(\tR\asubject\x12\x18\n" +
+	"\aaddress\x18\x15 \x01(\tR\aaddress\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa0\x02\n" +

@@ -44,7 +44,7 @@ mesh:
     formationMembers: 3
     # ... but not longer than this.
     formationWindow: 00:00:02
-    # The pause between two moves that even out the load, or off.
+    # The pause between two rounds of moves that even out the load, or off.
     rebalanceInterval: 1s
     # Log entries kept before a snapshot is taken.
     snapshotEntries: 10000

@@ -1,0 +1,73 @@
+package harness
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// Printed returns the first block of code in a language that a page has.
+func Printed(t testing.TB, page, language string) string {
+	t.Helper()
+	text, err := os.ReadFile(page)
+	must(t, err)
+	_, rest, _ := strings.Cut(string(text), "```"+language+"\n")
+	code, _, found := strings.Cut(rest, "```")
+	if !found {
+		t.Fatalf("%s shows no %s", page, language)
+	}
+	return code
+}
+
+// Compile builds a program of one file, in the module of the test.
+func Compile(t testing.TB, source string) (program string) {
+	t.Helper()
+	program = filepath.Join(t.TempDir(), "pasted")
+	must(t, os.WriteFile(program+".go", []byte(source), 0o600))
+	if out, err := exec.Command("go", "build", "-ldflags=-s", "-o", program, program+".go").CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	return program
+}
+
+// UserProgram is a program whose output is looked at while it runs.
+type UserProgram struct {
+	*Process
+	t      testing.TB
+	output string
+}
+
+// StartOfUser starts a program: see OfUser.
+func StartOfUser(t testing.TB, home, program string, args ...string) *UserProgram {
+	t.Helper()
+	out, err := os.CreateTemp(t.TempDir(), "output")
+	must(t, err)
+	defer out.Close()
+	cmd := OfUser(exec.Command(program, args...), home)
+	cmd.Stdout, cmd.Stderr = out, out
+	return &UserProgram{Process: Start(t, cmd), t: t, output: out.Name()}
+}
+
+// Awaits waits for a line of the output that has all of texts, and returns its words.
+func (p *UserProgram) Awaits(texts ...string) (words []string) {
+	p.t.Helper()
+	Await(p.t, 20*time.Second, strings.Join(texts, " … "), func() error {
+		data, err := os.ReadFile(p.output)
+		if err != nil {
+			return err
+		}
+		for line := range strings.Lines(string(data)) {
+			if !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(line, text) }) {
+				words = strings.Fields(line)
+				return nil
+			}
+		}
+		return fmt.Errorf("it says\n%s", data)
+	})
+	return words
+}
