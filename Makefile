@@ -30,9 +30,9 @@ run: build ## Run a cluster of three nodes on this machine, from nothing; Ctrl-C
 	exec bin/leaderd dev --nodes $(NODES)
 
 .PHONY: demo
-demo: build ## Show in a minute that killed and paused leaders harm nothing: 12 members, 16 shards, a guarded resource
-	go build -o bin/ ./adapters/client/examples/shards
-	exec bin/shards demo
+demo: ## Show a sharded service whose owners are ended, killed and paused; needs curl
+	go build -o bin/ ./cmd/leaderd ./examples/orders
+	examples/orders/demo bin/leaderd bin/orders
 
 .PHONY: generate
 generate: ## Generate Go code from the .proto files

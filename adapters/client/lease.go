@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/fence"
@@ -18,7 +17,7 @@ type leaseContext struct {
 	end             context.CancelCauseFunc
 	client          *Client
 	token           Token
-	signed          atomic.Pointer[string] // the latest signed token; nil: none
+	signature       signature
 	progress        watchdog
 }
 
@@ -87,9 +86,7 @@ func (l *leaseContext) Value(key any) any {
 	}
 	v := l.Context.Value(key)
 	if a, ok := v.(fence.Authority); ok && a.Scope == l.token.Scope && a.Fence == l.token.Fence {
-		if signed := l.signed.Load(); signed != nil {
-			a.Token = *signed
-		}
+		a.Token = l.signed()
 		return a
 	}
 	return v
@@ -108,4 +105,30 @@ func Leading(ctx context.Context) error {
 		return fmt.Errorf("%w: %s under fence %d", ErrNotLeading, l.token.Scope, l.token.Fence)
 	}
 	return nil
+}
+
+// TokenOf returns the leadership that Run made ctx for, whether or not it is still held.
+func TokenOf(ctx context.Context) (Token, bool) {
+	l, ok := ctx.Value(leaseKey{}).(*leaseContext)
+	if !ok {
+		return Token{}, false
+	}
+	return l.token, true
+}
+
+// WithLeadership returns ctx with the leadership of led, a context of Run: for Leading, Progress, TokenOf and
+// stamped calls. It ends when ctx does.
+func WithLeadership(ctx, led context.Context) context.Context { return &borrowed{ctx, led} }
+
+type borrowed struct {
+	context.Context
+	led context.Context
+}
+
+func (b *borrowed) Value(key any) any {
+	switch v := b.led.Value(key).(type) {
+	case *leaseContext, fence.Authority:
+		return v
+	}
+	return b.Context.Value(key)
 }

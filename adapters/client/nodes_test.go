@@ -304,6 +304,11 @@ func TestSignedTokensAreFetchedAndRefreshed(t *testing.T) {
 	n.change(func() { n.life = 2 * time.Second })
 	c := newClient(t, "alice", []*node{n})
 	begun := next(t, "a call", stand(t, c, "a").begun)
+	n.change(func() {
+		if n.signed > 0 {
+			t.Error("a token was signed before anybody needed one")
+		}
+	})
 	first, _ := fence.From(begun.ctx)
 	if !strings.HasPrefix(first.Token, "a/") {
 		t.Errorf("the first call carries the token %q", first.Token)

@@ -228,14 +228,13 @@ func (p *post) serve(now core.Time) {
 
 // serve runs f under a leadership and gives it up afterwards.
 func (c *Client) serve(p *post, l *lead) {
-	stopSigning := c.sign(l)
 	returned := context.AfterFunc(l.ctx.Context, func() { c.allow(p, l) })
 	err := error(nil)
 	if l.ctx.Err() == nil {
 		err = p.run.f(l.ctx, l.token)
 	}
 	returned()
-	stopSigning()
+	l.ctx.signature.end()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if stale, ok := fence.StaleFrom(err); ok {

@@ -143,7 +143,7 @@ func TestALeaseEndsByTheClockWhileAllNodesAreGone(t *testing.T) {
 	}
 	gone := time.Now()
 	ended := next(t, "the end of the context", lead.ended)
-	// tests/virtual holds the very time; here a goroutine may run late.
+	// leadershiptest holds the very time; here a goroutine may run late.
 	if took := time.Since(gone); took > testTTL+within/2 {
 		t.Errorf("the context ended %v after the nodes were gone; the lease is shorter than %v", took, testTTL)
 	}

@@ -2,6 +2,8 @@ package client
 
 import (
 	"context"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -20,39 +22,56 @@ const (
 	maxSigning = 4
 )
 
-// sign keeps a signed token in the authority of a leadership, a fresh one from half the
-// life of the last. It returns with the first, or when it is clear that there will be
-// none soon. The function it returns ends the keeping.
-func (c *Client) sign(l *lead) (stop func()) {
+// signature is the signed token of one leadership. It is fetched when it is first needed: a scope under
+// which no call is stamped costs nothing.
+type signature struct {
+	begun   sync.Once
+	awaited <-chan struct{}        // closed when the first has come, or is not waited for any more
+	stop    func()                 // ends the fetching; nil: it has not begun
+	latest  atomic.Pointer[string] // nil: none
+}
+
+// signed returns the latest signed token; empty: there is none. The first callers wait for one, for TTL/4 at
+// most. From then on there is a fresh one at half the life of the last.
+func (l *leaseContext) signed() string {
+	c, s := l.client, &l.signature
 	if c.o.UnsignedTokens {
-		return func() {}
+		return ""
 	}
-	ctx, cancel := context.WithCancel(l.ctx)
-	first, done := make(chan struct{}), make(chan struct{})
-	go func() {
-		defer close(done)
-		c.keepSigned(ctx, l, first)
-	}()
-	select {
-	case <-first:
-	case <-done:
-	case <-time.After(c.o.TTL / 4):
+	s.begun.Do(func() {
+		ctx, cancel := context.WithCancel(c.ctx) // not l: who was asked to hand over still makes calls
+		waiting, over := context.WithTimeout(ctx, c.o.TTL/4)
+		done := make(chan struct{})
+		s.awaited, s.stop = waiting.Done(), func() { cancel(); <-done }
+		go func() {
+			defer close(done)
+			defer over()
+			c.keepSigned(ctx, l, over)
+		}()
+	})
+	if s.awaited != nil {
+		<-s.awaited
 	}
-	return func() {
-		cancel()
-		<-done
+	if latest := s.latest.Load(); latest != nil {
+		return *latest
+	}
+	return ""
+}
+
+// end fetches no token any more.
+func (s *signature) end() {
+	if s.begun.Do(func() {}); s.stop != nil {
+		s.stop()
 	}
 }
 
-func (c *Client) keepSigned(ctx context.Context, l *lead, first chan<- struct{}) {
+func (c *Client) keepSigned(ctx context.Context, l *leaseContext, fetched func()) {
 	failed := 0
-	for ctx.Err() == nil {
+	for ctx.Err() == nil && Leading(l) == nil {
 		pause, err := c.signOnce(ctx, l)
 		switch {
-		case err == nil && first != nil:
-			close(first)
-			first, failed = nil, 0
 		case err == nil:
+			fetched()
 			failed = 0
 		case status.Code(err) == codes.Unimplemented || Reason(err) == string(core.CodeUnsupported):
 			c.logger.Debug("the cluster signs no tokens", "error", err)
@@ -71,7 +90,7 @@ func (c *Client) keepSigned(ctx context.Context, l *lead, first chan<- struct{})
 }
 
 // signOnce fetches a token and returns when the next is due.
-func (c *Client) signOnce(ctx context.Context, l *lead) (time.Duration, error) {
+func (c *Client) signOnce(ctx context.Context, l *leaseContext) (time.Duration, error) {
 	select {
 	case c.signing <- struct{}{}:
 		defer func() { <-c.signing }()
@@ -91,7 +110,7 @@ func (c *Client) signOnce(ctx context.Context, l *lead) (time.Duration, error) {
 		return 0, err
 	}
 	signed := reply.GetToken()
-	l.ctx.signed.Store(&signed)
+	l.signature.latest.Store(&signed)
 	return max(time.Until(reply.GetExpiresAt().AsTime())/2, time.Second), nil
 }
 

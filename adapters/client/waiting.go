@@ -13,7 +13,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/core/lease"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -123,9 +122,13 @@ func (c *Client) unled() []*logpb.Selector {
 			wanted = append(wanted, r.selectors...)
 		}
 	}
-	held := c.member.Held(c.clock.Now())
+	now := c.clock.Now()
 	return slices.DeleteFunc(wanted, func(sel *logpb.Selector) bool {
-		return slices.ContainsFunc(held, func(h lease.Holding) bool { return covers(sel, h.Token) })
+		if sel.GetId() != "" {
+			t, holds := c.member.Holds(sel.GetId(), now)
+			return holds && covers(sel, t)
+		}
+		return c.member.LeadsAny(now, func(t Token) bool { return covers(sel, t) })
 	})
 }
 

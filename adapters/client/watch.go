@@ -8,6 +8,8 @@ import (
 	"iter"
 	"time"
 
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
@@ -18,11 +20,14 @@ type Event = wire.Event
 
 // Watch settles a stream of Events.
 type Watch struct {
-	Scope string // only its events; empty: all
+	Scope string // only its events, or those of a pattern like billing/*; empty: all
 	// From resumes behind a place; nil: from a snapshot of who leads now.
 	From *core.Cursor
 	// Renewals are told too; they carry no cursor.
 	Renewals bool
+	// Probe is how often the node is asked whether it serves, and how long it may take to say so. 0: it is
+	// not asked, and a node that has vanished or is cut off from the others is left after many seconds.
+	Probe time.Duration
 	// OnNode is told which node serves the stream, and then why it does no more; nil: nobody is.
 	OnNode func(endpoint string, ended error)
 }
@@ -94,13 +99,16 @@ func (f *follower) tell(endpoint string, ended error) {
 }
 
 func (f *follower) follow(ctx context.Context, address string) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
+	ctx, leave := context.WithCancelCause(ctx)
+	defer leave(nil)
 	conn, err := f.client.conns.to(address)
 	if err != nil {
 		return err
 	}
-	late := time.AfterFunc(connectWithin, cancel)
+	if f.watch.Probe > 0 {
+		go func() { leave(probe(ctx, conn, f.watch.Probe)) }()
+	}
+	late := time.AfterFunc(connectWithin, func() { leave(nil) })
 	defer late.Stop()
 	req := &controlpb.LeadershipSubscribeRequest{Scope: f.watch.Scope, IncludeRenewals: f.watch.Renewals}
 	if from := f.watch.From; from != nil {
@@ -122,10 +130,27 @@ func (f *follower) follow(ctx context.Context, address string) error {
 			return errors.New("the node ended the stream")
 		}
 		if err != nil {
-			return err
+			return because(ctx, err)
 		}
 		if err := f.show(p); err != nil {
 			return err
+		}
+	}
+}
+
+// probe returns when a node does not answer, or says that it does not serve. A refusal is a sign of life.
+func probe(ctx context.Context, conn Conn, every time.Duration) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(every):
+		}
+		within, cancel := context.WithTimeout(ctx, every)
+		health, err := healthpb.NewHealthClient(conn).Check(within, &healthpb.HealthCheckRequest{})
+		cancel()
+		if unanswered(err) || health.GetStatus() == healthpb.HealthCheckResponse_NOT_SERVING {
+			return errors.New("the node does not answer, or has lost touch with the others")
 		}
 	}
 }

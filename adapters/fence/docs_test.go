@@ -24,7 +24,7 @@ func TestDocsShowWhatRuns(t *testing.T) {
 	if len(shown) < 7 {
 		t.Errorf("only %d pieces of Go were found", len(shown))
 	}
-	for _, piece := range shown {
+	for _, piece := range shown[1:] { // the first is a program, which tests/cluster runs
 		if !strings.Contains(code.String(), string(piece[1])) {
 			t.Errorf("no example has:\n%s", piece[1])
 		}

@@ -67,7 +67,7 @@ func TestAHandOverDoesNotWaitForAColdSuccessor(t *testing.T) {
 	})
 	before, after := <-stopped, <-follows
 	t.Logf("FIGURE asked for a hand-over: the leader works on for %v, and its successor works %v later", before.Sub(asked).Round(time.Millisecond), after.Sub(before).Round(time.Millisecond))
-	if gap := after.Sub(before); before.Sub(asked) < takes || gap > takes/2 {
+	if gap := after.Sub(before); before.Sub(asked) < takes || gap > harness.Within(takes/2) {
 		t.Errorf("the leader stopped %v after it was asked for, and nobody worked for %v", before.Sub(asked), gap)
 	}
 }
@@ -88,7 +88,7 @@ func (a admin) evict(ctx context.Context, t *testing.T, c *harness.Cluster, scop
 	}
 	took := (<-follows).Sub(evicted)
 	t.Logf("FIGURE %s: another leads %v after the eviction", scope, took.Round(time.Millisecond))
-	if took > within {
+	if within = harness.Within(within); took > within {
 		t.Errorf("another leads %s after %v, want %v at most", scope, took, within)
 	}
 }

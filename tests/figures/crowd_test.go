@@ -5,40 +5,64 @@ package figures
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/tests/cluster/harness"
-	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
 // crowdSettings let one machine play all members, who each lead their part of the jobs.
 const crowdSettings = drainSettings + `limits: {connections: 20000, connectionsPerAddress: 20000, requestsPerSecond: 100000, burst: 100000}
 `
 
-// BenchmarkCrowd has a thousand members come at once that lead a few scopes each, and reports
-// how long that takes, what was lost on the way, and what it costs to keep them.
+// BenchmarkCrowd has members come that lead some scopes each, a thousand at once, and reports how long
+// that takes, what was lost on the way, and what it costs to keep them.
 func BenchmarkCrowd(b *testing.B) {
-	const members, each, measured = 1000, drained / 1000, 10 * time.Second
+	for _, c := range []struct {
+		members, each int
+		ttl           time.Duration
+	}{{1, 10, 2 * time.Second}, {1, 10_000, 2 * time.Second}, {1000, 10, 2 * time.Second}, {core.MaxSessions - 3, 1, 20 * time.Second}} { // three are the nodes'
+		b.Run(fmt.Sprintf("members=%d/each=%d/ttl=%v", c.members, c.each, c.ttl), func(b *testing.B) { crowd(b, c.members, c.each, c.ttl) })
+	}
+}
+
+func crowd(b *testing.B, members, each int, ttl time.Duration) {
+	const measured = 30 * time.Second
 	for range b.N { // all of it counts, so that there are few
 		c := harness.New(b, harness.Options{Settings: crowdSettings})
-		declareJobs(b, controlpb.NewLeadershipRegistryServiceClient(adminOf(b, c)))
-		clients := make([]*client.Client, members)
+		clients, jobs := make([]*client.Client, members), []client.Scope{}
 		for i := range clients {
-			clients[i] = memberOf(b, c, fmt.Sprint("member-", i))
+			clients[i] = memberOf(b, c, client.Options{MemberID: fmt.Sprint("member-", i), TTL: ttl})
+			for j := range each {
+				jobs = append(jobs, client.Scope{ID: fmt.Sprint("job/", i*each+j), Kind: "job", Labels: map[string]string{"of": clients[i].MemberID()}})
+			}
+		}
+		for some := range slices.Chunk(jobs, 1000) {
+			must(b, clients[0].Declare(b.Context(), some...))
 		}
 		ctx, stop := context.WithCancel(b.Context())
 		var leading, lost atomic.Int64
 		var runs sync.WaitGroup
+		awaitLed := func(want int) {
+			harness.Await(b, time.Minute, "every scope led", func() error {
+				if n := leading.Load(); n != int64(want) {
+					return fmt.Errorf("%d of %d are", n, want)
+				}
+				return nil
+			})
+		}
 		start := time.Now()
 		for i, m := range clients {
-			var scopes []client.Scope
-			for j := range each {
-				scopes = append(scopes, client.Scope{ID: fmt.Sprintf("job/%04d", i*each+j), Kind: "job"})
+			if i%1000 == 0 {
+				awaitLed(i * each)
 			}
+			scopes := []client.Scope{{Kind: "job", Labels: jobs[i*each].Labels}}
 			runs.Go(func() {
 				err := m.Run(ctx, scopes, func(lease context.Context, _ client.Token) error {
 					leading.Add(1)
@@ -49,28 +73,25 @@ func BenchmarkCrowd(b *testing.B) {
 					}
 					return nil
 				})
-				if err != nil {
+				if ctx.Err() == nil {
 					b.Error(err)
 				}
 			})
 		}
-		harness.Await(b, 2*time.Minute, "every scope led", func() error {
-			if n := leading.Load(); n != drained {
-				return fmt.Errorf("%d are led", n)
-			}
-			return nil
-		})
+		awaitLed(len(jobs))
 		b.ReportMetric(time.Since(start).Seconds(), "all-led-s")
 		b.ReportMetric(float64(lost.Load()), "lost-coming")
-		before, used := lost.Load(), cpuOf(c)
+		time.Sleep(measured / 6) // the audit trail is written
+		before, used, own := lost.Load(), cpuOf(c), ownCPU(b)
 		time.Sleep(measured)
 		b.ReportMetric((cpuOf(c)-used).Seconds()*float64(time.Minute/measured), "servers-cpu-s/min")
+		b.ReportMetric((ownCPU(b)-own).Seconds()*float64(time.Minute/measured), "members-cpu-s/min")
 		b.ReportMetric(float64(lost.Load()-before), "lost-after")
 		stop()
-		runs.Wait()
 		for _, m := range clients {
-			_ = m.Close() // its session may have to expire
+			runs.Go(func() { _ = m.Close() }) // its session may have to expire
 		}
+		runs.Wait()
 	}
 }
 
@@ -79,4 +100,10 @@ func cpuOf(c *harness.Cluster) (sum time.Duration) {
 		sum += n.CPU()
 	}
 	return sum
+}
+
+func ownCPU(b *testing.B) time.Duration {
+	var used syscall.Rusage
+	must(b, syscall.Getrusage(syscall.RUSAGE_SELF, &used))
+	return time.Duration(used.Utime.Nano() + used.Stime.Nano())
 }

@@ -5,6 +5,7 @@ package figures
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -141,7 +142,7 @@ func (d *deeds) note(scope, member string, begun bool) {
 
 // lead starts a member that stands for all jobs, until its Run is ended.
 func (d *deeds) lead(b *testing.B, c *harness.Cluster, id string, priority int32) (endRun context.CancelFunc) {
-	m := memberOf(b, c, id)
+	m := memberOf(b, c, client.Options{MemberID: id})
 	ctx, stop := context.WithCancel(context.Background())
 	result := make(chan error, 1)
 	go func() {
@@ -162,14 +163,14 @@ func (d *deeds) lead(b *testing.B, c *harness.Cluster, id string, priority int32
 	return stop
 }
 
-func memberOf(b *testing.B, c *harness.Cluster, id string) *client.Client {
+func memberOf(b *testing.B, c *harness.Cluster, o client.Options) *client.Client {
 	dir := b.TempDir()
-	pair, err := c.Authority.IssueMember(id)
+	pair, err := c.Authority.IssueMember(o.MemberID)
 	must(b, err)
 	files := transport.Files{CA: filepath.Join(dir, "ca.pem"), Cert: filepath.Join(dir, "cert.pem"), Key: filepath.Join(dir, "key.pem")}
 	must(b, disk.Replace(files.CA, 0o600, c.Authority.CertPEM()))
 	must(b, pair.Save(files.Cert, files.Key))
-	o := client.Options{MemberID: id, TLS: files, Cluster: c.Authority.Cluster(), UnsignedTokens: true}
+	o.TLS, o.Logger = files, slog.New(slog.DiscardHandler)
 	for _, n := range c.Nodes {
 		o.Endpoints = append(o.Endpoints, n.GRPC)
 	}

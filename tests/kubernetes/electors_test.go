@@ -125,6 +125,7 @@ func TestElectorsOfKubernetes(t *testing.T) {
 			})
 		}
 		t.Run("a paused leader comes back", func(t *testing.T) { t.Parallel(); c.pause(t) })
+		t.Run("a leader is cut off", func(t *testing.T) { t.Parallel(); c.cut(t) })
 		t.Run("a leader releases", func(t *testing.T) { t.Parallel(); c.release(t) })
 	})
 	t.Run("kubectl tells who leads", c.kubectl)
@@ -132,14 +133,15 @@ func TestElectorsOfKubernetes(t *testing.T) {
 }
 
 func (c *site) takeOver(t *testing.T, s settings) {
+	began := time.Now()
 	leader, before, others := next(t, 15*time.Second, c.stand(t, s, 3))
 	leader.Kill()
 	killed := time.Now()
 	_, after, _ := next(t, s.Lasts+2*time.Second, others)
 	took := time.Since(killed)
 	t.Logf("a lease of %v: the next leads after %v", s.Lasts, took.Round(10*time.Millisecond))
-	if earliest := s.Lasts - s.Every - s.Every/5; took < earliest {
-		t.Errorf("after %v, although the lease had to last %v", took, earliest)
+	if lasted := time.Since(began); lasted < s.Lasts { // how long before the kill it renewed is up to the machine
+		t.Errorf("the next leads %v after the first was started, whose lease had to last %v", lasted, s.Lasts)
 	}
 	if after <= before {
 		t.Errorf("fence %d follows %d", after, before)
@@ -169,6 +171,27 @@ func (c *site) pause(t *testing.T) {
 		t.Errorf("%s stopped when %s released", leader.name, paused.name)
 	default:
 	}
+}
+
+// With the settings that docs/kubernetes.md advises, a leader that is cut off stops before the next begins.
+func (c *site) cut(t *testing.T) {
+	s := settings{Lease: "cut", Lasts: 15 * time.Second, Renews: 6 * time.Second, Every: time.Second}
+	leader, before, others := next(t, 15*time.Second, c.stand(t, s, 2))
+	leader.Signal(syscall.SIGUSR1)
+	if _, after, _ := next(t, s.Lasts+2*time.Second, others); after <= before || len(leader.stops) == 0 {
+		t.Errorf("fence %d follows %d; the former leader has stopped: %t", after, before, len(leader.stops) > 0)
+	}
+}
+
+// What docs/kubernetes.md begins with works as it is printed, but for the port.
+func TestThePageWorksWhenPasted(t *testing.T) {
+	home := t.TempDir()
+	dev := harness.StartDevOf(t, home)
+	printed := func(language string) string {
+		return strings.ReplaceAll(harness.Printed(t, "../../docs/kubernetes.md", language), "https://127.0.0.1:7411", dev.Cluster.Nodes[0].URL)
+	}
+	harness.StartOfUser(t, home, "sh", "-c", `cd clone && exec "$0"`, harness.Compile(t, printed("go"))).Awaits("leads under fence")
+	harness.StartOfUser(t, home, "sh", "-c", "cd clone && "+printed("sh")).Awaits("first", "elector-")
 }
 
 func (c *site) release(t *testing.T) {

@@ -65,11 +65,23 @@ func (s *settings) config() *rest.Config {
 		Dial: func(ctx context.Context, network, _ string) (conn net.Conn, err error) {
 			for _, address := range s.Nodes {
 				if conn, err = (&net.Dialer{Timeout: time.Second}).DialContext(ctx, network, address); err == nil {
-					return conn, nil
+					return cuttable{conn}, nil
 				}
 			}
 			return nil, err
 		}}
+}
+
+// cutOff ends with SIGUSR1: from then on nothing that this process sends arrives.
+var cutOff, _ = signal.NotifyContext(context.Background(), syscall.SIGUSR1)
+
+type cuttable struct{ net.Conn }
+
+func (c cuttable) Write(p []byte) (int, error) {
+	if cutOff.Err() != nil {
+		return len(p), nil
+	}
+	return c.Conn.Write(p)
 }
 
 // run stands until SIGTERM, or until it has led, and tells when it leads, and when no more.

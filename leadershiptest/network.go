@@ -1,14 +1,16 @@
-package virtual
+package leadershiptest
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
+	"net/http"
 	"slices"
 	"sync"
 	"time"
+
+	"google.golang.org/grpc"
 )
 
 // Network joins the machines of one bubble. A machine is the host of an address.
@@ -18,6 +20,8 @@ type Network struct {
 	cut       map[string]cut // by machine
 	latency   time.Duration  // how long anything is under way
 	carrying  sync.WaitGroup
+	life      context.Context
+	stop      context.CancelFunc
 }
 
 type cut struct {
@@ -26,7 +30,9 @@ type cut struct {
 }
 
 func newNetwork(latency time.Duration) *Network {
-	return &Network{listeners: map[string]*listener{}, cut: map[string]cut{}, latency: latency}
+	n := &Network{listeners: map[string]*listener{}, cut: map[string]cut{}, latency: latency}
+	n.life, n.stop = context.WithCancel(context.Background())
+	return n
 }
 
 // Cut holds all that is under way to and from a machine until Heal, as lost packets do that
@@ -39,6 +45,9 @@ func (n *Network) Mute(machine string) { n.interrupt(machine, true) }
 func (n *Network) interrupt(machine string, hears bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if before, ok := n.cut[machine]; ok {
+		close(before.healed) // what waits for it looks again
+	}
 	n.cut[machine] = cut{make(chan struct{}), hears}
 }
 
@@ -52,14 +61,9 @@ func (n *Network) Heal(machine string) {
 	}
 }
 
-// end heals all, and waits until nothing is under way. Both ends of every connection are closed.
+// end ends every listener and connection, and waits until nothing is under way.
 func (n *Network) end() {
-	n.mu.Lock()
-	machines := slices.Collect(maps.Keys(n.cut))
-	n.mu.Unlock()
-	for _, machine := range machines {
-		n.Heal(machine)
-	}
+	n.stop()
 	n.carrying.Wait()
 }
 
@@ -85,18 +89,21 @@ func (n *Network) await(ctx context.Context, from, to string) error {
 		}
 		select {
 		case <-healed:
+		case <-n.life.Done():
+			return net.ErrClosed
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 }
 
-// Listen listens at an address of a machine.
+// Listen listens at an address of a machine, like alice:80, until the test ends at the latest.
 func (n *Network) Listen(address string) net.Listener {
 	l := &listener{address: address, conns: make(chan net.Conn), closed: make(chan struct{})}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.listeners[address] = l
+	context.AfterFunc(n.life, func() { _ = l.Close() })
 	return l
 }
 
@@ -112,7 +119,7 @@ func (n *Network) Dial(ctx context.Context, from, address string) (net.Conn, err
 	n.mu.Lock()
 	l := n.listeners[address]
 	n.mu.Unlock()
-	if l == nil {
+	if l == nil || n.life.Err() != nil {
 		return nil, fmt.Errorf("%s: connection refused", address)
 	}
 	near, out := net.Pipe()
@@ -129,12 +136,23 @@ func (n *Network) Dial(ctx context.Context, from, address string) (net.Conn, err
 	return &conn{near, endpoint(address)}, nil
 }
 
+// Transport sends HTTP requests from a machine.
+func (n *Network) Transport(from string) *http.Transport {
+	return &http.Transport{DialContext: func(ctx context.Context, _, address string) (net.Conn, error) { return n.Dial(ctx, from, address) }}
+}
+
+// DialOption has a gRPC client connect from a machine.
+func (n *Network) DialOption(from string) grpc.DialOption {
+	return grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) { return n.Dial(ctx, from, address) })
+}
+
 // carry takes what one end writes to the other, and at last its end.
 func (n *Network) carry(from, to string, out, in net.Conn) {
 	type packet struct {
 		data []byte
 		due  time.Time
 	}
+	defer context.AfterFunc(n.life, func() { _, _ = out.Close(), in.Close() })()
 	flying := make(chan packet, 1<<10)
 	go func() {
 		defer close(flying)

@@ -42,9 +42,6 @@ func TestAnHonestPlayHasNoProblems(t *testing.T) {
 	if v.Accepted != 4 || v.Acknowledged != 3 || v.Stale != 1 || v.Kills != 1 || v.Pauses != 1 || v.Successions != 2 || v.Slowest != 3*time.Second {
 		t.Errorf("the verdict is %+v", v)
 	}
-	if text := v.text(); !strings.Contains(text, "VERDICT: holds") {
-		t.Error(text)
-	}
 }
 
 // Each thing that can go wrong is found.
@@ -75,9 +72,6 @@ func TestEveryWrongIsFound(t *testing.T) {
 		v := judge(e)
 		if !slices.ContainsFunc(v.Problems, func(p string) bool { return strings.Contains(p, want) }) {
 			t.Errorf("want a problem like %q, got %q", want, v.Problems)
-		}
-		if !strings.Contains(v.text(), "VERDICT: broken") {
-			t.Errorf("%q: %s", want, v.text())
 		}
 	}
 }

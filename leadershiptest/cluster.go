@@ -1,18 +1,19 @@
-// Package virtual runs a whole cluster in one process and in virtual time: the real loop,
-// API, gRPC, TLS and SDK, within a bubble of testing/synctest, over a network and logs in
-// memory. Minutes pass in a fraction of a second.
+// Package leadershiptest runs a whole cluster inside a test, in the virtual time of testing/synctest: the real
+// nodes, API, gRPC, TLS and SDK, over a network and disks in memory. Minutes pass in a fraction of a second.
+// docs/testing.md has tests to begin with.
 //
-// A bubble ends only when everything in it does, and its time stands still while anything
-// in it is busy: a wait without an end is a hang. Every wait here has its limit.
-package virtual
+// A bubble ends only when everything in it does, and its time stands still while anything in it is busy or
+// waits for a real socket or file. What this package starts ends with the test.
+package leadershiptest
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
 	"log/slog"
-	"net"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -29,7 +30,6 @@ import (
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
-	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
 )
@@ -39,17 +39,20 @@ const (
 	sessionsPerMember = 4
 )
 
-// Cluster is some nodes, each on a machine of its name: node-1, node-2 ...
+// Cluster is three nodes, each on a machine of its name: node-1, node-2 and node-3. Its methods are for the
+// goroutine of the test, which they end if they cannot do what they say.
 type Cluster struct {
 	*Network
-	Nodes     []*Node
+	nodes     []*node
 	t         testing.TB
 	authority *transport.Authority
 	logger    *slog.Logger
+	clocks    sync.Map       // of members: *clock, by machine
+	operator  *client.Client // on a machine that nothing happens to
 }
 
-// Node is all of leaderd but its disk, its sockets and its gossip.
-type Node struct {
+// node is all of leaderd but its disk, its sockets and its gossip.
+type node struct {
 	Name string
 	id   core.NodeID
 	disk disk
@@ -60,38 +63,46 @@ type Node struct {
 }
 
 // Host is the node's present process.
-func (n *Node) Host() *host.Host {
+func (n *node) Host() *host.Host {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.host
 }
 
-// Start starts nodes that end with the test. It is to be called within a bubble. With -v
-// the test shows what they log.
-func Start(t testing.TB, nodes int, latency time.Duration) *Cluster {
-	c := &Cluster{t: t, Network: newNetwork(latency), logger: slog.New(slog.DiscardHandler)}
+// Options settle a Cluster.
+type Options struct {
+	// Latency is how long anything takes from one machine to another; 0: 1 ms.
+	Latency time.Duration
+	// Logger is told what nodes log, and members that have none of their own; nil: nobody is.
+	Logger *slog.Logger
+}
+
+// Start starts three nodes, and returns when they serve. It is to be called within synctest.Test.
+func Start(t testing.TB, o Options) *Cluster {
+	t.Helper()
+	c := &Cluster{t: t, Network: newNetwork(cmp.Or(o.Latency, time.Millisecond)), logger: cmp.Or(o.Logger, slog.New(slog.DiscardHandler))}
 	t.Cleanup(c.end)
-	if testing.Verbose() {
-		c.logger = slog.New(slog.NewTextHandler(t.Output(), nil))
-	}
 	c.authority = must(transport.NewAuthority(clusterID))
-	voters := make([]core.NodeID, nodes)
-	for i := range voters {
-		voters[i] = core.NodeID(i + 1)
+	for id := core.NodeID(1); id <= 3; id++ {
+		c.nodes = append(c.nodes, &node{Name: fmt.Sprintf("node-%d", id), id: id, disk: disk{syncs: time.Millisecond}})
 	}
-	for _, id := range voters {
-		c.Nodes = append(c.Nodes, &Node{Name: fmt.Sprintf("node-%d", id), id: id, disk: disk{syncs: time.Millisecond}})
-	}
-	for _, n := range c.Nodes {
+	for _, n := range c.nodes {
 		c.start(n)
 		t.Cleanup(func() { n.stop() })
 	}
+	c.operator = c.connect("", pair(c.authority.IssueClient(transport.RoleAdmin)), client.Options{Clock: &clock{}})
+	c.await("a registrar", func() bool { return c.Registrar() != "" })
 	return c
 }
 
 // Restart is a loss of power on the machines of some nodes at once, and their start: what was
 // not synced is gone.
-func (c *Cluster) Restart(nodes ...*Node) {
+func (c *Cluster) Restart(names ...string) {
+	c.t.Helper()
+	nodes := slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return !slices.Contains(names, n.Name) })
+	if len(nodes) != len(names) {
+		c.t.Fatalf("leadershiptest: Restart%q: the nodes are node-1, node-2 and node-3", names)
+	}
 	for _, n := range nodes {
 		n.disk.powerFails()
 	}
@@ -103,19 +114,19 @@ func (c *Cluster) Restart(nodes ...*Node) {
 	}
 }
 
-func (n *Node) address() string { return n.Name + ":7412" }
+func (n *node) address() string { return n.Name + ":7412" }
 
 // start runs a process of the node with what its disk holds.
-func (c *Cluster) start(n *Node) {
+func (c *Cluster) start(n *node) {
 	var voters []core.NodeID
-	for _, v := range c.Nodes {
+	for _, v := range c.nodes {
 		voters = append(voters, v.id)
 	}
 	logger := c.logger.With("node", n.Name)
 	life, boot := n.disk.start()
-	h := must(host.New(host.Options{Log: life, Boot: boot, Send: c.send, Clock: &Clock{}, Logger: logger,
+	h := must(host.New(host.Options{Log: life, Boot: boot, Send: c.send, Clock: &clock{}, Logger: logger,
 		Core: log.Config{ID: n.id, Voters: voters, ClusterID: clusterID}}))
-	limiter := must(access.NewLimiter(access.Limits{RequestsPerSecond: 200, Burst: 400, StreamsPerCaller: 16, SessionsPerMember: sessionsPerMember}))
+	limiter := must(access.NewLimiter(access.Limits{RequestsPerSecond: 200, Burst: 400, StreamsPerCaller: 128, SessionsPerMember: sessionsPerMember}))
 	members := access.Entry{Match: "spiffe://" + clusterID + "/member/*", Grants: []access.Grant{{ID: access.EveryScope}}, MaxPriority: core.MaxPriority}
 	gate := access.Gate{Limiter: limiter, Authenticator: must(access.New(access.Options{Cluster: clusterID, Entries: []access.Entry{members}}))}
 	service := must(api.New(api.Options{Source: h, Attach: func(deliver func(core.ReplicaMessage)) (api.Attachment, error) { return h.Attach(deliver) },
@@ -123,7 +134,7 @@ func (c *Cluster) start(n *Node) {
 		Window: core.DefaultMaxElectionWindow, WriteTimeout: 5 * time.Second, Logger: logger, Protocol: transport.Protocol}))
 	server := must(rpc.New(rpc.Options{Source: h, Service: service, Gate: gate, Logger: logger,
 		Metrics:    telemetry.NewMetrics(telemetry.Options{Logger: logger, View: h.View}),
-		MaxStreams: 100, WriteTimeout: 5 * time.Second, Heartbeat: 5 * time.Second}))
+		MaxStreams: 1000, WriteTimeout: 5 * time.Second, Heartbeat: 5 * time.Second}))
 	front := grpc.NewServer(append(server.ServerOptions(), grpc.Creds(credentials.NewTLS(&tls.Config{
 		Certificates: []tls.Certificate{pair(c.authority.IssueNode(n.Name, n.Name))}, ClientAuth: tls.VerifyClientCertIfGiven,
 		ClientCAs: c.roots(), MinVersion: tls.VersionTLS13})))...)
@@ -131,6 +142,7 @@ func (c *Cluster) start(n *Node) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { _ = h.Run(ctx) })
+	running.Go(func() { server.WatchHealth(ctx) })
 	running.Go(func() { _ = front.Serve(c.Listen(n.address())) })
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -145,7 +157,7 @@ func (c *Cluster) start(n *Node) {
 func (c *Cluster) send(messages []log.Message) {
 	time.AfterFunc(c.latency, func() {
 		for _, m := range messages {
-			if from, to := c.Nodes[m.From-1], c.Nodes[m.To-1]; c.between(from.Name, to.Name) == nil {
+			if from, to := c.nodes[m.From-1], c.nodes[m.To-1]; c.between(from.Name, to.Name) == nil {
 				to.Host().Deliver(m)
 			}
 		}
@@ -154,7 +166,7 @@ func (c *Cluster) send(messages []log.Message) {
 
 // Registrar is the name of the node that leads the log that others reach; empty: there is none.
 func (c *Cluster) Registrar() (name string) {
-	for _, n := range c.Nodes {
+	for _, n := range c.nodes {
 		n.Host().View(func(_ *registry.Registry, s replica.Status) {
 			if s.TermOpen && c.between(n.Name, n.Name) == nil {
 				name = n.Name
@@ -162,32 +174,6 @@ func (c *Cluster) Registrar() (name string) {
 		})
 	}
 	return name
-}
-
-// Declare declares scopes.
-func (c *Cluster) Declare(scopes ...string) {
-	d := &logpb.DeclareScopes{}
-	for _, s := range scopes {
-		d.Scopes = append(d.Scopes, &logpb.ScopeSpec{Id: s})
-	}
-	must(c.Nodes[0].Host().Do(context.Background(), &logpb.Command{RequestId: "declare/" + scopes[0], Kind: &logpb.Command_DeclareScopes{DeclareScopes: d}}))
-}
-
-// Member returns a client of the SDK on a machine of its own, both of that name. It is
-// closed with the test. A ttl of 0 is the default.
-func (c *Cluster) Member(id string, clock *Clock, ttl time.Duration) *client.Client {
-	proof := credentials.NewTLS(&tls.Config{RootCAs: c.roots(), Certificates: []tls.Certificate{pair(c.authority.IssueMember(id))}, MinVersion: tls.VersionTLS13})
-	o := client.Options{Cluster: clusterID, MemberID: id, Clock: clock, TTL: ttl, Labels: map[string]string{}, UnsignedTokens: true, Logger: c.logger.With("member", id)}
-	o.Dial = func(endpoint string) (client.Conn, error) {
-		return grpc.NewClient("passthrough:///"+endpoint, grpc.WithTransportCredentials(proof),
-			grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) { return c.Dial(ctx, id, address) }))
-	}
-	for _, n := range c.Nodes {
-		o.Endpoints = append(o.Endpoints, n.address())
-	}
-	m := must(client.New(o))
-	c.t.Cleanup(func() { _ = m.Close() })
-	return m
 }
 
 func (c *Cluster) roots() *x509.CertPool {

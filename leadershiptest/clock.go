@@ -1,4 +1,4 @@
-package virtual
+package leadershiptest
 
 import (
 	"sync/atomic"
@@ -10,15 +10,15 @@ import (
 // epoch lies before the time at which a bubble begins.
 var epoch = time.Date(1999, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// Clock measures the leases of one process. It follows the time of the bubble, unless the
+// clock measures the leases of one process. It follows the time of the bubble, unless the
 // process stands still or its machine sleeps.
-type Clock struct {
+type clock struct {
 	ahead   atomic.Int64 // nanoseconds
 	stopped atomic.Int64 // a reading that stays; 0: it goes
 }
 
-// Now implements clock.Source.
-func (c *Clock) Now() core.Time {
+// Now implements the SDK's and the host's source of time.
+func (c *clock) Now() core.Time {
 	if at := c.stopped.Load(); at != 0 {
 		return core.Time(at)
 	}
@@ -26,10 +26,10 @@ func (c *Clock) Now() core.Time {
 }
 
 // Sleep is a machine that was suspended: the clock of leases has gone on, timers have not.
-func (c *Clock) Sleep(d time.Duration) { c.ahead.Add(int64(d)) }
+func (c *clock) Sleep(d time.Duration) { c.ahead.Add(int64(d)) }
 
 // Stop makes the process stand still as far as its leases can tell, until Go.
-func (c *Clock) Stop() { c.stopped.Store(int64(c.Now())) }
+func (c *clock) Stop() { c.stopped.Store(int64(c.Now())) }
 
 // Go undoes Stop: all the time that has passed is there at once.
-func (c *Clock) Go() { c.stopped.Store(0) }
+func (c *clock) Go() { c.stopped.Store(0) }

@@ -1,4 +1,4 @@
-package virtual
+package leadershiptest
 
 import (
 	"context"
@@ -18,7 +18,7 @@ import (
 // it is asked, and soon by itself, although nothing is due for seconds.
 func TestANodeThatWakesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		clock, lost, held := &Clock{}, make(chan time.Time, 1), make(chan bool, 1)
+		clock, lost, held := &clock{}, make(chan time.Time, 1), make(chan bool, 1)
 		var h *host.Host
 		h = must(host.New(host.Options{Log: &life{disk: &disk{}}, Clock: clock,
 			Core: log.Config{ID: 1, Voters: []core.NodeID{1}, ClusterID: clusterID, HeartbeatInterval: 2 * time.Second,

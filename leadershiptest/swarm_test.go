@@ -1,7 +1,8 @@
-package virtual
+package leadershiptest
 
 import (
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"os"
 	"strconv"
@@ -10,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/core"
 )
 
@@ -40,19 +42,21 @@ func TestSwarm(t *testing.T) {
 }
 
 func swarm(t *testing.T, r *rand.Rand) {
-	c := Start(t, 3, time.Duration(1+r.Int64N(20))*time.Millisecond)
-	c.Declare(scope)
+	o := Options{Latency: time.Duration(1+r.Int64N(20)) * time.Millisecond}
+	if testing.Verbose() {
+		o.Logger = slog.New(slog.NewTextHandler(t.Output(), nil))
+	}
+	c := Start(t, o)
 	w := &watch{t: t}
 	defer w.over()
 	machines := []string{"node-1", "node-2", "node-3"}
-	clocks := map[string]*Clock{"alice": {}, "bob": {}, "carol": {}}
 	ttls := map[string]time.Duration{}
-	for _, id := range core.SortedKeys(clocks) {
+	for _, id := range []string{"alice", "bob", "carol"} {
 		machines = append(machines, id)
 		// To 3 minutes. A member whose answers take longer than its lease could not lead.
 		ttls[id] = max(core.MinTTL<<r.IntN(12), 20*c.latency)
 		w.ttl = max(w.ttl, ttls[id])
-		w.stand(c.Member(id, clocks[id], ttls[id]))
+		w.stand(c.Member(client.Options{MemberID: id, TTL: ttls[id]}))
 	}
 	for range 15 {
 		before, who := w.leader(0), c.Registrar()
@@ -63,18 +67,18 @@ func swarm(t *testing.T, r *rand.Rand) {
 		switch began := time.Now(); {
 		case r.IntN(5) == 0:
 			c.logger.Info("power fails everywhere", "leader", before.who)
-			c.Restart(c.Nodes...)
+			c.Restart(machines[:3]...)
 			without = time.Since(began)
 		case r.IntN(4) == 0:
-			n := c.Nodes[r.IntN(len(c.Nodes))]
+			n := c.nodes[r.IntN(len(c.nodes))]
 			c.logger.Info("power fails", "node", n.Name, "leader", before.who)
 			who = n.Name
-			c.Restart(n)
+			c.Restart(n.Name)
 			without = time.Since(began)
-		case clocks[who] != nil && r.IntN(3) == 0:
+		case ttls[who] != 0 && r.IntN(3) == 0:
 			d := time.Duration(r.Int64N(int64(2 * ttls[who])))
 			c.logger.Info("sleeps", "machine", who, "for", d, "leader", before.who)
-			clocks[who].Sleep(d)
+			c.Suspend(who, d)
 		default:
 			interrupt := c.Cut
 			if r.IntN(3) == 0 {

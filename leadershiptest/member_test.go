@@ -1,4 +1,4 @@
-package virtual
+package leadershiptest
 
 import (
 	"testing"
@@ -10,24 +10,22 @@ import (
 )
 
 // rivals are two members that stand for the scope, and the one that leads it.
-func rivals(t *testing.T) (c *Cluster, w *watch, leading *client.Client, clock *Clock) {
-	c, w = Start(t, 3, time.Millisecond), &watch{t: t}
-	c.Declare(scope)
-	clock = &Clock{}
-	leading = c.Member("alice", clock, 0)
+func rivals(t *testing.T) (c *Cluster, w *watch, leading *client.Client) {
+	c, w = Start(t, Options{}), &watch{t: t}
+	leading = c.Member(client.Options{MemberID: "alice"})
 	w.stand(leading)
 	if now := w.leader(0); now.who != "alice" {
 		t.Fatalf("%q leads", now.who)
 	}
-	w.stand(c.Member("bob", &Clock{}, 0))
-	return c, w, leading, clock
+	w.stand(c.Member(client.Options{MemberID: "bob"}))
+	return c, w, leading
 }
 
 // A member that nobody hears any more is replaced when its lease is over, and has stopped by
 // then: watch looks.
 func TestFailover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, w, _, _ := rivals(t)
+		c, w, _ := rivals(t)
 		defer w.over()
 		time.Sleep(2 * time.Minute)
 		if now := w.leader(0); now.who != "alice" || now.fence != 1 {
@@ -47,22 +45,20 @@ func TestFailover(t *testing.T) {
 // A process that stood still for longer than its lease knows so at its first step.
 func TestPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, w, alice, clock := rivals(t) // w.over would count a process that stands still as one that acts
+		c, w, alice := rivals(t) // w.over would count a process that stands still as one that acts
 		led := w.leader(0).ctx
-		clock.Stop()
-		c.Cut("alice")
+		c.Pause("alice")
 		time.Sleep(8 * time.Second)
 		if err := led.Err(); err != nil {
 			t.Fatalf("it did not stand still: %v", err)
 		}
-		clock.Go()
+		c.Resume("alice")
 		if led.Err() == nil || client.Leading(led) == nil {
 			t.Error("its context has not ended")
 		}
 		if token, holds := alice.Holds(scope); holds {
 			t.Errorf("it holds %+v", token)
 		}
-		c.Heal("alice")
 		if now := w.leader(0); now.who != "bob" {
 			t.Errorf("%q leads", now.who)
 		}
@@ -72,10 +68,10 @@ func TestPause(t *testing.T) {
 // Timers do not fire while a machine is suspended, nor at once when it wakes up.
 func TestSuspension(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, w, alice, clock := rivals(t)
+		c, w, alice := rivals(t)
 		defer w.over()
 		led := w.leader(0).ctx
-		clock.Sleep(time.Minute)
+		c.Suspend("alice", time.Minute)
 		if _, holds := alice.Holds(scope); holds || led.Err() == nil {
 			t.Error("it believes to lead")
 		}
@@ -94,12 +90,11 @@ func TestSuspension(t *testing.T) {
 // often waits until one has ended.
 func TestRunWaitsForRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, w := Start(t, 3, time.Millisecond), &watch{t: t}
+		c, w := Start(t, Options{}), &watch{t: t}
 		defer w.over()
-		c.Declare(scope)
 		var lives []*client.Client
 		for range sessionsPerMember + 1 {
-			life := c.Member("alice", &Clock{}, 0)
+			life := c.Member(client.Options{MemberID: "alice"})
 			lives = append(lives, life)
 			w.stand(life)
 			time.Sleep(2 * time.Second)

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log"
 	"os"
 	"path/filepath"
 	"strings"
@@ -33,7 +34,6 @@ type play struct {
 	every     time.Duration
 	length    time.Duration
 	rate      time.Duration // between two deeds
-	screen    screen
 
 	address  string // of the resource
 	resource *spawn.Process
@@ -42,8 +42,7 @@ type play struct {
 	back     time.Time // when the resource is started again; zero: it runs
 	done     int       // deeds so far
 	ledger   tail[assignment]
-	refusals tail[refusal]
-	scores   scores
+	latest   map[string]assignment // by shard
 }
 
 const (
@@ -54,12 +53,7 @@ const (
 	settleTime = 20 * time.Second
 )
 
-// guilty is a play with problems.
-type guilty struct{ v *verdict }
-
-func (g *guilty) Error() string { return strings.Join(g.v.Problems, "\n") }
-
-// runPlay plays on a cluster that runs, without a screen.
+// runPlay plays on a cluster that runs.
 func runPlay(ctx context.Context, args []string) error {
 	flags := newFlags("play")
 	path := flags.String("cluster", ".dev/cluster.json", "of the cluster, as leaderd dev writes it")
@@ -79,25 +73,23 @@ func runPlay(ctx context.Context, args []string) error {
 	if p.authority, err = transport.LoadAuthority(m.CA, *ca); err != nil {
 		return err
 	}
-	p.screen = &lines{out: os.Stdout}
 	return p.run(ctx)
 }
 
 func newPlay(m *client.Cluster, dir string, length time.Duration, members, shards int) *play {
 	p := &play{
 		dir: dir, cluster: m, namespace: "demo.assign", members: max(members, 4), length: length, every: 150 * time.Millisecond, rate: 2 * time.Second,
-		ledger: tail[assignment]{path: filepath.Join(dir, acceptedFile)}, refusals: tail[refusal]{path: filepath.Join(dir, refusedFile)},
+		ledger: tail[assignment]{path: filepath.Join(dir, acceptedFile)}, latest: map[string]assignment{},
 	}
 	for i := range shards {
 		p.shards = append(p.shards, fmt.Sprintf("shard/%s/%02d", p.namespace, i))
 	}
-	p.scores = newScores(p.shards)
 	return p
 }
 
 func (p *play) tls(name string) string { return filepath.Join(p.dir, "tls", name) }
 
-// run plays and judges. The error is a *guilty when something does not hold.
+// run plays and judges.
 func (p *play) run(ctx context.Context) (err error) {
 	defer p.clear()
 	if err := p.prepare(ctx); err != nil {
@@ -121,7 +113,7 @@ func (p *play) prepare(ctx context.Context) (err error) {
 	if p.deeds, err = openJournal(filepath.Join(p.dir, deedsFile)); err != nil {
 		return err
 	}
-	p.screen.say("declaring %d shards, starting the guarded resource and %d members", len(p.shards), p.members)
+	log.Printf("declaring %d shards, starting the guarded resource and %d members", len(p.shards), p.members)
 	if err := p.declare(ctx); err != nil {
 		return fmt.Errorf("declaring the shards: %w", err)
 	}
@@ -190,12 +182,12 @@ func (p *play) settle(ctx context.Context) error {
 		if err := p.look(); err != nil {
 			return err
 		}
-		if p.scores.settled() {
-			p.screen.say("every shard is led, and its assignments are accepted")
+		if len(p.latest) == len(p.shards) {
+			log.Printf("every shard is led, and its assignments are accepted")
 			return nil
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("only %d of %d shards have an assignment after %v; see the logs in %s", p.scores.active(), len(p.shards), settleTime, p.dir)
+			return fmt.Errorf("only %d of %d shards have an assignment after %v; see the logs in %s", len(p.latest), len(p.shards), settleTime, p.dir)
 		}
 		if err := sleep(ctx, tick); err != nil {
 			return err
@@ -214,19 +206,23 @@ func sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// look reads what has happened, and shows it.
+// look reads what has happened.
 func (p *play) look() error {
 	accepted, err := p.ledger.more()
-	if err != nil {
-		return err
+	for _, a := range accepted {
+		p.latest[a.Scope] = a
 	}
-	refused, err := p.refusals.more()
-	if err != nil {
-		return err
+	return err
+}
+
+// leads is of how many shards a member made the latest assignment, a moment ago.
+func (p *play) leads(member string) (n int) {
+	for _, a := range p.latest {
+		if a.Leader == member && time.Duration(clock.Boottime()-a.At) < time.Second {
+			n++
+		}
 	}
-	p.scores.count(accepted, refused)
-	p.screen.show(p)
-	return nil
+	return n
 }
 
 // act kills, pauses, and brings back, until the time is over.
@@ -274,13 +270,13 @@ func (p *play) pause(now time.Time, a *actor) error {
 	if a == nil {
 		return nil
 	}
-	leads := p.scores.leads(a.id)
+	leads := p.leads(a.id)
 	if err := p.note("pause", a.id); err != nil {
 		return err
 	}
 	a.process.Signal(syscall.SIGSTOP)
 	a.state, a.backAt = paused, now.Add(pauseFor)
-	p.screen.say("SIGSTOP %s, which led %d shards, for %v: its lease is shorter", a.describe(), leads, pauseFor)
+	log.Printf("SIGSTOP %s, which led %d shards, for %v: its lease is shorter", a.describe(), leads, pauseFor)
 	return nil
 }
 
@@ -288,13 +284,13 @@ func (p *play) kill(now time.Time, a *actor) error {
 	if a == nil {
 		return nil
 	}
-	leads := p.scores.leads(a.id)
+	leads := p.leads(a.id)
 	if err := p.note("kill", a.id); err != nil {
 		return err
 	}
 	a.process.Kill()
 	a.state, a.backAt = killed, now.Add(deadFor)
-	p.screen.say("SIGKILL %s, which led %d shards", a.describe(), leads)
+	log.Printf("SIGKILL %s, which led %d shards", a.describe(), leads)
 	return nil
 }
 
@@ -304,7 +300,7 @@ func (p *play) killResource(now time.Time) error {
 	}
 	p.resource.Kill()
 	p.back = now.Add(time.Second / 2)
-	p.screen.say("SIGKILL the resource: its marks and its log are on its disk")
+	log.Printf("SIGKILL the resource: its marks and its log are on its disk")
 	return nil
 }
 
@@ -323,7 +319,7 @@ func (p *play) note(what, whom string) error {
 func (p *play) victim(wanted func(*actor) bool) *actor {
 	var most *actor
 	for _, a := range p.actors {
-		if leads := p.scores.leads(a.id); a.state == running && wanted(a) && leads > 0 && (most == nil || leads > p.scores.leads(most.id)) {
+		if leads := p.leads(a.id); a.state == running && wanted(a) && leads > 0 && (most == nil || leads > p.leads(most.id)) {
 			most = a
 		}
 	}
@@ -336,7 +332,7 @@ func (p *play) bringBack(now time.Time) error {
 		if err := p.startResource(); err != nil {
 			return err
 		}
-		p.screen.say("the resource is back")
+		log.Printf("the resource is back")
 	}
 	for _, a := range p.actors {
 		if a.state == running || now.Before(a.backAt) {
@@ -355,13 +351,13 @@ func (p *play) bringBack(now time.Time) error {
 		if a.state == paused {
 			a.process.Signal(syscall.SIGCONT)
 			a.state = running
-			p.screen.say("SIGCONT %s: it wakes up under fences that others have overtaken", a.describe())
+			log.Printf("SIGCONT %s: it wakes up under fences that others have overtaken", a.describe())
 			continue
 		}
 		if err := a.start(); err != nil {
 			return err
 		}
-		p.screen.say("%s is started again", a.describe())
+		log.Printf("%s is started again", a.describe())
 	}
 	return nil
 }
@@ -397,12 +393,8 @@ func (p *play) end() error {
 	if err := os.WriteFile(filepath.Join(p.dir, reportFile), append(data, '\n'), 0o600); err != nil {
 		return err
 	}
-	if err := p.look(); err != nil {
-		return err
-	}
-	p.screen.close(v)
 	if len(v.Problems) > 0 {
-		return &guilty{v}
+		return errors.New(strings.Join(v.Problems, "\n"))
 	}
 	return nil
 }

@@ -1,0 +1,126 @@
+package route
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptrace"
+	"sync/atomic"
+)
+
+// maxKeptBody is the longest body, in bytes, that is copied so that it can be sent again.
+const maxKeptBody = 1 << 20
+
+// Handler lets through the requests of a Transport that are meant for what this process serves: see Do.
+// Others are answered with 421 Misdirected Request.
+func (g *Gate) Handler(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		scope, fence := destination(r.Header.Values)
+		refused := g.Do(r.Context(), scope, fence, func(ctx context.Context) error {
+			next.ServeHTTP(w, r.WithContext(ctx))
+			return nil
+		})
+		if refused != nil {
+			w.Header().Set(FenceHeader, decimal(fence))
+			http.Error(w, refused.Error(), http.StatusMisdirectedRequest)
+		}
+	})
+}
+
+// Transport sends every request to the leader of a scope, whatever host its URL names, by base; nil:
+// http.DefaultTransport. A request waits for a leader until its context ends, or for ten seconds if that has no
+// deadline. It is sent again if it was misrouted or got no connection, unless its body has no GetBody and is of
+// unknown length or above 1 MiB. One that a leader may have taken is not: see ErrReplaced.
+func (t *Table) Transport(scope string, base http.RoundTripper) http.RoundTripper {
+	if base == nil {
+		base = http.DefaultTransport
+	}
+	return &transport{t, scope, base}
+}
+
+type transport struct {
+	table *Table
+	scope string
+	base  http.RoundTripper
+}
+
+func (t *transport) RoundTrip(r *http.Request) (answer *http.Response, err error) {
+	r = r.WithContext(r.Context()) // a copy
+	if err := keepBody(r); err != nil {
+		return nil, err
+	}
+	repeatable, sent := r.Body == nil || r.Body == http.NoBody || r.GetBody != nil, false
+	err = t.table.call(r.Context(), t.scope, func(to *row) (again bool, err error) {
+		if err := to.reachable(); err != nil {
+			return false, err
+		}
+		if sent && r.GetBody != nil {
+			if r.Body, err = r.GetBody(); err != nil {
+				return false, err
+			}
+		}
+		sent = true
+		answer, again, err = t.send(r, to) //nolint:bodyclose // the caller does
+		return again && repeatable, err
+	})
+	if !sent && r.Body != nil {
+		r.Body.Close() // as a RoundTripper must
+	}
+	return answer, err
+}
+
+// keepBody makes a short body repeatable, such as that of a request that is forwarded.
+func keepBody(r *http.Request) error {
+	if r.Body == nil || r.GetBody != nil || r.ContentLength <= 0 || r.ContentLength > maxKeptBody {
+		return nil
+	}
+	defer r.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(r.Body, maxKeptBody+1))
+	r.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(body)), nil }
+	r.Body, _ = r.GetBody()
+	return err
+}
+
+// send makes one attempt. again means that no handler has seen it.
+func (t *transport) send(r *http.Request, to *row) (_ *http.Response, again bool, err error) {
+	ctx, release := to.bound(r.Context())
+	var connecting atomic.Bool
+	r = r.Clone(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GetConn: func(string) { connecting.Store(true) },
+		GotConn: func(httptrace.GotConnInfo) { connecting.Store(false) },
+	}))
+	r.URL.Host = to.Address
+	r.Header.Set(ScopeHeader, to.Scope)
+	r.Header.Set(FenceHeader, decimal(to.FenceToken))
+	answer, err := t.base.RoundTrip(r)
+	switch {
+	case err != nil:
+		if again = connecting.Load(); !again && replaced(ctx) {
+			err = fmt.Errorf("route: %s: %w", to.Scope, ErrReplaced)
+		}
+	case answer.StatusCode == http.StatusMisdirectedRequest && answer.Header.Get(FenceHeader) == decimal(to.FenceToken):
+		answer.Body.Close()
+		again, err = true, &MisroutedError{to.Scope, to.FenceToken}
+	case answer.StatusCode == http.StatusSwitchingProtocols: // the connection is the caller's now
+		release()
+		return answer, false, nil
+	default:
+		answer.Body = &answerBody{answer.Body, release}
+		return answer, false, nil
+	}
+	release()
+	return nil, again, err
+}
+
+// answerBody ends an attempt when it is closed.
+type answerBody struct {
+	io.ReadCloser
+	release func()
+}
+
+func (b *answerBody) Close() error {
+	defer b.release()
+	return b.ReadCloser.Close()
+}

@@ -1,0 +1,61 @@
+package shards
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httputil"
+
+	"github.com/omnirelay/leadership/adapters/route"
+)
+
+// Transport sends each request to the owner of its key, by base: see route.Table.Transport.
+func (s *Set) Transport(key func(*http.Request) string, base http.RoundTripper) http.RoundTripper {
+	return roundTripper(func(r *http.Request) (*http.Response, error) {
+		return s.table.Transport(s.Scope(s.Of(key(r))), base).RoundTrip(r)
+	})
+}
+
+type roundTripper func(*http.Request) (*http.Response, error)
+
+func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+// Handler has next serve each request in the process that owns its key: see Do. Callers may ask any process.
+// What it does not own it forwards, once, by base (nil: http.DefaultTransport), over TLS if it came so. It
+// answers 502 if that fails.
+func (s *Set) Handler(key func(*http.Request) string, base http.RoundTripper, next http.Handler) http.Handler {
+	routed := s.gate.Handler(next)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch scope := s.Scope(s.Of(key(r))); r.Header.Get(route.ScopeHeader) {
+		case scope:
+			routed.ServeHTTP(w, r)
+		case "":
+			refused := s.gate.Do(r.Context(), scope, 0, func(ctx context.Context) error {
+				next.ServeHTTP(w, r.WithContext(ctx))
+				return nil
+			})
+			if refused != nil {
+				forward(w, r, s.table.Transport(scope, base))
+			}
+		default:
+			http.Error(w, fmt.Sprintf("%s: the key belongs to %s, one of %d shards", route.ScopeHeader, scope, s.count), http.StatusBadRequest)
+		}
+	})
+}
+
+func forward(w http.ResponseWriter, r *http.Request, to http.RoundTripper) {
+	proxy := httputil.ReverseProxy{
+		Transport: to,
+		Rewrite: func(p *httputil.ProxyRequest) {
+			if p.Out.URL.Scheme = "http"; r.TLS != nil {
+				p.Out.URL.Scheme = "https"
+			}
+			p.Out.Header["X-Forwarded-For"] = r.Header["X-Forwarded-For"]
+			p.SetXForwarded()
+		},
+		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
+			http.Error(w, err.Error(), http.StatusBadGateway)
+		},
+	}
+	proxy.ServeHTTP(w, r)
+}
