@@ -46,6 +46,10 @@ proto-baseline: ## Take today's schemas as the baseline no later change may brea
 test: ## All that needs Go and nothing else, real clusters included: five minutes on two cores
 	go test -short -count=1 -parallel 6 -timeout 15m ./...
 
+.PHONY: test-short
+test-short: ## The core and the simulator, while you work: a minute
+	go test -short ./core/... ./sim
+
 .PHONY: test-race
 test-race: ## The race detector on core and adapters; needs a C compiler
 	go test -race -short -timeout 10m ./core/... ./adapters/...

@@ -54,7 +54,7 @@ func (e Entry) Check(cluster string) error {
 	case e.Match == "":
 		return fmt.Errorf("match: is missing; write %s%s/member/NAME, or subject:CN=NAME", spiffeScheme, cluster)
 	case !isURI && !subject.MatchString(e.Match):
-		return fmt.Errorf("match: %q matches nothing in this cluster; write %s%s/member/NAME or .../client/ROLE, either with * at the end, or subject:CN=NAME", clip(e.Match), spiffeScheme, cluster)
+		return fmt.Errorf("match: %q matches nothing in this cluster; write %s%s/member/NAME or .../client/ROLE, either with * at the end, or subject:CN=NAME, or correct clusterId", clip(e.Match), spiffeScheme, cluster)
 	case ownName && e.Member != "":
 		return errors.New("member: is written, but the certificate names the member; leave it out")
 	case len(e.Roles) == 0 && len(e.Grants) == 0:

@@ -50,6 +50,7 @@ type asker struct {
 
 	clusterPath string
 	node        string // the address of the only one to ask; empty: all
+	url         string // names that one by its http listener
 	timeout     time.Duration
 
 	cluster   *client.Cluster // an empty one: there is no cluster file
@@ -63,6 +64,7 @@ type asker struct {
 func (a *asker) asks(cmd *cobra.Command, roles []string, timeout time.Duration, wait string, run func(ctx context.Context, args []string) error) *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&a.node, "grpc-url", "", "ask only the node whose grpc listener is at this address, like 127.0.0.1:7412")
+	f.StringVar(&a.url, "url", "", "ask only the node of the cluster file that has this URL, like https://127.0.0.1:7411")
 	f.StringVar(&a.clusterPath, "cluster", "", clusterUsage)
 	f.DurationVar(&a.timeout, "timeout", timeout, wait)
 	a.format.Of = []string{"table", "wide", "json", "yaml"}
@@ -87,6 +89,13 @@ func (a *asker) open(cmd *cobra.Command, roles []string) (err error) {
 	}
 	if a.cluster, err = findCluster(a.clusterPath); err != nil {
 		return err
+	}
+	if a.url != "" && a.node == "" {
+		i := slices.IndexFunc(a.cluster.Nodes, func(n client.ClusterNode) bool { return n.HTTP == strings.TrimSuffix(a.url, "/") })
+		if i < 0 {
+			return fmt.Errorf("--url %s: no node of the cluster file has it; give one that stands there under http, or any node by --grpc-url", a.url)
+		}
+		a.node = a.cluster.Nodes[i].GRPC
 	}
 	nodes := a.cluster.Endpoints()
 	if a.node != "" {
@@ -152,7 +161,7 @@ func (a *asker) identify() error {
 	a.presented = a.roles[i]
 	pair, err := tls.LoadX509KeyPair(c.Clients[a.presented].Cert, c.Clients[a.presented].Key)
 	if err != nil {
-		return fmt.Errorf("certificate of role %s named by %s: %w", a.presented, c.Path, err)
+		return fmt.Errorf("certificate of role %s named by %s: %w; %s", a.presented, c.Path, err, a.howToIssue(a.presented))
 	}
 	a.tls.Certificates = []tls.Certificate{pair}
 	return nil
@@ -252,6 +261,7 @@ func (a *asker) explain(ctx context.Context, err error) error {
 	case reason == "unauthenticated":
 		text += "; " + a.howToIssue(a.roles[0])
 	case reason == "" && status.Code(err) == codes.Unimplemented:
+		text, _, _ = strings.Cut(text, ";") // the whole answer follows
 		text = "it does not answer as the grpc listener of a node does (" + text + "); give the address of one"
 	}
 	return &told{err, why, text}

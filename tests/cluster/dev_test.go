@@ -46,7 +46,7 @@ func toldAlike(t *testing.T, dev *harness.Dev) (all harness.Leaders, err error) 
 			n.Leaders,
 			n.Subscribed,
 			func() (harness.Leaders, error) {
-				return leadersByCLI(t, "--cluster", dev.Manifest, "--grpc-url", n.GRPC)
+				return leadersByCLI(t, "--cluster", dev.Manifest, "--url", n.URL)
 			},
 		} {
 			here, err := ask()
