@@ -16,6 +16,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
@@ -80,6 +81,7 @@ type Options struct {
 // Start starts three nodes, and returns when they serve. It is to be called within synctest.Test.
 func Start(t testing.TB, o Options) *Cluster {
 	t.Helper()
+	synctest.Wait() // panics outside a bubble, and says so
 	c := &Cluster{t: t, Network: newNetwork(cmp.Or(o.Latency, time.Millisecond)), logger: cmp.Or(o.Logger, slog.New(slog.DiscardHandler))}
 	t.Cleanup(c.end)
 	c.authority = must(transport.NewAuthority(clusterID))

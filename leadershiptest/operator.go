@@ -21,7 +21,7 @@ func (c *Cluster) Registry() controlpb.LeadershipRegistryServiceClient {
 }
 
 // Transfer asks the leader of a scope to hand it over, as soon as the member stands for it, and returns as
-// AwaitLeader does.
+// AwaitLeader does. Like an operator's it names a member, so give each process a MemberID of its own.
 func (c *Cluster) Transfer(scope string, to *client.Client) client.Token {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), patience)

@@ -62,13 +62,26 @@ func (g *Gate) Serve(ctx context.Context, t client.Token) error {
 	g.begin(t.Scope, s)
 	<-ctx.Done()
 	g.end(t.Scope, s)
-	cause, left := context.Cause(ctx), linger
-	if errors.Is(cause, client.ErrLeaseLapsed) || errors.Is(cause, client.ErrTaken) {
-		left = 0
+	if cause := context.Cause(ctx); errors.Is(cause, client.ErrLeaseLapsed) || errors.Is(cause, client.ErrTaken) {
+		cut(cause)
+	} else {
+		go func() { s.linger(); cut(cause) }()
 	}
-	defer time.AfterFunc(left, func() { cut(cause) }).Stop()
 	s.calls.Wait()
 	return nil
+}
+
+// linger returns when the calls under way have returned or had their time, or the lease is over. Only the clock
+// tells that: the context of Run has ended already.
+func (s *service) linger() {
+	ctx, cancel := context.WithTimeout(s.open, linger)
+	defer cancel()
+	for ctx.Err() == nil && client.Leading(s.led) == nil {
+		select {
+		case <-ctx.Done():
+		case <-time.After(linger / 100):
+		}
+	}
 }
 
 func (g *Gate) begin(scope string, s *service) {
@@ -91,7 +104,8 @@ func (g *Gate) end(scope string, s *service) {
 }
 
 // Do calls f if this process serves the scope under the fence, by the clock; fence 0: under any. Else it returns
-// a *MisroutedError. The context of f carries the leadership: see client.WithLeadership.
+// a *MisroutedError. The context of f carries the leadership, see client.WithLeadership. Its Err does not read the
+// clock; client.Leading does.
 func (g *Gate) Do(ctx context.Context, scope string, fence uint64, f func(ctx context.Context) error) error {
 	s := g.admit(ctx, scope, fence)
 	if s == nil {

@@ -64,6 +64,7 @@ func (g *Gate) ServerOptions(open ...string) []grpc.ServerOption {
 }
 
 // servedStream ends with its leadership: a caller that neither sends nor reads must not hold up a hand-over.
+// A message whose transfer failed may still be in use, and is not to be used again.
 type servedStream struct {
 	grpc.ServerStream
 	ctx context.Context

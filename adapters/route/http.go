@@ -7,7 +7,9 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptrace"
+	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // maxKeptBody is the longest body, in bytes, that is copied so that it can be sent again.
@@ -18,21 +20,37 @@ const maxKeptBody = 1 << 20
 func (g *Gate) Handler(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		scope, fence := destination(r.Header.Values)
-		refused := g.Do(r.Context(), scope, fence, func(ctx context.Context) error {
-			next.ServeHTTP(w, r.WithContext(ctx))
-			return nil
-		})
-		if refused != nil {
+		if refused := g.DoRequest(w, r, scope, fence, next); refused != nil {
 			w.Header().Set(FenceHeader, decimal(fence))
 			http.Error(w, refused.Error(), http.StatusMisdirectedRequest)
 		}
 	})
 }
 
+// DoRequest is Do for an HTTP handler. A second after its context has ended, its reading and writing fail: a slow
+// caller must not hold up a hand-over. A refusal is returned, and not written.
+func (g *Gate) DoRequest(w http.ResponseWriter, r *http.Request, scope string, fence uint64, next http.Handler) error {
+	return g.Do(r.Context(), scope, fence, func(ctx context.Context) error {
+		var cut sync.Once
+		defer cut.Do(func() {}) // w is not to be touched after the return
+		defer context.AfterFunc(ctx, func() {
+			time.AfterFunc(linger, func() {
+				cut.Do(func() {
+					c := http.NewResponseController(w)
+					_, _ = c.SetReadDeadline(time.Now()), c.SetWriteDeadline(time.Now()) // not every writer has them
+				})
+			})
+		})()
+		next.ServeHTTP(w, r.WithContext(ctx))
+		return nil
+	})
+}
+
 // Transport sends every request to the leader of a scope, whatever host its URL names, by base; nil:
 // http.DefaultTransport. A request waits for a leader until its context ends, or for ten seconds if that has no
 // deadline. It is sent again if it was misrouted or got no connection, unless its body has no GetBody and is of
-// unknown length or above 1 MiB. One that a leader may have taken is not: see ErrReplaced.
+// unknown length or above 1 MiB. One that a leader may have taken is not, see ErrReplaced, except that
+// net/http repeats idempotent requests, like GET, when a connection breaks.
 func (t *Table) Transport(scope string, base http.RoundTripper) http.RoundTripper {
 	if base == nil {
 		base = http.DefaultTransport
@@ -83,7 +101,7 @@ func keepBody(r *http.Request) error {
 	return err
 }
 
-// send makes one attempt. again means that no handler has seen it.
+// send makes one attempt. again means that no handler has seen it, or that net/http itself was repeating it.
 func (t *transport) send(r *http.Request, to *row) (_ *http.Response, again bool, err error) {
 	ctx, release := to.bound(r.Context())
 	var connecting atomic.Bool

@@ -237,6 +237,50 @@ func TestAHandOverWaitsForCallsUnderWay(t *testing.T) {
 	}
 }
 
+func TestACallEndsWhoseLeaderHandedOverAndVanished(t *testing.T) {
+	byBoth(t, func(t *testing.T, w *world, _, bob *member) {
+		w.Cut("watcher")
+		w.Transfer(scope, bob.Client)
+		w.Cut("alice")
+		time.AfterFunc(time.Millisecond, func() { w.Heal("watcher") })
+		time.AfterFunc(5*time.Second, func() { w.Heal("alice") }) // or a failure would be a hang
+		if _, err := w.call("0s"); !errors.Is(err, route.ErrReplaced) {
+			t.Error(err)
+		}
+	})
+}
+
+func TestASlowCallerHoldsUpNoHandOver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, false)
+		w.AwaitLeader(scope, w.join("alice").Client)
+		conn, _ := w.Dial(t.Context(), "caller", "alice:80")
+		fmt.Fprintf(conn, "POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n%s: %s\r\n%s: 1\r\n\r\nx", route.ScopeHeader, scope, route.FenceHeader)
+		began := time.Now()
+		if w.Transfer(scope, w.join("bob").Client); time.Since(began) > 3*time.Second || w.handled.Load() != 1 {
+			t.Errorf("handed over after %v, and %d calls", time.Since(began), w.handled.Load())
+		}
+	})
+}
+
+func TestACallEndsWithTheLeaseAlsoWhileItsLeaderFinishes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, false)
+		alice := w.join("alice")
+		w.AwaitLeader(scope, alice.Client)
+		bob := w.join("bob")
+		err := alice.gate.Do(t.Context(), scope, 0, func(ctx context.Context) error {
+			w.Cut("alice")
+			time.AfterFunc(1300*time.Millisecond, func() { alice.Close() })
+			w.AwaitLeader(scope, bob.Client)
+			return ctx.Err()
+		})
+		if !errors.Is(err, context.Canceled) {
+			t.Errorf("beside the successor: %v", err)
+		}
+	})
+}
+
 func TestCallsWaitUntilTheLeaderServes(t *testing.T) {
 	byBoth(t, func(_ *testing.T, w *world, _, _ *member) {
 		w.load = 2500 * time.Millisecond

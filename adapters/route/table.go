@@ -40,7 +40,7 @@ type Table struct {
 // row is one leadership.
 type row struct {
 	Leader
-	live   context.Context // ends if it is taken from its leader, not if that gives it up
+	live   context.Context // ends when no answer is expected from its leader any more
 	depose context.CancelFunc
 }
 
@@ -115,15 +115,15 @@ func (t *Table) replace(snapshot map[string]*row, end client.Event) {
 
 func (t *Table) apply(e client.Event) {
 	t.cursor = core.Cursor{Revision: e.Revision, Ordinal: e.Ordinal}
-	switch e.Kind {
-	case core.EventElected.String():
+	switch old := t.rows[e.Scope]; {
+	case e.Kind == core.EventElected.String():
 		t.rows[e.Scope] = newRow(*e.Token)
-	case core.EventExpired.String(), core.EventLost.String():
-		if old := t.rows[e.Scope]; old != nil {
-			old.depose()
-		}
-		fallthrough
-	case core.EventSteppedDown.String():
+	case old == nil:
+	case e.Kind == core.EventExpired.String():
+		old.depose()
+		delete(t.rows, e.Scope)
+	case e.Kind == core.EventSteppedDown.String(), e.Kind == core.EventLost.String():
+		time.AfterFunc(linger, old.depose) // its last answers may be on their way
 		delete(t.rows, e.Scope)
 	}
 }

@@ -1,10 +1,10 @@
 package shards
 
 import (
-	"context"
 	"fmt"
 	"net/http"
 	"net/http/httputil"
+	"net/url"
 
 	"github.com/omnirelay/leadership/adapters/route"
 )
@@ -30,11 +30,7 @@ func (s *Set) Handler(key func(*http.Request) string, base http.RoundTripper, ne
 		case scope:
 			routed.ServeHTTP(w, r)
 		case "":
-			refused := s.gate.Do(r.Context(), scope, 0, func(ctx context.Context) error {
-				next.ServeHTTP(w, r.WithContext(ctx))
-				return nil
-			})
-			if refused != nil {
+			if s.gate.DoRequest(w, r, scope, 0, next) != nil {
 				forward(w, r, s.table.Transport(scope, base))
 			}
 		default:
@@ -47,6 +43,9 @@ func forward(w http.ResponseWriter, r *http.Request, to http.RoundTripper) {
 	proxy := httputil.ReverseProxy{
 		Transport: to,
 		Rewrite: func(p *httputil.ProxyRequest) {
+			if asked, err := url.ParseRequestURI(r.RequestURI); err == nil {
+				p.Out.URL = asked // as before http.StripPrefix and the like, which the owner has too
+			}
 			if p.Out.URL.Scheme = "http"; r.TLS != nil {
 				p.Out.URL.Scheme = "https"
 			}

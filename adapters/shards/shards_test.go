@@ -35,7 +35,7 @@ func newService(t *testing.T, count int) *service {
 	return &service{Cluster: leadershiptest.Start(t, leadershiptest.Options{}), t: t, name: "orders", count: count, owners: map[int]string{}}
 }
 
-func key(r *http.Request) string { return r.URL.Path }
+func key(r *http.Request) string { return strings.TrimPrefix(r.URL.Path, "/v1") }
 
 func (s *service) open(address string, count int) *Set {
 	s.t.Helper()
@@ -59,7 +59,7 @@ func (s *service) join(address string) *Set {
 		_, _ = io.Copy(w, r.Body)
 	}))
 	l := s.Listen(address)
-	go func() { _ = http.Serve(l, handler) }()
+	go func() { _ = http.Serve(l, http.StripPrefix("/v1", handler)) }()
 	go func() { _ = set.Run(s.t.Context(), Callbacks{Gained: s.gain, Lost: s.lose}) }()
 	return set
 }
@@ -102,7 +102,7 @@ func (s *service) spread(processes, moves int) {
 func (s *service) order(by http.RoundTripper, d time.Duration) {
 	s.t.Helper()
 	for n, end := 0, time.Now().Add(d); time.Now().Before(end); n++ {
-		answer, err := (&http.Client{Transport: by}).Post(fmt.Sprint("http://a:1/", n), "", strings.NewReader("tea"))
+		answer, err := (&http.Client{Transport: by}).Post(fmt.Sprint("http://a:1/v1/", n), "", strings.NewReader("tea"))
 		if err != nil {
 			s.t.Fatal(err)
 		}
@@ -156,6 +156,34 @@ func TestShardsAreSpreadByFewMovesWhileCallsGoOn(t *testing.T) {
 	})
 }
 
+// Two processes of a bad release join two that work.
+func TestProcessesThatFailAreGivenLessAndLess(t *testing.T) {
+	fail := func(context.Context, client.Token) error { return errors.New("no database") }
+	for moves, prepare := range map[int]func(context.Context, client.Token) error{0: fail, 32: nil} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newService(t, 64)
+			s.join("a:1")
+			s.join("a:2")
+			time.Sleep(15 * time.Second)
+			for range 2 {
+				set, _ := Open(t.Context(), s.Member(client.Options{MemberID: "a", Prepare: prepare}), s.name, s.count)
+				go func() {
+					_ = set.Run(t.Context(), Callbacks{Gained: func(ctx context.Context, _ int, t client.Token) error { return fail(ctx, t) }})
+				}()
+			}
+			gained := func() int {
+				time.Sleep(2 * time.Minute)
+				s.mu.Lock()
+				defer s.mu.Unlock()
+				return s.gained
+			}
+			if before, after := gained(), gained(); after-before > 2*moves {
+				t.Errorf("%d moves in the third and fourth minute, want %d a minute at most", after-before, moves)
+			}
+		})
+	}
+}
+
 func TestOfTwoCountsOneIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, ended := newService(t, 0), make(chan *Set, 2)
@@ -187,7 +215,7 @@ func TestAnOwnerRefusesAKeyOfAnotherShard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newService(t, 2)
 		set := s.join("a:1")
-		answer, err := (&http.Client{Transport: set.Table().Transport(set.Scope(1-set.Of("/k")), s.Transport("a"))}).Get("http://orders/k")
+		answer, err := (&http.Client{Transport: set.Table().Transport(set.Scope(1-set.Of("/k")), s.Transport("a"))}).Get("http://orders/v1/k")
 		if err != nil || answer.StatusCode != http.StatusBadRequest {
 			t.Fatal(answer, err)
 		}

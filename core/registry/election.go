@@ -134,17 +134,14 @@ type exclusion func(*session) bool
 
 func nobody(*session) bool { return false }
 
-func (s *session) itself(other *session) bool { return other == s }
+func (s *session) itselfOrResting(other *session) bool { return other == s || other.resting > 0 }
 
 func (s *session) sameMember(other *session) bool { return other.MemberId == s.MemberId }
 
 // best returns the candidate that the rule elects for sc, except for some. There may be none.
 func (b *ballot) best(sc *scope, except exclusion) candidate {
 	// The rankings know neither the preferred member nor who resigned the scope.
-	best := b.g.bestOf(sc.Spec.PreferredMember, sc)
-	if best.session != nil && except(best.session) {
-		best = candidate{}
-	}
+	best := b.g.bestOf(sc.Spec.PreferredMember, sc, except)
 	if s := b.g.sessions[core.SessionID(sc.ResignedBy)]; s != nil && !except(s) {
 		if c, ok := b.g.candidateFor(s, sc); ok && c.better(&best) {
 			best = c
@@ -217,9 +214,9 @@ func (r ranking) sink(i int) {
 }
 
 // bestOf returns the best candidate among the sessions of one member.
-func (g *Registry) bestOf(member string, sc *scope) (best candidate) {
+func (g *Registry) bestOf(member string, sc *scope, except exclusion) (best candidate) {
 	for _, id := range g.members[member] {
-		if c, ok := g.candidateFor(g.sessions[id], sc); ok && c.better(&best) {
+		if c, ok := g.candidateFor(g.sessions[id], sc); ok && !except(c.session) && c.better(&best) {
 			best = c
 		}
 	}
@@ -242,7 +239,7 @@ func (g *Registry) named(to successor, sc *scope) *session {
 			return s
 		}
 	}
-	return g.bestOf(to.member, sc).session
+	return g.bestOf(to.member, sc, nobody).session
 }
 
 // electNamed elects the successor named by a transfer, if it can still lead.

@@ -282,6 +282,7 @@ func TestADamagedStateIsRefused(t *testing.T) {
 		"format":        func(s *logpb.State) { s.Format++ },
 		"record":        func(s *logpb.State) { s.History[0].Scope = "other" },
 		"address":       func(s *logpb.State) { s.History[0].Address = "other:80" },
+		"nobody rests":  func(s *logpb.State) { s.Scopes[0].Rests = []uint64{s.NextSession} },
 		"no spec":       func(s *logpb.State) { s.Scopes[0].Spec = nil },
 		"no result":     func(s *logpb.State) { s.Replies[0].Result = nil },
 		"no leader":     func(s *logpb.State) { s.Scopes[0].Leader = 77 },

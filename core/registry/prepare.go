@@ -70,7 +70,7 @@ func (g *Registry) unprepared(sc *scope) {
 	ask.Preparing = 0
 	s, possible := g.preparer(sc, successorIn(ask))
 	switch {
-	case !possible:
+	case !possible, ask.Reason == core.AskRebalance: // a move to another than was planned may not help
 		g.withdrawAsk(sc)
 		return
 	case s != nil:

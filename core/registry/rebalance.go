@@ -21,7 +21,8 @@ type Move struct {
 //   - these are equal, and with the scope it would lead fewer per weight than the leader without it.
 //
 // So no scope moves back and forth. A scope stays if its leader was asked to hand it over already,
-// is its preferred member, no longer stands for it or is cordoned.
+// is its preferred member, no longer stands for it or is cordoned. Nothing moves to a session that rests
+// from any scope: a process that fails at one shard would be given the next.
 
 // PlanRebalance plans the moves that restore balance: the fewest possible if every member stands for
 // every scope. Otherwise a few more may follow, since a plan moves no scope twice. Each move makes
@@ -101,7 +102,7 @@ func (g *Registry) plan(scopes []*scope) (moves []Move) {
 	}
 	ballot := g.newBallot(loads)
 	for _, l := range wanted {
-		l.taker = ballot.best(l.scope, l.leader.session.itself)
+		l.taker = ballot.best(l.scope, l.leader.session.itselfOrResting)
 		move(l)
 	}
 	// Then those who lead most give scopes to those who lead least. Who gave some may have room for
@@ -141,7 +142,7 @@ func (g *Registry) leaderships(scopes []*scope, loads loads) (wanted, others []l
 		if !stands || leader.merit&meritPreferred != 0 {
 			continue
 		}
-		best := ballot.best(sc, sc.leader.itself)
+		best := ballot.best(sc, sc.leader.itselfOrResting)
 		if !best.mayFollow() {
 			continue
 		}
@@ -158,7 +159,7 @@ func (g *Registry) leaderships(scopes []*scope, loads loads) (wanted, others []l
 // unbalanced finds the best taker and reports whether it would lead less with the scope than the
 // leader without it, for their weights.
 func (l *leadership) unbalanced(b *ballot) bool {
-	l.taker = b.best(l.scope, l.leader.session.itself)
+	l.taker = b.best(l.scope, l.leader.session.itselfOrResting)
 	l.leader.load = b.loads.of(l.leader.session) - 1
 	return l.taker.compareLoad(&l.leader) < 0
 }

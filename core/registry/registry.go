@@ -72,6 +72,8 @@ type session struct {
 	preparing map[string]*scope
 	// insisted counts the scopes that the member was told to let go of at once.
 	insisted int
+	// resting counts the scopes that it rests from.
+	resting int
 }
 
 func (s *session) id() core.SessionID { return core.SessionID(s.Id) }

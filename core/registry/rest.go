@@ -40,8 +40,18 @@ func (g *Registry) stillRest(sc *scope) []uint64 {
 
 func (g *Registry) setRests(sc *scope, rests []uint64) {
 	g.edit(sc)
-	g.resting += len(rests) - len(sc.Rests)
+	g.countRests(sc, -1)
 	sc.Rests = rests
+	g.countRests(sc, 1)
+}
+
+func (g *Registry) countRests(sc *scope, each int) {
+	g.resting += each * len(sc.Rests)
+	for _, id := range sc.Rests {
+		if s := g.sessions[core.SessionID(id)]; s != nil {
+			s.resting += each
+		}
+	}
 }
 
 // ready ends the rest of a session, and opens the scopes that are vacant. For others it may have

@@ -126,7 +126,7 @@ func (g *Registry) retireScopes(c *logpb.RetireScopes) *core.Error {
 
 func (g *Registry) remove(sc *scope) {
 	g.removeScope(sc)
-	g.resting -= len(sc.Rests)
+	g.countRests(sc, -1)
 	g.scopeBytes -= proto.Size(sc.Spec)
 	g.vacant.remove(sc)
 	g.record(core.EventScopeRetired, sc, nil, core.ReasonScopeRetired)

@@ -181,10 +181,13 @@ func (g *Registry) restoreScope(p *logpb.Scope) error {
 	if p.Fence >= g.state.NextFence {
 		return fmt.Errorf("the snapshot holds scope %q with fence %d, but the next one to be given is %d", p.Spec.Id, p.Fence, g.state.NextFence)
 	}
+	if slices.ContainsFunc(p.Rests, func(id uint64) bool { return id >= g.state.NextSession }) {
+		return fmt.Errorf("in the snapshot a session that was never opened rests from scope %q", p.Spec.Id)
+	}
 	sc := &scope{Scope: p, traits: traitsOf(p.Spec)}
 	g.addScope(sc)
 	g.scopeBytes += proto.Size(p.Spec)
-	g.resting += len(p.Rests)
+	g.countRests(sc, 1)
 	if p.Leader == 0 {
 		g.vacant.add(sc)
 		return nil

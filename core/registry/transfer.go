@@ -21,7 +21,7 @@ func (g *Registry) transfer(c *logpb.Transfer, result *core.Result) *core.Error 
 	if c.Fence != 0 && sc.Fence != c.Fence {
 		return core.Refuse(core.CodeConflict, "scope %q is led under fence %d, not %d", c.Scope, sc.Fence, c.Fence)
 	}
-	if c.ToMember != "" && g.bestOf(c.ToMember, sc).session == nil {
+	if c.ToMember != "" && g.bestOf(c.ToMember, sc, nobody).session == nil {
 		return core.Refuse(core.CodeConflict, "member %q does not stand for scope %q, is cordoned, leads as many as one may, or has no live session", c.ToMember, c.Scope)
 	}
 	result.Fence = sc.Fence

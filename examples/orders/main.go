@@ -1,4 +1,4 @@
-// Command orders numbers the orders of customers, in as many processes as you start.
+// Command orders numbers the orders of customers, in several processes.
 package main
 
 import (
