@@ -79,7 +79,7 @@ type cuttable struct{ net.Conn }
 
 func (c cuttable) Write(p []byte) (int, error) {
 	if cutOff.Err() != nil {
-		return len(p), nil
+		return len(p), nil //nolint:nilerr // lost on the way
 	}
 	return c.Conn.Write(p)
 }
