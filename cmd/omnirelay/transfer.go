@@ -367,7 +367,7 @@ func (c *rebalanceCommand) settle(ctx context.Context, last *controlpb.Rebalance
 		return c.result(last, "balanced: nothing had to move")
 	}
 	return c.await(ctx, func(ctx context.Context) (bool, error) {
-		answer, err := c.ListScopes(ctx, &controlpb.ListScopesRequest{})
+		answer, err := c.ListScopes(ctx, &controlpb.ListScopesRequest{Linearizable: true}) // a node that lags would show no request
 		if err != nil {
 			return false, err
 		}

@@ -17,17 +17,17 @@ func TestDevClusterTellsTheSameEverywhere(t *testing.T) {
 	dev := harness.StartDev(t)
 	var all harness.Leaders
 	harness.Await(t, 20*time.Second, "HTTP, gRPC and CLI of three nodes telling the same at one revision", func() (err error) {
-		all, err = toldAlike(t, dev)
-		return err
+		if all, err = toldAlike(t, dev); err != nil {
+			return err
+		}
+		for _, n := range dev.Cluster.Nodes { // one that came late gets its share by and by, to within two
+			if led := len(all.LedBy(n.ID)); led < harness.ScopeCount/3 || led > harness.ScopeCount/3+2 {
+				return fmt.Errorf("%s leads %d of %d scopes, want a third", n.ID, led, harness.ScopeCount)
+			}
+		}
+		return nil
 	})
 	t.Logf("at revision %d every node says the same by HTTP, gRPC and CLI", all.Revision)
-	for _, n := range dev.Cluster.Nodes {
-		led := len(all.LedBy(n.ID))
-		t.Logf("%s leads %d of %d", n.ID, led, len(all.ByScope))
-		if led < harness.ScopeCount/3 || led > harness.ScopeCount/3+1 {
-			t.Errorf("%s leads %d of %d scopes, want a third", n.ID, led, harness.ScopeCount)
-		}
-	}
 	if _, led := all.ByScope["global-control"]; !led {
 		t.Error("global-control is unled")
 	}

@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -46,12 +47,18 @@ func (f failovers) report(t *testing.T, store string) {
 // back on its data.
 func killInTurn(t *testing.T, c *harness.Cluster, kills int) (f failovers) {
 	for i := range kills {
-		before := c.AwaitSettled(20 * time.Second)
-		registrar := c.Registrar()
-		victim := leadsMost(c.Others(registrar), before)
-		if i%2 == 1 && registrar != nil && len(before.LedBy(registrar.ID)) > 0 {
-			victim = registrar
-		}
+		var before harness.Leaders
+		var registrar, victim *harness.Node
+		harness.Await(t, 20*time.Second, "a victim that leads", func() error {
+			before, registrar = c.AwaitSettled(20*time.Second), c.AwaitRegistrar(10*time.Second)
+			if victim = registrar; i%2 == 0 {
+				victim = leadsMost(c.Others(registrar), before)
+			}
+			if len(before.LedBy(victim.ID)) == 0 {
+				return fmt.Errorf("%s leads nothing", victim.ID)
+			}
+			return nil
+		})
 		start := time.Now()
 		victim.Kill()
 		harness.Await(t, failoverWithin, victim.ID+" succeeded in all its scopes", func() error {

@@ -20,13 +20,13 @@ func TestAVoterWithoutItsDiskIsReplaced(t *testing.T) {
 	before := c.AwaitSettled(20 * time.Second)
 	c.AwaitVoters(10*time.Second, wiped.ID, behind.ID, third.ID) // each has told what it understands
 	behind.Kill()
-	harness.Await(t, failoverWithin, "node-2 succeeded in all its scopes", func() error {
-		return succeeded(c.Others(behind), behind.ID, before)
+	var latest harness.Leaders
+	harness.Await(t, failoverWithin, "node-2 succeeded in all its scopes", func() (err error) {
+		if latest, err = wiped.Leaders(); err != nil {
+			return err
+		}
+		return succeededIn(latest, behind.ID, before)
 	})
-	latest, err := wiped.Leaders()
-	if err != nil {
-		t.Fatal(err)
-	}
 	wiped.Kill()
 	third.Kill()
 	if err := os.RemoveAll(wiped.DataDir); err != nil {

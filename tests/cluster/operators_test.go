@@ -80,7 +80,8 @@ func (o *operator) peers() (all []peerRow) {
 // cluster, and says that it is done only then.
 func TestWhatOperatorsType(t *testing.T) {
 	t.Parallel()
-	c := harness.New(t, harness.Options{Gossip: true})
+	// The registrar could move a scope back before the operator has seen where it went.
+	c := harness.New(t, harness.Options{Gossip: true, Settings: "rebalanceInterval: off\n"})
 	o := &operator{t, c}
 	harness.Await(t, 15*time.Second, "everybody hears everybody", func() error {
 		for _, p := range o.peers() {
@@ -126,6 +127,7 @@ func moveLeaders(o *operator) {
 }
 
 func drainPeers(o *operator) {
+	o.types(0, "mesh", "leaders", "rebalance") // a node that came late leads nothing yet
 	o.says("node-2 leads nothing any more", "mesh", "peers", "drain", "node-2", "--why", "kernel update")
 	i := slices.IndexFunc(o.peers(), func(p peerRow) bool { return p.ID == "node-2" })
 	if p := o.peers()[i]; p.Leads != 0 || !p.Draining {

@@ -23,6 +23,7 @@ func TestPausedLeaderIsFencedOff(t *testing.T) {
 }
 
 func pauseLeader(t *testing.T, c *harness.Cluster, registrar bool) {
+	resource := harness.StartResource(t)
 	var before harness.Leaders
 	var leader *harness.Node
 	var scope string
@@ -31,8 +32,7 @@ func pauseLeader(t *testing.T, c *harness.Cluster, registrar bool) {
 		leader, scope, err = leaderToPause(c, before, registrar)
 		return err
 	})
-	resource := harness.StartResource(t)
-	old := heldBy(t, leader, scope)
+	old := before.ByScope[scope].FenceToken // which it was seen to believe in
 	if refused := resource.Act(harness.Effect{Scope: scope, Fence: old, What: "by the leader"}); refused != "" {
 		t.Fatalf("the leader was refused: %s", refused)
 	}
@@ -80,23 +80,6 @@ func leaderToPause(c *harness.Cluster, l harness.Leaders, registrar bool) (*harn
 		}
 	}
 	return nil, "", errors.New("such a one leads nothing")
-}
-
-// heldBy is the fence with which the node itself believes it leads the scope.
-func heldBy(t *testing.T, n *harness.Node, scope string) (fence uint64) {
-	t.Helper()
-	harness.Await(t, 5*time.Second, n.ID+" holding "+scope, func() error {
-		held, err := n.Held()
-		if err != nil {
-			return err
-		}
-		if h, ok := find(held, scope); ok {
-			fence = h.FenceToken
-			return nil
-		}
-		return fmt.Errorf("it holds %d others", len(held.Held))
-	})
-	return fence
 }
 
 func find(held wire.HeldResponse, scope string) (wire.Held, bool) {

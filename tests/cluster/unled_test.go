@@ -9,15 +9,15 @@ import (
 	"github.com/omnirelay/leadership/tests/cluster/harness"
 )
 
-// TestTheMetricCountsTheSilenceOfKilledLeaders kills a leader, and then the registrar, which
-// leads as well: every other node counts the time for which their scopes had nobody.
+// TestTheMetricCountsTheSilenceOfKilledLeaders kills the registrar, which leads, and then
+// another leader: every other node counts the time for which their scopes had nobody.
 func TestTheMetricCountsTheSilenceOfKilledLeaders(t *testing.T) {
 	t.Parallel()
 	// A scope that moved by itself at the moment of the kill would count too, and for less.
 	c := harness.New(t, harness.Options{Settings: "rebalanceInterval: off"})
-	for _, role := range []string{"a follower", "the registrar"} {
+	for _, role := range []string{"the registrar", "a follower"} {
 		before := c.AwaitSettled(20 * time.Second)
-		victim := c.Registrar()
+		victim := c.AwaitRegistrar(10 * time.Second)
 		if role == "a follower" {
 			victim = leadsMost(c.Others(victim), before)
 		}

@@ -210,7 +210,9 @@ func (c *site) still(t *testing.T, lease string, fence uint64) {
 	harness.Await(t, 5*time.Second, "a node tells who leads", func() error {
 		for _, n := range c.Nodes {
 			if now, err := n.Leaders(); err == nil {
-				if have := now.ByScope["lease/apps/"+lease].FenceToken; have != fence {
+				if have := now.ByScope["lease/apps/"+lease].FenceToken; have < fence {
+					return fmt.Errorf("%s tells of fence %d for %s, want %d", n.ID, have, lease, fence) // it may lag
+				} else if have > fence {
 					t.Errorf("%s is held under fence %d, want %d", lease, have, fence)
 				}
 				return nil
@@ -224,6 +226,13 @@ func (c *site) kubectl(t *testing.T) {
 	s := defaults
 	s.Lease = "shown"
 	leader, fence, _ := next(t, 15*time.Second, c.stand(t, s, 1))
+	harness.Await(t, 5*time.Second, "the node that is asked knowing of it", func() error {
+		now, err := c.Nodes[1].Leaders()
+		if have := now.ByScope["lease/apps/"+s.Lease].FenceToken; err == nil && have < fence {
+			err = fmt.Errorf("it tells of fence %d, want %d", have, fence)
+		}
+		return err
+	})
 	kubectl := func(args ...string) string {
 		t.Helper()
 		cmd := exec.Command("kubectl", append([]string{"--server", c.Nodes[1].URL, "--certificate-authority", c.file("ca"),

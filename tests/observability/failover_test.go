@@ -38,7 +38,7 @@ func TestEveryQueryShowsAFailover(t *testing.T) {
 	s := &story{t: t}
 	c := harness.New(t, harness.Options{Settings: grants, Gossip: true, GossipSettings: soonDead})
 	s.prometheus, s.began = scrape(t, c), time.Now()
-	s.victim = c.Registrar()
+	s.victim = c.AwaitRegistrar(10 * time.Second)
 	others := c.Others(s.victim)
 	l := newLoad(t, c, others[0])
 	leave := l.declare()
@@ -333,9 +333,7 @@ func (s *story) checkFailover() {
 	if err := s.newRegistrar(); err != nil {
 		s.t.Error(err)
 	}
-	if err := s.lostScope(); err != nil {
-		s.t.Error(err)
-	}
+	harness.Await(s.t, 10*time.Second, "only the lost scope shown as lost", s.lostScope)
 }
 
 func above(v float64) bool { return v > 0 }

@@ -105,6 +105,8 @@ var address = regexp.MustCompile(`http://[0-9.:]+`)
 
 // An operator sees who leads, moves a scope, and sees a dead leader replaced, through whichever node is left.
 func TestThePageOfACluster(t *testing.T) {
+	// The registrar could move the scope back before the page has shown where it went.
+	t.Setenv("MESH_LEADERSHIP__REBALANCEINTERVAL", "off")
 	dev := harness.StartDev(t)
 	b := open(t, dev)
 	b.await("all scopes led", `document.querySelector('#state').innerText === 'live' && document.querySelector('#all').innerText === '65' && document.querySelector('#vacant').innerText === '0'`)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -90,11 +91,17 @@ func TestHandOver(t *testing.T) {
 		{[]string{traitPolite, traitDaemons}, nil},
 		{stubborn, []string{"--stop-within", "300ms"}},
 	} {
-		first := f.run(settings{flags: c.flags}, c.traits...)
 		before := f.ledger.current().fence
+		first := f.run(settings{flags: c.flags}, c.traits...)
 		reign := f.ledger.awaitReign(before, patience, actorMain, actorDaemon)
 		second := f.run(settings{member: "heir"}, traitPolite)
 		second.awaitStanding()
+		harness.Await(t, patience, "the registry knowing what the heir stands for", func() error {
+			if text, _ := harness.Output(t, patience, "omnirelay", "mesh", "peers", "status", "heir", "--cluster", f.cluster.ManifestPath()); !strings.Contains(text, scope) {
+				return fmt.Errorf("it tells %s", text)
+			}
+			return nil
+		})
 		text, code := harness.Output(t, patience, "omnirelay", "mesh", "leaders", "transfer", "--cluster", f.cluster.ManifestPath(), "--scope", scope, "--to", "heir")
 		if code != 0 {
 			t.Fatalf("transfer: exit code %d: %s", code, text)
@@ -120,8 +127,9 @@ func TestIsolations(t *testing.T) {
 		flags := []string{"--isolation", isolation}
 		for _, l := range losses {
 			l.flags = flags
+			before := f.ledger.current().fence
 			first := f.run(settings{flags: flags}, stubborn...)
-			reign := f.ledger.awaitReign(f.ledger.current().fence, patience, actorMain, actorDaemon)
+			reign := f.ledger.awaitReign(before, patience, actorMain, actorDaemon)
 			if !first.said("isolation " + isolation) {
 				t.Errorf("%s: no word of what is not promised", isolation)
 			}

@@ -112,6 +112,9 @@ func issue(t *testing.T) *transport.Certificates {
 
 func must(t *testing.T, err error) {
 	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }
 
 // filter puts rules on what arrives from now on, %d standing for the rig's port.

@@ -232,6 +232,18 @@ func (c *Cluster) AwaitTrail(within time.Duration) (trail Trail) {
 	return trail
 }
 
+// AwaitRegistrar waits until a node says that it keeps the registry, and returns it.
+func (c *Cluster) AwaitRegistrar(within time.Duration) (registrar *Node) {
+	c.t.Helper()
+	Await(c.t, within, "a registrar", func() error {
+		if registrar = c.Registrar(); registrar == nil {
+			return fmt.Errorf("there is none")
+		}
+		return nil
+	})
+	return registrar
+}
+
 // Registrar is the node that keeps the registry now; nil when none says so.
 func (c *Cluster) Registrar() *Node {
 	for _, n := range c.Nodes {
