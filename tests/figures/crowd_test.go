@@ -21,18 +21,18 @@ import (
 const crowdSettings = drainSettings + `limits: {connections: 20000, connectionsPerAddress: 20000, requestsPerSecond: 100000, burst: 100000}
 `
 
-// BenchmarkCrowd has members come that lead some scopes each, a thousand at once, and reports how long
+// BenchmarkCrowd has members come that lead some scopes each, in waves, and reports how long
 // that takes, what was lost on the way, and what it costs to keep them.
 func BenchmarkCrowd(b *testing.B) {
 	for _, c := range []struct {
-		members, each int
-		ttl           time.Duration
-	}{{1, 10, 2 * time.Second}, {1, 10_000, 2 * time.Second}, {1000, 10, 2 * time.Second}, {core.MaxSessions - 3, 1, 20 * time.Second}} { // three are the nodes'
-		b.Run(fmt.Sprintf("members=%d/each=%d/ttl=%v", c.members, c.each, c.ttl), func(b *testing.B) { crowd(b, c.members, c.each, c.ttl) })
+		members, wave, each int
+		ttl                 time.Duration
+	}{{1, 1, 10, 2 * time.Second}, {1, 1, 10_000, 2 * time.Second}, {1000, 1000, 10, 2 * time.Second}, {core.MaxSessions - 3, 100, 1, 30 * time.Second}} { // three are the nodes'
+		b.Run(fmt.Sprintf("members=%d/each=%d/ttl=%v", c.members, c.each, c.ttl), func(b *testing.B) { crowd(b, c.members, c.wave, c.each, c.ttl) })
 	}
 }
 
-func crowd(b *testing.B, members, each int, ttl time.Duration) {
+func crowd(b *testing.B, members, wave, each int, ttl time.Duration) {
 	const measured = 30 * time.Second
 	for range b.N { // all of it counts, so that there are few
 		c := harness.New(b, harness.Options{Settings: crowdSettings})
@@ -59,7 +59,7 @@ func crowd(b *testing.B, members, each int, ttl time.Duration) {
 		}
 		start := time.Now()
 		for i, m := range clients {
-			if i%1000 == 0 {
+			if i%wave == 0 {
 				awaitLed(i * each)
 			}
 			scopes := []client.Scope{{Kind: "job", Labels: jobs[i*each].Labels}}
