@@ -41,6 +41,9 @@ func (c *Client) Invoke(ctx context.Context, method string, args, reply any, opt
 		}
 		c.calls.hint(other)
 		c.calls.refused(time.Now(), address, after)
+		if end, bounded := ctx.Deadline(); bounded && !time.Now().Before(end) {
+			<-ctx.Done() // gRPC reads the clock, and may have seen the end before the timer has fired
+		}
 		if ctx.Err() != nil && len(failed) > 0 {
 			break // what nodes said before tells more
 		}
