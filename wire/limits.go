@@ -5,9 +5,6 @@ import "github.com/omnirelay/leadership/core"
 // Limits on what one node accepts from another, besides those of core. A message that exceeds
 // one is an error; nothing is truncated.
 const (
-	// MaxRequestBytes bounds one encoded request of an Exchange stream. It is below the 4 MiB
-	// that a gRPC server accepts by default, so that the server needs no larger limit.
-	MaxRequestBytes = 2 << 20
 	// MaxRaftMessageBytes bounds an encoded raft message without a snapshot. Raft fills
 	// messages up to 1 MiB, and sends a larger entry alone.
 	MaxRaftMessageBytes = 4 << 20

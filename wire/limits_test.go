@@ -7,10 +7,6 @@ import (
 )
 
 func TestLimitsFitEachOther(t *testing.T) {
-	const grpcDefault = 4 << 20
-	if MaxRequestBytes >= grpcDefault {
-		t.Error("a request would not pass a grpc server's default limit")
-	}
 	if core.MaxCommandBytes > core.MaxBatchBytes {
 		t.Error("the largest command could never be proposed")
 	}

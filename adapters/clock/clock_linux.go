@@ -3,6 +3,7 @@ package clock
 import (
 	"sync/atomic"
 	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 
@@ -80,3 +81,13 @@ func (c *Clock) learn(before, boot, after int64) (tight bool) {
 
 // Boottime reads CLOCK_BOOTTIME, for comparing readings of processes of one machine.
 func Boottime() int64 { return read(unix.CLOCK_BOOTTIME) }
+
+// read panics when the kernel lacks the clock: without it no lease can be kept. The call never blocks, so the
+// scheduler is not told of it, which would wake another thread.
+func read(id uintptr) int64 {
+	var ts unix.Timespec
+	if _, _, errno := unix.RawSyscall(unix.SYS_CLOCK_GETTIME, id, uintptr(unsafe.Pointer(&ts)), 0); errno != 0 { //nolint:gosec // as package unix does
+		panic("clock_gettime: " + errno.Error())
+	}
+	return ts.Nano()
+}

@@ -43,7 +43,6 @@ type Options struct {
 	OnRecords func([]*core.Record)
 	OnMember  func(lease.MemberChange)
 	OnPersist func(time.Duration)
-	OnDropped func(reason string)
 	OnCommand func(core.Code)
 	// OnKeepalive tells of the own member's keepalives: sent, or acknowledged.
 	OnKeepalive func(acknowledged bool)
@@ -92,9 +91,8 @@ type Host struct {
 	running     context.Context // of Run, for what is done beside the loop
 	beside      sync.WaitGroup  // calls on the store, checkpoints
 
-	changedMu sync.Mutex
-	changed   chan struct{}
-	seen      watched
+	changed, nodesChanged broadcast
+	seen                  watched
 
 	done chan struct{}
 }
@@ -102,8 +100,33 @@ type Host struct {
 // watched is what a reader may wait for.
 type watched struct {
 	revision  uint64
+	nodes     uint64
 	registrar core.NodeID
 	ready     bool
+}
+
+// broadcast wakes all who wait. It costs nothing while nobody does.
+type broadcast struct {
+	mu      sync.Mutex
+	waiting chan struct{}
+}
+
+func (b *broadcast) next() <-chan struct{} {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.waiting == nil {
+		b.waiting = make(chan struct{})
+	}
+	return b.waiting
+}
+
+func (b *broadcast) wake() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.waiting != nil {
+		close(b.waiting)
+		b.waiting = nil
+	}
 }
 
 // New returns a host whose replica continues from boot. Run starts it.
@@ -121,7 +144,7 @@ func New(o Options) (*Host, error) {
 	if o.Core.Store != (o.Store != nil) {
 		return nil, errors.New("host: Core.Store says whether Store is used: set both or neither")
 	}
-	h := &Host{o: o, clock: o.Clock, logger: o.Logger, changed: make(chan struct{}), done: make(chan struct{})}
+	h := &Host{o: o, clock: o.Clock, logger: o.Logger, done: make(chan struct{})}
 	h.inbox.init()
 	h.calls.waiting = map[uint64]chan answer{}
 	h.attachments.init()
@@ -230,23 +253,22 @@ func (h *Host) announce() {
 	h.mu.RLock()
 	s := h.replica.Status()
 	h.mu.RUnlock()
-	h.changedMu.Lock()
-	defer h.changedMu.Unlock()
-	now := watched{revision: s.Applied, registrar: s.Registrar, ready: s.Ready}
-	if now != h.seen {
-		h.seen = now
-		close(h.changed)
-		h.changed = make(chan struct{})
+	before := h.seen
+	if h.seen = (watched{revision: s.Applied, nodes: s.NodeChanges, registrar: s.Registrar, ready: s.Ready}); h.seen != before {
+		h.changed.wake()
+	}
+	if before.revision = s.Applied; h.seen != before {
+		h.nodesChanged.wake()
 	}
 }
 
 // Changed returns a channel that is closed at the next change of the registry or
 // of the replica's status. Take it before looking, or a change may be missed.
-func (h *Host) Changed() <-chan struct{} {
-	h.changedMu.Lock()
-	defer h.changedMu.Unlock()
-	return h.changed
-}
+func (h *Host) Changed() <-chan struct{} { return h.changed.next() }
+
+// NodesChanged is Changed for the table of nodes, the registrar, and whether this node is ready. Elections
+// do not close it.
+func (h *Host) NodesChanged() <-chan struct{} { return h.nodesChanged.next() }
 
 // View lets f read the registry and the status. f must be quick, must not keep
 // the registry, and must not call the host.
@@ -256,11 +278,13 @@ func (h *Host) View(f func(g *registry.Registry, s replica.Status)) {
 	f(h.replica.Registry(), h.replica.Status())
 }
 
-// Deliver takes a message from another replica.
-func (h *Host) Deliver(m log.Message) {
-	if !h.inbox.offer(log.Input{Message: &m}) {
-		h.dropped("inbox full")
+// Deliver takes messages from another replica. One turn sees them all.
+func (h *Host) Deliver(messages ...log.Message) {
+	inputs := make([]log.Input, len(messages))
+	for i := range messages {
+		inputs[i].Message = &messages[i]
 	}
+	h.inbox.offer(inputs...)
 }
 
 // Unreachable tells that sending to a replica failed.
@@ -273,19 +297,7 @@ func (h *Host) Removed() { h.inbox.offer(log.Input{Removed: true}) }
 // Gossip tells the replica what gossip says of a member now; see core.GossipNews. It is
 // what holds, not what changed.
 // False when too much waits for the loop: then it is to be told again. It does not block.
-func (h *Host) Gossip(n core.GossipNews) bool {
-	if !h.inbox.offer(log.Input{Gossip: &n}) {
-		h.dropped("inbox full")
-		return false
-	}
-	return true
-}
-
-func (h *Host) dropped(reason string) {
-	if h.o.OnDropped != nil {
-		h.o.OnDropped(reason)
-	}
-}
+func (h *Host) Gossip(n core.GossipNews) bool { return h.inbox.offer(log.Input{Gossip: &n}) }
 
 // Shutdown hands over everything in order: the own member stops acting and closes
 // its session, which elects the successors in one entry; then, if this replica is

@@ -10,7 +10,7 @@ import (
 
 // bundleTime is how long a renewal waits for others to come, so that a turn of the loop, a
 // message between nodes and a confirmation of the lead serve many. It is an eighth of the
-// interval between two keepalives of the shortest TTL, and each passes at most three loops.
+// interval between two keepalives of the shortest TTL, and each passes at most two loops.
 func bundleTime(shortest time.Duration) time.Duration {
 	return min(core.KeepaliveInterval(shortest)/8, maxBundleTime)
 }
@@ -33,7 +33,7 @@ func (b *inbox) init() {
 	b.bundle = time.AfterFunc(0, b.poke) // the first turn
 }
 
-// renews reports whether an input only renews a lease, or tells of that: what it extends
+// renews reports whether an input only renews a lease: what it extends
 // lasts for most of a TTL yet. The first keepalive of a session is waited for.
 func renews(in *log.Input) bool {
 	switch {
@@ -41,20 +41,20 @@ func renews(in *log.Input) bool {
 		return in.Member.Message.Keepalive.Number > 1
 	case in.Message != nil && in.Message.Keepalive != nil:
 		return in.Message.Keepalive.Number > 1
-	case in.Message != nil && in.Message.Ack != nil:
-		return in.Message.Ack.Number > 1
 	}
 	return false
 }
 
-// offer adds an input; false when the inbox is full.
-func (b *inbox) offer(in log.Input) bool {
+// offer adds inputs; false when the inbox is full.
+func (b *inbox) offer(inputs ...log.Input) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if len(b.inputs) >= maxInbox {
+	if len(b.inputs)+len(inputs) > maxInbox {
 		return false
 	}
-	b.add(in)
+	for _, in := range inputs {
+		b.add(in)
+	}
 	return true
 }
 

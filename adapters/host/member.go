@@ -19,7 +19,9 @@ func (h *Host) tickMember() {
 	if h.member == nil {
 		return
 	}
-	h.member.Tick(h.clock.Now())
+	now := h.clock.Now()
+	h.member.RenewEarly(now) // most turns answer a heartbeat: the keepalive travels with that
+	h.member.Tick(now)
 	h.flushMember()
 }
 

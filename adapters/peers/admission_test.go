@@ -15,8 +15,8 @@ func TestANodeGetsInBesideSilence(t *testing.T) {
 	nodes := cluster(t, 2)
 	first, second := nodes[0], nodes[1]
 	second.stop()
-	limited := transport.Limit(listen(t, second.addr), transport.Limits{Connections: places, Strangers: places, HandshakeTimeout: time.Minute})
-	second.serve(limited)
+	second.limits = transport.Limits{Connections: places, Strangers: places, HandshakeTimeout: time.Minute}
+	second.serve(listen(t, second.addr))
 	silence(t, second.addr, 3*places)
 	first.sendUntilReceived(second, 1)
 	silence(t, second.addr, 3*places)

@@ -1,18 +1,22 @@
 package peers
 
 import (
-	"context"
+	"bufio"
+	"cmp"
+	"crypto/tls"
+	"errors"
 	"io"
 	"log/slog"
 	"net"
+	"os"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials"
+	"google.golang.org/protobuf/encoding/protodelim"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
@@ -27,7 +31,8 @@ type testNode struct {
 	files       transport.Files
 	addr        string
 	peers       *Peers
-	server      *grpc.Server
+	listener    net.Listener
+	limits      transport.Limits
 	served      chan struct{}
 	inbox       chan corelog.Message
 	unreachable chan core.NodeID
@@ -92,10 +97,14 @@ func newTestNode(t *testing.T, id core.NodeID, files transport.Files, addrs, nam
 	t.Helper()
 	n := &testNode{t: t, id: id, files: files, addr: addrs[id],
 		inbox: make(chan corelog.Message, 100_000), unreachable: make(chan core.NodeID, 100_000)}
+	var nodes []Node
+	for id, addr := range addrs {
+		nodes = append(nodes, Node{id, names[id], addr})
+	}
 	var err error
 	n.peers, err = New(Options{
-		ClusterID: testCluster, Self: id, Addrs: addrs, Names: names, Certificates: load(t, files),
-		Deliver:     func(m corelog.Message) { n.inbox <- m },
+		ClusterID: testCluster, Self: id, Nodes: nodes, Certificates: load(t, files),
+		Deliver:     n.deliver,
 		Unreachable: func(id core.NodeID) { n.unreachable <- id },
 		Logger:      n.logger(),
 	})
@@ -104,34 +113,32 @@ func newTestNode(t *testing.T, id core.NodeID, files transport.Files, addrs, nam
 	}
 	t.Cleanup(func() {
 		n.stop()
-		if err := n.peers.Close(); err != nil {
-			t.Error(err)
-		}
+		n.peers.Close()
 	})
 	return n
 }
 
-func (n *testNode) serve(l net.Listener) {
-	certificates, err := transport.LoadCertificates(n.files, n.logger())
-	if err != nil {
-		n.t.Fatal(err)
+func (n *testNode) deliver(messages ...corelog.Message) {
+	for _, m := range messages {
+		n.inbox <- m
 	}
-	n.server = grpc.NewServer(append(ServerOptions(), grpc.Creds(certificates.ServerCredentials()))...)
-	n.peers.Register(n.server)
-	n.served = make(chan struct{})
-	server, served := n.server, n.served
+}
+
+func (n *testNode) serve(l net.Listener) {
+	served := make(chan struct{})
+	n.listener, n.served = l, served
 	go func() {
 		defer close(served)
-		_ = server.Serve(l)
+		n.peers.Serve(l, n.limits)
 	}()
 }
 
 // stop ends the server and all its connections.
 func (n *testNode) stop() {
-	if n.server != nil {
-		n.server.Stop()
+	if n.listener != nil {
+		_ = n.listener.Close()
 		<-n.served
-		n.server = nil
+		n.listener = nil
 	}
 }
 
@@ -180,30 +187,46 @@ func appMessage(from, to core.NodeID, index uint64, data []byte) corelog.Message
 	}}
 }
 
-// stranger opens a stream to a node with the given client settings, says hello,
-// and returns how the stream ended.
-func stranger(t *testing.T, addr string, creds credentials.TransportCredentials, requests ...*nodepb.ExchangeRequest) error {
+// stranger connects to a node with the given settings, nil: without TLS. It says something, and returns how
+// the node ended the connection.
+func stranger(t *testing.T, addr string, config *tls.Config, says ...proto.Message) error {
 	t.Helper()
-	conn, err := grpc.NewClient("passthrough:///"+addr, grpc.WithTransportCredentials(creds), grpc.WithNoProxy())
+	conn := dial(t, addr, config)
+	for _, m := range says {
+		if _, err := protodelim.MarshalTo(conn, m); err != nil {
+			return err
+		}
+	}
+	return end(t, conn)
+}
+
+func dial(t *testing.T, addr string, config *tls.Config) net.Conn {
+	t.Helper()
+	conn, err := net.Dial("tcp", addr)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = conn.Close() }()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	stream, err := nodepb.NewNodeServiceClient(conn).Exchange(ctx)
-	if err != nil {
-		return err
+	t.Cleanup(func() { _ = conn.Close() })
+	_ = conn.SetDeadline(time.Now().Add(patience))
+	if config == nil {
+		return conn
 	}
-	for _, r := range requests {
-		if stream.Send(r) != nil {
-			break // CloseAndRecv has the reason
-		}
+	config.ServerName = cmp.Or(config.ServerName, "localhost")
+	return tls.Client(conn, config)
+}
+
+// end reads until the node ends the connection.
+func end(t *testing.T, conn net.Conn) (err error) {
+	t.Helper()
+	for in := bufio.NewReader(conn); err == nil; {
+		err = readAnswer(in)
 	}
-	_, err = stream.CloseAndRecv()
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Error("the connection was not ended")
+	}
 	return err
 }
 
-func hello(clusterID string, from, to uint64) *nodepb.ExchangeRequest {
-	return &nodepb.ExchangeRequest{Hello: &nodepb.Hello{ClusterId: clusterID, From: from, To: to}}
+func hello(clusterID string, from, to uint64) *nodepb.Hello {
+	return &nodepb.Hello{ClusterId: clusterID, From: from, To: to}
 }

@@ -1,224 +1,168 @@
 package peers
 
 import (
+	"bufio"
+	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
+	"net"
+	"slices"
 	"sync"
+	"time"
 
-	"golang.org/x/time/rate"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/encoding/protodelim"
+	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
 	corelog "github.com/omnirelay/leadership/core/log"
+	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/nodepb"
 	"github.com/omnirelay/leadership/wire/nodewire"
 )
 
-// inbound is the receiving side: it serves the streams of the other nodes.
-type inbound struct {
-	nodepb.UnimplementedNodeServiceServer
-	o         *Options
-	directory *directory
-	learn     func(id core.NodeID, name, addr string)
+// maxInbound connections of one node are served at once: its two, and those whose end has not been noticed
+// yet. One more ends the oldest.
+const maxInbound = 8
 
-	refusals *rate.Limiter // of log lines: who has any certificate of the cluster can try without end
+var errRemoved = errors.New("this node was removed from the cluster, and its name is never used again")
 
-	mu      sync.Mutex
-	closed  bool
-	streams map[core.NodeID]int
-	ending  chan struct{} // closed when the streams are to end
-	tasks   sync.WaitGroup
+// Serve receives from other nodes until Peers or l is closed, and then ends their connections.
+func (p *Peers) Serve(l net.Listener, limits transport.Limits) {
+	l = transport.Limit(l, limits)
+	var serving sync.WaitGroup
+	defer serving.Wait()
+	ctx, cancel := context.WithCancel(p.ctx)
+	defer cancel()
+	context.AfterFunc(ctx, func() { _ = l.Close() })
+	config := p.o.Certificates.Server(transport.Required, Protocol)
+	for {
+		switch conn, err := l.Accept(); {
+		case errors.Is(err, net.ErrClosed):
+			return
+		case err != nil: // such as too many open files
+			p.warn("no connection accepted", "error", err)
+			time.Sleep(transport.MinReconnect)
+		default:
+			serving.Go(func() { p.serve(ctx, tls.Server(conn, config)) })
+		}
+	}
 }
 
-func newInbound(o *Options, d *directory, learn func(core.NodeID, string, string)) *inbound {
-	return &inbound{o: o, directory: d, learn: learn, refusals: rate.NewLimiter(1, 10), streams: map[core.NodeID]int{}, ending: make(chan struct{})}
+// serve receives on one connection. The listener ends one that is not admitted in time.
+func (p *Peers) serve(ctx context.Context, conn *tls.Conn) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	context.AfterFunc(ctx, func() { _ = conn.NetConn().Close() })
+	from, in, err := p.admit(ctx, conn)
+	if err != nil {
+		p.warn("connection refused", "remote", conn.RemoteAddr().String(), "error", err)
+		_, _ = protodelim.MarshalTo(conn, &nodepb.Answer{Refusal: err.Error(), Removed: errors.Is(err, errRemoved)})
+		return
+	}
+	defer p.leave(from, conn.NetConn())
+	transport.ProveConn(conn.NetConn())
+	go func() {
+		defer cancel()
+		for ctx.Err() == nil {
+			if _, err := protodelim.MarshalTo(conn, &nodepb.Answer{}); err != nil {
+				return
+			}
+			select {
+			case <-ctx.Done():
+			case <-time.After(answerEvery):
+			}
+		}
+	}()
+	var broken net.Error
+	if err := p.receive(from, in); !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) && !errors.As(err, &broken) {
+		p.o.Logger.Error("connection ended: a message is malformed", "peer", from, "error", err)
+	}
 }
 
-func (in *inbound) enter(from core.NodeID) error {
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	if in.closed {
-		return errEnding
+// admit reads the hello and holds it against the certificate: a node speaks only as itself, and only to whom
+// it means.
+func (p *Peers) admit(ctx context.Context, conn *tls.Conn) (core.NodeID, *bufio.Reader, error) {
+	if err := conn.HandshakeContext(ctx); err != nil {
+		return 0, nil, err
 	}
-	if in.streams[from] == maxStreams {
-		return status.Errorf(codes.ResourceExhausted, "node %d has %d streams here already", from, maxStreams)
+	in, h := bufio.NewReaderSize(conn, 32<<10), &nodepb.Hello{}
+	if err := (protodelim.UnmarshalOptions{MaxSize: maxGreeting}).UnmarshalFrom(in, h); err != nil {
+		return 0, nil, fmt.Errorf("hello: %w", err)
 	}
-	in.streams[from]++
-	in.tasks.Add(1)
+	id, err := transport.PeerIdentity(conn.ConnectionState())
+	if err == nil {
+		err = transport.ExpectNode(id, p.o.ClusterID, "")
+	}
+	switch {
+	case err != nil:
+	case h.GetClusterId() != p.o.ClusterID:
+		err = fmt.Errorf("hello.cluster_id: %q was meant, this is %q", h.GetClusterId(), p.o.ClusterID)
+	case core.NodeID(h.GetTo()) != p.o.Self:
+		err = fmt.Errorf("hello.to: node %d was meant, this is node %d: check the addresses", h.GetTo(), p.o.Self)
+	default:
+		err = p.enter(Node{ID: core.NodeID(h.GetFrom()), Name: id.Name, Address: h.GetAddress()}, conn.NetConn())
+	}
+	return core.NodeID(h.GetFrom()), in, err
+}
+
+// enter counts a connection until leave, if the node with this name may speak under this id.
+func (p *Peers) enter(n Node, conn net.Conn) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch known, is := p.known[n.ID]; {
+	case p.removed[n.ID]:
+		return errRemoved
+	case n.ID == p.o.Self || !is && !(p.o.Open && registry.NodeIDOf(n.Name) == n.ID):
+		return fmt.Errorf("hello.from: node %d is none of this node's peers", n.ID)
+	case is && n.Name != known.Name:
+		return fmt.Errorf("hello.from: node/%s may not speak as node %d, which is node/%s", n.Name, n.ID, known.Name)
+	}
+	if all := p.inbound[n.ID]; len(all) == maxInbound {
+		_ = all[0].Close()
+		p.inbound[n.ID] = all[1:]
+	}
+	p.inbound[n.ID] = append(p.inbound[n.ID], conn)
+	if p.o.Open {
+		p.connect(n)
+	}
+	if out := p.outbound[n.ID]; out != nil {
+		signal(out.called)
+	}
 	return nil
 }
 
-func (in *inbound) leave(from core.NodeID) {
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	if in.streams[from]--; in.streams[from] == 0 {
-		delete(in.streams, from)
-	}
-	in.tasks.Done()
+func (p *Peers) leave(from core.NodeID, conn net.Conn) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.inbound[from] = slices.DeleteFunc(p.inbound[from], func(c net.Conn) bool { return c == conn })
 }
 
-// close ends all streams, refuses new ones, and waits.
-func (in *inbound) close() {
-	in.mu.Lock()
-	if !in.closed {
-		in.closed = true
-		close(in.ending)
-	}
-	in.mu.Unlock()
-	in.tasks.Wait()
-}
-
-var errEnding = status.Error(codes.Unavailable, "this node is shutting down")
-
-// Exchange serves one stream.
-func (in *inbound) Exchange(stream nodepb.NodeService_ExchangeServer) error {
-	from, err := in.admit(stream)
-	if err == nil {
-		err = in.enter(from)
-	}
-	if err != nil {
-		if in.refusals.Allow() {
-			in.o.Logger.Warn("stream refused", "error", err)
-		}
-		return err
-	}
-	ended := make(chan error, 1)
-	go func() {
-		defer in.leave(from)
-		ended <- in.receive(from, stream)
-	}()
-	select {
-	case err := <-ended:
-		return err
-	case <-in.directory.gone(from):
-		return errRemoved
-	case <-in.ending:
-		return errEnding // which ends the stream, and with it receive
-	}
-}
-
-// admit reads the hello and holds it against the certificate: a node speaks only
-// as itself, and only to whom it means.
-func (in *inbound) admit(stream nodepb.NodeService_ExchangeServer) (core.NodeID, error) {
-	id, err := transport.CallerIdentity(stream.Context())
-	if err != nil {
-		return 0, status.Error(codes.Unauthenticated, err.Error())
-	}
-	if err := transport.ExpectNode(id, in.o.ClusterID, ""); err != nil {
-		return 0, status.Error(codes.PermissionDenied, err.Error())
-	}
-	transport.Prove(stream.Context())
-	first, err := stream.Recv()
-	if err != nil {
-		return 0, fmt.Errorf("waiting for the hello of %s: %w", id, err)
-	}
-	return in.checkHello(id, first)
-}
-
-func (in *inbound) checkHello(id transport.Identity, first *nodepb.ExchangeRequest) (core.NodeID, error) {
-	h := first.GetHello()
-	from := core.NodeID(h.GetFrom())
-	switch {
-	case h == nil || len(first.GetMessages()) > 0 || first.GetPart() != nil:
-		return 0, status.Error(codes.InvalidArgument, "hello: the first request must hold it and nothing else")
-	case h.GetClusterId() != in.o.ClusterID:
-		return 0, status.Errorf(codes.PermissionDenied, "hello.cluster_id: %q was meant, this is %q", h.GetClusterId(), in.o.ClusterID)
-	case core.NodeID(h.GetTo()) != in.o.Self:
-		return 0, status.Errorf(codes.PermissionDenied, "hello.to: node %d was meant, this is node %d: check the addresses", h.GetTo(), in.o.Self)
-	}
-	if err := in.directory.admit(from, id); err != nil {
-		return 0, err
-	}
-	if in.o.Open {
-		in.learn(from, id.Name, h.GetAddress())
-	}
-	return from, nil
-}
-
-// receive delivers what arrives until the stream ends.
-func (in *inbound) receive(from core.NodeID, stream nodepb.NodeService_ExchangeServer) error {
-	r := receiver{from: from, self: in.o.Self, deliver: in.o.Deliver}
+// receive delivers what arrives, up to the first error.
+func (p *Peers) receive(from core.NodeID, in *bufio.Reader) error {
+	var together []corelog.Message
 	for {
-		request, err := stream.Recv()
-		if errors.Is(err, io.EOF) {
-			return stream.SendAndClose(&nodepb.ExchangeResponse{})
-		}
-		if err != nil {
+		encoded := &nodepb.Message{}
+		if err := (protodelim.UnmarshalOptions{MaxSize: wire.MaxMessageBytes}).UnmarshalFrom(in, encoded); err != nil {
 			return err
 		}
-		if err := r.request(request); err != nil {
-			in.o.Logger.Error("stream ended: a message is malformed", "peer", from, "error", err)
-			return status.Error(codes.InvalidArgument, err.Error())
-		}
-	}
-}
-
-// receiver turns the requests of one stream into messages.
-type receiver struct {
-	from, self core.NodeID
-	deliver    func(corelog.Message)
-	parts      []byte // of the message that is being put together
-}
-
-func (r *receiver) request(request *nodepb.ExchangeRequest) error {
-	if request.GetHello() != nil {
-		return errors.New("hello: repeated within a stream")
-	}
-	if part := request.GetPart(); part != nil {
-		if len(request.GetMessages()) > 0 {
-			return errors.New("part: in one request with messages")
-		}
-		return r.part(part)
-	}
-	if r.parts != nil {
-		return errors.New("part: the last one is missing")
-	}
-	for i, encoded := range request.GetMessages() {
 		m, err := nodewire.DecodeMessage(encoded)
-		if err == nil {
-			err = r.take(m)
+		switch {
+		case err != nil:
+			return err
+		case m.From != from:
+			return fmt.Errorf("from: node %d speaks as node %d", from, m.From)
+		case m.To != p.o.Self:
+			return fmt.Errorf("to: meant for node %d, this is node %d", m.To, p.o.Self)
 		}
-		if err != nil {
-			return fmt.Errorf("messages[%d].%w", i, err)
+		together = append(together, m)
+		buffered, _ := in.Peek(in.Buffered())
+		if _, n := protowire.ConsumeBytes(buffered); n < 0 { // the next one has not arrived whole
+			p.o.Deliver(together...)
+			together = nil
 		}
 	}
-	return nil
-}
-
-func (r *receiver) part(part *nodepb.Part) error {
-	if size := len(r.parts) + len(part.GetData()); size > wire.MaxMessageBytes {
-		return fmt.Errorf("part: the message has %d bytes so far, at most %d are allowed", size, wire.MaxMessageBytes)
-	}
-	if len(part.GetData()) == 0 {
-		return errors.New("part.data: is empty")
-	}
-	r.parts = append(r.parts, part.GetData()...)
-	if !part.GetLast() {
-		return nil
-	}
-	data := r.parts
-	r.parts = nil
-	m, err := nodewire.DecodeMessageBytes(data)
-	if err == nil {
-		err = r.take(m)
-	}
-	if err != nil {
-		return fmt.Errorf("part.%w", err)
-	}
-	return nil
-}
-
-func (r *receiver) take(m corelog.Message) error {
-	if m.From != r.from {
-		return fmt.Errorf("from: node %d speaks as node %d", r.from, m.From)
-	}
-	if m.To != r.self {
-		return fmt.Errorf("to: meant for node %d, this is node %d", m.To, r.self)
-	}
-	r.deliver(m)
-	return nil
 }

@@ -1,67 +1,54 @@
 package peers
 
 import (
-	"strings"
+	"bufio"
+	"bytes"
+	"errors"
+	"slices"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/encoding/protodelim"
+	"google.golang.org/protobuf/encoding/protowire"
 
 	corelog "github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/nodepb"
 )
 
-func TestPartsOfAnEndlessMessageAreRefused(t *testing.T) {
-	r := receiver{from: 2, self: 1, deliver: func(corelog.Message) { t.Error("delivered") }}
-	part := &nodepb.ExchangeRequest{Part: &nodepb.Part{Data: make([]byte, batchBytes)}}
-	for range wire.MaxMessageBytes / batchBytes {
-		if err := r.request(part); err != nil {
-			t.Fatal(err)
-		}
-	}
-	err := r.request(part)
-	if err == nil || !strings.HasPrefix(err.Error(), "part: the message has") {
+func TestAnEndlessMessageIsRefusedByItsLength(t *testing.T) {
+	length := protowire.AppendVarint(nil, wire.MaxMessageBytes+1)
+	if err := new(Peers).receive(2, bufio.NewReader(bytes.NewReader(length))); !errors.As(err, new(*protodelim.SizeTooLargeError)) {
 		t.Fatalf("have %v", err)
-	}
-	if len(r.parts) > wire.MaxMessageBytes {
-		t.Errorf("%d bytes are kept", len(r.parts))
 	}
 }
 
-// FuzzRequest: no request panics, and nothing is delivered that is not of the
-// stream's two nodes.
-func FuzzRequest(f *testing.F) {
-	ack := &nodepb.Message{From: 2, To: 1, Kind: &nodepb.Message_Ack{Ack: &nodepb.Ack{Session: 1, Number: 1}}}
-	whole, err := proto.Marshal(ack)
-	if err != nil {
-		f.Fatal(err)
+func framedAck(tb testing.TB) []byte {
+	tb.Helper()
+	var b bytes.Buffer
+	if _, err := protodelim.MarshalTo(&b, &nodepb.Message{From: 2, To: 1, Kind: &nodepb.Message_Ack{Ack: &nodepb.Ack{Session: 1, Number: 1}}}); err != nil {
+		tb.Fatal(err)
 	}
-	for _, seed := range []*nodepb.ExchangeRequest{
-		{Messages: []*nodepb.Message{ack}},
-		{Part: &nodepb.Part{Data: whole, Last: true}},
-		{Part: &nodepb.Part{Data: whole}},
-		hello(testCluster, 2, 1),
-	} {
-		data, err := proto.Marshal(seed)
-		if err != nil {
-			f.Fatal(err)
-		}
-		f.Add(data, data)
+	return b.Bytes()
+}
+
+func TestWhatArrivedTogetherDoesNotWaitForAHalfMessage(t *testing.T) {
+	var batches []int
+	p := &Peers{o: Options{Self: 1, Deliver: func(m ...corelog.Message) { batches = append(batches, len(m)) }}}
+	three := bytes.Repeat(framedAck(t), 3)
+	if err := p.receive(2, bufio.NewReader(bytes.NewReader(three[:len(three)-1]))); !slices.Equal(batches, []int{2}) {
+		t.Errorf("delivered %v, then %v", batches, err)
 	}
-	f.Fuzz(func(t *testing.T, first, second []byte) {
-		r := receiver{from: 2, self: 1, deliver: func(m corelog.Message) {
-			if m.From != 2 || m.To != 1 {
-				t.Fatalf("delivered: from %d to %d", m.From, m.To)
+}
+
+// FuzzReceive: nothing panics, and nothing is delivered that is not of the connection's two nodes.
+func FuzzReceive(f *testing.F) {
+	f.Add(bytes.Repeat(framedAck(f), 2))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		p := &Peers{o: Options{Self: 1, Deliver: func(all ...corelog.Message) {
+			if slices.ContainsFunc(all, func(m corelog.Message) bool { return m.From != 2 || m.To != 1 }) {
+				t.Fatalf("delivered: %v", all)
 			}
-		}}
-		for _, data := range [][]byte{first, second} {
-			request := &nodepb.ExchangeRequest{}
-			if proto.Unmarshal(data, request) != nil {
-				return
-			}
-			if r.request(request) != nil {
-				return
-			}
-		}
+		}}}
+		_ = p.receive(2, bufio.NewReader(bytes.NewReader(data)))
 	})
 }

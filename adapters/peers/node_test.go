@@ -18,15 +18,15 @@ func openNode(t *testing.T, a *transport.Authority, name string, knows ...*testN
 	n := &testNode{t: t, id: registry.NodeIDOf(name), files: nodeFiles(t, a, name), addr: l.Addr().String(),
 		inbox: make(chan corelog.Message, 100_000), unreachable: make(chan core.NodeID, 100_000)}
 	n.removed = make(chan struct{}, 1000)
-	addrs, names := map[core.NodeID]string{}, map[core.NodeID]string{}
+	nodes := []Node{{n.id, name, n.addr}}
 	for _, k := range knows {
-		addrs[k.id], names[k.id] = k.addr, k.name
+		nodes = append(nodes, Node{k.id, k.name, k.addr})
 	}
 	n.name = name
 	var err error
 	n.peers, err = New(Options{
-		ClusterID: testCluster, Self: n.id, Address: n.addr, Open: true, Addrs: addrs, Names: names, Certificates: load(t, n.files),
-		Deliver: func(m corelog.Message) { n.inbox <- m }, Unreachable: func(id core.NodeID) { n.unreachable <- id },
+		ClusterID: testCluster, Self: n.id, Open: true, Nodes: nodes, Certificates: load(t, n.files),
+		Deliver: n.deliver, Unreachable: func(id core.NodeID) { n.unreachable <- id },
 		Removed: func() {
 			select {
 			case n.removed <- struct{}{}:
@@ -40,9 +40,7 @@ func openNode(t *testing.T, a *transport.Authority, name string, knows ...*testN
 	}
 	t.Cleanup(func() {
 		n.stop()
-		if err := n.peers.Close(); err != nil {
-			t.Error(err)
-		}
+		n.peers.Close()
 	})
 	n.serve(l)
 	return n
@@ -61,7 +59,7 @@ func TestANodeThatJoinsIsAnswered(t *testing.T) {
 func TestTheTableConnects(t *testing.T) {
 	a := authority(t, testCluster)
 	one, two := openNode(t, a, "one"), openNode(t, a, "two")
-	one.peers.o.Address = "" // or two would come back and tell the address that it has left
+	one.peers.address = "" // or two would come back and tell the address that it has left
 	table := []Node{{ID: one.id, Name: "one", Address: one.addr}, {ID: two.id, Name: "two", Address: two.addr}}
 	one.peers.SetNodes(table, nil)
 	one.sendUntilReceived(two, 1)
@@ -92,7 +90,7 @@ func TestARemovedNodeIsTold(t *testing.T) {
 	stays.peers.SetNodes([]Node{{ID: goes.id, Name: "goes", Address: goes.addr}}, nil)
 	stays.peers.mu.RLock()
 	defer stays.peers.mu.RUnlock()
-	if stays.peers.peers[goes.id] != nil {
+	if stays.peers.outbound[goes.id] != nil {
 		t.Error("a table of before brings a removed node back")
 	}
 }
@@ -102,10 +100,10 @@ func TestAnUnknownNodeSpeaksAsItselfOnly(t *testing.T) {
 	a := authority(t, testCluster)
 	n := openNode(t, a, "node")
 	stranger := openNode(t, a, "stranger")
-	if err := n.peers.directory.admit(stranger.id+1, transport.Identity{Kind: transport.KindNode, Cluster: testCluster, Name: "stranger"}); err == nil {
+	if err := n.peers.enter(Node{ID: stranger.id + 1, Name: "stranger"}, nil); err == nil {
 		t.Error("admitted under another id")
 	}
-	if err := n.peers.directory.admit(stranger.id, transport.Identity{Kind: transport.KindNode, Cluster: testCluster, Name: "stranger"}); err != nil {
+	if err := n.peers.enter(Node{ID: stranger.id, Name: "stranger"}, nil); err != nil {
 		t.Error(err)
 	}
 }
@@ -121,9 +119,7 @@ func TestPeersChangeWhileTheyClose(t *testing.T) {
 			n.peers.SetNodes([]Node{{ID: core.NodeID(i + 1), Name: nameOf(core.NodeID(i + 1)), Address: "127.0.0.1:1"}}, []core.NodeID{core.NodeID(i)})
 		}
 	}()
-	if err := n.peers.Close(); err != nil {
-		t.Error(err)
-	}
+	n.peers.Close()
 	select {
 	case <-done:
 	case <-time.After(patience):

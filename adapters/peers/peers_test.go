@@ -1,11 +1,13 @@
 package peers
 
 import (
+	"bufio"
 	"bytes"
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"net"
 	"net/url"
 	"os"
@@ -14,11 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials"
-	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/encoding/protodelim"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/adapters/transport"
@@ -98,10 +96,10 @@ func TestSnapshotsOfAllSizesArrive(t *testing.T) {
 	}
 }
 
-func TestLargeEntriesTravelInParts(t *testing.T) {
+func TestLargeEntriesArrive(t *testing.T) {
 	nodes := cluster(t, 2)
 	nodes[0].sendUntilReceived(nodes[1], 1)
-	want := appMessage(1, 2, 4, bytes.Repeat([]byte{7}, 3*batchBytes))
+	want := appMessage(1, 2, 4, bytes.Repeat([]byte{7}, 3<<20))
 	nodes[0].peers.Send([]corelog.Message{want, nodes[0].ack(2, 99)})
 	for {
 		m := receive(t, nodes[1].inbox)
@@ -113,42 +111,21 @@ func TestLargeEntriesTravelInParts(t *testing.T) {
 		}
 	}
 	if m := receive(t, nodes[1].inbox); m.Ack == nil || m.Ack.Number != 99 {
-		t.Fatalf("after the parts: have %+v", m)
-	}
-}
-
-// pickyNode passes messages on and gets stuck on the first part of a snapshot.
-type pickyNode struct {
-	nodepb.UnimplementedNodeServiceServer
-	acks, parts chan struct{}
-	release     chan struct{}
-}
-
-func (p *pickyNode) Exchange(stream nodepb.NodeService_ExchangeServer) error {
-	for {
-		request, err := stream.Recv()
-		if err != nil {
-			return err
-		}
-		if request.GetPart() != nil {
-			p.parts <- struct{}{}
-			<-p.release
-			return nil
-		}
-		for range request.GetMessages() {
-			p.acks <- struct{}{}
-		}
+		t.Fatalf("after it: have %+v", m)
 	}
 }
 
 func TestASnapshotThatIsStuckHoldsNoMessageUp(t *testing.T) {
-	picky := &pickyNode{acks: make(chan struct{}, 1_000), parts: make(chan struct{}, 10), release: make(chan struct{})}
-	n := nodeBeside(t, picky, func() { close(picky.release) })
+	n, admitted := nodeBeside(t)
+	messages := receive(t, admitted)
 	n.peers.Send([]corelog.Message{snapMessage(1, 2, make([]byte, core.MaxSnapshotBytes))})
-	receive(t, picky.parts)
+	receive(t, admitted) // and never read
 	for number := range uint64(20) {
 		n.peers.Send([]corelog.Message{n.ack(2, number+1)})
-		receive(t, picky.acks)
+		m := &nodepb.Message{}
+		if err := protodelim.UnmarshalFrom(messages, m); m.GetAck().GetNumber() != number+1 {
+			t.Fatalf("have %v, %v", m, err)
+		}
 	}
 }
 
@@ -170,48 +147,47 @@ func TestOversizeMessagesAreNotSent(t *testing.T) {
 	}
 }
 
-// stuckNode serves a node that takes one request of every stream and no more.
-type stuckNode struct {
-	nodepb.UnimplementedNodeServiceServer
-	reached chan struct{}
-	release chan struct{}
-}
-
-func (s *stuckNode) Exchange(stream nodepb.NodeService_ExchangeServer) error {
-	_, _ = stream.Recv()
-	s.reached <- struct{}{}
-	<-s.release
-	return nil
-}
-
-// nodeBeside starts node 1 beside a node 2 that behaves like service. release is
-// called before the end, to get service unstuck.
-func nodeBeside(t *testing.T, service nodepb.NodeServiceServer, release func()) *testNode {
+// nodeBeside starts node 1 beside a node 2 that admits connections and leaves them to the test.
+func nodeBeside(t *testing.T) (*testNode, chan *bufio.Reader) {
 	t.Helper()
 	a := authority(t, testCluster)
-	l := listen(t, "127.0.0.1:0")
-	addrs := map[core.NodeID]string{2: l.Addr().String()}
-	names := map[core.NodeID]string{2: nameOf(2)}
-	creds := load(t, nodeFiles(t, a, nameOf(2))).ServerCredentials()
-	server := grpc.NewServer(append(ServerOptions(), grpc.Creds(creds))...)
-	nodepb.RegisterNodeServiceServer(server, service)
-	served := make(chan struct{})
+	l := tls.NewListener(listen(t, "127.0.0.1:0"), load(t, nodeFiles(t, a, nameOf(2))).Server(transport.Required, Protocol))
+	t.Cleanup(func() { _ = l.Close() })
+	admitted := make(chan *bufio.Reader, 100)
 	go func() {
-		defer close(served)
-		_ = server.Serve(l)
+		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+			defer conn.(*tls.Conn).NetConn().Close()
+			_ = conn.SetDeadline(time.Now().Add(patience))
+			if in := bufio.NewReader(conn); protodelim.UnmarshalFrom(in, &nodepb.Hello{}) == nil {
+				_, _ = protodelim.MarshalTo(conn, &nodepb.Answer{})
+				admitted <- in
+			}
+		}
 	}()
-	t.Cleanup(func() {
-		release()
-		server.Stop()
-		<-served
-	})
-	return newTestNode(t, 1, nodeFiles(t, a, nameOf(1)), addrs, names)
+	return newTestNode(t, 1, nodeFiles(t, a, nameOf(1)), map[core.NodeID]string{2: l.Addr().String()}, map[core.NodeID]string{2: nameOf(2)}), admitted
+}
+
+// A proxy or a stopped process keeps a connection up on which nothing is answered.
+func TestAConnectionWithoutAnswersIsReplacedAndAnIdleOneIsNot(t *testing.T) {
+	t.Parallel()
+	idle := cluster(t, 2)
+	idle[0].sendUntilReceived(idle[1], 1)
+	reports := len(idle[0].unreachable)
+	_, admitted := nodeBeside(t)
+	receive(t, admitted)
+	select {
+	case <-admitted:
+	case <-time.After(2*answerEvery + patience):
+		t.Error("no other connection was made")
+	}
+	if len(idle[0].unreachable) != reports {
+		t.Error("the idle connection ended")
+	}
 }
 
 func TestAStuckReaderNeverBlocksSend(t *testing.T) {
-	stuck := &stuckNode{reached: make(chan struct{}, 10), release: make(chan struct{})}
-	n := nodeBeside(t, stuck, func() { close(stuck.release) })
-	receive(t, stuck.reached)
+	n, admitted := nodeBeside(t)
+	receive(t, admitted)
 
 	big := make([]byte, 512<<10)
 	var worst time.Duration
@@ -219,7 +195,7 @@ func TestAStuckReaderNeverBlocksSend(t *testing.T) {
 		began := time.Now()
 		n.peers.Send([]corelog.Message{appMessage(1, 2, i, big)})
 		worst = max(worst, time.Since(began))
-		if q := n.peers.peers[2].messages; q.size() > maxQueuedBytes {
+		if q := n.peers.outbound[2].messages; q.size() > maxQueuedBytes {
 			t.Fatalf("%d bytes wait, at most %d are allowed", q.size(), maxQueuedBytes)
 		}
 	}
@@ -240,41 +216,28 @@ func (q *queue) size() int {
 
 func TestRefusals(t *testing.T) {
 	nodes := cluster(t, 3)
-	good := load(t, nodes[1].files).Credentials("")
-	cases := []struct {
-		name     string
-		creds    credentials.TransportCredentials
-		requests []*nodepb.ExchangeRequest
-		code     codes.Code
-		want     []string
-	}{
-		{"wrong cluster in the hello", good, []*nodepb.ExchangeRequest{hello("other", 2, 1)}, codes.PermissionDenied, []string{`"other"`, `"` + testCluster + `"`}},
-		{"wrong receiver", good, []*nodepb.ExchangeRequest{hello(testCluster, 2, 3)}, codes.PermissionDenied, []string{"hello.to", "node 3", "node 1"}},
-		{"another node's id", good, []*nodepb.ExchangeRequest{hello(testCluster, 3, 1)}, codes.PermissionDenied, []string{"node/node-2 may not speak as node 3"}},
-		{"an unknown id", good, []*nodepb.ExchangeRequest{hello(testCluster, 8, 1)}, codes.PermissionDenied, []string{"node 8"}},
-		{"the receiver's own id", good, []*nodepb.ExchangeRequest{hello(testCluster, 1, 1)}, codes.PermissionDenied, []string{"node 1"}},
-		{"no hello", good, []*nodepb.ExchangeRequest{{}}, codes.InvalidArgument, []string{"hello"}},
-		{"a second hello", good, []*nodepb.ExchangeRequest{hello(testCluster, 2, 1), hello(testCluster, 2, 1)}, codes.InvalidArgument, []string{"hello"}},
-		{"a message of another node", good, []*nodepb.ExchangeRequest{hello(testCluster, 2, 1),
-			{Messages: []*nodepb.Message{{From: 3, To: 1, Kind: &nodepb.Message_Ack{Ack: &nodepb.Ack{Session: 1, Number: 1}}}}}},
-			codes.InvalidArgument, []string{"messages[0].from"}},
-		{"a message for another node", good, []*nodepb.ExchangeRequest{hello(testCluster, 2, 1),
-			{Messages: []*nodepb.Message{{From: 2, To: 3, Kind: &nodepb.Message_Ack{Ack: &nodepb.Ack{Session: 1, Number: 1}}}}}},
-			codes.InvalidArgument, []string{"messages[0].to"}},
-		{"a malformed message", good, []*nodepb.ExchangeRequest{hello(testCluster, 2, 1), {Messages: []*nodepb.Message{{From: 2, To: 1}}}},
-			codes.InvalidArgument, []string{"messages[0].kind"}},
-		{"an empty part", good, []*nodepb.ExchangeRequest{hello(testCluster, 2, 1), {Part: &nodepb.Part{}}}, codes.InvalidArgument, []string{"part.data"}},
-		{"a part that is no message", good, []*nodepb.ExchangeRequest{hello(testCluster, 2, 1), {Part: &nodepb.Part{Data: []byte{0xff}, Last: true}}},
-			codes.InvalidArgument, []string{"part.message"}},
-		{"messages between parts", good, []*nodepb.ExchangeRequest{hello(testCluster, 2, 1), {Part: &nodepb.Part{Data: []byte{1}}},
-			{Messages: []*nodepb.Message{{From: 2, To: 1}}}}, codes.InvalidArgument, []string{"last one is missing"}},
-		{"a request above the limit", good, []*nodepb.ExchangeRequest{hello(testCluster, 2, 1), {Part: &nodepb.Part{Data: make([]byte, 5<<20)}}},
-			codes.ResourceExhausted, []string{"larger than max"}},
+	good := load(t, nodes[1].files).Client("")
+	for want, h := range map[string]*nodepb.Hello{
+		`"other" was meant, this is "` + testCluster: hello("other", 2, 1),
+		"hello.to: node 3 was meant, this is node 1": hello(testCluster, 2, 3),
+		"node/node-2 may not speak as node 3":        hello(testCluster, 3, 1),
+		"node 8 is none":                             hello(testCluster, 8, 1),
+		"node 1 is none":                             hello(testCluster, 1, 1),
+		"hello.cluster_id":                           {},
+	} {
+		checkRefusal(t, stranger(t, nodes[0].addr, good, h), want)
 	}
-	for _, c := range cases {
-		t.Run(c.name, func(t *testing.T) {
-			checkRefusal(t, stranger(t, nodes[0].addr, c.creds, c.requests...), c.code, c.want...)
-		})
+	checkRefusal(t, stranger(t, nodes[0].addr, good, hello(strings.Repeat("x", maxGreeting), 2, 1)))
+	nodes[0].logs("exceeded unmarshaler")
+	ack := &nodepb.Message_Ack{Ack: &nodepb.Ack{Session: 1, Number: 1}}
+	for want, m := range map[string]proto.Message{
+		"from: is 0":                    hello(testCluster, 2, 1),
+		"from: node 2 speaks as node 3": &nodepb.Message{From: 3, To: 1, Kind: ack},
+		"to: meant for node 3":          &nodepb.Message{From: 2, To: 3, Kind: ack},
+		"kind: is unset":                &nodepb.Message{From: 2, To: 1},
+	} {
+		checkRefusal(t, stranger(t, nodes[0].addr, good, hello(testCluster, 2, 1), m))
+		nodes[0].logs(want)
 	}
 	select {
 	case m := <-nodes[0].inbox:
@@ -283,23 +246,20 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-func checkRefusal(t *testing.T, err error, code codes.Code, want ...string) {
+func checkRefusal(t *testing.T, err error, want ...string) {
 	t.Helper()
-	if status.Code(err) != code {
-		t.Errorf("have %v, want %s", err, code)
-	}
 	for _, text := range want {
-		if err != nil && !strings.Contains(err.Error(), text) {
+		if !strings.Contains(err.Error(), text) {
 			t.Errorf("have %v, want it to say %s", err, text)
 		}
 	}
 }
 
 // issued is the client side of whoever holds a certificate of a's.
-func issued(t *testing.T, a *transport.Authority, r transport.Request) credentials.TransportCredentials {
+func issued(t *testing.T, a *transport.Authority, r transport.Request) *tls.Config {
 	t.Helper()
 	pair, err := a.Issue(r)
-	return load(t, save(t, a, pair, err)).Credentials("")
+	return load(t, save(t, a, pair, err)).Client("")
 }
 
 func TestOnlyNodesOfTheClusterMayExchange(t *testing.T) {
@@ -316,23 +276,20 @@ func TestOnlyNodesOfTheClusterMayExchange(t *testing.T) {
 	past, future := time.Now().Add(-time.Hour), time.Now().Add(time.Hour)
 	cases := []struct {
 		name  string
-		creds credentials.TransportCredentials
-		code  codes.Code
+		creds *tls.Config
 		log   string
 	}{
-		{"a client's certificate", issued(t, a, transport.Request{Identity: transport.Identity{Kind: transport.KindClient, Role: transport.RoleAdmin}}), codes.PermissionDenied, "only nodes may do this"},
-		{"another authority", load(t, foreign).Credentials(""), codes.Unavailable, "signed by unknown authority"},
-		{"expired", issued(t, a, transport.Request{Identity: node2, From: past.Add(-time.Hour), Until: past}), codes.Unavailable, "is after"},
-		{"not yet valid", issued(t, a, transport.Request{Identity: node2, From: future}), codes.Unavailable, "is before"},
-		{"no certificate", credentials.NewTLS(&tls.Config{MinVersion: tls.VersionTLS13, RootCAs: trust}), codes.Unavailable, "didn't provide a certificate"},
-		{"TLS 1.2", credentials.NewTLS(&tls.Config{MaxVersion: tls.VersionTLS12, RootCAs: trust}), codes.Unavailable, "unsupported versions"},
-		{"no TLS", insecure.NewCredentials(), codes.Unavailable, "does not look like a TLS handshake"},
+		{"a client's certificate", issued(t, a, transport.Request{Identity: transport.Identity{Kind: transport.KindClient, Role: transport.RoleAdmin}}), "only nodes may do this"},
+		{"another authority", load(t, foreign).Client(""), "signed by unknown authority"},
+		{"expired", issued(t, a, transport.Request{Identity: node2, From: past.Add(-time.Hour), Until: past}), "is after"},
+		{"not yet valid", issued(t, a, transport.Request{Identity: node2, From: future}), "is before"},
+		{"no certificate", &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: trust}, "didn't provide a certificate"},
+		{"TLS 1.2", &tls.Config{MaxVersion: tls.VersionTLS12, RootCAs: trust}, "unsupported versions"},
+		{"no TLS", nil, "does not look like a TLS handshake"},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
-			n.stop() // for a log of its own, which is limited to one failure a second
-			n.serve(listen(t, n.addr))
-			checkRefusal(t, stranger(t, n.addr, c.creds, hello(testCluster, 2, 1)), c.code)
+			checkRefusal(t, stranger(t, n.addr, c.creds, hello(testCluster, 2, 1)))
 			n.logs(c.log)
 		})
 	}
@@ -354,9 +311,9 @@ func TestCertificatesOfAnotherCluster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	careless := credentials.NewTLS(&tls.Config{MinVersion: tls.VersionTLS13, RootCAs: pool, Certificates: []tls.Certificate{pair}})
-	checkRefusal(t, stranger(t, n.addr, careless, hello(testCluster, 2, 1)), codes.PermissionDenied, "sister.cluster", testCluster)
-	checkRefusal(t, stranger(t, n.addr, load(t, files).Credentials("")), codes.Unavailable, "sister.cluster", testCluster)
+	careless := &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: pool, Certificates: []tls.Certificate{pair}}
+	checkRefusal(t, stranger(t, n.addr, careless, hello(testCluster, 2, 1)), "sister.cluster", testCluster)
+	checkRefusal(t, stranger(t, n.addr, load(t, files).Client("")), "sister.cluster", testCluster)
 }
 
 // renamed is an authority with the same key that signs for another cluster.
@@ -384,64 +341,31 @@ func renamed(t *testing.T, a *transport.Authority, cluster string) *transport.Au
 // TestANodeAtAnothersAddress: addresses mixed up in a configuration.
 func TestANodeAtAnothersAddress(t *testing.T) {
 	nodes := cluster(t, 2)
-	err := stranger(t, nodes[0].addr, load(t, nodes[1].files).Credentials("localhost"))
-	checkRefusal(t, err, codes.Unavailable, "node/node-1 is here, node/localhost was meant")
+	err := stranger(t, nodes[0].addr, load(t, nodes[1].files).Client("localhost"))
+	checkRefusal(t, err, "node/node-1 is here, node/localhost was meant")
 }
 
-func TestAServerWithoutTLSServesNoNode(t *testing.T) {
-	a := authority(t, testCluster)
-	addrs := map[core.NodeID]string{2: "127.0.0.1:1"}
-	n := newTestNode(t, 1, nodeFiles(t, a, nameOf(1)), addrs, map[core.NodeID]string{2: nameOf(2)})
-	server := grpc.NewServer()
-	n.peers.Register(server)
-	l := listen(t, "127.0.0.1:0")
-	served := make(chan struct{})
-	go func() {
-		defer close(served)
-		_ = server.Serve(l)
-	}()
-	err := stranger(t, l.Addr().String(), insecure.NewCredentials(), hello(testCluster, 2, 1))
-	checkRefusal(t, err, codes.Unauthenticated, "mutual TLS")
-	server.Stop()
-	<-served
-}
-
-func TestStreamsOfOnePeerAreBounded(t *testing.T) {
-	in := newInbound(&Options{}, nil, nil)
-	for range maxStreams {
-		if err := in.enter(2); err != nil {
+func TestConnectionsOfOnePeerAreBounded(t *testing.T) {
+	nodes := cluster(t, 2)
+	nodes[1].peers.Close()
+	var all []net.Conn
+	for range maxInbound + 1 {
+		conn := dial(t, nodes[0].addr, load(t, nodes[1].files).Client(""))
+		_, err := protodelim.MarshalTo(conn, hello(testCluster, 2, 1))
+		if err = errors.Join(err, readAnswer(bufio.NewReader(conn))); err != nil {
 			t.Fatal(err)
 		}
+		all = append(all, conn)
 	}
-	if err := in.enter(2); status.Code(err) != codes.ResourceExhausted {
-		t.Fatalf("have %v", err)
-	}
-	in.leave(2)
-	if err := in.enter(2); err != nil {
-		t.Fatal(err)
-	}
-	for range maxStreams {
-		in.leave(2)
-	}
-	in.close()
-	if err := in.enter(2); status.Code(err) != codes.Unavailable {
-		t.Fatalf("have %v", err)
-	}
+	_ = end(t, all[0])
 }
 
-func TestCloseEndsStreamsSoThatAServerStopsGracefully(t *testing.T) {
+func TestCloseEndsConnectionsAndServe(t *testing.T) {
 	nodes := cluster(t, 2)
 	nodes[0].sendUntilReceived(nodes[1], 1)
 	nodes[1].sendUntilReceived(nodes[0], 1)
-	if err := nodes[1].peers.Close(); err != nil {
-		t.Fatal(err)
-	}
-	stopped := make(chan struct{})
-	go func() {
-		defer close(stopped)
-		nodes[1].server.GracefulStop()
-	}()
-	receive(t, stopped)
+	nodes[1].peers.Close()
+	receive(t, nodes[1].served)
 	if id := receive(t, nodes[0].unreachable); id != 2 {
 		t.Fatalf("node %d was reported", id)
 	}

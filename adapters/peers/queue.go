@@ -46,10 +46,7 @@ func (q *queue) put(m *nodepb.Message, now time.Time) (dropped int) {
 	}
 	q.items = append(q.items, item{message: m, size: size, at: now})
 	q.bytes += size
-	select {
-	case q.signal <- struct{}{}:
-	default:
-	}
+	signal(q.signal)
 	return dropped
 }
 

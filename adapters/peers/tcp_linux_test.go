@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/omnirelay/leadership/adapters/transport"
 )
 
 // TestTheKernelWatchesConnections: a peer whose machine vanished acknowledges
@@ -17,8 +15,8 @@ import (
 func TestTheKernelWatchesConnections(t *testing.T) {
 	nodes := cluster(t, 2)
 	nodes[0].sendUntilReceived(nodes[1], 1)
-	if got := userTimeouts(t, nodes[1].addr); len(got) == 0 || got[0] != int(transport.DeadAfter/time.Millisecond) {
-		t.Errorf("TCP_USER_TIMEOUT of the connections to %s: %v, want %v", nodes[1].addr, got, transport.DeadAfter)
+	if got := userTimeouts(t, nodes[1].addr); len(got) == 0 || got[0] != int(deadAfter/time.Millisecond) {
+		t.Errorf("TCP_USER_TIMEOUT of the connections to %s: %v, want %v", nodes[1].addr, got, deadAfter)
 	}
 }
 

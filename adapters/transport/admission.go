@@ -174,7 +174,7 @@ func (a *admission) stats() FrontStats {
 }
 
 // Limit bounds the connections of a listener that no front serves. Its callers are
-// strangers until Prove is called for them.
+// strangers until ProveConn is called for them.
 func Limit(l net.Listener, limits Limits) net.Listener {
 	return &admitting{Listener: l, admission: newAdmission(limits.withDefaults())}
 }
@@ -190,7 +190,7 @@ func (l *admitting) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &admitted{Conn: conn, visitor: l.admission.enter(conn.RemoteAddr(), func() { _ = conn.Close() })}, nil
+	return &admitted{Conn: Quiet(conn), visitor: l.admission.enter(conn.RemoteAddr(), func() { _ = conn.Close() })}, nil
 }
 
 func (l *admitting) Close() error {
@@ -250,6 +250,9 @@ func Prove(ctx context.Context) {
 		v.prove()
 	}
 }
+
+// ProveConn is Prove for a connection that a listener made by Limit has accepted.
+func ProveConn(conn net.Conn) { conn.(*admitted).visitor.prove() }
 
 // noteCall is called for every call.
 func noteCall(ctx context.Context) {

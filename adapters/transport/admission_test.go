@@ -93,7 +93,7 @@ func TestWhatASourceIs(t *testing.T) {
 // knows is a service that proves its callers, as the gate of the API does.
 func knows() *testService {
 	return &testService{duplex: func(stream testpb.TestService_FullDuplexCallServer) error {
-		if _, err := CallerIdentity(stream.Context()); err != nil {
+		if _, err := callerIdentity(stream.Context()); err != nil {
 			return err
 		}
 		Prove(stream.Context())

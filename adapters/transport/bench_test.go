@@ -3,86 +3,16 @@ package transport
 import (
 	"context"
 	"crypto/tls"
-	"encoding/binary"
 	"fmt"
-	"io"
-	"slices"
 	"sync"
 	"syscall"
 	"testing"
 	"time"
 
-	"github.com/quic-go/quic-go"
 	testpb "google.golang.org/grpc/interop/grpc_testing"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/adapters/disk"
-	"github.com/omnirelay/leadership/wire/nodepb"
 )
-
-// The benchmarks here answer two questions of docs/transport.md: what nodes should
-// speak among themselves, and what a delivered event costs on each protocol.
-
-// lane carries messages one way; a pair of lanes joins two nodes.
-type lane func(*nodepb.ExchangeRequest) error
-
-// BenchmarkExchange is the traffic between three nodes: the registrar sends an entry
-// to two, each answers, and the round is over when both have.
-func BenchmarkExchange(b *testing.B) {
-	for _, way := range []struct {
-		name string
-		join func(*benchSite, *testing.B, func(*nodepb.ExchangeRequest)) lane
-	}{{"HTTP2", (*benchSite).overHTTP2}, {"HTTP3", (*benchSite).overHTTP3}, {"QUIC", (*benchSite).overQUIC}} {
-		for _, size := range []int{200, 20_000} {
-			b.Run(fmt.Sprintf("%s/%dB", way.name, size), func(b *testing.B) { exchangeRounds(b, size, way.join) })
-		}
-	}
-}
-
-func exchangeRounds(b *testing.B, size int, join func(*benchSite, *testing.B, func(*nodepb.ExchangeRequest)) lane) {
-	s := newBenchSite(b)
-	acks := make(chan struct{}, 2)
-	entry := encoded(b, size)
-	ack := encoded(b, 20)
-	var lanes []lane
-	for range 2 {
-		back := join(s, b, func(*nodepb.ExchangeRequest) { acks <- struct{}{} })
-		lanes = append(lanes, join(s, b, func(*nodepb.ExchangeRequest) {
-			if err := back(ack); err != nil {
-				b.Error(err)
-			}
-		}))
-	}
-	round := func() {
-		for _, send := range lanes {
-			if err := send(entry); err != nil {
-				b.Fatal(err)
-			}
-		}
-		for range lanes {
-			<-acks
-		}
-	}
-	round() // connects
-	took := make([]time.Duration, 0, b.N)
-	before := processorTime()
-	b.ResetTimer()
-	for b.Loop() {
-		began := time.Now()
-		round()
-		took = append(took, time.Since(began))
-	}
-	b.StopTimer()
-	slices.Sort(took)
-	b.ReportMetric(float64(took[len(took)/2].Microseconds()), "p50-µs")
-	b.ReportMetric(float64(took[len(took)*99/100].Microseconds()), "p99-µs")
-	b.ReportMetric(float64((processorTime()-before).Microseconds())/float64(len(took)), "cpu-µs/round")
-}
-
-func encoded(b *testing.B, size int) *nodepb.ExchangeRequest {
-	b.Helper()
-	return &nodepb.ExchangeRequest{Messages: []*nodepb.Message{{From: 1, To: 2, Kind: &nodepb.Message_Raft{Raft: make([]byte, size)}}}}
-}
 
 // processorTime is what this process has used.
 func processorTime() time.Duration {
@@ -125,35 +55,6 @@ func (s *benchSite) options() FrontOptions {
 	return FrontOptions{TLS: s.certificates.Server(Required, "h2")}
 }
 
-// exchange delivers what arrives.
-type exchange struct {
-	nodepb.UnimplementedNodeServiceServer
-	deliver func(*nodepb.ExchangeRequest)
-}
-
-func (e *exchange) Exchange(stream nodepb.NodeService_ExchangeServer) error {
-	for {
-		r, err := stream.Recv()
-		if err != nil {
-			return nil //nolint:nilerr // the end of the benchmark
-		}
-		e.deliver(r)
-	}
-}
-
-func (s *benchSite) overGRPC(b *testing.B, p Preference, deliver func(*nodepb.ExchangeRequest)) lane {
-	b.Helper()
-	front := NewGRPCFront(s.options())
-	nodepb.RegisterNodeServiceServer(front.Server(), &exchange{deliver: deliver})
-	c, stop := s.serve(b, front, p)
-	stream, err := nodepb.NewNodeServiceClient(c).Exchange(b.Context())
-	if err != nil {
-		b.Fatal(err)
-	}
-	b.Cleanup(stop)
-	return stream.Send
-}
-
 func (s *benchSite) serve(b *testing.B, front *GRPCFront, p Preference) (*Channel, func()) {
 	b.Helper()
 	d, err := ListenDual("127.0.0.1:0")
@@ -172,77 +73,6 @@ func (s *benchSite) serve(b *testing.B, front *GRPCFront, p Preference) (*Channe
 		if err := <-served; err != nil {
 			b.Error(err)
 		}
-	}
-}
-
-func (s *benchSite) overHTTP2(b *testing.B, deliver func(*nodepb.ExchangeRequest)) lane {
-	return s.overGRPC(b, OnlyHTTP2, deliver)
-}
-
-func (s *benchSite) overHTTP3(b *testing.B, deliver func(*nodepb.ExchangeRequest)) lane {
-	return s.overGRPC(b, OnlyHTTP3, deliver)
-}
-
-// overQUIC is the best that QUIC can do: one stream, a length before each message, no
-// HTTP and no grpc.
-func (s *benchSite) overQUIC(b *testing.B, deliver func(*nodepb.ExchangeRequest)) lane {
-	b.Helper()
-	l, err := quic.ListenAddr("127.0.0.1:0", s.certificates.Server(Required, "node"), nil)
-	if err != nil {
-		b.Fatal(err)
-	}
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		conn, err := l.Accept(context.Background())
-		if err != nil {
-			return
-		}
-		stream, err := conn.AcceptStream(context.Background())
-		if err != nil {
-			return
-		}
-		readLengths(stream, deliver)
-	}()
-	conn, err := quic.DialAddr(b.Context(), l.Addr().String(), s.certificates.Client("server", "node"), nil)
-	if err != nil {
-		b.Fatal(err)
-	}
-	stream, err := conn.OpenStream()
-	if err != nil {
-		b.Fatal(err)
-	}
-	b.Cleanup(func() {
-		_ = conn.CloseWithError(0, "")
-		_ = l.Close()
-		<-done
-	})
-	return func(r *nodepb.ExchangeRequest) error {
-		data, err := proto.MarshalOptions{}.MarshalAppend(make([]byte, 4), r)
-		if err != nil {
-			return err
-		}
-		binary.BigEndian.PutUint32(data, uint32(len(data)-4)) //nolint:gosec // small
-		_, err = stream.Write(data)
-		return err
-	}
-}
-
-func readLengths(from io.Reader, deliver func(*nodepb.ExchangeRequest)) {
-	for {
-		var size [4]byte
-		if _, err := io.ReadFull(from, size[:]); err != nil {
-			return
-		}
-		data := make([]byte, binary.BigEndian.Uint32(size[:]))
-		if _, err := io.ReadFull(from, data); err != nil {
-			return
-		}
-		r := &nodepb.ExchangeRequest{}
-		if err := proto.Unmarshal(data, r); err != nil {
-			return
-		}
-		deliver(r)
 	}
 }
 

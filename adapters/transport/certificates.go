@@ -27,8 +27,7 @@ type Files struct {
 // connections that stand are left alone. While the files do not fit each other, as
 // between the two steps of a replacement, the last good ones stay in force.
 type Certificates struct {
-	files  *watched.Files[material]
-	logger *slog.Logger
+	files *watched.Files[material]
 }
 
 // material is what a handshake needs.
@@ -47,7 +46,7 @@ func LoadCertificates(files Files, logger *slog.Logger) (*Certificates, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Certificates{files: watch, logger: logger}, nil
+	return &Certificates{files: watch}, nil
 }
 
 func read(files Files) (material, error) {
@@ -143,13 +142,8 @@ func (c *Certificates) Client(name string, protocols ...string) *tls.Config {
 	}
 }
 
-// ServerCredentials are for a grpc server that requires certificates. Failed
-// handshakes are logged, at most one a second: in TLS 1.3 the refused side often
+// newServerCredentials log failed handshakes, at most one a second: in TLS 1.3 the refused side often
 // learns no more than that the connection broke.
-func (c *Certificates) ServerCredentials() credentials.TransportCredentials {
-	return newServerCredentials(c.Server(Required, "h2"), c.logger)
-}
-
 func newServerCredentials(config *tls.Config, logger *slog.Logger) credentials.TransportCredentials {
 	return &serverCredentials{TransportCredentials: credentials.NewTLS(config), logger: logger, logs: rate.Sometimes{Interval: time.Second}}
 }
@@ -180,10 +174,4 @@ func ExpectNode(id Identity, cluster, name string) error {
 		return fmt.Errorf("%s is here, node/%s was meant", id, name)
 	}
 	return nil
-}
-
-// Credentials are for a grpc client that calls the node with this name, empty for
-// any. Unlike Client's settings they serve any number of connections.
-func (c *Certificates) Credentials(name string) credentials.TransportCredentials {
-	return freshCredentials(func() *tls.Config { return c.Client(name) })
 }

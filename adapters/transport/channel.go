@@ -92,7 +92,7 @@ func (o *ChannelOptions) dialTCP() (*grpc.ClientConn, error) {
 			Backoff:           backoff.Config{BaseDelay: MinReconnect, Multiplier: 1.6, Jitter: 0.2, MaxDelay: MaxReconnect},
 			MinConnectTimeout: dialTimeout,
 		}),
-		// The kernel gives up after Timeout what it cannot deliver; see deadAfter.
+		// The kernel gives up after Timeout what it cannot deliver: TCP_USER_TIMEOUT.
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: PingInterval, Timeout: o.DeadAfter}),
 	}
 	if o.PerRPC != nil {

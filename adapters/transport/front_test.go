@@ -12,8 +12,10 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
 	testpb "google.golang.org/grpc/interop/grpc_testing"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 )
 
@@ -197,7 +199,7 @@ func TestAUnaryCall(t *testing.T) {
 	bothWays(t, func(t *testing.T, p Preference, protocol string) {
 		service := &testService{unary: func(ctx context.Context, r *testpb.SimpleRequest) (*testpb.SimpleResponse, error) {
 			md, _ := metadata.FromIncomingContext(ctx)
-			id, err := CallerIdentity(ctx)
+			id, err := callerIdentity(ctx)
 			if err != nil {
 				return nil, err
 			}
@@ -269,4 +271,18 @@ func TestAnErrorHasItsDetails(t *testing.T) {
 			t.Errorf("details %v", st.Details())
 		}
 	})
+}
+
+// callerIdentity tells whom a grpc call comes from. ErrNoCertificate when the
+// caller's connection is encrypted but shows no certificate.
+func callerIdentity(ctx context.Context) (Identity, error) {
+	caller, ok := peer.FromContext(ctx)
+	if !ok {
+		return Identity{}, errors.New("this is not the context of a grpc call")
+	}
+	info, ok := caller.AuthInfo.(credentials.TLSInfo)
+	if !ok {
+		return Identity{}, errors.New("the connection is not encrypted; want mutual TLS")
+	}
+	return PeerIdentity(info.State)
 }

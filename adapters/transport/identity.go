@@ -1,7 +1,6 @@
 package transport
 
 import (
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -10,9 +9,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-
-	"google.golang.org/grpc/credentials"
-	"google.golang.org/grpc/peer"
 
 	"github.com/omnirelay/leadership/core"
 )
@@ -81,20 +77,6 @@ func PeerIdentity(state tls.ConnectionState) (Identity, error) {
 		return Identity{}, ErrNoCertificate
 	}
 	return IdentityOf(state.VerifiedChains[0][0])
-}
-
-// CallerIdentity tells whom a grpc call comes from. ErrNoCertificate when the
-// caller's connection is encrypted but shows no certificate.
-func CallerIdentity(ctx context.Context) (Identity, error) {
-	caller, ok := peer.FromContext(ctx)
-	if !ok {
-		return Identity{}, errors.New("this is not the context of a grpc call")
-	}
-	info, ok := caller.AuthInfo.(credentials.TLSInfo)
-	if !ok {
-		return Identity{}, errors.New("the connection is not encrypted; want mutual TLS")
-	}
-	return PeerIdentity(info.State)
 }
 
 // IdentityOf tells whom a certificate names. It verifies nothing: for whom is at the

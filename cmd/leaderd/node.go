@@ -10,8 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/grpc"
-
 	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/adapters/gossip"
 	"github.com/omnirelay/leadership/adapters/host"
@@ -37,7 +35,6 @@ type node struct {
 	host         *host.Host
 	peers        *peers.Peers
 	metrics      *telemetry.Metrics
-	peerServer   *grpc.Server
 	front        *front
 	gossip       *gossip.Gossip // nil: this node does not gossip
 
@@ -119,15 +116,12 @@ func (n *node) hostOptions(boot log.Boot) host.Options {
 
 func (n *node) peersOptions() peers.Options {
 	o := peers.Options{
-		ClusterID: n.config.ClusterID, Self: n.config.Replica(), Addrs: map[core.NodeID]string{},
-		Names: map[core.NodeID]string{}, Certificates: n.certificates, Deliver: n.host.Deliver, Unreachable: n.host.Unreachable, Logger: n.logger,
+		ClusterID: n.config.ClusterID, Self: n.config.Replica(),
+		Certificates: n.certificates, Deliver: n.host.Deliver, Unreachable: n.host.Unreachable, Logger: n.logger,
 		Open: !n.config.Registry.External(), Removed: n.host.Removed,
 	}
 	for _, p := range n.config.Peers {
-		if p.ID == n.config.NodeID {
-			o.Address = p.Address
-		}
-		o.Addrs[p.Replica()], o.Names[p.Replica()] = p.Address, p.ID
+		o.Nodes = append(o.Nodes, peers.Node{ID: p.Replica(), Name: p.ID, Address: p.Address})
 	}
 	return o
 }
@@ -180,12 +174,9 @@ func (n *node) start() error {
 	if n.peers, err = peers.New(n.peersOptions()); err != nil {
 		return err
 	}
-	n.peerServer = grpc.NewServer(append(peers.ServerOptions(), grpc.Creds(n.certificates.ServerCredentials()))...)
-	n.peers.Register(n.peerServer)
 	ctx, cancel := context.WithCancel(context.Background())
 	n.cancel = cancel
-	listener = transport.Limit(listener, n.limits())
-	n.run(func() error { return n.peerServer.Serve(listener) })
+	n.running.Go(func() { n.peers.Serve(listener, n.limits()) })
 	n.run(func() error { return n.host.Run(ctx) })
 	if n.store != nil {
 		n.run(func() error { return n.store.run(ctx) })
@@ -238,8 +229,7 @@ func (n *node) close() {
 	if n.gossip != nil {
 		err = n.gossip.Close()
 	}
-	err = errors.Join(err, n.peers.Close())
-	n.peerServer.Stop()
+	n.peers.Close()
 	n.running.Wait()
 	ctx, cancel := context.WithTimeout(context.Background(), closeWithin)
 	defer cancel()

@@ -21,7 +21,7 @@ func (n *node) followNodes(ctx context.Context) error {
 	look := time.NewTicker(time.Second) // what is waited for changes without an entry
 	defer look.Stop()
 	for {
-		changed := n.host.Changed()
+		changed := n.host.NodesChanged()
 		var nodes []registry.NodeInfo
 		var gone []core.NodeID
 		n.host.View(func(g *registry.Registry, _ replica.Status) {

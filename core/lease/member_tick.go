@@ -31,6 +31,14 @@ func (m *Member) Tick(now core.Time) {
 	}
 }
 
+// RenewEarly has the next Tick send a keepalive that is due within a quarter of their interval. A process that
+// is awake anyway is then not woken for it.
+func (m *Member) RenewEarly(now core.Time) {
+	if now.Add(m.interval()/4) >= m.keepaliveAt {
+		m.keepaliveAt = min(m.keepaliveAt, now)
+	}
+}
+
 // Deadline is when to call Tick next if nothing arrives before.
 func (m *Member) Deadline() core.Time {
 	switch m.state {

@@ -2,9 +2,11 @@ package replica
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
+	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 )
 
@@ -13,6 +15,7 @@ import (
 func (r *Replica) adopt(g *registry.Registry) {
 	g.Limit(r.env.Config.ViewBytes, r.env.Config.Limits)
 	r.env.Registry = g
+	r.nodeChanges++
 	clear(r.notedAt)
 	for _, s := range g.Sessions() {
 		if s.Noted {
@@ -205,6 +208,9 @@ func (r *Replica) take(term uint64, out *registry.Outcome) {
 		r.scheduleAdvice()
 	}
 	r.scheduleDrains()
+	if out.Nodes || slices.ContainsFunc(out.Commands, func(c *logpb.Command) bool { return c.GetAnnounceVersion() != nil }) {
+		r.nodeChanges++
+	}
 	r.followNodes(term, out)
 }
 

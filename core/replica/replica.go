@@ -37,8 +37,8 @@ type Replica struct {
 	duties     duties
 	jump       *logpb.Command // requested by an operator; nil: none
 
-	out                Emission
-	installs, termsLed uint64 // since the start
+	out                             Emission
+	installs, termsLed, nodeChanges uint64 // since the start
 }
 
 // New returns a replica that continues from what its disk holds. now is the clock's present
@@ -102,6 +102,7 @@ type Status struct {
 	Checkpoints      uint64
 	Campaigns        uint64
 	TermsLed         uint64
+	NodeChanges      uint64 // grows whenever the table of nodes may have changed
 	PendingRequests  int
 	// Nodes is what the registrar knows about the members of a raft log; empty elsewhere.
 	Nodes           []log.NodeProgress
@@ -116,7 +117,7 @@ func (r *Replica) Status() Status {
 		ID: r.env.Config.ID, Registrar: r.env.Lead, IsRegistrar: r.env.Leading, TermOpen: r.env.TermOpen, RaftTerm: r.env.Term,
 		Applied: r.log.AppliedTo(), Committed: log.Committed, Version: r.env.Registry.Version(), Forming: forming,
 		SnapshotInstalls: r.installs, Checkpoints: log.Checkpoints, Campaigns: log.Campaigns,
-		TermsLed: r.termsLed, PendingRequests: len(r.requests.byID), AttachedMembers: len(r.attached.bySession), Nodes: log.Nodes,
+		TermsLed: r.termsLed, NodeChanges: r.nodeChanges, PendingRequests: len(r.requests.byID), AttachedMembers: len(r.attached.bySession), Nodes: log.Nodes,
 	}
 	s.NotReadyReason = r.notReady(log.NotReady)
 	s.Ready = s.NotReadyReason == ""

@@ -76,35 +76,34 @@ func (x Founding_Stage) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Founding_Stage.Descriptor instead.
 func (Founding_Stage) EnumDescriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{9, 0}
+	return file_node_proto_rawDescGZIP(), []int{7, 0}
 }
 
-type ExchangeRequest struct {
+// Answer is all that the receiving end says: once after the Hello, and then every five seconds.
+type Answer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Only in the first message of a stream.
-	Hello    *Hello     `protobuf:"bytes,1,opt,name=hello,proto3" json:"hello,omitempty"`
-	Messages []*Message `protobuf:"bytes,2,rep,name=messages,proto3" json:"messages,omitempty"`
-	// A piece of a message that is too large for one request. The pieces of one message follow
-	// each other on their stream without other messages between them.
-	Part          *Part `protobuf:"bytes,3,opt,name=part,proto3" json:"part,omitempty"`
+	// Why the connection ends here. Empty: it goes on.
+	Refusal string `protobuf:"bytes,1,opt,name=refusal,proto3" json:"refusal,omitempty"`
+	// The sender of the Hello was removed from the cluster.
+	Removed       bool `protobuf:"varint,2,opt,name=removed,proto3" json:"removed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *ExchangeRequest) Reset() {
-	*x = ExchangeRequest{}
+func (x *Answer) Reset() {
+	*x = Answer{}
 	mi := &file_node_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *ExchangeRequest) String() string {
+func (x *Answer) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*ExchangeRequest) ProtoMessage() {}
+func (*Answer) ProtoMessage() {}
 
-func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
+func (x *Answer) ProtoReflect() protoreflect.Message {
 	mi := &file_node_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -116,120 +115,23 @@ func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use ExchangeRequest.ProtoReflect.Descriptor instead.
-func (*ExchangeRequest) Descriptor() ([]byte, []int) {
+// Deprecated: Use Answer.ProtoReflect.Descriptor instead.
+func (*Answer) Descriptor() ([]byte, []int) {
 	return file_node_proto_rawDescGZIP(), []int{0}
 }
 
-func (x *ExchangeRequest) GetHello() *Hello {
+func (x *Answer) GetRefusal() string {
 	if x != nil {
-		return x.Hello
+		return x.Refusal
 	}
-	return nil
+	return ""
 }
 
-func (x *ExchangeRequest) GetMessages() []*Message {
+func (x *Answer) GetRemoved() bool {
 	if x != nil {
-		return x.Messages
-	}
-	return nil
-}
-
-func (x *ExchangeRequest) GetPart() *Part {
-	if x != nil {
-		return x.Part
-	}
-	return nil
-}
-
-// Part is a piece of a marshalled Message.
-type Part struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	Data  []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
-	// The message is complete with this piece.
-	Last          bool `protobuf:"varint,2,opt,name=last,proto3" json:"last,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Part) Reset() {
-	*x = Part{}
-	mi := &file_node_proto_msgTypes[1]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Part) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Part) ProtoMessage() {}
-
-func (x *Part) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[1]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Part.ProtoReflect.Descriptor instead.
-func (*Part) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{1}
-}
-
-func (x *Part) GetData() []byte {
-	if x != nil {
-		return x.Data
-	}
-	return nil
-}
-
-func (x *Part) GetLast() bool {
-	if x != nil {
-		return x.Last
+		return x.Removed
 	}
 	return false
-}
-
-type ExchangeResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ExchangeResponse) Reset() {
-	*x = ExchangeResponse{}
-	mi := &file_node_proto_msgTypes[2]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ExchangeResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ExchangeResponse) ProtoMessage() {}
-
-func (x *ExchangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[2]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ExchangeResponse.ProtoReflect.Descriptor instead.
-func (*ExchangeResponse) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{2}
 }
 
 // Hello names both ends, so that a node that is connected to the wrong cluster or peer is
@@ -248,7 +150,7 @@ type Hello struct {
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_node_proto_msgTypes[3]
+	mi := &file_node_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -260,7 +162,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[3]
+	mi := &file_node_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -273,7 +175,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{3}
+	return file_node_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *Hello) GetClusterId() string {
@@ -325,7 +227,7 @@ type Message struct {
 
 func (x *Message) Reset() {
 	*x = Message{}
-	mi := &file_node_proto_msgTypes[4]
+	mi := &file_node_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -337,7 +239,7 @@ func (x *Message) String() string {
 func (*Message) ProtoMessage() {}
 
 func (x *Message) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[4]
+	mi := &file_node_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -350,7 +252,7 @@ func (x *Message) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Message.ProtoReflect.Descriptor instead.
 func (*Message) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{4}
+	return file_node_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Message) GetFrom() uint64 {
@@ -495,7 +397,7 @@ type Proposal struct {
 
 func (x *Proposal) Reset() {
 	*x = Proposal{}
-	mi := &file_node_proto_msgTypes[5]
+	mi := &file_node_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -507,7 +409,7 @@ func (x *Proposal) String() string {
 func (*Proposal) ProtoMessage() {}
 
 func (x *Proposal) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[5]
+	mi := &file_node_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -520,7 +422,7 @@ func (x *Proposal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal.ProtoReflect.Descriptor instead.
 func (*Proposal) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{5}
+	return file_node_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Proposal) GetCommands() [][]byte {
@@ -549,7 +451,7 @@ type Keepalive struct {
 
 func (x *Keepalive) Reset() {
 	*x = Keepalive{}
-	mi := &file_node_proto_msgTypes[6]
+	mi := &file_node_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -561,7 +463,7 @@ func (x *Keepalive) String() string {
 func (*Keepalive) ProtoMessage() {}
 
 func (x *Keepalive) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[6]
+	mi := &file_node_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -574,7 +476,7 @@ func (x *Keepalive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Keepalive.ProtoReflect.Descriptor instead.
 func (*Keepalive) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{6}
+	return file_node_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Keepalive) GetSession() uint64 {
@@ -630,7 +532,7 @@ type Claim struct {
 
 func (x *Claim) Reset() {
 	*x = Claim{}
-	mi := &file_node_proto_msgTypes[7]
+	mi := &file_node_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -642,7 +544,7 @@ func (x *Claim) String() string {
 func (*Claim) ProtoMessage() {}
 
 func (x *Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[7]
+	mi := &file_node_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -655,7 +557,7 @@ func (x *Claim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claim.ProtoReflect.Descriptor instead.
 func (*Claim) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{7}
+	return file_node_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Claim) GetScope() string {
@@ -682,7 +584,7 @@ type Suspicion struct {
 
 func (x *Suspicion) Reset() {
 	*x = Suspicion{}
-	mi := &file_node_proto_msgTypes[8]
+	mi := &file_node_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -694,7 +596,7 @@ func (x *Suspicion) String() string {
 func (*Suspicion) ProtoMessage() {}
 
 func (x *Suspicion) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[8]
+	mi := &file_node_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -707,7 +609,7 @@ func (x *Suspicion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspicion.ProtoReflect.Descriptor instead.
 func (*Suspicion) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{8}
+	return file_node_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Suspicion) GetSession() uint64 {
@@ -730,7 +632,7 @@ type Founding struct {
 
 func (x *Founding) Reset() {
 	*x = Founding{}
-	mi := &file_node_proto_msgTypes[9]
+	mi := &file_node_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -742,7 +644,7 @@ func (x *Founding) String() string {
 func (*Founding) ProtoMessage() {}
 
 func (x *Founding) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[9]
+	mi := &file_node_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -755,7 +657,7 @@ func (x *Founding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Founding.ProtoReflect.Descriptor instead.
 func (*Founding) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{9}
+	return file_node_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Founding) GetLife() uint64 {
@@ -789,7 +691,7 @@ type Written struct {
 
 func (x *Written) Reset() {
 	*x = Written{}
-	mi := &file_node_proto_msgTypes[10]
+	mi := &file_node_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -801,7 +703,7 @@ func (x *Written) String() string {
 func (*Written) ProtoMessage() {}
 
 func (x *Written) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[10]
+	mi := &file_node_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -814,7 +716,7 @@ func (x *Written) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Written.ProtoReflect.Descriptor instead.
 func (*Written) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{10}
+	return file_node_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Written) GetLast() uint64 {
@@ -836,7 +738,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_node_proto_msgTypes[11]
+	mi := &file_node_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -848,7 +750,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[11]
+	mi := &file_node_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -861,7 +763,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{11}
+	return file_node_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Ack) GetSession() uint64 {
@@ -905,7 +807,7 @@ type Profile struct {
 
 func (x *Profile) Reset() {
 	*x = Profile{}
-	mi := &file_node_proto_msgTypes[12]
+	mi := &file_node_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -917,7 +819,7 @@ func (x *Profile) String() string {
 func (*Profile) ProtoMessage() {}
 
 func (x *Profile) ProtoReflect() protoreflect.Message {
-	mi := &file_node_proto_msgTypes[12]
+	mi := &file_node_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -930,7 +832,7 @@ func (x *Profile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Profile.ProtoReflect.Descriptor instead.
 func (*Profile) Descriptor() ([]byte, []int) {
-	return file_node_proto_rawDescGZIP(), []int{12}
+	return file_node_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Profile) GetClusterId() string {
@@ -987,15 +889,10 @@ var File_node_proto protoreflect.FileDescriptor
 const file_node_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"node.proto\x12\x1comnirelay.leadership.node.v1\"\xc7\x01\n" +
-	"\x0fExchangeRequest\x129\n" +
-	"\x05hello\x18\x01 \x01(\v2#.omnirelay.leadership.node.v1.HelloR\x05hello\x12A\n" +
-	"\bmessages\x18\x02 \x03(\v2%.omnirelay.leadership.node.v1.MessageR\bmessages\x126\n" +
-	"\x04part\x18\x03 \x01(\v2\".omnirelay.leadership.node.v1.PartR\x04part\".\n" +
-	"\x04Part\x12\x12\n" +
-	"\x04data\x18\x01 \x01(\fR\x04data\x12\x12\n" +
-	"\x04last\x18\x02 \x01(\bR\x04last\"\x12\n" +
-	"\x10ExchangeResponse\"d\n" +
+	"node.proto\x12\x1comnirelay.leadership.node.v1\"<\n" +
+	"\x06Answer\x12\x18\n" +
+	"\arefusal\x18\x01 \x01(\tR\arefusal\x12\x18\n" +
+	"\aremoved\x18\x02 \x01(\bR\aremoved\"d\n" +
 	"\x05Hello\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +
@@ -1054,9 +951,7 @@ const file_node_proto_rawDesc = "" +
 	"\x04life\x18\a \x01(\x06R\x04life\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x012z\n" +
-	"\vNodeService\x12k\n" +
-	"\bExchange\x12-.omnirelay.leadership.node.v1.ExchangeRequest\x1a..omnirelay.leadership.node.v1.ExchangeResponse(\x01B-Z+github.com/omnirelay/leadership/wire/nodepbb\x06proto3"
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B-Z+github.com/omnirelay/leadership/wire/nodepbb\x06proto3"
 
 var (
 	file_node_proto_rawDescOnce sync.Once
@@ -1071,45 +966,38 @@ func file_node_proto_rawDescGZIP() []byte {
 }
 
 var file_node_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_node_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_node_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_node_proto_goTypes = []any{
-	(Founding_Stage)(0),      // 0: omnirelay.leadership.node.v1.Founding.Stage
-	(*ExchangeRequest)(nil),  // 1: omnirelay.leadership.node.v1.ExchangeRequest
-	(*Part)(nil),             // 2: omnirelay.leadership.node.v1.Part
-	(*ExchangeResponse)(nil), // 3: omnirelay.leadership.node.v1.ExchangeResponse
-	(*Hello)(nil),            // 4: omnirelay.leadership.node.v1.Hello
-	(*Message)(nil),          // 5: omnirelay.leadership.node.v1.Message
-	(*Proposal)(nil),         // 6: omnirelay.leadership.node.v1.Proposal
-	(*Keepalive)(nil),        // 7: omnirelay.leadership.node.v1.Keepalive
-	(*Claim)(nil),            // 8: omnirelay.leadership.node.v1.Claim
-	(*Suspicion)(nil),        // 9: omnirelay.leadership.node.v1.Suspicion
-	(*Founding)(nil),         // 10: omnirelay.leadership.node.v1.Founding
-	(*Written)(nil),          // 11: omnirelay.leadership.node.v1.Written
-	(*Ack)(nil),              // 12: omnirelay.leadership.node.v1.Ack
-	(*Profile)(nil),          // 13: omnirelay.leadership.node.v1.Profile
-	nil,                      // 14: omnirelay.leadership.node.v1.Profile.LabelsEntry
+	(Founding_Stage)(0), // 0: omnirelay.leadership.node.v1.Founding.Stage
+	(*Answer)(nil),      // 1: omnirelay.leadership.node.v1.Answer
+	(*Hello)(nil),       // 2: omnirelay.leadership.node.v1.Hello
+	(*Message)(nil),     // 3: omnirelay.leadership.node.v1.Message
+	(*Proposal)(nil),    // 4: omnirelay.leadership.node.v1.Proposal
+	(*Keepalive)(nil),   // 5: omnirelay.leadership.node.v1.Keepalive
+	(*Claim)(nil),       // 6: omnirelay.leadership.node.v1.Claim
+	(*Suspicion)(nil),   // 7: omnirelay.leadership.node.v1.Suspicion
+	(*Founding)(nil),    // 8: omnirelay.leadership.node.v1.Founding
+	(*Written)(nil),     // 9: omnirelay.leadership.node.v1.Written
+	(*Ack)(nil),         // 10: omnirelay.leadership.node.v1.Ack
+	(*Profile)(nil),     // 11: omnirelay.leadership.node.v1.Profile
+	nil,                 // 12: omnirelay.leadership.node.v1.Profile.LabelsEntry
 }
 var file_node_proto_depIdxs = []int32{
-	4,  // 0: omnirelay.leadership.node.v1.ExchangeRequest.hello:type_name -> omnirelay.leadership.node.v1.Hello
-	5,  // 1: omnirelay.leadership.node.v1.ExchangeRequest.messages:type_name -> omnirelay.leadership.node.v1.Message
-	2,  // 2: omnirelay.leadership.node.v1.ExchangeRequest.part:type_name -> omnirelay.leadership.node.v1.Part
-	6,  // 3: omnirelay.leadership.node.v1.Message.proposal:type_name -> omnirelay.leadership.node.v1.Proposal
-	7,  // 4: omnirelay.leadership.node.v1.Message.keepalive:type_name -> omnirelay.leadership.node.v1.Keepalive
-	12, // 5: omnirelay.leadership.node.v1.Message.ack:type_name -> omnirelay.leadership.node.v1.Ack
-	9,  // 6: omnirelay.leadership.node.v1.Message.suspicion:type_name -> omnirelay.leadership.node.v1.Suspicion
-	10, // 7: omnirelay.leadership.node.v1.Message.founding:type_name -> omnirelay.leadership.node.v1.Founding
-	11, // 8: omnirelay.leadership.node.v1.Message.written:type_name -> omnirelay.leadership.node.v1.Written
-	8,  // 9: omnirelay.leadership.node.v1.Keepalive.claims:type_name -> omnirelay.leadership.node.v1.Claim
-	8,  // 10: omnirelay.leadership.node.v1.Keepalive.seen:type_name -> omnirelay.leadership.node.v1.Claim
-	0,  // 11: omnirelay.leadership.node.v1.Founding.stage:type_name -> omnirelay.leadership.node.v1.Founding.Stage
-	14, // 12: omnirelay.leadership.node.v1.Profile.labels:type_name -> omnirelay.leadership.node.v1.Profile.LabelsEntry
-	1,  // 13: omnirelay.leadership.node.v1.NodeService.Exchange:input_type -> omnirelay.leadership.node.v1.ExchangeRequest
-	3,  // 14: omnirelay.leadership.node.v1.NodeService.Exchange:output_type -> omnirelay.leadership.node.v1.ExchangeResponse
-	14, // [14:15] is the sub-list for method output_type
-	13, // [13:14] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	4,  // 0: omnirelay.leadership.node.v1.Message.proposal:type_name -> omnirelay.leadership.node.v1.Proposal
+	5,  // 1: omnirelay.leadership.node.v1.Message.keepalive:type_name -> omnirelay.leadership.node.v1.Keepalive
+	10, // 2: omnirelay.leadership.node.v1.Message.ack:type_name -> omnirelay.leadership.node.v1.Ack
+	7,  // 3: omnirelay.leadership.node.v1.Message.suspicion:type_name -> omnirelay.leadership.node.v1.Suspicion
+	8,  // 4: omnirelay.leadership.node.v1.Message.founding:type_name -> omnirelay.leadership.node.v1.Founding
+	9,  // 5: omnirelay.leadership.node.v1.Message.written:type_name -> omnirelay.leadership.node.v1.Written
+	6,  // 6: omnirelay.leadership.node.v1.Keepalive.claims:type_name -> omnirelay.leadership.node.v1.Claim
+	6,  // 7: omnirelay.leadership.node.v1.Keepalive.seen:type_name -> omnirelay.leadership.node.v1.Claim
+	0,  // 8: omnirelay.leadership.node.v1.Founding.stage:type_name -> omnirelay.leadership.node.v1.Founding.Stage
+	12, // 9: omnirelay.leadership.node.v1.Profile.labels:type_name -> omnirelay.leadership.node.v1.Profile.LabelsEntry
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_node_proto_init() }
@@ -1117,7 +1005,7 @@ func file_node_proto_init() {
 	if File_node_proto != nil {
 		return
 	}
-	file_node_proto_msgTypes[4].OneofWrappers = []any{
+	file_node_proto_msgTypes[2].OneofWrappers = []any{
 		(*Message_Raft)(nil),
 		(*Message_Proposal)(nil),
 		(*Message_Keepalive)(nil),
@@ -1132,9 +1020,9 @@ func file_node_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_node_proto_rawDesc), len(file_node_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   14,
+			NumMessages:   12,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   0,
 		},
 		GoTypes:           file_node_proto_goTypes,
 		DependencyIndexes: file_node_proto_depIdxs,

@@ -58,6 +58,13 @@ type Log struct {
 
 	campaigns, checkpoints uint64
 
+	// answered is the latest entry that this replica told a registrar it has. That is told again only if asked is
+	// set: the registrar sent more since the last Ready than a higher commit index.
+	answered struct {
+		term, index uint64
+		asked       bool
+	}
+
 	// confirmedAt is when this replica last helped a registrar, or itself, to confirm its lead.
 	// former is the latest such time among the voters of formerTerm, as far as they voted for this
 	// replica: every earlier check was confirmed by one of them.
@@ -208,6 +215,9 @@ func (l *Log) disconnected(n core.NodeID) {
 func (l *Log) receive(m *log.Message) {
 	if l.env.Leading {
 		l.confirmedAt = l.env.Now
+	}
+	if t := m.Raft.GetType(); t == raftpb.MsgSnap || t == raftpb.MsgApp && (len(m.Raft.GetEntries()) > 0 || min(m.Raft.GetCommit(), m.Raft.GetIndex()) <= l.commit) {
+		l.answered.asked = true
 	}
 	if err := l.node.Step(m.Raft); err != nil && !errors.Is(err, raft.ErrProposalDropped) && !errors.Is(err, raft.ErrStepPeerNotFound) {
 		l.env.Config.Logger.Warningf("raft message refused: %v", err)
@@ -443,7 +453,7 @@ func (l *Log) Ready(rd *log.Ready) error {
 		l.markAudit(&rd.Batch, l.auditBatch, l.appliedIndex)
 	}
 	for i, m := range l.current.Messages {
-		if m.GetType() == raftpb.MsgHeartbeat && repeated(l.current.Messages[i+1:], m) {
+		if m.GetType() == raftpb.MsgHeartbeat && repeated(l.current.Messages[i+1:], m) || l.needless(m) {
 			continue
 		}
 		switch m.GetType() {
@@ -455,7 +465,21 @@ func (l *Log) Ready(rd *log.Ready) error {
 			rd.Messages = append(rd.Messages, l.envelope(m))
 		}
 	}
+	l.answered.asked = false
 	return l.broken
+}
+
+// needless reports whether m only answers the news of a commit, with what the registrar was told before. That
+// would be a quarter of the messages of an election. If the earlier answer was lost, the registrar asks after its
+// next heartbeat.
+func (l *Log) needless(m *raftpb.Message) bool {
+	if m.GetType() != raftpb.MsgAppResp || m.GetReject() {
+		return false
+	}
+	a := &l.answered
+	same := a.term == m.GetTerm() && a.index == m.GetIndex()
+	a.term, a.index = m.GetTerm(), m.GetIndex()
+	return same && !a.asked
 }
 
 // repeated reports whether a later message is a heartbeat to the same replica. That one says all that m does: it carries the

@@ -1,14 +1,17 @@
 package harness
 
 import (
+	"bufio"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
+	"google.golang.org/protobuf/encoding/protodelim"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/wire"
@@ -56,22 +59,22 @@ func Subscribe(address string, creds credentials.TransportCredentials, req *cont
 	}
 }
 
-// Exchange opens a stream to a peer listener, as a replica does, and returns how it
-// was refused; nil when it was not.
+// Exchange greets a peer listener as nodes do, and returns its refusal.
 func Exchange(address string, config *tls.Config) error {
-	ctx, cancel := context.WithTimeout(context.Background(), readWithin)
-	defer cancel()
-	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(credentials.NewTLS(config)))
+	conn, err := tls.DialWithDialer(&net.Dialer{Timeout: readWithin}, "tcp", address, config)
 	if err != nil {
 		return err
 	}
-	defer conn.Close()
-	stream, err := nodepb.NewNodeServiceClient(conn).Exchange(ctx)
-	if err != nil {
+	defer func() { _ = conn.Close() }()
+	_ = conn.SetDeadline(time.Now().Add(readWithin))
+	answer := &nodepb.Answer{}
+	if _, err := protodelim.MarshalTo(conn, &nodepb.Hello{}); err != nil {
 		return err
 	}
-	_, err = stream.CloseAndRecv()
-	return err
+	if err := protodelim.UnmarshalFrom(bufio.NewReader(conn), answer); err != nil || answer.GetRefusal() == "" {
+		return err
+	}
+	return errors.New(answer.GetRefusal())
 }
 
 // SendGarbage writes bytes of no protocol to a listener and returns nil when it
