@@ -16,11 +16,11 @@ func TestTheKernelKillsAtTheDeadline(t *testing.T) {
 	t.Parallel()
 	s := in(4 * time.Second) // the command starts before, on a busy machine too
 	k, path := begun(t, Auto, s)
-	if err := unix.Kill(k.fuse.Process.Pid, unix.SIGSTOP); err != nil {
+	if err := unix.Kill(k.process.Process.Pid, unix.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
 	<-k.dead
-	if late := time.Duration(lastEffect(t, path) - s.killAt); late > margin {
+	if late := time.Duration(lastEffect(t, path) - s.KillAt); late > margin {
 		t.Errorf("it acted until %v after the deadline", late)
 	} else {
 		t.Logf("the last effect came %v after the deadline", late)
@@ -41,11 +41,11 @@ func TestTheDeadlineHoldsWhileOthersWantEveryCore(t *testing.T) {
 			_ = hog.Wait() // it was killed
 		})
 	}
-	if err := unix.Kill(k.fuse.Process.Pid, unix.SIGSTOP); err != nil {
+	if err := unix.Kill(k.process.Process.Pid, unix.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
 	<-k.dead
-	late := time.Duration(lastEffect(t, path) - s.killAt)
+	late := time.Duration(lastEffect(t, path) - s.KillAt)
 	t.Logf("the last effect came %v after the deadline", late)
 	if late > margin {
 		t.Errorf("that is more than %v", margin)

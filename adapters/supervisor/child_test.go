@@ -84,7 +84,7 @@ func begun(t *testing.T, isolation Isolation, s schedule) (*child, string) {
 	t.Cleanup(func() {
 		k.kill()
 		<-k.dead
-		k.close()
+		close(k.orders)
 	})
 	for lastEffect(t, path) == 0 {
 		select {
@@ -98,7 +98,7 @@ func begun(t *testing.T, isolation Isolation, s schedule) (*child, string) {
 
 func in(d time.Duration) schedule {
 	at := clock.Boottime() + int64(d)
-	return schedule{termAt: at + int64(time.Hour), killAt: at, lastAt: at + int64(50*time.Millisecond)}
+	return schedule{TermAt: at + int64(time.Hour), KillAt: at, LastAt: at + int64(50*time.Millisecond)}
 }
 
 // TestTheEndIsThatOfTheLast: a command is over when all of it is.

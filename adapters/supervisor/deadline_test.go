@@ -18,9 +18,9 @@ func TestAnExtensionCounts(t *testing.T) {
 	first := in(4 * time.Second)
 	k, path := begun(t, Auto, first)
 	second := in(5 * time.Second)
-	k.extend(second)
+	k.send(order{Schedule: second})
 	<-k.dead
-	if last := lastEffect(t, path); last < first.killAt || last > second.killAt+int64(margin) {
-		t.Errorf("the last effect came %v after the first deadline and %v after the second", time.Duration(last-first.killAt), time.Duration(last-second.killAt))
+	if last := lastEffect(t, path); last < first.KillAt || last > second.KillAt+int64(margin) {
+		t.Errorf("the last effect came %v after the first deadline and %v after the second", time.Duration(last-first.KillAt), time.Duration(last-second.KillAt))
 	}
 }

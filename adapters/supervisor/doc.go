@@ -14,7 +14,8 @@
 // to run for that, so it holds when the supervisor and the fuse are stopped. The death of
 // the fuse is the death of init (PR_SET_PDEATHSIG), and with PID 1 of a namespace the
 // kernel kills whatever is in it. That timer could not be init's own: the kernel spares a
-// PID 1 its own signals.
+// PID 1 its own signals. The supervisor adopts init when the fuse dies, and gives the scope up
+// only after it has reaped both.
 //
 // A program that uses this package calls Enter first of all in main.
 package supervisor

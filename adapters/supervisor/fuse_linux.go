@@ -3,119 +3,126 @@
 package supervisor
 
 import (
+	"errors"
 	"fmt"
 	"os"
+	"os/exec"
+	"strconv"
 	"syscall"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
 
-// fuse is the body of the process that dies at the deadline.
-func fuse() error {
-	site, up, command, err := helperArguments()
-	if err != nil {
-		return err
-	}
-	if err := unix.Prctl(unix.PR_SET_PDEATHSIG, uintptr(unix.SIGKILL), 0, 0, 0); err != nil {
-		return fmt.Errorf("prctl: %w", err)
-	}
-	var first order
-	if _, err := up.receive(&first); err != nil {
-		return err // the supervisor is gone
-	}
-	t, err := newTimer()
-	if err == nil {
-		err = t.set(first.KillAt)
-	}
-	if err != nil {
-		return err
-	}
-	return light(site, command, up, first, t)
+// Names that the helpers run under; ps shows them.
+const (
+	firstHelper = "omnirelay-fuse"
+	initName    = "omnirelay-init"
+	helpers     = firstHelper + " and " + initName
+)
+
+var bodies = map[string]func(*helper) error{firstHelper: fuse, initName: initiate}
+
+// self is the program that runs, even when its file has been replaced.
+const self = "/proc/self/exe"
+
+func executable() (string, error) { return self, nil }
+
+// firstAttributes give the fuse a session of its own, and a process group that it shares with init only.
+func firstAttributes() *syscall.SysProcAttr {
+	return &syscall.SysProcAttr{Setsid: true, Pdeathsig: unix.SIGKILL}
 }
 
-// light starts init and stands between it and the supervisor until it ends.
-func light(site Site, command []string, up control, first order, t timer) error {
-	if err := site.adopt(); err != nil {
+// awaitHelpers waits for the end of the fuse, kills init, which the supervisor has adopted by then,
+// and reaps both. PID 1 of a namespace can be reaped only when all others in it are gone.
+func awaitHelpers(fuse *exec.Cmd) {
+	group := fuse.Process.Pid // no other process gets this number until the fuse is reaped
+	for unix.Waitid(unix.P_PID, group, nil, unix.WEXITED|unix.WNOWAIT, nil) == unix.EINTR {
+	}
+	_ = unix.Kill(-group, unix.SIGKILL)
+	_ = fuse.Wait() // how it ended is of no interest
+	for unix.Waitid(unix.P_PGID, group, nil, unix.WEXITED, nil) == unix.EINTR {
+	}
+}
+
+// fuse is the body of the process that dies at the deadline. It starts init and passes orders on to it.
+func fuse(h *helper) error {
+	showName()
+	t, err := newTimer(h.schedule.KillAt)
+	if err := errors.Join(err, adopt(), unix.Prctl(unix.PR_SET_PDEATHSIG, uintptr(unix.SIGKILL), 0, 0, 0)); err != nil {
 		return err
 	}
-	down, far, err := newControl()
-	if err != nil {
-		return err
-	}
-	pid, pidfd, err := startInit(site, command, far)
-	_ = unix.Close(far)
-	if err != nil {
-		return err
+	// Init starts CMD on its first order, which is sent when its own death signal is set.
+	var below child
+	c := Command{Args: h.command, Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Site: h.site}
+	if err := below.launch(initName, h.site.initAttributes(), c, h.schedule, h.up); err != nil {
+		return fmt.Errorf("init: %w", err)
 	}
 	hasten()
-	if err := down.send(first); err != nil {
-		return err
-	}
-	if err := up.send(report{Ready: true}, pidfd); err != nil {
-		return err
-	}
-	_ = unix.Close(pidfd)
-	go passDown(site, up, down, t)
-	passUp(down, up)
-	await(pid)
-	site.finish()
+	go func() {
+		for o := range h.orders {
+			if o.Signal == 0 && t.set(o.Schedule.KillAt) != nil {
+				break
+			}
+			below.send(o)
+		}
+		os.Exit(1) // init dies with it, or sees its orders end and kills the others
+	}()
+	_ = below.process.Wait() // it has reported how CMD ended
+	h.site.finish()
 	return nil
 }
 
-func startInit(site Site, command []string, line int) (pid, pidfd int, err error) {
-	pidfd = -1
-	attributes := site.initAttributes()
-	attributes.PidFD = &pidfd
-	if site.Isolation == PIDNamespace {
-		attributes.Pdeathsig = unix.SIGKILL
-	}
-	pid, err = syscall.ForkExec(self, helperCommand(initName, site, line, command), &syscall.ProcAttr{
-		Env: os.Environ(), Files: []uintptr{0, 1, 2}, Sys: attributes,
-	})
-	if err == nil && pidfd < 0 {
-		_ = unix.Kill(pid, unix.SIGKILL) // it has started nothing
-		err = unix.ENOSYS
-	}
+// showName has ps show the name of the helper instead of "exe".
+func showName() { _ = os.WriteFile("/proc/self/comm", []byte(os.Args[0]), 0) }
+
+// hasten lets this process die before others get to run, where that is allowed: each of
+// its threads has to run once more in order to end. It is done after the last child was
+// started, so that no child inherits it. Realtime scheduling would do more than that: Go's
+// threads wait for each other by yielding, which lets nobody of lower priority run, and two
+// such processes can keep both cores from those that they supervise.
+func hasten() {
+	threads, err := os.ReadDir("/proc/self/task")
 	if err != nil {
-		return 0, -1, fmt.Errorf("init: %w; it takes Linux 5.4", err)
+		return
 	}
-	return pid, pidfd, nil
-}
-
-// passDown sets the timer first: init may be stopped. Without a supervisor it ends all.
-func passDown(site Site, up, down control, t timer) {
-	for {
-		var o order
-		if _, err := up.receive(&o); err != nil {
-			break
+	const first = -20 // nice
+	for _, thread := range threads {
+		if id, err := strconv.Atoi(thread.Name()); err == nil {
+			_ = unix.Setpriority(unix.PRIO_PROCESS, id, first)
 		}
-		if o.KillAt != 0 && t.set(o.KillAt) != nil {
-			break
-		}
-		_ = down.send(o) // one that is stopped is killed in time without it
-	}
-	if site.Isolation == PIDNamespace {
-		os.Exit(1) // its death is init's
-	}
-	down.close() // init ends the others and itself
-}
-
-// passUp ends with init.
-func passUp(down, up control) {
-	for {
-		var r report
-		if _, err := down.receive(&r); err != nil {
-			return
-		}
-		_ = up.send(r) // a supervisor that is stopped finds out by the end of all
 	}
 }
 
-// await reaps one child.
-func await(pid int) {
-	for {
-		if _, err := unix.Wait4(pid, nil, 0, nil); err != unix.EINTR {
-			return
-		}
+// timer kills its own process at a moment of CLOCK_BOOTTIME. The kernel does it, whether
+// the process runs, waits or is stopped.
+type timer struct{ id int32 }
+
+// sigevent is struct sigevent of the kernel, 64 bytes.
+type sigevent struct {
+	value  uintptr
+	signo  int32
+	notify int32 // 0: SIGEV_SIGNAL
+	_      [56 - unsafe.Sizeof(uintptr(0))]byte
+}
+
+func newTimer(at int64) (timer, error) {
+	event := sigevent{signo: int32(unix.SIGKILL)}
+	var t timer
+	_, _, errno := unix.Syscall(unix.SYS_TIMER_CREATE, unix.CLOCK_BOOTTIME, uintptr(unsafe.Pointer(&event)), uintptr(unsafe.Pointer(&t.id)))
+	if errno != 0 {
+		return t, fmt.Errorf("timer_create: %w", errno)
 	}
+	return t, t.set(at)
+}
+
+// set replaces the moment. One that is past kills at once.
+func (t timer) set(at int64) error {
+	spec := unix.ItimerSpec{Value: unix.NsecToTimespec(max(at, 1))} // 0 would disarm it
+	const absolute = 1                                              // TIMER_ABSTIME
+	_, _, errno := unix.Syscall6(unix.SYS_TIMER_SETTIME, uintptr(t.id), absolute, uintptr(unsafe.Pointer(&spec)), 0, 0, 0)
+	if errno != 0 {
+		return fmt.Errorf("timer_settime: %w", errno)
+	}
+	return nil
 }

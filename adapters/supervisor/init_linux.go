@@ -7,234 +7,76 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"os/exec"
-	"os/signal"
-	"slices"
-	"sync"
 	"syscall"
-	"time"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/omnirelay/leadership/adapters/clock"
 )
 
-// initial is the process that CMD is a child of.
-type initial struct {
-	site  Site
-	up    control
-	timer *timer // for CMD's sake, which dies with init; nil: PID 1, which its own timer could not kill
-	start chan struct{}
-
-	mu     sync.Mutex
-	termAt int64
-	term   *time.Timer
-	told   bool
-	pid    int              // of CMD; 0: it does not run
-	early  []syscall.Signal // came before CMD ran
-}
-
-// initiate is the body of init.
-func initiate() error {
-	site, up, command, err := helperArguments()
-	if err != nil {
+// initiate is the body of init, the parent of CMD. Without a namespace it kills all by itself; for the
+// case that it is stopped it has a timer too, and CMD dies with it.
+func initiate(h *helper) error {
+	showName()
+	if h.site.Isolation == PIDNamespace {
+		if err := h.enterNamespace(); err != nil {
+			return err
+		}
+		return h.run(&syscall.SysProcAttr{Setsid: true}, func() error { return nil })
+	}
+	t, err := newTimer(h.schedule.LastAt)
+	if err := errors.Join(err, adopt()); err != nil {
 		return err
 	}
-	withstandSignals()
-	i := &initial{site: site, up: up, start: make(chan struct{})}
-	if err := i.settle(); err != nil {
-		return i.fail(err)
-	}
-	go i.obey()
-	<-i.start
-	code, err := i.run(command)
-	if err != nil {
-		err = i.fail(err)
-	} else {
-		_ = up.send(report{Ended: true, Code: code})
-	}
-	i.finish()
-	return err
-}
-
-// withstandSignals keeps init alive under signals that are for CMD, or from it. They are
-// caught and not ignored, since CMD would inherit that.
-func withstandSignals() {
-	caught := make(chan os.Signal, 1)
-	for _, s := range []os.Signal{unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGTERM, unix.SIGUSR1, unix.SIGUSR2, unix.SIGPIPE,
-		unix.SIGALRM, unix.SIGTSTP, unix.SIGTTIN, unix.SIGTTOU} {
-		if !signal.Ignored(s) {
-			signal.Notify(caught, s)
-		}
-	}
-}
-
-// settle makes the place that CMD runs in.
-func (i *initial) settle() error {
-	if i.site.Isolation == PIDNamespace {
-		return enterNamespace(i.note)
-	}
-	if err := i.site.adopt(); err != nil {
-		return err
-	}
-	t, err := newTimer()
-	i.timer = &t
-	return err
-}
-
-func (i *initial) note(text string) { _ = i.up.send(report{Note: text}) }
-
-func (i *initial) fail(err error) error {
-	_ = i.up.send(report{Failed: err.Error()})
-	return err
-}
-
-// obey follows orders until none can come any more: then all must end.
-func (i *initial) obey() {
-	for {
-		var o order
-		if _, err := i.up.receive(&o); err != nil {
-			break
-		}
-		if err := i.follow(o); err != nil {
-			break
-		}
-	}
-	i.finish()
-	os.Exit(1)
-}
-
-// finish ends all; a namespace ends with PID 1. CMD dies first: then the timer has nothing
-// left to do but to kill init before it has found the others, and they would live on.
-func (i *initial) finish() {
-	i.mu.Lock()
-	if i.pid != 0 {
-		_ = unix.Kill(i.pid, unix.SIGKILL)
-	}
-	if i.timer != nil {
-		_ = i.timer.set(math.MaxInt64)
-		i.timer = nil
-	}
-	i.mu.Unlock()
-	i.site.finish()
-}
-
-func (i *initial) follow(o order) error {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	if o.LastAt != 0 && i.timer != nil {
-		if err := i.timer.set(o.LastAt); err != nil {
+	attributes := &syscall.SysProcAttr{Setsid: true, Pdeathsig: unix.SIGKILL}
+	if h.site.Isolation == Cgroup {
+		if err := h.site.joinGroup(attributes); err != nil {
 			return err
 		}
 	}
-	if o.TermAt != 0 && !i.told {
-		i.termAt = o.TermAt
-		i.await()
+	err = h.run(attributes, func() error { return t.set(h.schedule.LastAt) })
+	// CMD is killed. The timer could now only kill init before it has found the others, who would live on.
+	_ = t.set(math.MaxInt64)
+	h.site.finish()
+	return err
+}
+
+// run starts CMD, reaps orphans, and returns when CMD has ended or is killed.
+func (h *helper) run(attributes *syscall.SysProcAttr, renewed func() error) error {
+	cmd, err := h.spawn(attributes)
+	if err != nil {
+		return err
 	}
-	if o.Signal != 0 {
-		i.pass(unix.Signal(o.Signal))
-	}
-	if o.Start {
-		close(i.start)
-	}
+	defer cmd.Process.Kill()
+	hasten()
+	h.attend(cmd.Process, func() (status syscall.WaitStatus) {
+		for {
+			if pid, err := syscall.Wait4(-1, &status, 0, nil); pid == cmd.Process.Pid || errors.Is(err, unix.ECHILD) {
+				return status
+			}
+		}
+	}, renewed)
 	return nil
 }
 
-// pass hands a signal to CMD, or keeps it until CMD runs. mu is held.
-func (i *initial) pass(s syscall.Signal) {
-	switch {
-	case i.pid == 0:
-		if !slices.Contains(i.early, s) { // signals do not queue
-			i.early = append(i.early, s)
-		}
-	case ofTerminal(s):
-		_ = unix.Kill(-i.pid, s) // it leads its group, which may have ended
-	default:
-		_ = unix.Kill(i.pid, s)
+// enterNamespace is done by PID 1 of a new PID and mount namespace: /proc is to show what
+// is in it. Only the mount of /proc is taken apart from the machine's; what CMD mounts
+// elsewhere goes where it would go without us.
+func (h *helper) enterNamespace() error {
+	if os.Getpid() != 1 {
+		return fmt.Errorf("process id %d, want 1: the namespace was not made", os.Getpid())
 	}
-}
-
-// await sets a timer for the moment that CMD is told to end. mu is held.
-func (i *initial) await() {
-	if i.term != nil {
-		i.term.Stop()
+	err := unix.Mount("", "/proc", "", unix.MS_PRIVATE, "")
+	if err == nil {
+		err = unix.Mount("proc", "/proc", "proc", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, "")
 	}
-	i.term = time.AfterFunc(max(0, time.Duration(i.termAt-clock.Boottime())), i.tell)
-}
-
-// tell CMD to end, once it is time.
-func (i *initial) tell() {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	switch {
-	case i.told:
-		return
-	case clock.Boottime() < i.termAt: // moved meanwhile
-		i.await()
-		return
-	}
-	i.told = true
-	if i.pid != 0 {
-		_ = unix.Kill(i.pid, unix.SIGTERM)
-		_ = unix.Kill(i.pid, unix.SIGCONT) // one that is stopped would not hear of it
-	}
-	_ = i.up.send(report{Told: true})
-}
-
-// run starts CMD and reaps until it has ended.
-func (i *initial) run(command []string) (code int, err error) {
-	pid, err := i.spawn(command)
 	if err != nil {
-		return 0, err
+		h.report(report{Note: "/proc shows the processes of the machine under numbers that the command cannot use: mounting /proc: " + err.Error()})
 	}
-	hasten()
-	for {
-		var status unix.WaitStatus
-		ended, err := unix.Wait4(-1, &status, 0, nil)
-		if errors.Is(err, unix.EINTR) {
-			continue
-		}
-		if err != nil {
-			return 0, fmt.Errorf("waiting for the command: %w", err)
-		}
-		if ended == pid {
-			i.mu.Lock()
-			i.pid = 0
-			i.mu.Unlock()
-			return codeOf(syscall.WaitStatus(status)), nil
-		}
+	if os.Geteuid() == 0 {
+		return nil
 	}
-}
-
-func (i *initial) spawn(command []string) (int, error) {
-	path, err := exec.LookPath(command[0])
-	if err != nil {
-		return 0, err
-	}
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	if i.told {
-		return 0, errors.New("the lease was about to end before the command had begun")
-	}
-	attributes := &syscall.SysProcAttr{Setsid: true}
-	if i.site.Isolation != PIDNamespace {
-		attributes.Pdeathsig = unix.SIGKILL
-	}
-	if i.site.Isolation == Cgroup {
-		group, err := os.Open(i.site.group)
-		if err != nil {
-			return 0, err
-		}
-		defer group.Close()
-		attributes.UseCgroupFD, attributes.CgroupFD = true, int(group.Fd())
-	}
-	i.pid, err = syscall.ForkExec(path, command, &syscall.ProcAttr{Env: os.Environ(), Files: []uintptr{0, 1, 2}, Sys: attributes})
-	if err != nil {
-		i.pid = 0
-		return 0, fmt.Errorf("%s: %w", path, err)
-	}
-	for _, s := range i.early {
-		i.pass(s)
-	}
-	return i.pid, nil
+	// This thread, which starts CMD, gives away what it may do in its user namespace.
+	var none [2]unix.CapUserData
+	return errors.Join(
+		os.NewSyscallError("prctl", unix.Prctl(unix.PR_CAP_AMBIENT, unix.PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0)),
+		os.NewSyscallError("capset", unix.Capset(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &none[0])))
 }

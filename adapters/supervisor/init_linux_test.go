@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
-	"syscall"
 	"testing"
 	"time"
 
@@ -15,26 +14,20 @@ import (
 	"github.com/omnirelay/leadership/adapters/clock"
 )
 
-// finishingEnv makes this program an init that ends all as its own timer is about to go off.
+// finishingEnv makes this program an init that ends all before its own timer goes off.
 const finishingEnv = "SUPERVISOR_FINISHING"
 
 func init() { roles[finishingEnv] = finishLate }
 
 func finishLate(string) {
-	t, err := newTimer()
-	if err != nil {
+	runtime.LockOSThread()
+	orders := make(chan order)
+	close(orders) // the fuse is gone
+	h := &helper{site: Site{Isolation: None}, schedule: in(3 * time.Second), command: []string{"sleep", "10"}, orders: orders, up: os.Stdout}
+	if err := initiate(h); err != nil {
 		panic(err)
 	}
-	i := &initial{site: Site{Isolation: None}, timer: &t}
-	at := clock.Boottime() + int64(50*time.Millisecond)
-	if err := i.follow(order{LastAt: at}); err != nil {
-		panic(err)
-	}
-	i.finish()
-	if err := i.follow(order{LastAt: at}); err != nil { // was under way
-		panic(err)
-	}
-	time.Sleep(time.Duration(at-clock.Boottime()) + 50*time.Millisecond) // past the moment
+	time.Sleep(time.Duration(h.schedule.LastAt-clock.Boottime()) + 50*time.Millisecond) // past the moment
 	os.Exit(0)
 }
 
@@ -51,23 +44,33 @@ func TestInitLivesUntilAllAreDead(t *testing.T) {
 // TestASignalBeforeTheCommandRunsIsKept: CMD is looked up and started in some
 // milliseconds after the order to start it.
 func TestASignalBeforeTheCommandRunsIsKept(t *testing.T) {
-	runtime.LockOSThread() // CMD would die with it
-	defer runtime.UnlockOSThread()
-	i := &initial{site: Site{Isolation: None}, start: make(chan struct{})}
-	for _, o := range []order{{Start: true}, {Signal: int(unix.SIGTERM)}, {Signal: int(unix.SIGCONT)}} {
-		if err := i.follow(o); err != nil {
-			t.Fatal(err)
-		}
-	}
-	pid, err := i.spawn([]string{"sleep", "10"})
+	k, err := start(Command{Args: []string{"sleep", "10"}, Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Site: Site{Isolation: None}}, in(time.Hour))
 	if err != nil {
 		t.Fatal(err)
 	}
-	var status unix.WaitStatus
-	if _, err := unix.Wait4(pid, &status, 0, nil); err != nil {
-		t.Fatal(err)
+	defer close(k.orders)
+	k.send(order{Signal: unix.SIGTERM})
+	if r := <-k.reports; r.Code != 128+int(unix.SIGTERM) {
+		t.Errorf("%+v: the command did not hear of it", r)
 	}
-	if code := codeOf(syscall.WaitStatus(status)); code != 128+int(unix.SIGTERM) {
-		t.Errorf("exit code %d: the command did not hear of it", code)
+	<-k.dead
+}
+
+// TestNoProcessIsLeftWhenTheCommandCountsAsDead: the scope is given up at that moment.
+func TestNoProcessIsLeftWhenTheCommandCountsAsDead(t *testing.T) {
+	for _, isolation := range []Isolation{Auto, None} {
+		k, lines := listener(t, isolation)
+		awaitLines(t, lines, "CMD listens", "child listens")
+		below := descendants(k.process.Process.Pid)
+		if len(below) != 3 {
+			t.Fatalf("%s: %v, want init, CMD and its child", isolation, below)
+		}
+		k.kill()
+		<-k.dead
+		for _, pid := range below {
+			if unix.Kill(pid, 0) == nil {
+				t.Errorf("%s: %d of %v is left", isolation, pid, below)
+			}
+		}
 	}
 }

@@ -15,3 +15,11 @@ const (
 	// the fuse are stopped, only CMD itself is killed.
 	None Isolation = "none"
 )
+
+// Site is an isolation that Survey tried on this machine and that works.
+type Site struct {
+	Isolation Isolation
+	Warning   string // what is not promised here; empty: nothing is left out
+	UserNS    bool   // the PID namespace needs a user namespace around it
+	Group     string // the folder of the cgroup of one run
+}

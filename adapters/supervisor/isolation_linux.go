@@ -3,26 +3,23 @@
 package supervisor
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
 
-// Site is an isolation that was tried on this machine and works.
-type Site struct {
-	Isolation Isolation
-	// Warning tells what is not promised here; empty: nothing is left out.
-	Warning string
-
-	userns bool   // the namespace needs a user namespace around it
-	parent string // the cgroup that others are made in
-	group  string // the cgroup of one run
-}
+const withoutNamespace = "where this program's helpers are stopped, only the command itself is killed in time, not what it started"
 
 // Survey tries what is wished for. Its error says why that does not work here.
 func Survey(wish Isolation) (Site, error) {
@@ -32,7 +29,7 @@ func Survey(wish Isolation) (Site, error) {
 	case Cgroup:
 		return surveyCgroup()
 	case None:
-		return Site{Isolation: None, Warning: "isolation none: where this program's helpers are stopped, only the command itself is killed in time, not what it started"}, nil
+		return Site{Isolation: None, Warning: "isolation none: " + withoutNamespace}, nil
 	}
 	site, noNamespace := surveyNamespace()
 	if noNamespace == nil {
@@ -46,14 +43,29 @@ func Survey(wish Isolation) (Site, error) {
 	return site, nil
 }
 
+const probeName = "omnirelay-probe"
+
+// probe tries whether a process can be started with these attributes.
+func (s *Site) probe(attributes *syscall.SysProcAttr) error {
+	return (&exec.Cmd{Path: self, Args: []string{probeName, string(s.Isolation)}, SysProcAttr: attributes}).Run()
+}
+
+// answerProbe ends a process that probe started.
+func answerProbe() {
+	if os.Args[0] != probeName {
+		return
+	}
+	if slices.Contains(os.Args, string(PIDNamespace)) && os.Getpid() != 1 {
+		os.Exit(1)
+	}
+	os.Exit(0)
+}
+
 func surveyNamespace() (Site, error) {
 	var failures []error
 	for _, userns := range []bool{false, true} {
-		site := Site{Isolation: PIDNamespace, userns: userns}
-		probe := exec.Command(self)
-		probe.Args = []string{probeName}
-		probe.SysProcAttr = site.initAttributes()
-		err := probe.Run()
+		site := Site{Isolation: PIDNamespace, UserNS: userns}
+		err := site.probe(site.initAttributes())
 		if err == nil {
 			return site, nil
 		}
@@ -66,13 +78,14 @@ func surveyNamespace() (Site, error) {
 }
 
 // initAttributes are those of init, wherever it is started.
-func (s Site) initAttributes() *syscall.SysProcAttr {
+func (s *Site) initAttributes() *syscall.SysProcAttr {
 	a := &syscall.SysProcAttr{}
 	if s.Isolation != PIDNamespace {
 		return a
 	}
+	a.Pdeathsig = unix.SIGKILL
 	a.Cloneflags = unix.CLONE_NEWPID | unix.CLONE_NEWNS
-	if s.userns {
+	if s.UserNS {
 		a.Cloneflags |= unix.CLONE_NEWUSER
 		a.UidMappings = []syscall.SysProcIDMap{{ContainerID: os.Getuid(), HostID: os.Getuid(), Size: 1}}
 		a.GidMappings = []syscall.SysProcIDMap{{ContainerID: os.Getgid(), HostID: os.Getgid(), Size: 1}}
@@ -81,15 +94,63 @@ func (s Site) initAttributes() *syscall.SysProcAttr {
 	return a
 }
 
-// encode writes the site as one argument of the fuse and init.
-func (s Site) encode() string {
-	return fmt.Sprintf("%s,%t,%s", s.Isolation, s.userns, s.group)
+// surveyCgroup makes a cgroup, starts a process in it, and looks for the switch that kills all.
+func surveyCgroup() (Site, error) {
+	site, attributes := Site{Isolation: Cgroup}, &syscall.SysProcAttr{}
+	err := site.makeGroup()
+	if err == nil {
+		defer site.removeGroup()
+		err = site.joinGroup(attributes)
+	}
+	if err == nil {
+		// The switch is not used here: some kernels then kill whatever is started in the cgroup later.
+		err = errors.Join(os.NewSyscallError(site.killFile(), unix.Access(site.killFile(), unix.W_OK)),
+			site.probe(attributes), unix.Close(attributes.CgroupFD))
+	}
+	if err != nil {
+		return Site{}, fmt.Errorf("no cgroup: %w", err)
+	}
+	return Site{Isolation: Cgroup, Warning: "isolation cgroup: " + withoutNamespace}, nil
 }
 
-func decodeSite(text string) (Site, error) {
-	parts := strings.SplitN(text, ",", 3)
-	if len(parts) != 3 {
-		return Site{}, fmt.Errorf("%q is no isolation", text)
+var (
+	ownCgroup   = regexp.MustCompile(`(?m)^0::(.+)$`)
+	cgroupMount = regexp.MustCompile(`(?m)^\S+ (\S+) cgroup2 `)
+)
+
+// makeGroup makes the cgroup of one run, below the one that this process is in.
+func (s *Site) makeGroup() (err error) {
+	groups, noGroups := os.ReadFile("/proc/self/cgroup")
+	mounts, noMounts := os.ReadFile("/proc/self/mounts")
+	own, mount := ownCgroup.FindSubmatch(groups), cgroupMount.FindSubmatch(mounts)
+	if own == nil || mount == nil {
+		return cmp.Or(noGroups, noMounts, errors.New("cgroup v2 is not mounted"))
 	}
-	return Site{Isolation: Isolation(parts[0]), userns: parts[1] == "true", group: parts[2]}, nil
+	s.Group, err = os.MkdirTemp(filepath.Join(string(mount[1]), string(own[1])), "omnirelay-run-")
+	return err
+}
+
+// joinGroup opens the cgroup for a process to be started in.
+func (s *Site) joinGroup(a *syscall.SysProcAttr) (err error) {
+	a.UseCgroupFD = true
+	a.CgroupFD, err = unix.Open(s.Group, unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	return os.NewSyscallError("open "+s.Group, err)
+}
+
+func (s *Site) killFile() string { return filepath.Join(s.Group, "cgroup.kill") }
+
+// emptyGroup reports whether nobody is in the cgroup.
+func (s *Site) emptyGroup() bool {
+	events, err := os.ReadFile(filepath.Join(s.Group, "cgroup.events"))
+	return errors.Is(err, os.ErrNotExist) || err == nil && bytes.Contains(events, []byte("populated 0"))
+}
+
+// removeGroup tries for a moment: the kernel counts what has just died a little longer.
+func (s *Site) removeGroup() {
+	for pause := firstPause; pause <= lastPause; pause *= 2 {
+		if err := os.Remove(s.Group); err == nil || errors.Is(err, os.ErrNotExist) {
+			return
+		}
+		time.Sleep(pause)
+	}
 }

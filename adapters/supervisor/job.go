@@ -109,9 +109,9 @@ func (j *Job) lead(ctx context.Context, t client.Token, early os.Signal) (int, e
 		"LEADERSHIP_SCOPE="+t.Scope, "LEADERSHIP_TERM="+strconv.FormatUint(t.Term, 10), "LEADERSHIP_FENCE="+strconv.FormatUint(t.Fence, 10))
 	k, err := start(c, s)
 	if err != nil {
-		return 0, err
+		return 0, fmt.Errorf("the command was not started: %w", err)
 	}
-	defer k.close()
+	defer close(k.orders)
 	j.Note(fmt.Sprintf("leading %s, term %d, fence %d", t.Scope, t.Term, t.Fence))
 	l := &leading{job: j, token: t, child: k, last: s}
 	l.pass(early)

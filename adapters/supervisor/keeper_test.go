@@ -72,8 +72,8 @@ func awaitSilence(t *testing.T, path string) {
 func TestTheCommandIsToldBeforeItIsKilled(t *testing.T) {
 	s := in(time.Hour)
 	k, _ := begun(t, Auto, s)
-	s.termAt = 1 // long ago
-	k.extend(s)
+	s.TermAt = 1 // long ago
+	k.send(order{Schedule: s})
 	told, ended := <-k.reports, <-k.reports
 	if !told.Told || !ended.Ended || ended.Code == 0 {
 		t.Errorf("%+v, then %+v", told, ended)

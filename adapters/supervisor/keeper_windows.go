@@ -3,7 +3,7 @@ package supervisor
 import (
 	"fmt"
 	"os"
-	"strconv"
+	"os/exec"
 	"syscall"
 	"unsafe"
 
@@ -13,27 +13,28 @@ import (
 // weakness is what is not promised here.
 const weakness = "nothing is killed in time while omnirelay and omnirelay-keeper are both suspended"
 
-// keeperAttributes have the keeper lead a group of its own, for signals. It inherits the
-// files.
-func keeperAttributes(files ...*os.File) (*syscall.SysProcAttr, error) {
-	a := &syscall.SysProcAttr{CreationFlags: windows.CREATE_NEW_PROCESS_GROUP}
-	for _, f := range files {
-		if err := windows.SetHandleInformation(windows.Handle(f.Fd()), windows.HANDLE_FLAG_INHERIT, windows.HANDLE_FLAG_INHERIT); err != nil {
-			return nil, fmt.Errorf("the line to the keeper: %w", err)
-		}
-		a.AdditionalInheritedHandles = append(a.AdditionalInheritedHandles, syscall.Handle(f.Fd()))
-	}
-	return a, nil
+// Forwarded are the signals that are for the command: Ctrl-C and Ctrl-Break, and the end
+// of the console.
+var Forwarded = []os.Signal{os.Interrupt, syscall.SIGTERM}
+
+// withstood are the signals that the keeper survives.
+var withstood = Forwarded
+
+// ends reports whether a signal ends a process that does not handle it.
+func ends(os.Signal) bool { return true }
+
+// firstAttributes have the keeper lead a group of its own, for signals.
+func firstAttributes() *syscall.SysProcAttr {
+	return &syscall.SysProcAttr{CreationFlags: windows.CREATE_NEW_PROCESS_GROUP}
 }
 
-// inherited is a file that the keeper was started with. CMD is started without it.
-func inherited(number string) (*os.File, error) {
-	handle, err := strconv.ParseUint(number, 10, 64)
-	if err != nil {
-		return nil, err
-	}
-	return os.NewFile(uintptr(handle), "line"), nil
+// passOn lets the process that is started with a inherit a file.
+func passOn(f *os.File, a *syscall.SysProcAttr) error {
+	a.AdditionalInheritedHandles = append(a.AdditionalInheritedHandles, syscall.Handle(f.Fd()))
+	return windows.SetHandleInformation(windows.Handle(f.Fd()), windows.HANDLE_FLAG_INHERIT, windows.HANDLE_FLAG_INHERIT)
 }
+
+func closeOnExec(uintptr) {} // a process inherits only the handles that are named to it
 
 // bindGroup puts the keeper, and so all that it starts, into a job object that only the
 // keeper has open: the kernel kills all in it when the keeper ends, however that does.
@@ -57,10 +58,8 @@ func bindGroup() error {
 
 func killOwnGroup() {} // it ends with the keeper
 
-func killGroup(keeper *os.Process) { _ = keeper.Kill() } // it may have ended
-
-// endGroup has nothing to do: the group ended with the keeper.
-func endGroup(*os.Process) {}
+// awaitHelpers waits for the end of the keeper, with which its job object ends.
+func awaitHelpers(keeper *exec.Cmd) { _ = keeper.Wait() }
 
 // signalCommand sends Ctrl-Break, the one signal that Windows has for a group.
 func signalCommand(*os.Process, syscall.Signal) {

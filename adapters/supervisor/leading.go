@@ -46,7 +46,9 @@ func (l *leading) see(ctx context.Context) {
 			l.pass(s)
 		case <-lost:
 			lost = nil
-			l.hear() // of its end, if that was before
+			for len(reports) > 0 { // the command may have ended before
+				l.heed(<-reports)
+			}
 			patience = l.lose(context.Cause(ctx))
 		case <-patience:
 			l.job.Note(fmt.Sprintf("the command did not end in %v and is killed", l.job.StopWithin))
@@ -63,7 +65,7 @@ func (l *leading) see(ctx context.Context) {
 // pass hands a signal to CMD.
 func (l *leading) pass(s os.Signal) {
 	if s, ok := s.(syscall.Signal); ok {
-		l.child.signal(s)
+		l.child.send(order{Signal: s})
 	}
 }
 
@@ -71,22 +73,7 @@ func (l *leading) pass(s os.Signal) {
 func (l *leading) extend() {
 	if s, leads := l.job.left(l.token); leads && !l.told {
 		l.last = s
-		l.child.extend(s)
-	}
-}
-
-// hear takes the reports that have come.
-func (l *leading) hear() {
-	for {
-		select {
-		case r, more := <-l.child.reports:
-			if !more {
-				return
-			}
-			l.heed(r)
-		default:
-			return
-		}
+		l.child.send(order{Schedule: s})
 	}
 }
 
@@ -120,7 +107,7 @@ func (l *leading) lose(why error) (patience <-chan time.Time) {
 		return nil
 	}
 	l.job.Note(fmt.Sprintf("%v: the command is told to end, and killed after %v", why, l.job.StopWithin))
-	l.child.askToEnd()
+	l.pass(syscall.SIGTERM)
 	return time.After(l.job.StopWithin)
 }
 
@@ -133,7 +120,7 @@ func (l *leading) verdict() (int, error) {
 		return 0, fmt.Errorf("%w: %w", ErrLost, l.lost)
 	case l.ended:
 		return l.code, nil
-	case clock.Boottime() >= l.last.killAt:
+	case clock.Boottime() >= l.last.KillAt:
 		return 0, fmt.Errorf("%w: %w", ErrLost, client.ErrLeaseLapsed)
 	}
 	return 0, fmt.Errorf("the command was killed with a helper process: leave %s alone", helpers)

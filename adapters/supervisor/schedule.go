@@ -4,9 +4,9 @@ import "time"
 
 // schedule is what is left of a lease, on CLOCK_BOOTTIME.
 type schedule struct {
-	termAt int64 // CMD is told to end
-	killAt int64 // the fuse dies, and with it all in the namespace
-	lastAt int64 // init dies, where it is no PID 1 and was to kill all at killAt
+	TermAt int64 // CMD is told to end
+	KillAt int64 // the fuse dies, and with it all in the namespace
+	LastAt int64 // init dies, where it is no PID 1 and was to kill all at KillAt
 }
 
 // slewTenths is by how many tenths the kernel lets a time daemon slow its clocks at most,
@@ -18,7 +18,5 @@ const slewTenths = 1
 func scheduleOf(now int64, remaining, margin, grace time.Duration) schedule {
 	at := func(rest time.Duration) int64 { return now + int64(rest)*(10-slewTenths)/10 }
 	kill := at(remaining - margin)
-	return schedule{termAt: kill - int64(grace), killAt: kill, lastAt: at(remaining - margin/2)}
+	return schedule{TermAt: kill - int64(grace), KillAt: kill, LastAt: at(remaining - margin/2)}
 }
-
-func (s schedule) order() order { return order{TermAt: s.termAt, KillAt: s.killAt, LastAt: s.lastAt} }

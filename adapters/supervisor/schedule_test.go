@@ -11,14 +11,14 @@ import (
 func TestASlowClockKillsInTime(t *testing.T) {
 	const now, remaining, margin, grace = int64(1e15), 4 * time.Second, 500 * time.Millisecond, time.Second
 	s := scheduleOf(now, remaining, margin, grace)
-	if !(now < s.termAt && s.termAt < s.killAt && s.killAt < s.lastAt) || time.Duration(s.killAt-s.termAt) != grace {
+	if !(now < s.TermAt && s.TermAt < s.KillAt && s.KillAt < s.LastAt) || time.Duration(s.KillAt-s.TermAt) != grace {
 		t.Fatalf("%+v", s)
 	}
 	inTrueTime := func(at int64) time.Duration { return time.Duration(at-now) * 10 / 9 }
-	if kill, last := inTrueTime(s.killAt), inTrueTime(s.lastAt); kill > remaining-margin || last > remaining-margin/2 {
+	if kill, last := inTrueTime(s.KillAt), inTrueTime(s.LastAt); kill > remaining-margin || last > remaining-margin/2 {
 		t.Errorf("by a clock that is slow by a tenth: killed after %v and %v of %v", kill, last, remaining)
 	}
-	if s := scheduleOf(now, margin/2, margin, grace); s.killAt >= now {
+	if s := scheduleOf(now, margin/2, margin, grace); s.KillAt >= now {
 		t.Errorf("with less than the margin left: %+v at %d", s, now)
 	}
 }

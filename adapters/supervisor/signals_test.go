@@ -49,7 +49,7 @@ func TestSignalsOfTheTerminalAreForTheGroup(t *testing.T) {
 		want := []string{"CMD listens", "child listens"}
 		for _, s := range []unix.Signal{unix.SIGTERM, unix.SIGUSR1, unix.SIGUSR2, unix.SIGINT, unix.SIGQUIT, unix.SIGHUP, unix.SIGWINCH} {
 			awaitLines(t, lines, want...)
-			k.signal(s)
+			k.send(order{Signal: s})
 			want = []string{"CMD heard " + s.String()}
 			if slices.Contains([]unix.Signal{unix.SIGINT, unix.SIGQUIT, unix.SIGHUP, unix.SIGWINCH}, s) {
 				want = append(want, "child heard "+s.String())
@@ -89,7 +89,7 @@ func listener(t *testing.T, isolation Isolation) (*child, <-chan string) {
 	t.Cleanup(func() {
 		k.kill()
 		<-k.dead
-		k.close()
+		close(k.orders)
 		said.Close()
 	})
 	return k, lines

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strconv"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -19,31 +18,36 @@ const (
 	lastPause  = 100 * time.Millisecond
 )
 
-// adopt makes this process the parent of its descendants whose own parent dies. In a PID
-// namespace PID 1 is.
-func (s Site) adopt() error {
-	if s.Isolation == PIDNamespace {
-		return nil
+// adopt makes this process the parent of its descendants whose own parent dies.
+func adopt() error {
+	return os.NewSyscallError("prctl", unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0))
+}
+
+// prepare is called by the supervisor before it starts the fuse.
+func (s *Site) prepare() error {
+	if err := adopt(); err != nil || s.Isolation != Cgroup {
+		return err
 	}
-	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
-		return fmt.Errorf("prctl: %w", err)
-	}
-	return nil
+	return s.makeGroup()
 }
 
 // finish kills all descendants of this process and returns when they and their cgroup are
 // gone. In a PID namespace the kernel does that.
-func (s Site) finish() {
+func (s *Site) finish() {
 	if s.Isolation == PIDNamespace {
 		return
 	}
+	if s.Isolation == Cgroup {
+		defer s.removeGroup() // whoever is the last of the three can
+	}
 	for pause := firstPause; ; pause = min(2*pause, lastPause) {
-		s.killGroup()
+		if s.Isolation == Cgroup {
+			_ = os.WriteFile(s.killFile(), []byte("1"), 0) // gone: nobody is in it
+		}
 		for _, pid := range descendants(os.Getpid()) {
 			_ = unix.Kill(pid, unix.SIGKILL) // gone, or of another user: found again in the next round
 		}
-		if childless() && s.emptyGroup() {
-			s.removeGroup() // whoever is the last of the three can
+		if childless() && (s.Isolation != Cgroup || s.emptyGroup()) {
 			return
 		}
 		time.Sleep(pause)
@@ -86,22 +90,9 @@ func descendants(of int) (found []int) {
 // readStat reads pid and parent from a line like 12 (name) S 1 ...; the name may contain
 // anything.
 func readStat(path string) (pid, parent int, ok bool) {
-	data, err := os.ReadFile(path)
-	if err != nil {
-		return 0, 0, false
-	}
-	end := bytes.LastIndexByte(data, ')')
-	if end < 0 {
-		return 0, 0, false
-	}
-	fields := bytes.Fields(data[end+1:])
-	if len(fields) < 2 {
-		return 0, 0, false
-	}
-	pid, err = strconv.Atoi(filepath.Base(filepath.Dir(path)))
-	if err != nil {
-		return 0, 0, false
-	}
-	parent, err = strconv.Atoi(string(fields[1]))
-	return pid, parent, err == nil
+	data, _ := os.ReadFile(path) // empty: the process is gone
+	var state string
+	_, noPID := fmt.Sscan(string(data), &pid)
+	_, noParent := fmt.Sscan(string(data[bytes.LastIndexByte(data, ')')+1:]), &state, &parent)
+	return pid, parent, noPID == nil && noParent == nil
 }

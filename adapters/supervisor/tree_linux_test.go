@@ -9,13 +9,6 @@ import (
 	"testing"
 )
 
-func TestASiteIsReadAsItWasWritten(t *testing.T) {
-	site := Site{Isolation: Cgroup, userns: true, group: "/sys/fs/cgroup/a,b"}
-	if back, err := decodeSite(site.encode()); err != nil || back != site {
-		t.Errorf("%+v came back as %+v, %v", site, back, err)
-	}
-}
-
 // TestProcessesWithOddNames: a name may look like the rest of the line.
 func TestProcessesWithOddNames(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "42", "stat")

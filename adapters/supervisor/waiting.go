@@ -41,7 +41,7 @@ func (w *waiting) fail(ctx context.Context, late <-chan time.Time, signals <-cha
 		case <-late:
 			return ErrNotElected
 		case s := <-signals:
-			if !Ends(s) {
+			if !ends(s) {
 				continue
 			}
 			w.missed = s

@@ -1,0 +1,239 @@
+package supervisor
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/signal"
+	"runtime"
+	"strconv"
+	"syscall"
+	"time"
+
+	"github.com/omnirelay/leadership/adapters/clock"
+)
+
+// order goes down a pipe from each process to the helper that it started. The first one starts CMD.
+type order struct {
+	Site     Site           `json:",omitzero"` // in the first one only
+	Schedule schedule       `json:",omitzero"` // replaces the one before, unless there is a signal
+	Signal   syscall.Signal `json:",omitzero"` // for CMD
+}
+
+// report goes up a pipe from CMD's parent to the supervisor. There are too few to fill the pipe.
+type report struct {
+	Told   bool   // TermAt has come: CMD was told to end
+	Ended  bool   // CMD has
+	Code   int    // of CMD; 128 + the signal that killed it
+	Failed string // why CMD was not started
+	Note   string // for the user
+}
+
+// receive reads a pipe. The channel is closed when all writers are gone.
+func receive[T any](pipe *os.File) <-chan T {
+	all := make(chan T, 16)
+	go func() {
+		defer close(all)
+		defer pipe.Close()
+		for decoder := json.NewDecoder(pipe); ; {
+			var next T
+			if decoder.Decode(&next) != nil {
+				return
+			}
+			all <- next
+		}
+	}()
+	return all
+}
+
+// child is a running helper, as the process that started it sees it.
+type child struct {
+	process *exec.Cmd
+	orders  chan order
+	reports <-chan report // closed when all helpers are gone
+	dead    chan struct{} // closed when nothing of the command lives any more
+}
+
+// start returns when CMD is about to run. Nothing of the command outlives the schedule. No other
+// process may be started meanwhile: it would inherit the pipes.
+func start(c Command, s schedule) (*child, error) {
+	reports, up, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	defer up.Close()
+	k := &child{reports: receive[report](reports), dead: make(chan struct{})}
+	if err := c.Site.prepare(); err != nil {
+		return nil, err
+	}
+	started := make(chan error)
+	go func() {
+		runtime.LockOSThread() // on Linux the helper dies with the thread that started it
+		defer close(k.dead)
+		defer c.Site.finish()
+		err := k.launch(firstHelper, firstAttributes(), c, s, up)
+		started <- err
+		if err == nil {
+			awaitHelpers(k.process)
+		}
+	}()
+	if err := <-started; err != nil {
+		<-k.dead
+		return nil, err
+	}
+	return k, nil
+}
+
+// launch starts a helper and sends it the first order. It inherits its pipes under the numbers that
+// they have here: fixed ones could be among those that the caller opened for CMD (`3<file`).
+func (k *child) launch(name string, attributes *syscall.SysProcAttr, c Command, s schedule, up *os.File) error {
+	path, err := executable()
+	if err != nil {
+		return err
+	}
+	down, orders, err := os.Pipe()
+	if err != nil {
+		return err
+	}
+	defer down.Close()
+	k.process = &exec.Cmd{
+		Path: path, Args: append([]string{name, fmt.Sprint(down.Fd()), fmt.Sprint(up.Fd())}, c.Args...), Env: c.Env,
+		Stdin: c.Stdin, Stdout: c.Stdout, Stderr: c.Stderr, SysProcAttr: attributes,
+	}
+	if err = errors.Join(passOn(down, attributes), passOn(up, attributes)); err == nil {
+		err = k.process.Start()
+	}
+	if err != nil {
+		return errors.Join(err, orders.Close())
+	}
+	k.orders = make(chan order, 64)
+	k.send(order{Site: c.Site, Schedule: s})
+	go func() {
+		defer orders.Close()
+		for o := range k.orders {
+			_ = json.NewEncoder(orders).Encode(o) // its parent notices a helper that is gone
+		}
+	}()
+	return nil
+}
+
+// send drops what a stopped helper does not read: it keeps the earlier deadline.
+func (k *child) send(o order) {
+	select {
+	case k.orders <- o:
+	default:
+	}
+}
+
+// kill ends the helper at once, and with it all below it.
+func (k *child) kill() { _ = k.process.Process.Kill() }
+
+// helper is what a helper process was started with.
+type helper struct {
+	site     Site
+	schedule schedule
+	command  []string
+	orders   <-chan order // closed when the process above is gone
+	up       *os.File     // for reports
+}
+
+// Enter is called first of all in main. In a helper process it does not return.
+func Enter() {
+	answerProbe()
+	body := bodies[os.Args[0]]
+	if body == nil {
+		return
+	}
+	runtime.LockOSThread() // children die with the thread that started them: this one lasts
+	down, up := inherited(1), inherited(2)
+	if down == nil || up == nil {
+		fmt.Fprintln(os.Stderr, os.Args[0]+": is started by mesh run, not by hand")
+		os.Exit(1)
+	}
+	h := &helper{command: os.Args[3:], orders: receive[order](down), up: up}
+	if first, more := <-h.orders; more {
+		h.site, h.schedule = first.Site, first.Schedule
+		if err := body(h); err != nil {
+			h.report(report{Failed: err.Error()})
+		}
+	}
+	os.Exit(0)
+}
+
+// inherited is the pipe that an argument of a helper names; nil: it names none. CMD does not get it.
+func inherited(argument int) *os.File {
+	if len(os.Args) < 4 {
+		return nil
+	}
+	number, err := strconv.ParseUint(os.Args[argument], 10, 31)
+	if err != nil {
+		return nil
+	}
+	closeOnExec(uintptr(number))
+	return os.NewFile(uintptr(number), "pipe")
+}
+
+// report ignores a supervisor that is gone: the orders end then.
+func (h *helper) report(r report) { _ = json.NewEncoder(h.up).Encode(r) }
+
+// spawn starts CMD.
+func (h *helper) spawn(attributes *syscall.SysProcAttr) (*exec.Cmd, error) {
+	for _, s := range withstood { // caught and not ignored, since CMD would inherit that
+		if !signal.Ignored(s) {
+			signal.Notify(make(chan os.Signal, 1), s)
+		}
+	}
+	cmd := exec.Command(h.command[0], h.command[1:]...)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = os.Stdin, os.Stdout, os.Stderr, attributes
+	if clock.Boottime() >= min(h.schedule.TermAt, h.schedule.KillAt) {
+		return nil, errors.New("the lease was about to end before the command had begun")
+	}
+	return cmd, cmd.Start()
+}
+
+// look is the longest time between two looks at the clock: Go's timers stand still while the
+// machine sleeps, and leases do not.
+const look = 100 * time.Millisecond
+
+// attend follows orders and the schedule, and returns when all is to be killed. wait waits for the
+// end of CMD; renewed is called for each new schedule.
+func (h *helper) attend(cmd *os.Process, wait func() syscall.WaitStatus, renewed func() error) {
+	ended := make(chan syscall.WaitStatus, 1)
+	go func() { ended <- wait() }()
+	for told := false; ; {
+		now, next := clock.Boottime(), h.schedule.KillAt
+		if !told && now >= h.schedule.TermAt {
+			told = true
+			signalCommand(cmd, syscall.SIGTERM)
+			h.report(report{Told: true})
+		}
+		if now >= next {
+			return
+		}
+		if !told {
+			next = min(next, h.schedule.TermAt)
+		}
+		select {
+		case status := <-ended:
+			h.report(report{Ended: true, Code: codeOf(status)})
+			return
+		case o, more := <-h.orders:
+			if o.Signal != 0 {
+				signalCommand(cmd, o.Signal)
+			} else if h.schedule = o.Schedule; !more || renewed() != nil {
+				return
+			}
+		case <-time.After(min(time.Duration(next-now), look)):
+		}
+	}
+}
+
+// codeOf is the exit code as shells tell it.
+func codeOf(status syscall.WaitStatus) int {
+	if status.Signaled() {
+		return 128 + int(status.Signal())
+	}
+	return status.ExitStatus()
+}
