@@ -6,9 +6,6 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// notifyResized does nothing: Windows sends no signal, the next drawing has the new size.
-func notifyResized(chan<- os.Signal) {}
-
 // obeys has a console obey escape sequences, and reports whether it does.
 func obeys(out *os.File) bool {
 	console := windows.Handle(out.Fd())

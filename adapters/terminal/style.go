@@ -3,13 +3,10 @@
 package terminal
 
 import (
-	"fmt"
 	"io"
 	"os"
 	"strconv"
 	"strings"
-	"unicode"
-	"unicode/utf8"
 
 	"golang.org/x/term"
 )
@@ -43,8 +40,11 @@ func Colours(when string, out io.Writer) bool {
 	if when != "auto" {
 		return when == "always"
 	}
-	return os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb" && Is(out) && obeys(out.(*os.File))
+	return os.Getenv("NO_COLOR") == "" && Live(out)
 }
+
+// Live reports whether out is a terminal that obeys escape sequences.
+func Live(out io.Writer) bool { return os.Getenv("TERM") != "dumb" && Is(out) && obeys(out.(*os.File)) }
 
 // Is reports whether stream is a terminal.
 func Is(stream any) bool {
@@ -55,24 +55,9 @@ func Is(stream any) bool {
 // Clean writes what a terminal would obey, or what does not show, as an escape: text
 // from outside neither moves the cursor nor hides what stands beside it.
 func Clean(text string) string {
-	if !strings.ContainsFunc(text, hidden) && utf8.ValidString(text) {
-		return text
-	}
-	var b strings.Builder
-	for len(text) > 0 {
-		r, size := utf8.DecodeRuneInString(text)
-		switch {
-		case r == utf8.RuneError && size == 1:
-			fmt.Fprintf(&b, `\x%02x`, text[0])
-		case hidden(r):
-			quoted := strconv.QuoteRuneToASCII(r)
-			b.WriteString(quoted[1 : len(quoted)-1])
-		default:
-			b.WriteRune(r)
-		}
-		text = text[size:]
-	}
-	return b.String()
+	// Quoting does that, and escapes two characters more.
+	quoted := strconv.Quote(text)
+	return unescape.Replace(quoted[1 : len(quoted)-1])
 }
 
-func hidden(r rune) bool { return !unicode.IsPrint(r) }
+var unescape = strings.NewReplacer(`\\`, `\`, `\"`, `"`)

@@ -48,9 +48,9 @@ func (t *Table) AtLeast(widths ...int) *Table {
 	return t
 }
 
-// Add adds a row. It has at most as many cells as there are headings.
+// Add adds a row. Cells that have no heading are left out.
 func (t *Table) Add(cells ...Cell) {
-	row := slices.Clone(cells)
+	row := slices.Clone(cells[:min(len(cells), len(t.heads))])
 	for i := range row {
 		row[i].Text = Clean(row[i].Text)
 	}
@@ -100,34 +100,6 @@ func align(cells []Cell, widths []int, colours bool) string {
 			b.WriteString(paint(cell.Style, cell.Text, colours))
 		}
 		padding += widths[i] - utf8.RuneCountInString(cell.Text) + columnGap
-	}
-	return b.String()
-}
-
-// clip cuts a line after so many runes; styles take no room.
-func clip(line string, width int) string {
-	var b strings.Builder
-	room, styled := width, false
-	for len(line) > 0 {
-		if strings.HasPrefix(line, "\x1b[") {
-			end := strings.IndexByte(line, 'm') + 1
-			if end == 0 {
-				break
-			}
-			b.WriteString(line[:end])
-			styled = line[:end] != reset
-			line = line[end:]
-			continue
-		}
-		if room == 0 {
-			break
-		}
-		_, size := utf8.DecodeRuneInString(line)
-		b.WriteString(line[:size])
-		line, room = line[size:], room-1
-	}
-	if styled {
-		b.WriteString(reset)
 	}
 	return b.String()
 }

@@ -16,6 +16,7 @@ func TestTextFromOutsideCommandsNothing(t *testing.T) {
 		"\u202eevil":             `\u202eevil`, // would turn the line around
 		"\x9b31m":                `\x9b31m`,    // no UTF-8: an escape in one byte
 		"\u009b31m":              `\u009b31m`,  // the same as a rune
+		`a\b "c" \"`:             `a\b "c" \"`,
 		"zero\u200bwidth":        `zero\u200bwidth`,
 	} {
 		if got := Clean(text); got != want {
@@ -66,18 +67,6 @@ func TestRowsThatComeLaterAreAligned(t *testing.T) {
 	}
 }
 
-func TestClipCountsWhatIsSeen(t *testing.T) {
-	line := string(Red) + "dead" + reset + " köln"
-	for width, want := range map[int]string{
-		0: string(Red) + reset, 2: string(Red) + "de" + reset,
-		6: string(Red) + "dead" + reset + " k", 7: string(Red) + "dead" + reset + " kö", 80: line,
-	} {
-		if got := clip(line, width); got != want {
-			t.Errorf("clip(%d) = %q, want %q", width, got, want)
-		}
-	}
-}
-
 func TestColoursOnATerminalOnly(t *testing.T) {
 	var out bytes.Buffer
 	if Colours("auto", &out) || !Colours("always", &out) || Colours("never", &out) {
@@ -108,7 +97,7 @@ func TestProgressWithoutATerminal(t *testing.T) {
 }
 
 func TestKeysAreTakenApart(t *testing.T) {
-	got := fmt.Sprintf("%q", splitKeys([]byte("q\x1b[Ak\x1b[5~\x1bOB\x1b")))
+	got := fmt.Sprintf("%q", keystroke.FindAllString("q\x1b[Ak\x1b[5~\x1bOB\x1b", -1))
 	if want := `["q" "\x1b[A" "k" "\x1b[5~" "\x1bOB" "\x1b"]`; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -25,6 +26,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/commandline"
 	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -37,7 +39,7 @@ var (
 
 const (
 	answerTimeout = 10 * time.Second
-	answerWait    = "the longest wait for an answer"
+	perNode       = 3 * time.Second // bounds one attempt of those that are repeated
 	clusterUsage  = "cluster file with addresses and certificates, or its folder (default $" + client.ClusterVariable + ", or " + client.LocalCluster + ")"
 )
 
@@ -47,43 +49,22 @@ type asker struct {
 	controlpb.LeadershipMeshServiceClient
 	*client.Client
 	printer
-
-	clusterPath string
-	node        string // the address of the only one to ask; empty: all
-	url         string // names that one by its http listener
-	timeout     time.Duration
+	options
 
 	cluster   *client.Cluster // an empty one: there is no cluster file
 	tls       *tls.Config
 	roles     []string  // that will do
 	presented string    // the role of the certificate that is shown; empty: none is
 	heard     time.Time // when a node answered last
+
+	began time.Time // of a change
+	undo  string    // the command that takes the change back; empty: there is none
 }
 
-// asks makes cmd one that asks a cluster, by run. wait says what the timeout bounds.
-func (a *asker) asks(cmd *cobra.Command, roles []string, timeout time.Duration, wait string, run func(ctx context.Context, args []string) error) *cobra.Command {
-	f := cmd.Flags()
-	f.StringVar(&a.node, "grpc-url", "", "ask only the node whose grpc listener is at this address, like 127.0.0.1:7412")
-	f.StringVar(&a.url, "url", "", "ask only the node of the cluster file that has this URL, like https://127.0.0.1:7411")
-	f.StringVar(&a.clusterPath, "cluster", "", clusterUsage)
-	f.DurationVar(&a.timeout, "timeout", timeout, wait)
-	a.format.Of = []string{"table", "wide", "json", "yaml"}
-	f.VarP(&a.format, "output", "o", "table, wide, json: the HTTP API's own JSON, or yaml: the same data")
-	complete(cmd, "output", fixed(a.format.Of))
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := a.open(cmd, roles); err != nil {
-			return err
-		}
-		defer a.Close()
-		return run(cmd.Context(), args)
-	}
-	return cmd
-}
-
-// open finds whom to ask, and as whom: with the certificate of the first of roles that there is.
-func (a *asker) open(cmd *cobra.Command, roles []string) (err error) {
+// open finds whom to ask, and as whom: with the certificate of the first of its roles that there is.
+func (a *asker) open(cmd *cobra.Command) (err error) {
 	a.printTo(cmd)
-	a.roles, a.heard = roles, time.Now()
+	a.heard = time.Now()
 	if a.timeout <= 0 {
 		return fmt.Errorf("--timeout %v: want more than 0, like 10s", a.timeout)
 	}
@@ -129,10 +110,7 @@ func findCluster(flag string) (*client.Cluster, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w; `%s` writes one, and --cluster or %s says where it is", err, commandline.Here("leaderd", "dev"), client.ClusterVariable)
 	}
-	if c == nil {
-		c = &client.Cluster{}
-	}
-	return c, nil
+	return cmp.Or(c, &client.Cluster{}), nil
 }
 
 // identify settles whom to trust, which without a cluster file are those that the system trusts, and
@@ -179,19 +157,37 @@ func (a *asker) Invoke(ctx context.Context, method string, args, reply any, opti
 		whole.Clear(next)
 		page := whole.New()
 		err = a.call(ctx, method, args, page.Interface(), options)
-		page.Range(func(field protoreflect.FieldDescriptor, value protoreflect.Value) bool {
-			if field == next {
-				whole.Set(next, value)
-			} else if field.IsList() {
-				for i := range value.List().Len() {
-					whole.Mutable(field).List().Append(value.List().Get(i))
-				}
+		page.Range(func(field protoreflect.FieldDescriptor, _ protoreflect.Value) bool {
+			if field != next && !field.IsList() {
+				page.Clear(field) // the revision is that of the first page
 			}
 			return true
 		})
+		proto.Merge(whole.Interface(), page.Interface())
 	}
-	return a.explain(ctx, err)
+	return a.meant(ctx, a.explain(ctx, err), request)
 }
+
+// meant adds to the refusal of an unknown name in a request which ones come close, or how to see all.
+func (a *asker) meant(ctx context.Context, err error, request protoreflect.Message) error {
+	for _, kind := range []struct {
+		field protoreflect.Name
+		group string
+		all   look
+	}{{"scope", "scopes", (*asker).scopes}, {"member_id", "peers", (*asker).peers}, {"name", "nodes", (*asker).nodes}, {"to", "nodes", (*asker).nodes}} {
+		field := request.Descriptor().Fields().ByName(kind.field)
+		if !isRefusal(err, core.CodeNotFound) || field == nil || !request.Has(field) {
+			continue
+		}
+		if near := commandline.Near(request.Get(field).String(), a.names(ctx, kind.all, perNode)); len(near) > 0 {
+			return fmt.Errorf("%w; did you mean %s?", err, some(near))
+		}
+		return fmt.Errorf("%w; %s lists all", err, a.hint("mesh", kind.group, "list"))
+	}
+	return err
+}
+
+func isRefusal(err error, code core.Code) bool { return client.Reason(err) == string(code) }
 
 // call goes on until a node answers, as long as a majority of them could.
 func (a *asker) call(ctx context.Context, method string, args, reply any, options []grpc.CallOption) error {
@@ -326,37 +322,4 @@ func (a *asker) hint(args ...string) string {
 		end = len(args)
 	}
 	return hint(slices.Insert(slices.Clone(args), end, where...)...)
-}
-
-// pause waits for as long as ctx lasts.
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-}
-
-// perNode bounds one attempt of those that are repeated.
-const perNode = 3 * time.Second
-
-// again looks until it is done, or refused, or ctx ends, or nobody has answered for the timeout.
-// silent is told why nobody does.
-func (a *asker) again(ctx context.Context, every time.Duration, look func(ctx context.Context) (done bool, err error), silent func(why string)) error {
-	for {
-		attempt, cancel := context.WithTimeout(ctx, min(a.timeout, perNode))
-		done, err := look(attempt)
-		cancel()
-		var said *told
-		switch {
-		case done || err != nil && !noAnswer(err):
-			return err
-		case ctx.Err() != nil:
-			return ctx.Err()
-		case err != nil && time.Since(a.heard) > a.timeout:
-			return fmt.Errorf("%w; nobody answered for %v: %s", errTimedOut, a.timeout, plain(err))
-		case errors.As(err, &said):
-			silent(said.why)
-		}
-		pause(ctx, every)
-	}
 }

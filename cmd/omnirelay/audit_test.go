@@ -9,6 +9,7 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/wire"
+	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
 // trail is an audit trail as a node tells it: two scopes, led by a member that left.
@@ -31,13 +32,11 @@ func trail(t *testing.T) wire.AuditResponse {
 }
 
 func verified(answers ...wire.AuditResponse) error {
-	c := &auditCommand{}
+	var records []*controlpb.AuditRecord
 	for _, answer := range answers {
-		if err := c.check(answer.Proto().GetRecords()); err != nil {
-			return err
-		}
+		records = append(records, answer.Proto().GetRecords()...)
 	}
-	return nil
+	return verify(records)
 }
 
 func TestAuditIsVerified(t *testing.T) {

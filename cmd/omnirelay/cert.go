@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
@@ -32,7 +33,6 @@ const day = 24 * time.Hour
 type certCommand struct {
 	dir   string
 	force bool
-	valid string
 	hosts []string
 	name  string
 	out   string
@@ -40,65 +40,57 @@ type certCommand struct {
 
 // newCertCommand holds the making of certificates for those who have no authority.
 func newCertCommand() *cobra.Command {
-	return newGroup("cert", "A small certificate authority for a cluster",
-		newCertCACommand(), newCertIssueCommand(), newCertShowCommand(),
-		newGroup("key", "The keys of certificates", newCertKeyRotateCommand()))
-}
-
-func (c *certCommand) flags(cmd *cobra.Command, valid string) *cobra.Command {
-	cmd.Flags().StringVar(&c.dir, "dir", ".", "folder of the certificates and their authority; made when it is not there")
-	cmd.Flags().StringVar(&c.valid, "valid", valid, "how long it is good for, like 30d or 12h")
-	return cmd
-}
-
-func newCertCACommand() *cobra.Command {
 	c := &certCommand{}
-	cmd := &cobra.Command{
-		Use:   "ca CLUSTER",
-		Short: "Make an authority for a cluster",
-		Long: "Makes an authority: " + caCertFile + ", which nodes and callers trust, and " + caKeyFile + ", which issues.\n" +
+	ca := newLeaf("ca CLUSTER", "Make an authority for a cluster",
+		"Makes an authority: "+caCertFile+", which nodes and callers trust, and "+caKeyFile+", which issues.\n"+
 			"Whoever has the key can be anybody in the cluster: keep it off the nodes.",
-		Example: "  omnirelay cert ca mesh-demo --dir tls",
-		Args:    cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			until, err := c.until(time.Time{})
-			if err != nil {
-				return err
-			}
-			a, err := transport.NewAuthorityUntil(args[0], until)
-			if err != nil {
-				return err
-			}
-			return c.save(cmd, "ca", transport.Pair{Cert: a.CertPEM(), Key: a.KeyPEM()}, "the authority of "+a.Cluster(), until)
-		},
-	}
-	cmd.Flags().BoolVar(&c.force, "force", false, "replace files that are there already")
-	return c.flags(cmd, fmt.Sprintf("%dd", transport.AuthorityValidity/day))
-}
-
-func newCertIssueCommand() *cobra.Command {
-	c := &certCommand{}
-	cmd := &cobra.Command{
-		Use:   "issue node|client|member NAME",
-		Short: "Issue a certificate",
-		Long: "Issues a certificate by the authority in --dir, and a key of its own:\n" +
-			"  node NAME    for the node with this nodeId; add the addresses it is reached at by --host\n" +
-			"  client ROLE  for people and programs: read, operate or admin\n" +
-			"  member ID    for a process that leads: it acts as this member, for the scopes that\n" +
+		"  omnirelay cert ca mesh-demo --dir tls", c.found)
+	issue := newLeaf("issue node|client|member NAME", "Issue a certificate",
+		"Issues a certificate by the authority in --dir, and a key of its own:\n"+
+			"  node NAME    for the node with this nodeId; add the addresses it is reached at by --host\n"+
+			"  client ROLE  for people and programs: read, operate or admin\n"+
+			"  member ID    for a process that leads: it acts as this member, for the scopes that\n"+
 			"               mesh.leadership.access.grants gives it",
-		Example: "  omnirelay cert issue node node-1 --host 10.0.0.1 --dir tls\n  omnirelay cert issue client operate --name alice --dir tls\n" +
-			"  omnirelay cert issue member worker-1 --valid 7d --dir tls",
-		Args: cobra.ExactArgs(2),
-		RunE: func(cmd *cobra.Command, args []string) error { return c.issue(cmd, transport.Kind(args[0]), args[1]) },
+		"  omnirelay cert issue node node-1 --host 10.0.0.1 --dir tls\n  omnirelay cert issue client operate --name alice --dir tls\n"+
+			"  omnirelay cert issue member worker-1 --valid 7d --dir tls", c.issue)
+	rotate := newLeaf("rotate CERT.pem", "Replace a certificate and its key by new ones for the same identity",
+		"Replaces CERT.pem and CERT-key.pem in --dir by a certificate for the same identity and hosts,\n"+
+			"with a new key, good for as long as the old one was unless --valid says else. Who serves or calls with\n"+
+			"these files takes the new ones up by itself. The old certificate stays good until its end: it cannot be\n"+
+			"called back.",
+		"  omnirelay cert key rotate node-1.pem --dir tls", c.rotate)
+	show := newLeaf("show FILE...", "Show whom certificates name and how long they are good for",
+		"Shows the certificates of PEM files. match is what mesh.leadership.access.grants names one by:\n"+
+			"a SPIFFE id, or the subject of a certificate that has none.",
+		"  omnirelay cert show tls/*.pem", showCertificates)
+	days := func(d time.Duration) string { return fmt.Sprintf("%dd", d/day) }
+	for cmd, valid := range map[*cobra.Command]string{ca: days(transport.AuthorityValidity), issue: days(transport.CertificateValidity), rotate: ""} {
+		cmd.Flags().StringVar(&c.dir, "dir", ".", "folder of the certificates and their authority; made when it is not there")
+		cmd.Flags().String("valid", valid, "how long it is good for, like 30d or 12h")
 	}
-	cmd.Flags().BoolVar(&c.force, "force", false, "replace files that are there already")
-	cmd.Flags().StringArrayVar(&c.hosts, "host", nil, "node only: a host name or address it is reached at; again for more")
-	cmd.Flags().StringVar(&c.name, "name", "", "client only: who it is, for logs and audit")
-	cmd.Flags().StringVar(&c.out, "out", "", "name of the files, without .pem (default KIND-NAME)")
-	return c.flags(cmd, fmt.Sprintf("%dd", transport.CertificateValidity/day))
+	ca.Flags().BoolVar(&c.force, "force", false, "replace files that are there already")
+	issue.Flags().AddFlag(ca.Flag("force"))
+	issue.Flags().StringArrayVar(&c.hosts, "host", nil, "node only: a host name or address it is reached at; again for more")
+	issue.Flags().StringVar(&c.name, "name", "", "client only: who it is, for logs and audit")
+	issue.Flags().StringVar(&c.out, "out", "", "name of the files, without .pem (default KIND-NAME)")
+	return newGroup("cert", "A small certificate authority for a cluster", ca, issue, show, newGroup("key", "The keys of certificates", rotate))
 }
 
-func (c *certCommand) issue(cmd *cobra.Command, kind transport.Kind, name string) error {
+// found makes an authority.
+func (c *certCommand) found(cmd *cobra.Command, args []string) error {
+	until, err := validUntil(cmd, time.Time{})
+	if err != nil {
+		return err
+	}
+	a, err := transport.NewAuthorityUntil(args[0], until)
+	if err != nil {
+		return err
+	}
+	return c.save(cmd, "ca", transport.Pair{Cert: a.CertPEM(), Key: a.KeyPEM()}, "the authority of "+a.Cluster(), until)
+}
+
+func (c *certCommand) issue(cmd *cobra.Command, args []string) error {
+	kind, name := transport.Kind(args[0]), args[1]
 	id, base := transport.Identity{Kind: kind, Name: name}, string(kind)+"-"+name
 	switch {
 	case kind == transport.KindClient:
@@ -117,10 +109,7 @@ func (c *certCommand) issue(cmd *cobra.Command, kind transport.Kind, name string
 			return fmt.Errorf("--host %q: want a host name or an address, without a port", host)
 		}
 	}
-	if c.out != "" {
-		base = c.out
-	}
-	if err := c.make(cmd, base, transport.Request{Identity: id, Hosts: c.hosts}); err != nil {
+	if err := c.make(cmd, cmp.Or(c.out, base), transport.Request{Identity: id, Hosts: c.hosts}); err != nil {
 		return err
 	}
 	if kind == transport.KindNode && len(c.hosts) == 0 {
@@ -136,7 +125,7 @@ func (c *certCommand) make(cmd *cobra.Command, base string, r transport.Request)
 		return err
 	}
 	if r.Until.IsZero() {
-		if r.Until, err = c.until(a.Certificate().NotAfter); err != nil {
+		if r.Until, err = validUntil(cmd, a.Certificate().NotAfter); err != nil {
 			return err
 		}
 	}
@@ -177,11 +166,12 @@ func (c *certCommand) save(cmd *cobra.Command, base string, pair transport.Pair,
 	return nil
 }
 
-// until is when something ends that is issued now; not after its authority, which would promise what
+// validUntil is when something ends that is issued now; not after its authority, which would promise what
 // verifiers do not keep.
-func (c *certCommand) until(end time.Time) (time.Time, error) {
-	valid, err := time.ParseDuration(c.valid)
-	if days, written := strings.CutSuffix(c.valid, "d"); written {
+func validUntil(cmd *cobra.Command, end time.Time) (time.Time, error) {
+	text := cmd.Flag("valid").Value.String()
+	valid, err := time.ParseDuration(text)
+	if days, written := strings.CutSuffix(text, "d"); written {
 		var n uint64
 		n, err = strconv.ParseUint(days, 10, 16)
 		valid = time.Duration(n) * day //nolint:gosec // 16 bits
@@ -189,32 +179,18 @@ func (c *certCommand) until(end time.Time) (time.Time, error) {
 	until := time.Now().Add(valid)
 	switch {
 	case err != nil || valid < time.Minute:
-		return until, fmt.Errorf("--valid %s: want days like 30d, or a duration like 12h, and at least 1m", c.valid)
+		return until, fmt.Errorf("--valid %s: want days like 30d, or a duration like 12h, and at least 1m", text)
 	case !end.IsZero() && until.After(end):
-		return until, fmt.Errorf("--valid %s: the authority itself ends at %s; want less", c.valid, stamp(end))
+		return until, fmt.Errorf("--valid %s: the authority itself ends at %s; want less", text, stamp(end))
 	}
 	return until, nil
 }
 
 func stamp(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
-// newCertKeyRotateCommand issues a certificate again, with a new key.
-func newCertKeyRotateCommand() *cobra.Command {
-	c := &certCommand{force: true}
-	return c.flags(&cobra.Command{
-		Use:   "rotate CERT.pem",
-		Short: "Replace a certificate and its key by new ones for the same identity",
-		Long: "Replaces CERT.pem and CERT-key.pem in --dir by a certificate for the same identity and hosts,\n" +
-			"with a new key, good for as long as the old one was unless --valid says else. Who serves or calls with\n" +
-			"these files takes the new ones up by itself. The old certificate stays good until its end: it cannot be\n" +
-			"called back.",
-		Example: "  omnirelay cert key rotate node-1.pem --dir tls",
-		Args:    cobra.ExactArgs(1),
-		RunE:    func(cmd *cobra.Command, args []string) error { return c.rotate(cmd, args[0]) },
-	}, "")
-}
-
-func (c *certCommand) rotate(cmd *cobra.Command, name string) error {
+// rotate issues a certificate again, with a new key.
+func (c *certCommand) rotate(cmd *cobra.Command, args []string) error {
+	name := args[0]
 	base, ok := strings.CutSuffix(name, ".pem")
 	if !ok {
 		return fmt.Errorf("%s: want the name of a certificate in --dir, like node-1.pem", name)
@@ -232,12 +208,13 @@ func (c *certCommand) rotate(cmd *cobra.Command, name string) error {
 		return fmt.Errorf("%s was not issued by the authority in --dir %s", name, c.dir)
 	}
 	r := transport.Request{Hosts: hostsOf(old)}
-	if c.valid == "" {
+	if !cmd.Flags().Changed("valid") {
 		r.Until = time.Now().Add(min(old.NotAfter.Sub(old.NotBefore), time.Until(a.Certificate().NotAfter)))
 	}
 	if r.Identity, err = transport.IdentityOf(old); err != nil {
 		return err
 	}
+	c.force = true
 	return c.make(cmd, base, r)
 }
 
@@ -249,27 +226,17 @@ func hostsOf(cert *x509.Certificate) []string {
 	return hosts
 }
 
-func newCertShowCommand() *cobra.Command {
-	return &cobra.Command{
-		Use:   "show FILE...",
-		Short: "Show whom certificates name and how long they are good for",
-		Long: "Shows the certificates of PEM files. match is what mesh.leadership.access.grants names one by:\n" +
-			"a SPIFFE id, or the subject of a certificate that has none.",
-		Example: "  omnirelay cert show tls/*.pem",
-		Args:    cobra.MinimumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			for _, path := range args {
-				certs, err := readCertificates(path)
-				if err != nil {
-					return err
-				}
-				for _, cert := range certs {
-					showCertificate(cmd.OutOrStdout(), path, cert)
-				}
-			}
-			return nil
-		},
+func showCertificates(cmd *cobra.Command, args []string) error {
+	for _, path := range args {
+		certs, err := readCertificates(path)
+		if err != nil {
+			return err
+		}
+		for _, cert := range certs {
+			showCertificate(cmd.OutOrStdout(), path, cert)
+		}
 	}
+	return nil
 }
 
 // readCertificates reads all certificates of a file, at least one.

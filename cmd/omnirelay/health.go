@@ -13,7 +13,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
@@ -41,28 +40,25 @@ type trouble struct {
 	Todo string `json:"todo,omitempty"`
 }
 
-// newHealthCommand is `status`.
-func newHealthCommand() *cobra.Command {
-	a := &asker{}
-	return a.asks(&cobra.Command{
-		Use:   "status",
-		Short: "Show the health of a cluster, what is wrong, and what to do next",
-		Long: "Asks every node at once what it knows, also those that are cut off from the others: what such a node tells may\n" +
-			"be old, and is marked. Ends with exit code 1 when something is wrong.",
-		Example: "  omnirelay status\n  omnirelay status -o json",
-		Args:    cobra.NoArgs,
-	}, readRoles, perNode, "the longest wait for the answer of a node", func(ctx context.Context, _ []string) error {
-		views := a.survey(ctx)
-		troubles := a.troubles(views)
-		show := a.showHealth
-		if a.forPrograms() {
-			show = a.printHealth
-		}
-		if err := show(views, troubles); err != nil || len(troubles) == 0 {
-			return err
-		}
-		return &exitCode{code: exitFailed}
-	})
+var healthVerb = verb{
+	use: "status", short: "Show the health of a cluster, what is wrong, and what to do next",
+	long: "Asks every node at once what it knows, also those that are cut off from the others: what such a node tells may\n" +
+		"be old, and is marked. Ends with exit code 1 when something is wrong.",
+	example: "  omnirelay status\n  omnirelay status -o json",
+	timeout: perNode, run: (*asker).health,
+}
+
+func (a *asker) health(ctx context.Context) error {
+	views := a.survey(ctx)
+	troubles := a.troubles(views)
+	show := a.showHealth
+	if a.forPrograms() {
+		show = a.printHealth
+	}
+	if err := show(views, troubles); err != nil || len(troubles) == 0 {
+		return err
+	}
+	return &exitCode{code: exitFailed}
 }
 
 // survey asks all nodes at once, and then those that only others know of.
@@ -100,33 +96,29 @@ func (a *asker) look(ctx context.Context, v *view) {
 	ctx, cancel := context.WithTimeout(ctx, min(a.timeout, perNode))
 	defer cancel()
 	var who peer.Peer
-	err := a.with(v.address, a.tls, func(conn grpc.ClientConnInterface) (err error) {
-		v.status, err = controlpb.NewLeadershipMeshServiceClient(conn).ReadStatus(ctx, &controlpb.ReadStatusRequest{}, grpc.Peer(&who))
-		return err
-	})
+	answer := &controlpb.ReadStatusResponse{}
+	err := callOnce(ctx, v.address, a.tls, controlpb.LeadershipMeshService_ReadStatus_FullMethodName, &controlpb.ReadStatusRequest{}, answer, grpc.Peer(&who))
 	if info, ok := who.AuthInfo.(credentials.TLSInfo); ok {
 		v.certificate = info.State.PeerCertificates[0]
 	}
 	if err == nil {
-		v.name = v.status.GetNode()
+		v.name, v.status = answer.GetNode(), answer
 		return
 	}
 	v.failure = plain(err)
 	anonymous := a.tls.Clone()
 	anonymous.Certificates = nil
-	v.ready = nil == a.with(v.address, anonymous, func(conn grpc.ClientConnInterface) error {
-		_, err := healthpb.NewHealthClient(conn).Check(ctx, &healthpb.HealthCheckRequest{})
-		return err
-	})
+	v.ready = callOnce(ctx, v.address, anonymous, healthpb.Health_Check_FullMethodName, &healthpb.HealthCheckRequest{}, &healthpb.HealthCheckResponse{}) == nil
 }
 
-func (a *asker) with(address string, config *tls.Config, call func(grpc.ClientConnInterface) error) error {
+// callOnce calls one node, on a connection of its own.
+func callOnce(ctx context.Context, address string, config *tls.Config, method string, request, answer any, options ...grpc.CallOption) error {
 	conn, err := dial(address, config)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	return call(conn)
+	return conn.Invoke(ctx, method, request, answer, options...)
 }
 
 // freshest is what the node tells that knows most; nil: none tells anything.
@@ -183,7 +175,7 @@ func (a *asker) troubles(views []view) []trouble {
 		all = append(all, *t)
 	}
 	for _, v := range views {
-		name := dash(v.name)
+		name := cmp.Or(v.name, "-")
 		switch why := a.distrust(v.failure); {
 		case v.failure != "" && why != "":
 			add("", "%s", why)
@@ -220,26 +212,22 @@ func (a *asker) troubles(views []view) []trouble {
 
 func (a *asker) showHealth(views []view, troubles []trouble) error {
 	best := freshest(views)
-	t := terminal.NewTable("NODE", "STATE", "STAGE", "REVISION", "CERTIFICATE", "ADDRESS")
+	t := a.newTable("NODE STATE STAGE REVISION CERTIFICATE ADDRESS")
 	for _, v := range views {
-		state, stage, revision, until := terminal.Cell{Text: "well", Style: terminal.Green}, "-", "-", "-"
-		if n := nodeOf(best.GetNodes(), v.name); n != nil {
-			if stage = n.GetStage(); n.GetRegistrar() && best.GetStale() == "" {
-				stage += ", registrar"
-			}
+		n := nodeOf(best.GetNodes(), v.name)
+		health, stage, until := state("well"), n.GetStage(), ""
+		if n.GetRegistrar() && best.GetStale() == "" {
+			stage += ", registrar"
 		}
-		if v.status != nil {
-			revision = number(v.status.GetRevision())
-		} else if !v.ready {
-			state = terminal.Cell{Text: "no answer", Style: terminal.Red}
-		}
-		if v.status.GetStale() != "" {
-			state = terminal.Cell{Text: "alone", Style: terminal.Yellow}
+		if v.status == nil && !v.ready {
+			health = "no answer"
+		} else if v.status.GetStale() != "" {
+			health = "alone"
 		}
 		if v.certificate != nil {
 			until = clock(v.certificate.NotAfter)
 		}
-		t.Add(append([]terminal.Cell{{Text: dash(v.name)}, state}, terminal.Text(stage, revision, until, v.address)...)...)
+		t.Add(row(v.name, health, stage, v.status.GetRevision(), until, v.address)...)
 	}
 	if err := a.table(t); err != nil {
 		return err

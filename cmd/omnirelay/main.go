@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -81,17 +82,15 @@ func newCommand() *cobra.Command {
 	colour := &commandline.Choice{Of: []string{"auto", "always", "never"}}
 	root.PersistentFlags().Var(colour, "color", "colours: auto (on a terminal, unless NO_COLOR is set), always or never")
 	complete(root, "color", fixed(colour.Of))
-	root.AddCommand(newHealthCommand(), newMeshCommand(), newKeysCommand(), newCertCommand(), newManCommand())
+	mesh := newGroup("mesh", "The cluster's control plane",
+		newVerbs("leaders", "Who leads what", leaderVerbs),
+		newVerbs("scopes", "The scopes that leaders are elected for", scopeVerbs),
+		newVerbs("peers", "The members, and who may be elected", peerVerbs),
+		newVerbs("nodes", "The nodes that keep the registry", nodeVerbs),
+		pageVerb.command(), newRunCommand())
+	root.AddCommand(healthVerb.command(), mesh, newKeysCommand(), newCertCommand(), newManCommand())
 	commandline.Complete(root, "")
 	return root
-}
-
-// newMeshCommand holds what is asked of a cluster.
-func newMeshCommand() *cobra.Command {
-	return newGroup("mesh", "The cluster's control plane",
-		newGroup("leaders", "Who leads what",
-			newLeadersCommand(), newTransferCommand(), newResignCommand(), newEvictCommand(), newRebalanceCommand(), newAuditCommand()),
-		newScopesCommand(), newPeersCommand(), newNodesCommand(), newPageCommand(), newRunCommand())
 }
 
 // newGroup returns a command that only holds others.
@@ -100,6 +99,24 @@ func newGroup(use, short string, commands ...*cobra.Command) *cobra.Command {
 	group.FParseErrWhitelist.UnknownFlags = true // they belong to a command whose name is mistyped, which counts
 	group.AddCommand(commands...)
 	return group
+}
+
+// newLeaf returns a command that takes the arguments which use shows.
+func newLeaf(use, short, long, example string, run func(cmd *cobra.Command, args []string) error) *cobra.Command {
+	takes := cobra.ExactArgs(arguments(use))
+	if strings.HasSuffix(use, "...") {
+		takes = cobra.MinimumNArgs(1)
+	}
+	return &cobra.Command{Use: use, Short: short, Long: long, Example: example, Args: takes, RunE: run}
+}
+
+// arguments is the most that a usage line allows: the words between the name and the first flag.
+func arguments(use string) int {
+	if strings.HasSuffix(use, "...") {
+		return math.MaxInt
+	}
+	words, _, _ := strings.Cut(use, "--")
+	return len(strings.Fields(strings.TrimSuffix(words, "("))) - 1
 }
 
 // hint is a command of ours that can be pasted where this one was typed.

@@ -1,196 +1,129 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/omnirelay/leadership/adapters/terminal"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-func newNodesCommand() *cobra.Command {
-	return newGroup("nodes", "The nodes that keep the registry",
-		newNodesListCommand(), newNodesAddCommand(), newNodesRemoveCommand(), newNodesReplaceCommand(), newMoveRegistrarCommand())
-}
+// nodeVerbs are those of `mesh nodes`.
+var nodeVerbs = []verb{{
+	use: "list", short: "Show the nodes that keep the registry, and how far changes of them are",
+	long: "Shows the nodes that keep the registry. A learner catches up until it is made a voter; who is leaving\n" +
+		"is about to be removed. LOG and REACHABLE are known to the registrar only.",
+	example: "  omnirelay mesh nodes list --watch",
+	flags:   "watch", run: lists((*asker).nodes),
+}, {
+	use: "add NODE --peer HOST:PORT", short: "Add a node to the registry, and wait until it votes",
+	long: "Adds a node: a learner that gets the log until it has caught up, then a voter. Start leaderd on it, with\n" +
+		"a configuration that names the cluster, before or after. Repeated it goes on waiting; interrupted, the\n" +
+		"change goes on without it.",
+	example: "  omnirelay mesh nodes add node-4 --peer 10.0.0.4:7413 --http 10.0.0.4:7411 --grpc 10.0.0.4:7412",
+	roles:   adminRoles, timeout: 10 * time.Minute, until: "the node votes",
+	flags: "peer! http grpc no-wait",
+	run:   func(a *asker, ctx context.Context) error { return a.bring(ctx, a.name, "") },
+}, {
+	use: "replace NODE --by NEW --peer HOST:PORT", short: "Replace a node, dead or alive, by a new one, and wait",
+	long: "Adds the node NEW, and removes NODE in the step that makes NEW a voter, so that there are never fewer\n" +
+		"voters than before. The name of NODE is never used again. Repeated it goes on waiting; interrupted, the\n" +
+		"change goes on without it.",
+	example: "  omnirelay mesh nodes replace node-2 --by node-5 --peer 10.0.0.5:7413 --why 'its disk is gone'",
+	roles:   adminRoles, timeout: 10 * time.Minute, until: "the new node votes and the old one is removed",
+	flags: "by! peer! http grpc no-wait", names: (*asker).nodes,
+	run: func(a *asker, ctx context.Context) error { return a.bring(ctx, a.by, a.name) },
+}, {
+	use: "remove NODE", short: "Remove a node from the registry, dead or alive, and wait",
+	long: "Removes a node that keeps the registry, dead or alive. Its name is never used again: a machine that comes\n" +
+		"back gets another. Drain its member first, if it leads something. Repeated it changes nothing.",
+	example: "  omnirelay mesh nodes remove node-2 --why 'decommissioned'",
+	roles:   adminRoles, timeout: 10 * time.Minute, until: "the node is removed",
+	flags: "no-wait", names: (*asker).nodes, run: (*asker).remove,
+}, {
+	use: "move-registrar", short: "Make another node registrar, and wait",
+	long: "The registrar is the node that leads the log and keeps time. Moving it before its node is stopped spares\n" +
+		"the cluster an election timeout. No leadership changes by it. Without --to any other node takes over.",
+	example: "  omnirelay mesh nodes move-registrar --to node-2",
+	roles:   operateRoles, timeout: 10 * time.Minute, until: "another node is registrar",
+	flags: "to no-wait", names: (*asker).nodes, run: (*asker).moveRegistrar,
+}}
 
-func newNodesListCommand() *cobra.Command {
-	c := &listCommand{}
-	c.look = c.nodes
-	return c.command(&cobra.Command{
-		Use:   "list",
-		Short: "Show the nodes that keep the registry, and how far changes of them are",
-		Long: "Shows the nodes that keep the registry. A learner catches up until it is made a voter; who is leaving\n" +
-			"is about to be removed. LOG and REACHABLE are known to the registrar only.",
-		Example: "  omnirelay mesh nodes list --watch",
-	}, c.run)
-}
-
-func (a *asker) nodes(ctx context.Context) (proto.Message, *list, error) {
+func (a *asker) nodes(ctx context.Context) (*list, error) {
 	answer, err := a.ListNodes(ctx, &controlpb.ListNodesRequest{})
-	l := &list{heads: []string{"NAME", "STAGE", "REGISTRAR", "REACHABLE", "LOG", "REPLACES"}, volatile: "LOG", empty: "no nodes are told of"}
-	if a.wide() {
-		l.heads = append(l.heads, "PEER", "HTTP", "GRPC")
-	}
+	l := &list{answer: answer, heads: "NAME STAGE REGISTRAR REACHABLE LOG REPLACES | PEER HTTP GRPC", volatile: 4}
 	for _, n := range answer.GetNodes() {
-		stage, reachable, log := terminal.Cell{Text: n.GetStage(), Style: terminal.Yellow}, terminal.Cell{Text: "-"}, "-"
-		if n.GetStage() == "voter" {
-			stage.Style = terminal.Green
-		}
-		if n.Match != nil {
-			log = number(n.GetMatch())
-		}
-		if n.GetReachable() {
-			reachable = terminal.Cell{Text: "yes", Style: terminal.Green}
-		} else if n.Reachable != nil {
-			reachable = terminal.Cell{Text: "no", Style: terminal.Red}
-		}
-		row := []terminal.Cell{{Text: n.GetName()}, stage, {Text: yes(n.GetRegistrar())}, reachable, {Text: log}, {Text: dash(n.GetReplaces())}}
-		if a.wide() {
-			row = append(row, terminal.Text(dash(n.GetPeerAddress()), dash(n.GetHttpAddress()), dash(n.GetGrpcAddress()))...)
-		}
-		l.rows = append(l.rows, row)
+		l.add(n.GetName(), state(n.GetStage()), n.GetRegistrar(), reachable(n), n.GetMatch(), n.GetReplaces(),
+			n.GetPeerAddress(), n.GetHttpAddress(), n.GetGrpcAddress())
 	}
 	if removed := answer.GetRemoved(); a.wide() && len(removed) > 0 {
 		l.foot = "removed, never to be used again: " + strings.Join(removed, ", ")
 	}
-	return answer, l, err
+	return l, err
 }
 
-// nodeChange is a change of the nodes.
-type nodeChange struct {
-	change
-	peer, http, grpc string // addresses of a new node
-	by, to           string // who comes in its place; who is to be registrar
-}
-
-// command is one verb; run is given the node that it is about, if the command line names one.
-func (c *nodeChange) command(cmd *cobra.Command, roles []string, until string, run func(ctx context.Context, name string) error) *cobra.Command {
-	c.changes(cmd, roles, 10*time.Minute, until, func(ctx context.Context, args []string) error {
-		name := strings.Join(args, "") // there is one at most
-		return c.meant(ctx, run(ctx, name), name, c.nodes, "mesh", "nodes", "list")
-	})
-	return cmd
-}
-
-func (c *nodeChange) newNodeFlags(cmd *cobra.Command) *cobra.Command {
-	f := cmd.Flags()
-	f.StringVar(&c.peer, "peer", "", "host:port at which the new node talks with the others (its peer listener)")
-	f.StringVar(&c.http, "http", "", "host:port of its http listener")
-	f.StringVar(&c.grpc, "grpc", "", "host:port of its grpc listener")
-	_ = cmd.MarkFlagRequired("peer") // it is there
-	return cmd
-}
-
-func newNodesAddCommand() *cobra.Command {
-	c := &nodeChange{}
-	return c.newNodeFlags(c.command(&cobra.Command{
-		Use:   "add NODE --peer HOST:PORT",
-		Short: "Add a node to the registry, and wait until it votes",
-		Long: "Adds a node: a learner that gets the log until it has caught up, then a voter. Start leaderd on it, with\n" +
-			"a configuration that names the cluster, before or after. Repeated it goes on waiting; interrupted, the\n" +
-			"change goes on without it.",
-		Example: "  omnirelay mesh nodes add node-4 --peer 10.0.0.4:7413 --http 10.0.0.4:7411 --grpc 10.0.0.4:7412",
-		Args:    cobra.ExactArgs(1),
-	}, adminRoles, "the node votes", func(ctx context.Context, name string) error { return c.bring(ctx, name, "") }))
-}
-
-func newNodesReplaceCommand() *cobra.Command {
-	c := &nodeChange{}
-	cmd := c.newNodeFlags(c.command(&cobra.Command{
-		Use:   "replace NODE --by NEW --peer HOST:PORT",
-		Short: "Replace a node, dead or alive, by a new one, and wait",
-		Long: "Adds the node NEW, and removes NODE in the step that makes NEW a voter, so that there are never fewer\n" +
-			"voters than before. The name of NODE is never used again. Repeated it goes on waiting; interrupted, the\n" +
-			"change goes on without it.",
-		Example: "  omnirelay mesh nodes replace node-2 --by node-5 --peer 10.0.0.5:7413 --why 'its disk is gone'",
-		Args:    cobra.ExactArgs(1),
-	}, adminRoles, "the new node votes and the old one is removed", func(ctx context.Context, name string) error { return c.bring(ctx, c.by, name) }))
-	cmd.Flags().StringVar(&c.by, "by", "", "the name of the new node")
-	_ = cmd.MarkFlagRequired("by") // it is there
-	cmd.ValidArgsFunction = c.offer(c.nodes, 1)
-	return cmd
+// reachable is whether a node answers the registrar; empty: that is not known.
+func reachable(n *controlpb.Node) state {
+	switch {
+	case n == nil || n.Reachable == nil:
+		return ""
+	case n.GetReachable():
+		return "yes"
+	}
+	return "no"
 }
 
 // bring asks for a new node, in the place of old if that is named, and waits until it votes. One that is
 // there already as it is asked for is waited for: its other addresses it may have announced itself.
-func (c *nodeChange) bring(ctx context.Context, name, old string) error {
-	c.undo = c.hint("mesh", "nodes", "remove", name)
-	now, err := c.ListNodes(ctx, &controlpb.ListNodesRequest{})
+func (a *asker) bring(ctx context.Context, name, old string) error {
+	a.undo = a.hint("mesh", "nodes", "remove", name)
+	now, err := a.ListNodes(ctx, &controlpb.ListNodesRequest{})
 	if err != nil {
 		return err
 	}
 	var asked answer
-	node := &controlpb.NewNode{Name: name, PeerAddress: c.peer, HttpAddress: c.http, GrpcAddress: c.grpc}
+	node := &controlpb.NewNode{Name: name, PeerAddress: a.peerAddress, HttpAddress: a.httpAddress, GrpcAddress: a.grpcAddress}
 	n := nodeOf(now.GetNodes(), name)
 	switch {
-	case n != nil && n.GetStage() != "leaving" && n.GetPeerAddress() == c.peer && (n.GetReplaces() == old || slices.Contains(now.GetRemoved(), old)):
+	case n != nil && n.GetStage() != "leaving" && n.GetPeerAddress() == a.peerAddress && (n.GetReplaces() == old || slices.Contains(now.GetRemoved(), old)):
 		asked = &controlpb.AddNodeResponse{Revision: now.GetRevision()}
 	case old == "":
-		asked, err = c.AddNode(ctx, &controlpb.AddNodeRequest{RequestId: c.requestID, Node: node, Why: c.why})
+		asked, err = a.AddNode(ctx, &controlpb.AddNodeRequest{RequestId: a.requestID, Node: node, Why: a.why})
 	default:
-		asked, err = c.ReplaceNode(ctx, &controlpb.ReplaceNodeRequest{RequestId: c.requestID, Name: old, By: node, Why: c.why})
+		asked, err = a.ReplaceNode(ctx, &controlpb.ReplaceNodeRequest{RequestId: a.requestID, Name: old, By: node, Why: a.why})
 	}
-	return c.follow(ctx, asked, err, name+" is asked to join", func(now *controlpb.ListNodesResponse) (string, error) { return c.joined(now, name, old) })
+	return a.awaitNodes(ctx, asked, err, name+" is asked to join", func(now *controlpb.ListNodesResponse) error { return a.joined(now, name, old) })
 }
 
-func newNodesRemoveCommand() *cobra.Command {
-	c := &nodeChange{}
-	cmd := c.command(&cobra.Command{
-		Use:   "remove NODE",
-		Short: "Remove a node from the registry, dead or alive, and wait",
-		Long: "Removes a node that keeps the registry, dead or alive. Its name is never used again: a machine that comes\n" +
-			"back gets another. Drain its member first, if it leads something. Repeated it changes nothing.",
-		Example: "  omnirelay mesh nodes remove node-2 --why 'decommissioned'",
-		Args:    cobra.ExactArgs(1),
-	}, adminRoles, "the node is removed", func(ctx context.Context, name string) error {
-		asked, err := c.RemoveNode(ctx, &controlpb.RemoveNodeRequest{RequestId: c.requestID, Name: name, Why: c.why})
-		return c.follow(ctx, asked, err, name+" is asked to be removed", func(now *controlpb.ListNodesResponse) (string, error) { return c.removed(now, name), nil })
-	})
-	cmd.ValidArgsFunction = c.offer(c.nodes, 1)
-	return cmd
+func (a *asker) remove(ctx context.Context) error {
+	asked, err := a.RemoveNode(ctx, &controlpb.RemoveNodeRequest{RequestId: a.requestID, Name: a.name, Why: a.why})
+	return a.awaitNodes(ctx, asked, err, a.name+" is asked to be removed", func(now *controlpb.ListNodesResponse) error { return a.removed(now, a.name) })
 }
 
-func newMoveRegistrarCommand() *cobra.Command {
-	c := &nodeChange{}
-	cmd := c.command(&cobra.Command{
-		Use:   "move-registrar",
-		Short: "Make another node registrar, and wait",
-		Long: "The registrar is the node that leads the log and keeps time. Moving it before its node is stopped spares\n" +
-			"the cluster an election timeout. No leadership changes by it.",
-		Example: "  omnirelay mesh nodes move-registrar --to node-2",
-		Args:    cobra.NoArgs,
-	}, operateRoles, "another node is registrar", func(ctx context.Context, _ string) error { return c.moveRegistrar(ctx) })
-	cmd.Flags().StringVar(&c.to, "to", "", "the node that is to be registrar (default any but the present one)")
-	complete(cmd, "to", c.offer(c.nodes, 1))
-	return cmd
-}
-
-func (c *nodeChange) moveRegistrar(ctx context.Context) error {
-	before, err := c.ListNodes(ctx, &controlpb.ListNodesRequest{})
+func (a *asker) moveRegistrar(ctx context.Context) error {
+	before, err := a.ListNodes(ctx, &controlpb.ListNodesRequest{})
 	if err != nil {
 		return err
 	}
 	present := registrarOf(before)
-	if present != "" && present == c.to {
-		return c.result(before, "%s is registrar already", c.to)
+	if present != "" && present == a.to {
+		return a.result(before, "%s is registrar already", a.to)
 	}
-	asked, err := c.MoveRegistrar(ctx, &controlpb.MoveRegistrarRequest{RequestId: c.requestID, Base: before.GetRevision(), To: c.to, Why: c.why})
-	return c.follow(ctx, asked, err, "the registrar is asked to hand the log over", func(now *controlpb.ListNodesResponse) (string, error) {
-		name, to := registrarOf(now), nodeOf(now.GetNodes(), c.to)
+	asked, err := a.MoveRegistrar(ctx, &controlpb.MoveRegistrarRequest{RequestId: a.requestID, Base: before.GetRevision(), To: a.to, Why: a.why})
+	return a.awaitNodes(ctx, asked, err, "the registrar is asked to hand the log over", func(now *controlpb.ListNodesResponse) error {
+		name, to := registrarOf(now), nodeOf(now.GetNodes(), a.to)
 		switch {
-		case name != "" && (name == c.to || c.to == "" && name != present):
-			return name + " is registrar", nil
-		case to != nil && to.Reachable != nil && !to.GetReachable():
-			return "", fmt.Errorf("%w: %s does not answer the registrar; start leaderd on it, or name another node", errStuck, c.to)
+		case name != "" && (name == a.to || a.to == "" && name != present):
+			return a.result(now, "%s is registrar, after %v", name, a.took())
+		case reachable(to) == "no":
+			return fmt.Errorf("%w: %s does not answer the registrar; start leaderd on it, or name another node", errStuck, a.to)
 		}
-		c.progress.Tell("%s is registrar still", dash(name))
-		return "", nil
+		return a.pending("%s is registrar still", cmp.Or(name, "nobody"))
 	})
 }
 
@@ -209,21 +142,17 @@ type answer interface {
 	GetRevision() uint64
 }
 
-// follow waits for what was asked until stage says what is done.
-func (c *nodeChange) follow(ctx context.Context, asked answer, err error, said string, stage func(*controlpb.ListNodesResponse) (done string, err error)) error {
-	if err != nil || !c.waits() {
-		return c.resultOr(err, asked, "%s; %s shows how far it is", said, c.hint("mesh", "nodes", "list", "--watch"))
+// awaitNodes waits for what was asked while stage says that it is pending.
+func (a *asker) awaitNodes(ctx context.Context, asked answer, err error, said string, stage func(*controlpb.ListNodesResponse) error) error {
+	if err != nil || a.noWait {
+		return a.resultOr(err, asked, "%s; %s shows how far it is", said, a.hint("mesh", "nodes", "list", "--watch"))
 	}
-	return c.await(ctx, func(ctx context.Context) (bool, error) {
-		now, err := c.ListNodes(ctx, &controlpb.ListNodesRequest{})
+	return a.await(ctx, func(ctx context.Context) error {
+		now, err := a.ListNodes(ctx, &controlpb.ListNodesRequest{})
 		if err != nil || now.GetRevision() < asked.GetRevision() {
-			return false, err // a node that has not seen the change yet
+			return cmp.Or(err, errPending) // a node that has not seen the change yet
 		}
-		done, err := stage(now)
-		if done == "" {
-			return false, err
-		}
-		return true, c.result(now, "%s, after %v", done, c.took())
+		return stage(now)
 	})
 }
 
@@ -237,34 +166,32 @@ func nodeOf(nodes []*controlpb.Node, name string) *controlpb.Node {
 }
 
 // joined says when a new node votes, and the one whose place it takes is removed.
-func (c *nodeChange) joined(now *controlpb.ListNodesResponse, name, old string) (string, error) {
+func (a *asker) joined(now *controlpb.ListNodesResponse, name, old string) error {
 	n, end := nodeOf(now.GetNodes(), name), uint64(0)
 	for _, other := range now.GetNodes() {
 		end = max(end, other.GetMatch())
 	}
 	switch {
 	case n == nil || n.GetStage() == "leaving":
-		return "", fmt.Errorf("somebody removed %s meanwhile; its name is not used again", name)
+		return fmt.Errorf("somebody removed %s meanwhile; its name is not used again", name)
 	case n.GetStage() == "voter" && old != "":
-		return c.removed(now, old), nil
+		return a.removed(now, old)
 	case n.GetStage() == "voter":
-		return name + " is a voter", nil
-	case n.Reachable != nil && !n.GetReachable():
-		c.progress.Tell("%s is a learner that does not answer; is leaderd running on it?", name)
+		return a.result(now, "%s is a voter, after %v", name, a.took())
+	case reachable(n) == "no":
+		return a.pending("%s is a learner that does not answer; is leaderd running on it?", name)
 	case n.Match != nil:
-		c.progress.Tell("%s is a learner: its log is at %d of %d", name, n.GetMatch(), end)
+		return a.pending("%s is a learner: its log is at %d of %d", name, n.GetMatch(), end)
 	default:
-		c.progress.Tell("%s is a learner that catches up", name)
+		return a.pending("%s is a learner that catches up", name)
 	}
-	return "", nil
 }
 
 // removed says when a node is removed.
-func (c *nodeChange) removed(now *controlpb.ListNodesResponse, name string) string {
+func (a *asker) removed(now *controlpb.ListNodesResponse, name string) error {
 	n := nodeOf(now.GetNodes(), name)
 	if n == nil {
-		return name + " is removed; its name is not used again"
+		return a.result(now, "%s is removed; its name is not used again, after %v", name, a.took())
 	}
-	c.progress.Tell("%s is %s; waiting until the others vote without it", name, n.GetStage())
-	return ""
+	return a.pending("%s is %s; waiting until the others vote without it", name, n.GetStage())
 }

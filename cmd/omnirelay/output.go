@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -18,7 +19,6 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/commandline"
 	"github.com/omnirelay/leadership/adapters/terminal"
-	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/wire"
 )
 
@@ -26,12 +26,14 @@ import (
 type printer struct {
 	out, notes io.Writer
 	colours    bool
+	progress   *terminal.Progress
 	format     commandline.Choice // table, wide, json or yaml
 }
 
 func (p *printer) printTo(cmd *cobra.Command) *printer {
 	p.out, p.notes = cmd.OutOrStdout(), cmd.ErrOrStderr()
 	p.colours = terminal.Colours(cmd.Flag("color").Value.String(), p.out)
+	p.progress = terminal.NewProgress(p.notes)
 	return p
 }
 
@@ -58,11 +60,21 @@ func (p *printer) printJSON(text []byte) (err error) {
 
 // result says what came of a command: text to people, the answer to programs.
 func (p *printer) result(answer proto.Message, format string, args ...any) error {
+	p.progress.Done()
 	if p.forPrograms() {
 		return p.print(answer)
 	}
 	_, err := fmt.Fprintln(p.out, terminal.Clean(fmt.Sprintf(format, args...)))
 	return err
+}
+
+// newTable returns a table with the words of heads as headings; those after a | are for -o wide.
+func (p *printer) newTable(heads string) *terminal.Table {
+	always, wide, _ := strings.Cut(heads, "|")
+	if p.wide() {
+		always += wide
+	}
+	return terminal.NewTable(strings.Fields(always)...)
 }
 
 func (p *printer) table(t *terminal.Table) error { return t.Write(p.out, p.colours) }
@@ -102,17 +114,48 @@ func unfold(n *yaml.Node) {
 	}
 }
 
-// kindStyle makes what an operator looks for in events stand out.
-func kindStyle(kind string) terminal.Style {
-	switch kind {
-	case core.EventSplitBrain.String():
-		return terminal.Red
-	case core.EventElected.String():
-		return terminal.Green
-	case core.EventExpired.String(), core.EventLost.String(), core.EventSteppedDown.String():
-		return terminal.Yellow
+// styles make the states and events stand out that an operator looks for.
+var styles = map[string]terminal.Style{
+	"well": terminal.Green, "alive": terminal.Green, "voter": terminal.Green, "yes": terminal.Green, "sends": terminal.Green,
+	"alone": terminal.Yellow, "suspect": terminal.Yellow, "learner": terminal.Yellow, "leaving": terminal.Yellow,
+	"no answer": terminal.Red, "dead": terminal.Red, "no": terminal.Red, "nobody": terminal.Red,
+	"left": terminal.Faint, "unknown": terminal.Faint,
+	"ELECTED": terminal.Green, "EXPIRED": terminal.Yellow, "LOST": terminal.Yellow, "STEPPED_DOWN": terminal.Yellow, "SPLIT_BRAIN": terminal.Red,
+}
+
+// Texts that have a colour in a table.
+type (
+	state   string // that of styles
+	warning string // yellow
+)
+
+// row makes the cells of values. What is empty or false is a dash, and so is a number of 64 bits that
+// is 0: terms, fences and revisions begin at 1.
+func row(values ...any) []terminal.Cell {
+	cells := make([]terminal.Cell, len(values))
+	for i, value := range values {
+		c := &cells[i]
+		switch v := value.(type) {
+		case state:
+			c.Text, c.Style = string(v), styles[string(v)]
+		case warning:
+			c.Text, c.Style = string(v), terminal.Yellow
+		case bool:
+			if v {
+				c.Text = "yes"
+			}
+		case *timestamppb.Timestamp:
+			if v != nil {
+				c.Text = clock(v.AsTime())
+			}
+		default:
+			if v != nil && v != int64(0) && v != uint64(0) {
+				c.Text = fmt.Sprint(v)
+			}
+		}
+		c.Text = cmp.Or(c.Text, "-")
 	}
-	return terminal.Plain
+	return cells
 }
 
 // labelsText writes labels as a=b,c=d, by name.
@@ -121,23 +164,7 @@ func labelsText(labels map[string]string) string {
 	for _, name := range slices.Sorted(maps.Keys(labels)) {
 		all = append(all, name+"="+labels[name])
 	}
-	return dash(strings.Join(all, ","))
-}
-
-func number[N ~uint32 | ~uint64 | ~int64](n N) string { return fmt.Sprint(n) }
-
-func dash(text string) string {
-	if text == "" {
-		return "-"
-	}
-	return text
-}
-
-func yes(is bool) string {
-	if is {
-		return "yes"
-	}
-	return "-"
+	return strings.Join(all, ",")
 }
 
 // clock is a time in UTC, to the millisecond.
@@ -146,14 +173,6 @@ func clock(t time.Time) string {
 		return "-"
 	}
 	return t.UTC().Format("2006-01-02T15:04:05.000Z")
-}
-
-// at is the time that a node told; a dash: none.
-func at(t *timestamppb.Timestamp) string {
-	if t == nil {
-		return "-"
-	}
-	return clock(t.AsTime())
 }
 
 // some lists the first of many names.

@@ -9,42 +9,34 @@ import (
 	"strings"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"github.com/omnirelay/leadership/adapters/page"
 )
 
-// newPageCommand is `mesh page`.
-func newPageCommand() *cobra.Command {
-	a := &asker{}
-	var port uint16
-	cmd := a.asks(&cobra.Command{
-		Use:   "page",
-		Short: "Show the cluster to this machine's browsers: who leads what, live",
-		Long: "Serves the page of the nodes on this machine, with your certificate, until it is interrupted. Everybody on this\n" +
-			"machine can open it and do what the certificate allows: of those in the cluster file it takes operate, with which\n" +
-			"scopes can be moved and members drained, or else read.",
-		Example: "  omnirelay mesh page --port 8080",
-		Args:    cobra.NoArgs,
-	}, []string{"operate", "read", "admin", "member"}, answerTimeout, answerWait, func(ctx context.Context, _ []string) error {
-		var nodes []string
-		for _, n := range a.cluster.Nodes {
-			if a.node == "" || a.node == n.GRPC {
-				nodes = append(nodes, strings.TrimSuffix(strings.TrimPrefix(n.HTTP, "https://"), "/"))
-			}
+var pageVerb = verb{
+	use: "page", short: "Show the cluster to this machine's browsers: who leads what, live",
+	long: "Serves the page of the nodes on this machine, with your certificate, until it is interrupted. Everybody on this\n" +
+		"machine can open it and do what the certificate allows: of those in the cluster file it takes operate, with which\n" +
+		"scopes can be moved and members drained, or else read.",
+	example: "  omnirelay mesh page --port 8080",
+	shows:   []string{"operate", "read", "admin", "member"}, flags: "port", run: (*asker).servePage,
+}
+
+func (a *asker) servePage(ctx context.Context) error {
+	var nodes []string
+	for _, n := range a.cluster.Nodes {
+		if a.node == "" || a.node == n.GRPC {
+			nodes = append(nodes, strings.TrimSuffix(strings.TrimPrefix(n.HTTP, "https://"), "/"))
 		}
-		if len(nodes) == 0 {
-			return fmt.Errorf("no node to show: name the https URLs of the nodes in the cluster file")
-		}
-		listener, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
-		if err != nil {
-			return fmt.Errorf("--port: %w", err)
-		}
-		server := &http.Server{Handler: page.Proxy(nodes, a.tls, slog.New(slog.DiscardHandler)), ReadHeaderTimeout: 5 * time.Second}
-		defer context.AfterFunc(ctx, func() { _ = server.Close() })()
-		fmt.Fprintf(a.out, "http://%s\n", listener.Addr())
-		return unlessInterrupted(ctx, server.Serve(listener))
-	})
-	cmd.Flags().Uint16Var(&port, "port", 0, "the port to listen on (default any that is free)")
-	return cmd
+	}
+	if len(nodes) == 0 {
+		return fmt.Errorf("no node to show: name the https URLs of the nodes in the cluster file")
+	}
+	listener, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", a.port))
+	if err != nil {
+		return fmt.Errorf("--port: %w", err)
+	}
+	server := &http.Server{Handler: page.Proxy(nodes, a.tls, slog.New(slog.DiscardHandler)), ReadHeaderTimeout: 5 * time.Second}
+	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
+	fmt.Fprintf(a.out, "http://%s\n", listener.Addr())
+	return unlessInterrupted(ctx, server.Serve(listener))
 }

@@ -1,54 +1,69 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/terminal"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-func newPeersCommand() *cobra.Command {
-	return newGroup("peers", "The members, and who may be elected",
-		newPeersListCommand(), newPeersStatusCommand(), newCordonCommand(), newUncordonCommand(), newDrainCommand())
+// peerVerbs are those of `mesh peers`.
+var peerVerbs = []verb{{
+	use: "list", short: "Show all members, as gossip and the registry see them",
+	long: "Shows all members as the gossip of one node sees them, with what the registry says of them.\n" +
+		"STATE tells what keeps a member from being elected; LEADS what it leads, and of that how much it is\n" +
+		"asked to hand over, and how much nobody else can lead (stuck).",
+	example: "  omnirelay mesh peers list --watch\n  omnirelay mesh peers list -o json",
+	flags:   "watch", run: lists((*asker).peers),
+}, {
+	use: "status MEMBER", short: "Show one member: its health, its sessions, and what it leads",
+	example: "  omnirelay mesh peers status node-2",
+	names:   (*asker).peers, run: (*asker).peerStatus,
+}, {
+	use: "cordon MEMBER", short: "Keep a member from being elected",
+	long: "Keeps a member from being elected. What it leads it goes on leading: drain moves that away too.\n" +
+		"Repeated it changes nothing; a drain that goes on, it turns into a mere cordon.",
+	example: "  omnirelay mesh peers cordon node-2 --why 'new disks tomorrow'",
+	roles:   operateRoles, flags: "force", names: (*asker).peers, run: (*asker).cordon,
+}, {
+	use: "uncordon MEMBER", short: "Let a member be elected again, and end its drain",
+	example: "  omnirelay mesh peers uncordon node-2",
+	roles:   operateRoles, flags: "force", names: (*asker).peers, run: (*asker).uncordon,
+}, {
+	use: "drain MEMBER", short: "Move everything away that a member leads, and wait",
+	long: "Cordons a member, asks it to hand over all that it leads, spread over the others, and waits until it\n" +
+		"leads nothing. The drain stands until uncordon ends it: repeated, this command goes on waiting;\n" +
+		"interrupted, the drain goes on without it.\n\n" +
+		"Scopes that nobody else can lead stay with the member and are handed over as soon as somebody can.\n" +
+		"When nothing else has been left for " + stuckFor.String() + " they are named, with exit code 1; when the time is up\n" +
+		"while the member still hands over, the exit code is 2. The drain stands in both cases.",
+	example: "  omnirelay mesh peers drain node-2 --why 'kernel update'",
+	roles:   operateRoles, timeout: 5 * time.Minute, until: "the member leads nothing",
+	flags: "force within no-wait", names: (*asker).peers, run: (*asker).drain,
+}}
+
+const peerHeads = "ID STATUS STATE LEADS ROLE REGION SEEN | SESSIONS CLUSTER VERSION HTTP3 ADDRESS LABELS"
+
+func peerCells(p *controlpb.Peer) []terminal.Cell {
+	return row(p.GetId(), state(p.GetStatus()), peerState(p), leadsText(p), p.GetRole(), p.GetRegion(), seen(p),
+		p.GetSessions(), p.GetClusterId(), p.GetMeshVersion(), p.GetHttp3Support(), p.GetAddress(), labelsText(p.GetLabels()))
 }
 
-func newPeersListCommand() *cobra.Command {
-	c := &listCommand{}
-	c.look = c.peers
-	return c.command(&cobra.Command{
-		Use:   "list",
-		Short: "Show all members, as gossip and the registry see them",
-		Long: "Shows all members as the gossip of one node sees them, with what the registry says of them.\n" +
-			"STATE tells what keeps a member from being elected; LEADS what it leads, and of that how much it is\n" +
-			"asked to hand over, and how much nobody else can lead (stuck).",
-		Example: "  omnirelay mesh peers list --watch\n  omnirelay mesh peers list -o json",
-	}, c.run)
-}
-
-func (a *asker) peers(ctx context.Context) (proto.Message, *list, error) {
+func (a *asker) peers(ctx context.Context) (*list, error) {
 	answer, err := a.ListPeers(ctx, &controlpb.ListPeersRequest{})
-	l := &list{heads: []string{"ID", "STATUS", "STATE", "LEADS", "ROLE", "REGION", "SEEN"}, volatile: "SEEN", empty: "there are no members"}
-	if a.wide() {
-		l.heads = append(l.heads, "SESSIONS", "CLUSTER", "VERSION", "HTTP3", "ADDRESS", "LABELS")
-	}
+	l := &list{answer: answer, heads: peerHeads, volatile: 6}
 	for _, p := range answer.GetPeers() {
-		row := append([]terminal.Cell{{Text: p.GetId()}, healthCell(p), stateCell(p)}, terminal.Text(leadsText(p), dash(p.GetRole()), dash(p.GetRegion()), seen(p))...)
-		if a.wide() {
-			row = append(row, terminal.Text(number(p.GetSessions()), dash(p.GetClusterId()), dash(p.GetMeshVersion()), yes(p.GetHttp3Support()),
-				dash(p.GetAddress()), labelsText(p.GetLabels()))...)
-		}
-		l.rows = append(l.rows, row)
+		l.rows = append(l.rows, peerCells(p))
 	}
-	return answer, l, err
+	return l, err
 }
 
 // seen is how long ago gossip heard from a member.
@@ -62,13 +77,8 @@ func seen(p *controlpb.Peer) string {
 	return "now"
 }
 
-func healthCell(p *controlpb.Peer) terminal.Cell {
-	styles := map[string]terminal.Style{"alive": terminal.Green, "suspect": terminal.Yellow, "dead": terminal.Red, "left": terminal.Faint, "unknown": terminal.Faint}
-	return terminal.Cell{Text: dash(p.GetStatus()), Style: styles[p.GetStatus()]}
-}
-
-// stateCell is what keeps a member from being elected.
-func stateCell(p *controlpb.Peer) terminal.Cell {
+// peerState is what keeps a member from being elected.
+func peerState(p *controlpb.Peer) warning {
 	var all []string
 	switch {
 	case p.GetDraining() && p.GetLeads() == 0:
@@ -81,28 +91,21 @@ func stateCell(p *controlpb.Peer) terminal.Cell {
 	if p.GetIneligible() != "" {
 		all = append(all, "ineligible: "+p.GetIneligible())
 	}
-	return terminal.Cell{Text: dash(strings.Join(all, ", ")), Style: terminal.Yellow}
+	return warning(strings.Join(all, ", "))
 }
 
 func leadsText(p *controlpb.Peer) string {
-	var parts []string
-	if p.GetHandingOver() > 0 {
-		parts = append(parts, number(p.GetHandingOver())+" asked for")
+	if p.GetHandingOver() == 0 && p.GetStuck() == 0 {
+		return fmt.Sprint(p.GetLeads())
 	}
-	if p.GetStuck() > 0 {
-		parts = append(parts, number(p.GetStuck())+" stuck")
-	}
-	if len(parts) == 0 {
-		return number(p.GetLeads())
-	}
-	return fmt.Sprintf("%d (%s)", p.GetLeads(), strings.Join(parts, ", "))
+	return fmt.Sprintf("%d (%d asked for, %d stuck)", p.GetLeads(), p.GetHandingOver(), p.GetStuck())
 }
 
 // peer asks for one member.
 func (a *asker) peer(ctx context.Context, member string) (*controlpb.ListPeersResponse, *controlpb.Peer, error) {
 	answer, err := a.ListPeers(ctx, &controlpb.ListPeersRequest{MemberId: member})
 	if err != nil {
-		return nil, nil, a.meant(ctx, err, member, a.peers, "mesh", "peers", "list")
+		return nil, nil, err
 	}
 	return answer, answer.GetPeers()[0], nil
 }
@@ -126,54 +129,25 @@ func (a *asker) whyNot(ctx context.Context, member string) string {
 	if err != nil {
 		return err.Error()
 	}
-	why := a.unfit(p)
-	if why == "" {
-		why = "it has a session; does it stand for the scope? " + a.hint("mesh", "peers", "status", member) + " tells"
+	return member + ": " + cmp.Or(a.unfit(p), "it has a session; does it stand for the scope? "+a.hint("mesh", "peers", "status", member)+" tells")
+}
+
+// peerStatus shows one member, a line for each fact.
+func (a *asker) peerStatus(ctx context.Context) error {
+	answer, p, err := a.peer(ctx, a.name)
+	if err != nil || a.forPrograms() {
+		return a.resultOr(err, answer, "")
 	}
-	return member + ": " + why
-}
-
-func newPeersStatusCommand() *cobra.Command {
-	a := &asker{}
-	cmd := a.asks(&cobra.Command{
-		Use:     "status MEMBER",
-		Short:   "Show one member: its health, its sessions, and what it leads",
-		Example: "  omnirelay mesh peers status node-2",
-		Args:    cobra.ExactArgs(1),
-	}, readRoles, answerTimeout, answerWait, func(ctx context.Context, args []string) error {
-		answer, p, err := a.peer(ctx, args[0])
-		if err != nil {
-			return err
-		}
-		if a.forPrograms() {
-			return a.print(answer)
-		}
-		sessions, err := a.ListSessions(ctx, &controlpb.ListSessionsRequest{MemberId: args[0]})
-		if err != nil {
-			return err
-		}
-		return a.table(peerTable(p, sessions.GetSessions(), a.wide()))
-	})
-	cmd.ValidArgsFunction = a.offer(a.peers, 1)
-	return cmd
-}
-
-// peerTable is one member, a line for each fact.
-func peerTable(p *controlpb.Peer, sessions []*controlpb.Session, wide bool) *terminal.Table {
-	t := terminal.NewTable("MEMBER", p.GetId())
-	t.Add(terminal.Cell{Text: "status"}, healthCell(p))
-	t.Add(terminal.Cell{Text: "state"}, stateCell(p))
-	add := func(name, text string) { t.Add(terminal.Text(name, dash(text))...) }
-	add("seen", seen(p))
-	add("role", p.GetRole())
-	add("region", p.GetRegion())
-	add("cluster", p.GetClusterId())
-	add("version", p.GetMeshVersion())
-	add("http3", yes(p.GetHttp3Support()))
-	add("address", p.GetAddress())
-	add("labels", labelsText(p.GetLabels()))
-	add("leads", leadsText(p))
-	for _, s := range sessions {
+	sessions, err := a.ListSessions(ctx, &controlpb.ListSessionsRequest{MemberId: a.name})
+	if err != nil {
+		return err
+	}
+	t, heads := terminal.NewTable("MEMBER", terminal.Clean(p.GetId())), strings.Fields(strings.Replace(peerHeads, "|", "", 1))
+	for i, cell := range peerCells(p)[1:] {
+		t.Add(terminal.Cell{Text: strings.ToLower(heads[i+1])}, cell)
+	}
+	add := func(name, text string) { t.Add(row(name, text)...) }
+	for _, s := range sessions.GetSessions() {
 		silent := ""
 		if s.GetSilent() {
 			silent = ", SILENT"
@@ -183,26 +157,23 @@ func peerTable(p *controlpb.Peer, sessions []*controlpb.Session, wide bool) *ter
 			add("  stands for", wishText(wish))
 		}
 		leads := slices.Sorted(slices.Values(s.GetLeads()))
-		if !wide && len(leads) > 10 {
+		if !a.wide() && len(leads) > 10 {
 			leads = []string{some(leads)}
 		}
 		for _, scope := range leads {
 			add("  leads", scope)
 		}
 	}
-	return t
+	return a.table(t)
 }
 
 func wishText(w *controlpb.Wish) string {
 	var parts []string
 	s := w.GetSelector()
-	for _, part := range [][2]string{{"kind", s.GetKind()}, {"namespace", s.GetNamespace()}, {"id", s.GetId()}} {
+	for _, part := range [][2]string{{"kind", s.GetKind()}, {"namespace", s.GetNamespace()}, {"id", s.GetId()}, {"labels", labelsText(s.GetLabels())}} {
 		if part[1] != "" {
 			parts = append(parts, part[0]+" "+part[1])
 		}
-	}
-	if len(s.GetLabels()) > 0 {
-		parts = append(parts, "labels "+labelsText(s.GetLabels()))
 	}
 	if len(parts) == 0 {
 		parts = append(parts, "all scopes")
@@ -213,121 +184,81 @@ func wishText(w *controlpb.Wish) string {
 	return strings.Join(parts, ", ")
 }
 
-// cordonCommand is what is done with one member: cordon, uncordon, drain.
-type cordonCommand struct {
-	change
-	member string
-	force  bool
-	most   uint32 // scopes to move when it began
+// known asks for the member on the command line, whose name may be mistyped.
+func (a *asker) known(ctx context.Context) (*controlpb.Peer, error) {
+	_, p, err := a.peer(ctx, a.name)
+	switch {
+	case !isRefusal(err, core.CodeNotFound):
+		return p, err
+	case a.force:
+		return nil, nil
+	}
+	return nil, fmt.Errorf("%w; --force does it all the same", err)
 }
 
-func newCordonCommand() *cobra.Command {
-	c := &cordonCommand{}
-	return c.command(&cobra.Command{
-		Use:   "cordon MEMBER",
-		Short: "Keep a member from being elected",
-		Long: "Keeps a member from being elected. What it leads it goes on leading: drain moves that away too.\n" +
-			"Repeated it changes nothing; a drain that goes on, it turns into a mere cordon.",
-		Example: "  omnirelay mesh peers cordon node-2 --why 'new disks tomorrow'",
-	}, answerTimeout, "", func(ctx context.Context) error {
-		answer, err := c.Cordon(ctx, &controlpb.CordonRequest{RequestId: c.requestID, MemberId: c.member, Why: c.why})
-		return c.resultOr(err, answer, "%s is cordoned: it is not elected any more, and goes on leading what it leads", c.member)
-	})
+func (a *asker) cordon(ctx context.Context) error {
+	if _, err := a.known(ctx); err != nil {
+		return err
+	}
+	answer, err := a.Cordon(ctx, &controlpb.CordonRequest{RequestId: a.requestID, MemberId: a.name, Why: a.why})
+	return a.resultOr(err, answer, "%s is cordoned: it is not elected any more, and goes on leading what it leads", a.name)
 }
 
-func newUncordonCommand() *cobra.Command {
-	c := &cordonCommand{}
-	return c.command(&cobra.Command{
-		Use:     "uncordon MEMBER",
-		Short:   "Let a member be elected again, and end its drain",
-		Example: "  omnirelay mesh peers uncordon node-2",
-	}, answerTimeout, "", func(ctx context.Context) error {
-		answer, err := c.Uncordon(ctx, &controlpb.UncordonRequest{RequestId: c.requestID, MemberId: c.member, Why: c.why})
-		return c.resultOr(err, answer, "%s may be elected again; %s gives it its share", c.member, c.hint("mesh", "leaders", "rebalance"))
-	})
+func (a *asker) uncordon(ctx context.Context) error {
+	if _, err := a.known(ctx); err != nil {
+		return err
+	}
+	answer, err := a.Uncordon(ctx, &controlpb.UncordonRequest{RequestId: a.requestID, MemberId: a.name, Why: a.why})
+	return a.resultOr(err, answer, "%s may be elected again; %s gives it its share", a.name, a.hint("mesh", "leaders", "rebalance"))
 }
 
-func newDrainCommand() *cobra.Command {
-	c := &cordonCommand{}
-	return c.bounded(c.command(&cobra.Command{
-		Use:   "drain MEMBER",
-		Short: "Move everything away that a member leads, and wait",
-		Long: "Cordons a member, asks it to hand over all that it leads, spread over the others, and waits until it\n" +
-			"leads nothing. The drain stands until uncordon ends it: repeated, this command goes on waiting;\n" +
-			"interrupted, the drain goes on without it.\n\n" +
-			"Scopes that nobody else can lead stay with the member and are handed over as soon as somebody can.\n" +
-			"When nothing else has been left for " + stuckFor.String() + " they are named, with exit code 1; when the time is up\n" +
-			"while the member still hands over, the exit code is 2. The drain stands in both cases.",
-		Example: "  omnirelay mesh peers drain node-2 --why 'kernel update'",
-	}, 5*time.Minute, "the member leads nothing", c.drain))
-}
-
-func (c *cordonCommand) command(cmd *cobra.Command, timeout time.Duration, until string, run func(ctx context.Context) error) *cobra.Command {
-	cmd.Args = cobra.ExactArgs(1)
-	c.changes(cmd, operateRoles, timeout, until, func(ctx context.Context, args []string) error {
-		c.member = args[0]
-		_, p, err := c.peer(ctx, c.member)
-		unknown := client.Reason(err) == string(core.CodeNotFound) // its name may be mistyped
-		if unknown && !c.force {
-			return fmt.Errorf("%w; --force does it all the same", err)
-		}
-		if err != nil && !unknown {
-			return err
-		}
-		c.most = p.GetLeads()
-		return run(ctx)
-	})
-	cmd.Flags().BoolVar(&c.force, "force", false, "also a member that nobody knows, such as one that has not started yet")
-	cmd.ValidArgsFunction = c.offer(c.peers, 1)
-	return cmd
-}
-
-func (c *cordonCommand) drain(ctx context.Context) error {
-	asked, err := c.Cordon(ctx, &controlpb.CordonRequest{RequestId: c.requestID, MemberId: c.member, Drain: true, Why: c.why, Within: c.within()})
+func (a *asker) drain(ctx context.Context) error {
+	before, err := a.known(ctx)
 	if err != nil {
 		return err
 	}
-	c.undo = c.hint("mesh", "peers", "uncordon", c.member)
-	if !c.waits() {
-		return c.result(asked, "%s is cordoned and asked for all that it leads; %s shows how far it is", c.member, c.hint("mesh", "peers", "status", c.member))
+	asked, err := a.Cordon(ctx, &controlpb.CordonRequest{RequestId: a.requestID, MemberId: a.name, Drain: true, Why: a.why, Within: a.deadline})
+	if err != nil || a.noWait {
+		return a.resultOr(err, asked, "%s is cordoned and asked for all that it leads; %s shows how far it is", a.name, a.hint("mesh", "peers", "status", a.name))
 	}
-	return c.await(ctx, func(ctx context.Context) (bool, error) {
-		answer, err := c.ListPeers(ctx, &controlpb.ListPeersRequest{MemberId: c.member})
-		if client.Reason(err) == string(core.CodeNotFound) { // it left, and nothing is remembered of it
-			return true, c.result(asked, "%s is gone, and leads nothing", c.member)
+	a.undo = a.hint("mesh", "peers", "uncordon", a.name)
+	most := before.GetLeads()
+	return a.await(ctx, func(ctx context.Context) error {
+		answer, p, err := a.peer(ctx, a.name)
+		if isRefusal(err, core.CodeNotFound) { // it left, and nothing is remembered of it
+			return a.result(asked, "%s is gone, and leads nothing", a.name)
 		}
 		if err != nil || answer.GetRevision() < asked.GetRevision() {
-			return false, err // a node that has not seen the drain yet
+			return cmp.Or(err, errPending) // a node that has not seen the drain yet
 		}
-		return c.drained(ctx, answer)
+		most = max(most, p.GetLeads())
+		return a.drained(ctx, answer, p, most)
 	})
 }
 
-// drained reports whether it is over, and how far it is.
-func (c *cordonCommand) drained(ctx context.Context, answer *controlpb.ListPeersResponse) (bool, error) {
-	p := answer.GetPeers()[0]
+// drained says how far the drain of a member is that led most scopes.
+func (a *asker) drained(ctx context.Context, answer proto.Message, p *controlpb.Peer, most uint32) error {
 	left, stuck := p.GetLeads(), p.GetStuck()
-	c.most = max(c.most, left)
 	switch {
-	case c.most == 0:
-		return true, c.result(answer, "%s leads nothing; it stays cordoned until %s", c.member, c.undo)
+	case most == 0:
+		return a.result(answer, "%s leads nothing; it stays cordoned until %s", a.name, a.undo)
 	case left == 0:
-		return true, c.result(answer, "%s leads nothing any more: %s moved in %v; it stays cordoned until %s", c.member, plural(c.most, "scope"), c.took(), c.undo)
+		return a.result(answer, "%s leads nothing any more: %s moved in %v; it stays cordoned until %s", a.name, plural(most, "scope"), a.took(), a.undo)
 	case !p.GetDraining():
-		return true, fmt.Errorf("somebody ended the drain of %s, which leads %s; repeat the command to begin another", c.member, plural(left, "scope"))
+		return fmt.Errorf("somebody ended the drain of %s, which leads %s; repeat the command to begin another", a.name, plural(left, "scope"))
 	}
-	c.progress.Tell("draining %s: %d of %s moved, %d asked for, %d stuck", c.member, c.most-left, plural(c.most, "scope"), p.GetHandingOver(), stuck)
+	a.progress.Tell("draining %s: %d of %s moved, %d asked for, %d stuck", a.name, most-left, plural(most, "scope"), p.GetHandingOver(), stuck)
 	if stuck < left {
-		return false, nil
+		return errPending
 	}
-	sessions, err := c.ListSessions(ctx, &controlpb.ListSessionsRequest{MemberId: c.member})
+	sessions, err := a.ListSessions(ctx, &controlpb.ListSessionsRequest{MemberId: a.name})
 	if err != nil {
-		return false, err
+		return err
 	}
 	var names []string
 	for _, s := range sessions.GetSessions() {
 		names = append(names, s.GetLeads()...)
 	}
-	return false, fmt.Errorf("%w: nobody else can lead %s at the moment, so %s goes on leading it; start another member that stands for it, and the drain, which stands, moves it there; %s ends the drain",
-		errStuck, some(names), c.member, c.undo)
+	return fmt.Errorf("%w: nobody else can lead %s at the moment, so %s goes on leading it; start another member that stands for it, and the drain, which stands, moves it there; %s ends the drain",
+		errStuck, some(names), a.name, a.undo)
 }

@@ -43,7 +43,7 @@ const (
 
 // runCommand is `mesh run`.
 type runCommand struct {
-	clusterPath              string
+	asker                    asker // for completion and hints
 	member                   client.Options
 	scope                    string
 	priority                 int32
@@ -54,6 +54,7 @@ type runCommand struct {
 
 func newRunCommand() *cobra.Command {
 	r := &runCommand{isolation: commandline.Choice{Of: []string{"auto", "pidns", "cgroup", "none"}}}
+	r.asker.roles, r.asker.timeout = readRoles, perNode
 	cmd := &cobra.Command{
 		Use:   "run --scope S [flags] -- CMD ARGS...",
 		Short: "Run a command only while leading a scope",
@@ -78,16 +79,13 @@ func newRunCommand() *cobra.Command {
 	f.DurationVar(&r.stopWithin, "stop-within", 10*time.Second, "how long CMD has to end, after SIGTERM, when the scope is to be handed over")
 	f.Var(&r.isolation, "isolation", "what holds CMD's descendants together: auto, pidns, cgroup or none; see docs/mesh-run.md")
 	f.BoolVarP(&r.verbose, "verbose", "v", false, "say on standard error what happens to the session")
-	f.StringVar(&r.clusterPath, "cluster", "", clusterUsage)
+	f.StringVar(&r.asker.clusterPath, "cluster", "", clusterUsage)
 	f.StringSliceVar(&r.member.Endpoints, "grpc-url", nil, "gRPC addresses of nodes, like 127.0.0.1:7412, instead of those in the cluster file")
 	f.StringVar(&r.member.TLS.CA, "ca", "", "file with the cluster's authority, instead of the cluster file's")
 	f.StringVar(&r.member.TLS.Cert, "cert", "", "the member's certificate, instead of clients.member in the cluster file")
 	f.StringVar(&r.member.TLS.Key, "key", "", "the key of --cert")
 	f.StringVar(&r.member.MemberID, "member-id", "", "the member to stand as (default the one that the certificate names)")
-	complete(cmd, "scope", func(cmd *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
-		a := &asker{clusterPath: r.clusterPath, timeout: perNode}
-		return a.offer(a.scopes, 1)(cmd, nil, typed)
-	})
+	complete(cmd, "scope", r.asker.offer((*asker).scopes, 1))
 	complete(cmd, "isolation", fixed(r.isolation.Of))
 	return cmd
 }
@@ -144,7 +142,7 @@ func (r *runCommand) run(cmd *cobra.Command, args []string) error {
 
 // stand makes this process a candidate, with what the flags leave out from the cluster file.
 func (r *runCommand) stand(cmd *cobra.Command, note func(text string)) (*client.Client, error) {
-	cluster, err := findCluster(r.clusterPath)
+	cluster, err := findCluster(r.asker.clusterPath)
 	if err != nil {
 		return nil, err
 	}
@@ -189,7 +187,7 @@ func (r *runCommand) result(code int, err error) error {
 		return &exitCode{code: exitLost, cause: err}
 	case errors.Is(err, supervisor.ErrNotElected):
 		return fmt.Errorf("%w: not elected to lead %s within %v; %s says who leads it", errTimedOut, r.scope, r.limit,
-			(&asker{clusterPath: r.clusterPath}).hint("mesh", "leaders", "status", "--scope", r.scope))
+			r.asker.hint("mesh", "leaders", "status", "--scope", r.scope))
 	case errors.As(err, &interrupted):
 		if s, ok := interrupted.Signal.(syscall.Signal); ok {
 			return &exitCode{code: 128 + int(s)}

@@ -1,0 +1,157 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/omnirelay/leadership/adapters/terminal"
+)
+
+// verb is a command that asks a cluster.
+type verb struct {
+	use, short, long, example string
+
+	flags   string        // names of its options; those that end in ! are required
+	oneOf   []string      // exactly one of these flags has to be given
+	roles   []string      // that may change what it changes; nil: it changes nothing
+	shows   []string      // roles of the certificates that it prefers, if not the least that will do
+	timeout time.Duration // 0: answerTimeout
+	until   string        // what it waits for; empty: an answer
+	names   look          // what completes its arguments, --to and --member
+	run     func(*asker, context.Context) error
+}
+
+// options are the arguments and flags of verbs.
+type options struct {
+	args []string
+	name string // the first of args
+
+	clusterPath string
+	node, url   string // the only node to ask, by its grpc or http listener; empty: all
+	timeout     time.Duration
+
+	why, requestID, scope, member, to, rate      string
+	by, peerAddress, httpAddress, grpcAddress    string // of a new node
+	watch, noWait, cancel, force, dryRun, verify bool
+	deadline                                     *durationpb.Duration // --within; nil: there is none
+	after                                        int64
+	limit                                        uint32
+	port                                         uint16
+}
+
+// defineFlags gives cmd those flags that v takes.
+func (a *asker) defineFlags(cmd *cobra.Command, v verb) {
+	f := cmd.Flags()
+	f.StringVar(&a.node, "grpc-url", "", "ask only the node whose grpc listener is at this address, like 127.0.0.1:7412")
+	f.StringVar(&a.url, "url", "", "ask only the node of the cluster file that has this URL, like https://127.0.0.1:7411")
+	f.StringVar(&a.clusterPath, "cluster", "", clusterUsage)
+	f.DurationVar(&a.timeout, "timeout", cmp.Or(v.timeout, answerTimeout), "the longest wait until "+cmp.Or(v.until, "a node answers"))
+	a.format.Of = []string{"table", "wide", "json", "yaml"}
+	f.VarP(&a.format, "output", "o", "table, wide, json: the HTTP API's own JSON, or yaml: the same data")
+	if v.roles != nil {
+		f.StringVar(&a.why, "why", "", "why, for the audit trail; at most 256 bytes")
+		f.StringVar(&a.requestID, "request-id", "", "names this request: repeated with the same name it has one effect (default: made up)")
+	}
+
+	f = new(cobra.Command).Flags() // v chooses among these
+	f.StringVar(&a.scope, "scope", "", "the scope that this is about")
+	f.StringVar(&a.member, "member", "", "the member that is to lead nothing")
+	f.StringVar(&a.to, "to", "", "who is to take over")
+	f.StringVar(&a.rate, "rate", "16/s", "ask for at most so many scopes per second or minute, like 16/s or 30/m")
+	f.StringVar(&a.by, "by", "", "the name of the new node")
+	f.StringVar(&a.peerAddress, "peer", "", "host:port at which the new node talks with the others (its peer listener)")
+	f.StringVar(&a.httpAddress, "http", "", "host:port of its http listener")
+	f.StringVar(&a.grpcAddress, "grpc", "", "host:port of its grpc listener")
+	f.BoolVar(&a.watch, "watch", false, "show changes: on a terminal as a screen that q leaves, elsewhere as lines")
+	f.BoolVar(&a.noWait, "no-wait", false, "return as soon as it is asked for")
+	f.BoolVar(&a.cancel, "cancel", false, "withdraw a request that stands instead")
+	f.BoolVar(&a.force, "force", false, "also a member that nobody knows, such as one that has not started yet")
+	f.BoolVar(&a.dryRun, "dry-run", false, "only show what would move")
+	f.BoolVar(&a.verify, "verify", false, "check the chain of hashes")
+	f.Duration("within", 0, "how long the leader may take; then it has to let go, whatever it does (default: as long as it wants)")
+	f.Int64Var(&a.after, "after", -1, "the records that follow this number (default the newest ones)")
+	f.Uint32Var(&a.limit, "limit", 100, "how many to look at, 1 to 100000; the newest are at most 1000")
+	f.Uint16Var(&a.port, "port", 0, "the port to listen on (default any that is free)")
+	for name := range strings.FieldsSeq(v.flags) {
+		name, required := strings.CutSuffix(name, "!")
+		cmd.Flags().AddFlag(f.Lookup(name))
+		if required {
+			_ = cmd.MarkFlagRequired(name) // it is there
+		}
+	}
+	cmd.MarkFlagsOneRequired(v.oneOf...)
+	cmd.MarkFlagsMutuallyExclusive(v.oneOf...)
+}
+
+// command makes the command of a verb.
+func (v verb) command() *cobra.Command {
+	a := &asker{roles: readRoles}
+	cmd := newLeaf(v.use, v.short, v.long, v.example, func(cmd *cobra.Command, args []string) error {
+		if a.args = args; len(args) > 0 {
+			a.name = args[0]
+		}
+		if within, _ := cmd.Flags().GetDuration("within"); cmd.Flags().Changed("within") {
+			a.deadline = durationpb.New(within)
+		}
+		if roles := slices.Concat(v.roles, v.shows); len(roles) > 0 {
+			a.roles = roles
+		}
+		if err := a.open(cmd); err != nil {
+			return err
+		}
+		defer a.Close()
+		if v.roles == nil {
+			return v.run(a, cmd.Context()) // the timeout bounds each call
+		}
+		a.requestID, a.began = cmp.Or(a.requestID, rand.Text()), time.Now()
+		ctx, cancel := context.WithTimeout(cmd.Context(), a.timeout)
+		defer cancel()
+		defer a.progress.Done()
+		return v.run(a, ctx)
+	})
+	a.defineFlags(cmd, v)
+	complete(cmd, "output", fixed(a.format.Of))
+	complete(cmd, "scope", a.offer((*asker).scopes, 1))
+	complete(cmd, "to", a.offer(v.names, 1))
+	complete(cmd, "member", a.offer(v.names, 1))
+	cmd.ValidArgsFunction = a.offer(v.names, arguments(v.use))
+	return cmd
+}
+
+// newVerbs returns a group of verbs.
+func newVerbs(use, short string, verbs []verb) *cobra.Command {
+	group := newGroup(use, short)
+	for _, v := range verbs {
+		group.AddCommand(v.command())
+	}
+	return group
+}
+
+// complete offers the values of a flag to shells, if cmd has it.
+func complete(cmd *cobra.Command, flag string, values cobra.CompletionFunc) {
+	_ = cmd.RegisterFlagCompletionFunc(flag, values)
+}
+
+func fixed(values []string) cobra.CompletionFunc {
+	return cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp)
+}
+
+// offer offers names of the cluster that the command line names, until there are most arguments.
+func (a *asker) offer(all look, most int) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, typed string) (names []string, _ cobra.ShellCompDirective) {
+		if all != nil && len(args) < most && a.open(cmd) == nil {
+			defer a.Close()
+			names = slices.DeleteFunc(a.names(context.Background(), all, time.Second), func(name string) bool {
+				return !strings.HasPrefix(name, typed) || name != terminal.Clean(name)
+			})
+		}
+		return names, cobra.ShellCompDirectiveNoFileComp
+	}
+}

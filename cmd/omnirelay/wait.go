@@ -1,0 +1,93 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+)
+
+const (
+	// handOverTimeout bounds the wait for a leader that was asked.
+	handOverTimeout = 30 * time.Second
+	// pollEvery is how often a wait looks.
+	pollEvery = 250 * time.Millisecond
+	// stuckFor is how long a wait goes on that nothing can end as it is: a member that restarts is
+	// back by then, and a registrar elected.
+	stuckFor = 5 * time.Second
+)
+
+// What a look returns when the wait is not over.
+var (
+	errPending = errors.New("pending")
+	errStuck   = errors.New("stuck") // nothing ends it by itself
+)
+
+// pending tells how far a wait is.
+func (a *asker) pending(format string, args ...any) error {
+	a.progress.Tell(format, args...)
+	return errPending
+}
+
+// pause waits for as long as ctx lasts.
+func pause(ctx context.Context, d time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+}
+
+// again looks while that gives errPending, until ctx ends or nobody has answered for the timeout.
+// silent is told why nobody does.
+func (a *asker) again(ctx context.Context, every time.Duration, look func(context.Context) error, silent func(format string, args ...any)) error {
+	for {
+		attempt, cancel := context.WithTimeout(ctx, min(a.timeout, perNode))
+		err := look(attempt)
+		cancel()
+		var said *told
+		switch {
+		case !errors.Is(err, errPending) && !noAnswer(err):
+			return err
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case noAnswer(err) && time.Since(a.heard) > a.timeout:
+			return fmt.Errorf("%w; nobody answered for %v: %s", errTimedOut, a.timeout, plain(err))
+		case errors.As(err, &said):
+			silent("no answer (%s); asking on", said.why)
+		}
+		pause(ctx, every)
+	}
+}
+
+// await waits for a change. That no node answers for a while is no end of it, nor is an errStuck that passes.
+func (a *asker) await(ctx context.Context, look func(context.Context) error) error {
+	moving := time.Now() // when it was last not stuck
+	err := a.again(ctx, pollEvery, func(ctx context.Context) error {
+		err := look(ctx)
+		if !errors.Is(err, errStuck) {
+			moving = time.Now()
+		} else if time.Since(moving) < min(stuckFor, a.timeout/2) {
+			return errPending
+		}
+		return err
+	}, a.progress.Tell)
+	if ctx.Err() != nil {
+		return a.gaveUp(ctx)
+	}
+	return err
+}
+
+// gaveUp says that what was asked for stands.
+func (a *asker) gaveUp(ctx context.Context) error {
+	stands := "what was asked for stands and goes on without this command, which can be repeated"
+	if a.undo != "" {
+		stands += "; " + a.undo + " takes it back"
+	}
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return fmt.Errorf("interrupted; %s", stands)
+	}
+	return fmt.Errorf("%w after %v; %s; --timeout allows more", errTimedOut, a.timeout, stands)
+}
+
+// took is how long it has taken.
+func (a *asker) took() time.Duration { return time.Since(a.began).Round(time.Millisecond) }
