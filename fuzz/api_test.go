@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"io"
-	"log/slog"
 	"net"
 	"net/http"
 	"os"
@@ -20,9 +19,6 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/api"
-	"github.com/omnirelay/leadership/adapters/control"
-	"github.com/omnirelay/leadership/adapters/rpc"
-	"github.com/omnirelay/leadership/adapters/telemetry"
 )
 
 // callers are the credentials that a call may show, as authorization headers.
@@ -81,44 +77,27 @@ func gate(f testing.TB, keys string) access.Gate {
 	return access.Gate{Authenticator: authenticator, Limiter: limiter}
 }
 
-func service(f testing.TB, n *node) *api.Service {
-	f.Helper()
-	s, err := api.New(api.Options{Source: n, Attach: n.attach, Signer: plainSigner{}, Reserved: []string{"node-1"}, SessionsPerMember: 4,
-		Cluster: "demo", NodeID: "node-1", Peers: gossiping, Window: 10 * time.Second, WriteTimeout: 10 * time.Second, Logger: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		f.Fatal(err)
-	}
-	return s
-}
-
-func metricsOf(n *node) *telemetry.Metrics {
-	return telemetry.NewMetrics(telemetry.Options{Logger: slog.New(slog.DiscardHandler), View: n.View})
+func service(n *node, g access.Gate) *api.Server {
+	return api.New(api.Options{Source: n, Attach: n.attach, Gate: g, Signer: plainSigner{}, Reserved: []string{"node-1"},
+		Cluster: "demo", NodeID: "node-1", Peers: gossiping, Window: 10 * time.Second, WriteTimeout: 10 * time.Second, MaxBody: 1 << 20})
 }
 
 func (s *site) serveHTTP(f testing.TB, g access.Gate) {
 	f.Helper()
-	server, err := control.New(control.Options{Source: s.httpNode, Service: service(f, s.httpNode), Gate: g, Metrics: metricsOf(s.httpNode),
-		Logger: slog.New(slog.DiscardHandler), Boottime: func() int64 { return 1 }, MaxStreams: 4, WriteTimeout: 10 * time.Second,
-		Heartbeat: time.Second, ReadTimeout: 10 * time.Second, MaxBody: 1 << 20})
-	if err != nil {
-		f.Fatal(err)
-	}
+	server := service(s.httpNode, g)
 	s.http = server.Handler()
 }
 
 func (s *site) serveGRPC(f testing.TB, g access.Gate) {
 	f.Helper()
-	server, err := rpc.New(rpc.Options{Source: s.grpcNode, Service: service(f, s.grpcNode), Gate: g, Metrics: metricsOf(s.grpcNode),
-		Logger: slog.New(slog.DiscardHandler), MaxStreams: 4, WriteTimeout: 10 * time.Second, Heartbeat: time.Second})
-	if err != nil {
-		f.Fatal(err)
-	}
+	server := service(s.grpcNode, g)
 	listener := bufconn.Listen(1 << 20)
 	grpcServer := grpc.NewServer(append(server.ServerOptions(), grpc.Creds(asIfEncrypted{insecure.NewCredentials()}))...)
 	server.Register(grpcServer)
 	go func() { _ = grpcServer.Serve(listener) }()
 	f.Cleanup(grpcServer.Stop)
 	dial := func(ctx context.Context, _ string) (net.Conn, error) { return listener.DialContext(ctx) }
+	var err error
 	if s.grpc, err = grpc.NewClient("passthrough:///node", grpc.WithContextDialer(dial), grpc.WithTransportCredentials(insecure.NewCredentials())); err != nil {
 		f.Fatal(err)
 	}

@@ -17,7 +17,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/wire"
 )
 
 const (
@@ -52,14 +51,9 @@ func allocated() uint64 {
 func wantField(t *testing.T, err error) {
 	t.Helper()
 	var refused *core.Error
-	var malformed *wire.FieldError
 	switch {
 	case errors.As(err, &refused):
 		if refused.Field == "" || refused.Message == "" {
-			t.Fatalf("a refusal that does not say what is wrong where: %v", err)
-		}
-	case errors.As(err, &malformed):
-		if malformed.Field == "" || malformed.Message == "" {
 			t.Fatalf("a refusal that does not say what is wrong where: %v", err)
 		}
 	default:

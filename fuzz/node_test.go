@@ -162,3 +162,5 @@ func (plainSigner) Sign(c signing.Claims) (string, error) {
 }
 
 func (plainSigner) Life() time.Duration { return time.Hour }
+
+func (n *node) NodesChanged() <-chan struct{} { return n.Changed() }

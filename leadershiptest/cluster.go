@@ -26,8 +26,6 @@ import (
 	"github.com/omnirelay/leadership/adapters/api"
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/host"
-	"github.com/omnirelay/leadership/adapters/rpc"
-	"github.com/omnirelay/leadership/adapters/telemetry"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
@@ -131,12 +129,8 @@ func (c *Cluster) start(n *node) {
 	limiter := must(access.NewLimiter(access.Limits{RequestsPerSecond: 200, Burst: 400, StreamsPerCaller: 128, SessionsPerMember: sessionsPerMember}))
 	members := access.Entry{Match: "spiffe://" + clusterID + "/member/*", Grants: []access.Grant{{ID: access.EveryScope}}, MaxPriority: core.MaxPriority}
 	gate := access.Gate{Limiter: limiter, Authenticator: must(access.New(access.Options{Cluster: clusterID, Entries: []access.Entry{members}}))}
-	service := must(api.New(api.Options{Source: h, Attach: func(deliver func(core.ReplicaMessage)) (api.Attachment, error) { return h.Attach(deliver) },
-		Session: limiter.Session, Allow: limiter.Request, Cluster: clusterID, NodeID: n.Name, SessionsPerMember: sessionsPerMember,
-		Window: core.DefaultMaxElectionWindow, WriteTimeout: 5 * time.Second, Logger: logger, Protocol: transport.Protocol}))
-	server := must(rpc.New(rpc.Options{Source: h, Service: service, Gate: gate, Logger: logger,
-		Metrics:    telemetry.NewMetrics(telemetry.Options{Logger: logger, View: h.View}),
-		MaxStreams: 1000, WriteTimeout: 5 * time.Second, Heartbeat: 5 * time.Second}))
+	server := api.New(api.Options{Source: h, Attach: func(deliver func(core.ReplicaMessage)) (api.Attachment, error) { return h.Attach(deliver) },
+		Gate: gate, Cluster: clusterID, NodeID: n.Name, SessionsPerMember: sessionsPerMember, MaxStreams: 1000, Logger: logger})
 	front := grpc.NewServer(append(server.ServerOptions(), grpc.Creds(credentials.NewTLS(&tls.Config{
 		Certificates: []tls.Certificate{pair(c.authority.IssueNode(n.Name, n.Name))}, ClientAuth: tls.VerifyClientCertIfGiven,
 		ClientCAs: c.roots(), MinVersion: tls.VersionTLS13})))...)

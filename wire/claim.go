@@ -12,14 +12,14 @@ import (
 // CheckClaims checks claims against the limits.
 func CheckClaims(field string, claims []core.Claim) error {
 	if len(claims) > core.MaxClaims {
-		return Malformed(field, "are %d, at most %d are told at once; tell more in turn", len(claims), core.MaxClaims)
+		return core.Invalid(field, "are %d, at most %d are told at once; tell more in turn", len(claims), core.MaxClaims)
 	}
 	for i, c := range claims {
 		if err := core.ParseScopeID(c.Scope); err != nil {
-			return Malformed(fmt.Sprintf("%s[%d].scope", field, i), "%v", err)
+			return core.Invalid(fmt.Sprintf("%s[%d].scope", field, i), "%v", err)
 		}
 		if c.Fence == 0 {
-			return Malformed(fmt.Sprintf("%s[%d].fence", field, i), "is 0, fences count from 1")
+			return core.Invalid(fmt.Sprintf("%s[%d].fence", field, i), "is 0, fences count from 1")
 		}
 	}
 	return nil

@@ -174,7 +174,7 @@ func TestEventFromProtoNamesTheField(t *testing.T) {
 	}
 	for want, p := range cases {
 		_, err := EventFromProto(p)
-		var field *FieldError
+		var field *core.Error
 		if !errors.As(err, &field) || field.Field != want {
 			t.Errorf("want an error of field %s, have %v", want, err)
 		}

@@ -41,10 +41,10 @@ func (t *Token) Proto() *controlpb.LeadershipToken {
 func (e Event) Known() bool { return controlpb.LeadershipEventKind_value[kindPrefix+e.Kind] != 0 }
 
 // EventFromProto converts an event of a gRPC stream, so that a client shows the same with
-// either API. A kind of a later version is named by its number. An error is a *FieldError.
+// either API. A kind of a later version is named by its number. An error is a *core.Error.
 func EventFromProto(p *controlpb.LeadershipEvent) (Event, error) {
 	if p.GetKind() <= 0 {
-		return Event{}, Malformed("kind", "is %d, want 1 or more", p.GetKind())
+		return Event{}, core.Invalid("kind", "is %d, want 1 or more", p.GetKind())
 	}
 	occurred, err := fromTimestamp("occurredAt", p.GetOccurredAt())
 	if err != nil {
@@ -67,10 +67,10 @@ func tokenFromProto(p *controlpb.LeadershipToken) (*Token, error) {
 		return nil, nil
 	}
 	if p.GetTerm() < 0 {
-		return nil, Malformed("token.term", "is %d, want 0 to %d", p.GetTerm(), int64(math.MaxInt64))
+		return nil, core.Invalid("token.term", "is %d, want 0 to %d", p.GetTerm(), int64(math.MaxInt64))
 	}
 	if p.GetFenceToken() < 0 {
-		return nil, Malformed("token.fenceToken", "is %d, want 0 to %d", p.GetFenceToken(), int64(math.MaxInt64))
+		return nil, core.Invalid("token.fenceToken", "is %d, want 0 to %d", p.GetFenceToken(), int64(math.MaxInt64))
 	}
 	issued, err := fromTimestamp("token.issuedAt", p.GetIssuedAt())
 	if err != nil {
@@ -99,7 +99,7 @@ func fromTimestamp(field string, p *timestamppb.Timestamp) (time.Time, error) {
 		return time.Time{}, nil
 	}
 	if err := p.CheckValid(); err != nil {
-		return time.Time{}, Malformed(field, "%v", err)
+		return time.Time{}, core.Invalid(field, "%v", err)
 	}
 	return p.AsTime(), nil
 }

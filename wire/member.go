@@ -13,7 +13,7 @@ import (
 )
 
 // The messages of an Attach stream, in both directions and for both ends. Every error is a
-// *FieldError.
+// *core.Error.
 
 // MemberMessageOf converts a member's message. A command has a request id, but no actor yet.
 func MemberMessageOf(p *controlpb.AttachRequest) (core.MemberMessage, error) {
@@ -35,13 +35,13 @@ func MemberMessageOf(p *controlpb.AttachRequest) (core.MemberMessage, error) {
 	case *controlpb.AttachRequest_Resign:
 		c, err = ResignCommand(k.Resign)
 	default:
-		err = Malformed("kind", "is unset or of a newer version, want keepAlive, openSession, closeSession, stand, withdraw or resign")
+		err = core.Invalid("kind", "is unset or of a newer version, want keepAlive, openSession, closeSession, stand, withdraw or resign")
 	}
 	if err != nil {
 		return core.MemberMessage{}, err
 	}
 	if c.RequestId == "" {
-		return core.MemberMessage{}, Malformed("requestId", "is empty; its reply could not be told from others")
+		return core.MemberMessage{}, core.Invalid("requestId", "is empty; its reply could not be told from others")
 	}
 	return core.MemberMessage{Command: c}, nil
 }
@@ -114,7 +114,7 @@ func AttachRequestOf(m core.MemberMessage) (*controlpb.AttachRequest, error) {
 		}
 		return &controlpb.AttachRequest{Kind: &controlpb.AttachRequest_Resign{Resign: r}}, nil
 	}
-	return nil, Malformed("kind", "%T is not what members send", c.GetKind())
+	return nil, core.Invalid("kind", "%T is not what members send", c.GetKind())
 }
 
 func openSessionProto(c *logpb.Command, o *logpb.OpenSession) *controlpb.OpenSessionRequest {
@@ -187,12 +187,12 @@ func ReplicaMessageFrom(p *controlpb.AttachResponse) (core.ReplicaMessage, error
 	case *controlpb.AttachResponse_Reply:
 		r := k.Reply
 		if r.GetRequestId() == "" {
-			return core.ReplicaMessage{}, Malformed("reply.requestId", "is empty")
+			return core.ReplicaMessage{}, core.Invalid("reply.requestId", "is empty")
 		}
 		return core.ReplicaMessage{Reply: &core.Reply{RequestID: r.GetRequestId(), Result: &core.Result{
 			Code: r.GetCode(), Message: r.GetMessage(), Field: r.GetField(), Revision: r.GetRevision(), Session: r.GetSession()}}}, nil
 	}
-	return core.ReplicaMessage{}, Malformed("kind", "is unset or of a newer version, want acknowledgement, view or reply")
+	return core.ReplicaMessage{}, core.Invalid("kind", "is unset or of a newer version, want acknowledgement, view or reply")
 }
 
 // SessionViewFrom converts a node's view of what a session leads.
@@ -203,7 +203,7 @@ func SessionViewFrom(p *controlpb.SessionView) (*core.View, error) {
 	v := &core.View{Session: core.SessionID(p.GetSession()), Revision: p.GetRevision(), Live: p.GetLive(),
 		After: p.GetAfter(), Position: p.GetPosition(), More: p.GetMore()}
 	if !v.Live && len(p.GetGrants()) > 0 {
-		return nil, Malformed("view.grants", "are %d of a session that has ended", len(p.GetGrants()))
+		return nil, core.Invalid("view.grants", "are %d of a session that has ended", len(p.GetGrants()))
 	}
 	for i, g := range p.GetGrants() {
 		grant, err := grantFrom(fmt.Sprintf("view.grants[%d]", i), g, v.Session)
@@ -218,13 +218,13 @@ func SessionViewFrom(p *controlpb.SessionView) (*core.View, error) {
 func grantFrom(field string, p *controlpb.Grant, session core.SessionID) (core.Grant, error) {
 	t := p.GetToken()
 	if err := core.ParseScopeID(t.GetScope()); err != nil {
-		return core.Grant{}, Malformed(field+".token.scope", "%v", err)
+		return core.Grant{}, core.Invalid(field+".token.scope", "%v", err)
 	}
 	if t.GetTerm() < 1 {
-		return core.Grant{}, Malformed(field+".token.term", "is %d, want 1 or more", t.GetTerm())
+		return core.Grant{}, core.Invalid(field+".token.term", "is %d, want 1 or more", t.GetTerm())
 	}
 	if t.GetFenceToken() < 1 {
-		return core.Grant{}, Malformed(field+".token.fenceToken", "is %d, want 1 or more", t.GetFenceToken())
+		return core.Grant{}, core.Invalid(field+".token.fenceToken", "is %d, want 1 or more", t.GetFenceToken())
 	}
 	issued, err := fromTimestamp(field+".token.issuedAt", t.GetIssuedAt())
 	if err != nil {
@@ -247,10 +247,10 @@ func grantFrom(field string, p *controlpb.Grant, session core.SessionID) (core.G
 
 func CheckKeepalive(kind string, session core.SessionID, number uint64) error {
 	if session == 0 {
-		return Malformed(kind+".session", "is 0, sessions count from 1")
+		return core.Invalid(kind+".session", "is 0, sessions count from 1")
 	}
 	if number == 0 {
-		return Malformed(kind+".number", "is 0, keepalives count from 1")
+		return core.Invalid(kind+".number", "is 0, keepalives count from 1")
 	}
 	return nil
 }

@@ -167,7 +167,7 @@ func TestRepliesThatPassSayWhenToComeBack(t *testing.T) {
 // wantField checks that err is about field.
 func wantField(t *testing.T, label string, err error, field string) {
 	t.Helper()
-	var e *FieldError
+	var e *core.Error
 	if !errors.As(err, &e) || e.Field != field || e.Message == "" {
 		t.Errorf("%s: want an error of field %s, have %v", label, field, err)
 	}
@@ -360,7 +360,7 @@ func FuzzAttachRequest(f *testing.F) {
 		}
 		m, err := MemberMessageOf(p)
 		if err != nil {
-			var e *FieldError
+			var e *core.Error
 			if !errors.As(err, &e) || e.Field == "" {
 				t.Fatalf("error without a field: %v", err)
 			}

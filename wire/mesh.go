@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -58,7 +59,7 @@ func MoveRegistrarCommand(r *controlpb.MoveRegistrarRequest) (*logpb.Command, er
 // scope, and the limit of their number.
 func RebalanceCommands(r *controlpb.RebalanceRequest) (base *logpb.Command, limit int, err error) {
 	if r.Limit != nil && (r.GetLimit() == 0 || r.GetLimit() > MaxMoves) {
-		return nil, 0, Malformed("limit", "is %d, want 1 to %d", r.GetLimit(), MaxMoves)
+		return nil, 0, core.Invalid("limit", "is %d, want 1 to %d", r.GetLimit(), MaxMoves)
 	}
 	limit = DefaultMoves
 	if r.Limit != nil {
@@ -71,10 +72,10 @@ func RebalanceCommands(r *controlpb.RebalanceRequest) (base *logpb.Command, limi
 // newNode converts a node that is to be added.
 func newNode(field string, n *controlpb.NewNode) (*logpb.Node, error) {
 	if n.GetName() == "" {
-		return nil, Malformed(field+".name", "is empty; every node has a name of its own")
+		return nil, core.Invalid(field+".name", "is empty; every node has a name of its own")
 	}
 	if n.GetPeerAddress() == "" {
-		return nil, Malformed(field+".peerAddress", "is empty; want host:port, where the other nodes reach it")
+		return nil, core.Invalid(field+".peerAddress", "is empty; want host:port, where the other nodes reach it")
 	}
 	return &logpb.Node{Name: n.GetName(), PeerAddress: n.GetPeerAddress(), HttpAddress: n.GetHttpAddress(), GrpcAddress: n.GetGrpcAddress()}, nil
 }

@@ -76,7 +76,7 @@ func TestWhy(t *testing.T) {
 				}
 				m.Set(field, protoreflect.ValueOfString(why))
 				c, err := converted(m.Interface())
-				var wrong *FieldError
+				var wrong *core.Error
 				if good && (err != nil || c.Why != why) || !good && (!errors.As(err, &wrong) || wrong.Field != "why") {
 					t.Errorf("%s because of %.20q: %v, %v", d.Name(), why, c, err)
 				}
@@ -123,13 +123,13 @@ func TestChangesOfNodes(t *testing.T) {
 		"node.name": {}, "node.peerAddress": {Node: &controlpb.NewNode{Name: "n"}}, "requestId": {RequestId: "a b", Node: node},
 	} {
 		_, err := AddNodeCommand(r)
-		var wrong *FieldError
+		var wrong *core.Error
 		if !errors.As(err, &wrong) || wrong.Field != want {
 			t.Errorf("want %s to be wrong: %v", want, err)
 		}
 	}
 	_, err = ReplaceNodeCommand(&controlpb.ReplaceNodeRequest{Name: "node-1"})
-	var wrong *FieldError
+	var wrong *core.Error
 	if !errors.As(err, &wrong) || wrong.Field != "by.name" {
 		t.Errorf("replaced by nobody: %v", err)
 	}

@@ -2,7 +2,6 @@ package wire
 
 import (
 	"errors"
-	"fmt"
 	"net/http"
 	"time"
 
@@ -14,18 +13,6 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 )
-
-// FieldError says what is wrong with a received message.
-type FieldError struct {
-	Field   string // path of the wrong field, such as proposal.commands[3]
-	Message string // what is wrong and what would be right
-}
-
-func (e *FieldError) Error() string { return e.Field + ": " + e.Message }
-
-func Malformed(field, format string, args ...any) error {
-	return &FieldError{Field: field, Message: fmt.Sprintf(format, args...)}
-}
 
 // ProblemContentType is the media type of a Problem.
 const ProblemContentType = "application/problem+json"

@@ -1,7 +1,6 @@
 package wire
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -17,7 +16,7 @@ import (
 
 // Requests of the public API are converted into commands here. The conversions check only
 // what the form of a request must be; core checks the rest. A command has no actor yet: that
-// is set where the caller is known. Every error is a *FieldError, with field names as in
+// is set where the caller is known. Every error is a *core.Error, with field names as in
 // JSON.
 
 const (
@@ -54,21 +53,21 @@ func commandOf(r request) (*logpb.Command, error) {
 // checkWhy checks that an operator's reason is one line of text.
 func checkWhy(why string) error {
 	if len(why) > core.MaxWhy {
-		return Malformed("why", "has %d bytes, at most %d are allowed", len(why), core.MaxWhy)
+		return core.Invalid("why", "has %d bytes, at most %d are allowed", len(why), core.MaxWhy)
 	}
 	if !utf8.ValidString(why) || strings.ContainsFunc(why, unicode.IsControl) {
-		return Malformed("why", "want UTF-8 text without control characters")
+		return core.Invalid("why", "want UTF-8 text without control characters")
 	}
 	return nil
 }
 
 func checkRequestID(id string) error {
 	if len(id) > MaxRequestID {
-		return Malformed("requestId", "has %d bytes, at most %d are allowed", len(id), MaxRequestID)
+		return core.Invalid("requestId", "has %d bytes, at most %d are allowed", len(id), MaxRequestID)
 	}
 	for i := range len(id) {
 		if id[i] < 0x21 || id[i] > 0x7e {
-			return Malformed("requestId", "has a byte that is no printable ASCII character")
+			return core.Invalid("requestId", "has a byte that is no printable ASCII character")
 		}
 	}
 	return nil
@@ -76,7 +75,7 @@ func checkRequestID(id string) error {
 
 func checkNumber(field string, n uint64) error {
 	if n > MaxNumber {
-		return Malformed(field, "is %d, at most %d are allowed", n, uint64(MaxNumber))
+		return core.Invalid(field, "is %d, at most %d are allowed", n, uint64(MaxNumber))
 	}
 	return nil
 }
@@ -84,7 +83,7 @@ func checkNumber(field string, n uint64) error {
 // checkPositive checks a number that counts from 1.
 func checkPositive(field string, n uint64) error {
 	if n == 0 {
-		return Malformed(field, "is 0, want 1 or more")
+		return core.Invalid(field, "is 0, want 1 or more")
 	}
 	return checkNumber(field, n)
 }
@@ -104,24 +103,15 @@ func ofSession(r interface {
 // first, since in JSON that is in the path, which is read before the rest.
 func ofNamed(field, name string, r request) (*logpb.Command, error) {
 	if err := core.CheckMemberID(field, name); err != nil {
-		return nil, named(err)
+		return nil, err
 	}
 	return commandOf(r)
-}
-
-// named converts an error of core about a field into a *FieldError.
-func named(err error) error {
-	var e *core.Error
-	if errors.As(err, &e) {
-		return &FieldError{Field: e.Field, Message: e.Message}
-	}
-	return err
 }
 
 // SelectorOf converts a selector. It must be present: a missing one would select every scope.
 func SelectorOf(field string, s *controlpb.Selector) (*logpb.Selector, error) {
 	if s == nil {
-		return nil, Malformed(field, "is missing; an empty one, {}, picks all scopes")
+		return nil, core.Invalid(field, "is missing; an empty one, {}, picks all scopes")
 	}
 	return &logpb.Selector{Kind: s.GetKind(), Namespace: s.GetNamespace(), Id: s.GetId(), Labels: s.GetLabels()}, nil
 }
@@ -144,7 +134,7 @@ func OpenSessionCommand(r *controlpb.OpenSessionRequest) (*logpb.Command, error)
 	}
 	open := &logpb.OpenSession{MemberId: r.GetMemberId(), Labels: r.GetLabels(), Weight: r.GetWeight(), Replaces: r.GetReplaces()}
 	if r.Weight != nil && r.GetWeight() == 0 {
-		return nil, Malformed("weight", "is 0, want 1 to %d", core.MaxWeight)
+		return nil, core.Invalid("weight", "is 0, want 1 to %d", core.MaxWeight)
 	}
 	if err := checkNumber("replaces", r.GetReplaces()); err != nil {
 		return nil, err
@@ -155,7 +145,7 @@ func OpenSessionCommand(r *controlpb.OpenSessionRequest) (*logpb.Command, error)
 	}
 	open.TtlNs = int64(ttl)
 	if len(r.GetStands()) > core.MaxStands {
-		return nil, Malformed("stands", "are %d, at most %d are allowed", len(r.GetStands()), core.MaxStands)
+		return nil, core.Invalid("stands", "are %d, at most %d are allowed", len(r.GetStands()), core.MaxStands)
 	}
 	for i, w := range r.GetStands() {
 		sel, err := SelectorOf(fmt.Sprintf("stands[%d].selector", i), w.GetSelector())
@@ -174,7 +164,7 @@ func durationOf(field string, d *durationpb.Duration, absent time.Duration) (tim
 		return absent, nil
 	}
 	if err := d.CheckValid(); err != nil {
-		return 0, Malformed(field, "%v", err)
+		return 0, core.Invalid(field, "%v", err)
 	}
 	return d.AsDuration(), nil
 }
@@ -224,7 +214,7 @@ func ResignCommand(r *controlpb.ResignRequest) (*logpb.Command, error) {
 		return nil, err
 	}
 	if n := len(r.GetGivenUp()); n == 0 && len(r.GetRests())+len(r.GetReady()) == 0 || n > core.MaxResigns {
-		return nil, Malformed("givenUp", "are %d, want 1 to %d", n, core.MaxResigns)
+		return nil, core.Invalid("givenUp", "are %d, want 1 to %d", n, core.MaxResigns)
 	}
 	resign := &logpb.Resign{Session: r.GetSession(), Rests: r.GetRests(), Ready: r.GetReady()}
 	for i, l := range r.GetGivenUp() {
@@ -250,7 +240,7 @@ func withinOf(d *durationpb.Duration) (*int64, error) {
 // checkScopes checks the number of scopes, before any is converted.
 func checkScopes(n int) error {
 	if n == 0 || n > core.MaxScopesPerCmd {
-		return Malformed("scopes", "are %d, want 1 to %d", n, core.MaxScopesPerCmd)
+		return core.Invalid("scopes", "are %d, want 1 to %d", n, core.MaxScopesPerCmd)
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -14,6 +15,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/omnirelay/leadership/adapters/access"
+	"github.com/omnirelay/leadership/adapters/telemetry"
+	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
@@ -33,12 +36,14 @@ const (
 	MaxStreamMessages = 500
 )
 
+var errNotHeardOf = &core.Error{Code: core.CodeUnavailable, Field: "session", Message: "this node has not heard of the session yet; ask again, or another node"}
+
 type memberStream = grpc.BidiStreamingServer[controlpb.AttachRequest, controlpb.AttachResponse]
 
 // attached is one Attach stream. One goroutine receives, one sends, and the call's own
 // watches over both.
 type attached struct {
-	service *Service
+	service *Server
 	stream  memberStream
 	caller  access.Caller
 	at      Attachment
@@ -48,15 +53,13 @@ type attached struct {
 
 // Attach serves a member until it leaves, stops reading, breaks a limit, or the node
 // stops.
-func (s *Service) Attach(stream memberStream) error {
+func (s *Server) Attach(stream memberStream) error {
 	caller, err := member(stream.Context())
 	if err != nil {
 		return err
 	}
-	select {
-	case <-s.closing:
+	if s.members.Err() != nil {
 		return errClosing
-	default:
 	}
 	a := &attached{service: s, stream: stream, caller: caller, outbox: newOutbox(s.o.Source.ExpiresAt),
 		allowed: rate.NewLimiter(MaxStreamMessages, MaxStreamMessages)}
@@ -65,134 +68,88 @@ func (s *Service) Attach(stream memberStream) error {
 	}
 	defer a.close()
 	defer a.at.Detach()
-	logger := s.o.Logger.With("caller", caller.Name, "member", caller.Member, "protocol", s.o.Protocol(stream.Context()))
+	logger := s.o.Logger.With("caller", caller.Name, "member", caller.Member, "protocol", transport.Protocol(stream.Context()))
 	logger.Info("member attached")
-	err = a.run()
-	var broken *brokenOff
-	if errors.As(err, &broken) {
+	defer s.o.Metrics.StreamOpened(telemetry.APIGRPC, transport.Protocol(stream.Context()))()
+	ctx, cancel := whileValid(stream.Context())
+	defer cancel()
+	err = sending(ctx, stream, s.o.WriteTimeout, a.run)
+	if errors.Is(err, errCut) {
+		err = core.Refuse(core.CodeUnavailable, "cut: nothing was read for %v; attach again", s.o.WriteTimeout)
+	}
+	if s.brokeOff(err) {
 		a.at.Break() // before Detach, which then does nothing
 		logger.Info("member broke off", "cause", err)
-		return broken.cause
+	} else {
+		logger.Info("member detached", "cause", err)
 	}
-	logger.Info("member detached", "cause", err)
 	return err
 }
 
-// brokenOff ends a stream that neither side wished to end: the member may be gone. One that
-// goes elsewhere without a word looks the same, and is heard of from there at once.
-type brokenOff struct{ cause error }
-
-func (b *brokenOff) Error() string { return b.cause.Error() }
-
-// endedBy is how a stream ended on the member's side or on the way there.
-func (a *attached) endedBy(err error) error {
-	select {
-	case <-a.service.closing:
-		return err // by this node's server
-	default:
-	}
-	var cut *core.Error // by this node, since the member does not read
-	if errors.As(err, &cut) || errors.Is(err, io.EOF) || errors.Is(err, context.DeadlineExceeded) || status.Code(err) == codes.DeadlineExceeded {
-		return err
-	}
-	return &brokenOff{err}
+// brokeOff reports whether a stream ended that neither side wished to end: the member may be gone. One that goes
+// elsewhere without a word looks the same, and is heard of from there at once.
+func (s *Server) brokeOff(err error) bool {
+	byNode := s.members.Err() != nil || errors.As(err, new(*core.Error))
+	byMember := err == nil || errors.Is(err, io.EOF) || errors.Is(err, context.DeadlineExceeded) || status.Code(err) == codes.DeadlineExceeded
+	return !byNode && !byMember
 }
 
 // run sends what there is and waits for more.
-func (a *attached) run() error {
-	s, ctx := a.service, a.stream.Context()
-	sender := newSender(a.stream)
-	defer sender.stop()
-	if err := sender.send(a.welcome(ctx), s.o.WriteTimeout); err != nil {
-		return a.endedBy(err)
+func (a *attached) run(ctx context.Context, send func([]*controlpb.AttachResponse) error) error {
+	s := a.service
+	if err := send(a.welcome(ctx)); err != nil {
+		return err
 	}
-	received := make(chan error, 1)
-	go func() {
-		defer func() {
-			if what := recover(); what != nil { // or one caller could end the node
-				received <- fmt.Errorf("receiving panicked: %v", what)
-			}
-		}()
-		received <- a.receive()
-	}()
-	check := time.NewTicker(s.o.Window / 4)
-	defer check.Stop()
-	expiry, stop := expiryOf(a.caller)
-	defer stop()
+	received := beside(a.receive)
 	var last <-chan time.Time // set when the member will send no more
-	silent := 0               // checks in a row at which the node could not vouch for its copy
-	for {
-		if until := a.caller.Expires; !until.IsZero() && !time.Now().Before(until) {
-			return errExpired
+	var lost <-chan time.Time // set while the node cannot vouch for its copy
+	var changed <-chan struct{}
+	look := func() {
+		if changed = s.o.Source.NodesChanged(); s.doubt() == nil {
+			lost = nil
+		} else if lost == nil {
+			lost = time.After(s.o.Window/4 + rand.N(s.o.Window/4)) // not all members leave at once
 		}
-		if batch := a.take(); len(batch) > 0 {
-			if err := sender.send(batch, s.o.WriteTimeout); err != nil {
-				return a.endedBy(err)
-			}
-			continue
-		}
-		if last != nil && a.underWayCount() == 0 {
-			return nil
+	}
+	for look(); ctx.Err() == nil; {
+		done := last != nil && a.underWayCount() == 0
+		if err := send(a.take()); err != nil || done {
+			return err
 		}
 		select {
 		case <-a.wake:
 		case err := <-received:
 			if !errors.Is(err, io.EOF) {
-				_ = sender.send(a.take(), s.o.WriteTimeout) // what led to it, as far as it is read
+				_ = send(a.take()) // what led to it, as far as it is read
 				return err
 			}
-			timer := time.NewTimer(s.o.Window)
-			defer timer.Stop()
-			last = timer.C
+			last = time.After(s.o.Window)
 		case <-last:
 			return nil
-		case <-check.C:
-			if silent++; a.vouched() {
-				silent = 0
-			}
-			if silent == 2 {
-				return a.farewell(sender, "this node has lost touch with the others")
-			}
-		case <-expiry:
-			return errExpired
-		case <-s.closing:
-			return a.farewell(sender, "this node is shutting down")
+		case <-changed:
+			look()
+		case <-lost:
+			return a.farewell(send, "this node has lost touch with the others")
+		case <-s.members.Done():
+			return a.farewell(send, "this node is shutting down")
 		case <-ctx.Done():
-			return a.endedBy(ctx.Err())
 		}
 	}
-}
-
-// errExpired ends what rests on a credential that has ended.
-var errExpired = &access.Denied{Unauthenticated: true, Want: "a credential that is still good", Have: "an expired one",
-	Message: "the credential of this stream has expired; attach again with a new one"}
-
-// expiryOf fires when the caller's credential ends.
-func expiryOf(c access.Caller) (<-chan time.Time, func()) {
-	if c.Expires.IsZero() {
-		return nil, func() {}
-	}
-	timer := time.NewTimer(time.Until(c.Expires))
-	return timer.C, func() { timer.Stop() }
-}
-
-func (a *attached) vouched() (ready bool) {
-	a.service.o.Source.View(func(_ *registry.Registry, st replica.Status) { ready = st.Ready })
-	return ready
+	return ended(ctx)
 }
 
 func (a *attached) welcome(ctx context.Context) []*controlpb.AttachResponse {
 	o := &a.service.o
-	w := &controlpb.Welcome{NodeId: o.NodeID, ClusterId: o.Cluster, Transport: o.Protocol(ctx), ClockDriftPermille: uint32(o.Epsilon)}
+	w := &controlpb.Welcome{NodeId: o.NodeID, ClusterId: o.Cluster, Transport: transport.Protocol(ctx), ClockDriftPermille: uint32(o.Epsilon)}
 	o.Source.View(func(g *registry.Registry, _ replica.Status) { w.Revision = g.Revision() })
 	return []*controlpb.AttachResponse{{Kind: &controlpb.AttachResponse_Welcome{Welcome: w}}}
 }
 
 // farewell tells where else to go, with what was still to be told, and ends the stream.
-func (a *attached) farewell(sender *sender, reason string) error {
+func (a *attached) farewell(send func([]*controlpb.AttachResponse) error, reason string) error {
 	batch := append(a.take(), &controlpb.AttachResponse{Kind: &controlpb.AttachResponse_Farewell{
-		Farewell: &controlpb.Farewell{Reason: reason, Others: a.service.o.Others()}}})
-	if err := sender.send(batch, a.service.o.WriteTimeout); err != nil {
+		Farewell: &controlpb.Farewell{Reason: reason, Others: ifSet(a.service.o.Others)}}})
+	if err := send(batch); err != nil {
 		return err
 	}
 	return &core.Error{Code: core.CodeUnavailable, Message: reason + "; attach to another"}
@@ -203,7 +160,7 @@ func (a *attached) receive() error {
 	for {
 		p, err := a.stream.Recv()
 		if err != nil {
-			return a.endedBy(err)
+			return err
 		}
 		if !a.allowed.Allow() {
 			return &core.Error{Code: core.CodeOverloaded, Message: fmt.Sprintf("more than %d messages in a second; a keepalive is due every fifth of a TTL", MaxStreamMessages)}
@@ -221,16 +178,17 @@ func (a *attached) message(p *controlpb.AttachRequest) error {
 	id := wire.RequestIDOf(p)
 	switch {
 	case err != nil && (id == "" || len(id) > wire.MaxRequestID):
-		return asked(err)
+		return err
 	case err != nil:
-		return a.refuse(id, asked(err))
+		return a.refuse(id, err)
 	case m.Keepalive != nil:
 		return a.keepalive(m.Keepalive)
 	}
 	if err := a.allow(m.Command); err != nil {
 		return a.refuse(id, err)
 	}
-	if err := a.mayAsk(m.Command); err != nil {
+	// Nothing waits here for a copy that is behind: other messages would wait behind it.
+	if err := a.service.mayAsk(a.caller, m.Command, func() error { return errNotHeardOf }); err != nil {
 		return a.refuse(id, err)
 	}
 	return a.command(id, m.Command)
@@ -243,7 +201,7 @@ func (a *attached) allow(c *logpb.Command) error {
 	if r := c.GetResign(); r != nil && a.askedFor(r) {
 		return nil
 	}
-	return a.service.o.Allow(a.caller)
+	return a.service.o.Gate.Limiter.Request(a.caller)
 }
 
 // askedFor reports whether the registry has asked the holder for any of what r gives up.
@@ -286,7 +244,7 @@ func (a *attached) admit(k *core.Keepalive) (passed bool, err error) {
 	if err := a.service.actAs(a.caller, st.status.MemberID); err != nil {
 		return false, err
 	}
-	release, err := a.service.o.Session(st.status.MemberID)
+	release, err := a.service.o.Gate.Limiter.Session(st.status.MemberID)
 	if err != nil {
 		return false, err
 	}
@@ -295,41 +253,6 @@ func (a *attached) admit(k *core.Keepalive) (passed bool, err error) {
 		return false, &core.Error{Code: core.CodeLimit, Field: "session", Message: fmt.Sprintf("more than %d sessions on one stream; open another", MaxStreamSessions)}
 	}
 	return true, nil
-}
-
-// mayAsk holds a request against the caller, as the unary calls do. Only here nothing
-// waits for a copy that is behind: other messages would wait behind it.
-func (a *attached) mayAsk(c *logpb.Command) error {
-	s := a.service
-	if open := c.GetOpenSession(); open != nil {
-		if err := s.mayOpen(a.caller, open); err != nil {
-			return err
-		}
-		return s.room(a.caller, c)
-	}
-	if stand := c.GetStand(); stand != nil {
-		if err := mayStand(a.caller, stand); err != nil {
-			return err
-		}
-	}
-	id := sessionOf(c)
-	st := s.session(id)
-	if !st.known {
-		return &core.Error{Code: core.CodeUnavailable, Field: "session", Message: fmt.Sprintf("this node has not heard of session %d yet; ask again, or another node", id)}
-	}
-	if !st.live {
-		return st.doubt // if there is none, nothing can come of it but the reply to a retry
-	}
-	return s.actAs(a.caller, st.status.MemberID)
-}
-
-func sessionOf(c *logpb.Command) core.SessionID {
-	for _, k := range []interface{ GetSession() uint64 }{c.GetCloseSession(), c.GetStand(), c.GetWithdraw(), c.GetResign()} {
-		if id := k.GetSession(); id != 0 {
-			return core.SessionID(id)
-		}
-	}
-	return 0
 }
 
 // command passes a request on, once while it is under way.
@@ -360,8 +283,7 @@ func (a *attached) refuse(id string, err error) error {
 func (a *attached) deliver(m core.ReplicaMessage) {
 	if m.Reply != nil {
 		id := ownID(m.Reply.RequestID)
-		a.end(id)
-		_ = a.reply(&core.Reply{RequestID: id, Result: m.Reply.Result}) // as many as were let through
+		a.answered(&core.Reply{RequestID: id, Result: m.Reply.Result})
 		return
 	}
 	a.put(m)

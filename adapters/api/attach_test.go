@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -338,17 +339,26 @@ func TestStreamsOfOneMemberAreBounded(t *testing.T) {
 	}
 }
 
+type onDetach struct {
+	Attachment
+	tell func()
+}
+
+func (o onDetach) Detach() {
+	o.Attachment.Detach()
+	o.tell()
+}
+
 // A member that stops reading is cut. Meanwhile others are served.
 func TestStoppedReaderIsCut(t *testing.T) {
 	t.Parallel()
-	gone := make(chan struct{}) // closed when the stream gave its places back
+	gone := make(chan struct{}) // closed when the first stream has ended
 	w := newWorld(t, 1, func(s settings) {
 		s.options.WriteTimeout = 300 * time.Millisecond
-		s.options.Session = func(member string) (func(), error) {
-			if member == "worker-1" {
-				return func() { close(gone) }, nil
-			}
-			return func() {}, nil
+		attach, first := s.options.Attach, sync.OnceFunc(func() { close(gone) })
+		s.options.Attach = func(deliver func(core.ReplicaMessage)) (Attachment, error) {
+			at, err := attach(deliver)
+			return onDetach{at, first}, err
 		}
 	})
 	var scopes []string
@@ -448,6 +458,7 @@ type quietStream struct {
 
 func (q *quietStream) Context() context.Context             { return q.ctx }
 func (q *quietStream) Send(*controlpb.AttachResponse) error { return nil }
+func (q *quietStream) SendMsg(any) error                    { return nil }
 func (q *quietStream) Recv() (*controlpb.AttachRequest, error) {
 	<-q.ctx.Done()
 	return nil, q.ctx.Err()

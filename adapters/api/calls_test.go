@@ -603,7 +603,7 @@ func TestOperators(t *testing.T) {
 
 // A retry that comes too late to be recognized is refused, and told what to do.
 func TestTooOldSaysWhichBaseIsGood(t *testing.T) {
-	s := &Service{o: Options{Source: forgotten{}}, newID: randomID}
+	s := &Server{o: Options{Source: forgotten{}}}
 	_, err := s.execute(context.Background(), access.Caller{Name: "n"}, &logpb.Command{RequestId: "r", Base: 3})
 	if err == nil || !strings.Contains(err.Error(), ": 77") {
 		t.Errorf("got %v", err)
@@ -615,13 +615,4 @@ type forgotten struct{ Source }
 
 func (forgotten) Do(context.Context, *logpb.Command) (*core.Result, error) {
 	return &core.Result{Code: string(core.CodeTooOld), Revision: 77}, &core.Error{Code: core.CodeTooOld, Field: "base", Message: "ask anew with a base at or above"}
-}
-
-func TestOptions(t *testing.T) {
-	_, err := New(Options{Epsilon: 500})
-	for _, field := range []string{"Source", "Attach", "SessionsPerMember", "Cluster", "NodeID", "Epsilon", "Window", "WriteTimeout", "Logger"} {
-		if err == nil || !strings.Contains(err.Error(), field) {
-			t.Errorf("%s is not named by %v", field, err)
-		}
-	}
 }

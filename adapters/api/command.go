@@ -15,15 +15,7 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
-	"github.com/omnirelay/leadership/wire"
 )
-
-// randomID names a request whose caller did not.
-func randomID() string {
-	var b [16]byte
-	_, _ = rand.Read(b[:]) // never fails: crypto/rand ends the program instead
-	return hex.EncodeToString(b[:])
-}
 
 // idPrefix is the length of what stands before a caller's request id in the log.
 const idPrefix = 2*12 + 1
@@ -48,9 +40,9 @@ func logID(caller access.Caller, c *logpb.Command) string {
 func ownID(id string) string { return id[min(idPrefix, len(id)):] }
 
 // complete makes a converted request a command of its caller, with an id of its own.
-func (s *Service) complete(c *logpb.Command, caller access.Caller) {
+func (s *Server) complete(c *logpb.Command, caller access.Caller) {
 	if c.RequestId == "" {
-		c.RequestId = s.newID()
+		c.RequestId = rand.Text()
 	}
 	c.RequestId = logID(caller, c)
 	s.attribute(c, caller)
@@ -67,7 +59,7 @@ func (s *Service) complete(c *logpb.Command, caller access.Caller) {
 // A base of 0 becomes the revision of this node's copy, each time anew: such a retry is
 // recognized as long as its reply is kept (core.MaxReplies). Whoever retries over longer
 // times sends the same base each time, and is refused when nobody can tell any more.
-func (s *Service) attribute(c *logpb.Command, caller access.Caller) {
+func (s *Server) attribute(c *logpb.Command, caller access.Caller) {
 	c.Actor = caller.Name
 	if c.Base == 0 {
 		s.o.Source.View(func(g *registry.Registry, _ replica.Status) { c.Base = g.Revision() })
@@ -75,13 +67,13 @@ func (s *Service) attribute(c *logpb.Command, caller access.Caller) {
 }
 
 // execute has a command executed.
-func (s *Service) execute(ctx context.Context, caller access.Caller, c *logpb.Command) (*core.Result, error) {
+func (s *Server) execute(ctx context.Context, caller access.Caller, c *logpb.Command) (*core.Result, error) {
 	s.complete(c, caller)
 	return s.do(ctx, c)
 }
 
 // do has a complete command executed.
-func (s *Service) do(ctx context.Context, c *logpb.Command) (*core.Result, error) {
+func (s *Server) do(ctx context.Context, c *logpb.Command) (*core.Result, error) {
 	result, err := s.o.Source.Do(ctx, c)
 	var refused *core.Error
 	if result != nil && errors.As(err, &refused) && refused.Code == core.CodeTooOld {
@@ -91,7 +83,7 @@ func (s *Service) do(ctx context.Context, c *logpb.Command) (*core.Result, error
 }
 
 // bounded gives a call the node's window, if its caller did not give it less.
-func (s *Service) bounded(ctx context.Context) (context.Context, context.CancelFunc) {
+func (s *Server) bounded(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeoutCause(ctx, s.o.Window, &core.Error{Code: core.CodeUnavailable, Message: fmt.Sprintf(
 		"no registrar answered within %v; whether anything was executed is unknown: retry with the same request id", s.o.Window)})
 }
@@ -106,24 +98,7 @@ func outcome(ctx context.Context, err error) error {
 	return err
 }
 
-// asked makes an error of a conversion one of the API.
-func asked(err error) error {
-	var e *wire.FieldError
-	if errors.As(err, &e) {
-		return &core.Error{Code: core.CodeInvalid, Field: e.Field, Message: e.Message}
-	}
-	return err
-}
-
 // barrier waits until the copy holds all that was acknowledged before.
-func (s *Service) barrier(ctx context.Context) error {
+func (s *Server) barrier(ctx context.Context) error {
 	return outcome(ctx, s.o.Source.ReadBarrier(ctx))
-}
-
-// vouch refuses to answer from a copy that may be behind without bound.
-func vouch(st *replica.Status) error {
-	if st.Ready {
-		return nil
-	}
-	return &core.Error{Code: core.CodeUnavailable, Message: st.NotReadyReason}
 }

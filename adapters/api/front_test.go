@@ -20,8 +20,8 @@ func (n *node) behindFront() (address string) {
 	}
 	front := transport.NewGRPCFront(transport.FrontOptions{TLS: &tls.Config{MinVersion: tls.VersionTLS13, NextProtos: []string{"h2"},
 		Certificates: []tls.Certificate{n.world.pair(n.world.authority.IssueNode(n.service.o.NodeID))},
-		ClientAuth:   tls.VerifyClientCertIfGiven, ClientCAs: n.world.roots()}}, n.server.ServerOptions()...)
-	n.server.Register(front.Server())
+		ClientAuth:   tls.VerifyClientCertIfGiven, ClientCAs: n.world.roots()}}, n.service.ServerOptions()...)
+	n.service.Register(front.Server())
 	served := make(chan error, 1)
 	go func() { served <- front.Serve(dual) }()
 	t.Cleanup(func() {

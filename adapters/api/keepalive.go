@@ -20,7 +20,7 @@ const minRepeat = 20 * time.Millisecond
 // KeepAlive renews a session once, over an attachment that lives for this call. It may
 // be mixed with a stream of the same session: each gets the acknowledgements of what it
 // sent itself, and their numbers are counted together.
-func (s *Service) KeepAlive(ctx context.Context, r *controlpb.KeepAliveRequest) (*controlpb.KeepAliveResponse, error) {
+func (s *Server) KeepAlive(ctx context.Context, r *controlpb.KeepAliveRequest) (*controlpb.KeepAliveResponse, error) {
 	ctx, cancel := s.bounded(ctx)
 	defer cancel()
 	caller, err := member(ctx)
@@ -29,16 +29,13 @@ func (s *Service) KeepAlive(ctx context.Context, r *controlpb.KeepAliveRequest) 
 	}
 	k, err := wire.KeepaliveOf(r)
 	if err != nil {
-		return nil, asked(err)
+		return nil, err
 	}
-	st, err := s.use(ctx, caller, k.Session)
+	st, err := s.live(ctx, caller, k.Session)
 	if err != nil {
 		return nil, err
 	}
-	if !st.live {
-		return nil, sessionEnded(k.Session)
-	}
-	ttl := time.Duration(st.status.TTL)
+	ttl := time.Duration(st.TTL)
 	// Half the TTL: whoever waited in vain has time for another try. And less than the
 	// window, so that this is the reason that is told.
 	ctx, stop := context.WithTimeoutCause(ctx, min(ttl/2, s.o.Window*9/10), &core.Error{Code: core.CodeUnavailable, Message: fmt.Sprintf(
@@ -56,7 +53,7 @@ func (s *Service) KeepAlive(ctx context.Context, r *controlpb.KeepAliveRequest) 
 
 // renew tells the keepalive until it is acknowledged. To tell it again does no harm: it
 // counts once, and the member counts its lease from before it called.
-func (s *Service) renew(ctx context.Context, k *core.Keepalive, ttl time.Duration) error {
+func (s *Server) renew(ctx context.Context, k *core.Keepalive, ttl time.Duration) error {
 	acked := make(chan struct{}, 1)
 	at, err := s.o.Attach(func(m core.ReplicaMessage) {
 		if m.Ack != nil && m.Ack.Session == k.Session && m.Ack.Number == k.Number {
@@ -84,7 +81,7 @@ func (s *Service) renew(ctx context.Context, k *core.Keepalive, ttl time.Duratio
 		case <-changed:
 		case <-again.C:
 			at.Send(core.MemberMessage{Keepalive: k})
-		case <-s.closing:
+		case <-s.members.Done():
 			return errClosing
 		case <-ctx.Done():
 			return ctx.Err()
@@ -94,7 +91,7 @@ func (s *Service) renew(ctx context.Context, k *core.Keepalive, ttl time.Duratio
 
 // viewFor is what the session leads, once this copy holds all that the member has seen;
 // nil when nothing changed since the view that the member has.
-func (s *Service) viewFor(ctx context.Context, k *core.Keepalive) (*controlpb.SessionView, error) {
+func (s *Server) viewFor(ctx context.Context, k *core.Keepalive) (*controlpb.SessionView, error) {
 	for {
 		changed := s.o.Source.Changed()
 		view, current := s.look(k)
@@ -117,7 +114,7 @@ func (s *Service) viewFor(ctx context.Context, k *core.Keepalive) (*controlpb.Se
 
 // look reads the session's view if it is news; current is false while the copy is behind
 // the member, or cannot be vouched for.
-func (s *Service) look(k *core.Keepalive) (view *core.View, current bool) {
+func (s *Server) look(k *core.Keepalive) (view *core.View, current bool) {
 	s.o.Source.View(func(g *registry.Registry, st replica.Status) {
 		if current = st.Ready && g.Revision() >= k.Cursor; !current {
 			return

@@ -39,7 +39,7 @@ func (p *Peer) proto() *controlpb.Peer {
 }
 
 // ListPeers tells of members, as gossip and as the registry know them.
-func (s *Service) ListPeers(ctx context.Context, r *controlpb.ListPeersRequest) (*controlpb.ListPeersResponse, error) {
+func (s *Server) ListPeers(ctx context.Context, r *controlpb.ListPeersRequest) (*controlpb.ListPeersResponse, error) {
 	err := callerOf(ctx).MayRead()
 	if err == nil && r.GetMemberId() != "" {
 		err = core.CheckMemberID("memberId", r.GetMemberId())
@@ -48,15 +48,12 @@ func (s *Service) ListPeers(ctx context.Context, r *controlpb.ListPeersRequest) 
 		return nil, err
 	}
 	gossip := map[string]*Peer{}
-	for _, p := range s.o.Peers() {
+	for _, p := range ifSet(s.o.Peers) {
 		gossip[p.ID] = &p
 	}
 	answer := &controlpb.ListPeersResponse{Self: s.o.NodeID}
 	ids := []string{r.GetMemberId()}
-	s.o.Source.View(func(g *registry.Registry, st replica.Status) {
-		if err = vouch(&st); err != nil {
-			return
-		}
+	err = s.read(func(g *registry.Registry, st replica.Status) {
 		if answer.Revision = g.Revision(); r.GetMemberId() == "" {
 			ids = g.KnownMembers()
 		}

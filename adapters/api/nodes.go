@@ -13,32 +13,25 @@ import (
 )
 
 // ListNodes tells which nodes keep the registry, and how far changes of them are.
-func (s *Service) ListNodes(ctx context.Context, _ *controlpb.ListNodesRequest) (*controlpb.ListNodesResponse, error) {
+func (s *Server) ListNodes(ctx context.Context, _ *controlpb.ListNodesRequest) (*controlpb.ListNodesResponse, error) {
 	if err := callerOf(ctx).MayRead(); err != nil {
 		return nil, err
 	}
 	answer := &controlpb.ListNodesResponse{Store: s.o.Store}
-	var err error
-	s.o.Source.View(func(g *registry.Registry, st replica.Status) {
-		if err = vouch(&st); err != nil {
-			return
-		}
+	err := s.read(func(g *registry.Registry, st replica.Status) {
 		answer.Revision, answer.Removed = g.Revision(), g.RemovedNodes()
 		for _, n := range g.Nodes() {
 			answer.Nodes = append(answer.Nodes, nodeProto(n, &st))
 		}
 	})
-	if err != nil {
-		return nil, err
-	}
-	return answer, nil
+	return answer, err
 }
 
 // storeRaft is the store that the nodes keep themselves.
 const storeRaft = "raft"
 
 // keepsNodes refuses to change the nodes of a registry that another server keeps.
-func (s *Service) keepsNodes(err error, what string) error {
+func (s *Server) keepsNodes(err error, what string) error {
 	if err == nil && s.o.Store != storeRaft {
 		return &core.Error{Code: core.CodeUnsupported, Message: fmt.Sprintf(
 			"this registry is kept in %s, and its nodes are those of their configurations; %s", s.o.Store, what)}
@@ -47,7 +40,7 @@ func (s *Service) keepsNodes(err error, what string) error {
 }
 
 // AddNode adds a registry node. For administrators.
-func (s *Service) AddNode(ctx context.Context, r *controlpb.AddNodeRequest) (*controlpb.AddNodeResponse, error) {
+func (s *Server) AddNode(ctx context.Context, r *controlpb.AddNodeRequest) (*controlpb.AddNodeResponse, error) {
 	may := func(c access.Caller) error {
 		return s.keepsNodes(c.MayAdmin(), "write the new node into mesh.leadership.peers of each, and start them anew one by one")
 	}
@@ -56,7 +49,7 @@ func (s *Service) AddNode(ctx context.Context, r *controlpb.AddNodeRequest) (*co
 }
 
 // RemoveNode removes a registry node. For administrators.
-func (s *Service) RemoveNode(ctx context.Context, r *controlpb.RemoveNodeRequest) (*controlpb.RemoveNodeResponse, error) {
+func (s *Server) RemoveNode(ctx context.Context, r *controlpb.RemoveNodeRequest) (*controlpb.RemoveNodeResponse, error) {
 	may := func(c access.Caller) error {
 		return s.keepsNodes(c.MayAdmin(), "stop the node, take it out of mesh.leadership.peers of the others, and start them anew one by one")
 	}
@@ -65,7 +58,7 @@ func (s *Service) RemoveNode(ctx context.Context, r *controlpb.RemoveNodeRequest
 }
 
 // ReplaceNode adds a node and removes another. For administrators.
-func (s *Service) ReplaceNode(ctx context.Context, r *controlpb.ReplaceNodeRequest) (*controlpb.ReplaceNodeResponse, error) {
+func (s *Server) ReplaceNode(ctx context.Context, r *controlpb.ReplaceNodeRequest) (*controlpb.ReplaceNodeResponse, error) {
 	may := func(c access.Caller) error {
 		return s.keepsNodes(c.MayAdmin(), "start another node under the same id: all that it has to know is in the store")
 	}
@@ -74,7 +67,7 @@ func (s *Service) ReplaceNode(ctx context.Context, r *controlpb.ReplaceNodeReque
 }
 
 // MoveRegistrar hands the log on. For operators.
-func (s *Service) MoveRegistrar(ctx context.Context, r *controlpb.MoveRegistrarRequest) (*controlpb.MoveRegistrarResponse, error) {
+func (s *Server) MoveRegistrar(ctx context.Context, r *controlpb.MoveRegistrarRequest) (*controlpb.MoveRegistrarResponse, error) {
 	result, err := change(ctx, s, access.Caller.MayOperate, wire.MoveRegistrarCommand, r)
 	return &controlpb.MoveRegistrarResponse{Revision: result.GetRevision()}, err
 }

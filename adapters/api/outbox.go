@@ -79,6 +79,16 @@ func (o *outbox) reply(r *core.Reply) error {
 	return nil
 }
 
+// answered takes the reply to a request that was under way. One that has no room is asked for again.
+func (o *outbox) answered(r *core.Reply) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if delete(o.underWay, r.RequestID); len(o.said) < maxReplies {
+		o.said = append(o.said, core.ReplicaMessage{Reply: r})
+	}
+	o.poke()
+}
+
 // take returns all that waits, and forgets it.
 func (o *outbox) take() []*controlpb.AttachResponse {
 	said := o.empty()

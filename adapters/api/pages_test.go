@@ -34,7 +34,7 @@ func TestPages(t *testing.T) {
 	for i := range gossip {
 		gossip[i] = Peer{ID: fmt.Sprint("m", i), Status: "alive", Labels: large}
 	}
-	s := &Service{o: Options{Source: still{g: g}, Peers: func() []Peer { return gossip }}}
+	s := &Server{o: Options{Source: still{g: g}, Peers: func() []Peer { return gossip }}}
 	ctx := access.WithCaller(t.Context(), access.Caller{Name: "reader", Role: access.RoleRead})
 	for name, list := range map[string]struct {
 		want int

@@ -56,7 +56,7 @@ type scopesRequest interface {
 
 // scopes describes what r asks for; with led, a page has only scopes with a leader. look is called
 // with the registry that they are of.
-func (s *Service) scopes(ctx context.Context, r scopesRequest, led bool, look func(g *registry.Registry, found []registry.ScopeStatus)) (found []registry.ScopeStatus, next *string, err error) {
+func (s *Server) scopes(ctx context.Context, r scopesRequest, led bool, look func(g *registry.Registry, found []registry.ScopeStatus)) (found []registry.ScopeStatus, next *string, err error) {
 	if err := callerOf(ctx).MayRead(); err != nil {
 		return nil, nil, err
 	}
@@ -69,10 +69,7 @@ func (s *Service) scopes(ctx context.Context, r scopesRequest, led bool, look fu
 		s.o.Source.View(func(g *registry.Registry, _ replica.Status) { all = g.List() })
 		ids, next = pageOf(all.IDs(r.GetAfter(), maxPage+1, led))
 	}
-	s.o.Source.View(func(g *registry.Registry, st replica.Status) {
-		if err = vouch(&st); err != nil {
-			return
-		}
+	err = s.read(func(g *registry.Registry, st replica.Status) {
 		for _, id := range ids {
 			if status, known := g.Scope(id); known {
 				found = append(found, status)
@@ -92,7 +89,7 @@ func (s *Service) scopes(ctx context.Context, r scopesRequest, led bool, look fu
 }
 
 // prepareRead checks a scope, empty meaning all, and waits as long as the read has to.
-func (s *Service) prepareRead(ctx context.Context, scope string, linearizable bool) error {
+func (s *Server) prepareRead(ctx context.Context, scope string, linearizable bool) error {
 	if scope != "" {
 		if err := core.ParseScopeID(scope); err != nil {
 			return err
@@ -107,7 +104,7 @@ func (s *Service) prepareRead(ctx context.Context, scope string, linearizable bo
 }
 
 // ListLeaders tells who leads.
-func (s *Service) ListLeaders(ctx context.Context, r *controlpb.ListLeadersRequest) (*controlpb.ListLeadersResponse, error) {
+func (s *Server) ListLeaders(ctx context.Context, r *controlpb.ListLeadersRequest) (*controlpb.ListLeadersResponse, error) {
 	answer := &controlpb.ListLeadersResponse{GeneratedAt: timestamppb.Now()}
 	scopes, next, err := s.scopes(ctx, r, true, func(g *registry.Registry, _ []registry.ScopeStatus) {
 		answer.Revision, answer.LastFence = g.Revision(), g.LastFence()
@@ -126,7 +123,7 @@ func (s *Service) ListLeaders(ctx context.Context, r *controlpb.ListLeadersReque
 }
 
 // ListScopes tells which scopes there are.
-func (s *Service) ListScopes(ctx context.Context, r *controlpb.ListScopesRequest) (*controlpb.ListScopesResponse, error) {
+func (s *Server) ListScopes(ctx context.Context, r *controlpb.ListScopesRequest) (*controlpb.ListScopesResponse, error) {
 	answer := &controlpb.ListScopesResponse{}
 	scopes, next, err := s.scopes(ctx, r, false, func(g *registry.Registry, found []registry.ScopeStatus) {
 		answer.Revision = g.Revision()
@@ -143,7 +140,7 @@ func (s *Service) ListScopes(ctx context.Context, r *controlpb.ListScopesRequest
 }
 
 // ListSessions tells of live sessions.
-func (s *Service) ListSessions(ctx context.Context, r *controlpb.ListSessionsRequest) (*controlpb.ListSessionsResponse, error) {
+func (s *Server) ListSessions(ctx context.Context, r *controlpb.ListSessionsRequest) (*controlpb.ListSessionsResponse, error) {
 	err := callerOf(ctx).MayRead()
 	if err == nil && r.GetMemberId() != "" {
 		err = core.CheckMemberID("memberId", r.GetMemberId())
@@ -163,10 +160,7 @@ func (s *Service) ListSessions(ctx context.Context, r *controlpb.ListSessionsReq
 	answer := &controlpb.ListSessionsResponse{}
 	var sessions []registry.SessionStatus
 	var leads [][]string
-	s.o.Source.View(func(g *registry.Registry, st replica.Status) {
-		if err = vouch(&st); err != nil {
-			return
-		}
+	err = s.read(func(g *registry.Registry, st replica.Status) {
 		if answer.Revision = g.Revision(); after == 0 {
 			answer.Cordoned = g.Cordoned()
 		}
@@ -192,7 +186,7 @@ func (s *Service) ListSessions(ctx context.Context, r *controlpb.ListSessionsReq
 }
 
 // ReadAudit tells records of the audit trail, oldest first.
-func (s *Service) ReadAudit(ctx context.Context, r *controlpb.ReadAuditRequest) (*controlpb.ReadAuditResponse, error) {
+func (s *Server) ReadAudit(ctx context.Context, r *controlpb.ReadAuditRequest) (*controlpb.ReadAuditResponse, error) {
 	err := callerOf(ctx).MayRead()
 	if err == nil && r.GetScope() != "" {
 		err = core.ParseScopeID(r.GetScope())
@@ -250,11 +244,7 @@ func following(h *registry.History, after uint64, scope string, limit int) ([]*c
 
 // newest copies the last records, oldest of them first.
 func newest(h *registry.History, scope string, limit int) []*core.Record {
-	first := h.First()
-	if first == nil {
-		return nil
-	}
-	all, _ := h.AfterSeq(first.Seq-1, h.Len())
+	all := h.Records()
 	records := make([]*core.Record, limit)
 	n, size := limit, 0
 	for i := len(all) - 1; i >= 0 && n > 0; i-- {

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"slices"
 	"strings"
@@ -23,7 +24,7 @@ import (
 // Every move is a transfer of its own, whose request id is made of the caller's and of the
 // scope, and those of earlier attempts count: a retry goes on where the first attempt
 // stopped, and all attempts together move no more than the limit.
-func (s *Service) Rebalance(ctx context.Context, r *controlpb.RebalanceRequest) (*controlpb.RebalanceResponse, error) {
+func (s *Server) Rebalance(ctx context.Context, r *controlpb.RebalanceRequest) (*controlpb.RebalanceResponse, error) {
 	ctx, cancel := s.bounded(ctx)
 	defer cancel()
 	caller := callerOf(ctx)
@@ -32,10 +33,10 @@ func (s *Service) Rebalance(ctx context.Context, r *controlpb.RebalanceRequest) 
 	}
 	base, limit, err := wire.RebalanceCommands(r)
 	if err != nil {
-		return nil, asked(err)
+		return nil, err
 	}
 	if base.RequestId == "" {
-		base.RequestId = s.newID()
+		base.RequestId = rand.Text()
 	}
 	if err := s.barrier(ctx); err != nil { // a plan of a copy that is behind moves what has moved
 		return nil, err
@@ -50,7 +51,7 @@ func (s *Service) Rebalance(ctx context.Context, r *controlpb.RebalanceRequest) 
 
 // balancing is one Rebalance.
 type balancing struct {
-	service *Service
+	service *Server
 	caller  access.Caller
 	base    *logpb.Command
 	takers  map[string]core.SessionID // by scope
@@ -76,13 +77,7 @@ func (b *balancing) plan(ctx context.Context, limit int) (*controlpb.RebalanceRe
 
 // askedBefore lists the moves that an earlier attempt of the same request asked for.
 func (b *balancing) askedBefore(g *registry.Registry, limit int) (moves []*controlpb.Move) {
-	h := g.History()
-	first := h.First()
-	if first == nil {
-		return nil
-	}
-	records, _ := h.AfterSeq(first.Seq-1, h.Len())
-	for _, r := range records {
+	for _, r := range g.History().Records() {
 		ours := core.EventKind(r.Kind) == core.EventDrainRequested && r.Reason == core.AskRebalance && r.Actor == b.caller.Name
 		if ours && len(moves) < limit && g.Reply(b.idOf(r.Scope)) != nil {
 			moves = append(moves, &controlpb.Move{Scope: r.Scope, FromMember: r.MemberId, ToMember: successor(g, r), FenceToken: r.Fence})

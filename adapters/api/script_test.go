@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
-	"log/slog"
 	"net/http/httptest"
 	"os"
 	"os/exec"
@@ -16,26 +15,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/access"
-	"github.com/omnirelay/leadership/adapters/clock"
-	"github.com/omnirelay/leadership/adapters/control"
-	"github.com/omnirelay/leadership/adapters/telemetry"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
 // web serves the JSON side of n.
-func (n *node) web(gate access.Gate) string {
+func (n *node) web() string {
 	t := n.world.t
 	t.Helper()
-	logger := slog.New(slog.DiscardHandler)
-	s, err := control.New(control.Options{Source: n.Host, Service: n.service, Gate: gate, Logger: logger, Boottime: clock.Boottime,
-		Metrics: telemetry.NewMetrics(telemetry.Options{Logger: logger, View: n.View}), MaxStreams: 10, MaxBody: 64 << 10,
-		WriteTimeout: 5 * time.Second, Heartbeat: time.Second, ReadTimeout: 3 * time.Second})
-	if err != nil {
-		t.Fatal(err)
-	}
-	server := httptest.NewUnstartedServer(s.Handler())
+	server := httptest.NewUnstartedServer(n.service.Handler())
 	server.TLS = &tls.Config{Certificates: []tls.Certificate{n.world.pair(n.world.authority.IssueNode(n.service.o.NodeID))},
 		ClientAuth: tls.VerifyClientCertIfGiven, ClientCAs: n.world.roots(), MinVersion: tls.VersionTLS13}
 	server.StartTLS()
@@ -81,7 +69,7 @@ func TestTheScriptOfTheDocumentationLeads(t *testing.T) {
 	}
 	nodes := []string{"https://127.0.0.1:1"}
 	for _, n := range w.nodes {
-		nodes = append(nodes, n.web(n.gate))
+		nodes = append(nodes, n.web())
 	}
 	ctx, cancel := context.WithTimeout(w.ctx(), 25*time.Second)
 	defer cancel()

@@ -15,7 +15,7 @@ import (
 )
 
 // SignToken signs what the session leads at this moment, by a copy that is up to date.
-func (s *Service) SignToken(ctx context.Context, r *controlpb.SignTokenRequest) (*controlpb.SignTokenResponse, error) {
+func (s *Server) SignToken(ctx context.Context, r *controlpb.SignTokenRequest) (*controlpb.SignTokenResponse, error) {
 	ctx, cancel := s.bounded(ctx)
 	defer cancel()
 	caller, err := member(ctx)
@@ -35,12 +35,9 @@ func (s *Service) SignToken(ctx context.Context, r *controlpb.SignTokenRequest) 
 	if err := s.barrier(ctx); err != nil {
 		return nil, err
 	}
-	st, err := s.use(ctx, caller, core.SessionID(r.GetSession()))
+	_, err = s.live(ctx, caller, core.SessionID(r.GetSession()))
 	if err != nil {
 		return nil, err
-	}
-	if !st.live {
-		return nil, sessionEnded(core.SessionID(r.GetSession()))
 	}
 	var token core.Token
 	var led bool

@@ -15,12 +15,12 @@ import (
 const maxAiling = 20
 
 // ReadStatus tells what this node knows, whether or not it can vouch for that.
-func (s *Service) ReadStatus(ctx context.Context, _ *controlpb.ReadStatusRequest) (*controlpb.ReadStatusResponse, error) {
+func (s *Server) ReadStatus(ctx context.Context, _ *controlpb.ReadStatusRequest) (*controlpb.ReadStatusResponse, error) {
 	if err := callerOf(ctx).MayRead(); err != nil {
 		return nil, err
 	}
 	answer := &controlpb.ReadStatusResponse{Node: s.o.NodeID, ClusterId: s.o.Cluster, Store: s.o.Store}
-	members := s.o.Peers()
+	members := ifSet(s.o.Peers)
 	slices.SortFunc(members, func(a, b Peer) int { return cmp.Compare(a.ID, b.ID) })
 	s.o.Source.View(func(g *registry.Registry, st replica.Status) {
 		_, scopes, vacant := g.Count()

@@ -15,13 +15,9 @@ const maxWeighed = 1 << 16
 // weigh calls f with the registry, for a question that looks at every session for every scope. With
 // a thousand members that can take a second, in which the node would keep no leases: the registry is
 // copied for it then, one at a time.
-func (s *Service) weigh(ctx context.Context, f func(g *registry.Registry, st replica.Status)) error {
-	var err error
+func (s *Server) weigh(ctx context.Context, f func(g *registry.Registry, st replica.Status)) error {
 	var large bool
-	s.o.Source.View(func(g *registry.Registry, st replica.Status) {
-		if err = vouch(&st); err != nil {
-			return
-		}
+	err := s.read(func(g *registry.Registry, st replica.Status) {
 		sessions, scopes, _ := g.Count()
 		if large = sessions*scopes > s.maxWeighed; !large {
 			f(g, st)
@@ -38,11 +34,7 @@ func (s *Service) weigh(ctx context.Context, f func(g *registry.Registry, st rep
 	defer func() { <-s.weighing }()
 	var snapshot *logpb.State
 	var status replica.Status
-	s.o.Source.View(func(g *registry.Registry, st replica.Status) {
-		if err = vouch(&st); err == nil {
-			snapshot, status = g.Snapshot(), st
-		}
-	})
+	err = s.read(func(g *registry.Registry, st replica.Status) { snapshot, status = g.Snapshot(), st })
 	if err != nil {
 		return err
 	}

@@ -22,9 +22,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/host"
-	"github.com/omnirelay/leadership/adapters/rpc"
 	"github.com/omnirelay/leadership/adapters/signing"
-	"github.com/omnirelay/leadership/adapters/telemetry"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
@@ -59,9 +57,8 @@ type node struct {
 	*host.Host
 	world   *world
 	id      core.NodeID
-	service *Service
+	service *Server
 	gate    access.Gate
-	server  *rpc.Server
 	grpc    *grpc.Server
 	address string
 }
@@ -142,7 +139,7 @@ func (w *world) start(id core.NodeID, voters []core.NodeID, edit []func(settings
 	o := Options{Source: h, Attach: func(d func(core.ReplicaMessage)) (Attachment, error) { return h.Attach(d) },
 		Cluster: cluster, NodeID: fmt.Sprintf("node-%d", id), Reserved: []string{"node-1", "node-2", "node-3"}, SessionsPerMember: 4,
 		Window: 3 * time.Second, WriteTimeout: 5 * time.Second, Logger: slog.New(slog.DiscardHandler),
-		Others: func() []string { return []string{"127.0.0.1:1"} }, Protocol: transport.Protocol}
+		Others: func() []string { return []string{"127.0.0.1:1"} }, Heartbeat: time.Second}
 	a := access.Options{Cluster: cluster, Entries: []access.Entry{
 		{Match: "spiffe://demo/member/worker-*", Grants: []access.Grant{{Kind: "custom"}, {Kind: "shard", Namespace: "ns"}, {ID: "job"}}, MaxPriority: 10},
 		{Match: "spiffe://demo/member/all", Grants: []access.Grant{{ID: access.EveryScope}}, MaxPriority: core.MaxPriority},
@@ -155,18 +152,14 @@ func (w *world) start(id core.NodeID, voters []core.NodeID, edit []func(settings
 	if err != nil {
 		t.Fatal(err)
 	}
-	if o.Session == nil {
-		o.Session, o.Allow = limiter.Session, limiter.Request
-	}
 	authenticator, err := access.New(a)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if n.service, err = New(o); err != nil {
-		t.Fatal(err)
-	}
 	n.gate = access.Gate{Authenticator: authenticator, Limiter: limiter}
-	n.serve(n.gate)
+	o.Gate = n.gate
+	n.service = New(o)
+	n.serve()
 	ctx, stop := context.WithCancel(context.Background())
 	ran := make(chan struct{})
 	go func() {
@@ -182,20 +175,12 @@ func (w *world) start(id core.NodeID, voters []core.NodeID, edit []func(settings
 	w.nodes = append(w.nodes, n)
 }
 
-func (n *node) serve(gate access.Gate) {
+func (n *node) serve() {
 	t := n.world.t
-	logger := slog.New(slog.DiscardHandler)
-	var err error
-	n.server, err = rpc.New(rpc.Options{Source: n.Host, Service: n.service, Gate: gate, Logger: logger,
-		Metrics:    telemetry.NewMetrics(telemetry.Options{Logger: logger, View: n.View}),
-		MaxStreams: 100, WriteTimeout: 5 * time.Second, Heartbeat: time.Second})
-	if err != nil {
-		t.Fatal(err)
-	}
 	pair := n.world.pair(n.world.authority.IssueNode(fmt.Sprintf("node-%d", n.id)))
-	n.grpc = grpc.NewServer(append(n.server.ServerOptions(), grpc.Creds(credentials.NewTLS(&tls.Config{
+	n.grpc = grpc.NewServer(append(n.service.ServerOptions(), grpc.Creds(credentials.NewTLS(&tls.Config{
 		Certificates: []tls.Certificate{pair}, ClientAuth: tls.VerifyClientCertIfGiven, ClientCAs: n.world.roots(), MinVersion: tls.VersionTLS13})))...)
-	n.server.Register(n.grpc)
+	n.service.Register(n.grpc)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -13,8 +13,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/events"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -33,17 +34,23 @@ var Routes = map[string][]string{
 	within: {http.MethodGet, http.MethodPost}, single: {http.MethodGet, http.MethodPut, http.MethodPatch},
 }
 
+// Source is the node whose registry is read.
+type Source interface {
+	View(f func(g *registry.Registry, s replica.Status))
+	Changed() <-chan struct{}
+}
+
 // Leases answers for one node. It is safe for concurrent use.
 type Leases struct {
 	service controlpb.LeadershipMemberServiceServer // finds the caller in the context
-	source  events.Source
+	source  Source
 
 	mu      sync.Mutex
 	renewed map[core.SessionID]renewal
 }
 
 // New returns the Leases of a node.
-func New(service controlpb.LeadershipMemberServiceServer, source events.Source) *Leases {
+func New(service controlpb.LeadershipMemberServiceServer, source Source) *Leases {
 	return &Leases{service: service, source: source, renewed: map[core.SessionID]renewal{}}
 }
 

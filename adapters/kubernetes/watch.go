@@ -2,14 +2,12 @@ package kubernetes
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
-	"errors"
 	"math"
 	"net/http"
 
-	"github.com/omnirelay/leadership/adapters/events"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/wire"
 )
 
@@ -19,8 +17,16 @@ func Watches(r *http.Request) bool {
 	return r.Method == http.MethodGet && (r.Pattern == everywhere || r.Pattern == within) && (wish == "true" || wish == "1")
 }
 
-// Watch returns a reader of the events, who is told by way of write how Leases change.
-func (l *Leases) Watch(r *http.Request, write func([]byte) error) (*events.Reader, error) {
+// Watch tells how Leases change: First, and then the events behind After.
+type Watch struct {
+	First []byte
+	After core.Cursor
+	// Encode makes lines of events. With an error they are the last.
+	Encode func([]registry.StreamItem) ([]byte, error)
+}
+
+// Watch begins one.
+func (l *Leases) Watch(r *http.Request) (*Watch, error) {
 	namespace, q := r.PathValue("namespace"), r.URL.Query()
 	name, err := selected(r)
 	if err != nil {
@@ -38,43 +44,40 @@ func (l *Leases) Watch(r *http.Request, write func([]byte) error) (*events.Reade
 		return nil, err
 	}
 	asTable := wantsTable(r)
-	return &events.Reader{
-		Resume: &core.Cursor{Revision: revision, Ordinal: math.MaxUint32},
-		Begin: func() error {
-			var b batch
-			for _, found := range first {
-				b.add("ADDED", found.shown(asTable))
-			}
-			if initial {
-				b.add("BOOKMARK", object{"kind": "Lease", "apiVersion": apiVersion, "metadata": object{
-					"resourceVersion": resourceVersion(revision, 0), "annotations": object{"k8s.io/initial-events-end": "true"}}})
-			}
-			return write(b)
-		},
-		Send: func(_ context.Context, all []events.Event) error {
+	var b batch
+	for _, found := range first {
+		b.add("ADDED", found.shown(asTable))
+	}
+	if initial {
+		b.add("BOOKMARK", object{"kind": "Lease", "apiVersion": apiVersion, "metadata": object{
+			"resourceVersion": resourceVersion(revision, 0), "annotations": object{"k8s.io/initial-events-end": "true"}}})
+	}
+	return &Watch{
+		First: b, After: core.Cursor{Revision: revision, Ordinal: math.MaxUint32},
+		Encode: func(all []registry.StreamItem) ([]byte, error) {
 			var b batch
 			for _, e := range all {
-				if e.Kind == core.EventObserved.String() { // what followed the reader's place is no longer kept
+				if e.Kind == core.EventObserved { // what followed the reader's place is no longer kept
 					b.add("ERROR", StatusOf(wire.Problem{Status: http.StatusGone, Detail: "resourceVersion is too old; list again"}))
-					return errors.Join(write(b), core.Refuse(core.CodeTooOld, "the watch began too long ago"))
+					return b, core.Refuse(core.CodeTooOld, "the watch began too long ago")
 				}
-				in, called, ok := parse(e.Scope)
+				in, called, ok := parse(e.Record.GetScope())
 				if !ok || namespace != "" && in != namespace || name != "" && called != name {
 					continue
 				}
 				now, err := l.look(in, called)
 				if err != nil {
-					return err
+					return nil, err
 				}
 				b.add(cmp.Or(changes[e.Kind], "MODIFIED"), now.shown(asTable))
 			}
-			return write(b)
+			return b, nil
 		},
 	}, nil
 }
 
 // changes names events as Kubernetes does. All others modify a Lease.
-var changes = map[string]string{core.EventScopeDeclared.String(): "ADDED", core.EventScopeRetired.String(): "DELETED"}
+var changes = map[core.EventKind]string{core.EventScopeDeclared: "ADDED", core.EventScopeRetired: "DELETED"}
 
 // batch is what is told at once, a line for each change.
 type batch []byte

@@ -7,7 +7,6 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"io"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -19,10 +18,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/api"
-	"github.com/omnirelay/leadership/adapters/clock"
-	"github.com/omnirelay/leadership/adapters/control"
 	"github.com/omnirelay/leadership/adapters/host"
-	"github.com/omnirelay/leadership/adapters/telemetry"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
@@ -59,20 +55,15 @@ func newWorld(t *testing.T) *world {
 		defer close(ran)
 		_ = node.Run(ctx)
 	}()
-	logger := slog.New(slog.DiscardHandler)
-	service, err := api.New(api.Options{Source: node, Attach: func(d func(core.ReplicaMessage)) (api.Attachment, error) { return node.Attach(d) },
-		Cluster: "demo", NodeID: "node-1", SessionsPerMember: 4, Window: 3 * time.Second, WriteTimeout: time.Second, Logger: logger})
-	must(t, err)
 	authenticator, err := access.New(access.Options{Cluster: "demo", Entries: []access.Entry{
 		{Match: "spiffe://demo/member/app", Grants: []access.Grant{{ID: "lease/apps/*"}}},
 		{Match: "spiffe://demo/member/other", Grants: []access.Grant{{Kind: "lease"}}}}})
 	must(t, err)
 	limiter, err := access.NewLimiter(access.Limits{RequestsPerSecond: 1000, Burst: 1000, StreamsPerCaller: 10, SessionsPerMember: 10})
 	must(t, err)
-	server, err := control.New(control.Options{Source: node, Service: service, Gate: access.Gate{Authenticator: authenticator, Limiter: limiter}, Logger: logger,
-		Boottime: clock.Boottime, Metrics: telemetry.NewMetrics(telemetry.Options{Logger: logger, View: node.View}), MaxStreams: 10, MaxBody: 64 << 10,
-		WriteTimeout: time.Second, Heartbeat: time.Second, ReadTimeout: 3 * time.Second})
-	must(t, err)
+	server := api.New(api.Options{Source: node, Attach: func(d func(core.ReplicaMessage)) (api.Attachment, error) { return node.Attach(d) },
+		Gate: access.Gate{Authenticator: authenticator, Limiter: limiter}, Cluster: "demo", NodeID: "node-1",
+		Window: 3 * time.Second, WriteTimeout: time.Second, Heartbeat: time.Second})
 	w := &world{t: t, authority: authority, node: node}
 	front := httptest.NewUnstartedServer(server.Handler())
 	front.EnableHTTP2 = true

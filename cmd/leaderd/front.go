@@ -9,11 +9,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/api"
-	"github.com/omnirelay/leadership/adapters/clock"
 	"github.com/omnirelay/leadership/adapters/config"
-	"github.com/omnirelay/leadership/adapters/control"
-	"github.com/omnirelay/leadership/adapters/rpc"
-	"github.com/omnirelay/leadership/adapters/signing"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
 )
@@ -21,10 +17,8 @@ import (
 // front is what the outside calls: one service, as JSON over HTTP and as gRPC, each on
 // a port of its own, over TCP and QUIC.
 type front struct {
-	gate    access.Gate
-	service *api.Service
-	control *control.Server
-	rpc     *rpc.Server
+	gate access.Gate
+	api  *api.Server
 
 	web  *transport.WebFront
 	grpc *transport.GRPCFront
@@ -45,61 +39,24 @@ func newFront(n *node) (f *front, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("tokens.keys: %w", err)
 	}
-	if f.service, err = api.New(f.apiOptions(n, signer)); err != nil {
-		return nil, err
-	}
-	if err := f.newWeb(n, signer); err != nil {
-		return nil, err
-	}
-	return f, f.newGRPC(n)
-}
-
-func (f *front) apiOptions(n *node, signer *signing.Signer) api.Options {
-	c := n.config
 	o := api.Options{
-		Source: n.host, Session: f.gate.Limiter.Session, Allow: f.gate.Limiter.Request, Protocol: transport.Protocol, Others: n.addresses, Peers: n.meshPeers,
-		SessionsPerMember: c.Limits.SessionsPerMember, Cluster: c.ClusterID, NodeID: c.NodeID, Store: c.Registry.Store, Epsilon: c.ClockDrift,
-		Window: c.MaxElectionWindow, WriteTimeout: c.Streams.WriteTimeout, Logger: n.logger,
-		Attach: func(deliver func(core.ReplicaMessage)) (api.Attachment, error) { return n.host.Attach(deliver) },
+		Source: n.host, Attach: func(deliver func(core.ReplicaMessage)) (api.Attachment, error) { return n.host.Attach(deliver) },
+		Gate: f.gate, Open: c.Control.Open, Cluster: c.ClusterID, NodeID: c.NodeID, Store: c.Registry.Store, Epsilon: c.ClockDrift,
+		Others: n.addresses, Hint: n.hint, Peers: n.meshPeers, CertificateEnds: n.certificateEnds, Metrics: n.metrics, Logger: n.logger,
+		SessionsPerMember: c.Limits.SessionsPerMember, MaxStreams: c.Streams.Max, MaxBody: int64(c.Limits.RequestBytes),
+		Window: c.MaxElectionWindow, WriteTimeout: c.Streams.WriteTimeout, Heartbeat: c.Streams.Heartbeat,
 	}
 	for _, p := range c.Peers {
 		o.Reserved = append(o.Reserved, p.ID)
 	}
 	if signer != nil {
-		o.Signer = signer
+		o.Signer, o.Keys = signer, signer.PublicJSON
 	}
-	return o
-}
-
-func (f *front) newWeb(n *node, signer *signing.Signer) (err error) {
-	c := n.config
-	o := control.Options{
-		Source: n.host, Service: f.service, Gate: f.gate, Metrics: n.metrics, Logger: n.logger, Open: c.Control.Open, Boottime: clock.Boottime,
-		MaxStreams: c.Streams.Max, WriteTimeout: c.Streams.WriteTimeout, Heartbeat: c.Streams.Heartbeat, ReadTimeout: c.MaxElectionWindow,
-		MaxBody: int64(c.Limits.RequestBytes), Hint: n.hint, CertificateEnds: n.certificateEnds,
-	}
-	if signer != nil {
-		o.Keys = signer.PublicJSON
-	}
-	if f.control, err = control.New(o); err != nil {
-		return err
-	}
-	f.web = transport.NewWebFront(f.control.HTTPServer(), f.options(n, "h2", "http/1.1"))
-	return nil
-}
-
-func (f *front) newGRPC(n *node) (err error) {
-	c := n.config
-	f.rpc, err = rpc.New(rpc.Options{
-		Source: n.host, Service: f.service, Gate: f.gate, Metrics: n.metrics, Logger: n.logger, Hint: n.hint,
-		MaxStreams: c.Streams.Max, WriteTimeout: c.Streams.WriteTimeout, Heartbeat: c.Streams.Heartbeat,
-	})
-	if err != nil {
-		return err
-	}
-	f.grpc = transport.NewGRPCFront(f.options(n, "h2"), f.rpc.ServerOptions()...)
-	f.rpc.Register(f.grpc.Server())
-	return nil
+	f.api = api.New(o)
+	f.web = transport.NewWebFront(f.api.HTTPServer(), f.options(n, "h2", "http/1.1"))
+	f.grpc = transport.NewGRPCFront(f.options(n, "h2"), f.api.ServerOptions()...)
+	f.api.Register(f.grpc.Server())
+	return f, nil
 }
 
 // options of both listeners. Certificates are optional, so that a caller without one is
@@ -148,19 +105,12 @@ func notListening(key string, err error) error {
 func (f *front) serve(ctx context.Context, n *node) {
 	n.run(func() error { return f.web.Serve(f.webListeners) })
 	n.run(func() error { return f.grpc.Serve(f.grpcListeners) })
-	n.run(func() error { f.rpc.WatchHealth(ctx); return nil })
-}
-
-// endStreams sends readers and members to other nodes.
-func (f *front) endStreams() {
-	f.service.EndStreams()
-	f.control.EndStreams()
-	f.rpc.EndStreams()
+	n.run(func() error { f.api.WatchHealth(ctx); return nil })
 }
 
 // close ends streams and calls, the patient way first.
 func (f *front) close() {
-	f.endStreams()
+	f.api.EndStreams()
 	ctx, cancel := context.WithTimeout(context.Background(), closeWithin)
 	defer cancel()
 	grpcEnded := make(chan struct{})

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/omnirelay/leadership/adapters/control/controltest"
+	"github.com/omnirelay/leadership/adapters/api/apitest"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/wire"
@@ -15,7 +15,7 @@ import (
 // trail is an audit trail as a node tells it: two scopes, led by a member that left.
 func trail(t *testing.T) wire.AuditResponse {
 	t.Helper()
-	node := controltest.New(t)
+	node := apitest.New(t)
 	node.Declare("a", "b")
 	node.Leave(node.Join("node-1"))
 	var answer wire.AuditResponse

@@ -5,7 +5,6 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"errors"
-	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -22,9 +21,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/api"
-	"github.com/omnirelay/leadership/adapters/control/controltest"
-	"github.com/omnirelay/leadership/adapters/rpc"
-	"github.com/omnirelay/leadership/adapters/telemetry"
+	"github.com/omnirelay/leadership/adapters/api/apitest"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
 )
@@ -59,11 +56,11 @@ type siteKey struct{}
 // site is a node that is served over TLS on a loopback port.
 type site struct {
 	tb        testing.TB
-	node      *controltest.Node
+	node      *apitest.Node
 	sessions  map[string]uint64
 	authority *transport.Authority
 	address   string
-	calls     *rpc.Server
+	calls     *api.Server
 	server    *grpc.Server
 }
 
@@ -72,7 +69,7 @@ func newSite(tb testing.TB, folder string) *site {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	s := &site{tb: tb, node: controltest.New(tb), sessions: map[string]uint64{}, authority: authority, address: "127.0.0.1:0"}
+	s := &site{tb: tb, node: apitest.New(tb), sessions: map[string]uint64{}, authority: authority, address: "127.0.0.1:0"}
 	s.serve()
 	s.start()
 	s.save(folder)
@@ -89,22 +86,12 @@ func (s *site) serve() {
 	if err != nil {
 		s.tb.Fatal(err)
 	}
-	service, err := api.New(api.Options{
-		Source: s.node, SessionsPerMember: 4, Cluster: "demo", NodeID: "node-1", Window: time.Second, WriteTimeout: time.Second, Logger: slog.New(slog.DiscardHandler),
+	s.calls = api.New(api.Options{
+		Source: s.node, Gate: access.Gate{Authenticator: authenticator, Limiter: limiter}, Cluster: "demo", NodeID: "node-1", Window: time.Second, Heartbeat: time.Second,
 		Attach: func(func(core.ReplicaMessage)) (api.Attachment, error) {
 			return nil, errors.New("this node has no loop that members could attach to")
 		},
 	})
-	if err != nil {
-		s.tb.Fatal(err)
-	}
-	logger := slog.New(slog.DiscardHandler)
-	s.calls, err = rpc.New(rpc.Options{Source: s.node, Service: service, Gate: access.Gate{Authenticator: authenticator, Limiter: limiter}, Logger: logger,
-		Metrics:    telemetry.NewMetrics(telemetry.Options{Logger: logger, View: s.node.View}),
-		MaxStreams: 4, WriteTimeout: 5 * time.Second, Heartbeat: time.Second})
-	if err != nil {
-		s.tb.Fatal(err)
-	}
 }
 
 func serverTLS(tb testing.TB, authority *transport.Authority, node string) *tls.Config {

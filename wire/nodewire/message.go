@@ -35,7 +35,7 @@ func EncodeMessage(m *log.Message) (*nodepb.Message, error) {
 	}
 	out := &nodepb.Message{From: uint64(m.From), To: uint64(m.To)}
 	if n := kinds(m); n != 1 {
-		return nil, wire.Malformed("kind", "%d kinds are set, want exactly one", n)
+		return nil, core.Invalid("kind", "%d kinds are set, want exactly one", n)
 	}
 	var err error
 	switch {
@@ -88,7 +88,7 @@ func encodeRaft(m *log.Message) (*nodepb.Message_Raft, error) {
 	}
 	data, err := proto.Marshal(m.Raft)
 	if err != nil {
-		return nil, wire.Malformed("raft", "%v", err)
+		return nil, core.Invalid("raft", "%v", err)
 	}
 	return &nodepb.Message_Raft{Raft: data}, checkRaftSize(m.Raft, len(data))
 }
@@ -97,18 +97,18 @@ func encodeProposal(p *core.Proposal) (*nodepb.Message_Proposal, error) {
 	out := &nodepb.Proposal{Commands: make([][]byte, 0, len(p.Commands))}
 	for i, c := range p.Commands {
 		if c == nil {
-			return nil, wire.Malformed(command(i), "is missing")
+			return nil, core.Invalid(command(i), "is missing")
 		}
 		data, err := proto.Marshal(c)
 		if err != nil {
-			return nil, wire.Malformed(command(i), "%v", err)
+			return nil, core.Invalid(command(i), "%v", err)
 		}
 		out.Commands = append(out.Commands, data)
 	}
 	return &nodepb.Message_Proposal{Proposal: out}, checkProposal(out)
 }
 
-// DecodeMessage converts a message of another node. An error is a *FieldError.
+// DecodeMessage converts a message of another node. An error is a *core.Error.
 func DecodeMessage(m *nodepb.Message) (log.Message, error) {
 	if err := checkEnds(m.GetFrom(), m.GetTo()); err != nil {
 		return log.Message{}, err
@@ -144,7 +144,7 @@ func DecodeMessage(m *nodepb.Message) (log.Message, error) {
 			Number: k.Ack.GetNumber(), Conn: core.ConnID(k.Ack.GetConn())}
 		err = wire.CheckKeepalive("ack", out.Ack.Session, out.Ack.Number)
 	default:
-		err = wire.Malformed("kind", "is unset or of a newer version, want raft, proposal, keepalive, ack, suspicion, founding or written")
+		err = core.Invalid("kind", "is unset or of a newer version, want raft, proposal, keepalive, ack, suspicion, founding or written")
 	}
 	if err != nil {
 		return log.Message{}, err
@@ -155,22 +155,22 @@ func DecodeMessage(m *nodepb.Message) (log.Message, error) {
 // DecodeMessageBytes is DecodeMessage for an encoded message.
 func DecodeMessageBytes(data []byte) (log.Message, error) {
 	if len(data) > wire.MaxMessageBytes {
-		return log.Message{}, wire.Malformed("message", "has %d bytes, at most %d are allowed", len(data), wire.MaxMessageBytes)
+		return log.Message{}, core.Invalid("message", "has %d bytes, at most %d are allowed", len(data), wire.MaxMessageBytes)
 	}
 	m := &nodepb.Message{}
 	if err := proto.Unmarshal(data, m); err != nil {
-		return log.Message{}, wire.Malformed("message", "%v", err)
+		return log.Message{}, core.Invalid("message", "%v", err)
 	}
 	return DecodeMessage(m)
 }
 
 func decodeRaft(data []byte, from, to core.NodeID) (*raftpb.Message, error) {
 	if len(data) > wire.MaxMessageBytes {
-		return nil, wire.Malformed("raft", "has %d bytes, at most %d are allowed", len(data), wire.MaxMessageBytes)
+		return nil, core.Invalid("raft", "has %d bytes, at most %d are allowed", len(data), wire.MaxMessageBytes)
 	}
 	m := &raftpb.Message{}
 	if err := proto.Unmarshal(data, m); err != nil {
-		return nil, wire.Malformed("raft", "%v", err)
+		return nil, core.Invalid("raft", "%v", err)
 	}
 	if err := checkRaftSize(m, len(data)); err != nil {
 		return nil, err
@@ -186,7 +186,7 @@ func decodeProposal(p *nodepb.Proposal) (*core.Proposal, error) {
 	for i, data := range p.GetCommands() {
 		c := &logpb.Command{}
 		if err := proto.Unmarshal(data, c); err != nil {
-			return nil, wire.Malformed(command(i), "%v", err)
+			return nil, core.Invalid(command(i), "%v", err)
 		}
 		out.Commands = append(out.Commands, c)
 	}
@@ -196,25 +196,25 @@ func decodeProposal(p *nodepb.Proposal) (*core.Proposal, error) {
 func checkEnds(from, to uint64) error {
 	switch {
 	case from == 0:
-		return wire.Malformed("from", "is 0, want the sender's node id")
+		return core.Invalid("from", "is 0, want the sender's node id")
 	case to == 0:
-		return wire.Malformed("to", "is 0, want the receiver's node id")
+		return core.Invalid("to", "is 0, want the receiver's node id")
 	case from == to:
-		return wire.Malformed("to", "is the sender itself, node %d", from)
+		return core.Invalid("to", "is the sender itself, node %d", from)
 	}
 	return nil
 }
 
 func checkSuspicion(s *core.Suspicion) error {
 	if s.Session == 0 {
-		return wire.Malformed("suspicion.session", "is 0, sessions count from 1")
+		return core.Invalid("suspicion.session", "is 0, sessions count from 1")
 	}
 	return nil
 }
 
 func checkFounding(f *log.Founding) error {
 	if f.Stage < log.FoundingNew || f.Stage > log.FoundingOver {
-		return wire.Malformed("founding.stage", "is %d, want %d to %d", f.Stage, log.FoundingNew, log.FoundingOver)
+		return core.Invalid("founding.stage", "is %d, want %d to %d", f.Stage, log.FoundingNew, log.FoundingOver)
 	}
 	return nil
 }
@@ -224,17 +224,17 @@ func checkFounding(f *log.Founding) error {
 func checkProposal(p *nodepb.Proposal) error {
 	n := len(p.GetCommands())
 	if n == 0 || n > core.MaxBatch {
-		return wire.Malformed("proposal.commands", "has %d commands, want 1 to %d", n, core.MaxBatch)
+		return core.Invalid("proposal.commands", "has %d commands, want 1 to %d", n, core.MaxBatch)
 	}
 	total := 0
 	for i, c := range p.Commands {
 		if len(c) == 0 || len(c) > core.MaxCommandBytes {
-			return wire.Malformed(command(i), "has %d bytes, want 1 to %d", len(c), core.MaxCommandBytes)
+			return core.Invalid(command(i), "has %d bytes, want 1 to %d", len(c), core.MaxCommandBytes)
 		}
 		total += len(c)
 	}
 	if total > core.MaxBatchBytes {
-		return wire.Malformed("proposal.commands", "have %d bytes together, at most %d are allowed", total, core.MaxBatchBytes)
+		return core.Invalid("proposal.commands", "have %d bytes together, at most %d are allowed", total, core.MaxBatchBytes)
 	}
 	return nil
 }

@@ -262,7 +262,7 @@ func TestDecodeMessageNamesTheField(t *testing.T) {
 	}
 	for _, c := range cases {
 		_, err := DecodeMessage(c.m)
-		var field *wire.FieldError
+		var field *core.Error
 		if !errors.As(err, &field) || field.Field != c.field {
 			t.Errorf("want an error of field %s, have %v", c.field, err)
 		}
@@ -282,12 +282,12 @@ func TestEncodeMessageRefusesWhatDecodeWould(t *testing.T) {
 		"ack.number":                {From: 1, To: 2, Ack: &core.AckReturn{Session: 1}},
 	}
 	for want, m := range cases {
-		if _, err := EncodeMessage(&m); err == nil || !strings.HasPrefix(err.Error(), want+": ") {
+		if _, err := EncodeMessage(&m); err == nil || !strings.HasPrefix(err.Error(), "invalid: "+want+": ") {
 			t.Errorf("want an error of field %s, have %v", want, err)
 		}
 	}
 	two := log.Message{From: 1, To: 2, Ack: &core.AckReturn{}, Keepalive: &core.KeepaliveForward{}}
-	if _, err := EncodeMessage(&two); err == nil || !strings.HasPrefix(err.Error(), "kind: 2 kinds") {
+	if _, err := EncodeMessage(&two); err == nil || !strings.HasPrefix(err.Error(), "invalid: "+"kind: 2 kinds") {
 		t.Errorf("two kinds at once gave %v", err)
 	}
 }
@@ -327,7 +327,7 @@ func FuzzDecodeMessage(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		m, err := DecodeMessageBytes(data)
 		if err != nil {
-			var field *wire.FieldError
+			var field *core.Error
 			if !errors.As(err, &field) || field.Field == "" {
 				t.Fatalf("error without a field: %v", err)
 			}

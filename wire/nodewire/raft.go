@@ -30,13 +30,13 @@ var exchanged = map[raftpb.MessageType]bool{
 func checkRaft(m *raftpb.Message, from, to core.NodeID) error {
 	switch {
 	case !exchanged[m.GetType()]:
-		return wire.Malformed("raft.type", "%s does not travel between nodes", m.GetType())
+		return core.Invalid("raft.type", "%s does not travel between nodes", m.GetType())
 	case m.GetFrom() != uint64(from):
-		return wire.Malformed("raft.from", "is %d in a message from node %d", m.GetFrom(), from)
+		return core.Invalid("raft.from", "is %d in a message from node %d", m.GetFrom(), from)
 	case m.GetTo() != uint64(to):
-		return wire.Malformed("raft.to", "is %d in a message to node %d", m.GetTo(), to)
+		return core.Invalid("raft.to", "is %d in a message to node %d", m.GetTo(), to)
 	case len(m.GetResponses()) > 0:
-		return wire.Malformed("raft.responses", "never travel between nodes")
+		return core.Invalid("raft.responses", "never travel between nodes")
 	}
 	if err := checkTerm(m); err != nil {
 		return err
@@ -56,10 +56,10 @@ func checkRaft(m *raftpb.Message, from, to core.NodeID) error {
 func checkTerm(m *raftpb.Message) error {
 	local := m.GetType() == raftpb.MsgReadIndex
 	if local && m.GetTerm() != 0 {
-		return wire.Malformed("raft.term", "of MsgReadIndex is %d, want none", m.GetTerm())
+		return core.Invalid("raft.term", "of MsgReadIndex is %d, want none", m.GetTerm())
 	}
 	if !local && m.GetTerm() == 0 {
-		return wire.Malformed("raft.term", "of %s is 0, terms count from 1", m.GetType())
+		return core.Invalid("raft.term", "of %s is 0, terms count from 1", m.GetType())
 	}
 	return nil
 }
@@ -70,10 +70,10 @@ func checkContext(m *raftpb.Message) error {
 	n := len(m.GetContext())
 	beat := m.GetType() == raftpb.MsgHeartbeat || m.GetType() == raftpb.MsgHeartbeatResp
 	if beat && n != 0 && n != 8 {
-		return wire.Malformed("raft.context", "of %s has %d bytes, want none or 8", m.GetType(), n)
+		return core.Invalid("raft.context", "of %s has %d bytes, want none or 8", m.GetType(), n)
 	}
 	if n > wire.MaxRaftContext {
-		return wire.Malformed("raft.context", "has %d bytes, at most %d are allowed", n, wire.MaxRaftContext)
+		return core.Invalid("raft.context", "has %d bytes, at most %d are allowed", n, wire.MaxRaftContext)
 	}
 	return nil
 }
@@ -83,16 +83,16 @@ func checkEntries(m *raftpb.Message) error {
 	switch m.GetType() {
 	case raftpb.MsgApp:
 		if n > wire.MaxRaftEntries {
-			return wire.Malformed("raft.entries", "are %d, at most %d are allowed", n, wire.MaxRaftEntries)
+			return core.Invalid("raft.entries", "are %d, at most %d are allowed", n, wire.MaxRaftEntries)
 		}
 		return checkConsecutive(m)
 	case raftpb.MsgReadIndex, raftpb.MsgReadIndexResp:
 		if n != 1 {
-			return wire.Malformed("raft.entries", "of %s are %d, want exactly one", m.GetType(), n)
+			return core.Invalid("raft.entries", "of %s are %d, want exactly one", m.GetType(), n)
 		}
 	default:
 		if n != 0 {
-			return wire.Malformed("raft.entries", "of %s are %d, want none", m.GetType(), n)
+			return core.Invalid("raft.entries", "of %s are %d, want none", m.GetType(), n)
 		}
 	}
 	return nil
@@ -105,10 +105,10 @@ func checkConsecutive(m *raftpb.Message) error {
 	for i, e := range m.GetEntries() {
 		index++
 		if index == 0 || e.GetIndex() != index {
-			return wire.Malformed(fmt.Sprintf("raft.entries[%d].index", i), "is %d, want %d", e.GetIndex(), index)
+			return core.Invalid(fmt.Sprintf("raft.entries[%d].index", i), "is %d, want %d", e.GetIndex(), index)
 		}
 		if e.GetTerm() < term || e.GetTerm() > m.GetTerm() {
-			return wire.Malformed(fmt.Sprintf("raft.entries[%d].term", i), "is %d, want %d to %d", e.GetTerm(), term, m.GetTerm())
+			return core.Invalid(fmt.Sprintf("raft.entries[%d].term", i), "is %d, want %d to %d", e.GetTerm(), term, m.GetTerm())
 		}
 		term = e.GetTerm()
 	}
@@ -120,17 +120,17 @@ func checkSnapshot(m *raftpb.Message) error {
 	meta := s.GetMetadata()
 	if m.GetType() != raftpb.MsgSnap {
 		if meta.GetIndex() != 0 || len(s.GetData()) > 0 {
-			return wire.Malformed("raft.snapshot", "of %s is set, want none", m.GetType())
+			return core.Invalid("raft.snapshot", "of %s is set, want none", m.GetType())
 		}
 		return nil
 	}
 	switch {
 	case meta.GetIndex() == 0:
-		return wire.Malformed("raft.snapshot.metadata.index", "is 0, want the last index it covers")
+		return core.Invalid("raft.snapshot.metadata.index", "is 0, want the last index it covers")
 	case meta.GetTerm() == 0 || meta.GetTerm() > m.GetTerm():
-		return wire.Malformed("raft.snapshot.metadata.term", "is %d, want 1 to %d", meta.GetTerm(), m.GetTerm())
+		return core.Invalid("raft.snapshot.metadata.term", "is %d, want 1 to %d", meta.GetTerm(), m.GetTerm())
 	case len(s.GetData()) > core.MaxSnapshotBytes:
-		return wire.Malformed("raft.snapshot.data", "has %d bytes, at most %d are allowed", len(s.GetData()), core.MaxSnapshotBytes)
+		return core.Invalid("raft.snapshot.data", "has %d bytes, at most %d are allowed", len(s.GetData()), core.MaxSnapshotBytes)
 	}
 	return checkVoters(meta.GetConfState())
 }
@@ -138,16 +138,16 @@ func checkSnapshot(m *raftpb.Message) error {
 func checkVoters(c *raftpb.ConfState) error {
 	const field = "raft.snapshot.metadata.conf_state"
 	if n := len(c.GetVoters()); n == 0 || n > core.MaxReplicas {
-		return wire.Malformed(field+".voters", "are %d, want 1 to %d", n, core.MaxReplicas)
+		return core.Invalid(field+".voters", "are %d, want 1 to %d", n, core.MaxReplicas)
 	}
 	if n := len(c.GetVotersOutgoing()); n > core.MaxReplicas {
-		return wire.Malformed(field+".voters_outgoing", "are %d, at most %d are allowed", n, core.MaxReplicas)
+		return core.Invalid(field+".voters_outgoing", "are %d, at most %d are allowed", n, core.MaxReplicas)
 	}
 	if c.GetAutoLeave() && len(c.GetVotersOutgoing()) == 0 {
-		return wire.Malformed(field+".auto_leave", "is set without outgoing voters")
+		return core.Invalid(field+".auto_leave", "is set without outgoing voters")
 	}
 	if n := len(c.GetLearners()) + len(c.GetLearnersNext()); n > core.MaxNodes {
-		return wire.Malformed(field+".learners", "are %d, at most %d are allowed", n, core.MaxNodes)
+		return core.Invalid(field+".learners", "are %d, at most %d are allowed", n, core.MaxNodes)
 	}
 	for _, set := range []struct {
 		name string
@@ -169,7 +169,7 @@ func checkSet(field string, ids []uint64) error {
 	seen := make(map[uint64]bool, len(ids))
 	for i, id := range ids {
 		if id == 0 || seen[id] {
-			return wire.Malformed(fmt.Sprintf("%s[%d]", field, i), "is %d: zero or a repetition", id)
+			return core.Invalid(fmt.Sprintf("%s[%d]", field, i), "is %d: zero or a repetition", id)
 		}
 		seen[id] = true
 	}
@@ -181,12 +181,12 @@ func checkSet(field string, ids []uint64) error {
 func checkLearnersNext(c *raftpb.ConfState) error {
 	for i, id := range c.GetLearnersNext() {
 		if !slices.Contains(c.GetVotersOutgoing(), id) || slices.Contains(c.GetVoters(), id) {
-			return wire.Malformed(fmt.Sprintf("raft.snapshot.metadata.conf_state.learners_next[%d]", i), "is %d, which is no outgoing voter", id)
+			return core.Invalid(fmt.Sprintf("raft.snapshot.metadata.conf_state.learners_next[%d]", i), "is %d, which is no outgoing voter", id)
 		}
 	}
 	for i, id := range c.GetLearners() {
 		if slices.Contains(c.GetVotersOutgoing(), id) {
-			return wire.Malformed(fmt.Sprintf("raft.snapshot.metadata.conf_state.learners[%d]", i), "is %d, which is an outgoing voter", id)
+			return core.Invalid(fmt.Sprintf("raft.snapshot.metadata.conf_state.learners[%d]", i), "is %d, which is an outgoing voter", id)
 		}
 	}
 	return nil
@@ -198,7 +198,7 @@ func checkRaftSize(m *raftpb.Message, size int) error {
 		limit = wire.MaxMessageBytes
 	}
 	if size > limit {
-		return wire.Malformed("raft", "of %s has %d bytes, at most %d are allowed", m.GetType(), size, limit)
+		return core.Invalid("raft", "of %s has %d bytes, at most %d are allowed", m.GetType(), size, limit)
 	}
 	return nil
 }

@@ -1,0 +1,222 @@
+// Package api is the public API of a node. An operation is written once, as a method of Server, and served as
+// gRPC and as JSON from the table that the schema is.
+//
+// A call is carried by grpc.go or by http.go and json.go, admitted by admit.go, and done by member.go, operator.go
+// or reads.go; command.go hands it to the log. Its error becomes an answer in refusal.go. An event is taken from
+// the registry by stream.go, and carried by grpc.go, sse.go or leases.go. attach.go is the stream of a member.
+package api
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/health"
+
+	"github.com/omnirelay/leadership/adapters/access"
+	"github.com/omnirelay/leadership/adapters/clock"
+	"github.com/omnirelay/leadership/adapters/kubernetes"
+	"github.com/omnirelay/leadership/adapters/signing"
+	"github.com/omnirelay/leadership/adapters/telemetry"
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/lease"
+	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/wire/controlpb"
+)
+
+// Source is the node that is asked.
+type Source interface {
+	// View calls f with the registry and the status of now, under a read lock; f is quick.
+	View(f func(g *registry.Registry, s replica.Status))
+	// Changed is closed at the next change of either.
+	Changed() <-chan struct{}
+	// Do executes a command through the log; a refusal is a *core.Error.
+	Do(ctx context.Context, c *logpb.Command) (*core.Result, error)
+	// ReadBarrier returns nil once the copy holds all that was acknowledged before the call.
+	ReadBarrier(ctx context.Context) error
+	// ExpiresAt is when a session ends unless it is renewed before, in Unix nanoseconds.
+	ExpiresAt(session core.SessionID) (wall int64)
+	// NodesChanged is Changed for whether the node is ready; elections need not close it.
+	NodesChanged() <-chan struct{}
+	// CheckCursor starts a stream over whose cursor lies ahead of all that there is.
+	CheckCursor(ctx context.Context, sub *registry.Subscription)
+	// Poll takes what follows in a stream; again is how long to wait for more if nothing changes before.
+	Poll(sub *registry.Subscription, limit int) (items []registry.StreamItem, again time.Duration)
+	// MemberID names this process's own member, and Held is what it believes at this moment.
+	MemberID() string
+	Held() (now core.Time, held []lease.Holding)
+}
+
+// Attachment is a member's connection to the node's replica.
+type Attachment interface {
+	// Send hands a message of the member on, or drops it and returns false.
+	Send(m core.MemberMessage) bool
+	// Break ends the attachment of a connection that broke off.
+	Break()
+	// Detach ends the attachment.
+	Detach()
+}
+
+// Signer signs what a session leads.
+type Signer interface {
+	Sign(c signing.Claims) (token string, err error)
+	// Life is how long a signed token is good for.
+	Life() time.Duration
+}
+
+// Options settle one Server. The first five are required.
+type Options struct {
+	Source Source
+	// Attach connects a member to the replica. deliver is called on the node's loop.
+	Attach func(deliver func(core.ReplicaMessage)) (Attachment, error)
+	// Gate is what every call passes.
+	Gate            access.Gate
+	Cluster, NodeID string
+
+	// Open lists the HTTP endpoints that need no credential, beside healthz, readyz and keys: held, leaders,
+	// events, audit, metrics.
+	Open []string
+	// Reserved are the member ids of the cluster's own nodes, beside those of the registry's table. No caller acts
+	// as one.
+	Reserved []string
+	// Signer signs tokens, and Keys are its public keys as a JSON Web Key Set; nil: none are signed.
+	Signer Signer
+	Keys   func() []byte
+	// Others are the grpc addresses of other nodes, for members to go to. Hint names one node, as node, grpc and
+	// http, for a caller that this one cannot serve.
+	Others func() []string
+	Hint   func() map[string]string
+	// Peers are the members that this node's gossip sees.
+	Peers func() []Peer
+	// CertificateEnds is when this node's certificate expires; nil: that is not told.
+	CertificateEnds func() time.Time
+	// Store is where the registry is kept: raft, etcd, postgres, redis or s3.
+	Store string
+	// Epsilon is the error allowed to clocks.
+	Epsilon core.Epsilon
+
+	// SessionsPerMember bounds the live sessions of one member, as far as this node's copy knows them.
+	SessionsPerMember int
+	// MaxStreams bounds the event streams over HTTP, and those over gRPC.
+	MaxStreams int
+	// MaxBody is the size of an HTTP request's body in bytes.
+	MaxBody int64
+	// Window is the longest that a call waits for a registrar.
+	Window time.Duration
+	// WriteTimeout is how long a reader may take for one batch before it is cut.
+	WriteTimeout time.Duration
+	// Heartbeat is how long an SSE stream may be silent, and half of how long an event stream lives on a node that
+	// cannot vouch for its copy.
+	Heartbeat time.Duration
+
+	Metrics *telemetry.Metrics
+	Logger  *slog.Logger
+
+	// Tests change these.
+	operations    services
+	requestWithin time.Duration // how long a request may take to arrive
+	boottime      func() int64
+}
+
+// services are the operations. They find the caller in the context, and answer with a *core.Error, or with the error
+// of the context.
+type services interface {
+	controlpb.LeadershipMemberServiceServer
+	controlpb.LeadershipRegistryServiceServer
+	controlpb.LeadershipMeshServiceServer
+}
+
+// schema is the table of the operations.
+var schema = []*grpc.ServiceDesc{
+	&controlpb.LeadershipMemberService_ServiceDesc, &controlpb.LeadershipRegistryService_ServiceDesc, &controlpb.LeadershipMeshService_ServiceDesc,
+}
+
+// Server answers the public API. It is safe for concurrent use.
+type Server struct {
+	controlpb.UnimplementedLeadershipControlServiceServer
+	controlpb.UnimplementedLeadershipMemberServiceServer
+	controlpb.UnimplementedLeadershipRegistryServiceServer
+	controlpb.UnimplementedLeadershipMeshServiceServer
+	o             Options
+	life, members context.Context // of all streams, and of those of members
+	end, dismiss  context.CancelFunc
+
+	health     *health.Server
+	leases     *kubernetes.Leases
+	readers    map[string]chan struct{}               // by API: holds one for each event stream
+	encoded    [perSend]atomic.Pointer[encodedRecord] // the latest events, by their number
+	weighing   chan struct{}                          // holds one while a copy of the registry is looked at
+	maxWeighed int
+}
+
+// New returns the API. HTTPServer and Register serve it.
+func New(o Options) *Server {
+	core.DefaultTo(&o.Store, storeRaft)
+	core.DefaultTo(&o.Epsilon, core.DefaultEpsilon)
+	core.DefaultTo(&o.SessionsPerMember, 4)
+	core.DefaultTo(&o.MaxStreams, 256)
+	core.DefaultTo(&o.MaxBody, 64<<10)
+	core.DefaultTo(&o.Window, core.DefaultMaxElectionWindow)
+	core.DefaultTo(&o.WriteTimeout, 5*time.Second)
+	core.DefaultTo(&o.Heartbeat, 5*time.Second)
+	core.DefaultTo(&o.requestWithin, 5*time.Second)
+	core.DefaultTo(&o.Logger, slog.New(slog.DiscardHandler))
+	if o.Metrics == nil {
+		o.Metrics = telemetry.NewMetrics(telemetry.Options{Logger: o.Logger, View: o.Source.View})
+	}
+	if o.boottime == nil {
+		o.boottime = clock.Boottime
+	}
+	s := &Server{
+		o: o, health: health.NewServer(), weighing: make(chan struct{}, 1), maxWeighed: maxWeighed,
+		readers: map[string]chan struct{}{telemetry.APISSE: make(chan struct{}, o.MaxStreams), telemetry.APIGRPC: make(chan struct{}, o.MaxStreams)},
+	}
+	core.DefaultTo[services](&s.o.operations, s)
+	s.life, s.end = context.WithCancel(context.Background())
+	s.members, s.dismiss = context.WithCancel(s.life)
+	s.leases = kubernetes.New(s.o.operations, o.Source)
+	s.setHealth()
+	return s
+}
+
+// ifSet calls an optional function.
+func ifSet[T any](f func() T) (none T) {
+	if f == nil {
+		return none
+	}
+	return f()
+}
+
+// DismissMembers sends members to other nodes. Call it before the node hands over, which readers should still see.
+func (s *Server) DismissMembers() { s.dismiss() }
+
+// EndStreams ends all streams, refuses new ones and reports NOT_SERVING: a graceful stop of the listeners would wait for them.
+func (s *Server) EndStreams() {
+	s.end()
+	s.health.Shutdown()
+}
+
+// read calls f with this node's copy, or refuses because that may be behind without bound.
+func (s *Server) read(f func(g *registry.Registry, st replica.Status)) (err error) {
+	s.o.Source.View(func(g *registry.Registry, st replica.Status) {
+		if err = vouch(&st); err == nil {
+			f(g, st)
+		}
+	})
+	return err
+}
+
+// doubt says why this node cannot vouch for its copy; nil: it can.
+func (s *Server) doubt() error { return s.read(func(*registry.Registry, replica.Status) {}) }
+
+// vouch refuses to answer from a copy that may be behind without bound.
+func vouch(st *replica.Status) error {
+	if st.Ready {
+		return nil
+	}
+	return &core.Error{Code: core.CodeUnavailable, Message: st.NotReadyReason}
+}

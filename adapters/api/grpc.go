@@ -1,0 +1,250 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"runtime/debug"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/reflection"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/omnirelay/leadership/adapters/access"
+	"github.com/omnirelay/leadership/adapters/telemetry"
+	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/wire/controlpb"
+)
+
+// ServerOptions are what a grpc server needs before Register.
+func (s *Server) ServerOptions() []grpc.ServerOption {
+	return []grpc.ServerOption{grpc.ForceServerCodecV2(newCodec())}
+}
+
+// Register adds the API, health and reflection to server.
+func (s *Server) Register(server *grpc.Server) {
+	closed, open := &door{server, s, false}, &door{server, s, true}
+	controlpb.RegisterLeadershipControlServiceServer(closed, s)
+	for _, service := range schema {
+		closed.RegisterService(service, s.o.operations)
+	}
+	healthpb.RegisterHealthServer(open, s.health)
+	reflection.Register(open)
+}
+
+// door registers services whose calls are admitted first. open ones ask for no credential.
+type door struct {
+	reflection.GRPCServer
+	api  *Server
+	open bool
+}
+
+// RegisterService registers every method as a stream: on the wire one reply is the same. grpc reads the request of a
+// unary call before anything of ours runs, so strangers could have any number of requests kept that never end.
+func (d *door) RegisterService(desc *grpc.ServiceDesc, impl any) {
+	changed := *desc
+	changed.Methods, changed.Streams = nil, nil
+	for _, m := range desc.Methods {
+		changed.Streams = append(changed.Streams, grpc.StreamDesc{StreamName: m.MethodName, Handler: d.admitted(m.MethodName, d.unary(m)), ServerStreams: true})
+	}
+	for _, m := range desc.Streams {
+		m.Handler = d.admitted(m.StreamName, d.streaming(m.Handler))
+		changed.Streams = append(changed.Streams, m)
+	}
+	d.GRPCServer.RegisterService(&changed, impl)
+}
+
+// admitted finds out who calls, and makes a status of every error.
+func (d *door) admitted(method string, handle func(impl any, c *calling) error) grpc.StreamHandler {
+	return func(impl any, stream grpc.ServerStream) error {
+		return d.api.statusOf(method, safely(func() error {
+			ctx, err := d.api.admit(stream.Context(), evidence(stream.Context()), d.open)
+			if err != nil {
+				return err
+			}
+			return handle(impl, &calling{ServerStream: stream, ctx: ctx})
+		}))
+	}
+}
+
+// unary answers one request by one reply.
+func (d *door) unary(m grpc.MethodDesc) func(any, *calling) error {
+	o := &d.api.o
+	return func(impl any, c *calling) error {
+		reply, err := m.Handler(impl, c.ctx, func(request any) error {
+			select {
+			case err := <-beside(func() error { return c.RecvMsg(request) }):
+				return err
+			case <-time.After(o.requestWithin): // the end of the call frees what still waits
+				return status.Errorf(codes.DeadlineExceeded, "the request did not arrive within %v", o.requestWithin)
+			}
+		}, nil)
+		if err == nil {
+			reply, err = encodeReply(reply.(proto.Message), callerOf(c.ctx), o.Gate.Limiter)
+		}
+		if err != nil {
+			return err
+		}
+		return c.SendMsg(reply)
+	}
+}
+
+func (d *door) streaming(handler grpc.StreamHandler) func(any, *calling) error {
+	return func(impl any, c *calling) error {
+		release, err := d.api.admitStream(c.ctx, telemetry.APIGRPC)
+		if err != nil {
+			return err
+		}
+		defer release()
+		if d.open {
+			c.limiter = d.api.o.Gate.Limiter
+		}
+		return handler(impl, c)
+	}
+}
+
+// calling is a stream whose context knows its caller.
+type calling struct {
+	grpc.ServerStream
+	ctx     context.Context
+	limiter *access.Limiter // counts each message as a request; nil: the handler counts
+}
+
+func (c *calling) Context() context.Context { return c.ctx }
+
+// RecvMsg counts what it reads where the handler is not ours.
+func (c *calling) RecvMsg(m any) error {
+	err := c.ServerStream.RecvMsg(m)
+	if err == nil && c.limiter != nil {
+		caller, _ := access.CallerFrom(c.ctx)
+		err = c.limiter.Request(caller)
+	}
+	return err
+}
+
+// evidence is what a call shows of who makes it.
+func evidence(ctx context.Context) (e access.Evidence) {
+	if p, ok := peer.FromContext(ctx); ok {
+		if p.Addr != nil {
+			e.Remote = p.Addr.String()
+		}
+		if tls, ok := p.AuthInfo.(credentials.TLSInfo); ok {
+			e.TLS = &tls.State
+		}
+	}
+	if md, ok := metadata.FromIncomingContext(ctx); ok {
+		e.Authorization = md.Get("authorization")
+	}
+	return e
+}
+
+// safely turns a panic into an error, or one caller could end the node. The loop that keeps the registry runs on no
+// caller's goroutine, so none can leave it half changed.
+func safely(f func() error) (err error) {
+	defer func() {
+		if what := recover(); what != nil {
+			err = fmt.Errorf("panic: %v\n%s", what, debug.Stack())
+		}
+	}()
+	return f()
+}
+
+// beside runs f in a goroutine of its own.
+func beside(f func() error) <-chan error {
+	done := make(chan error, 1)
+	go func() { done <- safely(f) }()
+	return done
+}
+
+// sending runs f, which sends on a stream, and returns errCut when a batch takes too long. A send of grpc has no
+// deadline: it waits for a reader that stopped until the handler returns. The caller must end ctx then.
+func sending[M any](ctx context.Context, out grpc.ServerStream, within time.Duration, f func(ctx context.Context, send func([]M) error) error) error {
+	late := time.NewTimer(within)
+	late.Stop()
+	send := func(batch []M) error {
+		late.Reset(within)
+		defer late.Stop()
+		for _, m := range batch {
+			if ctx.Err() != nil {
+				return ended(ctx)
+			}
+			if err := out.SendMsg(m); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	select {
+	case err := <-beside(func() error { return f(ctx, send) }):
+		return err
+	case <-late.C:
+		return errCut
+	case <-ctx.Done():
+		return ended(ctx)
+	}
+}
+
+// Subscribe streams events until the reader leaves or stops reading, or the server ends.
+func (s *Server) Subscribe(r *controlpb.LeadershipSubscribeRequest, out grpc.ServerStreamingServer[controlpb.LeadershipEvent]) error {
+	who := &subscriber{api: telemetry.APIGRPC, protocol: transport.Protocol(out.Context()), scope: r.GetScope(), renewals: r.GetIncludeRenewals()}
+	err := callerOf(out.Context()).MayRead()
+	if err == nil && who.scope != "" {
+		err = core.CheckScopePattern(who.scope)
+	}
+	switch {
+	case err != nil:
+		return err
+	case r.GetFromRevision() > 0:
+		who.resume = &core.Cursor{Revision: r.GetFromRevision(), Ordinal: r.GetFromOrdinal()}
+	case r.GetFromOrdinal() > 0:
+		return core.Invalid("from_ordinal", "given without from_revision; send both as an event carried them, or neither")
+	}
+	return s.subscribe(out.Context(), who, func(ctx context.Context) error {
+		if err := out.SendHeader(nil); err != nil { // the first event may be long in coming
+			return err
+		}
+		return sending(ctx, out, s.o.WriteTimeout, func(ctx context.Context, send func([]any) error) error {
+			return s.tell(ctx, who, func(items []registry.StreamItem) error {
+				batch := make([]any, len(items))
+				for i, item := range items {
+					batch[i] = s.encodeEvent(who, item)
+				}
+				return send(batch)
+			})
+		})
+	})
+}
+
+// WatchHealth keeps the health service true until ctx ends: a node serves while it
+// can vouch for its copy.
+func (s *Server) WatchHealth(ctx context.Context) {
+	for {
+		changed := s.o.Source.NodesChanged()
+		s.setHealth()
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (s *Server) setHealth() {
+	serving := healthpb.HealthCheckResponse_NOT_SERVING
+	if s.doubt() == nil {
+		serving = healthpb.HealthCheckResponse_SERVING
+	}
+	s.health.SetServingStatus("", serving)
+	s.health.SetServingStatus(controlpb.LeadershipControlService_ServiceDesc.ServiceName, serving)
+	for _, service := range schema {
+		s.health.SetServingStatus(service.ServiceName, serving)
+	}
+}

@@ -1,0 +1,321 @@
+package api
+
+import (
+	"compress/gzip"
+	"errors"
+	"io"
+	"log/slog"
+	"mime"
+	"net/http"
+	"net/url"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/klauspost/compress/gzhttp"
+
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/omnirelay/leadership/adapters/access"
+	"github.com/omnirelay/leadership/adapters/kubernetes"
+	"github.com/omnirelay/leadership/adapters/page"
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/wire/controlpb"
+)
+
+// Limits of a request.
+const (
+	maxQueryBytes = 2 << 10
+	headerTimeout = 5 * time.Second
+	idleTimeout   = time.Minute
+	pingAfter     = 15 * time.Second // of silence on an HTTP/2 connection
+	pingTimeout   = 10 * time.Second
+	h2Streams     = 250 // requests at the same time on one HTTP/2 connection
+)
+
+// HTTPServer returns a server for the API with every limit set. It has no
+// WriteTimeout: a stream has no end, so each write gets a deadline of its own.
+func (s *Server) HTTPServer() *http.Server {
+	return &http.Server{
+		Handler: s.Handler(),
+		// Or OPTIONS * would be answered past every limit.
+		DisableGeneralOptionsHandler: true,
+
+		ReadHeaderTimeout: headerTimeout,
+		IdleTimeout:       idleTimeout,
+		HTTP2:             &http.HTTP2Config{MaxConcurrentStreams: h2Streams, SendPingTimeout: pingAfter, PingTimeout: pingTimeout},
+		ErrorLog:          slog.NewLogLogger(s.o.Logger.Handler(), slog.LevelDebug),
+	}
+}
+
+// route is one endpoint: a method of HTTP on a path.
+type route struct {
+	method    string // of HTTP; GET answers HEAD too
+	path      string
+	name      string                         // in metrics and in Options.Open
+	always    bool                           // never asks for a credential
+	free      bool                           // not counted against the rate of its caller
+	stream    bool                           // goes out bit by bit, and so is not compressed
+	params    []string                       // of the query; others are refused
+	fields    []protoreflect.FieldDescriptor // what params are in the schema
+	variables []protoreflect.FieldDescriptor // of the path
+	// kubernetes: its callers expect an API server of Kubernetes, which ignores parameters that it does not
+	// know, takes bodies of several types with several methods, and refuses by a Status.
+	kubernetes bool
+	answer     func(w http.ResponseWriter, r *request) error
+	call       grpc.MethodDesc // of an operation
+}
+
+// routes are those that openapi.json describes.
+func (s *Server) routes() []route {
+	asked := (&controlpb.LeadershipSubscribeRequest{}).ProtoReflect().Descriptor().Fields()
+	all := []route{
+		{path: "/control/held", name: "held", answer: s.held},
+		{path: "/control/events/leadership", name: "events", params: []string{"scope", "includeRenewals"},
+			fields: []protoreflect.FieldDescriptor{asked.ByName("scope"), asked.ByName("include_renewals")}, stream: true, answer: s.events},
+		{path: "/control/keys", name: "keys", always: true, answer: s.keys},
+		{path: "/control/openapi.json", name: "openapi", answer: s.openAPI},
+		// Whoever probes must not be answered by a limit: it would take the node for dead.
+		{path: "/healthz", name: "healthz", always: true, free: true, answer: s.alive},
+		{path: "/readyz", name: "readyz", always: true, free: true, answer: s.ready},
+		{path: "/metrics", name: "metrics", answer: s.metrics},
+	}
+	for i := range all {
+		all[i].method = http.MethodGet
+	}
+	for _, o := range operations() {
+		all = append(all, o.route(s))
+	}
+	return all
+}
+
+// Handler serves the API over HTTP.
+func (s *Server) Handler() http.Handler {
+	compress, err := gzhttp.NewWrapper(gzhttp.EnableZstd(false), gzhttp.CompressionLevel(gzip.BestSpeed))
+	if err != nil {
+		panic(err) // the options are constants
+	}
+	byPath := map[string][]route{"/": {{method: "*", name: "unknown", always: true, answer: unknown}}}
+	all := s.routes()
+	for path, file := range page.Paths {
+		all = append(all, route{method: http.MethodGet, path: path, name: "page", always: true, answer: func(w http.ResponseWriter, r *request) error { page.Serve(w, r.Request, file); return nil }})
+	}
+	for path, methods := range kubernetes.Routes {
+		for _, method := range methods {
+			all = append(all, route{method: method, path: path, name: "leases", kubernetes: true, stream: true, answer: s.lease})
+		}
+	}
+	for _, rt := range all {
+		byPath[rt.path] = append(byPath[rt.path], rt)
+	}
+	mux := http.NewServeMux()
+	for path, same := range byPath {
+		h := s.serve(same)
+		if !same[0].stream {
+			h = compress(h)
+		}
+		mux.Handle(path, h)
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		// HTTP/1.1 reads the rest of a request that was refused before it answers, and has no
+		// limit of its own on how long that takes. Whoever reads a body sets its own.
+		if r.ProtoMajor == 1 && r.ContentLength != 0 {
+			_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(s.o.requestWithin))
+		}
+		mux.ServeHTTP(w, r)
+	})
+}
+
+// request is an admitted request.
+type request struct {
+	*http.Request
+	route  route
+	query  map[string]string // each parameter at most once
+	caller access.Caller
+}
+
+// serve admits a request, answers it and counts it. The routes differ in their method.
+func (s *Server) serve(routes []route) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		rt, served := choose(routes, r.Method)
+		counted := &statusWriter{ResponseWriter: w, status: http.StatusOK}
+		defer func() { s.o.Metrics.Request(rt.name, counted.status) }()
+		// For everything but streams, which set their own. A call may wait first. A
+		// writer without deadlines serves no streams, and the rest ends by itself.
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(s.o.Window + s.o.WriteTimeout))
+		w.Header().Set("Cache-Control", "no-store")
+		w.Header().Set("X-Content-Type-Options", "nosniff")
+		req, err := s.accept(rt, r)
+		if err == nil && !served {
+			err = notAllowed(routes, r.Method)
+		}
+		if err == nil {
+			w.Header().Set("Leadership-Role", string(req.caller.Role)) // the page offers what its reader may do
+			err = rt.answer(counted, req)
+		}
+		if err != nil {
+			s.writeProblem(counted, r, rt, err)
+		}
+	})
+}
+
+// choose finds the route of a method, or one to blame.
+func choose(routes []route, method string) (rt route, served bool) {
+	for _, rt := range routes {
+		if rt.method == "*" || rt.method == method || rt.method == http.MethodGet && method == http.MethodHead {
+			return rt, true
+		}
+	}
+	return routes[0], false
+}
+
+func notAllowed(routes []route, method string) error {
+	var allow []string
+	for _, rt := range routes {
+		if allow = append(allow, rt.method); rt.method == http.MethodGet {
+			allow = append(allow, http.MethodHead)
+		}
+	}
+	slices.Sort(allow)
+	e := refuse(http.StatusMethodNotAllowed, core.CodeInvalid, "method", "%s is not served here; want %s", clip(method), strings.Join(allow, ", "))
+	e.header.Set("Allow", strings.Join(allow, ", "))
+	return e
+}
+
+// accept admits the caller, and checks everything that does not depend on the endpoint.
+func (s *Server) accept(rt route, r *http.Request) (_ *request, err error) {
+	ctx := r.Context()
+	if !rt.free {
+		shown := access.Evidence{TLS: r.TLS, Authorization: r.Header.Values("Authorization"), Remote: r.RemoteAddr}
+		nothing := len(shown.Authorization) == 0 && (r.TLS == nil || len(r.TLS.PeerCertificates) == 0)
+		if ctx, err = s.admit(ctx, shown, rt.always || nothing && slices.Contains(s.o.Open, rt.name)); err == nil && rt.method == http.MethodGet {
+			err = callerOf(ctx).MayRead() // what changes something asks for more by itself
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	// Over HTTP/3 the length of what was not announced is not known to be 0.
+	if r.Method != http.MethodPost && !rt.kubernetes && (r.ContentLength > 0 || r.ContentLength < 0 && r.ProtoMajor < 3) {
+		return nil, tooLarge("this endpoint takes no body; send none")
+	}
+	query, err := parseQuery(rt, r.URL.RawQuery)
+	if err != nil {
+		return nil, err
+	}
+	return &request{r.WithContext(ctx), rt, query, callerOf(ctx)}, nil
+}
+
+// readBody reads the JSON of a request that changes something.
+func (s *Server) readBody(w http.ResponseWriter, r *request) ([]byte, error) {
+	if err := s.sameSite(r); err != nil {
+		return nil, err
+	}
+	// The server has no limit of its own on how slowly a body comes in: it serves streams.
+	wire := http.NewResponseController(w)
+	_ = wire.SetReadDeadline(time.Now().Add(s.o.requestWithin))
+	data, err := io.ReadAll(http.MaxBytesReader(w, r.Body, s.o.MaxBody))
+	_ = wire.SetReadDeadline(time.Time{})
+	var large *http.MaxBytesError
+	switch {
+	case errors.As(err, &large):
+		return nil, tooLarge("it has more than " + strconv.FormatInt(large.Limit, 10) + " bytes; send less at once")
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		return nil, refuse(http.StatusRequestTimeout, core.CodeInvalid, "body", "it did not arrive within %v", s.o.requestWithin)
+	case err != nil:
+		return nil, core.Invalid("body", "it broke off")
+	}
+	return data, nil
+}
+
+// sameSite refuses what a page of another site had a browser send. A browser adds a
+// client certificate to every request, whichever page made it: without this, any page
+// that an operator visits could transfer and retire. Such a page cannot send this
+// content type unasked, and browsers say where a request comes from; either would do.
+func (s *Server) sameSite(r *request) error {
+	if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); !r.route.kubernetes && (err != nil || kind != "application/json") {
+		return refuse(http.StatusUnsupportedMediaType, core.CodeInvalid, "Content-Type", "%q; want application/json, with a body or without", clip(r.Header.Get("Content-Type")))
+	}
+	if err := new(http.CrossOriginProtection).Check(r.Request); err != nil {
+		return refuse(http.StatusForbidden, core.CodeInvalid, "Origin", "it comes from a page of another site; only pages of this node and programs are served")
+	}
+	if r.TLS != nil && !r.TLS.HandshakeComplete {
+		return refuse(http.StatusTooEarly, core.CodeInvalid, "connection", "sent before the handshake was over, which somebody else may repeat; send it again")
+	}
+	return nil
+}
+
+func tooLarge(message string) error {
+	e := refuse(http.StatusRequestEntityTooLarge, core.CodeInvalid, "body", "%s", message)
+	e.header.Set("Connection", "close")
+	return e
+}
+
+// parseQuery accepts each parameter of the endpoint at most once, and no others.
+func parseQuery(rt route, raw string) (map[string]string, error) {
+	if len(raw) > maxQueryBytes {
+		return nil, refuse(http.StatusRequestURITooLong, core.CodeInvalid, "query", "%d bytes; at most %d are read", len(raw), maxQueryBytes)
+	}
+	values, err := url.ParseQuery(raw)
+	if err != nil {
+		return nil, core.Invalid("query", "it is malformed; write name=value pairs joined by &, percent-encoded")
+	}
+	query := make(map[string]string, len(values))
+	for name, list := range values {
+		blamed := clip(name)
+		if name == "" {
+			blamed = "query"
+		}
+		if rt.method != "*" && !rt.kubernetes && !slices.Contains(rt.params, name) {
+			return nil, core.Invalid(blamed, "unknown query parameter; %s", knownParams(rt))
+		}
+		if len(list) > 1 {
+			return nil, core.Invalid(blamed, "given %d times; write it once", len(list))
+		}
+		query[name] = list[0]
+	}
+	return query, nil
+}
+
+func knownParams(rt route) string {
+	if len(rt.params) == 0 {
+		return "this endpoint takes none"
+	}
+	return "known here: " + strings.Join(rt.params, ", ")
+}
+
+func unknown(_ http.ResponseWriter, r *request) error {
+	return refuse(http.StatusNotFound, core.CodeNotFound, "path", "%s is not served here", clip(r.URL.Path))
+}
+
+// statusWriter remembers what was answered.
+type statusWriter struct {
+	http.ResponseWriter
+	status  int
+	written bool
+}
+
+func (w *statusWriter) WriteHeader(status int) {
+	w.status, w.written = status, true
+	w.ResponseWriter.WriteHeader(status)
+}
+
+func (w *statusWriter) Write(p []byte) (int, error) {
+	w.written = true
+	return w.ResponseWriter.Write(p)
+}
+
+// Unwrap lets http.ResponseController reach the connection.
+func (w *statusWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+// clip keeps what a caller wrote from filling an answer.
+func clip(text string) string {
+	const most = 80
+	if len(text) <= most {
+		return strings.ToValidUTF8(text, "?")
+	}
+	return strings.ToValidUTF8(text[:most], "?") + "…"
+}

@@ -1,0 +1,192 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"google.golang.org/genproto/googleapis/api/annotations"
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/wire"
+)
+
+// operation is one method of the schema that has a path.
+type operation struct {
+	method  string // of HTTP
+	pattern string // of the path; variables have the names of fields
+	name    string // in metrics and in Options.Open
+	input   protoreflect.MessageDescriptor
+	call    grpc.MethodDesc
+}
+
+// operations reads the schema, so that none of its methods can be forgotten here.
+func operations() (all []operation) {
+	for _, service := range schema {
+		for _, call := range service.Methods {
+			found, _ := protoregistry.GlobalFiles.FindDescriptorByName(protoreflect.FullName(service.ServiceName + "." + call.MethodName)) // both are generated
+			m := found.(protoreflect.MethodDescriptor)
+			rule := proto.GetExtension(m.Options(), annotations.E_Http).(*annotations.HttpRule)
+			o := operation{method: http.MethodPost, pattern: rule.GetPost(), name: routeName(call.MethodName), input: m.Input(), call: call}
+			if rule.GetGet() != "" {
+				o.method, o.pattern = http.MethodGet, rule.GetGet()
+			}
+			all = append(all, o)
+		}
+	}
+	return all
+}
+
+var wordStart = regexp.MustCompile(`([a-z])([A-Z])`)
+
+// routeName makes leaders of ListLeaders and open-session of OpenSession.
+func routeName(method string) string {
+	method = strings.TrimPrefix(strings.TrimPrefix(method, "List"), "Read")
+	return strings.ToLower(wordStart.ReplaceAllString(method, "$1-$2"))
+}
+
+// route is how an operation is reached.
+func (o operation) route(s *Server) route {
+	r := route{method: o.method, path: o.pattern, name: o.name, answer: s.operate, call: o.call}
+	fields := o.input.Fields()
+	for i := range fields.Len() {
+		field := fields.Get(i)
+		switch {
+		case strings.Contains(o.pattern, "{"+string(field.Name())+"}"):
+			r.variables = append(r.variables, field)
+		case o.method == http.MethodGet:
+			r.params = append(r.params, field.JSONName())
+			r.fields = append(r.fields, field)
+		}
+	}
+	return r
+}
+
+// operate calls the operation that a request names, in this process: what authenticates and
+// bounds a call stands before it, in Server.serve.
+func (s *Server) operate(w http.ResponseWriter, r *request) error {
+	var body []byte
+	if r.Method == http.MethodPost {
+		var err error
+		if body, err = s.readBody(w, r); err != nil {
+			return err
+		}
+	}
+	ctx, cancel, err := r.bounded()
+	if err != nil {
+		return err
+	}
+	defer cancel()
+	fill := func(m any) error { return r.fill(body, m.(proto.Message)) }
+	answer, err := r.route.call.Handler(s.o.operations, ctx, fill, nil)
+	if err != nil {
+		return err
+	}
+	w.Header().Set("Content-Type", "application/json")
+	return s.send(w, r, wire.JSON(answer.(proto.Message)))
+}
+
+// send writes an answer. A reader has some seconds for it, in which it could ask for any number more.
+func (s *Server) send(w http.ResponseWriter, r *request, data []byte) error {
+	release, err := s.o.Gate.Limiter.Answer(r.caller, len(data))
+	if err != nil {
+		return err
+	}
+	defer release()
+	_, _ = w.Write(append(data, '\n')) // the caller left: nobody to tell
+	return nil
+}
+
+// timeUnits are those of the header Grpc-Timeout.
+var timeUnits = map[byte]time.Duration{'H': time.Hour, 'M': time.Minute, 'S': time.Second, 'm': time.Millisecond, 'u': time.Microsecond, 'n': time.Nanosecond}
+
+// bounded gives the operation the time that its caller allows, as in gRPC: 500m.
+func (r *request) bounded() (context.Context, context.CancelFunc, error) {
+	text := r.Header.Get("Grpc-Timeout")
+	if text == "" {
+		return r.Context(), func() {}, nil
+	}
+	unit := timeUnits[text[len(text)-1]]
+	n, err := strconv.ParseUint(text[:len(text)-1], 10, 27) // 8 digits
+	if err != nil || unit == 0 {
+		return nil, nil, core.Invalid("", "Grpc-Timeout is %q; want up to 8 digits and one of H, M, S, m, u, n", clip(text))
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), time.Duration(n)*unit)
+	return ctx, cancel, nil
+}
+
+// fill reads into m what the body, headers, path and query say of its fields.
+func (r *request) fill(body []byte, m proto.Message) error {
+	if err := decode(body, m); err != nil {
+		return err
+	}
+	if err := r.alias(m, "request_id", "Idempotency-Key"); err != nil {
+		return err
+	}
+	if err := r.alias(m, "correlation_id", "X-Correlation-Id"); err != nil {
+		return err
+	}
+	for _, field := range r.route.variables {
+		inPath := r.PathValue(string(field.Name()))
+		if said := m.ProtoReflect().Get(field).String(); m.ProtoReflect().Has(field) && said != inPath {
+			return core.Invalid(field.JSONName(), "%s in the body, %s in the path; leave it out of the body", clip(said), clip(inPath))
+		}
+		if err := set(m, field, inPath); err != nil {
+			return err
+		}
+	}
+	for _, field := range r.route.fields {
+		text, given := r.query[field.JSONName()]
+		if !given {
+			continue
+		}
+		if field.Name() == "scope" { // an empty one was not meant for all; operations that take no pattern refuse it themselves
+			if err := core.CheckScopePattern(text); err != nil {
+				return err
+			}
+		}
+		if err := set(m, field, text); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// set reads what the query or the path says of a field.
+func set(m proto.Message, field protoreflect.FieldDescriptor, text string) error {
+	value, _ := json.Marshal(text) // also a number may be written as a text
+	if field.Kind() == protoreflect.BoolKind && (text == "true" || text == "false") {
+		value = []byte(text)
+	}
+	one := m.ProtoReflect().New().Interface()
+	err := decode(fmt.Appendf(nil, "{%q:%s}", field.JSONName(), value), one)
+	proto.Merge(m, one)
+	return err
+}
+
+// alias sets a field from a header that other services use for the same thing.
+func (r *request) alias(m proto.Message, name protoreflect.Name, header string) error {
+	values := r.Header.Values(header)
+	field := m.ProtoReflect().Descriptor().Fields().ByName(name)
+	if len(values) == 0 || field == nil {
+		return nil
+	}
+	if len(values) > 1 {
+		return core.Invalid(header, "given %d times; send it once", len(values))
+	}
+	said := m.ProtoReflect().Get(field).String()
+	if said != "" && said != values[0] {
+		return core.Invalid(header, "it is %q and %s is %q; send one of them", clip(values[0]), field.JSONName(), clip(said))
+	}
+	m.ProtoReflect().Set(field, protoreflect.ValueOfString(values[0]))
+	return nil
+}

@@ -1,0 +1,35 @@
+package api
+
+import (
+	"encoding/json"
+	"net/http"
+
+	"github.com/omnirelay/leadership/adapters/kubernetes"
+)
+
+// lease answers a request to the Lease API of Kubernetes.
+func (s *Server) lease(w http.ResponseWriter, r *request) (err error) {
+	w.Header().Set("Content-Type", "application/json")
+	if kubernetes.Watches(r.Request) {
+		watch, err := s.leases.Watch(r.Request)
+		if err != nil {
+			return err
+		}
+		return s.follow(w, r, &subscriber{resume: &watch.After}, watch.First, watch.Encode)
+	}
+	var body []byte
+	if r.Method != http.MethodGet {
+		if body, err = s.readBody(w, r); err != nil {
+			return err
+		}
+	}
+	answer, err := s.leases.Answer(r.Request, body)
+	if err != nil {
+		return err
+	}
+	data, err := json.Marshal(answer)
+	if err != nil {
+		return err
+	}
+	return s.send(w, r, data)
+}

@@ -1,0 +1,75 @@
+package api
+
+import (
+	"net/http"
+	"time"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/docs"
+	"github.com/omnirelay/leadership/wire"
+)
+
+// held tells what this process's member believes, whether or not this node can
+// vouch for its copy: a member that lost the cluster must still be asked.
+func (s *Server) held(w http.ResponseWriter, _ *request) error {
+	// Read before the holdings: their ends are then told too early, never too late.
+	boottime := s.o.boottime()
+	now, held := s.o.Source.Held()
+	writeJSON(w, http.StatusOK, wire.HeldOf(s.o.Source.MemberID(), held, now, boottime))
+	return nil
+}
+
+// alive tells that the process answers.
+func (s *Server) alive(w http.ResponseWriter, _ *request) error {
+	writeJSON(w, http.StatusOK, map[string]string{"status": "ok"})
+	return nil
+}
+
+// ready tells that this node can vouch for its copy, or why not.
+func (s *Server) ready(w http.ResponseWriter, _ *request) error {
+	var st replica.Status
+	if err := s.read(func(_ *registry.Registry, now replica.Status) { st = now }); err != nil {
+		return err
+	}
+	answer := map[string]any{"status": "ready", "revision": st.Applied, "registrar": st.IsRegistrar}
+	if s.o.CertificateEnds != nil {
+		ends := s.o.CertificateEnds()
+		if !time.Now().Before(ends) {
+			return later(core.CodeUnavailable, time.Minute, "the certificate of this node expired at %s: nobody connects to it any more; replace it", ends.Format(time.RFC3339))
+		}
+		answer["certificateExpires"] = ends
+	}
+	writeJSON(w, http.StatusOK, answer)
+	return nil
+}
+
+func (s *Server) metrics(w http.ResponseWriter, r *request) error {
+	s.o.Metrics.Handler().ServeHTTP(w, r.Request)
+	return nil
+}
+
+// keysMaxAge is how long a resource may go without asking for the keys again. A new key
+// is published for longer than that before anything is signed with it.
+const keysMaxAge = "max-age=60"
+
+// keys tells the public half of the keys that tokens are signed with. It asks for no
+// credential: the keys are public by nature, and a resource that checks tokens needs
+// nothing else from us.
+func (s *Server) keys(w http.ResponseWriter, _ *request) error {
+	if s.o.Keys == nil {
+		return refuse(http.StatusNotFound, core.CodeNotFound, "path", "this node signs no tokens; the setting tokens.keys makes it")
+	}
+	w.Header().Set("Content-Type", "application/jwk-set+json")
+	w.Header().Set("Cache-Control", keysMaxAge)
+	_, _ = w.Write(s.o.Keys()) // the caller left: nobody to tell
+	return nil
+}
+
+// openAPI tells what this API is.
+func (s *Server) openAPI(w http.ResponseWriter, _ *request) error {
+	w.Header().Set("Content-Type", "application/json")
+	_, _ = w.Write(docs.OpenAPI) // the caller left: nobody to tell
+	return nil
+}

@@ -1,0 +1,113 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/omnirelay/leadership/adapters/telemetry"
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/wire/controlpb"
+)
+
+const (
+	// reconnectAfter is what a client is told to wait before it reconnects.
+	reconnectAfter = time.Second
+	cursorHeader   = "Last-Event-ID"
+)
+
+// events streams until the reader leaves or stops reading, or the server ends.
+func (s *Server) events(w http.ResponseWriter, r *request) error {
+	asked := &controlpb.LeadershipSubscribeRequest{}
+	if err := r.fill(nil, asked); err != nil {
+		return err
+	}
+	resume, err := resumeFrom(r)
+	if err != nil {
+		return err
+	}
+	first := fmt.Appendf(nil, "retry: %d\n\n", reconnectAfter.Milliseconds())
+	if resume != nil {
+		// By the letter of the standard the reader has forgotten its place: a stream
+		// that breaks before its first event would be resumed from nowhere.
+		first = append(fmt.Appendf(nil, "id: %s\n", resume), first...)
+	}
+	w.Header().Set("Content-Type", "text/event-stream")
+	w.Header().Set("X-Accel-Buffering", "no")
+	// It is patient since a browser's EventSource never comes back after an answer other than 200 (HTML standard, 9.2.3).
+	who := &subscriber{scope: asked.Scope, resume: resume, renewals: asked.IncludeRenewals, patient: true}
+	return s.follow(w, r, who, first, who.sse)
+}
+
+func resumeFrom(r *request) (*core.Cursor, error) {
+	text := r.Header.Get(cursorHeader)
+	if text == "" {
+		return nil, nil
+	}
+	c, err := core.ParseCursor(text)
+	if err != nil {
+		return nil, refuse(http.StatusBadRequest, core.CodeInvalid, cursorHeader, "%q is no cursor; send back an id of the stream, like 1042.3, or leave the header out", clip(text))
+	}
+	return &c, nil
+}
+
+// sse encodes events. Those within a snapshot have no id: a reader that leaves there resumes from before it.
+func (r *subscriber) sse(items []registry.StreamItem) (text []byte, err error) {
+	if len(items) == 0 {
+		return []byte(": alive\n\n"), nil
+	}
+	for _, item := range items {
+		if item.Cursor != (core.Cursor{}) {
+			text = fmt.Appendf(text, "id: %s\n", item.Cursor)
+		}
+		data, err := json.Marshal(r.event(item))
+		if err != nil {
+			return nil, err
+		}
+		text = fmt.Appendf(text, "event: %s\ndata: %s\n\n", item.Kind, data)
+	}
+	return text, nil
+}
+
+// follow carries a stream of events over HTTP. It ends at an error of encode, after the text that came with it.
+func (s *Server) follow(w http.ResponseWriter, r *request, who *subscriber, first []byte, encode func([]registry.StreamItem) ([]byte, error)) error {
+	release, err := s.admitStream(r.Context(), telemetry.APISSE)
+	if err != nil {
+		return err
+	}
+	defer release()
+	who.api, who.protocol = telemetry.APISSE, r.Proto
+	return s.subscribe(r.Context(), who, func(ctx context.Context) error {
+		if err := s.write(w, first); err != nil {
+			return err
+		}
+		return s.tell(ctx, who, func(items []registry.StreamItem) error {
+			text, err := encode(items)
+			return cmp.Or(s.write(w, text), err)
+		})
+	})
+}
+
+// write hands text to the reader, who is cut when that takes too long. Between
+// writes there is no deadline: HTTP/2 would reset an idle stream by it.
+func (s *Server) write(w http.ResponseWriter, text []byte) error {
+	conn, deadline := http.NewResponseController(w), time.Now().Add(s.o.WriteTimeout)
+	if err := conn.SetWriteDeadline(deadline); err != nil {
+		return fmt.Errorf("the connection takes no write deadline, so it cannot be served: %w", err)
+	}
+	_, err := w.Write(text)
+	if err == nil {
+		err = conn.Flush()
+	}
+	switch {
+	case err != nil && time.Now().Before(deadline):
+		return errLeft
+	case err != nil:
+		return errCut
+	}
+	return conn.SetWriteDeadline(time.Time{})
+}

@@ -1,0 +1,150 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/omnirelay/leadership/adapters/access"
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/wire"
+)
+
+// perSend bounds what one look at the registry takes and one write covers.
+const perSend = 256
+
+// Why a stream ends.
+var (
+	errLeft    = fmt.Errorf("the reader left: %w", context.Canceled)
+	errCut     = errors.New("cut")
+	errClosing = &core.Error{Code: core.CodeUnavailable, Message: "this node is shutting down; go to another"}
+	errExpired = &access.Denied{Unauthenticated: true, Want: "a credential that is still good", Have: "an expired one",
+		Message: "the credential of this stream has expired; come again with a new one"}
+)
+
+// ended says why a stream's context is over.
+func ended(ctx context.Context) error {
+	if cause := context.Cause(ctx); !errors.Is(cause, context.Canceled) {
+		return cause
+	}
+	return errLeft
+}
+
+// subscriber is who reads a stream of events.
+type subscriber struct {
+	api      string // as metrics name it
+	protocol string
+	scope    string       // an id or a pattern; empty: all
+	resume   *core.Cursor // nil: from the beginning, with a snapshot
+	renewals bool
+	// A patient one is admitted by a node that cannot vouch for its copy yet, and hears nothing until it can.
+	patient bool
+	begun   bool // it was told an event
+}
+
+// event converts an item. The first one says what the stream came by.
+func (r *subscriber) event(item registry.StreamItem) wire.Event {
+	e := wire.EventOf(item, time.Now())
+	if !r.begun {
+		e.Transport, r.begun = r.protocol, true
+	}
+	return e
+}
+
+// subscribe gives a subscriber a place for as long as carry runs. The context of carry also ends with the
+// credential, and with EndStreams.
+func (s *Server) subscribe(ctx context.Context, r *subscriber, carry func(context.Context) error) error {
+	if err := s.takePlace(r); err != nil {
+		return err
+	}
+	defer func() { <-s.readers[r.api] }()
+	defer s.o.Metrics.StreamOpened(r.api, r.protocol)()
+	logger := s.o.Logger.With("api", r.api, "protocol", r.protocol, "caller", callerOf(ctx).Name, "scope", r.scope)
+	logger.Info("stream opened", "resume", r.resume)
+	ctx, cancel := whileValid(ctx)
+	defer cancel()
+	ctx, end := context.WithCancelCause(ctx)
+	defer context.AfterFunc(s.life, func() { end(errClosing) })()
+	err := carry(ctx)
+	if errors.Is(err, errCut) {
+		s.o.Metrics.StreamCut(r.api)
+		err = fmt.Errorf("cut: the reader took nothing for %v; resume by the last one: %w", s.o.WriteTimeout, context.DeadlineExceeded)
+	}
+	logger.Info("stream closed", slog.Any("cause", err))
+	return err
+}
+
+// takePlace admits a subscriber. A scope that was retired is still good for a resume: its last events are owed.
+func (s *Server) takePlace(r *subscriber) error {
+	known := true
+	switch err := s.read(func(g *registry.Registry, _ replica.Status) { _, known = g.Scope(r.scope) }); {
+	case err != nil && !r.patient:
+		return err
+	case !known && (registry.Filter{Scope: r.scope}).Single() && r.resume == nil:
+		return &core.Error{Code: core.CodeNotFound, Field: "scope", Message: "no scope " + r.scope + " is declared"}
+	case s.life.Err() != nil:
+		return errClosing
+	}
+	select {
+	case s.readers[r.api] <- struct{}{}:
+		return nil
+	default:
+		s.o.Metrics.StreamRefused(r.api)
+		return later(core.CodeOverloaded, 5*time.Second, "%d streams are open here already; connect to another node, or retry", s.o.MaxStreams)
+	}
+}
+
+// tell is the loop of every stream of events: it sends what is there and waits for more. At each heartbeat it sends
+// an empty batch.
+func (s *Server) tell(ctx context.Context, r *subscriber, send func([]registry.StreamItem) error) error {
+	sub := registry.NewSubscription(registry.Filter{Scope: r.scope}, r.resume)
+	if r.renewals {
+		sub.WithRenewals()
+	}
+	within, done := context.WithTimeout(ctx, s.o.WriteTimeout)
+	s.o.Source.CheckCursor(within, sub)
+	done()
+	heartbeat := time.Tick(s.o.Heartbeat)
+	ready, doubted := false, false // the node could vouch for its copy once; it could not at the last heartbeat
+	for ctx.Err() == nil {
+		changed := s.o.Source.Changed() // before the look: what changes after it closes this very channel
+		var items []registry.StreamItem
+		again := s.o.Heartbeat
+		if ready = ready || s.doubt() == nil; ready {
+			items, again = s.o.Source.Poll(sub, perSend)
+		}
+		if len(items) > 0 {
+			if slices.ContainsFunc(items, func(i registry.StreamItem) bool { return i.Reason == core.ReasonResync }) {
+				s.o.Metrics.StreamResynced(r.api)
+			}
+			if err := send(items); err != nil {
+				return err
+			}
+			continue
+		}
+		var renewal <-chan time.Time
+		if r.renewals {
+			renewal = time.After(again)
+		}
+		select {
+		case <-changed:
+		case <-renewal:
+		case <-ctx.Done():
+		case <-heartbeat:
+			doubt := s.doubt()
+			if doubt != nil && doubted {
+				return doubt // the reader would go on believing what may long have changed, and another node knows
+			}
+			doubted = doubt != nil
+			if err := send(nil); err != nil {
+				return err
+			}
+		}
+	}
+	return ended(ctx)
+}
