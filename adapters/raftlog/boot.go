@@ -15,74 +15,46 @@ import (
 )
 
 // load reads and verifies everything.
-func (l *Log) load(want identity) (log.Boot, error) {
-	r := &reader{path: l.path, wal: &l.wal}
-	err := shield(func() error {
-		return l.db.View(func(tx *bbolt.Tx) error {
-			r.tx = tx
-			return r.read(want)
-		})
-	})
-	if err != nil {
-		return log.Boot{}, l.loadRefusal(err)
+func (l *Log) load() (log.Boot, error) {
+	r := &reader{Log: l}
+	if err := transact(l.db.View, r.read); errors.As(err, new(*Refusal)) {
+		return r.boot, err
+	} else if err != nil {
+		return r.boot, damaged(l.path, "its content does not add up", err)
 	}
-	l.state = r.state
-	if r.former != 0 {
-		err = shield(func() error {
-			return l.db.Update(func(tx *bbolt.Tx) error { return put(tx, metaBucket, identityKey, want.encode()) })
-		})
+	switch b := r.boot; {
+	case r.owner == l.id.node:
+		return b, nil
+	case l.id.store != storeRaft || b.HardState != nil || b.Snapshot != nil || len(b.Entries) > 0 || b.LastRecord != nil:
+		return b, otherOwner(l.path, "it belongs to node %d, this is node %d", r.owner, l.id.node)
 	}
-	return r.boot, err
-}
-
-func (l *Log) loadRefusal(err error) error {
-	var refusal *Refusal
-	if errors.As(err, &refusal) {
-		return refusal
-	}
-	r := damaged(l.path, "its content does not add up")
-	r.Err = err
-	return r
+	// A node that has lost its disk leaves an empty log, and comes back under another name. Nothing was promised in it.
+	return r.boot, transact(l.db.Update, func(tx *bbolt.Tx) error { return put(tx, metaBucket, identityKey, l.id.encode()) })
 }
 
 // reader collects a boot.
 type reader struct {
-	path   string
-	wal    *wal
-	tx     *bbolt.Tx
-	state  state
-	boot   log.Boot
-	former core.NodeID // whose log it was; 0: this node's
+	*Log
+	tx    *bbolt.Tx
+	boot  log.Boot
+	owner core.NodeID // whose log it was
 }
 
-func (r *reader) read(want identity) error {
-	if err := r.identity(want); err != nil {
-		return err
+func (r *reader) read(tx *bbolt.Tx) error {
+	r.tx = tx
+	content := r.entries
+	if r.id.store != storeRaft {
+		content = r.mark
 	}
-	for _, name := range [][]byte{snapshotBucket, recordsBucket} {
-		if r.tx.Bucket(name) == nil {
-			return fmt.Errorf("bucket %s is missing", name)
-		}
-	}
-	if err := r.readState(); err != nil {
-		return err
-	}
-	parts := []func() error{r.snapshot, r.records, r.entries}
-	if want.store != storeRaft {
-		parts[2] = r.mark
-	}
-	for _, part := range parts {
+	for _, part := range []func() error{r.identity, r.readState, r.snapshot, r.records, content} {
 		if err := part(); err != nil {
 			return err
 		}
 	}
-	if b := r.boot; r.former != 0 && (want.store != storeRaft || b.HardState != nil || b.Snapshot != nil || len(b.Entries) > 0 || b.LastRecord != nil) {
-		return r.otherOwner(fmt.Sprintf("it belongs to node %d, this is node %d", r.former, want.node))
-	}
 	return nil
 }
 
-func (r *reader) identity(want identity) error {
+func (r *reader) identity() error {
 	if r.tx.Bucket(metaBucket) == nil {
 		return foreign(r.path, "a bbolt file of another program")
 	}
@@ -90,33 +62,27 @@ func (r *reader) identity(want identity) error {
 	if err != nil {
 		return err
 	}
-	found, err := decodeIdentity(payload)
-	if err != nil {
-		return fmt.Errorf("meta identity: %w", err)
-	}
-	switch {
-	case found.schema > schema:
+	if n := binary.BigEndian.Uint32(payload); n > schema {
 		return &Refusal{Reason: ReasonNewer, Path: r.path,
-			Found:  fmt.Sprintf("written by a newer program: schema %d, this one knows up to %d", found.schema, schema),
+			Found:  fmt.Sprintf("written by a newer program: schema %d, this one knows up to %d", n, schema),
 			Remedy: "run the newer program; there is no way back to the older one"}
-	case found.cluster != want.cluster:
-		return r.otherOwner(fmt.Sprintf("it belongs to cluster %q, this is %q", found.cluster, want.cluster))
-	case found.store != want.store:
-		return otherStore(r.path, found.store, want.store)
 	}
-	if found.node != want.node {
-		// A node that has lost its disk leaves an empty log, and comes back under another name. Nothing was promised in it.
-		r.former = found.node
+	found := decodeIdentity(payload)
+	switch r.owner = found.node; {
+	case found.cluster != r.id.cluster:
+		return otherOwner(r.path, "it belongs to cluster %q, this is %q", found.cluster, r.id.cluster)
+	case found.store != r.id.store:
+		return otherStore(r.path, found.store, r.id.store)
 	}
 	return nil
 }
 
-func (r *reader) otherOwner(found string) *Refusal {
-	return &Refusal{Reason: ReasonOtherOwner, Path: r.path, Found: found,
-		Remedy: "check the configured ids and the data directory; a log is never handed from one node to another"}
-}
-
 func (r *reader) readState() error {
+	for _, name := range [][]byte{snapshotBucket, recordsBucket} {
+		if r.tx.Bucket(name) == nil {
+			return fmt.Errorf("bucket %s is missing", name)
+		}
+	}
 	payload, err := get(r.tx, metaBucket, stateKey)
 	if err != nil {
 		return err
@@ -227,16 +193,14 @@ func (l *Log) Records(afterSeq uint64, limit int) ([]*core.Record, error) {
 	var records []*core.Record
 	first := max(afterSeq+1, l.state.firstSeq)
 	limit = min(limit, MaxRecordsRead)
-	err := shield(func() error {
-		return l.db.View(func(tx *bbolt.Tx) error {
-			for record, err := range stored(tx, first) {
-				if err != nil || len(records) >= limit {
-					return err
-				}
-				records = append(records, record)
+	err := transact(l.db.View, func(tx *bbolt.Tx) error {
+		for record, err := range stored(tx, first) {
+			if err != nil || len(records) >= limit {
+				return err
 			}
-			return nil
-		})
+			records = append(records, record)
+		}
+		return nil
 	})
 	if err != nil {
 		return nil, l.shut("read audit records", err)

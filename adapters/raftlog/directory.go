@@ -47,8 +47,14 @@ func makeDirectory(dir string) error {
 	return syncDirectory(filepath.Dir(dir))
 }
 
-// unusable is a refusal for what the operating system does not let us do.
-func unusable(path string, err error) *Refusal {
+// unusable is a refusal for what the operating system does not let us do; nil without an error.
+func unusable(path string, err error) error {
+	if err == nil {
+		return nil
+	}
+	if named, ok := errors.AsType[*fs.PathError](err); ok {
+		err = named.Err // the refusal names the path already
+	}
 	remedy := "look at the disk and at the system's own log"
 	switch {
 	case noRoom(err):
@@ -56,26 +62,12 @@ func unusable(path string, err error) *Refusal {
 	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS):
 		remedy = "let the user that runs this node read and write it"
 	}
-	return &Refusal{Reason: ReasonInvalid, Path: path, Found: "the data directory cannot be used", Err: bare(err), Remedy: remedy}
+	return &Refusal{Reason: ReasonInvalid, Path: path, Found: "the data directory cannot be used", Err: err, Remedy: remedy}
 }
 
 func noRoom(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
-// bare drops the path from err: the refusal names it already.
-func bare(err error) error {
-	var pathErr *fs.PathError
-	if errors.As(err, &pathErr) {
-		return pathErr.Err
-	}
-	return err
-}
-
-func syncDirectory(dir string) error {
-	if err := disk.SyncFolder(dir); err != nil {
-		return unusable(dir, err)
-	}
-	return nil
-}
+func syncDirectory(dir string) error { return unusable(dir, disk.SyncFolder(dir)) }
 
 // lock is this process's hold on a data directory. The kernel ends it with the
 // process, however that ends: whoever has it knows that no earlier owner lives.
@@ -85,7 +77,11 @@ type lock struct {
 	name uint64 // see nameLock
 }
 
+// takeLock makes the directory if it is missing.
 func takeLock(dir string) (*lock, error) {
+	if err := makeDirectory(dir); err != nil {
+		return nil, err
+	}
 	l := &lock{path: filepath.Join(dir, lockName)}
 	var err error
 	l.file, err = disk.Lock(l.path)
@@ -110,10 +106,7 @@ func inUse(dir, owner string) *Refusal {
 
 // owner is the process id of whoever opened a log here last, empty when nobody did.
 func (l *lock) owner() string {
-	text, err := os.ReadFile(l.path)
-	if err != nil {
-		return ""
-	}
+	text, _ := os.ReadFile(l.path) // what cannot be read is no number
 	owner := strings.TrimSpace(string(text))
 	if _, err := strconv.ParseUint(owner, 10, 63); err != nil {
 		return ""
@@ -124,31 +117,42 @@ func (l *lock) owner() string {
 // sign notes who holds the lock. It also marks the directory as used. The width is
 // fixed, so that it is written in place and needs no room on a full disk.
 func (l *lock) sign() error {
-	if _, err := l.file.WriteAt(fmt.Appendf(nil, "%*d\n", ownerWidth, os.Getpid()), 0); err != nil {
-		return unusable(l.path, err)
-	}
-	return nil
+	_, err := l.file.WriteAt(fmt.Appendf(nil, "%*d\n", ownerWidth, os.Getpid()), 0)
+	return unusable(l.path, err)
 }
 
 func (l *lock) release() error { return l.file.Close() }
 
-// findFile looks for the log file. It returns false when the directory never held
-// one, and refuses what cannot be a log.
-func findFile(path string, used bool) (bool, error) {
-	info, err := os.Lstat(path)
+// findFile makes the file in a directory that never held one, and refuses what cannot be a log.
+func (l *Log) findFile() error {
+	used := l.lock.owner() != ""
+	info, err := os.Lstat(l.path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && used:
-		return false, damaged(path, "the log is gone from a directory that was in use")
+		return damaged(l.path, "the log is gone from a directory that was in use", nil)
 	case errors.Is(err, fs.ErrNotExist):
-		return false, nil
+		return createFile(filepath.Dir(l.path), l.id)
 	case err != nil:
-		return false, unusable(path, err)
+		return unusable(l.path, err)
 	case !info.Mode().IsRegular():
-		return false, foreign(path, "not a regular file")
+		return foreign(l.path, "not a regular file")
 	case info.Size() == 0:
-		return false, damaged(path, "the file is empty")
+		return damaged(l.path, "the file is empty", nil)
 	}
-	return true, nil
+	file, err := os.Open(l.path)
+	if err != nil {
+		return unusable(l.path, err)
+	}
+	defer file.Close()
+	switch err := checkStructure(file, info.Size()); {
+	case errors.Is(err, errNotBolt) && used:
+		return damaged(l.path, "the start of the file was overwritten", nil)
+	case errors.Is(err, errNotBolt):
+		return foreign(l.path, "not a bbolt file")
+	case err != nil:
+		return damaged(l.path, "its pages do not add up", err)
+	}
+	return nil
 }
 
 // openFile opens the log file with bbolt. The returned file is bbolt's own: when
@@ -196,7 +200,7 @@ func createFile(dir string, id identity) error {
 	if err != nil {
 		return unusable(temp, err)
 	}
-	err = shield(func() error { return db.Update(func(tx *bbolt.Tx) error { return writeEmpty(tx, id, begin) }) })
+	err = transact(db.Update, func(tx *bbolt.Tx) error { return writeEmpty(tx, id, begin) })
 	if err = errors.Join(err, db.Close()); err != nil {
 		return unusable(temp, err)
 	}

@@ -14,10 +14,7 @@ func Exists(dir string) (bool, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
-	if err != nil {
-		return false, unusable(dir, err)
-	}
-	return true, nil
+	return err == nil, unusable(dir, err)
 }
 
 // Copy copies the log of a data directory into an empty one, also while a node writes it. What was
@@ -47,17 +44,11 @@ func Copy(dir, to string) error {
 // jump that was asked for there (AskJump) its first. Both must be on one file system; nobody may
 // use staged.
 func Install(dir, staged string) error {
-	if err := makeDirectory(dir); err != nil {
-		return err
-	}
 	lock, err := takeLock(dir)
 	if err != nil {
 		return err
 	}
-	return errors.Join(install(dir, staged), lock.release())
-}
-
-func install(dir, staged string) error {
+	defer lock.file.Close()
 	switch there, err := Exists(dir); {
 	case err != nil:
 		return err

@@ -25,18 +25,12 @@ func AskJump(dir string, c *logpb.Command) error {
 	if err != nil {
 		return err
 	}
-	if err := makeDirectory(dir); err != nil {
-		return err
-	}
 	lock, err := takeLock(dir)
 	if err != nil {
 		return err
 	}
 	path := filepath.Join(dir, jumpName)
-	if err = disk.Replace(path, fileMode, frame(nil, jumpKey, data)); err != nil {
-		err = unusable(path, err)
-	}
-	return errors.Join(err, lock.release())
+	return errors.Join(unusable(path, disk.Replace(path, fileMode, frame(nil, jumpKey, data))), lock.release())
 }
 
 // AskedJump is the jump that was asked for in a data directory, done or not; nil: none.

@@ -40,10 +40,6 @@ type Options struct {
 	Store string
 }
 
-func (o Options) identity() identity {
-	return identity{schema: schema, node: o.NodeID, cluster: o.ClusterID, store: cmp.Or(o.Store, storeRaft)}
-}
-
 // Log is an open log. It is a core.Log. Its methods may be called from several
 // goroutines; they wait for each other.
 type Log struct {
@@ -72,93 +68,46 @@ var _ log.Disk = (*Log)(nil)
 // never held one, and returns what it holds. It reads and verifies all of it. A
 // directory it cannot vouch for is left as it is; the error is then a *Refusal.
 func Open(o Options) (*Log, log.Boot, error) {
-	if err := makeDirectory(o.Dir); err != nil {
-		return nil, log.Boot{}, err
-	}
 	lock, err := takeLock(o.Dir)
 	if err != nil {
 		return nil, log.Boot{}, err
 	}
-	l := &Log{path: filepath.Join(o.Dir, fileName), lock: lock, id: o.identity()}
-	boot, err := l.open(o)
-	if err != nil {
-		_ = l.release(err) // what closing says beside err would only hide it
-		return nil, log.Boot{}, l.id.refusal(err)
+	l := &Log{path: filepath.Join(o.Dir, fileName), lock: lock, id: identity{node: o.NodeID, cluster: o.ClusterID, store: cmp.Or(o.Store, storeRaft)}}
+	boot, err := l.open(o.Dir)
+	if err == nil {
+		return l, boot, nil
 	}
-	return l, boot, nil
-}
-
-// refusal is err with the remedy for this kind of log.
-func (i identity) refusal(err error) error {
-	var r *Refusal
-	if errors.As(err, &r) && r.Reason == ReasonDamaged && i.store != storeRaft {
+	_ = l.release(err) // what closing says beside err would only hide it
+	if r, ok := errors.AsType[*Refusal](err); ok && r.Reason == ReasonDamaged && l.id.store != storeRaft {
 		r.Remedy = markRemedy
 	}
-	return err
+	return nil, log.Boot{}, err
 }
 
-func (l *Log) open(o Options) (log.Boot, error) {
-	found, err := findFile(l.path, l.lock.owner() != "")
-	if err != nil {
-		return log.Boot{}, err
-	}
-	if !found {
-		if err := createFile(o.Dir, l.id); err != nil {
-			return log.Boot{}, err
-		}
-	}
-	if err := l.checkFile(); err != nil {
-		return log.Boot{}, err
+func (l *Log) open(dir string) (boot log.Boot, err error) {
+	if err := l.findFile(); err != nil {
+		return boot, err
 	}
 	if l.db, l.file, err = openFile(l.path); err != nil {
-		return log.Boot{}, l.openRefusal(o.Dir, err)
+		return boot, l.openRefusal(dir, err)
 	}
-	boot, err := l.load(l.id)
-	if err != nil {
-		return log.Boot{}, err
+	if boot, err = l.load(); err != nil {
+		return boot, err
 	}
-	if boot.Jump, err = AskedJump(o.Dir); err != nil {
-		return log.Boot{}, err
+	if boot.Jump, err = AskedJump(dir); err != nil {
+		return boot, err
 	}
 	return boot, l.lock.sign()
 }
 
 func (l *Log) openRefusal(dir string, err error) error {
-	var errno syscall.Errno
 	switch {
 	case errors.Is(err, bbolterrors.ErrTimeout):
 		return inUse(dir, "")
-	case errors.As(err, &errno): // nothing is said about the content
+	case errors.As(err, new(syscall.Errno)): // nothing is said about the content
 		return unusable(l.path, err)
 	}
-	r := damaged(l.path, "bbolt cannot open it")
-	r.Err = err
-	return r
-}
-
-// checkFile walks the pages of the file.
-func (l *Log) checkFile() error {
-	file, err := os.Open(l.path)
-	if err != nil {
-		return unusable(l.path, err)
-	}
-	defer file.Close()
-	info, err := file.Stat()
-	if err != nil {
-		return unusable(l.path, err)
-	}
-	err = checkStructure(file, info.Size())
-	switch {
-	case errors.Is(err, notBolt{}) && l.lock.owner() != "":
-		return damaged(l.path, "the start of the file was overwritten")
-	case errors.Is(err, notBolt{}):
-		return foreign(l.path, "not a bbolt file")
-	case err != nil:
-		r := damaged(l.path, "its pages do not add up")
-		r.Err = err
-		return r
-	}
-	return nil
+	return damaged(l.path, "bbolt cannot open it", err)
 }
 
 // LastSession is the session that SetSession noted last; 0: none, or its process may
@@ -196,17 +145,15 @@ func (l *Log) update(doing string, fn func(*step) error) error {
 	next := &step{state: l.state, log: l}
 	next.setHardState(l.wal.hardState())
 	records, auditedTo := l.trail.take()
-	err := shield(func() error {
-		return l.db.Update(func(tx *bbolt.Tx) error {
-			next.tx = tx
-			if err := next.audit(records, auditedTo); err != nil {
-				return err
-			}
-			if err := fn(next); err != nil {
-				return err
-			}
-			return put(tx, metaBucket, stateKey, next.encode())
-		})
+	err := transact(l.db.Update, func(tx *bbolt.Tx) error {
+		next.tx = tx
+		if err := next.audit(records, auditedTo); err != nil {
+			return err
+		}
+		if err := fn(next); err != nil {
+			return err
+		}
+		return put(tx, metaBucket, stateKey, next.encode())
 	})
 	if err == nil && next.lastSeg != l.state.lastSeg {
 		err = l.wal.tidy()

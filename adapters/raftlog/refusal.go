@@ -48,8 +48,13 @@ func (r *Refusal) Unwrap() error { return r.Err }
 const replaceRemedy = "this node cannot come back: while the others run, let a new one take its place (omnirelay mesh nodes replace). " +
 	"Without a majority of the others, restore a backup"
 
-func damaged(path, format string, args ...any) *Refusal {
-	return &Refusal{Reason: ReasonDamaged, Path: path, Found: fmt.Sprintf(format, args...), Remedy: replaceRemedy}
+func damaged(path, found string, cause error) *Refusal {
+	return &Refusal{Reason: ReasonDamaged, Path: path, Found: found, Err: cause, Remedy: replaceRemedy}
+}
+
+func otherOwner(path, format string, args ...any) *Refusal {
+	return &Refusal{Reason: ReasonOtherOwner, Path: path, Found: fmt.Sprintf(format, args...),
+		Remedy: "check the configured ids and the data directory; a log is never handed from one node to another"}
 }
 
 func foreign(path, found string) *Refusal {

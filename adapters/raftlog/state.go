@@ -36,36 +36,22 @@ const (
 
 // identity says whose log it is, and what kind of log. Written once.
 type identity struct {
-	schema  uint32
 	node    core.NodeID
 	cluster string
 	store   string // where the registry is kept; storeRaft: here
 }
 
 func (i identity) encode() []byte {
-	b := binary.BigEndian.AppendUint32(nil, i.schema)
+	b := binary.BigEndian.AppendUint32(nil, schema)
 	b = binary.BigEndian.AppendUint64(b, uint64(i.node))
 	b = append(append(b, byte(len(i.store))), i.store...)
 	return append(b, i.cluster...)
 }
 
-func decodeIdentity(b []byte) (identity, error) {
-	if len(b) < 4 {
-		return identity{}, errors.New("too short")
-	}
-	id := identity{schema: binary.BigEndian.Uint32(b)}
-	if id.schema > schema {
-		return id, nil // its layout is not known here
-	}
-	if len(b) < 12 {
-		return identity{}, errors.New("too short")
-	}
-	id.node, b = core.NodeID(binary.BigEndian.Uint64(b[4:])), b[12:]
-	if len(b) == 0 || len(b) <= int(b[0]) {
-		return identity{}, errors.New("too short")
-	}
-	id.store, id.cluster = string(b[1:1+b[0]]), string(b[1+b[0]:])
-	return id, nil
+// decodeIdentity reads what encode wrote: checksum and schema have been checked.
+func decodeIdentity(b []byte) identity {
+	length, names := b[12], string(b[13:])
+	return identity{node: core.NodeID(binary.BigEndian.Uint64(b[4:])), store: names[:length], cluster: names[length:]}
 }
 
 // state is rewritten by every transaction. It holds the small facts, and the

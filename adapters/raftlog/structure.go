@@ -3,9 +3,11 @@ package raftlog
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"hash/fnv"
 	"io"
+	"slices"
 )
 
 // Before bbolt maps a file, its pages are walked here. bbolt trusts them: it
@@ -13,7 +15,8 @@ import (
 // last transaction when the newest meta page is damaged, and later overwrites
 // live pages when its free list is wrong. Its own check runs in a goroutine where
 // a fault ends the process. The walk reads plain bytes, visits each page once,
-// and accounts for every page of the file.
+// and accounts for every page of the file. It runs under shield: an offset that
+// leads out of its page is caught by the bounds of the slice.
 
 const (
 	pageHeader    = 16
@@ -26,7 +29,6 @@ const (
 	boltVersion   = 2
 	branchFlag    = 0x01
 	leafFlag      = 0x02
-	metaFlag      = 0x04
 	freelistFlag  = 0x10
 	bucketElement = 0x01
 )
@@ -38,28 +40,10 @@ type boltMeta struct {
 	root, freelist, pages, tx uint64
 }
 
-// page is a page with those that overflow from it.
-type page struct {
-	id    uint64
-	flags uint16
-	count int
-	data  []byte
-}
+var errNotBolt = errors.New("not a bbolt file")
 
-// walk accounts for the pages of one file.
-type walk struct {
-	file  io.ReaderAt
-	pages uint64 // pages in use or free; what lies behind was never written
-	seen  []bool
-}
-
-// notBolt says that a file was never one of bbolt's.
-type notBolt struct{}
-
-func (notBolt) Error() string { return "not a bbolt file" }
-
-// checkStructure returns what is wrong with the pages of a bbolt file: nil,
-// notBolt, or what bbolt would stumble over.
+// checkStructure returns what is wrong with the pages of a bbolt file: nil, errNotBolt, or what bbolt
+// would stumble over.
 func checkStructure(file io.ReaderAt, size int64) error {
 	meta, err := readMetas(file, size)
 	if err != nil {
@@ -68,20 +52,15 @@ func checkStructure(file io.ReaderAt, size int64) error {
 	if meta.pages > uint64(size)/pageSize {
 		return fmt.Errorf("the file is cut short: %d bytes, want %d", size, meta.pages*pageSize)
 	}
-	w := &walk{file: file, pages: meta.pages, seen: make([]bool, meta.pages)}
-	w.seen[0], w.seen[1] = true, true
-	if err := w.tree(meta.root, nil, nil, 0); err != nil {
-		return err
-	}
-	if err := w.freelist(meta.freelist); err != nil {
-		return err
-	}
-	for id, seen := range w.seen {
-		if !seen {
-			return fmt.Errorf("page %d is neither used nor free", id)
-		}
-	}
-	return nil
+	return shield(func() error {
+		w := &walk{file: file, seen: make([]bool, meta.pages)}
+		w.seen[0], w.seen[1] = true, true
+		w.tree(w.take(meta.root), nil, nil, 0)
+		w.freelist(w.take(meta.freelist))
+		lost := slices.Index(w.seen, false)
+		expect(lost < 0, uint64(lost), "is neither used nor free")
+		return nil
+	})
 }
 
 // readMetas returns the newest of the two meta pages. Both must be sound, and of
@@ -96,11 +75,9 @@ func readMetas(file io.ReaderAt, size int64) (boltMeta, error) {
 	}
 	first, err0 := parseMeta(head[:pageSize])
 	second, err1 := parseMeta(head[pageSize:])
-	_, foreign0 := err0.(notBolt)
-	_, foreign1 := err1.(notBolt)
 	switch {
-	case foreign0 && foreign1:
-		return boltMeta{}, notBolt{}
+	case errors.Is(err0, errNotBolt) && errors.Is(err1, errNotBolt):
+		return boltMeta{}, errNotBolt
 	case n < len(head) || size < 4*pageSize:
 		return boltMeta{}, fmt.Errorf("the file is cut short: %d bytes", size)
 	case err0 != nil:
@@ -118,7 +95,7 @@ func readMetas(file io.ReaderAt, size int64) (boltMeta, error) {
 func parseMeta(p []byte) (boltMeta, error) {
 	b := p[pageHeader : pageHeader+metaBytes]
 	if order.Uint32(b) != boltMagic {
-		return boltMeta{}, notBolt{}
+		return boltMeta{}, errNotBolt
 	}
 	if v := order.Uint32(b[4:]); v != boltVersion {
 		return boltMeta{}, fmt.Errorf("bbolt format %d, want %d", v, boltVersion)
@@ -134,199 +111,84 @@ func parseMeta(p []byte) (boltMeta, error) {
 	return boltMeta{root: order.Uint64(b[16:]), freelist: order.Uint64(b[32:]), pages: order.Uint64(b[40:]), tx: order.Uint64(b[48:])}, nil
 }
 
-// take reads page id with its overflow and marks it as seen.
-func (w *walk) take(id uint64) (*page, error) {
-	if id >= w.pages {
-		return nil, fmt.Errorf("a reference to page %d, behind the last page %d", id, w.pages-1)
-	}
-	data := make([]byte, pageSize)
-	if _, err := w.file.ReadAt(data, int64(id)*pageSize); err != nil {
-		return nil, fmt.Errorf("page %d: %w", id, err)
-	}
-	if order.Uint64(data) != id {
-		return nil, fmt.Errorf("page %d calls itself %d", id, order.Uint64(data))
-	}
-	overflow := uint64(order.Uint32(data[12:]))
-	if overflow >= w.pages-id {
-		return nil, fmt.Errorf("page %d runs over the end of the file", id)
-	}
-	if overflow > 0 {
-		data = make([]byte, (overflow+1)*pageSize)
-		if _, err := w.file.ReadAt(data, int64(id)*pageSize); err != nil {
-			return nil, fmt.Errorf("page %d: %w", id, err)
-		}
-	}
-	for i := id; i <= id+overflow; i++ {
-		if err := w.mark(i); err != nil {
-			return nil, err
-		}
-	}
-	return &page{id: id, flags: order.Uint16(data[8:]), count: int(order.Uint16(data[10:])), data: data}, nil
+// walk accounts for the pages of one file, in use or free.
+type walk struct {
+	file io.ReaderAt
+	seen []bool
 }
 
-func (w *walk) mark(id uint64) error {
-	if id >= w.pages || w.seen[id] {
-		return fmt.Errorf("page %d is referred to twice or out of range", id)
+// expect ends the walk unless a page is as it must be.
+func expect(sound bool, page uint64, otherwise string) {
+	if !sound {
+		panic(fmt.Sprintf("page %d %s", page, otherwise))
 	}
+}
+
+func (w *walk) mark(id uint64) {
+	expect(id < uint64(len(w.seen)) && !w.seen[id], id, "is referred to twice or out of range")
 	w.seen[id] = true
-	return nil
 }
 
-// tree walks a page of a bucket and all below it. Its keys must start with low, as
-// its parent says, and lie below high; nil: it is a root, or there is no bound.
-func (w *walk) tree(id uint64, low, high []byte, depth int) error {
-	if depth > maxTreeDepth {
-		return fmt.Errorf("page %d: the tree is deeper than %d", id, maxTreeDepth)
+// take reads a page with those that overflow from it, and marks them as seen.
+func (w *walk) take(id uint64) (page []byte) {
+	for at := id; at == id || at <= id+uint64(order.Uint32(page[12:])); at++ {
+		w.mark(at)
+		page = append(page, make([]byte, pageSize)...)
+		if _, err := w.file.ReadAt(page[len(page)-pageSize:], int64(at)*pageSize); err != nil {
+			panic(err)
+		}
 	}
-	p, err := w.take(id)
-	if err != nil {
-		return err
-	}
-	switch p.flags {
-	case leafFlag:
-		return w.leaf(p, low, high, depth)
-	case branchFlag:
-		return w.branch(p, low, high, depth)
-	}
-	return fmt.Errorf("page %d is neither leaf nor branch: flags %#x", id, p.flags)
+	expect(order.Uint64(page) == id, id, "calls itself another")
+	return slices.Clip(page)
 }
 
-func (w *walk) branch(p *page, low, high []byte, depth int) error {
-	keys, children, err := p.branches()
-	if err != nil {
-		return err
-	}
-	if err := p.checkOrder(keys, low, high); err != nil {
-		return err
-	}
-	for i, child := range children {
-		upper := high
-		if i+1 < len(keys) {
-			upper = keys[i+1]
+// tree walks a page of a bucket and all below it. Its keys must lie below high and start with low: with a
+// key in a parent that is not its child's first, bbolt files the child twice when it writes it back.
+// nil is no bound.
+func (w *walk) tree(page, low, high []byte, depth int) {
+	id, flags, count := order.Uint64(page), order.Uint16(page[8:]), int(order.Uint16(page[10:]))
+	expect(depth <= maxTreeDepth, id, "lies too deep")
+	expect(flags == leafFlag || flags == branchFlag && count > 0, id, "is neither leaf nor branch")
+	var key []byte
+	for i := count - 1; i >= 0; i-- { // backwards, so that each key bounds what comes before it
+		e := page[pageHeader+i*element:]
+		if flags == branchFlag { // offset and length of the key, and the child
+			key = e[order.Uint32(e):][:order.Uint32(e[4:])]
+			w.tree(w.take(order.Uint64(e[8:])), key, high, depth+1)
+		} else { // flags, offset and length of the key, and length of the value
+			content := e[order.Uint32(e[4:]):]
+			key = content[:order.Uint32(e[8:])]
+			w.value(id, order.Uint32(e), slices.Clip(content[len(key):][:order.Uint32(e[12:])]), depth+1)
 		}
-		if err := w.tree(child, keys[i], upper, depth+1); err != nil {
-			return err
-		}
+		expect(len(key) > 0 && (high == nil || bytes.Compare(key, high) < 0), id, "has keys out of order")
+		high = key
 	}
-	return nil
+	expect(low == nil || bytes.Equal(key, low), id, "does not begin as its parent says")
 }
 
-func (p *page) branches() (keys [][]byte, children []uint64, err error) {
-	if p.count == 0 {
-		return nil, nil, fmt.Errorf("branch page %d is empty", p.id)
+// value walks a value that is a bucket: a tree of its own, or, while it is small, a leaf page inside the value.
+func (w *walk) value(holder uint64, flags uint32, value []byte, depth int) {
+	if flags == 0 {
+		return
 	}
-	for i := range p.count {
-		at := pageHeader + i*element
-		e, err := p.slice(at, element)
-		if err != nil {
-			return nil, nil, err
-		}
-		key, err := p.slice(at+int(order.Uint32(e)), int(order.Uint32(e[4:])))
-		if err != nil {
-			return nil, nil, err
-		}
-		keys, children = append(keys, key), append(children, order.Uint64(e[8:]))
+	expect(flags == bucketElement, holder, "has an element with unknown flags")
+	root := value[bucketHeader:]
+	if id := order.Uint64(value); id != 0 {
+		root = w.take(id)
+	} else {
+		expect(order.Uint64(root) == 0 && order.Uint16(root[8:]) == leafFlag && order.Uint32(root[12:]) == 0, holder, "has a small bucket that makes no sense")
 	}
-	return keys, children, nil
-}
-
-// leaf walks the elements of a leaf page; those that are buckets are trees.
-func (w *walk) leaf(p *page, low, high []byte, depth int) error {
-	var keys [][]byte
-	for i := range p.count {
-		at := pageHeader + i*element
-		e, err := p.slice(at, element)
-		if err != nil {
-			return err
-		}
-		start, keyLen, valueLen := at+int(order.Uint32(e[4:])), int(order.Uint32(e[8:])), int(order.Uint32(e[12:]))
-		key, err := p.slice(start, keyLen)
-		if err != nil {
-			return err
-		}
-		value, err := p.slice(start+keyLen, valueLen)
-		if err != nil {
-			return err
-		}
-		keys = append(keys, key)
-		switch flags := order.Uint32(e); {
-		case flags == bucketElement:
-			err = w.bucket(p.id, value, depth)
-		case flags != 0:
-			err = fmt.Errorf("page %d: an element with unknown flags %#x", p.id, flags)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return p.checkOrder(keys, low, high)
-}
-
-// bucket walks a bucket: a tree of its own, or, while it is small, a leaf page
-// inside the value.
-func (w *walk) bucket(holder uint64, value []byte, depth int) error {
-	if len(value) < bucketHeader {
-		return fmt.Errorf("page %d: a bucket without its header", holder)
-	}
-	if root := order.Uint64(value); root != 0 {
-		return w.tree(root, nil, nil, depth+1)
-	}
-	inline := value[bucketHeader:]
-	if len(inline) < pageHeader || order.Uint64(inline) != 0 || order.Uint16(inline[8:]) != leafFlag || order.Uint32(inline[12:]) != 0 {
-		return fmt.Errorf("page %d: a small bucket that makes no sense", holder)
-	}
-	if depth > maxTreeDepth {
-		return fmt.Errorf("page %d: buckets nested deeper than %d", holder, maxTreeDepth)
-	}
-	return w.leaf(&page{id: holder, flags: leafFlag, count: int(order.Uint16(inline[10:])), data: inline}, nil, nil, depth+1)
-}
-
-// slice returns length bytes of the page, and refuses what lies outside of it.
-func (p *page) slice(at, length int) ([]byte, error) {
-	if at < pageHeader || length < 0 || at > len(p.data) || length > len(p.data)-at {
-		return nil, fmt.Errorf("page %d: content outside of the page", p.id)
-	}
-	return p.data[at : at+length], nil
-}
-
-// checkOrder asks for more than reading needs: with a key in a parent that is not
-// its child's first, bbolt files the child twice when it writes it back.
-func (p *page) checkOrder(keys [][]byte, low, high []byte) error {
-	if len(keys) == 0 && low != nil {
-		return fmt.Errorf("page %d is empty", p.id)
-	}
-	for i, key := range keys {
-		switch {
-		case len(key) == 0,
-			i == 0 && low != nil && !bytes.Equal(key, low),
-			i > 0 && bytes.Compare(key, keys[i-1]) <= 0,
-			high != nil && bytes.Compare(key, high) >= 0:
-			return fmt.Errorf("page %d: keys out of order", p.id)
-		}
-	}
-	return nil
+	w.tree(root, nil, nil, depth)
 }
 
 // freelist marks the free pages. One that is in use as well would be overwritten.
-func (w *walk) freelist(id uint64) error {
-	p, err := w.take(id)
-	if err != nil {
-		return err
-	}
-	if p.flags != freelistFlag {
-		return fmt.Errorf("page %d is not the free list: flags %#x", id, p.flags)
-	}
-	list, count := p.data[pageHeader:], uint64(p.count)
-	if p.count == 0xFFFF { // too many for the header: the first element counts
+func (w *walk) freelist(page []byte) {
+	expect(order.Uint16(page[8:]) == freelistFlag, order.Uint64(page), "is not the free list")
+	list, count := page[pageHeader:], uint64(order.Uint16(page[10:]))
+	if count == 0xFFFF { // too many for the header: the first element counts
 		count, list = order.Uint64(list), list[8:]
 	}
-	if count > uint64(len(list)/8) {
-		return fmt.Errorf("page %d: a free list of %d pages does not fit", id, count)
-	}
 	for i := range count {
-		if err := w.mark(order.Uint64(list[8*i:])); err != nil {
-			return fmt.Errorf("free list: %w", err)
-		}
+		w.mark(order.Uint64(list[8*i:]))
 	}
-	return nil
 }
