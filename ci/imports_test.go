@@ -56,7 +56,7 @@ var rooms = []room{
 
 	{path: ".", may: []string{"adapters/client"},
 		why: "the first program of a newcomer needs one import and one call"},
-	{path: "adapters/config", may: []string{"core", "core/logpb", "core/registry", "adapters/access"},
+	{path: "adapters/config", may: []string{"core", "core/logpb", "core/registry", "adapters/access", "adapters/commandline"},
 		why: "settings are read and checked before anything they configure exists; what a grant is, access alone says"},
 	{path: "adapters/raftlog", may: []string{"core", "core/logpb", "core/store", "core/log", "adapters/disk"}, tests: []string{"core/registry", "core/replica"},
 		why: "a log is opened and tested without the loop that drives it"},

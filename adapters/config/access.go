@@ -32,14 +32,11 @@ type Tokens struct {
 	Lifetime time.Duration `yaml:"lifetime" in:"1m to 24h"`
 }
 
-func (c *Config) judgeAccess(j *judge) {
-	grants := c.Access.Grants
-	if len(grants) > access.MaxEntries {
-		j.refuse("access.grants", fmt.Sprintf("%d entries", len(grants)), fmt.Sprintf("at most %d are right", access.MaxEntries))
-		grants = nil
+func (a *Access) judge(j judge, cluster string) {
+	j.check("bearer", a.Bearer.Check())
+	if !j.refuseIf(len(a.Grants) > access.MaxEntries, "grants", "%d entries; at most %d are right", len(a.Grants), access.MaxEntries) {
+		for i, g := range a.Grants {
+			j.check(fmt.Sprintf("grants[%d]", i), g.Check(cluster))
+		}
 	}
-	for i, g := range grants {
-		j.refuseError(fmt.Sprintf("access.grants[%d]", i), g.Check(c.ClusterID))
-	}
-	j.refuseError("access.bearer", c.Access.Bearer.Check())
 }

@@ -13,12 +13,20 @@ import (
 )
 
 // Config is what stands under mesh.leadership. What each setting means, and what it is when it is not
-// written, testdata/example.yaml says. Its bounds stand here: in a tag, or else where it is judged.
+// written, testdata/example.yaml says. These structs are the one table of settings; their tags say what each may be:
+//
+//	need  it has no default; the text says what to write
+//	is    its format, one of formats
+//	of    the words that it may be
+//	in    its least and greatest value
+//	file  it is a path, relative to the folder of the configuration
+//
+// Bounds that come from core or from another setting are in validate.go.
 type Config struct {
 	Enabled   bool              `yaml:"enabled"`
-	NodeID    string            `yaml:"nodeId"`
-	ClusterID string            `yaml:"clusterId"`
-	DataDir   string            `yaml:"dataDir" file:"yes"`
+	NodeID    string            `yaml:"nodeId" is:"node" need:"name this node, one of the ids under peers"`
+	ClusterID string            `yaml:"clusterId" is:"cluster" need:"name the cluster, the same on every node"`
+	DataDir   string            `yaml:"dataDir" need:"name the folder that holds this node's log" file:"yes"`
 	Labels    map[string]string `yaml:"labels"`
 	Weight    uint32            `yaml:"weight"`
 
@@ -60,10 +68,10 @@ type Config struct {
 
 // Listeners are the addresses this node listens on, each host:port.
 type Listeners struct {
-	HTTP  string `yaml:"http"`  // JSON, SSE, metrics and probes
-	GRPC  string `yaml:"grpc"`  // members and Subscribe
-	Peer  string `yaml:"peer"`  // other replicas
-	HTTP3 bool   `yaml:"http3"` // http and grpc listen on UDP too
+	HTTP  string `yaml:"http" is:"listener" need:"write host:port, like 127.0.0.1:7411"` // JSON, SSE, metrics and probes
+	GRPC  string `yaml:"grpc" is:"listener" need:"write host:port, like 127.0.0.1:7412"` // members and Subscribe
+	Peer  string `yaml:"peer" is:"listener" need:"write host:port, like 127.0.0.1:7413"` // other replicas
+	HTTP3 bool   `yaml:"http3"`                                                          // http and grpc listen on UDP too
 }
 
 // TLS names PEM files.
@@ -76,9 +84,9 @@ type TLS struct {
 // Peer is one replica.
 type Peer struct {
 	ID      string `yaml:"id"`
-	Address string `yaml:"address"` // host:port at which its peer listener is reached
-	HTTP    string `yaml:"http"`    // and its public ones, for the hint where else to ask; empty: no hint
-	GRPC    string `yaml:"grpc"`
+	Address string `yaml:"address"`           // host:port at which its peer listener is reached
+	HTTP    string `yaml:"http" is:"address"` // and its public ones, for the hint where else to ask; empty: no hint
+	GRPC    string `yaml:"grpc" is:"address"`
 }
 
 // Replica is the number of this peer in the log: the FNV-1a hash of its id, so that
@@ -95,10 +103,10 @@ type Scope struct {
 	ID        string            `yaml:"id"`
 	Kind      string            `yaml:"kind"` // empty: what the id implies
 	Labels    map[string]string `yaml:"labels"`
-	Preferred string            `yaml:"preferred"` // the member elected whenever it stands
-	LedBy     string            `yaml:"ledBy"`     // LedByNodes or LedByMembers; empty: nodes lead global-control and shards, members the rest
-	Priority  int32             `yaml:"priority"`  // of this node's member, where nodes lead; higher is preferred
-	Failover  string            `yaml:"failover"`  // lease (when empty) or fast
+	Preferred string            `yaml:"preferred"`                // the member elected whenever it stands
+	LedBy     string            `yaml:"ledBy" of:"nodes members"` // LedByNodes or LedByMembers; empty: nodes lead global-control and shards, members the rest
+	Priority  int32             `yaml:"priority"`                 // of this node's member, where nodes lead; higher is preferred
+	Failover  string            `yaml:"failover" of:"lease fast"` // lease (when empty) or fast
 }
 
 // Who stands for a scope: the members of the nodes themselves, or only other programs. A
@@ -119,20 +127,20 @@ func (s Shard) Stands() bool { return s.LedBy != LedByMembers }
 // Shard is a family of scopes shard/<namespace>/<id>: either ids, or from and to,
 // decimal and equally wide, both included.
 type Shard struct {
-	Namespace string            `yaml:"namespace"`
+	Namespace string            `yaml:"namespace" need:"name the namespace of the shards"`
 	IDs       []string          `yaml:"ids"`
 	From      string            `yaml:"from"`
 	To        string            `yaml:"to"`
 	Labels    map[string]string `yaml:"labels"`
 	Preferred string            `yaml:"preferred"`
-	LedBy     string            `yaml:"ledBy"` // empty: nodes
+	LedBy     string            `yaml:"ledBy" of:"nodes members"` // empty: nodes
 	Priority  int32             `yaml:"priority"`
-	Failover  string            `yaml:"failover"`
+	Failover  string            `yaml:"failover" of:"lease fast"`
 }
 
 // Control settles what may be read over HTTP without a certificate.
 type Control struct {
-	Open []string `yaml:"open"`
+	Open []string `yaml:"open" of:"held leaders events audit metrics"`
 }
 
 // Streams bounds the event streams of this node, HTTP and gRPC each.
@@ -190,7 +198,7 @@ func Default() Config {
 	}
 }
 
-// written reports whether a setting, or what lies above it, was written.
+// written reports whether a setting, or one inside it, was written.
 func (c *Config) written(key string) bool { return c.read != nil && c.read.written(rootKey+"."+key) }
 
 // derive sets what follows from other settings and was not written itself.
@@ -215,7 +223,7 @@ func (c *Config) derive() {
 	}
 	c.Registry.derive(c.ClusterID)
 	if !c.read.written(gossipKey + ".enabled") {
-		c.Gossip.Enabled = c.read.written(gossipKey) || c.read.writtenBelow(gossipKey) != ""
+		c.Gossip.Enabled = c.read.written(gossipKey)
 	}
 	if c.Gossip.Labels == nil {
 		c.Gossip.Labels = c.Labels

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -39,7 +40,7 @@ func Load(path string, environ []string) (*Config, error) {
 
 // parse does all of Load that needs no disk.
 func parse(path string, data []byte, environ []string) (*Config, Problems) {
-	r := &reader{lines: map[string]int{}, variables: map[string]string{}}
+	r := &reader{lines: map[string]int{}, variables: map[string]string{}, writers: map[string]string{}}
 	var f file
 	c := &f.Mesh.Leadership
 	*c = Default()
@@ -84,7 +85,10 @@ func (c *Config) Locate(problems Problems) Problems {
 			}
 		}
 	}
-	return problems.sorted()
+	slices.SortStableFunc(problems, func(a, b Problem) int {
+		return cmp.Or(strings.Compare(a.Env, b.Env), a.Line-b.Line, strings.Compare(a.Key, b.Key))
+	})
+	return problems
 }
 
 // anchor lets relative paths, which are in the fields that are marked as files, start at the folder.

@@ -2,7 +2,6 @@ package config
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 )
 
@@ -53,18 +52,5 @@ func (ps Problems) orNil() error {
 	if len(ps) == 0 {
 		return nil
 	}
-	return ps
-}
-
-func (ps Problems) sorted() Problems {
-	slices.SortStableFunc(ps, func(a, b Problem) int {
-		if c := strings.Compare(a.Env, b.Env); c != 0 {
-			return c
-		}
-		if a.Line != b.Line {
-			return a.Line - b.Line
-		}
-		return strings.Compare(a.Key, b.Key)
-	})
 	return ps
 }

@@ -8,11 +8,12 @@ import (
 	"maps"
 	"reflect"
 	"slices"
-	"strconv"
 	"strings"
 
-	"github.com/omnirelay/leadership/adapters/access"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/omnirelay/leadership/adapters/access"
+	"github.com/omnirelay/leadership/adapters/commandline"
 )
 
 // MaxFile is the most bytes a configuration file may have.
@@ -23,6 +24,7 @@ const MaxFile = 1 << 20
 type reader struct {
 	lines     map[string]int    // of the file, by key
 	variables map[string]string // of the environment, by key
+	writers   map[string]string // of each key that was written, or one inside it: the first variable, empty for the file
 	variable  string            // the one being read; empty: it is the file
 	problems  Problems
 }
@@ -41,46 +43,29 @@ func (r *reader) file(data []byte, into reflect.Value) (ok bool) {
 		r.problem(1, "", fmt.Sprintf("the file has %d bytes", len(data)), fmt.Sprintf("at most %d are read", MaxFile))
 		return false
 	}
-	root, ok := r.parse(data)
-	if ok && root.Kind != yaml.MappingNode {
-		r.problem(root.Line, "", "the file holds no settings", "start with mesh: and leadership: below it")
-		return false
-	}
-	if ok {
-		r.value(root, into, "")
-	}
-	_, ours := r.lines["mesh"]
-	return ok && (ours || len(r.problems) == 0)
-}
-
-// parse returns the root node of the only document in data.
-func (r *reader) parse(data []byte) (*yaml.Node, bool) {
-	dec := yaml.NewDecoder(bytes.NewReader(data))
+	decoder := yaml.NewDecoder(bytes.NewReader(data))
 	var first, second yaml.Node
-	switch err := dec.Decode(&first); {
+	switch err := decoder.Decode(&first); {
 	case errors.Is(err, io.EOF):
 		r.problem(1, "", "there are no settings", "start with mesh: and leadership: below it")
-		return nil, false
 	case err != nil:
 		r.syntax(err)
-		return nil, false
-	}
-	if err := dec.Decode(&second); !errors.Is(err, io.EOF) {
+	case !errors.Is(decoder.Decode(&second), io.EOF):
 		r.problem(max(second.Line, first.Line), "", "a second document or trailing text follows", "keep one YAML document in the file")
-		return nil, false
+	case first.Content[0].Kind != yaml.MappingNode:
+		r.problem(first.Content[0].Line, "", "the file holds no settings", "start with mesh: and leadership: below it")
+	default:
+		r.value(first.Content[0], into, "")
 	}
-	return first.Content[0], true
+	return r.written("mesh") || len(r.problems) == 0
 }
 
 // syntax reports what the YAML parser said, "yaml: line N: ...".
 func (r *reader) syntax(err error) {
 	text := strings.TrimPrefix(err.Error(), "yaml: ")
 	line := 1
-	if rest, ok := strings.CutPrefix(text, "line "); ok {
-		number, message, _ := strings.Cut(rest, ": ")
-		if n, err := strconv.Atoi(number); err == nil {
-			line, text = n, message
-		}
+	if _, err := fmt.Sscanf(text, "line %d:", &line); err == nil {
+		_, text, _ = strings.Cut(text, ": ")
 	}
 	want := "mind the indentation and quote special characters"
 	if strings.Contains(text, "cannot start any token") { // what the parser says of a tab
@@ -91,6 +76,7 @@ func (r *reader) syntax(err error) {
 
 // value reads n into v, which is written under key.
 func (r *reader) value(n *yaml.Node, v reflect.Value, key string) {
+	r.note(key)
 	if _, known := r.lines[key]; !known && r.variable == "" {
 		r.lines[key] = n.Line
 	}
@@ -178,20 +164,25 @@ func (r *reader) pairs(n *yaml.Node, key, before, after string, visit func(name 
 	}
 }
 
-// written reports whether a setting, or what lies above it, was written.
-func (r *reader) written(key string) bool {
-	_, inFile := r.lines[key]
-	return inFile || above(r.variables, key) != ""
+// note remembers who first wrote a key, and so those above it.
+func (r *reader) note(key string) {
+	for ; !r.written(key); key = key[:max(0, strings.LastIndexAny(key, ".["))] {
+		r.writers[key] = r.variable
+	}
 }
 
-// writtenBelow is an override of a setting or of one inside it, the first by name.
-func (r *reader) writtenBelow(key string) (variable string) {
-	for _, k := range slices.Sorted(maps.Keys(r.variables)) {
-		if name := r.variables[k]; (k == key || strings.HasPrefix(k, key+".")) && (variable == "" || name < variable) {
-			variable = name
-		}
+func (r *reader) written(key string) bool {
+	_, written := r.writers[key]
+	return written
+}
+
+// suggest says which of the known keys was probably meant.
+func suggest(key string, known map[string]reflect.Value) string {
+	names := slices.Sorted(maps.Keys(known))
+	if near := commandline.Near(clip(key), names); len(near) > 0 && key != "" {
+		return "did you mean " + strings.Join(near, " or ") + "?"
 	}
-	return variable
+	return "known here: " + strings.Join(names, ", ")
 }
 
 // above is what is kept for a key, or for the nearest above it for which anything is.

@@ -22,45 +22,36 @@ func setText(v reflect.Value, text string) (err error) {
 	switch to := v.Addr().Interface().(type) {
 	case *time.Duration:
 		*to, err = parseDuration(text)
-		return err
 	case *Interval:
 		*to, err = parseInterval(text)
-		return err
 	case *core.Epsilon:
 		*to, err = parseDrift(text)
-		return err
 	case *Scope:
 		to.ID = text
-		return nil
 	case *access.Grant:
 		to.ID = text
-		return nil
-	}
-	switch {
-	case v.Kind() == reflect.String:
-		v.SetString(text)
-	case v.Kind() == reflect.Bool:
-		is := strings.EqualFold(text, "true")
-		if v.SetBool(is); !is && !strings.EqualFold(text, "false") {
-			return fmt.Errorf("%q is neither true nor false; write one of them", clip(text))
+	case *bool:
+		if *to = strings.EqualFold(text, "true"); !*to && !strings.EqualFold(text, "false") {
+			err = fmt.Errorf("%q is neither true nor false; write one of them", clip(text))
 		}
-	case v.CanInt():
-		n, err := strconv.ParseInt(text, 10, v.Type().Bits())
-		v.SetInt(n)
-		return wholeNumber(text, err)
-	case v.CanUint():
-		n, err := strconv.ParseUint(text, 10, v.Type().Bits())
-		v.SetUint(n)
-		return wholeNumber(text, err)
 	default:
-		return fmt.Errorf("%q does not fit; write %s", clip(text), describe(v.Type()))
+		err = setPlain(v, text)
 	}
-	return nil
+	return err
 }
 
-func wholeNumber(text string, err error) error {
-	if err != nil {
+func setPlain(v reflect.Value, text string) error {
+	switch n, err := strconv.ParseInt(text, 10, 64); {
+	case v.Kind() == reflect.String:
+		v.SetString(text)
+	case err == nil && v.CanInt() && !v.OverflowInt(n):
+		v.SetInt(n)
+	case err == nil && v.CanUint() && n >= 0 && !v.OverflowUint(uint64(n)):
+		v.SetUint(uint64(n))
+	case v.CanInt() || v.CanUint():
 		return fmt.Errorf("%q is no whole number in range; write decimal digits", clip(text))
+	default:
+		return fmt.Errorf("%q does not fit; write %s", clip(text), describe(v.Type()))
 	}
 	return nil
 }
