@@ -1,9 +1,7 @@
 package config
 
 import (
-	"encoding/json"
 	"fmt"
-	"strconv"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
@@ -12,18 +10,18 @@ import (
 // Gap is how long a scope has no leader after one cause, or how long commands wait, if nothing
 // else fails meanwhile.
 type Gap struct {
-	Cause string `json:"cause"` // a short name that does not change
-	About string `json:"about"`
-	Terms []Term `json:"terms,omitempty"` // none: the gap lasts until the cause is repaired
-	Sum   Span   `json:"sum,omitzero"`
+	Cause string // a short name that does not change
+	About string
+	Terms []Term // none: the gap lasts until the cause is repaired
+	Sum   Span
 }
 
 // Term is one part of a Gap.
 type Term struct {
-	What    string `json:"what"`
-	Formula string `json:"formula"` // how settings make the time
-	Time    Span   `json:"time"`
-	drift   Span   // what inexact clocks add
+	What    string
+	Formula string // how settings make the time
+	Time    Span
+	drift   Span // what inexact clocks add
 }
 
 // Span is how long something takes: usually, and at worst.
@@ -32,14 +30,6 @@ type Span struct{ Usual, Worst time.Duration }
 func (s Span) plus(o Span) Span { return Span{s.Usual + o.Usual, s.Worst + o.Worst} }
 
 func (s Span) times(n int) Span { return Span{s.Usual * time.Duration(n), s.Worst * time.Duration(n)} }
-
-// MarshalJSON writes seconds, like "1.85s", as the API does.
-func (s Span) MarshalJSON() ([]byte, error) {
-	seconds := func(d time.Duration) string {
-		return strconv.FormatFloat(d.Round(time.Millisecond).Seconds(), 'f', -1, 64) + "s"
-	}
-	return json.Marshal(map[string]string{"usual": seconds(s.Usual), "worst": seconds(s.Worst)})
-}
 
 // What is assumed of disks and networks, for want of a setting.
 var (

@@ -5,6 +5,7 @@ package stores
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/omnirelay/leadership/core"
@@ -70,8 +71,15 @@ type Unfit struct{ Text string }
 
 func (u *Unfit) Error() string { return u.Text }
 
-// Unfit distinguishes this error from one that may pass.
-func (*Unfit) Unfit() bool { return true }
-
 // Unfitf returns an *Unfit.
 func Unfitf(format string, args ...any) error { return &Unfit{fmt.Sprintf(format, args...)} }
+
+// IsUnfit distinguishes an *Unfit from an error that may pass.
+func IsUnfit(err error) bool { return errors.As(err, new(*Unfit)) }
+
+// denied is a refusal that a running log waits out, since an operator may lift it. To Open it is a
+// mistake in the settings.
+type denied struct{ error }
+
+// Deniedf returns an error that is an *Unfit from Open, and may pass later on.
+func Deniedf(format string, args ...any) error { return denied{fmt.Errorf(format, args...)} }

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/core"
@@ -17,7 +18,7 @@ import (
 )
 
 const (
-	defaultTimeout = 10 * time.Second // of a call that names none
+	defaultTimeout = 10 * time.Second // of Open, and of a call that names none
 	pieceBytes     = 1 << 20          // of a snapshot in one cell
 	trimPiece      = 1_000            // entries dropped by one change
 	keepRecords    = 100_000          // audit records in the store
@@ -33,7 +34,7 @@ type Log struct {
 	epoch   atomic.Uint64 // of the log that was read last
 	// turn is held while the head is changed: changes of one process need not compete. seen is the
 	// head after the latest one, so that the next need not look first.
-	turn chan struct{}
+	turn *semaphore.Weighted
 	seen Sight
 
 	// What was downloaded of a snapshot: a call may be too short for all of it.
@@ -48,19 +49,31 @@ type download struct {
 	data []byte
 }
 
-// Open returns the log of a cluster, if the server can be used and what lies there is that log or
-// nothing. writes is how many cells one change may write. The error is *Unfit if trying again cannot
-// help; Open closes c then.
-func Open(ctx context.Context, c Cells, cluster string, writes int) (*Log, error) {
-	l := &Log{cells: c, cluster: cluster, writes: writes, turn: make(chan struct{}, 1)}
-	sight, h, err := l.look(ctx, Range{From: entriesBegin, To: entriesEnd, Most: 1, Prove: true})
-	if err == nil && h.Lead == nil && len(sight.Cells) > 0 {
-		err = Unfitf("there are entries of a log, and its head is missing: restore a backup, or choose another place")
-	}
-	if err != nil {
-		return nil, errors.Join(err, c.Close())
+// Open returns the log of a cluster, if the server passes the driver's checks and what lies there is
+// that log or nothing. writes is how many cells one change may write. After an error c is closed; it
+// is *Unfit if trying again cannot help.
+func Open(ctx context.Context, c Cells, cluster string, writes int, checks ...func(context.Context) error) (*Log, error) {
+	ctx, cancel := context.WithTimeout(ctx, defaultTimeout)
+	defer cancel()
+	l := &Log{cells: c, cluster: cluster, writes: writes, turn: semaphore.NewWeighted(1)}
+	for _, check := range append(checks, l.checkHead) {
+		err := check(ctx)
+		if errors.As(err, new(denied)) {
+			err = Unfitf("%v", err)
+		}
+		if err != nil {
+			return nil, errors.Join(err, c.Close())
+		}
 	}
 	return l, nil
+}
+
+func (l *Log) checkHead(ctx context.Context) error {
+	sight, h, err := l.look(ctx, Range{From: entriesBegin, To: entriesEnd, Most: 1, Prove: true})
+	if err == nil && h.Lead == nil && len(sight.Cells) > 0 {
+		return Unfitf("there are entries of a log, and its head is missing: restore a backup, or choose another place")
+	}
+	return err
 }
 
 // Close ends all calls.
@@ -90,7 +103,7 @@ func (l *Log) Do(ctx context.Context, c *store.Call) *store.Reply {
 	}
 	if err != nil {
 		r = &store.Reply{Status: store.Failed, Text: err.Error()}
-		if errors.As(err, new(*Unfit)) {
+		if IsUnfit(err) {
 			r.Status = store.Unfit
 		}
 	}
@@ -174,12 +187,10 @@ func (l *Log) change(ctx context.Context, c *store.Call) (*store.Reply, error) {
 
 // inTurn makes attempts to change the head until one has found it as it was.
 func (l *Log) inTurn(ctx context.Context, attempt func(context.Context) (done bool, err error)) error {
-	select {
-	case l.turn <- struct{}{}:
-		defer func() { <-l.turn }()
-	case <-ctx.Done():
-		return fmt.Errorf("an earlier change is still under way: %w", ctx.Err())
+	if err := l.turn.Acquire(ctx, 1); err != nil {
+		return fmt.Errorf("an earlier change is still under way: %w", err)
 	}
+	defer l.turn.Release(1)
 	ctx, cancel := context.WithTimeout(ctx, turnWithin)
 	defer cancel()
 	for {

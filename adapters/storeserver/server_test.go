@@ -44,7 +44,7 @@ func TestEveryProcess(t *testing.T) {
 				t.Errorf("found %d processes of PostgreSQL, want the writers as well", len(pids))
 			}
 			s.Resume()
-			if err := s.program.answers(t.Context()); err != nil {
+			if err := s.program.answers(s, t.Context()); err != nil {
 				t.Errorf("after the pause: %v", err)
 			}
 			for name, end := range map[string]func(){"Kill": s.Kill, "Stop": s.Stop} {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -31,7 +32,7 @@ func backedUp(t testing.TB, h *history, inRaft bool) (path string) {
 	if inRaft {
 		configs := raftConfigs(t.TempDir())
 		h.writeRaft(t, configs)
-		err = backUpNodes(t.Context(), quietCommand(), configs, path)
+		err = backUpNodes(t.Context(), configs, path)
 	} else {
 		s := newModelStore("server-a")
 		h.writeStore(t, s)
@@ -44,7 +45,15 @@ func backedUp(t testing.TB, h *history, inRaft bool) (path string) {
 }
 
 func backUpModel(ctx context.Context, s *modelStore, path string) error {
-	return backUpLog(ctx, quietCommand(), s, "a store", path)
+	read, err := readLog(ctx, s)
+	if err != nil {
+		return err
+	}
+	return backUp(ctx, io.Discard, read, "a store", path)
+}
+
+func backUpNodes(ctx context.Context, configs []*config.Config, path string) error {
+	return readRegistry(ctx, configs, filepath.Dir(path), func(read *standingLog) error { return backUp(ctx, io.Discard, read, "nodes", path) })
 }
 
 // mustGoOn checks that a registry holds all of a history, and that nobody leads any more.
@@ -154,7 +163,7 @@ func TestATrailInParts(t *testing.T) {
 	}
 	for range 2 {
 		path := filepath.Join(t.TempDir(), "registry.backup")
-		if err := backUpNodes(t.Context(), quietCommand(), configs, path); err != nil {
+		if err := backUpNodes(t.Context(), configs, path); err != nil {
 			t.Fatal(err)
 		}
 		b, err := openBackup(path)
@@ -221,7 +230,7 @@ func TestBackupOfANodeThatWrites(t *testing.T) {
 			running = false
 		default:
 		}
-		if err := backUpNodes(t.Context(), quietCommand(), []*config.Config{c}, path); err != nil {
+		if err := backUpNodes(t.Context(), []*config.Config{c}, path); err != nil {
 			t.Fatal(err)
 		}
 		b, err := openBackup(path)

@@ -95,11 +95,13 @@ func runDev(ctx context.Context, o *devOptions, out io.Writer) error {
 	if err := os.Remove(filepath.Join(o.dir, client.ClusterFile)); err != nil && !os.IsNotExist(err) {
 		return err
 	}
-	store, err := startDevStore(ctx, o, o.dir)
-	if err != nil {
-		return err
+	var store devStore
+	if o.store != config.StoreRaft {
+		if store, err = startDevStore(ctx, o); err != nil {
+			return err
+		}
+		defer store.stop()
 	}
-	defer store.stop()
 	cluster, err := newDevCluster(o, store)
 	if err != nil {
 		return err
@@ -127,7 +129,7 @@ func (c *devCluster) run(ctx context.Context, out io.Writer, usual bool) error {
 		return err
 	}
 	file := c.File()
-	file.Store = c.store.describe()
+	file.Store = c.store.server
 	described := localcluster.Encode(file)
 	if usual {
 		if err := tellUser(described); err != nil {
@@ -161,6 +163,8 @@ func (c *devCluster) print(out io.Writer, page string) {
 		fmt.Fprintf(w, "%s\t%d\thttps://%s\t%s\t%s\n", n.ID, n.PID(), n.HTTP, n.GRPC, n.Log)
 	}
 	_ = w.Flush()
-	c.store.print(out)
+	if s := c.store.server; s != nil {
+		fmt.Fprintf(out, "\nthe registry is kept in %s at %s (pid %d, log %s)\n", s.Kind, s.Address, s.PID, c.store.log)
+	}
 	fmt.Fprintf(out, "\nready; see http://%s, or try: %s\nCtrl-C stops all\n", page, commandline.Anywhere("omnirelay", "mesh", "leaders", "status", "--cluster", filepath.Dir(c.Path())))
 }

@@ -29,8 +29,16 @@ const devClusterID = "dev"
 // devCluster is the set of processes that leaderd dev runs.
 type devCluster struct {
 	*localcluster.Cluster
-	store *devStore
+	store devStore
 	page  string // address of the page
+}
+
+// devStore is the private server that keeps the registry. The zero value is none: raft keeps it.
+type devStore struct {
+	server   *client.ClusterStore
+	settings string // of every node
+	log      string
+	stop     func()
 }
 
 // lockDevFolder takes the folder for this process, until the file is closed. A second
@@ -48,7 +56,7 @@ func lockDevFolder(dir string) (*os.File, error) {
 }
 
 // newDevCluster lays out the folder. What is there already, data above all, is kept.
-func newDevCluster(o *devOptions, store *devStore) (*devCluster, error) {
+func newDevCluster(o *devOptions, store devStore) (*devCluster, error) {
 	basePort := o.basePort
 	if basePort == 0 {
 		var err error
@@ -82,7 +90,7 @@ access:
   - global-control
 shards:
   - {namespace: mesh.demo, from: "00", to: "63"}
-`, c.TLS(devSigningKeys), devClusterID, store.registry())}))
+`, c.TLS(devSigningKeys), devClusterID, store.settings)}))
 }
 
 const devSigningKeys = "signing.json"

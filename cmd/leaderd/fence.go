@@ -1,55 +1,51 @@
 package main
 
 import (
+	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
+	"math"
 	"math/rand/v2"
 	"os"
 	"os/user"
 	"sort"
-	"text/tabwriter"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/term"
 
 	"github.com/omnirelay/leadership/adapters/config"
-	"github.com/omnirelay/leadership/adapters/telemetry"
+	"github.com/omnirelay/leadership/adapters/raftlog"
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/core/log/external"
+	"github.com/omnirelay/leadership/core/log/raft"
+	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
-	corestore "github.com/omnirelay/leadership/core/store"
 )
 
 // maxFence is the largest fence that every reader of JSON keeps exact.
 const maxFence = 1 << 53
 
-func newFenceCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "fence", Short: "Work on the fences of a registry",
-	}
-	cmd.AddCommand(newJumpCommand())
-	return cmd
-}
+const longestLeaseUsage = "the longest lease that any member may have had, where that is more than this node's leaseDuration: elections wait that long"
 
 // jump goes on with a log that may have forgotten something, with fences far above
 // all that were given.
 type jump struct {
 	cmd        *cobra.Command
 	config     *config.Config
-	store      store
 	force, yes bool
-	longest    time.Duration // of the leases that anybody may have had; 0: the configured one
-	above      uint64        // a fence that is known to have been given; 0: none
-	to         uint64        // the next fence after the jump
+	above      uint64 // a fence that is known to have been given; 0: none
+	to         uint64 // the next fence after the jump
 }
 
-func newJumpCommand() *cobra.Command {
+func newFenceCommand() *cobra.Command {
 	var path string
+	var longest time.Duration
 	var j jump
-	cmd := &cobra.Command{
+	j.cmd = &cobra.Command{
 		Use:   "jump --config FILE",
 		Short: "After the registry lost something: go on with it, with fences far above all that were given",
 		Long: `Go on with a registry that may have forgotten what it gave: after a store lost
@@ -63,50 +59,31 @@ again. For the others, run it once; the nodes may run.`,
 			if j.config, err = config.Load(path, os.Environ()); err != nil {
 				return err
 			}
-			j.cmd = cmd
+			j.config.LeaseDuration = max(j.config.LeaseDuration, longest)
 			return j.start(cmd.Context())
 		},
 	}
-	cmd.Flags().StringVar(&path, "config", "", "configuration file of one of the nodes")
-	cmd.Flags().BoolVar(&j.force, "force", false, "jump although nothing waits for it")
-	cmd.Flags().BoolVar(&j.yes, "yes", false, "do not ask")
-	cmd.Flags().DurationVar(&j.longest, "longest-lease", 0, longestLeaseUsage)
-	cmd.Flags().Uint64Var(&j.above, "above", 0, "a fence that a resource or a token knows of, where it is more than this command finds")
-	_ = cmd.MarkFlagRequired("config")
-	return cmd
+	j.cmd.Flags().StringVar(&path, "config", "", "configuration file of one of the nodes")
+	j.cmd.Flags().BoolVar(&j.force, "force", false, "jump although nothing waits for it")
+	j.cmd.Flags().BoolVar(&j.yes, "yes", false, "do not ask")
+	j.cmd.Flags().DurationVar(&longest, "longest-lease", 0, longestLeaseUsage)
+	j.cmd.Flags().Uint64Var(&j.above, "above", 0, "a fence that a resource or a token knows of, where it is more than this command finds")
+	_ = j.cmd.MarkFlagRequired("config")
+	fence := &cobra.Command{Use: "fence", Short: "Work on the fences of a registry"}
+	fence.AddCommand(j.cmd)
+	return fence
 }
-
-const longestLeaseUsage = "the longest lease that any member may have had, where that is more than this node's leaseDuration: elections wait that long"
-
-func (j *jump) longestLease() time.Duration { return max(j.longest, j.config.LeaseDuration) }
 
 func (j *jump) start(ctx context.Context) error {
 	if !j.config.Registry.External() {
 		return j.runRaft()
 	}
-	s, err := openForOperator(ctx, j.config, j.cmd.ErrOrStderr())
-	if err != nil {
-		return err
-	}
-	j.store = s
-	return errors.Join(j.run(ctx), s.Close())
+	return withStore(ctx, j.config, func(s store) error { return j.run(ctx, s) })
 }
 
-// openForOperator opens the configured store for a command.
-func openForOperator(ctx context.Context, c *config.Config, out io.Writer) (store, error) {
-	logger, err := telemetry.NewLogger(out, telemetry.LogOptions{Level: c.Log.Level, Format: "text"})
-	if err != nil {
-		return nil, err
-	}
-	s, err := openStore(ctx, c, logger)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", placeOf(c), err)
-	}
-	return s, nil
-}
-
-func (j *jump) run(ctx context.Context) error {
-	log, err := readLog(ctx, j.store)
+// run makes the jump in an external store.
+func (j *jump) run(ctx context.Context, s store) error {
+	log, err := readLog(ctx, s)
 	switch {
 	case errors.Is(err, errDamaged):
 		return fmt.Errorf("%w. Nothing was changed. Restore a backup of the store (the whole of %s), and then jump", err, placeOf(j.config))
@@ -114,150 +91,146 @@ func (j *jump) run(ctx context.Context) error {
 		return fmt.Errorf("%w. Nothing was changed. Put that right; where the log itself is damaged, restore a backup of the store (the whole of %s), and then jump", err, placeOf(j.config))
 	case err != nil:
 		return err
+	case log.lead.Closed == restoring:
+		return errors.New("this log is not whole: run leaderd restore again")
+	case !j.force && log.lead.Closed == "" && log.lead.Identity == log.identity:
+		return errors.New("nothing waits for a jump: the log is open, on the server that it was accepted on. To raise the fences all the same, add --force")
+	case log.registry.ClusterID() == "":
+		return errors.New("the log ends before the registry began: nothing is left to go on from. Restore a backup and jump then; or begin anew, in an empty place of the store and with empty data directories")
 	}
-	if err := j.judge(log); err != nil {
+	if log.published, err = lastInBoth(ctx, log); err != nil {
 		return err
 	}
-	common, err := lastInBoth(ctx, j.store, log)
+	g := log.registry
+	head, _ := g.History().Head()
+	j.row("registry", "%s, cluster %s", placeOf(j.config), j.config.ClusterID)
+	j.row("closed", "%s", cmp.Or(log.lead.Closed, "no"))
+	j.row("server", "%s; the log was accepted on %s", log.identity, log.lead.Identity)
+	j.row("log ends", "at entry %d of term %d, generation %d", log.lead.Last, log.lead.Term, log.lead.Generation)
+	j.row("audit trail", "published and in the log up to record %d, in the log up to %d", log.published, head)
+	const warning = "\nMake sure that no leaderd can reach a former server of this store: one that comes back could be served from beside this one.\n" +
+		"Commands that were acknowledged and are missing above are lost; nodes that run go on by themselves.\n"
+	if err := j.agree(g, warning); err != nil {
+		return err
+	}
+	lead, err := replaceLog(ctx, s, log, registry.Relocation{JumpTo: j.to, LongestTTL: j.config.LeaseDuration}, "")
 	if err != nil {
-		return err
+		return fmt.Errorf("the jump may not have been made: %w. Run it again: it says what it finds", err)
 	}
-	if err := j.aim(log.registry.HighestGiven()); err != nil {
-		return err
-	}
-	j.explain(log, common)
-	if err := confirm(j.cmd, j.yes); err != nil {
-		return err
-	}
-	return j.do(ctx, log, common)
+	fmt.Fprintf(j.cmd.OutOrStdout(), "\nDone: the log goes on at revision %d, generation %d, with fence %d.\n", g.Revision(), lead.Generation, nextFence(g))
+	return nil // what is not published yet of the audit trail the registrar publishes
 }
 
-// judge refuses a jump that nobody waits for, or in the midst of a restoration.
-func (j *jump) judge(log *standingLog) error {
-	if log.lead.Closed == restoring {
-		return errors.New("this log is not whole: run leaderd restore again")
+// lastInBoth is the number of the newest audit record that the store published and the log made: what was
+// published behind it tells of entries that are gone.
+func lastInBoth(ctx context.Context, log *standingLog) (last uint64, err error) {
+	history := log.registry.History()
+	head, _ := history.Head()
+	newest, oldest := min(log.published, head), head-uint64(history.Len()) // the one before the oldest kept
+	if newest <= oldest {
+		return newest, nil // nothing to compare
 	}
-	if !j.force && log.lead.Closed == "" && log.lead.Identity == log.identity {
-		return errors.New("nothing waits for a jump: the log is open, on the server that it was accepted on. To raise the fences all the same, add --force")
+	// Records are chained: where two trails agree, they agree in all before.
+	same := sort.Search(int(newest-oldest), func(i int) bool {
+		made, _ := history.AfterSeq(oldest+uint64(i), 1)
+		there, failed := log.trail(ctx, oldest+uint64(i))
+		err = errors.Join(err, failed)
+		return len(there) == 0 || len(made) == 0 || !bytes.Equal(there[0].Hash, made[0].Hash)
+	})
+	if err == nil && same == 0 && oldest > 0 {
+		err = fmt.Errorf("the published audit trail and the log differ in every record from %d on: the store holds the trail of another registry", oldest+1)
 	}
+	return oldest + uint64(same), err
+}
+
+// runRaft asks for the jump in this node's data directory: whichever node becomes registrar first makes
+// it, before anything else.
+func (j *jump) runRaft() error {
+	c := j.config
+	g, found, err := readDirectory(c)
+	asked, unreadable := raftlog.AskedJump(c.DataDir)
+	if err = cmp.Or(err, unreadable); err != nil {
+		return err
+	}
+	j.above = max(j.above, asked.GetJumpFence().GetTo())
+	j.row("node", "%s, cluster %s", c.NodeID, c.ClusterID)
+	j.row("log", "%s, in %s", found, c.DataDir)
+	if err := j.agree(g, ""); err != nil {
+		return err
+	}
+	if err := askJump(c.DataDir, j.to, j.above, c.LeaseDuration); err != nil {
+		return err
+	}
+	next := "Start it."
+	if names := othersThan(c); len(names) > 0 {
+		next = "Keep all nodes stopped until this was run for " + strings.Join(names, ", ") + " too: one that was not told could still give old fences. Then start them."
+	}
+	fmt.Fprintf(j.cmd.OutOrStdout(), "\nDone: %s begins with fence %d, or a higher one if another node was told so.\n%s\n", c.NodeID, j.to, next)
 	return nil
 }
 
-// aim sets where fences go on: above all that are known.
-func (j *jump) aim(highest uint64) error {
-	highest = max(highest, j.above)
-	if j.to = registry.JumpTo(highest, time.Now().UnixNano()); j.to >= maxFence || j.to < highest {
-		return fmt.Errorf("fences up to %d may have been given: after another jump not every reader could tell them apart", highest)
+// readDirectory reads what a stopped node holds: an empty registry when it has no log.
+func readDirectory(c *config.Config) (g *registry.Registry, found string, err error) {
+	there, err := raftlog.Exists(c.DataDir)
+	if err != nil || !there {
+		return registry.New(0), "none: a new one begins", err
+	}
+	log, boot, err := raftlog.Open(logOptions(c, c.DataDir))
+	if err != nil {
+		return nil, "", err
+	}
+	g, term, index, err := raft.Read(boot)
+	return g, fmt.Sprintf("ends at entry %d of term %d", index, term), errors.Join(err, log.Close())
+}
+
+// askJump has the log in a data directory go on with the fence to, where fences up to highest are
+// known to have been given.
+func askJump(dir string, to, highest uint64, longestLease time.Duration) error {
+	id := randomID()
+	return raftlog.AskJump(dir, &logpb.Command{
+		RequestId: id, CorrelationId: id, Actor: operator(), Base: math.MaxUint64, // it is done once by itself
+		Kind: &logpb.Command_JumpFence{JumpFence: &logpb.JumpFence{To: to, Above: highest, LongestTtlNs: int64(longestLease)}},
+	})
+}
+
+func (j *jump) row(name, format string, args ...any) {
+	fmt.Fprintf(j.cmd.OutOrStdout(), "%-12s %s\n", name, fmt.Sprintf(format, args...))
+}
+
+// agree sets where fences go on, above all that are known, says what follows from it, and asks the operator.
+func (j *jump) agree(g *registry.Registry, warning string) error {
+	j.above = max(j.above, g.HighestGiven())
+	if j.to = registry.JumpTo(j.above, time.Now().UnixNano()); j.to >= maxFence || j.to < j.above {
+		return fmt.Errorf("fences up to %d may have been given: after another jump not every reader could tell them apart", j.above)
+	}
+	longest := max(j.config.LeaseDuration, time.Duration(g.Snapshot().LongestTtlNs)) // that the log may have forgotten, or knows of
+	j.row("next fence", "%d by this log; it goes on with %d", nextFence(g), j.to)
+	j.row("sessions", "%d end; members open new ones by themselves", len(g.Sessions()))
+	j.row("elections", "wait until members of before cannot believe any more that they lead: %v from the next registrar on",
+		max(j.config.ClockDrift.Stretch(longest), j.config.FormationWindow))
+	fmt.Fprint(j.cmd.OutOrStdout(), warning)
+	return confirm(j.cmd, j.yes)
+}
+
+// confirm returns nil when the operator agrees to what was printed: by --yes, or by
+// the word on a terminal.
+func confirm(cmd *cobra.Command, yes bool) error {
+	if yes {
+		return nil
+	}
+	in, ok := cmd.InOrStdin().(*os.File)
+	if !ok || !term.IsTerminal(int(in.Fd())) {
+		return errors.New("nothing was changed: add --yes to do this")
+	}
+	fmt.Fprint(cmd.OutOrStdout(), "Do this? Only yes does it: ")
+	if answer, err := bufio.NewReader(in).ReadString('\n'); err != nil || strings.TrimSpace(answer) != "yes" {
+		return errors.New("nothing was changed")
 	}
 	return nil
 }
 
 // nextFence is the fence of the next election.
 func nextFence(g *registry.Registry) uint64 { return g.LastFence() + 1 }
-
-// lastInBoth is the number of the newest audit record that the store published and
-// the log made: what was published behind it tells of entries that are gone.
-func lastInBoth(ctx context.Context, s store, log *standingLog) (uint64, error) {
-	published, err := newestPublished(ctx, s, log.lead)
-	if err != nil {
-		return 0, err
-	}
-	head, _ := log.registry.History().Head()
-	newest := min(published, head)
-	oldest := head - uint64(log.registry.History().Len()) // the one before the oldest kept
-	if newest <= oldest {
-		return newest, nil // nothing to compare
-	}
-	// Records are chained: where two trails agree, they agree in all before.
-	same := sort.Search(int(newest-oldest), func(i int) bool {
-		agree, failed := sameRecord(ctx, s, log.registry, oldest+1+uint64(i))
-		err = errors.Join(err, failed)
-		return !agree
-	})
-	low := oldest + uint64(same)
-	if err != nil {
-		return 0, err
-	}
-	if low == oldest && low > 0 {
-		return 0, fmt.Errorf("the published audit trail and the log differ in every record from %d on: the store holds the trail of another registry", low+1)
-	}
-	return low, nil
-}
-
-// sameRecord reports whether the store published the record with this number as the
-// log made it.
-func sameRecord(ctx context.Context, s store, g *registry.Registry, seq uint64) (bool, error) {
-	made, _ := g.History().AfterSeq(seq-1, 1)
-	there, err := recordAt(ctx, s, seq)
-	if err != nil {
-		return false, err
-	}
-	return there != nil && len(made) > 0 && bytes.Equal(there.Hash, made[0].Hash), nil
-}
-
-func (j *jump) explain(log *standingLog, common uint64) {
-	closed := log.lead.Closed
-	if closed == "" {
-		closed = "no"
-	}
-	server := log.identity + ", on which the log was accepted"
-	if log.identity != log.lead.Identity {
-		server = fmt.Sprintf("%s; the log was accepted on %s", log.identity, log.lead.Identity)
-	}
-	head, _ := log.registry.History().Head()
-	j.table([][2]string{
-		{"registry", fmt.Sprintf("%s, cluster %s", placeOf(j.config), j.config.ClusterID)},
-		{"closed", closed},
-		{"server", server},
-		{"log ends", fmt.Sprintf("at entry %d of term %d, generation %d", log.lead.Last, log.lead.Term, log.lead.Generation)},
-		{"audit trail", fmt.Sprintf("published and in the log up to record %d, in the log up to %d", common, head)},
-		{"next fence", fmt.Sprintf("%d by this log; it goes on with %d", nextFence(log.registry), j.to)},
-		{"sessions", j.endOfSessions(log.registry)},
-		{"elections", j.pause(log.registry)},
-	})
-	fmt.Fprintln(j.cmd.OutOrStdout(), "\nMake sure that no leaderd can reach a former server of this store: one that comes back could be served from beside this one.\n"+
-		"Commands that were acknowledged and are missing above are lost; nodes that run go on by themselves.")
-}
-
-func (j *jump) table(rows [][2]string) {
-	table := tabwriter.NewWriter(j.cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
-	for _, row := range rows {
-		fmt.Fprintf(table, "%s\t%s\n", row[0], row[1])
-	}
-	_ = table.Flush()
-}
-
-func (j *jump) endOfSessions(g *registry.Registry) string {
-	return fmt.Sprintf("%d end; members open new ones by themselves", len(g.Sessions()))
-}
-
-// pause says how long nobody is elected: for the longest lease that the log knows of, or
-// that it may have forgotten.
-func (j *jump) pause(g *registry.Registry) string {
-	longest := max(j.longestLease(), time.Duration(g.Snapshot().LongestTtlNs))
-	return fmt.Sprintf("wait until members of before cannot believe any more that they lead: %v from the next registrar on",
-		max(j.config.ClockDrift.Stretch(longest), j.config.FormationWindow))
-}
-
-func (j *jump) do(ctx context.Context, log *standingLog, common uint64) error {
-	g := log.registry
-	if g.ClusterID() == "" {
-		return errors.New("the log ends before the registry began: nothing is left to go on from. Restore a backup and jump then; or begin anew, in an empty place of the store and with empty data directories")
-	}
-	g.Relocate(registry.Relocation{
-		JumpTo: j.to, LongestTTL: j.longestLease(), Actor: operator(), CorrelationID: randomID(), WallNs: time.Now().UnixNano(),
-	})
-	lead, snapshot, err := external.Encode(g, log.lead.Term+1, max(log.lead.Generation+1, g.Revision()), log.identity)
-	if err != nil {
-		return err
-	}
-	replace := &corestore.Replace{Guard: log.position(), Lead: lead, Snapshot: snapshot, Published: common}
-	if _, err := ask(ctx, j.store, &corestore.Call{Replace: replace}); err != nil {
-		return fmt.Errorf("the jump may not have been made: %w. Run it again: it says what it finds", err)
-	}
-	fmt.Fprintf(j.cmd.OutOrStdout(), "\nDone: the log goes on at revision %d, generation %d, with fence %d.\n", g.Revision(), lead.Generation, nextFence(g))
-	return nil // what is not published yet of the audit trail the registrar publishes
-}
 
 // operator names who runs this, for the audit trail.
 func operator() string {

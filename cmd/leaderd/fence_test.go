@@ -31,7 +31,7 @@ func runJump(s store, force bool) (string, error) {
 	cmd.SetOut(&out)
 	c := storeConfig("a:1")
 	c.LeaseDuration = 3 * time.Second
-	err := (&jump{cmd: cmd, config: c, store: s, force: force, yes: true}).run(context.Background())
+	err := (&jump{cmd: cmd, config: c, force: force, yes: true}).run(context.Background(), s)
 	return out.String(), err
 }
 

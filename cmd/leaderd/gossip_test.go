@@ -12,7 +12,7 @@ import (
 // The nodes of leaderd dev gossip with each other, under one key file, each on a port of
 // its own.
 func TestDevNodesGossip(t *testing.T) {
-	cluster, err := newDevCluster(&devOptions{nodes: 3, dir: t.TempDir(), basePort: 7400}, &devStore{})
+	cluster, err := newDevCluster(&devOptions{nodes: 3, dir: t.TempDir(), basePort: 7400}, devStore{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/omnirelay/leadership/adapters/stores"
 	corestore "github.com/omnirelay/leadership/core/store"
 )
 
@@ -63,7 +64,7 @@ func TestUnfitStoreIsRefusedLater(t *testing.T) {
 			if tries++; tries < 3 {
 				return nil, errors.New("connection refused")
 			}
-			return nil, unfit(errors.New("fsync is off"))
+			return nil, stores.Unfitf("fsync is off")
 		}}
 		if err := l.run(t.Context()); err == nil || !strings.Contains(err.Error(), "fsync is off") || tries != 3 {
 			t.Errorf("%v after %d tries", err, tries)

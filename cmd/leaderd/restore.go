@@ -18,15 +18,12 @@ import (
 	"github.com/omnirelay/leadership/adapters/raftlog"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
-	"github.com/omnirelay/leadership/core/log/external"
 	"github.com/omnirelay/leadership/core/log/raft"
 	"github.com/omnirelay/leadership/core/registry"
 	corestore "github.com/omnirelay/leadership/core/store"
 )
 
 func newRestoreCommand() *cobra.Command {
-	var paths []string
-	var longest time.Duration
 	cmd := &cobra.Command{
 		Use:   "restore --config FILE BACKUP",
 		Short: "Put the registry of a backup into any store that holds none, with fences far above all that were given",
@@ -38,21 +35,14 @@ Stop the nodes before. With registry.store raft, do this for every node, from th
 before any starts: give the configurations of those whose data directories are on this machine.
 For the other stores, one configuration is enough.`,
 		Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			configs, err := loadConfigs(paths)
-			if err != nil {
-				return err
-			}
-			for _, c := range configs {
-				c.LeaseDuration = max(c.LeaseDuration, longest)
-			}
-			return restore(cmd.Context(), cmd, configs, args[0])
-		},
 	}
-	cmd.Flags().StringArrayVar(&paths, "config", nil, "configuration file of a node; may be repeated")
-	cmd.Flags().DurationVar(&longest, "longest-lease", 0, longestLeaseUsage)
-	_ = cmd.MarkFlagRequired("config")
-	return cmd
+	longest := cmd.Flags().Duration("longest-lease", 0, longestLeaseUsage)
+	return withConfigs(cmd, func(ctx context.Context, configs []*config.Config, args []string) error {
+		for _, c := range configs {
+			c.LeaseDuration = max(c.LeaseDuration, *longest)
+		}
+		return restore(ctx, cmd, configs, args[0])
+	})
 }
 
 func restore(ctx context.Context, cmd *cobra.Command, configs []*config.Config, path string) error {
@@ -72,16 +62,13 @@ func restore(ctx context.Context, cmd *cobra.Command, configs []*config.Config, 
 	if !c.Registry.External() {
 		return restoreNodes(ctx, cmd, configs, path)
 	}
-	store, err := openForOperator(ctx, c, cmd.ErrOrStderr())
-	if err != nil {
+	return withStore(ctx, c, func(s store) error {
+		next, err := restoreStore(ctx, s, c, path)
+		if err == nil {
+			fmt.Fprintf(cmd.OutOrStdout(), "Done: %s goes on with fence %d. Start the nodes; those that kept the registry elsewhere need an empty dataDir.\n", placeOf(c), next)
+		}
 		return err
-	}
-	next, err := restoreStore(ctx, store, c, path)
-	if err = errors.Join(err, store.Close()); err != nil {
-		return err
-	}
-	fmt.Fprintf(cmd.OutOrStdout(), "Done: %s goes on with fence %d. Start the nodes; those that kept the registry elsewhere need an empty dataDir.\n", placeOf(c), next)
-	return nil
+	})
 }
 
 // restoring closes a log until it is whole.
@@ -103,24 +90,16 @@ func restoreStore(ctx context.Context, s store, c *config.Config, path string) (
 	}
 	defer b.file.Close()
 	g := b.registry
-	g.Relocate(registry.Relocation{
-		JumpTo: registry.JumpTo(g.HighestGiven(), time.Now().UnixNano()), LongestTTL: c.LeaseDuration, Voters: votersOf(c),
-		Actor: operator(), CorrelationID: randomID(), WallNs: time.Now().UnixNano(),
-	})
-	lead, snapshot, err := external.Encode(g, before.GetTerm()+1, g.Revision(), reply.Identity)
+	move := registry.Relocation{JumpTo: registry.JumpTo(g.HighestGiven(), time.Now().UnixNano()), LongestTTL: c.LeaseDuration, Voters: votersOf(c)}
+	lead, err := replaceLog(ctx, s, &standingLog{registry: g, lead: before, identity: reply.Identity}, move, restoring)
 	if err != nil {
-		return 0, err
-	}
-	lead.Closed = restoring
-	guard := corestore.Position{Term: before.GetTerm(), Last: before.GetLast()}
-	if _, err := ask(ctx, s, &corestore.Call{Replace: &corestore.Replace{Guard: guard, Lead: lead, Snapshot: snapshot}}); err != nil {
 		return 0, err
 	}
 	published := uint64(0)
 	_, err = (&trail{page: b.page, history: g.History()}).each(ctx, func(records []*core.Record) error {
-		after := published
+		_, err := ask(ctx, s, &corestore.Call{Publish: &corestore.Publish{Term: lead.Term, After: published, Records: records}})
 		published = records[len(records)-1].Seq
-		return publish(ctx, s, lead.Term, after, records)
+		return err
 	})
 	if err != nil {
 		return 0, err

@@ -2,7 +2,7 @@ package main
 
 import (
 	"cmp"
-	"errors"
+	"context"
 	"fmt"
 	"io"
 	"os"
@@ -10,14 +10,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/omnirelay/leadership/adapters/raftlog"
+	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/adapters/terminal"
 	"github.com/omnirelay/leadership/core/registry"
 )
 
 // newStatusCommand shows a cluster that does not answer any more.
 func newStatusCommand() *cobra.Command {
-	var paths []string
 	cmd := &cobra.Command{
 		Use:   "status --config FILE",
 		Short: "Show the last picture that disks hold of a cluster, for when no node answers",
@@ -28,38 +27,16 @@ FILE is a node's configuration. With registry.store raft, the log in that node's
 read, and may lack what the node has not heard. Where several nodes' directories are at hand, give all:
 the one that has most counts. MESH_LEADERSHIP__DATADIR names a directory that lies elsewhere now.`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			configs, err := loadConfigs(paths)
-			if err != nil {
-				return err
-			}
-			show := func(g *registry.Registry, _ []*raftlog.Log) error {
-				return showPicture(cmd.OutOrStdout(), placeOf(configs[0]), g)
-			}
-			if !configs[0].Registry.External() {
-				return readNodes(configs, os.TempDir(), show)
-			}
-			s, err := openForOperator(cmd.Context(), configs[0], cmd.ErrOrStderr())
-			if err != nil {
-				return err
-			}
-			log, err := readLog(cmd.Context(), s)
-			if err == nil {
-				err = showPicture(cmd.OutOrStdout(), placeOf(configs[0]), log.registry)
-			}
-			return errors.Join(err, s.Close())
-		},
 	}
-	cmd.Flags().StringArrayVar(&paths, "config", nil, "configuration file of a node; may be repeated")
-	_ = cmd.MarkFlagRequired("config") // it is there
-	return cmd
+	return withConfigs(cmd, func(ctx context.Context, configs []*config.Config, _ []string) error {
+		return readRegistry(ctx, configs, os.TempDir(), func(log *standingLog) error {
+			return showPicture(cmd.OutOrStdout(), placeOf(configs[0]), log.registry)
+		})
+	})
 }
 
 // showPicture says first that it is old.
 func showPicture(out io.Writer, place string, g *registry.Registry) error {
-	if g.ClusterID() == "" {
-		return fmt.Errorf("%s holds no registry yet", place)
-	}
 	clock := func(ns int64) string { return time.Unix(0, ns).UTC().Format(time.RFC3339) }
 	fmt.Fprintf(out, "STALE: cluster %s as of %s, revision %d, read from %s. What came later is not here.\n\n", g.ClusterID(), clock(g.History().Last().GetWallNs()), g.Revision(), place)
 	nodes := terminal.NewTable("NODE", "STAGE", "PEER", "GRPC")

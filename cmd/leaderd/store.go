@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/adapters/host"
+	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/adapters/stores/etcd"
 	"github.com/omnirelay/leadership/adapters/stores/postgres"
 	"github.com/omnirelay/leadership/adapters/stores/redis"
@@ -28,31 +28,31 @@ type store interface {
 // maxPassword bounds the first line of a passwordFile, in bytes.
 const maxPassword = 1024
 
-// openStore opens the configured store, once. Of an error, isUnfit tells whether
+// openStore opens the configured store, once. Of an error, stores.IsUnfit tells whether
 // another attempt may help.
-func openStore(ctx context.Context, c *config.Config, logger *slog.Logger) (store, error) {
+func openStore(ctx context.Context, c *config.Config, logger *slog.Logger) (*stores.Log, error) {
 	r := &c.Registry
 	by, err := storeSecrets(r)
 	if err != nil {
-		return nil, unfit(fmt.Errorf("registry.%w", err))
+		return nil, stores.Unfitf("registry.%v", err)
 	}
 	switch r.Store {
 	case config.StoreEtcd:
-		return opened(etcd.Open(ctx, etcd.Options{
+		return etcd.Open(ctx, etcd.Options{
 			Endpoints: r.Etcd.Endpoints, Prefix: r.Etcd.Prefix, Username: r.Etcd.Username, Password: by.password, TLS: by.tls, ClusterID: c.ClusterID, Logger: logger,
-		}))
+		})
 	case config.StorePostgres:
-		return opened(postgres.Open(ctx, postgres.Options{
-			URL: r.Postgres.URL, Password: by.password, Schema: r.Postgres.Schema, ClusterID: c.ClusterID, Migrate: true, Logger: logger,
-		}))
+		return postgres.Open(ctx, postgres.Options{
+			URL: r.Postgres.URL, Password: by.password, Schema: r.Postgres.Schema, ClusterID: c.ClusterID, Logger: logger,
+		})
 	case config.StoreRedis:
-		return opened(redis.Open(ctx, redis.Options{
-			Address: r.Redis.Address, Username: r.Redis.Username, Password: by.password, DB: r.Redis.DB, Prefix: r.Redis.Prefix, TLS: by.tls, ClusterID: c.ClusterID, Logger: logger,
-		}))
+		return redis.Open(ctx, redis.Options{
+			Address: r.Redis.Address, Username: r.Redis.Username, Password: by.password, DB: r.Redis.DB, Prefix: r.Redis.Prefix, TLS: by.tls, ClusterID: c.ClusterID,
+		})
 	}
-	return opened(s3.Open(ctx, s3.Options{
+	return s3.Open(ctx, s3.Options{
 		Endpoint: r.S3.Endpoint, Region: r.S3.Region, Bucket: r.S3.Bucket, Prefix: r.S3.Prefix, AccessKey: r.S3.AccessKey, SecretKey: by.password, TLS: by.tls, ClusterID: c.ClusterID,
-	}))
+	})
 }
 
 // secrets are what a store is shown.
@@ -63,17 +63,7 @@ type secrets struct {
 
 // storeSecrets reads the files that the settings of the chosen store name. An error begins with the setting.
 func storeSecrets(r *config.Registry) (by secrets, err error) {
-	key, file, files := "passwordFile", "", config.TLS{}
-	switch r.Store {
-	case config.StoreEtcd:
-		file, files = r.Etcd.PasswordFile, r.Etcd.TLS
-	case config.StorePostgres:
-		file = r.Postgres.PasswordFile
-	case config.StoreRedis:
-		file, files = r.Redis.PasswordFile, r.Redis.TLS
-	case config.StoreS3:
-		key, file, files = "secretKeyFile", r.S3.SecretKeyFile, r.S3.TLS
-	}
+	key, file, files := r.Secrets()
 	if by.password, err = readPassword(file); err != nil {
 		return by, fmt.Errorf("%s.%s: %w; write it into the first line", r.Store, key, err)
 	}
@@ -81,31 +71,6 @@ func storeSecrets(r *config.Registry) (by secrets, err error) {
 		return by, fmt.Errorf("%s.tls: %w", r.Store, err)
 	}
 	return by, nil
-}
-
-// opened keeps a nil pointer from being a store.
-func opened[S store](s S, err error) (store, error) {
-	if err != nil {
-		return nil, err
-	}
-	return s, nil
-}
-
-// unfitError is a reason for which another attempt cannot help.
-type unfitError struct{ error }
-
-func (e unfitError) Unwrap() error { return e.error }
-
-// Unfit tells isUnfit.
-func (e unfitError) Unfit() bool { return true }
-
-func unfit(err error) error { return unfitError{err} }
-
-// isUnfit reports whether a store that could not be opened must not be used, rather
-// than not being there.
-func isUnfit(err error) bool {
-	var u interface{ Unfit() bool }
-	return errors.As(err, &u) && u.Unfit()
 }
 
 // readPassword returns the first line of a file; none is named: the empty text. The

@@ -37,7 +37,7 @@ func BenchmarkLogs(b *testing.B) {
 		logtest.Figures(b, &logtest.Factory{
 			Server: storeserver.Options{Kind: storeserver.Postgres},
 			Open: func(ctx context.Context, at logtest.Site) (logtest.LogStore, error) {
-				return postgres.Open(ctx, postgres.Options{URL: storeserver.PostgresURL(at.Address), Schema: at.Place, ClusterID: at.ClusterID, Migrate: true, Logger: slog.New(slog.DiscardHandler)})
+				return postgres.Open(ctx, postgres.Options{URL: storeserver.PostgresURL(at.Address), Schema: at.Place, ClusterID: at.ClusterID, Logger: slog.New(slog.DiscardHandler)})
 			},
 		})
 	})
@@ -56,7 +56,7 @@ func BenchmarkLogs(b *testing.B) {
 		logtest.Figures(b, &logtest.Factory{
 			Server: storeserver.Options{Kind: storeserver.Redis},
 			Open: func(ctx context.Context, at logtest.Site) (logtest.LogStore, error) {
-				return redis.Open(ctx, redis.Options{Address: at.Address, Prefix: "/" + at.Place + "/", ClusterID: at.ClusterID, Logger: slog.New(slog.DiscardHandler)})
+				return redis.Open(ctx, redis.Options{Address: at.Address, Prefix: "/" + at.Place + "/", ClusterID: at.ClusterID})
 			},
 		})
 	})

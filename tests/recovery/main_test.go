@@ -101,9 +101,9 @@ func (p *place) open(t testing.TB) logStore {
 	case "etcd":
 		s, err = etcd.Open(ctx, etcd.Options{Endpoints: []string{"http://" + p.address}, Prefix: prefix, ClusterID: clusterID, Logger: quiet})
 	case "postgres":
-		s, err = postgres.Open(ctx, postgres.Options{URL: storeserver.PostgresURL(p.address), Schema: postgres.DefaultSchema, ClusterID: clusterID, Migrate: true, Logger: quiet})
+		s, err = postgres.Open(ctx, postgres.Options{URL: storeserver.PostgresURL(p.address), Schema: postgres.DefaultSchema, ClusterID: clusterID, Logger: quiet})
 	case "redis":
-		s, err = redis.Open(ctx, redis.Options{Address: p.address, Prefix: prefix, ClusterID: clusterID, Logger: quiet})
+		s, err = redis.Open(ctx, redis.Options{Address: p.address, Prefix: prefix, ClusterID: clusterID})
 	case "s3":
 		s, err = s3.Open(ctx, s3.Options{
 			Endpoint: "http://" + p.address, Bucket: storeserver.Bucket, Prefix: prefix, ClusterID: clusterID, AccessKey: storeserver.AccessKey, SecretKey: storeserver.SecretKey,

@@ -4,7 +4,6 @@ package etcd
 
 import (
 	"context"
-	"log/slog"
 	"net"
 	"sync/atomic"
 	"testing"
@@ -52,7 +51,7 @@ func TestWritesAreSentOnce(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := &refuser{err: c.err}
 			s := refusedBy(t, r)
-			if _, err := s.commit(t.Context(), nil, clientv3.OpPut("/x", "")); err == nil || r.count.Load() != c.writes {
+			if _, err := s.transact(t.Context(), txn{writes: true, then: []clientv3.Op{clientv3.OpPut("/x", "")}}); err == nil || r.count.Load() != c.writes {
 				t.Errorf("a write was sent %d times, want %d; error %v", r.count.Load(), c.writes, err)
 			}
 			r.count.Store(0)
@@ -74,10 +73,7 @@ func refusedBy(t *testing.T, r *refuser) *server {
 	pb.RegisterKVServer(at, r)
 	go at.Serve(listener) //nolint:errcheck // it ends with Stop
 	t.Cleanup(at.Stop)
-	s := &server{options: options(listener.Addr().String()), log: slog.New(slog.DiscardHandler)}
-	if err := s.dial(); err != nil {
-		t.Fatal(err)
-	}
+	s := newServer(options(listener.Addr().String()))
 	t.Cleanup(func() { s.Close() }) //nolint:errcheck // nothing rests on it
 	return s
 }

@@ -43,7 +43,7 @@ func (s *server) Look(ctx context.Context, r stores.Range) (found stores.Sight, 
 			continue
 		}
 		if err != nil {
-			return found, s.explained(err)
+			return found, s.explain(err)
 		}
 		if options == nil {
 			options = []clientv3.OpOption{clientv3.WithRev(got.Header.Revision)}
@@ -85,45 +85,21 @@ func (s *server) Change(ctx context.Context, c *stores.Change) (version uint64, 
 		when = []clientv3.Cmp{clientv3.Compare(clientv3.ModRevision(s.headKey()), "=", int64(c.Version))} //nolint:gosec // it came from there
 		then = append(then, clientv3.OpPut(s.headKey(), string(c.Head)))
 	}
-	at, known := s.pinned(ctx, c.Server)
-	if !known { // connected anew: ask who answers
+	t := txn{writes: true, server: c.Server, when: when, then: then}
+	got, err := s.transact(ctx, t)
+	for is(err, errStranger) { // connected anew: ask who answers
 		if now, err := s.Look(ctx, stores.Range{}); err != nil || now.Server != c.Server {
 			return 0, err
 		}
-		if at, known = s.pinned(ctx, c.Server); !known {
-			return 0, nil
-		}
+		got, err = s.transact(ctx, t)
 	}
-	got, err := s.commit(at, when, then...)
 	switch {
-	case err != nil && untouched(err) && s.connections.moved(at):
-		return 0, nil
 	case err != nil:
-		return 0, s.explained(err)
+		return 0, s.explain(err)
 	case !got.Succeeded:
 		return 0, nil
 	case identityOf(got.Header) != c.Server:
 		return 0, errors.New("another server answered than the caller knows, and took the change as if it were that one")
 	}
 	return uint64(got.Header.Revision), nil //nolint:gosec // not negative
-}
-
-// check looks for what is not ours.
-func (s *server) check(ctx context.Context) error {
-	from, end := s.options.Prefix, clientv3.GetPrefixRangeEnd(s.options.Prefix)
-	var ops []clientv3.Op
-	for _, known := range [][2]string{{s.cellKey(""), clientv3.GetPrefixRangeEnd(s.cellKey(""))}, {s.headKey(), s.headKey() + "\x00"}, {end, end}} {
-		ops = append(ops, clientv3.OpGet(from, clientv3.WithRange(known[0]), clientv3.WithLimit(1), clientv3.WithKeysOnly()))
-		from = known[1]
-	}
-	got, err := s.look(ctx, ops...)
-	if err != nil {
-		return err
-	}
-	for _, r := range got.Responses {
-		if kvs := r.GetResponseRange().Kvs; len(kvs) > 0 {
-			return stores.Unfitf("key %s is not of this log: choose a prefix with nothing below it", kvs[0].Key)
-		}
-	}
-	return nil
 }

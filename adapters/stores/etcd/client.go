@@ -1,95 +1,139 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
+	"net"
 	"slices"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"go.uber.org/zap"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/connectivity"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 )
 
 const (
-	// A connection whose last bytes were not acknowledged for this long is given up:
-	// the client library hands it to the kernel as TCP_USER_TIMEOUT. It also bounds
-	// the answer to a ping, which an idle connection gets every pingEvery; more often
-	// an etcd server does not allow.
+	// A connection whose last bytes or ping were not acknowledged for deadAfter is given up. etcd
+	// allows no more pings than one in pingEvery.
 	deadAfter = 2 * time.Second
 	pingEvery = 10 * time.Second
-	// A server that comes back is found within this time.
-	reconnectWithin = time.Second
 
 	minAttempts = 3
 	attemptWait = 30 * time.Millisecond // before another attempt
-
-	// maxAnswer is the largest answer taken, above that of the largest page asked for.
-	maxAnswer = 32 << 20 // bytes
+	maxAnswer   = 32 << 20              // bytes, above those of the largest page asked for
 )
 
-// dial makes a client of one of the endpoints. It does not wait for a connection.
-func (s *server) dial() error {
-	s.login.user, s.login.password = s.options.Username, s.options.Password
-	s.member = rand.IntN(len(s.options.Endpoints)) // the replicas spread over them
-	var err error
-	s.client, err = clientv3.New(clientv3.Config{
-		Endpoints: s.options.Endpoints[s.member : s.member+1], TLS: s.options.TLS,
-		DialKeepAliveTime: pingEvery, DialKeepAliveTimeout: deadAfter,
-		MaxCallRecvMsgSize: maxAnswer,
-		// One attempt: the library would also repeat a write that a server which is
-		// shutting down answered with Canceled, although it may have taken effect.
-		MaxUnaryRetries: 1,
-		Logger:          zap.NewNop(), // what goes wrong is in the replies
-		DialOptions: []grpc.DialOption{
-			grpc.WithPerRPCCredentials(&s.login),
-			grpc.WithPerRPCCredentials(&s.connections), grpc.WithStatsHandler(&s.connections),
-			grpc.WithChainUnaryInterceptor(s.trouble.intercept),
-			grpc.WithConnectParams(grpc.ConnectParams{
-				Backoff:           backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: reconnectWithin},
-				MinConnectTimeout: deadAfter,
-			}),
-		},
-	})
+var (
+	errUnsent   = errors.New("nothing was sent")
+	errStranger = errors.New("the connection is not known to lead to the server that is meant")
+)
+
+// server is what lies below a prefix of an etcd cluster, as stores.Cells. It makes its own connections:
+// etcd's client repeats writes that may have taken effect, and sends them to whoever answers by then.
+type server struct {
+	options  Options
+	member   atomic.Uint32 // the endpoint that is asked until it fails, so that one that hangs costs a call or two
+	revision atomic.Int64  // of the latest answer
+	token    atomic.Value  // of the user, a string
+
+	mu          sync.Mutex
+	connections map[string]*connection // by endpoint; nil: closed
+}
+
+func newServer(o Options) *server {
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
+	s := &server{options: o, connections: map[string]*connection{}}
+	s.member.Store(rand.Uint32()) // the replicas spread over them
+	return s
+}
+
+// Close is part of stores.Cells.
+func (s *server) Close() (err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, c := range s.connections {
+		err = errors.Join(err, c.Close())
+	}
+	s.connections = nil
 	return err
 }
 
-// trouble remembers the latest error below the client library, which replaces it by
-// a bare "deadline exceeded" where it says why no connection could be made.
-type trouble struct{ latest atomic.Pointer[string] }
+// connection is dialled only once, so that all its requests reach the same server.
+type connection struct {
+	*grpc.ClientConn
+	dialled  atomic.Bool
+	identity atomic.Value // of that server once it has answered, a string
+}
 
-// unsent is the error of a request that no connection took.
-type unsent struct{ error }
+func (c *connection) dial(ctx context.Context, address string) (net.Conn, error) {
+	if c.dialled.Swap(true) {
+		return nil, errors.New("the connection broke")
+	}
+	return new(net.Dialer).DialContext(ctx, "tcp", address)
+}
 
-func (u unsent) Unwrap() error { return u.error }
-
-func (t *trouble) intercept(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-	var connection peer.Peer // stays empty if there is none
-	opts = append(slices.Clip(opts), grpc.Peer(&connection), grpc.WaitForReady(false))
-	err := invoke(ctx, method, req, reply, cc, opts...)
+// connection returns the one to an endpoint, or a new one if that broke. It does not wait.
+func (s *server) connection(endpoint string) (c *connection, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.connections == nil {
+		return nil, errors.New("the store was closed")
+	}
+	if c = s.connections[endpoint]; c != nil {
+		if !c.dialled.Load() || slices.Contains([]connectivity.State{connectivity.Connecting, connectivity.Ready}, c.GetState()) {
+			return c, nil
+		}
+		_ = c.Close() // it carries nothing any more
+	}
+	scheme, address, _ := strings.Cut(strings.TrimSuffix(endpoint, "/"), "://")
+	security := credentials.NewTLS(s.options.TLS)
+	if strings.EqualFold(scheme, "http") {
+		security = insecure.NewCredentials()
+	}
+	c = &connection{}
+	c.ClientConn, err = grpc.NewClient("passthrough:///"+address,
+		grpc.WithContextDialer(c.dial), grpc.WithTransportCredentials(security), grpc.WithUnaryInterceptor(markUnsent),
+		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: deadAfter}),
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingEvery, Timeout: deadAfter}),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswer)))
 	if err == nil {
-		t.latest.Store(nil)
-		return nil
+		s.connections[endpoint] = c
 	}
-	text := err.Error()
-	t.latest.Store(&text)
-	if connection.Addr == nil {
-		return unsent{err}
+	return c, err
+}
+
+// markUnsent adds errUnsent to the error of a request that no connection took.
+func markUnsent(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+	var to peer.Peer
+	err := invoke(ctx, method, req, reply, cc, append(slices.Clip(opts), grpc.Peer(&to))...)
+	if err != nil && to.Addr == nil {
+		return fmt.Errorf("%w: %w", errUnsent, err)
 	}
 	return err
 }
 
-func (t *trouble) text() string {
-	if text := t.latest.Load(); text != nil {
-		return ": " + *text
-	}
-	return ""
+// txn is a transaction. One that writes is sent only to the server that it names.
+type txn struct {
+	writes bool
+	server string
+	when   []clientv3.Cmp
+	then   []clientv3.Op
 }
 
 // look reads ops, all as of one instant between call and answer that no
@@ -98,93 +142,90 @@ func (t *trouble) text() string {
 // begun after the request's arrival, whether it still leads (raft's ReadIndex), and
 // after the answering member has applied what was committed by then. So the answer
 // holds everything acknowledged before, through any member.
-//
-// A member that hangs must not use up the time of the call: another is asked after a
-// part of it.
 func (s *server) look(ctx context.Context, ops ...clientv3.Op) (*clientv3.TxnResponse, error) {
+	return s.transact(ctx, txn{then: ops})
+}
+
+// transact asks one member after the other. A write is tried again only if it certainly changed nothing,
+// and so takes effect at most once.
+func (s *server) transact(ctx context.Context, t txn) (*clientv3.TxnResponse, error) {
+	members := len(s.options.Endpoints)
 	for attempt := 1; ; attempt++ {
-		part, cancel := s.share(ctx, attempt)
-		got, err := s.transact(part, nil, ops)
-		cancel()
-		again := untouched(err) || codeOf(err) == codes.Unavailable || errors.Is(err, context.DeadlineExceeded)
-		if err == nil || attempt >= s.attempts() || !again || !pause(ctx, attemptWait) {
-			return got, err
+		member := s.member.Load()
+		endpoint := s.options.Endpoints[member%uint32(members)]
+		got, err := s.send(ctx, endpoint, t, minAttempts-attempt)
+		if err == nil {
+			return got, nil
 		}
-	}
-}
-
-// attempts is enough to ask every member, if one was asked twice for its token.
-func (s *server) attempts() int { return max(minAttempts, len(s.options.Endpoints)+1) }
-
-// share bounds an attempt by its part of the time left, when there is another
-// member to ask.
-func (s *server) share(ctx context.Context, attempt int) (context.Context, context.CancelFunc) {
-	end, ok := ctx.Deadline()
-	if !ok || len(s.options.Endpoints) == 1 || attempt >= minAttempts {
-		return context.WithCancel(ctx)
-	}
-	return context.WithTimeout(ctx, time.Until(end)/time.Duration(minAttempts-attempt+1))
-}
-
-// commit writes, if all of cmps hold, then, in one transaction. Only what certainly changed nothing is tried again; with any error
-// the outcome is unknown. It takes effect at most once.
-func (s *server) commit(ctx context.Context, cmps []clientv3.Cmp, then ...clientv3.Op) (*clientv3.TxnResponse, error) {
-	for attempt := 1; ; attempt++ {
-		got, err := s.transact(ctx, cmps, then)
-		if err == nil || attempt >= s.attempts() || !untouched(err) || s.connections.moved(ctx) || !pause(ctx, attemptWait) {
-			return got, err
+		turnedAway := is(err, errUnsent, rpctypes.ErrNoLeader, rpctypes.Error(rpctypes.ErrGRPCNotSupportedForLearner))
+		silent := codeOf(err) == codes.Unavailable || is(err, context.DeadlineExceeded)
+		if turnedAway || silent || codeOf(err) == codes.DeadlineExceeded {
+			s.member.CompareAndSwap(member, member+1)
 		}
-	}
-}
-
-func (s *server) transact(ctx context.Context, cmps []clientv3.Cmp, then []clientv3.Op) (*clientv3.TxnResponse, error) {
-	before := s.standing()
-	token, member := s.login.current(), s.asked()
-	// A member that has no leader then says so at once.
-	txn := s.client.Txn(clientv3.WithRequireLeader(ctx))
-	response, err := txn.If(cmps...).Then(then...).Commit()
-	switch {
-	case err == nil:
-		s.noteServer(response.Header, before)
-		return response, nil
-	case refusedToken(err):
-		if renewed := s.login.renew(ctx, s.client, token); renewed != nil {
-			return nil, renewed
+		if again := turnedAway || refusedToken(err) || silent && !t.writes; again && attempt < max(minAttempts, members+1) {
+			select {
+			case <-time.After(attemptWait):
+				continue
+			case <-ctx.Done():
+			}
 		}
-	case s.connections.moved(ctx):
-	case codeOf(err) == codes.Unavailable || errors.Is(err, context.DeadlineExceeded) || untouched(err):
-		s.moveOn(member)
+		return nil, fmt.Errorf("%s: %w", endpoint, err)
 	}
-	return nil, fmt.Errorf("%s: %w", s.options.Endpoints[member], err)
 }
 
-func (s *server) asked() int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.member
+// send makes one attempt. A read leaves time for so many later ones, in case this member hangs.
+func (s *server) send(ctx context.Context, endpoint string, t txn, later int) (*clientv3.TxnResponse, error) {
+	if end, ok := ctx.Deadline(); ok && !t.writes && later > 0 && len(s.options.Endpoints) > 1 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Until(end)/time.Duration(later+1))
+		defer cancel()
+	}
+	c, err := s.connection(endpoint)
+	if err != nil {
+		return nil, err
+	}
+	if identity, _ := c.identity.Load().(string); t.writes && identity != t.server {
+		return nil, errStranger
+	}
+	before, kv := s.revision.Load(), clientv3.NewKVFromKVClient(pb.NewKVClient(c.ClientConn), nil)
+	// A member that has no leader is to say so at once.
+	got, err := kv.Txn(clientv3.WithRequireLeader(s.withToken(ctx))).If(t.when...).Then(t.then...).Commit()
+	if refusedToken(err) && s.options.Username != "" {
+		err = cmp.Or(s.logIn(ctx, c), err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	c.identity.Store(identityOf(got.Header))
+	s.revision.Store(got.Header.Revision)
+	if got.Header.Revision < before { // whether this log lost something, the marks of the replicas tell
+		s.options.Logger.Warn("etcd went back to an older state: a backup was put in its place", "revision", got.Header.Revision, "before", before)
+	}
+	return got, nil
 }
 
-// moveOn asks another member from now on. One is asked at a time, rather than all in
-// turn: one that hangs then costs a call or two, and not every third until its
-// connection is given up.
-func (s *server) moveOn(from int) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.options.Endpoints) == 1 || s.member != from {
-		return
-	}
-	s.member = (from + 1) % len(s.options.Endpoints)
-	s.client.SetEndpoints(s.options.Endpoints[s.member])
+// identityOf is the id of the etcd cluster. A cluster that etcdctl makes from a
+// backup has another one, unless the operator gives it the very members and token
+// of the old; and a copy of a member's files, put back in its place, has the same. Neither
+// can be told from the server's answers alone; the marks of the replicas tell.
+func identityOf(header *pb.ResponseHeader) string { return fmt.Sprintf("%016x", header.ClusterId) }
+
+func refusedToken(err error) bool {
+	return is(err, rpctypes.ErrInvalidAuthToken, rpctypes.ErrUserEmpty, rpctypes.ErrAuthOldRevision)
 }
 
-// pause waits, and reports whether there is time left.
-func pause(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
+// logIn gets a new token. The old one is not sent along, which etcd 3.4 would refuse.
+func (s *server) logIn(ctx context.Context, c *connection) error {
+	got, err := pb.NewAuthClient(c.ClientConn).Authenticate(ctx, &pb.AuthenticateRequest{Name: s.options.Username, Password: s.options.Password})
+	if err == nil {
+		s.token.Store(got.Token)
 	}
+	return clientv3.ContextError(ctx, err)
+}
+
+func (s *server) withToken(ctx context.Context) context.Context {
+	if token, ok := s.token.Load().(string); ok {
+		return metadata.AppendToOutgoingContext(ctx, rpctypes.TokenFieldNameGRPC, token)
+	}
+	return ctx
 }

@@ -12,80 +12,141 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
+	"strings"
 	"sync"
-	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/omnirelay/leadership/adapters/stores"
 )
 
-const (
-	openWithin   = 5 * time.Second
-	statusWithin = 2 * time.Second // what every member is given to say how it is
-)
-
-// Options say where the log lies and how it is reached. What an operator writes is checked in
-// adapters/config.
+// Options say where the log lies and how it is reached. adapters/config checks them.
 type Options struct {
-	// Endpoints are URLs of the cluster's members, http or https, all of one kind;
-	// at least one, at most 16. One is asked at a time, the next when it fails.
-	Endpoints []string
-	// Prefix starts every key and ends with a slash. Everything below it belongs to
-	// this log alone.
-	Prefix string
-	// Username and Password are those of an etcd user that may read and write below
-	// Prefix; both empty: none is named.
-	Username, Password string
-	// TLS is used for https endpoints; nil: the system's authorities, no certificate.
-	TLS *tls.Config
-	// ClusterID is that of the registry. A log of another is refused.
-	ClusterID string
-	// Logger is told what an operator should know; nil: nobody is.
-	Logger *slog.Logger
+	Endpoints          []string     // URLs of members, all http or all https
+	Prefix             string       // of every key, with a slash at its end; nothing else may lie below it
+	Username, Password string       // both empty: no user is named
+	TLS                *tls.Config  // for https; nil: the system's authorities, no certificate
+	ClusterID          string       // of the registry
+	Logger             *slog.Logger // nil: nothing is logged
 }
 
-// server is what lies below a prefix of an etcd cluster, as stores.Cells.
-type server struct {
-	options     Options
-	client      *clientv3.Client
-	login       login
-	connections connections
-	log         *slog.Logger
-	trouble     trouble
-
-	mu     sync.Mutex
-	member int      // the endpoint that is asked
-	latest answerer // that answered last
-}
-
-// Open connects to etcd and checks that what lies below the prefix is this cluster's log or nothing.
-// It waits 5 s at the longest. The error says what is wrong and what would be right; it is
-// *stores.Unfit if trying again cannot help.
+// Open is stores.Open for what lies below a prefix of an etcd cluster.
 func Open(ctx context.Context, o Options) (*stores.Log, error) {
-	ctx, cancel := context.WithTimeout(ctx, openWithin)
-	defer cancel()
-	s := &server{options: o, log: o.Logger}
-	if s.log == nil {
-		s.log = slog.New(slog.DiscardHandler)
-	}
-	if err := s.dial(); err != nil {
-		return nil, stores.Unfitf("%v: %v", o.Endpoints, err)
-	}
-	err := s.check(ctx)
-	if err == nil {
-		err = s.unfit(ctx)
-	}
-	if err != nil {
-		return nil, errors.Join(s.opening(err), s.Close())
-	}
-	return stores.Open(ctx, s, o.ClusterID, maxWrites)
+	s := newServer(o)
+	return stores.Open(ctx, s, o.ClusterID, maxWrites, s.checkPrefix, s.checkMembers)
 }
 
-// Close is part of stores.Cells.
-func (s *server) Close() error {
-	if err := s.client.Close(); err != nil && !errors.Is(err, context.Canceled) {
-		return fmt.Errorf("etcd: %w", err)
+// checkPrefix looks for what is not ours.
+func (s *server) checkPrefix(ctx context.Context) error {
+	from, end := s.options.Prefix, clientv3.GetPrefixRangeEnd(s.options.Prefix)
+	var ops []clientv3.Op
+	for _, known := range [][2]string{{s.cellKey(""), clientv3.GetPrefixRangeEnd(s.cellKey(""))}, {s.headKey(), s.headKey() + "\x00"}, {end, end}} {
+		ops = append(ops, clientv3.OpGet(from, clientv3.WithRange(known[0]), clientv3.WithLimit(1), clientv3.WithKeysOnly()))
+		from = known[1]
+	}
+	got, err := s.look(ctx, ops...)
+	if err != nil {
+		return s.explain(err)
+	}
+	for _, r := range got.Responses {
+		if kvs := r.GetResponseRange().Kvs; len(kvs) > 0 {
+			return stores.Unfitf("key %s is not of this log: choose a prefix with nothing below it", kvs[0].Key)
+		}
 	}
 	return nil
+}
+
+// checkMembers asks each member for its version and cluster. One that does not answer is passed over:
+// the cluster is there for that.
+func (s *server) checkMembers(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(s.withToken(ctx), deadAfter)
+	defer cancel()
+	found := make([]*pb.StatusResponse, len(s.options.Endpoints))
+	var asked sync.WaitGroup
+	for i, endpoint := range s.options.Endpoints {
+		asked.Go(func() {
+			c, err := s.connection(endpoint)
+			if err == nil {
+				found[i], err = pb.NewMaintenanceClient(c.ClientConn).Status(ctx, &pb.StatusRequest{})
+			}
+			if err != nil {
+				s.options.Logger.Warn("an etcd member does not say how it is", "endpoint", endpoint, "error", err)
+			}
+		})
+	}
+	asked.Wait()
+	return s.judgeMembers(found)
+}
+
+// judgeMembers takes what each endpoint said, nil: nothing.
+func (s *server) judgeMembers(found []*pb.StatusResponse) (err error) {
+	first := slices.IndexFunc(found, func(r *pb.StatusResponse) bool { return r != nil })
+	for i, endpoint := range s.options.Endpoints {
+		if reason := unfitVersion(found[i].GetVersion()); reason != "" {
+			err = errors.Join(err, stores.Unfitf("%s: %s", endpoint, reason))
+		}
+		if found[i] != nil && found[i].Header.ClusterId != found[first].Header.ClusterId {
+			err = errors.Join(err, stores.Unfitf("%s is of another cluster than %s: name members of one cluster", endpoint, s.options.Endpoints[first]))
+		}
+	}
+	return err
+}
+
+// unfitVersion says why a server must not be used. One whose version cannot be read
+// may be.
+func unfitVersion(version string) string {
+	var major, minor, patch int
+	if n, err := fmt.Sscanf(version, "%d.%d.%d", &major, &minor, &patch); n < 3 && err != nil {
+		return ""
+	}
+	switch {
+	case major < 3 || major == 3 && minor < 4:
+		return fmt.Sprintf("etcd %s is too old: 3.4 or later is right", version)
+	case major == 3 && minor == 5 && patch < 3:
+		return fmt.Sprintf("etcd %s can lose what it acknowledged when it is killed: 3.5.3 or later is right", version)
+	}
+	return ""
+}
+
+// explain says what is wrong and what would be right.
+func (s *server) explain(err error) error {
+	o := &s.options
+	switch {
+	case is(err, rpctypes.ErrNoSpace):
+		return errors.New("etcd is out of space and takes no more writes: compact it (etcdctl compact), give the space free (etcdctl defrag), " +
+			"or raise --quota-backend-bytes; then lift the alarm (etcdctl alarm disarm). --auto-compaction-retention keeps it from coming back")
+	case is(err, rpctypes.ErrPermissionDenied):
+		return stores.Deniedf("etcd denies user %q: give its role readwrite on the prefix %s (etcdctl role grant-permission ROLE --prefix=true readwrite %[2]s)", o.Username, o.Prefix)
+	case is(err, rpctypes.ErrAuthFailed):
+		return stores.Deniedf("etcd does not accept the password of user %q: set Username and Password right", o.Username)
+	case is(err, rpctypes.ErrUserEmpty):
+		return stores.Deniedf("etcd asks who we are: set Username and Password, or TLS with a client certificate")
+	case is(err, rpctypes.ErrCorrupt):
+		return stores.Unfitf("etcd's members disagree about their data (alarm CORRUPT): restore the member that is wrong from the others")
+	case is(err, rpctypes.ErrRequestTooLarge, rpctypes.ErrTooManyOps):
+		return stores.Unfitf("etcd's limits are below its defaults (%v): --max-request-bytes must be at least 1572864 and --max-txn-ops 128", err)
+	case is(err, context.DeadlineExceeded, context.Canceled):
+		return fmt.Errorf("etcd did not answer in time (%w)", err)
+	case status.Code(err) == codes.Unavailable && strings.HasPrefix(o.Endpoints[0], "https:"):
+		// The alert of a server that wants a certificate is lost more often than not.
+		return fmt.Errorf("etcd: %w; if etcd listens there: TLS must name the authority of its certificate, and a client certificate if it asks for one", err)
+	}
+	return fmt.Errorf("etcd: %w", err)
+}
+
+func is(err error, oneOf ...error) bool {
+	return slices.ContainsFunc(oneOf, func(e error) bool { return errors.Is(err, e) })
+}
+
+func codeOf(err error) codes.Code {
+	var e rpctypes.EtcdError
+	if errors.As(err, &e) {
+		return e.Code()
+	}
+	return status.Code(err)
 }

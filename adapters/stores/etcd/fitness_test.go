@@ -3,12 +3,10 @@
 package etcd
 
 import (
-	"log/slog"
 	"strings"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/omnirelay/leadership/adapters/storeserver"
 )
@@ -27,14 +25,14 @@ func TestUnfitVersions(t *testing.T) {
 
 func TestMembersOfOneCluster(t *testing.T) {
 	o := options("a:1", "b:1", "c:1")
-	s := &server{options: o, log: slog.New(slog.DiscardHandler)}
-	status := func(cluster uint64) *clientv3.StatusResponse {
-		return &clientv3.StatusResponse{Header: &pb.ResponseHeader{ClusterId: cluster}, Version: "3.7.3"}
+	s := newServer(o)
+	status := func(cluster uint64) *pb.StatusResponse {
+		return &pb.StatusResponse{Header: &pb.ResponseHeader{ClusterId: cluster}, Version: "3.7.3"}
 	}
-	if err := s.judgeMembers([]*clientv3.StatusResponse{status(1), nil, status(1)}); err != nil {
+	if err := s.judgeMembers([]*pb.StatusResponse{status(1), nil, status(1)}); err != nil {
 		t.Error(err)
 	}
-	err := s.judgeMembers([]*clientv3.StatusResponse{nil, status(1), status(2)})
+	err := s.judgeMembers([]*pb.StatusResponse{nil, status(1), status(2)})
 	if err == nil || !strings.Contains(err.Error(), "name members of one cluster") {
 		t.Errorf("two clusters: %v", err)
 	}

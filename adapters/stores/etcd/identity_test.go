@@ -119,7 +119,7 @@ func restart(t *testing.T, server *storeserver.Server, s *stores.Log) {
 	if err := server.Restart(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	for end := time.Now().Add(patience); ; time.Sleep(reconnectWithin / 10) {
+	for end := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
 		if r := s.Do(t.Context(), &store.Call{Confirm: &store.Confirm{}}); r.Status == store.OK {
 			return
 		} else if time.Now().After(end) {

@@ -25,7 +25,7 @@ func factory() logtest.Factory {
 		Server: storeserver.Options{Kind: storeserver.Postgres},
 		Open: func(ctx context.Context, at logtest.Site) (logtest.LogStore, error) {
 			return postgres.Open(ctx, postgres.Options{
-				URL: storeserver.PostgresURL(at.Address), Schema: at.Place, ClusterID: at.ClusterID, Migrate: true,
+				URL: storeserver.PostgresURL(at.Address), Schema: at.Place, ClusterID: at.ClusterID,
 			})
 		},
 		Damages: []logtest.Damage{

@@ -1,10 +1,12 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -12,6 +14,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/omnirelay/leadership/adapters/stores"
 )
 
 const (
@@ -20,9 +24,9 @@ const (
 	idleTime       = 5 * time.Minute
 )
 
-// poolConfig is how connections are made and kept. Statements are never prepared by name:
+// newPool connects when it is asked to. Statements are never prepared by name:
 // behind a pooler the next transaction may be on another server connection.
-func poolConfig(o Options) (*pgxpool.Config, error) {
+func newPool(ctx context.Context, o Options) (*pgxpool.Pool, error) {
 	p, err := pgxpool.ParseConfig(o.URL)
 	if err != nil {
 		return nil, err
@@ -31,33 +35,19 @@ func poolConfig(o Options) (*pgxpool.Config, error) {
 	p.ShouldPing = func(context.Context, pgxpool.ShouldPingParams) bool { return false } // the call itself will tell
 	p.BeforeClose = func(c *pgx.Conn) { _ = c.PgConn().Conn().Close() }                  // no good-bye that could take long
 	c := p.ConnConfig
-	if o.Password != "" {
-		c.Password = o.Password
-	}
+	c.Password = cmp.Or(o.Password, c.Password)
 	c.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe
-	if c.ConnectTimeout == 0 || c.ConnectTimeout > connectTimeout {
-		c.ConnectTimeout = connectTimeout
-	}
-	if c.RuntimeParams["application_name"] == "" {
-		c.RuntimeParams["application_name"] = "leaderd"
-	}
-	if c.ValidateConnect == nil && severalHosts(c) {
+	c.ConnectTimeout = min(cmp.Or(c.ConnectTimeout, connectTimeout), connectTimeout)
+	c.RuntimeParams["application_name"] = cmp.Or(c.RuntimeParams["application_name"], "leaderd")
+	otherHost := func(f *pgconn.FallbackConfig) bool { return f.Host != c.Host || f.Port != c.Port }
+	if c.ValidateConnect == nil && slices.ContainsFunc(c.Fallbacks, otherHost) {
 		c.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsReadWrite
 	}
 	c.OnNotice = noteWarning
 	c.AfterNetConnect = func(_ context.Context, _ *pgconn.Config, conn net.Conn) (net.Conn, error) {
 		return uncancelled{conn}, nil
 	}
-	return p, nil
-}
-
-func severalHosts(c *pgx.ConnConfig) bool {
-	for _, f := range c.Fallbacks { // one host can be there twice: with TLS and without
-		if f.Host != c.Host || f.Port != c.Port {
-			return true
-		}
-	}
-	return false
+	return pgxpool.NewWithConfig(ctx, p)
 }
 
 // uncancelled is a connection whose server cannot be asked to cancel. pgx asks
@@ -66,12 +56,7 @@ func severalHosts(c *pgx.ConnConfig) bool {
 // too long ends by statement_timeout, which spares commits.
 type uncancelled struct{ net.Conn }
 
-func (uncancelled) RemoteAddr() net.Addr { return nowhere{} }
-
-type nowhere struct{}
-
-func (nowhere) Network() string { return "none" }
-func (nowhere) String() string  { return "not to be asked to cancel" }
+func (uncancelled) RemoteAddr() net.Addr { return &net.UnixAddr{Net: "none"} }
 
 // A warning during a call means that the commit may be less than was asked for:
 // "canceling wait for synchronous replication" is one, in the server's language.
@@ -103,26 +88,18 @@ func (s *server) call(ctx context.Context, function string, args []any, columns 
 	notes := conn.Conn().PgConn().CustomData()
 	delete(notes, warningKey)
 
-	left := openTimeout
-	if end, ok := ctx.Deadline(); ok {
-		left = time.Until(end)
-	}
-	ms := max(left.Milliseconds(), 1)
+	end, _ := ctx.Deadline() // every call has one
+	ms := max(time.Until(end).Milliseconds(), 1)
 	places := make([]string, len(args))
 	for i := range args {
 		places[i] = fmt.Sprint("$", i+1)
 	}
 	batch := &pgx.Batch{}
 	batch.Queue(limits, strconv.FormatInt(ms, 10), strconv.FormatInt(max(ms*3/4, 1), 10))
-	batch.Queue(fmt.Sprintf(`SELECT %s FROM "%s".%s(%s) AS a`, columns, s.options.Schema, function, strings.Join(places, ", ")), args...)
-	results := conn.SendBatch(ctx, batch)
-	if _, err = results.Exec(); err == nil {
-		err = results.QueryRow().Scan(into...)
-	}
-	if closed := results.Close(); err == nil {
-		err = closed
-	}
-	if isStandby(err) || conn.Conn().IsClosed() {
+	query := fmt.Sprintf(`SELECT %s FROM "%s".%s(%s) AS a`, columns, s.options.Schema, function, strings.Join(places, ", "))
+	batch.Queue(query, args...).QueryRow(func(row pgx.Row) error { return row.Scan(into...) })
+	err = conn.SendBatch(ctx, batch).Close()
+	if code := refusal(err).Code; code == codeStandby || code == codeReadOnly || conn.Conn().IsClosed() {
 		// Most often it was the server or the network: the others would cost a call each.
 		s.pool.Reset()
 	}
@@ -132,9 +109,46 @@ func (s *server) call(ctx context.Context, function string, args []any, columns 
 	return err
 }
 
-// isStandby reports that the server does not take writes: the next connection may
-// find the one that does.
-func isStandby(err error) bool {
-	var e *pgconn.PgError
-	return errors.As(err, &e) && (e.Code == codeStandby || e.Code == codeReadOnly)
+// SQLSTATEs. Those with LD are raised by our functions; applications meet the last
+// two at the fence guard.
+const (
+	codeUnfit   = "LD001"
+	codeStandby = "LD002"
+	// CodeStale is raised by admit when the fence was overtaken.
+	CodeStale = "LD003"
+	// CodeNoFence is raised by admit and the trigger when scope or fence is missing.
+	CodeNoFence = "LD004"
+
+	codeReadOnly  = "25006"
+	codeForbidden = "42501" // insufficient privilege
+)
+
+// explain says what an error means to the caller. It is *stores.Unfit if an operator must act.
+func (s *server) explain(err error) error {
+	e, schema := refusal(err), s.options.Schema
+	switch e.Code {
+	case codeUnfit:
+		return stores.Unfitf("schema %s: %s", schema, e.Message)
+	case codeStandby:
+		return errors.New(e.Message)
+	case "42P01", "42883", "3F000", "42703": // no such table, function, schema, column
+		return stores.Unfitf("schema %s is missing or of another version (%s): migrate it, or restore it", schema, e.Message)
+	case codeForbidden:
+		return stores.Unfitf("%s: grant the role %s_runtime to this user", e.Message, schema)
+	case "XX001", "XX002": // corrupted data, corrupted index
+		return stores.Unfitf("the database is damaged: %s: restore a backup", e.Message)
+	case "23505", "23514": // unique, check
+		return stores.Unfitf("schema %s holds rows that are not of this log: %s %s", schema, e.Message, e.Detail)
+	case "28P01", "28000", "3D000": // password, user, database
+		return stores.Deniedf("%v", err)
+	case "55P03": // lock not available
+		return fmt.Errorf("another transaction holds the log: %s", e.Message)
+	}
+	return err
+}
+
+// refusal is what the server said; it is empty if the error is not the server's.
+func refusal(err error) *pgconn.PgError {
+	e, _ := errors.AsType[*pgconn.PgError](err)
+	return cmp.Or(e, &pgconn.PgError{})
 }

@@ -3,20 +3,17 @@
 package postgres_test
 
 import (
-	"errors"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/adapters/stores/postgres"
 	"github.com/omnirelay/leadership/core/store"
 )
 
 // unfit reports that trying again cannot help, as a caller asks it.
-func unfit(err error) bool {
-	var u interface{ Unfit() bool }
-	return errors.As(err, &u) && u.Unfit()
-}
+func unfit(err error) bool { return stores.IsUnfit(err) }
 
 func refusedOpen(t *testing.T, o postgres.Options, want string) {
 	t.Helper()
@@ -42,7 +39,7 @@ func TestUnsafeServerIsRefusedAndWatched(t *testing.T) {
 		if r.Status != store.Unfit || !strings.Contains(r.Text, want) {
 			t.Errorf("%+v, want unfit: %s", r, want)
 		}
-		refusedOpen(t, postgres.Options{URL: server.URL(), ClusterID: cluster, Migrate: true}, want)
+		refusedOpen(t, postgres.Options{URL: server.URL(), ClusterID: cluster}, want)
 	}
 }
 

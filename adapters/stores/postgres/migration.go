@@ -1,18 +1,16 @@
 package postgres
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"embed"
 	"errors"
 	"fmt"
-	"io/fs"
-	"strconv"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/omnirelay/leadership/adapters/stores"
 )
@@ -23,42 +21,26 @@ var files embed.FS
 // minServer is the oldest server version that will do, as server_version_num.
 const minServer = 140000
 
-// migration is one step of the schema. A step that was released is never changed.
-type migration struct {
-	version int
-	name    string
-	sql     string // with placeholders
-}
+// migrations are the steps of the schema, in order. A step that was released is never changed.
+var migrations = []string{"0001_log", "0002_audit", "0003_fence"}
 
-func (m migration) checksum() []byte {
-	sum := sha256.Sum256([]byte(m.sql))
-	return sum[:]
-}
-
-// migrations returns all steps in order.
-func migrations() []migration {
-	names, err := fs.Glob(files, "migrations/[0-9]*.sql")
-	if err != nil {
-		panic(err) // the pattern is malformed
-	}
-	var all []migration
-	for _, path := range names {
-		name := strings.TrimSuffix(strings.TrimPrefix(path, "migrations/"), ".sql")
-		version, err := strconv.Atoi(name[:4])
-		if err != nil || version != len(all)+1 {
-			panic("migrations are not numbered one by one: " + name)
-		}
-		all = append(all, migration{version: version, name: name, sql: file(path)})
-	}
-	return all
-}
-
-func file(path string) string {
-	b, err := files.ReadFile(path)
+func file(name string) string {
+	b, err := files.ReadFile("migrations/" + name + ".sql")
 	if err != nil {
 		panic(err) // not in this program
 	}
 	return string(b)
+}
+
+func checksum(name string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(file(name)))) }
+
+var schemaName = regexp.MustCompile(`^[a-z_][a-z0-9_]{0,39}$`)
+
+func checkSchema(name string) error {
+	if !schemaName.MatchString(name) || strings.HasPrefix(name, "pg_") {
+		return stores.Unfitf("Schema is %q: want at most 40 of a-z, 0-9 and _, no digit first, and not pg_ first", name)
+	}
+	return nil
 }
 
 // fill puts the schema's name in: as an identifier, and as a part of other names.
@@ -70,9 +52,7 @@ func fill(sql, schema string) string {
 const schemaMade = `DO $do$ BEGIN
   IF to_regnamespace('@schema@') IS NULL THEN CREATE SCHEMA @schema@; END IF;
 END $do$;
-`
-
-const migrationTable = `CREATE TABLE @schema@.migration (
+CREATE TABLE @schema@.migration (
   version     integer PRIMARY KEY,
   name        text NOT NULL,
   checksum    bytea NOT NULL,
@@ -82,12 +62,12 @@ const migrationTable = `CREATE TABLE @schema@.migration (
 
 // RoleSQL returns the statements that make the roles of a schema: for an
 // administrator of the server, to be run once in the database of the log, before
-// SchemaSQL or the first Open with Migrate.
+// SchemaSQL or the first Open.
 func RoleSQL(schema string) (string, error) {
 	if err := checkSchema(schema); err != nil {
 		return "", err
 	}
-	return fill(file("migrations/roles.sql"), schema), nil
+	return fill(file("roles"), schema), nil
 }
 
 // SchemaSQL returns the statements that bring a schema from version 0 (none) up to
@@ -96,128 +76,76 @@ func SchemaSQL(schema string, version int) (string, error) {
 	if err := checkSchema(schema); err != nil {
 		return "", err
 	}
-	all := migrations()
-	if version < 0 || version > len(all) {
-		return "", fmt.Errorf("version is %d: want 0 to %d", version, len(all))
+	if version < 0 || version > len(migrations) {
+		return "", fmt.Errorf("version is %d: want 0 to %d", version, len(migrations))
 	}
 	var b strings.Builder
 	b.WriteString("SET LOCAL search_path = @schema@, pg_temp;\n")
 	if version == 0 {
-		b.WriteString(schemaMade + migrationTable)
+		b.WriteString(schemaMade)
 	}
-	for _, m := range all[version:] {
-		b.WriteString(m.sql)
-		fmt.Fprintf(&b, "INSERT INTO migration (version, name, checksum) VALUES (%d, '%s', '\\x%x');\n", m.version, m.name, m.checksum())
+	for i, name := range migrations[version:] {
+		b.WriteString(file(name))
+		fmt.Fprintf(&b, "INSERT INTO migration (version, name, checksum) VALUES (%d, '%s', '\\x%s');\n", version+i+1, name, checksum(name))
 	}
-	b.WriteString(file("migrations/grants.sql"))
+	b.WriteString(file("grants"))
 	return fill(b.String(), schema), nil
 }
 
-// migrate checks the schema, and brings it up to date if it may. One at a time does:
-// the others wait for the lock of the transaction, and find it done.
-func migrate(ctx context.Context, conn *pgx.Conn, o Options) error {
-	tx, err := conn.Begin(ctx)
-	if err != nil {
+// migrate checks server and schema, and brings the schema up to date. One at a time does: the others wait
+// for the lock of the transaction, and find it done. Settings that can change are checked by every call.
+func migrate(ctx context.Context, tx pgx.Tx, schema string) error {
+	var release int
+	var encoding string
+	var standby, owner bool
+	err := tx.QueryRow(ctx, `SELECT current_setting('server_version_num')::int, current_setting('server_encoding'), pg_is_in_recovery(),
+		EXISTS (SELECT FROM pg_roles WHERE rolname = $1 AND pg_has_role(oid, 'MEMBER')) FROM pg_advisory_xact_lock(hashtextextended($2, 0))`,
+		schema+"_owner", "leadership schema "+schema).Scan(&release, &encoding, &standby, &owner)
+	switch {
+	case err != nil:
+		return err
+	case release < minServer:
+		return stores.Unfitf("the server is PostgreSQL %d.%d: want 14 or newer", release/10000, release%10000)
+	case encoding != "UTF8":
+		return stores.Unfitf("the database is encoded in %s: create one with ENCODING UTF8", encoding)
+	case standby:
+		return errors.New("the server is a standby, not the primary: name the primary, or all servers, in URL")
+	}
+	version, err := applied(ctx, tx, schema)
+	if err != nil || version == len(migrations) {
 		return err
 	}
-	defer func() { _ = tx.Rollback(ctx) }() // after the commit it does nothing
-	if _, err := tx.Exec(ctx, "SELECT pg_advisory_xact_lock(hashtextextended($1, 0))", "leadership schema "+o.Schema); err != nil {
-		return err
-	}
-	version, err := applied(ctx, tx, o.Schema)
-	if err != nil || version == len(migrations()) {
-		return err
-	}
-	if !o.Migrate {
-		return stores.Unfitf("schema %s is at version %d of %d, and this process may not migrate: start leaderd once as a member of %s_owner, or run there what leaderd postgres schema prints",
-			o.Schema, version, len(migrations()), o.Schema)
-	}
-	return upgrade(ctx, tx, o.Schema, version)
-}
-
-// applied is the version of the schema, 0 when there is none. It must be a part of
-// our own history.
-func applied(ctx context.Context, tx pgx.Tx, schema string) (int, error) {
-	var exists bool
-	if err := tx.QueryRow(ctx, "SELECT to_regclass($1) IS NOT NULL", fill("@schema@.migration", schema)).Scan(&exists); err != nil || !exists {
-		return 0, err
-	}
-	rows, err := tx.Query(ctx, fill("SELECT version, checksum FROM @schema@.migration ORDER BY version", schema))
-	if err != nil {
-		return 0, err
-	}
-	defer rows.Close()
-	all := migrations()
-	n := 0
-	for ; rows.Next(); n++ {
-		var version int
-		var checksum []byte
-		if err := rows.Scan(&version, &checksum); err != nil {
-			return 0, err
-		}
-		if version > len(all) {
-			return 0, stores.Unfitf("schema %s is at version %d, newer than %d: use a newer leaderd", schema, version, len(all))
-		}
-		if version != n+1 || !bytes.Equal(checksum, all[n].checksum()) {
-			return 0, stores.Unfitf("schema %s: its version %d is not the one of this program: it was made by another; use a schema of its own", schema, version)
-		}
-	}
-	return n, rows.Err()
-}
-
-func upgrade(ctx context.Context, tx pgx.Tx, schema string, version int) error {
 	sql, err := SchemaSQL(schema, version)
 	if err != nil {
 		return err
 	}
-	// All belongs to the role of owners, if there is one, whoever migrates.
-	var owner bool
-	err = tx.QueryRow(ctx, "SELECT EXISTS (SELECT FROM pg_roles WHERE rolname = $1 AND pg_has_role(oid, 'MEMBER'))", schema+"_owner").Scan(&owner)
-	if err != nil {
-		return err
-	}
-	if owner {
+	if owner { // all belongs to the role of owners, whoever migrates
 		sql = fmt.Sprintf("SET LOCAL ROLE %s_owner;\n%s", schema, sql)
 	}
-	// Several statements: the simple protocol, on the connection of the transaction.
-	if _, err := tx.Conn().PgConn().Exec(ctx, sql).ReadAll(); err != nil {
-		return cannotMigrate(err, schema, version)
-	}
-	return tx.Commit(ctx)
-}
-
-func cannotMigrate(err error, schema string, version int) error {
-	var e *pgconn.PgError
-	switch {
-	case !errors.As(err, &e) || !strings.HasPrefix(e.Code, "42"):
-		return fmt.Errorf("cannot migrate schema %s from version %d: %w", schema, version, err)
+	_, err = tx.Conn().PgConn().Exec(ctx, sql).ReadAll() // several statements need the simple protocol
+	switch e := refusal(err); {
 	case e.Code == codeForbidden:
-		return stores.Unfitf("cannot migrate schema %s from version %d: %s: run RoleSQL as an administrator, and migrate as a member of %s_owner", schema, version, e.Message, schema)
+		return stores.Unfitf("schema %s is at version %d of %d, and this process may not migrate (%s): run what leaderd postgres roles prints as an administrator; "+
+			"then start leaderd once as a member of %[1]s_owner, or run there what leaderd postgres schema prints", schema, version, len(migrations), e.Message)
+	case strings.HasPrefix(e.Code, "42"):
+		return stores.Unfitf("cannot migrate schema %s from version %d: %s: it holds something else; use a schema of its own", schema, version, e.Message)
 	}
-	return stores.Unfitf("cannot migrate schema %s from version %d: %s: it holds something else; use a schema of its own", schema, version, e.Message)
+	return err
 }
 
-// checkServer refuses a server that cannot keep a log. The functions of the schema
-// look again at every call at what can change.
-func checkServer(ctx context.Context, conn *pgx.Conn) error {
-	var version int
-	var encoding, fsync, pages string
-	var standby bool
-	err := conn.QueryRow(ctx, `SELECT current_setting('server_version_num')::int, current_setting('server_encoding'),
-		current_setting('fsync'), current_setting('full_page_writes'), pg_is_in_recovery()`).Scan(&version, &encoding, &fsync, &pages, &standby)
-	switch {
-	case err != nil:
-		return err
-	case version < minServer:
-		return stores.Unfitf("the server is PostgreSQL %d.%d: want 14 or newer", version/10000, version%10000)
-	case encoding != "UTF8":
-		return stores.Unfitf("the database is encoded in %s: create one with ENCODING UTF8", encoding)
-	case standby:
-		return fmt.Errorf("the server is a standby, not the primary: name the primary, or all servers, in URL")
-	case fsync != "on":
-		return stores.Unfitf("fsync is off: a crash loses what was acknowledged; set fsync = on")
-	case pages != "on":
-		return stores.Unfitf("full_page_writes is off: a crash can tear pages; set full_page_writes = on")
+// applied is the version of the schema, 0 when there is none. It must be a part of our own history.
+func applied(ctx context.Context, tx pgx.Tx, schema string) (version int, err error) {
+	var exists bool
+	if err := tx.QueryRow(ctx, "SELECT to_regclass($1) IS NOT NULL", fill("@schema@.migration", schema)).Scan(&exists); err != nil || !exists {
+		return 0, err
 	}
-	return nil
+	var sums []string
+	err = tx.QueryRow(ctx, fill("SELECT coalesce(max(version), 0), array_agg(encode(checksum, 'hex') ORDER BY version) FROM @schema@.migration", schema)).Scan(&version, &sums)
+	switch {
+	case version > len(migrations):
+		return 0, stores.Unfitf("schema %s is at version %d, newer than %d: use a newer leaderd", schema, version, len(migrations))
+	case version < 0 || !slices.EqualFunc(migrations[:version], sums, func(name, sum string) bool { return checksum(name) == sum }):
+		return 0, stores.Unfitf("schema %s: its version %d is not the one of this program: it was made by another; use a schema of its own", schema, version)
+	}
+	return version, err
 }

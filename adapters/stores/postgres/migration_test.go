@@ -33,7 +33,7 @@ func TestMigrationsAtOnce(t *testing.T) {
 	errs := make(chan error)
 	for range 5 {
 		go func() {
-			s, err := postgres.Open(t.Context(), postgres.Options{URL: server.URL(), ClusterID: cluster, Migrate: true})
+			s, err := postgres.Open(t.Context(), postgres.Options{URL: server.URL(), ClusterID: cluster})
 			if err == nil {
 				err = s.Close()
 			}
@@ -53,7 +53,7 @@ func TestForeignSchema(t *testing.T) {
 	admin := session(t, server.URL())
 	query(t, admin, "CREATE SCHEMA leadership")
 	query(t, admin, "CREATE TABLE leadership.cell (mine int)")
-	refusedOpen(t, postgres.Options{URL: server.URL(), ClusterID: cluster, Migrate: true}, "it holds something else")
+	refusedOpen(t, postgres.Options{URL: server.URL(), ClusterID: cluster}, "it holds something else")
 	if n := value[int](t, admin, "SELECT count(*) FROM pg_class WHERE relnamespace = 'leadership'::regnamespace AND relkind = 'r'"); n != 1 {
 		t.Errorf("%d tables, want the one that was there", n)
 	}

@@ -72,7 +72,7 @@ default_pool_size = 3
 func TestTransactionPooler(t *testing.T) {
 	server := start(t)
 	url := pooler(t, server)
-	o := postgres.Options{URL: url, ClusterID: cluster, Migrate: true}
+	o := postgres.Options{URL: url, ClusterID: cluster}
 	first := opened(t, o)
 	var stores []*stores.Log
 	for range 3 {

@@ -48,9 +48,8 @@ func TestRuntimeRoleSuffices(t *testing.T) {
 	server, admin := withRoles(t)
 	o := postgres.Options{URL: as(t, server, "the_runtime"), ClusterID: cluster}
 	refusedOpen(t, o, "version 0 of 3, and this process may not migrate")
-	o.Migrate = true
-	refusedOpen(t, o, "run RoleSQL as an administrator, and migrate as a member of leadership_owner")
-	owner := opened(t, postgres.Options{URL: as(t, server, "the_owner"), ClusterID: cluster, Migrate: true})
+	refusedOpen(t, o, "as an administrator; then start leaderd once as a member of leadership_owner")
+	owner := opened(t, postgres.Options{URL: as(t, server, "the_owner"), ClusterID: cluster})
 	ok(t, owner.Close())
 	if n := value[int](t, admin, "SELECT count(*) FROM pg_class WHERE relnamespace = 'leadership'::regnamespace AND relowner <> 'leadership_owner'::regrole"); n != 0 {
 		t.Errorf("%d things do not belong to leadership_owner", n)
@@ -94,7 +93,7 @@ func reads(t *testing.T, reader *pgx.Conn) {
 // Nobody may more than its role is for.
 func TestRolesMayNothingElse(t *testing.T) {
 	server, admin := withRoles(t)
-	s := opened(t, postgres.Options{URL: as(t, server, "the_owner"), ClusterID: cluster, Migrate: true})
+	s := opened(t, postgres.Options{URL: as(t, server, "the_owner"), ClusterID: cluster})
 	write(t, s, 1)
 	var tables, functions []string
 	rows, err := admin.Query(t.Context(), "SELECT oid::regclass::text FROM pg_class WHERE relnamespace = 'leadership'::regnamespace AND relkind = 'r'")
@@ -146,7 +145,7 @@ func TestRolesMayNothingElse(t *testing.T) {
 // An application needs no more than its role to guard a table of its own.
 func TestAppRoleGuardsItsTable(t *testing.T) {
 	server, admin := withRoles(t)
-	s := opened(t, postgres.Options{URL: as(t, server, "the_owner"), ClusterID: cluster, Migrate: true})
+	s := opened(t, postgres.Options{URL: as(t, server, "the_owner"), ClusterID: cluster})
 	write(t, s, 1)
 	query(t, admin, "CREATE SCHEMA app AUTHORIZATION the_app")
 	app := session(t, as(t, server, "the_app"))

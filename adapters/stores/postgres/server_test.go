@@ -67,7 +67,7 @@ func standbyOf(t *testing.T, primary *storeserver.Server) *storeserver.Server {
 // open opens the log as the superuser, and makes the schema.
 func open(t testing.TB, server *storeserver.Server) *stores.Log {
 	t.Helper()
-	return opened(t, postgres.Options{URL: server.URL(), ClusterID: cluster, Migrate: true})
+	return opened(t, postgres.Options{URL: server.URL(), ClusterID: cluster})
 }
 
 func opened(t testing.TB, o postgres.Options) *stores.Log {

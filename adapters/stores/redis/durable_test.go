@@ -198,7 +198,8 @@ func TestMemoryFillsUpBetweenAppends(t *testing.T) {
 func contents(t *testing.T, operator *redis.Client) string {
 	t.Helper()
 	var all strings.Builder
-	for _, key := range (&server{options: testOptions("")}).keys() {
+	for _, key := range []string{"head", "names", "cells"} {
+		key = testOptions("").Prefix + key
 		dump, err := operator.Dump(t.Context(), key).Result()
 		fmt.Fprintf(&all, "%s %x %v\n", key, dump, err)
 	}

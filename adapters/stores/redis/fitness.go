@@ -3,6 +3,7 @@ package redis
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strconv"
 	"strings"
 	"time"
@@ -42,107 +43,58 @@ var wanted = []struct{ name, value, why string }{
 	{"maxmemory-policy", "noeviction", "the server would drop parts of the log when its memory is full"},
 }
 
-// fitness knows whether the server may be used. Settings change under way, so
-// they are looked at again whenever what is known is older than checkEvery or of
-// another server. A change that comes and goes between two looks is harmless: what
-// it lost shows after the crash that lost it, in another identity and the marks.
-type fitness struct {
-	turn     chan struct{} // held by who looks
-	at       time.Time     // of the last look that was answered
-	identity string        // of the server looked at
-	err      error         // why it is unfit
+// examination says which server was found fit, and when.
+type examination struct {
+	identity string
+	at       time.Time
 }
 
-// fit looks at the server if need be. With an identity it must be that server.
+// fit examines the server, unless it has passed within checkEvery. With an identity it must be that
+// server. A setting that comes and goes between two looks is harmless: what it lost shows after the
+// crash that lost it, in another identity and the marks.
 func (s *server) fit(ctx context.Context, identity string) error {
-	f := &s.fitness
-	select {
-	case f.turn <- struct{}{}:
-		defer func() { <-f.turn }()
-	case <-ctx.Done():
-		return errors.New("no answer of " + s.options.Address + " in time")
+	if e := s.passed.Load(); e != nil && time.Since(e.at) < checkEvery && (identity == "" || identity == e.identity) {
+		return nil
 	}
-	if time.Since(f.at) < checkEvery && (identity == "" || identity == f.identity) {
-		return f.err
-	}
-	before := time.Now()
-	found, err := s.examine(ctx)
-	if err != nil && found == "" {
-		return err
-	}
-	s.tell(f.err, err)
-	f.at, f.identity, f.err = before, found, err
-	if err == nil && identity != "" && identity != found {
-		return errors.New("the server changed while it was asked")
-	}
-	return err
-}
-
-func (s *server) tell(before, now error) {
-	switch {
-	case now != nil && before == nil:
-		s.options.Logger.Error("the store is unfit", "store", "redis", "address", s.options.Address, "reason", now.Error())
-	case now == nil && before != nil:
-		s.options.Logger.Info("the store is fit again", "store", "redis", "address", s.options.Address)
-	}
-}
-
-// examine asks the server what it is. It returns its identity, empty when it did not
-// answer, and *stores.Unfit when it must not be used.
-func (s *server) examine(ctx context.Context) (string, error) {
-	pipe := s.calls.Pipeline()
-	info := pipe.Info(ctx)
-	get := []any{"CONFIG", "GET"}
+	began, pipe := time.Now(), s.client.Pipeline()
+	info, listeners := pipe.Info(ctx), pipe.PubSubNumSub(ctx, sentinelChannel)
+	var settings []*redis.MapStringStringCmd
 	for _, w := range wanted {
-		get = append(get, w.name)
+		settings = append(settings, pipe.ConfigGet(ctx, w.name))
 	}
-	settings := pipe.Do(ctx, get...)
-	listeners := pipe.PubSubNumSub(ctx, sentinelChannel)
 	// When logging in fails, the library says so here, and of no command.
 	if _, err := pipe.Exec(ctx); err != nil && info.Val() == "" {
-		return "", s.failure(err)
+		return s.explain(err)
 	}
 	facts := factsOf(info.Val())
-	identity := facts["run_id"] + "/" + facts["master_replid"]
 	if err := unfitRole(facts); err != nil {
-		return identity, err
+		return err
 	}
-	found, err := s.settings(settings)
-	if err != nil {
-		return identity, err
-	}
-	for _, w := range wanted {
-		if found[w.name] != w.value {
-			return identity, stores.Unfitf("%s is %q: %s; set %s %s", w.name, found[w.name], w.why, w.name, w.value)
+	for i, w := range wanted {
+		if set, err := settings[i].Result(); err != nil {
+			return s.unverified("its settings cannot be verified", "CONFIG GET", err)
+		} else if set[w.name] != w.value {
+			return stores.Unfitf("%s is %q: %s; set %s %s", w.name, set[w.name], w.why, w.name, w.value)
 		}
 	}
-	if err := listeners.Err(); err != nil {
-		return identity, s.unverified("whether a Sentinel watches it cannot be verified", "PUBSUB NUMSUB", err)
+	found := facts["run_id"] + "/" + facts["master_replid"]
+	switch {
+	case listeners.Err() != nil:
+		return s.unverified("whether a Sentinel watches it cannot be verified", "PUBSUB NUMSUB", listeners.Err())
+	case listeners.Val()[sentinelChannel] > 0:
+		return stores.Unfitf(sentinelReason)
+	case identity != "" && identity != found:
+		return errors.New("the server changed while it was asked")
 	}
-	if listeners.Val()[sentinelChannel] > 0 {
-		return identity, &stores.Unfit{Text: sentinelReason}
-	}
-	return identity, nil
-}
-
-// settings reads the reply of CONFIG GET.
-func (s *server) settings(reply *redis.Cmd) (map[string]string, error) {
-	list, err := reply.StringSlice()
-	if err != nil {
-		return nil, s.unverified("its settings cannot be verified", "CONFIG GET", err)
-	}
-	found := map[string]string{}
-	for i := 0; i+1 < len(list); i += 2 {
-		found[list[i]] = list[i+1]
-	}
-	return found, nil
+	s.passed.Store(&examination{found, began})
+	return nil
 }
 
 // unverified says what could not be found out because the server declined to tell.
 func (s *server) unverified(what, command string, err error) error {
 	var answered redis.Error
 	if !errors.As(err, &answered) {
-		return s.failure(err)
+		return s.explain(err)
 	}
 	return stores.Unfitf("%s: allow %s, or use another server or store (it said: %.200s)", what, command, answered.Error())
 }
@@ -151,13 +103,10 @@ func unfitRole(facts map[string]string) error {
 	major, _, _ := strings.Cut(facts["redis_version"], ".")
 	version, err := strconv.Atoi(major)
 	switch {
-	case facts["run_id"] == "" || facts["master_replid"] == "":
-		if facts["redis_mode"] != "sentinel" {
-			return &stores.Unfit{Text: "the server does not say its run_id and master_replid: use Redis 7.0 or newer, and no proxy before it"}
-		}
-		fallthrough
 	case facts["redis_mode"] == "sentinel":
 		return &stores.Unfit{Text: "the server is a Sentinel, which holds no data: name the primary, without a Sentinel, in the address"}
+	case facts["run_id"] == "" || facts["master_replid"] == "":
+		return stores.Unfitf("the server does not say its run_id and master_replid: use Redis 7.0 or newer, and no proxy before it")
 	case facts["redis_mode"] == "cluster" || facts["cluster_enabled"] == "1":
 		return &stores.Unfit{Text: clusterReason}
 	case err != nil || version < oldestMajor:
@@ -180,4 +129,41 @@ func factsOf(info string) map[string]string {
 		}
 	}
 	return facts
+}
+
+// cures say what the errors of a server mean for us, by their first words.
+var cures = map[string]error{
+	"OOM":                               errors.New("the server's memory is full: raise maxmemory (docs/redis.md says what a log needs), or move other data elsewhere"),
+	"MISCONF":                           errors.New("the server refuses writes because its last RDB snapshot failed: make room on its disk, or set stop-writes-on-bgsave-error no"),
+	"NOREPLICAS":                        errors.New("the server refuses writes because min-replicas-to-write replicas are not there: start them, or set it to 0"),
+	"LOADING":                           errors.New("the server is still loading its data: wait"),
+	"BUSY ":                             errors.New("a script of another program holds the server up: end it with SCRIPT KILL, or wait"),
+	"ERR max number of clients":         errors.New("raise maxclients, or close connections of other programs"),
+	"READONLY":                          stores.Unfitf("the server is a replica: name the primary in the address"),
+	"MASTERDOWN":                        stores.Unfitf("the server is a replica: name the primary in the address"),
+	"NOPERM":                            stores.Unfitf("the user may not do what the log needs: docs/redis.md has its ACL"),
+	"ERR The user executing the script": stores.Unfitf("the user may not do what the log needs: docs/redis.md has its ACL"),
+	"NOAUTH":                            stores.Unfitf("the server wants a password: set one, and a user name if it has one"),
+	"WRONGPASS":                         stores.Unfitf("the server knows no such user and password: correct them"),
+	"ERR AUTH":                          stores.Unfitf("the server has no password, or wants a user name: correct them"),
+	"ERR DB index":                      stores.Unfitf("the server has fewer databases: choose a smaller number"),
+	"ERR unknown command":               stores.Unfitf("the server lacks a command: use Redis 7.0 or newer, as a single primary, with no command renamed"),
+	"WRONGTYPE":                         stores.Unfitf("another program uses this prefix: choose another one"),
+	"MOVED":                             stores.Unfitf(clusterReason),
+	"CLUSTERDOWN":                       stores.Unfitf(clusterReason),
+	"CROSSSLOT":                         stores.Unfitf(clusterReason),
+}
+
+// explain says what an error of the library means for us.
+func (s *server) explain(err error) error {
+	answered, ok := errors.AsType[redis.Error](err)
+	if !ok {
+		return fmt.Errorf("no answer of %s: %w", s.client.Options().Addr, err)
+	}
+	for words, cure := range cures {
+		if strings.HasPrefix(answered.Error(), words) {
+			return fmt.Errorf("%w (it said: %.200s)", cure, answered.Error())
+		}
+	}
+	return fmt.Errorf("the server answered with an error: %.500s", answered.Error())
 }

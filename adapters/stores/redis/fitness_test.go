@@ -4,7 +4,6 @@ package redis
 
 import (
 	"context"
-	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -21,8 +20,7 @@ func mustRefuse(t *testing.T, o Options, reason string) {
 		_ = s.Close()
 		t.Fatalf("opened, although: %s", reason)
 	}
-	var unfit interface{ Unfit() bool }
-	if !errors.As(err, &unfit) || !unfit.Unfit() || !strings.Contains(err.Error(), reason) {
+	if !stores.IsUnfit(err) || !strings.Contains(err.Error(), reason) {
 		t.Fatalf("refused with %q, want an unfit store and %q", err, reason)
 	}
 }
@@ -100,8 +98,7 @@ func TestUnreachableServerIsNotUnfit(t *testing.T) {
 	server := startServer(t)
 	server.Kill()
 	_, err := Open(t.Context(), testOptions(server.Address()))
-	var unfit interface{ Unfit() bool }
-	if err == nil || errors.As(err, &unfit) {
+	if err == nil || stores.IsUnfit(err) {
 		t.Fatalf("%v: want an error that trying again may cure", err)
 	}
 }

@@ -8,92 +8,143 @@ package redis
 import (
 	"context"
 	"crypto/tls"
+	_ "embed"
 	"errors"
-	"fmt"
-	"log/slog"
+	"net"
+	"strconv"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/logging"
+	"github.com/redis/go-redis/v9/maintnotifications"
 
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/core"
 )
 
 const (
-	openTimeout = 10 * time.Second
-	maxTimeout  = 5 * time.Minute // of a connection from the pool
+	connections = 8 // calls under way at once; more wait for one to end
+	deadAfter   = 2 * time.Second
 )
 
-// Options says where the log of a cluster lies. What an operator writes is checked in adapters/config.
+// Options say where the log lies and how it is reached. adapters/config checks them.
 type Options struct {
-	// Address is host:port of the primary.
-	Address string
-	// Username and Password log in; both empty: the server asks for none. A password
-	// alone is that of the user named default.
-	Username, Password string
-	// DB is the number of the database.
-	DB int
-	// Prefix starts every key of this cluster. No other program may use keys that start with it.
-	Prefix string
-	// TLS turns TLS on; nil: plain TCP. Without a ServerName, the host of Address is used.
-	TLS *tls.Config
-	// ClusterID is whose log it is. A log of another cluster is refused.
-	ClusterID string
-	// Logger takes a line when the server becomes unfit, and when it is fit again.
-	Logger *slog.Logger
+	Address            string // host:port of the primary
+	Username, Password string // a password alone is that of the user named default
+	DB                 int
+	Prefix             string      // of every key; no other program may use it
+	TLS                *tls.Config // nil: plain TCP
+	ClusterID          string      // of the registry
 }
 
 // server is one primary as stores.Cells.
 type server struct {
-	options Options
-	calls   *redis.Client
-	fitness fitness
-
-	ended context.Context // done when it is closed
-	end   context.CancelFunc
-	mu    sync.Mutex // guards Add of work against Wait
-	work  sync.WaitGroup
+	client *redis.Client
+	keys   []string                    // the head (a hash), the names of all cells (a sorted set) and their values (a hash)
+	passed atomic.Pointer[examination] // the latest one
 }
 
-// Open connects to the server and checks that it is fit to keep the log: a single primary with AOF
-// always, without Sentinel or Cluster, with no other cluster's or newer data under the prefix. ctx
-// bounds the opening, at most 10 s. It changes nothing. The error is *stores.Unfit if trying again
-// cannot help.
+// silence keeps the library from printing what its calls return as errors as well.
+var silence = sync.OnceFunc(logging.Disable)
+
+// Open is stores.Open for a single primary with AOF always, without Sentinel or Cluster.
 func Open(ctx context.Context, o Options) (*stores.Log, error) {
-	ctx, cancel := context.WithTimeout(ctx, openTimeout)
-	defer cancel()
-	s := &server{options: o}
-	s.fitness.turn = make(chan struct{}, 1)
-	s.ended, s.end = context.WithCancel(context.Background())
-	s.calls = connect(o)
-	log, err := stores.Open(ctx, s, o.ClusterID, core.MaxPublishRecords)
-	if err != nil {
-		return nil, fmt.Errorf("redis %s: %w", o.Address, err)
-	}
-	return log, nil
+	silence()
+	s := &server{keys: []string{o.Prefix + "head", o.Prefix + "names", o.Prefix + "cells"}}
+	s.client = redis.NewClient(&redis.Options{
+		Addr: o.Address, Username: o.Username, Password: o.Password, DB: o.DB, Dialer: dialer(o.TLS), DialTimeout: deadAfter,
+		// Everything is tried once: only the caller can find out what an unanswered call did.
+		MaxRetries: -1, DialerRetries: 1,
+		// The deadline is that of the call.
+		ReadTimeout: -1, WriteTimeout: -1, PoolTimeout: time.Hour, ContextTimeoutEnabled: true,
+		PoolSize: connections, MaxActiveConns: connections, PipelinePoolSize: -1,
+		// Flat replies, and nothing pushed.
+		Protocol: 2, DisableIdentity: true, MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
+	})
+	return stores.Open(ctx, s, o.ClusterID, core.MaxPublishRecords)
 }
 
-func (s *server) begin() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.ended.Err() != nil {
-		return false
+// dialer makes connections that notice within about deadAfter that the other
+// machine is gone, idle or not. A server that is merely slow is waited for.
+func dialer(config *tls.Config) func(context.Context, string, string) (net.Conn, error) {
+	plain := &net.Dialer{
+		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: deadAfter / 2, Interval: deadAfter / 2, Count: 1},
+		Control:         boundSilence,
 	}
-	s.work.Add(1)
-	return true
+	if config == nil {
+		return plain.DialContext
+	}
+	return (&tls.Dialer{NetDialer: plain, Config: config}).DialContext
 }
 
 // Close is part of stores.Cells.
 func (s *server) Close() error {
-	s.mu.Lock()
-	s.end()
-	s.mu.Unlock()
-	// Closing the pool closes the connections under the calls that wait on them.
-	err := s.calls.Close()
-	s.work.Wait()
-	if errors.Is(err, redis.ErrClosed) {
-		return nil
+	if err := s.client.Close(); !errors.Is(err, redis.ErrClosed) {
+		return err
 	}
-	return err
+	return nil
+}
+
+var (
+	//go:embed lua/prelude.lua
+	prelude string
+	//go:embed lua/look.lua
+	look string
+	//go:embed lua/change.lua
+	change string
+
+	lookScript   = redis.NewScript(prelude + look)
+	changeScript = redis.NewScript(prelude + change)
+)
+
+// Look is part of stores.Cells. It never shows what is not on disk: see wanted.
+func (s *server) Look(ctx context.Context, r stores.Range) (stores.Sight, error) {
+	return s.run(ctx, lookScript, r.From, r.To, r.Bytes, r.Most)
+}
+
+// Change is part of stores.Cells.
+func (s *server) Change(ctx context.Context, c *stores.Change) (version uint64, err error) {
+	args := []any{c.Server, strconv.FormatUint(c.Version, 10), c.Head, len(c.Drop)}
+	for _, d := range c.Drop {
+		args = append(args, d[0], d[1])
+	}
+	for _, w := range c.Write {
+		args = append(args, w.Name, w.Value)
+	}
+	after, err := s.run(ctx, changeScript, args...)
+	return after.Version, err
+}
+
+// run runs a script on a server that was found fit. The library looks at deadlines alone: a call
+// whose context is cancelled goes on until then, and what it says is dropped.
+func (s *server) run(ctx context.Context, script *redis.Script, args ...any) (found stores.Sight, err error) {
+	if err := s.fit(ctx, ""); err != nil {
+		return found, err
+	}
+	done := make(chan *redis.Cmd, 1)
+	go func() { done <- script.Run(ctx, s.client, s.keys, args...) }()
+	var answer []string
+	select {
+	case cmd := <-done:
+		answer, err = cmd.StringSlice()
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	if err != nil {
+		return found, s.explain(err)
+	}
+	if len(answer) < 3 {
+		return found, stores.Unfitf("%s", strings.Join(answer, " "))
+	}
+	found.Server, found.Head = answer[0], []byte(answer[2])
+	if found.Version, err = strconv.ParseUint(answer[1], 10, 64); err != nil {
+		return found, stores.Unfitf("the key %s has no number as version: restore the whole prefix, or empty it", s.keys[0])
+	}
+	for i := 3; i+1 < len(answer); i += 2 {
+		found.Cells = append(found.Cells, stores.Cell{Name: answer[i], Value: []byte(answer[i+1])})
+	}
+	return found, s.fit(ctx, found.Server)
 }

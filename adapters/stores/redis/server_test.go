@@ -4,8 +4,6 @@ package redis
 
 import (
 	"context"
-	"io"
-	"log/slog"
 	"testing"
 	"time"
 
@@ -39,7 +37,6 @@ func startServer(t *testing.T, args ...string) *storeserver.Server {
 func testOptions(address string) Options {
 	return Options{
 		Address: address, Prefix: "/leadership/test/", ClusterID: testCluster,
-		Logger: slog.New(slog.NewTextHandler(io.Discard, nil)),
 	}
 }
 

@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -8,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/minio/minio-go/v7"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/adapters/stores"
@@ -40,46 +40,33 @@ func (b *bucket) Look(ctx context.Context, r stores.Range) (found stores.Sight, 
 
 // current returns the index of now.
 func (b *bucket) current(ctx context.Context) (*index, error) {
-	for {
-		known, tag := b.latest.Load(), ""
-		if known != nil {
-			tag = known.tag
-		}
-		content, tag, err := b.get(ctx, b.object("index"), tag)
-		switch {
-		case errors.Is(err, errSame):
-			return known, nil
-		case errors.Is(err, errNone):
-			if err := b.create(ctx); err != nil {
-				return nil, err
-			}
-			continue
-		case err != nil:
+	known, x := b.latest.Load(), &index{StoredIndex: &logpb.StoredIndex{}}
+	content, tag, err := b.get(ctx, b.object("index"), known.tag)
+	switch {
+	case errors.Is(err, errSame):
+		return known, nil
+	case errors.Is(err, errNone):
+		if err := b.create(ctx); err != nil {
 			return nil, err
 		}
-		x := &index{&logpb.StoredIndex{}, tag}
-		if err := proto.Unmarshal(content, x.StoredIndex); err != nil || x.Server == "" {
-			return nil, stores.Unfitf("the object %s is no index of a log: restore a backup, or choose another prefix", b.object("index"))
-		}
-		b.latest.Store(x)
-		return x, nil
+		return b.current(ctx)
+	case err != nil:
+		return nil, err
+	case proto.Unmarshal(content, x.StoredIndex) != nil || x.Server == "":
+		return nil, stores.Unfitf("the object %s is no index of a log: restore a backup, or choose another prefix", b.object("index"))
 	}
+	x.tag = tag
+	b.latest.Store(x)
+	return x, nil
 }
 
 // create writes the first index, unless somebody else does.
 func (b *bucket) create(ctx context.Context) error {
-	left := false
-	if err := b.list(ctx, b.object("cells/"), func(minio.ObjectInfo) bool { left = true; return false }); err != nil {
-		return err
+	for o := range b.batches(ctx) {
+		return cmp.Or(b.explained(o.Err), stores.Unfitf("the object %s is missing, and others of a log are there: restore a backup, or choose another prefix", b.object("index")))
 	}
-	if left {
-		return stores.Unfitf("the object %s is missing, and others of a log are there: restore a backup, or choose another prefix", b.object("index"))
-	}
-	content, err := proto.Marshal(&logpb.StoredIndex{Server: rand.Text()})
-	if err != nil {
-		return err
-	}
-	if _, err = b.put(ctx, b.object("index"), content, noTag); errors.Is(err, errOther) {
+	_, err := b.write(ctx, b.object("index"), &logpb.StoredIndex{Server: rand.Text()}, noTag)
+	if errors.Is(err, errOther) {
 		return nil
 	}
 	return err
@@ -104,35 +91,22 @@ func (b *bucket) Change(ctx context.Context, c *stores.Change) (version uint64, 
 	if err != nil {
 		return 0, err
 	}
-	select { // changes of one process need not compete
-	case b.turn <- struct{}{}:
-		defer func() { <-b.turn }()
-	case <-ctx.Done():
-		return 0, ctx.Err()
+	if err := b.turn.Acquire(ctx, 1); err != nil { // changes of one process need not compete
+		return 0, err
 	}
-	x, fresh := b.latest.Load(), false
-	for {
-		if x == nil {
-			if x, err = b.current(ctx); err != nil {
-				return 0, err
+	defer b.turn.Release(1)
+	for x, fresh := b.latest.Load(), false; ; fresh = true {
+		if next, ok := x.next(c, large); ok {
+			if err := b.replace(ctx, x, next); !errors.Is(err, errOther) {
+				return next.Writes, err
 			}
-			fresh = true
-		}
-		next, ok := x.next(c, large)
-		switch {
-		case !ok && fresh:
+		} else if fresh {
 			b.remove(unnamed(x.StoredIndex, slices.Collect(maps.Values(large))))
 			return 0, nil
-		case !ok:
-			x = nil
-			continue
 		}
-		if err := b.replace(ctx, x, next); err == nil {
-			return next.Writes, nil
-		} else if !errors.Is(err, errOther) {
+		if x, err = b.current(ctx); err != nil {
 			return 0, err
 		}
-		x = nil
 	}
 }
 
@@ -145,7 +119,7 @@ func (b *bucket) writeLarge(ctx context.Context, cells []stores.Cell) (objects m
 			continue
 		}
 		object := b.batchName()
-		if err := b.writeBatch(ctx, object, &logpb.StoredCells{Cells: []*logpb.StoredCell{{Name: c.Name, Value: c.Value}}}); err != nil {
+		if _, err := b.write(ctx, object, &logpb.StoredCells{Cells: []*logpb.StoredCell{{Name: c.Name, Value: c.Value}}}, anyTag); err != nil {
 			return nil, err
 		}
 		objects[c.Name] = object
@@ -153,28 +127,25 @@ func (b *bucket) writeLarge(ctx context.Context, cells []stores.Cell) (objects m
 	return objects, nil
 }
 
-func (b *bucket) writeBatch(ctx context.Context, object string, cells *logpb.StoredCells) error {
-	content, err := proto.Marshal(cells)
-	if err == nil {
-		_, err = b.put(ctx, object, content, anyTag)
+// write is put for a message.
+func (b *bucket) write(ctx context.Context, object string, m proto.Message, replaces string) (tag string, err error) {
+	content, err := proto.Marshal(m)
+	if err != nil {
+		return "", err
 	}
-	return err
+	return b.put(ctx, object, content, replaces)
 }
 
 // replace writes an index in the place of x, after the batches that it names.
 func (b *bucket) replace(ctx context.Context, x *index, next *logpb.StoredIndex) error {
 	var written []string
 	for object, cells := range spill(next, b.batchName) {
-		if err := b.writeBatch(ctx, object, cells); err != nil {
+		if _, err := b.write(ctx, object, cells, anyTag); err != nil {
 			return err
 		}
 		written = append(written, object)
 	}
-	content, err := proto.Marshal(next)
-	if err != nil {
-		return err
-	}
-	tag, err := b.put(ctx, b.object("index"), content, x.tag)
+	tag, err := b.write(ctx, b.object("index"), next, x.tag)
 	switch {
 	case errors.Is(err, errOther) && len(written) > 0:
 		// It may be ours that is there: something between us and the storage repeats writes.

@@ -5,8 +5,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
+	"iter"
 	"net/http"
 	"time"
 
@@ -24,9 +24,7 @@ const (
 var (
 	errOther = errors.New("another content is there than was expected")
 	errSame  = errors.New("the content is still the same")
-	// errDenied may pass, once somebody allows it; at the start the settings are wrong.
-	errDenied = errors.New("access is denied")
-	errNone   = errors.New("there is no such object")
+	errNone  = errors.New("there is no such object")
 )
 
 // put writes an object on a condition and returns its ETag. With errOther it has not written.
@@ -79,19 +77,9 @@ func (b *bucket) get(ctx context.Context, name, known string) (content []byte, t
 	return content, info.ETag, cmp.Or(b.explained(errors.Join(err, body.Close())), tagged(info.ETag))
 }
 
-// list calls f with each object below a name, until f says that it is enough.
-func (b *bucket) list(ctx context.Context, below string, f func(minio.ObjectInfo) (more bool)) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	for o := range b.client.Client.ListObjectsIter(ctx, b.options.Bucket, minio.ListObjectsOptions{Prefix: below, Recursive: true}) {
-		if o.Err != nil {
-			return b.explained(o.Err)
-		}
-		if !f(o) {
-			return nil
-		}
-	}
-	return nil
+// batches lists the objects that hold cells. An error is the last item.
+func (b *bucket) batches(ctx context.Context) iter.Seq[minio.ObjectInfo] {
+	return b.client.Client.ListObjectsIter(ctx, b.options.Bucket, minio.ListObjectsOptions{Prefix: b.object("cells/"), Recursive: true})
 }
 
 // remove tries to remove objects that no index names any more. What is left is swept some day.
@@ -126,34 +114,28 @@ func (b *bucket) sweep() {
 	ctx, cancel := context.WithTimeout(b.ended, sweepTimeout)
 	defer cancel()
 	var old []string
-	err := b.list(ctx, b.object("cells/"), func(o minio.ObjectInfo) bool {
-		if time.Since(o.LastModified) > sweepAfter {
+	for o := range b.batches(ctx) {
+		if o.Err == nil && time.Since(o.LastModified) > sweepAfter {
 			old = append(old, o.Key)
 		}
-		return true
-	})
-	if err != nil || len(old) == 0 {
+	}
+	if len(old) == 0 {
 		return
 	}
-	x, err := b.current(ctx)
-	if err != nil {
-		return
+	if x, err := b.current(ctx); err == nil {
+		b.remove(unnamed(x.StoredIndex, old))
 	}
-	b.remove(unnamed(x.StoredIndex, old))
 }
 
 // explained says what an error of the storage means for us.
 func (b *bucket) explained(err error) error {
-	if err == nil {
-		return nil
-	}
-	switch r := minio.ToErrorResponse(err); r.Code {
+	switch minio.ToErrorResponse(err).Code {
 	case minio.NoSuchBucket:
 		return stores.Unfitf("the bucket does not exist: create it")
 	case minio.InvalidAccessKeyID, minio.SignatureDoesNotMatch:
 		return stores.Unfitf("the storage knows no such access key and secret: correct them")
 	case minio.AccessDenied:
-		return fmt.Errorf("%w: allow listing the bucket, and reading, writing and deleting objects below %s", errDenied, b.object(""))
+		return stores.Deniedf("access is denied: allow listing the bucket, and reading, writing and deleting objects below %s", b.object(""))
 	case "":
 		if errors.Is(err, context.DeadlineExceeded) {
 			return errors.New("no answer in time")

@@ -19,12 +19,13 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/omnirelay/leadership/adapters/stores"
+	"github.com/omnirelay/leadership/core/logpb"
 )
 
 const (
-	openTimeout  = 10 * time.Second
 	maxWrites    = 1_000          // cells that one change may write
 	sweepAfter   = 24 * time.Hour // an object that no index names by then never will be named
 	sweepTimeout = time.Minute
@@ -34,23 +35,15 @@ const (
 	roleWithin   = 2 * time.Second // each answer of the machine's role
 )
 
-// Options says where the log of a cluster lies.
+// Options say where the log lies and how it is reached. adapters/config checks them.
 type Options struct {
-	// Endpoint is an http or https URL without a path, such as https://s3.eu-central-1.amazonaws.com.
-	Endpoint string
-	// Region is the bucket's; empty: it is asked for.
-	Region string
-	// Bucket must exist.
-	Bucket string
-	// Prefix starts the names of all objects and ends with a slash. Everything below it belongs to this
-	// log alone.
-	Prefix string
-	// AccessKey and SecretKey; both empty: what the environment, ~/.aws or the machine's role offers.
-	AccessKey, SecretKey string
-	// TLS is used for an https endpoint; nil: the system's authorities.
-	TLS *tls.Config
-	// ClusterID is whose log it is. A log of another cluster is refused.
-	ClusterID string
+	Endpoint             string      // an http or https URL without a path
+	Region               string      // of the bucket; empty: it is asked for
+	Bucket               string      // it must exist
+	Prefix               string      // of every object, with a slash at its end; nothing else may lie below it
+	AccessKey, SecretKey string      // both empty: what the environment, ~/.aws or the machine's role offers
+	TLS                  *tls.Config // for https; nil: the system's authorities
+	ClusterID            string      // of the registry
 }
 
 // bucket is a part of a bucket as stores.Cells.
@@ -59,41 +52,25 @@ type bucket struct {
 	client    *minio.Core
 	transport *http.Transport
 	latest    atomic.Pointer[index] // that was read or written
-	turn      chan struct{}         // held while the index is changed
+	turn      *semaphore.Weighted   // held while the index is changed
 
 	ended context.Context // done when it is closed
 	end   context.CancelFunc
 	work  sync.WaitGroup
 }
 
-// Open finds out whether the storage writes on conditions, and makes an index if nothing is there yet.
-// ctx bounds it, at most 10 s. The error is *stores.Unfit if trying again cannot help.
+// Open is stores.Open for storage that writes on conditions. It makes an index if nothing is there yet.
 func Open(ctx context.Context, o Options) (*stores.Log, error) {
-	ctx, cancel := context.WithTimeout(ctx, openTimeout)
-	defer cancel()
-	log, err := open(ctx, o)
-	if err != nil {
-		return nil, fmt.Errorf("s3 %s, bucket %s: %w", o.Endpoint, o.Bucket, err)
-	}
-	return log, nil
-}
-
-func open(ctx context.Context, o Options) (*stores.Log, error) {
 	b, err := connect(o)
 	if err != nil {
 		return nil, err
 	}
-	if err = b.probe(ctx); errors.Is(err, errDenied) {
-		err = stores.Unfitf("%v", err)
-	}
+	log, err := stores.Open(ctx, b, o.ClusterID, maxWrites, b.probe)
 	if err != nil {
-		return nil, errors.Join(err, b.Close())
+		return nil, fmt.Errorf("s3 %s, bucket %s: %w", o.Endpoint, o.Bucket, err)
 	}
-	log, err := stores.Open(ctx, b, o.ClusterID, maxWrites)
-	if err == nil {
-		b.work.Go(b.tidy)
-	}
-	return log, err
+	b.work.Go(b.tidy)
+	return log, nil
 }
 
 func connect(o Options) (*bucket, error) {
@@ -101,11 +78,12 @@ func connect(o Options) (*bucket, error) {
 	if err != nil {
 		return nil, stores.Unfitf("the endpoint is no URL: %v", err)
 	}
-	b := &bucket{options: o, turn: make(chan struct{}, 1), transport: &http.Transport{
+	b := &bucket{options: o, turn: semaphore.NewWeighted(1), transport: &http.Transport{
 		Proxy: http.ProxyFromEnvironment, TLSClientConfig: o.TLS, MaxIdleConnsPerHost: connections,
 		IdleConnTimeout: time.Minute, ResponseHeaderTimeout: headerWithin, DisableCompression: true, ExpectContinueTimeout: agreeWithin,
 		TLSNextProto: map[string]func(string, *tls.Conn) http.RoundTripper{}, // HTTP/2 would go on using a connection that is dead
 	}}
+	b.latest.Store(&index{StoredIndex: &logpb.StoredIndex{}})
 	b.ended, b.end = context.WithCancel(context.Background())
 	b.client, err = minio.NewCore(at.Host, &minio.Options{
 		Creds: o.credentials(), Secure: at.Scheme == "https", Region: o.Region, Transport: asking{b.transport},

@@ -3,7 +3,6 @@ package harness
 import (
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"testing"
 
@@ -31,10 +30,7 @@ func startStore(t testing.TB, dir, kind string) *Store {
 	if kind == "" || kind == Raft {
 		return nil
 	}
-	log, err := os.Create(filepath.Join(dir, kind+".log"))
-	must(t, err)
-	t.Cleanup(func() { _ = log.Close() })
-	server, err := storeserver.Start(context.Background(), storeserver.Options{Kind: storeserver.Kind(kind), Dir: filepath.Join(dir, kind), Log: log})
+	server, err := storeserver.Start(context.Background(), storeserver.Options{Kind: storeserver.Kind(kind), Dir: filepath.Join(dir, kind)})
 	if err != nil {
 		t.Fatalf("%v (ci/setup installs what the tests need)", err)
 	}

@@ -1,9 +1,9 @@
 -- ARGV: server, version and the new head, which is empty to change cells whatever the head is there;
 -- how many ranges to drop; these, by their first name and that behind the last; then cells by name and value.
-if ARGV[1] ~= identity then return {'', '0'} end
+if ARGV[1] ~= identity then return {identity, '0', ''} end
 local next = '1'
 if ARGV[3] ~= '' then
-	if ARGV[2] ~= version then return {'', '0'} end
+	if ARGV[2] ~= version then return {identity, '0', ''} end
 	-- The first write is one that a server without memory refuses: it then changes nothing.
 	next = string.format('%.0f', tonumber(version) + 1)
 	redis.call('HSET', HEAD, 'version', next, 'value', ARGV[3])
@@ -21,4 +21,4 @@ for i = 5, cells - 1, 2 do
 		redis.call('ZREM', NAMES, unpack(names))
 	end
 end
-return {'', next}
+return {identity, next, ''}

@@ -1,6 +1,7 @@
 -- What both scripts begin with: who the server is, and whether it may be used. A script's writes are
 -- one step for everybody, on the disk too, but nothing takes them back: so each script first
--- decides and then writes.
+-- decides and then writes. It answers with the reason why the server is unfit, or with identity,
+-- version and head, and then cells by name and value.
 local HEAD, NAMES, CELLS = unpack(KEYS)
 
 local info = '\n' .. redis.call('INFO', 'server') .. redis.call('INFO', 'replication') .. redis.call('INFO', 'persistence')

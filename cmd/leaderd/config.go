@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"os"
@@ -9,32 +8,35 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/omnirelay/leadership/adapters/commandline"
 	"github.com/omnirelay/leadership/adapters/config"
 )
 
-func newExplainCommand() *cobra.Command {
-	var output string
-	cmd := &cobra.Command{
+func newConfigCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "config", Short: "Work with configuration files"}
+	cmd.AddCommand(&cobra.Command{
 		Use:   "explain FILE",
 		Short: "Tell how long a scope has no leader after each kind of failure, and which settings make it so",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if output != "table" && output != "json" {
-				return &commandline.UsageError{Err: fmt.Errorf("--output %q: want table or json", output)}
-			}
 			c, err := config.Load(args[0], os.Environ())
-			if err != nil {
+			if err == nil {
+				writeGaps(cmd.OutOrStdout(), c.Gaps())
+			}
+			return err
+		},
+	})
+	cmd.AddCommand(&cobra.Command{
+		Use:   "check FILE",
+		Short: "Report every problem of a configuration and of the files that it names, with line and key",
+		Args:  cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if _, err := loadConfig(args[0]); err != nil {
 				return err
 			}
-			if output == "json" {
-				return json.NewEncoder(cmd.OutOrStdout()).Encode(map[string]any{"gaps": c.Gaps()})
-			}
-			writeGaps(cmd.OutOrStdout(), c.Gaps())
+			fmt.Fprintf(cmd.OutOrStdout(), "%s: good\n", args[0])
 			return nil
 		},
-	}
-	cmd.Flags().StringVarP(&output, "output", "o", "table", "table or json")
+	})
 	return cmd
 }
 

@@ -1,0 +1,271 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/omnirelay/leadership/adapters/config"
+	"github.com/omnirelay/leadership/adapters/raftlog"
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/log"
+	"github.com/omnirelay/leadership/core/log/external"
+	"github.com/omnirelay/leadership/core/log/raft"
+	"github.com/omnirelay/leadership/core/registry"
+	corestore "github.com/omnirelay/leadership/core/store"
+)
+
+// How the commands of an operator (backup, restore, status, fence jump) get at a registry: through its
+// store or through data directories, never through a node.
+
+const (
+	callWithin   = 15 * time.Second
+	bulkWithin   = 2 * time.Minute // a call that moves a whole snapshot
+	fetchesOnce  = 10_000          // until the end of a log must be reached
+	copyAttempts = 20              // at the log of a node that writes
+)
+
+// errDamaged is wrapped by what is wrong with the content of a log that was read, and
+// errUnfit by what a store says of itself: its settings, its role, or what lies in it.
+var (
+	errDamaged = errors.New("what lies in the store is damaged")
+	errUnfit   = errors.New("the store must not be used")
+)
+
+// withConfigs completes a command that is given the configurations of nodes of one registry.
+func withConfigs(cmd *cobra.Command, run func(ctx context.Context, configs []*config.Config, args []string) error) *cobra.Command {
+	paths := cmd.Flags().StringArray("config", nil, "configuration file of a node; may be repeated")
+	_ = cmd.MarkFlagRequired("config") // it is there
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		var configs []*config.Config
+		for _, path := range *paths {
+			c, err := config.Load(path, os.Environ())
+			if err != nil {
+				return err
+			}
+			if configs = append(configs, c); c.ClusterID != configs[0].ClusterID || placeOf(c) != placeOf(configs[0]) {
+				return fmt.Errorf("%s and %s are not of one registry: clusterId, peers and registry must be the same", (*paths)[0], path)
+			}
+		}
+		return run(cmd.Context(), configs, args)
+	}
+	return cmd
+}
+
+// withStore has the configured store open while use runs.
+func withStore(ctx context.Context, c *config.Config, use func(store) error) error {
+	s, err := openStore(ctx, c, slog.Default())
+	if err != nil {
+		return fmt.Errorf("%s: %w", placeOf(c), err)
+	}
+	return errors.Join(use(s), s.Close())
+}
+
+// ask makes one call; every status but StoreOK is an error.
+func ask(ctx context.Context, s store, c *corestore.Call) (*corestore.Reply, error) {
+	if c.Timeout = callWithin; c.Replace != nil || c.Fetch != nil {
+		c.Timeout = bulkWithin
+	}
+	reply := s.Do(ctx, c)
+	switch reply.Status {
+	case corestore.OK:
+		return reply, nil
+	case corestore.Refused:
+		return reply, fmt.Errorf("the store refused: %s", reply.Text) // nothing was changed
+	case corestore.Unfit:
+		return reply, fmt.Errorf("%w: %s", errUnfit, reply.Text)
+	}
+	return reply, fmt.Errorf("the store does not answer, and may have done it or still do it: %s", reply.Text)
+}
+
+// standingLog is a log as it was read.
+type standingLog struct {
+	registry *registry.Registry
+	trail    trailReader
+
+	// Of a log in an external store:
+	lead      *corestore.Lead
+	identity  string // of the server that answered
+	published uint64 // the number of the newest audit record there
+}
+
+// readRegistry reads a registry from whatever keeps it. Copies of raft logs are made in a folder.
+func readRegistry(ctx context.Context, configs []*config.Config, folder string, use func(*standingLog) error) error {
+	begun := func(log *standingLog) error {
+		if log.registry.ClusterID() == "" {
+			return fmt.Errorf("%s holds no registry yet", placeOf(configs[0]))
+		}
+		return use(log)
+	}
+	if !configs[0].Registry.External() {
+		return readNodes(configs, folder, begun)
+	}
+	return withStore(ctx, configs[0], func(s store) error {
+		log, err := readLog(ctx, s)
+		if err != nil {
+			return err
+		}
+		return begun(log)
+	})
+}
+
+// readLog reads the whole log.
+func readLog(ctx context.Context, s store) (*standingLog, error) {
+	reader := external.NewReader()
+	for range fetchesOnce {
+		reply, err := ask(ctx, s, &corestore.Call{Fetch: reader.Next()})
+		if err != nil {
+			return nil, err
+		}
+		if reply.Lead == nil {
+			return nil, errors.New("the store holds no registry: check the configuration; after a loss of everything, restore a backup of the store")
+		}
+		done, err := reader.Take(reply)
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", errDamaged, err)
+		}
+		if done {
+			l := &standingLog{trail: trailOf(s), published: reply.Published}
+			l.registry, l.lead, l.identity = reader.Registry()
+			return l, nil
+		}
+	}
+	return nil, errors.New("the log grows faster than it can be read: stop the nodes first")
+}
+
+// trailOf reads the audit trail that a store keeps.
+func trailOf(s store) trailReader {
+	return func(ctx context.Context, after uint64) ([]*core.Record, error) {
+		reply, err := ask(ctx, s, &corestore.Call{Trail: &corestore.Trail{After: after, Limit: trailPage}})
+		return reply.Records, err
+	}
+}
+
+// readNodes reads copies of the logs of nodes. The registry is that of the log which has most; the audit
+// trail is put together from all, since one may have joined late, and another have stopped early.
+func readNodes(configs []*config.Config, folder string, use func(*standingLog) error) error {
+	scratch, err := os.MkdirTemp(folder, ".leaderd.*")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(scratch)
+	var logs []*raftlog.Log
+	var furthest []uint64 // term and index
+	var found standingLog
+	for _, c := range configs {
+		l, boot, err := copyLog(c, scratch)
+		if err != nil {
+			return fmt.Errorf("%s: %w", c.NodeID, err)
+		}
+		defer func() { _ = l.Close() }() // it is a copy
+		g, term, index, err := raft.Read(boot)
+		if err != nil {
+			return fmt.Errorf("%s: %w", c.NodeID, err)
+		}
+		if at := []uint64{term, index}; slices.Compare(at, furthest) > 0 {
+			furthest, found.registry = at, g
+		}
+		logs = append(logs, l)
+	}
+	found.trail = func(_ context.Context, after uint64) (next []*core.Record, err error) {
+		for _, l := range logs {
+			records, failed := l.Records(after, trailPage)
+			if len(records) > 0 && (len(next) == 0 || records[0].Seq < next[0].Seq) {
+				next = records
+			}
+			err = errors.Join(err, failed)
+		}
+		return next, err
+	}
+	return use(&found)
+}
+
+// copyLog opens a copy of a node's log. The node may write meanwhile: then it may have to be copied
+// again.
+func copyLog(c *config.Config, scratch string) (l *raftlog.Log, boot log.Boot, err error) {
+	if there, err := raftlog.Exists(c.DataDir); !there {
+		return nil, boot, cmp.Or(err, fmt.Errorf("the data directory %s holds no log", c.DataDir))
+	}
+	for range copyAttempts {
+		dir, err := os.MkdirTemp(scratch, c.NodeID+"-*")
+		if err != nil {
+			return nil, boot, err
+		}
+		err = raftlog.Copy(c.DataDir, dir)
+		if err == nil {
+			l, boot, err = raftlog.Open(logOptions(c, dir))
+		}
+		var refusal *raftlog.Refusal
+		if err == nil || !errors.Is(err, fs.ErrNotExist) && !(errors.As(err, &refusal) && refusal.Reason == raftlog.ReasonDamaged) {
+			return l, boot, err
+		}
+		if err := os.RemoveAll(dir); err != nil {
+			return nil, boot, err
+		}
+	}
+	return nil, boot, fmt.Errorf("its log could not be copied whole, %d times: it is damaged, or the node writes it faster than it can be copied; stop the node, or name another", copyAttempts)
+}
+
+// replaceLog puts the registry of a log in the place of what the store holds, relocated as move
+// says. Audit records behind log.published go. closed keeps nodes from using it yet.
+func replaceLog(ctx context.Context, s store, log *standingLog, move registry.Relocation, closed string) (*corestore.Lead, error) {
+	g, before := log.registry, log.lead
+	move.Actor, move.CorrelationID, move.WallNs = operator(), randomID(), time.Now().UnixNano()
+	g.Relocate(move)
+	lead, snapshot, err := external.Encode(g, before.GetTerm()+1, max(before.GetGeneration()+1, g.Revision()), log.identity)
+	if err != nil {
+		return nil, err
+	}
+	lead.Closed = closed
+	guard := corestore.Position{Term: before.GetTerm(), Last: before.GetLast()}
+	_, err = ask(ctx, s, &corestore.Call{Replace: &corestore.Replace{Guard: guard, Lead: lead, Snapshot: snapshot, Published: log.published}})
+	return lead, err
+}
+
+// placeOf names where the registry of a configuration lies, for people: it holds no
+// password.
+func placeOf(c *config.Config) string {
+	r := &c.Registry
+	switch r.Store {
+	case config.StoreEtcd:
+		return fmt.Sprintf("etcd at %s, prefix %s", strings.Join(slices.Sorted(slices.Values(r.Etcd.Endpoints)), " "), r.Etcd.Prefix)
+	case config.StorePostgres:
+		u, _ := url.Parse(r.Postgres.URL) // it was checked
+		return fmt.Sprintf("postgres at %s, schema %s", u.Host+u.Path, r.Postgres.Schema)
+	case config.StoreRedis:
+		return fmt.Sprintf("redis at %s, database %d, prefix %s", r.Redis.Address, r.Redis.DB, r.Redis.Prefix)
+	case config.StoreS3:
+		return fmt.Sprintf("s3 at %s, bucket %s, prefix %s", r.S3.Endpoint, r.S3.Bucket, r.S3.Prefix)
+	}
+	var ids []string
+	for _, p := range c.Peers {
+		ids = append(ids, p.ID)
+	}
+	slices.Sort(ids)
+	return "raft of " + strings.Join(ids, " ")
+}
+
+// othersThan are the peers that none of the configurations is of.
+func othersThan(configs ...*config.Config) (names []string) {
+	for _, p := range configs[0].Peers {
+		if !slices.ContainsFunc(configs, func(c *config.Config) bool { return c.NodeID == p.ID }) {
+			names = append(names, p.ID)
+		}
+	}
+	return names
+}
+
+// logOptions are those of what a node keeps in a directory.
+func logOptions(c *config.Config, dir string) raftlog.Options {
+	return raftlog.Options{Dir: dir, ClusterID: c.ClusterID, NodeID: c.Replica(), Store: c.Registry.Store}
+}
