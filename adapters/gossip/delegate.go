@@ -1,65 +1,44 @@
 package gossip
 
 import (
+	"context"
 	"encoding/binary"
 	"fmt"
-	"net/netip"
+	"log/slog"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/memberlist"
 
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/wire/nodepb"
 )
 
 // delegate is what memberlist asks and tells. Most of it is called under memberlist's
-// lock: nothing here waits, or calls memberlist.
-type delegate struct{ g *Gossip }
-
-var (
-	_ memberlist.Delegate         = delegate{}
-	_ memberlist.AliveDelegate    = delegate{}
-	_ memberlist.MergeDelegate    = delegate{}
-	_ memberlist.EventDelegate    = delegate{}
-	_ memberlist.ConflictDelegate = delegate{}
-	_ memberlist.PingDelegate     = delegate{}
-)
+// lock: nothing here calls memberlist.
+type delegate struct{ *Gossip }
 
 // NodeMeta is what this member says of itself.
-func (d delegate) NodeMeta(int) []byte { return d.g.profile }
+func (d delegate) NodeMeta(int) []byte { return d.profile }
 
 // NotifyAlive refuses who cannot be a member of this mesh.
 func (d delegate) NotifyAlive(n *memberlist.Node) error {
-	if d.g.roster.knows(n.Name, addressOf(n), n.Meta) && speaks(n) {
-		return nil // most of what arrives was heard before
+	signal(d.stirred)
+	if err := core.CheckMemberID("name", n.Name); err != nil {
+		return err
 	}
-	p, err := checkNode(n)
+	if n.Addr.To16() == nil || n.Addr.IsUnspecified() || n.Addr.IsMulticast() || n.Port == 0 {
+		return fmt.Errorf("its address %x:%d cannot be reached", []byte(n.Addr), n.Port)
+	}
+	// A version that memberlist does not know would keep all members from full exchanges.
+	const ours = memberlist.ProtocolVersion2Compatible
+	if n.PMin > ours || n.PMax < ours || n.PCur != ours || n.DMin|n.DMax|n.DCur != 0 {
+		return fmt.Errorf("it speaks versions %d to %d of memberlist's protocol; %d is right", n.PMin, n.PMax, ours)
+	}
+	p, err := readProfile(n.Meta)
 	if err != nil {
 		return err
 	}
-	return d.g.roster.admit(n.Name, p)
-}
-
-// checkNode holds what memberlist tells of a member to what it may be. A version that
-// memberlist does not know would keep all members from full exchanges.
-func checkNode(n *memberlist.Node) (*nodepb.Profile, error) {
-	if err := core.CheckMemberID("name", n.Name); err != nil {
-		return nil, err
-	}
-	address, ok := netip.AddrFromSlice(n.Addr)
-	if !ok || address.IsUnspecified() || address.IsMulticast() || n.Port == 0 {
-		return nil, fmt.Errorf("its address %x:%d cannot be reached", []byte(n.Addr), n.Port)
-	}
-	if !speaks(n) {
-		return nil, fmt.Errorf("it speaks versions %d to %d of memberlist's protocol; %d is right", n.PMin, n.PMax, memberlist.ProtocolVersion2Compatible)
-	}
-	return readProfile(n.Meta)
-}
-
-// speaks tells whether a member speaks our version of memberlist's protocol.
-func speaks(n *memberlist.Node) bool {
-	const ours = memberlist.ProtocolVersion2Compatible
-	return n.PMin <= ours && n.PMax >= ours && n.PCur == ours && n.DMin|n.DMax|n.DCur == 0
+	return d.roster.admit(n.Name, p)
 }
 
 // NotifyMerge refuses a full exchange with another cluster.
@@ -68,8 +47,8 @@ func (d delegate) NotifyMerge(nodes []*memberlist.Node) error {
 		return fmt.Errorf("it knows %d members; at most %d are right", len(nodes), MaxMembers)
 	}
 	for _, n := range nodes {
-		if p, err := readProfile(n.Meta); err == nil && p.ClusterId != d.g.options.Profile.ClusterId {
-			return fmt.Errorf("%.64q is a member of cluster %q; this is %q", n.Name, p.ClusterId, d.g.options.Profile.ClusterId)
+		if p, err := readProfile(n.Meta); err == nil && p.ClusterId != d.options.Profile.ClusterId {
+			return fmt.Errorf("%.64q is a member of cluster %q; this is %q", n.Name, p.ClusterId, d.options.Profile.ClusterId)
 		}
 	}
 	return nil
@@ -78,7 +57,7 @@ func (d delegate) NotifyMerge(nodes []*memberlist.Node) error {
 // NotifyJoin takes a member that is there now.
 func (d delegate) NotifyJoin(n *memberlist.Node) {
 	if p, err := readProfile(n.Meta); err == nil { // NotifyAlive has refused others
-		d.g.roster.joined(n.Name, addressOf(n), p, n.Meta)
+		d.roster.joined(n.Name, n.Address(), p)
 	}
 }
 
@@ -86,41 +65,75 @@ func (d delegate) NotifyJoin(n *memberlist.Node) {
 func (d delegate) NotifyUpdate(n *memberlist.Node) { d.NotifyJoin(n) }
 
 // NotifyLeave takes a member that is given up or left.
-func (d delegate) NotifyLeave(n *memberlist.Node) { d.g.roster.gone(n.Name) }
+func (d delegate) NotifyLeave(n *memberlist.Node) {
+	signal(d.stirred)
+	d.roster.gone(n.Name)
+}
 
 // NotifyConflict takes that two processes go by one name.
 func (d delegate) NotifyConflict(existing, other *memberlist.Node) {
-	d.g.counts.change(func(s *Stats) { s.Conflicts++ })
-	if d.g.roster.disputed(existing.Name) {
-		d.g.options.Logger.Error("two processes gossip under one member id; give each an id of its own, or end the older one",
-			"member", existing.Name, "address", addressOf(existing), "other", addressOf(other), "mine", existing.Name == d.g.options.Name)
+	d.counts.change(func(s *Stats) { s.Conflicts++ })
+	say := false
+	d.roster.with(existing.Name, func(rec *record) { say = rec.disputes.Allow() })
+	if say {
+		d.options.Logger.Error("two processes gossip under one member id; give each an id of its own, or end the older one",
+			"member", existing.Name, "address", existing.Address(), "other", other.Address(), "mine", existing.Name == d.options.Name)
 	}
 }
 
 // NotifyMsg takes a farewell, the only message of our own.
 func (d delegate) NotifyMsg(data []byte) {
 	if len(data) > 8 {
-		d.g.roster.leaves(string(data[8:]), binary.BigEndian.Uint64(data))
+		d.roster.leaves(string(data[8:]), binary.BigEndian.Uint64(data))
 	}
 }
 
-// Nothing else is told but what memberlist tells.
-func (delegate) GetBroadcasts(int, int) [][]byte { return nil }
-func (delegate) LocalState(bool) []byte          { return nil }
-func (delegate) MergeRemoteState([]byte, bool)   {}
+// GetBroadcasts adds nothing to a packet. But memberlist has no way to pause its rounds, so a round
+// with nothing to say sleeps here, outside all locks, until there may be something. Only such a
+// round offers a whole packet: a probe or an answer has used some of it.
+func (d delegate) GetBroadcasts(_, room int) [][]byte {
+	whole := packetBytes - packetOverhead - len(labelPrefix) - len(d.options.Profile.ClusterId)
+	if d.keys != nil {
+		whole -= gcmOverhead
+	}
+	if room == whole && await(d.network.context, d.stirred) {
+		sleep(d.network.context, d.options.Interval/2) // memberlist works on what came meanwhile
+	}
+	return nil
+}
 
-// AckPayload adds nothing to an answer.
-func (d delegate) AckPayload() []byte { return nil }
+// Nothing is added to full exchanges, or to the answers to probes.
+func (delegate) LocalState(bool) []byte        { return nil }
+func (delegate) MergeRemoteState([]byte, bool) {}
+func (delegate) AckPayload() []byte            { return nil }
 
 // NotifyPingComplete takes that a member answered memberlist's own probe.
 func (d delegate) NotifyPingComplete(n *memberlist.Node, _ time.Duration, _ []byte) {
-	d.g.recovered(n.Name)
+	d.roster.answered(n.Name)
 }
 
-func addressOf(n *memberlist.Node) string {
-	address, ok := netip.AddrFromSlice(n.Addr)
-	if !ok {
-		return n.Addr.String()
+// Write turns a line of memberlist's log into one of ours. Gossip is advice: an error of it is a
+// warning here.
+func (d delegate) Write(line []byte) (int, error) {
+	signal(d.stirred)
+	mark, text, _ := strings.Cut(strings.TrimSpace(string(line)), " ")
+	text = strings.TrimPrefix(text, "memberlist: ")
+	id, suspected := strings.CutPrefix(text, "Suspect ") // memberlist has no event for it
+	if suspected {
+		id, _, _ = strings.Cut(id, " has failed")
+		d.roster.suspect(id, 1)
 	}
-	return netip.AddrPortFrom(address.Unmap(), n.Port).String()
+	level := slog.LevelWarn
+	switch {
+	case mark == "[DEBUG]",
+		suspected, strings.HasPrefix(text, "Conflicting address for "), // said by us
+		strings.HasSuffix(text, errEnded.Error()): // it takes a while until everybody knows who left
+		level = slog.LevelDebug
+	case mark == "[INFO]":
+		level = slog.LevelInfo
+	}
+	if ctx := context.Background(); d.options.Logger.Enabled(ctx, level) && (level == slog.LevelDebug || d.lines.Allow()) {
+		d.options.Logger.Log(ctx, level, fmt.Sprintf("gossip: %.300s", text))
+	}
+	return len(line), nil
 }

@@ -23,12 +23,11 @@ const (
 	labelPrefix = "omnirelay/" // in front of the cluster's name on every packet
 	// packetBytes is what fits through most networks in one piece.
 	packetBytes = 1400
-	// queueDepth is how many messages wait while one is worked on.
-	queueDepth = 1024
 	// reclaimAfter is how long a dead member's name is kept from another address.
 	reclaimAfter = time.Second
-	// expireEvery is how often those that are long gone are forgotten.
-	expireEvery = 10 * time.Second
+	// lookEvery is how often the key file is looked at, and members that are long gone are forgotten.
+	// It is a multiple of watchRefresh, so that one wake-up serves both.
+	lookEvery = 2 * watchRefresh
 	// deliverPause is how long a receiver that could not take news is left alone.
 	deliverPause = 10 * time.Millisecond
 )
@@ -42,6 +41,8 @@ type Gossip struct {
 	keys    *keyring // nil: nothing is encrypted
 	network *transport
 	list    *memberlist.Memberlist
+	lines   *rate.Limiter // of the log, which others can provoke; a debug log has all
+	stirred chan struct{} // memberlist may have something to pass on
 
 	mu     sync.Mutex
 	closed bool
@@ -52,7 +53,7 @@ type Gossip struct {
 func New(o Options) (*Gossip, error) {
 	o.Profile = proto.CloneOf(o.Profile)
 	o.Profile.Life = rand.Uint64() | 1 // no other process of the member has it, and it is not 0
-	g := &Gossip{options: o, counts: &counts{}}
+	g := &Gossip{options: o, counts: &counts{}, lines: rate.NewLimiter(1, 10), stirred: make(chan struct{}, 1)}
 	if err := g.open(); err != nil {
 		return nil, fmt.Errorf("gossip: %w", err)
 	}
@@ -72,8 +73,8 @@ func (g *Gossip) open() (err error) {
 			return fmt.Errorf("keyFile: %w", err)
 		}
 	}
-	g.roster = newRoster(o.Profile.ClusterId, versionRange{o.MinMeshVersion, o.MaxMeshVersion}, time.Now)
-	if g.network, err = listen(o.Listen, o.Advertise, g.keys != nil, g.counts); err != nil {
+	g.roster = newRoster(o, g.counts, time.Now)
+	if g.network, err = listen(o.Listen, o.Advertise, g.keys != nil, g.counts, g.stirred); err != nil {
 		return err
 	}
 	g.list, err = memberlist.Create(g.memberlistConfig())
@@ -93,12 +94,11 @@ func (g *Gossip) memberlistConfig() *memberlist.Config {
 	c.PushPullInterval, c.GossipToTheDeadTime, c.DeadNodeReclaimTime = cmp.Or(o.PushPullInterval, 15*time.Second), gossipToGone, reclaimAfter
 	c.Delegate, c.Alive, c.Merge, c.Events, c.Conflict, c.Ping = d, d, d, d, d, d
 	c.EnableCompression = false // it costs more than it saves on packets this small
-	c.UDPBufferSize, c.HandoffQueueDepth = packetBytes, queueDepth
+	c.UDPBufferSize = packetBytes
 	if g.keys != nil {
 		c.Keyring = g.keys.ring
 	}
-	c.LogOutput = nil
-	c.Logger = log.New(&memberlistLog{logger: o.Logger, lines: rate.NewLimiter(rate.Every(linesEvery/linesAtOnce), linesAtOnce), suspected: func(id string) { g.suspected(id, 1) }}, "", 0)
+	c.Logger = log.New(d, "", 0)
 	return c
 }
 
@@ -110,16 +110,28 @@ func (g *Gossip) Run(ctx context.Context) {
 		running.Go(func() { g.follow(ctx, seed) })
 	}
 	running.Go(func() { g.settle(ctx) })
-	p := &prober{
-		period: g.options.WatchPeriod, misses: g.options.WatchMisses, self: target{g.options.Name, g.Address()}, watch: g.options.Watch,
-		roster: g.roster, counts: g.counts, ping: g.ping, suspected: g.suspected, recovered: g.recovered,
-	}
+	p := &prober{roster: g.roster, self: target{g.options.Name, g.Address()}, ping: g.ping}
 	running.Go(func() { p.run(ctx) })
-	if g.keys != nil {
-		running.Go(func() { g.keys.follow(ctx) })
+	running.Go(func() { g.deliver(ctx) })
+	for look := time.Tick(lookEvery); await(ctx, look); {
+		g.roster.expire()
+		if g.keys != nil {
+			g.keys.install(g.keys.file.Get())
+		}
 	}
-	g.deliver(ctx)
 }
+
+// await receives from c. It returns false when ctx ends first.
+func await[T any](ctx context.Context, c <-chan T) bool {
+	select {
+	case <-c:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+func sleep(ctx context.Context, d time.Duration) bool { return await(ctx, time.After(d)) }
 
 // join exchanges everything with a member at an address.
 func (g *Gossip) join(address string) error {
@@ -136,42 +148,15 @@ func (g *Gossip) ping(t target) error {
 	return err
 }
 
-// recovered takes that a member answered.
-func (g *Gossip) recovered(id string) {
-	if g.roster.answered(id) {
-		g.counts.change(func(s *Stats) { s.Recoveries++ })
-		g.options.Logger.Info("a member answers again", "member", id)
-	}
-}
-
-// suspected takes that a member missed so many probes in a row, ours or memberlist's.
-func (g *Gossip) suspected(id string, missed int) {
-	if g.roster.suspect(id) {
-		g.counts.change(func(s *Stats) { s.Suspicions++ })
-		g.options.Logger.Warn("a member does not answer", "member", id, "missed", missed)
-	}
-}
-
 // deliver hands over news as long as ctx lasts.
 func (g *Gossip) deliver(ctx context.Context) {
-	expire := time.NewTicker(expireEvery)
-	defer expire.Stop()
-	for {
+	for await(ctx, g.roster.wake) {
 		for news, ok := g.roster.next(); ok; news, ok = g.roster.next() {
 			for !g.options.Deliver(news) {
-				select {
-				case <-ctx.Done():
+				if !sleep(ctx, deliverPause) {
 					return
-				case <-time.After(deliverPause):
 				}
 			}
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-expire.C:
-			g.roster.expire()
-		case <-g.roster.wake:
 		}
 	}
 }
@@ -213,7 +198,7 @@ func (g *Gossip) Close() error {
 
 // Peers returns all members that are known, this one among them, sorted by id. Those that
 // are gone are kept for ten minutes.
-func (g *Gossip) Peers() []Peer { return g.roster.peers() }
+func (g *Gossip) Peers() []Peer { return g.roster.where(func(*record) bool { return true }) }
 
 // Address is host:port at which the others reach this member.
 func (g *Gossip) Address() string { return g.network.advertise.String() }

@@ -1,11 +1,14 @@
 package gossip
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"sync"
 	"testing"
@@ -106,9 +109,6 @@ func (m *mesh) start(o Options) *member {
 	g, err := New(o)
 	if err != nil {
 		m.t.Fatal(err)
-	}
-	if g.keys != nil {
-		g.keys.every = 50 * time.Millisecond
 	}
 	x.Gossip, x.stop = g, m.run(g)
 	return x
@@ -230,4 +230,38 @@ func TestSeedThatComesUpLater(t *testing.T) {
 	a := m.start(o)
 	b.sees("a", core.HealthAlive)
 	a.sees("b", core.HealthAlive)
+}
+
+// Rounds pause while there is nothing to say, and news ends the pause. Neither probes nor full
+// exchanges carry it here.
+func TestIdleRoundsPause(t *testing.T) {
+	for _, m := range []*mesh{newMesh(t), {t: t}} {
+		start := func(id string) *member {
+			o := m.options(id)
+			o.ProbeInterval, o.PushPullInterval = time.Hour, time.Hour
+			g := must[*Gossip](t)(New(o)) // not run, so it joins nobody by itself
+			t.Cleanup(func() { _ = g.Close() })
+			return &member{Gossip: g, t: t}
+		}
+		paused := func(want int) {
+			until(t, fmt.Sprint(want, " members pause"), func() bool {
+				stacks := make([]byte, 1<<20)
+				return bytes.Count(stacks[:runtime.Stack(stacks, true)], []byte("gossip.delegate.GetBroadcasts(")) == want
+			})
+		}
+		paused(0)
+		a, b, c := start("a"), start("b"), start("c")
+		if err := b.join(a.Address()); err != nil {
+			t.Fatal(err)
+		}
+		paused(2)
+		if err := c.join(a.Address()); err != nil {
+			t.Fatal(err)
+		}
+		b.sees("c", core.HealthAlive)
+		paused(3)
+		if err := errors.Join(c.Leave(within), a.Close(), b.Close(), c.Close()); err != nil {
+			t.Fatal(err)
+		}
+	}
 }

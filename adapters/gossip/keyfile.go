@@ -42,11 +42,11 @@ type KeyInfo struct {
 // replace a file.
 func CreateKeyFile(path string) (id string, err error) {
 	key := freshKey()
-	return keyID(key), replaceKeys(path, func() ([][]byte, error) {
+	return keyID(key), disk.Change(path, keyMode, func() ([]byte, error) {
 		if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("%s: is there already; add a key to it instead", path)
 		}
-		return [][]byte{key}, nil
+		return formatKeys(key), nil
 	})
 }
 
@@ -90,14 +90,11 @@ func RemoveKey(path, id string) error {
 // ListKeys tells which keys are in a file, the one used for sending first.
 func ListKeys(path string) ([]KeyInfo, error) {
 	keys, err := readKeys(path)
-	if err != nil {
-		return nil, err
-	}
 	infos := make([]KeyInfo, len(keys))
 	for i, k := range keys {
 		infos[i] = KeyInfo{ID: keyID(k), Primary: i == 0, Bytes: len(k)}
 	}
-	return infos, nil
+	return infos, err
 }
 
 // KeySecret returns a key in base64, for AddKeyTo on another node.
@@ -150,19 +147,17 @@ func ParseKeys(data []byte) ([][]byte, error) {
 		return nil, fmt.Errorf("larger than the %d bytes a key file may have", maxKeyFile)
 	}
 	var keys [][]byte
-	number := 0
-	for line := range strings.Lines(string(data)) {
-		number++
+	for i, line := range strings.Split(string(data), "\n") {
 		line = strings.TrimSpace(line)
 		if line == "" || strings.HasPrefix(line, "#") {
 			continue
 		}
 		key, err := parseKey(line)
 		if err != nil {
-			return nil, fmt.Errorf("line %d: %w", number, err)
+			return nil, fmt.Errorf("line %d: %w", i+1, err)
 		}
 		if slices.ContainsFunc(keys, func(k []byte) bool { return bytes.Equal(k, key) }) {
-			return nil, fmt.Errorf("line %d: the key is there twice", number)
+			return nil, fmt.Errorf("line %d: the key is there twice", i+1)
 		}
 		keys = append(keys, key)
 	}
@@ -181,7 +176,7 @@ func parseKey(text string) ([]byte, error) {
 }
 
 func changeKeys(path string, change func(*memberlist.Keyring) error) error {
-	return replaceKeys(path, func() ([][]byte, error) {
+	return disk.Change(path, keyMode, func() ([]byte, error) {
 		keys, err := readKeys(path)
 		if err != nil {
 			return nil, err
@@ -194,21 +189,14 @@ func changeKeys(path string, change func(*memberlist.Keyring) error) error {
 		if keys = ring.GetKeys(); err == nil && len(keys) > MaxKeys {
 			err = fmt.Errorf("%s holds %d keys already; remove one first", path, MaxKeys)
 		}
-		return keys, err
+		return formatKeys(keys...), err
 	})
 }
 
-// replaceKeys is disk.Change for keys.
-func replaceKeys(path string, content func() ([][]byte, error)) error {
-	return disk.Change(path, keyMode, func() ([]byte, error) {
-		keys, err := content()
-		if err != nil {
-			return nil, err
-		}
-		text := []byte("# Keys of the gossip, the first is used for sending. Whoever has one is a member.\n")
-		for _, k := range keys {
-			text = fmt.Appendln(text, base64.StdEncoding.EncodeToString(k))
-		}
-		return text, nil
-	})
+func formatKeys(keys ...[]byte) []byte {
+	text := []byte("# Keys of the gossip, the first is used for sending. Whoever has one is a member.\n")
+	for _, k := range keys {
+		text = fmt.Appendln(text, base64.StdEncoding.EncodeToString(k))
+	}
+	return text
 }

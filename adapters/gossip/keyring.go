@@ -2,18 +2,13 @@ package gossip
 
 import (
 	"bytes"
-	"context"
 	"log/slog"
 	"slices"
-	"time"
 
 	"github.com/hashicorp/memberlist"
 
 	"github.com/omnirelay/leadership/adapters/watched"
 )
-
-// keyLook is how often the key file is asked whether it changed.
-const keyLook = time.Second
 
 // keyring keeps memberlist's keys as the file has them. While the file cannot be used
 // the last good keys stay in force.
@@ -22,7 +17,6 @@ type keyring struct {
 	file      *watched.Files[[][]byte]
 	counts    *counts
 	installed [][]byte
-	every     time.Duration
 }
 
 // openKeyring reads the file and fails when it cannot be used.
@@ -37,24 +31,10 @@ func openKeyring(path string, logger *slog.Logger, c *counts) (*keyring, error) 
 	if err != nil {
 		return nil, err
 	}
-	k := &keyring{file: file, counts: c, installed: file.Get(), every: keyLook}
+	k := &keyring{file: file, counts: c, installed: file.Get()}
 	c.change(func(s *Stats) { s.Keys = uint64(len(k.installed)) })
 	k.ring, err = memberlist.NewKeyring(k.installed, k.installed[0])
 	return k, err
-}
-
-// follow takes changes of the file over until ctx ends.
-func (k *keyring) follow(ctx context.Context) {
-	tick := time.NewTicker(k.every)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-			k.install(k.file.Get())
-		}
-	}
 }
 
 // install makes the ring hold these keys, the first of them for sending. The ring refuses none of

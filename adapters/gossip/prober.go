@@ -1,176 +1,153 @@
 package gossip
 
 import (
+	"cmp"
 	"context"
-	"slices"
+	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	"github.com/omnirelay/leadership/core"
 )
 
 const (
 	// MaxWatched is how many members are probed in one period; more take turns.
 	MaxWatched = 64
-	// Suspects that nobody asked to watch are probed too, so that it is noticed when they
-	// answer: this many in one period, and each of them so often. Where everything is
-	// slow all seem suspect, and haste would only make it slower.
-	maxSuspects  = 4
-	suspectPause = time.Second
-	// watchRefresh is how often it is asked whom to watch.
+	// watchRefresh is how often it is asked whom to watch. Suspects that are not watched are
+	// probed then, maxSuspects of them, so that it is noticed when they answer. Where everything
+	// is slow all seem suspect, and haste would only make it slower.
 	watchRefresh = 500 * time.Millisecond
+	maxSuspects  = 8
+	// maxWaiting bounds the probes of one watched member that wait for an answer.
+	maxWaiting = 8
 )
 
-// prober asks the members that matter, again and again, whether they are there. Who
+// prober asks the members that matter, again and again, whether they are there. A member that
 // misses several probes in a row is suspect. A round in which this process was late, or
 // did not hear even itself, says nothing of others.
 type prober struct {
-	period time.Duration
-	misses int
-	self   target
-	watch  func() []string
-	roster *roster
-	counts *counts
-	// ping returns once the member has answered, or an error after a while.
-	ping func(target) error
-	// suspected and recovered are told what the probes of a member say.
-	suspected func(id string, missed int)
-	recovered func(id string)
+	*roster
+	self target
+	ping func(target) error // returns once the member has answered, or an error after a while
 
 	running sync.WaitGroup
-	mu      sync.Mutex
 	probed  map[string]*probed
+	turn    int
 }
+
+// target is a member to be probed.
+type target struct{ id, address string }
 
 // probed is what is known of one target.
 type probed struct {
-	answeredAt time.Time
-	asked      bool // in the last round
-	askedAt    time.Time
-	missed     int // rounds in a row without an answer
-	waiting    int // probes without an answer yet
+	waiting, answers atomic.Int64
+	asked            bool  // in the last round
+	before           int64 // answers when that began
+	missed           int   // rounds in a row without an answer
 }
 
-// waitingMost bounds the probes of one member that wait for an answer.
-const waitingMost = 8
+func (s *probed) silent() bool { return s.asked && s.answers.Load() == s.before }
 
-// run probes until ctx ends.
+// run probes until ctx ends. There are no rounds while nobody is to be watched.
 func (p *prober) run(ctx context.Context) {
-	p.probed = map[string]*probed{}
 	defer p.running.Wait()
-	tick := time.NewTicker(p.period)
-	defer tick.Stop()
-	var wanted []string
-	var asked, last time.Time
-	turn := 0
+	refresh, period := time.Tick(watchRefresh), time.Tick(p.options.WatchPeriod)
+	wanted, last := p.options.Watch(), time.Now()
 	for {
+		rounds := period
+		if len(wanted) == 0 && len(p.probed) == 0 {
+			rounds = nil
+		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
-		}
-		now := time.Now()
-		if now.Sub(asked) >= watchRefresh {
-			wanted, asked = p.watch(), now
-		}
-		p.judge(last, now)
-		watched, suspects := p.roster.targets(wanted)
-		watched = slices.DeleteFunc(watched, func(t target) bool { return t.id == p.self.id })
-		p.counts.change(func(s *Stats) { s.Watched = uint64(len(watched)) })
-		p.forget(slices.Concat(watched, suspects))
-		if len(watched) > MaxWatched {
-			turn = (turn + MaxWatched) % len(watched)
-			watched = slices.Concat(watched[turn:], watched[:turn])[:MaxWatched]
-		}
-		if len(watched) > 0 {
-			watched = append(watched, p.self)
-		}
-		p.ask(append(watched, p.due(suspects, now)...))
-		last = now
-	}
-}
-
-// due are the suspects that are to be probed now.
-func (p *prober) due(suspects []target, now time.Time) (found []target) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, t := range suspects {
-		if s := p.probed[t.id]; len(found) < maxSuspects && (s == nil || now.Sub(s.askedAt) >= suspectPause) {
-			found = append(found, t)
-		}
-	}
-	return found
-}
-
-// ask sends one probe to each target.
-func (p *prober) ask(targets []target) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, t := range targets {
-		s := p.probed[t.id]
-		if s == nil {
-			s = &probed{}
-			p.probed[t.id] = s
-		}
-		if s.asked = s.waiting < waitingMost; !s.asked {
-			continue
-		}
-		s.waiting++
-		s.askedAt = time.Now()
-		p.running.Go(func() {
-			err := p.ping(t)
-			p.mu.Lock()
-			s.waiting--
-			if err == nil {
-				s.answeredAt = time.Now()
+		case <-refresh:
+			wanted = p.options.Watch()
+			p.askSuspects()
+			if rounds == nil { // so that the first round has a whole period
+				period = time.Tick(p.options.WatchPeriod)
 			}
-			p.mu.Unlock()
-			if err == nil && t != p.self {
-				p.counts.change(func(s *Stats) { s.ProbesAnswered++ })
-				p.recovered(t.id)
+		case <-rounds:
+			p.judge(time.Since(last))
+			last = time.Now()
+			p.askWatched(wanted)
+		}
+	}
+}
+
+// askWatched begins a round, and forgets the members that are no longer watched.
+func (p *prober) askWatched(wanted []string) {
+	var watched []target
+	known := p.probed
+	p.probed = map[string]*probed{}
+	for _, id := range wanted {
+		p.with(id, func(rec *record) {
+			if !rec.gone() && id != p.self.id {
+				watched = append(watched, target{id, rec.Address})
+				p.probed[id] = cmp.Or(known[id], &probed{})
 			}
 		})
 	}
+	p.counts.change(func(s *Stats) { s.Watched = uint64(len(watched)) })
+	if len(watched) == 0 {
+		return
+	}
+	for range min(len(watched), MaxWatched) {
+		p.turn = (p.turn + 1) % len(watched)
+		p.ask(watched[p.turn], p.probed[watched[p.turn].id])
+	}
+	p.probed[p.self.id] = cmp.Or(known[p.self.id], &probed{})
+	p.ask(p.self, p.probed[p.self.id])
 }
 
-// judge looks at what became of the round that began at last.
-func (p *prober) judge(last, now time.Time) {
-	var suspects []string
-	var missed, unsure uint64
-	p.mu.Lock()
+// askSuspects probes a few of the suspects that are not watched.
+func (p *prober) askSuspects() {
+	suspects := p.where(func(rec *record) bool { return rec.Health == core.HealthSuspect && p.probed[rec.ID] == nil })
+	for _, i := range rand.Perm(len(suspects))[:min(len(suspects), maxSuspects)] {
+		p.ask(target{suspects[i].ID, suspects[i].Address}, &probed{})
+	}
+}
+
+// ask sends one probe.
+func (p *prober) ask(t target, s *probed) {
+	if s.waiting.Load() >= maxWaiting {
+		return
+	}
+	s.asked, s.before = true, s.answers.Load()
+	s.waiting.Add(1)
+	p.running.Go(func() {
+		defer s.waiting.Add(-1)
+		if p.ping(t) != nil {
+			return
+		}
+		s.answers.Add(1)
+		if t != p.self {
+			p.counts.change(func(s *Stats) { s.ProbesAnswered++ })
+			p.answered(t.id)
+		}
+	})
+}
+
+// judge ends a round that took so long.
+func (p *prober) judge(took time.Duration) {
+	late := took > p.options.WatchPeriod*3/2
+	// Where a node's own address does not lead back to it, its own answers never come, and do not count.
 	own := p.probed[p.self.id]
-	late := now.Sub(last) > p.period+p.period/2
-	// Where a node's own address does not lead back to it, its own answers never come,
-	// and do not count.
-	deaf := own != nil && own.asked && !own.answeredAt.IsZero() && own.answeredAt.Before(last)
+	deaf := own != nil && own.before > 0 && own.silent()
 	for id, s := range p.probed {
 		switch {
-		case id == p.self.id || !s.asked:
-			continue
-		case !s.answeredAt.Before(last):
+		case s == own || !s.asked:
+		case !s.silent():
 			s.missed = 0
 		case late || deaf:
-			unsure++
+			p.counts.change(func(s *Stats) { s.ProbesUnsure++ })
 		default:
-			missed++
-			if s.missed++; s.missed == p.misses {
-				suspects = append(suspects, id)
+			p.counts.change(func(s *Stats) { s.ProbesMissed++ })
+			if s.missed++; s.missed == p.options.WatchMisses {
+				p.suspect(id, s.missed)
 			}
 		}
 		s.asked = false
-	}
-	p.mu.Unlock()
-	p.counts.change(func(s *Stats) { s.ProbesMissed += missed; s.ProbesUnsure += unsure })
-	for _, id := range suspects {
-		p.suspected(id, p.misses)
-	}
-}
-
-// forget drops what is known of members that are no longer probed.
-func (p *prober) forget(targets []target) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for id, s := range p.probed {
-		if s.waiting == 0 && id != p.self.id && !slices.ContainsFunc(targets, func(t target) bool { return t.id == id }) {
-			delete(p.probed, id)
-		}
 	}
 }

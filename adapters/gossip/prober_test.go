@@ -57,7 +57,7 @@ func TestWatchedMemberIsSuspectedFast(t *testing.T) {
 
 // bench is a prober of which the test says who answers and when a round is over.
 type bench struct {
-	*prober
+	prober *prober
 	*register
 	mu     sync.Mutex
 	silent map[string]bool
@@ -67,12 +67,11 @@ type bench struct {
 func newBench(t *testing.T, members ...string) *bench {
 	b := &bench{register: newRegister(t), silent: map[string]bool{}, pings: map[string]int{}}
 	for _, id := range append(members, "me") {
-		b.joined(id, "h:1", profileOf(1), nil)
+		b.joined(id, "h:1", profileOf(1))
 	}
 	b.told()
 	b.prober = &prober{
-		suspected: func(id string, _ int) { b.suspect(id) }, recovered: func(id string) { b.answered(id) },
-		period: time.Second, misses: 3, self: target{"me", "h:1"}, roster: b.register.roster, counts: &counts{}, probed: map[string]*probed{},
+		self: target{"me", "h:1"}, roster: b.register.roster,
 		ping: func(x target) error {
 			b.mu.Lock()
 			defer b.mu.Unlock()
@@ -88,15 +87,9 @@ func newBench(t *testing.T, members ...string) *bench {
 
 // round asks everybody and judges the answers as if it had taken so long.
 func (b *bench) round(took time.Duration) {
-	targets, suspects := b.targets([]string{"a", "b"})
-	if len(suspects) != 0 {
-		b.t.Errorf("%v are watched and suspect at once", suspects)
-	}
-	b.forget(targets)
-	begun := time.Now()
-	b.ask(append(targets, b.self))
-	b.running.Wait()
-	b.judge(begun, begun.Add(took))
+	b.prober.askWatched([]string{"a", "b"})
+	b.prober.running.Wait()
+	b.prober.judge(took)
 }
 
 func TestSomeMissesInARowMakeASuspect(t *testing.T) {
@@ -168,8 +161,8 @@ func TestMembersThatLeftAreNotProbed(t *testing.T) {
 		b.round(time.Second)
 	}
 	b.expect("")
-	if b.pings["a"] != before || len(b.probed) != 1 {
-		t.Errorf("%d probes, %d remembered", b.pings["a"]-before, len(b.probed))
+	if b.pings["a"] != before || len(b.prober.probed) != 0 {
+		t.Errorf("%d probes, %d remembered", b.pings["a"]-before, len(b.prober.probed))
 	}
 }
 
@@ -178,18 +171,15 @@ func TestManySuspectsAreAskedInTurn(t *testing.T) {
 	b := newBench(t)
 	for i := range 100 {
 		id := fmt.Sprintf("m%02d", i)
-		b.joined(id, "h:1", profileOf(1), nil)
-		b.suspect(id)
+		b.joined(id, "h:1", profileOf(1))
+		b.suspect(id, 1)
 	}
-	now := time.Now()
-	for range 10 {
-		_, suspects := b.targets(nil)
-		due := b.due(suspects, now)
-		if len(due) != maxSuspects {
-			t.Fatalf("%d are asked at once", len(due))
+	for i := range 10 {
+		b.prober.askSuspects()
+		b.prober.running.Wait()
+		if asked := len(b.pings) - i*maxSuspects; asked != maxSuspects {
+			t.Fatalf("%d are asked at once", asked)
 		}
-		b.ask(due)
-		b.running.Wait()
 	}
 	if len(b.pings) != 10*maxSuspects {
 		t.Errorf("%d of %d were asked: the same ones again", len(b.pings), 10*maxSuspects)
@@ -204,14 +194,14 @@ func TestProbesAreBounded(t *testing.T) {
 	for i := range 3 * MaxWatched {
 		id := fmt.Sprintf("m%03d", i)
 		all = append(all, id)
-		r.joined(id, "h:1", profileOf(1), nil)
+		r.joined(id, "h:1", profileOf(1))
 	}
 	var mu sync.Mutex
 	seen, rounds := map[string]int{}, 0
 	ctx, cancel := context.WithCancel(context.Background())
+	r.options.WatchPeriod, r.options.Watch = 20*time.Millisecond, func() []string { return all }
 	p := &prober{
-		period: 20 * time.Millisecond, misses: 3, self: target{"me", "h:1"}, roster: r.roster, counts: &counts{},
-		watch: func() []string { return all }, suspected: func(string, int) {}, recovered: func(string) {},
+		self: target{"me", "h:1"}, roster: r.roster,
 		ping: func(x target) error {
 			mu.Lock()
 			defer mu.Unlock()

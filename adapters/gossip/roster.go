@@ -1,13 +1,14 @@
 package gossip
 
 import (
-	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"time"
+
+	"golang.org/x/time/rate"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/wire/nodepb"
@@ -21,8 +22,8 @@ const (
 	// gossipToGone is how long one that is gone is still told of it, so that it can
 	// object. Until then memberlist remembers it too.
 	gossipToGone = 15 * time.Second
-	// disputePause is how long it is not said again that two processes go by one name.
-	disputePause = time.Minute
+	// justLeft is how long one that left is not called back: its process may still listen.
+	justLeft = 5 * time.Second
 )
 
 // Peer is a member as this node sees it.
@@ -39,26 +40,25 @@ type Peer struct {
 // record is what a node knows of a member.
 type record struct {
 	Peer
-	raw        []byte // its profile, as it came
-	disputedAt time.Time
-	told       core.GossipNews // last
+	disputes *rate.Limiter   // of the lines that say that two processes go by its name
+	told     core.GossipNews // last
 }
 
 // roster holds what is known of all members and what is still to be told of it.
 // memberlist calls it under a lock of its own: the roster never calls memberlist.
 type roster struct {
-	cluster  string
-	versions versionRange
-	now      func() time.Time
-	wake     chan struct{} // something is to be told
+	options *Options
+	counts  *counts
+	now     func() time.Time
+	wake    chan struct{} // something is to be told
 
 	mu      sync.Mutex
 	records map[string]*record
 	news    []string // members of whom there is something to tell, each once
 }
 
-func newRoster(cluster string, versions versionRange, now func() time.Time) *roster {
-	return &roster{cluster: cluster, versions: versions, now: now, wake: make(chan struct{}, 1), records: map[string]*record{}}
+func newRoster(o *Options, c *counts, now func() time.Time) *roster {
+	return &roster{options: o, counts: c, now: now, wake: make(chan struct{}, 1), records: map[string]*record{}}
 }
 
 var (
@@ -67,158 +67,129 @@ var (
 	errEnded   = errors.New("this life of it said farewell")
 )
 
-// knows tells whether a member is there, at that address, and said the same of itself.
-func (r *roster) knows(id, address string, raw []byte) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	rec := r.records[id]
-	if rec == nil || rec.gone() || rec.Address != address || !bytes.Equal(rec.raw, raw) {
-		return false
-	}
-	rec.LastSeen = r.now()
-	return true
-}
-
 // admit tells whether what is said of a living member may be believed.
 func (r *roster) admit(id string, p *nodepb.Profile) error {
-	if p.ClusterId != r.cluster {
+	if p.ClusterId != r.options.Profile.ClusterId {
 		return errCluster
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	rec, known := r.records[id]
+	if !known && len(r.records) >= MaxMembers {
+		r.forget(2 * gossipToGone)
+	}
 	switch {
-	case known && rec.Health == core.HealthLeft && rec.Profile.Life == p.Life:
-		return errEnded // an old packet: who left does not come back in the same life
-	case !known && len(r.records) >= MaxMembers && !r.makeRoom():
+	case !known && len(r.records) >= MaxMembers:
 		return errFull
+	case !known || rec.Profile.Life != p.Life:
+	case rec.Health == core.HealthLeft:
+		return errEnded // an old packet: a member that left does not come back in the same life
+	case !rec.gone():
+		rec.LastSeen = r.now()
 	}
 	return nil
-}
-
-// makeRoom forgets the member that has been gone for longest, if it has been for long.
-func (r *roster) makeRoom() bool {
-	var oldest *record
-	for _, rec := range r.records {
-		if rec.gone() && (oldest == nil || rec.Since.Before(oldest.Since)) {
-			oldest = rec
-		}
-	}
-	if oldest == nil || r.now().Sub(oldest.Since) < 2*gossipToGone {
-		return false
-	}
-	r.forget(oldest)
-	return true
 }
 
 // expire forgets who has been gone for long enough.
 func (r *roster) expire() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, rec := range r.records {
-		if rec.gone() && r.now().Sub(rec.Since) >= keepGone {
-			r.forget(rec)
-		}
-	}
+	r.forget(keepGone)
 }
 
-func (r *roster) forget(rec *record) {
-	delete(r.records, rec.ID)
-	r.tell(rec.ID)
+func (r *roster) forget(goneFor time.Duration) {
+	for id, rec := range r.records {
+		if rec.gone() && r.now().Sub(rec.Since) >= goneFor {
+			delete(r.records, id)
+			r.tell(id)
+		}
+	}
 }
 
 func (rec *record) gone() bool { return rec.Health == core.HealthDead || rec.Health == core.HealthLeft }
 
 // joined takes a member that is alive, or one that has changed what it says of itself.
-func (r *roster) joined(id, address string, p *nodepb.Profile, raw []byte) {
+func (r *roster) joined(id, address string, p *nodepb.Profile) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	rec := r.records[id]
 	if rec == nil {
-		rec = &record{Peer: Peer{ID: id}}
+		rec = &record{Peer: Peer{ID: id}, disputes: rate.NewLimiter(rate.Every(time.Minute), 1)}
 		r.records[id] = rec
 	}
-	rec.raw, rec.Profile, rec.Supported = slices.Clone(raw), p, r.versions.holds(p.MeshVersion)
+	rec.Profile, rec.Supported = p, versionRange{r.options.MinMeshVersion, r.options.MaxMeshVersion}.holds(p.MeshVersion)
 	rec.Address, rec.LastSeen = address, r.now()
 	r.become(rec, core.HealthAlive)
-	r.tell(id) // another version may be supported now
 }
 
-// gone takes that memberlist has given a member up, or heard that it left: it does not tell which.
-func (r *roster) gone(id string) {
+// with calls f under the lock, if the member is known.
+func (r *roster) with(id string, f func(*record)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if rec := r.records[id]; rec != nil && rec.Health != core.HealthLeft {
-		r.become(rec, core.HealthDead)
+	if rec := r.records[id]; rec != nil {
+		f(rec)
 	}
 }
 
-// suspect takes that a member does not answer. It reports whether that is news.
-func (r *roster) suspect(id string) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	rec := r.records[id]
-	if rec == nil || rec.Health != core.HealthAlive {
-		return false
-	}
-	r.become(rec, core.HealthSuspect)
-	return true
+// move changes the health of a member that has one of from, and reports whether it did.
+func (r *roster) move(id string, to core.Health, from ...core.Health) (moved bool) {
+	r.with(id, func(rec *record) {
+		if to == core.HealthAlive && !rec.gone() {
+			rec.LastSeen = r.now()
+		}
+		if moved = slices.Contains(from, rec.Health); moved {
+			r.become(rec, to)
+		}
+	})
+	return moved
 }
 
-// answered takes that a member answered. It reports whether that is news.
-func (r *roster) answered(id string) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	rec := r.records[id]
-	if rec == nil || rec.gone() {
-		return false // it is memberlist's to say that it is back
+// gone notes that memberlist has given a member up, or heard that it left: it does not tell which.
+func (r *roster) gone(id string) { r.move(id, core.HealthDead, core.HealthAlive, core.HealthSuspect) }
+
+// suspect notes that a member missed so many probes in a row, ours or memberlist's.
+func (r *roster) suspect(id string, missed int) {
+	if r.move(id, core.HealthSuspect, core.HealthAlive) {
+		r.counts.change(func(s *Stats) { s.Suspicions++ })
+		r.options.Logger.Warn("a member does not answer", "member", id, "missed", missed)
 	}
-	rec.LastSeen = r.now()
-	if rec.Health != core.HealthSuspect {
-		return false
-	}
-	r.become(rec, core.HealthAlive)
-	return true
 }
 
-// leaves takes the farewell of one life of a member, before or after memberlist's own message.
+// answered notes that a member answered. Only memberlist brings back one that is gone.
+func (r *roster) answered(id string) {
+	if r.move(id, core.HealthAlive, core.HealthSuspect) {
+		r.counts.change(func(s *Stats) { s.Recoveries++ })
+		r.options.Logger.Info("a member answers again", "member", id)
+	}
+}
+
+// leaves notes the farewell of one life of a member, before or after memberlist's own message.
 func (r *roster) leaves(id string, life uint64) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if rec := r.records[id]; rec != nil && rec.Profile.Life == life {
-		r.become(rec, core.HealthLeft)
-	}
+	r.with(id, func(rec *record) {
+		if rec.Profile.Life == life {
+			r.become(rec, core.HealthLeft)
+		}
+	})
 }
 
-// disputed takes that another process goes by the name of a member. It reports whether that has
-// not been said for a while.
-func (r *roster) disputed(id string) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	rec := r.records[id]
-	if rec == nil || r.now().Sub(rec.disputedAt) < disputePause {
-		return false
-	}
-	rec.disputedAt = r.now()
-	return true
-}
-
-// become sets the health of a member and what is to be told of it.
 func (r *roster) become(rec *record, h core.Health) {
-	if rec.Health == h {
-		return
+	if rec.Health != h {
+		rec.Health, rec.Since = h, r.now()
 	}
-	rec.Health, rec.Since = h, r.now()
 	r.tell(rec.ID)
 }
 
 func (r *roster) tell(id string) {
-	if slices.Contains(r.news, id) {
-		return
+	if !slices.Contains(r.news, id) {
+		r.news = append(r.news, id)
+		signal(r.wake)
 	}
-	r.news = append(r.news, id)
+}
+
+// signal wakes the receiver of c, now or when it waits next.
+func signal(c chan<- struct{}) {
 	select {
-	case r.wake <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
 }
@@ -243,52 +214,24 @@ func (r *roster) next() (news core.GossipNews, ok bool) {
 	return core.GossipNews{}, false
 }
 
-// peers returns what is known of all members, sorted.
-func (r *roster) peers() []Peer {
+// where returns the members that match, sorted by id.
+func (r *roster) where(match func(*record) bool) (peers []Peer) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	peers := make([]Peer, 0, len(r.records))
-	for _, id := range slices.Sorted(maps.Keys(r.records)) {
-		peers = append(peers, r.records[id].Peer)
+	for _, rec := range r.records {
+		if match(rec) {
+			peers = append(peers, rec.Peer)
+		}
 	}
+	slices.SortFunc(peers, func(a, b Peer) int { return cmp.Compare(a.ID, b.ID) })
 	return peers
 }
 
-// justLeft is how long one that left is not called back: its process may still listen.
-const justLeft = 5 * time.Second
-
-// living are the addresses of the members that are not gone, or left just now.
-func (r *roster) living() map[string]bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	found := map[string]bool{}
-	for _, rec := range r.records {
-		if !rec.gone() || rec.Health == core.HealthLeft && r.now().Sub(rec.Since) < justLeft {
-			found[rec.Address] = true
-		}
-	}
-	return found
-}
-
-// target is a member to be probed.
-type target struct{ id, address string }
-
-// targets are those of the wanted members that are not gone, and beside them all who are
-// suspect: those are asked until they answer or are given up.
-func (r *roster) targets(wanted []string) (watched, suspects []target) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, id := range wanted {
-		if rec := r.records[id]; rec != nil && !rec.gone() {
-			watched = append(watched, target{id, rec.Address})
-		}
-	}
-	for _, rec := range r.records {
-		if rec.Health == core.HealthSuspect && !slices.Contains(wanted, rec.ID) {
-			suspects = append(suspects, target{rec.ID, rec.Address})
-		}
-	}
-	return watched, suspects
+// living are the other members that are not gone, or left just now.
+func (r *roster) living() []Peer {
+	return r.where(func(rec *record) bool {
+		return rec.ID != r.options.Name && (!rec.gone() || rec.Health == core.HealthLeft && r.now().Sub(rec.Since) < justLeft)
+	})
 }
 
 // census counts the members by health.

@@ -19,7 +19,9 @@ type register struct {
 
 func newRegister(t *testing.T) *register {
 	r := &register{t: t, now: time.Unix(1000, 0)}
-	r.roster = newRoster("demo", versionRange{min: "1"}, func() time.Time { return r.now })
+	o := options("me", "")
+	o.MinMeshVersion, o.WatchPeriod = "1", time.Second
+	r.roster = newRoster(&o, &counts{}, func() time.Time { return r.now })
 	return r
 }
 
@@ -49,29 +51,29 @@ func (r *register) expect(want string) {
 
 func TestOnlyChangesAreTold(t *testing.T) {
 	r := newRegister(t)
-	r.joined("a", "h:1", profileOf(1), nil)
+	r.joined("a", "h:1", profileOf(1))
 	r.expect("a:alive ")
-	r.joined("a", "h:1", profileOf(1), nil)
+	r.joined("a", "h:1", profileOf(1))
 	r.answered("a")
 	r.expect("")
-	r.suspect("a")
-	r.suspect("a")
+	r.suspect("a", 1)
+	r.suspect("a", 1)
 	r.expect("a:suspect ")
-	r.suspect("a")
+	r.suspect("a", 1)
 	r.answered("a")
 	r.gone("a")
 	r.expect("a:dead ") // what was overtaken is not told
 	r.answered("a")     // memberlist says when it is back
 	r.expect("")
-	r.joined("a", "h:1", profileOf(2), nil)
+	r.joined("a", "h:1", profileOf(2))
 	r.gone("nobody")
-	r.suspect("nobody")
+	r.suspect("nobody", 1)
 	r.expect("a:alive ")
 	old := profileOf(2)
 	old.MeshVersion = "0.9"
-	r.joined("a", "h:1", old, nil)
+	r.joined("a", "h:1", old)
 	r.expect("a:alive! ")
-	r.joined("a", "h:1", profileOf(2), nil)
+	r.joined("a", "h:1", profileOf(2))
 	r.expect("a:alive ")
 }
 
@@ -83,7 +85,7 @@ func TestFarewell(t *testing.T) {
 		"after":  func(r *register) { r.gone("a"); r.leaves("a", 1) },
 	} {
 		r := newRegister(t)
-		r.joined("a", "h:1", profileOf(1), nil)
+		r.joined("a", "h:1", profileOf(1))
 		r.told()
 		arrive(r)
 		r.expect("a:left ")
@@ -93,7 +95,7 @@ func TestFarewell(t *testing.T) {
 		if err := r.admit("a", profileOf(2)); err != nil {
 			t.Errorf("%s: the next life: %v", name, err)
 		}
-		r.joined("a", "h:1", profileOf(2), nil)
+		r.joined("a", "h:1", profileOf(2))
 		r.leaves("a", 1)
 		r.expect("a:alive ")
 	}
@@ -106,7 +108,7 @@ func TestRosterIsBounded(t *testing.T) {
 		if err := r.admit(id, profileOf(1)); err != nil {
 			t.Fatal(err)
 		}
-		r.joined(id, "h:1", profileOf(1), nil)
+		r.joined(id, "h:1", profileOf(1))
 	}
 	r.told()
 	if err := r.admit("more", profileOf(1)); !errors.Is(err, errFull) {
@@ -117,7 +119,7 @@ func TestRosterIsBounded(t *testing.T) {
 	}
 	r.gone("m5")
 	r.gone("m5")
-	r.suspect("m6")
+	r.suspect("m6", 1)
 	if c := r.census(); c[core.HealthAlive] != MaxMembers-2 || c[core.HealthSuspect] != 1 || c[core.HealthDead] != 1 {
 		t.Errorf("%v", c)
 	}
@@ -134,8 +136,8 @@ func TestRosterIsBounded(t *testing.T) {
 
 func TestTheGoneAreForgotten(t *testing.T) {
 	r := newRegister(t)
-	r.joined("a", "h:1", profileOf(1), nil)
-	r.joined("b", "h:2", profileOf(1), nil)
+	r.joined("a", "h:1", profileOf(1))
+	r.joined("b", "h:2", profileOf(1))
 	r.gone("a")
 	r.now = r.now.Add(keepGone - 1)
 	r.expire()
@@ -143,7 +145,7 @@ func TestTheGoneAreForgotten(t *testing.T) {
 	r.now = r.now.Add(1)
 	r.expire()
 	r.expect("a:unknown ")
-	if peers := r.peers(); len(peers) != 1 || peers[0].ID != "b" {
+	if peers := r.where(func(*record) bool { return true }); len(peers) != 1 || peers[0].ID != "b" {
 		t.Errorf("%+v", peers)
 	}
 	if err := r.admit("b", &nodepb.Profile{ClusterId: "other"}); !errors.Is(err, errCluster) {

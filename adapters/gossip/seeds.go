@@ -3,27 +3,20 @@ package gossip
 import (
 	"context"
 	"errors"
-	"fmt"
-	"maps"
 	"math/rand/v2"
 	"net"
-	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 )
 
 const (
-	// MaxSeeds is the most addresses that a node tries to join by.
-	MaxSeeds = 32
 	// maxAddresses is how many addresses of one name are tried.
 	maxAddresses = 8
-	// A seed that cannot be joined is tried again after pauses that double.
+	// A seed that cannot be joined is tried again after pauses that double. One that is a member
+	// is looked at again after the longest.
 	firstPause = 100 * time.Millisecond
 	longPause  = 5 * time.Second
-	// lookPause is how often it is looked whether a seed that was joined is a member yet.
-	lookPause = time.Second
 	// A node that has just started exchanges everything with a few others, after pauses
 	// that double from the first of these to the last.
 	settleFirst = 500 * time.Millisecond
@@ -37,7 +30,7 @@ const (
 func (g *Gossip) follow(ctx context.Context, seed string) {
 	pause, good, said := firstPause, time.Now(), false
 	for ctx.Err() == nil {
-		wait := lookPause
+		wait := longPause
 		if err := g.try(ctx, seed); err == nil {
 			pause, good, said = firstPause, time.Now(), false
 		} else {
@@ -47,26 +40,17 @@ func (g *Gossip) follow(ctx context.Context, seed string) {
 				said = true
 			}
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(wait/2 + rand.N(wait)):
-		}
+		sleep(ctx, wait/2+rand.N(wait))
 	}
 }
 
 // settle exchanges everything with others for a while. Where many start at the same time
-// message of one passes by another that is not known yet, and full exchanges are rare
+// the message of one passes by another that is not known yet, and full exchanges are rare
 // later on.
 func (g *Gossip) settle(ctx context.Context) {
-	for pause := settleFirst; pause <= settleLast; pause *= 2 {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(pause/2 + rand.N(pause)):
-		}
-		others := slices.DeleteFunc(slices.Collect(maps.Keys(g.roster.living())), func(a string) bool { return a == g.Address() })
-		if len(others) > 0 {
-			_ = g.join(others[rand.N(len(others))]) // another one follows
+	for pause := settleFirst; pause <= settleLast && sleep(ctx, pause/2+rand.N(pause)); pause *= 2 {
+		if others := g.roster.living(); len(others) > 0 {
+			_ = g.join(others[rand.N(len(others))].Address) // another one follows
 		}
 	}
 }
@@ -77,14 +61,12 @@ func (g *Gossip) try(ctx context.Context, seed string) error {
 	if err != nil {
 		return err
 	}
-	living := g.roster.living()
-	for _, a := range addresses {
-		if a == g.network.advertise || living[a.String()] {
-			return nil
-		}
+	isSeed := func(p Peer) bool { return slices.Contains(addresses, p.Address) }
+	if slices.Contains(addresses, g.Address()) || slices.ContainsFunc(g.roster.living(), isSeed) {
+		return nil
 	}
 	for _, a := range addresses {
-		e := g.join(a.String())
+		e := g.join(a)
 		if e == nil {
 			g.counts.change(func(s *Stats) { s.Joins++ })
 			g.options.Logger.Info("gossip joined", "seed", seed)
@@ -97,24 +79,16 @@ func (g *Gossip) try(ctx context.Context, seed string) error {
 }
 
 // resolve returns the addresses behind host:port.
-func resolve(ctx context.Context, seed string) ([]netip.AddrPort, error) {
-	host, portText, err := net.SplitHostPort(seed)
+func resolve(ctx context.Context, seed string) (addresses []string, err error) {
+	host, port, err := net.SplitHostPort(seed)
 	if err != nil {
 		return nil, err
-	}
-	port, err := strconv.ParseUint(portText, 10, 16)
-	if err != nil {
-		return nil, fmt.Errorf("%q: no port", seed)
 	}
 	ctx, cancel := context.WithTimeout(ctx, streamTimeout)
 	defer cancel()
-	found, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
-	if err != nil {
-		return nil, err
-	}
-	var addresses []netip.AddrPort
+	found, err := net.DefaultResolver.LookupIPAddr(ctx, host)
 	for _, a := range found[:min(len(found), maxAddresses)] {
-		addresses = append(addresses, netip.AddrPortFrom(a.Unmap(), uint16(port)))
+		addresses = append(addresses, net.JoinHostPort(a.String(), port))
 	}
-	return addresses, nil
+	return addresses, err
 }

@@ -39,14 +39,6 @@ func (c *counts) change(by func(s *Stats)) {
 	by(&c.stats)
 }
 
-func (c *counts) sent(n int) {
-	c.change(func(s *Stats) { s.SentBytes += uint64(n); s.SentPackets++ })
-}
-
-func (c *counts) received(n int) {
-	c.change(func(s *Stats) { s.ReceivedBytes += uint64(n); s.ReceivedPackets++ })
-}
-
 func (c *counts) read() Stats {
 	c.mu.Lock()
 	defer c.mu.Unlock()

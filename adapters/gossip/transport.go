@@ -4,11 +4,9 @@ import (
 	"bufio"
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -28,33 +26,35 @@ const (
 // What memberlist writes in front of its messages: a label, and in front of what is encrypted a
 // byte for how.
 const (
-	labelMark     = 244
-	encryptedMark = 10 // in front of an encrypted stream, and four bytes of length behind it
-	versionPadded = 0  // AES-GCM with padding, which only versions older than ours write
-	versionPlain  = 1  // AES-GCM without padding
-	gcmOverhead   = 1 + 12 + 16
+	labelMark      = 244
+	encryptedMark  = 10    // in front of an encrypted stream, and four bytes of length behind it
+	versionPadded  = 0     // AES-GCM with padding, which only versions older than ours write
+	versionPlain   = 1     // AES-GCM without padding
+	packetOverhead = 2 + 2 // in front of the label, and of the messages of a packet
+	gcmOverhead    = 1 + 12 + 16
 )
 
-// transport is memberlist's network: packets on UDP, full exchanges on TCP, at one port.
+// transport is a memberlist.Transport: packets on UDP, full exchanges on TCP, at one port.
 // memberlist's own accepts any number of connections, and passes on what makes it panic:
 // encrypted messages with wrong padding or with nothing in them, which whoever has a key can make.
+// A wrapper could stop those, but not that it allocates 64 KiB for each datagram of any stranger.
 type transport struct {
 	udp       *net.UDPConn
 	tcp       net.Listener
 	advertise netip.AddrPort
 	encrypted bool
 	counts    *counts
+	stirred   chan<- struct{} // signalled when anything arrives
 
 	packets chan *memberlist.Packet
 	streams chan net.Conn
 	context context.Context // ends with the transport
 	end     context.CancelFunc
-	running sync.WaitGroup
 }
 
 // listen takes one port on TCP and UDP. With port 0 it looks for one that is free on both.
-func listen(address, advertise string, encrypted bool, c *counts) (*transport, error) {
-	t := &transport{encrypted: encrypted, counts: c, packets: make(chan *memberlist.Packet), streams: make(chan net.Conn)}
+func listen(address, advertise string, encrypted bool, c *counts, stirred chan<- struct{}) (*transport, error) {
+	t := &transport{encrypted: encrypted, counts: c, stirred: stirred, packets: make(chan *memberlist.Packet), streams: make(chan net.Conn)}
 	t.context, t.end = context.WithCancel(context.Background())
 	both, err := listener.ListenDual(address)
 	if err != nil {
@@ -71,34 +71,29 @@ func listen(address, advertise string, encrypted bool, c *counts) (*transport, e
 		}
 	}
 	t.advertise = netip.AddrPortFrom(at.AddrPort().Addr().Unmap(), uint16(at.Port))
-	t.running.Go(t.receive)
-	t.running.Go(t.accept)
+	go t.receive()
+	go t.accept()
 	return t, nil
 }
 
-// FinalAdvertiseAddr is part of memberlist's port.
 func (t *transport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 	return t.advertise.Addr().AsSlice(), int(t.advertise.Port()), nil
 }
 
-// WriteTo is part of memberlist's port.
 func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
 	to, err := netip.ParseAddrPort(addr) // never a name: a lookup would hold up what waits behind it
 	if err != nil {
 		return time.Time{}, err
 	}
 	_, err = t.udp.WriteToUDPAddrPort(b, to)
-	t.counts.sent(len(b))
+	t.sent(len(b))
 	return time.Now(), err
 }
 
-// PacketCh is part of memberlist's port.
 func (t *transport) PacketCh() <-chan *memberlist.Packet { return t.packets }
 
-// StreamCh is part of memberlist's port.
 func (t *transport) StreamCh() <-chan net.Conn { return t.streams }
 
-// DialTimeout is part of memberlist's port.
 func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
 	conn, err := (&net.Dialer{Timeout: timeout}).DialContext(t.context, "tcp", addr)
 	if err != nil {
@@ -107,57 +102,53 @@ func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, e
 	return t.stream(conn), nil
 }
 
-// Shutdown is part of memberlist's port: it ends everything, connections under way among it.
+// Shutdown ends everything, connections under way among it.
 func (t *transport) Shutdown() error {
 	t.end()
 	_ = t.tcp.Close()
 	_ = t.udp.Close()
-	t.running.Wait()
 	return nil
+}
+
+func (t *transport) sent(n int) {
+	t.counts.change(func(s *Stats) { s.SentBytes += uint64(n); s.SentPackets++ })
+}
+
+func (t *transport) received(n int) {
+	t.counts.change(func(s *Stats) { s.ReceivedBytes += uint64(n); s.ReceivedPackets++ })
+	signal(t.stirred)
 }
 
 // receive hands packets to memberlist.
 func (t *transport) receive() {
 	buf := make([]byte, maxPacket)
-	for {
+	for t.context.Err() == nil {
 		n, from, err := t.udp.ReadFromUDPAddrPort(buf)
-		if errors.Is(err, net.ErrClosed) {
-			return
-		}
 		if err != nil {
 			continue // what an earlier packet met, such as a port that is closed
 		}
-		t.counts.received(n)
+		t.received(n)
 		if body, _, _ := memberlist.RemoveLabelHeaderFromPacket(buf[:n]); t.encrypted && len(body) > 0 && body[0] == versionPadded {
 			continue
 		}
 		select {
 		case t.packets <- &memberlist.Packet{Buf: append([]byte(nil), buf[:n]...), From: net.UDPAddrFromAddrPort(from), Timestamp: time.Now()}:
 		case <-t.context.Done():
-			return
 		}
 	}
 }
 
 // accept hands connections to memberlist.
 func (t *transport) accept() {
-	for {
+	for t.context.Err() == nil {
 		conn, err := t.tcp.Accept()
-		if errors.Is(err, net.ErrClosed) {
-			return
-		}
 		if err != nil {
-			select {
-			case <-time.After(100 * time.Millisecond): // out of descriptors, for one
-				continue
-			case <-t.context.Done():
-				return
-			}
+			sleep(t.context, 100*time.Millisecond) // out of descriptors, for one
+			continue
 		}
 		select {
 		case t.streams <- t.stream(conn):
 		case <-t.context.Done():
-			return
 		}
 	}
 }
@@ -167,12 +158,12 @@ type stream struct {
 	net.Conn
 	reader *bufio.Reader
 	looked bool // at how it begins
-	counts *counts
+	of     *transport
 	forget func() bool
 }
 
 func (t *transport) stream(conn net.Conn) *stream {
-	return &stream{Conn: conn, reader: bufio.NewReader(conn), counts: t.counts, forget: context.AfterFunc(t.context, func() { _ = conn.Close() })}
+	return &stream{Conn: conn, reader: bufio.NewReader(conn), of: t, forget: context.AfterFunc(t.context, func() { _ = conn.Close() })}
 }
 
 func (s *stream) Read(b []byte) (int, error) {
@@ -183,7 +174,7 @@ func (s *stream) Read(b []byte) (int, error) {
 		s.looked = true
 	}
 	n, err := s.reader.Read(b)
-	s.counts.received(n)
+	s.of.received(n)
 	return n, err
 }
 
@@ -213,7 +204,7 @@ func (s *stream) look() error {
 
 func (s *stream) Write(b []byte) (int, error) {
 	n, err := s.Conn.Write(b)
-	s.counts.sent(n)
+	s.of.sent(n)
 	return n, err
 }
 
