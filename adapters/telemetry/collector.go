@@ -1,57 +1,54 @@
 package telemetry
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"strings"
 
-// collector reads its figures of an S when it is scraped: nothing in it can be stale or
-// forgotten.
-type collector[S any] struct {
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// collector reads its figures when it is scraped: nothing in it can be stale or forgotten.
+type collector struct {
 	namespace string
-	look      func(read func(S)) // calls read under whatever lock an S takes
-	figures   []figure[S]
+	read      func(*reading)
 }
 
-// figure is one metric, with a number for each value of its label.
-type figure[S any] struct {
-	desc   *prometheus.Desc
-	kind   prometheus.ValueType
-	values []string // empty: it has no label, and one number
-	read   func(S) []uint64
-}
+// Describe names nothing, which lets Collect give any metric.
+func (collector) Describe(chan<- *prometheus.Desc) {}
 
-// counter adds one. label is the name of its label and then all values, if it has one.
-func (c *collector[S]) counter(name, help string, read func(S) []uint64, label ...string) {
-	c.add(prometheus.CounterValue, name, help, read, label)
-}
-
-// gauge adds one in the same way.
-func (c *collector[S]) gauge(name, help string, read func(S) []uint64, label ...string) {
-	c.add(prometheus.GaugeValue, name, help, read, label)
-}
-
-func (c *collector[S]) add(kind prometheus.ValueType, name, help string, read func(S) []uint64, label []string) {
-	split := min(1, len(label))
-	desc := prometheus.NewDesc(prometheus.BuildFQName(c.namespace, "", name), help, label[:split], nil)
-	c.figures = append(c.figures, figure[S]{desc, kind, label[split:], read})
-}
-
-// Describe is part of prometheus.Collector.
-func (c *collector[S]) Describe(ch chan<- *prometheus.Desc) {
-	for _, f := range c.figures {
-		ch <- f.desc
+// Collect sends after it has read: a scrape that stalls must hold no lock.
+func (c collector) Collect(ch chan<- prometheus.Metric) {
+	r := &reading{namespace: c.namespace}
+	c.read(r)
+	for _, m := range r.metrics {
+		ch <- m
 	}
 }
 
-// Collect reads under the lock and sends outside it: a scrape that stalls must not hold it.
-func (c *collector[S]) Collect(ch chan<- prometheus.Metric) {
-	var all []prometheus.Metric
-	c.look(func(s S) {
-		for _, f := range c.figures {
-			for i, number := range f.read(s) {
-				all = append(all, prometheus.MustNewConstMetric(f.desc, f.kind, float64(number), f.values[i:min(i+1, len(f.values))]...))
-			}
-		}
-	})
-	for _, m := range all {
-		ch <- m
+// reading is the figures of one scrape. One whose name ends in _total is a counter, others are gauges.
+type reading struct {
+	namespace string
+	metrics   []prometheus.Metric
+}
+
+// family returns a function that adds a series of that name.
+func (r *reading) family(name, help string, labels ...string) func(n uint64, values ...string) {
+	desc, kind := prometheus.NewDesc(r.namespace+"_"+name, help, labels, nil), prometheus.GaugeValue
+	if strings.HasSuffix(name, "_total") {
+		kind = prometheus.CounterValue
+	}
+	return func(n uint64, values ...string) {
+		r.metrics = append(r.metrics, prometheus.MustNewConstMetric(desc, kind, float64(n), values...))
+	}
+}
+
+func (r *reading) one(name, help string, n uint64) { r.family(name, help)(n) }
+
+// series has a number for each value of a label.
+type series map[string]uint64
+
+func (r *reading) by(label, name, help string, all series) {
+	add := r.family(name, help, label)
+	for value, n := range all {
+		add(n, value)
 	}
 }

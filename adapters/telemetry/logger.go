@@ -3,6 +3,7 @@
 package telemetry
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"log/slog"
@@ -26,11 +27,10 @@ func NewLogger(w io.Writer, o LogOptions) (*slog.Logger, error) {
 	if err := level.UnmarshalText([]byte(o.Level)); err != nil {
 		return nil, fmt.Errorf("log level %q: want debug, info, warn or error", o.Level)
 	}
-	if o.Var == nil {
-		o.Var = new(slog.LevelVar)
-	}
+	o.Var = cmp.Or(o.Var, new(slog.LevelVar))
 	o.Var.Set(level)
-	terminal := isTerminal(w)
+	file, isFile := w.(*os.File)
+	terminal := isFile && term.IsTerminal(int(file.Fd()))
 	switch {
 	case o.Format == "text", o.Format == "auto" && terminal:
 		return slog.New(tint.NewTextHandler(w, &tint.Options{Level: o.Var, TimeFormat: time.StampMilli, NoColor: !terminal})), nil
@@ -40,15 +40,14 @@ func NewLogger(w io.Writer, o LogOptions) (*slog.Logger, error) {
 	return nil, fmt.Errorf("log format %q: want auto, text or json", o.Format)
 }
 
-// readable writes durations as people do: JSON would have nanoseconds.
+// readable writes durations as people do: JSON would have nanoseconds. A level as text is not marshalled for each line.
 func readable(_ []string, a slog.Attr) slog.Attr {
 	if a.Value.Kind() == slog.KindDuration {
 		a.Value = slog.StringValue(a.Value.Duration().String())
+	} else if a.Key == slog.LevelKey {
+		if level, ok := a.Value.Any().(slog.Level); ok {
+			a.Value = slog.StringValue(level.String())
+		}
 	}
 	return a
-}
-
-func isTerminal(w io.Writer) bool {
-	f, ok := w.(*os.File)
-	return ok && term.IsTerminal(int(f.Fd()))
 }

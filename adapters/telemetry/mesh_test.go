@@ -10,6 +10,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/core/registry"
 )
 
 // What the registrar found is a warning with what to do, on every node that sees the
@@ -19,8 +20,8 @@ func TestSplitBrainRecordsWarn(t *testing.T) {
 	m := NewMetrics(Options{Logger: slog.New(slog.NewJSONHandler(&log, nil)), View: newWorld(t).View})
 	elected := &core.Record{Seq: 1, Kind: uint32(core.EventElected), Scope: "job", ScopeKind: "custom", Fence: 5, MemberId: "one"}
 	found := &core.Record{Seq: 2, Kind: uint32(core.EventSplitBrain), Scope: "job", ScopeKind: "custom", Fence: 4, MemberId: "two",
-		Reason: SplitTwoClaimants, CorrelationId: "cause", Actor: "node-1"}
-	gone := &core.Record{Seq: 3, Kind: uint32(core.EventSplitBrain), MemberId: "one", Reason: SplitLeaderGone}
+		Reason: registry.SplitBrainTwoClaimants, CorrelationId: "cause", Actor: "node-1"}
+	gone := &core.Record{Seq: 3, Kind: uint32(core.EventSplitBrain), MemberId: "one", Reason: registry.SplitBrainLeaderGone}
 	ended := &core.Record{Seq: 4, Kind: uint32(core.EventSteppedDown), Scope: "job", ScopeKind: "custom", Fence: 5}
 	again := &core.Record{Seq: 5, Kind: uint32(core.EventElected), Scope: "job", ScopeKind: "custom", Fence: 6}
 	m.Observe([]*core.Record{elected, found, gone, ended, again})
@@ -41,7 +42,7 @@ func TestSplitBrainRecordsWarn(t *testing.T) {
 	if err := json.Unmarshal([]byte(strings.Split(log.String(), "\n")[1]), &line); err != nil {
 		t.Fatal(err)
 	}
-	if line.Level != "WARN" || line.Msg != "split brain" || line.Alarm != SplitTwoClaimants || line.Scope != "job" || line.Leader != "two" ||
+	if line.Level != "WARN" || line.Msg != "split brain" || line.Alarm != registry.SplitBrainTwoClaimants || line.Scope != "job" || line.Leader != "two" ||
 		line.CorrelationID != "cause" || line.Runbook != SplitBrainRunbook {
 		t.Errorf("%+v", line)
 	}

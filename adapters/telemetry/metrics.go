@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/client_golang/prometheus/promauto"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/omnirelay/leadership/core"
@@ -24,28 +25,18 @@ const (
 	APIHTTP = "http" // all but streams
 )
 
-// refusals are why callers are turned away, as adapters/access names it.
-var refusals = []string{"unauthenticated", "forbidden", "rate", "busy"}
+// Split brains that a node sees in the records itself. They must never happen.
+const (
+	SplitElectedWhileLed = "elected-while-led" // a scope got a leader before the last leadership had ended
+	SplitFenceNotRaised  = "fence-not-raised"  // a scope was led with a fence not above an earlier one
+)
+
+// splitReasons are those, and what the registrar finds by comparing claims and gossip with the log.
+var splitReasons = []string{SplitElectedWhileLed, SplitFenceNotRaised,
+	registry.SplitBrainTwoClaimants, registry.SplitBrainUnknownClaimant, registry.SplitBrainLeaderGone, registry.SplitBrainSetBack}
 
 // outcomes of a keepalive.
 var outcomes = []string{"sent", "acknowledged"}
-
-// The protocols a stream may negotiate.
-var protocols = []string{"HTTP/1.1", "HTTP/2.0", "HTTP/3.0"}
-
-// Why mesh_leadership_split_brain_total counts. The first four are what the registrar
-// found by comparing claims and gossip with the log; the others must never happen.
-const (
-	SplitTwoClaimants    = registry.SplitBrainTwoClaimants    // a second member believes that it leads
-	SplitUnknownClaimant = registry.SplitBrainUnknownClaimant // a member believes in a leadership that the log does not know, or has ended
-	SplitLeaderGone      = registry.SplitBrainLeaderGone      // gossip says that a leader is gone while its lease lives
-	SplitLogSetBack      = registry.SplitBrainSetBack         // a member has seen a fence that the log never gave
-	SplitElectedWhileLed = "elected-while-led"                // a scope got a leader before the last leadership had ended
-	SplitFenceNotRaised  = "fence-not-raised"                 // a scope was led with a fence not above an earlier one
-)
-
-// splitReasons are the values of the label reason.
-var splitReasons = []string{SplitTwoClaimants, SplitUnknownClaimant, SplitLeaderGone, SplitLogSetBack, SplitElectedWhileLed, SplitFenceNotRaised}
 
 // SplitBrainRunbook is what to do about each of them: a page of this project.
 const SplitBrainRunbook = "docs/runbooks/split-brain.md"
@@ -71,116 +62,92 @@ type Options struct {
 // 0, with every value of its labels. All methods may be called at the same time.
 type Metrics struct {
 	registry *prometheus.Registry
-	logger   *slog.Logger
-	view     func(f func(g *registry.Registry, s replica.Status))
+	o        Options
 	history  history
 	lines    lines
 	store    *storeMetrics // nil: no external store
-	window   time.Duration // how long a scope may be without leader
 
-	transitions map[string]map[core.EventKind]prometheus.Counter // by kind of scope
-	records     []prometheus.Counter                             // by kind; the last one counts all others
-	election    prometheus.Histogram
-	splitBrain  *prometheus.CounterVec
-	breaches    prometheus.Counter
-	commands    *prometheus.CounterVec
-	keepalives  *prometheus.CounterVec
-	persist     prometheus.Histogram
-	streams     *prometheus.GaugeVec
-	opened      *prometheus.CounterVec
-	resyncs     *prometheus.CounterVec
-	cut         *prometheus.CounterVec
-	refused     *prometheus.CounterVec
-	requests    *prometheus.CounterVec
-	turnedAway  *prometheus.CounterVec
+	records    map[core.EventKind]*recordKind // 0: all others
+	election   prometheus.Histogram
+	splitBrain *prometheus.CounterVec
+	breaches   prometheus.Counter
+	commands   *prometheus.CounterVec
+	keepalives *prometheus.CounterVec
+	persist    prometheus.Histogram
+	streams    *prometheus.GaugeVec
+	opened     *prometheus.CounterVec
+	resyncs    *prometheus.CounterVec
+	cut        *prometheus.CounterVec
+	refused    *prometheus.CounterVec
+	requests   *prometheus.CounterVec
+	turnedAway *prometheus.CounterVec
 }
 
 // NewMetrics returns the metrics of one node.
 func NewMetrics(o Options) *Metrics {
-	m := &Metrics{registry: prometheus.NewRegistry(), logger: o.Logger, view: o.View, history: newHistory(), window: cmp.Or(o.MaxElectionWindow, core.DefaultMaxElectionWindow)}
-	m.countTransitions()
-	m.splitBrain = m.counters("split_brain_total", "Two leaders of one scope, seen or nearly: see "+SplitBrainRunbook+".",
-		"reason", splitReasons)
-	m.commands = m.counters("commands_total", "Commands answered by this node, by code.", "code", codes)
-	m.keepalives = m.counters("keepalives_total", "Keepalives of this node's own member.", "outcome", outcomes)
-	m.opened = m.counters("streams_opened_total", "Event streams ever opened.", "api", apis, "protocol", protocols)
-	m.resyncs = m.counters("stream_resyncs_total", "Streams told to start over, as what they still owed is no longer kept.", "api", apis)
-	m.cut = m.counters("streams_cut_total", "Streams ended by this node as their reader had stopped reading.", "api", apis)
-	m.refused = m.counters("streams_refused_total", "Streams refused as too many were open.", "api", apis)
+	o.MaxElectionWindow = cmp.Or(o.MaxElectionWindow, core.DefaultMaxElectionWindow)
+	m := &Metrics{registry: prometheus.NewRegistry(), o: o, history: history{scopes: map[string]*past{}}}
+	auto := promauto.With(m.registry)
+	m.countRecords()
+	m.splitBrain = m.counters("split_brain_total", "Two leaders of one scope, seen or nearly: see "+SplitBrainRunbook+".", label{"reason", splitReasons})
+	m.commands = m.counters("commands_total", "Commands answered by this node, by code.", label{"code", codes})
+	m.keepalives = m.counters("keepalives_total", "Keepalives of this node's own member.", label{"outcome", outcomes})
+	api, protocol := label{"api", []string{APISSE, APIGRPC}}, label{"protocol", []string{"HTTP/1.1", "HTTP/2.0", "HTTP/3.0"}}
+	m.streams = auto.NewGaugeVec(prometheus.GaugeOpts(opts("streams", "Open event streams.")), []string{api.name, protocol.name})
+	fill(m.streams.MetricVec, []label{api, protocol})
+	m.opened = m.counters("streams_opened_total", "Event streams ever opened.", api, protocol)
+	m.resyncs = m.counters("stream_resyncs_total", "Streams told to start over, as what they still owed is no longer kept.", api)
+	m.cut = m.counters("streams_cut_total", "Streams ended by this node as their reader had stopped reading.", api)
+	m.refused = m.counters("streams_refused_total", "Streams refused as too many were open.", api)
+	m.requests = m.counters("http_requests_total", "Requests answered over HTTP.", label{name: "route"}, label{name: "status"})
 	m.turnedAway = m.counters("requests_refused_total", "Calls turned away for who makes them, how often, or as this node has too much to do.",
-		"api", []string{APIHTTP, APIGRPC}, "reason", refusals)
-	m.lines.dropped = prometheus.NewCounter(opts("log_lines_dropped_total", "Lines of transitions that a log which had stopped did not take."))
-	m.breaches = prometheus.NewCounter(opts("sla_breaches_total", "Scopes without leader for longer than maxElectionWindow, counted from the last sign of the leader's life, as this node saw them."))
-	m.election = prometheus.NewHistogram(prometheus.HistogramOpts{Namespace: namespace, Name: "election_duration_ms",
+		label{"api", []string{APIHTTP, APIGRPC}}, label{"reason", []string{"unauthenticated", "forbidden", "rate", "busy"}})
+	m.lines.logger = o.Logger
+	m.lines.dropped = auto.NewCounter(opts("log_lines_dropped_total", "Lines of transitions that a log which had stopped did not take."))
+	m.breaches = auto.NewCounter(opts("sla_breaches_total", "Scopes without leader for longer than maxElectionWindow, counted from the last sign of the leader's life, as this node saw them."))
+	m.election = auto.NewHistogram(prometheus.HistogramOpts{Namespace: namespace, Name: "election_duration_ms",
 		Help:    "Milliseconds a scope was without leader, until its next ELECTED: since its leader gave it up or, when that fell silent, since its last sign of life, or since the scope was declared.",
 		Buckets: []float64{0, 1, 5, 10, 50, 100, 250, 500, 1000, 2000, 3000, 5000, 10_000, 30_000}})
-	m.persist = prometheus.NewHistogram(prometheus.HistogramOpts{Namespace: namespace, Name: "persist_duration_seconds",
+	m.persist = auto.NewHistogram(prometheus.HistogramOpts{Namespace: namespace, Name: "persist_duration_seconds",
 		Help: "Seconds one durable write of the log took.", Buckets: prometheus.ExponentialBuckets(0.0001, 2, 16)})
-	m.streams = prometheus.NewGaugeVec(prometheus.GaugeOpts(opts("streams", "Open event streams.")), []string{"api", "protocol"})
-	m.requests = prometheus.NewCounterVec(opts("http_requests_total", "Requests answered over HTTP."), []string{"route", "status"})
 	if o.Store {
 		m.store = m.newStoreMetrics()
 	}
-	if o.CertificateEnds != nil {
-		m.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts(opts("certificate_expiry_timestamp_seconds", "When this node's certificate expires, in Unix time.")),
-			func() float64 { return float64(o.CertificateEnds().Unix()) }))
-	}
-	for _, api := range apis {
-		for _, p := range protocols {
-			m.streams.WithLabelValues(api, p)
-		}
-	}
-	m.registry.MustRegister(m.breaches, m.lines.dropped, m.election, m.persist, m.streams, m.requests, newLeaders(o.View, o.LeaderSeries),
-		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	m.watchView()
+	m.registry.MustRegister(collector{namespace, m.readView}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m
 }
 
 const namespace = "mesh_leadership"
 
-var apis = []string{APISSE, APIGRPC}
-
 func opts(name, help string) prometheus.CounterOpts {
 	return prometheus.CounterOpts{Namespace: namespace, Name: name, Help: help}
 }
 
-// counters registers a counter with one or two labels, (name, values) each, and
-// makes every combination.
-func (m *Metrics) counters(name, help, label string, values []string, more ...any) *prometheus.CounterVec {
-	if len(more) == 0 {
-		vec := prometheus.NewCounterVec(opts(name, help), []string{label})
-		for _, v := range values {
-			vec.WithLabelValues(v)
-		}
-		m.registry.MustRegister(vec)
-		return vec
+// label has all values that it can take.
+type label struct {
+	name   string
+	values []string
+}
+
+// counters registers a counter for every combination of the labels' values.
+func (m *Metrics) counters(name, help string, labels ...label) *prometheus.CounterVec {
+	var names []string
+	for _, l := range labels {
+		names = append(names, l.name)
 	}
-	vec := prometheus.NewCounterVec(opts(name, help), []string{label, more[0].(string)})
-	for _, v := range values {
-		for _, w := range more[1].([]string) {
-			vec.WithLabelValues(v, w)
-		}
-	}
-	m.registry.MustRegister(vec)
+	vec := promauto.With(m.registry).NewCounterVec(opts(name, help), names)
+	fill(vec.MetricVec, labels)
 	return vec
 }
 
-// countTransitions looks the counters up that every record asks for.
-func (m *Metrics) countTransitions() {
-	ended := m.counters("transitions_total", "Elections and ends of leaderships, by kind of scope.",
-		"scope_kind", scopeKinds, "transition", transitionNames())
-	m.transitions = map[string]map[core.EventKind]prometheus.Counter{}
-	for _, s := range scopeKinds {
-		m.transitions[s] = map[core.EventKind]prometheus.Counter{}
-		for _, k := range transitions {
-			m.transitions[s][k] = ended.WithLabelValues(s, labelOf(k))
-		}
+// fill makes every series whose first labels have these values.
+func fill(vec *prometheus.MetricVec, labels []label, first ...string) {
+	if len(first) == len(labels) {
+		_, _ = vec.GetMetricWithLabelValues(first...) // their number is right
+		return
 	}
-	all := m.counters("records_total", "Records of the audit trail this node has seen committed.", "kind", recordNames())
-	other := all.WithLabelValues("other")
-	m.records = slices.Repeat([]prometheus.Counter{other}, int(slices.Max(recordKinds))+2)
-	for _, k := range recordKinds {
-		m.records[k] = all.WithLabelValues(labelOf(k))
+	for _, value := range labels[len(first)].values {
+		fill(vec, labels, append(first, value)...)
 	}
 }
 
@@ -199,9 +166,6 @@ func (m *Metrics) Keepalive(acknowledged bool) {
 
 // Persisted records how long one durable write took.
 func (m *Metrics) Persisted(d time.Duration) { m.persist.Observe(d.Seconds()) }
-
-// SplitBrain counts what must never happen; reason is one of the Split constants.
-func (m *Metrics) SplitBrain(reason string) { m.splitBrain.WithLabelValues(reason).Inc() }
 
 // StreamOpened counts a stream until closed is called, once.
 func (m *Metrics) StreamOpened(api, protocol string) (closed func()) {

@@ -1,13 +1,13 @@
 package telemetry
 
 import (
-	"log/slog"
 	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"github.com/omnirelay/leadership/core/store"
 )
@@ -22,20 +22,22 @@ var (
 type storeMetrics struct {
 	calls   *prometheus.CounterVec
 	seconds *prometheus.HistogramVec
-	health  storeHealth
+	up      prometheus.Gauge
+
+	mu        sync.Mutex
+	lastGood  time.Time // zero: it never answered
+	downSince time.Time // zero: it is not known to be down
 }
 
 func (m *Metrics) newStoreMetrics() *storeMetrics {
+	auto, call := promauto.With(m.registry), label{"call", storeCalls}
 	s := &storeMetrics{
-		calls: m.counters("store_calls_total", "Calls on the external store, by what became of them.", "call", storeCalls, "status", slices.Collect(maps.Values(storeStatuses))),
-		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{Namespace: namespace, Name: "store_call_seconds",
-			Help: "Seconds a call on the external store took. A fetch may wait for news.", Buckets: prometheus.ExponentialBuckets(0.0005, 2, 16)}, []string{"call"}),
-		health: storeHealth{gauge: prometheus.NewGauge(prometheus.GaugeOpts(opts("store_up", "1 while the external store answers this node.")))},
+		calls: m.counters("store_calls_total", "Calls on the external store, by what became of them.", call, label{"status", slices.Collect(maps.Values(storeStatuses))}),
+		seconds: auto.NewHistogramVec(prometheus.HistogramOpts{Namespace: namespace, Name: "store_call_seconds",
+			Help: "Seconds a call on the external store took. A fetch may wait for news.", Buckets: prometheus.ExponentialBuckets(0.0005, 2, 16)}, []string{call.name}),
+		up: auto.NewGauge(prometheus.GaugeOpts(opts("store_up", "1 while the external store answers this node."))),
 	}
-	for _, call := range storeCalls {
-		s.seconds.WithLabelValues(call)
-	}
-	m.registry.MustRegister(s.seconds, s.health.gauge)
+	fill(s.seconds.MetricVec, []label{call})
 	return s
 }
 
@@ -46,48 +48,26 @@ func (m *Metrics) StoreCall(c *store.Call, r *store.Reply, took time.Duration) {
 	s, call := m.store, storeCallName(c)
 	s.calls.WithLabelValues(call, storeStatuses[r.Status]).Inc()
 	s.seconds.WithLabelValues(call).Observe(took.Seconds())
-	now := time.Now()
 	answered := r.Status == store.OK || r.Status == store.Refused
-	switch change, down := s.health.look(now, now.Add(-took), answered); {
-	case change && answered && down == 0:
-		m.logger.Info("the store answers")
-	case change && answered:
-		m.logger.Info("the store answers again", slog.Duration("after", down))
-	case change:
-		m.logger.Warn("the store does not answer", slog.String("call", call), slog.String("reason", r.Text))
+	s.mu.Lock()
+	now, lastGood, downSince := time.Now(), s.lastGood, s.downSince
+	// A failed call says nothing when another one was answered meanwhile.
+	lost := !answered && downSince.IsZero() && !lastGood.After(now.Add(-took))
+	if answered {
+		s.lastGood, s.downSince = now, time.Time{}
+	} else if lost {
+		s.downSince = now.Add(-took)
 	}
-}
-
-// storeHealth tells outages from single calls that were cut off.
-type storeHealth struct {
-	gauge     prometheus.Gauge
-	mu        sync.Mutex
-	known, up bool
-	lastGood  time.Time
-	downSince time.Time
-}
-
-// look takes the outcome of a call. change: the store came back, after down, or went
-// away. A failed call says nothing when a later one was answered meanwhile.
-func (h *storeHealth) look(now, begun time.Time, answered bool) (change bool, down time.Duration) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if !answered && h.lastGood.After(begun) {
-		return false, 0
-	}
-	change = !h.known || h.up != answered
+	s.up.Set(float64(truth(s.downSince.IsZero())))
+	s.mu.Unlock()
 	switch {
-	case answered:
-		if change && h.known {
-			down = now.Sub(h.downSince)
-		}
-		h.lastGood = now
-	case change:
-		h.downSince = begun
+	case lost:
+		m.o.Logger.Warn("the store does not answer", "call", call, "reason", r.Text)
+	case answered && !downSince.IsZero():
+		m.o.Logger.Info("the store answers again", "after", now.Sub(downSince))
+	case answered && lastGood.IsZero():
+		m.o.Logger.Info("the store answers")
 	}
-	h.known, h.up = true, answered
-	h.gauge.Set(float64(truth(answered)))
-	return change, down
 }
 
 func storeCallName(c *store.Call) string {

@@ -5,10 +5,12 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -31,10 +33,13 @@ type world struct {
 	index    uint64
 	wall     int64
 	status   replica.Status
+	changed  chan struct{}
+	views    int
+	observe  func([]*core.Record) // under the lock, as the host does; nil: nobody
 }
 
 func newWorld(t *testing.T) *world {
-	w := &world{t: t, registry: registry.New(0), wall: 1_790_000_000_000_000_000}
+	w := &world{t: t, changed: make(chan struct{}), registry: registry.New(0), wall: 1_790_000_000_000_000_000}
 	w.apply(&logpb.Command{Kind: &logpb.Command_Bootstrap{Bootstrap: &logpb.Bootstrap{ClusterId: "demo", Voters: []uint64{1}}}})
 	return w
 }
@@ -42,7 +47,14 @@ func newWorld(t *testing.T) *world {
 func (w *world) View(f func(*registry.Registry, replica.Status)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.views++
 	f(w.registry, w.status)
+}
+
+func (w *world) Changed() <-chan struct{} {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.changed
 }
 
 // apply writes one entry and returns its records.
@@ -71,6 +83,11 @@ func (w *world) apply(commands ...*logpb.Command) []*core.Record {
 			w.t.Fatalf("refused: %v", r)
 		}
 	}
+	if w.observe != nil {
+		w.observe(out.Records)
+	}
+	close(w.changed)
+	w.changed = make(chan struct{})
 	return out.Records
 }
 
@@ -239,7 +256,7 @@ func TestVacancyBeyondTheWindowIsABreachOnce(t *testing.T) {
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			m.WatchWindow(ctx, 100*time.Millisecond)
+			m.WatchWindow(ctx, 100*time.Millisecond, w.Changed)
 		}()
 		breaches := func(want int) {
 			t.Helper()
@@ -248,9 +265,10 @@ func TestVacancyBeyondTheWindowIsABreachOnce(t *testing.T) {
 				t.Errorf("want %d breaches after %v", want, time.Now())
 			}
 		}
+		w.observe = m.Observe
 		apply := func(commands ...*logpb.Command) {
 			w.wall = time.Now().UnixNano()
-			m.Observe(w.apply(commands...))
+			w.apply(commands...)
 		}
 		apply(declare("job"))
 		time.Sleep(4 * time.Second)
@@ -267,6 +285,12 @@ func TestVacancyBeyondTheWindowIsABreachOnce(t *testing.T) {
 		breaches(1)
 		time.Sleep(2 * time.Second)
 		breaches(2)
+		views := w.views
+		time.Sleep(time.Hour)
+		synctest.Wait()
+		if w.views != views {
+			t.Errorf("%d looks while nothing changed", w.views-views)
+		}
 		stop()
 		<-done
 	})
@@ -281,7 +305,7 @@ func TestALeaderThatDoesNotLetGoIsToldOnce(t *testing.T) {
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			m.WatchWindow(ctx, 100*time.Millisecond)
+			m.WatchWindow(ctx, 100*time.Millisecond, w.Changed)
 		}()
 		w.wall = time.Now().UnixNano()
 		w.apply(declare("job"), open("node-1"), stand(1), &logpb.Command{Kind: &logpb.Command_Transfer{Transfer: &logpb.Transfer{Scope: "job"}}})
@@ -304,7 +328,7 @@ func TestVacancyOfASnapshotIsABreach(t *testing.T) {
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			m.WatchWindow(ctx, 100*time.Millisecond)
+			m.WatchWindow(ctx, 100*time.Millisecond, w.Changed)
 		}()
 		time.Sleep(3 * time.Second)
 		w.apply(declare("installed"))
@@ -410,5 +434,26 @@ func TestLoggerRefusesWhatItDoesNotKnow(t *testing.T) {
 	l.Warn("told", "a", 1)
 	if s := b.String(); strings.Contains(s, "quiet") || !strings.Contains(s, "told a=1") || strings.Contains(s, "\x1b") {
 		t.Errorf("have %q", s)
+	}
+}
+
+// BenchmarkHandOver is the two records of a hand-over, with and without their lines.
+func BenchmarkHandOver(b *testing.B) {
+	for _, level := range []string{"info", "warn"} {
+		b.Run(level, func(b *testing.B) {
+			logger, _ := NewLogger(io.Discard, LogOptions{Level: level, Format: "json"})
+			m := NewMetrics(Options{Logger: logger})
+			records := make([]*core.Record, 2*b.N)
+			for i := range records {
+				kind := []core.EventKind{core.EventSteppedDown, core.EventElected}[i%2]
+				records[i] = &core.Record{Seq: uint64(i + 1), Revision: uint64(i), Fence: uint64(i), Kind: uint32(kind), Scope: "job", WallNs: 1}
+			}
+			b.ReportAllocs()
+			b.ResetTimer()
+			for batch := range slices.Chunk(records, 64) {
+				m.Observe(batch)
+				m.Flush(b.Context())
+			}
+		})
 	}
 }

@@ -2,7 +2,6 @@ package telemetry
 
 import (
 	"context"
-	"log/slog"
 	"time"
 
 	"github.com/omnirelay/leadership/core/registry"
@@ -17,9 +16,14 @@ type vacancy struct {
 }
 
 // vacate notes that a scope has no leader.
-func (h *history) vacate(scope string, p *past) {
-	p.led, p.vacantAt = false, time.Now()
+func (h *history) vacate(scope string, sinceNs int64) {
+	p := h.past(scope)
+	p.led, p.vacantAt, p.vacantNs = false, time.Now(), sinceNs
 	h.vacancies = append(h.vacancies, vacancy{scope, p, p.vacantAt})
+}
+
+func (h *history) lasts(v vacancy) bool {
+	return v.of.vacantAt.Equal(v.since) && h.scopes[v.scope] == v.of
 }
 
 // catchUp learns the vacancies of which no record told: they came with a snapshot.
@@ -32,24 +36,25 @@ func (h *history) catchUp(g *registry.Registry, s replica.Status) {
 	h.complete, h.installs = true, s.SnapshotInstalls
 	for _, id := range g.Unled() {
 		if h.scopes[id] == nil {
-			h.vacate(id, h.past(id))
+			h.vacate(id, 0)
 		}
 	}
 }
 
-// overdue takes the vacancies that last for longer than allowed and were not told yet.
-func (h *history) overdue(allowed time.Duration) (found []vacancy) {
+// overdue takes the vacancies that last for longer than allowed and were not told yet. pending:
+// others may become so.
+func (h *history) overdue(allowed time.Duration) (found []vacancy, pending bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for len(h.vacancies) > 0 && time.Since(h.vacancies[0].since) > allowed {
 		v := h.vacancies[0]
 		h.vacancies = h.vacancies[1:]
-		if h.scopes[v.scope] == v.of && v.of.vacantAt.Equal(v.since) {
+		if h.lasts(v) {
 			v.of.breached = true
 			found = append(found, v)
 		}
 	}
-	return found
+	return found, len(h.vacancies) > 0
 }
 
 // unledTooLong is what the log says of a breach.
@@ -63,13 +68,7 @@ const lingers = 10 * time.Second
 
 // tellLingering logs leaders that were asked to hand over and do not let go, but for those that it told of
 // before. It returns them all: their fences by scope.
-func (m *Metrics) tellLingering(told map[string]uint64) (now map[string]uint64) {
-	var asked []registry.ScopeStatus
-	m.view(func(g *registry.Registry, _ replica.Status) {
-		if g.Asked() > 0 {
-			asked = g.HandOvers(mostNamed)
-		}
-	})
+func (m *Metrics) tellLingering(asked []registry.ScopeStatus, told map[string]uint64) (now map[string]uint64) {
 	now = map[string]uint64{}
 	for _, s := range asked {
 		since := time.Since(time.Unix(0, s.Ask.Since))
@@ -77,7 +76,7 @@ func (m *Metrics) tellLingering(told map[string]uint64) (now map[string]uint64) 
 			continue
 		}
 		if now[s.Spec.Id] = s.Leader.Fence; told[s.Spec.Id] != s.Leader.Fence {
-			m.logger.Error("leader does not let go", "scope", s.Spec.Id, "leader", s.Leader.LeaderID, "fence", s.Leader.Fence, "asked", since,
+			m.o.Logger.Error("leader does not let go", "scope", s.Spec.Id, "leader", s.Leader.LeaderID, "fence", s.Leader.Fence, "asked", since,
 				"command", "omnirelay mesh leaders evict --scope "+s.Spec.Id)
 		}
 	}
@@ -88,27 +87,38 @@ func (m *Metrics) tellLingering(told map[string]uint64) (now map[string]uint64) 
 // lasts, until ctx ends; one that is over by then is told with the election that ended it.
 // It counts on this process's clock from when the vacancy was first seen here, so neither
 // wall clocks nor a restart make up a breach. It also logs leaders that do not let go.
-func (m *Metrics) WatchWindow(ctx context.Context, interval time.Duration) {
-	ticker := time.NewTicker(interval)
-	defer ticker.Stop()
+//
+// It looks once in an interval while either is under way, and else sleeps until the channel that
+// changed returned is closed, as the next change of the registry does.
+func (m *Metrics) WatchWindow(ctx context.Context, interval time.Duration, changed func() <-chan struct{}) {
 	var lingering map[string]uint64
-	for {
-		lingering = m.tellLingering(lingering)
-		m.view(m.history.catchUp)
-		found := m.history.overdue(m.window)
+	for tick := time.Tick(interval); ctx.Err() == nil; {
+		next := changed()
+		var asked []registry.ScopeStatus
+		m.o.View(func(g *registry.Registry, s replica.Status) {
+			asked = g.HandOvers(mostNamed)
+			m.history.catchUp(g, s)
+		})
+		lingering = m.tellLingering(asked, lingering)
+		found, pending := m.history.overdue(m.o.MaxElectionWindow)
 		m.breaches.Add(float64(len(found)))
 		if more := len(found) - mostNamed; more > 0 {
 			found = found[:mostNamed]
-			m.logger.Error("more scopes unled for longer than maxElectionWindow", "scopes", more)
+			m.o.Logger.Error("more scopes unled for longer than maxElectionWindow", "scopes", more)
 		}
 		for _, v := range found {
-			m.logger.LogAttrs(context.Background(), slog.LevelError, unledTooLong,
-				slog.String("scope", v.scope), slog.Duration("unled", time.Since(v.since)), slog.Duration("maxElectionWindow", m.window))
+			m.o.Logger.Error(unledTooLong, "scope", v.scope, "unled", time.Since(v.since), "maxElectionWindow", m.o.MaxElectionWindow)
 		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
+		if !pending && len(asked) == 0 {
+			await(ctx, next)
 		}
+		await(ctx, tick)
+	}
+}
+
+func await[T any](ctx context.Context, c <-chan T) {
+	select {
+	case <-c:
+	case <-ctx.Done():
 	}
 }

@@ -186,7 +186,7 @@ func (n *node) start() error {
 	n.run(func() error { return n.rememberSessions(ctx) })
 	n.run(func() error { return n.watchCertificate(ctx) })
 	n.run(func() error {
-		n.metrics.WatchWindow(ctx, n.config.EvaluationInterval)
+		n.metrics.WatchWindow(ctx, n.config.EvaluationInterval, n.host.Changed)
 		return nil
 	})
 	if n.gossip != nil { // what goes wrong in it is logged: a node without elects and serves as before
