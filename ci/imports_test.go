@@ -72,7 +72,7 @@ var rooms = []room{
 		why:   "a driver compares and writes, and knows no rule of the log"},
 	{path: "adapters/stores/s3", may: []string{"core/logpb", "adapters/stores"}, tests: []string{"core", "core/store", "adapters/storeserver", "adapters/logtest"},
 		why: "a driver compares and writes, and knows no rule of the log"},
-	{path: "adapters/access", may: []string{"core", "core/logpb", "wire", "adapters/transport", "adapters/watched"},
+	{path: "adapters/access", may: []string{"core", "core/logpb", "wire", "adapters/signing", "adapters/transport"}, tests: []string{"adapters/watched"},
 		why: "who may call is decided apart from what is called, and the same on every API"},
 	{path: "adapters/transport", may: []string{"core", "core/registry", "core/log", "wire", "adapters/disk", "adapters/watched"},
 		why: "listeners and connections know nothing of what is served on them"},

@@ -57,7 +57,7 @@ func FuzzAuthorityHeaders(f *testing.F) {
 	f.Fuzz(func(t *testing.T, scope, number, term, leader, token string, twice uint8, verified bool) {
 		var verifier fence.Verifier
 		if verified {
-			verifier = fence.VerifierFunc(signedInClear)
+			verifier = signedInClear
 		}
 		headers := map[string][]string{}
 		size := 0
@@ -91,9 +91,9 @@ func FuzzAuthorityHeaders(f *testing.F) {
 }
 
 // signedInClear takes "scope fence term leader" for a signed token.
-func signedInClear(_ context.Context, token string) (c fence.Claims, err error) {
+func signedInClear(_ context.Context, token string) (c fence.Authority, err error) {
 	if _, err := fmt.Sscanf(token, "%s %d %d %s", &c.Scope, &c.Fence, &c.Term, &c.Leader); err != nil {
-		return fence.Claims{}, errors.New("not signed")
+		return fence.Authority{}, errors.New("not signed")
 	}
 	return c, nil
 }

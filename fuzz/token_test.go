@@ -68,7 +68,7 @@ func FuzzLeadershipToken(f *testing.F) {
 			t.Fatalf("accepted with the header %s", header)
 		}
 		if c.Cluster != "demo" || core.ParseScopeID(c.Scope) != nil || c.Fence == 0 || c.Fence >= 1<<53 || c.Term == 0 || c.Session == 0 ||
-			c.Expires.Unix() <= now-30 || c.IssuedAt.Unix() > now+30 || c.Expires.Sub(c.IssuedAt) > signing.MaxLife {
+			c.Expires <= now-30 || c.IssuedAt > now+30 || c.Expires-c.IssuedAt > int64(signing.MaxLife/time.Second) {
 			t.Fatalf("accepted: %+v", c)
 		}
 	})

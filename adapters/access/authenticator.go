@@ -9,12 +9,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/url"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/omnirelay/leadership/adapters/signing"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
 )
@@ -34,32 +34,6 @@ type Options struct {
 	now func() time.Time // nil: time.Now
 }
 
-// Bearer says which JSON Web Tokens are believed.
-type Bearer struct {
-	// JWKS is a file or an https URL with the keys. Empty: no token is believed.
-	JWKS string `yaml:"jwks" file:"yes"`
-	// CA is a PEM file of authorities for the URL. Empty: the system's.
-	CA string `yaml:"ca" file:"yes"`
-	// Issuer must be the token's iss. Empty: any whose key is in JWKS.
-	Issuer string `yaml:"issuer"`
-	// Audience must be in the token's aud. Empty: the cluster.
-	Audience string `yaml:"audience"`
-}
-
-// Check says which setting cannot be meant. It never repeats a URL, which may hold a password.
-func (b Bearer) Check() error {
-	u, err := url.Parse(b.JWKS)
-	switch remote := strings.Contains(b.JWKS, "://"); {
-	case b.JWKS == "" && b != Bearer{}:
-		return errors.New("jwks: is missing; name the file or the https URL of the keys")
-	case remote && (err != nil || u.Scheme != "https" || u.Hostname() == "" || u.User != nil || u.Fragment != ""):
-		return errors.New("jwks: is neither a file nor a plain https URL; write one like https://id.example/keys.json")
-	case !remote && b.CA != "":
-		return errors.New("ca: is written, but jwks is a file; leave it out, or write an https URL")
-	}
-	return nil
-}
-
 // Evidence is what a call shows of who makes it.
 type Evidence struct {
 	// TLS is the state of the connection; nil when it is not encrypted.
@@ -77,7 +51,7 @@ type Authenticator struct{ rules atomic.Pointer[rules] }
 // rules are the options in force.
 type rules struct {
 	Options
-	bearer *bearerRules // nil: no token is believed
+	keys *signing.Keys // nil: no token is believed
 }
 
 // New checks the options. A file of keys must be good now; a URL is asked by
@@ -92,10 +66,7 @@ func New(o Options) (*Authenticator, error) {
 
 // Set replaces the options for every call from now on, or nothing when it fails. Keys that were
 // fetched stay in force while Bearer is the same.
-func (a *Authenticator) Set(o Options) error {
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+func (a *Authenticator) Set(o Options) (err error) {
 	if o.now == nil {
 		o.now = time.Now
 	}
@@ -113,32 +84,20 @@ func (a *Authenticator) Set(o Options) error {
 	if err := o.Bearer.Check(); err != nil {
 		return fmt.Errorf("access: bearer.%w", err)
 	}
-	r, before := &rules{Options: o}, a.rules.Load()
-	switch {
-	case before != nil && before.Bearer == o.Bearer:
-		r.bearer = before.bearer
-	case o.Bearer.JWKS != "":
-		keys, err := newKeySource(o)
-		if err != nil {
+	before := cmp.Or(a.rules.Load(), &rules{})
+	keys := before.keys
+	if o.Bearer != before.Bearer {
+		if keys, err = openKeys(o); err != nil {
 			return fmt.Errorf("access: %w", err)
 		}
-		r.bearer = &bearerRules{keys: keys, issuer: o.Bearer.Issuer, audience: cmp.Or(o.Bearer.Audience, o.Cluster), now: o.now}
+		defer before.keys.Close()
 	}
-	a.rules.Store(r)
-	if before != nil && before.bearer != r.bearer {
-		before.close()
-	}
+	a.rules.Store(&rules{o, keys})
 	return nil
 }
 
 // Close ends what runs in the background.
-func (a *Authenticator) Close() { a.rules.Load().close() }
-
-func (r *rules) close() {
-	if r.bearer != nil {
-		r.bearer.keys.close()
-	}
-}
+func (a *Authenticator) Close() { a.rules.Load().keys.Close() }
 
 // Authenticate says who calls, or as *Denied why nobody is recognized. Bad evidence is
 // refused also where none would be needed.
@@ -160,34 +119,27 @@ func (a *Authenticator) Authenticate(ctx context.Context, e Evidence) (Caller, e
 	switch {
 	case token == "" && shown != nil:
 		return *shown, nil
+	case token == "" && r.AnonymousRead:
+		caller := Anonymous(e.Remote)
+		caller.Role = RoleRead
+		return caller, nil
+	case token == "" && r.keys == nil:
+		return Caller{}, unauthenticated("a credential", "no client certificate was presented; want one of a client or a member")
 	case token == "":
-		return r.anonymous(e)
-	case r.bearer == nil:
+		return Caller{}, unauthenticated("a credential", "no client certificate was presented; want one of a client or a member, or a bearer token")
+	case r.keys == nil:
 		return Caller{}, unauthenticated("a certificate", "bearer tokens are not accepted here; want a client certificate")
 	case e.TLS == nil:
 		return Caller{}, unauthenticated("an encrypted connection", "the bearer token came over a connection that is not encrypted; want TLS, and another token")
 	}
-	caller, err := r.bearer.caller(ctx, token)
+	caller, err := r.bearer(ctx, token)
 	if err != nil {
 		return Caller{}, unauthenticated("a bearer token", "%v", err)
 	}
 	if shown != nil && shown.Member != "" && shown.Member != caller.Member {
 		return Caller{}, refused("a certificate of the member "+clip(shown.Member), "a token of that member",
-			"the certificate is of the member %s, the bearer token of %s; want both of one", clip(shown.Member), caller.named())
+			"the certificate is of the member %s, the bearer token of %s; want both of one", clip(shown.Member), caller.Name)
 	}
-	return caller, nil
-}
-
-func (r *rules) anonymous(e Evidence) (Caller, error) {
-	if !r.AnonymousRead {
-		want := "no client certificate was presented; want one of a client or a member"
-		if r.bearer != nil {
-			want += ", or a bearer token"
-		}
-		return Caller{}, unauthenticated("a credential", "%s", want)
-	}
-	caller := Anonymous(e.Remote)
-	caller.Role = RoleRead
 	return caller, nil
 }
 
@@ -207,64 +159,39 @@ func (r *rules) certificate(e Evidence) (*Caller, error) {
 	if now := r.now(); now.After(leaf.NotAfter) {
 		return nil, unauthenticated("a certificate in force", "the certificate ended at %s; connect again with a new one", leaf.NotAfter.UTC().Format(time.RFC3339))
 	}
-	var caller Caller
-	var name string
-	if hasSPIFFE(leaf) {
-		id, err := transport.PeerIdentity(*e.TLS)
-		if err != nil {
-			return nil, refused("a certificate", "a client's or a member's", "%s", clipAt(400, err.Error()))
-		}
-		if caller, err = r.identified(id); err != nil {
-			return nil, err
-		}
-		name = id.URI()
-	} else {
-		subject, err := subjectOf(leaf)
-		if err != nil {
-			return nil, refused("a certificate", "a client's or a member's", "%v", err)
-		}
-		name = subjectPrefix + subject
-		caller = Caller{Name: "subject/" + clipName(subject), Key: name}
-	}
-	caller.Expires = leaf.NotAfter
-	known, err := r.apply(&caller, name)
-	if err != nil {
-		return nil, err
-	}
-	if !known && caller.Role == "" && caller.Member == "" {
-		return nil, refused("a certificate", "one that is known here", "%s is not known here; want a certificate of a client or a member, or an entry for it under access.grants", caller.Name)
-	}
-	return &caller, nil
-}
-
-// identified is what a SPIFFE id says by itself.
-func (r *rules) identified(id transport.Identity) (Caller, error) {
+	name, id, err := nameOf(leaf)
+	c := &Caller{Expires: leaf.NotAfter}
 	switch {
+	case err != nil:
+		return nil, refused("a certificate", "a client's or a member's", "%s", signing.Printable(err.Error()[:min(len(err.Error()), 400)]))
+	case id == nil:
+		c.Name, c.Key = "subject/"+clipName(strings.TrimPrefix(name, subjectPrefix)), name
 	case id.Cluster != r.Cluster:
-		return Caller{}, refused("a certificate of cluster "+clip(id.Cluster), "one of this cluster",
+		return nil, refused("a certificate of cluster "+clip(id.Cluster), "one of this cluster",
 			"the certificate is of cluster %q; this is %q", clip(id.Cluster), r.Cluster)
 	case id.Kind == transport.KindNode:
-		return Caller{}, refused("a node's certificate", "a client's or a member's",
+		return nil, refused("a node's certificate", "a client's or a member's",
 			"%s is a node, and nodes call nodes; want a certificate of a client or a member", clip(id.String()))
 	case id.Kind == transport.KindMember:
-		return Caller{Name: id.String(), Key: id.String(), Member: id.Name}, nil
+		c.Name, c.Key, c.Member = id.String(), id.String(), id.Name
+	default:
+		c.Name, c.Key, c.Role = clipName(id.String()), id.String(), Role("mesh."+string(id.Role))
 	}
-	return Caller{Name: clipName(id.String()), Key: id.String(), Role: Role("mesh." + string(id.Role))}, nil
+	return c, r.apply(c, name)
 }
 
-// apply adds what the entries give to certificates of that name.
-func (r *rules) apply(c *Caller, name string) (known bool, err error) {
+// apply adds what the entries give to certificates of that name, and refuses one that has nothing then.
+func (r *rules) apply(c *Caller, name string) error {
 	for _, e := range r.Entries {
 		if !e.matches(name) {
 			continue
 		}
-		known = true
 		for _, role := range e.Roles {
 			c.Role = higher(c.Role, role)
 		}
 		if slices.Contains(e.Roles, RoleMember) && e.Member != "" {
 			if c.Member != "" && c.Member != e.Member {
-				return true, refused("two members", "one", "access.grants make %s both %s and %s; want one", c.Name, clip(c.Member), clip(e.Member))
+				return refused("two members", "one", "access.grants make %s both %s and %s; want one", c.Name, clip(c.Member), clip(e.Member))
 			}
 			c.Member = e.Member
 		}
@@ -273,14 +200,17 @@ func (r *rules) apply(c *Caller, name string) (known bool, err error) {
 			c.Grants = append(c.Grants, g)
 		}
 	}
-	return known, nil
+	if c.Role == "" && c.Member == "" {
+		return refused("a certificate", "one that is known here", "%s is not known here; want a certificate of a client or a member, or an entry for it under access.grants", c.Name)
+	}
+	return nil
 }
 
 // clipName makes text fit for an actor in the audit. What does not fit keeps its
 // beginning, and a digest by which it still differs from every other.
 func clipName(text string) string {
 	const most = core.MaxActor / 2
-	fit := printable(text[:min(len(text), most)])
+	fit := signing.Printable(text[:min(len(text), most)])
 	if fit == text {
 		return text
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
+	"github.com/omnirelay/leadership/adapters/signing"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
@@ -351,14 +352,14 @@ func TestARefusalFillsNoLog(t *testing.T) {
 	for _, name := range []string{"a\nb", "a?b", "a\tb"} {
 		e := newAuthority(t, testCluster).show(t, transport.Identity{Kind: transport.KindClient, Role: transport.RoleRead, Name: name})
 		got, err := auth.Authenticate(t.Context(), e)
-		if err != nil || len(got.Name) > core.MaxActor || printable(got.Name) != got.Name {
+		if err != nil || len(got.Name) > core.MaxActor || signing.Printable(got.Name) != got.Name {
 			t.Errorf("%q, %v", got.Name, err)
 		}
 		names[got.Name] = true
 	}
 	for _, text := range []string{long, long + "x", strings.Repeat("ü", 300), strings.Repeat("ü", 301)} {
 		name := clipName(text)
-		if len(name) > core.MaxActor-len("subject/") || printable(name) != name {
+		if len(name) > core.MaxActor-len("subject/") || signing.Printable(name) != name {
 			t.Errorf("%q", name)
 		}
 		names[name] = true
@@ -382,7 +383,7 @@ func TestOptionsAreReplacedWholeOrNotAtAll(t *testing.T) {
 		}
 	}
 	admitted(true, false)
-	o.Cluster, o.AnonymousRead = testCluster, true
+	o.Cluster, o.AnonymousRead, o.now = testCluster, true, newClock().now
 	for _, step := range []struct {
 		entries          []Entry
 		bearer           Bearer

@@ -1,17 +1,24 @@
 package access
 
 import (
+	"cmp"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
-	"math"
+	"maps"
+	"net/url"
+	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
+	"github.com/go-jose/go-jose/v4/json"
 	"github.com/go-jose/go-jose/v4/jwt"
 
+	"github.com/omnirelay/leadership/adapters/signing"
 	"github.com/omnirelay/leadership/core"
 )
 
@@ -36,20 +43,55 @@ var algorithms = []jose.SignatureAlgorithm{jose.EdDSA, jose.ES256, jose.RS256}
 // says who leads, not who calls.
 var tokenTypes = []string{"", "jwt", "at+jwt", "application/at+jwt"}
 
-// bearerRules say which tokens are believed.
-type bearerRules struct {
-	keys     keySource
-	issuer   string // empty: any
-	audience string
-	now      func() time.Time
+// Bearer says which JSON Web Tokens are believed.
+type Bearer struct {
+	// JWKS is a file or an https URL with the keys. Empty: no token is believed.
+	JWKS string `yaml:"jwks" file:"yes"`
+	// CA is a PEM file of authorities for the URL. Empty: the system's.
+	CA string `yaml:"ca" file:"yes"`
+	// Issuer must be the token's iss. Empty: any whose key is in JWKS.
+	Issuer string `yaml:"issuer"`
+	// Audience must be in the token's aud. Empty: the cluster.
+	Audience string `yaml:"audience"`
+}
+
+// Check says which setting cannot be meant. It never repeats a URL, which may hold a password.
+func (b Bearer) Check() error {
+	u, err := url.Parse(b.JWKS)
+	switch remote := strings.Contains(b.JWKS, "://"); {
+	case b.JWKS == "" && b != Bearer{}:
+		return errors.New("jwks: is missing; name the file or the https URL of the keys")
+	case remote && (err != nil || u.Scheme != "https" || u.Hostname() == "" || u.User != nil || u.Fragment != ""):
+		return errors.New("jwks: is neither a file nor a plain https URL; write one like https://id.example/keys.json")
+	case !remote && b.CA != "":
+		return errors.New("ca: is written, but jwks is a file; leave it out, or write an https URL")
+	}
+	return nil
+}
+
+var issuer = signing.Publisher{What: "the keys of bearer tokens", MaxKeys: 64, MaxBytes: 256 << 10, MinTLS: tls.VersionTLS12}
+
+// openKeys opens the keys that Options name; nil: none.
+func openKeys(o Options) (*signing.Keys, error) {
+	if o.Bearer.JWKS == "" {
+		return nil, nil
+	}
+	source := signing.Source{Location: o.Bearer.JWKS, Logger: o.Logger, Now: o.now}
+	if o.Bearer.CA != "" {
+		source.TLS = &tls.Config{RootCAs: x509.NewCertPool()}
+		if pem, err := os.ReadFile(o.Bearer.CA); !source.TLS.RootCAs.AppendCertsFromPEM(pem) {
+			return nil, fmt.Errorf("the authorities for %s: %w", issuer.What, cmp.Or(err, fmt.Errorf("%s holds no PEM certificate", o.Bearer.CA)))
+		}
+	}
+	return issuer.Open(source)
 }
 
 // claims is what a token says. What is under other names does not concern us.
 type claims struct {
 	jwt.Claims
-	Roles  []string         `json:"roles"`
-	Member string           `json:"member"`
-	Grants []map[string]any `json:"grants"`
+	Roles  []Role                       `json:"roles"`
+	Member string                       `json:"member"`
+	Grants []map[string]json.RawMessage `json:"grants"`
 }
 
 // bearerOf takes the token out of the header's values. Empty: there is none.
@@ -72,26 +114,29 @@ func bearerOf(values []string) (string, error) {
 	return token, nil
 }
 
-// caller verifies a token and says who shows it.
-func (b *bearerRules) caller(ctx context.Context, text string) (Caller, error) {
-	token, err := jwt.ParseSigned(text, algorithms)
-	if err != nil || len(token.Headers) != 1 {
+// bearer verifies a token and says who shows it.
+func (r *rules) bearer(ctx context.Context, token string) (Caller, error) {
+	signed, err := jose.ParseSignedCompact(token, algorithms)
+	if err != nil {
 		return Caller{}, errors.New("the bearer token is no JSON Web Token signed by EdDSA, ES256 or RS256")
 	}
-	header := token.Headers[0]
+	header := signed.Signatures[0].Header
 	if err := checkHeader(header); err != nil {
 		return Caller{}, err
 	}
-	for _, key := range b.keys.find(ctx, header.KeyID, header.Algorithm) {
-		var c claims
-		switch err := token.Claims(key.key, &c); {
-		case err == nil:
-			return b.believe(&c)
-		case !errors.Is(err, jose.ErrCryptoFailure):
-			return Caller{}, errors.New("the claims of the bearer token do not have the types they should")
-		}
+	payload, err := r.keys.Payload(ctx, signed)
+	if err != nil { // why keys cannot be had is for the log, and not for strangers
+		return Caller{}, fmt.Errorf("no known key has signed the bearer token (%s, kid %q)", header.Algorithm, clip(header.KeyID))
 	}
-	return Caller{}, fmt.Errorf("no known key has signed the bearer token (%s, kid %q)", header.Algorithm, clip(header.KeyID))
+	var c claims
+	if json.Unmarshal(payload, &c) != nil {
+		return Caller{}, errors.New("the claims of the bearer token do not have the types they should")
+	}
+	caller := Caller{Name: "bearer/" + c.Subject, Key: "bearer/" + c.Issuer + "\x00" + c.Subject, Expires: c.Expiry.Time().Add(Leeway)}
+	if err := cmp.Or(r.judge(&c), c.entitle(&caller)); err != nil {
+		return Caller{}, fmt.Errorf("the bearer token: %w", err)
+	}
+	return caller, nil
 }
 
 // checkHeader refuses tokens of another purpose, and those that want to be read in a
@@ -110,50 +155,20 @@ func checkHeader(header jose.Header) error {
 	return nil
 }
 
-// believe judges claims whose signature is good.
-func (b *bearerRules) believe(c *claims) (Caller, error) {
-	if err := b.judge(c); err != nil {
-		return Caller{}, fmt.Errorf("the bearer token: %w", err)
-	}
-	caller := Caller{
-		Name: "bearer/" + c.Subject,
-		Key:  "bearer/" + c.Issuer + "\x00" + c.Subject, Expires: c.Expiry.Time().Add(Leeway),
-	}
-	for _, r := range c.Roles {
-		caller.Role = higher(caller.Role, Role(r)) // roles of other services count for nothing
-	}
-	if !slices.Contains(c.Roles, string(RoleMember)) {
-		return caller, nil // member and grants are the member's
-	}
-	if err := core.CheckMemberID("member", c.Member); err != nil {
-		return Caller{}, fmt.Errorf("the bearer token has %s, but %s", RoleMember, plain(err))
-	}
-	grants, err := claimedGrants(c.Grants)
-	if err != nil {
-		return Caller{}, fmt.Errorf("the bearer token: %w", err)
-	}
-	caller.Member, caller.Grants = c.Member, grants
-	return caller, nil
-}
-
 // judge checks for whom the token is, from whom, and when.
-func (b *bearerRules) judge(c *claims) error {
-	switch {
-	case !c.Audience.Contains(b.audience):
-		return fmt.Errorf("aud: it is for others; want %q among them", b.audience)
-	case b.issuer != "" && c.Issuer != b.issuer:
-		return fmt.Errorf("iss: %q; want %q", clip(c.Issuer), b.issuer)
-	case c.Subject == "" || len(c.Subject) > maxSubject || printable(c.Subject) != c.Subject:
+func (r *rules) judge(c *claims) error {
+	absurd := func(t *jwt.NumericDate) bool { return t != nil && (*t < 0 || *t > lastSecond) }
+	switch now, audience := r.now(), cmp.Or(r.Bearer.Audience, r.Cluster); {
+	case !c.Audience.Contains(audience):
+		return fmt.Errorf("aud: it is for others; want %q among them", audience)
+	case r.Bearer.Issuer != "" && c.Issuer != r.Bearer.Issuer:
+		return fmt.Errorf("iss: %q; want %q", clip(c.Issuer), r.Bearer.Issuer)
+	case c.Subject == "" || len(c.Subject) > maxSubject || signing.Printable(c.Subject) != c.Subject:
 		return fmt.Errorf("sub: want 1 to %d bytes of printable text", maxSubject)
 	case c.Expiry == nil:
 		return errors.New("exp: is missing; a token must end")
-	}
-	for _, t := range []*jwt.NumericDate{c.Expiry, c.NotBefore, c.IssuedAt} {
-		if t != nil && (*t < 0 || *t > lastSecond) {
-			return errors.New("exp, nbf or iat: is no time between 1970 and 9999")
-		}
-	}
-	switch now := b.now(); {
+	case absurd(c.Expiry), absurd(c.NotBefore), absurd(c.IssuedAt):
+		return errors.New("exp, nbf or iat: is no time between 1970 and 9999")
 	case now.Add(-Leeway).After(c.Expiry.Time()):
 		return fmt.Errorf("exp: it ended at %s", c.Expiry.Time().UTC().Format(time.RFC3339))
 	case c.NotBefore != nil && now.Add(Leeway).Before(c.NotBefore.Time()):
@@ -164,71 +179,44 @@ func (b *bearerRules) judge(c *claims) error {
 	return nil
 }
 
-// claimedGrants reads the claim grants: objects with id, kind, namespace, labels and
-// maxPriority. A condition that we do not know, or that is empty, refuses the token:
-// without it the grant would cover more than was meant.
-func claimedGrants(raw []map[string]any) ([]Grant, error) {
-	if len(raw) > maxGrants {
-		return nil, fmt.Errorf("grants: %d; at most %d are read", len(raw), maxGrants)
+// entitle gives the caller what the claims say that it may.
+func (c *claims) entitle(caller *Caller) error {
+	for _, role := range c.Roles {
+		caller.Role = higher(caller.Role, role) // roles of other services count for nothing
 	}
-	grants := make([]Grant, 0, len(raw))
-	for i, members := range raw {
-		g, err := claimedGrant(members)
-		if err != nil {
-			return nil, fmt.Errorf("grants[%d]: %w", i, err)
+	switch err := core.CheckMemberID("member", c.Member); {
+	case !slices.Contains(c.Roles, RoleMember):
+		return nil // member and grants are the member's
+	case err != nil:
+		return fmt.Errorf("has %s, but %w", RoleMember, plain(err))
+	case len(c.Grants) > maxGrants:
+		return fmt.Errorf("grants: %d; at most %d are read", len(c.Grants), maxGrants)
+	}
+	caller.Member, caller.Grants = c.Member, make([]Grant, len(c.Grants))
+	for i, members := range c.Grants {
+		if err := caller.Grants[i].claim(members); err != nil {
+			return fmt.Errorf("grants[%d]: %w", i, err)
 		}
-		grants = append(grants, g)
 	}
-	return grants, nil
+	return nil
 }
 
-func claimedGrant(members map[string]any) (g Grant, err error) {
+// claim reads a grant of a token. A condition that we do not know, or that is empty, refuses the
+// token: without it the grant would cover more than was meant.
+func (g *Grant) claim(members map[string]json.RawMessage) error {
+	var labels map[string]*string // so that null can be told from an empty text
+	_ = json.Unmarshal(members["labels"], &labels)
+	noLabels := len(labels) == 0 || slices.Contains(slices.Collect(maps.Values(labels)), nil)
+	fields := map[string]any{"id": &g.ID, "kind": &g.Kind, "namespace": &g.Namespace, "labels": &g.Labels, "maxPriority": &g.MaxPriority}
 	for name, value := range members {
-		var ok bool
-		switch name {
-		case "id":
-			g.ID, ok = condition(value)
-		case "kind":
-			g.Kind, ok = condition(value)
-		case "namespace":
-			g.Namespace, ok = condition(value)
-		case "labels":
-			g.Labels, ok = claimedLabels(value)
-		case "maxPriority":
-			g.MaxPriority, ok = claimedPriority(value)
-		default:
-			return Grant{}, fmt.Errorf("%q is unknown; want id, kind, namespace, labels, maxPriority", clip(name))
+		if fields[name] == nil {
+			return fmt.Errorf("%q is unknown; want id, kind, namespace, labels, maxPriority", clip(name))
 		}
-		if !ok {
-			return Grant{}, fmt.Errorf("%s: has the wrong type, or is empty", name)
+		err := json.Unmarshal(value, fields[name])
+		empty := string(value) == `""` || string(value) == "null" || name == "labels" && noLabels
+		if err != nil || empty || g.MaxPriority < -core.MaxPriority || g.MaxPriority > core.MaxPriority {
+			return fmt.Errorf("%s: has the wrong type, or is empty", name)
 		}
 	}
-	return g, g.check()
-}
-
-func condition(value any) (string, bool) {
-	text, ok := value.(string)
-	return text, ok && text != ""
-}
-
-func claimedLabels(value any) (map[string]string, bool) {
-	members, ok := value.(map[string]any)
-	if !ok || len(members) == 0 {
-		return nil, false
-	}
-	labels := make(map[string]string, len(members))
-	for name, v := range members {
-		if labels[name], ok = v.(string); !ok {
-			return nil, false
-		}
-	}
-	return labels, true
-}
-
-func claimedPriority(value any) (int32, bool) {
-	n, ok := value.(float64)
-	if !ok || n != math.Trunc(n) || n < -core.MaxPriority || n > core.MaxPriority {
-		return 0, false
-	}
-	return int32(n), true
+	return g.check()
 }

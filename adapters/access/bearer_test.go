@@ -19,6 +19,8 @@ import (
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
+
+	"github.com/omnirelay/leadership/adapters/signing"
 )
 
 func TestBearerTokensOfEachAlgorithm(t *testing.T) {
@@ -116,6 +118,7 @@ func TestRolesAndGrantsOfTokens(t *testing.T) {
 		"a null condition":       {one(map[string]any{"kind": "shard", "namespace": nil}), "", "", nil, "namespace: has the wrong type"},
 		"no labels":              {one(map[string]any{"kind": "shard", "labels": map[string]any{}}), "", "", nil, "labels: has the wrong type"},
 		"labels that are none":   {one(map[string]any{"kind": "shard", "labels": map[string]any{"a": 1}}), "", "", nil, "labels: has the wrong type"},
+		"a null label":           {one(map[string]any{"labels": map[string]any{"a": nil}}), "", "", nil, "labels: has the wrong type"},
 		"a misspelt condition":   {one(map[string]any{"kind": "shard", "namspace": "ns"}), "", "", nil, `"namspace" is unknown`},
 		"a condition in capital": {one(map[string]any{"kind": "shard", "Namespace": "ns"}), "", "", nil, `"Namespace" is unknown`},
 		"half a priority":        {one(map[string]any{"id": "a", "maxPriority": 1.5}), "", "", nil, "maxPriority: has the wrong type"},
@@ -320,41 +323,46 @@ func TestKeySets(t *testing.T) {
 	encryption.Use = "enc"
 	wrong := ed.public()
 	wrong.Algorithm = "ES256"
-	foreign := []byte(`{"keys":[{"kty":"future","kid":"f"},{"kty":"EC","crv":"P-256"},` + strings.TrimPrefix(string(keySetOf(t, ed)), `{"keys":[`))
-	for name, tc := range map[string]struct {
-		data []byte
-		keys int
-		want string
-	}{
-		"two":                         {keySetOf(t, ed, es), 2, ""},
-		"one of an other kind":        {foreign, 1, ""},
-		"other curve, use, algorithm": {set(ed.public(), pair(p384.Public(), "p"), encryption, wrong), 1, ""},
-		"none":                        {[]byte(`{"keys":[]}`), 0, "has no key"},
-		"no set":                      {[]byte(`[]`), 0, "is no JSON Web Key Set"},
-		"no JSON":                     {[]byte(`keys`), 0, "is no JSON Web Key Set"},
-		"empty":                       {nil, 0, "is no JSON Web Key Set"},
-		"a private key":               {set(ed.public(), pair(ed.key, "p")), 0, "key 1: is a private or symmetric key"},
-		"a symmetric key":             {set(ed.public(), pair([]byte("secret secret secret secret secr"), "p")), 0, "is a private or symmetric key"},
-		"a key of no shape":           {[]byte(`{"keys":[7]}`), 0, "key 0: is no JSON object"},
-		"many":                        {[]byte(`{"keys":[` + strings.Repeat(`{},`, maxKeys) + `{}]}`), 0, "has 65 keys"},
-		"huge":                        {bytes.Repeat([]byte(" "), maxKeySetBytes+1), 0, "has more than 262144 bytes"},
-		"a long id":                   {set(pair(ed.key.Public(), strings.Repeat("x", maxKeyID+1))), 0, "has no key"},
-	} {
-		s, err := parseKeySet(tc.data)
-		if tc.want == "" && (err != nil || len(s.keys) != tc.keys) {
-			t.Errorf("%s: %+v, %v", name, s, err)
-		}
-		if tc.want != "" && (err == nil || !strings.Contains(err.Error(), tc.want)) {
-			t.Errorf("%s: %v, want it to say %q", name, err, tc.want)
-		}
-	}
 	weak, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {
 		t.Fatal(err)
 	}
 	weak.PublicKey.N.Rsh(weak.PublicKey.N, 1024)
-	if _, ok := verifying(&jose.JSONWebKey{Key: &weak.PublicKey}); ok {
-		t.Error("a key of 1024 bits is trusted")
+	foreign := []byte(`{"keys":[{"kty":"future","kid":"f"},{"kty":"EC","crv":"P-256"},` + strings.TrimPrefix(string(keySetOf(t, ed)), `{"keys":[`))
+	for name, tc := range map[string]struct {
+		data []byte
+		want string
+	}{
+		"two":                     {keySetOf(t, ed, es), ""},
+		"one of an other kind":    {foreign, ""},
+		"another curve":           {set(pair(p384.Public(), "p")), "has no key"},
+		"another use":             {set(encryption), "has no key"},
+		"another algorithm":       {set(wrong), "has no key"},
+		"1024 bits":               {set(pair(&weak.PublicKey, "w")), "has no key"},
+		"these beside a good one": {set(ed.public(), pair(p384.Public(), "p"), encryption, wrong), ""},
+		"none":                    {[]byte(`{"keys":[]}`), "has no key"},
+		"no set":                  {[]byte(`[]`), "not a JWK Set"},
+		"no JSON":                 {[]byte(`keys`), "not a JWK Set"},
+		"empty":                   {nil, "not a JWK Set"},
+		"a private key":           {set(ed.public(), pair(ed.key, "p")), "keys[1]: holds a private or secret part"},
+		"a symmetric key":         {set(ed.public(), pair([]byte("secret secret secret secret secr"), "p")), "holds a private or secret part"},
+		"a key of no shape":       {[]byte(`{"keys":[7]}`), "keys[0]: is no JSON object"},
+		"many":                    {[]byte(`{"keys":[` + strings.Repeat(`{},`, issuer.MaxKeys) + `{}]}`), "keys: 65; at most 64"},
+		"huge":                    {bytes.Repeat([]byte(" "), issuer.MaxBytes+1), "larger than the 262144 bytes"},
+		"a long id":               {set(pair(ed.key.Public(), strings.Repeat("x", 257))), "has no key"},
+	} {
+		path := t.TempDir() + "/keys.json"
+		writeKeys(t, path, tc.data)
+		a, err := New(Options{Cluster: testCluster, Bearer: Bearer{JWKS: path}, now: newClock().now})
+		if err == nil {
+			_, err = a.Authenticate(t.Context(), bearer(ed.sign(t, good(nil), nil)))
+		}
+		if tc.want == "" && err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+		if tc.want != "" && (err == nil || !strings.Contains(err.Error(), tc.want)) {
+			t.Errorf("%s: %v, want it to say %q", name, err, tc.want)
+		}
 	}
 	alone := newAuthenticator(t, withKeys(t, ed))
 	if _, err := alone.Authenticate(t.Context(), bearer(ed.sign(t, good(nil), map[jose.HeaderKey]any{"kid": ""}))); err != nil {
@@ -423,7 +431,7 @@ func judge(t *testing.T, a *Authenticator, token string) {
 		}
 		return
 	}
-	if c.Name == "" || len(c.Name) > 200 || printable(c.Name) != c.Name || c.Key == "" {
+	if c.Name == "" || len(c.Name) > 200 || signing.Printable(c.Name) != c.Name || c.Key == "" {
 		t.Fatalf("a caller without a decent name: %+v", c)
 	}
 	if !c.Expires.After(start) || c.Role != "" && roleRank[c.Role] == 0 || c.Member == "" && len(c.Grants) > 0 {

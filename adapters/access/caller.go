@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -86,18 +87,11 @@ func above(id string) string {
 
 func (c Caller) denied(want, reason string) *Denied {
 	d := &Denied{Unauthenticated: c.Anonymous || c.Name == "", Want: want, Have: c.have()}
-	d.Message = fmt.Sprintf("%s has %s; want %s", c.named(), d.Have, want)
+	d.Message = fmt.Sprintf("%s has %s; want %s", cmp.Or(c.Name, "nobody"), d.Have, want)
 	if reason != "" {
 		d.Message += ": " + reason
 	}
 	return d
-}
-
-func (c Caller) named() string {
-	if c.Name == "" {
-		return "nobody"
-	}
-	return c.Name
 }
 
 // have says what the caller may, in words.
@@ -109,10 +103,7 @@ func (c Caller) have() string {
 	if c.Member != "" {
 		all = append(all, fmt.Sprintf("%s for %s with %d grants", RoleMember, clip(c.Member), len(c.Grants)))
 	}
-	if len(all) == 0 {
-		return "no role"
-	}
-	return strings.Join(all, " and ")
+	return cmp.Or(strings.Join(all, " and "), "no role")
 }
 
 // describe says in words what a selector picks.

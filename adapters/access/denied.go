@@ -3,11 +3,9 @@ package access
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"time"
-	"unicode"
-	"unicode/utf8"
 
+	"github.com/omnirelay/leadership/adapters/signing"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/wire"
 )
@@ -77,30 +75,12 @@ func RefusalOf(err error) string {
 }
 
 // plain is what an error of core says is wrong, without its code.
-func plain(err error) string {
-	var e *core.Error
-	if errors.As(err, &e) {
-		return e.Field + ": " + e.Message
+func plain(err error) error {
+	if e, ok := errors.AsType[*core.Error](err); ok {
+		return errors.New(e.Field + ": " + e.Message)
 	}
-	return err.Error()
+	return err
 }
 
 // clip keeps what a caller wrote from filling a message or a log.
-func clip(text string) string { return clipAt(80, text) }
-
-func clipAt(most int, text string) string {
-	if len(text) > most {
-		return printable(text[:most]) + "…"
-	}
-	return printable(text)
-}
-
-// printable replaces what would break a line of a log.
-func printable(text string) string {
-	return strings.Map(func(r rune) rune {
-		if r == utf8.RuneError || !unicode.IsPrint(r) {
-			return '?'
-		}
-		return r
-	}, text)
-}
+func clip(text string) string { return signing.Brief(text) }

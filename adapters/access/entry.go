@@ -6,6 +6,7 @@ import (
 	"encoding/asn1"
 	"errors"
 	"fmt"
+	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -79,14 +80,12 @@ func (e Entry) Check(cluster string) error {
 		}
 	}
 	if e.Member != "" {
-		if err := core.CheckMemberID("member", e.Member); err != nil {
-			return errors.New(plain(err))
-		}
+		return plain(core.CheckMemberID("member", e.Member))
 	}
 	return nil
 }
 
-// matches compares name, as named writes it, with the entry.
+// matches compares name, as MatchOf writes it, with the entry.
 func (e Entry) matches(name string) bool {
 	if start, open := strings.CutSuffix(e.Match, "*"); open && strings.HasPrefix(e.Match, spiffeScheme) {
 		return strings.HasPrefix(name, start)
@@ -94,40 +93,23 @@ func (e Entry) matches(name string) bool {
 	return name == e.Match
 }
 
-// hasSPIFFE reports whether a certificate names itself by a SPIFFE id. Then its
-// subject counts for nothing: our authority writes a member's own id there.
-func hasSPIFFE(cert *x509.Certificate) bool {
-	for _, uri := range cert.URIs {
-		if strings.EqualFold(uri.Scheme, "spiffe") {
-			return true
-		}
-	}
-	return false
-}
-
 // MatchOf is what an Entry must have as its Match to mean this certificate alone.
 func MatchOf(cert *x509.Certificate) (string, error) {
-	if hasSPIFFE(cert) {
-		id, err := transport.IdentityOf(cert)
-		if err != nil {
-			return "", err
-		}
-		return id.URI(), nil
-	}
-	subject, err := subjectOf(cert)
-	if err != nil {
-		return "", err
-	}
-	return subjectPrefix + subject, nil
+	name, _, err := nameOf(cert)
+	return name, err
 }
 
-// subjectOf writes a certificate's subject as RFC 2253 does. It reads what the
-// authority signed rather than the fields of a pkix.Name, which lose repetitions.
-func subjectOf(cert *x509.Certificate) (string, error) {
-	var names pkix.RDNSequence
-	rest, err := asn1.Unmarshal(cert.RawSubject, &names)
-	if err != nil || len(rest) > 0 {
-		return "", errors.New("the subject of the certificate is malformed")
+// nameOf names a certificate by its SPIFFE id, or without one by its subject. Beside an id the
+// subject counts for nothing: our authority writes a member's own id there.
+func nameOf(cert *x509.Certificate) (string, *transport.Identity, error) {
+	if slices.ContainsFunc(cert.URIs, func(u *url.URL) bool { return strings.EqualFold(u.Scheme, "spiffe") }) {
+		id, err := transport.IdentityOf(cert)
+		return id.URI(), &id, err
 	}
-	return names.String(), nil
+	// This is what the authority signed; the fields of a pkix.Name lose repetitions.
+	var names pkix.RDNSequence
+	if rest, err := asn1.Unmarshal(cert.RawSubject, &names); err != nil || len(rest) > 0 {
+		return "", nil, errors.New("the subject of the certificate is malformed")
+	}
+	return subjectPrefix + names.String(), nil, nil
 }

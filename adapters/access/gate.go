@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/omnirelay/leadership/adapters/transport"
@@ -17,18 +18,15 @@ type Gate struct {
 // of it, nothing from there is looked at for a moment, so that guessing stays cheap to
 // refuse. Certificates are checked by the handshake before and are not held up by it.
 func (g Gate) Admit(ctx context.Context, e Evidence) (Caller, error) {
-	failures := "failures/" + transport.SourceOf(e.Remote).String()
+	failures := func() Caller { return Caller{Key: "failures/" + transport.SourceOf(e.Remote).String()} }
 	if len(e.Authorization) > 0 {
-		if err := g.Limiter.spent(failures); err != nil {
+		if err := g.Limiter.spent(failures().Key); err != nil {
 			return Caller{}, err
 		}
 	}
 	caller, err := g.Authenticator.Authenticate(ctx, e)
 	if err != nil {
-		if tooMany := g.Limiter.take(failures); tooMany != nil {
-			return Caller{}, tooMany
-		}
-		return Caller{}, err
+		return Caller{}, cmp.Or(g.Limiter.Request(failures()), err)
 	}
 	if !caller.Anonymous {
 		transport.Prove(ctx)

@@ -1,7 +1,6 @@
 package access
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"strings"
@@ -34,11 +33,8 @@ func (g Grant) Covers(sel *logpb.Selector, priority int32) bool {
 		return false
 	}
 	known, possible := factsOf(sel)
-	if !possible {
-		return false
-	}
-	if g.ID == EveryScope {
-		return true
+	if !possible || g.ID == EveryScope {
+		return possible
 	}
 	// Whoever declares scopes may give any of them any kind and labels; the one scope
 	// that everybody knows by its name must be granted by that name or kind.
@@ -47,7 +43,7 @@ func (g Grant) Covers(sel *logpb.Selector, priority int32) bool {
 	}
 	return (g.ID == "" || core.MatchScope(g.ID, known.id)) &&
 		(g.Kind == "" || g.Kind == known.kind) &&
-		(g.Namespace == "" || has(known.labels, core.LabelNamespace, g.Namespace)) &&
+		(g.Namespace == "" || g.Namespace == known.labels[core.LabelNamespace]) &&
 		contains(known.labels, g.Labels)
 }
 
@@ -61,10 +57,8 @@ type facts struct {
 // id under shard/ kind and labels follow; of any other nothing does, for they are
 // free to choose where it is declared.
 func factsOf(sel *logpb.Selector) (known facts, possible bool) {
-	known = facts{id: sel.GetId(), kind: sel.GetKind(), labels: maps.Clone(sel.GetLabels())}
-	if known.labels == nil {
-		known.labels = map[string]string{}
-	}
+	known = facts{id: sel.GetId(), kind: sel.GetKind(), labels: map[string]string{}}
+	maps.Copy(known.labels, sel.GetLabels())
 	possible = true
 	learn := func(label, value string) {
 		if v, told := known.labels[label]; told && v != value {
@@ -84,14 +78,9 @@ func factsOf(sel *logpb.Selector) (known facts, possible bool) {
 	return known, possible
 }
 
-func has(labels map[string]string, name, value string) bool {
-	v, there := labels[name]
-	return there && v == value
-}
-
 func contains(labels, wanted map[string]string) bool {
 	for name, value := range wanted {
-		if !has(labels, name, value) {
+		if v, there := labels[name]; !there || v != value {
 			return false
 		}
 	}
@@ -108,13 +97,11 @@ func (g Grant) check() error {
 		return nil
 	case g.ID == "" && !others:
 		return fmt.Errorf("has no condition; write an id, kind, namespace or labels, or %q for every scope", EveryScope)
-	case g.ID != "":
+	}
+	if g.ID != "" {
 		if err := core.CheckScopePattern(g.ID); err != nil {
-			return errors.New(plain(err))
+			return plain(err)
 		}
 	}
-	if err := core.ValidateSelector(&logpb.Selector{Kind: g.Kind, Namespace: g.Namespace, Labels: g.Labels}); err != nil {
-		return errors.New(plain(err))
-	}
-	return nil
+	return plain(core.ValidateSelector(&logpb.Selector{Kind: g.Kind, Namespace: g.Namespace, Labels: g.Labels}))
 }

@@ -74,12 +74,10 @@ func (l *Limiter) Set(limits Limits) {
 }
 
 // Request counts one request of the caller. *Exceeded: it comes too soon.
-func (l *Limiter) Request(c Caller) error { return l.take(c.Key) }
-
-func (l *Limiter) take(key string) error {
+func (l *Limiter) Request(c Caller) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	a, err := l.account(key)
+	a, err := l.account(c.Key)
 	if err != nil {
 		return err
 	}
@@ -175,15 +173,11 @@ func (l *Limiter) Answer(c Caller, size int) (release func(), err error) {
 
 // once returns a function that gives something back the first time it is called.
 func (l *Limiter) once(give func()) func() {
-	given := false
-	return func() {
+	return sync.OnceFunc(func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if !given {
-			given = true
-			give()
-		}
-	}
+		give()
+	})
 }
 
 // account finds or makes the caller's account and marks it used. l.mu is held.

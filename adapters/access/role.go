@@ -19,12 +19,9 @@ func (r Role) Includes(want Role) bool {
 	return roleRank[want] > 0 && roleRank[r] >= roleRank[want]
 }
 
-// higher returns the one of two roles that includes the other. A role that is none,
+// higher returns b if it allows more than a, and else a. A role that is none,
 // RoleMember among them, counts for nothing.
 func higher(a, b Role) Role {
-	if roleRank[a] == 0 && roleRank[b] == 0 {
-		return ""
-	}
 	if roleRank[b] > roleRank[a] {
 		return b
 	}

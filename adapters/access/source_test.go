@@ -73,7 +73,7 @@ func TestAFileMustBeGoodAtTheStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	writeKeys(t, private, fmt.Appendf(nil, `{"keys":[%s]}`, data))
-	for path, want := range map[string]string{missing(t): "no such file", private: "is a private or symmetric key"} {
+	for path, want := range map[string]string{missing(t): "no such file", private: "holds a private or secret part"} {
 		if _, err := New(Options{Cluster: testCluster, Bearer: Bearer{JWKS: path}}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want it to say %q", err, want)
 		}
@@ -137,7 +137,7 @@ func TestKeysAreFetchedAndRotated(t *testing.T) {
 	p.has(keySetOf(t, before, after))
 	// A name that is not known asks again, but not right away.
 	wantDenied(t, shows(after), true, "no known key has signed")
-	c.pass(watched.DefaultMinRefresh)
+	c.pass(watched.MinRefresh)
 	if err := shows(after); err != nil {
 		t.Fatal(err)
 	}
@@ -176,7 +176,7 @@ func TestAStartWithoutTheURL(t *testing.T) {
 	_, err := a.Authenticate(t.Context(), bearer(s.sign(t, good(nil), nil)))
 	wantDenied(t, err, true, "no known key has signed")
 	p.has(keySetOf(t, s))
-	c.pass(watched.DefaultMinRefresh)
+	c.pass(watched.MinRefresh)
 	if _, err := a.Authenticate(t.Context(), bearer(s.sign(t, good(nil), nil))); err != nil {
 		t.Fatal(err)
 	}

@@ -88,13 +88,13 @@ func (g *Guard) admit(ctx context.Context, scope string, fence uint64, enter fun
 	var late <-chan time.Time
 	for {
 		durable, former, err := g.try(scope, fence, enter)
-		if err == nil && !durable {
-			err = g.save(ctx, scope, fence)
-		}
 		if err != nil || durable && former == nil {
 			return err
 		}
 		if !durable {
+			if err := g.save(ctx, scope, fence); err != nil {
+				return err
+			}
 			continue // another may have overtaken it meanwhile
 		}
 		if late == nil {

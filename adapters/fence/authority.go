@@ -67,17 +67,17 @@ func decimal(n uint64) string {
 // parse reads the authority that a call claims. values gives all values of a header.
 // Nothing of it is believed yet.
 func parse(values func(header string) []string) (a Authority, err error) {
-	said, some := map[string]string{}, false
+	said := map[string]string{}
 	for _, h := range headers {
 		v := values(h)
 		if len(v) > 1 {
 			return Authority{}, core.Invalid(h, "given %d times; want it once", len(v))
 		}
 		if len(v) == 1 {
-			said[h], some = v[0], true
+			said[h] = v[0]
 		}
 	}
-	if !some {
+	if len(said) == 0 {
 		return Authority{}, missing(ScopeHeader)
 	}
 	a = Authority{Scope: said[ScopeHeader], Leader: said[LeaderHeader], Token: said[TokenHeader]}

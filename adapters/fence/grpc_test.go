@@ -74,7 +74,7 @@ func dial(t testing.TB, server []grpc.ServerOption, client []grpc.DialOption, re
 
 const service = "/grpc.testing.TestService/"
 
-func serve(t testing.TB, g *Guard, rules Rules, r *resource, out ...OutgoingOption) testpb.TestServiceClient {
+func serve(t testing.TB, g *Guard, rules Rules, r *resource, out ...HeldBy) testpb.TestServiceClient {
 	t.Helper()
 	return testpb.NewTestServiceClient(dial(t,
 		[]grpc.ServerOption{grpc.UnaryInterceptor(g.UnaryServerInterceptor(rules)), grpc.StreamInterceptor(g.StreamServerInterceptor(rules))},

@@ -1,6 +1,7 @@
 package fence
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,26 +23,10 @@ type Marks interface {
 	Save(ctx context.Context, marks map[string]uint64) error
 }
 
-// Claims are what the registry signed.
-type Claims struct {
-	Scope  string
-	Fence  uint64
-	Term   uint64
-	Leader string // member id
-}
-
 // Verifier says what a signed token claims, or why it is not what the registry
 // signed. A *NotReadyError says that it cannot tell now; any other error that the
 // token is refused. Safe for concurrent use.
-type Verifier interface {
-	Verify(ctx context.Context, token string) (Claims, error)
-}
-
-// VerifierFunc is a function as a Verifier.
-type VerifierFunc func(ctx context.Context, token string) (Claims, error)
-
-// Verify calls f.
-func (f VerifierFunc) Verify(ctx context.Context, token string) (Claims, error) { return f(ctx, token) }
+type Verifier func(ctx context.Context, token string) (Authority, error)
 
 // Options settle a Guard. At least one of Marks and Registry is needed: without both
 // the resource would forget with its process whom it must refuse.
@@ -91,19 +76,12 @@ func New(ctx context.Context, o Options) (*Guard, error) {
 	if o.Marks == nil && o.Registry == nil {
 		return nil, errors.New("fence: Marks and Registry are both missing: name where the marks are kept, or who can be asked for them")
 	}
-	if o.Patience == 0 {
-		o.Patience = defaultPatience
-	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Patience = cmp.Or(o.Patience, defaultPatience)
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	g := &Guard{o: o, saving: make(chan struct{}, 1), gates: map[string]*gate{}, saved: map[string]uint64{}, unsaved: map[string]uint64{}}
 	if o.Marks != nil {
 		kept, err := o.Marks.Load(ctx)
-		if err == nil {
-			err = checkAll(kept)
-		}
-		if err != nil {
+		if err := cmp.Or(err, checkAll(kept)); err != nil {
 			return nil, fmt.Errorf("fence: the marks cannot be loaded: %w", err)
 		}
 		maps.Copy(g.saved, kept)
@@ -111,10 +89,7 @@ func New(ctx context.Context, o Options) (*Guard, error) {
 	marks := maps.Clone(g.saved)
 	if o.Registry != nil {
 		led, last, err := leaders(ctx, o.Registry)
-		if err == nil {
-			err = checkAll(led)
-		}
-		if err != nil {
+		if err := cmp.Or(err, checkAll(led)); err != nil {
 			return nil, fmt.Errorf("fence: the registry was asked who leads: %w", err)
 		}
 		// Of a scope that nobody leads, every fence given so far is over.

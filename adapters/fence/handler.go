@@ -25,15 +25,18 @@ const cutGrace = time.Second
 // the server's connection supports deadlines. What next writes of a response
 // before that is sent; when it wrote none, the refusal is.
 func (g *Guard) Handler(next http.Handler, scope func(r *http.Request) (string, error)) http.Handler {
+	var rule Rule
+	if scope != nil {
+		rule.Scope = func(_ context.Context, r any) (string, error) {
+			want, err := scope(r.(*http.Request))
+			if err != nil {
+				return "", core.Invalid("scope", "%v", err)
+			}
+			return want, nil
+		}
+	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		authority, err := g.authenticate(r.Context(), r.Header.Values)
-		if err == nil && scope != nil {
-			err = checkScope(r, authority, scope)
-		}
-		var a *action
-		if err == nil {
-			a, err = g.begin(r.Context(), authority.Scope, authority.Fence)
-		}
+		a, authority, err := g.enter(r.Context(), r.Header.Values, rule, r)
 		if err != nil {
 			writeProblem(w, r, err)
 			return
@@ -43,24 +46,15 @@ func (g *Guard) Handler(next http.Handler, scope func(r *http.Request) (string, 
 	})
 }
 
-func checkScope(r *http.Request, a Authority, scope func(r *http.Request) (string, error)) error {
-	want, err := scope(r)
-	switch {
-	case err != nil:
-		return core.Invalid("scope", "%v", err)
-	case want != a.Scope:
-		return otherScope(a, want)
-	}
-	return nil
-}
-
 // serve runs next, and cuts what the client lets it wait for once it is overtaken.
 func (a *action) serve(w http.ResponseWriter, r *http.Request, next http.Handler) {
 	guarded, ended := &guardedWriter{ResponseWriter: w, action: a}, make(chan struct{})
 	stop := context.AfterFunc(a.ctx, func() {
 		defer close(ended)
-		if a.overtaken() != nil {
-			cut(w)
+		if a.overtaken() != nil { // where a writer has no deadlines only the context ends
+			c := http.NewResponseController(w)
+			_ = c.SetReadDeadline(time.Now())
+			_ = c.SetWriteDeadline(time.Now().Add(cutGrace))
 		}
 	})
 	next.ServeHTTP(guarded, r)
@@ -73,14 +67,6 @@ func (a *action) serve(w http.ResponseWriter, r *http.Request, next http.Handler
 		}
 		writeProblem(w, r, stale)
 	}
-}
-
-// cut lets transfers that wait for the client fail. A writer without deadlines is
-// left alone: then only the context ends.
-func cut(w http.ResponseWriter) {
-	c := http.NewResponseController(w)
-	_ = c.SetReadDeadline(time.Now())
-	_ = c.SetWriteDeadline(time.Now().Add(cutGrace))
 }
 
 // guardedWriter refuses to write once the leader was overtaken.

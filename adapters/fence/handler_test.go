@@ -24,7 +24,7 @@ import (
 var protocols = []string{"HTTP/1.1", "HTTP/2.0", "HTTP/3.0"}
 
 // serveHTTP serves next guarded, and returns its URL and a client.
-func serveHTTP(t *testing.T, g *Guard, protocol string, scope func(*http.Request) (string, error), next http.HandlerFunc, out ...OutgoingOption) (string, *http.Client) {
+func serveHTTP(t *testing.T, g *Guard, protocol string, scope func(*http.Request) (string, error), next http.HandlerFunc, out ...HeldBy) (string, *http.Client) {
 	t.Helper()
 	s := httptest.NewUnstartedServer(g.Handler(next, scope))
 	s.EnableHTTP2 = protocol == "HTTP/2.0"
@@ -44,7 +44,7 @@ func serveHTTP(t *testing.T, g *Guard, protocol string, scope func(*http.Request
 	return url, client
 }
 
-func serveHTTP3(t *testing.T, h http.Handler, certificates []tls.Certificate, trust *tls.Config, out []OutgoingOption) (string, *http.Client) {
+func serveHTTP3(t *testing.T, h http.Handler, certificates []tls.Certificate, trust *tls.Config, out []HeldBy) (string, *http.Client) {
 	t.Helper()
 	socket, err := net.ListenPacket("udp", "127.0.0.1:0")
 	ok(t, err)

@@ -9,32 +9,18 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// AuthorityFunc says whether the authority that ctx carries is still held, now: nil,
-// or why not. The client SDK gives one that looks at the lease by the clock.
-type AuthorityFunc func(ctx context.Context) error
+// HeldBy says whether the authority that ctx carries is still held: nil, or why not. It is asked
+// before each call, and each message of a stream. What it refuses is not sent: the call ends in a
+// *LostError. This spares the resource calls that it would refuse, and replaces no guard. The
+// client SDK gives one that looks at the lease by the clock.
+type HeldBy func(ctx context.Context) error
 
-// OutgoingOption settles how outgoing calls are stamped.
-type OutgoingOption func(*outgoing)
-
-type outgoing struct{ held AuthorityFunc }
-
-// HeldBy has f asked before each call, and before each message of a stream, that is
-// made under an authority. What f refuses is not sent: the call ends in a *LostError.
-// This spares the resource calls that it would refuse, and replaces no guard.
-func HeldBy(f AuthorityFunc) OutgoingOption { return func(o *outgoing) { o.held = f } }
-
-func outgoingOf(options []OutgoingOption) *outgoing {
-	o := &outgoing{held: func(context.Context) error { return nil }}
-	for _, option := range options {
-		option(o)
-	}
-	return o
-}
-
-// lost is nil while the authority that ctx carries is held.
-func (o *outgoing) lost(ctx context.Context, a Authority) error {
-	if err := o.held(ctx); err != nil {
-		return &LostError{Authority: a, Why: err}
+// lost is nil while the authority is held.
+func (a Authority) lost(ctx context.Context, checks []HeldBy) error {
+	for _, held := range checks {
+		if err := held(ctx); err != nil {
+			return &LostError{Authority: a, Why: err}
+		}
 	}
 	return nil
 }
@@ -52,11 +38,10 @@ func (a Authority) stamp(ctx context.Context) context.Context {
 }
 
 // UnaryClientInterceptor stamps unary calls with the authority of their context.
-func UnaryClientInterceptor(options ...OutgoingOption) grpc.UnaryClientInterceptor {
-	o := outgoingOf(options)
+func UnaryClientInterceptor(held ...HeldBy) grpc.UnaryClientInterceptor {
 	return func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 		if a, ok := From(ctx); ok {
-			if err := o.lost(ctx, a); err != nil {
+			if err := a.lost(ctx, held); err != nil {
 				return err
 			}
 			ctx = a.stamp(ctx)
@@ -67,14 +52,13 @@ func UnaryClientInterceptor(options ...OutgoingOption) grpc.UnaryClientIntercept
 
 // StreamClientInterceptor stamps streams with the authority of their context. The
 // authority is that of the stream's begin, and checked again before each message.
-func StreamClientInterceptor(options ...OutgoingOption) grpc.StreamClientInterceptor {
-	o := outgoingOf(options)
+func StreamClientInterceptor(held ...HeldBy) grpc.StreamClientInterceptor {
 	return func(ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, stream grpc.Streamer, opts ...grpc.CallOption) (grpc.ClientStream, error) {
 		a, ok := From(ctx)
 		if !ok {
 			return stream(ctx, desc, cc, method, opts...)
 		}
-		if err := o.lost(ctx, a); err != nil {
+		if err := a.lost(ctx, held); err != nil {
 			return nil, err
 		}
 		// A stream whose sender gives up must be ended, or it is kept for ever.
@@ -85,20 +69,18 @@ func StreamClientInterceptor(options ...OutgoingOption) grpc.StreamClientInterce
 			return nil, err
 		}
 		context.AfterFunc(s.Context(), func() { cancel(nil) })
-		return &stampedStream{ClientStream: s, o: o, a: a, ctx: ctx, cancel: cancel}, nil
+		return &stampedStream{ClientStream: s, lost: func() error { return a.lost(ctx, held) }, cancel: cancel}, nil
 	}
 }
 
 type stampedStream struct {
 	grpc.ClientStream
-	o      *outgoing
-	a      Authority
-	ctx    context.Context
+	lost   func() error
 	cancel context.CancelCauseFunc
 }
 
 func (s *stampedStream) SendMsg(m any) error {
-	if err := s.o.lost(s.ctx, s.a); err != nil {
+	if err := s.lost(); err != nil {
 		s.cancel(err)
 		return err
 	}
@@ -108,16 +90,16 @@ func (s *stampedStream) SendMsg(m any) error {
 // Transport stamps HTTP requests with the authority of their context, and sends them
 // by base; nil: http.DefaultTransport. What an http.Client sends to another host, since it
 // was redirected there, is not stamped.
-func Transport(base http.RoundTripper, options ...OutgoingOption) http.RoundTripper {
+func Transport(base http.RoundTripper, held ...HeldBy) http.RoundTripper {
 	if base == nil {
 		base = http.DefaultTransport
 	}
-	return &stampedTransport{base: base, o: outgoingOf(options)}
+	return &stampedTransport{base: base, held: held}
 }
 
 type stampedTransport struct {
 	base http.RoundTripper
-	o    *outgoing
+	held []HeldBy
 }
 
 // RoundTrip sends a stamped copy of r.
@@ -126,7 +108,7 @@ func (t *stampedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if !ok || elsewhere(r) {
 		return t.base.RoundTrip(r)
 	}
-	if err := t.o.lost(r.Context(), a); err != nil {
+	if err := a.lost(r.Context(), t.held); err != nil {
 		if r.Body != nil {
 			r.Body.Close() // as a RoundTripper must, whatever happens
 		}

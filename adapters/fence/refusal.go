@@ -42,23 +42,21 @@ var verdicts = map[core.Code]verdict{
 	reasonLost:      {"The caller no longer leads", codes.FailedPrecondition, http.StatusConflict},
 }
 
-// verdictOf is why err refuses a call; false for an error that is no refusal.
-func verdictOf(err error) (reason core.Code, ok bool) {
-	var refused *core.Error
-	switch {
+// reasonFor is why err refuses a call; empty for an error that is no refusal.
+func reasonFor(err error) core.Code {
+	switch e, ok := errors.AsType[*core.Error](err); {
 	case errors.As(err, new(*core.StaleError)):
-		return reasonStale, true
+		return reasonStale
 	case errors.As(err, new(*NotReadyError)):
-		return reasonNotReady, true
+		return reasonNotReady
 	case errors.As(err, new(*LostError)):
-		return reasonLost, true
-	case errors.As(err, &refused) && refused.Code == core.CodeInvalid:
-		return reasonMalformed, true
-	case errors.As(err, &refused):
-		_, ok = verdicts[refused.Code]
-		return refused.Code, ok
+		return reasonLost
+	case ok && e.Code == core.CodeInvalid:
+		return reasonMalformed
+	case ok && verdicts[e.Code] != verdict{}:
+		return e.Code
 	}
-	return "", false
+	return ""
 }
 
 func refuse(reason core.Code, header, format string, args ...any) error {
@@ -67,10 +65,6 @@ func refuse(reason core.Code, header, format string, args ...any) error {
 
 func missing(header string) error {
 	return refuse(reasonMissing, header, "is missing: stamp the call with the authority it is made under")
-}
-
-func otherScope(a Authority, want string) error {
-	return refuse(reasonScope, ScopeHeader, "a leader of %q may not act on %q", a.Scope, want)
 }
 
 // NotReadyError refuses what cannot be judged yet. Nothing was done; try again.
@@ -102,7 +96,7 @@ func (e *LostError) Error() string {
 	return fmt.Sprintf("not sent: the leadership of %q under fence %d is no longer held: %v", e.Authority.Scope, e.Authority.Fence, e.Why)
 }
 
-// Unwrap is what the AuthorityFunc said.
+// Unwrap is what HeldBy said.
 func (e *LostError) Unwrap() error { return e.Why }
 
 // GRPCStatus makes a LostError a status for callers that look at codes.
@@ -126,18 +120,16 @@ func (r *refusal) GRPCStatus() *status.Status { return statusOf(r.error) }
 
 // statusOf is the gRPC status of a refusal.
 func statusOf(err error) *status.Status {
-	reason, _ := verdictOf(err)
+	reason := reasonFor(err)
 	r := &wire.Refusal{Code: verdicts[reason].grpc, Text: err.Error(), Reason: string(reason), After: retryAfter(err)}
-	var stale *core.StaleError
-	if errors.As(err, &stale) {
+	if stale, ok := errors.AsType[*core.StaleError](err); ok {
 		r.Metadata = map[string]string{"scope": stale.Scope, "fence": decimal(stale.Fence), "required": decimal(stale.Required)}
 	}
 	return r.Status()
 }
 
 func retryAfter(err error) time.Duration {
-	var e *NotReadyError
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*NotReadyError](err); ok {
 		return e.RetryAfter
 	}
 	return 0
@@ -145,8 +137,8 @@ func retryAfter(err error) time.Duration {
 
 // problemOf is the problem document of a refused request for the path instance.
 func problemOf(err error, instance string) Problem {
-	reason, ok := verdictOf(err)
-	if !ok {
+	reason := reasonFor(err)
+	if reason == "" {
 		return Problem{Problem: wire.ProblemOf(err, instance)}
 	}
 	v := verdicts[reason]
@@ -154,12 +146,10 @@ func problemOf(err error, instance string) Problem {
 		Type: "urn:omnirelay:problem:" + string(reason), Title: v.title, Status: v.http,
 		Detail: err.Error(), Instance: instance, Code: string(reason),
 	}}
-	var stale *core.StaleError
-	if errors.As(err, &stale) {
+	if stale, ok := errors.AsType[*core.StaleError](err); ok {
 		p.Scope, p.Fence, p.Required = stale.Scope, stale.Fence, stale.Required
 	}
-	var ce *core.Error
-	if errors.As(err, &ce) {
+	if ce, ok := errors.AsType[*core.Error](err); ok {
 		p.Field = ce.Field
 	}
 	return p

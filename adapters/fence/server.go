@@ -1,6 +1,7 @@
 package fence
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -52,14 +53,7 @@ func (g *Guard) UnaryServerInterceptor(rules Rules) grpc.UnaryServerInterceptor 
 			return handle(ctx, req)
 		}
 		md, _ := metadata.FromIncomingContext(ctx)
-		authority, err := g.authenticate(ctx, md.Get)
-		if err == nil {
-			err = rule.check(ctx, authority, req)
-		}
-		var a *action
-		if err == nil {
-			a, err = g.begin(ctx, authority.Scope, authority.Fence)
-		}
+		a, authority, err := g.enter(ctx, md.Get, rule, req)
 		if err != nil {
 			return nil, refused(err)
 		}
@@ -80,11 +74,7 @@ func (g *Guard) StreamServerInterceptor(rules Rules) grpc.StreamServerIntercepto
 			return handle(srv, stream)
 		}
 		md, _ := metadata.FromIncomingContext(stream.Context())
-		authority, err := g.authenticate(stream.Context(), md.Get)
-		if err != nil {
-			return refused(err)
-		}
-		a, err := g.begin(stream.Context(), authority.Scope, authority.Fence)
+		a, authority, err := g.enter(stream.Context(), md.Get, Rule{}, nil)
 		if err != nil {
 			return refused(err)
 		}
@@ -107,10 +97,7 @@ func (s *guardedStream) RecvMsg(m any) error {
 	if err := s.unlessCut(func() error { return s.ServerStream.RecvMsg(m) }); err != nil {
 		return err
 	}
-	if err := s.rule.check(s.action.ctx, s.authority, m); err != nil {
-		return refused(err)
-	}
-	return nil
+	return refused(s.rule.check(s.action.ctx, s.authority, m))
 }
 
 func (s *guardedStream) SendMsg(m any) error {
@@ -137,48 +124,48 @@ func (s *guardedStream) unlessCut(transfer func() error) error {
 	return err
 }
 
+// enter begins the action of a call, which must be ended. values gives all values of a header.
+func (g *Guard) enter(ctx context.Context, values func(header string) []string, rule Rule, req any) (a *action, by Authority, err error) {
+	if by, err = g.authenticate(ctx, values); err == nil {
+		err = rule.check(ctx, by, req)
+	}
+	if err == nil {
+		a, err = g.begin(ctx, by.Scope, by.Fence)
+	}
+	return a, by, err
+}
+
 // authenticate is the authority that a call really has: with a verifier what the
 // registry signed, without one what the call says.
 func (g *Guard) authenticate(ctx context.Context, values func(header string) []string) (Authority, error) {
 	a, err := parse(values)
-	if err != nil {
+	switch believed := g.o.Verifier == nil; {
+	case err != nil:
 		return Authority{}, err
-	}
-	if g.o.Verifier == nil {
-		switch {
-		case a.Scope == "":
-			return Authority{}, missing(ScopeHeader)
-		case a.Fence == 0:
-			return Authority{}, missing(FenceHeader)
-		}
+	case believed && a.Scope == "":
+		return Authority{}, missing(ScopeHeader)
+	case believed && a.Fence == 0:
+		return Authority{}, missing(FenceHeader)
+	case believed:
 		a.Token = "" // nobody has looked at it
 		return a, nil
-	}
-	if a.Token == "" {
+	case a.Token == "":
 		return Authority{}, missing(TokenHeader)
 	}
-	c, err := g.o.Verifier.Verify(ctx, a.Token)
+	signed, err := g.o.Verifier(ctx, a.Token)
 	if errors.As(err, new(*NotReadyError)) {
 		return Authority{}, err
 	}
-	if err != nil {
+	if err := cmp.Or(err, Check(signed.Scope, signed.Fence)); err != nil {
 		return Authority{}, refuse(reasonToken, TokenHeader, "%v", err)
 	}
-	return a.confirmed(c)
-}
-
-// confirmed is what the registry signed, if nothing beside it says otherwise: who
-// altered a header meant something by it.
-func (a Authority) confirmed(c Claims) (Authority, error) {
-	signed := Authority{Scope: c.Scope, Fence: c.Fence, Term: c.Term, Leader: c.Leader, Token: a.Token}
+	// No header may say otherwise: whoever altered it meant something by it.
+	signed.Token = a.Token
 	said, meant := a.headers(), signed.headers()
 	for _, h := range headers {
 		if said[h] != "" && said[h] != meant[h] {
 			return Authority{}, refuse(reasonToken, h, "it is %q, and %q in the token beside it", said[h], meant[h])
 		}
-	}
-	if err := Check(signed.Scope, signed.Fence); err != nil {
-		return Authority{}, refuse(reasonToken, TokenHeader, "%v", err)
 	}
 	return signed, nil
 }
@@ -190,7 +177,7 @@ func (r *Rule) check(ctx context.Context, a Authority, req any) error {
 	}
 	want, err := r.Scope(ctx, req)
 	if err == nil && want != a.Scope {
-		err = otherScope(a, want)
+		err = refuse(reasonScope, ScopeHeader, "a leader of %q may not act on %q", a.Scope, want)
 	}
 	return err
 }
@@ -198,7 +185,7 @@ func (r *Rule) check(ctx context.Context, a Authority, req any) error {
 // refused is how a gRPC server returns what the guard refused. An error of Rule.Scope
 // stays as it came.
 func refused(err error) error {
-	if _, ok := verdictOf(err); ok {
+	if reasonFor(err) != "" {
 		return &refusal{err}
 	}
 	return err

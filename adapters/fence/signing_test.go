@@ -15,14 +15,14 @@ import (
 
 // verifierOf checks tokens by the keys that the registry publishes.
 func verifierOf(v *signing.Verifier) fence.Verifier {
-	return fence.VerifierFunc(func(ctx context.Context, token string) (fence.Claims, error) {
+	return func(ctx context.Context, token string) (fence.Authority, error) {
 		c, err := v.Verify(ctx, token)
 		var refused *signing.TokenError
 		if errors.As(err, &refused) && refused.Reason == signing.NoKeys {
-			return fence.Claims{}, &fence.NotReadyError{Reason: "the registry's keys cannot be had", RetryAfter: time.Second, Why: err}
+			return fence.Authority{}, &fence.NotReadyError{Reason: "the registry's keys cannot be had", RetryAfter: time.Second, Why: err}
 		}
-		return fence.Claims{Scope: c.Scope, Fence: c.Fence, Term: c.Term, Leader: c.Leader}, err
-	})
+		return fence.Authority{Scope: c.Scope, Fence: c.Fence, Term: c.Term, Leader: c.Leader}, err
+	}
 }
 
 // With the registry's real tokens: a liar raises no mark, whatever it says.

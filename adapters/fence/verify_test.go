@@ -16,20 +16,20 @@ import (
 )
 
 // sealed is a verifier of tokens that a test makes: their text is what they claim.
-func sealed(_ context.Context, token string) (Claims, error) {
+func sealed(_ context.Context, token string) (Authority, error) {
 	if token == "unreachable" {
-		return Claims{}, &NotReadyError{Reason: "no keys yet", RetryAfter: 3 * time.Second}
+		return Authority{}, &NotReadyError{Reason: "no keys yet", RetryAfter: 3 * time.Second}
 	}
-	c := Claims{Term: 3}
+	c := Authority{Term: 3}
 	if n, err := fmt.Sscanf(token, "sealed %s %d %s", &c.Scope, &c.Fence, &c.Leader); n != 3 || err != nil {
-		return Claims{}, errors.New("the signature is not the registry's")
+		return Authority{}, errors.New("the signature is not the registry's")
 	}
 	return c, nil
 }
 
 // With a verifier the token is all that counts, and nothing else raises a mark.
 func TestVerifiedCalls(t *testing.T) {
-	g := newGuard(t, Options{Verifier: VerifierFunc(sealed)})
+	g := newGuard(t, Options{Verifier: sealed})
 	client := serve(t, g, Rules{}, &resource{unary: func(ctx context.Context, _ *testpb.SimpleRequest) (*testpb.SimpleResponse, error) {
 		a, _ := From(ctx)
 		return &testpb.SimpleResponse{Username: fmt.Sprintf("%s %d %d %s", a.Scope, a.Fence, a.Term, a.Leader)}, nil
@@ -72,7 +72,7 @@ func TestVerifiedCalls(t *testing.T) {
 }
 
 func TestVerifiedRequests(t *testing.T) {
-	g := newGuard(t, Options{Verifier: VerifierFunc(sealed)})
+	g := newGuard(t, Options{Verifier: sealed})
 	url, client := serveHTTP(t, g, "HTTP/1.1", nil, func(http.ResponseWriter, *http.Request) {})
 	for token, want := range map[string]struct {
 		status int

@@ -41,14 +41,15 @@ func ChangeKeyFile(path string, change func(*KeySet) error) error {
 
 // ReadKeyFile reads a private key file. It refuses one that others than its owner
 // may read or write.
-func ReadKeyFile(path string) (*KeySet, error) {
-	data, err := disk.ReadSecret(path)
+func ReadKeyFile(path string) (*KeySet, error) { return readFile(path, disk.ReadSecret, ParseKeySet) }
+
+func readFile[T any](path string, read func(string) ([]byte, error), parse func([]byte) (T, error)) (content T, err error) {
+	data, err := read(path)
 	if err != nil {
-		return nil, err
+		return content, err
 	}
-	s, err := ParseKeySet(data)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
+	if content, err = parse(data); err != nil {
+		err = fmt.Errorf("%s: %w", path, err)
 	}
-	return s, nil
+	return content, err
 }

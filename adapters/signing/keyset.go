@@ -1,10 +1,9 @@
 package signing
 
 import (
-	"bytes"
+	"cmp"
 	"crypto"
 	"crypto/ed25519"
-	"crypto/rand"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -20,6 +19,7 @@ const (
 	MaxKeys = 16
 	// MaxKeySetBytes bounds an encoded key set.
 	MaxKeySetBytes = 64 << 10
+	maxKeyID       = 256 // bytes
 )
 
 // KeySet is the private side: the first key signs, all are published. A key is
@@ -40,13 +40,12 @@ type Key struct {
 // NewKeySet returns a set of two new keys: one that signs, and the next one, which
 // resources learn meanwhile.
 func NewKeySet(now time.Time) (*KeySet, error) {
-	s := &KeySet{}
-	for range 2 {
-		if _, err := s.Add(now); err != nil {
-			return nil, err
-		}
-	}
-	return s, nil
+	return &KeySet{keys: []Key{newKey(now), newKey(now)}}, nil
+}
+
+func newKey(now time.Time) Key {
+	public, private, _ := ed25519.GenerateKey(nil) // the system's randomness never fails
+	return Key{ID: thumbprint(public), Created: now, private: private}
 }
 
 // Keys lists the keys, the signing one first.
@@ -58,16 +57,9 @@ func (s *KeySet) Add(now time.Time) (string, error) {
 	if len(s.keys) >= MaxKeys {
 		return "", fmt.Errorf("the set holds %d keys already; drop retired ones first", len(s.keys))
 	}
-	_, private, err := ed25519.GenerateKey(rand.Reader)
-	if err != nil {
-		return "", err
-	}
-	id, err := thumbprint(private.Public().(ed25519.PublicKey))
-	if err != nil {
-		return "", err
-	}
-	s.keys = append(s.keys, Key{ID: id, Created: now, private: private})
-	return id, nil
+	key := newKey(now)
+	s.keys = append(s.keys, key)
+	return key.ID, nil
 }
 
 // Next is the oldest key that has not signed yet, "" when there is none.
@@ -136,118 +128,87 @@ func (s *KeySet) find(id string) int {
 func (s *KeySet) Public() jose.JSONWebKeySet {
 	var out jose.JSONWebKeySet
 	for _, k := range s.keys {
-		out.Keys = append(out.Keys, jose.JSONWebKey{Key: k.private.Public().(ed25519.PublicKey),
-			KeyID: k.ID, Algorithm: string(jose.EdDSA), Use: "sig"})
+		out.Keys = append(out.Keys, jose.JSONWebKey{Key: k.private.Public(), KeyID: k.ID, Algorithm: string(jose.EdDSA), Use: "sig"})
 	}
 	return out
 }
 
 // thumbprint names a key by its RFC 7638 hash.
-func thumbprint(public ed25519.PublicKey) (string, error) {
-	sum, err := (&jose.JSONWebKey{Key: public}).Thumbprint(crypto.SHA256)
-	if err != nil {
-		return "", err
-	}
-	return base64.RawURLEncoding.EncodeToString(sum), nil
-}
-
-// keyFile is the JSON of a private set: JWKs with the times that rotation needs.
-// iat is the one of OpenID Federation; retired is ours.
-type keyFile struct {
-	Keys []keyEntry `json:"keys"`
-}
-
-type keyEntry struct {
-	Type      string `json:"kty"`
-	Curve     string `json:"crv"`
-	Public    string `json:"x"`
-	Private   string `json:"d"`
-	ID        string `json:"kid,omitempty"`
-	Use       string `json:"use,omitempty"`
-	Algorithm string `json:"alg,omitempty"`
-	Created   int64  `json:"iat,omitempty"`
-	Retired   int64  `json:"retired,omitempty"`
+func thumbprint(public crypto.PublicKey) string {
+	sum, _ := (&jose.JSONWebKey{Key: public}).Thumbprint(crypto.SHA256) // every Ed25519 key has one
+	return base64.RawURLEncoding.EncodeToString(sum)
 }
 
 // ParseKeySet reads a private JWK Set. Errors name the key by its place and member,
 // never by its content.
 func ParseKeySet(data []byte) (*KeySet, error) {
-	if len(data) > MaxKeySetBytes {
-		return nil, fmt.Errorf("%d bytes; a key set has at most %d", len(data), MaxKeySetBytes)
+	entries, err := ours.entries(data)
+	if err != nil {
+		return nil, err
 	}
-	var file keyFile
-	if err := json.Unmarshal(data, &file); err != nil {
-		return nil, fmt.Errorf("not a JWK Set: %s", brief(err.Error()))
-	}
-	if len(file.Keys) == 0 {
+	if len(entries) == 0 {
 		return nil, errors.New("keys: none; want at least one, the one that signs")
 	}
-	if len(file.Keys) > MaxKeys {
-		return nil, fmt.Errorf("keys: %d; at most %d are allowed", len(file.Keys), MaxKeys)
-	}
 	s := &KeySet{}
-	for i, entry := range file.Keys {
-		key, err := entry.key()
+	for i, entry := range entries {
+		key, err := parseKey(entry)
 		if err != nil {
-			return nil, fmt.Errorf("keys[%d].%w", i, err)
+			return nil, fmt.Errorf("keys[%d]: %w", i, err)
 		}
 		if s.find(key.ID) >= 0 {
-			return nil, fmt.Errorf("keys[%d].x: the same key a second time", i)
+			return nil, fmt.Errorf("keys[%d]: x: the same key a second time", i)
 		}
 		s.keys = append(s.keys, key)
 	}
 	if !s.keys[0].Retired.IsZero() {
-		return nil, errors.New("keys[0].retired: the first key signs, so it is not retired")
+		return nil, errors.New("keys[0]: retired: the first key signs, so it is not retired")
 	}
 	return s, nil
 }
 
-func (e keyEntry) key() (Key, error) {
-	if e.Type != "OKP" || e.Curve != "Ed25519" {
-		return Key{}, fmt.Errorf("kty: %q with crv %q; want OKP with Ed25519", brief(e.Type), brief(e.Curve))
+// parseKey reads a JWK with the times that rotation needs. iat is the one of OpenID Federation;
+// retired is ours.
+func parseKey(entry []byte) (Key, error) {
+	var k jose.JSONWebKey
+	var times struct {
+		Created int64 `json:"iat"`
+		Retired int64 `json:"retired"`
 	}
-	if e.Use != "" && e.Use != "sig" {
-		return Key{}, fmt.Errorf("use: %q; want sig", brief(e.Use))
+	if err := cmp.Or(k.UnmarshalJSON(entry), json.Unmarshal(entry, &times)); err != nil {
+		return Key{}, fmt.Errorf("%s; want a private key of kty OKP with Ed25519", Brief(err.Error()))
 	}
-	if e.Algorithm != "" && e.Algorithm != string(jose.EdDSA) {
-		return Key{}, fmt.Errorf("alg: %q; want %s", brief(e.Algorithm), jose.EdDSA)
+	private, ok := k.Key.(ed25519.PrivateKey)
+	if !ok {
+		return Key{}, errors.New("kty, d: want a private key of kty OKP with Ed25519")
 	}
-	if e.Created < 0 || e.Created >= maxNumber || e.Retired < 0 || e.Retired >= maxNumber {
+	id := thumbprint(private.Public())
+	switch {
+	case k.Use != "" && k.Use != "sig":
+		return Key{}, fmt.Errorf("use: %q; want sig", Brief(k.Use))
+	case k.Algorithm != "" && k.Algorithm != string(jose.EdDSA):
+		return Key{}, fmt.Errorf("alg: %q; want %s", Brief(k.Algorithm), jose.EdDSA)
+	case k.KeyID != "" && k.KeyID != id:
+		return Key{}, fmt.Errorf("kid: want the RFC 7638 thumbprint, %s", id)
+	case min(times.Created, times.Retired) < 0 || max(times.Created, times.Retired) >= maxNumber:
 		return Key{}, errors.New("iat: want seconds since 1970, and so for retired")
 	}
-	seed, err := base64.RawURLEncoding.Strict().DecodeString(e.Private)
-	if err != nil || len(seed) != ed25519.SeedSize {
-		return Key{}, fmt.Errorf("d: want the private key, %d bytes in base64url", ed25519.SeedSize)
-	}
-	key := Key{private: ed25519.NewKeyFromSeed(seed), Created: fromUnix(e.Created), Retired: fromUnix(e.Retired)}
-	public := key.private.Public().(ed25519.PublicKey)
-	if x, err := base64.RawURLEncoding.Strict().DecodeString(e.Public); err != nil || !bytes.Equal(x, public) {
-		return Key{}, errors.New("x: not the public key of d")
-	}
-	if key.ID, err = thumbprint(public); err != nil {
-		return Key{}, err
-	}
-	if e.ID != "" && e.ID != key.ID {
-		return Key{}, fmt.Errorf("kid: want the RFC 7638 thumbprint, %s", key.ID)
-	}
-	return key, nil
+	return Key{ID: id, private: private, Created: fromUnix(times.Created), Retired: fromUnix(times.Retired)}, nil
 }
 
 // JSON encodes the set with its private keys: for a file of mode 0600 and nothing
 // else.
 func (s *KeySet) JSON() ([]byte, error) {
-	var file keyFile
+	var entries []map[string]any
+	encode := base64.RawURLEncoding.EncodeToString
 	for _, k := range s.keys {
-		file.Keys = append(file.Keys, keyEntry{Type: "OKP", Curve: "Ed25519", ID: k.ID, Use: "sig", Algorithm: string(jose.EdDSA),
-			Public:  base64.RawURLEncoding.EncodeToString(k.private.Public().(ed25519.PublicKey)),
-			Private: base64.RawURLEncoding.EncodeToString(k.private.Seed()),
-			Created: toUnix(k.Created), Retired: toUnix(k.Retired)})
+		entries = append(entries, map[string]any{
+			"kty": "OKP", "crv": "Ed25519", "kid": k.ID, "use": "sig", "alg": jose.EdDSA,
+			"x": encode(k.private.Public().(ed25519.PublicKey)), "d": encode(k.private.Seed()),
+			"iat": max(0, k.Created.Unix()), "retired": max(0, k.Retired.Unix()), // 0: none
+		})
 	}
-	data, err := json.MarshalIndent(file, "", "  ")
-	if err != nil {
-		return nil, err
-	}
-	return append(data, '\n'), nil
+	data, err := json.MarshalIndent(map[string]any{"keys": entries}, "", "  ")
+	return append(data, '\n'), err
 }
 
 func fromUnix(s int64) time.Time {
@@ -255,11 +216,4 @@ func fromUnix(s int64) time.Time {
 		return time.Time{}
 	}
 	return time.Unix(s, 0)
-}
-
-func toUnix(t time.Time) int64 {
-	if t.IsZero() {
-		return 0
-	}
-	return t.Unix()
 }

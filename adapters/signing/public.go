@@ -1,12 +1,17 @@
 package signing
 
 import (
+	"cmp"
 	"context"
+	"crypto/ecdsa"
 	"crypto/ed25519"
+	"crypto/elliptic"
+	"crypto/rsa"
+	"crypto/tls"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
+	"strings"
 
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/json"
@@ -14,102 +19,151 @@ import (
 	"github.com/omnirelay/leadership/adapters/watched"
 )
 
-// PublicKeys are published keys by name. They never change.
-type PublicKeys struct {
-	keys map[string]ed25519.PublicKey
+// Source says where keys are published; the registry serves its own under /control/keys.
+type Source = watched.Source
+
+// Publisher says whose keys are read, and what they are held to.
+type Publisher struct {
+	What              string // names the keys in the log
+	MaxKeys, MaxBytes int    // of one set
+	MinTLS            uint16
 }
 
-// ParseKeys reads a published JWK Set. Keys of other types are passed over; one with
-// a private part is refused, since it is one no longer.
-func ParseKeys(jwks []byte) (*PublicKeys, error) {
-	if len(jwks) > MaxKeySetBytes {
-		return nil, fmt.Errorf("%d bytes; a key set has at most %d", len(jwks), MaxKeySetBytes)
+var ours = Publisher{What: "published keys", MaxKeys: MaxKeys, MaxBytes: MaxKeySetBytes, MinTLS: tls.VersionTLS13}
+
+// Keys are published keys. While their source cannot be used the last good ones stay in force.
+// Safe for concurrent use.
+type Keys struct {
+	local  func() publicKeys
+	remote *watched.URL[publicKeys] // if there are no local ones
+}
+
+// publicKeys have the one algorithm that each is used with.
+type publicKeys []jose.JSONWebKey
+
+// ParseKeys reads the JWK Set of a registry. The keys never change.
+func ParseKeys(jwks []byte) (*Keys, error) {
+	keys, err := ours.parse(jwks)
+	return &Keys{local: func() publicKeys { return keys }}, err
+}
+
+// OpenKeys follows the JWK Set of a registry: see Publisher.Open.
+func OpenKeys(s Source) (*Keys, error) { return ours.Open(s) }
+
+// Open follows a JWK Set. A file must be good now, and is read again when it changes. A URL is
+// fetched for the first token, and again when the keys are old or a token names another. Close them.
+func (p Publisher) Open(s Source) (*Keys, error) {
+	if strings.Contains(s.Location, "://") {
+		s.TLS = cmp.Or(s.TLS.Clone(), &tls.Config{})
+		s.TLS.MinVersion = p.MinTLS
+		remote, err := watched.Fetch(p.What, s, p.MaxBytes, p.parse)
+		return &Keys{remote: remote}, err
+	}
+	file, err := watched.Open(p.What, s.Logger, func() (publicKeys, error) { return readFile(s.Location, os.ReadFile, p.parse) }, s.Location)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", p.What, err)
+	}
+	return &Keys{local: file.Get}, nil
+}
+
+// Close ends a fetch under way. k may be nil.
+func (k *Keys) Close() {
+	if k != nil && k.remote != nil {
+		k.remote.Close()
+	}
+}
+
+// Payload returns the payload of a compact JWS that one of the keys has signed, or a *TokenError.
+// It may wait for keys, until ctx ends or for one fetch.
+func (k *Keys) Payload(ctx context.Context, signed *jose.JSONWebSignature) (_ []byte, err error) {
+	header := signed.Signatures[0].Header
+	var keys publicKeys
+	if k.local != nil {
+		keys = k.local()
+	} else if keys, err = k.remote.Get(ctx, func(p publicKeys) bool { return p.find(header) != nil }); err != nil {
+		return nil, refuse(NoKeys, "kid", "%v", err)
+	}
+	if keys = keys.find(header); keys == nil {
+		return nil, refuse(UnknownKey, "kid", "%q is not among the published keys", Brief(header.KeyID))
+	}
+	for _, key := range keys {
+		if payload, err := signed.Verify(key.Key); err == nil {
+			return payload, nil
+		}
+	}
+	return nil, refuse(Signature, "", "forged or altered: key %s did not sign it", Brief(header.KeyID))
+}
+
+// find returns the keys that a token with this header may be signed by: those of that
+// id, or without an id the only one there is. The algorithm must be the key's own.
+func (p publicKeys) find(h jose.Header) (found publicKeys) {
+	for _, k := range p {
+		if k.Algorithm == h.Algorithm && (h.KeyID == "" && len(p) == 1 || h.KeyID != "" && k.KeyID == h.KeyID) {
+			found = append(found, k)
+		}
+	}
+	return found
+}
+
+// entries returns the keys of a JWK Set (RFC 7517), unread.
+func (p Publisher) entries(data []byte) ([]json.RawMessage, error) {
+	if len(data) > p.MaxBytes {
+		return nil, fmt.Errorf("larger than the %d bytes that a key set has at most", p.MaxBytes)
 	}
 	var set struct {
 		Keys []json.RawMessage `json:"keys"`
 	}
-	if err := json.Unmarshal(jwks, &set); err != nil {
-		return nil, fmt.Errorf("not a JWK Set: %s", brief(err.Error()))
+	if err := json.Unmarshal(data, &set); err != nil {
+		return nil, fmt.Errorf("not a JWK Set: %s", Brief(err.Error()))
 	}
-	if len(set.Keys) > MaxKeys {
-		return nil, fmt.Errorf("keys: %d; at most %d are allowed", len(set.Keys), MaxKeys)
+	if len(set.Keys) > p.MaxKeys {
+		return nil, fmt.Errorf("keys: %d; at most %d are allowed", len(set.Keys), p.MaxKeys)
 	}
-	p := &PublicKeys{keys: make(map[string]ed25519.PublicKey, len(set.Keys))}
-	for i, data := range set.Keys {
-		if err := p.add(data); err != nil {
-			return nil, fmt.Errorf("keys[%d]: %w", i, err)
+	return set.Keys, nil
+}
+
+// parse leaves out keys of kinds that we do not verify with, as the RFC wants. A secret one
+// refuses the whole set: it is a secret no longer.
+func (p Publisher) parse(data []byte) (keys publicKeys, err error) {
+	entries, err := p.entries(data)
+	for i, entry := range entries {
+		var members map[string]json.RawMessage
+		if err := json.Unmarshal(entry, &members); err != nil {
+			return nil, fmt.Errorf("keys[%d]: is no JSON object: %s", i, Brief(err.Error()))
+		}
+		for _, name := range []string{"d", "p", "q", "dp", "dq", "qi", "oth", "k", "priv"} {
+			if _, secret := members[name]; secret {
+				return nil, fmt.Errorf("keys[%d]: holds a private or secret part; publish public keys only, as omnirelay keys public prints them", i)
+			}
+		}
+		var k jose.JSONWebKey
+		if k.UnmarshalJSON(entry) != nil || !k.Valid() || cmp.Or(k.Use, "sig") != "sig" || len(k.KeyID) > maxKeyID {
+			continue
+		}
+		if own := string(algorithmOf(k.Key)); own != "" && cmp.Or(k.Algorithm, own) == own {
+			k.Algorithm = own
+			keys = append(keys, k)
 		}
 	}
-	if len(p.keys) == 0 {
-		return nil, errors.New("keys: none of type OKP with Ed25519")
+	if err == nil && keys == nil {
+		err = errors.New("has no key to verify EdDSA, ES256 or RS256 with")
 	}
-	return p, nil
+	return keys, err
 }
 
-func (p *PublicKeys) add(data []byte) error {
-	var key jose.JSONWebKey
-	if err := json.Unmarshal(data, &key); errors.Is(err, jose.ErrUnsupportedKeyType) {
-		return nil
-	} else if err != nil {
-		return errors.New(brief(err.Error()))
-	}
-	if !key.IsPublic() {
-		return errors.New("holds a private or secret part; publish what omnirelay keys public prints")
-	}
-	public, ok := key.Key.(ed25519.PublicKey)
-	if !ok || len(public) != ed25519.PublicKeySize || key.Use != "" && key.Use != "sig" {
-		return nil
-	}
-	id, err := thumbprint(public)
-	if err != nil {
-		return err
-	}
-	if key.KeyID != "" && key.KeyID != id {
-		return fmt.Errorf("kid: want the RFC 7638 thumbprint, %s", id)
-	}
-	p.keys[id] = public
-	return nil
-}
-
-// Key finds a key by name.
-func (p *PublicKeys) Key(_ context.Context, kid string) (ed25519.PublicKey, error) {
-	if key, ok := p.keys[kid]; ok {
-		return key, nil
-	}
-	return nil, unknownKey(kid)
-}
-
-func unknownKey(kid string) error {
-	return refuse(UnknownKey, "kid", "%q is not among the published keys", brief(kid))
-}
-
-// FileKeys are published keys in a file that is read again when it changes.
-type FileKeys struct {
-	file *watched.Files[*PublicKeys]
-}
-
-// OpenKeysFile reads the file. It fails when that cannot be used now; a file that
-// becomes unusable later leaves the last good keys in force and is logged. A nil
-// logger is silent.
-func OpenKeysFile(path string, logger *slog.Logger) (*FileKeys, error) {
-	file, err := watched.Open("published keys", logger, func() (*PublicKeys, error) {
-		data, err := os.ReadFile(path)
-		if err != nil {
-			return nil, err
+// algorithmOf is the one algorithm that a key is trusted for; empty: none.
+func algorithmOf(key any) jose.SignatureAlgorithm {
+	switch key := key.(type) {
+	case ed25519.PublicKey:
+		return jose.EdDSA
+	case *ecdsa.PublicKey:
+		if key.Curve == elliptic.P256() {
+			return jose.ES256
 		}
-		keys, err := ParseKeys(data)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", path, err)
+	case *rsa.PublicKey:
+		if bits := key.N.BitLen(); bits >= 2048 && bits <= 8192 {
+			return jose.RS256
 		}
-		return keys, nil
-	}, path)
-	if err != nil {
-		return nil, fmt.Errorf("published keys: %w", err)
 	}
-	return &FileKeys{file: file}, nil
-}
-
-// Key finds a key by name, in the file as it is now.
-func (f *FileKeys) Key(ctx context.Context, kid string) (ed25519.PublicKey, error) {
-	return f.file.Get().Key(ctx, kid)
+	return ""
 }

@@ -1,12 +1,9 @@
 package signing
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"unicode"
-
-	"github.com/omnirelay/leadership/core"
 )
 
 // Reason says why a token was refused. The set is closed: it may label a metric.
@@ -42,30 +39,20 @@ func refuse(reason Reason, field, format string, args ...any) *TokenError {
 	return &TokenError{Reason: reason, Field: field, Message: fmt.Sprintf(format, args...)}
 }
 
-func wrongClaim(err error) *TokenError {
-	var wrong *core.Error
-	if errors.As(err, &wrong) {
-		return refuse(WrongClaims, wrong.Field, "%s", wrong.Message)
+// Brief makes text from outside fit for a message or a log: Printable, and cut where it gets long.
+func Brief(text string) string {
+	if len(text) > 80 {
+		return Printable(text[:80]) + "…"
 	}
-	return refuse(WrongClaims, "", "%v", err)
+	return Printable(text)
 }
 
-// brief makes text from outside fit for a line of a log: what nobody can see is shown as
-// a question mark, and it is cut where it gets long.
-func brief(text string) string {
-	const most = 80
-	cut := text
-	if len(text) > most {
-		cut = text[:most]
-	}
-	cut = strings.Map(func(r rune) rune {
+// Printable shows what would break a line of a log as a question mark.
+func Printable(text string) string {
+	return strings.Map(func(r rune) rune {
 		if !unicode.IsPrint(r) || r == unicode.ReplacementChar {
 			return '?'
 		}
 		return r
-	}, cut)
-	if len(text) > most {
-		cut += "…"
-	}
-	return cut
+	}, text)
 }

@@ -89,7 +89,7 @@ func (s *site) verifier() *Verifier {
 }
 
 func lead() Claims {
-	return Claims{Leader: "member-1", Scope: "shard/mesh.demo/07", ScopeKind: "shard", Term: 3, Fence: 41, Session: 9, ID: "j"}
+	return Claims{Leader: "member-1", Scope: "shard/mesh.demo/07", ScopeKind: "shard", Term: 3, Fence: 41, Session: 9}
 }
 
 // wantReason fails unless err refuses a token for that reason.
@@ -106,7 +106,7 @@ func TestATokenSaysWhatWasSigned(t *testing.T) {
 	got, err := s.verifier().Verify(context.Background(), s.sign(lead()))
 	s.must(err)
 	want := lead()
-	want.Cluster, want.IssuedAt, want.Expires = "demo", s.clock.now(), s.clock.now().Add(time.Hour)
+	want.Cluster, want.IssuedAt, want.Expires = "demo", s.clock.now().Unix(), s.clock.now().Add(time.Hour).Unix()
 	if got != want {
 		t.Errorf("got  %+v\nwant %+v", got, want)
 	}
@@ -123,14 +123,14 @@ func TestATokenIsAStandardJWT(t *testing.T) {
 	token := s.sign(lead())
 	parts := strings.Split(token, ".")
 	header, _ := base64.RawURLEncoding.DecodeString(parts[0])
-	key := s.signer.Public().Keys[0]
+	key := s.signer.file.Get().Public().Keys[0]
 	for _, want := range []string{`"alg":"EdDSA"`, `"typ":"leadership+jwt"`, `"kid":"` + key.KeyID + `"`} {
 		if !bytes.Contains(header, []byte(want)) {
 			t.Errorf("header %s lacks %s", header, want)
 		}
 	}
 	payload, _ := base64.RawURLEncoding.DecodeString(parts[1])
-	want := `{"iss":"demo","sub":"member-1","iat":1800000000,"exp":1800003600,"jti":"j","scope":"shard/mesh.demo/07","scopeKind":"shard","term":3,"fence":41,"session":9}`
+	want := `{"iss":"demo","sub":"member-1","iat":1800000000,"exp":1800003600,"scope":"shard/mesh.demo/07","scopeKind":"shard","term":3,"fence":41,"session":9}`
 	if string(payload) != want {
 		t.Errorf("claims %s\nwant   %s", payload, want)
 	}
@@ -176,8 +176,8 @@ func claimsText(s *site) string {
 
 func TestForgeriesAreRefused(t *testing.T) {
 	s := newSite(t)
-	v, kid := s.verifier(), s.signer.Public().Keys[0].KeyID
-	public := s.signer.Public().Keys[0].Key.(ed25519.PublicKey)
+	v, kid := s.verifier(), s.signer.file.Get().Public().Keys[0].KeyID
+	public := s.signer.file.Get().Public().Keys[0].Key.(ed25519.PublicKey)
 	claims := claimsText(s)
 	none := func([]byte) []byte { return nil }
 	hs256 := func(input []byte) []byte { m := hmac.New(sha256.New, public); m.Write(input); return m.Sum(nil) }
@@ -187,7 +187,7 @@ func TestForgeriesAreRefused(t *testing.T) {
 		return fmt.Sprintf(`{"alg":%q,"typ":"leadership+jwt","kid":%q%s}`, alg, kid, more)
 	}
 	embedded, _ := (&jose.JSONWebKey{Key: stranger.Public()}).MarshalJSON()
-	strangerID, _ := thumbprint(stranger.Public().(ed25519.PublicKey))
+	strangerID := thumbprint(stranger.Public().(ed25519.PublicKey))
 	for _, c := range []struct {
 		name   string
 		token  string
@@ -274,7 +274,6 @@ func TestGenuineTokensAreHeldToTheirLimits(t *testing.T) {
 		{"no beginning", swap(iat+",", ``), WrongClaims, "iat"},
 		{"begins later", swap(iat, fmt.Sprintf(`"iat":%d`, now+31)), NotYetValid, "iat"},
 		{"valid later", swap(iat, fmt.Sprintf(`%s,"nbf":%d`, iat, now+31)), NotYetValid, "iat"},
-		{"a long jti", swap(`"scope"`, `"jti":"`+strings.Repeat("j", maxID+1)+`","scope"`), WrongClaims, "jti"},
 		{"not UTF-8", swap(`"m"`, "\"\xff\""), Malformed, "claims"},
 		{"no object", `[1]`, Malformed, "claims"},
 		{"something behind it", good + `{}`, Malformed, "claims"},
@@ -319,7 +318,6 @@ func TestWrongClaimsAreNotSigned(t *testing.T) {
 		"term":      func(c *Claims) { c.Term = 0 },
 		"fence":     func(c *Claims) { c.Fence = 1 << 53 },
 		"session":   func(c *Claims) { c.Session = 0 },
-		"jti":       func(c *Claims) { c.ID = strings.Repeat("x", maxID+1) },
 	} {
 		c := lead()
 		spoil(&c)
@@ -339,7 +337,7 @@ func TestTheLongestTokenFits(t *testing.T) {
 		t.Fatalf("a scope of %d bytes", len(scope))
 	}
 	c := Claims{Leader: strings.Repeat("m", core.MaxMemberID), Scope: scope, ScopeKind: segment,
-		Term: maxNumber - 1, Fence: maxNumber - 1, Session: maxNumber - 1, ID: strings.Repeat("\x01", maxID)}
+		Term: maxNumber - 1, Fence: maxNumber - 1, Session: maxNumber - 1}
 	token := s.sign(c)
 	if len(token) > MaxTokenBytes {
 		t.Fatalf("%d bytes", len(token))
@@ -361,7 +359,7 @@ func TestNothingPrivateIsPublished(t *testing.T) {
 		if strings.Contains(published, base64.RawURLEncoding.EncodeToString(k.private.Seed())) {
 			t.Errorf("the private key %d is in %s", i, published)
 		}
-		key := s.signer.Public().Keys[i]
+		key := s.signer.file.Get().Public().Keys[i]
 		if _, ok := key.Key.(ed25519.PublicKey); !ok || !key.IsPublic() || key.KeyID != k.ID {
 			t.Errorf("key %d is published as %T %s", i, key.Key, key.KeyID)
 		}
@@ -385,17 +383,18 @@ func TestKeysOfOtherKindsArePassedOver(t *testing.T) {
 	set := `{"keys":[{"kty":"later"},` + string(rsaKey) + `,` + strings.TrimPrefix(string(s.signer.PublicJSON()), `{"keys":[`)
 	keys, err := ParseKeys([]byte(set))
 	s.must(err)
-	if len(keys.keys) != 2 {
-		t.Errorf("%d keys of 2", len(keys.keys))
+	for _, k := range keys.local() {
+		if found := keys.local().find(jose.Header{KeyID: k.KeyID, Algorithm: "EdDSA"}); (found == nil) != (k.KeyID == "r") || len(keys.local()) != 3 {
+			t.Errorf("%s: %v of %d keys", k.KeyID, found, len(keys.local()))
+		}
 	}
 	for text, want := range map[string]string{
-		`{}`:                                  "none of type OKP",
+		`{}`:                                  "has no key",
 		`[]`:                                  "not a JWK Set",
-		`{"keys":[{"kty":"later"}]}`:          "none of type OKP",
+		`{"keys":[{"kty":"later"}]}`:          "has no key",
 		`{"keys":[{"kty":"oct","k":"QUJD"}]}`: "keys[0]: holds a private or secret",
-		strings.Replace(string(s.signer.PublicJSON()), `"kid":"`, `"kid":"x`, 1): "keys[0]: kid: want the RFC 7638",
-		`{"keys":[` + strings.Repeat(`{},`, MaxKeys) + `{}]}`:                    "17; at most 16",
-		strings.Repeat(" ", MaxKeySetBytes+1):                                    "at most",
+		`{"keys":[` + strings.Repeat(`{},`, MaxKeys) + `{}]}`: "17; at most 16",
+		strings.Repeat(" ", MaxKeySetBytes+1):                 "at most",
 	} {
 		if _, err := ParseKeys([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.60s: %v, want %q", text, err, want)
@@ -415,19 +414,19 @@ func TestOptionsAreChecked(t *testing.T) {
 		}
 	}
 	for want, o := range map[string]VerifierOptions{
-		"no cluster id": {Keys: &PublicKeys{}},
+		"no cluster id": {Keys: &Keys{}},
 		"no keys":       {Cluster: "demo"},
 	} {
 		if _, err := NewVerifier(o); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %s", err, want)
 		}
 	}
-	for want, o := range map[string]URLOptions{
-		"want https://": {URL: "http://localhost/keys"},
-		"timeout":       {URL: "https://localhost/keys", Timeout: -1},
-		`a\x00`:         {URL: "https://a\x00"},
+	for want, o := range map[string]Source{
+		"want https://": {Location: "http://localhost/keys"},
+		"timeout":       {Location: "https://localhost/keys", Timeout: -1},
+		`a\x00`:         {Location: "https://a\x00"},
 	} {
-		if _, err := NewURLKeys(o); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := OpenKeys(o); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %s", err, want)
 		}
 	}
@@ -437,7 +436,7 @@ func TestPlainFilesOfKeysWork(t *testing.T) {
 	s := newSite(t)
 	path := filepath.Join(t.TempDir(), "public.json")
 	s.must(os.WriteFile(path, s.signer.PublicJSON(), 0o644))
-	keys, err := OpenKeysFile(path, nil)
+	keys, err := OpenKeys(Source{Location: path})
 	s.must(err)
 	v, err := NewVerifier(VerifierOptions{Cluster: "demo", Keys: keys, Now: s.clock.now})
 	s.must(err)
@@ -460,7 +459,7 @@ func TestPlainFilesOfKeysWork(t *testing.T) {
 	s.clock.advance(time.Second)
 	_, err = v.Verify(context.Background(), s.sign(lead()))
 	s.must(err)
-	if _, err := OpenKeysFile(path, nil); err == nil || !strings.Contains(err.Error(), path) {
+	if _, err := OpenKeys(Source{Location: path}); err == nil || !strings.Contains(err.Error(), path) {
 		t.Errorf("a broken file at the start: %v", err)
 	}
 }

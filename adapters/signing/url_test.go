@@ -45,21 +45,21 @@ func newEndpoint(s *site) *endpoint {
 
 func (e *endpoint) say(f http.HandlerFunc) { e.answer.Store(&f) }
 
-func (e *endpoint) keys(s *site, change func(*URLOptions)) *URLKeys {
+func (e *endpoint) keys(s *site, change func(*Source)) *Keys {
 	s.t.Helper()
 	pool := x509.NewCertPool()
 	pool.AddCert(e.Certificate())
-	o := URLOptions{URL: e.URL + "/control/keys", TLS: &tls.Config{RootCAs: pool}, Now: s.clock.now}
+	o := Source{Location: e.URL + "/control/keys", TLS: &tls.Config{RootCAs: pool}, Now: s.clock.now}
 	if change != nil {
 		change(&o)
 	}
-	keys, err := NewURLKeys(o)
+	keys, err := OpenKeys(o)
 	s.must(err)
-	s.t.Cleanup(func() { _ = keys.Close() })
+	s.t.Cleanup(keys.Close)
 	return keys
 }
 
-func (s *site) verifierOf(keys Keys) *Verifier {
+func (s *site) verifierOf(keys *Keys) *Verifier {
 	v, err := NewVerifier(VerifierOptions{Cluster: "demo", Keys: keys, Now: s.clock.now})
 	s.must(err)
 	return v
@@ -97,7 +97,7 @@ func TestANewKeyIsLearnedWhenATokenNamesIt(t *testing.T) {
 	v := s.verifierOf(e.keys(s, nil))
 	_, err := v.Verify(context.Background(), s.sign(lead()))
 	s.must(err)
-	s.clock.advance(watched.DefaultMinRefresh)
+	s.clock.advance(watched.MinRefresh)
 	s.must(ChangeKeyFile(s.file, func(k *KeySet) error {
 		id, err := k.Add(s.clock.now())
 		if err != nil {
@@ -125,7 +125,7 @@ func TestAFloodOfUnknownKeysFetchesSeldom(t *testing.T) {
 		wantReason(t, err, UnknownKey)
 	}
 	s.wantFetches(e, 1)
-	s.clock.advance(watched.DefaultMinRefresh)
+	s.clock.advance(watched.MinRefresh)
 	for range 100 {
 		_, err := v.Verify(context.Background(), token)
 		wantReason(t, err, UnknownKey)
@@ -162,7 +162,7 @@ func TestBadAnswersLeaveOldKeysInForce(t *testing.T) {
 		t.Run(want, func(t *testing.T) {
 			s := newSite(t)
 			e := newEndpoint(s)
-			keys := e.keys(s, func(o *URLOptions) {
+			keys := e.keys(s, func(o *Source) {
 				if strings.Contains(want, "deadline") { // only the silent one is to run out of time
 					o.Timeout = 200 * time.Millisecond
 				}
@@ -175,7 +175,7 @@ func TestBadAnswersLeaveOldKeysInForce(t *testing.T) {
 				t.Errorf("%v, want %s", err, want)
 			}
 			e.answer.Store(nil)
-			s.clock.advance(watched.DefaultMinRefresh)
+			s.clock.advance(watched.MinRefresh)
 			_, err = v.Verify(context.Background(), token)
 			s.must(err)
 
@@ -184,10 +184,10 @@ func TestBadAnswersLeaveOldKeysInForce(t *testing.T) {
 			_, err = v.Verify(context.Background(), token)
 			s.must(err)
 			s.wantFetches(e, 3)
-			s.clock.advance(watched.DefaultMinRefresh)
+			s.clock.advance(watched.MinRefresh)
 			_, err = v.Verify(context.Background(), token)
 			s.must(err)
-			s.must(keys.Close())
+			keys.Close()
 		})
 	}
 }
@@ -207,7 +207,7 @@ func TestADroppedKeyIsForgotten(t *testing.T) {
 	s := newSite(t)
 	e := newEndpoint(s)
 	v := s.verifierOf(e.keys(s, nil))
-	s.signer.life = MaxLife
+	s.signer.o.Life = MaxLife
 	token := s.sign(lead())
 	_, err := v.Verify(context.Background(), token)
 	s.must(err)
@@ -232,7 +232,7 @@ func TestTheWaitForKeysEndsWithItsContext(t *testing.T) {
 	cancel()
 	_, err := s.verifierOf(keys).Verify(ctx, s.sign(lead()))
 	wantReason(t, err, NoKeys)
-	s.must(keys.Close()) // and with it the fetch
+	keys.Close() // and with it the fetch
 	_, err = s.verifierOf(keys).Verify(context.Background(), s.sign(lead()))
 	wantReason(t, err, NoKeys)
 }
@@ -240,7 +240,7 @@ func TestTheWaitForKeysEndsWithItsContext(t *testing.T) {
 func TestAnEndpointNotTrustedIsNotBelieved(t *testing.T) {
 	s := newSite(t)
 	e := newEndpoint(s)
-	keys := e.keys(s, func(o *URLOptions) { o.TLS = nil })
+	keys := e.keys(s, func(o *Source) { o.TLS = nil })
 	_, err := s.verifierOf(keys).Verify(context.Background(), s.sign(lead()))
 	wantReason(t, err, NoKeys)
 	if !strings.Contains(err.Error(), "certificate") {

@@ -2,37 +2,32 @@ package signing
 
 import (
 	"context"
-	"crypto/ed25519"
+	"encoding/base64"
 	"errors"
+	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/go-jose/go-jose/v4"
+	"github.com/go-jose/go-jose/v4/json"
+
+	"github.com/omnirelay/leadership/core"
 )
 
 // leeway is how far the clocks of signer and verifier may be apart.
 const leeway = 30 * time.Second
 
-// Keys finds the public key of the given name. It returns a *TokenError with
-// UnknownKey or NoKeys when it has none.
-type Keys interface {
-	Key(ctx context.Context, kid string) (ed25519.PublicKey, error)
-}
-
 // VerifierOptions say whose tokens a Verifier accepts.
 type VerifierOptions struct {
-	Cluster string           // the one accepted issuer
-	Keys    Keys             // *PublicKeys, *FileKeys or *URLKeys
+	Cluster string // the one accepted issuer
+	Keys    *Keys
 	Now     func() time.Time // wall clock; nil: time.Now
 }
 
 // Verifier checks tokens against published keys, without asking the registry. A
 // token that passes tells who was given which fence; that the fence is still the
 // highest is the guard's to say. Safe for concurrent use.
-type Verifier struct {
-	cluster string
-	keys    Keys
-	now     func() time.Time
-}
+type Verifier struct{ o VerifierOptions }
 
 // NewVerifier returns a verifier of one cluster's tokens.
 func NewVerifier(o VerifierOptions) (*Verifier, error) {
@@ -45,62 +40,70 @@ func NewVerifier(o VerifierOptions) (*Verifier, error) {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
-	return &Verifier{cluster: o.Cluster, keys: o.Keys, now: o.Now}, nil
+	return &Verifier{o}, nil
 }
 
 // Verify returns what a token says if the cluster's registry signed it and it is
 // valid now, and a *TokenError otherwise. ctx bounds the wait for keys that are not
 // at hand; with those that are, nothing waits.
 func (v *Verifier) Verify(ctx context.Context, token string) (Claims, error) {
-	head, err := split(token)
+	signed, err := parseToken(token)
 	if err != nil {
 		return Claims{}, err
 	}
-	h, err := parseHeader(head)
+	payload, err := v.o.Keys.Payload(ctx, signed)
 	if err != nil {
 		return Claims{}, err
 	}
-	key, err := v.keys.Key(ctx, h.KeyID)
-	if err != nil {
-		return Claims{}, err
+	// The decoder refuses duplicate names and tells upper from lower case. Claims that it does not
+	// know are passed over, so that later versions can add some.
+	var c Claims
+	err = json.Unmarshal(payload, &c)
+	now, from, leeway := v.o.Now().Unix(), max(c.IssuedAt, c.NotBefore), int64(leeway/time.Second)
+	switch beyond := c.check(); {
+	case !utf8.Valid(payload):
+		return Claims{}, refuse(Malformed, "claims", "not UTF-8")
+	case err != nil:
+		return Claims{}, refuse(Malformed, "claims", "%s", Brief(err.Error()))
+	case beyond != nil:
+		wrong := &core.Error{Message: beyond.Error()}
+		errors.As(beyond, &wrong)
+		return Claims{}, refuse(WrongClaims, wrong.Field, "%s", wrong.Message)
+	case c.Cluster != v.o.Cluster:
+		return Claims{}, refuse(Foreign, "iss", "%q; want %q", Brief(c.Cluster), v.o.Cluster)
+	case c.Expires <= now-leeway:
+		return Claims{}, refuse(Expired, "exp", "ended %v ago; ask the registry for a fresh one", time.Duration(now-c.Expires)*time.Second)
+	case from > now+leeway:
+		return Claims{}, refuse(NotYetValid, "iat", "valid only in %d s; compare the clocks of registry and resource", from-now)
 	}
-	payload, err := open(token, key)
-	if err != nil {
-		return Claims{}, refuse(Signature, "", "forged or altered: key %s did not sign it: %s", brief(h.KeyID), brief(err.Error()))
-	}
-	b, err := parseBody(payload)
-	if err != nil {
-		return Claims{}, err
-	}
-	if err := v.judge(b); err != nil {
-		return Claims{}, err
-	}
-	return b.claims(), nil
+	return c, nil
 }
 
-// open returns the payload that key signed.
-func open(token string, key ed25519.PublicKey) ([]byte, error) {
-	signed, err := jose.ParseSignedCompact(token, []jose.SignatureAlgorithm{jose.EdDSA})
-	if err != nil {
-		return nil, err
+// parseToken is stricter than go-jose. A token is written in one way only, without the line breaks
+// and loose last bits that decoders let pass, so no byte of it can be changed. Its header has
+// neither keys nor places to fetch them from: a token does not bring its own judge.
+func parseToken(token string) (*jose.JSONWebSignature, error) {
+	if len(token) > MaxTokenBytes {
+		return nil, refuse(Malformed, "", "%d bytes long; at most %d are allowed", len(token), MaxTokenBytes)
 	}
-	return signed.Verify(key)
-}
-
-// judge holds what a genuine token says against the verifier's cluster and clock.
-func (v *Verifier) judge(b body) error {
-	if b.Issuer != v.cluster {
-		return refuse(Foreign, "iss", "%q; want %q", brief(b.Issuer), v.cluster)
+	var header map[string]string
+	for i, part := range strings.SplitN(token, ".", 3) {
+		data, err := base64.RawURLEncoding.DecodeString(part)
+		if err != nil || base64.RawURLEncoding.EncodeToString(data) != part {
+			return nil, refuse(Malformed, "", "part %d is not base64url without padding", i+1)
+		}
+		if i == 0 && (json.Unmarshal(data, &header) != nil || len(header) != 3 || header["kid"] == "") {
+			return nil, refuse(Malformed, "header", "want the texts alg, typ and kid, and nothing else")
+		}
 	}
-	now, leeway := v.now().Unix(), int64(leeway/time.Second)
-	if b.Expires <= now-leeway {
-		return refuse(Expired, "exp", "ended %v ago; ask the registry for a fresh one", time.Duration(now-b.Expires)*time.Second)
+	switch signed, err := jose.ParseSignedCompact(token, []jose.SignatureAlgorithm{jose.EdDSA}); {
+	case header["alg"] != string(jose.EdDSA):
+		return nil, refuse(Algorithm, "alg", "%q; want %s", Brief(header["alg"]), jose.EdDSA)
+	case header["typ"] != TokenType:
+		return nil, refuse(Malformed, "typ", "%q; want %s", Brief(header["typ"]), TokenType)
+	case err != nil:
+		return nil, refuse(Malformed, "", "%s", Brief(err.Error()))
+	default:
+		return signed, nil
 	}
-	if from := max(b.IssuedAt, b.NotBefore); from > now+leeway {
-		return refuse(NotYetValid, "iat", "valid only in %d s; compare the clocks of registry and resource", from-now)
-	}
-	if life := b.Expires - b.IssuedAt; life > int64(MaxLife/time.Second) {
-		return refuse(WrongClaims, "exp", "a life of %d s; at most %v is allowed", life, MaxLife)
-	}
-	return nil
 }

@@ -3,8 +3,10 @@
 package watched
 
 import (
+	"cmp"
 	"log/slog"
 	"os"
+	"slices"
 	"sync"
 	"time"
 )
@@ -27,15 +29,14 @@ type Files[T any] struct {
 // Open reads the files, and fails when they cannot be used now. what names them in the log, like
 // "the keys"; a nil logger is silent.
 func Open[T any](what string, logger *slog.Logger, read func() (T, error), paths ...string) (*Files[T], error) {
-	if logger == nil {
-		logger = slog.New(slog.DiscardHandler)
-	}
-	f := &Files[T]{what: what, paths: paths, read: read, logger: logger}
+	f := &Files[T]{what: what, paths: paths, read: read, logger: cmp.Or(logger, silent)}
 	f.note(f.look())
 	var err error
 	f.content, err = read()
 	return f, err
 }
+
+var silent = slog.New(slog.DiscardHandler)
 
 // tick is how far apart two changes may be and still leave a file with the same time.
 const tick = 2 * time.Second
@@ -65,7 +66,7 @@ func (f *Files[T]) Get() T {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	seen := f.look()
-	changed := !same(seen, f.seen)
+	changed := !slices.EqualFunc(seen, f.seen, same)
 	if !changed && (f.again.IsZero() || time.Now().Before(f.again)) {
 		return f.content
 	}
@@ -85,17 +86,9 @@ func (f *Files[T]) Get() T {
 }
 
 // same compares the files themselves too: two replacements may share a tick of the clock.
-func same(a, b []os.FileInfo) bool {
-	for i := range a {
-		if a[i] == nil || b[i] == nil {
-			if a[i] != b[i] {
-				return false
-			}
-			continue
-		}
-		if !os.SameFile(a[i], b[i]) || !a[i].ModTime().Equal(b[i].ModTime()) || a[i].Size() != b[i].Size() || a[i].Mode() != b[i].Mode() {
-			return false
-		}
+func same(a, b os.FileInfo) bool {
+	if a == nil || b == nil {
+		return a == b
 	}
-	return true
+	return os.SameFile(a, b) && a.ModTime().Equal(b.ModTime()) && a.Size() == b.Size() && a.Mode() == b.Mode()
 }

@@ -1,9 +1,9 @@
 package watched
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -13,61 +13,31 @@ import (
 	"time"
 )
 
-// Defaults of URLOptions.
+// How a URL is fetched.
 const (
 	DefaultFetchTimeout = 5 * time.Second
-	DefaultMaxAge       = 5 * time.Minute
-	DefaultMinRefresh   = 10 * time.Second
+	DefaultMaxAge       = 5 * time.Minute  // after which it is fetched again
+	MinRefresh          = 10 * time.Second // between two fetches, whatever asks for them
 )
 
-// URLOptions say what to fetch.
-type URLOptions struct {
-	URL        string        // https
-	TLS        *tls.Config   // roots and client certificate; nil: the system's
-	Timeout    time.Duration // of one fetch; 0: DefaultFetchTimeout
-	MaxAge     time.Duration // after which it is fetched again; 0: DefaultMaxAge
-	MinRefresh time.Duration // between two fetches, whatever asks for them; 0: DefaultMinRefresh
-	Logger     *slog.Logger  // nil: silent
-	Now        func() time.Time
-}
-
-func (o *URLOptions) check() error {
-	u, err := url.Parse(o.URL)
-	if err != nil || u.Scheme != "https" || u.Hostname() == "" || u.User != nil {
-		return fmt.Errorf("URL %q: want https://HOST/PATH without a user: whoever can change the answer on its way would be believed", o.URL)
-	}
-	for _, d := range []struct {
-		name      string
-		value     *time.Duration
-		byDefault time.Duration
-	}{{"timeout", &o.Timeout, DefaultFetchTimeout}, {"max age", &o.MaxAge, DefaultMaxAge}, {"min refresh", &o.MinRefresh, DefaultMinRefresh}} {
-		if *d.value == 0 {
-			*d.value = d.byDefault
-		}
-		if *d.value < 0 || *d.value > 24*time.Hour {
-			return fmt.Errorf("%s %v; want more than 0 and at most 24h", d.name, *d.value)
-		}
-	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
-	if o.Now == nil {
-		o.Now = time.Now
-	}
-	return nil
+// Source says where something is published.
+type Source struct {
+	Location string           // a file, or an https URL
+	TLS      *tls.Config      // roots and client certificate for a URL; nil: the system's
+	Timeout  time.Duration    // of one fetch; 0: DefaultFetchTimeout
+	Logger   *slog.Logger     // nil: silent
+	Now      func() time.Time // nil: time.Now
 }
 
 // URL is what was fetched from an URL: again when it is old, or lacks what somebody looks for, but
 // nobody can make it fetch more often than MinRefresh. Safe for concurrent use.
 type URL[T any] struct {
-	o      URLOptions
-	what   string
-	most   int
-	parse  func([]byte) (T, error)
-	client *http.Client
-	ctx    context.Context // ends with Close
-	stop   context.CancelFunc
-	work   sync.WaitGroup
+	o     Source
+	what  string
+	most  int
+	parse func([]byte) (T, error)
+	ctx   context.Context // ends with Close
+	stop  context.CancelFunc
 
 	mu      sync.Mutex
 	content T
@@ -78,39 +48,28 @@ type URL[T any] struct {
 }
 
 // Fetch checks the options, and fetches nothing before the first Get. what names the content in
-// the log, like "the keys"; it has at most so many bytes. Close it.
-func Fetch[T any](what string, o URLOptions, most int, parse func([]byte) (T, error)) (*URL[T], error) {
-	if err := o.check(); err != nil {
-		return nil, fmt.Errorf("%s: %w", what, err)
+// the log, like "the keys"; parse must refuse more than most bytes, which it gets cut off. Close it.
+func Fetch[T any](what string, o Source, most int, parse func([]byte) (T, error)) (*URL[T], error) {
+	if u, err := url.Parse(o.Location); err != nil || u.Scheme != "https" || u.Hostname() == "" || u.User != nil {
+		return nil, fmt.Errorf("%s: URL %q: want https://HOST/PATH without a user: whoever can change the answer on its way would be believed", what, o.Location)
 	}
-	settings := &tls.Config{MinVersion: tls.VersionTLS12}
-	if o.TLS != nil {
-		settings = o.TLS.Clone()
+	if o.Timeout < 0 {
+		return nil, fmt.Errorf("%s: timeout %v; want more than 0", what, o.Timeout)
 	}
-	u := &URL[T]{o: o, what: what, most: most, parse: parse, failed: errors.New("none was tried")}
-	// It follows no redirect, since that could lead to another's content, and keeps no connection:
-	// fetches are minutes apart.
-	u.client = &http.Client{
-		Transport: &http.Transport{TLSClientConfig: settings, DisableKeepAlives: true, ForceAttemptHTTP2: true,
-			MaxResponseHeaderBytes: 16 << 10, Proxy: http.ProxyFromEnvironment},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	if o.Now == nil {
+		o.Now = time.Now
 	}
+	u := &URL[T]{o: o, what: what, most: most, parse: parse}
 	u.ctx, u.stop = context.WithCancel(context.Background())
 	return u, nil
 }
 
 // Close ends a fetch under way. What was fetched before stays in force.
-func (u *URL[T]) Close() error {
-	u.mu.Lock()
-	u.stop()
-	u.mu.Unlock()
-	u.work.Wait()
-	return nil
-}
+func (u *URL[T]) Close() { u.stop() }
 
 // Get returns what is in force; an error only when nothing was ever fetched. It waits for a fetch,
 // at most Timeout and ctx, only when the content lacks what the caller looks for, or is twice as
-// old as MaxAge though nothing failed: a URL that is down delays nobody who finds it.
+// old as it may be though nothing failed: a URL that is down delays nobody who finds it.
 func (u *URL[T]) Get(ctx context.Context, has func(T) bool) (content T, err error) {
 	if running := u.look(has); running != nil {
 		select {
@@ -122,7 +81,7 @@ func (u *URL[T]) Get(ctx context.Context, has func(T) bool) (content T, err erro
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.fetched.IsZero() {
-		return content, fmt.Errorf("%s could not be fetched from %s yet: %w", u.what, u.o.URL, u.failed)
+		return content, fmt.Errorf("%s could not be fetched from %s yet: %w", u.what, u.o.Location, u.failed)
 	}
 	return u.content, nil
 }
@@ -133,61 +92,54 @@ func (u *URL[T]) look(has func(T) bool) <-chan struct{} {
 	defer u.mu.Unlock()
 	now := u.o.Now()
 	age, since := now.Sub(u.fetched), now.Sub(u.tried)
-	found, fresh := !u.fetched.IsZero() && has(u.content), age >= 0 && age < u.o.MaxAge
-	if (!found || !fresh) && u.running == nil && u.ctx.Err() == nil && (since < 0 || since >= u.o.MinRefresh) {
-		u.begin(now)
+	found, fresh := !u.fetched.IsZero() && has(u.content), age >= 0 && age < DefaultMaxAge
+	if (!found || !fresh) && u.running == nil && (since < 0 || since >= MinRefresh) {
+		u.tried, u.running = now, make(chan struct{})
+		go u.refresh()
 	}
-	if found && (fresh || age < 2*u.o.MaxAge || u.failed != nil) {
+	if found && (fresh || age < 2*DefaultMaxAge || u.failed != nil) {
 		return nil
 	}
 	return u.running
 }
 
-func (u *URL[T]) begin(now time.Time) {
-	u.tried = now
-	done := make(chan struct{})
-	u.running = done
-	u.work.Go(func() {
-		content, err := u.fetch()
-		u.mu.Lock()
-		defer u.mu.Unlock()
-		u.running = nil
-		close(done)
-		switch {
-		case err == nil:
-			u.content, u.fetched = content, now
-		case u.ctx.Err() == nil && (u.failed == nil || u.failed.Error() != err.Error()):
-			u.o.Logger.Warn(u.what+" cannot be fetched; the last good ones stay in force", "error", err)
-		}
-		u.failed = err
-	})
+func (u *URL[T]) refresh() {
+	content, err := u.fetch()
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	switch {
+	case err == nil:
+		u.content, u.fetched = content, u.tried
+	case u.ctx.Err() == nil && fmt.Sprint(u.failed) != err.Error():
+		cmp.Or(u.o.Logger, silent).Warn(u.what+" cannot be fetched; the last good ones stay in force", "url", u.o.Location, "error", err)
+	}
+	close(u.running)
+	u.running, u.failed = nil, err
 }
 
 func (u *URL[T]) fetch() (content T, err error) {
-	ctx, cancel := context.WithTimeout(u.ctx, u.o.Timeout)
+	ctx, cancel := context.WithTimeout(u.ctx, cmp.Or(u.o.Timeout, DefaultFetchTimeout))
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, u.o.URL, nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, u.o.Location, nil)
 	if err != nil {
 		return content, err
 	}
 	request.Header.Set("Accept", "application/jwk-set+json, application/json")
-	response, err := u.client.Do(request)
+	// A transport follows no redirect, which could lead to another's content. It keeps no
+	// connection: fetches are minutes apart.
+	transport := &http.Transport{TLSClientConfig: u.o.TLS.Clone(), DisableKeepAlives: true, ForceAttemptHTTP2: true,
+		MaxResponseHeaderBytes: 16 << 10, Proxy: http.ProxyFromEnvironment}
+	response, err := transport.RoundTrip(request)
 	if err != nil {
 		return content, err
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return content, fmt.Errorf("%s answered %s; want 200", u.o.URL, response.Status)
+		return content, fmt.Errorf("it answered %s; want 200", response.Status)
 	}
 	data, err := io.ReadAll(io.LimitReader(response.Body, int64(u.most)+1))
-	if err == nil && len(data) > u.most {
-		err = fmt.Errorf("larger than the %d bytes that it may have", u.most)
-	}
-	if err == nil {
-		content, err = u.parse(data)
-	}
 	if err != nil {
-		return content, fmt.Errorf("%s: %w", u.o.URL, err)
+		return content, err
 	}
-	return content, nil
+	return u.parse(data)
 }

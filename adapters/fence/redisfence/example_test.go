@@ -14,7 +14,7 @@ import (
 )
 
 // The fence is checked and raised in the script of the effect.
-func ExampleGuard_Do() {
+func ExampleEffect_Run() {
 	ctx := context.Background()
 	dir, err := os.MkdirTemp("", "redis")
 	if err != nil {
@@ -37,9 +37,9 @@ func ExampleGuard_Do() {
 		panic(err)
 	}
 	const scope = "shard/demo/07"
+	set := redisfence.NewEffect(`return redis.call('HSET', keys[1], 'worker', args[1])`)
 	assign := func(fence uint64, worker string) error {
-		_, err := guard.Do(ctx, scope, fence,
-			redisfence.Command{Name: "HSET", Key: guard.Key(scope, "assignment"), Args: []any{"worker", worker}})
+		_, err := set.Run(ctx, guard, scope, fence, []string{guard.Key(scope, "assignment")}, worker)
 		return err
 	}
 	fmt.Println(assign(41, "w1"))

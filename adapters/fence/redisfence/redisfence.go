@@ -11,7 +11,6 @@ package redisfence
 import (
 	"context"
 	_ "embed"
-	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -25,21 +24,9 @@ import (
 //go:embed admit.lua
 var admitLua string
 
-//go:embed commands.lua
-var commandsLua string
+var nothing = NewEffect("return redis.status_reply('OK')")
 
-var (
-	nothing  = NewEffect("return redis.status_reply('OK')")
-	commands = NewEffect(commandsLua)
-)
-
-const (
-	maxPrefix = 128 // bytes
-	// MaxCommands and MaxWords bound one call of Do: words in all, names and keys
-	// among them. A script keeps everybody else waiting.
-	MaxCommands = 1_000
-	MaxWords    = 5_000
-)
+const maxPrefix = 128 // bytes
 
 // Guard admits effects in one Redis, or Redis Cluster. Safe for concurrent use.
 type Guard struct {
@@ -70,40 +57,9 @@ func (g *Guard) Admit(ctx context.Context, scope string, fence uint64) error {
 	return err
 }
 
-// Command is a command on one key, such as {"HSET", key, {"field", "value"}}.
-type Command struct {
-	Name string
-	Key  string // in a cluster: one that Guard.Key made
-	Args []any  // what go-redis takes for arguments
-}
-
-// Do executes commands as the scope's leader under fence, all or, if it is refused,
-// none, and returns their replies; a reply of nil ends the list, as in every Lua
-// table. A command that Redis itself refuses ends the script, and those
-// before it stay done. Errors are those of Admit and of Redis.
-func (g *Guard) Do(ctx context.Context, scope string, fence uint64, all ...Command) ([]any, error) {
-	keys, args := make([]string, 0, len(all)), []any{}
-	for _, c := range all {
-		keys = append(keys, c.Key)
-		args = append(args, len(c.Args)+2, c.Name, c.Key)
-		args = append(args, c.Args...)
-	}
-	if len(all) > MaxCommands || len(args) > MaxWords {
-		return nil, fmt.Errorf("redisfence: %d commands of %d words; at most %d of %d go into one script", len(all), len(args), MaxCommands, MaxWords)
-	}
-	reply, err := commands.Run(ctx, g, scope, fence, keys, args...)
-	if err != nil {
-		return nil, err
-	}
-	replies, ok := reply.([]any)
-	if !ok {
-		return nil, fmt.Errorf("redisfence: a reply of type %T; want a list", reply)
-	}
-	return replies, nil
-}
-
 // Effect is an effect written in Lua. It finds its keys and arguments in the tables
-// keys and args, from 1, and its return value is the reply.
+// keys and args, from 1, and its return value is the reply. A command that Redis refuses ends
+// it, and those before stay done. It keeps everybody else waiting, so keep it short.
 type Effect struct{ script *redis.Script }
 
 // NewEffect prepares an effect, once for all its runs.
@@ -115,19 +71,11 @@ func (e *Effect) Run(ctx context.Context, g *Guard, scope string, n uint64, keys
 		return nil, err
 	}
 	reply, err := e.script.Run(ctx, g.client, append([]string{g.mark(scope)}, keys...), append([]any{strconv.FormatUint(n, 10)}, args...)...).Result()
-	return reply, translate(err, scope, n)
-}
-
-// translate turns the script's refusal into a *core.StaleError.
-func translate(err error, scope string, n uint64) error {
-	var e redis.Error
-	if !errors.As(err, &e) || errors.Is(err, redis.Nil) {
-		return err
-	}
-	if mark, found := strings.CutPrefix(e.Error(), "STALEFENCE "); found {
-		if required, err := strconv.ParseUint(mark, 10, 64); err == nil {
-			return &core.StaleError{Scope: scope, Fence: n, Required: required}
+	if err != nil {
+		stale := &core.StaleError{Scope: scope, Fence: n}
+		if found, _ := fmt.Sscanf(err.Error(), "STALEFENCE %d", &stale.Required); found == 1 {
+			return nil, stale
 		}
 	}
-	return err
+	return reply, err
 }

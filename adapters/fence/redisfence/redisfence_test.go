@@ -100,49 +100,26 @@ func TestAdmit(t *testing.T) {
 	stale(t, g.Admit(ctx, "s", 10), 10, fence.MaxFence)
 }
 
+var push = redisfence.NewEffect(`return redis.call('RPUSH', keys[1], unpack(args))`)
+
 func TestEffects(t *testing.T) {
 	client, g := connect(t, start(t))
 	ctx := t.Context()
 	hash, list := g.Key("s", "hash"), g.Key("s", "list")
-	replies, err := g.Do(ctx, "s", 5,
-		redisfence.Command{Name: "HSET", Key: hash, Args: []any{"a b", "\x00\xff", "n", 7}},
-		redisfence.Command{Name: "RPUSH", Key: list, Args: []any{"x", "", "y"}},
-		redisfence.Command{Name: "HGET", Key: hash, Args: []any{"a b"}})
+	_, err := push.Run(ctx, g, "s", 5, []string{list}, "x", "", "\x00\xff")
 	ok(t, err)
-	if fmt.Sprintf("%q", replies) != `['\x02' '\x03' "\x00\xff"]` {
-		t.Errorf("%q", replies)
-	}
-	if got := client.LRange(ctx, list, 0, -1).Val(); fmt.Sprint(got) != "[x  y]" {
+	ok(t, g.Admit(ctx, "s", 6))
+	_, err = push.Run(ctx, g, "s", 5, []string{list}, "late")
+	stale(t, err, 5, 6)
+	if got := client.LRange(ctx, list, 0, -1).Val(); fmt.Sprint(got) != "[x  \x00\xff]" {
 		t.Errorf("%q", got)
 	}
-	// Refused as a whole.
-	ok(t, g.Admit(ctx, "s", 6))
-	_, err = g.Do(ctx, "s", 5, redisfence.Command{Name: "DEL", Key: hash}, redisfence.Command{Name: "DEL", Key: list})
-	stale(t, err, 5, 6)
-	if n := client.Exists(ctx, hash, list).Val(); n != 2 {
-		t.Errorf("%d of 2 keys are left", n)
-	}
 	// The error of a command is Redis's own, and comes after the admission.
-	if _, err = g.Do(ctx, "s", 7, redisfence.Command{Name: "INCR", Key: list}); err == nil || errors.As(err, new(*core.StaleError)) || !strings.Contains(err.Error(), "WRONGTYPE") {
+	ok(t, client.HSet(ctx, hash, "a", "b").Err())
+	if _, err = push.Run(ctx, g, "s", 7, []string{hash}, "x"); err == nil || errors.As(err, new(*core.StaleError)) || !strings.Contains(err.Error(), "WRONGTYPE") {
 		t.Errorf("%v", err)
 	}
 	stale(t, g.Admit(ctx, "s", 6), 6, 7)
-	if r, err := g.Do(ctx, "s", 7); err != nil || len(r) != 0 {
-		t.Errorf("%v, %v", r, err)
-	}
-	if _, err = g.Do(ctx, "s", 7, make([]redisfence.Command, redisfence.MaxCommands+1)...); err == nil {
-		t.Error("too many commands were taken")
-	}
-	if _, err = g.Do(ctx, "s", 7, redisfence.Command{Name: "RPUSH", Key: list, Args: make([]any, redisfence.MaxWords)}); err == nil {
-		t.Error("too many words were taken")
-	}
-	// As many words as may be fit into one command.
-	many := redisfence.Command{Name: "RPUSH", Key: g.Key("s", "many")}
-	for range redisfence.MaxWords - 3 {
-		many.Args = append(many.Args, "x")
-	}
-	_, err = g.Do(ctx, "s", 7, many)
-	ok(t, err)
 
 	half := redisfence.NewEffect(`
 		if redis.call('GET', keys[1]) == args[1] then
@@ -178,7 +155,7 @@ func TestRaces(t *testing.T) {
 		wait.Go(func() {
 			for i := range each {
 				fence := uint64(i*8 + w%16 + 1)
-				_, err := g.Do(context.Background(), "s", fence, redisfence.Command{Name: "RPUSH", Key: log, Args: []any{fence}})
+				_, err := push.Run(context.Background(), g, "s", fence, []string{log}, fence)
 				switch {
 				case err == nil:
 					won.Add(1)
@@ -257,7 +234,7 @@ func TestNothingIsReadFromAReplica(t *testing.T) {
 	r := &reads{info: info}
 	client.AddHook(r)
 	ok(t, guard.Admit(t.Context(), "s", 7))
-	_, err = guard.Do(t.Context(), "s", 7, redisfence.Command{Name: "SET", Key: guard.Key("s", "k"), Args: []any{"v"}})
+	_, err = push.Run(t.Context(), guard, "s", 7, []string{guard.Key("s", "k")}, "v")
 	ok(t, err)
 	if len(r.names) != 0 {
 		t.Errorf("%v may go to a replica", r.names)

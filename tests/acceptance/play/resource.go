@@ -186,20 +186,20 @@ func verifierOf(url, ca, cluster string) (fence.Verifier, func(), error) {
 	if !roots.AppendCertsFromPEM(pem) {
 		return nil, nil, fmt.Errorf("%s: holds no PEM certificate", ca)
 	}
-	keys, err := signing.NewURLKeys(signing.URLOptions{URL: url, TLS: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS13}})
+	keys, err := signing.OpenKeys(signing.Source{Location: url, TLS: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS13}})
 	if err != nil {
 		return nil, nil, err
 	}
 	verifier, err := signing.NewVerifier(signing.VerifierOptions{Cluster: cluster, Keys: keys})
 	if err != nil {
-		return nil, nil, errors.Join(err, keys.Close())
+		return nil, nil, err
 	}
-	return fence.VerifierFunc(func(ctx context.Context, token string) (fence.Claims, error) {
+	return func(ctx context.Context, token string) (fence.Authority, error) {
 		c, err := verifier.Verify(ctx, token)
 		var bad *signing.TokenError
 		if errors.As(err, &bad) && bad.Reason == signing.NoKeys {
-			return fence.Claims{}, &fence.NotReadyError{Reason: "the registry's keys cannot be had", RetryAfter: time.Second, Why: err}
+			return fence.Authority{}, &fence.NotReadyError{Reason: "the registry's keys cannot be had", RetryAfter: time.Second, Why: err}
 		}
-		return fence.Claims{Scope: c.Scope, Fence: c.Fence, Term: c.Term, Leader: c.Leader}, err
-	}), func() { _ = keys.Close() }, nil
+		return fence.Authority{Scope: c.Scope, Fence: c.Fence, Term: c.Term, Leader: c.Leader}, err
+	}, keys.Close, nil
 }
