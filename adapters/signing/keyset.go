@@ -153,15 +153,15 @@ func ParseKeySet(data []byte) (*KeySet, error) {
 	for i, entry := range entries {
 		key, err := parseKey(entry)
 		if err != nil {
-			return nil, fmt.Errorf("keys[%d]: %w", i, err)
+			return nil, fmt.Errorf("keys[%d].%w", i, err)
 		}
 		if s.find(key.ID) >= 0 {
-			return nil, fmt.Errorf("keys[%d]: x: the same key a second time", i)
+			return nil, fmt.Errorf("keys[%d].x: the same key a second time", i)
 		}
 		s.keys = append(s.keys, key)
 	}
 	if !s.keys[0].Retired.IsZero() {
-		return nil, errors.New("keys[0]: retired: the first key signs, so it is not retired")
+		return nil, errors.New("keys[0].retired: the first key signs, so it is not retired")
 	}
 	return s, nil
 }
@@ -170,16 +170,21 @@ func ParseKeySet(data []byte) (*KeySet, error) {
 // retired is ours.
 func parseKey(entry []byte) (Key, error) {
 	var k jose.JSONWebKey
-	var times struct {
-		Created int64 `json:"iat"`
-		Retired int64 `json:"retired"`
+	var e struct {
+		Type    string `json:"kty"`
+		Curve   string `json:"crv"`
+		Created int64  `json:"iat"`
+		Retired int64  `json:"retired"`
 	}
-	if err := cmp.Or(k.UnmarshalJSON(entry), json.Unmarshal(entry, &times)); err != nil {
-		return Key{}, fmt.Errorf("%s; want a private key of kty OKP with Ed25519", Brief(err.Error()))
-	}
+	unread, wrong := json.Unmarshal(entry, &e), k.UnmarshalJSON(entry)
 	private, ok := k.Key.(ed25519.PrivateKey)
-	if !ok {
-		return Key{}, errors.New("kty, d: want a private key of kty OKP with Ed25519")
+	switch {
+	case unread != nil:
+		return Key{}, fmt.Errorf("*: not a JWK: %s", Brief(unread.Error()))
+	case e.Type != "OKP" || e.Curve != "Ed25519":
+		return Key{}, fmt.Errorf("kty: %q with crv %q; want OKP with Ed25519", Brief(e.Type), Brief(e.Curve))
+	case wrong != nil || !ok:
+		return Key{}, fmt.Errorf("d: want the private key of x, both 32 bytes in base64url: %s", Brief(cmp.Or(wrong, errors.New("it is missing")).Error()))
 	}
 	id := thumbprint(private.Public())
 	switch {
@@ -189,10 +194,10 @@ func parseKey(entry []byte) (Key, error) {
 		return Key{}, fmt.Errorf("alg: %q; want %s", Brief(k.Algorithm), jose.EdDSA)
 	case k.KeyID != "" && k.KeyID != id:
 		return Key{}, fmt.Errorf("kid: want the RFC 7638 thumbprint, %s", id)
-	case min(times.Created, times.Retired) < 0 || max(times.Created, times.Retired) >= maxNumber:
+	case min(e.Created, e.Retired) < 0 || max(e.Created, e.Retired) >= maxNumber:
 		return Key{}, errors.New("iat: want seconds since 1970, and so for retired")
 	}
-	return Key{ID: id, private: private, Created: fromUnix(times.Created), Retired: fromUnix(times.Retired)}, nil
+	return Key{ID: id, private: private, Created: fromUnix(e.Created), Retired: fromUnix(e.Retired)}, nil
 }
 
 // JSON encodes the set with its private keys: for a file of mode 0600 and nothing
