@@ -67,6 +67,8 @@ type AckReturn struct {
 type MemberMessage struct {
 	Keepalive *Keepalive
 	Command   *logpb.Command // OpenSession, CloseSession, Stand, Withdraw, Resign
+	// More says that another command follows at once: this one may wait for it, to share its log entry.
+	More bool
 }
 
 // Keepalive renews a session and reports what its member has seen.

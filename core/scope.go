@@ -32,16 +32,16 @@ func ParseScopeID(id string) error {
 	if len(id) > MaxScopeID {
 		return Invalid("scope", "%d bytes long; at most %d are allowed", len(id), MaxScopeID)
 	}
-	segments := strings.Split(id, "/")
-	if len(segments) > MaxScopeSegments {
-		return Invalid("scope", "%d segments; at most %d are allowed", len(segments), MaxScopeSegments)
+	segments := strings.Count(id, "/") + 1
+	if segments > MaxScopeSegments {
+		return Invalid("scope", "%d segments; at most %d are allowed", segments, MaxScopeSegments)
 	}
-	for _, s := range segments {
+	for s := range strings.SplitSeq(id, "/") {
 		if err := checkName("scope", s, MaxScopeSegment); err != nil {
 			return err
 		}
 	}
-	if segments[0] == KindShard && len(segments) != 3 {
+	if first, _, _ := strings.Cut(id, "/"); first == KindShard && segments != 3 {
 		return Invalid("scope", "%q: a shard is written shard/<namespace>/<shardId>", id)
 	}
 	return nil

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/wire/controlpb"
@@ -16,7 +17,7 @@ func CheckClaims(field string, claims []core.Claim) error {
 	}
 	for i, c := range claims {
 		if err := core.ParseScopeID(c.Scope); err != nil {
-			return core.Invalid(fmt.Sprintf("%s[%d].scope", field, i), "%v", err)
+			return inList(field, i, err)
 		}
 		if c.Fence == 0 {
 			return core.Invalid(fmt.Sprintf("%s[%d].fence", field, i), "is 0, fences count from 1")
@@ -33,9 +34,10 @@ func claimsProto(claims []core.Claim) (out []*controlpb.Claim) {
 }
 
 func claimsOf(field string, claims []*controlpb.Claim) (out []core.Claim, err error) {
+	out = slices.Grow(out, len(claims))
 	for i, c := range claims {
-		if err := checkPositive(fmt.Sprintf("%s[%d].fenceToken", field, i), c.GetFenceToken()); err != nil {
-			return nil, err
+		if err := checkPositive("fenceToken", c.GetFenceToken()); err != nil {
+			return nil, inList(field, i, err)
 		}
 		out = append(out, core.Claim{Scope: c.GetScope(), Fence: c.GetFenceToken()})
 	}

@@ -1,7 +1,7 @@
 package wire
 
 import (
-	"fmt"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -43,7 +43,7 @@ func MemberMessageOf(p *controlpb.AttachRequest) (core.MemberMessage, error) {
 	if c.RequestId == "" {
 		return core.MemberMessage{}, core.Invalid("requestId", "is empty; its reply could not be told from others")
 	}
-	return core.MemberMessage{Command: c}, nil
+	return core.MemberMessage{Command: c, More: p.GetMore()}, nil
 }
 
 // RequestIDOf returns the id of the request in p; empty for keepalives.
@@ -93,18 +93,18 @@ func AttachRequestOf(m core.MemberMessage) (*controlpb.AttachRequest, error) {
 	c := m.Command
 	switch k := c.GetKind().(type) {
 	case *logpb.Command_OpenSession:
-		return &controlpb.AttachRequest{Kind: &controlpb.AttachRequest_OpenSession{OpenSession: openSessionProto(c, k.OpenSession)}}, nil
+		return &controlpb.AttachRequest{More: m.More, Kind: &controlpb.AttachRequest_OpenSession{OpenSession: openSessionProto(c, k.OpenSession)}}, nil
 	case *logpb.Command_CloseSession:
-		return &controlpb.AttachRequest{Kind: &controlpb.AttachRequest_CloseSession{CloseSession: &controlpb.CloseSessionRequest{
+		return &controlpb.AttachRequest{More: m.More, Kind: &controlpb.AttachRequest_CloseSession{CloseSession: &controlpb.CloseSessionRequest{
 			RequestId: c.RequestId, CorrelationId: c.CorrelationId, Base: c.Base, Session: k.CloseSession.GetSession()}}}, nil
 	case *logpb.Command_Stand:
 		s := k.Stand
-		return &controlpb.AttachRequest{Kind: &controlpb.AttachRequest_Stand{Stand: &controlpb.StandRequest{
+		return &controlpb.AttachRequest{More: m.More, Kind: &controlpb.AttachRequest_Stand{Stand: &controlpb.StandRequest{
 			RequestId: c.RequestId, CorrelationId: c.CorrelationId, Base: c.Base, Session: s.GetSession(),
 			Selector: SelectorProto(s.GetSelector()), Priority: s.GetPriority(), Number: s.GetNumber()}}}, nil
 	case *logpb.Command_Withdraw:
 		w := k.Withdraw
-		return &controlpb.AttachRequest{Kind: &controlpb.AttachRequest_Withdraw{Withdraw: &controlpb.WithdrawRequest{
+		return &controlpb.AttachRequest{More: m.More, Kind: &controlpb.AttachRequest_Withdraw{Withdraw: &controlpb.WithdrawRequest{
 			RequestId: c.RequestId, CorrelationId: c.CorrelationId, Base: c.Base, Session: w.GetSession(),
 			Selector: SelectorProto(w.GetSelector()), Number: w.GetNumber()}}}, nil
 	case *logpb.Command_Resign:
@@ -112,7 +112,7 @@ func AttachRequestOf(m core.MemberMessage) (*controlpb.AttachRequest, error) {
 		for _, l := range k.Resign.GetGivenUp() {
 			r.GivenUp = append(r.GivenUp, &controlpb.Claim{Scope: l.GetScope(), FenceToken: l.GetFence()})
 		}
-		return &controlpb.AttachRequest{Kind: &controlpb.AttachRequest_Resign{Resign: r}}, nil
+		return &controlpb.AttachRequest{More: m.More, Kind: &controlpb.AttachRequest_Resign{Resign: r}}, nil
 	}
 	return nil, core.Invalid("kind", "%T is not what members send", c.GetKind())
 }
@@ -205,28 +205,29 @@ func SessionViewFrom(p *controlpb.SessionView) (*core.View, error) {
 	if !v.Live && len(p.GetGrants()) > 0 {
 		return nil, core.Invalid("view.grants", "are %d of a session that has ended", len(p.GetGrants()))
 	}
+	v.Grants = slices.Grow(v.Grants, len(p.GetGrants()))
 	for i, g := range p.GetGrants() {
-		grant, err := grantFrom(fmt.Sprintf("view.grants[%d]", i), g, v.Session)
+		grant, err := grantFrom(g, v.Session)
 		if err != nil {
-			return nil, err
+			return nil, inList("view.grants", i, err)
 		}
 		v.Grants = append(v.Grants, grant)
 	}
 	return v, nil
 }
 
-func grantFrom(field string, p *controlpb.Grant, session core.SessionID) (core.Grant, error) {
+func grantFrom(p *controlpb.Grant, session core.SessionID) (core.Grant, error) {
 	t := p.GetToken()
 	if err := core.ParseScopeID(t.GetScope()); err != nil {
-		return core.Grant{}, core.Invalid(field+".token.scope", "%v", err)
+		return core.Grant{}, core.Invalid("token.scope", "%v", err)
 	}
 	if t.GetTerm() < 1 {
-		return core.Grant{}, core.Invalid(field+".token.term", "is %d, want 1 or more", t.GetTerm())
+		return core.Grant{}, core.Invalid("token.term", "is %d, want 1 or more", t.GetTerm())
 	}
 	if t.GetFenceToken() < 1 {
-		return core.Grant{}, core.Invalid(field+".token.fenceToken", "is %d, want 1 or more", t.GetFenceToken())
+		return core.Grant{}, core.Invalid("token.fenceToken", "is %d, want 1 or more", t.GetFenceToken())
 	}
-	issued, err := fromTimestamp(field+".token.issuedAt", t.GetIssuedAt())
+	issued, err := fromTimestamp("token.issuedAt", t.GetIssuedAt())
 	if err != nil {
 		return core.Grant{}, err
 	}

@@ -108,6 +108,12 @@ func ofNamed(field, name string, r request) (*logpb.Command, error) {
 	return commandOf(r)
 }
 
+// inList says in which element of a list the field of an error is.
+func inList(list string, i int, err error) error {
+	e := core.AsRefusal(err)
+	return core.Invalid(fmt.Sprintf("%s[%d].%s", list, i, e.Field), "%s", e.Message)
+}
+
 // SelectorOf converts a selector. It must be present: a missing one would select every scope.
 func SelectorOf(field string, s *controlpb.Selector) (*logpb.Selector, error) {
 	if s == nil {
@@ -218,8 +224,8 @@ func ResignCommand(r *controlpb.ResignRequest) (*logpb.Command, error) {
 	}
 	resign := &logpb.Resign{Session: r.GetSession(), Rests: r.GetRests(), Ready: r.GetReady()}
 	for i, l := range r.GetGivenUp() {
-		if err := checkPositive(fmt.Sprintf("givenUp[%d].fenceToken", i), l.GetFenceToken()); err != nil {
-			return nil, err
+		if err := checkPositive("fenceToken", l.GetFenceToken()); err != nil {
+			return nil, inList("givenUp", i, err)
 		}
 		resign.GivenUp = append(resign.GivenUp, &logpb.Leadership{Scope: l.GetScope(), Fence: l.GetFenceToken()})
 	}

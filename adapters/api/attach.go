@@ -191,7 +191,7 @@ func (a *attached) message(p *controlpb.AttachRequest) error {
 	if err := a.service.mayAsk(a.caller, m.Command, func() error { return errNotHeardOf }); err != nil {
 		return a.refuse(id, err)
 	}
-	return a.command(id, m.Command)
+	return a.command(id, m)
 }
 
 // allow counts a request as one of its caller. Who gives up what it was asked for is not
@@ -256,12 +256,12 @@ func (a *attached) admit(k *core.Keepalive) (passed bool, err error) {
 }
 
 // command passes a request on, once while it is under way.
-func (a *attached) command(id string, c *logpb.Command) error {
+func (a *attached) command(id string, m core.MemberMessage) error {
 	if !a.begin(id) {
 		return a.refuse(id, &core.Error{Code: core.CodeOverloaded, Message: fmt.Sprintf("%d requests of this stream have no reply yet; nothing was done, retry later", MaxStreamCommands)})
 	}
-	a.service.complete(c, a.caller)
-	if a.at.Send(core.MemberMessage{Command: c}) {
+	a.service.complete(m.Command, a.caller)
+	if a.at.Send(m) {
 		return nil
 	}
 	a.end(id)

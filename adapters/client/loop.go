@@ -1,6 +1,7 @@
 package client
 
 import (
+	"log/slog"
 	"slices"
 	"time"
 
@@ -164,6 +165,9 @@ func (c *Client) changed(now core.Time, change lease.MemberChange) {
 }
 
 func (c *Client) log(change lease.MemberChange) {
+	if (change.Kind == lease.ChangeGained || change.Kind == lease.ChangeLost) && !c.logger.Enabled(c.ctx, slog.LevelInfo) {
+		return // they come by the thousand
+	}
 	switch t := change.Token; change.Kind {
 	case lease.ChangeSessionOpened:
 		c.logger.Info("session opened", "session", uint64(change.Session))

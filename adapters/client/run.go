@@ -143,7 +143,8 @@ func (r *run) end() error {
 			p.lead.ctx.end(r.err) // nil: as its parent ended
 		}
 	}
-	c.poke()
+	// A function that returns at once has its scope given up in the same log entry.
+	time.AfterFunc(time.Millisecond, c.poke)
 	return r.err
 }
 

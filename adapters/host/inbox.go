@@ -33,16 +33,16 @@ func (b *inbox) init() {
 	b.bundle = time.AfterFunc(0, b.poke) // the first turn
 }
 
-// renews reports whether an input only renews a lease: what it extends
-// lasts for most of a TTL yet. The first keepalive of a session is waited for.
-func renews(in *log.Input) bool {
+// mayWait reports whether an input announces another, or only renews a lease, which lasts for most of a TTL yet. The first
+// keepalive of a session is waited for.
+func mayWait(in *log.Input) bool {
 	switch {
 	case in.Member != nil && in.Member.Message.Keepalive != nil:
 		return in.Member.Message.Keepalive.Number > 1
 	case in.Message != nil && in.Message.Keepalive != nil:
 		return in.Message.Keepalive.Number > 1
 	}
-	return false
+	return in.Member != nil && in.Member.Message.More
 }
 
 // offer adds inputs; false when the inbox is full.
@@ -69,7 +69,7 @@ func (b *inbox) force(in log.Input) {
 func (b *inbox) add(in log.Input) {
 	b.inputs = append(b.inputs, in)
 	switch {
-	case !renews(&in):
+	case !mayWait(&in):
 		b.urgent = true
 		b.poke()
 	case len(b.inputs) == 1:

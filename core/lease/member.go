@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"sort"
 	"strings"
 	"time"
 
@@ -75,9 +74,8 @@ type Member struct {
 	keepaliveAt core.Time
 	leaseUntil  core.Time // when belief ends; 0: no lease yet
 	leased      bool
-	claimFrom   string // where the next claims start when there are too many to send at once
-	grants      map[string]core.Grant
-	granted     []string // the scopes in grants, sorted
+	claimFrom   int // where the next claims start when there are too many to send at once
+	grants      grants
 	// givenUp holds, for each scope, the highest fence that was given up and whose resignation is
 	// not yet answered. The member does not lead under it again, whatever a view says.
 	givenUp map[string]uint64
@@ -182,7 +180,7 @@ func NewMember(cfg MemberConfig, now core.Time) (*Member, error) {
 	}
 	return &Member{
 		cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 0x6d656d626572)), now: now, dueAt: now,
-		keepaliveAt: core.Never, grants: map[string]core.Grant{}, givenUp: map[string]uint64{}, rests: map[string]bool{}, told: map[string]bool{}, preparing: map[string]uint64{},
+		keepaliveAt: core.Never, givenUp: map[string]uint64{}, rests: map[string]bool{}, told: map[string]bool{}, preparing: map[string]uint64{},
 	}, nil
 }
 
@@ -305,16 +303,16 @@ func (m *Member) Holds(scope string, now core.Time) (core.Token, bool) {
 	if !m.believes(now) {
 		return core.Token{}, false
 	}
-	g, ok := m.grants[scope]
+	g, ok := m.grants.get(scope)
 	return g.Token, ok
 }
 
 // Leads reports whether any grant is valid at now.
-func (m *Member) Leads(now core.Time) bool { return m.believes(now) && len(m.grants) > 0 }
+func (m *Member) Leads(now core.Time) bool { return m.believes(now) && len(m.grants.all) > 0 }
 
 // LeadsAny reports whether wanted accepts a grant that is valid at now.
 func (m *Member) LeadsAny(now core.Time, wanted func(core.Token) bool) bool {
-	return m.believes(now) && slices.ContainsFunc(m.granted, func(scope string) bool { return wanted(m.grants[scope].Token) })
+	return m.believes(now) && slices.ContainsFunc(m.grants.all, func(g core.Grant) bool { return wanted(g.Token) })
 }
 
 // Held lists all grants valid at now, sorted by scope.
@@ -322,9 +320,9 @@ func (m *Member) Held(now core.Time) []Holding {
 	if !m.believes(now) {
 		return nil
 	}
-	held := make([]Holding, 0, len(m.grants))
-	for _, scope := range m.granted {
-		held = append(held, Holding{Token: m.grants[scope].Token, Until: m.leaseUntil})
+	held := make([]Holding, 0, len(m.grants.all))
+	for _, t := range m.grants.sorted() {
+		held = append(held, Holding{Token: t, Until: m.leaseUntil})
 	}
 	return held
 }
@@ -332,19 +330,15 @@ func (m *Member) Held(now core.Time) []Holding {
 // claims lists the scopes the member believes it leads, sorted by scope. If there are more than
 // MaxClaims, each call returns the next ones in turn.
 func (m *Member) claims() []core.Claim {
-	if !m.believes(m.now) || len(m.grants) == 0 {
+	if !m.believes(m.now) || len(m.grants.all) == 0 {
 		return nil
 	}
-	scopes := m.granted
-	n := min(len(scopes), core.MaxClaims)
-	from := sort.SearchStrings(scopes, m.claimFrom)
-	claims := make([]core.Claim, 0, n)
-	for i := range n {
-		scope := scopes[(from+i)%len(scopes)]
-		claims = append(claims, core.Claim{Scope: scope, Fence: m.grants[scope].Fence})
-	}
-	if n < len(scopes) {
-		m.claimFrom = scopes[(from+n)%len(scopes)]
+	all := m.grants.all
+	claims := make([]core.Claim, min(len(all), core.MaxClaims))
+	for i := range claims {
+		m.claimFrom %= len(all)
+		claims[i] = core.Claim{Scope: all[m.claimFrom].Scope, Fence: all[m.claimFrom].Fence}
+		m.claimFrom++
 	}
 	slices.SortFunc(claims, func(a, b core.Claim) int { return strings.Compare(a.Scope, b.Scope) })
 	return claims
@@ -391,27 +385,8 @@ func (m *Member) lost(t core.Token, reason string) {
 }
 
 func (m *Member) dropGrants(reason string) {
-	for _, scope := range m.granted {
-		m.lost(m.grants[scope].Token, reason)
+	for _, t := range m.grants.sorted() {
+		m.lost(t, reason)
 	}
-	m.clearGrants()
-}
-
-func (m *Member) clearGrants() {
-	clear(m.grants)
-	m.granted = nil
-}
-
-func (m *Member) addGrant(g core.Grant) {
-	m.grants[g.Scope] = g
-	if at, known := slices.BinarySearch(m.granted, g.Scope); !known {
-		m.granted = slices.Insert(m.granted, at, g.Scope)
-	}
-}
-
-func (m *Member) deleteGrant(scope string) {
-	delete(m.grants, scope)
-	if at, known := slices.BinarySearch(m.granted, scope); known {
-		m.granted = slices.Delete(m.granted, at, at+1)
-	}
+	m.grants = grants{}
 }

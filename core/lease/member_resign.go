@@ -27,7 +27,7 @@ type resignation struct {
 func (m *Member) Rest(scope string) {
 	m.rests[scope], m.restsChanged = true, true
 	delete(m.preparing, scope)
-	if g, held := m.grants[scope]; held {
+	if g, held := m.grants.get(scope); held {
 		m.GiveUp(scope, g.Fence)
 	}
 }
@@ -64,9 +64,9 @@ func (m *Member) restChanges() (rests, ready []string) {
 // have stopped acting before the call; afterwards Holds returns false. The registry is informed
 // even if no view has shown the grant yet.
 func (m *Member) GiveUp(scope string, fence uint64) {
-	g, seen := m.grants[scope]
+	g, seen := m.grants.get(scope)
 	if seen && g.Fence <= fence {
-		m.deleteGrant(scope)
+		m.grants.remove(scope)
 		m.lost(g.Token, core.ReasonResigned)
 	}
 	if m.givenUp[scope] >= fence {

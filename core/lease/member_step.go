@@ -53,8 +53,8 @@ func (m *Member) extend(sentAt core.Time) {
 	}
 	if !m.leased && m.now < m.leaseUntil {
 		m.leased = true
-		for _, scope := range m.granted {
-			m.changed(MemberChange{Kind: ChangeGained, Token: m.grants[scope].Token})
+		for _, t := range m.grants.sorted() {
+			m.changed(MemberChange{Kind: ChangeGained, Token: t})
 		}
 	}
 }
@@ -79,9 +79,9 @@ func (m *Member) view(v *core.View) {
 		return
 	}
 	if v.After == 0 {
-		m.unshown = make(map[string]bool, len(m.grants))
-		for _, scope := range m.granted {
-			m.unshown[scope] = true
+		m.unshown = make(map[string]bool, len(m.grants.all))
+		for _, g := range m.grants.all {
+			m.unshown[g.Scope] = true
 		}
 	}
 	m.viewPosition = v.Position
@@ -101,15 +101,15 @@ func (m *Member) view(v *core.View) {
 
 // drop ends a grant that the registry no longer shows.
 func (m *Member) drop(scope string) {
-	if g, held := m.grants[scope]; held {
-		m.deleteGrant(scope)
+	if g, held := m.grants.get(scope); held {
+		m.grants.remove(scope)
 		m.lost(g.Token, ReasonTaken)
 	}
 }
 
 // take applies a grant from a view, unless it was given up.
 func (m *Member) take(g core.Grant) {
-	if m.grants[g.Scope].Fence != g.Fence {
+	if old, had := m.grants.get(g.Scope); had && old.Fence != g.Fence {
 		m.drop(g.Scope)
 	}
 	if g.Fence <= m.givenUp[g.Scope] {
@@ -124,7 +124,7 @@ func (m *Member) take(g core.Grant) {
 	}
 	delete(m.preparing, g.Scope)
 	m.Saw(core.Claim{Scope: g.Scope, Fence: g.Fence})
-	old, had := m.grants[g.Scope]
+	old, had := m.grants.get(g.Scope)
 	switch {
 	case m.rests[g.Scope]: // the registry does not know it, or has forgotten it
 		delete(m.told, g.Scope)
@@ -135,12 +135,12 @@ func (m *Member) take(g core.Grant) {
 		m.GiveUp(g.Scope, g.Fence) // never acted on
 		return
 	case g.Ask != nil && g.Ask.Final:
-		m.deleteGrant(g.Scope)
+		m.grants.remove(g.Scope)
 		m.lost(g.Token, ReasonInsisted)
 		m.GiveUp(g.Scope, g.Fence)
 		return
 	}
-	m.addGrant(g)
+	m.grants.put(g)
 	if !had && m.believes(m.now) {
 		m.changed(MemberChange{Kind: ChangeGained, Token: g.Token})
 	}
@@ -170,7 +170,7 @@ func (m *Member) sessionEnded() {
 func (m *Member) reset() {
 	m.session, m.viewPosition, m.number, m.sent = 0, 0, 0, nil
 	m.leaseUntil, m.leased, m.keepaliveAt = 0, false, core.Never
-	m.clearGrants()
+	m.grants = grants{}
 	clear(m.givenUp)
 	clear(m.told)
 	clear(m.preparing)

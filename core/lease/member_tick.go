@@ -145,6 +145,9 @@ func (m *Member) requestID(what string) string {
 // session and a fence or wish number, so that a late retry has no second effect.
 func (m *Member) command(id string, c *logpb.Command) {
 	c.RequestId, c.Actor = id, m.cfg.MemberID
+	if n := len(m.out); n > 0 && m.out[n-1].Command != nil {
+		m.out[n-1].More = true
+	}
 	m.out = append(m.out, core.MemberMessage{Command: c})
 }
 

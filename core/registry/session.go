@@ -344,7 +344,10 @@ func (g *Registry) failOverFast(s *session) {
 
 // touch adds a session to the outcome of the entry.
 func (g *Registry) touch(s *session) {
-	g.outcome.Sessions = append(g.outcome.Sessions, s.id())
+	// Many scopes often go from one session to one other.
+	if all := g.outcome.Sessions; !slices.Contains(all[max(0, len(all)-2):], s.id()) {
+		g.outcome.Sessions = append(all, s.id())
+	}
 }
 
 func checkTTL(ttl time.Duration) error {

@@ -17,6 +17,7 @@ import (
 // is over. Keeper decisions are only in queue: nothing below the keeper may repeat them.
 type requestTable struct {
 	byID     map[string]*pendingRequest
+	fresh    []*logpb.Command // accepted since the last Tick, in the order of their arrival
 	queue    []*logpb.Command // to be proposed by this registrar
 	queued   map[string]bool  // by request id: in queue, or in the log but not applied
 	retryDue core.Time
@@ -96,10 +97,11 @@ func (r *Replica) accept(c *logpb.Command, w waiter) {
 		r.reply(w, c.RequestId, errorResult(core.Refuse(core.CodeOverloaded, "%d requests are pending on this node; nothing was done, retry later", core.MaxPending)))
 		return
 	}
-	r.requests.byID[c.RequestId] = &pendingRequest{
-		command: c, waiters: []waiter{w}, retryAt: r.env.Now, giveUp: r.env.Now.Add(r.env.Config.MaxElectionWindow),
+	p := &pendingRequest{
+		command: c, waiters: []waiter{w}, retryAt: r.env.Now.Add(r.env.Config.ElectionTimeout / 2), giveUp: r.env.Now.Add(r.env.Config.MaxElectionWindow),
 	}
-	r.requests.retryDue = r.env.Now
+	t := &r.requests
+	t.byID[c.RequestId], t.fresh, t.retryDue = p, append(t.fresh, c), min(t.retryDue, p.retryAt)
 }
 
 // join adds a caller to a pending request. A member that repeats its request waits already.
@@ -151,10 +153,11 @@ func (r *Replica) receiveProposal(p *core.Proposal) {
 	}
 }
 
-// tickRequests sends pending commands to the registrar, and fails those whose time is over.
+// tickRequests sends new commands to the registrar, repeats those without a reply, and fails those whose time is over.
 func (r *Replica) tickRequests() {
 	t := &r.requests
-	if r.env.Now < t.retryDue {
+	r.handToRegistrar(t.fresh)
+	if t.fresh = nil; r.env.Now < t.retryDue {
 		return
 	}
 	t.retryDue = core.Never

@@ -1505,7 +1505,9 @@ type AttachRequest struct {
 	//	*AttachRequest_Stand
 	//	*AttachRequest_Withdraw
 	//	*AttachRequest_Resign
-	Kind          isAttachRequest_Kind `protobuf_oneof:"kind"`
+	Kind isAttachRequest_Kind `protobuf_oneof:"kind"`
+	// Another request follows at once. This one waits for it, 50 ms at most, so that one write to the log serves both.
+	More          bool `protobuf:"varint,7,opt,name=more,proto3" json:"more,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1599,6 +1601,13 @@ func (x *AttachRequest) GetResign() *ResignRequest {
 		}
 	}
 	return nil
+}
+
+func (x *AttachRequest) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
 }
 
 type isAttachRequest_Kind interface {
@@ -2180,7 +2189,7 @@ const file_leadership_member_proto_rawDesc = "" +
 	"\x0ecorrelation_id\x18\x03 \x01(\tR\rcorrelationId\x12\x14\n" +
 	"\x05final\x18\x04 \x01(\bR\x05final\x120\n" +
 	"\x05since\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x1c\n" +
-	"\tpreparing\x18\x06 \x01(\bR\tpreparing\"\xdf\x03\n" +
+	"\tpreparing\x18\x06 \x01(\bR\tpreparing\"\xf3\x03\n" +
 	"\rAttachRequest\x12L\n" +
 	"\n" +
 	"keep_alive\x18\x01 \x01(\v2+.omnirelay.mesh.control.v1.KeepAliveRequestH\x00R\tkeepAlive\x12R\n" +
@@ -2188,7 +2197,8 @@ const file_leadership_member_proto_rawDesc = "" +
 	"\rclose_session\x18\x03 \x01(\v2..omnirelay.mesh.control.v1.CloseSessionRequestH\x00R\fcloseSession\x12?\n" +
 	"\x05stand\x18\x04 \x01(\v2'.omnirelay.mesh.control.v1.StandRequestH\x00R\x05stand\x12H\n" +
 	"\bwithdraw\x18\x05 \x01(\v2*.omnirelay.mesh.control.v1.WithdrawRequestH\x00R\bwithdraw\x12B\n" +
-	"\x06resign\x18\x06 \x01(\v2(.omnirelay.mesh.control.v1.ResignRequestH\x00R\x06resignB\x06\n" +
+	"\x06resign\x18\x06 \x01(\v2(.omnirelay.mesh.control.v1.ResignRequestH\x00R\x06resign\x12\x12\n" +
+	"\x04more\x18\a \x01(\bR\x04moreB\x06\n" +
 	"\x04kind\"\xeb\x02\n" +
 	"\x0eAttachResponse\x12>\n" +
 	"\awelcome\x18\x01 \x01(\v2\".omnirelay.mesh.control.v1.WelcomeH\x00R\awelcome\x12V\n" +
