@@ -104,6 +104,7 @@ func (a *app) prepare(t core.Token) {
 	case 0:
 		a.rest(t.Scope, 2*sec)
 	case 1:
+		a.readyAt[t.Scope] = never // the registry has it rest when its time is over
 	default:
 		a.after(sec, func() { a.m.core.Ready(t.Scope) })
 	}

@@ -44,6 +44,9 @@ func (c *conn) current() bool {
 
 // toReplica sends a member's message.
 func (c *conn) toReplica(m core.MemberMessage) {
+	if m.Keepalive != nil {
+		defer c.w.network.renewing(m.Keepalive.Session)()
+	}
 	c.w.network.send(c.member.at, c.replica.at, func() {
 		if !c.replica.up || c.replica.incarnation != c.era {
 			return
@@ -63,6 +66,9 @@ func (c *conn) toReplica(m core.MemberMessage) {
 
 // toMember sends a replica's message.
 func (c *conn) toMember(m core.ReplicaMessage) {
+	if m.Ack != nil {
+		defer c.w.network.renewing(m.Ack.Session)()
+	}
 	c.w.network.send(c.replica.at, c.member.at, func() {
 		if !c.current() {
 			return

@@ -35,6 +35,7 @@ type disk struct {
 	// What a crash leaves at least: see log.Batch.MustSync.
 	syncedState *raftpb.HardState
 	syncedTrail trail
+	checkpoint  log.Batch // one that is not durable yet, with its CompactTo
 
 	syncMin, syncMax time.Duration
 	failNext         bool
@@ -73,12 +74,6 @@ func (d *disk) Persist(b log.Batch) error {
 		return nil
 	}
 	sync := d.syncMin + time.Duration(d.rng.Int64N(int64(d.syncMax-d.syncMin)+1))
-	if first := b; b.Checkpoint != nil { // it is a step of its own
-		first.Checkpoint, first.CompactTo = nil, 0
-		d.apply(&first)
-		d.process.sleep(sync / 4)
-		b = log.Batch{Checkpoint: b.Checkpoint, CompactTo: b.CompactTo}
-	}
 	d.process.sleep(sync * 3 / 4)
 	if d.w.nemesis.crashAtVote(d, &b) {
 		d.w.tracef(d.process.name, "crashes before its vote is durable")
@@ -123,10 +118,7 @@ func (d *disk) apply(b *log.Batch) {
 		d.append(b.Entries)
 	}
 	if b.Checkpoint != nil {
-		d.snapshot = b.Checkpoint
-	}
-	if b.CompactTo > 0 {
-		d.compact(b.CompactTo)
+		d.checkpoint = *b
 	}
 	for _, r := range b.Records {
 		if !bridged || r.Seq > d.last.Seq {
@@ -142,8 +134,12 @@ func (d *disk) apply(b *log.Batch) {
 	if must {
 		d.syncedState = d.hardState
 	}
-	if b.Install != nil || b.Checkpoint != nil || d.rng.IntN(4) == 0 {
+	if b.Install != nil || d.rng.IntN(4) == 0 {
 		d.syncedTrail = d.trail
+		if c := d.checkpoint; c.Checkpoint != nil {
+			d.snapshot, d.syncedState, d.checkpoint = c.Checkpoint, d.hardState, log.Batch{}
+			d.compact(c.CompactTo)
+		}
 	}
 	d.w.digest.words(uint64(d.replica), uint64(len(d.entries)), d.auditedTo)
 }
@@ -159,7 +155,7 @@ func (d *disk) crash() {
 }
 
 func (d *disk) install(s *raftpb.Snapshot) {
-	d.snapshot, d.entries = s, nil
+	d.snapshot, d.entries, d.checkpoint = s, nil, log.Batch{}
 	d.w.stats.SnapshotInstalls++
 }
 
@@ -235,7 +231,7 @@ func (d *disk) entry(index uint64) *raftpb.Entry {
 
 // boot returns what a starting replica finds.
 func (d *disk) boot() log.Boot {
-	d.failed = false
+	d.failed, d.checkpoint = false, log.Batch{}
 	return log.Boot{
 		HardState: d.hardState, Snapshot: d.snapshot, Entries: slices.Clone(d.entries),
 		AuditedTo: d.auditedTo, LastRecord: d.last, Mark: d.mark,

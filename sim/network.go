@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
 )
 
@@ -31,10 +32,13 @@ type network struct {
 	cuts    []int           // by from*size+to: how many faults cut the link
 	held    []time.Duration // by sender: extra delay of its messages
 	ways    []time.Duration // by from*size+to: extra delay by distance
+	mishaps int             // messages that were lost or late by chance
+	// unlucky is when that happened to a keepalive or an acknowledgement, by session.
+	unlucky map[core.SessionID][]int64
 }
 
 func newNetwork(w *World, size int, q Quality, rng *rand.Rand) *network {
-	n := &network{w: w, rng: rng, quality: q, size: size, cuts: make([]int, size*size), held: make([]time.Duration, size), ways: make([]time.Duration, size*size)}
+	n := &network{w: w, rng: rng, quality: q, unlucky: map[core.SessionID][]int64{}, size: size, cuts: make([]int, size*size), held: make([]time.Duration, size), ways: make([]time.Duration, size*size)}
 	if far := int64(w.scenario.Far); far > 0 {
 		ways := w.source("ways")
 		for i := range n.ways {
@@ -51,6 +55,7 @@ func (n *network) send(from, to endpoint, deliver func()) bool {
 		return false
 	}
 	if n.chance(n.quality.Loss) {
+		n.mishaps++
 		return true
 	}
 	n.w.after(n.held[from]+n.delay(from, to), deliver)
@@ -64,6 +69,22 @@ func (n *network) send(from, to endpoint, deliver func()) bool {
 // learns that if it can be reached; earlier messages of a may arrive later.
 func (n *network) disconnect(a, b *replica) {
 	n.send(a.at, b.at, func() { b.receive(log.Input{Unreachable: a.id}) })
+}
+
+// renewing notes a mishap as a session's, if there is one before the returned function is called.
+func (n *network) renewing(id core.SessionID) (sent func()) {
+	before := n.mishaps
+	return func() {
+		if n.mishaps != before {
+			n.unlucky[id] = append(n.unlucky[id], n.w.now)
+		}
+	}
+}
+
+// lostAllRenewals reports whether chance took all four renewals that a lease has time for.
+func (n *network) lostAllRenewals(id core.SessionID, ttl time.Duration) bool {
+	at := n.unlucky[id]
+	return len(at) >= 4 && at[len(at)-4] >= n.w.now-int64(ttl)
 }
 
 // call carries a call on the store, or its answer. It uses a connection, which repairs the
@@ -90,6 +111,7 @@ func (n *network) way(from, to endpoint) time.Duration { return n.ways[int(from)
 
 func (n *network) delay(from, to endpoint) time.Duration {
 	if n.chance(n.quality.Late) {
+		n.mishaps++
 		return n.way(from, to) + n.quality.DelayMax + time.Duration(n.rng.Int64N(int64(n.quality.LateMax)))
 	}
 	return n.way(from, to) + n.quality.DelayMin + time.Duration(n.rng.Int64N(int64(n.quality.DelayMax-n.quality.DelayMin)+1))

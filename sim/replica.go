@@ -202,6 +202,10 @@ func (r *replica) sendMessage(m *log.Message) {
 	r.checkSent(m)
 	if m.Ack != nil {
 		r.w.checks.acknowledged(r.w.now, m.Ack.Session, m.Ack.Number)
+		defer r.w.network.renewing(m.Ack.Session)()
+	}
+	if m.Keepalive != nil {
+		defer r.w.network.renewing(m.Keepalive.Session)()
 	}
 	if m.To == 0 || int(m.To) > len(r.w.replicas) || r.w.nemesis.intercept(r, m) {
 		return

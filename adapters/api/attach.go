@@ -31,8 +31,8 @@ const (
 	MaxStreamSessions = 8
 	// MaxStreamCommands bounds the requests of one stream that have no reply yet.
 	MaxStreamCommands = 64
-	// MaxStreamMessages bounds the messages of one stream in a second: what eight
-	// sessions of the shortest TTL send, with some room for requests.
+	// MaxStreamMessages bounds the keepalives, and the repeated or refused requests, of one stream in a second: what
+	// eight sessions of the shortest TTL send, with some room. Other requests count against their caller's rate.
 	MaxStreamMessages = 500
 )
 
@@ -162,11 +162,12 @@ func (a *attached) receive() error {
 		if err != nil {
 			return err
 		}
-		if !a.allowed.Allow() {
-			return &core.Error{Code: core.CodeOverloaded, Message: fmt.Sprintf("more than %d messages in a second; a keepalive is due every fifth of a TTL", MaxStreamMessages)}
-		}
+		before := a.begun
 		if err := a.message(p); err != nil {
 			return err
+		}
+		if a.begun == before && !a.allowed.Allow() {
+			return &core.Error{Code: core.CodeOverloaded, Message: fmt.Sprintf("more than %d messages in a second; a keepalive is due every fifth of a TTL", MaxStreamMessages)}
 		}
 	}
 }

@@ -232,6 +232,21 @@ func TestFloodEndsItsStreamAndNoOther(t *testing.T) {
 	calm.ack(other, 1)
 }
 
+// A member that hands over as fast as the log allows is no flood.
+func TestAnsweredRequestsAreBoundedByTheirCallersRateAlone(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 1, func(s settings) { s.limits.Burst = 100 * MaxStreamMessages })
+	c := w.nodes[0].member("worker-1")
+	r, session := c.attach(), c.open("worker-1", "job")
+	for i := range 4 * MaxStreamMessages {
+		stand := &controlpb.StandRequest{RequestId: fmt.Sprint(i), Session: session, Selector: &controlpb.Selector{Id: "job"}}
+		if err := r.stream.Send(&controlpb.AttachRequest{Kind: &controlpb.AttachRequest_Stand{Stand: stand}}); err != nil {
+			t.Fatal(err)
+		}
+		r.next(func(m *controlpb.AttachResponse) bool { return m.GetReply() != nil })
+	}
+}
+
 func TestSessionsOfOneStreamAreBounded(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1, func(s settings) { s.options.SessionsPerMember = 100 })

@@ -20,6 +20,7 @@ const maxReplies = 4 * MaxStreamCommands
 type outbox struct {
 	wake      chan struct{} // holds one token while there is something to take
 	expiresAt func(core.SessionID) (wall int64)
+	begun     uint64 // counts the requests; only the goroutine that receives uses it
 
 	mu       sync.Mutex
 	said     []core.ReplicaMessage // replies and views, in order
@@ -129,11 +130,11 @@ func date(v *core.View, expiresAt func(core.SessionID) int64) {
 func (o *outbox) begin(id string) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if !o.underWay[id] && len(o.underWay) >= MaxStreamCommands {
-		return false
+	if !o.underWay[id] && len(o.underWay) < MaxStreamCommands {
+		o.underWay[id] = true
+		o.begun++
 	}
-	o.underWay[id] = true
-	return true
+	return o.underWay[id]
 }
 
 func (o *outbox) end(id string) {

@@ -5,6 +5,8 @@ import (
 	"os"
 	"testing"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	"github.com/omnirelay/leadership/core/log"
 )
 
@@ -21,6 +23,9 @@ func TestATornFrameCostsOneEntry(t *testing.T) {
 			b := storyBatch(i)
 			if err := l.Persist(b); err != nil {
 				t.Fatal(err)
+			}
+			if b.Checkpoint != nil {
+				l.flush() // the next segment begins here
 			}
 		}
 		if steps%25 == 0 {
@@ -107,4 +112,38 @@ func TestTheTermOfASnapshotStays(t *testing.T) {
 		t.Fatalf("after the restart: %v", err)
 	}
 	mustClose(t, l)
+}
+
+// Entries and votes are written while the transaction of a checkpoint is under way, and the process dies before or after its end.
+func TestWhatIsWrittenBesideACheckpointIsKept(t *testing.T) {
+	for _, end := range []error{nil, os.ErrInvalid} {
+		dir := memoryDir(t)
+		l := mustOpen(t, dir)
+		persist := func(b log.Batch) {
+			if err := l.Persist(b); err != nil {
+				t.Fatal(err)
+			}
+		}
+		persist(log.Batch{HardState: hardState(1, 1, 2), Entries: []*raftpb.Entry{entry(2, 1, nil)}})
+		_ = l.update("test", func(s *step) error {
+			persist(log.Batch{HardState: hardState(7, 3, 2)}) // into the segment that is dropped
+			if err := s.checkpoint(snapshot(2, 1, nil)); err != nil {
+				t.Error(err)
+			}
+			if end != nil { // into the segment that no state names; nor does a checkpoint wait for the file
+				persist(log.Batch{Entries: []*raftpb.Entry{entry(3, 7, nil)}, Checkpoint: snapshot(2, 1, nil)})
+			}
+			return end
+		})
+		_ = l.shut("the process dies", os.ErrInvalid)
+		_ = l.Close()
+		l, boot, err := Open(options(dir))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if boot.HardState.GetVote() != 3 || end != nil && len(boot.Entries) != 2 {
+			t.Errorf("the transaction ended with %v: hard state %v, entries %v", end, boot.HardState, boot.Entries)
+		}
+		mustClose(t, l)
+	}
 }

@@ -50,6 +50,9 @@ func writeStory(t *testing.T, dir string, n uint64) []byte {
 		if err := l.Persist(storyBatch(i)); err != nil {
 			t.Fatalf("persist %d: %v", i, err)
 		}
+		if storyBatch(i).Checkpoint != nil {
+			l.flush() // so that the files are the same each time
+		}
 	}
 	if err := l.SetSession(77); err != nil {
 		t.Fatal(err)

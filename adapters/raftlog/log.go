@@ -143,11 +143,14 @@ func (l *Log) update(doing string, fn func(*step) error) error {
 		return err
 	}
 	next := &step{state: l.state, log: l}
+	waiting := l.trail.take()
 	next.setHardState(l.wal.hardState())
-	records, auditedTo := l.trail.take()
 	err := transact(l.db.Update, func(tx *bbolt.Tx) error {
 		next.tx = tx
-		if err := next.audit(records, auditedTo); err != nil {
+		if err := next.audit(waiting.records, waiting.to); err != nil {
+			return err
+		}
+		if err := next.checkpoint(waiting.checkpoint); err != nil {
 			return err
 		}
 		if err := fn(next); err != nil {

@@ -18,8 +18,9 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 )
 
-// Persist writes hard states and entries into the write-ahead log, with one sync, and a snapshot
-// or a mark into the bbolt file, in one transaction. Its first error shuts the log.
+// Persist writes hard states and entries into the write-ahead log, with one sync, and a received snapshot
+// or a mark into the bbolt file, in one transaction. Audit records and checkpoints follow later.
+// Its first error shuts the log.
 func (l *Log) Persist(b log.Batch) error {
 	if l.id.store != storeRaft {
 		return l.update("persist", func(s *step) error { return s.keepMark(b) })
@@ -38,15 +39,16 @@ func (l *Log) Persist(b log.Batch) error {
 	if err := l.wal.append(&b); err != nil {
 		return l.shut("persist", err)
 	}
-	full := b.Install == nil && l.trail.add(&b, l.flush)
-	if b.Checkpoint != nil || full {
-		return l.update("persist", func(s *step) error { return s.checkpoint(b.Checkpoint) })
+	if b.Install == nil && l.trail.add(&b, l.flush) {
+		return l.update("persist", func(*step) error { return nil })
 	}
 	return nil
 }
 
 // flush writes what waits.
-func (l *Log) flush() { _ = l.update("write the audit trail", func(*step) error { return nil }) }
+func (l *Log) flush() {
+	_ = l.update("write audit trail and checkpoint", func(*step) error { return nil })
+}
 
 // step is the state on its way through one transaction.
 type step struct {
@@ -83,7 +85,9 @@ func (s *step) checkpoint(snap *raftpb.Snapshot) error {
 	if snap == nil {
 		return nil
 	}
-	return s.setSnapshot(snap, snap.GetMetadata().GetIndex())
+	err := s.setSnapshot(snap, snap.GetMetadata().GetIndex())
+	s.setHardState(s.log.wal.hardState()) // a vote may have gone into a dropped segment since the transaction began
+	return err
 }
 
 // setSnapshot begins a new segment of the write-ahead log, and drops those whose entries all lie

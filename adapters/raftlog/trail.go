@@ -1,8 +1,11 @@
 package raftlog
 
 import (
+	"cmp"
 	"sync"
 	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
@@ -15,45 +18,50 @@ const (
 	trailDelay = time.Second
 	// trailBatch is how many do not wait for more.
 	trailBatch = 1024
-	// maxTrail bounds how many wait.
-	maxTrail = 8192
+	// maxTrail bounds how many wait: more than the end of a session and its elections make.
+	maxTrail = 4 * core.MaxLeads
 )
 
-// trail holds the audit records that are not in the file yet.
-type trail struct {
-	mu      sync.Mutex
-	records []*core.Record
-	to      uint64 // see log.Batch.AuditedTo; 0: nothing waits
-	timer   *time.Timer
+// backlog is what is not in the bbolt file yet. The loop does not wait for it; the next transaction takes it.
+type backlog struct {
+	records    []*core.Record
+	to         uint64 // see log.Batch.AuditedTo; 0: no record waits
+	checkpoint *raftpb.Snapshot
 }
 
-// add takes the records of a batch; true: no more should wait. flush is called when it is time
+// trail holds the backlog.
+type trail struct {
+	mu sync.Mutex
+	backlog
+	timer *time.Timer // nil: nothing waits
+}
+
+// add takes the records and the checkpoint of a batch; true: no more should wait. flush is called when it is time
 // to write them.
 func (t *trail) add(b *log.Batch, flush func()) (full bool) {
-	if b.AuditedTo == 0 {
+	if b.AuditedTo == 0 && b.Checkpoint == nil {
 		return false
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.to == 0 {
+	if t.timer == nil {
 		t.timer = time.AfterFunc(trailDelay, flush)
 	}
 	had := len(t.records)
-	t.records, t.to = append(t.records, b.Records...), b.AuditedTo
-	if had < trailBatch && len(t.records) >= trailBatch {
+	t.backlog = backlog{append(t.records, b.Records...), cmp.Or(b.AuditedTo, t.to), cmp.Or(b.Checkpoint, t.checkpoint)}
+	if b.Checkpoint != nil || had < trailBatch && len(t.records) >= trailBatch {
 		t.timer.Reset(0)
 	}
 	return len(t.records) >= maxTrail
 }
 
 // take empties it.
-func (t *trail) take() (records []*core.Record, to uint64) {
+func (t *trail) take() (all backlog) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	records, to = t.records, t.to
-	t.records, t.to = nil, 0
 	if t.timer != nil {
 		t.timer.Stop()
 	}
-	return records, to
+	all, t.backlog, t.timer = t.backlog, backlog{}, nil
+	return all
 }

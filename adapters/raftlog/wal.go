@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -21,7 +22,8 @@ import (
 
 // wal is the write-ahead log: raft's hard states and entries, one frame and one sync for each
 // batch, in segments that only grow. With every snapshot a new segment begins, and those go whose
-// entries it covers. The state in the bbolt file names the first and the last segment.
+// entries it covers. The state in the bbolt file names the first segment, and the last one that must be
+// there: frames go into a new one while the transaction that names it is under way.
 //
 // A frame has a number, one more than the frame before, the length of its payload, a checksum of
 // both, and a checksum of all of it. The payload is a hard state and the entries behind it, each
@@ -39,6 +41,7 @@ type wal struct {
 	room     int64     // of the file, zeros behind the frames included
 	frame    uint64    // number of the next frame
 	hard     *raftpb.HardState
+	err      error // the first of append or next; neither does anything after it
 }
 
 type segment struct {
@@ -85,9 +88,13 @@ func (w *wal) last() *segment { return &w.segments[len(w.segments)-1] }
 
 // append makes the hard state and the entries of a batch durable. A commit index alone waits for
 // the next frame.
-func (w *wal) append(b *log.Batch) error {
+func (w *wal) append(b *log.Batch) (err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if w.err != nil {
+		return w.err
+	}
+	defer func() { w.err = err }()
 	must := b.MustSync(w.hard)
 	hard := cmp.Or(b.HardState, w.hard)
 	if !must {
@@ -95,7 +102,7 @@ func (w *wal) append(b *log.Batch) error {
 		return nil
 	}
 	frame := bytes.NewBuffer(make([]byte, frameHeader, 1024))
-	_, err := protodelim.MarshalTo(frame, hard)
+	_, err = protodelim.MarshalTo(frame, hard)
 	for _, e := range b.Entries {
 		if err == nil {
 			_, err = protodelim.MarshalTo(frame, e)
@@ -156,6 +163,10 @@ func payload(data []byte, number uint64) ([]byte, bool) {
 func (w *wal) next(index uint64) (first, last uint64, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if w.err != nil {
+		return 0, 0, w.err
+	}
+	defer func() { w.err = err }()
 	if w.size > 0 {
 		if err := w.close(); err != nil {
 			return 0, 0, err
@@ -191,9 +202,10 @@ func (w *wal) tidy() error {
 		return err
 	}
 	w.mu.Lock()
-	defer w.mu.Unlock()
+	used := slices.Clone(w.segments)
+	w.mu.Unlock() // frames do not wait for the removal
 	for _, f := range files {
-		if !slices.ContainsFunc(w.segments, func(s segment) bool { return w.path(s.first) == filepath.Join(w.dir, f.Name()) }) {
+		if !slices.ContainsFunc(used, func(s segment) bool { return w.path(s.first) == filepath.Join(w.dir, f.Name()) }) {
 			err = errors.Join(err, os.Remove(filepath.Join(w.dir, f.Name())))
 		}
 	}
@@ -215,7 +227,7 @@ func (w *wal) hardState() *raftpb.HardState {
 	return w.hard
 }
 
-// open reads the segments from first to last.
+// open reads the segments from first to last, and those behind it.
 func (w *wal) open(first, last uint64) (entries []*raftpb.Entry, err error) {
 	for w.frame = first; ; {
 		w.segments = append(w.segments, segment{first: w.frame})
@@ -226,12 +238,21 @@ func (w *wal) open(first, last uint64) (entries []*raftpb.Entry, err error) {
 		switch {
 		case err != nil:
 			return nil, err
-		case w.last().first == last:
+		case w.last().first >= last && !w.continues():
 			return entries, w.resume(int64(len(data)))
-		case w.size < int64(len(data)) || w.size == 0 || w.frame > last:
+		case w.size < int64(len(data)) || w.size == 0 || w.last().first < last && w.frame > last:
 			return nil, fmt.Errorf("%s: frame %x is damaged", w.path(w.last().first), w.frame)
 		}
 	}
+}
+
+// continues reports whether a segment follows the last one that was read.
+func (w *wal) continues() bool {
+	files, err := os.ReadDir(w.dir)
+	return err != nil || slices.ContainsFunc(files, func(f os.DirEntry) bool {
+		first, err := strconv.ParseUint(f.Name(), 16, 64)
+		return err == nil && first > w.last().first
+	})
 }
 
 // resume opens the last segment to be written on, without what was cut off.

@@ -14,7 +14,7 @@ import (
 // Disk stores what must outlive a replica's process.
 type Disk interface {
 	// Persist makes b durable before it returns if b.MustSync says so. A crash during Persist
-	// leaves all of b, all but its Checkpoint, or nothing. After the first error the drive stops
+	// leaves all of that or nothing. After the first error the drive stops
 	// for good and never calls Persist again: what a failed write left behind is unknown until
 	// the log is opened again.
 	Persist(b Batch) error
@@ -57,10 +57,11 @@ func (b *Batch) Empty() bool {
 // MustSync reports whether b must be durable before Persist returns, if the disk has the hard
 // state had. A commit index alone may become durable later: the replica learns it again. So may
 // audit records: the replica makes them again from the entries after AuditedTo. Both must be
-// durable before a snapshot that covers those entries.
+// durable before a snapshot that covers those entries. A Checkpoint may become durable later too: until
+// then the entries that it covers stay.
 func (b *Batch) MustSync(had *raftpb.HardState) bool {
 	hs := b.HardState
-	return b.Install != nil || b.Checkpoint != nil || b.Mark != nil || len(b.Entries) > 0 ||
+	return b.Install != nil || b.Mark != nil || len(b.Entries) > 0 ||
 		hs != nil && (had == nil || hs.GetTerm() != had.GetTerm() || hs.GetVote() != had.GetVote())
 }
 
