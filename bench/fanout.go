@@ -4,47 +4,51 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/omnirelay/leadership/adapters/transport"
 )
 
 // mostClients is how many clients subscribers have at most: one each, like services of their own,
 // up to here.
 const mostClients = 1000
 
-// fanout is how long it takes until every subscriber knows who was elected.
+// fanout is how long it takes until every subscriber knows who was elected. Systems do not take turns here: a thousand idle
+// connections of one would slow the other.
 func fanout(b *bench) {
 	for _, n := range []int{b.times(1000, 100), b.times(10_000, 1000)} {
-		f := figure{What: "fan-out: from a wish to lead until the last subscriber knows the leader", Unit: "ms", By: "subscribers", At: float64(n)}
-		runs := map[string]func(){}
 		for _, s := range b.recommended() {
 			c := b.start(s)
-			told := make(chan string, 2*n)
-			ctx, cancel := context.WithCancel(context.Background())
-			b.cleanup = append(b.cleanup, cancel)
-			clients := min(n, mostClients)
-			for range clients {
-				c.subscribe(ctx, n/clients, told)
-			}
-			m := b.join(c, "leader", 10*time.Second)
-			elect := func(scope string) {
-				m.stand(scope, newActs(1))
-				for range n {
-					for next("a subscriber", told) != scope {
-					}
-				}
-			}
-			elect(subscribed + "warm")
-			round := 0
-			runs[s.name] = func() {
-				for range b.times(10, 5) {
-					round++
-					began := time.Now()
-					elect(fmt.Sprint(subscribed, round))
-					b.report.add(s.name, f, ms(time.Since(began)))
-					time.Sleep(50 * time.Millisecond)
-				}
+			b.tellAll(s.name, c, n)
+			if _, ours := c.(*oursCluster); ours { // its readers prefer HTTP/3; etcd's have HTTP/2
+				c = b.start(s)
+				c.(*oursCluster).readBy = transport.OnlyHTTP2
+				b.tellAll(s.name+", HTTP/2", c, n)
 			}
 		}
-		b.alternate(b.times(5, 1), runs)
-		b.cleanUp()
 	}
+}
+
+func (b *bench) tellAll(system string, c cluster, n int) {
+	f := figure{What: "fan-out: from a wish to lead until the last subscriber knows the leader", Unit: "ms", By: "subscribers", At: float64(n)}
+	told := make(chan string, 2*n)
+	ctx, cancel := context.WithCancel(context.Background())
+	b.cleanup = append(b.cleanup, cancel)
+	clients := min(n, mostClients)
+	for range clients {
+		c.subscribe(ctx, n/clients, told)
+	}
+	m := b.join(c, "leader", 10*time.Second)
+	for round := range 1 + b.times(50, 5) {
+		began, scope := time.Now(), fmt.Sprint(subscribed, round)
+		m.stand(scope, newActs(1))
+		for range n {
+			for next("a subscriber", told) != scope {
+			}
+		}
+		if round > 0 { // the first opens the session
+			b.report.add(system, f, ms(time.Since(began)))
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
+	b.cleanUp()
 }

@@ -22,7 +22,7 @@ func handover(b *bench) {
 			for range 5 {
 				turn++
 				successor := pair[turn%2].stand(scope, newActs(1))
-				time.Sleep(150*time.Millisecond + rand.N(150*time.Millisecond)) // until its wish is known everywhere
+				rest()
 				began := time.Now()
 				stands.withdraw()
 				b.report.add(s.name, over, ms(next("the successor", successor.acts[0]).Sub(began)))
@@ -34,8 +34,23 @@ func handover(b *bench) {
 			}
 		}
 	}
-	b.alternate(b.times(20, 4), runs)
+	others, bare := b.lockHandOvers(), b.bareMajority()
+	for range b.times(10, 2) {
+		b.alternate(2, runs)
+		for range b.times(10, 2) {
+			for name, handOver := range others {
+				b.report.add(name, over, ms(handOver()))
+			}
+			rest()
+			b.report.add(theMachine, over, ms(bare()))
+			b.report.add(theMachine, first, ms(bare()))
+		}
+	}
 }
+
+// rest waits until a successor's wish is known everywhere. Processors and disk go to sleep meanwhile, as they do
+// before most hand-overs.
+func rest() { time.Sleep(150*time.Millisecond + rand.N(150*time.Millisecond)) }
 
 // loads are how many elections are asked for at the same time, and of how many in all.
 var loads = []struct{ at, n, quick int }{{1, 300, 100}, {64, 3000, 1000}, {512, 6000, 2000}}

@@ -38,6 +38,9 @@ func main() {
 		holdUntilKilled(os.Args[2])
 		return
 	}
+	if len(os.Args) > 3 && os.Args[1] == bareCommand {
+		serveBare(os.Args[2], os.Args[3], os.Args[4:])
+	}
 	b := &bench{}
 	only := flag.String("rows", "", "measure only these, separated by commas; empty: all")
 	flag.BoolVar(&b.quick, "quick", false, "fewer repetitions: all rows within three minutes")

@@ -36,6 +36,7 @@ type oursCluster struct {
 	processes []*process
 	grpc      []string
 	channels  []*transport.Channel // of an administrator, one for each node
+	readBy    transport.Preference // of subscribers
 }
 
 // asShipped has the nodes lead scopes of their own, as make run does.
@@ -223,7 +224,7 @@ func (*oursCluster) inherit(members []member, prefix string, a acts) {
 }
 
 func (o *oursCluster) subscribe(ctx context.Context, n int, told chan<- string) {
-	c := value(client.New(client.Options{Endpoints: o.grpc, TLS: o.files("read"), Logger: slog.New(slog.DiscardHandler)}))
+	c := value(client.New(client.Options{Endpoints: o.grpc, TLS: o.files("read"), Prefer: o.readBy, Logger: slog.New(slog.DiscardHandler)}))
 	context.AfterFunc(ctx, func() { c.Close() })
 	each(n, n, func(int) {
 		stands := make(chan struct{})

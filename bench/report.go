@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -153,7 +154,7 @@ func (r *report) plotAll(out string) error {
 
 func (r *report) print(to io.Writer) {
 	fmt.Fprintf(to, "%s, %s\n%s\n", r.Began.Format(time.RFC3339), r.Machine, r.Settings)
-	for _, name := range r.systems {
+	for _, name := range slices.Sorted(maps.Keys(r.Systems)) {
 		fmt.Fprintf(to, "%s: %s\n", name, r.Systems[name])
 	}
 	fmt.Fprintf(to, "ratio: how many times better %s did; p99 of 100 samples or more\n\n", r.systems[0])
@@ -205,7 +206,10 @@ func (r *report) place(system string) int {
 	if i := slices.Index(r.systems, system); i >= 0 {
 		return 2 * i
 	}
-	return 2*slices.IndexFunc(r.systems, func(s string) bool { return strings.HasPrefix(system, s) }) + 1
+	if i := slices.IndexFunc(r.systems, func(s string) bool { return strings.HasPrefix(system, s) }); i >= 0 {
+		return 2*i + 1
+	}
+	return 2 * len(r.systems)
 }
 
 // known is short where there is something.
