@@ -325,12 +325,7 @@ func (l *link) send(p *controlpb.AttachRequest, now, silentAt core.Time) {
 }
 
 // doubt has another node looked for unless one serves.
-func (c *Client) doubt() {
-	select {
-	case c.doubted <- struct{}{}:
-	default:
-	}
-}
+func (c *Client) doubt() { signal(c.doubted) }
 
 // watchLink doubts a node that is silent for too long, while there is time to attach to
 // another before the lease ends. It returns when to look again. mu is held.

@@ -59,6 +59,7 @@ type Client struct {
 	signing chan struct{} // one for each request for a signed token
 
 	wake    chan struct{}
+	wanting chan struct{}   // holds a token when something may be stood for and not led
 	doubted chan struct{}   // holds a token when no node may serve any more
 	closed  chan struct{}   // closed when the session is
 	ctx     context.Context // of everything that runs for this client
@@ -74,7 +75,7 @@ func New(o Options) (*Client, error) {
 	}
 	o = o.complete()
 	c := &Client{
-		o: o, clock: o.Clock, logger: o.Logger, cluster: o.Cluster, wake: make(chan struct{}, 1), doubted: make(chan struct{}, 1), closed: make(chan struct{}), signing: make(chan struct{}, maxSigning),
+		o: o, clock: o.Clock, logger: o.Logger, cluster: o.Cluster, wake: make(chan struct{}, 1), wanting: make(chan struct{}, 1), doubted: make(chan struct{}, 1), closed: make(chan struct{}), signing: make(chan struct{}, maxSigning),
 		byHand: map[string]uint64{}, asked: map[string]*logpb.Selector{}, readers: map[*reader]struct{}{},
 	}
 	var memberErr, dialErr error
@@ -106,6 +107,7 @@ func (c *Client) start() {
 		c.tasks.Go(c.attach)
 		c.tasks.Go(c.explain)
 	}
+	signal(c.wanting)
 	c.poke()
 }
 
@@ -265,9 +267,12 @@ func (c *Client) closeSession() error {
 
 func (c *Client) lapsed() bool { return int64(c.clock.Now()) >= c.until.Load() }
 
-func (c *Client) poke() {
+func (c *Client) poke() { signal(c.wake) }
+
+// signal leaves a token in a channel that has room for one.
+func signal(c chan<- struct{}) {
 	select {
-	case c.wake <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
 }

@@ -117,6 +117,13 @@ func (e *endpoints) hint(addresses ...string) {
 	}
 }
 
+// inOrder lists the nodes as they are called in turn.
+func (e *endpoints) inOrder() *[]string {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return new(e.known)
+}
+
 // prefer has the next call go to a node that answers.
 func (e *endpoints) prefer(address string) {
 	e.mu.Lock()

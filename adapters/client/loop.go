@@ -150,6 +150,7 @@ func (c *Client) changed(now core.Time, change lease.MemberChange) {
 			c.member.GiveUp(change.Token.Scope, change.Token.Fence) // of a Run that is over
 		}
 	case lease.ChangeLost:
+		signal(c.wanting)
 		c.lost(change)
 		if c.byHand[change.Token.Scope] == change.Token.Fence {
 			delete(c.byHand, change.Token.Scope)

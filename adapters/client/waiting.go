@@ -106,6 +106,13 @@ func (c *Client) explain() {
 				c.o.OnWaiting(w)
 			}
 		}
+		if len(now) == 0 {
+			select {
+			case <-c.ctx.Done():
+			case <-c.wanting:
+				tick.Reset(explainEvery)
+			}
+		}
 	}
 }
 

@@ -48,6 +48,7 @@ func (c *Client) Events(ctx context.Context, w Watch) iter.Seq2[Event, error] {
 		defer context.AfterFunc(c.ctx, cancel)()
 		c.keepUp()
 		f := &follower{client: c, watch: w, endpoints: c.newCalls(), yield: yield}
+		f.endpoints.know(c.calls.inOrder()) // the same for all readers, so that they share a connection
 		for ctx.Err() == nil {
 			f.endpoints.know(c.nodes.Load())
 			address, pause := f.endpoints.pick(time.Now(), "")
@@ -118,7 +119,8 @@ func (f *follower) follow(ctx context.Context, address string) error {
 	if err != nil {
 		return err
 	}
-	if _, err := stream.Header(); err != nil { // at once, though there may be nothing to tell
+	if header, _ := stream.Header(); header == nil { // it comes at once, though there may be nothing to tell
+		_, err := stream.Recv()
 		return err
 	}
 	late.Stop()

@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"runtime"
+	"sync"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -119,7 +121,15 @@ func (c *Certificates) Server(clients ClientCertificates, protocols ...string) *
 		}
 	}
 	config := build()
-	config.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) { return build(), nil }
+	var line sync.Mutex
+	config.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		// A handshake computes for a millisecond. They begin one by one, each behind all else that is ready to run, or
+		// a crowd that comes at once would keep heartbeats and renewals waiting for seconds.
+		line.Lock()
+		defer line.Unlock()
+		runtime.Gosched()
+		return build(), nil
+	}
 	return config
 }
 

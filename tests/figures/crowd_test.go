@@ -27,7 +27,7 @@ func BenchmarkCrowd(b *testing.B) {
 	for _, c := range []struct {
 		members, wave, each int
 		ttl                 time.Duration
-	}{{1, 1, 10, 2 * time.Second}, {1, 1, 10_000, 2 * time.Second}, {1000, 1000, 10, 2 * time.Second}, {core.MaxSessions - 3, 100, 1, 30 * time.Second}} { // three are the nodes'
+	}{{1, 1, 10, 2 * time.Second}, {1, 1, 10_000, 2 * time.Second}, {1000, 1000, 10, 2 * time.Second}, {core.MaxSessions - 3, 1000, 1, 20 * time.Second}} { // three are the nodes'
 		b.Run(fmt.Sprintf("members=%d/each=%d/ttl=%v", c.members, c.each, c.ttl), func(b *testing.B) { crowd(b, c.members, c.wave, c.each, c.ttl) })
 	}
 }
