@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"net/url"
 	"os"
 	"slices"
@@ -207,16 +208,18 @@ func (g *Grant) claim(members map[string]json.RawMessage) error {
 	var labels map[string]*string // so that null can be told from an empty text
 	_ = json.Unmarshal(members["labels"], &labels)
 	noLabels := len(labels) == 0 || slices.Contains(slices.Collect(maps.Values(labels)), nil)
-	fields := map[string]any{"id": &g.ID, "kind": &g.Kind, "namespace": &g.Namespace, "labels": &g.Labels, "maxPriority": &g.MaxPriority}
+	var priority float64 // some issuers write 10.0
+	fields := map[string]any{"id": &g.ID, "kind": &g.Kind, "namespace": &g.Namespace, "labels": &g.Labels, "maxPriority": &priority}
 	for name, value := range members {
 		if fields[name] == nil {
 			return fmt.Errorf("%q is unknown; want id, kind, namespace, labels, maxPriority", clip(name))
 		}
 		err := json.Unmarshal(value, fields[name])
 		empty := string(value) == `""` || string(value) == "null" || name == "labels" && noLabels
-		if err != nil || empty || g.MaxPriority < -core.MaxPriority || g.MaxPriority > core.MaxPriority {
+		if err != nil || empty || math.Abs(priority) > core.MaxPriority || priority != math.Trunc(priority) {
 			return fmt.Errorf("%s: has the wrong type, or is empty", name)
 		}
 	}
+	g.MaxPriority = int32(priority)
 	return g.check()
 }

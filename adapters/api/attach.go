@@ -48,6 +48,7 @@ type attached struct {
 	caller  access.Caller
 	at      Attachment
 	allowed *rate.Limiter
+	asked   *rate.Limiter // of the resignations that do not count against the caller
 	outbox
 }
 
@@ -62,7 +63,7 @@ func (s *Server) Attach(stream memberStream) error {
 		return errClosing
 	}
 	a := &attached{service: s, stream: stream, caller: caller, outbox: newOutbox(s.o.Source.ExpiresAt),
-		allowed: rate.NewLimiter(MaxStreamMessages, MaxStreamMessages)}
+		allowed: rate.NewLimiter(MaxStreamMessages, MaxStreamMessages), asked: rate.NewLimiter(MaxStreamMessages, MaxStreamMessages)}
 	if a.at, err = s.o.Attach(a.deliver); err != nil {
 		return err
 	}
@@ -196,10 +197,9 @@ func (a *attached) message(p *controlpb.AttachRequest) error {
 }
 
 // allow counts a request as one of its caller. Who gives up what it was asked for is not
-// held up: nobody leads the scope until it has been heard, and there are no more such
-// requests than the registry made.
+// held up: nobody leads the scope until it has been heard.
 func (a *attached) allow(c *logpb.Command) error {
-	if r := c.GetResign(); r != nil && a.askedFor(r) {
+	if r := c.GetResign(); r != nil && a.askedFor(r) && a.asked.Allow() {
 		return nil
 	}
 	return a.service.o.Gate.Limiter.Request(a.caller)

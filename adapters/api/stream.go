@@ -29,10 +29,14 @@ var (
 
 // ended says why a stream's context is over.
 func ended(ctx context.Context) error {
-	if cause := context.Cause(ctx); !errors.Is(cause, context.Canceled) {
+	switch cause := context.Cause(ctx); {
+	case errors.Is(cause, context.Canceled):
+		return errLeft
+	case errors.Is(cause, context.DeadlineExceeded), errors.As(cause, new(*core.Error)):
 		return cause
+	default: // of its connection
+		return fmt.Errorf("%w: %w", errLeft, cause)
 	}
-	return errLeft
 }
 
 // subscriber is who reads a stream of events.

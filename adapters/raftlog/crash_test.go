@@ -141,6 +141,9 @@ func TestWhatIsWrittenBesideACheckpointIsKept(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		if l.state.lastSeg != l.wal.last().first {
+			t.Error("the loss of the last segment would not be noticed")
+		}
 		if boot.HardState.GetVote() != 3 || end != nil && len(boot.Entries) != 2 {
 			t.Errorf("the transaction ended with %v: hard state %v, entries %v", end, boot.HardState, boot.Entries)
 		}

@@ -94,6 +94,11 @@ func (l *Log) open(dir string) (boot log.Boot, err error) {
 	if boot, err = l.load(); err != nil {
 		return boot, err
 	}
+	if l.wal.file != nil && l.wal.last().first != l.state.lastSeg { // a checkpoint had begun it when the process died
+		if err := l.update("name the last segment", func(s *step) error { s.lastSeg = l.wal.last().first; return syncDirectory(l.wal.dir) }); err != nil {
+			return boot, err
+		}
+	}
 	if boot.Jump, err = AskedJump(dir); err != nil {
 		return boot, err
 	}

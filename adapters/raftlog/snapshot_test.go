@@ -64,6 +64,7 @@ func TestACheckpointThatWasDroppedIsWrittenAgain(t *testing.T) {
 		if err := l.Persist(log.Batch{Checkpoint: snap, CompactTo: 3}); err != nil {
 			t.Fatal(err)
 		}
+		l.flush()
 	}
 	mustClose(t, l)
 	mustClose(t, mustOpen(t, dir))

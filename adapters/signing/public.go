@@ -27,9 +27,10 @@ type Publisher struct {
 	What              string // names the keys in the log
 	MaxKeys, MaxBytes int    // of one set
 	MinTLS            uint16
+	byThumbprint      bool // only Ed25519 keys count, and their id is their thumbprint
 }
 
-var ours = Publisher{What: "published keys", MaxKeys: MaxKeys, MaxBytes: MaxKeySetBytes, MinTLS: tls.VersionTLS13}
+var ours = Publisher{byThumbprint: true, What: "published keys", MaxKeys: MaxKeys, MaxBytes: MaxKeySetBytes, MinTLS: tls.VersionTLS13}
 
 // Keys are published keys. While their source cannot be used the last good ones stay in force.
 // Safe for concurrent use.
@@ -142,11 +143,20 @@ func (p Publisher) parse(data []byte) (keys publicKeys, err error) {
 		}
 		if own := string(algorithmOf(k.Key)); own != "" && cmp.Or(k.Algorithm, own) == own {
 			k.Algorithm = own
+			if p.byThumbprint {
+				if own != string(jose.EdDSA) {
+					continue
+				}
+				id := thumbprint(k.Key)
+				if k.KeyID = cmp.Or(k.KeyID, id); k.KeyID != id {
+					return nil, fmt.Errorf("keys[%d]: kid: want the RFC 7638 thumbprint, %s", i, id)
+				}
+			}
 			keys = append(keys, k)
 		}
 	}
 	if err == nil && keys == nil {
-		err = errors.New("has no key to verify EdDSA, ES256 or RS256 with")
+		err = errors.New("has no key to verify with: Ed25519, or for bearer tokens also P-256 or RSA")
 	}
 	return keys, err
 }

@@ -384,15 +384,16 @@ func TestKeysOfOtherKindsArePassedOver(t *testing.T) {
 	keys, err := ParseKeys([]byte(set))
 	s.must(err)
 	for _, k := range keys.local() {
-		if found := keys.local().find(jose.Header{KeyID: k.KeyID, Algorithm: "EdDSA"}); (found == nil) != (k.KeyID == "r") || len(keys.local()) != 3 {
+		if found := keys.local().find(jose.Header{KeyID: k.KeyID, Algorithm: "EdDSA"}); found == nil || len(keys.local()) != 2 {
 			t.Errorf("%s: %v of %d keys", k.KeyID, found, len(keys.local()))
 		}
 	}
 	for text, want := range map[string]string{
-		`{}`:                                  "has no key",
-		`[]`:                                  "not a JWK Set",
-		`{"keys":[{"kty":"later"}]}`:          "has no key",
-		`{"keys":[{"kty":"oct","k":"QUJD"}]}`: "keys[0]: holds a private or secret",
+		`{}`: "has no key",
+		`[]`: "not a JWK Set",
+		strings.Replace(string(s.signer.PublicJSON()), `"kid":"`, `"kid":"x`, 1): "keys[0]: kid: want the RFC 7638",
+		`{"keys":[{"kty":"later"}]}`:                          "has no key",
+		`{"keys":[{"kty":"oct","k":"QUJD"}]}`:                 "keys[0]: holds a private or secret",
 		`{"keys":[` + strings.Repeat(`{},`, MaxKeys) + `{}]}`: "17; at most 16",
 		strings.Repeat(" ", MaxKeySetBytes+1):                 "at most",
 	} {

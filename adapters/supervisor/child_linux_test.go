@@ -16,7 +16,7 @@ func TestTheKernelKillsAtTheDeadline(t *testing.T) {
 	t.Parallel()
 	s := in(4 * time.Second) // the command starts before, on a busy machine too
 	k, path := begun(t, Auto, s)
-	if err := unix.Kill(k.process.Process.Pid, unix.SIGSTOP); err != nil {
+	if err := unix.Kill(-k.process.Process.Pid, unix.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
 	<-k.dead
@@ -41,7 +41,7 @@ func TestTheDeadlineHoldsWhileOthersWantEveryCore(t *testing.T) {
 			_ = hog.Wait() // it was killed
 		})
 	}
-	if err := unix.Kill(k.process.Process.Pid, unix.SIGSTOP); err != nil {
+	if err := unix.Kill(-k.process.Process.Pid, unix.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
 	<-k.dead

@@ -126,3 +126,6 @@ func (t timer) set(at int64) error {
 	}
 	return nil
 }
+
+// killHelper leaves those below it to the kernel.
+func killHelper(first *os.Process) { _ = first.Kill() }

@@ -128,7 +128,7 @@ func (k *child) send(o order) {
 }
 
 // kill ends the helper at once, and with it all below it.
-func (k *child) kill() { _ = k.process.Process.Kill() }
+func (k *child) kill() { killHelper(k.process.Process) }
 
 // helper is what a helper process was started with.
 type helper struct {

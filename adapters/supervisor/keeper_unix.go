@@ -3,6 +3,7 @@
 package supervisor
 
 import (
+	"os"
 	"os/exec"
 	"syscall"
 	"time"
@@ -28,3 +29,6 @@ func awaitHelpers(keeper *exec.Cmd) {
 		time.Sleep(time.Millisecond)
 	}
 }
+
+// killHelper kills the whole group in one step: this process may be stopped before a second.
+func killHelper(keeper *os.Process) { _ = unix.Kill(-keeper.Pid, unix.SIGKILL) }

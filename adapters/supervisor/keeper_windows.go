@@ -65,3 +65,6 @@ func awaitHelpers(keeper *exec.Cmd) { _ = keeper.Wait() }
 func signalCommand(*os.Process, syscall.Signal) {
 	_ = windows.GenerateConsoleCtrlEvent(windows.CTRL_BREAK_EVENT, uint32(os.Getpid()))
 }
+
+// killHelper leaves those below it to the kernel.
+func killHelper(first *os.Process) { _ = first.Kill() }

@@ -52,7 +52,7 @@ BEGIN
 END $$;
 
 -- fenced is the trigger that guard puts on a table. Its arguments say where scope and
--- fence are found: a scope id, a column of scopes, a column of fences. What is empty
+-- fence are found: scope=ID, scope_column=NAME, fence_column=NAME. What is not said
 -- comes from the transaction's settings leadership.scope and leadership.fence; a fence
 -- that is set there takes precedence over the column.
 CREATE OR REPLACE FUNCTION leadership_fence.fenced() RETURNS trigger
@@ -60,11 +60,21 @@ LANGUAGE plpgsql SET search_path = pg_catalog, leadership_fence, pg_temp AS $$
 DECLARE
   caller        CONSTANT text := nullif(current_setting('leadership.scope', true), '');
   fence         text := nullif(current_setting('leadership.fence', true), '');
-  scope         text := coalesce(nullif(TG_ARGV[0], ''), caller);
-  scope_column  CONSTANT text := nullif(TG_ARGV[1], '');
-  fence_column  CONSTANT text := nullif(TG_ARGV[2], '');
+  scope         text := caller;
+  scope_column  text;
+  fence_column  text;
+  argument      text;
   before        text;
 BEGIN
+  FOR i IN 0 .. TG_NARGS - 1 LOOP
+    argument := TG_ARGV[i];
+    CASE split_part(argument, '=', 1)
+      WHEN 'scope' THEN scope := substr(argument, 7);
+      WHEN 'scope_column' THEN scope_column := substr(argument, 14);
+      WHEN 'fence_column' THEN fence_column := substr(argument, 14);
+      ELSE RAISE EXCEPTION USING ERRCODE = 'LD004', MESSAGE = format('trigger argument "%s": want scope=, scope_column= or fence_column=', argument);
+    END CASE;
+  END LOOP;
   IF TG_LEVEL = 'ROW' AND scope_column IS NOT NULL THEN
     IF TG_OP IN ('UPDATE', 'DELETE') THEN
       EXECUTE format('SELECT ($1).%I::text', scope_column) INTO scope USING OLD;
@@ -106,18 +116,18 @@ CREATE OR REPLACE FUNCTION leadership_fence.guard(target regclass, scope text DE
 LANGUAGE plpgsql SET search_path = pg_catalog, leadership_fence, pg_temp AS $$
 DECLARE
   wanted     name;
-  arguments  CONSTANT text := format('%L, %L, %L', coalesce(scope, ''), coalesce(scope_column, ''), coalesce(fence_column, ''));
+  arguments  text;
 BEGIN
   IF scope IS NOT NULL AND scope_column IS NOT NULL THEN
     RAISE EXCEPTION USING ERRCODE = 'LD004', MESSAGE = 'scope and scope_column are both given: want one of them, or neither';
-  ELSIF scope = '' THEN
-    RAISE EXCEPTION USING ERRCODE = 'LD004', MESSAGE = 'scope is empty: want the id of a scope, or leave it out';
   END IF;
   FOREACH wanted IN ARRAY array_remove(ARRAY[scope_column, fence_column], NULL) LOOP
     IF NOT EXISTS (SELECT FROM pg_attribute a WHERE a.attrelid = target AND a.attname = wanted AND a.attnum > 0 AND NOT a.attisdropped) THEN
       RAISE EXCEPTION USING ERRCODE = 'LD004', MESSAGE = format('%s has no column "%s"', target, wanted);
     END IF;
   END LOOP;
+  SELECT coalesce(string_agg(quote_literal(a), ', '), '') INTO arguments FROM unnest(ARRAY[
+    'scope=' || scope, 'scope_column=' || scope_column, 'fence_column=' || fence_column]) AS a WHERE a IS NOT NULL;
   EXECUTE format('CREATE OR REPLACE TRIGGER leadership_fenced BEFORE INSERT OR UPDATE OR DELETE ON %s FOR EACH ROW EXECUTE FUNCTION leadership_fence.fenced(%s)', target, arguments);
   EXECUTE format('CREATE OR REPLACE TRIGGER leadership_fenced_truncate BEFORE TRUNCATE ON %s FOR EACH STATEMENT EXECUTE FUNCTION leadership_fence.fenced(%s)', target, arguments);
 END $$;

@@ -17,6 +17,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"golang.org/x/sync/singleflight"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
@@ -48,9 +49,10 @@ var (
 // etcd's client repeats writes that may have taken effect, and sends them to whoever answers by then.
 type server struct {
 	options  Options
-	member   atomic.Uint32 // the endpoint that is asked until it fails, so that one that hangs costs a call or two
-	revision atomic.Int64  // of the latest answer
-	token    atomic.Value  // of the user, a string
+	member   atomic.Uint32      // the endpoint that is asked until it fails, so that one that hangs costs a call or two
+	revision atomic.Int64       // of the latest answer
+	token    atomic.Value       // of the user, a string
+	logins   singleflight.Group // each costs etcd a bcrypt
 
 	mu          sync.Mutex
 	connections map[string]*connection // by endpoint; nil: closed
@@ -79,6 +81,13 @@ type connection struct {
 	*grpc.ClientConn
 	dialled  atomic.Bool
 	identity atomic.Value // of that server once it has answered, a string
+	using    sync.RWMutex // read by each request under way
+}
+
+func (c *connection) closeWhenUnused() {
+	c.using.Lock()
+	defer c.using.Unlock()
+	_ = c.Close()
 }
 
 func (c *connection) dial(ctx context.Context, address string) (net.Conn, error) {
@@ -99,7 +108,8 @@ func (s *server) connection(endpoint string) (c *connection, err error) {
 		if !c.dialled.Load() || slices.Contains([]connectivity.State{connectivity.Connecting, connectivity.Ready}, c.GetState()) {
 			return c, nil
 		}
-		_ = c.Close() // it carries nothing any more
+		go c.closeWhenUnused() // a server that shuts down still answers what it has
+
 	}
 	scheme, address, _ := strings.Cut(strings.TrimSuffix(endpoint, "/"), "://")
 	security := credentials.NewTLS(s.options.TLS)
@@ -184,6 +194,10 @@ func (s *server) send(ctx context.Context, endpoint string, t txn, later int) (*
 	if err != nil {
 		return nil, err
 	}
+	if !c.using.TryRLock() {
+		return nil, errUnsent
+	}
+	defer c.using.RUnlock()
 	if identity, _ := c.identity.Load().(string); t.writes && identity != t.server {
 		return nil, errStranger
 	}
@@ -216,10 +230,13 @@ func refusedToken(err error) bool {
 
 // logIn gets a new token. The old one is not sent along, which etcd 3.4 would refuse.
 func (s *server) logIn(ctx context.Context, c *connection) error {
-	got, err := pb.NewAuthClient(c.ClientConn).Authenticate(ctx, &pb.AuthenticateRequest{Name: s.options.Username, Password: s.options.Password})
-	if err == nil {
-		s.token.Store(got.Token)
-	}
+	_, err, _ := s.logins.Do(c.Target(), func() (any, error) {
+		got, err := pb.NewAuthClient(c.ClientConn).Authenticate(ctx, &pb.AuthenticateRequest{Name: s.options.Username, Password: s.options.Password})
+		if err == nil {
+			s.token.Store(got.Token)
+		}
+		return got, err
+	})
 	return clientv3.ContextError(ctx, err)
 }
 
