@@ -27,7 +27,11 @@ func BenchmarkCrowd(b *testing.B) {
 	for _, c := range []struct {
 		members, wave, each int
 		ttl                 time.Duration
-	}{{1, 1, 10, 2 * time.Second}, {1, 1, 10_000, 2 * time.Second}, {1000, 1000, 10, 2 * time.Second}, {core.MaxSessions - 3, 1000, 1, 20 * time.Second}} { // three are the nodes'
+	}{
+		{1, 1, 10, 2 * time.Second}, {1, 1, 10_000, 2 * time.Second}, {1000, 1000, 10, 2 * time.Second},
+		// The nodes have a few sessions and scopes of their own.
+		{core.MaxSessions - 10, 1000, 1, 20 * time.Second}, {core.MaxSessions - 10, 250, 1, 30 * time.Second}, {core.MaxSessions - 10, 250, 10, 30 * time.Second},
+	} {
 		b.Run(fmt.Sprintf("members=%d/each=%d/ttl=%v", c.members, c.each, c.ttl), func(b *testing.B) { crowd(b, c.members, c.wave, c.each, c.ttl) })
 	}
 }
@@ -49,6 +53,13 @@ func crowd(b *testing.B, members, wave, each int, ttl time.Duration) {
 		ctx, stop := context.WithCancel(b.Context())
 		var leading, lost atomic.Int64
 		var runs sync.WaitGroup
+		defer func() {
+			stop()
+			for _, m := range clients {
+				runs.Go(func() { _ = m.Close() }) // its session may have to expire
+			}
+			runs.Wait()
+		}()
 		awaitLed := func(want int) {
 			harness.Await(b, time.Minute, "every scope led", func() error {
 				if n := leading.Load(); n != int64(want) {
@@ -87,11 +98,6 @@ func crowd(b *testing.B, members, wave, each int, ttl time.Duration) {
 		b.ReportMetric((cpuOf(c)-used).Seconds()*float64(time.Minute/measured), "servers-cpu-s/min")
 		b.ReportMetric((ownCPU(b)-own).Seconds()*float64(time.Minute/measured), "members-cpu-s/min")
 		b.ReportMetric(float64(lost.Load()-before), "lost-after")
-		stop()
-		for _, m := range clients {
-			runs.Go(func() { _ = m.Close() }) // its session may have to expire
-		}
-		runs.Wait()
 	}
 }
 

@@ -1,3 +1,4 @@
+// Package nodewire converts the messages between nodes (nodepb), and refuses those that raft would panic on.
 package nodewire
 
 import (
