@@ -27,7 +27,9 @@ func TestDiskReplacesATail(t *testing.T) {
 	if len(d.entries) != 2 || d.entry(3).GetTerm() != 2 || d.entry(4) != nil {
 		t.Errorf("entries: %v", d.entries)
 	}
-	d.apply(&log.Batch{CompactTo: 2})
+	for d.apply(&log.Batch{Checkpoint: &raftpb.Snapshot{}, CompactTo: 2}); d.snapshot == nil; {
+		d.apply(&log.Batch{}) // it becomes durable with some later batch
+	}
 	if d.entry(2) != nil || d.entry(3) == nil {
 		t.Errorf("entries after compaction: %v", d.entries)
 	}

@@ -156,7 +156,7 @@ func nodeBeside(t *testing.T) (*testNode, chan *bufio.Reader) {
 	admitted := make(chan *bufio.Reader, 100)
 	go func() {
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
-			defer conn.(*tls.Conn).NetConn().Close()
+			defer func() { _ = conn.(*tls.Conn).NetConn().Close() }()
 			_ = conn.SetDeadline(time.Now().Add(patience))
 			if in := bufio.NewReader(conn); protodelim.UnmarshalFrom(in, &nodepb.Hello{}) == nil {
 				_, _ = protodelim.MarshalTo(conn, &nodepb.Answer{})

@@ -55,27 +55,6 @@ func (s *benchSite) options() FrontOptions {
 	return FrontOptions{TLS: s.certificates.Server(Required, "h2")}
 }
 
-func (s *benchSite) serve(b *testing.B, front *GRPCFront, p Preference) (*Channel, func()) {
-	b.Helper()
-	d, err := ListenDual("127.0.0.1:0")
-	if err != nil {
-		b.Fatal(err)
-	}
-	served := make(chan error, 1)
-	go func() { served <- front.Serve(d) }()
-	c, err := NewChannel(ChannelOptions{Address: d.Addr(), TLS: s.tls, Prefer: p})
-	if err != nil {
-		b.Fatal(err)
-	}
-	return c, func() {
-		_ = c.Close()
-		front.stop()
-		if err := <-served; err != nil {
-			b.Error(err)
-		}
-	}
-}
-
 // BenchmarkDelivery is what an event costs that goes to a thousand subscribers, both
 // ends together.
 func BenchmarkDelivery(b *testing.B) {

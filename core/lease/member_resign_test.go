@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/logpb"
 )
 
 // Giving up thousands of scopes one after another takes few requests. Once they are answered, the
@@ -59,5 +60,23 @@ func TestThousandsAreGivenUpWithFewRequests(t *testing.T) {
 	}
 	if len(m.givenUp) > 0 || m.resignDue() != core.Never {
 		t.Errorf("%d are still remembered", len(m.givenUp))
+	}
+}
+
+func TestAWithdrawalAnnouncesTheResignationBehindIt(t *testing.T) {
+	m, err := NewMember(MemberConfig{MemberID: "m", Instance: "i"}, 0)
+	if err == nil {
+		err = m.Stand(&logpb.Selector{Id: "s"}, 0)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.Tick(0)
+	m.Step(0, core.ReplicaMessage{Reply: &core.Reply{RequestID: m.TakeOutput().Messages[0].Command.RequestId, Result: &core.Result{Session: 1, Revision: 1}}})
+	m.Withdraw(&logpb.Selector{Id: "s"})
+	m.GiveUp("s", 1)
+	m.Tick(0)
+	if said := m.TakeOutput().Messages; len(said) != 3 || said[0].More || said[1].Command.GetWithdraw() == nil || !said[1].More || said[2].More {
+		t.Errorf("want a keepalive, a withdrawal that announces more, and a resignation; have %+v", said)
 	}
 }
