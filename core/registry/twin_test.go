@@ -421,7 +421,9 @@ func (w *twin) transfer(c *logpb.Transfer) twinResult {
 		return twinResult{code: core.CodeConflict}
 	}
 	if w.session(sc.leader).member != c.ToMember {
-		sc.ask = &core.Ask{Reason: c.Reason, To: c.ToMember}
+		if c.ToMember != "" || sc.ask == nil || sc.ask.Reason != c.Reason { // a request for anybody leaves a named successor
+			sc.ask = &core.Ask{Reason: c.Reason, To: c.ToMember}
+		}
 	}
 	return twinResult{fence: sc.fence}
 }
