@@ -52,14 +52,7 @@ func runChild(dir, limit string) int {
 	}
 	auditAgain(l, boot)
 	for i := storyEnd(boot) + 1; i <= childSteps; i++ {
-		b := storyBatch(i)
-		checkpoint := b.Checkpoint
-		b.Checkpoint = nil
-		err := l.Persist(b)
-		if err == nil && checkpoint != nil { // on this thread
-			err = l.update("persist", func(s *step) error { return s.checkpoint(checkpoint) })
-		}
-		if err != nil {
+		if err := l.persistStep(i); err != nil {
 			fmt.Println("failed", i, err)
 			reportShut(l, i)
 			return 1

@@ -20,12 +20,8 @@ func TestATornFrameCostsOneEntry(t *testing.T) {
 		var before int64
 		for i := uint64(1); i <= steps; i++ {
 			before = l.wal.size
-			b := storyBatch(i)
-			if err := l.Persist(b); err != nil {
+			if err := l.persistStep(i); err != nil {
 				t.Fatal(err)
-			}
-			if b.Checkpoint != nil {
-				l.flush() // the next segment begins here
 			}
 		}
 		if steps%25 == 0 {

@@ -42,16 +42,25 @@ func storyTwin(n uint64) *twin {
 	return w
 }
 
+// persistStep writes a step of the story, and its checkpoint on this thread instead of by the timer: files and
+// system calls are then the same each time.
+func (l *Log) persistStep(i uint64) error {
+	b := storyBatch(i)
+	checkpoint := b.Checkpoint
+	b.Checkpoint = nil
+	if err := l.Persist(b); err != nil || checkpoint == nil {
+		return err
+	}
+	return l.update("persist", func(s *step) error { return s.checkpoint(checkpoint) })
+}
+
 // writeStory writes n steps and a session into a new log and returns the bytes of its bbolt file.
 func writeStory(t *testing.T, dir string, n uint64) []byte {
 	t.Helper()
 	l := mustOpen(t, dir)
 	for i := uint64(1); i <= n; i++ {
-		if err := l.Persist(storyBatch(i)); err != nil {
+		if err := l.persistStep(i); err != nil {
 			t.Fatalf("persist %d: %v", i, err)
-		}
-		if storyBatch(i).Checkpoint != nil {
-			l.flush() // so that the files are the same each time
 		}
 	}
 	if err := l.SetSession(77); err != nil {
@@ -127,7 +136,7 @@ func judge(t *testing.T, sound string, d damage, steps uint64, cut bool) (refuse
 		t.Fatalf("%s: opened with session %d", d.name, l.state.session)
 	}
 	for i := steps + 1; i <= steps+4; i++ { // a wrong free list would show now
-		if err := l.Persist(storyBatch(i)); err != nil {
+		if err := l.persistStep(i); err != nil {
 			t.Fatalf("%s: opened, but cannot go on: %v", d.name, err)
 		}
 	}
