@@ -50,7 +50,8 @@ type twinScope struct {
 	fence      uint64
 	resignedBy uint64
 	ask        *core.Ask
-	fast       bool // failover mode at the time of the election
+	toSession  uint64 // of the member that ask names; 0: its best
+	fast       bool   // failover mode at the time of the election
 }
 
 type twinReply struct {
@@ -368,12 +369,9 @@ func (w *twin) giveUp(sc *twinScope) {
 		w.drop(sc)
 		return
 	}
-	if asked != nil && asked.To != "" && !w.forming {
-		for _, s := range w.ranked(sc) {
-			if s.member == asked.To {
-				w.elect(sc, s)
-				break
-			}
+	if asked != nil && !w.forming {
+		if s := w.named(sc, asked.To, sc.toSession); s != nil {
+			w.elect(sc, s)
 		}
 	}
 	w.settle()
@@ -383,6 +381,16 @@ func (w *twin) giveUp(sc *twinScope) {
 	if asked != nil && asked.Reason == core.AskDrain {
 		w.drainOn(session, sc.spec.Id)
 	}
+}
+
+// named returns the session that a transfer names or, if that cannot lead or is silent, the best of its member.
+func (w *twin) named(sc *twinScope, member string, session uint64) (best *twinSession) {
+	for _, s := range w.ranked(sc) {
+		if s.member == member && (best == nil || s.id == session && !s.noted) {
+			best = s
+		}
+	}
+	return best
 }
 
 // drainOn asks a draining session for all scopes after those it has been asked for.
@@ -417,13 +425,14 @@ func (w *twin) transfer(c *logpb.Transfer) twinResult {
 	case c.Fence != 0 && c.Fence != sc.fence, sc.leader == 0:
 		return twinResult{code: core.CodeConflict}
 	}
-	if c.ToMember != "" && !slices.ContainsFunc(w.sessions, func(s *twinSession) bool { return s.member == c.ToMember && w.eligible(s, sc) }) {
+	to := w.named(sc, c.ToMember, c.ToSession)
+	if c.ToMember != "" && to == nil {
 		return twinResult{code: core.CodeConflict}
 	}
-	if w.session(sc.leader).member != c.ToMember {
-		if c.ToMember != "" || sc.ask == nil || sc.ask.Reason != c.Reason { // a request for anybody leaves a named successor
-			sc.ask = &core.Ask{Reason: c.Reason, To: c.ToMember}
-		}
+	there := w.session(sc.leader).member == c.ToMember && (c.ToSession == 0 || to.id == sc.leader)
+	asked := sc.ask != nil && sc.ask.Reason == c.Reason && (c.ToMember == "" || c.ToMember == sc.ask.To)
+	if !there && !asked {
+		sc.ask, sc.toSession = &core.Ask{Reason: c.Reason, To: c.ToMember}, c.ToSession
 	}
 	return twinResult{fence: sc.fence}
 }
