@@ -1,14 +1,18 @@
 package fuzz_test
 
 import (
+	"bufio"
+	"bytes"
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/nodepb"
 	"github.com/omnirelay/leadership/wire/nodewire"
 )
@@ -25,10 +29,17 @@ func FuzzNodeMessageIsFrugal(f *testing.F) {
 	}
 	f.Add(marshal(f, message))
 	f.Add(marshal(f, &nodepb.Message{From: 1, To: 2, Kind: &nodepb.Message_Proposal{Proposal: &nodepb.Proposal{Commands: [][]byte{{8, 1}, {}}}}}))
+	longest := protowire.AppendVarint(nil, wire.MaxMessageBytes)
+	f.Add(longest)
+	f.Add(append(longest, make([]byte, 600)...))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		var err error
-		frugal(t, len(data), func() { _, err = nodewire.DecodeMessageBytes(data) })
-		if err != nil {
+		read := func(stream []byte) (err error) {
+			in := bufio.NewReaderSize(bytes.NewReader(stream), 64)
+			frugal(t, len(data), func() { _, err = nodewire.ReadMessage(in) })
+			return err
+		}
+		_ = read(data) // it announces a length of its own
+		if err := read(protowire.AppendBytes(nil, data)); err != nil {
 			wantField(t, err)
 		}
 	})

@@ -19,7 +19,6 @@ import (
 	"github.com/omnirelay/leadership/core"
 	corelog "github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/registry"
-	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/nodepb"
 	"github.com/omnirelay/leadership/wire/nodewire"
 )
@@ -145,11 +144,7 @@ func (p *Peers) leave(from core.NodeID, conn net.Conn) {
 func (p *Peers) receive(from core.NodeID, in *bufio.Reader) error {
 	var together []corelog.Message
 	for {
-		encoded := &nodepb.Message{}
-		if err := (protodelim.UnmarshalOptions{MaxSize: wire.MaxMessageBytes}).UnmarshalFrom(in, encoded); err != nil {
-			return err
-		}
-		m, err := nodewire.DecodeMessage(encoded)
+		m, err := nodewire.ReadMessage(in)
 		switch {
 		case err != nil:
 			return err

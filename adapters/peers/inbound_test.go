@@ -3,13 +3,13 @@ package peers
 import (
 	"bufio"
 	"bytes"
-	"errors"
 	"slices"
 	"testing"
 
 	"google.golang.org/protobuf/encoding/protodelim"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/omnirelay/leadership/core"
 	corelog "github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/nodepb"
@@ -17,7 +17,7 @@ import (
 
 func TestAnEndlessMessageIsRefusedByItsLength(t *testing.T) {
 	length := protowire.AppendVarint(nil, wire.MaxMessageBytes+1)
-	if err := new(Peers).receive(2, bufio.NewReader(bytes.NewReader(length))); !errors.As(err, new(*protodelim.SizeTooLargeError)) {
+	if err := new(Peers).receive(2, bufio.NewReader(bytes.NewReader(length))); core.AsRefusal(err).Field != "message" {
 		t.Fatalf("have %v", err)
 	}
 }

@@ -2,8 +2,11 @@
 package nodewire
 
 import (
+	"bufio"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
@@ -29,7 +32,7 @@ func claimsFromNode(field string, claims []*nodepb.Claim) (out []core.Claim, err
 	return out, wire.CheckClaims(field, out)
 }
 
-// EncodeMessage converts m for sending. It refuses what DecodeMessage would refuse.
+// EncodeMessage converts m for sending. It refuses what ReadMessage would refuse.
 func EncodeMessage(m *log.Message) (*nodepb.Message, error) {
 	if err := checkEnds(uint64(m.From), uint64(m.To)); err != nil {
 		return nil, err
@@ -109,8 +112,42 @@ func encodeProposal(p *core.Proposal) (*nodepb.Message_Proposal, error) {
 	return &nodepb.Message_Proposal{Proposal: out}, checkProposal(out)
 }
 
-// DecodeMessage converts a message of another node. An error is a *core.Error.
-func DecodeMessage(m *nodepb.Message) (log.Message, error) {
+// ReadMessage reads a message of another node, which follows its length. An error is a *core.Error, unless
+// reading failed or the length is no varint.
+func ReadMessage(in *bufio.Reader) (log.Message, error) {
+	data, err := readFrame(in)
+	if err != nil {
+		return log.Message{}, err
+	}
+	m := &nodepb.Message{}
+	if err := proto.Unmarshal(data, m); err != nil {
+		return log.Message{}, core.Invalid("message", "%v", err)
+	}
+	return decodeMessage(m)
+}
+
+// readFrame returns the bytes that follow a length; they are valid until the next read. A frame that fits
+// the reader's buffer is not copied. A larger one gets room for at most eight times what has arrived of it:
+// protodelim would allocate whatever is announced.
+func readFrame(in *bufio.Reader) ([]byte, error) {
+	size, err := binary.ReadUvarint(in)
+	if err != nil {
+		return nil, err
+	}
+	if size > wire.MaxMessageBytes {
+		return nil, core.Invalid("message", "has %d bytes, at most %d are allowed", size, wire.MaxMessageBytes)
+	}
+	data, err := in.Peek(min(int(size), in.Size()))
+	_, _ = in.Discard(len(data)) // they are buffered, so nothing is read
+	for err == nil && len(data) < int(size) {
+		more := make([]byte, min(int(size), 8*len(data)))
+		_, err = io.ReadFull(in, more[copy(more, data):])
+		data = more
+	}
+	return data, err
+}
+
+func decodeMessage(m *nodepb.Message) (log.Message, error) {
 	if err := checkEnds(m.GetFrom(), m.GetTo()); err != nil {
 		return log.Message{}, err
 	}
@@ -153,22 +190,7 @@ func DecodeMessage(m *nodepb.Message) (log.Message, error) {
 	return out, nil
 }
 
-// DecodeMessageBytes is DecodeMessage for an encoded message.
-func DecodeMessageBytes(data []byte) (log.Message, error) {
-	if len(data) > wire.MaxMessageBytes {
-		return log.Message{}, core.Invalid("message", "has %d bytes, at most %d are allowed", len(data), wire.MaxMessageBytes)
-	}
-	m := &nodepb.Message{}
-	if err := proto.Unmarshal(data, m); err != nil {
-		return log.Message{}, core.Invalid("message", "%v", err)
-	}
-	return DecodeMessage(m)
-}
-
 func decodeRaft(data []byte, from, to core.NodeID) (*raftpb.Message, error) {
-	if len(data) > wire.MaxMessageBytes {
-		return nil, core.Invalid("raft", "has %d bytes, at most %d are allowed", len(data), wire.MaxMessageBytes)
-	}
 	m := &raftpb.Message{}
 	if err := proto.Unmarshal(data, m); err != nil {
 		return nil, core.Invalid("raft", "%v", err)

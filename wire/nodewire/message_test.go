@@ -1,12 +1,18 @@
 package nodewire
 
 import (
+	"bufio"
+	"bytes"
 	"errors"
+	"io"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
+	"testing/iotest"
 
 	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
@@ -28,12 +34,47 @@ func TestMessageRoundTrip(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, err := DecodeMessageBytes(data)
+		got, err := readBytes(data)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if diff := difference(want, got); diff != "" {
 			t.Fatal(diff)
+		}
+	})
+}
+
+// readBytes reads an encoded message as it would arrive.
+func readBytes(data []byte) (log.Message, error) {
+	return ReadMessage(bufio.NewReader(bytes.NewReader(protowire.AppendBytes(nil, data))))
+}
+
+// Messages below and above the size of the buffer arrive in pieces, and the last one breaks off. None shares
+// memory with a later one.
+func TestMessagesOfAnySizeFollowEachOther(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		var sent, got []log.Message
+		var stream, data []byte
+		for range 5 {
+			m := drawMessage(t)
+			encoded, err := EncodeMessage(&m)
+			if err == nil {
+				data, err = proto.Marshal(encoded)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			sent, stream = append(sent, m), protowire.AppendBytes(stream, data)
+		}
+		stream = stream[:len(stream)-rapid.IntRange(1, len(data)).Draw(t, "missing")]
+		in := bufio.NewReaderSize(iotest.HalfReader(bytes.NewReader(stream)), rapid.IntRange(16, 256).Draw(t, "buffer"))
+		m, err := ReadMessage(in)
+		for ; err == nil; m, err = ReadMessage(in) {
+			got = append(got, m)
+		}
+		same := slices.EqualFunc(got, sent[:4], func(a, b log.Message) bool { return difference(a, b) == "" })
+		if !same || !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
+			t.Fatalf("sent %v, read %v, then %v", sent, got, err)
 		}
 	})
 }
@@ -261,7 +302,7 @@ func TestDecodeMessageNamesTheField(t *testing.T) {
 		{"raft.snapshot.metadata.conf_state.learners", conf(func(c *raftpb.ConfState) { c.Learners = make([]uint64, core.MaxNodes+1) })},
 	}
 	for _, c := range cases {
-		_, err := DecodeMessage(c.m)
+		_, err := decodeMessage(c.m)
 		var field *core.Error
 		if !errors.As(err, &field) || field.Field != c.field {
 			t.Errorf("want an error of field %s, have %v", c.field, err)
@@ -325,7 +366,7 @@ func FuzzDecodeMessage(f *testing.F) {
 		f.Add(data)
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		m, err := DecodeMessageBytes(data)
+		m, err := readBytes(data)
 		if err != nil {
 			var field *core.Error
 			if !errors.As(err, &field) || field.Field == "" {
@@ -337,7 +378,7 @@ func FuzzDecodeMessage(f *testing.F) {
 		if err != nil {
 			t.Fatalf("decoded, yet refused on the way out: %v", err)
 		}
-		again, err := DecodeMessage(encoded)
+		again, err := decodeMessage(encoded)
 		if err != nil {
 			t.Fatal(err)
 		}

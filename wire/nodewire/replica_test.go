@@ -80,7 +80,7 @@ func (n *trioNode) travel(m *log.Message) {
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	got, err := DecodeMessageBytes(data)
+	got, err := readBytes(data)
 	if err != nil {
 		n.t.Fatal(err)
 	}
