@@ -3,8 +3,8 @@ package nodewire
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"io"
 
@@ -25,26 +25,23 @@ func nodeClaims(claims []core.Claim) (out []*nodepb.Claim) {
 	return out
 }
 
-func claimsFromNode(field string, claims []*nodepb.Claim) (out []core.Claim, err error) {
+func claimsFromNode(claims []*nodepb.Claim) (out []core.Claim) {
 	for _, c := range claims {
 		out = append(out, core.Claim{Scope: c.GetScope(), Fence: c.GetFence()})
 	}
-	return out, wire.CheckClaims(field, out)
+	return out
 }
 
 // EncodeMessage converts m for sending. It refuses what ReadMessage would refuse.
 func EncodeMessage(m *log.Message) (*nodepb.Message, error) {
-	if err := checkEnds(uint64(m.From), uint64(m.To)); err != nil {
+	if err := check(m); err != nil {
 		return nil, err
 	}
 	out := &nodepb.Message{From: uint64(m.From), To: uint64(m.To)}
-	if n := kinds(m); n != 1 {
-		return nil, core.Invalid("kind", "%d kinds are set, want exactly one", n)
-	}
 	var err error
 	switch {
 	case m.Raft != nil:
-		out.Kind, err = encodeRaft(m)
+		out.Kind, err = encodeRaft(m.Raft)
 	case m.Proposal != nil:
 		out.Kind, err = encodeProposal(m.Proposal)
 	case m.Keepalive != nil:
@@ -52,28 +49,19 @@ func EncodeMessage(m *log.Message) (*nodepb.Message, error) {
 		out.Kind = &nodepb.Message_Keepalive{Keepalive: &nodepb.Keepalive{
 			Session: uint64(k.Session), Number: k.Number, Conn: uint64(k.Conn), Claims: nodeClaims(k.Claims),
 			Cursor: k.Cursor, Seen: nodeClaims(k.Seen)}}
-		if err = wire.CheckKeepalive("keepalive", k.Session, k.Number); err == nil {
-			err = errors.Join(wire.CheckClaims("keepalive.claims", k.Claims), wire.CheckClaims("keepalive.seen", k.Seen))
-		}
 	case m.Suspicion != nil:
 		out.Kind = &nodepb.Message_Suspicion{Suspicion: &nodepb.Suspicion{Session: uint64(m.Suspicion.Session)}}
-		err = checkSuspicion(m.Suspicion)
 	case m.Founding != nil:
 		f := m.Founding
 		out.Kind = &nodepb.Message_Founding{Founding: &nodepb.Founding{Life: f.Life, Answer: f.Answer, Stage: nodepb.Founding_Stage(f.Stage)}}
-		err = checkFounding(f)
 	case m.Written != nil:
 		out.Kind = &nodepb.Message_Written{Written: &nodepb.Written{Last: m.Written.Last}}
 	default:
 		a := m.Ack
 		out.Kind = &nodepb.Message_Ack{Ack: &nodepb.Ack{
 			Session: uint64(a.Session), Number: a.Number, Conn: uint64(a.Conn)}}
-		err = wire.CheckKeepalive("ack", a.Session, a.Number)
 	}
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
+	return out, err
 }
 
 func kinds(m *log.Message) int {
@@ -86,15 +74,12 @@ func kinds(m *log.Message) int {
 	return n
 }
 
-func encodeRaft(m *log.Message) (*nodepb.Message_Raft, error) {
-	if err := checkRaft(m.Raft, m.From, m.To); err != nil {
-		return nil, err
-	}
-	data, err := proto.Marshal(m.Raft)
+func encodeRaft(m *raftpb.Message) (*nodepb.Message_Raft, error) {
+	data, err := proto.Marshal(m)
 	if err != nil {
 		return nil, core.Invalid("raft", "%v", err)
 	}
-	return &nodepb.Message_Raft{Raft: data}, checkRaftSize(m.Raft, len(data))
+	return &nodepb.Message_Raft{Raft: data}, checkRaftSize(m, len(data))
 }
 
 func encodeProposal(p *core.Proposal) (*nodepb.Message_Proposal, error) {
@@ -148,57 +133,40 @@ func readFrame(in *bufio.Reader) ([]byte, error) {
 }
 
 func decodeMessage(m *nodepb.Message) (log.Message, error) {
-	if err := checkEnds(m.GetFrom(), m.GetTo()); err != nil {
-		return log.Message{}, err
-	}
 	out := log.Message{From: core.NodeID(m.GetFrom()), To: core.NodeID(m.GetTo())}
 	var err error
 	switch k := m.GetKind().(type) {
 	case *nodepb.Message_Raft:
-		out.Raft, err = decodeRaft(k.Raft, out.From, out.To)
+		out.Raft, err = decodeRaft(k.Raft)
 	case *nodepb.Message_Proposal:
 		out.Proposal, err = decodeProposal(k.Proposal)
 	case *nodepb.Message_Keepalive:
 		out.Keepalive = &core.KeepaliveForward{Session: core.SessionID(k.Keepalive.GetSession()),
 			Number: k.Keepalive.GetNumber(), Conn: core.ConnID(k.Keepalive.GetConn()),
-			Cursor: k.Keepalive.GetCursor()}
-		if err = wire.CheckKeepalive("keepalive", out.Keepalive.Session, out.Keepalive.Number); err == nil {
-			out.Keepalive.Claims, err = claimsFromNode("keepalive.claims", k.Keepalive.GetClaims())
-		}
-		if err == nil {
-			out.Keepalive.Seen, err = claimsFromNode("keepalive.seen", k.Keepalive.GetSeen())
-		}
+			Cursor: k.Keepalive.GetCursor(), Claims: claimsFromNode(k.Keepalive.GetClaims()), Seen: claimsFromNode(k.Keepalive.GetSeen())}
 	case *nodepb.Message_Suspicion:
 		out.Suspicion = &core.Suspicion{Session: core.SessionID(k.Suspicion.GetSession())}
-		err = checkSuspicion(out.Suspicion)
 	case *nodepb.Message_Founding:
 		f := k.Founding
 		out.Founding = &log.Founding{Life: f.GetLife(), Answer: f.GetAnswer(), Stage: log.FoundingStage(f.GetStage())}
-		err = checkFounding(out.Founding)
 	case *nodepb.Message_Written:
 		out.Written = &log.Written{Last: k.Written.GetLast()}
 	case *nodepb.Message_Ack:
 		out.Ack = &core.AckReturn{Session: core.SessionID(k.Ack.GetSession()),
 			Number: k.Ack.GetNumber(), Conn: core.ConnID(k.Ack.GetConn())}
-		err = wire.CheckKeepalive("ack", out.Ack.Session, out.Ack.Number)
-	default:
-		err = core.Invalid("kind", "is unset or of a newer version, want raft, proposal, keepalive, ack, suspicion, founding or written")
 	}
 	if err != nil {
 		return log.Message{}, err
 	}
-	return out, nil
+	return out, check(&out)
 }
 
-func decodeRaft(data []byte, from, to core.NodeID) (*raftpb.Message, error) {
+func decodeRaft(data []byte) (*raftpb.Message, error) {
 	m := &raftpb.Message{}
 	if err := proto.Unmarshal(data, m); err != nil {
 		return nil, core.Invalid("raft", "%v", err)
 	}
-	if err := checkRaftSize(m, len(data)); err != nil {
-		return nil, err
-	}
-	return m, checkRaft(m, from, to)
+	return m, checkRaftSize(m, len(data))
 }
 
 func decodeProposal(p *nodepb.Proposal) (*core.Proposal, error) {
@@ -216,28 +184,30 @@ func decodeProposal(p *nodepb.Proposal) (*core.Proposal, error) {
 	return out, nil
 }
 
-func checkEnds(from, to uint64) error {
-	switch {
-	case from == 0:
+// check holds for what is sent and for what is received.
+func check(m *log.Message) error {
+	switch n := kinds(m); {
+	case m.From == 0:
 		return core.Invalid("from", "is 0, want the sender's node id")
-	case to == 0:
+	case m.To == 0:
 		return core.Invalid("to", "is 0, want the receiver's node id")
-	case from == to:
-		return core.Invalid("to", "is the sender itself, node %d", from)
-	}
-	return nil
-}
-
-func checkSuspicion(s *core.Suspicion) error {
-	if s.Session == 0 {
+	case m.From == m.To:
+		return core.Invalid("to", "is the sender itself, node %d", m.From)
+	case n == 0:
+		return core.Invalid("kind", "is unset or of a newer version, want raft, proposal, keepalive, ack, suspicion, founding or written")
+	case n > 1:
+		return core.Invalid("kind", "%d kinds are set, want exactly one", n)
+	case m.Raft != nil:
+		return checkRaft(m.Raft, m.From, m.To)
+	case m.Keepalive != nil:
+		k := m.Keepalive
+		return cmp.Or(wire.CheckKeepalive("keepalive", k.Session, k.Number), wire.CheckClaims("keepalive.claims", k.Claims), wire.CheckClaims("keepalive.seen", k.Seen))
+	case m.Ack != nil:
+		return wire.CheckKeepalive("ack", m.Ack.Session, m.Ack.Number)
+	case m.Suspicion != nil && m.Suspicion.Session == 0:
 		return core.Invalid("suspicion.session", "is 0, sessions count from 1")
-	}
-	return nil
-}
-
-func checkFounding(f *log.Founding) error {
-	if f.Stage < log.FoundingNew || f.Stage > log.FoundingOver {
-		return core.Invalid("founding.stage", "is %d, want %d to %d", f.Stage, log.FoundingNew, log.FoundingOver)
+	case m.Founding != nil && (m.Founding.Stage < log.FoundingNew || m.Founding.Stage > log.FoundingOver):
+		return core.Invalid("founding.stage", "is %d, want %d to %d", m.Founding.Stage, log.FoundingNew, log.FoundingOver)
 	}
 	return nil
 }

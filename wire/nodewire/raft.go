@@ -1,6 +1,7 @@
 package nodewire
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -38,16 +39,7 @@ func checkRaft(m *raftpb.Message, from, to core.NodeID) error {
 	case len(m.GetResponses()) > 0:
 		return core.Invalid("raft.responses", "never travel between nodes")
 	}
-	if err := checkTerm(m); err != nil {
-		return err
-	}
-	if err := checkContext(m); err != nil {
-		return err
-	}
-	if err := checkEntries(m); err != nil {
-		return err
-	}
-	return checkSnapshot(m)
+	return cmp.Or(checkTerm(m), checkContext(m), checkEntries(m), checkSnapshot(m))
 }
 
 // checkTerm checks that only MsgReadIndex has no term. raft treats a message without a term
@@ -149,29 +141,21 @@ func checkVoters(c *raftpb.ConfState) error {
 	if n := len(c.GetLearners()) + len(c.GetLearnersNext()); n > core.MaxNodes {
 		return core.Invalid(field+".learners", "are %d, at most %d are allowed", n, core.MaxNodes)
 	}
-	for _, set := range []struct {
-		name string
-		ids  []uint64
-	}{
-		{"voters", c.GetVoters()}, {"voters_outgoing", c.GetVotersOutgoing()},
-		{"learners", append(slices.Clone(c.GetVoters()), c.GetLearners()...)},
-		{"learners_next", append(slices.Clone(c.GetLearners()), c.GetLearnersNext()...)},
-	} {
-		if err := checkSet(field+"."+set.name, set.ids); err != nil {
-			return err
-		}
-	}
-	return checkLearnersNext(c)
+	return cmp.Or(
+		checkSet(field+".voters", c.GetVoters()),
+		checkSet(field+".voters_outgoing", c.GetVotersOutgoing()),
+		checkSet(field+".learners", slices.Concat(c.GetVoters(), c.GetLearners())),
+		checkSet(field+".learners_next", slices.Concat(c.GetLearners(), c.GetLearnersNext())),
+		checkLearnersNext(c),
+	)
 }
 
 // checkSet checks that no id is 0 or repeated.
 func checkSet(field string, ids []uint64) error {
-	seen := make(map[uint64]bool, len(ids))
 	for i, id := range ids {
-		if id == 0 || seen[id] {
+		if id == 0 || slices.Contains(ids[:i], id) {
 			return core.Invalid(fmt.Sprintf("%s[%d]", field, i), "is %d: zero or a repetition", id)
 		}
-		seen[id] = true
 	}
 	return nil
 }
