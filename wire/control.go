@@ -123,7 +123,7 @@ func EventOf(item registry.StreamItem, now time.Time) Event {
 		t := TokenOf(*item.Token)
 		e.Scope, e.LeaderID, e.Token, e.OccurredAt = t.Scope, t.LeaderID, &t, t.IssuedAt
 		if item.Kind == core.EventRenewed {
-			e.OccurredAt = utc(now)
+			e.OccurredAt = now.UTC()
 		}
 	}
 	return e
@@ -180,13 +180,6 @@ func AuditRecordOf(r *core.Record) AuditRecord {
 }
 
 func wallTime(ns int64) time.Time { return time.Unix(0, ns).UTC() }
-
-func utc(t time.Time) time.Time {
-	if t.IsZero() {
-		return time.Time{}
-	}
-	return t.UTC().Round(0)
-}
 
 // labels copies l; nil becomes an empty map, since clients index into it.
 func labels(l map[string]string) map[string]string {

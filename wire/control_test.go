@@ -56,8 +56,8 @@ func TestGoldenJSON(t *testing.T) {
 		CorrelationId: "c-2", Actor: "client/operate/ann", Why: "kernel update", WallNs: loggedAt}
 	added := &core.Record{Seq: 11, Revision: 1044, Ordinal: 1, Kind: uint32(core.EventNodeAdded), Subject: "node-4", WallNs: loggedAt}
 	cases := map[string]any{
-		"leaders":        LeadersResponse{GeneratedAt: utc(now), Revision: 1042, Tokens: []Token{TokenOf(held), TokenOf(global)}, Next: "job"},
-		"leaders-none":   LeadersResponse{GeneratedAt: utc(now), Tokens: []Token{}},
+		"leaders":        LeadersResponse{GeneratedAt: now.UTC(), Revision: 1042, Tokens: []Token{TokenOf(held), TokenOf(global)}, Next: "job"},
+		"leaders-none":   LeadersResponse{GeneratedAt: now.UTC(), Tokens: []Token{}},
 		"event-elected":  first,
 		"event-declared": EventOfRecord(declared),
 		"event-snapshot": EventOf(registry.StreamItem{Kind: core.EventSnapshot, Cursor: core.Cursor{Revision: 1042, Ordinal: 3}, Token: &held}, now),

@@ -22,9 +22,9 @@ func JSON(m proto.Message) []byte { return appendMessage(nil, m.ProtoReflect()) 
 func appendMessage(b []byte, m protoreflect.Message) []byte {
 	switch known := m.Interface().(type) {
 	case *timestamppb.Timestamp:
-		return appendString(b, known.AsTime().Format(time.RFC3339Nano))
+		return appendJSON(b, known.AsTime().Format(time.RFC3339Nano))
 	case *durationpb.Duration:
-		return appendString(b, seconds(known))
+		return appendJSON(b, seconds(known))
 	}
 	b = append(b, '{')
 	fields := m.Descriptor().Fields()
@@ -36,7 +36,7 @@ func appendMessage(b []byte, m protoreflect.Message) []byte {
 		if b[len(b)-1] != '{' {
 			b = append(b, ',')
 		}
-		b = append(appendString(b, field.JSONName()), ':')
+		b = append(appendJSON(b, field.JSONName()), ':')
 		b = appendField(b, field, m.Get(field))
 	}
 	return append(b, '}')
@@ -74,7 +74,7 @@ func appendValue(b []byte, field protoreflect.FieldDescriptor, v protoreflect.Va
 	case protoreflect.MessageKind:
 		return appendMessage(b, v.Message())
 	case protoreflect.StringKind:
-		return appendString(b, v.String())
+		return appendJSON(b, v.String())
 	case protoreflect.BoolKind:
 		return strconv.AppendBool(b, v.Bool())
 	case protoreflect.Uint32Kind, protoreflect.Uint64Kind:
@@ -83,14 +83,12 @@ func appendValue(b []byte, field protoreflect.FieldDescriptor, v protoreflect.Va
 		return strconv.AppendInt(b, v.Int(), 10)
 	case protoreflect.EnumKind:
 		if value := field.Enum().Values().ByNumber(v.Enum()); value != nil {
-			return appendString(b, string(value.Name()))
+			return appendJSON(b, string(value.Name()))
 		}
 		return strconv.AppendInt(b, int64(v.Enum()), 10) // of a later version
 	}
 	panic(fmt.Sprintf("wire: %s is a %s, which has no form in JSON here", field.FullName(), field.Kind()))
 }
-
-func appendString(b []byte, s string) []byte { return appendJSON(b, s) }
 
 func appendJSON(b []byte, v any) []byte {
 	data, err := json.Marshal(v)

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -58,13 +59,11 @@ func RequestIDOf(p *controlpb.AttachRequest) string {
 
 // KeepaliveOf converts a keepalive.
 func KeepaliveOf(k *controlpb.KeepAliveRequest) (*core.Keepalive, error) {
-	for _, err := range []error{
+	if err := cmp.Or(
 		checkPositive("session", k.GetSession()), checkPositive("number", k.GetNumber()),
 		checkNumber("cursor", k.GetCursor()), checkNumber("viewPosition", k.GetViewPosition()),
-	} {
-		if err != nil {
-			return nil, err
-		}
+	); err != nil {
+		return nil, err
 	}
 	claims, err := claimsOf("claims", k.GetClaims())
 	if err != nil {

@@ -1,6 +1,8 @@
 package wire
 
 import (
+	"cmp"
+
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/wire/controlpb"
@@ -16,43 +18,31 @@ const (
 // AddNodeCommand converts a request.
 func AddNodeCommand(r *controlpb.AddNodeRequest) (*logpb.Command, error) {
 	c, err := commandOf(r)
-	if err != nil {
-		return nil, err
-	}
-	node, err := newNode("node", r.GetNode())
+	node, nodeErr := newNode("node", r.GetNode())
 	c.Kind = &logpb.Command_AddNode{AddNode: &logpb.AddNode{Node: node}}
-	return c, err
+	return c, cmp.Or(err, nodeErr)
 }
 
 // RemoveNodeCommand converts a request.
 func RemoveNodeCommand(r *controlpb.RemoveNodeRequest) (*logpb.Command, error) {
 	c, err := ofNamed("name", r.GetName(), r)
-	if err != nil {
-		return nil, err
-	}
 	c.Kind = &logpb.Command_RemoveNode{RemoveNode: &logpb.RemoveNode{Name: r.GetName()}}
-	return c, nil
+	return c, err
 }
 
 // ReplaceNodeCommand converts a request.
 func ReplaceNodeCommand(r *controlpb.ReplaceNodeRequest) (*logpb.Command, error) {
 	c, err := ofNamed("name", r.GetName(), r)
-	if err != nil {
-		return nil, err
-	}
-	by, err := newNode("by", r.GetBy())
+	by, byErr := newNode("by", r.GetBy())
 	c.Kind = &logpb.Command_ReplaceNode{ReplaceNode: &logpb.ReplaceNode{Name: r.GetName(), By: by}}
-	return c, err
+	return c, cmp.Or(err, byErr)
 }
 
 // MoveRegistrarCommand converts a request.
 func MoveRegistrarCommand(r *controlpb.MoveRegistrarRequest) (*logpb.Command, error) {
 	c, err := commandOf(r)
-	if err != nil {
-		return nil, err
-	}
 	c.Kind = &logpb.Command_MoveRegistrar{MoveRegistrar: &logpb.MoveRegistrar{To: r.GetTo()}}
-	return c, nil
+	return c, err
 }
 
 // RebalanceCommands returns the common part of a request's commands, each of which moves one
@@ -61,12 +51,8 @@ func RebalanceCommands(r *controlpb.RebalanceRequest) (base *logpb.Command, limi
 	if r.Limit != nil && (r.GetLimit() == 0 || r.GetLimit() > MaxMoves) {
 		return nil, 0, core.Invalid("limit", "is %d, want 1 to %d", r.GetLimit(), MaxMoves)
 	}
-	limit = DefaultMoves
-	if r.Limit != nil {
-		limit = int(r.GetLimit())
-	}
 	base, err = commandOf(r)
-	return base, limit, err
+	return base, cmp.Or(int(r.GetLimit()), DefaultMoves), err
 }
 
 // newNode converts a node that is to be added.

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 	"time"
@@ -115,10 +116,7 @@ func answerTo(code core.Code) answer {
 func ProblemOf(err error, instance string) Problem {
 	code, detail, field := refusal(err)
 	a := answerTo(code)
-	name := string(code)
-	if name == "" {
-		name = "internal"
-	}
+	name := cmp.Or(string(code), "internal")
 	return Problem{Type: "urn:omnirelay:problem:" + name, Title: a.title, Status: a.http,
 		Detail: detail, Instance: instance, Code: name, Field: field}
 }

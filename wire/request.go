@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -17,7 +18,7 @@ import (
 // Requests of the public API are converted into commands here. The conversions check only
 // what the form of a request must be; core checks the rest. A command has no actor yet: that
 // is set where the caller is known. Every error is a *core.Error, with field names as in
-// JSON.
+// JSON; a command that comes with one must not be used.
 
 const (
 	// MaxRequestID bounds a caller's request id in bytes. It is shorter than core's limit,
@@ -34,20 +35,14 @@ type request interface {
 	GetBase() uint64
 }
 
-// commandOf returns a command without its kind. It accepts an empty request id, since some
-// callers leave that to the node.
+// commandOf returns a command without its kind, also with an error. It accepts an empty request
+// id, since some callers leave that to the node.
 func commandOf(r request) (*logpb.Command, error) {
-	if err := checkRequestID(r.GetRequestId()); err != nil {
-		return nil, err
-	}
-	if err := checkNumber("base", r.GetBase()); err != nil {
-		return nil, err
-	}
 	c := &logpb.Command{RequestId: r.GetRequestId(), CorrelationId: r.GetCorrelationId(), Base: r.GetBase()}
 	if asked, ok := r.(interface{ GetWhy() string }); ok {
 		c.Why = asked.GetWhy()
 	}
-	return c, checkWhy(c.Why)
+	return c, cmp.Or(checkRequestID(c.RequestId), checkNumber("base", c.Base), checkWhy(c.Why))
 }
 
 // checkWhy checks that an operator's reason is one line of text.
@@ -93,19 +88,15 @@ func ofSession(r interface {
 	request
 	GetSession() uint64
 }) (*logpb.Command, error) {
-	if err := checkPositive("session", r.GetSession()); err != nil {
-		return nil, err
-	}
-	return commandOf(r)
+	c, err := commandOf(r)
+	return c, cmp.Or(checkPositive("session", r.GetSession()), err)
 }
 
 // ofNamed returns a command about a member or a node, without its kind. It checks the name
 // first, since in JSON that is in the path, which is read before the rest.
 func ofNamed(field, name string, r request) (*logpb.Command, error) {
-	if err := core.CheckMemberID(field, name); err != nil {
-		return nil, err
-	}
-	return commandOf(r)
+	c, err := commandOf(r)
+	return c, cmp.Or(core.CheckMemberID(field, name), err)
 }
 
 // inList says in which element of a list the field of an error is.
@@ -114,8 +105,8 @@ func inList(list string, i int, err error) error {
 	return core.Invalid(fmt.Sprintf("%s[%d].%s", list, i, e.Field), "%s", e.Message)
 }
 
-// SelectorOf converts a selector. It must be present: a missing one would select every scope.
-func SelectorOf(field string, s *controlpb.Selector) (*logpb.Selector, error) {
+// selectorOf converts a selector. It must be present: a missing one would select every scope.
+func selectorOf(field string, s *controlpb.Selector) (*logpb.Selector, error) {
 	if s == nil {
 		return nil, core.Invalid(field, "is missing; an empty one, {}, picks all scopes")
 	}
@@ -142,11 +133,8 @@ func OpenSessionCommand(r *controlpb.OpenSessionRequest) (*logpb.Command, error)
 	if r.Weight != nil && r.GetWeight() == 0 {
 		return nil, core.Invalid("weight", "is 0, want 1 to %d", core.MaxWeight)
 	}
-	if err := checkNumber("replaces", r.GetReplaces()); err != nil {
-		return nil, err
-	}
 	ttl, err := durationOf("ttl", r.GetTtl(), core.DefaultTTL)
-	if err != nil {
+	if err := cmp.Or(checkNumber("replaces", r.GetReplaces()), err); err != nil {
 		return nil, err
 	}
 	open.TtlNs = int64(ttl)
@@ -154,7 +142,7 @@ func OpenSessionCommand(r *controlpb.OpenSessionRequest) (*logpb.Command, error)
 		return nil, core.Invalid("stands", "are %d, at most %d are allowed", len(r.GetStands()), core.MaxStands)
 	}
 	for i, w := range r.GetStands() {
-		sel, err := SelectorOf(fmt.Sprintf("stands[%d].selector", i), w.GetSelector())
+		sel, err := selectorOf(fmt.Sprintf("stands[%d].selector", i), w.GetSelector())
 		if err != nil {
 			return nil, err
 		}
@@ -178,39 +166,24 @@ func durationOf(field string, d *durationpb.Duration, absent time.Duration) (tim
 // CloseSessionCommand converts a request.
 func CloseSessionCommand(r *controlpb.CloseSessionRequest) (*logpb.Command, error) {
 	c, err := ofSession(r)
-	if err != nil {
-		return nil, err
-	}
 	c.Kind = &logpb.Command_CloseSession{CloseSession: &logpb.CloseSession{Session: r.GetSession()}}
-	return c, nil
+	return c, err
 }
 
 // StandCommand converts a request.
 func StandCommand(r *controlpb.StandRequest) (*logpb.Command, error) {
 	c, err := ofSession(r)
-	if err != nil {
-		return nil, err
-	}
-	sel, err := SelectorOf("selector", r.GetSelector())
-	if err != nil {
-		return nil, err
-	}
+	sel, selErr := selectorOf("selector", r.GetSelector())
 	c.Kind = &logpb.Command_Stand{Stand: &logpb.Stand{Session: r.GetSession(), Selector: sel, Priority: r.GetPriority(), Number: r.GetNumber()}}
-	return c, checkNumber("number", r.GetNumber())
+	return c, cmp.Or(err, selErr, checkNumber("number", r.GetNumber()))
 }
 
 // WithdrawCommand converts a request.
 func WithdrawCommand(r *controlpb.WithdrawRequest) (*logpb.Command, error) {
 	c, err := ofSession(r)
-	if err != nil {
-		return nil, err
-	}
-	sel, err := SelectorOf("selector", r.GetSelector())
-	if err != nil {
-		return nil, err
-	}
+	sel, selErr := selectorOf("selector", r.GetSelector())
 	c.Kind = &logpb.Command_Withdraw{Withdraw: &logpb.Withdraw{Session: r.GetSession(), Selector: sel, Number: r.GetNumber()}}
-	return c, checkNumber("number", r.GetNumber())
+	return c, cmp.Or(err, selErr, checkNumber("number", r.GetNumber()))
 }
 
 // ResignCommand converts a request.
@@ -254,10 +227,7 @@ func checkScopes(n int) error {
 // DeclareScopesCommand converts a request.
 func DeclareScopesCommand(r *controlpb.DeclareScopesRequest) (*logpb.Command, error) {
 	c, err := commandOf(r)
-	if err != nil {
-		return nil, err
-	}
-	if err := checkScopes(len(r.GetScopes())); err != nil {
+	if err := cmp.Or(err, checkScopes(len(r.GetScopes()))); err != nil {
 		return nil, err
 	}
 	declare := &logpb.DeclareScopes{OnlyNew: r.GetOnlyNew()}
@@ -272,58 +242,37 @@ func DeclareScopesCommand(r *controlpb.DeclareScopesRequest) (*logpb.Command, er
 // RetireScopesCommand converts a request.
 func RetireScopesCommand(r *controlpb.RetireScopesRequest) (*logpb.Command, error) {
 	c, err := commandOf(r)
-	if err != nil {
-		return nil, err
-	}
-	if err := checkScopes(len(r.GetScopes())); err != nil {
-		return nil, err
-	}
-	within, err := withinOf(r.GetWithin())
+	within, withinErr := withinOf(r.GetWithin())
 	c.Kind = &logpb.Command_RetireScopes{RetireScopes: &logpb.RetireScopes{Scopes: r.GetScopes(), WithinNs: within}}
-	return c, err
+	return c, cmp.Or(err, checkScopes(len(r.GetScopes())), withinErr)
 }
 
 // TransferCommand converts a request.
 func TransferCommand(r *controlpb.TransferRequest) (*logpb.Command, error) {
 	c, err := commandOf(r)
-	if err != nil {
-		return nil, err
-	}
-	within, err := withinOf(r.GetWithin())
-	if err != nil {
-		return nil, err
-	}
+	within, withinErr := withinOf(r.GetWithin())
 	c.Kind = &logpb.Command_Transfer{Transfer: &logpb.Transfer{Scope: r.GetScope(), ToMember: r.GetToMember(), Fence: r.GetFenceToken(), WithinNs: within}}
-	return c, checkNumber("fenceToken", r.GetFenceToken())
+	return c, cmp.Or(err, withinErr, checkNumber("fenceToken", r.GetFenceToken()))
 }
 
 // CancelTransferCommand converts a request.
 func CancelTransferCommand(r *controlpb.CancelTransferRequest) (*logpb.Command, error) {
 	c, err := commandOf(r)
-	if err != nil {
-		return nil, err
-	}
 	c.Kind = &logpb.Command_CancelTransfer{CancelTransfer: &logpb.CancelTransfer{Scope: r.GetScope()}}
-	return c, nil
+	return c, err
 }
 
 // CordonCommand converts a request.
 func CordonCommand(r *controlpb.CordonRequest) (*logpb.Command, error) {
 	c, err := ofNamed("memberId", r.GetMemberId(), r)
-	if err != nil {
-		return nil, err
-	}
-	within, err := withinOf(r.GetWithin())
+	within, withinErr := withinOf(r.GetWithin())
 	c.Kind = &logpb.Command_Cordon{Cordon: &logpb.Cordon{MemberId: r.GetMemberId(), Cordoned: true, Drain: r.GetDrain(), WithinNs: within}}
-	return c, err
+	return c, cmp.Or(err, withinErr)
 }
 
 // UncordonCommand converts a request.
 func UncordonCommand(r *controlpb.UncordonRequest) (*logpb.Command, error) {
 	c, err := ofNamed("memberId", r.GetMemberId(), r)
-	if err != nil {
-		return nil, err
-	}
 	c.Kind = &logpb.Command_Cordon{Cordon: &logpb.Cordon{MemberId: r.GetMemberId()}}
-	return c, nil
+	return c, err
 }
