@@ -43,6 +43,11 @@ func Invalid(field, format string, args ...any) *Error {
 	return &Error{Code: CodeInvalid, Field: field, Message: fmt.Sprintf(format, args...)}
 }
 
+// OverLimit refuses what would exceed a limit.
+func OverLimit(field, format string, args ...any) *Error {
+	return &Error{Code: CodeLimit, Field: field, Message: fmt.Sprintf(format, args...)}
+}
+
 // AsRefusal converts the error of a check to an *Error that refuses a command.
 func AsRefusal(err error) *Error {
 	var e *Error

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -88,19 +89,7 @@ type Cursor struct {
 }
 
 func (c Cursor) Compare(d Cursor) int {
-	switch {
-	case c.Revision != d.Revision:
-		if c.Revision < d.Revision {
-			return -1
-		}
-		return 1
-	case c.Ordinal != d.Ordinal:
-		if c.Ordinal < d.Ordinal {
-			return -1
-		}
-		return 1
-	}
-	return 0
+	return cmp.Or(cmp.Compare(c.Revision, d.Revision), cmp.Compare(c.Ordinal, d.Ordinal))
 }
 
 // String formats the cursor as revision.ordinal.

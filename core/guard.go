@@ -1,6 +1,9 @@
 package core
 
-import "fmt"
+import (
+	"fmt"
+	"maps"
+)
 
 // Guard is what a resource asks before it applies a leader's action. For each scope it admits a
 // fence at or above the highest admitted so far and refuses every lower one, whatever clocks,
@@ -27,9 +30,7 @@ func (e *StaleError) Error() string {
 // NewGuard returns a guard that starts from persisted marks; nil means none.
 func NewGuard(marks map[string]uint64) *Guard {
 	g := &Guard{marks: make(map[string]uint64, len(marks))}
-	for _, s := range SortedKeys(marks) {
-		g.marks[s] = marks[s]
-	}
+	maps.Copy(g.marks, marks)
 	return g
 }
 
@@ -60,7 +61,7 @@ func (g *Guard) Check(scope string, fence uint64) error {
 		return err
 	}
 	if len(g.marks) >= MaxGuardScopes {
-		return &Error{Code: CodeLimit, Field: "scope", Message: fmt.Sprintf("the guard keeps marks for %d scopes already", len(g.marks))}
+		return OverLimit("scope", "the guard keeps marks for %d scopes already", len(g.marks))
 	}
 	return nil
 }
@@ -69,10 +70,4 @@ func (g *Guard) Check(scope string, fence uint64) error {
 func (g *Guard) Mark(scope string) uint64 { return g.marks[scope] }
 
 // Marks returns a copy of all marks, for the caller to persist.
-func (g *Guard) Marks() map[string]uint64 {
-	marks := make(map[string]uint64, len(g.marks))
-	for _, s := range SortedKeys(g.marks) {
-		marks[s] = g.marks[s]
-	}
-	return marks
-}
+func (g *Guard) Marks() map[string]uint64 { return maps.Clone(g.marks) }

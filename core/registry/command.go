@@ -109,7 +109,7 @@ func ValidateCommand(c *logpb.Command) error {
 		return err
 	}
 	if n := proto.Size(c); n > core.MaxCommandBytes {
-		return &core.Error{Code: core.CodeLimit, Field: "command", Message: fmt.Sprintf("%d bytes; at most %d are allowed", n, core.MaxCommandBytes)}
+		return core.OverLimit("command", "%d bytes; at most %d are allowed", n, core.MaxCommandBytes)
 	}
 	return nil
 }
@@ -185,7 +185,7 @@ func ValidateOpen(o *logpb.OpenSession) error {
 		return err
 	}
 	if len(o.Stands) > core.MaxStands {
-		return &core.Error{Code: core.CodeLimit, Field: "stands", Message: fmt.Sprintf("%d selectors; at most %d are allowed", len(o.Stands), core.MaxStands)}
+		return core.OverLimit("stands", "%d selectors; at most %d are allowed", len(o.Stands), core.MaxStands)
 	}
 	for _, s := range o.Stands {
 		if err := validateWish(s); err != nil {
@@ -196,7 +196,7 @@ func ValidateOpen(o *logpb.OpenSession) error {
 		return err
 	}
 	if n := standBytes(o.Stands); n > core.MaxStandBytes {
-		return &core.Error{Code: core.CodeLimit, Field: "stands", Message: fmt.Sprintf("the selectors have %d bytes; at most %d are allowed for one session", n, core.MaxStandBytes)}
+		return core.OverLimit("stands", "the selectors have %d bytes; at most %d are allowed for one session", n, core.MaxStandBytes)
 	}
 	return core.CheckLabels("labels", o.Labels)
 }

@@ -20,7 +20,7 @@ func (g *Registry) cordon(c *logpb.Cordon) *core.Error {
 		return nil
 	}
 	if len(g.state.Cordoned) >= core.MaxSessions && !g.state.Cordoned[c.MemberId] {
-		return &core.Error{Code: core.CodeLimit, Field: "cordoned", Message: "too many cordoned members; lift a cordon"}
+		return core.OverLimit("cordoned", "too many cordoned members; lift a cordon")
 	}
 	changed := !g.state.Cordoned[c.MemberId] || c.Drain && !g.state.Draining[c.MemberId]
 	g.state.Cordoned[c.MemberId] = true

@@ -191,13 +191,13 @@ func (g *Registry) admissible(n *logpb.Node) (known *logpb.Node, err *core.Error
 // join adds a new node to the table.
 func (g *Registry) join(n *logpb.Node, replaces string) *core.Error {
 	if len(g.state.Nodes) >= core.MaxNodes {
-		return &core.Error{Code: core.CodeLimit, Field: "node", Message: fmt.Sprintf("%d nodes are there already; remove one first", core.MaxNodes)}
+		return core.OverLimit("node", "%d nodes are there already; remove one first", core.MaxNodes)
 	}
 	if replaces == "" && g.votersToBe()+1 > core.MaxReplicas {
-		return &core.Error{Code: core.CodeLimit, Field: "node", Message: fmt.Sprintf("at most %d nodes may vote; remove or replace one", core.MaxReplicas)}
+		return core.OverLimit("node", "at most %d nodes may vote; remove or replace one", core.MaxReplicas)
 	}
 	if len(g.state.RemovedNodes)+len(g.state.Nodes) >= core.MaxRemovedNodes {
-		return &core.Error{Code: core.CodeLimit, Field: "node", Message: fmt.Sprintf("%d names of removed nodes are remembered, and no more can be", core.MaxRemovedNodes)}
+		return core.OverLimit("node", "%d names of removed nodes are remembered, and no more can be", core.MaxRemovedNodes)
 	}
 	added := &logpb.Node{
 		Id: n.Id, Name: n.Name, PeerAddress: n.PeerAddress, HttpAddress: n.HttpAddress, GrpcAddress: n.GrpcAddress,

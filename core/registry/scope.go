@@ -1,7 +1,6 @@
 package registry
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 
@@ -54,10 +53,10 @@ func (g *Registry) mayDeclare(scopes []*logpb.ScopeSpec, most int) *core.Error {
 		}
 	}
 	if added > 0 && len(g.scopes)+added > most {
-		return &core.Error{Code: core.CodeLimit, Field: "scopes", Message: fmt.Sprintf("there would be more than %d scopes; retire some", most)}
+		return core.OverLimit("scopes", "there would be more than %d scopes; retire some", most)
 	}
 	if bytes > core.MaxScopeBytes {
-		return &core.Error{Code: core.CodeLimit, Field: "labels", Message: fmt.Sprintf("all scopes would have %d bytes with their labels, at most %d are kept; shorten labels, or retire scopes", bytes, core.MaxScopeBytes)}
+		return core.OverLimit("labels", "all scopes would have %d bytes with their labels, at most %d are kept; shorten labels, or retire scopes", bytes, core.MaxScopeBytes)
 	}
 	return nil
 }

@@ -1,7 +1,6 @@
 package registry
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -14,7 +13,7 @@ import (
 
 func (g *Registry) openSession(c *logpb.OpenSession, result *core.Result) *core.Error {
 	if len(g.sessions) >= g.mostSessions && g.sessions[core.SessionID(c.Replaces)] == nil {
-		return &core.Error{Code: core.CodeLimit, Field: "sessions", Message: "too many live sessions; wait until one ends"}
+		return core.OverLimit("sessions", "too many live sessions; wait until one ends")
 	}
 	old := g.sessions[core.SessionID(c.Replaces)]
 	replaced := old != nil
@@ -189,10 +188,10 @@ func (g *Registry) stand(c *logpb.Stand) *core.Error {
 		}
 	}
 	if len(s.Stands) >= core.MaxStands {
-		return &core.Error{Code: core.CodeLimit, Field: "stands", Message: "the session stands for too many selectors; withdraw one"}
+		return core.OverLimit("stands", "the session stands for too many selectors; withdraw one")
 	}
 	if n := standBytes(s.Stands) + proto.Size(c.Selector); n > core.MaxStandBytes {
-		return &core.Error{Code: core.CodeLimit, Field: "stands", Message: fmt.Sprintf("the selectors of the session would have %d bytes, at most %d are kept; withdraw one", n, core.MaxStandBytes)}
+		return core.OverLimit("stands", "the selectors of the session would have %d bytes, at most %d are kept; withdraw one", n, core.MaxStandBytes)
 	}
 	more := held(&logpb.Session{Stands: []*logpb.Stand{st}})
 	if err := g.mayHold(more); err != nil {
@@ -220,7 +219,7 @@ func held(s *logpb.Session) int {
 // mayHold refuses what would exceed the limit for all sessions together.
 func (g *Registry) mayHold(more int) *core.Error {
 	if more > 0 && g.heldBytes+more > core.MaxSessionBytes {
-		return &core.Error{Code: core.CodeLimit, Field: "stands", Message: fmt.Sprintf("the labels and selectors of all sessions would have more than %d bytes; select by kind or label instead of by id, or wait until a session ends", core.MaxSessionBytes)}
+		return core.OverLimit("stands", "the labels and selectors of all sessions would have more than %d bytes; select by kind or label instead of by id, or wait until a session ends", core.MaxSessionBytes)
 	}
 	return nil
 }

@@ -43,7 +43,7 @@ func (g *Registry) transfer(c *logpb.Transfer, result *core.Result) *core.Error 
 }
 
 func tooManyAsks() *core.Error {
-	return &core.Error{Code: core.CodeLimit, Field: "handOvers", Message: "too many scopes are asked for already; wait until some are handed over"}
+	return core.OverLimit("handOvers", "too many scopes are asked for already; wait until some are handed over")
 }
 
 func (g *Registry) cancelTransfer(c *logpb.CancelTransfer) *core.Error {

@@ -33,7 +33,7 @@ func (g *Registry) announceVersion(a *logpb.AnnounceVersion) *core.Error {
 		return core.Refuse(core.CodeUnsupported, "replica %d understands protocol version %d only; the registry uses %d already", a.Replica, a.MaxVersion, g.state.ActiveVersion)
 	}
 	if _, known := g.state.Versions[a.Replica]; !known && len(g.state.Versions) >= 4*core.MaxReplicas {
-		return &core.Error{Code: core.CodeLimit, Field: "replica", Message: "too many replicas announced a version"}
+		return core.OverLimit("replica", "too many replicas announced a version")
 	}
 	if g.removedIDs[core.NodeID(a.Replica)] {
 		return core.Refuse(core.CodeConflict, "node %d was removed", a.Replica)

@@ -119,12 +119,8 @@ func (m *Model) trail(r *Reply, t *Trail) {
 // before.
 func ChainEntry(prev []byte, index, term uint64, data []byte) []byte {
 	h := sha256.New()
-	var n [8]byte
 	h.Write(prev)
-	for _, v := range []uint64{index, term} {
-		binary.BigEndian.PutUint64(n[:], v)
-		h.Write(n[:])
-	}
+	h.Write(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(make([]byte, 0, 16), index), term))
 	h.Write(data)
 	return h.Sum(nil)
 }
