@@ -93,19 +93,13 @@ func ValidateCommand(c *logpb.Command) error {
 	if c.RequestId == "" {
 		return core.Invalid("requestId", "empty; every request carries an id of its own so that a retry has one effect")
 	}
-	if err := core.CheckText("requestId", c.RequestId, core.MaxRequestID); err != nil {
-		return err
-	}
-	if err := core.CheckText("correlationId", c.CorrelationId, core.MaxCorrelationID); err != nil {
-		return err
-	}
-	if err := core.CheckText("actor", c.Actor, core.MaxActor); err != nil {
-		return err
-	}
-	if err := core.CheckText("why", c.Why, core.MaxWhy); err != nil {
-		return err
-	}
-	if err := validateKind(c); err != nil {
+	if err := cmp.Or(
+		core.CheckText("requestId", c.RequestId, core.MaxRequestID),
+		core.CheckText("correlationId", c.CorrelationId, core.MaxCorrelationID),
+		core.CheckText("actor", c.Actor, core.MaxActor),
+		core.CheckText("why", c.Why, core.MaxWhy),
+		validateKind(c),
+	); err != nil {
 		return err
 	}
 	if n := proto.Size(c); n > core.MaxCommandBytes {
@@ -123,10 +117,7 @@ func validateKind(c *logpb.Command) error {
 	case *logpb.Command_Stand:
 		return ValidateStand(k.Stand)
 	case *logpb.Command_Withdraw:
-		if err := needSession(k.Withdraw.Session); err != nil {
-			return err
-		}
-		return core.ValidateSelector(k.Withdraw.Selector)
+		return cmp.Or(needSession(k.Withdraw.Session), core.ValidateSelector(k.Withdraw.Selector))
 	case *logpb.Command_Resign:
 		return validateResign(k.Resign)
 	case *logpb.Command_Transfer:
@@ -148,16 +139,16 @@ func validateKind(c *logpb.Command) error {
 	case *logpb.Command_Read:
 		return nil
 	case *logpb.Command_AddNode:
-		return OrNil(validateNode("node", k.AddNode.Node))
+		return validateNode("node", k.AddNode.Node)
 	case *logpb.Command_RemoveNode:
-		return OrNil(checkNodeName("name", k.RemoveNode.Name))
+		return checkNodeName("name", k.RemoveNode.Name)
 	case *logpb.Command_ReplaceNode:
-		return OrNil(validateReplace(k.ReplaceNode))
+		return validateReplace(k.ReplaceNode)
 	case *logpb.Command_MoveRegistrar:
 		if k.MoveRegistrar.To == "" {
 			return nil
 		}
-		return OrNil(checkNodeName("to", k.MoveRegistrar.To))
+		return checkNodeName("to", k.MoveRegistrar.To)
 	case nil:
 		return core.Invalid("kind", "missing")
 	}
@@ -178,8 +169,8 @@ func ValidateOpen(o *logpb.OpenSession) error {
 	if o.Weight < 1 || o.Weight > core.MaxWeight {
 		return core.Invalid("weight", "%d; want 1 to %d", o.Weight, core.MaxWeight)
 	}
-	if err := checkTTL(time.Duration(o.TtlNs)); err != nil {
-		return err
+	if ttl := time.Duration(o.TtlNs); ttl < core.MinTTL || ttl > core.MaxTTL {
+		return core.Invalid("ttl", "%v; want %v to %v", ttl, core.MinTTL, core.MaxTTL)
 	}
 	if err := CheckAddress("address", o.Address); err != nil {
 		return err
@@ -202,10 +193,7 @@ func ValidateOpen(o *logpb.OpenSession) error {
 }
 
 func ValidateStand(s *logpb.Stand) error {
-	if err := needSession(s.Session); err != nil {
-		return err
-	}
-	return validateWish(s)
+	return cmp.Or(needSession(s.Session), validateWish(s))
 }
 
 func validateWish(s *logpb.Stand) error {
@@ -240,6 +228,10 @@ func validateRests(field string, scopes []string) error {
 	if len(scopes) > core.MaxResigns {
 		return core.Invalid(field, "%d scopes in one command; at most %d are allowed", len(scopes), core.MaxResigns)
 	}
+	return checkScopeIDs(scopes)
+}
+
+func checkScopeIDs(scopes []string) error {
 	for _, id := range scopes {
 		if err := core.ParseScopeID(id); err != nil {
 			return err
@@ -293,18 +285,7 @@ func validateDeclare(d *logpb.DeclareScopes) error {
 }
 
 func validateRetire(r *logpb.RetireScopes) error {
-	if err := validateWithin(r.WithinNs); err != nil {
-		return err
-	}
-	if err := checkCount("scopes", len(r.Scopes)); err != nil {
-		return err
-	}
-	for _, id := range r.Scopes {
-		if err := core.ParseScopeID(id); err != nil {
-			return err
-		}
-	}
-	return nil
+	return cmp.Or(validateWithin(r.WithinNs), checkCount("scopes", len(r.Scopes)), checkScopeIDs(r.Scopes))
 }
 
 func checkCount(field string, n int) error {

@@ -128,16 +128,11 @@ func (g *Registry) NodeNamed(name string) *logpb.Node {
 
 // introduceNode records the name and addresses that a replica announced.
 func (g *Registry) introduceNode(id core.NodeID, n *logpb.Node) *core.Error {
-	if err := checkNodeName("node.name", n.Name); err != nil {
-		return err
-	}
-	if err := checkNodeAddresses("node", n); err != nil {
-		return err
+	if err := cmp.Or(checkNodeName("node.name", n.Name), checkNodeAddresses("node", n)); err != nil {
+		return core.AsRefusal(err)
 	}
 	known := g.state.Nodes[uint64(id)]
 	switch named := g.NodeNamed(n.Name); {
-	case g.removedIDs[id]:
-		return core.Refuse(core.CodeConflict, "node %q was removed", n.Name)
 	case named != nil && core.NodeID(named.Id) != id:
 		return core.Refuse(core.CodeConflict, "node %d is called %q already", named.Id, n.Name)
 	case known != nil && known.Name != n.Name:

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/omnirelay/leadership/core"
@@ -16,7 +17,7 @@ func completeNode(n *logpb.Node) {
 	}
 }
 
-func validateNode(field string, n *logpb.Node) *core.Error {
+func validateNode(field string, n *logpb.Node) error {
 	if n == nil {
 		return core.Invalid(field, "missing; name the node and where it listens")
 	}
@@ -33,19 +34,16 @@ func validateNode(field string, n *logpb.Node) *core.Error {
 }
 
 // checkNodeAddresses accepts empty addresses: they are unknown.
-func checkNodeAddresses(field string, n *logpb.Node) *core.Error {
-	for _, a := range []struct{ name, address string }{
-		{"peerAddress", n.PeerAddress}, {"httpAddress", n.HttpAddress}, {"grpcAddress", n.GrpcAddress},
-	} {
-		if err := CheckAddress(field+"."+a.name, a.address); err != nil {
-			return err
-		}
-	}
-	return nil
+func checkNodeAddresses(field string, n *logpb.Node) error {
+	return cmp.Or(
+		CheckAddress(field+".peerAddress", n.PeerAddress),
+		CheckAddress(field+".httpAddress", n.HttpAddress),
+		CheckAddress(field+".grpcAddress", n.GrpcAddress),
+	)
 }
 
 // checkNodeName accepts names that a certificate can contain.
-func checkNodeName(field, name string) *core.Error {
+func checkNodeName(field, name string) error {
 	edge := func(b byte) bool {
 		return b >= 'a' && b <= 'z' || b >= 'A' && b <= 'Z' || b >= '0' && b <= '9'
 	}
@@ -60,7 +58,7 @@ func checkNodeName(field, name string) *core.Error {
 }
 
 // CheckAddress accepts host:port, or an empty address, which means unknown.
-func CheckAddress(field, address string) *core.Error {
+func CheckAddress(field, address string) error {
 	if address == "" {
 		return nil
 	}
@@ -76,23 +74,12 @@ func CheckAddress(field, address string) *core.Error {
 	return nil
 }
 
-func validateReplace(c *logpb.ReplaceNode) *core.Error {
-	if err := checkNodeName("name", c.Name); err != nil {
-		return err
-	}
-	if err := validateNode("by", c.By); err != nil {
+func validateReplace(c *logpb.ReplaceNode) error {
+	if err := cmp.Or(checkNodeName("name", c.Name), validateNode("by", c.By)); err != nil {
 		return err
 	}
 	if c.By.Name == c.Name {
 		return core.Invalid("by.name", "%q cannot take its own place: its disk may have forgotten its votes; choose another name", c.Name)
 	}
 	return nil
-}
-
-// OrNil converts a nil *Error to a nil error.
-func OrNil(err *core.Error) error {
-	if err == nil {
-		return nil
-	}
-	return err
 }

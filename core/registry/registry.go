@@ -187,7 +187,7 @@ func (g *Registry) execute(c *logpb.Command, term uint64) *core.Result {
 
 func (g *Registry) dispatch(c *logpb.Command, result *core.Result) *core.Error {
 	if err := g.Gate(c); err != nil {
-		return err
+		return core.AsRefusal(err)
 	}
 	switch k := c.Kind.(type) {
 	case *logpb.Command_Bootstrap:

@@ -3,7 +3,6 @@ package registry
 import (
 	"maps"
 	"slices"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -347,11 +346,4 @@ func (g *Registry) touch(s *session) {
 	if all := g.outcome.Sessions; !slices.Contains(all[max(0, len(all)-2):], s.id()) {
 		g.outcome.Sessions = append(all, s.id())
 	}
-}
-
-func checkTTL(ttl time.Duration) error {
-	if ttl < core.MinTTL || ttl > core.MaxTTL {
-		return core.Invalid("ttl", "%v; want %v to %v", ttl, core.MinTTL, core.MaxTTL)
-	}
-	return nil
 }

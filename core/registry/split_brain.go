@@ -41,7 +41,7 @@ func (g *Registry) reportSplitBrain(c *logpb.ReportSplitBrain) *core.Error {
 	}
 	for _, p := range c.Reports {
 		if err := checkReport(p); err != nil {
-			return err
+			return core.AsRefusal(err)
 		}
 	}
 	for _, p := range c.Reports {
@@ -55,9 +55,9 @@ func (g *Registry) reportSplitBrain(c *logpb.ReportSplitBrain) *core.Error {
 	return nil
 }
 
-func checkReport(p *logpb.SplitBrain) *core.Error {
+func checkReport(p *logpb.SplitBrain) error {
 	if err := core.CheckMemberID("memberId", p.MemberId); err != nil {
-		return core.AsRefusal(err)
+		return err
 	}
 	gone := p.Reason == SplitBrainLeaderGone
 	switch {
@@ -67,11 +67,8 @@ func checkReport(p *logpb.SplitBrain) *core.Error {
 		return core.Invalid("scope", "a leader that is gone is gone from all that it leads: want no scope and no fence")
 	case !gone && p.Fence == 0:
 		return core.Invalid("fence", "0 is no fence; name the one that is claimed")
-	}
-	if !gone {
-		if err := core.ParseScopeID(p.Scope); err != nil {
-			return core.AsRefusal(err)
-		}
+	case !gone:
+		return core.ParseScopeID(p.Scope)
 	}
 	return nil
 }

@@ -18,7 +18,7 @@ var CommandVersion = func(*logpb.Command) uint32 { return 1 }
 // Gate refuses a command that some replica may not understand: in the log it would stop that
 // replica for good. The version only rises, so a replica that lags refuses too much, never too
 // little.
-func (g *Registry) Gate(c *logpb.Command) *core.Error {
+func (g *Registry) Gate(c *logpb.Command) error {
 	if v := CommandVersion(c); v > g.state.ActiveVersion {
 		return core.Refuse(core.CodeUnsupported, "needs protocol version %d; the registry is at %d until every replica announced more", v, g.state.ActiveVersion)
 	}

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -122,13 +123,7 @@ func (r *Replica) prepare(c *logpb.Command) error {
 	if c.CorrelationId == "" {
 		c.CorrelationId = r.env.MintID()
 	}
-	if err := registry.ValidateCommand(c); err != nil {
-		return err
-	}
-	if err := r.nodesFixed(c); err != nil {
-		return err
-	}
-	return registry.OrNil(r.env.Registry.Gate(c))
+	return cmp.Or(registry.ValidateCommand(c), r.nodesFixed(c), r.env.Registry.Gate(c))
 }
 
 func errorResult(err error) *core.Result {
