@@ -26,7 +26,11 @@ func (g *Registry) cordon(c *logpb.Cordon) *core.Error {
 	g.state.Cordoned[c.MemberId] = true
 	g.updateBarred(c.MemberId)
 	if changed {
-		g.recordMember(core.EventMemberCordoned, c.MemberId, cordonReason(c.Drain), "")
+		reason := core.ReasonCordon
+		if c.Drain {
+			reason = core.AskDrain
+		}
+		g.recordMember(core.EventMemberCordoned, c.MemberId, reason, "")
 	}
 	if c.Drain {
 		g.state.Draining[c.MemberId] = true
@@ -34,10 +38,13 @@ func (g *Registry) cordon(c *logpb.Cordon) *core.Error {
 			g.state.DrainWithinNs[c.MemberId] = *c.WithinNs
 		}
 		for _, id := range g.members[c.MemberId] {
-			if c.WithinNs != nil {
-				g.hurry(g.sessions[id])
+			s := g.sessions[id]
+			if c.WithinNs != nil { // the time holds for what it was asked for already, too
+				for _, name := range core.SortedKeys(s.drained) {
+					g.askLeader(s.drained[name], core.AskDrain, successor{}, g.drainWithin(c.MemberId))
+				}
 			}
-			g.drainNext(g.sessions[id], "")
+			g.drainNext(s, "")
 		}
 	}
 	return nil
@@ -53,13 +60,6 @@ func (g *Registry) drainWithin(member string) *int64 {
 		return &ns
 	}
 	return nil
-}
-
-// hurry gives a session the drain's time for what it was asked for already.
-func (g *Registry) hurry(s *session) {
-	for _, id := range core.SortedKeys(s.drained) {
-		g.askLeader(s.drained[id], core.AskDrain, successor{}, g.drainWithin(s.MemberId))
-	}
 }
 
 // drainNext asks a draining session for the next scopes that somebody else can lead, in order of
@@ -143,13 +143,6 @@ func (g *Registry) HandOvers(n int) (first []ScopeStatus) {
 // Asked counts the scopes that their leaders are asked to hand over.
 func (g *Registry) Asked() int { return len(g.asked) }
 
-func cordonReason(drain bool) string {
-	if drain {
-		return core.AskDrain
-	}
-	return core.ReasonCordon
-}
-
 func (g *Registry) uncordon(member string) {
 	had := g.state.Cordoned[member]
 	delete(g.state.Cordoned, member)
@@ -165,22 +158,12 @@ func (g *Registry) uncordon(member string) {
 func (g *Registry) endDrain(member string) {
 	delete(g.state.Draining, member)
 	delete(g.state.DrainWithinNs, member)
-	for _, sc := range g.ledBy(member) {
-		if sc.Ask != nil && sc.Ask.Reason == core.AskDrain && !sc.Ask.Final {
-			g.withdrawAsk(sc)
-		}
-	}
-}
-
-// ledBy lists the scopes that a member leads, sorted by session, then by id.
-func (g *Registry) ledBy(member string) (led []*scope) {
 	for _, id := range g.members[member] {
-		s := g.sessions[id]
-		for _, name := range core.SortedKeys(s.leads) {
-			led = append(led, s.leads[name])
+		drained := g.sessions[id].drained
+		for _, name := range core.SortedKeysWhere(drained, func(sc *scope) bool { return !sc.Ask.Final }) {
+			g.withdrawAsk(drained[name])
 		}
 	}
-	return led
 }
 
 // canMove reports whether another member than the leader can lead the scope now.
@@ -217,9 +200,7 @@ func (g *Registry) PlanDrains(from, limit int) (moves []Move, next int) {
 // DrainRecord returns the record of the latest request to drain a member, nil if it is no longer
 // kept.
 func (g *Registry) DrainRecord(member string) *core.Record {
-	kept := g.history.Records()
-	for i := len(kept) - 1; i >= 0; i-- {
-		r := kept[i]
+	for _, r := range slices.Backward(g.history.Records()) {
 		if core.EventKind(r.Kind) == core.EventMemberCordoned && r.MemberId == member && r.Reason == core.AskDrain {
 			return r
 		}

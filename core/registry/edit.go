@@ -1,10 +1,6 @@
 package registry
 
-import (
-	"slices"
-
-	"github.com/omnirelay/leadership/core/logpb"
-)
+import "github.com/omnirelay/leadership/core/logpb"
 
 // The messages of scopes and sessions are shared with snapshots and lists, instead of copied for
 // them: neither holds up the replica. So only the entry that made a message may modify it. Call edit
@@ -57,24 +53,4 @@ func (g *Registry) removeScope(sc *scope) {
 	g.state.Scopes = g.state.Scopes[:last]
 	delete(g.scopes, sc.Spec.Id)
 	delete(g.fast, sc.Spec.Id)
-}
-
-// addSession adds the session with the highest id.
-func (g *Registry) addSession(s *session) {
-	g.state.Sessions = append(g.state.Sessions, s.Session)
-	g.sessions[s.id()] = s
-	g.heldBytes += held(s.Session)
-	if s.Prepares {
-		g.preparers++
-	}
-}
-
-func (g *Registry) removeSession(s *session) {
-	at := findSession(g.state.Sessions, s.Id)
-	g.state.Sessions = slices.Delete(g.state.Sessions, at, at+1)
-	delete(g.sessions, s.id())
-	g.heldBytes -= held(s.Session)
-	if s.Prepares {
-		g.preparers--
-	}
 }

@@ -23,7 +23,6 @@ type History struct {
 func newHistory(state *logpb.State) History {
 	h := History{state: state, limit: core.MaxHistory, incidents: map[Incident]uint64{}}
 	for _, r := range state.History {
-		h.bytes += recordBytes(r)
 		h.index(r)
 	}
 	return h
@@ -57,7 +56,6 @@ func (h *History) append(r *core.Record) {
 	h.state.NextAuditSeq++
 	h.state.AuditHead = r.Hash
 	h.state.History = append(h.state.History, r)
-	h.bytes += recordBytes(r)
 	h.index(r)
 	for len(h.state.History) > h.limit || h.bytes > core.MaxHistoryBytes {
 		h.forget()
@@ -66,7 +64,9 @@ func (h *History) append(r *core.Record) {
 
 func (h *History) forget() {
 	r := h.state.History[0]
-	h.unindex(r)
+	if core.EventKind(r.Kind) == core.EventSplitBrain && h.incidents[incidentOf(r)] == r.Seq {
+		delete(h.incidents, incidentOf(r))
+	}
 	if c := core.CursorOf(r); c.Compare(h.floor()) > 0 {
 		h.setFloor(c)
 	}
@@ -88,14 +88,9 @@ func recordBytes(r *core.Record) int {
 }
 
 func (h *History) index(r *core.Record) {
+	h.bytes += recordBytes(r)
 	if core.EventKind(r.Kind) == core.EventSplitBrain {
 		h.incidents[incidentOf(r)] = r.Seq
-	}
-}
-
-func (h *History) unindex(r *core.Record) {
-	if core.EventKind(r.Kind) == core.EventSplitBrain && h.incidents[incidentOf(r)] == r.Seq {
-		delete(h.incidents, incidentOf(r))
 	}
 }
 

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/omnirelay/leadership/core"
@@ -28,14 +29,6 @@ func (o Observation) Ineligible() string {
 		return o.Health.String()
 	}
 	return ""
-}
-
-// reason is the reason in the record of an observation.
-func (o Observation) reason() string {
-	if r := o.Ineligible(); r != "" {
-		return r
-	}
-	return core.HealthAlive.String()
 }
 
 var healthProtos = [...]logpb.Observation_Health{
@@ -88,7 +81,7 @@ func (g *Registry) storeObservation(o Observation) {
 		delete(g.state.Observed, o.MemberID)
 	}
 	g.updateBarred(o.MemberID)
-	g.recordMember(core.EventMemberObserved, o.MemberID, o.reason(), o.Health.String())
+	g.recordMember(core.EventMemberObserved, o.MemberID, cmp.Or(o.Ineligible(), core.HealthAlive.String()), o.Health.String())
 }
 
 // clearDeath forgets that a member was dead or had left, since it opened a session.

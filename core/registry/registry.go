@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -127,16 +128,15 @@ func New(maxVersion uint32) *Registry {
 
 // newRegistry returns a registry with the given state but without sessions and scopes.
 func newRegistry(state *logpb.State, maxVersion uint32) *Registry {
-	if maxVersion == 0 {
-		maxVersion = ProtocolVersion
-	}
 	makeMaps(state)
-	return &Registry{
+	g := &Registry{
 		state: state, sessions: map[core.SessionID]*session{}, scopes: map[string]*scope{},
 		history: newHistory(state), replies: newReplyWindow(state), members: map[string][]core.SessionID{}, slates: newSlates(), vacant: newVacancies(), asked: map[string]*scope{}, timed: map[string]*scope{}, fast: map[string]*scope{},
 		removedIDs: map[core.NodeID]bool{}, ttls: map[int64]int{}, shortestTTL: int64(core.MaxTTL),
-		maxVersion: maxVersion, viewBytes: core.MaxViewBytes, mostSessions: core.MaxSessions, mostScopes: core.MaxScopes, mostLeads: core.MaxLeads, mostElections: core.MaxElections,
+		maxVersion: cmp.Or(maxVersion, ProtocolVersion),
 	}
+	g.Limit(core.MaxViewBytes, Limits{})
+	return g
 }
 
 // Apply executes the log entry at index and term. An empty payload has no effect except to use up

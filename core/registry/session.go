@@ -50,7 +50,6 @@ func (g *Registry) openSession(c *logpb.OpenSession, result *core.Result) *core.
 	g.state.NextSession++
 	g.state.LongestTtlNs = max(g.state.LongestTtlNs, s.TtlNs)
 	g.addSession(s)
-	g.enter(s)
 	g.touch(s)
 	g.resetView(s)
 	if replaced {
@@ -92,16 +91,27 @@ func (g *Registry) endSession(s *session, kind core.EventKind, reason string) {
 	g.fillVacancies()
 }
 
-// enter and leave maintain the indexes of live sessions by member and by TTL.
-func (g *Registry) enter(s *session) {
+// addSession adds the session with the highest id to the state and to the indexes.
+func (g *Registry) addSession(s *session) {
+	g.state.Sessions = append(g.state.Sessions, s.Session)
+	g.sessions[s.id()] = s
+	g.heldBytes += held(s.Session)
+	if s.Prepares {
+		g.preparers++
+	}
 	g.ttls[s.TtlNs]++
 	g.shortestTTL = min(g.shortestTTL, s.TtlNs)
-	ids := append(slices.Clone(g.members[s.MemberId]), s.id())
-	slices.Sort(ids)
-	g.members[s.MemberId] = ids
+	g.members[s.MemberId] = append(slices.Clone(g.members[s.MemberId]), s.id())
 }
 
-func (g *Registry) leave(s *session) {
+func (g *Registry) removeSession(s *session) {
+	at := findSession(g.state.Sessions, s.Id)
+	g.state.Sessions = slices.Delete(g.state.Sessions, at, at+1)
+	delete(g.sessions, s.id())
+	g.heldBytes -= held(s.Session)
+	if s.Prepares {
+		g.preparers--
+	}
 	if g.ttls[s.TtlNs]--; g.ttls[s.TtlNs] == 0 {
 		delete(g.ttls, s.TtlNs)
 		if s.TtlNs == g.shortestTTL {
@@ -117,7 +127,6 @@ func (g *Registry) leave(s *session) {
 // end ends a session and its leaderships, without electing successors.
 func (g *Registry) end(s *session, kind core.EventKind, reason string) {
 	g.removeSession(s)
-	g.leave(s)
 	if !s.barred {
 		g.removeStands(s, s.Stands...)
 	}

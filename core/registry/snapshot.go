@@ -155,7 +155,6 @@ func Restore(s *logpb.State, maxVersion uint32) (*Registry, error) {
 		}
 		x := &session{Session: p, leads: map[string]*scope{}, drained: map[string]*scope{}, preparing: map[string]*scope{}, barred: true} // until updateBarred, below
 		g.addSession(x)
-		g.enter(x)
 	}
 	for _, m := range core.SortedKeys(g.members) {
 		g.updateBarred(m)
