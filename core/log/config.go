@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"go.etcd.io/raft/v3"
-
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 )
@@ -61,8 +59,6 @@ type Config struct {
 	// MaxVersion is the newest protocol version that this replica supports; 0:
 	// ProtocolVersion.
 	MaxVersion uint32
-	// Logger receives raft's own log; nil: it is dropped.
-	Logger raft.Logger
 }
 
 // NodeAddresses are where a node listens, each host:port; empty: unknown.
@@ -80,9 +76,6 @@ func (c *Config) EnsureDefaults() {
 	core.DefaultTo(&c.MaxVersion, registry.ProtocolVersion)
 	core.DefaultTo(&c.Epsilon, core.DefaultEpsilon)
 	core.DefaultTo(&c.Name, fmt.Sprintf("node-%d", c.ID))
-	if c.Logger == nil {
-		c.Logger = silentLogger{}
-	}
 }
 
 func (c *Config) VoterName(id core.NodeID) string {
@@ -103,8 +96,7 @@ func (c *Config) Validate() error {
 	check(c.ID != 0, "id", "0 is nobody")
 	check(c.Join || slices.Contains(c.Voters, c.ID), "voters", "replica %d is not among the voters %v", c.ID, c.Voters)
 	check(len(c.Voters) <= core.MaxReplicas, "voters", "%d replicas; at most %d are allowed", len(c.Voters), core.MaxReplicas)
-	sorted := slices.Clone(c.Voters)
-	slices.Sort(sorted)
+	sorted := slices.Sorted(slices.Values(c.Voters))
 	check(len(slices.Compact(sorted)) == len(c.Voters), "voters", "%v names a replica twice", c.Voters)
 	check(!c.Join || !c.Store, "join", "a registry in an external store is not joined; write every node under peers")
 	check(c.ClusterID != "", "clusterId", "empty")

@@ -1,6 +1,7 @@
 package external
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -108,6 +109,11 @@ type Log struct {
 type place struct {
 	index, term uint64
 	chain       []byte
+}
+
+// precedes reports whether e is the next entry, and unchanged.
+func (p place) precedes(e *store.Entry) bool {
+	return e.Index == p.index+1 && bytes.Equal(e.Chain, store.ChainEntry(p.chain, e.Index, e.Term, e.Data))
 }
 
 func New(r *log.Env, boot log.Boot) (*Log, error) {

@@ -152,9 +152,7 @@ func (l *Log) appendCall() *store.Append {
 	return l.attempt
 }
 
-func (l *Log) position() store.Position {
-	return store.Position{Term: l.lead.GetTerm(), Last: l.lead.GetLast()}
-}
+func (l *Log) position() store.Position { return store.PositionOf(l.lead) }
 
 // takeQueue takes the queued entries that fit into one append.
 func (l *Log) takeQueue() [][]byte {

@@ -53,7 +53,7 @@ func (l *Reader) Take(reply *store.Reply) (done bool, err error) {
 		l.end = place{index: s.Index, term: s.Term, chain: s.Chain}
 	}
 	for _, e := range reply.Entries {
-		if e.Index != l.end.index+1 || string(e.Chain) != string(store.ChainEntry(l.end.chain, e.Index, e.Term, e.Data)) {
+		if !l.end.precedes(e) {
 			return false, fmt.Errorf("entry %d does not follow entry %d: entries are missing or were changed", e.Index, l.end.index)
 		}
 		if _, err := l.registry.Apply(e.Index, e.Term, e.Data); err != nil {

@@ -127,16 +127,7 @@ func (l *Log) believes(kind int, s *storeSlot, reply *store.Reply) bool {
 		l.lost(fmt.Sprintf("the store forgot: it ends at entry %d of term %d and generation %d, and this node has seen entry %d of term %d and generation %d",
 			lead.GetLast(), lead.GetTerm(), lead.GetGeneration(), max(end, l.floor.index), max(s.term, l.mark.Term), l.mark.Generation), reply)
 		return false
-	}
-	return l.trusts(kind, reply)
-}
-
-// trusts reports whether the answer comes from a server that this replica believes.
-func (l *Log) trusts(kind int, reply *store.Reply) bool {
-	switch {
-	case kind == callFetch || kind == callAttest:
-		return true
-	case reply.Lead != nil && reply.Lead.Identity != reply.Identity:
+	case kind != callFetch && kind != callAttest && lead != nil && lead.Identity != reply.Identity:
 		// A server on which the log was not accepted proves nothing.
 		l.giveUp()
 		return false
@@ -233,9 +224,7 @@ func (l *Log) resolve(s *storeSlot) {
 		l.provenAt, l.campaignAt, l.trouble, l.verified, l.leaving = s.sentAt, core.Never, "", true, false
 		l.identity = a.Lead.Identity
 		l.setMark(func(m *store.Mark) { m.Identity, m.Round, m.Witness = a.Lead.Identity, a.Lead.Round, true })
-		if l.first == 0 {
-			l.first = 1
-		}
+		l.first = max(l.first, 1)
 	}
 }
 
@@ -310,10 +299,8 @@ func (l *Log) fetched(s *storeSlot, reply *store.Reply) {
 		l.failing = ""
 		l.timer.Reset(l.env.Now) // the registrar may have been unable to beat, too
 	}
-	l.identity, l.attested, l.first = reply.Identity, maps.Clone(reply.Attested), reply.First
-	if l.attested == nil {
-		l.attested = map[core.NodeID]uint64{}
-	}
+	l.identity, l.attested, l.first = reply.Identity, map[core.NodeID]uint64{}, reply.First
+	maps.Copy(l.attested, reply.Attested)
 	l.fetchedTo = place{index: reply.Lead.GetLast(), chain: reply.Lead.GetChain()}
 	l.publishedTo(reply.Published)
 	if !l.extend(s, reply) {
@@ -405,7 +392,7 @@ func (l *Log) extend(s *storeSlot, reply *store.Reply) bool {
 		if e.Index <= l.end.index {
 			continue
 		}
-		if e.Index != l.end.index+1 || !bytes.Equal(e.Chain, store.ChainEntry(l.end.chain, e.Index, e.Term, e.Data)) {
+		if !l.end.precedes(e) {
 			l.lost(fmt.Sprintf("entry %d of the store does not follow entry %d: entries are missing or were changed", e.Index, l.end.index), reply)
 			return false
 		}

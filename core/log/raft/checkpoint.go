@@ -38,10 +38,10 @@ func (s *raftStorage) install(snap *raftpb.Snapshot) error {
 	return err
 }
 
-// beginCheckpoint returns a checkpoint to be taken of the registry, if enough entries were
+// Settled returns a checkpoint to be taken of the registry, if enough entries were
 // applied since the last one or the members changed. Half as many stay in the log, for
 // followers that are a little behind.
-func (l *Log) beginCheckpoint() (*log.Checkpoint, error) {
+func (l *Log) Settled() (*log.Checkpoint, error) {
 	applied, last := l.appliedIndex, l.storage.index()
 	full := l.logBytes > core.MaxLogBytes
 	if l.taking || applied == last || (!full && last >= l.storage.changedAt && l.period(applied) == l.period(last)) {
@@ -68,26 +68,23 @@ func (l *Log) period(index uint64) uint64 {
 
 // taken adds a finished checkpoint to the next batch, unless a newer snapshot was received
 // meanwhile.
-func (l *Log) taken(t *log.CheckpointTaken) {
+func (l *Log) taken(t *log.CheckpointTaken) error {
 	l.taking = false
 	index := t.Checkpoint.Meta.GetIndex()
 	if t.Err != nil {
-		l.fail(fmt.Errorf("the checkpoint at index %d: %w", index, t.Err))
-		return
+		return fmt.Errorf("the checkpoint at index %d: %w", index, t.Err)
 	}
 	if index <= l.storage.index() {
-		return
+		return nil
 	}
 	if _, err := l.storage.CreateSnapshot(index, t.Checkpoint.Meta.GetConfState(), nil); err != nil {
-		l.fail(err)
-		return
+		return err
 	}
 	l.storage.snapshot, l.checkpoint = t.Snapshot, t.Snapshot
 	l.checkpoints++
 	if first, _ := l.storage.FirstIndex(); index >= first+t.Checkpoint.Keep {
 		l.compactTo = index - t.Checkpoint.Keep
-		if err := l.storage.Compact(l.compactTo); err != nil {
-			l.fail(err)
-		}
+		return l.storage.Compact(l.compactTo)
 	}
+	return nil
 }

@@ -112,7 +112,7 @@ func (l *Log) progress() (all []log.NodeProgress) {
 	if !l.env.Leading {
 		return nil
 	}
-	l.node.WithProgress(func(id uint64, _ raft.ProgressType, pr log.RaftProgress) {
+	l.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 		all = append(all, log.NodeProgress{ID: core.NodeID(id), Match: pr.Match, Active: l.heardLately(core.NodeID(id)), Waits: l.waits[core.NodeID(id)]})
 	})
 	return all
@@ -155,9 +155,7 @@ func (l *Log) leaveJoint() {
 		return
 	}
 	l.changeDue = l.env.Now
-	if err := l.node.Propose(nil); err != nil {
-		l.env.Config.Logger.Warningf("leaving the joint state: %v", err) // retried later
-	}
+	_ = l.node.Propose(nil) // retried later
 }
 
 // nodeStep is the next step for a node: at most one field is set.
@@ -216,8 +214,8 @@ func (l *Log) promote(n *logpb.Node) nodeStep {
 }
 
 func (l *Log) notCaughtUp(id core.NodeID) string {
-	var pr log.RaftProgress
-	l.node.WithProgress(func(p uint64, _ raft.ProgressType, has log.RaftProgress) {
+	var pr tracker.Progress
+	l.node.WithProgress(func(p uint64, _ raft.ProgressType, has tracker.Progress) {
 		if core.NodeID(p) == id {
 			pr = has
 		}
@@ -278,14 +276,11 @@ func (l *Log) nodeName(id core.NodeID) string {
 }
 
 // proposeChange proposes a change of the log's members. raft turns one that comes too early
-// into an entry that does nothing; then it is proposed again.
+// into an entry that does nothing, or drops it; then it is proposed again.
 func (l *Log) proposeChange(changes []*raftpb.ConfChangeSingle) {
 	context, err := proto.Marshal(&logpb.Entry{Proposer: uint64(l.env.Config.ID), WallNs: l.env.Wall})
 	if err == nil {
-		err = l.node.ProposeConfChange(&raftpb.ConfChangeV2{Changes: changes, Context: context})
-	}
-	if err != nil {
-		l.env.Config.Logger.Warningf("a change of the voters was not taken: %v", err)
+		_ = l.node.ProposeConfChange(&raftpb.ConfChangeV2{Changes: changes, Context: context})
 	}
 }
 
@@ -294,7 +289,7 @@ func (l *Log) proposeChange(changes []*raftpb.ConfChangeSingle) {
 func (l *Log) successor(stays bool) core.NodeID {
 	var best core.NodeID
 	var match uint64
-	l.node.WithProgress(func(id uint64, kind raft.ProgressType, pr log.RaftProgress) {
+	l.node.WithProgress(func(id uint64, kind raft.ProgressType, pr tracker.Progress) {
 		n := core.NodeID(id)
 		if kind == raft.ProgressTypeLearner || n == l.env.Config.ID || !l.heardLately(n) || !slices.Contains(l.confState.GetVoters(), id) {
 			return

@@ -92,9 +92,7 @@ func New(r *log.Env, boot log.Boot) (*Log, *registry.Registry, error) {
 		replayCheck: boot.LastRecord, storage: &raftStorage{MemoryStorage: raft.NewMemoryStorage()},
 	}
 	l.timer = log.ElectionTimer{Timeout: r.Config.ElectionTimeout, Turn: l.turn, Rng: r.Rand, IgnoreUntil: core.MinTime}
-	if boot.LastRecord != nil {
-		l.auditSeq = boot.LastRecord.Seq
-	}
+	l.auditSeq = boot.LastRecord.GetSeq()
 	snap := boot.Snapshot
 	if r.Config.Join && boot.Founding() == log.FoundingMarked {
 		boot.HardState = nil // it never voted
@@ -125,7 +123,7 @@ func New(r *log.Env, boot log.Boot) (*Log, *registry.Registry, error) {
 	if err := l.storage.Append(boot.Entries); err != nil {
 		return nil, nil, err
 	}
-	registry, err := l.registryFrom(snap)
+	registry, err := registryFrom(snap, r.Config.MaxVersion)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -153,18 +151,19 @@ func (l *Log) raftConfig(applied uint64) *raft.Config {
 	return &raft.Config{
 		ID: uint64(c.ID), ElectionTick: max(2, int(c.ElectionTimeout/c.HeartbeatInterval)), HeartbeatTick: 1,
 		Storage: l.storage, Applied: applied, MaxSizePerMsg: core.MaxBatchBytes, MaxUncommittedEntriesSize: core.MaxUncommitted,
-		MaxInflightMsgs: 256, CheckQuorum: true, PreVote: true, DisableProposalForwarding: true, StepDownOnRemoval: true, Logger: c.Logger,
+		MaxInflightMsgs: 256, CheckQuorum: true, PreVote: true, DisableProposalForwarding: true, StepDownOnRemoval: true, Logger: silentLogger{},
 	}
 }
 
 // registryFrom decodes the registry that a raft snapshot carries.
-func (l *Log) registryFrom(snap *raftpb.Snapshot) (*registry.Registry, error) {
+func registryFrom(snap *raftpb.Snapshot, maxVersion uint32) (*registry.Registry, error) {
 	if len(snap.GetData()) == 0 {
-		return registry.New(l.env.Config.MaxVersion), nil
+		return registry.New(maxVersion), nil
 	}
-	return registry.ReadSnapshot(snap.GetData(), l.env.Config.MaxVersion)
+	return registry.ReadSnapshot(snap.GetData(), maxVersion)
 }
 
+// fail keeps the first error; nil is none.
 func (l *Log) fail(err error) { l.broken = cmp.Or(l.broken, err) }
 
 func (l *Log) Step(in *log.Input) (log.Progress, error) {
@@ -174,7 +173,7 @@ func (l *Log) Step(in *log.Input) (log.Progress, error) {
 	case in.Message != nil && l.admits(in.Message.From, in.Message.Raft):
 		l.receive(in.Message)
 	case in.Taken != nil:
-		l.taken(in.Taken)
+		l.fail(l.taken(in.Taken))
 	case in.Unreachable != 0:
 		l.node.ReportUnreachable(uint64(in.Unreachable))
 		l.disconnected(in.Unreachable)
@@ -219,9 +218,7 @@ func (l *Log) receive(m *log.Message) {
 	if t := m.Raft.GetType(); t == raftpb.MsgSnap || t == raftpb.MsgApp && (len(m.Raft.GetEntries()) > 0 || min(m.Raft.GetCommit(), m.Raft.GetIndex()) <= l.commit) {
 		l.answered.asked = true
 	}
-	if err := l.node.Step(m.Raft); err != nil && !errors.Is(err, raft.ErrProposalDropped) && !errors.Is(err, raft.ErrStepPeerNotFound) {
-		l.env.Config.Logger.Warningf("raft message refused: %v", err)
-	}
+	_ = l.node.Step(m.Raft) // what raft refuses counts as lost
 	switch m.Raft.GetType() {
 	case raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap:
 		if st := l.node.BasicStatus(); st.Lead == uint64(m.From) && st.GetTerm() == m.Raft.GetTerm() {
@@ -284,17 +281,12 @@ func (l *Log) Tick() log.Progress {
 func (l *Log) tickFollower() {
 	now := l.env.Now
 	if l.timer.ForgetDue(now) {
-		if err := l.node.ForgetLeader(); err != nil {
-			l.env.Config.Logger.Warningf("forget leader: %v", err)
-		}
-	}
-	if now >= l.timer.CampaignAt && !l.votes() {
-		l.timer.Reset(now)
+		_ = l.node.ForgetLeader() // raft refuses only proposals and messages of others
 	}
 	if now >= l.timer.CampaignAt {
-		l.campaigns++
-		if err := l.node.Campaign(); err != nil {
-			l.env.Config.Logger.Warningf("campaign: %v", err)
+		if l.votes() {
+			l.campaigns++
+			_ = l.node.Campaign()
 		}
 		l.timer.Reset(now)
 	}
@@ -368,12 +360,7 @@ func (l *Log) HandOver(to core.NodeID) {
 		l.node.TransferLeader(uint64(l.env.Config.ID))
 		return
 	}
-	if to == 0 {
-		to = l.successor(true)
-	}
-	if to == 0 {
-		to = l.successor(false)
-	}
+	to = cmp.Or(to, l.successor(true), l.successor(false))
 	if to != 0 && l.heardLately(to) && slices.Contains(l.confState.GetVoters(), uint64(to)) {
 		l.node.TransferLeader(uint64(to))
 	}
@@ -507,7 +494,7 @@ func (l *Log) envelope(m *raftpb.Message) log.Message {
 // prepareInstall decodes a received snapshot and adds the audit records that came
 // with it.
 func (l *Log) prepareInstall(b *log.Batch) {
-	restored, err := l.registryFrom(l.current.Snapshot)
+	restored, err := registryFrom(l.current.Snapshot, l.env.Config.MaxVersion)
 	if err != nil {
 		l.fail(err)
 		return
@@ -517,7 +504,7 @@ func (l *Log) prepareInstall(b *log.Batch) {
 	l.checkpoint, l.compactTo = nil, 0 // a checkpoint of this replica is older
 	records, ok := restored.History().AfterSeq(l.auditSeq, core.MaxHistory)
 	if !ok { // the snapshot lacks some of the skipped records: the chain restarts after the gap
-		records, _ = restored.History().AfterSeq(restored.History().First().GetSeq()-1, core.MaxHistory)
+		records = restored.History().Records()
 	}
 	l.markAudit(b, records, l.current.Snapshot.GetMetadata().GetIndex())
 }
@@ -562,8 +549,6 @@ func (l *Log) Advance() (p log.Progress, err error) {
 	}
 	return p, nil
 }
-
-func (l *Log) Settled() (*log.Checkpoint, error) { return l.beginCheckpoint() }
 
 func isEmptyReady(rd *raft.Ready) bool {
 	return rd.SoftState == nil && rd.HardState == nil && rd.Entries == nil && rd.Snapshot == nil &&

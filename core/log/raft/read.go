@@ -26,11 +26,8 @@ func Encode(g *registry.Registry, voters []core.NodeID) (*raftpb.Snapshot, error
 // to be committed. Of a majority of replicas, the one with the most advanced log (last term,
 // then last index) holds everything that was acknowledged (Ongaro 2014, section 3.6.1).
 func Read(boot log.Boot) (g *registry.Registry, lastTerm, lastIndex uint64, err error) {
-	g = registry.New(0)
-	if data := boot.Snapshot.GetData(); len(data) > 0 {
-		if g, err = registry.ReadSnapshot(data, 0); err != nil {
-			return nil, 0, 0, err
-		}
+	if g, err = registryFrom(boot.Snapshot, 0); err != nil {
+		return nil, 0, 0, err
 	}
 	lastTerm, lastIndex = boot.Snapshot.GetMetadata().GetTerm(), boot.Snapshot.GetMetadata().GetIndex()
 	members := boot.Snapshot.GetMetadata().GetConfState()

@@ -1,12 +1,6 @@
-package log
+package raft
 
-import (
-	"fmt"
-
-	"go.etcd.io/raft/v3/tracker"
-)
-
-type RaftProgress = tracker.Progress
+import "fmt"
 
 // silentLogger drops raft's log. Raft reports a broken invariant by Panic or Fatal; these
 // still stop the replica.
