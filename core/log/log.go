@@ -1,6 +1,7 @@
 package log
 
 import (
+	"cmp"
 	"math/rand/v2"
 
 	"github.com/omnirelay/leadership/core"
@@ -123,6 +124,11 @@ type Env struct {
 }
 
 func (e *Env) MintID() string { return core.UUID(e.Rand.Uint64(), e.Rand.Uint64()) }
+
+// NodeName is what the registry calls a node, or else the configuration.
+func (e *Env) NodeName(id core.NodeID) string {
+	return cmp.Or(e.Registry.NodeTable()[uint64(id)].GetName(), e.Config.VoterName(id))
+}
 
 // Own completes a command that this replica proposes itself.
 func (e *Env) Own(c *logpb.Command) *logpb.Command {

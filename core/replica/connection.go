@@ -11,14 +11,8 @@ import (
 // suspectSession has a session noted as silent, unless it is heard within the grace after a
 // broken connection.
 func (r *Replica) suspectSession(id core.SessionID) {
-	if s, live := r.env.Registry.Session(id); live {
-		r.suspectAfter(id, core.SuspicionGrace(core.DurationOf(s.TTL)))
-	}
-}
-
-func (r *Replica) suspectAfter(id core.SessionID, grace time.Duration) {
-	if r.env.TermOpen {
-		r.keeper.Suspect(r.env.Now, id, grace)
+	if s, live := r.env.Registry.Session(id); live && r.env.TermOpen {
+		r.keeper.Suspect(r.env.Now, id, core.SuspicionGrace(core.DurationOf(s.TTL)))
 	}
 }
 
@@ -38,17 +32,9 @@ func (r *Replica) connectionBroke(conn core.ConnID) {
 
 // nodeUnreachable suspects the member of a node that cannot be reached.
 func (r *Replica) nodeUnreachable(n core.NodeID) {
-	member := r.env.Config.VoterName(n)
-	if node := r.env.Registry.NodeTable()[uint64(n)]; node != nil && node.Name != "" {
-		member = node.Name
-	}
-	if r.env.Registry.LiveSessions(member) > 0 {
-		// Unlike a member whose connection broke, it does not send anything at once: wait
-		// for its next keepalive.
-		for _, id := range r.env.Registry.SessionsOf(member) {
-			r.suspectAfter(id, nextKeepalive(r.env.Registry, member))
-		}
-	}
+	// Unlike a member whose connection broke, it does not send anything at once: wait for its next keepalive.
+	member := r.env.NodeName(n)
+	r.suspectMember(member, nextKeepalive(r.env.Registry, member))
 }
 
 // nextKeepalive is how long a member that can be reached takes at most to send its next keepalive.

@@ -54,7 +54,9 @@ func (s *sweep) from(revision uint64) int {
 }
 
 func newDuties() duties {
-	return duties{announceAt: core.MinTime, bootstrapAt: core.Never, formAt: core.Never, rebalanceAt: core.Never, drainAt: core.Never, insistAt: core.Never, nodesAt: core.Never, electAt: core.Never, handOverAt: core.Never}
+	d := duties{announceAt: core.MinTime}
+	d.forget()
+	return d
 }
 
 // forget clears the deadlines of a term, at its beginning and at its end. One that outlived

@@ -131,7 +131,7 @@ func (m *gossiped) before(o *gossiped) bool {
 // suspectMember has the live sessions of a member noted as silent, unless they are heard
 // within a grace.
 func (r *Replica) suspectMember(member string, grace time.Duration) {
-	if !r.env.TermOpen || r.env.Registry.LiveSessions(member) == 0 {
+	if !r.env.TermOpen {
 		return
 	}
 	for _, id := range r.env.Registry.SessionsOf(member) {

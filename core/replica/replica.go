@@ -144,13 +144,8 @@ func (r *Replica) notReady(log string) string {
 func (r *Replica) Step(now core.Time, inputs []log.Input) {
 	r.env.Now = now
 	r.keeper.Late(now)
-	if r.err != nil {
-		return
-	}
-	for i := range inputs {
-		if r.step(&inputs[i]); r.err != nil {
-			return
-		}
+	for i := 0; i < len(inputs) && r.err == nil; i++ {
+		r.step(&inputs[i])
 	}
 }
 
@@ -161,7 +156,7 @@ func (r *Replica) step(in *log.Input) {
 	case in.Member != nil:
 		r.receiveMember(in.Member)
 	case in.Request != nil:
-		r.request(in.Request)
+		r.accept(in.Request.Command, waiter{tag: in.Request.Tag})
 	case in.Read != nil:
 		r.reads.add(r.env.Now, in.Read.Tag, r.env.Config.MaxElectionWindow)
 	case in.Detached != 0:
@@ -217,7 +212,7 @@ func (r *Replica) Tick(now core.Time, wall int64) {
 	r.tickKeeper()
 	r.tickDuties()
 	r.tickRequests()
-	r.propose(wall)
+	r.propose()
 	r.confirm()
 	r.collectAcks()
 }

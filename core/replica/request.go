@@ -53,8 +53,6 @@ func (t *requestTable) deadline() core.Time {
 func (t *requestTable) retryNow(now core.Time) {
 	for _, id := range core.SortedKeys(t.byID) {
 		t.byID[id].retryAt = now
-	}
-	if len(t.byID) > 0 {
 		t.retryDue = now
 	}
 }
@@ -73,11 +71,6 @@ func (t *requestTable) enqueue(c *logpb.Command) {
 	}
 	t.queued[c.RequestId] = true
 	t.queue = append(t.queue, c)
-}
-
-// request handles a command of a local caller.
-func (r *Replica) request(in *log.RequestInput) {
-	r.accept(in.Command, waiter{tag: in.Tag})
 }
 
 // accept validates a command and makes it pending, or answers at once.
@@ -127,10 +120,8 @@ func (r *Replica) prepare(c *logpb.Command) error {
 }
 
 func errorResult(err error) *core.Result {
-	if e, ok := err.(*core.Error); ok {
-		return &core.Result{Code: string(e.Code), Field: e.Field, Message: e.Message}
-	}
-	return &core.Result{Code: string(core.CodeInvalid), Message: err.Error()}
+	e := core.AsRefusal(err)
+	return &core.Result{Code: string(e.Code), Field: e.Field, Message: e.Message}
 }
 
 // receiveProposal handles commands that another replica sent to the registrar.
@@ -161,7 +152,7 @@ func (r *Replica) tickRequests() {
 		p := t.byID[id]
 		if r.env.Now >= p.giveUp {
 			delete(t.byID, id)
-			r.replyAll(p, errorResult(core.Refuse(core.CodeUnavailable, "no registrar took the request within %v; whether it was executed is unknown: retry with the same request id", r.env.Config.MaxElectionWindow)))
+			r.out.reply(p, errorResult(core.Refuse(core.CodeUnavailable, "no registrar took the request within %v; whether it was executed is unknown: retry with the same request id", r.env.Config.MaxElectionWindow)))
 			continue
 		}
 		if r.env.Now >= p.retryAt {
@@ -200,7 +191,7 @@ func batchLength(commands []*logpb.Command) int {
 }
 
 // propose puts the queue into the log, one entry per batch.
-func (r *Replica) propose(wall int64) {
+func (r *Replica) propose() {
 	if !r.env.Leading {
 		r.requests.queue = nil
 		return
@@ -210,7 +201,7 @@ func (r *Replica) propose(wall int64) {
 		n := batchLength(r.requests.queue)
 		batch := r.requests.queue[:n]
 		r.requests.queue = r.requests.queue[n:]
-		data, err := proto.MarshalOptions{Deterministic: true}.Marshal(&logpb.Entry{Proposer: uint64(r.env.Config.ID), WallNs: wall, Commands: batch})
+		data, err := proto.MarshalOptions{Deterministic: true}.Marshal(&logpb.Entry{Proposer: uint64(r.env.Config.ID), WallNs: r.env.Wall, Commands: batch})
 		if err == nil {
 			err = r.log.Propose(data)
 		}
@@ -239,7 +230,7 @@ func (r *Replica) answer(out *registry.Outcome) {
 		delete(r.requests.queued, c.RequestId)
 		if p := r.requests.byID[c.RequestId]; p != nil && c.GetKeeper() == nil {
 			delete(r.requests.byID, c.RequestId)
-			r.replyAll(p, out.Results[i])
+			r.out.reply(p, out.Results[i])
 		}
 	}
 }
@@ -254,8 +245,6 @@ func (t *requestTable) answerKept(out *Emission, g *registry.Registry) {
 		}
 	}
 }
-
-func (r *Replica) replyAll(p *pendingRequest, result *core.Result) { r.out.reply(p, result) }
 
 func (e *Emission) reply(p *pendingRequest, result *core.Result) {
 	for _, w := range p.waiters {

@@ -45,7 +45,7 @@ func (l *Log) contradicts(m *raftpb.Message) bool {
 func (l *Log) requestJump(registrar core.NodeID) {
 	r := l.env
 	if !slices.Contains(l.confState.GetVoters(), uint64(registrar)) { // this log's numbers mean nothing there
-		l.fail(fmt.Errorf("this node's data directory holds the log of another registry than the one that %s leads; start this node with an empty one", l.nodeName(registrar)))
+		l.fail(fmt.Errorf("this node's data directory holds the log of another registry than the one that %s leads; start this node with an empty one", l.env.NodeName(registrar)))
 		return
 	}
 	above := r.Registry.HighestGiven()
@@ -54,5 +54,5 @@ func (l *Log) requestJump(registrar core.NodeID) {
 	l.outbox = append(l.outbox, log.Message{From: r.Config.ID, To: registrar, Proposal: &core.Proposal{Commands: []*logpb.Command{jump}}})
 	l.haltNext = fmt.Errorf("the others' data directories were set back: %s leads a log that lacks what is committed here up to entry %d. "+
 		"It was asked to go on above all numbers that this node knows (as leaderd fence jump does); what else is missing there is lost. "+
-		"If this node has the better data, stop all nodes and restore the others from it. Else replace it. %s", l.nodeName(registrar), l.appliedIndex, l.replaceBy())
+		"If this node has the better data, stop all nodes and restore the others from it. Else replace it. %s", l.env.NodeName(registrar), l.appliedIndex, l.replaceBy())
 }

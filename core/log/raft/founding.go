@@ -93,7 +93,7 @@ func (l *Log) hearOfLog(from core.NodeID) {
 	case f.stage == log.FoundingMarked:
 		l.found()
 	default:
-		l.lostLog("its data directory is empty, and " + l.nodeName(from) + " keeps a log")
+		l.lostLog("its data directory is empty, and " + l.env.NodeName(from) + " keeps a log")
 	}
 }
 
@@ -197,7 +197,7 @@ func (l *Log) admits(from core.NodeID, m *raftpb.Message) bool {
 		l.lostLog(fmt.Sprintf("it had acknowledged entry %d, and its data directory holds entries up to %d", m.GetCommit(), last))
 	// A node that joins gets its vote only when it has the log.
 	case l.joins() && l.takenForVoter(m):
-		l.lostLog("its data directory is empty, and " + l.nodeName(from) + " counts it as a voter")
+		l.lostLog("its data directory is empty, and " + l.env.NodeName(from) + " counts it as a voter")
 	}
 	return l.broken == nil
 }

@@ -259,20 +259,13 @@ func (l *Log) majorityOf(voters []core.NodeID) string {
 	var silent []string
 	for _, v := range voters {
 		if !l.heardLately(v) {
-			silent = append(silent, l.nodeName(v))
+			silent = append(silent, l.env.NodeName(v))
 		}
 	}
 	if alive := len(voters) - len(silent); alive < len(voters)/2+1 {
 		return fmt.Sprintf("afterwards only %d of %d voters could be reached; not heard from: %s", alive, len(voters), strings.Join(silent, ", "))
 	}
 	return ""
-}
-
-func (l *Log) nodeName(id core.NodeID) string {
-	if n := l.env.Registry.NodeTable()[uint64(id)]; n != nil {
-		return n.Name
-	}
-	return l.env.Config.VoterName(id)
 }
 
 // proposeChange proposes a change of the log's members. raft turns one that comes too early
