@@ -41,7 +41,7 @@ func (g *Registry) cordon(c *logpb.Cordon) *core.Error {
 			s := g.sessions[id]
 			if c.WithinNs != nil { // the time holds for what it was asked for already, too
 				for _, name := range core.SortedKeys(s.drained) {
-					g.askLeader(s.drained[name], core.AskDrain, successor{}, g.drainWithin(c.MemberId))
+					g.askLeader(s.drained[name], core.AskDrain, successor{}, g.DrainWithin(c.MemberId))
 				}
 			}
 			g.drainNext(s, "")
@@ -54,8 +54,8 @@ func (g *Registry) cordon(c *logpb.Cordon) *core.Error {
 // can give up. The member keeps leading the others until it is asked for them.
 const drainSlice = core.MaxResigns
 
-// drainWithin is how long a draining member may take for a scope; nil: as long as it wants.
-func (g *Registry) drainWithin(member string) *int64 {
+// DrainWithin is how long a draining member may take for a scope; nil: as long as it wants.
+func (g *Registry) DrainWithin(member string) *int64 {
 	if ns, bounded := g.state.DrainWithinNs[member]; bounded {
 		return &ns
 	}
@@ -73,7 +73,7 @@ func (g *Registry) drainNext(s *session, after string) {
 		if len(s.drained) >= drainSlice {
 			return
 		}
-		if sc := s.leads[id]; g.canMove(sc) && !g.askLeader(sc, core.AskDrain, successor{}, g.drainWithin(s.MemberId)) {
+		if sc := s.leads[id]; g.canMove(sc) && !g.askLeader(sc, core.AskDrain, successor{}, g.DrainWithin(s.MemberId)) {
 			return // the registrar asks again
 		}
 	}

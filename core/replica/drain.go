@@ -54,7 +54,7 @@ func (r *Replica) continueDrains() {
 	for _, m := range moves {
 		token, _ := r.env.Registry.Token(m.Scope)
 		c := r.env.Own(&logpb.Command{Kind: &logpb.Command_Transfer{
-			Transfer: &logpb.Transfer{Scope: m.Scope, Fence: m.Fence, Reason: core.AskDrain},
+			Transfer: &logpb.Transfer{Scope: m.Scope, Fence: m.Fence, Reason: core.AskDrain, WithinNs: r.env.Registry.DrainWithin(token.LeaderID)},
 		}})
 		if asked := r.env.Registry.DrainRecord(token.LeaderID); asked != nil {
 			c.Actor, c.Why = asked.Actor, asked.Why

@@ -290,3 +290,22 @@ func TestADrainGoesOnWhenSomebodyComes(t *testing.T) {
 		t.Errorf("%d scopes were asked for", n)
 	}
 }
+
+// The time of a drain also holds for scopes that the registrar asks for later.
+func TestADrainKeepsItsTimeWhenItGoesOn(t *testing.T) {
+	b, _ := advised(t, 1)
+	drain := &logpb.Cordon{MemberId: "m0", Cordoned: true, Drain: true, WithinNs: new(int64(0))}
+	if r := b.do(&logpb.Command{RequestId: "drain", Kind: &logpb.Command_Cordon{Cordon: drain}}); r.Code != "" {
+		t.Fatal(r)
+	}
+	if err := b.join("m1", b.registrar().id, core.DefaultTTL).member.Stand(&logpb.Selector{}, 0); err != nil {
+		t.Fatal(err)
+	}
+	b.until(3*time.Second, "end of the drain", func() bool { return b.leader("fast") == "m1" && b.leader("lease") == "m1" })
+	for _, r := range b.registry().History().Records() {
+		if core.EventKind(r.Kind) == core.EventDrainRequested && r.Subject != core.AtOnce {
+			t.Errorf("the leader of %s was given as long as it wants", r.Scope)
+		}
+	}
+	b.same()
+}
