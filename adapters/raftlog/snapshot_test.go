@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"bytes"
+	"slices"
 	"testing"
 	"time"
 
@@ -83,34 +84,38 @@ func BenchmarkPersistBesideACheckpoint(b *testing.B) {
 			b.Fatal(err)
 		}
 	}
-	index, longest := uint64(originIndex), time.Duration(0)
+	index := uint64(originIndex)
 	for range 4 {
 		index++
 		persist(index)
 	}
-	for b.Loop() {
-		snap := snapshot(index-1, 1, content(index, 12<<20))
-		done := make(chan error)
-		go func() { done <- l.Prepare(snap) }()
-		for ended := false; !ended; {
+	// beside returns the longest that an entry took while f ran, in milliseconds.
+	beside := func(f func() error) (longest float64) {
+		done := make(chan error, 1)
+		go func() { done <- f() }()
+		for len(done) == 0 {
 			began := time.Now()
 			index++
 			persist(index)
-			longest = max(longest, time.Since(began))
-			select {
-			case err := <-done:
-				ended = true
-				if err != nil {
-					b.Fatal(err)
-				}
-			default:
-			}
+			longest = max(longest, time.Since(began).Seconds()*1000)
 		}
-		began := time.Now()
-		if err := l.Persist(log.Batch{Checkpoint: snap, CompactTo: snap.GetMetadata().GetIndex() - 1}); err != nil {
+		if err := <-done; err != nil {
 			b.Fatal(err)
 		}
-		longest = max(longest, time.Since(began))
+		return longest
 	}
-	b.ReportMetric(float64(longest)/1e6, "ms-longest")
+	longest := map[string][]float64{}
+	for b.Loop() {
+		snap := snapshot(index-1, 1, content(index, 12<<20))
+		longest["written"] = append(longest["written"], beside(func() error { return l.Prepare(snap) }))
+		longest["committed"] = append(longest["committed"], beside(func() error {
+			defer l.flush()
+			return l.Persist(log.Batch{Checkpoint: snap, CompactTo: snap.GetMetadata().GetIndex() - 1})
+		}))
+		longest["none"] = append(longest["none"], beside(func() error { time.Sleep(100 * time.Millisecond); return nil }))
+	}
+	for phase, all := range longest {
+		slices.Sort(all)
+		b.ReportMetric(all[len(all)/2], "longest-ms/"+phase)
+	}
 }
