@@ -189,7 +189,8 @@ func (g *Registry) PlanDrains(from, limit int) (moves []Move, next int) {
 	})
 	room := map[*session]int{}
 	for _, sc := range undrained {
-		if s := sc.leader; len(moves) < limit && len(s.drained)+room[s] < drainSlice {
+		// A lease is not renewed while a request is final, so the next ones wait until all are answered.
+		if s := sc.leader; len(moves) < limit && s.insisted == 0 && len(s.drained)+room[s] < drainSlice {
 			room[s]++
 			moves = append(moves, Move{Scope: sc.Spec.Id, Fence: sc.Fence})
 		}
