@@ -70,6 +70,8 @@ const (
 
 	MinTTL = 100 * time.Millisecond
 	MaxTTL = time.Hour
+	// MaxKeepaliveWait is how long a replica keeps a keepalive for the next registrar.
+	MaxKeepaliveWait = 110 * time.Millisecond
 	// MaxPrepare is how long a successor may prepare before another is asked.
 	MaxPrepare = 30 * time.Second
 

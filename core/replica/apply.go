@@ -76,6 +76,7 @@ func (r *Replica) watchLead(o log.Lead) {
 		r.env.Lead = o.Leader
 		r.requests.retryNow(r.env.Now)
 		r.reads.retryNow(r.env.Now)
+		defer r.forwardAgain() // when this replica's own term has begun
 	}
 	if o.Own == r.env.Leading && o.Term == r.env.Term {
 		return

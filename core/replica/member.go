@@ -26,6 +26,8 @@ type attachment struct {
 	awaits    bool // the latest view is incomplete; more follows when the member has received it
 	lastHeard core.Time
 	ended     bool // the member was told that its session ended
+	// unanswered is the number of the latest keepalive; 0: it was acknowledged.
+	unanswered uint64
 }
 
 func newAttachments() attachments {
@@ -115,12 +117,28 @@ func (r *Replica) receiveKeepalive(conn core.ConnID, k *core.Keepalive) {
 	at.cursor = max(at.cursor, k.Cursor)
 	at.position, at.awaits, at.ended = k.ViewPosition, false, false // what was sent may be lost
 	r.attached.mark(k.Session)
-	forward := &core.KeepaliveForward{Session: k.Session, Number: k.Number, Conn: conn, Claims: k.Claims, Cursor: k.Cursor, Seen: k.Seen}
+	at.unanswered = k.Number
+	r.forward(&core.KeepaliveForward{Session: k.Session, Number: k.Number, Conn: conn, Claims: k.Claims, Cursor: k.Cursor, Seen: k.Seen})
+}
+
+// forwardAgain gives a new registrar the keepalives that have just come and that no registrar answered: a short
+// lease may end before the next one is due. Older ones stay here. Their members may have died with the former
+// registrar, and would be replaced later by as long as a keepalive waited.
+func (r *Replica) forwardAgain() {
+	since := r.env.Now.Add(-core.MaxKeepaliveWait)
+	for _, id := range core.SortedKeysWhere(r.attached.bySession, func(at *attachment) bool { return at.unanswered != 0 && at.lastHeard >= since }) {
+		at := r.attached.bySession[id]
+		r.forward(&core.KeepaliveForward{Session: id, Number: at.unanswered, Conn: at.conn, Cursor: at.cursor})
+	}
+}
+
+// forward passes a keepalive to the registrar, if one is known.
+func (r *Replica) forward(k *core.KeepaliveForward) {
 	switch {
 	case r.env.Leading:
-		r.receiveForwarded(r.env.Config.ID, forward)
+		r.receiveForwarded(r.env.Config.ID, k)
 	case r.env.Lead != 0:
-		r.out.Messages = append(r.out.Messages, log.Message{From: r.env.Config.ID, To: r.env.Lead, Keepalive: forward})
+		r.out.Messages = append(r.out.Messages, log.Message{From: r.env.Config.ID, To: r.env.Lead, Keepalive: k})
 	}
 }
 

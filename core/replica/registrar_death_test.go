@@ -48,6 +48,27 @@ func TestARegistrarThatDiesIsReplacedAtOnce(t *testing.T) {
 	}
 }
 
+// When the registrar's host vanishes, a member with a TTL of 500 ms keeps what it leads, however its keepalives
+// lie between the heartbeats.
+func TestARegistrarThatVanishesDeposesNoBystander(t *testing.T) {
+	for at := range 100 {
+		b := newBench(t, 3, nil)
+		b.run(2*time.Second + time.Duration(at)*time.Millisecond)
+		b.do(coretest.Declare("d", "s"))
+		old := b.registrar()
+		m := willing(t, b.join("m", b.others(old)[at%2].id, 500*time.Millisecond))
+		b.until(3*time.Second, "leader", func() bool { return b.leads(m, "s") })
+		b.run(time.Second + time.Duration(at*37%100)*time.Millisecond)
+		old.down = true
+		for died := b.now; b.now < died.Add(2*core.DefaultElectionTimeout); b.run(time.Millisecond) {
+			if !b.leads(m, "s") {
+				t.Errorf("at moment %d the member lost what it led after %v", at, b.now.Sub(died))
+				break
+			}
+		}
+	}
+}
+
 // A follower's connection to the registrar breaks every so often, and nothing is wrong with
 // the registrar. It stays registrar, nobody loses a lease, and the follower does not campaign
 // all the time.

@@ -243,5 +243,8 @@ func (r *Replica) collectAcks() {
 
 // returnAck sends an acknowledgement over the member's connection.
 func (r *Replica) returnAck(a *core.AckReturn) {
+	if at := r.attached.bySession[a.Session]; at != nil && at.unanswered == a.Number {
+		at.unanswered = 0
+	}
 	r.out.Members = append(r.out.Members, MemberOutput{Conn: a.Conn, Message: core.ReplicaMessage{Ack: &core.Ack{Session: a.Session, Number: a.Number}}})
 }
