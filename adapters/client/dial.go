@@ -3,11 +3,9 @@ package client
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"sync"
 
@@ -44,52 +42,19 @@ func newDialer(o *Options) (Dialer, error) {
 // proofOf returns the settings of one connection, as the files stand then.
 func proofOf(o *Options) (func() *tls.Config, error) {
 	if o.TLS.Cert == "" && o.TLS.Key == "" {
-		if _, err := rootsIn(o.TLS.CA); err != nil {
-			return nil, err
+		if _, err := transport.TrustOnly(o.TLS.CA, o.Cluster); err != nil {
+			return nil, fmt.Errorf("the authorities to trust: %w", err)
 		}
-		return func() *tls.Config { return trustOnly(o.TLS.CA, o.Cluster) }, nil
+		return func() *tls.Config {
+			config, _ := transport.TrustOnly(o.TLS.CA, o.Cluster) // while the file cannot be read it trusts nobody
+			return config
+		}, nil
 	}
 	certificates, err := transport.LoadCertificates(o.TLS, o.Logger)
 	if err != nil {
 		return nil, err
 	}
 	return func() *tls.Config { return certificates.Client("") }, nil
-}
-
-// trustOnly presents no certificate, and wants that of a node. While the file cannot be
-// read it trusts nobody.
-func trustOnly(ca, cluster string) *tls.Config {
-	roots, err := rootsIn(ca)
-	return &tls.Config{
-		MinVersion: tls.VersionTLS13, RootCAs: roots,
-		VerifyConnection: func(state tls.ConnectionState) error {
-			id, idErr := transport.PeerIdentity(state)
-			switch {
-			case err != nil:
-				return err
-			case idErr != nil:
-				return idErr
-			case id.Kind != transport.KindNode:
-				return fmt.Errorf("%s answered, want a node", id)
-			case cluster != "" && id.Cluster != cluster:
-				return fmt.Errorf("%s is of cluster %q, want %q", id, id.Cluster, cluster)
-			}
-			return nil
-		},
-	}
-}
-
-// rootsIn never returns nil: that would stand for the authorities of the system.
-func rootsIn(path string) (*x509.CertPool, error) {
-	roots := x509.NewCertPool()
-	pem, err := os.ReadFile(path)
-	if err != nil {
-		return roots, fmt.Errorf("the authorities to trust: %w", err)
-	}
-	if !roots.AppendCertsFromPEM(pem) {
-		return roots, fmt.Errorf("%s: holds no PEM certificate", path)
-	}
-	return roots, nil
 }
 
 // bearer sends a token with every call.

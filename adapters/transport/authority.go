@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -10,7 +11,6 @@ import (
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"fmt"
-	"math/big"
 	"net"
 	"net/url"
 	"os"
@@ -33,10 +33,9 @@ const (
 // Authority is a small certificate authority of one cluster, for development and
 // tests: its key lies in a file.
 type Authority struct {
-	cluster string
-	cert    *x509.Certificate
-	key     crypto.Signer
-	pair    Pair
+	cert *x509.Certificate
+	key  crypto.PrivateKey
+	pair Pair
 }
 
 // Pair is a certificate and its key, both PEM.
@@ -72,11 +71,11 @@ func NewAuthorityUntil(cluster string, until time.Time) (*Authority, error) {
 		NotBefore: now.Add(-clockSkew), NotAfter: until,
 		KeyUsage: x509.KeyUsageCertSign, BasicConstraintsValid: true, IsCA: true, MaxPathLenZero: true,
 	}
-	pair, cert, key, err := sign(template, nil, nil)
+	pair, err := sign(template, nil, nil)
 	if err != nil {
 		return nil, err
 	}
-	return &Authority{cluster: cluster, cert: cert, key: key, pair: pair}, nil
+	return authorityOf(pair)
 }
 
 // LoadAuthority reads what Save wrote.
@@ -89,19 +88,23 @@ func LoadAuthority(certPath, keyPath string) (*Authority, error) {
 	if err != nil {
 		return nil, err
 	}
-	pair, err := tls.X509KeyPair(certPEM, keyPEM)
+	a, err := authorityOf(Pair{Cert: certPEM, Key: keyPEM})
 	if err != nil {
 		return nil, fmt.Errorf("%s and %s: %w", certPath, keyPath, err)
 	}
-	cert, key := pair.Leaf, pair.PrivateKey.(crypto.Signer)
-	if !cert.IsCA || len(cert.URIs) != 1 || cert.URIs[0].Scheme != "spiffe" {
+	if !a.cert.IsCA || len(a.cert.URIs) != 1 || a.cert.URIs[0].Scheme != "spiffe" {
 		return nil, fmt.Errorf("%s: is not a certificate authority of a cluster", certPath)
 	}
-	return &Authority{cluster: cert.URIs[0].Host, cert: cert, key: key, pair: Pair{Cert: certPEM, Key: keyPEM}}, nil
+	return a, nil
+}
+
+func authorityOf(pair Pair) (*Authority, error) {
+	parsed, err := tls.X509KeyPair(pair.Cert, pair.Key)
+	return &Authority{cert: parsed.Leaf, key: parsed.PrivateKey, pair: pair}, err
 }
 
 // Cluster is the cluster whose members the authority vouches for.
-func (a *Authority) Cluster() string { return a.cluster }
+func (a *Authority) Cluster() string { return a.cert.URIs[0].Host }
 
 // Certificate is the authority's own certificate.
 func (a *Authority) Certificate() *x509.Certificate { return a.cert }
@@ -133,17 +136,12 @@ func (a *Authority) IssueMember(id string) (Pair, error) {
 // Issue issues a certificate.
 func (a *Authority) Issue(r Request) (Pair, error) {
 	id := r.Identity
-	id.Cluster = a.cluster
+	id.Cluster = a.Cluster()
 	if err := id.validate(); err != nil {
 		return Pair{}, err
 	}
-	from, until := r.From, r.Until
-	if from.IsZero() {
-		from = time.Now().Add(-clockSkew)
-	}
-	if until.IsZero() {
-		until = from.Add(CertificateValidity)
-	}
+	from := cmp.Or(r.From, time.Now().Add(-clockSkew))
+	until := cmp.Or(r.Until, from.Add(CertificateValidity))
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: commonName(id.Name)}, URIs: []*url.URL{id.uri()},
 		NotBefore: from, NotAfter: until, BasicConstraintsValid: true,
@@ -153,8 +151,7 @@ func (a *Authority) Issue(r Request) (Pair, error) {
 		template.ExtKeyUsage = append(template.ExtKeyUsage, x509.ExtKeyUsageServerAuth)
 		addHosts(template, append([]string{"127.0.0.1", "::1", "localhost", id.Name}, r.Hosts...))
 	}
-	pair, _, _, err := sign(template, a.cert, a.key)
-	return pair, err
+	return sign(template, a.cert, a.key)
 }
 
 // commonName keeps to the 64 bytes that X.520 allows. Who it is, the URI says.
@@ -173,35 +170,27 @@ func addHosts(template *x509.Certificate, hosts []string) {
 	}
 }
 
-// sign makes a key and a certificate for it; a nil parent signs itself.
-func sign(template, parent *x509.Certificate, parentKey crypto.Signer) (Pair, *x509.Certificate, crypto.Signer, error) {
+// sign makes a key and a certificate for it, with a random serial number; a nil parent signs itself.
+func sign(template, parent *x509.Certificate, parentKey crypto.PrivateKey) (Pair, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return Pair{}, nil, nil, err
+		return Pair{}, err
 	}
 	if parent == nil {
 		parent, parentKey = template, key
 	}
-	template.SerialNumber, err = rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
-	if err != nil {
-		return Pair{}, nil, nil, err
-	}
 	der, err := x509.CreateCertificate(rand.Reader, template, parent, &key.PublicKey, parentKey)
 	if err != nil {
-		return Pair{}, nil, nil, err
-	}
-	cert, err := x509.ParseCertificate(der)
-	if err != nil {
-		return Pair{}, nil, nil, err
+		return Pair{}, err
 	}
 	keyDER, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
-		return Pair{}, nil, nil, err
+		return Pair{}, err
 	}
 	return Pair{
 		Cert: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}),
 		Key:  pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}),
-	}, cert, key, nil
+	}, nil
 }
 
 // Save replaces both files, each atomically, the key readable by its owner only.

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -36,51 +37,53 @@ type Certificates struct {
 type material struct {
 	pair  *tls.Certificate
 	roots *x509.CertPool
+	id    Identity
 }
+
+// discard stands in for a logger that is nil.
+var discard = slog.New(slog.DiscardHandler)
 
 // LoadCertificates reads the files. It fails when they cannot be used now. A nil
 // logger discards what goes wrong later.
 func LoadCertificates(files Files, logger *slog.Logger) (*Certificates, error) {
-	if logger == nil {
-		logger = slog.New(slog.DiscardHandler)
-	}
-	watch, err := watched.Open("certificates", logger, func() (material, error) { return read(files) }, files.CA, files.Cert, files.Key)
+	watch, err := watched.Open("certificates", cmp.Or(logger, discard), func() (material, error) { return read(files) }, files.CA, files.Cert, files.Key)
 	if err != nil {
 		return nil, err
 	}
 	return &Certificates{files: watch}, nil
 }
 
+// readRoots never returns nil: that would stand for the authorities of the system.
+func readRoots(path string) (*x509.CertPool, error) {
+	roots := x509.NewCertPool()
+	pem, err := os.ReadFile(path)
+	if err == nil && !roots.AppendCertsFromPEM(pem) {
+		err = fmt.Errorf("%s: holds no PEM certificate", path)
+	}
+	return roots, err
+}
+
 func read(files Files) (material, error) {
-	ca, err := os.ReadFile(files.CA)
+	roots, err := readRoots(files.CA)
 	if err != nil {
 		return material{}, err
-	}
-	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(ca) {
-		return material{}, fmt.Errorf("%s: holds no PEM certificate", files.CA)
 	}
 	pair, err := tls.LoadX509KeyPair(files.Cert, files.Key)
 	if err != nil {
 		return material{}, fmt.Errorf("%s and %s: %w", files.Cert, files.Key, err)
 	}
-	if _, err := IdentityOf(pair.Leaf); err != nil {
+	id, err := IdentityOf(pair.Leaf)
+	if err != nil {
 		return material{}, fmt.Errorf("%s: %w", files.Cert, err)
 	}
-	return material{pair: &pair, roots: roots}, nil
+	return material{pair: &pair, roots: roots, id: id}, nil
 }
 
 // now returns what is in force.
 func (c *Certificates) now() material { return c.files.Get() }
 
 // Identity is whom the certificate in force names.
-func (c *Certificates) Identity() Identity {
-	id, err := IdentityOf(c.now().pair.Leaf)
-	if err != nil {
-		panic(err) // read checked it
-	}
-	return id
-}
+func (c *Certificates) Identity() Identity { return c.now().id }
 
 // Validity is from when until when the certificate in force is good.
 func (c *Certificates) Validity() (from, until time.Time) {
@@ -93,28 +96,22 @@ func RenewBy(from, until time.Time) time.Time {
 	return until.Add(-min(7*24*time.Hour, until.Sub(from)/4))
 }
 
-// ClientCertificates says whether a server wants its callers to have one.
-type ClientCertificates bool
-
+// Whether a server wants its callers to have a certificate.
 const (
 	// Required refuses a connection without a certificate of a trusted authority.
-	Required ClientCertificates = true
+	Required = tls.RequireAndVerifyClientCert
 	// Optional admits connections without; a certificate that is presented must be
 	// good. Every handler must then look at PeerIdentity itself.
-	Optional ClientCertificates = false
+	Optional = tls.VerifyClientCertIfGiven
 )
 
 // Server returns settings for a TLS 1.3 listener that offers the protocols in order
 // of preference, such as "h2" and "http/1.1".
-func (c *Certificates) Server(clients ClientCertificates, protocols ...string) *tls.Config {
-	auth := tls.VerifyClientCertIfGiven
-	if clients == Required {
-		auth = tls.RequireAndVerifyClientCert
-	}
+func (c *Certificates) Server(clients tls.ClientAuthType, protocols ...string) *tls.Config {
 	build := func() *tls.Config {
 		m := c.now()
 		return &tls.Config{
-			MinVersion: tls.VersionTLS13, ClientAuth: auth, ClientCAs: m.roots,
+			MinVersion: tls.VersionTLS13, ClientAuth: clients, ClientCAs: m.roots,
 			Certificates: []tls.Certificate{*m.pair}, NextProtos: protocols,
 			// Every connection proves itself anew: nothing outlives a rotation.
 			SessionTicketsDisabled: true,
@@ -138,16 +135,28 @@ func (c *Certificates) Server(clients ClientCertificates, protocols ...string) *
 // for any, which the host name in the address then picks.
 func (c *Certificates) Client(name string, protocols ...string) *tls.Config {
 	m := c.now()
-	cluster := c.Identity().Cluster
+	config := toNode(m.roots, m.id.Cluster, name)
+	config.NextProtos = protocols
+	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return c.now().pair, nil }
+	return config
+}
+
+// TrustOnly is Client for a caller that has no certificate: it wants any node of the cluster, or of any cluster if
+// that is empty. With an error come settings that trust nobody.
+func TrustOnly(ca, cluster string) (*tls.Config, error) {
+	roots, err := readRoots(ca)
+	return toNode(roots, cluster, ""), err
+}
+
+func toNode(roots *x509.CertPool, cluster, name string) *tls.Config {
 	return &tls.Config{
-		MinVersion: tls.VersionTLS13, RootCAs: m.roots, ServerName: name, NextProtos: protocols,
-		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return c.now().pair, nil },
+		MinVersion: tls.VersionTLS13, RootCAs: roots, ServerName: name,
 		VerifyConnection: func(state tls.ConnectionState) error {
 			id, err := PeerIdentity(state)
 			if err != nil {
 				return err
 			}
-			return ExpectNode(id, cluster, name)
+			return ExpectNode(id, cmp.Or(cluster, id.Cluster), name)
 		},
 	}
 }

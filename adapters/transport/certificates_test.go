@@ -230,3 +230,21 @@ func TestClientExpectsTheNodeItMeans(t *testing.T) {
 		t.Error("node-1 passed for node-3")
 	}
 }
+
+func TestACallerWithoutACertificateWantsANodeOfItsCluster(t *testing.T) {
+	s := serveGRPC(t, &testService{}, Limits{})
+	for _, c := range []struct {
+		ca, cluster string
+		good        bool
+	}{{s.server.CA, "", true}, {s.server.CA, testCluster, true}, {s.server.CA, "another", false}, {newSite(t).server.CA, "", false}, {"missing.pem", "", false}} {
+		config, _ := TrustOnly(c.ca, c.cluster)
+		config.NextProtos = []string{"h2"}
+		conn, err := tls.Dial("tcp", s.address, config)
+		if err == nil {
+			_ = conn.Close()
+		}
+		if (err == nil) != c.good || config.RootCAs == nil {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
