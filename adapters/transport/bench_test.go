@@ -104,7 +104,7 @@ func deliver(b *testing.B, p Preference, connections, subscribers int) {
 	for _, c := range channels {
 		_ = c.Close()
 	}
-	front.stop()
+	(&site{grpc: front}).stop()
 	if err := <-served; err != nil {
 		b.Error(err)
 	}

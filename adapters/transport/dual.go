@@ -21,17 +21,11 @@ func ListenDual(address string) (*Dual, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%q: %w; want host:port", address, err)
 	}
-	attempts := 1
-	if port == "0" {
-		attempts = bindAttempts
+	d, err := listenDual(address)
+	for n := 1; err != nil && port == "0" && n < bindAttempts; n++ {
+		d, err = listenDual(address)
 	}
-	for range attempts {
-		var d *Dual
-		if d, err = listenDual(address); err == nil {
-			return d, nil
-		}
-	}
-	return nil, err
+	return d, err
 }
 
 // ListenTCP binds host:port on TCP alone: no HTTP/3 is served, nor advertised.
@@ -64,16 +58,9 @@ func (d *Dual) Port() int { return d.TCP.Addr().(*net.TCPAddr).Port }
 
 // Close closes both. A listener that a front closed already is no error.
 func (d *Dual) Close() error {
-	err := unlessClosed(d.TCP.Close())
+	err := unlessStopped(d.TCP.Close())
 	if d.UDP != nil {
-		err = errors.Join(err, unlessClosed(d.UDP.Close()))
-	}
-	return err
-}
-
-func unlessClosed(err error) error {
-	if errors.Is(err, net.ErrClosed) {
-		return nil
+		err = errors.Join(err, unlessStopped(d.UDP.Close()))
 	}
 	return err
 }

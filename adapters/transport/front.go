@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -8,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"sync"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/keepalive"
@@ -24,9 +26,7 @@ type FrontOptions struct {
 
 func (o *FrontOptions) complete() {
 	o.Limits = o.Limits.withDefaults()
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, discard)
 }
 
 // FrontStats are figures of a front, TCP and QUIC together.
@@ -36,21 +36,30 @@ type FrontStats struct {
 	Ended     uint64 // strangers' connections that had to make room, ever
 }
 
-// serveBoth runs both halves until both are over. When one fails the other is
-// stopped.
-func serveBoth(stop func(), halves ...func() error) error {
-	ended := make(chan error, len(halves))
-	for _, half := range halves {
-		go func() { ended <- half() }()
-	}
-	var errs []error
-	for range halves {
-		if err := <-ended; err != nil {
-			errs = append(errs, err)
-			stop()
+// serveBoth serves TCP and, if d has it, UDP, until both are over. When one fails the other is shut down at once.
+func serveBoth(d *Dual, quic *quicServer, tcp func(net.Listener) error, shutdown func(context.Context)) error {
+	stopAt := func(err error) error {
+		if err != nil {
+			now, cancel := context.WithCancel(context.Background())
+			cancel()
+			shutdown(now)
 		}
+		return err
 	}
-	return errors.Join(errs...)
+	overTCP := make(chan error, 1)
+	go func() { overTCP <- stopAt(unlessStopped(tcp(&admitting{Listener: d.TCP, admission: quic.admission}))) }()
+	if d.UDP == nil {
+		return <-overTCP
+	}
+	err := stopAt(quic.serve(d.UDP))
+	return errors.Join(err, <-overTCP)
+}
+
+func unlessStopped(err error) error {
+	if errors.Is(err, http.ErrServerClosed) || errors.Is(err, grpc.ErrServerStopped) || errors.Is(err, net.ErrClosed) {
+		return nil
+	}
+	return err
 }
 
 // WebFront serves one http.Handler over HTTP/1.1, HTTP/2 and HTTP/3 on one port.
@@ -75,38 +84,27 @@ const altSvcAge = 24 * 60 * 60
 func NewWebFront(server *http.Server, o FrontOptions) *WebFront {
 	o.complete()
 	f := &WebFront{server: server, admission: newAdmission(o.Limits), config: o.TLS}
-	handler := bounded(named(server.Handler), o.Limits.HeaderBytes)
+	handler := entered(server.Handler, o.Limits.HeaderBytes)
 	f.quic = newQUICServer(o.Limits, o.TLS, f.admission, o.Logger, handler)
 	server.Handler = handler
 	server.TLSConfig = o.TLS
 	server.ConnContext = withVisitor
-	if server.ReadHeaderTimeout == 0 { // which bounds the handshake too
-		server.ReadHeaderTimeout = o.Limits.HandshakeTimeout
-	}
-	if server.IdleTimeout == 0 {
-		server.IdleTimeout = o.Limits.UnusedTimeout
-	}
+	server.ReadHeaderTimeout = cmp.Or(server.ReadHeaderTimeout, o.Limits.HandshakeTimeout) // which bounds the handshake too
+	server.IdleTimeout = cmp.Or(server.IdleTimeout, o.Limits.UnusedTimeout)
 	server.MaxHeaderBytes = headerReach * o.Limits.HeaderBytes
 	return f
 }
 
-// named tells every caller what it came by.
-func named(h http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		noteCall(r.Context())
-		w.Header().Set(ProtocolHeader, r.Proto)
-		h.ServeHTTP(w, r)
-	})
-}
-
-// bounded refuses a request whose header has more bytes than limit.
-func bounded(h http.Handler, limit int) http.Handler {
+// entered refuses a request whose header has more bytes than limit, and tells every other what it came by.
+func entered(h http.Handler, limit int) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if len(r.RequestURI)+headerBytes(r.Header) > limit {
 			clear(r.Header) // the caller may take its time to read the answer
 			http.Error(w, fmt.Sprintf("the header has more than %d bytes; send less", limit), http.StatusRequestHeaderFieldsTooLarge)
 			return
 		}
+		noteCall(r.Context())
+		w.Header().Set(ProtocolHeader, r.Proto)
 		h.ServeHTTP(w, r)
 	})
 }
@@ -123,43 +121,27 @@ func headerBytes(h map[string][]string) (size int) {
 
 // Serve answers until Shutdown, and then returns nil. It closes d. To be called once.
 func (f *WebFront) Serve(d *Dual) error {
-	handler, offer := f.server.Handler, fmt.Sprintf(`h3=":%d"; ma=%d`, d.Port(), altSvcAge)
-	overTCP := func() error {
-		err := f.server.Serve(tls.NewListener(&admitting{Listener: d.TCP, admission: f.admission}, f.config))
-		if errors.Is(err, http.ErrServerClosed) {
-			return nil
-		}
-		return err
+	if d.UDP != nil {
+		handler, offer := f.server.Handler, fmt.Sprintf(`h3=":%d"; ma=%d`, d.Port(), altSvcAge)
+		f.server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Alt-Svc", offer)
+			handler.ServeHTTP(w, r)
+		})
 	}
-	if d.UDP == nil {
-		return overTCP()
-	}
-	f.server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Alt-Svc", offer)
-		handler.ServeHTTP(w, r)
-	})
-	return serveBoth(f.stop, overTCP, func() error { return f.quic.serve(d.UDP) })
-}
-
-func (f *WebFront) stop() {
-	ctx, cancel := context.WithCancel(context.Background())
-	cancel()
-	_ = f.Shutdown(ctx)
+	overTCP := func(l net.Listener) error { return f.server.Serve(tls.NewListener(l, f.config)) }
+	return serveBoth(d, f.quic, overTCP, func(ctx context.Context) { _ = f.Shutdown(ctx) })
 }
 
 // Shutdown lets requests under way finish until ctx ends, and then cuts the rest.
 // Streams without an end are their owner's to end before.
 func (f *WebFront) Shutdown(ctx context.Context) error {
-	over := make(chan struct{})
-	go func() {
-		defer close(over)
-		f.quic.shutdown(ctx)
-	}()
+	var beside sync.WaitGroup
+	defer beside.Wait()
+	beside.Go(func() { f.quic.shutdown(ctx) })
 	err := f.server.Shutdown(ctx)
 	if err != nil {
 		err = errors.Join(err, f.server.Close())
 	}
-	<-over
 	return err
 }
 
@@ -212,43 +194,13 @@ func (f *GRPCFront) overHTTP3(l Limits) http.Handler {
 func (f *GRPCFront) Server() *grpc.Server { return f.server }
 
 // Serve answers until Shutdown, and then returns nil. It closes d. To be called once.
-func (f *GRPCFront) Serve(d *Dual) error {
-	overTCP := func() error {
-		return unlessStopped(f.server.Serve(&admitting{Listener: d.TCP, admission: f.admission}))
-	}
-	if d.UDP == nil {
-		return overTCP()
-	}
-	return serveBoth(f.stop, overTCP, func() error { return f.quic.serve(d.UDP) })
-}
-
-func unlessStopped(err error) error {
-	if errors.Is(err, grpc.ErrServerStopped) || errors.Is(err, net.ErrClosed) {
-		return nil
-	}
-	return err
-}
-
-func (f *GRPCFront) stop() {
-	ctx, cancel := context.WithCancel(context.Background())
-	cancel()
-	f.Shutdown(ctx)
-}
+func (f *GRPCFront) Serve(d *Dual) error { return serveBoth(d, f.quic, f.server.Serve, f.Shutdown) }
 
 // Shutdown lets calls under way finish until ctx ends, and then cuts the rest. Calls
 // without an end are their owner's to end before.
 func (f *GRPCFront) Shutdown(ctx context.Context) {
 	// In this order: GracefulStop cuts calls that came through ServeHTTP.
 	f.quic.shutdown(ctx)
-	graceful := make(chan struct{})
-	go func() {
-		defer close(graceful)
-		f.server.GracefulStop()
-	}()
-	select {
-	case <-graceful:
-	case <-ctx.Done():
-		f.server.Stop() // ends GracefulStop too
-		<-graceful
-	}
+	defer context.AfterFunc(ctx, f.server.Stop)() // which ends GracefulStop too
+	f.server.GracefulStop()
 }

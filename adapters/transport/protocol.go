@@ -36,12 +36,6 @@ func Protocol(ctx context.Context) string {
 	return HTTP2
 }
 
-// tellProtocol is the first thing a call is answered with. It fails only where the
-// header is out already, and then there is nobody to tell.
-func tellProtocol(ctx context.Context) {
-	_ = grpc.SetHeader(ctx, metadata.Pairs(ProtocolHeader, Protocol(ctx)))
-}
-
 // enterUnary and enterStream are the first interceptors of a front.
 func (l Limits) enterUnary(ctx context.Context, request any, _ *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
 	leave, err := l.enter(ctx)
@@ -53,8 +47,7 @@ func (l Limits) enterUnary(ctx context.Context, request any, _ *grpc.UnaryServer
 }
 
 func (l Limits) enterStream(server any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
-	ctx := stream.Context()
-	leave, err := l.enter(ctx)
+	leave, err := l.enter(stream.Context())
 	if err != nil {
 		return err
 	}
@@ -74,6 +67,6 @@ func (l Limits) enter(ctx context.Context) (leave func(), err error) {
 		}
 		leave = c.handler.RUnlock
 	}
-	tellProtocol(ctx)
+	_ = grpc.SetHeader(ctx, metadata.Pairs(ProtocolHeader, Protocol(ctx))) // fails only where nobody is left to tell
 	return leave, nil
 }

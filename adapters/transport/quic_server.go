@@ -37,18 +37,18 @@ type quicServer struct {
 	server    *http3.Server
 	handler   http.Handler
 
-	calls  sync.RWMutex // each call under way holds it for reading, and shutdown takes it for good
-	closed sync.Once
-	idle   chan struct{}   // closed when shutdown has begun and no call is under way
-	over   context.Context // ends when the server has nothing more to say
-	end    context.CancelFunc
+	calls sync.RWMutex    // each call under way holds it for reading, and drain takes it for good
+	drain func()          // returns when no call is under way
+	over  context.Context // ends when the server has nothing more to say
+	end   context.CancelFunc
 }
 
 func newQUICServer(l Limits, config *tls.Config, a *admission, logger *slog.Logger, handler http.Handler) *quicServer {
 	s := &quicServer{
 		limits: l, admission: a, free: rate.NewLimiter(rate.Limit(l.FreeHandshakes), l.FreeHandshakes),
-		begun: make(chan struct{}, l.Strangers), handler: handler, idle: make(chan struct{}),
+		begun: make(chan struct{}, l.Strangers), handler: handler,
 	}
+	s.drain = sync.OnceFunc(s.calls.Lock)
 	s.over, s.end = context.WithCancel(context.Background())
 	s.server = &http3.Server{
 		Handler: s, TLSConfig: http3.ConfigureTLSConfig(config), MaxHeaderBytes: headerReach * l.HeaderBytes, Logger: logger,
@@ -145,26 +145,13 @@ const linger = 250 * time.Millisecond
 
 // shutdown lets the calls under way finish until ctx ends, and refuses others.
 func (s *quicServer) shutdown(ctx context.Context) {
-	s.closed.Do(func() {
-		go func() {
-			s.calls.Lock()
-			close(s.idle)
-		}()
-	})
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	stopped := make(chan struct{})
 	go func() {
-		defer close(stopped)
-		_ = s.server.Shutdown(ctx) // cuts what is left when ctx ends
+		s.drain()
+		time.AfterFunc(linger, cancel)
 	}()
-	select {
-	case <-s.idle:
-		late := time.AfterFunc(linger, cancel)
-		defer late.Stop()
-	case <-ctx.Done():
-	}
-	<-stopped
+	_ = s.server.Shutdown(ctx) // cuts what is left when ctx ends
 	s.end()
 }
 
