@@ -60,7 +60,7 @@ type ChannelOptions struct {
 // Calls with other options of grpc's than those of headers and trailers go over HTTP/2.
 type Channel struct {
 	o    ChannelOptions
-	quic *quicPath // nil: OnlyHTTP2
+	quic *quicPath
 	tcp  *grpc.ClientConn
 }
 
@@ -71,8 +71,9 @@ func NewChannel(o ChannelOptions) (*Channel, error) {
 	o.FallbackAfter = cmp.Or(o.FallbackAfter, DefaultFallbackAfter)
 	o.DeadAfter = cmp.Or(o.DeadAfter, DefaultDeadAfter)
 	o.MessageBytes = cmp.Or(o.MessageBytes, 4<<20)
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
+	o.Logger = cmp.Or(o.Logger, discard)
+	if o.Prefer == OnlyHTTP3 {
+		o.FallbackAfter = dialTimeout // there is nothing to fall back to
 	}
 	tcp, err := o.dialTCP()
 	if err != nil {
@@ -83,7 +84,7 @@ func NewChannel(o ChannelOptions) (*Channel, error) {
 
 func (o *ChannelOptions) dialTCP() (*grpc.ClientConn, error) {
 	options := []grpc.DialOption{
-		grpc.WithTransportCredentials(freshCredentials(o.TLS)),
+		grpc.WithTransportCredentials(freshCredentials{credentials.NewTLS(nil), o}),
 		grpc.WithNoProxy(), // as HTTP/3 has none
 		grpc.WithDisableServiceConfig(), grpc.WithDisableRetry(),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(o.MessageBytes)),
@@ -137,27 +138,22 @@ func (c *Channel) Close() error {
 	return c.tcp.Close()
 }
 
+// handshake returns the settings of one connection.
+func (o *ChannelOptions) handshake(protocol string) *tls.Config {
+	config := o.TLS().Clone()
+	config.MinVersion = max(config.MinVersion, tls.VersionTLS13)
+	config.NextProtos = []string{protocol}
+	return config
+}
+
 // freshCredentials ask for their settings before every handshake.
-type freshCredentials func() *tls.Config
+type freshCredentials struct {
+	credentials.TransportCredentials
+	o *ChannelOptions
+}
 
 func (f freshCredentials) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	config := f().Clone()
-	config.MinVersion = max(config.MinVersion, tls.VersionTLS13)
-	config.NextProtos = []string{"h2"}
-	return credentials.NewTLS(config).ClientHandshake(ctx, authority, conn)
-}
-
-func (freshCredentials) ServerHandshake(net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	return nil, nil, errors.New("these credentials are for clients")
-}
-
-func (freshCredentials) Info() credentials.ProtocolInfo {
-	return credentials.ProtocolInfo{SecurityProtocol: "tls"}
+	return credentials.NewTLS(f.o.handshake("h2")).ClientHandshake(ctx, authority, conn)
 }
 
 func (f freshCredentials) Clone() credentials.TransportCredentials { return f }
-
-// OverrideServerName is not supported: the settings say who is expected.
-func (freshCredentials) OverrideServerName(string) error {
-	return errors.New("the settings say who is expected")
-}

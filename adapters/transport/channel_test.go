@@ -510,6 +510,22 @@ func TestAServerThatSendsItsCallersAway(t *testing.T) {
 	receive(t, leaving)
 }
 
+func TestCloseEndsTheCallsOfAConnectionThatWasLeft(t *testing.T) {
+	s := serveGRPC(t, &testService{duplex: echo}, Limits{IdleTimeout: time.Minute})
+	c := s.channel(func(o *ChannelOptions) { o.Prefer, o.DeadAfter = OnlyHTTP3, time.Minute })
+	stream, err := testpb.NewTestServiceClient(c).FullDuplexCall(patient(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	say(t, stream)
+	c.quic.drop(c.quic.get(t.Context())) // as after GOAWAY
+	_ = c.Close()
+	_ = stream.Send(duplexRequest(1))
+	if _, err := stream.Recv(); err == nil {
+		t.Error("the call goes on")
+	}
+}
+
 // TestCallsSideBySide: many at once, on one connection.
 func TestCallsSideBySide(t *testing.T) {
 	bothWays(t, func(t *testing.T, p Preference, _ string) {

@@ -45,7 +45,7 @@ func (c *Channel) overHTTP3(ctx context.Context, desc *grpc.StreamDesc, method s
 			return nil, errNoHTTP3
 		}
 	}
-	if c.quic.get(ctx) == nil && ctx.Err() == nil {
+	if c.o.Prefer == OnlyHTTP2 || c.quic.get(ctx) == nil && ctx.Err() == nil {
 		return nil, errNoHTTP3 // before credentials are asked for, which grpc does again
 	}
 	md, err := c.o.metadata(ctx)

@@ -1,11 +1,11 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptrace"
@@ -36,43 +36,26 @@ const (
 	// one twice as long, up to maxQUICRetry.
 	minQUICRetry = time.Second
 	maxQUICRetry = time.Minute
-	// maxAddresses of a host are dialed: one of each family.
-	maxAddresses = 2
 )
 
 // quicPath is the way to one host and port by HTTP/3: at most one connection, and
 // the memory of how the last attempts went.
 type quicPath struct {
-	o         ChannelOptions
-	transport *http3.Transport // makes connections, holds none
+	o *ChannelOptions
 
-	ctx    context.Context
+	ctx    context.Context // ends under mu, so that no task begins after it
 	cancel context.CancelFunc
 	tasks  sync.WaitGroup
 
 	mu       sync.Mutex
 	conn     *http3.ClientConn
-	attempt  *attempt
-	failures int // in a row
+	attempt  <-chan struct{} // closed when the dial under way has had its head start, or ends; nil: there is none
+	failures int             // in a row
 	retry    time.Time
-	closed   bool
 }
 
-// attempt is one dial under way.
-type attempt struct {
-	began time.Time
-	done  chan struct{} // closed at its end
-}
-
-// newQUICPath returns nil where HTTP/3 is not wanted.
 func newQUICPath(o *ChannelOptions) *quicPath {
-	if o.Prefer == OnlyHTTP2 {
-		return nil
-	}
-	p := &quicPath{o: *o, transport: &http3.Transport{DisableCompression: true, Logger: slog.New(slog.DiscardHandler)}}
-	if o.Prefer == OnlyHTTP3 {
-		p.o.FallbackAfter = dialTimeout // there is nothing to fall back to
-	}
+	p := &quicPath{o: o}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	return p
 }
@@ -106,12 +89,12 @@ func (p *quicPath) send(r *http.Request, begun func()) (*http.Response, error) {
 			p.drop(conn)
 		}
 		if sent.Load() {
-			closeBody(r)
+			_ = r.Body.Close()
 			return nil, err
 		}
 	}
 	if err := r.Context().Err(); err != nil {
-		closeBody(r)
+		_ = r.Body.Close()
 		return nil, err
 	}
 	return nil, errNoHTTP3
@@ -123,62 +106,44 @@ func rejected(err error) bool {
 	return errors.As(err, &h3) && h3.ErrorCode == http3.ErrCodeRequestRejected
 }
 
-func closeBody(r *http.Request) {
-	if r.Body != nil {
-		_ = r.Body.Close()
-	}
-}
-
 // get returns a live connection, or nil when HTTP/2 is to be used now. It waits for
 // the rest of the head start, and only while HTTP/3 has not failed: a retry goes on
 // behind the calls.
 func (p *quicPath) get(ctx context.Context) *http3.ClientConn {
-	if p == nil {
-		return nil
+	conn, attempt := p.look()
+	if attempt != nil {
+		select {
+		case <-attempt:
+		case <-ctx.Done():
+		}
+		conn, _ = p.look()
 	}
-	conn, a, wait := p.look()
-	if conn != nil || a == nil {
-		return conn
-	}
-	late := time.NewTimer(wait)
-	defer late.Stop()
-	select {
-	case <-a.done:
-	case <-late.C:
-	case <-ctx.Done():
-	}
-	conn, _, _ = p.look()
 	return conn
 }
 
-// look returns the live connection or the attempt to wait for, and how long. It
-// starts one when it is time.
-func (p *quicPath) look() (*http3.ClientConn, *attempt, time.Duration) {
+// look returns the live connection or the attempt to wait for. It starts one when it is time.
+func (p *quicPath) look() (_ *http3.ClientConn, attempt <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.conn != nil && p.conn.Context().Err() == nil {
-		return p.conn, nil, 0
+		return p.conn, nil
 	}
-	p.conn = nil
-	now := time.Now()
-	if p.attempt == nil {
-		if p.closed || now.Before(p.retry) {
-			return nil, nil, 0
-		}
-		p.attempt = &attempt{began: now, done: make(chan struct{})}
-		p.tasks.Add(1)
-		go p.try(p.attempt)
+	if p.attempt == nil && p.ctx.Err() == nil && !time.Now().Before(p.retry) {
+		headStart, over := context.WithTimeout(p.ctx, p.o.FallbackAfter)
+		p.attempt = headStart.Done()
+		p.tasks.Go(func() {
+			defer over()
+			p.try()
+		})
 	}
 	if p.failures > 0 {
-		return nil, nil, 0
+		return nil, nil
 	}
-	return nil, p.attempt, p.o.FallbackAfter - now.Sub(p.attempt.began)
+	return nil, p.attempt
 }
 
 // try dials once.
-func (p *quicPath) try(a *attempt) {
-	defer p.tasks.Done()
-	defer close(a.done)
+func (p *quicPath) try() {
 	ctx, cancel := context.WithTimeout(p.ctx, dialTimeout)
 	defer cancel()
 	conn, err := p.dial(ctx)
@@ -186,19 +151,16 @@ func (p *quicPath) try(a *attempt) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.attempt = nil
-	switch {
-	case p.closed && conn != nil:
-		_ = conn.CloseWithError(0, "")
-	case err == nil:
-		p.conn, p.failures = p.transport.NewClientConn(conn), 0
-	case !p.closed:
-		pause := min(minQUICRetry<<min(p.failures, 16), maxQUICRetry)
-		if p.failures == 0 {
-			p.o.Logger.Info("no HTTP/3; using HTTP/2", "addr", p.o.Address, "error", err, "again", pause)
-		}
-		p.failures++
-		p.retry = time.Now().Add(pause)
+	if err == nil {
+		p.conn, p.failures = (&http3.Transport{DisableCompression: true, Logger: discard}).NewClientConn(conn), 0
+		return
 	}
+	pause := min(minQUICRetry<<min(p.failures, 16), maxQUICRetry)
+	if p.failures == 0 && p.ctx.Err() == nil {
+		p.o.Logger.Info("no HTTP/3; using HTTP/2", "addr", p.o.Address, "error", err, "again", pause)
+	}
+	p.failures++
+	p.retry = time.Now().Add(pause)
 }
 
 func (p *quicPath) dial(ctx context.Context) (*quic.Conn, error) {
@@ -210,18 +172,19 @@ func (p *quicPath) dial(ctx context.Context) (*quic.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	targets, err := resolve(ctx, host)
+	targets, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	if err != nil {
 		return nil, err
 	}
-	config := p.o.TLS().Clone()
-	config.NextProtos = []string{http3.NextProtoH3}
-	config.MinVersion = max(config.MinVersion, tls.VersionTLS13)
+	config := p.o.handshake(http3.NextProtoH3)
 	config.ClientSessionCache = nil // no resumption, so no early data
-	if config.ServerName == "" {
-		config.ServerName = host
-	}
+	config.ServerName = cmp.Or(config.ServerName, host)
+	tried := map[int]bool{} // one address of each family
 	for _, to := range targets {
+		if to = to.Unmap(); tried[to.BitLen()] {
+			continue
+		}
+		tried[to.BitLen()] = true
 		conn, e := p.dialOne(ctx, net.UDPAddrFromAddrPort(netip.AddrPortFrom(to, uint16(number))), config) //nolint:gosec // a port
 		if e == nil {
 			return conn, nil
@@ -231,24 +194,8 @@ func (p *quicPath) dial(ctx context.Context) (*quic.Conn, error) {
 	return nil, fmt.Errorf("QUIC to %s: %w", p.o.Address, err)
 }
 
-// resolve returns the first address of each family.
-func resolve(ctx context.Context, host string) ([]netip.Addr, error) {
-	all, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
-	if err != nil {
-		return nil, err
-	}
-	var out []netip.Addr
-	for _, a := range all {
-		a = a.Unmap()
-		if len(out) == 0 || (len(out) < maxAddresses && out[0].Is4() != a.Is4()) {
-			out = append(out, a)
-		}
-	}
-	return out, nil
-}
-
 // dialOne dials one address from a socket of its own, which is closed with the
-// connection.
+// connection. That ends with the path at the latest, also when it was dropped.
 func (p *quicPath) dialOne(ctx context.Context, to *net.UDPAddr, config *tls.Config) (*quic.Conn, error) {
 	network, ip := "udp4", to.AddrPort().Addr()
 	if ip.Is6() {
@@ -270,7 +217,14 @@ func (p *quicPath) dialOne(ctx context.Context, to *net.UDPAddr, config *tls.Con
 		return nil, err
 	}
 	hearRefusals(socket, ip, false)
-	context.AfterFunc(conn.Context(), closeBoth)
+	p.tasks.Go(func() {
+		select {
+		case <-conn.Context().Done():
+		case <-p.ctx.Done():
+			_ = conn.CloseWithError(quic.ApplicationErrorCode(http3.ErrCodeNoError), "")
+		}
+		closeBoth()
+	})
 	return conn, nil
 }
 
@@ -294,19 +248,10 @@ func (p *quicPath) drop(conn *http3.ClientConn) {
 	}
 }
 
-// close cuts the connection and waits for an attempt to end.
+// close cuts all connections and waits for an attempt to end.
 func (p *quicPath) close() {
-	if p == nil {
-		return
-	}
 	p.mu.Lock()
-	p.closed = true
-	conn := p.conn
-	p.conn = nil
-	p.mu.Unlock()
 	p.cancel()
-	if conn != nil {
-		_ = conn.CloseWithError(quic.ApplicationErrorCode(http3.ErrCodeNoError), "")
-	}
+	p.mu.Unlock()
 	p.tasks.Wait()
 }
