@@ -27,10 +27,8 @@ func (c *Client) Invoke(ctx context.Context, method string, args, reply any, opt
 	for ctx.Err() == nil {
 		nodes := c.calls.know(c.nodes.Load())
 		address, pause := c.calls.pick(time.Now(), "")
-		select {
-		case <-ctx.Done():
-			continue
-		case <-time.After(pause):
+		if !sleep(ctx, pause) {
+			break
 		}
 		err := c.invokeAt(ctx, address, method, args, reply, options)
 		after, other := advice(err)
@@ -113,12 +111,8 @@ func (c *Client) keepUp() {
 	if !c.learning && !c.closing && !c.o.OnlyEndpoints {
 		c.learning = true
 		c.tasks.Go(func() {
-			for c.ctx.Err() == nil {
-				select {
-				case <-c.ctx.Done():
-				case <-time.After(jitter(learnEvery)):
-					c.learn()
-				}
+			for sleep(c.ctx, jitter(learnEvery)) {
+				c.learn()
 			}
 		})
 	}

@@ -255,12 +255,10 @@ func (c *Client) closeSession() error {
 	c.member.Close()
 	c.mu.Unlock()
 	c.poke()
-	patience := time.NewTimer(min(c.o.TTL, closeWithin))
-	defer patience.Stop()
 	select {
 	case <-c.closed:
 		return nil
-	case <-patience.C:
+	case <-time.After(min(c.o.TTL, closeWithin)):
 		return errors.New("client: the session was not closed, no node answered in time; its scopes are led anew when it expires")
 	}
 }

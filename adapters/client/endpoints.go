@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -129,6 +130,15 @@ func (e *endpoints) prefer(address string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.hints = []string{address}
+}
+
+// sleep waits for d, and reports whether ctx has lasted so long.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return ctx.Err() == nil
 }
 
 // backoff is base, doubled with every further attempt, at most limit.

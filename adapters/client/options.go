@@ -1,9 +1,9 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -108,24 +108,15 @@ func (o Options) complete() Options {
 	if host, err := os.Hostname(); o.Labels == nil && err == nil {
 		o.Labels = map[string]string{labelHost: host, labelPID: strconv.Itoa(os.Getpid())}
 	}
-	if o.TTL == 0 {
-		o.TTL = core.DefaultTTL
-	}
-	if o.Margin == 0 {
-		o.Margin = o.TTL / 10
-	}
-	if o.Grace == 0 {
-		o.Grace = defaultGrace
-	}
+	o.TTL = cmp.Or(o.TTL, core.DefaultTTL)
+	o.Margin = cmp.Or(o.Margin, o.TTL/10)
+	o.Grace = cmp.Or(o.Grace, defaultGrace)
+	o.Logger = cmp.Or(o.Logger, slog.Default())
 	if o.OnStuck == nil {
 		o.OnStuck = func(Token) {}
 	}
-	if o.Logger == nil {
-		o.Logger = slog.Default()
-	}
 	if o.OnWaiting == nil {
-		logger := o.Logger
-		o.OnWaiting = func(w Waiting) { logger.Info("waiting to lead", "scope", w.Scope, "because", w.Detail) }
+		o.OnWaiting = func(w Waiting) { o.Logger.Info("waiting to lead", "scope", w.Scope, "because", w.Detail) }
 	}
 	if o.Clock == nil {
 		o.Clock = &clock.Clock{}
@@ -166,19 +157,9 @@ func checkEndpoint(address string) error {
 }
 
 func (o *Options) newMember(now core.Time) (*lease.Member, error) {
-	id := o.MemberID
-	if id == "" {
-		id = "nobody" // never told to anyone: it does not stand
-	}
+	id := cmp.Or(o.MemberID, "nobody") // who does not stand is never named to anyone
 	return lease.NewMember(lease.MemberConfig{
 		MemberID: id, Address: o.Address, Labels: o.Labels, Weight: o.Weight, TTL: o.TTL, Epsilon: o.ClockDrift,
-		Instance: newInstance(), Manual: true, Prepares: o.Prepare != nil,
+		Instance: rand.Text(), Manual: true, Prepares: o.Prepare != nil,
 	}, now)
-}
-
-// newInstance names this life of the process.
-func newInstance() string {
-	var b [16]byte
-	_, _ = rand.Read(b[:]) // never fails: crypto/rand ends the program instead
-	return hex.EncodeToString(b[:])
 }

@@ -82,10 +82,7 @@ func (c *Client) keepSigned(ctx context.Context, l *leaseContext, fetched func()
 			pause = max(jitter(backoff(signPause, maxSign, failed)), min(after, maxSign))
 			c.logger.Warn("no signed token", "scope", l.token.Scope, "fence", l.token.Fence, "error", err)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
-		}
+		sleep(ctx, pause)
 	}
 }
 
@@ -97,29 +94,20 @@ func (c *Client) signOnce(ctx context.Context, l *leaseContext) (time.Duration, 
 	case <-ctx.Done():
 		return 0, ctx.Err()
 	}
-	conn := c.conn()
-	if conn == nil {
+	c.mu.Lock()
+	attached := c.link
+	c.mu.Unlock()
+	if attached == nil {
 		return 0, status.Error(codes.Unavailable, "not attached to a node")
 	}
 	ctx, cancel := context.WithTimeout(ctx, min(signWithin, c.o.TTL))
 	defer cancel()
-	reply, err := controlpb.NewLeadershipMemberServiceClient(conn).SignToken(ctx, &controlpb.SignTokenRequest{
+	reply, err := controlpb.NewLeadershipMemberServiceClient(attached.conn).SignToken(ctx, &controlpb.SignTokenRequest{
 		Session: uint64(l.token.Session), Scope: l.token.Scope, FenceToken: l.token.Fence,
 	})
 	if err != nil {
 		return 0, err
 	}
-	signed := reply.GetToken()
-	l.signature.latest.Store(&signed)
+	l.signature.latest.Store(&reply.Token)
 	return max(time.Until(reply.GetExpiresAt().AsTime())/2, time.Second), nil
-}
-
-// conn is the connection to the node that the client is attached to; nil: to none.
-func (c *Client) conn() Conn {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.link == nil {
-		return nil
-	}
-	return c.link.conn
 }

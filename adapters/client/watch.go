@@ -52,12 +52,7 @@ func (c *Client) Events(ctx context.Context, w Watch) iter.Seq2[Event, error] {
 		for ctx.Err() == nil {
 			f.endpoints.know(c.nodes.Load())
 			address, pause := f.endpoints.pick(time.Now(), "")
-			select {
-			case <-ctx.Done():
-				return
-			case <-time.After(pause):
-			}
-			if !f.left(ctx, address, f.follow(ctx, address)) {
+			if !sleep(ctx, pause) || !f.left(ctx, address, f.follow(ctx, address)) {
 				return
 			}
 		}
@@ -142,12 +137,7 @@ func (f *follower) follow(ctx context.Context, address string) error {
 
 // probe returns when a node does not answer, or says that it does not serve. A refusal is a sign of life.
 func probe(ctx context.Context, conn Conn, every time.Duration) error {
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(every):
-		}
+	for sleep(ctx, every) {
 		within, cancel := context.WithTimeout(ctx, every)
 		health, err := healthpb.NewHealthClient(conn).Check(within, &healthpb.HealthCheckRequest{})
 		cancel()
@@ -155,6 +145,7 @@ func probe(ctx context.Context, conn Conn, every time.Duration) error {
 			return errors.New("the node does not answer, or has lost touch with the others")
 		}
 	}
+	return nil
 }
 
 // show yields one event, and a resync before it when a snapshot begins again in the
