@@ -3,13 +3,13 @@ package client
 import (
 	"context"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/fence"
+	"github.com/omnirelay/leadership/core"
 )
 
-// leaseContext is the context of one leadership. Its end is told by a timer, which may
+// leaseContext is the context of one call of the function of Run. Its end is told by a timer, which may
 // fire late, so Err looks at the clock as well. It has no deadline: renewals would move
 // it, and a caller's own time-out is not to be swallowed by one that is nearer now.
 type leaseContext struct {
@@ -18,31 +18,12 @@ type leaseContext struct {
 	client          *Client
 	token           Token
 	signature       signature
-	progress        watchdog
-}
+	began           core.Time
 
-// watchdog ends a context when a word is overdue.
-type watchdog struct {
-	mu    sync.Mutex
-	timer *time.Timer // nil: nobody spoke yet
-}
-
-func (w *watchdog) feed(within time.Duration, overdue func()) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.timer == nil {
-		w.timer = time.AfterFunc(within, overdue)
-	} else {
-		w.timer.Reset(within)
-	}
-}
-
-func (w *watchdog) stop() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.timer != nil {
-		w.timer.Stop()
-	}
+	// Guarded by the client's mu.
+	held     bool        // to be given up when the function returns
+	grace    *time.Timer // runs since the context ended
+	progress *time.Timer // runs since Progress was called last
 }
 
 // Progress says that the work under Run's ctx goes on, and that Progress is called again within a time.
@@ -54,15 +35,24 @@ func Progress(ctx context.Context, within time.Duration) error {
 		return err
 	}
 	l := ctx.Value(leaseKey{}).(*leaseContext)
-	l.progress.feed(within, func() { l.end(ErrNoProgress) })
+	l.client.mu.Lock()
+	defer l.client.mu.Unlock()
+	stopTimer(l.progress)
+	l.progress = time.AfterFunc(within, func() { l.end(ErrNoProgress) })
 	return nil
+}
+
+func stopTimer(t *time.Timer) {
+	if t != nil {
+		t.Stop()
+	}
 }
 
 func newLeaseContext(parent context.Context, c *Client, t Token) *leaseContext {
 	ctx, end := context.WithCancelCause(parent)
 	return &leaseContext{
 		Context: fence.With(ctx, fence.Authority{Scope: t.Scope, Fence: t.Fence, Term: t.Term, Leader: t.LeaderID}),
-		end:     end, client: c, token: t,
+		end:     end, client: c, token: t, held: true,
 	}
 }
 

@@ -80,18 +80,9 @@ type run struct {
 type post struct {
 	run      *run
 	scope    string
-	granted  *Token // in force, and f is not running under it
-	lead     *lead  // f has not returned
-	failures int    // of f in a row
-}
-
-// lead is one call of f.
-type lead struct {
-	token Token
-	ctx   *leaseContext
-	began core.Time
-	held  bool        // to be given up when f returns
-	grace *time.Timer // runs since ctx ended
+	granted  *Token        // in force, and f is not running under it
+	lead     *leaseContext // f has not returned
+	failures int           // of f in a row
 }
 
 func (r *run) begin(scopes []Scope) error {
@@ -140,7 +131,7 @@ func (r *run) end() error {
 			p.granted = nil
 		}
 		if p.lead != nil {
-			p.lead.ctx.end(r.err) // nil: as its parent ended
+			p.lead.end(r.err) // nil: as its parent ended
 		}
 	}
 	// A function that returns at once has its scope given up in the same log entry.
@@ -188,14 +179,15 @@ func (c *Client) runOf(t Token) *run {
 	return nil
 }
 
-// postOf is the post that knows of a leadership, running or waiting, of any run that
-// has not returned.
-func (c *Client) postOf(t Token) *post {
+// revoke keeps f from being called under a leadership. It returns the call that runs under it already; nil: none.
+func (c *Client) revoke(t Token) *leaseContext {
 	for _, r := range c.runs {
-		if p := r.posts[t.Scope]; p != nil {
-			if p.granted != nil && p.granted.Fence == t.Fence || p.lead != nil && p.lead.token.Fence == t.Fence {
-				return p
-			}
+		p := r.posts[t.Scope]
+		if p != nil && p.granted != nil && p.granted.Fence == t.Fence {
+			p.granted = nil
+		}
+		if p != nil && p.lead != nil && p.lead.token.Fence == t.Fence {
+			return p.lead
 		}
 	}
 	return nil
@@ -221,32 +213,30 @@ func (p *post) serve(now core.Time) {
 		p.run.waiting[p.scope] = p
 		return
 	}
-	l := &lead{token: p.run.client.dated(*p.granted, now), began: now, held: true}
-	l.ctx = newLeaseContext(p.run.ctx, p.run.client, l.token)
+	l := newLeaseContext(p.run.ctx, p.run.client, p.run.client.dated(*p.granted, now))
+	l.began = now
 	p.lead, p.granted = l, nil
 	p.run.serving.Go(func() { p.run.client.serve(p, l) })
 }
 
 // serve runs f under a leadership and gives it up afterwards.
-func (c *Client) serve(p *post, l *lead) {
-	returned := context.AfterFunc(l.ctx.Context, func() { c.allow(p, l) })
+func (c *Client) serve(p *post, l *leaseContext) {
+	returned := context.AfterFunc(l.Context, func() { c.allow(p, l) })
 	err := error(nil)
-	if l.ctx.Err() == nil {
-		err = p.run.f(l.ctx, l.token)
+	if l.Err() == nil {
+		err = p.run.f(l, l.token)
 	}
 	returned()
-	l.ctx.signature.end()
+	l.signature.end()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if stale, ok := fence.StaleFrom(err); ok {
 		c.member.Saw(core.Claim{Scope: stale.Scope, Fence: min(stale.Required, fence.MaxFence)}) // the registry may never have given it
 	}
 	rest := c.restAfter(p, l, err)
-	l.ctx.end(ErrReturned)
-	l.ctx.progress.stop()
-	if l.grace != nil {
-		l.grace.Stop()
-	}
+	l.end(ErrReturned)
+	stopTimer(l.progress)
+	stopTimer(l.grace)
 	if p.run.ctx.Err() != nil && !p.run.ended {
 		p.run.withdraw() // before the scope is free, or it might be given to this member again
 	}
@@ -293,9 +283,9 @@ func (c *Client) prepare(t Token) {
 
 // restAfter is how long this process could not lead the scope that f returned from. It counts only if
 // f was not told to return.
-func (c *Client) restAfter(p *post, l *lead, err error) time.Duration {
+func (c *Client) restAfter(p *post, l *leaseContext, err error) time.Duration {
 	lasted := c.clock.Now().Sub(l.began)
-	if l.ctx.Context.Err() != nil || p.run.ended || err == nil && lasted >= minRest {
+	if l.Context.Err() != nil || p.run.ended || err == nil && lasted >= minRest {
 		p.failures = 0
 		return 0
 	}
@@ -311,7 +301,7 @@ func (c *Client) restAfter(p *post, l *lead, err error) time.Duration {
 }
 
 // allow gives f its time to return once its context has ended.
-func (c *Client) allow(p *post, l *lead) {
+func (c *Client) allow(p *post, l *leaseContext) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if p.lead == l {
@@ -320,7 +310,7 @@ func (c *Client) allow(p *post, l *lead) {
 }
 
 // letGo ends a leadership whose function does not return.
-func (c *Client) letGo(p *post, l *lead) {
+func (c *Client) letGo(p *post, l *leaseContext) {
 	c.mu.Lock()
 	stuck := p.lead == l
 	if stuck {
@@ -331,44 +321,33 @@ func (c *Client) letGo(p *post, l *lead) {
 	c.mu.Unlock()
 	if stuck {
 		c.logger.Error("a function does not return: its scope is given up, and not led from here until it has returned",
-			"scope", l.token.Scope, "fence", l.token.Fence, "grace", c.o.Grace, "asked because", context.Cause(l.ctx.Context))
+			"scope", l.token.Scope, "fence", l.token.Fence, "grace", c.o.Grace, "asked because", context.Cause(l.Context))
 		c.o.OnStuck(l.token)
 	}
 }
 
 // lost ends what was done under a leadership that is over.
 func (c *Client) lost(change lease.MemberChange) {
-	p := c.postOf(change.Token)
-	if p == nil {
+	l := c.revoke(change.Token)
+	if l == nil {
 		return
 	}
-	if p.granted != nil && p.granted.Fence == change.Token.Fence {
-		p.granted = nil
-	}
-	if p.lead == nil || p.lead.token.Fence != change.Token.Fence {
-		return
-	}
-	p.lead.held = false
-	c.member.Rest(p.scope) // until f has returned
-	switch change.Reason {
-	case lease.ReasonLeaseLapsed:
-		p.lead.ctx.end(ErrLeaseLapsed)
-	default:
-		p.lead.ctx.end(fmt.Errorf("%w: %s", ErrTaken, change.Reason))
+	l.held = false
+	c.member.Rest(l.token.Scope) // until f has returned
+	if change.Reason == lease.ReasonLeaseLapsed {
+		l.end(ErrLeaseLapsed)
+	} else {
+		l.end(fmt.Errorf("%w: %s", ErrTaken, change.Reason))
 	}
 }
 
 // handOver asks f to return; false: no f runs under that leadership.
 func (c *Client) handOver(change lease.MemberChange) bool {
-	p := c.postOf(change.Token)
-	if p == nil || p.lead == nil || p.lead.token.Fence != change.Token.Fence {
-		if p != nil {
-			p.granted = nil
-		}
-		return false
+	l := c.revoke(change.Token)
+	if l != nil {
+		l.end(&HandOver{Reason: change.Ask.Reason, To: change.Ask.To, CorrelationID: change.Ask.CorrelationID})
 	}
-	p.lead.ctx.end(&HandOver{Reason: change.Ask.Reason, To: change.Ask.To, CorrelationID: change.Ask.CorrelationID})
-	return true
+	return l != nil
 }
 
 // endLapsed ends every context whose time is over, and returns when the next is. What
@@ -382,8 +361,8 @@ func (c *Client) endLapsed(now core.Time) core.Time {
 			continue // with all of its contexts
 		}
 		for _, p := range r.posts {
-			if p.lead != nil && p.lead.ctx.Context.Err() == nil {
-				p.lead.ctx.end(ErrLeaseLapsed)
+			if p.lead != nil && p.lead.Context.Err() == nil {
+				p.lead.end(ErrLeaseLapsed)
 			}
 		}
 	}
