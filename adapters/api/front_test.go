@@ -18,9 +18,7 @@ func (n *node) behindFront() (address string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	front := transport.NewGRPCFront(transport.FrontOptions{TLS: &tls.Config{MinVersion: tls.VersionTLS13, NextProtos: []string{"h2"},
-		Certificates: []tls.Certificate{n.world.pair(n.world.authority.IssueNode(n.service.o.NodeID))},
-		ClientAuth:   tls.VerifyClientCertIfGiven, ClientCAs: n.world.roots()}}, n.service.ServerOptions()...)
+	front := transport.NewGRPCFront(transport.FrontOptions{TLS: n.world.serverTLS(n.service.o.NodeID, "h2")}, n.service.ServerOptions()...)
 	n.service.Register(front.Server())
 	served := make(chan error, 1)
 	go func() { served <- front.Serve(dual) }()

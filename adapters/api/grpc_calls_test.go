@@ -39,7 +39,7 @@ func (a *answering) Attach(stream grpc.BidiStreamingServer[controlpb.AttachReque
 	return a.answer(stream.Context())
 }
 
-func (st *grpcSite) transfer(ctx context.Context, certs ...tls.Certificate) error {
+func (st *site) transfer(ctx context.Context, certs ...tls.Certificate) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	_, err := controlpb.NewLeadershipRegistryServiceClient(st.dial(certs...)).Transfer(ctx, &controlpb.TransferRequest{})
@@ -74,7 +74,7 @@ func sayingOf(err error) (s saying) {
 func TestErrorsBecomeStatuses(t *testing.T) {
 	a := &answering{}
 	hint := map[string]string{"node": "node-2", "grpc": "127.0.0.1:1", "http": "127.0.0.1:2"}
-	st := newGRPCSite(t, func(o *Options) { o.operations, o.Hint = a, func() map[string]string { return maps.Clone(hint) } })
+	st := newSite(t, func(o *Options) { o.operations, o.Hint = a, func() map[string]string { return maps.Clone(hint) } })
 	for label, tc := range map[string]struct {
 		err  error
 		want saying
@@ -96,14 +96,14 @@ func TestErrorsBecomeStatuses(t *testing.T) {
 	} {
 		t.Run(label, func(t *testing.T) {
 			a.answer = func(context.Context) error { return tc.err }
-			err := st.transfer(t.Context(), st.reader())
+			err := st.transfer(t.Context(), st.readerCert())
 			if got := sayingOf(err); fmt.Sprint(got) != fmt.Sprint(tc.want) {
 				t.Errorf("have %+v\nwant %+v", got, tc.want)
 			}
 			if strings.Contains(err.Error(), "secret") {
 				t.Errorf("tells too much: %v", err)
 			}
-			stream, err := controlpb.NewLeadershipMemberServiceClient(st.dial(st.reader())).Attach(t.Context())
+			stream, err := controlpb.NewLeadershipMemberServiceClient(st.dial(st.readerCert())).Attach(t.Context())
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -118,11 +118,11 @@ func TestErrorsBecomeStatuses(t *testing.T) {
 // Who is turned away is counted, by why; what is wrong with a request is not.
 func TestRefusalsAreCounted(t *testing.T) {
 	a := &answering{}
-	st := newGRPCSite(t, func(o *Options) { o.operations = a })
+	st := newSite(t, func(o *Options) { o.operations = a })
 	for _, err := range []error{&access.Denied{Unauthenticated: true}, &access.Denied{}, &access.Exceeded{}, fmt.Errorf("x: %w", &core.Error{Code: core.CodeOverloaded}),
 		&core.Error{Code: core.CodeInvalid}, errors.New("other"), nil} {
 		a.answer = func(context.Context) error { return err }
-		_ = st.transfer(t.Context(), st.reader())
+		_ = st.transfer(t.Context(), st.readerCert())
 	}
 	w := httptest.NewRecorder()
 	st.metrics.Handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/metrics", nil))
@@ -135,12 +135,12 @@ func TestRefusalsAreCounted(t *testing.T) {
 
 func TestOnePanicEndsOneCall(t *testing.T) {
 	a := &answering{answer: func(context.Context) error { panic("at the disco") }}
-	st := newGRPCSite(t, func(o *Options) { o.operations = a })
-	if err := st.transfer(t.Context(), st.reader()); status.Code(err) != codes.Internal || strings.Contains(err.Error(), "disco") {
+	st := newSite(t, func(o *Options) { o.operations = a })
+	if err := st.transfer(t.Context(), st.readerCert()); status.Code(err) != codes.Internal || strings.Contains(err.Error(), "disco") {
 		t.Errorf("got %v", err)
 	}
 	a.answer = func(context.Context) error { return nil }
-	if err := st.transfer(t.Context(), st.reader()); err != nil {
+	if err := st.transfer(t.Context(), st.readerCert()); err != nil {
 		t.Errorf("the next call: %v", err)
 	}
 }
@@ -148,7 +148,7 @@ func TestOnePanicEndsOneCall(t *testing.T) {
 func TestWhoMayComeIn(t *testing.T) {
 	var seen access.Caller
 	a := &answering{answer: func(ctx context.Context) error { seen, _ = access.CallerFrom(ctx); return nil }}
-	st := newGRPCSite(t, func(o *Options) { o.operations = a })
+	st := newSite(t, func(o *Options) { o.operations = a })
 	other, err := transport.NewAuthority("other")
 	if err != nil {
 		t.Fatal(err)
@@ -161,7 +161,7 @@ func TestWhoMayComeIn(t *testing.T) {
 		"nobody":             {nil, codes.Unauthenticated, "unauthenticated"},
 		"node":               {[]tls.Certificate{st.pair(st.authority.IssueNode("node-2"))}, codes.PermissionDenied, "denied"},
 		"of another cluster": {[]tls.Certificate{st.pair(other.IssueClient(transport.RoleRead))}, codes.Unauthenticated, "unauthenticated"},
-		"reader":             {[]tls.Certificate{st.reader()}, codes.OK, ""},
+		"reader":             {[]tls.Certificate{st.readerCert()}, codes.OK, ""},
 		"member":             {[]tls.Certificate{st.pair(st.authority.IssueMember("m"))}, codes.OK, ""},
 	} {
 		t.Run(label, func(t *testing.T) {
@@ -183,16 +183,16 @@ func TestWhoMayComeIn(t *testing.T) {
 }
 
 func TestAnonymousReadIsASetting(t *testing.T) {
-	st := newGRPCSite(t, func(o *Options) { o.Gate = newGRPCGate(t, access.Options{Cluster: "demo", AnonymousRead: true}) })
+	st := newSite(t, func(o *Options) { o.Gate = newGate(t, access.Options{AnonymousRead: true}, plenty) })
 	st.node.Declare("a")
 	st.subscribe(&controlpb.LeadershipSubscribeRequest{}, []tls.Certificate{}...).want("OBSERVED ")
 }
 
 func TestABadTokenIsRefusedAlsoWithACertificate(t *testing.T) {
-	st := newGRPCSite(t, func(o *Options) { o.operations = &answering{answer: func(context.Context) error { return nil }} })
+	st := newSite(t, func(o *Options) { o.operations = &answering{answer: func(context.Context) error { return nil }} })
 	for _, values := range [][]string{{"Bearer nonsense"}, {"Basic eA=="}, {"Bearer a", "Bearer b"}} {
 		md := metadata.MD{"authorization": values}
-		if err := st.transfer(metadata.NewOutgoingContext(t.Context(), md), st.reader()); status.Code(err) != codes.Unauthenticated {
+		if err := st.transfer(metadata.NewOutgoingContext(t.Context(), md), st.readerCert()); status.Code(err) != codes.Unauthenticated {
 			t.Errorf("%v: %v", values, err)
 		}
 	}
@@ -203,7 +203,7 @@ func TestWhatOneCallerTakesIsBounded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	st := newGRPCSite(t, func(o *Options) { o.Gate.Limiter = limiter })
+	st := newSite(t, func(o *Options) { o.Gate.Limiter, o.operations = limiter, &unimplemented{} })
 	member := st.pair(st.authority.IssueMember("m"))
 	st.subscribe(&controlpb.LeadershipSubscribeRequest{}, member).want("OBSERVED ")
 	_, err = st.subscribe(&controlpb.LeadershipSubscribeRequest{}, member).stream.Recv()
@@ -220,7 +220,7 @@ func TestWhatOneCallerTakesIsBounded(t *testing.T) {
 		t.Errorf("one request after the other: %+v", last)
 	}
 	// Others have not taken anything.
-	if err := st.transfer(t.Context(), st.reader()); status.Code(err) != codes.Unimplemented {
+	if err := st.transfer(t.Context(), st.readerCert()); status.Code(err) != codes.Unimplemented {
 		t.Errorf("another caller: %v", err)
 	}
 	// Probes ask for nobody and are counted all the same.
@@ -237,7 +237,7 @@ func TestWhatOneCallerTakesIsBounded(t *testing.T) {
 
 // An event stream ends with the credential that it rests on.
 func TestSubscriptionEndsWithItsCredential(t *testing.T) {
-	st := newGRPCSite(t)
+	st := newSite(t)
 	ctx := access.WithCaller(t.Context(), access.Caller{Name: "n", Role: access.RoleRead, Expires: time.Now().Add(50 * time.Millisecond)})
 	out := &sink{ctx: ctx}
 	err := st.server.Subscribe(&controlpb.LeadershipSubscribeRequest{}, out)

@@ -19,7 +19,7 @@ import (
 )
 
 // begin begins a call and sends nothing of its request.
-func (st *grpcSite) begin(method string, conn *grpc.ClientConn) error {
+func (st *site) begin(method string, conn *grpc.ClientConn) error {
 	st.t.Helper()
 	ctx, cancel := context.WithTimeout(st.t.Context(), 10*time.Second)
 	st.t.Cleanup(cancel)
@@ -33,7 +33,7 @@ func (st *grpcSite) begin(method string, conn *grpc.ClientConn) error {
 // A request that nobody may make is not waited for: what is kept of those that do not end
 // must not be anybody's to take.
 func TestStrangersAreRefusedBeforeTheirRequest(t *testing.T) {
-	st := newGRPCSite(t)
+	st := newSite(t)
 	for _, method := range []string{controlpb.LeadershipRegistryService_ListLeaders_FullMethodName, controlpb.LeadershipRegistryService_DeclareScopes_FullMethodName,
 		controlpb.LeadershipMemberService_OpenSession_FullMethodName, controlpb.LeadershipMemberService_Attach_FullMethodName, controlpb.LeadershipControlService_Subscribe_FullMethodName} {
 		if err := st.begin(method, st.dial()); status.Code(err) != codes.Unauthenticated {
@@ -43,9 +43,9 @@ func TestStrangersAreRefusedBeforeTheirRequest(t *testing.T) {
 }
 
 func TestASlowRequestIsCut(t *testing.T) {
-	st := newGRPCSite(t)
+	st := newSite(t)
 	st.server.o.requestWithin = 50 * time.Millisecond
-	err := st.begin(controlpb.LeadershipRegistryService_ListLeaders_FullMethodName, st.dial(st.reader()))
+	err := st.begin(controlpb.LeadershipRegistryService_ListLeaders_FullMethodName, st.dial(st.readerCert()))
 	if status.Code(err) != codes.DeadlineExceeded || !strings.Contains(err.Error(), "within 50ms") {
 		t.Errorf("%v, want DEADLINE_EXCEEDED", err)
 	}
@@ -57,7 +57,7 @@ func TestQuestionsAboutTheSchemaAreCounted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	st := newGRPCSite(t, func(o *Options) { o.Gate.Limiter = limiter })
+	st := newSite(t, func(o *Options) { o.Gate.Limiter = limiter })
 	stream, err := grpc_reflection_v1.NewServerReflectionClient(st.dial()).ServerReflectionInfo(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -86,8 +86,8 @@ func (bulky) ListSessions(context.Context, *controlpb.ListSessionsRequest) (*con
 // Whoever asks on and reads nothing is refused in time, and served again when it reads, or
 // its connection has ended.
 func TestUnreadAnswersAreBoundedOverGRPC(t *testing.T) {
-	st := newGRPCSite(t, func(o *Options) { o.operations = bulky{} })
-	reader := st.reader()
+	st := newSite(t, func(o *Options) { o.operations = bulky{} })
+	reader := st.readerCert()
 	ask := func(conn *grpc.ClientConn) grpc.ClientStream {
 		stream, err := conn.NewStream(t.Context(), &grpc.StreamDesc{ServerStreams: true, ClientStreams: true}, controlpb.LeadershipRegistryService_ListSessions_FullMethodName,
 			grpc.MaxCallRecvMsgSize(access.MaxUnread))

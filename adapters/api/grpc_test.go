@@ -3,12 +3,9 @@ package api
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
-	"net"
 	"strings"
 	"testing"
 	"time"
@@ -16,14 +13,11 @@ import (
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/reflection/grpc_reflection_v1"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/omnirelay/leadership/adapters/access"
-	"github.com/omnirelay/leadership/adapters/api/apitest"
 	"github.com/omnirelay/leadership/adapters/telemetry"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
@@ -32,58 +26,6 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// grpcSite is a node whose API is served over TLS on a loopback port.
-type grpcSite struct {
-	t         *testing.T
-	node      *apitest.Node
-	authority *transport.Authority
-	server    *Server
-	address   string
-	metrics   *telemetry.Metrics
-}
-
-func newGRPCSite(t *testing.T, change ...func(*Options)) *grpcSite {
-	t.Helper()
-	authority, err := transport.NewAuthority("demo")
-	if err != nil {
-		t.Fatal(err)
-	}
-	st := &grpcSite{t: t, node: apitest.New(t), authority: authority}
-	logger := slog.New(slog.DiscardHandler)
-	st.metrics = telemetry.NewMetrics(telemetry.Options{Logger: logger, View: st.node.View})
-	o := Options{Source: st.node, operations: &unimplemented{}, Gate: newGRPCGate(t, access.Options{Cluster: "demo"}), Metrics: st.metrics, Logger: logger, MaxStreams: 8, WriteTimeout: 5 * time.Second, Heartbeat: 5 * time.Second}
-	for _, f := range change {
-		f(&o)
-	}
-	st.server = New(o)
-	pair := st.pair(authority.IssueNode("node-1"))
-	g := grpc.NewServer(append(st.server.ServerOptions(), grpc.Creds(credentials.NewTLS(&tls.Config{Certificates: []tls.Certificate{pair}, ClientAuth: tls.VerifyClientCertIfGiven, ClientCAs: st.roots()})))...)
-	st.server.Register(g)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	st.address = l.Addr().String()
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		_ = g.Serve(l)
-	}()
-	ctx, stop := context.WithCancel(context.Background())
-	watched := make(chan struct{})
-	go func() {
-		defer close(watched)
-		st.server.WatchHealth(ctx)
-	}()
-	t.Cleanup(func() {
-		stop()
-		<-watched
-		g.Stop()
-		<-done
-	})
-	return st
-}
-
 // unimplemented is the operations, none of which are here.
 type unimplemented struct {
 	controlpb.UnimplementedLeadershipMemberServiceServer
@@ -91,49 +33,9 @@ type unimplemented struct {
 	controlpb.UnimplementedLeadershipMeshServiceServer
 }
 
-func newGRPCGate(t *testing.T, o access.Options) access.Gate {
-	t.Helper()
-	authenticator, err := access.New(o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(authenticator.Close)
-	limiter, err := access.NewLimiter(access.Limits{RequestsPerSecond: 1000, Burst: 1000, StreamsPerCaller: 100, SessionsPerMember: 4})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return access.Gate{Authenticator: authenticator, Limiter: limiter}
-}
+func (st *site) dial(certs ...tls.Certificate) *grpc.ClientConn { return st.dialGRPC(st.address, certs) }
 
-func (st *grpcSite) pair(p transport.Pair, err error) tls.Certificate {
-	st.t.Helper()
-	if err != nil {
-		st.t.Fatal(err)
-	}
-	cert, err := tls.X509KeyPair(p.Cert, p.Key)
-	if err != nil {
-		st.t.Fatal(err)
-	}
-	return cert
-}
-
-func (st *grpcSite) roots() *x509.CertPool {
-	pool := x509.NewCertPool()
-	pool.AppendCertsFromPEM(st.authority.CertPEM())
-	return pool
-}
-
-func (st *grpcSite) dial(certs ...tls.Certificate) *grpc.ClientConn {
-	st.t.Helper()
-	conn, err := grpc.NewClient(st.address, grpc.WithTransportCredentials(credentials.NewTLS(&tls.Config{RootCAs: st.roots(), Certificates: certs})))
-	if err != nil {
-		st.t.Fatal(err)
-	}
-	st.t.Cleanup(func() { _ = conn.Close() })
-	return conn
-}
-
-func (st *grpcSite) reader() tls.Certificate {
+func (st *site) readerCert() tls.Certificate {
 	return st.pair(st.authority.IssueClient(transport.RoleRead))
 }
 
@@ -144,10 +46,10 @@ type subscription struct {
 	last   *controlpb.LeadershipEvent
 }
 
-func (st *grpcSite) subscribe(req *controlpb.LeadershipSubscribeRequest, certs ...tls.Certificate) *subscription {
+func (st *site) subscribe(req *controlpb.LeadershipSubscribeRequest, certs ...tls.Certificate) *subscription {
 	st.t.Helper()
 	if certs == nil {
-		certs = []tls.Certificate{st.reader()}
+		certs = []tls.Certificate{st.readerCert()}
 	}
 	ctx, stop := context.WithTimeout(st.t.Context(), time.Minute)
 	st.t.Cleanup(stop)
@@ -182,7 +84,7 @@ func (e *subscription) want(want ...string) {
 }
 
 func TestStreamIsSnapshotMarkEventsOverGRPC(t *testing.T) {
-	st := newGRPCSite(t)
+	st := newSite(t)
 	st.node.Declare("a", "b")
 	st.node.SetExpires(42)
 	session := st.node.Join("node-1")
@@ -201,7 +103,7 @@ func TestStreamIsSnapshotMarkEventsOverGRPC(t *testing.T) {
 }
 
 func TestResumingMissesNothingAndSeesNothingTwice(t *testing.T) {
-	st := newGRPCSite(t)
+	st := newSite(t)
 	st.node.Declare("a", "b", "c")
 	steady := st.subscribe(&controlpb.LeadershipSubscribeRequest{})
 	steady.want("OBSERVED ")
@@ -230,7 +132,7 @@ func TestResumingMissesNothingAndSeesNothingTwice(t *testing.T) {
 }
 
 func TestRenewals(t *testing.T) {
-	st := newGRPCSite(t)
+	st := newSite(t)
 	st.node.Declare("a")
 	st.node.SetExpires(100)
 	st.node.Join("node-1")
@@ -246,7 +148,7 @@ func TestRenewals(t *testing.T) {
 }
 
 func TestRefusals(t *testing.T) {
-	st := newGRPCSite(t, func(o *Options) { o.MaxStreams = 1 })
+	st := newSite(t, func(o *Options) { o.MaxStreams = 1 })
 	st.node.Declare("a")
 	for label, tc := range map[string]struct {
 		req   *controlpb.LeadershipSubscribeRequest
@@ -298,7 +200,7 @@ func checkRefusal(t *testing.T, err error, code codes.Code, field string) {
 }
 
 func TestGoneHistoryIsAResyncOverGRPC(t *testing.T) {
-	st := newGRPCSite(t)
+	st := newSite(t)
 	st.node.Declare("job")
 	ids := make([]string, 1000)
 	for i := range ids {
@@ -319,7 +221,7 @@ func TestGoneHistoryIsAResyncOverGRPC(t *testing.T) {
 // A reader that keeps its connection and stops reading is cut, and costs no other
 // reader anything.
 func TestStoppedReaderIsCutOverGRPC(t *testing.T) {
-	st := newGRPCSite(t, func(o *Options) { o.WriteTimeout = time.Second })
+	st := newSite(t, func(o *Options) { o.WriteTimeout = time.Second })
 	stopped := st.subscribe(&controlpb.LeadershipSubscribeRequest{})
 	stopped.want("OBSERVED ")
 	live := st.subscribe(&controlpb.LeadershipSubscribeRequest{})
@@ -349,7 +251,7 @@ func TestStoppedReaderIsCutOverGRPC(t *testing.T) {
 }
 
 func TestHealthFollowsReadiness(t *testing.T) {
-	st := newGRPCSite(t)
+	st := newSite(t)
 	ctx, stop := context.WithTimeout(t.Context(), 10*time.Second)
 	defer stop()
 	watch, err := healthpb.NewHealthClient(st.dial()).Watch(ctx, &healthpb.HealthCheckRequest{Service: controlpb.LeadershipControlService_ServiceDesc.ServiceName})
@@ -372,7 +274,7 @@ func TestHealthFollowsReadiness(t *testing.T) {
 }
 
 func TestReflectionListsTheService(t *testing.T) {
-	st := newGRPCSite(t)
+	st := newSite(t)
 	ctx, stop := context.WithTimeout(t.Context(), 10*time.Second)
 	defer stop()
 	c, err := grpc_reflection_v1.NewServerReflectionClient(st.dial()).ServerReflectionInfo(ctx)
@@ -396,7 +298,7 @@ func TestReflectionListsTheService(t *testing.T) {
 }
 
 func TestStreamOfANodeWithoutTheClusterEndsOverGRPC(t *testing.T) {
-	st := newGRPCSite(t, func(o *Options) { o.Heartbeat = 5 * time.Millisecond })
+	st := newSite(t, func(o *Options) { o.Heartbeat = 5 * time.Millisecond })
 	e := st.subscribe(&controlpb.LeadershipSubscribeRequest{})
 	e.want("OBSERVED ")
 	st.node.SetReady("no registrar")
@@ -405,7 +307,7 @@ func TestStreamOfANodeWithoutTheClusterEndsOverGRPC(t *testing.T) {
 }
 
 func TestEndStreamsEndsThemOverGRPC(t *testing.T) {
-	st := newGRPCSite(t)
+	st := newSite(t)
 	e := st.subscribe(&controlpb.LeadershipSubscribeRequest{})
 	e.want("OBSERVED ")
 	st.server.EndStreams()
@@ -418,7 +320,7 @@ func TestEndStreamsEndsThemOverGRPC(t *testing.T) {
 
 // Over gRPC too a stream tells of members and nodes, and one of a scope of that scope only.
 func TestStreamsTellOfMembersAndNodesOverGRPC(t *testing.T) {
-	st := newGRPCSite(t)
+	st := newSite(t)
 	st.node.Declare("a")
 	all, one := st.subscribe(&controlpb.LeadershipSubscribeRequest{}), st.subscribe(&controlpb.LeadershipSubscribeRequest{Scope: "a"})
 	const mark = controlpb.LeadershipEventKind_LEADERSHIP_EVENT_KIND_OBSERVED

@@ -12,9 +12,7 @@ import (
 
 // service answers every operation with what reply says, and keeps what it was asked.
 type service struct {
-	controlpb.UnimplementedLeadershipMemberServiceServer
-	controlpb.UnimplementedLeadershipRegistryServiceServer
-	controlpb.UnimplementedLeadershipMeshServiceServer
+	unimplemented
 
 	mu      sync.Mutex
 	reply   reply

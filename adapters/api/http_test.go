@@ -4,7 +4,6 @@ import (
 	"compress/gzip"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -12,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -27,26 +27,22 @@ import (
 	"github.com/omnirelay/leadership/wire"
 )
 
-// site is a node whose API is served over TLS on a loopback port.
+// site is a node whose API is served over TLS on loopback ports.
 type site struct {
-	t         *testing.T
-	node      *apitest.Node
-	metrics   *telemetry.Metrics
-	authority *transport.Authority
-	service   *service
-	url       string
-	server    *Server
-	front     *transport.WebFront
+	pki
+	node    *apitest.Node
+	metrics *telemetry.Metrics
+	service *service
+	url     string // of HTTP
+	address string // of gRPC
+	server  *Server
+	front   *transport.WebFront
 }
 
 // newSite serves a node; change may adjust the options before.
 func newSite(t *testing.T, change ...func(*Options)) *site {
 	t.Helper()
-	authority, err := transport.NewAuthority("demo")
-	if err != nil {
-		t.Fatal(err)
-	}
-	st := &site{t: t, node: apitest.New(t), authority: authority, service: &service{}}
+	st := &site{pki: newPKI(t), node: apitest.New(t), service: &service{}}
 	logger := slog.New(slog.DiscardHandler)
 	st.metrics = telemetry.NewMetrics(telemetry.Options{Logger: logger, LeaderSeries: 10, View: st.node.View})
 	o := Options{Source: st.node, operations: st.service, Gate: newGate(t, access.Options{}, plenty),
@@ -57,6 +53,10 @@ func newSite(t *testing.T, change ...func(*Options)) *site {
 	}
 	st.server = New(o)
 	st.listen()
+	st.address = st.serveGRPC(st.server, "node-1")
+	var watching sync.WaitGroup
+	watching.Go(func() { st.server.WatchHealth(t.Context()) })
+	t.Cleanup(watching.Wait)
 	return st
 }
 
@@ -88,9 +88,7 @@ func (st *site) listen() {
 		st.t.Fatal(err)
 	}
 	port.TCP = narrow{port.TCP}
-	front := transport.NewWebFront(st.server.HTTPServer(), transport.FrontOptions{TLS: &tls.Config{
-		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{st.pair(st.authority.IssueNode("node-1"))},
-		ClientAuth: tls.VerifyClientCertIfGiven, ClientCAs: st.roots(), NextProtos: []string{"h2", "http/1.1"}}})
+	front := transport.NewWebFront(st.server.HTTPServer(), transport.FrontOptions{TLS: st.serverTLS("node-1", "h2", "http/1.1")})
 	st.front = front
 	done := make(chan error, 1)
 	go func() { done <- front.Serve(port) }()
@@ -115,24 +113,6 @@ func (l narrow) Accept() (net.Conn, error) {
 		err = c.(*net.TCPConn).SetWriteBuffer(16 << 10)
 	}
 	return c, err
-}
-
-func (st *site) pair(p transport.Pair, err error) tls.Certificate {
-	st.t.Helper()
-	if err != nil {
-		st.t.Fatal(err)
-	}
-	cert, err := tls.X509KeyPair(p.Cert, p.Key)
-	if err != nil {
-		st.t.Fatal(err)
-	}
-	return cert
-}
-
-func (st *site) roots() *x509.CertPool {
-	pool := x509.NewCertPool()
-	pool.AppendCertsFromPEM(st.authority.CertPEM())
-	return pool
 }
 
 // The protocols that are served.
@@ -171,7 +151,7 @@ func (st *site) client(proto string, certs ...tls.Certificate) *http.Client {
 }
 
 func (st *site) reader() *http.Client {
-	return st.client(http2, st.pair(st.authority.IssueClient(transport.RoleRead)))
+	return st.client(http2, st.readerCert())
 }
 
 func (st *site) do(c *http.Client, method, path string, header map[string]string, body io.Reader) (answer, string) {

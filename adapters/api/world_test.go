@@ -44,9 +44,8 @@ func (forgetful) Prepare(*raftpb.Snapshot) error { return nil }
 
 // world is a cluster of one process whose nodes serve gRPC over TLS.
 type world struct {
-	t         *testing.T
-	authority *transport.Authority
-	nodes     []*node
+	pki
+	nodes []*node
 
 	mu    sync.Mutex
 	hosts map[core.NodeID]*host.Host
@@ -58,8 +57,6 @@ type node struct {
 	world   *world
 	id      core.NodeID
 	service *Server
-	gate    access.Gate
-	grpc    *grpc.Server
 	address string
 }
 
@@ -72,11 +69,7 @@ type settings struct {
 
 func newWorld(t *testing.T, n int, edit ...func(settings)) *world {
 	t.Helper()
-	authority, err := transport.NewAuthority(cluster)
-	if err != nil {
-		t.Fatal(err)
-	}
-	w := &world{t: t, authority: authority, hosts: map[core.NodeID]*host.Host{}, down: map[core.NodeID]bool{}}
+	w := &world{pki: newPKI(t), hosts: map[core.NodeID]*host.Host{}, down: map[core.NodeID]bool{}}
 	var voters []core.NodeID
 	for i := range n {
 		voters = append(voters, core.NodeID(i+1))
@@ -148,18 +141,8 @@ func (w *world) start(id core.NodeID, voters []core.NodeID, edit []func(settings
 	for _, f := range edit {
 		f(settings{&o, &a, &l})
 	}
-	limiter, err := access.NewLimiter(l)
-	if err != nil {
-		t.Fatal(err)
-	}
-	authenticator, err := access.New(a)
-	if err != nil {
-		t.Fatal(err)
-	}
-	n.gate = access.Gate{Authenticator: authenticator, Limiter: limiter}
-	o.Gate = n.gate
+	o.Gate = newGate(t, a, l)
 	n.service = New(o)
-	n.serve()
 	ctx, stop := context.WithCancel(context.Background())
 	ran := make(chan struct{})
 	go func() {
@@ -167,43 +150,76 @@ func (w *world) start(id core.NodeID, voters []core.NodeID, edit []func(settings
 		_ = h.Run(ctx)
 	}()
 	t.Cleanup(func() {
-		n.grpc.Stop()
 		stop()
 		<-ran
-		authenticator.Close()
 	})
+	n.address = w.serveGRPC(n.service, o.NodeID)
 	w.nodes = append(w.nodes, n)
 }
 
-func (n *node) serve() {
-	t := n.world.t
-	pair := n.world.pair(n.world.authority.IssueNode(fmt.Sprintf("node-%d", n.id)))
-	n.grpc = grpc.NewServer(append(n.service.ServerOptions(), grpc.Creds(credentials.NewTLS(&tls.Config{
-		Certificates: []tls.Certificate{pair}, ClientAuth: tls.VerifyClientCertIfGiven, ClientCAs: n.world.roots(), MinVersion: tls.VersionTLS13})))...)
-	n.service.Register(n.grpc)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+// pki is the authority of one test.
+type pki struct {
+	t         *testing.T
+	authority *transport.Authority
+}
+
+func newPKI(t *testing.T) pki {
+	t.Helper()
+	authority, err := transport.NewAuthority(cluster)
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.address = l.Addr().String()
-	go func() { _ = n.grpc.Serve(l) }()
+	return pki{t, authority}
 }
 
-func (w *world) pair(p transport.Pair, err error) tls.Certificate {
-	w.t.Helper()
+func (k pki) serverTLS(node string, protocols ...string) *tls.Config {
+	return &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{k.pair(k.authority.IssueNode(node))},
+		ClientAuth: tls.VerifyClientCertIfGiven, ClientCAs: k.roots(), NextProtos: protocols}
+}
+
+// serveGRPC serves on a loopback port until the test ends.
+func (k pki) serveGRPC(s *Server, node string) (address string) {
+	k.t.Helper()
+	g := grpc.NewServer(append(s.ServerOptions(), grpc.Creds(credentials.NewTLS(k.serverTLS(node))))...)
+	s.Register(g)
+	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
-		w.t.Fatal(err)
+		k.t.Fatal(err)
+	}
+	var serving sync.WaitGroup
+	serving.Go(func() { _ = g.Serve(l) })
+	k.t.Cleanup(func() {
+		g.Stop()
+		serving.Wait()
+	})
+	return l.Addr().String()
+}
+
+func (k pki) dialGRPC(address string, certs []tls.Certificate) *grpc.ClientConn {
+	k.t.Helper()
+	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(credentials.NewTLS(&tls.Config{RootCAs: k.roots(), Certificates: certs})))
+	if err != nil {
+		k.t.Fatal(err)
+	}
+	k.t.Cleanup(func() { _ = conn.Close() })
+	return conn
+}
+
+func (k pki) pair(p transport.Pair, err error) tls.Certificate {
+	k.t.Helper()
+	if err != nil {
+		k.t.Fatal(err)
 	}
 	cert, err := tls.X509KeyPair(p.Cert, p.Key)
 	if err != nil {
-		w.t.Fatal(err)
+		k.t.Fatal(err)
 	}
 	return cert
 }
 
-func (w *world) roots() *x509.CertPool {
+func (k pki) roots() *x509.CertPool {
 	pool := x509.NewCertPool()
-	pool.AppendCertsFromPEM(w.authority.CertPEM())
+	pool.AppendCertsFromPEM(k.authority.CertPEM())
 	return pool
 }
 
@@ -217,13 +233,7 @@ type caller struct {
 }
 
 func (n *node) dial(certs ...tls.Certificate) *caller {
-	t := n.world.t
-	t.Helper()
-	conn, err := grpc.NewClient(n.address, grpc.WithTransportCredentials(credentials.NewTLS(&tls.Config{RootCAs: n.world.roots(), Certificates: certs})))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = conn.Close() })
+	conn := n.world.dialGRPC(n.address, certs)
 	return &caller{controlpb.NewLeadershipMemberServiceClient(conn), controlpb.NewLeadershipRegistryServiceClient(conn), controlpb.NewLeadershipMeshServiceClient(conn), conn, n}
 }
 
