@@ -570,3 +570,17 @@ func oneEcho(ctx context.Context, client testpb.TestServiceClient, good *atomic.
 	}
 	return nil
 }
+
+// For the race detector: what clears up after such a call runs at once.
+func TestACallThatIsOverBeforeItBegins(t *testing.T) {
+	bothWays(t, func(t *testing.T, p Preference, _ string) {
+		client := testpb.NewTestServiceClient(serveGRPC(t, &testService{}, Limits{}).channel(only(p)))
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		for range 50 {
+			if _, err := client.UnaryCall(ctx, &testpb.SimpleRequest{}); status.Code(err) != codes.Canceled {
+				t.Fatal(err)
+			}
+		}
+	})
+}

@@ -57,8 +57,8 @@ func (c *Channel) overHTTP3(ctx context.Context, desc *grpc.StreamDesc, method s
 	begun := make(chan error, 2)
 	send := func(r *http.Request) (_ *http.Response, err error) {
 		defer close(call.answered)
-		context.AfterFunc(call.ctx, func() { _ = r.Body.Close() }) // HTTP/3 would read on
 		r.Body = &joined{ReadCloser: r.Body}
+		context.AfterFunc(call.ctx, func() { _ = r.Body.Close() }) // HTTP/3 would read on
 		call.response, err = c.quic.send(r, func() { begun <- nil })
 		begun <- err
 		return call.response, err
