@@ -35,10 +35,7 @@ type Client struct {
 	link     *link   // nil: attached to no node
 	former   []*link // those that fell silent before link, until one answers: one of an address
 	runs     []*run
-	manual   []*logpb.Selector          // stood for by Stand
-	byHand   map[string]uint64          // what Stand led to, until it is lost: fences by scope
 	asked    map[string]*logpb.Selector // stands under way, by request id
-	readers  map[*reader]struct{}
 	waiting  []Waiting
 	started  bool
 	learning bool
@@ -76,7 +73,7 @@ func New(o Options) (*Client, error) {
 	o = o.complete()
 	c := &Client{
 		o: o, clock: o.Clock, logger: o.Logger, cluster: o.Cluster, wake: make(chan struct{}, 1), wanting: make(chan struct{}, 1), doubted: make(chan struct{}, 1), closed: make(chan struct{}), signing: make(chan struct{}, maxSigning),
-		byHand: map[string]uint64{}, asked: map[string]*logpb.Selector{}, readers: map[*reader]struct{}{},
+		asked: map[string]*logpb.Selector{},
 	}
 	var memberErr, dialErr error
 	c.member, memberErr = o.newMember(c.clock.Now())
@@ -152,32 +149,6 @@ func (c *Client) Held() []Holding {
 	return all
 }
 
-// Stand stands for scopes without Run: what is led then is told by Changes, asked of
-// Holds, and given up by GiveUp, also as the answer to a core.ChangeAsked. A later call
-// for the same scopes changes the priority.
-func (c *Client) Stand(s Scope) error {
-	sel, err := s.selector()
-	if err != nil {
-		return err
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if err := c.mayStand(); err != nil {
-		return err
-	}
-	if c.runFor(sel) != nil {
-		return fmt.Errorf("scope: %v is stood for by a Run already", s)
-	}
-	if err := c.member.Stand(sel, s.Priority); err != nil {
-		return err
-	}
-	if !contains(c.manual, sel) {
-		c.manual = append(c.manual, sel)
-	}
-	c.start()
-	return nil
-}
-
 // mayStand is nil unless the client is closed, or made to watch only. mu is held.
 func (c *Client) mayStand() error {
 	switch {
@@ -187,33 +158,6 @@ func (c *Client) mayStand() error {
 		return errors.New("memberId: missing; a client without one can only watch")
 	}
 	return nil
-}
-
-// Withdraw ends a Stand for the same scopes. What is led of them stays led until it is
-// given up.
-func (c *Client) Withdraw(s Scope) error {
-	sel, err := s.selector()
-	if err != nil {
-		return err
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if contains(c.manual, sel) {
-		c.manual = without(c.manual, sel)
-		c.member.Withdraw(sel)
-		c.poke()
-	}
-	return nil
-}
-
-// GiveUp ends a leadership: the process has stopped acting on it before it calls this.
-// Holds is false from here on.
-func (c *Client) GiveUp(t Token) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.member.GiveUp(t.Scope, t.Fence)
-	c.member.Ready(t.Scope)
-	c.poke()
 }
 
 // Close ends every Run as the end of its context would, waits for their functions,
@@ -242,7 +186,6 @@ func (c *Client) Close() error {
 	}
 	c.stop()
 	c.tasks.Wait()
-	c.endReaders()
 	return errors.Join(err, c.conns.close())
 }
 

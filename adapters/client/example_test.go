@@ -9,7 +9,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
@@ -194,44 +193,14 @@ func ExampleClient_Events() {
 		if event.Kind == core.EventElected.String() {
 			break
 		}
-		if err := leader.Stand(client.Scope{ID: "archive"}); err != nil {
-			log.Fatal(err)
-		}
+		go func() {
+			_ = leader.Run(context.Background(), []client.Scope{{ID: "archive"}}, func(ctx context.Context, _ client.Token) error {
+				<-ctx.Done()
+				return nil
+			})
+		}()
 	}
 	// Output:
 	// OBSERVED "" ""
 	// ELECTED "archive" "archiver-1"
-}
-
-// Without Run: stand, ask before every action, give up.
-func ExampleClient_Holds() {
-	options, stop := client.ClusterForExamples("archive")
-	defer stop()
-	options.MemberID = "archiver-1"
-	c, err := client.New(options)
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer c.Close()
-	if err := c.Stand(client.Scope{ID: "archive", Priority: 10}); err != nil {
-		log.Fatal(err)
-	}
-	for {
-		token, leads := c.Holds("archive")
-		if !leads {
-			time.Sleep(10 * time.Millisecond) // an application does something else meanwhile
-			continue
-		}
-		fmt.Println("acting under fence", token.Fence)
-		if err := c.Withdraw(client.Scope{ID: "archive"}); err != nil { // or it is elected again
-			log.Fatal(err)
-		}
-		c.GiveUp(token)
-		_, leads = c.Holds("archive")
-		fmt.Println("leads after giving up:", leads)
-		return
-	}
-	// Output:
-	// acting under fence 1
-	// leads after giving up: false
 }

@@ -61,9 +61,6 @@ func (c *Client) flush(now core.Time) {
 		c.send(now, m)
 	}
 	for _, change := range out.Changes {
-		if change.Kind == lease.ChangeGained || change.Kind == lease.ChangeAsked {
-			change.Token = c.dated(change.Token, now)
-		}
 		c.changed(now, change)
 	}
 }
@@ -132,7 +129,7 @@ func (c *Client) replied(now core.Time, l *link, r *core.Reply) {
 	}
 }
 
-// changed acts on what happened to the member, and tells the readers of Changes.
+// changed acts on what happened to the member.
 func (c *Client) changed(now core.Time, change lease.MemberChange) {
 	c.log(change)
 	switch change.Kind {
@@ -144,25 +141,19 @@ func (c *Client) changed(now core.Time, change lease.MemberChange) {
 		}
 		if r := c.runOf(change.Token); r != nil {
 			r.gained(now, change.Token)
-		} else if c.manually(change.Token) {
-			c.byHand[change.Token.Scope] = change.Token.Fence
 		} else {
 			c.member.GiveUp(change.Token.Scope, change.Token.Fence) // of a Run that is over
 		}
 	case lease.ChangeLost:
 		signal(c.wanting)
 		c.lost(change)
-		if c.byHand[change.Token.Scope] == change.Token.Fence {
-			delete(c.byHand, change.Token.Scope)
-		}
 	case lease.ChangePrepare:
 		c.tasks.Go(func() { c.prepare(change.Token) })
 	case lease.ChangeAsked:
-		if !c.handOver(change) && !c.manually(change.Token) {
+		if !c.handOver(change) {
 			c.member.GiveUp(change.Token.Scope, change.Token.Fence)
 		}
 	}
-	c.tell(change)
 }
 
 func (c *Client) log(change lease.MemberChange) {
@@ -187,20 +178,6 @@ func (c *Client) log(change lease.MemberChange) {
 	}
 }
 
-// manually reports whether a leadership is one of Stand's. One that is left from before
-// its Withdraw is given up by hand, too: only the application knows when it has stopped.
-func (c *Client) manually(t Token) bool {
-	if fence, led := c.byHand[t.Scope]; led && fence == t.Fence {
-		return true
-	}
-	for _, sel := range c.manual {
-		if covers(sel, t) {
-			return true
-		}
-	}
-	return false
-}
-
 func contains(all []*logpb.Selector, sel *logpb.Selector) bool {
 	for _, s := range all {
 		if proto.Equal(s, sel) {
@@ -208,8 +185,4 @@ func contains(all []*logpb.Selector, sel *logpb.Selector) bool {
 		}
 	}
 	return false
-}
-
-func without(all []*logpb.Selector, sel *logpb.Selector) []*logpb.Selector {
-	return slices.DeleteFunc(all, func(s *logpb.Selector) bool { return proto.Equal(s, sel) })
 }

@@ -16,7 +16,6 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/fence"
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/core/lease"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -381,95 +380,6 @@ func TestCloseDoesNotWaitForARegistryThatIsGone(t *testing.T) {
 	}
 }
 
-// A member that stands by hand is told, asks, and gives up.
-func TestStandingByHand(t *testing.T) {
-	t.Parallel()
-	r := newRegistry(t, "a", "b")
-	n := r.serve()
-	c := newClient(t, "alice", []*node{n})
-	ctx, stop := context.WithCancel(t.Context())
-	changes, ended := make(chan Change, 64), make(chan struct{})
-	listening := make(chan struct{})
-	go func() {
-		defer close(ended)
-		close(listening)
-		for change := range c.Changes(ctx) {
-			changes <- change
-		}
-	}()
-	<-listening
-	await(t, within, "a reader", func() bool { c.mu.Lock(); defer c.mu.Unlock(); return len(c.readers) == 1 })
-	if err := c.Stand(Scope{ID: "a"}); err != nil {
-		t.Fatal(err)
-	}
-	wanted(t, changes, lease.ChangeSessionOpened)
-	gained := wanted(t, changes, lease.ChangeGained)
-	if token, ok := c.Holds("a"); !ok || token.Fence != gained.Token.Fence {
-		t.Errorf("told of %+v it holds %+v, %t", gained.Token, token, ok)
-	}
-	r.transfer("a", "")
-	if asked := wanted(t, changes, lease.ChangeAsked); asked.Token.Fence != gained.Token.Fence || asked.Ask.Reason != core.AskTransfer {
-		t.Errorf("asked: %+v", asked)
-	}
-	if _, ok := c.Holds("a"); !ok {
-		t.Error("asked to hand over it holds no more, though it has not given up")
-	}
-	if err := c.Withdraw(Scope{ID: "a"}); err != nil {
-		t.Fatal(err)
-	}
-	c.GiveUp(gained.Token)
-	if lost := wanted(t, changes, lease.ChangeLost); lost.Reason != core.ReasonResigned {
-		t.Errorf("lost: %+v", lost)
-	}
-	if _, ok := c.Holds("a"); ok {
-		t.Error("it holds what it gave up")
-	}
-	await(t, within, "nobody leading", func() bool { _, led := r.leader("a"); return !led })
-	stop()
-	<-ended
-}
-
-func wanted(t *testing.T, changes <-chan Change, kind lease.ChangeKind) Change {
-	t.Helper()
-	got := next(t, "a change", changes)
-	if got.Kind != kind {
-		t.Fatalf("told of %+v, want kind %d", got, kind)
-	}
-	return got
-}
-
-// One that reads too slowly is cut off rather than waited for.
-func TestAReaderOfChangesThatFallsBehindIsEnded(t *testing.T) {
-	t.Parallel()
-	c := newClient(t, "alice", []*node{{address: "127.0.0.1:1"}})
-	readers := func() int { c.mu.Lock(); defer c.mu.Unlock(); return len(c.readers) }
-	go func() {
-		for readers() == 0 {
-			time.Sleep(time.Millisecond) // between two looks
-		}
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.tell(Change{Kind: lease.ChangeGained})
-	}()
-	read := 0
-	for range c.Changes(t.Context()) {
-		if read++; read == 1 {
-			c.mu.Lock()
-			for range maxUnread + 1 {
-				c.tell(Change{Kind: lease.ChangeGained})
-			}
-			left := len(c.readers)
-			c.mu.Unlock()
-			if left != 0 {
-				t.Error("it is still told")
-			}
-		}
-		if read > 2*maxUnread {
-			t.Fatal("it goes on for ever")
-		}
-	}
-}
-
 func TestOptionsAreChecked(t *testing.T) {
 	atHome(t) // without endpoints the cluster of make run would do
 	good := Options{Endpoints: []string{"127.0.0.1:7412"}, MemberID: "alice", Dial: dialPlainly}
@@ -502,9 +412,6 @@ func TestOptionsAreChecked(t *testing.T) {
 func TestAClientWithoutAMemberIDOnlyWatches(t *testing.T) {
 	t.Parallel()
 	c := newClient(t, "", []*node{{address: "127.0.0.1:1"}})
-	if err := c.Stand(Scope{ID: "a"}); err == nil {
-		t.Error("it stands")
-	}
 	if err := c.Run(t.Context(), []Scope{{ID: "a"}}, nil); err == nil {
 		t.Error("it runs")
 	}
@@ -546,27 +453,4 @@ func TestCloseWaitsForManyRuns(t *testing.T) {
 			}
 		}
 	}
-}
-
-// A leadership of a Stand is given up by hand also when it is asked for after Withdraw.
-func TestAskedAfterWithdraw(t *testing.T) {
-	t.Parallel()
-	r := newRegistry(t, "a")
-	c := newClient(t, "alice", []*node{r.serve()})
-	if err := c.Stand(Scope{ID: "a"}); err != nil {
-		t.Fatal(err)
-	}
-	await(t, within, "leading", func() bool { _, ok := c.Holds("a"); return ok })
-	led, _ := c.Holds("a")
-	if err := c.Withdraw(Scope{ID: "a"}); err != nil {
-		t.Fatal(err)
-	}
-	r.transfer("a", "")
-	for end := time.Now().Add(2 * testTTL); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
-		if now, ok := c.Holds("a"); !ok || now.Fence != led.Fence {
-			t.Fatal("it was given up though the application has not stopped")
-		}
-	}
-	c.GiveUp(led)
-	await(t, within, "nobody leading", func() bool { _, is := r.leader("a"); return !is })
 }

@@ -94,7 +94,7 @@ func (r *run) begin(scopes []Scope) error {
 	}
 	for _, s := range scopes {
 		sel, err := s.selector()
-		if err == nil && (contains(r.selectors, sel) || contains(c.manual, sel) || c.runFor(sel) != nil) {
+		if err == nil && (contains(r.selectors, sel) || slices.ContainsFunc(c.runs, func(other *run) bool { return other.standsFor(sel) })) {
 			err = fmt.Errorf("scope: %+v is stood for already", s)
 		}
 		if err == nil {
@@ -156,16 +156,6 @@ func (r *run) fail(err error) {
 }
 
 func (r *run) standsFor(sel *logpb.Selector) bool { return !r.ended && contains(r.selectors, sel) }
-
-// runFor is the run that stands for exactly what sel picks.
-func (c *Client) runFor(sel *logpb.Selector) *run {
-	for _, r := range c.runs {
-		if r.standsFor(sel) {
-			return r
-		}
-	}
-	return nil
-}
 
 // runOf is the run that a leadership belongs to: the first that stands for it.
 func (c *Client) runOf(t Token) *run {

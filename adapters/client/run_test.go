@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -412,18 +411,9 @@ func TestRunWaitsForRoomForItsSession(t *testing.T) {
 		open := &logpb.OpenSession{MemberId: fmt.Sprint("dead-", i), TtlNs: int64(testTTL)}
 		dead = core.SessionID(r.apply(&logpb.Command{Kind: &logpb.Command_OpenSession{OpenSession: open}}).GetSession())
 	}
-	refused := make(chan string, 64)
 	c := newClient(t, "alice", []*node{r.serve()})
-	go func() {
-		for change := range c.Changes(t.Context()) {
-			refused <- change.Reason
-		}
-	}()
-	await(t, within, "a reader", func() bool { c.mu.Lock(); defer c.mu.Unlock(); return len(c.readers) == 1 })
 	lead := stand(t, c, "a")
-	if why := next(t, "a refusal", refused); !strings.HasPrefix(why, string(core.CodeLimit)) {
-		t.Errorf("told of %q", why)
-	}
+	await(t, within, "a refusal", func() bool { w := c.Waiting(); return len(w) == 1 && w[0].Obstacle == Limited })
 	r.expire(dead)
 	select {
 	case err := <-lead.result:
@@ -451,9 +441,8 @@ func TestRunRefusesWhatItCannotStandFor(t *testing.T) {
 	t.Parallel()
 	c := newClient(t, "alice", []*node{{address: "127.0.0.1:1"}})
 	lead := func(context.Context, Token) error { return nil }
-	if err := c.Stand(Scope{ID: "taken"}); err != nil {
-		t.Fatal(err)
-	}
+	stand(t, c, "taken")
+	await(t, within, "standing", func() bool { return len(c.unled()) == 1 })
 	for name, scopes := range map[string][]Scope{
 		"none": nil, "everything": {{}}, "a malformed id": {{ID: "a b"}}, "one twice": {{ID: "a"}, {ID: "a"}},
 		"one stood for": {{ID: "taken"}}, "a priority beyond the limit": {{ID: "a", Priority: core.MaxPriority + 1}},

@@ -123,7 +123,7 @@ func (c *Client) unled() []*logpb.Selector {
 	if c.closing {
 		return nil
 	}
-	wanted := slices.Clone(c.manual)
+	var wanted []*logpb.Selector
 	for _, r := range c.runs {
 		if !r.ended {
 			wanted = append(wanted, r.selectors...)

@@ -124,9 +124,7 @@ func TestWaitingNamesWhatIsInTheWay(t *testing.T) {
 			tc.prepare(r, n)
 			var waits <-chan Waiting
 			c := newClient(t, "a", []*node{n}, func(o *Options) { waits = told(o) })
-			if err := c.Stand(tc.scope); err != nil {
-				t.Fatal(err)
-			}
+			go func() { _ = c.Run(t.Context(), []Scope{tc.scope}, nil) }() // it never leads
 			if w := next(t, "what is in the way", waits); w.Obstacle != tc.want || !strings.Contains(w.Detail, tc.says) {
 				t.Errorf("told %+v, want %s: %s", w, tc.want, tc.says)
 			}

@@ -351,7 +351,9 @@ func TestErrorsSayWhatToDo(t *testing.T) {
 		says("is declared")(one.Leader(t.Context(), scope))
 		says("follow a pattern that matches")(one.Leader(t.Context(), "reports"))
 		says("has a byte that is no letter")(route.Follow(t.Context(), c, "bill*").Leader(t.Context(), scope))
-		_, _ = c.Stand(client.Scope{ID: scope}), c.Stand(client.Scope{ID: "billings/eu"})
+		go func() {
+			_ = c.Run(t.Context(), []client.Scope{{ID: scope}, {ID: "billings/eu"}}, new(route.Gate).Serve)
+		}()
 		says("has published no address")(w.call("0s"))
 		says("<nil>")(one.Leader(t.Context(), scope))
 		late := route.Follow(t.Context(), c, "billing/*")
