@@ -33,7 +33,9 @@ type unimplemented struct {
 	controlpb.UnimplementedLeadershipMeshServiceServer
 }
 
-func (st *site) dial(certs ...tls.Certificate) *grpc.ClientConn { return st.dialGRPC(st.address, certs) }
+func (st *site) dial(certs ...tls.Certificate) *grpc.ClientConn {
+	return st.dialGRPC(st.address, certs)
+}
 
 func (st *site) readerCert() tls.Certificate {
 	return st.pair(st.authority.IssueClient(transport.RoleRead))
