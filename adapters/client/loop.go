@@ -78,7 +78,11 @@ func (c *Client) send(now core.Time, m core.MemberMessage) {
 	if err != nil {
 		panic(err) // the member says nothing else
 	}
-	c.link.send(p, now, now.Add(c.urgent(c.patience()+c.link.jitter, answerWithin)))
+	patience := c.patience()
+	if m.Keepalive != nil && m.Keepalive.Number > 1 { // nobody waits for it, and a long lease has time
+		patience = max(patience, core.KeepaliveInterval(c.o.TTL))
+	}
+	c.link.send(p, now, now.Add(c.urgent(patience+c.link.jitter, answerWithin)))
 	for _, f := range c.former {
 		f.send(p, now, core.Never)
 	}

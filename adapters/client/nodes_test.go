@@ -128,6 +128,22 @@ func TestASlowNodeIsGivenTime(t *testing.T) {
 	}
 }
 
+// Thousands with long leases would all call further nodes when answers are a second late.
+func TestARenewalOfALongLeaseIsWaitedFor(t *testing.T) {
+	t.Parallel()
+	c := newClient(t, "alice", []*node{newRegistry(t).serve()}, func(o *Options) { o.TTL = 30 * time.Second })
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for number, want := range map[uint64]time.Duration{1: time.Second, 2: 6 * time.Second} {
+		c.link = &link{silentAt: core.Never}
+		c.send(0, core.MemberMessage{Keepalive: &core.Keepalive{Session: 1, Number: number}})
+		if got := time.Duration(c.link.silentAt); got != want {
+			t.Errorf("keepalive %d is waited for %v, want %v", number, got, want)
+		}
+	}
+	c.link = nil
+}
+
 // A node that cannot answer is kept as long as no other welcomes the member: it may only lack a
 // registrar.
 func TestANodeThatIsSilentIsKeptUntilThereIsAnother(t *testing.T) {

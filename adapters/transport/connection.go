@@ -10,8 +10,9 @@ const (
 	// PingInterval is how often a client asks a silent server: the least that grpc allows.
 	PingInterval = 10 * time.Second
 	// ServerPing is after how long a silent caller is asked, and how long it has to
-	// answer. Longer than DefaultDeadAfter: a server only clears away behind a dead caller.
-	ServerPing = 5 * time.Second
+	// answer. Longer than DefaultDeadAfter: a server only clears away behind a dead caller. And long
+	// enough for callers that are only overloaded, who would all come back with a handshake.
+	ServerPing = 20 * time.Second
 	// ReplyWindow is how much may be under way to a client: 40 MiB a second
 	// at 100 ms round trip. A window that adapts would cost two more frames for each message.
 	ReplyWindow = 4 << 20

@@ -4,6 +4,7 @@ package figures
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -50,15 +51,18 @@ func crowd(b *testing.B, members, wave, each int, ttl time.Duration) {
 		for some := range slices.Chunk(jobs, 1000) {
 			must(b, clients[0].Declare(b.Context(), some...))
 		}
-		ctx, stop := context.WithCancel(b.Context())
 		var leading, lost atomic.Int64
 		var runs sync.WaitGroup
-		defer func() {
-			stop()
-			for _, m := range clients {
-				runs.Go(func() { _ = m.Close() }) // its session may have to expire
+		defer func() { // they leave as they came
+			for some := range slices.Chunk(clients, wave) {
+				var closing sync.WaitGroup
+				for _, m := range some {
+					closing.Go(func() { _ = m.Close() }) // its session may have to expire
+				}
+				closing.Wait()
 			}
 			runs.Wait()
+			b.ReportMetric(float64(lost.Load()), "lost-in-all")
 		}()
 		awaitLed := func(want int) {
 			harness.Await(b, time.Minute, "every scope led", func() error {
@@ -75,16 +79,16 @@ func crowd(b *testing.B, members, wave, each int, ttl time.Duration) {
 			}
 			scopes := []client.Scope{{Kind: "job", Labels: jobs[i*each].Labels}}
 			runs.Go(func() {
-				err := m.Run(ctx, scopes, func(lease context.Context, _ client.Token) error {
+				err := m.Run(b.Context(), scopes, func(lease context.Context, _ client.Token) error {
 					leading.Add(1)
 					<-lease.Done()
 					leading.Add(-1)
-					if ctx.Err() == nil {
+					if !errors.Is(context.Cause(lease), client.ErrClosed) {
 						lost.Add(1)
 					}
 					return nil
 				})
-				if ctx.Err() == nil {
+				if !errors.Is(err, client.ErrClosed) {
 					b.Error(err)
 				}
 			})
