@@ -21,11 +21,15 @@ const (
 	// maxUnsent bounds what waits to be sent to a node; what is more is dropped, and
 	// said again by the member.
 	maxUnsent = 256
-	// connectWithin bounds an attempt to attach, answerWithin how long a node may be
+	// connectWithin bounds an attempt to call a node, answerWithin how long a node may be
 	// silent while nothing is led.
 	connectWithin = 3 * time.Second
 	answerWithin  = time.Second
 )
+
+// attachWithin bounds an attempt to attach. With a long lease it is longer: thousands that gave up and began anew
+// would keep each other from ever being served.
+func (o *Options) attachWithin() time.Duration { return min(max(o.TTL, connectWithin), 30*time.Second) }
 
 // Reasons to leave a node.
 var (
@@ -76,8 +80,9 @@ func (c *Client) attach() {
 		case <-time.After(pause):
 		}
 		// The next is called when this one has failed, or takes its time.
-		waiting, over := context.WithTimeout(c.ctx, c.urgent(urgent, connectWithin))
-		urgent = min(2*urgent, connectWithin)
+		urgent = c.urgent(min(urgent, connectWithin), max(urgent, connectWithin))
+		waiting, over := context.WithTimeout(c.ctx, urgent)
+		urgent = min(2*urgent, c.o.attachWithin())
 		c.tasks.Go(func() {
 			defer c.doubt()
 			defer over()
@@ -137,7 +142,7 @@ func (c *Client) left(address string, served bool, err error) {
 func (c *Client) attachTo(address string, over func()) (served bool, err error) {
 	ctx, leave := context.WithCancelCause(c.ctx)
 	defer leave(nil)
-	late := time.AfterFunc(connectWithin, func() { leave(errLate) })
+	late := time.AfterFunc(c.o.attachWithin(), func() { leave(errLate) })
 	defer late.Stop()
 	conn, err := c.conns.to(address)
 	if err != nil {

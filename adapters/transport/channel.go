@@ -85,13 +85,15 @@ func NewChannel(o ChannelOptions) (*Channel, error) {
 func (o *ChannelOptions) dialTCP() (*grpc.ClientConn, error) {
 	options := []grpc.DialOption{
 		grpc.WithTransportCredentials(freshCredentials{credentials.NewTLS(nil), o}),
-		grpc.WithNoProxy(), // as HTTP/3 has none
+		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) { // without a proxy, like HTTP/3
+			return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", address)
+		}),
 		grpc.WithDisableServiceConfig(), grpc.WithDisableRetry(),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(o.MessageBytes)),
 		grpc.WithStaticStreamWindowSize(ReplyWindow), grpc.WithStaticConnWindowSize(ReplyWindow),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: MinReconnect, Multiplier: 1.6, Jitter: 0.2, MaxDelay: MaxReconnect},
-			MinConnectTimeout: dialTimeout,
+			MinConnectTimeout: handshakeWait,
 		}),
 		// The kernel gives up after Timeout what it cannot deliver: TCP_USER_TIMEOUT.
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: PingInterval, Timeout: o.DeadAfter}),

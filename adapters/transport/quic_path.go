@@ -28,9 +28,7 @@ const (
 	// DefaultDeadAfter is the silence after which a client gives up a connection: below
 	// the default TTL, so that a member is at another node before its lease is over.
 	DefaultDeadAfter = 1500 * time.Millisecond
-	// dialTimeout bounds an attempt to connect to a server, over HTTP/2 and HTTP/3 alike. One
-	// that is given up early is begun anew, which is too much for a server that is slow because
-	// many call it.
+	// dialTimeout bounds an attempt to connect to a server, over TCP and QUIC alike.
 	dialTimeout = 5 * time.Second
 	// After a failed attempt HTTP/3 is left alone for minQUICRetry, after each further
 	// one twice as long, up to maxQUICRetry.

@@ -19,7 +19,7 @@ import (
 )
 
 // crowdSettings let one machine play all members, who each lead their part of the jobs.
-const crowdSettings = drainSettings + `limits: {connections: 20000, connectionsPerAddress: 20000, requestsPerSecond: 100000, burst: 100000}
+const crowdSettings = drainSettings + `limits: {connections: 20000, connectionsPerAddress: 20000, handshakeTimeout: 60s, requestsPerSecond: 100000, burst: 100000}
 `
 
 // BenchmarkCrowd has members come that lead some scopes each, in waves, and reports how long
@@ -30,6 +30,7 @@ func BenchmarkCrowd(b *testing.B) {
 		ttl                 time.Duration
 	}{
 		{1, 1, 10, 2 * time.Second}, {1, 1, 10_000, 2 * time.Second}, {1000, 1000, 10, 2 * time.Second},
+		{6000, 6000, 1, 30 * time.Second}, // each may connect to all nodes: this process needs 18,000 open files
 		// The nodes have a few sessions and scopes of their own.
 		{core.MaxSessions - 10, 1000, 1, 20 * time.Second}, {core.MaxSessions - 10, 250, 1, 30 * time.Second}, {core.MaxSessions - 10, 250, 10, 30 * time.Second},
 	} {
@@ -65,7 +66,7 @@ func crowd(b *testing.B, members, wave, each int, ttl time.Duration) {
 			b.ReportMetric(float64(lost.Load()), "lost-in-all")
 		}()
 		awaitLed := func(want int) {
-			harness.Await(b, time.Minute, "every scope led", func() error {
+			harness.Await(b, 2*time.Minute, "every scope led", func() error {
 				if n := leading.Load(); n != int64(want) {
 					return fmt.Errorf("%d of %d are", n, want)
 				}
