@@ -13,7 +13,7 @@ func (g *Registry) transfer(c *logpb.Transfer, result *core.Result) *core.Error 
 	if sc == nil {
 		return core.Refuse(core.CodeNotFound, "scope %q is not declared", c.Scope)
 	}
-	if sc.retiring() && c.WithinNs != nil {
+	if sc.retiring() && c.WithinNs != nil && c.Reason != core.AskDrain {
 		c = &logpb.Transfer{Scope: c.Scope, Fence: c.Fence, Reason: core.AskRetire, WithinNs: c.WithinNs} // it bounds the retirement
 	} else if sc.retiring() {
 		return core.Refuse(core.CodeRetiring, "scope %q is being retired", c.Scope)
