@@ -127,7 +127,7 @@ func TestProblems(t *testing.T) {
 		"label":                  {"    labels: {'a b': c}\n", []string{`labels: "a b" has a byte that is no letter`}},
 		"heartbeat too slow":     {"    heartbeatInterval: 200ms\n", []string{"node.yaml:8: mesh.leadership.heartbeatInterval: two of 200ms may be lost, and an electionTimeout of 600ms leaves no room for that; write an electionTimeout of more than 600ms, or a heartbeatInterval of less than 200ms"}},
 		"window too short":       {"    maxElectionWindow: 2s\n", []string{"maxElectionWindow: 2s is shorter than the 2.98s that failover may take", "at least 2.98s is right", "its silence is noticed 1.8s, the lease ends 1s, clocks differ 59ms, the log is written 75ms, messages go and come 40ms"}},
-		"lease too long":         {"    leaseDuration: 5s\n", []string{"maxElectionWindow: 5s is shorter than the 5.24s"}},
+		"lease too long":         {"    leaseDuration: 5s\n", []string{"maxElectionWindow: 5s is shorter than the 5.35s"}},
 		"lease too short":        {"    leaseDuration: 200ms\n    ", []string{"leaseDuration: 200ms is too short: a note of silence takes up to 110ms"}},
 		"note and drift":         {"    leaseDuration: 1s\n    clockDrift: 10%\n    maxElectionWindow: 9s\n    electionTimeout: 1s\n    renewalLeadTime: 2s\n", []string{"renewalLeadTime: 2s is out of bounds; from 1ms to 855ms is right"}},
 		"two documents":          {"---\nmesh: {}\n", []string{"a second document or trailing text follows"}},

@@ -77,13 +77,13 @@ func (c *Config) Gaps() []Gap {
 }
 
 // bothVanish is the longest gap. The new registrar does not know when the member was last heard,
-// and counts from when the nodes last heard the old registrar, or from half a lease ago. Over an
-// external store it waits for a whole lease.
+// and counts from when the nodes last heard the old registrar, or from half a lease ago, or from a
+// keepalive that a node kept for it. Over an external store it waits for a whole lease.
 func (c *Config) bothVanish() Gap {
 	waits := c.registrarSilent()
 	var heard Span
 	if !c.Registry.External() {
-		heard = Span{min(waits[0].Time.Usual, c.LeaseDuration/2), min(waits[0].Time.Worst, c.LeaseDuration/2)}
+		heard = Span{min(waits[0].Time.Usual, c.LeaseDuration/2), min(max(0, waits[0].Time.Worst-core.MaxKeepaliveWait), c.LeaseDuration/2)}
 	}
 	return c.gap("member-and-registrar", "A member vanishes together with the registrar", 3, 2, append(waits, c.leaseEnds(heard))...)
 }
