@@ -82,7 +82,6 @@ func (c *Client) attach() {
 		// The next is called when this one has failed, or takes its time.
 		urgent = c.urgent(min(urgent, connectWithin), max(urgent, connectWithin))
 		waiting, over := context.WithTimeout(c.ctx, urgent)
-		urgent = min(2*urgent, c.o.attachWithin())
 		c.tasks.Go(func() {
 			defer c.doubt()
 			defer over()
@@ -90,7 +89,18 @@ func (c *Client) attach() {
 				c.left(address, served, err)
 			}
 		})
-		<-waiting.Done()
+		for waiting.Err() == nil {
+			select {
+			case <-waiting.Done():
+			case <-c.doubted:
+				if urgent > connectWithin && !c.lapsed() { // it was elected meanwhile, and has no such time
+					over()
+				}
+			}
+		}
+		if errors.Is(waiting.Err(), context.DeadlineExceeded) {
+			urgent = min(2*urgent, c.o.attachWithin())
+		}
 	}
 }
 

@@ -120,7 +120,9 @@ func (c *Client) keepUp() {
 
 // learn finds out which nodes there are: those of the options may all be replaced one day.
 func (c *Client) learn() {
-	answer, err := controlpb.NewLeadershipMeshServiceClient(c).ListNodes(c.ctx, &controlpb.ListNodesRequest{})
+	ctx, cancel := context.WithTimeout(c.ctx, connectWithin) // nodes that are slow are left alone until the next time
+	defer cancel()
+	answer, err := controlpb.NewLeadershipMeshServiceClient(c).ListNodes(ctx, &controlpb.ListNodesRequest{})
 	if err != nil {
 		return // those that are known have to do
 	}

@@ -79,7 +79,7 @@ func (c *Client) send(now core.Time, m core.MemberMessage) {
 		panic(err) // the member says nothing else
 	}
 	patience := c.patience()
-	if m.Keepalive != nil && m.Keepalive.Number > 1 { // nobody waits for it, and a long lease has time
+	if m.Keepalive != nil && m.Keepalive.Number > 1 && c.link.answered { // nobody waits for it, and a long lease has time
 		patience = max(patience, core.KeepaliveInterval(c.o.TTL))
 	}
 	c.link.send(p, now, now.Add(c.urgent(patience+c.link.jitter, answerWithin)))

@@ -135,7 +135,7 @@ func TestARenewalOfALongLeaseIsWaitedFor(t *testing.T) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for number, want := range map[uint64]time.Duration{1: time.Second, 2: 6 * time.Second} {
-		c.link = &link{silentAt: core.Never}
+		c.link = &link{silentAt: core.Never, answered: true}
 		c.send(0, core.MemberMessage{Keepalive: &core.Keepalive{Session: 1, Number: number}})
 		if got := time.Duration(c.link.silentAt); got != want {
 			t.Errorf("keepalive %d is waited for %v, want %v", number, got, want)

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -84,16 +85,16 @@ func NewChannel(o ChannelOptions) (*Channel, error) {
 
 func (o *ChannelOptions) dialTCP() (*grpc.ClientConn, error) {
 	options := []grpc.DialOption{
-		grpc.WithTransportCredentials(freshCredentials{credentials.NewTLS(nil), o}),
+		grpc.WithTransportCredentials(&freshCredentials{TransportCredentials: credentials.NewTLS(nil), o: o}),
 		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) { // without a proxy, like HTTP/3
-			return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", address)
+			return (&net.Dialer{Timeout: dialTimeout, KeepAlive: -1}).DialContext(ctx, "tcp", address)
 		}),
 		grpc.WithDisableServiceConfig(), grpc.WithDisableRetry(),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(o.MessageBytes)),
 		grpc.WithStaticStreamWindowSize(ReplyWindow), grpc.WithStaticConnWindowSize(ReplyWindow),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: MinReconnect, Multiplier: 1.6, Jitter: 0.2, MaxDelay: MaxReconnect},
-			MinConnectTimeout: handshakeWait,
+			MinConnectTimeout: longHandshake,
 		}),
 		// The kernel gives up after Timeout what it cannot deliver: TCP_USER_TIMEOUT.
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: PingInterval, Timeout: o.DeadAfter}),
@@ -151,11 +152,22 @@ func (o *ChannelOptions) handshake(protocol string) *tls.Config {
 // freshCredentials ask for their settings before every handshake.
 type freshCredentials struct {
 	credentials.TransportCredentials
-	o *ChannelOptions
+	o    *ChannelOptions
+	slow atomic.Bool // the last handshake ran out of time
 }
 
-func (f freshCredentials) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
+// longHandshake bounds a handshake after one that ran out of time. The first is given up sooner, since the address
+// may be that of several servers. If thousands always did, a server would only work on what nobody waits for.
+const longHandshake = time.Minute
+
+func (f *freshCredentials) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	if !f.slow.Load() {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, max(dialTimeout, 2*f.o.DeadAfter))
+		defer cancel()
+	}
+	defer func() { f.slow.Store(ctx.Err() != nil) }()
 	return credentials.NewTLS(f.o.handshake("h2")).ClientHandshake(ctx, authority, conn)
 }
 
-func (f freshCredentials) Clone() credentials.TransportCredentials { return f }
+func (f *freshCredentials) Clone() credentials.TransportCredentials { return f }

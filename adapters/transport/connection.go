@@ -7,9 +7,6 @@ const (
 	// A failover waits for a reconnect, so it is tried again soon.
 	MinReconnect = 50 * time.Millisecond
 	MaxReconnect = 500 * time.Millisecond
-	// handshakeWait is how long a client waits for a server that has accepted its connection. If thousands gave up
-	// sooner and began anew, a server would only ever work on handshakes that nobody waits for.
-	handshakeWait = time.Minute
 	// PingInterval is how often a client asks a silent server: the least that grpc allows.
 	PingInterval = 10 * time.Second
 	// ServerPing is after how long a silent caller is asked, and how long it has to

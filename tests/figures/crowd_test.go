@@ -66,7 +66,7 @@ func crowd(b *testing.B, members, wave, each int, ttl time.Duration) {
 			b.ReportMetric(float64(lost.Load()), "lost-in-all")
 		}()
 		awaitLed := func(want int) {
-			harness.Await(b, 2*time.Minute, "every scope led", func() error {
+			harness.Await(b, 3*time.Minute, "every scope led", func() error {
 				if n := leading.Load(); n != int64(want) {
 					return fmt.Errorf("%d of %d are", n, want)
 				}
