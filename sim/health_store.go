@@ -12,7 +12,7 @@ func (w *World) storeHealthy(set uint) bool {
 	if lead.GetClosed() != "" || s.beginningLost || s.lossy && lead == nil {
 		return false
 	}
-	if lead.GetIdentity() != v.identity && (s.wiped || set != 1<<len(w.replicas)-1) {
+	if lead.GetIdentity() != v.Identity && (s.wiped || set != 1<<len(w.replicas)-1) {
 		return false // every replica must find its mark on the server first
 	}
 	for i, r := range w.replicas {

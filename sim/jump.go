@@ -90,7 +90,7 @@ var errNotBegun = errors.New("the log holds no registry")
 func (v *storeServer) jump(m registry.Relocation) (moved move, err error) {
 	reader := external.NewReader()
 	for done := false; !done; {
-		if done, err = reader.Take(v.model.Do(v.identity, &corestore.Call{Fetch: reader.Next()})); err != nil {
+		if done, err = reader.Take(v.do(&corestore.Call{Fetch: reader.Next()})); err != nil {
 			return moved, err
 		}
 	}
@@ -112,7 +112,7 @@ func (v *storeServer) jump(m registry.Relocation) (moved move, err error) {
 	}
 	seq, _ := g.History().Head()
 	call := &corestore.Call{Replace: &corestore.Replace{Guard: reader.Position(), Lead: next, Snapshot: snapshot, Published: seq}}
-	if r := v.model.Do(v.identity, call); r.Status != corestore.OK {
+	if r := v.do(call); r.Status != corestore.OK {
 		return moved, errors.New(r.Text)
 	}
 	moved.now, moved.session = g.Revision(), core.SessionID(g.Snapshot().NextSession)

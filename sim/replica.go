@@ -59,7 +59,7 @@ func (r *replica) boot() {
 		return
 	}
 	r.inbox, r.conns, r.observed = nil, map[core.ConnID]*conn{}, 0
-	r.client = storeClient{pending: map[uint64]bool{}, tail: tail{}, lag: r.client.lag, toOldStore: r.client.toOldStore}
+	r.client.restart()
 	r.core, r.drive, r.status = nil, nil, corereplica.Status{}
 	r.stallOneIn = 0
 	r.unanswered, r.asked = unanswered{}, nil

@@ -6,16 +6,14 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/omnirelay/leadership/core"
 	corestore "github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/sim/check"
 )
 
 // store is the external store that holds the log: two machines, one of which is the primary.
-// Core's own model of the contract executes the calls; the simulator decides what happens to
-// a call on the way there and back.
+// The Client that leaderd uses makes the calls, on cells in memory; the simulator decides what
+// happens to a call on the way there and back.
 type store struct {
 	w       *World
 	rng     *rand.Rand
@@ -48,14 +46,13 @@ type store struct {
 
 // storeServer is one machine of the store.
 type storeServer struct {
-	s        *store
-	at       endpoint
-	model    *corestore.Model
-	identity string
-	up       bool
-	life     int
-	until    int64 // paused until
-	past     []*corestore.Model
+	*corestore.Memory
+	s     *store
+	at    endpoint
+	up    bool
+	life  int
+	until int64 // paused until
+	past  []*corestore.Memory
 }
 
 // maxPast is how many earlier states a server keeps, for a successor that misses the last
@@ -64,10 +61,11 @@ const maxPast = 12
 
 // serverCall is a call on a server.
 type serverCall struct {
-	call *corestore.Call
-	from *replica
-	life int           // of the caller
-	rest time.Duration // time from its execution to its answer
+	call   *corestore.Call
+	from   *replica
+	client *corestore.Client // of that life
+	life   int               // of the caller
+	rest   time.Duration     // time from its execution to its answer
 }
 
 func newStore(w *World, rng *rand.Rand) *store {
@@ -77,7 +75,7 @@ func newStore(w *World, rng *rand.Rand) *store {
 		s.servers[i] = &storeServer{s: s, at: endpoint(at)}
 	}
 	first := s.servers[0]
-	first.up, first.model, first.identity = true, corestore.NewModel(), s.newIdentity()
+	first.up, first.Memory = true, &corestore.Memory{Identity: s.newIdentity()}
 	return s
 }
 
@@ -100,9 +98,16 @@ func (s *store) server(r *replica) *storeServer {
 	return s.main()
 }
 
+// do makes a call at once and without faults, as an operator's command or a checker does.
+func (v *storeServer) do(c *corestore.Call) *corestore.Reply {
+	return (&corestore.Client{Cluster: clusterID}).Do(v, c)
+}
+
+func (v *storeServer) position() corestore.Position { return corestore.PositionOf(v.lead()) }
+
 // lead returns the lead record on a server; nil: it holds none.
 func (v *storeServer) lead() *corestore.Lead {
-	return v.model.Do(v.identity, &corestore.Call{Confirm: &corestore.Confirm{}}).Lead
+	return v.do(&corestore.Call{Confirm: &corestore.Confirm{}}).Lead
 }
 
 // arrive handles a call from the network. It is executed after a while, or when a paused
@@ -137,13 +142,13 @@ func (v *storeServer) execute(c *serverCall, life int) {
 	v.perform(c)
 }
 
-// perform executes the call on the model and sends the answer.
+// perform executes the call and sends the answer.
 func (v *storeServer) perform(c *serverCall) {
 	s := v.s
 	if c.call.Confirm == nil && c.call.Fetch == nil {
 		v.remember()
 	}
-	reply := v.model.Do(v.identity, c.call)
+	reply := c.client.Do(v, c.call)
 	s.leaveOut(reply)
 	s.noteCall(v, c, reply)
 	if s.w.network.chanceOf(s.rng, s.loseReply) {
@@ -170,7 +175,7 @@ func (s *store) leaveOut(reply *corestore.Reply) {
 
 // remember keeps the state before a change, for a successor that misses the change.
 func (v *storeServer) remember() {
-	v.past = append(v.past, v.model.Clone())
+	v.past = append(v.past, v.Clone())
 	if len(v.past) > maxPast {
 		v.past = v.past[1:]
 	}
@@ -184,7 +189,7 @@ func (s *store) noteCall(v *storeServer, c *serverCall, reply *corestore.Reply) 
 	w.digest.bytes(reply.Lead.GetChain())
 	switch {
 	case c.call.Append != nil:
-		w.tracef(c.from.name, "append at %+v on %s: %s %s", c.call.Append.Guard, v.identity, statusName(reply.Status), reply.Text)
+		w.tracef(c.from.name, "append at %+v on %s: %s %s", c.call.Append.Guard, v.Identity, statusName(reply.Status), reply.Text)
 		if reply.Status == corestore.OK {
 			s.lossy = s.lossy || v != s.main()
 			for _, e := range c.call.Append.Entries {
@@ -194,7 +199,7 @@ func (s *store) noteCall(v *storeServer, c *serverCall, reply *corestore.Reply) 
 	case c.call.Attest != nil:
 		w.tracef(c.from.name, "attests %s: %s %s", c.call.Attest.Identity, statusName(reply.Status), reply.Text)
 	case c.call.Close != nil:
-		w.tracef(c.from.name, "closes the log on %s: %s: %s %s", v.identity, c.call.Close.Reason, statusName(reply.Status), reply.Text)
+		w.tracef(c.from.name, "closes the log on %s: %s: %s %s", v.Identity, c.call.Close.Reason, statusName(reply.Status), reply.Text)
 		// On a superseded server, acknowledged entries are indeed missing.
 		if reply.Status == corestore.OK && !s.lossy && v == s.main() {
 			w.checks.violated(check.Violation{Property: check.NoPanicProperty, At: w.now, Text: c.from.name + " closed a log that lost nothing: " + c.call.Close.Reason})
@@ -219,18 +224,4 @@ func (s *store) published(p *corestore.Publish) {
 
 func statusName(s corestore.Status) string {
 	return [...]string{"none", "ok", "refused:", "failed:", "unfit:"}[s]
-}
-
-// carriedReply returns an answer as a client gets it, which decodes it from the network.
-func (w *World) carriedReply(r *corestore.Reply) *corestore.Reply {
-	if !w.copies {
-		return r
-	}
-	c := *r
-	c.Lead, c.Snapshot = proto.CloneOf(r.Lead), proto.CloneOf(r.Snapshot)
-	c.Entries = nil
-	for _, e := range r.Entries {
-		c.Entries = append(c.Entries, proto.CloneOf(e))
-	}
-	return &c
 }

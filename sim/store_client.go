@@ -16,11 +16,17 @@ import (
 // storeClient is a replica's side of its calls on the external store. In reality a host and
 // an adapter do that.
 type storeClient struct {
+	*corestore.Client
 	pending map[uint64]bool // calls without an answer yet, by id
 	// tail holds the entries that this process fetched or appended, by index.
 	tail       tail
 	lag        time.Duration // extra delay of fetched entries; half of it delays any answer
 	toOldStore bool          // it is still connected to a superseded server
+}
+
+// restart forgets what a process knew.
+func (c *storeClient) restart() {
+	c.Client, c.pending, c.tail = &corestore.Client{Cluster: clusterID}, map[uint64]bool{}, tail{}
 }
 
 // call makes a call on the store. It is answered once, at the latest at its timeout. A call
@@ -37,7 +43,7 @@ func (r *replica) call(c *corestore.Call) {
 			r.client.tail.add(e)
 		}
 	}
-	sent := serverCall{call: r.w.carriedCall(c), from: r, life: r.incarnation}
+	sent := serverCall{call: c, from: r, client: r.client.Client, life: r.incarnation}
 	r.client.pending[c.ID] = true
 	r.w.after(c.Timeout+time.Duration(r.rng.Int64N(int64(ms))), func() { r.storeFailed(&sent, "no answer in time") })
 	s := r.w.store
@@ -63,28 +69,11 @@ func (r *replica) sendCall(v *storeServer, c *serverCall) {
 	}
 }
 
-// carriedCall returns a call as the store gets it.
-func (w *World) carriedCall(c *corestore.Call) *corestore.Call {
-	if !w.copies {
-		return c
-	}
-	d := *c
-	if a := c.Append; a != nil {
-		b := *a
-		b.Lead, b.Entries = proto.CloneOf(a.Lead), nil
-		for _, e := range a.Entries {
-			b.Entries = append(b.Entries, proto.CloneOf(e))
-		}
-		d.Append = &b
-	}
-	return &d
-}
-
 // storeAnswered passes an answer to the process that made the call.
 func (r *replica) storeAnswered(c *serverCall, reply *corestore.Reply) {
 	if r.up && r.incarnation == c.life && r.client.pending[c.call.ID] {
 		delete(r.client.pending, c.call.ID)
-		r.receive(log.Input{Store: r.w.carriedReply(reply)})
+		r.receive(log.Input{Store: reply})
 	}
 }
 

@@ -24,9 +24,9 @@ func (s *store) crash(down time.Duration) {
 	s.w.after(down, func() {
 		v.up = true
 		if !s.w.scenario.Store.KeepsIdentity {
-			v.identity = s.newIdentity()
+			v.Identity = s.newIdentity()
 		}
-		s.w.tracef("", "the store is back as %s", v.identity)
+		s.w.tracef("", "the store is back as %s", v.Identity)
 		s.w.healthChanged()
 	})
 	s.w.healthChanged()
@@ -47,15 +47,15 @@ func (s *store) failOver(missing int, outlives time.Duration) {
 		return
 	}
 	missing = min(missing, len(old.past))
-	successor.model = old.model.Clone()
+	successor.Memory = old.Clone()
 	if missing > 0 {
-		successor.model = old.past[len(old.past)-missing].Clone()
+		successor.Memory = old.past[len(old.past)-missing].Clone()
 		s.lossy = true
 	}
 	s.primary = 1 - s.primary
-	successor.up, successor.past, successor.identity = true, nil, s.newIdentity()
+	successor.up, successor.past, successor.Identity = true, nil, s.newIdentity()
 	s.w.stats.StoreFailOvers++
-	s.w.tracef("", "the store fails over to %s, %d changes behind, at %+v instead of %+v", successor.identity, missing, successor.model.Position(), old.model.Position())
+	s.w.tracef("", "the store fails over to %s, %d changes behind, at %+v instead of %+v", successor.Identity, missing, successor.position(), old.position())
 	s.cutTrail(successor)
 	if s.rng.IntN(3) == 0 {
 		outlives = 0
@@ -92,6 +92,6 @@ func (s *store) strand(old *storeServer, outlives time.Duration) {
 
 // cutTrail drops the published records that the new primary does not have.
 func (s *store) cutTrail(v *storeServer) {
-	reply := v.model.Do(v.identity, &corestore.Call{Fetch: &corestore.Fetch{After: v.model.Position().Last}})
+	reply := v.do(&corestore.Call{Fetch: &corestore.Fetch{After: v.position().Last}})
 	s.trail = s.trail[:min(len(s.trail), int(reply.Published))]
 }

@@ -19,7 +19,7 @@ func benchStore(t *testing.T) (*World, *replica) {
 	w := newWorld(Options{Seed: 1, Scenario: named(t, "steady"), Log: LogCAS})
 	for _, r := range w.replicas {
 		r.up = true
-		r.client = storeClient{pending: map[uint64]bool{}, tail: tail{}}
+		r.client.restart()
 	}
 	return w, w.replicas[0]
 }
@@ -38,10 +38,10 @@ func pass(w *World, d time.Duration) {
 // appendCall returns the append that follows the log on the primary.
 func appendCall(w *World, id uint64, term uint64) *corestore.Call {
 	v := w.store.main()
-	at, lead := v.model.Position(), v.lead()
+	at, lead := v.position(), v.lead()
 	e := &corestore.Entry{Index: at.Last + 1, Term: term, Chain: corestore.ChainEntry(lead.GetChain(), at.Last+1, term, nil)}
 	return &corestore.Call{ID: id, Timeout: 600 * ms, Append: &corestore.Append{Guard: at, Entries: []*corestore.Entry{e}, Lead: &corestore.Lead{
-		Schema: corestore.Schema, ClusterId: "sim", Term: term, Holder: 1, Last: e.Index, Chain: e.Chain, AppendId: []byte{byte(id)}, Identity: v.identity,
+		Schema: corestore.Schema, ClusterId: "sim", Term: term, Holder: 1, Last: e.Index, Chain: e.Chain, AppendId: []byte{byte(id)}, Identity: v.Identity,
 	}}}
 }
 
@@ -68,11 +68,11 @@ func TestStoreExecutesLateWhatItsCallerGaveUp(t *testing.T) {
 	w.store.pause(2 * sec)
 	r.call(appendCall(w, 1, 1))
 	pass(w, sec)
-	if a := answer(t, r, 1); a.Status != corestore.Failed || w.store.main().model.Position().Last != 0 {
-		t.Fatalf("%+v, log at %+v", a, w.store.main().model.Position())
+	if a := answer(t, r, 1); a.Status != corestore.Failed || w.store.main().position().Last != 0 {
+		t.Fatalf("%+v, log at %+v", a, w.store.main().position())
 	}
 	pass(w, 2*sec)
-	if answer(t, r, 1); w.store.main().model.Position().Last != 1 {
+	if answer(t, r, 1); w.store.main().position().Last != 1 {
 		t.Error("the call never took effect")
 	}
 }
@@ -81,15 +81,15 @@ func TestStoreRestartKeepsAllAndChangesItsIdentity(t *testing.T) {
 	w, r := benchStore(t)
 	r.call(appendCall(w, 1, 1))
 	pass(w, 100*ms)
-	had := w.store.main().identity
+	had := w.store.main().Identity
 	w.store.crash(500 * ms)
 	r.call(appendCall(w, 2, 1))
 	pass(w, 700*ms)
 	if a := answer(t, r, 2); a.Status != corestore.Failed {
 		t.Errorf("while it was down: %+v", a)
 	}
-	if v := w.store.main(); !v.up || v.identity == had || v.model.Position().Last != 1 {
-		t.Errorf("back as %s at %+v", v.identity, v.model.Position())
+	if v := w.store.main(); !v.up || v.Identity == had || v.position().Last != 1 {
+		t.Errorf("back as %s at %+v", v.Identity, v.position())
 	}
 }
 
@@ -101,7 +101,7 @@ func TestStoreFailOverLosesTheLatestAndLeavesTheOldOne(t *testing.T) {
 	}
 	old := w.store.main()
 	w.store.failOver(2, 100*sec)
-	if got := w.store.main().model.Position().Last; got != 3 || !w.store.lossy {
+	if got := w.store.main().position().Last; got != 3 || !w.store.lossy {
 		t.Fatalf("the new one ends at %d, lossy %v", got, w.store.lossy)
 	}
 	if !old.up {
@@ -110,7 +110,7 @@ func TestStoreFailOverLosesTheLatestAndLeavesTheOldOne(t *testing.T) {
 	r.client.toOldStore = true
 	r.call(&corestore.Call{ID: 9, Timeout: sec, Confirm: &corestore.Confirm{}})
 	pass(w, 50*ms)
-	if a := answer(t, r, 9); a.Identity != old.identity || a.Lead.Last != 5 {
+	if a := answer(t, r, 9); a.Identity != old.Identity || a.Lead.Last != 5 {
 		t.Errorf("a client that was left behind: %+v", a)
 	}
 }
@@ -137,20 +137,20 @@ func TestStoreCutsAndLosses(t *testing.T) {
 	w.nemesis.cutLinks([][2]endpoint{{w.store.main().at, r.at}}, 2*sec) // its answers are lost
 	r.call(appendCall(w, 1, 1))
 	pass(w, sec)
-	if a := answer(t, r, 1); a.Status != corestore.Failed || w.store.main().model.Position().Last != 1 {
+	if a := answer(t, r, 1); a.Status != corestore.Failed || w.store.main().position().Last != 1 {
 		t.Errorf("an answer cut off: %+v", a)
 	}
 	pass(w, 2*sec)
 	w.store.loseCalls = 1000
 	r.call(appendCall(w, 2, 1))
 	pass(w, sec)
-	if a := answer(t, r, 2); a.Status != corestore.Failed || w.store.main().model.Position().Last != 1 {
+	if a := answer(t, r, 2); a.Status != corestore.Failed || w.store.main().position().Last != 1 {
 		t.Errorf("a lost call: %+v", a)
 	}
 	w.store.loseCalls, w.store.repeat = 0, 1000
 	r.call(appendCall(w, 3, 1))
 	pass(w, sec)
-	if a := answer(t, r, 3); a.Status != corestore.OK || w.store.main().model.Position().Last != 2 {
+	if a := answer(t, r, 3); a.Status != corestore.OK || w.store.main().position().Last != 2 {
 		t.Errorf("a call executed twice: %+v", a)
 	}
 }

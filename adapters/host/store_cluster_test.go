@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/omnirelay/leadership/core/coretest"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/core/store"
@@ -16,11 +17,11 @@ import (
 // modelStore is the contract behind a lock, and a switch.
 type modelStore struct {
 	mu    sync.Mutex
-	model *store.Model
+	model *coretest.Store
 	down  bool
 }
 
-func newModelStore() *modelStore { return &modelStore{model: store.NewModel()} }
+func newModelStore() *modelStore { return &modelStore{model: coretest.NewStore()} }
 
 func (s *modelStore) Do(ctx context.Context, c *store.Call) *store.Reply {
 	s.mu.Lock()

@@ -12,13 +12,14 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/coretest"
 	"github.com/omnirelay/leadership/core/store"
 )
 
-// randomCalls: any sequence of calls, sensible ones and others, is answered as store.Model answers
-// it. What the model itself must say is tested in core/store.
+// randomCalls: any sequence of calls, sensible ones and others, is answered as coretest.Store answers
+// it. The rules that both share are tested in core/store.
 func randomCalls(b *bench) {
-	t := &twin{writer: &writer{client: b.client(), node: 1}, model: store.NewModel(), rng: b.rng()}
+	t := &twin{writer: &writer{client: b.client(), node: 1}, model: coretest.NewStore(), rng: b.rng()}
 	t.saw(t.must(&store.Call{Confirm: &store.Confirm{}}))
 	counts := map[string]int{}
 	for n := range scale(4800) {
@@ -39,7 +40,7 @@ func randomCalls(b *bench) {
 // twin is a store beside the model.
 type twin struct {
 	*writer
-	model  *store.Model
+	model  *coretest.Store
 	rng    *rand.Rand
 	former []*store.Call // to be made again
 }

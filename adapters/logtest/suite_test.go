@@ -12,11 +12,12 @@ import (
 	"github.com/omnirelay/leadership/core/store"
 )
 
-// memory is the model as a store: the suite must find nothing wrong with it, and something with
+// memory is a store without a server: the suite must find nothing wrong with it, and something with
 // each of its mutants.
 type memory struct {
 	mu     sync.Mutex
-	model  *store.Model
+	cells  store.Memory
+	client store.Client
 	mutate mutation
 }
 
@@ -29,7 +30,7 @@ func (m *memory) Close() error { return nil }
 func (m *memory) Do(_ context.Context, c *store.Call) *store.Reply {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.mutate(c, func(c *store.Call) *store.Reply { return m.model.Do("memory", c) })
+	return m.mutate(c, func(c *store.Call) *store.Reply { return m.client.Do(&m.cells, c) })
 }
 
 type doing = func(*store.Call) *store.Reply
@@ -43,7 +44,7 @@ func onMemory(t *testing.T, seed int, run func(*bench), mutate mutation) error {
 		mu.Lock()
 		defer mu.Unlock()
 		if logs[at.Place] == nil {
-			logs[at.Place], owners[at.Place] = &memory{model: store.NewModel(), mutate: mutate}, at.ClusterID
+			logs[at.Place], owners[at.Place] = &memory{cells: store.Memory{Identity: "memory"}, client: store.Client{Cluster: at.ClusterID}, mutate: mutate}, at.ClusterID
 		}
 		if owner := owners[at.Place]; owner != at.ClusterID {
 			return nil, fmt.Errorf("it is of cluster %q", owner)
@@ -53,7 +54,7 @@ func onMemory(t *testing.T, seed int, run func(*bench), mutate mutation) error {
 	return b.perform(run)
 }
 
-func TestModelConforms(t *testing.T) {
+func TestMemoryConforms(t *testing.T) {
 	for i, c := range cases {
 		if c.server {
 			continue

@@ -14,6 +14,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/adapters/raftlog"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/coretest"
 	"github.com/omnirelay/leadership/core/log/external"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
@@ -24,12 +25,12 @@ const benchCluster = "bench"
 
 // modelStore is the contract of a store as a program.
 type modelStore struct {
-	model  *corestore.Model
+	model  *coretest.Store
 	server string
 }
 
 func newModelStore(server string) *modelStore {
-	return &modelStore{model: corestore.NewModel(), server: server}
+	return &modelStore{model: coretest.NewStore(), server: server}
 }
 
 func (s *modelStore) Do(_ context.Context, c *corestore.Call) *corestore.Reply {

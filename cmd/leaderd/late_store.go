@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/config"
-	"github.com/omnirelay/leadership/adapters/stores"
 	corestore "github.com/omnirelay/leadership/core/store"
 )
 
@@ -35,7 +34,7 @@ type lateStore struct {
 func newLateStore(c *config.Config, logger *slog.Logger) (*lateStore, error) {
 	l := &lateStore{there: make(chan struct{}), open: func(ctx context.Context) (store, error) { return openStore(ctx, c, logger) }}
 	err := l.try(context.Background(), firstOpenWithin)
-	if stores.IsUnfit(err) {
+	if corestore.IsUnfit(err) {
 		return nil, err
 	}
 	return l, nil
@@ -63,7 +62,7 @@ func (l *lateStore) run(ctx context.Context) error {
 			return nil
 		case <-time.After(pause):
 		}
-		if err := l.try(ctx, openWithin); stores.IsUnfit(err) {
+		if err := l.try(ctx, openWithin); corestore.IsUnfit(err) {
 			return fmt.Errorf("the store must not be used: %w", err)
 		}
 	}

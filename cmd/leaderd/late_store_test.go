@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/stores"
 	corestore "github.com/omnirelay/leadership/core/store"
 )
 
@@ -64,7 +63,7 @@ func TestUnfitStoreIsRefusedLater(t *testing.T) {
 			if tries++; tries < 3 {
 				return nil, errors.New("connection refused")
 			}
-			return nil, stores.Unfitf("fsync is off")
+			return nil, corestore.Unfitf("fsync is off")
 		}}
 		if err := l.run(t.Context()); err == nil || !strings.Contains(err.Error(), "fsync is off") || tries != 3 {
 			t.Errorf("%v after %d tries", err, tries)

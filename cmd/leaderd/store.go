@@ -17,6 +17,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/stores/postgres"
 	"github.com/omnirelay/leadership/adapters/stores/redis"
 	"github.com/omnirelay/leadership/adapters/stores/s3"
+	corestore "github.com/omnirelay/leadership/core/store"
 )
 
 // store is an external store that was opened and found fit.
@@ -28,13 +29,13 @@ type store interface {
 // maxPassword bounds the first line of a passwordFile, in bytes.
 const maxPassword = 1024
 
-// openStore opens the configured store, once. Of an error, stores.IsUnfit tells whether
+// openStore opens the configured store, once. Of an error, corestore.IsUnfit tells whether
 // another attempt may help.
 func openStore(ctx context.Context, c *config.Config, logger *slog.Logger) (*stores.Log, error) {
 	r := &c.Registry
 	by, err := storeSecrets(r)
 	if err != nil {
-		return nil, stores.Unfitf("registry.%v", err)
+		return nil, corestore.Unfitf("registry.%v", err)
 	}
 	switch r.Store {
 	case config.StoreEtcd:

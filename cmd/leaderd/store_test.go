@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/config"
-	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/adapters/storeserver"
 	"github.com/omnirelay/leadership/adapters/transport"
 	corestore "github.com/omnirelay/leadership/core/store"
@@ -106,20 +105,20 @@ func TestStoreIsOpenedWithItsSecrets(t *testing.T) {
 				"no certificate": {CA: f.password, Cert: f.cert, Key: f.key},
 				"no pair":        {CA: f.ca, Cert: f.cert, Key: f.ca},
 			} {
-				if err := open(wrong, f.password); !stores.IsUnfit(err) || !strings.Contains(err.Error(), "registry."+name+".tls: ") {
+				if err := open(wrong, f.password); !corestore.IsUnfit(err) || !strings.Contains(err.Error(), "registry."+name+".tls: ") {
 					t.Errorf("%s: %v", what, err)
 				}
 			}
 			if name == config.StoreEtcd {
 				return // it has users only once its authentication is turned on
 			}
-			if err := open(right, ""); !stores.IsUnfit(err) {
+			if err := open(right, ""); !corestore.IsUnfit(err) {
 				t.Errorf("without the password: %v", err)
 			}
-			if err := open(right, f.ca); !stores.IsUnfit(err) || strings.Contains(err.Error(), "CERTIFICATE") {
+			if err := open(right, f.ca); !corestore.IsUnfit(err) || strings.Contains(err.Error(), "CERTIFICATE") {
 				t.Errorf("with another password: %v", err)
 			}
-			if err := open(right, f.password+"-none"); !stores.IsUnfit(err) || !strings.Contains(err.Error(), "File: ") {
+			if err := open(right, f.password+"-none"); !corestore.IsUnfit(err) || !strings.Contains(err.Error(), "File: ") {
 				t.Errorf("without the file of the password: %v", err)
 			}
 		})

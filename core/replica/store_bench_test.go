@@ -14,10 +14,10 @@ import (
 	"github.com/omnirelay/leadership/core/store"
 )
 
-// benchStore is an external store for the bench: store.Model behind calls that take a
+// benchStore is an external store for the bench: coretest.Store behind calls that take a
 // millisecond each way.
 type benchStore struct {
-	model    *store.Model
+	model    *coretest.Store
 	identity string
 	calls    []*benchCall
 	// lose says whether a call is lost before it is executed, or its answer is.
@@ -25,11 +25,11 @@ type benchStore struct {
 	down bool
 	// route returns the server for a replica's calls if there are several; nil: model and
 	// identity. A nil model loses the calls.
-	route func(n *benchNode) (*store.Model, string)
+	route func(n *benchNode) (*coretest.Store, string)
 }
 
 // server returns where the calls of a replica go.
-func (s *benchStore) server(n *benchNode) (*store.Model, string) {
+func (s *benchStore) server(n *benchNode) (*coretest.Store, string) {
 	if s.route != nil {
 		return s.route(n)
 	}
@@ -46,7 +46,7 @@ type benchCall struct {
 }
 
 func newBenchStore() *benchStore {
-	return &benchStore{model: store.NewModel(), identity: "server-1"}
+	return &benchStore{model: coretest.NewStore(), identity: "server-1"}
 }
 
 func (s *benchStore) call(n *benchNode, c *store.Call) {
@@ -214,7 +214,7 @@ func TestAnAppendWhoseAnswerIsLostHasOneEffect(t *testing.T) {
 }
 
 // restartStore restarts the store as another server that holds m; nil: what it held before.
-func (b *bench) restartStore(identity string, m *store.Model) {
+func (b *bench) restartStore(identity string, m *coretest.Store) {
 	b.store.down = true
 	b.run(100 * time.Millisecond)
 	b.store.identity, b.store.down = identity, false
@@ -344,7 +344,7 @@ func TestAGlimpseOfAnEmptyStoreClosesNothing(t *testing.T) {
 	b.run(2 * time.Second)
 	b.do(coretest.Declare("d1", core.GlobalControl))
 	right := b.store.model
-	b.store.model = store.NewModel()
+	b.store.model = coretest.NewStore()
 	b.run(time.Second)
 	for _, n := range b.nodes {
 		if n.replica.Status().Ready {
@@ -410,7 +410,7 @@ func TestALogBeginsOnlyWhenNobodyKnowsAnOlder(t *testing.T) {
 	b := newBench(t, 3, onStore)
 	b.run(2 * time.Second)
 	b.do(coretest.Declare("d1", core.GlobalControl))
-	b.store.model = store.NewModel()
+	b.store.model = coretest.NewStore()
 	b.nodes[2].down, b.nodes[2].log = true, &benchLog{}
 	b.start(2)
 	b.run(5 * time.Second)

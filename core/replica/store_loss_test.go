@@ -161,7 +161,7 @@ func TestANewReplicaBeginsNoLogWhereOthersKnowOne(t *testing.T) {
 	f := b.nodes[reg.id%3+1]
 	f.down = true
 	b.run(time.Second)
-	b.restartStore("server-2", store.NewModel())
+	b.restartStore("server-2", coretest.NewStore())
 	f.log.boot = log.Boot{}
 	b.start(f.id)
 	opened := false
@@ -372,9 +372,9 @@ func TestAnAttestationBeforeMovingOnAdoptsNothing(t *testing.T) {
 	b.run(time.Second)
 	last := b.nodes[b.registrar().id%3+1]
 	before, successor := b.store.model.Clone(), b.store.model.Clone()
-	at := map[*benchNode]*store.Model{}
-	names := map[*store.Model]string{before: "server-2", successor: "server-3"}
-	b.store.route = func(n *benchNode) (*store.Model, string) { return at[n], names[at[n]] }
+	at := map[*benchNode]*coretest.Store{}
+	names := map[*coretest.Store]string{before: "server-2", successor: "server-3"}
+	b.store.route = func(n *benchNode) (*coretest.Store, string) { return at[n], names[at[n]] }
 	b.store.lose = func(n *benchNode, c *store.Call) (bool, bool) { // calls that were executed are answered
 		if c.Attest != nil && n == last && at[n] == successor {
 			successor.Do("server-3", c)

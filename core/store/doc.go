@@ -1,4 +1,7 @@
-// Package store is the contract of an external store (etcd, PostgreSQL, Redis, object storage) that holds a
-// log: nine calls, each of which takes effect at one instant or not at all. Model implements
-// it in memory, for the simulator and for tests.
+// Package store keeps a log on an external server (etcd, PostgreSQL, Redis, object storage) that can do
+// one thing: change some named cells together, if one of them, the head, is what the caller saw.
+//
+// store.go has the nine calls on a log, and rules.go when they take effect. A Client makes them of
+// looks (read.go) and changes (write.go) on a Server (cells.go). leaderd and the simulator run the
+// same Client; a driver only compares and writes.
 package store

@@ -3,7 +3,6 @@ package store
 import (
 	"fmt"
 	"maps"
-	"slices"
 	"strings"
 	"testing"
 
@@ -12,15 +11,16 @@ import (
 	"github.com/omnirelay/leadership/core"
 )
 
-// story makes calls on a model, as the registrar that it last saw.
+// story makes calls on a server, as the registrar that it last saw.
 type story struct {
 	*testing.T
-	*Model
-	lead *Lead
+	server Memory
+	client Client
+	lead   *Lead
 }
 
 func begin(t *testing.T) *story {
-	s := &story{T: t, Model: NewModel()}
+	s := &story{T: t, server: Memory{Identity: "x"}}
 	s.want(OK, "the first term", &Call{Append: s.entries(1, "")})
 	return s
 }
@@ -28,16 +28,26 @@ func begin(t *testing.T) *story {
 // want makes a call on server x. A refusal changes nothing.
 func (s *story) want(status Status, what string, c *Call) *Reply {
 	s.Helper()
-	before := proto.CloneOf(s.Head)
-	r := s.Do("x", c)
+	before := s.head()
+	r := s.client.Do(&s.server, c)
 	if r.Status != status {
 		s.Fatalf("%s: status %d %s, want %d", what, r.Status, r.Text, status)
 	}
-	if status == Refused && !proto.Equal(s.Head, before) {
-		s.Fatalf("%s: refused, and the head is\n%v, before\n%v", what, s.Head, before)
+	if status == Refused && !proto.Equal(s.head(), before) {
+		s.Fatalf("%s: refused, and the head is\n%v, before\n%v", what, s.head(), before)
 	}
 	s.lead = r.Lead
 	return r
+}
+
+// head leaves out the count of uploads, which begin before a call is judged.
+func (s *story) head() *Head {
+	h, err := decodeHead(s.server.head)
+	if err != nil {
+		s.Fatal(err)
+	}
+	h.Uploads = 0
+	return h
 }
 
 // entries appends behind what was seen, in that term or a later one.
@@ -54,7 +64,7 @@ func (s *story) entries(term uint64, datas ...string) *Append {
 func (s *story) holds(want string) {
 	s.Helper()
 	var got []string
-	for _, e := range s.Do("x", &Call{Fetch: &Fetch{MaxBytes: 1 << 20}}).Entries {
+	for _, e := range s.client.Do(&s.server, &Call{Fetch: &Fetch{MaxBytes: 1 << 20}}).Entries {
 		got = append(got, string(e.Data))
 	}
 	if strings.Join(got, "") != want {
@@ -76,7 +86,7 @@ func TestAppend(t *testing.T) {
 	}
 	for _, guard := range []Position{{}, {Term: 1}, {Term: 1, Last: 2}, {Term: 1, Last: 4}, {Term: 2, Last: 3}, {Last: 3}} {
 		a := s.entries(1, "x")
-		a.Guard = guard
+		a.Guard, a.Lead.Last = guard, guard.Last+1
 		s.want(Refused, fmt.Sprint("an append behind ", guard), &Call{Append: a})
 	}
 	late := s.entries(1, "late")
@@ -176,7 +186,7 @@ func TestAttestAndAdopt(t *testing.T) {
 
 // A closed log takes no append until it is opened.
 func TestClose(t *testing.T) {
-	s := &story{T: t, Model: NewModel()}
+	s := &story{T: t, server: Memory{Identity: "x"}}
 	s.want(Refused, "closing what is not there", &Call{Close: &Close{Reason: "none yet"}})
 	s = begin(t)
 	for i, c := range []struct {
@@ -211,7 +221,7 @@ func TestReplace(t *testing.T) {
 	s.want(Refused, "a second one", &Call{Replace: r})
 	log := s.want(OK, "reading it", &Call{Fetch: &Fetch{}})
 	trail := s.want(OK, "reading the records", &Call{Trail: &Trail{Limit: 10}}).Records
-	if log.Snapshot != r.Snapshot || len(log.Entries) > 0 || log.First != 101 || log.Published != 2 || !slices.Equal(trail, s.Records) || len(trail) != 2 {
+	if !proto.Equal(log.Snapshot, r.Snapshot) || len(log.Entries) > 0 || log.First != 101 || log.Published != 2 || len(trail) != 2 || trail[1].Seq != 2 {
 		t.Errorf("after the replacement: %+v, records %v", log, trail)
 	}
 	s.want(OK, "a take-over", &Call{Append: s.entries(7, "a")})

@@ -1,6 +1,8 @@
 package store
 
 import (
+	"crypto/sha256"
+	"encoding/binary"
 	"slices"
 	"time"
 
@@ -225,4 +227,28 @@ type Reply struct {
 
 	// Of Trail:
 	Records []*core.Record
+}
+
+// PositionOf is where the log of a lead record ends.
+func PositionOf(l *Lead) Position { return Position{Term: l.GetTerm(), Last: l.GetLast()} }
+
+// SnapshotOf returns the snapshot that a call brings, nil if there is none.
+func SnapshotOf(c *Call) *Snapshot {
+	switch {
+	case c.Checkpoint != nil:
+		return c.Checkpoint.Snapshot
+	case c.Replace != nil:
+		return c.Replace.Snapshot
+	}
+	return nil
+}
+
+// ChainEntry returns the hash chain up to an entry. prev is the chain up to the entry
+// before.
+func ChainEntry(prev []byte, index, term uint64, data []byte) []byte {
+	h := sha256.New()
+	h.Write(prev)
+	h.Write(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(make([]byte, 0, 16), index), term))
+	h.Write(data)
+	return h.Sum(nil)
 }

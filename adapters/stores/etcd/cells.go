@@ -7,7 +7,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/codes"
 
-	"github.com/omnirelay/leadership/adapters/stores"
+	"github.com/omnirelay/leadership/core/store"
 )
 
 const (
@@ -16,10 +16,6 @@ const (
 	firstPage = 16
 	maxPage   = 512
 	pageBytes = 1 << 20 // what a page should hold
-
-	// maxWrites is how many cells a transaction of ours may write beside the head. etcd's default
-	// limit is 128 operations.
-	maxWrites = 100
 )
 
 // Below the prefix lie the head and the cells.
@@ -29,7 +25,7 @@ func (s *server) cellName(key []byte) string { return string(key[len(s.cellKey("
 
 // Look is part of stores.Cells. Its reads are linearizable, so that they prove as much as a write.
 // Pages after the first are read as of its revision.
-func (s *server) Look(ctx context.Context, r stores.Range) (found stores.Sight, err error) {
+func (s *server) Look(ctx context.Context, r store.Range) (found store.Sight, err error) {
 	limit, size, next := firstPage, 0, r.From
 	var options []clientv3.OpOption
 	for {
@@ -60,7 +56,7 @@ func (s *server) Look(ctx context.Context, r stores.Range) (found stores.Sight, 
 			if size += len(kv.Value); size > r.Bytes && len(found.Cells) > 0 {
 				return found, nil
 			}
-			found.Cells = append(found.Cells, stores.Cell{Name: s.cellName(kv.Key), Value: kv.Value})
+			found.Cells = append(found.Cells, store.Cell{Name: s.cellName(kv.Key), Value: kv.Value})
 			next = s.cellName(kv.Key) + "\x00"
 		}
 		if !page.More || len(found.Cells) >= r.Most {
@@ -72,7 +68,7 @@ func (s *server) Look(ctx context.Context, r stores.Range) (found stores.Sight, 
 
 // Change is part of stores.Cells. The head has its version from etcd: the revision that wrote it.
 // The request only reaches the server that the caller knows, or none.
-func (s *server) Change(ctx context.Context, c *stores.Change) (version uint64, err error) {
+func (s *server) Change(ctx context.Context, c *store.Change) (version uint64, err error) {
 	var then []clientv3.Op
 	for _, w := range c.Write {
 		then = append(then, clientv3.OpPut(s.cellKey(w.Name), string(w.Value)))
@@ -88,7 +84,7 @@ func (s *server) Change(ctx context.Context, c *stores.Change) (version uint64, 
 	t := txn{writes: true, server: c.Server, when: when, then: then}
 	got, err := s.transact(ctx, t)
 	for is(err, errStranger) { // connected anew: ask who answers
-		if now, err := s.Look(ctx, stores.Range{}); err != nil || now.Server != c.Server {
+		if now, err := s.Look(ctx, store.Range{}); err != nil || now.Server != c.Server {
 			return 0, err
 		}
 		got, err = s.transact(ctx, t)

@@ -23,6 +23,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/omnirelay/leadership/adapters/stores"
+	"github.com/omnirelay/leadership/core/store"
 )
 
 // Options say where the log lies and how it is reached. adapters/config checks them.
@@ -38,7 +39,7 @@ type Options struct {
 // Open is stores.Open for what lies below a prefix of an etcd cluster.
 func Open(ctx context.Context, o Options) (*stores.Log, error) {
 	s := newServer(o)
-	return stores.Open(ctx, s, o.ClusterID, maxWrites, s.checkPrefix, s.checkMembers)
+	return stores.Open(ctx, s, o.ClusterID, s.checkPrefix, s.checkMembers)
 }
 
 // checkPrefix looks for what is not ours.
@@ -55,7 +56,7 @@ func (s *server) checkPrefix(ctx context.Context) error {
 	}
 	for _, r := range got.Responses {
 		if kvs := r.GetResponseRange().Kvs; len(kvs) > 0 {
-			return stores.Unfitf("key %s is not of this log: choose a prefix with nothing below it", kvs[0].Key)
+			return store.Unfitf("key %s is not of this log: choose a prefix with nothing below it", kvs[0].Key)
 		}
 	}
 	return nil
@@ -88,10 +89,10 @@ func (s *server) judgeMembers(found []*pb.StatusResponse) (err error) {
 	first := slices.IndexFunc(found, func(r *pb.StatusResponse) bool { return r != nil })
 	for i, endpoint := range s.options.Endpoints {
 		if reason := unfitVersion(found[i].GetVersion()); reason != "" {
-			err = errors.Join(err, stores.Unfitf("%s: %s", endpoint, reason))
+			err = errors.Join(err, store.Unfitf("%s: %s", endpoint, reason))
 		}
 		if found[i] != nil && found[i].Header.ClusterId != found[first].Header.ClusterId {
-			err = errors.Join(err, stores.Unfitf("%s is of another cluster than %s: name members of one cluster", endpoint, s.options.Endpoints[first]))
+			err = errors.Join(err, store.Unfitf("%s is of another cluster than %s: name members of one cluster", endpoint, s.options.Endpoints[first]))
 		}
 	}
 	return err
@@ -127,9 +128,9 @@ func (s *server) explain(err error) error {
 	case is(err, rpctypes.ErrUserEmpty):
 		return stores.Deniedf("etcd asks who we are: set Username and Password, or TLS with a client certificate")
 	case is(err, rpctypes.ErrCorrupt):
-		return stores.Unfitf("etcd's members disagree about their data (alarm CORRUPT): restore the member that is wrong from the others")
+		return store.Unfitf("etcd's members disagree about their data (alarm CORRUPT): restore the member that is wrong from the others")
 	case is(err, rpctypes.ErrRequestTooLarge, rpctypes.ErrTooManyOps):
-		return stores.Unfitf("etcd's limits are below its defaults (%v): --max-request-bytes must be at least 1572864 and --max-txn-ops 128", err)
+		return store.Unfitf("etcd's limits are below its defaults (%v): --max-request-bytes must be at least 1572864 and --max-txn-ops 128", err)
 	case is(err, context.DeadlineExceeded, context.Canceled):
 		return fmt.Errorf("etcd did not answer in time (%w)", err)
 	case status.Code(err) == codes.Unavailable && strings.HasPrefix(o.Endpoints[0], "https:"):

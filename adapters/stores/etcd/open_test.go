@@ -24,7 +24,7 @@ func refused(t *testing.T, o Options, want ...string) {
 		t.Fatalf("opened, want refused: %v", want)
 	}
 	// Without a connection it cannot be told whether the next attempt will fail too.
-	if unfit := stores.IsUnfit(err); unfit == strings.Contains(err.Error(), "if etcd listens there") {
+	if unfit := store.IsUnfit(err); unfit == strings.Contains(err.Error(), "if etcd listens there") {
 		t.Errorf("unfit: %v, of %v", unfit, err)
 	}
 	for _, w := range want {
@@ -46,7 +46,7 @@ func TestOpenWithoutServer(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "refused") {
 		t.Errorf("no server: %v, want that the connection was refused", err)
 	}
-	if errors.As(err, new(*stores.Unfit)) {
+	if errors.As(err, new(*store.UnfitError)) {
 		t.Errorf("no server is said to be one that will never be there: %v", err)
 	}
 }

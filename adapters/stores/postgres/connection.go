@@ -16,6 +16,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/omnirelay/leadership/adapters/stores"
+	"github.com/omnirelay/leadership/core/store"
 )
 
 const (
@@ -123,22 +124,22 @@ const (
 	codeForbidden = "42501" // insufficient privilege
 )
 
-// explain says what an error means to the caller. It is *stores.Unfit if an operator must act.
+// explain says what an error means to the caller. It is *store.UnfitError if an operator must act.
 func (s *server) explain(err error) error {
 	e, schema := refusal(err), s.options.Schema
 	switch e.Code {
 	case codeUnfit:
-		return stores.Unfitf("schema %s: %s", schema, e.Message)
+		return store.Unfitf("schema %s: %s", schema, e.Message)
 	case codeStandby:
 		return errors.New(e.Message)
 	case "42P01", "42883", "3F000", "42703": // no such table, function, schema, column
-		return stores.Unfitf("schema %s is missing or of another version (%s): migrate it, or restore it", schema, e.Message)
+		return store.Unfitf("schema %s is missing or of another version (%s): migrate it, or restore it", schema, e.Message)
 	case codeForbidden:
-		return stores.Unfitf("%s: grant the role %s_runtime to this user", e.Message, schema)
+		return store.Unfitf("%s: grant the role %s_runtime to this user", e.Message, schema)
 	case "XX001", "XX002": // corrupted data, corrupted index
-		return stores.Unfitf("the database is damaged: %s: restore a backup", e.Message)
+		return store.Unfitf("the database is damaged: %s: restore a backup", e.Message)
 	case "23505", "23514": // unique, check
-		return stores.Unfitf("schema %s holds rows that are not of this log: %s %s", schema, e.Message, e.Detail)
+		return store.Unfitf("schema %s holds rows that are not of this log: %s %s", schema, e.Message, e.Detail)
 	case "28P01", "28000", "3D000": // password, user, database
 		return stores.Deniedf("%v", err)
 	case "55P03": // lock not available

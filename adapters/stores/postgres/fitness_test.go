@@ -7,13 +7,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/adapters/stores/postgres"
 	"github.com/omnirelay/leadership/core/store"
 )
 
 // unfit reports that trying again cannot help, as a caller asks it.
-func unfit(err error) bool { return stores.IsUnfit(err) }
+func unfit(err error) bool { return store.IsUnfit(err) }
 
 func refusedOpen(t *testing.T, o postgres.Options, want string) {
 	t.Helper()

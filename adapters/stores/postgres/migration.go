@@ -12,7 +12,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/omnirelay/leadership/adapters/stores"
+	"github.com/omnirelay/leadership/core/store"
 )
 
 //go:embed migrations/*.sql
@@ -38,7 +38,7 @@ var schemaName = regexp.MustCompile(`^[a-z_][a-z0-9_]{0,39}$`)
 
 func checkSchema(name string) error {
 	if !schemaName.MatchString(name) || strings.HasPrefix(name, "pg_") {
-		return stores.Unfitf("Schema is %q: want at most 40 of a-z, 0-9 and _, no digit first, and not pg_ first", name)
+		return store.Unfitf("Schema is %q: want at most 40 of a-z, 0-9 and _, no digit first, and not pg_ first", name)
 	}
 	return nil
 }
@@ -105,9 +105,9 @@ func migrate(ctx context.Context, tx pgx.Tx, schema string) error {
 	case err != nil:
 		return err
 	case release < minServer:
-		return stores.Unfitf("the server is PostgreSQL %d.%d: want 14 or newer", release/10000, release%10000)
+		return store.Unfitf("the server is PostgreSQL %d.%d: want 14 or newer", release/10000, release%10000)
 	case encoding != "UTF8":
-		return stores.Unfitf("the database is encoded in %s: create one with ENCODING UTF8", encoding)
+		return store.Unfitf("the database is encoded in %s: create one with ENCODING UTF8", encoding)
 	case standby:
 		return errors.New("the server is a standby, not the primary: name the primary, or all servers, in URL")
 	}
@@ -125,10 +125,10 @@ func migrate(ctx context.Context, tx pgx.Tx, schema string) error {
 	_, err = tx.Conn().PgConn().Exec(ctx, sql).ReadAll() // several statements need the simple protocol
 	switch e := refusal(err); {
 	case e.Code == codeForbidden:
-		return stores.Unfitf("schema %s is at version %d of %d, and this process may not migrate (%s): run what leaderd postgres roles prints as an administrator; "+
+		return store.Unfitf("schema %s is at version %d of %d, and this process may not migrate (%s): run what leaderd postgres roles prints as an administrator; "+
 			"then start leaderd once as a member of %[1]s_owner, or run there what leaderd postgres schema prints", schema, version, len(migrations), e.Message)
 	case strings.HasPrefix(e.Code, "42"):
-		return stores.Unfitf("cannot migrate schema %s from version %d: %s: it holds something else; use a schema of its own", schema, version, e.Message)
+		return store.Unfitf("cannot migrate schema %s from version %d: %s: it holds something else; use a schema of its own", schema, version, e.Message)
 	}
 	return err
 }
@@ -143,9 +143,9 @@ func applied(ctx context.Context, tx pgx.Tx, schema string) (version int, err er
 	err = tx.QueryRow(ctx, fill("SELECT coalesce(max(version), 0), array_agg(encode(checksum, 'hex') ORDER BY version) FROM @schema@.migration", schema)).Scan(&version, &sums)
 	switch {
 	case version > len(migrations):
-		return 0, stores.Unfitf("schema %s is at version %d, newer than %d: use a newer leaderd", schema, version, len(migrations))
+		return 0, store.Unfitf("schema %s is at version %d, newer than %d: use a newer leaderd", schema, version, len(migrations))
 	case version < 0 || !slices.EqualFunc(migrations[:version], sums, func(name, sum string) bool { return checksum(name) == sum }):
-		return 0, stores.Unfitf("schema %s: its version %d is not the one of this program: it was made by another; use a schema of its own", schema, version)
+		return 0, store.Unfitf("schema %s: its version %d is not the one of this program: it was made by another; use a schema of its own", schema, version)
 	}
 	return version, err
 }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/store"
 )
 
 // DefaultSchema holds the log unless Options name another.
@@ -50,11 +51,11 @@ func Open(ctx context.Context, o Options) (*stores.Log, error) {
 	}
 	pool, err := newPool(ctx, o)
 	if err != nil {
-		return nil, stores.Unfitf("URL: %v", err)
+		return nil, store.Unfitf("URL: %v", err)
 	}
 	s := &server{options: o, pool: pool, trail: make(chan struct{}, 1)}
 	s.life, s.end = context.WithCancel(context.Background())
-	log, err := stores.Open(ctx, s, o.ClusterID, core.MaxPublishRecords, func(ctx context.Context) error {
+	log, err := stores.Open(ctx, s, o.ClusterID, func(ctx context.Context) error {
 		return s.explain(pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error { return migrate(ctx, tx, o.Schema) }))
 	})
 	if err == nil {
@@ -74,7 +75,7 @@ func (s *server) Close() error {
 const publishWithin = 10 * time.Second
 
 // Look is part of stores.Cells.
-func (s *server) Look(ctx context.Context, r stores.Range) (found stores.Sight, err error) {
+func (s *server) Look(ctx context.Context, r store.Range) (found store.Sight, err error) {
 	var version int64
 	var names []string
 	var values [][]byte
@@ -85,13 +86,13 @@ func (s *server) Look(ctx context.Context, r stores.Range) (found stores.Sight, 
 	}
 	found.Version = uint64(version) //nolint:gosec // it counts from 1
 	for i, name := range names {
-		found.Cells = append(found.Cells, stores.Cell{Name: name, Value: values[i]})
+		found.Cells = append(found.Cells, store.Cell{Name: name, Value: values[i]})
 	}
 	return found, nil
 }
 
 // Change is part of stores.Cells.
-func (s *server) Change(ctx context.Context, c *stores.Change) (version uint64, err error) {
+func (s *server) Change(ctx context.Context, c *store.Change) (version uint64, err error) {
 	names, values, lows, highs := []string{}, [][]byte{}, []string{}, []string{}
 	for _, w := range c.Write {
 		names, values = append(names, w.Name), append(values, w.Value)
@@ -165,7 +166,7 @@ type transition struct {
 	Hash          []byte            `json:"hash"`
 }
 
-func trailOf(t *stores.Trail) (after int64, records string, err error) {
+func trailOf(t *store.TrailChange) (after int64, records string, err error) {
 	if t == nil {
 		return 0, "", nil
 	}

@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/core/store"
 )
 
@@ -62,7 +61,7 @@ func TestErrorsOfTheServerAreJudged(t *testing.T) {
 			if err == nil || !strings.Contains(err.Error(), c.reason) {
 				t.Fatalf("%v, want %q", err, c.reason)
 			}
-			if got := errors.As(err, new(*stores.Unfit)); got != c.unfit {
+			if got := errors.As(err, new(*store.UnfitError)); got != c.unfit {
 				t.Errorf("unfit is %v: %v", got, err)
 			}
 		})

@@ -10,7 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/omnirelay/leadership/adapters/stores"
+	"github.com/omnirelay/leadership/core/store"
 )
 
 const (
@@ -74,7 +74,7 @@ func (s *server) fit(ctx context.Context, identity string) error {
 		if set, err := settings[i].Result(); err != nil {
 			return s.unverified("its settings cannot be verified", "CONFIG GET", err)
 		} else if set[w.name] != w.value {
-			return stores.Unfitf("%s is %q: %s; set %s %s", w.name, set[w.name], w.why, w.name, w.value)
+			return store.Unfitf("%s is %q: %s; set %s %s", w.name, set[w.name], w.why, w.name, w.value)
 		}
 	}
 	found := facts["run_id"] + "/" + facts["master_replid"]
@@ -82,7 +82,7 @@ func (s *server) fit(ctx context.Context, identity string) error {
 	case listeners.Err() != nil:
 		return s.unverified("whether a Sentinel watches it cannot be verified", "PUBSUB NUMSUB", listeners.Err())
 	case listeners.Val()[sentinelChannel] > 0:
-		return stores.Unfitf(sentinelReason)
+		return store.Unfitf(sentinelReason)
 	case identity != "" && identity != found:
 		return errors.New("the server changed while it was asked")
 	}
@@ -96,7 +96,7 @@ func (s *server) unverified(what, command string, err error) error {
 	if !errors.As(err, &answered) {
 		return s.explain(err)
 	}
-	return stores.Unfitf("%s: allow %s, or use another server or store (it said: %.200s)", what, command, answered.Error())
+	return store.Unfitf("%s: allow %s, or use another server or store (it said: %.200s)", what, command, answered.Error())
 }
 
 func unfitRole(facts map[string]string) error {
@@ -104,18 +104,18 @@ func unfitRole(facts map[string]string) error {
 	version, err := strconv.Atoi(major)
 	switch {
 	case facts["redis_mode"] == "sentinel":
-		return &stores.Unfit{Text: "the server is a Sentinel, which holds no data: name the primary, without a Sentinel, in the address"}
+		return &store.UnfitError{Text: "the server is a Sentinel, which holds no data: name the primary, without a Sentinel, in the address"}
 	case facts["run_id"] == "" || facts["master_replid"] == "":
-		return stores.Unfitf("the server does not say its run_id and master_replid: use Redis 7.0 or newer, and no proxy before it")
+		return store.Unfitf("the server does not say its run_id and master_replid: use Redis 7.0 or newer, and no proxy before it")
 	case facts["redis_mode"] == "cluster" || facts["cluster_enabled"] == "1":
-		return &stores.Unfit{Text: clusterReason}
+		return &store.UnfitError{Text: clusterReason}
 	case err != nil || version < oldestMajor:
-		return stores.Unfitf("the server has version %q: use Redis %d.0 or newer", facts["redis_version"], oldestMajor)
+		return store.Unfitf("the server has version %q: use Redis %d.0 or newer", facts["redis_version"], oldestMajor)
 	case facts["role"] != "master":
-		return stores.Unfitf("the server is a replica of %s:%s and may lack what was acknowledged: name the primary in the address",
+		return store.Unfitf("the server is a replica of %s:%s and may lack what was acknowledged: name the primary in the address",
 			facts["master_host"], facts["master_port"])
 	case facts["aof_last_write_status"] != "ok":
-		return stores.Unfitf("aof_last_write_status is %s: make room on the server's disk", facts["aof_last_write_status"])
+		return store.Unfitf("aof_last_write_status is %s: make room on the server's disk", facts["aof_last_write_status"])
 	}
 	return nil
 }
@@ -139,19 +139,19 @@ var cures = map[string]error{
 	"LOADING":                           errors.New("the server is still loading its data: wait"),
 	"BUSY ":                             errors.New("a script of another program holds the server up: end it with SCRIPT KILL, or wait"),
 	"ERR max number of clients":         errors.New("raise maxclients, or close connections of other programs"),
-	"READONLY":                          stores.Unfitf("the server is a replica: name the primary in the address"),
-	"MASTERDOWN":                        stores.Unfitf("the server is a replica: name the primary in the address"),
-	"NOPERM":                            stores.Unfitf("the user may not do what the log needs: docs/redis.md has its ACL"),
-	"ERR The user executing the script": stores.Unfitf("the user may not do what the log needs: docs/redis.md has its ACL"),
-	"NOAUTH":                            stores.Unfitf("the server wants a password: set one, and a user name if it has one"),
-	"WRONGPASS":                         stores.Unfitf("the server knows no such user and password: correct them"),
-	"ERR AUTH":                          stores.Unfitf("the server has no password, or wants a user name: correct them"),
-	"ERR DB index":                      stores.Unfitf("the server has fewer databases: choose a smaller number"),
-	"ERR unknown command":               stores.Unfitf("the server lacks a command: use Redis 7.0 or newer, as a single primary, with no command renamed"),
-	"WRONGTYPE":                         stores.Unfitf("another program uses this prefix: choose another one"),
-	"MOVED":                             stores.Unfitf(clusterReason),
-	"CLUSTERDOWN":                       stores.Unfitf(clusterReason),
-	"CROSSSLOT":                         stores.Unfitf(clusterReason),
+	"READONLY":                          store.Unfitf("the server is a replica: name the primary in the address"),
+	"MASTERDOWN":                        store.Unfitf("the server is a replica: name the primary in the address"),
+	"NOPERM":                            store.Unfitf("the user may not do what the log needs: docs/redis.md has its ACL"),
+	"ERR The user executing the script": store.Unfitf("the user may not do what the log needs: docs/redis.md has its ACL"),
+	"NOAUTH":                            store.Unfitf("the server wants a password: set one, and a user name if it has one"),
+	"WRONGPASS":                         store.Unfitf("the server knows no such user and password: correct them"),
+	"ERR AUTH":                          store.Unfitf("the server has no password, or wants a user name: correct them"),
+	"ERR DB index":                      store.Unfitf("the server has fewer databases: choose a smaller number"),
+	"ERR unknown command":               store.Unfitf("the server lacks a command: use Redis 7.0 or newer, as a single primary, with no command renamed"),
+	"WRONGTYPE":                         store.Unfitf("another program uses this prefix: choose another one"),
+	"MOVED":                             store.Unfitf(clusterReason),
+	"CLUSTERDOWN":                       store.Unfitf(clusterReason),
+	"CROSSSLOT":                         store.Unfitf(clusterReason),
 }
 
 // explain says what an error of the library means for us.

@@ -20,7 +20,7 @@ func mustRefuse(t *testing.T, o Options, reason string) {
 		_ = s.Close()
 		t.Fatalf("opened, although: %s", reason)
 	}
-	if !stores.IsUnfit(err) || !strings.Contains(err.Error(), reason) {
+	if !store.IsUnfit(err) || !strings.Contains(err.Error(), reason) {
 		t.Fatalf("refused with %q, want an unfit store and %q", err, reason)
 	}
 }
@@ -98,7 +98,7 @@ func TestUnreachableServerIsNotUnfit(t *testing.T) {
 	server := startServer(t)
 	server.Kill()
 	_, err := Open(t.Context(), testOptions(server.Address()))
-	if err == nil || stores.IsUnfit(err) {
+	if err == nil || store.IsUnfit(err) {
 		t.Fatalf("%v: want an error that trying again may cure", err)
 	}
 }

@@ -22,7 +22,7 @@ import (
 	"github.com/redis/go-redis/v9/maintnotifications"
 
 	"github.com/omnirelay/leadership/adapters/stores"
-	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/store"
 )
 
 const (
@@ -64,7 +64,7 @@ func Open(ctx context.Context, o Options) (*stores.Log, error) {
 		// Flat replies, and nothing pushed.
 		Protocol: 2, DisableIdentity: true, MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 	})
-	return stores.Open(ctx, s, o.ClusterID, core.MaxPublishRecords)
+	return stores.Open(ctx, s, o.ClusterID)
 }
 
 // dialer makes connections that notice within about deadAfter that the other
@@ -101,12 +101,12 @@ var (
 )
 
 // Look is part of stores.Cells. It never shows what is not on disk: see wanted.
-func (s *server) Look(ctx context.Context, r stores.Range) (stores.Sight, error) {
+func (s *server) Look(ctx context.Context, r store.Range) (store.Sight, error) {
 	return s.run(ctx, lookScript, r.From, r.To, r.Bytes, r.Most)
 }
 
 // Change is part of stores.Cells.
-func (s *server) Change(ctx context.Context, c *stores.Change) (version uint64, err error) {
+func (s *server) Change(ctx context.Context, c *store.Change) (version uint64, err error) {
 	args := []any{c.Server, strconv.FormatUint(c.Version, 10), c.Head, len(c.Drop)}
 	for _, d := range c.Drop {
 		args = append(args, d[0], d[1])
@@ -120,7 +120,7 @@ func (s *server) Change(ctx context.Context, c *stores.Change) (version uint64, 
 
 // run runs a script on a server that was found fit. The library looks at deadlines alone: a call
 // whose context is cancelled goes on until then, and what it says is dropped.
-func (s *server) run(ctx context.Context, script *redis.Script, args ...any) (found stores.Sight, err error) {
+func (s *server) run(ctx context.Context, script *redis.Script, args ...any) (found store.Sight, err error) {
 	if err := s.fit(ctx, ""); err != nil {
 		return found, err
 	}
@@ -137,14 +137,14 @@ func (s *server) run(ctx context.Context, script *redis.Script, args ...any) (fo
 		return found, s.explain(err)
 	}
 	if len(answer) < 3 {
-		return found, stores.Unfitf("%s", strings.Join(answer, " "))
+		return found, store.Unfitf("%s", strings.Join(answer, " "))
 	}
 	found.Server, found.Head = answer[0], []byte(answer[2])
 	if found.Version, err = strconv.ParseUint(answer[1], 10, 64); err != nil {
-		return found, stores.Unfitf("the key %s has no number as version: restore the whole prefix, or empty it", s.keys[0])
+		return found, store.Unfitf("the key %s has no number as version: restore the whole prefix, or empty it", s.keys[0])
 	}
 	for i := 3; i+1 < len(answer); i += 2 {
-		found.Cells = append(found.Cells, stores.Cell{Name: answer[i], Value: []byte(answer[i+1])})
+		found.Cells = append(found.Cells, store.Cell{Name: answer[i], Value: []byte(answer[i+1])})
 	}
 	return found, s.fit(ctx, found.Server)
 }

@@ -95,18 +95,18 @@ func connected(t *testing.T, o Options) *bucket {
 func TestAWriteThatWasRepeatedCounts(t *testing.T) {
 	p := &between{}
 	b := connected(t, behind(t, p))
-	s, err := b.Look(t.Context(), stores.Range{})
+	s, err := b.Look(t.Context(), store.Range{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for i, name := range []string{"e/1", "e/2", "e/3"} {
 		p.repeat.Store(i > 0)
-		change := &stores.Change{Server: s.Server, Version: s.Version, Head: []byte(name), Write: []stores.Cell{{Name: name, Value: make([]byte, indexBytes/2+1)}}}
+		change := &store.Change{Server: s.Server, Version: s.Version, Head: []byte(name), Write: []store.Cell{{Name: name, Value: make([]byte, indexBytes/2+1)}}}
 		if _, err := b.Change(t.Context(), change); err != nil {
 			t.Fatal(err)
 		}
 		b.work.Wait() // what was to be removed is
-		if s, err = b.Look(t.Context(), stores.Range{From: "e/", To: "e0", Bytes: 1 << 20, Most: 10}); err != nil || len(s.Cells) != i+1 || string(s.Head) != name {
+		if s, err = b.Look(t.Context(), store.Range{From: "e/", To: "e0", Bytes: 1 << 20, Most: 10}); err != nil || len(s.Cells) != i+1 || string(s.Head) != name {
 			t.Fatalf("%d cells behind %q: %v", len(s.Cells), s.Head, err)
 		}
 	}
@@ -114,7 +114,7 @@ func TestAWriteThatWasRepeatedCounts(t *testing.T) {
 
 func TestStorageThatCannotGuardIsRefused(t *testing.T) {
 	for want, p := range map[string]*between{"ignores conditions": {plain: true}, "without an ETag": {noTag: true}} {
-		if _, err := Open(t.Context(), behind(t, p)); !errors.As(err, new(*stores.Unfit)) || !strings.Contains(err.Error(), want) {
+		if _, err := Open(t.Context(), behind(t, p)); !errors.As(err, new(*store.UnfitError)) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want it to say %q", err, want)
 		}
 	}

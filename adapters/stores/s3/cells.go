@@ -11,18 +11,18 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/core/store"
 )
 
 // Look is part of stores.Cells. Object storage shows what it has made durable, and nothing older.
-func (b *bucket) Look(ctx context.Context, r stores.Range) (found stores.Sight, err error) {
+func (b *bucket) Look(ctx context.Context, r store.Range) (found store.Sight, err error) {
 	end, bounded := ctx.Deadline()
 	half := time.Now().Add(time.Until(end) / 2)
 	late := func() bool { return bounded && time.Now().After(half) }
 	x, err := b.current(ctx)
 	for err == nil {
-		found = stores.Sight{Server: x.Server, Version: x.Version, Head: x.Head}
+		found = store.Sight{Server: x.Server, Version: x.Version, Head: x.Head}
 		found.Cells, err = x.gather(r, late, func(object string) (*logpb.StoredCells, error) {
 			return b.batch(ctx, object)
 		})
@@ -32,7 +32,7 @@ func (b *bucket) Look(ctx context.Context, r stores.Range) (found stores.Sight, 
 		// It was dropped after the index was read, or is lost.
 		before := x
 		if x, err = b.current(ctx); err == nil && x.tag == before.tag {
-			return found, stores.Unfitf("objects that the index names are missing: restore a backup, or choose another prefix")
+			return found, store.Unfitf("objects that the index names are missing: restore a backup, or choose another prefix")
 		}
 	}
 	return found, err
@@ -53,7 +53,7 @@ func (b *bucket) current(ctx context.Context) (*index, error) {
 	case err != nil:
 		return nil, err
 	case proto.Unmarshal(content, x.StoredIndex) != nil || x.Server == "":
-		return nil, stores.Unfitf("the object %s is no index of a log: restore a backup, or choose another prefix", b.object("index"))
+		return nil, store.Unfitf("the object %s is no index of a log: restore a backup, or choose another prefix", b.object("index"))
 	}
 	x.tag = tag
 	b.latest.Store(x)
@@ -63,7 +63,7 @@ func (b *bucket) current(ctx context.Context) (*index, error) {
 // create writes the first index, unless somebody else does.
 func (b *bucket) create(ctx context.Context) error {
 	for o := range b.batches(ctx) {
-		return cmp.Or(b.explained(o.Err), stores.Unfitf("the object %s is missing, and others of a log are there: restore a backup, or choose another prefix", b.object("index")))
+		return cmp.Or(b.explained(o.Err), store.Unfitf("the object %s is missing, and others of a log are there: restore a backup, or choose another prefix", b.object("index")))
 	}
 	_, err := b.write(ctx, b.object("index"), &logpb.StoredIndex{Server: rand.Text()}, noTag)
 	if errors.Is(err, errOther) {
@@ -79,14 +79,14 @@ func (b *bucket) batch(ctx context.Context, object string) (*logpb.StoredCells, 
 	}
 	cells := &logpb.StoredCells{}
 	if err := proto.Unmarshal(content, cells); err != nil {
-		return nil, stores.Unfitf("the object %s cannot be read: restore a backup, or choose another prefix", object)
+		return nil, store.Unfitf("the object %s cannot be read: restore a backup, or choose another prefix", object)
 	}
 	return cells, nil
 }
 
 // Change is part of stores.Cells. It begins with the index that was seen last: if that is an old one,
 // the condition of the write tells.
-func (b *bucket) Change(ctx context.Context, c *stores.Change) (version uint64, err error) {
+func (b *bucket) Change(ctx context.Context, c *store.Change) (version uint64, err error) {
 	large, err := b.writeLarge(ctx, c.Write)
 	if err != nil {
 		return 0, err
@@ -112,7 +112,7 @@ func (b *bucket) Change(ctx context.Context, c *stores.Change) (version uint64, 
 
 // writeLarge writes each cell that would fill an index to an object of its own, before others have
 // to wait, and once, however often the index is written. It returns them by their cells' names.
-func (b *bucket) writeLarge(ctx context.Context, cells []stores.Cell) (objects map[string]string, err error) {
+func (b *bucket) writeLarge(ctx context.Context, cells []store.Cell) (objects map[string]string, err error) {
 	objects = map[string]string{}
 	for _, c := range cells {
 		if len(c.Value) <= indexBytes {

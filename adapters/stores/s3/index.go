@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/core/store"
 )
 
 const (
@@ -22,7 +22,7 @@ type index struct {
 
 // next returns the index after a change, if the change may be made. large are the objects of cells
 // that are written already.
-func (x *index) next(c *stores.Change, large map[string]string) (next *logpb.StoredIndex, ok bool) {
+func (x *index) next(c *store.Change, large map[string]string) (next *logpb.StoredIndex, ok bool) {
 	if x.Server != c.Server || c.Head != nil && x.Version != c.Version {
 		return nil, false
 	}
@@ -125,7 +125,7 @@ func unnamed(x *logpb.StoredIndex, objects []string) (rest []string) {
 
 // gather reads the cells of a range, in order; read returns those of an object. Once it is late, what
 // was found is enough.
-func (x *index) gather(r stores.Range, late func() bool, read func(object string) (*logpb.StoredCells, error)) (found []stores.Cell, err error) {
+func (x *index) gather(r store.Range, late func() bool, read func(object string) (*logpb.StoredCells, error)) (found []store.Cell, err error) {
 	size := 0
 	// take adds the cells within [from, to) and reports whether there is room for more.
 	take := func(cells []*logpb.StoredCell, from, to string) bool {
@@ -137,7 +137,7 @@ func (x *index) gather(r stores.Range, late func() bool, read func(object string
 				return false
 			}
 			size += len(c.Value)
-			found = append(found, stores.Cell{Name: c.Name, Value: c.Value})
+			found = append(found, store.Cell{Name: c.Name, Value: c.Value})
 		}
 		return len(found) < r.Most
 	}

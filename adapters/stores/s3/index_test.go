@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
-	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/core/store"
 )
 
 // An index and its objects hold what a map would, whatever is written and dropped.
@@ -23,7 +23,7 @@ func TestIndexHoldsWhatWasWritten(t *testing.T) {
 		named := 0
 		objects, model := map[string]*logpb.StoredCells{}, map[string]string{}
 		for i := range rapid.IntRange(1, 40).Draw(t, "changes") {
-			c := &stores.Change{Server: "s"}
+			c := &store.Change{Server: "s"}
 			if rapid.IntRange(0, 2).Draw(t, "drops") == 0 {
 				from, to := name.Draw(t, "from"), name.Draw(t, "to")
 				c.Drop = [][2]string{{min(from, to), max(from, to)}}
@@ -34,7 +34,7 @@ func TestIndexHoldsWhatWasWritten(t *testing.T) {
 					continue // never both
 				}
 				value := fmt.Sprintf("%*d", rapid.SampledFrom([]int{1, indexBytes / 3, batchBytes / 3}).Draw(t, "size"), i)
-				c.Write = append(c.Write, stores.Cell{Name: n, Value: []byte(value)})
+				c.Write = append(c.Write, store.Cell{Name: n, Value: []byte(value)})
 				model[n] = value
 			}
 			before := proto.CloneOf(x.StoredIndex)
@@ -56,7 +56,7 @@ func TestIndexHoldsWhatWasWritten(t *testing.T) {
 }
 
 func compare(t *rapid.T, x *index, objects map[string]*logpb.StoredCells, model map[string]string, a, b string) {
-	r := stores.Range{From: min(a, b), To: max(a, b), Most: rapid.IntRange(1, 50).Draw(t, "most"), Bytes: rapid.SampledFrom([]int{1, indexBytes, 10 * batchBytes}).Draw(t, "bytes")}
+	r := store.Range{From: min(a, b), To: max(a, b), Most: rapid.IntRange(1, 50).Draw(t, "most"), Bytes: rapid.SampledFrom([]int{1, indexBytes, 10 * batchBytes}).Draw(t, "bytes")}
 	found, err := x.gather(r, func() bool { return false }, func(object string) (*logpb.StoredCells, error) {
 		if objects[object] == nil {
 			return nil, errNone

@@ -13,6 +13,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/omnirelay/leadership/adapters/stores"
+	"github.com/omnirelay/leadership/core/store"
 )
 
 // Conditions of a write beside the ETag of the object that it replaces.
@@ -50,7 +51,7 @@ func (b *bucket) put(ctx context.Context, name string, content []byte, replaces 
 // tagged refuses storage whose contents cannot be told apart.
 func tagged(tag string) error {
 	if tag == "" {
-		return stores.Unfitf("it answers without an ETag: use storage, and proxies before it, that pass it on")
+		return store.Unfitf("it answers without an ETag: use storage, and proxies before it, that pass it on")
 	}
 	return nil
 }
@@ -131,9 +132,9 @@ func (b *bucket) sweep() {
 func (b *bucket) explained(err error) error {
 	switch minio.ToErrorResponse(err).Code {
 	case minio.NoSuchBucket:
-		return stores.Unfitf("the bucket does not exist: create it")
+		return store.Unfitf("the bucket does not exist: create it")
 	case minio.InvalidAccessKeyID, minio.SignatureDoesNotMatch:
-		return stores.Unfitf("the storage knows no such access key and secret: correct them")
+		return store.Unfitf("the storage knows no such access key and secret: correct them")
 	case minio.AccessDenied:
 		return stores.Deniedf("access is denied: allow listing the bucket, and reading, writing and deleting objects below %s", b.object(""))
 	case "":

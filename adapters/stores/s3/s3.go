@@ -23,10 +23,10 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/core/store"
 )
 
 const (
-	maxWrites    = 1_000          // cells that one change may write
 	sweepAfter   = 24 * time.Hour // an object that no index names by then never will be named
 	sweepTimeout = time.Minute
 	headerWithin = 10 * time.Second       // before a connection that says nothing is given up
@@ -65,7 +65,7 @@ func Open(ctx context.Context, o Options) (*stores.Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	log, err := stores.Open(ctx, b, o.ClusterID, maxWrites, b.probe)
+	log, err := stores.Open(ctx, b, o.ClusterID, b.probe)
 	if err != nil {
 		return nil, fmt.Errorf("s3 %s, bucket %s: %w", o.Endpoint, o.Bucket, err)
 	}
@@ -76,7 +76,7 @@ func Open(ctx context.Context, o Options) (*stores.Log, error) {
 func connect(o Options) (*bucket, error) {
 	at, err := url.Parse(o.Endpoint)
 	if err != nil {
-		return nil, stores.Unfitf("the endpoint is no URL: %v", err)
+		return nil, store.Unfitf("the endpoint is no URL: %v", err)
 	}
 	b := &bucket{options: o, turn: semaphore.NewWeighted(1), transport: &http.Transport{
 		Proxy: http.ProxyFromEnvironment, TLSClientConfig: o.TLS, MaxIdleConnsPerHost: connections,
@@ -90,7 +90,7 @@ func connect(o Options) (*bucket, error) {
 		MaxRetries: 1, // a write that is repeated could find its own effect, and call it another's
 	})
 	if err != nil {
-		return nil, stores.Unfitf("%v", err)
+		return nil, store.Unfitf("%v", err)
 	}
 	return b, nil
 }
@@ -136,7 +136,7 @@ func (b *bucket) probe(ctx context.Context) error {
 	}
 	for _, tag := range []string{noTag, "00000000000000000000000000000000"} {
 		if _, err := b.put(ctx, name, content, tag); err == nil || minio.ToErrorResponse(err).Code == minio.NotImplemented {
-			return stores.Unfitf("it ignores conditions of writes (If-Match, If-None-Match): use storage that keeps them, as docs/s3.md lists")
+			return store.Unfitf("it ignores conditions of writes (If-Match, If-None-Match): use storage that keeps them, as docs/s3.md lists")
 		} else if !errors.Is(err, errOther) {
 			return err
 		}

@@ -1,0 +1,99 @@
+// Package stores makes the calls of core/store on a real server, side by side and within their time.
+// Each folder below is the driver of one kind of server.
+package stores
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/omnirelay/leadership/core/store"
+)
+
+const (
+	defaultTimeout = 10 * time.Second // of Open, and of a call that names none
+	turnWithin     = 3 * time.Second  // one change of the head: others wait for it
+)
+
+// Cells is a driver. Look and Change are those of store.Server; they may be called concurrently, and
+// return by the end of ctx.
+type Cells interface {
+	Look(ctx context.Context, r store.Range) (store.Sight, error)
+	Change(ctx context.Context, c *store.Change) (version uint64, err error)
+	Close() error
+}
+
+// denied is a refusal that a running log waits out, since an operator may lift it. To Open it is a
+// mistake in the settings.
+type denied struct{ error }
+
+// Deniedf returns an error that is a *store.UnfitError from Open, and may pass later on.
+func Deniedf(format string, args ...any) error { return denied{fmt.Errorf(format, args...)} }
+
+// Log is the log of one cluster on a server.
+type Log struct {
+	cells              Cells
+	client             store.Client
+	changing, fetching *semaphore.Weighted
+}
+
+// Open returns the log of a cluster, if the server passes the driver's checks and what lies there is
+// that log or nothing. After an error c is closed; it is a *store.UnfitError if trying again cannot help.
+func Open(ctx context.Context, c Cells, cluster string, checks ...func(context.Context) error) (*Log, error) {
+	ctx, cancel := context.WithTimeout(ctx, defaultTimeout)
+	defer cancel()
+	l := &Log{cells: c, client: store.Client{Cluster: cluster}, changing: semaphore.NewWeighted(1), fetching: semaphore.NewWeighted(1)}
+	for _, check := range append(checks, func(ctx context.Context) error { return l.client.Check(&server{ctx, l}) }) {
+		err := check(ctx)
+		if errors.As(err, new(denied)) {
+			err = store.Unfitf("%v", err)
+		}
+		if err != nil {
+			return nil, errors.Join(err, c.Close())
+		}
+	}
+	return l, nil
+}
+
+// Close ends all calls.
+func (l *Log) Close() error { return l.cells.Close() }
+
+// Do makes one call. It never returns nil, and returns by c.Timeout or the end of ctx.
+func (l *Log) Do(ctx context.Context, c *store.Call) *store.Reply {
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(c.Timeout, defaultTimeout))
+	defer cancel()
+	if c.Fetch != nil {
+		if err := l.fetching.Acquire(ctx, 1); err != nil {
+			return &store.Reply{ID: c.ID, Status: store.Failed, Text: "an earlier fetch is still under way: " + err.Error()}
+		}
+		defer l.fetching.Release(1)
+	}
+	return l.client.Do(&server{ctx, l}, c)
+}
+
+// server is the store.Server of one call.
+type server struct {
+	ctx context.Context
+	log *Log
+}
+
+func (s *server) Look(r store.Range) (store.Sight, error) { return s.log.cells.Look(s.ctx, r) }
+
+func (s *server) Change(c *store.Change) (uint64, error) { return s.log.cells.Change(s.ctx, c) }
+
+func (s *server) InTurn(change func() error) error {
+	call := s.ctx
+	if err := s.log.changing.Acquire(call, 1); err != nil {
+		return fmt.Errorf("an earlier change is still under way: %w", err)
+	}
+	defer s.log.changing.Release(1)
+	turn, cancel := context.WithTimeout(call, turnWithin)
+	defer cancel()
+	s.ctx = turn
+	defer func() { s.ctx = call }()
+	return change()
+}

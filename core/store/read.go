@@ -1,0 +1,129 @@
+package store
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/logpb"
+)
+
+// fetch reads the end of the log. Only the head tells which entries are wanted: a look that was
+// for others is made again.
+func (l *link) fetch(f *Fetch) (*Reply, error) {
+	for after := f.After; ; {
+		sight, h, err := l.look(Range{From: entryName(l.epoch, min(after, 1<<62)+1), To: entryName(l.epoch, 1<<63), Bytes: f.MaxBytes, Most: maxCells})
+		if err != nil {
+			return nil, err
+		}
+		wanted, behind := f.After, h.Snapshot != nil && f.After+1 < h.First
+		if behind {
+			wanted = h.Snapshot.Index
+		}
+		if h.Epoch != l.epoch || wanted != after {
+			l.epoch, after = h.Epoch, wanted
+			continue
+		}
+		r := reply(sight, h)
+		r.First, r.Attested = h.First, AttestedOf(h, sight.Server)
+		if behind {
+			if r.Snapshot, err = l.download(h.Snapshot); err != nil {
+				return nil, err
+			}
+			if r.Snapshot == nil {
+				continue
+			}
+		}
+		return r, takeEntries(r, sight.Cells, l.epoch, after)
+	}
+}
+
+func takeEntries(r *Reply, cells []Cell, epoch, after uint64) error {
+	for _, c := range cells {
+		e := &Entry{}
+		if err := proto.Unmarshal(c.Value, e); err != nil || entryName(epoch, e.Index) != c.Name || e.Index != after+1 {
+			return damaged("the cell %s does not hold entry %d", c.Name, after+1)
+		}
+		after = e.Index
+		r.Entries = append(r.Entries, e)
+	}
+	if len(r.Entries) == 0 && after < r.Lead.GetLast() {
+		return damaged("the log lacks entry %d, and should end at %d", after+1, r.Lead.GetLast())
+	}
+	return nil
+}
+
+// download is the beginning of a snapshot.
+type download struct {
+	name string
+	next uint32 // piece
+	data []byte
+}
+
+// download reads the data of a snapshot, from where an earlier call ended; nil: the head names
+// another one by now.
+func (l *link) download(at *logpb.StoredSnapshotPlace) (*Snapshot, error) {
+	d := l.downloaded
+	if d.name != at.Name {
+		d = download{name: at.Name}
+	}
+	l.downloaded = download{} // unless a look fails
+	for d.next < at.Pieces {
+		sight, h, err := l.look(Range{From: pieceName(at.Name, d.next), To: pieceName(at.Name, at.Pieces), Bytes: core.MaxFetchBytes, Most: maxCells})
+		if err != nil {
+			l.downloaded = d
+			return nil, err
+		}
+		if h.Snapshot.GetName() != at.Name {
+			return nil, nil
+		}
+		had := d.next
+		for _, c := range sight.Cells {
+			if c.Name == pieceName(at.Name, d.next) {
+				d.data, d.next = append(d.data, c.Value...), d.next+1
+			}
+		}
+		if d.next == had {
+			return nil, damaged("pieces of the snapshot %s are missing", at.Name)
+		}
+	}
+	s := &Snapshot{Index: at.Index, Term: at.Term, Chain: at.Chain, Data: d.data}
+	if snapshotName(s) != at.Name {
+		return nil, damaged("the data of the snapshot %s is not what was written", at.Name)
+	}
+	return s, nil
+}
+
+// trail reads audit records.
+func (l *link) trail(t *Trail) (*Reply, error) {
+	var found []*core.Record
+	for after := min(t.After, 1<<62); ; {
+		sight, h, err := l.look(Range{From: recordsName(after + 1), To: recordsEnd, Bytes: pieceBytes, Most: min(max(t.Limit-len(found), 0), maxCells)})
+		if err != nil {
+			return nil, err
+		}
+		for i := 0; i < len(sight.Cells) && len(found) < t.Limit; i++ {
+			records, err := decodeRecords(sight.Cells[i])
+			if err != nil {
+				return nil, err
+			}
+			for _, r := range records {
+				if r.Seq > after && len(found) < t.Limit {
+					found, after = append(found, r), r.Seq
+				}
+			}
+		}
+		if len(sight.Cells) == 0 || len(found) >= t.Limit {
+			r := reply(sight, h)
+			r.Records = found
+			return r, nil
+		}
+	}
+}
+
+func decodeRecords(c Cell) ([]*core.Record, error) {
+	s := &logpb.State{}
+	if err := proto.Unmarshal(c.Value, s); err != nil || len(s.History) == 0 || recordsName(s.History[len(s.History)-1].Seq) != c.Name {
+		return nil, damaged("the cell %s does not hold that audit record", c.Name)
+	}
+	return s.History, nil
+}
