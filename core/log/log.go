@@ -141,8 +141,8 @@ func (e *Env) Own(c *logpb.Command) *logpb.Command {
 
 // Ready is what must be made durable, and then sent.
 type Ready struct {
-	// Early may be sent before Batch is durable: new entries, which the others then write while
-	// this replica writes them, too.
+	// Early may be sent before Batch is durable: new entries, or word of them, so that the others
+	// write while this replica writes, too.
 	Early []Message
 	// Batch must be durable before any of Messages is sent, any of Calls is made,
 	// and before Advance is called.

@@ -36,6 +36,8 @@ type Log struct {
 	slots [storeCalls]storeSlot
 	calls []store.Call // to be made
 	next  uint64       // id of the latest call
+	// written asks the others to fetch. It promises nothing, so it need not wait for the mark.
+	written []log.Message
 
 	// mark is durable, or will be with the next batch if dirty is set.
 	mark     *store.Mark
@@ -226,7 +228,7 @@ func (l *Log) HasReady() bool {
 	if l.env.Now >= l.markAt {
 		l.markAt, l.dirty = core.Never, true
 	}
-	return len(l.calls) > 0 || len(l.staged) > 0 || l.restored != nil || l.dirty
+	return len(l.calls) > 0 || len(l.written) > 0 || len(l.staged) > 0 || l.restored != nil || l.dirty
 }
 
 // setMark changes the mark. It becomes durable before the calls planned with it are made.
@@ -238,6 +240,7 @@ func (l *Log) setMark(change func(*store.Mark)) {
 
 func (l *Log) Ready(rd *log.Ready) error {
 	rd.Calls, l.calls = l.calls, nil
+	rd.Early, l.written = l.written, nil
 	if len(l.staged) > 0 || l.restored != nil || l.dirty {
 		l.setMark(func(m *store.Mark) {
 			m.Generation = max(m.Generation, l.lead.GetGeneration())

@@ -210,7 +210,7 @@ func (l *Log) resolve(s *storeSlot) {
 	}
 	for _, v := range l.env.Config.Voters {
 		if own := l.env.Config.ID; v != own {
-			l.progress.Messages = append(l.progress.Messages, log.Message{From: own, To: v, Written: &log.Written{Last: a.Lead.Last}})
+			l.written = append(l.written, log.Message{From: own, To: v, Written: &log.Written{Last: a.Lead.Last}})
 		}
 	}
 	switch {
