@@ -103,15 +103,15 @@ func (v *storeServer) jump(m registry.Relocation) (moved move, err error) {
 		}
 	}
 	g.Relocate(m)
-	next, snapshot, err := external.Encode(g, lead.Term+1, lead.Generation+1, identity)
+	seq, _ := g.History().Head()
+	replace, err := external.Replacement(g, lead, identity, seq)
 	if err != nil {
 		return moved, err
 	}
-	if next.ClusterId == "" {
+	if g.ClusterID() == "" {
 		return moved, errNotBegun
 	}
-	seq, _ := g.History().Head()
-	call := &corestore.Call{Replace: &corestore.Replace{Guard: reader.Position(), Lead: next, Snapshot: snapshot, Published: seq}}
+	call := &corestore.Call{Replace: replace}
 	if r := v.do(call); r.Status != corestore.OK {
 		return moved, errors.New(r.Text)
 	}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -145,10 +146,7 @@ func (v *storeServer) execute(c *serverCall, life int) {
 // perform executes the call and sends the answer.
 func (v *storeServer) perform(c *serverCall) {
 	s := v.s
-	if c.call.Confirm == nil && c.call.Fetch == nil {
-		v.remember()
-	}
-	reply := c.client.Do(v, c.call)
+	reply := c.client.Do(&steps{storeServer: v, beat: c.call.Confirm != nil}, c.call)
 	s.leaveOut(reply)
 	s.noteCall(v, c, reply)
 	if s.w.network.chanceOf(s.rng, s.loseReply) {
@@ -163,6 +161,24 @@ func (v *storeServer) perform(c *serverCall) {
 			s.w.network.call(v.at, c.from.at, func() { c.from.storeAnswered(c, reply) })
 		}
 	})
+}
+
+// steps is a server as one call sees it. A call of several changes, such as a checkpoint, may end
+// between two of them, and a successor of the server may lack its last ones.
+type steps struct {
+	*storeServer
+	beat    bool // a successor that lacks it has lost nothing
+	changes int
+}
+
+func (v *steps) Change(c *corestore.Change) (uint64, error) {
+	if v.changes++; v.changes > 1 && v.s.w.network.chanceOf(v.s.rng, v.s.loseCalls) {
+		return 0, errors.New("the connection broke")
+	}
+	if !v.beat {
+		v.remember()
+	}
+	return v.Memory.Change(c)
 }
 
 // leaveOut breaks the contract on purpose: it removes an entry from the answer to a fetch.

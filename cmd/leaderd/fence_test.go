@@ -77,13 +77,12 @@ func TestJumpDropsRecordsOfLostEntries(t *testing.T) {
 	long, short := newHistory(t, 20), newHistory(t, 3)
 	s := newModelStore("server-a")
 	long.writeStore(t, s)
-	lead, snapshot, err := external.Encode(short.last, 2, 0, "server-a")
+	replace, err := external.Replacement(short.last, &corestore.Lead{Term: 1, Last: long.last.Revision()}, "server-a", uint64(len(long.records)))
 	if err != nil {
 		t.Fatal(err)
 	}
-	lead.Closed = "the store forgot"
-	at := corestore.Position{Term: 1, Last: long.last.Revision()}
-	r := s.Do(context.Background(), &corestore.Call{Replace: &corestore.Replace{Guard: at, Lead: lead, Snapshot: snapshot, Published: uint64(len(long.records))}})
+	replace.Lead.Closed = "the store forgot"
+	r := s.Do(context.Background(), &corestore.Call{Replace: replace})
 	if r.Status != corestore.OK {
 		t.Fatal(r.Text)
 	}

@@ -131,11 +131,12 @@ func (h *history) writeStore(t testing.TB, s *modelStore) { h.writeStoreFrom(t, 
 // writeStoreFrom leaves out the oldest records of the audit trail.
 func (h *history) writeStoreFrom(t testing.TB, s *modelStore, dropped int) {
 	t.Helper()
-	lead, snapshot, err := external.Encode(registry.New(0), 1, 0, s.server)
+	empty, err := external.Replacement(registry.New(0), nil, s.server, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	lead.ClusterId, lead.Last, snapshot.Index = benchCluster, 1, 1
+	lead, snapshot := empty.Lead, empty.Snapshot
+	lead.ClusterId, lead.Generation, lead.Last, snapshot.Index = benchCluster, 0, 1, 1
 	chain := snapshot.Chain
 	var entries []*corestore.Entry
 	for _, e := range h.entries {

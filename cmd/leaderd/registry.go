@@ -219,17 +219,15 @@ func copyLog(c *config.Config, scratch string) (l *raftlog.Log, boot log.Boot, e
 // replaceLog puts the registry of a log in the place of what the store holds, relocated as move
 // says. Audit records behind log.published go. closed keeps nodes from using it yet.
 func replaceLog(ctx context.Context, s store, log *standingLog, move registry.Relocation, closed string) (*corestore.Lead, error) {
-	g, before := log.registry, log.lead
 	move.Actor, move.CorrelationID, move.WallNs = operator(), randomID(), time.Now().UnixNano()
-	g.Relocate(move)
-	lead, snapshot, err := external.Encode(g, before.GetTerm()+1, max(before.GetGeneration()+1, g.Revision()), log.identity)
+	log.registry.Relocate(move)
+	replace, err := external.Replacement(log.registry, log.lead, log.identity, log.published)
 	if err != nil {
 		return nil, err
 	}
-	lead.Closed = closed
-	guard := corestore.Position{Term: before.GetTerm(), Last: before.GetLast()}
-	_, err = ask(ctx, s, &corestore.Call{Replace: &corestore.Replace{Guard: guard, Lead: lead, Snapshot: snapshot, Published: log.published}})
-	return lead, err
+	replace.Lead.Closed = closed
+	_, err = ask(ctx, s, &corestore.Call{Replace: replace})
+	return replace.Lead, err
 }
 
 // placeOf names where the registry of a configuration lies, for people: it holds no

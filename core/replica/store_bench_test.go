@@ -282,12 +282,12 @@ func (b *bench) jump() {
 	}
 	g, lead, identity := reader.Registry()
 	g.Relocate(registry.Relocation{JumpTo: registry.JumpTo(g.HighestGiven(), 0), Actor: "operator", LongestTTL: 2 * time.Second})
-	next, snapshot, err := external.Encode(g, lead.Term+1, lead.Generation+1, identity)
+	seq, _ := g.History().Head()
+	replace, err := external.Replacement(g, lead, identity, seq)
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	seq, _ := g.History().Head()
-	r := b.store.model.Do(identity, &store.Call{Replace: &store.Replace{Guard: reader.Position(), Lead: next, Snapshot: snapshot, Published: seq}})
+	r := b.store.model.Do(identity, &store.Call{Replace: replace})
 	if r.Status != store.OK {
 		b.t.Fatal(r.Text)
 	}

@@ -9,17 +9,23 @@ import (
 	"github.com/omnirelay/leadership/core/store"
 )
 
-// Encode returns a registry as the whole content of an external store, for store.Replace.
-func Encode(g *registry.Registry, term, generation uint64, identity string) (*store.Lead, *store.Snapshot, error) {
+// Replacement makes a registry the whole content of the server identity, in the place of the log of
+// before; nil: of none. It keeps the audit records up to published.
+func Replacement(g *registry.Registry, before *store.Lead, identity string, published uint64) (*store.Replace, error) {
 	data, err := registry.EncodeSnapshot(g.Snapshot())
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	chain := store.ChainEntry(nil, g.Revision(), term, data)
-	lead := &store.Lead{
-		Schema: store.Schema, ClusterId: g.ClusterID(), Term: term, Last: g.Revision(), Chain: chain, Identity: identity, Generation: generation,
-	}
-	return lead, &store.Snapshot{Index: g.Revision(), Term: term, Chain: chain, Data: data}, nil
+	term, last := before.GetTerm()+1, g.Revision()
+	chain := store.ChainEntry(nil, last, term, data)
+	// The store may have forgotten generations that replicas know. The revision after a jump is above those, too.
+	generation := max(before.GetGeneration()+1, last)
+	return &store.Replace{
+		Guard:     store.PositionOf(before),
+		Lead:      &store.Lead{Schema: store.Schema, ClusterId: g.ClusterID(), Term: term, Last: last, Chain: chain, Identity: identity, Generation: generation},
+		Snapshot:  &store.Snapshot{Index: last, Term: term, Chain: chain, Data: data},
+		Published: published,
+	}, nil
 }
 
 // Reader rebuilds a registry from an external store, one fetch after another.
@@ -71,6 +77,3 @@ func (l *Reader) Take(reply *store.Reply) (done bool, err error) {
 func (l *Reader) Registry() (g *registry.Registry, lead *store.Lead, identity string) {
 	return l.registry, l.lead, l.identity
 }
-
-// Position is where the log ended when it was last read.
-func (l *Reader) Position() store.Position { return store.PositionOf(l.lead) }
