@@ -55,7 +55,7 @@ type mesh struct {
 func newMesh(t testing.TB) *mesh {
 	t.Helper()
 	m := &mesh{t: t, keyFile: filepath.Join(t.TempDir(), "keys")}
-	if _, err := CreateKeyFile(m.keyFile); err != nil {
+	if err := CreateKeyFile(m.keyFile); err != nil {
 		t.Fatal(err)
 	}
 	return m

@@ -75,7 +75,7 @@ func (m *mesh) stranger(name, label string, key, meta []byte) *memberlist.Member
 }
 
 func (m *mesh) key() []byte {
-	keys := must[[][]byte](m.t)(readKeys(m.keyFile))
+	keys := must[[][]byte](m.t)(ReadKeys(m.keyFile))
 	return keys[0]
 }
 

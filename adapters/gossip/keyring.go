@@ -22,7 +22,7 @@ type keyring struct {
 // openKeyring reads the file and fails when it cannot be used.
 func openKeyring(path string, logger *slog.Logger, c *counts) (*keyring, error) {
 	file, err := watched.Open("the gossip keys", logger, func() ([][]byte, error) {
-		keys, err := readKeys(path)
+		keys, err := ReadKeys(path)
 		if err != nil {
 			c.change(func(s *Stats) { s.KeyReloadsFailed++ })
 		}
@@ -38,7 +38,7 @@ func openKeyring(path string, logger *slog.Logger, c *counts) (*keyring, error) 
 }
 
 // install makes the ring hold these keys, the first of them for sending. The ring refuses none of
-// them: readKeys has checked them.
+// them: ReadKeys has checked them.
 func (k *keyring) install(keys [][]byte) {
 	if slices.EqualFunc(keys, k.installed, bytes.Equal) {
 		return

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/omnirelay/leadership/adapters/disk"
 	"github.com/omnirelay/leadership/core"
 )
 
@@ -21,58 +22,23 @@ func must[T any](t testing.TB) func(T, error) T {
 	}
 }
 
-func TestKeyFile(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "keys")
-	first := must[string](t)(CreateKeyFile(path))
-	if _, err := CreateKeyFile(path); err == nil || !strings.Contains(err.Error(), "is there already") {
-		t.Errorf("a second file: %v", err)
-	}
-	if info := must[os.FileInfo](t)(os.Stat(path)); info.Mode().Perm() != keyMode {
-		t.Errorf("mode %v", info.Mode())
-	}
-	second := must[string](t)(AddKeyTo(path, ""))
-	secret := must[string](t)(KeySecret(path, second))
-	if again := must[string](t)(AddKeyTo(path, secret)); again != second {
-		t.Errorf("added again as %s, was %s", again, second)
-	}
-	if err := RemoveKey(path, first); err == nil || !strings.Contains(err.Error(), "promote another one first") {
-		t.Errorf("the key in use goes: %v", err)
-	}
-	if err := PromoteKey(path, second); err != nil {
-		t.Fatal(err)
-	}
-	if keys := must[[]KeyInfo](t)(ListKeys(path)); len(keys) != 2 || keys[0] != (KeyInfo{second, true, 32}) || keys[1] != (KeyInfo{first, false, 32}) {
-		t.Errorf("%+v", keys)
-	}
-	if err := RemoveKey(path, first); err != nil {
-		t.Fatal(err)
-	}
-	if err := PromoteKey(path, first); err == nil || !strings.Contains(err.Error(), "the file holds "+second) {
-		t.Errorf("a key that is gone: %v", err)
-	}
-	for range MaxKeys - 1 {
-		must[string](t)(AddKeyTo(path, ""))
-	}
-	if _, err := AddKeyTo(path, ""); err == nil {
-		t.Error("one key too many")
-	}
-	if _, err := AddKeyTo(path, "not a key"); err == nil || strings.Contains(err.Error(), "not a key") {
-		t.Errorf("a wrong key is %v", err)
-	}
-	if leftover, err := filepath.Glob(path + ".*"); len(leftover) != 0 || err != nil {
-		t.Errorf("left behind: %v", leftover)
-	}
+// newKey returns the content of a new key file.
+func newKey(t testing.TB) string {
+	t.Helper()
+	return string(must[[]byte](t)(os.ReadFile(newMesh(t).keyFile)))
 }
 
 func TestKeyFilesThatAreRefused(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "keys")
-	good := must[string](t)(CreateKeyFile(path))
-	key := must[string](t)(KeySecret(path, good))
+	path, key, tooMany := newMesh(t).keyFile, strings.TrimSpace(newKey(t)), ""
+	for range MaxKeys + 1 {
+		tooMany += newKey(t)
+	}
 	for name, text := range map[string]string{
 		"nothing":   "# only words\n",
 		"text":      "secret\n",
 		"odd bytes": "AAAA\n",
 		"twice":     key + "\n" + key + "\n",
+		"too many":  tooMany,
 		"too long":  strings.Repeat("#\n", maxKeyFile),
 	} {
 		if _, err := ParseKeys([]byte(text)); err == nil || strings.Contains(err.Error(), key) || strings.Contains(err.Error(), "secret") {
@@ -82,19 +48,15 @@ func TestKeyFilesThatAreRefused(t *testing.T) {
 	if err := os.Chmod(path, 0o640); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := ListKeys(path); err == nil || !strings.Contains(err.Error(), "chmod 600") {
+	if _, err := ReadKeys(path); err == nil || !strings.Contains(err.Error(), "chmod 600") {
 		t.Errorf("readable for others: %v", err)
 	}
 }
 
-// write puts new content in the place of a file, as the tool does.
-func write(t testing.TB, path, from string) {
+// write puts new content in the place of a file.
+func write(t testing.TB, path, keys string) {
 	t.Helper()
-	data := must[[]byte](t)(os.ReadFile(from))
-	if err := os.WriteFile(path+".tmp", data, keyMode); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Rename(path+".tmp", path); err != nil {
+	if err := disk.Replace(path, keyMode, []byte(keys)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -104,13 +66,14 @@ func write(t testing.TB, path, from string) {
 // all answer each other.
 func TestKeysAreRotatedWithoutLosingAMember(t *testing.T) {
 	m := newMesh(t)
+	old, fresh := newKey(t), newKey(t)
 	files := map[string]string{}
 	var members []*member
 	log := &journal{}
 	for _, id := range []string{"a", "b", "c"} {
 		o := m.options(id)
 		o.KeyFile = filepath.Join(t.TempDir(), "keys")
-		write(t, o.KeyFile, m.keyFile)
+		write(t, o.KeyFile, old)
 		o.Logger = log.logger()
 		files[id] = o.KeyFile
 		if len(members) > 0 {
@@ -124,20 +87,11 @@ func TestKeysAreRotatedWithoutLosingAMember(t *testing.T) {
 			x.sees(id, core.HealthAlive)
 		}
 	}
-	old := must[[]KeyInfo](t)(ListKeys(m.keyFile))[0].ID
-	fresh := must[string](t)(AddKeyTo(m.keyFile, ""))
-	secret := must[string](t)(KeySecret(m.keyFile, fresh))
 	reloads := uint64(0)
-	for _, step := range []func(path string) error{
-		func(path string) error { _, err := AddKeyTo(path, secret); return err },
-		func(path string) error { return PromoteKey(path, fresh) },
-		func(path string) error { return RemoveKey(path, old) },
-	} {
+	for _, keys := range []string{old + fresh, fresh + old, fresh} {
 		reloads++
 		for _, x := range members {
-			if err := step(files[x.options.Name]); err != nil {
-				t.Fatal(err)
-			}
+			write(t, files[x.options.Name], keys)
 			until(t, "the file is read again", func() bool { return x.Stats().KeyReloads == reloads })
 			for _, y := range members {
 				for _, z := range members {
@@ -177,19 +131,16 @@ func TestBadKeyFileLeavesTheOldKeysInForce(t *testing.T) {
 		t.Fatal(err)
 	}
 	until(t, "it is noticed", func() bool { return a.Stats().KeyReloadsFailed == 2 })
-	must[string](t)(CreateKeyFile(m.keyFile))
+	write(t, m.keyFile, newKey(t))
 	until(t, "it is read again", func() bool { return a.Stats().KeyReloads == 1 })
 }
 
 // memberlist goes through the keys while they change.
 func TestKeyringChangesUnderItsReaders(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "keys")
-	must[string](t)(CreateKeyFile(path))
-	for range 4 {
-		must[string](t)(AddKeyTo(path, ""))
-	}
+	write(t, path, newKey(t)+newKey(t)+newKey(t)+newKey(t)+newKey(t))
 	k := must[*keyring](t)(openKeyring(path, nil, &counts{}))
-	all := must[[][]byte](t)(readKeys(path))
+	all := must[[][]byte](t)(ReadKeys(path))
 	done := make(chan struct{})
 	stop := make(chan struct{})
 	go func() {

@@ -37,7 +37,8 @@ const (
 // transport is a memberlist.Transport: packets on UDP, full exchanges on TCP, at one port.
 // memberlist's own accepts any number of connections, and passes on what makes it panic:
 // encrypted messages with wrong padding or with nothing in them, which whoever has a key can make.
-// A wrapper could stop those, but not that it allocates 64 KiB for each datagram of any stranger.
+// A wrapper that stops those is longer than this file, and spends five times as long on a stranger's
+// datagram, since memberlist allocates 64 KiB for each (v0.7.0).
 type transport struct {
 	udp       *net.UDPConn
 	tcp       net.Listener

@@ -80,7 +80,7 @@ func Lay(dir, id string, nodes []Listeners) (c *Cluster, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.MakeOnce("gossip.keys", func(path string) error { _, err := gossip.CreateKeyFile(path); return err }); err != nil {
+	if err := c.MakeOnce("gossip.keys", gossip.CreateKeyFile); err != nil {
 		return nil, err
 	}
 	for i, l := range nodes {

@@ -41,7 +41,7 @@ func loadConfig(path string) (*config.Config, error) {
 		f.check("tokens.keys", err, hint("keys", "new", "--file", c.Tokens.Keys)+" makes one")
 	}
 	if c.Gossip.Enabled && c.Gossip.KeyFile != "" {
-		_, err := gossip.ListKeys(c.Gossip.KeyFile)
+		_, err := gossip.ReadKeys(c.Gossip.KeyFile)
 		f.found = append(f.found, problem("mesh.gossip.keyFile", err, hint("keys", "gossip", "new", c.Gossip.KeyFile)+" makes one")...)
 	}
 	gate, err := newGate(c, slog.New(slog.DiscardHandler))

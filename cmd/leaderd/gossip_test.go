@@ -28,7 +28,7 @@ func TestDevNodesGossip(t *testing.T) {
 		if g := c.Gossip; !g.Enabled || g.Listen != want[i] || !slices.Equal(g.Seeds, want) || g.Plaintext {
 			t.Errorf("%s: %+v", n.ID, g)
 		}
-		if keys, err := gossip.ListKeys(c.Gossip.KeyFile); err != nil || len(keys) != 1 {
+		if keys, err := gossip.ReadKeys(c.Gossip.KeyFile); err != nil || len(keys) != 1 {
 			t.Errorf("%s: keys %v, %v", n.ID, keys, err)
 		}
 	}

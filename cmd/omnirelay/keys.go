@@ -1,12 +1,9 @@
 package main
 
 import (
-	"bufio"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -140,99 +137,19 @@ func listKeys(p *printer, set *signing.KeySet, err error) error {
 
 // newGossipKeysCommand holds the care of the keys that gossip is encrypted with.
 func newGossipKeysCommand() *cobra.Command {
-	stdin := false
-	add := gossipKeys("add FILE", "Add a key that is understood, but not used for sending yet",
-		"Adds a fresh key, or with --stdin the one that `show` printed elsewhere.", func(cmd *cobra.Command, args []string) (err error) {
-			secret := ""
-			if stdin {
-				if secret, err = readSecret(cmd.InOrStdin()); err != nil {
-					return err
-				}
-			}
-			_, err = gossip.AddKeyTo(args[0], secret)
-			return err
-		})
-	add.Example = "  omnirelay keys gossip show gossip.keys 1a2b3c4d | ssh node-2 omnirelay keys gossip add /etc/leaderd/gossip.keys --stdin"
-	add.Flags().BoolVar(&stdin, "stdin", false, "read the key, in base64, from standard input: on a command line everybody could see it")
-	show := gossipKeys("show FILE ID", "Print a key, which is a secret, to be added on other nodes", "", nil)
-	show.RunE = func(cmd *cobra.Command, args []string) error {
-		secret, err := gossip.KeySecret(args[0], args[1])
-		if err != nil {
-			return err
-		}
-		_, err = fmt.Fprintln(cmd.OutOrStdout(), secret)
-		return err
-	}
-	group := newGroup("gossip", "The keys that gossip is encrypted with",
-		gossipKeys("new FILE", "Make a key file with one fresh key", "", func(_ *cobra.Command, args []string) error {
-			_, err := gossip.CreateKeyFile(args[0])
-			return err
-		}),
-		gossipKeys("list FILE", "Show the keys of a file by their ids, not the keys themselves", "", func(*cobra.Command, []string) error { return nil }),
-		add, show,
-		gossipKeys("promote FILE ID", "Encrypt with this key from now on",
-			"Encrypts with this key from now on. Every node has to know it first: add it everywhere, wait two seconds,\nthen promote it everywhere.",
-			func(_ *cobra.Command, args []string) error { return gossip.PromoteKey(args[0], args[1]) }),
-		gossipKeys("remove FILE ID", "Remove a key: what is encrypted with it is not understood any more",
-			"Removes a key that is not used for sending. Promote another one on every node first.",
-			func(_ *cobra.Command, args []string) error { return gossip.RemoveKey(args[0], args[1]) }))
-	group.Long = "The keys that gossip is encrypted with, one file on each node. Nodes take a change up within two seconds.\n\n" +
-		"To replace a key without a node being unheard: `add` a fresh one to one file, `show` it, `add` it by --stdin\n" +
-		"to the files of the others; then `promote` it on all, then `remove` the old one on all."
-	return group
-}
+	return newGroup("gossip", "The keys that gossip is encrypted with", &cobra.Command{
+		Use: "new FILE", Short: "Make a key file with one fresh key", Args: cobra.ExactArgs(1),
+		Long: `Makes a key file with one fresh key. A file has a key on each line: the first is used for sending, all are
+understood. Nodes take a change up within two seconds.
 
-// gossipKeys is a command on a key file, whose keys are shown then.
-func gossipKeys(use, short, long string, run func(cmd *cobra.Command, args []string) error) *cobra.Command {
-	most := strings.Count(use, " ")
-	return &cobra.Command{
-		Use: use, Short: short, Long: long, Args: cobra.ExactArgs(most),
+To replace a key without a node being unheard, make each step on every node before the next one:
+put the new line behind the old one; put it first; remove the old one.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := run(cmd, args); err != nil {
+			if err := gossip.CreateKeyFile(args[0]); err != nil {
 				return err
 			}
-			return listGossipKeys((&printer{}).printTo(cmd), args[0])
+			_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s: one key, to be copied to every node. Whoever has it is a member.\n", args[0])
+			return err
 		},
-		// Files are offered, then the keys in the file.
-		ValidArgsFunction: func(_ *cobra.Command, args []string, _ string) (ids []string, _ cobra.ShellCompDirective) {
-			if len(args) == 0 {
-				return nil, cobra.ShellCompDirectiveDefault
-			}
-			if len(args) < most {
-				keys, _ := gossip.ListKeys(args[0]) // a file that cannot be read has none to offer
-				for _, key := range keys {
-					ids = append(ids, key.ID)
-				}
-			}
-			return ids, cobra.ShellCompDirectiveNoFileComp
-		},
-	}
-}
-
-// readSecret reads one line.
-func readSecret(in io.Reader) (string, error) {
-	line, err := bufio.NewReader(io.LimitReader(in, 1<<10)).ReadString('\n')
-	if err != nil && !errors.Is(err, io.EOF) {
-		return "", err
-	}
-	if line = strings.TrimSpace(line); line == "" {
-		return "", errors.New("--stdin: standard input has no key; want one in base64, as " + hint("keys", "gossip", "show") + " prints it")
-	}
-	return line, nil
-}
-
-func listGossipKeys(p *printer, file string) error {
-	keys, err := gossip.ListKeys(file)
-	if err != nil {
-		return err
-	}
-	t := terminal.NewTable("KEY", "STATE", "BITS")
-	for _, key := range keys {
-		state := terminal.Cell{Text: "understood"}
-		if key.Primary {
-			state = terminal.Cell{Text: "sends", Style: terminal.Green}
-		}
-		t.Add(terminal.Cell{Text: key.ID}, state, terminal.Cell{Text: fmt.Sprint(8 * key.Bytes)})
-	}
-	return p.table(t)
+	})
 }
