@@ -104,11 +104,11 @@ func unfitRole(facts map[string]string) error {
 	version, err := strconv.Atoi(major)
 	switch {
 	case facts["redis_mode"] == "sentinel":
-		return &store.UnfitError{Text: "the server is a Sentinel, which holds no data: name the primary, without a Sentinel, in the address"}
+		return store.Unfitf("the server is a Sentinel, which holds no data: name the primary, without a Sentinel, in the address")
 	case facts["run_id"] == "" || facts["master_replid"] == "":
 		return store.Unfitf("the server does not say its run_id and master_replid: use Redis 7.0 or newer, and no proxy before it")
 	case facts["redis_mode"] == "cluster" || facts["cluster_enabled"] == "1":
-		return &store.UnfitError{Text: clusterReason}
+		return store.Unfitf(clusterReason)
 	case err != nil || version < oldestMajor:
 		return store.Unfitf("the server has version %q: use Redis %d.0 or newer", facts["redis_version"], oldestMajor)
 	case facts["role"] != "master":

@@ -1,0 +1,55 @@
+package postgres
+
+import (
+	"context"
+
+	"github.com/omnirelay/leadership/core/store"
+)
+
+// Look is part of stores.Cells.
+func (s *server) Look(ctx context.Context, r store.Range) (found store.Sight, err error) {
+	var version int64
+	var names []string
+	var values [][]byte
+	err = s.call(ctx, "log_look", []any{r.From, r.To, int64(r.Bytes), int64(r.Most), r.Prove},
+		"a.answered_by, a.version, a.head, a.names, a.vals", &found.Server, &version, &found.Head, &names, &values)
+	if err != nil {
+		return found, s.explain(err)
+	}
+	found.Version = uint64(version) //nolint:gosec // it counts from 1
+	for i, name := range names {
+		found.Cells = append(found.Cells, store.Cell{Name: name, Value: values[i]})
+	}
+	return found, nil
+}
+
+// Change is part of stores.Cells.
+func (s *server) Change(ctx context.Context, c *store.Change) (version uint64, err error) {
+	names, values, lows, highs := []string{}, [][]byte{}, []string{}, []string{}
+	for _, w := range c.Write {
+		names, values = append(names, w.Name), append(values, w.Value)
+	}
+	for _, d := range c.Drop {
+		lows, highs = append(lows, d[0]), append(highs, d[1])
+	}
+	after, trail, err := trailOf(c.Trail)
+	if err != nil {
+		return 0, err
+	}
+	head := c.Head
+	if head == nil {
+		head = []byte{} // not NULL
+	}
+	var changed int64
+	err = s.call(ctx, "log_change", []any{c.Server, int64(c.Version), head, names, values, lows, highs, after, trail}, "a.a", &changed) //nolint:gosec // it came from there
+	if err != nil {
+		return 0, s.explain(err)
+	}
+	if c.Trail != nil {
+		select {
+		case s.trail <- struct{}{}:
+		default:
+		}
+	}
+	return uint64(changed), nil //nolint:gosec // not negative
+}

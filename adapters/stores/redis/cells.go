@@ -1,0 +1,73 @@
+package redis
+
+import (
+	"context"
+	_ "embed"
+	"strconv"
+	"strings"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/omnirelay/leadership/core/store"
+)
+
+var (
+	//go:embed lua/prelude.lua
+	prelude string
+	//go:embed lua/look.lua
+	look string
+	//go:embed lua/change.lua
+	change string
+
+	lookScript   = redis.NewScript(prelude + look)
+	changeScript = redis.NewScript(prelude + change)
+)
+
+// Look is part of stores.Cells. It never shows what is not on disk: see wanted.
+func (s *server) Look(ctx context.Context, r store.Range) (store.Sight, error) {
+	return s.run(ctx, lookScript, r.From, r.To, r.Bytes, r.Most)
+}
+
+// Change is part of stores.Cells.
+func (s *server) Change(ctx context.Context, c *store.Change) (version uint64, err error) {
+	args := []any{c.Server, strconv.FormatUint(c.Version, 10), c.Head, len(c.Drop)}
+	for _, d := range c.Drop {
+		args = append(args, d[0], d[1])
+	}
+	for _, w := range c.Write {
+		args = append(args, w.Name, w.Value)
+	}
+	after, err := s.run(ctx, changeScript, args...)
+	return after.Version, err
+}
+
+// run runs a script on a server that was found fit. The library looks at deadlines alone: a call
+// whose context is cancelled goes on until then, and what it says is dropped.
+func (s *server) run(ctx context.Context, script *redis.Script, args ...any) (found store.Sight, err error) {
+	if err := s.fit(ctx, ""); err != nil {
+		return found, err
+	}
+	done := make(chan *redis.Cmd, 1)
+	go func() { done <- script.Run(ctx, s.client, s.keys, args...) }()
+	var answer []string
+	select {
+	case cmd := <-done:
+		answer, err = cmd.StringSlice()
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	if err != nil {
+		return found, s.explain(err)
+	}
+	if len(answer) < 3 {
+		return found, store.Unfitf("%s", strings.Join(answer, " "))
+	}
+	found.Server, found.Head = answer[0], []byte(answer[2])
+	if found.Version, err = strconv.ParseUint(answer[1], 10, 64); err != nil {
+		return found, store.Unfitf("the key %s has no number as version: restore the whole prefix, or empty it", s.keys[0])
+	}
+	for i := 3; i+1 < len(answer); i += 2 {
+		found.Cells = append(found.Cells, store.Cell{Name: answer[i], Value: []byte(answer[i+1])})
+	}
+	return found, s.fit(ctx, found.Server)
+}
