@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/omnirelay/leadership/adapters/api"
 	"github.com/omnirelay/leadership/adapters/signing"
@@ -15,6 +16,7 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
 // node is a replica that commits alone and at once: a registry without log, clock or
@@ -126,8 +128,8 @@ func (n *node) Poll(sub *registry.Subscription, limit int) (items []registry.Str
 }
 
 // gossiping is what gossip sees.
-func gossiping() []api.Peer {
-	return []api.Peer{{ID: "gossiping", Status: "alive", Role: "node", Labels: map[string]string{"zone": "z"}, LastSeen: time.Unix(1_800_000_000, 0)}, {ID: "m", Status: "suspect"}}
+func gossiping() []*controlpb.Peer {
+	return []*controlpb.Peer{{Id: "gossiping", Status: "alive", Role: "node", Labels: map[string]string{"zone": "z"}, LastSeen: &timestamppb.Timestamp{Seconds: 1_800_000_000}}, {Id: "m", Status: "suspect"}}
 }
 
 // attach acknowledges every keepalive of a live session, at once.

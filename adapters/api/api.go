@@ -90,8 +90,8 @@ type Options struct {
 	// http, for a caller that this one cannot serve.
 	Others func() []string
 	Hint   func() map[string]string
-	// Peers are the members that this node's gossip sees.
-	Peers func() []Peer
+	// Peers are the members that this node's gossip sees, without what the registry says of them.
+	Peers func() []*controlpb.Peer
 	// CertificateEnds is when this node's certificate expires; nil: that is not told.
 	CertificateEnds func() time.Time
 	// Store is where the registry is kept: raft, etcd, postgres, redis or s3.

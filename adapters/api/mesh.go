@@ -4,9 +4,8 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"time"
 
-	"google.golang.org/protobuf/types/known/timestamppb"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
@@ -17,27 +16,6 @@ import (
 // StatusUnknown is the status of a member that the registry knows and gossip does not.
 const StatusUnknown = "unknown"
 
-// Peer is a member as this node's gossip sees it.
-type Peer struct {
-	ID string
-	// Status is alive, suspect, dead or left.
-	Status                               string
-	Role, ClusterID, Region, MeshVersion string
-	HTTP3                                bool
-	Labels                               map[string]string
-	Address                              string // host:port
-	LastSeen                             time.Time
-}
-
-func (p *Peer) proto() *controlpb.Peer {
-	out := &controlpb.Peer{Id: p.ID, Status: p.Status, Role: p.Role, ClusterId: p.ClusterID, Region: p.Region, MeshVersion: p.MeshVersion,
-		Http3Support: p.HTTP3, Labels: maps.Clone(p.Labels), Address: p.Address}
-	if !p.LastSeen.IsZero() {
-		out.LastSeen = timestamppb.New(p.LastSeen)
-	}
-	return out
-}
-
 // ListPeers tells of members, as gossip and as the registry know them.
 func (s *Server) ListPeers(ctx context.Context, r *controlpb.ListPeersRequest) (*controlpb.ListPeersResponse, error) {
 	err := callerOf(ctx).MayRead()
@@ -47,9 +25,9 @@ func (s *Server) ListPeers(ctx context.Context, r *controlpb.ListPeersRequest) (
 	if err != nil {
 		return nil, err
 	}
-	gossip := map[string]*Peer{}
+	gossip := map[string]*controlpb.Peer{}
 	for _, p := range ifSet(s.o.Peers) {
-		gossip[p.ID] = &p
+		gossip[p.Id] = p
 	}
 	answer := &controlpb.ListPeersResponse{Self: s.o.NodeID}
 	ids := []string{r.GetMemberId()}
@@ -83,10 +61,10 @@ func (s *Server) ListPeers(ctx context.Context, r *controlpb.ListPeersRequest) (
 }
 
 // peerOf is what gossip and the registry say of a member; nil: neither knows it.
-func peerOf(g *registry.Registry, id string, gossiped *Peer) *controlpb.Peer {
+func peerOf(g *registry.Registry, id string, gossiped *controlpb.Peer) *controlpb.Peer {
 	p := &controlpb.Peer{Id: id, Status: StatusUnknown}
 	if gossiped != nil {
-		p = gossiped.proto()
+		p = proto.CloneOf(gossiped)
 	} else if session, live := g.SessionOf(id); live {
 		status, _ := g.Session(session)
 		p.Labels = maps.Clone(status.Labels)

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/transport"
@@ -20,12 +21,12 @@ import (
 func TestPeers(t *testing.T) {
 	t.Parallel()
 	seen := time.Date(2026, 9, 21, 15, 0, 0, 0, time.UTC)
-	gossip := []Peer{
-		{ID: "worker-2", Status: "suspect", Role: "node", ClusterID: cluster, Region: "north", MeshVersion: "1", HTTP3: true,
-			Labels: map[string]string{"zone": "a"}, Address: "127.0.0.1:7", LastSeen: seen},
-		{ID: "stranger", Status: "left"},
+	gossip := []*controlpb.Peer{
+		{Id: "worker-2", Status: "suspect", Role: "node", ClusterId: cluster, Region: "north", MeshVersion: "1", Http3Support: true,
+			Labels: map[string]string{"zone": "a"}, Address: "127.0.0.1:7", LastSeen: timestamppb.New(seen)},
+		{Id: "stranger", Status: "left"},
 	}
-	w := newWorld(t, 1, func(s settings) { s.options.Peers = func() []Peer { return gossip } })
+	w := newWorld(t, 1, func(s settings) { s.options.Peers = func() []*controlpb.Peer { return gossip } })
 	w.declare("job", "shard/ns/1")
 	n := w.nodes[0]
 	open := openRequest("worker-1", "job")

@@ -30,11 +30,11 @@ func TestPages(t *testing.T) {
 		}
 		applyTo(t, g, &logpb.Command{Kind: &logpb.Command_DeclareScopes{DeclareScopes: d}})
 	}
-	gossip := make([]Peer, core.MaxGossipMembers)
+	gossip := make([]*controlpb.Peer, core.MaxGossipMembers)
 	for i := range gossip {
-		gossip[i] = Peer{ID: fmt.Sprint("m", i), Status: "alive", Labels: large}
+		gossip[i] = &controlpb.Peer{Id: fmt.Sprint("m", i), Status: "alive", Labels: large}
 	}
-	s := &Server{o: Options{Source: still{g: g}, Peers: func() []Peer { return gossip }}}
+	s := &Server{o: Options{Source: still{g: g}, Peers: func() []*controlpb.Peer { return gossip }}}
 	ctx := access.WithCaller(t.Context(), access.Caller{Name: "reader", Role: access.RoleRead})
 	for name, list := range map[string]struct {
 		want int

@@ -5,6 +5,8 @@ import (
 	"context"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/wire"
@@ -21,7 +23,7 @@ func (s *Server) ReadStatus(ctx context.Context, _ *controlpb.ReadStatusRequest)
 	}
 	answer := &controlpb.ReadStatusResponse{Node: s.o.NodeID, ClusterId: s.o.Cluster, Store: s.o.Store}
 	members := ifSet(s.o.Peers)
-	slices.SortFunc(members, func(a, b Peer) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(members, func(a, b *controlpb.Peer) int { return cmp.Compare(a.Id, b.Id) })
 	s.o.Source.View(func(g *registry.Registry, st replica.Status) {
 		_, scopes, vacant := g.Count()
 		answer.Stale, answer.Revision, answer.Scopes, answer.VacantScopes = st.NotReadyReason, g.Revision(), uint32(scopes), uint32(vacant)
@@ -39,11 +41,11 @@ func (s *Server) ReadStatus(ctx context.Context, _ *controlpb.ReadStatusRequest)
 		cordoned := g.Cordoned()
 		for _, m := range members {
 			answer.Members++
-			if _, out := slices.BinarySearch(cordoned, m.ID); m.Status == "alive" && !out {
+			if _, out := slices.BinarySearch(cordoned, m.Id); m.Status == "alive" && !out {
 				continue
 			}
 			if answer.AilingMembers++; len(answer.Ailing) < maxAiling {
-				p := m.proto()
+				p := proto.CloneOf(m)
 				registered(p, g)
 				answer.Ailing = append(answer.Ailing, p)
 			}

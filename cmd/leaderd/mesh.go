@@ -4,26 +4,27 @@ import (
 	"slices"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/api"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
 	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
 // meshPeers are the members that gossip knows, for the API.
-func (n *node) meshPeers() []api.Peer {
-	peers := []api.Peer{}
+func (n *node) meshPeers() (peers []*controlpb.Peer) {
 	if n.gossip == nil {
-		return peers
+		return nil
 	}
 	for _, p := range n.gossip.Peers() {
 		if p.ID == n.config.NodeID {
 			p.LastSeen = time.Now() // nobody tells it of itself
 		}
-		peers = append(peers, api.Peer{
-			ID: p.ID, Status: p.Health.String(), Role: p.Profile.Role, ClusterID: p.Profile.ClusterId, Region: p.Profile.Region,
-			MeshVersion: p.Profile.MeshVersion, HTTP3: p.Profile.Http3, Labels: p.Profile.Labels, Address: p.Address, LastSeen: p.LastSeen,
+		peers = append(peers, &controlpb.Peer{
+			Id: p.ID, Status: p.Health.String(), Role: p.Profile.Role, ClusterId: p.Profile.ClusterId, Region: p.Profile.Region,
+			MeshVersion: p.Profile.MeshVersion, Http3Support: p.Profile.Http3, Labels: p.Profile.Labels, Address: p.Address, LastSeen: timestamppb.New(p.LastSeen),
 		})
 	}
 	return peers
