@@ -19,6 +19,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/clock"
 	"github.com/omnirelay/leadership/adapters/kubernetes"
 	"github.com/omnirelay/leadership/adapters/signing"
+	"github.com/omnirelay/leadership/adapters/stream"
 	"github.com/omnirelay/leadership/adapters/telemetry"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/lease"
@@ -30,10 +31,7 @@ import (
 
 // Source is the node that is asked.
 type Source interface {
-	// View calls f with the registry and the status of now, under a read lock; f is quick.
-	View(f func(g *registry.Registry, s replica.Status))
-	// Changed is closed at the next change of either.
-	Changed() <-chan struct{}
+	stream.Source
 	// Do executes a command through the log; a refusal is a *core.Error.
 	Do(ctx context.Context, c *logpb.Command) (*core.Result, error)
 	// ReadBarrier returns nil once the copy holds all that was acknowledged before the call.
@@ -42,10 +40,6 @@ type Source interface {
 	ExpiresAt(session core.SessionID) (wall int64)
 	// NodesChanged is Changed for whether the node is ready; elections need not close it.
 	NodesChanged() <-chan struct{}
-	// CheckCursor starts a stream over whose cursor lies ahead of all that there is.
-	CheckCursor(ctx context.Context, sub *registry.Subscription)
-	// Poll takes what follows in a stream; again is how long to wait for more if nothing changes before.
-	Poll(sub *registry.Subscription, limit int) (items []registry.StreamItem, again time.Duration)
 	// MemberID names this process's own member, and Held is what it believes at this moment.
 	MemberID() string
 	Held() (now core.Time, held []lease.Holding)
@@ -147,9 +141,9 @@ type Server struct {
 
 	health     *health.Server
 	leases     *kubernetes.Leases
-	readers    map[string]chan struct{}               // by API: holds one for each event stream
-	encoded    [perSend]atomic.Pointer[encodedRecord] // the latest events, by their number
-	weighing   chan struct{}                          // holds one while a copy of the registry is looked at
+	readers    map[string]chan struct{}                    // by API: holds one for each event stream
+	encoded    [stream.Batch]atomic.Pointer[encodedRecord] // the latest events, by their number
+	weighing   chan struct{}                               // holds one while a copy of the registry is looked at
 	maxWeighed int
 }
 
@@ -162,7 +156,7 @@ func New(o Options) *Server {
 	core.DefaultTo(&o.MaxBody, 64<<10)
 	core.DefaultTo(&o.Window, core.DefaultMaxElectionWindow)
 	core.DefaultTo(&o.WriteTimeout, 5*time.Second)
-	core.DefaultTo(&o.Heartbeat, 5*time.Second)
+	core.DefaultTo(&o.Heartbeat, stream.DefaultHeartbeat)
 	core.DefaultTo(&o.requestWithin, 5*time.Second)
 	core.DefaultTo(&o.Logger, slog.New(slog.DiscardHandler))
 	if o.Metrics == nil {
@@ -203,20 +197,9 @@ func (s *Server) EndStreams() {
 // read calls f with this node's copy, or refuses because that may be behind without bound.
 func (s *Server) read(f func(g *registry.Registry, st replica.Status)) (err error) {
 	s.o.Source.View(func(g *registry.Registry, st replica.Status) {
-		if err = vouch(&st); err == nil {
+		if err = st.Doubt(); err == nil {
 			f(g, st)
 		}
 	})
 	return err
-}
-
-// doubt says why this node cannot vouch for its copy; nil: it can.
-func (s *Server) doubt() error { return s.read(func(*registry.Registry, replica.Status) {}) }
-
-// vouch refuses to answer from a copy that may be behind without bound.
-func vouch(st *replica.Status) error {
-	if st.Ready {
-		return nil
-	}
-	return &core.Error{Code: core.CodeUnavailable, Message: st.NotReadyReason}
 }

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/omnirelay/leadership/adapters/access"
+	"github.com/omnirelay/leadership/adapters/stream"
 	"github.com/omnirelay/leadership/adapters/telemetry"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
@@ -106,7 +107,7 @@ func (a *attached) run(ctx context.Context, send func([]*controlpb.AttachRespons
 	var lost <-chan time.Time // set while the node cannot vouch for its copy
 	var changed <-chan struct{}
 	look := func() {
-		if changed = s.o.Source.NodesChanged(); s.doubt() == nil {
+		if changed = s.o.Source.NodesChanged(); stream.Doubt(s.o.Source) == nil {
 			lost = nil
 		} else if lost == nil {
 			lost = time.After(s.o.Window/4 + rand.N(s.o.Window/4)) // not all members leave at once

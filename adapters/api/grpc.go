@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/adapters/access"
+	"github.com/omnirelay/leadership/adapters/stream"
 	"github.com/omnirelay/leadership/adapters/telemetry"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
@@ -239,7 +240,7 @@ func (s *Server) WatchHealth(ctx context.Context) {
 
 func (s *Server) setHealth() {
 	serving := healthpb.HealthCheckResponse_NOT_SERVING
-	if s.doubt() == nil {
+	if stream.Doubt(s.o.Source) == nil {
 		serving = healthpb.HealthCheckResponse_SERVING
 	}
 	s.health.SetServingStatus("", serving)

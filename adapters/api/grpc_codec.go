@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/adapters/access"
+	"github.com/omnirelay/leadership/adapters/stream"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 )
@@ -24,7 +25,7 @@ func (s *Server) encodeEvent(to *subscriber, item registry.StreamItem) any {
 	if item.Record == nil || !to.begun {
 		return to.event(item).Proto()
 	}
-	kept := &s.encoded[item.Record.Seq%perSend]
+	kept := &s.encoded[item.Record.Seq%stream.Batch]
 	if e := kept.Load(); e != nil && e.record == item.Record {
 		return e.data
 	}

@@ -203,7 +203,7 @@ func (s *Server) ReadAudit(ctx context.Context, r *controlpb.ReadAuditRequest) (
 	}
 	var records []*core.Record
 	s.o.Source.View(func(g *registry.Registry, st replica.Status) {
-		switch err = vouch(&st); {
+		switch err = st.Doubt(); {
 		case err != nil:
 		case r.After != nil:
 			records, err = following(g.History(), r.GetAfter(), r.GetScope(), limit)

@@ -25,7 +25,7 @@ func (st *sessionState) ended() bool { return st.known && !st.live && st.doubt =
 
 func (s *Server) session(id core.SessionID) (st sessionState) {
 	s.o.Source.View(func(g *registry.Registry, now replica.Status) {
-		st.revision, st.doubt = g.Revision(), vouch(&now)
+		st.revision, st.doubt = g.Revision(), now.Doubt()
 		if st.status, st.live = g.Session(id); st.live {
 			st.known = true
 			return

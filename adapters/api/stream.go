@@ -9,14 +9,12 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/access"
+	"github.com/omnirelay/leadership/adapters/stream"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/wire"
 )
-
-// perSend bounds what one look at the registry takes and one write covers.
-const perSend = 256
 
 // Why a stream ends.
 var (
@@ -103,52 +101,20 @@ func (s *Server) takePlace(r *subscriber) error {
 	}
 }
 
-// tell is the loop of every stream of events: it sends what is there and waits for more. At each heartbeat it sends
-// an empty batch.
+// tell sends a subscriber its events, and says why that ended.
 func (s *Server) tell(ctx context.Context, r *subscriber, send func([]registry.StreamItem) error) error {
 	sub := registry.NewSubscription(registry.Filter{Scope: r.scope}, r.resume)
 	if r.renewals {
 		sub.WithRenewals()
 	}
-	within, done := context.WithTimeout(ctx, s.o.WriteTimeout)
-	s.o.Source.CheckCursor(within, sub)
-	done()
-	heartbeat := time.Tick(s.o.Heartbeat)
-	ready, doubted := false, false // the node could vouch for its copy once; it could not at the last heartbeat
-	for ctx.Err() == nil {
-		changed := s.o.Source.Changed() // before the look: what changes after it closes this very channel
-		var items []registry.StreamItem
-		again := s.o.Heartbeat
-		if ready = ready || s.doubt() == nil; ready {
-			items, again = s.o.Source.Poll(sub, perSend)
+	err := stream.Tell(ctx, s.o.Source, nil, sub, s.o.Heartbeat, func(items []registry.StreamItem) error {
+		if slices.ContainsFunc(items, func(i registry.StreamItem) bool { return i.Reason == core.ReasonResync }) {
+			s.o.Metrics.StreamResynced(r.api)
 		}
-		if len(items) > 0 {
-			if slices.ContainsFunc(items, func(i registry.StreamItem) bool { return i.Reason == core.ReasonResync }) {
-				s.o.Metrics.StreamResynced(r.api)
-			}
-			if err := send(items); err != nil {
-				return err
-			}
-			continue
-		}
-		var renewal <-chan time.Time
-		if r.renewals {
-			renewal = time.After(again)
-		}
-		select {
-		case <-changed:
-		case <-renewal:
-		case <-ctx.Done():
-		case <-heartbeat:
-			doubt := s.doubt()
-			if doubt != nil && doubted {
-				return doubt // the reader would go on believing what may long have changed, and another node knows
-			}
-			doubted = doubt != nil
-			if err := send(nil); err != nil {
-				return err
-			}
-		}
+		return send(items)
+	})
+	if err != nil {
+		return err
 	}
 	return ended(ctx)
 }

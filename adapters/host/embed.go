@@ -2,8 +2,10 @@ package host
 
 import (
 	"context"
+	"errors"
 	"iter"
 
+	"github.com/omnirelay/leadership/adapters/stream"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
@@ -44,34 +46,25 @@ func (h *Host) CheckCursor(ctx context.Context, sub *registry.Subscription) {
 	}
 }
 
-// streamBatch is how many items one look at the registry takes.
-const streamBatch = 256
-
 // Subscribe yields the event stream from the cursor on, or, when it is nil, from
 // a snapshot, until ctx or the host ends. A consumer that is too slow for the
 // retained history meets an OBSERVED item with core.ReasonResync.
-func (h *Host) Subscribe(ctx context.Context, filter registry.Filter, resume *core.Cursor) iter.Seq[registry.StreamItem] {
-	return func(yield func(registry.StreamItem) bool) {
+//
+// Nothing is yielded before this node can vouch for its copy. When it cannot for five to ten seconds, the stream
+// ends with an error of core.CodeUnavailable: what it told may have changed. Subscribe again with the last cursor.
+func (h *Host) Subscribe(ctx context.Context, filter registry.Filter, resume *core.Cursor) iter.Seq2[registry.StreamItem, error] {
+	return func(yield func(registry.StreamItem, error) bool) {
 		sub := registry.NewSubscription(filter, resume)
-		h.CheckCursor(ctx, sub)
-		for {
-			changed := h.Changed()
-			items, _ := h.Poll(sub, streamBatch)
+		err := stream.Tell(ctx, h, h.done, sub, stream.DefaultHeartbeat, func(items []registry.StreamItem) error {
 			for _, item := range items {
-				if ctx.Err() != nil || !yield(item) {
-					return
+				if ctx.Err() != nil || !yield(item, nil) {
+					return context.Canceled
 				}
 			}
-			if len(items) > 0 {
-				continue
-			}
-			select {
-			case <-changed:
-			case <-ctx.Done():
-				return
-			case <-h.done:
-				return
-			}
+			return nil
+		})
+		if err != nil && !errors.Is(err, context.Canceled) {
+			yield(registry.StreamItem{}, err)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -188,7 +189,10 @@ func TestSubscribeTellsEachTermOnce(t *testing.T) {
 	ctx, cancel := context.WithCancel(within(t))
 	defer cancel()
 	var kinds []core.EventKind
-	for item := range h.Subscribe(ctx, registry.Filter{Scope: "a/b"}, &core.Cursor{}) {
+	for item, err := range h.Subscribe(ctx, registry.Filter{Scope: "a/b"}, &core.Cursor{}) {
+		if err != nil {
+			t.Fatal(err)
+		}
 		kinds = append(kinds, item.Kind)
 		if item.Kind != core.EventElected {
 			continue
@@ -313,7 +317,10 @@ func TestACursorOfAnotherHistoryIsResynced(t *testing.T) {
 	declare(t, h.Host, "a/b")
 	until(t, h.Host, "the own member leads", func() bool { _, held := h.Holds("a/b"); return held })
 	var seen []string
-	for item := range h.Subscribe(within(t), registry.Filter{}, &core.Cursor{Revision: 1 << 40, Ordinal: 1}) {
+	for item, err := range h.Subscribe(within(t), registry.Filter{}, &core.Cursor{Revision: 1 << 40, Ordinal: 1}) {
+		if err != nil {
+			t.Fatal(err)
+		}
 		seen = append(seen, item.Kind.String()+" "+item.Reason)
 		if item.Reason == core.ReasonSnapshotEnd {
 			break
@@ -322,4 +329,23 @@ func TestACursorOfAnotherHistoryIsResynced(t *testing.T) {
 	if want := "[OBSERVED resync SNAPSHOT  OBSERVED snapshot-end]"; fmt.Sprint(seen) != want {
 		t.Errorf("got %v, want %v", seen, want)
 	}
+}
+
+// An empty snapshot would say that nobody leads.
+func TestNothingIsToldOfADoubtfulCopy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h, err := New(Options{Core: log.Config{ID: 1, Voters: []core.NodeID{1, 2, 3}, ClusterID: "test"}, Log: &memory{}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var end error
+		for item, err := range h.Subscribe(within(t), registry.Filter{}, nil) {
+			if end = err; err == nil {
+				t.Errorf("told %+v", item)
+			}
+		}
+		if end == nil || core.AsRefusal(end).Code != core.CodeUnavailable {
+			t.Errorf("the stream ended with %v", end)
+		}
+	})
 }

@@ -109,6 +109,14 @@ type Status struct {
 	AttachedMembers int
 }
 
+// Doubt is the refusal to answer from a copy that may be behind without bound; nil if the replica is ready.
+func (s *Status) Doubt() error {
+	if s.Ready {
+		return nil
+	}
+	return &core.Error{Code: core.CodeUnavailable, Message: s.NotReadyReason}
+}
+
 // Status describes the replica between two turns.
 func (r *Replica) Status() Status {
 	forming, _ := r.env.Registry.Forming()

@@ -125,7 +125,10 @@ func work(ctx context.Context, h *host.Host) error {
 // nextTerm follows the event stream until this process leads under a fence above
 // the given one.
 func nextTerm(ctx context.Context, h *host.Host, above uint64) (core.Token, error) {
-	for item := range h.Subscribe(ctx, registry.Filter{Scope: scope}, nil) {
+	for item, err := range h.Subscribe(ctx, registry.Filter{Scope: scope}, nil) {
+		if err != nil {
+			return core.Token{}, err
+		}
 		if item.Record != nil {
 			fmt.Printf("%s  %-14v fence %d\n", item.Cursor, item.Kind, item.Record.Fence)
 		}
