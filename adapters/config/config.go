@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/omnirelay/leadership/adapters/gossip"
 	"github.com/omnirelay/leadership/core"
 	coreregistry "github.com/omnirelay/leadership/core/registry"
 )
@@ -60,7 +61,7 @@ type Config struct {
 	Metrics Metrics `yaml:"metrics"`
 	Log     Log     `yaml:"log"`
 
-	Gossip Gossip // what stands beside this, under mesh.gossip
+	Gossip gossip.Settings // what stands beside this, under mesh.gossip; without that block a node does not gossip
 
 	path string  // of the file
 	read *reader // it knows where each setting was written
@@ -193,8 +194,7 @@ func Default() Config {
 		Streams: Streams{Max: 256, WriteTimeout: 5 * time.Second, Heartbeat: 10 * time.Second},
 		Metrics: Metrics{LeaderSeries: 1000},
 		Log:     Log{Level: "info", Format: "auto"},
-		Gossip: Gossip{Interval: 100 * time.Millisecond, Fanout: 3, ProbeInterval: time.Second, ProbeTimeout: 500 * time.Millisecond,
-			Suspicion: 4, WatchPeriod: 100 * time.Millisecond, WatchMisses: 3, Role: "node", MeshVersion: "1.0.0"},
+		Gossip:  gossip.DefaultSettings(),
 	}
 }
 

@@ -70,7 +70,7 @@ func TestGossipProblems(t *testing.T) {
 		"probe timeout": {text: "    probeTimeout: 2s\n", want: []string{"probeTimeout: 2s is out of bounds; from 10ms to 999ms is right"}},
 		"seed":          {text: "    seeds: ['a']\n", want: []string{`seeds[0]: "a" is no address`}},
 		"both keys":     {text: "    plaintext: true\n", want: []string{"mesh.gossip.plaintext: is true, but there is a keyFile; keep one of them"}},
-		"metadata":      {text: "    labels: {a: " + long + ", b: " + long + "}\n", want: []string{"mesh.gossip.labels: with them this node says 55", "at most 512 fit into a packet"}},
+		"metadata":      {text: "    labels: {a: " + long + ", b: " + long + "}\n", want: []string{"mesh.gossip.labels: the node says 548 bytes", "at most 512 fit into a packet"}},
 		"no key":        {env: "MESH_GOSSIP__KEYFILE=", want: []string{"mesh.gossip.keyFile: is empty"}},
 		"taken":         {env: "MESH_GOSSIP__LISTEN=127.0.0.1:7413", want: []string{"127.0.0.1:7413 is the address of mesh.leadership.listeners.peer too"}},
 		"everywhere":    {env: "MESH_GOSSIP__LISTEN=:7414", want: []string{"mesh.gossip.advertise: is missing; write host:port at which the others reach this node"}},

@@ -9,6 +9,8 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+
+	"github.com/omnirelay/leadership/adapters/gossip"
 )
 
 // rootKey is where our settings stand in the file.
@@ -17,8 +19,8 @@ const rootKey = "mesh.leadership"
 // file is the shape of a whole configuration file.
 type file struct {
 	Mesh struct {
-		Leadership Config `yaml:"leadership"`
-		Gossip     Gossip `yaml:"gossip"`
+		Leadership Config          `yaml:"leadership"`
+		Gossip     gossip.Settings `yaml:"gossip"`
 	} `yaml:"mesh"`
 }
 

@@ -32,7 +32,7 @@ func (c *Config) problems() (found Problems) {
 		c.judgeTiming(j)
 	}
 	if c.Gossip.Enabled {
-		c.Gossip.judge(judge{gossipKey, &found}, c)
+		c.judgeGossip(judge{gossipKey, &found})
 	}
 	return found
 }

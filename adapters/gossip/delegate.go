@@ -47,8 +47,8 @@ func (d delegate) NotifyMerge(nodes []*memberlist.Node) error {
 		return fmt.Errorf("it knows %d members; at most %d are right", len(nodes), MaxMembers)
 	}
 	for _, n := range nodes {
-		if p, err := readProfile(n.Meta); err == nil && p.ClusterId != d.options.Profile.ClusterId {
-			return fmt.Errorf("%.64q is a member of cluster %q; this is %q", n.Name, p.ClusterId, d.options.Profile.ClusterId)
+		if p, err := readProfile(n.Meta); err == nil && p.ClusterId != d.options.ClusterID {
+			return fmt.Errorf("%.64q is a member of cluster %q; this is %q", n.Name, p.ClusterId, d.options.ClusterID)
 		}
 	}
 	return nil
@@ -92,7 +92,7 @@ func (d delegate) NotifyMsg(data []byte) {
 // with nothing to say sleeps here, outside all locks, until there may be something. Only such a
 // round offers a whole packet: a probe or an answer has used some of it.
 func (d delegate) GetBroadcasts(_, room int) [][]byte {
-	whole := packetBytes - packetOverhead - len(labelPrefix) - len(d.options.Profile.ClusterId)
+	whole := packetBytes - packetOverhead - len(labelPrefix) - len(d.options.ClusterID)
 	if d.keys != nil {
 		whole -= gcmOverhead
 	}

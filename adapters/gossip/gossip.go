@@ -35,6 +35,7 @@ const (
 // Gossip is one member's part in the gossip. All methods may be called at the same time.
 type Gossip struct {
 	options Options
+	life    uint64
 	profile []byte // as it travels
 	counts  *counts
 	roster  *roster
@@ -51,9 +52,8 @@ type Gossip struct {
 // New listens and is ready to be joined. It joins nobody before Run. The error says when
 // the keys cannot be read, the port is taken, or the profile is too long.
 func New(o Options) (*Gossip, error) {
-	o.Profile = proto.CloneOf(o.Profile)
-	o.Profile.Life = rand.Uint64() | 1 // no other process of the member has it, and it is not 0
 	g := &Gossip{options: o, counts: &counts{}, lines: rate.NewLimiter(1, 10), stirred: make(chan struct{}, 1)}
+	g.life = rand.Uint64() | 1 // no other process of the member has it, and it is not 0
 	if err := g.open(); err != nil {
 		return nil, fmt.Errorf("gossip: %w", err)
 	}
@@ -62,7 +62,7 @@ func New(o Options) (*Gossip, error) {
 
 func (g *Gossip) open() (err error) {
 	o := &g.options
-	if g.profile, err = proto.Marshal(o.Profile); err != nil {
+	if g.profile, err = proto.Marshal(o.profile(o.ClusterID, o.HTTP3, g.life)); err != nil {
 		return err
 	}
 	if _, err = readProfile(g.profile); err != nil {
@@ -87,7 +87,7 @@ func (g *Gossip) open() (err error) {
 func (g *Gossip) memberlistConfig() *memberlist.Config {
 	o, d := &g.options, delegate{g}
 	c := memberlist.DefaultLANConfig()
-	c.Name, c.Label, c.Transport = o.Name, labelPrefix+o.Profile.ClusterId, g.network
+	c.Name, c.Label, c.Transport = o.Name, labelPrefix+o.ClusterID, g.network
 	c.TCPTimeout = streamTimeout
 	c.GossipInterval, c.GossipNodes = o.Interval, o.Fanout
 	c.ProbeInterval, c.ProbeTimeout, c.SuspicionMult = o.ProbeInterval, o.ProbeTimeout, o.Suspicion
@@ -170,7 +170,7 @@ func (g *Gossip) Leave(within time.Duration) error {
 	if g.closed {
 		return nil
 	}
-	name, life := g.options.Name, g.options.Profile.Life
+	name, life := g.options.Name, g.life
 	g.roster.leaves(name, life)
 	// memberlist does not tell its delegate whether a member left or died.
 	farewell := append(binary.BigEndian.AppendUint64(nil, life), name...)

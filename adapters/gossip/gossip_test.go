@@ -17,7 +17,6 @@ import (
 	"go.uber.org/goleak"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/wire/nodepb"
 )
@@ -74,12 +73,10 @@ type member struct {
 
 // options are those of a configuration that says no more than it has to.
 func options(id, keyFile string, seeds ...string) Options {
-	g := config.Default().Gossip
+	s := DefaultSettings()
+	s.Listen, s.Seeds, s.KeyFile = "127.0.0.1:0", seeds, keyFile
 	return Options{
-		Name: id, Profile: &nodepb.Profile{ClusterId: "demo", Role: g.Role, MeshVersion: g.MeshVersion},
-		Listen: "127.0.0.1:0", Seeds: seeds, KeyFile: keyFile,
-		Interval: g.Interval, Fanout: g.Fanout, ProbeInterval: g.ProbeInterval, ProbeTimeout: g.ProbeTimeout, Suspicion: g.Suspicion,
-		WatchPeriod: g.WatchPeriod, WatchMisses: g.WatchMisses,
+		Settings: s, Name: id, ClusterID: "demo",
 		Watch: func() []string { return nil }, Deliver: func(core.GossipNews) bool { return true }, Logger: slog.New(slog.DiscardHandler),
 	}
 }
@@ -87,7 +84,7 @@ func options(id, keyFile string, seeds ...string) Options {
 // options are quick, for tests.
 func (m *mesh) options(id string, seeds ...string) Options {
 	o := options(id, m.keyFile, seeds...)
-	o.Profile.Region, o.Profile.Http3, o.Profile.Labels = "eu-1", true, map[string]string{"zone": "a"}
+	o.Region, o.HTTP3, o.Labels = "eu-1", true, map[string]string{"zone": "a"}
 	o.Interval, o.ProbeInterval, o.ProbeTimeout, o.PushPullInterval = 20*time.Millisecond, 200*time.Millisecond, 100*time.Millisecond, time.Second
 	return o
 }
@@ -178,7 +175,8 @@ func TestJoinLeaveRejoin(t *testing.T) {
 		}
 	}
 	got := c.Peers()[1]
-	if got.ID != "b" || !proto.Equal(got.Profile, b.options.Profile) || !got.Supported || got.Address != b.Address() || got.LastSeen.IsZero() {
+	said := &nodepb.Profile{ClusterId: "demo", Role: "node", Region: "eu-1", MeshVersion: "1.0.0", Http3: true, Labels: map[string]string{"zone": "a"}, Life: b.life}
+	if got.ID != "b" || !proto.Equal(got.Profile, said) || !got.Supported || got.Address != b.Address() || got.LastSeen.IsZero() {
 		t.Errorf("c knows of b: %+v", got)
 	}
 

@@ -135,7 +135,7 @@ func TestUnsupportedVersionIsShown(t *testing.T) {
 	a := m.start(o)
 	for id, version := range map[string]string{"old": "0.9.9", "odd": "nightly"} {
 		o := m.options(id, a.Address())
-		o.Profile.MeshVersion = version
+		o.MeshVersion = version
 		m.start(o)
 		a.sees(id, core.HealthAlive)
 		until(t, "a is told", func() bool { return len(a.told(id)) > 0 })
@@ -274,7 +274,7 @@ func TestOptionsThatAreRefused(t *testing.T) {
 		"address":     func(o *Options) { o.Listen = "nowhere" },
 		"taken":       func(o *Options) { o.Listen = taken },
 		"advertise":   func(o *Options) { o.Advertise = "nowhere" },
-		"profile":     func(o *Options) { o.Profile.Labels = manyLabels(core.MaxLabels + 1) },
+		"profile":     func(o *Options) { o.Labels = manyLabels(core.MaxLabels + 1) },
 	} {
 		o := m.options("a")
 		change(&o)

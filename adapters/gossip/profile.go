@@ -11,12 +11,29 @@ import (
 	"github.com/omnirelay/leadership/wire/nodepb"
 )
 
+// profile is what a member says of itself in one life.
+func (s *Settings) profile(clusterID string, http3 bool, life uint64) *nodepb.Profile {
+	return &nodepb.Profile{ClusterId: clusterID, Role: s.Role, Region: s.Region, MeshVersion: s.MeshVersion, Http3: http3, Labels: s.Labels, Life: life}
+}
+
+// CheckProfileSize refuses settings by which a member would say more of itself than fits.
+func (s *Settings) CheckProfileSize(clusterID string, http3 bool) error {
+	return checkSize(proto.Size(s.profile(clusterID, http3, 1))) // every life takes the same room
+}
+
+func checkSize(bytes int) error {
+	if bytes > memberlist.MetaMaxSize {
+		return fmt.Errorf("the node says %d bytes of itself; at most %d fit into a packet: shorten or drop labels", bytes, memberlist.MetaMaxSize)
+	}
+	return nil
+}
+
 // readProfile reads what a member says of itself, this one or another. Fields that this version
 // does not know are passed over.
 func readProfile(data []byte) (*nodepb.Profile, error) {
 	p := &nodepb.Profile{}
-	if len(data) > memberlist.MetaMaxSize {
-		return nil, fmt.Errorf("profile: %d bytes; at most %d fit: shorten or drop labels", len(data), memberlist.MetaMaxSize)
+	if err := checkSize(len(data)); err != nil {
+		return nil, fmt.Errorf("profile: %w", err)
 	}
 	if err := (proto.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(data, p); err != nil {
 		return nil, fmt.Errorf("profile: %w", err)

@@ -69,7 +69,7 @@ var (
 
 // admit tells whether what is said of a living member may be believed.
 func (r *roster) admit(id string, p *nodepb.Profile) error {
-	if p.ClusterId != r.options.Profile.ClusterId {
+	if p.ClusterId != r.options.ClusterID {
 		return errCluster
 	}
 	r.mu.Lock()

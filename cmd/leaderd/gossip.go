@@ -6,7 +6,6 @@ import (
 	"github.com/omnirelay/leadership/adapters/gossip"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
-	"github.com/omnirelay/leadership/wire/nodepb"
 )
 
 // leaveWithin bounds the farewell of a node that ends.
@@ -14,17 +13,10 @@ const leaveWithin = time.Second
 
 // gossipOptions turns the settings into options of the adapter.
 func (n *node) gossipOptions() gossip.Options {
-	c, g := n.config, n.config.Gossip
+	c := n.config
 	w := fastWatch{view: n.host.View}
 	return gossip.Options{
-		Name: c.NodeID,
-		Profile: &nodepb.Profile{
-			ClusterId: c.ClusterID, Role: g.Role, Region: g.Region, MeshVersion: g.MeshVersion, Http3: c.Listeners.HTTP3, Labels: g.Labels,
-		},
-		Listen: g.Listen, Advertise: g.Advertise, Seeds: g.Seeds, KeyFile: g.KeyFile,
-		MinMeshVersion: g.MinMeshVersion, MaxMeshVersion: g.MaxMeshVersion,
-		Interval: g.Interval, Fanout: g.Fanout, ProbeInterval: g.ProbeInterval, ProbeTimeout: g.ProbeTimeout, Suspicion: g.Suspicion,
-		WatchPeriod: g.WatchPeriod, WatchMisses: g.WatchMisses,
+		Settings: c.Gossip, Name: c.NodeID, ClusterID: c.ClusterID, HTTP3: c.Listeners.HTTP3,
 		Watch: w.members, Deliver: n.host.Gossip, Logger: n.logger,
 	}
 }
