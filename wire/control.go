@@ -1,7 +1,6 @@
 package wire
 
 import (
-	"encoding/hex"
 	"maps"
 	"time"
 
@@ -46,16 +45,6 @@ type Event struct {
 	Transport string `json:"transport,omitempty"`
 }
 
-// LeadersResponse answers GET /control/leaders.
-type LeadersResponse struct {
-	GeneratedAt time.Time `json:"generatedAt"`
-	Revision    uint64    `json:"revision"`
-	Tokens      []Token   `json:"tokens"` // sorted by scope
-	// LastFence is the highest fence ever given, in any scope; 0: none.
-	LastFence uint64 `json:"lastFence"`
-	Next      string `json:"next,omitempty"` // after of the next page; empty: this is the last
-}
-
 // HeldResponse answers GET /control/held.
 type HeldResponse struct {
 	MemberID      string `json:"memberId"`
@@ -69,36 +58,6 @@ type Held struct {
 	Term            uint64 `json:"term"`
 	FenceToken      uint64 `json:"fenceToken"`
 	UntilBoottimeNs int64  `json:"untilBoottimeNs"` // CLOCK_BOOTTIME, nanoseconds
-}
-
-// AuditResponse answers GET /control/audit.
-type AuditResponse struct {
-	Records []AuditRecord `json:"records"` // newest last
-}
-
-// AuditRecord is one transition as the audit trail holds it.
-type AuditRecord struct {
-	Seq           uint64            `json:"seq"`
-	Revision      uint64            `json:"revision"`
-	Ordinal       uint32            `json:"ordinal"`
-	Kind          string            `json:"kind"`
-	Scope         string            `json:"scope"`
-	ScopeKind     string            `json:"scopeKind"`
-	Labels        map[string]string `json:"labels"`
-	MemberID      string            `json:"memberId"`
-	Session       uint64            `json:"session"`
-	Term          uint64            `json:"term"`
-	FenceToken    uint64            `json:"fenceToken"`
-	Reason        string            `json:"reason"`
-	CorrelationID string            `json:"correlationId"`
-	Actor         string            `json:"actor"`
-	OccurredAt    time.Time         `json:"occurredAt"`
-	IssuedAt      time.Time         `json:"issuedAt,omitzero"`
-	PreviousHash  string            `json:"previousHash"` // hex; empty on the first record
-	Hash          string            `json:"hash"`         // hex
-	Why           string            `json:"why"`          // as the caller gave it; empty: no reason was given
-	Subject       string            `json:"subject"`      // what else the event is about, such as a node
-	Address       string            `json:"address"`      // that the session published
 }
 
 // TokenOf converts t.
@@ -161,22 +120,6 @@ func HeldOf(memberID string, held []lease.Holding, now core.Time, boottime int64
 		})
 	}
 	return out
-}
-
-// AuditRecordOf converts an audit record with its place in the hash chain.
-func AuditRecordOf(r *core.Record) AuditRecord {
-	a := AuditRecord{
-		Seq: r.Seq, Revision: r.Revision, Ordinal: r.Ordinal, Kind: core.EventKind(r.Kind).String(),
-		Scope: r.Scope, ScopeKind: r.ScopeKind, Labels: labels(r.Labels), MemberID: r.MemberId,
-		Session: r.Session, Term: r.Term, FenceToken: r.Fence, Reason: r.Reason,
-		CorrelationID: r.CorrelationId, Actor: r.Actor, OccurredAt: wallTime(r.WallNs),
-		PreviousHash: hex.EncodeToString(r.PrevHash), Hash: hex.EncodeToString(r.Hash),
-		Why: r.Why, Subject: r.Subject, Address: r.Address,
-	}
-	if r.IssuedWallNs != 0 {
-		a.IssuedAt = wallTime(r.IssuedWallNs)
-	}
-	return a
 }
 
 func wallTime(ns int64) time.Time { return time.Unix(0, ns).UTC() }

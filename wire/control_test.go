@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 	"pgregory.net/rapid"
 
@@ -55,9 +57,10 @@ func TestGoldenJSON(t *testing.T) {
 	cordoned := &core.Record{Seq: 10, Revision: 1043, Ordinal: 1, Kind: uint32(core.EventMemberCordoned), MemberId: "node-2", Reason: "drain",
 		CorrelationId: "c-2", Actor: "client/operate/ann", Why: "kernel update", WallNs: loggedAt}
 	added := &core.Record{Seq: 11, Revision: 1044, Ordinal: 1, Kind: uint32(core.EventNodeAdded), Subject: "node-4", WallNs: loggedAt}
+	tokens := []*controlpb.LeadershipToken{new(TokenOf(held)).Proto(), new(TokenOf(global)).Proto()}
 	cases := map[string]any{
-		"leaders":        LeadersResponse{GeneratedAt: now.UTC(), Revision: 1042, Tokens: []Token{TokenOf(held), TokenOf(global)}, Next: "job"},
-		"leaders-none":   LeadersResponse{GeneratedAt: now.UTC(), Tokens: []Token{}},
+		"leaders":        &controlpb.ListLeadersResponse{GeneratedAt: timestamp(now), Revision: 1042, Tokens: tokens, Next: new("job")},
+		"leaders-none":   &controlpb.ListLeadersResponse{GeneratedAt: timestamp(now)},
 		"event-elected":  first,
 		"event-declared": EventOfRecord(declared),
 		"event-snapshot": EventOf(registry.StreamItem{Kind: core.EventSnapshot, Cursor: core.Cursor{Revision: 1042, Ordinal: 3}, Token: &held}, now),
@@ -66,10 +69,10 @@ func TestGoldenJSON(t *testing.T) {
 		"event-split":    EventOfRecord(split),
 		"event-cordoned": EventOfRecord(cordoned),
 		"event-node":     EventOfRecord(added),
-		"audit-members":  AuditResponse{Records: []AuditRecord{AuditRecordOf(cordoned), AuditRecordOf(added)}},
+		"audit-members":  &controlpb.ReadAuditResponse{Records: []*controlpb.AuditRecord{AuditRecordProto(cordoned), AuditRecordProto(added)}},
 		"held":           HeldOf("node-2", []lease.Holding{{Token: token(), Until: 5_000}}, 3_000, 1_000_000),
 		"held-none":      HeldOf("node-2", nil, 3_000, 1_000_000),
-		"audit":          AuditResponse{Records: []AuditRecord{AuditRecordOf(record()), AuditRecordOf(declared)}},
+		"audit":          &controlpb.ReadAuditResponse{Records: []*controlpb.AuditRecord{AuditRecordProto(record()), AuditRecordProto(declared)}},
 		"problem":        ProblemOf(&core.Error{Code: core.CodeInvalid, Field: "scope", Message: "is empty"}, "/control/leaders"),
 	}
 	for name, value := range cases {
@@ -80,6 +83,10 @@ func TestGoldenJSON(t *testing.T) {
 // checkGolden compares value with its file, and the decoded file with value: clients use the
 // same types.
 func checkGolden(t *testing.T, name string, value any) {
+	m, isProto := value.(proto.Message)
+	if isProto {
+		value = json.RawMessage(JSON(m))
+	}
 	got, err := json.MarshalIndent(value, "", "  ")
 	if err != nil {
 		t.Fatal(err)
@@ -97,6 +104,13 @@ func checkGolden(t *testing.T, name string, value any) {
 	}
 	if !bytes.Equal(got, want) {
 		t.Errorf("have\n%s\nwant\n%s", got, want)
+	}
+	if isProto {
+		back := m.ProtoReflect().New().Interface()
+		if err := protojson.Unmarshal(want, back); err != nil || !proto.Equal(back, m) {
+			t.Errorf("read back as %v, %v", back, err)
+		}
+		return
 	}
 	back := reflect.New(reflect.TypeOf(value))
 	if err := json.Unmarshal(want, back.Interface()); err != nil {

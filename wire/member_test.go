@@ -327,8 +327,7 @@ func TestRegistryProto(t *testing.T) {
 	if x.Id != 4 || x.TtlMs != 1500 || !x.Silent || x.Stands[0].Priority != -3 || x.Stands[0].Selector.Id != "a" || len(x.Leads) != 2 || x.Labels == nil || x.Weight != 2 {
 		t.Errorf("session %v", x)
 	}
-	r := AuditRecordOf(record())
-	p := r.Proto()
+	p := AuditRecordProto(record())
 	if p.Seq != 9 || p.Kind != "ELECTED" || p.PreviousHash != "ab01" || p.Hash != "cd02" || p.OccurredAt.AsTime().UnixNano() != loggedAt || p.IssuedAt.AsTime().UnixNano() != electedAt {
 		t.Errorf("record %v", p)
 	}

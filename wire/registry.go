@@ -1,31 +1,30 @@
 package wire
 
 import (
+	"encoding/hex"
 	"slices"
 	"time"
 
+	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// Proto converts the answer for the gRPC API.
-func (r AuditResponse) Proto() *controlpb.ReadAuditResponse {
-	p := &controlpb.ReadAuditResponse{}
-	for i := range r.Records {
-		p.Records = append(p.Records, r.Records[i].Proto())
+// AuditRecordProto converts an audit record with its place in the hash chain.
+func AuditRecordProto(r *core.Record) *controlpb.AuditRecord {
+	a := &controlpb.AuditRecord{
+		Seq: r.Seq, Revision: r.Revision, Ordinal: r.Ordinal, Kind: core.EventKind(r.Kind).String(),
+		Scope: r.Scope, ScopeKind: r.ScopeKind, Labels: labels(r.Labels), MemberId: r.MemberId,
+		Session: r.Session, Term: r.Term, FenceToken: r.Fence, Reason: r.Reason,
+		CorrelationId: r.CorrelationId, Actor: r.Actor, OccurredAt: timestamp(wallTime(r.WallNs)),
+		PreviousHash: hex.EncodeToString(r.PrevHash), Hash: hex.EncodeToString(r.Hash),
+		Why: r.Why, Subject: r.Subject, Address: r.Address,
 	}
-	return p
-}
-
-// Proto converts a for the gRPC API.
-func (a *AuditRecord) Proto() *controlpb.AuditRecord {
-	return &controlpb.AuditRecord{
-		Seq: a.Seq, Revision: a.Revision, Ordinal: a.Ordinal, Kind: a.Kind, Scope: a.Scope, ScopeKind: a.ScopeKind, Labels: a.Labels,
-		MemberId: a.MemberID, Session: a.Session, Term: a.Term, FenceToken: a.FenceToken, Reason: a.Reason,
-		CorrelationId: a.CorrelationID, Actor: a.Actor, OccurredAt: timestamp(a.OccurredAt), IssuedAt: timestamp(a.IssuedAt),
-		PreviousHash: a.PreviousHash, Hash: a.Hash, Why: a.Why, Subject: a.Subject, Address: a.Address,
+	if r.IssuedWallNs != 0 {
+		a.IssuedAt = timestamp(wallTime(r.IssuedWallNs))
 	}
+	return a
 }
 
 // ScopeProto converts a declared scope.

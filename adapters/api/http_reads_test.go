@@ -8,11 +8,30 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/encoding/protojson"
+
 	"github.com/omnirelay/leadership/wire"
+	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
 // withAPI serves the real operations on the site's node.
 func withAPI(o *Options) { o.operations = nil }
+
+// leaders is the answer of /control/leaders to a client that has no schema.
+type leaders struct {
+	GeneratedAt         time.Time
+	Revision, LastFence uint64
+	Tokens              []wire.Token
+}
+
+func recordsIn(t *testing.T, text string) []*controlpb.AuditRecord {
+	t.Helper()
+	var answer controlpb.ReadAuditResponse
+	if err := protojson.Unmarshal([]byte(text), &answer); err != nil {
+		t.Fatalf("%v in %s", err, text)
+	}
+	return answer.Records
+}
 
 func TestLeaders(t *testing.T) {
 	st := newSite(t, withAPI)
@@ -20,7 +39,7 @@ func TestLeaders(t *testing.T) {
 	st.node.SetExpires(st.node.Wall + int64(2*time.Second))
 	st.node.Join("node-1")
 	resp, text := st.get("/control/leaders")
-	all := read[wire.LeadersResponse](t, text)
+	all := read[leaders](t, text)
 	if resp.StatusCode != http.StatusOK || resp.Header.Get("Content-Type") != "application/json" || all.Revision != 4 || len(all.Tokens) != 3 {
 		t.Fatalf("%d %s", resp.StatusCode, text)
 	}
@@ -30,12 +49,12 @@ func TestLeaders(t *testing.T) {
 		t.Errorf("token %+v", first)
 	}
 	_, text = st.get("/control/leaders?scope=shard/a/0&linearizable=true")
-	if one := read[wire.LeadersResponse](t, text); len(one.Tokens) != 1 || one.Tokens[0].Labels["shardId"] != "0" {
+	if one := read[leaders](t, text); len(one.Tokens) != 1 || one.Tokens[0].Labels["shardId"] != "0" {
 		t.Errorf("one scope: %s", text)
 	}
 	st.node.Leave(1)
 	_, text = st.get("/control/leaders?scope=job")
-	if none := read[wire.LeadersResponse](t, text); none.Tokens == nil || len(none.Tokens) != 0 {
+	if none := read[leaders](t, text); none.Tokens == nil || len(none.Tokens) != 0 {
 		t.Errorf("a vacant scope: %s", text)
 	}
 }
@@ -48,7 +67,7 @@ func TestAudit(t *testing.T) {
 	st.node.Leave(s1)
 	seqs := func(path string) (out []uint64) {
 		_, text := st.get(path)
-		for _, r := range read[wire.AuditResponse](t, text).Records {
+		for _, r := range recordsIn(t, text) {
 			out = append(out, r.Seq)
 		}
 		return out
@@ -67,7 +86,7 @@ func TestAudit(t *testing.T) {
 		}
 	}
 	_, text := st.get("/control/audit")
-	records := read[wire.AuditResponse](t, text).Records
+	records := recordsIn(t, text)
 	for i := 1; i < len(records); i++ {
 		if records[i].PreviousHash != records[i-1].Hash || records[i].Hash == "" {
 			t.Errorf("record %d does not follow", records[i].Seq)
@@ -94,7 +113,7 @@ func TestLinearizableReadWaitsAndGivesUp(t *testing.T) {
 		st.node.Join("node-1")
 		return nil
 	}
-	if _, text := st.get("/control/leaders?linearizable=true"); len(read[wire.LeadersResponse](t, text).Tokens) != 1 {
+	if _, text := st.get("/control/leaders?linearizable=true"); len(read[leaders](t, text).Tokens) != 1 {
 		t.Errorf("read before the barrier: %s", text)
 	}
 }

@@ -214,11 +214,11 @@ func (s *Server) ReadAudit(ctx context.Context, r *controlpb.ReadAuditRequest) (
 	if err != nil {
 		return nil, err
 	}
-	answer := wire.AuditResponse{Records: make([]wire.AuditRecord, 0, len(records))}
+	answer := &controlpb.ReadAuditResponse{}
 	for _, r := range records {
-		answer.Records = append(answer.Records, wire.AuditRecordOf(r))
+		answer.Records = append(answer.Records, wire.AuditRecordProto(r))
 	}
-	return answer.Proto(), nil
+	return answer, nil
 }
 
 // following copies the records, since the history moves on behind the lock.

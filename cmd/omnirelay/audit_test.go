@@ -13,16 +13,16 @@ import (
 )
 
 // trail is an audit trail as a node tells it: two scopes, led by a member that left.
-func trail(t *testing.T) wire.AuditResponse {
+func trail(t *testing.T) *controlpb.ReadAuditResponse {
 	t.Helper()
 	node := apitest.New(t)
 	node.Declare("a", "b")
 	node.Leave(node.Join("node-1"))
-	var answer wire.AuditResponse
+	answer := &controlpb.ReadAuditResponse{}
 	node.View(func(g *registry.Registry, _ replica.Status) {
 		records, _ := g.History().AfterSeq(0, 100)
 		for _, r := range records {
-			answer.Records = append(answer.Records, wire.AuditRecordOf(r))
+			answer.Records = append(answer.Records, wire.AuditRecordProto(r))
 		}
 	})
 	if len(answer.Records) != 6 {
@@ -31,10 +31,10 @@ func trail(t *testing.T) wire.AuditResponse {
 	return answer
 }
 
-func verified(answers ...wire.AuditResponse) error {
+func verified(answers ...*controlpb.ReadAuditResponse) error {
 	var records []*controlpb.AuditRecord
 	for _, answer := range answers {
-		records = append(records, answer.Proto().GetRecords()...)
+		records = append(records, answer.GetRecords()...)
 	}
 	return verify(records)
 }
@@ -44,31 +44,31 @@ func TestAuditIsVerified(t *testing.T) {
 	if err := verified(whole); err != nil {
 		t.Errorf("a whole trail: %v", err)
 	}
-	first, second := wire.AuditResponse{Records: whole.Records[:2]}, wire.AuditResponse{Records: whole.Records[2:]}
+	first, second := &controlpb.ReadAuditResponse{Records: whole.Records[:2]}, &controlpb.ReadAuditResponse{Records: whole.Records[2:]}
 	if err := verified(first, second); err != nil {
 		t.Errorf("in two parts: %v", err)
 	}
 	if err := verified(second); err != nil {
 		t.Errorf("from the middle: %v", err)
 	}
-	for name, tamper := range map[string]func(*wire.AuditResponse){
-		"another member": func(a *wire.AuditResponse) { a.Records[3].MemberID = "node-9" },
-		"another actor":  func(a *wire.AuditResponse) { a.Records[3].Actor = "mallory" },
-		"another time":   func(a *wire.AuditResponse) { a.Records[3].OccurredAt = a.Records[3].OccurredAt.Add(1) },
-		"another kind":   func(a *wire.AuditResponse) { a.Records[3].Kind = "EXPIRED" },
-		"a label":        func(a *wire.AuditResponse) { a.Records[3].Labels = map[string]string{"a": "b"} },
-		"another hash":   func(a *wire.AuditResponse) { a.Records[3].Hash = strings.Repeat("00", 32) },
-		"no hash at all": func(a *wire.AuditResponse) { a.Records[3].Hash = "what?" },
-		"one is missing": func(a *wire.AuditResponse) { a.Records = append(a.Records[:2], a.Records[3:]...) },
-		"two swapped":    func(a *wire.AuditResponse) { a.Records[2], a.Records[3] = a.Records[3], a.Records[2] },
+	for name, tamper := range map[string]func(*controlpb.ReadAuditResponse){
+		"another member": func(a *controlpb.ReadAuditResponse) { a.Records[3].MemberId = "node-9" },
+		"another actor":  func(a *controlpb.ReadAuditResponse) { a.Records[3].Actor = "mallory" },
+		"another time":   func(a *controlpb.ReadAuditResponse) { a.Records[3].OccurredAt.Nanos++ },
+		"another kind":   func(a *controlpb.ReadAuditResponse) { a.Records[3].Kind = "EXPIRED" },
+		"a label":        func(a *controlpb.ReadAuditResponse) { a.Records[3].Labels = map[string]string{"a": "b"} },
+		"another hash":   func(a *controlpb.ReadAuditResponse) { a.Records[3].Hash = strings.Repeat("00", 32) },
+		"no hash at all": func(a *controlpb.ReadAuditResponse) { a.Records[3].Hash = "what?" },
+		"one is missing": func(a *controlpb.ReadAuditResponse) { a.Records = append(a.Records[:2], a.Records[3:]...) },
+		"two swapped":    func(a *controlpb.ReadAuditResponse) { a.Records[2], a.Records[3] = a.Records[3], a.Records[2] },
 	} {
 		tampered := trail(t)
-		tamper(&tampered)
+		tamper(tampered)
 		if err := verified(tampered); !errors.Is(err, errChain) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	gap := wire.AuditResponse{Records: whole.Records[3:]}
+	gap := &controlpb.ReadAuditResponse{Records: whole.Records[3:]}
 	if err := verified(first, gap); !errors.Is(err, errChain) {
 		t.Errorf("a gap between two parts: %v", err)
 	}

@@ -186,7 +186,7 @@ func ledAsElected(t *testing.T, effects []effect, trail harness.Trail) {
 	elected := map[uint64]election{}
 	for _, r := range trail {
 		if r.Kind == core.EventElected.String() {
-			elected[r.FenceToken] = election{r.Scope, r.MemberID, r.Term}
+			elected[r.FenceToken] = election{r.Scope, r.MemberId, r.Term}
 		}
 	}
 	highest, leaders := map[string]uint64{}, map[string]bool{}

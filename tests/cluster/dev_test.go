@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/tests/cluster/harness"
-	"github.com/omnirelay/leadership/wire"
 )
 
 // TestDevClusterTellsTheSameEverywhere: three processes of leaderd dev elect
@@ -73,7 +72,7 @@ func leadersByCLI(t *testing.T, args ...string) (harness.Leaders, error) {
 	if code != 0 {
 		return harness.Leaders{}, fmt.Errorf("omnirelay ended with code %d: %s", code, out)
 	}
-	var answer wire.LeadersResponse
+	var answer harness.LeadersAnswer
 	if err := json.Unmarshal([]byte(out), &answer); err != nil {
 		return harness.Leaders{}, fmt.Errorf("omnirelay wrote %s: %w", out, err)
 	}

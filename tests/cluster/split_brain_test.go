@@ -241,15 +241,15 @@ func seenEverywhere(t *testing.T, c *harness.Cluster, streams map[*harness.Node]
 
 func seenBy(t *testing.T, nodes []*harness.Node, streams map[*harness.Node]*harness.EventSource, reason, member, scope string) {
 	t.Helper()
-	var told wire.AuditRecord
+	var told *controlpb.AuditRecord
 	took := harness.Await(t, 20*time.Second, "a record of "+reason, func() (err error) {
 		told, err = recordOf(nodes[0], reason, member, scope)
 		return err
 	})
-	if told.CorrelationID == "" || told.Hash == "" {
+	if told.CorrelationId == "" || told.Hash == "" {
 		t.Errorf("the record lacks a correlation id or a hash: %+v", told)
 	}
-	want := report{reason, member, scope, told.CorrelationID}
+	want := report{reason, member, scope, told.CorrelationId}
 	for _, n := range nodes {
 		harness.Await(t, 5*time.Second, n.ID+" telling of "+reason, func() error {
 			if here, err := recordOf(n, reason, member, scope); err != nil || here.Hash != told.Hash {
@@ -271,16 +271,16 @@ func seenBy(t *testing.T, nodes []*harness.Node, streams map[*harness.Node]*harn
 }
 
 // recordOf finds the record of a split-brain in a node's trail.
-func recordOf(n *harness.Node, reason, member, scope string) (wire.AuditRecord, error) {
+func recordOf(n *harness.Node, reason, member, scope string) (*controlpb.AuditRecord, error) {
 	trail, err := n.Audit()
 	if err != nil {
-		return wire.AuditRecord{}, err
+		return nil, err
 	}
-	i := slices.IndexFunc(trail, func(r wire.AuditRecord) bool {
-		return r.Kind == core.EventSplitBrain.String() && r.Reason == reason && r.MemberID == member && r.Scope == scope
+	i := slices.IndexFunc(trail, func(r *controlpb.AuditRecord) bool {
+		return r.Kind == core.EventSplitBrain.String() && r.Reason == reason && r.MemberId == member && r.Scope == scope
 	})
 	if i < 0 {
-		return wire.AuditRecord{}, fmt.Errorf("none among %d records; split-brains: %v", len(trail), splitBrains(trail))
+		return nil, fmt.Errorf("none among %d records; split-brains: %v", len(trail), splitBrains(trail))
 	}
 	return trail[i], nil
 }
@@ -289,7 +289,7 @@ func recordOf(n *harness.Node, reason, member, scope string) (wire.AuditRecord, 
 func splitBrains(trail harness.Trail) (found []string) {
 	for _, r := range trail {
 		if r.Kind == core.EventSplitBrain.String() {
-			found = append(found, fmt.Sprintf("%s of %s in %q, fence %d", r.Reason, r.MemberID, r.Scope, r.FenceToken))
+			found = append(found, fmt.Sprintf("%s of %s in %q, fence %d", r.Reason, r.MemberId, r.Scope, r.FenceToken))
 		}
 	}
 	return found

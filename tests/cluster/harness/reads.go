@@ -12,7 +12,11 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+
 	"github.com/omnirelay/leadership/wire"
+	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
 // readWithin bounds one read of a node: a paused one never answers.
@@ -102,6 +106,9 @@ func (n *Node) read(path string, into any) error {
 	if a.Status != http.StatusOK {
 		return fmt.Errorf("%s %s: status %d: %s", n.ID, path, a.Status, a.Body)
 	}
+	if m, ok := into.(proto.Message); ok {
+		return protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(a.Body, m)
+	}
 	return json.Unmarshal(a.Body, into)
 }
 
@@ -111,9 +118,15 @@ type Leaders struct {
 	ByScope  map[string]wire.Token
 }
 
+// LeadersAnswer is what tests read of the JSON of /control/leaders.
+type LeadersAnswer struct {
+	Revision uint64
+	Tokens   []wire.Token
+}
+
 // Leaders reads /control/leaders.
 func (n *Node) Leaders() (Leaders, error) {
-	var answer wire.LeadersResponse
+	var answer LeadersAnswer
 	if err := n.read("/control/leaders", &answer); err != nil {
 		return Leaders{}, err
 	}
@@ -121,7 +134,7 @@ func (n *Node) Leaders() (Leaders, error) {
 }
 
 // LeadersOf indexes an answer by scope.
-func LeadersOf(answer *wire.LeadersResponse) Leaders {
+func LeadersOf(answer *LeadersAnswer) Leaders {
 	l := Leaders{Revision: answer.Revision, ByScope: map[string]wire.Token{}}
 	for _, t := range answer.Tokens {
 		l.ByScope[t.Scope] = t
@@ -215,13 +228,13 @@ func (n *Node) HeldUponWaking() (held wire.HeldResponse, err error) {
 const auditPage = 1000
 
 // Audit reads the whole trail, from its first record.
-func (n *Node) Audit() (records []wire.AuditRecord, err error) {
+func (n *Node) Audit() (records []*controlpb.AuditRecord, err error) {
 	for {
 		var after uint64
 		if len(records) > 0 {
 			after = records[len(records)-1].Seq
 		}
-		var page wire.AuditResponse
+		var page controlpb.ReadAuditResponse
 		path := "/control/audit?limit=" + strconv.Itoa(auditPage) + "&after=" + strconv.FormatUint(after, 10)
 		if err := n.read(path, &page); err != nil {
 			return nil, err

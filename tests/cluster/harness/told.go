@@ -5,6 +5,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/wire"
+	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
 // Told is what one reader of the event stream was told, over all its connections.
@@ -50,7 +51,7 @@ func sameEvents(events Told, trail Trail) error {
 			return fmt.Errorf("%d events arrived after the snapshot, the audit trail has %d; the first too many is %s at %v",
 				len(events), len(trail), e.Kind, CursorOf(e))
 		}
-		if err := sameEvent(e, &trail[i]); err != nil {
+		if err := sameEvent(e, trail[i]); err != nil {
 			return fmt.Errorf("event %d after the snapshot: %w", i+1, err)
 		}
 	}
@@ -60,15 +61,15 @@ func sameEvents(events Told, trail Trail) error {
 	return nil
 }
 
-func sameEvent(e wire.Event, r *wire.AuditRecord) error {
+func sameEvent(e wire.Event, r *controlpb.AuditRecord) error {
 	fence := uint64(0)
 	if e.Token != nil {
 		fence = e.Token.FenceToken
 	}
-	if CursorOf(e) != (core.Cursor{Revision: r.Revision, Ordinal: r.Ordinal}) || e.Kind != r.Kind || e.Scope != r.Scope || e.LeaderID != r.MemberID ||
-		fence != r.FenceToken || e.CorrelationID != r.CorrelationID || !e.OccurredAt.Equal(r.OccurredAt) {
+	if CursorOf(e) != (core.Cursor{Revision: r.Revision, Ordinal: r.Ordinal}) || e.Kind != r.Kind || e.Scope != r.Scope || e.LeaderID != r.MemberId ||
+		fence != r.FenceToken || e.CorrelationID != r.CorrelationId || !e.OccurredAt.Equal(r.OccurredAt.AsTime()) {
 		return fmt.Errorf("%v %s of %s by %s with fence %d (%s), the audit trail has %d.%d %s of %s by %s with fence %d (%s)", CursorOf(e), e.Kind, e.Scope,
-			e.LeaderID, fence, e.CorrelationID, r.Revision, r.Ordinal, r.Kind, r.Scope, r.MemberID, r.FenceToken, r.CorrelationID)
+			e.LeaderID, fence, e.CorrelationID, r.Revision, r.Ordinal, r.Kind, r.Scope, r.MemberId, r.FenceToken, r.CorrelationId)
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ func toldOf(trail Trail, first int) (told Told) {
 	}
 	told = append(told, wire.Event{Kind: "OBSERVED", Reason: core.ReasonSnapshotEnd, Revision: at.Revision, Ordinal: at.Ordinal})
 	for i := range trail[first:] {
-		r, _ := recordOf(&trail[first+i]) // they are good
+		r, _ := recordOf(trail[first+i]) // they are good
 		told = append(told, wire.EventOfRecord(r))
 	}
 	return told

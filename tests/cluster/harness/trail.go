@@ -8,10 +8,11 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/wire"
+	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
 // Trail is an audit trail read from a node, oldest first.
-type Trail []wire.AuditRecord
+type Trail []*controlpb.AuditRecord
 
 // Verify checks that the trail is whole: every record from the first, each hash
 // matching its content and chained to the one before, cursors in order, no fence
@@ -19,7 +20,7 @@ type Trail []wire.AuditRecord
 func (tr Trail) Verify() error {
 	records := make([]*core.Record, 0, len(tr))
 	for i := range tr {
-		r, err := recordOf(&tr[i])
+		r, err := recordOf(tr[i])
 		if err != nil {
 			return err
 		}
@@ -37,7 +38,7 @@ func (tr Trail) Verify() error {
 func (tr Trail) verifyOrder() error {
 	var last core.Cursor
 	var fence uint64
-	leads := map[string]wire.AuditRecord{}
+	leads := map[string]*controlpb.AuditRecord{}
 	terms := map[string]uint64{}
 	for _, r := range tr {
 		at := core.Cursor{Revision: r.Revision, Ordinal: r.Ordinal}
@@ -52,12 +53,12 @@ func (tr Trail) verifyOrder() error {
 				return fmt.Errorf("record %d elects with fence %d after %d was used", r.Seq, r.FenceToken, fence)
 			}
 			if led || r.Term != terms[r.Scope]+1 {
-				return fmt.Errorf("record %d elects %s for term %d of %s after term %d, which had not ended: %t", r.Seq, r.MemberID, r.Term, r.Scope, terms[r.Scope], led)
+				return fmt.Errorf("record %d elects %s for term %d of %s after term %d, which had not ended: %t", r.Seq, r.MemberId, r.Term, r.Scope, terms[r.Scope], led)
 			}
 			fence, terms[r.Scope], leads[r.Scope] = r.FenceToken, r.Term, r
 		case EndsLeadership(r.Kind):
-			if !led || now.FenceToken != r.FenceToken || now.MemberID != r.MemberID {
-				return fmt.Errorf("record %d ends fence %d of %s, which led %s: %t (fence %d)", r.Seq, r.FenceToken, r.MemberID, r.Scope, led, now.FenceToken)
+			if !led || now.FenceToken != r.FenceToken || now.MemberId != r.MemberId {
+				return fmt.Errorf("record %d ends fence %d of %s, which led %s: %t (fence %d)", r.Seq, r.FenceToken, r.MemberId, r.Scope, led, now.GetFenceToken())
 			}
 			delete(leads, r.Scope)
 		}
@@ -67,7 +68,7 @@ func (tr Trail) verifyOrder() error {
 
 // same compares the hashes, which cover everything.
 func (tr Trail) same(other Trail) bool {
-	return slices.EqualFunc(tr, other, func(a, b wire.AuditRecord) bool { return a.Hash == b.Hash })
+	return slices.EqualFunc(tr, other, func(a, b *controlpb.AuditRecord) bool { return a.Hash == b.Hash })
 }
 
 // End is the cursor behind the last record.
@@ -84,7 +85,7 @@ func (tr Trail) LeadersAt(c core.Cursor) Leaders {
 			break
 		}
 		if r.Kind == core.EventElected.String() {
-			l.ByScope[r.Scope] = wire.Token{Scope: r.Scope, LeaderID: r.MemberID, Term: r.Term, FenceToken: r.FenceToken}
+			l.ByScope[r.Scope] = wire.Token{Scope: r.Scope, LeaderID: r.MemberId, Term: r.Term, FenceToken: r.FenceToken}
 		} else if EndsLeadership(r.Kind) {
 			delete(l.ByScope, r.Scope)
 		}
@@ -94,7 +95,7 @@ func (tr Trail) LeadersAt(c core.Cursor) Leaders {
 
 // After are the records behind a cursor.
 func (tr Trail) After(c core.Cursor) Trail {
-	i := slices.IndexFunc(tr, func(r wire.AuditRecord) bool {
+	i := slices.IndexFunc(tr, func(r *controlpb.AuditRecord) bool {
 		return core.Cursor{Revision: r.Revision, Ordinal: r.Ordinal}.Compare(c) > 0
 	})
 	if i < 0 {
@@ -122,7 +123,7 @@ var kinds = func() map[string]core.EventKind {
 }()
 
 // recordOf turns what was told in JSON back into the record that was hashed.
-func recordOf(a *wire.AuditRecord) (*core.Record, error) {
+func recordOf(a *controlpb.AuditRecord) (*core.Record, error) {
 	kind, known := kinds[a.Kind]
 	if !known {
 		return nil, fmt.Errorf("audit record %d is of unknown kind %q", a.Seq, a.Kind)
@@ -137,11 +138,11 @@ func recordOf(a *wire.AuditRecord) (*core.Record, error) {
 	}
 	r := &core.Record{
 		Seq: a.Seq, Revision: a.Revision, Ordinal: a.Ordinal, Kind: uint32(kind), Scope: a.Scope, ScopeKind: a.ScopeKind, Labels: a.Labels,
-		MemberId: a.MemberID, Session: a.Session, Term: a.Term, Fence: a.FenceToken, Reason: a.Reason, CorrelationId: a.CorrelationID,
-		Actor: a.Actor, Why: a.Why, Subject: a.Subject, Address: a.Address, WallNs: a.OccurredAt.UnixNano(), PrevHash: previous, Hash: hash,
+		MemberId: a.MemberId, Session: a.Session, Term: a.Term, Fence: a.FenceToken, Reason: a.Reason, CorrelationId: a.CorrelationId,
+		Actor: a.Actor, Why: a.Why, Subject: a.Subject, Address: a.Address, WallNs: a.OccurredAt.AsTime().UnixNano(), PrevHash: previous, Hash: hash,
 	}
-	if !a.IssuedAt.IsZero() {
-		r.IssuedWallNs = a.IssuedAt.UnixNano()
+	if a.IssuedAt != nil {
+		r.IssuedWallNs = a.IssuedAt.AsTime().UnixNano()
 	}
 	return r, nil
 }

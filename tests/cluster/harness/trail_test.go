@@ -12,6 +12,7 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/wire"
+	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
 // twoLeaders is the trail of a registry in which a leads two scopes and then b.
@@ -38,7 +39,7 @@ func twoLeaders(t *testing.T) (trail Trail) {
 		t.Fatalf("%d records", len(records))
 	}
 	for _, r := range records {
-		trail = append(trail, wire.AuditRecordOf(r))
+		trail = append(trail, wire.AuditRecordProto(r))
 	}
 	return trail
 }
@@ -48,8 +49,8 @@ func TestTrailIsVerified(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, spoil := range map[string]func(Trail) Trail{
-		"changed":         func(tr Trail) Trail { tr[3].MemberID = "c"; return tr },
-		"changed in time": func(tr Trail) Trail { tr[3].OccurredAt = tr[3].OccurredAt.Add(1); return tr },
+		"changed":         func(tr Trail) Trail { tr[3].MemberId = "c"; return tr },
+		"changed in time": func(tr Trail) Trail { tr[3].OccurredAt.Nanos++; return tr },
 		"one missing":     func(tr Trail) Trail { return slices.Delete(tr, 3, 4) },
 		"the first gone":  func(tr Trail) Trail { return tr[1:] },
 		"one twice":       func(tr Trail) Trail { return slices.Insert(tr, 3, tr[3]) },
@@ -64,11 +65,11 @@ func TestTrailIsVerified(t *testing.T) {
 
 // A registry that is wrong chains its wrong records well: their order is checked apart.
 func TestOrderIsVerified(t *testing.T) {
-	elected := func(revision uint64, scope string, term, fence uint64) wire.AuditRecord {
-		return wire.AuditRecord{Revision: revision, Ordinal: 1, Kind: "ELECTED", Scope: scope, MemberID: "a", Term: term, FenceToken: fence}
+	elected := func(revision uint64, scope string, term, fence uint64) *controlpb.AuditRecord {
+		return &controlpb.AuditRecord{Revision: revision, Ordinal: 1, Kind: "ELECTED", Scope: scope, MemberId: "a", Term: term, FenceToken: fence}
 	}
-	expired := func(revision uint64, scope string, fence uint64) wire.AuditRecord {
-		return wire.AuditRecord{Revision: revision, Ordinal: 1, Kind: "EXPIRED", Scope: scope, MemberID: "a", FenceToken: fence}
+	expired := func(revision uint64, scope string, fence uint64) *controlpb.AuditRecord {
+		return &controlpb.AuditRecord{Revision: revision, Ordinal: 1, Kind: "EXPIRED", Scope: scope, MemberId: "a", FenceToken: fence}
 	}
 	for says, trail := range map[string]Trail{
 		"":                         {elected(1, "x", 1, 1), elected(2, "y", 1, 2), expired(3, "x", 1), elected(4, "x", 2, 3)},
