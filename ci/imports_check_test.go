@@ -15,7 +15,7 @@ import (
 
 // listed is what go list says of a package.
 type listed struct {
-	ImportPath, Dir, Export                             string
+	ImportPath, Dir, Export, Doc                        string
 	GoFiles, Imports, TestImports, XTestImports         []string
 	CgoFiles, IgnoredGoFiles, SFiles, IgnoredOtherFiles []string
 }

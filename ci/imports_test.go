@@ -223,6 +223,14 @@ func TestRooms(t *testing.T) {
 	report(t, brokenWalls(rooms, listPackages(t, "./...")))
 }
 
+func TestEveryPackageSaysWhatItIs(t *testing.T) {
+	for _, p := range listPackages(t, "./...") {
+		if p.Doc == "" && len(p.GoFiles) > 0 { // go list reads no comment in tests
+			t.Errorf("%s has no package comment", p.ImportPath)
+		}
+	}
+}
+
 func TestCoreImportsNothingImpure(t *testing.T) {
 	report(t, brokenAllowList(listPackages(t, corePackages...)))
 }
