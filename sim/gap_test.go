@@ -12,7 +12,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 )
 
-// causes are those of config.Gaps. Each befalls the leader m of a scope, the registrar r, or
+// causes are those of config.Config.Gaps. Each befalls the leader m of a scope, the registrar r, or
 // both, for d.
 var causes = map[string]func(n *nemesis, m *member, r *replica, d time.Duration){
 	"member": func(n *nemesis, m *member, _ *replica, d time.Duration) {
@@ -61,7 +61,7 @@ func (n *nemesis) vanish(r *replica, d time.Duration) {
 	n.cutLinks(append(n.linksAmongReplicas(r), n.linksToMembers(r)...), d)
 }
 
-// drawSettings draws settings, and a world that is as config.Gaps assumes: a near one, where disks
+// drawSettings draws settings, and a world that is as config.Config.Gaps assumes: a near one, where disks
 // and networks take no longer than usual, or the worst.
 func drawSettings(rng *rand.Rand, log Log, near bool) (config.Config, Scenario) {
 	c := config.Default()

@@ -133,7 +133,7 @@ func (r *replica) receive(in log.Input) {
 	r.arrived()
 }
 
-// Drain implements core.World.
+// Drain implements replica.World.
 func (r *replica) Drain() []log.Input {
 	r.port()
 	n := min(len(r.inbox), core.MaxMessagesPerTurn)
@@ -147,7 +147,7 @@ func (r *replica) Drain() []log.Input {
 	return inputs
 }
 
-// Now implements core.World.
+// Now implements replica.World.
 func (r *replica) Now() core.Time {
 	r.port()
 	now := r.clock.At(r.w.now)
@@ -155,10 +155,10 @@ func (r *replica) Now() core.Time {
 	return now
 }
 
-// Wall implements core.World.
+// Wall implements replica.World.
 func (r *replica) Wall() int64 { return r.wall + r.w.now }
 
-// Emit implements core.World.
+// Emit implements replica.World.
 func (r *replica) Emit(e corereplica.Emission) {
 	r.port()
 	r.w.observe(r)

@@ -13,6 +13,6 @@
 //		return bill(ctx) // what it calls through StampCalls carries scope, fence and term
 //	})
 //
-// The protocol is core.Member's; here are only its clock, its connections, and the
+// The protocol is lease.Member's; here are only its clock, its connections, and the
 // functions it runs. docs/sdk.md tells what is promised.
 package client

@@ -128,7 +128,7 @@ func (o Options) complete() Options {
 	return o
 }
 
-// validate reports all that is wrong and not looked at by core.NewMember.
+// validate reports all that is wrong and not looked at by lease.NewMember.
 func (o *Options) validate() error {
 	var all []error
 	if n := len(o.Endpoints); n == 0 || n > MaxEndpoints {

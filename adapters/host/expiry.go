@@ -9,7 +9,7 @@ import (
 )
 
 // ExpiresAt is the published bound of a session, in Unix nanoseconds: see
-// core.Replica.ExpiresAt. Advisory; nothing decides by it.
+// replica.Replica.ExpiresAt. Advisory; nothing decides by it.
 func (h *Host) ExpiresAt(id core.SessionID) (wall int64) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()

@@ -291,7 +291,7 @@ func (h *Host) Deliver(messages ...log.Message) {
 func (h *Host) Unreachable(n core.NodeID) { h.inbox.offer(log.Input{Unreachable: n}) }
 
 // Removed tells that another node says that this one was removed from the cluster. The
-// loop ends with core.ErrRemoved.
+// loop ends with replica.ErrRemoved.
 func (h *Host) Removed() { h.inbox.offer(log.Input{Removed: true}) }
 
 // Gossip tells the replica what gossip says of a member now; see core.GossipNews. It is

@@ -160,7 +160,7 @@ func (h *Host) Held() (now core.Time, held []lease.Holding) {
 	return now, h.member.Held(now)
 }
 
-// GiveUp ends a grant of the own member; see core.Member.GiveUp.
+// GiveUp ends a grant of the own member; see lease.Member.GiveUp.
 func (h *Host) GiveUp(scope string, fence uint64) {
 	h.memberMu.Lock()
 	if h.member != nil {

@@ -8,10 +8,10 @@ import (
 	"github.com/omnirelay/leadership/core/store"
 )
 
-// Store is the external store that holds the log; see core.StoreCall.
+// Store is the external store that holds the log; see store.Call.
 type Store interface {
 	// Do makes one call and answers it, never with nil: at the latest at c.Timeout or
-	// when ctx ends, with core.StoreFailed then. It is safe for concurrent use.
+	// when ctx ends, with store.Failed then. It is safe for concurrent use.
 	Do(ctx context.Context, c *store.Call) *store.Reply
 }
 

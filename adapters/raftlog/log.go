@@ -40,7 +40,7 @@ type Options struct {
 	Store string
 }
 
-// Log is an open log. It is a core.Log. Its methods may be called from several
+// Log is an open log. It is a log.Disk. Its methods may be called from several
 // goroutines; they wait for each other.
 type Log struct {
 	path string

@@ -199,7 +199,7 @@ func (s *step) extendTrail(records []*core.Record) error {
 }
 
 // follows checks that r is the record after last; nil: r is the first kept. What a
-// record says is not looked at: the checksum covers it, and core.VerifyChain
+// record says is not looked at: the checksum covers it, and registry.VerifyChain
 // proves it.
 func follows(last, r *core.Record) error {
 	switch {

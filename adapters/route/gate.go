@@ -52,7 +52,7 @@ type service struct {
 	calls sync.WaitGroup
 }
 
-// Serve admits calls for a leadership. It is a function for client.Run, or the end of one that first loads what
+// Serve admits calls for a leadership. It is a function for client.Client.Run, or the end of one that first loads what
 // the calls need. It returns nil when ctx has ended and all calls have returned, so none runs beside the
 // successor's. Their contexts end at once if the leadership is lost, else after a second.
 func (g *Gate) Serve(ctx context.Context, t client.Token) error {

@@ -83,7 +83,7 @@ func (s *Set) Table() *route.Table { return s.table }
 // Callbacks tell a process what it owns. Those of one shard take turns; those of different shards run side by
 // side. Each may be nil.
 type Callbacks struct {
-	// Gained is called before the first call for a shard is admitted, with a context of client.Run. After an
+	// Gained is called before the first call for a shard is admitted, with a context of client.Client.Run. After an
 	// error the shard is given up, and Lost is not called.
 	Gained func(ctx context.Context, shard int, t client.Token) error
 	// Lost is called after the last call has returned. In a hand-over the successor waits for it, for
@@ -92,7 +92,7 @@ type Callbacks struct {
 }
 
 // Run declares the shards if nobody has, and owns this process's share of them until ctx ends. It returns as
-// client.Run does.
+// client.Client.Run does.
 func (s *Set) Run(ctx context.Context, on Callbacks) error {
 	if err := s.declare(ctx); err != nil && ctx.Err() == nil {
 		return err

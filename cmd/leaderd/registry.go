@@ -71,7 +71,7 @@ func withStore(ctx context.Context, c *config.Config, use func(store) error) err
 	return errors.Join(use(s), s.Close())
 }
 
-// ask makes one call; every status but StoreOK is an error.
+// ask makes one call; every status but store.OK is an error.
 func ask(ctx context.Context, s store, c *corestore.Call) (*corestore.Reply, error) {
 	if c.Timeout = callWithin; c.Replace != nil || c.Fetch != nil {
 		c.Timeout = bulkWithin

@@ -34,7 +34,7 @@ func (c *ExactlyOnce) Relocated(kept uint64) {
 	maps.DeleteFunc(c.effects, func(_ effect, at core.Cursor) bool { return at.Revision > kept })
 }
 
-// Answered checks a reply. One without a revision never reached the log; one with code TooOld
+// Answered checks a reply. One without a revision never reached the log; one with core.CodeTooOld
 // was refused without effect.
 func (c *ExactlyOnce) Answered(at int64, requestID string, r *core.Result) {
 	if r.Revision == 0 || core.Code(r.Code) == core.CodeTooOld {

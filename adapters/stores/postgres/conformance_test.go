@@ -14,7 +14,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/storeserver"
 )
 
-// The contract of core/store.go, on a real server.
+// The contract of core/store, on a real server.
 func TestConformance(t *testing.T) { logtest.Store(t, factory()) }
 
 // TestReplicas runs replicas over the store.
