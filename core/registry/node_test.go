@@ -3,6 +3,7 @@ package registry
 import (
 	"testing"
 
+	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 )
 
@@ -31,4 +32,24 @@ func TestAnAnnouncementKeepsUnknownAddresses(t *testing.T) {
 	}
 	node.PeerAddress = "10.0.0.5:7413"
 	add()
+}
+
+// The nodes of a restored registry may have the old names on other machines. Those of a jump stay
+// where they are.
+func TestNewVotersHaveNoOldAddresses(t *testing.T) {
+	b := newRegistryBench(t)
+	id := NodeIDOf("n1")
+	restore := Relocation{Voters: []core.NodeID{id}}
+	b.g.Relocate(restore)
+	if err := b.g.introduceNode(id, &logpb.Node{Name: "n1", PeerAddress: "old:3", HttpAddress: "old:1", GrpcAddress: "old:2"}); err != nil {
+		t.Fatal(err)
+	}
+	b.g.Relocate(Relocation{JumpTo: JumpAhead})
+	if n, _ := b.g.Node("n1"); n.PeerAddress != "old:3" {
+		t.Errorf("after a jump: %+v", n)
+	}
+	b.g.Relocate(restore)
+	if n, _ := b.g.Node("n1"); n != (NodeInfo{ID: id, Name: "n1", Stage: NodeVoter}) {
+		t.Errorf("after a restoration: %+v", n)
+	}
 }

@@ -15,7 +15,8 @@ type Relocation struct {
 	// LongestTTL is the longest TTL of any session that may be missing in this registry; 0 means
 	// that none is missing.
 	LongestTTL time.Duration
-	// Voters are the replicas of the new log; nil keeps the present ones.
+	// Voters are the replicas of the new log, which announce their addresses anew: they may have the
+	// old names on other machines. nil keeps the present ones.
 	Voters []core.NodeID
 	// Actor, CorrelationID and WallNs (Unix nanoseconds) are for the audit trail.
 	Actor, CorrelationID string
@@ -39,6 +40,10 @@ func (g *Registry) Relocate(m Relocation) []*core.Record {
 	if m.Voters != nil {
 		g.state.Voters = (&Members{Voters: m.Voters}).voters()
 		clear(g.state.Versions)
+		for _, id := range core.SortedKeys(g.state.Nodes) {
+			n := g.state.Nodes[id]
+			n.PeerAddress, n.HttpAddress, n.GrpcAddress = "", "", ""
+		}
 	}
 	g.relocateNodes()
 	return g.finish().Records
