@@ -3,6 +3,7 @@ package disk
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -11,7 +12,16 @@ import (
 // Replace makes a file, or puts data in the place of one, durably: a reader, also after a crash,
 // finds the old or the new content whole. Nobody else may write it.
 func Replace(path string, mode fs.FileMode, data []byte) error {
-	return replace(path, mode, os.O_TRUNC, func() ([]byte, error) { return data, nil })
+	return replace(path, path+".new", mode, os.O_TRUNC, func(w io.Writer) error {
+		_, err := w.Write(data)
+		return err
+	})
+}
+
+// Stream is Replace with what write writes, by way of the file fresh, which must be in the same
+// folder and not exist. Several may do so at once, each with a fresh of its own: the last one counts.
+func Stream(path, fresh string, mode fs.FileMode, write func(io.Writer) error) error {
+	return replace(path, fresh, mode, os.O_EXCL, write)
 }
 
 // Change is Replace with what content returns, while no other process changes the file: the one
@@ -20,24 +30,25 @@ func Change(path string, mode fs.FileMode, content func() ([]byte, error)) error
 	if file, err := filepath.EvalSymlinks(path); err == nil {
 		path = file
 	}
-	err := replace(path, mode, os.O_EXCL, content)
+	err := Stream(path, path+".new", mode, func(w io.Writer) error {
+		data, err := content()
+		if err == nil {
+			_, err = w.Write(data)
+		}
+		return err
+	})
 	if errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("%s.new: is there: another change is under way; if none is, one was cut off: remove that file", path)
 	}
 	return err
 }
 
-func replace(path string, mode fs.FileMode, how int, content func() ([]byte, error)) error {
-	fresh := path + ".new"
+func replace(path, fresh string, mode fs.FileMode, how int, write func(io.Writer) error) error {
 	f, err := os.OpenFile(fresh, os.O_WRONLY|os.O_CREATE|how, mode)
 	if err != nil {
 		return err
 	}
-	data, err := content()
-	if err == nil {
-		_, err = f.Write(data)
-	}
-	if err == nil {
+	if err = write(f); err == nil {
 		err = errors.Join(f.Chmod(mode), f.Sync())
 	}
 	if err = errors.Join(err, f.Close()); err == nil {

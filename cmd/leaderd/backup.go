@@ -7,8 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -27,6 +29,7 @@ func newBackupCommand() *cobra.Command {
 		Use:   "backup --config FILE BACKUP",
 		Short: "Write the whole registry to a file, from any store, while nodes run",
 		Long: `Write the registry as of one revision to the file BACKUP: scopes, fences, nodes and audit trail.
+An older backup there is replaced; any other content is left alone.
 
 FILE is a node's configuration. With registry.store raft, the log in that node's data directory
 is read, and may lack what the node has not heard yet. Where several nodes' directories are
@@ -48,11 +51,55 @@ func backUp(ctx context.Context, out io.Writer, log *standingLog, place, path st
 	if log.lead.GetIdentity() != log.identity {
 		return fmt.Errorf("%s was restarted or replaced since the log was last used, and may lack what was acknowledged: start the nodes until they are ready, or jump the fence (leaderd fence jump)", place)
 	}
+	if err := checkTarget(path); err != nil {
+		return err
+	}
 	s, err := writeBackup(ctx, path, log.registry, &trail{page: log.trail, history: log.registry.History()})
 	if err == nil {
 		fmt.Fprintf(out, "%s: %s\n", path, told(log.registry, s))
 	}
 	return err
+}
+
+// checkTarget refuses a path that holds anything but a backup, which need not be whole, or an empty file.
+func checkTarget(path string) error {
+	info, err := os.Lstat(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err != nil:
+		return err
+	case !info.Mode().IsRegular():
+		return fmt.Errorf("%s is no backup but a folder, a link or a device, and nothing was changed: name a file", path)
+	case info.Size() == 0:
+		return nil
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	if unzipped, err := gzip.NewReader(file); err != nil || unzipped.Comment != backupFormat {
+		return fmt.Errorf("%s is there and is no backup, and nothing was changed: name another file; each configuration takes a --config of its own", path)
+	}
+	return nil
+}
+
+// unfinished begins the names of what lies beside a backup while it is made.
+const unfinished = ".leaderd-unfinished-"
+
+// sweep removes, as far as it may, what killed commands have left in a folder. What is younger than
+// a day may belong to one that still runs.
+func sweep(folder string) {
+	entries, _ := os.ReadDir(folder)
+	for _, e := range entries {
+		if !strings.HasPrefix(e.Name(), unfinished) {
+			continue
+		}
+		if info, err := e.Info(); err == nil && time.Since(info.ModTime()) > 24*time.Hour {
+			_ = os.RemoveAll(filepath.Join(folder, e.Name()))
+		}
+	}
 }
 
 // told says what a backup holds.
@@ -143,14 +190,12 @@ func writeBackup(ctx context.Context, path string, g *registry.Registry, t *trai
 	if err != nil {
 		return s, err
 	}
-	file, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*")
-	if err != nil {
-		return s, err
-	}
-	defer func() { _ = os.Remove(file.Name()) }() // it is gone after the rename
-	zipped := gzip.NewWriter(file)
-	zipped.Comment, zipped.ModTime = backupFormat, time.Now()
-	if _, err = protodelim.MarshalTo(zipped, wrapperspb.Bytes(state)); err == nil {
+	err = disk.Stream(path, filepath.Join(filepath.Dir(path), unfinished+randomID()), 0o600, func(file io.Writer) (err error) {
+		zipped := gzip.NewWriter(file)
+		zipped.Comment, zipped.ModTime = backupFormat, time.Now()
+		if _, err := protodelim.MarshalTo(zipped, wrapperspb.Bytes(state)); err != nil {
+			return err
+		}
 		s, err = t.each(ctx, func(records []*core.Record) error {
 			for _, r := range records {
 				if _, err := protodelim.MarshalTo(zipped, r); err != nil {
@@ -159,9 +204,7 @@ func writeBackup(ctx context.Context, path string, g *registry.Registry, t *trai
 			}
 			return nil
 		})
-	}
-	if err = errors.Join(err, zipped.Close(), file.Sync(), file.Close()); err != nil {
-		return s, err
-	}
-	return s, errors.Join(os.Rename(file.Name(), path), disk.SyncFolder(filepath.Dir(path)))
+		return errors.Join(err, zipped.Close())
+	})
+	return s, err
 }

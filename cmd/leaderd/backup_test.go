@@ -10,7 +10,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
@@ -192,6 +194,61 @@ func TestADoubtfulLogIsNotBackedUp(t *testing.T) {
 	}
 	if _, err := os.Stat(path); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("a file was written: %v", err)
+	}
+}
+
+func TestABackupReplacesOnlyABackup(t *testing.T) {
+	h, dir := newHistory(t, 3), t.TempDir()
+	nodes := raftConfigs(t.TempDir())[:1]
+	h.writeRaft(t, nodes)
+	older, empty, settings, link := backedUp(t, h, false), filepath.Join(dir, "empty"), filepath.Join(dir, "n2.yaml"), filepath.Join(dir, "link")
+	if err := errors.Join(os.WriteFile(empty, nil, 0o600), os.WriteFile(settings, []byte("mesh: {}"), 0o600), os.Symlink(empty, link)); err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range []string{settings, link, dir, filepath.Join(nodes[0].DataDir, "raft.db")} {
+		before, _ := os.ReadFile(path) // a folder has no content
+		if err := backUpNodes(t.Context(), nodes, path); err == nil || !strings.Contains(err.Error(), "is no backup") {
+			t.Errorf("onto %s: %v", path, err)
+		}
+		if after, _ := os.ReadFile(path); !bytes.Equal(before, after) {
+			t.Errorf("%s was changed", path)
+		}
+	}
+	for _, path := range []string{older, empty} {
+		if err := backUpNodes(t.Context(), nodes, path); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+// Backups to one file do not hinder each other, and clear away what one that was killed has left.
+func TestBackupsAtOnceAfterAKilledOne(t *testing.T) {
+	nodes, dir := raftConfigs(t.TempDir())[:1], t.TempDir()
+	newHistory(t, 20).writeRaft(t, nodes)
+	killed, other, path := filepath.Join(dir, ".leaderd-unfinished-1"), filepath.Join(dir, "other"), filepath.Join(dir, "registry.backup")
+	for _, old := range []string{killed, other} {
+		if err := errors.Join(os.MkdirAll(filepath.Join(old, "node-1"), 0o700), os.Chtimes(old, time.Time{}, time.Now().AddDate(0, 0, -2))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var all sync.WaitGroup
+	for range 4 {
+		all.Go(func() {
+			if err := backUpNodes(t.Context(), nodes, path); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	all.Wait()
+	b, err := openBackup(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := b.check(t.Context()); err != nil {
+		t.Error(err)
+	}
+	if left, err := filepath.Glob(filepath.Join(dir, "*")); err != nil || !slices.Equal(left, []string{other, path}) {
+		t.Errorf("%v are left, %v", left, err)
 	}
 }
 

@@ -101,6 +101,7 @@ type standingLog struct {
 
 // readRegistry reads a registry from whatever keeps it. Copies of raft logs are made in a folder.
 func readRegistry(ctx context.Context, configs []*config.Config, folder string, use func(*standingLog) error) error {
+	sweep(folder)
 	begun := func(log *standingLog) error {
 		if log.registry.ClusterID() == "" {
 			return fmt.Errorf("%s holds no registry yet", placeOf(configs[0]))
@@ -154,7 +155,7 @@ func trailOf(s store) trailReader {
 // readNodes reads copies of the logs of nodes. The registry is that of the log which has most; the audit
 // trail is put together from all, since one may have joined late, and another have stopped early.
 func readNodes(configs []*config.Config, folder string, use func(*standingLog) error) error {
-	scratch, err := os.MkdirTemp(folder, ".leaderd.*")
+	scratch, err := os.MkdirTemp(folder, unfinished)
 	if err != nil {
 		return err
 	}
