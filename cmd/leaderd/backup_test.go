@@ -84,7 +84,7 @@ func TestEveryStoreIsRestoredFromEveryOther(t *testing.T) {
 		path := backedUp(t, h, fromRaft)
 
 		s := newModelStore("server-b")
-		next, err := restoreStore(t.Context(), s, storeConfig("b:1"), path)
+		next, err := restoreStore(t.Context(), s, storeConfig("b:1"), path, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -98,7 +98,7 @@ func TestEveryStoreIsRestoredFromEveryOther(t *testing.T) {
 		}
 
 		configs := raftConfigs(t.TempDir())
-		if err := errors.Join(restore(t.Context(), quietCommand(), configs[:2], path), restore(t.Context(), quietCommand(), configs[2:], path)); err != nil {
+		if err := errors.Join(restore(t.Context(), quietCommand(), configs[:2], path, 0), restore(t.Context(), quietCommand(), configs[2:], path, 0)); err != nil {
 			t.Fatal(err)
 		}
 		var first [32]byte
@@ -131,7 +131,7 @@ func TestLaterRestorationsGoFurther(t *testing.T) {
 	recent, last := filepath.Join(t.TempDir(), "recent.backup"), uint64(0)
 	for i, path := range []string{old, recent, recent, old, old} {
 		s := newModelStore("server-b")
-		next, err := restoreStore(t.Context(), s, storeConfig("b:1"), path)
+		next, err := restoreStore(t.Context(), s, storeConfig("b:1"), path, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -143,6 +143,33 @@ func TestLaterRestorationsGoFurther(t *testing.T) {
 			if err := backUpModel(t.Context(), s, recent); err != nil {
 				t.Fatal(err)
 			}
+		}
+	}
+}
+
+// A clock that is behind is outdone by a fence that the operator names, unless that is too high for JSON.
+func TestRestorationAboveAKnownFence(t *testing.T) {
+	const above = 1 << 52
+	path, s, nodes := backedUp(t, newHistory(t, 3), false), newModelStore("server-b"), raftConfigs(t.TempDir())
+	var out bytes.Buffer
+	cmd := quietCommand()
+	cmd.SetOut(&out)
+	for _, tooHigh := range []uint64{maxFence - 1, 1<<64 - 1} {
+		_, inStore := restoreStore(t.Context(), s, storeConfig("b:1"), path, tooHigh)
+		if inRaft := restore(t.Context(), cmd, nodes, path, tooHigh); inStore == nil || inRaft == nil {
+			t.Fatalf("above %d: in a store %v, in raft %v", tooHigh, inStore, inRaft)
+		}
+	}
+	if next, err := restoreStore(t.Context(), s, storeConfig("b:1"), path, above); err != nil || next <= above {
+		t.Errorf("a store goes on with %d, %v", next, err)
+	}
+	if err := restore(t.Context(), cmd, nodes, path, above); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range nodes {
+		asked, err := raftlog.AskedJump(c.DataDir)
+		if to := asked.GetJumpFence().GetTo(); err != nil || to <= above || !strings.Contains(out.String(), fmt.Sprint("with fence ", to)) {
+			t.Errorf("%s is to jump to %d, %v:\n%s", c.NodeID, to, err, &out)
 		}
 	}
 }
@@ -160,7 +187,7 @@ func TestATrailInParts(t *testing.T) {
 	}
 	s, late := newModelStore("server-a"), filepath.Join(t.TempDir(), "late.backup")
 	h.writeStoreFrom(t, s, 9)
-	if err := errors.Join(backUpModel(t.Context(), s, late), restore(t.Context(), quietCommand(), configs[1:], late)); err != nil {
+	if err := errors.Join(backUpModel(t.Context(), s, late), restore(t.Context(), quietCommand(), configs[1:], late, 0)); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 {
@@ -331,13 +358,13 @@ func TestRestorationEndedAtEveryCall(t *testing.T) {
 		for _, behind := range []bool{false, true} {
 			s := newModelStore("server-b")
 			process := &countdown{left: ends, behind: behind}
-			_, err := restoreStore(t.Context(), &countedStore{s, process}, c, path)
+			_, err := restoreStore(t.Context(), &countedStore{s, process}, c, path, 0)
 			if err == nil && !process.ended {
 				t.Logf("%d calls", ends-1)
 				return
 			}
 			if !s.open(t) { // else its last call was made
-				if _, err := restoreStore(t.Context(), s, c, path); err != nil {
+				if _, err := restoreStore(t.Context(), s, c, path, 0); err != nil {
 					t.Fatalf("ended at call %d (behind %t), run again: %v", ends, behind, err)
 				}
 			}
@@ -385,7 +412,7 @@ func TestRestorationRefuses(t *testing.T) {
 			closeLog(s, closed)
 		}
 		before := s.lead(t)
-		if _, err := restoreStore(t.Context(), s, storeConfig("b:1"), path); err == nil || !strings.Contains(err.Error(), "holds a registry") {
+		if _, err := restoreStore(t.Context(), s, storeConfig("b:1"), path, 0); err == nil || !strings.Contains(err.Error(), "holds a registry") {
 			t.Errorf("onto a registry: %v", err)
 		}
 		if !proto.Equal(before, s.lead(t)) {
@@ -394,14 +421,14 @@ func TestRestorationRefuses(t *testing.T) {
 	}
 	nodes := raftConfigs(t.TempDir())
 	h.writeRaft(t, nodes[1:2])
-	if err := restore(t.Context(), quietCommand(), nodes, path); err == nil || !strings.Contains(err.Error(), "node-2: the data directory") {
+	if err := restore(t.Context(), quietCommand(), nodes, path, 0); err == nil || !strings.Contains(err.Error(), "node-2: the data directory") {
 		t.Errorf("onto a node's log: %v", err)
 	}
 	if there, err := raftlog.Exists(nodes[0].DataDir); there || err != nil {
 		t.Errorf("another node's log was made: %v", err)
 	}
 	nodes[0].ClusterID = "another"
-	if err := restore(t.Context(), quietCommand(), nodes[:1], path); err == nil || !strings.Contains(err.Error(), "clusterId is another") {
+	if err := restore(t.Context(), quietCommand(), nodes[:1], path, 0); err == nil || !strings.Contains(err.Error(), "clusterId is another") {
 		t.Errorf("into another cluster: %v", err)
 	}
 }
@@ -428,7 +455,7 @@ func TestADamagedBackupIsRefused(t *testing.T) {
 		if err := os.WriteFile(path, data, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if err := restore(t.Context(), quietCommand(), []*config.Config{c}, path); err == nil {
+		if err := restore(t.Context(), quietCommand(), []*config.Config{c}, path, 0); err == nil {
 			t.Errorf("%s: it was restored", name)
 			if err := os.RemoveAll(c.DataDir); err != nil {
 				t.Fatal(err)

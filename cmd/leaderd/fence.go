@@ -29,7 +29,20 @@ import (
 // maxFence is the largest fence that every reader of JSON keeps exact.
 const maxFence = 1 << 53
 
-const longestLeaseUsage = "the longest lease that any member may have had, where that is more than this node's leaseDuration: elections wait that long"
+// jumpFlags adds the flags by which an operator tells what a log or a backup may not know.
+func jumpFlags(cmd *cobra.Command, above *uint64, longest *time.Duration) {
+	cmd.Flags().Uint64Var(above, "above", 0, "a fence that a resource or a token knows of, where it is more than this command finds")
+	cmd.Flags().DurationVar(longest, "longest-lease", 0, "the longest lease that any member may have had, where that is more than this node's leaseDuration: elections wait that long")
+}
+
+// jumpOver returns the fence to go on with, where those up to highest are known to have been given.
+func jumpOver(highest uint64) (uint64, error) {
+	to := registry.JumpTo(highest, time.Now().UnixNano())
+	if to >= maxFence || to < highest {
+		return 0, fmt.Errorf("fences up to %d may have been given: after another jump not every reader could tell them apart", highest)
+	}
+	return to, nil
+}
 
 // jump goes on with a log that may have forgotten something, with fences far above
 // all that were given.
@@ -66,8 +79,7 @@ again. For the others, run it once; the nodes may run.`,
 	j.cmd.Flags().StringVar(&path, "config", "", "configuration file of one of the nodes")
 	j.cmd.Flags().BoolVar(&j.force, "force", false, "jump although nothing waits for it")
 	j.cmd.Flags().BoolVar(&j.yes, "yes", false, "do not ask")
-	j.cmd.Flags().DurationVar(&longest, "longest-lease", 0, longestLeaseUsage)
-	j.cmd.Flags().Uint64Var(&j.above, "above", 0, "a fence that a resource or a token knows of, where it is more than this command finds")
+	jumpFlags(j.cmd, &j.above, &longest)
 	_ = j.cmd.MarkFlagRequired("config")
 	fence := &cobra.Command{Use: "fence", Short: "Work on the fences of a registry"}
 	fence.AddCommand(j.cmd)
@@ -198,10 +210,10 @@ func (j *jump) row(name, format string, args ...any) {
 }
 
 // agree sets where fences go on, above all that are known, says what follows from it, and asks the operator.
-func (j *jump) agree(g *registry.Registry, warning string) error {
+func (j *jump) agree(g *registry.Registry, warning string) (err error) {
 	j.above = max(j.above, g.HighestGiven())
-	if j.to = registry.JumpTo(j.above, time.Now().UnixNano()); j.to >= maxFence || j.to < j.above {
-		return fmt.Errorf("fences up to %d may have been given: after another jump not every reader could tell them apart", j.above)
+	if j.to, err = jumpOver(j.above); err != nil {
+		return err
 	}
 	longest := max(j.config.LeaseDuration, time.Duration(g.Snapshot().LongestTtlNs)) // that the log may have forgotten, or knows of
 	j.row("next fence", "%d by this log; it goes on with %d", nextFence(g), j.to)

@@ -29,23 +29,27 @@ func newRestoreCommand() *cobra.Command {
 		Short: "Put the registry of a backup into any store that holds none, with fences far above all that were given",
 		Long: `Put the registry of the file BACKUP, from whatever store it came, where the configuration FILE
 says. Sessions end, and fences go on far above all that were given before or since, so that
-guards refuse whoever led. Nothing that is there is overwritten.
+guards refuse whoever led. For those given since, that rests on this machine's clock: name the
+highest fence that you know of with --above. Nothing that is there is overwritten.
 
 Stop the nodes before. With registry.store raft, do this for every node, from the same file,
 before any starts: give the configurations of those whose data directories are on this machine.
 For the other stores, one configuration is enough.`,
 		Args: cobra.ExactArgs(1),
 	}
-	longest := cmd.Flags().Duration("longest-lease", 0, longestLeaseUsage)
+	var above uint64
+	var longest time.Duration
+	jumpFlags(cmd, &above, &longest)
 	return withConfigs(cmd, func(ctx context.Context, configs []*config.Config, args []string) error {
 		for _, c := range configs {
-			c.LeaseDuration = max(c.LeaseDuration, *longest)
+			c.LeaseDuration = max(c.LeaseDuration, longest)
 		}
-		return restore(ctx, cmd, configs, args[0])
+		return restore(ctx, cmd, configs, args[0], above)
 	})
 }
 
-func restore(ctx context.Context, cmd *cobra.Command, configs []*config.Config, path string) error {
+// restore puts a backup in place. above is a fence that is known to have been given; 0: none.
+func restore(ctx context.Context, cmd *cobra.Command, configs []*config.Config, path string, above uint64) error {
 	c := configs[0]
 	b, err := openBackup(path)
 	if err != nil {
@@ -60,10 +64,10 @@ func restore(ctx context.Context, cmd *cobra.Command, configs []*config.Config, 
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "%s, of %s: %s\n", path, b.taken.Format(time.RFC3339), told(b.registry, s))
 	if !c.Registry.External() {
-		return restoreNodes(ctx, cmd, configs, path)
+		return restoreNodes(ctx, cmd, configs, path, max(above, b.registry.HighestGiven()))
 	}
 	return withStore(ctx, c, func(s store) error {
-		next, err := restoreStore(ctx, s, c, path)
+		next, err := restoreStore(ctx, s, c, path, above)
 		if err == nil {
 			fmt.Fprintf(cmd.OutOrStdout(), "Done: %s goes on with fence %d. Start the nodes; those that kept the registry elsewhere need an empty dataDir.\n", placeOf(c), next)
 		}
@@ -75,7 +79,7 @@ func restore(ctx context.Context, cmd *cobra.Command, configs []*config.Config, 
 const restoring = "it is being restored: if leaderd restore was interrupted, run it again"
 
 // restoreStore fills an external store, and returns its next fence.
-func restoreStore(ctx context.Context, s store, c *config.Config, path string) (uint64, error) {
+func restoreStore(ctx context.Context, s store, c *config.Config, path string, above uint64) (uint64, error) {
 	reply, err := ask(ctx, s, &corestore.Call{Confirm: &corestore.Confirm{}})
 	if err != nil {
 		return 0, err
@@ -90,7 +94,11 @@ func restoreStore(ctx context.Context, s store, c *config.Config, path string) (
 	}
 	defer b.file.Close()
 	g := b.registry
-	move := registry.Relocation{JumpTo: registry.JumpTo(g.HighestGiven(), time.Now().UnixNano()), LongestTTL: c.LeaseDuration, Voters: votersOf(c)}
+	to, err := jumpOver(max(above, g.HighestGiven()))
+	if err != nil {
+		return 0, err
+	}
+	move := registry.Relocation{JumpTo: to, LongestTTL: c.LeaseDuration, Voters: votersOf(c)}
 	lead, err := replaceLog(ctx, s, &standingLog{registry: g, lead: before, identity: reply.Identity}, move, restoring)
 	if err != nil {
 		return 0, err
@@ -117,7 +125,7 @@ func votersOf(c *config.Config) (voters []core.NodeID) {
 }
 
 // restoreNodes fills data directories, with the same log in each and in those of other machines.
-func restoreNodes(ctx context.Context, cmd *cobra.Command, configs []*config.Config, path string) error {
+func restoreNodes(ctx context.Context, cmd *cobra.Command, configs []*config.Config, path string, above uint64) error {
 	for _, c := range configs {
 		there, err := raftlog.Exists(c.DataDir)
 		if err != nil {
@@ -126,21 +134,31 @@ func restoreNodes(ctx context.Context, cmd *cobra.Command, configs []*config.Con
 		if there {
 			return fmt.Errorf("%s: the data directory %s holds a log, and nothing was changed: name an empty one, move that log away, or leave the node out if it was restored already", c.NodeID, c.DataDir)
 		}
+		asked, err := raftlog.AskedJump(c.DataDir)
+		if err != nil {
+			return err
+		}
+		above = max(above, asked.GetJumpFence().GetTo())
+	}
+	to, err := jumpOver(above)
+	if err != nil {
+		return err
 	}
 	for _, c := range configs {
-		if err := restoreNode(ctx, c, path); err != nil {
+		if err := restoreNode(ctx, c, path, to, above); err != nil {
 			return fmt.Errorf("%s: %w", c.NodeID, err)
 		}
 		fmt.Fprintf(cmd.OutOrStdout(), "Done: %s, in %s.\n", c.NodeID, c.DataDir)
 	}
+	fmt.Fprintf(cmd.OutOrStdout(), "The registry goes on with fence %d, or with the one that the first registrar was told on another machine.\n", to)
 	if names := othersThan(configs...); len(names) > 0 {
-		fmt.Fprintf(cmd.OutOrStdout(), "Before any node starts, do the same for %s, from the same file.\n", strings.Join(names, ", "))
+		fmt.Fprintf(cmd.OutOrStdout(), "Before any node starts, do the same for %s, from the same file and with the same flags.\n", strings.Join(names, ", "))
 	}
 	return nil
 }
 
 // restoreNode makes a log beside the place where it belongs, and puts it there when it is whole.
-func restoreNode(ctx context.Context, c *config.Config, path string) error {
+func restoreNode(ctx context.Context, c *config.Config, path string, to, above uint64) error {
 	staged := filepath.Join(c.DataDir, "restoring")
 	if err := os.RemoveAll(staged); err != nil {
 		return err
@@ -149,16 +167,10 @@ func restoreNode(ctx context.Context, c *config.Config, path string) error {
 	if err != nil {
 		return err
 	}
-	highest, err := fillLog(ctx, l, c, path)
-	if err = errors.Join(err, l.Close()); err != nil {
+	if err := errors.Join(fillLog(ctx, l, c, path), l.Close()); err != nil {
 		return err
 	}
-	asked, err := raftlog.AskedJump(c.DataDir)
-	if err != nil {
-		return err
-	}
-	highest = max(highest, asked.GetJumpFence().GetTo())
-	if err := askJump(staged, registry.JumpTo(highest, time.Now().UnixNano()), highest, c.LeaseDuration); err != nil {
+	if err := askJump(staged, to, above, c.LeaseDuration); err != nil {
 		return err
 	}
 	if err := raftlog.Install(c.DataDir, staged); err != nil {
@@ -169,10 +181,10 @@ func restoreNode(ctx context.Context, c *config.Config, path string) error {
 
 // fillLog writes the registry of a backup as the beginning of a raft log. It is the same for each
 // node. Only the jump, which the first registrar makes, depends on the time.
-func fillLog(ctx context.Context, l *raftlog.Log, c *config.Config, path string) (highest uint64, err error) {
+func fillLog(ctx context.Context, l *raftlog.Log, c *config.Config, path string) error {
 	b, err := openBackup(path)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	defer b.file.Close()
 	g, voters := b.registry, votersOf(c)
@@ -182,14 +194,14 @@ func fillLog(ctx context.Context, l *raftlog.Log, c *config.Config, path string)
 	})
 	snapshot, err := raft.Encode(g, voters)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	at := snapshot.GetMetadata()
 	if err := l.Persist(log.Batch{Install: snapshot, HardState: &raftpb.HardState{Term: at.Term, Commit: proto.Uint64(at.GetIndex())}}); err != nil {
-		return 0, err
+		return err
 	}
 	_, err = (&trail{page: b.page, history: g.History()}).each(ctx, func(records []*core.Record) error {
 		return l.Persist(log.Batch{Records: records, AuditedTo: records[len(records)-1].Revision})
 	})
-	return g.HighestGiven(), errors.Join(err, l.Persist(log.Batch{AuditedTo: at.GetIndex()}))
+	return errors.Join(err, l.Persist(log.Batch{AuditedTo: at.GetIndex()}))
 }
