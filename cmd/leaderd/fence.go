@@ -62,8 +62,9 @@ func newFenceCommand() *cobra.Command {
 		Use:   "jump --config FILE",
 		Short: "After the registry lost something: go on with it, with fences far above all that were given",
 		Long: `Go on with a registry that may have forgotten what it gave: after a store lost
-something, after a backup or copies of data directories were restored, or after
+something, after copies of the store or of data directories were put back, or after
 everything was lost. Every session ends, and fences go on far above all that were given.
+A file of leaderd backup is put back by leaderd restore, which jumps by itself.
 
 With registry.store raft, stop all nodes, run this for each of them, and start them
 again. For the others, run it once; the nodes may run.`,
@@ -98,9 +99,9 @@ func (j *jump) run(ctx context.Context, s store) error {
 	log, err := readLog(ctx, s)
 	switch {
 	case errors.Is(err, errDamaged):
-		return fmt.Errorf("%w. Nothing was changed. Restore a backup of the store (the whole of %s), and then jump", err, placeOf(j.config))
+		return fmt.Errorf("%w. Nothing was changed. Restore a backup %s", err, howToRestore)
 	case errors.Is(err, errUnfit):
-		return fmt.Errorf("%w. Nothing was changed. Put that right; where the log itself is damaged, restore a backup of the store (the whole of %s), and then jump", err, placeOf(j.config))
+		return fmt.Errorf("%w. Nothing was changed. Put that right; where the log itself is damaged, restore a backup %s", err, howToRestore)
 	case err != nil:
 		return err
 	case log.lead.Closed == restoring:
@@ -108,7 +109,7 @@ func (j *jump) run(ctx context.Context, s store) error {
 	case !j.force && log.lead.Closed == "" && log.lead.Identity == log.identity:
 		return errors.New("nothing waits for a jump: the log is open, on the server that it was accepted on. To raise the fences all the same, add --force")
 	case log.registry.ClusterID() == "":
-		return errors.New("the log ends before the registry began: nothing is left to go on from. Restore a backup and jump then; or begin anew, in an empty place of the store and with empty data directories")
+		return errors.New("the log ends before the registry began: nothing is left to go on from. Restore a backup " + howToRestore + ". Without any, begin anew, in an empty place of the store and with empty data directories")
 	}
 	if log.published, err = lastInBoth(ctx, log); err != nil {
 		return err

@@ -171,7 +171,7 @@ func (unfitStore) Do(_ context.Context, c *corestore.Call) *corestore.Reply {
 
 func TestJumpSaysWhatAnUnfitStoreNeeds(t *testing.T) {
 	_, err := runJump(unfitStore{newModelStore("server-a")}, true)
-	for _, want := range []string{"entry 7 does not decode", "Nothing was changed", "restore a backup"} {
+	for _, want := range []string{"entry 7 does not decode", "Nothing was changed", "restore a backup", "leaderd restore"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
@@ -255,7 +255,7 @@ func TestJumpLeavesDamageAlone(t *testing.T) {
 		closeLog(s, "the store forgot")
 		before := s.lead(t)
 		_, err := runJump(spoiled{s, spoil}, true)
-		for _, want := range []string{"is damaged", "Nothing was changed", "Restore a backup"} {
+		for _, want := range []string{"is damaged", "Nothing was changed", "Restore a backup", "leaderd restore"} {
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%s: %v, want %q", name, err, want)
 			}

@@ -129,7 +129,7 @@ func readLog(ctx context.Context, s store) (*standingLog, error) {
 			return nil, err
 		}
 		if reply.Lead == nil {
-			return nil, errors.New("the store holds no registry: check the configuration; after a loss of everything, restore a backup of the store")
+			return nil, errors.New("the store holds no registry: check the configuration; after a loss of everything, restore a backup " + howToRestore)
 		}
 		done, err := reader.Take(reply)
 		if err != nil {

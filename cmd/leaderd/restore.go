@@ -75,6 +75,9 @@ func restore(ctx context.Context, cmd *cobra.Command, configs []*config.Config, 
 	})
 }
 
+// howToRestore follows the advice to restore a backup.
+const howToRestore = "into an empty place (leaderd restore), or put back a whole copy made by the store's own tools and then jump (leaderd fence jump)"
+
 // restoring closes a log until it is whole.
 const restoring = "it is being restored: if leaderd restore was interrupted, run it again"
 
