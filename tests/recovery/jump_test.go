@@ -52,7 +52,7 @@ func TestJumpAfterALaggingReplicaWasPromoted(t *testing.T) {
 			harness.Await(t, 10*time.Second, "the replica follows", p.level)
 			p.link.Refuse(true)
 			p.link.Cut()
-			moveAll(t, c, fences)
+			moveAll(t, c, c.Nodes[0], fences)
 
 			p.primary.Kill()
 			harness.Await(t, 30*time.Second, "the replica is promoted", p.promote)
@@ -95,13 +95,12 @@ func TestJumpAfterALaggingReplicaWasPromoted(t *testing.T) {
 }
 
 // moveAll makes another node lead what one node led, for which fences are given.
-func moveAll(t *testing.T, c *harness.Cluster, fences map[string]uint64) {
+func moveAll(t *testing.T, c *harness.Cluster, n *harness.Node, fences map[string]uint64) {
 	t.Helper()
-	n, rest := c.Nodes[0], c.Nodes[1:]
 	n.Terminate()
 	n.AwaitExit(stopWithin)
 	harness.Await(t, 10*time.Second, "others lead", func() error {
-		for _, other := range rest {
+		for _, other := range c.Others(n) {
 			l, err := other.Leaders()
 			if err != nil {
 				return err
