@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/omnirelay/leadership/adapters/spawn"
 	"github.com/omnirelay/leadership/core"
 )
 
@@ -147,7 +148,7 @@ func (b *bench) cleanUp() {
 func (b *bench) showLogs() {
 	logs, _ := filepath.Glob(filepath.Join(b.dir, "*", "*.log")) // the pattern is good
 	for _, path := range logs {
-		for line := range strings.Lines(lastWords(path, 3)) {
+		for line := range strings.Lines(spawn.LastWords(path, 3)) {
 			fmt.Fprintf(os.Stderr, "%s: %.300s\n", strings.TrimPrefix(path, b.dir), strings.TrimSpace(line))
 		}
 	}

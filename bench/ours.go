@@ -54,7 +54,7 @@ func startOurs(program, dir string, at sites, settings string) cluster {
 	must(o.Configure(localcluster.Settings{Leadership: settings, Gossip: true}))
 	admin := value(transport.LoadCertificates(o.files("admin"), nil))
 	for i, n := range o.Nodes {
-		p := &process{name: n.ID, log: n.Log, command: at[i].inside(program, "serve", "--config", n.Config)}
+		p := &process{name: n.ID, log: n.Log, command: at[i].inside(n.Command(program)...)}
 		p.start()
 		o.processes = append(o.processes, p)
 		o.grpc = append(o.grpc, n.GRPC)

@@ -29,14 +29,6 @@ var launched struct {
 	all []*spawn.Process
 }
 
-func launch(cmd *exec.Cmd) *spawn.Process {
-	launched.Lock()
-	defer launched.Unlock()
-	p := value(spawn.Start(cmd))
-	launched.all = append(launched.all, p)
-	return p
-}
-
 // endAll ends all that were started, and lets no other start.
 func endAll() {
 	launched.Lock()
@@ -47,11 +39,10 @@ func endAll() {
 
 // start starts it, for the first time or again.
 func (p *process) start() {
-	log := value(os.OpenFile(p.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600))
-	defer log.Close()
-	cmd := exec.Command(p.command[0], p.command[1:]...)
-	cmd.Stdout, cmd.Stderr = log, log
-	p.Process = launch(cmd)
+	launched.Lock()
+	defer launched.Unlock()
+	p.Process = value(spawn.StartLogged(exec.Command(p.command[0], p.command[1:]...), p.log))
+	launched.all = append(launched.all, p.Process)
 }
 
 func (p *process) pause() { p.Signal(syscall.SIGSTOP) }
@@ -59,15 +50,8 @@ func (p *process) pause() { p.Signal(syscall.SIGSTOP) }
 // mustRun fails when it has ended by itself.
 func (p *process) mustRun() {
 	if p.Ended() {
-		panic(failure{fmt.Errorf("%s has ended: %s: %s", p.name, p.State(), lastWords(p.log, 1))})
+		panic(failure{fmt.Errorf("%s has ended: %s: %s", p.name, p.State(), spawn.LastWords(p.log, 1))})
 	}
-}
-
-// lastWords are the last lines of a file.
-func lastWords(path string, n int) string {
-	data, _ := os.ReadFile(path) // if there is none, nothing was said
-	lines := strings.Split(strings.TrimSpace(string(data)), "\n")
-	return strings.Join(lines[max(0, len(lines)-n):], "\n")
 }
 
 // use is what processes have taken so far, and hold.

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -187,17 +188,15 @@ func indent(b *strings.Builder, lines string) {
 	}
 }
 
-// Start runs leaderd, by the command given, on the node's configuration and data.
+// Command is the command line that runs leaderd, given by its own, on the node's configuration and data.
+func (n *Node) Command(leaderd ...string) []string {
+	return append(slices.Clone(leaderd), "serve", "--config", n.Config)
+}
+
+// Start runs the node's Command.
 func (n *Node) Start(leaderd ...string) (err error) {
-	log, err := os.OpenFile(n.Log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
-	if err != nil {
-		return err
-	}
-	defer log.Close()
-	args := append(leaderd[1:len(leaderd):len(leaderd)], "serve", "--config", n.Config)
-	cmd := exec.Command(leaderd[0], args...)
-	cmd.Stdout, cmd.Stderr = log, log
-	if n.Process, err = spawn.Start(cmd); err != nil {
+	line := n.Command(leaderd...)
+	if n.Process, err = spawn.StartLogged(exec.Command(line[0], line[1:]...), n.Log); err != nil {
 		return fmt.Errorf("starting %s: %w", n.ID, err)
 	}
 	return nil

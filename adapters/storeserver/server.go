@@ -166,14 +166,8 @@ func (s *Server) launch(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	log, err := os.OpenFile(s.Log(), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
-	if err != nil {
-		return err
-	}
-	defer log.Close()
 	cmd := s.command(context.Background(), s.options.Binary, append(args, s.options.Args...)...)
-	cmd.Stdout, cmd.Stderr = log, log
-	p, err := spawn.Start(cmd)
+	p, err := spawn.StartLogged(cmd, s.Log())
 	if err != nil {
 		return fmt.Errorf("%s cannot be run: %w", s.options.Binary, err)
 	}

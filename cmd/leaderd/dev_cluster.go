@@ -112,7 +112,7 @@ func (c *devCluster) awaitReady(ctx context.Context, exits <-chan *localcluster.
 		}
 		select {
 		case n := <-exits:
-			return false, fmt.Errorf("%s ended before it was ready (%s):\n%s", n.ID, n.State(), tail(n.Log))
+			return false, fmt.Errorf("%s ended before it was ready (%s):\n%s", n.ID, n.State(), spawn.LastWords(n.Log, 10))
 		case <-ctx.Done():
 			return false, nil
 		case <-deadline:
@@ -136,16 +136,6 @@ func knowsLeader(ctx context.Context, probe *http.Client, address string) bool {
 	defer resp.Body.Close()
 	text, err := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
 	return err == nil && resp.StatusCode == http.StatusOK && strings.Contains(string(text), "leaderId")
-}
-
-// tail returns the last lines of a log.
-func tail(path string) string {
-	data, err := os.ReadFile(path)
-	if err != nil {
-		return err.Error()
-	}
-	lines := strings.Split(strings.TrimRight(string(data), "\n"), "\n")
-	return strings.Join(lines[max(0, len(lines)-10):], "\n")
 }
 
 // stop asks the nodes that run to stop, and kills those that do not within devStopWithin.
