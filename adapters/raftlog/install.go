@@ -33,9 +33,9 @@ func Copy(dir, to string) error {
 	if err = errors.Join(err, copied.Close()); err != nil {
 		return err
 	}
-	parts, err := filepath.Glob(filepath.Join(dir, walPrefix+"*"))
+	parts, err := fs.Glob(os.DirFS(dir), walPrefix+"*")
 	for _, part := range parts {
-		err = errors.Join(err, os.CopyFS(filepath.Join(to, filepath.Base(part)), os.DirFS(part)))
+		err = errors.Join(err, os.CopyFS(filepath.Join(to, part), os.DirFS(filepath.Join(dir, part))))
 	}
 	return err
 }
@@ -55,13 +55,13 @@ func Install(dir, staged string) error {
 	case there:
 		return &Refusal{Reason: ReasonInvalid, Path: dir, Found: "this data directory holds a log already", Remedy: "name an empty one, or move that log away"}
 	}
-	parts, err := filepath.Glob(filepath.Join(staged, walPrefix+"*"))
+	parts, err := fs.Glob(os.DirFS(staged), walPrefix+"*")
 	if err != nil {
 		return err
 	}
 	// The file that makes all of it count comes last.
-	for _, from := range append(parts, filepath.Join(staged, jumpName), filepath.Join(staged, fileName)) {
-		if err := os.Rename(from, filepath.Join(dir, filepath.Base(from))); err != nil {
+	for _, name := range append(parts, jumpName, fileName) {
+		if err := os.Rename(filepath.Join(staged, name), filepath.Join(dir, name)); err != nil {
 			return unusable(dir, err)
 		}
 	}
