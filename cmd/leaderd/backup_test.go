@@ -433,6 +433,29 @@ func TestRestorationRefuses(t *testing.T) {
 	}
 }
 
+// Of restorations that run at once one is made, whole.
+func TestRestorationsAtOnce(t *testing.T) {
+	path := backedUp(t, newHistory(t, 3), false)
+	for range 10 {
+		nodes := raftConfigs(t.TempDir())[:1]
+		var all sync.WaitGroup
+		for range 4 {
+			all.Go(func() { _ = restore(t.Context(), quietCommand(), nodes, path, 0) })
+		}
+		all.Wait()
+		if g, found, err := readDirectory(nodes[0]); err != nil || g.ClusterID() == "" {
+			t.Fatalf("the log: %s, %v", found, err)
+		}
+	}
+}
+
+func TestADataDirectoryIsNoPattern(t *testing.T) {
+	path, nodes := backedUp(t, newHistory(t, 3), false), raftConfigs(filepath.Join(t.TempDir(), "data[1]"))
+	if err := errors.Join(restore(t.Context(), quietCommand(), nodes, path, 0), backUpNodes(t.Context(), nodes, path)); err != nil {
+		t.Error(err)
+	}
+}
+
 // A file that is not whole is found out before anything is written.
 func TestADamagedBackupIsRefused(t *testing.T) {
 	whole, err := os.ReadFile(backedUp(t, newHistory(t, 3), false))

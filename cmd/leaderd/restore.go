@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/adapters/config"
+	"github.com/omnirelay/leadership/adapters/disk"
 	"github.com/omnirelay/leadership/adapters/raftlog"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
@@ -163,6 +164,14 @@ func restoreNodes(ctx context.Context, cmd *cobra.Command, configs []*config.Con
 // restoreNode makes a log beside the place where it belongs, and puts it there when it is whole.
 func restoreNode(ctx context.Context, c *config.Config, path string, to, above uint64) error {
 	staged := filepath.Join(c.DataDir, "restoring")
+	if err := os.MkdirAll(c.DataDir, 0o700); err != nil {
+		return err
+	}
+	lock, err := disk.Lock(staged + ".lock") // or this one could install the half-made log of another
+	if err != nil {
+		return fmt.Errorf("%s: %w", staged, err)
+	}
+	defer lock.Close()
 	if err := os.RemoveAll(staged); err != nil {
 		return err
 	}
