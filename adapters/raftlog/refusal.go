@@ -46,7 +46,7 @@ func (r *Refusal) Unwrap() error { return r.Err }
 // replaceRemedy is the way back after damage. A voter that started empty would have
 // forgotten its votes and the entries it acknowledged; core refuses that.
 const replaceRemedy = "this node cannot come back: while the others run, let a new one take its place (omnirelay mesh nodes replace). " +
-	"Without a majority of the others, restore a backup"
+	"Without a majority of the others, restore a backup (leaderd restore)"
 
 func damaged(path, found string, cause error) *Refusal {
 	return &Refusal{Reason: ReasonDamaged, Path: path, Found: found, Err: cause, Remedy: replaceRemedy}

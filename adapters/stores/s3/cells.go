@@ -32,7 +32,7 @@ func (b *bucket) Look(ctx context.Context, r store.Range) (found store.Sight, er
 		// It was dropped after the index was read, or is lost.
 		before := x
 		if x, err = b.current(ctx); err == nil && x.tag == before.tag {
-			return found, store.Unfitf("objects that the index names are missing: restore a backup, or choose another prefix")
+			return found, store.Unfitf("objects that the index names are missing: choose another prefix, and restore a backup there (leaderd restore)")
 		}
 	}
 	return found, err
@@ -53,7 +53,7 @@ func (b *bucket) current(ctx context.Context) (*index, error) {
 	case err != nil:
 		return nil, err
 	case proto.Unmarshal(content, x.StoredIndex) != nil || x.Server == "":
-		return nil, store.Unfitf("the object %s is no index of a log: restore a backup, or choose another prefix", b.object("index"))
+		return nil, store.Unfitf("the object %s is no index of a log: choose another prefix, and restore a backup there (leaderd restore)", b.object("index"))
 	}
 	x.tag = tag
 	b.latest.Store(x)
@@ -63,7 +63,7 @@ func (b *bucket) current(ctx context.Context) (*index, error) {
 // create writes the first index, unless somebody else does.
 func (b *bucket) create(ctx context.Context) error {
 	for o := range b.batches(ctx) {
-		return cmp.Or(b.explained(o.Err), store.Unfitf("the object %s is missing, and others of a log are there: restore a backup, or choose another prefix", b.object("index")))
+		return cmp.Or(b.explained(o.Err), store.Unfitf("the object %s is missing, and others of a log are there: choose another prefix, and restore a backup there (leaderd restore)", b.object("index")))
 	}
 	_, err := b.write(ctx, b.object("index"), &logpb.StoredIndex{Server: rand.Text()}, noTag)
 	if errors.Is(err, errOther) {
@@ -79,7 +79,7 @@ func (b *bucket) batch(ctx context.Context, object string) (*logpb.StoredCells, 
 	}
 	cells := &logpb.StoredCells{}
 	if err := proto.Unmarshal(content, cells); err != nil {
-		return nil, store.Unfitf("the object %s cannot be read: restore a backup, or choose another prefix", object)
+		return nil, store.Unfitf("the object %s cannot be read: choose another prefix, and restore a backup there (leaderd restore)", object)
 	}
 	return cells, nil
 }

@@ -65,7 +65,7 @@ func (l *Log) superseded(reply *store.Reply) string {
 	switch {
 	case own == "" || lead.GetGeneration() > l.mark.Generation:
 	case lead == nil && !same && l.mark.Witness:
-		return fmt.Sprintf("the server that answers (%s) holds no log, and this node has seen one: it is another server, or everything was lost (then restore a backup and jump the fence: leaderd fence jump)", reply.Identity)
+		return fmt.Sprintf("the server that answers (%s) holds no log, and this node has seen one: it is another server, or everything was lost (then restore a backup: leaderd restore)", reply.Identity)
 	case lead == nil || lead.Identity != reply.Identity: // it proves nothing, and may still be attested
 	case lead.Round < l.mark.Round || lead.Round == l.mark.Round && !same:
 		return fmt.Sprintf("the server that answers (%s) was superseded: the log was accepted there in round %d, and this node has vouched for %s in round %d since; it waits for that one or a later one (if there is none: leaderd fence jump)",
