@@ -4,8 +4,11 @@
 -- version and head, and then cells by name and value.
 local HEAD, NAMES, CELLS = unpack(KEYS)
 
-local info = '\n' .. redis.call('INFO', 'server') .. redis.call('INFO', 'replication') .. redis.call('INFO', 'persistence')
-local function fact(name) return string.match(info, '\n' .. name .. ':([^\r\n]*)') or '' end
+local info = redis.call('INFO', 'server', 'replication', 'persistence')
+local function fact(name)
+	local _, colon = string.find(info, '\n' .. name .. ':', 1, true) -- plain: a pattern takes many times as long
+	return colon and string.match(info, '^[^\r\n]*', colon + 1) or ''
+end
 local identity = fact('run_id') .. '/' .. fact('master_replid')
 
 if fact('role') ~= 'master' then
