@@ -103,8 +103,7 @@ func (a *app) prepare(t core.Token) {
 	switch a.m.w.workload.rng.IntN(8) {
 	case 0:
 		a.rest(t.Scope, 2*sec)
-	case 1:
-		a.readyAt[t.Scope] = never // the registry has it rest when its time is over
+	case 1: // as if it had not heard
 	default:
 		a.after(sec, func() { a.m.core.Ready(t.Scope) })
 	}

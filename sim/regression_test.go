@@ -12,7 +12,7 @@ var regressions = []struct {
 	{LogCAS, "default", 523, "the time that a leader with a long lease had was counted against its successor"},
 	{LogRaft, "no-gossip", 19, "a keeper whose proposals the log dropped decided again at once, without end"},
 	{LogRaft, "everything", 826, "a member that rested from a scope was held to owe it a leader"},
-	{LogRaft, "default", 826, "the same for one that never ended preparing"},
+	{LogRaft, "default", 826, "a member that never ended preparing was not elected any more"},
 	{LogRaft, "default", 4, "the network lost five renewals in a row by chance, and the member was held to be untroubled"},
 	{LogRaft, "no-gossip", 128, "a deposed registrar's duties kept its deadline in the past"},
 	{LogRaft, "no-gossip", 162, "the same, while the log was handed over"},

@@ -3653,7 +3653,9 @@ type Ask struct {
 	// How long the leader may take from when it is asked; absent: as long as it wants.
 	WithinNs *int64 `protobuf:"varint,10,opt,name=within_ns,json=withinNs,proto3,oneof" json:"within_ns,omitempty"`
 	// See Transfer.
-	ToSession     uint64 `protobuf:"varint,11,opt,name=to_session,json=toSession,proto3" json:"to_session,omitempty"`
+	ToSession uint64 `protobuf:"varint,11,opt,name=to_session,json=toSession,proto3" json:"to_session,omitempty"`
+	// Sessions that took too long to prepare. They are passed over as long as this request stands.
+	Late          []uint64 `protobuf:"varint,12,rep,packed,name=late,proto3" json:"late,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3763,6 +3765,13 @@ func (x *Ask) GetToSession() uint64 {
 		return x.ToSession
 	}
 	return 0
+}
+
+func (x *Ask) GetLate() []uint64 {
+	if x != nil {
+		return x.Late
+	}
+	return nil
 }
 
 // Reply is a kept reply to a request.
@@ -5080,7 +5089,7 @@ const file_log_proto_rawDesc = "" +
 	"\bfailover\x18\t \x01(\x0e2/.omnirelay.leadership.log.v1.ScopeSpec.FailoverR\bfailover\x12\x18\n" +
 	"\achanged\x18\n" +
 	" \x01(\x04R\achanged\x12\x14\n" +
-	"\x05rests\x18\v \x03(\x04R\x05rests\"\xc2\x02\n" +
+	"\x05rests\x18\v \x03(\x04R\x05rests\"\xd6\x02\n" +
 	"\x03Ask\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x1b\n" +
 	"\tto_member\x18\x02 \x01(\tR\btoMember\x12%\n" +
@@ -5094,7 +5103,8 @@ const file_log_proto_rawDesc = "" +
 	"\twithin_ns\x18\n" +
 	" \x01(\x03H\x00R\bwithinNs\x88\x01\x01\x12\x1d\n" +
 	"\n" +
-	"to_session\x18\v \x01(\x04R\ttoSessionB\f\n" +
+	"to_session\x18\v \x01(\x04R\ttoSession\x12\x12\n" +
+	"\x04late\x18\f \x03(\x04R\x04lateB\f\n" +
 	"\n" +
 	"_within_ns\"\x7f\n" +
 	"\x05Reply\x12\x1d\n" +

@@ -80,7 +80,7 @@ func (c *candidate) compareLoad(b *candidate) int {
 // candidateFor returns s as a candidate for sc, with the highest priority among its matching
 // stands. ok is false when s may not be elected.
 func (g *Registry) candidateFor(s *session, sc *scope) (c candidate, ok bool) {
-	if sc.leader != s && (g.full(s) || sc.rests(s)) {
+	if sc.leader != s && (g.full(s) || sc.passesOver(s)) {
 		return candidate{}, false
 	}
 	c = candidate{session: s, load: uint64(len(s.leads)) + 1, weight: s.weight()}
@@ -186,7 +186,7 @@ func (b *ballot) first(r ranking, i int, sc *scope, except exclusion) candidate 
 		r[i].load = b.loads.of(r[i].session) + 1
 		r.sink(i)
 	}
-	if s := r[i].session; s.Id != sc.ResignedBy && !except(s) && !b.g.full(s) && !sc.rests(s) {
+	if s := r[i].session; s.Id != sc.ResignedBy && !except(s) && !b.g.full(s) && !sc.passesOver(s) {
 		return r[i]
 	}
 	left, right := b.first(r, 2*i+1, sc, except), b.first(r, 2*i+2, sc, except)

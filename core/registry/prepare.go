@@ -1,6 +1,8 @@
 package registry
 
 import (
+	"slices"
+
 	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/core"
@@ -12,9 +14,14 @@ import (
 // successor cannot, or takes longer than MaxPrepare, the next is asked; if there is none, the leader
 // stays.
 
-// preparer returns the session that has to prepare for a scope that is to go to a successor.
-// possible is false if nobody can take it over.
-func (g *Registry) preparer(sc *scope, to successor) (s *session, possible bool) {
+// passesOver reports whether a session is no candidate for the scope now. One that was late is not made to
+// rest: only its member ends a rest, and that may never have heard that it was to prepare.
+func (s *scope) passesOver(x *session) bool {
+	return s.rests(x) || slices.Contains(s.Ask.GetLate(), x.Id)
+}
+
+// heir returns the session that a scope would go to; nil: nobody can take it over.
+func (g *Registry) heir(sc *scope, to successor) (s *session) {
 	if to.member != "" {
 		s = g.named(to, sc)
 	} else if g.canMove(sc) {
@@ -24,13 +31,10 @@ func (g *Registry) preparer(sc *scope, to successor) (s *session, possible bool)
 		}
 		s = g.heirs.best(sc, sc.leader.sameMember).session
 	}
-	if s == nil || s == sc.leader {
-		return nil, false
+	if s == sc.leader {
+		return nil
 	}
-	if !s.Prepares {
-		return nil, true
-	}
-	return s, true
+	return s
 }
 
 // prepare has the successor prepare, if it wants to, before the leader is asked.
@@ -38,15 +42,20 @@ func (g *Registry) prepare(sc *scope, ask *logpb.Ask) {
 	if g.preparers == 0 || ask.Final || ask.Reason == core.AskRetire {
 		return
 	}
-	if s, _ := g.preparer(sc, successorIn(ask)); s != nil {
+	if s := g.heir(sc, successorIn(ask)); s != nil && s.Prepares {
 		g.await(s, ask)
 	}
 }
 
-// await has a session prepare. It counts as the leader when the next successors are looked for, so that
-// those of a drain are spread.
+// await has a session prepare.
 func (g *Registry) await(s *session, ask *logpb.Ask) {
 	ask.Preparing, ask.UntilNs = s.Id, g.entry.WallNs+int64(core.MaxPrepare)
+	g.plannedFor(s)
+}
+
+// plannedFor counts a session as the leader when the next successors are looked for, so that those of a
+// drain are spread.
+func (g *Registry) plannedFor(s *session) {
 	if g.heirs != nil {
 		g.heirs.loads[s]++
 	}
@@ -64,17 +73,32 @@ func (g *Registry) prepared(sc *scope, s *session) {
 	g.replaceAsk(sc, ask)
 }
 
+// late looks for another successor, after one whose time to prepare is over.
+func (g *Registry) late(sc *scope) {
+	if g.askBytes >= core.MaxAskBytes {
+		g.withdrawAsk(sc)
+		return
+	}
+	ask := proto.CloneOf(sc.Ask)
+	ask.Late = append(ask.Late, ask.Preparing)
+	g.replaceAsk(sc, ask)
+	g.unprepared(sc)
+}
+
 // unprepared looks for another successor, after one that could not prepare.
 func (g *Registry) unprepared(sc *scope) {
 	ask := proto.CloneOf(sc.Ask)
 	ask.Preparing = 0
-	s, possible := g.preparer(sc, successorIn(ask))
-	switch {
-	case !possible, ask.Reason == core.AskRebalance: // a move to another than was planned may not help
+	switch s := g.heir(sc, successorIn(ask)); {
+	case s == nil, ask.Reason == core.AskRebalance: // a move to another than was planned may not help
 		g.withdrawAsk(sc)
 		return
-	case s != nil:
+	case s.Prepares:
 		g.await(s, ask)
+	case len(ask.Late) > 0: // the election comes after the request, and would not pass them over
+		g.plannedFor(s)
+		ask.ToMember, ask.ToSession = s.MemberId, s.Id
+		fallthrough
 	default:
 		allow(ask, g.entry.WallNs)
 	}

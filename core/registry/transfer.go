@@ -130,7 +130,7 @@ func (g *Registry) insist(c *logpb.Insist) {
 			continue
 		}
 		if sc.Ask.Preparing != 0 {
-			g.rest(g.sessions[core.SessionID(sc.Ask.Preparing)], []string{l.Scope})
+			g.late(sc)
 			continue
 		}
 		ask := proto.CloneOf(sc.Ask)

@@ -127,7 +127,7 @@ func (g *Registry) PlanElections(from int) (scopes []string, next int) {
 // canBeLed reports whether somebody can be elected for a vacant scope.
 func (g *Registry) canBeLed(sc *scope) bool {
 	return slices.ContainsFunc(g.slates.selecting(sc), func(l *slate) bool {
-		return slices.ContainsFunc(l.stands, func(x stander) bool { return !g.full(x.session) && !sc.rests(x.session) })
+		return slices.ContainsFunc(l.stands, func(x stander) bool { return !g.full(x.session) && !sc.passesOver(x.session) })
 	})
 }
 
