@@ -9,7 +9,7 @@ import (
 	"github.com/omnirelay/leadership/core/log"
 )
 
-// BenchmarkPersist is one acknowledged entry: two fdatasyncs of the real disk.
+// BenchmarkPersist is one acknowledged entry: one fdatasync of the real disk.
 func BenchmarkPersist(b *testing.B) {
 	for _, place := range []struct {
 		name string
@@ -25,7 +25,7 @@ func BenchmarkPersist(b *testing.B) {
 				if i%10_000 == 0 {
 					batch.Checkpoint, batch.CompactTo = snapshot(i-1, 1, content(1, 100_000)), i-5_000
 				}
-				if err := l.Persist(batch); err != nil {
+				if err := l.persist(batch); err != nil {
 					b.Fatal(err)
 				}
 			}

@@ -36,7 +36,7 @@ func TestMain(m *testing.M) {
 
 // runChild continues the story where the log ends. Its lines: "open ERROR",
 // "ack N", then on the first error "failed N ERROR", and after it how the log
-// answers: "shut persist", "shut session", "shut records".
+// answers: "shut persist", "shut session", "shut prepare".
 func runChild(dir, limit string) int {
 	runtime.LockOSThread() // strace counts calls per thread
 	if limit != "" {
@@ -87,11 +87,10 @@ func limitFiles(limit string) {
 }
 
 func reportShut(l *Log, i uint64) {
-	_, records := l.Records(0, 10)
 	for _, c := range []struct {
 		name string
 		err  error
-	}{{"persist", l.Persist(storyBatch(i))}, {"session", l.SetSession(1)}, {"records", records}} {
+	}{{"persist", l.Persist(storyBatch(i))}, {"session", l.SetSession(1)}, {"prepare", l.Prepare(snapshot(i, 1, nil))}} {
 		if errors.Is(c.err, ErrShut) {
 			fmt.Println("shut", c.name)
 		}
@@ -179,10 +178,10 @@ func (c *child) finish(t *testing.T) {
 // mustBeShut checks how the log of a finished child took its failure.
 func (c *child) mustBeShut(t *testing.T, cause string) {
 	t.Helper()
-	if !strings.Contains(c.failed, cause) || !strings.Contains(c.failed, fileName) {
-		t.Fatalf("failed with %q, want %q and the file named", c.failed, cause)
+	if !strings.Contains(c.failed, cause) || !strings.Contains(c.failed, "/"+folderName) {
+		t.Fatalf("failed with %q, want %q and the log named", c.failed, cause)
 	}
-	if got := strings.Join(c.shut, " "); got != "persist session records" {
+	if got := strings.Join(c.shut, " "); got != "persist session prepare" {
 		t.Fatalf("after %q shut: %q, want all", c.failed, got)
 	}
 }
@@ -213,11 +212,11 @@ func (c *child) mustHold(t *testing.T, dir string) (end uint64) {
 	if d := difference(boot, want.boot()); d != "" {
 		t.Fatalf("after %d steps: %s", end, d)
 	}
-	records, err := l.Records(0, MaxRecordsRead)
+	records, err := l.records()
 	if d := recordsDifference(records, want.records); err != nil || d != "" {
 		t.Fatalf("after %d steps: %v %s", end, err, d)
 	}
-	if err := l.Persist(storyBatch(end + 1)); err != nil {
+	if err := l.persist(storyBatch(end + 1)); err != nil {
 		t.Fatalf("after %d steps, cannot go on: %v", end, err)
 	}
 	return end

@@ -55,7 +55,9 @@ func TestATornFrameCostsOneEntry(t *testing.T) {
 		if want := steps; (!torn && end != want) || (torn && end != want-1) {
 			t.Fatalf("%d: steps %d torn %v: end %d", n, steps, torn, end)
 		}
-		if err := l.Persist(storyBatch(end + 1)); err != nil {
+		next := storyBatch(end + 1)
+		next.Records = nil // Close has written those of the torn step
+		if err := l.persist(next); err != nil {
 			t.Fatal(err)
 		}
 		mustClose(t, l)
@@ -79,7 +81,7 @@ func TestAFailedWriteCommitsNothing(t *testing.T) {
 	if err := l.wal.append(&b); err == nil { // the first half of Persist
 		t.Fatal("written")
 	}
-	l.flush()                            // by the timer of the trail, which waited
+	_ = l.flush()                        // by the timer of the trail, which waited
 	_ = l.shut("persist", os.ErrInvalid) // the second half
 	l.wal.file = file
 	_ = l.Close()
@@ -96,7 +98,7 @@ func TestTheTermOfASnapshotStays(t *testing.T) {
 	writeStory(t, dir, 10)
 	l := mustOpen(t, dir)
 	b := log.Batch{Install: snapshot(30, 9, nil), HardState: hardState(9, 0, 30)}
-	if err := l.update("persist", func(s *step) error { return s.install(&b) }); err != nil { // the first half of Persist
+	if err := l.update("persist", func() error { return l.install(&b) }); err != nil { // the first half of Persist
 		t.Fatal(err)
 	}
 	if err := l.SetSession(5); err != nil { // from another goroutine
@@ -110,7 +112,7 @@ func TestTheTermOfASnapshotStays(t *testing.T) {
 	mustClose(t, l)
 }
 
-// Entries and votes are written while the transaction of a checkpoint is under way, and the process dies before or after its end.
+// Entries and votes are written while a checkpoint is made to count, and the process dies before or after the state says so.
 func TestWhatIsWrittenBesideACheckpointIsKept(t *testing.T) {
 	for _, end := range []error{nil, os.ErrInvalid} {
 		dir := memoryDir(t)
@@ -121,9 +123,12 @@ func TestWhatIsWrittenBesideACheckpointIsKept(t *testing.T) {
 			}
 		}
 		persist(log.Batch{HardState: hardState(1, 1, 2), Entries: []*raftpb.Entry{entry(2, 1, nil)}})
-		_ = l.update("test", func(s *step) error {
+		if err := l.Prepare(snapshot(2, 1, nil)); err != nil {
+			t.Fatal(err)
+		}
+		_ = l.update("test", func() error {
 			persist(log.Batch{HardState: hardState(7, 3, 2)}) // into the segment that is dropped
-			if err := s.checkpoint(snapshot(2, 1, nil)); err != nil {
+			if err := l.checkpoint(snapshot(2, 1, nil)); err != nil {
 				t.Error(err)
 			}
 			if end != nil { // into the segment that no state names; nor does a checkpoint wait for the file
@@ -137,11 +142,11 @@ func TestWhatIsWrittenBesideACheckpointIsKept(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if l.state.lastSeg != l.wal.last().first {
+		if s, err := readState(l.folder); err != nil || s.LastSegment != l.wal.last().first {
 			t.Error("the loss of the last segment would not be noticed")
 		}
 		if boot.HardState.GetVote() != 3 || end != nil && len(boot.Entries) != 2 {
-			t.Errorf("the transaction ended with %v: hard state %v, entries %v", end, boot.HardState, boot.Entries)
+			t.Errorf("the update ended with %v: hard state %v, entries %v", end, boot.HardState, boot.Entries)
 		}
 		mustClose(t, l)
 	}

@@ -2,8 +2,8 @@ package raftlog
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -42,6 +42,16 @@ func storyTwin(n uint64) *twin {
 	return w
 }
 
+// persist is Persist for a batch whose checkpoint was not written ahead yet.
+func (l *Log) persist(b log.Batch) error {
+	if b.Checkpoint != nil {
+		if err := l.Prepare(b.Checkpoint); err != nil {
+			return err
+		}
+	}
+	return l.Persist(b)
+}
+
 // persistStep writes a step of the story, and its checkpoint on this thread instead of by the timer: files and
 // system calls are then the same each time.
 func (l *Log) persistStep(i uint64) error {
@@ -51,11 +61,22 @@ func (l *Log) persistStep(i uint64) error {
 	if err := l.Persist(b); err != nil || checkpoint == nil {
 		return err
 	}
-	return l.update("persist", func(s *step) error { return s.checkpoint(checkpoint) })
+	if err := l.Prepare(checkpoint); err != nil {
+		return err
+	}
+	return l.update("persist", func() error { return l.checkpoint(checkpoint) })
 }
 
-// writeStory writes n steps and a session into a new log and returns the bytes of its bbolt file.
-func writeStory(t *testing.T, dir string, n uint64) []byte {
+// records returns the whole audit trail, once all that waits is written.
+func (l *Log) records() ([]*core.Record, error) {
+	if err := l.flush(); err != nil {
+		return nil, err
+	}
+	return l.audit.Records(0, math.MaxInt)
+}
+
+// writeStory writes n steps and a session into a new log.
+func writeStory(t *testing.T, dir string, n uint64) {
 	t.Helper()
 	l := mustOpen(t, dir)
 	for i := uint64(1); i <= n; i++ {
@@ -67,11 +88,22 @@ func writeStory(t *testing.T, dir string, n uint64) []byte {
 		t.Fatal(err)
 	}
 	mustClose(t, l)
-	data, err := os.ReadFile(filepath.Join(dir, fileName))
+}
+
+// files are those of the log in a data directory, by their names.
+func files(t testing.TB, dir string) map[string][]byte {
+	t.Helper()
+	all := map[string][]byte{}
+	entries, err := os.ReadDir(filepath.Join(dir, folderName))
+	for _, e := range entries {
+		if err == nil {
+			all[e.Name()], err = os.ReadFile(filepath.Join(dir, folderName, e.Name()))
+		}
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	return data
+	return all
 }
 
 func mustOpen(t testing.TB, dir string) *Log {
@@ -93,11 +125,11 @@ func mustClose(t testing.TB, l *Log) {
 // damage is one way in which a file of a sound log was changed behind the program's back.
 type damage struct {
 	name string
-	path string // in the data directory
+	path string // in the folder of the log
 	file []byte
 }
 
-// judge opens a damaged copy of the log in sound. Refused with a message that names the file, or
+// judge opens a damaged copy of the log in sound. Refused with a message that names the log, or
 // exactly the content that was written and a log that goes on: nothing else. cut: the newest
 // entry may be gone.
 func judge(t *testing.T, sound string, d damage, steps uint64, cut bool) (refused bool) {
@@ -110,14 +142,11 @@ func judge(t *testing.T, sound string, d damage, steps uint64, cut bool) (refuse
 	if err := os.CopyFS(dir, os.DirFS(sound)); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(dir, d.path), d.file, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	overwrite(t, dir, d.path, d.file)
 	l, boot, err := Open(options(dir))
 	if err != nil {
-		var refusal *Refusal
-		if !errors.As(err, &refusal) || !strings.Contains(err.Error(), filepath.Join(dir, fileName)) {
-			t.Fatalf("%s: refused without naming the file: %v", d.name, err)
+		if text := err.Error(); !strings.Contains(text, filepath.Join(dir, folderName)) || !strings.HasSuffix(text, replaceRemedy) {
+			t.Fatalf("%s: refused without naming the log and what to do: %v", d.name, err)
 		}
 		return true
 	}
@@ -129,13 +158,13 @@ func judge(t *testing.T, sound string, d damage, steps uint64, cut bool) (refuse
 	if diff := difference(boot, want.boot()); diff != "" {
 		t.Fatalf("%s: opened with other content: %s", d.name, diff)
 	}
-	if records, err := l.Records(0, 1000); err != nil || recordsDifference(records, want.records) != "" {
+	if records, err := l.records(); err != nil || recordsDifference(records, want.records) != "" {
 		t.Fatalf("%s: opened with other records: %v %s", d.name, err, recordsDifference(records, want.records))
 	}
-	if l.state.session != 77 {
-		t.Fatalf("%s: opened with session %d", d.name, l.state.session)
+	if l.state.Session != 77 {
+		t.Fatalf("%s: opened with session %d", d.name, l.state.Session)
 	}
-	for i := steps + 1; i <= steps+4; i++ { // a wrong free list would show now
+	for i := steps + 1; i <= steps+4; i++ {
 		if err := l.persistStep(i); err != nil {
 			t.Fatalf("%s: opened, but cannot go on: %v", d.name, err)
 		}
@@ -154,155 +183,57 @@ func judge(t *testing.T, sound string, d damage, steps uint64, cut bool) (refuse
 
 const damageSteps = 164
 
-// judgeAll expects both outcomes: all refused, or none, would say that the test
-// does not reach what it is about.
-func judgeAll(t *testing.T, each func(file []byte, yield func(damage))) {
-	sound := filepath.Join(memoryDir(t), "sound")
-	file := writeStory(t, sound, damageSteps)
-	var total, refused int
-	each(file, func(d damage) {
-		total++
-		d.path = fileName
-		if judge(t, sound, d, damageSteps, false) {
-			refused++
-		}
-	})
-	t.Logf("%d pages, %d damages: %d refused, %d without effect", len(file)/pageSize, total, refused, total-refused)
-	if refused == 0 || refused == total {
-		t.Errorf("%d of %d refused", refused, total)
-	}
-}
-
 func changed(file []byte, at int, by ...byte) []byte {
 	out := bytes.Clone(file)
 	copy(out[at:], by)
 	return out
 }
 
-func TestFlippedBytesAreRefusedOrWithoutEffect(t *testing.T) {
-	judgeAll(t, func(file []byte, yield func(damage)) {
-		rng := rand.New(rand.NewPCG(1, 2))
-		flip := func(at int) {
-			mask := byte(1 << rng.IntN(8))
-			yield(damage{name: fmt.Sprintf("byte %d xor %#x", at, mask), file: changed(file, at, file[at]^mask)})
+// TestDamageIsRefused spoils state, snapshot and audit trail as disks do. Only what lies behind the frames
+// that count may change without a refusal.
+func TestDamageIsRefused(t *testing.T) {
+	sound := filepath.Join(memoryDir(t), "sound")
+	writeStory(t, sound, damageSteps)
+	all, rng := files(t, sound), rand.New(rand.NewPCG(1, 2))
+	for _, name := range []string{stateName, snapshotName(146), auditName} {
+		file := all[name]
+		counts := len(file)
+		if _, length, err := stateFrame.header(file); err == nil {
+			counts = frameHeader + int(length)
 		}
-		for page := 0; page+pageSize <= len(file); page += pageSize {
-			for at := range 2 * pageHeader { // header and first element
-				flip(page + at)
-			}
-			for range 16 {
-				flip(page + rng.IntN(pageSize))
-			}
-		}
-		for at := range pageHeader + metaBytes { // all of both metas
-			flip(at)
-			flip(pageSize + at)
-		}
-	})
-}
-
-func TestZeroedPagesAreRefusedOrWithoutEffect(t *testing.T) {
-	judgeAll(t, func(file []byte, yield func(damage)) {
-		for page := 0; page+pageSize <= len(file); page += pageSize {
-			yield(damage{name: fmt.Sprintf("page %d zeroed", page/pageSize), file: changed(file, page, make([]byte, pageSize)...)})
-		}
-	})
-}
-
-// A disk may also write one page where another belongs, or keep an old one.
-func TestMisplacedPagesAreRefusedOrWithoutEffect(t *testing.T) {
-	judgeAll(t, func(file []byte, yield func(damage)) {
-		rng := rand.New(rand.NewPCG(3, 4))
-		pages := len(file) / pageSize
-		for page := range pages {
-			other := rng.IntN(pages)
-			yield(damage{name: fmt.Sprintf("page %d over page %d", other, page),
-				file: changed(file, page*pageSize, file[other*pageSize:(other+1)*pageSize]...)})
-		}
-	})
-}
-
-func TestTruncatedFileIsRefusedOrWithoutEffect(t *testing.T) {
-	judgeAll(t, func(file []byte, yield func(damage)) {
-		for _, size := range []int{0, 1, 79, 80, 4095, 4096, 8191, 8192, 12288} {
-			yield(damage{name: fmt.Sprintf("cut to %d", size), file: file[:size]})
-		}
-		for size := 4 * pageSize; size < len(file); size += 3*pageSize + 513 {
-			yield(damage{name: fmt.Sprintf("cut to %d", size), file: file[:size]})
-		}
-		yield(damage{name: "cut by one byte", file: file[:len(file)-1]})
-		yield(damage{name: "longer", file: append(bytes.Clone(file), content(1, 5000)...)})
-	})
-}
-
-// A sector that was written as something else.
-func TestGarbledSectorsAreRefusedOrWithoutEffect(t *testing.T) {
-	judgeAll(t, func(file []byte, yield func(damage)) {
-		const sector = 512
-		for at := 0; at < len(file); at += 3 * sector {
-			yield(damage{name: fmt.Sprintf("sector at %d garbled", at), file: changed(file, at, content(uint64(at), sector)...)})
-		}
-	})
-}
-
-// Damage that bbolt would take for a sound file, and that shows only later or in
-// what is missing. Each is tried after an even and an odd number of transactions:
-// the two meta pages take turns.
-func TestSubtleDamageIsRefused(t *testing.T) {
-	branchOf := func(file []byte) int {
-		for at := 2 * pageSize; at < len(file); at += pageSize {
-			if order.Uint16(file[at+8:]) == branchFlag && reached(file, at) {
-				return at
+		try := func(what string, spoiled []byte) {
+			d := damage{name + ": " + what, name, spoiled}
+			if refused := judge(t, sound, d, damageSteps, false); refused == bytes.HasPrefix(spoiled, file[:counts]) {
+				t.Errorf("%s: refused: %t", d.name, refused)
 			}
 		}
-		t.Fatal("the story is too short for a branch page")
-		return 0
-	}
-	cases := []struct {
-		name  string
-		spoil func(file, before []byte) []byte
-	}{
-		{"meta page 0", func(file, _ []byte) []byte { return changed(file, pageHeader+50, file[pageHeader+50]^1) }},
-		{"meta page 1", func(file, _ []byte) []byte {
-			return changed(file, pageSize+pageHeader+50, file[pageSize+pageHeader+50]^1)
-		}},
-		{"meta page 0 of the past", func(file, before []byte) []byte { return changed(file, 0, before[:pageSize]...) }},
-		{"meta page 1 of the past", func(file, before []byte) []byte { return changed(file, pageSize, before[pageSize:2*pageSize]...) }},
-		{"a free page forgotten", func(file, _ []byte) []byte {
-			at := newestFreelist(t, file) + 10
-			return changed(file, at, file[at]-1)
-		}},
-		{"a key cut short in a branch", func(file, _ []byte) []byte {
-			at := branchOf(file) + pageHeader + 4
-			return changed(file, at, file[at]-1)
-		}},
-	}
-	dir := memoryDir(t)
-	for n := uint64(damageSteps); n < damageSteps+2; n++ {
-		before := writeStory(t, filepath.Join(dir, fmt.Sprint(n, "before")), n-80)
-		sound := filepath.Join(dir, fmt.Sprint(n))
-		file := writeStory(t, sound, n)
-		for _, c := range cases {
-			d := damage{fmt.Sprintf("%s after %d steps", c.name, n), fileName, c.spoil(file, before)}
-			if !judge(t, sound, d, n, false) {
-				t.Errorf("%s: opened", d.name)
-			}
+		for at := 0; at < len(file); at += 1 + at/64 {
+			try(fmt.Sprintf("byte %d flipped", at), changed(file, at, file[at]^1<<rng.IntN(8)))
+			try(fmt.Sprintf("cut to %d", at), file[:at])
+		}
+		for at := 0; at < len(file); at += sector {
+			other := rng.IntN(len(file)/sector) * sector
+			try(fmt.Sprintf("sector at %d zeroed", at), changed(file, at, make([]byte, sector)...))
+			try(fmt.Sprintf("sector at %d garbled", at), changed(file, at, content(uint64(at), sector)...))
+			try(fmt.Sprintf("sector at %d written to %d", other, at), changed(file, at, file[other:other+sector]...))
+		}
+		try("cut by one byte", file[:len(file)-1])
+		try("longer", append(bytes.Clone(file), content(1, 5000)...))
+		for other, data := range all {
+			try("the content of "+other, data)
 		}
 	}
 }
 
-// reached tells whether the page at an offset is in use: with its number changed, a
-// free one would not be missed.
-func reached(file []byte, at int) bool {
-	spoiled := changed(file, at, file[at]^0xFF)
-	return checkStructure(bytes.NewReader(spoiled), int64(len(spoiled))) != nil
-}
-
-func newestFreelist(t *testing.T, file []byte) int {
-	t.Helper()
-	meta, err := readMetas(bytes.NewReader(file), int64(len(file)))
-	if err != nil {
-		t.Fatal(err)
+// A disk may keep what was there before. Such a file is sound in itself, and does not fit the others.
+func TestAFileOfThePastIsRefused(t *testing.T) {
+	past, sound := filepath.Join(memoryDir(t), "past"), filepath.Join(memoryDir(t), "sound")
+	writeStory(t, past, damageSteps-80)
+	writeStory(t, sound, damageSteps)
+	old := files(t, past)
+	for name, data := range map[string][]byte{stateName: old[stateName], auditName: old[auditName], snapshotName(146): old[snapshotName(71)]} {
+		if len(data) == 0 || !judge(t, sound, damage{name, name, data}, damageSteps, false) {
+			t.Errorf("%s of the past, %d bytes: not refused", name, len(data))
+		}
 	}
-	return int(meta.freelist) * pageSize
 }

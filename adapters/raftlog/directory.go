@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -9,25 +10,20 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
-	"time"
-
-	"go.etcd.io/bbolt"
 
 	"github.com/omnirelay/leadership/adapters/disk"
+	"github.com/omnirelay/leadership/core/logpb"
 )
 
 const (
-	fileName = "raft.db"
-	newName  = "raft.db.new" // a file being created, not yet a log
-	lockName = "lock"
+	folderName = "log"
+	newName    = "log.new" // a folder being created, not yet a log
+	lockName   = "lock"
 
 	ownerWidth = 20 // digits of a process id in the lock file, and to spare
 
 	fileMode = 0o600
 	dirMode  = 0o700
-
-	// pageSize is fixed, so that a file can be moved to a machine with other pages.
-	pageSize = 4096
 )
 
 // makeDirectory creates dir when it is missing and sees to it that it is still
@@ -35,8 +31,7 @@ const (
 func makeDirectory(dir string) error {
 	info, err := os.Stat(dir)
 	if err == nil && !info.IsDir() {
-		return &Refusal{Reason: ReasonInvalid, Path: dir, Found: "the data directory is a file",
-			Remedy: "name a directory, or a path where one can be created"}
+		return refuse(dir, "name a directory, or a path where one can be created", "the data directory is a file")
 	}
 	if err == nil {
 		return nil
@@ -46,26 +41,6 @@ func makeDirectory(dir string) error {
 	}
 	return syncDirectory(filepath.Dir(dir))
 }
-
-// unusable is a refusal for what the operating system does not let us do; nil without an error.
-func unusable(path string, err error) error {
-	if err == nil {
-		return nil
-	}
-	if named, ok := errors.AsType[*fs.PathError](err); ok {
-		err = named.Err // the refusal names the path already
-	}
-	remedy := "look at the disk and at the system's own log"
-	switch {
-	case noRoom(err):
-		remedy = "make room and start again"
-	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS):
-		remedy = "let the user that runs this node read and write it"
-	}
-	return &Refusal{Reason: ReasonInvalid, Path: path, Found: "the data directory cannot be used", Err: err, Remedy: remedy}
-}
-
-func noRoom(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
 func syncDirectory(dir string) error { return unusable(dir, disk.SyncFolder(dir)) }
 
@@ -95,13 +70,12 @@ func takeLock(dir string) (*lock, error) {
 	return l, nil
 }
 
-func inUse(dir, owner string) *Refusal {
-	found := "another process uses this data directory"
+func inUse(dir, owner string) error {
+	who := "another process"
 	if owner != "" {
-		found = fmt.Sprintf("process %s uses this data directory", owner)
+		who = "process " + owner
 	}
-	return &Refusal{Reason: ReasonInUse, Path: dir, Found: found,
-		Remedy: "stop it, or give this node a directory of its own"}
+	return refuse(dir, "stop it, or give this node a directory of its own", "%s uses this data directory", who)
 }
 
 // owner is the process id of whoever opened a log here last, empty when nobody did.
@@ -123,107 +97,82 @@ func (l *lock) sign() error {
 
 func (l *lock) release() error { return l.file.Close() }
 
-// findFile makes the file in a directory that never held one, and refuses what cannot be a log.
-func (l *Log) findFile() error {
-	used := l.lock.owner() != ""
-	info, err := os.Lstat(l.path)
+// Exists reports whether a data directory holds a log.
+func Exists(dir string) (bool, error) {
+	_, err := os.Lstat(filepath.Join(dir, folderName))
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil, unusable(dir, err)
+}
+
+// findFolder makes the log in a directory that was never used, and refuses what else lies in its place there.
+func findFolder(o Options, used bool) error {
+	there, err := Exists(o.Dir)
 	switch {
-	case errors.Is(err, fs.ErrNotExist) && used:
-		return damaged(l.path, "the log is gone from a directory that was in use", nil)
-	case errors.Is(err, fs.ErrNotExist):
-		return createFile(filepath.Dir(l.path), l.id)
 	case err != nil:
-		return unusable(l.path, err)
-	case !info.Mode().IsRegular():
-		return foreign(l.path, "not a regular file")
-	case info.Size() == 0:
-		return damaged(l.path, "the file is empty", nil)
+		return err
+	case !there && used:
+		return errors.New("it is gone from a directory that was in use")
+	case !there:
+		return unusable(o.Dir, create(o))
 	}
-	file, err := os.Open(l.path)
-	if err != nil {
-		return unusable(l.path, err)
-	}
-	defer file.Close()
-	switch err := checkStructure(file, info.Size()); {
-	case errors.Is(err, errNotBolt) && used:
-		return damaged(l.path, "the start of the file was overwritten", nil)
-	case errors.Is(err, errNotBolt):
-		return foreign(l.path, "not a bbolt file")
-	case err != nil:
-		return damaged(l.path, "its pages do not add up", err)
+	if _, err := os.Stat(filepath.Join(o.folder(), stateName)); !used && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)) {
+		return refuse(o.folder(), "check the configured data directory; if that belongs to something else, give this node a directory of its own", "it is no log of this program")
 	}
 	return nil
 }
 
-// openFile opens the log file with bbolt. The returned file is bbolt's own: when
-// bbolt panicked, its locks may be held, and only the file can still be closed.
-func openFile(path string) (db *bbolt.DB, file *os.File, err error) {
-	options := &bbolt.Options{
-		// Our own lock is held already; this one only keeps bbolt's tools out.
-		Timeout:  time.Second,
-		PageSize: pageSize,
-		// The map finds free pages in constant time. The free list is stored: without
-		// it bbolt rebuilds it at opening in a goroutine of its own, where a panic or
-		// a fault ends the process.
-		FreelistType:   bbolt.FreelistMapType,
-		NoFreelistSync: false,
-		NoStatistics:   true,
-		OpenFile: func(name string, flag int, mode os.FileMode) (*os.File, error) {
-			file, err = os.OpenFile(name, flag, mode)
-			return file, err
-		},
+// create makes a new, empty log. It appears under its name only when it is complete, so that a crash in
+// between leaves nothing half made.
+func create(o Options) error {
+	s := state{&logpb.DiskState{ClusterId: o.ClusterID, Node: uint64(o.NodeID), Store: o.store()}}
+	var empty []string
+	if s.Store == storeRaft {
+		s.FirstSegment, s.LastSegment, empty = 1, 1, []string{segmentName(1), auditName}
 	}
-	err = shield(func() error {
-		db, err = bbolt.Open(path, fileMode, options)
-		return err
-	})
-	if err != nil && file != nil {
-		file.Close() // a second close of what bbolt closed does nothing
-	}
-	return db, file, err
-}
-
-// createFile makes a new, empty log. It appears under its name only when it is
-// complete, so that a crash in between leaves nothing half made.
-func createFile(dir string, id identity) error {
-	path, temp := filepath.Join(dir, fileName), filepath.Join(dir, newName)
-	if err := os.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return unusable(temp, err)
-	}
-	begin := &state{}
-	if id.store == storeRaft {
-		if err := createWAL(dir, begin); err != nil {
-			return err
-		}
-	}
-	db, _, err := openFile(temp)
+	data, err := s.encode()
 	if err != nil {
-		return unusable(temp, err)
-	}
-	err = transact(db.Update, func(tx *bbolt.Tx) error { return writeEmpty(tx, id, begin) })
-	if err = errors.Join(err, db.Close()); err != nil {
-		return unusable(temp, err)
-	}
-	if err := os.Rename(temp, path); err != nil {
-		return unusable(path, err)
-	}
-	return syncDirectory(dir)
-}
-
-func writeEmpty(tx *bbolt.Tx, id identity, begin *state) error {
-	for _, name := range [][]byte{metaBucket, snapshotBucket, recordsBucket} {
-		if _, err := tx.CreateBucket(name); err != nil {
-			return err
-		}
-	}
-	if err := put(tx, metaBucket, identityKey, id.encode()); err != nil {
 		return err
 	}
-	if id.store != storeRaft {
-		// There from the start: a mark that is missing later was lost.
-		if err := put(tx, metaBucket, markKey, nil); err != nil {
+	fresh := filepath.Join(o.Dir, newName)
+	if err := cmp.Or(os.RemoveAll(fresh), os.Mkdir(fresh, dirMode)); err != nil {
+		return err
+	}
+	for _, name := range empty {
+		if err := disk.Replace(filepath.Join(fresh, name), fileMode, nil); err != nil {
 			return err
 		}
 	}
-	return put(tx, metaBucket, stateKey, begin.encode())
+	if err := disk.Replace(filepath.Join(fresh, stateName), fileMode, data); err != nil {
+		return err
+	}
+	return move(fresh, o.folder())
+}
+
+// move renames, durably.
+func move(from, to string) error {
+	if err := os.Rename(from, to); err != nil {
+		return unusable(to, err)
+	}
+	return syncDirectory(filepath.Dir(to))
+}
+
+// Install makes the log in the directory staged the log of dir, which must have none, and the
+// jump that was asked for there (AskJump) its first. Both must be on one file system; nobody may
+// use staged.
+func Install(dir, staged string) error {
+	lock, err := takeLock(dir)
+	if err != nil {
+		return err
+	}
+	defer lock.file.Close()
+	if there, err := Exists(dir); err != nil || there {
+		return cmp.Or(err, refuse(dir, "name an empty one, or move that log away", "this data directory holds a log already"))
+	}
+	// In this order: without its jump, the log would give fences again.
+	if err := move(filepath.Join(staged, jumpName), filepath.Join(dir, jumpName)); err != nil {
+		return err
+	}
+	return move(filepath.Join(staged, folderName), filepath.Join(dir, folderName))
 }

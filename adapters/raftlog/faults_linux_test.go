@@ -9,14 +9,17 @@ import (
 	"testing"
 )
 
-// TestSyncFails lets every sync from the n-th on fail: those of the write-ahead log, one for each
-// step, and those of the bbolt file. The failed step may be there after a restart although it was
-// never acknowledged: what stands in a file after a failed sync proves nothing, hence the latch.
+// syncsOfOpen is how often Open calls fdatasync on a log that is there.
+const syncsOfOpen = 1
+
+// TestSyncFails lets every sync from the n-th on fail: those of the write-ahead log, one for each step, and
+// after step 25 those of a snapshot, the audit trail and the state. The failed step may be there after a restart
+// although it was never acknowledged: what stands in a file after a failed sync proves nothing, hence the latch.
 func TestSyncFails(t *testing.T) {
-	for _, n := range []uint64{1, 2, 3, 25, 26, 27, 28, 99, 100} {
+	for _, n := range []uint64{1, 2, 3, 25, 26, 27, 28, 29, 99, 100} {
 		dir := memoryDir(t)
 		mustClose(t, mustOpen(t, dir))
-		c := startFailing(t, dir, "fdatasync", n)
+		c := startFailing(t, dir, "fdatasync", syncsOfOpen+n)
 		c.finish(t)
 		c.mustBeShut(t, "input/output error")
 		if c.acked >= n {
@@ -26,14 +29,17 @@ func TestSyncFails(t *testing.T) {
 	}
 }
 
-// bbolt syncs with fsync when the file grows.
-func TestSyncFailsWhenTheFileGrows(t *testing.T) {
-	for n := uint64(1); n <= 3; n++ {
+// fsync is for folders, and for a segment that ends: twice in Open, three times for a checkpoint.
+func TestSyncFailsAtACheckpoint(t *testing.T) {
+	for n := uint64(3); n <= 5; n++ {
 		dir := memoryDir(t)
 		mustClose(t, mustOpen(t, dir))
 		c := startFailing(t, dir, "fsync", n)
 		c.finish(t)
 		c.mustBeShut(t, "input/output error")
+		if c.acked != 24 {
+			t.Errorf("sync %d fails: %d steps acknowledged", n, c.acked)
+		}
 		c.mustHold(t, dir)
 	}
 }
@@ -45,11 +51,11 @@ func startFailing(t *testing.T, dir, call string, n uint64) *child {
 		"-e", fmt.Sprintf("inject=%s:error=EIO:when=%d+", call, n))
 }
 
-// A creation whose sync fails leaves a directory that is still new.
+// A creation whose sync fails leaves a directory that is still new, or a log that is empty.
 func TestSyncFailsAtCreation(t *testing.T) {
-	for n := uint64(1); n <= 3; n++ {
+	for n := uint64(1); n <= 9; n++ {
 		dir := memoryDir(t)
-		c := startFailing(t, dir, "fdatasync", n)
+		c := startFailing(t, dir, "fsync", n)
 		c.finish(t)
 		if !strings.Contains(c.failed, "input/output error") || c.acked != 0 {
 			t.Fatalf("sync %d: acknowledged %d, failed %q", n, c.acked, c.failed)
@@ -61,7 +67,7 @@ func TestSyncFailsAtCreation(t *testing.T) {
 // TestFullFileSystem fills a small file system, then gives it room.
 func TestFullFileSystem(t *testing.T) {
 	dir := t.TempDir()
-	if err := syscall.Mount("raftlog", dir, "tmpfs", 0, "size=128k"); err != nil {
+	if err := syscall.Mount("raftlog", dir, "tmpfs", 0, "size=64k"); err != nil {
 		t.Fatalf("mount, which needs root: %v", err)
 	}
 	t.Cleanup(func() {
@@ -95,14 +101,14 @@ func TestMarkSyncFails(t *testing.T) {
 		dir := memoryDir(t)
 		l, _ := mustOpenMark(t, dir)
 		mustClose(t, l)
-		c := startFailing(t, dir, "fdatasync", n)
+		c := startFailing(t, dir, "fdatasync", syncsOfOpen+n)
 		c.finish(t)
-		if !strings.Contains(c.failed, "input/output error") || c.acked != (n-1)/2 {
+		if !strings.Contains(c.failed, "input/output error") || c.acked != n-1 {
 			t.Fatalf("sync %d: %d acknowledged, failed with %q", n, c.acked, c.failed)
 		}
 		l, boot := mustOpenMark(t, dir)
-		if end := boot.Mark.GetIndex() / 3; end != n/2 {
-			t.Errorf("sync %d: the mark is of step %d, want %d", n, end, n/2)
+		if end := boot.Mark.GetIndex() / 3; end != n { // written, and not synced
+			t.Errorf("sync %d: the mark is of step %d, want %d", n, end, n)
 		}
 		mustClose(t, l)
 	}

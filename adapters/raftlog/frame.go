@@ -5,54 +5,90 @@ import (
 	"errors"
 	"hash/crc32"
 
-	"go.etcd.io/bbolt"
+	"google.golang.org/protobuf/proto"
 )
 
-// Every value is stored as a checksum followed by its payload. bbolt itself does
-// not notice a flipped byte. CRC-32C finds every damage within four consecutive
-// bytes and all but one in four billion of the rest; it covers the bucket and the
-// key too, so that no record can pose as another.
+// Every file is made of frames. A frame has a number, the length of its payload, a checksum of both, a
+// checksum of all of it, and the payload. CRC-32C finds every damage within four consecutive bytes, and all
+// but one in four billion of the rest.
+const frameHeader = 8 + 4 + 4 + 4
 
-const checksumBytes = 4
+// kind says what a frame holds, and what its number means. The checksums begin with it, and a reader knows
+// which number it wants, so that no frame can pose as another.
+type kind uint32
+
+const (
+	walFrame      kind = iota + 1 // one more than the frame before
+	snapshotFrame                 // the index of the snapshot
+	auditFrame                    // its offset in the file
+	stateFrame                    // the schema
+	jumpFrame                     // 0
+)
 
 var (
-	castagnoli  = crc32.MakeTable(crc32.Castagnoli)
-	errShort    = errors.New("too short for its checksum")
+	castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+	errShort    = errors.New("it is cut short")
 	errChecksum = errors.New("the checksum does not match")
+	errNumber   = errors.New("it belongs elsewhere")
 )
 
-func checksum(bucket, key, payload []byte) uint32 {
-	sum := crc32.Update(0, castagnoli, bucket)
-	// The length keeps the end of the bucket's name apart from the start of the key.
-	sum = crc32.Update(sum, castagnoli, []byte{byte(len(bucket)), byte(len(key))})
-	sum = crc32.Update(sum, castagnoli, key)
-	return crc32.Update(sum, castagnoli, payload)
+func (k kind) checksum(header, payload []byte) uint32 {
+	return crc32.Update(crc32.Update(uint32(k), castagnoli, header[:12]), castagnoli, payload)
 }
 
-// frame returns what is stored for payload. Keys are at most 255 bytes.
-func frame(bucket, key, payload []byte) []byte {
-	value := make([]byte, checksumBytes, checksumBytes+len(payload))
-	binary.BigEndian.PutUint32(value, checksum(bucket, key, payload))
-	return append(value, payload...)
+// seal fills in the header of a frame whose payload lies behind it.
+func (k kind) seal(frame []byte, number uint64) []byte {
+	binary.BigEndian.PutUint64(frame, number)
+	binary.BigEndian.PutUint32(frame[8:], uint32(len(frame)-frameHeader))
+	binary.BigEndian.PutUint32(frame[12:], k.checksum(frame, nil))
+	binary.BigEndian.PutUint32(frame[16:], k.checksum(frame, frame[frameHeader:]))
+	return frame
 }
 
-// unframe returns the payload of a stored value. It shares value's memory.
-func unframe(bucket, key, value []byte) ([]byte, error) {
-	if len(value) < checksumBytes {
+// header reads the header that data begins with.
+func (k kind) header(data []byte) (number uint64, length int64, err error) {
+	switch {
+	case len(data) < frameHeader:
+		return 0, 0, errShort
+	case binary.BigEndian.Uint32(data[12:]) != k.checksum(data, nil):
+		return 0, 0, errChecksum
+	}
+	return binary.BigEndian.Uint64(data), int64(binary.BigEndian.Uint32(data[8:])), nil
+}
+
+// payload returns what the frame holds that data begins with. It shares the memory of data.
+func (k kind) payload(data []byte, number uint64) ([]byte, error) {
+	found, length, err := k.header(data)
+	switch {
+	case err != nil:
+		return nil, err
+	case found != number:
+		return nil, errNumber
+	case length > int64(len(data)-frameHeader):
 		return nil, errShort
 	}
-	payload := value[checksumBytes:]
-	if binary.BigEndian.Uint32(value) != checksum(bucket, key, payload) {
+	payload := data[frameHeader:][:length]
+	if binary.BigEndian.Uint32(data[16:]) != k.checksum(data, payload) {
 		return nil, errChecksum
 	}
 	return payload, nil
 }
 
-func put(tx *bbolt.Tx, bucket, key, payload []byte) error {
-	b := tx.Bucket(bucket)
-	b.FillPercent = 0.9 // keys only ever grow: fuller pages, a smaller file
-	return b.Put(key, frame(bucket, key, payload))
+// encode returns the frame of a message.
+func (k kind) encode(number uint64, m proto.Message) ([]byte, error) {
+	frame, err := proto.MarshalOptions{}.MarshalAppend(make([]byte, frameHeader), m)
+	if err != nil {
+		return nil, err
+	}
+	return k.seal(frame, number), nil
 }
 
-// position is the key of an entry or a record: order of keys is order of numbers.
-func position(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
+// decode reads the message of the frame that data begins with.
+func (k kind) decode(data []byte, number uint64, m proto.Message) error {
+	payload, err := k.payload(data, number)
+	if err != nil {
+		return err
+	}
+	return proto.Unmarshal(payload, m)
+}

@@ -20,12 +20,11 @@ func TestALogIsInstalledWhereThereIsNone(t *testing.T) {
 	if err != nil || storyEnd(boot) != 10 || boot.Jump.GetJumpFence().GetTo() != 7 {
 		t.Fatalf("%v, %v", boot.Jump, err)
 	}
-	var refusal *Refusal
-	if err := Install(dir, staged); !errors.As(err, &refusal) || refusal.Reason != ReasonInUse {
+	if err := Install(dir, staged); !says(err, "uses this data directory") {
 		t.Errorf("%v, want that the directory is in use", err)
 	}
 	mustClose(t, l)
-	if err := Install(dir, staged); !errors.As(err, &refusal) || refusal.Reason != ReasonInvalid {
+	if err := Install(dir, staged); !says(err, "holds a log already") {
 		t.Errorf("%v, want that there is a log", err)
 	}
 }

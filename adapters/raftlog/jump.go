@@ -6,8 +6,6 @@ import (
 	"os"
 	"path/filepath"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/omnirelay/leadership/adapters/disk"
 	"github.com/omnirelay/leadership/core/logpb"
 )
@@ -16,12 +14,10 @@ import (
 // beside the log: a directory that has it and nothing else never held a log.
 const jumpName = "jump"
 
-var jumpKey = []byte(jumpName)
-
 // AskJump has the replica of a data directory begin with a jump: a JumpFence. It takes the
 // place of what was asked for before. Nobody may use the directory.
 func AskJump(dir string, c *logpb.Command) error {
-	data, err := proto.Marshal(c)
+	frame, err := jumpFrame.encode(0, c)
 	if err != nil {
 		return err
 	}
@@ -30,7 +26,7 @@ func AskJump(dir string, c *logpb.Command) error {
 		return err
 	}
 	path := filepath.Join(dir, jumpName)
-	return errors.Join(unusable(path, disk.Replace(path, fileMode, frame(nil, jumpKey, data))), lock.release())
+	return errors.Join(unusable(path, disk.Replace(path, fileMode, frame)), lock.release())
 }
 
 // AskedJump is the jump that was asked for in a data directory, done or not; nil: none.
@@ -44,16 +40,12 @@ func AskedJump(dir string) (*logpb.Command, error) {
 		return nil, unusable(path, err)
 	}
 	c := &logpb.Command{}
-	payload, err := unframe(nil, jumpKey, value)
-	if err == nil {
-		err = proto.Unmarshal(payload, c)
-	}
+	err = jumpFrame.decode(value, 0, c)
 	if err == nil && c.GetJumpFence() == nil {
 		err = errors.New("it asks for something else")
 	}
 	if err != nil {
-		return nil, &Refusal{Reason: ReasonDamaged, Path: path, Found: "the jump that an operator asked for cannot be read", Err: err,
-			Remedy: "remove the file and ask again (leaderd fence jump)"}
+		return nil, refuse(path, "remove the file and ask again (leaderd fence jump)", "the jump that an operator asked for cannot be read: %w", err)
 	}
 	return c, nil
 }

@@ -1,118 +1,112 @@
-// Package raftlog is the durable log of one replica, in a data directory that one process
-// holds at a time: raft's hard state and entries in a write-ahead log, snapshot and audit trail
-// in a bbolt file. Of a replica whose registry lies in an external store it holds the mark of
-// what that replica saw there, and nothing else.
-//
-// It believes nothing it reads back. Every value carries a checksum, the state
-// holds the extent of everything else, the pages are walked before bbolt maps
-// them, and a panic of bbolt is an error. What does not add up is refused with a
-// Refusal; nothing is repaired by guessing. It cannot notice that the newest write is gone, nor
-// an older copy of a whole data directory, sound in itself: never restore one for a
-// voter, and of all voters only with a jump (AskJump).
 package raftlog
 
 import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"sync"
-	"syscall"
 
-	"go.etcd.io/bbolt"
-	bbolterrors "go.etcd.io/bbolt/errors"
-
+	"github.com/omnirelay/leadership/adapters/disk"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
 )
 
-// MaxRecordsRead bounds what one call of Records returns.
-const MaxRecordsRead = 1_000
+// ErrClosed is what a log returns once Close was called.
+var ErrClosed = errors.New("the log is closed")
+
+// ErrShut is wrapped by everything a log returns after its first storage error.
+var ErrShut = errors.New("the log is shut since its first storage error; remove the cause and restart the node")
 
 // Options says which log to open.
 type Options struct {
 	Dir       string // the data directory; created when missing
 	ClusterID string
 	NodeID    core.NodeID
-	// Store names where the registry is kept, in at most 255 bytes. Empty or raft:
-	// in this log. A directory of one store is refused for another.
+	// Store names where the registry is kept. Empty or raft: in this log. A directory of one store is refused
+	// for another.
 	Store string
 }
 
-// Log is an open log. It is a log.Disk. Its methods may be called from several
-// goroutines; they wait for each other.
-type Log struct {
-	path string
-	id   identity
-	lock *lock
-	file *os.File
-	db   *bbolt.DB
+const storeRaft = "raft"
 
-	// Entries do not wait for a transaction of the bbolt file.
-	wal   wal
-	trail trail
+func (o Options) store() string  { return cmp.Or(o.Store, storeRaft) }
+func (o Options) folder() string { return filepath.Join(o.Dir, folderName) }
+
+// Log is an open log. Its methods may be called from several goroutines.
+type Log struct {
+	folder string
+	lock   *lock
+
+	// Entries wait for neither mu nor what is in the backlog.
+	wal     *wal // nil: the log holds a mark
+	backlog backlog
 
 	errMu sync.Mutex
 	err   error // the first storage error, or ErrClosed
 
 	mu    sync.Mutex
-	state state // what the bbolt file holds
-	// prepared is the index of the snapshot whose parts Prepare has written; 0: none.
-	prepared uint64
+	state state // as it is in file, unless there is an error
+	file  *os.File
+	audit *Audit // nil: the log holds a mark
 }
 
 var _ log.Disk = (*Log)(nil)
 
-// Open opens the log in a data directory, or makes a new one in a directory that
-// never held one, and returns what it holds. It reads and verifies all of it. A
-// directory it cannot vouch for is left as it is; the error is then a *Refusal.
+// Open opens the log in a data directory, or makes a new one in a directory that never held one, and
+// returns what it holds. It reads and verifies all of it. A directory that it cannot vouch for is left as
+// it is, and the error says what to do.
 func Open(o Options) (*Log, log.Boot, error) {
 	lock, err := takeLock(o.Dir)
 	if err != nil {
 		return nil, log.Boot{}, err
 	}
-	l := &Log{path: filepath.Join(o.Dir, fileName), lock: lock, id: identity{node: o.NodeID, cluster: o.ClusterID, store: cmp.Or(o.Store, storeRaft)}}
-	boot, err := l.open(o.Dir)
+	l := &Log{folder: o.folder(), lock: lock}
+	boot, err := l.open(o)
+	if err != nil {
+		_ = l.release() // what closing says beside err would only hide it
+		return nil, log.Boot{}, explain(o, err)
+	}
+	return l, boot, nil
+}
+
+func (l *Log) open(o Options) (log.Boot, error) {
+	if err := findFolder(o, l.lock.owner() != ""); err != nil {
+		return log.Boot{}, err
+	}
+	f, err := readFolder(o)
+	if err == nil && f.wal != nil {
+		err = f.openAudit(o, os.O_RDWR)
+	}
+	l.state, l.wal, l.audit = f.state, f.wal, f.audit
 	if err == nil {
-		return l, boot, nil
+		f.boot.Jump, err = AskedJump(o.Dir)
 	}
-	_ = l.release(err) // what closing says beside err would only hide it
-	if r, ok := errors.AsType[*Refusal](err); ok && r.Reason == ReasonDamaged && l.id.store != storeRaft {
-		r.Remedy = markRemedy
+	if err != nil {
+		return log.Boot{}, err
 	}
-	return nil, log.Boot{}, err
+	l.state.Node = uint64(o.NodeID)
+	return f.boot, unusable(l.folder, l.resume())
 }
 
-func (l *Log) open(dir string) (boot log.Boot, err error) {
-	if err := l.findFile(); err != nil {
-		return boot, err
-	}
-	if l.db, l.file, err = openFile(l.path); err != nil {
-		return boot, l.openRefusal(dir, err)
-	}
-	if boot, err = l.load(); err != nil {
-		return boot, err
-	}
-	if l.wal.file != nil && l.wal.last().first != l.state.lastSeg { // a checkpoint had begun it when the process died
-		if err := l.update("name the last segment", func(s *step) error { s.lastSeg = l.wal.last().first; return syncDirectory(l.wal.dir) }); err != nil {
-			return boot, err
+// resume makes durable what was read, which a process that was killed may have written and not synced, and
+// removes what that one left behind.
+func (l *Log) resume() (err error) {
+	if l.wal != nil {
+		if err := cmp.Or(l.wal.resume(), disk.SyncFolder(l.folder)); err != nil {
+			return err
 		}
+		l.state.LastSegment = l.wal.last().first // a checkpoint may have begun it
 	}
-	if boot.Jump, err = AskedJump(dir); err != nil {
-		return boot, err
+	if l.file, err = os.OpenFile(filepath.Join(l.folder, stateName), os.O_WRONLY, 0); err != nil {
+		return err
 	}
-	return boot, l.lock.sign()
-}
-
-func (l *Log) openRefusal(dir string, err error) error {
-	switch {
-	case errors.Is(err, bbolterrors.ErrTimeout):
-		return inUse(dir, "")
-	case errors.As(err, new(syscall.Errno)): // nothing is said about the content
-		return unusable(l.path, err)
+	if err := l.state.write(l.file); err != nil {
+		return err
 	}
-	return damaged(l.path, "bbolt cannot open it", err)
+	return cmp.Or(l.tidy(math.MaxUint64), l.lock.sign())
 }
 
 // LastSession is the session that SetSession noted last; 0: none, or its process may
@@ -122,55 +116,19 @@ func (l *Log) openRefusal(dir string, err error) error {
 func (l *Log) LastSession() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.lock.name == 0 || l.state.sessionLock != l.lock.name {
+	if l.lock.name == 0 || l.state.SessionLock != l.lock.name {
 		return 0
 	}
-	return l.state.session
+	return l.state.Session
 }
 
 // SetSession makes the id of this process's session durable, so that the next
 // process can name the session it replaces. Call it before the session is used.
 func (l *Log) SetSession(id uint64) error {
-	return l.update("note the session", func(s *step) error {
-		s.session, s.sessionLock = id, l.lock.name
+	return l.update("note the session", func() error {
+		l.state.Session, l.state.SessionLock = id, l.lock.name
 		return nil
 	})
-}
-
-// update runs one transaction: fn's changes and the state become durable
-// together, or the log is shut. After a failed sync of the meta page bbolt shows
-// the failed transaction as committed, and later ones succeed on top of it: so
-// nothing is written or read any more after the first error.
-func (l *Log) update(doing string, fn func(*step) error) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if err := l.failed(); err != nil {
-		return err
-	}
-	next := &step{state: l.state, log: l}
-	waiting := l.trail.take()
-	next.setHardState(l.wal.hardState())
-	err := transact(l.db.Update, func(tx *bbolt.Tx) error {
-		next.tx = tx
-		if err := next.audit(waiting.records, waiting.to); err != nil {
-			return err
-		}
-		if err := next.checkpoint(waiting.checkpoint); err != nil {
-			return err
-		}
-		if err := fn(next); err != nil {
-			return err
-		}
-		return put(tx, metaBucket, stateKey, next.encode())
-	})
-	if err == nil && next.lastSeg != l.state.lastSeg {
-		err = l.wal.tidy()
-	}
-	if err != nil {
-		return l.shut(doing, err)
-	}
-	l.state = next.state
-	return nil
 }
 
 // failed returns the error that shut the log; nil: it is open.
@@ -187,7 +145,7 @@ func (l *Log) shut(doing string, err error) error {
 	if noRoom(err) {
 		hint = " (make room, then restart the node: what was acknowledged is kept)"
 	}
-	first := fmt.Errorf("%s: %s: %w%s", l.path, doing, err, hint)
+	first := fmt.Errorf("%s: %s: %w%s", l.folder, doing, err, hint)
 	l.errMu.Lock()
 	defer l.errMu.Unlock()
 	if l.err == nil {
@@ -196,9 +154,11 @@ func (l *Log) shut(doing string, err error) error {
 	return first
 }
 
-// Close gives the data directory free. Later calls of any method return ErrClosed.
-func (l *Log) Close() error {
-	l.flush()
+// Close writes what waits and gives the data directory free. Later calls of any other method return ErrClosed.
+func (l *Log) Close() (err error) {
+	if l.failed() == nil { // else that error was told
+		err = l.flush()
+	}
 	l.errMu.Lock()
 	cause := l.err
 	l.err = ErrClosed
@@ -208,21 +168,19 @@ func (l *Log) Close() error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.release(cause)
+	return errors.Join(err, l.release())
 }
 
-// release closes the file and the lock. After a panic bbolt may hold locks of its
-// own for ever: then only the file is closed, and its map stays until the process
-// ends.
-func (l *Log) release(cause error) error {
-	var gaveUp *panicError
-	var err error
-	switch {
-	case l.db == nil:
-	case errors.As(cause, &gaveUp):
-		err = l.file.Close()
-	default:
-		err = l.db.Close()
+// release closes what is open, the lock last.
+func (l *Log) release() (err error) {
+	if l.wal != nil {
+		err = l.wal.close()
 	}
-	return errors.Join(err, l.wal.close(), l.lock.release())
+	if l.audit != nil {
+		err = errors.Join(err, l.audit.Close())
+	}
+	if l.file != nil {
+		err = errors.Join(err, l.file.Close())
+	}
+	return errors.Join(err, l.lock.release())
 }

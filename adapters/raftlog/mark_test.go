@@ -3,18 +3,16 @@ package raftlog
 import (
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
-	"os"
-	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
 
-	"go.etcd.io/bbolt"
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/store"
 )
@@ -42,7 +40,7 @@ func mustOpenMark(t testing.TB, dir string) (*Log, log.Boot) {
 	return l, boot
 }
 
-// writeMarks stores the marks of steps 1 to n and a session, and returns the file.
+// writeMarks stores the marks of steps 1 to n and a session, and returns the state.
 func writeMarks(t testing.TB, dir string, n uint64) []byte {
 	t.Helper()
 	l, _ := mustOpenMark(t, dir)
@@ -55,11 +53,7 @@ func writeMarks(t testing.TB, dir string, n uint64) []byte {
 		t.Fatal(err)
 	}
 	mustClose(t, l)
-	data, err := os.ReadFile(filepath.Join(dir, fileName))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return data
+	return files(t, dir)[stateName]
 }
 
 func TestMarkIsKept(t *testing.T) {
@@ -97,7 +91,7 @@ func TestMarkNeverGoesBack(t *testing.T) {
 		"mark: next fence 1 after 107":                  with(func(m *store.Mark) { m.Generation++; m.NextFence = 1 }),
 		"mark: another entry 150 than before":           with(func(m *store.Mark) { m.Chain = recordHash(1) }),
 		`mark: of cluster "other", this is "mesh.test"`: with(func(m *store.Mark) { m.ClusterId = "other" }),
-		"at most 8192 are stored":                       with(func(m *store.Mark) { m.Identity = strings.Repeat("x", maxMark) }),
+		"bytes too many":                                with(func(m *store.Mark) { m.Identity = strings.Repeat("x", sector) }),
 		errOnlyMark.Error():                             {HardState: hardState(1, 1, 2), Entries: []*raftpb.Entry{entry(2, 1, nil)}},
 		errOnlyMark.Error() + " ":                       {Mark: markAt(51), Checkpoint: snapshot(5, 1, nil)},
 	} {
@@ -144,101 +138,49 @@ func TestRaftLogTakesNoMark(t *testing.T) {
 	}
 }
 
-// Each case spoils a directory that holds the mark of ten steps.
-var markRefusals = []struct {
-	name   string
-	reason Reason
-	spoil  func(t *testing.T, dir string)
-	alter  func(*Options)
-}{
-	{"a mark for raft", ReasonOtherStore, nil, func(o *Options) { o.Store = "" }},
-	{"a mark for another store", ReasonOtherStore, nil, func(o *Options) { o.Store = "etcd" }},
-	{"another node", ReasonOtherOwner, nil, func(o *Options) { o.NodeID = 3 }},
-	{"another cluster", ReasonOtherOwner, nil, func(o *Options) { o.ClusterID = "mesh.other" }},
-	{"the file gone", ReasonDamaged, func(t *testing.T, dir string) { remove(t, dir, fileName) }, nil},
-	{"the mark gone", ReasonDamaged, func(t *testing.T, dir string) {
-		editBucket(t, dir, metaBucket, func(b *bbolt.Bucket) error { return b.Delete(markKey) })
-	}, nil},
-	{"a flipped byte in the mark", ReasonDamaged, func(t *testing.T, dir string) {
-		editValue(t, dir, metaBucket, markKey, func(v []byte) []byte { return changed(v, 9, v[9]^1) })
-	}, nil},
-	{"the mark under another key", ReasonDamaged, func(t *testing.T, dir string) {
-		editBucket(t, dir, metaBucket, func(b *bbolt.Bucket) error { return b.Put(markKey, b.Get(stateKey)) })
-	}, nil},
-	{"something else for the mark", ReasonDamaged, func(t *testing.T, dir string) {
-		edit(t, dir, func(tx *bbolt.Tx) error { return put(tx, metaBucket, markKey, []byte{0xFF}) })
-	}, nil},
-	{"a hard state beside the mark", ReasonDamaged, func(t *testing.T, dir string) {
-		editState(t, dir, func(s *state) { s.hard, s.term, s.commit = 1, 1, 1 })
-	}, nil},
-}
-
-// TestMarkRefusals holds every message against testdata/markrefusals.txt; -rewrite
-// renews it.
-func TestMarkRefusals(t *testing.T) {
-	base := memoryDir(t)
-	var seen strings.Builder
-	for i, c := range markRefusals {
-		dir := filepath.Join(base, strconv.Itoa(i))
-		writeMarks(t, dir, 10)
-		o := markOptions(dir)
-		if c.alter != nil {
-			c.alter(&o)
-		}
-		if c.spoil != nil {
-			c.spoil(t, dir)
-		}
-		l, _, err := Open(o)
-		if err == nil {
-			mustClose(t, l)
-			t.Errorf("%s: opened", c.name)
-			continue
-		}
-		var refusal *Refusal
-		if !errors.As(err, &refusal) || refusal.Reason != c.reason {
-			t.Errorf("%s: %#v, want reason %d", c.name, err, c.reason)
-		}
-		fmt.Fprintf(&seen, "%s\n  %s\n", c.name, strings.ReplaceAll(withoutMachine(err.Error(), dir), markRemedy, "REMEDY"))
+// The longest names and numbers fit into the state together.
+func TestTheLargestMarkFits(t *testing.T) {
+	const most = math.MaxUint64
+	o := Options{Dir: memoryDir(t), ClusterID: strings.Repeat("c", core.MaxMemberID), NodeID: most, Store: "postgres"}
+	l, _, err := Open(o)
+	if err != nil {
+		t.Fatal(err)
 	}
-	compareFile(t, "testdata/markrefusals.txt", seen.String())
+	defer mustClose(t, l)
+	m := &store.Mark{ClusterId: o.ClusterID, Identity: strings.Repeat("s", store.MaxServerName), Chain: recordHash(1), Witness: true,
+		Generation: most, Index: most, Term: most, NextFence: most, NextSession: most, Shown: most, Round: most}
+	l.lock.name = most
+	if err := errors.Join(l.SetSession(most), l.Persist(log.Batch{Mark: m})); err != nil {
+		t.Error(err)
+	}
 }
 
-// Every flipped byte of the file is refused or without effect.
+// Each case spoils a directory that holds the mark of ten steps.
+func TestMarkRefusals(t *testing.T) {
+	compareRefusals(t, "testdata/markrefusals.txt", markOptions, func(dir string) { writeMarks(t, dir, 10) }, []refusalCase{
+		{"a mark for raft", nil, func(o *Options) { o.Store = "" }},
+		{"a mark for another store", nil, func(o *Options) { o.Store = "etcd" }},
+		{"another node", nil, func(o *Options) { o.NodeID = 3 }},
+		{"another cluster", nil, func(o *Options) { o.ClusterID = "mesh.other" }},
+		{"the log gone", func(dir string) { remove(t, dir, folderName) }, nil},
+		{"the state gone", func(dir string) { remove(t, dir, folderName, stateName) }, nil},
+		{"a flipped byte", func(dir string) { flip(t, dir, stateName, 60) }, nil},
+	})
+}
+
+// Every flipped byte of a mark is refused: none may look like a write that a crash cut off.
 func TestFlippedBytesOfAMark(t *testing.T) {
 	dir := memoryDir(t)
-	file := writeMarks(t, filepath.Join(dir, "sound"), 20)
-	rng := rand.New(rand.NewPCG(7, 8))
-	refused := 0
-	const flips = 1500
-	for i := range flips {
-		at := rng.IntN(len(file))
-		spoiled := filepath.Join(dir, strconv.Itoa(i))
-		if err := os.MkdirAll(spoiled, 0o700); err != nil {
-			t.Fatal(err)
-		}
-		overwrite(t, spoiled, changed(file, at, file[at]^byte(1<<rng.IntN(8))))
-		l, boot, err := Open(markOptions(spoiled))
-		var refusal *Refusal
-		switch {
-		case errors.As(err, &refusal):
-			refused++
-		case err != nil:
-			t.Fatalf("byte %d: %v", at, err)
-		case !proto.Equal(boot.Mark, markAt(20)) || l.state.session != 77:
-			t.Fatalf("byte %d: opened with %v and session %d", at, boot.Mark, l.state.session)
-		default:
-			if err := l.Persist(log.Batch{Mark: markAt(21)}); err != nil {
-				t.Fatalf("byte %d: opened, but cannot go on: %v", at, err)
-			}
-			mustClose(t, l)
-		}
-		if err := os.RemoveAll(spoiled); err != nil {
-			t.Fatal(err)
-		}
+	file := writeMarks(t, dir, 20)
+	_, length, err := stateFrame.header(file)
+	if err != nil {
+		t.Fatal(err)
 	}
-	t.Logf("%d pages, %d flips: %d refused", len(file)/pageSize, flips, refused)
-	if refused == 0 || refused == flips {
-		t.Errorf("%d of %d refused", refused, flips)
+	for bit := range 8 * (frameHeader + int(length)) {
+		overwrite(t, dir, stateName, changed(file, bit/8, file[bit/8]^1<<(bit%8)))
+		if _, _, err := Open(markOptions(dir)); !says(err, markRemedy) {
+			t.Fatalf("bit %d: %v", bit, err)
+		}
 	}
 }
 

@@ -1,29 +1,24 @@
 package raftlog
 
 import (
-	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
-	"iter"
 	"math"
-	"slices"
+	"os"
+	"path/filepath"
 
-	"go.etcd.io/bbolt"
 	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
-	"github.com/omnirelay/leadership/core/logpb"
 )
 
-// Persist writes hard states and entries into the write-ahead log, with one sync, and a received snapshot
-// or a mark into the bbolt file, in one transaction. Audit records and checkpoints follow later.
-// Its first error shuts the log.
+// Persist writes hard states and entries into the write-ahead log, or a mark into the state, with one sync.
+// A received snapshot is written before them; audit records and checkpoints follow later. Its first error
+// shuts the log.
 func (l *Log) Persist(b log.Batch) error {
-	if l.id.store != storeRaft {
-		return l.update("persist", func(s *step) error { return s.keepMark(b) })
+	if l.wal == nil {
+		return l.update("persist", func() error { return l.state.keepMark(b) })
 	}
 	if err := l.failed(); err != nil {
 		return err
@@ -32,222 +27,126 @@ func (l *Log) Persist(b log.Batch) error {
 		return l.shut("persist", errNoMark)
 	}
 	if b.Install != nil {
-		if err := l.update("persist", func(s *step) error { return s.install(&b) }); err != nil {
+		if err := l.update("persist", func() error { return l.install(&b) }); err != nil {
 			return err
 		}
 	}
 	if err := l.wal.append(&b); err != nil {
 		return l.shut("persist", err)
 	}
-	if b.Install == nil && l.trail.add(&b, l.flush) {
-		return l.update("persist", func(*step) error { return nil })
+	if b.Install == nil && l.backlog.add(&b, func() { _ = l.flush() }) { // the next Persist returns its error
+		return l.flush()
 	}
 	return nil
 }
 
 // flush writes what waits.
-func (l *Log) flush() {
-	_ = l.update("write audit trail and checkpoint", func(*step) error { return nil })
+func (l *Log) flush() error {
+	return l.update("write audit trail and checkpoint", func() error { return nil })
 }
 
-// step is the state on its way through one transaction.
-type step struct {
-	state
-	log *Log
-	tx  *bbolt.Tx
-}
-
-func (s *step) keepMark(b log.Batch) error {
-	mark := b.Mark
-	b.Mark = nil
-	switch {
-	case !b.Empty() || b.CompactTo != 0 || len(b.Records) > 0:
-		return errOnlyMark
-	case mark != nil:
-		return s.setMark(mark)
+// update writes what waits, lets change change the state, and makes that durable; or it shuts the log. What
+// a file holds after a failed sync is unknown, and a later sync may succeed without it: so nothing is written
+// any more after the first error.
+func (l *Log) update(doing string, change func() error) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.failed(); err != nil {
+		return err
+	}
+	before := l.state.Snapshot
+	err := l.writeBacklog()
+	if err == nil {
+		err = change()
+	}
+	if err == nil {
+		err = l.state.write(l.file)
+	}
+	if err != nil {
+		return l.shut(doing, err)
+	}
+	if l.state.Snapshot != before {
+		// A later snapshot may be written ahead at this moment. What cannot be removed now goes with that one.
+		_ = l.tidy(l.state.Snapshot)
 	}
 	return nil
 }
 
-// install replaces snapshot and entries. The audit trail stays; see joinTrail.
-func (s *step) install(b *log.Batch) error {
-	s.setHardState(b.HardState)
-	s.installedAt = b.Install.GetMetadata().GetIndex()
-	s.commit = s.installedAt // what is committed behind it comes with its entries
-	if err := s.audit(b.Records, b.AuditedTo); err != nil {
-		return err
-	}
-	return s.setSnapshot(b.Install, math.MaxUint64)
-}
-
-// checkpoint has a snapshot count that was taken here; nil: none.
-func (s *step) checkpoint(snap *raftpb.Snapshot) error {
-	if snap == nil {
+func (l *Log) writeBacklog() error {
+	if l.wal == nil {
 		return nil
 	}
-	err := s.setSnapshot(snap, snap.GetMetadata().GetIndex())
-	s.setHardState(s.log.wal.hardState()) // a vote may have gone into a dropped segment since the transaction began
-	return err
-}
-
-// setSnapshot begins a new segment of the write-ahead log, and drops those whose entries all lie
-// up to an index.
-func (s *step) setSnapshot(snap *raftpb.Snapshot, dropTo uint64) (err error) {
-	index := snap.GetMetadata().GetIndex()
-	if index <= s.snapIndex {
-		return fmt.Errorf("a snapshot at %d after one at %d", index, s.snapIndex)
-	}
-	if index != s.log.prepared {
-		data, err := proto.Marshal(snap)
-		if err != nil {
-			return err
-		}
-		if err := s.putParts(index, 0, data); err != nil {
-			return err
-		}
-	}
-	s.log.prepared = 0 // what was written ahead counts now, or is dropped
-	s.snapIndex, s.snapTerm = index, snap.GetMetadata().GetTerm()
-	if s.firstSeg, s.lastSeg, err = s.log.wal.next(dropTo); err != nil {
+	waiting := l.backlog.take()
+	l.state.setHardState(l.wal.hardState())
+	if err := l.addRecords(waiting.records, waiting.to); err != nil || waiting.checkpoint == nil {
 		return err
 	}
-	return s.keepParts(index)
+	return l.checkpoint(waiting.checkpoint)
 }
 
-// empty drops all of a bucket.
-func (s *step) empty(bucket []byte) error {
-	if err := s.tx.DeleteBucket(bucket); err != nil {
-		return err
-	}
-	_, err := s.tx.CreateBucket(bucket)
-	return err
-}
-
-// audit appends records to the trail and moves the mark.
-func (s *step) audit(records []*core.Record, auditedTo uint64) error {
-	if auditedTo != 0 && auditedTo < s.auditedTo {
-		return fmt.Errorf("audited to %d after %d", auditedTo, s.auditedTo)
-	}
-	if len(records) > 0 && auditedTo == 0 {
+// addRecords extends the audit trail, which is then complete up to an index; 0: as before.
+func (l *Log) addRecords(records []*core.Record, auditedTo uint64) (err error) {
+	s := l.state
+	switch {
+	case auditedTo != 0 && auditedTo < s.AuditedTo:
+		return fmt.Errorf("audited to %d after %d", auditedTo, s.AuditedTo)
+	case len(records) > 0 && auditedTo == 0:
 		return fmt.Errorf("audit record %d comes without the index that all records are there up to", records[0].Seq)
+	case s.AuditedTo < s.Installed:
+		if records, err = l.audit.join(records); err != nil {
+			return err
+		}
 	}
-	records, err := s.joinTrail(records)
-	if err != nil {
+	err = l.audit.append(records)
+	s.AuditFrom, s.AuditEnd, s.AuditedTo = l.audit.from, l.audit.end, max(s.AuditedTo, auditedTo)
+	return err
+}
+
+// install replaces snapshot and entries. The audit trail stays.
+func (l *Log) install(b *log.Batch) error {
+	s, index := l.state, b.Install.GetMetadata().GetIndex()
+	s.setHardState(b.HardState)
+	s.Installed, s.Commit = index, index // what is committed behind it comes with its entries
+	if err := l.addRecords(b.Records, b.AuditedTo); err != nil {
 		return err
 	}
-	if err := s.extendTrail(records); err != nil {
+	if err := writeSnapshot(l.folder, b.Install); err != nil {
 		return err
 	}
-	s.auditedTo = max(s.auditedTo, auditedTo)
-	return nil
+	return l.setSnapshot(index, math.MaxUint64)
 }
 
-// joinTrail fits the records that came with a received snapshot to the trail here:
-// it returns those not stored yet. When the snapshot did not hold all that is
-// missing, the trail starts anew with what it did hold.
-func (s *step) joinTrail(records []*core.Record) ([]*core.Record, error) {
-	if len(records) == 0 || s.lastSeq == 0 || s.auditedTo >= s.installedAt {
-		return records, nil
+// checkpoint has a snapshot count that Prepare has written.
+func (l *Log) checkpoint(snap *raftpb.Snapshot) error {
+	index := snap.GetMetadata().GetIndex()
+	if _, err := os.Stat(filepath.Join(l.folder, snapshotName(index))); err != nil {
+		return err // or the entries that it stands for would be lost
 	}
-	if records[0].Seq > s.lastSeq+1 {
-		s.firstSeq, s.lastSeq = 0, 0
-		return records, s.empty(recordsBucket)
-	}
-	for old, err := range stored(s.tx, records[0].Seq) {
-		if err != nil {
-			return nil, err
-		}
-		for len(records) > 0 && records[0].Seq < old.Seq {
-			records = records[1:] // older than all that is stored
-		}
-		if len(records) == 0 {
-			break
-		}
-		if !bytes.Equal(old.Hash, records[0].Hash) {
-			return nil, fmt.Errorf("audit record %d differs from the one stored", old.Seq)
-		}
-		records = records[1:]
-	}
-	return records, nil
+	err := l.setSnapshot(index, index)
+	l.state.setHardState(l.wal.hardState()) // a vote may have gone into a dropped segment meanwhile
+	return err
 }
 
-// extendTrail adds records behind those that are stored.
-func (s *step) extendTrail(records []*core.Record) error {
-	if len(records) == 0 {
-		return nil
+// setSnapshot begins a new segment of the write-ahead log, and drops those whose entries all lie up to dropTo.
+func (l *Log) setSnapshot(index, dropTo uint64) (err error) {
+	s := l.state
+	if index <= s.Snapshot {
+		return fmt.Errorf("a snapshot at %d after one at %d", index, s.Snapshot)
 	}
-	var last *core.Record
-	for r, err := range stored(s.tx, s.lastSeq) {
-		if err != nil {
-			return err
-		}
-		last = r
-	}
-	for _, r := range records {
-		if err := follows(last, r); err != nil {
-			return err
-		}
-		last = r
-	}
-	s.firstSeq, s.lastSeq = cmp.Or(s.firstSeq, records[0].Seq), last.Seq
-	for block := range slices.Chunk(records, blockRecords) {
-		if err := putBlock(s.tx, block); err != nil {
-			return err
-		}
-	}
-	return nil
+	s.Snapshot = index
+	s.FirstSegment, s.LastSegment, err = l.wal.next(dropTo)
+	return err
 }
 
-// follows checks that r is the record after last; nil: r is the first kept. What a
-// record says is not looked at: the checksum covers it, and registry.VerifyChain
-// proves it.
-func follows(last, r *core.Record) error {
-	switch {
-	case r.Seq == 0:
-		return errors.New("an audit record without a number")
-	case last == nil:
-		return nil
-	case r.Seq != last.Seq+1:
-		return fmt.Errorf("audit record %d: want record %d next", r.Seq, last.Seq+1)
-	case !bytes.Equal(r.PrevHash, last.Hash):
-		return fmt.Errorf("audit record %d: it does not hold the hash of record %d", r.Seq, last.Seq)
-	}
-	return nil
-}
-
-// blockRecords is how many audit records one value holds at most: a value of its own for each would
-// take most of the time that a node spends on many elections.
-const blockRecords = 64
-
-// putBlock stores consecutive records under the number of the last one.
-func putBlock(tx *bbolt.Tx, records []*core.Record) error {
-	last := records[len(records)-1].Seq
-	data, err := proto.Marshal(&logpb.State{History: records})
-	if err != nil {
-		return fmt.Errorf("audit records up to %d: %w", last, err)
-	}
-	return put(tx, recordsBucket, position(last), data)
-}
-
-// stored yields the stored records from a number on, in order, and ends with the first error.
-func stored(tx *bbolt.Tx, from uint64) iter.Seq2[*core.Record, error] {
-	return func(yield func(*core.Record, error) bool) {
-		c := tx.Bucket(recordsBucket).Cursor()
-		for key, value := c.Seek(position(from)); key != nil; key, value = c.Next() {
-			block := &logpb.State{}
-			payload, err := unframe(recordsBucket, key, value)
-			if err == nil {
-				err = proto.Unmarshal(payload, block)
-			}
-			if err != nil {
-				yield(nil, fmt.Errorf("%s %s: %w", recordsBucket, name(key), err))
-				return
-			}
-			for _, r := range block.History {
-				if r.Seq >= from && !yield(r, nil) {
-					return
-				}
-			}
+// tidy removes the segments, and the snapshots below an index, that the durable state does not name.
+func (l *Log) tidy(below uint64) error {
+	files, err := os.ReadDir(l.folder)
+	for _, f := range files {
+		name := f.Name()
+		if name >= segmentPrefix && name < segmentName(l.state.FirstSegment) ||
+			name >= snapshotPrefix && name < snapshotName(below) && name != snapshotName(l.state.Snapshot) {
+			err = errors.Join(err, os.Remove(filepath.Join(l.folder, name)))
 		}
 	}
+	return err
 }

@@ -5,8 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"go.etcd.io/raft/v3/raftpb"
-
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
 )
@@ -30,7 +28,7 @@ func TestContradictingRecordsAreRefused(t *testing.T) {
 		if err := l.Persist(c.batch); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := l.Records(0, 1); !errors.Is(err, ErrShut) || !strings.Contains(err.Error(), c.want) {
+		if err := l.flush(); !says(err, c.want) {
 			t.Errorf("%v, want %q", err, c.want)
 		}
 		if err := l.Persist(storyBatch(11)); !errors.Is(err, ErrShut) || !strings.Contains(err.Error(), c.want) {
@@ -62,8 +60,7 @@ func TestInstalledTrailMustAgree(t *testing.T) {
 	if err := l.Persist(log.Batch{Records: []*core.Record{forged}, AuditedTo: 30}); err != nil {
 		t.Fatal(err)
 	}
-	_, err := l.Records(0, 1)
-	if err == nil || !strings.Contains(err.Error(), "audit record 3 differs from the one stored") {
+	if err := l.flush(); !says(err, "audit record 3 differs from the one stored") {
 		t.Errorf("%v", err)
 	}
 }
@@ -72,31 +69,20 @@ func TestClosedLog(t *testing.T) {
 	l := mustOpen(t, memoryDir(t))
 	mustClose(t, l)
 	mustClose(t, l)
-	_, err := l.Records(0, 1)
-	for _, err := range []error{err, l.Persist(storyBatch(1)), l.SetSession(1)} {
+	for _, err := range []error{l.Prepare(snapshot(5, 1, nil)), l.Persist(storyBatch(1)), l.SetSession(1)} {
 		if !errors.Is(err, ErrClosed) {
 			t.Errorf("%v, want ErrClosed", err)
 		}
 	}
 }
 
-func TestRecordsReadIsBounded(t *testing.T) {
+// What waits is written when the log is closed. Who has just filled one must hear if that fails.
+func TestCloseTellsWhatItCouldNotWrite(t *testing.T) {
 	l := mustOpen(t, memoryDir(t))
-	defer mustClose(t, l)
-	b := log.Batch{HardState: hardState(1, 1, 2), Entries: []*raftpb.Entry{entry(2, 1, nil)}, AuditedTo: 2}
-	for seq := uint64(1); seq <= MaxRecordsRead+5; seq++ {
-		b.Records = append(b.Records, record(seq, 2))
-	}
-	if err := l.Persist(b); err != nil {
+	if err := errors.Join(l.Persist(storyBatch(1)), l.Persist(storyBatch(2)), l.audit.file.Close(), l.Persist(storyBatch(3))); err != nil {
 		t.Fatal(err)
 	}
-	for _, c := range []struct {
-		after       uint64
-		limit, want int
-	}{{0, 1 << 30, MaxRecordsRead}, {MaxRecordsRead, 10, 5}, {0, 0, 0}, {0, -1, 0}, {1 << 63, 10, 0}, {^uint64(0), 10, 0}} {
-		got, err := l.Records(c.after, c.limit)
-		if err != nil || len(got) != c.want {
-			t.Errorf("after %d, limit %d: %d records, %v; want %d", c.after, c.limit, len(got), err, c.want)
-		}
+	if err := l.Close(); !says(err, "write audit trail") {
+		t.Errorf("%v, want that the audit trail was not written", err)
 	}
 }

@@ -3,61 +3,80 @@ package raftlog
 import (
 	"errors"
 	"fmt"
+	"io/fs"
+	"syscall"
 )
 
-// ErrClosed is what a log returns once Close was called.
-var ErrClosed = errors.New("the log is closed")
+// refusal is why a data directory is not used: what was found where, and what to do about it.
+type refusal struct{ error }
 
-// ErrShut is wrapped by everything a log returns after its first storage error.
-var ErrShut = errors.New("the log is shut since its first storage error; remove the cause and restart the node")
+func (r refusal) Unwrap() error { return r.error }
 
-// Reason says why a data directory was refused. The set is closed.
-type Reason uint8
+func refuse(path, remedy, format string, args ...any) error {
+	return refusal{fmt.Errorf("%s: %w; %s", path, fmt.Errorf(format, args...), remedy)}
+}
 
 const (
-	ReasonInvalid    Reason = iota + 1 // the options or the path cannot be used
-	ReasonInUse                        // another process holds the directory
-	ReasonForeign                      // what is there is not a log of this program
-	ReasonOtherOwner                   // the log of another cluster or another node
-	ReasonNewer                        // written by a newer program
-	ReasonDamaged                      // the log lost or changed content
-	ReasonOtherStore                   // the registry of this node was kept elsewhere
+	ownerRemedy = "check the configured ids and the data directory; a log is never handed from one node to another"
+
+	// replaceRemedy is the way back after damage. A voter that started empty would have
+	// forgotten its votes and the entries it acknowledged; core refuses that.
+	replaceRemedy = "this node cannot come back: while the others run, let a new one take its place (omnirelay mesh nodes replace). " +
+		"Without a majority of the others, restore a backup (leaderd restore)"
+
+	// markRemedy is what helps after damage on a node with an external store. A node
+	// without its mark vouches for nothing when the store's server becomes another.
+	markRemedy = "do not simply delete it: without it this node cannot tell whether the store lost something. " +
+		"When the store's server was neither restarted nor replaced since this node stopped, " +
+		"move the whole data directory away and start this node empty. " +
+		"Otherwise do the same, and the nodes wait until an operator jumps the fence (leaderd fence jump)"
 )
 
-// Refusal is why Open did not open a data directory: what it found where, and
-// what to do about it. Nothing was changed on disk.
-type Refusal struct {
-	Reason Reason
-	Path   string // the file or directory
-	Found  string
-	Remedy string
-	Err    error // the cause from below, nil when there is none
-}
-
-func (r *Refusal) Error() string {
-	if r.Err != nil {
-		return fmt.Sprintf("%s: %s: %v; %s", r.Path, r.Found, r.Err, r.Remedy)
+// explain makes a refusal of what went wrong while a log was read. It is damage, unless the operating system
+// refused something: that says nothing about the content.
+func explain(o Options, err error) error {
+	remedy := replaceRemedy
+	switch {
+	case errors.As(err, new(refusal)):
+		return err
+	case errors.As(err, new(syscall.Errno)) && !errors.Is(err, fs.ErrNotExist):
+		return unusable(o.folder(), err)
+	case o.store() != storeRaft:
+		remedy = markRemedy
 	}
-	return fmt.Sprintf("%s: %s; %s", r.Path, r.Found, r.Remedy)
+	return refuse(o.folder(), remedy, "the log is damaged: %w", err)
 }
 
-func (r *Refusal) Unwrap() error { return r.Err }
-
-// replaceRemedy is the way back after damage. A voter that started empty would have
-// forgotten its votes and the entries it acknowledged; core refuses that.
-const replaceRemedy = "this node cannot come back: while the others run, let a new one take its place (omnirelay mesh nodes replace). " +
-	"Without a majority of the others, restore a backup (leaderd restore)"
-
-func damaged(path, found string, cause error) *Refusal {
-	return &Refusal{Reason: ReasonDamaged, Path: path, Found: found, Err: cause, Remedy: replaceRemedy}
+// unusable is a refusal for what the operating system does not let us do; nil without an error.
+func unusable(path string, err error) error {
+	if err == nil || errors.As(err, new(refusal)) {
+		return err
+	}
+	if named, ok := errors.AsType[*fs.PathError](err); ok {
+		path, err = named.Path, named.Err
+	}
+	remedy := "look at the disk and at the system's own log"
+	switch {
+	case noRoom(err):
+		remedy = "make room and start again"
+	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS):
+		remedy = "let the user that runs this node read and write it"
+	}
+	return refuse(path, remedy, "the data directory cannot be used: %w", err)
 }
 
-func otherOwner(path, format string, args ...any) *Refusal {
-	return &Refusal{Reason: ReasonOtherOwner, Path: path, Found: fmt.Sprintf(format, args...),
-		Remedy: "check the configured ids and the data directory; a log is never handed from one node to another"}
+func noRoom(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
+
+// within says in which file something is wrong; nil without an error.
+func within(name string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", name, err)
 }
 
-func foreign(path, found string) *Refusal {
-	return &Refusal{Reason: ReasonForeign, Path: path, Found: found,
-		Remedy: "check the configured data directory; if the file belongs to something else, give this node a directory of its own"}
+func otherStore(path, found, want string) error {
+	remedy := fmt.Sprintf("to move the registry, back it up from %s (leaderd backup), restore it in %s, and name an empty dataDir here; "+
+		"otherwise write registry.store: %[1]s. A registry that starts anew would give fences twice", found, want)
+	return refuse(path, remedy, "this node's registry was kept in %s, and registry.store is %s", found, want)
 }

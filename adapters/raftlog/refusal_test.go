@@ -5,20 +5,22 @@ import (
 	"flag"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 
-	"go.etcd.io/bbolt"
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
+	"github.com/omnirelay/leadership/core/logpb"
 )
 
 // A log in which nothing stands is taken over by a node with another name, once.
@@ -38,130 +40,81 @@ func TestAnEmptyLogChangesItsOwner(t *testing.T) {
 		}
 	}
 	o.NodeID = 1
-	var refusal *Refusal
-	if _, _, err := Open(o); !errors.As(err, &refusal) || refusal.Reason != ReasonOtherOwner {
+	if _, _, err := Open(o); !says(err, "it belongs to node 2") {
 		t.Errorf("a log with a term was opened by another node: %v", err)
 	}
 }
 
 var rewrite = flag.Bool("rewrite", false, "rewrite testdata with what was seen")
 
-// Each case spoils a directory that holds a log of ten steps, or makes one.
-var refusals = []struct {
-	name   string
-	reason Reason
-	spoil  func(t *testing.T, dir string)
-	alter  func(*Options)
-}{
-	{"another cluster", ReasonOtherOwner, nil, func(o *Options) { o.ClusterID = "mesh.other" }},
-	{"another node", ReasonOtherOwner, nil, func(o *Options) { o.NodeID = 3 }},
-	{"a raft log for another store", ReasonOtherStore, nil, func(o *Options) { o.Store = "postgres" }},
-	{"newer schema", ReasonNewer, func(t *testing.T, dir string) {
-		edit(t, dir, func(tx *bbolt.Tx) error {
-			return put(tx, metaBucket, identityKey, append(position(schema + 1)[4:], "laid out in a way not known here"...))
-		})
-	}, nil},
-	{"a directory in its place", ReasonForeign, func(t *testing.T, dir string) {
-		remove(t, dir, fileName)
-		if err := os.Mkdir(filepath.Join(dir, fileName), 0o700); err != nil {
-			t.Fatal(err)
-		}
-	}, nil},
-	{"a text file", ReasonForeign, func(t *testing.T, dir string) {
-		remove(t, dir, lockName)
-		overwrite(t, dir, []byte("nodes:\n- a\n"))
-	}, nil},
-	{"garbage over a log", ReasonDamaged, func(t *testing.T, dir string) { overwrite(t, dir, content(1, 50_000)) }, nil},
-	{"a bbolt file of another program", ReasonForeign, func(t *testing.T, dir string) {
-		edit(t, dir, func(tx *bbolt.Tx) error { return tx.DeleteBucket(metaBucket) })
-	}, nil},
-	{"an empty file", ReasonDamaged, func(t *testing.T, dir string) { overwrite(t, dir, nil) }, nil},
-	{"the file gone", ReasonDamaged, func(t *testing.T, dir string) { remove(t, dir, fileName) }, nil},
-	{"half the file", ReasonDamaged, func(t *testing.T, dir string) {
-		if err := os.Truncate(filepath.Join(dir, fileName), 5*pageSize); err != nil {
-			t.Fatal(err)
-		}
-	}, nil},
-	{"a flipped byte in an audit record", ReasonDamaged, func(t *testing.T, dir string) {
-		editValue(t, dir, recordsBucket, position(3), func(v []byte) []byte { return changed(v, 20, v[20]^1) })
-	}, nil},
-	{"a flipped byte in the state", ReasonDamaged, func(t *testing.T, dir string) {
-		editValue(t, dir, metaBucket, stateKey, func(v []byte) []byte { return changed(v, 20, v[20]^1) })
-	}, nil},
-	{"a gap in the audit trail", ReasonDamaged, func(t *testing.T, dir string) {
-		edit(t, dir, func(tx *bbolt.Tx) error { return putBlock(tx, []*core.Record{record(1, 2), record(3, 8)}) })
-	}, nil},
-	{"the end of the audit trail gone", ReasonDamaged, func(t *testing.T, dir string) {
-		editBucket(t, dir, recordsBucket, func(b *bbolt.Bucket) error { return b.Delete(position(3)) })
-	}, nil},
-	{"a broken audit chain", ReasonDamaged, func(t *testing.T, dir string) {
-		forged := record(2, 5)
-		forged.Hash = []byte("another")
-		edit(t, dir, func(tx *bbolt.Tx) error { return putBlock(tx, []*core.Record{record(1, 2), forged, record(3, 8)}) })
-	}, nil},
-	{"a commit index beyond the entries", ReasonDamaged, func(t *testing.T, dir string) {
-		editState(t, dir, func(s *state) { s.commit = 12 })
-	}, nil},
-	{"the write-ahead log gone", ReasonDamaged, func(t *testing.T, dir string) {
-		if err := os.RemoveAll(onlyWAL(t, dir)); err != nil {
-			t.Fatal(err)
-		}
-	}, nil},
-	{"a damaged entry", ReasonDamaged, func(t *testing.T, dir string) {
-		path := filepath.Join(onlyWAL(t, dir), "0000000000000001")
-		data, err := os.ReadFile(path)
-		if err == nil {
-			err = os.WriteFile(path, changed(data, 100, data[100]^1), 0o600)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-	}, nil},
-	{"the state gone", ReasonDamaged, func(t *testing.T, dir string) {
-		editBucket(t, dir, metaBucket, func(b *bbolt.Bucket) error { return b.Delete(stateKey) })
-	}, nil},
-	{"a bucket gone", ReasonDamaged, func(t *testing.T, dir string) {
-		edit(t, dir, func(tx *bbolt.Tx) error { return tx.DeleteBucket(recordsBucket) })
-	}, nil},
-	{"the snapshot gone", ReasonDamaged, func(t *testing.T, dir string) {
-		checkpoint(t, dir)
-		editBucket(t, dir, snapshotBucket, func(b *bbolt.Bucket) error { return b.Delete(partKey(5, 0)) })
-	}, nil},
-	{"the snapshot of another index", ReasonDamaged, func(t *testing.T, dir string) {
-		checkpoint(t, dir)
-		editState(t, dir, func(s *state) { s.snapIndex = 6 })
-	}, nil},
-	{"a file that a tool of bbolt has open", ReasonInUse, func(t *testing.T, dir string) {
-		db, err := bbolt.Open(filepath.Join(dir, fileName), 0o600, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = db.Close() })
-	}, nil},
-	{"a second opener", ReasonInUse, func(t *testing.T, dir string) {
-		l := mustOpen(t, dir)
-		t.Cleanup(func() { mustClose(t, l) })
-	}, nil},
-	{"a file for a directory", ReasonInvalid, func(t *testing.T, dir string) {
-		if err := errors.Join(os.RemoveAll(dir), os.WriteFile(dir, nil, 0o600)); err != nil {
-			t.Fatal(err)
-		}
-	}, nil},
+func says(err error, words string) bool { return err != nil && strings.Contains(err.Error(), words) }
+
+type refusalCase struct {
+	name  string
+	spoil func(dir string)
+	alter func(*Options)
 }
 
-// TestRefusals holds every message against testdata/refusals.txt; -rewrite renews it.
+// Each case spoils a directory that holds a log of thirty steps: a snapshot at 21, two segments, ten records.
 func TestRefusals(t *testing.T) {
+	forged := record(2, 5)
+	forged.Hash = []byte("another")
+	compareRefusals(t, "testdata/refusals.txt", options, func(dir string) { writeStory(t, dir, 30) }, []refusalCase{
+		{"another cluster", nil, func(o *Options) { o.ClusterID = "mesh.other" }},
+		{"another node", nil, func(o *Options) { o.NodeID = 3 }},
+		{"a raft log for another store", nil, func(o *Options) { o.Store = "postgres" }},
+		{"newer schema", func(dir string) {
+			overwrite(t, dir, stateName, stateFrame.seal(append(make([]byte, frameHeader), "laid out in a way not known here"...), schema+1))
+		}, nil},
+		{"a folder of another program", func(dir string) { remove(t, dir, lockName); remove(t, dir, folderName, stateName) }, nil},
+		{"a text file in its place", func(dir string) {
+			remove(t, dir, lockName)
+			remove(t, dir, folderName)
+			overwrite(t, dir, "", []byte("nodes:\n- a\n"))
+		}, nil},
+		{"the log gone", func(dir string) { remove(t, dir, folderName) }, nil},
+		{"the state gone", func(dir string) { remove(t, dir, folderName, stateName) }, nil},
+		{"an empty state", func(dir string) { overwrite(t, dir, stateName, nil) }, nil},
+		{"a flipped byte in the state", func(dir string) { flip(t, dir, stateName, 30) }, nil},
+		{"a commit index beyond the entries", func(dir string) { editState(t, dir, func(s state) { s.Commit = 32 }) }, nil},
+		{"the audit trail gone", func(dir string) { remove(t, dir, folderName, auditName) }, nil},
+		{"the end of the audit trail gone", func(dir string) { overwrite(t, dir, auditName, files(t, dir)[auditName][:100]) }, nil},
+		{"a flipped byte in an audit record", func(dir string) { flip(t, dir, auditName, 30) }, nil},
+		{"a gap in the audit trail", func(dir string) { forgeAudit(t, dir, record(1, 2), record(3, 8)) }, nil},
+		{"a broken audit chain", func(dir string) { forgeAudit(t, dir, record(1, 2), forged, record(3, 8)) }, nil},
+		{"the first segment gone", func(dir string) { remove(t, dir, folderName, segmentName(1)) }, nil},
+		{"the last segment gone", func(dir string) { remove(t, dir, folderName, segmentName(26)) }, nil},
+		{"a damaged entry", func(dir string) { flip(t, dir, segmentName(1), 100) }, nil},
+		{"the snapshot gone", func(dir string) { remove(t, dir, folderName, snapshotName(21)) }, nil},
+		{"the snapshot of another index", func(dir string) {
+			overwrite(t, dir, snapshotName(22), files(t, dir)[snapshotName(21)])
+			editState(t, dir, func(s state) { s.Snapshot = 22 })
+		}, nil},
+		{"a second opener", func(dir string) {
+			l := mustOpen(t, dir)
+			t.Cleanup(func() { mustClose(t, l) })
+		}, nil},
+		{"a file for a directory", func(dir string) {
+			if err := errors.Join(os.RemoveAll(dir), os.WriteFile(dir, nil, 0o600)); err != nil {
+				t.Fatal(err)
+			}
+		}, nil},
+	})
+}
+
+// compareRefusals holds the message of every case against a file; -rewrite renews it.
+func compareRefusals(t *testing.T, path string, options func(dir string) Options, write func(dir string), cases []refusalCase) {
 	base := memoryDir(t)
 	var seen strings.Builder
-	for i, c := range refusals {
+	for i, c := range cases {
 		dir := filepath.Join(base, strconv.Itoa(i))
-		writeStory(t, dir, 10)
+		write(dir)
 		o := options(dir)
 		if c.alter != nil {
 			c.alter(&o)
 		}
 		if c.spoil != nil {
-			c.spoil(t, dir)
+			c.spoil(dir)
 		}
 		l, _, err := Open(o)
 		if err == nil {
@@ -169,20 +122,10 @@ func TestRefusals(t *testing.T) {
 			t.Errorf("%s: opened", c.name)
 			continue
 		}
-		var refusal *Refusal
-		if !errors.As(err, &refusal) || refusal.Reason != c.reason {
-			t.Errorf("%s: %#v, want reason %d", c.name, err, c.reason)
-		}
-		fmt.Fprintf(&seen, "%s\n  %s\n", c.name, withoutMachine(err.Error(), dir))
+		text := strings.NewReplacer(dir, "DIR", replaceRemedy, "REPLACE", markRemedy, "REMEDY").Replace(err.Error())
+		fmt.Fprintf(&seen, "%s\n  %s\n", c.name, regexp.MustCompile(`process \d+`).ReplaceAllString(text, "process PID"))
 	}
-	compareFile(t, "testdata/refusals.txt", seen.String())
-}
-
-func withoutMachine(text, dir string) string {
-	text = strings.ReplaceAll(text, dir, "DIR")
-	text = strings.ReplaceAll(text, replaceRemedy, "REPLACE")
-	text = regexp.MustCompile(walPrefix+`[0-9a-f]+`).ReplaceAllString(text, walPrefix+"ID")
-	return regexp.MustCompile(`process \d+`).ReplaceAllString(text, "process PID")
+	compareFile(t, path, seen.String())
 }
 
 func compareFile(t *testing.T, path, got string) {
@@ -203,31 +146,29 @@ func compareFile(t *testing.T, path, got string) {
 
 // What the operating system refuses is no damage, and must not be treated as one.
 func TestSystemErrorsAreNotDamage(t *testing.T) {
-	l := &Log{path: "DIR/raft.db"}
 	for errno, remedy := range map[syscall.Errno]string{
 		syscall.EACCES: "let the user that runs this node", syscall.EROFS: "let the user that runs this node",
 		syscall.ENOSPC: "make room", syscall.EMFILE: "look at the disk",
 	} {
-		err := l.openRefusal("DIR", &fs.PathError{Op: "open", Path: l.path, Err: errno})
-		var refusal *Refusal
-		if !errors.As(err, &refusal) || refusal.Reason != ReasonInvalid || !strings.Contains(refusal.Remedy, remedy) {
+		if err := explain(options("DIR"), &fs.PathError{Op: "open", Path: "DIR/log/state", Err: errno}); !says(err, remedy) {
 			t.Errorf("%v: %v, want %q", errno, err, remedy)
 		}
 	}
 }
 
-// A refused directory is left as it is.
+// A refused directory is left as it is, also what a start would clear away.
 func TestRefusalChangesNothing(t *testing.T) {
 	dir := memoryDir(t)
-	file := writeStory(t, dir, 10)
-	o := options(dir)
+	writeStory(t, dir, 10)
+	overwrite(t, dir, segmentName(1), append(files(t, dir)[segmentName(1)], "half a frame"...))
+	overwrite(t, dir, snapshotName(9), []byte("half a snapshot"))
+	before, o := files(t, dir), options(dir)
 	o.NodeID = 9
 	if _, _, err := Open(o); err == nil {
 		t.Fatal("opened as another node")
 	}
-	after, err := os.ReadFile(filepath.Join(dir, fileName))
-	if err != nil || string(after) != string(file) {
-		t.Errorf("the file changed: %v", err)
+	if !maps.EqualFunc(before, files(t, dir), slices.Equal) {
+		t.Error("the files changed")
 	}
 	l, boot, err := Open(options(dir))
 	if err != nil {
@@ -240,9 +181,9 @@ func TestRefusalChangesNothing(t *testing.T) {
 }
 
 // A crash while a log is created leaves a directory that is still new.
-func TestHalfCreatedFileIsNotALog(t *testing.T) {
+func TestAHalfCreatedLogIsNone(t *testing.T) {
 	dir := memoryDir(t)
-	if err := os.WriteFile(filepath.Join(dir, newName), content(1, 9000), 0o600); err != nil {
+	if err := errors.Join(os.Mkdir(filepath.Join(dir, newName), 0o700), os.WriteFile(filepath.Join(dir, newName, stateName), content(1, 9000), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	l, boot, err := Open(options(dir))
@@ -253,11 +194,6 @@ func TestHalfCreatedFileIsNotALog(t *testing.T) {
 	if boot.HardState != nil || boot.Entries != nil || l.LastSession() != 0 {
 		t.Errorf("a new log holds %+v", boot)
 	}
-	for name, want := range map[string]os.FileMode{fileName: 0o600, lockName: 0o600} {
-		if info, err := os.Stat(filepath.Join(dir, name)); err != nil || info.Mode().Perm() != want {
-			t.Errorf("%s: mode %v, %v; want %v", name, info.Mode(), err, want)
-		}
-	}
 	if _, err := os.Stat(filepath.Join(dir, newName)); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("%s is left over: %v", newName, err)
 	}
@@ -265,77 +201,60 @@ func TestHalfCreatedFileIsNotALog(t *testing.T) {
 
 func TestNewDirectoryIsPrivate(t *testing.T) {
 	dir := filepath.Join(memoryDir(t), "a", "b")
-	mustClose(t, mustOpen(t, dir))
-	if info, err := os.Stat(dir); err != nil || info.Mode().Perm() != 0o700 {
-		t.Errorf("mode %v, %v; want 0700", info.Mode(), err)
+	writeStory(t, dir, 30)
+	err := filepath.Walk(dir, func(path string, info fs.FileInfo, err error) error {
+		if err == nil && info.Mode().Perm()&0o077 != 0 {
+			t.Errorf("%s has mode %v", path, info.Mode())
+		}
+		return err
+	})
+	if err != nil {
+		t.Error(err)
 	}
 }
 
-func onlyWAL(t *testing.T, dir string) string {
+func editState(t *testing.T, dir string, edit func(state)) {
 	t.Helper()
-	found, err := filepath.Glob(filepath.Join(dir, walPrefix+"*"))
-	if err != nil || len(found) != 1 {
-		t.Fatalf("%v, %v", found, err)
-	}
-	return found[0]
-}
-
-func checkpoint(t *testing.T, dir string) {
-	t.Helper()
-	l := mustOpen(t, dir)
-	if err := l.Persist(log.Batch{Checkpoint: snapshot(5, 1, nil), CompactTo: 3}); err != nil {
-		t.Fatal(err)
-	}
-	mustClose(t, l)
-}
-
-func edit(t *testing.T, dir string, fn func(*bbolt.Tx) error) {
-	t.Helper()
-	db, err := bbolt.Open(filepath.Join(dir, fileName), 0o600, nil)
+	s, err := readState(filepath.Join(dir, folderName))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(db.Update(fn), db.Close()); err != nil {
+	edit(s)
+	data, err := s.encode()
+	if err != nil {
+		t.Fatal(err)
+	}
+	overwrite(t, dir, stateName, data)
+}
+
+// forgeAudit makes records the audit trail, with good checksums.
+func forgeAudit(t *testing.T, dir string, records ...*core.Record) {
+	t.Helper()
+	frame, err := auditFrame.encode(0, &logpb.State{History: records})
+	if err != nil {
+		t.Fatal(err)
+	}
+	overwrite(t, dir, auditName, frame)
+	editState(t, dir, func(s state) { s.AuditEnd = int64(len(frame)) })
+}
+
+// overwrite writes a file of the log in a data directory.
+func overwrite(t *testing.T, dir, name string, data []byte) {
+	t.Helper()
+	if err := os.WriteFile(filepath.Join(dir, folderName, name), data, 0o600); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func editBucket(t *testing.T, dir string, bucket []byte, fn func(*bbolt.Bucket) error) {
+func flip(t *testing.T, dir, name string, at int) {
 	t.Helper()
-	edit(t, dir, func(tx *bbolt.Tx) error { return fn(tx.Bucket(bucket)) })
+	data := files(t, dir)[name]
+	overwrite(t, dir, name, changed(data, at, data[at]^1))
 }
 
-func editValue(t *testing.T, dir string, bucket, key []byte, fn func([]byte) []byte) {
+func remove(t *testing.T, path ...string) {
 	t.Helper()
-	editBucket(t, dir, bucket, func(b *bbolt.Bucket) error { return b.Put(key, fn(b.Get(key))) })
-}
-
-func editState(t *testing.T, dir string, fn func(*state)) {
-	t.Helper()
-	edit(t, dir, func(tx *bbolt.Tx) error {
-		payload, err := get(tx, metaBucket, stateKey)
-		if err != nil {
-			return err
-		}
-		s, err := decodeState(payload)
-		if err != nil {
-			return err
-		}
-		fn(&s)
-		return put(tx, metaBucket, stateKey, s.encode())
-	})
-}
-
-func overwrite(t *testing.T, dir string, data []byte) {
-	t.Helper()
-	if err := os.WriteFile(filepath.Join(dir, fileName), data, 0o600); err != nil {
-		t.Fatal(err)
-	}
-}
-
-func remove(t *testing.T, dir, name string) {
-	t.Helper()
-	if err := os.Remove(filepath.Join(dir, name)); err != nil {
+	if err := os.RemoveAll(filepath.Join(path...)); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -163,14 +163,14 @@ func (n *network) compare(w *world) {
 	if w.replica.Registry().Hash() != first.replica.Registry().Hash() {
 		n.t.Errorf("node %d differs from node %d", w.id, first.id)
 	}
-	records, err := w.log.Records(0, MaxRecordsRead)
+	records, err := w.log.records()
 	if err != nil {
 		n.t.Fatal(err)
 	}
 	if err := registry.VerifyChain(nil, records); err != nil {
 		n.t.Errorf("node %d: %v", w.id, err)
 	}
-	want, err := first.log.Records(0, MaxRecordsRead)
+	want, err := first.log.records()
 	if err != nil {
 		n.t.Fatal(err)
 	}

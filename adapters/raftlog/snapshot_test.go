@@ -1,12 +1,12 @@
 package raftlog
 
 import (
-	"bytes"
+	"errors"
+	"maps"
 	"slices"
 	"testing"
 	"time"
 
-	"go.etcd.io/bbolt"
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
@@ -14,7 +14,7 @@ import (
 )
 
 // What is written ahead counts for nothing until a batch says so, and what nothing came of
-// is gone with the next checkpoint.
+// is gone after a restart.
 func TestACheckpointIsWrittenAhead(t *testing.T) {
 	dir := memoryDir(t)
 	writeStory(t, dir, 10)
@@ -41,31 +41,53 @@ func TestACheckpointIsWrittenAhead(t *testing.T) {
 	if l, boot, err = Open(options(dir)); err != nil || !proto.Equal(boot.Snapshot, want) {
 		t.Fatalf("the checkpoint is not what was written: %v", err)
 	}
-	mustClose(t, l)
-	editBucket(t, dir, snapshotBucket, func(b *bbolt.Bucket) error {
-		return b.ForEach(func(key, _ []byte) error {
-			if !bytes.HasPrefix(key, position(5)) {
-				t.Errorf("left behind: %s", name(key))
-			}
-			return nil
-		})
-	})
+	defer mustClose(t, l)
+	if left := slices.Sorted(maps.Keys(files(t, dir))); !slices.Equal(left, []string{auditName, snapshotName(5), stateName, segmentName(1), segmentName(11)}) {
+		t.Errorf("%v are left", left)
+	}
 }
 
-// A checkpoint that was written ahead, and dropped by another, is written again when it counts after all.
-func TestACheckpointThatWasDroppedIsWrittenAgain(t *testing.T) {
+// A checkpoint that is written ahead while an earlier one is made to count stays, and takes its place later.
+func TestACheckpointIsWrittenBesideAnother(t *testing.T) {
 	dir := memoryDir(t)
 	writeStory(t, dir, 10)
 	l := mustOpen(t, dir)
-	ahead := snapshot(6, 1, content(6, partBytes))
-	if err := l.Prepare(ahead); err != nil {
+	first, ahead := snapshot(5, 1, content(5, partBytes)), snapshot(6, 1, content(6, partBytes))
+	if err := errors.Join(l.Prepare(first), l.Prepare(ahead)); err != nil {
 		t.Fatal(err)
 	}
-	for _, snap := range []*raftpb.Snapshot{snapshot(5, 1, content(5, partBytes)), ahead} {
-		if err := l.Persist(log.Batch{Checkpoint: snap, CompactTo: 3}); err != nil {
+	for _, snap := range []*raftpb.Snapshot{first, ahead} {
+		if err := errors.Join(l.Persist(log.Batch{Checkpoint: snap, CompactTo: 3}), l.flush()); err != nil {
 			t.Fatal(err)
 		}
-		l.flush()
+	}
+	if files(t, dir)[snapshotName(5)] != nil {
+		t.Error("the earlier one is left")
+	}
+	mustClose(t, l)
+	mustClose(t, mustOpen(t, dir))
+}
+
+// A process that is killed leaves half a checkpoint. The next one takes its own at the same index.
+func TestHalfACheckpointIsWrittenAgain(t *testing.T) {
+	dir := memoryDir(t)
+	writeStory(t, dir, 24)
+	overwrite(t, dir, snapshotName(21), []byte("half"))
+	l := mustOpen(t, dir)
+	if err := l.persistStep(25); err != nil {
+		t.Fatal(err)
+	}
+	mustClose(t, l)
+	mustClose(t, mustOpen(t, dir))
+}
+
+// Entries are not dropped for a checkpoint that is not there.
+func TestACheckpointMustBeWrittenAhead(t *testing.T) {
+	dir := memoryDir(t)
+	writeStory(t, dir, 10)
+	l := mustOpen(t, dir)
+	if err := errors.Join(l.Persist(log.Batch{Checkpoint: snapshot(10, 1, nil)}), l.flush()); !says(err, snapshotName(10)) {
+		t.Errorf("%v, want that the snapshot is missing", err)
 	}
 	mustClose(t, l)
 	mustClose(t, mustOpen(t, dir))
@@ -109,8 +131,7 @@ func BenchmarkPersistBesideACheckpoint(b *testing.B) {
 		snap := snapshot(index-1, 1, content(index, 12<<20))
 		longest["written"] = append(longest["written"], beside(func() error { return l.Prepare(snap) }))
 		longest["committed"] = append(longest["committed"], beside(func() error {
-			defer l.flush()
-			return l.Persist(log.Batch{Checkpoint: snap, CompactTo: snap.GetMetadata().GetIndex() - 1})
+			return errors.Join(l.Persist(log.Batch{Checkpoint: snap, CompactTo: snap.GetMetadata().GetIndex() - 1}), l.flush())
 		}))
 		longest["none"] = append(longest["none"], beside(func() error { time.Sleep(100 * time.Millisecond); return nil }))
 	}

@@ -1,138 +1,113 @@
 package raftlog
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 
+	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 
-	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/logpb"
 )
 
-// Buckets. Snapshots have one of their own: bbolt rewrites whole pages, and next
-// to the state every transaction would rewrite megabytes.
-var (
-	metaBucket     = []byte("meta")
-	snapshotBucket = []byte("snapshot")
-	recordsBucket  = []byte("records")
-
-	identityKey = []byte("identity")
-	stateKey    = []byte("state")
+const (
+	stateName = "state"
+	// sector is the size of the state: what a disk writes whole or not at all.
+	sector = 512
+	// schema is the version of all files. A newer one is refused.
+	schema = 1
 )
 
-// schema is the version of everything below. A newer one is refused.
-const schema = 1
+// state is what makes everything else count.
+type state struct{ *logpb.DiskState }
 
-// origin is where core starts every log: as if a snapshot of term 1 had been taken
-// at this index, which names the voters and is never stored. The first entry of a
-// log without a snapshot is the next one. TestReplicasOnTheirLogs fails when core
-// starts elsewhere.
+// readState reads the state in a folder.
+func readState(folder string) (state, error) {
+	s := state{&logpb.DiskState{}}
+	data, err := os.ReadFile(filepath.Join(folder, stateName))
+	if err != nil {
+		return s, err
+	}
+	if found, _, err := stateFrame.header(data); err == nil && found > schema {
+		return s, refuse(folder, "run the newer program; there is no way back to the older one",
+			"written by a newer program: schema %d, this one knows up to %d", found, schema)
+	}
+	return s, within(stateName, stateFrame.decode(data, schema, s.DiskState))
+}
+
+// encode returns the whole file.
+func (s state) encode() ([]byte, error) {
+	frame, err := stateFrame.encode(schema, s.DiskState)
+	if len(frame) > sector {
+		return nil, fmt.Errorf("the names of cluster and server take %d bytes too many", len(frame)-sector)
+	}
+	return append(frame, make([]byte, sector-len(frame))...), err
+}
+
+// write makes the state durable in its file.
+func (s state) write(file *os.File) error {
+	data, err := s.encode()
+	if err != nil {
+		return err
+	}
+	if _, err := file.WriteAt(data, 0); err != nil {
+		return err
+	}
+	return fileutil.Fdatasync(file)
+}
+
+func (s state) hardState() *raftpb.HardState {
+	if s.Term == nil {
+		return nil
+	}
+	return &raftpb.HardState{Term: new(s.GetTerm()), Vote: new(s.Vote), Commit: new(s.Commit)}
+}
+
+// setHardState takes one that is at least as new; nil: none.
+func (s state) setHardState(h *raftpb.HardState) {
+	if h != nil && h.GetTerm() >= s.GetTerm() {
+		s.Term, s.Vote, s.Commit = new(h.GetTerm()), h.GetVote(), max(s.Commit, h.GetCommit())
+	}
+}
+
+// ownedBy refuses the log of another cluster or store.
+func (s state) ownedBy(o Options) error {
+	folder := o.folder()
+	switch {
+	case s.ClusterId != o.ClusterID:
+		return refuse(folder, ownerRemedy, "it belongs to cluster %q, this is %q", s.ClusterId, o.ClusterID)
+	case s.Store != o.store():
+		return otherStore(folder, s.Store, o.store())
+	}
+	return nil
+}
+
+// origin is where core starts every log: as if a snapshot of term 1 had been taken at this index, which
+// names the voters and is never stored. TestReplicasOnTheirLogs fails when core starts elsewhere.
 const (
 	originIndex = 1
 	originTerm  = 1
 )
 
-// identity says whose log it is, and what kind of log. Written once.
-type identity struct {
-	node    core.NodeID
-	cluster string
-	store   string // where the registry is kept; storeRaft: here
-}
-
-func (i identity) encode() []byte {
-	b := binary.BigEndian.AppendUint32(nil, schema)
-	b = binary.BigEndian.AppendUint64(b, uint64(i.node))
-	b = append(append(b, byte(len(i.store))), i.store...)
-	return append(b, i.cluster...)
-}
-
-// decodeIdentity reads what encode wrote: checksum and schema have been checked.
-func decodeIdentity(b []byte) identity {
-	length, names := b[12], string(b[13:])
-	return identity{node: core.NodeID(binary.BigEndian.Uint64(b[4:])), store: names[:length], cluster: names[length:]}
-}
-
-// state is rewritten by every transaction. It holds the small facts, and the
-// extent of everything else: without it a page that lost its last records, and a
-// bucket that lost all, would look like a log that never had them.
-type state struct {
-	hard                uint64 // 1: there is a hard state
-	term, vote, commit  uint64 // of then; the write-ahead log may have a newer one
-	snapIndex, snapTerm uint64 // 0: no snapshot
-	installedAt         uint64 // index of the last snapshot received; 0: none
-	wal                 uint64 // names the folder of the write-ahead log; 0: there is none
-	firstSeg, lastSeg   uint64 // its segments
-	auditedTo           uint64
-	firstSeq, lastSeq   uint64 // of the audit records; 0: none
-	session             uint64 // last session of a process that used the log; 0: none
-	sessionLock         uint64 // the lock that this process held: see lock.name
-}
-
-func (s *state) fields() []*uint64 {
-	return []*uint64{&s.hard, &s.term, &s.vote, &s.commit, &s.snapIndex, &s.snapTerm, &s.installedAt,
-		&s.wal, &s.firstSeg, &s.lastSeg, &s.auditedTo, &s.firstSeq, &s.lastSeq, &s.session, &s.sessionLock}
-}
-
-func (s *state) encode() []byte {
-	var b []byte
-	for _, f := range s.fields() {
-		b = binary.BigEndian.AppendUint64(b, *f)
-	}
-	return b
-}
-
-func decodeState(b []byte) (state, error) {
-	var s state
-	fields := s.fields()
-	if len(b) != 8*len(fields) {
-		return s, fmt.Errorf("%d bytes, want %d", len(b), 8*len(fields))
-	}
-	for i, f := range fields {
-		*f = binary.BigEndian.Uint64(b[8*i:])
-	}
-	return s, nil
-}
-
-func (s *state) hardState() *raftpb.HardState {
-	if s.hard == 0 {
-		return nil
-	}
-	return &raftpb.HardState{Term: proto.Uint64(s.term), Vote: proto.Uint64(s.vote), Commit: proto.Uint64(s.commit)}
-}
-
-// base is the index and the term of the snapshot that the entries build on.
-func (s *state) base() (index, term uint64) {
-	if s.snapIndex == 0 {
-		return originIndex, originTerm
-	}
-	return s.snapIndex, s.snapTerm
-}
-
-// setHardState takes one that is at least as new; nil: none.
-func (s *state) setHardState(h *raftpb.HardState) {
-	if h != nil && h.GetTerm() >= s.term {
-		s.hard, s.term, s.vote, s.commit = 1, h.GetTerm(), h.GetVote(), max(s.commit, h.GetCommit())
-	}
-}
-
-// check returns what contradicts itself in the state and the entries from first to last; both
-// 0: there are none. raft panics on most of it.
-func (s *state) check(first, last uint64) error {
-	base, term := s.base()
-	waits := s.commit == 0 && s.snapIndex == 0 && last == 0 // to be let in: it knows of a term only
+// check returns what contradicts itself in the state, its snapshot and the entries behind that. raft
+// panics on most of it.
+func (s state) check(snap *raftpb.Snapshot, entries []*raftpb.Entry) error {
+	base, term := max(s.Snapshot, originIndex), max(snap.GetMetadata().GetTerm(), originTerm)
+	last := base + uint64(len(entries))
+	empty := snap == nil && len(entries) == 0
 	switch {
-	case s.hard == 0 && (last != 0 || s.snapIndex != 0 || s.auditedTo != 0):
+	case s.Term == nil && (!empty || s.AuditedTo != 0):
 		return errors.New("there are entries, a snapshot or an audit mark, and no hard state")
-	case first > base+1:
-		return fmt.Errorf("a gap between the snapshot at %d and the first entry %d", base, first)
-	case s.hard != 0 && !waits && (s.commit < base || max(s.commit, s.auditedTo) > max(last, base)):
-		return fmt.Errorf("entries up to %d were committed, and those up to %d are there", max(s.commit, s.auditedTo), max(last, base))
-	case s.hard != 0 && s.term < term:
-		return fmt.Errorf("a snapshot of term %d above the stored term %d", term, s.term)
-	case (s.firstSeq == 0) != (s.lastSeq == 0) || s.firstSeq > s.lastSeq:
-		return fmt.Errorf("audit records from %d to %d", s.firstSeq, s.lastSeq)
+	case s.Term == nil:
+	case len(entries) > 0 && entries[0].GetIndex() != base+1:
+		return fmt.Errorf("a gap between the snapshot at %d and the first entry %d", base, entries[0].GetIndex())
+	case s.GetTerm() < term:
+		return fmt.Errorf("a snapshot of term %d above the stored term %d", term, s.GetTerm())
+	case empty && s.Commit == 0: // it waits to be let in, and knows of a term only
+	case s.Commit < base || max(s.Commit, s.AuditedTo) > last:
+		return fmt.Errorf("entries up to %d were committed, and those up to %d are there", max(s.Commit, s.AuditedTo), last)
 	}
 	return nil
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"strings"
 	"testing"
 	"time"
 )
@@ -13,7 +12,7 @@ import (
 // TestFileSizeLimit needs no privilege: the process may not grow a file any further.
 func TestFileSizeLimit(t *testing.T) {
 	dir := memoryDir(t)
-	c := startChild(t, dir, fmt.Sprint(200_000))
+	c := startChild(t, dir, fmt.Sprint(30_000))
 	c.finish(t)
 	c.mustBeShut(t, "file too large")
 	if c.acked < 10 {
@@ -43,33 +42,19 @@ func TestKilledWriter(t *testing.T) {
 	}
 }
 
-// A log that loses pages under the running process answers with an error, whether
-// it reads or writes first, and can still be closed: bbolt's locks may be held then.
+// An audit trail that loses its end under the running process is noticed when it is read, and at the next start.
 func TestFileCutUnderTheProcess(t *testing.T) {
-	calls := map[string]func(*Log) error{
-		"session": func(l *Log) error { return l.SetSession(1) },
-		"records": func(l *Log) error { _, err := l.Records(0, 10); return err },
+	dir := memoryDir(t)
+	writeStory(t, dir, 40)
+	l := mustOpen(t, dir)
+	if err := errors.Join(os.Truncate(l.audit.file.Name(), 100), l.persistStep(41), l.persistStep(42)); err != nil {
+		t.Fatal(err)
 	}
-	for first, call := range calls {
-		for _, pages := range []int64{1, 2} { // what is read may lie on any page behind
-			dir := memoryDir(t)
-			writeStory(t, dir, 40)
-			l := mustOpen(t, dir)
-			if err := os.Truncate(l.path, pages*pageSize); err != nil {
-				t.Fatal(err)
-			}
-			if err := call(l); err == nil || !strings.Contains(err.Error(), fileName) {
-				t.Errorf("%d pages, %s: %v, want an error that names the file", pages, first, err)
-			}
-			for second, call := range calls {
-				if err := call(l); !errors.Is(err, ErrShut) {
-					t.Errorf("%d pages, %s after %s: %v, want it shut", pages, second, first, err)
-				}
-			}
-			mustClose(t, l)
-			if _, _, err := Open(options(dir)); err == nil {
-				t.Errorf("%d pages: opened again", pages)
-			}
-		}
+	if _, err := l.records(); !says(err, "audit, at byte 0") {
+		t.Errorf("%v, want an error that names the file", err)
+	}
+	mustClose(t, l)
+	if _, _, err := Open(options(dir)); !says(err, "the log is damaged") {
+		t.Errorf("opened again: %v", err)
 	}
 }

@@ -150,13 +150,13 @@ func recordHash(seq uint64) []byte {
 	if seq == 0 {
 		return nil
 	}
-	h := sha256.Sum256(position(seq))
+	h := sha256.Sum256(fmt.Append(nil, seq))
 	return h[:]
 }
 
 // content is size bytes that belong to n.
 func content(n uint64, size int) []byte {
-	h := sha256.Sum256(position(n))
+	h := sha256.Sum256(fmt.Append(nil, n))
 	return bytes.Repeat(h[:], size/len(h)+1)[:size]
 }
 
@@ -213,7 +213,10 @@ func (m *model) open(t *rapid.T) {
 
 func (m *model) reopen(t *rapid.T) {
 	after, limit := m.draw(t, "after", 0, m.seq+1), int(m.draw(t, "limit", 0, 20))
-	got, err := m.log.Records(after, limit)
+	if err := m.log.flush(); err != nil {
+		t.Fatalf("flush: %v", err)
+	}
+	got, err := m.log.audit.Records(after, limit)
 	if err != nil {
 		t.Fatalf("records: %v", err)
 	}
@@ -280,13 +283,10 @@ func (m *model) checkpoint(t *rapid.T) {
 	}
 	index := m.draw(t, "index", base+1, m.twin.commit())
 	snap := snapshot(index, m.twin.termOf(index), stateAt(index))
-	ahead := m.draw(t, "ahead", 0, 2)
-	if ahead > 0 {
-		if err := m.log.Prepare(snap); err != nil {
-			t.Fatalf("prepare: %v", err)
-		}
+	if err := m.log.Prepare(snap); err != nil {
+		t.Fatalf("prepare: %v", err)
 	}
-	if ahead < 2 { // else nothing comes of it
+	if m.draw(t, "counts", 0, 2) < 2 { // else nothing comes of it
 		m.persist(t, log.Batch{Checkpoint: snap, CompactTo: m.draw(t, "compact", 0, index)})
 	}
 }

@@ -3,15 +3,13 @@ package raftlog
 import (
 	"bytes"
 	"cmp"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
+	"strings"
 	"sync"
-	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 	"go.etcd.io/raft/v3/raftpb"
@@ -22,12 +20,11 @@ import (
 
 // wal is the write-ahead log: raft's hard states and entries, one frame and one sync for each
 // batch, in segments that only grow. With every snapshot a new segment begins, and those go whose
-// entries it covers. The state in the bbolt file names the first segment, and the last one that must be
-// there: frames go into a new one while the transaction that names it is under way.
+// entries it covers. The state names the first segment, and the last one that must be there: frames go
+// into a new one while the state that names it is written.
 //
-// A frame has a number, one more than the frame before, the length of its payload, a checksum of
-// both, and a checksum of all of it. The payload is a hard state and the entries behind it, each
-// with its length. A segment is named by the number of its first frame. So whatever is missing or
+// The payload of a frame is a hard state and the entries behind it, each with its length.
+// A segment is named by the number of its first frame. So whatever is missing or
 // damaged is noticed as long as a later frame follows. The newest frame alone may be broken: a
 // process or machine that dies while it writes leaves such a one, and has not acknowledged it.
 // (etcd's wal package cuts its log off where a length is damaged, whatever follows.)
@@ -50,7 +47,7 @@ type segment struct {
 }
 
 const (
-	frameHeader = 8 + 4 + 4 + 4
+	segmentPrefix = "wal-"
 	// allocation is by how much a segment grows at a time: a write within it is durable in half the
 	// time, since the file's size stays.
 	allocation = 1 << 20
@@ -58,31 +55,9 @@ const (
 	maxLost = 1 << 20
 )
 
-var walKey = []byte("wal")
+func segmentName(first uint64) string { return fmt.Sprintf("%s%016x", segmentPrefix, first) }
 
-// walPrefix begins the name of the folder. Its rest tells it from that of another log that was
-// put into the same data directory.
-const walPrefix = "wal-"
-
-func walFolder(dir string, s *state) string {
-	return filepath.Join(dir, fmt.Sprintf("%s%x", walPrefix, s.wal))
-}
-
-// createWAL makes an empty one, and names it in the state that a new log begins with.
-func createWAL(dir string, s *state) error {
-	s.wal, s.firstSeg, s.lastSeg = uint64(time.Now().UnixNano()), 1, 1
-	w := &wal{dir: walFolder(dir, s)}
-	if err := makeDirectory(w.dir); err != nil {
-		return err
-	}
-	file, err := createSegment(w.path(1))
-	if err != nil {
-		return unusable(w.dir, err)
-	}
-	return file.Close()
-}
-
-func (w *wal) path(first uint64) string { return filepath.Join(w.dir, fmt.Sprintf("%016x", first)) }
+func (w *wal) path(first uint64) string { return filepath.Join(w.dir, segmentName(first)) }
 
 func (w *wal) last() *segment { return &w.segments[len(w.segments)-1] }
 
@@ -112,7 +87,7 @@ func (w *wal) append(b *log.Batch) (err error) {
 	if err != nil {
 		return err
 	}
-	sign(frame.Bytes(), w.frame)
+	walFrame.seal(frame.Bytes(), w.frame)
 	if end := w.size + int64(frame.Len()); end > w.room {
 		w.room = end + allocation
 		_ = fileutil.Preallocate(w.file, w.room, true) // if there is no room the write tells
@@ -125,41 +100,12 @@ func (w *wal) append(b *log.Batch) (err error) {
 	if err := fileutil.Fdatasync(w.file); err != nil {
 		return err
 	}
-	w.hard = hard // not before: another transaction may write it into the state meanwhile
+	w.hard = hard // not before: it may be written into the state meanwhile
 	return nil
 }
 
-func sign(frame []byte, number uint64) {
-	binary.BigEndian.PutUint64(frame, number)
-	binary.BigEndian.PutUint32(frame[8:], uint32(len(frame)-frameHeader))
-	binary.BigEndian.PutUint32(frame[12:], checksum(walKey, frame[:12], nil))
-	binary.BigEndian.PutUint32(frame[16:], checksum(walKey, frame[:12], frame[frameHeader:]))
-}
-
-// numberOf returns the number of the frame whose header data begins with; false: there is none.
-func numberOf(data []byte) (uint64, bool) {
-	if len(data) < frameHeader || binary.BigEndian.Uint32(data[12:]) != checksum(walKey, data[:12], nil) {
-		return 0, false
-	}
-	return binary.BigEndian.Uint64(data), true
-}
-
-// payload returns what frame number holds, if data begins with it and it is whole.
-func payload(data []byte, number uint64) ([]byte, bool) {
-	found, ok := numberOf(data)
-	if !ok || found != number {
-		return nil, false
-	}
-	length := uint64(binary.BigEndian.Uint32(data[8:]))
-	if length > uint64(len(data)-frameHeader) {
-		return nil, false
-	}
-	content := data[frameHeader : frameHeader+length]
-	return content, binary.BigEndian.Uint32(data[16:]) == checksum(walKey, data[:12], content)
-}
-
 // next begins a segment, unless the last one is empty, and leaves those whose entries all lie up
-// to index. They are removed by tidy, when the state names the others.
+// to index. They are removed when the state names the others.
 func (w *wal) next(index uint64) (first, last uint64, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -195,23 +141,6 @@ func createSegment(path string) (*os.File, error) {
 	return file, nil
 }
 
-// tidy removes the segments that are not in use.
-func (w *wal) tidy() error {
-	files, err := os.ReadDir(w.dir)
-	if err != nil {
-		return err
-	}
-	w.mu.Lock()
-	used := slices.Clone(w.segments)
-	w.mu.Unlock() // frames do not wait for the removal
-	for _, f := range files {
-		if !slices.ContainsFunc(used, func(s segment) bool { return w.path(s.first) == filepath.Join(w.dir, f.Name()) }) {
-			err = errors.Join(err, os.Remove(filepath.Join(w.dir, f.Name())))
-		}
-	}
-	return err
-}
-
 // close leaves the last segment without the zeros behind its frames.
 func (w *wal) close() error {
 	if w.file == nil {
@@ -227,21 +156,21 @@ func (w *wal) hardState() *raftpb.HardState {
 	return w.hard
 }
 
-// open reads the segments from first to last, and those behind it.
-func (w *wal) open(first, last uint64) (entries []*raftpb.Entry, err error) {
+// read reads the segments from first to last, and those behind it. It changes nothing.
+func (w *wal) read(first, last uint64) (entries []*raftpb.Entry, err error) {
 	for w.frame = first; ; {
 		w.segments = append(w.segments, segment{first: w.frame})
 		data, err := os.ReadFile(w.path(w.frame))
 		if err == nil {
-			entries, err = w.read(data, entries)
+			entries, err = w.readSegment(data, entries)
 		}
 		switch {
 		case err != nil:
 			return nil, err
 		case w.last().first >= last && !w.continues():
-			return entries, w.resume(int64(len(data)))
+			return entries, nil
 		case w.size < int64(len(data)) || w.size == 0 || w.last().first < last && w.frame > last:
-			return nil, fmt.Errorf("%s: frame %x is damaged", w.path(w.last().first), w.frame)
+			return nil, fmt.Errorf("%s: frame %x is damaged", segmentName(w.last().first), w.frame)
 		}
 	}
 }
@@ -250,38 +179,36 @@ func (w *wal) open(first, last uint64) (entries []*raftpb.Entry, err error) {
 func (w *wal) continues() bool {
 	files, err := os.ReadDir(w.dir)
 	return err != nil || slices.ContainsFunc(files, func(f os.DirEntry) bool {
-		first, err := strconv.ParseUint(f.Name(), 16, 64)
-		return err == nil && first > w.last().first
+		return strings.HasPrefix(f.Name(), segmentPrefix) && f.Name() > segmentName(w.last().first)
 	})
 }
 
 // resume opens the last segment to be written on, without what was cut off.
-func (w *wal) resume(length int64) (err error) {
-	if w.file, err = os.OpenFile(w.path(w.last().first), os.O_RDWR, fileMode); err != nil || w.size == length {
+func (w *wal) resume() (err error) {
+	if w.file, err = os.OpenFile(w.path(w.last().first), os.O_RDWR, fileMode); err != nil {
 		return err
 	}
 	return errors.Join(w.file.Truncate(w.size), w.file.Sync())
 }
 
-// read takes the frames of a segment and puts its entries behind those of the segments before.
-func (w *wal) read(data []byte, entries []*raftpb.Entry) ([]*raftpb.Entry, error) {
+// readSegment takes the frames of a segment and puts its entries behind those of the segments before.
+func (w *wal) readSegment(data []byte, entries []*raftpb.Entry) ([]*raftpb.Entry, error) {
 	at := 0
 	for {
-		content, whole := payload(data[at:], w.frame)
-		if !whole {
+		content, err := walFrame.payload(data[at:], w.frame)
+		if err != nil {
 			break
 		}
-		var err error
 		if entries, err = w.take(content, entries); err != nil {
-			return nil, fmt.Errorf("%s: frame %x: %w", w.path(w.last().first), w.frame, err)
+			return nil, fmt.Errorf("%s: frame %x: %w", segmentName(w.last().first), w.frame, err)
 		}
 		at += frameHeader + len(content)
 		w.frame++
 	}
 	w.size = int64(at)
 	for end := len(bytes.TrimRight(data, "\x00")); at < end; at++ {
-		if n, ok := numberOf(data[at:]); ok && n > w.frame && n < w.frame+maxLost {
-			return nil, fmt.Errorf("%s: frame %x is damaged, and frame %x follows", w.path(w.last().first), w.frame, n)
+		if n, _, err := walFrame.header(data[at:]); err == nil && n > w.frame && n < w.frame+maxLost {
+			return nil, fmt.Errorf("%s: frame %x is damaged, and frame %x follows", segmentName(w.last().first), w.frame, n)
 		}
 	}
 	return entries, nil

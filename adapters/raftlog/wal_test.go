@@ -18,7 +18,7 @@ import (
 func TestDamageToTheWriteAheadLog(t *testing.T) {
 	sound := filepath.Join(memoryDir(t), "sound")
 	writeStory(t, sound, damageSteps)
-	segments, err := filepath.Glob(filepath.Join(sound, walPrefix+"*", "*"))
+	segments, err := filepath.Glob(filepath.Join(sound, folderName, segmentPrefix+"*"))
 	if err != nil || len(segments) < 2 {
 		t.Fatalf("%d segments, %v; want two", len(segments), err)
 	}
@@ -28,10 +28,7 @@ func TestDamageToTheWriteAheadLog(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		name, err := filepath.Rel(sound, path)
-		if err != nil {
-			t.Fatal(err)
-		}
+		name := filepath.Base(path)
 		try := func(what string, changed []byte) {
 			if judge(t, sound, damage{name + " " + what, name, changed}, damageSteps, true) {
 				refused++
@@ -82,7 +79,7 @@ func FuzzSegment(f *testing.F) {
 		if err := os.WriteFile(w.path(1), data, fileMode); err != nil {
 			t.Fatal(err)
 		}
-		before, err := w.open(1, 1)
+		before, err := w.read(1, 1)
 		if err != nil {
 			return
 		}
@@ -90,11 +87,11 @@ func FuzzSegment(f *testing.F) {
 		if n := len(before); n > 0 {
 			next = before[n-1].GetIndex() + 1
 		}
-		if err := errors.Join(w.append(&log.Batch{HardState: hardState(9, 1, 1), Entries: []*raftpb.Entry{entry(next, 9, nil)}}), w.close()); err != nil {
+		if err := errors.Join(w.resume(), w.append(&log.Batch{HardState: hardState(9, 1, 1), Entries: []*raftpb.Entry{entry(next, 9, nil)}}), w.close()); err != nil {
 			t.Fatal(err)
 		}
 		w = &wal{dir: w.dir}
-		after, err := w.open(1, 1)
+		after, err := w.read(1, 1)
 		if err != nil || len(after) != len(before)+1 {
 			t.Fatalf("%d entries after %d and one more: %v", len(after), len(before), err)
 		}

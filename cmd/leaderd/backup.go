@@ -37,7 +37,7 @@ at hand, give all: the one that has most counts. Nodes may run, or have died for
 		Args: cobra.ExactArgs(1),
 	}
 	return withConfigs(cmd, func(ctx context.Context, configs []*config.Config, args []string) error {
-		return readRegistry(ctx, configs, filepath.Dir(args[0]), func(log *standingLog) error {
+		return readRegistry(ctx, configs, func(log *standingLog) error {
 			return backUp(ctx, cmd.OutOrStdout(), log, placeOf(configs[0]), args[0])
 		})
 	})
@@ -54,6 +54,7 @@ func backUp(ctx context.Context, out io.Writer, log *standingLog, place, path st
 	if err := checkTarget(path); err != nil {
 		return err
 	}
+	sweep(filepath.Dir(path))
 	s, err := writeBackup(ctx, path, log.registry, &trail{page: log.trail, history: log.registry.History()})
 	if err == nil {
 		fmt.Fprintf(out, "%s: %s\n", path, told(log.registry, s))
@@ -85,7 +86,7 @@ func checkTarget(path string) error {
 	return nil
 }
 
-// unfinished begins the names of what lies beside a backup while it is made.
+// unfinished begins the name of a backup while it is written.
 const unfinished = ".leaderd-unfinished-"
 
 // sweep removes, as far as it may, what killed commands have left in a folder. What is younger than
@@ -97,7 +98,7 @@ func sweep(folder string) {
 			continue
 		}
 		if info, err := e.Info(); err == nil && time.Since(info.ModTime()) > 24*time.Hour {
-			_ = os.RemoveAll(filepath.Join(folder, e.Name()))
+			_ = os.Remove(filepath.Join(folder, e.Name()))
 		}
 	}
 }

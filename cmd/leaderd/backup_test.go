@@ -55,7 +55,7 @@ func backUpModel(ctx context.Context, s *modelStore, path string) error {
 }
 
 func backUpNodes(ctx context.Context, configs []*config.Config, path string) error {
-	return readRegistry(ctx, configs, filepath.Dir(path), func(read *standingLog) error { return backUp(ctx, io.Discard, read, "nodes", path) })
+	return readRegistry(ctx, configs, func(read *standingLog) error { return backUp(ctx, io.Discard, read, "nodes", path) })
 }
 
 // mustGoOn checks that a registry holds all of a history, and that nobody leads any more.
@@ -103,7 +103,7 @@ func TestEveryStoreIsRestoredFromEveryOther(t *testing.T) {
 		}
 		var first [32]byte
 		for i, c := range configs {
-			l, boot, err := raftlog.Open(logOptions(c, c.DataDir))
+			boot, audit, err := raftlog.Read(logOptions(c, c.DataDir))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -111,8 +111,8 @@ func TestEveryStoreIsRestoredFromEveryOther(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			mustGoOn(t, h, g, func(_ context.Context, after uint64) ([]*core.Record, error) { return l.Records(after, trailPage) })
-			if err := l.Close(); err != nil {
+			mustGoOn(t, h, g, func(_ context.Context, after uint64) ([]*core.Record, error) { return audit.Records(after, trailPage) })
+			if boot.Jump, err = raftlog.AskedJump(c.DataDir); errors.Join(err, audit.Close()) != nil {
 				t.Error(err)
 			}
 			if i == 0 {
@@ -232,7 +232,7 @@ func TestABackupReplacesOnlyABackup(t *testing.T) {
 	if err := errors.Join(os.WriteFile(empty, nil, 0o600), os.WriteFile(settings, []byte("mesh: {}"), 0o600), os.Symlink(empty, link)); err != nil {
 		t.Fatal(err)
 	}
-	for _, path := range []string{settings, link, dir, filepath.Join(nodes[0].DataDir, "raft.db")} {
+	for _, path := range []string{settings, link, dir, filepath.Join(nodes[0].DataDir, "log", "state")} {
 		before, _ := os.ReadFile(path) // a folder has no content
 		if err := backUpNodes(t.Context(), nodes, path); err == nil || !strings.Contains(err.Error(), "is no backup") {
 			t.Errorf("onto %s: %v", path, err)
@@ -254,7 +254,7 @@ func TestBackupsAtOnceAfterAKilledOne(t *testing.T) {
 	newHistory(t, 20).writeRaft(t, nodes)
 	killed, other, path := filepath.Join(dir, ".leaderd-unfinished-1"), filepath.Join(dir, "other"), filepath.Join(dir, "registry.backup")
 	for _, old := range []string{killed, other} {
-		if err := errors.Join(os.MkdirAll(filepath.Join(old, "node-1"), 0o700), os.Chtimes(old, time.Time{}, time.Now().AddDate(0, 0, -2))); err != nil {
+		if err := errors.Join(os.WriteFile(old, nil, 0o600), os.Chtimes(old, time.Time{}, time.Now().AddDate(0, 0, -2))); err != nil {
 			t.Fatal(err)
 		}
 	}

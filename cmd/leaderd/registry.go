@@ -1,11 +1,9 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"net/url"
 	"os"
@@ -18,7 +16,6 @@ import (
 	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/adapters/raftlog"
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/log/external"
 	"github.com/omnirelay/leadership/core/log/raft"
 	"github.com/omnirelay/leadership/core/registry"
@@ -29,10 +26,9 @@ import (
 // store or through data directories, never through a node.
 
 const (
-	callWithin   = 15 * time.Second
-	bulkWithin   = 2 * time.Minute // a call that moves a whole snapshot
-	fetchesOnce  = 10_000          // until the end of a log must be reached
-	copyAttempts = 20              // at the log of a node that writes
+	callWithin  = 15 * time.Second
+	bulkWithin  = 2 * time.Minute // a call that moves a whole snapshot
+	fetchesOnce = 10_000          // until the end of a log must be reached
 )
 
 // errDamaged is wrapped by what is wrong with the content of a log that was read, and
@@ -99,9 +95,8 @@ type standingLog struct {
 	published uint64 // the number of the newest audit record there
 }
 
-// readRegistry reads a registry from whatever keeps it. Copies of raft logs are made in a folder.
-func readRegistry(ctx context.Context, configs []*config.Config, folder string, use func(*standingLog) error) error {
-	sweep(folder)
+// readRegistry reads a registry from whatever keeps it.
+func readRegistry(ctx context.Context, configs []*config.Config, use func(*standingLog) error) error {
 	begun := func(log *standingLog) error {
 		if log.registry.ClusterID() == "" {
 			return fmt.Errorf("%s holds no registry yet", placeOf(configs[0]))
@@ -109,7 +104,7 @@ func readRegistry(ctx context.Context, configs []*config.Config, folder string, 
 		return use(log)
 	}
 	if !configs[0].Registry.External() {
-		return readNodes(configs, folder, begun)
+		return readNodes(configs, begun)
 	}
 	return withStore(ctx, configs[0], func(s store) error {
 		log, err := readLog(ctx, s)
@@ -152,23 +147,18 @@ func trailOf(s store) trailReader {
 	}
 }
 
-// readNodes reads copies of the logs of nodes. The registry is that of the log which has most; the audit
+// readNodes reads the logs of nodes. The registry is that of the log which has most; the audit
 // trail is put together from all, since one may have joined late, and another have stopped early.
-func readNodes(configs []*config.Config, folder string, use func(*standingLog) error) error {
-	scratch, err := os.MkdirTemp(folder, unfinished)
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(scratch)
-	var logs []*raftlog.Log
+func readNodes(configs []*config.Config, use func(*standingLog) error) error {
+	var audits []*raftlog.Audit
 	var furthest []uint64 // term and index
 	var found standingLog
 	for _, c := range configs {
-		l, boot, err := copyLog(c, scratch)
+		boot, audit, err := raftlog.Read(logOptions(c, c.DataDir))
 		if err != nil {
 			return fmt.Errorf("%s: %w", c.NodeID, err)
 		}
-		defer func() { _ = l.Close() }() // it is a copy
+		defer func() { _ = audit.Close() }() // it was only read
 		g, term, index, err := raft.Read(boot)
 		if err != nil {
 			return fmt.Errorf("%s: %w", c.NodeID, err)
@@ -176,11 +166,11 @@ func readNodes(configs []*config.Config, folder string, use func(*standingLog) e
 		if at := []uint64{term, index}; slices.Compare(at, furthest) > 0 {
 			furthest, found.registry = at, g
 		}
-		logs = append(logs, l)
+		audits = append(audits, audit)
 	}
 	found.trail = func(_ context.Context, after uint64) (next []*core.Record, err error) {
-		for _, l := range logs {
-			records, failed := l.Records(after, trailPage)
+		for _, audit := range audits {
+			records, failed := audit.Records(after, trailPage)
 			if len(records) > 0 && (len(next) == 0 || records[0].Seq < next[0].Seq) {
 				next = records
 			}
@@ -189,32 +179,6 @@ func readNodes(configs []*config.Config, folder string, use func(*standingLog) e
 		return next, err
 	}
 	return use(&found)
-}
-
-// copyLog opens a copy of a node's log. The node may write meanwhile: then it may have to be copied
-// again.
-func copyLog(c *config.Config, scratch string) (l *raftlog.Log, boot log.Boot, err error) {
-	if there, err := raftlog.Exists(c.DataDir); !there {
-		return nil, boot, cmp.Or(err, fmt.Errorf("the data directory %s holds no log", c.DataDir))
-	}
-	for range copyAttempts {
-		dir, err := os.MkdirTemp(scratch, c.NodeID+"-*")
-		if err != nil {
-			return nil, boot, err
-		}
-		err = raftlog.Copy(c.DataDir, dir)
-		if err == nil {
-			l, boot, err = raftlog.Open(logOptions(c, dir))
-		}
-		var refusal *raftlog.Refusal
-		if err == nil || !errors.Is(err, fs.ErrNotExist) && !(errors.As(err, &refusal) && refusal.Reason == raftlog.ReasonDamaged) {
-			return l, boot, err
-		}
-		if err := os.RemoveAll(dir); err != nil {
-			return nil, boot, err
-		}
-	}
-	return nil, boot, fmt.Errorf("its log could not be copied whole, %d times: it is damaged, or the node writes it faster than it can be copied; stop the node, or name another", copyAttempts)
 }
 
 // replaceLog puts the registry of a log in the place of what the store holds, relocated as move

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -29,7 +28,7 @@ the one that has most counts. MESH_LEADERSHIP__DATADIR names a directory that li
 		Args: cobra.NoArgs,
 	}
 	return withConfigs(cmd, func(ctx context.Context, configs []*config.Config, _ []string) error {
-		return readRegistry(ctx, configs, os.TempDir(), func(log *standingLog) error {
+		return readRegistry(ctx, configs, func(log *standingLog) error {
 			return showPicture(cmd.OutOrStdout(), placeOf(configs[0]), log.registry)
 		})
 	})

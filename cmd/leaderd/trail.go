@@ -6,13 +6,12 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/omnirelay/leadership/adapters/raftlog"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 )
 
 // trailPage is how many audit records are read at once.
-const trailPage = raftlog.MaxRecordsRead
+const trailPage = 1_000
 
 // trailReader returns the audit records behind the one with the number after, up to trailPage of
 // them; none: these were the last.

@@ -29,9 +29,12 @@ type Range struct {
 	Prove bool
 }
 
+// MaxServerName bounds the name of a server in bytes: each replica keeps it in its mark.
+const MaxServerName = 160
+
 // Sight is what a server holds at one instant.
 type Sight struct {
-	Server  string // changes whenever the server may have lost something
+	Server  string // changes whenever the server may have lost something; see MaxServerName
 	Version uint64 // of the head
 	Head    []byte // empty: there is none yet
 	Cells   []Cell

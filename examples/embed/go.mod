@@ -5,7 +5,6 @@ go 1.26.8
 require github.com/omnirelay/leadership v0.0.0
 
 require (
-	go.etcd.io/bbolt v1.5.1 // indirect
 	go.etcd.io/etcd/client/pkg/v3 v3.7.4 // indirect
 	go.etcd.io/raft/v3 v3.7.0 // indirect
 	go.uber.org/multierr v1.11.0 // indirect

@@ -3,13 +3,10 @@ package cluster_test
 import (
 	"bytes"
 	"errors"
-	"iter"
 	"os"
 	"path/filepath"
 	"testing"
 	"time"
-
-	"go.etcd.io/bbolt"
 
 	"github.com/omnirelay/leadership/tests/cluster/harness"
 )
@@ -27,10 +24,10 @@ func TestBadDataIsRefused(t *testing.T) {
 	}
 	serving := func(dir string) string { return n.Rewrite(n.DataDir, dir) }
 
-	refusesToServe(t, "a flipped byte", serving(spoiled(t, n, flipByte)), "raft.db", "its content does not add up", "omnirelay mesh nodes replace")
-	refusesToServe(t, "a file cut short", serving(spoiled(t, n, cut)), "raft.db", "cut short", "omnirelay mesh nodes replace")
-	refusesToServe(t, "a file of text", serving(spoiled(t, n, writeText)), "raft.db")
-	refusesToServe(t, "the file gone", serving(spoiled(t, n, os.Remove)), "raft.db", "the log is gone", "omnirelay mesh nodes replace")
+	refusesToServe(t, "a flipped byte", serving(spoiled(t, n, "log/audit", flipByte)), "audit", "the checksum does not match", "omnirelay mesh nodes replace")
+	refusesToServe(t, "a file cut short", serving(spoiled(t, n, "log/audit", cut)), "audit", "cut short", "omnirelay mesh nodes replace")
+	refusesToServe(t, "a file of text", serving(spoiled(t, n, "log/state", writeText)), "state", "omnirelay mesh nodes replace")
+	refusesToServe(t, "the log gone", serving(spoiled(t, n, "log", os.RemoveAll)), "gone from a directory that was in use", "omnirelay mesh nodes replace")
 	refusesToServe(t, "the data of another node", n.Rewrite("dataDir: \""+n.DataDir, "dataDir: \""+copied(t, n), "nodeId: "+n.ID, "nodeId: "+other.ID), "node")
 	refusesToServe(t, "the data of another cluster", n.Rewrite(n.DataDir, copied(t, n), "clusterId: ", "clusterId: other-"), "cluster")
 	refusesToServe(t, "a file for a directory", serving(spoiledPath(t, n)), "dataDir", "not a directory")
@@ -54,10 +51,10 @@ func copied(t *testing.T, n *harness.Node) string {
 }
 
 // spoiled is a copy of the node's data directory whose log was spoiled.
-func spoiled(t *testing.T, n *harness.Node, spoil func(path string) error) string {
+func spoiled(t *testing.T, n *harness.Node, name string, spoil func(path string) error) string {
 	t.Helper()
 	dir := copied(t, n)
-	if err := spoil(filepath.Join(dir, "raft.db")); err != nil {
+	if err := spoil(filepath.Join(dir, name)); err != nil {
 		t.Fatal(err)
 	}
 	return dir
@@ -65,43 +62,20 @@ func spoiled(t *testing.T, n *harness.Node, spoil func(path string) error) strin
 
 func spoiledPath(t *testing.T, n *harness.Node) string {
 	t.Helper()
-	return filepath.Join(copied(t, n), "raft.db")
+	return filepath.Join(copied(t, n), "lock")
 }
 
-// flipByte changes one byte of a value that is in use and names a shard.
+// flipByte changes one byte of the name of a shard.
 func flipByte(path string) error {
-	db, err := bbolt.Open(path, 0o600, nil)
-	if err != nil {
-		return err
+	data, err := os.ReadFile(path)
+	at := bytes.Index(data, []byte("shard/mesh.demo/"))
+	if at < 0 {
+		return errors.Join(err, errors.New("no shard is named"))
 	}
-	err = db.Update(func(tx *bbolt.Tx) error {
-		return tx.ForEach(func(_ []byte, b *bbolt.Bucket) error {
-			for key, value := range all(b) {
-				if at := bytes.Index(value, []byte("shard/mesh.demo/")); at >= 0 {
-					flipped := bytes.Clone(value)
-					flipped[at+7] ^= 1
-					return b.Put(bytes.Clone(key), flipped)
-				}
-			}
-			return nil
-		})
-	})
-	return errors.Join(err, db.Close())
+	data[at+7] ^= 1
+	return os.WriteFile(path, data, 0o600)
 }
 
-// all are the keys and values of a bucket.
-func all(b *bbolt.Bucket) iter.Seq2[[]byte, []byte] {
-	return func(yield func(key, value []byte) bool) {
-		cursor := b.Cursor()
-		for key, value := cursor.First(); key != nil; key, value = cursor.Next() {
-			if !yield(key, value) {
-				return
-			}
-		}
-	}
-}
-
-// cut leaves the first pages: everything in use is longer.
-func cut(path string) error { return os.Truncate(path, 5*4096) }
+func cut(path string) error { return os.Truncate(path, 1000) }
 
 func writeText(path string) error { return os.WriteFile(path, []byte("nodes:\n- a\n"), 0o600) }

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// trailDelay is how long an audit record waits for others, to be written with them in one
-	// transaction. The entries that it was made of are durable: a replica that dies before makes
+	// trailDelay is how long an audit record waits for others, to be written with them by one
+	// sync. The entries that it was made of are durable: a replica that dies before makes
 	// it again.
 	trailDelay = time.Second
 	// trailBatch is how many do not wait for more.
@@ -22,23 +22,23 @@ const (
 	maxTrail = 4 * core.MaxLeads
 )
 
-// backlog is what is not in the bbolt file yet. The loop does not wait for it; the next transaction takes it.
-type backlog struct {
+// unwritten is what the loop does not wait for.
+type unwritten struct {
 	records    []*core.Record
 	to         uint64 // see log.Batch.AuditedTo; 0: no record waits
 	checkpoint *raftpb.Snapshot
 }
 
-// trail holds the backlog.
-type trail struct {
+// backlog holds it until the state is written next.
+type backlog struct {
 	mu sync.Mutex
-	backlog
+	unwritten
 	timer *time.Timer // nil: nothing waits
 }
 
 // add takes the records and the checkpoint of a batch; true: no more should wait. flush is called when it is time
 // to write them.
-func (t *trail) add(b *log.Batch, flush func()) (full bool) {
+func (t *backlog) add(b *log.Batch, flush func()) (full bool) {
 	if b.AuditedTo == 0 && b.Checkpoint == nil {
 		return false
 	}
@@ -48,7 +48,7 @@ func (t *trail) add(b *log.Batch, flush func()) (full bool) {
 		t.timer = time.AfterFunc(trailDelay, flush)
 	}
 	had := len(t.records)
-	t.backlog = backlog{append(t.records, b.Records...), cmp.Or(b.AuditedTo, t.to), cmp.Or(b.Checkpoint, t.checkpoint)}
+	t.unwritten = unwritten{append(t.records, b.Records...), cmp.Or(b.AuditedTo, t.to), cmp.Or(b.Checkpoint, t.checkpoint)}
 	if b.Checkpoint != nil || had < trailBatch && len(t.records) >= trailBatch {
 		t.timer.Reset(0)
 	}
@@ -56,12 +56,12 @@ func (t *trail) add(b *log.Batch, flush func()) (full bool) {
 }
 
 // take empties it.
-func (t *trail) take() (all backlog) {
+func (t *backlog) take() (all unwritten) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.timer != nil {
 		t.timer.Stop()
 	}
-	all, t.backlog, t.timer = t.backlog, backlog{}, nil
+	all, t.unwritten, t.timer = t.unwritten, unwritten{}, nil
 	return all
 }
