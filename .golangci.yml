@@ -1,6 +1,6 @@
 version: "2"
 run:
-  build-tags: [setup] # the tests that need what ci/setup installs
+  build-tags: [setup, chaos] # the tests that need what ci/setup installs, and loop devices
 linters:
   default: none
   enable:

@@ -88,8 +88,8 @@ fuzz: ## Run every fuzz target for FUZZ_TIME (30s), two at once, going on from e
 	ci/fuzz $(FUZZ_TIME)
 
 .PHONY: chaos
-chaos: ## The tests of test-stores in their long versions, CHAOS_RUNS (10) times over
-	LEADERSHIP_CHAOS=1 go test -tags setup -count=$(CHAOS_RUNS) -p 1 -parallel 1 -timeout 0 $(SETUP) ./tests/...
+chaos: ## The tests of test-stores in their long versions, and power failures, CHAOS_RUNS (10) times over
+	LEADERSHIP_CHAOS=1 go test -tags setup,chaos -count=$(CHAOS_RUNS) -p 1 -parallel 1 -timeout 0 $(SETUP) ./tests/...
 
 .PHONY: bench bench-quick
 bench: ## Measure leaderd beside etcd, as root for all rows; half an hour. bench/README.md tells more
