@@ -120,9 +120,7 @@ func (a *Authenticator) Authenticate(ctx context.Context, e Evidence) (Caller, e
 	case token == "" && shown != nil:
 		return *shown, nil
 	case token == "" && r.AnonymousRead:
-		caller := Anonymous(e.Remote)
-		caller.Role = RoleRead
-		return caller, nil
+		return Anonymous(e.Remote), nil
 	case token == "" && r.keys == nil:
 		return Caller{}, unauthenticated("a credential", "no client certificate was presented; want one of a client or a member")
 	case token == "":
@@ -143,10 +141,9 @@ func (a *Authenticator) Authenticate(ctx context.Context, e Evidence) (Caller, e
 	return caller, nil
 }
 
-// Anonymous is a caller who shows nothing and may do nothing, counted by the network
-// it calls from.
+// Anonymous is a reader who shows nothing, counted by the network it calls from.
 func Anonymous(remote string) Caller {
-	return Caller{Name: "anonymous", Anonymous: true, Key: "anonymous/" + transport.SourceOf(remote).String()}
+	return Caller{Name: "anonymous", Role: RoleRead, Anonymous: true, Key: "anonymous/" + transport.SourceOf(remote).String()}
 }
 
 // certificate says whom the connection's certificate names. nil: there is none.

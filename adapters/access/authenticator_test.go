@@ -323,10 +323,10 @@ func TestWhoMayDoWhat(t *testing.T) {
 	for _, err := range []error{nobody.MayRead(), nobody.MayOperate(), nobody.MayAdmin(), nobody.MayActAs(""), nobody.MayStand(nil, 0)} {
 		wantDenied(t, err, true, "nobody has no role")
 	}
-	if _, ok := CallerFrom(t.Context()); ok {
+	if c := CallerFrom(t.Context()); c.Name != "" || c.MayRead() == nil {
 		t.Error("a caller out of nothing")
 	}
-	if c, ok := CallerFrom(WithCaller(t.Context(), Caller{Name: "x"})); !ok || c.Name != "x" {
+	if c := CallerFrom(WithCaller(t.Context(), Caller{Name: "x"})); c.Name != "x" {
 		t.Errorf("%+v", c)
 	}
 }

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -9,23 +10,27 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
 // admit is where every call comes in, before its request is read. It counts the call, and returns a context that says
-// who calls. An open endpoint takes everybody for an anonymous reader.
+// who calls. Whoever gets past it may read, as every role does; what changes something asks for more, in command.go.
+// An open endpoint takes everybody for an anonymous reader.
 func (s *Server) admit(ctx context.Context, shown access.Evidence, open bool) (context.Context, error) {
-	if !open {
-		caller, err := s.o.Gate.Admit(ctx, shown)
-		return access.WithCaller(ctx, caller), err
+	if open {
+		anyone := access.Anonymous(shown.Remote)
+		return access.WithCaller(ctx, anyone), s.o.Gate.Limiter.Request(anyone)
 	}
-	anyone := access.Anonymous(shown.Remote)
-	anyone.Role = access.RoleRead
-	return access.WithCaller(ctx, anyone), s.o.Gate.Limiter.Request(anyone)
+	caller, err := s.o.Gate.Admit(ctx, shown)
+	if err != nil {
+		return nil, err
+	}
+	return access.WithCaller(ctx, caller), caller.MayRead()
 }
 
 // admitStream counts a stream as its caller's, until release.
 func (s *Server) admitStream(ctx context.Context, api string) (release func(), err error) {
-	if release, err = s.o.Gate.Limiter.Stream(callerOf(ctx)); err != nil {
+	if release, err = s.o.Gate.Limiter.Stream(access.CallerFrom(ctx)); err != nil {
 		s.o.Metrics.StreamRefused(api)
 	}
 	return release, err
@@ -33,21 +38,15 @@ func (s *Server) admitStream(ctx context.Context, api string) (release func(), e
 
 // whileValid ends with the caller's credential, which a stream must not outlast.
 func whileValid(ctx context.Context) (context.Context, context.CancelFunc) {
-	if until := callerOf(ctx).Expires; !until.IsZero() {
+	if until := access.CallerFrom(ctx).Expires; !until.IsZero() {
 		return context.WithDeadlineCause(ctx, until, errExpired)
 	}
 	return context.WithCancel(ctx)
 }
 
-// callerOf is who calls. Without an interceptor that found out, it is nobody.
-func callerOf(ctx context.Context) access.Caller {
-	c, _ := access.CallerFrom(ctx)
-	return c
-}
-
 // member is the caller, who must be a member.
 func member(ctx context.Context) (access.Caller, error) {
-	c := callerOf(ctx)
+	c := access.CallerFrom(ctx)
 	if c.Member == "" {
 		return c, &access.Denied{Unauthenticated: c.Name == "" || c.Anonymous, Want: string(access.RoleMember), Have: string(c.Role),
 			Message: "this is for members; call with a credential that has the role mesh.member and names a member"}
@@ -55,18 +54,22 @@ func member(ctx context.Context) (access.Caller, error) {
 	return c, nil
 }
 
-// actAs refuses whoever is not the member. The members of the cluster's own nodes are
-// nobody's from outside, whatever a credential says: their process holds them.
-func (s *Server) actAs(c access.Caller, memberID string) error {
-	node := slices.Contains(s.o.Reserved, memberID)
-	s.o.Source.View(func(g *registry.Registry, _ replica.Status) {
-		_, added := g.Node(memberID)
-		node = node || added
-	})
-	if node {
-		return &access.Denied{Want: "a member id of your own", Have: c.Member, Message: "member " + memberID + " is a node of this cluster, and only that node's own process acts as it"}
+// mayAsk holds a member's command against its caller. For catchUp see use.
+func (s *Server) mayAsk(caller access.Caller, c *logpb.Command, catchUp func() error) error {
+	if open := c.GetOpenSession(); open != nil {
+		if err := s.mayOpen(caller, open); err != nil {
+			return err
+		}
+		return s.room(caller, c)
 	}
-	return c.MayActAs(memberID)
+	if stand := c.GetStand(); stand != nil {
+		if err := mayStand(caller, stand); err != nil {
+			return err
+		}
+	}
+	id := cmp.Or(c.GetCloseSession().GetSession(), c.GetStand().GetSession(), c.GetWithdraw().GetSession(), c.GetResign().GetSession())
+	_, err := s.use(caller, core.SessionID(id), catchUp)
+	return err
 }
 
 // mayOpen holds an opening against who asks for it.
@@ -85,10 +88,61 @@ func (s *Server) mayOpen(c access.Caller, o *logpb.OpenSession) error {
 	return nil
 }
 
+// room refuses one live session too many of a member. A retry of one that was opened
+// is let through. c has the caller's request id, without prefix.
+func (s *Server) room(caller access.Caller, c *logpb.Command) error {
+	open := c.GetOpenSession()
+	var live int
+	var answered bool
+	s.o.Source.View(func(g *registry.Registry, _ replica.Status) {
+		live = g.LiveSessions(open.MemberId)
+		if old, ok := g.Session(core.SessionID(open.Replaces)); ok && old.MemberID == open.MemberId {
+			live--
+		}
+		answered = c.RequestId != "" && g.Reply(logID(caller, c)) != nil
+	})
+	if live < s.o.SessionsPerMember || answered {
+		return nil
+	}
+	return core.OverLimit("memberId", "member %s has %d live sessions, and at most %d are allowed; close one, name it in replaces, or wait until one has expired",
+		open.MemberId, live, s.o.SessionsPerMember)
+}
+
 // mayStand says first what is wrong with a wish itself.
 func mayStand(c access.Caller, w *logpb.Stand) error {
 	if err := core.ValidateSelector(w.GetSelector()); err != nil {
 		return err
 	}
 	return c.MayStand(w.GetSelector(), w.GetPriority())
+}
+
+// mayDeclare allows an administrator all, and a member to add plain scopes that it may stand for.
+func mayDeclare(c access.Caller, r *controlpb.DeclareScopesRequest) error {
+	err := c.MayAdmin()
+	if err == nil || c.Member == "" || !r.GetOnlyNew() {
+		return err
+	}
+	for _, sc := range r.GetScopes()[:min(len(r.GetScopes()), core.MaxScopesPerCmd)] { // more are refused
+		if sc.GetPreferredMember() != "" || sc.GetFailover() != controlpb.Failover_FAILOVER_UNSPECIFIED {
+			return err
+		}
+		if err := mayStand(c, &logpb.Stand{Selector: &logpb.Selector{Id: sc.GetId(), Kind: sc.GetKind(), Labels: sc.GetLabels()}}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// actAs refuses whoever is not the member. The members of the cluster's own nodes are
+// nobody's from outside, whatever a credential says: their process holds them.
+func (s *Server) actAs(c access.Caller, memberID string) error {
+	node := slices.Contains(s.o.Reserved, memberID)
+	s.o.Source.View(func(g *registry.Registry, _ replica.Status) {
+		_, added := g.Node(memberID)
+		node = node || added
+	})
+	if node {
+		return &access.Denied{Want: "a member id of your own", Have: c.Member, Message: "member " + memberID + " is a node of this cluster, and only that node's own process acts as it"}
+	}
+	return c.MayActAs(memberID)
 }

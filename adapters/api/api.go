@@ -2,8 +2,9 @@
 // gRPC and as JSON from the table that the schema is.
 //
 // A call is carried by grpc.go or by http.go and json.go, admitted by admit.go, and done by member.go, operator.go
-// or reads.go; command.go hands it to the log. Its error becomes an answer in refusal.go. An event is taken from
-// the registry by stream.go, and carried by grpc.go, sse.go or leases.go. attach.go is the stream of a member.
+// or reads.go; command.go takes one that changes something to the log. Its error becomes an answer in refusal.go.
+// A reader of events comes by subscribe.go, sse.go or leases.go to stream.go, which has the loop of adapters/stream
+// tell them. attach.go is the stream of a member.
 package api
 
 import (

@@ -17,8 +17,59 @@ import (
 	"github.com/omnirelay/leadership/core/replica"
 )
 
-// idPrefix is the length of what stands before a caller's request id in the log.
-const idPrefix = 2*12 + 1
+// ofMember executes a command of a member.
+func ofMember[R any](ctx context.Context, s *Server, convert func(R) (*logpb.Command, error), r R) (*core.Result, error) {
+	ctx, cancel := s.bounded(ctx)
+	defer cancel()
+	caller, err := member(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c, err := convert(r)
+	if err == nil {
+		err = s.mayAsk(caller, c, func() error { return s.barrier(ctx) })
+	}
+	if err != nil {
+		return nil, err
+	}
+	return s.execute(ctx, caller, c)
+}
+
+// ofOperator executes a command of an operator or administrator.
+func ofOperator[R any](ctx context.Context, s *Server, may func(access.Caller) error, convert func(R) (*logpb.Command, error), r R) (*core.Result, error) {
+	ctx, cancel := s.bounded(ctx)
+	defer cancel()
+	caller := access.CallerFrom(ctx)
+	if err := may(caller); err != nil {
+		return nil, err
+	}
+	c, err := convert(r)
+	if err != nil {
+		return nil, err
+	}
+	return s.execute(ctx, caller, c)
+}
+
+// execute has a command executed.
+func (s *Server) execute(ctx context.Context, caller access.Caller, c *logpb.Command) (*core.Result, error) {
+	s.complete(c, caller)
+	return s.do(ctx, c)
+}
+
+// complete makes a converted request a command of its caller, with an id of its own.
+func (s *Server) complete(c *logpb.Command, caller access.Caller) {
+	if c.RequestId == "" {
+		c.RequestId = rand.Text()
+	}
+	c.RequestId = logID(caller, c)
+	s.attribute(c, caller)
+	// The grants that let a member stand for a scope let it declare that, too.
+	for _, st := range append(c.GetOpenSession().GetStands(), c.GetStand()) {
+		if st != nil {
+			st.Declare = true
+		}
+	}
+}
 
 // logID is the request id of a converted request in the log. Before the caller's own stands
 // a digest of two things. Who asks, or one caller could take the reply of another: by
@@ -36,23 +87,11 @@ func logID(caller access.Caller, c *logpb.Command) string {
 	return hex.EncodeToString(sum.Sum(nil)[:12]) + "/" + c.RequestId
 }
 
+// idPrefix is the length of what stands before a caller's request id in the log.
+const idPrefix = 2*12 + 1
+
 // ownID is the caller's part of a request id in the log.
 func ownID(id string) string { return id[min(idPrefix, len(id)):] }
-
-// complete makes a converted request a command of its caller, with an id of its own.
-func (s *Server) complete(c *logpb.Command, caller access.Caller) {
-	if c.RequestId == "" {
-		c.RequestId = rand.Text()
-	}
-	c.RequestId = logID(caller, c)
-	s.attribute(c, caller)
-	// The grants that let a member stand for a scope let it declare that, too.
-	for _, st := range append(c.GetOpenSession().GetStands(), c.GetStand()) {
-		if st != nil {
-			st.Declare = true
-		}
-	}
-}
 
 // attribute says whose command it is, and from when.
 //
@@ -64,12 +103,6 @@ func (s *Server) attribute(c *logpb.Command, caller access.Caller) {
 	if c.Base == 0 {
 		s.o.Source.View(func(g *registry.Registry, _ replica.Status) { c.Base = g.Revision() })
 	}
-}
-
-// execute has a command executed.
-func (s *Server) execute(ctx context.Context, caller access.Caller, c *logpb.Command) (*core.Result, error) {
-	s.complete(c, caller)
-	return s.do(ctx, c)
 }
 
 // do has a complete command executed.

@@ -19,9 +19,6 @@ import (
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/stream"
 	"github.com/omnirelay/leadership/adapters/telemetry"
-	"github.com/omnirelay/leadership/adapters/transport"
-	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -89,7 +86,7 @@ func (d *door) unary(m grpc.MethodDesc) func(any, *calling) error {
 			}
 		}, nil)
 		if err == nil {
-			reply, err = encodeReply(reply.(proto.Message), callerOf(c.ctx), o.Gate.Limiter)
+			reply, err = encodeReply(reply.(proto.Message), access.CallerFrom(c.ctx), o.Gate.Limiter)
 		}
 		if err != nil {
 			return err
@@ -125,8 +122,7 @@ func (c *calling) Context() context.Context { return c.ctx }
 func (c *calling) RecvMsg(m any) error {
 	err := c.ServerStream.RecvMsg(m)
 	if err == nil && c.limiter != nil {
-		caller, _ := access.CallerFrom(c.ctx)
-		err = c.limiter.Request(caller)
+		err = c.limiter.Request(access.CallerFrom(c.ctx))
 	}
 	return err
 }
@@ -163,65 +159,6 @@ func beside(f func() error) <-chan error {
 	done := make(chan error, 1)
 	go func() { done <- safely(f) }()
 	return done
-}
-
-// sending runs f, which sends on a stream, and returns errCut when a batch takes too long. A send of grpc has no
-// deadline: it waits for a reader that stopped until the handler returns. The caller must end ctx then.
-func sending[M any](ctx context.Context, out grpc.ServerStream, within time.Duration, f func(ctx context.Context, send func([]M) error) error) error {
-	late := time.NewTimer(within)
-	late.Stop()
-	send := func(batch []M) error {
-		late.Reset(within)
-		defer late.Stop()
-		for _, m := range batch {
-			if ctx.Err() != nil {
-				return ended(ctx)
-			}
-			if err := out.SendMsg(m); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
-	select {
-	case err := <-beside(func() error { return f(ctx, send) }):
-		return err
-	case <-late.C:
-		return errCut
-	case <-ctx.Done():
-		return ended(ctx)
-	}
-}
-
-// Subscribe streams events until the reader leaves or stops reading, or the server ends.
-func (s *Server) Subscribe(r *controlpb.LeadershipSubscribeRequest, out grpc.ServerStreamingServer[controlpb.LeadershipEvent]) error {
-	who := &subscriber{api: telemetry.APIGRPC, protocol: transport.Protocol(out.Context()), scope: r.GetScope(), renewals: r.GetIncludeRenewals()}
-	err := callerOf(out.Context()).MayRead()
-	if err == nil && who.scope != "" {
-		err = core.CheckScopePattern(who.scope)
-	}
-	switch {
-	case err != nil:
-		return err
-	case r.GetFromRevision() > 0:
-		who.resume = &core.Cursor{Revision: r.GetFromRevision(), Ordinal: r.GetFromOrdinal()}
-	case r.GetFromOrdinal() > 0:
-		return core.Invalid("from_ordinal", "given without from_revision; send both as an event carried them, or neither")
-	}
-	return s.subscribe(out.Context(), who, func(ctx context.Context) error {
-		if err := out.SendHeader(nil); err != nil { // the first event may be long in coming
-			return err
-		}
-		return sending(ctx, out, s.o.WriteTimeout, func(ctx context.Context, send func([]any) error) error {
-			return s.tell(ctx, who, func(items []registry.StreamItem) error {
-				batch := make([]any, len(items))
-				for i, item := range items {
-					batch[i] = s.encodeEvent(who, item)
-				}
-				return send(batch)
-			})
-		})
-	})
 }
 
 // WatchHealth keeps the health service true until ctx ends: a node serves while it

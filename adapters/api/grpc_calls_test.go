@@ -147,7 +147,7 @@ func TestOnePanicEndsOneCall(t *testing.T) {
 
 func TestWhoMayComeIn(t *testing.T) {
 	var seen access.Caller
-	a := &answering{answer: func(ctx context.Context) error { seen, _ = access.CallerFrom(ctx); return nil }}
+	a := &answering{answer: func(ctx context.Context) error { seen = access.CallerFrom(ctx); return nil }}
 	st := newSite(t, func(o *Options) { o.operations = a })
 	other, err := transport.NewAuthority("other")
 	if err != nil {

@@ -9,34 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/adapters/access"
-	"github.com/omnirelay/leadership/adapters/stream"
-	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/core/registry"
 )
-
-// encodedRecord is the event of a record, as gRPC sends it.
-type encodedRecord struct {
-	record *core.Record
-	data   mem.SliceBuffer
-}
-
-// encodeEvent returns what is sent for an item. A record is encoded once for all who read it at about the same time.
-func (s *Server) encodeEvent(to *subscriber, item registry.StreamItem) any {
-	if item.Record == nil || !to.begun {
-		return to.event(item).Proto()
-	}
-	kept := &s.encoded[item.Record.Seq%stream.Batch]
-	if e := kept.Load(); e != nil && e.record == item.Record {
-		return e.data
-	}
-	event := to.event(item).Proto()
-	data, err := proto.Marshal(event)
-	if err != nil {
-		return event // grpc reports it
-	}
-	kept.Store(&encodedRecord{item.Record, data})
-	return mem.SliceBuffer(data)
-}
 
 // encodeReply counts a reply as its caller's until it is written out, or refuses it when too much waits for the
 // caller already. grpc takes a message of any size from its handler at once, and keeps it for as long as its reader

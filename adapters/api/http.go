@@ -132,9 +132,8 @@ func (s *Server) Handler() http.Handler {
 // request is an admitted request.
 type request struct {
 	*http.Request
-	route  route
-	query  map[string]string // each parameter at most once
-	caller access.Caller
+	route route
+	query map[string]string // each parameter at most once
 }
 
 // serve admits a request, answers it and counts it. The routes differ in their method.
@@ -153,7 +152,7 @@ func (s *Server) serve(routes []route) http.Handler {
 			err = notAllowed(routes, r.Method)
 		}
 		if err == nil {
-			w.Header().Set("Leadership-Role", string(req.caller.Role)) // the page offers what its reader may do
+			w.Header().Set("Leadership-Role", string(access.CallerFrom(req.Context()).Role)) // the page offers what its reader may do
 			err = rt.answer(counted, req)
 		}
 		if err != nil {
@@ -191,12 +190,9 @@ func (s *Server) accept(rt route, r *http.Request) (_ *request, err error) {
 	if !rt.free {
 		shown := access.Evidence{TLS: r.TLS, Authorization: r.Header.Values("Authorization"), Remote: r.RemoteAddr}
 		nothing := len(shown.Authorization) == 0 && (r.TLS == nil || len(r.TLS.PeerCertificates) == 0)
-		if ctx, err = s.admit(ctx, shown, rt.always || nothing && slices.Contains(s.o.Open, rt.name)); err == nil && rt.method == http.MethodGet {
-			err = callerOf(ctx).MayRead() // what changes something asks for more by itself
+		if ctx, err = s.admit(ctx, shown, rt.always || nothing && slices.Contains(s.o.Open, rt.name)); err != nil {
+			return nil, err
 		}
-	}
-	if err != nil {
-		return nil, err
 	}
 	// Over HTTP/3 the length of what was not announced is not known to be 0.
 	if r.Method != http.MethodPost && !rt.kubernetes && (r.ContentLength > 0 || r.ContentLength < 0 && r.ProtoMajor < 3) {
@@ -206,7 +202,7 @@ func (s *Server) accept(rt route, r *http.Request) (_ *request, err error) {
 	if err != nil {
 		return nil, err
 	}
-	return &request{r.WithContext(ctx), rt, query, callerOf(ctx)}, nil
+	return &request{r.WithContext(ctx), rt, query}, nil
 }
 
 // readBody reads the JSON of a request that changes something.

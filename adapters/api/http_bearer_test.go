@@ -11,9 +11,14 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
 // issuer signs bearer tokens of a site.
@@ -70,6 +75,33 @@ func TestBearerTokens(t *testing.T) {
 	header := map[string]string{"Authorization": i.token(t, "bob", time.Now().Add(time.Minute))}
 	if resp, text := st.do(st.client(http2), http.MethodGet, "/control/held", header, nil); resp.StatusCode != http.StatusForbidden {
 		t.Errorf("a token without roles: %d %s", resp.StatusCode, text)
+	}
+}
+
+// No operation asks whether its caller may read: admit has, on either protocol.
+func TestATokenWithoutRolesGetsNowhere(t *testing.T) {
+	i := newIssuer(t)
+	st := newSite(t, withAPI, func(o *Options) {
+		o.Gate = newGate(t, access.Options{Bearer: access.Bearer{JWKS: i.file}}, plenty)
+	})
+	token := i.token(t, "bob", time.Now().Add(time.Minute))
+	for _, rt := range st.server.routes() {
+		header := map[string]string{"Authorization": token, "Content-Type": "application/json"}
+		if resp, text := st.do(st.client(http2), rt.method, variable.ReplaceAllString(rt.path, "1"), header, nil); !rt.always && resp.StatusCode != http.StatusForbidden {
+			t.Errorf("%s %s: %d %s", rt.method, rt.path, resp.StatusCode, text)
+		}
+	}
+	conn, ctx := st.dial(), metadata.AppendToOutgoingContext(t.Context(), "authorization", token)
+	methods := []string{controlpb.LeadershipControlService_Subscribe_FullMethodName, controlpb.LeadershipMemberService_Attach_FullMethodName}
+	for _, service := range schema {
+		for _, m := range service.Methods {
+			methods = append(methods, "/"+service.ServiceName+"/"+m.MethodName)
+		}
+	}
+	for _, method := range methods {
+		if err := conn.Invoke(ctx, method, &emptypb.Empty{}, &emptypb.Empty{}); status.Code(err) != codes.PermissionDenied {
+			t.Errorf("%s: %v", method, err)
+		}
 	}
 }
 

@@ -33,7 +33,7 @@ func (s *service) answer(r reply) {
 func ask[R proto.Message](s *service, ctx context.Context, request proto.Message) (answer R, err error) {
 	s.mu.Lock()
 	s.request = proto.Clone(request)
-	s.caller, _ = access.CallerFrom(ctx)
+	s.caller = access.CallerFrom(ctx)
 	reply := s.reply
 	s.mu.Unlock()
 	if reply == nil {

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
+	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/wire"
 )
@@ -97,7 +98,7 @@ func (s *Server) operate(w http.ResponseWriter, r *request) error {
 
 // send writes an answer. A reader has some seconds for it, in which it could ask for any number more.
 func (s *Server) send(w http.ResponseWriter, r *request, data []byte) error {
-	release, err := s.o.Gate.Limiter.Answer(r.caller, len(data))
+	release, err := s.o.Gate.Limiter.Answer(access.CallerFrom(r.Context()), len(data))
 	if err != nil {
 		return err
 	}

@@ -13,10 +13,7 @@ import (
 )
 
 // ListNodes tells which nodes keep the registry, and how far changes of them are.
-func (s *Server) ListNodes(ctx context.Context, _ *controlpb.ListNodesRequest) (*controlpb.ListNodesResponse, error) {
-	if err := callerOf(ctx).MayRead(); err != nil {
-		return nil, err
-	}
+func (s *Server) ListNodes(context.Context, *controlpb.ListNodesRequest) (*controlpb.ListNodesResponse, error) {
 	answer := &controlpb.ListNodesResponse{Store: s.o.Store}
 	err := s.read(func(g *registry.Registry, st replica.Status) {
 		answer.Revision, answer.Removed = g.Revision(), g.RemovedNodes()
@@ -44,7 +41,7 @@ func (s *Server) AddNode(ctx context.Context, r *controlpb.AddNodeRequest) (*con
 	may := func(c access.Caller) error {
 		return s.keepsNodes(c.MayAdmin(), "write the new node into mesh.leadership.peers of each, and start them anew one by one")
 	}
-	result, err := change(ctx, s, may, wire.AddNodeCommand, r)
+	result, err := ofOperator(ctx, s, may, wire.AddNodeCommand, r)
 	return &controlpb.AddNodeResponse{Revision: result.GetRevision()}, err
 }
 
@@ -53,7 +50,7 @@ func (s *Server) RemoveNode(ctx context.Context, r *controlpb.RemoveNodeRequest)
 	may := func(c access.Caller) error {
 		return s.keepsNodes(c.MayAdmin(), "stop the node, take it out of mesh.leadership.peers of the others, and start them anew one by one")
 	}
-	result, err := change(ctx, s, may, wire.RemoveNodeCommand, r)
+	result, err := ofOperator(ctx, s, may, wire.RemoveNodeCommand, r)
 	return &controlpb.RemoveNodeResponse{Revision: result.GetRevision()}, err
 }
 
@@ -62,13 +59,13 @@ func (s *Server) ReplaceNode(ctx context.Context, r *controlpb.ReplaceNodeReques
 	may := func(c access.Caller) error {
 		return s.keepsNodes(c.MayAdmin(), "start another node under the same id: all that it has to know is in the store")
 	}
-	result, err := change(ctx, s, may, wire.ReplaceNodeCommand, r)
+	result, err := ofOperator(ctx, s, may, wire.ReplaceNodeCommand, r)
 	return &controlpb.ReplaceNodeResponse{Revision: result.GetRevision()}, err
 }
 
 // MoveRegistrar hands the log on. For operators.
 func (s *Server) MoveRegistrar(ctx context.Context, r *controlpb.MoveRegistrarRequest) (*controlpb.MoveRegistrarResponse, error) {
-	result, err := change(ctx, s, access.Caller.MayOperate, wire.MoveRegistrarCommand, r)
+	result, err := ofOperator(ctx, s, access.Caller.MayOperate, wire.MoveRegistrarCommand, r)
 	return &controlpb.MoveRegistrarResponse{Revision: result.GetRevision()}, err
 }
 

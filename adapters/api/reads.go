@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
@@ -57,9 +58,6 @@ type scopesRequest interface {
 // scopes describes what r asks for; with led, a page has only scopes with a leader. look is called
 // with the registry that they are of.
 func (s *Server) scopes(ctx context.Context, r scopesRequest, led bool, look func(g *registry.Registry, found []registry.ScopeStatus)) (found []registry.ScopeStatus, next *string, err error) {
-	if err := callerOf(ctx).MayRead(); err != nil {
-		return nil, nil, err
-	}
 	if err := s.prepareRead(ctx, r.GetScope(), r.GetLinearizable()); err != nil {
 		return nil, nil, err
 	}
@@ -141,20 +139,16 @@ func (s *Server) ListScopes(ctx context.Context, r *controlpb.ListScopesRequest)
 
 // ListSessions tells of live sessions.
 func (s *Server) ListSessions(ctx context.Context, r *controlpb.ListSessionsRequest) (*controlpb.ListSessionsResponse, error) {
-	err := callerOf(ctx).MayRead()
-	if err == nil && r.GetMemberId() != "" {
-		err = core.CheckMemberID("memberId", r.GetMemberId())
-	}
-	var after uint64
-	if err == nil && r.GetAfter() != "" {
-		if after, err = strconv.ParseUint(r.GetAfter(), 10, 64); err != nil {
-			err = core.Invalid("after", "%q is not the next of a page", r.GetAfter())
+	if r.GetMemberId() != "" {
+		if err := core.CheckMemberID("memberId", r.GetMemberId()); err != nil {
+			return nil, err
 		}
 	}
-	if err == nil {
-		err = s.prepareRead(ctx, "", r.GetLinearizable())
-	}
+	after, err := strconv.ParseUint(cmp.Or(r.GetAfter(), "0"), 10, 64)
 	if err != nil {
+		return nil, core.Invalid("after", "%q is not the next of a page", r.GetAfter())
+	}
+	if err := s.prepareRead(ctx, "", r.GetLinearizable()); err != nil {
 		return nil, err
 	}
 	answer := &controlpb.ListSessionsResponse{}
@@ -187,19 +181,16 @@ func (s *Server) ListSessions(ctx context.Context, r *controlpb.ListSessionsRequ
 
 // ReadAudit tells records of the audit trail, oldest first.
 func (s *Server) ReadAudit(ctx context.Context, r *controlpb.ReadAuditRequest) (*controlpb.ReadAuditResponse, error) {
-	err := callerOf(ctx).MayRead()
-	if err == nil && r.GetScope() != "" {
-		err = core.ParseScopeID(r.GetScope())
+	err := s.prepareRead(ctx, r.GetScope(), false)
+	if err != nil {
+		return nil, err
 	}
 	limit := DefaultAuditRecords
 	if r.Limit != nil {
 		limit = int(r.GetLimit())
 	}
-	if err == nil && (limit < 1 || limit > MaxAuditRecords) {
-		err = core.Invalid("limit", "%d; want 1 to %d", limit, MaxAuditRecords)
-	}
-	if err != nil {
-		return nil, err
+	if limit < 1 || limit > MaxAuditRecords {
+		return nil, core.Invalid("limit", "%d; want 1 to %d", limit, MaxAuditRecords)
 	}
 	var records []*core.Record
 	s.o.Source.View(func(g *registry.Registry, st replica.Status) {

@@ -27,7 +27,7 @@ import (
 func (s *Server) Rebalance(ctx context.Context, r *controlpb.RebalanceRequest) (*controlpb.RebalanceResponse, error) {
 	ctx, cancel := s.bounded(ctx)
 	defer cancel()
-	caller := callerOf(ctx)
+	caller := access.CallerFrom(ctx)
 	if err := caller.MayOperate(); err != nil {
 		return nil, err
 	}

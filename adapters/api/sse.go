@@ -30,11 +30,6 @@ func (s *Server) events(w http.ResponseWriter, r *request) error {
 	if err != nil {
 		return err
 	}
-	release, err := s.admitStream(r.Context(), telemetry.APISSE)
-	if err != nil {
-		return err
-	}
-	defer release()
 	first := fmt.Appendf(nil, "retry: %d\n\n", reconnectAfter.Milliseconds())
 	if resume != nil {
 		// By the letter of the standard the reader has forgotten its place: a stream
@@ -80,6 +75,11 @@ func (r *subscriber) sse(items []registry.StreamItem) (text []byte, err error) {
 
 // follow carries a stream of events over HTTP. It ends at an error of encode, after the text that came with it.
 func (s *Server) follow(w http.ResponseWriter, r *request, who *subscriber, first []byte, encode func([]registry.StreamItem) ([]byte, error)) error {
+	release, err := s.admitStream(r.Context(), telemetry.APISSE)
+	if err != nil {
+		return err
+	}
+	defer release()
 	who.api, who.protocol = telemetry.APISSE, r.Proto
 	return s.subscribe(r.Context(), who, func(ctx context.Context) error {
 		if err := s.write(w, first); err != nil {

@@ -17,10 +17,7 @@ import (
 const maxAiling = 20
 
 // ReadStatus tells what this node knows, whether or not it can vouch for that.
-func (s *Server) ReadStatus(ctx context.Context, _ *controlpb.ReadStatusRequest) (*controlpb.ReadStatusResponse, error) {
-	if err := callerOf(ctx).MayRead(); err != nil {
-		return nil, err
-	}
+func (s *Server) ReadStatus(context.Context, *controlpb.ReadStatusRequest) (*controlpb.ReadStatusResponse, error) {
 	answer := &controlpb.ReadStatusResponse{Node: s.o.NodeID, ClusterId: s.o.Cluster, Store: s.o.Store}
 	members := ifSet(s.o.Peers)
 	slices.SortFunc(members, func(a, b *controlpb.Peer) int { return cmp.Compare(a.Id, b.Id) })

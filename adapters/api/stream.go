@@ -25,18 +25,6 @@ var (
 		Message: "the credential of this stream has expired; come again with a new one"}
 )
 
-// ended says why a stream's context is over.
-func ended(ctx context.Context) error {
-	switch cause := context.Cause(ctx); {
-	case errors.Is(cause, context.Canceled):
-		return errLeft
-	case errors.Is(cause, context.DeadlineExceeded), errors.As(cause, new(*core.Error)):
-		return cause
-	default: // of its connection
-		return fmt.Errorf("%w: %w", errLeft, cause)
-	}
-}
-
 // subscriber is who reads a stream of events.
 type subscriber struct {
 	api      string // as metrics name it
@@ -49,15 +37,6 @@ type subscriber struct {
 	begun   bool // it was told an event
 }
 
-// event converts an item. The first one says what the stream came by.
-func (r *subscriber) event(item registry.StreamItem) wire.Event {
-	e := wire.EventOf(item, time.Now())
-	if !r.begun {
-		e.Transport, r.begun = r.protocol, true
-	}
-	return e
-}
-
 // subscribe gives a subscriber a place for as long as carry runs. The context of carry also ends with the
 // credential, and with EndStreams.
 func (s *Server) subscribe(ctx context.Context, r *subscriber, carry func(context.Context) error) error {
@@ -66,7 +45,7 @@ func (s *Server) subscribe(ctx context.Context, r *subscriber, carry func(contex
 	}
 	defer func() { <-s.readers[r.api] }()
 	defer s.o.Metrics.StreamOpened(r.api, r.protocol)()
-	logger := s.o.Logger.With("api", r.api, "protocol", r.protocol, "caller", callerOf(ctx).Name, "scope", r.scope)
+	logger := s.o.Logger.With("api", r.api, "protocol", r.protocol, "caller", access.CallerFrom(ctx).Name, "scope", r.scope)
 	logger.Info("stream opened", "resume", r.resume)
 	ctx, cancel := whileValid(ctx)
 	defer cancel()
@@ -117,4 +96,25 @@ func (s *Server) tell(ctx context.Context, r *subscriber, send func([]registry.S
 		return err
 	}
 	return ended(ctx)
+}
+
+// event converts an item. The first one says what the stream came by.
+func (r *subscriber) event(item registry.StreamItem) wire.Event {
+	e := wire.EventOf(item, time.Now())
+	if !r.begun {
+		e.Transport, r.begun = r.protocol, true
+	}
+	return e
+}
+
+// ended says why a stream's context is over.
+func ended(ctx context.Context) error {
+	switch cause := context.Cause(ctx); {
+	case errors.Is(cause, context.Canceled):
+		return errLeft
+	case errors.Is(cause, context.DeadlineExceeded), errors.As(cause, new(*core.Error)):
+		return cause
+	default: // of its connection
+		return fmt.Errorf("%w: %w", errLeft, cause)
+	}
 }

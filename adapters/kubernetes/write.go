@@ -49,7 +49,7 @@ func (l *Leases) write(r *http.Request, now *lease, sent *claim) (*lease, error)
 // take has the sender elected. It holds the Lease only if nobody was faster.
 func (l *Leases) take(r *http.Request, free *lease, sent *claim) (*lease, error) {
 	ctx := r.Context()
-	caller, _ := access.CallerFrom(ctx)
+	caller := access.CallerFrom(ctx)
 	opened, err := l.service.OpenSession(ctx, &controlpb.OpenSessionRequest{
 		MemberId: caller.Member, Labels: map[string]string{holderLabel: sent.holder},
 		Ttl:    durationpb.New(time.Duration(cmp.Or(sent.seconds, defaultSeconds)) * time.Second),
@@ -80,7 +80,7 @@ type renewal struct {
 }
 
 func (l *Leases) renew(r *http.Request, now *lease, sent *claim) error {
-	caller, _ := access.CallerFrom(r.Context())
+	caller := access.CallerFrom(r.Context())
 	if err := caller.MayActAs(now.scope.Leader.LeaderID); err != nil {
 		return err // before it is remembered as the holder's
 	}
