@@ -24,6 +24,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/wire"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -212,8 +214,8 @@ func wantDenied(t testing.TB, err error, unauthenticated bool, words string) {
 	if d.Unauthenticated != unauthenticated || !strings.Contains(d.Message, words) || d.Want == "" || d.Have == "" {
 		t.Errorf("have %+v, want unauthenticated %v and it to say %q", d, unauthenticated, words)
 	}
-	if (RefusalOf(d) == "unauthenticated") != unauthenticated {
-		t.Errorf("reason %s", RefusalOf(d))
+	if told, _ := errors.AsType[*core.Error](d); (told.Code == wire.CodeUnauthenticated) != unauthenticated {
+		t.Errorf("told as %v", told)
 	}
 }
 

@@ -15,13 +15,13 @@ import (
 	"time"
 
 	"github.com/klauspost/compress/gzhttp"
-
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/kubernetes"
 	"github.com/omnirelay/leadership/adapters/page"
+	"github.com/omnirelay/leadership/adapters/signing"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -59,8 +59,7 @@ type route struct {
 	always    bool                           // never asks for a credential
 	free      bool                           // not counted against the rate of its caller
 	stream    bool                           // goes out bit by bit, and so is not compressed
-	params    []string                       // of the query; others are refused
-	fields    []protoreflect.FieldDescriptor // what params are in the schema
+	query     []protoreflect.FieldDescriptor // its parameters; others are refused
 	variables []protoreflect.FieldDescriptor // of the path
 	// kubernetes: its callers expect an API server of Kubernetes, which ignores parameters that it does not
 	// know, takes bodies of several types with several methods, and refuses by a Status.
@@ -74,8 +73,8 @@ func (s *Server) routes() []route {
 	asked := (&controlpb.LeadershipSubscribeRequest{}).ProtoReflect().Descriptor().Fields()
 	all := []route{
 		{path: "/control/held", name: "held", answer: s.held},
-		{path: "/control/events/leadership", name: "events", params: []string{"scope", "includeRenewals"},
-			fields: []protoreflect.FieldDescriptor{asked.ByName("scope"), asked.ByName("include_renewals")}, stream: true, answer: s.events},
+		{path: "/control/events/leadership", name: "events", stream: true, answer: s.events,
+			query: []protoreflect.FieldDescriptor{asked.ByName("scope"), asked.ByName("include_renewals")}},
 		{path: "/control/keys", name: "keys", always: true, answer: s.keys},
 		{path: "/control/openapi.json", name: "openapi", answer: s.openAPI},
 		// Whoever probes must not be answered by a limit: it would take the node for dead.
@@ -86,8 +85,10 @@ func (s *Server) routes() []route {
 	for i := range all {
 		all[i].method = http.MethodGet
 	}
-	for _, o := range operations() {
-		all = append(all, o.route(s))
+	for _, service := range schema {
+		for _, call := range service.Methods {
+			all = append(all, s.routeOf(service.ServiceName, call))
+		}
 	}
 	return all
 }
@@ -265,7 +266,7 @@ func parseQuery(rt route, raw string) (map[string]string, error) {
 		if name == "" {
 			blamed = "query"
 		}
-		if rt.method != "*" && !rt.kubernetes && !slices.Contains(rt.params, name) {
+		if rt.method != "*" && !rt.kubernetes && !slices.Contains(rt.params(), name) {
 			return nil, core.Invalid(blamed, "unknown query parameter; %s", knownParams(rt))
 		}
 		if len(list) > 1 {
@@ -276,11 +277,19 @@ func parseQuery(rt route, raw string) (map[string]string, error) {
 	return query, nil
 }
 
+// params are the names that the query may have.
+func (rt route) params() (names []string) {
+	for _, field := range rt.query {
+		names = append(names, field.JSONName())
+	}
+	return names
+}
+
 func knownParams(rt route) string {
-	if len(rt.params) == 0 {
+	if len(rt.query) == 0 {
 		return "this endpoint takes none"
 	}
-	return "known here: " + strings.Join(rt.params, ", ")
+	return "known here: " + strings.Join(rt.params(), ", ")
 }
 
 func unknown(_ http.ResponseWriter, r *request) error {
@@ -308,10 +317,4 @@ func (w *statusWriter) Write(p []byte) (int, error) {
 func (w *statusWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // clip keeps what a caller wrote from filling an answer.
-func clip(text string) string {
-	const most = 80
-	if len(text) <= most {
-		return strings.ToValidUTF8(text, "?")
-	}
-	return strings.ToValidUTF8(text[:most], "?") + "…"
-}
+func clip(text string) string { return signing.Brief(text) }

@@ -68,8 +68,8 @@ func TestTheDescriptionIsComplete(t *testing.T) {
 			}
 		}
 		slices.Sort(query)
-		if !slices.Equal(query, slices.Sorted(slices.Values(rt.params))) {
-			t.Errorf("%s takes %v, described are %v", name, rt.params, query)
+		if !slices.Equal(query, slices.Sorted(slices.Values(rt.params()))) {
+			t.Errorf("%s takes %v, described are %v", name, rt.params(), query)
 		}
 		if (o.Security != nil) != rt.always {
 			t.Errorf("%s: open is %v, described otherwise", name, rt.always)

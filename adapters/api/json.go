@@ -21,30 +21,25 @@ import (
 	"github.com/omnirelay/leadership/wire"
 )
 
-// operation is one method of the schema that has a path.
-type operation struct {
-	method  string // of HTTP
-	pattern string // of the path; variables have the names of fields
-	name    string // in metrics and in Options.Open
-	input   protoreflect.MessageDescriptor
-	call    grpc.MethodDesc
-}
-
-// operations reads the schema, so that none of its methods can be forgotten here.
-func operations() (all []operation) {
-	for _, service := range schema {
-		for _, call := range service.Methods {
-			found, _ := protoregistry.GlobalFiles.FindDescriptorByName(protoreflect.FullName(service.ServiceName + "." + call.MethodName)) // both are generated
-			m := found.(protoreflect.MethodDescriptor)
-			rule := proto.GetExtension(m.Options(), annotations.E_Http).(*annotations.HttpRule)
-			o := operation{method: http.MethodPost, pattern: rule.GetPost(), name: routeName(call.MethodName), input: m.Input(), call: call}
-			if rule.GetGet() != "" {
-				o.method, o.pattern = http.MethodGet, rule.GetGet()
-			}
-			all = append(all, o)
+// routeOf reads from the schema how a method is reached, so that none can be forgotten here.
+func (s *Server) routeOf(service string, call grpc.MethodDesc) route {
+	found, _ := protoregistry.GlobalFiles.FindDescriptorByName(protoreflect.FullName(service + "." + call.MethodName)) // both are generated
+	m := found.(protoreflect.MethodDescriptor)
+	rule := proto.GetExtension(m.Options(), annotations.E_Http).(*annotations.HttpRule)
+	rt := route{method: http.MethodPost, path: rule.GetPost(), name: routeName(call.MethodName), answer: s.operate, call: call}
+	if rule.GetGet() != "" {
+		rt.method, rt.path = http.MethodGet, rule.GetGet()
+	}
+	fields := m.Input().Fields()
+	for i := range fields.Len() {
+		switch field := fields.Get(i); {
+		case strings.Contains(rt.path, "{"+string(field.Name())+"}"):
+			rt.variables = append(rt.variables, field)
+		case rt.method == http.MethodGet:
+			rt.query = append(rt.query, field)
 		}
 	}
-	return all
+	return rt
 }
 
 var wordStart = regexp.MustCompile(`([a-z])([A-Z])`)
@@ -53,23 +48,6 @@ var wordStart = regexp.MustCompile(`([a-z])([A-Z])`)
 func routeName(method string) string {
 	method = strings.TrimPrefix(strings.TrimPrefix(method, "List"), "Read")
 	return strings.ToLower(wordStart.ReplaceAllString(method, "$1-$2"))
-}
-
-// route is how an operation is reached.
-func (o operation) route(s *Server) route {
-	r := route{method: o.method, path: o.pattern, name: o.name, answer: s.operate, call: o.call}
-	fields := o.input.Fields()
-	for i := range fields.Len() {
-		field := fields.Get(i)
-		switch {
-		case strings.Contains(o.pattern, "{"+string(field.Name())+"}"):
-			r.variables = append(r.variables, field)
-		case o.method == http.MethodGet:
-			r.params = append(r.params, field.JSONName())
-			r.fields = append(r.fields, field)
-		}
-	}
-	return r
 }
 
 // operate calls the operation that a request names, in this process: what authenticates and
@@ -145,7 +123,7 @@ func (r *request) fill(body []byte, m proto.Message) error {
 			return err
 		}
 	}
-	for _, field := range r.route.fields {
+	for _, field := range r.route.query {
 		text, given := r.query[field.JSONName()]
 		if !given {
 			continue

@@ -60,7 +60,7 @@ type balancing struct {
 // plan tells what was asked for under this request before, and what is to follow.
 func (b *balancing) plan(ctx context.Context, limit int) (*controlpb.RebalanceResponse, error) {
 	answer := &controlpb.RebalanceResponse{}
-	err := b.service.weigh(ctx, func(g *registry.Registry, _ replica.Status) {
+	err := b.service.weigh(ctx, func(g *registry.Registry) {
 		answer.Revision, answer.Moves = g.Revision(), b.askedBefore(g, limit)
 		moves := g.PlanRebalance()
 		next := moves[:min(len(moves), limit-len(answer.Moves))]
@@ -73,6 +73,42 @@ func (b *balancing) plan(ctx context.Context, limit int) (*controlpb.RebalanceRe
 	})
 	slices.SortStableFunc(answer.Moves, func(x, y *controlpb.Move) int { return strings.Compare(x.Scope, y.Scope) })
 	return answer, err
+}
+
+// maxWeighed is how many pairs of a session and a scope may be looked at while the node
+// waits: a few milliseconds' worth.
+const maxWeighed = 1 << 16
+
+// weigh calls f with the registry, for a question that looks at every session for every scope. With
+// a thousand members that can take a second, in which the node would keep no leases: the registry is
+// copied for it then, one at a time.
+func (s *Server) weigh(ctx context.Context, f func(*registry.Registry)) error {
+	var large bool
+	err := s.read(func(g *registry.Registry, _ replica.Status) {
+		sessions, scopes, _ := g.Count()
+		if large = sessions*scopes > s.maxWeighed; !large {
+			f(g)
+		}
+	})
+	if err != nil || !large {
+		return err
+	}
+	select {
+	case s.weighing <- struct{}{}:
+	case <-ctx.Done():
+		return outcome(ctx, ctx.Err())
+	}
+	defer func() { <-s.weighing }()
+	var snapshot *logpb.State
+	err = s.read(func(g *registry.Registry, _ replica.Status) { snapshot = g.Snapshot() })
+	if err != nil {
+		return err
+	}
+	g, err := registry.Restore(snapshot, 0)
+	if err == nil {
+		f(g)
+	}
+	return err
 }
 
 // askedBefore lists the moves that an earlier attempt of the same request asked for.
@@ -130,7 +166,7 @@ func (b *balancing) ask(ctx context.Context, answer *controlpb.RebalanceResponse
 
 // move asks the holder of one scope.
 func (b *balancing) move(ctx context.Context, m *controlpb.Move) (revision uint64, err error) {
-	c := proto.Clone(b.base).(*logpb.Command)
+	c := proto.CloneOf(b.base)
 	c.Kind = &logpb.Command_Transfer{Transfer: &logpb.Transfer{
 		Scope: m.GetScope(), ToMember: m.GetToMember(), ToSession: uint64(b.takers[m.GetScope()]), Fence: m.GetFenceToken(), Reason: core.AskRebalance}}
 	c.RequestId = b.idOf(m.GetScope())

@@ -42,10 +42,12 @@ func later(code core.Code, after time.Duration, format string, args ...any) *ref
 	return &refusal{problem: core.Refuse(code, format, args...), status: http.StatusServiceUnavailable, after: after}
 }
 
+// turnedAway names for the metrics the refusals that are not about what was asked.
+var turnedAway = map[core.Code]string{wire.CodeUnauthenticated: "unauthenticated", wire.CodeDenied: "forbidden", core.CodeOverloaded: "busy"}
+
 // refusalOf counts an error and says what its caller is told. An error that is no refusal goes to the log instead: it
 // may tell more than a caller should know.
 func (s *Server) refusalOf(api, call string, err error) (r refusal) {
-	s.o.Metrics.RequestRefused(api, access.RefusalOf(err))
 	if own, is := errors.AsType[*refusal](err); is {
 		r = *own
 	} else if !errors.As(err, &r.problem) {
@@ -54,11 +56,13 @@ func (s *Server) refusalOf(api, call string, err error) (r refusal) {
 	}
 	usual, _ := wire.RetryAfter(r.problem.Code)
 	r.after = cmp.Or(r.after, usual)
+	reason := turnedAway[r.problem.Code]
 	if exceeded, is := errors.AsType[*access.Exceeded](err); is {
-		r.after = cmp.Or(exceeded.RetryAfter, usual) // a caller that is over its own limits is sent nowhere
+		reason, r.after = "rate", cmp.Or(exceeded.RetryAfter, usual) // a caller that is over its own limits is sent nowhere
 	} else if c := r.problem.Code; c == core.CodeUnavailable || c == core.CodeOverloaded || c == core.CodeHalted {
 		r.elsewhere = ifSet(s.o.Hint)
 	}
+	s.o.Metrics.RequestRefused(api, reason)
 	return r
 }
 

@@ -50,7 +50,7 @@ func resumeFrom(r *request) (*core.Cursor, error) {
 	}
 	c, err := core.ParseCursor(text)
 	if err != nil {
-		return nil, refuse(http.StatusBadRequest, core.CodeInvalid, cursorHeader, "%q is no cursor; send back an id of the stream, like 1042.3, or leave the header out", clip(text))
+		return nil, core.Invalid(cursorHeader, "%q is no cursor; send back an id of the stream, like 1042.3, or leave the header out", clip(text))
 	}
 	return &c, nil
 }

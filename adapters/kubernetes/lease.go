@@ -41,7 +41,7 @@ func (l *lease) id() string { return root + l.namespace + "/" + l.name }
 func (l *Leases) look(namespace, name string) (found *lease, err error) {
 	found = &lease{namespace: namespace, name: name}
 	l.source.View(func(g *registry.Registry, now replica.Status) {
-		err = vouch(&now)
+		err = now.Doubt()
 		found.revision = g.Revision()
 		found.scope, found.declared = g.Scope(found.id())
 		found.session, _ = g.Session(found.scope.Leader.Session)
@@ -49,18 +49,11 @@ func (l *Leases) look(namespace, name string) (found *lease, err error) {
 	return found, err
 }
 
-func vouch(now *replica.Status) (err error) {
-	if !now.Ready {
-		err = core.Refuse(core.CodeUnavailable, "%s", now.NotReadyReason)
-	}
-	return err
-}
-
 // list reads the Leases of a namespace, or of all, and with a name only those of that name.
 func (l *Leases) list(namespace, name string) (all []*lease, revision uint64, err error) {
 	var listing *registry.Listing
 	l.source.View(func(g *registry.Registry, now replica.Status) {
-		err = vouch(&now)
+		err = now.Doubt()
 		listing, revision = g.List(), g.Revision()
 	})
 	if err != nil {

@@ -190,7 +190,7 @@ func (m *Metrics) Request(route string, status int) {
 	m.requests.WithLabelValues(route, strconv.Itoa(status)).Inc()
 }
 
-// RequestRefused counts a call that was turned away; reason is a word of access.RefusalOf,
+// RequestRefused counts a call that was turned away; reason is unauthenticated, forbidden, rate or busy,
 // and nothing is counted when it is empty.
 func (m *Metrics) RequestRefused(api, reason string) {
 	if reason != "" {
