@@ -134,7 +134,6 @@ func TestWrongOperationsNeverArrive(t *testing.T) {
 		"read by POST":         {path: "/control/leaders", body: `{}`, status: 405, field: "method"},
 		"overridden method":    {path: "/control/leaders", body: `{}`, header: []string{"X-Http-Method-Override", "GET"}, status: 405, field: "method"},
 		"no such operation":    {path: "/control/sessions/7/renew", body: `{}`, status: 404, field: "path"},
-		"wrong deadline":       {path: "/control/transfer", body: `{}`, header: []string{"Grpc-Timeout", "soon"}, status: 400},
 	} {
 		t.Run(name, func(t *testing.T) {
 			st.t = t
@@ -214,13 +213,10 @@ func TestANodeThatCannotServeNamesAnother(t *testing.T) {
 	}
 }
 
-func TestACallerMaySetADeadline(t *testing.T) {
+func TestAnOperationOutOfTimeHasNoKnownOutcome(t *testing.T) {
 	st := newSite(t)
-	st.service.answer(func(ctx context.Context, _ proto.Message) (proto.Message, error) {
-		<-ctx.Done()
-		return nil, ctx.Err()
-	})
-	if p, _ := st.problem(503, "/control/transfer", `{}`, "Grpc-Timeout", "20m"); !strings.Contains(p.Detail, "the outcome is unknown") {
+	st.service.answer(func(context.Context, proto.Message) (proto.Message, error) { return nil, context.DeadlineExceeded })
+	if p, _ := st.problem(503, "/control/transfer", `{}`); !strings.Contains(p.Detail, "the outcome is unknown") {
 		t.Errorf("%+v", p)
 	}
 }

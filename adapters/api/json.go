@@ -1,14 +1,11 @@
 package api
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
 	"regexp"
-	"strconv"
 	"strings"
-	"time"
 
 	"google.golang.org/genproto/googleapis/api/annotations"
 	"google.golang.org/grpc"
@@ -60,13 +57,8 @@ func (s *Server) operate(w http.ResponseWriter, r *request) error {
 			return err
 		}
 	}
-	ctx, cancel, err := r.bounded()
-	if err != nil {
-		return err
-	}
-	defer cancel()
 	fill := func(m any) error { return r.fill(body, m.(proto.Message)) }
-	answer, err := r.route.call.Handler(s.o.operations, ctx, fill, nil)
+	answer, err := r.route.call.Handler(s.o.operations, r.Context(), fill, nil)
 	if err != nil {
 		return err
 	}
@@ -83,24 +75,6 @@ func (s *Server) send(w http.ResponseWriter, r *request, data []byte) error {
 	defer release()
 	_, _ = w.Write(append(data, '\n')) // the caller left: nobody to tell
 	return nil
-}
-
-// timeUnits are those of the header Grpc-Timeout.
-var timeUnits = map[byte]time.Duration{'H': time.Hour, 'M': time.Minute, 'S': time.Second, 'm': time.Millisecond, 'u': time.Microsecond, 'n': time.Nanosecond}
-
-// bounded gives the operation the time that its caller allows, as in gRPC: 500m.
-func (r *request) bounded() (context.Context, context.CancelFunc, error) {
-	text := r.Header.Get("Grpc-Timeout")
-	if text == "" {
-		return r.Context(), func() {}, nil
-	}
-	unit := timeUnits[text[len(text)-1]]
-	n, err := strconv.ParseUint(text[:len(text)-1], 10, 27) // 8 digits
-	if err != nil || unit == 0 {
-		return nil, nil, core.Invalid("", "Grpc-Timeout is %q; want up to 8 digits and one of H, M, S, m, u, n", clip(text))
-	}
-	ctx, cancel := context.WithTimeout(r.Context(), time.Duration(n)*unit)
-	return ctx, cancel, nil
 }
 
 // fill reads into m what the body, headers, path and query say of its fields.
