@@ -493,3 +493,14 @@ func TestACursorFromNowhereIsResynced(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestHeadOfAStreamLeavesItsConnectionFree(t *testing.T) {
+	st := newSite(t)
+	c := st.client(http1, st.readerCert())
+	c.Timeout = 20 * time.Second
+	for range 2 {
+		if resp, _ := st.do(c, http.MethodHead, "/control/events/leadership", nil, nil); resp.StatusCode != http.StatusOK {
+			t.Fatalf("status %d", resp.StatusCode)
+		}
+	}
+}

@@ -18,7 +18,7 @@ func (s *Server) lease(w http.ResponseWriter, r *request) (err error) {
 		return s.follow(w, r, &subscriber{resume: &watch.After}, watch.First, watch.Encode)
 	}
 	var body []byte
-	if r.Method != http.MethodGet {
+	if kubernetes.Writes(r.Request) {
 		if body, err = s.readBody(w, r); err != nil {
 			return err
 		}

@@ -82,7 +82,8 @@ func (s *Server) follow(w http.ResponseWriter, r *request, who *subscriber, firs
 	defer release()
 	who.api, who.protocol = telemetry.APISSE, r.Proto
 	return s.subscribe(r.Context(), who, func(ctx context.Context) error {
-		if err := s.write(w, first); err != nil {
+		// Who asked by HEAD takes the headers for the whole answer, and sends its next request on this connection.
+		if err := s.write(w, first); err != nil || r.Method == http.MethodHead {
 			return err
 		}
 		return s.tell(ctx, who, func(items []registry.StreamItem) error {

@@ -64,7 +64,7 @@ func (l *Leases) Answer(r *http.Request, body []byte) (any, error) {
 		return object{"kind": "APIResourceList", "apiVersion": "v1", "groupVersion": apiVersion, "resources": []object{{
 			"name": "leases", "singularName": "lease", "namespaced": true, "kind": "Lease", "verbs": []string{"create", "get", "list", "patch", "update", "watch"}}}}, nil
 	}
-	if r.Method != http.MethodGet || r.Pattern == single {
+	if Writes(r) || r.Pattern == single {
 		found, err := l.answerSingle(r, body)
 		if err != nil {
 			return nil, err
@@ -89,6 +89,9 @@ func (l *Leases) Answer(r *http.Request, body []byte) (any, error) {
 	return object{"kind": "LeaseList", "apiVersion": apiVersion, "metadata": object{"resourceVersion": resourceVersion(revision, 0)}, "items": items}, nil
 }
 
+// Writes reports whether a request brings a Lease in its body.
+func Writes(r *http.Request) bool { return r.Method != http.MethodGet && r.Method != http.MethodHead }
+
 // wantsTable reports whether kubectl asks, for people.
 func wantsTable(r *http.Request) bool { return strings.Contains(r.Header.Get("Accept"), "as=Table") }
 
@@ -109,7 +112,7 @@ func selected(r *http.Request) (name string, err error) {
 func (l *Leases) answerSingle(r *http.Request, body []byte) (*lease, error) {
 	namespace, name := r.PathValue("namespace"), r.PathValue("name")
 	var sent *claim
-	if r.Method != http.MethodGet {
+	if Writes(r) {
 		var err error
 		if sent, err = decode(r.Header.Get("Content-Type"), body); err != nil {
 			return nil, err

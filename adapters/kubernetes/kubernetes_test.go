@@ -194,3 +194,18 @@ func next(t *testing.T, stream *bufio.Scanner) (kind string, l *lease) {
 	must(t, json.Unmarshal(stream.Bytes(), &e))
 	return e.Type, &e.Object
 }
+
+// HEAD is admitted as a read, so it must be one, whatever it brings.
+func TestHeadOnlyReads(t *testing.T) {
+	t.Parallel()
+	a := newWorld(t).member("app")
+	expect(t, "a creates", a.write(http.MethodPost, "a", "", 60), http.StatusOK, "a")
+	for _, sent := range [][3]string{{job, "", ""}, {leases, "", ""}, {job, "application/json", `{"spec":{}}`}} {
+		answer := a.open(http.MethodHead, sent[0], sent[1], sent[2])
+		must(t, answer.Body.Close())
+		if answer.StatusCode != http.StatusOK {
+			t.Errorf("%q: %d", sent, answer.StatusCode)
+		}
+	}
+	expect(t, "after that", a.get(), http.StatusOK, "a")
+}
