@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"maps"
 	"math"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -20,6 +18,7 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 
 	"github.com/omnirelay/leadership/adapters/signing"
+	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
 )
 
@@ -79,10 +78,11 @@ func openKeys(o Options) (*signing.Keys, error) {
 	}
 	source := signing.Source{Location: o.Bearer.JWKS, Logger: o.Logger, Now: o.now}
 	if o.Bearer.CA != "" {
-		source.TLS = &tls.Config{RootCAs: x509.NewCertPool()}
-		if pem, err := os.ReadFile(o.Bearer.CA); !source.TLS.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("the authorities for %s: %w", issuer.What, cmp.Or(err, fmt.Errorf("%s holds no PEM certificate", o.Bearer.CA)))
+		roots, err := transport.ReadRoots(o.Bearer.CA)
+		if err != nil {
+			return nil, fmt.Errorf("the authorities for %s: %w", issuer.What, err)
 		}
+		source.TLS = &tls.Config{RootCAs: roots}
 	}
 	return issuer.Open(source)
 }

@@ -53,18 +53,18 @@ func LoadCertificates(files Files, logger *slog.Logger) (*Certificates, error) {
 	return &Certificates{files: watch}, nil
 }
 
-// readRoots never returns nil: that would stand for the authorities of the system.
-func readRoots(path string) (*x509.CertPool, error) {
+// ReadRoots reads a PEM file of authorities. It never returns nil: that would stand for those of the system.
+func ReadRoots(path string) (*x509.CertPool, error) {
 	roots := x509.NewCertPool()
 	pem, err := os.ReadFile(path)
 	if err == nil && !roots.AppendCertsFromPEM(pem) {
-		err = fmt.Errorf("%s: holds no PEM certificate", path)
+		err = fmt.Errorf("%s holds no PEM certificate", path)
 	}
 	return roots, err
 }
 
 func read(files Files) (material, error) {
-	roots, err := readRoots(files.CA)
+	roots, err := ReadRoots(files.CA)
 	if err != nil {
 		return material{}, err
 	}
@@ -144,7 +144,7 @@ func (c *Certificates) Client(name string, protocols ...string) *tls.Config {
 // TrustOnly is Client for a caller that has no certificate: it wants any node of the cluster, or of any cluster if
 // that is empty. With an error come settings that trust nobody.
 func TrustOnly(ca, cluster string) (*tls.Config, error) {
-	roots, err := readRoots(ca)
+	roots, err := ReadRoots(ca)
 	return toNode(roots, cluster, ""), err
 }
 

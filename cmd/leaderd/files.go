@@ -76,11 +76,7 @@ func problem(key string, err error, want string) config.Problems {
 func (f *fileCheck) identity(c *config.Config) {
 	issue := []string{"cert", "issue", "node", c.NodeID, "--dir", filepath.Dir(c.TLS.Cert)}
 	before := len(f.found)
-	roots := x509.NewCertPool()
-	ca, err := os.ReadFile(c.TLS.CA)
-	if err == nil && !roots.AppendCertsFromPEM(ca) {
-		err = fmt.Errorf("%s holds no PEM certificate", c.TLS.CA)
-	}
+	roots, err := transport.ReadRoots(c.TLS.CA)
 	f.check("tls.ca", err, "name the certificate of the cluster's authority, which "+hint("cert", "ca", c.ClusterID)+" makes")
 	_, err = os.Stat(c.TLS.Cert)
 	f.check("tls.cert", err, hint(append(issue, "--out", strings.TrimSuffix(filepath.Base(c.TLS.Cert), ".pem"))...)+" issues it")

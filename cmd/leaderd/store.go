@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"io"
 	"log/slog"
@@ -17,6 +16,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/stores/postgres"
 	"github.com/omnirelay/leadership/adapters/stores/redis"
 	"github.com/omnirelay/leadership/adapters/stores/s3"
+	"github.com/omnirelay/leadership/adapters/transport"
 	corestore "github.com/omnirelay/leadership/core/store"
 )
 
@@ -104,14 +104,11 @@ func storeTLS(t config.TLS) (*tls.Config, error) {
 	}
 	c := &tls.Config{MinVersion: tls.VersionTLS12}
 	if t.CA != "" {
-		authorities, err := os.ReadFile(t.CA)
+		roots, err := transport.ReadRoots(t.CA)
 		if err != nil {
-			return nil, err
+			return nil, fmt.Errorf("%w; name a PEM file of the server's authorities", err)
 		}
-		c.RootCAs = x509.NewCertPool()
-		if !c.RootCAs.AppendCertsFromPEM(authorities) {
-			return nil, fmt.Errorf("%s holds no certificate; name a PEM file of the server's authorities", t.CA)
-		}
+		c.RootCAs = roots
 	}
 	if t.Cert != "" {
 		if _, err := tls.LoadX509KeyPair(t.Cert, t.Key); err != nil {

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -115,16 +114,11 @@ func findCluster(flag string) (*client.Cluster, error) {
 
 // identify settles whom to trust, which without a cluster file are those that the system trusts, and
 // what to show.
-func (a *asker) identify() error {
+func (a *asker) identify() (err error) {
 	c := a.cluster
 	a.tls = &tls.Config{MinVersion: tls.VersionTLS13}
 	if c.CA != "" {
-		a.tls.RootCAs = x509.NewCertPool()
-		pem, err := os.ReadFile(c.CA)
-		if err == nil && !a.tls.RootCAs.AppendCertsFromPEM(pem) {
-			err = fmt.Errorf("%s holds no PEM certificate", c.CA)
-		}
-		if err != nil {
+		if a.tls.RootCAs, err = transport.ReadRoots(c.CA); err != nil {
 			return fmt.Errorf("authority named by %s: %w", c.Path, err)
 		}
 	}
