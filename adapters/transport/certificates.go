@@ -63,6 +63,18 @@ func ReadRoots(path string) (*x509.CertPool, error) {
 	return roots, err
 }
 
+// Verify says why a certificate, with the intermediates that come with it, is not good by these authorities.
+func Verify(pair tls.Certificate, roots *x509.CertPool) error {
+	intermediates := x509.NewCertPool()
+	for _, der := range pair.Certificate[1:] {
+		if cert, err := x509.ParseCertificate(der); err == nil {
+			intermediates.AddCert(cert)
+		}
+	}
+	_, err := pair.Leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}})
+	return err
+}
+
 func read(files Files) (material, error) {
 	roots, err := ReadRoots(files.CA)
 	if err != nil {

@@ -102,13 +102,7 @@ func fits(pair tls.Certificate, roots *x509.CertPool, c *config.Config) error {
 	if want := (transport.Identity{Cluster: c.ClusterID, Kind: transport.KindNode, Name: c.NodeID}); who.URI() != want.URI() {
 		return fmt.Errorf("%s is the certificate of %s, and this node is %s", c.TLS.Cert, who.URI(), want.URI())
 	}
-	others := x509.NewCertPool()
-	for _, der := range pair.Certificate[1:] {
-		if cert, err := x509.ParseCertificate(der); err == nil {
-			others.AddCert(cert)
-		}
-	}
-	_, err = pair.Leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: others, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}})
+	err = transport.Verify(pair, roots)
 	var unknown x509.UnknownAuthorityError
 	if errors.As(err, &unknown) {
 		return fmt.Errorf("%s was not issued by the authority in %s", c.TLS.Cert, c.TLS.CA)

@@ -276,7 +276,7 @@ func (a *asker) distrust(text string) string {
 		return ""
 	}
 	own := c.Clients[a.presented].Cert
-	_, err := a.tls.Certificates[0].Leaf.Verify(x509.VerifyOptions{Roots: a.tls.RootCAs, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}})
+	err := transport.Verify(a.tls.Certificates[0], a.tls.RootCAs)
 	var invalid x509.CertificateInvalidError
 	switch {
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
