@@ -37,10 +37,21 @@ const perNode = 3 * time.Second
 // maxBody is the size of a request in bytes, more than any node takes.
 const maxBody = 1 << 20
 
-// Proxy serves the page and the API of the first of nodes (host:port) that answers, in the name of the certificate in
-// config. Whoever can reach it may do what that certificate may: serve it on loopback only.
-func Proxy(nodes []string, config *tls.Config, logger *slog.Logger) http.Handler {
-	proxy := &httputil.ReverseProxy{
+// Listen serves the page and the API of the first of nodes (host:port) that answers, in the name of the certificate in
+// config, until the server is closed. Its Addr is where it listens. Whoever can reach it may do what that certificate
+// may: give it a loopback address only.
+func Listen(address string, nodes []string, config *tls.Config) (*http.Server, error) {
+	listener, err := net.Listen("tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	server := &http.Server{Addr: listener.Addr().String(), Handler: proxy(nodes, config), ReadHeaderTimeout: 5 * time.Second}
+	go func() { _ = server.Serve(listener) }() // until it is closed
+	return server, nil
+}
+
+func proxy(nodes []string, config *tls.Config) http.Handler {
+	toNodes := &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.Out.URL.Scheme = "https"
 			r.Out.Host = ""
@@ -53,9 +64,9 @@ func Proxy(nodes []string, config *tls.Config, logger *slog.Logger) http.Handler
 			DialContext: (&net.Dialer{Timeout: perNode}).DialContext,
 			HTTP2:       &http.HTTP2Config{SendPingTimeout: perNode, PingTimeout: perNode}, // or a stream would hang on a node that is paused
 		}},
-		ErrorLog: slog.NewLogLogger(logger.Handler(), slog.LevelDebug),
+		ErrorLog: slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug),
 	}
-	sameSite := http.NewCrossOriginProtection().Handler(proxy)
+	sameSite := http.NewCrossOriginProtection().Handler(toNodes)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !local(r.Host) {
 			http.Error(w, "this address is for browsers on this machine: open it as http://localhost", http.StatusForbidden)

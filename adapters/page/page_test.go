@@ -4,7 +4,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"io"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -27,13 +26,13 @@ func TestTheNextNodeIsAsked(t *testing.T) {
 	roots := x509.NewCertPool()
 	roots.AddCert(good.Certificate())
 	address := func(s *httptest.Server) string { return strings.TrimPrefix(s.URL, "https://") }
-	proxy := Proxy([]string{address(gone), address(unsure), address(good)}, &tls.Config{RootCAs: roots}, slog.New(slog.DiscardHandler))
+	handler := proxy([]string{address(gone), address(unsure), address(good)}, &tls.Config{RootCAs: roots})
 	gone.Close()
 	for _, method := range []string{http.MethodGet, http.MethodPost} {
 		r := httptest.NewRequest(method, "http://localhost:7401/control/transfer", strings.NewReader("scope"))
 		r.Header.Set("Origin", "http://localhost:7401")
 		w := httptest.NewRecorder()
-		proxy.ServeHTTP(w, r)
+		handler.ServeHTTP(w, r)
 		if got, want := w.Body.String(), "good "+method+" scope "; w.Code != 200 || got != want {
 			t.Errorf("%s: %d %q, want %q", method, w.Code, got, want)
 		}
@@ -42,7 +41,7 @@ func TestTheNextNodeIsAsked(t *testing.T) {
 
 // A page of another site has a browser send requests here, or has its own name resolve to this machine.
 func TestOtherSitesAreRefused(t *testing.T) {
-	proxy := Proxy([]string{"127.0.0.1:1"}, nil, slog.New(slog.DiscardHandler))
+	handler := proxy([]string{"127.0.0.1:1"}, nil)
 	for name, change := range map[string]func(r *http.Request){
 		"a request of its page": func(r *http.Request) { r.Header.Set("Origin", "https://evil.example") },
 		"its name for us":       func(r *http.Request) { r.Host = "evil.example:7401" },
@@ -51,7 +50,7 @@ func TestOtherSitesAreRefused(t *testing.T) {
 		r := httptest.NewRequest(http.MethodPost, "http://127.0.0.1:7401/control/transfer", nil)
 		change(r)
 		w := httptest.NewRecorder()
-		proxy.ServeHTTP(w, r)
+		handler.ServeHTTP(w, r)
 		if w.Code != http.StatusForbidden {
 			t.Errorf("%s: %d, want 403", name, w.Code)
 		}

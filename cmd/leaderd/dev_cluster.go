@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -169,17 +167,11 @@ func (c *devCluster) servePage() (*http.Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	listener, err := net.Listen("tcp", c.page)
-	if err != nil {
-		return nil, err
-	}
 	var nodes []string
 	for _, n := range c.Nodes {
 		nodes = append(nodes, n.HTTP)
 	}
-	server := &http.Server{Addr: c.page, Handler: page.Proxy(nodes, certificates.Client(""), slog.New(slog.DiscardHandler)), ReadHeaderTimeout: 5 * time.Second}
-	go func() { _ = server.Serve(listener) }() // until it is closed
-	return server, nil
+	return page.Listen(c.page, nodes, certificates.Client(""))
 }
 
 // tellUser writes cluster.json where programs of this user look from other folders.

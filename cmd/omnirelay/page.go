@@ -3,11 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
-	"log/slog"
-	"net"
-	"net/http"
 	"strings"
-	"time"
 
 	"github.com/omnirelay/leadership/adapters/page"
 )
@@ -24,19 +20,18 @@ var pageVerb = verb{
 func (a *asker) servePage(ctx context.Context) error {
 	var nodes []string
 	for _, n := range a.cluster.Nodes {
-		if a.node == "" || a.node == n.GRPC {
+		if n.HTTP != "" && (a.node == "" || a.node == n.GRPC) {
 			nodes = append(nodes, strings.TrimSuffix(strings.TrimPrefix(n.HTTP, "https://"), "/"))
 		}
 	}
 	if len(nodes) == 0 {
 		return fmt.Errorf("no node to show: name the https URLs of the nodes in the cluster file")
 	}
-	listener, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", a.port))
+	server, err := page.Listen(fmt.Sprintf("127.0.0.1:%d", a.port), nodes, a.tls)
 	if err != nil {
 		return fmt.Errorf("--port: %w", err)
 	}
-	server := &http.Server{Handler: page.Proxy(nodes, a.tls, slog.New(slog.DiscardHandler)), ReadHeaderTimeout: 5 * time.Second}
-	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
-	fmt.Fprintf(a.out, "http://%s\n", listener.Addr())
-	return unlessInterrupted(ctx, server.Serve(listener))
+	fmt.Fprintf(a.out, "http://%s\n", server.Addr)
+	<-ctx.Done()
+	return server.Close()
 }
