@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -103,6 +104,9 @@ func leadsText(p *controlpb.Peer) string {
 
 // peer asks for one member.
 func (a *asker) peer(ctx context.Context, member string) (*controlpb.ListPeersResponse, *controlpb.Peer, error) {
+	if member == "" { // all would be read, and the first taken for it
+		return nil, nil, errors.New("MEMBER is empty; want a name")
+	}
 	answer, err := a.ListPeers(ctx, &controlpb.ListPeersRequest{MemberId: member})
 	if err != nil {
 		return nil, nil, err

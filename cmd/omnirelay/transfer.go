@@ -80,6 +80,9 @@ func (a *asker) evict(ctx context.Context) error {
 // move asks the leader under the fence that was seen, so that nobody else is asked when the scope moves
 // meanwhile.
 func (a *asker) move(ctx context.Context) error {
+	if a.scope == "" { // all would be read, and the first taken for it
+		return errors.New("--scope or --member is empty; want a name")
+	}
 	answer, err := a.current(ctx, a.scope)
 	if err != nil {
 		return err
