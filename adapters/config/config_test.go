@@ -356,3 +356,10 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestAProblemHidesNoneOfAKeyThatBeginsAlike(t *testing.T) {
+	_, problems := load(least + "    limits: {connections: 0, connectionsPerAddress: many}\n")
+	if !strings.Contains(problems, "limits.connections: 0 is out of bounds") || !strings.Contains(problems, "limits.connectionsPerAddress: ") {
+		t.Error(problems)
+	}
+}

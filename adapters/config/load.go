@@ -69,8 +69,12 @@ func parse(path string, data []byte, environ []string) (*Config, Problems) {
 // is wrong with it would only repeat that.
 func (ps Problems) concern(key string) bool {
 	return slices.ContainsFunc(ps, func(p Problem) bool {
-		return p.Key != "" && (strings.HasPrefix(p.Key, key) || strings.HasPrefix(key, p.Key+"[") || strings.HasPrefix(key, p.Key+"."))
+		return p.Key == key || inside(p.Key, key) || inside(key, p.Key)
 	})
+}
+
+func inside(key, outer string) bool {
+	return strings.HasPrefix(key, outer+".") || strings.HasPrefix(key, outer+"[")
 }
 
 // Locate says of problems with settings where these were written.
