@@ -104,7 +104,7 @@ func TestProblems(t *testing.T) {
 		"log level":              {"    log: {level: loud}\n", []string{`log.level: "loud" is unknown; one of debug, info, warn, error`}},
 		"open":                   {"    control: {open: [metrics, all]}\n", []string{`control.open[1]: "all" is unknown; one of held, leaders, events, audit, metrics`}},
 		"drift without unit":     {"    clockDrift: 10\n", []string{`clockDrift: "10" is no bound on a clock's rate; write it with its unit`}},
-		"no drift":               {"    clockDrift: 0%\n", []string{"clockDrift: 0 permille is out of bounds; from 0.1% to 10% is right"}},
+		"no drift":               {"    clockDrift: 0%\n", []string{"clockDrift: 0% is out of bounds; from 0.1% to 10% is right"}},
 		"scope id":               {"    scopes: [global-control, 'a//b']\n", []string{"node.yaml:8: mesh.leadership.scopes[1]: an empty name or segment"}},
 		"scope twice":            {"    scopes: [a, b, a]\n", []string{`scopes[2]: "a" is declared by scopes[0] already`}},
 		"scope options":          {"    scopes:\n      - {id: a, failover: soon, ledBy: nodes, priority: 9000000}\n", []string{"scopes[0].failover: \"soon\" is unknown; one of lease, fast", "node.yaml:9: mesh.leadership.scopes[0].priority: 9000000 is out of bounds"}},
@@ -295,9 +295,9 @@ func TestValidTimingKeepsTheBounds(t *testing.T) {
 		note, failover := 0.4*lease/(1-eps)+commit, (3*election+lease*(1+eps))/(1-eps)-min(3*election, lease/2)+3*commit+2*trip
 		right := note < lease/2 && failover <= window && 3*c.HeartbeatInterval.Seconds() < election
 		near := near(note, lease/2, slack) || near(failover, window, slack) || near(3*c.HeartbeatInterval.Seconds(), election, slack)
-		err := c.Validate()
+		err := c.problems().orNil()
 		if !near && right != (err == nil) {
-			t.Fatalf("right=%v, but Validate says %v", right, err)
+			t.Fatalf("right=%v, but the check says %v", right, err)
 		}
 		if err == nil {
 			accepted++
@@ -347,7 +347,7 @@ func FuzzParse(f *testing.F) {
 			}
 		}
 		if len(problems) == 0 {
-			if err := c.Validate(); err != nil {
+			if err := c.problems().orNil(); err != nil {
 				t.Errorf("accepted, but %v", err)
 			}
 			if len(c.DeclaredScopes()) > core.MaxScopes {

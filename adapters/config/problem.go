@@ -35,7 +35,7 @@ func (p Problem) String() string {
 }
 
 // Problems is everything wrong with a configuration, in the order of the file and
-// then of the environment. It is the error of Load and Validate.
+// then of the environment. It is the error of Load.
 type Problems []Problem
 
 // Error has one line for each problem.

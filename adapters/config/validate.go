@@ -10,9 +10,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 )
 
-// Validate reports every problem of c, as Problems. It changes nothing.
-func (c *Config) Validate() error { return c.problems().orNil() }
-
+// problems are all that is wrong with the settings. It changes nothing.
 func (c *Config) problems() (found Problems) {
 	j := judge{rootKey, &found}
 	j.walk(reflect.ValueOf(c).Elem(), "")
@@ -61,7 +59,7 @@ func (c *Config) judgeBounds(j judge) {
 		j.check("electionBackoff", within(c.ElectionBackoff, time.Millisecond, c.MaxElectionWindow))
 		j.check("formationWindow", within(c.FormationWindow, 50*time.Millisecond, c.MaxElectionWindow))
 	}
-	j.refuseIf(c.ClockDrift < 1 || c.ClockDrift > 100, "clockDrift", "%d permille is out of bounds; from 0.1%% to 10%% is right, and 1%% for most", c.ClockDrift)
+	j.refuseIf(c.ClockDrift < 1 || c.ClockDrift > 100, "clockDrift", "%g%% is out of bounds; from 0.1%% to 10%% is right, and 1%% for most", float64(c.ClockDrift)/10)
 	err := within(time.Duration(c.RebalanceInterval), 10*time.Millisecond, time.Hour)
 	j.refuseIf(err != nil && c.RebalanceInterval != Off, "rebalanceInterval", "%v, or off", err)
 }

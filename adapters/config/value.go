@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"reflect"
@@ -82,20 +83,16 @@ func parseInterval(text string) (Interval, error) {
 	return Interval(d), nil
 }
 
-var driftText = regexp.MustCompile(`^(\d{1,4})(?:\.(\d))? ?(%|‰|permille)$`)
+var driftText = regexp.MustCompile(`^(\d{1,4})(?:\.(\d))? ?%$`)
 
-// parseDrift reads 1%, 0.5%, 5‰ or 5 permille.
+// parseDrift reads 1% or 0.5%, as parts per thousand.
 func parseDrift(text string) (core.Epsilon, error) {
 	m := driftText.FindStringSubmatch(text)
-	if m == nil || m[3] != "%" && strings.Trim(m[2], "0") != "" {
-		return 0, fmt.Errorf("%q is no bound on a clock's rate; write it with its unit and at most one digit behind the point, like 1%%, 0.5%% or 5 permille", clip(text))
+	if m == nil {
+		return 0, fmt.Errorf("%q is no bound on a clock's rate; write it with its unit and at most one digit behind the point, like 1%% or 0.5%%", clip(text))
 	}
-	permille := m[1]
-	if m[3] == "%" {
-		permille += (m[2] + "0")[:1]
-	}
-	n, err := strconv.Atoi(permille)
-	return core.Epsilon(n), err
+	permille, err := strconv.Atoi(m[1] + cmp.Or(m[2], "0"))
+	return core.Epsilon(permille), err
 }
 
 // secret is what may hold a password in a URL or in a list of key=value.
