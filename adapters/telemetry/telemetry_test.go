@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -168,10 +167,7 @@ func TestEveryCounterIsThereFromTheStart(t *testing.T) {
 func TestRecordsBecomeLinesAndCounts(t *testing.T) {
 	w := newWorld(t)
 	var log bytes.Buffer
-	logger, err := NewLogger(&log, LogOptions{Level: "info", Format: "auto"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	logger := NewLogger(&log, "auto", slog.LevelInfo)
 	m := NewMetrics(Options{Logger: logger, LeaderSeries: 2, View: w.View})
 	records := w.apply(declare("global-control", "shard/a/0", "job"))
 	w.wall += int64(250 * time.Millisecond)
@@ -419,17 +415,9 @@ func TestStreamsAreCounted(t *testing.T) {
 		`mesh_leadership_commands_total{code="internal"} 1`)
 }
 
-func TestLoggerRefusesWhatItDoesNotKnow(t *testing.T) {
-	for _, o := range []LogOptions{{Level: "loud", Format: "auto"}, {Level: "info", Format: "xml"}, {Format: "text"}} {
-		if _, err := NewLogger(os.Stderr, o); err == nil {
-			t.Errorf("%+v: want an error", o)
-		}
-	}
+func TestLoggerKeepsToItsLevelAndHasNoColoursInAFile(t *testing.T) {
 	var b bytes.Buffer
-	l, err := NewLogger(&b, LogOptions{Level: "warn", Format: "text"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := NewLogger(&b, "text", slog.LevelWarn)
 	l.Info("quiet")
 	l.Warn("told", "a", 1)
 	if s := b.String(); strings.Contains(s, "quiet") || !strings.Contains(s, "told a=1") || strings.Contains(s, "\x1b") {
@@ -439,9 +427,9 @@ func TestLoggerRefusesWhatItDoesNotKnow(t *testing.T) {
 
 // BenchmarkHandOver is the two records of a hand-over, with and without their lines.
 func BenchmarkHandOver(b *testing.B) {
-	for _, level := range []string{"info", "warn"} {
-		b.Run(level, func(b *testing.B) {
-			logger, _ := NewLogger(io.Discard, LogOptions{Level: level, Format: "json"})
+	for _, level := range []slog.Level{slog.LevelInfo, slog.LevelWarn} {
+		b.Run(strings.ToLower(level.String()), func(b *testing.B) {
+			logger := NewLogger(io.Discard, "json", level)
 			m := NewMetrics(Options{Logger: logger})
 			records := make([]*core.Record, 2*b.N)
 			for i := range records {

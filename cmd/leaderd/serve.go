@@ -35,10 +35,8 @@ func newServeCommand() *cobra.Command {
 				return err
 			}
 			var level slog.LevelVar
-			logger, err := telemetry.NewLogger(os.Stderr, telemetry.LogOptions{Level: c.Log.Level, Format: c.Log.Format, Var: &level})
-			if err != nil {
-				return err
-			}
+			_ = level.UnmarshalText([]byte(c.Log.Level)) // it was checked
+			logger := telemetry.NewLogger(os.Stderr, c.Log.Format, &level)
 			quietLibraries(logger)
 			return serve(cmd.Context(), c, logger.With("node", c.NodeID), func(n *node) { n.reload(cmd.Context(), reload, path, &level) })
 		},
