@@ -338,6 +338,30 @@ func TestVacancyOfASnapshotIsABreach(t *testing.T) {
 	})
 }
 
+// A snapshot also changes scopes of which records have told, and no further record need follow it.
+func TestASnapshotEndsAndBeginsVacancies(t *testing.T) {
+	for name, tc := range map[string]struct {
+		observed, installed []*logpb.Command
+		breaches            int
+	}{
+		"ends":   {[]*logpb.Command{declare("job")}, []*logpb.Command{open("node-1"), stand(1)}, 0},
+		"begins": {[]*logpb.Command{declare("job"), open("node-1"), stand(1)}, []*logpb.Command{closing(1)}, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t)
+				m := NewMetrics(Options{Logger: slog.New(slog.DiscardHandler), View: w.View, MaxElectionWindow: 5 * time.Second})
+				m.Observe(w.apply(tc.observed...))
+				w.status.SnapshotInstalls++
+				w.apply(tc.installed...)
+				go m.WatchWindow(t.Context(), 100*time.Millisecond, w.Changed)
+				time.Sleep(time.Minute)
+				wantLines(t, scrape(t, m), fmt.Sprint("mesh_leadership_sla_breaches_total ", tc.breaches))
+			})
+		})
+	}
+}
+
 // A leader that was killed is silent first, and then replaced in one entry.
 func TestSilenceCountsAsTimeWithoutLeader(t *testing.T) {
 	expire := func(kind logpb.KeeperDecision_Kind, silent time.Duration) *logpb.Command {

@@ -2,6 +2,7 @@ package telemetry
 
 import (
 	"context"
+	"maps"
 	"time"
 
 	"github.com/omnirelay/leadership/core/registry"
@@ -26,7 +27,7 @@ func (h *history) lasts(v vacancy) bool {
 	return v.of.vacantAt.Equal(v.since) && h.scopes[v.scope] == v.of
 }
 
-// catchUp learns the vacancies of which no record told: they came with a snapshot.
+// catchUp learns of the vacancies whose beginning or end no record told: it came with a snapshot.
 func (h *history) catchUp(g *registry.Registry, s replica.Status) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -34,6 +35,10 @@ func (h *history) catchUp(g *registry.Registry, s replica.Status) {
 		return
 	}
 	h.complete, h.installs = true, s.SnapshotInstalls
+	maps.DeleteFunc(h.scopes, func(id string, p *past) bool {
+		now, declared := g.Scope(id)
+		return !declared || now.Led != p.led
+	})
 	for _, id := range g.Unled() {
 		if h.scopes[id] == nil {
 			h.vacate(id, 0)
