@@ -113,6 +113,9 @@ func (l *Leases) answerSingle(r *http.Request, body []byte) (*lease, error) {
 	namespace, name := r.PathValue("namespace"), r.PathValue("name")
 	var sent *claim
 	if Writes(r) {
+		if r.URL.Query().Get("dryRun") != "" { // unlike other parameters it cannot be ignored
+			return nil, core.Invalid("dryRun", "a write cannot be tried out here; leave it out")
+		}
 		var err error
 		if sent, err = decode(r.Header.Get("Content-Type"), body); err != nil {
 			return nil, err

@@ -209,3 +209,11 @@ func TestHeadOnlyReads(t *testing.T) {
 	}
 	expect(t, "after that", a.get(), http.StatusOK, "a")
 }
+
+func TestADryRunTakesNoLease(t *testing.T) {
+	t.Parallel()
+	a := newWorld(t).member("app")
+	const sent = `{"metadata":{"name":"job"},"spec":{"holderIdentity":"a"}}`
+	expect(t, "a tries", a.call(http.MethodPost, leases+"?dryRun=All", "application/json", sent), http.StatusBadRequest, "")
+	expect(t, "after that", a.get(), http.StatusNotFound, "")
+}
