@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -119,6 +120,14 @@ func mustClose(t testing.TB, l *Log) {
 	t.Helper()
 	if err := l.Close(); err != nil {
 		t.Fatalf("close: %v", err)
+	}
+}
+
+// mustCloseShut closes a log that has failed, which Close must tell: it may have been the timer that met the error.
+func mustCloseShut(t testing.TB, l *Log) {
+	t.Helper()
+	if err := l.Close(); !errors.Is(err, ErrShut) {
+		t.Fatalf("close: %v, want that it is shut", err)
 	}
 }
 

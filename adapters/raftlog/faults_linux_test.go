@@ -16,22 +16,22 @@ const syncsOfOpen = 1
 // after step 25 those of a snapshot, the audit trail and the state. The failed step may be there after a restart
 // although it was never acknowledged: what stands in a file after a failed sync proves nothing, hence the latch.
 func TestSyncFails(t *testing.T) {
-	for _, n := range []uint64{1, 2, 3, 25, 26, 27, 28, 29, 99, 100} {
+	for n, acked := range map[uint64]uint64{1: 0, 2: 1, 3: 2, 25: 24, 26: 24, 27: 24, 28: 24, 29: 25, 30: 26, 100: 90} {
 		dir := memoryDir(t)
 		mustClose(t, mustOpen(t, dir))
 		c := startFailing(t, dir, "fdatasync", syncsOfOpen+n)
 		c.finish(t)
 		c.mustBeShut(t, "input/output error")
-		if c.acked >= n {
-			t.Errorf("sync %d fails: %d steps acknowledged", n, c.acked)
+		if c.acked != acked {
+			t.Errorf("sync %d fails: %d steps acknowledged, want %d", n, c.acked, acked)
 		}
 		c.mustHold(t, dir)
 	}
 }
 
-// fsync is for folders, and for a segment that ends: twice in Open, three times for a checkpoint.
+// fsync is for folders, and for a segment that ends: three times in Open, three times for a checkpoint.
 func TestSyncFailsAtACheckpoint(t *testing.T) {
-	for n := uint64(3); n <= 5; n++ {
+	for n := uint64(4); n <= 6; n++ {
 		dir := memoryDir(t)
 		mustClose(t, mustOpen(t, dir))
 		c := startFailing(t, dir, "fsync", n)
@@ -53,7 +53,7 @@ func startFailing(t *testing.T, dir, call string, n uint64) *child {
 
 // A creation whose sync fails leaves a directory that is still new, or a log that is empty.
 func TestSyncFailsAtCreation(t *testing.T) {
-	for n := uint64(1); n <= 9; n++ {
+	for n := uint64(1); n <= 10; n++ {
 		dir := memoryDir(t)
 		c := startFailing(t, dir, "fsync", n)
 		c.finish(t)

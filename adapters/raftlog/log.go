@@ -94,6 +94,9 @@ func (l *Log) open(o Options) (log.Boot, error) {
 // resume makes durable what was read, which a process that was killed may have written and not synced, and
 // removes what that one left behind.
 func (l *Log) resume() (err error) {
+	if err := disk.SyncFolder(filepath.Dir(l.folder)); err != nil {
+		return err
+	}
 	if l.wal != nil {
 		if err := cmp.Or(l.wal.resume(), disk.SyncFolder(l.folder)); err != nil {
 			return err
@@ -154,11 +157,10 @@ func (l *Log) shut(doing string, err error) error {
 	return first
 }
 
-// Close writes what waits and gives the data directory free. Later calls of any other method return ErrClosed.
-func (l *Log) Close() (err error) {
-	if l.failed() == nil { // else that error was told
-		err = l.flush()
-	}
+// Close writes what waits and gives the data directory free. It fails if anything could not be written, now or
+// before. Later calls of any other method return ErrClosed.
+func (l *Log) Close() error {
+	err := l.flush()
 	l.errMu.Lock()
 	cause := l.err
 	l.err = ErrClosed

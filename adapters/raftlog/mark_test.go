@@ -108,7 +108,7 @@ func TestMarkNeverGoesBack(t *testing.T) {
 		if again := l.Persist(log.Batch{Mark: markAt(steps + 1)}); !errors.Is(again, ErrShut) {
 			t.Errorf("after %q: %v, want it shut", want, again)
 		}
-		mustClose(t, l)
+		mustCloseShut(t, l)
 		l, boot := mustOpenMark(t, dir)
 		if !proto.Equal(boot.Mark, markAt(steps)) {
 			t.Errorf("after %q the mark is %v", want, boot.Mark)
@@ -132,7 +132,7 @@ func TestLaterGenerationMayBeShorter(t *testing.T) {
 
 func TestRaftLogTakesNoMark(t *testing.T) {
 	l := mustOpen(t, memoryDir(t))
-	defer mustClose(t, l)
+	defer mustCloseShut(t, l)
 	if err := l.Persist(log.Batch{Mark: markAt(1)}); !errors.Is(err, errNoMark) {
 		t.Errorf("%v, want %v", err, errNoMark)
 	}

@@ -34,7 +34,7 @@ func (l *Log) Persist(b log.Batch) error {
 	if err := l.wal.append(&b); err != nil {
 		return l.shut("persist", err)
 	}
-	if b.Install == nil && l.backlog.add(&b, func() { _ = l.flush() }) { // the next Persist returns its error
+	if b.Install == nil && l.backlog.add(&b, func() { _ = l.flush() }) { // the next call returns its error
 		return l.flush()
 	}
 	return nil

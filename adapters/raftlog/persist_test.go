@@ -2,8 +2,12 @@ package raftlog
 
 import (
 	"errors"
+	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
@@ -34,7 +38,7 @@ func TestContradictingRecordsAreRefused(t *testing.T) {
 		if err := l.Persist(storyBatch(11)); !errors.Is(err, ErrShut) || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("after %q: %v, want it shut and the first error told again", c.want, err)
 		}
-		mustClose(t, l)
+		mustCloseShut(t, l)
 		l, boot, err := Open(options(dir))
 		if err != nil {
 			t.Fatalf("after %q: %v", c.want, err)
@@ -51,7 +55,7 @@ func TestInstalledTrailMustAgree(t *testing.T) {
 	dir := memoryDir(t)
 	writeStory(t, dir, 10)
 	l := mustOpen(t, dir)
-	defer mustClose(t, l)
+	defer mustCloseShut(t, l)
 	if err := l.Persist(log.Batch{Install: snapshot(30, 1, nil)}); err != nil {
 		t.Fatal(err)
 	}
@@ -84,5 +88,29 @@ func TestCloseTellsWhatItCouldNotWrite(t *testing.T) {
 	}
 	if err := l.Close(); !says(err, "write audit trail") {
 		t.Errorf("%v, want that the audit trail was not written", err)
+	}
+}
+
+// What is acknowledged while the log is being closed is there.
+func TestCloseBesidePersist(t *testing.T) {
+	base := memoryDir(t)
+	for round := range 300 {
+		dir := filepath.Join(base, fmt.Sprint(round))
+		l, begun, acked := mustOpen(t, dir), make(chan struct{}), make(chan int)
+		go func() {
+			n := 0
+			for close(begun); l.Persist(log.Batch{HardState: hardState(1, 1, 1), Entries: []*raftpb.Entry{entry(uint64(n)+2, 1, nil)}}) == nil; {
+				n++
+			}
+			acked <- n
+		}()
+		<-begun
+		mustClose(t, l)
+		n := <-acked
+		l, boot, err := Open(options(dir))
+		if err != nil || len(boot.Entries) < n {
+			t.Fatalf("%d acknowledged, %d there: %v", n, len(boot.Entries), err)
+		}
+		mustClose(t, l)
 	}
 }

@@ -22,10 +22,12 @@ func Read(o Options) (log.Boot, *Audit, error) {
 	if there, err := Exists(o.Dir); err != nil || !there {
 		return log.Boot{}, nil, cmp.Or(err, refuse(o.Dir, "name the data directory of a node that has run", "it holds no log"))
 	}
-	// What was read before and what after a checkpoint does not add up, no more than what is damaged.
-	f, err := readFolder(o)
+	f, err := readRunning(o)
 	for n := 1; err != nil && n < readAttempts; n++ {
-		f, err = readFolder(o)
+		f, err = readRunning(o)
+	}
+	if err == nil {
+		f.boot.Jump, err = AskedJump(o.Dir)
 	}
 	if err == nil {
 		err = f.openAudit(o, os.O_RDONLY)
@@ -34,6 +36,20 @@ func Read(o Options) (log.Boot, *Audit, error) {
 		return log.Boot{}, nil, explain(o, err)
 	}
 	return f.boot, f.audit, nil
+}
+
+// readRunning is readFolder beside a node that writes. What was read before and what after a checkpoint fails to
+// add up like what is damaged. Entries of before and after a received snapshot would add up, to a log that never was.
+func readRunning(o Options) (found, error) {
+	f, err := readFolder(o)
+	if err != nil {
+		return f, err
+	}
+	now, err := readState(o.folder())
+	if err == nil && now.Installed != f.state.Installed {
+		err = refuse(o.Dir, "try again, or name another node", "the node receives one snapshot after the other")
+	}
+	return f, err
 }
 
 // found is what the folder of a log holds.

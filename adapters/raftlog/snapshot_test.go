@@ -89,7 +89,7 @@ func TestACheckpointMustBeWrittenAhead(t *testing.T) {
 	if err := errors.Join(l.Persist(log.Batch{Checkpoint: snapshot(10, 1, nil)}), l.flush()); !says(err, snapshotName(10)) {
 		t.Errorf("%v, want that the snapshot is missing", err)
 	}
-	mustClose(t, l)
+	mustCloseShut(t, l)
 	mustClose(t, mustOpen(t, dir))
 }
 

@@ -37,6 +37,7 @@ type wal struct {
 	size     int64     // of its whole frames
 	room     int64     // of the file, zeros behind the frames included
 	frame    uint64    // number of the next frame
+	newest   []byte    // the last frame of the last segment, between read and resume
 	hard     *raftpb.HardState
 	err      error // the first of append or next; neither does anything after it
 }
@@ -114,7 +115,7 @@ func (w *wal) next(index uint64) (first, last uint64, err error) {
 	}
 	defer func() { w.err = err }()
 	if w.size > 0 {
-		if err := w.close(); err != nil {
+		if err := w.endSegment(); err != nil {
 			return 0, 0, err
 		}
 		if w.file, err = createSegment(w.path(w.frame)); err != nil {
@@ -141,11 +142,18 @@ func createSegment(path string) (*os.File, error) {
 	return file, nil
 }
 
-// close leaves the last segment without the zeros behind its frames.
+// close waits for a frame that is being written, and takes no other.
 func (w *wal) close() error {
-	if w.file == nil {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.err = ErrClosed; w.file == nil {
 		return nil
 	}
+	return w.endSegment()
+}
+
+// endSegment leaves the last segment without the zeros behind its frames.
+func (w *wal) endSegment() error {
 	return errors.Join(w.file.Truncate(w.size), w.file.Sync(), w.file.Close())
 }
 
@@ -183,17 +191,21 @@ func (w *wal) continues() bool {
 	})
 }
 
-// resume opens the last segment to be written on, without what was cut off.
+// resume opens the last segment to be written on, without what was cut off. It writes the newest frame again:
+// after a failed sync the kernel still shows that, and no longer means to write it.
 func (w *wal) resume() (err error) {
 	if w.file, err = os.OpenFile(w.path(w.last().first), os.O_RDWR, fileMode); err != nil {
 		return err
 	}
-	return errors.Join(w.file.Truncate(w.size), w.file.Sync())
+	_, err = w.file.WriteAt(w.newest, w.size-int64(len(w.newest)))
+	w.newest = nil
+	return errors.Join(err, w.file.Truncate(w.size), w.file.Sync())
 }
 
 // readSegment takes the frames of a segment and puts its entries behind those of the segments before.
 func (w *wal) readSegment(data []byte, entries []*raftpb.Entry) ([]*raftpb.Entry, error) {
 	at := 0
+	w.newest = nil
 	for {
 		content, err := walFrame.payload(data[at:], w.frame)
 		if err != nil {
@@ -202,7 +214,8 @@ func (w *wal) readSegment(data []byte, entries []*raftpb.Entry) ([]*raftpb.Entry
 		if entries, err = w.take(content, entries); err != nil {
 			return nil, fmt.Errorf("%s: frame %x: %w", segmentName(w.last().first), w.frame, err)
 		}
-		at += frameHeader + len(content)
+		w.newest = data[at:][:frameHeader+len(content)]
+		at += len(w.newest)
 		w.frame++
 	}
 	w.size = int64(at)
