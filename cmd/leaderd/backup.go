@@ -55,11 +55,23 @@ func backUp(ctx context.Context, out io.Writer, log *standingLog, place, path st
 		return err
 	}
 	sweep(filepath.Dir(path))
-	s, err := writeBackup(ctx, path, log.registry, &trail{page: log.trail, history: log.registry.History()})
-	if err == nil {
-		fmt.Fprintf(out, "%s: %s\n", path, told(log.registry, s))
+	t := &trail{page: log.trail, newest: log.registry.History().Records()}
+	gap, err := t.skipGaps(ctx)
+	if err != nil {
+		return err
 	}
-	return err
+	s, err := writeBackup(ctx, path, log.registry, t)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(out, "%s: %s\n", path, told(log.registry, s))
+	if gap {
+		fmt.Fprintf(out, "Audit record %d is not at hand: the backup holds none before it either.\n", t.after)
+	}
+	if log.jumpsTo > 0 {
+		fmt.Fprintf(out, "A jump of the fences was asked for and is not made yet: restore this backup with --above %d.\n", log.jumpsTo)
+	}
+	return nil
 }
 
 // checkTarget refuses a path that holds anything but a backup, which need not be whole, or an empty file.
@@ -117,7 +129,8 @@ const backupFormat = "leadership registry, format 1"
 // maxBackupMessage is more than the state can have, in bytes.
 const maxBackupMessage = core.MaxSnapshotBytes + 16
 
-// backup is a file that is read from its beginning to its end.
+// backup is a file that is read from its beginning to its end, once or more often. It stays the same
+// when another backup takes its name meanwhile.
 type backup struct {
 	path     string
 	file     *os.File
@@ -133,12 +146,23 @@ func openBackup(path string) (*backup, error) {
 	}
 	b := &backup{path: path, file: file}
 	if err := b.begin(); err != nil {
-		return nil, errors.Join(b.broken(err), file.Close())
+		return nil, errors.Join(err, file.Close())
 	}
 	return b, nil
 }
 
+// begin reads the registry anew; the audit records follow by page.
 func (b *backup) begin() error {
+	if _, err := b.file.Seek(0, io.SeekStart); err != nil {
+		return err
+	}
+	if err := b.readRegistry(); err != nil {
+		return b.broken(err)
+	}
+	return nil
+}
+
+func (b *backup) readRegistry() error {
 	unzipped, err := gzip.NewReader(b.file)
 	if err != nil {
 		return err
@@ -181,8 +205,7 @@ func (b *backup) page(context.Context, uint64) (records []*core.Record, err erro
 
 // check reads the file to its end.
 func (b *backup) check(ctx context.Context) (summary, error) {
-	s, err := (&trail{page: b.page, history: b.registry.History()}).whole(ctx)
-	return s, errors.Join(err, b.file.Close())
+	return (&trail{page: b.page, newest: b.registry.History().Records()}).each(ctx, func([]*core.Record) error { return nil })
 }
 
 // writeBackup writes a registry and its audit trail to a file, whole or not at all.

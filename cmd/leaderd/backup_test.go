@@ -22,6 +22,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/log/raft"
+	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	corestore "github.com/omnirelay/leadership/core/store"
 )
@@ -58,6 +59,25 @@ func backUpNodes(ctx context.Context, configs []*config.Config, path string) err
 	return readRegistry(ctx, configs, func(read *standingLog) error { return backUp(ctx, io.Discard, read, "nodes", path) })
 }
 
+func restoreInto(ctx context.Context, s store, c *config.Config, path string, above uint64) (uint64, error) {
+	b, err := openBackup(path)
+	if err != nil {
+		return 0, err
+	}
+	defer b.file.Close()
+	return restoreStore(ctx, s, c, b, above)
+}
+
+// backUpTelling backs nodes up, and returns what the command says.
+func backUpTelling(t *testing.T, configs []*config.Config, path string) string {
+	t.Helper()
+	var out strings.Builder
+	if err := readRegistry(t.Context(), configs, func(read *standingLog) error { return backUp(t.Context(), &out, read, "nodes", path) }); err != nil {
+		t.Fatal(err)
+	}
+	return out.String()
+}
+
 // mustGoOn checks that a registry holds all of a history, and that nobody leads any more.
 func mustGoOn(t testing.TB, h *history, g *registry.Registry, page trailReader) {
 	t.Helper()
@@ -65,7 +85,7 @@ func mustGoOn(t testing.TB, h *history, g *registry.Registry, page trailReader) 
 		t.Errorf("%d scopes, %d sessions go on, elections wait for %v", len(g.Scopes()), len(g.Sessions()), g.Wait())
 	}
 	var all []*core.Record
-	if _, err := (&trail{page: page, history: g.History()}).each(t.Context(), func(records []*core.Record) error {
+	if _, err := (&trail{page: page, newest: g.History().Records()}).each(t.Context(), func(records []*core.Record) error {
 		all = append(all, records...)
 		return nil
 	}); err != nil {
@@ -84,7 +104,7 @@ func TestEveryStoreIsRestoredFromEveryOther(t *testing.T) {
 		path := backedUp(t, h, fromRaft)
 
 		s := newModelStore("server-b")
-		next, err := restoreStore(t.Context(), s, storeConfig("b:1"), path, 0)
+		next, err := restoreInto(t.Context(), s, storeConfig("b:1"), path, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -112,7 +132,7 @@ func TestEveryStoreIsRestoredFromEveryOther(t *testing.T) {
 				t.Fatal(err)
 			}
 			mustGoOn(t, h, g, func(_ context.Context, after uint64) ([]*core.Record, error) { return audit.Records(after, trailPage) })
-			if boot.Jump, err = raftlog.AskedJump(c.DataDir); errors.Join(err, audit.Close()) != nil {
+			if err := audit.Close(); err != nil {
 				t.Error(err)
 			}
 			if i == 0 {
@@ -131,7 +151,7 @@ func TestLaterRestorationsGoFurther(t *testing.T) {
 	recent, last := filepath.Join(t.TempDir(), "recent.backup"), uint64(0)
 	for i, path := range []string{old, recent, recent, old, old} {
 		s := newModelStore("server-b")
-		next, err := restoreStore(t.Context(), s, storeConfig("b:1"), path, 0)
+		next, err := restoreInto(t.Context(), s, storeConfig("b:1"), path, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -155,12 +175,12 @@ func TestRestorationAboveAKnownFence(t *testing.T) {
 	cmd := quietCommand()
 	cmd.SetOut(&out)
 	for _, tooHigh := range []uint64{maxFence - 1, 1<<64 - 1} {
-		_, inStore := restoreStore(t.Context(), s, storeConfig("b:1"), path, tooHigh)
+		_, inStore := restoreInto(t.Context(), s, storeConfig("b:1"), path, tooHigh)
 		if inRaft := restore(t.Context(), cmd, nodes, path, tooHigh); inStore == nil || inRaft == nil {
 			t.Fatalf("above %d: in a store %v, in raft %v", tooHigh, inStore, inRaft)
 		}
 	}
-	if next, err := restoreStore(t.Context(), s, storeConfig("b:1"), path, above); err != nil || next <= above {
+	if next, err := restoreInto(t.Context(), s, storeConfig("b:1"), path, above); err != nil || next <= above {
 		t.Errorf("a store goes on with %d, %v", next, err)
 	}
 	if err := restore(t.Context(), cmd, nodes, path, above); err != nil {
@@ -203,6 +223,134 @@ func TestATrailInParts(t *testing.T) {
 			t.Errorf("%v, %v", sum, err)
 		}
 		slices.Reverse(configs)
+	}
+}
+
+// Nobody at hand has the records between those of a node that stopped early and those of one that joined late.
+func TestATrailWithAGap(t *testing.T) {
+	h, configs := newHistory(t, 20), raftConfigs(t.TempDir())[:2]
+	early, _, err := raftlog.Open(logOptions(configs[0], configs[0].DataDir))
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, path := newModelStore("server-a"), filepath.Join(t.TempDir(), "registry.backup")
+	lacks := len(h.records) - 4
+	h.writeStoreFrom(t, s, lacks)
+	if err := errors.Join(early.Persist(raftBatch(h.entries[:len(h.entries)-15], h.records)), early.Close(),
+		backUpModel(t.Context(), s, path), restore(t.Context(), quietCommand(), configs[1:], path, 0)); err != nil {
+		t.Fatal(err)
+	}
+	if out := backUpTelling(t, configs, path); !strings.Contains(out, fmt.Sprintf("Audit record %d is not at hand", lacks)) || !strings.Contains(out, fmt.Sprintf(" records, %d to ", lacks+1)) {
+		t.Error(out)
+	}
+	if err := restore(t.Context(), quietCommand(), raftConfigs(t.TempDir()), path, 0); err != nil {
+		t.Error(err)
+	}
+}
+
+// More scopes are led than the history keeps records: the end of each leader is in the audit trail all the same.
+func TestManyLeadersAreRestoredAndJumped(t *testing.T) {
+	h := newHistory(t, 3)
+	for i := range 2 {
+		h.apply(t, &logpb.Command{Kind: &logpb.Command_OpenSession{OpenSession: &logpb.OpenSession{
+			MemberId: fmt.Sprint("further-", i), Weight: 1, TtlNs: 2e9, Stands: []*logpb.Stand{{Selector: &logpb.Selector{}}}}}})
+	}
+	for n := 0; n <= core.MaxHistory; n += core.MaxScopesPerCmd {
+		d := &logpb.DeclareScopes{}
+		for i := range core.MaxScopesPerCmd {
+			d.Scopes = append(d.Scopes, &logpb.ScopeSpec{Id: fmt.Sprint("shard/many/", n+i)})
+		}
+		h.apply(t, &logpb.Command{Kind: &logpb.Command_DeclareScopes{DeclareScopes: d}})
+	}
+	if _, scopes, vacant := h.last.Count(); scopes-vacant <= core.MaxHistory {
+		t.Fatalf("only %d scopes are led", scopes-vacant)
+	}
+	jumped, restored, node := newModelStore("server-a"), newModelStore("server-b"), raftConfigs(t.TempDir())[:1]
+	h.writeStore(t, jumped)
+	path := filepath.Join(t.TempDir(), "registry.backup")
+	if err := backUpModel(t.Context(), jumped, path); err != nil {
+		t.Fatal(err)
+	}
+	_, jumpErr := runJump(jumped, true)
+	_, restoreErr := restoreInto(t.Context(), restored, storeConfig("b:1"), path, 0)
+	if err := errors.Join(jumpErr, restoreErr, restore(t.Context(), quietCommand(), node, path, 0)); err != nil {
+		t.Fatal(err)
+	}
+	for _, s := range []*modelStore{jumped, restored} {
+		read, err := readLog(t.Context(), s)
+		if err != nil {
+			t.Fatal(err)
+		}
+		mustGoOn(t, h, read.registry, read.trail)
+	}
+	if err := readNodes(node, func(read *standingLog) error { mustGoOn(t, h, read.registry, read.trail); return nil }); err != nil {
+		t.Error(err)
+	}
+}
+
+// Each machine of a stopped cluster may be restored from a backup of its own: nodes that differed at one index
+// would never notice.
+func TestBackupsOfOneRevisionRestoreAlike(t *testing.T) {
+	path, nodes := backedUp(t, newHistory(t, 3), false), raftConfigs(t.TempDir())
+	data, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	data[4]++ // the time in gzip's header
+	later := filepath.Join(t.TempDir(), "later.backup")
+	if err := errors.Join(os.WriteFile(later, data, 0o600), restore(t.Context(), quietCommand(), nodes[:1], path, 0), restore(t.Context(), quietCommand(), nodes[1:2], later, 0)); err != nil {
+		t.Fatal(err)
+	}
+	first, _, firstErr := readDirectory(nodes[0])
+	second, _, secondErr := readDirectory(nodes[1])
+	if err := errors.Join(firstErr, secondErr); err != nil || first.Hash() != second.Hash() {
+		t.Errorf("the nodes differ: %v", err)
+	}
+}
+
+// A backup holds the registry, and no jump that is still to be made.
+func TestABackupTellsOfAJumpThatIsOwed(t *testing.T) {
+	h, nodes, path := newHistory(t, 3), raftConfigs(t.TempDir()), filepath.Join(t.TempDir(), "registry.backup")
+	h.writeRaft(t, nodes)
+	if out := backUpTelling(t, nodes, path); strings.Contains(out, "--above") {
+		t.Error(out)
+	}
+	if err := askJump(nodes[1].DataDir, 1<<52, 1<<51, time.Second); err != nil {
+		t.Fatal(err)
+	}
+	if out := backUpTelling(t, nodes, path); !strings.Contains(out, fmt.Sprint("--above ", int64(1<<52))) {
+		t.Error(out)
+	}
+}
+
+// A jump is ended at each of its calls, before and behind its effect, and run again. No restoration may take the
+// log for one of its own meanwhile.
+func TestJumpEndedAtEveryCall(t *testing.T) {
+	h := newHistory(t, 20)
+	path := backedUp(t, h, false)
+	for ends := 1; ; ends++ {
+		for _, behind := range []bool{false, true} {
+			s := newModelStore("server-a")
+			h.writeStore(t, s)
+			closeLog(s, "the store forgot")
+			process := &countdown{left: ends, behind: behind}
+			if _, err := runJump(&countedStore{s, process}, false); err == nil && !process.ended {
+				return
+			}
+			if _, err := restoreInto(t.Context(), s, storeConfig("a:1"), path, 0); err == nil {
+				t.Fatalf("ended at call %d (behind %t): it was overwritten", ends, behind)
+			}
+			if !s.open(t) { // else its last call was made
+				if _, err := runJump(s, false); err != nil {
+					t.Fatalf("ended at call %d (behind %t), run again: %v", ends, behind, err)
+				}
+			}
+			read, err := readLog(t.Context(), s)
+			if err != nil {
+				t.Fatal(err)
+			}
+			mustGoOn(t, h, read.registry, read.trail)
+		}
 	}
 }
 
@@ -358,13 +506,13 @@ func TestRestorationEndedAtEveryCall(t *testing.T) {
 		for _, behind := range []bool{false, true} {
 			s := newModelStore("server-b")
 			process := &countdown{left: ends, behind: behind}
-			_, err := restoreStore(t.Context(), &countedStore{s, process}, c, path, 0)
+			_, err := restoreInto(t.Context(), &countedStore{s, process}, c, path, 0)
 			if err == nil && !process.ended {
 				t.Logf("%d calls", ends-1)
 				return
 			}
 			if !s.open(t) { // else its last call was made
-				if _, err := restoreStore(t.Context(), s, c, path, 0); err != nil {
+				if _, err := restoreInto(t.Context(), s, c, path, 0); err != nil {
 					t.Fatalf("ended at call %d (behind %t), run again: %v", ends, behind, err)
 				}
 			}
@@ -412,7 +560,7 @@ func TestRestorationRefuses(t *testing.T) {
 			closeLog(s, closed)
 		}
 		before := s.lead(t)
-		if _, err := restoreStore(t.Context(), s, storeConfig("b:1"), path, 0); err == nil || !strings.Contains(err.Error(), "holds a registry") {
+		if _, err := restoreInto(t.Context(), s, storeConfig("b:1"), path, 0); err == nil || !strings.Contains(err.Error(), "holds a registry") {
 			t.Errorf("onto a registry: %v", err)
 		}
 		if !proto.Equal(before, s.lead(t)) {
@@ -502,6 +650,7 @@ func FuzzBackup(f *testing.F) {
 		}
 		if b, err := openBackup(path); err == nil {
 			_, _ = b.check(t.Context())
+			_ = b.file.Close()
 		}
 	})
 }

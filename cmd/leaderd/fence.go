@@ -94,6 +94,9 @@ func (j *jump) start(ctx context.Context) error {
 	return withStore(ctx, j.config, func(s store) error { return j.run(ctx, s) })
 }
 
+// jumping closes a log until the audit records of its jump are published.
+const jumping = "its fences are being jumped: if leaderd fence jump was interrupted, run it again"
+
 // run makes the jump in an external store.
 func (j *jump) run(ctx context.Context, s store) error {
 	log, err := readLog(ctx, s)
@@ -126,12 +129,12 @@ func (j *jump) run(ctx context.Context, s store) error {
 	if err := j.agree(g, warning); err != nil {
 		return err
 	}
-	lead, err := replaceLog(ctx, s, log, registry.Relocation{JumpTo: j.to, LongestTTL: j.config.LeaseDuration}, "")
+	lead, err := replaceLog(ctx, s, log, registry.Relocation{JumpTo: j.to, LongestTTL: j.config.LeaseDuration}, nil, jumping)
 	if err != nil {
 		return fmt.Errorf("the jump may not have been made: %w. Run it again: it says what it finds", err)
 	}
 	fmt.Fprintf(j.cmd.OutOrStdout(), "\nDone: the log goes on at revision %d, generation %d, with fence %d.\n", g.Revision(), lead.Generation, nextFence(g))
-	return nil // what is not published yet of the audit trail the registrar publishes
+	return nil
 }
 
 // lastInBoth is the number of the newest audit record that the store published and the log made: what was

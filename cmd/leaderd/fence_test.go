@@ -15,6 +15,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/adapters/raftlog"
+	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log/external"
 	"github.com/omnirelay/leadership/core/registry"
 	corestore "github.com/omnirelay/leadership/core/store"
@@ -66,10 +67,7 @@ func TestJumpGoesOnFarAhead(t *testing.T) {
 	if g.Wait() != 3*time.Second || g.Revision() < registry.JumpAhead {
 		t.Errorf("elections wait for %v, revision %d", g.Wait(), g.Revision())
 	}
-	sum, err := (&trail{page: trailOf(s), history: g.History()}).whole(context.Background())
-	if head, _ := g.History().Head(); sum.first != 1 || sum.last != head || err != nil {
-		t.Errorf("the trail has %v of %d: %v", sum, head, err)
-	}
+	mustVerify(t, s)
 }
 
 // The published trail may tell of entries that are gone: those records go too.
@@ -102,8 +100,9 @@ func mustVerify(t *testing.T, s *modelStore) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := (&trail{page: trailOf(s), history: log.registry.History()}).whole(context.Background()); err != nil {
-		t.Error(err)
+	sum, err := (&trail{page: log.trail, newest: log.registry.History().Records()}).each(t.Context(), func([]*core.Record) error { return nil })
+	if head, _ := log.registry.History().Head(); sum.first != 1 || sum.last != head || log.published != head || err != nil {
+		t.Errorf("the trail has %v of %d, and %d are published: %v", sum, head, log.published, err)
 	}
 }
 

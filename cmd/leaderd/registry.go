@@ -18,6 +18,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log/external"
 	"github.com/omnirelay/leadership/core/log/raft"
+	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	corestore "github.com/omnirelay/leadership/core/store"
 )
@@ -88,6 +89,7 @@ func ask(ctx context.Context, s store, c *corestore.Call) (*corestore.Reply, err
 type standingLog struct {
 	registry *registry.Registry
 	trail    trailReader
+	jumpsTo  uint64 // of raft logs: the fence of a jump that was asked for and is not made yet; 0: none
 
 	// Of a log in an external store:
 	lead      *corestore.Lead
@@ -151,6 +153,7 @@ func trailOf(s store) trailReader {
 // trail is put together from all, since one may have joined late, and another have stopped early.
 func readNodes(configs []*config.Config, use func(*standingLog) error) error {
 	var audits []*raftlog.Audit
+	var jumps []*logpb.JumpFence
 	var furthest []uint64 // term and index
 	var found standingLog
 	for _, c := range configs {
@@ -166,7 +169,12 @@ func readNodes(configs []*config.Config, use func(*standingLog) error) error {
 		if at := []uint64{term, index}; slices.Compare(at, furthest) > 0 {
 			furthest, found.registry = at, g
 		}
-		audits = append(audits, audit)
+		audits, jumps = append(audits, audit), append(jumps, boot.Jump.GetJumpFence())
+	}
+	for _, j := range jumps {
+		if !found.registry.JumpedOver(j.GetAbove()) {
+			found.jumpsTo = max(found.jumpsTo, j.GetTo())
+		}
 	}
 	found.trail = func(_ context.Context, after uint64) (next []*core.Record, err error) {
 		for _, audit := range audits {
@@ -181,18 +189,30 @@ func readNodes(configs []*config.Config, use func(*standingLog) error) error {
 	return use(&found)
 }
 
-// replaceLog puts the registry of a log in the place of what the store holds, relocated as move
-// says. Audit records behind log.published go. closed keeps nodes from using it yet.
-func replaceLog(ctx context.Context, s store, log *standingLog, move registry.Relocation, closed string) (*corestore.Lead, error) {
+// replaceLog puts the registry of a log in the place of what the store holds, relocated as move says. The audit
+// records behind log.published are those of more, which may be nil, and then the registry's own. Until all are
+// there the log is closed, with meanwhile as the reason.
+func replaceLog(ctx context.Context, s store, log *standingLog, move registry.Relocation, more trailReader, meanwhile string) (*corestore.Lead, error) {
 	move.Actor, move.CorrelationID, move.WallNs = operator(), randomID(), time.Now().UnixNano()
-	log.registry.Relocate(move)
+	t := &trail{after: log.published, page: more, newest: relocate(log.registry, move)}
 	replace, err := external.Replacement(log.registry, log.lead, log.identity, log.published)
 	if err != nil {
 		return nil, err
 	}
-	replace.Lead.Closed = closed
-	_, err = ask(ctx, s, &corestore.Call{Replace: replace})
-	return replace.Lead, err
+	lead, published := replace.Lead, log.published
+	lead.Closed = meanwhile
+	if _, err := ask(ctx, s, &corestore.Call{Replace: replace}); err != nil {
+		return nil, err
+	}
+	_, err = t.each(ctx, func(records []*core.Record) error {
+		_, err := ask(ctx, s, &corestore.Call{Publish: &corestore.Publish{Term: lead.Term, After: published, Records: records}})
+		published = records[len(records)-1].Seq
+		return err
+	})
+	if err == nil {
+		_, err = ask(ctx, s, &corestore.Call{Close: &corestore.Close{Guard: new(corestore.PositionOf(lead))}}) // without a reason it opens
+	}
+	return lead, err
 }
 
 // placeOf names where the registry of a configuration lies, for people: it holds no

@@ -56,6 +56,7 @@ func restore(ctx context.Context, cmd *cobra.Command, configs []*config.Config, 
 	if err != nil {
 		return err
 	}
+	defer b.file.Close()
 	s, err := b.check(ctx) // before anything is written
 	if err != nil {
 		return err
@@ -65,10 +66,10 @@ func restore(ctx context.Context, cmd *cobra.Command, configs []*config.Config, 
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "%s, of %s: %s\n", path, b.taken.Format(time.RFC3339), told(b.registry, s))
 	if !c.Registry.External() {
-		return restoreNodes(ctx, cmd, configs, path, max(above, b.registry.HighestGiven()))
+		return restoreNodes(ctx, cmd, configs, b, max(above, b.registry.HighestGiven()))
 	}
 	return withStore(ctx, c, func(s store) error {
-		next, err := restoreStore(ctx, s, c, path, above)
+		next, err := restoreStore(ctx, s, c, b, above)
 		if err == nil {
 			fmt.Fprintf(cmd.OutOrStdout(), "Done: %s goes on with fence %d. Start the nodes; those that kept the registry elsewhere need an empty dataDir.\n", placeOf(c), next)
 		}
@@ -83,7 +84,7 @@ const howToRestore = "into an empty place (leaderd restore), or put back a whole
 const restoring = "it is being restored: if leaderd restore was interrupted, run it again"
 
 // restoreStore fills an external store, and returns its next fence.
-func restoreStore(ctx context.Context, s store, c *config.Config, path string, above uint64) (uint64, error) {
+func restoreStore(ctx context.Context, s store, c *config.Config, b *backup, above uint64) (uint64, error) {
 	reply, err := ask(ctx, s, &corestore.Call{Confirm: &corestore.Confirm{}})
 	if err != nil {
 		return 0, err
@@ -92,31 +93,16 @@ func restoreStore(ctx context.Context, s store, c *config.Config, path string, a
 	if before != nil && before.Closed != restoring {
 		return 0, fmt.Errorf("%s holds a registry, and nothing was changed: name an empty place, or remove what is there", placeOf(c))
 	}
-	b, err := openBackup(path)
-	if err != nil {
+	if err := b.begin(); err != nil {
 		return 0, err
 	}
-	defer b.file.Close()
 	g := b.registry
 	to, err := jumpOver(max(above, g.HighestGiven()))
 	if err != nil {
 		return 0, err
 	}
 	move := registry.Relocation{JumpTo: to, LongestTTL: c.LeaseDuration, Voters: votersOf(c)}
-	lead, err := replaceLog(ctx, s, &standingLog{registry: g, lead: before, identity: reply.Identity}, move, restoring)
-	if err != nil {
-		return 0, err
-	}
-	published := uint64(0)
-	_, err = (&trail{page: b.page, history: g.History()}).each(ctx, func(records []*core.Record) error {
-		_, err := ask(ctx, s, &corestore.Call{Publish: &corestore.Publish{Term: lead.Term, After: published, Records: records}})
-		published = records[len(records)-1].Seq
-		return err
-	})
-	if err != nil {
-		return 0, err
-	}
-	_, err = ask(ctx, s, &corestore.Call{Close: &corestore.Close{Guard: &corestore.Position{Term: lead.Term, Last: lead.Last}}})
+	_, err = replaceLog(ctx, s, &standingLog{registry: g, lead: before, identity: reply.Identity}, move, b.page, restoring)
 	return nextFence(g), err
 }
 
@@ -129,7 +115,7 @@ func votersOf(c *config.Config) (voters []core.NodeID) {
 }
 
 // restoreNodes fills data directories, with the same log in each and in those of other machines.
-func restoreNodes(ctx context.Context, cmd *cobra.Command, configs []*config.Config, path string, above uint64) error {
+func restoreNodes(ctx context.Context, cmd *cobra.Command, configs []*config.Config, b *backup, above uint64) error {
 	for _, c := range configs {
 		there, err := raftlog.Exists(c.DataDir)
 		if err != nil {
@@ -149,7 +135,7 @@ func restoreNodes(ctx context.Context, cmd *cobra.Command, configs []*config.Con
 		return err
 	}
 	for _, c := range configs {
-		if err := restoreNode(ctx, c, path, to, above); err != nil {
+		if err := restoreNode(ctx, c, b, to, above); err != nil {
 			return fmt.Errorf("%s: %w", c.NodeID, err)
 		}
 		fmt.Fprintf(cmd.OutOrStdout(), "Done: %s, in %s.\n", c.NodeID, c.DataDir)
@@ -162,7 +148,7 @@ func restoreNodes(ctx context.Context, cmd *cobra.Command, configs []*config.Con
 }
 
 // restoreNode makes a log beside the place where it belongs, and puts it there when it is whole.
-func restoreNode(ctx context.Context, c *config.Config, path string, to, above uint64) error {
+func restoreNode(ctx context.Context, c *config.Config, b *backup, to, above uint64) error {
 	staged := filepath.Join(c.DataDir, "restoring")
 	if err := os.MkdirAll(c.DataDir, 0o700); err != nil {
 		return err
@@ -179,7 +165,7 @@ func restoreNode(ctx context.Context, c *config.Config, path string, to, above u
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(fillLog(ctx, l, c, path), l.Close()); err != nil {
+	if err := errors.Join(fillLog(ctx, l, c, b), l.Close()); err != nil {
 		return err
 	}
 	if err := askJump(staged, to, above, c.LeaseDuration); err != nil {
@@ -192,17 +178,15 @@ func restoreNode(ctx context.Context, c *config.Config, path string, to, above u
 }
 
 // fillLog writes the registry of a backup as the beginning of a raft log. It is the same for each
-// node. Only the jump, which the first registrar makes, depends on the time.
-func fillLog(ctx context.Context, l *raftlog.Log, c *config.Config, path string) error {
-	b, err := openBackup(path)
-	if err != nil {
+// node, and for each backup of one revision. Only the jump, which the first registrar makes, depends on the time.
+func fillLog(ctx context.Context, l *raftlog.Log, c *config.Config, b *backup) error {
+	if err := b.begin(); err != nil {
 		return err
 	}
-	defer b.file.Close()
 	g, voters := b.registry, votersOf(c)
 	hash := g.Hash()
-	g.Relocate(registry.Relocation{
-		Voters: voters, Actor: "leaderd restore", CorrelationID: core.UUID(binary.BigEndian.Uint64(hash[:8]), binary.BigEndian.Uint64(hash[8:])), WallNs: b.taken.UnixNano(),
+	newest := relocate(g, registry.Relocation{
+		Voters: voters, Actor: "leaderd restore", CorrelationID: core.UUID(binary.BigEndian.Uint64(hash[:8]), binary.BigEndian.Uint64(hash[8:])), WallNs: g.History().Last().GetWallNs(),
 	})
 	snapshot, err := raft.Encode(g, voters)
 	if err != nil {
@@ -212,7 +196,7 @@ func fillLog(ctx context.Context, l *raftlog.Log, c *config.Config, path string)
 	if err := l.Persist(log.Batch{Install: snapshot, HardState: &raftpb.HardState{Term: at.Term, Commit: proto.Uint64(at.GetIndex())}}); err != nil {
 		return err
 	}
-	_, err = (&trail{page: b.page, history: g.History()}).each(ctx, func(records []*core.Record) error {
+	_, err = (&trail{page: b.page, newest: newest}).each(ctx, func(records []*core.Record) error {
 		return l.Persist(log.Batch{Records: records, AuditedTo: records[len(records)-1].Revision})
 	})
 	return errors.Join(err, l.Persist(log.Batch{AuditedTo: at.GetIndex()}))

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sort"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
@@ -17,11 +18,19 @@ const trailPage = 1_000
 // them; none: these were the last.
 type trailReader func(ctx context.Context, after uint64) ([]*core.Record, error)
 
-// trail is the whole audit trail of a registry: what its end keeps, and behind that
-// what only the registry itself remembers.
+// trail is the audit trail of a registry behind the record with the number after: what was written down, and
+// then what only the registry has.
 type trail struct {
-	page    trailReader
-	history *registry.History
+	after  uint64
+	page   trailReader    // nil: nothing was written down
+	newest []*core.Record // consecutive, up to the last that the registry made
+}
+
+// relocate relocates a registry and returns its newest audit records. It makes one for each leader, which
+// may be more than its history keeps.
+func relocate(g *registry.Registry, move registry.Relocation) []*core.Record {
+	before := slices.Clone(g.History().Records())
+	return append(before, g.Relocate(move)...)
 }
 
 // summary is what is told of a trail that was found whole.
@@ -37,15 +46,17 @@ func (s summary) String() string {
 	return fmt.Sprintf("%d records, %d to %d, the last with hash %x", s.last-s.first+1, s.first, s.last, s.hash)
 }
 
-// each visits the trail from its first record to its last, in order, at most
-// trailPage records at once. It checks the chain end to end, and that it ends where the
-// registry says.
+// each visits the trail from its first record to its last, in order, at most trailPage records at once. It
+// checks the chain end to end, and that it ends where the registry says.
 func (t *trail) each(ctx context.Context, visit func([]*core.Record) error) (s summary, err error) {
 	var last *core.Record
 	for {
-		records, err := t.next(ctx, s.last)
-		if err != nil || len(records) == 0 {
-			return s, t.orEnd(s, err)
+		records, err := t.next(ctx, max(t.after, s.last))
+		if err != nil {
+			return s, err
+		}
+		if len(records) == 0 {
+			break
 		}
 		if err := registry.VerifyChain(last, records); err != nil {
 			return s, err
@@ -59,40 +70,47 @@ func (t *trail) each(ctx context.Context, visit func([]*core.Record) error) (s s
 			return s, err
 		}
 	}
+	if head := t.head(); last != nil && !bytes.Equal(s.hash, head.GetHash()) {
+		return s, fmt.Errorf("the audit trail ends with record %d (%x), and the registry made %d (%x): if it lost something, jump the fence first (leaderd fence jump)",
+			s.last, s.hash, head.GetSeq(), head.GetHash())
+	}
+	return s, nil
+}
+
+// skipGaps has the trail begin behind its last gap, and reports whether there is one. A node that was long
+// away lacks records for good, and so may all that are at hand.
+func (t *trail) skipGaps(ctx context.Context) (found bool, err error) {
+	for last := uint64(0); ; {
+		records, err := t.next(ctx, last)
+		if err != nil || len(records) == 0 {
+			return found, err
+		}
+		for _, r := range records {
+			if last != 0 && r.Seq > last+1 {
+				t.after, found = r.Seq-1, true
+			}
+			last = r.Seq
+		}
+	}
+}
+
+// head is the last record that the registry made; nil: none.
+func (t *trail) head() *core.Record {
+	if len(t.newest) == 0 {
+		return nil
+	}
+	return t.newest[len(t.newest)-1]
 }
 
 func (t *trail) next(ctx context.Context, after uint64) ([]*core.Record, error) {
-	records, err := t.page(ctx, after)
-	if err != nil {
-		return nil, err
+	if t.page != nil {
+		records, err := t.page(ctx, after)
+		// Those behind the head were made since the registry was read.
+		records = slices.DeleteFunc(records, func(r *core.Record) bool { return r.Seq > t.head().GetSeq() })
+		if err != nil || len(records) > 0 {
+			return records, err
+		}
 	}
-	head, _ := t.history.Head()
-	if n := len(records); n > 0 && records[n-1].Seq > head { // made since the registry was read
-		records = slices.DeleteFunc(records, func(r *core.Record) bool { return r.Seq > head })
-	}
-	if len(records) > 0 {
-		return records, nil
-	}
-	records, kept := t.history.AfterSeq(after, trailPage)
-	if !kept && after > 0 {
-		return nil, fmt.Errorf("the audit trail ends at record %d, and the log remembers none before %d", after, t.history.First().GetSeq())
-	}
-	if !kept { // nothing is published: what the log remembers is all there is
-		records, _ = t.history.AfterSeq(t.history.First().GetSeq()-1, trailPage)
-	}
-	return records, nil
-}
-
-// orEnd returns err, or what is wrong with the end of the trail.
-func (t *trail) orEnd(s summary, err error) error {
-	head, hash := t.history.Head()
-	if err == nil && (s.last != head || !bytes.Equal(s.hash, hash)) {
-		err = fmt.Errorf("the audit trail ends with record %d (%x), and the registry made %d (%x): if it lost something, jump the fence first (leaderd fence jump)", s.last, s.hash, head, hash)
-	}
-	return err
-}
-
-// whole checks the trail and says what it found.
-func (t *trail) whole(ctx context.Context) (summary, error) {
-	return t.each(ctx, func([]*core.Record) error { return nil })
+	records := t.newest[sort.Search(len(t.newest), func(i int) bool { return t.newest[i].Seq > after }):]
+	return records[:min(len(records), trailPage)], nil
 }
