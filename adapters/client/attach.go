@@ -21,15 +21,7 @@ const (
 	// maxUnsent bounds what waits to be sent to a node; what is more is dropped, and
 	// said again by the member.
 	maxUnsent = 256
-	// connectWithin bounds an attempt to call a node, answerWithin how long a node may be
-	// silent while nothing is led.
-	connectWithin = 3 * time.Second
-	answerWithin  = time.Second
 )
-
-// attachWithin bounds an attempt to attach. With a long lease it is longer: thousands that gave up and began anew
-// would keep each other from ever being served.
-func (o *Options) attachWithin() time.Duration { return min(max(o.TTL, connectWithin), 30*time.Second) }
 
 // Reasons to leave a node.
 var (
@@ -62,11 +54,11 @@ type link struct {
 // nodes may be slow because too many call them.
 func (c *Client) attach() {
 	c.keepUp()
-	urgent := c.patience() / 2
+	headStart := c.patience() / 2
 	for {
 		c.endpoints.know(c.nodes.Load())
 		for c.served() {
-			urgent = c.patience() / 2
+			headStart = c.patience() / 2
 			select {
 			case <-c.ctx.Done():
 				return
@@ -80,8 +72,8 @@ func (c *Client) attach() {
 		case <-time.After(pause):
 		}
 		// The next is called when this one has failed, or takes its time.
-		urgent = c.urgent(min(urgent, connectWithin), max(urgent, connectWithin))
-		waiting, over := context.WithTimeout(c.ctx, urgent)
+		headStart = c.headStart(headStart)
+		waiting, over := context.WithTimeout(c.ctx, headStart)
 		c.tasks.Go(func() {
 			defer c.doubt()
 			defer over()
@@ -93,13 +85,13 @@ func (c *Client) attach() {
 			select {
 			case <-waiting.Done():
 			case <-c.doubted:
-				if urgent > connectWithin && !c.lapsed() { // it was elected meanwhile, and has no such time
+				if headStart > callWithin && !c.lapsed() { // it was elected meanwhile, and has no such time
 					over()
 				}
 			}
 		}
 		if errors.Is(waiting.Err(), context.DeadlineExceeded) {
-			urgent = min(2*urgent, c.o.attachWithin())
+			headStart = min(2*headStart, c.o.attachWithin())
 		}
 	}
 }
@@ -187,22 +179,6 @@ func (c *Client) attachTo(address string, over func()) (served bool, err error) 
 	return l.answered && c.clock.Now().Sub(l.since) > c.o.TTL/2, err
 }
 
-// patience is how long a node may take to answer before another is called: TTL/5, at most 1 s, and
-// more where answers take long, up to 2/5 of the TTL. Then nodes or this machine have too much to
-// do, and one more connection costs them more than many answers.
-func (c *Client) patience() time.Duration {
-	return min(min(c.o.TTL/5, time.Second)+time.Duration(c.slowest.Load()), c.o.TTL*2/5)
-}
-
-// urgent is the time to wait where every moment counts, since something is led that
-// may be lost, and else relaxed.
-func (c *Client) urgent(urgent, relaxed time.Duration) time.Duration {
-	if c.lapsed() {
-		return max(urgent, relaxed)
-	}
-	return urgent
-}
-
 // because is why a call failed: when it was ended from here, for that reason.
 func because(ctx context.Context, err error) error {
 	if cause := context.Cause(ctx); cause != nil {
@@ -284,7 +260,7 @@ func (c *Client) heard(now core.Time, l *link) {
 // the member for dead. No more is sent to it.
 func (l *link) dismiss() {
 	close(l.out)
-	time.AfterFunc(connectWithin, func() { l.leave(errSpare) })
+	time.AfterFunc(callWithin, func() { l.leave(errSpare) })
 }
 
 // write sends what the member says.

@@ -68,7 +68,7 @@ func (c *Client) invokeAt(ctx context.Context, address, method string, args, rep
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, connectWithin)
+	ctx, cancel := context.WithTimeout(ctx, callWithin)
 	defer cancel()
 	return conn.Invoke(ctx, method, args, reply, options...)
 }
@@ -85,7 +85,7 @@ func (c *Client) NewStream(ctx context.Context, desc *grpc.StreamDesc, method st
 
 // newCalls is for calls that are not about a lease.
 func (c *Client) newCalls() *endpoints {
-	e := newEndpoints(c.o.Endpoints, 50*time.Millisecond, maxIdlePause)
+	e := newEndpoints(c.o.Endpoints, minCallPause, maxCallPause)
 	e.only = c.o.OnlyEndpoints
 	return e
 }
@@ -100,9 +100,6 @@ func unanswered(err error) bool {
 	code := status.Code(err)
 	return code == codes.Unavailable || code == codes.DeadlineExceeded
 }
-
-// learnEvery is how often a client asks which nodes there are.
-const learnEvery = time.Minute
 
 // keepUp has the client learn of nodes that come and go, from its first use to its end.
 func (c *Client) keepUp() {
@@ -120,7 +117,7 @@ func (c *Client) keepUp() {
 
 // learn finds out which nodes there are: those of the options may all be replaced one day.
 func (c *Client) learn() {
-	ctx, cancel := context.WithTimeout(c.ctx, connectWithin) // nodes that are slow are left alone until the next time
+	ctx, cancel := context.WithTimeout(c.ctx, callWithin) // nodes that are slow are left alone until the next time
 	defer cancel()
 	answer, err := controlpb.NewLeadershipMeshServiceClient(c).ListNodes(ctx, &controlpb.ListNodesRequest{})
 	if err != nil {

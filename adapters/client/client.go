@@ -86,15 +86,12 @@ func New(o Options) (*Client, error) {
 	}
 	c.conns = &connections{dial: dial, kept: map[string]Conn{}}
 	c.calls = c.newCalls()
-	c.endpoints = newEndpoints(o.Endpoints, o.TTL/20, max(o.TTL/4, maxIdlePause))
+	first, longest := o.attachPauses()
+	c.endpoints = newEndpoints(o.Endpoints, first, longest)
 	c.endpoints.only = o.OnlyEndpoints
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	return c, nil
 }
-
-// maxIdlePause is the longest pause between rounds of calls to nodes that all fail,
-// where the TTL asks for no longer one.
-const maxIdlePause = time.Second
 
 // start runs the member, once there is something to stand for. mu is held.
 func (c *Client) start() {
@@ -188,9 +185,6 @@ func (c *Client) Close() error {
 	c.tasks.Wait()
 	return errors.Join(err, c.conns.close())
 }
-
-// closeWithin bounds how long Close waits for the registry.
-const closeWithin = 5 * time.Second
 
 // closeSession ends the session while that is of use to anybody.
 func (c *Client) closeSession() error {

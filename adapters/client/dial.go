@@ -31,7 +31,7 @@ func newDialer(o *Options) (Dialer, error) {
 		return nil, fmt.Errorf("tls: %w", err)
 	}
 	return func(endpoint string) (Conn, error) {
-		channel := transport.ChannelOptions{Address: endpoint, TLS: proof, Prefer: o.Prefer, DeadAfter: max(transport.DefaultDeadAfter, o.attachWithin()/4), MessageBytes: maxMessageBytes, Logger: o.Logger}
+		channel := transport.ChannelOptions{Address: endpoint, TLS: proof, Prefer: o.Prefer, DeadAfter: o.deadAfter(), MessageBytes: maxMessageBytes, Logger: o.Logger}
 		if o.Bearer != nil {
 			channel.PerRPC = bearer(o.Bearer)
 		}

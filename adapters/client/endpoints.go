@@ -1,7 +1,6 @@
 package client
 
 import (
-	"context"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -22,10 +21,7 @@ type endpoints struct {
 	limit  time.Duration
 }
 
-const (
-	maxHints      = 8
-	maxRetryAfter = 30 * time.Second
-)
+const maxHints = 8
 
 // newEndpoints pauses at least base after a round in which no node served, and at most
 // limit.
@@ -52,7 +48,7 @@ func (e *endpoints) pick(now time.Time, silent string) (address string, pause ti
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.failed > 0 && e.failed%len(e.known) == 0 {
-		pause = jitter(backoff(e.base, e.limit, e.failed/len(e.known)))
+		pause = backoff(e.base, e.limit, e.failed/len(e.known))
 	}
 	e.hints = slices.DeleteFunc(e.hints, func(a string) bool { return a == silent })
 	if len(e.hints) > 0 {
@@ -131,20 +127,3 @@ func (e *endpoints) prefer(address string) {
 	defer e.mu.Unlock()
 	e.hints = []string{address}
 }
-
-// sleep waits for d, and reports whether ctx has lasted so long.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
-}
-
-// backoff is base, doubled with every further attempt, at most limit.
-func backoff(base, limit time.Duration, attempt int) time.Duration {
-	return min(base<<min(attempt-1, 16), limit)
-}
-
-// jitter is between half of d and d.
-func jitter(d time.Duration) time.Duration { return d/2 + rand.N(d/2+1) }

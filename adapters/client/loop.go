@@ -13,10 +13,6 @@ import (
 	"github.com/omnirelay/leadership/wire"
 )
 
-// evaluation bounds how long the loop sleeps, and so how late it notices that the
-// machine was suspended.
-const evaluation = 250 * time.Millisecond
-
 // loop owns the passing of time for the member, until the client stops.
 func (c *Client) loop() {
 	timer := time.NewTimer(0)
@@ -48,7 +44,7 @@ func (c *Client) turn() time.Duration {
 			close(c.closed)
 		}
 	}
-	return max(0, min(next.Sub(now), evaluation))
+	return max(0, min(next.Sub(now), turnEvery))
 }
 
 // flush hands out what the member said, and tells what changed. mu is held.
@@ -78,11 +74,7 @@ func (c *Client) send(now core.Time, m core.MemberMessage) {
 	if err != nil {
 		panic(err) // the member says nothing else
 	}
-	patience := c.patience()
-	if m.Keepalive != nil && m.Keepalive.Number > 1 && c.link.answered { // nobody waits for it, and a long lease has time
-		patience = max(patience, core.KeepaliveInterval(c.o.TTL))
-	}
-	c.link.send(p, now, now.Add(c.urgent(patience+c.link.jitter, answerWithin)))
+	c.link.send(p, now, now.Add(c.silentAfter(m)))
 	for _, f := range c.former {
 		f.send(p, now, core.Never)
 	}

@@ -14,13 +14,6 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 )
 
-const (
-	// minRest is how long this process is not elected for a scope whose function has failed, or
-	// returned sooner than that; doubled with every time in a row.
-	minRest = 200 * time.Millisecond
-	maxRest = 30 * time.Second
-)
-
 // Run leads: it stands for the scopes and calls f, in a goroutine of its own, for each
 // scope that is gained, at most once at a time for a scope. It returns when ctx ends and
 // every call of f has returned: nil then, ErrClosed after Close, and else the refusal
@@ -283,7 +276,7 @@ func (c *Client) restAfter(p *post, l *leaseContext, err error) time.Duration {
 		p.failures = 0
 	}
 	p.failures++
-	rest := jitter(backoff(minRest, maxRest, p.failures))
+	rest := backoff(minRest, maxRest, p.failures)
 	if err != nil {
 		c.logger.Warn("giving a scope up: the function failed", "scope", l.token.Scope, "fence", l.token.Fence, "error", err, "pause", rest)
 	}

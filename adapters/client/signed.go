@@ -13,14 +13,8 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-const (
-	// signWithin bounds one request for a signed token, where the lease lasts longer.
-	signWithin = 2 * time.Second
-	signPause  = 200 * time.Millisecond // after the first request that failed
-	maxSign    = 10 * time.Second
-	// maxSigning bounds the requests of one client under way at the same time.
-	maxSigning = 4
-)
+// maxSigning bounds the requests of one client under way at the same time.
+const maxSigning = 4
 
 // signature is the signed token of one leadership. It is fetched when it is first needed: a scope under
 // which no call is stamped costs nothing.
@@ -79,7 +73,7 @@ func (c *Client) keepSigned(ctx context.Context, l *leaseContext, fetched func()
 		case ctx.Err() == nil:
 			failed++
 			after, _ := advice(err)
-			pause = max(jitter(backoff(signPause, maxSign, failed)), min(after, maxSign))
+			pause = max(backoff(minSignPause, maxSignPause, failed), min(after, maxSignPause))
 			c.logger.Warn("no signed token", "scope", l.token.Scope, "fence", l.token.Fence, "error", err)
 		}
 		sleep(ctx, pause)

@@ -17,14 +17,6 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// explainEvery is how often this process finds out what it waits for. With a question that
-// lasts as long nobody waits for two seconds without a word.
-const explainEvery = 900 * time.Millisecond
-
-// askEach bounds how often a process asks who leads what it waits for: a thousand of them
-// must cost the nodes next to nothing.
-const askEach = 250 * time.Millisecond
-
 const noRegistrar = "no registrar has answered yet"
 
 // Obstacle says in a word why a scope is not led from here.

@@ -104,7 +104,7 @@ func (f *follower) follow(ctx context.Context, address string) error {
 	if f.watch.Probe > 0 {
 		go func() { leave(probe(ctx, conn, f.watch.Probe)) }()
 	}
-	late := time.AfterFunc(connectWithin, func() { leave(nil) })
+	late := time.AfterFunc(callWithin, func() { leave(nil) })
 	defer late.Stop()
 	req := &controlpb.LeadershipSubscribeRequest{Scope: f.watch.Scope, IncludeRenewals: f.watch.Renewals}
 	if from := f.watch.From; from != nil {

@@ -1,0 +1,96 @@
+package client
+
+import (
+	"context"
+	"math/rand/v2"
+	"time"
+
+	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/core"
+)
+
+// How long a client waits for what. Times that follow from the TTL are the functions below.
+const (
+	callWithin   = 3 * time.Second // one call of one node
+	answerWithin = time.Second     // a node's answer to the member, while nothing is led
+	signWithin   = 2 * time.Second // one request for a signed token, where the lease lasts longer
+	closeWithin  = 5 * time.Second // the end of the session, where the lease lasts longer
+
+	// Pauses after failures in a row double between these.
+	minCallPause, maxCallPause = 50 * time.Millisecond, time.Second       // rounds in which no node served
+	minSignPause, maxSignPause = 200 * time.Millisecond, 10 * time.Second // requests for a signed token
+	// The member is not elected for a scope so long after its function failed, or returned within minRest.
+	minRest, maxRest = 200 * time.Millisecond, 30 * time.Second
+	// maxRetryAfter bounds how long a node can keep the client away.
+	maxRetryAfter = 30 * time.Second
+
+	// turnEvery bounds how long the loop sleeps, and so how late it notices that the machine was suspended.
+	turnEvery = 250 * time.Millisecond
+	// learnEvery is how often a client asks which nodes there are.
+	learnEvery = time.Minute
+	// explainEvery is how often this process finds out what it waits for. With a question that
+	// lasts as long nobody waits for two seconds without a word.
+	explainEvery = 900 * time.Millisecond
+	// askEach bounds how often a process asks who leads what it waits for: a thousand of them
+	// must cost the nodes next to nothing.
+	askEach = 250 * time.Millisecond
+)
+
+// attachWithin bounds an attempt to attach. With a long lease it is longer: thousands that gave up and began anew
+// would keep each other from ever being served.
+func (o *Options) attachWithin() time.Duration { return min(max(o.TTL, callWithin), 30*time.Second) }
+
+// attachPauses are the first and the longest pause after rounds in which no node served the member.
+func (o *Options) attachPauses() (first, longest time.Duration) {
+	return o.TTL / 20, max(o.TTL/4, maxCallPause)
+}
+
+// deadAfter is how long a connection may be silent.
+func (o *Options) deadAfter() time.Duration {
+	return max(transport.DefaultDeadAfter, o.attachWithin()/4)
+}
+
+// patience is how long a node may take to answer before another is called: TTL/5, at most 1 s, and
+// more where answers take long, up to 2/5 of the TTL. Then nodes or this machine have too much to
+// do, and one more connection costs them more than many answers.
+func (c *Client) patience() time.Duration {
+	return min(min(c.o.TTL/5, time.Second)+time.Duration(c.slowest.Load()), c.o.TTL*2/5)
+}
+
+// silentAfter is how long the node that is attached to may take to answer a message. mu is held.
+func (c *Client) silentAfter(m core.MemberMessage) time.Duration {
+	patience := c.patience()
+	if m.Keepalive != nil && m.Keepalive.Number > 1 && c.link.answered { // nobody waits for it, and a long lease has time
+		patience = max(patience, core.KeepaliveInterval(c.o.TTL))
+	}
+	if c.lapsed() { // nothing is led that could be lost
+		return max(patience+c.link.jitter, answerWithin)
+	}
+	return patience + c.link.jitter
+}
+
+// headStart is how long a node that is called has before the next is called too: about so long, but
+// at most callWithin while something is led that may be lost, and else at least that.
+func (c *Client) headStart(about time.Duration) time.Duration {
+	if c.lapsed() {
+		return max(about, callWithin)
+	}
+	return min(about, callWithin)
+}
+
+// backoff is about base, doubled with every further attempt, at most limit.
+func backoff(base, limit time.Duration, attempt int) time.Duration {
+	return jitter(min(base<<min(attempt-1, 16), limit))
+}
+
+// jitter is between half of d and d.
+func jitter(d time.Duration) time.Duration { return d/2 + rand.N(d/2+1) }
+
+// sleep waits for d, and reports whether ctx has lasted so long.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return ctx.Err() == nil
+}
