@@ -25,16 +25,14 @@ const (
 
 // Reasons to leave a node.
 var (
-	errFarewell = errors.New("it said farewell")
-	errLate     = errors.New("it did not welcome this member in time")
-	errSpare    = errors.New("another serves this member") // nothing is wrong with it
+	errLate  = errors.New("it did not welcome this member in time")
+	errSpare = errors.New("another serves this member") // nothing is wrong with it
 )
 
 // link is the attachment to one node. Its fields are guarded by the client's mu, as far
 // as they change.
 type link struct {
 	address string
-	node    string // its id
 	conn    Conn
 	out     chan *controlpb.AttachRequest
 	// silentAt is when a message that nothing was heard since counts as unanswered;
@@ -56,26 +54,25 @@ func (c *Client) attach() {
 	c.keepUp()
 	headStart := c.patience() / 2
 	for {
-		c.endpoints.know(c.nodes.Load())
-		for c.served() {
+		silent, served := c.attachment()
+		if served {
 			headStart = c.patience() / 2
 			select {
 			case <-c.ctx.Done():
 				return
 			case <-c.doubted:
+				continue
 			}
 		}
-		address, pause := c.endpoints.pick(time.Now(), c.silent())
-		select {
-		case <-c.ctx.Done():
+		address, ok := c.endpoints.next(c.ctx, silent)
+		if !ok {
 			return
-		case <-time.After(pause):
 		}
 		// The next is called when this one has failed, or takes its time.
 		headStart = c.headStart(headStart)
 		waiting, over := context.WithTimeout(c.ctx, headStart)
 		c.tasks.Go(func() {
-			defer c.doubt()
+			defer signal(c.doubted)
 			defer over()
 			if served, err := c.attachTo(address, over); c.ctx.Err() == nil {
 				c.left(address, served, err)
@@ -96,42 +93,31 @@ func (c *Client) attach() {
 	}
 }
 
-// served reports whether there is no need for another node.
-func (c *Client) served() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.link != nil && !c.link.silent
-}
-
-// silent is the node that is attached to and does not answer; empty: none.
-func (c *Client) silent() string {
+// attachment is the node that is attached to, empty for none, and whether it serves: then no other is needed.
+func (c *Client) attachment() (address string, serves bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.link == nil {
-		return ""
+		return "", false
 	}
-	return c.link.address
+	return c.link.address, !c.link.silent
 }
 
 // left draws conclusions from the end of an attachment.
 func (c *Client) left(address string, served bool, err error) {
 	if errors.Is(err, errSpare) {
-		return // nothing is wrong with it
+		return
 	}
-	c.trouble.Store(&err)
-	after, other := advice(err)
-	c.endpoints.hint(other)
 	level := slog.LevelDebug // OnWaiting tells of a cluster where no node serves, once
 	if served {
 		level = slog.LevelWarn
-	}
-	c.logger.Log(c.ctx, level, "left a node", "endpoint", address, "error", err)
-	if served {
 		c.endpoints.served()
 	}
-	if all := c.endpoints.refused(time.Now(), address, after); all && denied(err) {
-		c.mu.Lock()
-		defer c.mu.Unlock()
+	c.logger.Log(c.ctx, level, "left a node", "endpoint", address, "error", err)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.trouble = err
+	if useless := c.endpoints.refused(address, err); useless {
 		for _, r := range c.runs {
 			r.fail(err)
 		}
@@ -207,7 +193,7 @@ func (c *Client) welcomed(l *link, w *controlpb.Welcome) error {
 	if err := c.member.Widen(now, core.Epsilon(w.GetClockDriftPermille())); err != nil {
 		return fmt.Errorf("the drift of clocks that it reckons with: %w", err)
 	}
-	l.node, l.since = w.GetNodeId(), now
+	l.since = now
 	if c.link != nil {
 		c.former = append(c.former, c.link)
 	}
@@ -223,7 +209,7 @@ func (c *Client) welcomed(l *link, w *controlpb.Welcome) error {
 	c.member.Attached(now)
 	c.flush(now)
 	c.poke()
-	c.logger.Info("attached", "endpoint", l.address, "node", l.node, "transport", w.GetTransport())
+	c.logger.Info("attached", "endpoint", l.address, "node", w.GetNodeId(), "transport", w.GetTransport())
 	return nil
 }
 
@@ -247,7 +233,7 @@ func (c *Client) heard(now core.Time, l *link) {
 		c.slowest.Store(max(int64(now.Sub(l.askedAt)), before-before/8))
 	}
 	l.silentAt, l.answered, l.silent = core.Never, true, false
-	c.trouble.Store(nil)
+	c.trouble = nil
 	for _, other := range append(c.former, c.link) {
 		if other != l {
 			other.dismiss()
@@ -293,7 +279,7 @@ func (c *Client) read(ctx context.Context, stream controlpb.LeadershipMemberServ
 		}
 		if f := p.GetFarewell(); f != nil {
 			c.endpoints.hint(f.GetOthers()...)
-			return fmt.Errorf("%w: %s", errFarewell, f.GetReason())
+			return fmt.Errorf("it said farewell: %s", f.GetReason())
 		}
 		m, err := wire.ReplicaMessageFrom(p)
 		if err != nil {
@@ -315,9 +301,6 @@ func (l *link) send(p *controlpb.AttachRequest, now, silentAt core.Time) {
 	l.silentAt = min(l.silentAt, silentAt)
 }
 
-// doubt has another node looked for unless one serves.
-func (c *Client) doubt() { signal(c.doubted) }
-
 // watchLink doubts a node that is silent for too long, while there is time to attach to
 // another before the lease ends. It returns when to look again. mu is held.
 func (c *Client) watchLink(now core.Time) core.Time {
@@ -328,7 +311,7 @@ func (c *Client) watchLink(now core.Time) core.Time {
 	if now >= l.silentAt {
 		l.silent = true
 		c.logger.Warn("a node does not answer; another is looked for", "endpoint", l.address)
-		c.doubt()
+		signal(c.doubted)
 		return core.Never
 	}
 	return l.silentAt

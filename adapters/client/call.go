@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -25,20 +24,17 @@ func (c *Client) Invoke(ctx context.Context, method string, args, reply any, opt
 	c.keepUp()
 	failed := map[string]error{} // the last one of each node
 	for ctx.Err() == nil {
-		nodes := c.calls.know(c.nodes.Load())
-		address, pause := c.calls.pick(time.Now(), "")
-		if !sleep(ctx, pause) {
+		address, ok := c.calls.next(ctx, "")
+		if !ok {
 			break
 		}
 		err := c.invokeAt(ctx, address, method, args, reply, options)
-		after, other := advice(err)
-		if !unanswered(err) && (after == 0 || status.Code(err) != codes.ResourceExhausted) {
+		if after, _ := advice(err); !unanswered(err) && (after == 0 || status.Code(err) != codes.ResourceExhausted) {
 			c.calls.served()
 			c.calls.prefer(address)
 			return err
 		}
-		c.calls.hint(other)
-		c.calls.refused(time.Now(), address, after)
+		c.calls.refused(address, err)
 		if end, bounded := ctx.Deadline(); bounded && !time.Now().Before(end) {
 			<-ctx.Done() // gRPC reads the clock, and may have seen the end before the timer has fired
 		}
@@ -46,7 +42,7 @@ func (c *Client) Invoke(ctx context.Context, method string, args, reply any, opt
 			break // what nodes said before tells more
 		}
 		failed[address] = fmt.Errorf("%s: %w", address, err)
-		if all := inOrder(failed); len(all) >= nodes && !slices.ContainsFunc(all, isThere) {
+		if all := inOrder(failed); len(all) >= len(c.nodes.all()) && !slices.ContainsFunc(all, isThere) {
 			return errors.Join(all...)
 		}
 	}
@@ -81,13 +77,6 @@ func (c *Client) NewStream(ctx context.Context, desc *grpc.StreamDesc, method st
 		return nil, err
 	}
 	return conn.NewStream(ctx, desc, method, options...)
-}
-
-// newCalls is for calls that are not about a lease.
-func (c *Client) newCalls() *endpoints {
-	e := newEndpoints(c.o.Endpoints, minCallPause, maxCallPause)
-	e.only = c.o.OnlyEndpoints
-	return e
 }
 
 // isThere reports whether a node that did not answer may do so later: it said so, or is paused.
@@ -129,7 +118,6 @@ func (c *Client) learn() {
 			nodes = append(nodes, address)
 		}
 	}
-	rand.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
-	c.nodes.Store(&nodes)
+	c.nodes.set(nodes)
 	c.conns.keep(nodes)
 }

@@ -24,16 +24,17 @@ type Client struct {
 	o         Options
 	clock     clock.Source
 	logger    *slog.Logger
+	nodes     nodes
 	endpoints *endpoints // to attach to
 	calls     *endpoints // of Invoke
 	conns     *connections
-	nodes     atomic.Pointer[[]string] // that there are; nil: those of the options
 
 	mu       sync.Mutex
 	member   *lease.Member
 	cluster  string  // the only one to talk to; empty: not known yet
 	link     *link   // nil: attached to no node
 	former   []*link // those that fell silent before link, until one answers: one of an address
+	trouble  error   // why no node served, or opened a session, the last time; nil: one answers
 	runs     []*run
 	asked    map[string]*logpb.Selector // stands under way, by request id
 	waiting  []Waiting
@@ -43,9 +44,6 @@ type Client struct {
 
 	declarations []*declaration // to be sent
 	declaring    bool           // a task sends them
-
-	// trouble is why no node served, or opened a session, the last time; nil: one answers.
-	trouble atomic.Pointer[error]
 
 	// until is when contexts of Run end, on the clock: the end of the lease less the
 	// margin.
@@ -58,7 +56,7 @@ type Client struct {
 	wake    chan struct{}
 	wanting chan struct{}   // holds a token when something may be stood for and not led
 	doubted chan struct{}   // holds a token when no node may serve any more
-	closed  chan struct{}   // closed when the session is
+	closed  chan struct{}   // holds a token when the session is closed
 	ctx     context.Context // of everything that runs for this client
 	stop    context.CancelFunc
 	tasks   sync.WaitGroup
@@ -72,8 +70,9 @@ func New(o Options) (*Client, error) {
 	}
 	o = o.complete()
 	c := &Client{
-		o: o, clock: o.Clock, logger: o.Logger, cluster: o.Cluster, wake: make(chan struct{}, 1), wanting: make(chan struct{}, 1), doubted: make(chan struct{}, 1), closed: make(chan struct{}), signing: make(chan struct{}, maxSigning),
-		asked: map[string]*logpb.Selector{},
+		o: o, clock: o.Clock, logger: o.Logger, cluster: o.Cluster,
+		asked: map[string]*logpb.Selector{}, signing: make(chan struct{}, maxSigning),
+		wake: make(chan struct{}, 1), wanting: make(chan struct{}, 1), doubted: make(chan struct{}, 1), closed: make(chan struct{}, 1),
 	}
 	var memberErr, dialErr error
 	c.member, memberErr = o.newMember(c.clock.Now())
@@ -85,10 +84,10 @@ func New(o Options) (*Client, error) {
 		return nil, fmt.Errorf("client: %w", err)
 	}
 	c.conns = &connections{dial: dial, kept: map[string]Conn{}}
-	c.calls = c.newCalls()
-	first, longest := o.attachPauses()
-	c.endpoints = newEndpoints(o.Endpoints, first, longest)
-	c.endpoints.only = o.OnlyEndpoints
+	c.nodes.only = o.OnlyEndpoints
+	c.nodes.set(o.Endpoints)
+	c.calls = c.nodes.inTurn(minCallPause, maxCallPause)
+	c.endpoints = c.nodes.inTurn(o.attachPauses())
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	return c, nil
 }

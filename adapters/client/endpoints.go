@@ -1,45 +1,52 @@
 package client
 
 import (
+	"context"
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
-// endpoints decides which node is called next and after what pause. All clients that
-// lose a node start anew at random, or they would all fall on the next one.
+// nodes are the endpoints that a client knows of.
+type nodes struct {
+	only  bool // no others are called, whoever names them
+	known atomic.Pointer[[]string]
+}
+
+// set puts them in an order of this client's own, or all clients that lose a node would fall on the same
+// next one. Its member, calls and streams go by that one order, so that they share a connection.
+func (n *nodes) set(addresses []string) {
+	addresses = slices.Clone(addresses)
+	rand.Shuffle(len(addresses), func(i, j int) { addresses[i], addresses[j] = addresses[j], addresses[i] })
+	n.known.Store(&addresses)
+}
+
+func (n *nodes) all() []string { return *n.known.Load() }
+
+// endpoints decides which node is called next and after what pause.
 type endpoints struct {
+	nodes          *nodes
+	first, longest time.Duration // of the pauses after rounds in which no node served
+
 	mu     sync.Mutex
-	known  []string
 	later  map[string]time.Time // nodes that said when to come back
 	hints  []string             // nodes that others named, to be tried first
-	only   bool                 // no others than the known ones are called
-	next   int
+	turn   int
 	failed int // attempts in a row that came to nothing
-	base   time.Duration
-	limit  time.Duration
 }
 
 const maxHints = 8
 
-// newEndpoints pauses at least base after a round in which no node served, and at most
-// limit.
-func newEndpoints(known []string, base, limit time.Duration) *endpoints {
-	known = slices.Clone(known)
-	rand.Shuffle(len(known), func(i, j int) { known[i], known[j] = known[j], known[i] })
-	return &endpoints{known: known, later: map[string]time.Time{}, base: base, limit: limit}
+func (n *nodes) inTurn(first, longest time.Duration) *endpoints {
+	return &endpoints{nodes: n, first: first, longest: longest, later: map[string]time.Time{}}
 }
 
-// know replaces the nodes that are called in turn, once others were learned of, and returns how many
-// there are.
-func (e *endpoints) know(learned *[]string) int {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if learned != nil {
-		e.known = *learned
-	}
-	return len(e.known)
+// next is pick, and waits. false: ctx has ended.
+func (e *endpoints) next(ctx context.Context, silent string) (string, bool) {
+	address, pause := e.pick(time.Now(), silent)
+	return address, sleep(ctx, pause)
 }
 
 // pick returns the node to call and how long to wait before. silent is one that is attached to
@@ -47,8 +54,8 @@ func (e *endpoints) know(learned *[]string) int {
 func (e *endpoints) pick(now time.Time, silent string) (address string, pause time.Duration) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.failed > 0 && e.failed%len(e.known) == 0 {
-		pause = backoff(e.base, e.limit, e.failed/len(e.known))
+	if round := len(e.nodes.all()); e.failed > 0 && e.failed%round == 0 {
+		pause = backoff(e.first, e.longest, e.failed/round)
 	}
 	e.hints = slices.DeleteFunc(e.hints, func(a string) bool { return a == silent })
 	if len(e.hints) > 0 {
@@ -66,14 +73,14 @@ func (e *endpoints) pick(now time.Time, silent string) (address string, pause ti
 // soonest is the next node in turn, but for the silent one, that may be called at a time, else
 // the one that may be called first.
 func (e *endpoints) soonest(at time.Time, silent string) string {
-	best := silent
-	for i := range e.known {
-		a := e.known[(e.next+i)%len(e.known)]
+	known, best := e.nodes.all(), silent
+	for i := range known {
+		a := known[(e.turn+i)%len(known)]
 		if a == silent {
 			continue
 		}
 		if !e.later[a].After(at) {
-			e.next = (e.next + i + 1) % len(e.known)
+			e.turn = (e.turn + i + 1) % len(known)
 			return a
 		}
 		if best == silent || e.later[a].Before(e.later[best]) {
@@ -90,17 +97,19 @@ func (e *endpoints) served() {
 	e.failed = 0
 }
 
-// refused tells that an attempt came to nothing, and after how long the node wants to
-// be asked again; 0: it did not say. It returns whether every node has failed since
-// one served.
-func (e *endpoints) refused(now time.Time, address string, after time.Duration) (all bool) {
+// refused tells that an attempt came to nothing, and heeds where and when the node says to go on. It
+// reports whether it is useless to: every node has failed since one served, and this one denies the caller.
+func (e *endpoints) refused(address string, err error) (useless bool) {
+	after, other := advice(err)
+	e.hint(other)
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.failed++
-	if after > 0 && slices.Contains(e.known, address) {
-		e.later[address] = now.Add(min(after, maxRetryAfter))
+	known := e.nodes.all()
+	if after > 0 && slices.Contains(known, address) {
+		e.later[address] = time.Now().Add(min(after, maxRetryAfter))
 	}
-	return e.failed >= len(e.known)
+	return e.failed >= len(known) && denied(err)
 }
 
 // hint names nodes to try first. What is malformed or too much is ignored.
@@ -108,17 +117,10 @@ func (e *endpoints) hint(addresses ...string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, a := range addresses {
-		if (!e.only || slices.Contains(e.known, a)) && checkEndpoint(a) == nil && len(e.hints) < maxHints && !slices.Contains(e.hints, a) {
+		if (!e.nodes.only || slices.Contains(e.nodes.all(), a)) && checkEndpoint(a) == nil && len(e.hints) < maxHints && !slices.Contains(e.hints, a) {
 			e.hints = append(e.hints, a)
 		}
 	}
-}
-
-// inOrder lists the nodes as they are called in turn.
-func (e *endpoints) inOrder() *[]string {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return new(e.known)
 }
 
 // prefer has the next call go to a node that answers.

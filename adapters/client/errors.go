@@ -50,19 +50,15 @@ func (h *HandOver) Error() string {
 // Unwrap makes errors.Is find ErrHandOver.
 func (h *HandOver) Unwrap() error { return ErrHandOver }
 
-// refusalIn is what a reply says that no repetition will change; nil: nothing.
-func refusalIn(r *core.Reply) *core.Error {
-	code, field := core.Code(r.Result.GetCode()), r.Result.GetField()
-	if code == core.CodeLimit && (field == "sessions" || field == "memberId") {
-		return nil // too many sessions: those of processes that died expire
+// final reports whether the answer to a command is a refusal that no repetition will change.
+func final(answer *core.Error) bool {
+	switch answer.Code {
+	case core.CodeLimit:
+		return answer.Field != "sessions" && answer.Field != "memberId" // sessions of processes that died expire
+	case core.CodeOK, core.CodeUnsupported, core.CodeTooOld, core.CodeSessionEnded, core.CodeNotFound, core.CodeNotLeader, core.CodeRetiring:
+		return false
 	}
-	switch code {
-	case core.CodeOK, core.CodeUnavailable, core.CodeOverloaded, core.CodeUnsupported, core.CodeTooOld, core.CodeSessionEnded,
-		core.CodeNotFound, core.CodeNotLeader, core.CodeHalted, core.CodeRetiring:
-		return nil
-	default:
-		return &core.Error{Code: code, Field: field, Message: r.Result.GetMessage()}
-	}
+	return true
 }
 
 // denied reports whether a node refuses the caller itself, as every other would.

@@ -37,12 +37,8 @@ func (c *Client) turn() time.Duration {
 	c.flush(now)
 	c.tendPosts(now)
 	next := min(c.member.Deadline(), c.endLapsed(now), c.watchLink(now))
-	if c.closing && c.member.Closed() {
-		select {
-		case <-c.closed:
-		default:
-			close(c.closed)
-		}
+	if c.member.Closed() {
+		signal(c.closed)
 	}
 	return max(0, min(next.Sub(now), turnEvery))
 }
@@ -104,23 +100,22 @@ func (c *Client) receive(l *link, m core.ReplicaMessage) {
 func (c *Client) replied(now core.Time, l *link, r *core.Reply) {
 	sel := c.asked[r.RequestID]
 	delete(c.asked, r.RequestID)
-	switch code := core.Code(r.Result.GetCode()); code {
+	answer := &core.Error{Code: core.Code(r.Result.GetCode()), Field: r.Result.GetField(), Message: r.Result.GetMessage()}
+	switch answer.Code {
 	case core.CodeUnavailable, core.CodeOverloaded, core.CodeHalted:
-		l.leave(&core.Error{Code: code, Message: r.Result.GetMessage()})
+		l.leave(answer)
 		return
 	}
 	c.heard(now, l)
-	if core.Code(r.Result.GetCode()) == core.CodeLimit {
-		limit := error(&core.Error{Code: core.CodeLimit, Field: r.Result.GetField(), Message: r.Result.GetMessage()})
-		c.trouble.Store(&limit)
+	if answer.Code == core.CodeLimit {
+		c.trouble = answer
 	}
-	refusal := refusalIn(r)
-	if refusal == nil {
+	if !final(answer) {
 		return
 	}
 	for _, r := range c.runs {
 		if sel == nil || r.standsFor(sel) {
-			r.fail(refusal)
+			r.fail(answer)
 		}
 	}
 }

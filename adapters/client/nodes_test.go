@@ -87,7 +87,7 @@ func TestNodesThatDoNotAnswerAreNotWaitedFor(t *testing.T) {
 	r := newRegistry(t, "a")
 	nodes := []*node{r.serve(), r.serve(), r.serve()}
 	c := newClient(t, "alice", nodes, longLease)
-	c.endpoints.known = []string{nodes[0].address, nodes[1].address, nodes[2].address} // not shuffled
+	c.nodes.known.Store(&[]string{nodes[0].address, nodes[1].address, nodes[2].address}) // not shuffled
 	begun := next(t, "a call", stand(t, c, "a").begun)
 	for _, n := range nodes[:2] {
 		n.change(func() { n.mute = true })
@@ -151,7 +151,7 @@ func TestANodeThatIsSilentIsKeptUntilThereIsAnother(t *testing.T) {
 	r := newRegistry(t, "a")
 	nodes := []*node{r.serve(), r.serve()}
 	c := newClient(t, "alice", nodes, longLease)
-	c.endpoints.known = []string{nodes[0].address, nodes[1].address} // not shuffled
+	c.nodes.known.Store(&[]string{nodes[0].address, nodes[1].address}) // not shuffled
 	begun := next(t, "a call", stand(t, c, "a").begun)
 	nodes[1].change(func() { nodes[1].mute = true })
 	nodes[0].change(func() { nodes[0].lonely = true })
@@ -235,7 +235,7 @@ func TestANodeThatCannotServeIsLeft(t *testing.T) {
 	r := newRegistry(t, "a")
 	nodes := []*node{r.serve(), r.serve()}
 	c := newClient(t, "alice", nodes)
-	c.endpoints.known = []string{nodes[0].address, nodes[1].address} // not shuffled
+	c.nodes.known.Store(&[]string{nodes[0].address, nodes[1].address}) // not shuffled
 	nodes[0].change(func() { nodes[0].code = core.CodeUnavailable })
 	next(t, "a call", stand(t, c, "a").begun)
 	if attachedTo(c, nodes...) != nodes[1] {
@@ -255,7 +255,7 @@ func TestAnotherClusterIsRefused(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := newClient(t, "alice", []*node{friend, stranger}, func(o *Options) { change(o, nil) })
-			c.endpoints.known = []string{friend.address, stranger.address}
+			c.nodes.known.Store(&[]string{friend.address, stranger.address})
 			lead := stand(t, c, "a")
 			begun := next(t, "a call", lead.begun)
 			before := stranger.calls()

@@ -152,12 +152,8 @@ func nameOf(sel *logpb.Selector) string {
 // does not, and that the node there can say who leads the scope.
 func (c *Client) obstacleHere(sel *logpb.Selector) (Waiting, *link) {
 	c.mu.Lock()
-	l, session := c.link, c.member.Session()
+	l, session, trouble := c.link, c.member.Session(), c.trouble
 	c.mu.Unlock()
-	trouble := error(nil)
-	if last := c.trouble.Load(); last != nil {
-		trouble = *last
-	}
 	scope := nameOf(sel)
 	switch {
 	case isLimit(trouble):

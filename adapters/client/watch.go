@@ -47,12 +47,10 @@ func (c *Client) Events(ctx context.Context, w Watch) iter.Seq2[Event, error] {
 		defer cancel()
 		defer context.AfterFunc(c.ctx, cancel)()
 		c.keepUp()
-		f := &follower{client: c, watch: w, endpoints: c.newCalls(), yield: yield}
-		f.endpoints.know(c.calls.inOrder()) // the same for all readers, so that they share a connection
-		for ctx.Err() == nil {
-			f.endpoints.know(c.nodes.Load())
-			address, pause := f.endpoints.pick(time.Now(), "")
-			if !sleep(ctx, pause) || !f.left(ctx, address, f.follow(ctx, address)) {
+		f := &follower{client: c, watch: w, endpoints: c.nodes.inTurn(minCallPause, maxCallPause), yield: yield}
+		for {
+			address, ok := f.endpoints.next(ctx, "")
+			if !ok || !f.left(ctx, address, f.follow(ctx, address)) {
 				return
 			}
 		}
@@ -77,11 +75,9 @@ func (f *follower) left(ctx context.Context, address string, err error) bool {
 	if errors.Is(err, errEnough) || ctx.Err() != nil {
 		return false
 	}
-	after, other := advice(err)
-	f.endpoints.hint(other)
 	f.client.logger.Warn("a stream of events ended", "endpoint", address, "error", err)
 	f.tell(address, err)
-	if all := f.endpoints.refused(time.Now(), address, after); all && denied(err) {
+	if useless := f.endpoints.refused(address, err); useless {
 		f.yield(Event{}, fmt.Errorf("client: the stream of events was refused: %w", err))
 		return false
 	}
@@ -156,10 +152,10 @@ func (f *follower) show(p *controlpb.LeadershipEvent) error {
 		return fmt.Errorf("an event cannot be understood: %w", err)
 	}
 	f.endpoints.served()
+	if e.Revision != 0 {
+		f.watch.From = &core.Cursor{Revision: e.Revision, Ordinal: e.Ordinal}
+	}
 	if !e.Known() {
-		if e.Revision != 0 {
-			f.watch.From = &core.Cursor{Revision: e.Revision, Ordinal: e.Ordinal}
-		}
 		return nil
 	}
 	again := f.first && f.partial
@@ -169,9 +165,6 @@ func (f *follower) show(p *controlpb.LeadershipEvent) error {
 	}
 	if f.partial {
 		f.watch.From = nil // there is no place within a snapshot
-	}
-	if e.Revision != 0 {
-		f.watch.From = &core.Cursor{Revision: e.Revision, Ordinal: e.Ordinal}
 	}
 	if !f.yield(e, nil) {
 		return errEnough

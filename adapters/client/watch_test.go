@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"testing"
-	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -77,7 +76,7 @@ func TestASnapshotThatBreaksOffBeginsAnew(t *testing.T) {
 	lead := stand(t, c, "a", "b")
 	next(t, "a call", lead.begun)
 	next(t, "a call", lead.begun)
-	f := &follower{client: c, endpoints: newEndpoints([]string{n.address}, time.Millisecond, time.Millisecond)}
+	f := &follower{client: c, endpoints: &endpoints{}}
 	var told []string
 	f.yield = func(e Event, _ error) bool {
 		told = append(told, e.Kind+" "+e.Reason)
@@ -148,7 +147,7 @@ func TestCloseEndsEvents(t *testing.T) {
 // What only a later version knows is passed over, and not asked for again.
 func TestEventsOfLaterVersionsArePassedOver(t *testing.T) {
 	t.Parallel()
-	f := &follower{endpoints: newEndpoints([]string{"a:1"}, time.Millisecond, time.Millisecond)}
+	f := &follower{endpoints: &endpoints{}}
 	var told []string
 	f.yield = func(e Event, _ error) bool {
 		told = append(told, e.Kind)
