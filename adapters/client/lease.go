@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/fence"
-	"github.com/omnirelay/leadership/core"
 )
 
 // leaseContext is the context of one call of the function of Run. Its end is told by a timer, which may
@@ -18,7 +17,6 @@ type leaseContext struct {
 	client          *Client
 	token           Token
 	signature       signature
-	began           core.Time
 
 	// Guarded by the client's mu.
 	held     bool        // to be given up when the function returns
@@ -58,10 +56,7 @@ func newLeaseContext(parent context.Context, c *Client, t Token) *leaseContext {
 
 // Err is nil while this process may act: it reads the clock.
 func (l *leaseContext) Err() error {
-	if err := l.Context.Err(); err != nil {
-		return err
-	}
-	if l.client.lapsed() {
+	if l.Context.Err() == nil && l.client.lapsed() {
 		l.end(ErrLeaseLapsed)
 	}
 	return l.Context.Err()

@@ -5,11 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/lease"
-	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/wire"
 )
 
@@ -35,8 +32,7 @@ func (c *Client) turn() time.Duration {
 	now := c.clock.Now()
 	c.member.Tick(now)
 	c.flush(now)
-	c.tendPosts(now)
-	next := min(c.member.Deadline(), c.endLapsed(now), c.watchLink(now))
+	next := min(c.member.Deadline(), c.watchLease(now), c.watchLink(now))
 	if c.member.Closed() {
 		signal(c.closed)
 	}
@@ -141,9 +137,7 @@ func (c *Client) changed(now core.Time, change lease.MemberChange) {
 	case lease.ChangePrepare:
 		c.tasks.Go(func() { c.prepare(change.Token) })
 	case lease.ChangeAsked:
-		if !c.handOver(change) {
-			c.member.GiveUp(change.Token.Scope, change.Token.Fence)
-		}
+		c.handOver(change)
 	}
 }
 
@@ -167,13 +161,4 @@ func (c *Client) log(change lease.MemberChange) {
 	case lease.ChangeRefused:
 		c.logger.Warn("refused by the registry", "reason", change.Reason)
 	}
-}
-
-func contains(all []*logpb.Selector, sel *logpb.Selector) bool {
-	for _, s := range all {
-		if proto.Equal(s, sel) {
-			return true
-		}
-	}
-	return false
 }

@@ -36,18 +36,16 @@ func (c *Client) Run(ctx context.Context, scopes []Scope, f func(ctx context.Con
 	if len(scopes) == 0 {
 		return errors.New("client: Run: no scope is named; name at least one")
 	}
-	r := &run{client: c, ctx: ctx, f: f, posts: map[string]*post{}, waiting: map[string]*post{}, failed: make(chan struct{}), over: make(chan struct{})}
+	r := &run{client: c, f: f, calls: map[string]*leaseContext{}, deferred: map[string]Token{}, failures: map[string]int{}, over: make(chan struct{})}
+	r.ctx, r.cancel = context.WithCancelCause(ctx)
+	defer r.cancel(nil)
 	if err := r.begin(scopes); err != nil {
 		return fmt.Errorf("client: Run: %w", err)
 	}
-	defer close(r.over)
-	select {
-	case <-ctx.Done():
-	case <-r.failed:
-	}
+	defer r.forget()
+	<-r.ctx.Done()
 	err := r.end()
 	r.serving.Wait()
-	r.forget()
 	if err != nil {
 		return fmt.Errorf("client: Run: %w", err)
 	}
@@ -57,25 +55,18 @@ func (c *Client) Run(ctx context.Context, scopes []Scope, f func(ctx context.Con
 // run is one call of Run. The client's mu guards what changes.
 type run struct {
 	client    *Client
-	ctx       context.Context
+	ctx       context.Context // the parent of those of f
+	cancel    context.CancelCauseFunc
+	err       error // why it ends, unless by the context of its caller
 	f         func(ctx context.Context, t Token) error
-	selectors []*logpb.Selector
-	posts     map[string]*post // by scope
-	waiting   map[string]*post // of these, all with a grant that f does not run under, and some more
-	ended     bool             // it stands for nothing, and waits for calls of f to return
-	err       error            // why it ends, unless by its context
-	failed    chan struct{}    // closed when err is set
+	selectors []*logpb.Selector // that it still stands for
 	serving   sync.WaitGroup
 	over      chan struct{} // closed when Run returns
-}
 
-// post is one scope that a run leads, or led and still answers for.
-type post struct {
-	run      *run
-	scope    string
-	granted  *Token        // in force, and f is not running under it
-	lead     *leaseContext // f has not returned
-	failures int           // of f in a row
+	// By scope.
+	calls    map[string]*leaseContext // of f, that have not returned
+	deferred map[string]Token         // gained when the lease was almost over: f is called when that is renewed
+	failures map[string]int           // of f in a row
 }
 
 func (r *run) begin(scopes []Scope) error {
@@ -87,7 +78,7 @@ func (r *run) begin(scopes []Scope) error {
 	}
 	for _, s := range scopes {
 		sel, err := s.selector()
-		if err == nil && (contains(r.selectors, sel) || slices.ContainsFunc(c.runs, func(other *run) bool { return other.standsFor(sel) })) {
+		if err == nil && (r.standsFor(sel) || slices.ContainsFunc(c.runs, func(other *run) bool { return other.standsFor(sel) })) {
 			err = fmt.Errorf("scope: %+v is stood for already", s)
 		}
 		if err == nil {
@@ -109,24 +100,19 @@ func (r *run) withdraw() {
 	for _, sel := range r.selectors {
 		r.client.member.Withdraw(sel)
 	}
+	r.selectors = nil
 }
 
-// end stops standing, tells every f to return, and says why.
+// end stops standing, gives up what f was not called for, and says why.
 func (r *run) end() error {
 	c := r.client
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	r.ended = true
 	r.withdraw()
-	for _, p := range r.posts {
-		if p.granted != nil {
-			c.member.GiveUp(p.granted.Scope, p.granted.Fence)
-			p.granted = nil
-		}
-		if p.lead != nil {
-			p.lead.end(r.err) // nil: as its parent ended
-		}
+	for _, t := range r.deferred {
+		c.member.GiveUp(t.Scope, t.Fence)
 	}
+	clear(r.deferred)
 	// A function that returns at once has its scope given up in the same log entry.
 	time.AfterFunc(time.Millisecond, c.poke)
 	return r.err
@@ -138,25 +124,26 @@ func (r *run) forget() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.runs = slices.DeleteFunc(c.runs, func(other *run) bool { return other == r })
+	close(r.over)
 }
 
 // fail ends the run for a reason. mu is held.
 func (r *run) fail(err error) {
-	if r.err == nil && !r.ended {
+	if r.ctx.Err() == nil {
 		r.err = err
-		close(r.failed)
+		r.cancel(err)
 	}
 }
 
-func (r *run) standsFor(sel *logpb.Selector) bool { return !r.ended && contains(r.selectors, sel) }
+func (r *run) standsFor(sel *logpb.Selector) bool {
+	return slices.ContainsFunc(r.selectors, func(own *logpb.Selector) bool { return core.SameSelector(own, sel) })
+}
 
 // runOf is the run that a leadership belongs to: the first that stands for it.
 func (c *Client) runOf(t Token) *run {
 	for _, r := range c.runs {
-		for _, sel := range r.selectors {
-			if !r.ended && covers(sel, t) {
-				return r
-			}
+		if slices.ContainsFunc(r.selectors, func(sel *logpb.Selector) bool { return covers(sel, t) }) {
+			return r
 		}
 	}
 	return nil
@@ -165,84 +152,71 @@ func (c *Client) runOf(t Token) *run {
 // revoke keeps f from being called under a leadership. It returns the call that runs under it already; nil: none.
 func (c *Client) revoke(t Token) *leaseContext {
 	for _, r := range c.runs {
-		p := r.posts[t.Scope]
-		if p != nil && p.granted != nil && p.granted.Fence == t.Fence {
-			p.granted = nil
+		if r.deferred[t.Scope].Fence == t.Fence {
+			delete(r.deferred, t.Scope)
 		}
-		if p != nil && p.lead != nil && p.lead.token.Fence == t.Fence {
-			return p.lead
+		if l := r.calls[t.Scope]; l != nil && l.token.Fence == t.Fence {
+			return l
 		}
 	}
 	return nil
 }
 
+// gained calls f, unless its context would have ended already.
 func (r *run) gained(now core.Time, t Token) {
-	p := r.posts[t.Scope]
-	if p == nil {
-		p = &post{run: r, scope: t.Scope}
-		r.posts[t.Scope] = p
-	}
-	p.granted = &t
-	p.serve(now)
-}
-
-// serve calls f if it may be called now. What is gained when the lease is almost over waits
-// until that is renewed: its context would have ended already.
-func (p *post) serve(now core.Time) {
-	if p.granted == nil {
+	if int64(now) >= r.client.until.Load() {
+		r.deferred[t.Scope] = t
 		return
 	}
-	if int64(now) >= p.run.client.until.Load() {
-		p.run.waiting[p.scope] = p
-		return
-	}
-	l := newLeaseContext(p.run.ctx, p.run.client, p.run.client.dated(*p.granted, now))
-	l.began = now
-	p.lead, p.granted = l, nil
-	p.run.serving.Go(func() { p.run.client.serve(p, l) })
+	delete(r.deferred, t.Scope)
+	l := newLeaseContext(r.ctx, r.client, r.client.dated(t, now))
+	r.calls[t.Scope] = l
+	r.serving.Go(func() { r.serve(l, now) })
 }
 
 // serve runs f under a leadership and gives it up afterwards.
-func (c *Client) serve(p *post, l *leaseContext) {
-	returned := context.AfterFunc(l.Context, func() { c.allow(p, l) })
+func (r *run) serve(l *leaseContext, began core.Time) {
+	c, scope := r.client, l.token.Scope
+	returned := context.AfterFunc(l.Context, func() { r.allow(l) })
 	err := error(nil)
 	if l.Err() == nil {
-		err = p.run.f(l, l.token)
+		err = r.f(l, l.token)
 	}
 	returned()
 	l.signature.end()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	defer c.poke()
 	if stale, ok := fence.StaleFrom(err); ok {
 		c.member.Saw(core.Claim{Scope: stale.Scope, Fence: min(stale.Required, fence.MaxFence)}) // the registry may never have given it
 	}
-	rest := c.restAfter(p, l, err)
+	rest := r.restAfter(l, c.clock.Now().Sub(began), err)
 	l.end(ErrReturned)
 	stopTimer(l.progress)
 	stopTimer(l.grace)
-	if p.run.ctx.Err() != nil && !p.run.ended {
-		p.run.withdraw() // before the scope is free, or it might be given to this member again
-	}
-	if p.lead = nil; p.failures == 0 && p.granted == nil {
-		delete(p.run.posts, p.scope)
+	delete(r.calls, scope)
+	if r.ctx.Err() != nil {
+		r.withdraw() // before the scope is free, or it might be given to this member again
 	}
 	if rest > 0 {
-		c.member.Rest(p.scope)
-		time.AfterFunc(rest, func() { c.ready(p.scope) })
-	} else {
-		c.member.Ready(p.scope)
-		if l.held {
-			c.member.GiveUp(l.token.Scope, l.token.Fence)
-		}
+		c.rest(scope, rest)
+		return
 	}
-	c.poke()
+	c.member.Ready(scope)
+	if l.held {
+		c.member.GiveUp(scope, l.token.Fence)
+	}
 }
 
-func (c *Client) ready(scope string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.member.Ready(scope)
-	c.poke()
+// rest gives a scope up, and keeps this process from being elected for it for a while. mu is held.
+func (c *Client) rest(scope string, d time.Duration) {
+	c.member.Rest(scope)
+	time.AfterFunc(d, func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.member.Ready(scope)
+		c.poke()
+	})
 }
 
 // prepare readies this process for a scope that is to come here.
@@ -259,46 +233,47 @@ func (c *Client) prepare(t Token) {
 		c.member.Ready(t.Scope)
 	default:
 		c.logger.Warn("cannot follow another leader: preparing failed", "scope", t.Scope, "error", err)
-		c.member.Rest(t.Scope)
-		time.AfterFunc(maxRest, func() { c.ready(t.Scope) })
+		c.rest(t.Scope, maxRest)
 	}
 }
 
 // restAfter is how long this process could not lead the scope that f returned from. It counts only if
 // f was not told to return.
-func (c *Client) restAfter(p *post, l *leaseContext, err error) time.Duration {
-	lasted := c.clock.Now().Sub(l.began)
-	if l.Context.Err() != nil || p.run.ended || err == nil && lasted >= minRest {
-		p.failures = 0
+func (r *run) restAfter(l *leaseContext, lasted time.Duration, err error) time.Duration {
+	scope := l.token.Scope
+	if l.Context.Err() != nil || err == nil && lasted >= minRest {
+		delete(r.failures, scope)
 		return 0
 	}
 	if lasted > maxRest {
-		p.failures = 0
+		delete(r.failures, scope)
 	}
-	p.failures++
-	rest := backoff(minRest, maxRest, p.failures)
+	r.failures[scope]++
+	rest := backoff(minRest, maxRest, r.failures[scope])
 	if err != nil {
-		c.logger.Warn("giving a scope up: the function failed", "scope", l.token.Scope, "fence", l.token.Fence, "error", err, "pause", rest)
+		r.client.logger.Warn("giving a scope up: the function failed", "scope", scope, "fence", l.token.Fence, "error", err, "pause", rest)
 	}
 	return rest
 }
 
 // allow gives f its time to return once its context has ended.
-func (c *Client) allow(p *post, l *leaseContext) {
+func (r *run) allow(l *leaseContext) {
+	c := r.client
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if p.lead == l {
-		l.grace = time.AfterFunc(c.o.Grace, func() { c.letGo(p, l) })
+	if r.calls[l.token.Scope] == l {
+		l.grace = time.AfterFunc(c.o.Grace, func() { r.letGo(l) })
 	}
 }
 
 // letGo ends a leadership whose function does not return.
-func (c *Client) letGo(p *post, l *leaseContext) {
+func (r *run) letGo(l *leaseContext) {
+	c := r.client
 	c.mu.Lock()
-	stuck := p.lead == l
+	stuck := r.calls[l.token.Scope] == l
 	if stuck {
 		l.held = false
-		c.member.Rest(p.scope)
+		c.member.Rest(l.token.Scope)
 		c.poke()
 	}
 	c.mu.Unlock()
@@ -324,40 +299,33 @@ func (c *Client) lost(change lease.MemberChange) {
 	}
 }
 
-// handOver asks f to return; false: no f runs under that leadership.
-func (c *Client) handOver(change lease.MemberChange) bool {
-	l := c.revoke(change.Token)
-	if l != nil {
+// handOver asks f to return; where none runs, the scope is given up at once.
+func (c *Client) handOver(change lease.MemberChange) {
+	if l := c.revoke(change.Token); l != nil {
 		l.end(&HandOver{Reason: change.Ask.Reason, To: change.Ask.To, CorrelationID: change.Ask.CorrelationID})
+	} else {
+		c.member.GiveUp(change.Token.Scope, change.Token.Fence)
 	}
-	return l != nil
 }
 
-// endLapsed ends every context whose time is over, and returns when the next is. What
-// ended is given up when f returns, even if the lease is renewed after all.
-func (c *Client) endLapsed(now core.Time) core.Time {
+// watchLease calls f for what was deferred while there is time to, and else ends every context. What
+// ended is given up when f returns, even if the lease is renewed after all. It returns when to look again.
+func (c *Client) watchLease(now core.Time) core.Time {
 	if until := core.Time(c.until.Load()); now < until {
+		for _, r := range c.runs {
+			for _, t := range r.deferred {
+				r.gained(now, t)
+			}
+		}
 		return until
 	}
 	for _, r := range c.runs {
-		if r.ended {
-			continue // with all of its contexts
+		if r.ctx.Err() != nil {
+			continue // all of its contexts have ended with it
 		}
-		for _, p := range r.posts {
-			if p.lead != nil && p.lead.Context.Err() == nil {
-				p.lead.end(ErrLeaseLapsed)
-			}
+		for _, l := range r.calls {
+			l.end(ErrLeaseLapsed)
 		}
 	}
 	return core.Never
-}
-
-// tendPosts calls f for scopes that waited for it.
-func (c *Client) tendPosts(now core.Time) {
-	for _, r := range c.runs {
-		for scope, p := range r.waiting {
-			delete(r.waiting, scope)
-			p.serve(now)
-		}
-	}
 }

@@ -514,7 +514,7 @@ func TestRunsShareAScopeNever(t *testing.T) {
 	}()
 	next(t, "a call", begun)
 	stop()
-	await(t, within, "the end begun", func() bool { c.mu.Lock(); defer c.mu.Unlock(); return c.runs[0].ended })
+	await(t, within, "the end begun", func() bool { c.mu.Lock(); defer c.mu.Unlock(); return c.runs[0].selectors == nil })
 	second := stand(t, c, "a")
 	await(t, within, "standing", func() bool { c.mu.Lock(); defer c.mu.Unlock(); return len(c.runs) == 2 })
 	r.expire(c.session())

@@ -117,9 +117,7 @@ func (c *Client) unled() []*logpb.Selector {
 	}
 	var wanted []*logpb.Selector
 	for _, r := range c.runs {
-		if !r.ended {
-			wanted = append(wanted, r.selectors...)
-		}
+		wanted = append(wanted, r.selectors...)
 	}
 	now := c.clock.Now()
 	return slices.DeleteFunc(wanted, func(sel *logpb.Selector) bool {
