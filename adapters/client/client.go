@@ -36,7 +36,7 @@ type Client struct {
 	former   []*link // those that fell silent before link, until one answers: one of an address
 	trouble  error   // why no node served, or opened a session, the last time; nil: one answers
 	runs     []*run
-	asked    map[string]*logpb.Selector // stands under way, by request id
+	asked    map[string]*logpb.Selector // commands under way, by request id: what a stand is for; nil: it concerns every run
 	waiting  []Waiting
 	started  bool
 	learning bool

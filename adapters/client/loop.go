@@ -59,8 +59,8 @@ func (c *Client) send(now core.Time, m core.MemberMessage) {
 	if c.link == nil {
 		return
 	}
-	if s := m.Command.GetStand(); s != nil {
-		c.asked[m.Command.GetRequestId()] = s.GetSelector()
+	if m.Command != nil {
+		c.asked[m.Command.GetRequestId()] = m.Command.GetStand().GetSelector()
 	}
 	p, err := wire.AttachRequestOf(m)
 	if err != nil {
@@ -94,7 +94,7 @@ func (c *Client) receive(l *link, m core.ReplicaMessage) {
 // replied looks for refusals that no repetition changes, and for nodes that cannot
 // serve.
 func (c *Client) replied(now core.Time, l *link, r *core.Reply) {
-	sel := c.asked[r.RequestID]
+	sel, awaited := c.asked[r.RequestID]
 	delete(c.asked, r.RequestID)
 	answer := &core.Error{Code: core.Code(r.Result.GetCode()), Field: r.Result.GetField(), Message: r.Result.GetMessage()}
 	switch answer.Code {
@@ -106,7 +106,7 @@ func (c *Client) replied(now core.Time, l *link, r *core.Reply) {
 	if answer.Code == core.CodeLimit {
 		c.trouble = answer
 	}
-	if !final(answer) {
+	if !awaited || !final(answer) { // a command that was repeated, or went to two nodes, is answered twice
 		return
 	}
 	for _, r := range c.runs {

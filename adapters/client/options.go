@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	mathrand "math/rand/v2"
 	"net"
 	"os"
 	"slices"
@@ -160,6 +161,6 @@ func (o *Options) newMember(now core.Time) (*lease.Member, error) {
 	id := cmp.Or(o.MemberID, "nobody") // who does not stand is never named to anyone
 	return lease.NewMember(lease.MemberConfig{
 		MemberID: id, Address: o.Address, Labels: o.Labels, Weight: o.Weight, TTL: o.TTL, Epsilon: o.ClockDrift,
-		Instance: rand.Text(), Manual: true, Prepares: o.Prepare != nil,
+		Instance: rand.Text(), Seed: mathrand.Uint64(), Manual: true, Prepares: o.Prepare != nil,
 	}, now)
 }

@@ -248,6 +248,9 @@ func (r *run) restAfter(l *leaseContext, lasted time.Duration, err error) time.D
 	if lasted > maxRest {
 		delete(r.failures, scope)
 	}
+	if len(r.failures) >= core.MaxScopes {
+		clear(r.failures) // nobody tells which of them were retired
+	}
 	r.failures[scope]++
 	rest := backoff(minRest, maxRest, r.failures[scope])
 	if err != nil {

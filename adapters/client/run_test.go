@@ -529,3 +529,66 @@ func TestRunsShareAScopeNever(t *testing.T) {
 	}
 	next(t, "a call of the other", second.begun)
 }
+
+// A command may be answered twice: it was repeated, or went to two nodes. The refusal of one Run
+// ends no other.
+func TestARefusalThatComesTwiceEndsNoOtherRun(t *testing.T) {
+	t.Parallel()
+	r := newRegistry(t, "a")
+	n := r.serve()
+	c := newClient(t, "alice", []*node{n}, longLease)
+	begun := next(t, "a call", stand(t, c, "a").begun)
+	n.change(func() { n.mute = true })
+	other := stand(t, c, "forbidden")
+	var asked []string
+	var l *link
+	await(t, within, "the other stood for", func() bool {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		asked, l = core.SortedKeys(c.asked), c.link
+		return len(asked) == 1
+	})
+	for range 2 {
+		c.receive(l, core.ReplicaMessage{Reply: &core.Reply{RequestID: asked[0], Result: &core.Result{Code: "denied"}}})
+	}
+	if err := next(t, "the refusal", other.result); err == nil {
+		t.Error("the Run that was refused returns no error")
+	}
+	unbroken(t, r, begun)
+}
+
+// Jobs that come one scope at a time, and are done at once, leave no more behind than a registry has scopes.
+func TestFailuresOfScopesThatAreGoneAreForgotten(t *testing.T) {
+	t.Parallel()
+	r := &run{failures: map[string]int{}}
+	for i := range core.MaxScopes + 10 {
+		r.restAfter(&leaseContext{Context: t.Context(), token: Token{Scope: fmt.Sprint("jobs/", i)}}, 0, nil)
+	}
+	if len(r.failures) > core.MaxScopes {
+		t.Errorf("%d are kept", len(r.failures))
+	}
+}
+
+// Members that lose their sessions again and again, as when the registry has too much to do, do not all
+// come back at the same moment.
+func TestMembersComeBackAtDifferentTimes(t *testing.T) {
+	t.Parallel()
+	back := map[core.Time]bool{}
+	for range 10 {
+		m, err := (&Options{MemberID: "alice"}).newMember(0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for session := uint64(1); session <= 2; session++ {
+			now := m.Deadline()
+			m.Tick(now)
+			opening := m.TakeOutput().Messages[0].Command
+			m.Step(now, core.ReplicaMessage{Reply: &core.Reply{RequestID: opening.GetRequestId(), Result: &core.Result{Session: session}}})
+			m.Step(now, core.ReplicaMessage{View: &core.View{Session: core.SessionID(session)}}) // it is not live
+		}
+		back[m.Deadline()] = true
+	}
+	if len(back) == 1 {
+		t.Error("all come back at once")
+	}
+}
