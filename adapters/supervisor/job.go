@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
@@ -68,19 +69,56 @@ func (j *Job) Run(ctx context.Context) (code int, err error) {
 	if err := j.Validate(); err != nil {
 		return 0, err
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	w := j.wait(ctx, cancel)
-	refused := j.Client.Run(ctx, []client.Scope{j.Scope}, func(ctx context.Context, t client.Token) error {
-		defer cancel()
-		if w.end(nil) {
-			code, err = j.lead(ctx, t, w.missed)
+	ctx, withdraw := context.WithCancelCause(ctx)
+	elected, ended := make(chan election), make(chan struct{})
+	hold := func(ctx context.Context, t client.Token) error {
+		select {
+		case elected <- election{ctx, t}:
+			<-ended
+		case <-ctx.Done():
 		}
 		return nil
-	})
-	w.settle(refused) // unless something came first
-	<-w.over
-	return code, errors.Join(w.err, err)
+	}
+	var standing sync.WaitGroup
+	standing.Go(func() { withdraw(j.Client.Run(ctx, []client.Scope{j.Scope}, hold)) })
+	defer func() {
+		withdraw(nil) // before the scope is free, or this job might be elected again
+		close(ended)
+		standing.Wait()
+	}()
+	e, err := j.await(ctx, elected)
+	if err != nil {
+		return 0, err
+	}
+	return j.lead(e.ctx, e.token)
+}
+
+// election is what the function of client.Client.Run is called with.
+type election struct {
+	ctx   context.Context
+	token client.Token
+}
+
+// await returns the election, or why there will be none. A signal that it has not taken is for the command.
+func (j *Job) await(ctx context.Context, elected <-chan election) (election, error) {
+	var late <-chan time.Time
+	if j.WaitFor > 0 {
+		late = time.After(j.WaitFor)
+	}
+	for {
+		select {
+		case e := <-elected:
+			return e, nil
+		case <-late:
+			return election{}, ErrNotElected
+		case s := <-j.Signals:
+			if ends(s) {
+				return election{}, &Interrupted{s}
+			}
+		case <-ctx.Done():
+			return election{}, context.Cause(ctx)
+		}
+	}
 }
 
 // tick is how often the fuse is told how long the lease is by now.
@@ -97,9 +135,8 @@ func (j *Job) left(t client.Token) (schedule, bool) {
 	return schedule{}, false
 }
 
-// lead runs the command under a leadership, and returns when nothing of it lives. A signal
-// that has come already is for the command; nil: none has.
-func (j *Job) lead(ctx context.Context, t client.Token, early os.Signal) (int, error) {
+// lead runs the command under a leadership, and returns when nothing of it lives.
+func (j *Job) lead(ctx context.Context, t client.Token) (int, error) {
 	s, leads := j.left(t)
 	if !leads {
 		return 0, fmt.Errorf("%w: %w", ErrLost, context.Cause(ctx))
@@ -114,7 +151,6 @@ func (j *Job) lead(ctx context.Context, t client.Token, early os.Signal) (int, e
 	defer close(k.orders)
 	j.Note(fmt.Sprintf("leading %s, term %d, fence %d", t.Scope, t.Term, t.Fence))
 	l := &leading{job: j, token: t, child: k, last: s}
-	l.pass(early)
 	l.see(ctx)
 	return l.verdict()
 }

@@ -1,7 +1,6 @@
 package supervisor
 
 import (
-	"errors"
 	"testing"
 	"time"
 )
@@ -34,13 +33,5 @@ func TestTimesThatDoNotFitAreRefused(t *testing.T) {
 		if _, err := j.Run(t.Context()); err == nil {
 			t.Errorf("%s: accepted", what)
 		}
-	}
-}
-
-// TestWhoEndsTheWaitingFirst: the election or what else may, never both.
-func TestWhoEndsTheWaitingFirst(t *testing.T) {
-	w := &waiting{ended: make(chan struct{}), over: make(chan struct{})}
-	if !w.settle(nil) || w.settle(errors.New("too late")) || w.err != nil {
-		t.Errorf("the second counted: %v", w.err)
 	}
 }

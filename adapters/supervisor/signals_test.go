@@ -4,7 +4,6 @@ package supervisor
 
 import (
 	"bufio"
-	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -112,29 +111,25 @@ func awaitLines(t *testing.T, lines <-chan string, want ...string) {
 	}
 }
 
-// TestASignalAtTheMomentOfTheElection is for the command, and ends nothing else; so is
-// the end of the wait.
+// TestASignalAtTheMomentOfTheElection ends the wait, or is left for the command.
 func TestASignalAtTheMomentOfTheElection(t *testing.T) {
 	kept := 0
 	for range 1000 {
-		signals := make(chan os.Signal, 1)
+		signals, elected := make(chan os.Signal, 1), make(chan election, 1)
 		signals <- syscall.SIGTERM
-		ctx, cancel := context.WithCancel(t.Context())
-		j := &Job{Signals: signals, WaitFor: time.Nanosecond}
-		w := j.wait(ctx, cancel)
-		elected := w.end(nil)
+		elected <- election{}
+		_, err := (&Job{Signals: signals, WaitFor: time.Nanosecond}).await(t.Context(), elected)
 		var interrupted *Interrupted
 		switch {
-		case elected && ctx.Err() != nil:
+		case err != nil && len(elected) == 0:
 			t.Fatal("the leadership was given up that the election had begun")
-		case elected && w.missed == nil && len(signals) == 0:
+		case err == nil && len(signals) == 0:
 			t.Fatal("the signal is lost")
-		case !elected && !errors.Is(w.err, ErrNotElected) && !errors.As(w.err, &interrupted):
-			t.Fatal(w.err)
-		case elected && w.missed != nil:
+		case err != nil && !errors.Is(err, ErrNotElected) && !errors.As(err, &interrupted):
+			t.Fatal(err)
+		case err == nil:
 			kept++
 		}
-		cancel()
 	}
 	if kept == 0 {
 		t.Error("the signal never came with the election: this test shows nothing")
@@ -143,18 +138,12 @@ func TestASignalAtTheMomentOfTheElection(t *testing.T) {
 
 // TestResizingATerminalEndsNoWait: it does not end a process, either.
 func TestResizingATerminalEndsNoWait(t *testing.T) {
-	signals := make(chan os.Signal)
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	w := (&Job{Signals: signals}).wait(ctx, cancel)
+	signals := make(chan os.Signal, 2)
 	signals <- syscall.SIGWINCH
-	select {
-	case signals <- syscall.SIGHUP: // taken only if the wait went on
-	case <-w.over:
-	}
-	<-w.over
+	signals <- syscall.SIGHUP
+	_, err := (&Job{Signals: signals}).await(t.Context(), nil)
 	var interrupted *Interrupted
-	if !errors.As(w.err, &interrupted) || interrupted.Signal != syscall.SIGHUP {
-		t.Errorf("the wait ended by %v", w.err)
+	if !errors.As(err, &interrupted) || interrupted.Signal != syscall.SIGHUP {
+		t.Errorf("the wait ended by %v", err)
 	}
 }
