@@ -105,6 +105,7 @@ func (w *guardedWriter) Flush() {
 func writeProblem(w http.ResponseWriter, r *http.Request, err error) {
 	p := problemOf(err, r.URL.Path)
 	h := w.Header()
+	h.Del("Content-Length") // of the answer that this one replaces
 	h.Set("Content-Type", wire.ProblemContentType)
 	h.Set("Cache-Control", "no-store")
 	h.Set("X-Content-Type-Options", "nosniff")

@@ -108,6 +108,9 @@ func (s *guardedStream) SendMsg(m any) error {
 // former leader that neither sends nor reads must not keep its successor waiting.
 // What is left behind ends with the stream, when the handler returns.
 func (s *guardedStream) unlessCut(transfer func() error) error {
+	if stale := s.action.overtaken(); stale != nil {
+		return &refusal{stale}
+	}
 	done := make(chan error, 1)
 	go func() { done <- transfer() }()
 	var err error

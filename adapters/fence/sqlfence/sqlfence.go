@@ -65,13 +65,13 @@ func Run(ctx context.Context, db *sql.DB, o *sql.TxOptions, scope string, n uint
 		if err != nil {
 			return err
 		}
-		if err = Admit(ctx, tx, scope, n); err == nil {
-			err = effect(ctx, tx)
+		defer func() { _ = tx.Rollback() }() // also when effect panics: successors would wait for it
+		if err := Admit(ctx, tx, scope, n); err != nil {
+			return err
 		}
-		if err == nil {
-			return Translate(tx.Commit())
+		if err := effect(ctx, tx); err != nil {
+			return Translate(err)
 		}
-		_ = tx.Rollback() // the error that led here tells more
-		return Translate(err)
+		return Translate(tx.Commit())
 	})
 }
