@@ -72,17 +72,18 @@ func (f *Files[T]) Get() T {
 	}
 	f.note(seen)
 	content, err := f.read()
-	switch {
-	case err == nil:
-		f.content, f.problem = content, ""
-		if changed {
-			f.logger.Info(f.what+" were read again", "files", f.paths)
+	if err != nil {
+		if err.Error() != f.problem {
+			f.logger.Warn(f.what+" cannot be read again; the last good ones stay in force", "error", err)
 		}
-	case err.Error() != f.problem:
-		f.problem = err.Error()
-		f.logger.Warn(f.what+" cannot be read again; the last good ones stay in force", "error", err)
+		f.problem, f.again = err.Error(), time.Now().Add(tick) // it may pass without a change, like too many open files
+		return f.content
 	}
-	return f.content
+	if changed || f.problem != "" {
+		f.logger.Info(f.what+" were read again", "files", f.paths)
+	}
+	f.content, f.problem = content, ""
+	return content
 }
 
 // same compares the files themselves too: two replacements may share a tick of the clock.

@@ -1,9 +1,11 @@
 package watched
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -37,4 +39,25 @@ func TestAChangeInTheSameTickIsNoticed(t *testing.T) {
 	if f.Get(); f.again != reads || !f.again.IsZero() {
 		t.Error("an old file is read again and again")
 	}
+}
+
+// A reading may fail for a reason that passes, like too many open files, and the file never changes again.
+func TestAFailedReadingIsRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		path := filepath.Join(t.TempDir(), "file")
+		text, failure := "before", error(nil)
+		f, err := Open("the text", nil, func() (string, error) { return text, failure }, path)
+		if err := errors.Join(err, os.WriteFile(path, nil, 0o600), os.Chtimes(path, time.Time{}, time.Now().Add(-time.Hour))); err != nil {
+			t.Fatal(err)
+		}
+		text, failure = "after", errors.New("too many open files")
+		if got := f.Get(); got != "before" {
+			t.Errorf("while it cannot be read: %q", got)
+		}
+		failure = nil
+		time.Sleep(tick)
+		if got := f.Get(); got != "after" {
+			t.Errorf("when it can be read again: %q", got)
+		}
+	})
 }
