@@ -46,10 +46,7 @@ func (k key) sign(header, payload string) string {
 // is private.
 func FuzzPrivateKeySet(f *testing.F) {
 	now := time.Unix(1_800_000_000, 0)
-	set, err := signing.NewKeySet(now)
-	if err != nil {
-		f.Fatal(err)
-	}
+	set := signing.NewKeySet(now)
 	data, err := set.JSON()
 	if err != nil {
 		f.Fatal(err)

@@ -101,8 +101,7 @@ func newMarks(t *testing.T) *fence.File {
 func newSigner(t *testing.T, cluster string) *signing.Signer {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "keys")
-	set, err := signing.NewKeySet(time.Now())
-	ok(t, err)
+	set := signing.NewKeySet(time.Now())
 	ok(t, signing.CreateKeyFile(path, set))
 	s, err := signing.OpenSigner(signing.SignerOptions{File: path, Cluster: cluster})
 	ok(t, err)

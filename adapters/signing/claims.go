@@ -19,8 +19,6 @@ const (
 	// TokenType is the typ header of every token, so that no other JWT signed with
 	// the same keys is taken for one (RFC 8725, section 3.11).
 	TokenType = "leadership+jwt"
-	// ContentType is the media type of a published key set.
-	ContentType = "application/jwk-set+json"
 	// MaxTokenBytes bounds a token. The longest that Sign makes is a quarter of it.
 	MaxTokenBytes = 4 << 10
 

@@ -39,8 +39,8 @@ type Key struct {
 
 // NewKeySet returns a set of two new keys: one that signs, and the next one, which
 // resources learn meanwhile.
-func NewKeySet(now time.Time) (*KeySet, error) {
-	return &KeySet{keys: []Key{newKey(now), newKey(now)}}, nil
+func NewKeySet(now time.Time) *KeySet {
+	return &KeySet{keys: []Key{newKey(now), newKey(now)}}
 }
 
 func newKey(now time.Time) Key {

@@ -34,10 +34,7 @@ func wantError(t testing.TB, err error, want string) {
 
 func TestARotationGoesStepByStep(t *testing.T) {
 	c := newClock()
-	s, err := NewKeySet(c.now())
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := NewKeySet(c.now())
 	first, next := s.keys[0].ID, s.keys[1].ID
 	if s.Next() != next {
 		t.Errorf("next is %s, want %s", s.Next(), next)
@@ -67,7 +64,7 @@ func TestARotationGoesStepByStep(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	_, err = s.Add(c.now())
+	_, err := s.Add(c.now())
 	wantError(t, err, "holds 16 keys already")
 }
 
@@ -155,8 +152,7 @@ func TestAChangeIsWholeOrNotAtAll(t *testing.T) {
 	s := newSite(t)
 	before, err := os.ReadFile(s.file)
 	s.must(err)
-	set, err := NewKeySet(s.clock.now())
-	s.must(err)
+	set := NewKeySet(s.clock.now())
 	wantError(t, CreateKeyFile(s.file, set), "is there already")
 	wantError(t, ChangeKeyFile(s.file, func(k *KeySet) error {
 		_, _ = k.Add(s.clock.now())
@@ -203,8 +199,7 @@ func TestABrokenFileLeavesTheOldKeysInForce(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	fresh, err := NewKeySet(s.clock.now())
-	s.must(err)
+	fresh := NewKeySet(s.clock.now())
 	_ = os.Remove(s.file)
 	s.must(CreateKeyFile(s.file, fresh))
 	_, err = v.Verify(context.Background(), s.sign(lead()))

@@ -80,7 +80,7 @@ func (s *Signer) Sign(c Claims) (token string, err error) {
 	return signed.CompactSerialize()
 }
 
-// PublicJSON is what resources verify with, as the body of an answer of ContentType: all keys
+// PublicJSON is what resources verify with, as a JWK Set: all keys
 // of the file, without their private parts.
 func (s *Signer) PublicJSON() []byte {
 	data, _ := json.Marshal(s.file.Get().Public()) // Ed25519 keys have a form

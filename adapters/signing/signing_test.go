@@ -56,9 +56,9 @@ type site struct {
 
 func newSite(t testing.TB) *site {
 	s := &site{t: t, clock: newClock(), file: filepath.Join(t.TempDir(), "keys.json")}
-	set, err := NewKeySet(s.clock.now())
-	s.must(err)
+	set := NewKeySet(s.clock.now())
 	s.must(CreateKeyFile(s.file, set))
+	var err error
 	s.signer, err = OpenSigner(SignerOptions{File: s.file, Cluster: "demo", Now: s.clock.now})
 	s.must(err)
 	return s

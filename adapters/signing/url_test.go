@@ -33,7 +33,7 @@ func newEndpoint(s *site) *endpoint {
 			(*answer)(w, r)
 			return
 		}
-		w.Header().Set("Content-Type", ContentType)
+		w.Header().Set("Content-Type", "application/jwk-set+json")
 		_, _ = w.Write(s.signer.PublicJSON())
 	}))
 	e.EnableHTTP2 = true
@@ -137,10 +137,7 @@ func TestAFloodOfUnknownKeysFetchesSeldom(t *testing.T) {
 // ones are waited for with a reason.
 func TestBadAnswersLeaveOldKeysInForce(t *testing.T) {
 	private := func() []byte {
-		set, err := NewKeySet(newClock().now())
-		if err != nil {
-			t.Fatal(err)
-		}
+		set := NewKeySet(newClock().now())
 		data, err := set.JSON()
 		if err != nil {
 			t.Fatal(err)

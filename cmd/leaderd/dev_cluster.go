@@ -74,11 +74,7 @@ func newDevCluster(o *devOptions, store devStore) (*devCluster, error) {
 	return c, errors.Join(
 		c.Admit("member", transport.Identity{Kind: transport.KindMember, Name: "member-1"}),
 		c.MakeOnce(devSigningKeys, func(path string) error {
-			set, err := signing.NewKeySet(time.Now())
-			if err != nil {
-				return err
-			}
-			return signing.CreateKeyFile(path, set)
+			return signing.CreateKeyFile(path, signing.NewKeySet(time.Now()))
 		}),
 		c.Configure(localcluster.Settings{Gossip: true, Leadership: fmt.Sprintf(`tokens: {keys: %q}
 access:

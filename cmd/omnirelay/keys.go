@@ -51,11 +51,8 @@ func newKeysCommand() *cobra.Command {
 	drop.MarkFlagsMutuallyExclusive("kid", "older-than")
 	return newGroup("keys", "The keys that sign leadership tokens, and those that encrypt gossip",
 		k.command("new", "Make a key file", "Makes a key file with a key that signs and the next one, which is published already.", func(p *printer) error {
-			set, err := signing.NewKeySet(time.Now())
-			if err == nil {
-				err = signing.CreateKeyFile(k.path, set)
-			}
-			return listKeys(p, set, err)
+			set := signing.NewKeySet(time.Now())
+			return listKeys(p, set, signing.CreateKeyFile(k.path, set))
 		}),
 		k.command("list", "Show the keys of a file, without their private parts", "", func(p *printer) error {
 			set, err := signing.ReadKeyFile(k.path)
