@@ -50,12 +50,12 @@ func (h *HandOver) Error() string {
 // Unwrap makes errors.Is find ErrHandOver.
 func (h *HandOver) Unwrap() error { return ErrHandOver }
 
-// final reports whether the answer to a command is a refusal that no repetition will change.
+// final reports whether what the registry decided on a command is a refusal that no repetition will change.
 func final(answer *core.Error) bool {
 	switch answer.Code {
 	case core.CodeLimit:
 		return answer.Field != "sessions" && answer.Field != "memberId" // sessions of processes that died expire
-	case core.CodeOK, core.CodeUnsupported, core.CodeTooOld, core.CodeSessionEnded, core.CodeNotFound, core.CodeNotLeader, core.CodeRetiring:
+	case core.CodeOK, core.CodeSessionEnded, core.CodeNotFound, core.CodeNotLeader, core.CodeRetiring:
 		return false
 	}
 	return true

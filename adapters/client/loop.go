@@ -94,8 +94,6 @@ func (c *Client) receive(l *link, m core.ReplicaMessage) {
 // replied looks for refusals that no repetition changes, and for nodes that cannot
 // serve.
 func (c *Client) replied(now core.Time, l *link, r *core.Reply) {
-	sel, awaited := c.asked[r.RequestID]
-	delete(c.asked, r.RequestID)
 	answer := &core.Error{Code: core.Code(r.Result.GetCode()), Field: r.Result.GetField(), Message: r.Result.GetMessage()}
 	switch answer.Code {
 	case core.CodeUnavailable, core.CodeOverloaded, core.CodeHalted:
@@ -103,9 +101,14 @@ func (c *Client) replied(now core.Time, l *link, r *core.Reply) {
 		return
 	}
 	c.heard(now, l)
-	if answer.Code == core.CodeLimit {
+	switch answer.Code {
+	case core.CodeUnsupported, core.CodeTooOld:
+		return // the member says it again
+	case core.CodeLimit:
 		c.trouble = answer
 	}
+	sel, awaited := c.asked[r.RequestID]
+	delete(c.asked, r.RequestID)
 	if !awaited || !final(answer) { // a command that was repeated, or went to two nodes, is answered twice
 		return
 	}

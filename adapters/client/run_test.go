@@ -548,8 +548,8 @@ func TestARefusalThatComesTwiceEndsNoOtherRun(t *testing.T) {
 		asked, l = core.SortedKeys(c.asked), c.link
 		return len(asked) == 1
 	})
-	for range 2 {
-		c.receive(l, core.ReplicaMessage{Reply: &core.Reply{RequestID: asked[0], Result: &core.Result{Code: "denied"}}})
+	for _, code := range []core.Code{core.CodeTooOld, "denied", "denied"} { // the first is from a node that lags
+		c.receive(l, core.ReplicaMessage{Reply: &core.Reply{RequestID: asked[0], Result: &core.Result{Code: string(code)}}})
 	}
 	if err := next(t, "the refusal", other.result); err == nil {
 		t.Error("the Run that was refused returns no error")
