@@ -10,11 +10,6 @@ import (
 // back. 0 means no connection.
 type ConnID uint64
 
-// Suspicion tells the registrar that a member's connection broke.
-type Suspicion struct {
-	Session SessionID
-}
-
 // Claim is a scope that a member says it leads, with its fence.
 type Claim struct {
 	Scope string
@@ -40,28 +35,6 @@ const (
 	HealthDead    // it has not answered for a long time
 	HealthLeft    // it announced that it leaves
 )
-
-// Proposal sends commands to the registrar. A receiver that is not the registrar drops it.
-type Proposal struct {
-	Commands []*logpb.Command
-}
-
-// KeepaliveForward is a member's keepalive, forwarded to the registrar by the member's replica.
-type KeepaliveForward struct {
-	Session SessionID
-	Number  uint64
-	Conn    ConnID
-	Claims  []Claim
-	Cursor  uint64
-	Seen    []Claim
-}
-
-// AckReturn is the registrar's acknowledgement, returned to the member's replica.
-type AckReturn struct {
-	Session SessionID
-	Number  uint64
-	Conn    ConnID
-}
 
 // MemberMessage is sent by a member to the replica it is attached to. Exactly one pointer is set.
 type MemberMessage struct {

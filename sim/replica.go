@@ -236,9 +236,9 @@ func (w *World) carried(m *log.Message) *log.Message {
 		c.Raft = proto.CloneOf(m.Raft)
 	}
 	if m.Proposal != nil {
-		c.Proposal = &core.Proposal{}
-		for _, command := range m.Proposal.Commands {
-			c.Proposal.Commands = append(c.Proposal.Commands, proto.CloneOf(command))
+		c.Proposal = nil
+		for _, command := range m.Proposal {
+			c.Proposal = append(c.Proposal, proto.CloneOf(command))
 		}
 	}
 	return &c
@@ -265,8 +265,8 @@ func (w *World) digestMessage(m *log.Message) {
 		digestRaft(d, m.Raft)
 	case m.Keepalive != nil:
 		d.words(2, uint64(m.Keepalive.Session), m.Keepalive.Number)
-	case m.Suspicion != nil:
-		d.words(7, uint64(m.Suspicion.Session))
+	case m.Suspicion != 0:
+		d.words(7, uint64(m.Suspicion))
 	case m.Founding != nil:
 		d.words(8, m.Founding.Life, uint64(m.Founding.Stage))
 	case m.Written != nil:
@@ -274,8 +274,8 @@ func (w *World) digestMessage(m *log.Message) {
 	case m.Ack != nil:
 		d.words(3, uint64(m.Ack.Session), m.Ack.Number)
 	case m.Proposal != nil:
-		d.words(4, uint64(len(m.Proposal.Commands)))
-		for _, c := range m.Proposal.Commands {
+		d.words(4, uint64(len(m.Proposal)))
+		for _, c := range m.Proposal {
 			d.text(c.RequestId)
 		}
 	}

@@ -143,7 +143,7 @@ func (n *testNode) stop() {
 }
 
 func (n *testNode) ack(to core.NodeID, number uint64) corelog.Message {
-	return corelog.Message{From: n.id, To: to, Ack: &core.AckReturn{Session: 1, Number: number, Conn: 7}}
+	return corelog.Message{From: n.id, To: to, Conn: 7, Ack: &core.Ack{Session: 1, Number: number}}
 }
 
 // sendUntilReceived repeats a message, as the protocol does, until it arrives, and

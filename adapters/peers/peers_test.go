@@ -134,8 +134,8 @@ func TestOversizeMessagesAreNotSent(t *testing.T) {
 	nodes[0].peers.Send([]corelog.Message{
 		appMessage(1, 2, 4, make([]byte, wire.MaxRaftMessageBytes)),
 		{From: 1, To: 2},
-		{From: 1, To: 9, Ack: &core.AckReturn{Session: 1, Number: 1}},
-		{From: 3, To: 2, Ack: &core.AckReturn{Session: 1, Number: 1}},
+		{From: 1, To: 9, Ack: &core.Ack{Session: 1, Number: 1}},
+		{From: 3, To: 2, Ack: &core.Ack{Session: 1, Number: 1}},
 	})
 	nodes[0].sendUntilReceived(nodes[1], 1)
 	select {

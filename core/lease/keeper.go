@@ -81,21 +81,17 @@ type trackedSession struct {
 }
 
 type waitingKeepalive struct {
-	number    uint64
-	home      core.NodeID
-	conn      core.ConnID
-	cursor    uint64
-	check     uint64 // the check that will confirm it; 0: not begun
+	ack       KeeperAck // its answer
+	check     uint64    // the check that will confirm it; 0: not begun
 	confirmed bool
 }
 
 // KeeperAck is an acknowledgement to send to the member's replica.
 type KeeperAck struct {
-	Home    core.NodeID
-	Session core.SessionID
-	Number  uint64
-	Conn    core.ConnID
-	Cursor  uint64 // highest revision the member has seen
+	*core.Ack
+	Home   core.NodeID
+	Conn   core.ConnID
+	Cursor uint64 // highest revision the member has seen
 }
 
 func NewKeeper(e core.Epsilon) *Keeper {
@@ -199,9 +195,9 @@ func (k *Keeper) Ended(id core.SessionID) {
 	delete(k.dirty, id)
 }
 
-// Receive processes a keepalive; now must have been read after its arrival. It ignores a keepalive
-// whose number is not above the last one counted, and returns overtaken for it.
-func (k *Keeper) Receive(now core.Time, home core.NodeID, f *core.KeepaliveForward) (overtaken bool) {
+// Receive processes a keepalive that came over conn of the replica home; now must have been read after
+// its arrival. It ignores one whose number is not above the last one counted, and returns overtaken for it.
+func (k *Keeper) Receive(now core.Time, home core.NodeID, conn core.ConnID, f *core.Keepalive) (overtaken bool) {
 	if k.term == 0 {
 		return false
 	}
@@ -219,7 +215,7 @@ func (k *Keeper) Receive(now core.Time, home core.NodeID, f *core.KeepaliveForwa
 	k.checkBy = min(k.checkBy, now.Add(t.patience()))
 	t.base, t.silence, t.lastAlive, t.heard = now, 0, now, true
 	t.nextNote, t.suspectAt = now.Add(core.NoteAfter(t.ttl)), core.Never
-	t.wait(&waitingKeepalive{number: f.Number, home: home, conn: f.Conn, cursor: f.Cursor})
+	t.wait(&waitingKeepalive{ack: KeeperAck{Ack: &core.Ack{Session: t.id, Number: f.Number}, Home: home, Conn: conn, Cursor: f.Cursor}})
 	k.fresh[t.id] = true
 	// Propose the cancel only after the note that it cancels.
 	t.wantCancel = t.held && t.cancelPending == 0
@@ -371,8 +367,7 @@ func (k *Keeper) tryAck(t *trackedSession) {
 	case t.insistedAt != core.Never:
 		return
 	}
-	w := t.waiting[0]
-	k.acks = append(k.acks, KeeperAck{Home: w.home, Session: t.id, Number: w.number, Conn: w.conn, Cursor: w.cursor})
+	k.acks = append(k.acks, t.waiting[0].ack)
 	t.waiting = t.waiting[1:]
 }
 

@@ -41,7 +41,7 @@ func newKeeperBench(t testing.TB, sessions int, ttl time.Duration) *keeperBench 
 func (x *keeperBench) keepalive() {
 	x.now++
 	x.n++
-	x.k.Receive(x.now, 1, &core.KeepaliveForward{Session: 1, Number: x.n})
+	x.k.Receive(x.now, 1, 1, &core.Keepalive{Session: 1, Number: x.n})
 	x.k.Tick(x.now)
 	if !x.k.WantsCheck(x.now, x.now) {
 		x.t.Fatal("no check is wanted")
@@ -92,7 +92,7 @@ func BenchmarkKeepalivesOfAll(b *testing.B) {
 			x := newKeeperBench(b, n, core.DefaultTTL)
 			for i := 0; b.Loop(); i++ {
 				x.now = x.now.Add(core.KeepaliveInterval(core.DefaultTTL) / time.Duration(n))
-				x.k.Receive(x.now, 1, &core.KeepaliveForward{Session: core.SessionID(i%n + 1), Number: uint64(i + 1)})
+				x.k.Receive(x.now, 1, 1, &core.Keepalive{Session: core.SessionID(i%n + 1), Number: uint64(i + 1)})
 				if len(x.k.Tick(x.now)) > 0 {
 					b.Fatal("somebody counts as silent")
 				}

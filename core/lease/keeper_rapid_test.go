@@ -213,7 +213,7 @@ func (m *keeperMachine) receive(t *rapid.T) {
 	if _, live := m.g.Session(id); m.leading && (live || !m.open) && !m.expiring[id] && number > m.latest(id).number {
 		m.receipts = append(m.receipts, receipt{id, number, m.now, m.seq})
 	}
-	m.k.Receive(m.now, 1, &core.KeepaliveForward{Session: id, Number: number, Conn: 1})
+	m.k.Receive(m.now, 1, 1, &core.Keepalive{Session: id, Number: number})
 	m.takeAcks(t)
 }
 
@@ -409,7 +409,7 @@ func (m *keeperMachine) finally(t *rapid.T) {
 		m.numbers[s.ID]++
 		m.seq++
 		m.receipts = append(m.receipts, receipt{s.ID, m.numbers[s.ID], m.now, m.seq})
-		m.k.Receive(m.now, 1, &core.KeepaliveForward{Session: s.ID, Number: m.numbers[s.ID], Conn: 1})
+		m.k.Receive(m.now, 1, 1, &core.Keepalive{Session: s.ID, Number: m.numbers[s.ID]})
 	}
 	for range 2 {
 		m.k.Confirmed(uint64(len(m.checks)))

@@ -78,7 +78,7 @@ func (s *keeperStory) moment(line string) {
 	case "noted":
 		s.notedAt[core.SessionID(l.NumAt(0))] = s.now
 	case "receive":
-		s.k.Receive(s.now, 2, &core.KeepaliveForward{Session: core.SessionID(l.NumAt(0)), Number: l.NumAt(1), Conn: 7})
+		s.k.Receive(s.now, 2, 7, &core.Keepalive{Session: core.SessionID(l.NumAt(0)), Number: l.NumAt(1)})
 	case "suspect":
 		s.k.Suspect(s.now, core.SessionID(l.NumAt(0)), l.Dur("grace", 0))
 	case "insist":

@@ -42,15 +42,17 @@ type ReadInput struct {
 	Tag uint64
 }
 
-// Message is what one replica tells another. Exactly one of the pointers is set. A message
-// may be lost, delayed, repeated or reordered.
+// Message is what one replica tells another. It may be lost, delayed, repeated or reordered.
 type Message struct {
-	From, To  core.NodeID
+	From, To core.NodeID
+	Conn     core.ConnID // the member's, at its replica: a Keepalive came over it, and its Ack returns there
+
+	// Exactly one of these is set.
 	Raft      *raftpb.Message
-	Proposal  *core.Proposal
-	Keepalive *core.KeepaliveForward
-	Ack       *core.AckReturn
-	Suspicion *core.Suspicion
+	Proposal  []*logpb.Command // for the registrar; others drop it
+	Keepalive *core.Keepalive  // for the registrar, as the member sent it; ViewPosition does not travel
+	Ack       *core.Ack        // from the registrar
+	Suspicion core.SessionID   // for the registrar: the connection of this session broke
 	Founding  *Founding
 	Written   *Written
 }

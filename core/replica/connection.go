@@ -25,7 +25,7 @@ func (r *Replica) connectionBroke(conn core.ConnID) {
 		case r.env.Leading:
 			r.suspectSession(id)
 		case r.env.Lead != 0:
-			r.out.Messages = append(r.out.Messages, log.Message{From: r.env.Config.ID, To: r.env.Lead, Suspicion: &core.Suspicion{Session: id}})
+			r.out.Messages = append(r.out.Messages, log.Message{From: r.env.Config.ID, To: r.env.Lead, Suspicion: id})
 		}
 	}
 }

@@ -118,7 +118,7 @@ func (r *Replica) receiveKeepalive(conn core.ConnID, k *core.Keepalive) {
 	at.position, at.awaits, at.ended = k.ViewPosition, false, false // what was sent may be lost
 	r.attached.mark(k.Session)
 	at.unanswered = k.Number
-	r.forward(&core.KeepaliveForward{Session: k.Session, Number: k.Number, Conn: conn, Claims: k.Claims, Cursor: k.Cursor, Seen: k.Seen})
+	r.forward(conn, k)
 }
 
 // forwardAgain gives a new registrar the keepalives that have just come and that no registrar answered: a short
@@ -128,24 +128,24 @@ func (r *Replica) forwardAgain() {
 	since := r.env.Now.Add(-core.MaxKeepaliveWait)
 	for _, id := range core.SortedKeysWhere(r.attached.bySession, func(at *attachment) bool { return at.unanswered != 0 && at.lastHeard >= since }) {
 		at := r.attached.bySession[id]
-		r.forward(&core.KeepaliveForward{Session: id, Number: at.unanswered, Conn: at.conn, Cursor: at.cursor})
+		r.forward(at.conn, &core.Keepalive{Session: id, Number: at.unanswered, Cursor: at.cursor})
 	}
 }
 
 // forward passes a keepalive to the registrar, if one is known.
-func (r *Replica) forward(k *core.KeepaliveForward) {
+func (r *Replica) forward(conn core.ConnID, k *core.Keepalive) {
 	switch {
 	case r.env.Leading:
-		r.receiveForwarded(r.env.Config.ID, k)
+		r.receiveForwarded(r.env.Config.ID, conn, k)
 	case r.env.Lead != 0:
-		r.out.Messages = append(r.out.Messages, log.Message{From: r.env.Config.ID, To: r.env.Lead, Keepalive: k})
+		r.out.Messages = append(r.out.Messages, log.Message{From: r.env.Config.ID, To: r.env.Lead, Conn: conn, Keepalive: k})
 	}
 }
 
 // receiveForwarded handles a keepalive as the registrar. A deposed registrar that does not
 // know it yet does no harm: nothing confirms that it leads.
-func (r *Replica) receiveForwarded(from core.NodeID, k *core.KeepaliveForward) {
-	if overtaken := r.keeper.Receive(r.env.Now, from, k); !overtaken {
+func (r *Replica) receiveForwarded(from core.NodeID, conn core.ConnID, k *core.Keepalive) {
+	if overtaken := r.keeper.Receive(r.env.Now, from, conn, k); !overtaken {
 		r.receiveClaims(k)
 	}
 }

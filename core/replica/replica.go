@@ -199,11 +199,11 @@ func (r *Replica) receive(in *log.Input) {
 	case m.Proposal != nil:
 		r.receiveProposal(m.Proposal)
 	case m.Keepalive != nil:
-		r.receiveForwarded(m.From, m.Keepalive)
+		r.receiveForwarded(m.From, m.Conn, m.Keepalive)
 	case m.Ack != nil:
-		r.returnAck(m.Ack)
-	case m.Suspicion != nil:
-		r.suspectSession(m.Suspicion.Session)
+		r.returnAck(m.Conn, m.Ack)
+	case m.Suspicion != 0:
+		r.suspectSession(m.Suspicion)
 	}
 }
 
@@ -240,19 +240,18 @@ func (r *Replica) collectAcks() {
 		if a.Cursor > r.env.Registry.Revision() {
 			continue // the member has seen entries that this log lost, or that are not applied here yet
 		}
-		ack := &core.AckReturn{Session: a.Session, Number: a.Number, Conn: a.Conn}
 		if a.Home == r.env.Config.ID {
-			r.returnAck(ack)
+			r.returnAck(a.Conn, a.Ack)
 		} else {
-			r.out.Messages = append(r.out.Messages, log.Message{From: r.env.Config.ID, To: a.Home, Ack: ack})
+			r.out.Messages = append(r.out.Messages, log.Message{From: r.env.Config.ID, To: a.Home, Conn: a.Conn, Ack: a.Ack})
 		}
 	}
 }
 
 // returnAck sends an acknowledgement over the member's connection.
-func (r *Replica) returnAck(a *core.AckReturn) {
+func (r *Replica) returnAck(conn core.ConnID, a *core.Ack) {
 	if at := r.attached.bySession[a.Session]; at != nil && at.unanswered == a.Number {
 		at.unanswered = 0
 	}
-	r.out.Members = append(r.out.Members, MemberOutput{Conn: a.Conn, Message: core.ReplicaMessage{Ack: &core.Ack{Session: a.Session, Number: a.Number}}})
+	r.out.Members = append(r.out.Members, MemberOutput{Conn: conn, Message: core.ReplicaMessage{Ack: a}})
 }

@@ -125,11 +125,11 @@ func errorResult(err error) *core.Result {
 }
 
 // receiveProposal handles commands that another replica sent to the registrar.
-func (r *Replica) receiveProposal(p *core.Proposal) {
+func (r *Replica) receiveProposal(commands []*logpb.Command) {
 	if !r.env.Leading {
 		return
 	}
-	for _, c := range p.Commands {
+	for _, c := range commands {
 		if c.GetKeeper() != nil {
 			continue
 		}
@@ -173,7 +173,7 @@ func (r *Replica) handToRegistrar(commands []*logpb.Command) {
 	}
 	for len(commands) > 0 && r.env.Lead != 0 {
 		n := batchLength(commands)
-		r.out.Messages = append(r.out.Messages, log.Message{From: r.env.Config.ID, To: r.env.Lead, Proposal: &core.Proposal{Commands: commands[:n]}})
+		r.out.Messages = append(r.out.Messages, log.Message{From: r.env.Config.ID, To: r.env.Lead, Proposal: commands[:n]})
 		commands = commands[n:]
 	}
 }

@@ -43,7 +43,7 @@ func (r *Replica) beginReports() {
 }
 
 // receiveClaims handles the claims in a keepalive, which may be that of a session that has ended.
-func (r *Replica) receiveClaims(k *core.KeepaliveForward) {
+func (r *Replica) receiveClaims(k *core.Keepalive) {
 	if !r.env.TermOpen {
 		return
 	}

@@ -47,31 +47,19 @@ func EncodeMessage(m *log.Message) (*nodepb.Message, error) {
 	case m.Keepalive != nil:
 		k := m.Keepalive
 		out.Kind = &nodepb.Message_Keepalive{Keepalive: &nodepb.Keepalive{
-			Session: uint64(k.Session), Number: k.Number, Conn: uint64(k.Conn), Claims: nodeClaims(k.Claims),
+			Session: uint64(k.Session), Number: k.Number, Conn: uint64(m.Conn), Claims: nodeClaims(k.Claims),
 			Cursor: k.Cursor, Seen: nodeClaims(k.Seen)}}
-	case m.Suspicion != nil:
-		out.Kind = &nodepb.Message_Suspicion{Suspicion: &nodepb.Suspicion{Session: uint64(m.Suspicion.Session)}}
+	case m.Suspicion != 0:
+		out.Kind = &nodepb.Message_Suspicion{Suspicion: &nodepb.Suspicion{Session: uint64(m.Suspicion)}}
 	case m.Founding != nil:
 		f := m.Founding
 		out.Kind = &nodepb.Message_Founding{Founding: &nodepb.Founding{Life: f.Life, Answer: f.Answer, Stage: nodepb.Founding_Stage(f.Stage)}}
 	case m.Written != nil:
 		out.Kind = &nodepb.Message_Written{Written: &nodepb.Written{Last: m.Written.Last}}
-	default:
-		a := m.Ack
-		out.Kind = &nodepb.Message_Ack{Ack: &nodepb.Ack{
-			Session: uint64(a.Session), Number: a.Number, Conn: uint64(a.Conn)}}
+	case m.Ack != nil:
+		out.Kind = &nodepb.Message_Ack{Ack: &nodepb.Ack{Session: uint64(m.Ack.Session), Number: m.Ack.Number, Conn: uint64(m.Conn)}}
 	}
 	return out, err
-}
-
-func kinds(m *log.Message) int {
-	n := 0
-	for _, set := range [...]bool{m.Raft != nil, m.Proposal != nil, m.Keepalive != nil, m.Ack != nil, m.Suspicion != nil, m.Founding != nil, m.Written != nil} {
-		if set {
-			n++
-		}
-	}
-	return n
 }
 
 func encodeRaft(m *raftpb.Message) (*nodepb.Message_Raft, error) {
@@ -82,12 +70,9 @@ func encodeRaft(m *raftpb.Message) (*nodepb.Message_Raft, error) {
 	return &nodepb.Message_Raft{Raft: data}, checkRaftSize(m, len(data))
 }
 
-func encodeProposal(p *core.Proposal) (*nodepb.Message_Proposal, error) {
-	out := &nodepb.Proposal{Commands: make([][]byte, 0, len(p.Commands))}
-	for i, c := range p.Commands {
-		if c == nil {
-			return nil, core.Invalid(command(i), "is missing")
-		}
+func encodeProposal(commands []*logpb.Command) (*nodepb.Message_Proposal, error) {
+	out := &nodepb.Proposal{Commands: make([][]byte, 0, len(commands))}
+	for i, c := range commands {
 		data, err := proto.Marshal(c)
 		if err != nil {
 			return nil, core.Invalid(command(i), "%v", err)
@@ -141,19 +126,19 @@ func decodeMessage(m *nodepb.Message) (log.Message, error) {
 	case *nodepb.Message_Proposal:
 		out.Proposal, err = decodeProposal(k.Proposal)
 	case *nodepb.Message_Keepalive:
-		out.Keepalive = &core.KeepaliveForward{Session: core.SessionID(k.Keepalive.GetSession()),
-			Number: k.Keepalive.GetNumber(), Conn: core.ConnID(k.Keepalive.GetConn()),
+		out.Conn = core.ConnID(k.Keepalive.GetConn())
+		out.Keepalive = &core.Keepalive{Session: core.SessionID(k.Keepalive.GetSession()), Number: k.Keepalive.GetNumber(),
 			Cursor: k.Keepalive.GetCursor(), Claims: claimsFromNode(k.Keepalive.GetClaims()), Seen: claimsFromNode(k.Keepalive.GetSeen())}
 	case *nodepb.Message_Suspicion:
-		out.Suspicion = &core.Suspicion{Session: core.SessionID(k.Suspicion.GetSession())}
+		out.Suspicion = core.SessionID(k.Suspicion.GetSession())
 	case *nodepb.Message_Founding:
 		f := k.Founding
 		out.Founding = &log.Founding{Life: f.GetLife(), Answer: f.GetAnswer(), Stage: log.FoundingStage(f.GetStage())}
 	case *nodepb.Message_Written:
 		out.Written = &log.Written{Last: k.Written.GetLast()}
 	case *nodepb.Message_Ack:
-		out.Ack = &core.AckReturn{Session: core.SessionID(k.Ack.GetSession()),
-			Number: k.Ack.GetNumber(), Conn: core.ConnID(k.Ack.GetConn())}
+		out.Conn = core.ConnID(k.Ack.GetConn())
+		out.Ack = &core.Ack{Session: core.SessionID(k.Ack.GetSession()), Number: k.Ack.GetNumber()}
 	}
 	if err != nil {
 		return log.Message{}, err
@@ -169,34 +154,30 @@ func decodeRaft(data []byte) (*raftpb.Message, error) {
 	return m, checkRaftSize(m, len(data))
 }
 
-func decodeProposal(p *nodepb.Proposal) (*core.Proposal, error) {
+func decodeProposal(p *nodepb.Proposal) ([]*logpb.Command, error) {
 	if err := checkProposal(p); err != nil {
 		return nil, err
 	}
-	out := &core.Proposal{Commands: make([]*logpb.Command, 0, len(p.GetCommands()))}
+	out := make([]*logpb.Command, 0, len(p.GetCommands()))
 	for i, data := range p.GetCommands() {
 		c := &logpb.Command{}
 		if err := proto.Unmarshal(data, c); err != nil {
 			return nil, core.Invalid(command(i), "%v", err)
 		}
-		out.Commands = append(out.Commands, c)
+		out = append(out, c)
 	}
 	return out, nil
 }
 
 // check holds for what is sent and for what is received.
 func check(m *log.Message) error {
-	switch n := kinds(m); {
+	switch {
 	case m.From == 0:
 		return core.Invalid("from", "is 0, want the sender's node id")
 	case m.To == 0:
 		return core.Invalid("to", "is 0, want the receiver's node id")
 	case m.From == m.To:
 		return core.Invalid("to", "is the sender itself, node %d", m.From)
-	case n == 0:
-		return core.Invalid("kind", "is unset or of a newer version, want raft, proposal, keepalive, ack, suspicion, founding or written")
-	case n > 1:
-		return core.Invalid("kind", "%d kinds are set, want exactly one", n)
 	case m.Raft != nil:
 		return checkRaft(m.Raft, m.From, m.To)
 	case m.Keepalive != nil:
@@ -204,10 +185,10 @@ func check(m *log.Message) error {
 		return cmp.Or(wire.CheckKeepalive("keepalive", k.Session, k.Number), wire.CheckClaims("keepalive.claims", k.Claims), wire.CheckClaims("keepalive.seen", k.Seen))
 	case m.Ack != nil:
 		return wire.CheckKeepalive("ack", m.Ack.Session, m.Ack.Number)
-	case m.Suspicion != nil && m.Suspicion.Session == 0:
-		return core.Invalid("suspicion.session", "is 0, sessions count from 1")
 	case m.Founding != nil && (m.Founding.Stage < log.FoundingNew || m.Founding.Stage > log.FoundingOver):
 		return core.Invalid("founding.stage", "is %d, want %d to %d", m.Founding.Stage, log.FoundingNew, log.FoundingOver)
+	case m.Proposal == nil && m.Suspicion == 0 && m.Founding == nil && m.Written == nil:
+		return core.Invalid("kind", "is unset or of a newer version, want raft, proposal, keepalive, ack, suspicion, founding or written")
 	}
 	return nil
 }

@@ -82,7 +82,7 @@ func TestMessagesOfAnySizeFollowEachOther(t *testing.T) {
 // difference names the first field in which two messages differ.
 func difference(a, b log.Message) string {
 	switch {
-	case a.From != b.From || a.To != b.To:
+	case a.From != b.From || a.To != b.To || a.Conn != b.Conn:
 		return "ends"
 	case !proto.Equal(a.Raft, b.Raft):
 		return "raft"
@@ -92,7 +92,7 @@ func difference(a, b log.Message) string {
 		return "keepalive"
 	case (a.Ack == nil) != (b.Ack == nil) || a.Ack != nil && *a.Ack != *b.Ack:
 		return "ack"
-	case !reflect.DeepEqual(a.Suspicion, b.Suspicion):
+	case a.Suspicion != b.Suspicion:
 		return "suspicion"
 	case !reflect.DeepEqual(a.Founding, b.Founding):
 		return "founding"
@@ -102,11 +102,11 @@ func difference(a, b log.Message) string {
 	if a.Proposal == nil {
 		return ""
 	}
-	if len(a.Proposal.Commands) != len(b.Proposal.Commands) {
+	if len(a.Proposal) != len(b.Proposal) {
 		return "proposal.commands"
 	}
-	for i := range a.Proposal.Commands {
-		if !proto.Equal(a.Proposal.Commands[i], b.Proposal.Commands[i]) {
+	for i := range a.Proposal {
+		if !proto.Equal(a.Proposal[i], b.Proposal[i]) {
 			return command(i)
 		}
 	}
@@ -123,23 +123,22 @@ func drawMessage(t *rapid.T) log.Message {
 		m.Raft = drawRaft(t, m.From, m.To)
 	case 1:
 		n := rapid.IntRange(1, 8).Draw(t, "commands")
-		m.Proposal = &core.Proposal{}
 		for i := range n {
-			m.Proposal.Commands = append(m.Proposal.Commands, &logpb.Command{
+			m.Proposal = append(m.Proposal, &logpb.Command{
 				RequestId: rapid.StringN(1, 20, core.MaxRequestID).Draw(t, "request"), Base: uint64(i),
 				Kind: &logpb.Command_Resign{Resign: &logpb.Resign{Session: uint64(session), GivenUp: []*logpb.Leadership{{Scope: "global-control", Fence: number}}}},
 			})
 		}
 	case 2:
-		m.Keepalive = &core.KeepaliveForward{Session: session, Number: number, Conn: conn, Claims: someClaims(t)}
+		m.Conn, m.Keepalive = conn, &core.Keepalive{Session: session, Number: number, Claims: someClaims(t)}
 	case 3:
-		m.Suspicion = &core.Suspicion{Session: session}
+		m.Suspicion = session
 	case 4:
 		m.Founding = &log.Founding{Life: number, Answer: rapid.Bool().Draw(t, "answer"), Stage: log.FoundingStage(rapid.IntRange(1, 3).Draw(t, "stage"))}
 	case 5:
 		m.Written = &log.Written{Last: number}
 	default:
-		m.Ack = &core.AckReturn{Session: session, Number: number, Conn: conn}
+		m.Conn, m.Ack = conn, &core.Ack{Session: session, Number: number}
 	}
 	return m
 }
@@ -235,7 +234,7 @@ func TestDecodeMessageNamesTheField(t *testing.T) {
 			Session: 1, Number: 1, Claims: []*nodepb.Claim{{Scope: "a", Fence: 1}, {Scope: "a//b", Fence: 1}}}}}},
 		{"keepalive.claims[0].fence", &nodepb.Message{From: 1, To: 2, Kind: &nodepb.Message_Keepalive{Keepalive: &nodepb.Keepalive{
 			Session: 1, Number: 1, Claims: []*nodepb.Claim{{Scope: "a"}}}}}},
-		{"suspicion.session", &nodepb.Message{From: 1, To: 2, Kind: &nodepb.Message_Suspicion{}}},
+		{"kind", &nodepb.Message{From: 1, To: 2, Kind: &nodepb.Message_Suspicion{}}},
 		{"ack.session", &nodepb.Message{From: 1, To: 2, Kind: &nodepb.Message_Ack{Ack: &nodepb.Ack{Number: 1}}}},
 		{"ack.number", &nodepb.Message{From: 1, To: 2, Kind: &nodepb.Message_Ack{Ack: &nodepb.Ack{Session: 1}}}},
 		{"proposal.commands", &nodepb.Message{From: 1, To: 2, Kind: &nodepb.Message_Proposal{}}},
@@ -312,24 +311,19 @@ func TestDecodeMessageNamesTheField(t *testing.T) {
 
 func TestEncodeMessageRefusesWhatDecodeWould(t *testing.T) {
 	cases := map[string]log.Message{
-		"from":                      {To: 1, Ack: &core.AckReturn{Session: 1, Number: 1}},
+		"from":                      {To: 1, Ack: &core.Ack{Session: 1, Number: 1}},
 		"kind":                      {From: 1, To: 2},
 		"raft.type":                 {From: 1, To: 2, Raft: &raftpb.Message{}},
-		"proposal.commands":         {From: 1, To: 2, Proposal: &core.Proposal{}},
-		"proposal.commands[0]":      {From: 1, To: 2, Proposal: &core.Proposal{Commands: []*logpb.Command{nil}}},
-		"keepalive.claims[0].scope": {From: 1, To: 2, Keepalive: &core.KeepaliveForward{Session: 1, Number: 1, Claims: []core.Claim{{Fence: 1}}}},
-		"suspicion.session":         {From: 1, To: 2, Suspicion: &core.Suspicion{}},
+		"proposal.commands":         {From: 1, To: 2, Proposal: []*logpb.Command{}},
+		"proposal.commands[0]":      {From: 1, To: 2, Proposal: []*logpb.Command{nil}},
+		"keepalive.claims[0].scope": {From: 1, To: 2, Keepalive: &core.Keepalive{Session: 1, Number: 1, Claims: []core.Claim{{Fence: 1}}}},
 		"founding.stage":            {From: 1, To: 2, Founding: &log.Founding{Life: 1}},
-		"ack.number":                {From: 1, To: 2, Ack: &core.AckReturn{Session: 1}},
+		"ack.number":                {From: 1, To: 2, Ack: &core.Ack{Session: 1}},
 	}
 	for want, m := range cases {
 		if _, err := EncodeMessage(&m); err == nil || !strings.HasPrefix(err.Error(), "invalid: "+want+": ") {
 			t.Errorf("want an error of field %s, have %v", want, err)
 		}
-	}
-	two := log.Message{From: 1, To: 2, Ack: &core.AckReturn{}, Keepalive: &core.KeepaliveForward{}}
-	if _, err := EncodeMessage(&two); err == nil || !strings.HasPrefix(err.Error(), "invalid: "+"kind: 2 kinds") {
-		t.Errorf("two kinds at once gave %v", err)
 	}
 }
 

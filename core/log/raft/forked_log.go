@@ -51,7 +51,7 @@ func (l *Log) requestJump(registrar core.NodeID) {
 	above := r.Registry.HighestGiven()
 	jump := r.Own(&logpb.Command{Kind: &logpb.Command_JumpFence{JumpFence: &logpb.JumpFence{To: registry.JumpTo(above, r.Wall), Above: above, LongestTtlNs: int64(r.Registry.LongestTTL())}}})
 	jump.Base = math.MaxUint64 // this replica's revision is of another history
-	l.outbox = append(l.outbox, log.Message{From: r.Config.ID, To: registrar, Proposal: &core.Proposal{Commands: []*logpb.Command{jump}}})
+	l.outbox = append(l.outbox, log.Message{From: r.Config.ID, To: registrar, Proposal: []*logpb.Command{jump}})
 	l.haltNext = fmt.Errorf("the others' data directories were set back: %s leads a log that lacks what is committed here up to entry %d. "+
 		"It was asked to go on above all numbers that this node knows (as leaderd fence jump does); what else is missing there is lost. "+
 		"If this node has the better data, stop all nodes and restore the others from it. Else replace it. %s", l.env.NodeName(registrar), l.appliedIndex, l.replaceBy())
