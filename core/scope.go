@@ -118,16 +118,6 @@ func CheckLabels(field string, labels map[string]string) error {
 // CheckMemberID checks a member id: 1 to MaxMemberID letters, digits, '.', '_' and '-'.
 func CheckMemberID(field, id string) error { return checkName(field, id, MaxMemberID) }
 
-// NewScopeSpec returns the default specification for an id: kind and labels from the id, LEASE
-// failover, no preferred member.
-func NewScopeSpec(id string) (*logpb.ScopeSpec, error) {
-	spec := &logpb.ScopeSpec{Id: id}
-	if err := CompleteSpec(spec); err != nil {
-		return nil, err
-	}
-	return spec, nil
-}
-
 // CompleteSpec checks spec and fills in the kind and labels that its id implies.
 func CompleteSpec(spec *logpb.ScopeSpec) error {
 	if err := ParseScopeID(spec.Id); err != nil {

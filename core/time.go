@@ -2,8 +2,6 @@ package core
 
 import "time"
 
-func DurationOf(ns int64) time.Duration { return time.Duration(ns) }
-
 // Time is a reading of one process's own clock, in nanoseconds. The clock includes suspended time,
 // is never set or slewed, and keeps its rate within Epsilon of true time. Readings of different
 // processes are never compared.

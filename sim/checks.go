@@ -232,9 +232,9 @@ func (w *World) endSessions(before uint64, g *registry.Registry, sessions []regi
 func (w *World) sessionOpened(s *registry.SessionStatus) {
 	w.tracef(s.MemberID, "session %d of %s is open", s.ID, s.MemberID)
 	w.checks.heardAt[s.ID] = w.now
-	w.checks.reference.ttls[s.ID] = time.Duration(s.TTL)
+	w.checks.reference.ttls[s.ID] = s.TTL
 	if w.checks.bounded != nil {
-		w.checks.bounded.Opened(w.now, s.ID, time.Duration(s.TTL))
+		w.checks.bounded.Opened(w.now, s.ID, s.TTL)
 	}
 }
 

@@ -322,7 +322,7 @@ func TestRegistryProto(t *testing.T) {
 	if s = ScopeProto(registry.ScopeStatus{Spec: &logpb.ScopeSpec{Id: "a"}}); s.Leader != nil || s.HandOver != nil || s.Failover != controlpb.Failover_FAILOVER_LEASE {
 		t.Errorf("vacant scope %v", s)
 	}
-	x := SessionProto(registry.SessionStatus{ID: 4, MemberID: "m", TTL: int64(1500 * time.Millisecond), Weight: 2, Noted: true,
+	x := SessionProto(registry.SessionStatus{ID: 4, MemberID: "m", TTL: 1500 * time.Millisecond, Weight: 2, Noted: true,
 		Stands: []*logpb.Stand{{Selector: &logpb.Selector{Id: "a"}, Priority: -3}}}, []string{"a", "b"})
 	if x.Id != 4 || x.TtlMs != 1500 || !x.Silent || x.Stands[0].Priority != -3 || x.Stands[0].Selector.Id != "a" || len(x.Leads) != 2 || x.Labels == nil || x.Weight != 2 {
 		t.Errorf("session %v", x)

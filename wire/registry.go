@@ -49,7 +49,7 @@ func ScopeProto(s registry.ScopeStatus) *controlpb.Scope {
 func SessionProto(s registry.SessionStatus, leads []string) *controlpb.Session {
 	p := &controlpb.Session{
 		Id: uint64(s.ID), MemberId: s.MemberID, Labels: labels(s.Labels), Weight: s.Weight,
-		TtlMs: uint64(time.Duration(s.TTL) / time.Millisecond), Leads: slices.Clone(leads), Silent: s.Noted,
+		TtlMs: uint64(s.TTL / time.Millisecond), Leads: slices.Clone(leads), Silent: s.Noted,
 	}
 	for _, w := range s.Stands {
 		p.Stands = append(p.Stands, WishProto(w))

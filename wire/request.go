@@ -3,10 +3,7 @@ package wire
 import (
 	"cmp"
 	"fmt"
-	"strings"
 	"time"
-	"unicode"
-	"unicode/utf8"
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
@@ -42,18 +39,7 @@ func commandOf(r request) (*logpb.Command, error) {
 	if asked, ok := r.(interface{ GetWhy() string }); ok {
 		c.Why = asked.GetWhy()
 	}
-	return c, cmp.Or(checkRequestID(c.RequestId), checkNumber("base", c.Base), checkWhy(c.Why))
-}
-
-// checkWhy checks that an operator's reason is one line of text.
-func checkWhy(why string) error {
-	if len(why) > core.MaxWhy {
-		return core.Invalid("why", "has %d bytes, at most %d are allowed", len(why), core.MaxWhy)
-	}
-	if !utf8.ValidString(why) || strings.ContainsFunc(why, unicode.IsControl) {
-		return core.Invalid("why", "want UTF-8 text without control characters")
-	}
-	return nil
+	return c, cmp.Or(checkRequestID(c.RequestId), checkNumber("base", c.Base), core.CheckText("why", c.Why, core.MaxWhy))
 }
 
 func checkRequestID(id string) error {

@@ -91,7 +91,8 @@ func TestGrantsCover(t *testing.T) {
 // declared says whether the registry takes a scope of this kind and with these labels,
 // and what it makes of it, as core/scope.go tells it.
 func declared(id, kind string, labels map[string]string) *logpb.ScopeSpec {
-	spec, err := core.NewScopeSpec(id)
+	spec := &logpb.ScopeSpec{Id: id}
+	err := core.CompleteSpec(spec)
 	if err != nil {
 		return nil
 	}

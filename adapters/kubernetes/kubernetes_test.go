@@ -78,7 +78,7 @@ func TestWhoWaitsLearnsOfAnExpiryAtOnce(t *testing.T) {
 	w.until("silence is noted twice", func(g *registry.Registry, _ replica.Status) bool {
 		token, _ := g.Token("lease/apps/job")
 		s, _ := g.Session(token.Session)
-		return s.NotedAge >= int64(1500*time.Millisecond)
+		return s.NotedAge >= 1500*time.Millisecond
 	})
 	expect(t, "the answer", w.member("app").get(), http.StatusOK, "")
 	if took := time.Since(began); took < 2*time.Second {

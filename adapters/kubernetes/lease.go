@@ -160,7 +160,7 @@ func (l *lease) metadata() object {
 func (l *lease) object() object {
 	since, renewed := l.times()
 	return object{"kind": "Lease", "apiVersion": apiVersion, "metadata": l.metadata(),
-		"spec": object{"holderIdentity": l.holder(), "leaseDurationSeconds": max(1, l.session.TTL/int64(time.Second)), "leaseTransitions": l.scope.Term,
+		"spec": object{"holderIdentity": l.holder(), "leaseDurationSeconds": max(1, int64(l.session.TTL/time.Second)), "leaseTransitions": l.scope.Term,
 			"acquireTime": micro(since), "renewTime": micro(renewed)}}
 }
 

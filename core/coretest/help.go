@@ -20,11 +20,14 @@ func Declare(id string, scopes ...string) *logpb.Command {
 	return &logpb.Command{RequestId: id, Kind: &logpb.Command_DeclareScopes{DeclareScopes: d}}
 }
 
+// Spec returns the default specification of a scope.
+func Spec(id string) *logpb.ScopeSpec {
+	spec := &logpb.ScopeSpec{Id: id}
+	return Must(spec, core.CompleteSpec(spec))
+}
+
 func LongSpec(i int) *logpb.ScopeSpec {
-	spec, err := core.NewScopeSpec(fmt.Sprintf("shard/mesh.production.europe-west/%04d", i))
-	if err != nil {
-		panic(err)
-	}
+	spec := Spec(fmt.Sprintf("shard/mesh.production.europe-west/%04d", i))
 	spec.PreferredMember = "leaderd-node-01.europe-west.example"
 	spec.Labels["tier"], spec.Labels["team"], spec.Labels["region"] = "gold", "mesh-control-plane", "europe-west"
 	return spec

@@ -113,9 +113,6 @@ func (k *Keeper) End() {
 	*k = *NewKeeper(k.epsilon)
 }
 
-// Leading reports whether a term has begun.
-func (k *Keeper) Leading() bool { return k.term != 0 }
-
 // Open must be called when the term's first entry is applied. notedAt holds the time at which this
 // replica applied each note that is in force. before is when the previous term was last heard of:
 // sessions without a note were alive then.
@@ -128,13 +125,13 @@ func (k *Keeper) Open(now core.Time, g *registry.Registry, notedAt map[core.Sess
 	}
 	for _, s := range g.Sessions() {
 		t := k.track(s.ID)
-		t.ttl, t.held = time.Duration(s.TTL), s.Noted
+		t.ttl, t.held = s.TTL, s.Noted
 		if !t.heard {
 			// A member that lives gets half its TTL to be heard here.
 			t.base, t.silence = now, min(now.Sub(k.former), t.ttl/2)
 			t.lastAlive = min(before, now.Add(-t.silence)) // the metric counts no less than the lease does
 			if s.Noted {
-				t.silence = time.Duration(s.NotedAge) + now.Sub(notedAt[s.ID])
+				t.silence = s.NotedAge + now.Sub(notedAt[s.ID])
 				t.lastAlive = now.Add(-t.silence)
 			}
 		}
@@ -235,10 +232,7 @@ func (k *Keeper) Suspect(now core.Time, id core.SessionID, grace time.Duration) 
 	if t.held && !t.wantCancel && t.cancelPending == 0 {
 		return // already noted, and not heard from since
 	}
-	at := now.Add(grace)
-	if t.suspectedAt != core.MinTime {
-		at = max(at, t.suspectedAt.Add(core.NoteAfter(t.ttl)))
-	}
+	at := max(now.Add(grace), t.suspectedAt.Add(core.NoteAfter(t.ttl)))
 	t.suspectAt = min(t.suspectAt, at)
 	k.dirty[id] = true
 	k.checkBy = min(k.checkBy, now) // a keepalive that waits for its check would cancel the note

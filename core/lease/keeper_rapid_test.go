@@ -129,7 +129,7 @@ func (m *keeperMachine) entry(t *rapid.T, term uint64, c *logpb.Command) *regist
 	}
 	for _, id := range out.Sessions {
 		if s, live := m.g.Session(id); live {
-			m.k.Opened(m.now, id, time.Duration(s.TTL))
+			m.k.Opened(m.now, id, s.TTL)
 		} else {
 			m.k.Ended(id)
 		}
@@ -172,9 +172,9 @@ func (m *keeperMachine) firstEntry(t *rapid.T) {
 		return !live
 	})
 	for _, s := range m.g.Sessions() {
-		b := silence{since: m.now, aged: min(m.now.Sub(m.former), time.Duration(s.TTL)/2)}
+		b := silence{since: m.now, aged: min(m.now.Sub(m.former), s.TTL/2)}
 		if s.Noted {
-			b.aged = time.Duration(s.NotedAge) + m.now.Sub(m.notedAt[s.ID])
+			b.aged = s.NotedAge + m.now.Sub(m.notedAt[s.ID])
 			m.held[s.ID] = true
 		}
 		m.begun[s.ID] = b

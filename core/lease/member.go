@@ -1,7 +1,6 @@
 package lease
 
 import (
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -54,7 +53,6 @@ type Member struct {
 
 	state      sessionState
 	session    core.SessionID
-	openID     string // request id of the opening
 	openStands []*logpb.Stand
 	openWish   uint64 // number of the latest wish included in the opening
 	openBase   uint64 // the same for every retry, or a late one would open a second session
@@ -218,7 +216,7 @@ func (m *Member) Stand(sel *logpb.Selector, priority int32) error {
 		}
 	}
 	if len(m.stands) >= core.MaxStands {
-		return &core.Error{Code: core.CodeLimit, Field: "stands", Message: fmt.Sprintf("at most %d selectors", core.MaxStands)}
+		return core.OverLimit("stands", "at most %d selectors", core.MaxStands)
 	}
 	s := &standing{selector: sel, priority: priority}
 	m.wish(s)

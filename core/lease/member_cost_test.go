@@ -15,7 +15,7 @@ func BenchmarkKeepaliveOfALeader(b *testing.B) {
 			now := core.Time(1)
 			m := coretest.Must(NewMember(MemberConfig{MemberID: "m", Instance: "i"}, now))
 			m.Tick(now)
-			m.Step(now, core.ReplicaMessage{Reply: &core.Reply{RequestID: m.openID, Result: &core.Result{Session: 1, Revision: 1}}})
+			m.Step(now, core.ReplicaMessage{Reply: &core.Reply{RequestID: m.requestID("open"), Result: &core.Result{Session: 1, Revision: 1}}})
 			v := &core.View{Session: 1, Revision: 1, Live: true, Position: 1}
 			for i := range n {
 				v.Grants = append(v.Grants, core.Grant{Token: core.Token{Scope: coretest.LongSpec(i).Id, Session: 1, Fence: uint64(i + 1)}})

@@ -72,7 +72,7 @@ func (m *Member) view(v *core.View) {
 	}
 	m.cursor = max(m.cursor, v.Revision)
 	if !v.Live {
-		m.sessionEnded()
+		m.loseSession(core.ReasonExpired)
 		return
 	}
 	if m.state == sessionClosing || v.After > m.viewPosition {
@@ -154,11 +154,11 @@ func (m *Member) take(g core.Grant) {
 	m.changed(MemberChange{Kind: ChangeAsked, Token: g.Token, Ask: g.Ask})
 }
 
-// sessionEnded handles the end of the session by the registry.
-func (m *Member) sessionEnded() {
+// loseSession ends the session on the member's side. The next is opened after a pause, unless Close was called.
+func (m *Member) loseSession(reason string) {
 	closing := m.state == sessionClosing
-	m.dropGrants(core.ReasonExpired)
-	m.changed(MemberChange{Kind: ChangeSessionLost, Reason: core.ReasonExpired})
+	m.dropGrants(reason)
+	m.changed(MemberChange{Kind: ChangeSessionLost, Reason: reason})
 	m.reset()
 	m.state, m.dueAt = sessionNone, m.now.Add(m.backoff())
 	if closing {

@@ -63,7 +63,7 @@ func (m *Member) retryAfter() time.Duration { return min(m.cfg.TTL/5, time.Secon
 
 func (m *Member) open() {
 	m.attempt++
-	m.openID, m.openBase = m.requestID("open"), m.cursor
+	m.openBase = m.cursor
 	m.openStands, m.openWish = nil, m.wishes
 	for _, s := range m.stands {
 		if !s.withdraw {
@@ -78,7 +78,7 @@ func (m *Member) open() {
 
 func (m *Member) sendOpen() {
 	m.dueAt = m.now.Add(m.retryAfter())
-	m.command(m.openID, &logpb.Command{Base: m.openBase, Kind: &logpb.Command_OpenSession{OpenSession: &logpb.OpenSession{
+	m.command(m.requestID("open"), &logpb.Command{Base: m.openBase, Kind: &logpb.Command_OpenSession{OpenSession: &logpb.OpenSession{
 		MemberId: m.cfg.MemberID, Address: m.cfg.Address, Labels: m.cfg.Labels, Weight: m.cfg.Weight, TtlNs: int64(m.cfg.TTL), Replaces: uint64(m.cfg.Replaces), Stands: m.openStands, Rests: m.openRests, Prepares: m.cfg.Prepares,
 	}}})
 }
@@ -167,11 +167,8 @@ func (m *Member) noticeLapse() {
 	default:
 		return
 	}
-	m.dropGrants(ReasonLeaseLapsed)
-	m.changed(MemberChange{Kind: ChangeSessionLost, Reason: ReasonLeaseLapsed})
 	m.cfg.Replaces = m.session
-	m.reset()
-	m.state, m.dueAt = sessionNone, m.now.Add(m.backoff())
+	m.loseSession(ReasonLeaseLapsed)
 }
 
 // backoff returns the pause after a lost session; see MemberConfig.Backoff.

@@ -166,12 +166,9 @@ func (g *Registry) endDrain(member string) {
 	}
 }
 
-// canMove reports whether another member than the leader can lead the scope now.
+// canMove reports whether another member than the leader, one that is heard, can lead the scope now.
 func (g *Registry) canMove(sc *scope) bool {
-	another := func(x stander) bool {
-		return x.session.MemberId != sc.leader.MemberId && !x.session.Noted && !g.full(x.session) && !sc.passesOver(x.session)
-	}
-	return !g.state.Forming && slices.ContainsFunc(g.slates.selecting(sc), func(l *slate) bool { return slices.ContainsFunc(l.stands, another) })
+	return !g.state.Forming && g.canBeLed(sc, func(s *session) bool { return sc.leader.sameMember(s) || s.Noted })
 }
 
 // Draining lists the members that are being drained, sorted.

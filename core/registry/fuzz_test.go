@@ -97,7 +97,8 @@ func FuzzParseScopeID(f *testing.F) {
 		if core.ParseScopeID(s) != nil {
 			return
 		}
-		spec, err := core.NewScopeSpec(s)
+		spec := &logpb.ScopeSpec{Id: s}
+		err := core.CompleteSpec(spec)
 		if err != nil || spec.Kind == "" || len(s) > core.MaxScopeID {
 			t.Fatalf("%q is a scope id, but %v of kind %q", s, err, spec.GetKind())
 		}

@@ -190,7 +190,7 @@ func (m *registryMachine) someLeadership(t *rapid.T) core.Token {
 func someDeclaration(t *rapid.T) *logpb.DeclareScopes {
 	d := &logpb.DeclareScopes{OnlyNew: coretest.OftenFalse.Draw(t, "only new")}
 	for _, id := range rapid.SliceOfNDistinct(coretest.SomeScope, 1, 3, rapid.ID).Draw(t, "scopes") {
-		spec, _ := core.NewScopeSpec(id)
+		spec := coretest.Spec(id)
 		if coretest.OftenFalse.Draw(t, "preferred") {
 			spec.PreferredMember = coretest.SomeMember.Draw(t, "member")
 		}

@@ -40,7 +40,7 @@ func (g *Registry) NextFence() uint64 { return g.state.NextFence }
 func (g *Registry) NextSession() core.SessionID { return core.SessionID(g.state.NextSession) }
 
 // LongestTTL is the longest TTL that any session ever had.
-func (g *Registry) LongestTTL() time.Duration { return core.DurationOf(g.state.LongestTtlNs) }
+func (g *Registry) LongestTTL() time.Duration { return time.Duration(g.state.LongestTtlNs) }
 
 func (g *Registry) AnyDraining() bool { return len(g.state.Draining) > 0 }
 

@@ -61,7 +61,7 @@ func TestFastMembers(t *testing.T) {
 		b.do(&logpb.Command{Kind: &logpb.Command_OpenSession{OpenSession: &logpb.OpenSession{MemberId: member, Weight: 1, TtlNs: int64(core.DefaultTTL), Stands: []*logpb.Stand{{Selector: sel}}}}})
 	}
 	stand("leader", &logpb.Selector{Id: "shard/x/1"})
-	fast, slow := coretest.Must(core.NewScopeSpec("shard/x/1")), coretest.Must(core.NewScopeSpec("shard/y/1"))
+	fast, slow := coretest.Spec("shard/x/1"), coretest.Spec("shard/y/1")
 	fast.Failover = logpb.ScopeSpec_FAILOVER_FAST
 	b.do(&logpb.Command{Kind: &logpb.Command_DeclareScopes{DeclareScopes: &logpb.DeclareScopes{Scopes: []*logpb.ScopeSpec{fast, slow}}}})
 	stand("by-kind", &logpb.Selector{Kind: core.KindShard})

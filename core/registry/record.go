@@ -1,6 +1,10 @@
 package registry
 
-import "github.com/omnirelay/leadership/core"
+import (
+	"time"
+
+	"github.com/omnirelay/leadership/core"
+)
 
 // record appends an event about a scope to the history.
 func (g *Registry) record(kind core.EventKind, sc *scope, s *session, reason string) {
@@ -18,7 +22,7 @@ func (g *Registry) record(kind core.EventKind, sc *scope, s *session, reason str
 	case kind.EndsLeadership(): // the command concerns only the leader's session, so its silence is the leader's
 		r.SilentNs = g.command.GetKeeper().GetSilentNs() + g.command.GetOpenSession().GetReplacedSilentNs()
 	case s != nil:
-		r.LeaseNs = int64(core.HeardLease(core.DurationOf(s.TtlNs)))
+		r.LeaseNs = int64(core.HeardLease(time.Duration(s.TtlNs)))
 	}
 	g.keep(r)
 }

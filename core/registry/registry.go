@@ -383,9 +383,9 @@ type SessionStatus struct {
 	MemberID string
 	Labels   map[string]string // not to be modified
 	Weight   uint32
-	TTL      int64 // nanoseconds
+	TTL      time.Duration
 	Noted    bool
-	NotedAge int64          // nanoseconds
+	NotedAge time.Duration
 	Stands   []*logpb.Stand // in the order of their declaration; not to be modified
 	Led      int
 	Cordoned bool
@@ -402,7 +402,7 @@ func (g *Registry) Session(id core.SessionID) (SessionStatus, bool) {
 		return SessionStatus{}, false
 	}
 	return SessionStatus{
-		ID: s.id(), MemberID: s.MemberId, Labels: s.Labels, Weight: s.Weight, TTL: s.TtlNs, Noted: s.Noted, NotedAge: s.NotedAgeNs,
+		ID: s.id(), MemberID: s.MemberId, Labels: s.Labels, Weight: s.Weight, TTL: time.Duration(s.TtlNs), Noted: s.Noted, NotedAge: time.Duration(s.NotedAgeNs),
 		Stands: s.Stands, Led: len(s.leads), Insisted: s.insisted > 0, Cordoned: g.state.Cordoned[s.MemberId],
 		Draining: g.state.Draining[s.MemberId], Ineligible: g.Observation(s.MemberId).Ineligible(),
 	}, true

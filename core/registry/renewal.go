@@ -2,6 +2,7 @@ package registry
 
 import (
 	"maps"
+	"time"
 
 	"github.com/omnirelay/leadership/core"
 )
@@ -57,7 +58,7 @@ func (s *Subscription) renew(now, heard core.Time, g *Registry, room int) (next 
 		if len(s.pending) >= room {
 			return now // continue later, so as not to block the registry for long
 		}
-		ttl := core.DurationOf(leader.TtlNs)
+		ttl := time.Duration(leader.TtlNs)
 		every := core.KeepaliveInterval(ttl)
 		last, known := r.latest[leader.id()]
 		// Leaders are reported up to half an interval early, so that one call serves many of them.

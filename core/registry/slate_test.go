@@ -83,12 +83,12 @@ func TestTraitsAgreeWithSelectors(t *testing.T) {
 func idle(t testing.TB, shards, members int) *Registry {
 	g := New(0)
 	apply(t, g, &logpb.Command{RequestId: "b", Kind: &logpb.Command_Bootstrap{Bootstrap: &logpb.Bootstrap{ClusterId: "c", Voters: []uint64{1}}}})
-	specs := []*logpb.ScopeSpec{coretest.Must(core.NewScopeSpec("handed"))}
+	specs := []*logpb.ScopeSpec{coretest.Spec("handed")}
 	for i := range shards {
 		specs = append(specs, coretest.LongSpec(i))
 	}
 	for i := range members {
-		specs = append(specs, coretest.Must(core.NewScopeSpec(fmt.Sprint("job-", i))))
+		specs = append(specs, coretest.Spec(fmt.Sprint("job-", i)))
 	}
 	for some := range slices.Chunk(specs, core.MaxScopesPerCmd) {
 		apply(t, g, &logpb.Command{RequestId: some[0].Id, Base: g.state.Revision, Kind: &logpb.Command_DeclareScopes{DeclareScopes: &logpb.DeclareScopes{Scopes: some}}})
@@ -126,7 +126,7 @@ func TestTheCostOfACommandIsBounded(t *testing.T) {
 		}
 	}
 	declare := func() *logpb.Command {
-		return &logpb.Command{Kind: &logpb.Command_DeclareScopes{DeclareScopes: &logpb.DeclareScopes{Scopes: []*logpb.ScopeSpec{coretest.Must(core.NewScopeSpec("one-more"))}}}}
+		return &logpb.Command{Kind: &logpb.Command_DeclareScopes{DeclareScopes: &logpb.DeclareScopes{Scopes: []*logpb.ScopeSpec{coretest.Spec("one-more")}}}}
 	}
 	for i, c := range []struct {
 		what string

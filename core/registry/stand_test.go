@@ -55,7 +55,8 @@ func TestEveryChangeFillsVacancies(t *testing.T) {
 			g := New(0)
 			apply(t, g, &logpb.Command{RequestId: "b", Kind: &logpb.Command_Bootstrap{Bootstrap: &logpb.Bootstrap{ClusterId: "c", Voters: []uint64{1}}}})
 			apply(t, g, &logpb.Command{RequestId: "o", Kind: &logpb.Command_OpenSession{OpenSession: &logpb.OpenSession{MemberId: "m", Weight: 1, TtlNs: int64(time.Second), Stands: []*logpb.Stand{{Selector: &logpb.Selector{Kind: "none"}}}}}})
-			spec, err := core.NewScopeSpec("shard/a/1")
+			spec := &logpb.ScopeSpec{Id: "shard/a/1"}
+			err := core.CompleteSpec(spec)
 			if err != nil {
 				t.Fatal(err)
 			}

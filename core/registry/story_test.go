@@ -236,7 +236,7 @@ func storyState(g *Registry) string {
 	for _, s := range g.Sessions() {
 		fmt.Fprintf(&b, "%s#%d weight %d stands %d leads %d", s.MemberID, s.ID, s.Weight, len(s.Stands), s.Led)
 		if s.Noted {
-			fmt.Fprintf(&b, " noted silent for %v", time.Duration(s.NotedAge))
+			fmt.Fprintf(&b, " noted silent for %v", s.NotedAge)
 		}
 		if s.Cordoned {
 			b.WriteString(" cordoned")

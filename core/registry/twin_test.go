@@ -230,7 +230,7 @@ func (w *twin) withSession(id uint64, do func(*twinSession)) twinResult {
 func (w *twin) undeclared(stands ...*logpb.Stand) (found []*twinScope) {
 	for _, st := range stands {
 		if id := st.Selector.GetId(); st.Declare && id != "" && w.scope(id) == nil {
-			spec, _ := core.NewScopeSpec(id)
+			spec := coretest.Spec(id)
 			found = append(found, &twinScope{spec: spec})
 		}
 	}

@@ -117,18 +117,17 @@ func (g *Registry) PlanElections(from int) (scopes []string, next int) {
 		if examined++; examined > planWindow {
 			return scopes, i
 		}
-		if sc := g.scopes[g.state.Scopes[i].Spec.Id]; g.canBeLed(sc) {
+		if sc := g.scopes[g.state.Scopes[i].Spec.Id]; g.canBeLed(sc, nobody) {
 			scopes = append(scopes, sc.Spec.Id)
 		}
 	}
 	return scopes, 0
 }
 
-// canBeLed reports whether somebody can be elected for a vacant scope.
-func (g *Registry) canBeLed(sc *scope) bool {
-	return slices.ContainsFunc(g.slates.selecting(sc), func(l *slate) bool {
-		return slices.ContainsFunc(l.stands, func(x stander) bool { return !g.full(x.session) && !sc.passesOver(x.session) })
-	})
+// canBeLed reports whether somebody can be elected for a scope now, except for some.
+func (g *Registry) canBeLed(sc *scope, except exclusion) bool {
+	eligible := func(x stander) bool { return !except(x.session) && !g.full(x.session) && !sc.passesOver(x.session) }
+	return slices.ContainsFunc(g.slates.selecting(sc), func(l *slate) bool { return slices.ContainsFunc(l.stands, eligible) })
 }
 
 // removeStands is the inverse of addStands.

@@ -36,7 +36,7 @@ func (r *Replica) restore(g *registry.Registry, shownTo uint64) {
 		}
 	}
 	r.attached.markAll()
-	r.requests.answerKept(&r.out, g)
+	r.answerKept()
 	if shownTo == 0 {
 		r.installs++
 		r.followNodes(0, &registry.Outcome{Nodes: true})
@@ -112,7 +112,7 @@ func (r *Replica) confirm() {
 		r.log.ConfirmLead(r.keeper.BeginCheck())
 		r.duties.checkedAt = r.env.Now
 	}
-	for _, id := range r.reads.due(r.env.Now, r.env.Config.ElectionTimeout) {
+	if id := r.reads.due(r.env.Now, r.env.Config.ElectionTimeout); id != 0 {
 		r.log.ConfirmRead(id)
 	}
 }
@@ -238,7 +238,7 @@ func (r *Replica) followSessions(out *registry.Outcome) {
 			if !s.Noted {
 				delete(r.notedAt, id)
 			}
-			r.keeper.Opened(r.env.Now, id, core.DurationOf(s.TTL))
+			r.keeper.Opened(r.env.Now, id, s.TTL)
 			r.keeper.Insist(r.env.Now, id, s.Insisted)
 		}
 		r.attached.mark(id)

@@ -12,7 +12,7 @@ import (
 // broken connection.
 func (r *Replica) suspectSession(id core.SessionID) {
 	if s, live := r.env.Registry.Session(id); live && r.env.TermOpen {
-		r.keeper.Suspect(r.env.Now, id, core.SuspicionGrace(core.DurationOf(s.TTL)))
+		r.keeper.Suspect(r.env.Now, id, core.SuspicionGrace(s.TTL))
 	}
 }
 
@@ -41,8 +41,7 @@ func (r *Replica) nodeUnreachable(n core.NodeID) {
 func nextKeepalive(g *registry.Registry, member string) (wait time.Duration) {
 	for _, id := range g.SessionsOf(member) {
 		s, _ := g.Session(id)
-		ttl := core.DurationOf(s.TTL)
-		wait = max(wait, core.KeepaliveInterval(ttl)+core.SuspicionGrace(ttl))
+		wait = max(wait, core.KeepaliveInterval(s.TTL)+core.SuspicionGrace(s.TTL))
 	}
 	return wait
 }

@@ -59,7 +59,6 @@ type Drive struct {
 	replica *Replica
 	log     log.Disk
 	world   World
-	err     error
 }
 
 // NewDrive connects a replica with its disk and its world.
@@ -71,8 +70,8 @@ func NewDrive(r *Replica, log log.Disk, world World) *Drive {
 // or what halted the replica. The caller runs the next turn when something has arrived or
 // Deadline has come.
 func (d *Drive) Turn() error {
-	if d.err != nil {
-		return d.err
+	if err := d.replica.Err(); err != nil {
+		return err
 	}
 	inputs := d.world.Drain()
 	// Read the clock after draining the inbox. If the process stalled between the two in the
@@ -82,12 +81,11 @@ func (d *Drive) Turn() error {
 	d.replica.Step(now, inputs)
 	d.replica.Tick(now, d.world.Wall())
 	for d.replica.HasReady() {
-		if d.err = d.settle(); d.err != nil {
-			return d.err
+		if err := d.settle(); err != nil {
+			return err
 		}
 	}
-	d.err = d.replica.Err() // it halted, and nothing is left to be made durable
-	return d.err
+	return d.replica.Err() // if it halted, nothing is left to be made durable
 }
 
 // settle persists one batch and then emits what is based on it.
@@ -111,9 +109,4 @@ func (d *Drive) settle() error {
 }
 
 // Deadline is when the next turn is due if nothing arrives before.
-func (d *Drive) Deadline() core.Time {
-	if d.err != nil {
-		return core.Never
-	}
-	return d.replica.Deadline()
-}
+func (d *Drive) Deadline() core.Time { return d.replica.Deadline() }

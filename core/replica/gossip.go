@@ -152,7 +152,7 @@ func (r *Replica) beginAdvice() {
 		if m.health == core.HealthSuspect || m.health == core.HealthDead {
 			for _, s := range r.env.Registry.SessionsOf(id) {
 				session, _ := r.env.Registry.Session(s)
-				r.keeper.Suspect(r.env.Now, s, core.KeepaliveInterval(core.DurationOf(session.TTL)))
+				r.keeper.Suspect(r.env.Now, s, core.KeepaliveInterval(session.TTL))
 			}
 		}
 	}

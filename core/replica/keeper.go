@@ -30,12 +30,11 @@ func (r *Replica) Heard(now core.Time) core.Time {
 // may be heard again. For an ended session it is now.
 func (r *Replica) ExpiresAt(now core.Time, id core.SessionID) core.Time {
 	s, live := r.env.Registry.Session(id)
-	ttl := core.DurationOf(s.TTL)
 	switch {
 	case !live:
 		return now
 	case s.Noted:
-		return max(r.notedAt[id].Add(r.env.Config.Epsilon.Stretch(ttl)-core.DurationOf(s.NotedAge)), now.Add(core.KeepaliveInterval(ttl)))
+		return max(r.notedAt[id].Add(r.env.Config.Epsilon.Stretch(s.TTL)-s.NotedAge), now.Add(core.KeepaliveInterval(s.TTL)))
 	}
-	return now.Add(core.HeardLease(ttl))
+	return now.Add(core.HeardLease(s.TTL))
 }

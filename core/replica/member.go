@@ -162,7 +162,7 @@ func (r *Replica) receiveCommand(conn core.ConnID, c *logpb.Command) {
 		}
 		r.accept(c, w)
 	default:
-		r.reply(w, c.RequestId, errorResult(core.Invalid("kind", "%T is not a member's command", c.Kind)))
+		r.refuse(c.RequestId, core.Invalid("kind", "%T is not a member's command", c.Kind), w)
 	}
 }
 

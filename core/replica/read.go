@@ -56,11 +56,11 @@ func (t *readTable) retryNow(now core.Time) {
 	}
 }
 
-// due fails the reads whose time is over, and returns the id, if any, under which to confirm
-// those that are due.
-func (t *readTable) due(now core.Time, again time.Duration) []uint64 {
+// due fails the reads whose time is over, and returns the id under which to confirm
+// those that are due; 0: none is.
+func (t *readTable) due(now core.Time, again time.Duration) uint64 {
 	if now < t.dueAt {
-		return nil
+		return 0
 	}
 	t.dueAt = core.Never
 	var batch *localRead
@@ -87,12 +87,12 @@ func (t *readTable) due(now core.Time, again time.Duration) []uint64 {
 		t.dueAt = min(t.dueAt, w.giveUp)
 	}
 	if batch == nil {
-		return nil
+		return 0
 	}
 	t.next++
 	t.waiting[t.next] = batch
 	t.dueAt = min(t.dueAt, batch.retryAt, batch.giveUp)
-	return []uint64{t.next}
+	return t.next
 }
 
 // confirmed stores the index that was confirmed for an attempt.

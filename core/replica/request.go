@@ -76,11 +76,11 @@ func (t *requestTable) enqueue(c *logpb.Command) {
 // accept validates a command and makes it pending, or answers at once.
 func (r *Replica) accept(c *logpb.Command, w waiter) {
 	if err := r.prepare(c); err != nil {
-		r.reply(w, c.RequestId, errorResult(err))
+		r.refuse(c.RequestId, err, w)
 		return
 	}
 	if kept := r.env.Registry.Replied(c); kept != nil && !r.log.Doubtful() {
-		r.reply(w, c.RequestId, kept)
+		r.reply(c.RequestId, kept, w)
 		return
 	}
 	if p := r.requests.byID[c.RequestId]; p != nil {
@@ -88,7 +88,7 @@ func (r *Replica) accept(c *logpb.Command, w waiter) {
 		return
 	}
 	if len(r.requests.byID) >= core.MaxPending {
-		r.reply(w, c.RequestId, errorResult(core.Refuse(core.CodeOverloaded, "%d requests are pending on this node; nothing was done, retry later", core.MaxPending)))
+		r.refuse(c.RequestId, core.Refuse(core.CodeOverloaded, "%d requests are pending on this node; nothing was done, retry later", core.MaxPending), w)
 		return
 	}
 	p := &pendingRequest{
@@ -103,7 +103,7 @@ func (r *Replica) join(p *pendingRequest, w waiter) {
 	switch {
 	case w.member && slices.Contains(p.waiters, w):
 	case len(p.waiters) >= core.MaxInFlight:
-		r.reply(w, p.command.RequestId, errorResult(core.Refuse(core.CodeOverloaded, "%d callers wait for this request already; retry later", core.MaxInFlight)))
+		r.refuse(p.command.RequestId, core.Refuse(core.CodeOverloaded, "%d callers wait for this request already; retry later", core.MaxInFlight), w)
 	default:
 		p.waiters = append(p.waiters, w)
 	}
@@ -119,9 +119,10 @@ func (r *Replica) prepare(c *logpb.Command) error {
 	return cmp.Or(registry.ValidateCommand(c), r.nodesFixed(c), r.env.Registry.Gate(c))
 }
 
-func errorResult(err error) *core.Result {
+// refuse answers a request that does not reach the log.
+func (r *Replica) refuse(requestID string, err error, to ...waiter) {
 	e := core.AsRefusal(err)
-	return &core.Result{Code: string(e.Code), Field: e.Field, Message: e.Message}
+	r.reply(requestID, &core.Result{Code: string(e.Code), Field: e.Field, Message: e.Message}, to...)
 }
 
 // receiveProposal handles commands that another replica sent to the registrar.
@@ -152,7 +153,7 @@ func (r *Replica) tickRequests() {
 		p := t.byID[id]
 		if r.env.Now >= p.giveUp {
 			delete(t.byID, id)
-			r.out.reply(p, errorResult(core.Refuse(core.CodeUnavailable, "no registrar took the request within %v; whether it was executed is unknown: retry with the same request id", r.env.Config.MaxElectionWindow)))
+			r.refuse(id, core.Refuse(core.CodeUnavailable, "no registrar took the request within %v; whether it was executed is unknown: retry with the same request id", r.env.Config.MaxElectionWindow), p.waiters...)
 			continue
 		}
 		if r.env.Now >= p.retryAt {
@@ -230,38 +231,29 @@ func (r *Replica) answer(out *registry.Outcome) {
 		delete(r.requests.queued, c.RequestId)
 		if p := r.requests.byID[c.RequestId]; p != nil && c.GetKeeper() == nil {
 			delete(r.requests.byID, c.RequestId)
-			r.out.reply(p, out.Results[i])
+			r.reply(c.RequestId, out.Results[i], p.waiters...)
 		}
 	}
 }
 
 // answerKept replies to those whose command has its reply in an installed snapshot.
-func (t *requestTable) answerKept(out *Emission, g *registry.Registry) {
-	for _, id := range core.SortedKeys(t.byID) {
-		if result := g.Reply(id); result != nil {
-			p := t.byID[id]
-			delete(t.byID, id)
-			out.reply(p, result)
+func (r *Replica) answerKept() {
+	for _, id := range core.SortedKeys(r.requests.byID) {
+		if result := r.env.Registry.Reply(id); result != nil {
+			r.reply(id, result, r.requests.byID[id].waiters...)
+			delete(r.requests.byID, id)
 		}
 	}
 }
 
-func (e *Emission) reply(p *pendingRequest, result *core.Result) {
-	for _, w := range p.waiters {
-		e.replyTo(w, p.command.RequestId, result)
+func (r *Replica) reply(requestID string, result *core.Result, to ...waiter) {
+	for _, w := range to {
+		if w.member {
+			r.out.Members = append(r.out.Members, MemberOutput{Conn: w.conn, Message: core.ReplicaMessage{Reply: &core.Reply{RequestID: requestID, Result: result}}})
+		} else {
+			r.out.Requests = append(r.out.Requests, RequestDone{Tag: w.tag, Result: result})
+		}
 	}
-}
-
-func (r *Replica) reply(w waiter, requestID string, result *core.Result) {
-	r.out.replyTo(w, requestID, result)
-}
-
-func (e *Emission) replyTo(w waiter, requestID string, result *core.Result) {
-	if w.member {
-		e.Members = append(e.Members, MemberOutput{Conn: w.conn, Message: core.ReplicaMessage{Reply: &core.Reply{RequestID: requestID, Result: result}}})
-		return
-	}
-	e.Requests = append(e.Requests, RequestDone{Tag: w.tag, Result: result})
 }
 
 func (e *Emission) empty() bool {

@@ -48,7 +48,7 @@ func (r *Replica) receiveClaims(k *core.Keepalive) {
 		return
 	}
 	s, live := r.env.Registry.Session(k.Session)
-	patience := core.DurationOf(s.TTL)
+	patience := s.TTL
 	if live {
 		r.reportSetBack(s.MemberID, k.Seen)
 	} else {
@@ -151,6 +151,6 @@ func (r *Replica) gone(id string, m *gossiped) bool {
 	}
 	return slices.ContainsFunc(r.env.Registry.SessionsOf(id), func(s core.SessionID) bool {
 		t, _ := r.env.Registry.Session(s)
-		return t.Led > 0 && r.env.Now >= m.since.Add(core.NoteAfter(core.DurationOf(t.TTL)))
+		return t.Led > 0 && r.env.Now >= m.since.Add(core.NoteAfter(t.TTL))
 	})
 }
