@@ -1,7 +1,6 @@
 package host
 
 import (
-	"fmt"
 	"sync"
 
 	"github.com/omnirelay/leadership/core"
@@ -60,7 +59,7 @@ func (h *Host) Attach(deliver func(core.ReplicaMessage)) (*Attachment, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if len(a.byConn) >= MaxAttachments {
-		return nil, &core.Error{Code: core.CodeOverloaded, Message: fmt.Sprintf("%d members are attached to this node; attach to another", MaxAttachments)}
+		return nil, core.Refuse(core.CodeOverloaded, "%d members are attached to this node; attach to another", MaxAttachments)
 	}
 	a.next++
 	at := &Attachment{host: h, conn: a.next, deliver: deliver}

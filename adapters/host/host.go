@@ -146,7 +146,6 @@ func New(o Options) (*Host, error) {
 	}
 	h := &Host{o: o, clock: o.Clock, logger: o.Logger, done: make(chan struct{})}
 	h.inbox.init()
-	h.calls.waiting = map[uint64]chan answer{}
 	h.attachments.init()
 	h.o.Core.Seed = randomSeed()
 	h.o.Core.EnsureDefaults()
@@ -209,21 +208,18 @@ func (h *Host) Run(ctx context.Context) error {
 }
 
 func (h *Host) stopped() {
-	h.memberMu.Lock()
-	h.member = nil
-	h.memberMu.Unlock()
+	h.withMember(func(*lease.Member) { h.member = nil })
 	close(h.done)
-	h.calls.failAll()
 }
 
 // turn lets the member and the replica take one step each.
 func (h *Host) turn() error {
-	h.tickMember()
+	h.withMember(h.tickMember)
 	h.mu.Lock()
 	err := h.drive.Turn()
 	h.inbox.bundleFor(h.replica.Registry().ShortestTTL())
 	h.mu.Unlock()
-	h.followMember()
+	h.withMember(h.flushMember) // what the replica's answers made it say
 	h.announce()
 	return err
 }
@@ -236,11 +232,7 @@ func (h *Host) pause() time.Duration {
 	h.mu.RLock()
 	next := h.drive.Deadline()
 	h.mu.RUnlock()
-	h.memberMu.Lock()
-	if h.member != nil {
-		next = min(next, h.member.Deadline())
-	}
-	h.memberMu.Unlock()
+	h.withMember(func(m *lease.Member) { next = min(next, m.Deadline()) })
 	now := h.clock.Now()
 	if next <= now {
 		return 0
@@ -250,10 +242,7 @@ func (h *Host) pause() time.Duration {
 
 // announce wakes those who wait for a change.
 func (h *Host) announce() {
-	h.mu.RLock()
-	s := h.replica.Status()
-	h.mu.RUnlock()
-	before := h.seen
+	s, before := h.status(), h.seen
 	if h.seen = (watched{revision: s.Applied, nodes: s.NodeChanges, registrar: s.Registrar, ready: s.Ready}); h.seen != before {
 		h.changed.wake()
 	}
@@ -276,6 +265,12 @@ func (h *Host) View(f func(g *registry.Registry, s replica.Status)) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	f(h.replica.Registry(), h.replica.Status())
+}
+
+func (h *Host) status() replica.Status {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	return h.replica.Status()
 }
 
 // Deliver takes messages from another replica. One turn sees them all.
@@ -308,7 +303,7 @@ func (h *Host) Shutdown(ctx context.Context) error {
 	h.inbox.offer(log.Input{HandOver: true})
 	var registrarErr error
 	if !h.alone() {
-		registrarErr = h.await(ctx, "another registrar", func(s replica.Status) bool { return !s.IsRegistrar })
+		registrarErr = h.await(ctx, "another registrar", func() bool { return !h.status().IsRegistrar })
 	}
 	return errors.Join(memberErr, registrarErr)
 }
@@ -322,23 +317,19 @@ func (h *Host) alone() (is bool) {
 	return is
 }
 
-// await waits until cond holds for the status.
-func (h *Host) await(ctx context.Context, what string, cond func(replica.Status) bool) error {
-	for {
-		changed := h.Changed()
-		var met bool
-		h.View(func(_ *registry.Registry, s replica.Status) { met = cond(s) })
-		if met {
-			return nil
-		}
+// await waits until cond holds. It asks after every change, and at least once in Options.Evaluation.
+func (h *Host) await(ctx context.Context, what string, cond func() bool) error {
+	for changed := h.Changed(); !cond(); changed = h.Changed() {
 		select {
 		case <-changed:
+		case <-time.After(h.o.Evaluation):
 		case <-h.done:
 			return errStopped
 		case <-ctx.Done():
 			return fmt.Errorf("waiting for %s: %w", what, ctx.Err())
 		}
 	}
+	return nil
 }
 
 // errStopped is what calls on a host get after its loop has ended.

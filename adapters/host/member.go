@@ -8,34 +8,27 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/lease"
 	"github.com/omnirelay/leadership/core/log"
-	"github.com/omnirelay/leadership/core/registry"
-	"github.com/omnirelay/leadership/core/replica"
 )
 
-// tickMember lets the own member say what is due, to the own replica.
-func (h *Host) tickMember() {
-	h.memberMu.Lock()
-	defer h.memberMu.Unlock()
-	if h.member == nil {
-		return
-	}
-	now := h.clock.Now()
-	h.member.RenewEarly(now) // most turns answer a heartbeat: the keepalive travels with that
-	h.member.Tick(now)
-	h.flushMember()
-}
-
-// followMember passes on what the replica's answers made the member say.
-func (h *Host) followMember() {
+// withMember calls f with the own member, under its lock, unless there is none or the loop has ended.
+func (h *Host) withMember(f func(m *lease.Member)) {
 	h.memberMu.Lock()
 	defer h.memberMu.Unlock()
 	if h.member != nil {
-		h.flushMember()
+		f(h.member)
 	}
 }
 
-func (h *Host) flushMember() {
-	out := h.member.TakeOutput()
+// tickMember lets the own member say what is due, to the own replica.
+func (h *Host) tickMember(m *lease.Member) {
+	now := h.clock.Now()
+	m.RenewEarly(now) // most turns answer a heartbeat: the keepalive travels with that
+	m.Tick(now)
+	h.flushMember(m)
+}
+
+func (h *Host) flushMember(member *lease.Member) {
+	out := member.TakeOutput()
 	for _, m := range out.Messages {
 		if m.Keepalive != nil && h.o.OnKeepalive != nil {
 			h.o.OnKeepalive(false)
@@ -64,14 +57,10 @@ func (h *Host) logChange(c lease.MemberChange) {
 }
 
 func (h *Host) stepMember(msg core.ReplicaMessage) {
-	h.memberMu.Lock()
-	defer h.memberMu.Unlock()
 	if msg.Ack != nil && h.o.OnKeepalive != nil {
 		h.o.OnKeepalive(true)
 	}
-	if h.member != nil {
-		h.member.Step(h.clock.Now(), msg)
-	}
+	h.withMember(func(m *lease.Member) { m.Step(h.clock.Now(), msg) })
 }
 
 // closeMember stops acting, closes the session and waits until that is in the log. It
@@ -79,32 +68,18 @@ func (h *Host) stepMember(msg core.ReplicaMessage) {
 // afterwards nobody waits for this member.
 func (h *Host) closeMember(ctx context.Context) error {
 	worth := h.worthWaiting()
-	h.memberMu.Lock()
-	if h.member != nil {
-		h.member.Close()
-	}
-	h.memberMu.Unlock()
+	h.withMember((*lease.Member).Close)
 	h.inbox.poke()
-	for {
-		changed := h.Changed()
-		h.memberMu.Lock()
-		closed := h.member == nil || h.member.Closed()
-		h.memberMu.Unlock()
-		if closed {
-			return nil
-		}
-		if reason := h.notReady(); reason != "" && h.clock.Now() >= worth {
-			return fmt.Errorf("closing the session: %s", reason)
-		}
-		select {
-		case <-changed:
-		case <-time.After(h.o.Evaluation):
-		case <-h.done:
-			return errStopped
-		case <-ctx.Done():
-			return fmt.Errorf("closing the session: %w; its scopes are led anew when it expires", ctx.Err())
-		}
+	open, notReady := false, ""
+	err := h.await(ctx, "the session to close (else its scopes are led anew when it expires)", func() bool {
+		open, notReady = false, h.status().NotReadyReason
+		h.withMember(func(m *lease.Member) { open = !m.Closed() })
+		return !open || notReady != "" && h.clock.Now() >= worth
+	})
+	if err == nil && open {
+		return fmt.Errorf("closing the session: %s", notReady)
 	}
+	return err
 }
 
 // worthWaiting is until when a hand-over is of use: while the member's lease lasts, and
@@ -116,12 +91,6 @@ func (h *Host) worthWaiting() core.Time {
 		until = max(until, x.Until)
 	}
 	return until
-}
-
-// notReady is why the replica cannot vouch for its copy, empty when it can.
-func (h *Host) notReady() (reason string) {
-	h.View(func(_ *registry.Registry, s replica.Status) { reason = s.NotReadyReason })
-	return reason
 }
 
 // MemberID is the id of the process's own member, empty when it has none.
@@ -162,10 +131,6 @@ func (h *Host) Held() (now core.Time, held []lease.Holding) {
 
 // GiveUp ends a grant of the own member; see lease.Member.GiveUp.
 func (h *Host) GiveUp(scope string, fence uint64) {
-	h.memberMu.Lock()
-	if h.member != nil {
-		h.member.GiveUp(scope, fence)
-	}
-	h.memberMu.Unlock()
+	h.withMember(func(m *lease.Member) { m.GiveUp(scope, fence) })
 	h.inbox.poke()
 }

@@ -3,6 +3,7 @@ package host
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
@@ -11,10 +12,8 @@ import (
 
 // calls are the callers that wait for an answer of the loop.
 type calls struct {
-	mu      sync.Mutex
-	last    uint64 // tag
-	waiting map[uint64]chan answer
-	stopped bool
+	last    atomic.Uint64 // tag
+	waiting sync.Map      // a chan answer by tag
 }
 
 // answer is what comes of a command, or of a read.
@@ -23,51 +22,29 @@ type answer struct {
 	err    error
 }
 
-// failAll ends every wait: the loop has stopped and will not answer.
-func (c *calls) failAll() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.stopped = true
-	for _, ch := range c.waiting {
-		ch <- answer{err: errStopped}
-	}
-	clear(c.waiting)
-}
-
-// open returns a tag and where its answer comes.
-func (c *calls) open() (tag uint64, ch chan answer) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.last++
-	ch = make(chan answer, 1)
-	if c.stopped {
-		ch <- answer{err: errStopped}
-	} else {
-		c.waiting[c.last] = ch
-	}
-	return c.last, ch
-}
-
 // answer ends a wait; whoever has given up does not mind.
 func (c *calls) answer(tag uint64, a answer) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if ch := c.waiting[tag]; ch != nil {
-		ch <- a
-		delete(c.waiting, tag)
+	if ch, waits := c.waiting.LoadAndDelete(tag); waits {
+		ch.(chan answer) <- a
 	}
 }
 
 // ask hands an input to the loop and waits for the answer.
 func (h *Host) ask(ctx context.Context, input func(tag uint64) log.Input) answer {
-	tag, ch := h.calls.open()
-	defer h.calls.answer(tag, answer{})
+	tag, ch := h.calls.last.Add(1), make(chan answer, 1)
+	h.calls.waiting.Store(tag, ch)
+	defer h.calls.waiting.Delete(tag)
 	if !h.inbox.offer(input(tag)) {
 		return answer{err: &core.Error{Code: core.CodeOverloaded, Message: "too much is waiting on this node; nothing was done, retry later"}}
 	}
 	select {
 	case a := <-ch:
 		return a
+	case <-h.done:
+		if len(ch) > 0 { // of the last turn
+			return <-ch
+		}
+		return answer{err: errStopped}
 	case <-ctx.Done():
 		return answer{err: ctx.Err()}
 	}
