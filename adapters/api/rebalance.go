@@ -67,8 +67,8 @@ func (b *balancing) plan(ctx context.Context, limit int) (*controlpb.RebalanceRe
 		answer.Remaining = uint32(len(moves) - len(next))
 		for _, m := range next {
 			from, _ := g.Token(m.Scope)
-			b.takers[m.Scope] = m.Session
-			answer.Moves = append(answer.Moves, &controlpb.Move{Scope: m.Scope, FromMember: from.LeaderID, ToMember: m.To, FenceToken: m.Fence})
+			b.takers[m.Scope] = core.SessionID(m.ToSession)
+			answer.Moves = append(answer.Moves, &controlpb.Move{Scope: m.Scope, FromMember: from.LeaderID, ToMember: m.ToMember, FenceToken: m.Fence})
 		}
 	})
 	slices.SortStableFunc(answer.Moves, func(x, y *controlpb.Move) int { return strings.Compare(x.Scope, y.Scope) })

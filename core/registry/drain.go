@@ -174,22 +174,19 @@ func (g *Registry) canMove(sc *scope) bool {
 // Draining lists the members that are being drained, sorted.
 func (g *Registry) Draining() []string { return core.SortedKeys(g.state.Draining) }
 
-// PlanDrains returns at most limit moves of scopes that draining members lead and have not been
-// asked to hand over, although somebody else can lead them now. To is empty: the election rule
-// finds the successor. from and next are as in PlanMoves.
-func (g *Registry) PlanDrains(from, limit int) (moves []Move, next int) {
-	if g.state.Forming {
-		return nil, 0
-	}
+// PlanDrains returns moves of scopes that draining members lead and have not been asked to hand
+// over, although somebody else can lead them now. They name no successor: the election rule finds
+// it. from and next are as in PlanMoves.
+func (g *Registry) PlanDrains(from int) (moves []*logpb.Transfer, next int) {
 	undrained, next := g.examine(from, planWindow, func(sc *scope) bool {
 		return sc.leader != nil && sc.Ask == nil && g.state.Draining[sc.leader.MemberId] && g.canMove(sc)
 	})
 	room := map[*session]int{}
 	for _, sc := range undrained {
 		// A lease is not renewed while a request is final, so the next ones wait until all are answered.
-		if s := sc.leader; len(moves) < limit && s.insisted == 0 && len(s.drained)+room[s] < drainSlice {
+		if s := sc.leader; s.insisted == 0 && len(s.drained)+room[s] < drainSlice {
 			room[s]++
-			moves = append(moves, Move{Scope: sc.Spec.Id, Fence: sc.Fence})
+			moves = append(moves, &logpb.Transfer{Scope: sc.Spec.Id, Fence: sc.Fence, Reason: core.AskDrain, WithinNs: g.DrainWithin(s.MemberId)})
 		}
 	}
 	return moves, next

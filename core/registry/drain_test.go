@@ -129,7 +129,7 @@ func TestALateDrainIsRefused(t *testing.T) {
 		b.declare("s")
 		b.cordon("a", true) // nobody else can lead the scope, so a is not asked yet
 		b.open("b")
-		moves, _ := b.g.PlanDrains(0, 1)
+		moves, _ := b.g.PlanDrains(0)
 		late := moves[0]
 		if lifted {
 			b.cordon("a", false)

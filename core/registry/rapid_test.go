@@ -490,20 +490,20 @@ func TestRebalanceComesToRest(t *testing.T) {
 	})
 }
 
-func (m *registryMachine) carryOut(t *rapid.T, mv Move) {
+func (m *registryMachine) carryOut(t *rapid.T, mv *logpb.Transfer) {
 	tok, led := m.g.Token(mv.Scope)
-	if !led || tok.Fence != mv.Fence || tok.Session == mv.Session {
+	if !led || tok.Fence != mv.Fence || tok.Session == core.SessionID(mv.ToSession) {
 		t.Fatalf("a move that makes no sense: %+v of %+v", mv, tok)
 	}
 	m.requests++
 	ask := &logpb.Command{RequestId: fmt.Sprint("ask", m.requests), Base: m.g.state.Revision, Kind: &logpb.Command_Transfer{
-		Transfer: &logpb.Transfer{Scope: mv.Scope, ToMember: mv.To, ToSession: uint64(mv.Session), Fence: mv.Fence, Reason: core.AskRebalance},
+		Transfer: mv,
 	}}
 	acknowledge := &logpb.Command{RequestId: fmt.Sprint("ack", m.requests), Base: m.g.state.Revision, Kind: &logpb.Command_Resign{
 		Resign: &logpb.Resign{Session: uint64(tok.Session), GivenUp: []*logpb.Leadership{{Scope: mv.Scope, Fence: mv.Fence}}},
 	}}
 	m.apply(t, []*logpb.Command{ask, acknowledge})
-	if now, _ := m.g.Token(mv.Scope); now.Session != mv.Session {
+	if now, _ := m.g.Token(mv.Scope); now.Session != core.SessionID(mv.ToSession) {
 		t.Fatalf("%+v ends with %+v", mv, now)
 	}
 }

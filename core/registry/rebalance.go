@@ -5,15 +5,8 @@ import (
 	"slices"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/logpb"
 )
-
-// Move is one step of a rebalance or drain: ask the leader under Fence to hand over Scope.
-type Move struct {
-	Scope   string
-	Fence   uint64
-	To      string         // member id; empty: chosen by the election rule
-	Session core.SessionID // of that member
-}
 
 // A scope should move to the best other candidate, which may be a process of the same member, by the election rule, if
 //
@@ -27,14 +20,14 @@ type Move struct {
 // PlanRebalance plans the moves that restore balance: the fewest possible if every member stands for
 // every scope. Otherwise a few more may follow, since a plan moves no scope twice. Each move makes
 // sense after those before it, whether or not the others are made.
-func (g *Registry) PlanRebalance() []Move {
+func (g *Registry) PlanRebalance() []*logpb.Transfer {
 	scopes, _ := g.examine(0, len(g.state.Scopes), movable)
 	return g.plan(scopes)
 }
 
 // PlanMoves is PlanRebalance for planWindow scopes. from is 0 for the first ones; next is where to
 // continue, 0 after the last.
-func (g *Registry) PlanMoves(from int) (moves []Move, next int) {
+func (g *Registry) PlanMoves(from int) (moves []*logpb.Transfer, next int) {
 	scopes, next := g.examine(from, planWindow, movable)
 	return g.plan(scopes), next
 }
@@ -86,14 +79,16 @@ type leadership struct {
 }
 
 // plan plans moves of the given scopes, at most one for each.
-func (g *Registry) plan(scopes []*scope) (moves []Move) {
+func (g *Registry) plan(scopes []*scope) (moves []*logpb.Transfer) {
 	if g.state.Forming {
 		return nil
 	}
 	loads := g.loads()
 	move := func(l leadership) {
 		loads[l.taker.session]++
-		moves = append(moves, Move{Scope: l.scope.Spec.Id, Fence: l.scope.Fence, To: l.taker.session.MemberId, Session: l.taker.session.id()})
+		moves = append(moves, &logpb.Transfer{
+			Scope: l.scope.Spec.Id, Fence: l.scope.Fence, ToMember: l.taker.session.MemberId, ToSession: l.taker.session.Id, Reason: core.AskRebalance,
+		})
 	}
 	// Scopes that are wanted more elsewhere must move in any case, so they go first.
 	wanted, others := g.leaderships(scopes, loads)

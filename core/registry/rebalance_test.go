@@ -139,10 +139,10 @@ func changed(a, b arrangement) (n int) {
 	return n
 }
 
-func (w balanceWorld) after(moves []Move) arrangement {
+func (w balanceWorld) after(moves []*logpb.Transfer) arrangement {
 	a := []byte(w.now())
 	for _, mv := range moves {
-		a[slices.Index(w.scopes, mv.Scope)] = byte(slices.Index(w.members, mv.To))
+		a[slices.Index(w.scopes, mv.Scope)] = byte(slices.Index(w.members, mv.ToMember))
 	}
 	return arrangement(a)
 }
@@ -205,7 +205,7 @@ func TestPlanMovesGoesOn(t *testing.T) {
 	}
 	last.PreferredMember = "low"
 	declare(last)
-	if moves, next = b.g.PlanMoves(next); len(moves) != 1 || moves[0].Scope != last.Id || moves[0].To != "low" || next != 0 {
+	if moves, next = b.g.PlanMoves(next); len(moves) != 1 || moves[0].Scope != last.Id || moves[0].ToMember != "low" || next != 0 {
 		t.Errorf("%v, next %d", moves, next)
 	}
 }

@@ -73,7 +73,7 @@ func (s *registryStory) run(t *testing.T, d *datadriven.TestData) string {
 		moves, _ := s.g.PlanMoves(0)
 		return storyMoves(moves[:min(len(moves), limit)])
 	case "drains":
-		moves, _ := s.g.PlanDrains(0, 10)
+		moves, _ := s.g.PlanDrains(0)
 		return storyMoves(moves)
 	case "snapshot":
 		s.g = restoreCopy(t, s.g)
@@ -268,10 +268,10 @@ func storyView(v *core.View, known bool) string {
 	return b.String()
 }
 
-func storyMoves(moves []Move) string {
+func storyMoves(moves []*logpb.Transfer) string {
 	var b strings.Builder
 	for _, m := range moves {
-		fmt.Fprintf(&b, "%s under fence %d to %s\n", m.Scope, m.Fence, m.To)
+		fmt.Fprintf(&b, "%s under fence %d to %s\n", m.Scope, m.Fence, m.ToMember)
 	}
 	if len(moves) == 0 {
 		return "none"

@@ -8,10 +8,6 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 )
 
-// movesAtOnce is how many of the planned moves one round of rebalancing asks for: an eighth, so that a
-// thousand shards are spread in half a minute, or else 4.
-func movesAtOnce(planned int) int { return min(planned, max(4, planned/8)) }
-
 // duties are what a registrar does on its own initiative, besides the keeper's decisions:
 // bootstrap, announce versions, end a formation, rebalance, continue drains, put what gossip
 // says into the log. Any other replica has one duty: to announce its version.
@@ -21,11 +17,8 @@ type duties struct {
 	announcements int
 	bootstrapAt   core.Time
 	formAt        core.Time
-	formation     uint64 // the one that formAt ends
-	rebalanceAt   core.Time
-	balancedAt    uint64    // the revision at which there was nothing to move
-	moves         sweep     // by PlanMoves
-	drainAt       core.Time // when to look at the drains
+	formation     uint64    // the one that formAt ends
+	balance       sweep     // by PlanMoves
 	drains        sweep     // by PlanDrains
 	insistAt      core.Time // when to look for leaders whose time to let go is over
 	nodesAt       core.Time // when to look at the changes of nodes
@@ -40,19 +33,6 @@ type duties struct {
 	handOverAt, handOverUntil core.Time
 }
 
-// sweep looks at all scopes, some at a time.
-type sweep struct {
-	next  int    // where it goes on; 0: it begins anew
-	began uint64 // the revision at which it began
-}
-
-func (s *sweep) from(revision uint64) int {
-	if s.next == 0 {
-		s.began = revision
-	}
-	return s.next
-}
-
 func newDuties() duties {
 	d := duties{announceAt: core.MinTime}
 	d.forget()
@@ -62,20 +42,20 @@ func newDuties() duties {
 // forget clears the deadlines of a term, at its beginning and at its end. One that outlived
 // the term would never be met, and the host would never sleep.
 func (d *duties) forget() {
-	d.bootstrapAt, d.formAt, d.rebalanceAt, d.formation = core.Never, core.Never, core.Never, 0
-	d.drainAt, d.insistAt, d.nodesAt, d.electAt, d.handOverAt = core.Never, core.Never, core.Never, core.Never, core.Never
+	d.bootstrapAt, d.formAt, d.balance.at, d.formation = core.Never, core.Never, core.Never, 0
+	d.drains.at, d.insistAt, d.nodesAt, d.electAt, d.handOverAt = core.Never, core.Never, core.Never, core.Never, core.Never
 }
 
 func (d *duties) open(now core.Time, interval time.Duration) {
 	d.bootstrapAt, d.nodesAt, d.electAt = now, now, now
 	d.elections, d.electAgain = 0, true
 	if interval > 0 {
-		d.rebalanceAt = now.Add(interval)
+		d.balance.at = now.Add(interval)
 	}
 }
 
 func (d *duties) deadline() core.Time {
-	return min(d.announceAt, d.bootstrapAt, d.formAt, d.rebalanceAt, d.drainAt, d.insistAt, d.nodesAt, d.electAt, d.handOverAt)
+	return min(d.announceAt, d.bootstrapAt, d.formAt, d.balance.at, d.drains.at, d.insistAt, d.nodesAt, d.electAt, d.handOverAt)
 }
 
 func (r *Replica) tickDuties() {
@@ -93,6 +73,12 @@ func (r *Replica) tickDuties() {
 	r.insist()
 	r.advise()
 	r.changeNodes()
+}
+
+// initiate has a command of this registrar's own proposed in this turn, and returns it.
+func (r *Replica) initiate(c *logpb.Command) *logpb.Command {
+	r.requests.enqueue(r.env.Own(c))
+	return c
 }
 
 // yield hands the log over when a majority takes 2/3 of an election timeout to answer. The
@@ -147,7 +133,7 @@ func (r *Replica) bootstrap() {
 	for _, v := range r.env.Config.Voters {
 		b.Voters = append(b.Voters, uint64(v))
 	}
-	r.requests.enqueue(r.env.Own(&logpb.Command{Kind: &logpb.Command_Bootstrap{Bootstrap: b}}))
+	r.initiate(&logpb.Command{Kind: &logpb.Command_Bootstrap{Bootstrap: b}})
 }
 
 // form ends a formation that has waited long enough: since the first member stood or, after
@@ -168,9 +154,9 @@ func (r *Replica) form() {
 		return
 	}
 	d.formAt = r.env.Now.Add(r.env.Config.ElectionTimeout)
-	r.requests.enqueue(r.env.Own(&logpb.Command{Kind: &logpb.Command_EndFormation{
+	r.initiate(&logpb.Command{Kind: &logpb.Command_EndFormation{
 		EndFormation: &logpb.EndFormation{Formation: formation},
-	}}))
+	}})
 }
 
 // electPause is how long the registrar waits between two entries that elect many leaders, so that
@@ -190,7 +176,7 @@ func (r *Replica) elect() {
 	case len(scopes) > 0:
 		d.electAgain = true                                     // the log may refuse the command
 		d.electAt = r.env.Now.Add(r.env.Config.ElectionTimeout) // sooner, once they are elected
-		r.requests.enqueue(r.env.Own(&logpb.Command{Kind: &logpb.Command_Elect{Elect: &logpb.Elect{Scopes: scopes}}}))
+		r.initiate(&logpb.Command{Kind: &logpb.Command_Elect{Elect: &logpb.Elect{Scopes: scopes}}})
 	case d.elections > 0 || d.electAgain:
 		d.electAgain = d.elections > 0 && d.electAgain
 		d.electAt = r.env.Now.Add(electPause)
@@ -202,30 +188,4 @@ func (r *Replica) elect() {
 // continueElections follows an entry that may have left vacancies.
 func (d *duties) continueElections(now core.Time) {
 	d.electAgain, d.electAt = true, min(d.electAt, now.Add(electPause))
-}
-
-// rebalance asks leaders to hand a few scopes over. It looks at some scopes at a time. Once it
-// has seen all without a move, it looks again only when the registry has changed.
-func (r *Replica) rebalance() {
-	d := &r.duties
-	if r.env.Now < d.rebalanceAt {
-		return
-	}
-	d.rebalanceAt = r.env.Now.Add(r.env.Config.RebalanceInterval)
-	if d.balancedAt == r.env.Registry.Revision() {
-		return
-	}
-	moves, next := r.env.Registry.PlanMoves(d.moves.from(r.env.Registry.Revision()))
-	if len(moves) == 0 {
-		if d.moves.next = next; next == 0 {
-			d.balancedAt = d.moves.began
-		} else {
-			d.rebalanceAt = r.env.Now.Add(r.env.Config.RebalanceInterval / 16)
-		}
-	}
-	for _, m := range moves[:movesAtOnce(len(moves))] {
-		r.requests.enqueue(r.env.Own(&logpb.Command{Kind: &logpb.Command_Transfer{
-			Transfer: &logpb.Transfer{Scope: m.Scope, ToMember: m.To, ToSession: uint64(m.Session), Fence: m.Fence, Reason: core.AskRebalance},
-		}}))
-	}
 }

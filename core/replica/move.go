@@ -1,0 +1,109 @@
+package replica
+
+import (
+	"time"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/logpb"
+)
+
+// The registrar moves scopes in three steps: the registry plans moves, the registrar asks their
+// leaders for a few at a time, and it insists when a leader's time is over.
+
+const (
+	// A drain cannot move a scope while nobody else can lead it. The registrar looks for such
+	// scopes every drainEvery, and asks for at most drainMoves of them at a time.
+	drainEvery = time.Second
+	drainMoves = 64
+	// insistEvery is how often the registrar looks for leaders whose time to let go is over.
+	insistEvery = 100 * time.Millisecond
+)
+
+// sweep looks at all scopes for moves, some scopes at a time.
+type sweep struct {
+	at     core.Time // of the next look
+	next   int       // where it goes on; 0: it begins anew
+	began  uint64    // the revision at which it began
+	idleAt uint64    // the revision at which there was nothing to move
+}
+
+// look returns what plan finds, if a look is due. It stays with some scopes until none of them is
+// to move. Once it has seen all without a move, it plans again only when the registry has changed.
+func (r *Replica) look(s *sweep, every time.Duration, plan func(from int) ([]*logpb.Transfer, int)) []*logpb.Transfer {
+	if r.env.Now < s.at {
+		return nil
+	}
+	s.at = r.env.Now.Add(every)
+	revision := r.env.Registry.Revision()
+	if s.idleAt == revision {
+		return nil
+	}
+	if s.next == 0 {
+		s.began = revision
+	}
+	moves, next := plan(s.next)
+	if len(moves) > 0 {
+		return moves
+	}
+	if s.next = next; next == 0 {
+		s.idleAt = s.began
+	} else {
+		s.at = r.env.Now.Add(every / 16)
+	}
+	return nil
+}
+
+// rebalance asks for an eighth of the planned moves, so that a thousand shards are spread in half
+// a minute, or else for 4.
+func (r *Replica) rebalance() {
+	moves := r.look(&r.duties.balance, r.env.Config.RebalanceInterval, r.env.Registry.PlanMoves)
+	for _, m := range moves[:min(len(moves), max(4, len(moves)/8))] {
+		r.initiate(&logpb.Command{Kind: &logpb.Command_Transfer{Transfer: m}})
+	}
+}
+
+// continueDrains continues the drains, in the name of whoever requested them. A hand-over
+// that was cancelled is requested again: only lifting the cordon ends a drain.
+func (r *Replica) continueDrains() {
+	s, g := &r.duties.drains, r.env.Registry
+	if !g.AnyDraining() {
+		s.at = core.Never
+		return
+	}
+	moves := r.look(s, drainEvery, g.PlanDrains)
+	if len(moves) >= drainMoves {
+		moves, s.at = moves[:drainMoves], r.env.Now.Add(drainEvery/10)
+	}
+	for _, m := range moves {
+		c := r.initiate(&logpb.Command{Kind: &logpb.Command_Transfer{Transfer: m}})
+		token, _ := g.Token(m.Scope)
+		if asked := g.DrainRecord(token.LeaderID); asked != nil {
+			c.Actor, c.Why = asked.Actor, asked.Why
+		}
+	}
+}
+
+// insist tells leaders to let go at once whose time for it is over.
+func (r *Replica) insist() {
+	d, g := &r.duties, r.env.Registry
+	if r.env.Now < d.insistAt {
+		return
+	}
+	if d.insistAt = core.Never; g.AnyTimed() {
+		d.insistAt = r.env.Now.Add(insistEvery)
+	}
+	if late := g.Overdue(r.env.Wall, core.MaxScopesPerCmd); len(late) > 0 {
+		r.initiate(&logpb.Command{Kind: &logpb.Command_Insist{Insist: &logpb.Insist{Leaderships: late}}})
+	}
+}
+
+// scheduleDrains schedules a look at the drains, and at those who have a time to let go, if there are
+// any.
+func (r *Replica) scheduleDrains() {
+	if r.env.TermOpen && r.env.Registry.AnyTimed() {
+		r.duties.insistAt = min(r.duties.insistAt, r.env.Now.Add(insistEvery))
+	}
+	if r.env.TermOpen && r.env.Registry.AnyDraining() {
+		r.duties.drains.at = min(r.duties.drains.at, r.env.Now.Add(drainEvery))
+	}
+}
