@@ -17,11 +17,11 @@ type History struct {
 	bytes int          // sum of recordBytes
 	limit int
 	// incidents holds the sequence number of the newest kept record of each split-brain.
-	incidents map[Incident]uint64
+	incidents map[incident]uint64
 }
 
 func newHistory(state *logpb.State) History {
-	h := History{state: state, limit: core.MaxHistory, incidents: map[Incident]uint64{}}
+	h := History{state: state, limit: core.MaxHistory, incidents: map[incident]uint64{}}
 	for _, r := range state.History {
 		h.index(r)
 	}
@@ -93,9 +93,6 @@ func (h *History) index(r *core.Record) {
 		h.incidents[incidentOf(r)] = r.Seq
 	}
 }
-
-// Reported reports whether a record of this split-brain is kept.
-func (h *History) Reported(i Incident) bool { return h.incidents[i] != 0 }
 
 // Records returns the kept records, oldest first. Not to be modified.
 func (h *History) Records() []*core.Record { return h.state.History }

@@ -8,10 +8,6 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 )
 
-// MaxObservations is the maximum number of members in one ObserveMembers and of reports in one
-// ReportSplitBrain.
-const MaxObservations = 64
-
 // Observation is gossip's objection to electing a member, as recorded in the log.
 type Observation struct {
 	MemberID    string
@@ -52,20 +48,11 @@ func observationOf(p *logpb.Observation) Observation {
 
 // observe applies gossip's observations of members. They end no leadership, and only decide who
 // may be elected from now on.
-func (g *Registry) observe(c *logpb.ObserveMembers) *core.Error {
-	if len(c.Members) == 0 || len(c.Members) > MaxObservations {
-		return core.Invalid("members", "%d; want 1 to %d", len(c.Members), MaxObservations)
-	}
-	for _, p := range c.Members {
-		if err := core.CheckMemberID("memberId", p.MemberId); err != nil {
-			return core.AsRefusal(err)
-		}
-	}
+func (g *Registry) observe(c *logpb.ObserveMembers) {
 	for _, p := range c.Members {
 		g.storeObservation(observationOf(p))
 	}
 	g.fillVacancies()
-	return nil
 }
 
 // storeObservation stores an observation if it differs from the current one.

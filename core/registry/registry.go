@@ -215,9 +215,9 @@ func (g *Registry) dispatch(c *logpb.Command, result *core.Result) *core.Error {
 	case *logpb.Command_Cordon:
 		return g.cordon(k.Cordon)
 	case *logpb.Command_ObserveMembers:
-		return g.observe(k.ObserveMembers)
+		g.observe(k.ObserveMembers)
 	case *logpb.Command_ReportSplitBrain:
-		return g.reportSplitBrain(k.ReportSplitBrain)
+		g.reportSplitBrain(k.ReportSplitBrain)
 	case *logpb.Command_AddNode:
 		return g.addNode(k.AddNode)
 	case *logpb.Command_RemoveNode:
@@ -227,20 +227,18 @@ func (g *Registry) dispatch(c *logpb.Command, result *core.Result) *core.Error {
 	case *logpb.Command_MoveRegistrar:
 		return g.moveRegistrar(k.MoveRegistrar)
 	case *logpb.Command_EndFormation:
-		return g.endFormation(k.EndFormation)
+		g.endFormation(k.EndFormation)
 	case *logpb.Command_Insist:
 		g.insist(k.Insist)
-		return nil
 	case *logpb.Command_Elect:
 		g.electFor(k.Elect)
-		return nil
 	case *logpb.Command_JumpFence:
 		g.jumpFence(k.JumpFence)
-		return nil
 	case *logpb.Command_Read:
-		return nil
+	default:
+		return core.Refuse(core.CodeUnsupported, "unknown command")
 	}
-	return core.Refuse(core.CodeUnsupported, "unknown command")
+	return nil
 }
 
 func (g *Registry) bootstrap(b *logpb.Bootstrap) *core.Error {

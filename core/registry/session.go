@@ -167,12 +167,11 @@ func (g *Registry) Standing(n uint32) bool {
 	return false
 }
 
-func (g *Registry) endFormation(c *logpb.EndFormation) *core.Error {
+func (g *Registry) endFormation(c *logpb.EndFormation) {
 	if g.state.Forming && c.Formation == g.state.Formation {
 		g.endForming()
 		g.fillVacancies()
 	}
-	return nil
 }
 
 func (g *Registry) stand(c *logpb.Stand) *core.Error {

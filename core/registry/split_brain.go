@@ -21,56 +21,35 @@ const (
 	SplitBrainSetBack = "log-set-back"
 )
 
-// Incident identifies a split-brain. Each one is reported once, as long as its record is kept.
-type Incident struct {
-	Reason, Scope, Member string
-	Fence, Session        uint64
+// incident identifies a split-brain. Each one is reported once, as long as its record is kept.
+type incident struct {
+	reason, scope, member string
+	fence, session        uint64
 }
 
-func incidentOf(r *core.Record) Incident {
+func incidentOf(r *core.Record) incident {
 	if r.Reason == SplitBrainSetBack {
-		return Incident{Reason: r.Reason, Member: r.MemberId} // one for each member, not for each scope and fence it reports
+		return incident{reason: r.Reason, member: r.MemberId} // one for each member, not for each scope and fence it reports
 	}
-	return Incident{Reason: r.Reason, Scope: r.Scope, Member: r.MemberId, Fence: r.Fence, Session: r.Session}
+	return incident{reason: r.Reason, scope: r.Scope, member: r.MemberId, fence: r.Fence, session: r.Session}
 }
 
-// reportSplitBrain records reports of a split-brain. It changes no leadership.
-func (g *Registry) reportSplitBrain(c *logpb.ReportSplitBrain) *core.Error {
-	if len(c.Reports) == 0 || len(c.Reports) > MaxObservations {
-		return core.Invalid("reports", "%d; want 1 to %d", len(c.Reports), MaxObservations)
-	}
+// reportSplitBrain records what the registrar has found. It changes no leadership.
+func (g *Registry) reportSplitBrain(c *logpb.ReportSplitBrain) {
 	for _, p := range c.Reports {
-		if err := checkReport(p); err != nil {
-			return core.AsRefusal(err)
+		if g.IsNews(p) {
+			g.keep(g.splitBrain(p))
 		}
 	}
-	for _, p := range c.Reports {
-		if p.Reason == SplitBrainSetBack && g.Gave(core.Claim{Scope: p.Scope, Fence: p.Fence}) {
-			continue // the log has given the fence since
-		}
-		if r := g.splitBrain(p); !g.history.Reported(incidentOf(r)) {
-			g.keep(r)
-		}
-	}
-	return nil
 }
 
-func checkReport(p *logpb.SplitBrain) error {
-	if err := core.CheckMemberID("memberId", p.MemberId); err != nil {
-		return err
+// IsNews reports whether a report would be recorded: it is not in the history, nor about a fence
+// that the log has given meanwhile.
+func (g *Registry) IsNews(p *logpb.SplitBrain) bool {
+	if p.Reason == SplitBrainSetBack && g.Gave(core.Claim{Scope: p.Scope, Fence: p.Fence}) {
+		return false
 	}
-	gone := p.Reason == SplitBrainLeaderGone
-	switch {
-	case !gone && p.Reason != SplitBrainTwoClaimants && p.Reason != SplitBrainUnknownClaimant && p.Reason != SplitBrainSetBack:
-		return core.Invalid("reason", "%q; want %s, %s, %s or %s", p.Reason, SplitBrainTwoClaimants, SplitBrainUnknownClaimant, SplitBrainLeaderGone, SplitBrainSetBack)
-	case gone && (p.Scope != "" || p.Fence != 0):
-		return core.Invalid("scope", "a leader that is gone is gone from all that it leads: want no scope and no fence")
-	case !gone && p.Fence == 0:
-		return core.Invalid("fence", "0 is no fence; name the one that is claimed")
-	case !gone:
-		return core.ParseScopeID(p.Scope)
-	}
-	return nil
+	return g.history.incidents[incidentOf(g.splitBrain(p))] == 0
 }
 
 // splitBrain returns the record of a report. A leader that is gone is identified by its session,

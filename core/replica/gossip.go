@@ -29,7 +29,9 @@ type gossip struct {
 	allowed core.Allowance
 	// strangers limits the same for members without a session.
 	strangers core.Allowance
-	clearedAt core.Time // when a clearing of what gossip has forgotten was last proposed
+	// latest is the request id of the latest observation or report. The next look waits until that is
+	// applied or dropped, so that it does not propose the same again.
+	latest string
 }
 
 // gossiped is what gossip says of one member.
@@ -38,18 +40,14 @@ type gossiped struct {
 	since       core.Time // when gossip first reported this health
 	unsupported bool
 	heardAt     core.Time
-	// proposed is what was last proposed about it in this term, at proposedAt. goneAt is
-	// when it was last reported gone.
-	proposed   registry.Observation
-	proposedAt core.Time
-	goneAt     core.Time
 }
 
 // While gossip says anything against a member, the registrar looks every adviseEvery. It
 // writes at most adviceBurst reports against members at once, and four a second more.
 const (
-	adviseEvery = 100 * time.Millisecond
-	adviceBurst = 256
+	adviseEvery     = 100 * time.Millisecond
+	adviceBurst     = 256
+	maxObservations = 64 // members in one command
 )
 
 func newGossip() gossip {
@@ -63,7 +61,7 @@ func (r *Replica) receiveGossip(n *core.GossipNews) {
 	}
 	had := r.gossip.healthOf(n.MemberID)
 	m := r.gossip.update(r.env.Now, n)
-	if m != nil && m.health != had && (m.health == core.HealthSuspect || m.health == core.HealthDead) {
+	if m != nil && m.health != had && m.silent() {
 		r.suspectMember(n.MemberID, 0)
 	}
 	r.scheduleAdvice()
@@ -95,7 +93,7 @@ func (p *gossip) update(now core.Time, n *core.GossipNews) *gossiped {
 		if len(p.members) >= core.MaxGossipMembers {
 			p.evict()
 		}
-		m = &gossiped{since: now, proposedAt: core.MinTime, goneAt: core.MinTime}
+		m = &gossiped{since: now}
 		p.members[n.MemberID] = m
 	}
 	if m.health != n.Health {
@@ -117,9 +115,13 @@ func (p *gossip) evict() {
 	delete(p.members, victim)
 }
 
-func (m *gossiped) against() bool {
-	return m.unsupported || m.health == core.HealthDead || m.health == core.HealthLeft
+func (m *gossiped) silent() bool {
+	return m.health == core.HealthSuspect || m.health == core.HealthDead
 }
+
+func (m *gossiped) gone() bool { return m.health == core.HealthDead || m.health == core.HealthLeft }
+
+func (m *gossiped) against() bool { return m.unsupported || m.gone() }
 
 func (m *gossiped) before(o *gossiped) bool {
 	if m.against() != o.against() {
@@ -143,17 +145,12 @@ func (r *Replica) suspectMember(member string, grace time.Duration) {
 // the time of one keepalive to be heard.
 func (r *Replica) beginAdvice() {
 	r.gossip.allowed = core.NewAllowance(r.env.Now, adviceBurst, time.Second/4)
-	r.gossip.strangers = core.NewAllowance(r.env.Now, registry.MaxObservations, time.Minute)
-	r.gossip.clearedAt = core.MinTime
+	r.gossip.strangers = core.NewAllowance(r.env.Now, maxObservations, time.Minute)
 	r.beginReports()
-	for _, id := range core.SortedKeys(r.gossip.members) {
-		m := r.gossip.members[id]
-		m.proposedAt, m.goneAt = core.MinTime, core.MinTime
-		if m.health == core.HealthSuspect || m.health == core.HealthDead {
-			for _, s := range r.env.Registry.SessionsOf(id) {
-				session, _ := r.env.Registry.Session(s)
-				r.keeper.Suspect(r.env.Now, s, core.KeepaliveInterval(session.TTL))
-			}
+	for _, id := range core.SortedKeysWhere(r.gossip.members, (*gossiped).silent) {
+		for _, s := range r.env.Registry.SessionsOf(id) {
+			session, _ := r.env.Registry.Session(s)
+			r.keeper.Suspect(r.env.Now, s, core.KeepaliveInterval(session.TTL))
 		}
 	}
 	r.scheduleAdvice()
@@ -173,6 +170,10 @@ func (r *Replica) advise() {
 		return
 	}
 	r.gossip.adviseAt, r.gossip.lookedAt = core.Never, r.env.Now
+	if r.requests.queued[r.gossip.latest] {
+		r.gossip.adviseAt = r.env.Now.Add(adviseEvery / 4)
+		return
+	}
 	r.observeMembers()
 	r.reportGoneLeaders()
 }
@@ -180,31 +181,17 @@ func (r *Replica) advise() {
 // observeMembers proposes the differences between gossip and the log.
 func (r *Replica) observeMembers() {
 	var news []*logpb.Observation
-	forgotten := r.gossip.clearedAt == core.MinTime || r.env.Now >= r.gossip.clearedAt.Add(r.env.Config.ElectionTimeout)
 	for _, id := range r.adviseOn() {
 		want, have := r.wanted(id), r.env.Registry.Observation(id)
 		if want != have || r.env.Registry.LiveSessions(id) > 0 {
 			r.gossip.adviseAt = r.env.Now.Add(adviseEvery)
 		}
-		if want == have || len(news) == registry.MaxObservations {
-			continue
+		if want != have && len(news) < maxObservations && (want.Ineligible() == "" || r.mayAdvise(id)) {
+			news = append(news, want.Proto())
 		}
-		m := r.gossip.members[id]
-		if m != nil && m.proposed == want && r.env.Now < m.proposedAt.Add(r.env.Config.ElectionTimeout) {
-			continue // the proposal is on its way
-		}
-		if want.Ineligible() != "" && !r.mayAdvise(id) || m == nil && !forgotten {
-			continue
-		}
-		if m != nil {
-			m.proposed, m.proposedAt = want, r.env.Now
-		} else {
-			r.gossip.clearedAt = r.env.Now
-		}
-		news = append(news, want.Proto())
 	}
 	if len(news) > 0 {
-		r.requests.enqueue(r.env.Own(&logpb.Command{Kind: &logpb.Command_ObserveMembers{ObserveMembers: &logpb.ObserveMembers{Members: news}}}))
+		r.gossip.latest = r.initiate(&logpb.Command{Kind: &logpb.Command_ObserveMembers{ObserveMembers: &logpb.ObserveMembers{Members: news}}}).RequestId
 	}
 }
 
@@ -241,9 +228,8 @@ func (r *Replica) wanted(id string) registry.Observation {
 		return o
 	}
 	o.Unsupported = m.unsupported
-	said := m.health == core.HealthDead || m.health == core.HealthLeft
 	live := r.env.Registry.LiveSessions(id) > 0
-	if said && (live && !r.heardSince(id, m.since) || !live && r.env.Registry.Observation(id).Health == m.health) {
+	if m.gone() && (live && !r.heardSince(id, m.since) || !live && r.env.Registry.Observation(id).Health == m.health) {
 		o.Health = m.health
 	}
 	return o

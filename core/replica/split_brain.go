@@ -30,12 +30,8 @@ type doubt struct {
 	reported bool
 }
 
-// At most reportBurst split-brains are reported at once, and one a second more. A report of a
-// leader that is gone is repeated after reportRetry if the log did not take it.
-const (
-	reportBurst = 256
-	reportRetry = 2 * time.Second
-)
+// At most reportBurst split-brains are reported at once, and one a second more.
+const reportBurst = 256
 
 // beginReports starts a term.
 func (r *Replica) beginReports() {
@@ -102,19 +98,19 @@ func (r *Replica) reportClaimant(id core.SessionID, member string, c core.Claim)
 	if leader, led := r.env.Registry.Token(c.Scope); led && leader.Session != id {
 		reason = registry.SplitBrainTwoClaimants
 	}
-	return r.reportSplitBrain(&logpb.SplitBrain{Scope: c.Scope, MemberId: member, Fence: c.Fence, Reason: reason}, 0)
+	return r.reportSplitBrain(&logpb.SplitBrain{Scope: c.Scope, MemberId: member, Fence: c.Fence, Reason: reason})
 }
 
 // reportSplitBrain reports a split-brain unless it is in the log already. It returns false if the
 // report must wait.
-func (r *Replica) reportSplitBrain(p *logpb.SplitBrain, session core.SessionID) bool {
-	if r.env.Registry.History().Reported(registry.Incident{Reason: p.Reason, Scope: p.Scope, Member: p.MemberId, Fence: p.Fence, Session: uint64(session)}) {
+func (r *Replica) reportSplitBrain(p *logpb.SplitBrain) bool {
+	if !r.env.Registry.IsNews(p) {
 		return true
 	}
 	if !r.splitBrain.allowed.Take(r.env.Now) {
 		return false
 	}
-	r.requests.enqueue(r.env.Own(&logpb.Command{Kind: &logpb.Command_ReportSplitBrain{ReportSplitBrain: &logpb.ReportSplitBrain{Reports: []*logpb.SplitBrain{p}}}}))
+	r.gossip.latest = r.initiate(&logpb.Command{Kind: &logpb.Command_ReportSplitBrain{ReportSplitBrain: &logpb.ReportSplitBrain{Reports: []*logpb.SplitBrain{p}}}}).RequestId
 	return true
 }
 
@@ -124,33 +120,22 @@ func (r *Replica) reportSetBack(member string, seen []core.Claim) {
 	i := slices.IndexFunc(seen, func(c core.Claim) bool {
 		return !r.env.Registry.Gave(c) && c.Fence != 0 && core.ParseScopeID(c.Scope) == nil
 	})
-	if i < 0 || r.env.Registry.History().Reported(registry.Incident{Reason: registry.SplitBrainSetBack, Member: member}) {
-		return
+	if i >= 0 {
+		r.reportSplitBrain(&logpb.SplitBrain{Scope: seen[i].Scope, MemberId: member, Fence: seen[i].Fence, Reason: registry.SplitBrainSetBack})
 	}
-	r.reportSplitBrain(&logpb.SplitBrain{Scope: seen[i].Scope, MemberId: member, Fence: seen[i].Fence, Reason: registry.SplitBrainSetBack}, 0)
 }
 
 // reportGoneLeaders reports members that lead according to the log, but that gossip calls dead or
 // left, and that were silent for as long as a session may be before it is noted.
 func (r *Replica) reportGoneLeaders() {
-	for _, id := range core.SortedKeysWhere(r.gossip.members, (*gossiped).against) {
-		m := r.gossip.members[id]
-		if !r.gone(id, m) || r.env.Now < m.goneAt.Add(reportRetry) && m.goneAt != core.MinTime {
-			continue
-		}
-		session, _ := r.env.Registry.SessionOf(id)
-		if r.reportSplitBrain(&logpb.SplitBrain{MemberId: id, Reason: registry.SplitBrainLeaderGone}, session) {
-			m.goneAt = r.env.Now
+	for _, member := range core.SortedKeysWhere(r.gossip.members, (*gossiped).gone) {
+		since := r.gossip.members[member].since
+		leads := slices.ContainsFunc(r.env.Registry.SessionsOf(member), func(id core.SessionID) bool {
+			s, _ := r.env.Registry.Session(id)
+			return s.Led > 0 && r.env.Now >= since.Add(core.NoteAfter(s.TTL))
+		})
+		if leads && !r.heardSince(member, since) {
+			r.reportSplitBrain(&logpb.SplitBrain{MemberId: member, Reason: registry.SplitBrainLeaderGone})
 		}
 	}
-}
-
-func (r *Replica) gone(id string, m *gossiped) bool {
-	if m.health != core.HealthDead && m.health != core.HealthLeft || r.env.Registry.LiveSessions(id) == 0 || r.heardSince(id, m.since) {
-		return false
-	}
-	return slices.ContainsFunc(r.env.Registry.SessionsOf(id), func(s core.SessionID) bool {
-		t, _ := r.env.Registry.Session(s)
-		return t.Led > 0 && r.env.Now >= m.since.Add(core.NoteAfter(t.TTL))
-	})
 }
