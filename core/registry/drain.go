@@ -39,10 +39,8 @@ func (g *Registry) cordon(c *logpb.Cordon) *core.Error {
 		}
 		for _, id := range g.members[c.MemberId] {
 			s := g.sessions[id]
-			if c.WithinNs != nil { // the time holds for what it was asked for already, too
-				for _, name := range core.SortedKeys(s.drained) {
-					g.askLeader(s.drained[name], core.AskDrain, successor{}, g.DrainWithin(c.MemberId))
-				}
+			if c.WithinNs != nil {
+				g.hurry(s, c.WithinNs)
 			}
 			g.drainNext(s, "")
 		}
@@ -50,17 +48,19 @@ func (g *Registry) cordon(c *logpb.Cordon) *core.Error {
 	return nil
 }
 
+// hurry gives the time of a drain to what a session was asked for already. A request of another kind
+// keeps its own time, if that is shorter.
+func (g *Registry) hurry(s *session, within *int64) {
+	for _, id := range core.SortedKeysWhere(s.leads, func(sc *scope) bool { return sc.Ask != nil }) {
+		if a := s.leads[id].Ask; a.Reason == core.AskDrain || a.WithinNs == nil || *a.WithinNs > *within {
+			g.askLeader(s.leads[id], a.Reason, successorIn(a), within)
+		}
+	}
+}
+
 // drainSlice is how many scopes a drain asks one session for at a time: as many as one resignation
 // can give up. The member keeps leading the others until it is asked for them.
 const drainSlice = core.MaxResigns
-
-// DrainWithin is how long a draining member may take for a scope; nil: as long as it wants.
-func (g *Registry) DrainWithin(member string) *int64 {
-	if ns, bounded := g.state.DrainWithinNs[member]; bounded {
-		return &ns
-	}
-	return nil
-}
 
 // drainNext asks a draining session for the next scopes that somebody else can lead, in order of
 // their ids, starting after the id `after`. The registrar asks for the remaining ones
@@ -73,7 +73,7 @@ func (g *Registry) drainNext(s *session, after string) {
 		if len(s.drained) >= drainSlice {
 			return
 		}
-		if sc := s.leads[id]; g.canMove(sc) && !g.askLeader(sc, core.AskDrain, successor{}, g.DrainWithin(s.MemberId)) {
+		if sc := s.leads[id]; g.canMove(sc) && !g.askLeader(sc, core.AskDrain, successor{}, nil) {
 			return // the registrar asks again
 		}
 	}
@@ -186,7 +186,7 @@ func (g *Registry) PlanDrains(from int) (moves []*logpb.Transfer, next int) {
 		// A lease is not renewed while a request is final, so the next ones wait until all are answered.
 		if s := sc.leader; s.insisted == 0 && len(s.drained)+room[s] < drainSlice {
 			room[s]++
-			moves = append(moves, &logpb.Transfer{Scope: sc.Spec.Id, Fence: sc.Fence, Reason: core.AskDrain, WithinNs: g.DrainWithin(s.MemberId)})
+			moves = append(moves, &logpb.Transfer{Scope: sc.Spec.Id, Fence: sc.Fence, Reason: core.AskDrain})
 		}
 	}
 	return moves, next

@@ -166,3 +166,24 @@ func TestADrainFindsTheScopeThatCanMove(t *testing.T) {
 		t.Fatalf("asked for %v", asked)
 	}
 }
+
+// The time of a drain holds for all that the member is asked for, be it before the drain or during it.
+func TestTheTimeOfADrainHoldsForEveryRequest(t *testing.T) {
+	b := newRegistryBench(t)
+	b.open("a")
+	b.declare("before", "during", "sooner")
+	b.open("b")
+	b.transfer(&logpb.Transfer{Scope: "before", ToMember: "b", Reason: core.AskRebalance})
+	b.transfer(&logpb.Transfer{Scope: "sooner", Reason: core.AskTransfer, WithinNs: new(int64(time.Second))})
+	b.do(&logpb.Command{Kind: &logpb.Command_Cordon{Cordon: &logpb.Cordon{MemberId: "a", Cordoned: true, Drain: true, WithinNs: new(int64(time.Minute))}}})
+	b.transfer(&logpb.Transfer{Scope: "during", ToMember: "b", Reason: core.AskTransfer})
+	if late := b.g.Overdue(int64(time.Second), 10); len(late) != 1 || late[0].Scope != "sooner" {
+		t.Errorf("overdue after a second: %v", late)
+	}
+	if late := b.g.Overdue(int64(time.Minute), 10); len(late) != 3 {
+		t.Errorf("overdue after a minute: %v", late)
+	}
+	if s, _ := b.g.Scope("before"); s.Ask.To != "b" || s.Ask.Reason != core.AskRebalance {
+		t.Errorf("the earlier request became %+v", s.Ask)
+	}
+}

@@ -103,7 +103,7 @@ func (g *Registry) retireScopes(c *logpb.RetireScopes) *core.Error {
 			return core.Refuse(core.CodeNotFound, "scope %q is not declared", id)
 		}
 		if sc.leader != nil {
-			asks += proto.Size(g.newAsk(core.AskRetire, successor{}, c.WithinNs))
+			asks += proto.Size(g.newAsk(sc, core.AskRetire, successor{}, c.WithinNs))
 		}
 	}
 	if asks > core.MaxAskBytes {

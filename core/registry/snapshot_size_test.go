@@ -51,7 +51,7 @@ func full(t *testing.T) *logpb.State {
 		g.addScope(sc)
 		s.leads[spec.Id] = sc
 		g.scopeBytes += proto.Size(spec)
-		if ask := g.newAsk(core.AskTransfer, successor{member: long(core.MaxMemberID, 1)}, &within); g.askBytes+proto.Size(ask) <= core.MaxAskBytes {
+		if ask := g.newAsk(sc, core.AskTransfer, successor{member: long(core.MaxMemberID, 1)}, &within); g.askBytes+proto.Size(ask) <= core.MaxAskBytes {
 			g.setAsk(sc, ask)
 		}
 	}

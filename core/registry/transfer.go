@@ -13,7 +13,7 @@ func (g *Registry) transfer(c *logpb.Transfer, result *core.Result) *core.Error 
 	if sc == nil {
 		return core.Refuse(core.CodeNotFound, "scope %q is not declared", c.Scope)
 	}
-	if sc.retiring() && c.WithinNs != nil && c.Reason != core.AskDrain {
+	if sc.retiring() && c.WithinNs != nil {
 		c = &logpb.Transfer{Scope: c.Scope, Fence: c.Fence, Reason: core.AskRetire, WithinNs: c.WithinNs} // it bounds the retirement
 	} else if sc.retiring() {
 		return core.Refuse(core.CodeRetiring, "scope %q is being retired", c.Scope)
@@ -64,7 +64,7 @@ func (g *Registry) cancelTransfer(c *logpb.CancelTransfer) *core.Error {
 	return nil
 }
 
-// askLeader asks the leader to give the scope up within a time, nil: as long as it wants. It never
+// askLeader asks the leader to give the scope up within a time; for nil see newAsk. It never
 // replaces a request to retire the scope, and a final request stays final. ok is false if too much is
 // asked for already.
 func (g *Registry) askLeader(sc *scope, reason string, to successor, within *int64) (ok bool) {
@@ -72,7 +72,7 @@ func (g *Registry) askLeader(sc *scope, reason string, to successor, within *int
 	if same && within == nil || sc.retiring() && reason != core.AskRetire {
 		return true
 	}
-	ask := g.newAsk(reason, to, within)
+	ask := g.newAsk(sc, reason, to, within)
 	if sc.Ask != nil {
 		ask.SinceNs, ask.Final = sc.Ask.SinceNs, ask.Final || sc.Ask.Final
 	}
@@ -94,7 +94,11 @@ func (g *Registry) replaceAsk(sc *scope, ask *logpb.Ask) {
 	g.markChanged(sc.leader, sc)
 }
 
-func (g *Registry) newAsk(reason string, to successor, within *int64) *logpb.Ask {
+// newAsk returns a request to the leader of sc. Without a time of its own it has that of the leader's drain.
+func (g *Registry) newAsk(sc *scope, reason string, to successor, within *int64) *logpb.Ask {
+	if ns, bounded := g.state.DrainWithinNs[sc.leader.MemberId]; bounded && within == nil {
+		within = &ns
+	}
 	ask := &logpb.Ask{Reason: reason, ToMember: to.member, ToSession: to.session, CorrelationId: g.command.CorrelationId, Actor: g.command.Actor, Why: g.command.Why, SinceNs: g.entry.WallNs, WithinNs: within}
 	allow(ask, g.entry.WallNs)
 	return ask
