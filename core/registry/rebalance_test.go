@@ -209,3 +209,20 @@ func TestPlanMovesGoesOn(t *testing.T) {
 		t.Errorf("%v, next %d", moves, next)
 	}
 }
+
+// A move that was planned before an operator asked for the scope does not replace that request, nor its time.
+func TestALateRebalanceIsRefused(t *testing.T) {
+	b := newRegistryBench(t)
+	b.open("a")
+	b.declare("s", "t", "u")
+	b.open("b")
+	b.open("c")
+	late := b.g.PlanRebalance()[0]
+	b.transfer(&logpb.Transfer{Scope: late.Scope, ToMember: "c", Reason: core.AskTransfer, WithinNs: new(int64(1))})
+	if r := b.transfer(late); core.Code(r.Code) != core.CodeConflict {
+		t.Errorf("the late move: %v", r)
+	}
+	if s, _ := b.g.Scope(late.Scope); s.Ask.To != "c" || !b.g.AnyTimed() {
+		t.Errorf("the operator's request became %+v", s.Ask)
+	}
+}

@@ -36,6 +36,9 @@ func (g *Registry) transfer(c *logpb.Transfer, result *core.Result) *core.Error 
 		// While the command was on its way, the cordon was lifted or the leader was asked already.
 		return core.Refuse(core.CodeConflict, "scope %q is not to be drained, or is asked for already", c.Scope)
 	}
+	if c.Reason == core.AskRebalance && sc.Ask != nil && sc.Ask.Reason != core.AskRebalance {
+		return core.Refuse(core.CodeConflict, "scope %q was asked for since the move was planned", c.Scope)
+	}
 	if !g.askLeader(sc, c.Reason, to, c.WithinNs) {
 		return tooManyAsks()
 	}

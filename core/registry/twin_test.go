@@ -431,6 +431,9 @@ func (w *twin) transfer(c *logpb.Transfer) twinResult {
 	}
 	there := w.session(sc.leader).member == c.ToMember && (c.ToSession == 0 || to.id == sc.leader)
 	asked := sc.ask != nil && sc.ask.Reason == c.Reason && (c.ToMember == "" || c.ToMember == sc.ask.To)
+	if !there && c.Reason == core.AskRebalance && sc.ask != nil && sc.ask.Reason != c.Reason {
+		return twinResult{code: core.CodeConflict}
+	}
 	if !there && !asked {
 		sc.ask, sc.toSession = &core.Ask{Reason: c.Reason, To: c.ToMember}, c.ToSession
 	}
