@@ -41,12 +41,19 @@ func (s *Subscription) PollAt(now, heard core.Time, g *Registry, limit int) (ite
 	return append(items, s.Poll(g, limit-len(items))...), next
 }
 
+// elected makes the next poll look at all leaders, since there may be new ones. r may be nil.
+func (r *renewals) elected() {
+	if r != nil {
+		r.next = core.MinTime
+	}
+}
+
 // renew queues RENEWED items for a reader that has read everything else, for at most about room
 // leaderships, and returns when to call it again. Without a registrar no lease is renewed, so a
 // replica that has not heard of one for a TTL reports nothing: another member may lead by now.
 func (s *Subscription) renew(now, heard core.Time, g *Registry, room int) (next core.Time) {
 	r := s.renewals
-	if r == nil {
+	if r == nil || s.Ahead(g) { // the reader may have seen these leaders go
 		return core.Never
 	}
 	if now < r.next {

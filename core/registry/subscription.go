@@ -98,6 +98,7 @@ func (s *Subscription) Poll(g *Registry, limit int) []StreamItem {
 
 // snapshot begins a snapshot of the current leaders that pass the filter.
 func (s *Subscription) snapshot(g *Registry) {
+	s.renewals.elected()
 	s.shown = &Listing{}
 	if !s.filter.Single() {
 		s.shown = g.List()
@@ -119,7 +120,7 @@ func (g *Registry) endCursor() core.Cursor {
 // events returns the next events that pass the filter. progressed is false if there are no further
 // records.
 func (s *Subscription) events(g *Registry, limit int) (items []StreamItem, progressed bool) {
-	if s.cursor.Revision > g.state.Revision {
+	if s.Ahead(g) {
 		return nil, false
 	}
 	records, ok := g.history.After(s.cursor, limit)
@@ -129,8 +130,8 @@ func (s *Subscription) events(g *Registry, limit int) (items []StreamItem, progr
 	}
 	for _, r := range records {
 		s.cursor = core.CursorOf(r)
-		if s.renewals != nil && core.EventKind(r.Kind) == core.EventElected {
-			s.renewals.next = core.MinTime
+		if core.EventKind(r.Kind) == core.EventElected {
+			s.renewals.elected()
 		}
 		if s.filter.admits(r.Scope) {
 			items = append(items, StreamItem{Kind: core.EventKind(r.Kind), Cursor: s.cursor, Record: r})
