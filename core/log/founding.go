@@ -4,7 +4,7 @@ package log
 const FoundingTerm = 1
 
 // FoundingStage is what a replica's disk holds: nothing, the founding mark, or a log.
-type FoundingStage uint8
+type FoundingStage int32
 
 const (
 	FoundingNew FoundingStage = iota + 1

@@ -224,3 +224,14 @@ func TestALogThatWasSetBackIsNoticed(t *testing.T) {
 	b.start(n.id)
 	b.halts(n)
 }
+
+// A node that is configured for a store says nothing about a raft log, whatever it sends.
+func TestWordOfAStoreIsNoProofOfALog(t *testing.T) {
+	b := cold(t, 3)
+	b.start(1)
+	n := b.nodes[1]
+	n.inbox = append(n.inbox, log.Input{Message: &log.Message{From: 2, To: 1, Written: &log.Written{Last: 1}}})
+	if b.run(time.Second); n.halted != nil {
+		t.Fatal(n.halted)
+	}
+}

@@ -235,6 +235,7 @@ func TestDecodeMessageNamesTheField(t *testing.T) {
 		{"keepalive.claims[0].fence", &nodepb.Message{From: 1, To: 2, Kind: &nodepb.Message_Keepalive{Keepalive: &nodepb.Keepalive{
 			Session: 1, Number: 1, Claims: []*nodepb.Claim{{Scope: "a"}}}}}},
 		{"kind", &nodepb.Message{From: 1, To: 2, Kind: &nodepb.Message_Suspicion{}}},
+		{"founding.stage", &nodepb.Message{From: 1, To: 2, Kind: &nodepb.Message_Founding{Founding: &nodepb.Founding{Stage: 256 + 3}}}},
 		{"ack.session", &nodepb.Message{From: 1, To: 2, Kind: &nodepb.Message_Ack{Ack: &nodepb.Ack{Number: 1}}}},
 		{"ack.number", &nodepb.Message{From: 1, To: 2, Kind: &nodepb.Message_Ack{Ack: &nodepb.Ack{Session: 1}}}},
 		{"proposal.commands", &nodepb.Message{From: 1, To: 2, Kind: &nodepb.Message_Proposal{}}},

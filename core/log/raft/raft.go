@@ -170,7 +170,7 @@ func (l *Log) Step(in *log.Input) (log.Progress, error) {
 	switch {
 	case in.Message != nil && in.Message.Founding != nil:
 		l.receiveFounding(in.Message.From, in.Message.Founding)
-	case in.Message != nil && l.admits(in.Message.From, in.Message.Raft):
+	case in.Message != nil && in.Message.Raft != nil && l.admits(in.Message.From, in.Message.Raft):
 		l.receive(in.Message)
 	case in.Taken != nil:
 		l.fail(l.taken(in.Taken))
