@@ -75,6 +75,10 @@ var faults = map[string]func(n *nemesis, d time.Duration){
 	"store-slow":       (*nemesis).slowStore,
 	"store-loses":      (*nemesis).loseCalls,
 	"store-fail-over":  func(n *nemesis, d time.Duration) { n.w.store.failOver(0, d) },
+	"store-two-fail-overs": func(n *nemesis, d time.Duration) {
+		n.w.store.failOver(0, 0)
+		n.atAttest = d
+	},
 	"store-wiped-mark": (*nemesis).wipeMark,
 	"store-blackout": func(n *nemesis, d time.Duration) {
 		n.w.store.failOver(n.rng.IntN(maxPast), d)

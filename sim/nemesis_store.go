@@ -101,6 +101,10 @@ func (n *nemesis) interceptCall(r *replica, c *corestore.Call, deliver func()) b
 		d := n.atCheck
 		n.atCheck = 0
 		n.w.after(0, func() { n.pauseAtCheck(r, d) })
+	case c.Attest != nil && n.atAttest > 0:
+		d := n.atAttest
+		n.atAttest = 0
+		n.w.after(0, func() { n.w.store.failOver(0, d) })
 	case c.Append == nil:
 	case n.atExpiry > 0 && appends(c.Append, isExpiry):
 		d := n.atExpiry

@@ -36,9 +36,9 @@ var regressions = []struct {
 	{LogCAS, "store-lost-writes", 20062, "attestations left on a superseded server were completed, and the log was adopted twice"},
 	{LogCAS, "store-lost-writes", 20426, "the same"},
 	{LogCAS, "store-quick-fail-overs", 19, "the same"},
-	{LogCAS, "store-quick-fail-overs", 33, "the same"},
-	{LogCAS, "store-quick-fail-overs", 40, "the same"},
-	{LogCAS, "store-quick-fail-overs", 47, "the same"},
+	{LogCAS, "store-quick-fail-overs", 9, "the same"},
+	{LogCAS, "store-quick-fail-overs", 11, "the same"},
+	{LogCAS, "store-quick-fail-overs", 21, "the same"},
 	{LogCAS, "store-restarts", 4, "a lost fetch was waited for so long that a server that was back was not asked"},
 	{LogCAS, "store-lost-writes", 8, "a stream went on across a jump and kept a leader whose election was lost"},
 }

@@ -74,6 +74,7 @@ func storeQuickFailOvers() Scenario {
 	s := baseline("store-quick-fail-overs", "servers that take the store over one after another, each before all replicas have seen what the one before holds")
 	s.only = LogCAS
 	s.Faults = []FaultRate{
+		fault("store-two-fail-overs", 500*ms, 1*sec, 3*sec),
 		fault("store-fail-over", 500*ms, 0, 1500*ms),
 		fault("store-slow", 3*sec, 300*ms, 2*sec),
 		fault("store-loses", 5*sec, 500*ms, 2*sec),

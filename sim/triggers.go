@@ -20,6 +20,7 @@ type triggers struct {
 	atCheck    time.Duration // pause the registrar that asks a quorum whether it still leads; 0: off
 	atVote     bool          // crash the replica that is about to make a vote durable
 	atAppend   time.Duration // delay an append to the store; 0: off
+	atAttest   time.Duration // fail the store over again, and let the old server live that long; 0: off
 	atMembers  time.Duration // split the replicas when a registrar gains or loses voters; 0: off
 	trap       trap
 	// loseHandOver drops the next message by which a replica is asked to take the log over.
