@@ -352,3 +352,29 @@ func TestAuthorityStaysWithTheHost(t *testing.T) {
 		t.Errorf("%v, want %v", got, want)
 	}
 }
+
+// downgrading redirects from https to http on the same host, and notes the token of each scheme.
+type downgrading map[string]string
+
+func (tokens downgrading) RoundTrip(r *http.Request) (*http.Response, error) {
+	tokens[r.URL.Scheme] = r.Header.Get(TokenHeader)
+	w := httptest.NewRecorder()
+	if r.URL.Scheme == "https" {
+		http.Redirect(w, r, "http://ledger/", http.StatusTemporaryRedirect)
+	}
+	response := w.Result()
+	response.Request = r
+	return response, nil
+}
+
+func TestAuthorityStaysWithinTLS(t *testing.T) {
+	got := downgrading{}
+	r, err := http.NewRequestWithContext(With(t.Context(), Authority{Scope: "s", Fence: 7, Token: "signed"}), http.MethodPost, "https://ledger/", nil)
+	ok(t, err)
+	response, err := (&http.Client{Transport: Transport(got)}).Do(r)
+	ok(t, err)
+	ok(t, response.Body.Close())
+	if want := (downgrading{"https": "signed", "http": ""}); !maps.Equal(got, want) {
+		t.Errorf("%v, want %v", got, want)
+	}
+}

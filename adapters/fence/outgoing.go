@@ -88,7 +88,7 @@ func (s *stampedStream) SendMsg(m any) error {
 }
 
 // Transport stamps HTTP requests with the authority of their context, and sends them
-// by base; nil: http.DefaultTransport. What an http.Client sends to another host, since it
+// by base; nil: http.DefaultTransport. What an http.Client sends to another host or without TLS, since it
 // was redirected there, is not stamped.
 func Transport(base http.RoundTripper, held ...HeldBy) http.RoundTripper {
 	if base == nil {
@@ -124,10 +124,10 @@ func (t *stampedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // elsewhere reports whether a request follows a redirect away from the host that its
-// caller named.
+// caller named, or away from TLS.
 func elsewhere(r *http.Request) bool {
 	for from := r.Response; from != nil && from.Request != nil; from = from.Request.Response {
-		if from.Request.URL.Host != r.URL.Host {
+		if was := from.Request.URL; was.Host != r.URL.Host || was.Scheme == "https" && r.URL.Scheme != "https" {
 			return true
 		}
 	}
