@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"slices"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/wire/controlpb"
@@ -39,6 +40,7 @@ func (c *Client) Declare(ctx context.Context, scopes ...Scope) error {
 		}
 		return nil
 	case <-ctx.Done():
+		c.forgetDeclaration(d)
 		return ctx.Err()
 	}
 }
@@ -56,6 +58,16 @@ func (c *Client) declareSoon(d *declaration) error {
 		c.tasks.Go(c.declare)
 	}
 	return nil
+}
+
+// forgetDeclaration drops one that nobody waits for, unless it was sent: callers who give up and try again
+// would fill the queue while no node can serve.
+func (c *Client) forgetDeclaration(d *declaration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if i := slices.Index(c.declarations, d); i >= 0 {
+		c.declarations = slices.Delete(c.declarations, i, i+1)
+	}
 }
 
 // declare sends declarations until none waits.

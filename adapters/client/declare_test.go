@@ -1,6 +1,8 @@
 package client
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -40,5 +42,20 @@ func TestDeclarationsShareRequests(t *testing.T) {
 	}
 	if refused := declare("more/", more); refused != more-room {
 		t.Errorf("%d were refused, want %d", refused, more-room)
+	}
+}
+
+func TestAbandonedDeclarationsAreForgotten(t *testing.T) {
+	c := newClient(t, "m", []*node{newRegistry(t, "known").serve()})
+	c.mu.Lock()
+	c.declaring = true // as while an earlier request waits for a node that can serve
+	c.mu.Unlock()
+	over, end := context.WithCancel(t.Context())
+	end()
+	if err := c.Declare(over, Scope{ID: "new"}); !errors.Is(err, context.Canceled) {
+		t.Errorf("%v, want that it was given up", err)
+	}
+	if n := len(c.declarations); n > 0 {
+		t.Errorf("%d declarations wait for nobody", n)
 	}
 }
