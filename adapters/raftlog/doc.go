@@ -6,11 +6,12 @@
 //	log/state         whose log it is, and which of the files below count, and how far
 //	log/wal-N         raft's hard states and entries
 //	log/snapshot-N    the registry at index N
+//	log/spare         the snapshot before that, to be overwritten by the next
 //	log/audit         the audit trail
 //
 // A replica whose registry lies in an external store has only the state, with its mark in it.
 //
-// Files are written once or only grow, and count when the state names them. The state is one sector that
+// Files count when the state names them, and from then on stay as they are or grow. The state is one sector that
 // is overwritten in place: like PostgreSQL's control file, it relies on a disk writing a sector whole or
 // not at all. So a crash leaves nothing to repair but the newest frame of the write-ahead log, and Read can
 // follow a node that writes.

@@ -66,6 +66,7 @@ func (l *Log) update(doing string, change func() error) error {
 		return l.shut(doing, err)
 	}
 	if l.state.Snapshot != before {
+		_ = os.Rename(filepath.Join(l.folder, snapshotName(before)), filepath.Join(l.folder, spareName)) // if there was one
 		// A later snapshot may be written ahead at this moment. What cannot be removed now goes with that one.
 		_ = l.tidy(l.state.Snapshot)
 	}

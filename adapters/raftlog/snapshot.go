@@ -16,6 +16,9 @@ import (
 
 const (
 	snapshotPrefix = "snapshot-"
+	// spareName is the snapshot before the one that counts, which the next overwrites. To free megabytes and
+	// allocate them again would hold up the syncs of entries.
+	spareName = "spare"
 	// partBytes of a snapshot are made durable at a time, some milliseconds of a disk: entries that are to be
 	// made durable meanwhile wait for one part and not for megabytes.
 	partBytes = 256 << 10
@@ -28,8 +31,7 @@ func (l *Log) Prepare(snap *raftpb.Snapshot) error {
 	if err := l.failed(); err != nil {
 		return err
 	}
-	// One that is there was written whole, by this process: Open has removed all others.
-	if err := writeSnapshot(l.folder, snap); err != nil && !errors.Is(err, fs.ErrExist) {
+	if err := writeSnapshot(l.folder, snap); err != nil {
 		return l.shut("write a checkpoint", err)
 	}
 	return nil
@@ -41,11 +43,19 @@ func writeSnapshot(folder string, snap *raftpb.Snapshot) error {
 	if err != nil {
 		return err
 	}
-	file, err := os.OpenFile(filepath.Join(folder, snapshotName(index)), os.O_WRONLY|os.O_CREATE|os.O_EXCL, fileMode)
+	path := filepath.Join(folder, snapshotName(index))
+	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
+		return err // it was written whole, by this process: Open has removed all others
+	}
+	_ = os.Rename(filepath.Join(folder, spareName), path) // if there is one
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, fileMode)
 	if err != nil {
 		return err
 	}
 	defer file.Close() // all was synced
+	if err := file.Truncate(int64(len(frame))); err != nil {
+		return err
+	}
 	for part := range slices.Chunk(frame, partBytes) {
 		if _, err := file.Write(part); err != nil {
 			return err
