@@ -70,11 +70,11 @@ var faults = map[string]func(n *nemesis, d time.Duration){
 	"voter-wiped":      (*nemesis).wipeVoter,
 
 	// Faults of the external store:
-	"store-restart":    func(n *nemesis, d time.Duration) { n.w.store.crash(d) },
-	"store-pause":      (*nemesis).pauseStore,
-	"store-slow":       (*nemesis).slowStore,
-	"store-loses":      (*nemesis).loseCalls,
-	"store-fail-over":  func(n *nemesis, d time.Duration) { n.w.store.failOver(0, d) },
+	"store-restart":   func(n *nemesis, d time.Duration) { n.w.store.crash(d) },
+	"store-pause":     (*nemesis).pauseStore,
+	"store-slow":      (*nemesis).slowStore,
+	"store-loses":     (*nemesis).loseCalls,
+	"store-fail-over": func(n *nemesis, d time.Duration) { n.w.store.failOver(0, d) },
 	"store-two-fail-overs": func(n *nemesis, d time.Duration) {
 		n.w.store.failOver(0, 0)
 		n.atAttest = d
