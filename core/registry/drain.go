@@ -49,11 +49,31 @@ func (g *Registry) cordon(c *logpb.Cordon) *core.Error {
 }
 
 // hurry gives the time of a drain to what a session was asked for already. A request of another kind
-// keeps its own time, if that is shorter.
+// stays its requester's, and keeps its own time if that ends sooner.
 func (g *Registry) hurry(s *session, within *int64) {
 	for _, id := range core.SortedKeysWhere(s.leads, func(sc *scope) bool { return sc.Ask != nil }) {
-		if a := s.leads[id].Ask; a.Reason == core.AskDrain || a.WithinNs == nil || *a.WithinNs > *within {
-			g.askLeader(s.leads[id], a.Reason, successorIn(a), within)
+		sc := s.leads[id]
+		if sc.Ask.Reason == core.AskDrain {
+			g.askLeader(sc, core.AskDrain, successorIn(sc.Ask), within)
+			continue
+		}
+		ask := proto.CloneOf(sc.Ask)
+		left := ask.UntilNs - g.entry.WallNs
+		if ask.Preparing != 0 { // the leader's time has not begun
+			left = ask.GetWithinNs()
+		}
+		if ask.Final || ask.WithinNs != nil && left <= *within {
+			continue
+		}
+		if ask.WithinNs = within; *within == 0 {
+			ask.Preparing = 0
+		}
+		if ask.Preparing == 0 {
+			allow(ask, g.entry.WallNs)
+		}
+		if g.askBytes+proto.Size(ask) <= core.MaxAskBytes {
+			g.replaceAsk(sc, ask)
+			g.record(core.EventDrainRequested, sc, s, ask.Reason)
 		}
 	}
 }

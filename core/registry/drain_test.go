@@ -187,3 +187,25 @@ func TestTheTimeOfADrainHoldsForEveryRequest(t *testing.T) {
 		t.Errorf("the earlier request became %+v", s.Ask)
 	}
 }
+
+// A drain postpones no request of somebody else, and the audit trail goes on naming who made it.
+func TestADrainLeavesARequestToWhoMadeIt(t *testing.T) {
+	b := newRegistryBench(t)
+	b.open("a")
+	b.declare("due", "open")
+	b.open("b")
+	at := func(d time.Duration, actor string, c *logpb.Command) {
+		c.RequestId, c.Base, c.Actor = fmt.Sprint("at-", d), b.g.Revision(), actor
+		if _, err := b.g.Apply(b.g.Revision()+1, 1, coretest.MustMarshal(t, &logpb.Entry{WallNs: int64(d), Commands: []*logpb.Command{c}})); err != nil {
+			t.Fatal(err)
+		}
+	}
+	at(0, "alice", &logpb.Command{Kind: &logpb.Command_Transfer{Transfer: &logpb.Transfer{Scope: "due", Reason: core.AskTransfer, WithinNs: new(int64(time.Minute))}}})
+	at(time.Second, "alice", &logpb.Command{Kind: &logpb.Command_RetireScopes{RetireScopes: &logpb.RetireScopes{Scopes: []string{"open"}}}})
+	at(59*time.Second, "bob", &logpb.Command{Kind: &logpb.Command_Cordon{Cordon: &logpb.Cordon{MemberId: "a", Cordoned: true, Drain: true, WithinNs: new(int64(50 * time.Second))}}})
+	for id, until := range map[string]time.Duration{"due": time.Minute, "open": 109 * time.Second} {
+		if ask := b.g.scopes[id].Ask; ask.Actor != "alice" || ask.UntilNs != int64(until) {
+			t.Errorf("%s is asked for by %s until %v", id, ask.Actor, time.Duration(ask.UntilNs))
+		}
+	}
+}
