@@ -5,12 +5,18 @@ import (
 	"net/http"
 
 	"github.com/omnirelay/leadership/adapters/kubernetes"
+	"github.com/omnirelay/leadership/adapters/telemetry"
 )
 
 // lease answers a request to the Lease API of Kubernetes.
 func (s *Server) lease(w http.ResponseWriter, r *request) (err error) {
 	w.Header().Set("Content-Type", "application/json")
 	if kubernetes.Watches(r.Request) {
+		release, err := s.admitStream(r.Context(), telemetry.APISSE) // first: a watch begins with a list of all Leases
+		if err != nil {
+			return err
+		}
+		defer release()
 		watch, err := s.leases.Watch(r.Request)
 		if err != nil {
 			return err

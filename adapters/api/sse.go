@@ -30,6 +30,11 @@ func (s *Server) events(w http.ResponseWriter, r *request) error {
 	if err != nil {
 		return err
 	}
+	release, err := s.admitStream(r.Context(), telemetry.APISSE)
+	if err != nil {
+		return err
+	}
+	defer release()
 	first := fmt.Appendf(nil, "retry: %d\n\n", reconnectAfter.Milliseconds())
 	if resume != nil {
 		// By the letter of the standard the reader has forgotten its place: a stream
@@ -73,13 +78,8 @@ func (r *subscriber) sse(items []registry.StreamItem) (text []byte, err error) {
 	return text, nil
 }
 
-// follow carries a stream of events over HTTP. It ends at an error of encode, after the text that came with it.
+// follow carries an admitted stream of events over HTTP. It ends at an error of encode, after the text that came with it.
 func (s *Server) follow(w http.ResponseWriter, r *request, who *subscriber, first []byte, encode func([]registry.StreamItem) ([]byte, error)) error {
-	release, err := s.admitStream(r.Context(), telemetry.APISSE)
-	if err != nil {
-		return err
-	}
-	defer release()
 	who.api, who.protocol = telemetry.APISSE, r.Proto
 	return s.subscribe(r.Context(), who, func(ctx context.Context) error {
 		// Who asked by HEAD takes the headers for the whole answer, and sends its next request on this connection.
