@@ -60,6 +60,9 @@ func backUp(ctx context.Context, out io.Writer, log *standingLog, place, path st
 	if err != nil {
 		return err
 	}
+	if gap && holdsRecordBefore(ctx, path, t.after) {
+		return fmt.Errorf("audit record %d is not at hand, so this backup would lack records that %s holds, and nothing was changed: move that file, or name another", t.after, path)
+	}
 	s, err := writeBackup(ctx, path, log.registry, t)
 	if err != nil {
 		return err
@@ -96,6 +99,17 @@ func checkTarget(path string) error {
 		return fmt.Errorf("%s is there and is no backup, and nothing was changed: name another file; each configuration takes a --config of its own", path)
 	}
 	return nil
+}
+
+// holdsRecordBefore reports whether a file is a backup whose audit trail begins at or before a record.
+func holdsRecordBefore(ctx context.Context, path string, seq uint64) bool {
+	b, err := openBackup(path)
+	if err != nil {
+		return false
+	}
+	defer b.file.Close()
+	records, _ := b.page(ctx, 0)
+	return len(records) > 0 && records[0].Seq <= seq
 }
 
 // unfinished begins the name of a backup while it is written.

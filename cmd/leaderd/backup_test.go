@@ -246,6 +246,11 @@ func TestATrailWithAGap(t *testing.T) {
 	if err := restore(t.Context(), quietCommand(), raftConfigs(t.TempDir()), path, 0); err != nil {
 		t.Error(err)
 	}
+	whole := backedUp(t, h, false)
+	err = readRegistry(t.Context(), configs, func(read *standingLog) error { return backUp(t.Context(), io.Discard, read, "nodes", whole) })
+	if err == nil || !strings.Contains(err.Error(), "would lack records") {
+		t.Errorf("over a backup that has the records before the gap: %v", err)
+	}
 }
 
 // More scopes are led than the history keeps records: the end of each leader is in the audit trail all the same.
