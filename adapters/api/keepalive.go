@@ -35,7 +35,7 @@ func (s *Server) KeepAlive(ctx context.Context, r *controlpb.KeepAliveRequest) (
 	if err != nil {
 		return nil, err
 	}
-	ttl := time.Duration(st.TTL)
+	ttl := st.TTL
 	// Half the TTL: whoever waited in vain has time for another try. And less than the
 	// window, so that this is the reason that is told.
 	ctx, stop := context.WithTimeoutCause(ctx, min(ttl/2, s.o.Window*9/10), &core.Error{Code: core.CodeUnavailable, Message: fmt.Sprintf(

@@ -28,7 +28,7 @@ func TestRecordsAreReadFromAnyPlace(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer audit.Close()
+	defer func() { _ = audit.Close() }()
 	if len(audit.index) < 3 {
 		t.Fatalf("the index has %d places", len(audit.index))
 	}
@@ -88,7 +88,7 @@ func TestReadChangesNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer audit.Close()
+	defer func() { _ = audit.Close() }()
 	if d := difference(boot, storyTwin(30).boot()); d != "" || !maps.EqualFunc(before, files(t, dir), slices.Equal) {
 		t.Errorf("it was changed, or read as another: %s", d)
 	}

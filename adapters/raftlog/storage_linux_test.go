@@ -95,7 +95,7 @@ func TestReadAcrossAReceivedSnapshot(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer audit.Close()
+	defer func() { _ = audit.Close() }()
 	if boot.Snapshot == nil || len(boot.Entries) != 1 {
 		t.Errorf("snapshot %v, and %d entries", boot.Snapshot.GetMetadata(), len(boot.Entries))
 	}

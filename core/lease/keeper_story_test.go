@@ -190,7 +190,7 @@ func (s *keeperStory) apply(c *logpb.Command) {
 	}
 	for _, id := range out.Sessions {
 		if st, live := s.g.Session(id); live {
-			s.k.Opened(s.now, id, time.Duration(st.TTL))
+			s.k.Opened(s.now, id, st.TTL)
 		} else {
 			s.k.Ended(id)
 			s.say("session %d ended", id)

@@ -38,7 +38,7 @@ func (o *obliging) ExecContext(context.Context, string, []driver.NamedValue) (dr
 func TestAnEffectThatPanicsEndsItsTransaction(t *testing.T) {
 	server := &obliging{}
 	db := sql.OpenDB(server)
-	defer db.Close()
+	defer func() { _ = db.Close() }()
 	defer func() {
 		if panicked := recover() != nil; !panicked || server.open {
 			t.Errorf("panicked: %t, the transaction is open: %t", panicked, server.open)
