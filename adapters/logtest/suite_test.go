@@ -120,7 +120,7 @@ func TestMutantsAreFound(t *testing.T) {
 			return r
 		}},
 		"what was acknowledged is not there": {storm, func(c *store.Call, do doing) *store.Reply {
-			if a := c.Append; a != nil && a.Lead.AppendId[0] == 'A' {
+			if a := c.Append; a != nil && strings.HasSuffix(string(a.Entries[len(a.Entries)-1].Data), "/5 too") { // the sixth of each registrar
 				r := do(&store.Call{ID: c.ID, Confirm: &store.Confirm{}})
 				r.Lead = a.Lead
 				return r
