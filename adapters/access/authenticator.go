@@ -51,7 +51,8 @@ type Authenticator struct{ rules atomic.Pointer[rules] }
 // rules are the options in force.
 type rules struct {
 	Options
-	keys *signing.Keys // nil: no token is believed
+	keys     *signing.Keys // nil: no token is accepted
+	replaced chan struct{} // closed when other rules become active
 }
 
 // New checks the options. A file of keys must be good now; a URL is asked by
@@ -64,8 +65,8 @@ func New(o Options) (*Authenticator, error) {
 	return a, nil
 }
 
-// Set replaces the options for every call from now on, or nothing when it fails. Keys that were
-// fetched stay in force while Bearer is the same.
+// Set replaces the options for all later calls and for the streams that use [Follow]. If it fails, nothing changes.
+// Keys that were already fetched stay active as long as Bearer is unchanged.
 func (a *Authenticator) Set(o Options) (err error) {
 	if o.now == nil {
 		o.now = time.Now
@@ -92,7 +93,9 @@ func (a *Authenticator) Set(o Options) (err error) {
 		}
 		defer before.keys.Close()
 	}
-	a.rules.Store(&rules{o, keys})
+	if old := a.rules.Swap(&rules{o, keys, make(chan struct{})}); old != nil {
+		close(old.replaced)
+	}
 	return nil
 }
 

@@ -2,12 +2,9 @@ package access
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"strings"
 	"time"
-
-	"github.com/omnirelay/leadership/core/logpb"
 )
 
 // Caller is who calls, and what they may do. The zero Caller may do nothing.
@@ -59,32 +56,6 @@ func (c Caller) MayActAs(member string) error {
 	return c.denied(string(RoleMember)+" for "+clip(member), "a member acts only as itself")
 }
 
-// MayStand allows the caller's member to stand with this selector, nil meaning all
-// scopes, and this priority.
-func (c Caller) MayStand(sel *logpb.Selector, priority int32) error {
-	if c.Member == "" {
-		return c.denied(string(RoleMember), "")
-	}
-	for _, g := range c.Grants {
-		if g.Covers(sel, priority) {
-			return nil
-		}
-	}
-	reason := "no grant of this member covers it whole"
-	if id := sel.GetId(); id != "" {
-		reason = fmt.Sprintf("no grant of this member covers it; access.grants of the nodes can name it under scopes: %s, or a pattern like %s", clip(id), clip(above(id)))
-	}
-	return c.denied(fmt.Sprintf("a grant for %s at priority %d", describe(sel), priority), reason)
-}
-
-// above is the pattern of an id and its neighbours.
-func above(id string) string {
-	if at := strings.LastIndexByte(id, '/'); at > 0 {
-		return id[:at] + "/*"
-	}
-	return EveryScope
-}
-
 func (c Caller) denied(want, reason string) *Denied {
 	d := &Denied{Unauthenticated: c.Anonymous || c.Name == "", Want: want, Have: c.have()}
 	d.Message = fmt.Sprintf("%s has %s; want %s", cmp.Or(c.Name, "nobody"), d.Have, want)
@@ -104,35 +75,4 @@ func (c Caller) have() string {
 		all = append(all, fmt.Sprintf("%s for %s with %d grants", RoleMember, clip(c.Member), len(c.Grants)))
 	}
 	return cmp.Or(strings.Join(all, " and "), "no role")
-}
-
-// describe says in words what a selector picks.
-func describe(sel *logpb.Selector) string {
-	var all []string
-	for _, c := range []struct{ name, value string }{{"id", sel.GetId()}, {"kind", sel.GetKind()}, {"namespace", sel.GetNamespace()}} {
-		if c.value != "" {
-			all = append(all, c.name+" "+clip(c.value))
-		}
-	}
-	if n := len(sel.GetLabels()); n > 0 {
-		all = append(all, fmt.Sprintf("%d labels", n))
-	}
-	if len(all) == 0 {
-		return "every scope"
-	}
-	return "scopes of " + strings.Join(all, ", ")
-}
-
-// callerKey is where a context keeps its caller.
-type callerKey struct{}
-
-// WithCaller returns a context that carries c.
-func WithCaller(ctx context.Context, c Caller) context.Context {
-	return context.WithValue(ctx, callerKey{}, c)
-}
-
-// CallerFrom returns what WithCaller put in. Without it: the Caller that may do nothing.
-func CallerFrom(ctx context.Context) Caller {
-	c, _ := ctx.Value(callerKey{}).(Caller)
-	return c
 }

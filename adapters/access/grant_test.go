@@ -70,6 +70,13 @@ func TestGrantsCover(t *testing.T) {
 		{Grant{ID: "shard/*"}, &logpb.Selector{Id: "shard/ns/01"}, 0, true},
 		{Grant{ID: "shard/ns/*"}, &logpb.Selector{Id: "shard/ns/01"}, 0, true},
 		{Grant{ID: "shard/ns/*"}, &logpb.Selector{Id: "shard/other/01"}, 0, false},
+		{Grant{ID: "shard/ns/*"}, &logpb.Selector{Kind: "shard", Namespace: "ns", Labels: map[string]string{"shards": "8"}}, 0, true},
+		{Grant{ID: "shard/ns/*"}, &logpb.Selector{Kind: "shard", Labels: map[string]string{"namespace": "ns"}}, 0, true},
+		{Grant{ID: "shard/ns/*"}, &logpb.Selector{Kind: "shard", Namespace: "other"}, 0, false},
+		{Grant{ID: "shard/ns/*"}, &logpb.Selector{Kind: "shard"}, 0, false},
+		{Grant{ID: "shard/ns/*"}, &logpb.Selector{Namespace: "ns"}, 0, false},
+		{Grant{ID: "shard/ns/01"}, &logpb.Selector{Kind: "shard", Namespace: "ns"}, 0, false},
+		{Grant{ID: "shard/*"}, &logpb.Selector{Kind: "shard"}, 0, true},
 		{Grant{ID: "jo*"}, &logpb.Selector{Id: "job"}, 0, false}, // no pattern
 		{Grant{ID: "a/*/b"}, &logpb.Selector{Id: "a/x/b"}, 0, false},
 
@@ -114,6 +121,9 @@ func declared(id, kind string, labels map[string]string) *logpb.ScopeSpec {
 // picks is the twin of core's rule which scopes a selector picks.
 func picks(id, kind, namespace string, labels map[string]string, spec *logpb.ScopeSpec) bool {
 	below, open := strings.CutSuffix(id, "/*") // only in grants
+	if spec.Kind == core.KindShard && (id == "shard/*" || id == "shard/"+spec.Labels[core.LabelNamespace]+"/*") {
+		id, open = "", false // the pattern also names what an administrator declared as such a shard
+	}
 	if open && !strings.HasPrefix(spec.Id, below+"/") || !open && id != "" && id != spec.Id || kind != "" && kind != spec.Kind {
 		return false
 	}

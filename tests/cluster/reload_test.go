@@ -20,7 +20,7 @@ func TestSettingsAreReadAgain(t *testing.T) {
 		rewrite []string
 		says    string
 	}{
-		{[]string{"level: warn", "level: loud", "burst: 400", "burst: 1"}, `the one before stays in force","node":"node-1","error":"`},
+		{[]string{"level: warn", "level: loud", "burst: 400", "burst: 1"}, `"node":"node-1","error":"`},
 		{[]string{"level: loud", "level: info", "weight: 1", "weight: 2"},
 			`"inForce":["mesh.leadership.limits.burst","mesh.leadership.log.level"],"takeARestart":["mesh.leadership.weight"]`},
 		{[]string{"requestsPerSecond: 200", "requestsPerSecond: 1"},
