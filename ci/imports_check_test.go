@@ -65,7 +65,9 @@ func brokenWalls(rooms []room, pkgs []listed) []string {
 		}
 		inhabited[r.path] = true
 		problems = append(problems, crossings(rooms, r, p.ImportPath, p.Imports, r.may)...)
-		tests := slices.Concat(p.TestImports, p.XTestImports)
+		tests := slices.DeleteFunc(slices.Concat(p.TestImports, p.XTestImports), func(imported string) bool {
+			return strings.HasPrefix(imported, module+"/internal/testseed") // every test may be seeded
+		})
 		problems = append(problems, crossings(rooms, r, p.ImportPath+" (its tests)", tests, slices.Concat(r.may, r.tests))...)
 	}
 	for _, r := range rooms {

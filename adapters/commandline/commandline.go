@@ -8,11 +8,12 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"runtime/debug"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/omnirelay/leadership/internal/buildinfo"
 )
 
 // UsageError is a command line that makes no sense.
@@ -115,19 +116,8 @@ func (c *Choice) String() string {
 // Type is of the interface of flags.
 func (c *Choice) Type() string { return strings.Join(c.Of, "|") }
 
-// Version is the revision that this was built from, or the module's version.
-func Version() string {
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return "unknown"
-	}
-	for _, s := range info.Settings {
-		if s.Key == "vcs.revision" {
-			return s.Value
-		}
-	}
-	return info.Main.Version
-}
+// Version returns the version of a release build, or else the commit or the module's version.
+func Version() string { return buildinfo.Version() }
 
 // Here is a command line of one of our programs for the shell and the folder in which this
 // one was started: it is called as this one was.

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/omnirelay/leadership/internal/testseed"
 )
 
 // volume is an ext4 on a loop device that keeps no order between the data of a file and anything else.
@@ -52,14 +54,14 @@ func (v volume) losePower() {
 }
 
 // killWriter starts a writer, and kills it a random moment after it has acknowledged so many steps.
-func killWriter(t *testing.T, dir string, acks int) *child {
+func killWriter(t *testing.T, random *rand.Rand, dir string, acks int) *child {
 	c := startChild(t, dir, "")
 	for range acks {
 		if !c.next(t) {
 			t.Fatalf("the writer ended: %s %s", c.failed, c.stderr)
 		}
 	}
-	time.Sleep(rand.N(3 * time.Millisecond)) // the random moment itself
+	time.Sleep(time.Duration(random.Int64N(int64(3 * time.Millisecond)))) // the random moment itself
 	if err := c.cmd.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
@@ -69,14 +71,14 @@ func killWriter(t *testing.T, dir string, acks int) *child {
 
 // The power fails again and again, often near a checkpoint: all that was acknowledged is there.
 func TestPowerFails(t *testing.T) {
-	v := newVolume(t)
+	v, random := newVolume(t), testseed.Rand(t)
 	dir, end := filepath.Join(v.dir, "data"), uint64(0)
 	for round := range 60 {
-		acks := 1 + rand.N(10)
+		acks := 1 + random.IntN(10)
 		if round%2 == 0 {
 			acks = 25 - int(end%25)
 		}
-		c := killWriter(t, dir, acks)
+		c := killWriter(t, random, dir, acks)
 		v.losePower()
 		end = c.mustHold(t, dir) + 1
 	}
@@ -85,7 +87,7 @@ func TestPowerFails(t *testing.T) {
 // A mark that Open has returned stays, also if the process that wrote it was killed before its sync.
 func TestPowerFailsUnderAMark(t *testing.T) {
 	t.Setenv(childMark, "1")
-	v := newVolume(t)
+	v, random := newVolume(t), testseed.Rand(t)
 	dir := filepath.Join(v.dir, "data")
 	step := func() uint64 {
 		l, boot := mustOpenMark(t, dir)
@@ -97,7 +99,7 @@ func TestPowerFailsUnderAMark(t *testing.T) {
 	for round := range 30 {
 		var known uint64
 		if round%2 == 0 {
-			known = killWriter(t, dir, 1+rand.N(10)).acked
+			known = killWriter(t, random, dir, 1+random.IntN(10)).acked
 		} else {
 			startChild(t, dir, "", "strace", "-f", "-qq", "-o", "/dev/null", "-e", "trace=fdatasync", "-e", "inject=fdatasync:error=EIO:when=3+").finish(t)
 			known = step()

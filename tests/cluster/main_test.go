@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strconv"
 	"testing"
 	"time"
 
@@ -33,19 +32,6 @@ func distribution(all []time.Duration) string {
 		return sorted[(len(sorted)*percent+99)/100-1].Round(time.Millisecond)
 	}
 	return fmt.Sprintf("n=%d min=%v p50=%v p99=%v max=%v", len(sorted), sorted[0].Round(time.Millisecond), at(50), at(99), at(100))
-}
-
-// seed of what a test does at random; LEADERSHIP_TEST_SEED repeats one.
-func seed(t *testing.T) uint64 {
-	s := uint64(time.Now().UnixNano())
-	if text := os.Getenv("LEADERSHIP_TEST_SEED"); text != "" {
-		var err error
-		if s, err = strconv.ParseUint(text, 10, 64); err != nil {
-			t.Fatalf("LEADERSHIP_TEST_SEED: %v", err)
-		}
-	}
-	t.Logf("LEADERSHIP_TEST_SEED=%d", s)
-	return s
 }
 
 // succeeded returns nil when all that was led before is led by others than the

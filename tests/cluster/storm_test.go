@@ -2,11 +2,11 @@ package cluster_test
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"testing"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/testseed"
 	"github.com/omnirelay/leadership/tests/cluster/harness"
 )
 
@@ -32,7 +32,7 @@ func TestStormOfKills(t *testing.T) {
 }
 
 func storm(t *testing.T, store string, kills int) {
-	random := rand.New(rand.NewPCG(seed(t), 0))
+	random := testseed.Rand(t)
 	// Snapshots in the midst of it: a restarted node may need one to catch up.
 	c := harness.New(t, harness.Options{Store: store, Settings: "snapshotEntries: 100\n"})
 	watch := c.WatchHeld()

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/omnirelay/leadership/internal/testseed"
 	"github.com/omnirelay/leadership/tests/cluster/harness"
 )
 
@@ -17,7 +18,7 @@ func TestStreamsMissNothing(t *testing.T) {
 	if testing.Short() {
 		kills = 3
 	}
-	random := rand.New(rand.NewPCG(seed(t), 0))
+	random := testseed.Rand(t)
 	c := harness.New(t, harness.Options{})
 	sources := map[string]*harness.EventSource{
 		"of the first node by HTTP/2":  c.OpenEventSource(harness.SourceOptions{Pick: harness.Always(c.Nodes[0])}),

@@ -1,0 +1,3 @@
+package config
+
+import _ "github.com/omnirelay/leadership/internal/testseed/rapidseed"

@@ -1,0 +1,3 @@
+package peers
+
+import _ "github.com/omnirelay/leadership/internal/testseed/rapidseed"

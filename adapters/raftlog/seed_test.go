@@ -1,0 +1,3 @@
+package raftlog
+
+import _ "github.com/omnirelay/leadership/internal/testseed/rapidseed"

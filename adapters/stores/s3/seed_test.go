@@ -1,0 +1,3 @@
+package s3
+
+import _ "github.com/omnirelay/leadership/internal/testseed/rapidseed"

@@ -1,0 +1,3 @@
+package lease
+
+import _ "github.com/omnirelay/leadership/internal/testseed/rapidseed"

@@ -1,0 +1,3 @@
+package registry
+
+import _ "github.com/omnirelay/leadership/internal/testseed/rapidseed"

@@ -1,0 +1,3 @@
+package core
+
+import _ "github.com/omnirelay/leadership/internal/testseed/rapidseed"

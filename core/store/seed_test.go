@@ -1,0 +1,3 @@
+package store
+
+import _ "github.com/omnirelay/leadership/internal/testseed/rapidseed"

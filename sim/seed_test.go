@@ -1,0 +1,3 @@
+package sim
+
+import _ "github.com/omnirelay/leadership/internal/testseed/rapidseed"

@@ -1,0 +1,3 @@
+package nodewire
+
+import _ "github.com/omnirelay/leadership/internal/testseed/rapidseed"
