@@ -26,7 +26,7 @@ func newDeterminismCommand() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "determinism",
-		Short: "Check that a seed ends with the same hash every time, side by side and in another process",
+		Short: "Check that each seed gives the same result in repeated runs and in a second process",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			o, _, err := world.options()
@@ -45,7 +45,7 @@ func newDeterminismCommand() *cobra.Command {
 	}
 	world.register(cmd)
 	cmd.Flags().StringVar(&seeds, "seeds", "", "seeds to run, A..B")
-	cmd.Flags().IntVar(&jobs, "jobs", 4*defaultJobs(), "runs side by side")
+	cmd.Flags().IntVar(&jobs, "jobs", 4*defaultJobs(), "number of runs to execute in parallel")
 	cmd.Flags().BoolVar(&child, "hashes", false, "only print each seed's hash")
 	return cmd
 }
@@ -72,7 +72,7 @@ func determinism(w io.Writer, o sim.Options, from, to uint64, jobs int, world *w
 			return ended(exitNondeterminism, "seed %d ended with hash %s here and with hash %q in another process", seed, hashes[seed], others[seed])
 		}
 	}
-	fmt.Fprintf(w, "%d seeds, %d runs of each side by side and one in another process: equal hashes\n", to-from+1, rounds)
+	fmt.Fprintf(w, "%d seeds, %d parallel runs of each and one in another process: equal hashes\n", to-from+1, rounds)
 	return nil
 }
 

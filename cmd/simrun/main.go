@@ -1,5 +1,5 @@
-// Command simrun attacks the core in a simulated world: single runs, swarms of
-// seeds, a check that runs repeat exactly, and planted bugs that must be caught.
+// Command simrun runs the election core in a deterministic simulation with injected faults. It runs
+// one seed or many, checks that runs repeat exactly, and checks that injected bugs are caught.
 package main
 
 import (
@@ -9,6 +9,9 @@ import (
 	"runtime/debug"
 
 	"github.com/spf13/cobra"
+
+	"github.com/omnirelay/leadership/internal/buildinfo"
+	"github.com/omnirelay/leadership/internal/manpages"
 )
 
 // Exit codes, as users and scripts rely on them.
@@ -67,10 +70,11 @@ func ended(code int, format string, args ...any) error {
 func newCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:           "simrun",
-		Short:         "Runs the core in a simulated world where everything goes wrong",
+		Short:         "Test leader election in a deterministic simulation with injected faults",
+		Version:       buildinfo.Version(),
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}
-	root.AddCommand(newRunCommand(), newSwarmCommand(), newDeterminismCommand(), newSelftestCommand(), newScenariosCommand())
+	root.AddCommand(newRunCommand(), newSwarmCommand(), newDeterminismCommand(), newSelftestCommand(), newScenariosCommand(), manpages.Command("simrun"))
 	return root
 }

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
@@ -58,5 +59,15 @@ func TestParseBound(t *testing.T) {
 		if _, err := parseBound(bad); err == nil {
 			t.Errorf("%q was taken", bad)
 		}
+	}
+}
+
+// The test binary is built like go install builds simrun: without the injected bugs.
+func TestABuildWithoutInjectedBugsNamesOneThatHasThem(t *testing.T) {
+	cmd := newCommand()
+	cmd.SetArgs([]string{"selftest"})
+	err := cmd.Execute()
+	if err == nil || !strings.Contains(err.Error(), "release archive") || !strings.Contains(err.Error(), "make build") {
+		t.Errorf("got %v, want an error that names the release archive and make build", err)
 	}
 }

@@ -24,7 +24,7 @@ func newRunCommand() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "run",
-		Short: "Run one seed and say what broke",
+		Short: "Run one seed and report any violated property",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			o, bounds, err := world.options()
@@ -36,7 +36,7 @@ func newRunCommand() *cobra.Command {
 		},
 	}
 	world.register(cmd)
-	cmd.Flags().Uint64Var(&seed, "seed", 1, "seed: the same one gives the same run")
+	cmd.Flags().Uint64Var(&seed, "seed", 1, "random seed; the same seed repeats the same run")
 	cmd.Flags().StringVar(&out, "out", "", "directory for the report and, after a failure, its explanation")
 	return cmd
 }

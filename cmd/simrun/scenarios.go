@@ -25,7 +25,7 @@ func newScenariosCommand() *cobra.Command {
 	var show string
 	cmd := &cobra.Command{
 		Use:   "scenarios",
-		Short: "List the scenarios, or print one as a file to start from",
+		Short: "List the scenarios, or print one as a JSON file that you can edit",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if show == "" {

@@ -24,7 +24,7 @@ func newSelftestCommand() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "selftest [PLANT...]",
-		Short: "Plant every known bug, or those named, and check that the named property catches it",
+		Short: "Inject each known bug, or the named ones, and check that the simulator catches it",
 		RunE: func(cmd *cobra.Command, names []string) error {
 			w := cmd.OutOrStdout()
 			if hunt != "" {
@@ -38,14 +38,14 @@ func newSelftestCommand() *cobra.Command {
 				return listTrials(w, trials)
 			}
 			if err := plants.Woven(); err != nil {
-				return err
+				return ended(exitUsage, "%v", err)
 			}
 			return selftest(w, trials, jobs)
 		},
 	}
-	cmd.Flags().BoolVar(&list, "list", false, "only list the plants, what must catch them and where")
-	cmd.Flags().IntVar(&jobs, "jobs", defaultJobs(), "trials side by side")
-	cmd.Flags().StringVar(&hunt, "hunt", "", "only run a trial, given as JSON, in this process, and print what came of it")
+	cmd.Flags().BoolVar(&list, "list", false, "only list the injected bugs, with the property and scenario that must catch each")
+	cmd.Flags().IntVar(&jobs, "jobs", defaultJobs(), "number of trials to run in parallel")
+	cmd.Flags().StringVar(&hunt, "hunt", "", "internal: run one trial, given as JSON, in this process and print its result")
 	return cmd
 }
 
@@ -57,7 +57,7 @@ func trialsOf(names []string) ([]sim.Trial, error) {
 	}
 	for _, name := range names {
 		if !slices.ContainsFunc(trials, func(t sim.Trial) bool { return t.Plant == name }) {
-			return nil, fmt.Errorf("the simulator tries no plant named %q; simrun selftest --list shows them", name)
+			return nil, fmt.Errorf("no injected bug is named %q; list them with simrun selftest --list", name)
 		}
 	}
 	return slices.DeleteFunc(trials, func(t sim.Trial) bool { return !slices.Contains(names, t.Plant) }), nil
@@ -75,7 +75,7 @@ func listUntried(w io.Writer) error {
 	all, err := plants.All()
 	for i := range all {
 		if p := &all[i]; len(p.Trials) == 0 {
-			fmt.Fprintf(w, "%-30s NOT TRIED: %s Core's %s catches it.\n", p.Name, p.Why, p.Test)
+			fmt.Fprintf(w, "%-30s NOT TRIED: %s The core's %s catches it.\n", p.Name, p.Why, p.Test)
 		}
 	}
 	return err
@@ -100,7 +100,7 @@ func selftest(w io.Writer, trials []sim.Trial, jobs int) error {
 	slices.Sort(needed)
 	fmt.Fprintf(w, "plants=%d caught=%d median-seeds=%d wall=%v\n", len(results), len(results)-failed, needed[len(needed)/2], time.Since(started).Round(time.Millisecond))
 	if failed > 0 {
-		return ended(exitHarness, "%d planted bugs were not caught as they must be", failed)
+		return ended(exitHarness, "%d injected bugs were not caught by the expected property", failed)
 	}
 	return nil
 }

@@ -16,23 +16,26 @@ func newSwarmCommand() *cobra.Command {
 		world  worldFlags
 		seeds  string
 		budget time.Duration
+		first  uint64
 		jobs   int
 	)
 	cmd := &cobra.Command{
 		Use:   "swarm",
-		Short: "Run many seeds side by side",
+		Short: "Run many seeds in parallel",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			o, bounds, err := world.options()
 			if err != nil {
 				return err
 			}
-			s := &sim.Swarm{Options: o, From: 1, Budget: budget, Jobs: jobs}
+			s := &sim.Swarm{Options: o, From: first, Budget: budget, Jobs: jobs}
 			switch {
 			case (seeds == "") == (budget == 0):
 				return fmt.Errorf("want either --seeds or --budget")
 			case budget < 0 || jobs < 1:
 				return fmt.Errorf("want a positive --budget and --jobs")
+			case seeds != "" && cmd.Flags().Changed("first-seed"):
+				return fmt.Errorf("--first-seed needs --budget; --seeds already names the first seed")
 			case seeds != "":
 				if s.From, s.To, err = parseSeeds(seeds); err != nil {
 					return err
@@ -43,8 +46,9 @@ func newSwarmCommand() *cobra.Command {
 	}
 	world.register(cmd)
 	cmd.Flags().StringVar(&seeds, "seeds", "", "seeds to run, A..B")
-	cmd.Flags().DurationVar(&budget, "budget", 0, "run seeds from 1 on until this much wall time is spent")
-	cmd.Flags().IntVar(&jobs, "jobs", defaultJobs(), "runs side by side")
+	cmd.Flags().DurationVar(&budget, "budget", 0, "run consecutive seeds until this much real time has passed")
+	cmd.Flags().Uint64Var(&first, "first-seed", 1, "seed at which --budget starts")
+	cmd.Flags().IntVar(&jobs, "jobs", defaultJobs(), "number of seeds to run in parallel")
 	return cmd
 }
 
@@ -93,7 +97,7 @@ func worse(w io.Writer, code int, s *sim.Swarm, total *sim.Total, bounds []bound
 		return code
 	}
 	if missing := total.Stats.Missing(s.Options.Log); len(missing) > 0 {
-		fmt.Fprintln(w, "the swarm never met:", strings.Join(missing, ", "))
+		fmt.Fprintln(w, "no seed reached these events:", strings.Join(missing, ", "))
 		if code == exitPass {
 			code = exitUnknown
 		}

@@ -30,10 +30,10 @@ type worldFlags struct {
 
 func (f *worldFlags) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&f.scenario, "scenario", "", "scenario by name (see simrun scenarios) or a JSON file; default: drawn by each seed, or the plant's own")
-	flags.DurationVar(&f.length, "for", 0, "simulated length; default: the scenario's")
-	flags.StringVar(&f.log, "log", "", "log under the core: raft, among the replicas, or cas, compare and append in an external store; default raft, or the plant's own")
-	flags.StringVar(&f.plant, "plant", "", "bug to plant (see simrun selftest --list)")
+	flags.StringVar(&f.scenario, "scenario", "", "scenario name (see simrun scenarios) or JSON file; by default each seed chooses its own faults, and --plant uses the bug's scenario")
+	flags.DurationVar(&f.length, "for", 0, "simulated duration of a run; by default the scenario sets it")
+	flags.StringVar(&f.log, "log", "", "log to simulate: raft (embedded) or cas (external store); by default raft, and --plant uses the bug's log")
+	flags.StringVar(&f.plant, "plant", "", "bug to inject (see simrun selftest --list)")
 	flags.StringVar(&f.report, "report", "", "also print a report: json or junit")
 	flags.StringArrayVar(&f.sla, "sla", nil, "bound on a measured time, like 'failover.p99<3s'; may be repeated")
 }

@@ -1,7 +1,7 @@
 // Package plants holds bugs that are planted on purpose, to show that the checks find them.
 // Each is a small file: what breaks, what must catch it, and the change itself, as a diff
-// without line numbers. No released program contains any of them: the program in weave adds
-// them to simrun and to tests, for one build, and On turns one of them on.
+// without line numbers. leaderd, omnirelay and the libraries never contain them: the program in
+// weave adds them to builds of simrun and of tests, and On turns one of them on.
 package plants
 
 import (
@@ -62,7 +62,8 @@ type Line struct {
 // Woven returns an error in a build without plants.
 func Woven() error {
 	if !woven {
-		return errors.New("no bug can be planted in this build of simrun; run make build, and then bin/simrun")
+		return errors.New("this build of simrun contains no injected bugs, because go install and go build cannot add them; " +
+			"use the simrun from a release archive, or run make build in a clone and use bin/simrun")
 	}
 	return nil
 }
