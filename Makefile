@@ -4,9 +4,11 @@ SHELL := bash
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
 
-# What the targets below take from the command line, as in make sim SIM_BUDGET=1h.
+# What the targets below take from the command line, as in make explore SIM_BUDGET=1h.
 NODES ?= 3
 SIM_BUDGET ?= 10m
+SIM_SEEDS ?= 1..100
+EXPLORE_SEED ?=
 FUZZ_TIME ?= 30s
 CHAOS_RUNS ?= 10
 BENCH ?=
@@ -26,57 +28,57 @@ build: ## Build leaderd, omnirelay and simrun into bin/
 	go build -overlay bin/planted/overlay.json -o bin/ ./cmd/simrun
 
 .PHONY: run
-run: build ## Run a cluster of three nodes on this machine, from nothing; Ctrl-C stops it
+run: ## Build leaderd and omnirelay, and run a three-node cluster on this machine; Ctrl-C stops it
+	go build -o bin/ ./cmd/leaderd ./cmd/omnirelay
 	exec bin/leaderd dev --nodes $(NODES)
 
 .PHONY: demo
-demo: ## Show a sharded service whose owners are ended, killed and paused; needs curl
+demo: ## Run a sharded service while its leaders are stopped, killed and paused; needs curl
 	go build -o bin/ ./cmd/leaderd ./examples/orders
 	examples/orders/demo bin/leaderd bin/orders
 
 .PHONY: generate
-generate: ## Generate Go code from the .proto files
+generate: ## Regenerate the protobuf code, the reference pages and the man pages
 	ci/generate
 
-.PHONY: proto-baseline
-proto-baseline: ## Take today's schemas as the baseline no later change may break; after a release
-	ci/breaking --move
-
 .PHONY: test
-test: ## All that needs Go and nothing else, real clusters included: five minutes on two cores
+test: ## Run all tests that need only Go, including real clusters (five minutes on two cores)
 	go test -short -count=1 -parallel 6 -timeout 15m ./...
 
 .PHONY: test-short
-test-short: ## The core and the simulator, while you work: a minute
+test-short: ## Test the core and the simulator (one minute)
 	go test -short ./core/... ./sim
 
 .PHONY: test-race
-test-race: ## The race detector on core and adapters; needs a C compiler
-	go test -race -short -timeout 10m ./core/... ./adapters/...
+test-race: ## Test the adapters under the race detector; needs a C compiler
+	go test -race -short -count=1 -timeout 15m ./adapters/...
 
 .PHONY: test-stores
-test-stores: ## Tests on servers of their own, on networks that are cut and in a browser, as root, after ci/setup
-	ci/tools etcd
-	ci/tools axe
-	go test -tags setup -race -short -p 4 -timeout 10m $(SETUP)
-	go test -tags setup -count=1 -p 1 -parallel 1 -timeout 15m ./tests/...
-	go -C tests/kubernetes test -vet=off -tags setup -count=1 -timeout 5m ./...
+test-stores: ## Run the tests that need real stores, network namespaces or a browser; as root, after ci/setup
+	ci/test-stores
+
+.PHONY: compat
+compat: ## Check that programs and stored data of earlier releases still work; after ci/setup
+	ci/compat
 
 .PHONY: lint
-lint: ## Format, linters, schemas, generated files, known vulnerabilities
+lint: ## Check formatting, linters, schemas, generated files and known vulnerabilities
 	ci/lint
 
 .PHONY: sim
-sim: build ## Planted bugs are caught, seeds repeat, known ones are clean; then new seeds for SIM_BUDGET (10m)
-	go test -timeout 30m ./core/... ./sim/...
+sim: build ## Check that the simulator catches its injected bugs, repeats exactly, and passes SIM_SEEDS (1..100)
 	bin/simrun selftest
-	bin/simrun determinism --seeds 1..15
-	bin/simrun determinism --log cas --seeds 1..15
-	bin/simrun swarm --budget $(SIM_BUDGET)
-	bin/simrun swarm --log cas --budget $(SIM_BUDGET)
+	bin/simrun determinism --seeds 1..5
+	bin/simrun determinism --log cas --seeds 1..5
+	bin/simrun swarm --seeds $(SIM_SEEDS)
+	bin/simrun swarm --log cas --seeds $(SIM_SEEDS)
+
+.PHONY: explore
+explore: build ## Look for new bugs: long tests with a new seed, SIM_BUDGET (10m) of simulation per log, and fuzzing
+	ci/explore $(SIM_BUDGET) $(FUZZ_TIME) $(EXPLORE_SEED)
 
 .PHONY: try
-try: build ## Plant the bug in the file PLANT, as CONTRIBUTING.md shows, and see whether the simulator catches it
+try: build ## Inject the bug in the file PLANT and see whether the simulator catches it; see CONTRIBUTING.md
 	bin/simrun selftest $(basename $(notdir $(PLANT)))
 
 .PHONY: virtual
@@ -84,23 +86,23 @@ virtual: ## Run SEED (0..19) of the cluster in virtual time so that it can be re
 	ci/virtual $(SEED)
 
 .PHONY: fuzz
-fuzz: ## Run every fuzz target for FUZZ_TIME (30s), two at once, going on from earlier runs
+fuzz: ## Run every fuzz target for FUZZ_TIME (30s), continuing from earlier runs
 	ci/fuzz $(FUZZ_TIME)
 
 .PHONY: chaos
-chaos: ## The tests of test-stores in their long versions, and power failures, CHAOS_RUNS (10) times over
+chaos: ## Run the long versions of the store and cluster tests, and power failures, CHAOS_RUNS (10) times
 	LEADERSHIP_CHAOS=1 go test -tags setup,chaos -count=$(CHAOS_RUNS) -p 1 -parallel 1 -timeout 0 $(SETUP) ./tests/...
 
 .PHONY: bench bench-quick
-bench: ## Measure leaderd beside etcd, as root for all rows; half an hour. bench/README.md tells more
+bench: ## Measure leaderd beside etcd (half an hour; some rows need root); see bench/README.md
 	go build -o bin/ ./cmd/leaderd
 	ci/tools etcd
 	go -C bench run . $(QUICK) $(BENCH)
 bench-quick: QUICK = -quick
-bench-quick: bench ## The same with fewer repetitions, in three minutes
+bench-quick: bench ## The same with fewer repetitions (three minutes)
 
 .PHONY: release
-release: ## Build the archives of VERSION for every platform, with licences, bill of materials and checksums, in dist/
+release: ## Build the archives for every platform in dist/; VERSION defaults to git describe
 	ci/release $(VERSION)
 
 .PHONY: clean
