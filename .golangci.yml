@@ -1,6 +1,6 @@
 version: "2"
 run:
-  build-tags: [setup, chaos] # the tests that need what ci/setup installs, and loop devices
+  build-tags: [setup, chaos, compat] # also lint the tests that make test does not build
 linters:
   default: none
   enable:
