@@ -1,4 +1,5 @@
-# Three nodes on one machine. Put tls/ beside this file first, readable for user 65532: docs/deploy.md.
+# Three nodes on one machine, for testing. First put the certificates into tls/ next to this file,
+# readable by user 65532. See docs/deploy.md.
 x-node: &node
   image: leaderd
   restart: on-failure

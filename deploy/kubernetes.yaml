@@ -1,10 +1,10 @@
-# Three nodes with a volume each. Make the secrets first: docs/deploy.md.
+# Three nodes with one volume each. Create the secret leaderd-tls first. See docs/deploy.md.
 apiVersion: v1
 kind: Service
 metadata: {name: leaderd, labels: {app: leaderd}}
 spec:
   clusterIP: None
-  # Nodes find each other before they are ready.
+  # Nodes must reach each other before they can become ready.
   publishNotReadyAddresses: true
   selector: {app: leaderd}
   ports:
@@ -12,7 +12,7 @@ spec:
     - {name: grpc, port: 7412}
     - {name: peer, port: 7413}
 ---
-# Which nodes there are, and which of them a pod is. A node that has lost its volume comes back under another name here.
+# The list of nodes, and each pod's node id. If a pod loses its volume, give it a new node id here.
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: leaderd-nodes, labels: {app: leaderd}}
@@ -43,7 +43,7 @@ spec:
   template:
     metadata: {labels: {app: leaderd}}
     spec:
-      # It hands everything over first.
+      # Gives the node time to hand over its scopes before it exits.
       terminationGracePeriodSeconds: 30
       automountServiceAccountToken: false
       securityContext: {runAsNonRoot: true, runAsUser: 65532, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}

@@ -1,4 +1,4 @@
-# The configuration of every node. Which node it is, and which certificate is its own, the environment says:
+# The configuration shared by all nodes. Each node gets its id and certificate from the environment:
 # MESH_LEADERSHIP__NODEID, MESH_LEADERSHIP__TLS__CERT and MESH_LEADERSHIP__TLS__KEY.
 mesh:
   leadership:
@@ -12,5 +12,5 @@ mesh:
       - {id: leaderd-2, address: "leaderd-2.leaderd:7413", http: "leaderd-2.leaderd:7411", grpc: "leaderd-2.leaderd:7412"}
     scopes: [global-control]
     access:
-      grants: # what each member may lead
+      grants: # the scopes that each member may lead
         - {match: "spiffe://production/member/billing", scopes: ["billing/*"]}

@@ -1,5 +1,5 @@
-# Scrapes the nodes of one cluster. Copy it, name your nodes, and lay beside it the
-# certificates: of the cluster's authority, and one of role read.
+# Scrapes the nodes of one cluster. List your nodes below. Put the CA certificate and a
+# client certificate with the read role into tls/ next to this file.
 global:
   scrape_interval: 5s
   evaluation_interval: 5s
@@ -8,7 +8,7 @@ rule_files:
   - rules.yml
 
 scrape_configs:
-  # One job for each cluster: the board's variable "Cluster" chooses by it.
+  # Use one job per cluster. The dashboard's "Cluster" variable selects a job.
   - job_name: leadership
     scheme: https
     tls_config:

@@ -1,5 +1,5 @@
-# What to record and when to wake somebody. Every alert compares a recorded series
-# with a number, so that what it saw can be drawn.
+# Recording rules and alerts. Every alert compares a recorded series with a threshold,
+# so you can graph the value that triggered it.
 groups:
   - name: leadership-recorded
     rules:
@@ -9,12 +9,12 @@ groups:
         expr: min by (job, instance) (up{job=~"leadership.*"})
       - record: leadership:registrars:sum
         expr: sum by (job) (mesh_leadership_registrar)
-      # The copies of nodes that are not ready may be old.
+      # Nodes that are not ready may be stale, so they are left out.
       - record: leadership:scopes_unled:max
         expr: max by (job) (mesh_leadership_scopes{state="unled"} and on (job, instance) mesh_leadership_ready == 1)
       - record: leadership:scopes_stuck:max
         expr: max by (job) (mesh_leadership_handovers{state="stuck"} and on (job, instance) mesh_leadership_ready == 1)
-      # Every node counts every transition and every incident: the greatest count is the whole.
+      # Every node counts every transition and incident, so take the maximum, not the sum.
       - record: leadership:elections:rate1m
         expr: max by (job) (sum by (job, instance) (rate(mesh_leadership_transitions_total{transition="elected"}[1m])))
       - record: leadership:expiries:rate1m
@@ -60,16 +60,16 @@ groups:
         expr: leadership:split_brain:increase10m > 0
         labels: {severity: critical}
         annotations:
-          summary: "Two may have led one scope ({{ $labels.reason }})"
-          description: "The log line \"split brain\" and the audit record with the same correlation id name the scope and the member."
+          summary: "Two members may have led one scope ({{ $labels.reason }})"
+          description: "The log line \"split brain\" and its audit record name the scope and the member."
           runbook: docs/runbooks/split-brain.md
       - alert: LeadershipNoRegistrar
         expr: leadership:registrars:sum < 1
         for: 15s
         labels: {severity: critical}
         annotations:
-          summary: "No node is the registrar"
-          description: "The log has no majority: leases run out, and nobody is elected."
+          summary: "The cluster has no registrar"
+          description: "No node leads the log, usually because no majority is reachable. Leases expire and nobody is elected."
           runbook: docs/runbooks/alerts.md#leadershipnoregistrar
       - alert: LeadershipScopesUnled
         expr: leadership:scopes_unled:max > 0
@@ -77,100 +77,100 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} scopes have no leader"
-          description: "Nobody who is eligible stands for them. omnirelay mesh leaders status tells which, and why."
+          description: "They have no eligible candidate. Run omnirelay mesh leaders status to see which scopes, and why."
           runbook: docs/runbooks/alerts.md#leadershipscopesunled
       - alert: LeadershipElectionWindowMissed
         expr: leadership:sla_breaches:increase10m > 0
         labels: {severity: warning}
         annotations:
-          summary: "A scope was unled for longer than maxElectionWindow"
-          description: "The log line \"scope unled for longer than maxElectionWindow\" names it."
+          summary: "A scope had no leader for longer than maxElectionWindow"
+          description: "Search a node's log for maxElectionWindow to find the scope."
           runbook: docs/runbooks/alerts.md#leadershipelectionwindowmissed
       - alert: LeadershipNodeDown
         expr: leadership:nodes_up:min < 1
         for: 30s
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} is not scraped"
-          description: "It is down, or its address or the certificate of role read is wrong."
+          summary: "Prometheus cannot scrape {{ $labels.instance }}"
+          description: "The node is down, or its address or Prometheus's client certificate is wrong."
           runbook: docs/runbooks/alerts.md#leadershipnodedown
       - alert: LeadershipNodeNotReady
         expr: leadership:nodes_ready:share < 1
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "A node cannot vouch for its copy"
-          description: "Its /readyz says why."
+          summary: "A node is not ready"
+          description: "Its copy of the registry may be stale. Its /readyz endpoint gives the reason."
           runbook: docs/runbooks/alerts.md#leadershipnodenotready
       - alert: LeadershipRegistrarChanges
         expr: leadership:registrar_terms:increase10m > 5
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} new registrars in ten minutes"
-          description: "Registrars that change often postpone expiries: look at disks, network and processors."
+          summary: "The registrar changed {{ $value }} times in ten minutes"
+          description: "Frequent changes delay failover. Check disk latency, CPU load and the network between nodes."
           runbook: docs/runbooks/alerts.md#leadershipregistrarchanges
       - alert: LeadershipChurn
         expr: leadership:expiries:rate1m > 1
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} leaderships a second end by silence"
-          description: "Holders fall silent again and again: processors too busy, or a TTL too short for the network."
+          summary: "{{ $value }} leaderships expire per second"
+          description: "Leaders keep missing their keepalives. They are short of CPU, or their TTL is too short for the network."
           runbook: docs/runbooks/alerts.md#leadershipchurn
       - alert: LeadershipElectionsSlow
         expr: leadership:election_duration_ms:p99_5m > 3000
         labels: {severity: warning}
         annotations:
-          summary: "1 of 100 elections takes {{ $value }} ms"
-          description: "A killed leader costs its session TTL, 2000 by default. Beyond that scopes wait for a registrar, for the log, or for somebody eligible."
+          summary: "The p99 election duration is {{ $value }} ms"
+          description: "Replacing a killed leader takes one TTL, 2 s by default. Longer waits mean registrar changes, slow disks or missing candidates."
           runbook: docs/runbooks/alerts.md#leadershipelectionsslow
       - alert: LeadershipDiskSlow
         expr: leadership:persist_seconds:p99_5m > 0.1
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: 1 of 100 durable writes takes {{ $value }} s"
-          description: "A commit waits for the writes of a majority; the whole must stay well below the session TTL."
+          summary: "The p99 disk write latency of {{ $labels.instance }} is {{ $value }} s"
+          description: "Every commit waits for a majority of disks, and must take far less than the session TTL."
           runbook: docs/runbooks/alerts.md#leadershipdiskslow
       - alert: LeadershipKeepalivesUnanswered
         expr: leadership:keepalives_acknowledged:share1m < 0.8
         for: 30s
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }}: {{ $value | humanizePercentage }} of keepalives are acknowledged"
-          description: "No quorum confirms the registrar, or this node does not reach it."
+          summary: "Only {{ $value | humanizePercentage }} of the keepalives of {{ $labels.instance }} are acknowledged"
+          description: "The node cannot reach the registrar, or the registrar has no majority."
           runbook: docs/runbooks/alerts.md#leadershipkeepalivesunanswered
       - alert: LeadershipNodeBehind
         expr: leadership:entries_behind:max > 10000
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} is {{ $value }} entries behind"
-          description: "It is catching up, or it is halted: its log says which."
+          summary: "{{ $labels.instance }} is {{ $value }} log entries behind"
+          description: "The node is catching up or has halted. Check its log."
           runbook: docs/runbooks/alerts.md#leadershipnodebehind
       - alert: LeadershipMembersSuspected
         expr: leadership:members_suspected:max > 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} members are suspect or dead to gossip"
-          description: "They are not elected as long as that lasts; what they lead they keep as long as their leases live."
+          summary: "Gossip reports {{ $value }} members as suspect or dead"
+          description: "Dead members are not elected. Members keep their lease scopes while their leases are valid."
           runbook: docs/runbooks/alerts.md#leadershipmemberssuspected
       - alert: LeadershipDrainStuck
         expr: leadership:scopes_stuck:max > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} scopes of a drained member cannot be led by anybody else"
-          description: "The drain waits for somebody who is eligible and stands for them."
+          summary: "{{ $value }} scopes of a drained member have no other candidate"
+          description: "The drain waits until another eligible member campaigns for them."
           runbook: docs/runbooks/alerts.md#leadershipdrainstuck
       - alert: LeadershipRequestsRefused
         expr: leadership:requests_refused:rate1m > 10
         for: 5m
         labels: {severity: info}
         annotations:
-          summary: "{{ $value }} requests a second are refused ({{ $labels.api }}, {{ $labels.reason }})"
-          description: "Somebody calls without a right, or too often."
+          summary: "{{ $value }} requests per second are refused ({{ $labels.api }}, {{ $labels.reason }})"
+          description: "A caller lacks permission or exceeds its rate limit."
           runbook: docs/runbooks/alerts.md#leadershiprequestsrefused
       - alert: LeadershipStreamsRefused
         expr: leadership:streams_refused:rate1m > 0
@@ -178,22 +178,22 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Event streams are refused ({{ $labels.api }})"
-          description: "More are open than streams.max and limits.streamsPerCaller allow."
+          description: "The node has reached streams.max or limits.streamsPerCaller."
           runbook: docs/runbooks/alerts.md#leadershipstreamsrefused
       - alert: LeadershipLeadersNotShown
         expr: leadership:leaders_not_shown:max > 0
         for: 5m
         labels: {severity: info}
         annotations:
-          summary: "{{ $value }} led scopes have no series"
-          description: "metrics.leaderSeries bounds them."
+          summary: "{{ $value }} leaders are missing from the metrics"
+          description: "Raise metrics.leaderSeries to include them."
           runbook: docs/runbooks/alerts.md#leadershipleadersnotshown
       - alert: LeadershipLogLinesDropped
         expr: leadership:log_lines_dropped:increase10m > 0
         labels: {severity: info}
         annotations:
-          summary: "{{ $labels.instance }} could not write {{ $value }} log lines"
-          description: "Whatever reads its log had stopped. The audit trail has every transition."
+          summary: "{{ $labels.instance }} dropped {{ $value }} log lines"
+          description: "The node's log output was blocked. The audit trail still has every transition."
           runbook: docs/runbooks/alerts.md#leadershiploglinesdropped
       - alert: LeadershipOpenFiles
         expr: leadership:open_files:share > 0.8
@@ -201,7 +201,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptors"
-          description: "Beyond them it accepts no connection."
+          description: "At the limit, the node cannot accept connections."
           runbook: docs/runbooks/alerts.md#leadershipopenfiles
       - alert: LeadershipStoreSilent
         expr: leadership:store_up:min < 1
@@ -209,13 +209,13 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The external store does not answer {{ $labels.instance }}"
-          description: "Without it nobody is elected; the log line \"the store does not answer\" says why."
+          description: "No lease is renewed and nobody is elected without the store. The node's log gives the reason."
           runbook: docs/runbooks/alerts.md#leadershipstoresilent
       - alert: LeadershipCertificateExpires
         expr: leadership:certificate_days:min < 7
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The certificate of {{ $labels.instance }} ends in {{ $value | printf \"%.1f\" }} days"
-          description: "Then nobody connects to that node any more."
+          summary: "The certificate of {{ $labels.instance }} expires in {{ $value | printf \"%.1f\" }} days"
+          description: "After that, nobody can connect to the node."
           runbook: docs/runbooks/alerts.md#leadershipcertificateexpires

@@ -1,11 +1,11 @@
-# Run by promtool test rules: each alert fires on what it is for, and is silent on a cluster
-# that is well.
+# Run with promtool test rules. Checks that each alert fires when it should, and that a
+# healthy cluster raises none.
 rule_files:
   - rules.yml
 evaluation_interval: 15s
 
 tests:
-  - name: a cluster that is well
+  - name: a healthy cluster
     interval: 15s
     input_series:
       - series: 'up{job="leadership", instance="a"}'

@@ -1,5 +1,5 @@
-# The board. Grafana reads this file from its folder provisioning/dashboards and the
-# boards from the folder that LEADERSHIP_DASHBOARDS names in its environment.
+# Copy this file to Grafana's provisioning/dashboards directory. Grafana then loads the
+# dashboard from the directory in the environment variable LEADERSHIP_DASHBOARDS.
 apiVersion: 1
 providers:
   - name: leadership

@@ -1,5 +1,5 @@
-# The Prometheus that scrapes the nodes. Grafana reads this file from its folder
-# provisioning/datasources and fills in PROMETHEUS_URL from its environment.
+# The Prometheus that scrapes the nodes. Copy this file to Grafana's
+# provisioning/datasources directory, and set PROMETHEUS_URL in Grafana's environment.
 apiVersion: 1
 datasources:
   - name: Leadership
@@ -10,5 +10,5 @@ datasources:
     jsonData:
       httpMethod: POST
       prometheusType: Prometheus
-      # scrape_interval of prometheus.yml: the rates of the board rest on it.
+      # Must equal scrape_interval in prometheus.yml. The dashboard's rates depend on it.
       timeInterval: 5s
