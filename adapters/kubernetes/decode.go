@@ -4,91 +4,112 @@ import (
 	"bytes"
 	"encoding/json"
 	"mime"
+	"net/http"
 	"time"
-
-	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/omnirelay/leadership/core"
 )
 
-// claim is what a written Lease says, as far as it counts here.
+// claim is the body of a write.
 type claim struct {
-	name, version string
-	holder        string // empty: the Lease is given up
-	seconds       int32
-	renewed       time.Time
+	kind, apiVersion              string
+	namespace, name, version, uid string
+	metadata                      metadata
+
+	patch             bool // omitted fields stay unchanged
+	holder            string
+	hasHolder         bool  // holderIdentity is present, even if empty or null
+	seconds           int32 // 0: not set
+	acquired, renewed time.Time
+	coordinated       bool // strategy or preferredHolder is set
 }
 
-// decode reads a Lease as it was sent. client-go writes protobuf unless it is told not to.
-func decode(contentType string, body []byte) (*claim, error) {
-	kind, _, _ := mime.ParseMediaType(contentType) // a broken one is refused like an unknown one
-	switch kind {
-	case "application/vnd.kubernetes.protobuf":
-		return fromProto(body)
-	case "application/json", "application/merge-patch+json":
-		return fromJSON(body)
+// decode reads and checks the body of a write. client-go sends protobuf by default.
+func decode(r *http.Request, body []byte) (c *claim, err error) {
+	if r.URL.Query().Get("dryRun") != "" {
+		return nil, core.Invalid("dryRun", "dry runs are not supported; remove the parameter")
 	}
-	return nil, core.Invalid("Content-Type", "%.60q; want application/json, application/merge-patch+json or application/vnd.kubernetes.protobuf", contentType)
+	contentType := r.Header.Get("Content-Type")
+	switch kind, _, _ := mime.ParseMediaType(contentType); kind { // a malformed type is refused like an unknown one
+	case "application/vnd.kubernetes.protobuf":
+		c, err = fromProto(body)
+	case "application/json", "application/merge-patch+json":
+		c, err = fromJSON(body)
+	default:
+		err = core.Invalid("Content-Type", "%.60q is not supported; use application/json, application/merge-patch+json or application/vnd.kubernetes.protobuf", contentType)
+	}
+	if err != nil {
+		return nil, err
+	}
+	c.patch = r.Method == http.MethodPatch
+	return c, c.check(r.PathValue("namespace"), r.PathValue("name"))
+}
+
+// check refuses what no answer could make true. name is empty for a create.
+func (c *claim) check(namespace, name string) error {
+	for _, f := range []struct{ field, sent, want string }{
+		{"kind", c.kind, "Lease"}, {"apiVersion", c.apiVersion, apiVersion}, {"metadata.namespace", c.namespace, namespace}, {"metadata.name", c.name, name},
+	} {
+		if f.sent != "" && f.want != "" && f.sent != f.want {
+			return core.Invalid(f.field, "%.80q does not match the URL; use %.80q", f.sent, f.want)
+		}
+	}
+	switch {
+	case c.uid != "":
+		return core.Invalid("metadata.uid", "Leases have no UID on this server; remove the field")
+	case c.seconds < 0:
+		return core.Invalid("spec.leaseDurationSeconds", "%d is negative; use at least 1", c.seconds)
+	case c.coordinated:
+		return core.Invalid("spec", "coordinated leader election is not supported; remove strategy and preferredHolder")
+	}
+	return nil
 }
 
 func fromJSON(body []byte) (*claim, error) {
 	var sent struct {
-		Metadata struct{ Name, ResourceVersion string }
-		Spec     *struct {
-			HolderIdentity       string
-			LeaseDurationSeconds int32
-			RenewTime            time.Time
+		Kind, APIVersion string
+		Metadata         struct {
+			Namespace, Name, ResourceVersion, UID string
+			// Decoded here only to check their types.
+			Labels, Annotations map[string]*string
+			OwnerReferences     []object
+			Finalizers          []string
+		}
+		Spec *json.RawMessage
+	}
+	var untyped struct{ Metadata metadata }
+	for _, into := range []any{&sent, &untyped} {
+		if err := json.Unmarshal(body, into); err != nil {
+			return nil, core.Invalid("body", "not a valid Lease: %.200s", err.Error())
 		}
 	}
-	if err := json.Unmarshal(body, &sent); err != nil {
-		return nil, core.Invalid("body", "it is no Lease: %v", err)
-	}
 	if sent.Spec == nil {
-		return nil, core.Invalid("spec", "it is missing, and nothing else of a Lease can be written here")
+		return nil, core.Invalid("spec", "missing; every write to a Lease must include a spec")
 	}
-	return &claim{sent.Metadata.Name, sent.Metadata.ResourceVersion, sent.Spec.HolderIdentity, sent.Spec.LeaseDurationSeconds, sent.Spec.RenewTime}, nil
-}
-
-// fromProto reads runtime.Unknown{2: Lease{1: ObjectMeta, 2: LeaseSpec}}, whose numbers Kubernetes never changes.
-func fromProto(body []byte) (*claim, error) {
-	message, marked := bytes.CutPrefix(body, []byte("k8s\x00"))
-	r := reader{broken: !marked}
-	bytesAt := func(path ...protowire.Number) []byte { data, _ := r.find(message, path); return data }
-	numberAt := func(path ...protowire.Number) int64 { _, n := r.find(message, path); return int64(n) }
-	c := &claim{name: string(bytesAt(2, 1, 1)), version: string(bytesAt(2, 1, 6)), holder: string(bytesAt(2, 2, 1)), seconds: int32(numberAt(2, 2, 2)),
-		renewed: time.Unix(numberAt(2, 2, 4, 1), numberAt(2, 2, 4, 2))}
-	if r.broken {
-		return nil, core.Invalid("body", "it is no Lease in the protobuf of Kubernetes")
+	c := &claim{kind: sent.Kind, apiVersion: sent.APIVersion, metadata: untyped.Metadata,
+		namespace: sent.Metadata.Namespace, name: sent.Metadata.Name, version: sent.Metadata.ResourceVersion, uid: sent.Metadata.UID}
+	if err := c.specFromJSON(*sent.Spec); err != nil {
+		return nil, core.Invalid("spec", "not a valid LeaseSpec: %.200s", err.Error())
 	}
 	return c, nil
 }
 
-type reader struct{ broken bool }
-
-// find follows field numbers into a message, to a number or to bytes.
-func (r *reader) find(message []byte, path []protowire.Number) (data []byte, number uint64) {
-	for len(message) > 0 {
-		n, kind, tag := protowire.ConsumeTag(message)
-		size := -1
-		if tag >= 0 {
-			size = protowire.ConsumeFieldValue(n, kind, message[tag:])
-		}
-		if size < 0 {
-			r.broken = true
-			return nil, 0
-		}
-		value := message[tag : tag+size]
-		message = message[tag+size:]
-		switch {
-		case n != path[0]:
-		case kind == protowire.VarintType:
-			number, _ = protowire.ConsumeVarint(value)
-		case kind == protowire.BytesType:
-			data, _ = protowire.ConsumeBytes(value)
-		}
+func (c *claim) specFromJSON(data []byte) error {
+	var spec struct {
+		HolderIdentity                         json.RawMessage // distinguishes null from absent
+		LeaseDurationSeconds, LeaseTransitions int32
+		AcquireTime, RenewTime                 time.Time
+		Strategy, PreferredHolder              string
 	}
-	if len(path) > 1 {
-		return r.find(data, path[1:])
+	decoder := json.NewDecoder(bytes.NewReader(data))
+	decoder.DisallowUnknownFields() // a misspelled duration must not become the default one
+	if err := decoder.Decode(&spec); err != nil {
+		return err
 	}
-	return data, number
+	c.seconds, c.acquired, c.renewed = spec.LeaseDurationSeconds, spec.AcquireTime, spec.RenewTime
+	c.coordinated = spec.Strategy != "" || spec.PreferredHolder != ""
+	if c.hasHolder = spec.HolderIdentity != nil; c.hasHolder {
+		return json.Unmarshal(spec.HolderIdentity, &c.holder)
+	}
+	return nil
 }

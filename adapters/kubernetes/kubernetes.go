@@ -1,16 +1,14 @@
-// Package kubernetes serves the Lease API of Kubernetes, so that the many electors written for it
-// can lead here: a Lease is a scope, its holder a session, leaseTransitions the term, and the fence an
-// annotation.
+// Package kubernetes serves the Kubernetes Lease API, so that leader election libraries written for Kubernetes work
+// against a node. A Lease is a scope, its holder is a session, leaseTransitions is the term, and the fencing token is
+// the annotation [FenceAnnotation].
 //
-// Everything is decided by the registry. Of what an elector writes only its name, the lease's length, and the
-// version that it has seen count; when a lease ends is no matter of anybody's clock.
+// The registry decides who holds a Lease and when it expires. An elector's clock has no influence on either.
 package kubernetes
 
 import (
 	"context"
 	"net/http"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
@@ -42,16 +40,15 @@ type Source interface {
 
 // Leases answers for one node. It is safe for concurrent use.
 type Leases struct {
-	service controlpb.LeadershipMemberServiceServer // finds the caller in the context
-	source  Source
-
-	mu      sync.Mutex
-	renewed map[core.SessionID]renewal
+	service  controlpb.LeadershipMemberServiceServer // finds the caller in the context
+	source   Source
+	renewals renewals
 }
 
-// New returns the Leases of a node.
+// New returns the Leases of a node. To create Leases without a holder, service must also have the DeclareScopes
+// method of the registry service.
 func New(service controlpb.LeadershipMemberServiceServer, source Source) *Leases {
-	return &Leases{service: service, source: source, renewed: map[core.SessionID]renewal{}}
+	return &Leases{service: service, source: source, renewals: renewals{source: source, latest: map[core.SessionID]renewal{}}}
 }
 
 // Answer answers a request to one of Routes, save a watch, with what is to be encoded as JSON.
@@ -99,12 +96,12 @@ func wantsTable(r *http.Request) bool { return strings.Contains(r.Header.Get("Ac
 func selected(r *http.Request) (name string, err error) {
 	q := r.URL.Query()
 	if q.Get("labelSelector") != "" {
-		return "", core.Invalid("labelSelector", "Leases have no labels here; leave it out")
+		return "", core.Invalid("labelSelector", "label selectors are not supported; remove the parameter")
 	}
 	field := q.Get("fieldSelector")
 	name, byName := strings.CutPrefix(field, "metadata.name=")
 	if field != "" && !byName {
-		return "", core.Invalid("fieldSelector", "%.60q; want metadata.name=NAME", field)
+		return "", core.Invalid("fieldSelector", "%.60q is not supported; use metadata.name=NAME", field)
 	}
 	return name, nil
 }
@@ -113,15 +110,15 @@ func (l *Leases) answerSingle(r *http.Request, body []byte) (*lease, error) {
 	namespace, name := r.PathValue("namespace"), r.PathValue("name")
 	var sent *claim
 	if Writes(r) {
-		if r.URL.Query().Get("dryRun") != "" { // unlike other parameters it cannot be ignored
-			return nil, core.Invalid("dryRun", "a write cannot be tried out here; leave it out")
-		}
 		var err error
-		if sent, err = decode(r.Header.Get("Content-Type"), body); err != nil {
+		if sent, err = decode(r, body); err != nil {
 			return nil, err
 		}
 		if r.Method == http.MethodPost {
 			name = sent.name
+		}
+		if name == "" || strings.Contains(namespace+name, "/") {
+			return nil, core.Invalid("metadata.name", "invalid name %.80q in namespace %.80q; use letters, digits, dots and dashes", name, namespace)
 		}
 	}
 	// Shortly before a silent holder's lease ends, a reader waits for the end: it then asks to take over at
@@ -131,9 +128,9 @@ func (l *Leases) answerSingle(r *http.Request, body []byte) (*lease, error) {
 	case err != nil:
 		return nil, err
 	case r.Method == http.MethodPost && found.declared:
-		return nil, core.Refuse(core.CodeConflict, "Lease %s/%s exists already; update it", namespace, name)
+		return nil, found.exists()
 	case r.Method != http.MethodPost && !found.declared:
-		return nil, core.Refuse(core.CodeNotFound, "there is no Lease %s/%s; create it", namespace, name)
+		return nil, core.Refuse(core.CodeNotFound, "Lease %.80s/%.80s does not exist; create it first", namespace, name)
 	case sent == nil:
 		return found, nil
 	}

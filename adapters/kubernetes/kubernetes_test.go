@@ -93,7 +93,9 @@ func TestProtobuf(t *testing.T) {
 	body, err := base64.StdEncoding.DecodeString("azhzAAofChZjb29yZGluYXRpb24uazhzLmlvL3YxEgVMZWFzZRJuCkIKA2pvYhIAGgJucyIAKgAyFjEyMDAwMDAwMDAwMDAwMDAwMDAwMTQ4AEIAYhUKEGxlYWRlcnNoaXAvZmVuY2USATcSKAoGaG9zdF8xEA8aDAil69zKBhCI6tzDAiIMCKXr3MoGEIjq3MMCKAMaACIA")
 	must(t, err)
 	const kind = "application/vnd.kubernetes.protobuf"
-	p := w.member("app")
+	p := w.member("other")
+	expect(t, "in another namespace", p.call(http.MethodPost, leases, kind, string(body)), http.StatusBadRequest, "")
+	leases := strings.Replace(leases, "apps", "ns", 1)
 	expect(t, "a version of elsewhere", p.call(http.MethodPost, leases, kind, string(body)), http.StatusConflict, "")
 	body = []byte(strings.Replace(string(body), "1200000000000000000014", "1200000000000000000001", 1))
 	held := p.call(http.MethodPost, leases, kind, string(body))
@@ -102,7 +104,7 @@ func TestProtobuf(t *testing.T) {
 		t.Errorf("%+v", held)
 	}
 	for _, broken := range []string{"", "k8s\x00\x12", string(body[:len(body)-10]), string(body[1:])} {
-		expect(t, "cut", p.call(http.MethodPut, job, kind, broken), http.StatusBadRequest, "")
+		expect(t, "cut", p.call(http.MethodPut, leases+"/job", kind, broken), http.StatusBadRequest, "")
 	}
 }
 

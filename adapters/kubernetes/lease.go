@@ -3,6 +3,7 @@ package kubernetes
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"strconv"
 	"strings"
 	"time"
@@ -19,7 +20,9 @@ const (
 	root, scopeKind = "lease/", "lease"
 	// holderLabel is the label of a session that says what its process calls itself.
 	holderLabel = "holderIdentity"
-	// FenceAnnotation is where a Lease tells the fence of its holder.
+	// durationLabel is the label of a scope that stores the duration of a Lease that was created without a holder.
+	durationLabel = "leaseDurationSeconds"
+	// FenceAnnotation is the annotation that has the fencing token of a Lease's holder.
 	FenceAnnotation = "leadership/fence"
 )
 
@@ -36,6 +39,36 @@ type lease struct {
 }
 
 func (l *lease) id() string { return root + l.namespace + "/" + l.name }
+
+// kind is the kind of the Lease's scope, which an administrator may have declared with another one.
+func (l *lease) kind() string { return cmp.Or(l.scope.Spec.GetKind(), scopeKind) }
+
+func (l *lease) exists() error {
+	return core.Refuse(core.CodeConflict, "Lease %s/%s already exists; update it instead", l.namespace, l.name)
+}
+
+// createdSeconds is the duration of a Lease that was created without a holder, or 0.
+func (l *lease) createdSeconds() int64 {
+	seconds, _ := strconv.ParseInt(l.scope.Spec.GetLabels()[durationLabel], 10, 32)
+	return max(0, seconds)
+}
+
+// seconds is the Lease's leaseDurationSeconds. It is 1 after a leadership has ended, since some electors wait that
+// long even for a Lease without a holder.
+func (l *lease) seconds() int64 {
+	if l.scope.Term == 0 {
+		return max(1, l.createdSeconds())
+	}
+	return max(1, int64(l.session.TTL/time.Second))
+}
+
+// stored is the metadata that was written to the Lease.
+func (l *lease) stored() metadata {
+	if l.scope.Led {
+		return metadataIn(l.session.Labels)
+	}
+	return metadataIn(l.scope.Spec.GetLabels())
+}
 
 // look reads a Lease from this node's copy.
 func (l *Leases) look(namespace, name string) (found *lease, err error) {
@@ -128,9 +161,25 @@ func parseVersion(text string) (revision, state uint64, err error) {
 		state, err = strconv.ParseUint(text[at:], 10, 64)
 	}
 	if err != nil {
-		return 0, 0, core.Invalid("resourceVersion", "%.60q was not given by this registry; read the Lease again", text)
+		return 0, 0, core.Invalid("resourceVersion", "%.60q was not issued by this cluster; read the Lease again", text)
 	}
 	return revision, state, nil
+}
+
+// checkVersion refuses a write that is based on another leadership, or another vacancy, than the present one.
+func (l *lease) checkVersion(version string) error {
+	if version == "" {
+		return nil
+	}
+	_, state, err := parseVersion(version)
+	if err == nil && state != l.state() {
+		return errChanged()
+	}
+	return err
+}
+
+func errChanged() error {
+	return core.Refuse(core.CodeConflict, "the Lease has changed; read it again")
 }
 
 // fence is empty while nobody holds the Lease.
@@ -152,15 +201,19 @@ func (l *lease) times() (since, renewed time.Time) {
 }
 
 func (l *lease) metadata() object {
-	return object{"namespace": l.namespace, "name": l.name, "resourceVersion": resourceVersion(l.revision, l.state()),
-		"annotations": object{FenceAnnotation: l.fence()}}
+	m := l.stored()
+	annotations := object{FenceAnnotation: l.fence()}
+	written, _ := m["annotations"].(object)
+	maps.Copy(annotations, written)
+	m["namespace"], m["name"], m["resourceVersion"], m["annotations"] = l.namespace, l.name, resourceVersion(l.revision, l.state()), annotations
+	return m
 }
 
 // object is the Lease as electors read it. Some fail when a field is missing, also where nobody holds it.
 func (l *lease) object() object {
 	since, renewed := l.times()
 	return object{"kind": "Lease", "apiVersion": apiVersion, "metadata": l.metadata(),
-		"spec": object{"holderIdentity": l.holder(), "leaseDurationSeconds": max(1, int64(l.session.TTL/time.Second)), "leaseTransitions": l.scope.Term,
+		"spec": object{"holderIdentity": l.holder(), "leaseDurationSeconds": l.seconds(), "leaseTransitions": l.scope.Term,
 			"acquireTime": micro(since), "renewTime": micro(renewed)}}
 }
 

@@ -59,7 +59,7 @@ func (l *Leases) Watch(r *http.Request) (*Watch, error) {
 			for _, e := range all {
 				if e.Kind == core.EventObserved { // what followed the reader's place is no longer kept
 					b.add("ERROR", StatusOf(wire.Problem{Status: http.StatusGone, Detail: "resourceVersion is too old; list again"}))
-					return b, core.Refuse(core.CodeTooOld, "the watch began too long ago")
+					return b, core.Refuse(core.CodeTooOld, "the events after this resourceVersion are no longer kept; list again")
 				}
 				in, called, ok := parse(e.Record.GetScope())
 				if !ok || namespace != "" && in != namespace || name != "" && called != name {

@@ -40,6 +40,7 @@ type world struct {
 	authority *transport.Authority
 	url       string
 	node      *host.Host
+	access    *access.Authenticator
 }
 
 func newWorld(t *testing.T) *world {
@@ -64,7 +65,7 @@ func newWorld(t *testing.T) *world {
 	server := api.New(api.Options{Source: node, Attach: func(d func(core.ReplicaMessage)) (api.Attachment, error) { return node.Attach(d) },
 		Gate: access.Gate{Authenticator: authenticator, Limiter: limiter}, Cluster: "demo", NodeID: "node-1",
 		Window: 3 * time.Second, WriteTimeout: time.Second, Heartbeat: time.Second})
-	w := &world{t: t, authority: authority, node: node}
+	w := &world{t: t, authority: authority, node: node, access: authenticator}
 	front := httptest.NewUnstartedServer(server.Handler())
 	front.EnableHTTP2 = true
 	front.TLS = &tls.Config{Certificates: []tls.Certificate{w.pair(authority.IssueNode("node-1"))}, ClientAuth: tls.VerifyClientCertIfGiven,
@@ -147,7 +148,9 @@ func (w *world) client(role transport.Role) *process {
 type lease struct {
 	Metadata struct {
 		Name, Namespace, ResourceVersion string
-		Annotations                      map[string]string
+		Labels, Annotations              map[string]string
+		OwnerReferences                  []map[string]any
+		Finalizers                       []string
 	}
 	Spec struct {
 		HolderIdentity                         *string
