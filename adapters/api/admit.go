@@ -21,11 +21,11 @@ func (s *Server) admit(ctx context.Context, shown access.Evidence, open bool) (c
 		anyone := access.Anonymous(shown.Remote)
 		return access.WithCaller(ctx, anyone), s.o.Gate.Limiter.Request(anyone)
 	}
-	caller, err := s.o.Gate.Admit(ctx, shown)
+	ctx, err := s.o.Gate.Enter(ctx, shown)
 	if err != nil {
 		return nil, err
 	}
-	return access.WithCaller(ctx, caller), caller.MayRead()
+	return ctx, access.CallerFrom(ctx).MayRead()
 }
 
 // admitStream counts a stream as its caller's, until release.
@@ -36,12 +36,16 @@ func (s *Server) admitStream(ctx context.Context, api string) (release func(), e
 	return release, err
 }
 
-// whileValid ends with the caller's credential, which a stream must not outlast.
-func whileValid(ctx context.Context) (context.Context, context.CancelFunc) {
-	if until := access.CallerFrom(ctx).Expires; !until.IsZero() {
-		return context.WithDeadlineCause(ctx, until, errExpired)
+// whileValid returns a context for a stream. It ends when the caller's credential expires, or when a
+// reload takes away the caller's role. After any other reload, it calls reloaded unless that is nil.
+func whileValid(ctx context.Context, reloaded func()) (context.Context, context.CancelFunc) {
+	until := access.CallerFrom(ctx).Expires
+	ctx, stop := access.Follow(ctx, reloaded)
+	if until.IsZero() {
+		return ctx, stop
 	}
-	return context.WithCancel(ctx)
+	ctx, cancel := context.WithDeadlineCause(ctx, until, errExpired)
+	return ctx, func() { cancel(); stop() }
 }
 
 // member is the caller, who must be a member.
@@ -116,7 +120,7 @@ func mayStand(c access.Caller, w *logpb.Stand) error {
 	return c.MayStand(w.GetSelector(), w.GetPriority())
 }
 
-// mayDeclare allows an administrator all, and a member to add plain scopes that it may stand for.
+// mayDeclare allows an administrator all, and a member to add plain scopes whose ids its grants cover.
 func mayDeclare(c access.Caller, r *controlpb.DeclareScopesRequest) error {
 	err := c.MayAdmin()
 	if err == nil || c.Member == "" || !r.GetOnlyNew() {
@@ -126,7 +130,8 @@ func mayDeclare(c access.Caller, r *controlpb.DeclareScopesRequest) error {
 		if sc.GetPreferredMember() != "" || sc.GetFailover() != controlpb.Failover_FAILOVER_UNSPECIFIED {
 			return err
 		}
-		if err := mayStand(c, &logpb.Stand{Selector: &logpb.Selector{Id: sc.GetId(), Kind: sc.GetKind(), Labels: sc.GetLabels()}}); err != nil {
+		sel := &logpb.Selector{Id: sc.GetId(), Kind: sc.GetKind(), Labels: sc.GetLabels()}
+		if err := cmp.Or(core.ParseScopeID(sel.Id), core.ValidateSelector(sel), c.MayDeclare(sel)); err != nil {
 			return err
 		}
 	}

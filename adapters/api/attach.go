@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -44,12 +45,13 @@ type memberStream = grpc.BidiStreamingServer[controlpb.AttachRequest, controlpb.
 // attached is one Attach stream. One goroutine receives, one sends, and the call's own
 // watches over both.
 type attached struct {
-	service *Server
-	stream  memberStream
-	caller  access.Caller
-	at      Attachment
-	allowed *rate.Limiter
-	asked   *rate.Limiter // of the resignations that do not count against the caller
+	service  *Server
+	stream   memberStream
+	logger   *slog.Logger
+	renewals renewals
+	at       Attachment
+	allowed  *rate.Limiter
+	asked    *rate.Limiter // of the resignations that do not count against the caller
 	outbox
 }
 
@@ -63,17 +65,17 @@ func (s *Server) Attach(stream memberStream) error {
 	if s.members.Err() != nil {
 		return errClosing
 	}
-	a := &attached{service: s, stream: stream, caller: caller, outbox: newOutbox(s.o.Source.ExpiresAt),
+	a := &attached{service: s, stream: stream, outbox: newOutbox(s.o.Source.ExpiresAt),
 		allowed: rate.NewLimiter(MaxStreamMessages, MaxStreamMessages), asked: rate.NewLimiter(MaxStreamMessages, MaxStreamMessages)}
 	if a.at, err = s.o.Attach(a.deliver); err != nil {
 		return err
 	}
 	defer a.close()
 	defer a.at.Detach()
-	logger := s.o.Logger.With("caller", caller.Name, "member", caller.Member, "protocol", transport.Protocol(stream.Context()))
-	logger.Info("member attached")
+	a.logger = s.o.Logger.With("caller", caller.Name, "member", caller.Member, "protocol", transport.Protocol(stream.Context()))
+	a.logger.Info("member attached")
 	defer s.o.Metrics.StreamOpened(telemetry.APIGRPC, transport.Protocol(stream.Context()))()
-	ctx, cancel := whileValid(stream.Context())
+	ctx, cancel := whileValid(stream.Context(), a.renewals.reloaded)
 	defer cancel()
 	err = sending(ctx, stream, s.o.WriteTimeout, a.run)
 	if errors.Is(err, errCut) {
@@ -81,12 +83,15 @@ func (s *Server) Attach(stream memberStream) error {
 	}
 	if s.brokeOff(err) {
 		a.at.Break() // before Detach, which then does nothing
-		logger.Info("member broke off", "cause", err)
+		a.logger.Info("member broke off", "cause", err)
 	} else {
-		logger.Info("member detached", "cause", err)
+		a.logger.Info("member detached", "cause", err)
 	}
 	return err
 }
+
+// caller returns the caller, with the grants of the latest reload.
+func (a *attached) caller() access.Caller { return access.CallerFrom(a.stream.Context()) }
 
 // brokeOff reports whether a stream ended that neither side wished to end: the member may be gone. One that goes
 // elsewhere without a word looks the same, and is heard of from there at once.
@@ -191,7 +196,7 @@ func (a *attached) message(p *controlpb.AttachRequest) error {
 		return a.refuse(id, err)
 	}
 	// Nothing waits here for a copy that is behind: other messages would wait behind it.
-	if err := a.service.mayAsk(a.caller, m.Command, func() error { return errNotHeardOf }); err != nil {
+	if err := a.service.mayAsk(a.caller(), m.Command, func() error { return errNotHeardOf }); err != nil {
 		return a.refuse(id, err)
 	}
 	return a.command(id, m)
@@ -203,7 +208,7 @@ func (a *attached) allow(c *logpb.Command) error {
 	if r := c.GetResign(); r != nil && a.askedFor(r) && a.asked.Allow() {
 		return nil
 	}
-	return a.service.o.Gate.Limiter.Request(a.caller)
+	return a.service.o.Gate.Limiter.Request(a.caller())
 }
 
 // askedFor reports whether the registry has asked the holder for any of what r gives up.
@@ -225,6 +230,9 @@ func (a *attached) keepalive(k *core.Keepalive) error {
 			return err
 		}
 	}
+	if allowed, err := a.mayRenew(k.Session); !allowed {
+		return err
+	}
 	a.at.Send(core.MemberMessage{Keepalive: k}) // what is dropped comes again
 	return nil
 }
@@ -243,7 +251,7 @@ func (a *attached) admit(k *core.Keepalive) (passed bool, err error) {
 	case !st.live:
 		return false, nil
 	}
-	if err := a.service.actAs(a.caller, st.status.MemberID); err != nil {
+	if err := a.service.actAs(a.caller(), st.status.MemberID); err != nil {
 		return false, err
 	}
 	release, err := a.service.o.Gate.Limiter.Session(st.status.MemberID)
@@ -262,7 +270,7 @@ func (a *attached) command(id string, m core.MemberMessage) error {
 	if !a.begin(id) {
 		return a.refuse(id, &core.Error{Code: core.CodeOverloaded, Message: fmt.Sprintf("%d requests of this stream have no reply yet; nothing was done, retry later", MaxStreamCommands)})
 	}
-	a.service.complete(m.Command, a.caller)
+	a.service.complete(m.Command, a.caller())
 	if a.at.Send(m) {
 		return nil
 	}

@@ -63,10 +63,10 @@ func (s *Server) complete(c *logpb.Command, caller access.Caller) {
 	}
 	c.RequestId = logID(caller, c)
 	s.attribute(c, caller)
-	// The grants that let a member stand for a scope let it declare that, too.
+	// A candidacy for an undeclared scope declares it, if a grant covers its id.
 	for _, st := range append(c.GetOpenSession().GetStands(), c.GetStand()) {
 		if st != nil {
-			st.Declare = true
+			st.Declare = caller.MayDeclare(st.GetSelector()) == nil
 		}
 	}
 }

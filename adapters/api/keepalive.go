@@ -35,6 +35,9 @@ func (s *Server) KeepAlive(ctx context.Context, r *controlpb.KeepAliveRequest) (
 	if err != nil {
 		return nil, err
 	}
+	if err := s.mayRenew(caller, k.Session); err != nil {
+		return nil, err
+	}
 	ttl := st.TTL
 	// Half the TTL: whoever waited in vain has time for another try. And less than the
 	// window, so that this is the reason that is told.

@@ -39,12 +39,15 @@ func (s *Server) SignToken(ctx context.Context, r *controlpb.SignTokenRequest) (
 	if err != nil {
 		return nil, err
 	}
-	var token core.Token
-	var led bool
-	s.o.Source.View(func(g *registry.Registry, _ replica.Status) { token, led = g.Token(r.GetScope()) })
-	if !led || uint64(token.Session) != r.GetSession() || token.Fence != r.GetFenceToken() {
+	var scope registry.ScopeStatus
+	s.o.Source.View(func(g *registry.Registry, _ replica.Status) { scope, _ = g.Scope(r.GetScope()) })
+	token := scope.Leader
+	if !scope.Led || uint64(token.Session) != r.GetSession() || token.Fence != r.GetFenceToken() {
 		return nil, &core.Error{Code: core.CodeNotLeader, Field: "scope", Message: fmt.Sprintf(
 			"session %d does not lead scope %s under fence %d", r.GetSession(), r.GetScope(), r.GetFenceToken())}
+	}
+	if err := caller.MayLead(scope.Spec); err != nil {
+		return nil, err
 	}
 	// Read before the signer reads its clock: told too early, never too late.
 	expires := time.Now().Truncate(time.Second).Add(s.o.Signer.Life())

@@ -47,7 +47,7 @@ func (s *Server) subscribe(ctx context.Context, r *subscriber, carry func(contex
 	defer s.o.Metrics.StreamOpened(r.api, r.protocol)()
 	logger := s.o.Logger.With("api", r.api, "protocol", r.protocol, "caller", access.CallerFrom(ctx).Name, "scope", r.scope)
 	logger.Info("stream opened", "resume", r.resume)
-	ctx, cancel := whileValid(ctx)
+	ctx, cancel := whileValid(ctx, nil)
 	defer cancel()
 	ctx, end := context.WithCancelCause(ctx)
 	defer context.AfterFunc(s.life, func() { end(errClosing) })()
