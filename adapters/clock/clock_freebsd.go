@@ -3,7 +3,7 @@ package clock
 import "golang.org/x/sys/unix"
 
 // Weakness is what whoever leads from this machine should know.
-const Weakness = "on FreeBSD the clock may stand still while the machine sleeps: after it woke up, it can believe to lead what another leads by now; keep it from sleeping, and let resources check the fence"
+const Weakness = "on FreeBSD the clock may stop while the machine is suspended, so a process can resume with a lease that has expired; disable suspend, and have resources check the fencing token"
 
 // Boottime reads the clock, for comparing readings of processes of one machine. The manual
 // of FreeBSD 15 says that CLOCK_MONOTONIC goes on while the machine sleeps; kernels before

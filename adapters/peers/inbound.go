@@ -99,9 +99,9 @@ func (p *Peers) admit(ctx context.Context, conn *tls.Conn) (core.NodeID, *bufio.
 	switch {
 	case err != nil:
 	case h.GetClusterId() != p.o.ClusterID:
-		err = fmt.Errorf("hello.cluster_id: %q was meant, this is %q", h.GetClusterId(), p.o.ClusterID)
+		err = fmt.Errorf("hello.cluster_id: the caller expects cluster %q, but this is %q", h.GetClusterId(), p.o.ClusterID)
 	case core.NodeID(h.GetTo()) != p.o.Self:
-		err = fmt.Errorf("hello.to: node %d was meant, this is node %d: check the addresses", h.GetTo(), p.o.Self)
+		err = fmt.Errorf("hello.to: the caller expects node %d, but this is node %d: check the addresses", h.GetTo(), p.o.Self)
 	default:
 		err = p.enter(Node{ID: core.NodeID(h.GetFrom()), Name: id.Name, Address: h.GetAddress()}, conn.NetConn())
 	}
@@ -116,9 +116,9 @@ func (p *Peers) enter(n Node, conn net.Conn) error {
 	case p.removed[n.ID]:
 		return errRemoved
 	case n.ID == p.o.Self || !is && !(p.o.Open && registry.NodeIDOf(n.Name) == n.ID):
-		return fmt.Errorf("hello.from: node %d is none of this node's peers", n.ID)
+		return fmt.Errorf("hello.from: node %d is not a peer of this node", n.ID)
 	case is && n.Name != known.Name:
-		return fmt.Errorf("hello.from: node/%s may not speak as node %d, which is node/%s", n.Name, n.ID, known.Name)
+		return fmt.Errorf("hello.from: node/%s may not identify itself as node %d, which is node/%s", n.Name, n.ID, known.Name)
 	}
 	if all := p.inbound[n.ID]; len(all) == maxInbound {
 		_ = all[0].Close()
@@ -149,9 +149,9 @@ func (p *Peers) receive(from core.NodeID, in *bufio.Reader) error {
 		case err != nil:
 			return err
 		case m.From != from:
-			return fmt.Errorf("from: node %d speaks as node %d", from, m.From)
+			return fmt.Errorf("from: node %d sent a message as node %d", from, m.From)
 		case m.To != p.o.Self:
-			return fmt.Errorf("to: meant for node %d, this is node %d", m.To, p.o.Self)
+			return fmt.Errorf("to: the message is for node %d, but this is node %d", m.To, p.o.Self)
 		}
 		together = append(together, m)
 		buffered, _ := in.Peek(in.Buffered())

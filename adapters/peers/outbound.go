@@ -68,7 +68,7 @@ func (out *outbound) run(ctx context.Context) {
 	for failures := 0; ; failures++ {
 		err := out.exchange(ctx, func(ctx context.Context, conn *tls.Conn) error {
 			if failures > 0 {
-				out.logger.Info("connection to peer is back")
+				out.logger.Info("connection to peer restored")
 			}
 			opened := time.Now()
 			err := out.pump(ctx, conn)

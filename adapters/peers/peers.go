@@ -83,7 +83,7 @@ type Peers struct {
 // New starts connecting to the other nodes.
 func New(o Options) (*Peers, error) {
 	if id := o.Certificates.Identity(); id.Kind != transport.KindNode || id.Cluster != o.ClusterID {
-		return nil, fmt.Errorf("certificates: are %s of cluster %q, want a node of cluster %q", id, id.Cluster, o.ClusterID)
+		return nil, fmt.Errorf("certificates: the certificate identifies %s of cluster %q; use a node certificate of cluster %q", id, id.Cluster, o.ClusterID)
 	}
 	p := &Peers{
 		o: o, warnings: rate.NewLimiter(1, 10),
@@ -131,7 +131,7 @@ func (p *Peers) connect(n Node) {
 	case old != nil:
 		old.cancel()
 	case len(p.outbound) >= maxPeers:
-		p.warn("no connection to a node: too many are connected already", "peer", n.Name, "most", maxPeers)
+		p.warn("cannot connect to a node: the peer limit is reached", "peer", n.Name, "most", maxPeers)
 		return
 	}
 	p.outbound[n.ID] = p.startOutbound(n)
@@ -147,7 +147,7 @@ func (p *Peers) Send(messages []corelog.Message) {
 		m := &messages[i]
 		switch out := p.outbound[m.To]; {
 		case out == nil || m.From != p.o.Self:
-			p.warn("message dropped: where that node is reached is not known", "from", m.From, "to", m.To)
+			p.warn("message dropped: the recipient's address is unknown", "from", m.From, "to", m.To)
 		case m.Raft.GetType() == raftpb.MsgSnap:
 			out.putSnapshot(*m)
 		default:

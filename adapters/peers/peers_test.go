@@ -218,12 +218,12 @@ func TestRefusals(t *testing.T) {
 	nodes := cluster(t, 3)
 	good := load(t, nodes[1].files).Client("")
 	for want, h := range map[string]*nodepb.Hello{
-		`"other" was meant, this is "` + testCluster: hello("other", 2, 1),
-		"hello.to: node 3 was meant, this is node 1": hello(testCluster, 2, 3),
-		"node/node-2 may not speak as node 3":        hello(testCluster, 3, 1),
-		"node 8 is none":                             hello(testCluster, 8, 1),
-		"node 1 is none":                             hello(testCluster, 1, 1),
-		"hello.cluster_id":                           {},
+		`expects cluster "other", but this is "` + testCluster:    hello("other", 2, 1),
+		"hello.to: the caller expects node 3, but this is node 1": hello(testCluster, 2, 3),
+		"node/node-2 may not identify itself as node 3":           hello(testCluster, 3, 1),
+		"node 8 is not a peer":                                    hello(testCluster, 8, 1),
+		"node 1 is not a peer":                                    hello(testCluster, 1, 1),
+		"hello.cluster_id":                                        {},
 	} {
 		checkRefusal(t, stranger(t, nodes[0].addr, good, h), want)
 	}
@@ -231,10 +231,10 @@ func TestRefusals(t *testing.T) {
 	nodes[0].logs("exceeded unmarshaler")
 	ack := &nodepb.Message_Ack{Ack: &nodepb.Ack{Session: 1, Number: 1}}
 	for want, m := range map[string]proto.Message{
-		"from: is 0":                    hello(testCluster, 2, 1),
-		"from: node 2 speaks as node 3": &nodepb.Message{From: 3, To: 1, Kind: ack},
-		"to: meant for node 3":          &nodepb.Message{From: 2, To: 3, Kind: ack},
-		"kind: is unset":                &nodepb.Message{From: 2, To: 1},
+		"from: is 0":                            hello(testCluster, 2, 1),
+		"from: node 2 sent a message as node 3": &nodepb.Message{From: 3, To: 1, Kind: ack},
+		"to: the message is for node 3":         &nodepb.Message{From: 2, To: 3, Kind: ack},
+		"kind: is unset":                        &nodepb.Message{From: 2, To: 1},
 	} {
 		checkRefusal(t, stranger(t, nodes[0].addr, good, hello(testCluster, 2, 1), m))
 		nodes[0].logs(want)
@@ -423,7 +423,7 @@ func TestOnlyANodesCertificateWillDo(t *testing.T) {
 	a := authority(t, testCluster)
 	pair, err := a.IssueClient(transport.RoleAdmin)
 	_, err = New(Options{ClusterID: testCluster, Certificates: load(t, save(t, a, pair, err))})
-	if err == nil || !strings.Contains(err.Error(), "certificates: are client/admin") {
+	if err == nil || !strings.Contains(err.Error(), "the certificate identifies client/admin") {
 		t.Errorf("with a client's: %v", err)
 	}
 }

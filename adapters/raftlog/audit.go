@@ -95,7 +95,7 @@ func (a *Audit) note(records []*core.Record, size int64) error {
 	for _, r := range records {
 		switch last := a.last; {
 		case r.Seq == 0:
-			return errors.New("an audit record without a number")
+			return errors.New("an audit record has no sequence number")
 		case last != nil && r.Seq != last.Seq+1:
 			return fmt.Errorf("audit record %d: want record %d next", r.Seq, last.Seq+1)
 		case last != nil && !bytes.Equal(r.PrevHash, last.Hash):

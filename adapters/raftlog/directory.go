@@ -31,7 +31,7 @@ const (
 func makeDirectory(dir string) error {
 	info, err := os.Stat(dir)
 	if err == nil && !info.IsDir() {
-		return refuse(dir, "name a directory, or a path where one can be created", "the data directory is a file")
+		return refuse(dir, "set dataDir to a directory, or to a path where one can be created", "the data directory is a file")
 	}
 	if err == nil {
 		return nil
@@ -113,12 +113,12 @@ func findFolder(o Options, used bool) error {
 	case err != nil:
 		return err
 	case !there && used:
-		return errors.New("it is gone from a directory that was in use")
+		return errors.New("the file is missing, although the directory has been used")
 	case !there:
 		return unusable(o.Dir, create(o))
 	}
 	if _, err := os.Stat(filepath.Join(o.folder(), stateName)); !used && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)) {
-		return refuse(o.folder(), "check the configured data directory; if that belongs to something else, give this node a directory of its own", "it is no log of this program")
+		return refuse(o.folder(), "check the configured data directory; if that belongs to something else, give this node a directory of its own", "this is not a leaderd log")
 	}
 	return nil
 }
@@ -168,7 +168,7 @@ func Install(dir, staged string) error {
 	}
 	defer lock.file.Close()
 	if there, err := Exists(dir); err != nil || there {
-		return cmp.Or(err, refuse(dir, "name an empty one, or move that log away", "this data directory holds a log already"))
+		return cmp.Or(err, refuse(dir, "use an empty directory, or move the existing log away", "this data directory holds a log already"))
 	}
 	// In this order: without its jump, the log would give fences again.
 	if err := move(filepath.Join(staged, jumpName), filepath.Join(dir, jumpName)); err != nil {

@@ -78,7 +78,7 @@ func TestFullFileSystem(t *testing.T) {
 	data := dir + "/data"
 	c := startChild(t, data, "")
 	c.finish(t)
-	c.mustBeShut(t, "no space left on device (make room, then restart the node: what was acknowledged is kept)")
+	c.mustBeShut(t, "no space left on device (free disk space, then restart the node; acknowledged writes are kept)")
 	if c.acked < 10 {
 		t.Fatalf("only %d steps before the file system was full", c.acked)
 	}

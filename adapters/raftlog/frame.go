@@ -28,9 +28,9 @@ const (
 var (
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-	errShort    = errors.New("it is cut short")
+	errShort    = errors.New("the data is truncated")
 	errChecksum = errors.New("the checksum does not match")
-	errNumber   = errors.New("it belongs elsewhere")
+	errNumber   = errors.New("the frame has an unexpected sequence number")
 )
 
 func (k kind) checksum(header, payload []byte) uint32 {

@@ -42,10 +42,10 @@ func AskedJump(dir string) (*logpb.Command, error) {
 	c := &logpb.Command{}
 	err = jumpFrame.decode(value, 0, c)
 	if err == nil && c.GetJumpFence() == nil {
-		err = errors.New("it asks for something else")
+		err = errors.New("the file does not hold a jump request")
 	}
 	if err != nil {
-		return nil, refuse(path, "remove the file and ask again (leaderd fence jump)", "the jump that an operator asked for cannot be read: %w", err)
+		return nil, refuse(path, "remove the file and run leaderd fence jump again", "cannot read the pending fence jump: %w", err)
 	}
 	return c, nil
 }

@@ -18,7 +18,7 @@ import (
 var ErrClosed = errors.New("the log is closed")
 
 // ErrShut is wrapped by everything a log returns after its first storage error.
-var ErrShut = errors.New("the log is shut since its first storage error; remove the cause and restart the node")
+var ErrShut = errors.New("the log accepts no writes after a storage error; fix the cause and restart the node")
 
 // Options says which log to open.
 type Options struct {
@@ -146,7 +146,7 @@ func (l *Log) failed() error {
 func (l *Log) shut(doing string, err error) error {
 	hint := ""
 	if noRoom(err) {
-		hint = " (make room, then restart the node: what was acknowledged is kept)"
+		hint = " (free disk space, then restart the node; acknowledged writes are kept)"
 	}
 	first := fmt.Errorf("%s: %s: %w%s", l.folder, doing, err, hint)
 	l.errMu.Lock()

@@ -14,8 +14,8 @@ import (
 // errNoMark is what a raft log says to a mark, and errOnlyMark what the log of a
 // node on an external store says to anything else.
 var (
-	errNoMark   = errors.New("a mark of an external store, but this is a raft log")
-	errOnlyMark = errors.New("something of raft, but this log holds the mark of an external store only")
+	errNoMark   = errors.New("cannot write an external store's high-water mark to a raft log")
+	errOnlyMark = errors.New("cannot write raft data to a log that holds only an external store's high-water mark")
 )
 
 // keepMark takes the mark of a batch. It must know no less than the one before: a replica
@@ -50,7 +50,7 @@ func (s state) mark() *store.Mark {
 // generation the log may be a shorter one, but its fences only grow.
 func succeeds(before, m *store.Mark, cluster string) error {
 	if m.ClusterId != cluster {
-		return fmt.Errorf("of cluster %q, this is %q", m.ClusterId, cluster)
+		return fmt.Errorf("it belongs to cluster %q, but this is %q", m.ClusterId, cluster)
 	}
 	if m.Generation < before.GetGeneration() {
 		return fmt.Errorf("generation %d after %d", m.Generation, before.GetGeneration())
@@ -70,7 +70,7 @@ func succeeds(before, m *store.Mark, cluster string) error {
 		}
 	}
 	if m.Index == before.Index && !bytes.Equal(m.Chain, before.Chain) {
-		return fmt.Errorf("another entry %d than before in generation %d", m.Index, m.Generation)
+		return fmt.Errorf("entry %d differs from the one seen earlier in generation %d", m.Index, m.Generation)
 	}
 	return nil
 }

@@ -82,18 +82,18 @@ func TestMarkNeverGoesBack(t *testing.T) {
 		return log.Batch{Mark: m}
 	}
 	for want, batch := range map[string]log.Batch{
-		"mark: generation 0 after 1":                    {},
-		"mark: index 149 after 150 in generation 0":     with(func(m *store.Mark) { m.Index-- }),
-		"mark: term 5 after 6 in generation 0":          with(func(m *store.Mark) { m.Term-- }),
-		"mark: next session 54 after 55":                with(func(m *store.Mark) { m.NextSession-- }),
-		"mark: round 4 after 5":                         with(func(m *store.Mark) { m.Round-- }),
-		"mark: next fence 106 after 107":                with(func(m *store.Mark) { m.NextFence-- }),
-		"mark: next fence 1 after 107":                  with(func(m *store.Mark) { m.Generation++; m.NextFence = 1 }),
-		"mark: another entry 150 than before":           with(func(m *store.Mark) { m.Chain = recordHash(1) }),
-		`mark: of cluster "other", this is "mesh.test"`: with(func(m *store.Mark) { m.ClusterId = "other" }),
-		"bytes too many":                                with(func(m *store.Mark) { m.Identity = strings.Repeat("x", sector) }),
-		errOnlyMark.Error():                             {HardState: hardState(1, 1, 2), Entries: []*raftpb.Entry{entry(2, 1, nil)}},
-		errOnlyMark.Error() + " ":                       {Mark: markAt(51), Checkpoint: snapshot(5, 1, nil)},
+		"mark: generation 0 after 1":                                   {},
+		"mark: index 149 after 150 in generation 0":                    with(func(m *store.Mark) { m.Index-- }),
+		"mark: term 5 after 6 in generation 0":                         with(func(m *store.Mark) { m.Term-- }),
+		"mark: next session 54 after 55":                               with(func(m *store.Mark) { m.NextSession-- }),
+		"mark: round 4 after 5":                                        with(func(m *store.Mark) { m.Round-- }),
+		"mark: next fence 106 after 107":                               with(func(m *store.Mark) { m.NextFence-- }),
+		"mark: next fence 1 after 107":                                 with(func(m *store.Mark) { m.Generation++; m.NextFence = 1 }),
+		"mark: entry 150 differs from the one seen":                    with(func(m *store.Mark) { m.Chain = recordHash(1) }),
+		`mark: it belongs to cluster "other", but this is "mesh.test"`: with(func(m *store.Mark) { m.ClusterId = "other" }),
+		"bytes too long":                                               with(func(m *store.Mark) { m.Identity = strings.Repeat("x", sector) }),
+		errOnlyMark.Error():                                            {HardState: hardState(1, 1, 2), Entries: []*raftpb.Entry{entry(2, 1, nil)}},
+		errOnlyMark.Error() + " ":                                      {Mark: markAt(51), Checkpoint: snapshot(5, 1, nil)},
 	} {
 		dir := memoryDir(t)
 		steps := uint64(50)

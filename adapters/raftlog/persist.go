@@ -92,7 +92,7 @@ func (l *Log) addRecords(records []*core.Record, auditedTo uint64) (err error) {
 	case auditedTo != 0 && auditedTo < s.AuditedTo:
 		return fmt.Errorf("audited to %d after %d", auditedTo, s.AuditedTo)
 	case len(records) > 0 && auditedTo == 0:
-		return fmt.Errorf("audit record %d comes without the index that all records are there up to", records[0].Seq)
+		return fmt.Errorf("audit record %d lacks the log index up to which the audit trail is complete", records[0].Seq)
 	case s.AuditedTo < s.Installed:
 		if records, err = l.audit.join(records); err != nil {
 			return err

@@ -20,7 +20,7 @@ const readAttempts = 20
 // on it: then that is what it held at one moment. The caller closes the audit trail.
 func Read(o Options) (log.Boot, *Audit, error) {
 	if there, err := Exists(o.Dir); err != nil || !there {
-		return log.Boot{}, nil, cmp.Or(err, refuse(o.Dir, "name the data directory of a node that has run", "it holds no log"))
+		return log.Boot{}, nil, cmp.Or(err, refuse(o.Dir, "use the data directory of a node that has run", "it holds no log"))
 	}
 	f, err := readRunning(o)
 	for n := 1; err != nil && n < readAttempts; n++ {
@@ -47,7 +47,7 @@ func readRunning(o Options) (found, error) {
 	}
 	now, err := readState(o.folder())
 	if err == nil && now.Installed != f.state.Installed {
-		err = refuse(o.Dir, "try again, or name another node", "the node receives one snapshot after the other")
+		err = refuse(o.Dir, "try again, or use another node's data directory", "the node keeps receiving new snapshots")
 	}
 	return f, err
 }

@@ -17,19 +17,19 @@ func refuse(path, remedy, format string, args ...any) error {
 }
 
 const (
-	ownerRemedy = "check the configured ids and the data directory; a log is never handed from one node to another"
+	ownerRemedy = "check the configured ids and the data directory; a node cannot use another node's log"
 
 	// replaceRemedy is the way back after damage. A voter that started empty would have
 	// forgotten its votes and the entries it acknowledged; core refuses that.
-	replaceRemedy = "this node cannot come back: while the others run, let a new one take its place (omnirelay mesh nodes replace). " +
-		"Without a majority of the others, restore a backup (leaderd restore)"
+	replaceRemedy = "this node cannot rejoin: while the other nodes run, replace it with a new node (omnirelay mesh nodes replace). " +
+		"If the other nodes are not a majority, restore a backup (leaderd restore)"
 
 	// markRemedy is what helps after damage on a node with an external store. A node
 	// without its mark vouches for nothing when the store's server becomes another.
-	markRemedy = "do not simply delete it: without it this node cannot tell whether the store lost something. " +
-		"When the store's server was neither restarted nor replaced since this node stopped, " +
+	markRemedy = "do not simply delete it: this node needs it to detect that the store lost writes. " +
+		"If the store's server has not been restarted or replaced since this node stopped, " +
 		"move the whole data directory away and start this node empty. " +
-		"Otherwise do the same, and the nodes wait until an operator jumps the fence (leaderd fence jump)"
+		"Otherwise do the same, then run leaderd fence jump; the nodes wait until you do"
 )
 
 // explain makes a refusal of what went wrong while a log was read. It is damage, unless the operating system
@@ -55,12 +55,12 @@ func unusable(path string, err error) error {
 	if named, ok := errors.AsType[*fs.PathError](err); ok {
 		path, err = named.Path, named.Err
 	}
-	remedy := "look at the disk and at the system's own log"
+	remedy := "check the disk and the system log"
 	switch {
 	case noRoom(err):
-		remedy = "make room and start again"
+		remedy = "free disk space and start again"
 	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS):
-		remedy = "let the user that runs this node read and write it"
+		remedy = "give the user that runs this node read and write access"
 	}
 	return refuse(path, remedy, "the data directory cannot be used: %w", err)
 }
@@ -76,7 +76,7 @@ func within(name string, err error) error {
 }
 
 func otherStore(path, found, want string) error {
-	remedy := fmt.Sprintf("to move the registry, back it up from %s (leaderd backup), restore it in %s, and name an empty dataDir here; "+
-		"otherwise write registry.store: %[1]s. A registry that starts anew would give fences twice", found, want)
+	remedy := fmt.Sprintf("to move the registry, back it up from %s (leaderd backup), restore it in %s, and use an empty dataDir here; "+
+		"otherwise set registry.store: %[1]s. An empty registry would repeat fencing tokens", found, want)
 	return refuse(path, remedy, "this node's registry was kept in %s, and registry.store is %s", found, want)
 }

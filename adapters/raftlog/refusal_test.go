@@ -147,8 +147,8 @@ func compareFile(t *testing.T, path, got string) {
 // What the operating system refuses is no damage, and must not be treated as one.
 func TestSystemErrorsAreNotDamage(t *testing.T) {
 	for errno, remedy := range map[syscall.Errno]string{
-		syscall.EACCES: "let the user that runs this node", syscall.EROFS: "let the user that runs this node",
-		syscall.ENOSPC: "make room", syscall.EMFILE: "look at the disk",
+		syscall.EACCES: "give the user that runs this node", syscall.EROFS: "give the user that runs this node",
+		syscall.ENOSPC: "free disk space", syscall.EMFILE: "check the disk",
 	} {
 		if err := explain(options("DIR"), &fs.PathError{Op: "open", Path: "DIR/log/state", Err: errno}); !says(err, remedy) {
 			t.Errorf("%v: %v, want %q", errno, err, remedy)

@@ -31,8 +31,8 @@ func readState(folder string) (state, error) {
 		return s, err
 	}
 	if found, _, err := stateFrame.header(data); err == nil && found > schema {
-		return s, refuse(folder, "run the newer program; there is no way back to the older one",
-			"written by a newer program: schema %d, this one knows up to %d", found, schema)
+		return s, refuse(folder, "run the newer version of leaderd; this data cannot be downgraded",
+			"written by a newer program: schema %d, this version supports up to %d", found, schema)
 	}
 	return s, within(stateName, stateFrame.decode(data, schema, s.DiskState))
 }
@@ -41,7 +41,7 @@ func readState(folder string) (state, error) {
 func (s state) encode() ([]byte, error) {
 	frame, err := stateFrame.encode(schema, s.DiskState)
 	if len(frame) > sector {
-		return nil, fmt.Errorf("the names of cluster and server take %d bytes too many", len(frame)-sector)
+		return nil, fmt.Errorf("the cluster and server names are %d bytes too long", len(frame)-sector)
 	}
 	return append(frame, make([]byte, sector-len(frame))...), err
 }
@@ -107,7 +107,7 @@ func (s state) check(snap *raftpb.Snapshot, entries []*raftpb.Entry) error {
 		return fmt.Errorf("a snapshot of term %d above the stored term %d", term, s.GetTerm())
 	case empty && s.Commit == 0: // it waits to be let in, and knows of a term only
 	case s.Commit < base || max(s.Commit, s.AuditedTo) > last:
-		return fmt.Errorf("entries up to %d were committed, and those up to %d are there", max(s.Commit, s.AuditedTo), last)
+		return fmt.Errorf("entries up to %d were committed, but the log ends at %d", max(s.Commit, s.AuditedTo), last)
 	}
 	return nil
 }

@@ -56,7 +56,7 @@ func ownBlock() error {
 			return nil
 		}
 	}
-	return errors.New("found no free ports: too many programs on this machine look for some")
+	return errors.New("found no free ports: too many other processes on this machine have reserved ports")
 }
 
 // AllFree reports whether nobody listens on any of these ports at 127.0.0.1, on TCP or UDP.

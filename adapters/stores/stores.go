@@ -68,7 +68,7 @@ func (l *Log) Do(ctx context.Context, c *store.Call) *store.Reply {
 	defer cancel()
 	if c.Fetch != nil {
 		if err := l.fetching.Acquire(ctx, 1); err != nil {
-			return &store.Reply{ID: c.ID, Status: store.Failed, Text: "an earlier fetch is still under way: " + err.Error()}
+			return &store.Reply{ID: c.ID, Status: store.Failed, Text: "an earlier fetch is still in progress: " + err.Error()}
 		}
 		defer l.fetching.Release(1)
 	}
@@ -88,7 +88,7 @@ func (s *server) Change(c *store.Change) (uint64, error) { return s.log.cells.Ch
 func (s *server) InTurn(change func() error) error {
 	call := s.ctx
 	if err := s.log.changing.Acquire(call, 1); err != nil {
-		return fmt.Errorf("an earlier change is still under way: %w", err)
+		return fmt.Errorf("an earlier change is still in progress: %w", err)
 	}
 	defer s.log.changing.Release(1)
 	turn, cancel := context.WithTimeout(call, turnWithin)

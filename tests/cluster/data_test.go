@@ -25,9 +25,9 @@ func TestBadDataIsRefused(t *testing.T) {
 	serving := func(dir string) string { return n.Rewrite(n.DataDir, dir) }
 
 	refusesToServe(t, "a flipped byte", serving(spoiled(t, n, "log/audit", flipByte)), "audit", "the checksum does not match", "omnirelay mesh nodes replace")
-	refusesToServe(t, "a file cut short", serving(spoiled(t, n, "log/audit", cut)), "audit", "cut short", "omnirelay mesh nodes replace")
+	refusesToServe(t, "a file cut short", serving(spoiled(t, n, "log/audit", cut)), "audit", "truncated", "omnirelay mesh nodes replace")
 	refusesToServe(t, "a file of text", serving(spoiled(t, n, "log/state", writeText)), "state", "omnirelay mesh nodes replace")
-	refusesToServe(t, "the log gone", serving(spoiled(t, n, "log", os.RemoveAll)), "gone from a directory that was in use", "omnirelay mesh nodes replace")
+	refusesToServe(t, "the log gone", serving(spoiled(t, n, "log", os.RemoveAll)), "missing, although the directory has been used", "omnirelay mesh nodes replace")
 	refusesToServe(t, "the data of another node", n.Rewrite("dataDir: \""+n.DataDir, "dataDir: \""+copied(t, n), "nodeId: "+n.ID, "nodeId: "+other.ID), "node")
 	refusesToServe(t, "the data of another cluster", n.Rewrite(n.DataDir, copied(t, n), "clusterId: ", "clusterId: other-"), "cluster")
 	refusesToServe(t, "a file for a directory", serving(spoiledPath(t, n)), "dataDir", "not a directory")

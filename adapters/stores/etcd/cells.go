@@ -95,7 +95,7 @@ func (s *server) Change(ctx context.Context, c *store.Change) (version uint64, e
 	case !got.Succeeded:
 		return 0, nil
 	case identityOf(got.Header) != c.Server:
-		return 0, errors.New("another server answered than the caller knows, and took the change as if it were that one")
+		return 0, errors.New("the write was accepted by a different server than the expected one")
 	}
 	return uint64(got.Header.Revision), nil //nolint:gosec // not negative
 }

@@ -42,7 +42,7 @@ const (
 
 var (
 	errUnsent   = errors.New("nothing was sent")
-	errStranger = errors.New("the connection is not known to lead to the server that is meant")
+	errStranger = errors.New("the connection may lead to a different server than the expected one")
 )
 
 // server is what lies below a prefix of an etcd cluster, as stores.Cells. It makes its own connections:
@@ -213,7 +213,7 @@ func (s *server) send(ctx context.Context, endpoint string, t txn, later int) (*
 	c.identity.Store(identityOf(got.Header))
 	s.revision.Store(got.Header.Revision)
 	if got.Header.Revision < before { // whether this log lost something, the marks of the replicas tell
-		s.options.Logger.Warn("etcd went back to an older state: a backup was put in its place", "revision", got.Header.Revision, "before", before)
+		s.options.Logger.Warn("etcd rolled back to an older state, as after a restore from a backup", "revision", got.Header.Revision, "before", before)
 	}
 	return got, nil
 }

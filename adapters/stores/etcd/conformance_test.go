@@ -49,7 +49,7 @@ func factory(t *testing.T, binary string) logtest.Factory {
 		Damages: []logtest.Damage{
 			breakage("entry missing", "cell/e/00000000/0000000000000003", "", "does not hold entry 3"),
 			breakage("entry not ours", "cell/e/00000000/0000000000000003", "\xff", "does not hold entry 3"),
-			breakage("foreign key", "foreign", "x", "choose a prefix with nothing below it"),
+			breakage("foreign key", "foreign", "x", "choose an unused prefix"),
 			breakage("no head", "head", "", "its head is missing"),
 			breakage("another head", "head", "\xff", "cannot be read"),
 		},

@@ -56,7 +56,7 @@ func (s *server) checkPrefix(ctx context.Context) error {
 	}
 	for _, r := range got.Responses {
 		if kvs := r.GetResponseRange().Kvs; len(kvs) > 0 {
-			return store.Unfitf("key %s is not of this log: choose a prefix with nothing below it", kvs[0].Key)
+			return store.Unfitf("key %s does not belong to this log: choose an unused prefix", kvs[0].Key)
 		}
 	}
 	return nil
@@ -76,7 +76,7 @@ func (s *server) checkMembers(ctx context.Context) error {
 				found[i], err = pb.NewMaintenanceClient(c.ClientConn).Status(ctx, &pb.StatusRequest{})
 			}
 			if err != nil {
-				s.options.Logger.Warn("an etcd member does not say how it is", "endpoint", endpoint, "error", err)
+				s.options.Logger.Warn("an etcd member did not answer the status request", "endpoint", endpoint, "error", err)
 			}
 		})
 	}
@@ -92,7 +92,7 @@ func (s *server) judgeMembers(found []*pb.StatusResponse) (err error) {
 			err = errors.Join(err, store.Unfitf("%s: %s", endpoint, reason))
 		}
 		if found[i] != nil && found[i].Header.ClusterId != found[first].Header.ClusterId {
-			err = errors.Join(err, store.Unfitf("%s is of another cluster than %s: name members of one cluster", endpoint, s.options.Endpoints[first]))
+			err = errors.Join(err, store.Unfitf("%s and %s belong to different etcd clusters: list endpoints of one cluster", endpoint, s.options.Endpoints[first]))
 		}
 	}
 	return err
@@ -107,9 +107,9 @@ func unfitVersion(version string) string {
 	}
 	switch {
 	case major < 3 || major == 3 && minor < 4:
-		return fmt.Sprintf("etcd %s is too old: 3.4 or later is right", version)
+		return fmt.Sprintf("etcd %s is too old: use 3.4 or later", version)
 	case major == 3 && minor == 5 && patch < 3:
-		return fmt.Sprintf("etcd %s can lose what it acknowledged when it is killed: 3.5.3 or later is right", version)
+		return fmt.Sprintf("etcd %s can lose acknowledged writes when it is killed: use 3.5.3 or later", version)
 	}
 	return ""
 }
@@ -119,23 +119,23 @@ func (s *server) explain(err error) error {
 	o := &s.options
 	switch {
 	case is(err, rpctypes.ErrNoSpace):
-		return errors.New("etcd is out of space and takes no more writes: compact it (etcdctl compact), give the space free (etcdctl defrag), " +
-			"or raise --quota-backend-bytes; then lift the alarm (etcdctl alarm disarm). --auto-compaction-retention keeps it from coming back")
+		return errors.New("etcd is out of space and rejects writes: compact it (etcdctl compact), reclaim the space (etcdctl defrag), " +
+			"or raise --quota-backend-bytes; then clear the alarm (etcdctl alarm disarm). Set --auto-compaction-retention to prevent this")
 	case is(err, rpctypes.ErrPermissionDenied):
 		return stores.Deniedf("etcd denies user %q: give its role readwrite on the prefix %s (etcdctl role grant-permission ROLE --prefix=true readwrite %[2]s)", o.Username, o.Prefix)
 	case is(err, rpctypes.ErrAuthFailed):
-		return stores.Deniedf("etcd does not accept the password of user %q: set Username and Password right", o.Username)
+		return stores.Deniedf("etcd does not accept the password of user %q: correct Username and Password", o.Username)
 	case is(err, rpctypes.ErrUserEmpty):
-		return stores.Deniedf("etcd asks who we are: set Username and Password, or TLS with a client certificate")
+		return stores.Deniedf("etcd requires authentication: set Username and Password, or TLS with a client certificate")
 	case is(err, rpctypes.ErrCorrupt):
-		return store.Unfitf("etcd's members disagree about their data (alarm CORRUPT): restore the member that is wrong from the others")
+		return store.Unfitf("etcd's members disagree about their data (alarm CORRUPT): restore the corrupt member from the others")
 	case is(err, rpctypes.ErrRequestTooLarge, rpctypes.ErrTooManyOps):
 		return store.Unfitf("etcd's limits are below its defaults (%v): --max-request-bytes must be at least 1572864 and --max-txn-ops 128", err)
 	case is(err, context.DeadlineExceeded, context.Canceled):
 		return fmt.Errorf("etcd did not answer in time (%w)", err)
 	case status.Code(err) == codes.Unavailable && strings.HasPrefix(o.Endpoints[0], "https:"):
 		// The alert of a server that wants a certificate is lost more often than not.
-		return fmt.Errorf("etcd: %w; if etcd listens there: TLS must name the authority of its certificate, and a client certificate if it asks for one", err)
+		return fmt.Errorf("etcd: %w; if etcd is listening there, check that TLS has etcd's CA, and a client certificate if etcd requires one", err)
 	}
 	return fmt.Errorf("etcd: %w", err)
 }

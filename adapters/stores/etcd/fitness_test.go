@@ -33,7 +33,7 @@ func TestMembersOfOneCluster(t *testing.T) {
 		t.Error(err)
 	}
 	err := s.judgeMembers([]*pb.StatusResponse{nil, status(1), status(2)})
-	if err == nil || !strings.Contains(err.Error(), "name members of one cluster") {
+	if err == nil || !strings.Contains(err.Error(), "list endpoints of one cluster") {
 		t.Errorf("two clusters: %v", err)
 	}
 }
@@ -41,5 +41,5 @@ func TestMembersOfOneCluster(t *testing.T) {
 func TestOpenRefusesTwoClusters(t *testing.T) {
 	a := startEtcd(t, storeserver.Options{Binary: binaries["3.7"]})
 	b := startEtcd(t, storeserver.Options{Binary: binaries["3.4"]})
-	refused(t, options(a.Address(), b.Address()), "name members of one cluster")
+	refused(t, options(a.Address(), b.Address()), "list endpoints of one cluster")
 }

@@ -24,7 +24,7 @@ func refused(t *testing.T, o Options, want ...string) {
 		t.Fatalf("opened, want refused: %v", want)
 	}
 	// Without a connection it cannot be told whether the next attempt will fail too.
-	if unfit := store.IsUnfit(err); unfit == strings.Contains(err.Error(), "if etcd listens there") {
+	if unfit := store.IsUnfit(err); unfit == strings.Contains(err.Error(), "if etcd is listening there") {
 		t.Errorf("unfit: %v, of %v", unfit, err)
 	}
 	for _, w := range want {

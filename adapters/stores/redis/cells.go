@@ -64,7 +64,7 @@ func (s *server) run(ctx context.Context, script *redis.Script, args ...any) (fo
 	}
 	found.Server, found.Head = answer[0], []byte(answer[2])
 	if found.Version, err = strconv.ParseUint(answer[1], 10, 64); err != nil {
-		return found, store.Unfitf("the key %s has no number as version: restore the whole prefix, or empty it", s.keys[0])
+		return found, store.Unfitf("the key %s has a version that is not a number: restore the whole prefix, or empty it", s.keys[0])
 	}
 	for i := 3; i+1 < len(answer); i += 2 {
 		found.Cells = append(found.Cells, store.Cell{Name: answer[i], Value: []byte(answer[i+1])})

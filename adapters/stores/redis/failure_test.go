@@ -47,10 +47,10 @@ func TestErrorsOfTheServerAreJudged(t *testing.T) {
 		unfit        bool
 	}{
 		{"LOADING Redis is loading the dataset in memory", "still loading its data: wait", false},
-		{"MISCONF Redis is configured to save RDB snapshots, but it's currently unable to persist to disk.", "make room on its disk", false},
+		{"MISCONF Redis is configured to save RDB snapshots, but it's currently unable to persist to disk.", "free space on its disk", false},
 		{"ERR max number of clients reached", "raise maxclients", false},
-		{"READONLY You can't write against a read only replica.", "name the primary", true},
-		{"MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.", "name the primary", true},
+		{"READONLY You can't write against a read only replica.", "set the address to the primary", true},
+		{"MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.", "set the address to the primary", true},
 		{"CLUSTERDOWN The cluster is down", "Cluster mode", true},
 		{"ERR unknown command 'EVALSHA'", "no command renamed", true},
 		{"WRONGTYPE Operation against a key holding the wrong kind of value", "another program uses this prefix", true},

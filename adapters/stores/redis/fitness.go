@@ -24,7 +24,7 @@ const (
 
 	clusterReason  = "the server is in Cluster mode, which promotes replicas that lack acknowledged writes: use a single primary"
 	sentinelReason = "a Sentinel watches the server and would promote a replica that lacks acknowledged writes: " +
-		"take it off (SENTINEL REMOVE), or use another store"
+		"remove it from Sentinel (SENTINEL REMOVE), or use another store"
 )
 
 // wanted are the settings that keep what was acknowledged. appendfsync always makes
@@ -37,9 +37,9 @@ const (
 // not on disk. A script's writes lie there between MULTI and EXEC, and a half one is
 // cut off when the file is read again (loadSingleAppendOnlyFile).
 var wanted = []struct{ name, value, why string }{
-	{"appendonly", "yes", "what was acknowledged would be lost in a crash"},
-	{"appendfsync", "always", "what was acknowledged in the last second would be lost in a crash"},
-	{"no-appendfsync-on-rewrite", "no", "what was acknowledged during a rewrite of the file would be lost in a crash"},
+	{"appendonly", "yes", "a crash would lose acknowledged writes"},
+	{"appendfsync", "always", "a crash would lose the writes acknowledged in the last second"},
+	{"no-appendfsync-on-rewrite", "no", "a crash would lose the writes acknowledged during an AOF rewrite"},
 	{"maxmemory-policy", "noeviction", "the server would drop parts of the log when its memory is full"},
 }
 
@@ -84,7 +84,7 @@ func (s *server) fit(ctx context.Context, identity string) error {
 	case listeners.Val()[sentinelChannel] > 0:
 		return store.Unfitf(sentinelReason)
 	case identity != "" && identity != found:
-		return errors.New("the server changed while it was asked")
+		return errors.New("the server was replaced during the check")
 	}
 	s.passed.Store(&examination{found, began})
 	return nil
@@ -96,7 +96,7 @@ func (s *server) unverified(what, command string, err error) error {
 	if !errors.As(err, &answered) {
 		return s.explain(err)
 	}
-	return store.Unfitf("%s: allow %s, or use another server or store (it said: %.200s)", what, command, answered.Error())
+	return store.Unfitf("%s: allow %s, or use another server or store (server reply: %.200s)", what, command, answered.Error())
 }
 
 func unfitRole(facts map[string]string) error {
@@ -104,18 +104,18 @@ func unfitRole(facts map[string]string) error {
 	version, err := strconv.Atoi(major)
 	switch {
 	case facts["redis_mode"] == "sentinel":
-		return store.Unfitf("the server is a Sentinel, which holds no data: name the primary, without a Sentinel, in the address")
+		return store.Unfitf("the server is a Sentinel, which holds no data: set the address to a primary that no Sentinel watches")
 	case facts["run_id"] == "" || facts["master_replid"] == "":
-		return store.Unfitf("the server does not say its run_id and master_replid: use Redis 7.0 or newer, and no proxy before it")
+		return store.Unfitf("the server does not report run_id and master_replid: use Redis 7.0 or newer, without a proxy")
 	case facts["redis_mode"] == "cluster" || facts["cluster_enabled"] == "1":
 		return store.Unfitf(clusterReason)
 	case err != nil || version < oldestMajor:
 		return store.Unfitf("the server has version %q: use Redis %d.0 or newer", facts["redis_version"], oldestMajor)
 	case facts["role"] != "master":
-		return store.Unfitf("the server is a replica of %s:%s and may lack what was acknowledged: name the primary in the address",
+		return store.Unfitf("the server is a replica of %s:%s and may lack acknowledged writes: set the address to the primary",
 			facts["master_host"], facts["master_port"])
 	case facts["aof_last_write_status"] != "ok":
-		return store.Unfitf("aof_last_write_status is %s: make room on the server's disk", facts["aof_last_write_status"])
+		return store.Unfitf("aof_last_write_status is %s: free space on the server's disk", facts["aof_last_write_status"])
 	}
 	return nil
 }
@@ -134,18 +134,18 @@ func factsOf(info string) map[string]string {
 // cures say what the errors of a server mean for us, by their first words.
 var cures = map[string]error{
 	"OOM":                               errors.New("the server's memory is full: raise maxmemory (docs/redis.md says what a log needs), or move other data elsewhere"),
-	"MISCONF":                           errors.New("the server refuses writes because its last RDB snapshot failed: make room on its disk, or set stop-writes-on-bgsave-error no"),
-	"NOREPLICAS":                        errors.New("the server refuses writes because min-replicas-to-write replicas are not there: start them, or set it to 0"),
+	"MISCONF":                           errors.New("the server refuses writes because its last RDB snapshot failed: free space on its disk, or set stop-writes-on-bgsave-error no"),
+	"NOREPLICAS":                        errors.New("the server refuses writes because fewer than min-replicas-to-write replicas are connected: start them, or set it to 0"),
 	"LOADING":                           errors.New("the server is still loading its data: wait"),
-	"BUSY ":                             errors.New("a script of another program holds the server up: end it with SCRIPT KILL, or wait"),
+	"BUSY ":                             errors.New("another program's script is blocking the server: end it with SCRIPT KILL, or wait"),
 	"ERR max number of clients":         errors.New("raise maxclients, or close connections of other programs"),
-	"READONLY":                          store.Unfitf("the server is a replica: name the primary in the address"),
-	"MASTERDOWN":                        store.Unfitf("the server is a replica: name the primary in the address"),
-	"NOPERM":                            store.Unfitf("the user may not do what the log needs: docs/redis.md has its ACL"),
-	"ERR The user executing the script": store.Unfitf("the user may not do what the log needs: docs/redis.md has its ACL"),
-	"NOAUTH":                            store.Unfitf("the server wants a password: set one, and a user name if it has one"),
-	"WRONGPASS":                         store.Unfitf("the server knows no such user and password: correct them"),
-	"ERR AUTH":                          store.Unfitf("the server has no password, or wants a user name: correct them"),
+	"READONLY":                          store.Unfitf("the server is a replica: set the address to the primary"),
+	"MASTERDOWN":                        store.Unfitf("the server is a replica: set the address to the primary"),
+	"NOPERM":                            store.Unfitf("the user lacks a permission that the log needs: see the ACL in docs/redis.md"),
+	"ERR The user executing the script": store.Unfitf("the user lacks a permission that the log needs: see the ACL in docs/redis.md"),
+	"NOAUTH":                            store.Unfitf("the server requires a password: set one, and a user name if it has one"),
+	"WRONGPASS":                         store.Unfitf("the server rejected the user name or password: correct them"),
+	"ERR AUTH":                          store.Unfitf("the server has no password, or requires a user name: correct them"),
 	"ERR DB index":                      store.Unfitf("the server has fewer databases: choose a smaller number"),
 	"ERR unknown command":               store.Unfitf("the server lacks a command: use Redis 7.0 or newer, as a single primary, with no command renamed"),
 	"WRONGTYPE":                         store.Unfitf("another program uses this prefix: choose another one"),
@@ -158,11 +158,11 @@ var cures = map[string]error{
 func (s *server) explain(err error) error {
 	answered, ok := errors.AsType[redis.Error](err)
 	if !ok {
-		return fmt.Errorf("no answer of %s: %w", s.client.Options().Addr, err)
+		return fmt.Errorf("no answer from %s: %w", s.client.Options().Addr, err)
 	}
 	for words, cure := range cures {
 		if strings.HasPrefix(answered.Error(), words) {
-			return fmt.Errorf("%w (it said: %.200s)", cure, answered.Error())
+			return fmt.Errorf("%w (server reply: %.200s)", cure, answered.Error())
 		}
 	}
 	return fmt.Errorf("the server answered with an error: %.500s", answered.Error())

@@ -45,7 +45,7 @@ func TestSettingsAreCheckedAndWatched(t *testing.T) {
 	s := openStore(t, testOptions(server.Address()))
 	for _, c := range []struct{ name, wrong, right, reason string }{
 		{"appendonly", "no", "yes", "appendonly is"},
-		{"appendfsync", "everysec", "always", `appendfsync is "everysec": what was acknowledged in the last second would be lost in a crash; set appendfsync always`},
+		{"appendfsync", "everysec", "always", `appendfsync is "everysec": a crash would lose the writes acknowledged in the last second; set appendfsync always`},
 		{"no-appendfsync-on-rewrite", "yes", "no", `no-appendfsync-on-rewrite is "yes"`},
 		{"maxmemory-policy", "allkeys-lru", "noeviction", `maxmemory-policy is "allkeys-lru"`},
 	} {
@@ -85,9 +85,9 @@ func TestClusterModeIsRefused(t *testing.T) {
 func TestWrongCredentialsAreRefused(t *testing.T) {
 	server := startServer(t, "--requirepass", "secret")
 	o := testOptions(server.Address())
-	mustRefuse(t, o, "wants a password")
+	mustRefuse(t, o, "requires a password")
 	o.Password = "wrong"
-	mustRefuse(t, o, "no such user and password")
+	mustRefuse(t, o, "rejected the user name or password")
 	o.Password = "secret"
 	openStore(t, o)
 	o.DB = 100
@@ -182,8 +182,8 @@ func TestOldServerAndProxiesAreRefused(t *testing.T) {
 		reason string
 	}{
 		"old":   {map[string]string{"redis_version": "6.2.1"}, `the server has version "6.2.1"`},
-		"proxy": {map[string]string{"run_id": ""}, "no proxy"},
-		"disk":  {map[string]string{"aof_last_write_status": "err"}, "make room"},
+		"proxy": {map[string]string{"run_id": ""}, "without a proxy"},
+		"disk":  {map[string]string{"aof_last_write_status": "err"}, "free space"},
 	} {
 		facts := map[string]string{"redis_version": "7.0.0", "run_id": "r", "master_replid": "m", "role": "master", "aof_last_write_status": "ok"}
 		if err := unfitRole(facts); err != nil {

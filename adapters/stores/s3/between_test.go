@@ -113,7 +113,7 @@ func TestAWriteThatWasRepeatedCounts(t *testing.T) {
 }
 
 func TestStorageThatCannotGuardIsRefused(t *testing.T) {
-	for want, p := range map[string]*between{"ignores conditions": {plain: true}, "without an ETag": {noTag: true}} {
+	for want, p := range map[string]*between{"ignores conditional writes": {plain: true}, "has no ETag": {noTag: true}} {
 		if _, err := Open(t.Context(), behind(t, p)); !errors.As(err, new(*store.UnfitError)) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want it to say %q", err, want)
 		}

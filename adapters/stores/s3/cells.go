@@ -53,7 +53,7 @@ func (b *bucket) current(ctx context.Context) (*index, error) {
 	case err != nil:
 		return nil, err
 	case proto.Unmarshal(content, x.StoredIndex) != nil || x.Server == "":
-		return nil, store.Unfitf("the object %s is no index of a log: choose another prefix, and restore a backup there (leaderd restore)", b.object("index"))
+		return nil, store.Unfitf("the object %s is not a log index: choose another prefix, and restore a backup there (leaderd restore)", b.object("index"))
 	}
 	x.tag = tag
 	b.latest.Store(x)
@@ -63,7 +63,7 @@ func (b *bucket) current(ctx context.Context) (*index, error) {
 // create writes the first index, unless somebody else does.
 func (b *bucket) create(ctx context.Context) error {
 	for o := range b.batches(ctx) {
-		return cmp.Or(b.explained(o.Err), store.Unfitf("the object %s is missing, and others of a log are there: choose another prefix, and restore a backup there (leaderd restore)", b.object("index")))
+		return cmp.Or(b.explained(o.Err), store.Unfitf("the object %s is missing, but other objects of the log exist: choose another prefix, and restore a backup there (leaderd restore)", b.object("index")))
 	}
 	_, err := b.write(ctx, b.object("index"), &logpb.StoredIndex{Server: rand.Text()}, noTag)
 	if errors.Is(err, errOther) {

@@ -33,7 +33,7 @@ func factory() logtest.Factory {
 			}),
 			damage("no head", "its head is missing", func(x *logpb.StoredIndex) { x.Head = nil }),
 			damage("another head", "cannot be read", func(x *logpb.StoredIndex) { x.Head = []byte{0xff} }),
-			damage("another index", "no index of a log", func(x *logpb.StoredIndex) { x.Reset() }),
+			damage("another index", "not a log index", func(x *logpb.StoredIndex) { x.Reset() }),
 		},
 		Fill: func(_ context.Context, s *storeserver.Server) (func(context.Context) error, error) {
 			return func(context.Context) error { return s.LimitFiles(0) }, s.LimitFiles(1)

@@ -23,7 +23,7 @@ const (
 )
 
 var (
-	errOther = errors.New("another content is there than was expected")
+	errOther = errors.New("the object differs from the expected version")
 	errSame  = errors.New("the content is still the same")
 	errNone  = errors.New("there is no such object")
 )
@@ -51,7 +51,7 @@ func (b *bucket) put(ctx context.Context, name string, content []byte, replaces 
 // tagged refuses storage whose contents cannot be told apart.
 func tagged(tag string) error {
 	if tag == "" {
-		return store.Unfitf("it answers without an ETag: use storage, and proxies before it, that pass it on")
+		return store.Unfitf("the response has no ETag: use storage and proxies that return it")
 	}
 	return nil
 }
@@ -134,7 +134,7 @@ func (b *bucket) explained(err error) error {
 	case minio.NoSuchBucket:
 		return store.Unfitf("the bucket does not exist: create it")
 	case minio.InvalidAccessKeyID, minio.SignatureDoesNotMatch:
-		return store.Unfitf("the storage knows no such access key and secret: correct them")
+		return store.Unfitf("the storage rejected the access key or secret: correct them")
 	case minio.AccessDenied:
 		return stores.Deniedf("access is denied: allow listing the bucket, and reading, writing and deleting objects below %s", b.object(""))
 	case "":

@@ -76,7 +76,7 @@ func Open(ctx context.Context, o Options) (*stores.Log, error) {
 func connect(o Options) (*bucket, error) {
 	at, err := url.Parse(o.Endpoint)
 	if err != nil {
-		return nil, store.Unfitf("the endpoint is no URL: %v", err)
+		return nil, store.Unfitf("the endpoint is not a valid URL: %v", err)
 	}
 	b := &bucket{options: o, turn: semaphore.NewWeighted(1), transport: &http.Transport{
 		Proxy: http.ProxyFromEnvironment, TLSClientConfig: o.TLS, MaxIdleConnsPerHost: connections,
@@ -123,7 +123,7 @@ type offered struct{ credentials.Chain }
 func (o *offered) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
 	v, err := o.Chain.RetrieveWithCredContext(cc)
 	if err == nil && v.AccessKeyID == "" {
-		err = errors.New("neither the environment nor ~/.aws nor the machine's role offers an access key: write accessKey and secretKeyFile, or wait for the role")
+		err = errors.New("found no access key in the environment, in ~/.aws or in the machine's role: set accessKey and secretKeyFile, or wait for the role")
 	}
 	return v, err
 }
@@ -136,7 +136,7 @@ func (b *bucket) probe(ctx context.Context) error {
 	}
 	for _, tag := range []string{noTag, "00000000000000000000000000000000"} {
 		if _, err := b.put(ctx, name, content, tag); err == nil || minio.ToErrorResponse(err).Code == minio.NotImplemented {
-			return store.Unfitf("it ignores conditions of writes (If-Match, If-None-Match): use storage that keeps them, as docs/s3.md lists")
+			return store.Unfitf("the storage ignores conditional writes (If-Match, If-None-Match): use storage that supports them; see docs/s3.md")
 		} else if !errors.Is(err, errOther) {
 			return err
 		}
