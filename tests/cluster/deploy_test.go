@@ -99,6 +99,7 @@ func TestDeployed(t *testing.T) {
 				})
 			}
 			well()
+			run(t, dir, block(t, page, "export OMNIRELAY_CLUSTER"))
 			if way.name != "kubernetes" {
 				return
 			}
