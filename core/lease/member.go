@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
@@ -39,7 +41,7 @@ type MemberConfig struct {
 	// Otherwise the member gives up the scope at once.
 	Manual bool
 	// Prepares means that the application prepares before the member takes a scope over from a live leader:
-	// it answers a ChangePrepare with Ready, or with Rest if it cannot.
+	// it answers a ChangePrepare with Prepared.
 	Prepares bool
 }
 
@@ -55,6 +57,7 @@ type Member struct {
 	session    core.SessionID
 	openStands []*logpb.Stand
 	openWish   uint64 // number of the latest wish included in the opening
+	openBare   bool   // an opening was refused, so the next ones leave the stands out
 	openBase   uint64 // the same for every retry, or a late one would open a second session
 	attempt    uint64
 	openedAt   core.Time // when the latest session was opened
@@ -81,6 +84,7 @@ type Member struct {
 	// registry knows that the session rests. If restsChanged, they may differ.
 	rests, told   map[string]bool
 	preparing     map[string]uint64 // by scope, the fence of the leader to follow
+	prepared      map[string]bool   // by scope, whether preparing succeeded; not yet in a request
 	restsChanged  bool
 	openRests     []string            // of the opening
 	unsentResigns []*logpb.Leadership // given up, but not yet in a request
@@ -179,6 +183,7 @@ func NewMember(cfg MemberConfig, now core.Time) (*Member, error) {
 	return &Member{
 		cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 0x6d656d626572)), now: now, dueAt: now,
 		keepaliveAt: core.Never, givenUp: map[string]uint64{}, rests: map[string]bool{}, told: map[string]bool{}, preparing: map[string]uint64{},
+		prepared: map[string]bool{},
 	}, nil
 }
 
@@ -201,6 +206,9 @@ func (m *Member) Stand(sel *logpb.Selector, priority int32) error {
 	if err := registry.ValidateStand(&logpb.Stand{Session: 1, Selector: sel, Priority: priority}); err != nil {
 		return err
 	}
+	if n := m.standBytesWith(sel); n > core.MaxStandBytes {
+		return core.OverLimit("stands", "the selectors would have %d bytes, and one member may have %d; select scopes by kind or label instead of by id", n, core.MaxStandBytes)
+	}
 	for _, s := range m.stands {
 		if core.SameSelector(s.selector, sel) {
 			s.priority, s.withdraw = priority, false
@@ -222,6 +230,27 @@ func (m *Member) Stand(sel *logpb.Selector, priority int32) error {
 	m.wish(s)
 	m.stands = append(m.stands, s)
 	return nil
+}
+
+// standBytesWith returns the encoded size of the member's selectors if it also stood for sel.
+func (m *Member) standBytesWith(sel *logpb.Selector) int {
+	n := proto.Size(sel)
+	for _, s := range m.stands {
+		if !s.withdraw && !core.SameSelector(s.selector, sel) {
+			n += proto.Size(s.selector)
+		}
+	}
+	return n
+}
+
+// RepeatStands sends each stand again in a request of its own. The replies show which of them
+// the member is still allowed to make.
+func (m *Member) RepeatStands() {
+	for _, s := range m.stands {
+		if !s.withdraw && s.done {
+			m.wish(s)
+		}
+	}
 }
 
 // wish gives a wish the next number and makes it due.

@@ -21,45 +21,6 @@ type resignation struct {
 	sendAt       core.Time
 }
 
-// Rest says that the application could not lead a scope now: what it did under an earlier grant has not
-// returned, or has just failed. A grant for it is given up. The member is not elected for the scope, in
-// this session or a later one, and acts under no grant for it, before Ready.
-func (m *Member) Rest(scope string) {
-	m.rests[scope], m.restsChanged = true, true
-	delete(m.preparing, scope)
-	if g, held := m.grants.get(scope); held {
-		m.GiveUp(scope, g.Fence)
-	}
-}
-
-// Prepares reports whether the application is to prepare for a scope, and has not said yet how that went.
-func (m *Member) Prepares(scope string) bool { return m.preparing[scope] != 0 }
-
-// Ready ends Rest, or says that the application has prepared for a scope.
-func (m *Member) Ready(scope string) {
-	if m.preparing[scope] != 0 {
-		delete(m.preparing, scope)
-		m.told[scope] = true // so that the registry hears of it
-		m.restsChanged = true
-	}
-	if m.rests[scope] {
-		delete(m.rests, scope)
-		m.restsChanged = true
-	}
-}
-
-// restChanges returns what the registry does not know yet of Rest and Ready, at most MaxResigns scopes
-// of each.
-func (m *Member) restChanges() (rests, ready []string) {
-	if !m.restsChanged {
-		return nil, nil
-	}
-	rests = slices.DeleteFunc(core.SortedKeys(m.rests), func(scope string) bool { return m.told[scope] })
-	ready = slices.DeleteFunc(core.SortedKeys(m.told), func(scope string) bool { return m.rests[scope] })
-	m.restsChanged = len(rests)+len(ready) > 0
-	return rests[:min(len(rests), core.MaxResigns)], ready[:min(len(ready), core.MaxResigns)]
-}
-
 // GiveUp ends a grant, either on the member's own wish or to answer an Ask. The application must
 // have stopped acting before the call; afterwards Holds returns false. The registry is informed
 // even if no view has shown the grant yet.
@@ -76,6 +37,9 @@ func (m *Member) GiveUp(scope string, fence uint64) {
 	m.unsentResigns = append(m.unsentResigns, &logpb.Leadership{Scope: scope, Fence: fence})
 }
 
+// Resigning reports whether a scope was given up and the registry has not confirmed that yet.
+func (m *Member) Resigning(scope string) bool { return m.givenUp[scope] != 0 }
+
 // sendResignations sends new resignations once all earlier ones are answered, and repeats those.
 func (m *Member) sendResignations() {
 	if len(m.resigning) == 0 {
@@ -91,22 +55,54 @@ func (m *Member) sendResignations() {
 	}
 }
 
-// bundleResignations makes the next requests. One that changes for what the session rests is alone, since
+// bundleResignations makes the next requests. A request that changes rests is sent alone, because
 // requests may overtake each other.
 func (m *Member) bundleResignations() {
-	rests, ready := m.restChanges()
-	most := maxResigning
-	if len(rests)+len(ready) > 0 {
-		most = 1
+	if rests, ready := m.restChanges(); m.restsChanged {
+		r, left := m.newResignation()
+		m.addPrepared(r, &left)
+		rests = slices.DeleteFunc(rests, func(scope string) bool { return slices.Contains(r.rests, scope) })
+		r.rests, r.ready = left.fill(r.rests, rests), left.fill(r.ready, ready)
+		return
 	}
-	for (len(m.unsentResigns) > 0 || len(rests)+len(ready) > 0) && len(m.resigning) < most {
-		n := min(len(m.unsentResigns), core.MaxResigns)
-		m.resignations++
-		m.resigning = append(m.resigning, &resignation{
-			id: m.requestID(fmt.Sprintf("resign-%d", m.resignations)), givenUp: m.unsentResigns[:n], rests: rests, ready: ready, sendAt: m.now,
-		})
-		rests, ready = nil, nil
-		m.unsentResigns = m.unsentResigns[n:]
+	for len(m.unsentResigns) > 0 && len(m.resigning) < maxResigning {
+		m.newResignation()
+	}
+}
+
+// newResignation queues a request with as many given-up scopes as fit, and returns the room that is
+// left. A scope's rest goes into the same request, or the registry might elect the member again.
+func (m *Member) newResignation() (*resignation, room) {
+	m.resignations++
+	r, left := &resignation{id: m.requestID(fmt.Sprintf("resign-%d", m.resignations)), sendAt: m.now}, room(requestRoom)
+	for _, l := range m.unsentResigns[:min(len(m.unsentResigns), core.MaxResigns)] {
+		rests, lists := m.rests[l.Scope] && !m.told[l.Scope] && !slices.Contains(r.rests, l.Scope), 1
+		if rests {
+			lists++
+		}
+		if !left.take(l.Scope, lists) {
+			break
+		}
+		if r.givenUp = append(r.givenUp, l); rests {
+			r.rests = append(r.rests, l.Scope)
+		}
+	}
+	m.unsentResigns = m.unsentResigns[len(r.givenUp):]
+	m.resigning = append(m.resigning, r)
+	return r, left
+}
+
+// addPrepared adds the answers to requests to prepare. A failure is a rest that ends in the same
+// request: the registry passes the member over for this handover, and for nothing else.
+func (m *Member) addPrepared(r *resignation, left *room) {
+	for _, scope := range core.SortedKeys(m.prepared) {
+		if max(len(r.rests), len(r.ready)) >= core.MaxResigns || !left.take(scope, 2) {
+			return
+		}
+		if r.ready = append(r.ready, scope); !m.prepared[scope] {
+			r.rests = append(r.rests, scope)
+		}
+		delete(m.prepared, scope)
 	}
 }
 

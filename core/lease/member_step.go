@@ -116,19 +116,15 @@ func (m *Member) take(g core.Grant) {
 		return
 	}
 	if g.Prepare {
-		if m.preparing[g.Scope] != g.Fence {
-			m.preparing[g.Scope] = g.Fence
-			m.changed(MemberChange{Kind: ChangePrepare, Token: g.Token})
-		}
+		m.askedToPrepare(g.Token)
 		return
 	}
 	delete(m.preparing, g.Scope)
 	m.Saw(core.Claim{Scope: g.Scope, Fence: g.Fence})
 	old, had := m.grants.get(g.Scope)
 	switch {
-	case m.rests[g.Scope]: // the registry does not know it, or has forgotten it
-		delete(m.told, g.Scope)
-		m.restsChanged = true
+	case m.rests[g.Scope]:
+		m.repeatRest(g.Scope)
 		m.GiveUp(g.Scope, g.Fence) // never acted on
 		return
 	case !had && g.Ask != nil && (g.Ask.Final || !m.cfg.Manual):
@@ -174,6 +170,7 @@ func (m *Member) reset() {
 	clear(m.givenUp)
 	clear(m.told)
 	clear(m.preparing)
+	clear(m.prepared)
 	m.unsentResigns, m.resigning = nil, nil
 	for _, s := range m.stands {
 		s.done, s.sendAt = s.withdraw, m.now
@@ -189,7 +186,7 @@ func (m *Member) replied(r *core.Reply) {
 	}
 	m.cursor = max(m.cursor, r.Result.Revision)
 	code := core.Code(r.Result.Code)
-	if code == core.CodeUnavailable || code == core.CodeOverloaded || code == core.CodeUnsupported {
+	if code == core.CodeUnavailable || code == core.CodeOverloaded || code == core.CodeUnsupported || code == core.CodeHalted {
 		return // it will be sent again
 	}
 	switch {
@@ -216,6 +213,12 @@ func (m *Member) opened(result *core.Result) {
 		m.open() // again, with the revision from the refusal as base
 		return
 	}
+	if core.Code(result.Code) != core.CodeOK && len(m.openStands) > 0 {
+		// One stand may be the cause. Send them separately, so that the others take effect.
+		m.openBare = true
+		m.open()
+		return
+	}
 	if core.Code(result.Code) != core.CodeOK {
 		m.changed(MemberChange{Kind: ChangeRefused, Reason: result.Code + ": " + result.Message})
 		m.state, m.dueAt = sessionNone, m.now.Add(m.cfg.Backoff)
@@ -232,8 +235,11 @@ func (m *Member) opened(result *core.Result) {
 	m.cursor = result.Revision
 	m.cfg.Replaces = 0
 	for _, s := range m.stands {
-		s.done = s.number <= m.openWish
+		if s.done = s.number <= m.openWish; m.openBare {
+			s.done = s.withdraw
+		}
 	}
+	m.openBare = false
 	m.keepaliveAt = m.now
 	m.changed(MemberChange{Kind: ChangeSessionOpened})
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 )
@@ -66,12 +68,12 @@ func (m *Member) open() {
 	m.openBase = m.cursor
 	m.openStands, m.openWish = nil, m.wishes
 	for _, s := range m.stands {
-		if !s.withdraw {
+		if !s.withdraw && !m.openBare {
 			m.openStands = append(m.openStands, &logpb.Stand{Selector: s.selector, Priority: s.priority})
 		}
 	}
-	m.openRests = core.SortedKeys(m.rests)
-	m.openRests = m.openRests[:min(len(m.openRests), core.MaxResigns)]
+	left := room(requestRoom - proto.Size(&logpb.OpenSession{Labels: m.cfg.Labels, Stands: m.openStands}))
+	m.openRests = left.fill(nil, core.SortedKeys(m.rests)) // the others follow in resignations
 	m.state = sessionOpening
 	m.sendOpen()
 }
