@@ -10,6 +10,9 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
@@ -28,6 +31,12 @@ var (
 	errLate  = errors.New("it did not welcome this member in time")
 	errSpare = errors.New("another serves this member") // nothing is wrong with it
 )
+
+// revokedError is a denial by a node that had welcomed the member. The member has lost a
+// permission, but may still have others.
+type revokedError struct{ error }
+
+func (e revokedError) Unwrap() error { return e.error }
 
 // link is the attachment to one node. Its fields are guarded by the client's mu, as far
 // as they change.
@@ -117,10 +126,12 @@ func (c *Client) left(address string, served bool, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.trouble = err
-	if useless := c.endpoints.refused(address, err); useless {
-		for _, r := range c.runs {
-			r.fail(err)
-		}
+	switch useless := c.endpoints.refused(address, err); {
+	case errors.As(err, new(revokedError)):
+		c.member.RepeatStands() // only the runs whose stands are refused now will end
+		c.poke()
+	case useless:
+		c.failAll(err)
 	}
 }
 
@@ -158,7 +169,9 @@ func (c *Client) attachTo(address string, over func()) (served bool, err error) 
 	defer writer.Wait()
 	defer leave(nil)
 	writer.Go(func() { write(ctx, stream, l) })
-	err = c.read(ctx, stream, l)
+	if err = c.read(ctx, stream, l); status.Code(err) == codes.PermissionDenied {
+		err = revokedError{err}
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	// One that answers and then always fails is to be called no more often than others.

@@ -13,7 +13,6 @@ import (
 	"github.com/omnirelay/leadership/adapters/clock"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/lease"
-	"github.com/omnirelay/leadership/core/logpb"
 )
 
 // Token is the proof of one leadership.
@@ -36,7 +35,7 @@ type Client struct {
 	former   []*link // those that fell silent before link, until one answers: one of an address
 	trouble  error   // why no node served, or opened a session, the last time; nil: one answers
 	runs     []*run
-	asked    map[string]*logpb.Selector // commands under way, by request id: what a stand is for; nil: it concerns every run
+	asked    map[string]*run // unanswered commands by request id, and the run that a refusal ends; nil: every run
 	waiting  []Waiting
 	started  bool
 	learning bool
@@ -71,7 +70,7 @@ func New(o Options) (*Client, error) {
 	o = o.complete()
 	c := &Client{
 		o: o, clock: o.Clock, logger: o.Logger, cluster: o.Cluster,
-		asked: map[string]*logpb.Selector{}, signing: make(chan struct{}, maxSigning),
+		asked: map[string]*run{}, signing: make(chan struct{}, maxSigning),
 		wake: make(chan struct{}, 1), wanting: make(chan struct{}, 1), doubted: make(chan struct{}, 1), closed: make(chan struct{}, 1),
 	}
 	var memberErr, dialErr error

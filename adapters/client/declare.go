@@ -4,15 +4,22 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"maps"
 	"slices"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// declaration is one call of Declare.
+// maxDeclarationBytes keeps a request, with its id, below the 64 KiB that a node accepts.
+const maxDeclarationBytes = 62 << 10
+
+// declaration is a call of Declare, or as much of one as fits into a request.
 type declaration struct {
 	scopes []*controlpb.ScopeSpec
+	bytes  int // of scopes in a request
 	done   chan error
 }
 
@@ -26,10 +33,31 @@ func (c *Client) Declare(ctx context.Context, scopes ...Scope) error {
 	if n := len(scopes); n == 0 || n > core.MaxScopesPerCmd {
 		return fmt.Errorf("client: Declare: %d scopes, want 1 to %d", n, core.MaxScopesPerCmd)
 	}
-	d := &declaration{done: make(chan error, 1)}
-	for _, s := range scopes {
-		d.scopes = append(d.scopes, &controlpb.ScopeSpec{Id: s.ID, Kind: s.Kind, Labels: s.Labels})
+	for _, d := range split(scopes) {
+		if err := c.awaitDeclaration(ctx, d); err != nil {
+			return err
+		}
 	}
+	return nil
+}
+
+// split divides scopes into declarations that each fit into a request.
+func split(scopes []Scope) (all []*declaration) {
+	var d *declaration
+	for _, s := range scopes {
+		spec := &controlpb.ScopeSpec{Id: s.ID, Kind: s.Kind, Labels: maps.Clone(s.Labels)}
+		size := proto.Size(&controlpb.DeclareScopesRequest{Scopes: []*controlpb.ScopeSpec{spec}})
+		if d == nil || d.bytes+size > maxDeclarationBytes {
+			d = &declaration{done: make(chan error, 1)}
+			all = append(all, d)
+		}
+		d.scopes, d.bytes = append(d.scopes, spec), d.bytes+size
+	}
+	return all
+}
+
+// awaitDeclaration queues a declaration and waits for its result.
+func (c *Client) awaitDeclaration(ctx context.Context, d *declaration) error {
 	if err := c.declareSoon(d); err != nil {
 		return fmt.Errorf("client: Declare: %w", err)
 	}
@@ -99,9 +127,12 @@ func (c *Client) settle(batch []*declaration) {
 func (c *Client) nextDeclarations() []*declaration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n, scopes := 0, 0
-	for n < len(c.declarations) && scopes+len(c.declarations[n].scopes) <= core.MaxScopesPerCmd {
-		scopes += len(c.declarations[n].scopes)
+	n, scopes, bytes := 0, 0, 0
+	for _, d := range c.declarations {
+		scopes, bytes = scopes+len(d.scopes), bytes+d.bytes
+		if n > 0 && (scopes > core.MaxScopesPerCmd || bytes > maxDeclarationBytes) {
+			break
+		}
 		n++
 	}
 	batch := c.declarations[:n:n]

@@ -53,8 +53,6 @@ func (h *HandOver) Unwrap() error { return ErrHandOver }
 // final reports whether what the registry decided on a command is a refusal that no repetition will change.
 func final(answer *core.Error) bool {
 	switch answer.Code {
-	case core.CodeLimit:
-		return answer.Field != "sessions" && answer.Field != "memberId" // sessions of processes that died expire
 	case core.CodeOK, core.CodeSessionEnded, core.CodeNotFound, core.CodeNotLeader, core.CodeRetiring:
 		return false
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/fence"
+	"github.com/omnirelay/leadership/core"
 )
 
 // leaseContext is the context of one call of the function of Run. Its end is told by a timer, which may
@@ -17,11 +18,14 @@ type leaseContext struct {
 	client          *Client
 	token           Token
 	signature       signature
+	lost            chan struct{} // closed when held becomes false
 
 	// Guarded by the client's mu.
-	held     bool        // to be given up when the function returns
-	grace    *time.Timer // runs since the context ended
-	progress *time.Timer // runs since Progress was called last
+	held     bool                // to be given up when the function returns
+	grace    *time.Timer         // runs since the context ended
+	progress *time.Timer         // runs since Progress was called last
+	withheld bool                // see Withhold
+	unsent   *core.MemberMessage // the resignation that is withheld
 }
 
 // Progress says that the work under Run's ctx goes on, and that Progress is called again within a time.
@@ -50,7 +54,15 @@ func newLeaseContext(parent context.Context, c *Client, t Token) *leaseContext {
 	ctx, end := context.WithCancelCause(parent)
 	return &leaseContext{
 		Context: fence.With(ctx, fence.Authority{Scope: t.Scope, Fence: t.Fence, Term: t.Term, Leader: t.LeaderID}),
-		end:     end, client: c, token: t, held: true,
+		end:     end, client: c, token: t, held: true, lost: make(chan struct{}),
+	}
+}
+
+// lose records that the leadership is over. The client's mu is held.
+func (l *leaseContext) lose() {
+	if l.held {
+		l.held = false
+		close(l.lost)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/lease"
+	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/wire"
 )
 
@@ -56,11 +57,11 @@ func (c *Client) flush(now core.Time) {
 // send gives a message to the nodes that the client is attached to. Without one
 // it is dropped: what matters is said again.
 func (c *Client) send(now core.Time, m core.MemberMessage) {
-	if c.link == nil {
+	if c.link == nil || c.withholds(m) {
 		return
 	}
 	if m.Command != nil {
-		c.asked[m.Command.GetRequestId()] = m.Command.GetStand().GetSelector()
+		c.expect(m.Command)
 	}
 	p, err := wire.AttachRequestOf(m)
 	if err != nil {
@@ -69,6 +70,20 @@ func (c *Client) send(now core.Time, m core.MemberMessage) {
 	c.link.send(p, now, now.Add(c.silentAfter(m)))
 	for _, f := range c.former {
 		f.send(p, now, core.Never)
+	}
+}
+
+// expect notes which runs end if a command is refused. mu is held.
+func (c *Client) expect(command *logpb.Command) {
+	switch stand := command.GetStand(); {
+	case stand != nil:
+		if r := c.runFor(stand.GetSelector()); r != nil {
+			c.asked[command.GetRequestId()] = r
+		}
+	case len(command.GetOpenSession().GetStands()) > 0:
+		// No run ends: the member finds the cause by sending the opening and each stand separately.
+	default:
+		c.asked[command.GetRequestId()] = nil
 	}
 }
 
@@ -101,21 +116,26 @@ func (c *Client) replied(now core.Time, l *link, r *core.Reply) {
 		return
 	}
 	c.heard(now, l)
-	switch answer.Code {
-	case core.CodeUnsupported, core.CodeTooOld:
+	if answer.Code == core.CodeUnsupported || answer.Code == core.CodeTooOld {
 		return // the member says it again
-	case core.CodeLimit:
-		c.trouble = answer
 	}
-	sel, awaited := c.asked[r.RequestID]
+	only, awaited := c.asked[r.RequestID]
 	delete(c.asked, r.RequestID)
-	if !awaited || !final(answer) { // a command that was repeated, or went to two nodes, is answered twice
-		return
+	switch {
+	case answer.Code == core.CodeLimit && only == nil:
+		c.trouble = answer // there will be room for the session when another ends
+	case !awaited || !final(answer): // a command that was repeated, or went to two nodes, is answered twice
+	case only != nil:
+		only.fail(answer)
+	default:
+		c.failAll(answer)
 	}
+}
+
+// failAll ends every run. mu is held.
+func (c *Client) failAll(err error) {
 	for _, r := range c.runs {
-		if sel == nil || r.standsFor(sel) {
-			r.fail(answer)
-		}
+		r.fail(err)
 	}
 }
 

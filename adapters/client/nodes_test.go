@@ -61,7 +61,7 @@ func TestTheSessionGoesOnFromAnotherNode(t *testing.T) {
 		"it is gone":           func(n *node, _ []*node) { n.stop() },
 		"it says farewell":     func(n *node, _ []*node) { n.farewell() },
 		"it answers no more":   func(n *node, _ []*node) { n.change(func() { n.mute = true }) },
-		"it ends the stream":   func(n *node, _ []*node) { n.endStreams() },
+		"it ends the stream":   func(n *node, _ []*node) { n.endStreams(nil) },
 		"it names one that is": func(n *node, o []*node) { n.farewell("not an address", o[0].address) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -186,15 +186,6 @@ func TestANodeThatCannotServeReplacesNone(t *testing.T) {
 	}
 }
 
-// endStreams breaks every attachment.
-func (n *node) endStreams() {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for _, end := range n.streams {
-		end()
-	}
-}
-
 func TestANodeOutsideOfTheOptionsIsTriedWhenItWasNamed(t *testing.T) {
 	t.Parallel()
 	r := newRegistry(t, "a")
@@ -259,7 +250,7 @@ func TestAnotherClusterIsRefused(t *testing.T) {
 			lead := stand(t, c, "a")
 			begun := next(t, "a call", lead.begun)
 			before := stranger.calls()
-			attachedTo(c, friend).endStreams()
+			attachedTo(c, friend).endStreams(nil)
 			await(t, within, "the stranger called", func() bool { return stranger.calls() > before })
 			await(t, within, "attached to the friend again", func() bool { return attachedTo(c, friend) != nil })
 			unbroken(t, r, begun)

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"log/slog"
@@ -151,9 +152,10 @@ type node struct {
 	mute    bool  // it takes everything and says nothing
 	lonely  bool  // it has no registrar that would acknowledge a keepalive
 	code    core.Code
-	field   string // that code is about
-	called  int    // calls of Attach, Subscribe and DeclareScopes
-	streams map[*attachment]context.CancelFunc
+	field   string                            // that code is about
+	called  int                               // calls of Attach, Subscribe and DeclareScopes
+	refuses func(*logpb.Command) *core.Result // nil, or a nil result: it is applied
+	streams map[*attachment]context.CancelCauseFunc
 	signed  int
 	life    time.Duration // of signed tokens; 0: it signs none
 }
@@ -174,7 +176,7 @@ func (r *registry) serveAt(address string) *node {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	n := &node{registry: r, address: l.Addr().String(), server: grpc.NewServer(), streams: map[*attachment]context.CancelFunc{}}
+	n := &node{registry: r, address: l.Addr().String(), server: grpc.NewServer(grpc.MaxRecvMsgSize(maxRequestBytes)), streams: map[*attachment]context.CancelCauseFunc{}}
 	n.welcome = &controlpb.Welcome{NodeId: "node-" + n.address, ClusterId: "test", Transport: "HTTP/2.0", ClockDriftPermille: 10}
 	controlpb.RegisterLeadershipMemberServiceServer(n.server, n)
 	controlpb.RegisterLeadershipControlServiceServer(n.server, n)
@@ -223,15 +225,25 @@ func (n *node) farewell(others ...string) {
 	}
 }
 
+// endStreams ends the stream of every member with an error.
+func (n *node) endStreams(err error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, end := range n.streams {
+		end(err)
+	}
+}
+
 func (n *node) Attach(stream controlpb.LeadershipMemberService_AttachServer) error {
 	a := &attachment{node: n, stream: stream, sessions: map[core.SessionID]bool{}}
-	ctx, cancel := context.WithCancel(stream.Context())
+	ctx, end := context.WithCancelCause(stream.Context())
+	cancel := func() { end(nil) }
 	defer cancel()
 	n.mu.Lock()
 	refusal, welcome, mute := n.refusal, n.welcome, n.mute
 	n.called++
 	if refusal == nil {
-		n.streams[a] = cancel
+		n.streams[a] = end
 	}
 	n.mu.Unlock()
 	if refusal != nil {
@@ -265,6 +277,9 @@ func (n *node) Attach(stream controlpb.LeadershipMemberService_AttachServer) err
 		var p *controlpb.AttachRequest
 		select {
 		case <-ctx.Done():
+			if err := context.Cause(ctx); !errors.Is(err, context.Canceled) {
+				return err
+			}
 			return nil
 		case p = <-received:
 		}
@@ -320,10 +335,12 @@ func (a *attachment) follow(ctx context.Context, session core.SessionID) {
 
 func (a *attachment) command(c *logpb.Command) {
 	a.node.mu.Lock()
-	code, field := a.node.code, a.node.field
+	code, field, refuses := a.node.code, a.node.field, a.node.refuses
 	a.node.mu.Unlock()
 	result := &core.Result{Code: string(code), Field: field, Message: "as the test wants it"}
-	if code == "" {
+	if refuses != nil && refuses(c) != nil {
+		result = refuses(c)
+	} else if code == "" {
 		result = a.node.registry.apply(c)
 	}
 	a.send(wire.AttachResponseOf(core.ReplicaMessage{Reply: &core.Reply{RequestID: c.GetRequestId(), Result: result}}))

@@ -3,6 +3,7 @@ package client
 import (
 	"errors"
 	"fmt"
+	"maps"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
@@ -24,7 +25,7 @@ func (s Scope) selector() (*logpb.Selector, error) {
 	if s.ID == "" && s.Kind == "" && s.Namespace == "" && len(s.Labels) == 0 {
 		return nil, errors.New("scope: no condition is set, which would pick every scope there is; set an id, kind, namespace or label")
 	}
-	sel := &logpb.Selector{Id: s.ID, Kind: s.Kind, Namespace: s.Namespace, Labels: s.Labels}
+	sel := &logpb.Selector{Id: s.ID, Kind: s.Kind, Namespace: s.Namespace, Labels: maps.Clone(s.Labels)}
 	if err := core.ValidateSelector(sel); err != nil {
 		return nil, fmt.Errorf("scope: %w", err)
 	}

@@ -1,0 +1,220 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/omnirelay/leadership/adapters/fence"
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/lease"
+)
+
+// The function of Run is called for a scope only while the member does not rest from that scope. A
+// rest begins when a call loses its leadership and ends when that call returns, or it begins when
+// a call fails and ends after the back-off. So a scope has at most one call or one back-off.
+
+// errAborted stands for the result of a user's function that did not return one.
+var errAborted = errors.New("the function panicked or called runtime.Goexit")
+
+// gained calls f, unless its context would have ended already. mu is held.
+func (r *run) gained(now core.Time, t Token) {
+	c := r.client
+	if int64(now) >= c.until.Load() {
+		r.deferred[t.Scope] = t
+		return
+	}
+	delete(r.deferred, t.Scope)
+	l := newLeaseContext(r.ctx, c, c.dated(t, now))
+	r.calls[t.Scope] = l
+	r.serving.Go(func() { r.serve(l, now) })
+}
+
+// serve calls f under a leadership, and releases the scope however f ends. It does not recover
+// from a panic, which ends the process with its original stack trace.
+func (r *run) serve(l *leaseContext, began core.Time) {
+	stopWatching := context.AfterFunc(l.Context, func() { r.allow(l) })
+	err, returned := errAborted, false
+	defer func() {
+		stopWatching()
+		l.signature.end()
+		r.release(l, began, err)
+		if !returned {
+			r.client.awaitResignation(l.token.Scope)
+		}
+	}()
+	if l.Err() == nil {
+		err = r.f(l, l.token)
+	} else {
+		err = nil
+	}
+	returned = true
+}
+
+// release gives up the scope of a call that has ended with err.
+func (r *run) release(l *leaseContext, began core.Time, err error) {
+	c, scope := r.client, l.token.Scope
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	defer c.poke()
+	if stale, ok := fence.StaleFrom(err); ok {
+		c.member.Saw(core.Claim{Scope: stale.Scope, Fence: min(stale.Required, fence.MaxFence)}) // the registry may never have given it
+	}
+	rest := r.restAfter(l, c.clock.Now().Sub(began), err)
+	l.end(ErrReturned)
+	stopTimer(l.progress)
+	stopTimer(l.grace)
+	delete(r.calls, scope)
+	c.sendWithheld(l)
+	defer l.lose()
+	if r.ctx.Err() != nil {
+		r.withdraw() // before the scope is free, or it might be given to this member again
+	}
+	if rest > 0 {
+		c.rest(scope, rest)
+		return
+	}
+	c.member.Ready(scope)
+	if l.held {
+		c.member.GiveUp(scope, l.token.Fence)
+	}
+}
+
+// awaitResignation delays a panic until the registry has confirmed the resignation of a scope, so
+// that the successor need not wait for the lease to expire. It waits no longer than Close would.
+func (c *Client) awaitResignation(scope string) {
+	ctx, cancel := context.WithTimeout(c.ctx, min(c.o.TTL, closeWithin))
+	defer cancel()
+	pending := func() bool {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return c.member.Resigning(scope)
+	}
+	for pending() {
+		if !sleep(ctx, resignationPoll) {
+			return
+		}
+	}
+}
+
+// rest gives a scope up, and keeps this process from being elected for it for a while. mu is held.
+func (c *Client) rest(scope string, d time.Duration) {
+	c.member.Rest(scope)
+	time.AfterFunc(d, func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.member.Ready(scope)
+		c.poke()
+	})
+}
+
+// restAfter is how long this process could not lead the scope that f returned from. It counts only if
+// f was not told to return.
+func (r *run) restAfter(l *leaseContext, lasted time.Duration, err error) time.Duration {
+	scope := l.token.Scope
+	if l.Context.Err() != nil || err == nil && lasted >= minRest {
+		delete(r.failures, scope)
+		return 0
+	}
+	if lasted > maxRest {
+		delete(r.failures, scope)
+	}
+	if len(r.failures) >= core.MaxScopes {
+		clear(r.failures) // nobody tells which of them were retired
+	}
+	r.failures[scope]++
+	rest := backoff(minRest, maxRest, r.failures[scope])
+	if err != nil {
+		r.client.logger.Warn("giving a scope up: the function failed", "scope", scope, "fence", l.token.Fence, "error", err, "pause", rest)
+	}
+	return rest
+}
+
+// allow gives f its time to return once its context has ended.
+func (r *run) allow(l *leaseContext) {
+	c := r.client
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if r.calls[l.token.Scope] == l {
+		l.grace = time.AfterFunc(c.o.Grace, func() { r.letGo(l) })
+	}
+}
+
+// letGo ends a leadership whose function does not return.
+func (r *run) letGo(l *leaseContext) {
+	c := r.client
+	c.mu.Lock()
+	stuck := r.calls[l.token.Scope] == l
+	if stuck {
+		l.lose()
+		c.sendWithheld(l)
+		c.member.Rest(l.token.Scope)
+		c.poke()
+	}
+	c.mu.Unlock()
+	if stuck {
+		c.logger.Error("a function does not return: its scope is given up, and not led from here until it has returned",
+			"scope", l.token.Scope, "fence", l.token.Fence, "grace", c.o.Grace, "asked because", context.Cause(l.Context))
+		c.o.OnStuck(l.token)
+	}
+}
+
+// revoke keeps f from being called under a leadership. It returns the call that runs under it already; nil: none.
+func (c *Client) revoke(t Token) *leaseContext {
+	for _, r := range c.runs {
+		if r.deferred[t.Scope].Fence == t.Fence {
+			delete(r.deferred, t.Scope)
+		}
+		if l := r.calls[t.Scope]; l != nil && l.token.Fence == t.Fence {
+			return l
+		}
+	}
+	return nil
+}
+
+// lost ends what was done under a leadership that is over.
+func (c *Client) lost(change lease.MemberChange) {
+	l := c.revoke(change.Token)
+	if l == nil {
+		return
+	}
+	l.lose()
+	c.member.Rest(l.token.Scope) // until f has returned
+	if change.Reason == lease.ReasonLeaseLapsed {
+		l.end(ErrLeaseLapsed)
+	} else {
+		l.end(fmt.Errorf("%w: %s", ErrTaken, change.Reason))
+	}
+}
+
+// handOver asks f to return; where none runs, the scope is given up at once.
+func (c *Client) handOver(change lease.MemberChange) {
+	if l := c.revoke(change.Token); l != nil {
+		l.end(&HandOver{Reason: change.Ask.Reason, To: change.Ask.To, CorrelationID: change.Ask.CorrelationID})
+	} else {
+		c.member.GiveUp(change.Token.Scope, change.Token.Fence)
+	}
+}
+
+// watchLease calls f for what was deferred while there is time to, and else ends every context. What
+// ended is given up when f returns, even if the lease is renewed after all. It returns when to look again.
+func (c *Client) watchLease(now core.Time) core.Time {
+	if until := core.Time(c.until.Load()); now < until {
+		for _, r := range c.runs {
+			for _, t := range r.deferred {
+				r.gained(now, t)
+			}
+		}
+		return until
+	}
+	for _, r := range c.runs {
+		if r.ctx.Err() != nil {
+			continue // all of its contexts have ended with it
+		}
+		for _, l := range r.calls {
+			l.end(ErrLeaseLapsed)
+		}
+	}
+	return core.Never
+}

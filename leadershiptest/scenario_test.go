@@ -1,0 +1,96 @@
+package leadershiptest_test
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/leadershiptest"
+	"github.com/omnirelay/leadership/wire/controlpb"
+)
+
+var billing = client.Scope{ID: "billing"}
+
+type leaderFunc = func(context.Context, client.Token) error
+
+// scenario is a cluster in virtual time, with the helpers that the scenario tests share.
+type scenario struct {
+	*leadershiptest.Cluster
+	t *testing.T
+}
+
+func play(t *testing.T, test func(t *testing.T, s scenario)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) { test(t, scenario{leadershiptest.Start(t, leadershiptest.Options{}), t}) })
+}
+
+// join starts a member that runs f for the scopes, and gives it a second to campaign.
+func (s scenario) join(o client.Options, f leaderFunc, scopes ...client.Scope) *client.Client {
+	c := s.Member(o)
+	go func() { _ = c.Run(s.t.Context(), scopes, f) }()
+	time.Sleep(time.Second)
+	return c
+}
+
+// stopsIn returns a function that leads until its context ends, and then needs d to stop.
+func (s scenario) stopsIn(d time.Duration) leaderFunc {
+	return func(ctx context.Context, _ client.Token) error {
+		<-ctx.Done()
+		select {
+		case <-time.After(d):
+		case <-s.t.Context().Done():
+		}
+		return nil
+	}
+}
+
+// must ends the test if a call to the registry failed.
+func (s scenario) must(_ any, err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// ask requests a transfer, and does not wait for it to happen.
+func (s scenario) ask(r *controlpb.TransferRequest) {
+	s.t.Helper()
+	r.RequestId = rand.Text()
+	s.must(s.Registry().Transfer(s.t.Context(), r))
+}
+
+// declareJobs declares n scopes of the kind job, and returns their ids.
+func (s scenario) declareJobs(n int) (ids []string) {
+	s.t.Helper()
+	r := &controlpb.DeclareScopesRequest{RequestId: rand.Text()}
+	for i := range n {
+		ids = append(ids, fmt.Sprintf("job/%04d", i))
+		r.Scopes = append(r.Scopes, &controlpb.ScopeSpec{Id: ids[i], Kind: "job"})
+	}
+	s.must(s.Registry().DeclareScopes(s.t.Context(), r))
+	return ids
+}
+
+// leaderOf returns the id of the member that holds a scope, or "" if none of them does.
+func leaderOf(scope string, members ...*client.Client) string {
+	for _, c := range members {
+		if _, holds := c.Holds(scope); holds {
+			return c.MemberID()
+		}
+	}
+	return ""
+}
+
+// happensWithin lets at most limit pass, and reports whether the condition was met in that time.
+func happensWithin(limit time.Duration, met func() bool) bool {
+	for end := time.Now().Add(limit); !met(); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(end) {
+			return false
+		}
+	}
+	return true
+}
