@@ -1,21 +1,21 @@
-// Package supervisor runs a command only while a scope is led: it and all its
-// descendants are dead before the registry can let anybody else lead.
+// Package supervisor runs a command only while this process leads a scope. The command and all its descendants are
+// dead before the registry can elect another leader. It is the library behind omnirelay mesh run.
 //
-// On Linux three processes stand around the command, each a run of the same program;
-// keeper.go says what does elsewhere:
+// A program that uses this package must call [Enter] first in main, because the package starts helper processes by
+// running the program again. Call [Survey] to choose an isolation, then [Job.Run].
 //
-//	supervisor   the one that was called: it holds the leadership
-//	└─ fuse      a session of its own; a kernel timer kills it at the deadline
-//	   └─ init   reaps, tells the command to end; PID 1 of a namespace where that works
-//	      └─ CMD and its descendants
+// On Linux there are three processes above the command:
 //
-// The supervisor tells the fuse after each renewal until when the command may live. The
-// fuse sets a timer of the kernel that sends SIGKILL to the fuse itself: no process has
-// to run for that, so it holds when the supervisor and the fuse are stopped. The death of
-// the fuse is the death of init (PR_SET_PDEATHSIG), and with PID 1 of a namespace the
-// kernel kills whatever is in it. That timer could not be init's own: the kernel spares a
-// PID 1 its own signals. The supervisor adopts init when the fuse dies, and gives the scope up
-// only after it has reaped both.
+//	supervisor   the calling program; it holds the leadership
+//	└─ fuse      runs in its own session; a kernel timer kills it at the deadline
+//	   └─ init   reaps orphans and signals the command; PID 1 of a namespace where possible
+//	      └─ the command and its descendants
 //
-// A program that uses this package calls Enter first of all in main.
+// After each renewal the supervisor sends the fuse a new deadline. The fuse sets a POSIX timer on CLOCK_BOOTTIME that
+// sends SIGKILL to the fuse itself, so the deadline holds even if every process is stopped. Init dies with the fuse
+// (PR_SET_PDEATHSIG), and the kernel kills everything in a PID namespace when its PID 1 dies. The timer cannot belong
+// to init, because the kernel ignores a SIGKILL that a PID 1 sends to itself. The supervisor adopts init when the fuse
+// dies, and releases the scope only after it has reaped both.
+//
+// On other systems a single helper, the keeper, watches the clock and kills the command's process group or job object.
 package supervisor

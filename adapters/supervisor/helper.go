@@ -54,6 +54,7 @@ type child struct {
 	orders  chan order
 	reports <-chan report // closed when all helpers are gone
 	dead    chan struct{} // closed when nothing of the command lives any more
+	kill    func()        // ends the helper at once, and with it all processes below it
 }
 
 // start returns when CMD is about to run. Nothing of the command outlives the schedule. No other
@@ -108,7 +109,7 @@ func (k *child) launch(name string, attributes *syscall.SysProcAttr, c Command, 
 	if err != nil {
 		return errors.Join(err, orders.Close())
 	}
-	k.orders = make(chan order, 64)
+	k.orders, k.kill = make(chan order, 64), func() { killHelper(k.process.Process) }
 	k.send(order{Site: c.Site, Schedule: s})
 	go func() {
 		defer orders.Close()
@@ -127,9 +128,6 @@ func (k *child) send(o order) {
 	}
 }
 
-// kill ends the helper at once, and with it all below it.
-func (k *child) kill() { killHelper(k.process.Process) }
-
 // helper is what a helper process was started with.
 type helper struct {
 	site     Site
@@ -139,7 +137,8 @@ type helper struct {
 	up       *os.File     // for reports
 }
 
-// Enter is called first of all in main. In a helper process it does not return.
+// Enter runs the helper if this process was started as one, and then never returns. Otherwise it returns at once.
+// Call it first in main.
 func Enter() {
 	answerProbe()
 	body := bodies[os.Args[0]]
@@ -149,7 +148,7 @@ func Enter() {
 	runtime.LockOSThread() // children die with the thread that started them: this one lasts
 	down, up := inherited(1), inherited(2)
 	if down == nil || up == nil {
-		fmt.Fprintln(os.Stderr, os.Args[0]+": is started by mesh run, not by hand")
+		fmt.Fprintln(os.Stderr, os.Args[0]+": this helper is started by mesh run and cannot be run directly")
 		os.Exit(1)
 	}
 	h := &helper{command: os.Args[3:], orders: receive[order](down), up: up}
@@ -188,7 +187,7 @@ func (h *helper) spawn(attributes *syscall.SysProcAttr) (*exec.Cmd, error) {
 	cmd := exec.Command(h.command[0], h.command[1:]...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = os.Stdin, os.Stdout, os.Stderr, attributes
 	if clock.Boottime() >= min(h.schedule.TermAt, h.schedule.KillAt) {
-		return nil, errors.New("the lease was about to end before the command had begun")
+		return nil, errors.New("the lease had almost expired before the command could start; use a longer TTL")
 	}
 	return cmd, cmd.Start()
 }

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Forwarded are the signals that are for the command.
+// Forwarded lists the signals that a program should deliver to Job.Signals.
 var Forwarded = []os.Signal{unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGTERM, unix.SIGUSR1, unix.SIGUSR2, unix.SIGWINCH}
 
 // withstood are the signals that CMD's parent survives: they are for CMD, or from it.

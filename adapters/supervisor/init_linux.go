@@ -62,14 +62,14 @@ func (h *helper) run(attributes *syscall.SysProcAttr, renewed func() error) erro
 // elsewhere goes where it would go without us.
 func (h *helper) enterNamespace() error {
 	if os.Getpid() != 1 {
-		return fmt.Errorf("process id %d, want 1: the namespace was not made", os.Getpid())
+		return fmt.Errorf("the PID namespace was not created: init has process id %d instead of 1", os.Getpid())
 	}
 	err := unix.Mount("", "/proc", "", unix.MS_PRIVATE, "")
 	if err == nil {
 		err = unix.Mount("proc", "/proc", "proc", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, "")
 	}
 	if err != nil {
-		h.report(report{Note: "/proc shows the processes of the machine under numbers that the command cannot use: mounting /proc: " + err.Error()})
+		h.report(report{Note: "/proc will show the host's process ids, which the command cannot use, because mounting /proc failed: " + err.Error()})
 	}
 	if os.Geteuid() == 0 {
 		return nil

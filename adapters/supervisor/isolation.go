@@ -1,25 +1,29 @@
 package supervisor
 
-// Isolation is what holds the descendants of a command together.
+// Isolation names the mechanism that finds and kills the descendants of a command.
 type Isolation string
 
 const (
-	// Auto is the strongest of the others that works here.
+	// Auto chooses the strongest isolation that works on this machine.
 	Auto Isolation = "auto"
-	// PIDNamespace: the kernel kills all, whatever is stopped and whatever they did.
+	// PIDNamespace has the kernel kill all descendants, even if the helper processes are stopped.
 	PIDNamespace Isolation = "pidns"
-	// Cgroup: all are killed at once through cgroup.kill, by init or the fuse. Where both
-	// are stopped, only CMD itself is killed.
+	// Cgroup has a helper process kill all descendants at once through cgroup.kill. If both helpers are stopped, only
+	// the command itself is killed.
 	Cgroup Isolation = "cgroup"
-	// None: the tree of processes is walked and killed until none is left. Where init and
-	// the fuse are stopped, only CMD itself is killed.
+	// None has a helper process walk the process tree and kill descendants until none is left. If both helpers are
+	// stopped, only the command itself is killed.
 	None Isolation = "none"
 )
 
-// Site is an isolation that Survey tried on this machine and that works.
+// Site is an isolation that [Survey] has found to work on this machine.
 type Site struct {
+	// Isolation is never Auto.
 	Isolation Isolation
-	Warning   string // what is not promised here; empty: nothing is left out
-	UserNS    bool   // the PID namespace needs a user namespace around it
-	Group     string // the folder of the cgroup of one run
+	// Warning describes the guarantees that are missing on this machine. It is empty if none is.
+	Warning string
+	// UserNS reports whether the PID namespace must be created inside a user namespace.
+	UserNS bool
+	// Group is the cgroup directory of one run. The package sets it.
+	Group string
 }

@@ -19,9 +19,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const withoutNamespace = "where this program's helpers are stopped, only the command itself is killed in time, not what it started"
+const withoutNamespace = "if the helper processes are stopped, the command is killed in time but its descendants are not"
 
-// Survey tries what is wished for. Its error says why that does not work here.
+// Survey checks that the requested isolation works on this machine, and returns an error if it does not. With [Auto]
+// it chooses the strongest one that works.
 func Survey(wish Isolation) (Site, error) {
 	switch wish {
 	case PIDNamespace:
@@ -70,11 +71,11 @@ func surveyNamespace() (Site, error) {
 			return site, nil
 		}
 		if errors.Is(err, unix.ENOSPC) {
-			err = errors.New("the kernel gives none (sysctl user.max_pid_namespaces, user.max_user_namespaces, or 32 of them lie in each other)")
+			err = errors.New("a kernel limit was reached (sysctl user.max_pid_namespaces or user.max_user_namespaces, or 32 nested namespaces)")
 		}
 		failures = append(failures, err)
 	}
-	return Site{}, fmt.Errorf("no PID namespace: %w, nor inside a user namespace: %w", failures[0], failures[1])
+	return Site{}, fmt.Errorf("cannot create a PID namespace: %w; also not inside a user namespace: %w", failures[0], failures[1])
 }
 
 // initAttributes are those of init, wherever it is started.
@@ -108,7 +109,7 @@ func surveyCgroup() (Site, error) {
 			site.probe(attributes), unix.Close(attributes.CgroupFD))
 	}
 	if err != nil {
-		return Site{}, fmt.Errorf("no cgroup: %w", err)
+		return Site{}, fmt.Errorf("cannot use a cgroup: %w", err)
 	}
 	return Site{Isolation: Cgroup, Warning: "isolation cgroup: " + withoutNamespace}, nil
 }

@@ -1,6 +1,7 @@
 package supervisor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,58 +14,75 @@ import (
 	"github.com/omnirelay/leadership/adapters/clock"
 )
 
-// What Job.Run returns for other ends than that of the command.
 var (
-	// ErrLost: leadership was lost, or was to be handed over, before the command ended.
+	// ErrLost is returned by [Job.Run] if the leadership ended, or a handover was requested, before the command exited.
 	ErrLost = errors.New("leadership was lost")
-	// ErrNotElected: Job.WaitFor is over.
+	// ErrNotElected is returned by [Job.Run] if this process was not elected within Job.WaitFor.
 	ErrNotElected = errors.New("not elected in time")
 )
 
-// Interrupted is a signal that came while the job waited to be elected.
+// Interrupted is the error that [Job.Run] returns if a signal arrives while the job waits to be elected.
 type Interrupted struct{ Signal os.Signal }
 
+// Error names the signal.
 func (i *Interrupted) Error() string { return "interrupted by a signal: " + i.Signal.String() }
 
-// Command is what runs under a leadership.
+// Command describes the program that a [Job] runs.
 type Command struct {
-	Args []string // the first is looked up in PATH; at least one
-	Env  []string
-	// Of CMD; not nil.
+	// Args holds the program, which is looked up in PATH, and its arguments. It must not be empty.
+	Args []string
+	// Env is the environment. The job adds LEADERSHIP_SCOPE, LEADERSHIP_TERM and LEADERSHIP_FENCE.
+	Env []string
+	// Stdin, Stdout and Stderr are passed to the program. They must not be nil.
 	Stdin, Stdout, Stderr *os.File
-	Site                  Site // of Survey
+	// Site is the result of [Survey].
+	Site Site
 }
 
-// Job is a command to be run once, while a scope is led.
+// Job runs a command once, while this process leads a scope.
 type Job struct {
-	Client *client.Client // closed by the caller
-	Scope  client.Scope   // with an ID
-	TTL    time.Duration  // of the client's session
-	// Margin is how long before the end of the lease everything is killed, Grace how long
-	// before that CMD is told to end, by SIGTERM.
+	// Client campaigns for the scope. Its Options.Grace must be longer than StopWithin, or it resigns while the
+	// command still runs. The caller must close it.
+	Client *client.Client
+	// Scope is the scope to lead. It must have an ID.
+	Scope client.Scope
+	// TTL is the TTL of the client's session.
+	TTL time.Duration
+	// Margin is how long before the end of an unrenewed lease the command is killed. Grace is how long before that it
+	// gets SIGTERM. Together they may be at most half the TTL.
 	Margin, Grace time.Duration
-	// StopWithin bounds how long CMD may take to end when the scope is to be handed over.
+	// StopWithin is how long the command may take to exit after a handover is requested. If the operator's deadline
+	// expires first, the command is killed then.
 	StopWithin time.Duration
-	WaitFor    time.Duration // for an election; 0: for ever
-	Command    Command
-	Signals    <-chan os.Signal  // passed on to CMD
-	Note       func(text string) // tells the user; not nil
+	// WaitFor limits the wait to be elected. Zero means no limit.
+	WaitFor time.Duration
+	// Command is the program to run.
+	Command Command
+	// Signals are passed on to the command; see [Forwarded].
+	Signals <-chan os.Signal
+	// Note receives progress messages for the user. It must not be nil.
+	Note func(text string)
+
+	start func(Command, schedule) (*child, error) // replaced by tests; nil means start
 }
 
-// Validate reports what is wrong with the times.
+// Validate returns an error if the job's durations are negative or do not fit into the TTL.
 func (j *Job) Validate() error {
 	switch {
-	case j.Margin <= 0 || j.Grace < 0 || j.Margin+j.Grace > j.TTL/2:
-		return fmt.Errorf("grace: %v and the margin of %v for the killing take more than half the TTL of %v; shorten the grace, or lengthen the TTL", j.Grace, j.Margin, j.TTL)
+	case j.Margin <= 0 || j.Grace < 0:
+		return fmt.Errorf("grace: the margin (%v) must be positive, and the grace period (%v) must not be negative", j.Margin, j.Grace)
+	case j.Margin+j.Grace > j.TTL/2:
+		return fmt.Errorf("grace: %v plus the safety margin of %v is more than half the TTL of %v; use a shorter grace period or a longer TTL", j.Grace, j.Margin, j.TTL)
 	case j.StopWithin < 0 || j.WaitFor < 0:
-		return errors.New("want no time below 0")
+		return fmt.Errorf("the time to stop (%v) and the time to wait for election (%v) must not be negative", j.StopWithin, j.WaitFor)
 	}
 	return nil
 }
 
-// Run stands for the scope, runs the command once it is led, and returns the command's
-// exit code when that has ended, with all its descendants, and the scope was given up.
-// Other ends are errors.
+// Run campaigns for the scope and starts the command once this process is elected. It returns after the command and
+// all its descendants have ended and the scope was released. If the command exited while this process was the leader,
+// Run returns its exit code. Otherwise it returns an error that wraps [ErrLost], [ErrNotElected] or *[Interrupted], or
+// that says why the registry refused or the command could not start.
 func (j *Job) Run(ctx context.Context) (code int, err error) {
 	if err := j.Validate(); err != nil {
 		return 0, err
@@ -73,7 +91,7 @@ func (j *Job) Run(ctx context.Context) (code int, err error) {
 	elected, ended := make(chan election), make(chan struct{})
 	hold := func(ctx context.Context, t client.Token) error {
 		select {
-		case elected <- election{ctx, t}:
+		case elected <- election{ctx, t, client.Withhold(ctx)}:
 			<-ended
 		case <-ctx.Done():
 		}
@@ -90,13 +108,15 @@ func (j *Job) Run(ctx context.Context) (code int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	return j.lead(e.ctx, e.token)
+	return j.lead(e)
 }
 
 // election is what the function of client.Client.Run is called with.
 type election struct {
 	ctx   context.Context
 	token client.Token
+	// revoked is closed when the leadership is lost. Unlike ctx, it stays open while a handover is under way.
+	revoked <-chan struct{}
 }
 
 // await returns the election, or why there will be none. A signal that it has not taken is for the command.
@@ -136,21 +156,26 @@ func (j *Job) left(t client.Token) (schedule, bool) {
 }
 
 // lead runs the command under a leadership, and returns when nothing of it lives.
-func (j *Job) lead(ctx context.Context, t client.Token) (int, error) {
+func (j *Job) lead(e election) (int, error) {
+	t := e.token
 	s, leads := j.left(t)
 	if !leads {
-		return 0, fmt.Errorf("%w: %w", ErrLost, context.Cause(ctx))
+		return 0, fmt.Errorf("%w: %w", ErrLost, cmp.Or(context.Cause(e.ctx), client.ErrLeaseLapsed))
 	}
 	c := j.Command
 	c.Env = append(c.Env[:len(c.Env):len(c.Env)],
 		"LEADERSHIP_SCOPE="+t.Scope, "LEADERSHIP_TERM="+strconv.FormatUint(t.Term, 10), "LEADERSHIP_FENCE="+strconv.FormatUint(t.Fence, 10))
-	k, err := start(c, s)
+	begin := start
+	if j.start != nil {
+		begin = j.start
+	}
+	k, err := begin(c, s)
 	if err != nil {
 		return 0, fmt.Errorf("the command was not started: %w", err)
 	}
 	defer close(k.orders)
 	j.Note(fmt.Sprintf("leading %s, term %d, fence %d", t.Scope, t.Term, t.Fence))
 	l := &leading{job: j, token: t, child: k, last: s}
-	l.see(ctx)
+	l.see(e)
 	return l.verdict()
 }

@@ -19,10 +19,11 @@ const firstHelper, helpers = "omnirelay-keeper", "omnirelay-keeper"
 
 var bodies = map[string]func(*helper) error{firstHelper: keep}
 
-// Survey says what is promised here. Its error says that a wish is for Linux.
+// Survey checks that the requested isolation works on this machine, and returns an error if it does not. With [Auto]
+// it chooses the strongest one that works. Only [None] is available outside Linux.
 func Survey(wish Isolation) (Site, error) {
 	if wish != Auto && wish != None {
-		return Site{}, errors.New("it takes Linux")
+		return Site{}, errors.New("this isolation is available only on Linux")
 	}
 	site := Site{Isolation: None, Warning: weakness}
 	if clock.Weakness != "" {

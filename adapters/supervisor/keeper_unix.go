@@ -12,7 +12,7 @@ import (
 )
 
 // weakness is what is not promised here.
-const weakness = "what leaves the command's process group is not killed with it, nor is anything while omnirelay and omnirelay-keeper are both stopped"
+const weakness = "processes that leave the command's process group are not killed with it, and nothing is killed while omnirelay and omnirelay-keeper are both stopped"
 
 // firstAttributes have the keeper lead a session, and so a process group, of its own.
 func firstAttributes() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setsid: true} }

@@ -11,10 +11,10 @@ import (
 )
 
 // weakness is what is not promised here.
-const weakness = "nothing is killed in time while omnirelay and omnirelay-keeper are both suspended"
+const weakness = "the command is not killed in time if omnirelay and omnirelay-keeper are both suspended"
 
-// Forwarded are the signals that are for the command: Ctrl-C and Ctrl-Break, and the end
-// of the console.
+// Forwarded lists the signals that a program should deliver to Job.Signals: Ctrl-C, Ctrl-Break
+// and the closing of the console.
 var Forwarded = []os.Signal{os.Interrupt, syscall.SIGTERM}
 
 // withstood are the signals that the keeper survives.

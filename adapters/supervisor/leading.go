@@ -27,10 +27,10 @@ type leading struct {
 }
 
 // see returns when nothing of the command lives.
-func (l *leading) see(ctx context.Context) {
+func (l *leading) see(e election) {
 	tick := time.NewTicker(l.job.tick())
 	defer tick.Stop()
-	lost, reports := ctx.Done(), l.child.reports
+	lost, revoked, reports := e.ctx.Done(), (<-chan struct{})(nil), l.child.reports
 	var patience <-chan time.Time
 	for {
 		select {
@@ -49,10 +49,17 @@ func (l *leading) see(ctx context.Context) {
 			for len(reports) > 0 { // the command may have ended before
 				l.heed(<-reports)
 			}
-			patience = l.lose(context.Cause(ctx))
+			if patience = l.lose(context.Cause(e.ctx)); patience != nil {
+				revoked = e.revoked
+			}
+		case <-revoked:
+			revoked, patience = nil, nil
+			l.child.kill() // before the note, which may block
+			l.job.Note("the leadership ended before the command had exited; killing the command")
 		case <-patience:
-			l.job.Note(fmt.Sprintf("the command did not end in %v and is killed", l.job.StopWithin))
+			revoked = nil
 			l.child.kill()
+			l.job.Note(fmt.Sprintf("the command did not exit within %v; killing it", l.job.StopWithin))
 		case <-l.child.dead:
 			for r := range l.child.reports { // to the end of the line
 				l.heed(r)
@@ -85,7 +92,7 @@ func (l *leading) heed(r report) {
 		l.err = fmt.Errorf("the command was not started: %s", r.Failed)
 	case r.Told:
 		l.told = true
-		l.job.Note(fmt.Sprintf("no renewal of the lease came in time: the command was told to end, and is killed within %v", l.job.Grace))
+		l.job.Note(fmt.Sprintf("the lease was not renewed in time; the command was asked to stop and will be killed within %v", l.job.Grace))
 		l.miss(client.ErrLeaseLapsed)
 	case r.Ended:
 		l.ended, l.code = true, r.Code
@@ -106,7 +113,7 @@ func (l *leading) lose(why error) (patience <-chan time.Time) {
 		l.child.kill()
 		return nil
 	}
-	l.job.Note(fmt.Sprintf("%v: the command is told to end, and killed after %v", why, l.job.StopWithin))
+	l.job.Note(fmt.Sprintf("%v; asking the command to stop, and killing it after %v at the latest", why, l.job.StopWithin))
 	l.pass(syscall.SIGTERM)
 	return time.After(l.job.StopWithin)
 }
@@ -123,5 +130,5 @@ func (l *leading) verdict() (int, error) {
 	case clock.Boottime() >= l.last.KillAt:
 		return 0, fmt.Errorf("%w: %w", ErrLost, client.ErrLeaseLapsed)
 	}
-	return 0, fmt.Errorf("the command was killed with a helper process: leave %s alone", helpers)
+	return 0, fmt.Errorf("the command was killed because a helper process died; do not kill %s", helpers)
 }
