@@ -72,10 +72,10 @@ func (a *Authenticator) Set(o Options) (err error) {
 		o.now = time.Now
 	}
 	if o.Cluster == "" {
-		return errors.New("access: no cluster; want the one whose certificates are admitted")
+		return errors.New("access: no cluster id is set; name the cluster whose certificates are accepted")
 	}
 	if len(o.Entries) > MaxEntries {
-		return fmt.Errorf("access: %d grants; at most %d are read", len(o.Entries), MaxEntries)
+		return fmt.Errorf("access: %d grants; at most %d are allowed", len(o.Entries), MaxEntries)
 	}
 	for i, e := range o.Entries {
 		if err := e.Check(o.Cluster); err != nil {
@@ -129,9 +129,9 @@ func (a *Authenticator) Authenticate(ctx context.Context, e Evidence) (Caller, e
 	case token == "":
 		return Caller{}, unauthenticated("a credential", "no client certificate was presented; want one of a client or a member, or a bearer token")
 	case r.keys == nil:
-		return Caller{}, unauthenticated("a certificate", "bearer tokens are not accepted here; want a client certificate")
+		return Caller{}, unauthenticated("a certificate", "bearer tokens are not accepted here; use a client certificate, or set access.bearer.jwks on the nodes")
 	case e.TLS == nil:
-		return Caller{}, unauthenticated("an encrypted connection", "the bearer token came over a connection that is not encrypted; want TLS, and another token")
+		return Caller{}, unauthenticated("an encrypted connection", "the bearer token came over a connection that is not encrypted; use TLS, and replace the token because it was exposed")
 	}
 	caller, err := r.bearer(ctx, token)
 	if err != nil {
@@ -139,7 +139,7 @@ func (a *Authenticator) Authenticate(ctx context.Context, e Evidence) (Caller, e
 	}
 	if shown != nil && shown.Member != "" && shown.Member != caller.Member {
 		return Caller{}, refused("a certificate of the member "+clip(shown.Member), "a token of that member",
-			"the certificate is of the member %s, the bearer token of %s; want both of one", clip(shown.Member), caller.Name)
+			"the certificate belongs to member %s but the bearer token to %s; use credentials of the same member", clip(shown.Member), caller.Name)
 	}
 	return caller, nil
 }
@@ -157,7 +157,7 @@ func (r *rules) certificate(e Evidence) (*Caller, error) {
 	leaf := e.TLS.VerifiedChains[0][0]
 	// A connection outlives its handshake.
 	if now := r.now(); now.After(leaf.NotAfter) {
-		return nil, unauthenticated("a certificate in force", "the certificate ended at %s; connect again with a new one", leaf.NotAfter.UTC().Format(time.RFC3339))
+		return nil, unauthenticated("a certificate in force", "the certificate expired at %s; reconnect with a new one", leaf.NotAfter.UTC().Format(time.RFC3339))
 	}
 	name, id, err := nameOf(leaf)
 	c := &Caller{Expires: leaf.NotAfter}
@@ -168,10 +168,10 @@ func (r *rules) certificate(e Evidence) (*Caller, error) {
 		c.Name, c.Key = "subject/"+clipName(strings.TrimPrefix(name, subjectPrefix)), name
 	case id.Cluster != r.Cluster:
 		return nil, refused("a certificate of cluster "+clip(id.Cluster), "one of this cluster",
-			"the certificate is of cluster %q; this is %q", clip(id.Cluster), r.Cluster)
+			"the certificate was issued for cluster %q, but this is cluster %q", clip(id.Cluster), r.Cluster)
 	case id.Kind == transport.KindNode:
 		return nil, refused("a node's certificate", "a client's or a member's",
-			"%s is a node, and nodes call nodes; want a certificate of a client or a member", clip(id.String()))
+			"%s is a node certificate, which is valid only when nodes call nodes; use a client or member certificate", clip(id.String()))
 	case id.Kind == transport.KindMember:
 		c.Name, c.Key, c.Member = id.String(), id.String(), id.Name
 	default:
@@ -191,7 +191,7 @@ func (r *rules) apply(c *Caller, name string) error {
 		}
 		if slices.Contains(e.Roles, RoleMember) && e.Member != "" {
 			if c.Member != "" && c.Member != e.Member {
-				return refused("two members", "one", "access.grants make %s both %s and %s; want one", c.Name, clip(c.Member), clip(e.Member))
+				return refused("two members", "one", "access.grants maps %s to two members, %s and %s; remove one of the entries", c.Name, clip(c.Member), clip(e.Member))
 			}
 			c.Member = e.Member
 		}
@@ -201,7 +201,7 @@ func (r *rules) apply(c *Caller, name string) error {
 		}
 	}
 	if c.Role == "" && c.Member == "" {
-		return refused("a certificate", "one that is known here", "%s is not known here; want a certificate of a client or a member, or an entry for it under access.grants", c.Name)
+		return refused("a certificate", "one that is known here", "%s is not known here; use a client or member certificate, or add an entry for this one to access.grants", c.Name)
 	}
 	return nil
 }

@@ -94,9 +94,9 @@ func TestCertificates(t *testing.T) {
 		"almost a worker": {a.show(t, memberNamed("xworker-1")), Caller{Name: "member/xworker-1", Member: "xworker-1"}, ""},
 		"a subject":       {subject(pkix.Name{CommonName: "billing", Organization: []string{"Example"}}), Caller{Name: "subject/CN=billing,O=Example", Role: RoleRead}, ""},
 
-		"a node":                  {a.show(t, transport.Identity{Kind: transport.KindNode, Name: "node-1"}), Caller{}, "node/node-1 is a node, and nodes call nodes"},
-		"another cluster":         {newAuthority(t, "other").show(t, client(transport.RoleAdmin)), Caller{}, `of cluster "other"`},
-		"a member of another":     {newAuthority(t, "other").show(t, memberNamed("worker-1")), Caller{}, `of cluster "other"`},
+		"a node":                  {a.show(t, transport.Identity{Kind: transport.KindNode, Name: "node-1"}), Caller{}, "node/node-1 is a node certificate"},
+		"another cluster":         {newAuthority(t, "other").show(t, client(transport.RoleAdmin)), Caller{}, `for cluster "other"`},
+		"a member of another":     {newAuthority(t, "other").show(t, memberNamed("worker-1")), Caller{}, `for cluster "other"`},
 		"an unknown subject":      {subject(pkix.Name{CommonName: "stranger"}), Caller{}, "is not known here"},
 		"half a subject":          {subject(pkix.Name{CommonName: "billing"}), Caller{}, "is not known here"},
 		"a subject and more":      {subject(pkix.Name{CommonName: "billing", Organization: []string{"Example"}, Country: []string{"XX"}}), Caller{}, "is not known here"},
@@ -107,7 +107,7 @@ func TestCertificates(t *testing.T) {
 		"a second URI":            {subject(pkix.Name{CommonName: "x"}, "https://a.example", "spiffe://test.cluster/client/admin"), Caller{}, "want exactly one"},
 		"a kind there is not":     {subject(pkix.Name{CommonName: "x"}, "spiffe://test.cluster/client/root"), Caller{}, "role"},
 		"SPIFFE in capitals":      {subject(pkix.Name{CommonName: "billing", Organization: []string{"Example"}}, "SPIFFE://test.cluster/client/root"), Caller{}, "certificate"},
-		"two members":             {subject(pkix.Name{CommonName: "twice"}), Caller{}, "make subject/CN=twice both a and b"},
+		"two members":             {subject(pkix.Name{CommonName: "twice"}), Caller{}, "maps subject/CN=twice to two members, a and b"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, err := auth.Authenticate(t.Context(), tc.evidence)
@@ -149,7 +149,7 @@ func TestACertificateEndsOnAnOpenConnection(t *testing.T) {
 	}
 	c.pass(24*time.Hour + time.Second)
 	_, err := auth.Authenticate(t.Context(), e)
-	wantDenied(t, err, true, "the certificate ended at 2026-05-02T12:00:00Z")
+	wantDenied(t, err, true, "the certificate expired at 2026-05-02T12:00:00Z")
 }
 
 func TestAnonymous(t *testing.T) {
@@ -161,8 +161,8 @@ func TestAnonymous(t *testing.T) {
 		if err != nil || !c.Anonymous || c.MayRead() != nil {
 			t.Errorf("%+v, %v", c, err)
 		}
-		wantDenied(t, c.MayOperate(), true, "anonymous has mesh.read; want mesh.operate")
-		wantDenied(t, c.MayActAs("a"), true, "want mesh.member for a")
+		wantDenied(t, c.MayOperate(), true, "anonymous has mesh.read, but this call needs mesh.operate")
+		wantDenied(t, c.MayActAs("a"), true, "needs mesh.member for a")
 	}
 	// A certificate that no handshake verified is none.
 	e := newAuthority(t, testCluster).show(t, client(transport.RoleAdmin))
@@ -218,16 +218,16 @@ func TestACertificateAndAToken(t *testing.T) {
 		t.Errorf("grants add up: %+v, %v", c, err)
 	}
 	_, err = auth.Authenticate(t.Context(), both(worker, memberClaims("worker-2")))
-	wantDenied(t, err, false, "the certificate is of the member worker-1")
+	wantDenied(t, err, false, "the certificate belongs to member worker-1")
 	_, err = auth.Authenticate(t.Context(), both(worker, nil))
-	wantDenied(t, err, false, "the certificate is of the member worker-1")
+	wantDenied(t, err, false, "the certificate belongs to member worker-1")
 	_, err = auth.Authenticate(t.Context(), both(node, nil))
 	wantDenied(t, err, false, "is a node")
 	_, err = auth.Authenticate(t.Context(), both(newAuthority(t, "other").show(t, client(transport.RoleAdmin)), nil))
-	wantDenied(t, err, false, "of cluster")
+	wantDenied(t, err, false, "for cluster")
 	// A bad token is not made good by a certificate.
 	_, err = auth.Authenticate(t.Context(), both(admin, map[string]any{"exp": 1}))
-	wantDenied(t, err, true, "exp: it ended")
+	wantDenied(t, err, true, "exp: it expired")
 }
 
 func TestBadOptionsAreRefused(t *testing.T) {
@@ -315,7 +315,7 @@ func TestWhoMayDoWhat(t *testing.T) {
 		}
 	}
 	worker := Caller{Name: "member/a", Member: "a", Grants: []Grant{{Kind: "custom"}}}
-	wantDenied(t, worker.MayStand(&logpb.Selector{Id: "job"}, 0), false, "access.grants of the nodes can name it under scopes: job")
+	wantDenied(t, worker.MayStand(&logpb.Selector{Id: "job"}, 0), false, "add job or a pattern like")
 	if err := worker.MayStand(&logpb.Selector{Id: "job", Kind: "custom"}, 0); err != nil {
 		t.Error(err)
 	}

@@ -80,7 +80,7 @@ func openKeys(o Options) (*signing.Keys, error) {
 	if o.Bearer.CA != "" {
 		roots, err := transport.ReadRoots(o.Bearer.CA)
 		if err != nil {
-			return nil, fmt.Errorf("the authorities for %s: %w", issuer.What, err)
+			return nil, fmt.Errorf("the CA certificates for %s: %w", issuer.What, err)
 		}
 		source.TLS = &tls.Config{RootCAs: roots}
 	}
@@ -101,16 +101,16 @@ func bearerOf(values []string) (string, error) {
 		return "", nil
 	}
 	if len(values) > 1 {
-		return "", fmt.Errorf("the authorization header was given %d times; want it once", len(values))
+		return "", fmt.Errorf("the authorization header was given %d times; send it once", len(values))
 	}
 	scheme, token, _ := strings.Cut(values[0], " ")
 	switch {
 	case !strings.EqualFold(scheme, "Bearer"):
-		return "", errors.New("the authorization header has another scheme; want Bearer and a JSON Web Token")
+		return "", errors.New("the authorization header uses another scheme; send Bearer and a JSON Web Token")
 	case len(token) > MaxBearer:
-		return "", fmt.Errorf("the bearer token has %d bytes; at most %d are read", len(token), MaxBearer)
+		return "", fmt.Errorf("the bearer token has %d bytes; at most %d are allowed", len(token), MaxBearer)
 	case token == "" || strings.Trim(token, " ") != token:
-		return "", errors.New("the authorization header is malformed; want Bearer, one space and a JSON Web Token")
+		return "", errors.New("the authorization header is malformed; send Bearer, one space and a JSON Web Token")
 	}
 	return token, nil
 }
@@ -119,7 +119,7 @@ func bearerOf(values []string) (string, error) {
 func (r *rules) bearer(ctx context.Context, token string) (Caller, error) {
 	signed, err := jose.ParseSignedCompact(token, algorithms)
 	if err != nil {
-		return Caller{}, errors.New("the bearer token is no JSON Web Token signed by EdDSA, ES256 or RS256")
+		return Caller{}, errors.New("the bearer token is not a JSON Web Token signed by EdDSA, ES256 or RS256")
 	}
 	header := signed.Signatures[0].Header
 	if err := checkHeader(header); err != nil {
@@ -131,7 +131,7 @@ func (r *rules) bearer(ctx context.Context, token string) (Caller, error) {
 	}
 	var c claims
 	if json.Unmarshal(payload, &c) != nil {
-		return Caller{}, errors.New("the claims of the bearer token do not have the types they should")
+		return Caller{}, errors.New("a claim of the bearer token has the wrong JSON type")
 	}
 	caller := Caller{Name: "bearer/" + c.Subject, Key: "bearer/" + c.Issuer + "\x00" + c.Subject, Expires: c.Expiry.Time().Add(Leeway)}
 	if err := cmp.Or(r.judge(&c), c.entitle(&caller)); err != nil {
@@ -146,11 +146,11 @@ func checkHeader(header jose.Header) error {
 	kind, typed := header.ExtraHeaders[jose.HeaderType]
 	text, isText := kind.(string)
 	if typed && !isText || !slices.Contains(tokenTypes, strings.ToLower(text)) {
-		return fmt.Errorf("the bearer token is of type %q; want JWT or at+jwt", clip(fmt.Sprint(kind)))
+		return fmt.Errorf("the bearer token is of type %q; the type must be JWT or at+jwt", clip(fmt.Sprint(kind)))
 	}
 	for _, name := range []jose.HeaderKey{"crit", "b64"} {
 		if _, there := header.ExtraHeaders[name]; there {
-			return fmt.Errorf("the bearer token has the header %s; want none", name)
+			return fmt.Errorf("the bearer token has the unsupported header %s", name)
 		}
 	}
 	return nil
@@ -161,21 +161,21 @@ func (r *rules) judge(c *claims) error {
 	absurd := func(t *jwt.NumericDate) bool { return t != nil && (*t < 0 || *t > lastSecond) }
 	switch now, audience := r.now(), cmp.Or(r.Bearer.Audience, r.Cluster); {
 	case !c.Audience.Contains(audience):
-		return fmt.Errorf("aud: it is for others; want %q among them", audience)
+		return fmt.Errorf("aud: the audience must include %q", audience)
 	case r.Bearer.Issuer != "" && c.Issuer != r.Bearer.Issuer:
-		return fmt.Errorf("iss: %q; want %q", clip(c.Issuer), r.Bearer.Issuer)
+		return fmt.Errorf("iss: the issuer is %q, but must be %q", clip(c.Issuer), r.Bearer.Issuer)
 	case c.Subject == "" || len(c.Subject) > maxSubject || signing.Printable(c.Subject) != c.Subject:
-		return fmt.Errorf("sub: want 1 to %d bytes of printable text", maxSubject)
+		return fmt.Errorf("sub: must be 1 to %d bytes of printable text", maxSubject)
 	case c.Expiry == nil:
-		return errors.New("exp: is missing; a token must end")
+		return errors.New("exp: is missing; every token must have an expiry time")
 	case absurd(c.Expiry), absurd(c.NotBefore), absurd(c.IssuedAt):
-		return errors.New("exp, nbf or iat: is no time between 1970 and 9999")
+		return errors.New("exp, nbf or iat: must be a time between 1970 and 9999")
 	case now.Add(-Leeway).After(c.Expiry.Time()):
-		return fmt.Errorf("exp: it ended at %s", c.Expiry.Time().UTC().Format(time.RFC3339))
+		return fmt.Errorf("exp: it expired at %s", c.Expiry.Time().UTC().Format(time.RFC3339))
 	case c.NotBefore != nil && now.Add(Leeway).Before(c.NotBefore.Time()):
-		return fmt.Errorf("nbf: it does not begin before %s", c.NotBefore.Time().UTC().Format(time.RFC3339))
+		return fmt.Errorf("nbf: it is not valid before %s", c.NotBefore.Time().UTC().Format(time.RFC3339))
 	case c.IssuedAt != nil && now.Add(Leeway).Before(c.IssuedAt.Time()):
-		return errors.New("iat: it was issued in the future; compare the clocks")
+		return errors.New("iat: it was issued in the future; check the clocks of the issuer and this node")
 	}
 	return nil
 }
@@ -191,7 +191,7 @@ func (c *claims) entitle(caller *Caller) error {
 	case err != nil:
 		return fmt.Errorf("has %s, but %w", RoleMember, plain(err))
 	case len(c.Grants) > maxGrants:
-		return fmt.Errorf("grants: %d; at most %d are read", len(c.Grants), maxGrants)
+		return fmt.Errorf("grants: %d; at most %d are allowed", len(c.Grants), maxGrants)
 	}
 	caller.Member, caller.Grants = c.Member, make([]Grant, len(c.Grants))
 	for i, members := range c.Grants {
@@ -212,7 +212,7 @@ func (g *Grant) claim(members map[string]json.RawMessage) error {
 	fields := map[string]any{"id": &g.ID, "kind": &g.Kind, "namespace": &g.Namespace, "labels": &g.Labels, "maxPriority": &priority}
 	for name, value := range members {
 		if fields[name] == nil {
-			return fmt.Errorf("%q is unknown; want id, kind, namespace, labels, maxPriority", clip(name))
+			return fmt.Errorf("%q is unknown; use id, kind, namespace, labels or maxPriority", clip(name))
 		}
 		err := json.Unmarshal(value, fields[name])
 		empty := string(value) == `""` || string(value) == "null" || name == "labels" && noLabels

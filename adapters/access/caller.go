@@ -58,7 +58,7 @@ func (c Caller) MayActAs(member string) error {
 
 func (c Caller) denied(want, reason string) *Denied {
 	d := &Denied{Unauthenticated: c.Anonymous || c.Name == "", Want: want, Have: c.have()}
-	d.Message = fmt.Sprintf("%s has %s; want %s", cmp.Or(c.Name, "nobody"), d.Have, want)
+	d.Message = fmt.Sprintf("%s has %s, but this call needs %s", cmp.Or(c.Name, "nobody"), d.Have, want)
 	if reason != "" {
 		d.Message += ": " + reason
 	}

@@ -47,7 +47,7 @@ type Exceeded struct {
 }
 
 func (e *Exceeded) Error() string {
-	return fmt.Sprintf("%s: at most %d are served; come back after %v", e.What, e.Limit, e.RetryAfter)
+	return fmt.Sprintf("too many %s: the limit is %d; retry after %v", e.What, e.Limit, e.RetryAfter)
 }
 
 // Unwrap is the refusal as one of the API.

@@ -59,7 +59,7 @@ func (e Entry) Check(cluster string) error {
 	case ownName && e.Member != "":
 		return errors.New("member: is written, but the certificate names the member; leave it out")
 	case len(e.Roles) == 0 && len(e.Grants) == 0:
-		return errors.New("gives nothing; write roles or scopes")
+		return errors.New("gives nothing; add roles or scopes")
 	case !ownName && acts && e.Member == "":
 		return errors.New("member: is missing; name the member that these certificates act as")
 	case !ownName && !acts && (e.Member != "" || len(e.Grants) > 0):
@@ -67,7 +67,7 @@ func (e Entry) Check(cluster string) error {
 	case len(e.Grants) > MaxEntryGrants:
 		return fmt.Errorf("scopes: %d; at most %d are right", len(e.Grants), MaxEntryGrants)
 	case e.MaxPriority > core.MaxPriority || e.MaxPriority < -core.MaxPriority:
-		return fmt.Errorf("maxPriority: %d is out of bounds; from %d to %d is right", e.MaxPriority, -core.MaxPriority, core.MaxPriority)
+		return fmt.Errorf("maxPriority: %d is out of bounds; use a value from %d to %d", e.MaxPriority, -core.MaxPriority, core.MaxPriority)
 	}
 	for _, r := range e.Roles {
 		if roleRank[r] == 0 && r != RoleMember {

@@ -56,7 +56,7 @@ type account struct {
 // NewLimiter refuses limits below 1.
 func NewLimiter(l Limits) (*Limiter, error) {
 	if min(l.RequestsPerSecond, l.Burst, l.StreamsPerCaller, l.SessionsPerMember) < 1 {
-		return nil, fmt.Errorf("access: limits %+v; want at least 1 of each", l)
+		return nil, fmt.Errorf("access: invalid limits %+v; each must be at least 1", l)
 	}
 	return &Limiter{limits: l, most: MaxCallers, now: time.Now, idle: list.New(),
 		accounts: map[[sha256.Size]byte]*account{}, sessions: map[string]int{}, unread: map[[sha256.Size]byte]int{}}, nil
@@ -103,7 +103,7 @@ func (l *Limiter) spent(key string) error {
 func (l *Limiter) tooMany(a *account, now time.Time) error {
 	missing := 1 - a.bucket.TokensAt(now)
 	wait := time.Duration(missing / float64(l.limits.RequestsPerSecond) * float64(time.Second))
-	return &Exceeded{What: "requests per second of one caller", Limit: l.limits.RequestsPerSecond, RetryAfter: max(wait, time.Millisecond)}
+	return &Exceeded{What: "requests per second from one caller", Limit: l.limits.RequestsPerSecond, RetryAfter: max(wait, time.Millisecond)}
 }
 
 // Stream counts a stream of the caller until release is called; again does nothing.
@@ -115,7 +115,7 @@ func (l *Limiter) Stream(c Caller) (release func(), err error) {
 		return nil, err
 	}
 	if a.streams >= l.limits.StreamsPerCaller {
-		return nil, &Exceeded{What: "streams of one caller", Limit: l.limits.StreamsPerCaller, RetryAfter: time.Second}
+		return nil, &Exceeded{What: "streams from one caller", Limit: l.limits.StreamsPerCaller, RetryAfter: time.Second}
 	}
 	if a.streams++; a.place != nil {
 		l.idle.Remove(a.place)
@@ -156,10 +156,10 @@ func (l *Limiter) Answer(c Caller, size int) (release func(), err error) {
 	defer l.mu.Unlock()
 	key := digest(c.Key)
 	if own := l.unread[key]; own > 0 && own+size > MaxUnread { // one answer always finds room
-		return nil, &Exceeded{What: "bytes of answers that one caller has not read", Limit: MaxUnread, RetryAfter: time.Second}
+		return nil, &Exceeded{What: "unread response bytes for one caller", Limit: MaxUnread, RetryAfter: time.Second}
 	}
 	if l.all > 0 && l.all+size > MaxAllUnread {
-		return nil, &Exceeded{What: "bytes of answers that nobody has read", Limit: MaxAllUnread, RetryAfter: time.Second}
+		return nil, &Exceeded{What: "unread response bytes on this node", Limit: MaxAllUnread, RetryAfter: time.Second}
 	}
 	l.unread[key] += size
 	l.all += size

@@ -47,7 +47,7 @@ func TestRequestsOfOneCaller(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	wait := wantExceeded(t, l.Request(a), "requests per second of one caller", 10)
+	wait := wantExceeded(t, l.Request(a), "requests per second from one caller", 10)
 	if wait != 100*time.Millisecond {
 		t.Errorf("come back after %v", wait)
 	}
@@ -58,21 +58,21 @@ func TestRequestsOfOneCaller(t *testing.T) {
 	if err := l.Request(a); err != nil {
 		t.Errorf("come back as told: %v", err)
 	}
-	wantExceeded(t, l.Request(a), "requests per second of one caller", 10)
+	wantExceeded(t, l.Request(a), "requests per second from one caller", 10)
 	c.pass(time.Hour)
 	for range 3 {
 		if err := l.Request(a); err != nil {
 			t.Fatal(err)
 		}
 	}
-	wantExceeded(t, l.Request(a), "requests per second of one caller", 10)
+	wantExceeded(t, l.Request(a), "requests per second from one caller", 10)
 }
 
 func TestStreamsAndSessionsAreGivenBack(t *testing.T) {
 	l := newLimiter(t, Limits{RequestsPerSecond: 1, Burst: 1, StreamsPerCaller: 2, SessionsPerMember: 2}, newClock())
 	a := Caller{Key: "a"}
 	for name, open := range map[string]func() (func(), error){
-		"streams of one caller":  func() (func(), error) { return l.Stream(a) },
+		"streams from one caller":  func() (func(), error) { return l.Stream(a) },
 		"sessions of one member": func() (func(), error) { return l.Session("a") },
 	} {
 		first, err1 := open()
@@ -132,10 +132,10 @@ func TestAMillionCallers(t *testing.T) {
 			t.Fatal(err)
 		}
 		if i%1000 == 0 {
-			wantExceeded(t, l.Request(busy), "requests per second of one caller", 1) // it stays in use, and stays refused
+			wantExceeded(t, l.Request(busy), "requests per second from one caller", 1) // it stays in use, and stays refused
 		}
 	}
-	wantExceeded(t, l.Request(streaming), "requests per second of one caller", 1)
+	wantExceeded(t, l.Request(streaming), "requests per second from one caller", 1)
 	if len(l.accounts) != MaxCallers || l.idle.Len() != MaxCallers-1 {
 		t.Errorf("%d callers kept, %d of them idle; want %d", len(l.accounts), l.idle.Len(), MaxCallers)
 	}
@@ -219,12 +219,12 @@ func TestTheGateCountsFailures(t *testing.T) {
 	honest := bearer(s.sign(t, good(nil), nil))
 	for range 3 {
 		_, err := g.Admit(t.Context(), bearer("guess"))
-		wantDenied(t, err, true, "no JSON Web Token")
+		wantDenied(t, err, true, "not a JSON Web Token")
 	}
 	_, err := g.Admit(t.Context(), bearer("guess"))
-	wantExceeded(t, err, "requests per second of one caller", 1)
+	wantExceeded(t, err, "requests per second from one caller", 1)
 	_, err = g.Admit(t.Context(), honest)
-	wantExceeded(t, err, "requests per second of one caller", 1)
+	wantExceeded(t, err, "requests per second from one caller", 1)
 	elsewhere := honest
 	elsewhere.Remote = "192.0.2.2:1"
 	if _, err := g.Admit(t.Context(), elsewhere); err != nil {
@@ -237,9 +237,9 @@ func TestTheGateCountsFailures(t *testing.T) {
 		}
 	}
 	_, err = g.Admit(t.Context(), worker)
-	wantExceeded(t, err, "requests per second of one caller", 1)
+	wantExceeded(t, err, "requests per second from one caller", 1)
 	_, err = g.Admit(t.Context(), Evidence{Remote: "192.0.2.1:9"}) // shows nothing, and counts as well
-	wantExceeded(t, err, "requests per second of one caller", 1)
+	wantExceeded(t, err, "requests per second from one caller", 1)
 	c.pass(time.Second)
 	if _, err := g.Admit(t.Context(), honest); err != nil {
 		t.Error(err)
@@ -267,13 +267,13 @@ func TestUnreadAnswersAreBounded(t *testing.T) {
 			all = append(all, release)
 		}
 		_, err := l.Answer(c, MinUnread)
-		wantExceeded(t, err, "bytes of answers that one caller has not read", MaxUnread)
+		wantExceeded(t, err, "unread response bytes for one caller", MaxUnread)
 		if _, err := l.Answer(c, MinUnread-1); err != nil {
 			t.Errorf("a small one: %v", err)
 		}
 	}
 	_, err = l.Answer(Caller{Key: "another"}, MinUnread)
-	wantExceeded(t, err, "bytes of answers that nobody has read", MaxAllUnread)
+	wantExceeded(t, err, "unread response bytes on this node", MaxAllUnread)
 	for _, release := range all {
 		release()
 		release() // once is enough

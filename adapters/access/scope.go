@@ -21,9 +21,9 @@ func (c Caller) MayStand(sel *logpb.Selector, priority int32) error {
 			return nil
 		}
 	}
-	reason := "no grant of this member covers it whole"
+	reason := "no single grant of this member covers all of these scopes at that priority"
 	if id := sel.GetId(); id != "" {
-		reason = fmt.Sprintf("no grant of this member covers it; access.grants of the nodes can name it under scopes: %s, or a pattern like %s", clip(id), clip(above(id)))
+		reason = fmt.Sprintf("no grant of this member covers it; add %s or a pattern like %s to its scopes in access.grants, and check maxPriority", clip(id), clip(above(id)))
 	}
 	return c.denied(fmt.Sprintf("a grant for %s at priority %d", describe(sel), priority), reason)
 }
@@ -109,5 +109,5 @@ func describe(sel *logpb.Selector) string {
 	if len(all) == 0 {
 		return "every scope"
 	}
-	return "scopes of " + strings.Join(all, ", ")
+	return "scopes with " + strings.Join(all, ", ")
 }
