@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
@@ -182,4 +183,14 @@ func TestMetadataIsStoredWithItsHolder(t *testing.T) {
 	if m.Labels["team"] != "a" || m.Annotations["note"] != note || m.Annotations["leadership/fence"] != "1" || len(m.OwnerReferences) != 1 || len(m.Finalizers) != 1 {
 		t.Errorf("%+v", m)
 	}
+}
+
+func TestALeaseIsNotRenewedWithoutItsGrant(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	a := w.member("app")
+	expect(t, "a creates", a.write(http.MethodPost, "a", "", 60), http.StatusOK, "a")
+	must(t, w.access.Set(access.Options{Cluster: "demo"}))
+	expect(t, "a renews", a.write(http.MethodPut, "a", "", 60), http.StatusForbidden, "")
+	expect(t, "a releases", a.write(http.MethodPut, "", "", 1), http.StatusOK, "")
 }
