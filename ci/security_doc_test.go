@@ -8,48 +8,41 @@ import (
 	"testing"
 )
 
-// namedTest is how docs/security.md names a test: its folder and its name.
-var namedTest = regexp.MustCompile("`([a-z][a-z0-9/]*): ((?:Test|Fuzz)[A-Za-z0-9_]+)`")
+// namedTests matches the way docs/security.md names tests: a directory, then the names of tests in it.
+var namedTests = regexp.MustCompile("`([a-z][a-z0-9/]*): ((?:(?:Test|Fuzz)[A-Za-z0-9_]+(?:, )?)+)`")
 
-// TestSecurityNamesTestsThatExist: a line of docs/security.md whose test is gone is a
-// promise that nobody keeps. A line of its tables of attempts and limits names one.
+// Every defence and limit in docs/security.md must name a test, and that test must exist.
 func TestSecurityNamesTestsThatExist(t *testing.T) {
 	data, err := os.ReadFile("../docs/security.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	named := namedTest.FindAllStringSubmatch(string(data), -1)
-	if len(named) < 50 {
-		t.Errorf("%d tests are named: this test reads another text than it means", len(named))
-	}
 	sources := map[string]string{}
-	for _, match := range named {
-		folder, name := match[1], match[2]
+	for _, match := range namedTests.FindAllStringSubmatch(string(data), -1) {
+		folder := match[1]
 		if _, read := sources[folder]; !read {
 			sources[folder] = testsIn(t, folder)
 		}
-		if !strings.Contains(sources[folder], "\nfunc "+name+"(") {
-			t.Errorf("docs/security.md names %s of %s, which is not there", name, folder)
+		for name := range strings.SplitSeq(match[2], ", ") {
+			if !strings.Contains(sources[folder], "\nfunc "+name+"(") {
+				t.Errorf("docs/security.md names %s in %s, which does not exist", name, folder)
+			}
 		}
 	}
-	for i, line := range strings.Split(string(data), "\n") {
-		if attempt := strings.Count(line, "|") >= 3 && strings.Contains(line, "shown by"); attempt {
-			lines := strings.Split(string(data), "\n")[i+2:]
-			checkTable(t, lines)
+	rows := 0
+	for block := range strings.SplitSeq(string(data), "\n\n") {
+		lines := strings.Split(strings.TrimSpace(block), "\n")
+		if !strings.HasSuffix(lines[0], "| Tests") {
+			continue
+		}
+		for _, row := range lines[2:] {
+			if rows++; !namedTests.MatchString(row) {
+				t.Errorf("docs/security.md names no test for %q", row)
+			}
 		}
 	}
-}
-
-// checkTable wants a test in every row.
-func checkTable(t *testing.T, rows []string) {
-	t.Helper()
-	for _, row := range rows {
-		if !strings.HasPrefix(row, "|") {
-			return
-		}
-		if !namedTest.MatchString(row) {
-			t.Errorf("docs/security.md: no test shows %q", row)
-		}
+	if rows < 50 {
+		t.Errorf("found only %d table rows with tests; has the format of the page changed?", rows)
 	}
 }
 

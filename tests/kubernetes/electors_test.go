@@ -194,6 +194,17 @@ func TestThePageWorksWhenPasted(t *testing.T) {
 	harness.StartOfUser(t, home, "sh", "-c", "cd clone && "+printed("sh")).Awaits("first", "elector-")
 }
 
+// The page must pin the client-go release that these tests use. A later one may need a newer Go.
+func TestThePagePinsClientGo(t *testing.T) {
+	version, err := exec.Command("go", "list", "-m", "-f", "{{.Version}}", "k8s.io/client-go").Output()
+	must(t, err)
+	page, err := os.ReadFile("../../docs/kubernetes.md")
+	must(t, err)
+	if want := "go get k8s.io/client-go@" + strings.TrimSpace(string(version)) + " "; !strings.Contains(string(page), want) {
+		t.Errorf("docs/kubernetes.md does not say %q", want)
+	}
+}
+
 func (c *site) release(t *testing.T) {
 	s := defaults
 	s.Lease = "release"
