@@ -119,7 +119,7 @@ const (
 
 // Stands reports whether the members of nodes stand for the scope.
 func (s Scope) Stands() bool {
-	return s.LedBy == LedByNodes || s.LedBy == "" && (s.ID == core.GlobalControl || strings.HasPrefix(s.ID, core.KindShard+"/"))
+	return s.LedBy == LedByNodes || s.LedBy == "" && (s.Priority != 0 || s.ID == core.GlobalControl || strings.HasPrefix(s.ID, core.KindShard+"/"))
 }
 
 // Stands reports whether the members of nodes stand for the shards.

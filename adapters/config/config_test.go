@@ -110,7 +110,7 @@ func TestProblems(t *testing.T) {
 		"scope options":          {"    scopes:\n      - {id: a, failover: soon, ledBy: nodes, priority: 9000000}\n", []string{"scopes[0].failover: \"soon\" is unknown; one of lease, fast", "node.yaml:9: mesh.leadership.scopes[0].priority: 9000000 is out of bounds"}},
 		"leaders":                {"    scopes: [{id: a, ledBy: node-1}]\n", []string{`scopes[0].ledBy: "node-1" is unknown; one of nodes, members`}},
 		"leaders of one shard":   {"    scopes: [{id: shard/a/1, ledBy: members}]\n    shards: [{namespace: a, ids: [x]}]\n", []string{"scopes[0].ledBy: members are to lead shard/a/1, but nodes the namespace a; write the same for the whole namespace"}},
-		"priority of nobody":     {"    scopes: [{id: a, priority: 1}]\n", []string{"scopes[0].priority: is that of this node, which does not stand for this scope; leave it out, or write ledBy: nodes"}},
+		"priority of nobody":     {"    scopes: [{id: a, priority: 1, ledBy: members}]\n", []string{"scopes[0].priority: is that of this node, which does not stand for this scope; leave it out, or write ledBy: nodes"}},
 		"shard kind":             {"    scopes: [{id: shard/a/b, kind: custom}]\n", []string{`scopes[0]: "custom" for scope "shard/a/b", which is of kind shard`}},
 		"shard without ids":      {"    shards: [{namespace: a}]\n", []string{"shards[0]: names no shards"}},
 		"shard both":             {"    shards: [{namespace: a, ids: [x], from: '0', to: '1'}]\n", []string{"has both ids and from/to"}},
@@ -293,11 +293,15 @@ func TestValidTimingKeepsTheBounds(t *testing.T) {
 		window, trip := c.MaxElectionWindow.Seconds(), assumedRoundTrip.Worst.Seconds()
 		const slack = 1e-6
 		note, failover := 0.4*lease/(1-eps)+commit, (3*election+lease*(1+eps))/(1-eps)-min(3*election, lease/2)+3*commit+2*trip
-		right := note < lease/2 && failover <= window && 3*c.HeartbeatInterval.Seconds() < election
-		near := near(note, lease/2, slack) || near(failover, window, slack) || near(3*c.HeartbeatInterval.Seconds(), election, slack)
+		released := 2*election + max(lease*(1+eps)/(1-eps)+commit, lease*(1+eps)+0.05) // what a59a86e accepted
+		right := note < lease/2 && min(failover, released) <= window && 3*c.HeartbeatInterval.Seconds() < election
+		near := near(note, lease/2, slack) || near(failover, window, slack) || near(released, window, slack) || near(3*c.HeartbeatInterval.Seconds(), election, slack)
 		err := c.problems().orNil()
 		if !near && right != (err == nil) {
 			t.Fatalf("right=%v, but the check says %v", right, err)
+		}
+		if warned := len(c.Warnings()) > 0; !near && warned != (failover > window) {
+			t.Fatalf("failover takes %v of a window of %v; warned: %v", failover, window, warned)
 		}
 		if err == nil {
 			accepted++

@@ -102,13 +102,28 @@ func (c *Config) judgeTiming(j judge) {
 	note := c.gap("", "", 1, 0, c.noted(c.ofLease(0))).Sum.Worst
 	j.refuseIf(note >= c.LeaseDuration/2, "leaseDuration", "%v is too short: a note of silence takes up to %v (0.4 of it, stretched by clockDrift, and an assumed commit of %v), "+
 		"which must be less than half of it; raise leaseDuration or lower clockDrift", c.LeaseDuration, round(note), c.commit().Worst)
+	if short := c.shortWindow(); short != nil && c.MaxElectionWindow < c.oldFailoverBound() {
+		j.check("maxElectionWindow", short)
+	}
+}
+
+// Warnings returns the problems that do not keep a node from starting. The Config must come from [Load].
+func (c *Config) Warnings() (found Problems) {
+	judge{rootKey, &found}.check("maxElectionWindow", c.shortWindow())
+	return c.Locate(found)
+}
+
+// shortWindow returns an error if the slowest failover takes longer than maxElectionWindow.
+func (c *Config) shortWindow() error {
 	g := c.bothVanish()
+	if g.Sum.Worst <= c.MaxElectionWindow {
+		return nil
+	}
 	var parts []string
 	for _, t := range g.Terms {
 		parts = append(parts, fmt.Sprintf("%s %v", t.What, t.Time.Worst.Round(time.Millisecond)))
 	}
-	j.refuseIf(g.Sum.Worst > c.MaxElectionWindow, "maxElectionWindow",
-		"%v is shorter than the %v that failover may take: %s; at least %[2]v is right, or lower leaseDuration or electionTimeout",
+	return fmt.Errorf("%v is shorter than the %v that failover may take: %s; at least %[2]v is right, or lower leaseDuration or electionTimeout",
 		c.MaxElectionWindow, round(g.Sum.Worst), strings.Join(parts, ", "))
 }
 

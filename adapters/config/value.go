@@ -87,6 +87,9 @@ var driftText = regexp.MustCompile(`^(\d{1,4})(?:\.(\d))? ?%$`)
 
 // parseDrift reads 1% or 0.5%, as parts per thousand.
 func parseDrift(text string) (core.Epsilon, error) {
+	if drift, ok := parsePermille(text); ok {
+		return drift, nil
+	}
 	m := driftText.FindStringSubmatch(text)
 	if m == nil {
 		return 0, fmt.Errorf("%q is no bound on a clock's rate; write it with its unit and at most one digit behind the point, like 1%% or 0.5%%", clip(text))

@@ -21,8 +21,9 @@ type delegate struct{ *Gossip }
 func (d delegate) NodeMeta(int) []byte { return d.profile }
 
 // NotifyAlive refuses who cannot be a member of this mesh.
-func (d delegate) NotifyAlive(n *memberlist.Node) error {
+func (d delegate) NotifyAlive(n *memberlist.Node) (err error) {
 	signal(d.stirred)
+	defer func() { d.counts.refuseMember(err) }()
 	if err := core.CheckMemberID("name", n.Name); err != nil {
 		return err
 	}
@@ -48,6 +49,7 @@ func (d delegate) NotifyMerge(nodes []*memberlist.Node) error {
 	}
 	for _, n := range nodes {
 		if p, err := readProfile(n.Meta); err == nil && p.ClusterId != d.options.ClusterID {
+			d.counts.refuseMember(errCluster)
 			return fmt.Errorf("%.64q is a member of cluster %q; this is %q", n.Name, p.ClusterId, d.options.ClusterID)
 		}
 	}
@@ -118,6 +120,9 @@ func (d delegate) Write(line []byte) (int, error) {
 	signal(d.stirred)
 	mark, text, _ := strings.Cut(strings.TrimSpace(string(line)), " ")
 	text = strings.TrimPrefix(text, "memberlist: ")
+	if mark != "[DEBUG]" {
+		d.counts.refuseLogged(text)
+	}
 	id, suspected := strings.CutPrefix(text, "Suspect ") // memberlist has no event for it
 	if suspected {
 		id, _, _ = strings.Cut(id, " has failed")

@@ -115,6 +115,12 @@ func TestStrangersAreRefused(t *testing.T) {
 			s := m.stranger(tc.member, tc.label, tc.key, tc.meta)
 			_, _ = s.Join([]string{a.Address()}) // whether it thinks so does not matter
 			until(t, "the log says: "+tc.reason, func() bool { return log.says(tc.reason) })
+			no := a.Stats().Refused
+			counted := map[string]uint64{"no installed keys could decrypt": no.Key, "remote state is not encrypted": no.Key,
+				"unacceptable label": no.Label, "is a member of cluster": no.Cluster, "ignoring alive message": no.Metadata}
+			if counted[tc.reason] == 0 {
+				t.Errorf("the refusal was not counted: %+v", no)
+			}
 			// And the others go on, as members that nothing was told of but that.
 			if len(a.Peers()) != 2 || a.status(tc.member) != core.HealthUnknown || len(b.Peers()) != 2 {
 				t.Errorf("a knows %+v, b %+v", a.Peers(), b.Peers())
@@ -238,6 +244,9 @@ func TestSilentConnectionsMakeRoom(t *testing.T) {
 	}
 	if err := b.join(a.Address()); err != nil {
 		t.Error(err)
+	}
+	if no := a.Stats().Refused; no.Busy == 0 {
+		t.Errorf("no displaced connection was counted: %+v", no)
 	}
 }
 

@@ -35,10 +35,14 @@ func CreateKeyFile(path string) error {
 		if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("%s: is there already; name a new file, and add its line to this one", path)
 		}
-		key := make([]byte, keyBytes)
-		_, _ = rand.Read(key) // it never fails
-		return fmt.Appendln(nil, base64.StdEncoding.EncodeToString(key)), nil
+		return fmt.Appendln(nil, base64.StdEncoding.EncodeToString(randomKey())), nil
 	})
+}
+
+func randomKey() []byte {
+	key := make([]byte, keyBytes)
+	_, _ = rand.Read(key) // it never fails
+	return key
 }
 
 // ReadKeys reads a key file. It refuses one that others than its owner may read or write.

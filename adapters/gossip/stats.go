@@ -19,6 +19,8 @@ type Stats struct {
 	Suspicions, Recoveries                     uint64 // members that became suspect; that answered after all
 	Watched                                    uint64 // gauge; members that are probed
 
+	Refused Refusals
+
 	Joins, JoinsFailed uint64 // full exchanges with seeds
 	Conflicts          uint64 // packets of another process under a name that is taken
 	Keys               uint64 // gauge; in the keyring

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -47,6 +48,7 @@ type transport struct {
 	counts    *counts
 	stirred   chan<- struct{} // signalled when anything arrives
 
+	inbound atomic.Int32 // accepted connections that memberlist has not closed
 	packets chan *memberlist.Packet
 	streams chan net.Conn
 	context context.Context // ends with the transport
@@ -130,6 +132,7 @@ func (t *transport) receive() {
 		}
 		t.received(n)
 		if body, _, _ := memberlist.RemoveLabelHeaderFromPacket(buf[:n]); t.encrypted && len(body) > 0 && body[0] == versionPadded {
+			t.counts.change(func(s *Stats) { s.Refused.Malformed++ })
 			continue
 		}
 		select {
@@ -147,8 +150,13 @@ func (t *transport) accept() {
 			sleep(t.context, 100*time.Millisecond) // out of descriptors, for one
 			continue
 		}
+		if t.inbound.Add(1) > maxStreams {
+			t.counts.change(func(s *Stats) { s.Refused.Busy++ })
+		}
+		s := t.stream(conn)
+		s.inbound = true
 		select {
-		case t.streams <- t.stream(conn):
+		case t.streams <- s:
 		case <-t.context.Done():
 		}
 	}
@@ -157,10 +165,11 @@ func (t *transport) accept() {
 // stream is a connection that counts its bytes and ends with the transport.
 type stream struct {
 	net.Conn
-	reader *bufio.Reader
-	looked bool // at how it begins
-	of     *transport
-	forget func() bool
+	reader  *bufio.Reader
+	looked  bool // at how it begins
+	inbound bool
+	of      *transport
+	forget  func() bool
 }
 
 func (t *transport) stream(conn net.Conn) *stream {
@@ -210,6 +219,8 @@ func (s *stream) Write(b []byte) (int, error) {
 }
 
 func (s *stream) Close() error {
-	s.forget()
+	if s.forget() && s.inbound {
+		s.of.inbound.Add(-1)
+	}
 	return s.Conn.Close()
 }

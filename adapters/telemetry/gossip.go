@@ -21,6 +21,10 @@ func (m *Metrics) WatchGossip(stats func() gossip.Stats) {
 		r.by("outcome", "key_reloads_total", "Times the key file was read again.", series{"ok": s.KeyReloads, "failed": s.KeyReloadsFailed})
 		r.by("status", "members", "Members that gossip knows, this one among them, by what it believes of them.",
 			series{"alive": s.Members[core.HealthAlive], "suspect": s.Members[core.HealthSuspect], "dead": s.Members[core.HealthDead], "left": s.Members[core.HealthLeft]})
+		no := s.Refused
+		r.by("reason", "refused_total", "Gossip packets, connections and members that were refused. A rising key count means that the nodes' key files differ. The reason stale is always 0.",
+			series{"key": no.Key, "label": no.Label, "cluster": no.Cluster, "metadata": no.Metadata, "full": no.Full, "ended": no.Ended, "malformed": no.Malformed, "busy": no.Busy, "stale": 0})
+		r.oldGossip()
 		r.one("watched", "Members that are probed closely.", s.Watched)
 		r.one("keys", "Keys in the keyring; 0: nothing is encrypted.", s.Keys)
 		r.one("health_score", "How late this process is with its own probes; 0 is well.", s.HealthScore)

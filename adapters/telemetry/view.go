@@ -12,6 +12,7 @@ func (m *Metrics) readView(r *reading) {
 	m.o.View(func(g *registry.Registry, s replica.Status) {
 		listing = g.List()
 		r.status(s)
+		r.oldStatus(s)
 		r.counts(g)
 	})
 	tokens := listing.Tokens()

@@ -30,8 +30,12 @@ func newConfigCommand() *cobra.Command {
 		Short: "Report every problem of a configuration and of the files that it names, with line and key",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if _, err := loadConfig(args[0]); err != nil {
+			c, err := loadConfig(args[0])
+			if err != nil {
 				return err
+			}
+			for _, w := range c.Warnings() {
+				fmt.Fprintln(cmd.ErrOrStderr(), "warning:", w)
 			}
 			fmt.Fprintf(cmd.OutOrStdout(), "%s: good\n", args[0])
 			return nil

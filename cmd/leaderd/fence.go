@@ -109,6 +109,8 @@ func (j *jump) run(ctx context.Context, s store) error {
 		return err
 	case log.lead.Closed == restoring:
 		return errors.New("this log is not whole: run leaderd restore again")
+	case !j.force && parseNote(log.lead.Closed).stage > copying:
+		return fmt.Errorf("this registry was %s, and a jump would start a second copy of it. If that copy is permanently lost, add --force", log.lead.Closed)
 	case !j.force && log.lead.Closed == "" && log.lead.Identity == log.identity:
 		return errors.New("nothing waits for a jump: the log is open, on the server that it was accepted on. To raise the fences all the same, add --force")
 	case log.registry.ClusterID() == "":

@@ -65,12 +65,15 @@ func (f *front) options(n *node, protocols ...string) transport.FrontOptions {
 	return transport.FrontOptions{TLS: n.certificates.Server(transport.Optional, protocols...), Logger: n.logger, Limits: n.limits()}
 }
 
+// minMessageBytes is the size up to which members fill their gRPC messages, whatever limits.requestBytes says.
+const minMessageBytes = 64 << 10
+
 // limits of each listener.
 func (n *node) limits() transport.Limits {
 	l := n.config.Limits
 	return transport.Limits{
 		Connections: l.Connections, ConnectionsPerSource: min(l.ConnectionsPerAddress, l.Connections), HandshakeTimeout: l.HandshakeTimeout,
-		MessageBytes: l.RequestBytes, WriteTimeout: n.config.Streams.WriteTimeout, IdleTimeout: idleTimeout(n.config.LeaseDuration),
+		MessageBytes: max(l.RequestBytes, minMessageBytes), WriteTimeout: n.config.Streams.WriteTimeout, IdleTimeout: idleTimeout(n.config.LeaseDuration),
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/omnirelay/leadership/core/log/raft"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/manpages"
 )
 
 // Exit codes.
@@ -58,7 +59,7 @@ func newCommand() *cobra.Command {
 		SilenceUsage:  true,
 	}
 	root.AddCommand(newServeCommand(), newDevCommand(), newConfigCommand())
-	root.AddCommand(newFenceCommand(), newStatusCommand(), newBackupCommand(), newRestoreCommand(), newPostgresCommand())
+	root.AddCommand(newFenceCommand(), newStatusCommand(), newBackupCommand(), newRestoreCommand(), newPostgresCommand(), newMigrateCommand(), manpages.Command("leaderd"))
 	commandline.Complete(root, fmt.Sprintf("protocol %d, ", registry.ProtocolVersion))
 	return root
 }

@@ -44,19 +44,27 @@ func withConfigs(cmd *cobra.Command, run func(ctx context.Context, configs []*co
 	paths := cmd.Flags().StringArray("config", nil, "configuration file of a node; may be repeated")
 	_ = cmd.MarkFlagRequired("config") // it is there
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
-		var configs []*config.Config
-		for _, path := range *paths {
-			c, err := config.Load(path, os.Environ())
-			if err != nil {
-				return err
-			}
-			if configs = append(configs, c); c.ClusterID != configs[0].ClusterID || placeOf(c) != placeOf(configs[0]) {
-				return fmt.Errorf("%s and %s are not of one registry: clusterId, peers and registry must be the same", (*paths)[0], path)
-			}
+		configs, err := loadConfigs(*paths, os.Environ())
+		if err != nil {
+			return err
 		}
 		return run(cmd.Context(), configs, args)
 	}
 	return cmd
+}
+
+// loadConfigs reads the configurations of nodes, which must belong to one registry.
+func loadConfigs(paths, environ []string) (configs []*config.Config, _ error) {
+	for _, path := range paths {
+		c, err := config.Load(path, environ)
+		if err != nil {
+			return nil, err
+		}
+		if configs = append(configs, c); c.ClusterID != configs[0].ClusterID || placeOf(c) != placeOf(configs[0]) {
+			return nil, fmt.Errorf("%s and %s belong to different registries; clusterId, peers and registry must be the same", paths[0], path)
+		}
+	}
+	return configs, nil
 }
 
 // withStore has the configured store open while use runs.

@@ -38,6 +38,9 @@ func newServeCommand() *cobra.Command {
 			_ = level.UnmarshalText([]byte(c.Log.Level)) // it was checked
 			logger := telemetry.NewLogger(os.Stderr, c.Log.Format, &level)
 			quietLibraries(logger)
+			for _, w := range c.Warnings() {
+				logger.Warn("questionable setting", "problem", w.String())
+			}
 			return serve(cmd.Context(), c, logger.With("node", c.NodeID), func(n *node) { n.reload(cmd.Context(), reload, path, &level) })
 		},
 	}

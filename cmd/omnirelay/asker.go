@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"net"
+	"net/url"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -52,9 +54,10 @@ type asker struct {
 
 	cluster   *client.Cluster // an empty one: there is no cluster file
 	tls       *tls.Config
-	roles     []string  // that will do
-	presented string    // the role of the certificate that is shown; empty: none is
-	heard     time.Time // when a node answered last
+	urls      map[string]string // by address, of the nodes that are called over HTTP
+	roles     []string          // that will do
+	presented string            // the role of the certificate that is shown; empty: none is
+	heard     time.Time         // when a node answered last
 
 	began time.Time // of a change
 	undo  string    // the command that takes the change back; empty: there is none
@@ -70,12 +73,8 @@ func (a *asker) open(cmd *cobra.Command) (err error) {
 	if a.cluster, err = findCluster(a.clusterPath); err != nil {
 		return err
 	}
-	if a.url != "" && a.node == "" {
-		i := slices.IndexFunc(a.cluster.Nodes, func(n client.ClusterNode) bool { return n.HTTP == strings.TrimSuffix(a.url, "/") })
-		if i < 0 {
-			return fmt.Errorf("--url %s: no node of the cluster file has it; give one that stands there under http, or any node by --grpc-url", a.url)
-		}
-		a.node = a.cluster.Nodes[i].GRPC
+	if err := a.resolveURLs(); err != nil {
+		return err
 	}
 	nodes := a.cluster.Endpoints()
 	if a.node != "" {
@@ -88,8 +87,8 @@ func (a *asker) open(cmd *cobra.Command) (err error) {
 	if err := a.identify(); err != nil {
 		return err
 	}
-	a.Client, err = client.New(client.Options{Endpoints: nodes, OnlyEndpoints: a.node != "", Logger: slog.New(slog.DiscardHandler),
-		Dial: func(address string) (client.Conn, error) { return dial(address, a.tls) }})
+	a.Client, err = client.New(client.Options{Endpoints: nodes, OnlyEndpoints: a.node != "" || len(a.urls) > 0, Logger: slog.New(slog.DiscardHandler),
+		Dial: func(address string) (client.Conn, error) { return a.dial(address, a.tls) }})
 	if err != nil {
 		return fmt.Errorf("--grpc-url, or grpc in the cluster file: %w", err)
 	}
@@ -98,7 +97,40 @@ func (a *asker) open(cmd *cobra.Command) (err error) {
 	return nil
 }
 
-func dial(address string, config *tls.Config) (*transport.Channel, error) {
+// resolveURLs gives an address to the node of --url, and to each node that the cluster file lists without a
+// gRPC address. Those whose gRPC address is unknown are called over HTTP.
+func (a *asker) resolveURLs() (err error) {
+	a.urls = map[string]string{}
+	overHTTP := func(where, text string) (string, error) {
+		u, err := url.Parse(text)
+		if err != nil || u.Hostname() == "" || u.Scheme != "https" && u.Scheme != "http" {
+			return "", fmt.Errorf("%s: invalid URL %q; use one like https://127.0.0.1:7411", where, text)
+		}
+		address := net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme]))
+		a.urls[address] = text
+		return address, nil
+	}
+	for i := range a.cluster.Nodes {
+		n := &a.cluster.Nodes[i]
+		if n.GRPC == "" && n.HTTP != "" {
+			if n.GRPC, err = overHTTP(a.cluster.Path, n.HTTP); err != nil {
+				return err
+			}
+		}
+		if a.node == "" && a.url != "" && n.HTTP == strings.TrimSuffix(a.url, "/") {
+			a.node = n.GRPC
+		}
+	}
+	if a.node == "" && a.url != "" {
+		a.node, err = overHTTP("--url", a.url)
+	}
+	return err
+}
+
+func (a *asker) dial(address string, config *tls.Config) (client.Conn, error) {
+	if base, ok := a.urls[address]; ok {
+		return newHTTPConn(base, config), nil
+	}
 	return transport.NewChannel(transport.ChannelOptions{Address: address, TLS: config.Clone, Prefer: transport.OnlyHTTP2})
 }
 
@@ -195,7 +227,7 @@ func (a *asker) call(ctx context.Context, method string, args, reply any, option
 			return err
 		}
 		if time.Since(a.heard) >= stuckFor {
-			if t := a.majority(a.survey(context.WithoutCancel(ctx))); t != nil {
+			if t := a.majority(a.survey(context.WithoutCancel(ctx), min(a.timeout, perNode))); t != nil {
 				return fmt.Errorf("%s; %s", t.What, t.Todo)
 			}
 		}
@@ -308,7 +340,9 @@ func (a *asker) hint(args ...string) string {
 	if a.clusterPath != "" {
 		where = append(where, "--cluster", a.clusterPath)
 	}
-	if a.node != "" {
+	if base, ok := a.urls[a.node]; ok {
+		where = append(where, "--url", base)
+	} else if a.node != "" {
 		where = append(where, "--grpc-url", a.node)
 	}
 	end := slices.Index(args, "--") // what follows is another command's

@@ -19,15 +19,31 @@ const auditBatch = 1000
 
 // audit shows records of the audit trail.
 func (a *asker) audit(ctx context.Context) error {
+	if a.following {
+		return a.followAudit(ctx)
+	}
 	records, err := a.readAudit(ctx)
 	if err == nil && a.verify {
-		err = verify(records)
+		_, err = verify(nil, records)
 	}
 	if err != nil {
 		return err
 	}
+	if n := len(records); a.verify && n > 0 {
+		defer a.note("verified %s, %d to %d: none is altered or missing; the last hash is %s",
+			plural(n, "record"), records[0].GetSeq(), records[n-1].GetSeq(), records[n-1].GetHash())
+	} else if a.verify {
+		defer a.note("no records to verify")
+	}
+	return a.showList(a.auditList(records))
+}
+
+const auditHeads = "SEQ TIME KIND ABOUT MEMBER TERM FENCE REASON ACTOR WHY | CORRELATION SESSION REVISION HASH"
+
+// auditList lists the records that --scope selects.
+func (a *asker) auditList(records []*controlpb.AuditRecord) *list {
 	shown := &controlpb.ReadAuditResponse{}
-	l := &list{answer: shown, heads: "SEQ TIME KIND ABOUT MEMBER TERM FENCE REASON ACTOR WHY | CORRELATION SESSION REVISION HASH"}
+	l := &list{answer: shown, heads: auditHeads}
 	for _, r := range records {
 		if a.scope == "" || r.GetScope() == a.scope {
 			shown.Records = append(shown.Records, r)
@@ -35,13 +51,7 @@ func (a *asker) audit(ctx context.Context) error {
 				r.GetReason(), r.GetActor(), r.GetWhy(), r.GetCorrelationId(), r.GetSession(), r.GetRevision(), fmt.Sprintf("%.12s", r.GetHash()))
 		}
 	}
-	if n := len(records); a.verify && n > 0 {
-		defer a.note("verified %s, %d to %d: none was changed, none is missing; the last has the hash %s",
-			plural(n, "record"), records[0].GetSeq(), records[n-1].GetSeq(), records[n-1].GetHash())
-	} else if a.verify {
-		defer a.note("there was nothing to verify")
-	}
-	return a.showList(l)
+	return l
 }
 
 // readAudit reads the records after --after, or the newest. To be verified all are asked for: the chain
@@ -71,20 +81,22 @@ func (a *asker) readAudit(ctx context.Context) (records []*controlpb.AuditRecord
 // errChain is an audit trail that is not what was recorded.
 var errChain = errors.New("the audit trail has been tampered with, or is damaged")
 
-// verify hashes records anew, and checks that each follows the one before.
-func verify(records []*controlpb.AuditRecord) error {
+// verify recomputes the hashes of records and checks that they form a chain, which continues from previous
+// unless that is nil. It returns the last record of the chain.
+func verify(previous *core.Record, records []*controlpb.AuditRecord) (last *core.Record, _ error) {
+	last = previous
 	var chain []*core.Record
 	for _, r := range records {
 		record, err := recordOf(r)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		chain = append(chain, record)
+		chain, last = append(chain, record), record
 	}
-	if err := registry.VerifyChain(nil, chain); err != nil {
-		return fmt.Errorf("%w: %w; compare with another node by --grpc-url", errChain, err)
+	if err := registry.VerifyChain(previous, chain); err != nil {
+		return nil, fmt.Errorf("%w: %w; use --grpc-url to compare it with another node's", errChain, err)
 	}
-	return nil
+	return last, nil
 }
 
 // kindNumbers are those of all kinds of events.

@@ -36,7 +36,8 @@ func verified(answers ...*controlpb.ReadAuditResponse) error {
 	for _, answer := range answers {
 		records = append(records, answer.GetRecords()...)
 	}
-	return verify(records)
+	_, err := verify(nil, records)
+	return err
 }
 
 func TestAuditIsVerified(t *testing.T) {

@@ -49,7 +49,7 @@ var healthVerb = verb{
 }
 
 func (a *asker) health(ctx context.Context) error {
-	views := a.survey(ctx)
+	views := a.survey(ctx, a.timeout)
 	troubles := a.troubles(views)
 	show := a.showHealth
 	if a.forPrograms() {
@@ -62,7 +62,7 @@ func (a *asker) health(ctx context.Context) error {
 }
 
 // survey asks all nodes at once, and then those that only others know of.
-func (a *asker) survey(ctx context.Context) (views []view) {
+func (a *asker) survey(ctx context.Context, within time.Duration) (views []view) {
 	for _, n := range a.cluster.Nodes {
 		if a.node == "" || a.node == n.GRPC {
 			views = append(views, view{name: n.ID, address: n.GRPC})
@@ -74,7 +74,7 @@ func (a *asker) survey(ctx context.Context) (views []view) {
 	for asked := 0; asked < len(views); {
 		var all sync.WaitGroup
 		for i := asked; i < len(views); i++ {
-			all.Go(func() { a.look(ctx, &views[i]) })
+			all.Go(func() { a.look(ctx, &views[i], within) })
 		}
 		all.Wait()
 		asked = len(views)
@@ -92,12 +92,12 @@ func (a *asker) survey(ctx context.Context) (views []view) {
 }
 
 // look asks one node for what it knows, or without a good certificate for what it tells everybody.
-func (a *asker) look(ctx context.Context, v *view) {
-	ctx, cancel := context.WithTimeout(ctx, min(a.timeout, perNode))
+func (a *asker) look(ctx context.Context, v *view, within time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	var who peer.Peer
 	answer := &controlpb.ReadStatusResponse{}
-	err := callOnce(ctx, v.address, a.tls, controlpb.LeadershipMeshService_ReadStatus_FullMethodName, &controlpb.ReadStatusRequest{}, answer, grpc.Peer(&who))
+	err := a.callOnce(ctx, v.address, a.tls, controlpb.LeadershipMeshService_ReadStatus_FullMethodName, &controlpb.ReadStatusRequest{}, answer, grpc.Peer(&who))
 	if info, ok := who.AuthInfo.(credentials.TLSInfo); ok {
 		v.certificate = info.State.PeerCertificates[0]
 	}
@@ -108,12 +108,12 @@ func (a *asker) look(ctx context.Context, v *view) {
 	v.failure = plain(err)
 	anonymous := a.tls.Clone()
 	anonymous.Certificates = nil
-	v.ready = callOnce(ctx, v.address, anonymous, healthpb.Health_Check_FullMethodName, &healthpb.HealthCheckRequest{}, &healthpb.HealthCheckResponse{}) == nil
+	v.ready = a.callOnce(ctx, v.address, anonymous, healthpb.Health_Check_FullMethodName, &healthpb.HealthCheckRequest{}, &healthpb.HealthCheckResponse{}) == nil
 }
 
 // callOnce calls one node, on a connection of its own.
-func callOnce(ctx context.Context, address string, config *tls.Config, method string, request, answer any, options ...grpc.CallOption) error {
-	conn, err := dial(address, config)
+func (a *asker) callOnce(ctx context.Context, address string, config *tls.Config, method string, request, answer any, options ...grpc.CallOption) error {
+	conn, err := a.dial(address, config)
 	if err != nil {
 		return err
 	}

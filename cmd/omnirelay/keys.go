@@ -134,7 +134,7 @@ func listKeys(p *printer, set *signing.KeySet, err error) error {
 
 // newGossipKeysCommand holds the care of the keys that gossip is encrypted with.
 func newGossipKeysCommand() *cobra.Command {
-	return newGroup("gossip", "The keys that gossip is encrypted with", &cobra.Command{
+	group := newGroup("gossip", "The keys that gossip is encrypted with", &cobra.Command{
 		Use: "new FILE", Short: "Make a key file with one fresh key", Args: cobra.ExactArgs(1),
 		Long: `Makes a key file with one fresh key. A file has a key on each line: the first is used for sending, all are
 understood. Nodes take a change up within two seconds.
@@ -149,4 +149,6 @@ put the new line behind the old one; put it first; remove the old one.`,
 			return err
 		},
 	})
+	group.AddCommand(oldGossipKeyCommands()...)
+	return group
 }

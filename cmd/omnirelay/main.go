@@ -9,18 +9,16 @@ import (
 	"math"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/cobra/doc"
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/commandline"
 	"github.com/omnirelay/leadership/adapters/supervisor"
 	"github.com/omnirelay/leadership/adapters/terminal"
+	"github.com/omnirelay/leadership/internal/manpages"
 )
 
 // Exit codes of every command.
@@ -88,7 +86,7 @@ func newCommand() *cobra.Command {
 		newVerbs("peers", "The members, and who may be elected", peerVerbs),
 		newVerbs("nodes", "The nodes that keep the registry", nodeVerbs),
 		pageVerb.command(), newRunCommand())
-	root.AddCommand(healthVerb.command(), mesh, newKeysCommand(), newCertCommand(), newManCommand())
+	root.AddCommand(healthVerb.command(), mesh, newKeysCommand(), newCertCommand(), manpages.Command("omnirelay"))
 	commandline.Complete(root, "")
 	return root
 }
@@ -121,25 +119,3 @@ func arguments(use string) int {
 
 // hint is a command of ours that can be pasted where this one was typed.
 func hint(args ...string) string { return "`" + commandline.Here("omnirelay", args...) + "`" }
-
-// manDate is in the head of every page: pages made on another day are the same.
-var manDate = time.Date(2026, time.November, 1, 0, 0, 0, 0, time.UTC)
-
-// newManCommand writes the manual pages that docs/man has.
-func newManCommand() *cobra.Command {
-	var dir string
-	cmd := &cobra.Command{
-		Use: "man", Short: "Write the manual pages of all commands", Args: cobra.NoArgs,
-		Example: "  omnirelay man --dir /usr/local/share/man/man1",
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := os.MkdirAll(dir, 0o755); err != nil {
-				return err
-			}
-			root := cmd.Root()
-			root.DisableAutoGenTag = true
-			return doc.GenManTree(root, &doc.GenManHeader{Section: "1", Date: &manDate, Source: "omnirelay", Manual: "Leadership"}, filepath.Clean(dir))
-		},
-	}
-	cmd.Flags().StringVar(&dir, "dir", ".", "folder for the pages; made when it is not there")
-	return cmd
-}

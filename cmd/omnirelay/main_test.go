@@ -45,6 +45,7 @@ func TestScripts(t *testing.T) {
 			web.StartTLS()
 			env.Setenv("WEB", web.Listener.Addr().String())
 			env.Defer(web.Close)
+			env.Setenv("URL", s.serveHTTP(env))
 			return nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){"node": nodeCommand, "await": awaitCommand, "code": codeCommand},
@@ -119,6 +120,17 @@ func (s *site) start() {
 	s.address = l.Addr().String()
 	server := s.server
 	go func() { _ = server.Serve(l) }()
+}
+
+// serveHTTP serves the HTTP API, writes cluster-http.json, which names only that, and returns its URL.
+func (s *site) serveHTTP(env *testscript.Env) string {
+	web := httptest.NewUnstartedServer(s.calls.Handler())
+	web.TLS, web.EnableHTTP2 = serverTLS(s.tb, s.authority, "node-1"), true
+	web.StartTLS()
+	env.Defer(web.Close)
+	s.writeJSON(env.WorkDir, "cluster-http.json", map[string]any{"nodes": []any{map[string]any{"id": "node-1", "http": web.URL}}, "ca": "ca.pem",
+		"clients": map[string]any{"admin": map[string]string{"cert": "admin.pem", "key": "admin-key.pem"}}})
+	return web.URL
 }
 
 // cut ends the API and every connection to it.

@@ -128,8 +128,9 @@ func (a *asker) retire(ctx context.Context) error {
 	}
 	for _, id := range a.args {
 		if !slices.ContainsFunc(there, func(s *controlpb.Scope) bool { return s.GetId() == id }) {
-			_, err := a.ListScopes(ctx, &controlpb.ListScopesRequest{Scope: id}) // refuses it
-			return err
+			if _, err := a.current(ctx, id); err != nil { // the refusal suggests similar names
+				return err
+			}
 		}
 	}
 	asked, err := a.RetireScopes(ctx, &controlpb.RetireScopesRequest{RequestId: a.requestID, Scopes: a.args, Why: a.why, Within: a.deadline})

@@ -3,6 +3,8 @@ package main
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -49,22 +51,30 @@ func (a *asker) evict(ctx context.Context) error {
 	asked := map[string]int64{} // fences by scope
 	for _, s := range answer.GetScopes() {
 		if l := s.GetLeader(); l.GetLeaderId() == a.member {
-			if _, err := a.Transfer(ctx, &controlpb.TransferRequest{RequestId: fmt.Sprint(a.requestID, ".", len(asked)), Base: answer.GetRevision(),
-				Scope: s.GetId(), FenceToken: uint64(l.GetFenceToken()), Why: a.why, Within: a.deadline}); err != nil && !isRefusal(err, core.CodeConflict) {
-				return err // in conflict are scopes that moved meanwhile
+			if done, err := a.doneBefore(ctx, s); err != nil {
+				return err
+			} else if done {
+				continue
+			}
+			_, err := a.askLeader(ctx, fmt.Sprint(a.requestID, ".", len(asked)), answer.GetRevision(), s)
+			if err != nil && !isRefusal(err, core.CodeConflict) && !isRefusal(err, core.CodeNotFound) {
+				return err // those two mean that the scope has moved or was retired meanwhile
 			}
 			asked[s.GetId()] = l.GetFenceToken()
 		}
 	}
 	if len(asked) == 0 {
-		return a.result(answer, "%s leads nothing", a.member)
+		if _, _, err := a.peer(ctx, a.member); isRefusal(err, core.CodeNotFound) {
+			a.note("warning: %v", err) // it may be gone, or its name mistyped
+		}
+		return a.result(answer, "nothing to evict from %s", a.member)
 	}
 	if a.noWait {
 		return a.result(answer, "%s is told to let go of %s", a.member, plural(len(asked), "scope"))
 	}
 	return a.await(ctx, func(ctx context.Context) error {
-		now, err := a.ListScopes(ctx, &controlpb.ListScopesRequest{})
-		left := slices.DeleteFunc(now.GetScopes(), func(s *controlpb.Scope) bool {
+		now, err := a.current(ctx, "")
+		left := slices.DeleteFunc(slices.Clone(now.GetScopes()), func(s *controlpb.Scope) bool {
 			return s.GetLeader() == nil || asked[s.GetId()] != s.GetLeader().GetFenceToken()
 		})
 		if err != nil {
@@ -87,16 +97,24 @@ func (a *asker) move(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	leader := answer.GetScopes()[0].GetLeader()
-	switch {
+	scope := answer.GetScopes()[0]
+	leader, cancel := scope.GetLeader(), a.hint("mesh", "leaders", "transfer", "--cancel", "--scope", a.scope)
+	switch done, err := a.doneBefore(ctx, scope); {
+	case err != nil:
+		return err
+	case done:
+		return a.result(answer, "request %s was already executed; %s is led by %s", a.requestID, a.scope, cmp.Or(leader.GetLeaderId(), "nobody"))
 	case leader == nil:
 		return fmt.Errorf("nobody leads %s, so there is nobody to ask; it goes to the first member that stands for it", a.scope)
+	case leader.GetLeaderId() == a.to && scope.GetHandOver() != nil:
+		return a.keep(ctx, answer.GetRevision(), scope, cancel)
 	case leader.GetLeaderId() == a.to:
 		return a.result(answer, "%s leads %s already, in term %d under fence %d", a.to, a.scope, leader.GetTerm(), leader.GetFenceToken())
 	}
-	a.undo = a.hint("mesh", "leaders", "transfer", "--cancel", "--scope", a.scope)
-	asked, err := a.Transfer(ctx, &controlpb.TransferRequest{RequestId: a.requestID, Base: answer.GetRevision(),
-		Scope: a.scope, ToMember: a.to, FenceToken: uint64(leader.GetFenceToken()), Why: a.why, Within: a.deadline})
+	if a.deadline == nil || a.deadline.AsDuration() > 0 { // an eviction cannot be cancelled
+		a.undo = cancel
+	}
+	asked, err := a.askLeader(ctx, a.requestID, answer.GetRevision(), scope)
 	if isRefusal(err, core.CodeConflict) && a.to != "" {
 		return fmt.Errorf("%w; %s", err, a.whyNot(ctx, a.to))
 	}
@@ -106,9 +124,56 @@ func (a *asker) move(ctx context.Context) error {
 	return a.await(ctx, func(ctx context.Context) error { return a.moved(ctx, leader) })
 }
 
+// keep transfers a scope to its own leader, which cancels the pending handover if that can still be cancelled.
+func (a *asker) keep(ctx context.Context, base uint64, s *controlpb.Scope, cancel string) error {
+	if _, err := a.askLeader(ctx, a.requestID, base, s); err != nil {
+		return err
+	}
+	answer, err := a.current(ctx, a.scope)
+	if err != nil {
+		return err
+	}
+	if now := answer.GetScopes()[0]; now.GetHandOver() != nil || now.GetLeader().GetLeaderId() != a.to {
+		return fmt.Errorf("%s was already asked to hand over %s (%s), and that request was not cancelled; try %s",
+			a.to, a.scope, s.GetHandOver().GetReason(), cancel)
+	}
+	return a.result(answer, "%s keeps leading %s; the pending handover is cancelled", a.to, a.scope)
+}
+
+// askLeader asks the leader that was seen, and no later one, to hand a scope over.
+func (a *asker) askLeader(ctx context.Context, requestID string, base uint64, s *controlpb.Scope) (*controlpb.TransferResponse, error) {
+	return a.Transfer(ctx, &controlpb.TransferRequest{RequestId: requestID, CorrelationId: a.correlationID(), Base: base,
+		Scope: s.GetId(), ToMember: a.to, FenceToken: uint64(s.GetLeader().GetFenceToken()), Why: a.why, Within: a.deadline})
+}
+
+// correlationID marks the audit records of a handover that has a --request-id. It is empty without one.
+func (a *asker) correlationID() string {
+	if !a.namedID {
+		return ""
+	}
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %t %d", a.requestID, a.to, a.deadline == nil, a.deadline.AsDuration()))
+	return core.UUID(binary.BigEndian.Uint64(sum[:]), binary.BigEndian.Uint64(sum[8:]))
+}
+
+// doneBefore reports whether a command with this --request-id has already asked an earlier leader of the scope.
+// The nodes cannot recognize that retry, because it would name the next leader's fencing token.
+func (a *asker) doneBefore(ctx context.Context, s *controlpb.Scope) (bool, error) {
+	if !a.namedID {
+		return false, nil
+	}
+	trail, err := a.ReadAudit(ctx, &controlpb.ReadAuditRequest{Scope: s.GetId(), Limit: proto.Uint32(auditBatch)})
+	id := a.correlationID()
+	return slices.ContainsFunc(trail.GetRecords(), func(r *controlpb.AuditRecord) bool {
+		return r.GetCorrelationId() == id && r.GetFenceToken() != uint64(s.GetLeader().GetFenceToken())
+	}), err
+}
+
 // moved looks whether leader has handed over, and says what came of it.
 func (a *asker) moved(ctx context.Context, leader *controlpb.LeadershipToken) error {
 	answer, err := a.current(ctx, a.scope)
+	if isRefusal(err, core.CodeNotFound) && a.to == "" {
+		return a.result(&controlpb.ListScopesResponse{}, "%s released %s, which is now retired", leader.GetLeaderId(), a.scope)
+	}
 	if err != nil {
 		return err
 	}

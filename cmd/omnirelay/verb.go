@@ -44,6 +44,10 @@ type options struct {
 	after                                        int64
 	limit                                        uint32
 	port                                         uint16
+
+	every     time.Duration // of the hidden --every; 0: watchEvery
+	following bool          // the hidden --follow
+	namedID   bool          // --request-id was given, so this command may have run before
 }
 
 // defineFlags gives cmd those flags that v takes.
@@ -110,6 +114,7 @@ func (v verb) command() *cobra.Command {
 		if v.roles == nil {
 			return v.run(a, cmd.Context()) // the timeout bounds each call
 		}
+		a.namedID = a.requestID != ""
 		a.requestID, a.began = cmp.Or(a.requestID, rand.Text()), time.Now()
 		ctx, cancel := context.WithTimeout(cmd.Context(), a.timeout)
 		defer cancel()
@@ -117,6 +122,7 @@ func (v verb) command() *cobra.Command {
 		return v.run(a, ctx)
 	})
 	a.defineFlags(cmd, v)
+	a.addOldFlags(cmd)
 	complete(cmd, "output", fixed(a.format.Of))
 	complete(cmd, "scope", a.offer((*asker).scopes, 1))
 	complete(cmd, "to", a.offer(v.names, 1))

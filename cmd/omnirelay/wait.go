@@ -71,7 +71,7 @@ func (a *asker) await(ctx context.Context, look func(context.Context) error) err
 		}
 		return err
 	}, a.progress.Tell)
-	if ctx.Err() != nil {
+	if err != nil && ctx.Err() != nil {
 		return a.gaveUp(ctx)
 	}
 	return err
