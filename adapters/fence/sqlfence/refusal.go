@@ -11,13 +11,13 @@ import (
 	"github.com/omnirelay/leadership/core"
 )
 
-// SQLSTATEs of refusals.
+// These are the SQLSTATE codes with which the guard refuses a statement.
 const (
-	CodeStale   = "LD003" // the fence was overtaken
-	CodeNoFence = "LD004" // scope or fence is missing, malformed, or of another scope
+	CodeStale   = "LD003" // the fencing token is stale
+	CodeNoFence = "LD004" // the scope or token is missing or invalid, or belongs to another scope
 )
 
-// MaxTries is how often Run tries a transaction that the database wants repeated.
+// MaxTries is the most attempts that [Run] and [Repeat] make for one transaction.
 const MaxTries = 10
 
 // stateOf is the SQLSTATE of a driver's error, empty for others.
@@ -32,9 +32,8 @@ func stateOf(err error) string {
 // staleText is how the function admit refuses; a scope id has no quotes.
 var staleText = regexp.MustCompile(`stale leader of "([^"]{1,256})": fence ([0-9]{1,16}), at least ([0-9]{1,16}) is required`)
 
-// Translate turns what the guard in the database refused into a *core.StaleError, or
-// into a *core.Error when scope or fence was malformed or missing. It is also for
-// statements on guarded tables. Other errors, nil too, stay as they are.
+// Translate converts [CodeStale] to a *[core.StaleError] and [CodeNoFence] to a *[core.Error]. Use it on the errors of
+// your own statements on guarded tables. It returns other errors, and nil, unchanged.
 func Translate(err error) error {
 	switch stateOf(err) {
 	case CodeStale:
@@ -59,7 +58,8 @@ func repeatable(err error) bool {
 	return s == "40001" || s == "40P01"
 }
 
-// Repeat calls try until it succeeds, fails for good, or failed MaxTries times.
+// Repeat calls try again after a serialization failure (40001) or a deadlock (40P01), with a short random delay. It
+// stops after [MaxTries] attempts or when ctx ends, and returns the last error.
 func Repeat(ctx context.Context, try func() error) error {
 	for n := 1; ; n++ {
 		err := try()

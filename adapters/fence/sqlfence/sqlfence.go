@@ -1,77 +1,125 @@
-// Package sqlfence checks and raises the fence of a leader in the transaction of its
-// effect, in a PostgreSQL database (14 or newer), through database/sql and any driver
-// for it whose errors tell their SQLSTATE (pgx, pq). Package pgxfence is the same for
-// pgx by itself. MySQL and SQLite are not supported.
+// Package sqlfence checks a leader's fencing token inside the PostgreSQL transaction that writes. It needs PostgreSQL
+// 14 or newer and a database/sql driver whose errors report their SQLSTATE, such as pgx or pq. Package
+// [github.com/omnirelay/leadership/adapters/fence/pgxfence] does the same for native pgx. MySQL and SQLite are not
+// supported.
 //
-// What it promises: in the order in which transactions take effect, none that was
-// admitted comes after one with a higher fence of the same scope, under every
-// isolation level, among any number of processes and through restarts of all of
-// them: the mark is a row beside the effect.
+// Install the guard with [Migration], then write through [Run]. No admitted transaction commits after one with a higher
+// fencing token of the same scope. This holds at every isolation level, for any number of processes and across
+// restarts, because the high-water mark is a row in the same database.
+//
+// A paused leader cannot block its successor for long. The server ends an admitted transaction that stays idle for 10
+// seconds. A successor that has waited that long also terminates the sessions of former leaders, if the owner of the
+// guard's functions may signal them. The PostgreSQL setting leadership.timeout changes both limits. It takes an
+// interval such as '30s', and '0' turns them off.
 package sqlfence
 
 import (
 	"context"
 	"database/sql"
 	_ "embed"
+	"strings"
 
 	"github.com/omnirelay/leadership/adapters/fence"
+	"github.com/omnirelay/leadership/adapters/fence/internal/pgsql"
+	"github.com/omnirelay/leadership/adapters/internal/sqlguard"
 )
 
-// Migration is what makes the schema leadership_fence: table mark, functions admit, guard
-// and fenced. Run it as one transaction, as the owner of the tables that are to be guarded;
-// again after an upgrade of this package. Others need USAGE on the schema and EXECUTE
-// on the function admit.
-//
-//go:embed fence.sql
-var Migration string
+//go:embed schema.sql
+var schemaSQL string
 
-// Statement admits a transaction, given scope and fence as its two arguments. It
-// also sets leadership.scope and leadership.fence for the transaction, where triggers
-// of guarded tables find them.
+// Migration is the SQL that creates the schema leadership_fence, with the table mark and the functions admit, guard and
+// fenced. Run it as one transaction, as the owner of the tables that you want to guard. Run it again after each upgrade
+// of this package; it keeps all high-water marks. Other roles need USAGE on the schema and EXECUTE on admit.
+var Migration = migration("leadership_fence")
+
+func migration(schema string) string {
+	text := strings.Replace(schemaSQL, "@guard@", sqlguard.Source, 1)
+	return strings.NewReplacer("@schema@", `"`+schema+`"`, "@name@", schema, "@settings@", "leadership").Replace(text)
+}
+
+// Statement is the query that admits a transaction. Its two arguments are the scope and the fencing token. It also
+// stores them in the settings leadership.scope and leadership.fence, where the triggers of guarded tables read them.
 const Statement = `SELECT leadership_fence.admit($1::text, $2::bigint), set_config('leadership.scope', $1::text, true), set_config('leadership.fence', $2::bigint::text, true)`
 
-// Admit lets a transaction of the scope's leader under fence go on, or fails it with
-// a *core.StaleError. Call it first in the transaction: from then on one under a
-// higher fence waits until this one has ended, so keep it short. A *core.Error says
-// that scope or fence is malformed; anything else is the database's, and 40001 among
-// it means that the transaction is to be repeated.
+// Admit checks the fencing token n of the scope's leader in a transaction that you manage. Call it first in the
+// transaction, and keep the transaction short: one with a higher token waits until this one has ended.
 //
-// Above READ COMMITTED a transaction that raises the mark may not see what its
-// predecessor did last, although it waited for it: its snapshot is older. Raise it
-// by a READ COMMITTED transaction before, as Run does.
+// Admit returns a *core.StaleError for a stale token and a *core.Error for an invalid scope or token. Other errors come
+// from the database. SQLSTATE 40001 means that you must retry the transaction.
+//
+// Prefer [Run] at REPEATABLE READ and SERIALIZABLE, which may be the database's default. At those levels the snapshot
+// of a leader's first transaction can lack its predecessor's last writes. Admit fails with 40001 if it had to wait for
+// the predecessor, but it cannot detect a commit between the snapshot and the call. To rule that out, first admit the
+// token in a separate READ COMMITTED transaction, as Run does.
 func Admit(ctx context.Context, tx *sql.Tx, scope string, n uint64) error {
+	return admit(ctx, Statement, tx, scope, n)
+}
+
+func admit(ctx context.Context, statement string, tx *sql.Tx, scope string, n uint64) error {
 	if err := fence.Check(scope, n); err != nil {
 		return err
 	}
-	_, err := tx.ExecContext(ctx, Statement, scope, int64(n))
+	_, err := tx.ExecContext(ctx, statement, scope, int64(n))
 	return Translate(err)
 }
 
-// Run runs effect in a transaction that was admitted, and commits. It repeats both
-// when the database says that it must: at most MaxTries times in all. The error of
-// effect, and the others, are those of Admit.
+// Run begins a transaction, admits the fencing token n of the scope's leader, calls effect and commits. After a
+// serialization failure or a deadlock it retries the whole transaction, up to [MaxTries] attempts. It returns the
+// errors of [Admit], or the error of effect after [Translate].
 //
-// With an isolation above READ COMMITTED the fence is admitted by a transaction of its
-// own first: the snapshot of effect is then younger than all that predecessors did.
+// The effect sees everything that earlier leaders committed. If the isolation level is above READ COMMITTED, whether by
+// o or by the database's default, Run ensures this by first admitting the token in a separate transaction.
 func Run(ctx context.Context, db *sql.DB, o *sql.TxOptions, scope string, n uint64, effect func(ctx context.Context, tx *sql.Tx) error) error {
-	if o != nil && o.Isolation > sql.LevelReadCommitted {
-		err := Run(ctx, db, &sql.TxOptions{Isolation: sql.LevelReadCommitted}, scope, n, func(context.Context, *sql.Tx) error { return nil })
-		if err != nil {
+	return run(ctx, Statement, db, o, scope, n, effect)
+}
+
+func run(ctx context.Context, statement string, db *sql.DB, o *sql.TxOptions, scope string, n uint64, effect func(ctx context.Context, tx *sql.Tx) error) error {
+	if err := fence.Check(scope, n); err != nil {
+		return err
+	}
+	transact := func(o *sql.TxOptions, work func(*sql.Tx) error) error {
+		return Repeat(ctx, func() error {
+			tx, err := db.BeginTx(ctx, o)
+			if err != nil {
+				return err
+			}
+			defer func() { _ = tx.Rollback() }() // also when effect panics: successors would wait for it
+			if err := work(tx); err != nil {
+				return Translate(err)
+			}
+			return Translate(tx.Commit())
+		})
+	}
+	if o == nil || o.Isolation <= sql.LevelReadCommitted {
+		admitted := false
+		err := transact(o, func(tx *sql.Tx) error {
+			result, err := tx.ExecContext(ctx, statement+pgsql.IfReadCommitted, scope, int64(n))
+			if err != nil {
+				return err
+			}
+			rows, _ := result.RowsAffected() // a driver that does not count rows takes the path for every level
+			if admitted = rows == 1; !admitted {
+				return nil
+			}
+			return effect(ctx, tx)
+		})
+		if admitted || err != nil {
 			return err
 		}
 	}
-	return Repeat(ctx, func() error {
-		tx, err := db.BeginTx(ctx, o)
-		if err != nil {
+	err := transact(nil, func(tx *sql.Tx) error {
+		if _, err := tx.ExecContext(ctx, "SET TRANSACTION ISOLATION LEVEL READ COMMITTED"); err != nil {
 			return err
 		}
-		defer func() { _ = tx.Rollback() }() // also when effect panics: successors would wait for it
-		if err := Admit(ctx, tx, scope, n); err != nil {
+		return admit(ctx, statement, tx, scope, n)
+	})
+	if err != nil {
+		return err
+	}
+	return transact(o, func(tx *sql.Tx) error {
+		if err := admit(ctx, statement, tx, scope, n); err != nil {
 			return err
 		}
-		if err := effect(ctx, tx); err != nil {
-			return Translate(err)
-		}
-		return Translate(tx.Commit())
+		return effect(ctx, tx)
 	})
 }

@@ -115,9 +115,9 @@ func (s *server) call(ctx context.Context, function string, args []any, columns 
 const (
 	codeUnfit   = "LD001"
 	codeStandby = "LD002"
-	// CodeStale is raised by admit when the fence was overtaken.
+	// CodeStale is the SQLSTATE with which the guard refuses a stale fencing token.
 	CodeStale = "LD003"
-	// CodeNoFence is raised by admit and the trigger when scope or fence is missing.
+	// CodeNoFence is the SQLSTATE for a scope or fencing token that is missing, invalid or of another scope.
 	CodeNoFence = "LD004"
 
 	codeReadOnly  = "25006"
@@ -139,11 +139,11 @@ func (s *server) explain(err error) error {
 	case "XX001", "XX002": // corrupted data, corrupted index
 		return store.Unfitf("the database is damaged: %s: restore a backup", e.Message)
 	case "23505", "23514": // unique, check
-		return store.Unfitf("schema %s holds rows that are not of this log: %s %s", schema, e.Message, e.Detail)
+		return store.Unfitf("schema %s holds rows that do not belong to this log: %s %s", schema, e.Message, e.Detail)
 	case "28P01", "28000", "3D000": // password, user, database
 		return stores.Deniedf("%v", err)
 	case "55P03": // lock not available
-		return fmt.Errorf("another transaction holds the log: %s", e.Message)
+		return fmt.Errorf("another transaction has locked the log: %s", e.Message)
 	}
 	return err
 }

@@ -6,12 +6,14 @@ import (
 	"embed"
 	"errors"
 	"fmt"
+	"log/slog"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/omnirelay/leadership/adapters/internal/sqlguard"
 	"github.com/omnirelay/leadership/core/store"
 )
 
@@ -22,7 +24,22 @@ var files embed.FS
 const minServer = 140000
 
 // migrations are the steps of the schema, in order. A step that was released is never changed.
-var migrations = []string{"0001_log", "0002_audit", "0003_fence"}
+var migrations = []string{"0001_log", "0002_audit", "0003_fence", guardStep}
+
+// guardStep installs the guard that the store shares with package sqlfence.
+const guardStep = "0004_guard"
+
+// required is the version that the log needs. The later steps are recorded in the table compatible_migration, which
+// earlier releases do not read, so that their nodes still start during a rolling upgrade and after a rollback.
+const required = 3
+
+// step returns the SQL of a migration.
+func step(name string) string {
+	if name == guardStep {
+		return file(name) + sqlguard.Source
+	}
+	return file(name)
+}
 
 func file(name string) string {
 	b, err := files.ReadFile("migrations/" + name + ".sql")
@@ -32,20 +49,20 @@ func file(name string) string {
 	return string(b)
 }
 
-func checksum(name string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(file(name)))) }
+func checksum(name string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(step(name)))) }
 
 var schemaName = regexp.MustCompile(`^[a-z_][a-z0-9_]{0,39}$`)
 
 func checkSchema(name string) error {
 	if !schemaName.MatchString(name) || strings.HasPrefix(name, "pg_") {
-		return store.Unfitf("Schema is %q: want at most 40 of a-z, 0-9 and _, no digit first, and not pg_ first", name)
+		return store.Unfitf("invalid Schema %q: want at most 40 of a-z, 0-9 and _, not starting with a digit or pg_", name)
 	}
 	return nil
 }
 
 // fill puts the schema's name in: as an identifier, and as a part of other names.
 func fill(sql, schema string) string {
-	return strings.NewReplacer("@schema@", `"`+schema+`"`, "@name@", schema).Replace(sql)
+	return strings.NewReplacer("@schema@", `"`+schema+`"`, "@name@", schema, "@settings@", schema).Replace(sql)
 }
 
 // IF NOT EXISTS would ask for the right to create one even if it exists.
@@ -85,8 +102,12 @@ func SchemaSQL(schema string, version int) (string, error) {
 		b.WriteString(schemaMade)
 	}
 	for i, name := range migrations[version:] {
-		b.WriteString(file(name))
-		fmt.Fprintf(&b, "INSERT INTO migration (version, name, checksum) VALUES (%d, '%s', '\\x%s');\n", version+i+1, name, checksum(name))
+		table := "migration"
+		if version+i >= required {
+			table = "compatible_migration"
+		}
+		b.WriteString(step(name))
+		fmt.Fprintf(&b, "INSERT INTO %s (version, name, checksum) VALUES (%d, '%s', '\\x%s');\n", table, version+i+1, name, checksum(name))
 	}
 	b.WriteString(file("grants"))
 	return fill(b.String(), schema), nil
@@ -94,7 +115,7 @@ func SchemaSQL(schema string, version int) (string, error) {
 
 // migrate checks server and schema, and brings the schema up to date. One at a time does: the others wait
 // for the lock of the transaction, and find it done. Settings that can change are checked by every call.
-func migrate(ctx context.Context, tx pgx.Tx, schema string) error {
+func migrate(ctx context.Context, tx pgx.Tx, schema string, logger *slog.Logger) error {
 	var release int
 	var encoding string
 	var standby, owner bool
@@ -109,7 +130,7 @@ func migrate(ctx context.Context, tx pgx.Tx, schema string) error {
 	case encoding != "UTF8":
 		return store.Unfitf("the database is encoded in %s: create one with ENCODING UTF8", encoding)
 	case standby:
-		return errors.New("the server is a standby, not the primary: name the primary, or all servers, in URL")
+		return errors.New("the server is a standby, not the primary: put the primary, or all servers, in the URL")
 	}
 	version, err := applied(ctx, tx, schema)
 	if err != nil || version == len(migrations) {
@@ -122,30 +143,58 @@ func migrate(ctx context.Context, tx pgx.Tx, schema string) error {
 	if owner { // all belongs to the role of owners, whoever migrates
 		sql = fmt.Sprintf("SET LOCAL ROLE %s_owner;\n%s", schema, sql)
 	}
-	_, err = tx.Conn().PgConn().Exec(ctx, sql).ReadAll() // several statements need the simple protocol
+	notes := tx.Conn().PgConn().CustomData()
+	delete(notes, warningKey)
+	_, err = tx.Conn().PgConn().Exec(ctx, "SAVEPOINT migration;\n"+sql).ReadAll() // several statements need the simple protocol
 	switch e := refusal(err); {
+	case err == nil && notes[warningKey] != nil:
+		logger.Warn("the schema was migrated with a warning; call guard again on each guarded partitioned table", "schema", schema, "error", notes[warningKey])
+	case e.Code == codeForbidden && version >= required:
+		logger.Warn(fmt.Sprintf("the SQL fencing guard is outdated and this role may not upgrade it; "+
+			"run the output of `leaderd postgres schema --schema %s --from %d` as a member of %[1]s_owner", schema, version), "schema", schema)
+		_, err = tx.Exec(ctx, "ROLLBACK TO SAVEPOINT migration")
 	case e.Code == codeForbidden:
-		return store.Unfitf("schema %s is at version %d of %d, and this process may not migrate (%s): run what leaderd postgres roles prints as an administrator; "+
-			"then start leaderd once as a member of %[1]s_owner, or run there what leaderd postgres schema prints", schema, version, len(migrations), e.Message)
+		return store.Unfitf("schema %s is at version %d of %d, and this process may not migrate (%s): run the output of `leaderd postgres roles` as an administrator; "+
+			"then start leaderd once as a member of %[1]s_owner, or run the output of `leaderd postgres schema` as that role", schema, version, len(migrations), e.Message)
 	case strings.HasPrefix(e.Code, "42"):
-		return store.Unfitf("cannot migrate schema %s from version %d: %s: it holds something else; use a schema of its own", schema, version, e.Message)
+		return store.Unfitf("cannot migrate schema %s from version %d: %s: it holds something else; use a separate schema", schema, version, e.Message)
 	}
 	return err
 }
 
-// applied is the version of the schema, 0 when there is none. It must be a part of our own history.
-func applied(ctx context.Context, tx pgx.Tx, schema string) (version int, err error) {
-	var exists bool
-	if err := tx.QueryRow(ctx, "SELECT to_regclass($1) IS NOT NULL", fill("@schema@.migration", schema)).Scan(&exists); err != nil || !exists {
+// applied returns the version of the schema, or 0 if there is none. Its steps must be those of this program.
+func applied(ctx context.Context, tx pgx.Tx, schema string) (int, error) {
+	sums, err := recorded(ctx, tx, schema, "migration", 0)
+	if err != nil {
 		return 0, err
 	}
-	var sums []string
-	err = tx.QueryRow(ctx, fill("SELECT coalesce(max(version), 0), array_agg(encode(checksum, 'hex') ORDER BY version) FROM @schema@.migration", schema)).Scan(&version, &sums)
-	switch {
-	case version > len(migrations):
-		return 0, store.Unfitf("schema %s is at version %d, newer than %d: use a newer leaderd", schema, version, len(migrations))
-	case version < 0 || !slices.EqualFunc(migrations[:version], sums, func(name, sum string) bool { return checksum(name) == sum }):
-		return 0, store.Unfitf("schema %s: its version %d is not the one of this program: it was made by another; use a schema of its own", schema, version)
+	if len(sums) > required {
+		return 0, store.Unfitf("schema %s is at version %d, newer than %d: use a newer leaderd", schema, len(sums), required)
 	}
-	return version, err
+	compatible, err := recorded(ctx, tx, schema, "compatible_migration", required)
+	if err != nil {
+		return 0, err
+	}
+	sums = append(sums, compatible...)
+	version := min(len(sums), len(migrations)) // further compatible steps are those of a later release
+	if !slices.EqualFunc(migrations[:version], sums[:version], func(name, sum string) bool { return checksum(name) == sum }) {
+		return 0, store.Unfitf("schema %s: version %d was made by another program: its migrations differ; use a separate schema", schema, version)
+	}
+	return version, nil
+}
+
+// recorded returns the checksums in a table of migrations, whose versions must continue from after without a gap. A
+// table that does not exist has none.
+func recorded(ctx context.Context, tx pgx.Tx, schema, table string, after int) (sums []string, err error) {
+	table = fill("@schema@."+table, schema)
+	var exists bool
+	if err := tx.QueryRow(ctx, "SELECT to_regclass($1) IS NOT NULL", table).Scan(&exists); err != nil || !exists {
+		return nil, err
+	}
+	var last int
+	err = tx.QueryRow(ctx, "SELECT coalesce(max(version), $1), array_agg(encode(checksum, 'hex') ORDER BY version) FROM "+table, after).Scan(&last, &sums)
+	if err == nil && last != after+len(sums) {
+		return nil, store.Unfitf("schema %s is at version %d, but has no record of some earlier migrations: use a newer leaderd, or a separate schema", schema, last)
+	}
+	return sums, err
 }

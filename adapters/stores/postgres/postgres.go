@@ -52,7 +52,7 @@ func Open(ctx context.Context, o Options) (*stores.Log, error) {
 	s := &server{options: o, pool: pool, trail: make(chan struct{}, 1)}
 	s.life, s.end = context.WithCancel(context.Background())
 	log, err := stores.Open(ctx, s, o.ClusterID, func(ctx context.Context) error {
-		return s.explain(pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error { return migrate(ctx, tx, o.Schema) }))
+		return s.explain(pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error { return migrate(ctx, tx, o.Schema, o.Logger) }))
 	})
 	if err == nil {
 		go s.publish()

@@ -47,7 +47,7 @@ func withRoles(t *testing.T) (*storeserver.Server, *pgx.Conn) {
 func TestRuntimeRoleSuffices(t *testing.T) {
 	server, admin := withRoles(t)
 	o := postgres.Options{URL: as(t, server, "the_runtime"), ClusterID: cluster}
-	refusedOpen(t, o, "version 0 of 3, and this process may not migrate")
+	refusedOpen(t, o, "version 0 of 4, and this process may not migrate")
 	refusedOpen(t, o, "as an administrator; then start leaderd once as a member of leadership_owner")
 	owner := opened(t, postgres.Options{URL: as(t, server, "the_owner"), ClusterID: cluster})
 	ok(t, owner.Close())
@@ -109,7 +109,7 @@ func TestRolesMayNothingElse(t *testing.T) {
 	}
 	may := map[string]func(name, privilege string) bool{
 		"the_runtime": func(name, privilege string) bool {
-			return name == "leadership.migration" && privilege == "SELECT" || strings.HasPrefix(name, "leadership.log_")
+			return strings.HasSuffix(name, "migration") && privilege == "SELECT" || strings.HasPrefix(name, "leadership.log_")
 		},
 		"the_reader": func(name, privilege string) bool {
 			return privilege == "SELECT" && slices.Contains([]string{"leadership.leaders", "leadership.audit"}, name)

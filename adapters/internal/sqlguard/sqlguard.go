@@ -1,0 +1,15 @@
+// Package sqlguard holds the one source of the fencing guard for PostgreSQL. Package sqlfence installs it in a schema
+// of its own, and the PostgreSQL store installs it beside the log.
+package sqlguard
+
+import _ "embed"
+
+// Source creates the guard, or upgrades that of an earlier release without changing a high-water mark. It is part of a
+// migration of the store, so it never changes after a release: put a later change into a new file.
+//
+// The installer must first create the schema and, in it, the view published_fence(scope, fence), which lists fencing
+// tokens that are known from elsewhere. It must also replace three placeholders: @schema@ with the quoted name of the
+// schema, @name@ with its plain name, and @settings@ with the prefix of the settings scope, fence and timeout.
+//
+//go:embed 0004_guard.sql
+var Source string
