@@ -5,7 +5,7 @@ do
   if seen then
     local mark, fence = tonumber(seen), tonumber(ARGV[1])
     if not mark then
-      return redis.error_reply('NOMARK ' .. KEYS[1] .. ' holds no fence')
+      return redis.error_reply('NOMARK ' .. KEYS[1] .. ' holds no fencing token')
     elseif mark > fence then
       return redis.error_reply('STALEFENCE ' .. seen)
     end

@@ -78,7 +78,7 @@ func TestAdmit(t *testing.T) {
 	// What is no mark admits nobody.
 	mark := "app:{odd}#fence"
 	ok(t, client.Set(ctx, mark, "x", 0).Err())
-	if err := g.Admit(ctx, "odd", 5); err == nil || !strings.Contains(err.Error(), "holds no fence") {
+	if err := g.Admit(ctx, "odd", 5); err == nil || !strings.Contains(err.Error(), "holds no fencing token") {
 		t.Errorf("%v", err)
 	}
 	ok(t, client.Del(ctx, mark).Err())
@@ -188,7 +188,7 @@ func TestFit(t *testing.T) {
 	client, g := connect(t, start(t))
 	ctx := t.Context()
 	ok(t, g.Fit(ctx))
-	for setting, value := range map[string]string{"appendonly": "no", "appendfsync": "everysec", "maxmemory-policy": "allkeys-lru"} {
+	for setting, value := range map[string]string{"appendonly": "no", "appendfsync": "everysec", "no-appendfsync-on-rewrite": "yes", "maxmemory-policy": "allkeys-lru"} {
 		before := client.ConfigGet(ctx, setting).Val()[setting]
 		ok(t, client.ConfigSet(ctx, setting, value).Err())
 		if err := g.Fit(ctx); err == nil || !strings.Contains(err.Error(), setting+" is "+value) {

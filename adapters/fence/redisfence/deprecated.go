@@ -1,0 +1,116 @@
+package redisfence
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/omnirelay/leadership/adapters/fence"
+	"github.com/omnirelay/leadership/core"
+)
+
+// MaxCommands and MaxWords limit one call of [Guard.Do]. Command names and keys count as words.
+//
+// Deprecated: Use [NewEffect].
+const (
+	MaxCommands = 1_000
+	MaxWords    = 5_000
+)
+
+// Command is a command on one key, such as {"HSET", key, {"field", "value"}}.
+//
+// Deprecated: Use [NewEffect].
+type Command struct {
+	Name string
+	Key  string // in a cluster, a key from Guard.Key
+	Args []any  // any arguments that go-redis accepts
+}
+
+// commands takes, for each command, the number of its words and then the words.
+var commands = NewEffect(`
+local replies, at = {}, 1
+while at <= #args do
+  local words = {}
+  for i = 1, tonumber(args[at]) do words[i] = args[at + i] end
+  replies[#replies + 1] = redis.call(unpack(words))
+  at = at + 1 + #words
+end
+return replies`)
+
+// Do runs commands as one [Effect] and returns their replies.
+//
+// Deprecated: Use [NewEffect] and [Effect.Run].
+func (g *Guard) Do(ctx context.Context, scope string, fence uint64, all ...Command) ([]any, error) {
+	var keys []string
+	var args []any
+	for _, c := range all {
+		keys = append(keys, c.Key)
+		args = append(append(args, len(c.Args)+2, c.Name, c.Key), c.Args...)
+	}
+	if len(all) > MaxCommands || len(args) > MaxWords {
+		return nil, fmt.Errorf("redisfence: %d commands with %d words; one script takes at most %d commands and %d words", len(all), len(args), MaxCommands, MaxWords)
+	}
+	reply, err := commands.Run(ctx, g, scope, fence, keys, args...)
+	replies, _ := reply.([]any) // the script returns a list
+	return replies, err
+}
+
+// Marks stores the high-water marks of a [fence.Guard] in a Redis hash. The prefix must belong to that guard alone.
+//
+// Deprecated: Use [fence.OpenFile] or [fence.Options.Registry].
+func (g *Guard) Marks() fence.Marks { return marks{g.client, g.prefix + "marks"} }
+
+type marks struct {
+	client redis.UniversalClient
+	key    string
+}
+
+// loadMarks is a script because a client may send plain reads to a lagging replica.
+var loadMarks = redis.NewScript(`if redis.call('HLEN', KEYS[1]) > tonumber(ARGV[1]) then return false end
+return redis.call('HGETALL', KEYS[1])`)
+
+var saveMarks = redis.NewScript(`for i = 1, #ARGV, 2 do
+  local seen = redis.call('HGET', KEYS[1], ARGV[i])
+  if not seen or tonumber(seen) < tonumber(ARGV[i + 1]) then
+    redis.call('HSET', KEYS[1], ARGV[i], ARGV[i + 1])
+  end
+end
+return #ARGV / 2`)
+
+func (m marks) Load(ctx context.Context) (map[string]uint64, error) {
+	kept, err := loadMarks.Run(ctx, m.client, []string{m.key}, core.MaxGuardScopes).StringSlice()
+	if errors.Is(err, redis.Nil) {
+		return nil, fmt.Errorf("redisfence: %s holds more than %d marks", m.key, core.MaxGuardScopes)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("redisfence: %w", err)
+	}
+	all := map[string]uint64{}
+	for pair := range slices.Chunk(kept, 2) {
+		if all[pair[0]], err = strconv.ParseUint(pair[1], 10, 64); err != nil {
+			return nil, fmt.Errorf("redisfence: %s holds %q for %q; want a fencing token", m.key, pair[1], pair[0])
+		}
+	}
+	return all, nil
+}
+
+func (m marks) Save(ctx context.Context, raised map[string]uint64) error {
+	for scopes := range slices.Chunk(slices.Collect(maps.Keys(raised)), 1_000) {
+		var args []any
+		for _, scope := range scopes {
+			if err := fence.Check(scope, raised[scope]); err != nil {
+				return err
+			}
+			args = append(args, scope, raised[scope])
+		}
+		if err := saveMarks.Run(ctx, m.client, []string{m.key}, args...).Err(); err != nil {
+			return fmt.Errorf("redisfence: %w", err)
+		}
+	}
+	return nil
+}
