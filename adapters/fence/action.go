@@ -1,6 +1,7 @@
 package fence
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync/atomic"
@@ -32,7 +33,7 @@ func (a *action) overtaken() error {
 // overtaken failed for that. What succeeded is done: successors wait for it.
 func (a *action) outcome(err error) error {
 	if stale := a.overtaken(); err != nil && stale != nil {
-		return stale
+		return a.guard.counters.refusal(stale)
 	}
 	return err
 }
@@ -84,7 +85,11 @@ func (g *Guard) begin(ctx context.Context, scope string, fence uint64) (*action,
 
 // admit raises the mark, makes it durable, and waits for the actions of overtaken leaders to
 // end. It calls enter while no other can be admitted.
-func (g *Guard) admit(ctx context.Context, scope string, fence uint64, enter func()) error {
+func (g *Guard) admit(ctx context.Context, scope string, fence uint64, enter func()) (err error) {
+	defer func() { g.counters.admission(err) }()
+	if err := cmp.Or(Check(scope, fence), g.o.serves(scope)); err != nil {
+		return err
+	}
 	var late <-chan time.Time
 	for {
 		durable, former, err := g.try(scope, fence, enter)
@@ -115,7 +120,7 @@ func (g *Guard) admit(ctx context.Context, scope string, fence uint64, enter fun
 func (g *Guard) try(scope string, fence uint64, enter func()) (durable bool, former <-chan struct{}, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if err := Check(scope, fence); err != nil {
+	if err := g.seeded(scope); err != nil {
 		return false, nil, err
 	}
 	if required := g.required(scope); fence < required {
@@ -140,7 +145,7 @@ func (g *Guard) save(ctx context.Context, scope string, fence uint64) error {
 	select {
 	case g.saving <- struct{}{}:
 	case <-ctx.Done():
-		return fmt.Errorf("waiting for the mark of %q to be saved: %w", scope, ctx.Err())
+		return fmt.Errorf("waiting for the high-water mark of %q to be saved: %w", scope, ctx.Err())
 	}
 	defer func() { <-g.saving }()
 	g.mu.Lock()
@@ -157,15 +162,15 @@ func (g *Guard) save(ctx context.Context, scope string, fence uint64) error {
 	g.mu.Unlock()
 
 	// Who gives up takes nobody's mark with it.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), saveTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cmp.Or(g.o.SaveTimeout, saveTimeout))
 	defer cancel()
 	err := g.o.Marks.Save(ctx, marks)
 
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if err != nil {
-		g.o.Logger.Warn("the marks of the fence guard could not be saved", "error", err)
-		g.failed = &NotReadyError{Reason: "the mark could not be made durable", RetryAfter: saveRetry, Why: err}
+		g.o.Logger.Warn("the fencing guard could not save its high-water marks", "error", err)
+		g.failed = &NotReadyError{Reason: "the high-water mark could not be saved", RetryAfter: saveRetry, Why: err}
 		g.retry = time.Now().Add(saveRetry)
 		return g.failed
 	}

@@ -7,46 +7,44 @@ import (
 	"github.com/omnirelay/leadership/core"
 )
 
-// Names of the metadata of a gRPC call, and of the headers of an HTTP request, that
-// carry a leader's authority. Each is given at most once.
+// These are the HTTP headers and gRPC metadata keys that carry a leader's [Authority]. Each may appear at most once.
 const (
 	ScopeHeader  = "leadership-scope"  // scope id
 	FenceHeader  = "leadership-fence"  // decimal
 	TermHeader   = "leadership-term"   // decimal; optional
 	LeaderHeader = "leadership-leader" // member id; optional
-	TokenHeader  = "leadership-token"  // what the registry signed; optional
+	TokenHeader  = "leadership-token"  // signed token; optional
 )
 
 var headers = []string{ScopeHeader, FenceHeader, TermHeader, LeaderHeader, TokenHeader}
 
 const (
-	// MaxFence is the highest number that is taken for a fence or a term: JSON and
-	// Lua carry it exactly, and the registry never gives a higher one.
+	// MaxFence is the highest valid fencing token or term. JSON and Lua represent it exactly, and the registry never
+	// issues a higher one.
 	MaxFence uint64 = 1<<53 - 1
-	// MaxTokenBytes bounds a signed token.
+	// MaxTokenBytes is the maximum length of a signed token.
 	MaxTokenBytes = 4 << 10
 )
 
-// Authority is in whose name a call is made: the leader of Scope under Fence.
+// Authority identifies the leadership that a call is made under.
 type Authority struct {
 	Scope  string
-	Fence  uint64 // 1 to MaxFence
-	Term   uint64 // 0: not told
-	Leader string // member id; empty: not told
-	// Token is the registry's signature of the above. A resource that verifies
-	// tokens believes nothing else. Empty: none.
+	Fence  uint64 // the fencing token, 1 to MaxFence
+	Term   uint64 // optional
+	Leader string // member id; optional
+	// Token is the optional signed token. A guard with a [Verifier] trusts only this field.
 	Token string
 }
 
 type authorityKey struct{}
 
-// With returns a context that carries a, for the calls that are made with it.
+// With returns a context that carries a, for use in outgoing calls.
 func With(ctx context.Context, a Authority) context.Context {
 	return context.WithValue(ctx, authorityKey{}, a)
 }
 
-// From is the authority that ctx carries: on the leader's side what With put there,
-// in a guarded handler what the call was admitted under.
+// From returns the authority that ctx carries. At the leader, that is the value passed to [With]. In a guarded handler,
+// it is the authority that the guard admitted.
 func From(ctx context.Context) (Authority, bool) {
 	a, ok := ctx.Value(authorityKey{}).(Authority)
 	return a, ok

@@ -1,15 +1,16 @@
-// Package fence keeps the actions of deposed leaders out of a resource, so that a
-// service need not write the check itself. A leader's calls carry its Authority;
-// the resource's Guard lets a scope's actions pass in the order of their fences and
-// refuses every one that was overtaken (NoStaleEffect), whatever clocks, networks
-// and leaders believe, and after a restart of the resource too.
+// Package fence checks fencing tokens, so that a resource refuses the writes of a former leader.
 //
-// The leader's side: With puts the authority into a context; UnaryClientInterceptor,
-// StreamClientInterceptor and Transport stamp it on outgoing calls.
+// A fencing token, or fence, is a number that increases with every election. A [Guard] remembers the highest fence that
+// it has admitted for each scope, the high-water mark, and refuses every lower one. No effect under a fence therefore
+// follows an effect under a higher fence of the same scope. This does not depend on clocks or on the network, and it
+// holds across restarts of the resource.
 //
-// The resource's side: Guard, with interceptors for gRPC servers and a handler for
-// net/http. Where the effect is a transaction of a database, the fence belongs into
-// that transaction: packages sqlfence, pgxfence and redisfence.
+// At the resource, create a guard with [New]. Then wrap your handlers with [Guard.Handler],
+// [Guard.UnaryServerInterceptor] or [Guard.StreamServerInterceptor], or call [Guard.Do] directly.
 //
-// docs/fencing.md tells which of them to take, and what each promises.
+// At the leader, [With] puts an [Authority] into a context, and [Transport], [UnaryClientInterceptor] and
+// [StreamClientInterceptor] add it to outgoing calls. The client SDK does both for you.
+//
+// If the effect is a database write, check the fence in the same transaction or script. The subpackages sqlfence,
+// pgxfence and redisfence do that.
 package fence

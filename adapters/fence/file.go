@@ -15,10 +15,9 @@ import (
 	"github.com/omnirelay/leadership/adapters/disk"
 )
 
-// File keeps marks in a file. Each Save writes the whole of it anew, syncs it and
-// its directory, and puts it in the place of the one before: a crash leaves one of the
-// two. What a guard calls at once is saved at once, so this costs one sync per round of
-// elections and not per action. Safe for concurrent use.
+// File implements [Marks] with a single file. Each save replaces the file atomically and syncs it, so a crash leaves
+// either the old or the new content. A guard saves only when a mark rises, and batches concurrent saves. File is safe
+// for concurrent use.
 type File struct {
 	path string
 	lock *os.File
@@ -28,9 +27,10 @@ type File struct {
 	closed bool
 }
 
-// OpenFile opens the file of marks at path, or makes an empty one where there is none:
-// so whoever deletes it lets stale leaders in, and Options.Registry beside it keeps them
-// out. A damaged file is refused, and one that another process has open.
+// OpenFile opens the file of high-water marks at path, and creates it if it does not exist. It refuses a damaged file
+// and a file that another process has open.
+//
+// Deleting the file lets stale leaders in, unless [Options.Registry] is also set.
 func OpenFile(path string) (*File, error) {
 	path, err := target(path)
 	if err != nil {
@@ -38,7 +38,7 @@ func OpenFile(path string) (*File, error) {
 	}
 	lock, err := disk.Lock(path + ".lock")
 	if errors.Is(err, disk.ErrLocked) {
-		err = fmt.Errorf("another process keeps its marks by %s: give each a file of its own, or check the fence in the transaction of the effect", path+".lock")
+		err = fmt.Errorf("another process holds %s: give each process its own file, or check the fencing token in the database transaction", path+".lock")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("fence: %w", err)
@@ -54,7 +54,7 @@ func OpenFile(path string) (*File, error) {
 	}
 	if err != nil {
 		_ = lock.Close()
-		return nil, fmt.Errorf("fence: the marks in %s cannot be used: %w; restore the file, or delete it and set Options.Registry", path, err)
+		return nil, fmt.Errorf("fence: cannot use the high-water marks in %s: %w; restore the file, or delete it and set Options.Registry", path, err)
 	}
 	return f, nil
 }
@@ -69,8 +69,7 @@ func target(path string) (string, error) {
 	return filepath.Join(dir, filepath.Base(path)), err
 }
 
-// Close lets another process open the file. It waits for a Save under way; what comes
-// later is refused, since it would take away what the next process saved.
+// Close releases the file for another process. It waits for a running [File.Save], and later saves fail.
 func (f *File) Close() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -85,13 +84,12 @@ func (f *File) Load(context.Context) (map[string]uint64, error) {
 	return maps.Clone(f.marks), nil
 }
 
-// Save raises marks and returns when they are on the disk. It does not heed its
-// context: a write that was begun is brought to its end.
+// Save raises marks and returns when they are on disk. It ignores its context and always finishes the write.
 func (f *File) Save(_ context.Context, raised map[string]uint64) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.closed {
-		return fmt.Errorf("fence: %s is closed: close it after the last action", f.path)
+		return fmt.Errorf("fence: %s is closed: close it only after the last guarded action", f.path)
 	}
 	marks := maps.Clone(f.marks)
 	for scope, n := range raised {
@@ -117,7 +115,7 @@ func formatFile(marks map[string]uint64) []byte {
 func parseFile(data []byte) (marks map[string]uint64, err error) {
 	_, body, _ := bytes.Cut(data, []byte(" "))
 	if json.Unmarshal(body, &marks) != nil || marks == nil || !bytes.Equal(formatFile(marks), data) {
-		return nil, errors.New("it is damaged, or no file of marks")
+		return nil, errors.New("the file is damaged or has another format")
 	}
 	return marks, nil
 }

@@ -13,37 +13,48 @@ import (
 	"github.com/omnirelay/leadership/core"
 )
 
-// Marks keeps the highest admitted fence of each scope where it outlives the
-// process. It belongs to one Guard: who shares it among processes must check the
-// fence in the transaction of the effect instead, see sqlfence and redisfence.
+// Marks stores the high-water mark of each scope, which is the highest admitted fencing token, so that it survives a
+// restart. A Marks belongs to one [Guard]. If several processes write to the same resource, use sqlfence or redisfence
+// instead.
 type Marks interface {
-	// Load returns all marks kept, at most core.MaxGuardScopes.
+	// Load returns all stored marks, at most [core.MaxGuardScopes].
 	Load(ctx context.Context) (map[string]uint64, error)
-	// Save returns when all of marks are durable. It lowers none that is kept.
+	// Save returns when all of marks are durable. It must never lower a stored mark.
 	Save(ctx context.Context, marks map[string]uint64) error
 }
 
-// Verifier says what a signed token claims, or why it is not what the registry
-// signed. A *NotReadyError says that it cannot tell now; any other error that the
-// token is refused. Safe for concurrent use.
+// Verifier checks a signed token and returns the authority that it proves. It returns a *[NotReadyError] if it cannot
+// check the token now; any other error refuses the token. It must be safe for concurrent use.
 type Verifier func(ctx context.Context, token string) (Authority, error)
 
-// Options settle a Guard. At least one of Marks and Registry is needed: without both
-// the resource would forget with its process whom it must refuse.
+// Options configure a [Guard]. Set Marks, Registry or both, so that the guard still refuses stale leaders after a
+// restart.
 type Options struct {
-	// Marks keeps the marks: each is durable before the first action under it begins.
+	// Marks stores the high-water marks. Each mark is durable before the first action under it begins.
 	Marks Marks
-	// Registry is asked by New who leads. With Marks too the higher counts.
+	// Registry is asked for the current leaders once, by [New]. If Marks is also set, the higher mark counts.
 	Registry Registry
-	// Verifier makes signed tokens the only authority of calls that arrive through
-	// interceptors and Handler. Without one whoever may call this resource can
-	// name a huge fence and so lock out every leader that comes.
+	// Verifier makes the interceptors and [Guard.Handler] require a signed token. Without it, any caller can send a
+	// huge fencing token and lock out every future leader.
 	Verifier Verifier
-	// Patience is how long an action waits for those of overtaken leaders to end,
-	// once they were told to. 0: 5 s.
+	// Patience is how long a new leader's action waits for the cancelled actions of former leaders to return. The
+	// default is 5 seconds.
 	Patience time.Duration
-	// Logger is told when marks cannot be saved. nil: nobody.
+	// Logger receives a warning when marks cannot be saved. The default logs nothing.
 	Logger *slog.Logger
+
+	// Seeder asks for the current leaders in the background. Until it answers, calls get a *[NotReadyError].
+	//
+	// Deprecated: Use Registry.
+	Seeder Seeder
+	// Scopes reports whether this resource serves a scope. The default serves all.
+	//
+	// Deprecated: Use [Rule.Scope], or the scope argument of [Guard.Handler].
+	Scopes func(scope string) bool
+	// SaveTimeout limits one Save, and SeedTimeout one call of the Seeder. The default is 5 seconds.
+	//
+	// Deprecated: Set a deadline inside your Marks, or on the context of [New].
+	SaveTimeout, SeedTimeout time.Duration
 }
 
 const (
@@ -53,9 +64,9 @@ const (
 	comeBack        = time.Second            // the hint of a NotReadyError
 )
 
-// Guard admits the actions of a scope's leaders in the order of their fences: one
-// under a higher fence begins only when those under lower ones have ended, and
-// after that none under a lower one begins. Safe for concurrent use.
+// Guard runs the actions of a scope's leaders in the order of their fencing tokens. An action with a higher token
+// begins only after all actions with lower tokens have ended, and from then on lower tokens are refused. Guard is safe
+// for concurrent use.
 type Guard struct {
 	o      Options
 	saving chan struct{} // holds one while marks are saved
@@ -68,13 +79,19 @@ type Guard struct {
 	unsaved map[string]uint64 // wait for the next Save
 	failed  error             // of the last Save; nil: it succeeded
 	retry   time.Time         // when the next may begin after a failure
+	seed    seeding
+
+	counters counters
 }
 
-// New returns a guard that starts from the marks kept and from what the registry says,
-// which it asks for within ctx.
+// New returns a guard that starts from the stored marks and from the registry's current leaders. The context limits how
+// long it takes to read them.
 func New(ctx context.Context, o Options) (*Guard, error) {
-	if o.Marks == nil && o.Registry == nil {
-		return nil, errors.New("fence: Marks and Registry are both missing: name where the marks are kept, or who can be asked for them")
+	if o.Marks == nil && o.Registry == nil && o.Seeder == nil {
+		return nil, errors.New("fence: Marks and Registry are both missing: set at least one, so that the guard survives a restart")
+	}
+	if min(o.SaveTimeout, o.SeedTimeout) < 0 {
+		return nil, errors.New("fence: SaveTimeout or SeedTimeout is negative: use 0 for the default")
 	}
 	o.Patience = cmp.Or(o.Patience, defaultPatience)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
@@ -82,7 +99,7 @@ func New(ctx context.Context, o Options) (*Guard, error) {
 	if o.Marks != nil {
 		kept, err := o.Marks.Load(ctx)
 		if err := cmp.Or(err, checkAll(kept)); err != nil {
-			return nil, fmt.Errorf("fence: the marks cannot be loaded: %w", err)
+			return nil, fmt.Errorf("fence: cannot load the high-water marks: %w", err)
 		}
 		maps.Copy(g.saved, kept)
 	}
@@ -90,7 +107,7 @@ func New(ctx context.Context, o Options) (*Guard, error) {
 	if o.Registry != nil {
 		led, last, err := leaders(ctx, o.Registry)
 		if err := cmp.Or(err, checkAll(led)); err != nil {
-			return nil, fmt.Errorf("fence: the registry was asked who leads: %w", err)
+			return nil, fmt.Errorf("fence: cannot read the leaders from the registry: %w", err)
 		}
 		// Of a scope that nobody leads, every fence given so far is over.
 		g.floor = last + 1
@@ -109,17 +126,17 @@ func New(ctx context.Context, o Options) (*Guard, error) {
 
 func checkAll(marks map[string]uint64) error {
 	if len(marks) > core.MaxGuardScopes {
-		return fmt.Errorf("there are %d; a guard takes at most %d", len(marks), core.MaxGuardScopes)
+		return fmt.Errorf("%d scopes; a guard supports at most %d", len(marks), core.MaxGuardScopes)
 	}
 	for scope, fence := range marks {
 		if err := Check(scope, fence); err != nil {
-			return fmt.Errorf("that of %q: %w", scope, err)
+			return fmt.Errorf("scope %q: %w", scope, err)
 		}
 	}
 	return nil
 }
 
-// Check refuses, as a *core.Error, what is no scope or no fence.
+// Check returns a *[core.Error] if the scope id or the fencing token is invalid.
 func Check(scope string, fence uint64) error {
 	if fence == 0 || fence > MaxFence {
 		return core.Invalid("fence", "%d; want 1 to %d", fence, MaxFence)
@@ -127,22 +144,20 @@ func Check(scope string, fence uint64) error {
 	return core.ParseScopeID(scope)
 }
 
-// Admit is an action that takes no time: it says whether the fence is in force now.
-// What is done after it returned may come after an action of a higher fence; for that
-// see Do, whose errors it has.
+// Admit checks that the fencing token is current and raises the high-water mark to it. Work that you do after Admit
+// returns can still follow a successor's work, so prefer [Guard.Do]. Both return the same errors.
 func (g *Guard) Admit(ctx context.Context, scope string, fence uint64) error {
 	return g.admit(ctx, scope, fence, func() {})
 }
 
-// Do runs effect as an action of the scope's leader under fence. Its context ends
-// as soon as the leader is overtaken, with a *core.StaleError as its cause, and the
-// successor waits until effect has returned: so effect must heed its context, and
-// nothing that it began may go on when it returns. An effect that failed after it was
-// overtaken is reported as a *core.StaleError.
+// Do runs effect as an action of the scope's leader. When a higher fencing token arrives, the guard cancels the
+// effect's context with a *[core.StaleError] as its cause, and the successor waits until effect returns. The effect
+// must therefore watch its context, and must stop all its work before it returns.
 //
-// Other errors: a *core.StaleError when the fence was overtaken before; a *NotReadyError
-// when the mark cannot be saved, or an overtaken action does not end; a *core.Error when
-// scope or fence are malformed or too many scopes are known; that of ctx.
+// Do returns a *[core.StaleError] if the token is stale, or if effect fails after the token has become stale. It
+// returns a *[NotReadyError] if the mark cannot be saved or a former leader's action does not end in time, and a
+// *[core.Error] if the scope or token is invalid or the guard knows too many scopes. Otherwise it returns the error of
+// ctx or of effect.
 func (g *Guard) Do(ctx context.Context, scope string, fence uint64, effect func(ctx context.Context) error) error {
 	a, err := g.begin(ctx, scope, fence)
 	if err != nil {
@@ -152,15 +167,23 @@ func (g *Guard) Do(ctx context.Context, scope string, fence uint64, effect func(
 	return a.outcome(effect(a.ctx))
 }
 
-// Observe raises the mark of a scope: the registry gave it this fence, or ended the
-// leadership under the one below. Actions under lower fences are told to stop. It
-// waits for nothing.
+// Observe raises a scope's high-water mark in memory and cancels the actions with lower fencing tokens, without waiting
+// for them. Call it with the token of a newly elected leader, or with one more than the token of a leadership that has
+// ended.
 func (g *Guard) Observe(scope string, fence uint64) error {
 	if err := Check(scope, fence); err != nil {
 		return err
 	}
+	if g.o.Scopes != nil && !g.o.Scopes(scope) {
+		return nil
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	return g.observe(scope, fence)
+}
+
+// observe is raise for a fence that may be below the mark.
+func (g *Guard) observe(scope string, fence uint64) error {
 	if fence < g.required(scope) {
 		return nil
 	}
@@ -176,7 +199,7 @@ func (g *Guard) raise(scope string, fence uint64) error {
 	return err
 }
 
-// Mark is the lowest fence that would be admitted for the scope, 0 for any.
+// Mark returns the lowest fencing token that the guard would admit for the scope, or 0 if it would admit any.
 func (g *Guard) Mark(scope string) uint64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -15,15 +15,15 @@ import (
 // leader was overtaken.
 const cutGrace = time.Second
 
-// Handler guards next: each request is one action, see Do, and next finds the
-// authority it was admitted under by From. scope says on which scope a request acts:
-// only that scope's leader may make it; nil: a leader of any scope may. An error of
-// scope is answered with 400.
+// Handler returns a handler that runs each request to next as one action, as [Guard.Do] does. Inside next, [From]
+// returns the admitted authority.
 //
-// A refusal is a problem document, see Problem. When the leader is overtaken, the
-// request's context ends, and reading its body and writing its response fail, where
-// the server's connection supports deadlines. What next writes of a response
-// before that is sent; when it wrote none, the refusal is.
+// The scope function returns the scope that a request acts on, and only that scope's leader is admitted. An error from
+// it results in status 400. If scope is nil, the leader of any scope is admitted.
+//
+// A refusal is sent as a [Problem]. When a higher fencing token arrives, the request's context is cancelled and further
+// writes fail. If the connection supports deadlines, blocked reads and writes fail too. The client receives what next
+// wrote before that, or the refusal if next wrote nothing.
 func (g *Guard) Handler(next http.Handler, scope func(r *http.Request) (string, error)) http.Handler {
 	var rule Rule
 	if scope != nil {
@@ -65,7 +65,7 @@ func (a *action) serve(w http.ResponseWriter, r *http.Request, next http.Handler
 		if r.ProtoMajor == 1 { // later versions know no such header
 			w.Header().Set("Connection", "close") // deadlines of the connection have passed
 		}
-		writeProblem(w, r, stale)
+		writeProblem(w, r, a.guard.counters.refusal(stale))
 	}
 }
 

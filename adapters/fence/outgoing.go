@@ -9,15 +9,18 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// HeldBy says whether the authority that ctx carries is still held: nil, or why not. It is asked
-// before each call, and each message of a stream. What it refuses is not sent: the call ends in a
-// *LostError. This spares the resource calls that it would refuse, and replaces no guard. The
-// client SDK gives one that looks at the lease by the clock.
+// HeldBy returns nil while the caller still holds the authority in ctx, and otherwise the reason. It runs before each
+// outgoing call and each stream message. After an error nothing is sent, and the call fails with a *[LostError]. This
+// saves calls that the resource would refuse, but does not replace a guard. The client SDK provides a HeldBy that
+// checks the lease.
 type HeldBy func(ctx context.Context) error
 
 // lost is nil while the authority is held.
 func (a Authority) lost(ctx context.Context, checks []HeldBy) error {
 	for _, held := range checks {
+		if held == nil {
+			continue
+		}
 		if err := held(ctx); err != nil {
 			return &LostError{Authority: a, Why: err}
 		}
@@ -37,7 +40,7 @@ func (a Authority) stamp(ctx context.Context) context.Context {
 	return metadata.NewOutgoingContext(ctx, md)
 }
 
-// UnaryClientInterceptor stamps unary calls with the authority of their context.
+// UnaryClientInterceptor adds the authority in the context to each unary call.
 func UnaryClientInterceptor(held ...HeldBy) grpc.UnaryClientInterceptor {
 	return func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 		if a, ok := From(ctx); ok {
@@ -45,17 +48,22 @@ func UnaryClientInterceptor(held ...HeldBy) grpc.UnaryClientInterceptor {
 				return err
 			}
 			ctx = a.stamp(ctx)
+		} else if err := unstamped(held); err != nil {
+			return err
 		}
 		return invoke(ctx, method, req, reply, cc, opts...)
 	}
 }
 
-// StreamClientInterceptor stamps streams with the authority of their context. The
-// authority is that of the stream's begin, and checked again before each message.
+// StreamClientInterceptor adds the authority in the context to each new stream. It runs the held checks again before
+// each message.
 func StreamClientInterceptor(held ...HeldBy) grpc.StreamClientInterceptor {
 	return func(ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, stream grpc.Streamer, opts ...grpc.CallOption) (grpc.ClientStream, error) {
 		a, ok := From(ctx)
 		if !ok {
+			if err := unstamped(held); err != nil {
+				return nil, err
+			}
 			return stream(ctx, desc, cc, method, opts...)
 		}
 		if err := a.lost(ctx, held); err != nil {
@@ -87,9 +95,9 @@ func (s *stampedStream) SendMsg(m any) error {
 	return s.ClientStream.SendMsg(m)
 }
 
-// Transport stamps HTTP requests with the authority of their context, and sends them
-// by base; nil: http.DefaultTransport. What an http.Client sends to another host or without TLS, since it
-// was redirected there, is not stamped.
+// Transport adds the authority in the context to each HTTP request and sends it through base, or through
+// [http.DefaultTransport] if base is nil. It does not add the authority after a redirect to another host or from HTTPS
+// to HTTP.
 func Transport(base http.RoundTripper, held ...HeldBy) http.RoundTripper {
 	if base == nil {
 		base = http.DefaultTransport
@@ -105,16 +113,24 @@ type stampedTransport struct {
 // RoundTrip sends a stamped copy of r.
 func (t *stampedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	a, ok := From(r.Context())
-	if !ok || elsewhere(r) {
-		return t.base.RoundTrip(r)
+	var err error
+	if !ok {
+		err = unstamped(t.held)
+	} else if ok = !elsewhere(r); ok {
+		err = a.lost(r.Context(), t.held)
 	}
-	if err := a.lost(r.Context(), t.held); err != nil {
+	if err != nil {
 		if r.Body != nil {
 			r.Body.Close() // as a RoundTripper must, whatever happens
 		}
 		return nil, fmt.Errorf("fence: %w", err)
 	}
-	r = r.Clone(r.Context())
+	if !ok {
+		return t.base.RoundTrip(r)
+	}
+	if r = r.Clone(r.Context()); r.Header == nil {
+		r.Header = http.Header{}
+	}
 	for name, value := range a.headers() {
 		if r.Header.Del(name); value != "" {
 			r.Header.Set(name, value)

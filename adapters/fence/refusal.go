@@ -36,8 +36,8 @@ var verdicts = map[core.Code]verdict{
 	reasonMissing:   {"Only a leader may do this", codes.FailedPrecondition, http.StatusPreconditionRequired},
 	reasonMalformed: {"The authority is malformed", codes.InvalidArgument, http.StatusBadRequest},
 	reasonToken:     {"The leadership token is not valid", codes.Unauthenticated, http.StatusUnauthorized},
-	reasonScope:     {"The leader of another scope", codes.PermissionDenied, http.StatusForbidden},
-	reasonNotReady:  {"The guard cannot judge yet", codes.Unavailable, http.StatusServiceUnavailable},
+	reasonScope:     {"The caller leads another scope", codes.PermissionDenied, http.StatusForbidden},
+	reasonNotReady:  {"The guard is not ready", codes.Unavailable, http.StatusServiceUnavailable},
 	core.CodeLimit:  {"A limit is reached", codes.ResourceExhausted, http.StatusUnprocessableEntity},
 	reasonLost:      {"The caller no longer leads", codes.FailedPrecondition, http.StatusConflict},
 }
@@ -51,6 +51,8 @@ func reasonFor(err error) core.Code {
 		return reasonNotReady
 	case errors.As(err, new(*LostError)):
 		return reasonLost
+	case reasonOfType(err) != "":
+		return reasonOfType(err)
 	case ok && e.Code == core.CodeInvalid:
 		return reasonMalformed
 	case ok && verdicts[e.Code] != verdict{}:
@@ -59,34 +61,34 @@ func reasonFor(err error) core.Code {
 	return ""
 }
 
-func refuse(reason core.Code, header, format string, args ...any) error {
-	return &core.Error{Code: reason, Field: header, Message: fmt.Sprintf(format, args...)}
+// refuse returns a *core.Error in which errors.As also finds typed, which gives it its code.
+func refuse(typed error, header, format string, args ...any) error {
+	return &typedError{&core.Error{Code: reasonOfType(typed), Field: header, Message: fmt.Sprintf(format, args...)}, typed}
 }
 
 func missing(header string) error {
-	return refuse(reasonMissing, header, "is missing: stamp the call with the authority it is made under")
+	return refuse(&MissingError{Header: header}, header, "is missing: add the leader's authority to the call")
 }
 
-// NotReadyError refuses what cannot be judged yet. Nothing was done; try again.
+// NotReadyError reports that the guard cannot decide yet. The action did not run, so the caller can retry.
 type NotReadyError struct {
 	Reason     string
-	RetryAfter time.Duration // when to try again
-	Why        error         // what failed; nil: nothing did
+	RetryAfter time.Duration // how long to wait before a retry
+	Why        error         // the underlying error, if any
 }
 
 func (e *NotReadyError) Error() string {
-	text := "the guard cannot judge yet: " + e.Reason
+	text := "the guard is not ready: " + e.Reason
 	if e.Why != nil {
 		text += ": " + e.Why.Error()
 	}
 	return text
 }
 
-// Unwrap is what failed.
+// Unwrap returns the underlying error.
 func (e *NotReadyError) Unwrap() error { return e.Why }
 
-// LostError refuses an outgoing call before it is sent: the caller no longer holds
-// the authority it would make it under.
+// LostError reports that an outgoing call was not sent, because the caller is no longer the leader.
 type LostError struct {
 	Authority Authority
 	Why       error
@@ -96,14 +98,14 @@ func (e *LostError) Error() string {
 	return fmt.Sprintf("not sent: the leadership of %q under fence %d is no longer held: %v", e.Authority.Scope, e.Authority.Fence, e.Why)
 }
 
-// Unwrap is what HeldBy said.
+// Unwrap returns the error of the [HeldBy] check.
 func (e *LostError) Unwrap() error { return e.Why }
 
-// GRPCStatus makes a LostError a status for callers that look at codes.
+// GRPCStatus returns FAILED_PRECONDITION with the reason "authority-lost".
 func (e *LostError) GRPCStatus() *status.Status { return statusOf(e) }
 
-// Problem is the problem document of a refusal. Scope, Fence and Required are those
-// of a *core.StaleError, and left out elsewhere.
+// Problem is the RFC 9457 problem document that [Guard.Handler] sends with a refusal. Scope, Fence and Required are set
+// only for a stale fencing token.
 type Problem struct {
 	wire.Problem
 	Scope    string `json:"scope,omitempty"`

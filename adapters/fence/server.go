@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 
 	"google.golang.org/grpc"
@@ -13,24 +14,22 @@ import (
 	"github.com/omnirelay/leadership/core"
 )
 
-// Rule says how the calls of a method are guarded. The zero Rule admits the leader of
-// any scope.
+// Rule says how a gRPC method is guarded. The zero Rule admits the leader of any scope.
 type Rule struct {
-	// Open lets everybody call.
+	// Open turns the guard off for the method.
 	Open bool
-	// Scope says on which scope a request acts: only that scope's leader may make it.
-	// nil: a leader of any scope may; then the handler has to look at the scope of
-	// the authority that it finds by From. An error ends the call as it is.
+	// Scope returns the scope that a request acts on, and only that scope's leader is admitted. An error from it ends
+	// the call. If Scope is nil, the leader of any scope is admitted, and the handler must check the scope that [From]
+	// returns.
 	Scope func(ctx context.Context, req any) (string, error)
 }
 
-// Rules choose the Rule of a method.
+// Rules assign a [Rule] to each gRPC method.
 type Rules struct {
-	// Methods by full name, /package.Service/Method, or /package.Service/ for all
-	// others of a service.
+	// Methods holds rules by full method name, "/package.Service/Method". The key "/package.Service/" covers the
+	// service's other methods.
 	Methods map[string]Rule
-	// Default is the rule of the methods that are not named: guarded, unless it
-	// says otherwise.
+	// Default applies to methods that are not in Methods. Its zero value guards them.
 	Default Rule
 }
 
@@ -44,8 +43,8 @@ func (r *Rules) of(method string) Rule {
 	return r.Default
 }
 
-// UnaryServerInterceptor makes each guarded call an action: see Do. The handler finds
-// the authority it was admitted under by From.
+// UnaryServerInterceptor runs each guarded call as one action, as [Guard.Do] does. Inside the handler, [From] returns
+// the admitted authority.
 func (g *Guard) UnaryServerInterceptor(rules Rules) grpc.UnaryServerInterceptor {
 	return func(ctx context.Context, req any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
 		rule := rules.of(info.FullMethod)
@@ -63,10 +62,9 @@ func (g *Guard) UnaryServerInterceptor(rules Rules) grpc.UnaryServerInterceptor 
 	}
 }
 
-// StreamServerInterceptor makes each guarded stream one action, from its begin to the
-// return of its handler: see Do. When the leader is overtaken, the stream is cut:
-// its context ends, and receiving and sending fail at once. With a Rule.Scope each message
-// received must act on the authority's scope.
+// StreamServerInterceptor runs each guarded stream as one action that lasts until its handler returns; see [Guard.Do].
+// When a higher fencing token arrives, the stream's context is cancelled, and sending and receiving fail at once.
+// [Rule.Scope] is checked for each received message.
 func (g *Guard) StreamServerInterceptor(rules Rules) grpc.StreamServerInterceptor {
 	return func(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
 		rule := rules.of(info.FullMethod)
@@ -97,7 +95,7 @@ func (s *guardedStream) RecvMsg(m any) error {
 	if err := s.unlessCut(func() error { return s.ServerStream.RecvMsg(m) }); err != nil {
 		return err
 	}
-	return refused(s.rule.check(s.action.ctx, s.authority, m))
+	return refused(s.action.guard.counters.refusal(s.rule.check(s.action.ctx, s.authority, m)))
 }
 
 func (s *guardedStream) SendMsg(m any) error {
@@ -132,9 +130,10 @@ func (g *Guard) enter(ctx context.Context, values func(header string) []string, 
 	if by, err = g.authenticate(ctx, values); err == nil {
 		err = rule.check(ctx, by, req)
 	}
-	if err == nil {
-		a, err = g.begin(ctx, by.Scope, by.Fence)
+	if err != nil {
+		return nil, by, g.counters.refusal(err)
 	}
+	a, err = g.begin(ctx, by.Scope, by.Fence)
 	return a, by, err
 }
 
@@ -160,14 +159,15 @@ func (g *Guard) authenticate(ctx context.Context, values func(header string) []s
 		return Authority{}, err
 	}
 	if err := cmp.Or(err, Check(signed.Scope, signed.Fence)); err != nil {
-		return Authority{}, refuse(reasonToken, TokenHeader, "%v", err)
+		return Authority{}, refuse(&TokenError{Why: err}, TokenHeader, "%v", err)
 	}
 	// No header may say otherwise: whoever altered it meant something by it.
 	signed.Token = a.Token
 	said, meant := a.headers(), signed.headers()
 	for _, h := range headers {
 		if said[h] != "" && said[h] != meant[h] {
-			return Authority{}, refuse(reasonToken, h, "it is %q, and %q in the token beside it", said[h], meant[h])
+			err := fmt.Errorf("the header says %q, but the signed token says %q", said[h], meant[h])
+			return Authority{}, refuse(&TokenError{Why: err}, h, "%v", err)
 		}
 	}
 	return signed, nil
@@ -180,7 +180,8 @@ func (r *Rule) check(ctx context.Context, a Authority, req any) error {
 	}
 	want, err := r.Scope(ctx, req)
 	if err == nil && want != a.Scope {
-		err = refuse(reasonScope, ScopeHeader, "a leader of %q may not act on %q", a.Scope, want)
+		mismatch := &ScopeError{Scope: a.Scope, Want: want}
+		err = refuse(mismatch, ScopeHeader, "%v", mismatch)
 	}
 	return err
 }

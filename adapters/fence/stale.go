@@ -18,9 +18,8 @@ import (
 // maxProblem bounds how much of a response is read to find a problem document.
 const maxProblem = 64 << 10
 
-// StaleFrom finds in err that a resource refused the call because the leader was
-// replaced: in a gRPC status, or a *core.StaleError itself. Who gets one has lost
-// the leadership, whatever its lease says.
+// StaleFrom reports whether err means that a resource refused a stale fencing token. It accepts a gRPC status or a
+// *[core.StaleError]. A caller that gets this error is no longer the leader, even if its lease is still valid.
 func StaleFrom(err error) (*core.StaleError, bool) {
 	var stale *core.StaleError
 	if errors.As(err, &stale) {
@@ -41,8 +40,8 @@ func staleOf(scope, fence, required string) (*core.StaleError, bool) {
 	return s, s.Fence != 0 && Check(scope, s.Required) == nil
 }
 
-// StaleResponse is StaleFrom for an HTTP response: 409 with a problem document of the
-// type urn:omnirelay:problem:stale-token. The body can be read afterwards as before.
+// StaleResponse is [StaleFrom] for an HTTP response. It looks for status 409 with a problem document of the type
+// urn:omnirelay:problem:stale-token. The whole body remains readable afterwards.
 func StaleResponse(r *http.Response) (*core.StaleError, bool) {
 	if r == nil || r.StatusCode != http.StatusConflict {
 		return nil, false

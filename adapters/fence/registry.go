@@ -9,7 +9,7 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// Registry tells who leads. A controlpb.LeadershipRegistryServiceClient is one.
+// Registry lists the current leaders. A [controlpb.LeadershipRegistryServiceClient] implements it.
 type Registry interface {
 	ListLeaders(ctx context.Context, in *controlpb.ListLeadersRequest, opts ...grpc.CallOption) (*controlpb.ListLeadersResponse, error)
 }
@@ -28,7 +28,7 @@ func leaders(ctx context.Context, from Registry) (led map[string]uint64, last ui
 		}
 		for _, t := range r.GetTokens() {
 			if t.GetFenceToken() <= 0 {
-				return nil, 0, fmt.Errorf("it tells fence %d for %q", t.GetFenceToken(), t.GetScope())
+				return nil, 0, fmt.Errorf("invalid fencing token %d for %q", t.GetFenceToken(), t.GetScope())
 			}
 			// Who was elected since the first page had a predecessor then, or none: last is above either.
 			if fence := uint64(t.GetFenceToken()); fence <= last {
