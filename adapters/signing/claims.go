@@ -1,11 +1,12 @@
-// Package signing makes leadership verifiable without asking anybody: the registry
-// signs tokens that name a leader and its fence, and a resource checks them offline
-// against the registry's published keys. A forged or altered fence is refused before
-// it can lock the true leader out.
+// Package signing signs and verifies leadership tokens. A signed token proves that the registry gave a fencing token to
+// a leader. A resource verifies it offline against the registry's public keys, so a forged fencing token is refused
+// before it can lock out the real leader.
 //
-// A token is a JWT (RFC 7519) signed with Ed25519 (RFC 8037), of the type
-// leadership+jwt; keys are published as a JWK Set (RFC 7517). Keys follows such a set,
-// also for those who verify the tokens of other issuers.
+// To verify tokens, load the public keys with [OpenKeys] or [ParseKeys] and pass them to [NewVerifier]. Nodes sign with
+// a [Signer], and a [KeySet] manages the private keys.
+//
+// A token is a JWT (RFC 7519) of the type leadership+jwt, signed with Ed25519 (RFC 8037). Keys are published as a JWK
+// Set (RFC 7517). A [Publisher] reads the key sets of other issuers.
 package signing
 
 import (
@@ -16,30 +17,35 @@ import (
 )
 
 const (
-	// TokenType is the typ header of every token, so that no other JWT signed with
-	// the same keys is taken for one (RFC 8725, section 3.11).
+	// TokenType is the typ header of every token. It prevents another JWT that was signed with the same keys from being
+	// accepted (RFC 8725, section 3.11).
 	TokenType = "leadership+jwt"
-	// MaxTokenBytes bounds a token. The longest that Sign makes is a quarter of it.
+	// MaxTokenBytes is the maximum length of a token. [Signer.Sign] needs about a quarter of it.
 	MaxTokenBytes = 4 << 10
 
 	maxNumber = 1 << 53 // numbers of claims stay below it: JavaScript's are exact up to there
 )
 
-// Claims are what a token says: this leader leads this scope under this fence.
+// Claims are the content of a token: which member leads which scope, and under which fencing token.
 type Claims struct {
-	Cluster   string `json:"iss"` // Sign fills it in
+	Cluster   string `json:"iss"` // set by Sign
 	Leader    string `json:"sub"` // member id
-	IssuedAt  int64  `json:"iat"` // seconds since 1970. Sign fills it in, and Expires
+	IssuedAt  int64  `json:"iat"` // Unix seconds; Sign sets it and Expires
 	NotBefore int64  `json:"nbf,omitempty"`
 	Expires   int64  `json:"exp"`
 	Scope     string `json:"scope"`
 	ScopeKind string `json:"scopeKind"`
-	Term      uint64 `json:"term"` // at least 1, as Fence and Session; all below 2^53
+	Term      uint64 `json:"term"` // Term, Fence and Session range from 1 to 2^53-1
 	Fence     uint64 `json:"fence"`
 	Session   uint64 `json:"session"`
+
+	// ID is the optional jti claim, at most 128 bytes.
+	//
+	// Deprecated: The registry does not set it. Fence identifies a leadership.
+	ID string `json:"jti,omitempty"`
 }
 
-// ClaimsOf are the claims of a leadership.
+// ClaimsOf returns the claims for a leadership.
 func ClaimsOf(t core.Token) Claims {
 	return Claims{Leader: t.LeaderID, Scope: t.Scope, ScopeKind: t.ScopeKind, Term: t.Term, Fence: t.Fence, Session: uint64(t.Session)}
 }
@@ -48,7 +54,7 @@ func ClaimsOf(t core.Token) Claims {
 func (c Claims) check() error {
 	err := cmp.Or(core.CheckMemberID("sub", c.Leader), core.ParseScopeID(c.Scope), core.CheckMemberID("scopeKind", c.ScopeKind),
 		checkNumber("term", c.Term), checkNumber("fence", c.Fence), checkNumber("session", c.Session),
-		checkNumber("iat", c.IssuedAt), checkNumber("exp", c.Expires), checkNumber("nbf", cmp.Or(c.NotBefore, c.IssuedAt)))
+		checkNumber("iat", c.IssuedAt), checkNumber("exp", c.Expires), checkNumber("nbf", cmp.Or(c.NotBefore, c.IssuedAt)), checkID(c.ID))
 	if life := c.Expires - c.IssuedAt; err == nil && (life <= 0 || life > int64(MaxLife/time.Second)) {
 		return core.Invalid("exp", "%d s after iat; want more than 0 and at most %v", life, MaxLife)
 	}

@@ -24,8 +24,8 @@ func CreateKeyFile(path string, s *KeySet) error {
 	})
 }
 
-// ChangeKeyFile lets change work on the set in the file and writes it back, unless
-// change fails.
+// ChangeKeyFile reads a private key file, calls change, and replaces the file atomically. If change fails, the file
+// stays as it was.
 func ChangeKeyFile(path string, change func(*KeySet) error) error {
 	return disk.Change(path, keyFileMode, func() ([]byte, error) {
 		s, err := ReadKeyFile(path)
@@ -39,8 +39,7 @@ func ChangeKeyFile(path string, change func(*KeySet) error) error {
 	})
 }
 
-// ReadKeyFile reads a private key file. It refuses one that others than its owner
-// may read or write.
+// ReadKeyFile reads a private key file. It refuses a file that anyone but its owner can read or write.
 func ReadKeyFile(path string) (*KeySet, error) { return readFile(path, disk.ReadSecret, ParseKeySet) }
 
 func readFile[T any](path string, read func(string) ([]byte, error), parse func([]byte) (T, error)) (content T, err error) {

@@ -15,16 +15,15 @@ import (
 )
 
 const (
-	// MaxKeys bounds the keys of one set, private or published.
+	// MaxKeys is the most keys that a private or public set can hold.
 	MaxKeys = 16
-	// MaxKeySetBytes bounds an encoded key set.
+	// MaxKeySetBytes is the maximum size of an encoded key set.
 	MaxKeySetBytes = 64 << 10
 	maxKeyID       = 256 // bytes
 )
 
-// KeySet is the private side: the first key signs, all are published. A key is
-// added long before it signs, so that resources have learned it, and stays long
-// after, so that what it signed can still be checked. Not safe for concurrent use.
+// KeySet holds private keys. The first key signs, and all keys are published. Add a key well before it signs, so that
+// resources have fetched it, and keep it until its tokens have expired. KeySet is not safe for concurrent use.
 type KeySet struct {
 	keys []Key
 }
@@ -32,13 +31,12 @@ type KeySet struct {
 // Key is one key of a set.
 type Key struct {
 	ID      string    // RFC 7638 thumbprint, base64url
-	Created time.Time // zero: not known
-	Retired time.Time // when it ceased to sign; zero: it has not, or never signed
+	Created time.Time // zero if unknown
+	Retired time.Time // when it stopped signing; zero if it still signs or never has
 	private ed25519.PrivateKey
 }
 
-// NewKeySet returns a set of two new keys: one that signs, and the next one, which
-// resources learn meanwhile.
+// NewKeySet returns a set of two new keys: the signing key and its successor.
 func NewKeySet(now time.Time) *KeySet {
 	return &KeySet{keys: []Key{newKey(now), newKey(now)}}
 }
@@ -48,21 +46,20 @@ func newKey(now time.Time) Key {
 	return Key{ID: thumbprint(public), Created: now, private: private}
 }
 
-// Keys lists the keys, the signing one first.
+// Keys returns the keys, starting with the signing key.
 func (s *KeySet) Keys() []Key { return slices.Clone(s.keys) }
 
-// Add publishes a new key, which does not sign before it is promoted, and returns
-// its id.
+// Add adds a new key and returns its id. The key is published, but signs only after [KeySet.Promote].
 func (s *KeySet) Add(now time.Time) (string, error) {
 	if len(s.keys) >= MaxKeys {
-		return "", fmt.Errorf("the set holds %d keys already; drop retired ones first", len(s.keys))
+		return "", fmt.Errorf("the set already holds %d keys; drop retired keys first", len(s.keys))
 	}
 	key := newKey(now)
 	s.keys = append(s.keys, key)
 	return key.ID, nil
 }
 
-// Next is the oldest key that has not signed yet, "" when there is none.
+// Next returns the id of the oldest key that has never signed, or "" if there is none.
 func (s *KeySet) Next() string {
 	for _, k := range s.keys[1:] {
 		if k.Retired.IsZero() {
@@ -72,16 +69,15 @@ func (s *KeySet) Next() string {
 	return ""
 }
 
-// Promote makes the key sign from now on. It refuses one that has been published
-// for less than the given time: resources that refresh their copy of the keys more
-// seldom would refuse what it signs.
+// Promote makes a key the signing key. It refuses a key that is younger than published, because resources that have not
+// fetched the key yet would refuse its tokens.
 func (s *KeySet) Promote(id string, now time.Time, published time.Duration) error {
 	i := s.find(id)
 	switch {
 	case i < 0:
 		return fmt.Errorf("no key %s in the set", id)
 	case i == 0:
-		return fmt.Errorf("key %s signs already", id)
+		return fmt.Errorf("key %s is already the signing key", id)
 	case !s.keys[i].Retired.IsZero():
 		return fmt.Errorf("key %s has signed before; promote one that has not", id)
 	}
@@ -95,21 +91,20 @@ func (s *KeySet) Promote(id string, now time.Time, published time.Duration) erro
 	return nil
 }
 
-// Drop removes one key that does not sign: what it signed is refused from then on.
+// Drop removes a key other than the signing key. Resources then refuse the tokens that it signed.
 func (s *KeySet) Drop(id string) error {
 	switch i := s.find(id); {
 	case i < 0:
 		return fmt.Errorf("no key %s in the set", id)
 	case i == 0:
-		return fmt.Errorf("key %s signs; promote another one first", id)
+		return fmt.Errorf("key %s is the signing key; promote another one first", id)
 	default:
 		s.keys = slices.Delete(s.keys, i, i+1)
 		return nil
 	}
 }
 
-// DropRetired removes the keys that ceased to sign at or before the given time and
-// returns their ids.
+// DropRetired removes the keys that stopped signing at or before the given time, and returns their ids.
 func (s *KeySet) DropRetired(before time.Time) []string {
 	var dropped []string
 	for _, k := range s.Keys() {
@@ -124,7 +119,7 @@ func (s *KeySet) find(id string) int {
 	return slices.IndexFunc(s.keys, func(k Key) bool { return k.ID == id })
 }
 
-// Public is what may be published: no private part.
+// Public returns the public keys.
 func (s *KeySet) Public() jose.JSONWebKeySet {
 	var out jose.JSONWebKeySet
 	for _, k := range s.keys {
@@ -139,15 +134,14 @@ func thumbprint(public crypto.PublicKey) string {
 	return base64.RawURLEncoding.EncodeToString(sum)
 }
 
-// ParseKeySet reads a private JWK Set. Errors name the key by its place and member,
-// never by its content.
+// ParseKeySet reads a private JWK Set. Its errors name a key by position and never include private key material.
 func ParseKeySet(data []byte) (*KeySet, error) {
 	entries, err := ours.entries(data)
 	if err != nil {
 		return nil, err
 	}
 	if len(entries) == 0 {
-		return nil, errors.New("keys: none; want at least one, the one that signs")
+		return nil, errors.New("keys: none; want at least the signing key")
 	}
 	s := &KeySet{}
 	for i, entry := range entries {
@@ -156,12 +150,12 @@ func ParseKeySet(data []byte) (*KeySet, error) {
 			return nil, fmt.Errorf("keys[%d].%w", i, err)
 		}
 		if s.find(key.ID) >= 0 {
-			return nil, fmt.Errorf("keys[%d].x: the same key a second time", i)
+			return nil, fmt.Errorf("keys[%d].x: duplicate key", i)
 		}
 		s.keys = append(s.keys, key)
 	}
 	if !s.keys[0].Retired.IsZero() {
-		return nil, errors.New("keys[0].retired: the first key signs, so it is not retired")
+		return nil, errors.New("keys[0].retired: the first key is the signing key and cannot be retired")
 	}
 	return s, nil
 }
@@ -195,13 +189,12 @@ func parseKey(entry []byte) (Key, error) {
 	case k.KeyID != "" && k.KeyID != id:
 		return Key{}, fmt.Errorf("kid: want the RFC 7638 thumbprint, %s", id)
 	case min(e.Created, e.Retired) < 0 || max(e.Created, e.Retired) >= maxNumber:
-		return Key{}, errors.New("iat: want seconds since 1970, and so for retired")
+		return Key{}, errors.New("iat: want Unix seconds in iat and retired")
 	}
 	return Key{ID: id, private: private, Created: fromUnix(e.Created), Retired: fromUnix(e.Retired)}, nil
 }
 
-// JSON encodes the set with its private keys: for a file of mode 0600 and nothing
-// else.
+// JSON encodes the set, including its private keys. Store the result only in a file of mode 0600.
 func (s *KeySet) JSON() ([]byte, error) {
 	var entries []map[string]any
 	encode := base64.RawURLEncoding.EncodeToString

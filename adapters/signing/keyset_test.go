@@ -40,7 +40,7 @@ func TestARotationGoesStepByStep(t *testing.T) {
 		t.Errorf("next is %s, want %s", s.Next(), next)
 	}
 	wantError(t, s.Promote(next, c.now(), time.Minute), "has been published for 0s, want 1m0s")
-	wantError(t, s.Promote(first, c.now(), 0), "signs already")
+	wantError(t, s.Promote(first, c.now(), 0), "already the signing key")
 	wantError(t, s.Promote("nobody", c.now(), 0), "no key nobody")
 	wantError(t, s.Drop(first), "promote another one first")
 	wantError(t, s.Drop("nobody"), "no key nobody")
@@ -65,7 +65,7 @@ func TestARotationGoesStepByStep(t *testing.T) {
 		}
 	}
 	_, err := s.Add(c.now())
-	wantError(t, err, "holds 16 keys already")
+	wantError(t, err, "already holds 16 keys")
 }
 
 func TestAKeySetSurvivesItsEncoding(t *testing.T) {
@@ -100,20 +100,20 @@ func TestBrokenKeySetsAreRefused(t *testing.T) {
 		return strings.TrimSuffix(strings.TrimSpace(rest), "]\n}")
 	}()
 	for want, text := range map[string]string{
-		"not a JWK Set":       "keys",
-		"keys: none":          `{"keys":[]}`,
-		"keys: 17; at most":   `{"keys":[` + strings.Repeat("{},", MaxKeys) + `{}]}`,
-		"a key set has":       strings.Repeat(" ", MaxKeySetBytes+1),
-		"keys[0].kty":         strings.Replace(good, `"OKP"`, `"EC"`, 1),
-		"keys[0].d: want":     strings.Replace(good, `"d": "`, `"d": "A`, 1),
-		"wrong length for x":  strings.Replace(good, `"x": "`, `"x": "A`, 1),
-		"keys[0].kid: want":   strings.Replace(good, `"kid": "`, `"kid": "A`, 1),
-		"keys[0].use":         strings.Replace(good, `"sig"`, `"enc"`, 1),
-		"keys[0].alg":         strings.Replace(good, `"EdDSA"`, `"ES256"`, 1),
-		"keys[0].iat":         strings.Replace(good, `"iat": 1`, `"iat": -1`, 1),
-		"duplicate key 'd'":   strings.Replace(good, `"d":`, `"d":"","d":`, 1),
-		"keys[1].x: the same": `{"keys":[` + entry + `,` + entry + `]}`,
-		"keys[0].retired":     strings.Replace(good, `"retired": 0`, `"retired": 1800000000`, 1),
+		"not a JWK Set":        "keys",
+		"keys: none":           `{"keys":[]}`,
+		"keys: 17; at most":    `{"keys":[` + strings.Repeat("{},", MaxKeys) + `{}]}`,
+		"a key set has":        strings.Repeat(" ", MaxKeySetBytes+1),
+		"keys[0].kty":          strings.Replace(good, `"OKP"`, `"EC"`, 1),
+		"keys[0].d: want":      strings.Replace(good, `"d": "`, `"d": "A`, 1),
+		"wrong length for x":   strings.Replace(good, `"x": "`, `"x": "A`, 1),
+		"keys[0].kid: want":    strings.Replace(good, `"kid": "`, `"kid": "A`, 1),
+		"keys[0].use":          strings.Replace(good, `"sig"`, `"enc"`, 1),
+		"keys[0].alg":          strings.Replace(good, `"EdDSA"`, `"ES256"`, 1),
+		"keys[0].iat":          strings.Replace(good, `"iat": 1`, `"iat": -1`, 1),
+		"duplicate key 'd'":    strings.Replace(good, `"d":`, `"d":"","d":`, 1),
+		"keys[1].x: duplicate": `{"keys":[` + entry + `,` + entry + `]}`,
+		"keys[0].retired":      strings.Replace(good, `"retired": 0`, `"retired": 1800000000`, 1),
 	} {
 		_, err := ParseKeySet([]byte(text))
 		wantError(t, err, want)

@@ -19,10 +19,11 @@ import (
 	"github.com/omnirelay/leadership/adapters/watched"
 )
 
-// Source says where keys are published; the registry serves its own under /control/keys.
+// Source says where public keys are published: in a file or at an HTTPS URL. Every node serves its keys at
+// /control/keys.
 type Source = watched.Source
 
-// Publisher says whose keys are read, and what they are held to.
+// Publisher describes an issuer of keys, and the limits that apply to its key sets.
 type Publisher struct {
 	What              string // names the keys in the log
 	MaxKeys, MaxBytes int    // of one set
@@ -32,8 +33,8 @@ type Publisher struct {
 
 var ours = Publisher{byThumbprint: true, What: "published keys", MaxKeys: MaxKeys, MaxBytes: MaxKeySetBytes, MinTLS: tls.VersionTLS13}
 
-// Keys are published keys. While their source cannot be used the last good ones stay in force.
-// Safe for concurrent use.
+// Keys are the public keys that verify tokens. While their source is unavailable or invalid, the last good keys stay
+// active. Keys is safe for concurrent use.
 type Keys struct {
 	local  func() publicKeys
 	remote *watched.URL[publicKeys] // if there are no local ones
@@ -42,17 +43,18 @@ type Keys struct {
 // publicKeys have the one algorithm that each is used with.
 type publicKeys []jose.JSONWebKey
 
-// ParseKeys reads the JWK Set of a registry. The keys never change.
+// ParseKeys reads a registry's JWK Set. The returned keys never change.
 func ParseKeys(jwks []byte) (*Keys, error) {
 	keys, err := ours.parse(jwks)
 	return &Keys{local: func() publicKeys { return keys }}, err
 }
 
-// OpenKeys follows the JWK Set of a registry: see Publisher.Open.
+// OpenKeys loads a registry's JWK Set and keeps it up to date, as [Publisher.Open] describes.
 func OpenKeys(s Source) (*Keys, error) { return ours.Open(s) }
 
-// Open follows a JWK Set. A file must be good now, and is read again when it changes. A URL is
-// fetched for the first token, and again when the keys are old or a token names another. Close them.
+// Open loads a JWK Set and keeps it up to date. A file must be valid now, and is reloaded when it changes. A URL is
+// fetched for the first token, and again when the keys are old or a token names an unknown key. Call [Keys.Close] when
+// you are done.
 func (p Publisher) Open(s Source) (*Keys, error) {
 	if strings.Contains(s.Location, "://") {
 		s.TLS = cmp.Or(s.TLS.Clone(), &tls.Config{})
@@ -67,18 +69,31 @@ func (p Publisher) Open(s Source) (*Keys, error) {
 	return &Keys{local: file.Get}, nil
 }
 
-// Close ends a fetch under way. k may be nil.
+// Close cancels a running fetch. It can be called on nil.
 func (k *Keys) Close() {
 	if k != nil && k.remote != nil {
 		k.remote.Close()
 	}
 }
 
-// Payload returns the payload of a compact JWS that one of the keys has signed, or a *TokenError.
-// It may wait for keys, until ctx ends or for one fetch.
-func (k *Keys) Payload(ctx context.Context, signed *jose.JSONWebSignature) (_ []byte, err error) {
+// Payload returns the payload of a compact JWS that one of the keys has signed, or a *[TokenError]. It may wait for one
+// fetch of the keys, until ctx ends.
+func (k *Keys) Payload(ctx context.Context, signed *jose.JSONWebSignature) ([]byte, error) {
 	header := signed.Signatures[0].Header
-	var keys publicKeys
+	keys, err := k.matching(ctx, header)
+	if err != nil {
+		return nil, err
+	}
+	for _, key := range keys {
+		if payload, err := signed.Verify(key.Key); err == nil {
+			return payload, nil
+		}
+	}
+	return nil, refuse(Signature, "", "forged or altered: key %s did not sign it", Brief(header.KeyID))
+}
+
+// matching returns at least one key for a token with this header, or a *TokenError.
+func (k *Keys) matching(ctx context.Context, header jose.Header) (keys publicKeys, err error) {
 	if k.local != nil {
 		keys = k.local()
 	} else if keys, err = k.remote.Get(ctx, func(p publicKeys) bool { return p.find(header) != nil }); err != nil {
@@ -87,12 +102,7 @@ func (k *Keys) Payload(ctx context.Context, signed *jose.JSONWebSignature) (_ []
 	if keys = keys.find(header); keys == nil {
 		return nil, refuse(UnknownKey, "kid", "%q is not among the published keys", Brief(header.KeyID))
 	}
-	for _, key := range keys {
-		if payload, err := signed.Verify(key.Key); err == nil {
-			return payload, nil
-		}
-	}
-	return nil, refuse(Signature, "", "forged or altered: key %s did not sign it", Brief(header.KeyID))
+	return keys, nil
 }
 
 // find returns the keys that a token with this header may be signed by: those of that
@@ -130,7 +140,7 @@ func (p Publisher) parse(data []byte) (keys publicKeys, err error) {
 	for i, entry := range entries {
 		var members map[string]json.RawMessage
 		if err := json.Unmarshal(entry, &members); err != nil {
-			return nil, fmt.Errorf("keys[%d]: is no JSON object: %s", i, Brief(err.Error()))
+			return nil, fmt.Errorf("keys[%d]: not a JSON object: %s", i, Brief(err.Error()))
 		}
 		for _, name := range []string{"d", "p", "q", "dp", "dq", "qi", "oth", "k", "priv"} {
 			if _, secret := members[name]; secret {

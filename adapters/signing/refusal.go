@@ -6,26 +6,27 @@ import (
 	"unicode"
 )
 
-// Reason says why a token was refused. The set is closed: it may label a metric.
+// Reason says why a token was refused. The set of reasons is fixed, so a Reason can label a metric.
 type Reason string
 
+// These are the reasons for refusing a token.
 const (
-	Malformed   Reason = "malformed"        // not a token at all, or one of another type
+	Malformed   Reason = "malformed"        // not a JWT, or a JWT of another type
 	Algorithm   Reason = "algorithm"        // signed with anything but EdDSA, or not signed
-	UnknownKey  Reason = "unknown-key"      // no published key has the name it gives
+	UnknownKey  Reason = "unknown-key"      // no published key has its key id
 	Signature   Reason = "signature"        // forged or altered
-	Expired     Reason = "expired"          // a fresh one is to be asked for
+	Expired     Reason = "expired"          // the leader must request a new token
 	NotYetValid Reason = "not-yet-valid"    // issued in the future: a clock is wrong
-	Foreign     Reason = "foreign"          // of another cluster
-	WrongClaims Reason = "claims"           // signed, but what it says breaks a limit
-	NoKeys      Reason = "keys-unavailable" // no key could be had yet: nothing is known of the token
+	Foreign     Reason = "foreign"          // issued by another cluster
+	WrongClaims Reason = "claims"           // correctly signed, but a claim is out of range
+	NoKeys      Reason = "keys-unavailable" // no keys were fetched yet, so the token was not checked
 )
 
-// TokenError refuses a token.
+// TokenError reports why a token was refused.
 type TokenError struct {
 	Reason  Reason
-	Field   string // the header member or claim; empty: the token as a whole
-	Message string // what is wrong and what would be right
+	Field   string // the header field or claim at fault, if any
+	Message string // what is wrong, and the remedy
 }
 
 func (e *TokenError) Error() string {
@@ -39,7 +40,7 @@ func refuse(reason Reason, field, format string, args ...any) *TokenError {
 	return &TokenError{Reason: reason, Field: field, Message: fmt.Sprintf(format, args...)}
 }
 
-// Brief makes text from outside fit for a message or a log: Printable, and cut where it gets long.
+// Brief shortens untrusted text to 80 bytes and makes it [Printable], for use in a message or a log.
 func Brief(text string) string {
 	if len(text) > 80 {
 		return Printable(text[:80]) + "…"
@@ -47,7 +48,7 @@ func Brief(text string) string {
 	return Printable(text)
 }
 
-// Printable shows what would break a line of a log as a question mark.
+// Printable replaces each unprintable character with a question mark.
 func Printable(text string) string {
 	return strings.Map(func(r rune) rune {
 		if !unicode.IsPrint(r) || r == unicode.ReplacementChar {

@@ -13,34 +13,34 @@ import (
 	"github.com/omnirelay/leadership/adapters/watched"
 )
 
-// Bounds of a token's life. A leader asks for a fresh token when half of it is over.
+// These are the default and the limits of a token's lifetime. A leader requests a new token after half of it.
 const (
 	DefaultLife = time.Hour
 	MinLife     = time.Minute
 	MaxLife     = 24 * time.Hour
 )
 
-// SignerOptions say with what a Signer signs.
+// SignerOptions configure a [Signer].
 type SignerOptions struct {
 	File    string           // private JWK Set, mode 0600; re-read when it changes
 	Cluster string           // the issuer
-	Life    time.Duration    // of a token, MinLife to MaxLife in whole seconds; 0: DefaultLife
+	Life    time.Duration    // token lifetime in whole seconds, MinLife to MaxLife; 0: DefaultLife
 	Logger  *slog.Logger     // nil: silent
 	Now     func() time.Time // wall clock; nil: time.Now
 }
 
-// Signer signs tokens with the first key of a file. Safe for concurrent use.
+// Signer signs tokens with the first key of a key file. It is safe for concurrent use.
 type Signer struct {
 	o    SignerOptions
 	file *watched.Files[*KeySet]
 }
 
-// OpenSigner reads the key file. It fails when that cannot be used now; a file that
-// becomes unusable later leaves the last good keys in force and is logged.
+// OpenSigner reads the key file, which must be valid now. If the file later becomes invalid, the signer logs a warning
+// and keeps the last good keys.
 func OpenSigner(o SignerOptions) (*Signer, error) {
 	o.Life = cmp.Or(o.Life, DefaultLife)
 	if o.Life < MinLife || o.Life > MaxLife || o.Life%time.Second != 0 {
-		return nil, fmt.Errorf("a token's life of %v; want %v to %v in whole seconds", o.Life, MinLife, MaxLife)
+		return nil, fmt.Errorf("invalid token lifetime %v; want %v to %v in whole seconds", o.Life, MinLife, MaxLife)
 	}
 	if o.Cluster == "" {
 		return nil, errors.New("no cluster id: it is the issuer of every token")
@@ -55,11 +55,11 @@ func OpenSigner(o SignerOptions) (*Signer, error) {
 	return &Signer{o: o, file: file}, nil
 }
 
-// Life is how long a token is valid after it was signed.
+// Life returns how long a token is valid after it was signed.
 func (s *Signer) Life() time.Duration { return s.o.Life }
 
-// Sign makes a token of c, issued by the cluster now and valid for Life. It returns
-// a *core.Error when a claim breaks a limit.
+// Sign returns a token with the claims c, valid from now for [Signer.Life]. It returns a *[core.Error] if a claim is
+// out of range.
 func (s *Signer) Sign(c Claims) (token string, err error) {
 	now := s.o.Now()
 	c.Cluster, c.IssuedAt, c.Expires = s.o.Cluster, now.Unix(), now.Add(s.o.Life).Unix()
@@ -80,8 +80,7 @@ func (s *Signer) Sign(c Claims) (token string, err error) {
 	return signed.CompactSerialize()
 }
 
-// PublicJSON is what resources verify with, as a JWK Set: all keys
-// of the file, without their private parts.
+// PublicJSON returns the public keys as a JWK Set.
 func (s *Signer) PublicJSON() []byte {
 	data, _ := json.Marshal(s.file.Get().Public()) // Ed25519 keys have a form
 	return data

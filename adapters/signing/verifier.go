@@ -1,9 +1,11 @@
 package signing
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
+	"fmt"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -17,19 +19,24 @@ import (
 // leeway is how far the clocks of signer and verifier may be apart.
 const leeway = 30 * time.Second
 
-// VerifierOptions say whose tokens a Verifier accepts.
+// VerifierOptions configure a [Verifier].
 type VerifierOptions struct {
 	Cluster string // the one accepted issuer
 	Keys    *Keys
 	Now     func() time.Time // wall clock; nil: time.Now
+
+	// Leeway is the allowed clock skew, at most 10 minutes. The default is 30 seconds.
+	//
+	// Deprecated: Keep the default, and synchronize the clocks.
+	Leeway time.Duration
 }
 
-// Verifier checks tokens against published keys, without asking the registry. A
-// token that passes tells who was given which fence; that the fence is still the
-// highest is the guard's to say. Safe for concurrent use.
+// Verifier checks tokens against public keys, without calling the registry. A valid token proves that the leader was
+// given its fencing token. Only a guard can tell whether that fencing token is still current. Verifier is safe for
+// concurrent use.
 type Verifier struct{ o VerifierOptions }
 
-// NewVerifier returns a verifier of one cluster's tokens.
+// NewVerifier returns a verifier for the tokens of one cluster.
 func NewVerifier(o VerifierOptions) (*Verifier, error) {
 	if o.Cluster == "" {
 		return nil, errors.New("no cluster id: a token of any cluster would be accepted")
@@ -37,15 +44,17 @@ func NewVerifier(o VerifierOptions) (*Verifier, error) {
 	if o.Keys == nil {
 		return nil, errors.New("no keys to verify with")
 	}
+	if o.Leeway = cmp.Or(o.Leeway, leeway); o.Leeway < 0 || o.Leeway > 10*time.Minute {
+		return nil, fmt.Errorf("invalid leeway %v; want at most 10m", o.Leeway)
+	}
 	if o.Now == nil {
 		o.Now = time.Now
 	}
 	return &Verifier{o}, nil
 }
 
-// Verify returns what a token says if the cluster's registry signed it and it is
-// valid now, and a *TokenError otherwise. ctx bounds the wait for keys that are not
-// at hand; with those that are, nothing waits.
+// Verify returns the claims of a token that the cluster signed and that is valid now. Otherwise it returns a
+// *[TokenError]. It waits only if it must fetch keys, and ctx limits that wait.
 func (v *Verifier) Verify(ctx context.Context, token string) (Claims, error) {
 	signed, err := parseToken(token)
 	if err != nil {
@@ -59,7 +68,7 @@ func (v *Verifier) Verify(ctx context.Context, token string) (Claims, error) {
 	// know are passed over, so that later versions can add some.
 	var c Claims
 	err = json.Unmarshal(payload, &c)
-	now, from, leeway := v.o.Now().Unix(), max(c.IssuedAt, c.NotBefore), int64(leeway/time.Second)
+	now, from, leeway := v.o.Now().Unix(), max(c.IssuedAt, c.NotBefore), int64(v.o.Leeway/time.Second)
 	switch beyond := c.check(); {
 	case !utf8.Valid(payload):
 		return Claims{}, refuse(Malformed, "claims", "not UTF-8")
@@ -72,7 +81,7 @@ func (v *Verifier) Verify(ctx context.Context, token string) (Claims, error) {
 	case c.Cluster != v.o.Cluster:
 		return Claims{}, refuse(Foreign, "iss", "%q; want %q", Brief(c.Cluster), v.o.Cluster)
 	case c.Expires <= now-leeway:
-		return Claims{}, refuse(Expired, "exp", "ended %v ago; ask the registry for a fresh one", time.Duration(now-c.Expires)*time.Second)
+		return Claims{}, refuse(Expired, "exp", "expired %v ago; request a new token from the registry", time.Duration(now-c.Expires)*time.Second)
 	case from > now+leeway:
 		return Claims{}, refuse(NotYetValid, "iat", "valid only in %d s; compare the clocks of registry and resource", from-now)
 	}
@@ -93,7 +102,7 @@ func parseToken(token string) (*jose.JSONWebSignature, error) {
 			return nil, refuse(Malformed, "", "part %d is not base64url without padding", i+1)
 		}
 		if i == 0 && (json.Unmarshal(data, &header) != nil || len(header) != 3 || header["kid"] == "") {
-			return nil, refuse(Malformed, "header", "want the texts alg, typ and kid, and nothing else")
+			return nil, refuse(Malformed, "header", "want the strings alg, typ and kid, and nothing else")
 		}
 	}
 	switch signed, err := jose.ParseSignedCompact(token, []jose.SignatureAlgorithm{jose.EdDSA}); {

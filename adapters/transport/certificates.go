@@ -30,7 +30,8 @@ type Files struct {
 // connections that stand are left alone. While the files do not fit each other, as
 // between the two steps of a replacement, the last good ones stay in force.
 type Certificates struct {
-	files *watched.Files[material]
+	files  *watched.Files[material]
+	logger *slog.Logger
 }
 
 // material is what a handshake needs.
@@ -50,7 +51,7 @@ func LoadCertificates(files Files, logger *slog.Logger) (*Certificates, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Certificates{files: watch}, nil
+	return &Certificates{files: watch, logger: cmp.Or(logger, discard)}, nil
 }
 
 // ReadRoots reads a PEM file of authorities. It never returns nil: that would stand for those of the system.
@@ -202,7 +203,7 @@ func ExpectNode(id Identity, cluster, name string) error {
 	case id.Cluster != cluster:
 		return fmt.Errorf("%s belongs to cluster %q, this is cluster %q", id, id.Cluster, cluster)
 	case name != "" && id.Name != name:
-		return fmt.Errorf("%s is here, node/%s was meant", id, name)
+		return fmt.Errorf("wrong node at this address: %s is here, node/%s was meant", id, name)
 	}
 	return nil
 }

@@ -51,6 +51,11 @@ type ChannelOptions struct {
 	// PerRPC adds metadata to each call, such as a bearer token. nil: none.
 	PerRPC credentials.PerRPCCredentials
 	Logger *slog.Logger // nil: discard
+
+	// UserAgent is sent to the server before the library's own name.
+	//
+	// Deprecated: Nodes do not use it.
+	UserAgent string
 }
 
 // Channel is a grpc.ClientConnInterface to one address that begins each call on
@@ -63,6 +68,7 @@ type Channel struct {
 	o    ChannelOptions
 	quic *quicPath
 	tcp  *grpc.ClientConn
+	last atomic.Value // the protocol of the latest call
 }
 
 var _ grpc.ClientConnInterface = (*Channel)(nil)
@@ -89,7 +95,7 @@ func (o *ChannelOptions) dialTCP() (*grpc.ClientConn, error) {
 		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) { // without a proxy, like HTTP/3
 			return (&net.Dialer{Timeout: dialTimeout, KeepAlive: -1}).DialContext(ctx, "tcp", address)
 		}),
-		grpc.WithDisableServiceConfig(), grpc.WithDisableRetry(),
+		grpc.WithDisableServiceConfig(), grpc.WithDisableRetry(), grpc.WithUserAgent(o.UserAgent),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(o.MessageBytes)),
 		grpc.WithStaticStreamWindowSize(ReplyWindow), grpc.WithStaticConnWindowSize(ReplyWindow),
 		grpc.WithConnectParams(grpc.ConnectParams{
@@ -110,6 +116,7 @@ func (c *Channel) Invoke(ctx context.Context, method string, args, reply any, op
 	for range begins {
 		call, err := c.overHTTP3(ctx, &grpc.StreamDesc{}, method, options)
 		if errors.Is(err, errNoHTTP3) && c.o.Prefer != OnlyHTTP3 {
+			c.last.Store(HTTP2)
 			return c.tcp.Invoke(ctx, method, args, reply, options...)
 		}
 		if err != nil {
@@ -119,7 +126,7 @@ func (c *Channel) Invoke(ctx context.Context, method string, args, reply any, op
 			return err
 		}
 	}
-	return status.Errorf(codes.Unavailable, "%s: the server sends its callers away", c.o.Address)
+	return status.Errorf(codes.Unavailable, "%s: the server is refusing new calls", c.o.Address)
 }
 
 // NewStream begins a call of any kind. As with grpc the stream must be read to its
@@ -127,6 +134,7 @@ func (c *Channel) Invoke(ctx context.Context, method string, args, reply any, op
 func (c *Channel) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, options ...grpc.CallOption) (grpc.ClientStream, error) {
 	call, err := c.overHTTP3(ctx, desc, method, options)
 	if errors.Is(err, errNoHTTP3) && c.o.Prefer != OnlyHTTP3 {
+		c.last.Store(HTTP2)
 		return c.tcp.NewStream(ctx, desc, method, options...)
 	}
 	if err != nil {

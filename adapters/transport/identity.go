@@ -138,7 +138,7 @@ func (i Identity) validate() error {
 // name folders.
 func checkMember(id string) error {
 	if id == "." || id == ".." || core.CheckMemberID("member", id) != nil {
-		return fmt.Errorf("member: %q, want 1 to %d letters, digits, '.', '_' or '-', and no folder's name", id, core.MaxMemberID)
+		return fmt.Errorf("member: %q, want 1 to %d letters, digits, '.', '_' or '-', other than . and ..", id, core.MaxMemberID)
 	}
 	return nil
 }

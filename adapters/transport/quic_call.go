@@ -66,6 +66,9 @@ func (c *Channel) overHTTP3(ctx context.Context, desc *grpc.StreamDesc, method s
 	stream := connect.NewClient[emptypb.Empty, emptypb.Empty](sender(send), "https://"+c.o.Address+method, connect.WithGRPC(),
 		connect.WithReadMaxBytes(c.o.MessageBytes), connect.WithAcceptCompression("gzip", nil, nil)).CallBidiStream(call.ctx)
 	if call.conn, err = stream.Conn(); err == nil {
+		if h := call.conn.RequestHeader(); c.o.UserAgent != "" {
+			h.Set("User-Agent", c.o.UserAgent+" "+h.Get("User-Agent"))
+		}
 		addMetadata(call.conn.RequestHeader(), md)
 		if err = call.conn.Send(nil); err == nil {
 			err = <-begun
@@ -76,6 +79,7 @@ func (c *Channel) overHTTP3(ctx context.Context, desc *grpc.StreamDesc, method s
 		call.cancel()
 		return nil, err
 	}
+	c.last.Store(HTTP3)
 	return call, nil
 }
 
@@ -112,7 +116,7 @@ func (o *ChannelOptions) metadata(ctx context.Context) (metadata.MD, error) {
 	}
 	more, err := o.PerRPC.GetRequestMetadata(ctx)
 	if _, ok := status.FromError(err); !ok {
-		err = status.Errorf(codes.Unauthenticated, "credentials of the call: %v", err)
+		err = status.Errorf(codes.Unauthenticated, "cannot get the call's credentials: %v", err)
 	}
 	return metadata.Join(md, metadata.New(more)), err
 }

@@ -118,7 +118,7 @@ func (s *quicServer) serve(conn net.PacketConn) error {
 
 type begunKey struct{}
 
-var errCrowded = errors.New("too many handshakes have begun")
+var errCrowded = errors.New("too many handshakes in progress")
 
 // begin counts a connection until its ClientHello is there, or it is over. QUIC has no
 // way to end it before, so here a newcomer is refused, and goes on over TCP.

@@ -20,13 +20,16 @@ const (
 	MinRefresh          = 10 * time.Second // between two fetches, whatever asks for them
 )
 
-// Source says where something is published.
+// Source says where content is published, and how to fetch it.
 type Source struct {
 	Location string           // a file, or an https URL
 	TLS      *tls.Config      // roots and client certificate for a URL; nil: the system's
 	Timeout  time.Duration    // of one fetch; 0: DefaultFetchTimeout
 	Logger   *slog.Logger     // nil: silent
 	Now      func() time.Time // nil: time.Now
+
+	MaxAge     time.Duration // after which a URL is fetched again; 0: DefaultMaxAge
+	MinRefresh time.Duration // the shortest time between two fetches; 0: MinRefresh
 }
 
 // URL is what was fetched from an URL: again when it is old, or lacks what somebody looks for, but
@@ -51,11 +54,15 @@ type URL[T any] struct {
 // the log, like "the keys"; parse must refuse more than most bytes, which it gets cut off. Close it.
 func Fetch[T any](what string, o Source, most int, parse func([]byte) (T, error)) (*URL[T], error) {
 	if u, err := url.Parse(o.Location); err != nil || u.Scheme != "https" || u.Hostname() == "" || u.User != nil {
-		return nil, fmt.Errorf("%s: URL %q: want https://HOST/PATH without a user: whoever can change the answer on its way would be believed", what, o.Location)
+		return nil, fmt.Errorf("%s: URL %q: want https://HOST/PATH without a user: without TLS, anyone on the network could forge the response", what, o.Location)
 	}
 	if o.Timeout < 0 {
 		return nil, fmt.Errorf("%s: timeout %v; want more than 0", what, o.Timeout)
 	}
+	if min(o.MaxAge, o.MinRefresh) < 0 {
+		return nil, fmt.Errorf("%s: max age %v and min refresh %v; want more than 0", what, o.MaxAge, o.MinRefresh)
+	}
+	o.MaxAge, o.MinRefresh = cmp.Or(o.MaxAge, DefaultMaxAge), cmp.Or(o.MinRefresh, MinRefresh)
 	if o.Now == nil {
 		o.Now = time.Now
 	}
@@ -92,12 +99,12 @@ func (u *URL[T]) look(has func(T) bool) <-chan struct{} {
 	defer u.mu.Unlock()
 	now := u.o.Now()
 	age, since := now.Sub(u.fetched), now.Sub(u.tried)
-	found, fresh := !u.fetched.IsZero() && has(u.content), age >= 0 && age < DefaultMaxAge
-	if (!found || !fresh) && u.running == nil && (since < 0 || since >= MinRefresh) {
+	found, fresh := !u.fetched.IsZero() && has(u.content), age >= 0 && age < u.o.MaxAge
+	if (!found || !fresh) && u.running == nil && (since < 0 || since >= u.o.MinRefresh) {
 		u.tried, u.running = now, make(chan struct{})
 		go u.refresh()
 	}
-	if found && (fresh || age < 2*DefaultMaxAge || u.failed != nil) {
+	if found && (fresh || age/2 < u.o.MaxAge || u.failed != nil) {
 		return nil
 	}
 	return u.running
@@ -135,7 +142,7 @@ func (u *URL[T]) fetch() (content T, err error) {
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return content, fmt.Errorf("it answered %s; want 200", response.Status)
+		return content, fmt.Errorf("the server answered %s; want 200", response.Status)
 	}
 	data, err := io.ReadAll(io.LimitReader(response.Body, int64(u.most)+1))
 	if err != nil {
