@@ -9,7 +9,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 )
 
-// The headers of an HTTP request, and the metadata of a gRPC call, that name the leadership it is meant for.
+// These HTTP headers and gRPC metadata keys name the leadership that a call is meant for.
 const (
 	ScopeHeader = "leadership-to-scope"
 	FenceHeader = "leadership-to-fence" // decimal; a refusal repeats it
@@ -22,7 +22,8 @@ const (
 	minPause, maxPause = 2 * time.Millisecond, 250 * time.Millisecond
 )
 
-// ErrReplaced ends a call whose leader was replaced before it had answered.
+// ErrReplaced reports that the leader was replaced before it answered. The call may have taken effect, so it is not
+// retried.
 var ErrReplaced = errors.New("the leader was replaced during the call, which may or may not have taken effect")
 
 // call tries the leader of a scope, for as long as try says that nothing was done.
@@ -47,10 +48,10 @@ func (t *Table) call(ctx context.Context, scope string, try func(*row) (again bo
 			pause = minPause
 		}
 		if ctx.Err() != nil {
-			return fmt.Errorf("route: no leader of %q took the call: %v: %w", scope, err, ctx.Err()) //nolint:errorlint // the call ends by its context
+			return fmt.Errorf("route: no leader of %q accepted the call: %v: %w", scope, err, ctx.Err()) //nolint:errorlint // the call ends by its context
 		}
 	}
-	return fmt.Errorf("route: the table of %q is not kept: %w", t.pattern, context.Cause(t.life))
+	return fmt.Errorf("route: the table of %q is no longer updated: %w", t.pattern, context.Cause(t.life))
 }
 
 // await waits, for a pause at most, until a scope has another leadership than before.

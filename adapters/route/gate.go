@@ -19,24 +19,24 @@ const (
 	early = time.Second
 )
 
-// MisroutedError refuses a call for a leadership that this process does not serve. Nothing was done.
+// MisroutedError refuses a call for a leadership that this process does not serve. The handler did not run.
 type MisroutedError struct {
 	Scope string
-	Fence uint64 // 0: the call named none
+	Fence uint64 // 0 if the call named no fencing token
 }
 
 func (e *MisroutedError) Error() string {
 	switch {
 	case e.Scope == "":
-		return fmt.Sprintf("the call is for no leadership: name one in %s and %s", ScopeHeader, FenceHeader)
+		return fmt.Sprintf("the call names no leadership: set %s and %s", ScopeHeader, FenceHeader)
 	case e.Fence == 0:
 		return fmt.Sprintf("%.256q is not served here: call its leader", e.Scope)
 	}
-	return fmt.Sprintf("%.256q is not served here under fence %d: call its present leader", e.Scope, e.Fence)
+	return fmt.Sprintf("%.256q is not served here under fence %d: call its current leader", e.Scope, e.Fence)
 }
 
-// Gate admits calls for the scopes that this process serves. The zero Gate serves none. It is safe for
-// concurrent use.
+// Gate admits calls only for the scopes that this process leads and serves. The zero Gate is ready to use and serves no
+// scope. It is safe for concurrent use.
 type Gate struct {
 	mu     sync.Mutex
 	served map[string]*service // by scope
@@ -52,9 +52,11 @@ type service struct {
 	calls sync.WaitGroup
 }
 
-// Serve admits calls for a leadership. It is a function for client.Client.Run, or the end of one that first loads what
-// the calls need. It returns nil when ctx has ended and all calls have returned, so none runs beside the
-// successor's. Their contexts end at once if the leadership is lost, else after a second.
+// Serve admits calls for a leadership until ctx ends. Pass it to [client.Client.Run], or call it from your own function
+// after loading the state that the handlers need.
+//
+// Serve returns nil after ctx has ended and all admitted calls have returned, so a handover waits for them. It cancels
+// their contexts at once if the leadership was lost, and otherwise after one second.
 func (g *Gate) Serve(ctx context.Context, t client.Token) error {
 	open, cut := context.WithCancelCause(context.Background())
 	defer cut(nil)
@@ -103,9 +105,11 @@ func (g *Gate) end(scope string, s *service) {
 	g.ended = max(g.ended, s.fence)
 }
 
-// Do calls f if this process serves the scope under the fence, by the clock; fence 0: under any. Else it returns
-// a *MisroutedError. The context of f carries the leadership, see client.WithLeadership. Its Err does not read the
-// clock; client.Leading does.
+// Do calls f if this process serves the scope under the given fencing token and its lease is valid. A token of 0
+// matches any. Otherwise Do returns a *[MisroutedError].
+//
+// The context of f carries the leadership, as with [client.WithLeadership]. Its Err method does not read the clock, so
+// use [client.Leading] to check the lease.
 func (g *Gate) Do(ctx context.Context, scope string, fence uint64, f func(ctx context.Context) error) error {
 	s := g.admit(ctx, scope, fence)
 	if s == nil {

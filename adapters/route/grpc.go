@@ -1,6 +1,7 @@
 package route
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -25,7 +26,7 @@ const (
 	reasonMisrouted = "misrouted"
 )
 
-// GRPCStatus is UNAVAILABLE, with an ErrorInfo whose reason is "misrouted".
+// GRPCStatus returns UNAVAILABLE with an ErrorInfo whose reason is "misrouted".
 func (e *MisroutedError) GRPCStatus() *status.Status {
 	return (&wire.Refusal{Code: codes.Unavailable, Text: e.Error(), Reason: reasonMisrouted, Metadata: map[string]string{FenceHeader: decimal(e.Fence)}}).Status()
 }
@@ -39,8 +40,9 @@ func refusedBy(to *row, err error) bool {
 	})
 }
 
-// ServerOptions are for grpc.NewServer: they let through the calls that are meant for what this process
-// serves, see Do, and those of methods that begin with one of open, like "/grpc.health.v1.Health/".
+// ServerOptions returns options for [grpc.NewServer] that admit only calls for a leadership that this process serves,
+// as [Gate.Do] does. Methods that start with one of the prefixes in open, such as "/grpc.health.v1.Health/", are not
+// checked.
 func (g *Gate) ServerOptions(open ...string) []grpc.ServerOption {
 	do := func(ctx context.Context, method string, f func(context.Context) error) error {
 		if slices.ContainsFunc(open, func(prefix string) bool { return strings.HasPrefix(method, prefix) }) {
@@ -87,9 +89,12 @@ func (s *servedStream) unlessEnded(transfer func(any) error, m any) error {
 	}
 }
 
-// DialOptions are for grpc.NewClient("leader:///SCOPE", ...), with a scope of this table. Calls wait and are sent
-// again as those of a Transport. A stream that has begun is not: it ends with its leader, and the next goes to
-// the successor. TLS verifies the host of the leader's address, or what grpc.WithAuthority names.
+// DialOptions returns options for grpc.NewClient("leader:///SCOPE", ...), where SCOPE is in this table. Calls wait and
+// are retried as with [Table.Transport]. An open stream is not retried: it ends with its leader, and the next stream
+// goes to the successor.
+//
+// TLS verifies the name from [grpc.WithAuthority] or tls.Config.ServerName. Without either, it verifies the host of the
+// leader's address.
 func (t *Table) DialOptions() []grpc.DialOption {
 	d := &dialer{table: t}
 	// A leader may come back at its address, and gRPC would wait up to two minutes to find out.
@@ -105,19 +110,33 @@ type dialer struct {
 
 func (d *dialer) Scheme() string { return scheme }
 
-func (d *dialer) Build(target resolver.Target, cc resolver.ClientConn, _ resolver.BuildOptions) (resolver.Resolver, error) {
-	r := &leaderResolver{dialer: d, scope: target.Endpoint(), cc: cc}
+func (d *dialer) Build(target resolver.Target, cc resolver.ClientConn, o resolver.BuildOptions) (resolver.Resolver, error) {
+	r := &leaderResolver{dialer: d, scope: target.Endpoint(), serverName: serverName(o), cc: cc}
 	d.resolvers.Store(r, nil)
 	r.update()
 	return r, nil
 }
 
+// serverName returns the name that the connection's credentials expect, if any. gRPC would verify the name of a resolved
+// address in its place.
+func serverName(o resolver.BuildOptions) string {
+	creds := o.DialCreds
+	if creds == nil && o.CredsBundle != nil {
+		creds = o.CredsBundle.TransportCredentials()
+	}
+	if creds == nil {
+		return ""
+	}
+	return creds.Info().ServerName //nolint:staticcheck // gRPC reads tls.Config.ServerName from this field too
+}
+
 // leaderResolver gives one connection the address of the leader. Calls update it before they leave: one that
 // followed the table by itself could be overtaken by them.
 type leaderResolver struct {
-	dialer *dialer
-	scope  string
-	cc     resolver.ClientConn
+	dialer     *dialer
+	scope      string
+	serverName string // that TLS verifies; empty: the leader's host
+	cc         resolver.ClientConn
 
 	mu      sync.Mutex
 	address string
@@ -128,7 +147,7 @@ func (r *leaderResolver) update() {
 	defer r.mu.Unlock()
 	if to, _, _ := r.dialer.table.look(r.scope); to != nil && to.Address != "" && to.Address != r.address {
 		r.address = to.Address
-		_ = r.cc.UpdateState(resolver.State{Addresses: []resolver.Address{{Addr: to.Address, ServerName: to.Address}}}) // calls tell what fails
+		_ = r.cc.UpdateState(resolver.State{Addresses: []resolver.Address{{Addr: to.Address, ServerName: cmp.Or(r.serverName, to.Address)}}}) // calls tell what fails
 	}
 }
 

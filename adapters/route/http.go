@@ -15,8 +15,8 @@ import (
 // maxKeptBody is the longest body, in bytes, that is copied so that it can be sent again.
 const maxKeptBody = 1 << 20
 
-// Handler lets through the requests of a Transport that are meant for what this process serves: see Do.
-// Others are answered with 421 Misdirected Request.
+// Handler passes a request from [Table.Transport] to next if this process serves the leadership that the request names;
+// see [Gate.Do]. It answers other requests with 421 Misdirected Request.
 func (g *Gate) Handler(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		scope, fence := destination(r.Header.Values)
@@ -27,8 +27,8 @@ func (g *Gate) Handler(next http.Handler) http.Handler {
 	})
 }
 
-// DoRequest is Do for an HTTP handler. A second after its context has ended, its reading and writing fail: a slow
-// caller must not hold up a hand-over. A refusal is returned, and not written.
+// DoRequest is [Gate.Do] for an HTTP handler. It returns a refusal without writing it. Reads and writes fail one second
+// after the request's context ends, so that a slow caller cannot delay a handover.
 func (g *Gate) DoRequest(w http.ResponseWriter, r *http.Request, scope string, fence uint64, next http.Handler) error {
 	return g.Do(r.Context(), scope, fence, func(ctx context.Context) error {
 		var cut sync.Once
@@ -46,11 +46,13 @@ func (g *Gate) DoRequest(w http.ResponseWriter, r *http.Request, scope string, f
 	})
 }
 
-// Transport sends every request to the leader of a scope, whatever host its URL names, by base; nil:
-// http.DefaultTransport. A request waits for a leader until its context ends, or for ten seconds if that has no
-// deadline. It is sent again if it was misrouted or got no connection, unless its body has no GetBody and is of
-// unknown length or above 1 MiB. One that a leader may have taken is not, see ErrReplaced, except that
-// net/http repeats idempotent requests, like GET, when a connection breaks.
+// Transport returns a round tripper that sends every request to the leader of a scope, whatever host the URL names. It
+// uses base, or [http.DefaultTransport] if base is nil.
+//
+// A request waits for a leader until its context ends, or for 10 seconds if it has no deadline. It is retried if it was
+// misrouted or got no connection, unless its body has no GetBody and is larger than 1 MiB or of unknown length. A
+// request that a leader may have handled is not retried; see [ErrReplaced]. However, net/http itself retries idempotent
+// requests such as GET when a connection breaks.
 func (t *Table) Transport(scope string, base http.RoundTripper) http.RoundTripper {
 	if base == nil {
 		base = http.DefaultTransport

@@ -1,9 +1,10 @@
-// Package route takes calls to whoever leads a scope.
+// Package route sends HTTP and gRPC calls to the current leader of a scope.
 //
-// The leader publishes client.Options.Address. A caller keeps a Table of who leads, and calls through
-// it by HTTP or gRPC. Each call names the scope and the fence that it is meant for. The Gate in front of the
-// leader's handlers refuses it, with nothing done, unless the process serves that very leadership; the
-// caller then sends it again. docs/routing.md has a whole program.
+// A leader publishes its address with [client.Options.Address] and puts a [Gate] in front of its handlers. A caller
+// tracks the leaders with [Follow], and calls them through [Table.Transport] or [Table.DialOptions].
+//
+// Each call names the scope and the fencing token that it is meant for. The gate refuses the call, without running the
+// handler, unless the process serves exactly that leadership. The caller then retries with the current leader.
 package route
 
 import (
@@ -21,11 +22,11 @@ import (
 // probeEvery is how often a table checks the node that it follows, which may vanish together with a leader.
 const probeEvery = time.Second
 
-// Leader is a leadership as others see it, with its Address and FenceToken.
+// Leader describes the leader of a scope, including its Address and FenceToken.
 type Leader = wire.Token
 
-// Table knows who leads some scopes. It may lag behind the registry; while no node answers it stays as it
-// is. It is safe for concurrent use.
+// Table tracks the leaders of some scopes. It may lag behind the registry, and it keeps its content while no node is
+// reachable. It is safe for concurrent use.
 type Table struct {
 	pattern string
 	life    context.Context
@@ -50,8 +51,9 @@ func newRow(l Leader) *row {
 	return r
 }
 
-// Follow returns a table of one scope, or of all that a pattern like billing/* matches. It takes one stream
-// of events, until ctx ends or c is closed. If the pattern is malformed, every call says so.
+// Follow returns a table for one scope, or for all scopes that match a pattern such as "billing/*". The table uses one
+// event stream until ctx ends or c is closed. If the pattern is invalid, every call through the table returns that
+// error.
 func Follow(ctx context.Context, c *client.Client, pattern string) *Table {
 	life, end := context.WithCancelCause(ctx)
 	t := &Table{pattern: pattern, life: life, rows: map[string]*row{}, changed: make(chan struct{}), trouble: errors.New("no node has answered yet")}
@@ -128,8 +130,8 @@ func (t *Table) apply(e client.Event) {
 	}
 }
 
-// Leaders returns all leaders by scope, as they were at one place in the log. The cursor is zero until a node
-// has answered.
+// Leaders returns a consistent snapshot of the leaders by scope, and its position in the event stream. The cursor is
+// zero until a node has answered.
 func (t *Table) Leaders() (map[string]Leader, core.Cursor) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -140,7 +142,8 @@ func (t *Table) Leaders() (map[string]Leader, core.Cursor) {
 	return all, t.cursor
 }
 
-// Leader returns who leads a scope. While nobody does it waits, as a call would.
+// Leader returns the leader of a scope. If there is none, it waits until ctx ends, or for 10 seconds if ctx has no
+// deadline.
 func (t *Table) Leader(ctx context.Context, scope string) (l Leader, err error) {
 	err = t.call(ctx, scope, func(r *row) (bool, error) {
 		l = r.Leader

@@ -38,7 +38,7 @@ func (s *Set) undeclared(ctx context.Context) (missing []client.Scope, err error
 	for after := s.prefix(); strings.HasPrefix(after, s.prefix()); {
 		page, err := controlpb.NewLeadershipRegistryServiceClient(s.client).ListScopes(ctx, &controlpb.ListScopesRequest{After: after, Linearizable: true})
 		if err != nil {
-			return nil, fmt.Errorf("shards: asking for those of %s: %w", s.name, err)
+			return nil, fmt.Errorf("shards: cannot list the shards of %s: %w", s.name, err)
 		}
 		for _, scope := range page.GetScopes() {
 			if !strings.HasPrefix(scope.GetId(), s.prefix()) {
@@ -62,7 +62,7 @@ func (s *Set) undeclared(ctx context.Context) (missing []client.Scope, err error
 // agrees refuses a shard of another count: a key would have two owners.
 func (s *Set) agrees(scope string, labels map[string]string) error {
 	if count := labels[labelCount]; count != strconv.Itoa(s.count) {
-		return fmt.Errorf("shards: %s is one of %s shards, not of %d; take that count or another name, or retire all of them first", scope, cmp.Or(count, "some other"), s.count)
+		return fmt.Errorf("shards: %s is one of %s shards, not of %d; use that count or another name, or retire all of them first", scope, cmp.Or(count, "some other"), s.count)
 	}
 	return nil
 }

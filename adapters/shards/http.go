@@ -9,7 +9,8 @@ import (
 	"github.com/omnirelay/leadership/adapters/route"
 )
 
-// Transport sends each request to the owner of its key, by base: see route.Table.Transport.
+// Transport returns a round tripper that sends each request to the owner of its key. It otherwise behaves like
+// [route.Table.Transport].
 func (s *Set) Transport(key func(*http.Request) string, base http.RoundTripper) http.RoundTripper {
 	return roundTripper(func(r *http.Request) (*http.Response, error) {
 		return s.table.Transport(s.Scope(s.Of(key(r))), base).RoundTrip(r)
@@ -20,9 +21,9 @@ type roundTripper func(*http.Request) (*http.Response, error)
 
 func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-// Handler has next serve each request in the process that owns its key: see Do. Callers may ask any process.
-// What it does not own it forwards, once, by base (nil: http.DefaultTransport), over TLS if it came so. It
-// answers 502 if that fails.
+// Handler runs next in the process that owns the request's key, as [Set.Do] does, so callers can send a request to any
+// process. Other processes forward it once through base, or through [http.DefaultTransport] if base is nil. They use
+// TLS if the request arrived over TLS, and answer 502 if forwarding fails.
 func (s *Set) Handler(key func(*http.Request) string, base http.RoundTripper, next http.Handler) http.Handler {
 	routed := s.gate.Handler(next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -1,9 +1,8 @@
-// Package shards spreads the keys of a service over its processes:
+// Package shards spreads the keys of a service over its processes.
 //
-//	orders, err := shards.Open(ctx, c, "orders", 1024)
-//
-// A key belongs to one shard for good, and a shard is a scope, with one leader at a time: its owner.
-// docs/shards.md has a whole service.
+// Each key belongs permanently to one shard. Each shard is a scope, and its leader is the shard's owner. Every process
+// calls [Open] and then [Set.Run] to own its share of the shards. [Set.Handler] and [Set.Transport] send HTTP requests
+// to the owner of a key, and [Set.Do] runs other work only at the owner.
 package shards
 
 import (
@@ -20,13 +19,13 @@ import (
 )
 
 const (
-	// Max is the most shards of one set: their numbers have four digits.
+	// Max is the largest number of shards in one set.
 	Max = 10_000
 	// labelCount is the label of each shard that says how many there are.
 	labelCount = "shards"
 )
 
-// Set is the shards of one service. It is safe for concurrent use.
+// Set represents the shards of one service. It is safe for concurrent use.
 type Set struct {
 	client *client.Client
 	name   string
@@ -35,9 +34,9 @@ type Set struct {
 	gate   route.Gate
 }
 
-// Open returns the set shard/NAME/0000 and following, of 1 to Max shards, for a process that serves them or only
-// calls their owners. It is of use until c is closed; ctx bounds this call. It refuses a set that is declared
-// with another count.
+// Open returns the set of count shards whose scopes are shard/NAME/0000, shard/NAME/0001 and so on. The count must be
+// between 1 and [Max], and must match that of shards that are already declared. Use the set to own shards or only to
+// call their owners. It works until c is closed; ctx limits only this call.
 func Open(ctx context.Context, c *client.Client, name string, count int) (*Set, error) {
 	s := &Set{client: c, name: name, count: count}
 	if count < 1 || count > Max {
@@ -57,18 +56,18 @@ func (s *Set) prefix() string { return core.KindShard + "/" + s.name + "/" }
 
 func (s *Set) labels() map[string]string { return map[string]string{labelCount: strconv.Itoa(s.count)} }
 
-// Scope is the id of a shard's scope.
+// Scope returns the scope id of a shard.
 func (s *Set) Scope(shard int) string { return fmt.Sprintf("%s%04d", s.prefix(), shard) }
 
-// Of is the shard of a key, from 0. The shards are equal ranges of the first 8 bytes of the key's SHA-256, read as
-// a big-endian number. Stored data depends on this: it never changes.
+// Of returns the shard of a key, counting from 0. It reads the first 8 bytes of the key's SHA-256 hash as a big-endian
+// number, and divides that range equally among the shards. This mapping never changes, so stored data can depend on it.
 func (s *Set) Of(key string) int {
 	sum := sha256.Sum256([]byte(key))
 	shard, _ := bits.Mul64(binary.BigEndian.Uint64(sum[:]), uint64(s.count))
 	return int(shard)
 }
 
-// Owner returns who owns a key, as far as this process has heard. While nobody does it waits: see route.Table.
+// Owner returns the last known owner of a key. If there is none, it waits as [route.Table.Leader] does.
 func (s *Set) Owner(ctx context.Context, key string) (route.Leader, error) {
 	owner, err := s.table.Leader(ctx, s.Scope(s.Of(key)))
 	if err != nil {
@@ -77,22 +76,22 @@ func (s *Set) Owner(ctx context.Context, key string) (route.Leader, error) {
 	return owner, s.agrees(owner.Scope, owner.Labels)
 }
 
-// Table has the owners of all shards.
+// Table returns the routing table that tracks the owners of all shards.
 func (s *Set) Table() *route.Table { return s.table }
 
-// Callbacks tell a process what it owns. Those of one shard take turns; those of different shards run side by
-// side. Each may be nil.
+// Callbacks tell a process which shards it owns. Callbacks for one shard never overlap, and callbacks for different
+// shards run concurrently. Either may be nil.
 type Callbacks struct {
-	// Gained is called before the first call for a shard is admitted, with a context of client.Client.Run. After an
-	// error the shard is given up, and Lost is not called.
+	// Gained runs before the first call for a shard is admitted. Its context is that of [client.Client.Run]. If it
+	// returns an error, the shard is released and Lost is not called.
 	Gained func(ctx context.Context, shard int, t client.Token) error
-	// Lost is called after the last call has returned. In a hand-over the successor waits for it, for
-	// client.Options.Grace at most: client.Leading(ctx) says whether the shard is still held.
+	// Lost runs after the last call for a shard has returned. During a handover, the successor waits for it for at most
+	// [client.Options.Grace]. Use [client.Leading] to check whether the process still owns the shard.
 	Lost func(ctx context.Context, shard int, t client.Token)
 }
 
-// Run declares the shards if nobody has, and owns this process's share of them until ctx ends. It returns as
-// client.Client.Run does.
+// Run declares any missing shards and owns this process's share of them until ctx ends. It returns the same errors as
+// [client.Client.Run].
 func (s *Set) Run(ctx context.Context, on Callbacks) error {
 	if err := s.declare(ctx); err != nil && ctx.Err() == nil {
 		return err
@@ -101,7 +100,7 @@ func (s *Set) Run(ctx context.Context, on Callbacks) error {
 	return s.client.Run(ctx, all, func(ctx context.Context, t client.Token) error {
 		shard, _ := strconv.Atoi(t.Labels[core.LabelShardID])
 		if shard < 0 || shard >= s.count || s.Scope(shard) != t.Scope {
-			return fmt.Errorf("%s is none of the %d shards of %s; retire it", t.Scope, s.count, s.name)
+			return fmt.Errorf("%s is not one of the %d shards of %s; retire it", t.Scope, s.count, s.name)
 		}
 		if on.Gained != nil {
 			if err := on.Gained(ctx, shard, t); err != nil {
@@ -115,8 +114,8 @@ func (s *Set) Run(ctx context.Context, on Callbacks) error {
 	})
 }
 
-// Do calls f if this process owns the key now, and keeps the shard from being handed over until f has returned:
-// see route.Gate. Else it returns a *route.MisroutedError.
+// Do calls f if this process owns the key, and a handover of the shard waits until f returns; see [route.Gate.Do].
+// Otherwise it returns a *[route.MisroutedError].
 func (s *Set) Do(ctx context.Context, key string, f func(ctx context.Context) error) error {
 	return s.gate.Do(ctx, s.Scope(s.Of(key)), 0, f)
 }

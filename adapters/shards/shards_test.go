@@ -189,7 +189,7 @@ func TestOfTwoCountsOneIsRefused(t *testing.T) {
 		s, ended := newService(t, 0), make(chan *Set, 2)
 		for _, set := range []*Set{s.open("a:1", 8), s.open("b:1", 16)} {
 			go func() {
-				if err := set.Run(t.Context(), Callbacks{Gained: s.gain}); strings.Contains(fmt.Sprint(err), "take that count") {
+				if err := set.Run(t.Context(), Callbacks{Gained: s.gain}); strings.Contains(fmt.Sprint(err), "use that count") {
 					ended <- set
 				}
 			}()
