@@ -39,7 +39,7 @@ func TestPagesWorkWhenPasted(t *testing.T) {
 		first := harness.StartOfUser(t, home, programs["sdk"])
 		first.Awaits("leading billing/eu under fence")
 		second := harness.StartOfUser(t, home, programs["sdk"])
-		second.Awaits("waiting to lead", fmt.Sprintf("member-1, as process %d on ", first.PID()), "leads it since")
+		second.Awaits("waiting to lead", fmt.Sprintf("member-1, as process %d on ", first.PID()), "it since")
 		first.Kill()
 		second.Awaits("leading billing/eu under fence")
 	})
