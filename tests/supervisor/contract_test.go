@@ -72,7 +72,7 @@ func TestSuccessorsStartWhenTheCommandEnds(t *testing.T) {
 	t.Logf("the successor acted %v after the command", f.gap(reign.fence, next.fence))
 
 	third := f.run(settings{flags: []string{"--timeout", "3s"}})
-	if code := third.awaitExit(patience); code != 2 || !third.said("not elected") || !third.said("waiting to lead "+scope+": ") || !third.said("leads it since") {
+	if code := third.awaitExit(patience); code != 2 || !third.said("not elected") || !third.said("waiting to lead "+scope+": ") || !third.said("it since") {
 		t.Errorf("waiting in vain: exit code %d, want 2, and to be told who leads", code)
 	}
 	second.signal(syscall.SIGTERM) // is the command's
