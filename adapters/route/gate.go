@@ -37,6 +37,9 @@ func (e *MisroutedError) Error() string {
 
 // Gate admits calls only for the scopes that this process leads and serves. The zero Gate is ready to use and serves no
 // scope. It is safe for concurrent use.
+//
+// If a handler also has a fencing guard, put the guard in front of the gate. The inner one decides which fencing token
+// the handler's outgoing calls carry.
 type Gate struct {
 	mu     sync.Mutex
 	served map[string]*service // by scope

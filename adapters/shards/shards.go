@@ -90,8 +90,8 @@ type Callbacks struct {
 	Lost func(ctx context.Context, shard int, t client.Token)
 }
 
-// Run declares any missing shards and owns this process's share of them until ctx ends. It returns the same errors as
-// [client.Client.Run].
+// Run declares any missing shards and owns this process's share of them until ctx ends. Shards move gradually: a second
+// process has its half of 1,024 shards after about 30 seconds. Run returns the same errors as [client.Client.Run].
 func (s *Set) Run(ctx context.Context, on Callbacks) error {
 	if err := s.declare(ctx); err != nil && ctx.Err() == nil {
 		return err

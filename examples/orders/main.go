@@ -1,4 +1,4 @@
-// Command orders numbers the orders of customers, in several processes.
+// Command orders assigns order numbers in several processes.
 package main
 
 import (
@@ -18,7 +18,7 @@ import (
 )
 
 func main() {
-	slog.SetLogLoggerLevel(slog.LevelWarn) // no line for each shard
+	slog.SetLogLoggerLevel(slog.LevelWarn) // do not log every shard
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -29,7 +29,7 @@ func main() {
 	orders, err := shards.Open(ctx, c, "orders", 1024)
 	check(err)
 
-	// A number is the owner's fence and a count: it is never given twice, and nothing is stored.
+	// The fencing token and a counter make each order number unique without storage.
 	var counts [1024]atomic.Int64
 	customer := func(r *http.Request) string { return r.URL.Path }
 	order := func(w http.ResponseWriter, r *http.Request) {

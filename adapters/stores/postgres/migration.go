@@ -77,9 +77,8 @@ CREATE TABLE @schema@.migration (
 );
 `
 
-// RoleSQL returns the statements that make the roles of a schema: for an
-// administrator of the server, to be run once in the database of the log, before
-// SchemaSQL or the first Open.
+// RoleSQL returns the statements that create the roles of a schema. An administrator runs them once in the log's
+// database, before [SchemaSQL] or the first [Open].
 func RoleSQL(schema string) (string, error) {
 	if err := checkSchema(schema); err != nil {
 		return "", err
@@ -87,8 +86,8 @@ func RoleSQL(schema string) (string, error) {
 	return fill(file("roles"), schema), nil
 }
 
-// SchemaSQL returns the statements that bring a schema from version 0 (none) up to
-// date: for its owner, to be run as one transaction where leaderd may not migrate.
+// SchemaSQL returns the statements that migrate a schema from the given version, where 0 means that it does not exist
+// yet. If leaderd may not migrate, the owner of the schema runs them as one transaction.
 func SchemaSQL(schema string, version int) (string, error) {
 	if err := checkSchema(schema); err != nil {
 		return "", err

@@ -21,7 +21,7 @@ import (
 // DefaultSchema holds the log unless Options name another.
 const DefaultSchema = "leadership"
 
-// Options say where the log lies and how it is reached.
+// Options say where the log is stored and how to connect.
 type Options struct {
 	URL       string       // postgres://user@host:port/database?options; of several hosts, the one that takes writes is used
 	Password  string       // empty: as URL and the environment say
@@ -39,7 +39,7 @@ type server struct {
 	trail   chan struct{} // there may be something to publish
 }
 
-// Open is stores.Open for a schema, which it first brings up to date if the role may.
+// Open opens the log in a schema. It first migrates the schema, if the role has the privileges.
 func Open(ctx context.Context, o Options) (*stores.Log, error) {
 	o.Schema, o.Logger = cmp.Or(o.Schema, DefaultSchema), cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if err := checkSchema(o.Schema); err != nil {

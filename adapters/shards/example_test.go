@@ -1,0 +1,53 @@
+package shards_test
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"os/signal"
+	"sync/atomic"
+	"syscall"
+
+	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/adapters/shards"
+)
+
+// This service assigns order numbers. Each customer belongs to one of 1,024 shards, and any process forwards a request
+// to the shard's owner. Start a cluster with "make run" and run several copies.
+func Example() {
+	slog.SetLogLoggerLevel(slog.LevelWarn) // do not log every shard
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	check(err)
+	c, err := client.New(client.Options{Address: listener.Addr().String()})
+	check(err)
+	defer c.Close()
+	orders, err := shards.Open(ctx, c, "orders", 1024)
+	check(err)
+
+	// The fencing token and a counter make each order number unique without storage.
+	var counts [1024]atomic.Int64
+	customer := func(r *http.Request) string { return r.URL.Path }
+	order := func(w http.ResponseWriter, r *http.Request) {
+		t, _ := client.TokenOf(r.Context())
+		fmt.Fprintf(w, "order %d.%d by %s\n", t.Fence, counts[orders.Of(customer(r))].Add(1), t.Address)
+	}
+	go func() { check(http.Serve(listener, orders.Handler(customer, nil, http.HandlerFunc(order)))) }()
+	fmt.Printf("curl -X POST http://%s/alice\n", listener.Addr())
+
+	check(orders.Run(ctx, shards.Callbacks{Gained: func(_ context.Context, shard int, _ client.Token) error {
+		counts[shard].Store(0) // load the shard's state here, and save it in Lost
+		return nil
+	}}))
+}
+
+func check(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}
