@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/clock"
@@ -44,6 +45,10 @@ type Options struct {
 	OnMember  func(lease.MemberChange)
 	OnPersist func(time.Duration)
 	OnCommand func(core.Code)
+	// OnDropped is called by [Host.Deliver] and [Host.Gossip] when the inbox is full.
+	//
+	// Deprecated: The protocol repeats dropped messages, and [Host.Gossip] reports a drop by its result.
+	OnDropped func(reason string)
 	// OnKeepalive tells of the own member's keepalives: sent, or acknowledged.
 	OnKeepalive func(acknowledged bool)
 	// OnStoreCall tells of a call on the store and what became of it, unless Run's end
@@ -84,6 +89,8 @@ type Host struct {
 
 	memberMu sync.Mutex
 	member   *lease.Member
+
+	claimCalls atomic.Uint64 // see Claims
 
 	inbox       inbox
 	calls       calls
@@ -279,7 +286,7 @@ func (h *Host) Deliver(messages ...log.Message) {
 	for i := range messages {
 		inputs[i].Message = &messages[i]
 	}
-	h.inbox.offer(inputs...)
+	h.delivered(h.inbox.offer(inputs...))
 }
 
 // Unreachable tells that sending to a replica failed.
@@ -292,7 +299,9 @@ func (h *Host) Removed() { h.inbox.offer(log.Input{Removed: true}) }
 // Gossip tells the replica what gossip says of a member now; see core.GossipNews. It is
 // what holds, not what changed.
 // False when too much waits for the loop: then it is to be told again. It does not block.
-func (h *Host) Gossip(n core.GossipNews) bool { return h.inbox.offer(log.Input{Gossip: &n}) }
+func (h *Host) Gossip(n core.GossipNews) bool {
+	return h.delivered(h.inbox.offer(log.Input{Gossip: &n}))
+}
 
 // Shutdown hands over everything in order: the own member stops acting and closes
 // its session, which elects the successors in one entry; then, if this replica is

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 
@@ -15,7 +14,7 @@ import (
 
 // ErrRemoved halts the replica of a node that was removed from the cluster. Its name is
 // never used again.
-var ErrRemoved = errors.New("this node was removed from the cluster")
+var ErrRemoved = core.ErrRemoved //nolint:staticcheck // errors.Is must match under both names
 
 // stamped adds to a command what only the registrar knows.
 func (r *Replica) stamped(c *logpb.Command) *logpb.Command {
