@@ -15,7 +15,7 @@ func SuspicionGrace(ttl time.Duration) time.Duration {
 // specifications of all scopes and the stands of all sessions fit a snapshot.
 const (
 	MaxScopes          = 100_000  // declared scopes
-	MaxStoodScopes     = 75_000   // members can declare scopes by standing for them up to this total; the rest is for administrators
+	MaxStoodScopes     = 75_000   // members can declare scopes up to this total; the rest is reserved for administrators
 	MaxSessions        = 10_000   // live sessions
 	MaxReplicas        = 9        // voters
 	MaxNodes           = 12       // voters, learners and nodes being added or removed
@@ -82,6 +82,8 @@ const (
 	DefaultFormationWindow   = 2 * time.Second
 	DefaultRebalanceInterval = time.Second
 	DefaultSnapshotEntries   = 10_000
+	DefaultSessionsPerMember = 4      // live sessions of one member
+	DefaultScopesPerMember   = 25_000 // existing scopes that one member has declared
 )
 
 // KeepaliveInterval is how often a member renews its session: TTL/5.

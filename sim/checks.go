@@ -125,6 +125,7 @@ type reference struct {
 	statuses []registry.SessionStatus
 	stands   map[core.SessionID]*sessionStands
 	asked    map[string]asked    // by scope
+	intents  map[uint64]intent   // by fence
 	led      map[leadership]bool // all there ever were
 	fence    uint64              // the highest of any leader
 }
@@ -182,6 +183,7 @@ func (w *World) advance(r *replica, g *registry.Registry, tokens []core.Token, s
 	w.followStands(g, sessions)
 	w.checkEligible(g, tokens)
 	w.checkElections(g, tokens, sessions)
+	w.checkOperators(g)
 	ref.revision, ref.version, ref.statuses = g.Revision(), g.Version(), sessions
 	clear(ref.cordoned)
 	for _, m := range g.Cordoned() {

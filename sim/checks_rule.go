@@ -91,7 +91,8 @@ func asks(c *logpb.Command) bool {
 // entry directly follows the reference.
 func (w *World) checkElections(g *registry.Registry, tokens []core.Token, sessions []registry.SessionStatus) {
 	ref := &w.checks.reference
-	if g.Revision() != ref.revision+1 || slices.ContainsFunc(w.checks.chronicle.Commands(g.Revision()), changesCandidates) {
+	commands := w.checks.chronicle.Commands(g.Revision())
+	if g.Revision() != ref.revision+1 || slices.ContainsFunc(commands, changesCandidates) {
 		return
 	}
 	t, ok := ref.onlyElection(tokens)
@@ -106,20 +107,30 @@ func (w *World) checkElections(g *registry.Registry, tokens []core.Token, sessio
 		now[sessions[i].ID] = &sessions[i]
 	}
 	var all []check.Candidate
-	asked, canLead := ref.asked[t.Scope].To, false
+	former := ref.leaders[t.Scope]
+	request, wasAsked := ref.asked[t.Scope]
+	asked, canLead, canStay := request.To, false, false
 	for i := range ref.statuses {
 		if s := &ref.statuses[i]; now[s.ID] != nil {
 			if c, ok := ref.candidate(t, s, now[s.ID]); ok {
+				c.Asked = c.GaveUp && wasAsked
 				all = append(all, c)
-				canLead = canLead || s.MemberID == asked
+				canLead = canLead || s.MemberID == asked && !s.Noted && s.ID != former.Session
+				canStay = canStay || c.GaveUp && !s.Noted
 			}
 		}
 	}
-	switch last := now[ref.leaders[t.Scope].Session]; {
+	switch last, in := now[former.Session], ref.intents[former.Fence]; {
+	case slices.ContainsFunc(commands, asks): // the request may have changed in the same entry
+	case !wasAsked && t.Session == former.Session && in.mayBeCancelled:
+	case !wasAsked && in.cancelled && canStay && resigns(commands, former.Fence) && t.IssuedAtWall-in.cancelledWall < operatorMemory:
+		w.checks.handOver.MovedAnyway(w.now, t)
 	case asked == "":
 		w.checks.rule.Elected(w.now, t, all)
-	case canLead && last != nil && !last.Noted && !slices.ContainsFunc(w.checks.chronicle.Commands(g.Revision()), asks):
+	case canLead && last != nil && !last.Noted:
 		w.checks.handOver.HandedOver(w.now, asked, t)
+	case resigns(commands, former.Fence):
+		w.checks.handOver.Successor(w.now, t, all)
 	}
 }
 
@@ -163,8 +174,9 @@ func (r *reference) candidate(t core.Token, s, now *registry.SessionStatus) (che
 // asked is the request to a holder, and since when it stands.
 type asked struct {
 	core.Ask
-	fence uint64
-	since int64
+	fence   uint64
+	since   int64
+	dueWall int64
 }
 
 // followAsks notes what holders are asked for.
@@ -177,7 +189,7 @@ func (w *World) followAsks(scopes []registry.ScopeStatus) {
 		if s.Ask == nil || !s.Led {
 			continue
 		}
-		now := asked{*s.Ask, s.Leader.Fence, w.now}
+		now := asked{*s.Ask, s.Leader.Fence, w.now, s.DueWall}
 		if had := before[s.Spec.Id]; had.Ask == now.Ask && had.fence == now.fence {
 			now.since = had.since
 		}

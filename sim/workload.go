@@ -120,6 +120,10 @@ func (l *workload) transfer() {
 		t.WithinNs = &within
 	}
 	l.submit(&logpb.Command{Kind: &logpb.Command_Transfer{Transfer: t}}, 0)
+	if t.GetWithinNs() > 0 { // an impatient operator asks again, and does not repeat the successor
+		again := &logpb.Transfer{Scope: t.Scope, Reason: core.AskTransfer, WithinNs: t.WithinNs}
+		l.submit(&logpb.Command{Kind: &logpb.Command_Transfer{Transfer: again}}, time.Duration(t.GetWithinNs()/4))
+	}
 }
 
 func (l *workload) cancel() {

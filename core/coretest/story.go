@@ -139,6 +139,7 @@ func (l Line) within() *int64 {
 // Commands builds a command from its line:
 //
 //	bootstrap voters=1,2,3 formation=N          announce REPLICA version=N
+//	activate version=N
 //	open MEMBER weight=N ttl=D replaces=N stands=KIND,... priority=N
 //	close SESSION
 //	note|cancel|expire SESSION term=N number=N age=D
@@ -169,6 +170,9 @@ var Commands = map[string]func(l Line) *logpb.Command{
 		return &logpb.Command{Kind: &logpb.Command_AnnounceVersion{AnnounceVersion: &logpb.AnnounceVersion{
 			Replica: l.NumAt(0), MaxVersion: uint32(l.Num("version", 2)),
 		}}}
+	},
+	"activate": func(l Line) *logpb.Command {
+		return &logpb.Command{Kind: &logpb.Command_ActivateVersion{ActivateVersion: &logpb.ActivateVersion{Version: uint32(l.Num("version", 4))}}}
 	},
 	"open": func(l Line) *logpb.Command {
 		open := &logpb.OpenSession{

@@ -2,6 +2,7 @@ package lease
 
 import (
 	"container/heap"
+	"slices"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
@@ -65,6 +66,7 @@ type trackedSession struct {
 	// waiting holds the unacknowledged keepalives, oldest first: at most one that is confirmed but
 	// held back, one that a running check will confirm, and the latest. With the latest alone, a
 	// check that takes longer than the interval between keepalives would never acknowledge any.
+	// During evictions up to maxWithheld confirmed ones are kept, for the same reason.
 	waiting []*waitingKeepalive
 
 	// held means that acknowledgements wait: the session is noted silent in the log, or a note was
@@ -75,14 +77,16 @@ type trackedSession struct {
 	wantCancel    bool
 	expirePending uint64 // number of the proposed expiry; 0: none
 
-	// insistedAt is since when nothing is acknowledged because the member has to let go of a scope and
-	// has not said that it did; Never: it does not.
-	insistedAt core.Time
+	// insistedAt is the time of the oldest eviction that the member has not answered, or Never. While
+	// there is one, only keepalives that were received before answeredTo are acknowledged: the member
+	// has answered every eviction before that time. answeredTo is never after insistedAt.
+	insistedAt, answeredTo core.Time
 }
 
 type waitingKeepalive struct {
 	ack       KeeperAck // its answer
-	check     uint64    // the check that will confirm it; 0: not begun
+	received  core.Time
+	check     uint64 // the check that will confirm it; 0: not begun
 	confirmed bool
 }
 
@@ -136,7 +140,7 @@ func (k *Keeper) Open(now core.Time, g *registry.Registry, notedAt map[core.Sess
 			}
 		}
 		if t.insistedAt = core.Never; s.Insisted {
-			t.insistedAt = now
+			t.insistedAt, t.answeredTo = now, core.MinTime
 		}
 		t.wantCancel = t.held && len(t.waiting) > 0
 		t.nextNote = t.base.Add(core.NoteAfter(t.ttl))
@@ -175,10 +179,32 @@ func (k *Keeper) Insist(now core.Time, id core.SessionID, insist bool) {
 		return
 	}
 	if t.insistedAt = core.Never; insist {
-		t.insistedAt = now
+		t.insistedAt, t.answeredTo = now, core.MinTime
 	}
 	k.dirty[id] = true
 	k.tryAck(t)
+}
+
+// Answered reports, while [Keeper.Insist] is in effect, that the member has answered every eviction
+// from before a time. Keepalives from before that time can be acknowledged, and the member has one TTL
+// from that time to answer the next eviction.
+func (k *Keeper) Answered(id core.SessionID, before core.Time) {
+	t := k.sessions[id]
+	if t == nil || before <= t.insistedAt {
+		return
+	}
+	t.insistedAt, t.answeredTo = before, before
+	k.dirty[id] = true
+	k.tryAck(t)
+}
+
+// maxWithheld is how many keepalives of a session wait for the answers to evictions. A member sends five
+// per TTL.
+const maxWithheld = 8
+
+// withholds reports whether a keepalive must wait for the answer to an eviction.
+func (t *trackedSession) withholds(w *waitingKeepalive) bool {
+	return t.insistedAt != core.Never && w.received >= t.answeredTo
 }
 
 // Ended removes a session that ended.
@@ -212,7 +238,7 @@ func (k *Keeper) Receive(now core.Time, home core.NodeID, conn core.ConnID, f *c
 	k.checkBy = min(k.checkBy, now.Add(t.patience()))
 	t.base, t.silence, t.lastAlive, t.heard = now, 0, now, true
 	t.nextNote, t.suspectAt = now.Add(core.NoteAfter(t.ttl)), core.Never
-	t.wait(&waitingKeepalive{ack: KeeperAck{Ack: &core.Ack{Session: t.id, Number: f.Number}, Home: home, Conn: conn, Cursor: f.Cursor}})
+	t.wait(&waitingKeepalive{received: now, ack: KeeperAck{Ack: &core.Ack{Session: t.id, Number: f.Number}, Home: home, Conn: conn, Cursor: f.Cursor}})
 	k.fresh[t.id] = true
 	// Propose the cancel only after the note that it cancels.
 	t.wantCancel = t.held && t.cancelPending == 0
@@ -346,8 +372,11 @@ func (k *Keeper) Confirmed(check uint64) {
 // tryAck acknowledges the latest confirmed keepalive unless something holds it back. This makes
 // earlier ones obsolete.
 func (k *Keeper) tryAck(t *trackedSession) {
-	for len(t.waiting) > 1 && t.waiting[1].confirmed {
+	for len(t.waiting) > 1 && t.waiting[1].confirmed && !t.withholds(t.waiting[1]) {
 		t.waiting = t.waiting[1:]
+	}
+	for len(t.waiting) > maxWithheld && t.waiting[2].confirmed {
+		t.waiting = slices.Delete(t.waiting, 1, 2)
 	}
 	switch {
 	case len(t.waiting) == 0 || !t.waiting[0].confirmed:
@@ -358,7 +387,7 @@ func (k *Keeper) tryAck(t *trackedSession) {
 		return
 	case t.held:
 		return
-	case t.insistedAt != core.Never:
+	case t.withholds(t.waiting[0]):
 		return
 	}
 	k.acks = append(k.acks, t.waiting[0].ack)

@@ -75,7 +75,7 @@ func (x KeeperDecision_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use KeeperDecision_Kind.Descriptor instead.
 func (KeeperDecision_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{6, 0}
+	return file_log_proto_rawDescGZIP(), []int{8, 0}
 }
 
 type ScopeSpec_Failover int32
@@ -125,7 +125,7 @@ func (x ScopeSpec_Failover) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ScopeSpec_Failover.Descriptor instead.
 func (ScopeSpec_Failover) EnumDescriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{15, 0}
+	return file_log_proto_rawDescGZIP(), []int{17, 0}
 }
 
 type Observation_Health int32
@@ -178,7 +178,7 @@ func (x Observation_Health) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Observation_Health.Descriptor instead.
 func (Observation_Health) EnumDescriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{22, 0}
+	return file_log_proto_rawDescGZIP(), []int{24, 0}
 }
 
 type Node_Stage int32
@@ -236,7 +236,7 @@ func (x Node_Stage) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Node_Stage.Descriptor instead.
 func (Node_Stage) EnumDescriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{25, 0}
+	return file_log_proto_rawDescGZIP(), []int{27, 0}
 }
 
 // Entry is the payload of one log entry: a batch of commands that take effect in order, at one
@@ -321,6 +321,8 @@ type Command struct {
 	Actor string `protobuf:"bytes,4,opt,name=actor,proto3" json:"actor,omitempty"`
 	// The requester's reason, in its own words, for the audit trail.
 	Why string `protobuf:"bytes,5,opt,name=why,proto3" json:"why,omitempty"`
+	// The limits of the member that sent the command. Absent for operators and nodes. Since version 4.
+	Quota *Quota `protobuf:"bytes,6,opt,name=quota,proto3" json:"quota,omitempty"`
 	// Types that are valid to be assigned to Kind:
 	//
 	//	*Command_Bootstrap
@@ -347,6 +349,7 @@ type Command struct {
 	//	*Command_JumpFence
 	//	*Command_Elect
 	//	*Command_Insist
+	//	*Command_ActivateVersion
 	Kind          isCommand_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -415,6 +418,13 @@ func (x *Command) GetWhy() string {
 		return x.Why
 	}
 	return ""
+}
+
+func (x *Command) GetQuota() *Quota {
+	if x != nil {
+		return x.Quota
+	}
+	return nil
 }
 
 func (x *Command) GetKind() isCommand_Kind {
@@ -640,6 +650,15 @@ func (x *Command) GetInsist() *Insist {
 	return nil
 }
 
+func (x *Command) GetActivateVersion() *ActivateVersion {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_ActivateVersion); ok {
+			return x.ActivateVersion
+		}
+	}
+	return nil
+}
+
 type isCommand_Kind interface {
 	isCommand_Kind()
 }
@@ -740,6 +759,10 @@ type Command_Insist struct {
 	Insist *Insist `protobuf:"bytes,33,opt,name=insist,proto3,oneof"`
 }
 
+type Command_ActivateVersion struct {
+	ActivateVersion *ActivateVersion `protobuf:"bytes,34,opt,name=activate_version,json=activateVersion,proto3,oneof"`
+}
+
 func (*Command_Bootstrap) isCommand_Kind() {}
 
 func (*Command_AnnounceVersion) isCommand_Kind() {}
@@ -788,6 +811,118 @@ func (*Command_Elect) isCommand_Kind() {}
 
 func (*Command_Insist) isCommand_Kind() {}
 
+func (*Command_ActivateVersion) isCommand_Kind() {}
+
+// Quota limits how much of the registry one member may use. It is part of the command so that every
+// replica enforces the same limits, whatever its own configuration says.
+type Quota struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	MemberId string                 `protobuf:"bytes,1,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	// The maximum number of live sessions. 0 means the default.
+	Sessions uint32 `protobuf:"varint,2,opt,name=sessions,proto3" json:"sessions,omitempty"`
+	// The maximum number of existing scopes that the member has declared. 0 means the default.
+	Scopes        uint32 `protobuf:"varint,3,opt,name=scopes,proto3" json:"scopes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Quota) Reset() {
+	*x = Quota{}
+	mi := &file_log_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Quota) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Quota) ProtoMessage() {}
+
+func (x *Quota) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Quota.ProtoReflect.Descriptor instead.
+func (*Quota) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Quota) GetMemberId() string {
+	if x != nil {
+		return x.MemberId
+	}
+	return ""
+}
+
+func (x *Quota) GetSessions() uint32 {
+	if x != nil {
+		return x.Sessions
+	}
+	return 0
+}
+
+func (x *Quota) GetScopes() uint32 {
+	if x != nil {
+		return x.Scopes
+	}
+	return 0
+}
+
+// ActivateVersion makes all later commands follow the rules of a protocol version. A build that does
+// not know those rules stops at this command instead of diverging. Since version 4.
+type ActivateVersion struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Version       uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ActivateVersion) Reset() {
+	*x = ActivateVersion{}
+	mi := &file_log_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ActivateVersion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ActivateVersion) ProtoMessage() {}
+
+func (x *ActivateVersion) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ActivateVersion.ProtoReflect.Descriptor instead.
+func (*ActivateVersion) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ActivateVersion) GetVersion() uint32 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
 // Bootstrap is the first command of a registry. Later ones are refused.
 type Bootstrap struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -803,7 +938,7 @@ type Bootstrap struct {
 
 func (x *Bootstrap) Reset() {
 	*x = Bootstrap{}
-	mi := &file_log_proto_msgTypes[2]
+	mi := &file_log_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -815,7 +950,7 @@ func (x *Bootstrap) String() string {
 func (*Bootstrap) ProtoMessage() {}
 
 func (x *Bootstrap) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[2]
+	mi := &file_log_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -828,7 +963,7 @@ func (x *Bootstrap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bootstrap.ProtoReflect.Descriptor instead.
 func (*Bootstrap) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{2}
+	return file_log_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Bootstrap) GetClusterId() string {
@@ -865,7 +1000,7 @@ type AnnounceVersion struct {
 
 func (x *AnnounceVersion) Reset() {
 	*x = AnnounceVersion{}
-	mi := &file_log_proto_msgTypes[3]
+	mi := &file_log_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -877,7 +1012,7 @@ func (x *AnnounceVersion) String() string {
 func (*AnnounceVersion) ProtoMessage() {}
 
 func (x *AnnounceVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[3]
+	mi := &file_log_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -890,7 +1025,7 @@ func (x *AnnounceVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceVersion.ProtoReflect.Descriptor instead.
 func (*AnnounceVersion) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{3}
+	return file_log_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *AnnounceVersion) GetReplica() uint64 {
@@ -941,7 +1076,7 @@ type OpenSession struct {
 
 func (x *OpenSession) Reset() {
 	*x = OpenSession{}
-	mi := &file_log_proto_msgTypes[4]
+	mi := &file_log_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -953,7 +1088,7 @@ func (x *OpenSession) String() string {
 func (*OpenSession) ProtoMessage() {}
 
 func (x *OpenSession) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[4]
+	mi := &file_log_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -966,7 +1101,7 @@ func (x *OpenSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSession.ProtoReflect.Descriptor instead.
 func (*OpenSession) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{4}
+	return file_log_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *OpenSession) GetMemberId() string {
@@ -1048,7 +1183,7 @@ type CloseSession struct {
 
 func (x *CloseSession) Reset() {
 	*x = CloseSession{}
-	mi := &file_log_proto_msgTypes[5]
+	mi := &file_log_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1060,7 +1195,7 @@ func (x *CloseSession) String() string {
 func (*CloseSession) ProtoMessage() {}
 
 func (x *CloseSession) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[5]
+	mi := &file_log_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1073,7 +1208,7 @@ func (x *CloseSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseSession.ProtoReflect.Descriptor instead.
 func (*CloseSession) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{5}
+	return file_log_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *CloseSession) GetSession() uint64 {
@@ -1102,7 +1237,7 @@ type KeeperDecision struct {
 
 func (x *KeeperDecision) Reset() {
 	*x = KeeperDecision{}
-	mi := &file_log_proto_msgTypes[6]
+	mi := &file_log_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1114,7 +1249,7 @@ func (x *KeeperDecision) String() string {
 func (*KeeperDecision) ProtoMessage() {}
 
 func (x *KeeperDecision) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[6]
+	mi := &file_log_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1127,7 +1262,7 @@ func (x *KeeperDecision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeeperDecision.ProtoReflect.Descriptor instead.
 func (*KeeperDecision) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{6}
+	return file_log_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *KeeperDecision) GetTerm() uint64 {
@@ -1185,7 +1320,7 @@ type Selector struct {
 
 func (x *Selector) Reset() {
 	*x = Selector{}
-	mi := &file_log_proto_msgTypes[7]
+	mi := &file_log_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1197,7 +1332,7 @@ func (x *Selector) String() string {
 func (*Selector) ProtoMessage() {}
 
 func (x *Selector) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[7]
+	mi := &file_log_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1210,7 +1345,7 @@ func (x *Selector) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Selector.ProtoReflect.Descriptor instead.
 func (*Selector) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{7}
+	return file_log_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Selector) GetKind() string {
@@ -1260,7 +1395,7 @@ type Stand struct {
 
 func (x *Stand) Reset() {
 	*x = Stand{}
-	mi := &file_log_proto_msgTypes[8]
+	mi := &file_log_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1272,7 +1407,7 @@ func (x *Stand) String() string {
 func (*Stand) ProtoMessage() {}
 
 func (x *Stand) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[8]
+	mi := &file_log_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1285,7 +1420,7 @@ func (x *Stand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stand.ProtoReflect.Descriptor instead.
 func (*Stand) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{8}
+	return file_log_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Stand) GetSession() uint64 {
@@ -1337,7 +1472,7 @@ type Withdraw struct {
 
 func (x *Withdraw) Reset() {
 	*x = Withdraw{}
-	mi := &file_log_proto_msgTypes[9]
+	mi := &file_log_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1349,7 +1484,7 @@ func (x *Withdraw) String() string {
 func (*Withdraw) ProtoMessage() {}
 
 func (x *Withdraw) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[9]
+	mi := &file_log_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1362,7 +1497,7 @@ func (x *Withdraw) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Withdraw.ProtoReflect.Descriptor instead.
 func (*Withdraw) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{9}
+	return file_log_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Withdraw) GetSession() uint64 {
@@ -1404,7 +1539,7 @@ type Resign struct {
 
 func (x *Resign) Reset() {
 	*x = Resign{}
-	mi := &file_log_proto_msgTypes[10]
+	mi := &file_log_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1416,7 +1551,7 @@ func (x *Resign) String() string {
 func (*Resign) ProtoMessage() {}
 
 func (x *Resign) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[10]
+	mi := &file_log_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1429,7 +1564,7 @@ func (x *Resign) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resign.ProtoReflect.Descriptor instead.
 func (*Resign) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{10}
+	return file_log_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Resign) GetSession() uint64 {
@@ -1471,7 +1606,7 @@ type Leadership struct {
 
 func (x *Leadership) Reset() {
 	*x = Leadership{}
-	mi := &file_log_proto_msgTypes[11]
+	mi := &file_log_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1483,7 +1618,7 @@ func (x *Leadership) String() string {
 func (*Leadership) ProtoMessage() {}
 
 func (x *Leadership) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[11]
+	mi := &file_log_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1496,7 +1631,7 @@ func (x *Leadership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Leadership.ProtoReflect.Descriptor instead.
 func (*Leadership) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{11}
+	return file_log_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Leadership) GetScope() string {
@@ -1533,7 +1668,7 @@ type Transfer struct {
 
 func (x *Transfer) Reset() {
 	*x = Transfer{}
-	mi := &file_log_proto_msgTypes[12]
+	mi := &file_log_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1545,7 +1680,7 @@ func (x *Transfer) String() string {
 func (*Transfer) ProtoMessage() {}
 
 func (x *Transfer) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[12]
+	mi := &file_log_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1558,7 +1693,7 @@ func (x *Transfer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transfer.ProtoReflect.Descriptor instead.
 func (*Transfer) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{12}
+	return file_log_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Transfer) GetScope() string {
@@ -1613,7 +1748,7 @@ type Insist struct {
 
 func (x *Insist) Reset() {
 	*x = Insist{}
-	mi := &file_log_proto_msgTypes[13]
+	mi := &file_log_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1625,7 +1760,7 @@ func (x *Insist) String() string {
 func (*Insist) ProtoMessage() {}
 
 func (x *Insist) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[13]
+	mi := &file_log_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1638,7 +1773,7 @@ func (x *Insist) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Insist.ProtoReflect.Descriptor instead.
 func (*Insist) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{13}
+	return file_log_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Insist) GetLeaderships() []*Leadership {
@@ -1659,7 +1794,7 @@ type CancelTransfer struct {
 
 func (x *CancelTransfer) Reset() {
 	*x = CancelTransfer{}
-	mi := &file_log_proto_msgTypes[14]
+	mi := &file_log_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1671,7 +1806,7 @@ func (x *CancelTransfer) String() string {
 func (*CancelTransfer) ProtoMessage() {}
 
 func (x *CancelTransfer) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[14]
+	mi := &file_log_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1684,7 +1819,7 @@ func (x *CancelTransfer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelTransfer.ProtoReflect.Descriptor instead.
 func (*CancelTransfer) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{14}
+	return file_log_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CancelTransfer) GetScope() string {
@@ -1708,7 +1843,7 @@ type ScopeSpec struct {
 
 func (x *ScopeSpec) Reset() {
 	*x = ScopeSpec{}
-	mi := &file_log_proto_msgTypes[15]
+	mi := &file_log_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1720,7 +1855,7 @@ func (x *ScopeSpec) String() string {
 func (*ScopeSpec) ProtoMessage() {}
 
 func (x *ScopeSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[15]
+	mi := &file_log_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1733,7 +1868,7 @@ func (x *ScopeSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScopeSpec.ProtoReflect.Descriptor instead.
 func (*ScopeSpec) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{15}
+	return file_log_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ScopeSpec) GetId() string {
@@ -1782,7 +1917,7 @@ type DeclareScopes struct {
 
 func (x *DeclareScopes) Reset() {
 	*x = DeclareScopes{}
-	mi := &file_log_proto_msgTypes[16]
+	mi := &file_log_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1794,7 +1929,7 @@ func (x *DeclareScopes) String() string {
 func (*DeclareScopes) ProtoMessage() {}
 
 func (x *DeclareScopes) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[16]
+	mi := &file_log_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1807,7 +1942,7 @@ func (x *DeclareScopes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeclareScopes.ProtoReflect.Descriptor instead.
 func (*DeclareScopes) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{16}
+	return file_log_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *DeclareScopes) GetScopes() []*ScopeSpec {
@@ -1835,7 +1970,7 @@ type RetireScopes struct {
 
 func (x *RetireScopes) Reset() {
 	*x = RetireScopes{}
-	mi := &file_log_proto_msgTypes[17]
+	mi := &file_log_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1847,7 +1982,7 @@ func (x *RetireScopes) String() string {
 func (*RetireScopes) ProtoMessage() {}
 
 func (x *RetireScopes) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[17]
+	mi := &file_log_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1860,7 +1995,7 @@ func (x *RetireScopes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireScopes.ProtoReflect.Descriptor instead.
 func (*RetireScopes) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{17}
+	return file_log_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RetireScopes) GetScopes() []string {
@@ -1893,7 +2028,7 @@ type Cordon struct {
 
 func (x *Cordon) Reset() {
 	*x = Cordon{}
-	mi := &file_log_proto_msgTypes[18]
+	mi := &file_log_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1905,7 +2040,7 @@ func (x *Cordon) String() string {
 func (*Cordon) ProtoMessage() {}
 
 func (x *Cordon) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[18]
+	mi := &file_log_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1918,7 +2053,7 @@ func (x *Cordon) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cordon.ProtoReflect.Descriptor instead.
 func (*Cordon) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{18}
+	return file_log_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Cordon) GetMemberId() string {
@@ -1961,7 +2096,7 @@ type EndFormation struct {
 
 func (x *EndFormation) Reset() {
 	*x = EndFormation{}
-	mi := &file_log_proto_msgTypes[19]
+	mi := &file_log_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1973,7 +2108,7 @@ func (x *EndFormation) String() string {
 func (*EndFormation) ProtoMessage() {}
 
 func (x *EndFormation) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[19]
+	mi := &file_log_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1986,7 +2121,7 @@ func (x *EndFormation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndFormation.ProtoReflect.Descriptor instead.
 func (*EndFormation) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{19}
+	return file_log_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *EndFormation) GetFormation() uint64 {
@@ -2006,7 +2141,7 @@ type Elect struct {
 
 func (x *Elect) Reset() {
 	*x = Elect{}
-	mi := &file_log_proto_msgTypes[20]
+	mi := &file_log_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2018,7 +2153,7 @@ func (x *Elect) String() string {
 func (*Elect) ProtoMessage() {}
 
 func (x *Elect) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[20]
+	mi := &file_log_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2031,7 +2166,7 @@ func (x *Elect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Elect.ProtoReflect.Descriptor instead.
 func (*Elect) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{20}
+	return file_log_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Elect) GetScopes() []string {
@@ -2052,7 +2187,7 @@ type ObserveMembers struct {
 
 func (x *ObserveMembers) Reset() {
 	*x = ObserveMembers{}
-	mi := &file_log_proto_msgTypes[21]
+	mi := &file_log_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2064,7 +2199,7 @@ func (x *ObserveMembers) String() string {
 func (*ObserveMembers) ProtoMessage() {}
 
 func (x *ObserveMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[21]
+	mi := &file_log_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2077,7 +2212,7 @@ func (x *ObserveMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObserveMembers.ProtoReflect.Descriptor instead.
 func (*ObserveMembers) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{21}
+	return file_log_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ObserveMembers) GetMembers() []*Observation {
@@ -2100,7 +2235,7 @@ type Observation struct {
 
 func (x *Observation) Reset() {
 	*x = Observation{}
-	mi := &file_log_proto_msgTypes[22]
+	mi := &file_log_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2112,7 +2247,7 @@ func (x *Observation) String() string {
 func (*Observation) ProtoMessage() {}
 
 func (x *Observation) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[22]
+	mi := &file_log_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2125,7 +2260,7 @@ func (x *Observation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Observation.ProtoReflect.Descriptor instead.
 func (*Observation) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{22}
+	return file_log_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Observation) GetMemberId() string {
@@ -2159,7 +2294,7 @@ type ReportSplitBrain struct {
 
 func (x *ReportSplitBrain) Reset() {
 	*x = ReportSplitBrain{}
-	mi := &file_log_proto_msgTypes[23]
+	mi := &file_log_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2171,7 +2306,7 @@ func (x *ReportSplitBrain) String() string {
 func (*ReportSplitBrain) ProtoMessage() {}
 
 func (x *ReportSplitBrain) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[23]
+	mi := &file_log_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2184,7 +2319,7 @@ func (x *ReportSplitBrain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSplitBrain.ProtoReflect.Descriptor instead.
 func (*ReportSplitBrain) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{23}
+	return file_log_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ReportSplitBrain) GetReports() []*SplitBrain {
@@ -2210,7 +2345,7 @@ type SplitBrain struct {
 
 func (x *SplitBrain) Reset() {
 	*x = SplitBrain{}
-	mi := &file_log_proto_msgTypes[24]
+	mi := &file_log_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2222,7 +2357,7 @@ func (x *SplitBrain) String() string {
 func (*SplitBrain) ProtoMessage() {}
 
 func (x *SplitBrain) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[24]
+	mi := &file_log_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2235,7 +2370,7 @@ func (x *SplitBrain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitBrain.ProtoReflect.Descriptor instead.
 func (*SplitBrain) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{24}
+	return file_log_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *SplitBrain) GetScope() string {
@@ -2288,7 +2423,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_log_proto_msgTypes[25]
+	mi := &file_log_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2300,7 +2435,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[25]
+	mi := &file_log_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2313,7 +2448,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{25}
+	return file_log_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Node) GetId() uint64 {
@@ -2397,7 +2532,7 @@ type AddNode struct {
 
 func (x *AddNode) Reset() {
 	*x = AddNode{}
-	mi := &file_log_proto_msgTypes[26]
+	mi := &file_log_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2409,7 +2544,7 @@ func (x *AddNode) String() string {
 func (*AddNode) ProtoMessage() {}
 
 func (x *AddNode) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[26]
+	mi := &file_log_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2422,7 +2557,7 @@ func (x *AddNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddNode.ProtoReflect.Descriptor instead.
 func (*AddNode) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{26}
+	return file_log_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *AddNode) GetNode() *Node {
@@ -2446,7 +2581,7 @@ type RemoveNode struct {
 
 func (x *RemoveNode) Reset() {
 	*x = RemoveNode{}
-	mi := &file_log_proto_msgTypes[27]
+	mi := &file_log_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2458,7 +2593,7 @@ func (x *RemoveNode) String() string {
 func (*RemoveNode) ProtoMessage() {}
 
 func (x *RemoveNode) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[27]
+	mi := &file_log_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2471,7 +2606,7 @@ func (x *RemoveNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNode.ProtoReflect.Descriptor instead.
 func (*RemoveNode) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{27}
+	return file_log_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *RemoveNode) GetName() string {
@@ -2500,7 +2635,7 @@ type ReplaceNode struct {
 
 func (x *ReplaceNode) Reset() {
 	*x = ReplaceNode{}
-	mi := &file_log_proto_msgTypes[28]
+	mi := &file_log_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2512,7 +2647,7 @@ func (x *ReplaceNode) String() string {
 func (*ReplaceNode) ProtoMessage() {}
 
 func (x *ReplaceNode) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[28]
+	mi := &file_log_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2525,7 +2660,7 @@ func (x *ReplaceNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceNode.ProtoReflect.Descriptor instead.
 func (*ReplaceNode) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{28}
+	return file_log_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ReplaceNode) GetName() string {
@@ -2553,7 +2688,7 @@ type MoveRegistrar struct {
 
 func (x *MoveRegistrar) Reset() {
 	*x = MoveRegistrar{}
-	mi := &file_log_proto_msgTypes[29]
+	mi := &file_log_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2565,7 +2700,7 @@ func (x *MoveRegistrar) String() string {
 func (*MoveRegistrar) ProtoMessage() {}
 
 func (x *MoveRegistrar) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[29]
+	mi := &file_log_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2578,7 +2713,7 @@ func (x *MoveRegistrar) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveRegistrar.ProtoReflect.Descriptor instead.
 func (*MoveRegistrar) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{29}
+	return file_log_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *MoveRegistrar) GetTo() string {
@@ -2605,7 +2740,7 @@ type JumpFence struct {
 
 func (x *JumpFence) Reset() {
 	*x = JumpFence{}
-	mi := &file_log_proto_msgTypes[30]
+	mi := &file_log_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2617,7 +2752,7 @@ func (x *JumpFence) String() string {
 func (*JumpFence) ProtoMessage() {}
 
 func (x *JumpFence) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[30]
+	mi := &file_log_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2630,7 +2765,7 @@ func (x *JumpFence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JumpFence.ProtoReflect.Descriptor instead.
 func (*JumpFence) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{30}
+	return file_log_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *JumpFence) GetTo() uint64 {
@@ -2663,7 +2798,7 @@ type Read struct {
 
 func (x *Read) Reset() {
 	*x = Read{}
-	mi := &file_log_proto_msgTypes[31]
+	mi := &file_log_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2675,7 +2810,7 @@ func (x *Read) String() string {
 func (*Read) ProtoMessage() {}
 
 func (x *Read) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[31]
+	mi := &file_log_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2688,7 +2823,7 @@ func (x *Read) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Read.ProtoReflect.Descriptor instead.
 func (*Read) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{31}
+	return file_log_proto_rawDescGZIP(), []int{33}
 }
 
 // Result is the reply to a command.
@@ -2709,7 +2844,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_log_proto_msgTypes[32]
+	mi := &file_log_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2721,7 +2856,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[32]
+	mi := &file_log_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2734,7 +2869,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{32}
+	return file_log_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Result) GetCode() string {
@@ -2822,7 +2957,7 @@ type Record struct {
 
 func (x *Record) Reset() {
 	*x = Record{}
-	mi := &file_log_proto_msgTypes[33]
+	mi := &file_log_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2834,7 +2969,7 @@ func (x *Record) String() string {
 func (*Record) ProtoMessage() {}
 
 func (x *Record) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[33]
+	mi := &file_log_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2847,7 +2982,7 @@ func (x *Record) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Record.ProtoReflect.Descriptor instead.
 func (*Record) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{33}
+	return file_log_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Record) GetSeq() uint64 {
@@ -3065,18 +3200,19 @@ type State struct {
 	// vote again.
 	RemovedNodes map[string]uint64 `protobuf:"bytes,22,rep,name=removed_nodes,json=removedNodes,proto3" json:"removed_nodes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// The protocol version that each replica announced last.
-	Versions         map[uint64]uint32 `protobuf:"bytes,23,rep,name=versions,proto3" json:"versions,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	ActiveVersion    uint32            `protobuf:"varint,24,opt,name=active_version,json=activeVersion,proto3" json:"active_version,omitempty"`
-	FormationMembers uint32            `protobuf:"varint,25,opt,name=formation_members,json=formationMembers,proto3" json:"formation_members,omitempty"`
-	Forming          bool              `protobuf:"varint,26,opt,name=forming,proto3" json:"forming,omitempty"`
+	Versions      map[uint64]uint32 `protobuf:"bytes,23,rep,name=versions,proto3" json:"versions,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	ActiveVersion uint32            `protobuf:"varint,24,opt,name=active_version,json=activeVersion,proto3" json:"active_version,omitempty"`
+	// The version of the latest ActivateVersion. 0 means that the rules of version 1 apply.
+	RulesVersion     uint32 `protobuf:"varint,34,opt,name=rules_version,json=rulesVersion,proto3" json:"rules_version,omitempty"`
+	FormationMembers uint32 `protobuf:"varint,25,opt,name=formation_members,json=formationMembers,proto3" json:"formation_members,omitempty"`
+	Forming          bool   `protobuf:"varint,26,opt,name=forming,proto3" json:"forming,omitempty"`
 	// The number of formations so far.
 	Formation uint64 `protobuf:"varint,27,opt,name=formation,proto3" json:"formation,omitempty"`
 	// After a move to another log, or a jump: how long former leaders may still believe that they
 	// lead. Until then only EndFormation ends the formation. Without it a second leader could be
 	// elected.
 	WaitNs int64 `protobuf:"varint,28,opt,name=wait_ns,json=waitNs,proto3" json:"wait_ns,omitempty"`
-	// The longest TTL of any session ever. Without it a move would not wait for the members of lost
-	// sessions.
+	// The longest TTL of any session ever. Under the rules of version 1, a jump waits that long.
 	LongestTtlNs int64 `protobuf:"varint,29,opt,name=longest_ttl_ns,json=longestTtlNs,proto3" json:"longest_ttl_ns,omitempty"`
 	// The first number given after the latest jump; 0: there was none. Without it the registry would
 	// jump again for every node that asks for the same jump.
@@ -3087,7 +3223,7 @@ type State struct {
 
 func (x *State) Reset() {
 	*x = State{}
-	mi := &file_log_proto_msgTypes[34]
+	mi := &file_log_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3099,7 +3235,7 @@ func (x *State) String() string {
 func (*State) ProtoMessage() {}
 
 func (x *State) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[34]
+	mi := &file_log_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3112,7 +3248,7 @@ func (x *State) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use State.ProtoReflect.Descriptor instead.
 func (*State) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{34}
+	return file_log_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *State) GetFormat() uint32 {
@@ -3304,6 +3440,13 @@ func (x *State) GetActiveVersion() uint32 {
 	return 0
 }
 
+func (x *State) GetRulesVersion() uint32 {
+	if x != nil {
+		return x.RulesVersion
+	}
+	return 0
+}
+
 func (x *State) GetFormationMembers() uint32 {
 	if x != nil {
 		return x.FormationMembers
@@ -3373,7 +3516,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_log_proto_msgTypes[35]
+	mi := &file_log_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3385,7 +3528,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[35]
+	mi := &file_log_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3398,7 +3541,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{35}
+	return file_log_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Session) GetId() uint64 {
@@ -3520,14 +3663,18 @@ type Scope struct {
 	Changed uint64 `protobuf:"varint,10,opt,name=changed,proto3" json:"changed,omitempty"`
 	// The sessions that rest, the latest last. Without them a process would be elected again while what
 	// it did under an earlier term still runs.
-	Rests         []uint64 `protobuf:"varint,11,rep,packed,name=rests,proto3" json:"rests,omitempty"`
+	Rests []uint64 `protobuf:"varint,11,rep,packed,name=rests,proto3" json:"rests,omitempty"`
+	// The member whose quota the scope counts against; empty if there is none. Since version 4.
+	DeclaredBy string `protobuf:"bytes,12,opt,name=declared_by,json=declaredBy,proto3" json:"declared_by,omitempty"`
+	// Belongs to the current leadership. Since version 4.
+	Hold          *Hold `protobuf:"bytes,13,opt,name=hold,proto3" json:"hold,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Scope) Reset() {
 	*x = Scope{}
-	mi := &file_log_proto_msgTypes[36]
+	mi := &file_log_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3539,7 +3686,7 @@ func (x *Scope) String() string {
 func (*Scope) ProtoMessage() {}
 
 func (x *Scope) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[36]
+	mi := &file_log_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3552,7 +3699,7 @@ func (x *Scope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scope.ProtoReflect.Descriptor instead.
 func (*Scope) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{36}
+	return file_log_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Scope) GetSpec() *ScopeSpec {
@@ -3632,6 +3779,86 @@ func (x *Scope) GetRests() []uint64 {
 	return nil
 }
 
+func (x *Scope) GetDeclaredBy() string {
+	if x != nil {
+		return x.DeclaredBy
+	}
+	return ""
+}
+
+func (x *Scope) GetHold() *Hold {
+	if x != nil {
+		return x.Hold
+	}
+	return nil
+}
+
+// Hold keeps a scope with its current leader. The times are Unix seconds by the wall clock of the
+// registrar; 0 means unset.
+type Hold struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Automatic rebalancing leaves the scope alone until then, because an operator placed it.
+	RebalanceAfter uint64 `protobuf:"varint,1,opt,name=rebalance_after,json=rebalanceAfter,proto3" json:"rebalance_after,omitempty"`
+	// Drains and rebalancing leave the scope alone until then, because no successor could prepare.
+	RetryAfter uint64 `protobuf:"varint,2,opt,name=retry_after,json=retryAfter,proto3" json:"retry_after,omitempty"`
+	// A leader that resigns before then is re-elected. It was asked to hand over, and may have begun to
+	// stop before the request was cancelled.
+	ReelectBefore uint64 `protobuf:"varint,3,opt,name=reelect_before,json=reelectBefore,proto3" json:"reelect_before,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Hold) Reset() {
+	*x = Hold{}
+	mi := &file_log_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Hold) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Hold) ProtoMessage() {}
+
+func (x *Hold) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Hold.ProtoReflect.Descriptor instead.
+func (*Hold) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *Hold) GetRebalanceAfter() uint64 {
+	if x != nil {
+		return x.RebalanceAfter
+	}
+	return 0
+}
+
+func (x *Hold) GetRetryAfter() uint64 {
+	if x != nil {
+		return x.RetryAfter
+	}
+	return 0
+}
+
+func (x *Hold) GetReelectBefore() uint64 {
+	if x != nil {
+		return x.ReelectBefore
+	}
+	return 0
+}
+
 // Ask is a pending request to the leader of a scope to hand it over.
 type Ask struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3654,15 +3881,18 @@ type Ask struct {
 	WithinNs *int64 `protobuf:"varint,10,opt,name=within_ns,json=withinNs,proto3,oneof" json:"within_ns,omitempty"`
 	// See Transfer.
 	ToSession uint64 `protobuf:"varint,11,opt,name=to_session,json=toSession,proto3" json:"to_session,omitempty"`
-	// Sessions that took too long to prepare. They are passed over as long as this request stands.
-	Late          []uint64 `protobuf:"varint,12,rep,packed,name=late,proto3" json:"late,omitempty"`
+	// Sessions that took too long to prepare, or failed to. They are passed over while this request is
+	// pending.
+	Late []uint64 `protobuf:"varint,12,rep,packed,name=late,proto3" json:"late,omitempty"`
+	// An operator chose to_member. Since version 4.
+	Named         bool `protobuf:"varint,13,opt,name=named,proto3" json:"named,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Ask) Reset() {
 	*x = Ask{}
-	mi := &file_log_proto_msgTypes[37]
+	mi := &file_log_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3674,7 +3904,7 @@ func (x *Ask) String() string {
 func (*Ask) ProtoMessage() {}
 
 func (x *Ask) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[37]
+	mi := &file_log_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3687,7 +3917,7 @@ func (x *Ask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ask.ProtoReflect.Descriptor instead.
 func (*Ask) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{37}
+	return file_log_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Ask) GetReason() string {
@@ -3774,6 +4004,13 @@ func (x *Ask) GetLate() []uint64 {
 	return nil
 }
 
+func (x *Ask) GetNamed() bool {
+	if x != nil {
+		return x.Named
+	}
+	return false
+}
+
 // Reply is a kept reply to a request.
 type Reply struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3786,7 +4023,7 @@ type Reply struct {
 
 func (x *Reply) Reset() {
 	*x = Reply{}
-	mi := &file_log_proto_msgTypes[38]
+	mi := &file_log_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3798,7 +4035,7 @@ func (x *Reply) String() string {
 func (*Reply) ProtoMessage() {}
 
 func (x *Reply) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[38]
+	mi := &file_log_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3811,7 +4048,7 @@ func (x *Reply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reply.ProtoReflect.Descriptor instead.
 func (*Reply) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{38}
+	return file_log_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Reply) GetRequestId() string {
@@ -3847,7 +4084,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_log_proto_msgTypes[39]
+	mi := &file_log_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3859,7 +4096,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[39]
+	mi := &file_log_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3872,7 +4109,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{39}
+	return file_log_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Snapshot) GetState() []byte {
@@ -3925,7 +4162,7 @@ type Lead struct {
 
 func (x *Lead) Reset() {
 	*x = Lead{}
-	mi := &file_log_proto_msgTypes[40]
+	mi := &file_log_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3937,7 +4174,7 @@ func (x *Lead) String() string {
 func (*Lead) ProtoMessage() {}
 
 func (x *Lead) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[40]
+	mi := &file_log_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3950,7 +4187,7 @@ func (x *Lead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lead.ProtoReflect.Descriptor instead.
 func (*Lead) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{40}
+	return file_log_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Lead) GetSchema() uint32 {
@@ -4063,7 +4300,7 @@ type StoredHead struct {
 
 func (x *StoredHead) Reset() {
 	*x = StoredHead{}
-	mi := &file_log_proto_msgTypes[41]
+	mi := &file_log_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4075,7 +4312,7 @@ func (x *StoredHead) String() string {
 func (*StoredHead) ProtoMessage() {}
 
 func (x *StoredHead) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[41]
+	mi := &file_log_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4088,7 +4325,7 @@ func (x *StoredHead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredHead.ProtoReflect.Descriptor instead.
 func (*StoredHead) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{41}
+	return file_log_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *StoredHead) GetLead() *Lead {
@@ -4161,7 +4398,7 @@ type StoredSnapshotPlace struct {
 
 func (x *StoredSnapshotPlace) Reset() {
 	*x = StoredSnapshotPlace{}
-	mi := &file_log_proto_msgTypes[42]
+	mi := &file_log_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4173,7 +4410,7 @@ func (x *StoredSnapshotPlace) String() string {
 func (*StoredSnapshotPlace) ProtoMessage() {}
 
 func (x *StoredSnapshotPlace) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[42]
+	mi := &file_log_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4186,7 +4423,7 @@ func (x *StoredSnapshotPlace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredSnapshotPlace.ProtoReflect.Descriptor instead.
 func (*StoredSnapshotPlace) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{42}
+	return file_log_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *StoredSnapshotPlace) GetIndex() uint64 {
@@ -4239,7 +4476,7 @@ type StoredEntry struct {
 
 func (x *StoredEntry) Reset() {
 	*x = StoredEntry{}
-	mi := &file_log_proto_msgTypes[43]
+	mi := &file_log_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4251,7 +4488,7 @@ func (x *StoredEntry) String() string {
 func (*StoredEntry) ProtoMessage() {}
 
 func (x *StoredEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[43]
+	mi := &file_log_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4264,7 +4501,7 @@ func (x *StoredEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredEntry.ProtoReflect.Descriptor instead.
 func (*StoredEntry) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{43}
+	return file_log_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *StoredEntry) GetIndex() uint64 {
@@ -4309,7 +4546,7 @@ type StoredSnapshot struct {
 
 func (x *StoredSnapshot) Reset() {
 	*x = StoredSnapshot{}
-	mi := &file_log_proto_msgTypes[44]
+	mi := &file_log_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4321,7 +4558,7 @@ func (x *StoredSnapshot) String() string {
 func (*StoredSnapshot) ProtoMessage() {}
 
 func (x *StoredSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[44]
+	mi := &file_log_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4334,7 +4571,7 @@ func (x *StoredSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredSnapshot.ProtoReflect.Descriptor instead.
 func (*StoredSnapshot) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{44}
+	return file_log_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *StoredSnapshot) GetIndex() uint64 {
@@ -4397,7 +4634,7 @@ type StoreMark struct {
 
 func (x *StoreMark) Reset() {
 	*x = StoreMark{}
-	mi := &file_log_proto_msgTypes[45]
+	mi := &file_log_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4409,7 +4646,7 @@ func (x *StoreMark) String() string {
 func (*StoreMark) ProtoMessage() {}
 
 func (x *StoreMark) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[45]
+	mi := &file_log_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4422,7 +4659,7 @@ func (x *StoreMark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreMark.ProtoReflect.Descriptor instead.
 func (*StoreMark) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{45}
+	return file_log_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *StoreMark) GetClusterId() string {
@@ -4521,7 +4758,7 @@ type StoredIndex struct {
 
 func (x *StoredIndex) Reset() {
 	*x = StoredIndex{}
-	mi := &file_log_proto_msgTypes[46]
+	mi := &file_log_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4533,7 +4770,7 @@ func (x *StoredIndex) String() string {
 func (*StoredIndex) ProtoMessage() {}
 
 func (x *StoredIndex) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[46]
+	mi := &file_log_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4546,7 +4783,7 @@ func (x *StoredIndex) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredIndex.ProtoReflect.Descriptor instead.
 func (*StoredIndex) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{46}
+	return file_log_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *StoredIndex) GetServer() string {
@@ -4601,7 +4838,7 @@ type StoredCell struct {
 
 func (x *StoredCell) Reset() {
 	*x = StoredCell{}
-	mi := &file_log_proto_msgTypes[47]
+	mi := &file_log_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4613,7 +4850,7 @@ func (x *StoredCell) String() string {
 func (*StoredCell) ProtoMessage() {}
 
 func (x *StoredCell) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[47]
+	mi := &file_log_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4626,7 +4863,7 @@ func (x *StoredCell) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredCell.ProtoReflect.Descriptor instead.
 func (*StoredCell) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{47}
+	return file_log_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *StoredCell) GetName() string {
@@ -4653,7 +4890,7 @@ type StoredCells struct {
 
 func (x *StoredCells) Reset() {
 	*x = StoredCells{}
-	mi := &file_log_proto_msgTypes[48]
+	mi := &file_log_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4665,7 +4902,7 @@ func (x *StoredCells) String() string {
 func (*StoredCells) ProtoMessage() {}
 
 func (x *StoredCells) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[48]
+	mi := &file_log_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4678,7 +4915,7 @@ func (x *StoredCells) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredCells.ProtoReflect.Descriptor instead.
 func (*StoredCells) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{48}
+	return file_log_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *StoredCells) GetCells() []*StoredCell {
@@ -4701,7 +4938,7 @@ type StoredBatch struct {
 
 func (x *StoredBatch) Reset() {
 	*x = StoredBatch{}
-	mi := &file_log_proto_msgTypes[49]
+	mi := &file_log_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4713,7 +4950,7 @@ func (x *StoredBatch) String() string {
 func (*StoredBatch) ProtoMessage() {}
 
 func (x *StoredBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[49]
+	mi := &file_log_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4726,7 +4963,7 @@ func (x *StoredBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredBatch.ProtoReflect.Descriptor instead.
 func (*StoredBatch) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{49}
+	return file_log_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *StoredBatch) GetObject() string {
@@ -4758,14 +4995,15 @@ const file_log_proto_rawDesc = "" +
 	"\x05Entry\x12\x1a\n" +
 	"\bproposer\x18\x01 \x01(\x04R\bproposer\x12\x17\n" +
 	"\awall_ns\x18\x02 \x01(\x03R\x06wallNs\x12@\n" +
-	"\bcommands\x18\x03 \x03(\v2$.omnirelay.leadership.log.v1.CommandR\bcommands\"\x9a\x0f\n" +
+	"\bcommands\x18\x03 \x03(\v2$.omnirelay.leadership.log.v1.CommandR\bcommands\"\xaf\x10\n" +
 	"\aCommand\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12\x12\n" +
 	"\x04base\x18\x02 \x01(\x04R\x04base\x12%\n" +
 	"\x0ecorrelation_id\x18\x03 \x01(\tR\rcorrelationId\x12\x14\n" +
 	"\x05actor\x18\x04 \x01(\tR\x05actor\x12\x10\n" +
-	"\x03why\x18\x05 \x01(\tR\x03why\x12F\n" +
+	"\x03why\x18\x05 \x01(\tR\x03why\x128\n" +
+	"\x05quota\x18\x06 \x01(\v2\".omnirelay.leadership.log.v1.QuotaR\x05quota\x12F\n" +
 	"\tbootstrap\x18\n" +
 	" \x01(\v2&.omnirelay.leadership.log.v1.BootstrapH\x00R\tbootstrap\x12Y\n" +
 	"\x10announce_version\x18\v \x01(\v2,.omnirelay.leadership.log.v1.AnnounceVersionH\x00R\x0fannounceVersion\x12M\n" +
@@ -4792,8 +5030,15 @@ const file_log_proto_rawDesc = "" +
 	"\n" +
 	"jump_fence\x18\x1f \x01(\v2&.omnirelay.leadership.log.v1.JumpFenceH\x00R\tjumpFence\x12:\n" +
 	"\x05elect\x18  \x01(\v2\".omnirelay.leadership.log.v1.ElectH\x00R\x05elect\x12=\n" +
-	"\x06insist\x18! \x01(\v2#.omnirelay.leadership.log.v1.InsistH\x00R\x06insistB\x06\n" +
-	"\x04kind\"o\n" +
+	"\x06insist\x18! \x01(\v2#.omnirelay.leadership.log.v1.InsistH\x00R\x06insist\x12Y\n" +
+	"\x10activate_version\x18\" \x01(\v2,.omnirelay.leadership.log.v1.ActivateVersionH\x00R\x0factivateVersionB\x06\n" +
+	"\x04kind\"X\n" +
+	"\x05Quota\x12\x1b\n" +
+	"\tmember_id\x18\x01 \x01(\tR\bmemberId\x12\x1a\n" +
+	"\bsessions\x18\x02 \x01(\rR\bsessions\x12\x16\n" +
+	"\x06scopes\x18\x03 \x01(\rR\x06scopes\"+\n" +
+	"\x0fActivateVersion\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\rR\aversion\"o\n" +
 	"\tBootstrap\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x16\n" +
@@ -4994,7 +5239,7 @@ const file_log_proto_rawDesc = "" +
 	"\aaddress\x18\x17 \x01(\tR\aaddress\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8b\x10\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb0\x10\n" +
 	"\x05State\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x1d\n" +
 	"\n" +
@@ -5027,7 +5272,8 @@ const file_log_proto_rawDesc = "" +
 	"\x05nodes\x18\x15 \x03(\v2-.omnirelay.leadership.log.v1.State.NodesEntryR\x05nodes\x12Y\n" +
 	"\rremoved_nodes\x18\x16 \x03(\v24.omnirelay.leadership.log.v1.State.RemovedNodesEntryR\fremovedNodes\x12L\n" +
 	"\bversions\x18\x17 \x03(\v20.omnirelay.leadership.log.v1.State.VersionsEntryR\bversions\x12%\n" +
-	"\x0eactive_version\x18\x18 \x01(\rR\ractiveVersion\x12+\n" +
+	"\x0eactive_version\x18\x18 \x01(\rR\ractiveVersion\x12#\n" +
+	"\rrules_version\x18\" \x01(\rR\frulesVersion\x12+\n" +
 	"\x11formation_members\x18\x19 \x01(\rR\x10formationMembers\x12\x18\n" +
 	"\aforming\x18\x1a \x01(\bR\aforming\x12\x1c\n" +
 	"\tformation\x18\x1b \x01(\x04R\tformation\x12\x17\n" +
@@ -5075,7 +5321,7 @@ const file_log_proto_rawDesc = "" +
 	"\aaddress\x18\x0e \x01(\tR\aaddress\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa5\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xfd\x03\n" +
 	"\x05Scope\x12:\n" +
 	"\x04spec\x18\x01 \x01(\v2&.omnirelay.leadership.log.v1.ScopeSpecR\x04spec\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x16\n" +
@@ -5089,7 +5335,15 @@ const file_log_proto_rawDesc = "" +
 	"\bfailover\x18\t \x01(\x0e2/.omnirelay.leadership.log.v1.ScopeSpec.FailoverR\bfailover\x12\x18\n" +
 	"\achanged\x18\n" +
 	" \x01(\x04R\achanged\x12\x14\n" +
-	"\x05rests\x18\v \x03(\x04R\x05rests\"\xd6\x02\n" +
+	"\x05rests\x18\v \x03(\x04R\x05rests\x12\x1f\n" +
+	"\vdeclared_by\x18\f \x01(\tR\n" +
+	"declaredBy\x125\n" +
+	"\x04hold\x18\r \x01(\v2!.omnirelay.leadership.log.v1.HoldR\x04hold\"w\n" +
+	"\x04Hold\x12'\n" +
+	"\x0frebalance_after\x18\x01 \x01(\x04R\x0erebalanceAfter\x12\x1f\n" +
+	"\vretry_after\x18\x02 \x01(\x04R\n" +
+	"retryAfter\x12%\n" +
+	"\x0ereelect_before\x18\x03 \x01(\x04R\rreelectBefore\"\xec\x02\n" +
 	"\x03Ask\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x1b\n" +
 	"\tto_member\x18\x02 \x01(\tR\btoMember\x12%\n" +
@@ -5104,7 +5358,8 @@ const file_log_proto_rawDesc = "" +
 	" \x01(\x03H\x00R\bwithinNs\x88\x01\x01\x12\x1d\n" +
 	"\n" +
 	"to_session\x18\v \x01(\x04R\ttoSession\x12\x12\n" +
-	"\x04late\x18\f \x03(\x04R\x04lateB\f\n" +
+	"\x04late\x18\f \x03(\x04R\x04late\x12\x14\n" +
+	"\x05named\x18\r \x01(\bR\x05namedB\f\n" +
 	"\n" +
 	"_within_ns\"\x7f\n" +
 	"\x05Reply\x12\x1d\n" +
@@ -5210,7 +5465,7 @@ func file_log_proto_rawDescGZIP() []byte {
 }
 
 var file_log_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 63)
+var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 66)
 var file_log_proto_goTypes = []any{
 	(KeeperDecision_Kind)(0),    // 0: omnirelay.leadership.log.v1.KeeperDecision.Kind
 	(ScopeSpec_Failover)(0),     // 1: omnirelay.leadership.log.v1.ScopeSpec.Failover
@@ -5218,143 +5473,149 @@ var file_log_proto_goTypes = []any{
 	(Node_Stage)(0),             // 3: omnirelay.leadership.log.v1.Node.Stage
 	(*Entry)(nil),               // 4: omnirelay.leadership.log.v1.Entry
 	(*Command)(nil),             // 5: omnirelay.leadership.log.v1.Command
-	(*Bootstrap)(nil),           // 6: omnirelay.leadership.log.v1.Bootstrap
-	(*AnnounceVersion)(nil),     // 7: omnirelay.leadership.log.v1.AnnounceVersion
-	(*OpenSession)(nil),         // 8: omnirelay.leadership.log.v1.OpenSession
-	(*CloseSession)(nil),        // 9: omnirelay.leadership.log.v1.CloseSession
-	(*KeeperDecision)(nil),      // 10: omnirelay.leadership.log.v1.KeeperDecision
-	(*Selector)(nil),            // 11: omnirelay.leadership.log.v1.Selector
-	(*Stand)(nil),               // 12: omnirelay.leadership.log.v1.Stand
-	(*Withdraw)(nil),            // 13: omnirelay.leadership.log.v1.Withdraw
-	(*Resign)(nil),              // 14: omnirelay.leadership.log.v1.Resign
-	(*Leadership)(nil),          // 15: omnirelay.leadership.log.v1.Leadership
-	(*Transfer)(nil),            // 16: omnirelay.leadership.log.v1.Transfer
-	(*Insist)(nil),              // 17: omnirelay.leadership.log.v1.Insist
-	(*CancelTransfer)(nil),      // 18: omnirelay.leadership.log.v1.CancelTransfer
-	(*ScopeSpec)(nil),           // 19: omnirelay.leadership.log.v1.ScopeSpec
-	(*DeclareScopes)(nil),       // 20: omnirelay.leadership.log.v1.DeclareScopes
-	(*RetireScopes)(nil),        // 21: omnirelay.leadership.log.v1.RetireScopes
-	(*Cordon)(nil),              // 22: omnirelay.leadership.log.v1.Cordon
-	(*EndFormation)(nil),        // 23: omnirelay.leadership.log.v1.EndFormation
-	(*Elect)(nil),               // 24: omnirelay.leadership.log.v1.Elect
-	(*ObserveMembers)(nil),      // 25: omnirelay.leadership.log.v1.ObserveMembers
-	(*Observation)(nil),         // 26: omnirelay.leadership.log.v1.Observation
-	(*ReportSplitBrain)(nil),    // 27: omnirelay.leadership.log.v1.ReportSplitBrain
-	(*SplitBrain)(nil),          // 28: omnirelay.leadership.log.v1.SplitBrain
-	(*Node)(nil),                // 29: omnirelay.leadership.log.v1.Node
-	(*AddNode)(nil),             // 30: omnirelay.leadership.log.v1.AddNode
-	(*RemoveNode)(nil),          // 31: omnirelay.leadership.log.v1.RemoveNode
-	(*ReplaceNode)(nil),         // 32: omnirelay.leadership.log.v1.ReplaceNode
-	(*MoveRegistrar)(nil),       // 33: omnirelay.leadership.log.v1.MoveRegistrar
-	(*JumpFence)(nil),           // 34: omnirelay.leadership.log.v1.JumpFence
-	(*Read)(nil),                // 35: omnirelay.leadership.log.v1.Read
-	(*Result)(nil),              // 36: omnirelay.leadership.log.v1.Result
-	(*Record)(nil),              // 37: omnirelay.leadership.log.v1.Record
-	(*State)(nil),               // 38: omnirelay.leadership.log.v1.State
-	(*Session)(nil),             // 39: omnirelay.leadership.log.v1.Session
-	(*Scope)(nil),               // 40: omnirelay.leadership.log.v1.Scope
-	(*Ask)(nil),                 // 41: omnirelay.leadership.log.v1.Ask
-	(*Reply)(nil),               // 42: omnirelay.leadership.log.v1.Reply
-	(*Snapshot)(nil),            // 43: omnirelay.leadership.log.v1.Snapshot
-	(*Lead)(nil),                // 44: omnirelay.leadership.log.v1.Lead
-	(*StoredHead)(nil),          // 45: omnirelay.leadership.log.v1.StoredHead
-	(*StoredSnapshotPlace)(nil), // 46: omnirelay.leadership.log.v1.StoredSnapshotPlace
-	(*StoredEntry)(nil),         // 47: omnirelay.leadership.log.v1.StoredEntry
-	(*StoredSnapshot)(nil),      // 48: omnirelay.leadership.log.v1.StoredSnapshot
-	(*StoreMark)(nil),           // 49: omnirelay.leadership.log.v1.StoreMark
-	(*StoredIndex)(nil),         // 50: omnirelay.leadership.log.v1.StoredIndex
-	(*StoredCell)(nil),          // 51: omnirelay.leadership.log.v1.StoredCell
-	(*StoredCells)(nil),         // 52: omnirelay.leadership.log.v1.StoredCells
-	(*StoredBatch)(nil),         // 53: omnirelay.leadership.log.v1.StoredBatch
-	nil,                         // 54: omnirelay.leadership.log.v1.OpenSession.LabelsEntry
-	nil,                         // 55: omnirelay.leadership.log.v1.Selector.LabelsEntry
-	nil,                         // 56: omnirelay.leadership.log.v1.ScopeSpec.LabelsEntry
-	nil,                         // 57: omnirelay.leadership.log.v1.Record.LabelsEntry
-	nil,                         // 58: omnirelay.leadership.log.v1.State.CordonedEntry
-	nil,                         // 59: omnirelay.leadership.log.v1.State.DrainingEntry
-	nil,                         // 60: omnirelay.leadership.log.v1.State.DrainWithinNsEntry
-	nil,                         // 61: omnirelay.leadership.log.v1.State.ObservedEntry
-	nil,                         // 62: omnirelay.leadership.log.v1.State.NodesEntry
-	nil,                         // 63: omnirelay.leadership.log.v1.State.RemovedNodesEntry
-	nil,                         // 64: omnirelay.leadership.log.v1.State.VersionsEntry
-	nil,                         // 65: omnirelay.leadership.log.v1.Session.LabelsEntry
-	nil,                         // 66: omnirelay.leadership.log.v1.StoredHead.AttestedEntry
+	(*Quota)(nil),               // 6: omnirelay.leadership.log.v1.Quota
+	(*ActivateVersion)(nil),     // 7: omnirelay.leadership.log.v1.ActivateVersion
+	(*Bootstrap)(nil),           // 8: omnirelay.leadership.log.v1.Bootstrap
+	(*AnnounceVersion)(nil),     // 9: omnirelay.leadership.log.v1.AnnounceVersion
+	(*OpenSession)(nil),         // 10: omnirelay.leadership.log.v1.OpenSession
+	(*CloseSession)(nil),        // 11: omnirelay.leadership.log.v1.CloseSession
+	(*KeeperDecision)(nil),      // 12: omnirelay.leadership.log.v1.KeeperDecision
+	(*Selector)(nil),            // 13: omnirelay.leadership.log.v1.Selector
+	(*Stand)(nil),               // 14: omnirelay.leadership.log.v1.Stand
+	(*Withdraw)(nil),            // 15: omnirelay.leadership.log.v1.Withdraw
+	(*Resign)(nil),              // 16: omnirelay.leadership.log.v1.Resign
+	(*Leadership)(nil),          // 17: omnirelay.leadership.log.v1.Leadership
+	(*Transfer)(nil),            // 18: omnirelay.leadership.log.v1.Transfer
+	(*Insist)(nil),              // 19: omnirelay.leadership.log.v1.Insist
+	(*CancelTransfer)(nil),      // 20: omnirelay.leadership.log.v1.CancelTransfer
+	(*ScopeSpec)(nil),           // 21: omnirelay.leadership.log.v1.ScopeSpec
+	(*DeclareScopes)(nil),       // 22: omnirelay.leadership.log.v1.DeclareScopes
+	(*RetireScopes)(nil),        // 23: omnirelay.leadership.log.v1.RetireScopes
+	(*Cordon)(nil),              // 24: omnirelay.leadership.log.v1.Cordon
+	(*EndFormation)(nil),        // 25: omnirelay.leadership.log.v1.EndFormation
+	(*Elect)(nil),               // 26: omnirelay.leadership.log.v1.Elect
+	(*ObserveMembers)(nil),      // 27: omnirelay.leadership.log.v1.ObserveMembers
+	(*Observation)(nil),         // 28: omnirelay.leadership.log.v1.Observation
+	(*ReportSplitBrain)(nil),    // 29: omnirelay.leadership.log.v1.ReportSplitBrain
+	(*SplitBrain)(nil),          // 30: omnirelay.leadership.log.v1.SplitBrain
+	(*Node)(nil),                // 31: omnirelay.leadership.log.v1.Node
+	(*AddNode)(nil),             // 32: omnirelay.leadership.log.v1.AddNode
+	(*RemoveNode)(nil),          // 33: omnirelay.leadership.log.v1.RemoveNode
+	(*ReplaceNode)(nil),         // 34: omnirelay.leadership.log.v1.ReplaceNode
+	(*MoveRegistrar)(nil),       // 35: omnirelay.leadership.log.v1.MoveRegistrar
+	(*JumpFence)(nil),           // 36: omnirelay.leadership.log.v1.JumpFence
+	(*Read)(nil),                // 37: omnirelay.leadership.log.v1.Read
+	(*Result)(nil),              // 38: omnirelay.leadership.log.v1.Result
+	(*Record)(nil),              // 39: omnirelay.leadership.log.v1.Record
+	(*State)(nil),               // 40: omnirelay.leadership.log.v1.State
+	(*Session)(nil),             // 41: omnirelay.leadership.log.v1.Session
+	(*Scope)(nil),               // 42: omnirelay.leadership.log.v1.Scope
+	(*Hold)(nil),                // 43: omnirelay.leadership.log.v1.Hold
+	(*Ask)(nil),                 // 44: omnirelay.leadership.log.v1.Ask
+	(*Reply)(nil),               // 45: omnirelay.leadership.log.v1.Reply
+	(*Snapshot)(nil),            // 46: omnirelay.leadership.log.v1.Snapshot
+	(*Lead)(nil),                // 47: omnirelay.leadership.log.v1.Lead
+	(*StoredHead)(nil),          // 48: omnirelay.leadership.log.v1.StoredHead
+	(*StoredSnapshotPlace)(nil), // 49: omnirelay.leadership.log.v1.StoredSnapshotPlace
+	(*StoredEntry)(nil),         // 50: omnirelay.leadership.log.v1.StoredEntry
+	(*StoredSnapshot)(nil),      // 51: omnirelay.leadership.log.v1.StoredSnapshot
+	(*StoreMark)(nil),           // 52: omnirelay.leadership.log.v1.StoreMark
+	(*StoredIndex)(nil),         // 53: omnirelay.leadership.log.v1.StoredIndex
+	(*StoredCell)(nil),          // 54: omnirelay.leadership.log.v1.StoredCell
+	(*StoredCells)(nil),         // 55: omnirelay.leadership.log.v1.StoredCells
+	(*StoredBatch)(nil),         // 56: omnirelay.leadership.log.v1.StoredBatch
+	nil,                         // 57: omnirelay.leadership.log.v1.OpenSession.LabelsEntry
+	nil,                         // 58: omnirelay.leadership.log.v1.Selector.LabelsEntry
+	nil,                         // 59: omnirelay.leadership.log.v1.ScopeSpec.LabelsEntry
+	nil,                         // 60: omnirelay.leadership.log.v1.Record.LabelsEntry
+	nil,                         // 61: omnirelay.leadership.log.v1.State.CordonedEntry
+	nil,                         // 62: omnirelay.leadership.log.v1.State.DrainingEntry
+	nil,                         // 63: omnirelay.leadership.log.v1.State.DrainWithinNsEntry
+	nil,                         // 64: omnirelay.leadership.log.v1.State.ObservedEntry
+	nil,                         // 65: omnirelay.leadership.log.v1.State.NodesEntry
+	nil,                         // 66: omnirelay.leadership.log.v1.State.RemovedNodesEntry
+	nil,                         // 67: omnirelay.leadership.log.v1.State.VersionsEntry
+	nil,                         // 68: omnirelay.leadership.log.v1.Session.LabelsEntry
+	nil,                         // 69: omnirelay.leadership.log.v1.StoredHead.AttestedEntry
 }
 var file_log_proto_depIdxs = []int32{
 	5,  // 0: omnirelay.leadership.log.v1.Entry.commands:type_name -> omnirelay.leadership.log.v1.Command
-	6,  // 1: omnirelay.leadership.log.v1.Command.bootstrap:type_name -> omnirelay.leadership.log.v1.Bootstrap
-	7,  // 2: omnirelay.leadership.log.v1.Command.announce_version:type_name -> omnirelay.leadership.log.v1.AnnounceVersion
-	8,  // 3: omnirelay.leadership.log.v1.Command.open_session:type_name -> omnirelay.leadership.log.v1.OpenSession
-	9,  // 4: omnirelay.leadership.log.v1.Command.close_session:type_name -> omnirelay.leadership.log.v1.CloseSession
-	10, // 5: omnirelay.leadership.log.v1.Command.keeper:type_name -> omnirelay.leadership.log.v1.KeeperDecision
-	12, // 6: omnirelay.leadership.log.v1.Command.stand:type_name -> omnirelay.leadership.log.v1.Stand
-	13, // 7: omnirelay.leadership.log.v1.Command.withdraw:type_name -> omnirelay.leadership.log.v1.Withdraw
-	14, // 8: omnirelay.leadership.log.v1.Command.resign:type_name -> omnirelay.leadership.log.v1.Resign
-	16, // 9: omnirelay.leadership.log.v1.Command.transfer:type_name -> omnirelay.leadership.log.v1.Transfer
-	18, // 10: omnirelay.leadership.log.v1.Command.cancel_transfer:type_name -> omnirelay.leadership.log.v1.CancelTransfer
-	20, // 11: omnirelay.leadership.log.v1.Command.declare_scopes:type_name -> omnirelay.leadership.log.v1.DeclareScopes
-	21, // 12: omnirelay.leadership.log.v1.Command.retire_scopes:type_name -> omnirelay.leadership.log.v1.RetireScopes
-	22, // 13: omnirelay.leadership.log.v1.Command.cordon:type_name -> omnirelay.leadership.log.v1.Cordon
-	23, // 14: omnirelay.leadership.log.v1.Command.end_formation:type_name -> omnirelay.leadership.log.v1.EndFormation
-	35, // 15: omnirelay.leadership.log.v1.Command.read:type_name -> omnirelay.leadership.log.v1.Read
-	25, // 16: omnirelay.leadership.log.v1.Command.observe_members:type_name -> omnirelay.leadership.log.v1.ObserveMembers
-	27, // 17: omnirelay.leadership.log.v1.Command.report_split_brain:type_name -> omnirelay.leadership.log.v1.ReportSplitBrain
-	30, // 18: omnirelay.leadership.log.v1.Command.add_node:type_name -> omnirelay.leadership.log.v1.AddNode
-	31, // 19: omnirelay.leadership.log.v1.Command.remove_node:type_name -> omnirelay.leadership.log.v1.RemoveNode
-	32, // 20: omnirelay.leadership.log.v1.Command.replace_node:type_name -> omnirelay.leadership.log.v1.ReplaceNode
-	33, // 21: omnirelay.leadership.log.v1.Command.move_registrar:type_name -> omnirelay.leadership.log.v1.MoveRegistrar
-	34, // 22: omnirelay.leadership.log.v1.Command.jump_fence:type_name -> omnirelay.leadership.log.v1.JumpFence
-	24, // 23: omnirelay.leadership.log.v1.Command.elect:type_name -> omnirelay.leadership.log.v1.Elect
-	17, // 24: omnirelay.leadership.log.v1.Command.insist:type_name -> omnirelay.leadership.log.v1.Insist
-	29, // 25: omnirelay.leadership.log.v1.AnnounceVersion.node:type_name -> omnirelay.leadership.log.v1.Node
-	54, // 26: omnirelay.leadership.log.v1.OpenSession.labels:type_name -> omnirelay.leadership.log.v1.OpenSession.LabelsEntry
-	12, // 27: omnirelay.leadership.log.v1.OpenSession.stands:type_name -> omnirelay.leadership.log.v1.Stand
-	0,  // 28: omnirelay.leadership.log.v1.KeeperDecision.kind:type_name -> omnirelay.leadership.log.v1.KeeperDecision.Kind
-	55, // 29: omnirelay.leadership.log.v1.Selector.labels:type_name -> omnirelay.leadership.log.v1.Selector.LabelsEntry
-	11, // 30: omnirelay.leadership.log.v1.Stand.selector:type_name -> omnirelay.leadership.log.v1.Selector
-	11, // 31: omnirelay.leadership.log.v1.Withdraw.selector:type_name -> omnirelay.leadership.log.v1.Selector
-	15, // 32: omnirelay.leadership.log.v1.Resign.given_up:type_name -> omnirelay.leadership.log.v1.Leadership
-	15, // 33: omnirelay.leadership.log.v1.Insist.leaderships:type_name -> omnirelay.leadership.log.v1.Leadership
-	56, // 34: omnirelay.leadership.log.v1.ScopeSpec.labels:type_name -> omnirelay.leadership.log.v1.ScopeSpec.LabelsEntry
-	1,  // 35: omnirelay.leadership.log.v1.ScopeSpec.failover:type_name -> omnirelay.leadership.log.v1.ScopeSpec.Failover
-	19, // 36: omnirelay.leadership.log.v1.DeclareScopes.scopes:type_name -> omnirelay.leadership.log.v1.ScopeSpec
-	26, // 37: omnirelay.leadership.log.v1.ObserveMembers.members:type_name -> omnirelay.leadership.log.v1.Observation
-	2,  // 38: omnirelay.leadership.log.v1.Observation.health:type_name -> omnirelay.leadership.log.v1.Observation.Health
-	28, // 39: omnirelay.leadership.log.v1.ReportSplitBrain.reports:type_name -> omnirelay.leadership.log.v1.SplitBrain
-	3,  // 40: omnirelay.leadership.log.v1.Node.stage:type_name -> omnirelay.leadership.log.v1.Node.Stage
-	29, // 41: omnirelay.leadership.log.v1.AddNode.node:type_name -> omnirelay.leadership.log.v1.Node
-	29, // 42: omnirelay.leadership.log.v1.ReplaceNode.by:type_name -> omnirelay.leadership.log.v1.Node
-	57, // 43: omnirelay.leadership.log.v1.Record.labels:type_name -> omnirelay.leadership.log.v1.Record.LabelsEntry
-	39, // 44: omnirelay.leadership.log.v1.State.sessions:type_name -> omnirelay.leadership.log.v1.Session
-	40, // 45: omnirelay.leadership.log.v1.State.scopes:type_name -> omnirelay.leadership.log.v1.Scope
-	58, // 46: omnirelay.leadership.log.v1.State.cordoned:type_name -> omnirelay.leadership.log.v1.State.CordonedEntry
-	59, // 47: omnirelay.leadership.log.v1.State.draining:type_name -> omnirelay.leadership.log.v1.State.DrainingEntry
-	60, // 48: omnirelay.leadership.log.v1.State.drain_within_ns:type_name -> omnirelay.leadership.log.v1.State.DrainWithinNsEntry
-	61, // 49: omnirelay.leadership.log.v1.State.observed:type_name -> omnirelay.leadership.log.v1.State.ObservedEntry
-	42, // 50: omnirelay.leadership.log.v1.State.replies:type_name -> omnirelay.leadership.log.v1.Reply
-	37, // 51: omnirelay.leadership.log.v1.State.history:type_name -> omnirelay.leadership.log.v1.Record
-	62, // 52: omnirelay.leadership.log.v1.State.nodes:type_name -> omnirelay.leadership.log.v1.State.NodesEntry
-	63, // 53: omnirelay.leadership.log.v1.State.removed_nodes:type_name -> omnirelay.leadership.log.v1.State.RemovedNodesEntry
-	64, // 54: omnirelay.leadership.log.v1.State.versions:type_name -> omnirelay.leadership.log.v1.State.VersionsEntry
-	65, // 55: omnirelay.leadership.log.v1.Session.labels:type_name -> omnirelay.leadership.log.v1.Session.LabelsEntry
-	12, // 56: omnirelay.leadership.log.v1.Session.stands:type_name -> omnirelay.leadership.log.v1.Stand
-	19, // 57: omnirelay.leadership.log.v1.Scope.spec:type_name -> omnirelay.leadership.log.v1.ScopeSpec
-	41, // 58: omnirelay.leadership.log.v1.Scope.ask:type_name -> omnirelay.leadership.log.v1.Ask
-	1,  // 59: omnirelay.leadership.log.v1.Scope.failover:type_name -> omnirelay.leadership.log.v1.ScopeSpec.Failover
-	36, // 60: omnirelay.leadership.log.v1.Reply.result:type_name -> omnirelay.leadership.log.v1.Result
-	44, // 61: omnirelay.leadership.log.v1.StoredHead.lead:type_name -> omnirelay.leadership.log.v1.Lead
-	46, // 62: omnirelay.leadership.log.v1.StoredHead.snapshot:type_name -> omnirelay.leadership.log.v1.StoredSnapshotPlace
-	66, // 63: omnirelay.leadership.log.v1.StoredHead.attested:type_name -> omnirelay.leadership.log.v1.StoredHead.AttestedEntry
-	51, // 64: omnirelay.leadership.log.v1.StoredIndex.cells:type_name -> omnirelay.leadership.log.v1.StoredCell
-	53, // 65: omnirelay.leadership.log.v1.StoredIndex.batches:type_name -> omnirelay.leadership.log.v1.StoredBatch
-	51, // 66: omnirelay.leadership.log.v1.StoredCells.cells:type_name -> omnirelay.leadership.log.v1.StoredCell
-	26, // 67: omnirelay.leadership.log.v1.State.ObservedEntry.value:type_name -> omnirelay.leadership.log.v1.Observation
-	29, // 68: omnirelay.leadership.log.v1.State.NodesEntry.value:type_name -> omnirelay.leadership.log.v1.Node
-	69, // [69:69] is the sub-list for method output_type
-	69, // [69:69] is the sub-list for method input_type
-	69, // [69:69] is the sub-list for extension type_name
-	69, // [69:69] is the sub-list for extension extendee
-	0,  // [0:69] is the sub-list for field type_name
+	6,  // 1: omnirelay.leadership.log.v1.Command.quota:type_name -> omnirelay.leadership.log.v1.Quota
+	8,  // 2: omnirelay.leadership.log.v1.Command.bootstrap:type_name -> omnirelay.leadership.log.v1.Bootstrap
+	9,  // 3: omnirelay.leadership.log.v1.Command.announce_version:type_name -> omnirelay.leadership.log.v1.AnnounceVersion
+	10, // 4: omnirelay.leadership.log.v1.Command.open_session:type_name -> omnirelay.leadership.log.v1.OpenSession
+	11, // 5: omnirelay.leadership.log.v1.Command.close_session:type_name -> omnirelay.leadership.log.v1.CloseSession
+	12, // 6: omnirelay.leadership.log.v1.Command.keeper:type_name -> omnirelay.leadership.log.v1.KeeperDecision
+	14, // 7: omnirelay.leadership.log.v1.Command.stand:type_name -> omnirelay.leadership.log.v1.Stand
+	15, // 8: omnirelay.leadership.log.v1.Command.withdraw:type_name -> omnirelay.leadership.log.v1.Withdraw
+	16, // 9: omnirelay.leadership.log.v1.Command.resign:type_name -> omnirelay.leadership.log.v1.Resign
+	18, // 10: omnirelay.leadership.log.v1.Command.transfer:type_name -> omnirelay.leadership.log.v1.Transfer
+	20, // 11: omnirelay.leadership.log.v1.Command.cancel_transfer:type_name -> omnirelay.leadership.log.v1.CancelTransfer
+	22, // 12: omnirelay.leadership.log.v1.Command.declare_scopes:type_name -> omnirelay.leadership.log.v1.DeclareScopes
+	23, // 13: omnirelay.leadership.log.v1.Command.retire_scopes:type_name -> omnirelay.leadership.log.v1.RetireScopes
+	24, // 14: omnirelay.leadership.log.v1.Command.cordon:type_name -> omnirelay.leadership.log.v1.Cordon
+	25, // 15: omnirelay.leadership.log.v1.Command.end_formation:type_name -> omnirelay.leadership.log.v1.EndFormation
+	37, // 16: omnirelay.leadership.log.v1.Command.read:type_name -> omnirelay.leadership.log.v1.Read
+	27, // 17: omnirelay.leadership.log.v1.Command.observe_members:type_name -> omnirelay.leadership.log.v1.ObserveMembers
+	29, // 18: omnirelay.leadership.log.v1.Command.report_split_brain:type_name -> omnirelay.leadership.log.v1.ReportSplitBrain
+	32, // 19: omnirelay.leadership.log.v1.Command.add_node:type_name -> omnirelay.leadership.log.v1.AddNode
+	33, // 20: omnirelay.leadership.log.v1.Command.remove_node:type_name -> omnirelay.leadership.log.v1.RemoveNode
+	34, // 21: omnirelay.leadership.log.v1.Command.replace_node:type_name -> omnirelay.leadership.log.v1.ReplaceNode
+	35, // 22: omnirelay.leadership.log.v1.Command.move_registrar:type_name -> omnirelay.leadership.log.v1.MoveRegistrar
+	36, // 23: omnirelay.leadership.log.v1.Command.jump_fence:type_name -> omnirelay.leadership.log.v1.JumpFence
+	26, // 24: omnirelay.leadership.log.v1.Command.elect:type_name -> omnirelay.leadership.log.v1.Elect
+	19, // 25: omnirelay.leadership.log.v1.Command.insist:type_name -> omnirelay.leadership.log.v1.Insist
+	7,  // 26: omnirelay.leadership.log.v1.Command.activate_version:type_name -> omnirelay.leadership.log.v1.ActivateVersion
+	31, // 27: omnirelay.leadership.log.v1.AnnounceVersion.node:type_name -> omnirelay.leadership.log.v1.Node
+	57, // 28: omnirelay.leadership.log.v1.OpenSession.labels:type_name -> omnirelay.leadership.log.v1.OpenSession.LabelsEntry
+	14, // 29: omnirelay.leadership.log.v1.OpenSession.stands:type_name -> omnirelay.leadership.log.v1.Stand
+	0,  // 30: omnirelay.leadership.log.v1.KeeperDecision.kind:type_name -> omnirelay.leadership.log.v1.KeeperDecision.Kind
+	58, // 31: omnirelay.leadership.log.v1.Selector.labels:type_name -> omnirelay.leadership.log.v1.Selector.LabelsEntry
+	13, // 32: omnirelay.leadership.log.v1.Stand.selector:type_name -> omnirelay.leadership.log.v1.Selector
+	13, // 33: omnirelay.leadership.log.v1.Withdraw.selector:type_name -> omnirelay.leadership.log.v1.Selector
+	17, // 34: omnirelay.leadership.log.v1.Resign.given_up:type_name -> omnirelay.leadership.log.v1.Leadership
+	17, // 35: omnirelay.leadership.log.v1.Insist.leaderships:type_name -> omnirelay.leadership.log.v1.Leadership
+	59, // 36: omnirelay.leadership.log.v1.ScopeSpec.labels:type_name -> omnirelay.leadership.log.v1.ScopeSpec.LabelsEntry
+	1,  // 37: omnirelay.leadership.log.v1.ScopeSpec.failover:type_name -> omnirelay.leadership.log.v1.ScopeSpec.Failover
+	21, // 38: omnirelay.leadership.log.v1.DeclareScopes.scopes:type_name -> omnirelay.leadership.log.v1.ScopeSpec
+	28, // 39: omnirelay.leadership.log.v1.ObserveMembers.members:type_name -> omnirelay.leadership.log.v1.Observation
+	2,  // 40: omnirelay.leadership.log.v1.Observation.health:type_name -> omnirelay.leadership.log.v1.Observation.Health
+	30, // 41: omnirelay.leadership.log.v1.ReportSplitBrain.reports:type_name -> omnirelay.leadership.log.v1.SplitBrain
+	3,  // 42: omnirelay.leadership.log.v1.Node.stage:type_name -> omnirelay.leadership.log.v1.Node.Stage
+	31, // 43: omnirelay.leadership.log.v1.AddNode.node:type_name -> omnirelay.leadership.log.v1.Node
+	31, // 44: omnirelay.leadership.log.v1.ReplaceNode.by:type_name -> omnirelay.leadership.log.v1.Node
+	60, // 45: omnirelay.leadership.log.v1.Record.labels:type_name -> omnirelay.leadership.log.v1.Record.LabelsEntry
+	41, // 46: omnirelay.leadership.log.v1.State.sessions:type_name -> omnirelay.leadership.log.v1.Session
+	42, // 47: omnirelay.leadership.log.v1.State.scopes:type_name -> omnirelay.leadership.log.v1.Scope
+	61, // 48: omnirelay.leadership.log.v1.State.cordoned:type_name -> omnirelay.leadership.log.v1.State.CordonedEntry
+	62, // 49: omnirelay.leadership.log.v1.State.draining:type_name -> omnirelay.leadership.log.v1.State.DrainingEntry
+	63, // 50: omnirelay.leadership.log.v1.State.drain_within_ns:type_name -> omnirelay.leadership.log.v1.State.DrainWithinNsEntry
+	64, // 51: omnirelay.leadership.log.v1.State.observed:type_name -> omnirelay.leadership.log.v1.State.ObservedEntry
+	45, // 52: omnirelay.leadership.log.v1.State.replies:type_name -> omnirelay.leadership.log.v1.Reply
+	39, // 53: omnirelay.leadership.log.v1.State.history:type_name -> omnirelay.leadership.log.v1.Record
+	65, // 54: omnirelay.leadership.log.v1.State.nodes:type_name -> omnirelay.leadership.log.v1.State.NodesEntry
+	66, // 55: omnirelay.leadership.log.v1.State.removed_nodes:type_name -> omnirelay.leadership.log.v1.State.RemovedNodesEntry
+	67, // 56: omnirelay.leadership.log.v1.State.versions:type_name -> omnirelay.leadership.log.v1.State.VersionsEntry
+	68, // 57: omnirelay.leadership.log.v1.Session.labels:type_name -> omnirelay.leadership.log.v1.Session.LabelsEntry
+	14, // 58: omnirelay.leadership.log.v1.Session.stands:type_name -> omnirelay.leadership.log.v1.Stand
+	21, // 59: omnirelay.leadership.log.v1.Scope.spec:type_name -> omnirelay.leadership.log.v1.ScopeSpec
+	44, // 60: omnirelay.leadership.log.v1.Scope.ask:type_name -> omnirelay.leadership.log.v1.Ask
+	1,  // 61: omnirelay.leadership.log.v1.Scope.failover:type_name -> omnirelay.leadership.log.v1.ScopeSpec.Failover
+	43, // 62: omnirelay.leadership.log.v1.Scope.hold:type_name -> omnirelay.leadership.log.v1.Hold
+	38, // 63: omnirelay.leadership.log.v1.Reply.result:type_name -> omnirelay.leadership.log.v1.Result
+	47, // 64: omnirelay.leadership.log.v1.StoredHead.lead:type_name -> omnirelay.leadership.log.v1.Lead
+	49, // 65: omnirelay.leadership.log.v1.StoredHead.snapshot:type_name -> omnirelay.leadership.log.v1.StoredSnapshotPlace
+	69, // 66: omnirelay.leadership.log.v1.StoredHead.attested:type_name -> omnirelay.leadership.log.v1.StoredHead.AttestedEntry
+	54, // 67: omnirelay.leadership.log.v1.StoredIndex.cells:type_name -> omnirelay.leadership.log.v1.StoredCell
+	56, // 68: omnirelay.leadership.log.v1.StoredIndex.batches:type_name -> omnirelay.leadership.log.v1.StoredBatch
+	54, // 69: omnirelay.leadership.log.v1.StoredCells.cells:type_name -> omnirelay.leadership.log.v1.StoredCell
+	28, // 70: omnirelay.leadership.log.v1.State.ObservedEntry.value:type_name -> omnirelay.leadership.log.v1.Observation
+	31, // 71: omnirelay.leadership.log.v1.State.NodesEntry.value:type_name -> omnirelay.leadership.log.v1.Node
+	72, // [72:72] is the sub-list for method output_type
+	72, // [72:72] is the sub-list for method input_type
+	72, // [72:72] is the sub-list for extension type_name
+	72, // [72:72] is the sub-list for extension extendee
+	0,  // [0:72] is the sub-list for field type_name
 }
 
 func init() { file_log_proto_init() }
@@ -5387,18 +5648,19 @@ func file_log_proto_init() {
 		(*Command_JumpFence)(nil),
 		(*Command_Elect)(nil),
 		(*Command_Insist)(nil),
+		(*Command_ActivateVersion)(nil),
 	}
-	file_log_proto_msgTypes[12].OneofWrappers = []any{}
-	file_log_proto_msgTypes[17].OneofWrappers = []any{}
-	file_log_proto_msgTypes[18].OneofWrappers = []any{}
-	file_log_proto_msgTypes[37].OneofWrappers = []any{}
+	file_log_proto_msgTypes[14].OneofWrappers = []any{}
+	file_log_proto_msgTypes[19].OneofWrappers = []any{}
+	file_log_proto_msgTypes[20].OneofWrappers = []any{}
+	file_log_proto_msgTypes[40].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_log_proto_rawDesc), len(file_log_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   63,
+			NumMessages:   66,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -98,6 +98,7 @@ func ValidateCommand(c *logpb.Command) error {
 		core.CheckText("correlationId", c.CorrelationId, core.MaxCorrelationID),
 		core.CheckText("actor", c.Actor, core.MaxActor),
 		core.CheckText("why", c.Why, core.MaxWhy),
+		validateQuota(c.Quota),
 		validateKind(c),
 	); err != nil {
 		return err

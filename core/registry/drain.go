@@ -2,6 +2,7 @@ package registry
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -37,12 +38,15 @@ func (g *Registry) cordon(c *logpb.Cordon) *core.Error {
 		if c.WithinNs != nil {
 			g.state.DrainWithinNs[c.MemberId] = *c.WithinNs
 		}
+		before := len(g.asked)
 		for _, id := range g.members[c.MemberId] {
 			s := g.sessions[id]
 			if c.WithinNs != nil {
 				g.hurry(s, c.WithinNs)
 			}
-			g.drainNext(s, "")
+			if len(g.asked)-before < core.MaxLeads || !g.v4() { // else the entry is large enough, and the registrar goes on
+				g.drainNext(s, "")
+			}
 		}
 	}
 	return nil
@@ -71,7 +75,7 @@ func (g *Registry) hurry(s *session, within *int64) {
 		if ask.Preparing == 0 {
 			allow(ask, g.entry.WallNs)
 		}
-		if g.askBytes+proto.Size(ask) <= core.MaxAskBytes {
+		if g.askFits(sc, ask) {
 			g.replaceAsk(sc, ask)
 			g.record(core.EventDrainRequested, sc, s, ask.Reason)
 		}
@@ -82,18 +86,36 @@ func (g *Registry) hurry(s *session, within *int64) {
 // can give up. The member keeps leading the others until it is asked for them.
 const drainSlice = core.MaxResigns
 
+// drainsAtOnce reports whether a session's drain has a time limit. Such a drain asks for all scopes at
+// once, because every further slice would get the full time again.
+func (g *Registry) drainsAtOnce(s *session) bool {
+	_, bounded := g.state.DrainWithinNs[s.MemberId]
+	return bounded && g.v4()
+}
+
+// drainLimit is how many scopes a drain asks a session for at a time.
+func (g *Registry) drainLimit(s *session) int {
+	if g.drainsAtOnce(s) {
+		return core.MaxLeads
+	}
+	return drainSlice
+}
+
 // drainNext asks a draining session for the next scopes that somebody else can lead, in order of
 // their ids, starting after the id `after`. The registrar asks for the remaining ones
 // (PlanDrains).
 func (g *Registry) drainNext(s *session, after string) {
-	if len(s.drained) >= drainSlice {
+	limit := g.drainLimit(s)
+	if len(s.drained) >= limit {
 		return
 	}
+	// A successor that could not prepare is asked again early only by an operator.
+	retries := g.command.GetCordon() != nil
 	for _, id := range core.SortedKeysWhere(s.leads, func(sc *scope) bool { return sc.Ask == nil && sc.Spec.Id > after }) {
-		if len(s.drained) >= drainSlice {
+		if len(s.drained) >= limit {
 			return
 		}
-		if sc := s.leads[id]; g.canMove(sc) && !g.askLeader(sc, core.AskDrain, successor{}, nil) {
+		if sc := s.leads[id]; (retries || !sc.awaitsRetry(g.entry.WallNs)) && g.canMove(sc) && !g.askLeader(sc, core.AskDrain, successor{}, nil) {
 			return // the registrar asks again
 		}
 	}
@@ -198,13 +220,19 @@ func (g *Registry) Draining() []string { return core.SortedKeys(g.state.Draining
 // over, although somebody else can lead them now. They name no successor: the election rule finds
 // it. from and next are as in PlanMoves.
 func (g *Registry) PlanDrains(from int) (moves []*logpb.Transfer, next int) {
+	return g.PlanDrainsAt(from, math.MaxInt64)
+}
+
+// PlanDrainsAt is like [Registry.PlanDrains], but skips the scopes for which no successor could
+// prepare shortly before wallNs, a time in Unix nanoseconds.
+func (g *Registry) PlanDrainsAt(from int, wallNs int64) (moves []*logpb.Transfer, next int) {
 	undrained, next := g.examine(from, planWindow, func(sc *scope) bool {
-		return sc.leader != nil && sc.Ask == nil && g.state.Draining[sc.leader.MemberId] && g.canMove(sc)
+		return sc.leader != nil && sc.Ask == nil && g.state.Draining[sc.leader.MemberId] && !sc.awaitsRetry(wallNs) && g.canMove(sc)
 	})
 	room := map[*session]int{}
 	for _, sc := range undrained {
 		// A lease is not renewed while a request is final, so the next ones wait until all are answered.
-		if s := sc.leader; s.insisted == 0 && len(s.drained)+room[s] < drainSlice {
+		if s := sc.leader; s.insisted == 0 && len(s.drained)+room[s] < g.drainLimit(s) {
 			room[s]++
 			moves = append(moves, &logpb.Transfer{Scope: sc.Spec.Id, Fence: sc.Fence, Reason: core.AskDrain})
 		}

@@ -24,6 +24,8 @@ func TestCloneScopeCopiesEveryField(t *testing.T) {
 			m.Mutable(f)
 		case protoreflect.EnumKind:
 			m.Set(f, protoreflect.ValueOfEnum(1))
+		case protoreflect.StringKind:
+			m.Set(f, protoreflect.ValueOfString("x"))
 		case protoreflect.Int64Kind:
 			m.Set(f, protoreflect.ValueOfInt64(1))
 		default:

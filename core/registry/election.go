@@ -134,8 +134,6 @@ type exclusion func(*session) bool
 
 func nobody(*session) bool { return false }
 
-func (s *session) itselfOrResting(other *session) bool { return other == s || other.resting > 0 }
-
 func (s *session) sameMember(other *session) bool { return other.MemberId == s.MemberId }
 
 // best returns the candidate that the rule elects for sc, except for some. There may be none.
@@ -242,16 +240,17 @@ func (g *Registry) named(to successor, sc *scope) *session {
 	return g.bestOf(to.member, sc, nobody).session
 }
 
-// electNamed elects the successor named by a transfer, if it can still lead.
+// electNamed elects the successor named by a transfer, if it can still lead and is responsive.
 func (g *Registry) electNamed(sc *scope, to successor) bool {
 	if g.state.Forming {
 		return false
 	}
 	best := g.named(to, sc)
-	if best != nil {
-		g.elect(sc, best)
+	if best == nil || best.Noted && g.v4() {
+		return false
 	}
-	return best != nil
+	g.elect(sc, best)
+	return true
 }
 
 // elect makes s the leader of a vacant scope, with a new term and a new fence.
@@ -290,7 +289,7 @@ func (g *Registry) vacate(sc *scope, kind core.EventKind, reason string) {
 	delete(leader.leads, sc.Spec.Id)
 	g.setAsk(sc, nil)
 	g.touch(leader)
-	sc.leader, sc.Leader = nil, 0
+	sc.leader, sc.Leader, sc.Hold = nil, 0, nil
 	g.led--
 	sc.VacantSinceNs = g.entry.WallNs
 	g.open = append(g.open, sc)

@@ -1,6 +1,8 @@
 package registry
 
 import (
+	"time"
+
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 )
@@ -44,7 +46,11 @@ func (g *Registry) jumpFence(c *logpb.JumpFence) {
 		return // another node asked for the same jump
 	}
 	g.jump(max(c.To, c.Above+1, g.HighestGiven()+1))
-	g.endAll(c.LongestTtlNs)
+	if g.v4() {
+		g.endAll(c.LongestTtlNs)
+	} else {
+		g.endAll(max(c.LongestTtlNs, g.state.LongestTtlNs))
+	}
 }
 
 // jump makes `to` the current revision and the next fence and session id.
@@ -55,10 +61,21 @@ func (g *Registry) jump(to uint64) {
 	g.history.setFloor(core.Cursor{Revision: to})
 }
 
+// LongestLease returns the longest time for which a member that the registry knows of may still hold a
+// valid lease: the longest TTL of a live session, or an unfinished [Registry.Wait]. A restore or a jump
+// delays elections at least that long.
+func (g *Registry) LongestLease() time.Duration {
+	longest := g.state.WaitNs
+	for _, s := range g.state.Sessions {
+		longest = max(longest, s.TtlNs)
+	}
+	return time.Duration(longest)
+}
+
 // endAll ends every session. Elections wait for as long as any member may believe that it leads,
 // including members of lost sessions with a TTL of up to longestTTL.
 func (g *Registry) endAll(longestTTL int64) {
-	g.state.WaitNs = max(g.state.WaitNs, g.state.LongestTtlNs, longestTTL)
+	g.state.WaitNs = max(int64(g.LongestLease()), longestTTL)
 	g.state.Forming = true
 	g.state.Formation++
 	for _, id := range core.SortedKeys(g.sessions) {

@@ -73,9 +73,10 @@ func (g *Registry) prepared(sc *scope, s *session) {
 	g.replaceAsk(sc, ask)
 }
 
-// late looks for another successor, after one whose time to prepare is over.
+// late looks for another successor, after one that failed to prepare or ran out of time.
 func (g *Registry) late(sc *scope) {
 	if g.askBytes >= core.MaxAskBytes {
+		g.hold(sc, &logpb.Hold{RetryAfter: g.after(retryTime)})
 		g.withdrawAsk(sc)
 		return
 	}
@@ -91,6 +92,9 @@ func (g *Registry) unprepared(sc *scope) {
 	ask.Preparing = 0
 	switch s := g.heir(sc, successorIn(ask)); {
 	case s == nil, ask.Reason == core.AskRebalance: // a move to another than was planned may not help
+		if len(ask.Late) > 0 {
+			g.hold(sc, &logpb.Hold{RetryAfter: g.after(retryTime)})
+		}
 		g.withdrawAsk(sc)
 		return
 	case s.Prepares:

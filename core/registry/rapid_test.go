@@ -535,7 +535,7 @@ func (m *registryMachine) shouldMove() string {
 		leader, stands := m.g.candidateFor(sc.leader, sc)
 		for _, s := range m.g.sessions {
 			c, ok := m.g.candidateFor(s, sc)
-			if !ok || !stands || s.barred || !c.mayFollow() || s == sc.leader || s.resting > 0 || sc.leader.MemberId == sc.Spec.PreferredMember {
+			if !ok || !stands || s.barred || !c.mayFollow() || s == sc.leader || s.failing() || sc.leader.MemberId == sc.Spec.PreferredMember {
 				continue
 			}
 			wish := c.compareWish(&leader)

@@ -93,6 +93,9 @@ type Vacancy struct {
 	// MemberID is a member that stands for the scope but may not be elected; empty if nobody
 	// stands.
 	MemberID string
+	// Wait is above 0 while elections wait for the leases from before a restore or a jump to expire.
+	// See [Registry.Wait].
+	Wait time.Duration
 }
 
 // ExplainVacancies sets the Vacancy of the scopes without a leader.
@@ -109,6 +112,7 @@ func (g *Registry) ExplainVacancies(scopes []ScopeStatus) {
 	for i := range scopes {
 		if !scopes[i].Led {
 			scopes[i].Vacancy = g.whyVacant(g.scopes[scopes[i].Spec.Id], barred)
+			scopes[i].Vacancy.Wait = g.Wait()
 		}
 	}
 }

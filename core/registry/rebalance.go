@@ -2,6 +2,7 @@ package registry
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/omnirelay/leadership/core"
@@ -14,21 +15,33 @@ import (
 //   - these are equal, and with the scope it would lead fewer per weight than the leader without it.
 //
 // So no scope moves back and forth. A scope stays if its leader was asked to hand it over already,
-// is its preferred member, no longer stands for it or is cordoned. Nothing moves to a session that rests
-// from any scope: a process that fails at one shard would be given the next.
+// is its preferred member, no longer stands for it or is cordoned. Nothing moves to a session that backs
+// off from a scope that another session leads: a process that fails at one shard would be given the next.
 
 // PlanRebalance plans the moves that restore balance: the fewest possible if every member stands for
 // every scope. Otherwise a few more may follow, since a plan moves no scope twice. Each move makes
 // sense after those before it, whether or not the others are made.
-func (g *Registry) PlanRebalance() []*logpb.Transfer {
-	scopes, _ := g.examine(0, len(g.state.Scopes), movable)
+// It also moves scopes that an operator has placed.
+func (g *Registry) PlanRebalance() []*logpb.Transfer { return g.PlanRebalanceAt(math.MaxInt64) }
+
+// PlanRebalanceAt is like [Registry.PlanRebalance], but skips the scopes for which no successor could
+// prepare shortly before wallNs, a time in Unix nanoseconds.
+func (g *Registry) PlanRebalanceAt(wallNs int64) []*logpb.Transfer {
+	scopes, _ := g.examine(0, len(g.state.Scopes), func(sc *scope) bool { return movable(sc) && !sc.awaitsRetry(wallNs) })
 	return g.plan(scopes)
 }
 
 // PlanMoves is PlanRebalance for planWindow scopes. from is 0 for the first ones; next is where to
 // continue, 0 after the last.
 func (g *Registry) PlanMoves(from int) (moves []*logpb.Transfer, next int) {
-	scopes, next := g.examine(from, planWindow, movable)
+	return g.PlanMovesAt(from, math.MaxInt64)
+}
+
+// PlanMovesAt is like [Registry.PlanMoves], for automatic rebalancing at wallNs, a time in Unix
+// nanoseconds. It skips the scopes that an operator has placed, and those for which no successor
+// could prepare shortly before.
+func (g *Registry) PlanMovesAt(from int, wallNs int64) (moves []*logpb.Transfer, next int) {
+	scopes, next := g.examine(from, planWindow, func(sc *scope) bool { return movable(sc) && !sc.awaitsRetry(wallNs) && !sc.placed(wallNs) })
 	return g.plan(scopes), next
 }
 
@@ -78,12 +91,28 @@ type leadership struct {
 	leader, taker candidate
 }
 
+// failures caches session.failing for one plan.
+type failures map[*session]bool
+
+// orLeader excludes the leader of a scope and the sessions that are failing.
+func (f failures) orLeader(sc *scope) exclusion {
+	return func(s *session) bool {
+		if len(s.resting) == 0 {
+			return s == sc.leader
+		}
+		if _, known := f[s]; !known {
+			f[s] = s.failing()
+		}
+		return f[s] || s == sc.leader
+	}
+}
+
 // plan plans moves of the given scopes, at most one for each.
 func (g *Registry) plan(scopes []*scope) (moves []*logpb.Transfer) {
 	if g.state.Forming {
 		return nil
 	}
-	loads := g.loads()
+	loads, failed := g.loads(), failures{}
 	move := func(l leadership) {
 		loads[l.taker.session]++
 		moves = append(moves, &logpb.Transfer{
@@ -91,13 +120,13 @@ func (g *Registry) plan(scopes []*scope) (moves []*logpb.Transfer) {
 		})
 	}
 	// Scopes that are wanted more elsewhere must move in any case, so they go first.
-	wanted, others := g.leaderships(scopes, loads)
+	wanted, others := g.leaderships(scopes, loads, failed)
 	for _, l := range wanted {
 		loads[l.leader.session]--
 	}
 	ballot := g.newBallot(loads)
 	for _, l := range wanted {
-		l.taker = ballot.best(l.scope, l.leader.session.itselfOrResting)
+		l.taker = ballot.best(l.scope, failed.orLeader(l.scope))
 		move(l)
 	}
 	// Then those who lead most give scopes to those who lead least. Who gave some may have room for
@@ -106,7 +135,7 @@ func (g *Registry) plan(scopes []*scope) (moves []*logpb.Transfer) {
 		ballot := g.newBallot(loads)
 		var leave, stay []leadership
 		for _, l := range others {
-			if l.unbalanced(&ballot) {
+			if l.unbalanced(&ballot, failed) {
 				leave = append(leave, l)
 			} else {
 				stay = append(stay, l)
@@ -117,7 +146,7 @@ func (g *Registry) plan(scopes []*scope) (moves []*logpb.Transfer) {
 		}
 		sortByLoad(leave)
 		for _, l := range leave {
-			if l.unbalanced(&ballot) {
+			if l.unbalanced(&ballot, failed) {
 				loads[l.leader.session]--
 				move(l)
 			} else {
@@ -130,14 +159,14 @@ func (g *Registry) plan(scopes []*scope) (moves []*logpb.Transfer) {
 
 // leaderships returns the scopes that another session can take over: those for which it is preferred
 // or has a higher priority than the leader, and those for which it is equal.
-func (g *Registry) leaderships(scopes []*scope, loads loads) (wanted, others []leadership) {
+func (g *Registry) leaderships(scopes []*scope, loads loads, failed failures) (wanted, others []leadership) {
 	ballot := g.newBallot(loads)
 	for _, sc := range scopes {
 		leader, stands := g.candidateFor(sc.leader, sc)
 		if !stands || leader.merit&meritPreferred != 0 {
 			continue
 		}
-		best := ballot.best(sc, sc.leader.itselfOrResting)
+		best := ballot.best(sc, failed.orLeader(sc))
 		if !best.mayFollow() {
 			continue
 		}
@@ -153,8 +182,8 @@ func (g *Registry) leaderships(scopes []*scope, loads loads) (wanted, others []l
 
 // unbalanced finds the best taker and reports whether it would lead less with the scope than the
 // leader without it, for their weights.
-func (l *leadership) unbalanced(b *ballot) bool {
-	l.taker = b.best(l.scope, l.leader.session.itselfOrResting)
+func (l *leadership) unbalanced(b *ballot, failed failures) bool {
+	l.taker = b.best(l.scope, failed.orLeader(l.scope))
 	l.leader.load = b.loads.of(l.leader.session) - 1
 	return l.taker.compareLoad(&l.leader) < 0
 }

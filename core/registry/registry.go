@@ -10,7 +10,7 @@ import (
 )
 
 // ProtocolVersion is the newest command schema this build understands.
-const ProtocolVersion uint32 = 1
+const ProtocolVersion uint32 = 4
 
 // Registry is the state machine that the log feeds: sessions, scopes, their leaders, and all
 // numbers that must be unique. Registries that applied the same entries are equal in every field.
@@ -27,7 +27,8 @@ type Registry struct {
 	history    History
 	replies    replyWindow
 	members    map[string][]core.SessionID // live sessions by member id, oldest first
-	scopeBytes int                         // size of all scope specifications, encoded
+	scopeBytes int                         // size of all scopes; see scope.size
+	declared   map[string]usage            // by member: the scopes that count against its quota
 	heldBytes  int                         // size of what all sessions hold; see held
 	askBytes   int                         // size of all asks, encoded
 	led        int                         // number of scopes with a leader
@@ -73,8 +74,12 @@ type session struct {
 	preparing map[string]*scope
 	// insisted counts the scopes that the member was told to let go of at once.
 	insisted int
-	// resting counts the scopes that it rests from.
-	resting int
+	// resting holds the scopes for which the session backs off.
+	resting map[string]*scope
+}
+
+func newSession(p *logpb.Session) *session {
+	return &session{Session: p, leads: map[string]*scope{}, drained: map[string]*scope{}, preparing: map[string]*scope{}, resting: map[string]*scope{}}
 }
 
 func (s *session) id() core.SessionID { return core.SessionID(s.Id) }
@@ -132,7 +137,7 @@ func newRegistry(state *logpb.State, maxVersion uint32) *Registry {
 	g := &Registry{
 		state: state, sessions: map[core.SessionID]*session{}, scopes: map[string]*scope{},
 		history: newHistory(state), replies: newReplyWindow(state), members: map[string][]core.SessionID{}, slates: newSlates(), vacant: newVacancies(), asked: map[string]*scope{}, timed: map[string]*scope{}, fast: map[string]*scope{},
-		removedIDs: map[core.NodeID]bool{}, ttls: map[int64]int{}, shortestTTL: int64(core.MaxTTL),
+		removedIDs: map[core.NodeID]bool{}, declared: map[string]usage{}, ttls: map[int64]int{}, shortestTTL: int64(core.MaxTTL),
 		maxVersion: cmp.Or(maxVersion, ProtocolVersion),
 	}
 	g.Limit(core.MaxViewBytes, Limits{})
@@ -194,6 +199,8 @@ func (g *Registry) dispatch(c *logpb.Command, result *core.Result) *core.Error {
 		return g.bootstrap(k.Bootstrap)
 	case *logpb.Command_AnnounceVersion:
 		return g.announceVersion(k.AnnounceVersion)
+	case *logpb.Command_ActivateVersion:
+		g.activateVersion(k.ActivateVersion)
 	case *logpb.Command_OpenSession:
 		return g.openSession(k.OpenSession, result)
 	case *logpb.Command_CloseSession:
@@ -315,6 +322,9 @@ type ScopeStatus struct {
 	Term, Fence uint64
 	Ask         *core.Ask
 	Retiring    bool
+	// DueWall is when the leader's time to hand over ends, by the registrar's wall clock, in Unix
+	// nanoseconds. It is 0 if the leader has not been asked, or has no time limit.
+	DueWall int64
 	// VacantSinceWall is when the scope became vacant by the registrar's wall clock, in Unix
 	// nanoseconds. Informational.
 	VacantSinceWall int64
@@ -369,6 +379,9 @@ func statusOf(s *logpb.Scope, leader *logpb.Session) ScopeStatus {
 	if st.Led {
 		st.Leader = tokenOf(s, leader)
 	}
+	if s.Ask.GetPreparing() == 0 {
+		st.DueWall = s.Ask.GetUntilNs()
+	}
 	return st
 }
 
@@ -391,6 +404,7 @@ type SessionStatus struct {
 	Insisted bool // the member was told to let go of a scope at once, and has not said that it did
 	// Ineligible is gossip's objection to electing the member: see Observation.Ineligible.
 	Ineligible string
+	OpenedAt   uint64 // the revision at which the session was opened
 }
 
 // Session describes a live session.
@@ -402,7 +416,7 @@ func (g *Registry) Session(id core.SessionID) (SessionStatus, bool) {
 	return SessionStatus{
 		ID: s.id(), MemberID: s.MemberId, Labels: s.Labels, Weight: s.Weight, TTL: time.Duration(s.TtlNs), Noted: s.Noted, NotedAge: time.Duration(s.NotedAgeNs),
 		Stands: s.Stands, Led: len(s.leads), Insisted: s.insisted > 0, Cordoned: g.state.Cordoned[s.MemberId],
-		Draining: g.state.Draining[s.MemberId], Ineligible: g.Observation(s.MemberId).Ineligible(),
+		Draining: g.state.Draining[s.MemberId], Ineligible: g.Observation(s.MemberId).Ineligible(), OpenedAt: s.OpenedAt,
 	}, true
 }
 

@@ -22,12 +22,16 @@ func (g *Registry) rest(s *session, scopes []string) {
 		if sc == nil {
 			continue
 		}
-		if !sc.rests(s) && g.resting < core.MaxRests {
+		if !sc.rests(s) && g.mayRest(s) {
 			rests := append(g.stillRest(sc), s.Id)
 			slices.Sort(rests)
 			g.setRests(sc, rests)
 		}
-		if sc.Ask.GetPreparing() == s.Id {
+		switch {
+		case sc.Ask.GetPreparing() != s.Id:
+		case g.v4(): // it stays out of this handover even if it is ready again at once
+			g.late(sc)
+		default:
 			g.unprepared(sc)
 		}
 	}
@@ -48,10 +52,35 @@ func (g *Registry) setRests(sc *scope, rests []uint64) {
 func (g *Registry) countRests(sc *scope, each int) {
 	g.resting += each * len(sc.Rests)
 	for _, id := range sc.Rests {
-		if s := g.sessions[core.SessionID(id)]; s != nil {
-			s.resting += each
+		switch s := g.sessions[core.SessionID(id)]; {
+		case s == nil:
+		case each > 0:
+			s.resting[sc.Spec.Id] = sc
+		default:
+			delete(s.resting, sc.Spec.Id)
 		}
 	}
+}
+
+func (g *Registry) endRest(s *session, sc *scope) {
+	g.setRests(sc, slices.DeleteFunc(slices.Clone(sc.Rests), func(id uint64) bool { return id == s.Id }))
+}
+
+// endRests removes the back-offs of a session that ends, so that they stop counting against the limit.
+func (g *Registry) endRests(s *session) {
+	for _, id := range core.SortedKeys(s.resting) {
+		g.endRest(s, s.resting[id])
+	}
+}
+
+// failing reports whether a session backs off from a scope that another session leads. A scope that
+// nobody can lead says nothing about the session.
+func (s *session) failing() (failing bool) {
+	core.SortedKeysWhere(s.resting, func(sc *scope) bool {
+		failing = failing || sc.leader != nil && sc.leader != s
+		return false
+	})
+	return failing
 }
 
 // ready ends the rest of a session, and opens the scopes that are vacant. For others it may have
@@ -65,7 +94,7 @@ func (g *Registry) ready(s *session, scopes []string) {
 		if sc == nil || !sc.rests(s) {
 			continue
 		}
-		g.setRests(sc, slices.DeleteFunc(slices.Clone(sc.Rests), func(id uint64) bool { return id == s.Id }))
+		g.endRest(s, sc)
 		if sc.leader == nil {
 			g.open = append(g.open, sc)
 		}

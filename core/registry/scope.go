@@ -28,6 +28,11 @@ func (g *Registry) declareScopes(c *logpb.DeclareScopes) *core.Error {
 	for _, spec := range scopes {
 		g.declare(spec)
 	}
+	if g.command.Quota == nil {
+		for _, spec := range c.Scopes {
+			g.chargeTo(g.scopes[spec.Id], "") // an administrator takes them over
+		}
+	}
 	g.fillVacancies()
 	return nil
 }
@@ -51,6 +56,9 @@ func (g *Registry) mayDeclare(scopes []*logpb.ScopeSpec, most int) *core.Error {
 		} else {
 			bytes -= proto.Size(old.Spec)
 		}
+	}
+	if err := g.checkScopeQuota(scopes); err != nil {
+		return err
 	}
 	if added > 0 && len(g.scopes)+added > most {
 		return core.OverLimit("scopes", "there would be more than %d scopes; retire some", most)
@@ -81,16 +89,17 @@ func (g *Registry) undeclared(stands ...*logpb.Stand) (scopes []*logpb.ScopeSpec
 // declare adds a scope, or changes its preferred member and failover. The change takes effect at
 // the next election; a live leader stays.
 func (g *Registry) declare(spec *logpb.ScopeSpec) {
-	g.scopeBytes += proto.Size(spec)
 	if sc := g.scopes[spec.Id]; sc != nil {
-		g.scopeBytes -= proto.Size(sc.Spec)
+		g.account(sc, -1)
 		g.edit(sc)
 		sc.Spec = spec
+		g.account(sc, 1)
 		g.trackFast(sc)
 		return
 	}
-	sc := &scope{Scope: &logpb.Scope{Spec: spec, VacantSinceNs: g.entry.WallNs}, made: g.state.Revision, traits: traitsOf(spec)}
+	sc := &scope{Scope: &logpb.Scope{Spec: spec, VacantSinceNs: g.entry.WallNs, DeclaredBy: g.command.Quota.GetMemberId()}, made: g.state.Revision, traits: traitsOf(spec)}
 	g.addScope(sc)
+	g.account(sc, 1)
 	g.open = append(g.open, sc)
 	g.record(core.EventScopeDeclared, sc, nil, core.ReasonScopeDeclared)
 }
@@ -106,7 +115,7 @@ func (g *Registry) retireScopes(c *logpb.RetireScopes) *core.Error {
 			asks += proto.Size(g.newAsk(sc, core.AskRetire, successor{}, c.WithinNs))
 		}
 	}
-	if asks > core.MaxAskBytes {
+	if asks > g.bulkAskBytes() {
 		return tooManyAsks()
 	}
 	for _, id := range c.Scopes {
@@ -126,7 +135,7 @@ func (g *Registry) retireScopes(c *logpb.RetireScopes) *core.Error {
 func (g *Registry) remove(sc *scope) {
 	g.removeScope(sc)
 	g.countRests(sc, -1)
-	g.scopeBytes -= proto.Size(sc.Spec)
+	g.account(sc, -1)
 	g.vacant.remove(sc)
 	g.record(core.EventScopeRetired, sc, nil, core.ReasonScopeRetired)
 }

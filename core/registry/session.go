@@ -19,16 +19,19 @@ func (g *Registry) openSession(c *logpb.OpenSession, result *core.Result) *core.
 	if replaced && old.MemberId != c.MemberId {
 		return core.Invalid("replaces", "session %d belongs to member %q", c.Replaces, old.MemberId)
 	}
+	if !replaced {
+		if err := g.checkSessionQuota(c.MemberId); err != nil {
+			return err
+		}
+	}
 	undeclared := g.undeclared(c.Stands...)
 	if err := g.mayDeclare(undeclared, core.MaxStoodScopes); err != nil {
 		return err
 	}
-	s := &session{
-		Session: &logpb.Session{
-			Id: g.state.NextSession, MemberId: c.MemberId, Labels: maps.Clone(c.Labels), Weight: c.Weight, TtlNs: c.TtlNs, OpenedAt: g.state.Revision, Prepares: c.Prepares, Address: c.Address,
-		},
-		made: g.state.Revision, leads: map[string]*scope{}, drained: map[string]*scope{}, preparing: map[string]*scope{},
-	}
+	s := newSession(&logpb.Session{
+		Id: g.state.NextSession, MemberId: c.MemberId, Labels: maps.Clone(c.Labels), Weight: c.Weight, TtlNs: c.TtlNs, OpenedAt: g.state.Revision, Prepares: c.Prepares, Address: c.Address,
+	})
+	s.made = g.state.Revision
 	for _, st := range c.Stands {
 		s.Stands = append(s.Stands, &logpb.Stand{Session: s.Id, Selector: st.Selector, Priority: st.Priority})
 	}
@@ -126,6 +129,9 @@ func (g *Registry) removeSession(s *session) {
 
 // end ends a session and its leaderships, without electing successors.
 func (g *Registry) end(s *session, kind core.EventKind, reason string) {
+	if g.v4() {
+		g.endRests(s)
+	}
 	g.removeSession(s)
 	if !s.barred {
 		g.removeStands(s, s.Stands...)
@@ -225,8 +231,8 @@ func held(s *logpb.Session) int {
 
 // mayHold refuses what would exceed the limit for all sessions together.
 func (g *Registry) mayHold(more int) *core.Error {
-	if more > 0 && g.heldBytes+more > core.MaxSessionBytes {
-		return core.OverLimit("stands", "the labels and selectors of all sessions would have more than %d bytes; select by kind or label instead of by id, or wait until a session ends", core.MaxSessionBytes)
+	if most := g.sessionBytesLimit(); more > 0 && g.heldBytes+more > most {
+		return core.OverLimit("stands", "the labels and selectors of all sessions would have more than %d bytes; select by kind or label instead of by id, or wait until a session ends", most)
 	}
 	return nil
 }

@@ -135,6 +135,9 @@ func Restore(s *logpb.State, maxVersion uint32) (*Registry, error) {
 	s.Sessions, s.Scopes = make([]*logpb.Session, 0, len(sessions)), make([]*logpb.Scope, 0, len(scopes))
 	restoreLabels(s.History, scopes)
 	g := newRegistry(s, maxVersion)
+	if s.RulesVersion > g.maxVersion {
+		return nil, fmt.Errorf("the snapshot at revision %d needs protocol version %d, but this build understands only %d; run a newer build", s.Revision, s.RulesVersion, g.maxVersion)
+	}
 	if err := g.history.check(); err != nil {
 		return nil, err
 	}
@@ -153,7 +156,8 @@ func Restore(s *logpb.State, maxVersion uint32) (*Registry, error) {
 		if p.Id >= s.NextSession {
 			return nil, fmt.Errorf("the snapshot holds session %d, but the next one to be opened is %d", p.Id, s.NextSession)
 		}
-		x := &session{Session: p, leads: map[string]*scope{}, drained: map[string]*scope{}, preparing: map[string]*scope{}, barred: true} // until updateBarred, below
+		x := newSession(p)
+		x.barred = true // until updateBarred, below
 		g.addSession(x)
 	}
 	for _, m := range core.SortedKeys(g.members) {
@@ -185,7 +189,7 @@ func (g *Registry) restoreScope(p *logpb.Scope) error {
 	}
 	sc := &scope{Scope: p, traits: traitsOf(p.Spec)}
 	g.addScope(sc)
-	g.scopeBytes += proto.Size(p.Spec)
+	g.account(sc, 1)
 	g.countRests(sc, 1)
 	if p.Leader == 0 {
 		g.vacant.add(sc)

@@ -47,7 +47,7 @@ func full(t *testing.T) *logpb.State {
 		spec := &logpb.ScopeSpec{Id: long(40, i), Kind: long(core.MaxScopeSegment, 1), Labels: map[string]string{}}
 		spec.Labels[long(core.MaxLabelKey, 1)] = long(core.MaxScopeBytes/core.MaxScopes-proto.Size(spec)-core.MaxLabelKey-10, 1)
 		s := g.sessions[core.SessionID(1<<52+i%core.MaxSessions)]
-		sc := &scope{Scope: &logpb.Scope{Spec: spec, Term: 1 << 52, Fence: 1 << 52, IssuedWallNs: 1 << 62, Leader: s.Id, ResignedBy: 1 << 52, VacantSinceNs: 1 << 62, Changed: 1 << 52, Rests: slices.Repeat([]uint64{1<<52 + 1}, core.MaxRests/core.MaxScopes)}, leader: s}
+		sc := &scope{Scope: &logpb.Scope{Spec: spec, Term: 1 << 52, Fence: 1 << 52, IssuedWallNs: 1 << 62, Leader: s.Id, ResignedBy: 1 << 52, VacantSinceNs: 1 << 62, Changed: 1 << 52, Hold: &logpb.Hold{RebalanceAfter: pinned, RetryAfter: pinned, ReelectBefore: pinned}, Rests: slices.Repeat([]uint64{1<<52 + 1}, core.MaxRests/core.MaxScopes)}, leader: s}
 		g.addScope(sc)
 		s.leads[spec.Id] = sc
 		g.scopeBytes += proto.Size(spec)

@@ -148,6 +148,9 @@ func (s *registryStory) command(l coretest.Line) *logpb.Command {
 	c.RequestId = l.Str("id", fmt.Sprintf("r%d", s.requests))
 	c.Base = uint64(l.Num("base", int64(s.g.state.Revision)))
 	c.CorrelationId, c.Actor, c.Why = "c-"+c.RequestId, l.Str("actor", ""), strings.ReplaceAll(l.Str("why", ""), "_", " ")
+	if member := l.Str("quota", ""); member != "" {
+		c.Quota = &logpb.Quota{MemberId: member, Sessions: uint32(l.Num("max-sessions", 0)), Scopes: uint32(l.Num("max-scopes", 0))}
+	}
 	if k := c.GetKeeper(); k != nil {
 		c.RequestId = ""
 		if k.Term == 0 {
@@ -166,7 +169,7 @@ func (s *registryStory) command(l coretest.Line) *logpb.Command {
 func checkProposed(c *logpb.Command) error {
 	switch c.Kind.(type) {
 	case *logpb.Command_Bootstrap, *logpb.Command_AnnounceVersion, *logpb.Command_Keeper, *logpb.Command_EndFormation,
-		*logpb.Command_ObserveMembers, *logpb.Command_ReportSplitBrain, *logpb.Command_Elect, *logpb.Command_Insist:
+		*logpb.Command_ObserveMembers, *logpb.Command_ReportSplitBrain, *logpb.Command_Elect, *logpb.Command_Insist, *logpb.Command_ActivateVersion:
 		return nil
 	}
 	if err := CompleteCommand(c); err != nil {

@@ -30,7 +30,7 @@ func (g *Registry) transfer(c *logpb.Transfer, result *core.Result) *core.Error 
 	}
 	to := successor{c.ToMember, c.ToSession}
 	if sc.leader.MemberId == to.member && (to.session == 0 || g.named(to, sc) == sc.leader) {
-		return nil
+		return g.transferToLeader(sc, c.Reason)
 	}
 	if c.Reason == core.AskDrain && (!g.state.Draining[sc.leader.MemberId] || sc.Ask != nil) {
 		// While the command was on its way, the cordon was lifted or the leader was asked already.
@@ -42,6 +42,24 @@ func (g *Registry) transfer(c *logpb.Transfer, result *core.Result) *core.Error 
 	if !g.askLeader(sc, c.Reason, to, c.WithinNs) {
 		return tooManyAsks()
 	}
+	if c.Reason == core.AskDrain && g.drainsAtOnce(sc.leader) && len(sc.leader.drained) == 1 {
+		g.drainNext(sc.leader, "") // the registrar asks for only a few at a time
+	}
+	return nil
+}
+
+// transferToLeader handles a transfer to the session that leads the scope. The operator wants the scope
+// to stay there, so a pending handover is cancelled.
+func (g *Registry) transferToLeader(sc *scope, reason string) *core.Error {
+	if !g.v4() || reason != core.AskTransfer {
+		return nil
+	}
+	if sc.Ask != nil {
+		if err := g.cancelTransfer(&logpb.CancelTransfer{Scope: sc.Spec.Id}); err != nil {
+			return err
+		}
+	}
+	g.hold(sc, &logpb.Hold{RebalanceAfter: pinned})
 	return nil
 }
 
@@ -63,7 +81,11 @@ func (g *Registry) cancelTransfer(c *logpb.CancelTransfer) *core.Error {
 	if sc.Ask.Final {
 		return core.Refuse(core.CodeConflict, "the leader of scope %q was told to let go; that cannot be withdrawn", c.Scope)
 	}
+	if member := sc.leader.MemberId; g.v4() && g.state.Draining[member] {
+		return core.Refuse(core.CodeConflict, "member %q is being drained, so scope %q would move anyway; uncordon the member first", member, c.Scope)
+	}
 	g.withdrawAsk(sc)
+	g.hold(sc, &logpb.Hold{RebalanceAfter: g.after(settleTime)})
 	return nil
 }
 
@@ -71,6 +93,9 @@ func (g *Registry) cancelTransfer(c *logpb.CancelTransfer) *core.Error {
 // replaces a request to retire the scope, and a final request stays final. ok is false if too much is
 // asked for already.
 func (g *Registry) askLeader(sc *scope, reason string, to successor, within *int64) (ok bool) {
+	if sc.Ask != nil && g.v4() {
+		return g.amendAsk(sc, reason, to, within)
+	}
 	same := sc.Ask != nil && sc.Ask.Reason == reason && (to.member == "" || sc.Ask.ToMember == to.member)
 	if same && within == nil || sc.retiring() && reason != core.AskRetire {
 		return true
@@ -82,9 +107,15 @@ func (g *Registry) askLeader(sc *scope, reason string, to successor, within *int
 	if sc.Ask == nil || sc.Ask.Preparing != 0 {
 		g.prepare(sc, ask)
 	}
-	if g.askBytes+proto.Size(ask) > core.MaxAskBytes {
+	return g.putAsk(sc, ask)
+}
+
+// putAsk makes and records a request to the leader. ok is false if too much is asked for already.
+func (g *Registry) putAsk(sc *scope, ask *logpb.Ask) (ok bool) {
+	if !g.askFits(sc, ask) {
 		return false
 	}
+	reason := ask.Reason
 	g.replaceAsk(sc, ask)
 	g.record(core.EventDrainRequested, sc, sc.leader, reason)
 	return true
@@ -103,6 +134,7 @@ func (g *Registry) newAsk(sc *scope, reason string, to successor, within *int64)
 		within = &ns
 	}
 	ask := &logpb.Ask{Reason: reason, ToMember: to.member, ToSession: to.session, CorrelationId: g.command.CorrelationId, Actor: g.command.Actor, Why: g.command.Why, SinceNs: g.entry.WallNs, WithinNs: within}
+	ask.Named = g.v4() && reason == core.AskTransfer && to.member != ""
 	allow(ask, g.entry.WallNs)
 	return ask
 }
@@ -180,7 +212,7 @@ func (g *Registry) resign(c *logpb.Resign, result *core.Result) *core.Error {
 
 // resignScope ends one leadership that its leader gave up.
 func (g *Registry) resignScope(sc *scope, ballot *ballot) {
-	leader, asked, reason := sc.leader, sc.Ask, core.ReasonResigned
+	leader, asked, hold, reason := sc.leader, sc.Ask, sc.Hold, core.ReasonResigned
 	if asked != nil {
 		reason = asked.Reason
 		g.command = onBehalfOf(asked, g.command)
@@ -192,17 +224,52 @@ func (g *Registry) resignScope(sc *scope, ballot *ballot) {
 	case asked != nil && asked.Reason == core.AskRetire:
 		g.remove(sc)
 	case asked != nil && asked.ToMember != "" && g.electNamed(sc, successorIn(asked)):
+	case g.staysWith(leader, sc, asked, hold, ballot):
+		g.elect(sc, leader)
 	default:
 		g.fillBy(ballot)
+	}
+	if sc.leader != nil {
+		g.holdAfterHandover(sc, leader, asked, hold)
 	}
 	if sc.leader != nil && asked != nil {
 		sc.ResignedBy = 0 // it resigned on request, so it may be elected again
 	}
 	// Whoever has no time left is asked for more by the registrar: otherwise its lease would not be renewed before
 	// the drain is over.
-	if asked != nil && asked.Reason == core.AskDrain && !asked.Final && g.state.Draining[leader.MemberId] && len(leader.drained) <= drainSlice/2 {
+	if asked != nil && asked.Reason == core.AskDrain && !asked.Final && g.state.Draining[leader.MemberId] && len(leader.drained) <= drainSlice/2 && !g.drainsAtOnce(leader) {
 		g.drainNext(leader, leader.drainExamined(sc.Spec.Id))
 	}
+}
+
+// staysWith reports whether the session that has just resigned a scope is re-elected, although the
+// election rule ranks it last. That happens if its handover was cancelled, or if the scope would
+// otherwise go to an unresponsive session.
+func (g *Registry) staysWith(former *session, sc *scope, asked *logpb.Ask, hold *logpb.Hold, ballot *ballot) bool {
+	cancelled := asked == nil && unixSeconds(g.entry.WallNs) < hold.GetReelectBefore()
+	if !g.v4() || g.state.Forming || former.Noted || asked == nil && !cancelled {
+		return false
+	}
+	if _, may := g.candidateFor(former, sc); !may {
+		return false
+	}
+	if cancelled {
+		return true
+	}
+	best := ballot.best(sc, nobody).session
+	return best != nil && best.Noted
+}
+
+// Insisted lists the leaderships that a live session must release at once, sorted by scope.
+func (g *Registry) Insisted(id core.SessionID) (claims []core.Claim) {
+	s := g.sessions[id]
+	if s == nil || s.insisted == 0 {
+		return nil
+	}
+	for _, name := range core.SortedKeysWhere(s.leads, func(sc *scope) bool { return sc.Ask.GetFinal() }) {
+		claims = append(claims, core.Claim{Scope: name, Fence: s.leads[name].Fence})
+	}
+	return claims
 }
 
 // onBehalfOf returns the command to record when a leader did as it was asked: the audit trail
@@ -213,6 +280,9 @@ func onBehalfOf(a *logpb.Ask, c *logpb.Command) *logpb.Command {
 
 // withdrawAsk withdraws a request to hand the scope over that is not final.
 func (g *Registry) withdrawAsk(sc *scope) {
+	if sc.Ask.Preparing == 0 { // the leader has been told, and may not be able to undo its stopping
+		g.hold(sc, &logpb.Hold{ReelectBefore: g.after(reelectTime)})
+	}
 	g.markChanged(sc.leader, sc)
 	g.record(core.EventDrainCancelled, sc, sc.leader, sc.Ask.Reason)
 	g.setAsk(sc, nil)

@@ -1,26 +1,87 @@
 package registry
 
 import (
+	"slices"
+
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 )
 
-// The replicated version gate. A command of a newer protocol version is proposed only after every
-// voter has announced that it understands that version. Announcements are log entries, so every
-// replica raises the version at the same entry. It never falls, since newer commands may already
-// be in the log.
+// The replicated version gate has two steps.
+//
+// First, every replica announces in the log which protocol version it understands. The registry's
+// version is the lowest that a voter has announced. It never falls.
+//
+// Second, the registrar proposes ActivateVersion, and commands follow the new rules from that entry
+// on. Announcements alone must not change any rule: a node that was downgraded after its announcement
+// would go on applying the old rules and diverge unnoticed. At ActivateVersion it stops instead.
+//
+// Everything that Apply does is subject to the gate, including the text of a refusal, because replies
+// are part of the state. Versions 2 and 3 have the same rules as version 1.
+
+// version4 adds quotas, holds, and the handover rules that keep deadlines and successors.
+const version4 uint32 = 4
+
+// v4 reports whether the rules of version 4 are active.
+func (g *Registry) v4() bool { return g.state.RulesVersion >= version4 }
+
+// RulesVersion returns the protocol version whose rules the registry applies.
+func (g *Registry) RulesVersion() uint32 { return max(g.state.RulesVersion, 1) }
 
 // CommandVersion returns the protocol version that a command needs. Additions to the schema of
-// commands get the next version here, and ProtocolVersion is raised to it. It is a variable so
+// commands get the next version here, and [ProtocolVersion] is raised to it. It is a variable so
 // that tests can simulate a future version.
-var CommandVersion = func(*logpb.Command) uint32 { return 1 }
+var CommandVersion = func(c *logpb.Command) uint32 {
+	switch {
+	case c.GetActivateVersion() != nil:
+		return max(c.GetActivateVersion().Version, version4)
+	case c.Quota != nil:
+		return version4
+	}
+	return 1
+}
+
+// Compatible returns c without the optional fields that some replica may not understand yet. It
+// does not modify c.
+func (g *Registry) Compatible(c *logpb.Command) *logpb.Command {
+	if c.Quota == nil || g.v4() {
+		return c
+	}
+	c = shallowClone(c)
+	c.Quota = nil
+	return c
+}
+
+// CanActivate reports whether the rules of a version are not active yet, although all the given
+// replicas have announced that they understand them. A node that is being added delays the
+// activation only if it has announced an older version.
+func (g *Registry) CanActivate(version uint32, replicas []core.NodeID) bool {
+	if version < version4 || version <= g.state.RulesVersion || len(replicas) == 0 {
+		return false
+	}
+	for _, id := range core.SortedKeys(g.state.Nodes) {
+		if v := g.state.Versions[id]; !g.votes(core.NodeID(id)) && v != 0 && v < version {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(replicas, func(id core.NodeID) bool { return g.AnnouncedVersion(id) < version })
+}
+
+func (g *Registry) activateVersion(a *logpb.ActivateVersion) {
+	g.state.RulesVersion = max(g.state.RulesVersion, a.Version)
+	g.state.ActiveVersion = max(g.state.ActiveVersion, a.Version)
+}
 
 // Gate refuses a command that some replica may not understand: in the log it would stop that
 // replica for good. The version only rises, so a replica that lags refuses too much, never too
 // little.
 func (g *Registry) Gate(c *logpb.Command) error {
-	if v := CommandVersion(c); v > g.state.ActiveVersion {
-		return core.Refuse(core.CodeUnsupported, "needs protocol version %d; the registry is at %d until every replica announced more", v, g.state.ActiveVersion)
+	needed, active := CommandVersion(c), g.state.ActiveVersion
+	if needed >= version4 {
+		active = g.RulesVersion()
+	}
+	if needed > active && c.GetActivateVersion() == nil {
+		return core.Refuse(core.CodeUnsupported, "needs protocol version %d; the registry is at %d until every replica announced more", needed, active)
 	}
 	return nil
 }

@@ -37,6 +37,7 @@ func (r *Replica) restore(g *registry.Registry, shownTo uint64) {
 	}
 	r.attached.markAll()
 	r.answerKept()
+	r.duties.announceAt = min(r.duties.announceAt, r.env.Now) // a restored registry has no announcements
 	if shownTo == 0 {
 		r.installs++
 		r.followNodes(0, &registry.Outcome{Nodes: true})
@@ -76,6 +77,7 @@ func (r *Replica) watchLead(o log.Lead) {
 		r.env.Lead = o.Leader
 		r.requests.retryNow(r.env.Now)
 		r.reads.retryNow(r.env.Now)
+		r.duties.announceAt = min(r.duties.announceAt, r.env.Now)
 		defer r.forwardAgain() // when this replica's own term has begun
 	}
 	if o.Own == r.env.Leading && o.Term == r.env.Term {
@@ -100,6 +102,7 @@ func (r *Replica) beginTerm() {
 func (r *Replica) endTerm() {
 	r.env.TermOpen, r.leadHeard = false, r.env.Now
 	r.keeper.End()
+	clear(r.evictions)
 	r.duties.forget()
 	r.requests.termEnded()
 	r.log.TermEnded()
@@ -211,6 +214,12 @@ func (r *Replica) take(term uint64, out *registry.Outcome) {
 	r.scheduleDrains()
 	if out.Nodes || slices.ContainsFunc(out.Commands, func(c *logpb.Command) bool { return c.GetAnnounceVersion() != nil }) {
 		r.nodeChanges++
+		if r.env.TermOpen {
+			r.duties.activateAt = r.env.Now
+		}
+	}
+	if slices.ContainsFunc(out.Commands, func(c *logpb.Command) bool { return c.GetBootstrap() != nil }) {
+		r.requests.retryNow(r.env.Now) // see compatible
 	}
 	r.followNodes(term, out)
 }
@@ -219,6 +228,7 @@ func (r *Replica) take(term uint64, out *registry.Outcome) {
 func (r *Replica) openTerm() {
 	r.env.TermOpen = true
 	r.keeper.Open(r.env.Now, r.env.Registry, r.notedAt, r.leadHeard)
+	r.evictions.begin(r.env.Now, r.env.Registry)
 	r.duties.open(r.env.Now, r.env.Config.RebalanceInterval)
 	r.beginAdvice()
 	r.scheduleDrains()
@@ -229,8 +239,12 @@ func (r *Replica) followSessions(out *registry.Outcome) {
 	for _, id := range out.Notes {
 		r.notedAt[id] = r.env.Now
 	}
+	if r.env.TermOpen {
+		r.evictions.add(r.env.Now, out.Records)
+	}
 	for _, id := range out.Sessions {
 		s, live := r.env.Registry.Session(id)
+		since, evicting := r.evictions.oldest(id, r.env.Registry)
 		if !live {
 			delete(r.notedAt, id)
 			r.keeper.Ended(id)
@@ -240,6 +254,9 @@ func (r *Replica) followSessions(out *registry.Outcome) {
 			}
 			r.keeper.Opened(r.env.Now, id, s.TTL)
 			r.keeper.Insist(r.env.Now, id, s.Insisted)
+			if evicting {
+				r.keeper.Answered(id, since)
+			}
 		}
 		r.attached.mark(id)
 	}

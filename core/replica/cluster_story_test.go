@@ -371,7 +371,7 @@ func upgrade(t *testing.T, old core.NodeID) {
 		return was(c)
 	}
 	b := newBench(t, 3, func(c *log.Config) {
-		if c.ID != old {
+		if c.MaxVersion = 1; c.ID != old {
 			c.MaxVersion = 2
 		}
 	})

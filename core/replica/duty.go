@@ -16,6 +16,7 @@ type duties struct {
 	// announcements counts those of the node's name, in a row, that had no effect yet.
 	announcements int
 	bootstrapAt   core.Time
+	activateAt    core.Time // when to check whether all nodes support a newer version
 	formAt        core.Time
 	formation     uint64    // the one that formAt ends
 	balance       sweep     // by PlanMoves
@@ -42,12 +43,13 @@ func newDuties() duties {
 // forget clears the deadlines of a term, at its beginning and at its end. One that outlived
 // the term would never be met, and the host would never sleep.
 func (d *duties) forget() {
+	d.activateAt = core.Never
 	d.bootstrapAt, d.formAt, d.balance.at, d.formation = core.Never, core.Never, core.Never, 0
 	d.drains.at, d.insistAt, d.nodesAt, d.electAt, d.handOverAt = core.Never, core.Never, core.Never, core.Never, core.Never
 }
 
 func (d *duties) open(now core.Time, interval time.Duration) {
-	d.bootstrapAt, d.nodesAt, d.electAt = now, now, now
+	d.bootstrapAt, d.activateAt, d.nodesAt, d.electAt = now, now, now, now
 	d.elections, d.electAgain = 0, true
 	if interval > 0 {
 		d.balance.at = now.Add(interval)
@@ -55,7 +57,7 @@ func (d *duties) open(now core.Time, interval time.Duration) {
 }
 
 func (d *duties) deadline() core.Time {
-	return min(d.announceAt, d.bootstrapAt, d.formAt, d.balance.at, d.drains.at, d.insistAt, d.nodesAt, d.electAt, d.handOverAt)
+	return min(d.announceAt, d.bootstrapAt, d.activateAt, d.formAt, d.balance.at, d.drains.at, d.insistAt, d.nodesAt, d.electAt, d.handOverAt)
 }
 
 func (r *Replica) tickDuties() {
@@ -66,6 +68,7 @@ func (r *Replica) tickDuties() {
 		return
 	}
 	r.bootstrap()
+	r.activate()
 	r.form()
 	r.elect()
 	r.rebalance()
@@ -91,30 +94,6 @@ func (r *Replica) yield() {
 	}
 }
 
-// announce tells the registry which protocol version this replica supports, and its node's
-// name and addresses.
-func (r *Replica) announce() {
-	if r.env.Now < r.duties.announceAt {
-		return
-	}
-	self := r.introduction()
-	if r.env.Registry.Version() > r.env.Config.MaxVersion || (self == nil && r.env.Registry.AnnouncedVersion(r.env.Config.ID) == r.env.Config.MaxVersion) {
-		r.duties.announceAt, r.duties.announcements = core.Never, 0
-		return
-	}
-	r.duties.announceAt = r.env.Now.Add(r.env.Config.ElectionTimeout)
-	if self != nil { // the registry may refuse them for good
-		r.duties.announcements = min(r.duties.announcements+1, 7)
-		r.duties.announceAt = r.env.Now.Add(r.env.Config.ElectionTimeout << (r.duties.announcements - 1))
-	}
-	if r.env.Lead == 0 || r.env.Registry.ClusterID() == "" {
-		return
-	}
-	r.handToRegistrar([]*logpb.Command{r.env.Own(&logpb.Command{Kind: &logpb.Command_AnnounceVersion{
-		AnnounceVersion: &logpb.AnnounceVersion{Replica: uint64(r.env.Config.ID), MaxVersion: r.env.Config.MaxVersion, Node: self},
-	}})})
-}
-
 // bootstrap proposes the registry's first command.
 func (r *Replica) bootstrap() {
 	d := &r.duties
@@ -134,6 +113,7 @@ func (r *Replica) bootstrap() {
 		b.Voters = append(b.Voters, uint64(v))
 	}
 	r.initiate(&logpb.Command{Kind: &logpb.Command_Bootstrap{Bootstrap: b}})
+	r.proposeActivation() // a new cluster has no older nodes to wait for
 }
 
 // form ends a formation that has waited long enough: since the first member stood or, after

@@ -25,29 +25,32 @@ type sweep struct {
 	next   int       // where it goes on; 0: it begins anew
 	began  uint64    // the revision at which it began
 	idleAt uint64    // the revision at which there was nothing to move
+	timed  bool      // when it began, a scope was held back only for a time
 }
 
 // look returns what plan finds, if a look is due. It stays with some scopes until none of them is
-// to move. Once it has seen all without a move, it plans again only when the registry has changed.
-func (r *Replica) look(s *sweep, every time.Duration, plan func(from int) ([]*logpb.Transfer, int)) []*logpb.Transfer {
+// to move. Once it has seen all without a move, it plans again only when the registry has changed
+// or a hold may have ended.
+func (r *Replica) look(s *sweep, every time.Duration, plan func(from int, wallNs int64) ([]*logpb.Transfer, int)) []*logpb.Transfer {
 	if r.env.Now < s.at {
 		return nil
 	}
 	s.at = r.env.Now.Add(every)
 	revision := r.env.Registry.Revision()
-	if s.idleAt == revision {
+	if s.idleAt == revision && !s.timed {
 		return nil
 	}
 	if s.next == 0 {
-		s.began = revision
+		s.began, s.timed = revision, r.env.Registry.AnyHoldEnds(r.env.Wall)
 	}
-	moves, next := plan(s.next)
+	moves, next := plan(s.next, r.env.Wall)
 	if len(moves) > 0 {
 		return moves
 	}
 	if s.next = next; next == 0 {
 		s.idleAt = s.began
 	} else {
+		s.idleAt = 0
 		s.at = r.env.Now.Add(every / 16)
 	}
 	return nil
@@ -56,21 +59,21 @@ func (r *Replica) look(s *sweep, every time.Duration, plan func(from int) ([]*lo
 // rebalance asks for an eighth of the planned moves, so that a thousand shards are spread in half
 // a minute, or else for 4.
 func (r *Replica) rebalance() {
-	moves := r.look(&r.duties.balance, r.env.Config.RebalanceInterval, r.env.Registry.PlanMoves)
+	moves := r.look(&r.duties.balance, r.env.Config.RebalanceInterval, r.env.Registry.PlanMovesAt)
 	for _, m := range moves[:min(len(moves), max(4, len(moves)/8))] {
 		r.initiate(&logpb.Command{Kind: &logpb.Command_Transfer{Transfer: m}})
 	}
 }
 
-// continueDrains continues the drains, in the name of whoever requested them. A hand-over
-// that was cancelled is requested again: only lifting the cordon ends a drain.
+// continueDrains continues the drains, in the name of whoever requested them. Only lifting the
+// cordon ends a drain.
 func (r *Replica) continueDrains() {
 	s, g := &r.duties.drains, r.env.Registry
 	if !g.AnyDraining() {
 		s.at = core.Never
 		return
 	}
-	moves := r.look(s, drainEvery, g.PlanDrains)
+	moves := r.look(s, drainEvery, g.PlanDrainsAt)
 	if len(moves) >= drainMoves {
 		moves, s.at = moves[:drainMoves], r.env.Now.Add(drainEvery/10)
 	}

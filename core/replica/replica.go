@@ -29,6 +29,7 @@ type Replica struct {
 
 	notedAt map[core.SessionID]core.Time // when this replica applied each current note of silence
 
+	evictions  evictions
 	requests   requestTable
 	attached   attachments
 	gossip     gossip
@@ -52,7 +53,7 @@ func New(cfg log.Config, boot log.Boot, now core.Time) (*Replica, error) {
 		env:       log.Env{Config: cfg, Now: now, Rand: rand.New(rand.NewPCG(cfg.Seed, uint64(cfg.ID)))},
 		leadHeard: now, keeper: lease.NewKeeper(cfg.Epsilon), notedAt: map[core.SessionID]core.Time{},
 		requests: newRequestTable(), reads: newReadTable(), attached: newAttachments(), duties: newDuties(),
-		gossip: newGossip(),
+		gossip: newGossip(), evictions: evictions{},
 	}
 	r.env.Life = r.env.Rand.Uint64()
 	g, err := registry.New(cfg.MaxVersion), error(nil)

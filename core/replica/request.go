@@ -66,11 +66,20 @@ func (t *requestTable) termEnded() {
 // enqueue adds a command to the next log entry, unless it is on its way already or too many
 // are.
 func (t *requestTable) enqueue(c *logpb.Command) {
-	if t.queued[c.RequestId] || len(t.queue) >= core.MaxPending {
+	if t.queued[c.RequestId] || len(t.queue) >= pendingLimit(c) {
 		return
 	}
 	t.queued[c.RequestId] = true
 	t.queue = append(t.queue, c)
+}
+
+// pendingLimit is how many requests may wait before a command is turned away. Members cannot use the
+// last eighth, so that operators still get through.
+func pendingLimit(c *logpb.Command) int {
+	if c.Quota != nil {
+		return core.MaxPending / 8 * 7
+	}
+	return core.MaxPending
 }
 
 // accept validates a command and makes it pending, or answers at once.
@@ -87,8 +96,8 @@ func (r *Replica) accept(c *logpb.Command, w waiter) {
 		r.join(p, w)
 		return
 	}
-	if len(r.requests.byID) >= core.MaxPending {
-		r.refuse(c.RequestId, core.Refuse(core.CodeOverloaded, "%d requests are pending on this node; nothing was done, retry later", core.MaxPending), w)
+	if len(r.requests.byID) >= pendingLimit(c) {
+		r.refuse(c.RequestId, core.Refuse(core.CodeOverloaded, "%d requests are pending on this node; nothing was done, retry later", pendingLimit(c)), w)
 		return
 	}
 	p := &pendingRequest{
@@ -116,7 +125,7 @@ func (r *Replica) prepare(c *logpb.Command) error {
 	if c.CorrelationId == "" {
 		c.CorrelationId = r.env.MintID()
 	}
-	return cmp.Or(registry.ValidateCommand(c), r.nodesFixed(c), r.env.Registry.Gate(c))
+	return cmp.Or(registry.ValidateCommand(c), r.nodesFixed(c), r.env.Registry.Gate(r.env.Registry.Compatible(c)))
 }
 
 // refuse answers a request that does not reach the log.
@@ -166,6 +175,7 @@ func (r *Replica) tickRequests() {
 }
 
 func (r *Replica) handToRegistrar(commands []*logpb.Command) {
+	commands = r.compatible(commands)
 	if r.env.Leading {
 		for _, c := range commands {
 			r.requests.enqueue(r.stamped(c))

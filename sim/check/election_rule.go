@@ -5,7 +5,7 @@ import "github.com/omnirelay/leadership/core"
 // ElectionRule: of the members that can lead a scope, the rule of the registry elects one
 // that was heard before a silent one, then the preferred one, then the one with the highest
 // priority, then the one that leads least for its weight. The one that gave the scope up
-// comes last, and one that rests is not elected.
+// comes last, or before the silent ones if it was asked to, and one that rests is not elected.
 type ElectionRule struct{ report Report }
 
 func NewElectionRule(report Report) *ElectionRule { return &ElectionRule{report: report} }
@@ -14,7 +14,9 @@ func NewElectionRule(report Report) *ElectionRule { return &ElectionRule{report:
 type Candidate struct {
 	Session                   core.SessionID
 	GaveUp, Silent, Preferred bool
-	Priority                  int32
+	// Asked means that it gave the scope up on request. It then comes before silent candidates.
+	Asked    bool
+	Priority int32
 	// Led is how many scopes it leads, below 0: unknown. Weight is its share of them.
 	Led, Weight int
 }
@@ -42,6 +44,9 @@ func (c *ElectionRule) Elected(at int64, t core.Token, all []Candidate) {
 
 // before reports whether the rule certainly prefers c to b.
 func (c *Candidate) before(b *Candidate) bool {
+	if (c.Asked || b.Asked) && c.Silent != b.Silent {
+		return b.Silent
+	}
 	for _, x := range [][2]bool{{b.GaveUp, c.GaveUp}, {b.Silent, c.Silent}, {c.Preferred, b.Preferred}} {
 		if x[0] != x[1] {
 			return x[0]

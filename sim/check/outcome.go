@@ -2,6 +2,7 @@ package check
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
@@ -25,9 +26,9 @@ func outcome(c *logpb.Command, r *core.Result) (scopes []string, such func(Scope
 		}
 		return k.RetireScopes.Scopes, retireSaw(core.Code(r.Code))
 	case *logpb.Command_Transfer:
-		return []string{k.Transfer.Scope}, transferSaw(r)
+		return []string{k.Transfer.Scope}, transferSaw(r, k.Transfer.WithinNs != nil)
 	case *logpb.Command_CancelTransfer:
-		return []string{k.CancelTransfer.Scope}, cancelSaw(core.Code(r.Code))
+		return []string{k.CancelTransfer.Scope}, cancelSaw(r)
 	}
 	return nil, nil
 }
@@ -52,10 +53,10 @@ func retireSaw(code core.Code) func(ScopeView) bool {
 	return anything
 }
 
-func transferSaw(r *core.Result) func(ScopeView) bool {
+func transferSaw(r *core.Result, bounded bool) func(ScopeView) bool {
 	switch core.Code(r.Code) {
-	case core.CodeOK: // the member asked for led already, or the same request stood
-		return func(v ScopeView) bool { return v.Fence != 0 && v.Fence == r.Fence && !v.Retiring }
+	case core.CodeOK: // the member asked for led already, or the pending request covered this one
+		return func(v ScopeView) bool { return v.Fence != 0 && v.Fence == r.Fence && (bounded || !v.Retiring) }
 	case core.CodeNotFound:
 		return func(v ScopeView) bool { return !v.Declared }
 	case core.CodeRetiring:
@@ -66,8 +67,8 @@ func transferSaw(r *core.Result) func(ScopeView) bool {
 	return anything
 }
 
-func cancelSaw(code core.Code) func(ScopeView) bool {
-	switch code {
+func cancelSaw(r *core.Result) func(ScopeView) bool {
+	switch core.Code(r.Code) {
 	case core.CodeOK: // a request that was cancelled is a step of its own
 		return func(ScopeView) bool { return false }
 	case core.CodeNotFound:
@@ -75,6 +76,9 @@ func cancelSaw(code core.Code) func(ScopeView) bool {
 	case core.CodeRetiring:
 		return func(v ScopeView) bool { return v.Retiring }
 	case core.CodeConflict:
+		if strings.Contains(r.Message, "is being drained") {
+			return func(v ScopeView) bool { return v.Ask != "" && !v.Final && !v.Retiring }
+		}
 		return func(v ScopeView) bool { return v.Declared && (v.Ask == "" || v.Final) }
 	}
 	return anything

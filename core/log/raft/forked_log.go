@@ -49,7 +49,7 @@ func (l *Log) requestJump(registrar core.NodeID) {
 		return
 	}
 	above := r.Registry.HighestGiven()
-	jump := r.Own(&logpb.Command{Kind: &logpb.Command_JumpFence{JumpFence: &logpb.JumpFence{To: registry.JumpTo(above, r.Wall), Above: above, LongestTtlNs: int64(r.Registry.LongestTTL())}}})
+	jump := r.Own(&logpb.Command{Kind: &logpb.Command_JumpFence{JumpFence: &logpb.JumpFence{To: registry.JumpTo(above, r.Wall), Above: above, LongestTtlNs: int64(r.Registry.LongestLease())}}})
 	jump.Base = math.MaxUint64 // this replica's revision is of another history
 	l.outbox = append(l.outbox, log.Message{From: r.Config.ID, To: registrar, Proposal: []*logpb.Command{jump}})
 	l.haltNext = fmt.Errorf("the others' data directories were set back: %s leads a log that lacks what is committed here up to entry %d. "+

@@ -1,0 +1,78 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/sim/check"
+)
+
+// operatorMemory is how long, by the registrars' wall clocks, the checks expect the registry to respect
+// what an operator did. It is shorter than every hold of the registry.
+const operatorMemory = int64(5 * time.Minute)
+
+// intent is what operators have asked for during one leadership.
+type intent struct {
+	// placed means that the leadership began with a transfer.
+	placed bool
+	// mayBeCancelled means that some command may have cancelled a handover.
+	mayBeCancelled bool
+	// cancelled means that a handover certainly was cancelled after the holder had been asked, at cancelledWall.
+	cancelled     bool
+	cancelledWall int64
+}
+
+// mayCancel reports whether a command may cancel the handover of a scope.
+func mayCancel(c *logpb.Command, t core.Token) bool {
+	return c.GetCancelTransfer().GetScope() == t.Scope ||
+		c.GetTransfer().GetScope() == t.Scope && c.GetTransfer().GetToMember() == t.LeaderID ||
+		c.GetCordon().GetMemberId() == t.LeaderID && !c.GetCordon().GetCordoned()
+}
+
+// commandsSince lists the commands after the reference, up to g's revision.
+func (w *World) commandsSince(g *registry.Registry) (commands []*logpb.Command) {
+	for i := max(w.checks.reference.revision+1, w.relocatedAt); i <= min(g.Revision(), w.checks.chronicle.Last()); i++ {
+		commands = append(commands, w.checks.chronicle.Commands(i)...)
+	}
+	return commands
+}
+
+// checkOperators checks what became of the pending requests between the reference and g, and notes the
+// operators' intents.
+func (w *World) checkOperators(g *registry.Registry) {
+	ref, commands := &w.checks.reference, w.commandsSince(g)
+	next := g.Revision() == ref.revision+1 && len(commands) > 0
+	intents := map[uint64]intent{}
+	for _, s := range g.Scopes() {
+		if !s.Led {
+			continue
+		}
+		t, in := s.Leader, ref.intents[s.Fence]
+		had, wasAsked := ref.asked[t.Scope]
+		cancels := slices.ContainsFunc(commands, func(c *logpb.Command) bool { return mayCancel(c, t) })
+		// After a jump the chronicle cannot name the commands of a revision.
+		in.mayBeCancelled = in.mayBeCancelled || cancels || w.relocatedAt > 0
+		switch {
+		case !wasAsked || !next:
+		case had.fence != t.Fence:
+			in.placed = had.Reason == core.AskTransfer && !had.Preparing && resigns(commands, had.fence)
+		case s.Ask == nil && !had.Preparing:
+			in.cancelled, in.cancelledWall = true, g.History().Last().GetWallNs()
+		case s.Ask != nil && !cancels && s.Ask.Since == had.Since:
+			w.checks.handOver.Amended(w.now, t, check.PendingRequest{Ask: had.Ask, DueWall: had.dueWall}, check.PendingRequest{Ask: *s.Ask, DueWall: s.DueWall})
+		}
+		if in.placed && s.Ask != nil && s.Ask.Reason == core.AskRebalance && !wasAsked && s.Ask.Since-t.IssuedAtWall < operatorMemory {
+			w.checks.handOver.Undone(w.now, t)
+		}
+		intents[t.Fence] = in
+	}
+	ref.intents = intents
+}
+
+// resigns reports whether the commands are one resignation of a leadership.
+func resigns(commands []*logpb.Command, fence uint64) bool {
+	return len(commands) == 1 && slices.ContainsFunc(commands[0].GetResign().GetGivenUp(), func(l *logpb.Leadership) bool { return l.Fence == fence })
+}
