@@ -93,7 +93,7 @@ var rooms = []room{
 		why: "what all programs say alike knows none of them"},
 	{path: "adapters/signing", may: []string{"core", "adapters/disk", "adapters/watched"},
 		why: "whoever verifies a token needs nothing of those who serve or lead"},
-	{path: "adapters/telemetry", may: []string{"core", "core/registry", "core/store", "core/replica", "adapters/gossip"}, tests: []string{"core/logpb"},
+	{path: "adapters/telemetry", may: []string{"core", "core/logpb", "core/registry", "core/store", "core/replica", "adapters/gossip"},
 		why: "logs and metrics are told, they ask nobody"},
 	{path: "adapters/clock", may: []string{"core"},
 		why: "the clock of leases is one for servers and members alike"},
