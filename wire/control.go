@@ -33,10 +33,10 @@ type Event struct {
 	LeaderID      string    `json:"leaderId"`
 	Token         *Token    `json:"token,omitempty"` // nil: the event is not about a leadership
 	Reason        string    `json:"reason"`
-	CorrelationID string    `json:"correlationId,omitempty"` // empty: no command caused it, as for a snapshot
-	OccurredAt    time.Time `json:"occurredAt,omitzero"`     // zero: the event marks a place in the stream
-	Subject       string    `json:"subject,omitempty"`       // the node of NODE_* and REGISTRAR_MOVED
-	Why           string    `json:"why,omitempty"`           // as the caller gave it; empty: no reason was given
+	CorrelationID string    `json:"correlationId"`       // empty: no command caused it, as for a snapshot
+	OccurredAt    time.Time `json:"occurredAt,omitzero"` // zero: the event marks a place in the stream
+	Subject       string    `json:"subject,omitempty"`   // the node of NODE_* and REGISTRAR_MOVED
+	Why           string    `json:"why,omitempty"`       // as the caller gave it; empty: no reason was given
 	// Revision and Ordinal are the cursor after the event. For RENEWED both are 0, since it
 	// has no cursor.
 	Revision uint64 `json:"revision"`

@@ -61,7 +61,7 @@ func RequestIDOf(p *controlpb.AttachRequest) string {
 func KeepaliveOf(k *controlpb.KeepAliveRequest) (*core.Keepalive, error) {
 	if err := cmp.Or(
 		checkPositive("session", k.GetSession()), checkPositive("number", k.GetNumber()),
-		checkNumber("cursor", k.GetCursor()), checkNumber("viewPosition", k.GetViewPosition()),
+		checkNumber("cursor", k.GetCursor()), checkNumber("viewPosition", k.GetViewPosition()), checkViewRevision(k),
 	); err != nil {
 		return nil, err
 	}
@@ -80,7 +80,7 @@ func KeepaliveOf(k *controlpb.KeepAliveRequest) (*core.Keepalive, error) {
 // KeepAliveProto converts a keepalive for the public API.
 func KeepAliveProto(k *core.Keepalive) *controlpb.KeepAliveRequest {
 	return &controlpb.KeepAliveRequest{Session: uint64(k.Session), Number: k.Number, Cursor: k.Cursor,
-		ViewPosition: k.ViewPosition, Claims: claimsProto(k.Claims), Seen: claimsProto(k.Seen)}
+		ViewPosition: k.ViewPosition, Claims: claimsProto(k.Claims), Seen: claimsProto(k.Seen), IncrementalViews: true}
 }
 
 // AttachRequestOf converts a message of core's member, for the member's end. It leaves out a

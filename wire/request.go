@@ -178,11 +178,15 @@ func ResignCommand(r *controlpb.ResignRequest) (*logpb.Command, error) {
 	if err != nil {
 		return nil, err
 	}
-	if n := len(r.GetGivenUp()); n == 0 && len(r.GetRests())+len(r.GetReady()) == 0 || n > core.MaxResigns {
+	givenUp, err := givenUpOf(r)
+	if err != nil {
+		return nil, err
+	}
+	if n := len(givenUp); n == 0 && len(r.GetRests())+len(r.GetReady()) == 0 || n > core.MaxResigns {
 		return nil, core.Invalid("givenUp", "are %d, want 1 to %d", n, core.MaxResigns)
 	}
 	resign := &logpb.Resign{Session: r.GetSession(), Rests: r.GetRests(), Ready: r.GetReady()}
-	for i, l := range r.GetGivenUp() {
+	for i, l := range givenUp {
 		if err := checkPositive("fenceToken", l.GetFenceToken()); err != nil {
 			return nil, inList("givenUp", i, err)
 		}

@@ -52,6 +52,7 @@ type attached struct {
 	at       Attachment
 	allowed  *rate.Limiter
 	asked    *rate.Limiter // of the resignations that do not count against the caller
+	views    *completeViews
 	outbox
 }
 
@@ -65,7 +66,7 @@ func (s *Server) Attach(stream memberStream) error {
 	if s.members.Err() != nil {
 		return errClosing
 	}
-	a := &attached{service: s, stream: stream, outbox: newOutbox(s.o.Source.ExpiresAt),
+	a := &attached{service: s, stream: stream, outbox: newOutbox(s.o.Source.ExpiresAt), views: newCompleteViews(s.o.Source),
 		allowed: rate.NewLimiter(MaxStreamMessages, MaxStreamMessages), asked: rate.NewLimiter(MaxStreamMessages, MaxStreamMessages)}
 	if a.at, err = s.o.Attach(a.deliver); err != nil {
 		return err
@@ -145,6 +146,9 @@ func (a *attached) run(ctx context.Context, send func([]*controlpb.AttachRespons
 	return ended(ctx)
 }
 
+// take returns everything that waits to be sent, with views in the form that the member understands.
+func (a *attached) take() []*controlpb.AttachResponse { return a.responses(a.views.replace(a.empty())) }
+
 func (a *attached) welcome(ctx context.Context) []*controlpb.AttachResponse {
 	o := &a.service.o
 	w := &controlpb.Welcome{NodeId: o.NodeID, ClusterId: o.Cluster, Transport: transport.Protocol(ctx), ClockDriftPermille: uint32(o.Epsilon)}
@@ -190,7 +194,7 @@ func (a *attached) message(p *controlpb.AttachRequest) error {
 	case err != nil:
 		return a.refuse(id, err)
 	case m.Keepalive != nil:
-		return a.keepalive(m.Keepalive)
+		return a.keepalive(m.Keepalive, p.GetKeepAlive())
 	}
 	if err := a.allow(m.Command); err != nil {
 		return a.refuse(id, err)
@@ -222,8 +226,8 @@ func (a *attached) askedFor(r *logpb.Resign) (asked bool) {
 	return asked
 }
 
-// keepalive passes one on, for a session of the caller's.
-func (a *attached) keepalive(k *core.Keepalive) error {
+// keepalive passes a keepalive for one of the caller's sessions to the replica. k was converted from p.
+func (a *attached) keepalive(k *core.Keepalive, p *controlpb.KeepAliveRequest) error {
 	if !a.has(k.Session) {
 		passed, err := a.admit(k)
 		if !passed {
@@ -233,6 +237,7 @@ func (a *attached) keepalive(k *core.Keepalive) error {
 	if allowed, err := a.mayRenew(k.Session); !allowed {
 		return err
 	}
+	k.ViewPosition = a.views.position(p)
 	a.at.Send(core.MemberMessage{Keepalive: k}) // what is dropped comes again
 	return nil
 }

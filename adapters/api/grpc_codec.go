@@ -42,6 +42,14 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 	return c.CodecV2.Marshal(v)
 }
 
+// Unmarshal also accepts the resignations of release a59a86e.
+func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
+	joined := data.MaterializeToBuffer(mem.DefaultBufferPool())
+	defer joined.Free()
+	upgradeResign(joined.ReadOnlyData(), v) // nothing else reads a request's buffer
+	return c.CodecV2.Unmarshal(mem.BufferSlice{joined}, v)
+}
+
 // unread is told when grpc is done with a buffer. It pools none.
 type unread func()
 

@@ -57,8 +57,13 @@ func (s *Server) operate(w http.ResponseWriter, r *request) error {
 			return err
 		}
 	}
+	ctx, cancel, err := withTimeoutHeader(r.Request)
+	if err != nil {
+		return err
+	}
+	defer cancel()
 	fill := func(m any) error { return r.fill(body, m.(proto.Message)) }
-	answer, err := r.route.call.Handler(s.o.operations, r.Context(), fill, nil)
+	answer, err := r.route.call.Handler(s.o.operations, ctx, fill, nil)
 	if err != nil {
 		return err
 	}

@@ -47,7 +47,7 @@ func (s *Server) KeepAlive(ctx context.Context, r *controlpb.KeepAliveRequest) (
 	if err := s.renew(ctx, k, ttl); err != nil {
 		return nil, outcome(ctx, err)
 	}
-	view, err := s.viewFor(ctx, k)
+	view, err := s.viewFor(ctx, r)
 	if err != nil {
 		return nil, outcome(ctx, err)
 	}
@@ -92,17 +92,22 @@ func (s *Server) renew(ctx context.Context, k *core.Keepalive, ttl time.Duration
 	}
 }
 
-// viewFor is what the session leads, once this copy holds all that the member has seen;
-// nil when nothing changed since the view that the member has.
-func (s *Server) viewFor(ctx context.Context, k *core.Keepalive) (*controlpb.SessionView, error) {
+// viewFor returns what the session leads, once this copy has reached the member's cursor. It returns
+// nil if nothing has changed since the member's last view.
+func (s *Server) viewFor(ctx context.Context, k *controlpb.KeepAliveRequest) (*controlpb.SessionView, error) {
+	// In JSON the name of the field shows that it holds a position.
+	incremental := k.GetViewPosition() != 0 && !overGRPC(ctx) || readsIncrementalViews(s.o.Source, k)
 	for {
 		changed := s.o.Source.Changed()
-		view, current := s.look(k)
+		view, current := s.look(k, incremental)
 		switch {
 		case current && view == nil:
 			return nil, nil
 		case current && !view.Live:
-			return nil, sessionEnded(k.Session)
+			return nil, sessionEnded(core.SessionID(k.GetSession()))
+		case current && !incremental && overGRPC(ctx) && !fitsGRPC(view):
+			incremental = true
+			continue
 		case current:
 			date(view, s.o.Source.ExpiresAt)
 			return wire.SessionViewProto(view), nil
@@ -115,14 +120,21 @@ func (s *Server) viewFor(ctx context.Context, k *core.Keepalive) (*controlpb.Ses
 	}
 }
 
-// look reads the session's view if it is news; current is false while the copy is behind
-// the member, or cannot be vouched for.
-func (s *Server) look(k *core.Keepalive) (view *core.View, current bool) {
+// look reads the session's view, or nil if the member already has it. current is false while this copy
+// is behind the member or may be stale.
+func (s *Server) look(k *controlpb.KeepAliveRequest, incremental bool) (view *core.View, current bool) {
+	id := core.SessionID(k.GetSession())
 	s.o.Source.View(func(g *registry.Registry, st replica.Status) {
-		if current = st.Ready && g.Revision() >= k.Cursor; !current {
-			return
+		switch current = st.Ready && g.Revision() >= k.GetCursor(); {
+		case !current:
+		case incremental:
+			view, _ = g.View(id, k.GetViewPosition())
+		case !hasViewAt(k, g.Revision()):
+			view = completeView(g, id)
 		}
-		view, _ = g.View(k.Session, k.ViewPosition)
 	})
+	if view != nil && !incremental {
+		sortGrants(view)
+	}
 	return view, current
 }

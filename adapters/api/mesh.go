@@ -16,8 +16,8 @@ import (
 // StatusUnknown is the status of a member that the registry knows and gossip does not.
 const StatusUnknown = "unknown"
 
-// ListPeers tells of members, as gossip and as the registry know them.
-func (s *Server) ListPeers(_ context.Context, r *controlpb.ListPeersRequest) (*controlpb.ListPeersResponse, error) {
+// ListPeers returns the members that gossip or the registry knows.
+func (s *Server) ListPeers(ctx context.Context, r *controlpb.ListPeersRequest) (*controlpb.ListPeersResponse, error) {
 	if r.GetMemberId() != "" {
 		if err := core.CheckMemberID("memberId", r.GetMemberId()); err != nil {
 			return nil, err
@@ -40,22 +40,30 @@ func (s *Server) ListPeers(_ context.Context, r *controlpb.ListPeersRequest) (*c
 	if r.GetMemberId() == "" {
 		ids = slices.AppendSeq(ids, maps.Keys(gossip))
 		slices.Sort(ids)
-		ids = slices.DeleteFunc(slices.Compact(ids), func(id string) bool { return id <= r.GetAfter() })
-		ids, answer.Next = pageOf(ids)
+		ids = slices.Compact(ids)
 	}
-	for _, id := range ids {
-		// One look for each, since it takes long for those who lead many scopes.
-		s.o.Source.View(func(g *registry.Registry, _ replica.Status) {
-			if p := peerOf(g, id, gossip[id]); p != nil {
-				answer.Peers = append(answer.Peers, p)
-			}
-		})
-	}
+	answer.Peers, answer.Next, err = list(ctx, r, answer, (*controlpb.Peer).GetId, func(p part) ([]*controlpb.Peer, *string, error) {
+		rest := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return id <= p.after && r.GetMemberId() == "" })
+		page, next := pageOf(rest, p.size)
+		return s.peers(page, gossip), next, nil
+	})
 	if r.GetMemberId() != "" && len(answer.Peers) == 0 {
 		return nil, &core.Error{Code: core.CodeNotFound, Field: "memberId", Message: "neither gossip nor the registry knows member " + r.GetMemberId()}
 	}
-	answer.Peers, answer.Next = fit(answer.Peers, answer.Next, (*controlpb.Peer).GetId)
-	return answer, nil
+	return answer, err
+}
+
+// peers describes the members with these ids, and skips unknown ones. It reads the registry once for
+// each member, because a member that leads many scopes takes long to describe.
+func (s *Server) peers(ids []string, gossip map[string]*controlpb.Peer) (peers []*controlpb.Peer) {
+	for _, id := range ids {
+		s.o.Source.View(func(g *registry.Registry, _ replica.Status) {
+			if p := peerOf(g, id, gossip[id]); p != nil {
+				peers = append(peers, p)
+			}
+		})
+	}
+	return peers
 }
 
 // peerOf is what gossip and the registry say of a member; nil: neither knows it.

@@ -91,8 +91,10 @@ func (o *outbox) answered(r *core.Reply) {
 }
 
 // take returns all that waits, and forgets it.
-func (o *outbox) take() []*controlpb.AttachResponse {
-	said := o.empty()
+func (o *outbox) take() []*controlpb.AttachResponse { return o.responses(o.empty()) }
+
+// responses converts messages for sending.
+func (o *outbox) responses(said []core.ReplicaMessage) []*controlpb.AttachResponse {
 	batch := make([]*controlpb.AttachResponse, 0, len(said))
 	for _, m := range said {
 		if m.View != nil {

@@ -1,11 +1,12 @@
 package api
 
 import (
+	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
+	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/adapters/access"
@@ -19,10 +20,7 @@ func TestPages(t *testing.T) {
 	t.Parallel()
 	const members = maxPage + 100
 	g := crowd(t, members) // each leads ten scopes
-	large := map[string]string{}
-	for i := range core.MaxLabels {
-		large[fmt.Sprint("k", i)] = strings.Repeat("v", core.MaxLabelValue)
-	}
+	large := largestLabels()
 	for i := range 10 {
 		d := &logpb.DeclareScopes{}
 		for j := range 80 {
@@ -38,28 +36,28 @@ func TestPages(t *testing.T) {
 	ctx := access.WithCaller(t.Context(), access.Caller{Name: "reader", Role: access.RoleRead})
 	for name, list := range map[string]struct {
 		want int
-		page func(after string) (answer proto.Message, ids []string, next *string, err error)
+		page func(ctx context.Context, after string, size uint32) (answer proto.Message, ids []string, next *string, err error)
 	}{
-		"leaders": {10*members + 800, func(after string) (proto.Message, []string, *string, error) {
-			r, err := s.ListLeaders(ctx, &controlpb.ListLeadersRequest{After: after})
+		"leaders": {10*members + 800, func(ctx context.Context, after string, size uint32) (proto.Message, []string, *string, error) {
+			r, err := s.ListLeaders(ctx, &controlpb.ListLeadersRequest{After: after, PageSize: size})
 			return r, idsOf(r.GetTokens(), (*controlpb.LeadershipToken).GetScope), r.Next, err
 		}},
-		"scopes": {10*members + 800, func(after string) (proto.Message, []string, *string, error) {
-			r, err := s.ListScopes(ctx, &controlpb.ListScopesRequest{After: after})
+		"scopes": {10*members + 800, func(ctx context.Context, after string, size uint32) (proto.Message, []string, *string, error) {
+			r, err := s.ListScopes(ctx, &controlpb.ListScopesRequest{After: after, PageSize: size})
 			return r, idsOf(r.GetScopes(), (*controlpb.Scope).GetId), r.Next, err
 		}},
-		"sessions": {members, func(after string) (proto.Message, []string, *string, error) {
-			r, err := s.ListSessions(ctx, &controlpb.ListSessionsRequest{After: after})
+		"sessions": {members, func(ctx context.Context, after string, size uint32) (proto.Message, []string, *string, error) {
+			r, err := s.ListSessions(ctx, &controlpb.ListSessionsRequest{After: after, PageSize: size})
 			return r, idsOf(r.GetSessions(), func(s *controlpb.Session) string { return fmt.Sprintf("%20d", s.Id) }), r.Next, err
 		}},
-		"peers": {core.MaxGossipMembers, func(after string) (proto.Message, []string, *string, error) {
-			r, err := s.ListPeers(ctx, &controlpb.ListPeersRequest{After: after})
+		"peers": {core.MaxGossipMembers, func(ctx context.Context, after string, size uint32) (proto.Message, []string, *string, error) {
+			r, err := s.ListPeers(ctx, &controlpb.ListPeersRequest{After: after, PageSize: size})
 			return r, idsOf(r.GetPeers(), (*controlpb.Peer).GetId), r.Next, err
 		}},
 	} {
 		var all []string
 		for after, more := "", true; more; {
-			answer, ids, next, err := list.page(after)
+			answer, ids, next, err := list.page(ctx, after, 5000)
 			if err != nil {
 				t.Fatal(name, err)
 			}
@@ -73,6 +71,40 @@ func TestPages(t *testing.T) {
 		}
 		if !slices.IsSorted(all) || len(slices.Compact(all)) != list.want {
 			t.Errorf("%s: %d are told, want %d", name, len(all), list.want)
+		}
+		if _, ids, next, err := list.page(ctx, "", 0); err != nil || next != nil || !slices.Equal(ids, all) {
+			t.Errorf("%s: without paging got %d items, next %v, error %v; want all %d", name, len(ids), next, err, len(all))
+		}
+		if _, ids, next, err := list.page(ctx, "", 3); err != nil || next == nil || !slices.Equal(ids, all[:3]) {
+			t.Errorf("%s: a page of 3 has %v, next %v, error %v", name, ids, next, err)
+		}
+		// Over gRPC only the sessions and the leaders fit into one message. The other lists must start with a page.
+		answer, ids, next, err := list.page(grpc.NewContextWithServerTransportStream(ctx, grpcCall{}), "", 0)
+		if fits := name == "sessions" || name == "leaders"; err != nil || proto.Size(answer) > grpcMessageBytes || (next == nil) != fits || (len(ids) == len(all)) != fits {
+			t.Errorf("%s: over gRPC got %d items in %d bytes, next %v, error %v", name, len(ids), proto.Size(answer), next, err)
+		}
+	}
+}
+
+// grpcCall marks a context as that of a gRPC call.
+type grpcCall struct{ grpc.ServerTransportStream }
+
+func (grpcCall) Method() string { return "/test" }
+
+// A list that is too long for one read of the registry is still complete, and so are the scopes of a session.
+func TestLongListsAreComplete(t *testing.T) {
+	t.Parallel()
+	const scopes = maxPart + 50
+	g := leading(t, scopes, nil)
+	s := &Server{o: Options{Source: still{g: g}}}
+	answer, err := s.ListScopes(t.Context(), &controlpb.ListScopesRequest{})
+	if ids := idsOf(answer.GetScopes(), (*controlpb.Scope).GetId); err != nil || answer.Next != nil || !slices.IsSorted(ids) || len(slices.Compact(ids)) != scopes {
+		t.Errorf("got %d scopes (%v), want %d", len(ids), err, scopes)
+	}
+	for size, want := range map[uint32]int{0: core.MaxLeads, 1: maxLeads} {
+		sessions, err := s.ListSessions(t.Context(), &controlpb.ListSessionsRequest{PageSize: size})
+		if err != nil || len(sessions.Sessions[0].Leads) != want {
+			t.Errorf("page size %d: the session does not list %d scopes (%v)", size, want, err)
 		}
 	}
 }

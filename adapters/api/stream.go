@@ -67,7 +67,7 @@ func (s *Server) takePlace(r *subscriber) error {
 	case err != nil && !r.patient:
 		return err
 	case !known && (registry.Filter{Scope: r.scope}).Single() && r.resume == nil:
-		return &core.Error{Code: core.CodeNotFound, Field: "scope", Message: "no scope " + r.scope + " is declared"}
+		return errUnknownScope(r.scope)
 	case s.life.Err() != nil:
 		return errClosing
 	}

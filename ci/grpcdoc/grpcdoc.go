@@ -1,5 +1,5 @@
-// Grpcdoc makes docs/grpc.md: every service, method and message of the public schemas,
-// with what their comments say.
+// Grpcdoc generates docs/grpc.md from the comments in the public schemas. It fails if a service,
+// method, field or enum value has no comment.
 //
 // usage: grpcdoc IMAGE, with the schemas as buf builds them; writes to standard output
 package main
@@ -20,6 +20,14 @@ import (
 // pkg is the package of the public schemas.
 const pkg = "omnirelay.mesh.control.v1"
 
+const introduction = `# gRPC reference
+
+This page describes every service and message of the package ` + "`%s`" + `. Nodes serve them on
+their gRPC listener, together with the standard health and reflection services. The [HTTP API](api.md) accepts the same
+messages as JSON, and [Errors](errors.md) explains the status codes.
+
+The page is generated from ` + "`wire/controlpb/*.proto` by `make generate`."
+
 func main() {
 	if len(os.Args) != 2 {
 		fmt.Fprintln(os.Stderr, "usage: grpcdoc IMAGE")
@@ -37,7 +45,7 @@ func write(w io.Writer, image string) error {
 		return fmt.Errorf("%s: %w", image, err)
 	}
 	d := &page{}
-	d.line("# The gRPC API\n\nMade from `wire/controlpb/*.proto` by `make generate`. Package `%s`; JSON for the same calls: `docs/openapi.json`; what codes mean: `docs/api.md`.", pkg)
+	d.line(introduction, pkg)
 	for _, f := range files {
 		each(f.Services(), d.service)
 	}
@@ -45,6 +53,9 @@ func write(w io.Writer, image string) error {
 	for _, f := range files {
 		each(f.Messages(), d.message)
 		each(f.Enums(), d.enum)
+	}
+	if len(d.undescribed) > 0 {
+		return fmt.Errorf("add a comment above each of these in wire/controlpb: %s", strings.Join(d.undescribed, ", "))
 	}
 	_, err = io.WriteString(w, d.String())
 	return err
@@ -86,15 +97,18 @@ func each[D any](all list[D], f func(D)) {
 }
 
 // page is the text being written.
-type page struct{ strings.Builder }
+type page struct {
+	strings.Builder
+	undescribed []string // the names that lack a comment
+}
 
 func (d *page) line(format string, args ...any) { fmt.Fprintf(d, format+"\n", args...) }
 
 func (d *page) service(s protoreflect.ServiceDescriptor) {
-	d.line("\n## %s\n\n%s\n", s.Name(), comment(s))
-	d.line("| method | request | response | what it does |\n|---|---|---|---|")
+	d.line("\n## %s\n\n%s\n", s.Name(), d.required(s))
+	d.line("| Method | Request | Response | Description |\n|---|---|---|---|")
 	each(s.Methods(), func(m protoreflect.MethodDescriptor) {
-		d.line("| `%s` | %s | %s | %s |", m.Name(), flow(m.IsStreamingClient(), m.Input()), flow(m.IsStreamingServer(), m.Output()), cell(m))
+		d.line("| `%s` | %s | %s | %s |", m.Name(), flow(m.IsStreamingClient(), m.Input()), flow(m.IsStreamingServer(), m.Output()), d.cell(m))
 	})
 }
 
@@ -116,9 +130,9 @@ func (d *page) message(m protoreflect.MessageDescriptor) {
 	if m.Fields().Len() == 0 {
 		return
 	}
-	d.line("\n| field | number | type | meaning |\n|---|---|---|---|")
+	d.line("\n| Field | Number | Type | Description |\n|---|---|---|---|")
 	each(m.Fields(), func(f protoreflect.FieldDescriptor) {
-		d.line("| `%s` | %d | %s | %s |", f.Name(), f.Number(), kind(f), cell(f))
+		d.line("| `%s` | %d | %s | %s |", f.Name(), f.Number(), kind(f), d.cell(f))
 	})
 }
 
@@ -158,8 +172,8 @@ func (d *page) enum(e protoreflect.EnumDescriptor) {
 	if text := comment(e); text != "" {
 		d.line("\n%s", text)
 	}
-	d.line("\n| value | number | meaning |\n|---|---|---|")
-	each(e.Values(), func(v protoreflect.EnumValueDescriptor) { d.line("| `%s` | %d | %s |", v.Name(), v.Number(), cell(v)) })
+	d.line("\n| Value | Number | Description |\n|---|---|---|")
+	each(e.Values(), func(v protoreflect.EnumValueDescriptor) { d.line("| `%s` | %d | %s |", v.Name(), v.Number(), d.cell(v)) })
 }
 
 func comment(of protoreflect.Descriptor) string {
@@ -171,7 +185,16 @@ func comment(of protoreflect.Descriptor) string {
 	return strings.TrimSpace(strings.Join(lines, "\n"))
 }
 
-// cell is a comment within one row of a table.
-func cell(of protoreflect.Descriptor) string {
-	return strings.ReplaceAll(strings.Join(strings.Fields(comment(of)), " "), "|", `\|`)
+// required returns a comment, and records it if it is missing.
+func (d *page) required(of protoreflect.Descriptor) string {
+	text := comment(of)
+	if text == "" {
+		d.undescribed = append(d.undescribed, strings.TrimPrefix(string(of.FullName()), pkg+"."))
+	}
+	return text
+}
+
+// cell returns a required comment, formatted for a table row.
+func (d *page) cell(of protoreflect.Descriptor) string {
+	return strings.ReplaceAll(strings.Join(strings.Fields(d.required(of)), " "), "|", `\|`)
 }

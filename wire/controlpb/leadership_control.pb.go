@@ -4,8 +4,7 @@
 // 	protoc        (unknown)
 // source: leadership_control.proto
 
-// The public leadership API. Field numbers and names are what existing clients
-// of the service were compiled against.
+// The stream of leadership events, and the token that describes a leadership.
 
 package controlpb
 
@@ -25,42 +24,52 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// LeadershipEventKind is the type of an event. Later releases may add values, so skip events of an unknown kind.
 type LeadershipEventKind int32
 
 const (
+	// Never sent.
 	LeadershipEventKind_LEADERSHIP_EVENT_KIND_UNSPECIFIED LeadershipEventKind = 0
-	// The leader of a scope when the stream began.
+	// Reports the leader of a scope at the start of the stream.
 	LeadershipEventKind_LEADERSHIP_EVENT_KIND_SNAPSHOT LeadershipEventKind = 1
-	// A mark in the stream: the end of the snapshot, or a resync.
+	// Marks a position in the stream. The reason snapshot-end follows a snapshot. The reason resync means that the node
+	// no longer has the events after the cursor, and that a new snapshot follows.
 	LeadershipEventKind_LEADERSHIP_EVENT_KIND_OBSERVED LeadershipEventKind = 2
-	LeadershipEventKind_LEADERSHIP_EVENT_KIND_ELECTED  LeadershipEventKind = 3
-	LeadershipEventKind_LEADERSHIP_EVENT_KIND_RENEWED  LeadershipEventKind = 4
-	// The leadership ended because its scope was retired.
+	// A member became the leader of a scope.
+	LeadershipEventKind_LEADERSHIP_EVENT_KIND_ELECTED LeadershipEventKind = 3
+	// Repeats the token of a leader with a later expires_at. This event has no cursor.
+	LeadershipEventKind_LEADERSHIP_EVENT_KIND_RENEWED LeadershipEventKind = 4
+	// A leadership ended because its scope was retired.
 	LeadershipEventKind_LEADERSHIP_EVENT_KIND_LOST LeadershipEventKind = 5
-	// The leadership ended because the leader's session expired.
+	// A leadership ended because the leader's session expired, or because the leader of a FAILOVER_FAST scope became
+	// unresponsive.
 	LeadershipEventKind_LEADERSHIP_EVENT_KIND_EXPIRED LeadershipEventKind = 6
-	// The leader gave the scope up.
+	// The leader resigned or closed its session.
 	LeadershipEventKind_LEADERSHIP_EVENT_KIND_STEPPED_DOWN LeadershipEventKind = 7
-	// The holder was asked to hand over.
+	// The leader was asked to hand over the scope, by a transfer, drain, rebalance or retirement.
 	LeadershipEventKind_LEADERSHIP_EVENT_KIND_DRAIN_REQUESTED LeadershipEventKind = 8
-	// The request to hand over was cancelled.
+	// The handover request was cancelled.
 	LeadershipEventKind_LEADERSHIP_EVENT_KIND_DRAIN_CANCELLED LeadershipEventKind = 9
-	LeadershipEventKind_LEADERSHIP_EVENT_KIND_SCOPE_DECLARED  LeadershipEventKind = 10
-	LeadershipEventKind_LEADERSHIP_EVENT_KIND_SCOPE_RETIRED   LeadershipEventKind = 11
-	// Two members may lead one scope, or a leader is gone while its lease lives. reason says
-	// which; leader_id is the member that claims the scope or is gone.
+	// A scope was declared.
+	LeadershipEventKind_LEADERSHIP_EVENT_KIND_SCOPE_DECLARED LeadershipEventKind = 10
+	// A scope was removed.
+	LeadershipEventKind_LEADERSHIP_EVENT_KIND_SCOPE_RETIRED LeadershipEventKind = 11
+	// Warns that a scope may have two leaders, that a leader has disappeared while its lease is still valid, or that the
+	// log was rolled back. The reason says which, and leader_id names the member concerned.
 	LeadershipEventKind_LEADERSHIP_EVENT_KIND_SPLIT_BRAIN LeadershipEventKind = 12
-	// A member must not be elected; reason is cordon or drain.
-	LeadershipEventKind_LEADERSHIP_EVENT_KIND_MEMBER_CORDONED   LeadershipEventKind = 13
+	// An operator excluded a member from elections. The reason is cordon or drain.
+	LeadershipEventKind_LEADERSHIP_EVENT_KIND_MEMBER_CORDONED LeadershipEventKind = 13
+	// An operator allowed a cordoned member to be elected again.
 	LeadershipEventKind_LEADERSHIP_EVENT_KIND_MEMBER_UNCORDONED LeadershipEventKind = 14
-	// The reasons of gossip against electing a member changed; reason is alive, dead, left or
-	// unsupported.
+	// Gossip changed whether a member can be elected. The reason is alive, dead, left or unsupported.
 	LeadershipEventKind_LEADERSHIP_EVENT_KIND_MEMBER_OBSERVED LeadershipEventKind = 15
-	// A registry node was added as a learner, became a voter, or was removed; subject names it.
-	LeadershipEventKind_LEADERSHIP_EVENT_KIND_NODE_ADDED    LeadershipEventKind = 16
+	// The node named in subject joined as a learner.
+	LeadershipEventKind_LEADERSHIP_EVENT_KIND_NODE_ADDED LeadershipEventKind = 16
+	// The node named in subject became a voter.
 	LeadershipEventKind_LEADERSHIP_EVENT_KIND_NODE_PROMOTED LeadershipEventKind = 17
-	LeadershipEventKind_LEADERSHIP_EVENT_KIND_NODE_REMOVED  LeadershipEventKind = 18
-	// The registrar was asked to hand the log over to the node in subject.
+	// The node named in subject was removed.
+	LeadershipEventKind_LEADERSHIP_EVENT_KIND_NODE_REMOVED LeadershipEventKind = 18
+	// The registrar (the node that leads the log) was asked to hand that role to the node named in subject.
 	LeadershipEventKind_LEADERSHIP_EVENT_KIND_REGISTRAR_MOVED LeadershipEventKind = 19
 )
 
@@ -141,14 +150,14 @@ func (LeadershipEventKind) EnumDescriptor() ([]byte, []int) {
 
 type LeadershipSubscribeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Only events of this scope, or of those that a pattern like billing/* matches; empty for all.
+	// Limits the stream to one scope, or to the scopes that match a pattern such as billing/*. Empty means all scopes.
 	Scope string `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
-	// Resume after the event (from_revision, from_ordinal). 0: from a snapshot.
+	// The revision of the last event that the caller received. 0 starts with a snapshot.
 	FromRevision uint64 `protobuf:"varint,2,opt,name=from_revision,json=fromRevision,proto3" json:"from_revision,omitempty"`
-	FromOrdinal  uint32 `protobuf:"varint,3,opt,name=from_ordinal,json=fromOrdinal,proto3" json:"from_ordinal,omitempty"`
-	// Also send RENEWED events: each leader's token with a new expires_at, several times before
-	// the previous expires_at is over. They carry no cursor. Without them, expires_at is sent
-	// once, and only an event ends a leadership.
+	// The ordinal of the last event that the caller received. It requires from_revision.
+	FromOrdinal uint32 `protobuf:"varint,3,opt,name=from_ordinal,json=fromOrdinal,proto3" json:"from_ordinal,omitempty"`
+	// If true, the stream also carries RENEWED events, which update each expires_at several times before it passes.
+	// Otherwise expires_at is sent once, and the caller must treat a leadership as current until an event ends it.
 	IncludeRenewals bool `protobuf:"varint,4,opt,name=include_renewals,json=includeRenewals,proto3" json:"include_renewals,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -212,19 +221,27 @@ func (x *LeadershipSubscribeRequest) GetIncludeRenewals() bool {
 	return false
 }
 
+// LeadershipToken describes one member's leadership of one scope.
 type LeadershipToken struct {
-	state      protoimpl.MessageState `protogen:"open.v1"`
-	Scope      string                 `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
-	ScopeKind  string                 `protobuf:"bytes,2,opt,name=scope_kind,json=scopeKind,proto3" json:"scope_kind,omitempty"`
-	LeaderId   string                 `protobuf:"bytes,3,opt,name=leader_id,json=leaderId,proto3" json:"leader_id,omitempty"`
-	Term       int64                  `protobuf:"varint,4,opt,name=term,proto3" json:"term,omitempty"`
-	FenceToken int64                  `protobuf:"varint,5,opt,name=fence_token,json=fenceToken,proto3" json:"fence_token,omitempty"`
-	IssuedAt   *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=issued_at,json=issuedAt,proto3" json:"issued_at,omitempty"`
-	// When the leadership ends unless it is renewed before; advisory. While the leader lives,
-	// every read returns a later time.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id of the scope.
+	Scope string `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
+	// The kind of the scope, such as global, shard or custom.
+	ScopeKind string `protobuf:"bytes,2,opt,name=scope_kind,json=scopeKind,proto3" json:"scope_kind,omitempty"`
+	// The member id of the leader.
+	LeaderId string `protobuf:"bytes,3,opt,name=leader_id,json=leaderId,proto3" json:"leader_id,omitempty"`
+	// Counts the elections of this scope, starting at 1.
+	Term int64 `protobuf:"varint,4,opt,name=term,proto3" json:"term,omitempty"`
+	// The fencing token. Each election, in any scope, gets a higher one than all earlier elections.
+	FenceToken int64 `protobuf:"varint,5,opt,name=fence_token,json=fenceToken,proto3" json:"fence_token,omitempty"`
+	// The time of the election.
+	IssuedAt *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=issued_at,json=issuedAt,proto3" json:"issued_at,omitempty"`
+	// The time at which the leadership ends unless it is renewed. It moves forward while the leader renews. It is
+	// advisory: do not use it to decide who may act.
 	ExpiresAt *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`
-	Labels    map[string]string      `protobuf:"bytes,8,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// host:port at which the leader takes calls; empty: it has published none.
+	// The labels of the scope.
+	Labels map[string]string `protobuf:"bytes,8,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The host:port at which the leader accepts calls. Empty if the leader published no address.
 	Address       string `protobuf:"bytes,9,opt,name=address,proto3" json:"address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -323,22 +340,34 @@ func (x *LeadershipToken) GetAddress() string {
 	return ""
 }
 
+// LeadershipEvent is one event of a Subscribe stream.
 type LeadershipEvent struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Kind          LeadershipEventKind    `protobuf:"varint,1,opt,name=kind,proto3,enum=omnirelay.mesh.control.v1.LeadershipEventKind" json:"kind,omitempty"`
-	Scope         string                 `protobuf:"bytes,2,opt,name=scope,proto3" json:"scope,omitempty"`
-	LeaderId      string                 `protobuf:"bytes,3,opt,name=leader_id,json=leaderId,proto3" json:"leader_id,omitempty"`
-	Token         *LeadershipToken       `protobuf:"bytes,4,opt,name=token,proto3" json:"token,omitempty"`
-	Reason        string                 `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
-	CorrelationId string                 `protobuf:"bytes,6,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
-	OccurredAt    *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=occurred_at,json=occurredAt,proto3" json:"occurred_at,omitempty"`
-	Revision      uint64                 `protobuf:"varint,8,opt,name=revision,proto3" json:"revision,omitempty"`
-	Ordinal       uint32                 `protobuf:"varint,9,opt,name=ordinal,proto3" json:"ordinal,omitempty"`
-	// The negotiated protocol, in a stream's first event: HTTP/2.0 or HTTP/3.0.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The type of the event.
+	Kind LeadershipEventKind `protobuf:"varint,1,opt,name=kind,proto3,enum=omnirelay.mesh.control.v1.LeadershipEventKind" json:"kind,omitempty"`
+	// The id of the scope. Empty for events about members, nodes or the stream itself.
+	Scope string `protobuf:"bytes,2,opt,name=scope,proto3" json:"scope,omitempty"`
+	// The member that the event is about, usually the leader.
+	LeaderId string `protobuf:"bytes,3,opt,name=leader_id,json=leaderId,proto3" json:"leader_id,omitempty"`
+	// The leadership that the event is about. Absent for other events.
+	Token *LeadershipToken `protobuf:"bytes,4,opt,name=token,proto3" json:"token,omitempty"`
+	// A fixed string that gives the cause, such as elected, resigned or session-expired.
+	Reason string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	// The correlation id of the request that caused the event. Empty if no request caused it.
+	CorrelationId string `protobuf:"bytes,6,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
+	// The time of the event. Absent for OBSERVED events.
+	OccurredAt *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=occurred_at,json=occurredAt,proto3" json:"occurred_at,omitempty"`
+	// The first part of the cursor: the log entry that produced the event. 0 if the stream cannot resume from this
+	// event.
+	Revision uint64 `protobuf:"varint,8,opt,name=revision,proto3" json:"revision,omitempty"`
+	// The second part of the cursor: the position of the event within its log entry.
+	Ordinal uint32 `protobuf:"varint,9,opt,name=ordinal,proto3" json:"ordinal,omitempty"`
+	// The negotiated protocol, HTTP/2.0 or HTTP/3.0. Only the first event of a stream has it.
 	Transport string `protobuf:"bytes,10,opt,name=transport,proto3" json:"transport,omitempty"`
-	// The node of NODE_* and REGISTRAR_MOVED events.
+	// The node of a NODE_* or REGISTRAR_MOVED event, the health of a MEMBER_OBSERVED event, or at-once if a
+	// DRAIN_REQUESTED event leaves the leader no time.
 	Subject string `protobuf:"bytes,11,opt,name=subject,proto3" json:"subject,omitempty"`
-	// Why the change was requested, as the caller gave it.
+	// The reason that the operator gave for the change, if any.
 	Why           string `protobuf:"bytes,12,opt,name=why,proto3" json:"why,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -4,8 +4,7 @@
 // - protoc             (unknown)
 // source: leadership_control.proto
 
-// The public leadership API. Field numbers and names are what existing clients
-// of the service were compiled against.
+// The stream of leadership events, and the token that describes a leadership.
 
 package controlpb
 
@@ -29,10 +28,11 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// LeadershipControlService lets every caller with read access watch leadership change.
+// LeadershipControlService streams leadership changes. It requires the role mesh.read.
 type LeadershipControlServiceClient interface {
-	// Subscribe streams one SNAPSHOT event per led scope, a mark for the end of the snapshot,
-	// and then every event in order. With a cursor it resumes after that.
+	// Subscribe sends one SNAPSHOT event for each scope that has a leader, then an OBSERVED event that marks the end of
+	// the snapshot, then every later event in order. If the request has a cursor, the stream resumes after that cursor
+	// instead.
 	Subscribe(ctx context.Context, in *LeadershipSubscribeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[LeadershipEvent], error)
 }
 
@@ -67,10 +67,11 @@ type LeadershipControlService_SubscribeClient = grpc.ServerStreamingClient[Leade
 // All implementations must embed UnimplementedLeadershipControlServiceServer
 // for forward compatibility.
 //
-// LeadershipControlService lets every caller with read access watch leadership change.
+// LeadershipControlService streams leadership changes. It requires the role mesh.read.
 type LeadershipControlServiceServer interface {
-	// Subscribe streams one SNAPSHOT event per led scope, a mark for the end of the snapshot,
-	// and then every event in order. With a cursor it resumes after that.
+	// Subscribe sends one SNAPSHOT event for each scope that has a leader, then an OBSERVED event that marks the end of
+	// the snapshot, then every later event in order. If the request has a cursor, the stream resumes after that cursor
+	// instead.
 	Subscribe(*LeadershipSubscribeRequest, grpc.ServerStreamingServer[LeadershipEvent]) error
 	mustEmbedUnimplementedLeadershipControlServiceServer()
 }

@@ -4,8 +4,8 @@
 // 	protoc        (unknown)
 // source: leadership_member.proto
 
-// How a process other than leaderd stands for leadership. docs/members.md describes the
-// timing that makes it safe; the Go SDK (adapters/client) implements it.
+// The calls that a process uses to take part in leader elections. docs/members.md gives the timing rules that a client
+// must follow, and the Go SDK (adapters/client) implements them.
 
 package controlpb
 
@@ -27,13 +27,17 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Selector selects scopes. All conditions must hold; an empty selector selects all scopes.
+// Selector matches the scopes that meet all of its conditions. An empty selector matches every scope.
 type Selector struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
-	Namespace     string                 `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	Id            string                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`
-	Labels        map[string]string      `protobuf:"bytes,4,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Matches scopes of this kind. Empty matches any kind.
+	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	// Matches scopes whose namespace label has this value. Empty matches any namespace.
+	Namespace string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// Matches only the scope with this id. Empty matches any id.
+	Id string `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`
+	// Matches scopes that have all of these labels.
+	Labels        map[string]string `protobuf:"bytes,4,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -96,11 +100,12 @@ func (x *Selector) GetLabels() map[string]string {
 	return nil
 }
 
-// Wish is a selector, with the priority of the member's stand. See Stand.
+// Wish is a candidacy: the scopes that a session campaigns for, and its priority in their elections.
 type Wish struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	Selector *Selector              `protobuf:"bytes,1,opt,name=selector,proto3" json:"selector,omitempty"`
-	// -1,000,000 to 1,000,000; higher is preferred.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The scopes to campaign for. Required.
+	Selector *Selector `protobuf:"bytes,1,opt,name=selector,proto3" json:"selector,omitempty"`
+	// From -1,000,000 to 1,000,000. A candidate with a higher priority is preferred.
 	Priority      int32 `protobuf:"varint,2,opt,name=priority,proto3" json:"priority,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -152,30 +157,32 @@ func (x *Wish) GetPriority() int32 {
 
 type OpenSessionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// 1 to 100 bytes, unique to this request. Empty: the node creates one, and a retry opens
-	// another session.
+	// The idempotency key: up to 100 printable ASCII characters. Send the same value with each retry. If it is empty, a
+	// retry opens a second session. It is required on an Attach stream.
 	RequestId string `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// Identifies the request in logs, events and the audit trail; empty: the node creates one.
+	// Identifies the request in logs, events and the audit trail. If empty, the node generates a UUID.
 	CorrelationId string `protobuf:"bytes,2,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
-	// A revision that the caller had seen before it first sent the request; 0: the node's
-	// current one. A retry that comes too late to be recognized is refused because of it.
-	Base     uint64            `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
-	MemberId string            `protobuf:"bytes,4,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
-	Labels   map[string]string `protobuf:"bytes,5,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// The member's share when scopes are balanced, 1 to 1,000; absent: 1.
+	// A revision that the caller saw before the first attempt. If a retry arrives after the original reply was
+	// discarded, base lets the registry refuse it with too-old instead of executing it again. 0 means the node's current
+	// revision, which gives no such protection.
+	Base uint64 `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
+	// The id of the member. It must match the caller's credential.
+	MemberId string `protobuf:"bytes,4,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	// Up to 16 labels that describe the process to operators.
+	Labels map[string]string `protobuf:"bytes,5,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The member's relative share of scopes when they are balanced, from 1 to 1,000. The default is 1.
 	Weight *uint32 `protobuf:"varint,6,opt,name=weight,proto3,oneof" json:"weight,omitempty"`
-	// 100 ms to 1 h; absent: 2 s.
+	// How long the session lasts without a keepalive, from 100 ms to 1 h. The default is 2 s.
 	Ttl *durationpb.Duration `protobuf:"bytes,7,opt,name=ttl,proto3" json:"ttl,omitempty"`
-	// The member's stands from the start; at most 256.
+	// The initial candidacies, at most 256.
 	Stands []*Wish `protobuf:"bytes,8,rep,name=stands,proto3" json:"stands,omitempty"`
-	// A session of an earlier process of this member that has certainly ended. The session ends
-	// in the same step. 0: none.
+	// An earlier session of this member to end in the same step, or 0. All work under that session must have stopped.
 	Replaces uint64 `protobuf:"varint,9,opt,name=replaces,proto3" json:"replaces,omitempty"`
-	// The scopes for which the session rests from the start, at most 200; see ResignRequest.
+	// Scopes for which the session must not be elected yet, at most 200. See ResignRequest.rests.
 	Rests []string `protobuf:"bytes,10,rep,name=rests,proto3" json:"rests,omitempty"`
-	// The member prepares before it takes a scope over from a live leader: see Grant.prepare.
+	// If true, the member is asked to prepare before it takes over a scope from a live leader. See Grant.prepare.
 	Prepares bool `protobuf:"varint,11,opt,name=prepares,proto3" json:"prepares,omitempty"`
-	// host:port at which this process takes calls for what it leads; it is in its tokens. Empty: none.
+	// The host:port at which this process accepts calls, if any. It is published in the tokens of the session.
 	Address       string `protobuf:"bytes,12,opt,name=address,proto3" json:"address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -296,15 +303,17 @@ func (x *OpenSessionRequest) GetAddress() string {
 }
 
 type OpenSessionResponse struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	Session  uint64                 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
-	Revision uint64                 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
-	// The TTL in force.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id of the new session.
+	Session uint64 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
+	// The registry revision at which the request was applied.
+	Revision uint64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
+	// The TTL of the session.
 	Ttl *durationpb.Duration `protobuf:"bytes,3,opt,name=ttl,proto3" json:"ttl,omitempty"`
-	// How long an acknowledged keepalive is valid, from before it was sent: the TTL less the
-	// allowed drift of clocks.
+	// How long an acknowledged keepalive is valid, counted from just before it was sent. It is the TTL minus the allowed
+	// clock drift.
 	Lease *durationpb.Duration `protobuf:"bytes,4,opt,name=lease,proto3" json:"lease,omitempty"`
-	// How often to send a keepalive.
+	// How often the member should send a keepalive.
 	KeepaliveInterval *durationpb.Duration `protobuf:"bytes,5,opt,name=keepalive_interval,json=keepaliveInterval,proto3" json:"keepalive_interval,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
@@ -376,25 +385,31 @@ func (x *OpenSessionResponse) GetKeepaliveInterval() *durationpb.Duration {
 }
 
 type KeepAliveRequest struct {
-	state   protoimpl.MessageState `protogen:"open.v1"`
-	Session uint64                 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
-	// 1, 2, 3 ... within the session. A keepalive whose number is not above the last one that
-	// counted does nothing.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The session id returned by OpenSession.
+	Session uint64 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
+	// The sequence number within the session, starting at 1. A keepalive is ignored unless its number is higher than the
+	// last accepted one.
 	Number uint64 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
-	// The highest revision that the member has seen from any node. A node that is behind it
-	// sends no view until it has caught up.
+	// The highest revision that the member has seen from any node. A node sends no view until it has reached this
+	// revision.
 	Cursor uint64 `protobuf:"varint,3,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	// The position of the last view that the member accepted; 0 requests everything that it
-	// leads.
+	// The position of the last view that the member applied. 0 requests a complete view.
 	ViewPosition uint64 `protobuf:"varint,4,opt,name=view_position,json=viewPosition,proto3" json:"view_position,omitempty"`
-	// The scopes that the member believes to lead at this moment, which are compared with the
-	// registry to find two leaders of one scope. At most 64 in one keepalive: a member that
-	// leads more sends them in turns. Optional.
+	// Optional. Up to 64 scopes that the member currently acts as leader for. The registry uses them to detect two
+	// leaders of one scope. A member that leads more scopes should rotate through them.
 	Claims []*Claim `protobuf:"bytes,5,rep,name=claims,proto3" json:"claims,omitempty"`
-	// Fences that the member has seen, whether or not it still leads: at least the highest, its
-	// own or one that a resource required. A fence that the registry never gave shows that its
-	// log was set back. Optional.
-	Seen          []*Claim `protobuf:"bytes,6,rep,name=seen,proto3" json:"seen,omitempty"`
+	// Optional. The highest fencing token that the member has seen, either its own or one that a resource required. A
+	// token that the registry never issued shows that the log was rolled back.
+	Seen []*Claim `protobuf:"bytes,6,rep,name=seen,proto3" json:"seen,omitempty"`
+	// Set this to true if the member understands SessionView.after, position and more. Otherwise the node sends complete
+	// views until it sees the member return a position.
+	IncrementalViews bool `protobuf:"varint,7,opt,name=incremental_views,json=incrementalViews,proto3" json:"incremental_views,omitempty"`
+	// Deprecated: use view_position. The revision of the last view that the member applied. A member that sets it gets
+	// complete views.
+	//
+	// Deprecated: Marked as deprecated in leadership_member.proto.
+	ViewRevision  uint64 `protobuf:"varint,8,opt,name=view_revision,json=viewRevision,proto3" json:"view_revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -471,11 +486,27 @@ func (x *KeepAliveRequest) GetSeen() []*Claim {
 	return nil
 }
 
-// Claim is a scope that a member believes to lead, or led until it gave the scope up.
+func (x *KeepAliveRequest) GetIncrementalViews() bool {
+	if x != nil {
+		return x.IncrementalViews
+	}
+	return false
+}
+
+// Deprecated: Marked as deprecated in leadership_member.proto.
+func (x *KeepAliveRequest) GetViewRevision() uint64 {
+	if x != nil {
+		return x.ViewRevision
+	}
+	return 0
+}
+
+// Claim identifies one leadership by its scope and fencing token.
 type Claim struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	Scope string                 `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
-	// The fence of its token.
+	// The id of the scope.
+	Scope string `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
+	// The fencing token of the leadership.
 	FenceToken    uint64 `protobuf:"varint,2,opt,name=fence_token,json=fenceToken,proto3" json:"fence_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -526,12 +557,14 @@ func (x *Claim) GetFenceToken() uint64 {
 }
 
 type KeepAliveResponse struct {
-	state   protoimpl.MessageState `protogen:"open.v1"`
-	Session uint64                 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
-	Number  uint64                 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
-	// How long the lease lasts, counted from a reading of the clock before the call was made.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The session that was renewed.
+	Session uint64 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
+	// The number of the acknowledged keepalive.
+	Number uint64 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
+	// How long the lease lasts, counted from a clock reading taken before the call.
 	Lease *durationpb.Duration `protobuf:"bytes,3,opt,name=lease,proto3" json:"lease,omitempty"`
-	// The scopes that the session leads.
+	// The scopes that the session leads. It may be absent if nothing has changed since view_position.
 	View          *SessionView `protobuf:"bytes,4,opt,name=view,proto3" json:"view,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -596,11 +629,15 @@ func (x *KeepAliveResponse) GetView() *SessionView {
 }
 
 type CloseSessionRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	RequestId     string                 `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	CorrelationId string                 `protobuf:"bytes,2,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
-	Base          uint64                 `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
-	Session       uint64                 `protobuf:"varint,4,opt,name=session,proto3" json:"session,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The idempotency key: up to 100 printable ASCII characters. Send the same value with each retry.
+	RequestId string `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Identifies the request in logs, events and the audit trail. If empty, the node generates a UUID.
+	CorrelationId string `protobuf:"bytes,2,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
+	// A revision that the caller saw before the first attempt, or 0. See OpenSessionRequest.base.
+	Base uint64 `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
+	// The session id returned by OpenSession.
+	Session       uint64 `protobuf:"varint,4,opt,name=session,proto3" json:"session,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -664,8 +701,9 @@ func (x *CloseSessionRequest) GetSession() uint64 {
 }
 
 type CloseSessionResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Revision      uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The registry revision at which the request was applied.
+	Revision      uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -708,15 +746,21 @@ func (x *CloseSessionResponse) GetRevision() uint64 {
 }
 
 type StandRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	RequestId     string                 `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	CorrelationId string                 `protobuf:"bytes,2,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
-	Base          uint64                 `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
-	Session       uint64                 `protobuf:"varint,4,opt,name=session,proto3" json:"session,omitempty"`
-	Selector      *Selector              `protobuf:"bytes,5,opt,name=selector,proto3" json:"selector,omitempty"`
-	Priority      int32                  `protobuf:"varint,6,opt,name=priority,proto3" json:"priority,omitempty"`
-	// Orders the stands and withdrawals of one session: one whose number is not above the last
-	// that took effect does nothing. 0: unordered.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The idempotency key: up to 100 printable ASCII characters. Send the same value with each retry.
+	RequestId string `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Identifies the request in logs, events and the audit trail. If empty, the node generates a UUID.
+	CorrelationId string `protobuf:"bytes,2,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
+	// A revision that the caller saw before the first attempt, or 0. See OpenSessionRequest.base.
+	Base uint64 `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
+	// The session id returned by OpenSession.
+	Session uint64 `protobuf:"varint,4,opt,name=session,proto3" json:"session,omitempty"`
+	// The scopes to campaign for. Required. Repeating an equal selector changes its priority.
+	Selector *Selector `protobuf:"bytes,5,opt,name=selector,proto3" json:"selector,omitempty"`
+	// From -1,000,000 to 1,000,000. A candidate with a higher priority is preferred.
+	Priority int32 `protobuf:"varint,6,opt,name=priority,proto3" json:"priority,omitempty"`
+	// Orders the Stand and Withdraw requests of one session. A request is ignored unless its number is higher than the
+	// last applied one. 0 disables this check.
 	Number        uint64 `protobuf:"varint,7,opt,name=number,proto3" json:"number,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -802,8 +846,9 @@ func (x *StandRequest) GetNumber() uint64 {
 }
 
 type StandResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Revision      uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The registry revision at which the request was applied.
+	Revision      uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -846,13 +891,18 @@ func (x *StandResponse) GetRevision() uint64 {
 }
 
 type WithdrawRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	RequestId     string                 `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	CorrelationId string                 `protobuf:"bytes,2,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
-	Base          uint64                 `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
-	Session       uint64                 `protobuf:"varint,4,opt,name=session,proto3" json:"session,omitempty"`
-	Selector      *Selector              `protobuf:"bytes,5,opt,name=selector,proto3" json:"selector,omitempty"`
-	// See StandRequest.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The idempotency key: up to 100 printable ASCII characters. Send the same value with each retry.
+	RequestId string `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Identifies the request in logs, events and the audit trail. If empty, the node generates a UUID.
+	CorrelationId string `protobuf:"bytes,2,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
+	// A revision that the caller saw before the first attempt, or 0. See OpenSessionRequest.base.
+	Base uint64 `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
+	// The session id returned by OpenSession.
+	Session uint64 `protobuf:"varint,4,opt,name=session,proto3" json:"session,omitempty"`
+	// The selector of the candidacy to end, exactly as it was given. Required.
+	Selector *Selector `protobuf:"bytes,5,opt,name=selector,proto3" json:"selector,omitempty"`
+	// Orders this request. See StandRequest.number.
 	Number        uint64 `protobuf:"varint,6,opt,name=number,proto3" json:"number,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -931,8 +981,9 @@ func (x *WithdrawRequest) GetNumber() uint64 {
 }
 
 type WithdrawResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Revision      uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The registry revision at which the request was applied.
+	Revision      uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -975,19 +1026,31 @@ func (x *WithdrawResponse) GetRevision() uint64 {
 }
 
 type ResignRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	RequestId     string                 `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	CorrelationId string                 `protobuf:"bytes,2,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
-	Base          uint64                 `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
-	Session       uint64                 `protobuf:"varint,4,opt,name=session,proto3" json:"session,omitempty"`
-	// The scopes that are given up, 1 to 200, each with the fence of its token. Scopes that the
-	// session no longer leads are ignored; the code is not-leader if it leads none of them.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The idempotency key: up to 100 printable ASCII characters. Send the same value with each retry.
+	RequestId string `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Identifies the request in logs, events and the audit trail. If empty, the node generates a UUID.
+	CorrelationId string `protobuf:"bytes,2,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
+	// A revision that the caller saw before the first attempt, or 0. See OpenSessionRequest.base.
+	Base uint64 `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
+	// The session id returned by OpenSession.
+	Session uint64 `protobuf:"varint,4,opt,name=session,proto3" json:"session,omitempty"`
+	// The leaderships to release, at most 200. Those that the session no longer holds are ignored. If it holds none of
+	// them, the call fails with not-leader.
 	GivenUp []*Claim `protobuf:"bytes,5,rep,name=given_up,json=givenUp,proto3" json:"given_up,omitempty"`
-	// The scopes that the member could not lead now, at most 200: what it did there still runs, or
-	// has just failed. It is not elected for them until it names them in ready.
+	// Scopes that the member cannot lead at the moment, at most 200, for example because earlier work is still running
+	// or has just failed. The session is not elected for them until it lists them in ready.
 	Rests []string `protobuf:"bytes,6,rep,name=rests,proto3" json:"rests,omitempty"`
-	// The scopes for which the session rested, or was to prepare, at most 200.
-	Ready         []string `protobuf:"bytes,7,rep,name=ready,proto3" json:"ready,omitempty"`
+	// Scopes that the member can lead again, or has finished preparing for, at most 200.
+	Ready []string `protobuf:"bytes,7,rep,name=ready,proto3" json:"ready,omitempty"`
+	// Deprecated: use given_up. A single scope to release.
+	//
+	// Deprecated: Marked as deprecated in leadership_member.proto.
+	Scope string `protobuf:"bytes,8,opt,name=scope,proto3" json:"scope,omitempty"`
+	// Deprecated: use given_up. The fencing token that belongs to scope.
+	//
+	// Deprecated: Marked as deprecated in leadership_member.proto.
+	FenceToken    uint64 `protobuf:"varint,9,opt,name=fence_token,json=fenceToken,proto3" json:"fence_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1071,9 +1134,26 @@ func (x *ResignRequest) GetReady() []string {
 	return nil
 }
 
+// Deprecated: Marked as deprecated in leadership_member.proto.
+func (x *ResignRequest) GetScope() string {
+	if x != nil {
+		return x.Scope
+	}
+	return ""
+}
+
+// Deprecated: Marked as deprecated in leadership_member.proto.
+func (x *ResignRequest) GetFenceToken() uint64 {
+	if x != nil {
+		return x.FenceToken
+	}
+	return 0
+}
+
 type ResignResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Revision      uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The registry revision at which the request was applied.
+	Revision      uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1116,10 +1196,13 @@ func (x *ResignResponse) GetRevision() uint64 {
 }
 
 type SignTokenRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Session       uint64                 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
-	Scope         string                 `protobuf:"bytes,2,opt,name=scope,proto3" json:"scope,omitempty"`
-	FenceToken    uint64                 `protobuf:"varint,3,opt,name=fence_token,json=fenceToken,proto3" json:"fence_token,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The session id returned by OpenSession.
+	Session uint64 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
+	// The id of a scope that the session leads.
+	Scope string `protobuf:"bytes,2,opt,name=scope,proto3" json:"scope,omitempty"`
+	// The fencing token under which the session leads the scope.
+	FenceToken    uint64 `protobuf:"varint,3,opt,name=fence_token,json=fenceToken,proto3" json:"fence_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1177,8 +1260,9 @@ func (x *SignTokenRequest) GetFenceToken() uint64 {
 
 type SignTokenResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A JSON Web Token, signed with Ed25519; docs/tokens.md lists its claims.
-	Token         string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
+	// A JSON Web Token signed with Ed25519. docs/tokens.md lists its claims.
+	Token string `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
+	// The time at which the signed token expires.
 	ExpiresAt     *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1228,22 +1312,25 @@ func (x *SignTokenResponse) GetExpiresAt() *timestamppb.Timestamp {
 	return nil
 }
 
-// SessionView is what a session leads at one revision: the scopes that were added or changed
-// since an earlier view. Scopes that the member gave up are left out without notice.
+// SessionView reports what a session leads. A complete view lists every scope. An incremental view lists only the
+// scopes that were gained or changed since an earlier view, and does not report scopes that the member resigned.
 type SessionView struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	Session  uint64                 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
-	Revision uint64                 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
-	// False once the session has ended. It never becomes true again.
-	Live   bool     `protobuf:"varint,3,opt,name=live,proto3" json:"live,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The session that the view describes.
+	Session uint64 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
+	// The registry revision of the view. Ignore a view whose revision is below the highest one seen so far.
+	Revision uint64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
+	// False if the session has ended. An ended session never becomes live again.
+	Live bool `protobuf:"varint,3,opt,name=live,proto3" json:"live,omitempty"`
+	// The scopes that the session leads or is asked to prepare for.
 	Grants []*Grant `protobuf:"bytes,4,rep,name=grants,proto3" json:"grants,omitempty"`
-	// The position of the view that this one follows; ignore this view if that one was missed.
-	// 0: it starts over, and the session no longer leads what neither it nor its further parts
-	// show.
+	// The position of the view that this one continues. Ignore this view if after is higher than the last applied
+	// position. 0 starts a complete view: the session no longer leads any scope that is missing from it and from its
+	// further parts.
 	After uint64 `protobuf:"varint,5,opt,name=after,proto3" json:"after,omitempty"`
-	// Send it with the next keepalive.
+	// Send this value as view_position in the next keepalive.
 	Position uint64 `protobuf:"varint,6,opt,name=position,proto3" json:"position,omitempty"`
-	// There is more: it comes with the next keepalive, which is due at once.
+	// True if another part follows. Send the next keepalive immediately to get it.
 	More          bool `protobuf:"varint,7,opt,name=more,proto3" json:"more,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1331,16 +1418,16 @@ func (x *SessionView) GetMore() bool {
 // Grant is one scope that a session leads. It is valid only while the lease lasts.
 type Grant struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its expires_at is as of this view; every acknowledged keepalive extends it.
+	// The leadership. Its expires_at is as of this view, and each acknowledged keepalive extends it.
 	Token *LeadershipToken `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
-	// The current request to hand the scope over; absent: none.
+	// The pending handover request, if any.
 	HandOver *HandOver `protobuf:"bytes,2,opt,name=hand_over,json=handOver,proto3" json:"hand_over,omitempty"`
-	// The leader is replaced at the first suspicion (failover: fast): only the fence excludes
-	// it.
+	// True if the scope uses FAILOVER_FAST. The leader is then replaced as soon as it is suspected to have failed, so
+	// only the fencing token keeps it from acting.
 	FastFailover bool `protobuf:"varint,3,opt,name=fast_failover,json=fastFailover,proto3" json:"fast_failover,omitempty"`
-	// The session does not lead the scope: token is that of its leader. It is to prepare for taking it
-	// over, and then names it in ready, or in rests if it cannot; see ResignRequest. The leader is asked
-	// to hand over after that.
+	// If true, the session does not lead the scope, and token belongs to the current leader. The member should prepare
+	// to take over, then call Resign with the scope in ready, or in rests if it cannot prepare. The leader is asked to
+	// hand over after that.
 	Prepare       bool `protobuf:"varint,4,opt,name=prepare,proto3" json:"prepare,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1404,20 +1491,21 @@ func (x *Grant) GetPrepare() bool {
 	return false
 }
 
-// HandOver asks the leader to finish, stop, and resign.
+// HandOver asks a leader to finish its work, stop, and resign.
 type HandOver struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// transfer, drain, rebalance or retire.
+	// One of transfer, drain, rebalance or retire.
 	Reason string `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
-	// The requested successor; empty: by the election rule.
-	ToMember      string `protobuf:"bytes,2,opt,name=to_member,json=toMember,proto3" json:"to_member,omitempty"`
+	// The requested successor. If empty, a normal election chooses one.
+	ToMember string `protobuf:"bytes,2,opt,name=to_member,json=toMember,proto3" json:"to_member,omitempty"`
+	// The correlation id of the request that caused the handover.
 	CorrelationId string `protobuf:"bytes,3,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
-	// The time is up: stop believing in the leadership at once and resign. Keepalives are not
-	// acknowledged before that.
+	// True if the deadline has passed. The member must stop acting as leader and resign immediately. Its keepalives are
+	// not acknowledged until it does.
 	Final bool `protobuf:"varint,4,opt,name=final,proto3" json:"final,omitempty"`
-	// When the hand-over was asked for.
+	// The time at which the handover was requested.
 	Since *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`
-	// The successor prepares, and the leader is not asked yet.
+	// True while the successor is preparing and the leader has not been asked yet.
 	Preparing     bool `protobuf:"varint,6,opt,name=preparing,proto3" json:"preparing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1495,6 +1583,7 @@ func (x *HandOver) GetPreparing() bool {
 	return false
 }
 
+// AttachRequest is a message from a member to a node. Every request except a keepalive must have a request id.
 type AttachRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Kind:
@@ -1506,7 +1595,7 @@ type AttachRequest struct {
 	//	*AttachRequest_Withdraw
 	//	*AttachRequest_Resign
 	Kind isAttachRequest_Kind `protobuf_oneof:"kind"`
-	// Another request follows at once. This one waits for it, 50 ms at most, so that one write to the log serves both.
+	// True if another request follows immediately. The node then waits up to 50 ms so that both share one log write.
 	More          bool `protobuf:"varint,7,opt,name=more,proto3" json:"more,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1615,26 +1704,32 @@ type isAttachRequest_Kind interface {
 }
 
 type AttachRequest_KeepAlive struct {
+	// Renews a session. The node answers with an Acknowledgement.
 	KeepAlive *KeepAliveRequest `protobuf:"bytes,1,opt,name=keep_alive,json=keepAlive,proto3,oneof"`
 }
 
 type AttachRequest_OpenSession struct {
+	// Opens a session. The Reply contains its id.
 	OpenSession *OpenSessionRequest `protobuf:"bytes,2,opt,name=open_session,json=openSession,proto3,oneof"`
 }
 
 type AttachRequest_CloseSession struct {
+	// Closes a session.
 	CloseSession *CloseSessionRequest `protobuf:"bytes,3,opt,name=close_session,json=closeSession,proto3,oneof"`
 }
 
 type AttachRequest_Stand struct {
+	// Adds a candidacy.
 	Stand *StandRequest `protobuf:"bytes,4,opt,name=stand,proto3,oneof"`
 }
 
 type AttachRequest_Withdraw struct {
+	// Ends a candidacy.
 	Withdraw *WithdrawRequest `protobuf:"bytes,5,opt,name=withdraw,proto3,oneof"`
 }
 
 type AttachRequest_Resign struct {
+	// Releases scopes.
 	Resign *ResignRequest `protobuf:"bytes,6,opt,name=resign,proto3,oneof"`
 }
 
@@ -1650,6 +1745,7 @@ func (*AttachRequest_Withdraw) isAttachRequest_Kind() {}
 
 func (*AttachRequest_Resign) isAttachRequest_Kind() {}
 
+// AttachResponse is a message from a node to a member.
 type AttachResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Kind:
@@ -1751,24 +1847,27 @@ type isAttachResponse_Kind interface {
 }
 
 type AttachResponse_Welcome struct {
-	// The first message of a stream.
+	// The first message of every stream.
 	Welcome *Welcome `protobuf:"bytes,1,opt,name=welcome,proto3,oneof"`
 }
 
 type AttachResponse_Acknowledgement struct {
+	// Confirms a keepalive.
 	Acknowledgement *Acknowledgement `protobuf:"bytes,2,opt,name=acknowledgement,proto3,oneof"`
 }
 
 type AttachResponse_View struct {
+	// Reports what a session leads, or that it has ended.
 	View *SessionView `protobuf:"bytes,3,opt,name=view,proto3,oneof"`
 }
 
 type AttachResponse_Reply struct {
+	// Answers a request.
 	Reply *Reply `protobuf:"bytes,4,opt,name=reply,proto3,oneof"`
 }
 
 type AttachResponse_Farewell struct {
-	// The node is stopping: attach to another.
+	// A shutdown notice: the node is about to end the stream. Attach to another node.
 	Farewell *Farewell `protobuf:"bytes,5,opt,name=farewell,proto3,oneof"`
 }
 
@@ -1782,15 +1881,19 @@ func (*AttachResponse_Reply) isAttachResponse_Kind() {}
 
 func (*AttachResponse_Farewell) isAttachResponse_Kind() {}
 
+// Welcome describes the node that the member has attached to.
 type Welcome struct {
-	state     protoimpl.MessageState `protogen:"open.v1"`
-	NodeId    string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
-	ClusterId string                 `protobuf:"bytes,2,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	Revision  uint64                 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
-	// The protocol that was negotiated: HTTP/2.0 or HTTP/3.0.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id of the node.
+	NodeId string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	// The id of the cluster.
+	ClusterId string `protobuf:"bytes,2,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	// The revision of the node's copy of the registry.
+	Revision uint64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
+	// The negotiated protocol, HTTP/2.0 or HTTP/3.0.
 	Transport string `protobuf:"bytes,4,opt,name=transport,proto3" json:"transport,omitempty"`
-	// By how many parts per thousand a clock may be wrong. A member that assumes less is not
-	// safe.
+	// The allowed clock drift in parts per thousand. The member must shorten its lease by at least this fraction of the
+	// TTL.
 	ClockDriftPermille uint32 `protobuf:"varint,5,opt,name=clock_drift_permille,json=clockDriftPermille,proto3" json:"clock_drift_permille,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
@@ -1861,11 +1964,13 @@ func (x *Welcome) GetClockDriftPermille() uint32 {
 	return 0
 }
 
-// Acknowledgement says that the session was live after the keepalive was sent.
+// Acknowledgement confirms that the session was live after the keepalive was sent.
 type Acknowledgement struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Session       uint64                 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
-	Number        uint64                 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The session that was renewed.
+	Session uint64 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
+	// The number of the acknowledged keepalive.
+	Number        uint64 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1914,19 +2019,22 @@ func (x *Acknowledgement) GetNumber() uint64 {
 	return 0
 }
 
-// Reply answers a request by its id.
+// Reply is the result of a request on an Attach stream.
 type Reply struct {
-	state     protoimpl.MessageState `protogen:"open.v1"`
-	RequestId string                 `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// Empty: success. Otherwise one of the codes in docs/api.md.
-	Code    string `protobuf:"bytes,2,opt,name=code,proto3" json:"code,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id of the request.
+	RequestId string `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Empty on success. Otherwise one of the codes in docs/errors.md.
+	Code string `protobuf:"bytes,2,opt,name=code,proto3" json:"code,omitempty"`
+	// Describes the error for people.
 	Message string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
-	// The wrong field.
-	Field    string `protobuf:"bytes,4,opt,name=field,proto3" json:"field,omitempty"`
+	// The request field that caused the error, if any.
+	Field string `protobuf:"bytes,4,opt,name=field,proto3" json:"field,omitempty"`
+	// The registry revision at which the request was answered.
 	Revision uint64 `protobuf:"varint,5,opt,name=revision,proto3" json:"revision,omitempty"`
-	// OpenSession: the new session.
+	// The id of the new session, in a reply to OpenSession.
 	Session uint64 `protobuf:"varint,6,opt,name=session,proto3" json:"session,omitempty"`
-	// When to retry, for codes that are temporary; absent: unknown.
+	// How long to wait before a retry. It is set only for temporary errors.
 	RetryAfter    *durationpb.Duration `protobuf:"bytes,7,opt,name=retry_after,json=retryAfter,proto3" json:"retry_after,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2011,10 +2119,12 @@ func (x *Reply) GetRetryAfter() *durationpb.Duration {
 	return nil
 }
 
+// Farewell announces that the node is shutting down or has lost contact with the cluster.
 type Farewell struct {
-	state  protoimpl.MessageState `protogen:"open.v1"`
-	Reason string                 `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
-	// Nodes that may serve, as addresses of their gRPC listeners; may be empty.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Describes the cause for people.
+	Reason string `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
+	// The gRPC addresses of other nodes to try. It may be empty.
 	Others        []string `protobuf:"bytes,2,rep,name=others,proto3" json:"others,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2104,14 +2214,16 @@ const file_leadership_member_proto_rawDesc = "" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12+\n" +
 	"\x03ttl\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12/\n" +
 	"\x05lease\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x05lease\x12H\n" +
-	"\x12keepalive_interval\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x11keepaliveInterval\"\xf1\x01\n" +
+	"\x12keepalive_interval\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x11keepaliveInterval\"\xc7\x02\n" +
 	"\x10KeepAliveRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x16\n" +
 	"\x06cursor\x18\x03 \x01(\x04R\x06cursor\x12#\n" +
 	"\rview_position\x18\x04 \x01(\x04R\fviewPosition\x128\n" +
 	"\x06claims\x18\x05 \x03(\v2 .omnirelay.mesh.control.v1.ClaimR\x06claims\x124\n" +
-	"\x04seen\x18\x06 \x03(\v2 .omnirelay.mesh.control.v1.ClaimR\x04seen\">\n" +
+	"\x04seen\x18\x06 \x03(\v2 .omnirelay.mesh.control.v1.ClaimR\x04seen\x12+\n" +
+	"\x11incremental_views\x18\a \x01(\bR\x10incrementalViews\x12'\n" +
+	"\rview_revision\x18\b \x01(\x04B\x02\x18\x01R\fviewRevision\">\n" +
 	"\x05Claim\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x1f\n" +
 	"\vfence_token\x18\x02 \x01(\x04R\n" +
@@ -2149,7 +2261,7 @@ const file_leadership_member_proto_rawDesc = "" +
 	"\bselector\x18\x05 \x01(\v2#.omnirelay.mesh.control.v1.SelectorR\bselector\x12\x16\n" +
 	"\x06number\x18\x06 \x01(\x04R\x06number\".\n" +
 	"\x10WithdrawResponse\x12\x1a\n" +
-	"\brevision\x18\x01 \x01(\x04R\brevision\"\xec\x01\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\"\xab\x02\n" +
 	"\rResignRequest\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12%\n" +
@@ -2158,7 +2270,10 @@ const file_leadership_member_proto_rawDesc = "" +
 	"\asession\x18\x04 \x01(\x04R\asession\x12;\n" +
 	"\bgiven_up\x18\x05 \x03(\v2 .omnirelay.mesh.control.v1.ClaimR\agivenUp\x12\x14\n" +
 	"\x05rests\x18\x06 \x03(\tR\x05rests\x12\x14\n" +
-	"\x05ready\x18\a \x03(\tR\x05ready\",\n" +
+	"\x05ready\x18\a \x03(\tR\x05ready\x12\x18\n" +
+	"\x05scope\x18\b \x01(\tB\x02\x18\x01R\x05scope\x12#\n" +
+	"\vfence_token\x18\t \x01(\x04B\x02\x18\x01R\n" +
+	"fenceToken\",\n" +
 	"\x0eResignResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\"c\n" +
 	"\x10SignTokenRequest\x12\x18\n" +

@@ -4,8 +4,8 @@
 // - protoc             (unknown)
 // source: leadership_member.proto
 
-// How a process other than leaderd stands for leadership. docs/members.md describes the
-// timing that makes it safe; the Go SDK (adapters/client) implements it.
+// The calls that a process uses to take part in leader elections. docs/members.md gives the timing rules that a client
+// must follow, and the Go SDK (adapters/client) implements them.
 
 package controlpb
 
@@ -36,35 +36,34 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// LeadershipMemberService is for members. A caller acts only as the member that its
-// credential names, and stands only for scopes that its grants cover.
+// LeadershipMemberService lets a member (a process that can lead) take part in elections. It requires the role
+// mesh.member. A caller can act only as the member named in its credential, and can campaign only for scopes that its
+// access grants cover.
 //
-// Every call that changes something carries a request id. A retry with the same id, on any
-// node, has no second effect and gets the same reply.
+// Every call that changes the registry accepts a request id. If the same request is repeated with the same id, on any
+// node, it is executed once and gets the same reply.
 type LeadershipMemberServiceClient interface {
-	// Attach carries a session: keepalives and requests in one direction, acknowledgements,
-	// views and replies in the other. If the stream breaks, attach to any node and continue:
-	// the registry keeps the session, not the stream.
+	// Attach opens a stream on which the member sends keepalives and requests, and the node sends acknowledgements,
+	// views and replies. The session is stored in the registry, so if the stream breaks, attach to any node and
+	// continue.
 	Attach(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[AttachRequest, AttachResponse], error)
-	// OpenSession opens a session. It gives no lease yet; the first acknowledged keepalive
-	// does.
+	// OpenSession opens a session. The member has no lease until its first keepalive is acknowledged.
 	OpenSession(ctx context.Context, in *OpenSessionRequest, opts ...grpc.CallOption) (*OpenSessionResponse, error)
-	// KeepAlive renews a session, waits until that is acknowledged, and returns what the
-	// session leads. It is for callers without a stream, such as a shell script.
+	// KeepAlive renews a session, waits for the acknowledgement, and returns the scopes that the session leads. Use it
+	// where a stream is impractical, such as in a shell script.
 	KeepAlive(ctx context.Context, in *KeepAliveRequest, opts ...grpc.CallOption) (*KeepAliveResponse, error)
-	// CloseSession ends a session whose member has stopped acting. Its scopes go to other
-	// members in the same step.
+	// CloseSession ends a session and elects new leaders for its scopes. The member must stop all work as leader before
+	// the call.
 	CloseSession(ctx context.Context, in *CloseSessionRequest, opts ...grpc.CallOption) (*CloseSessionResponse, error)
-	// Stand makes the member eligible for the scopes that the selector matches. If the selector
-	// gives the id of a scope that is not declared, that scope is declared.
+	// Stand makes the session a candidate for the scopes that match the selector. If the selector has the id of a scope
+	// that does not exist, Stand declares that scope.
 	Stand(ctx context.Context, in *StandRequest, opts ...grpc.CallOption) (*StandResponse, error)
-	// Withdraw ends a stand. The member keeps the scopes that it leads until it resigns.
+	// Withdraw ends a candidacy. The session keeps the scopes that it already leads until it resigns.
 	Withdraw(ctx context.Context, in *WithdrawRequest, opts ...grpc.CallOption) (*WithdrawResponse, error)
-	// Resign gives scopes up, on the member's own initiative or after a request to hand over.
-	// The member must have stopped acting on them before the call, or no longer believe in them.
+	// Resign releases scopes, either voluntarily or in response to a handover request. The member must stop all work on
+	// them before the call, unless the handover is final.
 	Resign(ctx context.Context, in *ResignRequest, opts ...grpc.CallOption) (*ResignResponse, error)
-	// SignToken signs a token for a scope that the session leads, for resources that verify
-	// tokens offline.
+	// SignToken returns a signed token for a scope that the session leads. A resource can verify that token offline.
 	SignToken(ctx context.Context, in *SignTokenRequest, opts ...grpc.CallOption) (*SignTokenResponse, error)
 }
 
@@ -163,35 +162,34 @@ func (c *leadershipMemberServiceClient) SignToken(ctx context.Context, in *SignT
 // All implementations must embed UnimplementedLeadershipMemberServiceServer
 // for forward compatibility.
 //
-// LeadershipMemberService is for members. A caller acts only as the member that its
-// credential names, and stands only for scopes that its grants cover.
+// LeadershipMemberService lets a member (a process that can lead) take part in elections. It requires the role
+// mesh.member. A caller can act only as the member named in its credential, and can campaign only for scopes that its
+// access grants cover.
 //
-// Every call that changes something carries a request id. A retry with the same id, on any
-// node, has no second effect and gets the same reply.
+// Every call that changes the registry accepts a request id. If the same request is repeated with the same id, on any
+// node, it is executed once and gets the same reply.
 type LeadershipMemberServiceServer interface {
-	// Attach carries a session: keepalives and requests in one direction, acknowledgements,
-	// views and replies in the other. If the stream breaks, attach to any node and continue:
-	// the registry keeps the session, not the stream.
+	// Attach opens a stream on which the member sends keepalives and requests, and the node sends acknowledgements,
+	// views and replies. The session is stored in the registry, so if the stream breaks, attach to any node and
+	// continue.
 	Attach(grpc.BidiStreamingServer[AttachRequest, AttachResponse]) error
-	// OpenSession opens a session. It gives no lease yet; the first acknowledged keepalive
-	// does.
+	// OpenSession opens a session. The member has no lease until its first keepalive is acknowledged.
 	OpenSession(context.Context, *OpenSessionRequest) (*OpenSessionResponse, error)
-	// KeepAlive renews a session, waits until that is acknowledged, and returns what the
-	// session leads. It is for callers without a stream, such as a shell script.
+	// KeepAlive renews a session, waits for the acknowledgement, and returns the scopes that the session leads. Use it
+	// where a stream is impractical, such as in a shell script.
 	KeepAlive(context.Context, *KeepAliveRequest) (*KeepAliveResponse, error)
-	// CloseSession ends a session whose member has stopped acting. Its scopes go to other
-	// members in the same step.
+	// CloseSession ends a session and elects new leaders for its scopes. The member must stop all work as leader before
+	// the call.
 	CloseSession(context.Context, *CloseSessionRequest) (*CloseSessionResponse, error)
-	// Stand makes the member eligible for the scopes that the selector matches. If the selector
-	// gives the id of a scope that is not declared, that scope is declared.
+	// Stand makes the session a candidate for the scopes that match the selector. If the selector has the id of a scope
+	// that does not exist, Stand declares that scope.
 	Stand(context.Context, *StandRequest) (*StandResponse, error)
-	// Withdraw ends a stand. The member keeps the scopes that it leads until it resigns.
+	// Withdraw ends a candidacy. The session keeps the scopes that it already leads until it resigns.
 	Withdraw(context.Context, *WithdrawRequest) (*WithdrawResponse, error)
-	// Resign gives scopes up, on the member's own initiative or after a request to hand over.
-	// The member must have stopped acting on them before the call, or no longer believe in them.
+	// Resign releases scopes, either voluntarily or in response to a handover request. The member must stop all work on
+	// them before the call, unless the handover is final.
 	Resign(context.Context, *ResignRequest) (*ResignResponse, error)
-	// SignToken signs a token for a scope that the session leads, for resources that verify
-	// tokens offline.
+	// SignToken returns a signed token for a scope that the session leads. A resource can verify that token offline.
 	SignToken(context.Context, *SignTokenRequest) (*SignTokenResponse, error)
 	mustEmbedUnimplementedLeadershipMemberServiceServer()
 }

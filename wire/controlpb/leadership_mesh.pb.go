@@ -4,7 +4,7 @@
 // 	protoc        (unknown)
 // source: leadership_mesh.proto
 
-// The mesh: members as gossip sees them, and the nodes that keep the registry.
+// The calls that report on members and manage the nodes that store the registry.
 
 package controlpb
 
@@ -12,6 +12,7 @@ import (
 	_ "google.golang.org/genproto/googleapis/api/annotations"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	durationpb "google.golang.org/protobuf/types/known/durationpb"
 	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
@@ -63,26 +64,35 @@ func (*ReadStatusRequest) Descriptor() ([]byte, []int) {
 
 type ReadStatusResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The node that answers.
-	Node      string `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	// The id of the node that answered.
+	Node string `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	// The id of the cluster.
 	ClusterId string `protobuf:"bytes,2,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	// Why the rest may be old; empty: this node vouches for it.
-	Stale    string `protobuf:"bytes,3,opt,name=stale,proto3" json:"stale,omitempty"`
+	// Explains why this response may be out of date. Empty if the node is ready.
+	Stale string `protobuf:"bytes,3,opt,name=stale,proto3" json:"stale,omitempty"`
+	// The revision of the node's copy of the registry.
 	Revision uint64 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
-	// raft, etcd, postgres, redis or s3.
+	// Where the registry is stored: raft, etcd, postgres, redis or s3.
 	Store string `protobuf:"bytes,5,opt,name=store,proto3" json:"store,omitempty"`
-	// The nodes of the registry, sorted by name.
-	Nodes        []*Node `protobuf:"bytes,6,rep,name=nodes,proto3" json:"nodes,omitempty"`
-	Scopes       uint32  `protobuf:"varint,7,opt,name=scopes,proto3" json:"scopes,omitempty"`
-	VacantScopes uint32  `protobuf:"varint,8,opt,name=vacant_scopes,json=vacantScopes,proto3" json:"vacant_scopes,omitempty"`
-	// The first 20 scopes without a leader, and why they have none.
-	Vacancies     []*Scope `protobuf:"bytes,9,rep,name=vacancies,proto3" json:"vacancies,omitempty"`
-	Members       uint32   `protobuf:"varint,10,opt,name=members,proto3" json:"members,omitempty"`
-	AilingMembers uint32   `protobuf:"varint,11,opt,name=ailing_members,json=ailingMembers,proto3" json:"ailing_members,omitempty"`
-	// The first 20 members that are not alive, or cordoned.
+	// The nodes, sorted by name.
+	Nodes []*Node `protobuf:"bytes,6,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	// The number of declared scopes.
+	Scopes uint32 `protobuf:"varint,7,opt,name=scopes,proto3" json:"scopes,omitempty"`
+	// The number of scopes that have no leader.
+	VacantScopes uint32 `protobuf:"varint,8,opt,name=vacant_scopes,json=vacantScopes,proto3" json:"vacant_scopes,omitempty"`
+	// The first 20 scopes that have no leader, each with the reason.
+	Vacancies []*Scope `protobuf:"bytes,9,rep,name=vacancies,proto3" json:"vacancies,omitempty"`
+	// The number of members known to gossip.
+	Members uint32 `protobuf:"varint,10,opt,name=members,proto3" json:"members,omitempty"`
+	// How many of those members are cordoned or not alive.
+	AilingMembers uint32 `protobuf:"varint,11,opt,name=ailing_members,json=ailingMembers,proto3" json:"ailing_members,omitempty"`
+	// The first 20 members that are cordoned or not alive.
 	Ailing []*Peer `protobuf:"bytes,12,rep,name=ailing,proto3" json:"ailing,omitempty"`
-	// The 20 scopes whose leaders were asked first to hand them over, and still lead them.
-	HandOvers     []*Scope `protobuf:"bytes,13,rep,name=hand_overs,json=handOvers,proto3" json:"hand_overs,omitempty"`
+	// The 20 scopes with the oldest pending handovers.
+	HandOvers []*Scope `protobuf:"bytes,13,rep,name=hand_overs,json=handOvers,proto3" json:"hand_overs,omitempty"`
+	// After a restore or a fence jump, elections wait this long, counted from the start of the registrar, for
+	// earlier leases to expire. Absent in all other cases.
+	ElectionWait  *durationpb.Duration `protobuf:"bytes,14,opt,name=election_wait,json=electionWait,proto3" json:"election_wait,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -208,12 +218,22 @@ func (x *ReadStatusResponse) GetHandOvers() []*Scope {
 	return nil
 }
 
+func (x *ReadStatusResponse) GetElectionWait() *durationpb.Duration {
+	if x != nil {
+		return x.ElectionWait
+	}
+	return nil
+}
+
 type ListPeersRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Only this member; empty: all.
+	// Returns only this member. Empty means all members.
 	MemberId string `protobuf:"bytes,1,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
-	// The next of the page before; empty: the first page. See LeadershipRegistryService.
-	After         string `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
+	// The value of next from the previous page. Leave it empty to start at the beginning.
+	After string `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
+	// The maximum number of items per page. Values above 1,000 are treated as 1,000. If neither page_size nor after is
+	// set, the response is the complete list.
+	PageSize      uint32 `protobuf:"varint,3,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -262,15 +282,22 @@ func (x *ListPeersRequest) GetAfter() string {
 	return ""
 }
 
+func (x *ListPeersRequest) GetPageSize() uint32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
 type ListPeersResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The revision of the registry's part of the answer.
+	// The registry revision at which the list was read.
 	Revision uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
-	// The member of the node that answers.
+	// The member id of the node that answered.
 	Self string `protobuf:"bytes,2,opt,name=self,proto3" json:"self,omitempty"`
-	// Sorted by id.
+	// The members, sorted by id.
 	Peers []*Peer `protobuf:"bytes,3,rep,name=peers,proto3" json:"peers,omitempty"`
-	// Absent: this is the last page.
+	// Pass this value as after to get the next page. It is absent when no more items follow.
 	Next          *string `protobuf:"bytes,4,opt,name=next,proto3,oneof" json:"next,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -334,35 +361,43 @@ func (x *ListPeersResponse) GetNext() string {
 	return ""
 }
 
-// Peer is a member: seen by gossip, known to the registry, or both.
+// Peer is a member that is known to gossip, to the registry, or to both.
 type Peer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// alive, suspect, dead, left, or unknown to gossip.
-	Status       string            `protobuf:"bytes,2,opt,name=status,proto3" json:"status,omitempty"`
-	Role         string            `protobuf:"bytes,3,opt,name=role,proto3" json:"role,omitempty"`
-	ClusterId    string            `protobuf:"bytes,4,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	Region       string            `protobuf:"bytes,5,opt,name=region,proto3" json:"region,omitempty"`
-	MeshVersion  string            `protobuf:"bytes,6,opt,name=mesh_version,json=meshVersion,proto3" json:"mesh_version,omitempty"`
-	Http3Support bool              `protobuf:"varint,7,opt,name=http3_support,json=http3Support,proto3" json:"http3_support,omitempty"`
-	Labels       map[string]string `protobuf:"bytes,8,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// host:port at which it gossips.
+	// The member id.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The health according to this node's gossip: alive, suspect, dead or left. It is unknown if gossip does not know
+	// the member.
+	Status string `protobuf:"bytes,2,opt,name=status,proto3" json:"status,omitempty"`
+	// The role that the member announces through gossip.
+	Role string `protobuf:"bytes,3,opt,name=role,proto3" json:"role,omitempty"`
+	// The cluster id that the member announces through gossip.
+	ClusterId string `protobuf:"bytes,4,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	// The region that the member announces through gossip.
+	Region string `protobuf:"bytes,5,opt,name=region,proto3" json:"region,omitempty"`
+	// The mesh version that the member announces through gossip.
+	MeshVersion string `protobuf:"bytes,6,opt,name=mesh_version,json=meshVersion,proto3" json:"mesh_version,omitempty"`
+	// True if the member announces support for HTTP/3.
+	Http3Support bool `protobuf:"varint,7,opt,name=http3_support,json=http3Support,proto3" json:"http3_support,omitempty"`
+	// The labels that the member announces through gossip, or otherwise those of its session.
+	Labels map[string]string `protobuf:"bytes,8,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The host:port of its gossip listener.
 	Address string `protobuf:"bytes,9,opt,name=address,proto3" json:"address,omitempty"`
-	// When gossip last heard from it; absent: never.
+	// When gossip last heard from the member. Absent if it never has.
 	LastSeen *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=last_seen,json=lastSeen,proto3" json:"last_seen,omitempty"`
-	// An operator excluded it from elections.
+	// True if an operator has excluded the member from elections.
 	Cordoned bool `protobuf:"varint,11,opt,name=cordoned,proto3" json:"cordoned,omitempty"`
-	// It is asked to hand over everything that it leads.
+	// True if the member is being asked to hand over all of its scopes.
 	Draining bool `protobuf:"varint,12,opt,name=draining,proto3" json:"draining,omitempty"`
-	// Why the registry does not elect it, from gossip: dead, left, unsupported; empty: no reason.
+	// Why gossip keeps the member from being elected: dead, left or unsupported. Empty if it does not.
 	Ineligible string `protobuf:"bytes,13,opt,name=ineligible,proto3" json:"ineligible,omitempty"`
-	// Live sessions in the registry, the scopes that they lead, and how many of these the
-	// member is asked to hand over.
-	Sessions    uint32 `protobuf:"varint,14,opt,name=sessions,proto3" json:"sessions,omitempty"`
-	Leads       uint32 `protobuf:"varint,15,opt,name=leads,proto3" json:"leads,omitempty"`
+	// The number of its live sessions.
+	Sessions uint32 `protobuf:"varint,14,opt,name=sessions,proto3" json:"sessions,omitempty"`
+	// The number of scopes that it leads.
+	Leads uint32 `protobuf:"varint,15,opt,name=leads,proto3" json:"leads,omitempty"`
+	// How many of those scopes it has been asked to hand over.
 	HandingOver uint32 `protobuf:"varint,16,opt,name=handing_over,json=handingOver,proto3" json:"handing_over,omitempty"`
-	// How many of the scopes that it leads nobody else can lead at the moment. A drain waits
-	// until somebody can.
+	// How many of those scopes have no other candidate. A drain waits until they have one.
 	Stuck         uint32 `protobuf:"varint,17,opt,name=stuck,proto3" json:"stuck,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -554,13 +589,14 @@ func (*ListNodesRequest) Descriptor() ([]byte, []int) {
 }
 
 type ListNodesResponse struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	Revision uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
-	// Sorted by name.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The registry revision at which the list was read.
+	Revision uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	// The nodes, sorted by name.
 	Nodes []*Node `protobuf:"bytes,2,rep,name=nodes,proto3" json:"nodes,omitempty"`
-	// Names that can never be used again.
+	// The names of removed nodes, which cannot be used again.
 	Removed []string `protobuf:"bytes,3,rep,name=removed,proto3" json:"removed,omitempty"`
-	// raft, etcd, postgres, redis or s3.
+	// Where the registry is stored: raft, etcd, postgres, redis or s3.
 	Store         string `protobuf:"bytes,4,opt,name=store,proto3" json:"store,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -624,21 +660,26 @@ func (x *ListNodesResponse) GetStore() string {
 	return ""
 }
 
-// Node is a node that keeps the registry.
+// Node is a process that stores a copy of the registry.
 type Node struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// learner, voter or leaving.
-	Stage       string `protobuf:"bytes,2,opt,name=stage,proto3" json:"stage,omitempty"`
-	Registrar   bool   `protobuf:"varint,3,opt,name=registrar,proto3" json:"registrar,omitempty"`
+	// The id of the node.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// One of learner, voter or leaving.
+	Stage string `protobuf:"bytes,2,opt,name=stage,proto3" json:"stage,omitempty"`
+	// True if this node is the registrar.
+	Registrar bool `protobuf:"varint,3,opt,name=registrar,proto3" json:"registrar,omitempty"`
+	// The host:port at which other nodes reach this node.
 	PeerAddress string `protobuf:"bytes,4,opt,name=peer_address,json=peerAddress,proto3" json:"peer_address,omitempty"`
+	// The host:port of its HTTP listener.
 	HttpAddress string `protobuf:"bytes,5,opt,name=http_address,json=httpAddress,proto3" json:"http_address,omitempty"`
+	// The host:port of its gRPC listener.
 	GrpcAddress string `protobuf:"bytes,6,opt,name=grpc_address,json=grpcAddress,proto3" json:"grpc_address,omitempty"`
-	// The node that it replaces.
+	// The name of the node that this node is replacing, if any.
 	Replaces string `protobuf:"bytes,7,opt,name=replaces,proto3" json:"replaces,omitempty"`
-	// How far its log is, as the registrar knows; absent on other nodes.
+	// The last log index that the node is known to have. Only the registrar reports it.
 	Match *uint64 `protobuf:"varint,8,opt,name=match,proto3,oneof" json:"match,omitempty"`
-	// It answered the registrar recently; absent if unknown.
+	// True if the node answered the registrar recently. Absent if the answering node does not know.
 	Reachable     *bool `protobuf:"varint,9,opt,name=reachable,proto3,oneof" json:"reachable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -737,12 +778,16 @@ func (x *Node) GetReachable() bool {
 	return false
 }
 
+// NewNode describes a node to add.
 type NewNode struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// host:port.
-	PeerAddress   string `protobuf:"bytes,2,opt,name=peer_address,json=peerAddress,proto3" json:"peer_address,omitempty"`
-	HttpAddress   string `protobuf:"bytes,3,opt,name=http_address,json=httpAddress,proto3" json:"http_address,omitempty"`
+	// The id of the node. Required. It must not have been used before.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The host:port at which other nodes reach this node. Required.
+	PeerAddress string `protobuf:"bytes,2,opt,name=peer_address,json=peerAddress,proto3" json:"peer_address,omitempty"`
+	// The host:port of its HTTP listener.
+	HttpAddress string `protobuf:"bytes,3,opt,name=http_address,json=httpAddress,proto3" json:"http_address,omitempty"`
+	// The host:port of its gRPC listener.
 	GrpcAddress   string `protobuf:"bytes,4,opt,name=grpc_address,json=grpcAddress,proto3" json:"grpc_address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -807,12 +852,16 @@ func (x *NewNode) GetGrpcAddress() string {
 }
 
 type AddNodeRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	RequestId     string                 `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	CorrelationId string                 `protobuf:"bytes,2,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
-	Base          uint64                 `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
-	Node          *NewNode               `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`
-	// The reason, for the audit trail; at most 256 bytes.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The idempotency key: up to 100 printable ASCII characters. Send the same value with each retry.
+	RequestId string `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Identifies the request in logs, events and the audit trail. If empty, the node generates a UUID.
+	CorrelationId string `protobuf:"bytes,2,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
+	// A revision that the caller saw before the first attempt, or 0. See OpenSessionRequest.base.
+	Base uint64 `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
+	// The node to add.
+	Node *NewNode `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`
+	// The reason for the change, at most 256 bytes. It is stored in the audit trail.
 	Why           string `protobuf:"bytes,5,opt,name=why,proto3" json:"why,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -884,8 +933,9 @@ func (x *AddNodeRequest) GetWhy() string {
 }
 
 type AddNodeResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Revision      uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The registry revision at which the request was applied.
+	Revision      uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -928,12 +978,16 @@ func (x *AddNodeResponse) GetRevision() uint64 {
 }
 
 type RemoveNodeRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	RequestId     string                 `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	CorrelationId string                 `protobuf:"bytes,2,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
-	Base          uint64                 `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
-	Name          string                 `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
-	// The reason, for the audit trail; at most 256 bytes.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The idempotency key: up to 100 printable ASCII characters. Send the same value with each retry.
+	RequestId string `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Identifies the request in logs, events and the audit trail. If empty, the node generates a UUID.
+	CorrelationId string `protobuf:"bytes,2,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
+	// A revision that the caller saw before the first attempt, or 0. See OpenSessionRequest.base.
+	Base uint64 `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
+	// The name of the node to remove.
+	Name string `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
+	// The reason for the change, at most 256 bytes. It is stored in the audit trail.
 	Why           string `protobuf:"bytes,5,opt,name=why,proto3" json:"why,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1005,8 +1059,9 @@ func (x *RemoveNodeRequest) GetWhy() string {
 }
 
 type RemoveNodeResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Revision      uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The registry revision at which the request was applied.
+	Revision      uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1049,14 +1104,18 @@ func (x *RemoveNodeResponse) GetRevision() uint64 {
 }
 
 type ReplaceNodeRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	RequestId     string                 `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	CorrelationId string                 `protobuf:"bytes,2,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
-	Base          uint64                 `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
-	// The node to be replaced.
-	Name string   `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
-	By   *NewNode `protobuf:"bytes,5,opt,name=by,proto3" json:"by,omitempty"`
-	// The reason, for the audit trail; at most 256 bytes.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The idempotency key: up to 100 printable ASCII characters. Send the same value with each retry.
+	RequestId string `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Identifies the request in logs, events and the audit trail. If empty, the node generates a UUID.
+	CorrelationId string `protobuf:"bytes,2,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
+	// A revision that the caller saw before the first attempt, or 0. See OpenSessionRequest.base.
+	Base uint64 `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
+	// The name of the node to replace.
+	Name string `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
+	// The node that replaces it.
+	By *NewNode `protobuf:"bytes,5,opt,name=by,proto3" json:"by,omitempty"`
+	// The reason for the change, at most 256 bytes. It is stored in the audit trail.
 	Why           string `protobuf:"bytes,6,opt,name=why,proto3" json:"why,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1135,8 +1194,9 @@ func (x *ReplaceNodeRequest) GetWhy() string {
 }
 
 type ReplaceNodeResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Revision      uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The registry revision at which the request was applied.
+	Revision      uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1179,13 +1239,16 @@ func (x *ReplaceNodeResponse) GetRevision() uint64 {
 }
 
 type MoveRegistrarRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	RequestId     string                 `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	CorrelationId string                 `protobuf:"bytes,2,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
-	Base          uint64                 `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
-	// The node that is to become registrar; empty: any other voter.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The idempotency key: up to 100 printable ASCII characters. Send the same value with each retry.
+	RequestId string `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Identifies the request in logs, events and the audit trail. If empty, the node generates a UUID.
+	CorrelationId string `protobuf:"bytes,2,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
+	// A revision that the caller saw before the first attempt, or 0. See OpenSessionRequest.base.
+	Base uint64 `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
+	// The name of the node that should become the registrar. Empty means any other voter.
 	To string `protobuf:"bytes,4,opt,name=to,proto3" json:"to,omitempty"`
-	// The reason, for the audit trail; at most 256 bytes.
+	// The reason for the change, at most 256 bytes. It is stored in the audit trail.
 	Why           string `protobuf:"bytes,5,opt,name=why,proto3" json:"why,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1257,8 +1320,9 @@ func (x *MoveRegistrarRequest) GetWhy() string {
 }
 
 type MoveRegistrarResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Revision      uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The registry revision at which the request was applied.
+	Revision      uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1304,8 +1368,8 @@ var File_leadership_mesh_proto protoreflect.FileDescriptor
 
 const file_leadership_mesh_proto_rawDesc = "" +
 	"\n" +
-	"\x15leadership_mesh.proto\x12\x19omnirelay.mesh.control.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x19leadership_registry.proto\"\x13\n" +
-	"\x11ReadStatusRequest\"\xfe\x03\n" +
+	"\x15leadership_mesh.proto\x12\x19omnirelay.mesh.control.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x19leadership_registry.proto\"\x13\n" +
+	"\x11ReadStatusRequest\"\xbe\x04\n" +
 	"\x12ReadStatusResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1d\n" +
 	"\n" +
@@ -1322,10 +1386,12 @@ const file_leadership_mesh_proto_rawDesc = "" +
 	"\x0eailing_members\x18\v \x01(\rR\railingMembers\x127\n" +
 	"\x06ailing\x18\f \x03(\v2\x1f.omnirelay.mesh.control.v1.PeerR\x06ailing\x12?\n" +
 	"\n" +
-	"hand_overs\x18\r \x03(\v2 .omnirelay.mesh.control.v1.ScopeR\thandOvers\"E\n" +
+	"hand_overs\x18\r \x03(\v2 .omnirelay.mesh.control.v1.ScopeR\thandOvers\x12>\n" +
+	"\relection_wait\x18\x0e \x01(\v2\x19.google.protobuf.DurationR\felectionWait\"b\n" +
 	"\x10ListPeersRequest\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\tR\bmemberId\x12\x14\n" +
-	"\x05after\x18\x02 \x01(\tR\x05after\"\x9c\x01\n" +
+	"\x05after\x18\x02 \x01(\tR\x05after\x12\x1b\n" +
+	"\tpage_size\x18\x03 \x01(\rR\bpageSize\"\x9c\x01\n" +
 	"\x11ListPeersResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x12\n" +
 	"\x04self\x18\x02 \x01(\tR\x04self\x125\n" +
@@ -1462,38 +1528,40 @@ var file_leadership_mesh_proto_goTypes = []any{
 	(*MoveRegistrarResponse)(nil), // 16: omnirelay.mesh.control.v1.MoveRegistrarResponse
 	nil,                           // 17: omnirelay.mesh.control.v1.Peer.LabelsEntry
 	(*Scope)(nil),                 // 18: omnirelay.mesh.control.v1.Scope
-	(*timestamppb.Timestamp)(nil), // 19: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 19: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 20: google.protobuf.Timestamp
 }
 var file_leadership_mesh_proto_depIdxs = []int32{
 	7,  // 0: omnirelay.mesh.control.v1.ReadStatusResponse.nodes:type_name -> omnirelay.mesh.control.v1.Node
 	18, // 1: omnirelay.mesh.control.v1.ReadStatusResponse.vacancies:type_name -> omnirelay.mesh.control.v1.Scope
 	4,  // 2: omnirelay.mesh.control.v1.ReadStatusResponse.ailing:type_name -> omnirelay.mesh.control.v1.Peer
 	18, // 3: omnirelay.mesh.control.v1.ReadStatusResponse.hand_overs:type_name -> omnirelay.mesh.control.v1.Scope
-	4,  // 4: omnirelay.mesh.control.v1.ListPeersResponse.peers:type_name -> omnirelay.mesh.control.v1.Peer
-	17, // 5: omnirelay.mesh.control.v1.Peer.labels:type_name -> omnirelay.mesh.control.v1.Peer.LabelsEntry
-	19, // 6: omnirelay.mesh.control.v1.Peer.last_seen:type_name -> google.protobuf.Timestamp
-	7,  // 7: omnirelay.mesh.control.v1.ListNodesResponse.nodes:type_name -> omnirelay.mesh.control.v1.Node
-	8,  // 8: omnirelay.mesh.control.v1.AddNodeRequest.node:type_name -> omnirelay.mesh.control.v1.NewNode
-	8,  // 9: omnirelay.mesh.control.v1.ReplaceNodeRequest.by:type_name -> omnirelay.mesh.control.v1.NewNode
-	0,  // 10: omnirelay.mesh.control.v1.LeadershipMeshService.ReadStatus:input_type -> omnirelay.mesh.control.v1.ReadStatusRequest
-	2,  // 11: omnirelay.mesh.control.v1.LeadershipMeshService.ListPeers:input_type -> omnirelay.mesh.control.v1.ListPeersRequest
-	5,  // 12: omnirelay.mesh.control.v1.LeadershipMeshService.ListNodes:input_type -> omnirelay.mesh.control.v1.ListNodesRequest
-	9,  // 13: omnirelay.mesh.control.v1.LeadershipMeshService.AddNode:input_type -> omnirelay.mesh.control.v1.AddNodeRequest
-	11, // 14: omnirelay.mesh.control.v1.LeadershipMeshService.RemoveNode:input_type -> omnirelay.mesh.control.v1.RemoveNodeRequest
-	13, // 15: omnirelay.mesh.control.v1.LeadershipMeshService.ReplaceNode:input_type -> omnirelay.mesh.control.v1.ReplaceNodeRequest
-	15, // 16: omnirelay.mesh.control.v1.LeadershipMeshService.MoveRegistrar:input_type -> omnirelay.mesh.control.v1.MoveRegistrarRequest
-	1,  // 17: omnirelay.mesh.control.v1.LeadershipMeshService.ReadStatus:output_type -> omnirelay.mesh.control.v1.ReadStatusResponse
-	3,  // 18: omnirelay.mesh.control.v1.LeadershipMeshService.ListPeers:output_type -> omnirelay.mesh.control.v1.ListPeersResponse
-	6,  // 19: omnirelay.mesh.control.v1.LeadershipMeshService.ListNodes:output_type -> omnirelay.mesh.control.v1.ListNodesResponse
-	10, // 20: omnirelay.mesh.control.v1.LeadershipMeshService.AddNode:output_type -> omnirelay.mesh.control.v1.AddNodeResponse
-	12, // 21: omnirelay.mesh.control.v1.LeadershipMeshService.RemoveNode:output_type -> omnirelay.mesh.control.v1.RemoveNodeResponse
-	14, // 22: omnirelay.mesh.control.v1.LeadershipMeshService.ReplaceNode:output_type -> omnirelay.mesh.control.v1.ReplaceNodeResponse
-	16, // 23: omnirelay.mesh.control.v1.LeadershipMeshService.MoveRegistrar:output_type -> omnirelay.mesh.control.v1.MoveRegistrarResponse
-	17, // [17:24] is the sub-list for method output_type
-	10, // [10:17] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	19, // 4: omnirelay.mesh.control.v1.ReadStatusResponse.election_wait:type_name -> google.protobuf.Duration
+	4,  // 5: omnirelay.mesh.control.v1.ListPeersResponse.peers:type_name -> omnirelay.mesh.control.v1.Peer
+	17, // 6: omnirelay.mesh.control.v1.Peer.labels:type_name -> omnirelay.mesh.control.v1.Peer.LabelsEntry
+	20, // 7: omnirelay.mesh.control.v1.Peer.last_seen:type_name -> google.protobuf.Timestamp
+	7,  // 8: omnirelay.mesh.control.v1.ListNodesResponse.nodes:type_name -> omnirelay.mesh.control.v1.Node
+	8,  // 9: omnirelay.mesh.control.v1.AddNodeRequest.node:type_name -> omnirelay.mesh.control.v1.NewNode
+	8,  // 10: omnirelay.mesh.control.v1.ReplaceNodeRequest.by:type_name -> omnirelay.mesh.control.v1.NewNode
+	0,  // 11: omnirelay.mesh.control.v1.LeadershipMeshService.ReadStatus:input_type -> omnirelay.mesh.control.v1.ReadStatusRequest
+	2,  // 12: omnirelay.mesh.control.v1.LeadershipMeshService.ListPeers:input_type -> omnirelay.mesh.control.v1.ListPeersRequest
+	5,  // 13: omnirelay.mesh.control.v1.LeadershipMeshService.ListNodes:input_type -> omnirelay.mesh.control.v1.ListNodesRequest
+	9,  // 14: omnirelay.mesh.control.v1.LeadershipMeshService.AddNode:input_type -> omnirelay.mesh.control.v1.AddNodeRequest
+	11, // 15: omnirelay.mesh.control.v1.LeadershipMeshService.RemoveNode:input_type -> omnirelay.mesh.control.v1.RemoveNodeRequest
+	13, // 16: omnirelay.mesh.control.v1.LeadershipMeshService.ReplaceNode:input_type -> omnirelay.mesh.control.v1.ReplaceNodeRequest
+	15, // 17: omnirelay.mesh.control.v1.LeadershipMeshService.MoveRegistrar:input_type -> omnirelay.mesh.control.v1.MoveRegistrarRequest
+	1,  // 18: omnirelay.mesh.control.v1.LeadershipMeshService.ReadStatus:output_type -> omnirelay.mesh.control.v1.ReadStatusResponse
+	3,  // 19: omnirelay.mesh.control.v1.LeadershipMeshService.ListPeers:output_type -> omnirelay.mesh.control.v1.ListPeersResponse
+	6,  // 20: omnirelay.mesh.control.v1.LeadershipMeshService.ListNodes:output_type -> omnirelay.mesh.control.v1.ListNodesResponse
+	10, // 21: omnirelay.mesh.control.v1.LeadershipMeshService.AddNode:output_type -> omnirelay.mesh.control.v1.AddNodeResponse
+	12, // 22: omnirelay.mesh.control.v1.LeadershipMeshService.RemoveNode:output_type -> omnirelay.mesh.control.v1.RemoveNodeResponse
+	14, // 23: omnirelay.mesh.control.v1.LeadershipMeshService.ReplaceNode:output_type -> omnirelay.mesh.control.v1.ReplaceNodeResponse
+	16, // 24: omnirelay.mesh.control.v1.LeadershipMeshService.MoveRegistrar:output_type -> omnirelay.mesh.control.v1.MoveRegistrarResponse
+	18, // [18:25] is the sub-list for method output_type
+	11, // [11:18] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_leadership_mesh_proto_init() }

@@ -4,7 +4,7 @@
 // - protoc             (unknown)
 // source: leadership_mesh.proto
 
-// The mesh: members as gossip sees them, and the nodes that keep the registry.
+// The calls that report on members and manage the nodes that store the registry.
 
 package controlpb
 
@@ -34,26 +34,27 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// LeadershipMeshService lists members and nodes, and changes the nodes. Reads need the role
-// mesh.read, changes of nodes mesh.admin, moving the registrar mesh.operate.
+// LeadershipMeshService reports on members and nodes, and changes the set of nodes. Reads require the role mesh.read,
+// MoveRegistrar requires mesh.operate, and node changes require mesh.admin.
 //
-// A change is requested first, and then carried out step by step by the current registrar.
-// ListNodes shows its progress. Requesting it again changes nothing.
+// A call only requests a node change. The registrar (the node that leads the log) then carries it out in steps, and
+// ListNodes shows the progress. Repeating the request has no further effect.
 type LeadershipMeshServiceClient interface {
-	// ReadStatus tells what this node knows of the cluster, also when no other node answers it and its
-	// copy may be old.
+	// ReadStatus summarizes the cluster as this node sees it. It answers even if the node is isolated and its copy of
+	// the registry may be stale.
 	ReadStatus(ctx context.Context, in *ReadStatusRequest, opts ...grpc.CallOption) (*ReadStatusResponse, error)
-	// ListPeers lists the members according to the gossip of the node that answers, with what
-	// the registry knows about them.
+	// ListPeers lists members, combining this node's gossip with the registry. It is paged like the lists of
+	// LeadershipRegistryService.
 	ListPeers(ctx context.Context, in *ListPeersRequest, opts ...grpc.CallOption) (*ListPeersResponse, error)
+	// ListNodes lists the nodes that store the registry.
 	ListNodes(ctx context.Context, in *ListNodesRequest, opts ...grpc.CallOption) (*ListNodesResponse, error)
-	// AddNode adds a registry node: a learner until it has caught up, then a voter.
+	// AddNode adds a node. The node is a learner until it has caught up with the log, and then becomes a voter.
 	AddNode(ctx context.Context, in *AddNodeRequest, opts ...grpc.CallOption) (*AddNodeResponse, error)
-	// RemoveNode removes a registry node, dead or alive. Its name is never used again.
+	// RemoveNode removes a node, whether or not it is running. Its name can never be used again.
 	RemoveNode(ctx context.Context, in *RemoveNodeRequest, opts ...grpc.CallOption) (*RemoveNodeResponse, error)
-	// ReplaceNode adds a node, and removes another in the step that makes the new one a voter.
+	// ReplaceNode adds a node, and removes another in the same step that makes the new one a voter.
 	ReplaceNode(ctx context.Context, in *ReplaceNodeRequest, opts ...grpc.CallOption) (*ReplaceNodeResponse, error)
-	// MoveRegistrar hands the log over to another voter.
+	// MoveRegistrar asks the registrar to hand its role to another voter.
 	MoveRegistrar(ctx context.Context, in *MoveRegistrarRequest, opts ...grpc.CallOption) (*MoveRegistrarResponse, error)
 }
 
@@ -139,26 +140,27 @@ func (c *leadershipMeshServiceClient) MoveRegistrar(ctx context.Context, in *Mov
 // All implementations must embed UnimplementedLeadershipMeshServiceServer
 // for forward compatibility.
 //
-// LeadershipMeshService lists members and nodes, and changes the nodes. Reads need the role
-// mesh.read, changes of nodes mesh.admin, moving the registrar mesh.operate.
+// LeadershipMeshService reports on members and nodes, and changes the set of nodes. Reads require the role mesh.read,
+// MoveRegistrar requires mesh.operate, and node changes require mesh.admin.
 //
-// A change is requested first, and then carried out step by step by the current registrar.
-// ListNodes shows its progress. Requesting it again changes nothing.
+// A call only requests a node change. The registrar (the node that leads the log) then carries it out in steps, and
+// ListNodes shows the progress. Repeating the request has no further effect.
 type LeadershipMeshServiceServer interface {
-	// ReadStatus tells what this node knows of the cluster, also when no other node answers it and its
-	// copy may be old.
+	// ReadStatus summarizes the cluster as this node sees it. It answers even if the node is isolated and its copy of
+	// the registry may be stale.
 	ReadStatus(context.Context, *ReadStatusRequest) (*ReadStatusResponse, error)
-	// ListPeers lists the members according to the gossip of the node that answers, with what
-	// the registry knows about them.
+	// ListPeers lists members, combining this node's gossip with the registry. It is paged like the lists of
+	// LeadershipRegistryService.
 	ListPeers(context.Context, *ListPeersRequest) (*ListPeersResponse, error)
+	// ListNodes lists the nodes that store the registry.
 	ListNodes(context.Context, *ListNodesRequest) (*ListNodesResponse, error)
-	// AddNode adds a registry node: a learner until it has caught up, then a voter.
+	// AddNode adds a node. The node is a learner until it has caught up with the log, and then becomes a voter.
 	AddNode(context.Context, *AddNodeRequest) (*AddNodeResponse, error)
-	// RemoveNode removes a registry node, dead or alive. Its name is never used again.
+	// RemoveNode removes a node, whether or not it is running. Its name can never be used again.
 	RemoveNode(context.Context, *RemoveNodeRequest) (*RemoveNodeResponse, error)
-	// ReplaceNode adds a node, and removes another in the step that makes the new one a voter.
+	// ReplaceNode adds a node, and removes another in the same step that makes the new one a voter.
 	ReplaceNode(context.Context, *ReplaceNodeRequest) (*ReplaceNodeResponse, error)
-	// MoveRegistrar hands the log over to another voter.
+	// MoveRegistrar asks the registrar to hand its role to another voter.
 	MoveRegistrar(context.Context, *MoveRegistrarRequest) (*MoveRegistrarResponse, error)
 	mustEmbedUnimplementedLeadershipMeshServiceServer()
 }

@@ -4,7 +4,7 @@
 // 	protoc        (unknown)
 // source: leadership_registry.proto
 
-// Reading the registry, and what operators change in it.
+// The calls that read the registry, and those that operators use to change it.
 
 package controlpb
 
@@ -26,13 +26,17 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Failover selects when an unresponsive leader is replaced.
 type Failover int32
 
 const (
+	// The same as FAILOVER_LEASE.
 	Failover_FAILOVER_UNSPECIFIED Failover = 0
-	// Exclusive in real time while clocks drift no more than agreed. The default.
+	// The leader is replaced after its lease has expired. Two leaders never overlap, provided that clock drift stays
+	// within the configured bound. This is the default.
 	Failover_FAILOVER_LEASE Failover = 1
-	// A suspected leader is replaced at once; only the fence excludes it.
+	// The leader is replaced as soon as it is suspected to have failed. Only the fencing token keeps the old leader from
+	// acting.
 	Failover_FAILOVER_FAST Failover = 2
 )
 
@@ -79,12 +83,15 @@ func (Failover) EnumDescriptor() ([]byte, []int) {
 
 type ListLeadersRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Only this scope; empty: all.
+	// Returns only the scope with this id. Empty means all scopes.
 	Scope string `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
-	// The answer includes everything that any node acknowledged before the call.
+	// If true, the response includes every change that any node acknowledged before the call.
 	Linearizable bool `protobuf:"varint,2,opt,name=linearizable,proto3" json:"linearizable,omitempty"`
-	// The next of the page before; empty: the first page.
-	After         string `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`
+	// The value of next from the previous page. Leave it empty to start at the beginning.
+	After string `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`
+	// The maximum number of items per page. Values above 1,000 are treated as 1,000. If neither page_size nor after is
+	// set, the response is the complete list.
+	PageSize      uint32 `protobuf:"varint,4,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -140,16 +147,25 @@ func (x *ListLeadersRequest) GetAfter() string {
 	return ""
 }
 
+func (x *ListLeadersRequest) GetPageSize() uint32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
 type ListLeadersResponse struct {
-	state       protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The time of the response, by the node's clock.
 	GeneratedAt *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=generated_at,json=generatedAt,proto3" json:"generated_at,omitempty"`
-	Revision    uint64                 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
-	// Sorted by scope.
+	// The registry revision at which the list was read.
+	Revision uint64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
+	// The current leaderships, sorted by scope.
 	Tokens []*LeadershipToken `protobuf:"bytes,3,rep,name=tokens,proto3" json:"tokens,omitempty"`
-	// The highest fence ever given, in any scope; 0: none. Every later fence of any scope is
-	// higher, so a resource that lost its marks may start from it.
+	// The highest fencing token issued so far in any scope, or 0. Every later token is higher, so a resource that lost
+	// its high-water marks can restart from this value.
 	LastFence uint64 `protobuf:"varint,4,opt,name=last_fence,json=lastFence,proto3" json:"last_fence,omitempty"`
-	// Absent: this is the last page.
+	// Pass this value as after to get the next page. It is absent when no more items follow.
 	Next          *string `protobuf:"bytes,5,opt,name=next,proto3,oneof" json:"next,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -221,11 +237,16 @@ func (x *ListLeadersResponse) GetNext() string {
 }
 
 type ListScopesRequest struct {
-	state        protoimpl.MessageState `protogen:"open.v1"`
-	Scope        string                 `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
-	Linearizable bool                   `protobuf:"varint,2,opt,name=linearizable,proto3" json:"linearizable,omitempty"`
-	// The next of the page before; empty: the first page.
-	After         string `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Returns only the scope with this id. Empty means all scopes.
+	Scope string `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
+	// If true, the response includes every change that any node acknowledged before the call.
+	Linearizable bool `protobuf:"varint,2,opt,name=linearizable,proto3" json:"linearizable,omitempty"`
+	// The value of next from the previous page. Leave it empty to start at the beginning.
+	After string `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`
+	// The maximum number of items per page. Values above 1,000 are treated as 1,000. If neither page_size nor after is
+	// set, the response is the complete list.
+	PageSize      uint32 `protobuf:"varint,4,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -281,12 +302,20 @@ func (x *ListScopesRequest) GetAfter() string {
 	return ""
 }
 
+func (x *ListScopesRequest) GetPageSize() uint32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
 type ListScopesResponse struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	Revision uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
-	// Sorted by id.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The registry revision at which the list was read.
+	Revision uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	// The scopes, sorted by id.
 	Scopes []*Scope `protobuf:"bytes,2,rep,name=scopes,proto3" json:"scopes,omitempty"`
-	// Absent: this is the last page.
+	// Pass this value as after to get the next page. It is absent when no more items follow.
 	Next          *string `protobuf:"bytes,3,opt,name=next,proto3,oneof" json:"next,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -343,19 +372,26 @@ func (x *ListScopesResponse) GetNext() string {
 	return ""
 }
 
-// Scope is a declared scope, with its leader.
+// Scope is something that has at most one leader, such as a job or a shard.
 type Scope struct {
-	state           protoimpl.MessageState `protogen:"open.v1"`
-	Id              string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Kind            string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
-	Labels          map[string]string      `protobuf:"bytes,3,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	PreferredMember string                 `protobuf:"bytes,4,opt,name=preferred_member,json=preferredMember,proto3" json:"preferred_member,omitempty"`
-	Failover        Failover               `protobuf:"varint,5,opt,name=failover,proto3,enum=omnirelay.mesh.control.v1.Failover" json:"failover,omitempty"`
-	// Absent: it has no leader.
-	Leader   *LeadershipToken `protobuf:"bytes,6,opt,name=leader,proto3" json:"leader,omitempty"`
-	HandOver *HandOver        `protobuf:"bytes,7,opt,name=hand_over,json=handOver,proto3" json:"hand_over,omitempty"`
-	Retiring bool             `protobuf:"varint,8,opt,name=retiring,proto3" json:"retiring,omitempty"`
-	// Absent: it has a leader.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id of the scope.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The kind of the scope, such as global, shard or custom.
+	Kind string `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
+	// The labels that selectors can match.
+	Labels map[string]string `protobuf:"bytes,3,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The member that wins an election whenever it is an eligible, responsive candidate. Empty means no preference.
+	PreferredMember string `protobuf:"bytes,4,opt,name=preferred_member,json=preferredMember,proto3" json:"preferred_member,omitempty"`
+	// When an unresponsive leader is replaced.
+	Failover Failover `protobuf:"varint,5,opt,name=failover,proto3,enum=omnirelay.mesh.control.v1.Failover" json:"failover,omitempty"`
+	// The current leadership. Absent if the scope has no leader.
+	Leader *LeadershipToken `protobuf:"bytes,6,opt,name=leader,proto3" json:"leader,omitempty"`
+	// The pending handover request, if any.
+	HandOver *HandOver `protobuf:"bytes,7,opt,name=hand_over,json=handOver,proto3" json:"hand_over,omitempty"`
+	// True if the scope will be removed when its leadership ends.
+	Retiring bool `protobuf:"varint,8,opt,name=retiring,proto3" json:"retiring,omitempty"`
+	// Why the scope has no leader. Absent if it has one.
 	Vacancy       *Vacancy `protobuf:"bytes,9,opt,name=vacancy,proto3" json:"vacancy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -454,16 +490,20 @@ func (x *Scope) GetVacancy() *Vacancy {
 	return nil
 }
 
-// Vacancy is why a scope has no leader.
+// Vacancy explains why a scope has no leader.
 type Vacancy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
+	// The time since which the scope has had no leader.
 	Since *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=since,proto3" json:"since,omitempty"`
-	// nobody-stands; forming: elections wait for the first members; or what keeps a member that
-	// stands for it from being elected: full (it leads 16,384 scopes), cordoned, dead, left or
-	// unsupported.
+	// Either nobody-stands (there is no candidate), forming (elections are waiting for the first members), or the reason
+	// why member_id cannot be elected: full (it leads the maximum number of scopes), rests (it is backing off),
+	// cordoned, dead, left or unsupported.
 	Reason string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
-	// That member.
-	MemberId      string `protobuf:"bytes,3,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	// A candidate that cannot be elected, if there is one.
+	MemberId string `protobuf:"bytes,3,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	// After a restore or a fence jump, elections wait this long, counted from the start of the registrar, for
+	// earlier leases to expire. Absent in all other cases.
+	Wait          *durationpb.Duration `protobuf:"bytes,4,opt,name=wait,proto3" json:"wait,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -519,13 +559,24 @@ func (x *Vacancy) GetMemberId() string {
 	return ""
 }
 
+func (x *Vacancy) GetWait() *durationpb.Duration {
+	if x != nil {
+		return x.Wait
+	}
+	return nil
+}
+
 type ListSessionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Only those of this member; empty: all.
-	MemberId     string `protobuf:"bytes,1,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
-	Linearizable bool   `protobuf:"varint,2,opt,name=linearizable,proto3" json:"linearizable,omitempty"`
-	// The next of the page before; empty: the first page.
-	After         string `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`
+	// Returns only the sessions of this member. Empty means all members.
+	MemberId string `protobuf:"bytes,1,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	// If true, the response includes every change that any node acknowledged before the call.
+	Linearizable bool `protobuf:"varint,2,opt,name=linearizable,proto3" json:"linearizable,omitempty"`
+	// The value of next from the previous page. Leave it empty to start at the beginning.
+	After string `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`
+	// The maximum number of items per page. Values above 1,000 are treated as 1,000. If neither page_size nor after is
+	// set, the response is the complete list.
+	PageSize      uint32 `protobuf:"varint,4,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -581,14 +632,22 @@ func (x *ListSessionsRequest) GetAfter() string {
 	return ""
 }
 
+func (x *ListSessionsRequest) GetPageSize() uint32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
 type ListSessionsResponse struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	Revision uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
-	// Sorted by id.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The registry revision at which the list was read.
+	Revision uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	// The live sessions, sorted by id.
 	Sessions []*Session `protobuf:"bytes,2,rep,name=sessions,proto3" json:"sessions,omitempty"`
-	// Members that are excluded from elections; only on the first page.
+	// The members that are excluded from elections. Only the first page has them.
 	Cordoned []string `protobuf:"bytes,3,rep,name=cordoned,proto3" json:"cordoned,omitempty"`
-	// Absent: this is the last page.
+	// Pass this value as after to get the next page. It is absent when no more items follow.
 	Next          *string `protobuf:"bytes,4,opt,name=next,proto3,oneof" json:"next,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -652,18 +711,24 @@ func (x *ListSessionsResponse) GetNext() string {
 	return ""
 }
 
+// Session is a member's lease with the registry. All of its leaderships end when it ends.
 type Session struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	Id       uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	MemberId string                 `protobuf:"bytes,2,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
-	Labels   map[string]string      `protobuf:"bytes,3,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Weight   uint32                 `protobuf:"varint,4,opt,name=weight,proto3" json:"weight,omitempty"`
-	// Milliseconds.
-	TtlMs  uint64  `protobuf:"varint,5,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id of the session.
+	Id uint64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The member that owns the session.
+	MemberId string `protobuf:"bytes,2,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	// The labels given when the session was opened.
+	Labels map[string]string `protobuf:"bytes,3,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The member's relative share of scopes when they are balanced.
+	Weight uint32 `protobuf:"varint,4,opt,name=weight,proto3" json:"weight,omitempty"`
+	// The TTL in milliseconds.
+	TtlMs uint64 `protobuf:"varint,5,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
+	// The candidacies of the session.
 	Stands []*Wish `protobuf:"bytes,6,rep,name=stands,proto3" json:"stands,omitempty"`
-	// The first 1,000 scopes that it leads, sorted. ListPeers counts all.
+	// The ids of the scopes that the session leads, sorted. A paged response has only the first 1,000.
 	Leads []string `protobuf:"bytes,7,rep,name=leads,proto3" json:"leads,omitempty"`
-	// The registrar has noted it as silent.
+	// True if the registrar has marked the session unresponsive.
 	Silent        bool `protobuf:"varint,8,opt,name=silent,proto3" json:"silent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -757,10 +822,12 @@ func (x *Session) GetSilent() bool {
 
 type ReadAuditRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	Scope string                 `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
-	// The first records with a higher number; absent: the newest records.
+	// Returns only the records of this scope. Empty means all records.
+	Scope string `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
+	// Returns the oldest records whose seq is higher than this value. If it is absent, the newest records are returned.
 	After *uint64 `protobuf:"varint,2,opt,name=after,proto3,oneof" json:"after,omitempty"`
-	// 1 to 1,000; absent: 100. Of large records fewer are told.
+	// The maximum number of records, from 1 to 1,000. The default is 100. Over gRPC, fewer are returned if they would
+	// exceed 4 MiB.
 	Limit         *uint32 `protobuf:"varint,3,opt,name=limit,proto3,oneof" json:"limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -819,7 +886,7 @@ func (x *ReadAuditRequest) GetLimit() uint32 {
 
 type ReadAuditResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Newest last.
+	// The records, oldest first.
 	Records       []*AuditRecord `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -862,33 +929,51 @@ func (x *ReadAuditResponse) GetRecords() []*AuditRecord {
 	return nil
 }
 
-// AuditRecord is one transition, with its place in the hash chain.
+// AuditRecord is one change to the registry. The records form a hash chain.
 type AuditRecord struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Seq           uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`
-	Revision      uint64                 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
-	Ordinal       uint32                 `protobuf:"varint,3,opt,name=ordinal,proto3" json:"ordinal,omitempty"`
-	Kind          string                 `protobuf:"bytes,4,opt,name=kind,proto3" json:"kind,omitempty"`
-	Scope         string                 `protobuf:"bytes,5,opt,name=scope,proto3" json:"scope,omitempty"`
-	ScopeKind     string                 `protobuf:"bytes,6,opt,name=scope_kind,json=scopeKind,proto3" json:"scope_kind,omitempty"`
-	Labels        map[string]string      `protobuf:"bytes,7,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	MemberId      string                 `protobuf:"bytes,8,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
-	Session       uint64                 `protobuf:"varint,9,opt,name=session,proto3" json:"session,omitempty"`
-	Term          uint64                 `protobuf:"varint,10,opt,name=term,proto3" json:"term,omitempty"`
-	FenceToken    uint64                 `protobuf:"varint,11,opt,name=fence_token,json=fenceToken,proto3" json:"fence_token,omitempty"`
-	Reason        string                 `protobuf:"bytes,12,opt,name=reason,proto3" json:"reason,omitempty"`
-	CorrelationId string                 `protobuf:"bytes,13,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
-	Actor         string                 `protobuf:"bytes,14,opt,name=actor,proto3" json:"actor,omitempty"`
-	OccurredAt    *timestamppb.Timestamp `protobuf:"bytes,15,opt,name=occurred_at,json=occurredAt,proto3" json:"occurred_at,omitempty"`
-	IssuedAt      *timestamppb.Timestamp `protobuf:"bytes,16,opt,name=issued_at,json=issuedAt,proto3" json:"issued_at,omitempty"`
-	// Hexadecimal; empty on the first record.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The sequence number of the record, starting at 1.
+	Seq uint64 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`
+	// The log entry that produced the record.
+	Revision uint64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
+	// The position of the record within its log entry, starting at 1.
+	Ordinal uint32 `protobuf:"varint,3,opt,name=ordinal,proto3" json:"ordinal,omitempty"`
+	// The event kind without its prefix, such as ELECTED.
+	Kind string `protobuf:"bytes,4,opt,name=kind,proto3" json:"kind,omitempty"`
+	// The id of the scope. Empty for records about members or nodes.
+	Scope string `protobuf:"bytes,5,opt,name=scope,proto3" json:"scope,omitempty"`
+	// The kind of the scope.
+	ScopeKind string `protobuf:"bytes,6,opt,name=scope_kind,json=scopeKind,proto3" json:"scope_kind,omitempty"`
+	// The labels of the scope.
+	Labels map[string]string `protobuf:"bytes,7,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The member that the record is about, if any.
+	MemberId string `protobuf:"bytes,8,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	// The session that the record is about, or 0.
+	Session uint64 `protobuf:"varint,9,opt,name=session,proto3" json:"session,omitempty"`
+	// The term of the leadership, or 0.
+	Term uint64 `protobuf:"varint,10,opt,name=term,proto3" json:"term,omitempty"`
+	// The fencing token of the leadership, or 0.
+	FenceToken uint64 `protobuf:"varint,11,opt,name=fence_token,json=fenceToken,proto3" json:"fence_token,omitempty"`
+	// A fixed string that gives the cause, such as elected, resigned or session-expired.
+	Reason string `protobuf:"bytes,12,opt,name=reason,proto3" json:"reason,omitempty"`
+	// The correlation id of the request that caused the change.
+	CorrelationId string `protobuf:"bytes,13,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
+	// The identity of the caller that caused the change.
+	Actor string `protobuf:"bytes,14,opt,name=actor,proto3" json:"actor,omitempty"`
+	// The time of the change.
+	OccurredAt *timestamppb.Timestamp `protobuf:"bytes,15,opt,name=occurred_at,json=occurredAt,proto3" json:"occurred_at,omitempty"`
+	// The time at which the leadership began. Absent for other records.
+	IssuedAt *timestamppb.Timestamp `protobuf:"bytes,16,opt,name=issued_at,json=issuedAt,proto3" json:"issued_at,omitempty"`
+	// The hash of the previous record, in hexadecimal. Empty for the first record.
 	PreviousHash string `protobuf:"bytes,17,opt,name=previous_hash,json=previousHash,proto3" json:"previous_hash,omitempty"`
-	Hash         string `protobuf:"bytes,18,opt,name=hash,proto3" json:"hash,omitempty"`
-	// Why the change was requested, as the caller gave it.
+	// The hash of this record, in hexadecimal.
+	Hash string `protobuf:"bytes,18,opt,name=hash,proto3" json:"hash,omitempty"`
+	// The reason that the operator gave for the change, if any.
 	Why string `protobuf:"bytes,19,opt,name=why,proto3" json:"why,omitempty"`
-	// The other subject of the event, such as the node that was added.
+	// The node of a NODE_* or REGISTRAR_MOVED event, the health of a MEMBER_OBSERVED event, or at-once if a
+	// DRAIN_REQUESTED event leaves the leader no time.
 	Subject string `protobuf:"bytes,20,opt,name=subject,proto3" json:"subject,omitempty"`
-	// What the session published as its address.
+	// The address that the session published, if any.
 	Address       string `protobuf:"bytes,21,opt,name=address,proto3" json:"address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1071,16 +1156,23 @@ func (x *AuditRecord) GetAddress() string {
 	return ""
 }
 
+// ScopeSpec describes a scope to declare.
 type ScopeSpec struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// Empty: what the id implies.
-	Kind            string            `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
-	Labels          map[string]string `protobuf:"bytes,3,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	PreferredMember string            `protobuf:"bytes,4,opt,name=preferred_member,json=preferredMember,proto3" json:"preferred_member,omitempty"`
-	Failover        Failover          `protobuf:"varint,5,opt,name=failover,proto3,enum=omnirelay.mesh.control.v1.Failover" json:"failover,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// Up to 8 segments separated by slashes, at most 256 bytes in total. A segment has up to 63 letters, digits, dots,
+	// underscores or hyphens.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The kind of the scope. The default is global for global-control, shard for ids that start with shard/, and custom
+	// for all others.
+	Kind string `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
+	// Up to 16 labels that selectors can match. A shard also gets the labels namespace and shardId from its id.
+	Labels map[string]string `protobuf:"bytes,3,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The member that wins an election whenever it is an eligible, responsive candidate. Empty means no preference.
+	PreferredMember string `protobuf:"bytes,4,opt,name=preferred_member,json=preferredMember,proto3" json:"preferred_member,omitempty"`
+	// When an unresponsive leader is replaced.
+	Failover      Failover `protobuf:"varint,5,opt,name=failover,proto3,enum=omnirelay.mesh.control.v1.Failover" json:"failover,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ScopeSpec) Reset() {
@@ -1149,15 +1241,18 @@ func (x *ScopeSpec) GetFailover() Failover {
 }
 
 type DeclareScopesRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	RequestId     string                 `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	CorrelationId string                 `protobuf:"bytes,2,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
-	Base          uint64                 `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
-	// 1 to 1,024.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The idempotency key: up to 100 printable ASCII characters. Send the same value with each retry.
+	RequestId string `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Identifies the request in logs, events and the audit trail. If empty, the node generates a UUID.
+	CorrelationId string `protobuf:"bytes,2,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
+	// A revision that the caller saw before the first attempt, or 0. See OpenSessionRequest.base.
+	Base uint64 `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
+	// From 1 to 1,024 scopes.
 	Scopes []*ScopeSpec `protobuf:"bytes,4,rep,name=scopes,proto3" json:"scopes,omitempty"`
-	// The reason, for the audit trail; at most 256 bytes.
+	// The reason for the change, at most 256 bytes. It is stored in the audit trail.
 	Why string `protobuf:"bytes,5,opt,name=why,proto3" json:"why,omitempty"`
-	// Leaves the scopes that exist as they are. Without it the call is for administrators.
+	// If true, existing scopes are left unchanged. Callers without the role mesh.admin must set it.
 	OnlyNew       bool `protobuf:"varint,6,opt,name=only_new,json=onlyNew,proto3" json:"only_new,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1236,8 +1331,9 @@ func (x *DeclareScopesRequest) GetOnlyNew() bool {
 }
 
 type DeclareScopesResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Revision      uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The registry revision at which the request was applied.
+	Revision      uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1280,15 +1376,18 @@ func (x *DeclareScopesResponse) GetRevision() uint64 {
 }
 
 type RetireScopesRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	RequestId     string                 `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	CorrelationId string                 `protobuf:"bytes,2,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
-	Base          uint64                 `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
-	// Ids; 1 to 1,024.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The idempotency key: up to 100 printable ASCII characters. Send the same value with each retry.
+	RequestId string `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Identifies the request in logs, events and the audit trail. If empty, the node generates a UUID.
+	CorrelationId string `protobuf:"bytes,2,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
+	// A revision that the caller saw before the first attempt, or 0. See OpenSessionRequest.base.
+	Base uint64 `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
+	// From 1 to 1,024 scope ids.
 	Scopes []string `protobuf:"bytes,4,rep,name=scopes,proto3" json:"scopes,omitempty"`
-	// The reason, for the audit trail; at most 256 bytes.
+	// The reason for the change, at most 256 bytes. It is stored in the audit trail.
 	Why string `protobuf:"bytes,5,opt,name=why,proto3" json:"why,omitempty"`
-	// How long the leader may take for each scope; see TransferRequest.
+	// The deadline for each handover. See TransferRequest.within.
 	Within        *durationpb.Duration `protobuf:"bytes,6,opt,name=within,proto3" json:"within,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1367,8 +1466,9 @@ func (x *RetireScopesRequest) GetWithin() *durationpb.Duration {
 }
 
 type RetireScopesResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Revision      uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The registry revision at which the request was applied.
+	Revision      uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1411,19 +1511,23 @@ func (x *RetireScopesResponse) GetRevision() uint64 {
 }
 
 type TransferRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	RequestId     string                 `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	CorrelationId string                 `protobuf:"bytes,2,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
-	Base          uint64                 `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
-	Scope         string                 `protobuf:"bytes,4,opt,name=scope,proto3" json:"scope,omitempty"`
-	// The requested successor; empty: by the election rule.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The idempotency key: up to 100 printable ASCII characters. Send the same value with each retry.
+	RequestId string `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Identifies the request in logs, events and the audit trail. If empty, the node generates a UUID.
+	CorrelationId string `protobuf:"bytes,2,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
+	// A revision that the caller saw before the first attempt, or 0. See OpenSessionRequest.base.
+	Base uint64 `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
+	// The id of the scope to hand over.
+	Scope string `protobuf:"bytes,4,opt,name=scope,proto3" json:"scope,omitempty"`
+	// The requested successor. If empty, a normal election chooses one.
 	ToMember string `protobuf:"bytes,5,opt,name=to_member,json=toMember,proto3" json:"to_member,omitempty"`
-	// Asks only the leader with this fence; 0: the current leader.
+	// If not 0, the request applies only to the leadership with this fencing token.
 	FenceToken uint64 `protobuf:"varint,6,opt,name=fence_token,json=fenceToken,proto3" json:"fence_token,omitempty"`
-	// The reason, for the audit trail; at most 256 bytes.
+	// The reason for the change, at most 256 bytes. It is stored in the audit trail.
 	Why string `protobuf:"bytes,7,opt,name=why,proto3" json:"why,omitempty"`
-	// How long the leader may take. Then it has to let go: until it does, its session is not renewed,
-	// and once that has run out there is another leader. Zero: at once. Absent: as long as it wants.
+	// How long the leader may take to resign. After that, its keepalives are not acknowledged until it resigns, so it
+	// loses the scope at the latest when its session expires. Zero means immediately. If absent, there is no deadline.
 	Within        *durationpb.Duration `protobuf:"bytes,8,opt,name=within,proto3" json:"within,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1516,8 +1620,9 @@ func (x *TransferRequest) GetWithin() *durationpb.Duration {
 }
 
 type TransferResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Revision      uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The registry revision at which the request was applied.
+	Revision      uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1560,12 +1665,16 @@ func (x *TransferResponse) GetRevision() uint64 {
 }
 
 type CancelTransferRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	RequestId     string                 `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	CorrelationId string                 `protobuf:"bytes,2,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
-	Base          uint64                 `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
-	Scope         string                 `protobuf:"bytes,4,opt,name=scope,proto3" json:"scope,omitempty"`
-	// The reason, for the audit trail; at most 256 bytes.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The idempotency key: up to 100 printable ASCII characters. Send the same value with each retry.
+	RequestId string `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Identifies the request in logs, events and the audit trail. If empty, the node generates a UUID.
+	CorrelationId string `protobuf:"bytes,2,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
+	// A revision that the caller saw before the first attempt, or 0. See OpenSessionRequest.base.
+	Base uint64 `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
+	// The id of the scope whose handover is cancelled.
+	Scope string `protobuf:"bytes,4,opt,name=scope,proto3" json:"scope,omitempty"`
+	// The reason for the change, at most 256 bytes. It is stored in the audit trail.
 	Why           string `protobuf:"bytes,5,opt,name=why,proto3" json:"why,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1637,8 +1746,9 @@ func (x *CancelTransferRequest) GetWhy() string {
 }
 
 type CancelTransferResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Revision      uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The registry revision at which the request was applied.
+	Revision      uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1682,15 +1792,18 @@ func (x *CancelTransferResponse) GetRevision() uint64 {
 
 type RebalanceRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Each move is a transfer of its own; its request id is made from this one and the scope.
-	RequestId     string `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// The idempotency key: up to 100 printable ASCII characters. A retry with the same value continues the first
+	// attempt, and all attempts together move at most limit scopes.
+	RequestId string `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Identifies the request in logs, events and the audit trail. If empty, the node generates a UUID.
 	CorrelationId string `protobuf:"bytes,2,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
-	Base          uint64 `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
-	// Only return what would be moved.
+	// A revision that the caller saw before the first attempt, or 0. See OpenSessionRequest.base.
+	Base uint64 `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
+	// If true, the call returns the moves without requesting them.
 	DryRun bool `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
-	// 1 to 256; absent: 64.
+	// The maximum number of moves, from 1 to 256. The default is 64.
 	Limit *uint32 `protobuf:"varint,5,opt,name=limit,proto3,oneof" json:"limit,omitempty"`
-	// The reason, for the audit trail; at most 256 bytes.
+	// The reason for the change, at most 256 bytes. It is stored in the audit trail.
 	Why           string `protobuf:"bytes,6,opt,name=why,proto3" json:"why,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1769,11 +1882,12 @@ func (x *RebalanceRequest) GetWhy() string {
 }
 
 type RebalanceResponse struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	Revision uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
-	// Sorted by scope.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The registry revision after the moves were requested.
+	Revision uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	// The moves, sorted by scope.
 	Moves []*Move `protobuf:"bytes,2,rep,name=moves,proto3" json:"moves,omitempty"`
-	// How many moves would follow these.
+	// The number of further moves that are needed. Request them with another call.
 	Remaining     uint32 `protobuf:"varint,3,opt,name=remaining,proto3" json:"remaining,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1830,16 +1944,19 @@ func (x *RebalanceResponse) GetRemaining() uint32 {
 	return 0
 }
 
-// Move is one scope that is handed over.
+// Move is one handover that a rebalance requests.
 type Move struct {
-	state      protoimpl.MessageState `protogen:"open.v1"`
-	Scope      string                 `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
-	FromMember string                 `protobuf:"bytes,2,opt,name=from_member,json=fromMember,proto3" json:"from_member,omitempty"`
-	ToMember   string                 `protobuf:"bytes,3,opt,name=to_member,json=toMember,proto3" json:"to_member,omitempty"`
-	// The fence of the current leader.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id of the scope.
+	Scope string `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
+	// The current leader.
+	FromMember string `protobuf:"bytes,2,opt,name=from_member,json=fromMember,proto3" json:"from_member,omitempty"`
+	// The intended successor.
+	ToMember string `protobuf:"bytes,3,opt,name=to_member,json=toMember,proto3" json:"to_member,omitempty"`
+	// The fencing token of the current leader.
 	FenceToken uint64 `protobuf:"varint,4,opt,name=fence_token,json=fenceToken,proto3" json:"fence_token,omitempty"`
-	// Empty: the leader was asked. Otherwise the code that says why not, such as conflict if
-	// the scope moved meanwhile.
+	// Empty if the handover was requested. Otherwise an error code, such as conflict if the leader changed in the
+	// meantime.
 	Code          string `protobuf:"bytes,5,opt,name=code,proto3" json:"code,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1911,16 +2028,20 @@ func (x *Move) GetCode() string {
 }
 
 type CordonRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	RequestId     string                 `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	CorrelationId string                 `protobuf:"bytes,2,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
-	Base          uint64                 `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
-	MemberId      string                 `protobuf:"bytes,4,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
-	// Also asks the member to hand over everything that it leads.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The idempotency key: up to 100 printable ASCII characters. Send the same value with each retry.
+	RequestId string `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Identifies the request in logs, events and the audit trail. If empty, the node generates a UUID.
+	CorrelationId string `protobuf:"bytes,2,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
+	// A revision that the caller saw before the first attempt, or 0. See OpenSessionRequest.base.
+	Base uint64 `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
+	// The member to exclude from elections.
+	MemberId string `protobuf:"bytes,4,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	// If true, the member is also asked to hand over all of its scopes.
 	Drain bool `protobuf:"varint,5,opt,name=drain,proto3" json:"drain,omitempty"`
-	// The reason, for the audit trail; at most 256 bytes.
+	// The reason for the change, at most 256 bytes. It is stored in the audit trail.
 	Why string `protobuf:"bytes,6,opt,name=why,proto3" json:"why,omitempty"`
-	// How long the leader may take for each scope; see TransferRequest.
+	// The deadline for each handover. See TransferRequest.within.
 	Within        *durationpb.Duration `protobuf:"bytes,7,opt,name=within,proto3" json:"within,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2006,8 +2127,9 @@ func (x *CordonRequest) GetWithin() *durationpb.Duration {
 }
 
 type CordonResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Revision      uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The registry revision at which the request was applied.
+	Revision      uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2050,12 +2172,16 @@ func (x *CordonResponse) GetRevision() uint64 {
 }
 
 type UncordonRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	RequestId     string                 `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	CorrelationId string                 `protobuf:"bytes,2,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
-	Base          uint64                 `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
-	MemberId      string                 `protobuf:"bytes,4,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
-	// The reason, for the audit trail; at most 256 bytes.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The idempotency key: up to 100 printable ASCII characters. Send the same value with each retry.
+	RequestId string `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Identifies the request in logs, events and the audit trail. If empty, the node generates a UUID.
+	CorrelationId string `protobuf:"bytes,2,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
+	// A revision that the caller saw before the first attempt, or 0. See OpenSessionRequest.base.
+	Base uint64 `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
+	// The member to allow in elections again.
+	MemberId string `protobuf:"bytes,4,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	// The reason for the change, at most 256 bytes. It is stored in the audit trail.
 	Why           string `protobuf:"bytes,5,opt,name=why,proto3" json:"why,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2127,8 +2253,9 @@ func (x *UncordonRequest) GetWhy() string {
 }
 
 type UncordonResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Revision      uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The registry revision at which the request was applied.
+	Revision      uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2174,11 +2301,12 @@ var File_leadership_registry_proto protoreflect.FileDescriptor
 
 const file_leadership_registry_proto_rawDesc = "" +
 	"\n" +
-	"\x19leadership_registry.proto\x12\x19omnirelay.mesh.control.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18leadership_control.proto\x1a\x17leadership_member.proto\"d\n" +
+	"\x19leadership_registry.proto\x12\x19omnirelay.mesh.control.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18leadership_control.proto\x1a\x17leadership_member.proto\"\x81\x01\n" +
 	"\x12ListLeadersRequest\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\"\n" +
 	"\flinearizable\x18\x02 \x01(\bR\flinearizable\x12\x14\n" +
-	"\x05after\x18\x03 \x01(\tR\x05after\"\xf5\x01\n" +
+	"\x05after\x18\x03 \x01(\tR\x05after\x12\x1b\n" +
+	"\tpage_size\x18\x04 \x01(\rR\bpageSize\"\xf5\x01\n" +
 	"\x13ListLeadersResponse\x12=\n" +
 	"\fgenerated_at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\vgeneratedAt\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12B\n" +
@@ -2186,11 +2314,12 @@ const file_leadership_registry_proto_rawDesc = "" +
 	"\n" +
 	"last_fence\x18\x04 \x01(\x04R\tlastFence\x12\x17\n" +
 	"\x04next\x18\x05 \x01(\tH\x00R\x04next\x88\x01\x01B\a\n" +
-	"\x05_next\"c\n" +
+	"\x05_next\"\x80\x01\n" +
 	"\x11ListScopesRequest\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\"\n" +
 	"\flinearizable\x18\x02 \x01(\bR\flinearizable\x12\x14\n" +
-	"\x05after\x18\x03 \x01(\tR\x05after\"\x8c\x01\n" +
+	"\x05after\x18\x03 \x01(\tR\x05after\x12\x1b\n" +
+	"\tpage_size\x18\x04 \x01(\rR\bpageSize\"\x8c\x01\n" +
 	"\x12ListScopesResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x128\n" +
 	"\x06scopes\x18\x02 \x03(\v2 .omnirelay.mesh.control.v1.ScopeR\x06scopes\x12\x17\n" +
@@ -2208,15 +2337,17 @@ const file_leadership_registry_proto_rawDesc = "" +
 	"\avacancy\x18\t \x01(\v2\".omnirelay.mesh.control.v1.VacancyR\avacancy\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"p\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9f\x01\n" +
 	"\aVacancy\x120\n" +
 	"\x05since\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1b\n" +
-	"\tmember_id\x18\x03 \x01(\tR\bmemberId\"l\n" +
+	"\tmember_id\x18\x03 \x01(\tR\bmemberId\x12-\n" +
+	"\x04wait\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x04wait\"\x89\x01\n" +
 	"\x13ListSessionsRequest\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\tR\bmemberId\x12\"\n" +
 	"\flinearizable\x18\x02 \x01(\bR\flinearizable\x12\x14\n" +
-	"\x05after\x18\x03 \x01(\tR\x05after\"\xb0\x01\n" +
+	"\x05after\x18\x03 \x01(\tR\x05after\x12\x1b\n" +
+	"\tpage_size\x18\x04 \x01(\rR\bpageSize\"\xb0\x01\n" +
 	"\x14ListSessionsResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12>\n" +
 	"\bsessions\x18\x02 \x03(\v2\".omnirelay.mesh.control.v1.SessionR\bsessions\x12\x1a\n" +
@@ -2433,8 +2564,8 @@ var file_leadership_registry_proto_goTypes = []any{
 	(*timestamppb.Timestamp)(nil),  // 33: google.protobuf.Timestamp
 	(*LeadershipToken)(nil),        // 34: omnirelay.mesh.control.v1.LeadershipToken
 	(*HandOver)(nil),               // 35: omnirelay.mesh.control.v1.HandOver
-	(*Wish)(nil),                   // 36: omnirelay.mesh.control.v1.Wish
-	(*durationpb.Duration)(nil),    // 37: google.protobuf.Duration
+	(*durationpb.Duration)(nil),    // 36: google.protobuf.Duration
+	(*Wish)(nil),                   // 37: omnirelay.mesh.control.v1.Wish
 }
 var file_leadership_registry_proto_depIdxs = []int32{
 	33, // 0: omnirelay.mesh.control.v1.ListLeadersResponse.generated_at:type_name -> google.protobuf.Timestamp
@@ -2446,47 +2577,48 @@ var file_leadership_registry_proto_depIdxs = []int32{
 	35, // 6: omnirelay.mesh.control.v1.Scope.hand_over:type_name -> omnirelay.mesh.control.v1.HandOver
 	6,  // 7: omnirelay.mesh.control.v1.Scope.vacancy:type_name -> omnirelay.mesh.control.v1.Vacancy
 	33, // 8: omnirelay.mesh.control.v1.Vacancy.since:type_name -> google.protobuf.Timestamp
-	9,  // 9: omnirelay.mesh.control.v1.ListSessionsResponse.sessions:type_name -> omnirelay.mesh.control.v1.Session
-	30, // 10: omnirelay.mesh.control.v1.Session.labels:type_name -> omnirelay.mesh.control.v1.Session.LabelsEntry
-	36, // 11: omnirelay.mesh.control.v1.Session.stands:type_name -> omnirelay.mesh.control.v1.Wish
-	12, // 12: omnirelay.mesh.control.v1.ReadAuditResponse.records:type_name -> omnirelay.mesh.control.v1.AuditRecord
-	31, // 13: omnirelay.mesh.control.v1.AuditRecord.labels:type_name -> omnirelay.mesh.control.v1.AuditRecord.LabelsEntry
-	33, // 14: omnirelay.mesh.control.v1.AuditRecord.occurred_at:type_name -> google.protobuf.Timestamp
-	33, // 15: omnirelay.mesh.control.v1.AuditRecord.issued_at:type_name -> google.protobuf.Timestamp
-	32, // 16: omnirelay.mesh.control.v1.ScopeSpec.labels:type_name -> omnirelay.mesh.control.v1.ScopeSpec.LabelsEntry
-	0,  // 17: omnirelay.mesh.control.v1.ScopeSpec.failover:type_name -> omnirelay.mesh.control.v1.Failover
-	13, // 18: omnirelay.mesh.control.v1.DeclareScopesRequest.scopes:type_name -> omnirelay.mesh.control.v1.ScopeSpec
-	37, // 19: omnirelay.mesh.control.v1.RetireScopesRequest.within:type_name -> google.protobuf.Duration
-	37, // 20: omnirelay.mesh.control.v1.TransferRequest.within:type_name -> google.protobuf.Duration
-	24, // 21: omnirelay.mesh.control.v1.RebalanceResponse.moves:type_name -> omnirelay.mesh.control.v1.Move
-	37, // 22: omnirelay.mesh.control.v1.CordonRequest.within:type_name -> google.protobuf.Duration
-	1,  // 23: omnirelay.mesh.control.v1.LeadershipRegistryService.ListLeaders:input_type -> omnirelay.mesh.control.v1.ListLeadersRequest
-	3,  // 24: omnirelay.mesh.control.v1.LeadershipRegistryService.ListScopes:input_type -> omnirelay.mesh.control.v1.ListScopesRequest
-	7,  // 25: omnirelay.mesh.control.v1.LeadershipRegistryService.ListSessions:input_type -> omnirelay.mesh.control.v1.ListSessionsRequest
-	10, // 26: omnirelay.mesh.control.v1.LeadershipRegistryService.ReadAudit:input_type -> omnirelay.mesh.control.v1.ReadAuditRequest
-	14, // 27: omnirelay.mesh.control.v1.LeadershipRegistryService.DeclareScopes:input_type -> omnirelay.mesh.control.v1.DeclareScopesRequest
-	16, // 28: omnirelay.mesh.control.v1.LeadershipRegistryService.RetireScopes:input_type -> omnirelay.mesh.control.v1.RetireScopesRequest
-	18, // 29: omnirelay.mesh.control.v1.LeadershipRegistryService.Transfer:input_type -> omnirelay.mesh.control.v1.TransferRequest
-	20, // 30: omnirelay.mesh.control.v1.LeadershipRegistryService.CancelTransfer:input_type -> omnirelay.mesh.control.v1.CancelTransferRequest
-	22, // 31: omnirelay.mesh.control.v1.LeadershipRegistryService.Rebalance:input_type -> omnirelay.mesh.control.v1.RebalanceRequest
-	25, // 32: omnirelay.mesh.control.v1.LeadershipRegistryService.Cordon:input_type -> omnirelay.mesh.control.v1.CordonRequest
-	27, // 33: omnirelay.mesh.control.v1.LeadershipRegistryService.Uncordon:input_type -> omnirelay.mesh.control.v1.UncordonRequest
-	2,  // 34: omnirelay.mesh.control.v1.LeadershipRegistryService.ListLeaders:output_type -> omnirelay.mesh.control.v1.ListLeadersResponse
-	4,  // 35: omnirelay.mesh.control.v1.LeadershipRegistryService.ListScopes:output_type -> omnirelay.mesh.control.v1.ListScopesResponse
-	8,  // 36: omnirelay.mesh.control.v1.LeadershipRegistryService.ListSessions:output_type -> omnirelay.mesh.control.v1.ListSessionsResponse
-	11, // 37: omnirelay.mesh.control.v1.LeadershipRegistryService.ReadAudit:output_type -> omnirelay.mesh.control.v1.ReadAuditResponse
-	15, // 38: omnirelay.mesh.control.v1.LeadershipRegistryService.DeclareScopes:output_type -> omnirelay.mesh.control.v1.DeclareScopesResponse
-	17, // 39: omnirelay.mesh.control.v1.LeadershipRegistryService.RetireScopes:output_type -> omnirelay.mesh.control.v1.RetireScopesResponse
-	19, // 40: omnirelay.mesh.control.v1.LeadershipRegistryService.Transfer:output_type -> omnirelay.mesh.control.v1.TransferResponse
-	21, // 41: omnirelay.mesh.control.v1.LeadershipRegistryService.CancelTransfer:output_type -> omnirelay.mesh.control.v1.CancelTransferResponse
-	23, // 42: omnirelay.mesh.control.v1.LeadershipRegistryService.Rebalance:output_type -> omnirelay.mesh.control.v1.RebalanceResponse
-	26, // 43: omnirelay.mesh.control.v1.LeadershipRegistryService.Cordon:output_type -> omnirelay.mesh.control.v1.CordonResponse
-	28, // 44: omnirelay.mesh.control.v1.LeadershipRegistryService.Uncordon:output_type -> omnirelay.mesh.control.v1.UncordonResponse
-	34, // [34:45] is the sub-list for method output_type
-	23, // [23:34] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	36, // 9: omnirelay.mesh.control.v1.Vacancy.wait:type_name -> google.protobuf.Duration
+	9,  // 10: omnirelay.mesh.control.v1.ListSessionsResponse.sessions:type_name -> omnirelay.mesh.control.v1.Session
+	30, // 11: omnirelay.mesh.control.v1.Session.labels:type_name -> omnirelay.mesh.control.v1.Session.LabelsEntry
+	37, // 12: omnirelay.mesh.control.v1.Session.stands:type_name -> omnirelay.mesh.control.v1.Wish
+	12, // 13: omnirelay.mesh.control.v1.ReadAuditResponse.records:type_name -> omnirelay.mesh.control.v1.AuditRecord
+	31, // 14: omnirelay.mesh.control.v1.AuditRecord.labels:type_name -> omnirelay.mesh.control.v1.AuditRecord.LabelsEntry
+	33, // 15: omnirelay.mesh.control.v1.AuditRecord.occurred_at:type_name -> google.protobuf.Timestamp
+	33, // 16: omnirelay.mesh.control.v1.AuditRecord.issued_at:type_name -> google.protobuf.Timestamp
+	32, // 17: omnirelay.mesh.control.v1.ScopeSpec.labels:type_name -> omnirelay.mesh.control.v1.ScopeSpec.LabelsEntry
+	0,  // 18: omnirelay.mesh.control.v1.ScopeSpec.failover:type_name -> omnirelay.mesh.control.v1.Failover
+	13, // 19: omnirelay.mesh.control.v1.DeclareScopesRequest.scopes:type_name -> omnirelay.mesh.control.v1.ScopeSpec
+	36, // 20: omnirelay.mesh.control.v1.RetireScopesRequest.within:type_name -> google.protobuf.Duration
+	36, // 21: omnirelay.mesh.control.v1.TransferRequest.within:type_name -> google.protobuf.Duration
+	24, // 22: omnirelay.mesh.control.v1.RebalanceResponse.moves:type_name -> omnirelay.mesh.control.v1.Move
+	36, // 23: omnirelay.mesh.control.v1.CordonRequest.within:type_name -> google.protobuf.Duration
+	1,  // 24: omnirelay.mesh.control.v1.LeadershipRegistryService.ListLeaders:input_type -> omnirelay.mesh.control.v1.ListLeadersRequest
+	3,  // 25: omnirelay.mesh.control.v1.LeadershipRegistryService.ListScopes:input_type -> omnirelay.mesh.control.v1.ListScopesRequest
+	7,  // 26: omnirelay.mesh.control.v1.LeadershipRegistryService.ListSessions:input_type -> omnirelay.mesh.control.v1.ListSessionsRequest
+	10, // 27: omnirelay.mesh.control.v1.LeadershipRegistryService.ReadAudit:input_type -> omnirelay.mesh.control.v1.ReadAuditRequest
+	14, // 28: omnirelay.mesh.control.v1.LeadershipRegistryService.DeclareScopes:input_type -> omnirelay.mesh.control.v1.DeclareScopesRequest
+	16, // 29: omnirelay.mesh.control.v1.LeadershipRegistryService.RetireScopes:input_type -> omnirelay.mesh.control.v1.RetireScopesRequest
+	18, // 30: omnirelay.mesh.control.v1.LeadershipRegistryService.Transfer:input_type -> omnirelay.mesh.control.v1.TransferRequest
+	20, // 31: omnirelay.mesh.control.v1.LeadershipRegistryService.CancelTransfer:input_type -> omnirelay.mesh.control.v1.CancelTransferRequest
+	22, // 32: omnirelay.mesh.control.v1.LeadershipRegistryService.Rebalance:input_type -> omnirelay.mesh.control.v1.RebalanceRequest
+	25, // 33: omnirelay.mesh.control.v1.LeadershipRegistryService.Cordon:input_type -> omnirelay.mesh.control.v1.CordonRequest
+	27, // 34: omnirelay.mesh.control.v1.LeadershipRegistryService.Uncordon:input_type -> omnirelay.mesh.control.v1.UncordonRequest
+	2,  // 35: omnirelay.mesh.control.v1.LeadershipRegistryService.ListLeaders:output_type -> omnirelay.mesh.control.v1.ListLeadersResponse
+	4,  // 36: omnirelay.mesh.control.v1.LeadershipRegistryService.ListScopes:output_type -> omnirelay.mesh.control.v1.ListScopesResponse
+	8,  // 37: omnirelay.mesh.control.v1.LeadershipRegistryService.ListSessions:output_type -> omnirelay.mesh.control.v1.ListSessionsResponse
+	11, // 38: omnirelay.mesh.control.v1.LeadershipRegistryService.ReadAudit:output_type -> omnirelay.mesh.control.v1.ReadAuditResponse
+	15, // 39: omnirelay.mesh.control.v1.LeadershipRegistryService.DeclareScopes:output_type -> omnirelay.mesh.control.v1.DeclareScopesResponse
+	17, // 40: omnirelay.mesh.control.v1.LeadershipRegistryService.RetireScopes:output_type -> omnirelay.mesh.control.v1.RetireScopesResponse
+	19, // 41: omnirelay.mesh.control.v1.LeadershipRegistryService.Transfer:output_type -> omnirelay.mesh.control.v1.TransferResponse
+	21, // 42: omnirelay.mesh.control.v1.LeadershipRegistryService.CancelTransfer:output_type -> omnirelay.mesh.control.v1.CancelTransferResponse
+	23, // 43: omnirelay.mesh.control.v1.LeadershipRegistryService.Rebalance:output_type -> omnirelay.mesh.control.v1.RebalanceResponse
+	26, // 44: omnirelay.mesh.control.v1.LeadershipRegistryService.Cordon:output_type -> omnirelay.mesh.control.v1.CordonResponse
+	28, // 45: omnirelay.mesh.control.v1.LeadershipRegistryService.Uncordon:output_type -> omnirelay.mesh.control.v1.UncordonResponse
+	35, // [35:46] is the sub-list for method output_type
+	24, // [24:35] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_leadership_registry_proto_init() }

@@ -4,7 +4,7 @@
 // - protoc             (unknown)
 // source: leadership_registry.proto
 
-// Reading the registry, and what operators change in it.
+// The calls that read the registry, and those that operators use to change it.
 
 package controlpb
 
@@ -38,35 +38,41 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// LeadershipRegistryService reads and administers the registry. Reads need the role
-// mesh.read, transfers, cordons and drains mesh.operate, declarations and retirements of
-// scopes mesh.admin.
+// LeadershipRegistryService reads and administers the registry, which records the leader of each scope. Reads require
+// the role mesh.read. Transfers, rebalancing and cordons require mesh.operate. Declaring and retiring scopes requires
+// mesh.admin.
 //
-// Lists come in pages of at most 1,000 and 2 MiB. An answer with next has more behind it: ask again,
-// any node, with after set to that. What is there all the time is told once; what comes or goes
-// meanwhile may be told or not. Each page is of one revision. Subscribe tells all leaders of one.
+// A list is complete unless the request sets page_size or after. The exception is a gRPC response that would exceed 4
+// MiB: it holds only the first page, so always check next. A page has at most 1,000 items and 2 MiB. To get the
+// following page, call any node with after set to next. An item that exists throughout the listing appears exactly
+// once, and one that is added or removed meanwhile may be missing. Use Subscribe for a consistent snapshot of all
+// leaders.
 type LeadershipRegistryServiceClient interface {
+	// ListLeaders returns the token of each scope that has a leader.
 	ListLeaders(ctx context.Context, in *ListLeadersRequest, opts ...grpc.CallOption) (*ListLeadersResponse, error)
+	// ListScopes lists the declared scopes, each with its leader or the reason why it has none.
 	ListScopes(ctx context.Context, in *ListScopesRequest, opts ...grpc.CallOption) (*ListScopesResponse, error)
-	// ListSessions lists live sessions, with what they stand for and lead.
+	// ListSessions lists the live sessions, with their candidacies and the scopes that they lead.
 	ListSessions(ctx context.Context, in *ListSessionsRequest, opts ...grpc.CallOption) (*ListSessionsResponse, error)
+	// ReadAudit returns recent records of the audit trail.
 	ReadAudit(ctx context.Context, in *ReadAuditRequest, opts ...grpc.CallOption) (*ReadAuditResponse, error)
-	// DeclareScopes adds scopes, or changes the preferred member and the failover of existing
-	// ones. Kind and labels cannot change: retire the scope first. All or none. A member may add
-	// the scopes that its grants cover: only new ones, without preferred member and failover.
+	// DeclareScopes creates scopes, or changes the preferred member and failover mode of existing ones. Either all
+	// changes are applied or none. To change the kind or labels of a scope, retire it first. A member may create scopes
+	// that its access grants cover, if it sets only_new and sets no preferred member or failover mode.
 	DeclareScopes(ctx context.Context, in *DeclareScopesRequest, opts ...grpc.CallOption) (*DeclareScopesResponse, error)
-	// RetireScopes removes scopes. The leader of a scope is asked to hand it over first.
+	// RetireScopes removes scopes. If a scope has a leader, the leader is first asked to hand it over.
 	RetireScopes(ctx context.Context, in *RetireScopesRequest, opts ...grpc.CallOption) (*RetireScopesResponse, error)
-	// Transfer asks the leader of a scope to hand it over. Success means that it was asked.
+	// Transfer asks the leader of a scope to hand it over. It returns once the request is recorded, and does not wait
+	// for the handover.
 	Transfer(ctx context.Context, in *TransferRequest, opts ...grpc.CallOption) (*TransferResponse, error)
+	// CancelTransfer cancels a pending handover request.
 	CancelTransfer(ctx context.Context, in *CancelTransferRequest, opts ...grpc.CallOption) (*CancelTransferResponse, error)
-	// Rebalance moves the fewest scopes that restore balance, by asking their leaders to hand
-	// over. It moves at most limit scopes; another call continues. Success means that they were
-	// asked.
+	// Rebalance requests the fewest handovers that restore the balance between members, up to limit per call. It does
+	// not wait for the handovers.
 	Rebalance(ctx context.Context, in *RebalanceRequest, opts ...grpc.CallOption) (*RebalanceResponse, error)
-	// Cordon excludes a member from elections. With drain it also asks the member to hand over
-	// everything that it leads.
+	// Cordon excludes a member from elections. With drain, it also asks the member to hand over all of its scopes.
 	Cordon(ctx context.Context, in *CordonRequest, opts ...grpc.CallOption) (*CordonResponse, error)
+	// Uncordon allows a cordoned member to be elected again.
 	Uncordon(ctx context.Context, in *UncordonRequest, opts ...grpc.CallOption) (*UncordonResponse, error)
 }
 
@@ -192,35 +198,41 @@ func (c *leadershipRegistryServiceClient) Uncordon(ctx context.Context, in *Unco
 // All implementations must embed UnimplementedLeadershipRegistryServiceServer
 // for forward compatibility.
 //
-// LeadershipRegistryService reads and administers the registry. Reads need the role
-// mesh.read, transfers, cordons and drains mesh.operate, declarations and retirements of
-// scopes mesh.admin.
+// LeadershipRegistryService reads and administers the registry, which records the leader of each scope. Reads require
+// the role mesh.read. Transfers, rebalancing and cordons require mesh.operate. Declaring and retiring scopes requires
+// mesh.admin.
 //
-// Lists come in pages of at most 1,000 and 2 MiB. An answer with next has more behind it: ask again,
-// any node, with after set to that. What is there all the time is told once; what comes or goes
-// meanwhile may be told or not. Each page is of one revision. Subscribe tells all leaders of one.
+// A list is complete unless the request sets page_size or after. The exception is a gRPC response that would exceed 4
+// MiB: it holds only the first page, so always check next. A page has at most 1,000 items and 2 MiB. To get the
+// following page, call any node with after set to next. An item that exists throughout the listing appears exactly
+// once, and one that is added or removed meanwhile may be missing. Use Subscribe for a consistent snapshot of all
+// leaders.
 type LeadershipRegistryServiceServer interface {
+	// ListLeaders returns the token of each scope that has a leader.
 	ListLeaders(context.Context, *ListLeadersRequest) (*ListLeadersResponse, error)
+	// ListScopes lists the declared scopes, each with its leader or the reason why it has none.
 	ListScopes(context.Context, *ListScopesRequest) (*ListScopesResponse, error)
-	// ListSessions lists live sessions, with what they stand for and lead.
+	// ListSessions lists the live sessions, with their candidacies and the scopes that they lead.
 	ListSessions(context.Context, *ListSessionsRequest) (*ListSessionsResponse, error)
+	// ReadAudit returns recent records of the audit trail.
 	ReadAudit(context.Context, *ReadAuditRequest) (*ReadAuditResponse, error)
-	// DeclareScopes adds scopes, or changes the preferred member and the failover of existing
-	// ones. Kind and labels cannot change: retire the scope first. All or none. A member may add
-	// the scopes that its grants cover: only new ones, without preferred member and failover.
+	// DeclareScopes creates scopes, or changes the preferred member and failover mode of existing ones. Either all
+	// changes are applied or none. To change the kind or labels of a scope, retire it first. A member may create scopes
+	// that its access grants cover, if it sets only_new and sets no preferred member or failover mode.
 	DeclareScopes(context.Context, *DeclareScopesRequest) (*DeclareScopesResponse, error)
-	// RetireScopes removes scopes. The leader of a scope is asked to hand it over first.
+	// RetireScopes removes scopes. If a scope has a leader, the leader is first asked to hand it over.
 	RetireScopes(context.Context, *RetireScopesRequest) (*RetireScopesResponse, error)
-	// Transfer asks the leader of a scope to hand it over. Success means that it was asked.
+	// Transfer asks the leader of a scope to hand it over. It returns once the request is recorded, and does not wait
+	// for the handover.
 	Transfer(context.Context, *TransferRequest) (*TransferResponse, error)
+	// CancelTransfer cancels a pending handover request.
 	CancelTransfer(context.Context, *CancelTransferRequest) (*CancelTransferResponse, error)
-	// Rebalance moves the fewest scopes that restore balance, by asking their leaders to hand
-	// over. It moves at most limit scopes; another call continues. Success means that they were
-	// asked.
+	// Rebalance requests the fewest handovers that restore the balance between members, up to limit per call. It does
+	// not wait for the handovers.
 	Rebalance(context.Context, *RebalanceRequest) (*RebalanceResponse, error)
-	// Cordon excludes a member from elections. With drain it also asks the member to hand over
-	// everything that it leads.
+	// Cordon excludes a member from elections. With drain, it also asks the member to hand over all of its scopes.
 	Cordon(context.Context, *CordonRequest) (*CordonResponse, error)
+	// Uncordon allows a cordoned member to be elected again.
 	Uncordon(context.Context, *UncordonRequest) (*UncordonResponse, error)
 	mustEmbedUnimplementedLeadershipRegistryServiceServer()
 }
