@@ -62,7 +62,7 @@ func TestTheScriptOfTheDocumentationLeads(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, data := range map[string][]byte{"ca.pem": w.authority.CertPEM(), "worker-1.pem": pair.Cert, "worker-1-key.pem": pair.Key} {
+	for name, data := range map[string][]byte{"ca.pem": w.authority.CertPEM(), "member.pem": pair.Cert, "member-key.pem": pair.Key} {
 		if err := os.WriteFile(filepath.Join(folder, name), data, 0o600); err != nil {
 			t.Fatal(err)
 		}
