@@ -10,17 +10,18 @@ import (
 
 // A member sends claims to its node, which forwards them to the registrar.
 
-// CheckClaims checks claims against the limits.
+// CheckClaims returns an error if there are too many claims, or if one has an invalid scope or fencing token. The
+// error names the given field.
 func CheckClaims(field string, claims []core.Claim) error {
 	if len(claims) > core.MaxClaims {
-		return core.Invalid(field, "are %d, at most %d are told at once; tell more in turn", len(claims), core.MaxClaims)
+		return core.Invalid(field, "has %d entries, at most %d are allowed; send the others in later keepalives", len(claims), core.MaxClaims)
 	}
 	for i, c := range claims {
 		if err := core.ParseScopeID(c.Scope); err != nil {
 			return inList(field, i, err)
 		}
 		if c.Fence == 0 {
-			return core.Invalid(fmt.Sprintf("%s[%d].fence", field, i), "is 0, fences count from 1")
+			return core.Invalid(fmt.Sprintf("%s[%d].fence", field, i), "is 0, but fencing tokens start at 1")
 		}
 	}
 	return nil

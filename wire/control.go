@@ -12,7 +12,7 @@ import (
 // The JSON of the HTTP API. Times are RFC 3339 in UTC; term, fenceToken and revision are
 // numbers below 2^53, which JSON clients read exactly.
 
-// Token is the public view of a leadership.
+// Token is the JSON form of one member's leadership of one scope.
 type Token struct {
 	Scope      string    `json:"scope"`
 	ScopeKind  string    `json:"scopeKind"`
@@ -20,23 +20,23 @@ type Token struct {
 	Term       uint64    `json:"term"`
 	FenceToken uint64    `json:"fenceToken"`
 	IssuedAt   time.Time `json:"issuedAt"`
-	// ExpiresAt is when the leadership ends unless it is renewed before. It is advisory.
+	// ExpiresAt is the time at which the leadership ends unless it is renewed. It is advisory.
 	ExpiresAt time.Time         `json:"expiresAt,omitzero"`
 	Labels    map[string]string `json:"labels"`
-	Address   string            `json:"address"` // host:port of the leader; empty: it has published none
+	Address   string            `json:"address"` // the leader's host:port, if it published one
 }
 
-// Event is one event of a leadership stream.
+// Event is the JSON form of one event of the leadership stream.
 type Event struct {
-	Kind          string    `json:"kind"` // short name of the enum's value, such as ELECTED
+	Kind          string    `json:"kind"` // such as ELECTED
 	Scope         string    `json:"scope"`
 	LeaderID      string    `json:"leaderId"`
-	Token         *Token    `json:"token,omitempty"` // nil: the event is not about a leadership
+	Token         *Token    `json:"token,omitempty"` // nil if the event is not about a leadership
 	Reason        string    `json:"reason"`
-	CorrelationID string    `json:"correlationId"`       // empty: no command caused it, as for a snapshot
-	OccurredAt    time.Time `json:"occurredAt,omitzero"` // zero: the event marks a place in the stream
-	Subject       string    `json:"subject,omitempty"`   // the node of NODE_* and REGISTRAR_MOVED
-	Why           string    `json:"why,omitempty"`       // as the caller gave it; empty: no reason was given
+	CorrelationID string    `json:"correlationId"`       // empty if no request caused the event
+	OccurredAt    time.Time `json:"occurredAt,omitzero"` // zero for OBSERVED events
+	Subject       string    `json:"subject,omitempty"`   // for example, the node that was added
+	Why           string    `json:"why,omitempty"`       // the operator's reason, if any
 	// Revision and Ordinal are the cursor after the event. For RENEWED both are 0, since it
 	// has no cursor.
 	Revision uint64 `json:"revision"`
@@ -45,14 +45,14 @@ type Event struct {
 	Transport string `json:"transport,omitempty"`
 }
 
-// HeldResponse answers GET /control/held.
+// HeldResponse is the response of GET /control/held.
 type HeldResponse struct {
 	MemberID      string `json:"memberId"`
 	NowBoottimeNs int64  `json:"nowBoottimeNs"` // CLOCK_BOOTTIME, nanoseconds
 	Held          []Held `json:"held"`
 }
 
-// Held is one scope that this process's member believes it leads.
+// Held is a scope on which the node's own member holds a valid lease.
 type Held struct {
 	Scope           string `json:"scope"`
 	Term            uint64 `json:"term"`
@@ -60,7 +60,7 @@ type Held struct {
 	UntilBoottimeNs int64  `json:"untilBoottimeNs"` // CLOCK_BOOTTIME, nanoseconds
 }
 
-// TokenOf converts t.
+// TokenOf converts a token to its JSON form.
 func TokenOf(t core.Token) Token {
 	token := Token{
 		Scope: t.Scope, ScopeKind: t.ScopeKind, LeaderID: t.LeaderID, Term: t.Term, FenceToken: t.Fence,
@@ -72,7 +72,7 @@ func TokenOf(t core.Token) Token {
 	return token
 }
 
-// EventOf converts an item of a stream that is sent now.
+// EventOf converts an item of the event stream. A RENEWED event gets now as its time.
 func EventOf(item registry.StreamItem, now time.Time) Event {
 	if item.Record != nil {
 		return EventOfRecord(item.Record)
@@ -88,7 +88,7 @@ func EventOf(item registry.StreamItem, now time.Time) Event {
 	return e
 }
 
-// EventOfRecord converts an audit record.
+// EventOfRecord converts an audit record to an event.
 func EventOfRecord(r *core.Record) Event {
 	e := Event{
 		Kind: core.EventKind(r.Kind).String(), Scope: r.Scope, LeaderID: r.MemberId, Reason: r.Reason,
@@ -108,9 +108,9 @@ func EventOfRecord(r *core.Record) Event {
 // know such a kind would take a token in it for a leadership.
 func ofLeadership(k core.EventKind) bool { return k < core.EventSplitBrain }
 
-// HeldOf converts what a member holds. now is the reading of core's clock for which held was
-// determined, boottime the reading of CLOCK_BOOTTIME at the same moment. The two clocks
-// differ by the kernel's slewing, so only durations can be carried over.
+// HeldOf converts the leases of a member. The argument now is the time on the lease clock at which held was read,
+// and boottime is the reading of CLOCK_BOOTTIME at the same moment. The two clocks can run at slightly different
+// rates, so only the remaining durations are carried over.
 func HeldOf(memberID string, held []lease.Holding, now core.Time, boottime int64) HeldResponse {
 	out := HeldResponse{MemberID: memberID, NowBoottimeNs: boottime, Held: make([]Held, 0, len(held))}
 	for _, h := range held {

@@ -12,8 +12,7 @@ import (
 
 const kindPrefix = "LEADERSHIP_EVENT_KIND_"
 
-// Proto converts e for the gRPC API. A kind that this build does not know becomes
-// UNSPECIFIED.
+// Proto converts e for the gRPC API. An unknown kind becomes UNSPECIFIED.
 func (e Event) Proto() *controlpb.LeadershipEvent {
 	return &controlpb.LeadershipEvent{
 		Kind:  controlpb.LeadershipEventKind(controlpb.LeadershipEventKind_value[kindPrefix+e.Kind]),
@@ -24,7 +23,7 @@ func (e Event) Proto() *controlpb.LeadershipEvent {
 	}
 }
 
-// Proto converts t for the gRPC API; nil stays nil.
+// Proto converts t for the gRPC API. It returns nil if t is nil.
 func (t *Token) Proto() *controlpb.LeadershipToken {
 	if t == nil {
 		return nil
@@ -36,12 +35,12 @@ func (t *Token) Proto() *controlpb.LeadershipToken {
 	}
 }
 
-// Known is false for a kind that only later versions know. Readers of a stream skip such an
-// event, and resume after it.
+// Known reports whether this release knows the kind of the event. A reader should skip an unknown event, and resume
+// after it.
 func (e Event) Known() bool { return controlpb.LeadershipEventKind_value[kindPrefix+e.Kind] != 0 }
 
-// EventFromProto converts an event of a gRPC stream, so that a client shows the same with
-// either API. A kind of a later version is named by its number. An error is a *core.Error.
+// EventFromProto converts an event of the gRPC API to its JSON form. A kind from a later release is named by its
+// number.
 func EventFromProto(p *controlpb.LeadershipEvent) (Event, error) {
 	if p.GetKind() <= 0 {
 		return Event{}, core.Invalid("kind", "is %d, want 1 or more", p.GetKind())

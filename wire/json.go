@@ -13,10 +13,9 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 )
 
-// JSON writes m as the HTTP API shows messages: fields in the order of their numbers, in
-// camelCase, none left out but messages and optional fields that are absent; 64-bit
-// integers as numbers, where Proto JSON has strings; times as RFC 3339, durations as
-// seconds. So the answers are the same as before they were described by a schema.
+// JSON encodes m as the HTTP API does. Fields appear in schema order with camelCase names, and only absent messages
+// and absent optional fields are omitted. Unlike protojson, it writes 64-bit integers as numbers. Times are RFC
+// 3339, and durations are seconds, such as "1.8s".
 func JSON(m proto.Message) []byte { return appendMessage(nil, m.ProtoReflect()) }
 
 func appendMessage(b []byte, m protoreflect.Message) []byte {
@@ -87,7 +86,7 @@ func appendValue(b []byte, field protoreflect.FieldDescriptor, v protoreflect.Va
 		}
 		return strconv.AppendInt(b, int64(v.Enum()), 10) // of a later version
 	}
-	panic(fmt.Sprintf("wire: %s is a %s, which has no form in JSON here", field.FullName(), field.Kind()))
+	panic(fmt.Sprintf("wire: %s is a %s, which this JSON encoder does not support", field.FullName(), field.Kind()))
 }
 
 func appendJSON(b []byte, v any) []byte {

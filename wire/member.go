@@ -13,10 +13,8 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// The messages of an Attach stream, in both directions and for both ends. Every error is a
-// *core.Error.
-
-// MemberMessageOf converts a member's message. A command has a request id, but no actor yet.
+// MemberMessageOf converts a message that a node received on an Attach stream. Every request except a keepalive must
+// have a request id.
 func MemberMessageOf(p *controlpb.AttachRequest) (core.MemberMessage, error) {
 	if k := p.GetKeepAlive(); k != nil {
 		keepalive, err := KeepaliveOf(k)
@@ -36,18 +34,18 @@ func MemberMessageOf(p *controlpb.AttachRequest) (core.MemberMessage, error) {
 	case *controlpb.AttachRequest_Resign:
 		c, err = ResignCommand(k.Resign)
 	default:
-		err = core.Invalid("kind", "is unset or of a newer version, want keepAlive, openSession, closeSession, stand, withdraw or resign")
+		err = core.Invalid("kind", "is unset or from a newer release, want keepAlive, openSession, closeSession, stand, withdraw or resign")
 	}
 	if err != nil {
 		return core.MemberMessage{}, err
 	}
 	if c.RequestId == "" {
-		return core.MemberMessage{}, core.Invalid("requestId", "is empty; its reply could not be told from others")
+		return core.MemberMessage{}, core.Invalid("requestId", "is empty; a request on a stream needs an id to match its reply")
 	}
 	return core.MemberMessage{Command: c, More: p.GetMore()}, nil
 }
 
-// RequestIDOf returns the id of the request in p; empty for keepalives.
+// RequestIDOf returns the request id in p, or an empty string if p is a keepalive.
 func RequestIDOf(p *controlpb.AttachRequest) string {
 	for _, r := range []request{p.GetOpenSession(), p.GetCloseSession(), p.GetStand(), p.GetWithdraw(), p.GetResign()} {
 		if id := r.GetRequestId(); id != "" {
@@ -57,7 +55,7 @@ func RequestIDOf(p *controlpb.AttachRequest) string {
 	return ""
 }
 
-// KeepaliveOf converts a keepalive.
+// KeepaliveOf checks and converts a keepalive that a node received.
 func KeepaliveOf(k *controlpb.KeepAliveRequest) (*core.Keepalive, error) {
 	if err := cmp.Or(
 		checkPositive("session", k.GetSession()), checkPositive("number", k.GetNumber()),
@@ -77,14 +75,15 @@ func KeepaliveOf(k *controlpb.KeepAliveRequest) (*core.Keepalive, error) {
 		ViewPosition: k.GetViewPosition(), Claims: claims, Seen: seen}, nil
 }
 
-// KeepAliveProto converts a keepalive for the public API.
+// KeepAliveProto converts a keepalive for sending. The request declares that its sender understands incremental
+// views.
 func KeepAliveProto(k *core.Keepalive) *controlpb.KeepAliveRequest {
 	return &controlpb.KeepAliveRequest{Session: uint64(k.Session), Number: k.Number, Cursor: k.Cursor,
 		ViewPosition: k.ViewPosition, Claims: claimsProto(k.Claims), Seen: claimsProto(k.Seen), IncrementalViews: true}
 }
 
-// AttachRequestOf converts a message of core's member, for the member's end. It leaves out a
-// command's actor: the node knows the caller.
+// AttachRequestOf converts a member's message for sending on an Attach stream. It omits the actor of a command,
+// because the node authenticates the caller.
 func AttachRequestOf(m core.MemberMessage) (*controlpb.AttachRequest, error) {
 	if m.Keepalive != nil {
 		return &controlpb.AttachRequest{Kind: &controlpb.AttachRequest_KeepAlive{KeepAlive: KeepAliveProto(m.Keepalive)}}, nil
@@ -113,7 +112,7 @@ func AttachRequestOf(m core.MemberMessage) (*controlpb.AttachRequest, error) {
 		}
 		return &controlpb.AttachRequest{More: m.More, Kind: &controlpb.AttachRequest_Resign{Resign: r}}, nil
 	}
-	return nil, core.Invalid("kind", "%T is not what members send", c.GetKind())
+	return nil, core.Invalid("kind", "%T is not a member's request", c.GetKind())
 }
 
 func openSessionProto(c *logpb.Command, o *logpb.OpenSession) *controlpb.OpenSessionRequest {
@@ -128,7 +127,7 @@ func openSessionProto(c *logpb.Command, o *logpb.OpenSession) *controlpb.OpenSes
 	return p
 }
 
-// AttachResponseOf converts a replica's message to a member.
+// AttachResponseOf converts a node's message for sending on an Attach stream.
 func AttachResponseOf(m core.ReplicaMessage) *controlpb.AttachResponse {
 	switch {
 	case m.Ack != nil:
@@ -142,7 +141,7 @@ func AttachResponseOf(m core.ReplicaMessage) *controlpb.AttachResponse {
 	return &controlpb.AttachResponse{}
 }
 
-// ReplyProto converts a reply. It adds when to retry, where that helps.
+// ReplyProto converts a reply for sending. It adds a retry delay if the error is temporary.
 func ReplyProto(r *core.Reply) *controlpb.Reply {
 	result := r.Result
 	p := &controlpb.Reply{RequestId: r.RequestID, Code: result.GetCode(), Message: result.GetMessage(), Field: result.GetField(),
@@ -153,7 +152,7 @@ func ReplyProto(r *core.Reply) *controlpb.Reply {
 	return p
 }
 
-// SessionViewProto converts a view of what a session leads.
+// SessionViewProto converts a view, which lists what a session leads, for sending.
 func SessionViewProto(v *core.View) *controlpb.SessionView {
 	p := &controlpb.SessionView{Session: uint64(v.Session), Revision: v.Revision, Live: v.Live, After: v.After, Position: v.Position, More: v.More}
 	for _, g := range v.Grants {
@@ -170,8 +169,8 @@ func handOverProto(a *core.Ask) *controlpb.HandOver {
 	return &controlpb.HandOver{Reason: a.Reason, ToMember: a.To, CorrelationId: a.CorrelationID, Final: a.Final, Since: timestamppb.New(time.Unix(0, a.Since)), Preparing: a.Preparing}
 }
 
-// ReplicaMessageFrom converts a node's message, for the member's end. Welcome and Farewell
-// are about the stream and have no counterpart in core: handle them first.
+// ReplicaMessageFrom converts a message that a member received on an Attach stream. The caller must handle Welcome
+// and Farewell messages itself, because this function refuses them.
 func ReplicaMessageFrom(p *controlpb.AttachResponse) (core.ReplicaMessage, error) {
 	switch k := p.GetKind().(type) {
 	case *controlpb.AttachResponse_Acknowledgement:
@@ -191,10 +190,10 @@ func ReplicaMessageFrom(p *controlpb.AttachResponse) (core.ReplicaMessage, error
 		return core.ReplicaMessage{Reply: &core.Reply{RequestID: r.GetRequestId(), Result: &core.Result{
 			Code: r.GetCode(), Message: r.GetMessage(), Field: r.GetField(), Revision: r.GetRevision(), Session: r.GetSession()}}}, nil
 	}
-	return core.ReplicaMessage{}, core.Invalid("kind", "is unset or of a newer version, want acknowledgement, view or reply")
+	return core.ReplicaMessage{}, core.Invalid("kind", "is unset or from a newer release, want acknowledgement, view or reply")
 }
 
-// SessionViewFrom converts a node's view of what a session leads.
+// SessionViewFrom checks and converts a view that a member received.
 func SessionViewFrom(p *controlpb.SessionView) (*core.View, error) {
 	if err := checkPositive("view.session", p.GetSession()); err != nil {
 		return nil, err
@@ -202,7 +201,7 @@ func SessionViewFrom(p *controlpb.SessionView) (*core.View, error) {
 	v := &core.View{Session: core.SessionID(p.GetSession()), Revision: p.GetRevision(), Live: p.GetLive(),
 		After: p.GetAfter(), Position: p.GetPosition(), More: p.GetMore()}
 	if !v.Live && len(p.GetGrants()) > 0 {
-		return nil, core.Invalid("view.grants", "are %d of a session that has ended", len(p.GetGrants()))
+		return nil, core.Invalid("view.grants", "has %d entries, but the session has ended", len(p.GetGrants()))
 	}
 	v.Grants = slices.Grow(v.Grants, len(p.GetGrants()))
 	for i, g := range p.GetGrants() {
@@ -245,12 +244,14 @@ func grantFrom(p *controlpb.Grant, session core.SessionID) (core.Grant, error) {
 	return g, nil
 }
 
+// CheckKeepalive returns an error if the session id or the keepalive number is 0. The field name in the error starts
+// with kind.
 func CheckKeepalive(kind string, session core.SessionID, number uint64) error {
 	if session == 0 {
-		return core.Invalid(kind+".session", "is 0, sessions count from 1")
+		return core.Invalid(kind+".session", "is 0, but session ids start at 1")
 	}
 	if number == 0 {
-		return core.Invalid(kind+".number", "is 0, keepalives count from 1")
+		return core.Invalid(kind+".number", "is 0, but keepalive numbers start at 1")
 	}
 	return nil
 }

@@ -8,14 +8,13 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// MaxMoves bounds the moves of one Rebalance. DefaultMoves is the limit if the request has
-// none.
+// MaxMoves is the highest limit that a rebalance request may set. DefaultMoves applies if it sets none.
 const (
 	MaxMoves     = 256
 	DefaultMoves = 64
 )
 
-// AddNodeCommand converts a request.
+// AddNodeCommand converts a request to add a node into a log command.
 func AddNodeCommand(r *controlpb.AddNodeRequest) (*logpb.Command, error) {
 	c, err := commandOf(r)
 	node, nodeErr := newNode("node", r.GetNode())
@@ -23,14 +22,14 @@ func AddNodeCommand(r *controlpb.AddNodeRequest) (*logpb.Command, error) {
 	return c, cmp.Or(err, nodeErr)
 }
 
-// RemoveNodeCommand converts a request.
+// RemoveNodeCommand converts a request to remove a node into a log command.
 func RemoveNodeCommand(r *controlpb.RemoveNodeRequest) (*logpb.Command, error) {
 	c, err := ofNamed("name", r.GetName(), r)
 	c.Kind = &logpb.Command_RemoveNode{RemoveNode: &logpb.RemoveNode{Name: r.GetName()}}
 	return c, err
 }
 
-// ReplaceNodeCommand converts a request.
+// ReplaceNodeCommand converts a request to replace a node into a log command.
 func ReplaceNodeCommand(r *controlpb.ReplaceNodeRequest) (*logpb.Command, error) {
 	c, err := ofNamed("name", r.GetName(), r)
 	by, byErr := newNode("by", r.GetBy())
@@ -38,15 +37,15 @@ func ReplaceNodeCommand(r *controlpb.ReplaceNodeRequest) (*logpb.Command, error)
 	return c, cmp.Or(err, byErr)
 }
 
-// MoveRegistrarCommand converts a request.
+// MoveRegistrarCommand converts a request to move the registrar into a log command.
 func MoveRegistrarCommand(r *controlpb.MoveRegistrarRequest) (*logpb.Command, error) {
 	c, err := commandOf(r)
 	c.Kind = &logpb.Command_MoveRegistrar{MoveRegistrar: &logpb.MoveRegistrar{To: r.GetTo()}}
 	return c, err
 }
 
-// RebalanceCommands returns the common part of a request's commands, each of which moves one
-// scope, and the limit of their number.
+// RebalanceCommands converts a rebalance request. Each move becomes a separate command, so it returns the fields
+// that those commands share and the maximum number of moves.
 func RebalanceCommands(r *controlpb.RebalanceRequest) (base *logpb.Command, limit int, err error) {
 	if r.Limit != nil && (r.GetLimit() == 0 || r.GetLimit() > MaxMoves) {
 		return nil, 0, core.Invalid("limit", "is %d, want 1 to %d", r.GetLimit(), MaxMoves)
@@ -58,10 +57,10 @@ func RebalanceCommands(r *controlpb.RebalanceRequest) (base *logpb.Command, limi
 // newNode converts a node that is to be added.
 func newNode(field string, n *controlpb.NewNode) (*logpb.Node, error) {
 	if n.GetName() == "" {
-		return nil, core.Invalid(field+".name", "is empty; every node has a name of its own")
+		return nil, core.Invalid(field+".name", "is empty; give the node a unique name")
 	}
 	if n.GetPeerAddress() == "" {
-		return nil, core.Invalid(field+".peerAddress", "is empty; want host:port, where the other nodes reach it")
+		return nil, core.Invalid(field+".peerAddress", "is empty; want the host:port at which other nodes reach this node")
 	}
 	return &logpb.Node{Name: n.GetName(), PeerAddress: n.GetPeerAddress(), HttpAddress: n.GetHttpAddress(), GrpcAddress: n.GetGrpcAddress()}, nil
 }

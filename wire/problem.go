@@ -15,31 +15,32 @@ import (
 	"github.com/omnirelay/leadership/core"
 )
 
-// ProblemContentType is the media type of a Problem.
+// ProblemContentType is the media type of a [Problem].
 const ProblemContentType = "application/problem+json"
 
-// Problem is an RFC 9457 problem document.
+// Problem is an RFC 9457 problem document, which the HTTP API returns for every error.
 type Problem struct {
 	Type     string `json:"type"`
 	Title    string `json:"title"`
 	Status   int    `json:"status"`
 	Detail   string `json:"detail,omitempty"`
 	Instance string `json:"instance,omitempty"`
-	Code     string `json:"code"`            // a core code, for programs
-	Field    string `json:"field,omitempty"` // the wrong field
+	Code     string `json:"code"`            // a [core.Code]
+	Field    string `json:"field,omitempty"` // the field that caused the error
 }
 
-// Refusal is what a gRPC status says of a refused call.
+// Refusal describes a gRPC error and its details.
 type Refusal struct {
 	Code     codes.Code
 	Text     string
-	Reason   string // the same for programs, like the code of a Problem
-	Field    string // the wrong field
+	Reason   string // the error code, as in [Problem]
+	Field    string // the field that caused the error
 	Metadata map[string]string
-	After    time.Duration // when to come back; 0: no hint
+	After    time.Duration // how long to wait before a retry, or 0
 }
 
-// Status has the details that docs/api.md names.
+// Status returns the gRPC status for r. It has an ErrorInfo detail, a BadRequest detail if Field is set, and a
+// RetryInfo detail if After is set.
 func (r *Refusal) Status() *status.Status {
 	details := []protoadapt.MessageV1{&errdetails.ErrorInfo{Reason: r.Reason, Domain: ErrorDomain, Metadata: r.Metadata}}
 	if r.Field != "" {
@@ -55,10 +56,10 @@ func (r *Refusal) Status() *status.Status {
 	return plain
 }
 
-// ErrorDomain is the domain of the ErrorInfo in every refusal.
+// ErrorDomain is the domain of the ErrorInfo detail in every gRPC error.
 const ErrorDomain = "leadership.omnirelay"
 
-// Codes of refusals that core knows nothing of: it asks nobody who they are.
+// These codes report failed authorization and failed authentication.
 const (
 	CodeDenied          core.Code = "denied"
 	CodeUnauthenticated core.Code = "unauthenticated"
@@ -72,28 +73,28 @@ type answer struct {
 }
 
 var answers = map[core.Code]answer{
-	core.CodeInvalid:        {"The request is wrong", http.StatusBadRequest, codes.InvalidArgument},
-	core.CodeNotFound:       {"There is no such thing", http.StatusNotFound, codes.NotFound},
-	core.CodeConflict:       {"The request contradicts what is there", http.StatusConflict, codes.FailedPrecondition},
+	core.CodeInvalid:        {"Invalid request", http.StatusBadRequest, codes.InvalidArgument},
+	core.CodeNotFound:       {"Not found", http.StatusNotFound, codes.NotFound},
+	core.CodeConflict:       {"Conflict with the current state", http.StatusConflict, codes.FailedPrecondition},
 	core.CodeSessionEnded:   {"The session has ended", http.StatusGone, codes.FailedPrecondition},
-	core.CodeNotLeader:      {"The session does not lead the scope at that fence", http.StatusConflict, codes.FailedPrecondition},
+	core.CodeNotLeader:      {"The session does not hold this leadership", http.StatusConflict, codes.FailedPrecondition},
 	core.CodeRetiring:       {"The scope is being retired", http.StatusConflict, codes.FailedPrecondition},
 	core.CodeLimit:          {"A limit is reached", http.StatusUnprocessableEntity, codes.ResourceExhausted},
 	core.CodeTooOld:         {"The retry came too late to be recognized", http.StatusConflict, codes.FailedPrecondition},
-	core.CodeUnsupported:    {"Not every node understands the request yet", http.StatusNotImplemented, codes.Unimplemented},
-	core.CodeUnavailable:    {"There is no registrar; the outcome is unknown", http.StatusServiceUnavailable, codes.Unavailable},
-	core.CodeOverloaded:     {"Too much is in flight", http.StatusTooManyRequests, codes.ResourceExhausted},
+	core.CodeUnsupported:    {"The cluster does not support the request", http.StatusNotImplemented, codes.Unimplemented},
+	core.CodeUnavailable:    {"Unavailable; the outcome is unknown", http.StatusServiceUnavailable, codes.Unavailable},
+	core.CodeOverloaded:     {"Too many requests", http.StatusTooManyRequests, codes.ResourceExhausted},
 	core.CodeHalted:         {"This node has stopped", http.StatusServiceUnavailable, codes.Unavailable},
-	CodeDenied:              {"The caller may not do this", http.StatusForbidden, codes.PermissionDenied},
-	CodeUnauthenticated:     {"The caller is not known", http.StatusUnauthorized, codes.Unauthenticated},
-	core.CodeAlreadyStarted: {"The registry exists already", http.StatusConflict, codes.AlreadyExists},
+	CodeDenied:              {"Permission denied", http.StatusForbidden, codes.PermissionDenied},
+	CodeUnauthenticated:     {"Authentication required", http.StatusUnauthorized, codes.Unauthenticated},
+	core.CodeAlreadyStarted: {"The registry already exists", http.StatusConflict, codes.AlreadyExists},
 }
 
 // retryAfter is when to retry at a node that cannot serve for a while.
 const retryAfter = time.Second
 
-// RetryAfter returns when to retry a refused request; passes is false for codes that a retry
-// would get again.
+// RetryAfter returns how long to wait before retrying a request that failed with this code. The second result is
+// false if the error is not temporary.
 func RetryAfter(code core.Code) (after time.Duration, passes bool) {
 	switch code {
 	case core.CodeUnavailable, core.CodeOverloaded, core.CodeHalted, core.CodeRetiring:
@@ -107,12 +108,11 @@ func answerTo(code core.Code) answer {
 	if a, ok := answers[code]; ok {
 		return a
 	}
-	return answer{"The node failed", http.StatusInternalServerError, codes.Internal}
+	return answer{"Internal error", http.StatusInternalServerError, codes.Internal}
 }
 
-// ProblemOf converts the error of a request for the path instance. An error that is not a
-// *core.Error becomes an internal one without its text, which might say more than a caller
-// may know.
+// ProblemOf converts the error of a request whose path is instance. Any error other than a *[core.Error] becomes an
+// internal error without its text, because that text could reveal too much.
 func ProblemOf(err error, instance string) Problem {
 	code, detail, field := refusal(err)
 	a := answerTo(code)
@@ -121,7 +121,8 @@ func ProblemOf(err error, instance string) Problem {
 		Detail: detail, Instance: instance, Code: name, Field: field}
 }
 
-// GRPCCode returns the gRPC status code of err; Internal if it has no core code.
+// GRPCCode returns the gRPC status code for err. It returns [codes.Internal] unless err is a *[core.Error] with a
+// known code.
 func GRPCCode(err error) codes.Code {
 	code, _, _ := refusal(err)
 	return answerTo(code).grpc

@@ -11,7 +11,7 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// AuditRecordProto converts an audit record with its place in the hash chain.
+// AuditRecordProto converts an audit record, including its hashes, for the public API.
 func AuditRecordProto(r *core.Record) *controlpb.AuditRecord {
 	a := &controlpb.AuditRecord{
 		Seq: r.Seq, Revision: r.Revision, Ordinal: r.Ordinal, Kind: core.EventKind(r.Kind).String(),
@@ -27,7 +27,7 @@ func AuditRecordProto(r *core.Record) *controlpb.AuditRecord {
 	return a
 }
 
-// ScopeProto converts a declared scope.
+// ScopeProto converts a declared scope for the public API.
 func ScopeProto(s registry.ScopeStatus) *controlpb.Scope {
 	p := &controlpb.Scope{
 		Id: s.Spec.GetId(), Kind: s.Spec.GetKind(), Labels: labels(s.Spec.GetLabels()), PreferredMember: s.Spec.GetPreferredMember(),
@@ -45,7 +45,7 @@ func ScopeProto(s registry.ScopeStatus) *controlpb.Scope {
 	return p
 }
 
-// SessionProto converts a live session, with the scopes that it leads.
+// SessionProto converts a live session for the public API. The argument leads lists the scopes that it leads.
 func SessionProto(s registry.SessionStatus, leads []string) *controlpb.Session {
 	p := &controlpb.Session{
 		Id: uint64(s.ID), MemberId: s.MemberID, Labels: labels(s.Labels), Weight: s.Weight,

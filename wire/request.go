@@ -12,16 +12,11 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// Requests of the public API are converted into commands here. The conversions check only
-// what the form of a request must be; core checks the rest. A command has no actor yet: that
-// is set where the caller is known. Every error is a *core.Error, with field names as in
-// JSON; a command that comes with one must not be used.
-
 const (
-	// MaxRequestID bounds a caller's request id in bytes. It is shorter than core's limit,
-	// since core's ids begin with a prefix for the caller.
+	// MaxRequestID is the maximum length of a request id in bytes. It is below [core.MaxRequestID],
+	// because the node adds a prefix that identifies the caller.
 	MaxRequestID = 100
-	// MaxNumber bounds every number in a request: JSON clients read larger ones inexactly.
+	// MaxNumber is the largest number allowed in a request. Many JSON parsers round larger numbers.
 	MaxNumber = 1<<53 - 1
 )
 
@@ -48,7 +43,7 @@ func checkRequestID(id string) error {
 	}
 	for i := range len(id) {
 		if id[i] < 0x21 || id[i] > 0x7e {
-			return core.Invalid("requestId", "has a byte that is no printable ASCII character")
+			return core.Invalid("requestId", "must contain only printable ASCII characters, without spaces")
 		}
 	}
 	return nil
@@ -94,22 +89,23 @@ func inList(list string, i int, err error) error {
 // selectorOf converts a selector. It must be present: a missing one would select every scope.
 func selectorOf(field string, s *controlpb.Selector) (*logpb.Selector, error) {
 	if s == nil {
-		return nil, core.Invalid(field, "is missing; an empty one, {}, picks all scopes")
+		return nil, core.Invalid(field, "is missing; use {} to select all scopes")
 	}
 	return &logpb.Selector{Kind: s.GetKind(), Namespace: s.GetNamespace(), Id: s.GetId(), Labels: s.GetLabels()}, nil
 }
 
-// SelectorProto converts a selector for the public API; nil becomes the empty one.
+// SelectorProto converts a selector for the public API. A nil selector becomes the empty one, which matches all
+// scopes.
 func SelectorProto(s *logpb.Selector) *controlpb.Selector {
 	return &controlpb.Selector{Kind: s.GetKind(), Namespace: s.GetNamespace(), Id: s.GetId(), Labels: s.GetLabels()}
 }
 
-// WishProto converts one stand of a session.
+// WishProto converts one candidacy of a session for the public API.
 func WishProto(s *logpb.Stand) *controlpb.Wish {
 	return &controlpb.Wish{Selector: SelectorProto(s.GetSelector()), Priority: s.GetPriority()}
 }
 
-// OpenSessionCommand converts a request. An absent TTL becomes the default.
+// OpenSessionCommand converts a request to open a session into a log command. The TTL defaults to [core.DefaultTTL].
 func OpenSessionCommand(r *controlpb.OpenSessionRequest) (*logpb.Command, error) {
 	c, err := commandOf(r)
 	if err != nil {
@@ -125,7 +121,7 @@ func OpenSessionCommand(r *controlpb.OpenSessionRequest) (*logpb.Command, error)
 	}
 	open.TtlNs = int64(ttl)
 	if len(r.GetStands()) > core.MaxStands {
-		return nil, core.Invalid("stands", "are %d, at most %d are allowed", len(r.GetStands()), core.MaxStands)
+		return nil, core.Invalid("stands", "has %d entries, at most %d are allowed", len(r.GetStands()), core.MaxStands)
 	}
 	for i, w := range r.GetStands() {
 		sel, err := selectorOf(fmt.Sprintf("stands[%d].selector", i), w.GetSelector())
@@ -149,14 +145,14 @@ func durationOf(field string, d *durationpb.Duration, absent time.Duration) (tim
 	return d.AsDuration(), nil
 }
 
-// CloseSessionCommand converts a request.
+// CloseSessionCommand converts a request to close a session into a log command.
 func CloseSessionCommand(r *controlpb.CloseSessionRequest) (*logpb.Command, error) {
 	c, err := ofSession(r)
 	c.Kind = &logpb.Command_CloseSession{CloseSession: &logpb.CloseSession{Session: r.GetSession()}}
 	return c, err
 }
 
-// StandCommand converts a request.
+// StandCommand converts a request to campaign for scopes into a log command.
 func StandCommand(r *controlpb.StandRequest) (*logpb.Command, error) {
 	c, err := ofSession(r)
 	sel, selErr := selectorOf("selector", r.GetSelector())
@@ -164,7 +160,7 @@ func StandCommand(r *controlpb.StandRequest) (*logpb.Command, error) {
 	return c, cmp.Or(err, selErr, checkNumber("number", r.GetNumber()))
 }
 
-// WithdrawCommand converts a request.
+// WithdrawCommand converts a request to end a candidacy into a log command.
 func WithdrawCommand(r *controlpb.WithdrawRequest) (*logpb.Command, error) {
 	c, err := ofSession(r)
 	sel, selErr := selectorOf("selector", r.GetSelector())
@@ -172,7 +168,7 @@ func WithdrawCommand(r *controlpb.WithdrawRequest) (*logpb.Command, error) {
 	return c, cmp.Or(err, selErr, checkNumber("number", r.GetNumber()))
 }
 
-// ResignCommand converts a request.
+// ResignCommand converts a request to release scopes into a log command.
 func ResignCommand(r *controlpb.ResignRequest) (*logpb.Command, error) {
 	c, err := ofSession(r)
 	if err != nil {
@@ -183,7 +179,7 @@ func ResignCommand(r *controlpb.ResignRequest) (*logpb.Command, error) {
 		return nil, err
 	}
 	if n := len(givenUp); n == 0 && len(r.GetRests())+len(r.GetReady()) == 0 || n > core.MaxResigns {
-		return nil, core.Invalid("givenUp", "are %d, want 1 to %d", n, core.MaxResigns)
+		return nil, core.Invalid("givenUp", "has %d entries, want 1 to %d", n, core.MaxResigns)
 	}
 	resign := &logpb.Resign{Session: r.GetSession(), Rests: r.GetRests(), Ready: r.GetReady()}
 	for i, l := range givenUp {
@@ -209,12 +205,12 @@ func withinOf(d *durationpb.Duration) (*int64, error) {
 // checkScopes checks the number of scopes, before any is converted.
 func checkScopes(n int) error {
 	if n == 0 || n > core.MaxScopesPerCmd {
-		return core.Invalid("scopes", "are %d, want 1 to %d", n, core.MaxScopesPerCmd)
+		return core.Invalid("scopes", "has %d entries, want 1 to %d", n, core.MaxScopesPerCmd)
 	}
 	return nil
 }
 
-// DeclareScopesCommand converts a request.
+// DeclareScopesCommand converts a request to declare scopes into a log command.
 func DeclareScopesCommand(r *controlpb.DeclareScopesRequest) (*logpb.Command, error) {
 	c, err := commandOf(r)
 	if err := cmp.Or(err, checkScopes(len(r.GetScopes()))); err != nil {
@@ -229,7 +225,7 @@ func DeclareScopesCommand(r *controlpb.DeclareScopesRequest) (*logpb.Command, er
 	return c, nil
 }
 
-// RetireScopesCommand converts a request.
+// RetireScopesCommand converts a request to remove scopes into a log command.
 func RetireScopesCommand(r *controlpb.RetireScopesRequest) (*logpb.Command, error) {
 	c, err := commandOf(r)
 	within, withinErr := withinOf(r.GetWithin())
@@ -237,7 +233,7 @@ func RetireScopesCommand(r *controlpb.RetireScopesRequest) (*logpb.Command, erro
 	return c, cmp.Or(err, checkScopes(len(r.GetScopes())), withinErr)
 }
 
-// TransferCommand converts a request.
+// TransferCommand converts a request to hand over a scope into a log command.
 func TransferCommand(r *controlpb.TransferRequest) (*logpb.Command, error) {
 	c, err := commandOf(r)
 	within, withinErr := withinOf(r.GetWithin())
@@ -245,14 +241,14 @@ func TransferCommand(r *controlpb.TransferRequest) (*logpb.Command, error) {
 	return c, cmp.Or(err, withinErr, checkNumber("fenceToken", r.GetFenceToken()))
 }
 
-// CancelTransferCommand converts a request.
+// CancelTransferCommand converts a request to cancel a handover into a log command.
 func CancelTransferCommand(r *controlpb.CancelTransferRequest) (*logpb.Command, error) {
 	c, err := commandOf(r)
 	c.Kind = &logpb.Command_CancelTransfer{CancelTransfer: &logpb.CancelTransfer{Scope: r.GetScope()}}
 	return c, err
 }
 
-// CordonCommand converts a request.
+// CordonCommand converts a request to exclude a member from elections into a log command.
 func CordonCommand(r *controlpb.CordonRequest) (*logpb.Command, error) {
 	c, err := ofNamed("memberId", r.GetMemberId(), r)
 	within, withinErr := withinOf(r.GetWithin())
@@ -260,7 +256,7 @@ func CordonCommand(r *controlpb.CordonRequest) (*logpb.Command, error) {
 	return c, cmp.Or(err, withinErr)
 }
 
-// UncordonCommand converts a request.
+// UncordonCommand converts a request to lift a cordon into a log command.
 func UncordonCommand(r *controlpb.UncordonRequest) (*logpb.Command, error) {
 	c, err := ofNamed("memberId", r.GetMemberId(), r)
 	c.Kind = &logpb.Command_Cordon{Cordon: &logpb.Cordon{MemberId: r.GetMemberId()}}

@@ -53,7 +53,7 @@ func member(ctx context.Context) (access.Caller, error) {
 	c := access.CallerFrom(ctx)
 	if c.Member == "" {
 		return c, &access.Denied{Unauthenticated: c.Name == "" || c.Anonymous, Want: string(access.RoleMember), Have: string(c.Role),
-			Message: "this is for members; call with a credential that has the role mesh.member and names a member"}
+			Message: "only members may make this call; use a credential that has the role mesh.member and names a member"}
 	}
 	return c, nil
 }
@@ -147,7 +147,7 @@ func (s *Server) actAs(c access.Caller, memberID string) error {
 		node = node || added
 	})
 	if node {
-		return &access.Denied{Want: "a member id of your own", Have: c.Member, Message: "member " + memberID + " is a node of this cluster, and only that node's own process acts as it"}
+		return &access.Denied{Want: "a member id of your own", Have: c.Member, Message: "member " + memberID + " is a node of this cluster; use a different member id"}
 	}
 	return c.MayActAs(memberID)
 }

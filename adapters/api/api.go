@@ -1,10 +1,9 @@
-// Package api is the public API of a node. An operation is written once, as a method of Server, and served as
-// gRPC and as JSON from the table that the schema is.
+// Package api serves the public API of a node. Each operation is one method of [Server], and is served as both gRPC
+// and JSON. The routes come from the protobuf schema.
 //
-// A call is carried by grpc.go or by http.go and json.go, admitted by admit.go, and done by member.go, operator.go
-// or reads.go; command.go takes one that changes something to the log. Its error becomes an answer in refusal.go.
-// A reader of events comes by subscribe.go, sse.go or leases.go to stream.go, which has the loop of adapters/stream
-// tell them. attach.go is the stream of a member.
+// Every call is authenticated and rate-limited before its request is read. A call that changes the registry is then
+// checked against the caller's role and grants, and sent to the log. Reads and event streams use this node's copy
+// of the registry.
 package api
 
 import (

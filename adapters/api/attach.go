@@ -38,7 +38,7 @@ const (
 	MaxStreamMessages = 500
 )
 
-var errNotHeardOf = &core.Error{Code: core.CodeUnavailable, Field: "session", Message: "this node has not heard of the session yet; ask again, or another node"}
+var errNotHeardOf = &core.Error{Code: core.CodeUnavailable, Field: "session", Message: "this node does not know the session yet; retry, or use another node"}
 
 type memberStream = grpc.BidiStreamingServer[controlpb.AttachRequest, controlpb.AttachResponse]
 
@@ -80,11 +80,11 @@ func (s *Server) Attach(stream memberStream) error {
 	defer cancel()
 	err = sending(ctx, stream, s.o.WriteTimeout, a.run)
 	if errors.Is(err, errCut) {
-		err = core.Refuse(core.CodeUnavailable, "cut: nothing was read for %v; attach again", s.o.WriteTimeout)
+		err = core.Refuse(core.CodeUnavailable, "stream closed: the member read nothing for %v; attach again", s.o.WriteTimeout)
 	}
 	if s.brokeOff(err) {
 		a.at.Break() // before Detach, which then does nothing
-		a.logger.Info("member broke off", "cause", err)
+		a.logger.Info("member connection lost", "cause", err)
 	} else {
 		a.logger.Info("member detached", "cause", err)
 	}
@@ -137,7 +137,7 @@ func (a *attached) run(ctx context.Context, send func([]*controlpb.AttachRespons
 		case <-changed:
 			look()
 		case <-lost:
-			return a.farewell(send, "this node has lost touch with the others")
+			return a.farewell(send, "this node has lost contact with the cluster")
 		case <-s.members.Done():
 			return a.farewell(send, "this node is shutting down")
 		case <-ctx.Done():
@@ -163,7 +163,7 @@ func (a *attached) farewell(send func([]*controlpb.AttachResponse) error, reason
 	if err := send(batch); err != nil {
 		return err
 	}
-	return &core.Error{Code: core.CodeUnavailable, Message: reason + "; attach to another"}
+	return &core.Error{Code: core.CodeUnavailable, Message: reason + "; attach to another node"}
 }
 
 // receive takes what the member sends until the stream ends or breaks a rule.
@@ -178,7 +178,7 @@ func (a *attached) receive() error {
 			return err
 		}
 		if a.begun == before && !a.allowed.Allow() {
-			return &core.Error{Code: core.CodeOverloaded, Message: fmt.Sprintf("more than %d messages in a second; a keepalive is due every fifth of a TTL", MaxStreamMessages)}
+			return &core.Error{Code: core.CodeOverloaded, Message: fmt.Sprintf("more than %d messages in a second; send one keepalive every fifth of the TTL", MaxStreamMessages)}
 		}
 	}
 }
@@ -265,7 +265,7 @@ func (a *attached) admit(k *core.Keepalive) (passed bool, err error) {
 	}
 	if !a.add(k.Session, release) {
 		release()
-		return false, &core.Error{Code: core.CodeLimit, Field: "session", Message: fmt.Sprintf("more than %d sessions on one stream; open another", MaxStreamSessions)}
+		return false, &core.Error{Code: core.CodeLimit, Field: "session", Message: fmt.Sprintf("more than %d sessions on one stream; open another stream stream", MaxStreamSessions)}
 	}
 	return true, nil
 }
@@ -273,14 +273,14 @@ func (a *attached) admit(k *core.Keepalive) (passed bool, err error) {
 // command passes a request on, once while it is under way.
 func (a *attached) command(id string, m core.MemberMessage) error {
 	if !a.begin(id) {
-		return a.refuse(id, &core.Error{Code: core.CodeOverloaded, Message: fmt.Sprintf("%d requests of this stream have no reply yet; nothing was done, retry later", MaxStreamCommands)})
+		return a.refuse(id, &core.Error{Code: core.CodeOverloaded, Message: fmt.Sprintf("%d requests on this stream are still unanswered; this one was not executed, retry later", MaxStreamCommands)})
 	}
 	a.service.complete(m.Command, a.caller())
 	if a.at.Send(m) {
 		return nil
 	}
 	a.end(id)
-	return a.refuse(id, &core.Error{Code: core.CodeOverloaded, Message: "too much is waiting on this node; nothing was done, retry later"})
+	return a.refuse(id, &core.Error{Code: core.CodeOverloaded, Message: "this node's request queue is full; the request was not executed, retry later"})
 }
 
 // refuse answers a request from here.

@@ -30,7 +30,7 @@ func (s *Server) ReadAudit(ctx context.Context, r *controlpb.ReadAuditRequest) (
 		limit = int(r.GetLimit())
 	}
 	if limit < 1 || limit > MaxAuditRecords {
-		return nil, core.Invalid("limit", "%d; want 1 to %d", limit, MaxAuditRecords)
+		return nil, core.Invalid("limit", "invalid limit %d; want 1 to %d", limit, MaxAuditRecords)
 	}
 	var records []*core.Record
 	s.o.Source.View(func(g *registry.Registry, st replica.Status) {

@@ -118,7 +118,7 @@ func (s *Server) do(ctx context.Context, c *logpb.Command) (*core.Result, error)
 // bounded gives a call the node's window, if its caller did not give it less.
 func (s *Server) bounded(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeoutCause(ctx, s.o.Window, &core.Error{Code: core.CodeUnavailable, Message: fmt.Sprintf(
-		"no registrar answered within %v; whether anything was executed is unknown: retry with the same request id", s.o.Window)})
+		"no registrar answered within %v; the outcome is unknown, so retry with the same request id", s.o.Window)})
 }
 
 // outcome tells the end of a time that this node chose, whose cause is the refusal, from

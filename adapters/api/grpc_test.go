@@ -247,7 +247,7 @@ func TestStoppedReaderIsCutOverGRPC(t *testing.T) {
 	for err == nil { // what was under way before the cut
 		_, err = stopped.stream.Recv()
 	}
-	if status.Code(err) != codes.DeadlineExceeded || !strings.Contains(err.Error(), "resume by the last one") {
+	if status.Code(err) != codes.DeadlineExceeded || !strings.Contains(err.Error(), "reconnect with the last cursor") {
 		t.Errorf("cut with %v", err)
 	}
 }

@@ -180,7 +180,7 @@ func notAllowed(routes []route, method string) error {
 		}
 	}
 	slices.Sort(allow)
-	e := refuse(http.StatusMethodNotAllowed, core.CodeInvalid, "method", "%s is not served here; want %s", clip(method), strings.Join(allow, ", "))
+	e := refuse(http.StatusMethodNotAllowed, core.CodeInvalid, "method", "method %s is not allowed; want %s", clip(method), strings.Join(allow, ", "))
 	e.header.Set("Allow", strings.Join(allow, ", "))
 	return e
 }
@@ -219,11 +219,11 @@ func (s *Server) readBody(w http.ResponseWriter, r *request) ([]byte, error) {
 	var large *http.MaxBytesError
 	switch {
 	case errors.As(err, &large):
-		return nil, tooLarge("it has more than " + strconv.FormatInt(large.Limit, 10) + " bytes; send less at once")
+		return nil, tooLarge("the body has more than " + strconv.FormatInt(large.Limit, 10) + " bytes; send less at once")
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return nil, refuse(http.StatusRequestTimeout, core.CodeInvalid, "body", "it did not arrive within %v", s.o.requestWithin)
+		return nil, refuse(http.StatusRequestTimeout, core.CodeInvalid, "body", "the body did not arrive within %v", s.o.requestWithin)
 	case err != nil:
-		return nil, core.Invalid("body", "it broke off")
+		return nil, core.Invalid("body", "the connection ended before the body was complete")
 	}
 	return data, nil
 }
@@ -234,13 +234,13 @@ func (s *Server) readBody(w http.ResponseWriter, r *request) ([]byte, error) {
 // content type unasked, and browsers say where a request comes from; either would do.
 func (s *Server) sameSite(r *request) error {
 	if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); !r.route.kubernetes && (err != nil || kind != "application/json") {
-		return refuse(http.StatusUnsupportedMediaType, core.CodeInvalid, "Content-Type", "%q; want application/json, with a body or without", clip(r.Header.Get("Content-Type")))
+		return refuse(http.StatusUnsupportedMediaType, core.CodeInvalid, "Content-Type", "unsupported content type %q; want application/json, even without a body", clip(r.Header.Get("Content-Type")))
 	}
 	if err := new(http.CrossOriginProtection).Check(r.Request); err != nil {
-		return refuse(http.StatusForbidden, core.CodeInvalid, "Origin", "it comes from a page of another site; only pages of this node and programs are served")
+		return refuse(http.StatusForbidden, core.CodeInvalid, "Origin", "cross-site browser requests are refused; use this node's own page or a program")
 	}
 	if r.TLS != nil && !r.TLS.HandshakeComplete {
-		return refuse(http.StatusTooEarly, core.CodeInvalid, "connection", "sent before the handshake was over, which somebody else may repeat; send it again")
+		return refuse(http.StatusTooEarly, core.CodeInvalid, "connection", "the request was sent as TLS early data, which can be replayed; send it again after the handshake")
 	}
 	return nil
 }
@@ -254,11 +254,11 @@ func tooLarge(message string) error {
 // parseQuery accepts each parameter of the endpoint at most once, and no others.
 func parseQuery(rt route, raw string) (map[string]string, error) {
 	if len(raw) > maxQueryBytes {
-		return nil, refuse(http.StatusRequestURITooLong, core.CodeInvalid, "query", "%d bytes; at most %d are read", len(raw), maxQueryBytes)
+		return nil, refuse(http.StatusRequestURITooLong, core.CodeInvalid, "query", "the query has %d bytes; at most %d are allowed", len(raw), maxQueryBytes)
 	}
 	values, err := url.ParseQuery(raw)
 	if err != nil {
-		return nil, core.Invalid("query", "it is malformed; write name=value pairs joined by &, percent-encoded")
+		return nil, core.Invalid("query", "the query is malformed; write name=value pairs joined by &, percent-encoded")
 	}
 	query := make(map[string]string, len(values))
 	for name, list := range values {
@@ -289,11 +289,11 @@ func knownParams(rt route) string {
 	if len(rt.query) == 0 {
 		return "this endpoint takes none"
 	}
-	return "known here: " + strings.Join(rt.params(), ", ")
+	return "this endpoint takes: " + strings.Join(rt.params(), ", ")
 }
 
 func unknown(_ http.ResponseWriter, r *request) error {
-	return refuse(http.StatusNotFound, core.CodeNotFound, "path", "%s is not served here", clip(r.URL.Path))
+	return refuse(http.StatusNotFound, core.CodeNotFound, "path", "unknown path %s; see /control/openapi.json", clip(r.URL.Path))
 }
 
 // statusWriter remembers what was answered.

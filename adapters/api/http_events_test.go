@@ -348,7 +348,7 @@ func TestStoppedReaderIsCutOverSSE(t *testing.T) {
 		if !strings.Contains(st.scrape(), `mesh_leadership_streams_cut_total{api="sse"} 1`) {
 			t.Error("the cut is not counted")
 		}
-		if said := log.String(); !strings.Contains(said, "cut: the reader took nothing for 3s") {
+		if said := log.String(); !strings.Contains(said, "client read nothing for 3s") {
 			t.Errorf("the log says %s", said)
 		}
 		stopped.close()

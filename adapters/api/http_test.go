@@ -220,18 +220,18 @@ func TestProblems(t *testing.T) {
 		status       int
 		field, says  string
 	}{
-		"unknown path":      {path: "/control/leader", status: 404, field: "path", says: "/control/leader is not served"},
+		"unknown path":      {path: "/control/leader", status: 404, field: "path", says: "unknown path /control/leader"},
 		"unknown stream":    {path: "/control/events/leadership?scope=nope", status: 404, field: "scope"},
 		"malformed scope":   {path: "/control/leaders?scope=a%20b", status: 400, field: "scope", says: "has a byte that is no letter"},
 		"empty scope":       {path: "/control/leaders?scope=", status: 400, field: "scope"},
-		"unknown parameter": {path: "/control/leaders?scop=a", status: 400, field: "scop", says: "known here: scope, linearizable"},
-		"nameless":          {path: "/control/leaders?=l", status: 400, field: "query", says: "known here: scope, linearizable"},
+		"unknown parameter": {path: "/control/leaders?scop=a", status: 400, field: "scop", says: "this endpoint takes: scope, linearizable"},
+		"nameless":          {path: "/control/leaders?=l", status: 400, field: "query", says: "this endpoint takes: scope, linearizable"},
 		"no parameters":     {path: "/control/held?scope=job", status: 400, field: "scope", says: "takes none"},
 		"twice":             {path: "/control/leaders?scope=job&scope=job", status: 400, field: "scope", says: "given 2 times"},
 		"malformed query":   {path: "/control/leaders?scope=%zz", status: 400, field: "query"},
 		"boolean":           {path: "/control/leaders?linearizable=1", status: 400, field: "linearizable", says: `invalid value for bool`},
 		"renewals":          {path: "/control/events/leadership?includeRenewals=yes", status: 400, field: "includeRenewals", says: `invalid value for bool`},
-		"cursor":            {path: "/control/events/leadership", header: map[string]string{"Last-Event-ID": "12"}, status: 400, field: "Last-Event-ID", says: "like 1042.3"},
+		"cursor":            {path: "/control/events/leadership", header: map[string]string{"Last-Event-ID": "12"}, status: 400, field: "Last-Event-ID", says: "such as 1042.3"},
 		"cursor overflow":   {path: "/control/events/leadership", header: map[string]string{"Last-Event-ID": "99999999999999999999.1"}, status: 400, field: "Last-Event-ID"},
 		"method":            {method: "POST", path: "/control/leaders", status: 405, field: "method", says: "want GET"},
 		"body":              {path: "/control/leaders", body: "x", status: 413, field: "body"},

@@ -143,7 +143,7 @@ func (r *request) alias(m proto.Message, name protoreflect.Name, header string) 
 	}
 	said := m.ProtoReflect().Get(field).String()
 	if said != "" && said != values[0] {
-		return core.Invalid(header, "it is %q and %s is %q; send one of them", clip(values[0]), field.JSONName(), clip(said))
+		return core.Invalid(header, "the header is %q but %s is %q; send only one of them", clip(values[0]), field.JSONName(), clip(said))
 	}
 	m.ProtoReflect().Set(field, protoreflect.ValueOfString(values[0]))
 	return nil

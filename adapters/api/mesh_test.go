@@ -238,7 +238,7 @@ func TestNodesOfAnExternalStore(t *testing.T) {
 	} {
 		err := call()
 		refused(t, label, err, codes.Unimplemented, "unsupported")
-		if err == nil || !strings.Contains(err.Error(), "kept in etcd") {
+		if err == nil || !strings.Contains(err.Error(), "stored in etcd") {
 			t.Errorf("%s does not say why: %v", label, err)
 		}
 	}

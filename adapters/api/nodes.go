@@ -31,7 +31,7 @@ const storeRaft = "raft"
 func (s *Server) keepsNodes(err error, what string) error {
 	if err == nil && s.o.Store != storeRaft {
 		return &core.Error{Code: core.CodeUnsupported, Message: fmt.Sprintf(
-			"this registry is kept in %s, and its nodes are those of their configurations; %s", s.o.Store, what)}
+			"this registry is stored in %s, so the configuration files define its nodes; %s", s.o.Store, what)}
 	}
 	return err
 }
@@ -39,7 +39,7 @@ func (s *Server) keepsNodes(err error, what string) error {
 // AddNode adds a registry node. For administrators.
 func (s *Server) AddNode(ctx context.Context, r *controlpb.AddNodeRequest) (*controlpb.AddNodeResponse, error) {
 	may := func(c access.Caller) error {
-		return s.keepsNodes(c.MayAdmin(), "write the new node into mesh.leadership.peers of each, and start them anew one by one")
+		return s.keepsNodes(c.MayAdmin(), "add the new node to mesh.leadership.peers on every node, and restart them one at a time")
 	}
 	result, err := ofOperator(ctx, s, may, wire.AddNodeCommand, r)
 	return &controlpb.AddNodeResponse{Revision: result.GetRevision()}, err
@@ -48,7 +48,7 @@ func (s *Server) AddNode(ctx context.Context, r *controlpb.AddNodeRequest) (*con
 // RemoveNode removes a registry node. For administrators.
 func (s *Server) RemoveNode(ctx context.Context, r *controlpb.RemoveNodeRequest) (*controlpb.RemoveNodeResponse, error) {
 	may := func(c access.Caller) error {
-		return s.keepsNodes(c.MayAdmin(), "stop the node, take it out of mesh.leadership.peers of the others, and start them anew one by one")
+		return s.keepsNodes(c.MayAdmin(), "stop the node, remove it from mesh.leadership.peers on the other nodes, and restart them one at a time")
 	}
 	result, err := ofOperator(ctx, s, may, wire.RemoveNodeCommand, r)
 	return &controlpb.RemoveNodeResponse{Revision: result.GetRevision()}, err
@@ -57,7 +57,7 @@ func (s *Server) RemoveNode(ctx context.Context, r *controlpb.RemoveNodeRequest)
 // ReplaceNode adds a node and removes another. For administrators.
 func (s *Server) ReplaceNode(ctx context.Context, r *controlpb.ReplaceNodeRequest) (*controlpb.ReplaceNodeResponse, error) {
 	may := func(c access.Caller) error {
-		return s.keepsNodes(c.MayAdmin(), "start another node under the same id: all that it has to know is in the store")
+		return s.keepsNodes(c.MayAdmin(), "start another node with the same id, and it will read the registry from the store")
 	}
 	result, err := ofOperator(ctx, s, may, wire.ReplaceNodeCommand, r)
 	return &controlpb.ReplaceNodeResponse{Revision: result.GetRevision()}, err

@@ -73,7 +73,7 @@ func (o *outbox) reply(r *core.Reply) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if len(o.said) >= maxReplies {
-		return &core.Error{Code: core.CodeOverloaded, Message: fmt.Sprintf("%d replies were not read", maxReplies)}
+		return &core.Error{Code: core.CodeOverloaded, Message: fmt.Sprintf("stream closed: %d replies are unread; read replies before sending more requests", maxReplies)}
 	}
 	o.said = append(o.said, core.ReplicaMessage{Reply: r})
 	o.poke()

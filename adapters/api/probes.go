@@ -37,7 +37,7 @@ func (s *Server) ready(w http.ResponseWriter, _ *request) error {
 	if s.o.CertificateEnds != nil {
 		ends := s.o.CertificateEnds()
 		if !time.Now().Before(ends) {
-			return later(core.CodeUnavailable, time.Minute, "the certificate of this node expired at %s: nobody connects to it any more; replace it", ends.Format(time.RFC3339))
+			return later(core.CodeUnavailable, time.Minute, "the certificate of this node expired at %s, so new connections fail; replace it", ends.Format(time.RFC3339))
 		}
 		answer["certificateExpires"] = ends
 	}
@@ -59,7 +59,7 @@ const keysMaxAge = "max-age=60"
 // nothing else from us.
 func (s *Server) keys(w http.ResponseWriter, _ *request) error {
 	if s.o.Keys == nil {
-		return refuse(http.StatusNotFound, core.CodeNotFound, "path", "this node signs no tokens; the setting tokens.keys makes it")
+		return refuse(http.StatusNotFound, core.CodeNotFound, "path", "this node does not sign tokens; set tokens.keys to a key file")
 	}
 	w.Header().Set("Content-Type", "application/jwk-set+json")
 	w.Header().Set("Cache-Control", keysMaxAge)

@@ -52,7 +52,7 @@ func (s *Server) refusalOf(api, call string, err error) (r refusal) {
 		r = *own
 	} else if !errors.As(err, &r.problem) {
 		s.o.Logger.Error("call failed", "call", clip(call), "error", err)
-		r.problem = &core.Error{Code: "internal", Message: "this node failed; its log says more"}
+		r.problem = &core.Error{Code: "internal", Message: "internal error; see this node's log"}
 	}
 	usual, _ := wire.RetryAfter(r.problem.Code)
 	r.after = cmp.Or(r.after, usual)
@@ -102,7 +102,7 @@ func (s *Server) writeProblem(w *statusWriter, req *http.Request, rt route, err 
 		return // a stream that broke: there is nobody to tell
 	}
 	if ofContext(err) {
-		err = core.Refuse(core.CodeUnavailable, "the time that the caller allowed is over; the outcome is unknown, retry with the same requestId")
+		err = core.Refuse(core.CodeUnavailable, "the request timed out; the outcome is unknown, so retry with the same requestId")
 	}
 	r, header := s.refusalOf(telemetry.APIHTTP, req.URL.Path, err), w.Header()
 	problem := wire.ProblemOf(r.problem, req.URL.Path)

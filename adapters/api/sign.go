@@ -26,10 +26,10 @@ func (s *Server) SignToken(ctx context.Context, r *controlpb.SignTokenRequest) (
 		return nil, err
 	}
 	if r.GetFenceToken() == 0 {
-		return nil, &core.Error{Code: core.CodeInvalid, Field: "fenceToken", Message: "0 is no fence; name the one of the leadership to be signed"}
+		return nil, &core.Error{Code: core.CodeInvalid, Field: "fenceToken", Message: "is missing; send the fencing token of the leadership to sign"}
 	}
 	if s.o.Signer == nil {
-		return nil, &core.Error{Code: core.CodeUnsupported, Message: "this node signs no tokens; name a file of keys in its setting tokens.keys"}
+		return nil, &core.Error{Code: core.CodeUnsupported, Message: "this node does not sign tokens; set tokens.keys to a key file"}
 	}
 	// Before anything is looked at: what was taken away elsewhere is not signed here.
 	if err := s.barrier(ctx); err != nil {

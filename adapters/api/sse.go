@@ -55,7 +55,7 @@ func resumeFrom(r *request) (*core.Cursor, error) {
 	}
 	c, err := core.ParseCursor(text)
 	if err != nil {
-		return nil, core.Invalid(cursorHeader, "%q is no cursor; send back an id of the stream, like 1042.3, or leave the header out", clip(text))
+		return nil, core.Invalid(cursorHeader, "invalid cursor %q; send the id of an event, such as 1042.3, or omit the header", clip(text))
 	}
 	return &c, nil
 }
@@ -98,7 +98,7 @@ func (s *Server) follow(w http.ResponseWriter, r *request, who *subscriber, firs
 func (s *Server) write(w http.ResponseWriter, text []byte) error {
 	conn, deadline := http.NewResponseController(w), time.Now().Add(s.o.WriteTimeout)
 	if err := conn.SetWriteDeadline(deadline); err != nil {
-		return fmt.Errorf("the connection takes no write deadline, so it cannot be served: %w", err)
+		return fmt.Errorf("cannot stream on a connection without write deadlines: %w", err)
 	}
 	_, err := w.Write(text)
 	if err == nil {

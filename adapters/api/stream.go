@@ -18,11 +18,11 @@ import (
 
 // Why a stream ends.
 var (
-	errLeft    = fmt.Errorf("the reader left: %w", context.Canceled)
+	errLeft    = fmt.Errorf("the client disconnected: %w", context.Canceled)
 	errCut     = errors.New("cut")
-	errClosing = &core.Error{Code: core.CodeUnavailable, Message: "this node is shutting down; go to another"}
-	errExpired = &access.Denied{Unauthenticated: true, Want: "a credential that is still good", Have: "an expired one",
-		Message: "the credential of this stream has expired; come again with a new one"}
+	errClosing = &core.Error{Code: core.CodeUnavailable, Message: "this node is shutting down; use another node"}
+	errExpired = &access.Denied{Unauthenticated: true, Want: "a valid credential", Have: "an expired credential",
+		Message: "the credential of this stream has expired; reconnect with a new one"}
 )
 
 // subscriber is who reads a stream of events.
@@ -54,7 +54,7 @@ func (s *Server) subscribe(ctx context.Context, r *subscriber, carry func(contex
 	err := carry(ctx)
 	if errors.Is(err, errCut) {
 		s.o.Metrics.StreamCut(r.api)
-		err = fmt.Errorf("cut: the reader took nothing for %v; resume by the last one: %w", s.o.WriteTimeout, context.DeadlineExceeded)
+		err = fmt.Errorf("stream closed: client read nothing for %v; reconnect with the last cursor: %w", s.o.WriteTimeout, context.DeadlineExceeded)
 	}
 	logger.Info("stream closed", slog.Any("cause", err))
 	return err
@@ -76,7 +76,7 @@ func (s *Server) takePlace(r *subscriber) error {
 		return nil
 	default:
 		s.o.Metrics.StreamRefused(r.api)
-		return later(core.CodeOverloaded, 5*time.Second, "%d streams are open here already; connect to another node, or retry", s.o.MaxStreams)
+		return later(core.CodeOverloaded, 5*time.Second, "this node already has %d open streams; connect to another node, or retry", s.o.MaxStreams)
 	}
 }
 

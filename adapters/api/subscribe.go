@@ -28,7 +28,7 @@ func (s *Server) Subscribe(r *controlpb.LeadershipSubscribeRequest, out grpc.Ser
 	case r.GetFromRevision() > 0:
 		who.resume = &core.Cursor{Revision: r.GetFromRevision(), Ordinal: r.GetFromOrdinal()}
 	case r.GetFromOrdinal() > 0:
-		return core.Invalid("from_ordinal", "given without from_revision; send both as an event carried them, or neither")
+		return core.Invalid("from_ordinal", "requires from_revision; send the revision and ordinal of an event, or neither")
 	}
 	return s.subscribe(out.Context(), who, func(ctx context.Context) error {
 		if err := out.SendHeader(nil); err != nil { // the first event may be long in coming

@@ -69,7 +69,7 @@ func proxy(nodes []string, config *tls.Config) http.Handler {
 	sameSite := http.NewCrossOriginProtection().Handler(toNodes)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !local(r.Host) {
-			http.Error(w, "this address is for browsers on this machine: open it as http://localhost", http.StatusForbidden)
+			http.Error(w, "this page is served only to browsers on this machine; open it at http://localhost", http.StatusForbidden)
 			return
 		}
 		sameSite.ServeHTTP(w, r)

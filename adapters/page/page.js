@@ -23,9 +23,9 @@ async function call(path, body) {
     ...body && { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body) },
   })
   role = answer.headers.get('Leadership-Role') ?? ''
-  const data = await answer.json().catch(() => ({ title: 'nobody answers' }))
+  const data = await answer.json().catch(() => ({ title: 'no node is responding' }))
   if (answer.ok) return data
-  const advice = answer.status === 401 ? '. `omnirelay mesh page` opens this page with your certificate' : ''
+  const advice = answer.status === 401 ? '. Run `omnirelay mesh page` to open this page with your certificate' : ''
   throw new Error((data.detail || data.title) + advice)
 }
 
@@ -113,7 +113,7 @@ async function look() {
     trouble = ''
     await Promise.all(inSight().map(askLease))
   } catch (error) {
-    trouble = error.name === 'TimeoutError' || error instanceof TypeError ? 'nobody answers' : error.message
+    trouble = error.name === 'TimeoutError' || error instanceof TypeError ? 'no node is responding' : error.message
   }
   soon()
 }
@@ -179,9 +179,10 @@ function since(s) {
 function whyVacant({ vacancy }) {
   switch (vacancy?.reason) {
     case undefined: return 'nobody'
-    case 'nobody-stands': return 'nobody stands for it'
-    case 'forming': return 'waiting for the first members'
-    case 'rests': return `nobody: what ${vacancy.memberId} did there still runs, or has just failed`
+    case 'nobody-stands': return 'nobody: no candidates'
+    case 'forming': return vacancy.wait ? 'waiting for earlier leases to expire' : 'waiting for the first members'
+    case 'rests': return `nobody: ${vacancy.memberId} is backing off`
+    case 'full': return `nobody: ${vacancy.memberId} leads too many scopes`
     default: return `nobody: ${vacancy.memberId} is ${vacancy.reason}`
   }
 }
@@ -189,8 +190,8 @@ function whyVacant({ vacancy }) {
 function whoLeads(s) {
   if (!s.leader) return [whyVacant(s), 'bad']
   if (s.retiring) return [s.leader.leaderId + ', being retired', 'warn']
-  if (s.handOver?.preparing) return [`${s.leader.leaderId}, until its successor has prepared`, 'warn']
-  if (s.handOver?.final) return [s.leader.leaderId + ', has to let go', 'warn']
+  if (s.handOver?.preparing) return [`${s.leader.leaderId}, waiting for its successor to prepare`, 'warn']
+  if (s.handOver?.final) return [s.leader.leaderId + ', must resign now', 'warn']
   if (s.handOver) return [`${s.leader.leaderId}, handing over${s.handOver.toMember ? ' to ' + s.handOver.toMember : ''}`, 'warn']
   return [s.leader.leaderId, '']
 }
@@ -259,7 +260,7 @@ function health(m) {
   if (m.ineligible && m.ineligible !== m.status) all.push(m.ineligible)
   if (m.draining) all.push(m.leads ? 'draining' : 'drained')
   else if (m.cordoned) all.push('cordoned')
-  if (m.stuck) all.push(`${m.stuck} nobody else can lead`)
+  if (m.stuck) all.push(`${m.stuck} without another candidate`)
   return [all.join(', '), all.length > 1 ? 'warn' : { alive: 'good', suspect: 'warn', dead: 'bad' }[m.status] ?? '']
 }
 
@@ -273,7 +274,7 @@ function drawMembers() {
     return rowOf('member', m.id, [state, style, state], [m.leads, 'number'])
   }))
   $('more').hidden = found.length <= most.members
-  $('more').textContent = `${found.length - most.members} more; search for them`
+  $('more').textContent = `${found.length - most.members} more members; use the search to find them`
 }
 
 function drawNodes({ nodes }) {
@@ -317,8 +318,8 @@ function drawDetails() {
   const s = scopes.get(opened.scope), m = members.find(m => m.id === opened.member)
   const facts = s ? {
     Leader: whoLeads(s)[0], Since: since(s), Term: s.leader?.term, Fence: s.leader?.fenceToken, 'Lease left': lease(s),
-    Kind: s.kind, Prefers: s.preferredMember, Labels: Object.entries(s.labels ?? {}).map(l => l.join('=')).join(', '),
-  } : m ? { Health: health(m)[0], Leads: m.leads, 'Handing over': m.handingOver, Region: m.region, Version: m.meshVersion, Address: m.address, 'Last seen': m.lastSeen } : { Gone: 'there is none any more' }
+    Kind: s.kind, 'Preferred member': s.preferredMember, Labels: Object.entries(s.labels ?? {}).map(l => l.join('=')).join(', '),
+  } : m ? { Health: health(m)[0], Leads: m.leads, 'Handing over': m.handingOver, Region: m.region, Version: m.meshVersion, Address: m.address, 'Last seen': m.lastSeen } : { Status: 'no longer exists' }
   $('facts').replaceChildren(...Object.entries(facts).filter(([, v]) => v !== undefined && v !== '')
     .flatMap(([k, v]) => [element('dt', {}, k), element('dd', {}, v)]))
   $('act').hidden = !['mesh.operate', 'mesh.admin'].includes(role) || !(s?.leader || m)
@@ -342,7 +343,7 @@ async function act(event) {
   try {
     if (opened.scope) await call('control/transfer', { requestId, scope: opened.scope, toMember: $('to').value, why })
     else await call(`control/members/${encodeURIComponent(m.id)}/${m.cordoned ? 'uncordon' : 'cordon'}`, { requestId, why, ...!m.cordoned && { drain: true } })
-    $('answer').textContent = opened.scope ? 'Asked. The leader finishes what it does first.' : 'Done.'
+    $('answer').textContent = opened.scope ? 'Handover requested. The leader will finish its work first.' : m.cordoned ? 'Uncordoned.' : 'Drain started.'
   } catch (error) {
     $('answer').textContent = error.message
   }

@@ -347,7 +347,7 @@ func brokenOff(t *testing.T, c *harness.Cluster, p *pair) (n int) {
 			t.Fatal(err)
 		}
 		for line := range bytes.Lines(data) {
-			if bytes.Contains(line, []byte(`"msg":"member broke off"`)) && bytes.Contains(line, []byte(`"member":"`+p.name+`-`)) {
+			if bytes.Contains(line, []byte(`"msg":"member connection lost"`)) && bytes.Contains(line, []byte(`"member":"`+p.name+`-`)) {
 				n++
 			}
 		}

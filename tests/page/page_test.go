@@ -191,7 +191,7 @@ func TestManyScopes(t *testing.T) {
 	b.do(chromedp.SendKeys(chromedp.CSS("#search"), "many/04711"))
 	b.await("one found", `document.querySelector('#body').innerText.trim().startsWith('many/04711')`)
 	b.do(chromedp.Click(chromedp.CSS(`[value=vacant]`)))
-	b.await("why it is vacant", `document.querySelector('#body').innerText.includes('nobody stands for it')`)
+	b.await("why it is vacant", `document.querySelector('#body').innerText.includes('nobody: no candidates')`)
 }
 
 // accessible has axe look for what keeps people out.

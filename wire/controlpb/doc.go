@@ -1,3 +1,3 @@
-// Package controlpb is the schema of the public API, with its gRPC clients and servers.
-// It is generated from the .proto files beside it.
+// Package controlpb contains the messages of the public API, and its gRPC clients and servers. The code is generated
+// from the protobuf package omnirelay.mesh.control.v1.
 package controlpb
