@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/types/known/durationpb"
+
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
@@ -41,6 +43,9 @@ func ScopeProto(s registry.ScopeStatus) *controlpb.Scope {
 		p.Leader = token.Proto()
 	} else {
 		p.Vacancy = &controlpb.Vacancy{Since: timestamp(wallTime(s.VacantSinceWall)), Reason: s.Vacancy.Reason, MemberId: s.Vacancy.MemberID}
+		if s.Vacancy.Wait > 0 {
+			p.Vacancy.Wait = durationpb.New(s.Vacancy.Wait)
+		}
 	}
 	return p
 }

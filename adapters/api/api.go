@@ -93,8 +93,9 @@ type Options struct {
 	// Epsilon is the error allowed to clocks.
 	Epsilon core.Epsilon
 
-	// SessionsPerMember bounds the live sessions of one member, as far as this node's copy knows them.
-	SessionsPerMember int
+	// SessionsPerMember limits the live sessions of one member, and ScopesPerMember the existing scopes that it
+	// has declared. The registry enforces both. 0 selects the default.
+	SessionsPerMember, ScopesPerMember int
 	// MaxStreams bounds the event streams over HTTP, and those over gRPC.
 	MaxStreams int
 	// MaxBody is the size of an HTTP request's body in bytes.
@@ -151,7 +152,8 @@ type Server struct {
 func New(o Options) *Server {
 	core.DefaultTo(&o.Store, storeRaft)
 	core.DefaultTo(&o.Epsilon, core.DefaultEpsilon)
-	core.DefaultTo(&o.SessionsPerMember, 4)
+	core.DefaultTo(&o.SessionsPerMember, core.DefaultSessionsPerMember)
+	core.DefaultTo(&o.ScopesPerMember, core.DefaultScopesPerMember)
 	core.DefaultTo(&o.MaxStreams, 256)
 	core.DefaultTo(&o.MaxBody, 64<<10)
 	core.DefaultTo(&o.Window, core.DefaultMaxElectionWindow)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -62,7 +63,7 @@ func (b *balancing) plan(ctx context.Context, limit int) (*controlpb.RebalanceRe
 	answer := &controlpb.RebalanceResponse{}
 	err := b.service.weigh(ctx, func(g *registry.Registry) {
 		answer.Revision, answer.Moves = g.Revision(), b.askedBefore(g, limit)
-		moves := g.PlanRebalance()
+		moves := g.PlanRebalanceAt(time.Now().UnixNano())
 		next := moves[:min(len(moves), limit-len(answer.Moves))]
 		answer.Remaining = uint32(len(moves) - len(next))
 		for _, m := range next {

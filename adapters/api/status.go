@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
@@ -24,6 +25,9 @@ func (s *Server) ReadStatus(context.Context, *controlpb.ReadStatusRequest) (*con
 	s.o.Source.View(func(g *registry.Registry, st replica.Status) {
 		_, scopes, vacant := g.Count()
 		answer.Stale, answer.Revision, answer.Scopes, answer.VacantScopes = st.NotReadyReason, g.Revision(), uint32(scopes), uint32(vacant)
+		if g.Wait() > 0 {
+			answer.ElectionWait = durationpb.New(g.Wait())
+		}
 		for _, n := range g.Nodes() {
 			answer.Nodes = append(answer.Nodes, nodeProto(n, &st))
 		}

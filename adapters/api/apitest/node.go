@@ -41,7 +41,8 @@ type Node struct {
 func New(tb testing.TB) *Node {
 	n := &Node{tb: tb, registry: registry.New(0), changed: make(chan struct{}), Wall: 1_790_000_000_000_000_000}
 	n.status.Ready = true
-	n.Apply(&logpb.Command{Kind: &logpb.Command_Bootstrap{Bootstrap: &logpb.Bootstrap{ClusterId: "demo", Voters: []uint64{1}}}})
+	n.Apply(&logpb.Command{Kind: &logpb.Command_Bootstrap{Bootstrap: &logpb.Bootstrap{ClusterId: "demo", Voters: []uint64{1}}}},
+		&logpb.Command{Kind: &logpb.Command_ActivateVersion{ActivateVersion: &logpb.ActivateVersion{Version: registry.ProtocolVersion}}})
 	return n
 }
 

@@ -1,0 +1,91 @@
+package api
+
+import (
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc/codes"
+
+	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/wire/controlpb"
+)
+
+// awaitCurrentRules waits until the registry follows the rules of this release, which include quotas.
+func (w *world) awaitCurrentRules() {
+	w.until("the current rules apply", func() (current bool) {
+		w.nodes[0].View(func(g *registry.Registry, _ replica.Status) { current = g.RulesVersion() == registry.ProtocolVersion })
+		return current
+	})
+}
+
+func TestConcurrentRequestsCannotExceedTheSessionLimit(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 1)
+	w.awaitCurrentRules()
+	c := w.nodes[0].member("all")
+	var opened atomic.Int32
+	var calls sync.WaitGroup
+	for range 50 {
+		calls.Go(func() {
+			if _, err := c.OpenSession(w.ctx(), openRequest("all", "job")); err != nil {
+				refused(t, "a session too many", err, codes.ResourceExhausted, "limit")
+				return
+			}
+			opened.Add(1)
+		})
+	}
+	calls.Wait()
+	if opened.Load() != 4 {
+		t.Errorf("%d sessions were opened, want 4", opened.Load())
+	}
+}
+
+// The scope quota applies however a member declares, and does not apply to an administrator.
+func TestScopeQuotaCoversEveryWayToDeclare(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 1, func(s settings) { s.options.ScopesPerMember = 1 })
+	w.awaitCurrentRules()
+	c := w.nodes[0].member("all")
+	session := c.open("all", "first")
+	_, err := c.OpenSession(w.ctx(), openRequest("all", "second"))
+	refused(t, "OpenSession", err, codes.ResourceExhausted, "limit")
+	_, err = c.Stand(w.ctx(), &controlpb.StandRequest{Session: session, Selector: &controlpb.Selector{Id: "second"}})
+	refused(t, "Stand", err, codes.ResourceExhausted, "limit")
+	_, err = c.registry.DeclareScopes(w.ctx(), &controlpb.DeclareScopesRequest{OnlyNew: true, Scopes: []*controlpb.ScopeSpec{{Id: "second"}}})
+	refused(t, "DeclareScopes", err, codes.ResourceExhausted, "limit")
+	if reply := c.attach().ask(standing("r", session, "second", 1), "r"); reply.Code != "limit" {
+		t.Errorf("on a stream: got %v, want limit", reply)
+	}
+	for i := range 3 {
+		w.declare(fmt.Sprint("admin/", i))
+	}
+}
+
+// After a fence jump, the status and each vacancy say how long elections wait.
+func TestElectionWaitIsReported(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 1)
+	w.awaitCurrentRules()
+	w.declare("job")
+	var g *registry.Registry
+	var err error
+	w.nodes[0].View(func(live *registry.Registry, _ replica.Status) { g, err = registry.Restore(live.Snapshot(), 0) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	before, err := w.nodes[0].client(transport.RoleRead).mesh.ReadStatus(w.ctx(), &controlpb.ReadStatusRequest{})
+	if err != nil || before.ElectionWait != nil || before.Vacancies[0].Vacancy.Wait != nil {
+		t.Fatalf("before the jump: %v, %v", before, err)
+	}
+	applyTo(t, g, &logpb.Command{Kind: &logpb.Command_JumpFence{JumpFence: &logpb.JumpFence{To: 1 << 32, Above: 1 << 20, LongestTtlNs: int64(time.Minute)}}})
+	after, err := (&Server{o: Options{Source: still{g: g}}}).ReadStatus(t.Context(), &controlpb.ReadStatusRequest{})
+	if err != nil || after.ElectionWait.AsDuration() < time.Minute || after.Vacancies[0].Vacancy.Wait.AsDuration() != after.ElectionWait.AsDuration() {
+		t.Errorf("after the jump: %v, %v", after, err)
+	}
+}
