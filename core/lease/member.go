@@ -91,10 +91,11 @@ type Member struct {
 	resigning     []*resignation      // requests that are not yet answered
 	resignations  uint64              // number of the latest request
 
-	stands  []*standing
-	wishes  uint64 // number of the latest wish
-	changes []MemberChange
-	out     []core.MemberMessage
+	stands    []*standing
+	wishes    uint64 // number of the latest wish
+	repeating bool   // see RepeatStands
+	changes   []MemberChange
+	out       []core.MemberMessage
 }
 
 type sessionState uint8
@@ -244,8 +245,11 @@ func (m *Member) standBytesWith(sel *logpb.Selector) int {
 }
 
 // RepeatStands sends each stand again in a request of its own. The replies show which of them
-// the member is still allowed to make.
+// the member is still allowed to make. Until its lease is renewed again, the member sends
+// resignations only after its withdrawals. A node shows no views to a member that leads without
+// permission, so the member could not give up a scope for which it was elected again.
 func (m *Member) RepeatStands() {
+	m.repeating = true
 	for _, s := range m.stands {
 		if !s.withdraw && s.done {
 			m.wish(s)

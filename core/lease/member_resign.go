@@ -40,8 +40,14 @@ func (m *Member) GiveUp(scope string, fence uint64) {
 // Resigning reports whether a scope was given up and the registry has not confirmed that yet.
 func (m *Member) Resigning(scope string) bool { return m.givenUp[scope] != 0 }
 
+// resignationsWait reports whether resignations must wait for stands and withdrawals; see RepeatStands.
+func (m *Member) resignationsWait() bool { return m.repeating && m.nextWish() != nil }
+
 // sendResignations sends new resignations once all earlier ones are answered, and repeats those.
 func (m *Member) sendResignations() {
+	if m.resignationsWait() {
+		return
+	}
 	if len(m.resigning) == 0 {
 		m.bundleResignations()
 	}
@@ -108,6 +114,9 @@ func (m *Member) addPrepared(r *resignation, left *room) {
 
 // resignDue is when to call sendResignations next.
 func (m *Member) resignDue() core.Time {
+	if m.resignationsWait() {
+		return core.Never
+	}
 	if len(m.resigning) == 0 && (len(m.unsentResigns) > 0 || m.restsChanged) {
 		return m.now
 	}

@@ -40,6 +40,7 @@ func (m *Member) acknowledged(a *core.Ack) {
 			continue
 		}
 		m.sent = m.sent[i+1:]
+		m.repeating = m.resignationsWait()
 		m.extend(s.at)
 		return
 	}
