@@ -28,8 +28,8 @@ const (
 
 // Reasons to leave a node.
 var (
-	errLate  = errors.New("it did not welcome this member in time")
-	errSpare = errors.New("another serves this member") // nothing is wrong with it
+	errLate  = errors.New("the node did not accept the stream in time")
+	errSpare = errors.New("another node serves this member") // nothing is wrong with it
 )
 
 // revokedError is a denial by a node that had welcomed the member. The member has lost a
@@ -122,7 +122,7 @@ func (c *Client) left(address string, served bool, err error) {
 		level = slog.LevelWarn
 		c.endpoints.served()
 	}
-	c.logger.Log(c.ctx, level, "left a node", "endpoint", address, "error", err)
+	c.logger.Log(c.ctx, level, "disconnected from a node", "endpoint", address, "error", err)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.trouble = err
@@ -189,7 +189,7 @@ func because(ctx context.Context, err error) error {
 // welcomed looks at who answered, and makes it the node to talk to.
 func (c *Client) welcomed(l *link, w *controlpb.Welcome) error {
 	if w == nil {
-		return errors.New("it did not begin with a welcome, as nodes of this service do")
+		return errors.New("the stream did not start with a Welcome message; check that the endpoint is a node's gRPC address")
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -200,11 +200,11 @@ func (c *Client) welcomed(l *link, w *controlpb.Welcome) error {
 		return errSpare
 	}
 	if w.GetClusterId() != c.cluster {
-		return fmt.Errorf("it is of cluster %q, want %q", w.GetClusterId(), c.cluster)
+		return fmt.Errorf("the node belongs to cluster %q, want %q; check the endpoints", w.GetClusterId(), c.cluster)
 	}
 	now := c.clock.Now()
 	if err := c.member.Widen(now, core.Epsilon(w.GetClockDriftPermille())); err != nil {
-		return fmt.Errorf("the drift of clocks that it reckons with: %w", err)
+		return fmt.Errorf("the node's clock drift setting is not usable: %w", err)
 	}
 	l.since = now
 	if c.link != nil {
@@ -292,11 +292,11 @@ func (c *Client) read(ctx context.Context, stream controlpb.LeadershipMemberServ
 		}
 		if f := p.GetFarewell(); f != nil {
 			c.endpoints.hint(f.GetOthers()...)
-			return fmt.Errorf("it said farewell: %s", f.GetReason())
+			return fmt.Errorf("the node closed the stream: %s", f.GetReason())
 		}
 		m, err := wire.ReplicaMessageFrom(p)
 		if err != nil {
-			return fmt.Errorf("what it says cannot be understood: %w", err)
+			return fmt.Errorf("invalid message from the node: %w", err)
 		}
 		c.receive(l, m)
 	}
@@ -323,7 +323,7 @@ func (c *Client) watchLink(now core.Time) core.Time {
 	}
 	if now >= l.silentAt {
 		l.silent = true
-		c.logger.Warn("a node does not answer; another is looked for", "endpoint", l.address)
+		c.logger.Warn("a node does not answer; trying another", "endpoint", l.address)
 		signal(c.doubted)
 		return core.Never
 	}

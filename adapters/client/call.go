@@ -15,11 +15,12 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// Invoke makes a Client a connection for generated code, as in
-// controlpb.NewLeadershipRegistryServiceClient(c): a call goes to the node that answered last,
-// and when that one does not, to the others in turn. Where nodes are there and cannot serve now, it
-// goes on until ctx ends; where none can be reached, it returns after one round. A call may arrive
-// twice, so what changes something needs a request id.
+// Invoke implements [grpc.ClientConnInterface], so that a Client can be passed to generated code such as
+// [controlpb.NewLeadershipRegistryServiceClient].
+//
+// A call goes to the node that answered last, and then to the others in turn. If nodes are reachable but cannot
+// serve, Invoke retries until ctx ends. If none is reachable, it returns after trying each once. A call may arrive
+// twice, so a write must have a request id.
 func (c *Client) Invoke(ctx context.Context, method string, args, reply any, options ...grpc.CallOption) error {
 	c.keepUp()
 	failed := map[string]error{} // the last one of each node
@@ -69,7 +70,8 @@ func (c *Client) invokeAt(ctx context.Context, address, method string, args, rep
 	return conn.Invoke(ctx, method, args, reply, options...)
 }
 
-// NewStream begins a stream with one node. Events has one that goes on from node to node.
+// NewStream implements [grpc.ClientConnInterface]. The stream ends when its node fails; [Client.Events] resumes on
+// another node instead.
 func (c *Client) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, options ...grpc.CallOption) (grpc.ClientStream, error) {
 	address, _ := c.calls.pick(time.Now(), "")
 	conn, err := c.conns.to(address)

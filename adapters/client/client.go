@@ -15,10 +15,26 @@ import (
 	"github.com/omnirelay/leadership/core/lease"
 )
 
-// Token is the proof of one leadership.
+// Token identifies one leadership. Its Fence field is the fencing token.
 type Token = core.Token
 
-// Client is one member of a cluster. All methods are safe for concurrent use.
+// Client is one member of a cluster: a process that can lead scopes. All its leaderships depend on one session,
+// which it renews with keepalives. Its methods are safe for concurrent use.
+//
+// # Connections
+//
+// The client uses one node at a time. It tries the others when that node shuts down, breaks the connection, cannot
+// serve, or leaves a keepalive unanswered for about TTL/4 (up to TTL/2 if answers have been slow). The session and
+// its fences stay the same. A silent node is kept until another answers, because it may only be waiting for the
+// nodes to elect their own leader.
+//
+// When every node has failed, the client pauses with jitter: TTL/20 at first, doubling up to 1 s or TTL/4,
+// whichever is longer. It follows RetryInfo, and first tries up to 8 nodes named in shutdown notices and refusals.
+// At most 256 messages wait for a node; further ones are dropped and sent again later.
+//
+// Timeouts grow with the TTL, so that thousands of clients do not overload a node with retries. A connection may
+// be silent for TTL/4 (1.5 to 7.5 s). A TLS handshake may take TTL/2 (5 to 15 s), and a minute after one has timed
+// out. A node's first message may take one TTL (3 to 30 s). Other nodes are tried meanwhile.
 type Client struct {
 	o         Options
 	clock     clock.Source
@@ -34,6 +50,7 @@ type Client struct {
 	link     *link   // nil: attached to no node
 	former   []*link // those that fell silent before link, until one answers: one of an address
 	trouble  error   // why no node served, or opened a session, the last time; nil: one answers
+	manual   manual
 	runs     []*run
 	asked    map[string]*run // unanswered commands by request id, and the run that a refusal ends; nil: every run
 	waiting  []Waiting
@@ -61,8 +78,7 @@ type Client struct {
 	tasks   sync.WaitGroup
 }
 
-// New returns a client that calls nobody before it is asked to stand or watch. Its
-// error tells all options that are wrong.
+// New returns a client. It does not connect until it is first used. The error lists every invalid option.
 func New(o Options) (*Client, error) {
 	if err := o.locate(); err != nil {
 		return nil, fmt.Errorf("client: %w", err)
@@ -70,7 +86,7 @@ func New(o Options) (*Client, error) {
 	o = o.complete()
 	c := &Client{
 		o: o, clock: o.Clock, logger: o.Logger, cluster: o.Cluster,
-		asked: map[string]*run{}, signing: make(chan struct{}, maxSigning),
+		asked: map[string]*run{}, manual: manual{led: map[string]uint64{}}, signing: make(chan struct{}, maxSigning),
 		wake: make(chan struct{}, 1), wanting: make(chan struct{}, 1), doubted: make(chan struct{}, 1), closed: make(chan struct{}, 1),
 	}
 	var memberErr, dialErr error
@@ -103,11 +119,11 @@ func (c *Client) start() {
 	c.poke()
 }
 
-// MemberID is who this process is.
+// MemberID returns the id under which this process campaigns.
 func (c *Client) MemberID() string { return c.o.MemberID }
 
-// Holds returns the token under which this process leads the scope at this moment. It
-// reads the clock: ask it before every action, and act at once.
+// Holds returns the token under which this process leads the scope right now, and false if it does not lead it. It
+// reads the clock, so call it immediately before each action.
 func (c *Client) Holds(scope string) (Token, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -125,14 +141,14 @@ func (c *Client) dated(t Token, now core.Time) Token {
 	return t
 }
 
-// Holding is a scope that is led at the moment of asking.
+// Holding is a leadership that was valid when [Client.Held] was called.
 type Holding struct {
 	Token
-	// Remaining is how long it would be led without a further word from the registry.
+	// Remaining is how long the leadership lasts if the lease is not renewed.
 	Remaining time.Duration
 }
 
-// Held lists what this process leads at this moment, sorted by scope.
+// Held lists what this process leads right now, sorted by scope.
 func (c *Client) Held() []Holding {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -150,15 +166,16 @@ func (c *Client) mayStand() error {
 	case c.closing:
 		return ErrClosed
 	case c.o.MemberID == "":
-		return errors.New("memberId: missing; a client without one can only watch")
+		return errors.New("memberId: not set, so this client can only watch; set Options.MemberID or use a member's certificate")
 	}
 	return nil
 }
 
-// Close ends every Run as the end of its context would, waits for their functions,
-// closes the session so that others are elected at once, and returns when nothing of
-// the client runs any more. A registry that does not answer is waited for no longer
-// than the lease lasts. It is not to be called from a function of Run.
+// Close ends every [Client.Run], waits for their functions to return, and closes the session so that successors
+// are elected at once. It returns when all goroutines of the client have stopped. If no node confirms the end of
+// the session within the TTL (at most 5 s), it returns an error.
+//
+// Close must not be called from a function of Run, because it would wait for itself.
 func (c *Client) Close() error {
 	c.mu.Lock()
 	if c.closing {
@@ -181,6 +198,7 @@ func (c *Client) Close() error {
 	}
 	c.stop()
 	c.tasks.Wait()
+	c.endChanges()
 	return errors.Join(err, c.conns.close())
 }
 
@@ -194,7 +212,7 @@ func (c *Client) closeSession() error {
 	case <-c.closed:
 		return nil
 	case <-time.After(min(c.o.TTL, closeWithin)):
-		return errors.New("client: the session was not closed, no node answered in time; its scopes are led anew when it expires")
+		return errors.New("client: no node confirmed the end of the session in time; its scopes get new leaders when it expires")
 	}
 }
 

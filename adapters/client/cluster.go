@@ -12,37 +12,36 @@ import (
 )
 
 const (
-	// ClusterVariable names the cluster file in the environment.
+	// ClusterVariable is the environment variable that names the cluster file.
 	ClusterVariable = "OMNIRELAY_CLUSTER"
-	// LocalCluster is the cluster file that `leaderd dev` writes where it is run.
+	// LocalCluster is the cluster file that "leaderd dev" writes in its working directory.
 	LocalCluster = ".dev/" + ClusterFile
-	// ClusterFile is what a cluster file is called in its folder.
+	// ClusterFile is the name of a cluster file within a directory.
 	ClusterFile = "cluster.json"
 
 	maxClusterBytes = 1 << 20
 )
 
-// Cluster is what a cluster file tells: where the nodes are, and with which
-// certificates they are called.
+// Cluster is the content of a cluster file: the addresses of the nodes and the certificates to call them with.
 type Cluster struct {
 	Nodes []ClusterNode `json:"nodes"`
 	CA    string        `json:"ca"`
-	// Clients are certificates by what they are for: read, operate, admin, or member.
+	// Clients holds certificates by purpose: read, operate, admin or member.
 	Clients map[string]*ClusterClient `json:"clients"`
-	// Store is the server that keeps the registry; nil: the nodes themselves, or unknown.
+	// Store is the external store. It is nil if the nodes keep the state themselves, or if the store is unknown.
 	Store *ClusterStore `json:"store,omitempty"`
 
-	// Path is where it was read.
+	// Path is the file that was read.
 	Path string `json:"-"`
 }
 
-// ClusterNode is one node of a Cluster.
+// ClusterNode is one node of a [Cluster].
 type ClusterNode struct {
 	ID   string `json:"id"`
 	HTTP string `json:"http"` // URL
 	GRPC string `json:"grpc"` // host:port
 
-	// Where it runs on this machine, for tools that stop it or read its files.
+	// The remaining fields describe a node on this machine, for tools that stop it or read its files.
 	PID     int    `json:"pid,omitempty"`
 	Gossip  string `json:"gossip,omitempty"` // host:port
 	Config  string `json:"config,omitempty"`
@@ -50,29 +49,29 @@ type ClusterNode struct {
 	Log     string `json:"log,omitempty"`
 }
 
-// ClusterStore is a server that keeps a registry.
+// ClusterStore is the external server that stores a cluster's state.
 type ClusterStore struct {
 	Kind    string `json:"kind"`
 	Address string `json:"address"`
 	PID     int    `json:"pid"`
 }
 
-// ClusterClient names PEM files.
+// ClusterClient names the PEM files of a certificate and its key.
 type ClusterClient struct {
 	Cert string `json:"cert"`
 	Key  string `json:"key"`
 }
 
-// UserCluster is the cluster file that is found from every folder: that of the
-// `leaderd dev` that this user started last.
+// UserCluster returns the path of the cluster file that is found from any directory. It describes the "leaderd
+// dev" cluster that this user started last.
 func UserCluster() (string, error) {
 	dir, err := os.UserConfigDir()
 	return filepath.Join(dir, "omnirelay", ClusterFile), err
 }
 
-// FindCluster reads the cluster file at path, which may be its folder. Without a path it
-// is the one that ClusterVariable names, else LocalCluster, else UserCluster. nil without
-// an error: there is none, and none was named.
+// FindCluster reads the cluster file at path, which may also be its directory. If path is empty, it uses the file
+// that [ClusterVariable] names, or else [LocalCluster], or else [UserCluster]. It returns nil and no error if no
+// file was named and none exists.
 func FindCluster(path string) (*Cluster, error) {
 	if path == "" {
 		path = os.Getenv(ClusterVariable)
@@ -94,7 +93,8 @@ func FindCluster(path string) (*Cluster, error) {
 	return c, err
 }
 
-// ReadCluster reads a cluster file, or the one in a folder.
+// ReadCluster reads the cluster file at path, which may also be its directory. Relative paths in the file are
+// resolved against that directory.
 func ReadCluster(path string) (*Cluster, error) {
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
 		path = filepath.Join(path, ClusterFile)
@@ -137,7 +137,7 @@ func (c *Cluster) files() []*string {
 	return all
 }
 
-// Endpoints are the grpc listeners of its nodes.
+// Endpoints returns the gRPC addresses of the nodes.
 func (c *Cluster) Endpoints() []string {
 	all := make([]string, 0, len(c.Nodes))
 	for _, n := range c.Nodes {
@@ -148,7 +148,7 @@ func (c *Cluster) Endpoints() []string {
 	return all
 }
 
-// Member names the files to call its nodes with as a member.
+// Member returns the TLS files with which a member calls the nodes.
 func (c *Cluster) Member() transport.Files {
 	files := transport.Files{CA: c.CA}
 	if own := c.Clients["member"]; own != nil {
@@ -165,7 +165,7 @@ func (o *Options) locate() error {
 			return err
 		}
 		if c == nil {
-			return fmt.Errorf("no cluster: endpoints are not given, and there is no cluster file; `make run` starts a cluster on this machine, and %s names the file of another", ClusterVariable)
+			return fmt.Errorf("no cluster found: Options.Endpoints is empty and there is no cluster file; start a local cluster with `make run` or `leaderd dev`, or set %s to a cluster file", ClusterVariable)
 		}
 		o.Endpoints = c.Endpoints()
 		if o.TLS == (transport.Files{}) {

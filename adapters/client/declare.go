@@ -23,15 +23,15 @@ type declaration struct {
 	done   chan error
 }
 
-// Declare makes scopes exist for members that stand by kind or labels: one of them is elected at
-// once. It asks for the same grants as standing for each scope would, and leaves those that exist as
-// they are. Of a Scope only ID, Kind and Labels count here. When ctx ends or no node answers, the
-// scopes may exist all the same; declaring them again does no harm.
+// Declare creates up to [core.MaxScopesPerCmd] scopes for members that campaign by kind or labels, and one of
+// those members is elected at once. It needs the same grants as campaigning for each scope, and leaves existing
+// scopes unchanged. It uses only the ID, Kind and Labels of a [Scope].
 //
-// Calls at the same time share messages: thousands cost little more than one.
+// After an error, some or all of the scopes may exist; declaring them again is safe. Concurrent calls share
+// requests, and a call that does not fit into one request is split.
 func (c *Client) Declare(ctx context.Context, scopes ...Scope) error {
 	if n := len(scopes); n == 0 || n > core.MaxScopesPerCmd {
-		return fmt.Errorf("client: Declare: %d scopes, want 1 to %d", n, core.MaxScopesPerCmd)
+		return fmt.Errorf("client: Declare: got %d scopes, want 1 to %d", n, core.MaxScopesPerCmd)
 	}
 	for _, d := range split(scopes) {
 		if err := c.awaitDeclaration(ctx, d); err != nil {

@@ -20,8 +20,8 @@ type Conn interface {
 	io.Closer
 }
 
-// Dialer connects to a node's grpc listener. It need not wait until the connection is
-// made: a call that cannot be made fails.
+// Dialer connects to a node's gRPC address. It may return before the connection is established, in which case
+// calls report a failure to connect.
 type Dialer func(endpoint string) (Conn, error)
 
 // newDialer connects over HTTP/3 where that works, else HTTP/2.
@@ -43,7 +43,7 @@ func newDialer(o *Options) (Dialer, error) {
 func proofOf(o *Options) (func() *tls.Config, error) {
 	if o.TLS.Cert == "" && o.TLS.Key == "" {
 		if _, err := transport.TrustOnly(o.TLS.CA, o.Cluster); err != nil {
-			return nil, fmt.Errorf("the authorities to trust: %w", err)
+			return nil, fmt.Errorf("loading the certificate authorities: %w", err)
 		}
 		return func() *tls.Config {
 			config, _ := transport.TrustOnly(o.TLS.CA, o.Cluster) // while the file cannot be read it trusts nobody

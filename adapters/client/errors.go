@@ -12,34 +12,34 @@ import (
 	"github.com/omnirelay/leadership/core"
 )
 
-// Why the context of a leadership ended, by context.Cause and errors.Is.
+// These errors say why a leadership has ended. Compare the result of [context.Cause] with [errors.Is].
 var (
-	// ErrHandOver: the registry asked for the scope; the cause is a *HandOver. The
-	// leadership lasts until the function returns.
+	// ErrHandOver means that the cluster has asked for the scope. The cause is a [*HandOver], and the leadership
+	// lasts until the function returns.
 	ErrHandOver = errors.New("asked to hand over")
-	// ErrLeaseLapsed: no node acknowledged a keepalive in time, or the process was
-	// paused. It was the own clock that said so.
+	// ErrLeaseLapsed means that the lease is ending by the local clock, because no node acknowledged a keepalive
+	// in time or the process was paused.
 	ErrLeaseLapsed = errors.New("the lease has run out")
-	// ErrTaken: the registry ended the leadership.
-	ErrTaken = errors.New("the scope is not led from here any more")
-	// ErrNoProgress: Progress was not called in time.
-	ErrNoProgress = errors.New("the work makes no progress")
-	// ErrReturned: the function has returned.
+	// ErrTaken means that the cluster has ended the leadership, for example by an eviction.
+	ErrTaken = errors.New("the cluster has ended this leadership")
+	// ErrNoProgress means that [Progress] was not called in time.
+	ErrNoProgress = errors.New("the work did not report progress in time")
+	// ErrReturned means that the function of [Client.Run] has returned.
 	ErrReturned = errors.New("the function has returned")
-	// ErrClosed: the client was closed. Also what its methods return from then on.
+	// ErrClosed means that the client was closed. Its methods also return this error.
 	ErrClosed = errors.New("the client is closed")
-	// ErrNotLeading is what Leading says of a context without a leadership, or with one
-	// that is over.
+	// ErrNotLeading is returned by [Leading] for a context whose leadership has ended, or that has none.
 	ErrNotLeading = errors.New("this process does not lead the scope under that fence")
 )
 
-// HandOver is the registry's request to give a scope up.
+// HandOver is the cluster's request to release a scope. It is the cause of a context that ended for that reason.
 type HandOver struct {
-	Reason        string // one of core.AskTransfer, AskDrain, AskRebalance, AskRetire
-	To            string // the wished successor's member id; empty: by the election rule
-	CorrelationID string
+	Reason        string // [core.AskTransfer], [core.AskDrain], [core.AskRebalance] or [core.AskRetire]
+	To            string // the member id of the requested successor, or empty if any member may follow
+	CorrelationID string // identifies the request in the audit trail
 }
 
+// Error describes the request.
 func (h *HandOver) Error() string {
 	if h.To != "" {
 		return fmt.Sprintf("%v to %s: %s", ErrHandOver, h.To, h.Reason)
@@ -47,7 +47,7 @@ func (h *HandOver) Error() string {
 	return fmt.Sprintf("%v: %s", ErrHandOver, h.Reason)
 }
 
-// Unwrap makes errors.Is find ErrHandOver.
+// Unwrap returns [ErrHandOver].
 func (h *HandOver) Unwrap() error { return ErrHandOver }
 
 // final reports whether what the registry decided on a command is a refusal that no repetition will change.
@@ -81,7 +81,8 @@ func advice(err error) (after time.Duration, other string) {
 	return after, other
 }
 
-// Reason is the code of docs/api.md in a node's refusal of a call; empty: there is none.
+// Reason returns the error code, such as "not-found", with which a node refused a call. It returns "" if err has
+// none.
 func Reason(err error) string {
 	for _, detail := range status.Convert(err).Details() {
 		if info, ok := detail.(*errdetails.ErrorInfo); ok {

@@ -19,9 +19,10 @@ import (
 	"github.com/omnirelay/leadership/core"
 )
 
-// A dozen lines to lead.
+// This example leads a scope once. Run campaigns again whenever the function returns, so the function
+// cancels Run first.
 func Example() {
-	options, stop := client.ClusterForExamples("billing/nightly") // endpoints and certificates, elsewhere
+	options, stop := client.ClusterForExamples("billing/nightly") // a program sets Endpoints and TLS here
 	defer stop()
 	options.MemberID = "billing-1"
 
@@ -34,7 +35,7 @@ func Example() {
 	defer cancel()
 	err = c.Run(ctx, []client.Scope{{ID: "billing/nightly"}}, func(ctx context.Context, t client.Token) error {
 		fmt.Printf("%s leads %s in term %d\n", t.LeaderID, t.Scope, t.Term)
-		cancel() // an application works here until ctx ends
+		cancel() // a service would instead work until ctx ends
 		return nil
 	})
 	fmt.Println("done:", err)
@@ -65,8 +66,7 @@ func (resource) Check(ctx context.Context, _ *healthpb.HealthCheckRequest) (*hea
 	return &healthpb.HealthCheckResponse{Status: healthpb.HealthCheckResponse_SERVING}, nil
 }
 
-// Calls that are made with the context of a leadership carry its authority, and the
-// resource's guard looks at it. Neither side writes a check.
+// Calls made with the leader's context carry its fencing token, and the resource's guard checks it.
 func ExampleStampCalls() {
 	guard, err := fence.New(context.Background(), fence.Options{Marks: marks{}})
 	if err != nil {
@@ -100,13 +100,13 @@ func ExampleStampCalls() {
 	err = c.Run(ctx, []client.Scope{{Kind: core.KindShard, Namespace: "orders"}}, func(ctx context.Context, t client.Token) error {
 		kept = context.WithoutCancel(ctx)
 		_, err := healthpb.NewHealthClient(conn).Check(ctx, &healthpb.HealthCheckRequest{})
-		cancel()
+		cancel() // or Run would campaign again and repeat the call
 		return err
 	})
 	if err != nil {
 		log.Fatal(err)
 	}
-	// The leadership is over: nothing leaves under it any more.
+	// The leadership has ended, so the call is not sent.
 	_, err = healthpb.NewHealthClient(conn).Check(kept, &healthpb.HealthCheckRequest{})
 	var lost *fence.LostError
 	fmt.Println("held back:", errors.As(err, &lost))
@@ -115,7 +115,7 @@ func ExampleStampCalls() {
 	// held back: true
 }
 
-// A leader that was overtaken is refused, whatever it believes.
+// The resource refuses a leader whose fencing token is stale, even if its lease is still valid.
 func ExampleStampRequests() {
 	guard, err := fence.New(context.Background(), fence.Options{Marks: marks{}})
 	if err != nil {
@@ -156,11 +156,11 @@ func ExampleStampRequests() {
 	defer cancel()
 	err = c.Run(ctx, []client.Scope{{ID: "archive"}}, func(ctx context.Context, t client.Token) error {
 		write(ctx)
-		if err := guard.Observe("archive", t.Fence+1); err != nil { // what the guard hears when another is elected
+		if err := guard.Observe("archive", t.Fence+1); err != nil { // as if a successor had been elected
 			return err
 		}
 		write(ctx)
-		cancel()
+		cancel() // or Run would campaign again and repeat the writes
 		return nil
 	})
 	fmt.Println(err)
@@ -170,7 +170,7 @@ func ExampleStampRequests() {
 	// <nil>
 }
 
-// Who leads, and what changes.
+// This example watches a scope until it gets a leader.
 func ExampleClient_Events() {
 	options, stop := client.ClusterForExamples("archive")
 	defer stop()

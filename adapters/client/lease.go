@@ -28,10 +28,9 @@ type leaseContext struct {
 	unsent   *core.MemberMessage // the resignation that is withheld
 }
 
-// Progress says that the work under Run's ctx goes on, and that Progress is called again within a time.
-// If it is not, the context ends with ErrNoProgress. Call it from the work itself, or from a check of
-// it that has passed: a leader that is stuck then gives its scope up, and no other. Its error is that of
-// Leading.
+// Progress promises that it will be called again within the given time. If it is not, the context from
+// [Client.Run] ends with [ErrNoProgress], so that a stuck leader releases this scope and keeps its others. Call it
+// from the work itself or after a successful health check. It returns the same error as [Leading].
 func Progress(ctx context.Context, within time.Duration) error {
 	if err := Leading(ctx); err != nil {
 		return err
@@ -89,14 +88,15 @@ func (l *leaseContext) Value(key any) any {
 	return v
 }
 
-// Leading is nil while the leadership that Run made ctx for is held, by the clock, and
-// else an error that wraps ErrNotLeading. It may be asked of every context derived from
-// Run's, also of one that has ended: a function that was asked to hand over still leads
-// until it returns. Ask it before an action, and act at once.
+// Leading returns nil if the leadership that [Client.Run] made ctx for is still valid by the clock, and otherwise
+// an error that wraps [ErrNotLeading]. Call it immediately before an action.
+//
+// It accepts any context derived from that of Run, even one that has ended: a function that was asked to hand over
+// still leads until it returns.
 func Leading(ctx context.Context) error {
 	l, ok := ctx.Value(leaseKey{}).(*leaseContext)
 	if !ok {
-		return fmt.Errorf("%w: the context is not one of Run", ErrNotLeading)
+		return fmt.Errorf("%w: the context does not come from Run", ErrNotLeading)
 	}
 	if t, holds := l.client.Holds(l.token.Scope); !holds || t.Fence != l.token.Fence {
 		return fmt.Errorf("%w: %s under fence %d", ErrNotLeading, l.token.Scope, l.token.Fence)
@@ -104,7 +104,8 @@ func Leading(ctx context.Context) error {
 	return nil
 }
 
-// TokenOf returns the leadership that Run made ctx for, whether or not it is still held.
+// TokenOf returns the token of the leadership that [Client.Run] made ctx for, even if that leadership has ended.
+// It returns false for any other context.
 func TokenOf(ctx context.Context) (Token, bool) {
 	l, ok := ctx.Value(leaseKey{}).(*leaseContext)
 	if !ok {
@@ -113,8 +114,9 @@ func TokenOf(ctx context.Context) (Token, bool) {
 	return l.token, true
 }
 
-// WithLeadership returns ctx with the leadership of led, a context of Run: for Leading, Progress, TokenOf and
-// stamped calls. It ends when ctx does.
+// WithLeadership returns a context that ends with ctx and carries the leadership of led, which must come from
+// [Client.Run]. Use it to call [Leading], [Progress] and [TokenOf], or to send the fencing token, from a request
+// handler.
 func WithLeadership(ctx, led context.Context) context.Context { return &borrowed{ctx, led} }
 
 type borrowed struct {

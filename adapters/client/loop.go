@@ -142,6 +142,7 @@ func (c *Client) failAll(err error) {
 // changed acts on what happened to the member.
 func (c *Client) changed(now core.Time, change lease.MemberChange) {
 	c.log(change)
+	c.manual.tell(change)
 	switch change.Kind {
 	case lease.ChangeSessionLost:
 		clear(c.asked)
@@ -151,7 +152,7 @@ func (c *Client) changed(now core.Time, change lease.MemberChange) {
 		}
 		if r := c.runOf(change.Token); r != nil {
 			r.gained(now, change.Token)
-		} else {
+		} else if !c.manual.takes(change.Token) {
 			c.member.GiveUp(change.Token.Scope, change.Token.Fence) // of a Run that is over
 		}
 	case lease.ChangeLost:
@@ -180,8 +181,8 @@ func (c *Client) log(change lease.MemberChange) {
 	case lease.ChangeAsked:
 		c.logger.Info("asked to hand over", "scope", t.Scope, "fence", t.Fence, "reason", change.Ask.Reason, "to", change.Ask.To)
 	case lease.ChangePrepare:
-		c.logger.Info("preparing to follow", "scope", t.Scope, "leader", t.LeaderID)
+		c.logger.Info("preparing to take over", "scope", t.Scope, "leader", t.LeaderID)
 	case lease.ChangeRefused:
-		c.logger.Warn("refused by the registry", "reason", change.Reason)
+		c.logger.Warn("the cluster refused a request", "reason", change.Reason)
 	}
 }

@@ -21,77 +21,77 @@ import (
 	"github.com/omnirelay/leadership/core/lease"
 )
 
-// MaxEndpoints bounds Options.Endpoints.
+// MaxEndpoints is the maximum length of [Options.Endpoints].
 const MaxEndpoints = 64
 
-// Options settle a Client.
+// Options configures a [Client]. Every field is optional.
 type Options struct {
-	// Endpoints are the grpc listeners of the cluster's nodes, as host:port; at most
-	// MaxEndpoints. One that can be reached is enough; all of them survive more. None:
-	// those of the cluster file, see FindCluster, and its certificate unless TLS says else.
+	// Endpoints are the gRPC addresses of the nodes, as host:port. One reachable node is enough, but list them all
+	// so that the client can start while some are down. If it is empty, the cluster file that [FindCluster] finds
+	// supplies the addresses, and the certificate too unless TLS is set.
 	Endpoints []string
-	// OnlyEndpoints calls no other node, as where they cannot be reached at the addresses that they
-	// announce. Without it the client follows the cluster as nodes come and go.
+	// OnlyEndpoints restricts the client to Endpoints. Set it if the addresses that the nodes announce are not
+	// reachable. By default, the client learns about added and removed nodes about once a minute.
 	OnlyEndpoints bool
-	// Cluster is the id of the cluster. Another is refused. Empty: that of the first node
-	// that answers, from then on no other.
+	// Cluster is the id of the cluster. Nodes of any other cluster are refused. The default is the cluster of the
+	// first node that answers.
 	Cluster string
-	// TLS names the PEM files of the authorities and of this member's certificate. They
-	// are read again when they change. Without Cert and Key the caller proves itself by
-	// Bearer.
+	// TLS names the PEM files of the certificate authorities and of this member's certificate and key. They are
+	// reloaded when they change. Without Cert and Key, the client authenticates with Bearer.
 	TLS transport.Files
-	// Bearer gives the token that goes with every call, empty for none. It is asked for
-	// every call, so it should keep what it has until that grows old. nil: none.
+	// Bearer returns the bearer token to send with a call, or "" for none. It runs for every call, so it should
+	// cache the token.
 	Bearer func(ctx context.Context) (string, error)
 
-	// Prefer says which protocols to use; the zero value tries HTTP/3 first for a client that
-	// only watches. A member uses HTTP/2 then: a renewal costs half as much as over HTTP/3, a
-	// thousand members that come at once are served in seconds, and the end of a connection
-	// is noticed at once.
+	// Prefer selects the protocols. By default, a client that only watches tries HTTP/3 first. A member uses
+	// HTTP/2, where renewals cost less, many members can connect quickly, and a closed connection is noticed at
+	// once.
 	Prefer transport.Preference
 
-	// MemberID is who this process is; see core.CheckMemberID. Two processes with one id
-	// are two candidates that cannot be told apart in the audit trail. Empty: whom the
-	// certificate names; if it names no member, the client can only watch.
+	// MemberID names this process; see [core.CheckMemberID]. Two processes with the same id are separate
+	// candidates, but the audit trail cannot tell them apart. The default is the member that the certificate
+	// names. Without a member id, the client can only watch.
 	MemberID string
-	// Address is the host:port at which this process takes calls for what it leads. It is in its tokens,
-	// where package route finds it. Empty: none.
+	// Address is the host:port at which this process serves the scopes that it leads. It is published in its
+	// tokens, where package route finds it.
 	Address string
-	// Labels describe this process to people. nil: its host and pid.
+	// Labels describe this process to operators. If it is nil, the host name and process id are used.
 	Labels map[string]string
-	// Weight is the share of this member when scopes are balanced; 0: 1.
+	// Weight is this member's relative share when scopes are balanced. The default is 1.
 	Weight uint32
-	// TTL of the session, core.MinTTL to core.MaxTTL; 0: core.DefaultTTL. It bounds how
-	// long a dead leader's scope waits for its successor.
+	// TTL is the length of the session's lease, from [core.MinTTL] to [core.MaxTTL]. It bounds how long the scopes
+	// of a dead leader wait for a successor. The default is [core.DefaultTTL].
 	TTL time.Duration
-	// Margin is how long before the end of the lease a context of Run ends, so that work
-	// under way can stop in time; below half the TTL. 0: TTL/10.
+	// Margin is how long before the end of the lease the contexts of [Client.Run] end, so that work in progress
+	// can stop in time. It must be less than half the TTL. The default is TTL/10.
 	Margin time.Duration
-	// Grace is how long a function of Run may take to return once its context has ended. 0: 30 s.
+	// Grace is how long a function of [Client.Run] may take to return after its context has ended. The default is
+	// 30 s.
 	Grace time.Duration
-	// Prepare is called before this process takes a scope over from a leader that is asked to hand it over:
-	// it loads what the function of Run will need. That leader, which t names, leads on until Prepare has
-	// returned nil; it must return when ctx ends. After an error, or after core.MaxPrepare, another member is asked. nil: nothing is
-	// prepared.
+	// Prepare loads what the function of [Client.Run] will need, before this process takes a scope over from the
+	// live leader that t names. That leader is asked to stop only after Prepare has returned nil. After an error
+	// or [core.MaxPrepare], another member is asked, or the leader stays. Prepare must return when ctx ends.
+	//
+	// A failover does not call Prepare, and may elect a process whose Prepare has failed or is still running.
 	Prepare func(ctx context.Context, t Token) error
-	// OnStuck is told when a function took longer. Processes that would rather start anew end here.
-	// nil: nothing more happens than Run says.
+	// OnStuck is called after a scope was released because its function did not return within Grace. A program
+	// that prefers a restart can exit here.
 	OnStuck func(Token)
-	// ClockDrift is by how many parts per thousand clocks may be wrong; below 500. What
-	// the cluster reckons with counts when it is more. 0: core.DefaultEpsilon.
+	// ClockDrift is the largest error in the rate of a clock, in parts per thousand, below 500. If the cluster's
+	// setting is larger, that applies, even to the current lease. The default is [core.DefaultEpsilon].
 	ClockDrift core.Epsilon
-	// UnsignedTokens leaves out signed tokens; else one is fetched for a scope when the
-	// first call is stamped under it, where the cluster signs them.
+	// UnsignedTokens turns off signed tokens. By default, if the cluster signs tokens, the client fetches one when
+	// a leadership is first used for a call, with at most 4 such requests at a time.
 	UnsignedTokens bool
 
-	// Dial connects to an endpoint; nil: over TLS as the options above say.
+	// Dial connects to an endpoint. The default uses TLS, Bearer and Prefer.
 	Dial Dialer
-	// Logger is told of sessions, connections and refusals; nil: slog.Default.
+	// Logger receives messages about sessions, connections and refusals. The default is [slog.Default].
 	Logger *slog.Logger
-	// OnWaiting is told within two seconds what this process waits for to lead, and again
-	// when that changes; nil: Logger is. It must not block.
+	// OnWaiting reports within two seconds why this process does not lead a scope, and again when the reason
+	// changes. It must not block. The default writes to Logger.
 	OnWaiting func(Waiting)
-	// Clock is what leases are measured with; nil: the machine's.
+	// Clock measures leases. The default is the machine's clock.
 	Clock clock.Source
 }
 
@@ -133,7 +133,7 @@ func (o Options) complete() Options {
 func (o *Options) validate() error {
 	var all []error
 	if n := len(o.Endpoints); n == 0 || n > MaxEndpoints {
-		all = append(all, fmt.Errorf("endpoints: %d of them, want 1 to %d like 127.0.0.1:7412", n, MaxEndpoints))
+		all = append(all, fmt.Errorf("endpoints: got %d, want 1 to %d addresses like 127.0.0.1:7412", n, MaxEndpoints))
 	}
 	for _, e := range o.Endpoints {
 		if err := checkEndpoint(e); err != nil {
@@ -141,10 +141,10 @@ func (o *Options) validate() error {
 		}
 	}
 	if o.Margin < 0 || o.Margin >= o.TTL/2 {
-		all = append(all, fmt.Errorf("margin: %v, want above 0 and less than half the TTL of %v", o.Margin, o.TTL))
+		all = append(all, fmt.Errorf("margin: got %v, want a positive duration below half the TTL of %v", o.Margin, o.TTL))
 	}
 	if o.Grace < 0 {
-		all = append(all, fmt.Errorf("grace: %v, want above 0", o.Grace))
+		all = append(all, fmt.Errorf("grace: got %v, want a positive duration", o.Grace))
 	}
 	return errors.Join(all...)
 }

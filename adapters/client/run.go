@@ -12,24 +12,27 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 )
 
-// Run leads: it stands for the scopes and calls f, in a goroutine of its own, for each
-// scope that is gained, at most once at a time for a scope. It returns when ctx ends and
-// every call of f has returned: nil then, ErrClosed after Close, and else the refusal
-// of the registry that makes it useless to go on, such as a missing grant.
+// Run campaigns for the scopes until ctx ends. It calls f in a new goroutine for each scope that this process
+// wins, and never twice at once for one scope.
 //
-// The context of f ends Options.Margin before the lease can, by the clock, whether a
-// node can be reached or not; its Err reads the clock at every call. Renewals move that
-// end. context.Cause tells why it ended: ErrLeaseLapsed, ErrTaken, a *HandOver, or the
-// end of Run. It carries the leader's authority, see StampCalls.
+// The context of f ends [Options.Margin] before the lease does. This depends only on the local clock, which the
+// context's Err method reads on every call. The context also ends for a handover, an eviction or the end of Run.
+// [context.Cause] then returns [ErrLeaseLapsed], a [*HandOver], [ErrTaken], [ErrNoProgress], or the reason why Run
+// ends. The context carries the fencing token for [StampCalls] and [StampRequests].
 //
-// When f returns the scope is given up, so f has stopped acting by then. This process
-// goes on standing for it, and is elected again only when no other can be. After an error,
-// which is logged, or when f returns at once, it is not elected for a while: longer each time.
+// The function must stop all work before it returns. Run then releases the scope and campaigns again, so f may be
+// called again, although other members are elected first. To do something only once, cancel ctx before f returns.
+// An error from f is logged. If f fails or returns within 0.2 s while its context is live, the process backs off
+// from the scope, for about 0.1 s at first and up to 30 s. The scope is also released if f calls [runtime.Goexit]
+// or panics. Run does not recover from a panic.
 //
-// Once its context has ended, f has Options.Grace to return; after a hand-over was asked for
-// it leads until then. Whoever takes longer leads no more, whatever it does: the scope is given
-// up, and this process is not elected for it until f has returned. What f still does meanwhile
-// only fences keep out. Progress has f asked to return when it is stuck.
+// After its context has ended, f has [Options.Grace] to return, and during a handover it leads until then. If it
+// takes longer, the scope is released, and this process is not elected for it until f has returned. Only fencing
+// can reject what f still does.
+//
+// Run returns after every call of f has returned. The result is nil if ctx has ended, [ErrClosed] after
+// [Client.Close], and otherwise a refusal that a retry would not change, such as a missing grant. A refused scope
+// ends only the Run that named it.
 func (c *Client) Run(ctx context.Context, scopes []Scope, f func(ctx context.Context, t Token) error) error {
 	if len(scopes) == 0 {
 		return errors.New("client: Run: the list of scopes is empty; name at least one")
@@ -77,7 +80,7 @@ func (r *run) begin(scopes []Scope) error {
 	c.withdrawEnded()
 	for _, s := range scopes {
 		sel, err := s.selector()
-		if err == nil && (r.standsFor(sel) || c.runFor(sel) != nil) {
+		if err == nil && (r.standsFor(sel) || c.runFor(sel) != nil || c.manual.index(sel) >= 0) {
 			err = fmt.Errorf("scope: this client already campaigns for %s; name it only once, in one Run", nameOf(sel))
 		}
 		if err == nil {

@@ -9,21 +9,21 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 )
 
-// Scope picks what to stand for: all declared scopes, now and later, for which every
-// condition that is set holds. At least one must be set.
+// Scope selects the scopes to campaign for: every existing or future scope that matches all the fields that are
+// set. At least one of ID, Kind, Namespace and Labels must be set.
 type Scope struct {
-	ID        string // one scope, like global-control
-	Kind      string // like shard
-	Namespace string // of shards
+	ID        string // a single scope, such as "billing/eu"
+	Kind      string // such as "shard"
+	Namespace string // the name of a set of shards
 	Labels    map[string]string
-	// Priority among the candidates, -core.MaxPriority to core.MaxPriority; the highest
-	// is elected.
+	// Priority ranks this process among the candidates, and the highest is elected. Its absolute value must not
+	// exceed [core.MaxPriority].
 	Priority int32
 }
 
 func (s Scope) selector() (*logpb.Selector, error) {
 	if s.ID == "" && s.Kind == "" && s.Namespace == "" && len(s.Labels) == 0 {
-		return nil, errors.New("scope: no condition is set, which would pick every scope there is; set an id, kind, namespace or label")
+		return nil, errors.New("scope: an empty Scope would select every scope; set an id, kind, namespace or label")
 	}
 	sel := &logpb.Selector{Id: s.ID, Kind: s.Kind, Namespace: s.Namespace, Labels: maps.Clone(s.Labels)}
 	if err := core.ValidateSelector(sel); err != nil {

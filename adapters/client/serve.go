@@ -126,7 +126,7 @@ func (r *run) restAfter(l *leaseContext, lasted time.Duration, err error) time.D
 	r.failures[scope]++
 	rest := backoff(minRest, maxRest, r.failures[scope])
 	if err != nil {
-		r.client.logger.Warn("giving a scope up: the function failed", "scope", scope, "fence", l.token.Fence, "error", err, "pause", rest)
+		r.client.logger.Warn("the leader's function failed; releasing the scope", "scope", scope, "fence", l.token.Fence, "error", err, "pause", rest)
 	}
 	return rest
 }
@@ -154,7 +154,7 @@ func (r *run) letGo(l *leaseContext) {
 	}
 	c.mu.Unlock()
 	if stuck {
-		c.logger.Error("a function does not return: its scope is given up, and not led from here until it has returned",
+		c.logger.Error("the leader's function did not return within the grace period; released its scope, and will not lead it until the function returns",
 			"scope", l.token.Scope, "fence", l.token.Fence, "grace", c.o.Grace, "asked because", context.Cause(l.Context))
 		c.o.OnStuck(l.token)
 	}
@@ -192,7 +192,7 @@ func (c *Client) lost(change lease.MemberChange) {
 func (c *Client) handOver(change lease.MemberChange) {
 	if l := c.revoke(change.Token); l != nil {
 		l.end(&HandOver{Reason: change.Ask.Reason, To: change.Ask.To, CorrelationID: change.Ask.CorrelationID})
-	} else {
+	} else if !c.manual.owns(change.Token) {
 		c.member.GiveUp(change.Token.Scope, change.Token.Fence)
 	}
 }

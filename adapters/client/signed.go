@@ -74,7 +74,7 @@ func (c *Client) keepSigned(ctx context.Context, l *leaseContext, fetched func()
 			failed++
 			after, _ := advice(err)
 			pause = max(backoff(minSignPause, maxSignPause, failed), min(after, maxSignPause))
-			c.logger.Warn("no signed token", "scope", l.token.Scope, "fence", l.token.Fence, "error", err)
+			c.logger.Warn("could not fetch a signed token", "scope", l.token.Scope, "fence", l.token.Fence, "error", err)
 		}
 		sleep(ctx, pause)
 	}

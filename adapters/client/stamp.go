@@ -8,9 +8,9 @@ import (
 	"github.com/omnirelay/leadership/adapters/fence"
 )
 
-// StampCalls are for grpc.NewClient: calls made with a context of Run carry its scope,
-// fence, term, leader and signed token, and none leaves once the leadership is over by
-// the clock. Others pass as they are.
+// StampCalls returns options for [grpc.NewClient]. Calls made with a context from [Client.Run] then carry its
+// scope, fencing token, term, leader and signed token. Once the leadership has ended, they fail with a
+// [*fence.LostError] and are not sent. Calls with other contexts are unchanged.
 func StampCalls() []grpc.DialOption {
 	return []grpc.DialOption{
 		grpc.WithChainUnaryInterceptor(fence.UnaryClientInterceptor(fence.HeldBy(Leading))),
@@ -18,7 +18,7 @@ func StampCalls() []grpc.DialOption {
 	}
 }
 
-// StampRequests is StampCalls for net/http; base nil: http.DefaultTransport.
+// StampRequests does for HTTP what [StampCalls] does for gRPC. If base is nil, it uses [http.DefaultTransport].
 func StampRequests(base http.RoundTripper) http.RoundTripper {
 	return fence.Transport(base, fence.HeldBy(Leading))
 }

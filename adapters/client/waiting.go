@@ -17,31 +17,33 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-const noRegistrar = "no registrar has answered yet"
+const noRegistrar = "the cluster has not opened a session yet; its nodes may lack a majority"
 
-// Obstacle says in a word why a scope is not led from here.
+// Obstacle is the reason why this process does not lead a scope.
 type Obstacle string
 
+// These are the values of [Obstacle].
 const (
-	Led         Obstacle = "led"         // by another, or by another process of this member
-	Unreachable Obstacle = "unreachable" // no node answers
-	NoRegistrar Obstacle = "no-registrar"
-	Limited     Obstacle = "limited"    // a limit of the cluster is reached
-	Cordoned    Obstacle = "cordoned"   // this member is kept from being elected
-	Undeclared  Obstacle = "undeclared" // the scope was retired, or is being
-	Vacant      Obstacle = "vacant"     // nobody leads it: an election is due, or this process has just given it up
-	NoneFree    Obstacle = "none-free"  // of the scopes that are picked by kind or labels: others lead them, or there are none
+	Led         Obstacle = "led"          // another process leads, possibly with the same member id
+	Unreachable Obstacle = "unreachable"  // no node answers, or every node refuses this process
+	NoRegistrar Obstacle = "no-registrar" // the nodes have no leader of their own, usually for lack of a majority
+	Limited     Obstacle = "limited"      // a limit of the cluster is reached
+	Cordoned    Obstacle = "cordoned"     // an operator has excluded this member from elections
+	Undeclared  Obstacle = "undeclared"   // the scope was retired, or is being retired
+	Vacant      Obstacle = "vacant"       // an election is due, or this process has just released the scope
+	NoneFree    Obstacle = "none-free"    // every scope of the selected kind or labels has another leader, or none exists
 )
 
-// Waiting tells what this process waits for to lead a scope.
+// Waiting says why this process does not lead a scope.
 type Waiting struct {
-	Scope    string // its id, or the kind, namespace and labels that pick scopes
+	Scope    string // the scope's id, or the kind, namespace and labels that select scopes
 	Obstacle Obstacle
-	Detail   string    // for people; may change while the obstacle stays
-	Leader   string    // of Led: the member id
-	Since    time.Time // of Led: when it was elected
+	Detail   string    // an explanation for people, which may change while Obstacle does not
+	Leader   string    // for [Led], the leader's member id
+	Since    time.Time // for [Led], when the leader was elected
 }
 
+// String returns the text of a log line.
 func (w Waiting) String() string { return "waiting to lead " + w.Scope + ": " + w.Detail }
 
 // same reports whether there is nothing new to tell.
@@ -49,8 +51,8 @@ func (w Waiting) same(o Waiting) bool {
 	return w.Obstacle == o.Obstacle && w.Leader == o.Leader && w.Since.Equal(o.Since)
 }
 
-// Waiting lists what this process waits for, as of a second ago: one entry for each Scope
-// that it stands for and leads nothing of.
+// Waiting returns one entry for each [Scope] of a running [Client.Run] that matches nothing that this process
+// leads. The list is refreshed about once a second.
 func (c *Client) Waiting() []Waiting {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -163,7 +165,7 @@ func (c *Client) obstacleHere(sel *logpb.Selector) (Waiting, *link) {
 	case session == 0 && sel.GetId() == "":
 		return Waiting{Scope: scope, Obstacle: NoRegistrar, Detail: noRegistrar}, nil
 	case sel.GetId() == "":
-		return Waiting{Scope: scope, Obstacle: NoneFree, Detail: "others lead all such scopes, or none is declared"}, nil
+		return Waiting{Scope: scope, Obstacle: NoneFree, Detail: "all matching scopes have other leaders, or none is declared"}, nil
 	}
 	return Waiting{Scope: scope}, l
 }
@@ -177,7 +179,7 @@ func (c *Client) obstacleThere(ctx context.Context, l *link, scope string) Waiti
 	answer, err := registry.ListScopes(ctx, &controlpb.ListScopesRequest{Scope: scope})
 	switch {
 	case status.Code(err) == codes.NotFound && session != 0:
-		return Waiting{Scope: scope, Obstacle: Undeclared, Detail: "nobody declares it any more; stand for it again to declare it"}
+		return Waiting{Scope: scope, Obstacle: Undeclared, Detail: "the scope is not declared; declare it, or restart the campaign to create it"}
 	case status.Code(err) == codes.Unavailable || err == nil && session == 0:
 		detail := noRegistrar
 		if err != nil {
@@ -185,7 +187,7 @@ func (c *Client) obstacleThere(ctx context.Context, l *link, scope string) Waiti
 		}
 		return Waiting{Scope: scope, Obstacle: NoRegistrar, Detail: detail}
 	case err != nil || len(answer.GetScopes()) != 1:
-		return Waiting{Scope: scope, Obstacle: Unreachable, Detail: fmt.Sprintf("the node at %s does not say who leads it: %s", l.address, status.Convert(err).Message())}
+		return Waiting{Scope: scope, Obstacle: Unreachable, Detail: fmt.Sprintf("the node at %s did not report the leader: %s", l.address, status.Convert(err).Message())}
 	}
 	return c.nameObstacle(ctx, registry, answer.GetScopes()[0])
 }
@@ -197,7 +199,7 @@ func (c *Client) nameObstacle(ctx context.Context, registry controlpb.Leadership
 	}
 	leader := s.GetLeader()
 	w := Waiting{Scope: s.GetId(), Obstacle: Led, Leader: leader.GetLeaderId(), Since: leader.GetIssuedAt().AsTime()}
-	since := " leads it since " + w.Since.Local().Format(time.DateTime)
+	since := " has led it since " + w.Since.Local().Format(time.DateTime)
 	if w.Detail = w.Leader + since; leader != nil && w.Leader != c.o.MemberID {
 		return w
 	}
@@ -212,9 +214,9 @@ func (c *Client) nameObstacle(ctx context.Context, registry controlpb.Leadership
 		return w
 	}
 	if slices.Contains(own.GetCordoned(), c.o.MemberID) {
-		return Waiting{Scope: s.GetId(), Obstacle: Cordoned, Detail: c.o.MemberID + " is cordoned: kept from being elected"}
+		return Waiting{Scope: s.GetId(), Obstacle: Cordoned, Detail: c.o.MemberID + " is cordoned, so it cannot be elected"}
 	}
-	return Waiting{Scope: s.GetId(), Obstacle: Vacant, Detail: "nobody leads it, and nobody is elected yet"}
+	return Waiting{Scope: s.GetId(), Obstacle: Vacant, Detail: "no leader has been elected yet"}
 }
 
 // isLimit reports whether a node refuses this process for how many there are.

@@ -66,7 +66,7 @@ func TestWaitingNamesTheLeader(t *testing.T) {
 	for w.Obstacle != Led { // nobody has answered yet
 		w = next(t, "who leads", waits)
 	}
-	if w.Obstacle != Led || w.Leader != "a" || w.Scope != "job" || w.Since.UnixNano() != token.IssuedAtWall || !strings.Contains(w.String(), "a leads it since") {
+	if w.Obstacle != Led || w.Leader != "a" || w.Scope != "job" || w.Since.UnixNano() != token.IssuedAtWall || !strings.Contains(w.String(), "a has led it since") {
 		t.Errorf("told %+v, %q, of %+v", w, w, token)
 	}
 	if now := second.Waiting(); len(now) != 1 || now[0] != w {
@@ -114,7 +114,7 @@ func TestWaitingNamesWhatIsInTheWay(t *testing.T) {
 		"no registrar":   {job, func(_ *registry, n *node) { n.change(func() { n.lonely = true }) }, NoRegistrar, "the others are gone"},
 		"a limit":        {job, func(_ *registry, n *node) { n.change(func() { n.code = core.CodeLimit; n.field = "memberId" }) }, Limited, "as the test wants it"},
 		"a cordon":       {job, func(r *registry, _ *node) { r.cordon("a") }, Cordoned, "a is cordoned"},
-		"never declared": {job, func(r *registry, _ *node) { r.retire("job") }, Undeclared, "nobody declares it"},
+		"never declared": {job, func(r *registry, _ *node) { r.retire("job") }, Undeclared, "is not declared"},
 		"no such scope":  {Scope{Kind: "other"}, func(*registry, *node) {}, NoneFree, "none is declared"},
 	} {
 		t.Run(name, func(t *testing.T) {

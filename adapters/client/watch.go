@@ -15,32 +15,33 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// Event is one event of a stream of leadership.
+// Event is a change of leadership, or part of a snapshot of the current leaders.
 type Event = wire.Event
 
-// Watch settles a stream of Events.
+// Watch configures [Client.Events].
 type Watch struct {
-	Scope string // only its events, or those of a pattern like billing/*; empty: all
-	// From resumes behind a place; nil: from a snapshot of who leads now.
+	// Scope limits the events to one scope or to a pattern such as "billing/*". The default is all scopes.
+	Scope string
+	// From resumes after a cursor. By default, the stream starts with a snapshot of the current leaders.
 	From *core.Cursor
-	// Renewals are told too; they carry no cursor.
+	// Renewals includes lease renewals, which have no cursor.
 	Renewals bool
-	// Probe is how often the node is asked whether it serves, and how long it may take to say so. 0: it is
-	// not asked, and a node that has vanished or is cut off from the others is left after many seconds.
+	// Probe is the interval and timeout of health checks on the node. Without them, it takes many seconds to leave
+	// a node that has vanished or is partitioned from the others.
 	Probe time.Duration
-	// OnNode is told which node serves the stream, and then why it does no more; nil: nobody is.
+	// OnNode is called with a nil error when a node starts to serve the stream, and with the cause when it stops.
 	OnNode func(endpoint string, ended error)
 }
 
-// Events yields what happens to leadership, in order and without a gap, until ctx or
-// the client ends. Without a place to resume from it begins with a SNAPSHOT event for
-// each led scope and an OBSERVED one with core.ReasonSnapshotEnd. When a node is lost
-// the stream goes on from another. Where that cannot be done, since the events in
-// between are no longer kept or the snapshot was not whole, an OBSERVED event with
-// core.ReasonResync says so and a new snapshot follows. Kinds that only later versions know
-// are passed over.
+// Events yields changes of leadership in order and without gaps, until ctx ends or the client is closed. Unless
+// [Watch.From] is set, it starts with a SNAPSHOT event for each scope that has a leader, followed by an OBSERVED
+// event with [core.ReasonSnapshotEnd].
 //
-// An error is the last thing that is yielded: every node refused the request itself.
+// If a node fails, the stream resumes on another. If the missed events are no longer kept, or the snapshot was
+// incomplete, Events yields an OBSERVED event with [core.ReasonResync] and a new snapshot. It skips kinds of
+// events that this version does not know.
+//
+// An error ends the sequence. It means that every node refused the request.
 func (c *Client) Events(ctx context.Context, w Watch) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)
@@ -75,10 +76,10 @@ func (f *follower) left(ctx context.Context, address string, err error) bool {
 	if errors.Is(err, errEnough) || ctx.Err() != nil {
 		return false
 	}
-	f.client.logger.Warn("a stream of events ended", "endpoint", address, "error", err)
+	f.client.logger.Warn("event stream ended", "endpoint", address, "error", err)
 	f.tell(address, err)
 	if useless := f.endpoints.refused(address, err); useless {
-		f.yield(Event{}, fmt.Errorf("client: the stream of events was refused: %w", err))
+		f.yield(Event{}, fmt.Errorf("client: the event stream was refused: %w", err))
 		return false
 	}
 	return true
@@ -138,7 +139,7 @@ func probe(ctx context.Context, conn Conn, every time.Duration) error {
 		health, err := healthpb.NewHealthClient(conn).Check(within, &healthpb.HealthCheckRequest{})
 		cancel()
 		if unanswered(err) || health.GetStatus() == healthpb.HealthCheckResponse_NOT_SERVING {
-			return errors.New("the node does not answer, or has lost touch with the others")
+			return errors.New("the node does not answer, or cannot reach the other nodes")
 		}
 	}
 	return nil
@@ -149,7 +150,7 @@ func probe(ctx context.Context, conn Conn, every time.Duration) error {
 func (f *follower) show(p *controlpb.LeadershipEvent) error {
 	e, err := wire.EventFromProto(p)
 	if err != nil {
-		return fmt.Errorf("an event cannot be understood: %w", err)
+		return fmt.Errorf("invalid event from the node: %w", err)
 	}
 	f.endpoints.served()
 	if e.Revision != 0 {
