@@ -1,12 +1,14 @@
-// Package leadership elects a leader among processes: of all that call Run for the same scope,
-// one at a time runs its function.
+// Package leadership provides leader election with fencing tokens. Processes call [Run] for the same
+// scope, which is a name for the thing to be led, and one of them at a time runs its function:
 //
 //	err := leadership.Run(ctx, "billing/eu", func(ctx context.Context, t leadership.Token) error {
-//		return bill(ctx) // ctx ends before anybody else can lead
+//		return consumeInvoices(ctx, t.Fence) // runs until ctx ends
 //	})
 //
-// Package adapters/client has all settings, and more than one scope at a time. docs/sdk.md
-// describes the guarantees.
+// When the function returns, Run campaigns again and may call it again.
+//
+// Use package [client] to set options or to lead several scopes, and package
+// [github.com/omnirelay/leadership/leadershiptest] to test your code.
 package leadership
 
 import (
@@ -16,15 +18,20 @@ import (
 	"github.com/omnirelay/leadership/adapters/client"
 )
 
-// Token is the proof of one leadership. Resources refuse a token with a lower Fence than they
-// have seen.
+// Token identifies one leadership. Its Fence field is the fencing token, a number that grows with
+// every election. Send it with each write, so that the resource can refuse a former leader.
 type Token = client.Token
 
-// Run calls f whenever this process leads the scope, until ctx ends. Nobody else leads it
-// until f has returned, or its context has ended: see client.Client.Run. A scope that is not
-// declared yet is declared, if the grants of this process cover it.
+// Run campaigns for a scope until ctx ends, and calls f whenever this process leads it. The context
+// of f ends before another process can lead, and f must stop all work before it returns.
 //
-// OMNIRELAY_CLUSTER names the cluster; the default is that of `make run`.
+// When f returns, Run releases the scope and campaigns again, so f may be called many times. To do
+// something only once, cancel ctx before f returns. Run returns nil after ctx has ended, or an error
+// if the cluster refuses the campaign. [client.Client.Run] has the details.
+//
+// Run creates the scope if it does not exist and the grants of this process cover it. It finds the
+// cluster and its certificate in the cluster file that the environment variable OMNIRELAY_CLUSTER
+// names. The default is the local cluster that "leaderd dev" or "make run" has started.
 func Run(ctx context.Context, scope string, f func(ctx context.Context, t Token) error) error {
 	c, err := client.New(client.Options{})
 	if err != nil {

@@ -29,21 +29,21 @@ func TestBilling(t *testing.T) {
 		old := cluster.AwaitLeader("billing", alice)
 		bob, ledger := start("bob"), cluster.Guard()
 
-		// Paused beyond her lease, Alice still believes that she leads. The ledger refuses her.
+		// Alice is paused until her lease expires. The ledger refuses her stale token.
 		cluster.Pause("alice")
 		next := cluster.AwaitLeader("billing", bob)
 		if err := ledger.Admit(t.Context(), next.Scope, next.Fence); err != nil {
 			t.Fatal(err)
 		}
 		if _, stale := fence.StaleFrom(ledger.Admit(t.Context(), old.Scope, old.Fence)); !stale {
-			t.Error("the ledger took Alice after Bob")
+			t.Error("the ledger admitted a stale token")
 		}
 		cluster.Resume("alice")
 		if cause := <-stopped; !errors.Is(cause, client.ErrLeaseLapsed) {
 			t.Errorf("Alice stopped because: %v", cause)
 		}
 
-		// Asked to hand over, or cut off, a function stops before the next begins.
+		// In a handover or partition, the old leader stops first.
 		cluster.Transfer("billing", alice)
 		if len(stopped) != 1 || !errors.Is(<-stopped, client.ErrHandOver) {
 			t.Error("Bob has not handed over")

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc"
 )
 
-// Network joins the machines of one bubble. A machine is the host of an address.
+// Network connects the machines of one test. A machine is identified by the host part of an address.
 type Network struct {
 	mu        sync.Mutex
 	listeners map[string]*listener
@@ -35,11 +35,11 @@ func newNetwork(latency time.Duration) *Network {
 	return n
 }
 
-// Cut holds all that is under way to and from a machine until Heal, as lost packets do that
-// TCP repeats.
+// Cut blocks all traffic to and from a machine until [Network.Heal]. Connections stay open and their data arrives
+// later, as when TCP retransmits lost packets.
 func (n *Network) Cut(machine string) { n.interrupt(machine, false) }
 
-// Mute does that to what comes from a machine; what is sent to it arrives.
+// Mute is like [Network.Cut], but blocks only what the machine sends.
 func (n *Network) Mute(machine string) { n.interrupt(machine, true) }
 
 func (n *Network) interrupt(machine string, hears bool) {
@@ -51,7 +51,7 @@ func (n *Network) interrupt(machine string, hears bool) {
 	n.cut[machine] = cut{make(chan struct{}), hears}
 }
 
-// Heal undoes Cut and Mute.
+// Heal undoes [Network.Cut] and [Network.Mute].
 func (n *Network) Heal(machine string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -97,7 +97,7 @@ func (n *Network) await(ctx context.Context, from, to string) error {
 	}
 }
 
-// Listen listens at an address of a machine, like alice:80, until the test ends at the latest.
+// Listen returns a listener for an address such as "alice:80". It is closed with the test.
 func (n *Network) Listen(address string) net.Listener {
 	l := &listener{address: address, conns: make(chan net.Conn), closed: make(chan struct{})}
 	n.mu.Lock()
@@ -107,7 +107,7 @@ func (n *Network) Listen(address string) net.Listener {
 	return l
 }
 
-// Dial connects a machine to an address.
+// Dial connects the machine from to an address.
 func (n *Network) Dial(ctx context.Context, from, address string) (net.Conn, error) {
 	to, _, err := net.SplitHostPort(address)
 	if err != nil {
@@ -136,12 +136,12 @@ func (n *Network) Dial(ctx context.Context, from, address string) (net.Conn, err
 	return &conn{near, endpoint(address)}, nil
 }
 
-// Transport sends HTTP requests from a machine.
+// Transport returns an HTTP transport that sends requests from the machine from.
 func (n *Network) Transport(from string) *http.Transport {
 	return &http.Transport{DialContext: func(ctx context.Context, _, address string) (net.Conn, error) { return n.Dial(ctx, from, address) }}
 }
 
-// DialOption has a gRPC client connect from a machine.
+// DialOption makes a gRPC client connect from the machine from.
 func (n *Network) DialOption(from string) grpc.DialOption {
 	return grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) { return n.Dial(ctx, from, address) })
 }

@@ -15,13 +15,13 @@ import (
 // patience bounds every wait, in virtual time.
 const patience = 5 * time.Minute
 
-// Registry makes the calls of an administrator: to declare, retire, cordon, drain, evict, and to read.
+// Registry returns an administrator's API client, which can declare, retire, cordon, drain, evict and read.
 func (c *Cluster) Registry() controlpb.LeadershipRegistryServiceClient {
 	return controlpb.NewLeadershipRegistryServiceClient(c.operator)
 }
 
-// Transfer asks the leader of a scope to hand it over, as soon as the member stands for it, and returns as
-// AwaitLeader does. Like an operator's it names a member, so give each process a MemberID of its own.
+// Transfer waits until a member campaigns for a scope, asks the leader to hand the scope over to it, and then
+// waits like [Cluster.AwaitLeader]. A transfer names a member id, so give each client its own.
 func (c *Cluster) Transfer(scope string, to *client.Client) client.Token {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
@@ -33,7 +33,8 @@ func (c *Cluster) Transfer(scope string, to *client.Client) client.Token {
 	return c.AwaitLeader(scope, to)
 }
 
-// AwaitLeader lets time pass until a member leads a scope, and its function has run as far as it gets without more.
+// AwaitLeader advances time until a member leads a scope and its function has blocked or returned. It fails the
+// test after five virtual minutes.
 func (c *Cluster) AwaitLeader(scope string, member *client.Client) (t client.Token) {
 	c.t.Helper()
 	c.await(fmt.Sprintf("%s to lead %s", member.MemberID(), scope), func() (leads bool) {
@@ -43,7 +44,7 @@ func (c *Cluster) AwaitLeader(scope string, member *client.Client) (t client.Tok
 	return t
 }
 
-// Guard returns the guard of a resource that starts now.
+// Guard returns a guard for a resource that starts now. A guard refuses stale fencing tokens.
 func (c *Cluster) Guard() *fence.Guard {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
@@ -59,7 +60,7 @@ func (c *Cluster) await(what string, met func() bool) {
 	c.t.Helper()
 	for began := time.Now(); !met(); time.Sleep(time.Millisecond + time.Since(began)/100) {
 		if time.Since(began) > patience {
-			c.t.Fatalf("leadershiptest: waited %v for %s; Options.Logger tells what happened", patience, what)
+			c.t.Fatalf("leadershiptest: waited %v for %s; set Options.Logger to see what happened", patience, what)
 		}
 	}
 	synctest.Wait()

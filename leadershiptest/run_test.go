@@ -150,3 +150,6 @@ func TestARunMayFollowACancelledRunAtOnce(t *testing.T) {
 		}
 	})
 }
+
+// An Example cannot be given a *testing.T, so the package's example runs here.
+func TestTheExample(t *testing.T) { testPartition(t) }
