@@ -1,9 +1,11 @@
-// Package leadershiptest runs a whole cluster inside a test, in the virtual time of testing/synctest: the real
-// nodes, API, gRPC, TLS and SDK, over a network and disks in memory. Minutes pass in a fraction of a second.
-// docs/testing.md has tests to begin with.
+// Package leadershiptest runs a whole cluster inside a test, so that you can test your leader election
+// code against pauses, partitions and handovers. It uses the real nodes, API, gRPC, TLS and SDK, with
+// an in-memory network and disks. It runs in the virtual time of [testing/synctest], where minutes pass
+// in a fraction of a second.
 //
-// A bubble ends only when everything in it does, and its time stands still while anything in it is busy or
-// waits for a real socket or file. What this package starts ends with the test.
+// Virtual time stops while any goroutine computes or waits for a real socket or file. A test ends only
+// when all its goroutines have exited, so yours must exit when the test's context ends. Everything
+// that this package starts is stopped with the test.
 package leadershiptest
 
 import (
@@ -38,8 +40,8 @@ const (
 	sessionsPerMember = 4
 )
 
-// Cluster is three nodes, each on a machine of its name: node-1, node-2 and node-3. Its methods are for the
-// goroutine of the test, which they end if they cannot do what they say.
+// Cluster is three nodes that run on the machines node-1, node-2 and node-3. Call its methods from the goroutine
+// of the test, because they fail the test if they cannot succeed.
 type Cluster struct {
 	*Network
 	nodes     []*node
@@ -58,6 +60,8 @@ type node struct {
 
 	mu   sync.Mutex
 	host *host.Host
+	api  *api.Server
+	auth *access.Authenticator
 	stop func()
 }
 
@@ -68,15 +72,16 @@ func (n *node) Host() *host.Host {
 	return n.host
 }
 
-// Options settle a Cluster.
+// Options configures a [Cluster].
 type Options struct {
-	// Latency is how long anything takes from one machine to another; 0: 1 ms.
+	// Latency is the one-way delay between machines. The default is 1 ms.
 	Latency time.Duration
-	// Logger is told what nodes log, and members that have none of their own; nil: nobody is.
+	// Logger receives the logs of the nodes, and of members that have no logger of their own. By default they are
+	// discarded.
 	Logger *slog.Logger
 }
 
-// Start starts three nodes, and returns when they serve. It is to be called within synctest.Test.
+// Start starts three nodes and returns when they are ready. It must be called within [synctest.Test].
 func Start(t testing.TB, o Options) *Cluster {
 	t.Helper()
 	synctest.Wait() // panics outside a bubble, and says so
@@ -95,13 +100,13 @@ func Start(t testing.TB, o Options) *Cluster {
 	return c
 }
 
-// Restart is a loss of power on the machines of some nodes at once, and their start: what was
-// not synced is gone.
+// Restart cuts the power of the named nodes at the same moment, and starts them again. Data that was not synced to
+// disk is lost.
 func (c *Cluster) Restart(names ...string) {
 	c.t.Helper()
 	nodes := slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return !slices.Contains(names, n.Name) })
 	if len(nodes) != len(names) {
-		c.t.Fatalf("leadershiptest: Restart%q: the nodes are node-1, node-2 and node-3", names)
+		c.t.Fatalf("leadershiptest: Restart%q: unknown or repeated node; the nodes are node-1, node-2 and node-3", names)
 	}
 	for _, n := range nodes {
 		n.disk.powerFails()
@@ -131,9 +136,7 @@ func (c *Cluster) start(n *node) {
 	gate := access.Gate{Limiter: limiter, Authenticator: must(access.New(access.Options{Cluster: clusterID, Entries: []access.Entry{members}}))}
 	server := api.New(api.Options{Source: h, Attach: func(deliver func(core.ReplicaMessage)) (api.Attachment, error) { return h.Attach(deliver) },
 		Gate: gate, Cluster: clusterID, NodeID: n.Name, SessionsPerMember: sessionsPerMember, MaxStreams: 1000, Logger: logger})
-	front := grpc.NewServer(append(server.ServerOptions(), grpc.Creds(credentials.NewTLS(&tls.Config{
-		Certificates: []tls.Certificate{pair(c.authority.IssueNode(n.Name, n.Name))}, ClientAuth: tls.VerifyClientCertIfGiven,
-		ClientCAs: c.roots(), MinVersion: tls.VersionTLS13})))...)
+	front := grpc.NewServer(append(server.ServerOptions(), grpc.Creds(credentials.NewTLS(c.serverTLS(n))))...)
 	server.Register(front)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -142,7 +145,7 @@ func (c *Cluster) start(n *node) {
 	running.Go(func() { _ = front.Serve(c.Listen(n.address())) })
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.host, n.stop = h, func() {
+	n.host, n.api, n.auth, n.stop = h, server, gate.Authenticator, func() {
 		front.Stop()
 		cancel()
 		running.Wait()
@@ -160,7 +163,7 @@ func (c *Cluster) send(messages []log.Message) {
 	})
 }
 
-// Registrar is the name of the node that leads the log that others reach; empty: there is none.
+// Registrar returns the name of the node that leads the cluster and is not cut off, or "" if there is none.
 func (c *Cluster) Registrar() (name string) {
 	for _, n := range c.nodes {
 		n.Host().View(func(_ *registry.Registry, s replica.Status) {
@@ -170,6 +173,15 @@ func (c *Cluster) Registrar() (name string) {
 		})
 	}
 	return name
+}
+
+func (c *Cluster) serverTLS(n *node) *tls.Config {
+	return &tls.Config{Certificates: []tls.Certificate{pair(c.authority.IssueNode(n.Name, n.Name))},
+		ClientAuth: tls.VerifyClientCertIfGiven, ClientCAs: c.roots(), MinVersion: tls.VersionTLS13}
+}
+
+func (c *Cluster) clientTLS(cert tls.Certificate) *tls.Config {
+	return &tls.Config{RootCAs: c.roots(), Certificates: []tls.Certificate{cert}, MinVersion: tls.VersionTLS13}
 }
 
 func (c *Cluster) roots() *x509.CertPool {

@@ -12,8 +12,8 @@ import (
 	"github.com/omnirelay/leadership/core"
 )
 
-// Member returns a client of the SDK on a machine that is named like o.MemberID. It may lead any scope, and is
-// closed with the test. How it reaches the cluster and which clock it reads is set here. No tokens are signed.
+// Member returns an SDK client on a machine named o.MemberID. The client may lead any scope, and is closed with
+// the test. Member overrides the options for the connection and the clock, and turns signed tokens off.
 func (c *Cluster) Member(o client.Options) *client.Client {
 	c.t.Helper()
 	if err := core.CheckMemberID("MemberID", o.MemberID); err != nil {
@@ -26,7 +26,7 @@ func (c *Cluster) Member(o client.Options) *client.Client {
 
 func (c *Cluster) connect(machine string, cert tls.Certificate, o client.Options) *client.Client {
 	c.t.Helper()
-	proof := credentials.NewTLS(&tls.Config{RootCAs: c.roots(), Certificates: []tls.Certificate{cert}, MinVersion: tls.VersionTLS13})
+	proof := credentials.NewTLS(c.clientTLS(cert))
 	o.Dial = func(endpoint string) (client.Conn, error) {
 		return grpc.NewClient("passthrough:///"+endpoint, grpc.WithTransportCredentials(proof), c.DialOption(machine))
 	}
@@ -49,28 +49,29 @@ func (c *Cluster) clockOf(member string) *clock {
 	c.t.Helper()
 	found, ok := c.clocks.Load(member)
 	if !ok {
-		c.t.Fatalf("leadershiptest: there is no member %q; Member makes one", member)
+		c.t.Fatalf("leadershiptest: unknown member %q; create it with Cluster.Member first", member)
 	}
 	return found.(*clock)
 }
 
-// Pause is a process that stands still until Resume: nobody hears of it, and it does not notice that its lease
-// ends. Its goroutines do run, so what they do meanwhile is what a real one would do on waking up, before it looks
-// at the clock. A guard must refuse that.
+// Pause simulates a frozen process until [Cluster.Resume]. It cuts the member off and stops its lease clock, so
+// the member does not notice that its lease ends. Its goroutines keep running, like those of a real process that
+// has woken up and has not yet read the clock. A guard must refuse what they do.
 func (c *Cluster) Pause(member string) {
 	c.t.Helper()
 	c.clockOf(member).Stop()
 	c.Cut(member)
 }
 
-// Resume undoes Pause.
+// Resume undoes [Cluster.Pause].
 func (c *Cluster) Resume(member string) {
 	c.t.Helper()
 	c.clockOf(member).Go()
 	c.Heal(member)
 }
 
-// Suspend is a machine that wakes up after a sleep of d: the clock of its leases has gone on, its timers have not.
+// Suspend simulates a member's machine waking up after a sleep of d. Its lease clock jumps forward, but its timers
+// do not.
 func (c *Cluster) Suspend(member string, d time.Duration) {
 	c.t.Helper()
 	c.clockOf(member).Sleep(d)

@@ -1,14 +1,10 @@
 package leadershiptest
 
 import (
-	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"os"
-	"strconv"
 	"testing"
-	"testing/cryptotest"
-	"testing/synctest"
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
@@ -18,27 +14,13 @@ import (
 // TestSwarm troubles one machine of six after another, often the registrar's: it is cut off,
 // wholly or in one direction; a member sleeps; one node loses power, or all do. A leader loses
 // its scope only when it was its own machine, or no registrar is found for too long.
-//
-// A seed settles what is cut and when. The order of goroutines is Go's own: what a seed finds
-// it finds again often, not always, but under make virtual. LEADERSHIP_TEST_SEED runs one.
+// make virtual repeats a seed exactly.
 func TestSwarm(t *testing.T) {
-	first, seeds := uint64(0), uint64(10)
+	seeds := uint64(10)
 	if os.Getenv("LEADERSHIP_CHAOS") != "" {
 		seeds = 100
 	}
-	if text := os.Getenv("LEADERSHIP_TEST_SEED"); text != "" {
-		var err error
-		if first, err = strconv.ParseUint(text, 10, 64); err != nil {
-			t.Fatalf("LEADERSHIP_TEST_SEED: %v", err)
-		}
-		seeds = 1
-	}
-	for seed := first; seed < first+seeds; seed++ {
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			cryptotest.SetGlobalRandom(t, seed)
-			synctest.Test(t, func(t *testing.T) { swarm(t, rand.New(rand.NewPCG(seed, 0))) })
-		})
-	}
+	forSeeds(t, seeds, func(t *testing.T, seed uint64) { swarm(t, rand.New(rand.NewPCG(seed, 0))) })
 }
 
 func swarm(t *testing.T, r *rand.Rand) {
