@@ -29,9 +29,10 @@ func Example() {
 
 	// The leader's side.
 	var gate route.Gate
-	go http.Serve(listener, gate.Handler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	greet := gate.Handler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintln(w, "hello from process", os.Getpid())
-	})))
+	}))
+	go func() { log.Fatal(http.Serve(listener, greet)) }()
 	go func() { log.Fatal(c.Run(ctx, []client.Scope{{ID: "greeter"}}, gate.Serve)) }()
 
 	// The caller's side.
@@ -42,7 +43,7 @@ func Example() {
 			log.Print(err)
 			continue
 		}
-		io.Copy(os.Stdout, answer.Body)
+		_, _ = io.Copy(os.Stdout, answer.Body)
 		answer.Body.Close()
 	}
 }

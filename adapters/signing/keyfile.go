@@ -18,7 +18,7 @@ const keyFileMode fs.FileMode = 0o600
 func CreateKeyFile(path string, s *KeySet) error {
 	return disk.Change(path, keyFileMode, func() ([]byte, error) {
 		if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
-			return nil, fmt.Errorf("%s: is there already; a new key set would end every token of the old one", path)
+			return nil, fmt.Errorf("%s: already exists; a new key set would invalidate every token of the old one", path)
 		}
 		return s.JSON()
 	})

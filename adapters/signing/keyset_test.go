@@ -153,7 +153,7 @@ func TestAChangeIsWholeOrNotAtAll(t *testing.T) {
 	before, err := os.ReadFile(s.file)
 	s.must(err)
 	set := NewKeySet(s.clock.now())
-	wantError(t, CreateKeyFile(s.file, set), "is there already")
+	wantError(t, CreateKeyFile(s.file, set), "already exists")
 	wantError(t, ChangeKeyFile(s.file, func(k *KeySet) error {
 		_, _ = k.Add(s.clock.now())
 		return errors.New("changed my mind")
