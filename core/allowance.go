@@ -2,13 +2,15 @@ package core
 
 import "time"
 
-// Allowance is a token bucket: it allows burst actions at once and refills by one every `every`.
+// Allowance is a token bucket that limits the rate of an action.
 type Allowance struct {
 	left, burst int
 	every       time.Duration
 	filledAt    Time
 }
 
+// NewAllowance returns a full bucket that allows burst actions at once, and one more after each interval
+// every.
 func NewAllowance(now Time, burst int, every time.Duration) Allowance {
 	return Allowance{left: burst, burst: burst, every: every, filledAt: now}
 }

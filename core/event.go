@@ -13,24 +13,25 @@ import (
 // never renumber them.
 type EventKind uint32
 
+// The kinds of events.
 const (
 	EventSnapshot       EventKind = 1 // the leader of a scope when a stream begins; never in the log
 	EventObserved       EventKind = 2 // a marker in a stream: ReasonSnapshotEnd or ReasonResync; never in the log
 	EventElected        EventKind = 3
 	EventRenewed        EventKind = 4 // sent only to readers that ask for it; never in the log
 	EventLost           EventKind = 5 // the leadership ended because the scope was retired
-	EventExpired        EventKind = 6 // the leadership ended because the session did, or because the leader of a FAST scope fell silent
-	EventSteppedDown    EventKind = 7 // the leader gave up the scope or closed its session
+	EventExpired        EventKind = 6 // the leadership ended because the session did, or because the leader of a FAST scope stopped responding
+	EventSteppedDown    EventKind = 7 // the leader resigned the scope or closed its session
 	EventDrainRequested EventKind = 8 // the leader was asked to hand over the scope, for any reason, not only a drain
 	EventDrainCancelled EventKind = 9 // that request was withdrawn
 	EventScopeDeclared  EventKind = 10
 	EventScopeRetired   EventKind = 11
-	EventSplitBrain     EventKind = 12 // two members may lead one scope, a leader is gone while its lease lives, or the log was set back
+	EventSplitBrain     EventKind = 12 // two members may lead one scope, a leader is gone while its lease lives, or the log was rolled back
 
 	// Events about members and nodes; they have no scope.
 	EventMemberCordoned   EventKind = 13
 	EventMemberUncordoned EventKind = 14
-	EventMemberObserved   EventKind = 15 // gossip's objection to electing a member changed
+	EventMemberObserved   EventKind = 15 // gossip made a member ineligible for election, or eligible again
 	EventNodeAdded        EventKind = 16 // as a learner
 	EventNodePromoted     EventKind = 17
 	EventNodeRemoved      EventKind = 18
@@ -47,6 +48,7 @@ var eventKindNames = [...]string{
 	EventRegistrarMoved: "REGISTRAR_MOVED",
 }
 
+// String returns the name that the API uses for the kind, such as "ELECTED".
 func (k EventKind) String() string {
 	if int(k) < len(eventKindNames) && eventKindNames[k] != "" {
 		return eventKindNames[k]
@@ -70,15 +72,15 @@ const (
 	ReasonExpired       = "session-expired"
 	ReasonSuspected     = "session-silent" // only for scopes with FAST failover
 	ReasonResigned      = "resigned"
-	ReasonMoved         = "registry-moved" // the registry moved to another log, or its fence jumped: every session ended
+	ReasonMoved         = "registry-moved" // the registry moved to another log, or its fencing counter was advanced; every session ended
 	ReasonScopeDeclared = "declared"
 	ReasonScopeRetired  = "retired"
 	ReasonCordon        = "cordon" // a cordon with a drain has AskDrain instead
 	ReasonUncordon      = "uncordon"
 )
 
-// Record is one change: an event of the stream and, identically, a record of the audit trail. It
-// is never modified once it is made.
+// Record is one change of the registry. It serves both as an event in a stream and as an entry in the
+// audit trail, and must not be modified.
 type Record = logpb.Record
 
 // Cursor is a position in the event stream: after event Ordinal of the log entry at Revision.
@@ -88,6 +90,7 @@ type Cursor struct {
 	Ordinal  uint32
 }
 
+// Compare returns -1, 0 or +1 if c is before, equal to or after d.
 func (c Cursor) Compare(d Cursor) int {
 	return cmp.Or(cmp.Compare(c.Revision, d.Revision), cmp.Compare(c.Ordinal, d.Ordinal))
 }
@@ -97,7 +100,7 @@ func (c Cursor) String() string {
 	return strconv.FormatUint(c.Revision, 10) + "." + strconv.FormatUint(uint64(c.Ordinal), 10)
 }
 
-// ParseCursor parses the output of String.
+// ParseCursor parses the output of [Cursor.String].
 func ParseCursor(s string) (Cursor, error) {
 	rev, ord, ok := strings.Cut(s, ".")
 	if !ok || len(s) > 32 {
@@ -111,6 +114,8 @@ func ParseCursor(s string) (Cursor, error) {
 	return Cursor{Revision: r, Ordinal: uint32(o)}, nil
 }
 
+// ParseDecimal parses an unsigned decimal number of the given bit size. It refuses signs and leading
+// zeros.
 func ParseDecimal(s string, bits int) (uint64, error) {
 	if s == "" || (len(s) > 1 && s[0] == '0') || s[0] == '+' {
 		return 0, fmt.Errorf("not a canonical decimal")
@@ -118,4 +123,5 @@ func ParseDecimal(s string, bits int) (uint64, error) {
 	return strconv.ParseUint(s, 10, bits)
 }
 
+// CursorOf returns the position directly after a record.
 func CursorOf(r *Record) Cursor { return Cursor{Revision: r.Revision, Ordinal: r.Ordinal} }

@@ -5,38 +5,38 @@ import (
 	"maps"
 )
 
-// Guard is what a resource asks before it applies a leader's action. For each scope it admits a
-// fence at or above the highest admitted so far and refuses every lower one, whatever clocks,
-// networks or leaders believe (Kleppmann 2016, "How to do distributed locking").
+// Guard protects a resource from former leaders. For each scope it keeps a high-water mark, the highest
+// fencing token that it has admitted, and refuses every lower one. This holds whatever clocks and networks
+// do (Kleppmann 2016, "How to do distributed locking").
 //
-// The marks must outlive the resource's process: persist the mark in the same atomic step as the
-// action's effect, and pass the marks to NewGuard after a restart. A Guard is not safe for
-// concurrent use.
+// The marks must survive a restart of the resource. Store a mark in the same atomic step as the effect of
+// its action, and pass the stored marks to [NewGuard]. A Guard is not safe for concurrent use.
 type Guard struct {
 	marks map[string]uint64
 }
 
-// StaleError refuses an action whose fence is lower than one already admitted.
+// StaleError is the error for an action whose fencing token is lower than one already admitted.
 type StaleError struct {
 	Scope    string
 	Fence    uint64 // of the action
 	Required uint64 // the lowest fence that would be admitted
 }
 
+// Error implements the error interface.
 func (e *StaleError) Error() string {
 	return fmt.Sprintf("stale leader of %q: fence %d, at least %d is required", e.Scope, e.Fence, e.Required)
 }
 
-// NewGuard returns a guard that starts from persisted marks; nil means none.
+// NewGuard returns a guard that starts from stored high-water marks, keyed by scope. marks may be nil.
 func NewGuard(marks map[string]uint64) *Guard {
 	g := &Guard{marks: make(map[string]uint64, len(marks))}
 	maps.Copy(g.marks, marks)
 	return g
 }
 
-// Admit admits an action of the scope's leader under fence and raises the mark. Otherwise it
-// leaves the mark unchanged and returns a *StaleError, or an *Error when the scope id or fence is
-// malformed or MaxGuardScopes is reached.
+// Admit admits an action with the given fencing token and raises the scope's mark to it. It returns a
+// [*StaleError] if the token is below the mark. It returns an [*Error] if the scope id or the token is
+// invalid, or if the guard already tracks [MaxGuardScopes] scopes. After an error the mark is unchanged.
 func (g *Guard) Admit(scope string, fence uint64) error {
 	if err := g.Check(scope, fence); err != nil {
 		return err
@@ -45,8 +45,8 @@ func (g *Guard) Admit(scope string, fence uint64) error {
 	return nil
 }
 
-// Check is Admit without raising the mark, for a resource that raises it in the transaction that
-// applies the action.
+// Check is like [Guard.Admit], but does not raise the mark. Use it if the resource raises the mark in the
+// transaction that applies the action.
 func (g *Guard) Check(scope string, fence uint64) error {
 	if fence == 0 {
 		return Invalid("fence", "must not be 0")
@@ -66,7 +66,7 @@ func (g *Guard) Check(scope string, fence uint64) error {
 	return nil
 }
 
-// Mark is the highest fence admitted for the scope; 0 means none.
+// Mark returns the highest fencing token admitted for the scope, or 0 if there is none.
 func (g *Guard) Mark(scope string) uint64 { return g.marks[scope] }
 
 // Marks returns a copy of all marks, for the caller to persist.

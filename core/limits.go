@@ -2,17 +2,17 @@ package core
 
 import "time"
 
-// SuspicionGrace is how long other replicas have to hear from a member whose connection broke
-// before its session is noted silent: TTL/20, at most 40 ms.
+// SuspicionGrace returns how long a member whose connection broke has to reach another replica before its
+// session is marked unresponsive: TTL/20, at most 40 ms.
 func SuspicionGrace(ttl time.Duration) time.Duration {
 	return min(ttl/20, 40*time.Millisecond)
 }
 
-// Limits on all external input. registry/limits_test.go checks how they relate to each other.
-// Exceeding a limit is an error with CodeLimit; nothing is silently truncated.
+// Limits on all external input, and default settings. A request that exceeds a limit is refused; nothing
+// is truncated silently.
 //
-// What many could fill together has a limit for all of it, besides that for each: only so do the
-// specifications of all scopes and the stands of all sessions fit a snapshot.
+// Resources that members share have a limit on the total as well as on each item, so that the whole
+// registry fits into a snapshot.
 const (
 	MaxScopes          = 100_000  // declared scopes
 	MaxStoodScopes     = 75_000   // members can declare scopes up to this total; the rest is reserved for administrators
@@ -22,7 +22,7 @@ const (
 	MaxRemovedNodes    = 4_096    // names of removed nodes, which are never reused
 	MaxNodeName        = 63       // bytes
 	MaxAddress         = 261      // bytes: a host name, a colon and a port
-	MaxStands          = 256      // stands of one session
+	MaxStands          = 256      // candidacies of one session
 	MaxStandBytes      = 16 << 10 // all selectors of one session, encoded
 	MaxLabels          = 16       // labels of a scope, session or selector
 	MaxLabelKey        = 63       // bytes
@@ -38,7 +38,7 @@ const (
 	MaxWeight          = 1_000
 	MaxPriority        = 1_000_000 // the lowest priority is its negative
 	MaxScopeBytes      = 32 << 20  // specifications of all scopes together, encoded
-	MaxSessionBytes    = 24 << 20  // labels and stands of all sessions together, encoded
+	MaxSessionBytes    = 24 << 20  // labels and candidacies of all sessions together, encoded
 	MaxAskBytes        = 12 << 20  // pending requests to hand scopes over, all together, encoded
 	MaxScopesPerCmd    = 1_024     // scopes declared or retired by one command
 	MaxLeads           = 16_384    // scopes that one session leads; at its end all of them are vacated by one entry
@@ -49,16 +49,16 @@ const (
 	MaxUncommitted     = 16 << 20  // bytes proposed but not committed
 	MaxPending         = 4_096     // requests one replica has waiting for a reply
 	MaxReplies         = 16_384    // replies kept to recognize retries
-	MaxViewBytes       = 512 << 10 // approximate size of one view: what a member is told at once about what it leads
+	MaxViewBytes       = 512 << 10 // approximate size of one View
 	MaxHistory         = 32_768    // records kept in memory and in snapshots
 	MaxHistoryBytes    = 24 << 20  // size of these records
 	MaxAttached        = 10_000    // member connections of one replica
-	MaxGuardScopes     = 131_072   // scopes one guard keeps marks for
+	MaxGuardScopes     = 131_072   // scopes for which one guard keeps high-water marks
 	MaxClaims          = 64        // claims in one keepalive
 	MaxWhy             = 256       // bytes of an operator's reason in the audit trail
 	MaxGossipMembers   = 2_048     // members whose gossip state a replica keeps
-	MaxResigns         = 200       // scopes given up by one command, so that it fits a request of 64 KiB
-	MaxRests           = 800_000   // sessions that rest from scopes, each counted for each scope
+	MaxResigns         = 200       // scopes that one command resigns
+	MaxRests           = 800_000   // back-offs of all sessions, one per session and scope
 	MaxInFlight        = 64        // keepalives whose sending time a member remembers
 	MaxSnapshotBytes   = 128 << 20 // more than all limits above allow together
 	MaxLogBytes        = 64 << 20  // applied entries kept before a snapshot replaces them
@@ -86,12 +86,12 @@ const (
 	DefaultScopesPerMember   = 25_000 // existing scopes that one member has declared
 )
 
-// KeepaliveInterval is how often a member renews its session: TTL/5.
+// KeepaliveInterval returns how often a member renews its session: TTL/5.
 func KeepaliveInterval(ttl time.Duration) time.Duration { return ttl / 5 }
 
-// NoteAfter is how long a session is silent before the registrar notes it in the log, and the
-// interval of further notes: 0.4 TTL.
+// NoteAfter returns how long a session must be silent before the registrar marks it unresponsive in the
+// log: 0.4 TTL. The registrar repeats the note at the same interval.
 func NoteAfter(ttl time.Duration) time.Duration { return ttl * 2 / 5 }
 
-// HeardLease is the minimum time a session without a note of silence still has to live.
+// HeardLease returns the minimum remaining lifetime of a session that is not marked unresponsive.
 func HeardLease(ttl time.Duration) time.Duration { return ttl - NoteAfter(ttl) }

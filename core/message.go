@@ -16,7 +16,7 @@ type Claim struct {
 	Fence uint64
 }
 
-// GossipNews is the latest that gossip says of one member. It is only advice: it may be wrong,
+// GossipNews is the latest health of one member according to gossip. It is only advice: it may be wrong,
 // late, and different on every replica.
 type GossipNews struct {
 	MemberID string
@@ -25,9 +25,10 @@ type GossipNews struct {
 	Unsupported bool
 }
 
-// Health is what gossip says of a member.
+// Health is the state of a member according to gossip.
 type Health uint8
 
+// The states of [Health].
 const (
 	HealthUnknown Health = iota // gossip does not know the member, or has forgotten it
 	HealthAlive
@@ -40,7 +41,8 @@ const (
 type MemberMessage struct {
 	Keepalive *Keepalive
 	Command   *logpb.Command // OpenSession, CloseSession, Stand, Withdraw, Resign
-	// More says that another command follows at once: this one may wait for it, to share its log entry.
+	// More means that another command follows immediately. This command may wait for it, so that both share a
+	// log entry.
 	More bool
 }
 
@@ -53,11 +55,11 @@ type Keepalive struct {
 	Cursor uint64
 	// ViewPosition is the Position of the last view the member applied; 0 asks for a full view.
 	ViewPosition uint64
-	// Claims are the scopes the member believes it leads, at most MaxClaims. When there are more,
-	// they take turns from one keepalive to the next.
+	// Claims lists the scopes for which the member holds a valid lease, at most [MaxClaims]. If there are
+	// more, successive keepalives list them in turn.
 	Claims []Claim
-	// Seen holds at most one claim: the highest fence that the member has led under or that a
-	// resource has required. If the registry never gave it, the log was set back.
+	// Seen holds at most one claim: the highest fencing token that the member has led under or that a resource
+	// has required. If the registry never issued that token, the log was rolled back.
 	Seen []Claim
 }
 
@@ -82,6 +84,7 @@ type Reply struct {
 
 var healthNames = [...]string{HealthUnknown: "unknown", HealthAlive: "alive", HealthSuspect: "suspect", HealthDead: "dead", HealthLeft: "left"}
 
+// String returns the name of the state, such as "alive".
 func (h Health) String() string {
 	if int(h) < len(healthNames) {
 		return healthNames[h]
@@ -89,9 +92,9 @@ func (h Health) String() string {
 	return fmt.Sprintf("health-%d", h)
 }
 
-// View tells a member which grants its session received, or was asked to hand over, since an
-// earlier view. Its size is bounded: when More is set, the next part follows once the member has
-// confirmed this one. Grants that the member gave up itself are not mentioned.
+// View tells a member which scopes its session was granted, or was asked to hand over, since an earlier
+// view. Its size is bounded: if More is set, the next part follows after the member has confirmed this
+// one. A view does not mention scopes that the member resigned.
 type View struct {
 	Session  SessionID
 	Revision uint64

@@ -47,8 +47,8 @@ func ParseScopeID(id string) error {
 	return nil
 }
 
-// CheckScopePattern checks a pattern of scope ids, as grants and streams take it: one id, or PREFIX/* for all
-// ids that begin with PREFIX/.
+// CheckScopePattern checks a pattern of scope ids, as used by grants and event streams. A pattern is one
+// id, or PREFIX/* for all ids that begin with PREFIX/.
 func CheckScopePattern(pattern string) error {
 	prefix, open := strings.CutSuffix(pattern, "/*")
 	switch {
@@ -60,7 +60,7 @@ func CheckScopePattern(pattern string) error {
 	return ParseScopeID(prefix + "/x")
 }
 
-// MatchScope reports whether the pattern (see CheckScopePattern) matches the id.
+// MatchScope reports whether a pattern matches a scope id. See [CheckScopePattern].
 func MatchScope(pattern, id string) bool {
 	if prefix, open := strings.CutSuffix(pattern, "*"); open {
 		return strings.HasPrefix(id, prefix)
@@ -85,7 +85,7 @@ func checkName(field, s string, limit int) error {
 	return nil
 }
 
-// CheckText accepts up to limit bytes of printable UTF-8.
+// CheckText checks that s is at most limit bytes of printable UTF-8. The error names field.
 func CheckText(field, s string, limit int) error {
 	if len(s) > limit {
 		return Invalid(field, "%d bytes long; at most %d are allowed", len(s), limit)
@@ -100,6 +100,7 @@ func CheckText(field, s string, limit int) error {
 // operator must not change how other text is displayed.
 func controls(r rune) bool { return unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) }
 
+// CheckLabels checks the number, keys and values of labels. The error names field.
 func CheckLabels(field string, labels map[string]string) error {
 	if len(labels) > MaxLabels {
 		return Invalid(field, "%d labels; at most %d are allowed", len(labels), MaxLabels)
@@ -179,6 +180,7 @@ func ValidateSelector(sel *logpb.Selector) error {
 	return CheckLabels("selector.labels", sel.GetLabels())
 }
 
+// SameSelector reports whether two selectors have the same conditions.
 func SameSelector(a, b *logpb.Selector) bool {
 	return a.GetId() == b.GetId() && a.GetKind() == b.GetKind() && a.GetNamespace() == b.GetNamespace() &&
 		maps.Equal(a.GetLabels(), b.GetLabels())
@@ -189,8 +191,8 @@ func SortedKeys[K interface{ ~string | ~uint64 }, V any](m map[K]V) []K {
 	return SortedKeysWhere(m, nil)
 }
 
-// SortedKeysWhere returns the sorted keys of the values that wanted accepts; nil accepts all. Core
-// ranges over maps only here, so that every output has the same order on every replica.
+// SortedKeysWhere returns the sorted keys of the values that wanted accepts, or all keys if wanted is nil.
+// The core packages iterate over maps only through it, so that every replica produces the same order.
 func SortedKeysWhere[K interface{ ~string | ~uint64 }, V any](m map[K]V, wanted func(V) bool) []K {
 	if len(m) == 0 {
 		return nil
@@ -208,8 +210,8 @@ func SortedKeysWhere[K interface{ ~string | ~uint64 }, V any](m map[K]V, wanted 
 	return keys
 }
 
-// Emptied returns m without its entries, or a new map if it had many: it takes long to range over a
-// map that was large once, however few entries it has now.
+// Emptied returns an empty map. It reuses m unless m is large, because iterating over a map stays slow
+// once the map has grown.
 func Emptied[K comparable, V any](m map[K]V) map[K]V {
 	if len(m) > 64 {
 		return map[K]V{}

@@ -21,6 +21,7 @@ func (t Time) Add(d time.Duration) Time {
 	return t + Time(d)
 }
 
+// Sub returns the duration t-u.
 func (t Time) Sub(u Time) time.Duration { return time.Duration(t - u) }
 
 // Epsilon bounds a clock's rate error against true time, in parts per thousand. 0 means
@@ -30,6 +31,7 @@ type Epsilon int64
 // DefaultEpsilon is 1 %, about fifty times the drift of a crystal.
 const DefaultEpsilon Epsilon = 10
 
+// Permille returns the bound in parts per thousand, with the default applied.
 func (e Epsilon) Permille() int64 {
 	if e == 0 {
 		return int64(DefaultEpsilon)

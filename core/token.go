@@ -8,34 +8,33 @@ type SessionID uint64
 // NodeID identifies a node that keeps the registry. 0 means none.
 type NodeID uint64
 
-// Failover says when a scope whose leader fell silent gets another one.
+// Failover says when a scope gets a new leader after its leader has stopped responding.
 type Failover uint8
 
 const (
-	// FailoverLease waits until the leader's session ends. Leadership is exclusive in real time as
-	// long as clocks keep within Epsilon.
+	// FailoverLease waits until the leader's session has expired. There is at most one leader at a time as
+	// long as every clock's rate error is within [Epsilon].
 	FailoverLease Failover = iota
-	// FailoverFast replaces a suspected leader at once. The old leader may still act; only the
-	// fence keeps its effects out.
+	// FailoverFast replaces an unresponsive leader at once. The old leader may still be acting, so only the
+	// fencing token protects resources.
 	FailoverFast
 )
 
-// Token identifies one leadership. It is constant during the term, and its fence is higher than
-// that of any earlier leadership.
+// Token identifies one leadership of one scope. Its Fence, the fencing token, is higher than that of every
+// earlier leadership.
 type Token struct {
 	Scope     string
 	ScopeKind string
 	LeaderID  string // member id
-	Address   string // host:port at which the leader takes calls; empty: it has published none
+	Address   string // host:port at which the leader serves requests; empty if it published none
 	Session   SessionID
 	Term      uint64 // counts from 1 for each scope
-	Fence     uint64 // unique in the registry, never reused
+	Fence     uint64 // the fencing token: unique in the registry and never reused
 	// IssuedAtWall is the registrar's wall clock at the election, in Unix nanoseconds.
 	// Informational.
 	IssuedAtWall int64
-	// ExpiresAtWall is when the leadership ends unless it is renewed, as known when the token was
-	// asked for: this process's wall clock, in Unix nanoseconds. It is 0 within core, which has no
-	// wall clock.
+	// ExpiresAtWall estimates when the leadership ends unless it is renewed, by this process's wall clock, in
+	// Unix nanoseconds. The host or the SDK sets it when it returns the token.
 	ExpiresAtWall int64
 	Labels        map[string]string
 	Failover      Failover
@@ -44,12 +43,12 @@ type Token struct {
 // Ask is a pending request to the leader of a scope to hand it over.
 type Ask struct {
 	Reason        string // AskTransfer, AskDrain, AskRebalance or AskRetire
-	To            string // member id of the successor; empty: chosen by the election rule
+	To            string // member id of the successor; if empty, the election rule chooses
 	CorrelationID string
-	// Final means that the leader has no time left: its belief ends when it reads this, and its lease is
-	// not renewed before it has said so.
+	// Final means that the leader has no time left. It stops leading when it reads the request, and its lease
+	// is not renewed until it has confirmed that.
 	Final bool
-	// Preparing means that the successor prepares, and that the leader is not asked yet.
+	// Preparing means that the successor is still preparing, and the leader has not been asked yet.
 	Preparing bool
 	Since     int64 // when it was asked, by the registrar's wall clock, in Unix nanoseconds; informational
 }
@@ -68,8 +67,8 @@ const (
 // Grant tells a member about one scope it leads.
 type Grant struct {
 	Token
-	Ask *Ask // nil: not asked to hand over
-	// Prepare means that the session does not lead the scope, but is to prepare for taking it over from the
+	Ask *Ask // nil unless the member is asked to hand over
+	// Prepare means that the session does not lead the scope yet. It should prepare to take over from the
 	// leader that Token names.
 	Prepare bool
 }

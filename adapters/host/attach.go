@@ -8,11 +8,11 @@ import (
 	"github.com/omnirelay/leadership/core/replica"
 )
 
-// Limits of what members outside of this process may take of the loop. They leave
-// three quarters of the inbox to the other replicas and to this node's own callers.
+// These limits keep members in other processes from taking more than a quarter of the inbox. The rest is
+// for other replicas and for this node's own callers.
 const (
-	// MaxAttachments bounds the attachments of one host: twice the sessions that a
-	// replica serves, since a call that renews once has one of its own.
+	// MaxAttachments is the maximum number of attachments of one host. It is twice the number of sessions that
+	// a replica serves, because a single renewal call has an attachment of its own.
 	MaxAttachments = 2 * core.MaxAttached
 	// maxWaiting bounds what one attachment may have waiting for the loop.
 	maxWaiting = 64
@@ -46,9 +46,9 @@ func (a *attachments) init() {
 	a.byConn = map[core.ConnID]*Attachment{}
 }
 
-// Attach connects a member to the replica. deliver is called, one message at a time, on
-// the host's loop: it must not block, and must not call the host or the attachment.
-// After Detach or Break has returned it is not called any more. The error is a *core.Error.
+// Attach connects a member in another process to this replica. The host calls deliver on its loop, with
+// one message at a time, until [Attachment.Detach] or [Attachment.Break] has returned. deliver must not
+// block, and must not call the host or the attachment. Errors have the type [*core.Error].
 func (h *Host) Attach(deliver func(core.ReplicaMessage)) (*Attachment, error) {
 	select {
 	case <-h.done:
@@ -67,9 +67,8 @@ func (h *Host) Attach(deliver func(core.ReplicaMessage)) (*Attachment, error) {
 	return at, nil
 }
 
-// Send hands a message of the member to the replica. False when too much of this
-// attachment, or of all, waits for the loop already, or after Detach: the message is
-// dropped, and the member repeats what matters.
+// Send passes a message from the member to the replica. It drops the message and returns false if too many
+// messages are waiting or the attachment has ended. The member repeats important messages.
 func (at *Attachment) Send(m core.MemberMessage) bool {
 	a := &at.host.attachments
 	a.mu.Lock()
@@ -86,12 +85,12 @@ func (at *Attachment) Send(m core.MemberMessage) bool {
 	return true
 }
 
-// Break ends the attachment as a connection that broke off: neither side wished it. If the
-// member is not heard of by another soon, its sessions are noted silent before their time.
+// Break ends the attachment because its connection failed. Unless the member reaches another node soon,
+// its sessions are marked unresponsive early.
 func (at *Attachment) Break() { at.end(log.Input{Broken: at.conn}) }
 
-// Detach ends the attachment. The sessions that used it live on until they are silent
-// for their TTL, or use another. It may be called more than once.
+// Detach ends the attachment. Its sessions expire after their TTL unless the member renews them through
+// another attachment. Detach may be called more than once.
 func (at *Attachment) Detach() { at.end(log.Input{Detached: at.conn}) }
 
 // end ends the attachment, once.

@@ -11,8 +11,8 @@ import (
 	"github.com/omnirelay/leadership/core/replica"
 )
 
-// Snapshot returns the tokens of all led scopes, sorted by scope, at one revision
-// of the local copy.
+// Snapshot returns the tokens of all current leaders, sorted by scope, and the revision of this node's
+// copy of the registry from which it read them.
 func (h *Host) Snapshot() (revision uint64, tokens []core.Token) {
 	var all *registry.Listing
 	h.View(func(g *registry.Registry, _ replica.Status) { revision, all = g.Revision(), g.List() })
@@ -23,7 +23,8 @@ func (h *Host) Snapshot() (revision uint64, tokens []core.Token) {
 	return revision, tokens
 }
 
-// Token returns the token of the scope's leader by the local copy.
+// Token returns the token of a scope's leader according to this node's copy of the registry, which may be
+// stale. To decide whether this process may act, use [Host.Holds].
 func (h *Host) Token(scope string) (t core.Token, led bool) {
 	h.View(func(g *registry.Registry, _ replica.Status) {
 		if t, led = g.Token(scope); led {
@@ -33,9 +34,9 @@ func (h *Host) Token(scope string) (t core.Token, led bool) {
 	return t, led
 }
 
-// CheckCursor starts a stream over when its reader's cursor lies ahead of all that was
-// ever acknowledged: it is of another history, and waiting would be silence. It asks
-// the quorum, no longer than ctx allows; without an answer the stream waits.
+// CheckCursor restarts a subscription from a snapshot if its cursor is ahead of the whole cluster. Such a
+// cursor comes from a different history, and the subscription would otherwise wait forever. If the cluster
+// does not answer before ctx ends, the subscription is left unchanged.
 func (h *Host) CheckCursor(ctx context.Context, sub *registry.Subscription) {
 	ahead := func() (is bool) {
 		h.View(func(g *registry.Registry, _ replica.Status) { is = sub.Ahead(g) })
@@ -46,12 +47,13 @@ func (h *Host) CheckCursor(ctx context.Context, sub *registry.Subscription) {
 	}
 }
 
-// Subscribe yields the event stream from the cursor on, or, when it is nil, from
-// a snapshot, until ctx or the host ends. A consumer that is too slow for the
-// retained history meets an OBSERVED item with core.ReasonResync.
+// Subscribe yields the events after the cursor resume, until ctx ends or the host stops. If resume is nil,
+// the stream begins with a snapshot. A consumer that falls behind the retained history gets an OBSERVED
+// item with [core.ReasonResync], and then a new snapshot.
 //
-// Nothing is yielded before this node can vouch for its copy. When it cannot for five to ten seconds, the stream
-// ends with an error of core.CodeUnavailable: what it told may have changed. Subscribe again with the last cursor.
+// Nothing is yielded until this node is ready. If the node is not ready for five to ten seconds, the
+// stream ends with [core.CodeUnavailable], because the leaders that it reported may have changed.
+// Subscribe again with the last cursor.
 func (h *Host) Subscribe(ctx context.Context, filter registry.Filter, resume *core.Cursor) iter.Seq2[registry.StreamItem, error] {
 	return func(yield func(registry.StreamItem, error) bool) {
 		sub := registry.NewSubscription(filter, resume)

@@ -8,8 +8,8 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 )
 
-// ExpiresAt is the published bound of a session, in Unix nanoseconds: see
-// replica.Replica.ExpiresAt. Advisory; nothing decides by it.
+// ExpiresAt estimates when a session expires unless it is renewed, in Unix nanoseconds. The estimate is
+// for display; do not base decisions on it. See [replica.Replica.ExpiresAt].
 func (h *Host) ExpiresAt(id core.SessionID) (wall int64) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
@@ -22,8 +22,8 @@ func (h *Host) expiresAt(id core.SessionID) (wall int64) {
 	return time.Now().Add(h.replica.ExpiresAt(now, id).Sub(now)).UnixNano()
 }
 
-// Poll takes up to limit items that follow in a reader's stream. again is how long to wait
-// for more if nothing changes before.
+// Poll returns up to limit further items of a subscription. Call it again when [Host.Changed] fires, or at
+// the latest after the duration again.
 func (h *Host) Poll(sub *registry.Subscription, limit int) (items []registry.StreamItem, again time.Duration) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()

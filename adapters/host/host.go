@@ -1,7 +1,13 @@
-// Package host runs a replica and its process's own member in the real world: one
-// loop that owns both, sleeps to the earliest deadline, and is woken by what
-// arrives. Everything that decides is in core; here is only the clock, the inbox
-// and the lock that lets others read.
+// Package host embeds a node of the leader election service in a Go program. A [Host] runs one replica of
+// the registry, which is the replicated record of who leads what. It can also run a member, which
+// campaigns for leadership on behalf of the program.
+//
+// Create a host with [New] and run it with [Host.Run]. Call [Host.Holds] before each action that needs
+// leadership, and pass the fencing token to the resource that you act on. Call [Host.Shutdown] to hand
+// over before you exit.
+//
+// A program that only takes part in elections should use the SDK, package client, with a separate cluster
+// of leaderd nodes.
 package host
 
 import (
@@ -23,49 +29,61 @@ import (
 	"github.com/omnirelay/leadership/core/store"
 )
 
-// Options of a Host.
+// Options configures a [Host].
+//
+// The callbacks may be nil. Unless noted otherwise they run on the host's loop, so they must not block or
+// call the host.
 type Options struct {
+	// Core configures the replica. The host sets Core.Seed.
 	Core log.Config
-	Log  log.Disk
+	// Log is the node's durable storage. Package raftlog provides one.
+	Log log.Disk
+	// Boot is what Log held when it was opened.
 	Boot log.Boot
-	// Store holds the log of the registry when Core.Store says so; else nil.
+	// Store is the external store that holds the log. Set it if and only if Core.Store is true.
 	Store Store
-	// Send hands messages to other replicas. It must not block.
+	// Send passes messages to other replicas, which receive them with [Host.Deliver]. It must not block, and
+	// it may drop messages. A single node needs no Send.
 	Send func([]log.Message)
-	// Member is this process's own member; nil when it only serves the registry.
-	// Instance and Seed are set by the host.
+	// Member configures this process's member. If it is nil, the node only serves the registry. The host sets
+	// Member.Instance and Member.Seed.
 	Member *lease.MemberConfig
+	// Stands lists what the member campaigns for.
 	Stands []Stand
-	// Evaluation bounds how long a check may lag behind its deadline; it also
-	// bounds how late a resumed machine notices. 0: 250 ms.
+	// Evaluation is the longest that the loop sleeps. It bounds how late the node notices a deadline after the
+	// machine was suspended. The default is [DefaultEvaluation].
 	Evaluation time.Duration
-	// The callbacks run on the loop: they must neither block nor call the host. Each
-	// may be nil.
+	// OnRecords receives new audit records, in order.
 	OnRecords func([]*core.Record)
-	OnMember  func(lease.MemberChange)
+	// OnMember is called when the member's session or one of its leaderships changes.
+	OnMember func(lease.MemberChange)
+	// OnPersist receives the duration of each write to Log.
 	OnPersist func(time.Duration)
+	// OnCommand receives the result code of each command sent with [Host.Do].
 	OnCommand func(core.Code)
 	// OnDropped is called by [Host.Deliver] and [Host.Gossip] when the inbox is full.
 	//
 	// Deprecated: The protocol repeats dropped messages, and [Host.Gossip] reports a drop by its result.
 	OnDropped func(reason string)
-	// OnKeepalive tells of the own member's keepalives: sent, or acknowledged.
+	// OnKeepalive is called when the member sends a keepalive, and when one is acknowledged.
 	OnKeepalive func(acknowledged bool)
-	// OnStoreCall tells of a call on the store and what became of it, unless Run's end
-	// cut it off. It runs beside the loop, on several goroutines at the same time.
+	// OnStoreCall reports each call to Store, except those that the end of [Host.Run] interrupts. It runs
+	// outside the loop, possibly on several goroutines at once.
 	OnStoreCall func(c *store.Call, reply *store.Reply, took time.Duration)
-	Logger      *slog.Logger
-	// Clock is what leases are measured with; nil: the machine's.
+	// Logger receives the host's log lines. If it is nil, they are discarded.
+	Logger *slog.Logger
+	// Clock measures leases. If it is nil, the host uses the machine's clock.
 	Clock clock.Source
 }
 
-// Stand is what the own member stands for.
+// Stand is a candidacy of the host's member: it campaigns for the scopes that Selector matches. Members
+// with a higher Priority are preferred.
 type Stand struct {
 	Selector *logpb.Selector
 	Priority int32
 }
 
-// DefaultEvaluation is the default of Options.Evaluation.
+// DefaultEvaluation is the default of [Options.Evaluation].
 const DefaultEvaluation = 250 * time.Millisecond
 
 // ownConn is the connection of the process's own member.
@@ -136,7 +154,7 @@ func (b *broadcast) wake() {
 	}
 }
 
-// New returns a host whose replica continues from boot. Run starts it.
+// New returns a host that resumes from o.Boot. Start it with [Host.Run].
 func New(o Options) (*Host, error) {
 	if o.Evaluation <= 0 {
 		o.Evaluation = DefaultEvaluation
@@ -187,9 +205,9 @@ func (h *Host) newMember(now core.Time) error {
 	return nil
 }
 
-// Run runs the loop until ctx ends or the replica halts. It returns nil in the
-// first case and the reason in the second; afterwards nothing is led from here, and
-// neither a call on the store nor a checkpoint is under way.
+// Run runs the node until ctx ends, and then returns nil. If the replica halts, for example after a disk
+// error, Run returns the cause. After Run has returned, the member leads nothing and no store call or
+// snapshot is in progress. Call Run only once.
 func (h *Host) Run(ctx context.Context) error {
 	var end context.CancelFunc
 	h.running, end = context.WithCancel(ctx)
@@ -258,16 +276,16 @@ func (h *Host) announce() {
 	}
 }
 
-// Changed returns a channel that is closed at the next change of the registry or
-// of the replica's status. Take it before looking, or a change may be missed.
+// Changed returns a channel that is closed at the next change of the registry or of the replica's status.
+// Get the channel before you read the state, or you may miss a change.
 func (h *Host) Changed() <-chan struct{} { return h.changed.next() }
 
-// NodesChanged is Changed for the table of nodes, the registrar, and whether this node is ready. Elections
-// do not close it.
+// NodesChanged is like [Host.Changed], but only for changes of the list of nodes, of the registrar (the
+// node that leads the log), and of this node's readiness.
 func (h *Host) NodesChanged() <-chan struct{} { return h.nodesChanged.next() }
 
-// View lets f read the registry and the status. f must be quick, must not keep
-// the registry, and must not call the host.
+// View calls f with this node's copy of the registry and its status. The copy may be stale; see
+// [Host.ReadBarrier]. f must return quickly, and must not modify or keep the registry or call the host.
 func (h *Host) View(f func(g *registry.Registry, s replica.Status)) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
@@ -280,7 +298,8 @@ func (h *Host) status() replica.Status {
 	return h.replica.Status()
 }
 
-// Deliver takes messages from another replica. One turn sees them all.
+// Deliver passes messages from another replica to this one. It does not block: if too many inputs are
+// waiting, it drops the messages, and their sender repeats them.
 func (h *Host) Deliver(messages ...log.Message) {
 	inputs := make([]log.Input, len(messages))
 	for i := range messages {
@@ -289,24 +308,24 @@ func (h *Host) Deliver(messages ...log.Message) {
 	h.delivered(h.inbox.offer(inputs...))
 }
 
-// Unreachable tells that sending to a replica failed.
+// Unreachable reports that a message to another replica could not be sent.
 func (h *Host) Unreachable(n core.NodeID) { h.inbox.offer(log.Input{Unreachable: n}) }
 
-// Removed tells that another node says that this one was removed from the cluster. The
-// loop ends with replica.ErrRemoved.
+// Removed reports that, according to another node, this node was removed from the cluster. [Host.Run] then
+// returns [replica.ErrRemoved].
 func (h *Host) Removed() { h.inbox.offer(log.Input{Removed: true}) }
 
-// Gossip tells the replica what gossip says of a member now; see core.GossipNews. It is
-// what holds, not what changed.
-// False when too much waits for the loop: then it is to be told again. It does not block.
+// Gossip reports the current health of a member according to gossip. It does not block. It returns false
+// if too many inputs are waiting; report the news again later.
 func (h *Host) Gossip(n core.GossipNews) bool {
 	return h.delivered(h.inbox.offer(log.Input{Gossip: &n}))
 }
 
-// Shutdown hands over everything in order: the own member stops acting and closes
-// its session, which elects the successors in one entry; then, if this replica is
-// the registrar, another takes the log over. It returns when both is done or ctx
-// ends; the loop still runs, until its context ends.
+// Shutdown hands over this node's work. The member stops leading and closes its session, which elects its
+// successors at once. Then, if this node leads the log, another node takes that over.
+//
+// Shutdown returns when both steps are done or ctx ends. [Host.Run] must be running, and continues until
+// its own context ends.
 func (h *Host) Shutdown(ctx context.Context) error {
 	memberErr := h.closeMember(ctx)
 	h.inbox.offer(log.Input{HandOver: true})

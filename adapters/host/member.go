@@ -93,7 +93,7 @@ func (h *Host) worthWaiting() core.Time {
 	return until
 }
 
-// MemberID is the id of the process's own member, empty when it has none.
+// MemberID returns the id of this process's member, or "" if there is none.
 func (h *Host) MemberID() string {
 	if h.o.Member == nil {
 		return ""
@@ -101,8 +101,8 @@ func (h *Host) MemberID() string {
 	return h.o.Member.MemberID
 }
 
-// Holds returns the token under which this process's member leads the scope at
-// this moment. It reads the clock: ask it before every action, and act at once.
+// Holds reports whether this process's member holds a valid lease for the scope, and returns its token. It
+// reads the clock on every call. Call it before each action, and act immediately.
 func (h *Host) Holds(scope string) (core.Token, bool) {
 	h.memberMu.Lock()
 	defer h.memberMu.Unlock()
@@ -117,8 +117,8 @@ func (h *Host) Holds(scope string) (core.Token, bool) {
 	return t, holds
 }
 
-// Held lists what the member believes it leads at this moment, and the reading of
-// this process's clock that it was asked with.
+// Held returns the leaderships for which this process's member holds a valid lease, and the clock reading
+// at which it checked them.
 func (h *Host) Held() (now core.Time, held []lease.Holding) {
 	h.memberMu.Lock()
 	defer h.memberMu.Unlock()
@@ -129,7 +129,8 @@ func (h *Host) Held() (now core.Time, held []lease.Holding) {
 	return now, h.member.Held(now)
 }
 
-// GiveUp ends a grant of the own member; see lease.Member.GiveUp.
+// GiveUp resigns the leadership with the given fencing token. Stop all work under that token first. See
+// [lease.Member.GiveUp].
 func (h *Host) GiveUp(scope string, fence uint64) {
 	h.withMember(func(m *lease.Member) { m.GiveUp(scope, fence) })
 	h.inbox.poke()

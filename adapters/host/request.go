@@ -50,8 +50,8 @@ func (h *Host) ask(ctx context.Context, input func(tag uint64) log.Input) answer
 	}
 }
 
-// Do executes a command through the log and returns its result. A refusal is an
-// *core.Error. When ctx ends first the outcome is unknown: do it again with the
+// Do appends a command to the log and returns its result. If the registry refuses the command, the error
+// is a [*core.Error]. If ctx ends first, the command may or may not have taken effect; retry it with the
 // same request id.
 func (h *Host) Do(ctx context.Context, c *logpb.Command) (*core.Result, error) {
 	a := h.ask(ctx, func(tag uint64) log.Input { return log.Input{Request: &log.RequestInput{Tag: tag, Command: c}} })
@@ -61,8 +61,8 @@ func (h *Host) Do(ctx context.Context, c *logpb.Command) (*core.Result, error) {
 	return a.result, a.err
 }
 
-// ReadBarrier returns nil once the local copy holds everything that was
-// acknowledged anywhere before the call.
+// ReadBarrier waits until this node's copy of the registry contains everything that any node had
+// acknowledged before the call. A read after it is linearizable.
 func (h *Host) ReadBarrier(ctx context.Context) error {
 	return h.ask(ctx, func(tag uint64) log.Input { return log.Input{Read: &log.ReadInput{Tag: tag}} }).err
 }

@@ -8,10 +8,10 @@ import (
 	"github.com/omnirelay/leadership/core/store"
 )
 
-// Store is the external store that holds the log; see store.Call.
+// Store is an external store that holds the log. [store.Call] describes the calls.
 type Store interface {
-	// Do makes one call and answers it, never with nil: at the latest at c.Timeout or
-	// when ctx ends, with store.Failed then. It is safe for concurrent use.
+	// Do makes one call and returns a reply, which must not be nil. If c.Timeout passes or ctx ends first, it
+	// must return a reply with the status [store.Failed]. Do must be safe for concurrent use.
 	Do(ctx context.Context, c *store.Call) *store.Reply
 }
 
