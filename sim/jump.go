@@ -34,7 +34,7 @@ func (s *store) operator() {
 // operatorNeeded reports whether a replica asks for an operator.
 func (s *store) operatorNeeded() bool {
 	return slices.ContainsFunc(s.w.replicas, func(r *replica) bool {
-		return r.up && strings.Contains(r.status.NotReadyReason, "an operator must jump the fence")
+		return r.up && strings.Contains(r.status.NotReadyReason, "an operator must advance the fencing counter")
 	})
 }
 

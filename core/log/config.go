@@ -93,12 +93,12 @@ func (c *Config) Validate() error {
 			problems = append(problems, core.Invalid(field, format, args...))
 		}
 	}
-	check(c.ID != 0, "id", "0 is nobody")
+	check(c.ID != 0, "id", "must not be 0")
 	check(c.Join || slices.Contains(c.Voters, c.ID), "voters", "replica %d is not among the voters %v", c.ID, c.Voters)
 	check(len(c.Voters) <= core.MaxReplicas, "voters", "%d replicas; at most %d are allowed", len(c.Voters), core.MaxReplicas)
 	sorted := slices.Sorted(slices.Values(c.Voters))
 	check(len(slices.Compact(sorted)) == len(c.Voters), "voters", "%v names a replica twice", c.Voters)
-	check(!c.Join || !c.Store, "join", "a registry in an external store is not joined; write every node under peers")
+	check(!c.Join || !c.Store, "join", "nodes cannot join a registry in an external store; list every node under peers")
 	check(c.ClusterID != "", "clusterId", "empty")
 	check(len(c.Name) <= core.MaxRequestID/2, "name", "%d bytes; at most %d are allowed", len(c.Name), core.MaxRequestID/2)
 	check(c.HeartbeatInterval > 0, "heartbeatInterval", "%v; want a positive duration", c.HeartbeatInterval)

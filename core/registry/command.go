@@ -91,7 +91,7 @@ func CompleteCommand(c *logpb.Command) error {
 // The error is an *Error that names the field.
 func ValidateCommand(c *logpb.Command) error {
 	if c.RequestId == "" {
-		return core.Invalid("requestId", "empty; every request carries an id of its own so that a retry has one effect")
+		return core.Invalid("requestId", "empty; give every request a unique id, so that a retry takes effect only once")
 	}
 	if err := cmp.Or(
 		core.CheckText("requestId", c.RequestId, core.MaxRequestID),
@@ -134,7 +134,7 @@ func validateKind(c *logpb.Command) error {
 			return core.Invalid("drain", "a drain needs a cordon; set cordoned too")
 		}
 		if k.Cordon.WithinNs != nil && !k.Cordon.Drain {
-			return core.Invalid("within", "is for a drain; set drain too")
+			return core.Invalid("within", "applies only to a drain; set drain too")
 		}
 		return cmp.Or(validateWithin(k.Cordon.WithinNs), core.CheckMemberID("memberId", k.Cordon.MemberId))
 	case *logpb.Command_Read:
@@ -216,7 +216,7 @@ func validateResign(r *logpb.Resign) error {
 	}
 	for _, l := range r.GivenUp {
 		if l.Fence == 0 {
-			return core.Invalid("fence", "must not be 0; use the fence of the token that is given up")
+			return core.Invalid("fence", "must not be 0; use the fencing token of the leadership to resign")
 		}
 		if err := core.ParseScopeID(l.Scope); err != nil {
 			return err

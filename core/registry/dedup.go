@@ -33,7 +33,7 @@ func (w *replyWindow) lookup(requestID string, base, now uint64) *core.Result {
 	}
 	if base < w.state.ReplyHorizon {
 		return &core.Result{Code: string(core.CodeTooOld), Field: "base", Revision: now,
-			Message: "the request may have been executed before the replies kept; read the state, then ask anew with a base at or above the revision given"}
+			Message: "the request may have been executed, but its reply is no longer kept; read the state, then send it again with a base of at least this revision"}
 	}
 	return nil
 }

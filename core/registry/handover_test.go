@@ -201,3 +201,14 @@ func TestARestoreWaitsOnlyForLiveSessions(t *testing.T) {
 		}
 	}
 }
+
+// A restore on raft ends with a jump in the log. For an old backup that follows the rules of version 1.
+func TestARestoreOfAnOldBackupForgetsEndedSessions(t *testing.T) {
+	s := &script{t: t, registryStory: registryStory{g: New(0), term: 1}}
+	s.ok("bootstrap", "open a ttl=1h", "close 1")
+	s.g.Relocate(Relocation{LongestTTL: time.Second})
+	s.applyUnchecked(&logpb.Command{RequestId: "jump", Kind: &logpb.Command_JumpFence{JumpFence: &logpb.JumpFence{Above: s.g.HighestGiven()}}})
+	if !s.g.JumpedOver(1) || s.g.Wait() != time.Second {
+		t.Errorf("elections wait for %v, want 1s", s.g.Wait())
+	}
+}

@@ -34,7 +34,7 @@ func (h *History) check() error {
 		return err
 	}
 	if last := h.Last(); last != nil && (!bytes.Equal(last.Hash, h.state.AuditHead) || last.Seq+1 != h.state.NextAuditSeq) {
-		return fmt.Errorf("the snapshot's history does not end with the record that its audit head names")
+		return fmt.Errorf("the snapshot is inconsistent: the last record of its history does not match its audit hash")
 	}
 	return nil
 }

@@ -166,19 +166,19 @@ func (g *Registry) addNode(c *logpb.AddNode) *core.Error {
 // if n cannot be added.
 func (g *Registry) admissible(n *logpb.Node) (known *logpb.Node, err *core.Error) {
 	if _, removed := g.state.RemovedNodes[n.Name]; removed {
-		return nil, core.Refuse(core.CodeConflict, "node %q was removed, and its name is never used again: its disk may have forgotten its votes; choose another name", n.Name)
+		return nil, core.Refuse(core.CodeConflict, g.worded("node %q was removed, and its name is never used again because its disk may have lost its votes; choose another name"), n.Name)
 	}
 	if known = g.NodeNamed(n.Name); known != nil {
 		switch {
 		case known.Stage == logpb.Node_STAGE_LEAVING:
 			return nil, core.Refuse(core.CodeConflict, "node %q is being removed; choose another name", n.Name)
 		case !sameNode(known, n):
-			return nil, core.Refuse(core.CodeConflict, "node %q is there with other addresses (peer %s); it announces new ones itself when it starts with them", n.Name, known.PeerAddress)
+			return nil, core.Refuse(core.CodeConflict, g.worded("node %q already exists with other addresses (peer %s); to change them, restart the node with the new ones"), n.Name, known.PeerAddress)
 		}
 		return known, nil
 	}
 	if g.state.Nodes[n.Id] != nil || g.votes(core.NodeID(n.Id)) {
-		return nil, core.Refuse(core.CodeConflict, "id %d of node %q is that of another node; choose another name", n.Id, n.Name)
+		return nil, core.Refuse(core.CodeConflict, g.worded("id %d of node %q is already used by another node; choose another name"), n.Id, n.Name)
 	}
 	return nil, nil
 }
@@ -186,13 +186,13 @@ func (g *Registry) admissible(n *logpb.Node) (known *logpb.Node, err *core.Error
 // join adds a new node to the table.
 func (g *Registry) join(n *logpb.Node, replaces string) *core.Error {
 	if len(g.state.Nodes) >= core.MaxNodes {
-		return core.OverLimit("node", "%d nodes are there already; remove one first", core.MaxNodes)
+		return core.OverLimit("node", g.worded("the cluster already has %d nodes; remove one first"), core.MaxNodes)
 	}
 	if replaces == "" && g.votersToBe()+1 > core.MaxReplicas {
 		return core.OverLimit("node", "at most %d nodes may vote; remove or replace one", core.MaxReplicas)
 	}
 	if len(g.state.RemovedNodes)+len(g.state.Nodes) >= core.MaxRemovedNodes {
-		return core.OverLimit("node", "%d names of removed nodes are remembered, and no more can be", core.MaxRemovedNodes)
+		return core.OverLimit("node", g.worded("the cluster has used up its limit of %d node names"), core.MaxRemovedNodes)
 	}
 	added := &logpb.Node{
 		Id: n.Id, Name: n.Name, PeerAddress: n.PeerAddress, HttpAddress: n.HttpAddress, GrpcAddress: n.GrpcAddress,
@@ -319,7 +319,7 @@ func (g *Registry) moveRegistrar(c *logpb.MoveRegistrar) *core.Error {
 		case n == nil:
 			return g.noSuchNode(c.To)
 		case n.Stage != logpb.Node_STAGE_VOTER:
-			return core.Refuse(core.CodeConflict, "node %q is %s, and only a voter that stays can be registrar", c.To, infoOf(n).Stage)
+			return core.Refuse(core.CodeConflict, g.worded("node %q is %s; the registrar must be a voter that is not being removed"), c.To, infoOf(n).Stage)
 		}
 		move.To = core.NodeID(n.Id)
 	}
@@ -352,7 +352,7 @@ func (m *Members) has(id core.NodeID) bool {
 // commands, or empty.
 func (g *Registry) ApplyMembers(index uint64, payload []byte, before, m Members) (*Outcome, error) {
 	if !slices.Equal(before.voters(), g.state.Voters) {
-		return nil, fmt.Errorf("this node follows another log than the others: it counts the voters %v, the registry %v; its peers were configured differently when it first started", before.Voters, g.state.Voters)
+		return nil, fmt.Errorf("this node follows a different log than the others: its voters are %v, but the registry's are %v; its peers were configured differently when it first started", before.Voters, g.state.Voters)
 	}
 	entry, err := decodeEntry(payload, g.maxVersion)
 	if err != nil {

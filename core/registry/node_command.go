@@ -19,7 +19,7 @@ func completeNode(n *logpb.Node) {
 
 func validateNode(field string, n *logpb.Node) error {
 	if n == nil {
-		return core.Invalid(field, "missing; name the node and where it listens")
+		return core.Invalid(field, "missing; give the node's name and addresses")
 	}
 	if err := checkNodeName(field+".name", n.Name); err != nil {
 		return err
@@ -79,7 +79,7 @@ func validateReplace(c *logpb.ReplaceNode) error {
 		return err
 	}
 	if c.By.Name == c.Name {
-		return core.Invalid("by.name", "%q cannot take its own place: its disk may have forgotten its votes; choose another name", c.Name)
+		return core.Invalid("by.name", "%q cannot replace itself, because its disk may have lost its votes; choose another name", c.Name)
 	}
 	return nil
 }

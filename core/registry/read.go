@@ -39,7 +39,7 @@ func (g *Registry) NextFence() uint64 { return g.state.NextFence }
 
 func (g *Registry) NextSession() core.SessionID { return core.SessionID(g.state.NextSession) }
 
-// LongestTTL is the longest TTL that any session ever had.
+// LongestTTL is the longest TTL that any session has had since the registry was created or restored.
 func (g *Registry) LongestTTL() time.Duration { return time.Duration(g.state.LongestTtlNs) }
 
 func (g *Registry) AnyDraining() bool { return len(g.state.Draining) > 0 }

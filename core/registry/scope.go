@@ -47,7 +47,7 @@ func (g *Registry) mayDeclare(scopes []*logpb.ScopeSpec, most int) *core.Error {
 		if old != nil && old.retiring() {
 			// The scope's leader may be cut off and still act. Declaring the scope anew would
 			// elect a second one.
-			return core.Refuse(core.CodeRetiring, "scope %q is being given up by its holder; declare it when it is gone", spec.Id)
+			return core.Refuse(core.CodeRetiring, g.worded("scope %q is being retired; declare it again after its leader has released it"), spec.Id)
 		}
 		if old == nil {
 			added++
@@ -64,7 +64,7 @@ func (g *Registry) mayDeclare(scopes []*logpb.ScopeSpec, most int) *core.Error {
 		return core.OverLimit("scopes", "there would be more than %d scopes; retire some", most)
 	}
 	if bytes > core.MaxScopeBytes {
-		return core.OverLimit("labels", "all scopes would have %d bytes with their labels, at most %d are kept; shorten labels, or retire scopes", bytes, core.MaxScopeBytes)
+		return core.OverLimit("labels", g.worded("all scopes and their labels would take %d bytes, and the limit is %d; shorten labels, or retire scopes"), bytes, core.MaxScopeBytes)
 	}
 	return nil
 }
@@ -116,7 +116,7 @@ func (g *Registry) retireScopes(c *logpb.RetireScopes) *core.Error {
 		}
 	}
 	if asks > g.bulkAskBytes() {
-		return tooManyAsks()
+		return g.tooManyAsks()
 	}
 	for _, id := range c.Scopes {
 		sc := g.scopes[id]

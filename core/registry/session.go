@@ -201,10 +201,10 @@ func (g *Registry) stand(c *logpb.Stand) *core.Error {
 		}
 	}
 	if len(s.Stands) >= core.MaxStands {
-		return core.OverLimit("stands", "the session stands for too many selectors; withdraw one")
+		return core.OverLimit("stands", "%s", g.worded("the session campaigns with too many selectors; withdraw one"))
 	}
 	if n := standBytes(s.Stands) + proto.Size(c.Selector); n > core.MaxStandBytes {
-		return core.OverLimit("stands", "the selectors of the session would have %d bytes, at most %d are kept; withdraw one", n, core.MaxStandBytes)
+		return core.OverLimit("stands", g.worded("the session's selectors would take %d bytes, and the limit is %d; withdraw one"), n, core.MaxStandBytes)
 	}
 	more := held(&logpb.Session{Stands: []*logpb.Stand{st}})
 	if err := g.mayHold(more); err != nil {
@@ -289,7 +289,7 @@ func (g *Registry) withdraw(c *logpb.Withdraw) *core.Error {
 	})
 	g.heldBytes += held(s.Session) - before
 	if len(s.Stands) == n {
-		return core.Refuse(core.CodeNotFound, "session %d does not stand for that selector", c.Session)
+		return core.Refuse(core.CodeNotFound, g.worded("session %d does not campaign with that selector"), c.Session)
 	}
 	g.startFormation()
 	return nil

@@ -59,7 +59,7 @@ func full(t *testing.T) *logpb.State {
 		g.record(core.EventElected, sc, sc.leader, core.ReasonElected)
 	}
 	for i := range core.MaxReplies {
-		refusal := core.Refuse(core.CodeConflict, "member %q does not stand for scope %q, is cordoned, leads as many as one may, or has no live session", long(core.MaxMemberID, 1), long(core.MaxScopeID, 1))
+		refusal := core.Refuse(core.CodeConflict, "member %q does not campaign for scope %q, is cordoned, is backing off, leads too many scopes, or has no live session", long(core.MaxMemberID, 1), long(core.MaxScopeID, 1))
 		g.replies.keep(long(core.MaxRequestID, i), 1<<52, &core.Result{Code: string(refusal.Code), Message: refusal.Message, Field: "labels", Revision: 1 << 52, Fence: 1 << 52})
 	}
 	for _, total := range []struct {

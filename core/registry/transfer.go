@@ -22,11 +22,11 @@ func (g *Registry) transfer(c *logpb.Transfer, result *core.Result) *core.Error 
 		return core.Refuse(core.CodeConflict, "scope %q is led under fence %d, not %d", c.Scope, sc.Fence, c.Fence)
 	}
 	if c.ToMember != "" && g.bestOf(c.ToMember, sc, nobody).session == nil {
-		return core.Refuse(core.CodeConflict, "member %q does not stand for scope %q, is cordoned, leads as many as one may, or has no live session", c.ToMember, c.Scope)
+		return core.Refuse(core.CodeConflict, g.worded("member %q does not campaign for scope %q, is cordoned, is backing off, leads too many scopes, or has no live session"), c.ToMember, c.Scope)
 	}
 	result.Fence = sc.Fence
 	if sc.leader == nil {
-		return core.Refuse(core.CodeConflict, "scope %q has no leader to ask; it is elected as soon as a member stands", c.Scope)
+		return core.Refuse(core.CodeConflict, g.worded("scope %q has no leader to ask; one is elected as soon as a member campaigns for it"), c.Scope)
 	}
 	to := successor{c.ToMember, c.ToSession}
 	if sc.leader.MemberId == to.member && (to.session == 0 || g.named(to, sc) == sc.leader) {
@@ -34,13 +34,13 @@ func (g *Registry) transfer(c *logpb.Transfer, result *core.Result) *core.Error 
 	}
 	if c.Reason == core.AskDrain && (!g.state.Draining[sc.leader.MemberId] || sc.Ask != nil) {
 		// While the command was on its way, the cordon was lifted or the leader was asked already.
-		return core.Refuse(core.CodeConflict, "scope %q is not to be drained, or is asked for already", c.Scope)
+		return core.Refuse(core.CodeConflict, g.worded("the leader of scope %q is not being drained, or a handover is already pending"), c.Scope)
 	}
 	if c.Reason == core.AskRebalance && sc.Ask != nil && sc.Ask.Reason != core.AskRebalance {
-		return core.Refuse(core.CodeConflict, "scope %q was asked for since the move was planned", c.Scope)
+		return core.Refuse(core.CodeConflict, g.worded("another handover of scope %q was requested after this move was planned"), c.Scope)
 	}
 	if !g.askLeader(sc, c.Reason, to, c.WithinNs) {
-		return tooManyAsks()
+		return g.tooManyAsks()
 	}
 	if c.Reason == core.AskDrain && g.drainsAtOnce(sc.leader) && len(sc.leader.drained) == 1 {
 		g.drainNext(sc.leader, "") // the registrar asks for only a few at a time
@@ -63,8 +63,8 @@ func (g *Registry) transferToLeader(sc *scope, reason string) *core.Error {
 	return nil
 }
 
-func tooManyAsks() *core.Error {
-	return core.OverLimit("handOvers", "too many scopes are asked for already; wait until some are handed over")
+func (g *Registry) tooManyAsks() *core.Error {
+	return core.OverLimit("handOvers", "%s", g.worded("too many handovers are pending; wait until some have finished"))
 }
 
 func (g *Registry) cancelTransfer(c *logpb.CancelTransfer) *core.Error {
@@ -73,13 +73,13 @@ func (g *Registry) cancelTransfer(c *logpb.CancelTransfer) *core.Error {
 		return core.Refuse(core.CodeNotFound, "scope %q is not declared", c.Scope)
 	}
 	if sc.retiring() {
-		return core.Refuse(core.CodeRetiring, "scope %q is being retired; that cannot be withdrawn", c.Scope)
+		return core.Refuse(core.CodeRetiring, g.worded("scope %q is being retired, which cannot be cancelled"), c.Scope)
 	}
 	if sc.Ask == nil {
-		return core.Refuse(core.CodeConflict, "nobody asked for scope %q", c.Scope)
+		return core.Refuse(core.CodeConflict, g.worded("no handover of scope %q is pending"), c.Scope)
 	}
 	if sc.Ask.Final {
-		return core.Refuse(core.CodeConflict, "the leader of scope %q was told to let go; that cannot be withdrawn", c.Scope)
+		return core.Refuse(core.CodeConflict, g.worded("the leader of scope %q was told to release it at once, which cannot be cancelled"), c.Scope)
 	}
 	if member := sc.leader.MemberId; g.v4() && g.state.Draining[member] {
 		return core.Refuse(core.CodeConflict, "member %q is being drained, so scope %q would move anyway; uncordon the member first", member, c.Scope)

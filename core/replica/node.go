@@ -36,7 +36,7 @@ func (r *Replica) nodesFixed(c *logpb.Command) error {
 	}
 	switch c.Kind.(type) {
 	case *logpb.Command_AddNode, *logpb.Command_RemoveNode, *logpb.Command_ReplaceNode:
-		return core.Refuse(core.CodeUnsupported, "the registry lies in an external store, which has no voters to change: write the nodes under peers in every node's configuration and restart them one after the other")
+		return core.Refuse(core.CodeUnsupported, "the registry is kept in an external store, which has no voters to change: list the nodes under peers in every node's configuration and restart them one after the other")
 	}
 	return nil
 }
@@ -99,7 +99,7 @@ func (r *Replica) handOver() {
 
 // removed halts this replica: it must no longer take part.
 func (r *Replica) removed(how string) {
-	r.Halt(fmt.Errorf("%w%s; its name is never used again: to take part anew it needs another name and an empty data directory", ErrRemoved, how))
+	r.Halt(fmt.Errorf("%w%s; its name is never used again: to rejoin, it needs another name and an empty data directory", ErrRemoved, how))
 }
 
 // listensTo reports whether a replica's messages count. Over raft, those of every node count

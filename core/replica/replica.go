@@ -180,7 +180,7 @@ func (r *Replica) step(in *log.Input) {
 	case in.Store != nil, in.Taken != nil:
 		r.stepLog(in)
 	case in.Removed:
-		r.removed(", as another node says")
+		r.removed(", according to another node")
 	case in.HandOver:
 		r.askHandOver(0)
 	}

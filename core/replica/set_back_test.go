@@ -195,7 +195,7 @@ func TestANodeProvesThatTheOthersWereSetBack(t *testing.T) {
 			witness.mayHalt = true
 			b.start(3)
 			b.until(time.Second, "halt", func() bool { return witness.halted != nil })
-			if text := witness.halted.Error(); !strings.Contains(text, "set back") || !strings.Contains(text, "mesh nodes replace") {
+			if text := witness.halted.Error(); !strings.Contains(text, "rolled back") || !strings.Contains(text, "mesh nodes replace") {
 				t.Error(text)
 			}
 			b.until(5*time.Second, "leader above all that was given", func() bool {

@@ -273,6 +273,12 @@ func TestAStoreThatForgotStopsTheService(t *testing.T) {
 // jump does what the operator's command does.
 func (b *bench) jump() {
 	b.t.Helper()
+	b.relocate(registry.Relocation{Actor: "operator", LongestTTL: 2 * time.Second})
+}
+
+// relocate replaces the log in the store by its registry after a jump.
+func (b *bench) relocate(m registry.Relocation) {
+	b.t.Helper()
 	reader := external.NewReader()
 	for done := false; !done; {
 		var err error
@@ -281,7 +287,8 @@ func (b *bench) jump() {
 		}
 	}
 	g, lead, identity := reader.Registry()
-	g.Relocate(registry.Relocation{JumpTo: registry.JumpTo(g.HighestGiven(), 0), Actor: "operator", LongestTTL: 2 * time.Second})
+	m.JumpTo = registry.JumpTo(g.HighestGiven(), 0)
+	g.Relocate(m)
 	seq, _ := g.History().Head()
 	replace, err := external.Replacement(g, lead, identity, seq)
 	if err != nil {

@@ -34,7 +34,7 @@ func (client *Client) Check(s Server) error {
 	l := &link{client, s}
 	sight, h, err := l.look(Range{From: entriesBegin, To: entriesEnd, Most: 1, Prove: true})
 	if err == nil && h.Lead == nil && len(sight.Cells) > 0 {
-		return Unfitf("there are entries of a log, and its head is missing: choose another place, or restore a backup into an empty one (leaderd restore)")
+		return Unfitf("the store holds entries of a log, but its head is missing: choose another location, or restore a backup into an empty one (leaderd restore)")
 	}
 	return err
 }

@@ -53,7 +53,7 @@ func Apply(h *Head, server string, c *Call, at *logpb.StoredSnapshotPlace) (e Ef
 	return Effect{None: true}, ""
 }
 
-const stoodElsewhere = "the log stands elsewhere"
+const stoodElsewhere = "the log has changed since the caller read it"
 
 func appendTo(h *Head, server string, a *Append) (e Effect, refused string) {
 	l := h.Lead
@@ -65,7 +65,7 @@ func appendTo(h *Head, server string, a *Append) (e Effect, refused string) {
 	case l.GetClosed() != "":
 		return e, "the log is closed: " + l.GetClosed()
 	case a.Lead.Identity != server:
-		return e, "the server is another than the caller knows"
+		return e, "the server is not the one that the caller knows"
 	case l != nil && l.Identity != server && (!a.Adopt || !attestedBy(h, server, a.Lead.Round, a.Voters)):
 		return e, "the log was accepted on another server"
 	}
@@ -90,7 +90,7 @@ func publish(h *Head, p *Publish) (e Effect, refused string) {
 		newest = p.Records[n-1].Revision
 	}
 	if h.Lead.GetTerm() != p.Term || h.Published != p.After || newest > h.Lead.GetLast() {
-		return e, "another term, another place in the audit trail, or of entries that are not here"
+		return e, "the term or the position in the audit trail has changed, or the records belong to missing entries"
 	}
 	if len(p.Records) == 0 {
 		return Effect{None: true}, ""
@@ -101,7 +101,7 @@ func publish(h *Head, p *Publish) (e Effect, refused string) {
 
 func checkpoint(h *Head, c *Checkpoint, at *logpb.StoredSnapshotPlace) (refused string) {
 	if h.Lead.GetTerm() != c.Term || c.Snapshot.Index > h.Lead.GetLast() || c.Snapshot.Index <= h.Snapshot.GetIndex() {
-		return "another term, or a newer snapshot is there"
+		return "the term has changed, or a newer snapshot exists"
 	}
 	h.Snapshot, h.First = at, max(h.First, c.TrimTo+1)
 	return ""
@@ -109,7 +109,7 @@ func checkpoint(h *Head, c *Checkpoint, at *logpb.StoredSnapshotPlace) (refused 
 
 func attest(h *Head, server string, a *Attest) (refused string) {
 	if a.Identity != server {
-		return "the server is another than the one attested"
+		return "the server is not the one that was attested"
 	}
 	if h.AttestedOn != server || h.Attested == nil {
 		h.AttestedOn, h.Attested = server, map[uint64]uint64{}
@@ -125,7 +125,7 @@ func closeLog(h *Head, server string, c *Close) (refused string) {
 	case c.Guard != nil && (c.Guard.Term != l.Term || c.Guard.Last != 0 && c.Guard.Last != l.Last):
 		return stoodElsewhere
 	case c.Identity != "" && c.Identity != server:
-		return "the server is another than the caller means"
+		return "the server is not the one that the caller expects"
 	case c.Reason != "" && l.Closed != "":
 		return "the log is closed: " + l.Closed
 	}

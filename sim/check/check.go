@@ -1,4 +1,4 @@
-// Package check holds one checker for each property of the design. Each gets what an outside
+// Package check holds one checker for each property that the simulator checks. Each gets what an outside
 // observer who knows true time would see, and knows nothing else of the simulated world: its
 // tests are histories written by hand.
 package check

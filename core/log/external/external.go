@@ -126,7 +126,7 @@ func New(r *log.Env, boot log.Boot) (*Log, error) {
 	if boot.Mark != nil {
 		l.mark = proto.CloneOf(boot.Mark)
 		if l.mark.ClusterId != r.Config.ClusterID {
-			return nil, fmt.Errorf("this replica's mark is of cluster %q, it is configured for %q", l.mark.ClusterId, r.Config.ClusterID)
+			return nil, fmt.Errorf("this node's high-water mark belongs to cluster %q, but it is configured for %q", l.mark.ClusterId, r.Config.ClusterID)
 		}
 	}
 	l.mark.ClusterId = r.Config.ClusterID
@@ -165,11 +165,11 @@ func (l *Log) notReady() string {
 	case l.trouble != "":
 		return l.trouble
 	case l.blocked != core.Never && l.env.Now.Sub(l.blocked) > l.env.Config.ElectionTimeout:
-		return "the audit trail cannot be published, so nothing more can be decided"
+		return "the audit trail cannot be published to the store, so no further commands are accepted"
 	case !l.read:
 		return "the log has not been read yet"
 	case l.env.Lead == 0:
-		return "no registrar: the last one fell silent, and another is about to take over"
+		return "no registrar: the last one stopped responding, and another node is about to take over"
 	}
 	return ""
 }

@@ -45,7 +45,7 @@ func (l *Log) receive(reply *store.Reply) {
 		}
 		l.failed(kind, "the store does not answer: "+reply.Text)
 	case reply.Absurd():
-		l.fail(errors.New("the store answered what no log can hold: its data is damaged"))
+		l.fail(errors.New("the store returned an invalid log: its data is damaged"))
 	case l.superseded(reply) != "":
 		l.failed(kind, l.superseded(reply))
 	case !l.believes(kind, &s, reply):
@@ -65,10 +65,10 @@ func (l *Log) superseded(reply *store.Reply) string {
 	switch {
 	case own == "" || lead.GetGeneration() > l.mark.Generation:
 	case lead == nil && !same && l.mark.Witness:
-		return fmt.Sprintf("the server that answers (%s) holds no log, and this node has seen one: it is another server, or everything was lost (then restore a backup: leaderd restore)", reply.Identity)
+		return fmt.Sprintf("the server that answers (%s) holds no log, but this node has seen one: check the store's address, or if its data was lost, restore a backup (leaderd restore)", reply.Identity)
 	case lead == nil || lead.Identity != reply.Identity: // it proves nothing, and may still be attested
 	case lead.Round < l.mark.Round || lead.Round == l.mark.Round && !same:
-		return fmt.Sprintf("the server that answers (%s) was superseded: the log was accepted there in round %d, and this node has vouched for %s in round %d since; it waits for that one or a later one (if there is none: leaderd fence jump)",
+		return fmt.Sprintf("the server that answers (%s) was superseded: the log was accepted there in round %d, but this node has since confirmed %s in round %d; it waits for that server or a later one (if there is none: leaderd fence jump)",
 			reply.Identity, lead.Round, own, l.mark.Round)
 	}
 	return ""
@@ -124,7 +124,7 @@ func (l *Log) believes(kind int, s *storeSlot, reply *store.Reply) bool {
 	case kind == callClose:
 		return true
 	case lead.GetGeneration() < l.mark.Generation || lead.GetLast() < max(end, l.floor.index) || lead.GetTerm() < s.term:
-		l.lost(fmt.Sprintf("the store forgot: it ends at entry %d of term %d and generation %d, and this node has seen entry %d of term %d and generation %d",
+		l.lost(fmt.Sprintf("the store lost writes: it ends at entry %d of term %d and generation %d, but this node has seen entry %d of term %d and generation %d",
 			lead.GetLast(), lead.GetTerm(), lead.GetGeneration(), max(end, l.floor.index), max(s.term, l.mark.Term), l.mark.Generation), reply)
 		return false
 	case kind != callFetch && kind != callAttest && lead != nil && lead.Identity != reply.Identity:
@@ -143,7 +143,7 @@ func (l *Log) lost(reason string, reply *store.Reply) {
 	l.giveUp()
 	l.closing = l.loss != "" && l.lostOn == reply.Identity
 	l.loss, l.lostAt, l.lostOn = reason, reply.Lead, reply.Identity
-	l.trouble = l.loss + "; nothing is served until an operator jumps the fence (leaderd fence jump)"
+	l.trouble = l.loss + "; nothing is served until an operator advances the fencing counter (leaderd fence jump)"
 }
 
 // renew starts over with a log that an operator replaced. The mark still knows which numbers
@@ -332,7 +332,7 @@ func (l *Log) findTrouble() {
 	case l.lead == nil:
 		l.trouble = ""
 	case l.onOtherServer() && l.lostMark():
-		l.trouble = "the store restarted or was replaced, and this node, which served the log before, has lost its mark: it cannot tell whether anything is missing; an operator must jump the fence (leaderd fence jump)"
+		l.trouble = "the store restarted or was replaced, and this node, which served the log before, has lost its high-water mark and cannot tell whether anything is missing; an operator must advance the fencing counter (leaderd fence jump)"
 	case l.lead.Closed != "":
 		l.trouble = "the log is closed: " + l.lead.Closed
 	case l.onOtherServer():
@@ -407,7 +407,7 @@ func (l *Log) extend(s *storeSlot, reply *store.Reply) bool {
 		l.lost(fmt.Sprintf("the store says that it ends at entry %d and holds none after %d", last, l.end.index), reply)
 		return false
 	case last == l.end.index && !bytes.Equal(reply.Lead.GetChain(), l.end.chain):
-		l.lost(fmt.Sprintf("the store holds another entry %d than this node has seen", last), reply)
+		l.lost(fmt.Sprintf("entry %d in the store differs from the one that this node has seen", last), reply)
 		return false
 	}
 	return true
@@ -424,7 +424,7 @@ func (l *Log) restore(snap *store.Snapshot, reply *store.Reply) bool {
 		l.fail(fmt.Errorf("the snapshot at entry %d of the store is of revision %d: it is damaged", snap.Index, g.Revision()))
 		return false
 	case snap.Index >= l.floor.index && (g.NextFence() < l.mark.NextFence || uint64(g.NextSession()) < l.mark.NextSession):
-		l.lost(fmt.Sprintf("the snapshot at entry %d of the store would give the fence %d again; this node has seen up to %d", snap.Index, g.NextFence(), l.mark.NextFence), reply)
+		l.lost(fmt.Sprintf("the snapshot at entry %d of the store would issue fencing token %d again; this node has seen up to %d", snap.Index, g.NextFence(), l.mark.NextFence), reply)
 		return false
 	case !l.matchesFloor(snap.Index, snap.Chain, reply):
 		return false
@@ -438,7 +438,7 @@ func (l *Log) restore(snap *store.Snapshot, reply *store.Reply) bool {
 // matchesFloor compares the entry at the mark with the one that this replica saw there.
 func (l *Log) matchesFloor(index uint64, chain []byte, reply *store.Reply) bool {
 	if index == l.floor.index && !bytes.Equal(chain, l.floor.chain) {
-		l.lost(fmt.Sprintf("the store holds another entry %d than this node has seen", index), reply)
+		l.lost(fmt.Sprintf("entry %d in the store differs from the one that this node has seen", index), reply)
 		return false
 	}
 	return true

@@ -45,14 +45,14 @@ func (l *Log) contradicts(m *raftpb.Message) bool {
 func (l *Log) requestJump(registrar core.NodeID) {
 	r := l.env
 	if !slices.Contains(l.confState.GetVoters(), uint64(registrar)) { // this log's numbers mean nothing there
-		l.fail(fmt.Errorf("this node's data directory holds the log of another registry than the one that %s leads; start this node with an empty one", l.env.NodeName(registrar)))
+		l.fail(fmt.Errorf("this node's data directory holds the log of a different registry than the one that %s leads; start this node with an empty data directory", l.env.NodeName(registrar)))
 		return
 	}
 	above := r.Registry.HighestGiven()
 	jump := r.Own(&logpb.Command{Kind: &logpb.Command_JumpFence{JumpFence: &logpb.JumpFence{To: registry.JumpTo(above, r.Wall), Above: above, LongestTtlNs: int64(r.Registry.LongestLease())}}})
 	jump.Base = math.MaxUint64 // this replica's revision is of another history
 	l.outbox = append(l.outbox, log.Message{From: r.Config.ID, To: registrar, Proposal: []*logpb.Command{jump}})
-	l.haltNext = fmt.Errorf("the others' data directories were set back: %s leads a log that lacks what is committed here up to entry %d. "+
-		"It was asked to go on above all numbers that this node knows (as leaderd fence jump does); what else is missing there is lost. "+
-		"If this node has the better data, stop all nodes and restore the others from it. Else replace it. %s", l.env.NodeName(registrar), l.appliedIndex, l.replaceBy())
+	l.haltNext = fmt.Errorf("the other nodes' data directories were rolled back: %s leads a log that lacks entries committed here, up to entry %d. "+
+		"It was asked to advance the fencing counter past every number that this node knows (as leaderd fence jump does); the missing entries are lost. "+
+		"If this node has the better data, stop all nodes and restore the others from it. Otherwise replace it. %s", l.env.NodeName(registrar), l.appliedIndex, l.replaceBy())
 }

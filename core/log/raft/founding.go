@@ -108,8 +108,8 @@ func (l *Log) found() {
 }
 
 func (l *Log) lostLog(how string) {
-	l.fail(fmt.Errorf("%w: %s; if it voted again, elections would be forgotten and fences given twice. %s. "+
-		"A node that is new to its cluster is started with join: true", ErrLostLog, how, l.replaceBy()))
+	l.fail(fmt.Errorf("%w: %s; if it voted again, elections could be lost and fencing tokens issued twice. %s. "+
+		"If this node is new to the cluster, start it with join: true", ErrLostLog, how, l.replaceBy()))
 }
 
 // replaceBy tells the operator how to replace this node.
@@ -174,9 +174,9 @@ func (l *Log) notFounded() string {
 		names = append(names, l.env.Config.VoterName(v))
 	}
 	if len(names) == 0 {
-		return "the registry is being founded"
+		return "the cluster is being bootstrapped"
 	}
-	return fmt.Sprintf("the registry is founded when every node under peers has said that it has no older one; waiting for %s", strings.Join(names, ", "))
+	return fmt.Sprintf("the cluster is bootstrapped once every node under peers has confirmed that it has no older log; waiting for %s", strings.Join(names, ", "))
 }
 
 // admits reports whether raft may see a message. Any raft message proves that its sender has

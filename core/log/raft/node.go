@@ -223,11 +223,11 @@ func (l *Log) notCaughtUp(id core.NodeID) string {
 	g := l.env.Registry
 	switch {
 	case !l.heardLately(id):
-		return "it is not heard from: start it, and check its addresses"
+		return "it does not respond: start it, and check its addresses"
 	case pr.State != tracker.StateReplicate || pr.Match+maxLearnerLag < l.commit:
 		return fmt.Sprintf("it is catching up: it has entries up to %d of %d", pr.Match, l.commit)
 	case g.AnnouncedVersion(id) < g.Version():
-		return fmt.Sprintf("it has not said that it understands protocol version %d", g.Version())
+		return fmt.Sprintf("it has not announced support for protocol version %d: upgrade it", g.Version())
 	}
 	return ""
 }
@@ -236,7 +236,7 @@ func (l *Log) notCaughtUp(id core.NodeID) string {
 func (l *Log) removal(id core.NodeID) nodeStep {
 	if id == l.env.Config.ID && l.votes() {
 		if l.successor(true) == 0 {
-			return nodeStep{waits: "it is registrar, and no voter that stays can be reached to take the log over"}
+			return nodeStep{waits: "it is the registrar, and no remaining voter can be reached to take over"}
 		}
 		return nodeStep{handOver: true}
 	}

@@ -101,7 +101,7 @@ func New(r *log.Env, boot log.Boot) (*Log, *registry.Registry, error) {
 	case waiting && r.Config.Join:
 		snap = nil // the registrar sends one
 	case waiting && boot.HardState != nil:
-		return nil, nil, errors.New("this node was started to join a cluster and has not been let in; start it as one that joins")
+		return nil, nil, errors.New("this node was started to join a cluster and has not been added yet; start it with join: true")
 	case raft.IsEmptySnap(snap):
 		snap = FirstSnapshot(l.firstVoters(boot.Entries), firstIndex, nil)
 		l.founding = l.newFounding(&boot)
@@ -340,7 +340,7 @@ func (l *Log) AppliedTo() uint64 { return l.appliedIndex }
 
 func (l *Log) notReady() string {
 	if l.joins() {
-		return "this node has not been let in: add it to the cluster, or wait until the registrar reaches it"
+		return "this node has not joined yet: add it to the cluster, or wait until the registrar reaches it"
 	}
 	if l.founding != nil {
 		return l.notFounded()
@@ -590,7 +590,7 @@ func (l *Log) committed(e *raftpb.Entry) (log.Entry, error) {
 	case raftpb.EntryConfChangeV2:
 		return entry, l.changeMembers(&entry)
 	}
-	return entry, errors.New("a change of the voters in a form that this build does not make")
+	return entry, errors.New("a change of the voters has a form that this build does not know")
 }
 
 // Applied keeps the records of an entry until they are written to the audit trail.
@@ -600,7 +600,7 @@ func (l *Log) Applied(index uint64, out *registry.Outcome) ([]*core.Record, erro
 		if c := l.replayCheck; c != nil && rec.GetSeq() == c.GetSeq() {
 			l.replayCheck = nil
 			if string(c.GetHash()) != string(rec.GetHash()) {
-				return nil, fmt.Errorf("the log replays to another audit record %d than the one kept: the log or the audit trail is not this node's own", c.GetSeq())
+				return nil, fmt.Errorf("replaying the log gives a different audit record %d than the stored one: the log or the audit trail belongs to another node", c.GetSeq())
 			}
 		}
 	}

@@ -1,0 +1,142 @@
+package replica
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/coretest"
+	"github.com/omnirelay/leadership/core/log"
+	"github.com/omnirelay/leadership/core/log/raft"
+	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/core/registry"
+)
+
+func onEachLog(t *testing.T, test func(t *testing.T, store bool)) {
+	t.Run("raft", func(t *testing.T) { test(t, false) })
+	t.Run("store", func(t *testing.T) { test(t, true) })
+}
+
+// openMany asks all nodes at once for six sessions of a member that may have two, and counts those opened.
+func (b *bench) openMany(member string) (opened int) {
+	var replies []func() *core.Result
+	for i := range 6 {
+		n := b.nodes[core.NodeID(i%len(b.nodes)+1)]
+		tag := n.ask(&logpb.Command{
+			RequestId: fmt.Sprint(member, i), Quota: &logpb.Quota{MemberId: member, Sessions: 2},
+			Kind: &logpb.Command_OpenSession{OpenSession: &logpb.OpenSession{MemberId: member, TtlNs: int64(time.Hour)}},
+		})
+		replies = append(replies, func() *core.Result { return n.done[tag] })
+	}
+	b.run(3 * time.Second)
+	for i, reply := range replies {
+		switch r := reply(); {
+		case r != nil && r.Code == "":
+			opened++
+		case r.GetCode() != string(core.CodeLimit):
+			b.t.Fatalf("request %d was answered with %v", i, r)
+		}
+	}
+	return opened
+}
+
+func (b *bench) wantRules(version uint32) {
+	b.t.Helper()
+	for _, n := range b.nodes {
+		if got := n.replica.Registry().RulesVersion(); !n.down && got != version {
+			b.t.Fatalf("node %d applies the rules of version %d, want %d", n.id, got, version)
+		}
+	}
+}
+
+func (b *bench) restartWith(id core.NodeID, version uint32) {
+	b.nodes[id].cfg.MaxVersion = version
+	b.start(id)
+	b.run(3 * time.Second)
+}
+
+func TestANewClusterEnforcesQuotasFromItsFirstRequest(t *testing.T) {
+	onEachLog(t, func(t *testing.T, store bool) {
+		b := newBench(t, 3, func(c *log.Config) { c.Store = store })
+		if n := b.openMany("a"); n != 2 {
+			t.Errorf("%d sessions were opened, want 2", n)
+		}
+		b.wantRules(registry.ProtocolVersion)
+	})
+}
+
+// A node with MaxVersion 1 halts, and so fails the test, if a quota or the activation reaches it.
+func TestARollingUpgradeActivatesTheRulesAfterTheLastNode(t *testing.T) {
+	onEachLog(t, func(t *testing.T, store bool) {
+		b := newBench(t, 3, func(c *log.Config) { c.Store, c.MaxVersion = store, 1 })
+		b.run(2 * time.Second)
+		b.restartWith(1, registry.ProtocolVersion)
+		b.restartWith(2, registry.ProtocolVersion)
+		b.restartWith(1, 1) // rolled back
+		b.restartWith(3, registry.ProtocolVersion)
+		if n := b.openMany("a"); n != 6 {
+			t.Errorf("%d sessions were opened under the old rules, want 6", n)
+		}
+		b.wantRules(1)
+		b.restartWith(1, registry.ProtocolVersion)
+		b.wantRules(registry.ProtocolVersion)
+		if n := b.openMany("b"); n != 2 {
+			t.Errorf("%d sessions were opened, want 2", n)
+		}
+		b.same()
+	})
+}
+
+// The registry in a store lists only its first nodes as voters. The activation must wait for a node that
+// came later, and must not wait for one that is gone.
+func TestTheActivationInAStoreFollowsTheConfiguredNodes(t *testing.T) {
+	b := newBench(t, 3, func(c *log.Config) {
+		c.Store, c.MaxVersion, c.Addresses = true, 1, log.NodeAddresses{Peer: fmt.Sprint("10.0.0.1:", c.ID)}
+	})
+	b.run(2 * time.Second)
+	later := b.nodes[3]
+	delete(b.nodes, 3)
+	later.id, later.cfg.ID, later.log, b.nodes[4] = 4, 4, &benchLog{}, later
+	for _, n := range b.nodes {
+		n.cfg.Voters = []core.NodeID{1, 2, 4}
+	}
+	b.restartWith(4, 1)
+	b.restartWith(1, registry.ProtocolVersion)
+	b.restartWith(2, registry.ProtocolVersion)
+	b.wantRules(1)
+	b.restartWith(4, registry.ProtocolVersion)
+	b.wantRules(registry.ProtocolVersion)
+}
+
+// A restore discards the announcements, since they belong to the nodes of the old cluster.
+func TestARestoredRegistryIsActivated(t *testing.T) {
+	onEachLog(t, func(t *testing.T, store bool) {
+		b := newBench(t, 3, func(c *log.Config) { c.Store, c.MaxVersion = store, 1 })
+		b.run(2 * time.Second)
+		voters := core.SortedKeys(b.nodes)
+		restore := registry.Relocation{JumpTo: registry.JumpAhead, Voters: voters}
+		if store {
+			b.relocate(restore)
+		} else {
+			g := coretest.Must(registry.Restore(b.registrar().replica.Registry().Snapshot(), 0))
+			g.Relocate(restore)
+			data := coretest.Must(registry.EncodeSnapshot(g.Snapshot()))
+			for _, n := range b.nodes {
+				n.log.boot = log.Boot{Snapshot: raft.FirstSnapshot(voters, g.Revision(), data), HardState: &raftpb.HardState{Term: proto.Uint64(1), Commit: proto.Uint64(g.Revision())}}
+			}
+		}
+		for _, id := range voters {
+			b.nodes[id].cfg.MaxVersion = registry.ProtocolVersion
+			b.start(id)
+		}
+		b.run(3 * time.Second)
+		b.wantRules(registry.ProtocolVersion)
+		if !b.registrar().replica.Registry().JumpedOver(1) {
+			t.Error("the nodes do not run the restored registry")
+		}
+	})
+}
