@@ -57,9 +57,9 @@ func explain(cmd *cobra.Command) {
 		case err == nil:
 			return nil
 		case len(args) == 0:
-			return &UsageError{fmt.Errorf("something is missing; want: %s", want)}
+			return &UsageError{fmt.Errorf("missing argument; usage: %s", want)}
 		}
-		return &UsageError{fmt.Errorf("%s: not understood; want: %s", Quote(args...), want)}
+		return &UsageError{fmt.Errorf("invalid arguments %s; usage: %s", Quote(args...), want)}
 	}
 }
 
@@ -77,7 +77,7 @@ func unknown(cmd *cobra.Command, args []string) error {
 	if near := Near(args[0], names); len(near) > 0 {
 		return &UsageError{fmt.Errorf("%s has no command %q; did you mean %s?", cmd.CommandPath(), args[0], strings.Join(near, " or "))}
 	}
-	return &UsageError{fmt.Errorf("%s has no command %q; it has %s", cmd.CommandPath(), args[0], strings.Join(names, ", "))}
+	return &UsageError{fmt.Errorf("%s has no command %q; its commands are %s", cmd.CommandPath(), args[0], strings.Join(names, ", "))}
 }
 
 // Near are the names that somebody may have meant who typed another: a few letters are wrong, or
@@ -100,7 +100,7 @@ type Choice struct {
 func (c *Choice) Set(text string) error {
 	if !slices.Contains(c.Of, text) {
 		last := len(c.Of) - 1
-		return fmt.Errorf("%q: want %s or %s", text, strings.Join(c.Of[:last], ", "), c.Of[last])
+		return fmt.Errorf("%q: must be %s or %s", text, strings.Join(c.Of[:last], ", "), c.Of[last])
 	}
 	c.value = text
 	return nil

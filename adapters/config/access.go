@@ -16,14 +16,15 @@ type Access struct {
 
 // Limits bound what callers can take from this node. What goes beyond is refused.
 type Limits struct {
-	Connections           int           `yaml:"connections" in:"1 to 100000"`           // of each listener at once, by callers who proved who they are
-	ConnectionsPerAddress int           `yaml:"connectionsPerAddress" in:"1 to 100000"` // of those, from one address
-	StreamsPerCaller      int           `yaml:"streamsPerCaller" in:"1 to 10000"`       // at once, HTTP and gRPC together
-	RequestsPerSecond     int           `yaml:"requestsPerSecond" in:"1 to 1000000"`    // of one caller, in the long run
-	Burst                 int           `yaml:"burst" in:"1 to 1000000"`                // of one caller, at once
-	SessionsPerMember     int           `yaml:"sessionsPerMember" in:"1 to 64"`         // of one member, attached to this node at once
-	HandshakeTimeout      time.Duration `yaml:"handshakeTimeout" in:"100ms to 1m"`      // from the connection to the first call
-	RequestBytes          int           `yaml:"requestBytes" in:"1024 to 1048576"`      // of one request or message
+	Connections           int           `yaml:"connections" in:"1 to 100000"`                     // of each listener at once, by callers who proved who they are
+	ConnectionsPerAddress int           `yaml:"connectionsPerAddress" in:"1 to 100000"`           // of those, from one address
+	StreamsPerCaller      int           `yaml:"streamsPerCaller" in:"1 to 10000" reload:"yes"`    // at once, HTTP and gRPC together
+	RequestsPerSecond     int           `yaml:"requestsPerSecond" in:"1 to 1000000" reload:"yes"` // of one caller, in the long run
+	Burst                 int           `yaml:"burst" in:"1 to 1000000" reload:"yes"`             // of one caller, at once
+	SessionsPerMember     int           `yaml:"sessionsPerMember" in:"1 to 64"`                   // of one member, attached to this node at once
+	HandshakeTimeout      time.Duration `yaml:"handshakeTimeout" in:"100ms to 1m"`                // from the connection to the first call
+	RequestBytes          int           `yaml:"requestBytes" in:"1024 to 1048576"`                // of one request or message
+	ScopesPerMember       int           `yaml:"scopesPerMember" in:"1 to 75000"`                  // that one member has declared and that still exist
 }
 
 // Tokens settle the signing of leadership tokens.
@@ -34,7 +35,7 @@ type Tokens struct {
 
 func (a *Access) judge(j judge, cluster string) {
 	j.check("bearer", a.Bearer.Check())
-	if !j.refuseIf(len(a.Grants) > access.MaxEntries, "grants", "%d entries; at most %d are right", len(a.Grants), access.MaxEntries) {
+	if !j.refuseIf(len(a.Grants) > access.MaxEntries, "grants", "has %d entries; the limit is %d", len(a.Grants), access.MaxEntries) {
 		for i, g := range a.Grants {
 			j.check(fmt.Sprintf("grants[%d]", i), g.Check(cluster))
 		}

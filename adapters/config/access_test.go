@@ -17,7 +17,7 @@ func TestAccessDefaults(t *testing.T) {
 		t.Fatal(problems)
 	}
 	want := Limits{Connections: 4096, ConnectionsPerAddress: 2048, StreamsPerCaller: 128, RequestsPerSecond: 200, Burst: 400,
-		SessionsPerMember: 4, HandshakeTimeout: 5 * time.Second, RequestBytes: 65536}
+		SessionsPerMember: 4, HandshakeTimeout: 5 * time.Second, RequestBytes: 65536, ScopesPerMember: 25_000}
 	if c.Limits != want || c.Access.AnonymousRead || len(c.Access.Grants) != 0 || c.Access.Bearer != (access.Bearer{}) ||
 		c.Tokens != (Tokens{Lifetime: time.Hour}) || !c.Listeners.HTTP3 {
 		t.Errorf("defaults %+v %+v %+v %+v", c.Access, c.Limits, c.Tokens, c.Listeners)
@@ -54,7 +54,7 @@ func TestAccessIsReadWhole(t *testing.T) {
 	if !reflect.DeepEqual(c.Access, want) {
 		t.Errorf("access %+v, want %+v", c.Access, want)
 	}
-	if (c.Limits != Limits{1, 2, 3, 4, 5, 6, 7 * time.Second, 8192}) || c.Tokens != (Tokens{"/k/tokens.json", 2 * time.Hour}) || c.Listeners.HTTP3 ||
+	if (c.Limits != Limits{1, 2, 3, 4, 5, 6, 7 * time.Second, 8192, 25_000}) || c.Tokens != (Tokens{"/k/tokens.json", 2 * time.Hour}) || c.Listeners.HTTP3 ||
 		c.Peers[0] != (Peer{ID: "node-1", Address: "a:1", HTTP: "b:2", GRPC: "c:3"}) {
 		t.Errorf("read %+v %+v %+v", c.Limits, c.Tokens, c.Peers)
 	}
@@ -83,31 +83,31 @@ func TestAccessProblems(t *testing.T) {
 		grant("{match: 'spiffe://demo/member/a', member: b, scopes: [a]}"):                                          "the certificate names the member",
 		grant("{match: 'subject:CN=a', roles: [mesh.member]}"):                                                      "member: is missing; name the member",
 		grant("{match: 'subject:CN=a', roles: [mesh.read], scopes: [a]}"):                                           "roles: member and scopes ",
-		grant("{match: 'subject:CN=a', roles: [read]}"):                                                             `roles: "read" is unknown; one of mesh.read, mesh.operate, mesh.admin, mesh.member`,
+		grant("{match: 'subject:CN=a', roles: [read]}"):                                                             `roles: "read" is unknown`,
 		grant("{match: 'subject:CN=a', roles: [mesh.member], member: 'a b'}"):                                       `member: "a b" has a byte`,
 		grant("{match: 'spiffe://demo/member/a', scopes: [{}]}"):                                                    "scopes[0]: has no condition",
 		grant("{match: 'spiffe://demo/member/a', scopes: [{labels: {}}]}"):                                          "scopes[0]: has no condition",
-		grant("{match: 'spiffe://demo/member/a', scopes: [{id: ''}]}"):                                              "scopes[0].id: is empty; write a value, or leave the key out",
+		grant("{match: 'spiffe://demo/member/a', scopes: [{id: ''}]}"):                                              "scopes[0].id: is empty; set a value, or omit the key",
 		grant("{match: 'spiffe://demo/member/a', scopes: [{kind: shard, namespace: ''}]}"):                          "scopes[0].namespace: is empty",
 		grant("{match: 'spiffe://demo/member/a', scopes: ['']}"):                                                    "scopes[0]: is empty",
 		grant("{match: 'spiffe://demo/member/a', scopes: [{id: '*', kind: a}]}"):                                    "further conditions",
 		grant("{match: 'spiffe://demo/member/a', scopes: ['a//b']}"):                                                "scopes[0]: scope: an empty name or segment",
-		grant("{match: 'spiffe://demo/member/a', scopes: [a], maxPriority: 2000000}"):                               "maxPriority: 2000000 is out of bounds",
+		grant("{match: 'spiffe://demo/member/a', scopes: [a], maxPriority: 2000000}"):                               "maxPriority: 2000000 ",
 		grant("{match: 'spiffe://demo/member/a', scopes: [" + strings.Repeat("a, ", access.MaxEntryGrants) + "a]}"): "scopes: 65",
-		grant(strings.Repeat("{match: 'spiffe://demo/member/a', scopes: [a]}, ", access.MaxEntries) + "{}"):         "access.grants: 1025 entries; at most 1024 are right",
+		grant(strings.Repeat("{match: 'spiffe://demo/member/a', scopes: [a]}, ", access.MaxEntries) + "{}"):         "access.grants: has 1025 entries; the limit is 1024",
 		bearer("issuer: a"):                                                  "access.bearer: jwks: is missing",
 		bearer("jwks: 'http://id.example/keys'"):                             "is neither a file nor a plain https URL",
 		bearer("jwks: 'https://u:secretword@id.example/k'"):                  "is neither a file nor a plain https URL",
 		bearer("jwks: keys.json, ca: ca.pem"):                                "jwks is a file",
 		bearer("jwks: keys.json, audience: ''"):                              "audience: is empty",
-		"    limits: {connections: 0}\n":                                     "limits.connections: 0 is out of bounds; from 1 to 100000 is right",
-		"    limits: {requestsPerSecond: 0}\n":                               "limits.requestsPerSecond: 0 is out of bounds",
-		"    limits: {burst: -1}\n":                                          "limits.burst: -1 is out of bounds",
-		"    limits: {handshakeTimeout: 0s}\n":                               "limits.handshakeTimeout: 0s is out of bounds; from 100ms to 1m0s",
-		"    limits: {requestBytes: 100}\n":                                  "limits.requestBytes: 100 is out of bounds; from 1024 to 1048576",
-		"    tokens: {lifetime: 0s}\n":                                       "tokens.lifetime: 0s is out of bounds; from 1m0s to 24h0m0s",
+		"    limits: {connections: 0}\n":                                     "limits.connections: 0 is out of range; use 1 to 100000",
+		"    limits: {requestsPerSecond: 0}\n":                               "limits.requestsPerSecond: 0 is out of range",
+		"    limits: {burst: -1}\n":                                          "limits.burst: -1 is out of range",
+		"    limits: {handshakeTimeout: 0s}\n":                               "limits.handshakeTimeout: 0s is out of range; use 100ms to 1m0s",
+		"    limits: {requestBytes: 100}\n":                                  "limits.requestBytes: 100 is out of range; use 1024 to 1048576",
+		"    tokens: {lifetime: 0s}\n":                                       "tokens.lifetime: 0s is out of range; use 1m0s to 24h0m0s",
 		"    tokens: {key: a}\n":                                             "tokens.key: unknown key; did you mean keys?",
-		"    peers: [{id: node-1, address: 'a:1', http: b}]\n":               `peers[0].http: "b" is no address`,
+		"    peers: [{id: node-1, address: 'a:1', http: b}]\n":               `peers[0].http: "b" is not a valid address`,
 		"    peers: [{id: node-1, address: '127.0.0.1:7413', grpc: ':0'}]\n": `peers[0].grpc: ":0" cannot be reached`,
 	} {
 		_, got := load(least + text)

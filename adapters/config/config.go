@@ -1,7 +1,6 @@
-// Package config reads leaderd's settings: a YAML file, overridden by the
-// environment, checked as a whole. Every problem is reported, each with its line,
-// its key and what would be right; nothing that was written is ever silently
-// replaced by a default.
+// Package config reads leaderd's settings from a YAML file and the environment, and validates them together.
+// It reports every problem with its line, its key and the remedy. An invalid value is never silently replaced
+// by a default.
 package config
 
 import (
@@ -13,21 +12,22 @@ import (
 	coreregistry "github.com/omnirelay/leadership/core/registry"
 )
 
-// Config is what stands under mesh.leadership. What each setting means, and what it is when it is not
-// written, testdata/example.yaml says. These structs are the one table of settings; their tags say what each may be:
+// Config holds the settings under mesh.leadership. docs/configuration.md, which is generated from these structs,
+// describes each of them. Struct tags define what is valid:
 //
-//	need  it has no default; the text says what to write
-//	is    its format, one of formats
-//	of    the words that it may be
-//	in    its least and greatest value
-//	file  it is a path, relative to the folder of the configuration
+//	need    the setting is required; the text tells the user what to set
+//	is      its format, a key of formats
+//	of      its allowed values
+//	in      its minimum and maximum
+//	file    it is a path, relative to the configuration file's directory
+//	reload  a running node applies a change of it, or of anything inside it
 //
-// Bounds that come from core or from another setting are in validate.go.
+// Bounds that come from core or depend on another setting are checked in code.
 type Config struct {
 	Enabled   bool              `yaml:"enabled"`
-	NodeID    string            `yaml:"nodeId" is:"node" need:"name this node, one of the ids under peers"`
-	ClusterID string            `yaml:"clusterId" is:"cluster" need:"name the cluster, the same on every node"`
-	DataDir   string            `yaml:"dataDir" need:"name the folder that holds this node's log" file:"yes"`
+	NodeID    string            `yaml:"nodeId" is:"node" need:"set it to this node's id, one of those under peers"`
+	ClusterID string            `yaml:"clusterId" is:"cluster" need:"set it to the cluster's name, the same on every node"`
+	DataDir   string            `yaml:"dataDir" need:"set it to the directory for this node's log" file:"yes"`
 	Labels    map[string]string `yaml:"labels"`
 	Weight    uint32            `yaml:"weight"`
 
@@ -53,7 +53,7 @@ type Config struct {
 	Scopes    []Scope   `yaml:"scopes"`
 	Shards    []Shard   `yaml:"shards"`
 
-	Access  Access  `yaml:"access"`
+	Access  Access  `yaml:"access" reload:"yes"`
 	Limits  Limits  `yaml:"limits"`
 	Tokens  Tokens  `yaml:"tokens"`
 	Control Control `yaml:"control"`
@@ -69,10 +69,10 @@ type Config struct {
 
 // Listeners are the addresses this node listens on, each host:port.
 type Listeners struct {
-	HTTP  string `yaml:"http" is:"listener" need:"write host:port, like 127.0.0.1:7411"` // JSON, SSE, metrics and probes
-	GRPC  string `yaml:"grpc" is:"listener" need:"write host:port, like 127.0.0.1:7412"` // members and Subscribe
-	Peer  string `yaml:"peer" is:"listener" need:"write host:port, like 127.0.0.1:7413"` // other replicas
-	HTTP3 bool   `yaml:"http3"`                                                          // http and grpc listen on UDP too
+	HTTP  string `yaml:"http" is:"listener" need:"use host:port, such as 127.0.0.1:7411"` // JSON, SSE, metrics and probes
+	GRPC  string `yaml:"grpc" is:"listener" need:"use host:port, such as 127.0.0.1:7412"` // members and Subscribe
+	Peer  string `yaml:"peer" is:"listener" need:"use host:port, such as 127.0.0.1:7413"` // other replicas
+	HTTP3 bool   `yaml:"http3"`                                                           // http and grpc listen on UDP too
 }
 
 // TLS names PEM files.
@@ -128,7 +128,7 @@ func (s Shard) Stands() bool { return s.LedBy != LedByMembers }
 // Shard is a family of scopes shard/<namespace>/<id>: either ids, or from and to,
 // decimal and equally wide, both included.
 type Shard struct {
-	Namespace string            `yaml:"namespace" need:"name the namespace of the shards"`
+	Namespace string            `yaml:"namespace" need:"set it to the namespace of the shards"`
 	IDs       []string          `yaml:"ids"`
 	From      string            `yaml:"from"`
 	To        string            `yaml:"to"`
@@ -158,8 +158,8 @@ type Metrics struct {
 
 // Log settles what is logged and how.
 type Log struct {
-	Level  string `yaml:"level" of:"debug info warn error"` // debug, info, warn or error
-	Format string `yaml:"format" of:"auto text json"`       // text, json, or auto: text on a terminal
+	Level  string `yaml:"level" of:"debug info warn error" reload:"yes"` // debug, info, warn or error
+	Format string `yaml:"format" of:"auto text json"`                    // text, json, or auto: text on a terminal
 }
 
 // Interval is a duration that may be written "off".
@@ -189,7 +189,7 @@ func Default() Config {
 		Registry:           Registry{Store: StoreRaft},
 		Listeners:          Listeners{HTTP3: true},
 		Limits: Limits{Connections: 4096, ConnectionsPerAddress: 2048, StreamsPerCaller: 128, RequestsPerSecond: 200, Burst: 400,
-			SessionsPerMember: 4, HandshakeTimeout: 5 * time.Second, RequestBytes: 64 << 10},
+			SessionsPerMember: 4, HandshakeTimeout: 5 * time.Second, RequestBytes: 64 << 10, ScopesPerMember: core.DefaultScopesPerMember},
 		Tokens:  Tokens{Lifetime: time.Hour},
 		Streams: Streams{Max: 256, WriteTimeout: 5 * time.Second, Heartbeat: 10 * time.Second},
 		Metrics: Metrics{LeaderSeries: 1000},

@@ -55,10 +55,10 @@ func TestJoinNeedsSomebodyToJoin(t *testing.T) {
 	if c, problems := load(least + both); problems != "" || !c.Join {
 		t.Errorf("%s", problems)
 	}
-	if _, problems := load(least + "    join: true\n"); !strings.Contains(problems, "mesh.leadership.join: there is nobody to join") {
+	if _, problems := load(least + "    join: true\n"); !strings.Contains(problems, "mesh.leadership.join: there is no cluster to join") {
 		t.Errorf("%q", problems)
 	}
-	if _, problems := load(least + both + "    registry: {store: redis, redis: {address: \"127.0.0.1:6379\"}}\n"); !strings.Contains(problems, "mesh.leadership.join: is for a registry that the nodes keep themselves") {
+	if _, problems := load(least + both + "    registry: {store: redis, redis: {address: \"127.0.0.1:6379\"}}\n"); !strings.Contains(problems, "mesh.leadership.join: applies only to raft") {
 		t.Errorf("%q", problems)
 	}
 }
@@ -81,59 +81,59 @@ func TestProblems(t *testing.T) {
 	}{
 		"unknown key":            {"    leaseduration: 3s\n", []string{"node.yaml:8: mesh.leadership.leaseduration: unknown key; did you mean leaseDuration?"}},
 		"unknown nested key":     {"    log: {lvel: info}\n", []string{"node.yaml:8: mesh.leadership.log.lvel: unknown key; did you mean level?"}},
-		"nothing like it":        {"    log: {qqqqqqqq: info}\n", []string{"unknown key; known here: format, level"}},
-		"unknown root":           {"gossip: {}\n", []string{"node.yaml:8: gossip: unknown key; known here: mesh"}},
-		"no unit":                {"    leaseDuration: 5\n", []string{`node.yaml:8: mesh.leadership.leaseDuration: "5" is no duration; write one with its unit`}},
-		"zero lease":             {"    leaseDuration: 0s\n", []string{"leaseDuration: 0s is out of bounds; from 100ms to 1h0m0s is right"}},
-		"negative lease":         {"    leaseDuration: -2s\n", []string{"leaseDuration: -2s is out of bounds"}},
-		"absurd lease":           {"    leaseDuration: 9999:00:00\n", []string{"leaseDuration: 9999h0m0s is out of bounds"}},
-		"overflowing lease":      {"    leaseDuration: 99999999999h\n", []string{"is no duration"}},
-		"zero heartbeat":         {"    heartbeatInterval: 0s\n", []string{"heartbeatInterval: 0s is out of bounds"}},
-		"zero weight":            {"    weight: 0\n", []string{"weight: 0 is out of bounds; from 1 to 1000 is right"}},
-		"negative weight":        {"    weight: -1\n", []string{`"-1" is no whole number in range`}},
-		"fractional weight":      {"    weight: 1.5\n", []string{`"1.5" is no whole number in range`}},
-		"bool":                   {"    enabled: yes\n", []string{`enabled: "yes" is neither true nor false`}},
-		"no value":               {"    weight:\n", []string{"weight: has no value; write one, or leave the key out"}},
-		"twice":                  {"    weight: 1\n    weight: 2\n", []string{"node.yaml:9: mesh.leadership.weight: written twice, first in line 8"}},
-		"list for mapping":       {"    log: [info]\n", []string{"log: a list does not fit; write a mapping with keys like format, level"}},
-		"text for mapping":       {"    log: info\n", []string{`log: "info" does not fit; write a mapping`}},
-		"text for list":          {"    peers: node-1\n", []string{`peers: "node-1" does not fit; write a list, each item a mapping with keys like address, grpc, http, id`}},
-		"mapping for text":       {"    weight: {a: b}\n", []string{"weight: a mapping does not fit; write one plain value"}},
-		"anchor":                 {"    labels: &a {x: y}\n", []string{"anchors and aliases are not read"}},
-		"odd tag":                {"    weight: !!binary aGk=\n", []string{"the tag !!binary is not read"}},
-		"log level":              {"    log: {level: loud}\n", []string{`log.level: "loud" is unknown; one of debug, info, warn, error`}},
-		"open":                   {"    control: {open: [metrics, all]}\n", []string{`control.open[1]: "all" is unknown; one of held, leaders, events, audit, metrics`}},
-		"drift without unit":     {"    clockDrift: 10\n", []string{`clockDrift: "10" is no bound on a clock's rate; write it with its unit`}},
-		"no drift":               {"    clockDrift: 0%\n", []string{"clockDrift: 0% is out of bounds; from 0.1% to 10% is right"}},
+		"nothing like it":        {"    log: {qqqqqqqq: info}\n", []string{"unknown key; valid keys here: format, level"}},
+		"unknown root":           {"gossip: {}\n", []string{"node.yaml:8: gossip: unknown key; valid keys here: mesh"}},
+		"no unit":                {"    leaseDuration: 5\n", []string{`node.yaml:8: mesh.leadership.leaseDuration: "5" is not a valid duration; use a unit`}},
+		"zero lease":             {"    leaseDuration: 0s\n", []string{"leaseDuration: 0s is out of range; use 100ms to 1h0m0s"}},
+		"negative lease":         {"    leaseDuration: -2s\n", []string{"leaseDuration: -2s is out of range"}},
+		"absurd lease":           {"    leaseDuration: 9999:00:00\n", []string{"leaseDuration: 9999h0m0s is out of range"}},
+		"overflowing lease":      {"    leaseDuration: 99999999999h\n", []string{"is not a valid duration"}},
+		"zero heartbeat":         {"    heartbeatInterval: 0s\n", []string{"heartbeatInterval: 0s is out of range"}},
+		"zero weight":            {"    weight: 0\n", []string{"weight: 0 is out of range; use 1 to 1000"}},
+		"negative weight":        {"    weight: -1\n", []string{`"-1" is not an integer in the allowed range`}},
+		"fractional weight":      {"    weight: 1.5\n", []string{`"1.5" is not an integer in the allowed range`}},
+		"bool":                   {"    enabled: yes\n", []string{`enabled: "yes" is not a boolean`}},
+		"no value":               {"    weight:\n", []string{"weight: has no value; set one, or omit the key"}},
+		"twice":                  {"    weight: 1\n    weight: 2\n", []string{"node.yaml:9: mesh.leadership.weight: is set twice, first on line 8"}},
+		"list for mapping":       {"    log: [info]\n", []string{"log: a list is not allowed here; use a mapping with keys such as format, level"}},
+		"text for mapping":       {"    log: info\n", []string{`log: "info" is not allowed here; use a mapping`}},
+		"text for list":          {"    peers: node-1\n", []string{`peers: "node-1" is not allowed here; use a list, each item a mapping with keys such as address, grpc, http, id`}},
+		"mapping for text":       {"    weight: {a: b}\n", []string{"weight: a mapping is not allowed here; use one plain value"}},
+		"anchor":                 {"    labels: &a {x: y}\n", []string{"anchors and aliases are not supported"}},
+		"odd tag":                {"    weight: !!binary aGk=\n", []string{"the tag !!binary is not supported"}},
+		"log level":              {"    log: {level: loud}\n", []string{`log.level: "loud" is unknown; use one of debug, info, warn, error`}},
+		"open":                   {"    control: {open: [metrics, all]}\n", []string{`control.open[1]: "all" is unknown; use one of held, leaders, events, audit, metrics`}},
+		"drift without unit":     {"    clockDrift: 10\n", []string{`clockDrift: "10" is not a valid clock drift; use a percentage`}},
+		"no drift":               {"    clockDrift: 0%\n", []string{"clockDrift: 0% is out of range; use 0.1% to 10%"}},
 		"scope id":               {"    scopes: [global-control, 'a//b']\n", []string{"node.yaml:8: mesh.leadership.scopes[1]: an empty name or segment"}},
-		"scope twice":            {"    scopes: [a, b, a]\n", []string{`scopes[2]: "a" is declared by scopes[0] already`}},
-		"scope options":          {"    scopes:\n      - {id: a, failover: soon, ledBy: nodes, priority: 9000000}\n", []string{"scopes[0].failover: \"soon\" is unknown; one of lease, fast", "node.yaml:9: mesh.leadership.scopes[0].priority: 9000000 is out of bounds"}},
-		"leaders":                {"    scopes: [{id: a, ledBy: node-1}]\n", []string{`scopes[0].ledBy: "node-1" is unknown; one of nodes, members`}},
-		"leaders of one shard":   {"    scopes: [{id: shard/a/1, ledBy: members}]\n    shards: [{namespace: a, ids: [x]}]\n", []string{"scopes[0].ledBy: members are to lead shard/a/1, but nodes the namespace a; write the same for the whole namespace"}},
-		"priority of nobody":     {"    scopes: [{id: a, priority: 1, ledBy: members}]\n", []string{"scopes[0].priority: is that of this node, which does not stand for this scope; leave it out, or write ledBy: nodes"}},
+		"scope twice":            {"    scopes: [a, b, a]\n", []string{`scopes[2]: "a" is already declared by scopes[0]`}},
+		"scope options":          {"    scopes:\n      - {id: a, failover: soon, ledBy: nodes, priority: 9000000}\n", []string{"scopes[0].failover: \"soon\" is unknown; use one of lease, fast", "node.yaml:9: mesh.leadership.scopes[0].priority: 9000000 is out of range"}},
+		"leaders":                {"    scopes: [{id: a, ledBy: node-1}]\n", []string{`scopes[0].ledBy: "node-1" is unknown; use one of nodes, members`}},
+		"leaders of one shard":   {"    scopes: [{id: shard/a/1, ledBy: members}]\n    shards: [{namespace: a, ids: [x]}]\n", []string{"scopes[0].ledBy: shard/a/1 is led by members, but its namespace a is led by nodes; use the same ledBy for the whole namespace"}},
+		"priority of nobody":     {"    scopes: [{id: a, priority: 1, ledBy: members}]\n", []string{"scopes[0].priority: applies to this node, which does not campaign for this scope; remove it, or set ledBy: nodes"}},
 		"shard kind":             {"    scopes: [{id: shard/a/b, kind: custom}]\n", []string{`scopes[0]: "custom" for scope "shard/a/b", which is of kind shard`}},
 		"shard without ids":      {"    shards: [{namespace: a}]\n", []string{"shards[0]: names no shards"}},
 		"shard both":             {"    shards: [{namespace: a, ids: [x], from: '0', to: '1'}]\n", []string{"has both ids and from/to"}},
-		"shard range width":      {"    shards: [{namespace: a, from: '0', to: '63'}]\n", []string{`from "0" to "63" is no range`}},
-		"shard range order":      {"    shards: [{namespace: a, from: '63', to: '00'}]\n", []string{"from 63 to 00 is no range"}},
+		"shard range width":      {"    shards: [{namespace: a, from: '0', to: '63'}]\n", []string{`from "0" to "63" is not a valid range`}},
+		"shard range order":      {"    shards: [{namespace: a, from: '63', to: '00'}]\n", []string{"from 63 to 00 is not a range"}},
 		"shard namespace":        {"    shards: [{ids: [a]}]\n", []string{"shards[0].namespace: is missing"}},
-		"too many scopes":        {"    shards: [{namespace: a, from: '00000', to: '99999'}, {namespace: b, ids: [x]}]\n", []string{"scopes: 100001 scopes or more, with those of shards; at most 100000"}},
-		"peers without self":     {"    peers: [{id: node-2, address: 'h:1'}]\n", []string{`node.yaml:3: mesh.leadership.nodeId: "node-1" is not among the peers; one of node-2`}},
+		"too many scopes":        {"    shards: [{namespace: a, from: '00000', to: '99999'}, {namespace: b, ids: [x]}]\n", []string{"scopes: declares 100001 or more scopes, including shards; the limit is 100000"}},
+		"peers without self":     {"    peers: [{id: node-2, address: 'h:1'}]\n", []string{`node.yaml:3: mesh.leadership.nodeId: "node-1" is not among the peers; use one of node-2`}},
 		"peer twice":             {"    peers: [{id: node-1, address: 'h:1'}, {id: node-1, address: 'h:1'}]\n", []string{`peers[1].address: "h:1" is listed twice`, `peers[1].id: "node-1" is listed twice`}},
-		"port too high":          {"    peers: [{id: node-1, address: 'a:99999'}]\n", []string{`peers[0].address: the port of "a:99999" is too high; write host:port, with a port up to 65535`}},
+		"port too high":          {"    peers: [{id: node-1, address: 'a:99999'}]\n", []string{`peers[0].address: the port of "a:99999" is too high; use a port up to 65535`}},
 		"peer address":           {"    peers: [{id: node-1, address: ':7413'}]\n", []string{`peers[0].address: ":7413" cannot be reached`}},
-		"too many peers":         {"    peers: [" + manyPeers(10) + "]\n", []string{"peers: 10 replicas; 1 to 9 are right"}},
-		"underscore":             {"    peers: [{id: node-1, address: 'h:1'}, {id: node_2, address: 'h:2'}]\n", []string{`peers[1].id: "node_2" is no name that a certificate can hold`}},
+		"too many peers":         {"    peers: [" + manyPeers(10) + "]\n", []string{"peers: has 10 nodes; use 1 to 9"}},
+		"underscore":             {"    peers: [{id: node-1, address: 'h:1'}, {id: node_2, address: 'h:2'}]\n", []string{`peers[1].id: "node_2" is not a valid node name`}},
 		"label":                  {"    labels: {'a b': c}\n", []string{`labels: "a b" has a byte that is no letter`}},
-		"heartbeat too slow":     {"    heartbeatInterval: 200ms\n", []string{"node.yaml:8: mesh.leadership.heartbeatInterval: two of 200ms may be lost, and an electionTimeout of 600ms leaves no room for that; write an electionTimeout of more than 600ms, or a heartbeatInterval of less than 200ms"}},
-		"window too short":       {"    maxElectionWindow: 2s\n", []string{"maxElectionWindow: 2s is shorter than the 2.98s that failover may take", "at least 2.98s is right", "its silence is noticed 1.8s, the lease ends 1s, clocks differ 59ms, the log is written 75ms, messages go and come 40ms"}},
+		"heartbeat too slow":     {"    heartbeatInterval: 200ms\n", []string{"node.yaml:8: mesh.leadership.heartbeatInterval: with a heartbeat every 200ms, an electionTimeout of 600ms does not tolerate two lost heartbeats; use an electionTimeout of more than 600ms, or a heartbeatInterval of less than 200ms"}},
+		"window too short":       {"    maxElectionWindow: 2s\n", []string{"maxElectionWindow: 2s is shorter than the 2.98s that failover may take", "use at least 2.98s", "failure detection 1.8s, lease expiry 1s, clock drift 59ms, log writes 75ms, network round trips 40ms"}},
 		"lease too long":         {"    leaseDuration: 5s\n", []string{"maxElectionWindow: 5s is shorter than the 5.35s"}},
-		"lease too short":        {"    leaseDuration: 200ms\n    ", []string{"leaseDuration: 200ms is too short: a note of silence takes up to 110ms"}},
-		"note and drift":         {"    leaseDuration: 1s\n    clockDrift: 10%\n    maxElectionWindow: 9s\n    electionTimeout: 1s\n    renewalLeadTime: 2s\n", []string{"renewalLeadTime: 2s is out of bounds; from 1ms to 855ms is right"}},
+		"lease too short":        {"    leaseDuration: 200ms\n    ", []string{"leaseDuration: 200ms is too short: marking a member unresponsive takes up to 110ms"}},
+		"note and drift":         {"    leaseDuration: 1s\n    clockDrift: 10%\n    maxElectionWindow: 9s\n    electionTimeout: 1s\n    renewalLeadTime: 2s\n", []string{"renewalLeadTime: 2s is out of range; use 1ms to 855ms"}},
 		"two documents":          {"---\nmesh: {}\n", []string{"a second document or trailing text follows"}},
-		"tab":                    {"    log:\n\tlevel: info\n", []string{"node.yaml:9: not YAML: ", "indent with spaces, not with tabs"}},
-		"not yaml":               {"   nope: [\n", []string{"not YAML"}},
-		"formation outlasts SLA": {"    formationWindow: 6s\n", []string{"formationWindow: 6s is out of bounds; from 50ms to 5s"}},
+		"tab":                    {"    log:\n\tlevel: info\n", []string{"node.yaml:9: invalid YAML: ", "indent with spaces, not with tabs"}},
+		"not yaml":               {"   nope: [\n", []string{"invalid YAML"}},
+		"formation outlasts SLA": {"    formationWindow: 6s\n", []string{"formationWindow: 6s is out of range; use 50ms to 5s"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, got := load(least + tc.text)
@@ -177,14 +177,14 @@ func TestAllProblemsAtOnce(t *testing.T) {
 		"node.yaml:2: mesh.leadership.tls.ca: is missing",
 		"node.yaml:2: mesh.leadership.tls.cert: is missing",
 		"node.yaml:2: mesh.leadership.tls.key: is missing",
-		`node.yaml:3: mesh.leadership.nodeId: "node 1" is no name that a certificate can hold; 1 to 63 letters`,
+		`node.yaml:3: mesh.leadership.nodeId: "node 1" is not a valid node name; use 1 to 63 letters`,
 		"node.yaml:4: mesh.leadership.leasDuration: unknown key; did you mean leaseDuration?",
-		`node.yaml:5: mesh.leadership.heartbeatInterval: "soon" is no duration`,
-		"node.yaml:6: mesh.leadership.maxElectionWindow: 0s is out of bounds; from 100ms to 1h0m0s is right",
-		"node.yaml:7: mesh.leadership.listeners.grpc: 127.0.0.1:7411 is the address of listeners.http too; give each listener a port of its own",
-		"node.yaml:7: mesh.leadership.listeners.peer: is missing; write host:port",
-		"environment MESH_LEADERSHIP__NOPE__X: overrides no setting; ",
-		`environment MESH_LEADERSHIP__WEIGHT: mesh.leadership.weight: "lots" is no whole number in range`,
+		`node.yaml:5: mesh.leadership.heartbeatInterval: "soon" is not a valid duration`,
+		"node.yaml:6: mesh.leadership.maxElectionWindow: 0s is out of range; use 100ms to 1h0m0s",
+		"node.yaml:7: mesh.leadership.listeners.grpc: 127.0.0.1:7411 is also the address of listeners.http; give each listener its own port",
+		"node.yaml:7: mesh.leadership.listeners.peer: is missing; use host:port",
+		"environment MESH_LEADERSHIP__NOPE__X: does not match any setting; ",
+		`environment MESH_LEADERSHIP__WEIGHT: mesh.leadership.weight: "lots" is not an integer in the allowed range`,
 	}
 	lines := strings.Split(got, "\n")
 	for i, w := range want {
@@ -229,17 +229,17 @@ func TestEnvironmentOverrides(t *testing.T) {
 	}
 	for value, want := range map[string]string{
 		"MESH_LEADERSHIP__LEASEDURATIO=1s":   "did you mean leaseDuration?",
-		"MESH_LEADERSHIP__=1s":               "overrides no setting",
-		"MESH_LEADERSHIP__WEIGHT__X=1s":      "overrides no setting",
-		"MESH_LEADERSHIP__SCOPES=[a, ":       "not YAML; write a list, each item a scope id",
+		"MESH_LEADERSHIP__=1s":               "does not match any setting",
+		"MESH_LEADERSHIP__WEIGHT__X=1s":      "does not match any setting",
+		"MESH_LEADERSHIP__SCOPES=[a, ":       "invalid YAML; use a list, each item a scope id",
 		"MESH_LEADERSHIP__SCOPES=[{ids: 1}]": "environment MESH_LEADERSHIP__SCOPES: mesh.leadership.scopes[0].ids: unknown key; did you mean id?",
-		"MESH_LEADERSHIP__LEASEDURATION=0s":  "environment MESH_LEADERSHIP__LEASEDURATION: mesh.leadership.leaseDuration: 0s is out of bounds",
+		"MESH_LEADERSHIP__LEASEDURATION=0s":  "environment MESH_LEADERSHIP__LEASEDURATION: mesh.leadership.leaseDuration: 0s is out of range",
 	} {
 		if _, got := load(least, value); !strings.Contains(got, want) {
 			t.Errorf("%s: have %q, want %q", value, got, want)
 		}
 	}
-	if _, got := load(least, "MESH_LEADERSHIP__WEIGHT=2", "mesh_leadership__weight=3"); !strings.Contains(got, "overridden by MESH_LEADERSHIP__WEIGHT too") {
+	if _, got := load(least, "MESH_LEADERSHIP__WEIGHT=2", "mesh_leadership__weight=3"); !strings.Contains(got, "is also set by MESH_LEADERSHIP__WEIGHT") {
 		t.Errorf("two overrides of one setting: %q", got)
 	}
 }
@@ -258,7 +258,7 @@ func TestFileLimitsAndAbsence(t *testing.T) {
 		t.Fatal(err)
 	}
 	var problems Problems
-	if _, err := Load(path, nil); !errors.As(err, &problems) || !strings.Contains(err.Error(), "at most 1048576 are read") {
+	if _, err := Load(path, nil); !errors.As(err, &problems) || !strings.Contains(err.Error(), "the limit is 1048576") {
 		t.Errorf("oversize file: %v", err)
 	}
 	if _, err := Load(filepath.Join(t.TempDir(), "none.yaml"), nil); !errors.Is(err, os.ErrNotExist) {
@@ -363,7 +363,7 @@ func FuzzParse(f *testing.F) {
 
 func TestAProblemHidesNoneOfAKeyThatBeginsAlike(t *testing.T) {
 	_, problems := load(least + "    limits: {connections: 0, connectionsPerAddress: many}\n")
-	if !strings.Contains(problems, "limits.connections: 0 is out of bounds") || !strings.Contains(problems, "limits.connectionsPerAddress: ") {
+	if !strings.Contains(problems, "limits.connections: 0 is out of range") || !strings.Contains(problems, "limits.connectionsPerAddress: ") {
 		t.Error(problems)
 	}
 }

@@ -36,13 +36,13 @@ func (r *reader) override(value string, v reflect.Value) {
 		names := slices.Sorted(maps.Keys(known))
 		at := slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, part) })
 		if at < 0 {
-			r.problem(0, "", "overrides no setting", suggest(part, known))
+			r.problem(0, "", "does not match any setting", suggest(part, known))
 			return
 		}
 		key, v = key+"."+names[at], known[names[at]]
 	}
 	if other, twice := r.variables[key]; twice {
-		r.problem(0, key, "overridden by "+other+" too", "keep one of them")
+		r.problem(0, key, "is also set by "+other, "remove one of them")
 		return
 	}
 	r.variables[key] = r.variable
@@ -50,7 +50,7 @@ func (r *reader) override(value string, v reflect.Value) {
 	if k := v.Kind(); k == reflect.Slice || k == reflect.Map || k == reflect.Struct {
 		var document yaml.Node
 		if yaml.Unmarshal([]byte(value), &document) != nil || len(document.Content) == 0 {
-			r.problem(0, key, "not YAML", "write "+describe(v.Type())+" in one line, like [a, b] or {a: b}")
+			r.problem(0, key, "invalid YAML", "use "+describe(v.Type())+" on one line, such as [a, b] or {a: b}")
 			return
 		}
 		node = document.Content[0]

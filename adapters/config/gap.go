@@ -60,7 +60,7 @@ func (c *Config) Gaps() []Gap {
 		c.gap("member", "A member is killed or paused, or its host vanishes", 1, 2, c.leaseEnds(Span{Usual: sinceKeepalive})),
 		c.gap("member-killed-fast", "A member is killed, scopes with failover: fast", 1, 2, c.noted(multiple{value: core.SuspicionGrace(ttl)})),
 		c.gap("member-silent-fast", "A member is paused or its host vanishes, scopes with failover: fast", 1, 2, c.noted(silence)),
-		c.gap("hand-over", "A scope is handed over (resign, transfer, drain) after its leader has finished", 1, 2),
+		c.gap("hand-over", "A scope is handed over (resign, transfer, drain) after its leader has stopped", 1, 2),
 	}
 	registrar := []Gap{
 		c.gap("registrar-killed", "The registrar is killed: commands wait", 2, 1, c.registrarKilled()...),
@@ -96,15 +96,15 @@ func (c *Config) gap(cause, about string, entries, roundTrips int, waits ...Term
 		drift = drift.plus(t.drift)
 	}
 	if drift.Worst > 0 {
-		g.Terms = append(g.Terms, Term{What: "clocks differ", Formula: fmt.Sprintf("clockDrift %g%%", float64(c.ClockDrift)/10), Time: drift})
+		g.Terms = append(g.Terms, Term{What: "clock drift", Formula: fmt.Sprintf("clockDrift %g%%", float64(c.ClockDrift)/10), Time: drift})
 	}
 	assumed := func(n int, what string, each Span) {
 		if n > 0 {
 			g.Terms = append(g.Terms, Term{What: what, Formula: fmt.Sprintf("%d x %v to %v, assumed", n, each.Usual, each.Worst), Time: each.times(n)})
 		}
 	}
-	assumed(entries, "the log is written", c.commit())
-	assumed(roundTrips, "messages go and come", assumedRoundTrip)
+	assumed(entries, "log writes", c.commit())
+	assumed(roundTrips, "network round trips", assumedRoundTrip)
 	for _, t := range g.Terms {
 		g.Sum = g.Sum.plus(t.Time)
 	}
@@ -155,7 +155,7 @@ func (c *Config) wait(what string, usual, worst multiple) Term {
 // The registrar waits for TTL(1+ε) by its clock.
 func (c *Config) leaseEnds(heard Span) Term {
 	ttl, stretched := c.LeaseDuration, c.ClockDrift.Stretch(c.LeaseDuration)
-	t := c.wait("the lease ends", c.ofLease(ttl-heard.Usual), c.ofLease(ttl-heard.Worst))
+	t := c.wait("lease expiry", c.ofLease(ttl-heard.Usual), c.ofLease(ttl-heard.Worst))
 	t.drift = Span{stretched - ttl, c.slow(stretched) - ttl}
 	return t
 }
@@ -163,7 +163,7 @@ func (c *Config) leaseEnds(heard Span) Term {
 // noted is the wait until the registrar notes a member silent: at the latest NoteAfter its last
 // keepalive, and earlier if its connection breaks or it does not answer gossip.
 func (c *Config) noted(usual multiple) Term {
-	return c.wait("its silence is noticed", usual, c.ofLease(core.NoteAfter(c.LeaseDuration)))
+	return c.wait("failure detection", usual, c.ofLease(core.NoteAfter(c.LeaseDuration)))
 }
 
 // registrarSilent is the wait until a follower campaigns and wins; see log.ElectionTimer. At worst
@@ -172,14 +172,14 @@ func (c *Config) registrarSilent() []Term {
 	if c.Registry.External() {
 		// Followers wait for one to two election timeouts at once, but the store lets only one take over.
 		usual := c.ElectionTimeout + c.ElectionTimeout/time.Duration(max(2, len(c.Peers)))
-		return []Term{c.wait("no further heartbeat is read", c.ofElection(usual), c.ofElection(2*c.ElectionTimeout)),
-			c.wait("the last heartbeat was read late", c.ofHeartbeat(0), c.ofHeartbeat(c.HeartbeatInterval))}
+		return []Term{c.wait("heartbeat timeout", c.ofElection(usual), c.ofElection(2*c.ElectionTimeout)),
+			c.wait("heartbeat polling delay", c.ofHeartbeat(0), c.ofHeartbeat(c.HeartbeatInterval))}
 	}
 	usual := c.ofElection(c.ElectionTimeout / 2)
 	if lost := 3 * c.HeartbeatInterval; lost > usual.value {
 		usual = c.ofHeartbeat(lost)
 	}
-	return []Term{c.wait("its silence is noticed", usual, c.ofElection(3*c.ElectionTimeout))}
+	return []Term{c.wait("failure detection", usual, c.ofElection(3*c.ElectionTimeout))}
 }
 
 // registrarKilled is the same where the end of a process breaks its connections to the followers.
@@ -188,7 +188,7 @@ func (c *Config) registrarKilled() []Term {
 	if c.Registry.External() {
 		return c.registrarSilent()
 	}
-	return []Term{c.wait("its end is noticed", c.ofElection(c.ElectionTimeout/30), c.ofElection(3*c.ElectionTimeout))}
+	return []Term{c.wait("failure detection", c.ofElection(c.ElectionTimeout/30), c.ofElection(3*c.ElectionTimeout))}
 }
 
 // slow returns d/(1-ε): the true time that passes while a clock at its slowest counts d.

@@ -16,7 +16,7 @@ func (c *Config) judgeGossip(j judge) {
 	g := &c.Gossip
 	j.walk(reflect.ValueOf(*g), "")
 	j.check("labels", core.CheckLabels("labels", g.Labels))
-	j.refuseIf(len(g.Seeds) > 32, "seeds", "%d seeds; at most 32 are right, 3 for most", len(g.Seeds))
+	j.refuseIf(len(g.Seeds) > 32, "seeds", "has %d seeds; the limit is 32, and 3 is usually enough", len(g.Seeds))
 	if !j.found.concern(gossipKey + ".probeInterval") {
 		j.check("probeTimeout", within(g.ProbeTimeout, 10*time.Millisecond, g.ProbeInterval-time.Millisecond))
 	}
@@ -26,10 +26,10 @@ func (c *Config) judgeGossip(j judge) {
 	j.refuseIf(other != "", "listen", sharedPort, clip(g.Listen), rootKey+"."+other)
 	at, _ := netip.ParseAddrPort(g.Listen)
 	everywhere := strings.HasPrefix(g.Listen, ":") || at.Addr().IsUnspecified()
-	j.refuseIf(everywhere && g.Advertise == "", "advertise", "is missing; write host:port at which the others reach this node: it listens on every address")
+	j.refuseIf(everywhere && g.Advertise == "", "advertise", "is missing; set it to the host:port at which other members reach this node, because the node listens on all addresses")
 
 	// Only processes of one machine may gossip in the open.
-	j.refuseIf(!g.Plaintext && g.KeyFile == "", "keyFile", "is missing; name the file that omnirelay keys gossip new made, the same keys on every node")
-	j.refuseIf(g.Plaintext && g.KeyFile != "", "plaintext", "is true, but there is a keyFile; keep one of them")
-	j.refuseIf(g.Plaintext && !at.Addr().IsLoopback(), "plaintext", "is true, but %q is no loopback address; name a keyFile: elsewhere gossip is encrypted", clip(g.Listen))
+	j.refuseIf(!g.Plaintext && g.KeyFile == "", "keyFile", "is missing; create a file with omnirelay keys gossip new, and use the same keys on every node")
+	j.refuseIf(g.Plaintext && g.KeyFile != "", "plaintext", "is true, but keyFile is set; remove one of them")
+	j.refuseIf(g.Plaintext && !at.Addr().IsLoopback(), "plaintext", "is true, but %q is not a loopback address; set keyFile instead, because gossip between machines must be encrypted", clip(g.Listen))
 }

@@ -62,18 +62,18 @@ func TestGossipProblems(t *testing.T) {
 		want      []string
 	}{
 		"unknown key":      {text: "    sseds: []\n", want: []string{"node.yaml:11: mesh.gossip.sseds: unknown key; did you mean seeds?"}},
-		"unknown variable": {env: "MESH_GOSSIP__FANOUTS=3", want: []string{"environment MESH_GOSSIP__FANOUTS: overrides no setting; did you mean fanout?"}},
-		"wrong variable":   {env: "MESH_GOSSIP__FANOUT=99", want: []string{"environment MESH_GOSSIP__FANOUT: mesh.gossip.fanout: 99 is out of bounds; from 1 to 16 is right"}},
+		"unknown variable": {env: "MESH_GOSSIP__FANOUTS=3", want: []string{"environment MESH_GOSSIP__FANOUTS: does not match any setting; did you mean fanout?"}},
+		"wrong variable":   {env: "MESH_GOSSIP__FANOUT=99", want: []string{"environment MESH_GOSSIP__FANOUT: mesh.gossip.fanout: 99 is out of range; use 1 to 16"}},
 		"several at once": {text: "    interval: 1ms\n    suspicion: 0\n    region: 'a b'\n    minMeshVersion: latest\n",
-			want: []string{"node.yaml:11: mesh.gossip.interval: 1ms is out of bounds; from 10ms to 1m0s is right", "node.yaml:12: mesh.gossip.suspicion: 0 is out of bounds",
-				`node.yaml:13: mesh.gossip.region: "a b" has a byte`, `node.yaml:14: mesh.gossip.minMeshVersion: "latest" is no version; write up to three numbers`}},
-		"probe timeout": {text: "    probeTimeout: 2s\n", want: []string{"probeTimeout: 2s is out of bounds; from 10ms to 999ms is right"}},
-		"seed":          {text: "    seeds: ['a']\n", want: []string{`seeds[0]: "a" is no address`}},
-		"both keys":     {text: "    plaintext: true\n", want: []string{"mesh.gossip.plaintext: is true, but there is a keyFile; keep one of them"}},
-		"metadata":      {text: "    labels: {a: " + long + ", b: " + long + "}\n", want: []string{"mesh.gossip.labels: the node says 548 bytes", "at most 512 fit into a packet"}},
+			want: []string{"node.yaml:11: mesh.gossip.interval: 1ms is out of range; use 10ms to 1m0s", "node.yaml:12: mesh.gossip.suspicion: 0 is out of range",
+				`node.yaml:13: mesh.gossip.region: "a b" has a byte`, `node.yaml:14: mesh.gossip.minMeshVersion: "latest" is not a valid version; use up to three numbers`}},
+		"probe timeout": {text: "    probeTimeout: 2s\n", want: []string{"probeTimeout: 2s is out of range; use 10ms to 999ms"}},
+		"seed":          {text: "    seeds: ['a']\n", want: []string{`seeds[0]: "a" is not a valid address`}},
+		"both keys":     {text: "    plaintext: true\n", want: []string{"mesh.gossip.plaintext: is true, but keyFile is set; remove one of them"}},
+		"metadata":      {text: "    labels: {a: " + long + ", b: " + long + "}\n", want: []string{"mesh.gossip.labels: the node's gossip profile has 548 bytes", "at most 512"}},
 		"no key":        {env: "MESH_GOSSIP__KEYFILE=", want: []string{"mesh.gossip.keyFile: is empty"}},
-		"taken":         {env: "MESH_GOSSIP__LISTEN=127.0.0.1:7413", want: []string{"127.0.0.1:7413 is the address of mesh.leadership.listeners.peer too"}},
-		"everywhere":    {env: "MESH_GOSSIP__LISTEN=:7414", want: []string{"mesh.gossip.advertise: is missing; write host:port at which the others reach this node"}},
+		"taken":         {env: "MESH_GOSSIP__LISTEN=127.0.0.1:7413", want: []string{"127.0.0.1:7413 is also the address of mesh.leadership.listeners.peer"}},
+		"everywhere":    {env: "MESH_GOSSIP__LISTEN=:7414", want: []string{"mesh.gossip.advertise: is missing; set it to the host:port at which other members reach this node"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, got := load(least+gossiping+tc.text, tc.env)
@@ -92,8 +92,8 @@ func TestGossipProblems(t *testing.T) {
 func TestPlaintextOnlyOnLoopback(t *testing.T) {
 	for listen, want := range map[string]string{
 		"127.0.0.1:1": "", "'[::1]:1'": "",
-		"10.0.0.1:1":  `mesh.gossip.plaintext: is true, but "10.0.0.1:1" is no loopback address; name a keyFile`,
-		"localhost:1": "is no loopback address", // a name may lead anywhere
+		"10.0.0.1:1":  `mesh.gossip.plaintext: is true, but "10.0.0.1:1" is not a loopback address; set keyFile`,
+		"localhost:1": "is not a loopback address", // a name may lead anywhere
 	} {
 		_, got := load(least + "  gossip: {listen: " + listen + ", plaintext: true}\n")
 		if want == "" && got != "" || !strings.Contains(got, want) {

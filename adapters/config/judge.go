@@ -70,7 +70,7 @@ func (j judge) walk(v reflect.Value, tag reflect.StructTag) {
 	}
 }
 
-const outOfBounds = "%v is out of bounds; from %v to %v is right"
+const outOfBounds = "%v is out of range; use %v to %v"
 
 func within[T cmp.Ordered](value, low, high T) error {
 	if value < low || value > high {
@@ -81,20 +81,20 @@ func within[T cmp.Ordered](value, low, high T) error {
 
 func oneOf(text string, words []string) error {
 	if !slices.Contains(words, text) {
-		return fmt.Errorf("%q is unknown; one of %s", clip(text), strings.Join(words, ", "))
+		return fmt.Errorf("%q is unknown; use one of %s", clip(text), strings.Join(words, ", "))
 	}
 	return nil
 }
 
 // formats say what is wrong with a text.
 var formats = map[string]func(text string) error{
-	"node":      pattern(`[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?`, 63, "name that a certificate can hold; 1 to 63 letters, digits, dots and dashes, as in a host name, are right"),
-	"cluster":   pattern(`[a-z0-9][a-z0-9._-]*`, 128, "name that a certificate can hold; 1 to 128 of a-z, 0-9, '.', '_' and '-', beginning with a letter or digit, are right"),
-	"version":   pattern(`v?\d{1,6}(\.\d{1,6}){0,2}([-+][0-9A-Za-z.+-]*)?`, 32, "version; write up to three numbers, like 1.2.3"),
-	"prefix":    pattern(`/([A-Za-z0-9._-]+/)+`, 256, "prefix; at most 256 letters, digits, dots, dashes and underscores between slashes, like /leadership/mesh/, are right"),
-	"schema":    pattern(`[a-z_][a-z0-9_]*`, 40, "name of a schema; 1 to 40 of a-z, 0-9 and '_', beginning with neither a digit nor pg_, are right"),
-	"bucket":    pattern(`[a-z0-9][a-z0-9.-]+[a-z0-9]`, 63, "name of a bucket; 3 to 63 lower-case letters, digits, dots and dashes are right"),
-	"s3 region": pattern(`[a-z0-9-]+`, 64, "region; write one like eu-central-1, or leave it out"),
+	"node":      pattern(`[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?`, 63, "node name; use 1 to 63 letters, digits, dots and dashes, as in a host name"),
+	"cluster":   pattern(`[a-z0-9][a-z0-9._-]*`, 128, "cluster name; use 1 to 128 of a-z, 0-9, '.', '_' and '-', beginning with a letter or digit"),
+	"version":   pattern(`v?\d{1,6}(\.\d{1,6}){0,2}([-+][0-9A-Za-z.+-]*)?`, 32, "version; use up to three numbers, such as 1.2.3"),
+	"prefix":    pattern(`/([A-Za-z0-9._-]+/)+`, 256, "prefix; use at most 256 letters, digits, dots, dashes and underscores between slashes, such as /leadership/mesh/"),
+	"schema":    pattern(`[a-z_][a-z0-9_]*`, 40, "schema name; use 1 to 40 of a-z, 0-9 and '_', not beginning with a digit or pg_"),
+	"bucket":    pattern(`[a-z0-9][a-z0-9.-]+[a-z0-9]`, 63, "bucket name; use 3 to 63 lower-case letters, digits, dots and dashes"),
+	"s3 region": pattern(`[a-z0-9-]+`, 64, "region; use one such as eu-central-1, or omit it"),
 	"role":      func(text string) error { return word(text, 32) },
 	"region":    func(text string) error { return word(text, 64) },
 	"listener":  func(text string) error { return address(text, true) },
@@ -104,11 +104,11 @@ var formats = map[string]func(text string) error{
 	"database":  databaseURL,
 }
 
-func pattern(expression string, longest int, isNo string) func(string) error {
+func pattern(expression string, longest int, what string) func(string) error {
 	allowed := regexp.MustCompile("^" + expression + "$")
 	return func(text string) error {
 		if len(text) > longest || !allowed.MatchString(text) {
-			return fmt.Errorf("%q is no %s", clip(text), isNo)
+			return fmt.Errorf("%q is not a valid %s", clip(text), what)
 		}
 		return nil
 	}
@@ -117,7 +117,7 @@ func pattern(expression string, longest int, isNo string) func(string) error {
 // word checks a name that others are shown.
 func word(text string, longest int) error {
 	if len(text) > longest {
-		return fmt.Errorf("%d bytes; at most %d are right", len(text), longest)
+		return fmt.Errorf("has %d bytes; the limit is %d", len(text), longest)
 	}
 	return core.CheckMemberID("", text)
 }
@@ -127,11 +127,11 @@ func address(text string, listener bool) error {
 	host, port, err := net.SplitHostPort(text)
 	switch n, portErr := strconv.ParseUint(port, 10, 16); {
 	case errors.Is(portErr, strconv.ErrRange):
-		return fmt.Errorf("the port of %q is too high; write host:port, with a port up to 65535", clip(text))
+		return fmt.Errorf("the port of %q is too high; use a port up to 65535", clip(text))
 	case err != nil || portErr != nil || len(host) > 253 || strings.ContainsAny(host, " /"):
-		return fmt.Errorf("%q is no address; write host:port, like 127.0.0.1:7411", clip(text))
+		return fmt.Errorf("%q is not a valid address; use host:port, such as 127.0.0.1:7411", clip(text))
 	case !listener && (host == "" || n == 0):
-		return fmt.Errorf("%q cannot be reached; write the host and port that other nodes connect to", clip(text))
+		return fmt.Errorf("%q cannot be reached; use the host and port that other nodes connect to", clip(text))
 	}
 	return nil
 }
@@ -140,28 +140,28 @@ func address(text string, listener bool) error {
 func endpoint(text string, port bool, example string) error {
 	switch u, err := url.Parse(text); {
 	case err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Hostname() == "" || port && u.Port() == "":
-		return fmt.Errorf("%q is no endpoint; write http:// or https://, host and port, like %s", clip(text), example)
+		return fmt.Errorf("%q is not a valid endpoint; use http:// or https:// with a host and port, such as %s", clip(text), example)
 	case u.User != nil:
-		return errors.New("holds a user; write the user and the file of the password into settings of their own")
+		return errors.New("contains credentials; put the user name and the password file in their own settings")
 	case strings.TrimSuffix(u.Path, "/") != "" || u.RawQuery != "" || u.Fragment != "":
-		return fmt.Errorf("%q has something behind host and port; end it there", clip(text))
+		return fmt.Errorf("%q has a path, query or fragment; remove everything after the host and port", clip(text))
 	}
 	return nil
 }
 
 // databaseURL never repeats what was written: it may hold a password.
 func databaseURL(text string) error {
-	const want = "; write postgres://user@host:5432/database?options"
+	const want = "; use postgres://user@host:5432/database?options"
 	u, err := url.Parse(text)
 	if err != nil || (u.Scheme != "postgres" && u.Scheme != "postgresql") {
-		return errors.New("is no URL of a database" + want)
+		return errors.New("is not a PostgreSQL URL" + want)
 	}
 	options, err := url.ParseQuery(u.RawQuery)
 	switch _, written := u.User.Password(); {
 	case written || options.Has("password") || options.Has("sslpassword"):
-		return errors.New("holds a password; write it into a file of its own and name that by passwordFile")
+		return errors.New("contains a password; move it to a file and set passwordFile")
 	case err != nil || (u.Host == "" && options.Get("host") == "") || len(u.Path) < 2:
-		return errors.New("lacks host, database or proper options" + want)
+		return errors.New("has no host, no database or invalid options" + want)
 	}
 	return nil
 }

@@ -29,7 +29,7 @@ type file struct {
 func Load(path string, environ []string) (*Config, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return nil, fmt.Errorf("cannot read the configuration: %w; name a file that is there, or begin with deploy/leaderd.yaml", err)
+		return nil, fmt.Errorf("cannot read the configuration: %w; check the path, or start from a copy of deploy/leaderd.yaml", err)
 	}
 	defer f.Close()
 	data, err := io.ReadAll(io.LimitReader(f, MaxFile+1)) // one more, so that the excess is seen
@@ -106,6 +106,24 @@ func anchor(v reflect.Value, folder string) {
 		case field.Tag.Get("file") == "":
 		case value.String() != "" && !filepath.IsAbs(value.String()) && !strings.Contains(value.String(), "://"):
 			value.SetString(filepath.Join(folder, value.String()))
+		}
+	}
+}
+
+// Reloaded returns a copy of c in which the settings that a running node can change come from next.
+func (c *Config) Reloaded(next *Config) Config {
+	now := *c
+	reload(reflect.ValueOf(&now).Elem(), reflect.ValueOf(next).Elem())
+	return now
+}
+
+func reload(to, from reflect.Value) {
+	for field, value := range to.Fields() {
+		switch next := from.FieldByIndex(field.Index); {
+		case field.Tag.Get("reload") != "":
+			value.Set(next)
+		case value.Kind() == reflect.Struct:
+			reload(value, next)
 		}
 	}
 }

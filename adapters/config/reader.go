@@ -40,7 +40,7 @@ func (r *reader) problem(line int, key, what, want string) {
 // file reads a whole file into the settings. Without ok nothing else can be said of it.
 func (r *reader) file(data []byte, into reflect.Value) (ok bool) {
 	if len(data) > MaxFile {
-		r.problem(1, "", fmt.Sprintf("the file has %d bytes", len(data)), fmt.Sprintf("at most %d are read", MaxFile))
+		r.problem(1, "", fmt.Sprintf("the file has %d bytes", len(data)), fmt.Sprintf("the limit is %d", MaxFile))
 		return false
 	}
 	decoder := yaml.NewDecoder(bytes.NewReader(data))
@@ -67,11 +67,11 @@ func (r *reader) syntax(err error) {
 	if _, err := fmt.Sscanf(text, "line %d:", &line); err == nil {
 		_, text, _ = strings.Cut(text, ": ")
 	}
-	want := "mind the indentation and quote special characters"
+	want := "check the indentation and quote special characters"
 	if strings.Contains(text, "cannot start any token") { // what the parser says of a tab
 		want = "indent with spaces, not with tabs, and quote special characters"
 	}
-	r.problem(line, "", "not YAML: "+clip(text), want)
+	r.problem(line, "", "invalid YAML: "+clip(text), want)
 }
 
 // value reads n into v, which is written under key.
@@ -82,7 +82,7 @@ func (r *reader) value(n *yaml.Node, v reflect.Value, key string) {
 	}
 	switch {
 	case n.Kind == yaml.AliasNode || n.Anchor != "":
-		r.problem(n.Line, key, "anchors and aliases are not read", "write the value out")
+		r.problem(n.Line, key, "YAML anchors and aliases are not supported", "repeat the value instead")
 	case n.Kind == yaml.ScalarNode:
 		r.scalar(n, v, key)
 	case n.Kind == yaml.SequenceNode && v.Kind() == reflect.Slice:
@@ -99,16 +99,16 @@ func (r *reader) value(n *yaml.Node, v reflect.Value, key string) {
 		if n.Kind == yaml.SequenceNode {
 			shape = "list"
 		}
-		r.problem(n.Line, key, "a "+shape+" does not fit", "write "+describe(v.Type()))
+		r.problem(n.Line, key, "a "+shape+" is not allowed here", "use "+describe(v.Type()))
 	}
 }
 
 func (r *reader) scalar(n *yaml.Node, v reflect.Value, key string) {
 	switch tag := n.ShortTag(); {
 	case tag == "!!null":
-		r.problem(n.Line, key, "has no value", "write one, or leave the key out to get the default")
+		r.problem(n.Line, key, "has no value", "set one, or omit the key to get the default")
 	case !slices.Contains([]string{"!!str", "!!int", "!!float", "!!bool", "!!timestamp"}, tag):
-		r.problem(n.Line, key, fmt.Sprintf("the tag %s is not read", clip(n.Tag)), "write the plain value")
+		r.problem(n.Line, key, fmt.Sprintf("the tag %s is not supported", clip(n.Tag)), "use a plain value")
 	default:
 		if err := setText(v, n.Value); err != nil {
 			r.problem(n.Line, key, err.Error(), "")
@@ -151,12 +151,12 @@ func (r *reader) pairs(n *yaml.Node, key, before, after string, visit func(name 
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		k, v := n.Content[i], n.Content[i+1]
 		if k.Kind != yaml.ScalarNode || k.ShortTag() == "!!null" || k.ShortTag() == "!!merge" {
-			r.problem(k.Line, key, "a key is no plain text", "write key: value")
+			r.problem(k.Line, key, "a key is not plain text", "use key: value")
 			continue
 		}
 		at := strings.TrimPrefix(key+before+k.Value+after, ".")
 		if line, twice := firstLine[k.Value]; twice {
-			r.problem(k.Line, at, fmt.Sprintf("written twice, first in line %d", line), "keep one of them")
+			r.problem(k.Line, at, fmt.Sprintf("is set twice, first on line %d", line), "remove one of them")
 			continue
 		}
 		firstLine[k.Value] = k.Line
@@ -182,7 +182,7 @@ func suggest(key string, known map[string]reflect.Value) string {
 	if near := commandline.Near(clip(key), names); len(near) > 0 && key != "" {
 		return "did you mean " + strings.Join(near, " or ") + "?"
 	}
-	return "known here: " + strings.Join(names, ", ")
+	return "valid keys here: " + strings.Join(names, ", ")
 }
 
 // above is what is kept for a key, or for the nearest above it for which anything is.
@@ -219,7 +219,7 @@ func describe(t reflect.Type) string {
 	case t.Kind() == reflect.Map:
 		return "a mapping of names to text"
 	case t.Kind() == reflect.Struct:
-		return "a mapping with keys like " + strings.Join(slices.Sorted(maps.Keys(fields(reflect.New(t).Elem()))), ", ")
+		return "a mapping with keys such as " + strings.Join(slices.Sorted(maps.Keys(fields(reflect.New(t).Elem()))), ", ")
 	}
 	return "one plain value"
 }

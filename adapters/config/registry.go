@@ -42,8 +42,8 @@ func (r *Registry) External() bool { return r.Store != StoreRaft }
 
 // Etcd names an etcd cluster.
 type Etcd struct {
-	Endpoints    []string `yaml:"endpoints" is:"etcd" need:"write one or more, like [http://127.0.0.1:2379]"` // http or https URLs, all of one kind
-	Prefix       string   `yaml:"prefix" is:"prefix"`                                                         // of every key, with a slash at both ends
+	Endpoints    []string `yaml:"endpoints" is:"etcd" need:"list one or more, such as [http://127.0.0.1:2379]"` // http or https URLs, all of one kind
+	Prefix       string   `yaml:"prefix" is:"prefix"`                                                           // of every key, with a slash at both ends
 	Username     string   `yaml:"username"`
 	PasswordFile string   `yaml:"passwordFile" file:"yes"`
 	TLS          TLS      `yaml:"tls"` // for https; not written: the system's authorities, and no certificate
@@ -51,14 +51,14 @@ type Etcd struct {
 
 // Postgres names a database.
 type Postgres struct {
-	URL          string `yaml:"url" is:"database" need:"write postgres://user@host:5432/database"` // postgres://user@host:port/database?options, without a password
+	URL          string `yaml:"url" is:"database" need:"use postgres://user@host:5432/database"` // postgres://user@host:port/database?options, without a password
 	PasswordFile string `yaml:"passwordFile" file:"yes"`
 	Schema       string `yaml:"schema" is:"schema"`
 }
 
 // Redis names a single Redis server.
 type Redis struct {
-	Address      string `yaml:"address" is:"address" need:"write host:port, like 127.0.0.1:6379"` // host:port
+	Address      string `yaml:"address" is:"address" need:"use host:port, such as 127.0.0.1:6379"` // host:port
 	Username     string `yaml:"username"`
 	PasswordFile string `yaml:"passwordFile" file:"yes"`
 	DB           int    `yaml:"db" in:"0 to 1023"`
@@ -68,9 +68,9 @@ type Redis struct {
 
 // S3 names a place in object storage: Amazon's, or another's that speaks its protocol.
 type S3 struct {
-	Endpoint      string `yaml:"endpoint" is:"s3" need:"write a URL like https://s3.eu-central-1.amazonaws.com"` // an http or https URL
-	Region        string `yaml:"region" is:"s3 region"`                                                          // of the bucket; not written: it is asked for
-	Bucket        string `yaml:"bucket" is:"bucket" need:"name a bucket that exists"`
+	Endpoint      string `yaml:"endpoint" is:"s3" need:"use a URL such as https://s3.eu-central-1.amazonaws.com"` // an http or https URL
+	Region        string `yaml:"region" is:"s3 region"`                                                           // of the bucket; not written: it is asked for
+	Bucket        string `yaml:"bucket" is:"bucket" need:"set it to an existing bucket"`
 	Prefix        string `yaml:"prefix" is:"prefix"` // as etcd's, but objects' names do not begin with a slash
 	AccessKey     string `yaml:"accessKey"`          // neither this nor the secret: what the environment, ~/.aws or the machine's role offers
 	SecretKeyFile string `yaml:"secretKeyFile" file:"yes"`
@@ -92,7 +92,7 @@ func (c *Config) strayBlocks() (found Problems) {
 	for _, store := range Stores[1:] {
 		key := rootKey + ".registry." + store
 		if variable, written := c.read.writers[key]; written && store != chosen && slices.Contains(Stores, chosen) {
-			found = append(found, Problem{Env: variable, Key: key, What: "is written, but registry.store is " + chosen, Want: "choose it by registry.store: " + store + ", or leave it out"})
+			found = append(found, Problem{Env: variable, Key: key, What: "is set, but registry.store is " + chosen, Want: "set registry.store: " + store + ", or remove this block"})
 		}
 	}
 	return found
@@ -119,23 +119,23 @@ func (r *Registry) judge(j judge) {
 	j = j.below(r.Store)
 	j.walk(fields(reflect.ValueOf(*r))[r.Store], "")
 	_, password, tls := r.Secrets()
-	j.refuseIf((tls.Cert == "") != (tls.Key == ""), "tls", "has one of cert and key; write both, or neither")
-	const noPassword = "is missing; name the file that holds the password of username"
+	j.refuseIf((tls.Cert == "") != (tls.Key == ""), "tls", "has only one of cert and key; set both or neither")
+	const noPassword = "is missing; set it to the file with the password for username"
 	switch r.Store {
 	case StoreEtcd:
 		plain := hasScheme("http", r.Etcd.Endpoints...)
-		j.refuseIf(plain && hasScheme("https", r.Etcd.Endpoints...), "endpoints", "http and https are mixed; write all of one kind")
-		j.refuseIf(plain && tls != TLS{}, "tls", "is written, but the endpoints are http; write https:// endpoints, or leave tls out")
+		j.refuseIf(plain && hasScheme("https", r.Etcd.Endpoints...), "endpoints", "http and https are mixed; use one scheme for all endpoints")
+		j.refuseIf(plain && tls != TLS{}, "tls", "is set, but the endpoints are http; use https:// endpoints, or remove tls")
 		j.refuseIf(r.Etcd.Username != "" && password == "", "passwordFile", noPassword)
-		j.refuseIf(r.Etcd.Username == "" && password != "", "username", "is missing; name the user of passwordFile")
+		j.refuseIf(r.Etcd.Username == "" && password != "", "username", "is missing; set it to the user that passwordFile is for")
 	case StorePostgres:
-		j.refuseIf(strings.HasPrefix(r.Postgres.Schema, "pg_"), "schema", "%q is no name of a schema; write one that does not begin with pg_", r.Postgres.Schema)
+		j.refuseIf(strings.HasPrefix(r.Postgres.Schema, "pg_"), "schema", "%q is not a valid schema name; use one that does not begin with pg_", r.Postgres.Schema)
 	case StoreRedis:
 		j.refuseIf(r.Redis.Username != "" && password == "", "passwordFile", noPassword)
-		j.refuseIf(tls != TLS{} && tls.CA == "", "tls.ca", "is missing; name the PEM file of the authority that signed the server's certificate")
+		j.refuseIf(tls != TLS{} && tls.CA == "", "tls.ca", "is missing; set it to the PEM file of the CA that signed the server's certificate")
 	case StoreS3:
-		j.refuseIf(hasScheme("http", r.S3.Endpoint) && tls != TLS{}, "tls", "is written, but the endpoint is http; write an https:// endpoint, or leave tls out")
-		j.refuseIf((r.S3.AccessKey == "") != (password == ""), "", "has one of accessKey and secretKeyFile; write both, or neither: then the environment, ~/.aws or the machine's role is asked")
+		j.refuseIf(hasScheme("http", r.S3.Endpoint) && tls != TLS{}, "tls", "is set, but the endpoint is http; use an https:// endpoint, or remove tls")
+		j.refuseIf((r.S3.AccessKey == "") != (password == ""), "", "has only one of accessKey and secretKeyFile; set both, or neither to use credentials from the environment, ~/.aws or the machine's role")
 	}
 }
 

@@ -22,11 +22,11 @@ func (c *Config) declare(j judge) (declared []*logpb.ScopeSpec) {
 	first := map[string]string{} // the key of each id
 	add := func(key string, s Scope) {
 		if other, twice := first[s.ID]; twice {
-			j.check(key, fmt.Errorf("%q is declared by %s already; declare each scope once", clip(s.ID), other))
+			j.check(key, fmt.Errorf("%q is already declared by %s; declare each scope once", clip(s.ID), other))
 			return
 		}
 		if parts := strings.Split(s.ID, "/"); parts[0] == core.KindShard && len(parts) == 3 && ours[parts[1]] && !s.Stands() {
-			j.check(key+".ledBy", fmt.Errorf("members are to lead %s, but nodes the namespace %s; write the same for the whole namespace", clip(s.ID), clip(parts[1])))
+			j.check(key+".ledBy", fmt.Errorf("%s is led by members, but its namespace %s is led by nodes; use the same ledBy for the whole namespace", clip(s.ID), clip(parts[1])))
 		}
 		first[s.ID], declared = key, append(declared, s.spec(j.below(key)))
 	}
@@ -45,14 +45,14 @@ func (c *Config) declare(j judge) (declared []*logpb.ScopeSpec) {
 			add(key, Scope{ID: "shard/" + s.Namespace + "/" + id, Labels: s.Labels, Preferred: s.Preferred, LedBy: s.LedBy, Priority: s.Priority, Failover: s.Failover})
 		}
 	}
-	j.refuseIf(count > core.MaxScopes, "scopes", "%d scopes or more, with those of shards; at most %d are right", count, core.MaxScopes)
+	j.refuseIf(count > core.MaxScopes, "scopes", "declares %d or more scopes, including shards; the limit is %d", count, core.MaxScopes)
 	return declared
 }
 
 // spec is what core is told of the scope.
 func (s Scope) spec(j judge) *logpb.ScopeSpec {
 	j.check("priority", within(s.Priority, -core.MaxPriority, core.MaxPriority))
-	j.refuseIf(s.Priority != 0 && !s.Stands(), "priority", "is that of this node, which does not stand for this scope; leave it out, or write ledBy: nodes")
+	j.refuseIf(s.Priority != 0 && !s.Stands(), "priority", "applies to this node, which does not campaign for this scope; remove it, or set ledBy: nodes")
 	spec := &logpb.ScopeSpec{Id: s.ID, Kind: s.Kind, Labels: s.Labels, PreferredMember: s.Preferred, Failover: logpb.ScopeSpec_FAILOVER_LEASE}
 	if s.Failover == "fast" {
 		spec.Failover = logpb.ScopeSpec_FAILOVER_FAST
@@ -67,15 +67,15 @@ func (s Shard) ids() (ids []string, err error) {
 	to, err2 := strconv.ParseUint(s.To, 10, 32)
 	switch ranged := s.From != "" || s.To != ""; {
 	case ranged && len(s.IDs) > 0:
-		return nil, errors.New("has both ids and from/to; write one of them")
+		return nil, errors.New("has both ids and from/to; use only one of them")
 	case len(s.IDs) > 0:
 		return s.IDs, nil
 	case !ranged:
-		return nil, errors.New(`names no shards; write ids, or from and to, like from: "00" and to: "63"`)
+		return nil, errors.New(`names no shards; set ids, or from and to, such as from: "00" and to: "63"`)
 	case err1 != nil || err2 != nil || len(s.From) != len(s.To):
-		return nil, fmt.Errorf(`from %q to %q is no range; write decimal digits, both equally many, like from: "00" and to: "63"`, clip(s.From), clip(s.To))
+		return nil, fmt.Errorf(`from %q to %q is not a valid range; use decimal numbers with the same number of digits, such as from: "00" and to: "63"`, clip(s.From), clip(s.To))
 	case from > to || to-from >= core.MaxScopes:
-		return nil, fmt.Errorf("from %s to %s is no range of 1 to %d shards; let from be the lower, and the range smaller", s.From, s.To, core.MaxScopes)
+		return nil, fmt.Errorf("from %s to %s is not a range of 1 to %d shards; use a smaller range, with from not above to", s.From, s.To, core.MaxScopes)
 	}
 	for n := from; n <= to; n++ {
 		ids = append(ids, fmt.Sprintf("%0*d", len(s.From), n))

@@ -15,9 +15,9 @@ func (c *Config) problems() (found Problems) {
 	j := judge{rootKey, &found}
 	j.walk(reflect.ValueOf(c).Elem(), "")
 	j.check("labels", core.CheckLabels("labels", c.Labels))
-	j.refuseIf(c.TLS.Cert == "", "tls.cert", "is missing; name the PEM file of this node's certificate")
-	j.refuseIf(c.TLS.Key == "", "tls.key", "is missing; name the PEM file of this node's key")
-	j.refuseIf(c.TLS.CA == "", "tls.ca", "is missing; name the PEM file of the authority that signed every node and client")
+	j.refuseIf(c.TLS.Cert == "", "tls.cert", "is missing; set it to the PEM file of this node's certificate")
+	j.refuseIf(c.TLS.Key == "", "tls.key", "is missing; set it to the PEM file of this node's key")
+	j.refuseIf(c.TLS.CA == "", "tls.ca", "is missing; set it to the PEM file of the CA that signed all node and client certificates")
 	for key, address := range map[string]string{"listeners.grpc": c.Listeners.GRPC, "listeners.peer": c.Listeners.Peer} {
 		first := c.Listeners.first(address)
 		j.refuseIf(first != "" && first != key, key, sharedPort, clip(address), first)
@@ -35,7 +35,7 @@ func (c *Config) problems() (found Problems) {
 	return found
 }
 
-const sharedPort = "%s is the address of %s too; give each listener a port of its own"
+const sharedPort = "%s is also the address of %s; give each listener its own port"
 
 // first is the key of the first listener that takes an address; empty: none does.
 func (l Listeners) first(address string) string {
@@ -59,7 +59,7 @@ func (c *Config) judgeBounds(j judge) {
 		j.check("electionBackoff", within(c.ElectionBackoff, time.Millisecond, c.MaxElectionWindow))
 		j.check("formationWindow", within(c.FormationWindow, 50*time.Millisecond, c.MaxElectionWindow))
 	}
-	j.refuseIf(c.ClockDrift < 1 || c.ClockDrift > 100, "clockDrift", "%g%% is out of bounds; from 0.1%% to 10%% is right, and 1%% for most", float64(c.ClockDrift)/10)
+	j.refuseIf(c.ClockDrift < 1 || c.ClockDrift > 100, "clockDrift", "%g%% is out of range; use 0.1%% to 10%%, typically 1%%", float64(c.ClockDrift)/10)
 	err := within(time.Duration(c.RebalanceInterval), 10*time.Millisecond, time.Hour)
 	j.refuseIf(err != nil && c.RebalanceInterval != Off, "rebalanceInterval", "%v, or off", err)
 }
@@ -67,25 +67,25 @@ func (c *Config) judgeBounds(j judge) {
 func (c *Config) judgePeers(j judge) {
 	n := len(c.Peers)
 	j.refuseIf(c.Join && c.Registry.External(), "join",
-		"is for a registry that the nodes keep themselves, and registry.store is %s; leave it out, and write every node under peers", clip(c.Registry.Store))
-	j.refuseIf(c.Join && n < 2, "join", "there is nobody to join; write under peers this node and at least one of the cluster")
+		"applies only to raft, but registry.store is %s; remove it, and list every node under peers", clip(c.Registry.Store))
+	j.refuseIf(c.Join && n < 2, "join", "there is no cluster to join; list this node and at least one existing node under peers")
 	alone := n == 1 && c.Peers[0].ID == c.NodeID && c.Peers[0].Address == c.Listeners.Peer // nobody else connects: any listener will do
-	if j.refuseIf(n == 0 || n > core.MaxReplicas, "peers", "%d replicas; 1 to %d are right, 3 or 5 for most", n, core.MaxReplicas) || alone {
+	if j.refuseIf(n == 0 || n > core.MaxReplicas, "peers", "has %d nodes; use 1 to %d, typically 3 or 5", n, core.MaxReplicas) || alone {
 		return
 	}
 	var ids []string
 	for i, p := range c.Peers {
 		j := j.below(fmt.Sprintf("peers[%d]", i))
-		j.below("id").walk(reflect.ValueOf(p.ID), `is:"node" need:"name the replica"`)
-		j.below("address").walk(reflect.ValueOf(p.Address), `is:"address" need:"write host:port of its peer listener"`)
+		j.below("id").walk(reflect.ValueOf(p.ID), `is:"node" need:"set it to that node's nodeId"`)
+		j.below("address").walk(reflect.ValueOf(p.Address), `is:"address" need:"use the host:port of that node's peer listener"`)
 		for _, other := range c.Peers[:i] {
-			j.refuseIf(p.ID == other.ID, "id", "%q is listed twice; give each replica an id of its own", clip(p.ID))
-			j.refuseIf(p.ID != other.ID && p.Replica() == other.Replica(), "id", "%q hashes to the replica number of %q; rename one of them", clip(p.ID), clip(other.ID))
-			j.refuseIf(p.Address == other.Address, "address", "%q is listed twice; give each replica an address of its own", clip(p.Address))
+			j.refuseIf(p.ID == other.ID, "id", "%q is listed twice; give each node its own id", clip(p.ID))
+			j.refuseIf(p.ID != other.ID && p.Replica() == other.Replica(), "id", "%q has the same hash as %q; rename one of them", clip(p.ID), clip(other.ID))
+			j.refuseIf(p.Address == other.Address, "address", "%q is listed twice; give each node its own address", clip(p.Address))
 		}
 		ids = append(ids, p.ID)
 	}
-	j.refuseIf(!slices.Contains(ids, c.NodeID), "nodeId", "%q is not among the peers; one of %s", clip(c.NodeID), clip(strings.Join(ids, ", ")))
+	j.refuseIf(!slices.Contains(ids, c.NodeID), "nodeId", "%q is not among the peers; use one of %s", clip(c.NodeID), clip(strings.Join(ids, ", ")))
 }
 
 // judgeTiming holds the settings against each other: alone each may be right and
@@ -96,12 +96,12 @@ func (c *Config) judgeTiming(j judge) {
 		key = "electionTimeout"
 	}
 	j.refuseIf(c.HeartbeatInterval >= c.ElectionTimeout/3, key,
-		"two of %v may be lost, and an electionTimeout of %v leaves no room for that; write an electionTimeout of more than %v, or a heartbeatInterval of less than %v",
+		"with a heartbeat every %v, an electionTimeout of %v does not tolerate two lost heartbeats; use an electionTimeout of more than %v, or a heartbeatInterval of less than %v",
 		c.HeartbeatInterval, c.ElectionTimeout, 3*c.HeartbeatInterval, (c.ElectionTimeout / 3).Truncate(time.Millisecond))
 	// Above TTL/2 registrar churn could postpone an expiry for ever.
 	note := c.gap("", "", 1, 0, c.noted(c.ofLease(0))).Sum.Worst
-	j.refuseIf(note >= c.LeaseDuration/2, "leaseDuration", "%v is too short: a note of silence takes up to %v (0.4 of it, stretched by clockDrift, and an assumed commit of %v), "+
-		"which must be less than half of it; raise leaseDuration or lower clockDrift", c.LeaseDuration, round(note), c.commit().Worst)
+	j.refuseIf(note >= c.LeaseDuration/2, "leaseDuration", "%v is too short: marking a member unresponsive takes up to %v (0.4 leases, plus clock drift and an assumed commit of %v), "+
+		"which must be less than half a lease; raise leaseDuration or lower clockDrift", c.LeaseDuration, round(note), c.commit().Worst)
 	if short := c.shortWindow(); short != nil && c.MaxElectionWindow < c.oldFailoverBound() {
 		j.check("maxElectionWindow", short)
 	}
@@ -123,7 +123,7 @@ func (c *Config) shortWindow() error {
 	for _, t := range g.Terms {
 		parts = append(parts, fmt.Sprintf("%s %v", t.What, t.Time.Worst.Round(time.Millisecond)))
 	}
-	return fmt.Errorf("%v is shorter than the %v that failover may take: %s; at least %[2]v is right, or lower leaseDuration or electionTimeout",
+	return fmt.Errorf("%v is shorter than the %v that failover may take: %s; use at least %[2]v, or lower leaseDuration or electionTimeout",
 		c.MaxElectionWindow, round(g.Sum.Worst), strings.Join(parts, ", "))
 }
 

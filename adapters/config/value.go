@@ -18,7 +18,7 @@ import (
 // the environment mean the same by it.
 func setText(v reflect.Value, text string) (err error) {
 	if text == "" {
-		return errors.New("is empty; write a value, or leave the key out")
+		return errors.New("is empty; set a value, or omit the key")
 	}
 	switch to := v.Addr().Interface().(type) {
 	case *time.Duration:
@@ -33,7 +33,7 @@ func setText(v reflect.Value, text string) (err error) {
 		to.ID = text
 	case *bool:
 		if *to = strings.EqualFold(text, "true"); !*to && !strings.EqualFold(text, "false") {
-			err = fmt.Errorf("%q is neither true nor false; write one of them", clip(text))
+			err = fmt.Errorf("%q is not a boolean; use true or false", clip(text))
 		}
 	default:
 		err = setPlain(v, text)
@@ -50,9 +50,9 @@ func setPlain(v reflect.Value, text string) error {
 	case err == nil && v.CanUint() && n >= 0 && !v.OverflowUint(uint64(n)):
 		v.SetUint(uint64(n))
 	case v.CanInt() || v.CanUint():
-		return fmt.Errorf("%q is no whole number in range; write decimal digits", clip(text))
+		return fmt.Errorf("%q is not an integer in the allowed range; use decimal digits", clip(text))
 	default:
-		return fmt.Errorf("%q does not fit; write %s", clip(text), describe(v.Type()))
+		return fmt.Errorf("%q is not allowed here; use %s", clip(text), describe(v.Type()))
 	}
 	return nil
 }
@@ -67,7 +67,7 @@ func parseDuration(text string) (time.Duration, error) {
 	}
 	d, err := time.ParseDuration(text)
 	if err != nil {
-		return 0, fmt.Errorf("%q is no duration; write one with its unit, like 1500ms or 2s, or hh:mm:ss, like 00:00:02", clip(written))
+		return 0, fmt.Errorf("%q is not a valid duration; use a unit, such as 1500ms or 2s, or hh:mm:ss, such as 00:00:02", clip(written))
 	}
 	return d, nil
 }
@@ -78,7 +78,7 @@ func parseInterval(text string) (Interval, error) {
 	}
 	d, err := parseDuration(text)
 	if err != nil || d < 0 {
-		return 0, fmt.Errorf("%q is neither a duration nor off; write a duration like 1s, or off", clip(text))
+		return 0, fmt.Errorf("%q is neither a duration nor off; use a duration such as 1s, or off", clip(text))
 	}
 	return Interval(d), nil
 }
@@ -92,7 +92,7 @@ func parseDrift(text string) (core.Epsilon, error) {
 	}
 	m := driftText.FindStringSubmatch(text)
 	if m == nil {
-		return 0, fmt.Errorf("%q is no bound on a clock's rate; write it with its unit and at most one digit behind the point, like 1%% or 0.5%%", clip(text))
+		return 0, fmt.Errorf("%q is not a valid clock drift; use a percentage with at most one decimal place, such as 1%% or 0.5%%", clip(text))
 	}
 	permille, err := strconv.Atoi(m[1] + cmp.Or(m[2], "0"))
 	return core.Epsilon(permille), err

@@ -48,7 +48,7 @@ func ReadSecret(path string) ([]byte, error) {
 		return nil, err
 	}
 	if runtime.GOOS != "windows" && info.Mode().Perm()&^0o600 != 0 {
-		return nil, fmt.Errorf("%s: mode %04o lets others at the private keys, want 0600: chmod 600 %s", path, info.Mode().Perm(), path)
+		return nil, fmt.Errorf("%s: mode %04o lets other users access the private keys, want 0600: chmod 600 %s", path, info.Mode().Perm(), path)
 	}
 	return os.ReadFile(path)
 }

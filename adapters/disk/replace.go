@@ -38,7 +38,7 @@ func Change(path string, mode fs.FileMode, content func() ([]byte, error)) error
 		return err
 	})
 	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("%s.new: is there: another change is under way; if none is, one was cut off: remove that file", path)
+		return fmt.Errorf("%s.new exists: another change is under way or was interrupted; if none is running, remove that file", path)
 	}
 	return err
 }

@@ -33,7 +33,7 @@ func (d delegate) NotifyAlive(n *memberlist.Node) (err error) {
 	// A version that memberlist does not know would keep all members from full exchanges.
 	const ours = memberlist.ProtocolVersion2Compatible
 	if n.PMin > ours || n.PMax < ours || n.PCur != ours || n.DMin|n.DMax|n.DCur != 0 {
-		return fmt.Errorf("it speaks versions %d to %d of memberlist's protocol; %d is right", n.PMin, n.PMax, ours)
+		return fmt.Errorf("it speaks versions %d to %d of memberlist's protocol, but version %d is required", n.PMin, n.PMax, ours)
 	}
 	p, err := readProfile(n.Meta)
 	if err != nil {
@@ -45,7 +45,7 @@ func (d delegate) NotifyAlive(n *memberlist.Node) (err error) {
 // NotifyMerge refuses a full exchange with another cluster.
 func (d delegate) NotifyMerge(nodes []*memberlist.Node) error {
 	if len(nodes) > 2*MaxMembers {
-		return fmt.Errorf("it knows %d members; at most %d are right", len(nodes), MaxMembers)
+		return fmt.Errorf("it knows %d members, but the limit is %d", len(nodes), MaxMembers)
 	}
 	for _, n := range nodes {
 		if p, err := readProfile(n.Meta); err == nil && p.ClusterId != d.options.ClusterID {
@@ -78,7 +78,7 @@ func (d delegate) NotifyConflict(existing, other *memberlist.Node) {
 	say := false
 	d.roster.with(existing.Name, func(rec *record) { say = rec.disputes.Allow() })
 	if say {
-		d.options.Logger.Error("two processes gossip under one member id; give each an id of its own, or end the older one",
+		d.options.Logger.Error("two processes use the same member id in gossip; give each its own id, or stop the older one",
 			"member", existing.Name, "address", existing.Address(), "other", other.Address(), "mine", existing.Name == d.options.Name)
 	}
 }

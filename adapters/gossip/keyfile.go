@@ -33,7 +33,7 @@ const (
 func CreateKeyFile(path string) error {
 	return disk.Change(path, keyMode, func() ([]byte, error) {
 		if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
-			return nil, fmt.Errorf("%s: is there already; name a new file, and add its line to this one", path)
+			return nil, fmt.Errorf("%s already exists; to add a key, create another file and append its line to this one", path)
 		}
 		return fmt.Appendln(nil, base64.StdEncoding.EncodeToString(randomKey())), nil
 	})
@@ -61,7 +61,7 @@ func ReadKeys(path string) ([][]byte, error) {
 // ParseKeys reads the content of a key file. Errors never repeat what was written.
 func ParseKeys(data []byte) ([][]byte, error) {
 	if len(data) > maxKeyFile {
-		return nil, fmt.Errorf("larger than the %d bytes a key file may have", maxKeyFile)
+		return nil, fmt.Errorf("the key file is larger than %d bytes", maxKeyFile)
 	}
 	var keys [][]byte
 	for i, line := range strings.Split(string(data), "\n") {
@@ -71,15 +71,15 @@ func ParseKeys(data []byte) ([][]byte, error) {
 		}
 		key, err := base64.StdEncoding.DecodeString(line)
 		if err != nil || memberlist.ValidateKey(key) != nil {
-			return nil, fmt.Errorf("line %d: no key; write 16, 24 or 32 bytes in base64", i+1)
+			return nil, fmt.Errorf("line %d: invalid key; use 16, 24 or 32 bytes in base64", i+1)
 		}
 		if slices.ContainsFunc(keys, func(k []byte) bool { return bytes.Equal(k, key) }) {
-			return nil, fmt.Errorf("line %d: the key is there twice", i+1)
+			return nil, fmt.Errorf("line %d: duplicate key", i+1)
 		}
 		keys = append(keys, key)
 	}
 	if len(keys) == 0 || len(keys) > MaxKeys {
-		return nil, fmt.Errorf("%d keys; 1 to %d are right", len(keys), MaxKeys)
+		return nil, fmt.Errorf("the file has %d keys; it must have 1 to %d", len(keys), MaxKeys)
 	}
 	return keys, nil
 }

@@ -10,11 +10,11 @@ import (
 // Settings are what stands under mesh.gossip. adapters/config reads them and holds them to their tags.
 type Settings struct {
 	Enabled   bool     `yaml:"enabled"`
-	Listen    string   `yaml:"listen" is:"listener" need:"write host:port, like 127.0.0.1:7414"` // of packets (UDP) and full exchanges (TCP)
-	Advertise string   `yaml:"advertise" is:"address"`                                           // where the others reach it; empty: where it listens
-	Seeds     []string `yaml:"seeds" is:"address"`                                               // members to join; this one may be among them
-	KeyFile   string   `yaml:"keyFile" file:"yes"`                                               // empty: nothing is encrypted
-	Plaintext bool     `yaml:"plaintext"`                                                        // lets a configuration do without KeyFile, on loopback
+	Listen    string   `yaml:"listen" is:"listener" need:"use host:port, such as 127.0.0.1:7414"` // of packets (UDP) and full exchanges (TCP)
+	Advertise string   `yaml:"advertise" is:"address"`                                            // where the others reach it; empty: where it listens
+	Seeds     []string `yaml:"seeds" is:"address"`                                                // members to join; this one may be among them
+	KeyFile   string   `yaml:"keyFile" file:"yes"`                                                // empty: nothing is encrypted
+	Plaintext bool     `yaml:"plaintext"`                                                         // lets a configuration do without KeyFile, on loopback
 
 	Interval      time.Duration `yaml:"interval" in:"10ms to 1m"`      // between two rounds of gossip
 	Fanout        int           `yaml:"fanout" in:"1 to 16"`           // members told in one round

@@ -23,7 +23,7 @@ func (s *Settings) CheckProfileSize(clusterID string, http3 bool) error {
 
 func checkSize(bytes int) error {
 	if bytes > memberlist.MetaMaxSize {
-		return fmt.Errorf("the node says %d bytes of itself; at most %d fit into a packet: shorten or drop labels", bytes, memberlist.MetaMaxSize)
+		return fmt.Errorf("the node's gossip profile has %d bytes; shorten or remove labels so that it has at most %d", bytes, memberlist.MetaMaxSize)
 	}
 	return nil
 }
@@ -43,7 +43,7 @@ func readProfile(data []byte) (*nodepb.Profile, error) {
 		core.CheckText("profile: region", p.Region, core.MaxMemberID), core.CheckText("profile: meshVersion", p.MeshVersion, core.MaxMemberID),
 		core.CheckLabels("profile: labels", p.Labels))
 	if err == nil && p.Life == 0 {
-		err = errors.New("profile: life is missing")
+		err = errors.New("profile: the incarnation id is missing")
 	}
 	return p, err
 }

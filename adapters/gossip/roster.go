@@ -62,9 +62,9 @@ func newRoster(o *Options, c *counts, now func() time.Time) *roster {
 }
 
 var (
-	errCluster = errors.New("it is of another cluster")
-	errFull    = fmt.Errorf("%d members are known already", MaxMembers)
-	errEnded   = errors.New("this life of it said farewell")
+	errCluster = errors.New("it belongs to another cluster")
+	errFull    = fmt.Errorf("the limit of %d members is reached", MaxMembers)
+	errEnded   = errors.New("this incarnation of the member has already left")
 )
 
 // admit tells whether what is said of a living member may be believed.

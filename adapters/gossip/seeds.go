@@ -36,7 +36,7 @@ func (g *Gossip) follow(ctx context.Context, seed string) {
 		} else {
 			wait, pause = pause, min(2*pause, longPause)
 			if !said && ctx.Err() == nil && time.Since(good) >= patience {
-				g.options.Logger.Warn("a gossip seed cannot be joined; it is tried again and again", "seed", seed, "for", time.Since(good), "error", strings.Join(strings.Fields(err.Error()), " "))
+				g.options.Logger.Warn("cannot join a gossip seed; retrying", "seed", seed, "for", time.Since(good), "error", strings.Join(strings.Fields(err.Error()), " "))
 				said = true
 			}
 		}

@@ -1,5 +1,4 @@
-// Package telemetry tells people and machines what this process does: one log
-// line for each transition, and the metrics of one node.
+// Package telemetry provides a node's Prometheus metrics, and logs one line for each change in the registry.
 package telemetry
 
 import (

@@ -55,7 +55,7 @@ func TestTheRunbookTellsOfEveryReason(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, reason := range splitReasons {
-		if !strings.Contains(string(page), "## `"+reason+"`") {
+		if !strings.Contains(string(page), "## "+reason+"\n") {
 			t.Errorf("%s is not told of", reason)
 		}
 	}

@@ -89,27 +89,27 @@ func NewMetrics(o Options) *Metrics {
 	m := &Metrics{registry: prometheus.NewRegistry(), o: o, history: history{scopes: map[string]*past{}}}
 	auto := promauto.With(m.registry)
 	m.countRecords()
-	m.splitBrain = m.counters("split_brain_total", "Two leaders of one scope, seen or nearly: see "+SplitBrainRunbook+".", label{"reason", splitReasons})
-	m.commands = m.counters("commands_total", "Commands answered by this node, by code.", label{"code", codes})
+	m.splitBrain = m.counters("split_brain_total", "Signs that two members may have acted as leader of one scope. See "+SplitBrainRunbook+".", label{"reason", splitReasons})
+	m.commands = m.counters("commands_total", "Write requests that this node answered, by result code.", label{"code", codes})
 	m.keepalives = m.counters("keepalives_total", "Keepalives of this node's own member.", label{"outcome", outcomes})
 	api, protocol := label{"api", []string{APISSE, APIGRPC}}, label{"protocol", []string{"HTTP/1.1", "HTTP/2.0", "HTTP/3.0"}}
 	m.streams = auto.NewGaugeVec(prometheus.GaugeOpts(opts("streams", "Open event streams.")), []string{api.name, protocol.name})
 	fill(m.streams.MetricVec, []label{api, protocol})
-	m.opened = m.counters("streams_opened_total", "Event streams ever opened.", api, protocol)
-	m.resyncs = m.counters("stream_resyncs_total", "Streams told to start over, as what they still owed is no longer kept.", api)
-	m.cut = m.counters("streams_cut_total", "Streams ended by this node as their reader had stopped reading.", api)
-	m.refused = m.counters("streams_refused_total", "Streams refused as too many were open.", api)
-	m.requests = m.counters("http_requests_total", "Requests answered over HTTP.", label{name: "route"}, label{name: "status"})
-	m.turnedAway = m.counters("requests_refused_total", "Calls turned away for who makes them, how often, or as this node has too much to do.",
+	m.opened = m.counters("streams_opened_total", "Event streams opened.", api, protocol)
+	m.resyncs = m.counters("stream_resyncs_total", "Event streams that got a new snapshot because the events that they had missed were no longer kept.", api)
+	m.cut = m.counters("streams_cut_total", "Event streams that this node closed because the client stopped reading.", api)
+	m.refused = m.counters("streams_refused_total", "Event streams refused because too many were open.", api)
+	m.requests = m.counters("http_requests_total", "HTTP requests answered, by route and status code.", label{name: "route"}, label{name: "status"})
+	m.turnedAway = m.counters("requests_refused_total", "Requests refused by authentication, authorization, rate limits or overload protection.",
 		label{"api", []string{APIHTTP, APIGRPC}}, label{"reason", []string{"unauthenticated", "forbidden", "rate", "busy"}})
 	m.lines.logger = o.Logger
-	m.lines.dropped = auto.NewCounter(opts("log_lines_dropped_total", "Lines of transitions that a log which had stopped did not take."))
-	m.breaches = auto.NewCounter(opts("sla_breaches_total", "Scopes without leader for longer than maxElectionWindow, counted from the last sign of the leader's life, as this node saw them."))
+	m.lines.dropped = auto.NewCounter(opts("log_lines_dropped_total", "Log lines about audit records that were dropped because the log output was blocked. The audit trail still has the records."))
+	m.breaches = auto.NewCounter(opts("sla_breaches_total", "Times this node saw a scope have no leader for longer than maxElectionWindow."))
 	m.election = auto.NewHistogram(prometheus.HistogramOpts{Namespace: namespace, Name: "election_duration_ms",
-		Help:    "Milliseconds a scope was without leader, until its next ELECTED: since its leader gave it up or, when that fell silent, since its last sign of life, or since the scope was declared.",
+		Help:    "Failover latency: milliseconds until a scope's election, measured from the previous leader's resignation or last sign of life, or from the scope's declaration.",
 		Buckets: []float64{0, 1, 5, 10, 50, 100, 250, 500, 1000, 2000, 3000, 5000, 10_000, 30_000}})
 	m.persist = auto.NewHistogram(prometheus.HistogramOpts{Namespace: namespace, Name: "persist_duration_seconds",
-		Help: "Seconds one durable write of the log took.", Buckets: prometheus.ExponentialBuckets(0.0001, 2, 16)})
+		Help: "Latency of durable writes to this node's disk, in seconds.", Buckets: prometheus.ExponentialBuckets(0.0001, 2, 16)})
 	if o.Store {
 		m.store = m.newStoreMetrics()
 	}

@@ -308,7 +308,7 @@ func TestALeaderThatDoesNotLetGoIsToldOnce(t *testing.T) {
 		time.Sleep(time.Minute)
 		stop()
 		<-done
-		if n := strings.Count(said.String(), "leader does not let go"); n != 1 || !strings.Contains(said.String(), "evict --scope job") {
+		if n := strings.Count(said.String(), "leader has not released"); n != 1 || !strings.Contains(said.String(), "evict --scope job") {
 			t.Errorf("told %d times: %s", n, said.String())
 		}
 	})

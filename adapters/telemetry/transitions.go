@@ -25,8 +25,8 @@ type recordKind struct {
 }
 
 func (m *Metrics) countRecords() {
-	transitions := m.counters("transitions_total", "Elections and ends of leaderships, by kind of scope.", label{name: "scope_kind"}, label{name: "transition"})
-	records := m.counters("records_total", "Records of the audit trail this node has seen committed.", label{name: "kind"})
+	transitions := m.counters("transitions_total", "Leaderships that began or ended. User-defined scope kinds count as custom.", label{name: "scope_kind"}, label{name: "transition"})
+	records := m.counters("records_total", "Audit records that this node saw committed.", label{name: "kind"})
 	m.records = map[core.EventKind]*recordKind{0: {message: "record of an unknown kind", count: records.WithLabelValues("other")}}
 	for kind := core.EventElected; kind <= core.EventRegistrarMoved; kind++ {
 		if kind == core.EventRenewed { // never in the log
@@ -138,7 +138,7 @@ func (m *Metrics) elected(p *past, r *core.Record) {
 	}
 	switch {
 	case p.breached:
-		m.lines.add(slog.LevelInfo, "scope led again after a breach", r, slog.Duration("unled", time.Since(p.vacantAt)))
+		m.lines.add(slog.LevelInfo, "scope has a leader again after exceeding maxElectionWindow", r, slog.Duration("unled", time.Since(p.vacantAt)))
 	case p.vacantNs != 0 && unled > m.o.MaxElectionWindow:
 		m.breaches.Inc()
 		m.lines.add(slog.LevelError, unledTooLong, r, slog.Duration("unled", unled))

@@ -63,7 +63,7 @@ func (h *history) overdue(allowed time.Duration) (found []vacancy, pending bool)
 }
 
 // unledTooLong is what the log says of a breach.
-const unledTooLong = "scope unled for longer than maxElectionWindow"
+const unledTooLong = "scope has had no leader for longer than maxElectionWindow"
 
 // mostNamed is how many scopes the log names at once: one member may take thousands with it.
 const mostNamed = 100
@@ -81,7 +81,7 @@ func (m *Metrics) tellLingering(asked []registry.ScopeStatus, told map[string]ui
 			continue
 		}
 		if now[s.Spec.Id] = s.Leader.Fence; told[s.Spec.Id] != s.Leader.Fence {
-			m.o.Logger.Error("leader does not let go", "scope", s.Spec.Id, "leader", s.Leader.LeaderID, "fence", s.Leader.Fence, "asked", since,
+			m.o.Logger.Error("leader has not released a scope that it was asked to hand over", "scope", s.Spec.Id, "leader", s.Leader.LeaderID, "fence", s.Leader.Fence, "asked", since,
 				"command", "omnirelay mesh leaders evict --scope "+s.Spec.Id)
 		}
 	}
@@ -109,7 +109,7 @@ func (m *Metrics) WatchWindow(ctx context.Context, interval time.Duration, chang
 		m.breaches.Add(float64(len(found)))
 		if more := len(found) - mostNamed; more > 0 {
 			found = found[:mostNamed]
-			m.o.Logger.Error("more scopes unled for longer than maxElectionWindow", "scopes", more)
+			m.o.Logger.Error("more scopes have had no leader for longer than maxElectionWindow", "scopes", more)
 		}
 		for _, v := range found {
 			m.o.Logger.Error(unledTooLong, "scope", v.scope, "unled", time.Since(v.since), "maxElectionWindow", m.o.MaxElectionWindow)

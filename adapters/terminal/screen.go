@@ -33,12 +33,12 @@ type Frame struct {
 func Show(ctx context.Context, in, out *os.File, frame func() Frame) (err error) {
 	before, err := term.MakeRaw(int(in.Fd()))
 	if err != nil {
-		return fmt.Errorf("the terminal gives no single keys: %w", err)
+		return fmt.Errorf("cannot read key presses from the terminal: %w", err)
 	}
 	defer func() { err = errors.Join(err, term.Restore(int(in.Fd()), before)) }()
 	keys, stop, err := readKeys(in)
 	if err != nil {
-		return fmt.Errorf("the terminal gives no single keys: %w", err)
+		return fmt.Errorf("cannot read key presses from the terminal: %w", err)
 	}
 	defer stop()
 	fmt.Fprint(out, enterScreen)

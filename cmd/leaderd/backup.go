@@ -27,13 +27,13 @@ import (
 func newBackupCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup --config FILE BACKUP",
-		Short: "Write the whole registry to a file, from any store, while nodes run",
-		Long: `Write the registry as of one revision to the file BACKUP: scopes, fences, nodes and audit trail.
-An older backup there is replaced; any other content is left alone.
+		Short: "Back up the registry to a file, from any store",
+		Long: `Writes a consistent copy of the registry to the file BACKUP: scopes, fencing tokens, nodes and audit trail. The
+nodes may be running or stopped. An older backup at that path is replaced; any other file is refused.
 
-FILE is a node's configuration. With registry.store raft, the log in that node's data directory
-is read, and may lack what the node has not heard yet. Where several nodes' directories are
-at hand, give all: the one that has most counts. Nodes may run, or have died for good.`,
+FILE is a node's configuration. With registry.store raft, the log is read from that node's data directory,
+and may lack the newest entries. If several nodes' directories are on this machine, repeat --config for each,
+and the most complete log is used.`,
 		Args: cobra.ExactArgs(1),
 	}
 	return withConfigs(cmd, func(ctx context.Context, configs []*config.Config, args []string) error {
@@ -46,10 +46,10 @@ at hand, give all: the one that has most counts. Nodes may run, or have died for
 // backUp writes a log to a file, unless it may lack something.
 func backUp(ctx context.Context, out io.Writer, log *standingLog, place, path string) error {
 	if closed := log.lead.GetClosed(); closed != "" {
-		return fmt.Errorf("%s is closed, and may lack what was acknowledged: %s. Jump the fence first (leaderd fence jump)", place, closed)
+		return fmt.Errorf("%s is closed and may have lost acknowledged writes: %s. Run leaderd fence jump first", place, closed)
 	}
 	if log.lead.GetIdentity() != log.identity {
-		return fmt.Errorf("%s was restarted or replaced since the log was last used, and may lack what was acknowledged: start the nodes until they are ready, or jump the fence (leaderd fence jump)", place)
+		return fmt.Errorf("%s was restarted or replaced and may have lost acknowledged writes; start the nodes and wait until they are ready, or run leaderd fence jump", place)
 	}
 	if err := checkTarget(path); err != nil {
 		return err
@@ -61,7 +61,7 @@ func backUp(ctx context.Context, out io.Writer, log *standingLog, place, path st
 		return err
 	}
 	if gap && holdsRecordBefore(ctx, path, t.after) {
-		return fmt.Errorf("audit record %d is not at hand, so this backup would lack records that %s holds, and nothing was changed: move that file, or name another", t.after, path)
+		return fmt.Errorf("audit record %d is unavailable, so the new backup would lack records that %s has; nothing was changed: move that file, or choose another path", t.after, path)
 	}
 	s, err := writeBackup(ctx, path, log.registry, t)
 	if err != nil {
@@ -69,10 +69,10 @@ func backUp(ctx context.Context, out io.Writer, log *standingLog, place, path st
 	}
 	fmt.Fprintf(out, "%s: %s\n", path, told(log.registry, s))
 	if gap {
-		fmt.Fprintf(out, "Audit record %d is not at hand: the backup holds none before it either.\n", t.after)
+		fmt.Fprintf(out, "Audit record %d is unavailable, so the backup has only the records after it.\n", t.after)
 	}
 	if log.jumpsTo > 0 {
-		fmt.Fprintf(out, "A jump of the fences was asked for and is not made yet: restore this backup with --above %d.\n", log.jumpsTo)
+		fmt.Fprintf(out, "A fence jump is still pending: restore this backup with --above %d.\n", log.jumpsTo)
 	}
 	return nil
 }
@@ -86,7 +86,7 @@ func checkTarget(path string) error {
 	case err != nil:
 		return err
 	case !info.Mode().IsRegular():
-		return fmt.Errorf("%s is no backup but a folder, a link or a device, and nothing was changed: name a file", path)
+		return fmt.Errorf("%s is a directory, link or device; nothing was changed: give the path of a regular file", path)
 	case info.Size() == 0:
 		return nil
 	}
@@ -96,7 +96,7 @@ func checkTarget(path string) error {
 	}
 	defer file.Close()
 	if unzipped, err := gzip.NewReader(file); err != nil || unzipped.Comment != backupFormat {
-		return fmt.Errorf("%s is there and is no backup, and nothing was changed: name another file; each configuration takes a --config of its own", path)
+		return fmt.Errorf("%s exists and is not a backup; nothing was changed: choose another path, and put --config before each configuration file", path)
 	}
 	return nil
 }
@@ -182,7 +182,7 @@ func (b *backup) readRegistry() error {
 		return err
 	}
 	if unzipped.Comment != backupFormat {
-		return fmt.Errorf("it says that it is %q, not %q", unzipped.Comment, backupFormat)
+		return fmt.Errorf("its format is %q, not %q", unzipped.Comment, backupFormat)
 	}
 	b.taken, b.messages = unzipped.ModTime, bufio.NewReader(unzipped)
 	state := &wrapperspb.BytesValue{}
@@ -198,7 +198,7 @@ func (b *backup) next(m proto.Message) error {
 }
 
 func (b *backup) broken(err error) error {
-	return fmt.Errorf("%s is not a whole backup, and nothing was restored: %w; take another one", b.path, err)
+	return fmt.Errorf("%s is not a complete backup, so nothing was restored: %w; use another backup", b.path, err)
 }
 
 // page returns the next audit records.

@@ -240,7 +240,7 @@ func TestATrailWithAGap(t *testing.T) {
 		backUpModel(t.Context(), s, path), restore(t.Context(), quietCommand(), configs[1:], path, 0)); err != nil {
 		t.Fatal(err)
 	}
-	if out := backUpTelling(t, configs, path); !strings.Contains(out, fmt.Sprintf("Audit record %d is not at hand", lacks)) || !strings.Contains(out, fmt.Sprintf(" records, %d to ", lacks+1)) {
+	if out := backUpTelling(t, configs, path); !strings.Contains(out, fmt.Sprintf("Audit record %d is unavailable", lacks)) || !strings.Contains(out, fmt.Sprintf(" records, %d to ", lacks+1)) {
 		t.Error(out)
 	}
 	if err := restore(t.Context(), quietCommand(), raftConfigs(t.TempDir()), path, 0); err != nil {
@@ -365,11 +365,11 @@ func TestADoubtfulLogIsNotBackedUp(t *testing.T) {
 	newHistory(t, 3).writeStore(t, s)
 	path := filepath.Join(t.TempDir(), "registry.backup")
 	s.server = "server-b"
-	if err := backUpModel(t.Context(), s, path); err == nil || !strings.Contains(err.Error(), "start the nodes until they are ready") {
+	if err := backUpModel(t.Context(), s, path); err == nil || !strings.Contains(err.Error(), "start the nodes and wait until they are ready") {
 		t.Errorf("on another server: %v", err)
 	}
 	closeLog(s, "the store forgot")
-	if err := backUpModel(t.Context(), s, path); err == nil || !strings.Contains(err.Error(), "the store forgot. Jump the fence first") {
+	if err := backUpModel(t.Context(), s, path); err == nil || !strings.Contains(err.Error(), "the store forgot. Run leaderd fence jump first") {
 		t.Errorf("closed: %v", err)
 	}
 	if _, err := os.Stat(path); !errors.Is(err, os.ErrNotExist) {
@@ -387,7 +387,7 @@ func TestABackupReplacesOnlyABackup(t *testing.T) {
 	}
 	for _, path := range []string{settings, link, dir, filepath.Join(nodes[0].DataDir, "log", "state")} {
 		before, _ := os.ReadFile(path) // a folder has no content
-		if err := backUpNodes(t.Context(), nodes, path); err == nil || !strings.Contains(err.Error(), "is no backup") {
+		if err := backUpNodes(t.Context(), nodes, path); err == nil || !strings.Contains(err.Error(), "nothing was changed") {
 			t.Errorf("onto %s: %v", path, err)
 		}
 		if after, _ := os.ReadFile(path); !bytes.Equal(before, after) {

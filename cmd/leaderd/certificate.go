@@ -15,7 +15,7 @@ func (n *node) certificateEnds() time.Time {
 
 // watchCertificate says in the log, every day, that the certificate is about to expire, and at once that it has.
 func (n *node) watchCertificate(ctx context.Context) error {
-	renew := "where ca-key.pem is, `omnirelay cert key rotate " + filepath.Base(n.config.TLS.Cert) + "` makes a new one; copy it and its key here, without a restart"
+	renew := "in the directory of ca-key.pem, run `omnirelay cert key rotate " + filepath.Base(n.config.TLS.Cert) + "`, then copy the new certificate and key to this node; no restart is needed"
 	for {
 		from, until := n.certificates.Validity()
 		left := time.Until(until)
@@ -23,7 +23,7 @@ func (n *node) watchCertificate(ctx context.Context) error {
 		pause := 24 * time.Hour // it may have been replaced by then
 		switch {
 		case left <= 0:
-			n.logger.Error("the certificate of this node has expired: nobody connects to it any more", "expired", until, "todo", renew)
+			n.logger.Error("the certificate of this node has expired, so new connections to it fail", "expired", until, "todo", renew)
 		case quiet <= 0:
 			n.logger.Warn("the certificate of this node expires soon", "expires", until, "todo", renew)
 			pause = min(pause, left)

@@ -12,10 +12,10 @@ import (
 )
 
 func newConfigCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "config", Short: "Work with configuration files"}
+	cmd := &cobra.Command{Use: "config", Short: "Check and explain configuration files"}
 	cmd.AddCommand(&cobra.Command{
 		Use:   "explain FILE",
-		Short: "Tell how long a scope has no leader after each kind of failure, and which settings make it so",
+		Short: "Estimate the failover time after each kind of failure, and show the settings that determine it",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := config.Load(args[0], os.Environ())
@@ -27,7 +27,7 @@ func newConfigCommand() *cobra.Command {
 	})
 	cmd.AddCommand(&cobra.Command{
 		Use:   "check FILE",
-		Short: "Report every problem of a configuration and of the files that it names, with line and key",
+		Short: "Check a configuration and the files that it names, and report every problem with its line and key",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := loadConfig(args[0])
@@ -56,9 +56,9 @@ func writeGaps(out io.Writer, gaps []config.Gap) {
 			fmt.Fprintf(out, "%s  %s\n", timed(t.What, t.Time), t.Formula)
 		}
 		if len(g.Terms) == 0 {
-			fmt.Fprintln(out, "  until it is back: the other nodes are too few to elect a registrar")
+			fmt.Fprintln(out, "  until the node returns, because too few nodes remain to elect a registrar")
 			continue
 		}
-		fmt.Fprintln(out, timed("together", g.Sum))
+		fmt.Fprintln(out, timed("total", g.Sum))
 	}
 }

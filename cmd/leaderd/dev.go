@@ -41,7 +41,7 @@ func newDevCommand() *cobra.Command {
 	var o devOptions
 	cmd := &cobra.Command{
 		Use:   "dev",
-		Short: "Run a whole cluster on this machine: real node processes, own certificates, example scopes",
+		Short: "Run a development cluster on this machine, with generated certificates and example scopes",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := o.validate(); err != nil {
@@ -55,21 +55,21 @@ func newDevCommand() *cobra.Command {
 		},
 	}
 	cmd.Flags().IntVar(&o.nodes, "nodes", 3, "number of nodes")
-	cmd.Flags().StringVar(&o.dir, "dir", ".dev", "folder for configurations, certificates, data and logs; when it is left out, programs of this user find the cluster from every folder")
-	cmd.Flags().IntVar(&o.basePort, "base-port", 7400, "node N listens on this plus 10N+1 (http), +2 (grpc), +3 (peer) and +4 (gossip), a store's server on this; 0 picks any free ports. When it is left out and one of these ports is taken, the next free hundred is used")
-	cmd.Flags().StringVar(&o.store, "store", config.StoreRaft, "where the registry is kept: raft (the nodes themselves), or etcd, postgres, redis or s3, of which a private server is started")
+	cmd.Flags().StringVar(&o.dir, "dir", ".dev", "directory for configurations, certificates, data and logs; without this flag, your programs find the cluster from any directory")
+	cmd.Flags().IntVar(&o.basePort, "base-port", 7400, "node N listens on this port plus 10N+1 (HTTP), +2 (gRPC), +3 (peer) and +4 (gossip), and an external store on the port itself; 0 picks free ports; without this flag, the next free hundred is used if a port is taken")
+	cmd.Flags().StringVar(&o.store, "store", config.StoreRaft, "where to store the registry: raft (on the nodes), or a private etcd, postgres, redis or s3 server that this command starts")
 	return cmd
 }
 
 func (o *devOptions) validate() error {
 	if o.nodes < 1 || o.nodes > core.MaxReplicas {
-		return fmt.Errorf("--nodes %d: want 1 to %d", o.nodes, core.MaxReplicas)
+		return fmt.Errorf("--nodes %d: must be 1 to %d", o.nodes, core.MaxReplicas)
 	}
 	if last := o.basePort + 10*o.nodes + 4; o.basePort < 0 || (o.basePort > 0 && (o.basePort < 1024 || last > 65535)) {
-		return fmt.Errorf("--base-port %d: want 0, or 1024 to %d", o.basePort, 65535-10*o.nodes-4)
+		return fmt.Errorf("--base-port %d: must be 0, or 1024 to %d", o.basePort, 65535-10*o.nodes-4)
 	}
 	if !slices.Contains(config.Stores, o.store) {
-		return fmt.Errorf("--store %q: want one of %s", o.store, strings.Join(config.Stores, ", "))
+		return fmt.Errorf("--store %q: must be one of %s", o.store, strings.Join(config.Stores, ", "))
 	}
 	return nil
 }
@@ -133,7 +133,7 @@ func (c *devCluster) run(ctx context.Context, out io.Writer, usual bool) error {
 	described := localcluster.Encode(file)
 	if usual {
 		if err := tellUser(described); err != nil {
-			fmt.Fprintf(out, "programs in other folders find this cluster only with %s=%q: %v\n", client.ClusterVariable, c.Path(), err)
+			fmt.Fprintf(out, "programs in other directories need this setting to find the cluster: %s=%q: %v\n", client.ClusterVariable, c.Path(), err)
 		}
 	}
 	page, err := c.servePage()
@@ -150,7 +150,7 @@ func (c *devCluster) run(ctx context.Context, out io.Writer, usual bool) error {
 		case <-ctx.Done():
 			return nil
 		case n := <-exits:
-			fmt.Fprintf(out, "%s (pid %d) ended: %s; it is not restarted, see %s\n", n.ID, n.PID(), n.State(), n.Log)
+			fmt.Fprintf(out, "%s (pid %d) ended: %s; it will not be restarted, see %s\n", n.ID, n.PID(), n.State(), n.Log)
 		}
 	}
 	return nil
@@ -164,7 +164,7 @@ func (c *devCluster) print(out io.Writer, page string) {
 	}
 	_ = w.Flush()
 	if s := c.store.server; s != nil {
-		fmt.Fprintf(out, "\nthe registry is kept in %s at %s (pid %d, log %s)\n", s.Kind, s.Address, s.PID, c.store.log)
+		fmt.Fprintf(out, "\nthe registry is stored in %s at %s (pid %d, log %s)\n", s.Kind, s.Address, s.PID, c.store.log)
 	}
-	fmt.Fprintf(out, "\nready; see http://%s, or try: %s\nCtrl-C stops all\n", page, commandline.Anywhere("omnirelay", "mesh", "leaders", "status", "--cluster", filepath.Dir(c.Path())))
+	fmt.Fprintf(out, "\nready; see http://%s, or try: %s\nCtrl-C stops the cluster\n", page, commandline.Anywhere("omnirelay", "mesh", "leaders", "status", "--cluster", filepath.Dir(c.Path())))
 }

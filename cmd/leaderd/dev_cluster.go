@@ -48,7 +48,7 @@ func lockDevFolder(dir string) (*os.File, error) {
 	}
 	file, err := disk.Lock(filepath.Join(dir, "dev.lock"))
 	if errors.Is(err, disk.ErrLocked) {
-		return nil, fmt.Errorf("another leaderd dev runs the cluster in %s; stop it, or give this one a folder of its own with --dir", dir)
+		return nil, fmt.Errorf("another leaderd dev runs the cluster in %s; stop it, or choose another directory with --dir", dir)
 	}
 	return file, err
 }

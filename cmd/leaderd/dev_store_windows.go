@@ -6,5 +6,5 @@ import (
 )
 
 func startDevStore(_ context.Context, o *devOptions) (devStore, error) {
-	return devStore{}, fmt.Errorf("--store %s: leaderd dev starts no servers on Windows; leave it out, and raft keeps the registry", o.store)
+	return devStore{}, fmt.Errorf("--store %s: leaderd dev cannot start store servers on Windows; omit the flag to use raft", o.store)
 }

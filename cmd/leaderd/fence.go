@@ -31,15 +31,15 @@ const maxFence = 1 << 53
 
 // jumpFlags adds the flags by which an operator tells what a log or a backup may not know.
 func jumpFlags(cmd *cobra.Command, above *uint64, longest *time.Duration) {
-	cmd.Flags().Uint64Var(above, "above", 0, "a fence that a resource or a token knows of, where it is more than this command finds")
-	cmd.Flags().DurationVar(longest, "longest-lease", 0, "the longest lease that any member may have had, where that is more than this node's leaseDuration: elections wait that long")
+	cmd.Flags().Uint64Var(above, "above", 0, "highest fencing token that any resource has seen; new tokens will be above it")
+	cmd.Flags().DurationVar(longest, "longest-lease", 0, "longest TTL of any member whose session may be missing from the data; elections wait at least this long (default: leaseDuration)")
 }
 
 // jumpOver returns the fence to go on with, where those up to highest are known to have been given.
 func jumpOver(highest uint64) (uint64, error) {
 	to := registry.JumpTo(highest, time.Now().UnixNano())
 	if to >= maxFence || to < highest {
-		return 0, fmt.Errorf("fences up to %d may have been given: after another jump not every reader could tell them apart", highest)
+		return 0, fmt.Errorf("cannot advance the fencing counter above %d: JSON clients cannot represent tokens of 2^53 or more; check --above", highest)
 	}
 	return to, nil
 }
@@ -60,14 +60,14 @@ func newFenceCommand() *cobra.Command {
 	var j jump
 	j.cmd = &cobra.Command{
 		Use:   "jump --config FILE",
-		Short: "After the registry lost something: go on with it, with fences far above all that were given",
-		Long: `Go on with a registry that may have forgotten what it gave: after a store lost
-something, after copies of the store or of data directories were put back, or after
-everything was lost. Every session ends, and fences go on far above all that were given.
-A file of leaderd backup is put back by leaderd restore, which jumps by itself.
+		Short: "Resume after data loss, with fencing tokens above all earlier ones",
+		Long: `Resumes a registry that may have lost writes: after the store lost data, after you restored the store or the
+data directories with other tools, or after all raft data was lost. Every session ends, and the fencing
+counter advances far beyond every token issued so far. You do not need this after leaderd restore, which
+advances the counter itself.
 
-With registry.store raft, stop all nodes, run this for each of them, and start them
-again. For the others, run it once; the nodes may run.`,
+With registry.store raft, stop all nodes, run this command for each of them, and then start them. With other
+stores, run it once; the nodes may keep running.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if j.config, err = config.Load(path, os.Environ()); err != nil {
@@ -77,12 +77,12 @@ again. For the others, run it once; the nodes may run.`,
 			return j.start(cmd.Context())
 		},
 	}
-	j.cmd.Flags().StringVar(&path, "config", "", "configuration file of one of the nodes")
-	j.cmd.Flags().BoolVar(&j.force, "force", false, "jump although nothing waits for it")
-	j.cmd.Flags().BoolVar(&j.yes, "yes", false, "do not ask")
+	j.cmd.Flags().StringVar(&path, "config", "", "configuration file of a node")
+	j.cmd.Flags().BoolVar(&j.force, "force", false, "jump even if the external store shows no sign of data loss")
+	j.cmd.Flags().BoolVar(&j.yes, "yes", false, "do not ask for confirmation")
 	jumpFlags(j.cmd, &j.above, &longest)
 	_ = j.cmd.MarkFlagRequired("config")
-	fence := &cobra.Command{Use: "fence", Short: "Work on the fences of a registry"}
+	fence := &cobra.Command{Use: "fence", Short: "Manage the fencing counter"}
 	fence.AddCommand(j.cmd)
 	return fence
 }
@@ -95,7 +95,7 @@ func (j *jump) start(ctx context.Context) error {
 }
 
 // jumping closes a log until the audit records of its jump are published.
-const jumping = "its fences are being jumped: if leaderd fence jump was interrupted, run it again"
+const jumping = "a fence jump is in progress: if leaderd fence jump was interrupted, run it again"
 
 // run makes the jump in an external store.
 func (j *jump) run(ctx context.Context, s store) error {
@@ -104,17 +104,17 @@ func (j *jump) run(ctx context.Context, s store) error {
 	case errors.Is(err, errDamaged):
 		return fmt.Errorf("%w. Nothing was changed. Restore a backup %s", err, howToRestore)
 	case errors.Is(err, errUnfit):
-		return fmt.Errorf("%w. Nothing was changed. Put that right; where the log itself is damaged, restore a backup %s", err, howToRestore)
+		return fmt.Errorf("%w. Nothing was changed. Fix the store first. If the log itself is damaged, restore a backup %s", err, howToRestore)
 	case err != nil:
 		return err
 	case log.lead.Closed == restoring:
-		return errors.New("this log is not whole: run leaderd restore again")
+		return errors.New("a restore of this log was interrupted; run leaderd restore again")
 	case !j.force && parseNote(log.lead.Closed).stage > copying:
 		return fmt.Errorf("this registry was %s, and a jump would start a second copy of it. If that copy is permanently lost, add --force", log.lead.Closed)
 	case !j.force && log.lead.Closed == "" && log.lead.Identity == log.identity:
-		return errors.New("nothing waits for a jump: the log is open, on the server that it was accepted on. To raise the fences all the same, add --force")
+		return errors.New("no jump is needed: the log is open and the store was not replaced. To advance the fencing counter anyway, add --force")
 	case log.registry.ClusterID() == "":
-		return errors.New("the log ends before the registry began: nothing is left to go on from. Restore a backup " + howToRestore + ". Without any, begin anew, in an empty place of the store and with empty data directories")
+		return errors.New("the log has no registry left to resume. Restore a backup " + howToRestore + ". If you have no backup, start a new cluster with an empty store prefix or schema and empty data directories")
 	}
 	if log.published, err = lastInBoth(ctx, log); err != nil {
 		return err
@@ -123,19 +123,19 @@ func (j *jump) run(ctx context.Context, s store) error {
 	head, _ := g.History().Head()
 	j.row("registry", "%s, cluster %s", placeOf(j.config), j.config.ClusterID)
 	j.row("closed", "%s", cmp.Or(log.lead.Closed, "no"))
-	j.row("server", "%s; the log was accepted on %s", log.identity, log.lead.Identity)
+	j.row("server", "%s; the log was last verified on %s", log.identity, log.lead.Identity)
 	j.row("log ends", "at entry %d of term %d, generation %d", log.lead.Last, log.lead.Term, log.lead.Generation)
-	j.row("audit trail", "published and in the log up to record %d, in the log up to %d", log.published, head)
-	const warning = "\nMake sure that no leaderd can reach a former server of this store: one that comes back could be served from beside this one.\n" +
-		"Commands that were acknowledged and are missing above are lost; nodes that run go on by themselves.\n"
+	j.row("audit trail", "the store's copy matches the log up to record %d; the log ends at record %d", log.published, head)
+	const warning = "\nMake sure that no leaderd can reach a former server of this store. If one came back, two registries could run at once.\n" +
+		"Acknowledged commands after the end of this log are lost. Running nodes resume automatically.\n"
 	if err := j.agree(g, warning); err != nil {
 		return err
 	}
 	lead, err := replaceLog(ctx, s, log, registry.Relocation{JumpTo: j.to, LongestTTL: j.config.LeaseDuration}, nil, jumping)
 	if err != nil {
-		return fmt.Errorf("the jump may not have been made: %w. Run it again: it says what it finds", err)
+		return fmt.Errorf("the jump may not have been applied: %w. Run the command again to see the current state", err)
 	}
-	fmt.Fprintf(j.cmd.OutOrStdout(), "\nDone: the log goes on at revision %d, generation %d, with fence %d.\n", g.Revision(), lead.Generation, nextFence(g))
+	fmt.Fprintf(j.cmd.OutOrStdout(), "\nDone: the log continues at revision %d, generation %d, with fence %d.\n", g.Revision(), lead.Generation, nextFence(g))
 	return nil
 }
 
@@ -156,7 +156,7 @@ func lastInBoth(ctx context.Context, log *standingLog) (last uint64, err error) 
 		return len(there) == 0 || len(made) == 0 || !bytes.Equal(there[0].Hash, made[0].Hash)
 	})
 	if err == nil && same == 0 && oldest > 0 {
-		err = fmt.Errorf("the published audit trail and the log differ in every record from %d on: the store holds the trail of another registry", oldest+1)
+		err = fmt.Errorf("the published audit trail and the log differ in every record from %d on: the store has the audit trail of another registry", oldest+1)
 	}
 	return oldest + uint64(same), err
 }
@@ -179,11 +179,11 @@ func (j *jump) runRaft() error {
 	if err := askJump(c.DataDir, j.to, j.above, c.LeaseDuration); err != nil {
 		return err
 	}
-	next := "Start it."
+	next := "Start the node."
 	if names := othersThan(c); len(names) > 0 {
-		next = "Keep all nodes stopped until this was run for " + strings.Join(names, ", ") + " too: one that was not told could still give old fences. Then start them."
+		next = "Keep all nodes stopped until you have also run this for " + strings.Join(names, ", ") + ", or they could issue old fencing tokens again. Then start them."
 	}
-	fmt.Fprintf(j.cmd.OutOrStdout(), "\nDone: %s begins with fence %d, or a higher one if another node was told so.\n%s\n", c.NodeID, j.to, next)
+	fmt.Fprintf(j.cmd.OutOrStdout(), "\nDone: %s continues with fence %d, or higher if another node's jump is higher.\n%s\n", c.NodeID, j.to, next)
 	return nil
 }
 
@@ -191,7 +191,7 @@ func (j *jump) runRaft() error {
 func readDirectory(c *config.Config) (g *registry.Registry, found string, err error) {
 	there, err := raftlog.Exists(c.DataDir)
 	if err != nil || !there {
-		return registry.New(0), "none: a new one begins", err
+		return registry.New(0), "none, so a new log is created", err
 	}
 	log, boot, err := raftlog.Open(logOptions(c, c.DataDir))
 	if err != nil {
@@ -221,10 +221,14 @@ func (j *jump) agree(g *registry.Registry, warning string) (err error) {
 	if j.to, err = jumpOver(j.above); err != nil {
 		return err
 	}
-	longest := max(j.config.LeaseDuration, time.Duration(g.Snapshot().LongestTtlNs)) // that the log may have forgotten, or knows of
-	j.row("next fence", "%d by this log; it goes on with %d", nextFence(g), j.to)
-	j.row("sessions", "%d end; members open new ones by themselves", len(g.Sessions()))
-	j.row("elections", "wait until members of before cannot believe any more that they lead: %v from the next registrar on",
+	known := g.LongestLease()
+	if !j.config.Registry.External() && g.RulesVersion() < 4 { // such a log applies the jump by its old rules
+		known = g.LongestTTL()
+	}
+	longest := max(j.config.LeaseDuration, known) // that the log may have forgotten, or knows of
+	j.row("next fence", "%d before the jump, %d after it", nextFence(g), j.to)
+	j.row("sessions", "%d will end; members open new ones automatically", len(g.Sessions()))
+	j.row("elections", "wait %v after the next registrar starts, until all earlier leases have expired",
 		max(j.config.ClockDrift.Stretch(longest), j.config.FormationWindow))
 	fmt.Fprint(j.cmd.OutOrStdout(), warning)
 	return confirm(j.cmd, j.yes)
@@ -238,9 +242,9 @@ func confirm(cmd *cobra.Command, yes bool) error {
 	}
 	in, ok := cmd.InOrStdin().(*os.File)
 	if !ok || !term.IsTerminal(int(in.Fd())) {
-		return errors.New("nothing was changed: add --yes to do this")
+		return errors.New("nothing was changed: add --yes to confirm")
 	}
-	fmt.Fprint(cmd.OutOrStdout(), "Do this? Only yes does it: ")
+	fmt.Fprint(cmd.OutOrStdout(), "Type yes to continue: ")
 	if answer, err := bufio.NewReader(in).ReadString('\n'); err != nil || strings.TrimSpace(answer) != "yes" {
 		return errors.New("nothing was changed")
 	}

@@ -47,7 +47,7 @@ func TestJumpGoesOnFarAhead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"the store forgot", "server-b; the log was accepted on server-a", "elections    wait until members of before cannot believe any more that they lead: 3.03s"} {
+	for _, want := range []string{"the store forgot", "server-b; the log was last verified on server-a", "elections    wait 3.03s after the next registrar starts"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%q is not told:\n%s", want, text)
 		}
@@ -88,7 +88,7 @@ func TestJumpDropsRecordsOfLostEntries(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := fmt.Sprintf("in the log up to record %d, in the log up to %d", len(short.records), len(short.records)); !strings.Contains(text, want) {
+	if want := fmt.Sprintf("matches the log up to record %d; the log ends at record %d", len(short.records), len(short.records)); !strings.Contains(text, want) {
 		t.Errorf("%q is not told:\n%s", want, text)
 	}
 	mustVerify(t, s)
@@ -112,10 +112,10 @@ func TestJumpRefuses(t *testing.T) {
 		force      bool
 		spoil      func(*modelStore)
 	}{
-		{"an open log", "nothing waits for a jump", false, func(*modelStore) {}},
+		{"an open log", "no jump is needed", false, func(*modelStore) {}},
 		{"a log that is being restored", "run leaderd restore again", true, func(s *modelStore) { closeLog(s, restoring) }},
 		{"no log", "holds no registry", true, func(s *modelStore) { *s = *newModelStore("server-a") }},
-		{"a log that lost all but its first term", "nothing is left to go on from", true, func(s *modelStore) {
+		{"a log that lost all but its first term", "no registry left to resume", true, func(s *modelStore) {
 			cluster := s.lead(t).ClusterId
 			*s = *newModelStore("server-a")
 			chain := corestore.ChainEntry(nil, 1, 1, nil)
@@ -278,8 +278,8 @@ func TestJumpOfARaftNode(t *testing.T) {
 		says   string
 	}{
 		{full, 1, "ends at entry 13"},
-		{empty, 0, "a new one begins"},
-		{empty, 1 << 52, "or a higher one if another node was told so"},
+		{empty, 0, "a new log is created"},
+		{empty, 1 << 52, "or higher if another node's jump is higher"},
 	} {
 		var out bytes.Buffer
 		cmd := quietCommand()

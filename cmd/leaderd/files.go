@@ -38,11 +38,11 @@ func loadConfig(path string) (*config.Config, error) {
 	}
 	if c.Tokens.Keys != "" {
 		_, err := signing.ReadKeyFile(c.Tokens.Keys)
-		f.check("tokens.keys", err, hint("keys", "new", "--file", c.Tokens.Keys)+" makes one")
+		f.check("tokens.keys", err, hint("keys", "new", "--file", c.Tokens.Keys)+" creates one")
 	}
 	if c.Gossip.Enabled && c.Gossip.KeyFile != "" {
 		_, err := gossip.ReadKeys(c.Gossip.KeyFile)
-		f.found = append(f.found, problem("mesh.gossip.keyFile", err, hint("keys", "gossip", "new", c.Gossip.KeyFile)+" makes one")...)
+		f.found = append(f.found, problem("mesh.gossip.keyFile", err, hint("keys", "gossip", "new", c.Gossip.KeyFile)+" creates one")...)
 	}
 	gate, err := newGate(c, slog.New(slog.DiscardHandler))
 	if f.check("access", err, ""); err == nil {
@@ -77,20 +77,20 @@ func (f *fileCheck) identity(c *config.Config) {
 	issue := []string{"cert", "issue", "node", c.NodeID, "--dir", filepath.Dir(c.TLS.Cert)}
 	before := len(f.found)
 	roots, err := transport.ReadRoots(c.TLS.CA)
-	f.check("tls.ca", err, "name the certificate of the cluster's authority, which "+hint("cert", "ca", c.ClusterID)+" makes")
+	f.check("tls.ca", err, "set it to the cluster's CA certificate, which "+hint("cert", "ca", c.ClusterID)+" creates")
 	_, err = os.Stat(c.TLS.Cert)
 	f.check("tls.cert", err, hint(append(issue, "--out", strings.TrimSuffix(filepath.Base(c.TLS.Cert), ".pem"))...)+" issues it")
 	_, err = os.Stat(c.TLS.Key)
-	f.check("tls.key", err, "it is written beside the certificate")
+	f.check("tls.key", err, "set it to the key file that was created with the certificate")
 	if len(f.found) > before {
 		return
 	}
 	pair, err := tls.LoadX509KeyPair(c.TLS.Cert, c.TLS.Key)
 	if err != nil {
-		f.check("tls.key", fmt.Errorf("%s does not fit %s: %w", c.TLS.Key, c.TLS.Cert, err), "name the key that was made with the certificate")
+		f.check("tls.key", fmt.Errorf("%s does not match %s: %w", c.TLS.Key, c.TLS.Cert, err), "set it to the key file that was created with the certificate")
 		return
 	}
-	f.check("tls.cert", fits(pair, roots, c), "name this node's own, which "+hint(issue...)+" issues")
+	f.check("tls.cert", fits(pair, roots, c), "use this node's own certificate, which "+hint(issue...)+" issues")
 }
 
 // fits reports why a certificate is not one that the other nodes take for this node.
@@ -100,12 +100,12 @@ func fits(pair tls.Certificate, roots *x509.CertPool, c *config.Config) error {
 		return err
 	}
 	if want := (transport.Identity{Cluster: c.ClusterID, Kind: transport.KindNode, Name: c.NodeID}); who.URI() != want.URI() {
-		return fmt.Errorf("%s is the certificate of %s, and this node is %s", c.TLS.Cert, who.URI(), want.URI())
+		return fmt.Errorf("%s is the certificate of %s, but this node is %s", c.TLS.Cert, who.URI(), want.URI())
 	}
 	err = transport.Verify(pair, roots)
 	var unknown x509.UnknownAuthorityError
 	if errors.As(err, &unknown) {
-		return fmt.Errorf("%s was not issued by the authority in %s", c.TLS.Cert, c.TLS.CA)
+		return fmt.Errorf("%s was not issued by the CA in %s", c.TLS.Cert, c.TLS.CA)
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", c.TLS.Cert, err)
@@ -118,7 +118,7 @@ func (f *fileCheck) host(key, address string) {
 	host, _, _ := net.SplitHostPort(address) // it was checked
 	probe, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
 	if err != nil {
-		f.check(key, fmt.Errorf("this machine has no address %s: %w", host, errors.Unwrap(err)), "write one of its own, or 0.0.0.0 for all")
+		f.check(key, fmt.Errorf("this machine has no address %s: %w", host, errors.Unwrap(err)), "use one of its addresses, or 0.0.0.0 for all of them")
 		return
 	}
 	_ = probe.Close() // nobody has called
@@ -132,7 +132,7 @@ func (f *fileCheck) folder(key, path string) {
 	}
 	probe, err := os.CreateTemp(there, ".check-")
 	if err != nil {
-		f.check(key, fmt.Errorf("%s cannot be written to: %w", path, err), "name a folder that the user who runs this node may write to")
+		f.check(key, fmt.Errorf("cannot write to %s: %w", path, err), "use a directory that the node's user can write to")
 		return
 	}
 	_ = probe.Close() // nothing was written

@@ -43,7 +43,7 @@ func newFront(n *node) (f *front, err error) {
 		Source: n.host, Attach: func(deliver func(core.ReplicaMessage)) (api.Attachment, error) { return n.host.Attach(deliver) },
 		Gate: f.gate, Open: c.Control.Open, Cluster: c.ClusterID, NodeID: c.NodeID, Store: c.Registry.Store, Epsilon: c.ClockDrift,
 		Others: n.addresses, Hint: n.hint, Peers: n.meshPeers, CertificateEnds: n.certificateEnds, Metrics: n.metrics, Logger: n.logger,
-		SessionsPerMember: c.Limits.SessionsPerMember, MaxStreams: c.Streams.Max, MaxBody: int64(c.Limits.RequestBytes),
+		SessionsPerMember: c.Limits.SessionsPerMember, ScopesPerMember: c.Limits.ScopesPerMember, MaxStreams: c.Streams.Max, MaxBody: int64(c.Limits.RequestBytes),
 		Window: c.MaxElectionWindow, WriteTimeout: c.Streams.WriteTimeout, Heartbeat: c.Streams.Heartbeat,
 	}
 	for _, p := range c.Peers {
@@ -100,7 +100,7 @@ func (f *front) listen(at config.Listeners) (err error) {
 // notListening says what to do about a listener that cannot be opened.
 func notListening(key string, err error) error {
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return fmt.Errorf("%s: %w; another program listens there: stop it, or write another port", key, err)
+		return fmt.Errorf("%s: %w; stop the program that uses this port, or configure another port", key, err)
 	}
 	return fmt.Errorf("%s: %w", key, err)
 }

@@ -27,7 +27,7 @@ func (n *node) leaveGossip() {
 		return
 	}
 	if err := n.gossip.Leave(leaveWithin); err != nil {
-		n.logger.Info("leaving the gossip: the others may take a while to notice", "error", err)
+		n.logger.Info("could not send the gossip shutdown notice; other members may take longer to notice", "error", err)
 	}
 }
 

@@ -63,7 +63,7 @@ func (l *lateStore) run(ctx context.Context) error {
 		case <-time.After(pause):
 		}
 		if err := l.try(ctx, openWithin); corestore.IsUnfit(err) {
-			return fmt.Errorf("the store must not be used: %w", err)
+			return fmt.Errorf("the store is not safe to use: %w", err)
 		}
 	}
 	return nil
@@ -92,7 +92,7 @@ func (l *lateStore) Do(ctx context.Context, c *corestore.Call) *corestore.Reply 
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return &corestore.Reply{ID: c.ID, Status: corestore.Failed, Text: fmt.Sprintf("it could not be reached since this node started: %v", l.reason)}
+	return &corestore.Reply{ID: c.ID, Status: corestore.Failed, Text: fmt.Sprintf("unreachable since this node started: %v", l.reason)}
 }
 
 // Close closes the store. run and all calls must have returned.

@@ -53,8 +53,13 @@ func main() {
 
 func newCommand() *cobra.Command {
 	root := &cobra.Command{
-		Use:           "leaderd",
-		Short:         "Elects one leader per scope and lets everybody watch",
+		Use:   "leaderd",
+		Short: "Run and maintain a node of the leader election service",
+		Long: `leaderd is one node of a leader election cluster. The nodes store the registry, which elects one leader per
+scope and gives each election a fencing token. Use omnirelay to operate a running cluster.
+
+Exit codes: 0 done, 1 failed, 3 the node was removed or lost its log (replace it instead of restarting it),
+64 invalid command line.`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}

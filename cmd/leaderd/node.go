@@ -238,7 +238,7 @@ func (n *node) close() {
 		err = errors.Join(err, n.store.Close())
 	}
 	if err = errors.Join(err, n.log.Close()); err != nil {
-		n.logger.Warn("closing the node", "error", err)
+		n.logger.Warn("error while stopping the node", "error", err)
 	}
 }
 
@@ -262,7 +262,7 @@ func (n *node) declare(ctx context.Context) error {
 			})
 			var refused *core.Error
 			if retiring := errors.As(err, &refused) && refused.Code == core.CodeRetiring; err != nil && !retiring && ctx.Err() == nil {
-				n.logger.Warn("declaring the configured scopes", "error", err)
+				n.logger.Warn("cannot declare the configured scopes; retrying", "error", err)
 			}
 		}
 		select {

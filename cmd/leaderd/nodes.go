@@ -55,7 +55,7 @@ func (n *node) tellNotReady(told string) (why string) {
 		n.logger.Info("ready")
 		n.wasReady = true
 	case n.wasReady:
-		n.logger.Error("not ready: members and readers go to other nodes", "why", why, "todo", hint("status")+" tells which nodes answer")
+		n.logger.Error("not ready: clients must use other nodes", "why", why, "todo", hint("status")+" shows which nodes answer")
 	default:
 		n.logger.Info("not ready", "why", why)
 	}
@@ -73,7 +73,7 @@ func (n *node) tellWaits(told map[core.NodeID]string) {
 	}
 	for _, i := range nodes {
 		if why := now[i.ID]; why != "" && why != told[i.ID] {
-			n.logger.Info("a change of a node waits", "name", i.Name, "stage", i.Stage.String(), "why", why)
+			n.logger.Info("a node change is waiting", "name", i.Name, "stage", i.Stage.String(), "why", why)
 		}
 	}
 	maps.Copy(told, now)

@@ -17,20 +17,20 @@ func newPostgresCommand() *cobra.Command {
 	}
 	var schema string
 	var version int
-	cmd.PersistentFlags().StringVar(&schema, "schema", "leadership", "the schema that holds the registry, registry.postgres.schema")
+	cmd.PersistentFlags().StringVar(&schema, "schema", "leadership", "schema of the registry, as in registry.postgres.schema")
 	roles := &cobra.Command{
 		Use:   "roles",
-		Short: "The roles: owner, runtime (what leaderd needs), reader, application",
+		Short: "Print the SQL that creates the roles: owner, runtime (for leaderd), reader and application",
 		Args:  cobra.NoArgs,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return printSQL(cmd)(postgres.RoleSQL(schema)) },
 	}
 	tables := &cobra.Command{
 		Use:   "schema",
-		Short: "Tables and functions, to be run as one transaction by a member of the owner role",
+		Short: "Print the SQL for the tables and functions; run it in one transaction with the owner role",
 		Args:  cobra.NoArgs,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return printSQL(cmd)(postgres.SchemaSQL(schema, version)) },
 	}
-	tables.Flags().IntVar(&version, "from", 0, "the version that is there already; 0: none")
+	tables.Flags().IntVar(&version, "from", 0, "schema version that is already installed (default: none)")
 	cmd.AddCommand(roles, tables)
 	return cmd
 }

@@ -35,8 +35,8 @@ const (
 // errDamaged is wrapped by what is wrong with the content of a log that was read, and
 // errUnfit by what a store says of itself: its settings, its role, or what lies in it.
 var (
-	errDamaged = errors.New("what lies in the store is damaged")
-	errUnfit   = errors.New("the store must not be used")
+	errDamaged = errors.New("the data in the store is damaged")
+	errUnfit   = errors.New("the store is not safe to use")
 )
 
 // withConfigs completes a command that is given the configurations of nodes of one registry.
@@ -90,7 +90,7 @@ func ask(ctx context.Context, s store, c *corestore.Call) (*corestore.Reply, err
 	case corestore.Unfit:
 		return reply, fmt.Errorf("%w: %s", errUnfit, reply.Text)
 	}
-	return reply, fmt.Errorf("the store does not answer, and may have done it or still do it: %s", reply.Text)
+	return reply, fmt.Errorf("the store did not answer, so the outcome is unknown: %s", reply.Text)
 }
 
 // standingLog is a log as it was read.
@@ -134,7 +134,7 @@ func readLog(ctx context.Context, s store) (*standingLog, error) {
 			return nil, err
 		}
 		if reply.Lead == nil {
-			return nil, errors.New("the store holds no registry: check the configuration; after a loss of everything, restore a backup " + howToRestore)
+			return nil, errors.New("the store holds no registry: check the configuration; if all data was lost, restore a backup " + howToRestore)
 		}
 		done, err := reader.Take(reply)
 		if err != nil {

@@ -19,17 +19,16 @@ func (n *node) reload(ctx context.Context, asked <-chan os.Signal, path string, 
 		written, err := loadConfig(path)
 		now := inForce
 		if err == nil {
-			now.Access, now.Log.Level = written.Access, written.Log.Level
-			now.Limits.RequestsPerSecond, now.Limits.Burst, now.Limits.StreamsPerCaller = written.Limits.RequestsPerSecond, written.Limits.Burst, written.Limits.StreamsPerCaller
+			now = inForce.Reloaded(written)
 			err = n.front.gate.Authenticator.Set(accessOptions(&now, n.logger))
 		}
 		if err != nil {
-			n.logger.Error("the configuration cannot be read again; the one before stays in force", "error", err)
+			n.logger.Error("cannot reload the configuration; the previous one stays active", "error", err)
 			continue
 		}
 		n.front.gate.Limiter.Set(accessLimits(&now))
 		_ = level.UnmarshalText([]byte(now.Log.Level)) // it was checked
-		n.logger.Info("the configuration was read again", "inForce", now.Changed(&inForce), "takeARestart", written.Changed(&now))
+		n.logger.Info("configuration reloaded", "inForce", now.Changed(&inForce), "takeARestart", written.Changed(&now))
 		inForce = now
 	}
 }

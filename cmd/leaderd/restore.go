@@ -27,15 +27,17 @@ import (
 func newRestoreCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore --config FILE BACKUP",
-		Short: "Put the registry of a backup into any store that holds none, with fences far above all that were given",
-		Long: `Put the registry of the file BACKUP, from whatever store it came, where the configuration FILE
-says. Sessions end, and fences go on far above all that were given before or since, so that
-guards refuse whoever led. For those given since, that rests on this machine's clock: name the
-highest fence that you know of with --above. Nothing that is there is overwritten.
+		Short: "Restore a backup into an empty store of any kind",
+		Long: `Restores the file BACKUP, which may come from any kind of store, into the store that the configuration FILE
+names. An existing registry is never overwritten. Stop the nodes first.
 
-Stop the nodes before. With registry.store raft, do this for every node, from the same file,
-before any starts: give the configurations of those whose data directories are on this machine.
-For the other stores, one configuration is enough.`,
+Every session ends, and the fencing counter advances far beyond every earlier token, so guards reject former
+leaders. For tokens issued after the backup, this relies on this machine's clock; to be safe, pass the highest
+token that you know with --above. Elections wait for the longest TTL among the backup's sessions, leaseDuration
+and --longest-lease.
+
+With registry.store raft, restore the same file on every node before you start any of them. Repeat --config
+for each node whose data directory is on this machine. With other stores, one configuration is enough.`,
 		Args: cobra.ExactArgs(1),
 	}
 	var above uint64
@@ -62,23 +64,23 @@ func restore(ctx context.Context, cmd *cobra.Command, configs []*config.Config, 
 		return err
 	}
 	if b.registry.ClusterID() != c.ClusterID {
-		return fmt.Errorf("%s is of cluster %s, and clusterId is %s: name the same one", path, b.registry.ClusterID(), c.ClusterID)
+		return fmt.Errorf("%s is a backup of cluster %s, but clusterId is %s; they must be the same", path, b.registry.ClusterID(), c.ClusterID)
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "%s, of %s: %s\n", path, b.taken.Format(time.RFC3339), told(b.registry, s))
+	fmt.Fprintf(cmd.OutOrStdout(), "%s, taken at %s: %s\n", path, b.taken.Format(time.RFC3339), told(b.registry, s))
 	if !c.Registry.External() {
 		return restoreNodes(ctx, cmd, configs, b, max(above, b.registry.HighestGiven()))
 	}
 	return withStore(ctx, c, func(s store) error {
 		next, err := restoreStore(ctx, s, c, b, above)
 		if err == nil {
-			fmt.Fprintf(cmd.OutOrStdout(), "Done: %s goes on with fence %d. Start the nodes; those that kept the registry elsewhere need an empty dataDir.\n", placeOf(c), next)
+			fmt.Fprintf(cmd.OutOrStdout(), "Done: %s continues with fence %d. Start the nodes; nodes that used another store need an empty dataDir.\n", placeOf(c), next)
 		}
 		return err
 	})
 }
 
 // howToRestore follows the advice to restore a backup.
-const howToRestore = "into an empty place (leaderd restore), or put back a whole copy made by the store's own tools and then jump (leaderd fence jump)"
+const howToRestore = "into an empty store (leaderd restore), or restore a complete copy with the store's own tools and then run leaderd fence jump"
 
 // restoring closes a log until it is whole.
 const restoring = "it is being restored: if leaderd restore was interrupted, run it again"
@@ -91,7 +93,7 @@ func restoreStore(ctx context.Context, s store, c *config.Config, b *backup, abo
 	}
 	before := reply.Lead
 	if before != nil && before.Closed != restoring {
-		return 0, fmt.Errorf("%s holds a registry, and nothing was changed: name an empty place, or remove what is there", placeOf(c))
+		return 0, fmt.Errorf("%s already holds a registry; nothing was changed: choose an empty prefix or schema, or delete that registry", placeOf(c))
 	}
 	if err := b.begin(); err != nil {
 		return 0, err
@@ -122,7 +124,7 @@ func restoreNodes(ctx context.Context, cmd *cobra.Command, configs []*config.Con
 			return err
 		}
 		if there {
-			return fmt.Errorf("%s: the data directory %s holds a log, and nothing was changed: name an empty one, move that log away, or leave the node out if it was restored already", c.NodeID, c.DataDir)
+			return fmt.Errorf("%s: the data directory %s already holds a log; nothing was changed: use an empty directory, move the log away, or omit this node if it is already restored", c.NodeID, c.DataDir)
 		}
 		asked, err := raftlog.AskedJump(c.DataDir)
 		if err != nil {
@@ -140,9 +142,9 @@ func restoreNodes(ctx context.Context, cmd *cobra.Command, configs []*config.Con
 		}
 		fmt.Fprintf(cmd.OutOrStdout(), "Done: %s, in %s.\n", c.NodeID, c.DataDir)
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "The registry goes on with fence %d, or with the one that the first registrar was told on another machine.\n", to)
+	fmt.Fprintf(cmd.OutOrStdout(), "The registry continues with fence %d, or with the fence printed on the machine whose node becomes registrar first.\n", to)
 	if names := othersThan(configs...); len(names) > 0 {
-		fmt.Fprintf(cmd.OutOrStdout(), "Before any node starts, do the same for %s, from the same file and with the same flags.\n", strings.Join(names, ", "))
+		fmt.Fprintf(cmd.OutOrStdout(), "Before you start any node, restore the same file with the same flags for %s.\n", strings.Join(names, ", "))
 	}
 	return nil
 }

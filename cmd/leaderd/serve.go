@@ -26,7 +26,11 @@ func newServeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "serve --config FILE",
 		Short: "Run one node",
-		Args:  cobra.NoArgs,
+		Long: `Runs one node, which logs to standard error. docs/configuration.md lists the settings.
+
+SIGTERM or SIGINT stops the node after it has handed over its scopes and the registrar role, which may take
+up to ` + handOverWithin.String() + `. SIGHUP reloads the configuration and logs which changes need a restart.`,
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			reload := make(chan os.Signal, 1)
 			signal.Notify(reload, syscall.SIGHUP) // from the first moment on it ends nothing
@@ -78,7 +82,7 @@ func serve(ctx context.Context, c *config.Config, logger *slog.Logger, beside fu
 	handOver, cancel := context.WithTimeout(context.Background(), handOverWithin)
 	defer cancel()
 	if err := n.host.Shutdown(handOver); err != nil {
-		logger.Warn("not everything was handed over", "error", err)
+		logger.Warn("the handover did not finish; the remaining scopes fail over when this node's lease expires", "error", err)
 	} else {
 		n.leaveGossip() // only now: who leaves while its lease lives looks like a leader that is gone
 	}

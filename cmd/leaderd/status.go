@@ -18,13 +18,13 @@ import (
 func newStatusCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status --config FILE",
-		Short: "Show the last picture that disks hold of a cluster, for when no node answers",
-		Long: `Show who led what, and which nodes there were, when the registry was last written. A cluster that
-answers is shown by omnirelay status.
+		Short: "Show the cluster's last stored state, when no node answers",
+		Long: `Shows the leaders and nodes as of the registry's last write, without contacting a node. For a cluster that
+answers, use omnirelay status.
 
-FILE is a node's configuration. With registry.store raft, the log in that node's data directory is
-read, and may lack what the node has not heard. Where several nodes' directories are at hand, give all:
-the one that has most counts. MESH_LEADERSHIP__DATADIR names a directory that lies elsewhere now.`,
+FILE is a node's configuration. With registry.store raft, the log is read from that node's data directory,
+and may lack the newest entries. If several nodes' directories are on this machine, repeat --config for each,
+and the most complete log is used. Set MESH_LEADERSHIP__DATADIR to read a directory that has been moved.`,
 		Args: cobra.NoArgs,
 	}
 	return withConfigs(cmd, func(ctx context.Context, configs []*config.Config, _ []string) error {
@@ -37,7 +37,7 @@ the one that has most counts. MESH_LEADERSHIP__DATADIR names a directory that li
 // showPicture says first that it is old.
 func showPicture(out io.Writer, place string, g *registry.Registry) error {
 	clock := func(ns int64) string { return time.Unix(0, ns).UTC().Format(time.RFC3339) }
-	fmt.Fprintf(out, "STALE: cluster %s as of %s, revision %d, read from %s. What came later is not here.\n\n", g.ClusterID(), clock(g.History().Last().GetWallNs()), g.Revision(), place)
+	fmt.Fprintf(out, "STALE: cluster %s as of %s, revision %d, read from %s. Later changes are not shown.\n\n", g.ClusterID(), clock(g.History().Last().GetWallNs()), g.Revision(), place)
 	nodes := terminal.NewTable("NODE", "STAGE", "PEER", "GRPC")
 	for _, n := range g.Nodes() {
 		nodes.Add(terminal.Text(cmp.Or(n.Name, "-"), n.Stage.String(), n.PeerAddress, n.GRPCAddress)...)

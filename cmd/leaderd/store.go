@@ -66,7 +66,7 @@ type secrets struct {
 func storeSecrets(r *config.Registry) (by secrets, err error) {
 	key, file, files := r.Secrets()
 	if by.password, err = readPassword(file); err != nil {
-		return by, fmt.Errorf("%s.%s: %w; write it into the first line", r.Store, key, err)
+		return by, fmt.Errorf("%s.%s: %w; put the secret on the file's first line", r.Store, key, err)
 	}
 	if by.tls, err = storeTLS(files); err != nil {
 		return by, fmt.Errorf("%s.tls: %w", r.Store, err)
@@ -91,7 +91,7 @@ func readPassword(path string) (string, error) {
 		return "", err
 	}
 	if n := len(lines.Text()); n == 0 || n > maxPassword {
-		return "", fmt.Errorf("%s: its first line has %d bytes; write a password of 1 to %d", path, n, maxPassword)
+		return "", fmt.Errorf("%s: its first line has %d bytes; the password must have 1 to %d", path, n, maxPassword)
 	}
 	return lines.Text(), nil
 }
@@ -106,7 +106,7 @@ func storeTLS(t config.TLS) (*tls.Config, error) {
 	if t.CA != "" {
 		roots, err := transport.ReadRoots(t.CA)
 		if err != nil {
-			return nil, fmt.Errorf("%w; name a PEM file of the server's authorities", err)
+			return nil, fmt.Errorf("%w; use a PEM file with the server's CA certificates", err)
 		}
 		c.RootCAs = roots
 	}

@@ -71,7 +71,7 @@ func (t *trail) each(ctx context.Context, visit func([]*core.Record) error) (s s
 		}
 	}
 	if head := t.head(); last != nil && !bytes.Equal(s.hash, head.GetHash()) {
-		return s, fmt.Errorf("the audit trail ends with record %d (%x), and the registry made %d (%x): if it lost something, jump the fence first (leaderd fence jump)",
+		return s, fmt.Errorf("the audit trail ends with record %d (%x), but the registry's last record is %d (%x); if the store lost writes, run leaderd fence jump first",
 			s.last, s.hash, head.GetSeq(), head.GetHash())
 	}
 	return s, nil

@@ -41,7 +41,7 @@ var (
 const (
 	answerTimeout = 10 * time.Second
 	perNode       = 3 * time.Second // bounds one attempt of those that are repeated
-	clusterUsage  = "cluster file with addresses and certificates, or its folder (default $" + client.ClusterVariable + ", or " + client.LocalCluster + ")"
+	clusterUsage  = "cluster file with the nodes' addresses and your certificates, or its directory (default $" + client.ClusterVariable + ", or " + client.LocalCluster + ")"
 )
 
 // asker is what all commands share that ask a cluster. It is the connection of its own clients.
@@ -68,7 +68,7 @@ func (a *asker) open(cmd *cobra.Command) (err error) {
 	a.printTo(cmd)
 	a.heard = time.Now()
 	if a.timeout <= 0 {
-		return fmt.Errorf("--timeout %v: want more than 0, like 10s", a.timeout)
+		return fmt.Errorf("--timeout %v: must be positive, such as 10s", a.timeout)
 	}
 	if a.cluster, err = findCluster(a.clusterPath); err != nil {
 		return err
@@ -81,7 +81,7 @@ func (a *asker) open(cmd *cobra.Command) (err error) {
 		nodes = []string{a.node}
 	}
 	if len(nodes) == 0 {
-		return fmt.Errorf("no cluster to ask: give --cluster, or set %s; `%s` writes %s, docs/cli.md says how to write one by hand",
+		return fmt.Errorf("no cluster file found: pass --cluster or set %s; `%s` writes %s, and docs/cli.md describes the format",
 			client.ClusterVariable, commandline.Here("leaderd", "dev"), client.LocalCluster)
 	}
 	if err := a.identify(); err != nil {
@@ -139,7 +139,7 @@ func (a *asker) dial(address string, config *tls.Config) (client.Conn, error) {
 func findCluster(flag string) (*client.Cluster, error) {
 	c, err := client.FindCluster(flag)
 	if err != nil {
-		return nil, fmt.Errorf("%w; `%s` writes one, and --cluster or %s says where it is", err, commandline.Here("leaderd", "dev"), client.ClusterVariable)
+		return nil, fmt.Errorf("%w; `%s` writes a cluster file, and --cluster or %s selects it", err, commandline.Here("leaderd", "dev"), client.ClusterVariable)
 	}
 	return cmp.Or(c, &client.Cluster{}), nil
 }
@@ -151,7 +151,7 @@ func (a *asker) identify() (err error) {
 	a.tls = &tls.Config{MinVersion: tls.VersionTLS13}
 	if c.CA != "" {
 		if a.tls.RootCAs, err = transport.ReadRoots(c.CA); err != nil {
-			return fmt.Errorf("authority named by %s: %w", c.Path, err)
+			return fmt.Errorf("cannot read the CA certificate named in %s: %w", c.Path, err)
 		}
 	}
 	if len(c.Clients) == 0 {
@@ -159,13 +159,13 @@ func (a *asker) identify() (err error) {
 	}
 	i := slices.IndexFunc(a.roles, func(role string) bool { return c.Clients[role] != nil })
 	if i < 0 {
-		return fmt.Errorf("this takes a certificate of the role %s, and %s has only %s; %s",
+		return fmt.Errorf("this command needs a certificate with the role %s, but %s has only %s; %s",
 			a.roles[0], c.Path, strings.Join(slices.Sorted(maps.Keys(c.Clients)), ", "), a.howToIssue(a.roles[0]))
 	}
 	a.presented = a.roles[i]
 	pair, err := tls.LoadX509KeyPair(c.Clients[a.presented].Cert, c.Clients[a.presented].Key)
 	if err != nil {
-		return fmt.Errorf("certificate of role %s named by %s: %w; %s", a.presented, c.Path, err, a.howToIssue(a.presented))
+		return fmt.Errorf("cannot load the %s certificate named in %s: %w; %s", a.presented, c.Path, err, a.howToIssue(a.presented))
 	}
 	a.tls.Certificates = []tls.Certificate{pair}
 	return nil
@@ -208,7 +208,7 @@ func (a *asker) meant(ctx context.Context, err error, request protoreflect.Messa
 		if near := commandline.Near(request.Get(field).String(), a.names(ctx, kind.all, perNode)); len(near) > 0 {
 			return fmt.Errorf("%w; did you mean %s?", err, some(near))
 		}
-		return fmt.Errorf("%w; %s lists all", err, a.hint("mesh", kind.group, "list"))
+		return fmt.Errorf("%w; %s lists the known names", err, a.hint("mesh", kind.group, "list"))
 	}
 	return err
 }
@@ -273,18 +273,18 @@ func (a *asker) explain(ctx context.Context, err error) error {
 	case errors.Is(ctx.Err(), context.Canceled):
 		text = "interrupted"
 	case silent && ctx.Err() != nil:
-		err, text = errors.Join(errTimedOut, err), "timed out; no node answered: "+text+"; wait for the cluster to recover, or allow more with --timeout"
+		err, text = errors.Join(errTimedOut, err), "timed out; no node answered: "+text+"; wait for the cluster to recover, or raise --timeout"
 	case silent:
-		text += "; is the cluster running? " + a.hint("status") + " asks each node"
+		text += "; is the cluster running? " + a.hint("status") + " checks each node"
 	case reason == "denied" && a.presented != "":
-		text += fmt.Sprintf("; the certificate of the role %s was shown, this takes %s: %s", a.presented, a.roles[0], a.howToIssue(a.roles[0]))
+		text += fmt.Sprintf("; the %s certificate was presented, but this command needs the role %s: %s", a.presented, a.roles[0], a.howToIssue(a.roles[0]))
 	case reason == "denied":
-		text += fmt.Sprintf("; this takes the role %s: %s", a.roles[0], a.howToIssue(a.roles[0]))
+		text += fmt.Sprintf("; this command needs the role %s: %s", a.roles[0], a.howToIssue(a.roles[0]))
 	case reason == "unauthenticated":
 		text += "; " + a.howToIssue(a.roles[0])
 	case reason == "" && status.Code(err) == codes.Unimplemented:
 		text, _, _ = strings.Cut(text, ";") // the whole answer follows
-		text = "it does not answer as the grpc listener of a node does (" + text + "); give the address of one"
+		text = "the server is not a node's gRPC listener (" + text + "); check the address"
 	}
 	return &told{err, why, text}
 }
@@ -296,14 +296,14 @@ func (a *asker) distrust(text string) string {
 	c := a.cluster
 	switch {
 	case strings.Contains(text, x509.UnknownAuthorityError{}.Error()) && c.CA == "":
-		return "nothing says which authority to trust: give --cluster, or name the cluster's ca.pem under ca in the cluster file"
+		return "no certificate authority is configured: pass --cluster, or set ca in the cluster file to the cluster's ca.pem"
 	case strings.Contains(text, x509.UnknownAuthorityError{}.Error()):
-		return fmt.Sprintf("the nodes belong to another cluster than %s: name their ca.pem under ca in %s", c.CA, c.Path)
+		return fmt.Sprintf("the nodes' certificates were not issued by %s: set ca in %s to their cluster's ca.pem", c.CA, c.Path)
 	case strings.Contains(text, "x509: certificate is valid for "):
-		return fmt.Sprintf("the node's certificate does not name the address it was called at; %s issues one that does",
+		return fmt.Sprintf("the node's certificate is not valid for the address that was called; %s issues one that is",
 			hint("cert", "issue", "node", "NAME", "--host", "ADDRESS"))
 	case strings.Contains(text, x509.CertificateInvalidError{Reason: x509.Expired}.Error()):
-		return "the node's certificate has expired; " + a.howToRenew("NODE.pem") + "; copied to the node it is taken up without a restart"
+		return "the node's certificate has expired; " + a.howToRenew("NODE.pem") + "; copy it to the node, which reloads it without a restart"
 	case a.presented == "" || c.CA == "":
 		return ""
 	}
@@ -314,7 +314,7 @@ func (a *asker) distrust(text string) string {
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
 		return fmt.Sprintf("the certificate %s has expired; %s replaces it", own, hint("cert", "key", "rotate", filepath.Base(own), "--dir", filepath.Dir(own)))
 	case err != nil:
-		return fmt.Sprintf("the certificate %s is not of the cluster's authority, %s; %s", own, c.CA, a.howToIssue(a.presented))
+		return fmt.Sprintf("the certificate %s was not issued by the cluster's CA, %s; %s", own, c.CA, a.howToIssue(a.presented))
 	}
 	return ""
 }
@@ -322,7 +322,7 @@ func (a *asker) distrust(text string) string {
 // howToRenew says how to replace a certificate; the authority's key is beside its certificate, if it
 // is here.
 func (a *asker) howToRenew(name string) string {
-	return hint("cert", "key", "rotate", name, "--dir", filepath.Dir(a.cluster.CA)) + " makes a new one"
+	return hint("cert", "key", "rotate", name, "--dir", filepath.Dir(a.cluster.CA)) + " issues a new one"
 }
 
 // howToIssue says how to come by a certificate of a role.
@@ -331,7 +331,7 @@ func (a *asker) howToIssue(role string) string {
 	if folder := filepath.Dir(a.cluster.CA); folder != "." {
 		issue = append(issue, "--dir", folder)
 	}
-	return fmt.Sprintf("%s issues one; name it under clients.%s in the cluster file", hint(issue...), role)
+	return fmt.Sprintf("%s issues a certificate; add it as clients.%s to the cluster file", hint(issue...), role)
 }
 
 // hint is a command of ours for the same cluster.

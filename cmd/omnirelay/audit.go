@@ -58,7 +58,7 @@ func (a *asker) auditList(records []*controlpb.AuditRecord) *list {
 // goes through those of other scopes.
 func (a *asker) readAudit(ctx context.Context) (records []*controlpb.AuditRecord, _ error) {
 	if a.limit < 1 || a.limit > 100_000 {
-		return nil, fmt.Errorf("--limit %d: want 1 to 100000", a.limit)
+		return nil, fmt.Errorf("--limit %d: must be 1 to 100000", a.limit)
 	}
 	request := &controlpb.ReadAuditRequest{}
 	if !a.verify {
@@ -112,12 +112,12 @@ var kindNumbers = func() map[string]uint32 {
 func recordOf(a *controlpb.AuditRecord) (*core.Record, error) {
 	kind, known := kindNumbers[a.GetKind()]
 	if !known {
-		return nil, fmt.Errorf("record %d is of the kind %s, which this omnirelay does not know and so cannot verify; use that of the node's version", a.GetSeq(), a.GetKind())
+		return nil, fmt.Errorf("cannot verify record %d: this omnirelay does not know the kind %s; use the same version as the node", a.GetSeq(), a.GetKind())
 	}
 	previous, err1 := hex.DecodeString(a.GetPreviousHash())
 	hash, err2 := hex.DecodeString(a.GetHash())
 	if err := errors.Join(err1, err2); err != nil {
-		return nil, fmt.Errorf("%w: record %d has a hash that is none: %w", errChain, a.GetSeq(), err)
+		return nil, fmt.Errorf("%w: record %d has an invalid hash: %w", errChain, a.GetSeq(), err)
 	}
 	r := &core.Record{Seq: a.GetSeq(), Revision: a.GetRevision(), Ordinal: a.GetOrdinal(), Kind: kind, Scope: a.GetScope(), ScopeKind: a.GetScopeKind(), Labels: a.GetLabels(),
 		MemberId: a.GetMemberId(), Session: a.GetSession(), Term: a.GetTerm(), Fence: a.GetFenceToken(), Reason: a.GetReason(), CorrelationId: a.GetCorrelationId(),

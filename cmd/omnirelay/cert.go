@@ -41,39 +41,38 @@ type certCommand struct {
 // newCertCommand holds the making of certificates for those who have no authority.
 func newCertCommand() *cobra.Command {
 	c := &certCommand{}
-	ca := newLeaf("ca CLUSTER", "Make an authority for a cluster",
-		"Makes an authority: "+caCertFile+", which nodes and callers trust, and "+caKeyFile+", which issues.\n"+
-			"Whoever has the key can be anybody in the cluster: keep it off the nodes.",
+	ca := newLeaf("ca CLUSTER", "Create a certificate authority (CA) for a cluster",
+		"Creates "+caCertFile+", which nodes and clients trust, and "+caKeyFile+", which signs certificates.\n"+
+			"Anyone who has that key can impersonate any node or client, so keep it off the nodes.",
 		"  omnirelay cert ca mesh-demo --dir tls", c.found)
 	issue := newLeaf("issue node|client|member NAME", "Issue a certificate",
-		"Issues a certificate by the authority in --dir, and a key of its own:\n"+
-			"  node NAME    for the node with this nodeId; add the addresses it is reached at by --host\n"+
-			"  client ROLE  for people and programs: read, operate or admin\n"+
-			"  member ID    for a process that leads: it acts as this member, for the scopes that\n"+
-			"               mesh.leadership.access.grants gives it",
+		`Issues a certificate and a new key, signed by the CA in --dir:
+  node NAME    for the node with this nodeId; pass --host for each address that it is reached at
+  client ROLE  for people and tools; the role is read, operate or admin
+  member ID    for a process that campaigns as this member, for the scopes that
+               mesh.leadership.access.grants allows it`,
 		"  omnirelay cert issue node node-1 --host 10.0.0.1 --dir tls\n  omnirelay cert issue client operate --name alice --dir tls\n"+
 			"  omnirelay cert issue member worker-1 --valid 7d --dir tls", c.issue)
-	rotate := newLeaf("rotate CERT.pem", "Replace a certificate and its key by new ones for the same identity",
-		"Replaces CERT.pem and CERT-key.pem in --dir by a certificate for the same identity and hosts,\n"+
-			"with a new key, good for as long as the old one was unless --valid says else. Who serves or calls with\n"+
-			"these files takes the new ones up by itself. The old certificate stays good until its end: it cannot be\n"+
-			"called back.",
+	rotate := newLeaf("rotate CERT.pem", "Renew a certificate with a new key",
+		`Replaces CERT.pem and CERT-key.pem in --dir. The new certificate has the same identity and hosts. Unless you
+pass --valid, it has the same lifetime as the old one, but ends no later than the CA. Nodes and SDK clients
+reload the files automatically. The old certificate cannot be revoked and stays valid until it expires.`,
 		"  omnirelay cert key rotate node-1.pem --dir tls", c.rotate)
-	show := newLeaf("show FILE...", "Show whom certificates name and how long they are good for",
-		"Shows the certificates of PEM files. match is what mesh.leadership.access.grants names one by:\n"+
-			"a SPIFFE id, or the subject of a certificate that has none.",
+	show := newLeaf("show FILE...", "Show the identity and expiry of certificates",
+		`Shows the certificates in PEM files. Use the match line in mesh.leadership.access.grants: it is the
+certificate's SPIFFE id, or its subject if it has none.`,
 		"  omnirelay cert show tls/*.pem", showCertificates)
 	days := func(d time.Duration) string { return fmt.Sprintf("%dd", d/day) }
 	for cmd, valid := range map[*cobra.Command]string{ca: days(transport.AuthorityValidity), issue: days(transport.CertificateValidity), rotate: ""} {
-		cmd.Flags().StringVar(&c.dir, "dir", ".", "folder of the certificates and their authority; made when it is not there")
-		cmd.Flags().String("valid", valid, "how long it is good for, like 30d or 12h")
+		cmd.Flags().StringVar(&c.dir, "dir", ".", "directory of the CA and the certificates; cert ca creates it")
+		cmd.Flags().String("valid", valid, "lifetime of the certificate, such as 30d or 12h")
 	}
-	ca.Flags().BoolVar(&c.force, "force", false, "replace files that are there already")
+	ca.Flags().BoolVar(&c.force, "force", false, "overwrite existing files")
 	issue.Flags().AddFlag(ca.Flag("force"))
-	issue.Flags().StringArrayVar(&c.hosts, "host", nil, "node only: a host name or address it is reached at; again for more")
-	issue.Flags().StringVar(&c.name, "name", "", "client only: who it is, for logs and audit")
+	issue.Flags().StringArrayVar(&c.hosts, "host", nil, "for a node: a host name or IP address that it is reached at; may be repeated")
+	issue.Flags().StringVar(&c.name, "name", "", "for a client: the name to show in logs and the audit trail")
 	issue.Flags().StringVar(&c.out, "out", "", "name of the files, without .pem (default KIND-NAME)")
-	return newGroup("cert", "A small certificate authority for a cluster", ca, issue, show, newGroup("key", "The keys of certificates", rotate))
+	return newGroup("cert", "Create a certificate authority and issue certificates", ca, issue, show, newGroup("key", "Renew certificates and their keys", rotate))
 }
 
 // found makes an authority.
@@ -86,7 +85,7 @@ func (c *certCommand) found(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	return c.save(cmd, "ca", transport.Pair{Cert: a.CertPEM(), Key: a.KeyPEM()}, "the authority of "+a.Cluster(), until)
+	return c.save(cmd, "ca", transport.Pair{Cert: a.CertPEM(), Key: a.KeyPEM()}, "the CA of "+a.Cluster(), until)
 }
 
 func (c *certCommand) issue(cmd *cobra.Command, args []string) error {
@@ -99,21 +98,21 @@ func (c *certCommand) issue(cmd *cobra.Command, args []string) error {
 			id.Name, base = c.name, base+"-"+c.name
 		}
 	case c.name != "":
-		return fmt.Errorf("--name is for a client; a %s is %s", kind, name)
+		return fmt.Errorf("--name applies only to clients; this %s is already named %s", kind, name)
 	}
 	if len(c.hosts) > 0 && kind != transport.KindNode {
-		return fmt.Errorf("--host is for a node; nobody connects to a %s", kind)
+		return fmt.Errorf("--host applies only to nodes, not to a %s", kind)
 	}
 	for _, host := range c.hosts {
 		if net.ParseIP(host) == nil && strings.ContainsAny(host, ":/ ") {
-			return fmt.Errorf("--host %q: want a host name or an address, without a port", host)
+			return fmt.Errorf("--host %q: must be a host name or an IP address, without a port", host)
 		}
 	}
 	if err := c.make(cmd, cmp.Or(c.out, base), transport.Request{Identity: id, Hosts: c.hosts}); err != nil {
 		return err
 	}
 	if kind == transport.KindNode && len(c.hosts) == 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "it is good where the node is called localhost or %s; --host adds the addresses that others reach it at\n", name)
+		fmt.Fprintf(cmd.ErrOrStderr(), "the certificate is valid only for localhost and %s; use --host to add the addresses that others reach the node at\n", name)
 	}
 	return nil
 }
@@ -134,7 +133,7 @@ func (c *certCommand) make(cmd *cobra.Command, base string, r transport.Request)
 		return err
 	}
 	if base == "ca" || base == "ca-key" || filepath.Base(base) != base {
-		return fmt.Errorf("--out %q: want the name of files in --dir, and not %s or %s, which are the authority's", base, caCertFile, caKeyFile)
+		return fmt.Errorf("--out %q: must be a plain file name, and must not overwrite the CA's %s or %s", base, caCertFile, caKeyFile)
 	}
 	r.Identity.Cluster = a.Cluster()
 	return c.save(cmd, base, pair, r.Identity.URI(), r.Until)
@@ -143,7 +142,7 @@ func (c *certCommand) make(cmd *cobra.Command, base string, r transport.Request)
 func (c *certCommand) authority() (*transport.Authority, error) {
 	a, err := transport.LoadAuthority(filepath.Join(c.dir, caCertFile), filepath.Join(c.dir, caKeyFile))
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("no authority in --dir %s: %w; %s makes one", c.dir, err, hint("cert", "ca", "CLUSTER", "--dir", c.dir))
+		return nil, fmt.Errorf("no CA in --dir %s: %w; %s creates one", c.dir, err, hint("cert", "ca", "CLUSTER", "--dir", c.dir))
 	}
 	return a, err
 }
@@ -156,7 +155,7 @@ func (c *certCommand) save(cmd *cobra.Command, base string, pair transport.Pair,
 	cert, key := filepath.Join(c.dir, base+".pem"), filepath.Join(c.dir, base+"-key.pem")
 	for _, path := range []string{cert, key} {
 		if _, err := os.Lstat(path); err == nil && !c.force {
-			return fmt.Errorf("%s is there already; give --force to replace it", path)
+			return fmt.Errorf("%s already exists; pass --force to overwrite it", path)
 		}
 	}
 	if err := pair.Save(cert, key); err != nil {
@@ -179,9 +178,9 @@ func validUntil(cmd *cobra.Command, end time.Time) (time.Time, error) {
 	until := time.Now().Add(valid)
 	switch {
 	case err != nil || valid < time.Minute:
-		return until, fmt.Errorf("--valid %s: want days like 30d, or a duration like 12h, and at least 1m", text)
+		return until, fmt.Errorf("--valid %s: must be at least 1m, written as days (30d) or a duration (12h)", text)
 	case !end.IsZero() && until.After(end):
-		return until, fmt.Errorf("--valid %s: the authority itself ends at %s; want less", text, stamp(end))
+		return until, fmt.Errorf("--valid %s: the CA expires at %s; choose a shorter lifetime", text, stamp(end))
 	}
 	return until, nil
 }
@@ -193,7 +192,7 @@ func (c *certCommand) rotate(cmd *cobra.Command, args []string) error {
 	name := args[0]
 	base, ok := strings.CutSuffix(name, ".pem")
 	if !ok {
-		return fmt.Errorf("%s: want the name of a certificate in --dir, like node-1.pem", name)
+		return fmt.Errorf("%s: must be the name of a certificate in --dir, such as node-1.pem", name)
 	}
 	a, err := c.authority()
 	if err != nil {
@@ -205,7 +204,7 @@ func (c *certCommand) rotate(cmd *cobra.Command, args []string) error {
 	}
 	old := certs[0]
 	if err := old.CheckSignatureFrom(a.Certificate()); err != nil {
-		return fmt.Errorf("%s was not issued by the authority in --dir %s", name, c.dir)
+		return fmt.Errorf("%s was not issued by the CA in --dir %s", name, c.dir)
 	}
 	r := transport.Request{Hosts: hostsOf(old)}
 	if !cmd.Flags().Changed("valid") {
@@ -247,7 +246,7 @@ func readCertificates(path string) (certs []*x509.Certificate, err error) {
 	}
 	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type != "CERTIFICATE" {
-			return nil, fmt.Errorf("%s holds a %s; want certificates only", path, strings.ToLower(block.Type))
+			return nil, fmt.Errorf("%s contains a %s, but must contain only certificates", path, strings.ToLower(block.Type))
 		}
 		cert, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
@@ -256,7 +255,7 @@ func readCertificates(path string) (certs []*x509.Certificate, err error) {
 		certs = append(certs, cert)
 	}
 	if len(certs) == 0 {
-		return nil, fmt.Errorf("%s holds no PEM certificate", path)
+		return nil, fmt.Errorf("%s contains no PEM certificate", path)
 	}
 	return certs, nil
 }
@@ -281,9 +280,9 @@ func showCertificate(out io.Writer, path string, cert *x509.Certificate) {
 func remaining(cert *x509.Certificate) string {
 	switch left := time.Until(cert.NotAfter); {
 	case time.Now().Before(cert.NotBefore):
-		return "not in force yet"
+		return "not valid yet"
 	case left <= 0:
-		return "ENDED"
+		return "EXPIRED"
 	case left < 2*day:
 		return fmt.Sprintf("%v left", left.Round(time.Minute))
 	default:

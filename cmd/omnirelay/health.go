@@ -41,9 +41,10 @@ type trouble struct {
 }
 
 var healthVerb = verb{
-	use: "status", short: "Show the health of a cluster, what is wrong, and what to do next",
-	long: "Asks every node at once what it knows, also those that are cut off from the others: what such a node tells may\n" +
-		"be old, and is marked. Ends with exit code 1 when something is wrong.",
+	use: "status", short: "Check a cluster's health, and show what is wrong and what to do",
+	long: `Queries all nodes in parallel, including nodes that the cluster file omits but another node knows. With
+--grpc-url or --url, it starts from that node. A node that is cut off from the others still answers, and is
+marked as stale. The exit code is 1 if any problem is found. If no node answers, use leaderd status.`,
 	example: "  omnirelay status\n  omnirelay status -o json",
 	timeout: perNode, run: (*asker).health,
 }
@@ -147,7 +148,7 @@ func (a *asker) majority(views []view) *trouble {
 		for _, n := range a.cluster.Nodes {
 			disks = append(disks, "--config", cmp.Or(n.Config, "CONFIG-OF-"+n.ID))
 		}
-		return &trouble{"no node answers", "start them; `" + commandline.Here("leaderd", disks...) + "` shows what their disks hold"}
+		return &trouble{"no node answers", "start the nodes; `" + commandline.Here("leaderd", disks...) + "` shows the last state on their disks"}
 	}
 	for _, n := range best.GetNodes() {
 		if n.GetStage() == "voter" {
@@ -160,8 +161,8 @@ func (a *asker) majority(views []view) *trouble {
 	if best.GetStore() != "raft" || answering > voters/2 {
 		return nil
 	}
-	return &trouble{fmt.Sprintf("%d of %d nodes answer, which is no majority: nobody is elected, and leaders stop when their leases end", answering, voters),
-		fmt.Sprintf("start %d more; if their disks are lost, `leaderd backup` and `leaderd restore` go on from what is left", voters/2+1-answering)}
+	return &trouble{fmt.Sprintf("only %d of %d nodes answer, which is not a majority: there are no elections, and leaders stop when their leases expire", answering, voters),
+		fmt.Sprintf("start %d more; if their disks are lost, `leaderd backup` and `leaderd restore` recover the cluster from a remaining node", voters/2+1-answering)}
 }
 
 func (a *asker) troubles(views []view) []trouble {
@@ -180,26 +181,21 @@ func (a *asker) troubles(views []view) []trouble {
 		case v.failure != "" && why != "":
 			add("", "%s", why)
 		case v.ready:
-			add("", "%s answers, and tells this command nothing: %s", name, v.failure)
+			add("", "%s is running, but refused this request: %s", name, v.failure)
 		case v.failure != "":
-			add("see whether leaderd runs there and what its log says", "%s does not answer at %s: %s", name, v.address, v.failure)
+			add("check that leaderd is running there, and read its log", "%s does not answer at %s: %s", name, v.address, v.failure)
 		case v.status.GetStale() != "":
-			add("see its log, and its connections to the others", "%s cannot vouch for what it knows: %s", name, v.status.GetStale())
+			add("check its log and its connections to the other nodes", "%s may be stale: %s", name, v.status.GetStale())
 		}
 		if c := v.certificate; c != nil && time.Now().After(transport.RenewBy(c.NotBefore, c.NotAfter)) {
-			add(a.howToRenew(name+".pem")+"; copy it and its key to the node", "the certificate of %s ends at %s", name, clock(c.NotAfter))
+			add(a.howToRenew(name+".pem")+"; copy it and its key to the node", "the certificate of %s expires at %s", name, clock(c.NotAfter))
 		}
 	}
 	best := freshest(views)
-	for _, s := range best.GetVacancies() {
-		add("", "nobody leads %s: %s", s.GetId(), whyVacant(s))
-	}
-	if more := int(best.GetVacantScopes()) - len(best.GetVacancies()); more > 0 {
-		add(a.hint("mesh", "leaders", "status"), "nobody leads %d more", more)
-	}
+	all = append(all, a.vacancies(best)...)
 	for _, s := range best.GetHandOvers() {
 		if asked := s.GetHandOver().GetSince().AsTime(); time.Since(asked) > lingers && !s.GetHandOver().GetPreparing() {
-			add(a.hint("mesh", "leaders", "evict", "--scope", s.GetId()), "%s was asked at %s to hand %s over, and has not let go", s.GetLeader().GetLeaderId(), clock(asked), s.GetId())
+			add(a.hint("mesh", "leaders", "evict", "--scope", s.GetId()), "%s was asked at %s to hand over %s, but has not released it", s.GetLeader().GetLeaderId(), clock(asked), s.GetId())
 		}
 	}
 	for _, m := range best.GetAiling() {
@@ -210,19 +206,33 @@ func (a *asker) troubles(views []view) []trouble {
 	return all
 }
 
+// vacancies explains the scopes that have no leader.
+func (a *asker) vacancies(status *controlpb.ReadStatusResponse) (all []trouble) {
+	if wait := status.GetElectionWait().AsDuration(); wait > 0 {
+		return []trouble{{"no scope has a leader: " + recovering(wait), "wait; elections resume automatically"}}
+	}
+	for _, s := range status.GetVacancies() {
+		all = append(all, trouble{What: s.GetId() + " has no leader: " + whyVacant(s)})
+	}
+	if more := int(status.GetVacantScopes()) - len(status.GetVacancies()); more > 0 {
+		all = append(all, trouble{fmt.Sprintf("%d more scopes have no leader", more), a.hint("mesh", "leaders", "status")})
+	}
+	return all
+}
+
 func (a *asker) showHealth(views []view, troubles []trouble) error {
 	best := freshest(views)
 	t := a.newTable("NODE STATE STAGE REVISION CERTIFICATE ADDRESS")
 	for _, v := range views {
 		n := nodeOf(best.GetNodes(), v.name)
-		health, stage, until := state("well"), n.GetStage(), ""
+		health, stage, until := state("healthy"), n.GetStage(), ""
 		if n.GetRegistrar() && best.GetStale() == "" {
 			stage += ", registrar"
 		}
 		if v.status == nil && !v.ready {
 			health = "no answer"
 		} else if v.status.GetStale() != "" {
-			health = "alone"
+			health = "stale"
 		}
 		if v.certificate != nil {
 			until = clock(v.certificate.NotAfter)
@@ -235,9 +245,9 @@ func (a *asker) showHealth(views []view, troubles []trouble) error {
 	if best != nil {
 		old := ""
 		if best.GetStale() != "" {
-			old = fmt.Sprintf(", as %s knew them at revision %d", best.GetNode(), best.GetRevision())
+			old = fmt.Sprintf(" (possibly stale: from %s at revision %d)", best.GetNode(), best.GetRevision())
 		}
-		fmt.Fprintf(a.out, "\n%s, %d of them led; %s, %d of them well%s\n", plural(best.GetScopes(), "scope"), best.GetScopes()-best.GetVacantScopes(),
+		fmt.Fprintf(a.out, "\n%s, %d with a leader; %s, %d healthy%s\n", plural(best.GetScopes(), "scope"), best.GetScopes()-best.GetVacantScopes(),
 			plural(best.GetMembers(), "member"), best.GetMembers()-best.GetAilingMembers(), old)
 	}
 	for _, w := range troubles {

@@ -28,37 +28,37 @@ func newKeysCommand() *cobra.Command {
 		_, err := set.Add(time.Now())
 		return err
 	}
-	promote := k.change("promote", "Sign with the next key from now on",
-		"Signs with the next key from now on; the former one stays published, so that what it signed can be checked.", k.promote)
-	drop := k.change("drop", "Remove keys: what they signed is refused from then on", "", func(set *signing.KeySet) error {
+	promote := k.change("promote", "Start signing with the next key",
+		"Starts signing with the next key. The previous key stays published, so that its tokens can still be verified.", k.promote)
+	drop := k.change("drop", "Remove keys, which invalidates the tokens that they signed", "", func(set *signing.KeySet) error {
 		if k.id != "" {
 			return set.Drop(k.id)
 		}
 		return k.dropRetired(set)
 	})
-	rotate := k.change("rotate", "Promote the next key, publish another one, drop what is old",
-		"Takes the file one key further: the next key signs, a new next one is published, and keys that\n"+
-			"ceased to sign long ago are dropped. To be called regularly; then copy the file to every node.",
+	rotate := k.change("rotate", "Promote the next key, publish a new one, and drop old ones",
+		"Starts signing with the next key, publishes a new next key, and drops the keys that stopped signing more\n"+
+			"than --older-than ago. Run it regularly, and then copy the file to every node.",
 		func(set *signing.KeySet) error { return errors.Join(k.promote(set), k.dropRetired(set), add(set)) })
 	for _, cmd := range []*cobra.Command{promote, rotate} { // twice as long as resources keep what they fetched
-		cmd.Flags().DurationVar(&k.published, "published-for", 2*watched.DefaultMaxAge, "refuse a key that was published for less, since resources may not know it")
+		cmd.Flags().DurationVar(&k.published, "published-for", 2*watched.DefaultMaxAge, "refuse a key that has been published for less than this, because verifiers may not have it yet")
 	}
 	for _, cmd := range []*cobra.Command{drop, rotate} { // longer than the tokens that were signed last
-		cmd.Flags().DurationVar(&k.age, "older-than", 2*signing.DefaultLife, "drop the keys that ceased to sign so long ago; longer than a token's life")
+		cmd.Flags().DurationVar(&k.age, "older-than", 2*signing.DefaultLife, "drop keys that stopped signing at least this long ago; keep it above the token lifetime")
 	}
-	promote.Flags().StringVar(&k.id, "kid", "", "this key (default: the oldest that has not signed yet)")
-	drop.Flags().StringVar(&k.id, "kid", "", "this key at once, as when it became known to others")
+	promote.Flags().StringVar(&k.id, "kid", "", "id of the key to promote (default: the oldest key that has not signed yet)")
+	drop.Flags().StringVar(&k.id, "kid", "", "id of a key to drop immediately, for example because it leaked")
 	drop.MarkFlagsMutuallyExclusive("kid", "older-than")
-	return newGroup("keys", "The keys that sign leadership tokens, and those that encrypt gossip",
-		k.command("new", "Make a key file", "Makes a key file with a key that signs and the next one, which is published already.", func(p *printer) error {
+	return newGroup("keys", "Manage the keys that sign leadership tokens or encrypt gossip",
+		k.command("new", "Create a signing key file", "Creates a key file with a signing key and a next key. Both are published.", func(p *printer) error {
 			set := signing.NewKeySet(time.Now())
 			return listKeys(p, set, signing.CreateKeyFile(k.path, set))
 		}),
-		k.command("list", "Show the keys of a file, without their private parts", "", func(p *printer) error {
+		k.command("list", "List the keys in a file, without printing secrets", "", func(p *printer) error {
 			set, err := signing.ReadKeyFile(k.path)
 			return listKeys(p, set, err)
 		}),
-		k.command("public", "Print what may be published: the JWK Set for resources", "", func(p *printer) error {
+		k.command("public", "Print the public keys as a JWK Set, for verifiers", "", func(p *printer) error {
 			set, err := signing.ReadKeyFile(k.path)
 			if err != nil {
 				return err
@@ -94,20 +94,20 @@ func (k *keyFile) change(use, short, long string, change func(*signing.KeySet) e
 func (k *keyFile) promote(set *signing.KeySet) error {
 	id := k.id
 	if k.published < 0 {
-		return fmt.Errorf("--published-for %v: want 0 or more", k.published)
+		return fmt.Errorf("--published-for %v: must not be negative", k.published)
 	}
 	if id == "" {
 		id = set.Next()
 	}
 	if id == "" {
-		return errors.New("no key that has not signed yet; publish one with omnirelay keys add")
+		return errors.New("there is no unused key to promote; publish one with omnirelay keys add")
 	}
 	return set.Promote(id, time.Now(), k.published)
 }
 
 func (k *keyFile) dropRetired(set *signing.KeySet) error {
 	if k.age < 0 {
-		return fmt.Errorf("--older-than %v: want 0 or more", k.age)
+		return fmt.Errorf("--older-than %v: must not be negative", k.age)
 	}
 	set.DropRetired(time.Now().Add(-k.age))
 	return nil
@@ -134,18 +134,18 @@ func listKeys(p *printer, set *signing.KeySet, err error) error {
 
 // newGossipKeysCommand holds the care of the keys that gossip is encrypted with.
 func newGossipKeysCommand() *cobra.Command {
-	group := newGroup("gossip", "The keys that gossip is encrypted with", &cobra.Command{
-		Use: "new FILE", Short: "Make a key file with one fresh key", Args: cobra.ExactArgs(1),
-		Long: `Makes a key file with one fresh key. A file has a key on each line: the first is used for sending, all are
-understood. Nodes take a change up within two seconds.
+	group := newGroup("gossip", "Manage the keys that encrypt gossip", &cobra.Command{
+		Use: "new FILE", Short: "Create a gossip key file with one new key", Args: cobra.ExactArgs(1),
+		Long: `Creates a gossip key file with one new key. A key file has one key per line. Nodes encrypt with the first
+key and decrypt with any of them. They reload the file within two seconds of a change.
 
-To replace a key without a node being unheard, make each step on every node before the next one:
-put the new line behind the old one; put it first; remove the old one.`,
+To rotate the key without interrupting gossip, finish each step on every node before you start the next:
+append the new key's line, then move it to the top, then delete the old line.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := gossip.CreateKeyFile(args[0]); err != nil {
 				return err
 			}
-			_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s: one key, to be copied to every node. Whoever has it is a member.\n", args[0])
+			_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s: created with one key. Copy it to every node and keep it secret: anyone who has it can join the gossip.\n", args[0])
 			return err
 		},
 	})

@@ -16,49 +16,60 @@ import (
 
 // leaderVerbs are those of `mesh leaders`.
 var leaderVerbs = []verb{{
-	use: "status", short: "Show the leader of every scope, or why nobody leads it",
-	long: "Shows the leader of every scope, or why nobody leads it. With -o json and yaml only what is led.\n" +
-		"With --watch it follows every event and goes on from another node by itself, missing none: on a terminal\n" +
-		"as a screen that q leaves, elsewhere as a line for each event.",
+	use: "status", short: "Show each scope's leader, or why it has none",
+	long: `Shows each scope's leader, or why it has none. With -o json or yaml, it lists only scopes that have a leader.
+
+With --watch it shows every event: full screen on a terminal (q quits), and otherwise one line per event. If
+its node fails, it resumes on another node. If the missed events are no longer kept, it shows a new snapshot.`,
 	example: "  omnirelay mesh leaders status\n  omnirelay mesh leaders status --scope global-control -o json\n  omnirelay mesh leaders status --watch",
 	flags:   "scope watch", run: (*asker).leaders,
 }, {
-	use: "transfer --scope SCOPE --to MEMBER", short: "Hand a scope to another member",
-	long: "Asks the leader of a scope to finish, stop, and hand over to the member that is named, and waits\n" +
-		"until that has happened. When the time is up the request stands; --cancel withdraws it.",
+	use: "transfer --scope SCOPE --to MEMBER", short: "Hand a scope over to another member",
+	long: `Asks the scope's leader to finish its work and hand over to MEMBER, and waits until it has. If --timeout
+expires, the request stays pending. Automatic rebalancing does not move the scope away from MEMBER again.
+
+--cancel cancels a pending handover. A leader that has already begun to stop is then elected again, with a new
+fencing token. An eviction, a retirement or a drain's handover cannot be cancelled this way.`,
 	example: "  omnirelay mesh leaders transfer --scope global-control --to node-2 --why 'kernel update'\n  omnirelay mesh leaders transfer --scope global-control --cancel",
 	roles:   operateRoles, timeout: handOverTimeout, until: "the scope has been handed over",
 	flags: "scope! to cancel within no-wait", names: (*asker).peers, run: (*asker).transfer,
 }, {
-	use: "resign --scope SCOPE", short: "Have the leader of a scope give it up",
-	long: "Asks the leader of a scope to finish, stop, and give it up, and waits until that has happened.\n" +
-		"Who leads next is elected; the same member again only if nobody else can.",
+	use: "resign --scope SCOPE", short: "Ask a scope's leader to resign",
+	long: `Asks the scope's leader to finish its work and release the scope, and waits until it has. A successor that a
+pending transfer names takes over; otherwise there is an election. The same process is elected again only if no
+other candidate is eligible. Automatic rebalancing leaves the scope alone for the next ten minutes.`,
 	example: "  omnirelay mesh leaders resign --scope global-control",
 	roles:   operateRoles, timeout: handOverTimeout, until: "the scope has been handed over",
 	flags: "scope! within no-wait", run: (*asker).move,
 }, {
-	use: "evict (--scope SCOPE | --member MEMBER)", short: "Take a scope from its leader at once, whatever it does",
-	long: "Takes a scope, or all scopes of a member, from a leader that does not let go. It stops believing that it\n" +
-		"leads as soon as it hears of it. One that does not answer is renewed no more: it loses all that it leads when\n" +
-		"its lease has run out. What its work still does, fences refuse. The member may lead again once that has ended.",
+	use: "evict (--scope SCOPE | --member MEMBER)", short: "Take scopes from a leader without waiting for it to finish",
+	long: `Takes one scope, or all of a member's scopes, from a leader that does not release them. The leader's lease on
+the scope ends as soon as it hears of the eviction. If it does not answer, its session is no longer renewed,
+and it loses all of its scopes when its lease expires. An eviction cannot be cancelled.
+
+Work that is still running is stopped only by resources that check fencing tokens. The member can be elected
+again once that work has ended; use mesh peers cordon to prevent that.`,
 	example: "  omnirelay mesh leaders evict --scope global-control --why 'hangs since noon'\n  omnirelay mesh leaders evict --member billing-7",
 	roles:   operateRoles, timeout: handOverTimeout, until: "the scope has been handed over",
 	flags: "scope member no-wait", oneOf: []string{"scope", "member"}, names: (*asker).peers, run: (*asker).evict,
 }, {
-	use: "rebalance", short: "Move the fewest scopes that restore balance",
-	long: "Moves scopes to the members that they prefer, and from members that lead many to those that lead few:\n" +
-		"the fewest that restore balance, each by asking its leader to hand over. Prints the moves as they are\n" +
-		"asked for, goes on until the scopes are balanced, and waits for the last of them.",
+	use: "rebalance", short: "Even out leaderships with the fewest moves",
+	long: `Moves scopes to their preferred members, and from members that lead many scopes to members that lead few.
+Each move is a handover. The command prints the moves as it requests them, continues until none is left to
+request, and waits for them to finish. It may also move scopes that an operator has transferred.
+
+--rate limits only this command. Nodes also rebalance automatically, unless rebalanceInterval is off.`,
 	example: "  omnirelay mesh leaders rebalance --dry-run\n  omnirelay mesh leaders rebalance --rate 30/m --why 'node-4 is new'",
 	roles:   operateRoles, timeout: 10 * time.Minute, until: "the scopes are balanced",
 	flags: "dry-run rate", run: (*asker).rebalance,
 }, {
-	use: "audit", short: "Show who led what when, who asked for it, and why",
-	long: "Shows records of the audit trail, newest last: every change of leadership, of members and of nodes, with\n" +
-		"who asked for it and why.\n\n" +
-		"With --verify each record is hashed anew: one whose content was changed, or that does not follow the one\n" +
-		"before it, ends the command with exit code 1. That shows that the records which are printed are\n" +
-		"whole and in order; what came before the first of them it does not show.",
+	use: "audit", short: "Show the audit trail: what changed, who asked for it, and why",
+	long: `Shows audit records, newest last. Every change of leadership, members and nodes is recorded, with the caller
+and the reason.
+
+--verify recomputes each record's hash. The exit code is 1 if a record was altered or does not follow the
+previous one. This proves that the records read are complete and in order, but says nothing about earlier
+ones. With --verify and --scope, --limit counts the records of all scopes, because the chain includes them.`,
 	example: "  omnirelay mesh leaders audit --scope global-control --limit 20\n  omnirelay mesh leaders audit --verify",
 	flags:   "scope after limit verify", run: (*asker).audit,
 }}

@@ -1,4 +1,4 @@
-// Command omnirelay asks a running cluster who leads what.
+// Command omnirelay inspects and operates a leadership cluster.
 package main
 
 import (
@@ -67,24 +67,29 @@ func run(args []string, stdout, stderr io.Writer) int {
 func newCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "omnirelay",
-		Short: "Shows and changes who leads what in a leadership cluster",
-		Long: "Shows and changes who leads what in a leadership cluster: leaders, members, and the nodes that keep the\n" +
-			"registry; makes certificates and keys; runs commands only while leading.\n\n" +
-			"The cluster is named by --cluster, or by OMNIRELAY_CLUSTER: a cluster.json or its folder. Without either it\n" +
-			"is " + client.LocalCluster + ", which `leaderd dev` writes, or else the cluster that it started last. Of the\n" +
-			"certificates in the file the one with the least role that will do is shown.\n\n" +
-			"Exit codes: 0 done, 1 refused or failed, 2 timed out. Those of `mesh run` are in its own manual.",
+		Short: "Inspect and operate a leader election cluster",
+		Long: `omnirelay shows and changes which member leads each scope. A scope is anything that needs one leader, and
+a member is a process that can be elected. Nodes (leaderd) store the registry, which records every election.
+omnirelay also manages certificates and keys, and can run a command only while it holds a leadership.
+
+During an outage, start with: omnirelay status
+
+The cluster file lists the nodes and your certificates. It is taken from --cluster, then from
+` + client.ClusterVariable + `, then from ` + client.LocalCluster + `, and finally from the leaderd dev that you started last.
+Each command presents the least privileged certificate that is sufficient.
+
+Exit codes: 0 done, 1 refused or failed, 2 timed out. mesh run has its own exit codes.`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}
 	colour := &commandline.Choice{Of: []string{"auto", "always", "never"}}
-	root.PersistentFlags().Var(colour, "color", "colours: auto (on a terminal, unless NO_COLOR is set), always or never")
+	root.PersistentFlags().Var(colour, "color", "when to use colours; auto uses them on a terminal unless NO_COLOR is set")
 	complete(root, "color", fixed(colour.Of))
-	mesh := newGroup("mesh", "The cluster's control plane",
-		newVerbs("leaders", "Who leads what", leaderVerbs),
-		newVerbs("scopes", "The scopes that leaders are elected for", scopeVerbs),
-		newVerbs("peers", "The members, and who may be elected", peerVerbs),
-		newVerbs("nodes", "The nodes that keep the registry", nodeVerbs),
+	mesh := newGroup("mesh", "Work with leaders, scopes, members and nodes",
+		newVerbs("leaders", "Show and move leaders", leaderVerbs),
+		newVerbs("scopes", "List, declare and retire scopes", scopeVerbs),
+		newVerbs("peers", "List, cordon and drain members", peerVerbs),
+		newVerbs("nodes", "List, add, replace and remove nodes", nodeVerbs),
 		pageVerb.command(), newRunCommand())
 	root.AddCommand(healthVerb.command(), mesh, newKeysCommand(), newCertCommand(), manpages.Command("omnirelay"))
 	commandline.Complete(root, "")

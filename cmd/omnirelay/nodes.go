@@ -15,42 +15,43 @@ import (
 
 // nodeVerbs are those of `mesh nodes`.
 var nodeVerbs = []verb{{
-	use: "list", short: "Show the nodes that keep the registry, and how far changes of them are",
-	long: "Shows the nodes that keep the registry. A learner catches up until it is made a voter; who is leaving\n" +
-		"is about to be removed. LOG and REACHABLE are known to the registrar only.",
+	use: "list", short: "List the nodes and the progress of node changes",
+	long: `Lists the nodes that store the registry. A learner is catching up and becomes a voter when it has. A leaving
+node is being removed. Only the registrar (the node that leads the log) can fill in LOG and REACHABLE.`,
 	example: "  omnirelay mesh nodes list --watch",
 	flags:   "watch", run: lists((*asker).nodes),
 }, {
-	use: "add NODE --peer HOST:PORT", short: "Add a node to the registry, and wait until it votes",
-	long: "Adds a node: a learner that gets the log until it has caught up, then a voter. Start leaderd on it, with\n" +
-		"a configuration that names the cluster, before or after. Repeated it goes on waiting; interrupted, the\n" +
-		"change goes on without it.",
+	use: "add NODE --peer HOST:PORT", short: "Add a node, and wait until it is a voter",
+	long: `Adds a node as a learner, which becomes a voter when it has caught up with the log. Start leaderd on the new
+node with join: true, before or after this command. If you interrupt the command, the change continues.
+Repeat the command to resume waiting.`,
 	example: "  omnirelay mesh nodes add node-4 --peer 10.0.0.4:7413 --http 10.0.0.4:7411 --grpc 10.0.0.4:7412",
-	roles:   adminRoles, timeout: 10 * time.Minute, until: "the node votes",
+	roles:   adminRoles, timeout: 10 * time.Minute, until: "the node is a voter",
 	flags: "peer! http grpc no-wait",
 	run:   func(a *asker, ctx context.Context) error { return a.bring(ctx, a.name, "") },
 }, {
-	use: "replace NODE --by NEW --peer HOST:PORT", short: "Replace a node, dead or alive, by a new one, and wait",
-	long: "Adds the node NEW, and removes NODE in the step that makes NEW a voter, so that there are never fewer\n" +
-		"voters than before. The name of NODE is never used again. Repeated it goes on waiting; interrupted, the\n" +
-		"change goes on without it.",
+	use: "replace NODE --by NEW --peer HOST:PORT", short: "Replace a running or failed node with a new one, and wait",
+	long: `Adds the node NEW, and removes NODE in the same step that makes NEW a voter, so the number of voters never
+drops. The name NODE can never be used again. If you interrupt the command, the change continues. Repeat the
+command to resume waiting.`,
 	example: "  omnirelay mesh nodes replace node-2 --by node-5 --peer 10.0.0.5:7413 --why 'its disk is gone'",
-	roles:   adminRoles, timeout: 10 * time.Minute, until: "the new node votes and the old one is removed",
+	roles:   adminRoles, timeout: 10 * time.Minute, until: "the new node is a voter and the old one is removed",
 	flags: "by! peer! http grpc no-wait", names: (*asker).nodes,
 	run: func(a *asker, ctx context.Context) error { return a.bring(ctx, a.by, a.name) },
 }, {
-	use: "remove NODE", short: "Remove a node from the registry, dead or alive, and wait",
-	long: "Removes a node that keeps the registry, dead or alive. Its name is never used again: a machine that comes\n" +
-		"back gets another. Drain its member first, if it leads something. Repeated it changes nothing.",
+	use: "remove NODE", short: "Remove a running or failed node, and wait",
+	long: `Removes a node from the cluster. Its name can never be used again, so a machine that returns needs a new
+name. If the node's own member leads scopes, drain it first. Repeating the command changes nothing.`,
 	example: "  omnirelay mesh nodes remove node-2 --why 'decommissioned'",
 	roles:   adminRoles, timeout: 10 * time.Minute, until: "the node is removed",
 	flags: "no-wait", names: (*asker).nodes, run: (*asker).remove,
 }, {
-	use: "move-registrar", short: "Make another node registrar, and wait",
-	long: "The registrar is the node that leads the log and keeps time. Moving it before its node is stopped spares\n" +
-		"the cluster an election timeout. No leadership changes by it. Without --to any other node takes over.",
+	use: "move-registrar", short: "Make another node the registrar, and wait",
+	long: `The registrar is the node that leads the log and expires leases. Move it before you stop its node, so that
+the cluster does not have to wait for an election timeout. No scope changes its leader. Without --to, any
+other node takes over.`,
 	example: "  omnirelay mesh nodes move-registrar --to node-2",
-	roles:   operateRoles, timeout: 10 * time.Minute, until: "another node is registrar",
+	roles:   operateRoles, timeout: 10 * time.Minute, until: "another node is the registrar",
 	flags: "to no-wait", names: (*asker).nodes, run: (*asker).moveRegistrar,
 }}
 
@@ -62,7 +63,7 @@ func (a *asker) nodes(ctx context.Context) (*list, error) {
 			n.GetPeerAddress(), n.GetHttpAddress(), n.GetGrpcAddress())
 	}
 	if removed := answer.GetRemoved(); a.wide() && len(removed) > 0 {
-		l.foot = "removed, never to be used again: " + strings.Join(removed, ", ")
+		l.foot = "removed (these names cannot be reused): " + strings.Join(removed, ", ")
 	}
 	return l, err
 }
@@ -97,12 +98,12 @@ func (a *asker) bring(ctx context.Context, name, old string) error {
 	default:
 		asked, err = a.ReplaceNode(ctx, &controlpb.ReplaceNodeRequest{RequestId: a.requestID, Name: old, By: node, Why: a.why})
 	}
-	return a.awaitNodes(ctx, asked, err, name+" is asked to join", func(now *controlpb.ListNodesResponse) error { return a.joined(now, name, old) })
+	return a.awaitNodes(ctx, asked, err, name+" is being added", func(now *controlpb.ListNodesResponse) error { return a.joined(now, name, old) })
 }
 
 func (a *asker) remove(ctx context.Context) error {
 	asked, err := a.RemoveNode(ctx, &controlpb.RemoveNodeRequest{RequestId: a.requestID, Name: a.name, Why: a.why})
-	return a.awaitNodes(ctx, asked, err, a.name+" is asked to be removed", func(now *controlpb.ListNodesResponse) error { return a.removed(now, a.name) })
+	return a.awaitNodes(ctx, asked, err, a.name+" is being removed", func(now *controlpb.ListNodesResponse) error { return a.removed(now, a.name) })
 }
 
 func (a *asker) moveRegistrar(ctx context.Context) error {
@@ -112,18 +113,18 @@ func (a *asker) moveRegistrar(ctx context.Context) error {
 	}
 	present := registrarOf(before)
 	if present != "" && present == a.to {
-		return a.result(before, "%s is registrar already", a.to)
+		return a.result(before, "%s is already the registrar", a.to)
 	}
 	asked, err := a.MoveRegistrar(ctx, &controlpb.MoveRegistrarRequest{RequestId: a.requestID, Base: before.GetRevision(), To: a.to, Why: a.why})
-	return a.awaitNodes(ctx, asked, err, "the registrar is asked to hand the log over", func(now *controlpb.ListNodesResponse) error {
+	return a.awaitNodes(ctx, asked, err, "the registrar is being moved", func(now *controlpb.ListNodesResponse) error {
 		name, to := registrarOf(now), nodeOf(now.GetNodes(), a.to)
 		switch {
 		case name != "" && (name == a.to || a.to == "" && name != present):
-			return a.result(now, "%s is registrar, after %v", name, a.took())
+			return a.result(now, "%s became the registrar after %v", name, a.took())
 		case reachable(to) == "no":
-			return fmt.Errorf("%w: %s does not answer the registrar; start leaderd on it, or name another node", errStuck, a.to)
+			return fmt.Errorf("%w: %s does not answer the registrar; start leaderd on it, or choose another node", errStuck, a.to)
 		}
-		return a.pending("%s is registrar still", cmp.Or(name, "nobody"))
+		return a.pending("the registrar is still %s", cmp.Or(name, "unknown"))
 	})
 }
 
@@ -145,7 +146,7 @@ type answer interface {
 // awaitNodes waits for what was asked while stage says that it is pending.
 func (a *asker) awaitNodes(ctx context.Context, asked answer, err error, said string, stage func(*controlpb.ListNodesResponse) error) error {
 	if err != nil || a.noWait {
-		return a.resultOr(err, asked, "%s; %s shows how far it is", said, a.hint("mesh", "nodes", "list", "--watch"))
+		return a.resultOr(err, asked, "%s; %s shows the progress", said, a.hint("mesh", "nodes", "list", "--watch"))
 	}
 	return a.await(ctx, func(ctx context.Context) error {
 		now, err := a.ListNodes(ctx, &controlpb.ListNodesRequest{})
@@ -173,17 +174,17 @@ func (a *asker) joined(now *controlpb.ListNodesResponse, name, old string) error
 	}
 	switch {
 	case n == nil || n.GetStage() == "leaving":
-		return fmt.Errorf("somebody removed %s meanwhile; its name is not used again", name)
+		return fmt.Errorf("another caller removed %s in the meantime; its name cannot be reused", name)
 	case n.GetStage() == "voter" && old != "":
 		return a.removed(now, old)
 	case n.GetStage() == "voter":
-		return a.result(now, "%s is a voter, after %v", name, a.took())
+		return a.result(now, "%s became a voter after %v", name, a.took())
 	case reachable(n) == "no":
 		return a.pending("%s is a learner that does not answer; is leaderd running on it?", name)
 	case n.Match != nil:
 		return a.pending("%s is a learner: its log is at %d of %d", name, n.GetMatch(), end)
 	default:
-		return a.pending("%s is a learner that catches up", name)
+		return a.pending("%s is a learner and is catching up", name)
 	}
 }
 
@@ -191,7 +192,7 @@ func (a *asker) joined(now *controlpb.ListNodesResponse, name, old string) error
 func (a *asker) removed(now *controlpb.ListNodesResponse, name string) error {
 	n := nodeOf(now.GetNodes(), name)
 	if n == nil {
-		return a.result(now, "%s is removed; its name is not used again, after %v", name, a.took())
+		return a.result(now, "%s was removed after %v; its name cannot be reused", name, a.took())
 	}
-	return a.pending("%s is %s; waiting until the others vote without it", name, n.GetStage())
+	return a.pending("%s is %s; waiting for the other nodes to commit its removal", name, n.GetStage())
 }

@@ -116,8 +116,8 @@ func unfold(n *yaml.Node) {
 
 // styles make the states and events stand out that an operator looks for.
 var styles = map[string]terminal.Style{
-	"well": terminal.Green, "alive": terminal.Green, "voter": terminal.Green, "yes": terminal.Green, "sends": terminal.Green,
-	"alone": terminal.Yellow, "suspect": terminal.Yellow, "learner": terminal.Yellow, "leaving": terminal.Yellow,
+	"healthy": terminal.Green, "alive": terminal.Green, "voter": terminal.Green, "yes": terminal.Green, "sends": terminal.Green,
+	"stale": terminal.Yellow, "suspect": terminal.Yellow, "learner": terminal.Yellow, "leaving": terminal.Yellow,
 	"no answer": terminal.Red, "dead": terminal.Red, "no": terminal.Red, "nobody": terminal.Red,
 	"left": terminal.Faint, "unknown": terminal.Faint,
 	"ELECTED": terminal.Green, "EXPIRED": terminal.Yellow, "LOST": terminal.Yellow, "STEPPED_DOWN": terminal.Yellow, "SPLIT_BRAIN": terminal.Red,

@@ -9,10 +9,11 @@ import (
 )
 
 var pageVerb = verb{
-	use: "page", short: "Show the cluster to this machine's browsers: who leads what, live",
-	long: "Serves the page of the nodes on this machine, with your certificate, until it is interrupted. Everybody on this\n" +
-		"machine can open it and do what the certificate allows: of those in the cluster file it takes operate, with which\n" +
-		"scopes can be moved and members drained, or else read.",
+	use: "page", short: "Serve the cluster's live status page to browsers on this machine",
+	long: `Serves the nodes' status page on 127.0.0.1 until it is interrupted, and forwards its requests with your
+certificate. Every user of this machine can open the page and act with that certificate. The command uses the
+first certificate that the cluster file has among operate (which can move scopes and drain members), read,
+admin and member.`,
 	example: "  omnirelay mesh page --port 8080",
 	shows:   []string{"operate", "read", "admin", "member"}, flags: "port", run: (*asker).servePage,
 }
@@ -25,7 +26,7 @@ func (a *asker) servePage(ctx context.Context) error {
 		}
 	}
 	if len(nodes) == 0 {
-		return fmt.Errorf("no node to show: name the https URLs of the nodes in the cluster file")
+		return fmt.Errorf("no node URL is known: set http for the nodes in the cluster file")
 	}
 	server, err := page.Listen(fmt.Sprintf("127.0.0.1:%d", a.port), nodes, a.tls)
 	if err != nil {

@@ -18,34 +18,35 @@ import (
 
 // peerVerbs are those of `mesh peers`.
 var peerVerbs = []verb{{
-	use: "list", short: "Show all members, as gossip and the registry see them",
-	long: "Shows all members as the gossip of one node sees them, with what the registry says of them.\n" +
-		"STATE tells what keeps a member from being elected; LEADS what it leads, and of that how much it is\n" +
-		"asked to hand over, and how much nobody else can lead (stuck).",
+	use: "list", short: "List all members with their health and leaderships",
+	long: `Lists all members, combining one node's gossip view with the registry. STATE shows why a member cannot be
+elected. LEADS counts its scopes, including those that it was asked to hand over and those that are stuck
+because no other member can lead them.`,
 	example: "  omnirelay mesh peers list --watch\n  omnirelay mesh peers list -o json",
 	flags:   "watch", run: lists((*asker).peers),
 }, {
-	use: "status MEMBER", short: "Show one member: its health, its sessions, and what it leads",
+	use: "status MEMBER", short: "Show one member's health, sessions and scopes",
 	example: "  omnirelay mesh peers status node-2",
 	names:   (*asker).peers, run: (*asker).peerStatus,
 }, {
-	use: "cordon MEMBER", short: "Keep a member from being elected",
-	long: "Keeps a member from being elected. What it leads it goes on leading: drain moves that away too.\n" +
-		"Repeated it changes nothing; a drain that goes on, it turns into a mere cordon.",
+	use: "cordon MEMBER", short: "Exclude a member from elections",
+	long: `Excludes a member from elections until you uncordon it. The member keeps the scopes that it leads; use drain
+to move them away. Repeating the command changes nothing, and a drain that is in progress continues.`,
 	example: "  omnirelay mesh peers cordon node-2 --why 'new disks tomorrow'",
 	roles:   operateRoles, flags: "force", names: (*asker).peers, run: (*asker).cordon,
 }, {
-	use: "uncordon MEMBER", short: "Let a member be elected again, and end its drain",
+	use: "uncordon MEMBER", short: "Make a member eligible again, and end its drain",
 	example: "  omnirelay mesh peers uncordon node-2",
 	roles:   operateRoles, flags: "force", names: (*asker).peers, run: (*asker).uncordon,
 }, {
-	use: "drain MEMBER", short: "Move everything away that a member leads, and wait",
-	long: "Cordons a member, asks it to hand over all that it leads, spread over the others, and waits until it\n" +
-		"leads nothing. The drain stands until uncordon ends it: repeated, this command goes on waiting;\n" +
-		"interrupted, the drain goes on without it.\n\n" +
-		"Scopes that nobody else can lead stay with the member and are handed over as soon as somebody can.\n" +
-		"When nothing else has been left for " + stuckFor.String() + " they are named, with exit code 1; when the time is up\n" +
-		"while the member still hands over, the exit code is 2. The drain stands in both cases.",
+	use: "drain MEMBER", short: "Move all scopes away from a member, and wait",
+	long: `Cordons a member, asks it to hand its scopes over to other members, and waits until it leads none. The drain
+stays active until you uncordon the member, even if you interrupt this command. Repeat the command to resume
+waiting. --within limits the whole drain, not each scope.
+
+A scope that no other member can lead is stuck: it stays with the member and moves as soon as another member
+is eligible. If only stuck scopes remain for ` + stuckFor.String() + `, the command lists them and exits with 1. If --timeout
+expires first, it exits with 2. The drain stays active in both cases.`,
 	example: "  omnirelay mesh peers drain node-2 --why 'kernel update'",
 	roles:   operateRoles, timeout: 5 * time.Minute, until: "the member leads nothing",
 	flags: "force within no-wait", names: (*asker).peers, run: (*asker).drain,
@@ -99,13 +100,13 @@ func leadsText(p *controlpb.Peer) string {
 	if p.GetHandingOver() == 0 && p.GetStuck() == 0 {
 		return fmt.Sprint(p.GetLeads())
 	}
-	return fmt.Sprintf("%d (%d asked for, %d stuck)", p.GetLeads(), p.GetHandingOver(), p.GetStuck())
+	return fmt.Sprintf("%d (%d handing over, %d stuck)", p.GetLeads(), p.GetHandingOver(), p.GetStuck())
 }
 
 // peer asks for one member.
 func (a *asker) peer(ctx context.Context, member string) (*controlpb.ListPeersResponse, *controlpb.Peer, error) {
 	if member == "" { // all would be read, and the first taken for it
-		return nil, nil, errors.New("MEMBER is empty; want a name")
+		return nil, nil, errors.New("MEMBER is empty; give a member id")
 	}
 	answer, err := a.ListPeers(ctx, &controlpb.ListPeersRequest{MemberId: member})
 	if err != nil {
@@ -118,11 +119,11 @@ func (a *asker) peer(ctx context.Context, member string) (*controlpb.ListPeersRe
 func (a *asker) unfit(p *controlpb.Peer) string {
 	switch {
 	case p.GetCordoned():
-		return "it is cordoned; " + a.hint("mesh", "peers", "uncordon", p.GetId()) + " lifts that"
+		return "it is cordoned; " + a.hint("mesh", "peers", "uncordon", p.GetId()) + " makes it eligible again"
 	case p.GetIneligible() != "":
-		return "gossip calls it " + p.GetIneligible()
+		return "gossip reports it as " + p.GetIneligible()
 	case p != nil && p.GetSessions() == 0:
-		return "it has no live session; start it, or see its log"
+		return "it has no live session; start it or check its log"
 	}
 	return ""
 }
@@ -133,7 +134,7 @@ func (a *asker) whyNot(ctx context.Context, member string) string {
 	if err != nil {
 		return err.Error()
 	}
-	return member + ": " + cmp.Or(a.unfit(p), "it has a session; does it stand for the scope? "+a.hint("mesh", "peers", "status", member)+" tells")
+	return member + ": " + cmp.Or(a.unfit(p), "it has a session, but may not be a candidate for the scope; "+a.hint("mesh", "peers", "status", member)+" lists its candidacies")
 }
 
 // peerStatus shows one member, a line for each fact.
@@ -154,11 +155,11 @@ func (a *asker) peerStatus(ctx context.Context) error {
 	for _, s := range sessions.GetSessions() {
 		silent := ""
 		if s.GetSilent() {
-			silent = ", SILENT"
+			silent = ", UNRESPONSIVE"
 		}
 		add("session", fmt.Sprintf("%d, TTL %v%s", s.GetId(), time.Duration(s.GetTtlMs())*time.Millisecond, silent))
 		for _, wish := range s.GetStands() {
-			add("  stands for", wishText(wish))
+			add("  campaigns for", wishText(wish))
 		}
 		leads := slices.Sorted(slices.Values(s.GetLeads()))
 		if !a.wide() && len(leads) > 10 {
@@ -197,7 +198,7 @@ func (a *asker) known(ctx context.Context) (*controlpb.Peer, error) {
 	case a.force:
 		return nil, nil
 	}
-	return nil, fmt.Errorf("%w; --force does it all the same", err)
+	return nil, fmt.Errorf("%w; pass --force to continue anyway", err)
 }
 
 func (a *asker) cordon(ctx context.Context) error {
@@ -205,7 +206,7 @@ func (a *asker) cordon(ctx context.Context) error {
 		return err
 	}
 	answer, err := a.Cordon(ctx, &controlpb.CordonRequest{RequestId: a.requestID, MemberId: a.name, Why: a.why})
-	return a.resultOr(err, answer, "%s is cordoned: it is not elected any more, and goes on leading what it leads", a.name)
+	return a.resultOr(err, answer, "%s is cordoned: it keeps its scopes but is not elected again", a.name)
 }
 
 func (a *asker) uncordon(ctx context.Context) error {
@@ -213,7 +214,7 @@ func (a *asker) uncordon(ctx context.Context) error {
 		return err
 	}
 	answer, err := a.Uncordon(ctx, &controlpb.UncordonRequest{RequestId: a.requestID, MemberId: a.name, Why: a.why})
-	return a.resultOr(err, answer, "%s may be elected again; %s gives it its share", a.name, a.hint("mesh", "leaders", "rebalance"))
+	return a.resultOr(err, answer, "%s is eligible again; %s gives it its share of the scopes", a.name, a.hint("mesh", "leaders", "rebalance"))
 }
 
 func (a *asker) drain(ctx context.Context) error {
@@ -223,7 +224,7 @@ func (a *asker) drain(ctx context.Context) error {
 	}
 	asked, err := a.Cordon(ctx, &controlpb.CordonRequest{RequestId: a.requestID, MemberId: a.name, Drain: true, Why: a.why, Within: a.deadline})
 	if err != nil || a.noWait {
-		return a.resultOr(err, asked, "%s is cordoned and asked for all that it leads; %s shows how far it is", a.name, a.hint("mesh", "peers", "status", a.name))
+		return a.resultOr(err, asked, "%s is being drained; %s shows the progress", a.name, a.hint("mesh", "peers", "status", a.name))
 	}
 	a.undo = a.hint("mesh", "peers", "uncordon", a.name)
 	most := before.GetLeads()
@@ -247,11 +248,11 @@ func (a *asker) drained(ctx context.Context, answer proto.Message, p *controlpb.
 	case most == 0:
 		return a.result(answer, "%s leads nothing; it stays cordoned until %s", a.name, a.undo)
 	case left == 0:
-		return a.result(answer, "%s leads nothing any more: %s moved in %v; it stays cordoned until %s", a.name, plural(most, "scope"), a.took(), a.undo)
+		return a.result(answer, "%s is drained: %s moved in %v; it stays cordoned until %s", a.name, plural(most, "scope"), a.took(), a.undo)
 	case !p.GetDraining():
-		return fmt.Errorf("somebody ended the drain of %s, which leads %s; repeat the command to begin another", a.name, plural(left, "scope"))
+		return fmt.Errorf("another caller ended the drain of %s, which still leads %s; repeat this command to drain it again", a.name, plural(left, "scope"))
 	}
-	a.progress.Tell("draining %s: %d of %s moved, %d asked for, %d stuck", a.name, most-left, plural(most, "scope"), p.GetHandingOver(), stuck)
+	a.progress.Tell("draining %s: %d of %s moved, %d handing over, %d stuck", a.name, most-left, plural(most, "scope"), p.GetHandingOver(), stuck)
 	if stuck < left {
 		return errPending
 	}
@@ -263,6 +264,6 @@ func (a *asker) drained(ctx context.Context, answer proto.Message, p *controlpb.
 	for _, s := range sessions.GetSessions() {
 		names = append(names, s.GetLeads()...)
 	}
-	return fmt.Errorf("%w: nobody else can lead %s at the moment, so %s goes on leading it; start another member that stands for it, and the drain, which stands, moves it there; %s ends the drain",
+	return fmt.Errorf("%w: no other member can lead %s, so %s remains the leader; start another candidate and the drain will continue, or end the drain with %s",
 		errStuck, some(names), a.name, a.undo)
 }

@@ -58,33 +58,34 @@ func newRunCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run --scope S [flags] -- CMD ARGS...",
 		Short: "Run a command only while leading a scope",
-		Long: "Stands for the scope and runs CMD once it is led. CMD and all that it started are dead before\n" +
-			"the registry can let anybody else lead: also when the network is gone or this process is\n" +
-			"stopped. Where a system cannot promise all of that, it is said at the start.\n" +
-			"CMD finds LEADERSHIP_SCOPE, LEADERSHIP_TERM and LEADERSHIP_FENCE in its environment.\n\n" +
-			"Exit codes: CMD's own when it ended (128+n: killed by signal n), 1 refused or failed,\n" +
-			"2 not elected within --timeout, 3 leadership was lost first.",
+		Long: `Campaigns for the scope and runs CMD once elected. CMD and all of its descendants are killed before another
+member can be elected, even if the network fails or this process is suspended. If the operating system cannot
+guarantee that, a warning is printed at startup. CMD gets LEADERSHIP_SCOPE, LEADERSHIP_TERM and
+LEADERSHIP_FENCE (the fencing token) in its environment.
+
+Exit codes: CMD's own if it ended (128+n if signal n killed it), 1 refused or failed, 2 not elected within
+--timeout, 3 the leadership was lost before CMD ended.`,
 		Example: "  omnirelay mesh run --scope billing/nightly -- ./bill --all",
 		Args:    cobra.ArbitraryArgs,
 		RunE:    r.run,
 	}
 	cmd.Flags().SetInterspersed(false) // what follows CMD is CMD's
 	f := cmd.Flags()
-	f.StringVar(&r.scope, "scope", "", "the scope to lead; it is declared if nobody has")
-	f.StringVar(&r.member.Address, "address", "", "host:port at which CMD takes calls, for whoever looks for the leader")
-	f.Int32Var(&r.priority, "priority", 0, "among those who stand for the scope; the highest is elected")
-	f.DurationVar(&r.limit, "timeout", 0, "the longest wait to be elected; 0: for ever")
-	f.DurationVar(&r.member.TTL, "ttl", runTTL, "how long after the last renewal another can be elected")
-	f.DurationVar(&r.grace, "grace", 0, "how long CMD has to end, after SIGTERM, when the lease is not renewed (default a fifth of the TTL)")
-	f.DurationVar(&r.stopWithin, "stop-within", 10*time.Second, "how long CMD has to end, after SIGTERM, when the scope is to be handed over")
-	f.Var(&r.isolation, "isolation", "what holds CMD's descendants together: auto, pidns, cgroup or none; see docs/mesh-run.md")
-	f.BoolVarP(&r.verbose, "verbose", "v", false, "say on standard error what happens to the session")
+	f.StringVar(&r.scope, "scope", "", "scope to lead; it is declared if it does not exist")
+	f.StringVar(&r.member.Address, "address", "", "host:port at which CMD accepts requests, published to clients that look up the leader")
+	f.Int32Var(&r.priority, "priority", 0, "election priority; the candidate with the highest priority wins")
+	f.DurationVar(&r.limit, "timeout", 0, "how long to wait to be elected (default: no limit)")
+	f.DurationVar(&r.member.TTL, "ttl", runTTL, "lease duration: another member can be elected this long after the last renewal")
+	f.DurationVar(&r.grace, "grace", 0, "time between SIGTERM and SIGKILL when the lease cannot be renewed (default a fifth of the TTL)")
+	f.DurationVar(&r.stopWithin, "stop-within", 10*time.Second, "time between SIGTERM and SIGKILL in a handover, unless the operator's --within ends sooner")
+	f.Var(&r.isolation, "isolation", "how to track CMD's descendants so that all can be killed; see docs/mesh-run.md")
+	f.BoolVarP(&r.verbose, "verbose", "v", false, "log session events to standard error")
 	f.StringVar(&r.asker.clusterPath, "cluster", "", clusterUsage)
-	f.StringSliceVar(&r.member.Endpoints, "grpc-url", nil, "gRPC addresses of nodes, like 127.0.0.1:7412, instead of those in the cluster file")
-	f.StringVar(&r.member.TLS.CA, "ca", "", "file with the cluster's authority, instead of the cluster file's")
-	f.StringVar(&r.member.TLS.Cert, "cert", "", "the member's certificate, instead of clients.member in the cluster file")
-	f.StringVar(&r.member.TLS.Key, "key", "", "the key of --cert")
-	f.StringVar(&r.member.MemberID, "member-id", "", "the member to stand as (default the one that the certificate names)")
+	f.StringSliceVar(&r.member.Endpoints, "grpc-url", nil, "gRPC addresses of nodes, such as 127.0.0.1:7412, instead of those in the cluster file")
+	f.StringVar(&r.member.TLS.CA, "ca", "", "CA certificate file, instead of ca in the cluster file")
+	f.StringVar(&r.member.TLS.Cert, "cert", "", "member certificate file, instead of clients.member in the cluster file")
+	f.StringVar(&r.member.TLS.Key, "key", "", "private key file for --cert")
+	f.StringVar(&r.member.MemberID, "member-id", "", "member id to campaign as (default: the id in the certificate)")
 	complete(cmd, "scope", r.asker.offer((*asker).scopes, 1))
 	complete(cmd, "isolation", fixed(r.isolation.Of))
 	return cmd
@@ -92,16 +93,16 @@ func newRunCommand() *cobra.Command {
 
 func (r *runCommand) check(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
-		return fmt.Errorf("no command to run: %s", cmd.UseLine())
+		return fmt.Errorf("no command to run; usage: %s", cmd.UseLine())
 	}
 	if _, err := exec.LookPath(args[0]); err != nil {
-		return fmt.Errorf("the command to run: %w", err)
+		return fmt.Errorf("cannot run the command: %w", err)
 	}
 	if ttl := r.member.TTL; ttl < minRunTTL || ttl > core.MaxTTL {
-		return fmt.Errorf("--ttl %v: want %v to %v", ttl, minRunTTL, core.MaxTTL)
+		return fmt.Errorf("--ttl %v: must be %v to %v", ttl, minRunTTL, core.MaxTTL)
 	}
 	if r.limit < 0 || r.grace < 0 || r.stopWithin < 0 {
-		return errors.New("--timeout, --grace, --stop-within: want none below 0")
+		return errors.New("--timeout, --grace and --stop-within must not be negative")
 	}
 	return nil
 }
@@ -112,7 +113,7 @@ func (r *runCommand) run(cmd *cobra.Command, args []string) error {
 	}
 	site, err := supervisor.Survey(supervisor.Isolation(r.isolation.String()))
 	if err != nil {
-		return fmt.Errorf("--isolation %s: %w; auto takes what works here", &r.isolation, err)
+		return fmt.Errorf("--isolation %s: %w; use auto to pick a method that works on this machine", &r.isolation, err)
 	}
 	note := func(text string) { fmt.Fprintln(cmd.ErrOrStderr(), "omnirelay:", terminal.Clean(text)) } // nodes may say anything
 	if site.Warning != "" {
@@ -156,11 +157,11 @@ func (r *runCommand) stand(cmd *cobra.Command, note func(text string)) (*client.
 	}
 	switch {
 	case len(o.Endpoints) == 0:
-		return nil, fmt.Errorf("no cluster to stand in: give --cluster, or set %s, or give --grpc-url, --ca, --cert and --key", client.ClusterVariable)
+		return nil, fmt.Errorf("no cluster file found: pass --cluster, set %s, or pass --grpc-url, --ca, --cert and --key", client.ClusterVariable)
 	case o.TLS.CA == "":
-		return nil, errors.New("no authority to trust: give --ca, or name one under ca in the cluster file")
+		return nil, errors.New("no certificate authority is configured: pass --ca, or set ca in the cluster file")
 	case o.TLS.Cert == "" || o.TLS.Key == "":
-		return nil, errors.New("no certificate to stand with: " + hint("cert", "issue", "member", "NAME") + " issues one; give it as --cert and --key, or name it under clients.member in the cluster file")
+		return nil, errors.New("no member certificate: " + hint("cert", "issue", "member", "NAME") + " issues one; pass it as --cert and --key, or add it as clients.member to the cluster file")
 	}
 	o.UnsignedTokens = true
 	o.OnWaiting = func(w client.Waiting) { note(w.String()) }
@@ -170,7 +171,7 @@ func (r *runCommand) stand(cmd *cobra.Command, note func(text string)) (*client.
 	}
 	c, err := client.New(o)
 	if err == nil && c.MemberID() == "" {
-		return nil, fmt.Errorf("the certificate in %s names no member: give --member-id, if the cluster grants it one, or issue another with %s", o.TLS.Cert, hint("cert", "issue", "member", "NAME"))
+		return nil, fmt.Errorf("the certificate in %s has no member id: pass --member-id if a grant allows one, or issue a member certificate with %s", o.TLS.Cert, hint("cert", "issue", "member", "NAME"))
 	}
 	return c, err
 }
@@ -186,7 +187,7 @@ func (r *runCommand) result(code int, err error) error {
 	case errors.Is(err, supervisor.ErrLost):
 		return &exitCode{code: exitLost, cause: err}
 	case errors.Is(err, supervisor.ErrNotElected):
-		return fmt.Errorf("%w: not elected to lead %s within %v; %s says who leads it", errTimedOut, r.scope, r.limit,
+		return fmt.Errorf("%w: not elected to lead %s within %v; %s shows the current leader", errTimedOut, r.scope, r.limit,
 			r.asker.hint("mesh", "leaders", "status", "--scope", r.scope))
 	case errors.As(err, &interrupted):
 		if s, ok := interrupted.Signal.(syscall.Signal); ok {

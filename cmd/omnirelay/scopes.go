@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/wire/controlpb"
@@ -12,23 +13,24 @@ import (
 
 // scopeVerbs are those of `mesh scopes`.
 var scopeVerbs = []verb{{
-	use: "list", short: "Show all scopes that are declared",
-	long:    "Shows all scopes that are declared. STATE tells why nobody leads one, or what its leader is asked for.",
+	use: "list", short: "List all declared scopes",
+	long:    "Lists all declared scopes. STATE shows why a scope has no leader, or its pending handover.",
 	example: "  omnirelay mesh scopes list -o wide",
 	flags:   "watch", run: lists((*asker).scopes),
 }, {
-	use: "declare SCOPE...", short: "Declare scopes, so that a leader is elected for each",
-	long: "Declares scopes, so that a leader is elected for each among those who stand for it. Declaring stands for\n" +
-		"nothing: a service does that with the SDK, any command with `omnirelay mesh run`. A scope that is declared\n" +
-		"already stays as it is.",
+	use: "declare SCOPE...", short: "Declare scopes, so that each gets a leader",
+	long: `Declares scopes, so that each gets a leader from among its candidates. Declaring a scope does not campaign for
+it: services campaign through the SDK or API, and other programs through omnirelay mesh run. Scopes that
+already exist are not changed.`,
 	example: "  omnirelay mesh scopes declare billing/nightly",
 	roles:   adminRoles, timeout: handOverTimeout, run: (*asker).declare,
 }, {
-	use: "retire SCOPE...", short: "Have scopes given up by their leaders and forgotten",
-	long: "Asks the leaders of scopes to finish, stop, and give them up, and waits until the scopes are gone. That cannot\n" +
-		"be withdrawn. A scope that the settings of nodes declare comes back when one of them starts.",
+	use: "retire SCOPE...", short: "Stop the leaders of scopes, and delete the scopes",
+	long: `Asks each scope's leader to finish its work and release the scope, and waits until the scopes are deleted.
+This cannot be cancelled. If any of the scopes does not exist, nothing is retired. A scope in a node's
+configuration is declared again when that node starts, and members can also declare it again.`,
 	example: "  omnirelay mesh scopes retire billing/nightly",
-	roles:   adminRoles, timeout: handOverTimeout, until: "the scopes are gone",
+	roles:   adminRoles, timeout: handOverTimeout, until: "the scopes are deleted",
 	flags: "within no-wait", names: (*asker).scopes, run: (*asker).retire,
 }}
 
@@ -60,7 +62,7 @@ func scopeState(s *controlpb.Scope) string {
 	case s.GetRetiring():
 		return "is being retired"
 	case s.GetHandOver().GetPreparing():
-		return "is to be handed over once the next leader has prepared, since " + since
+		return "is waiting for the successor to prepare since " + since
 	case s.GetHandOver().GetToMember() != "":
 		return "is being handed over to " + s.GetHandOver().GetToMember() + " since " + since
 	case s.GetHandOver() != nil:
@@ -71,21 +73,29 @@ func scopeState(s *controlpb.Scope) string {
 
 // whyVacant is why nobody leads a scope.
 func whyVacant(s *controlpb.Scope) string {
+	if wait := s.GetVacancy().GetWait().AsDuration(); wait > 0 {
+		return recovering(wait)
+	}
 	member := s.GetVacancy().GetMemberId()
 	switch reason := s.GetVacancy().GetReason(); reason {
 	case registry.VacantNobodyStands:
-		return "nobody stands for it"
+		return "it has no candidates"
 	case registry.VacantForming:
-		return "the cluster waits for more of its first members"
+		return "the first elections are waiting for more members"
 	case registry.VacantRests:
-		return member + " stands for it, and what it did there still runs or has just failed"
+		return "candidate " + member + " is backing off, because its earlier work is still running or has just failed"
 	case registry.VacantFull:
-		return member + " stands for it and leads as many scopes as one may"
+		return "candidate " + member + " already leads the maximum number of scopes"
 	case registry.VacantCordoned:
-		return member + " stands for it and is cordoned"
+		return "candidate " + member + " is cordoned"
 	default:
-		return member + " stands for it and may not be elected: " + reason
+		return "candidate " + member + " is not eligible: " + reason
 	}
+}
+
+// recovering explains why there are no elections after a restore or a fence jump.
+func recovering(wait time.Duration) string {
+	return fmt.Sprintf("after a restore or fence jump, elections wait %v from the registrar's start, until all earlier leases have expired", wait)
 }
 
 func (a *asker) declare(ctx context.Context) error {
@@ -99,14 +109,14 @@ func (a *asker) declare(ctx context.Context) error {
 	}
 	there, err := a.declared(ctx)
 	if err != nil {
-		return fmt.Errorf("declared; who leads cannot be told: %w", err)
+		return fmt.Errorf("the scopes were declared, but reading their leaders failed: %w", err)
 	}
 	for _, s := range there {
-		said := fmt.Sprintf("%s is declared; nobody leads it: %s", s.GetId(), whyVacant(s))
+		said := fmt.Sprintf("%s is declared, but has no leader: %s", s.GetId(), whyVacant(s))
 		if s.GetLeader() != nil {
 			said = fmt.Sprintf("%s is declared, and %s leads it", s.GetId(), s.GetLeader().GetLeaderId())
 		} else if s.GetVacancy().GetReason() == registry.VacantNobodyStands {
-			said = fmt.Sprintf("%s is declared; whoever stands for it first leads it, as %s does", s.GetId(), a.hint("mesh", "run", "--scope", s.GetId(), "--", "COMMAND"))
+			said = fmt.Sprintf("%s is declared; its first candidate will lead it, for example %s", s.GetId(), a.hint("mesh", "run", "--scope", s.GetId(), "--", "COMMAND"))
 		}
 		if err := a.result(answer, "%s", said); err != nil {
 			return err
@@ -135,7 +145,7 @@ func (a *asker) retire(ctx context.Context) error {
 	}
 	asked, err := a.RetireScopes(ctx, &controlpb.RetireScopesRequest{RequestId: a.requestID, Scopes: a.args, Why: a.why, Within: a.deadline})
 	if err != nil || a.noWait {
-		return a.resultOr(err, asked, "the leaders of %s are asked to give up; %s shows what is left", some(a.args), a.hint("mesh", "scopes", "list"))
+		return a.resultOr(err, asked, "retiring %s; %s shows the progress", some(a.args), a.hint("mesh", "scopes", "list"))
 	}
 	return a.await(ctx, func(ctx context.Context) error {
 		left, err := a.declared(ctx)
@@ -145,8 +155,8 @@ func (a *asker) retire(ctx context.Context) error {
 		case len(left) == 0:
 			return a.result(asked, "%s: retired", some(a.args))
 		case !left[0].GetRetiring():
-			return fmt.Errorf("%s was retired and is declared again: the settings of a node declare it, or somebody did", left[0].GetId())
+			return fmt.Errorf("%s was retired, but a node's configuration or another caller has declared it again", left[0].GetId())
 		}
-		return a.pending("%s is finishing what it does for %s", left[0].GetLeader().GetLeaderId(), left[0].GetId())
+		return a.pending("%s is finishing its work on %s", left[0].GetLeader().GetLeaderId(), left[0].GetId())
 	})
 }

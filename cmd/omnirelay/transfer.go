@@ -23,12 +23,12 @@ import (
 func (a *asker) transfer(ctx context.Context) error {
 	switch {
 	case a.cancel && a.to != "":
-		return errors.New("--to and --cancel: want one of them")
+		return errors.New("--to and --cancel cannot be combined")
 	case a.cancel:
 		answer, err := a.CancelTransfer(ctx, &controlpb.CancelTransferRequest{RequestId: a.requestID, Scope: a.scope, Why: a.why})
-		return a.resultOr(err, answer, "the request to hand %s over is withdrawn", a.scope)
+		return a.resultOr(err, answer, "the handover of %s is cancelled", a.scope)
 	case a.to == "":
-		return errors.New("--to is missing: it names the member that is to lead the scope; --cancel withdraws a request that stands")
+		return errors.New("--to is missing: name the member that should lead the scope, or pass --cancel to cancel a pending handover")
 	}
 	return a.move(ctx)
 }
@@ -70,7 +70,7 @@ func (a *asker) evict(ctx context.Context) error {
 		return a.result(answer, "nothing to evict from %s", a.member)
 	}
 	if a.noWait {
-		return a.result(answer, "%s is told to let go of %s", a.member, plural(len(asked), "scope"))
+		return a.result(answer, "%s is being evicted from %s", a.member, plural(len(asked), "scope"))
 	}
 	return a.await(ctx, func(ctx context.Context) error {
 		now, err := a.current(ctx, "")
@@ -83,7 +83,7 @@ func (a *asker) evict(ctx context.Context) error {
 		if len(left) > 0 {
 			return a.pending("%s still leads %s", a.member, plural(len(left), "scope"))
 		}
-		return a.result(now, "%s let go of %s, or was replaced, after %v", a.member, plural(len(asked), "scope"), a.took())
+		return a.result(now, "%s was evicted from %s after %v", a.member, plural(len(asked), "scope"), a.took())
 	})
 }
 
@@ -91,7 +91,7 @@ func (a *asker) evict(ctx context.Context) error {
 // meanwhile.
 func (a *asker) move(ctx context.Context) error {
 	if a.scope == "" { // all would be read, and the first taken for it
-		return errors.New("--scope or --member is empty; want a name")
+		return errors.New("--scope or --member is empty; give a scope or member id")
 	}
 	answer, err := a.current(ctx, a.scope)
 	if err != nil {
@@ -105,11 +105,9 @@ func (a *asker) move(ctx context.Context) error {
 	case done:
 		return a.result(answer, "request %s was already executed; %s is led by %s", a.requestID, a.scope, cmp.Or(leader.GetLeaderId(), "nobody"))
 	case leader == nil:
-		return fmt.Errorf("nobody leads %s, so there is nobody to ask; it goes to the first member that stands for it", a.scope)
-	case leader.GetLeaderId() == a.to && scope.GetHandOver() != nil:
-		return a.keep(ctx, answer.GetRevision(), scope, cancel)
+		return fmt.Errorf("%s has no leader to hand it over; its first eligible candidate will be elected", a.scope)
 	case leader.GetLeaderId() == a.to:
-		return a.result(answer, "%s leads %s already, in term %d under fence %d", a.to, a.scope, leader.GetTerm(), leader.GetFenceToken())
+		return a.keep(ctx, answer, cancel)
 	}
 	if a.deadline == nil || a.deadline.AsDuration() > 0 { // an eviction cannot be cancelled
 		a.undo = cancel
@@ -119,15 +117,19 @@ func (a *asker) move(ctx context.Context) error {
 		return fmt.Errorf("%w; %s", err, a.whyNot(ctx, a.to))
 	}
 	if err != nil || a.noWait {
-		return a.resultOr(err, asked, "%s is asked to hand %s over", leader.GetLeaderId(), a.scope)
+		return a.resultOr(err, asked, "%s was asked to hand over %s", leader.GetLeaderId(), a.scope)
 	}
 	return a.await(ctx, func(ctx context.Context) error { return a.moved(ctx, leader) })
 }
 
-// keep transfers a scope to its own leader, which cancels the pending handover if that can still be cancelled.
-func (a *asker) keep(ctx context.Context, base uint64, s *controlpb.Scope, cancel string) error {
-	if _, err := a.askLeader(ctx, a.requestID, base, s); err != nil {
+// keep transfers a scope to its own leader. That protects it from rebalancing, and cancels a pending handover.
+func (a *asker) keep(ctx context.Context, before *controlpb.ListScopesResponse, cancel string) error {
+	s := before.GetScopes()[0]
+	if _, err := a.askLeader(ctx, a.requestID, before.GetRevision(), s); err != nil {
 		return err
+	}
+	if s.GetHandOver() == nil {
+		return a.result(before, "%s already leads %s (term %d, fence %d)", a.to, a.scope, s.GetLeader().GetTerm(), s.GetLeader().GetFenceToken())
 	}
 	answer, err := a.current(ctx, a.scope)
 	if err != nil {
@@ -181,22 +183,22 @@ func (a *asker) moved(ctx context.Context, leader *controlpb.LeadershipToken) er
 	now, before := scope.GetLeader(), leader.GetLeaderId()
 	switch {
 	case now == nil && a.to != "":
-		return fmt.Errorf("%w: %s gave %s up, and nobody leads it: %s; it goes to the first that can", errStuck, before, a.scope, whyVacant(scope))
+		return fmt.Errorf("%w: %s released %s, which now has no leader: %s; its first eligible candidate will be elected", errStuck, before, a.scope, whyVacant(scope))
 	case now == nil:
-		return a.result(answer, "%s gave %s up after %v; nobody can lead it at the moment", before, a.scope, a.took())
+		return a.result(answer, "%s released %s after %v; no member is eligible to lead it now", before, a.scope, a.took())
 	case now.GetFenceToken() == leader.GetFenceToken() && scope.GetHandOver() == nil:
-		return fmt.Errorf("the request was withdrawn, by somebody else or since nobody could take over; %s still leads %s", before, a.scope)
+		return fmt.Errorf("the handover was cancelled, by another caller or because no member could take over; %s still leads %s", before, a.scope)
 	case now.GetFenceToken() == leader.GetFenceToken() && scope.GetHandOver().GetPreparing():
-		return cmp.Or(a.canTakeOver(ctx), a.pending("the next leader of %s prepares, %s leads on", a.scope, before))
+		return cmp.Or(a.canTakeOver(ctx), a.pending("the successor for %s is preparing; %s still leads it", a.scope, before))
 	case now.GetFenceToken() == leader.GetFenceToken():
-		return cmp.Or(a.canTakeOver(ctx), a.pending("%s is finishing what it does for %s", before, a.scope))
+		return cmp.Or(a.canTakeOver(ctx), a.pending("%s is finishing its work on %s", before, a.scope))
 	case a.to != "" && now.GetLeaderId() != a.to:
-		return fmt.Errorf("%s is led by %s now, not by %s; %s tells why", a.scope, now.GetLeaderId(), a.to, a.hint("mesh", "leaders", "audit", "--scope", a.scope))
+		return fmt.Errorf("%s is now led by %s, not by %s; %s shows why", a.scope, now.GetLeaderId(), a.to, a.hint("mesh", "leaders", "audit", "--scope", a.scope))
 	case now.GetLeaderId() == before:
-		return a.result(answer, "%s gave %s up and was elected again, in term %d under fence %d: nobody else can lead it",
+		return a.result(answer, "%s released %s and was elected again (term %d, fence %d): no other member was eligible, or the handover was cancelled",
 			before, a.scope, now.GetTerm(), now.GetFenceToken())
 	}
-	return a.result(answer, "%s went from %s to %s, in term %d under fence %d, after %v", a.scope,
+	return a.result(answer, "%s moved from %s to %s (term %d, fence %d) after %v", a.scope,
 		before, now.GetLeaderId(), now.GetTerm(), now.GetFenceToken(), a.took())
 }
 
@@ -213,7 +215,7 @@ func (a *asker) canTakeOver(ctx context.Context) error {
 	if noAnswer(err) || why == "" {
 		return err
 	}
-	return fmt.Errorf("%w: %s cannot take %s over: %s; %s takes the request back", errStuck, a.to, a.scope, why, a.undo)
+	return fmt.Errorf("%w: %s cannot take over %s: %s%s", errStuck, a.to, a.scope, why, a.howToUndo())
 }
 
 // maxRate is the most scopes that one request asks for.
@@ -225,7 +227,7 @@ func parseRate(text string) (count uint32, per time.Duration, err error) {
 	n, err := strconv.ParseUint(number, 10, 32)
 	per = map[string]time.Duration{"s": time.Second, "m": time.Minute}[unit]
 	if err != nil || n == 0 || n > maxRate || per == 0 {
-		return 0, 0, fmt.Errorf("--rate %q: want a number of scopes per second or minute, like 16/s or 30/m, and at most %d", text, maxRate)
+		return 0, 0, fmt.Errorf("--rate %q: must be 1 to %d scopes per second or minute, such as 16/s or 30/m", text, maxRate)
 	}
 	if per == time.Minute { // spread, not sixty seconds of nothing
 		return 1, per / time.Duration(n), nil
@@ -251,19 +253,19 @@ func (a *asker) rebalance(ctx context.Context) error {
 		case ctx.Err() != nil:
 			err = a.gaveUp(ctx)
 		case len(answer.GetMoves()) > 0:
-			err = a.showMoves(t, answer, "asked")
+			err = a.showMoves(t, answer, "requested")
 		case err == nil && answer.GetRemaining() == 0:
 			return a.settle(ctx, asked, answer)
 		}
 		if err != nil {
-			return fmt.Errorf("asked for %s so far: %w", plural(len(asked), "scope"), err)
+			return fmt.Errorf("requested the move of %s so far: %w", plural(len(asked), "scope"), err)
 		}
 		for _, m := range answer.GetMoves() {
 			if m.GetCode() == "" {
 				asked[m.GetScope()] = m.GetFenceToken()
 			}
 		}
-		a.progress.Tell("asked for %s, %d to go", plural(len(asked), "scope"), answer.GetRemaining())
+		a.progress.Tell("requested the move of %s, %d to go", plural(len(asked), "scope"), answer.GetRemaining())
 		pause(ctx, every)
 	}
 }
@@ -288,7 +290,7 @@ func (a *asker) showMoves(t *terminal.Table, answer *controlpb.RebalanceResponse
 	for _, m := range answer.GetMoves() {
 		var result any = asked
 		if m.GetCode() != "" {
-			result = warning("not asked: " + m.GetCode())
+			result = warning("not requested: " + m.GetCode())
 		}
 		t.Add(row(m.GetScope(), m.GetFromMember(), m.GetToMember(), m.GetFenceToken(), result)...)
 	}
@@ -315,6 +317,6 @@ func (a *asker) settle(ctx context.Context, asked map[string]uint64, last *contr
 		if pending {
 			return a.pending("%d of %s moved", moved, plural(len(asked), "scope"))
 		}
-		return a.resultOr(err, last, "balanced: %d of %s moved", moved, plural(len(asked), "scope"))
+		return a.resultOr(err, last, "rebalanced: %d of %s moved", moved, plural(len(asked), "scope"))
 	})
 }

@@ -51,9 +51,9 @@ func (a *asker) again(ctx context.Context, every time.Duration, look func(contex
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case noAnswer(err) && time.Since(a.heard) > a.timeout:
-			return fmt.Errorf("%w; nobody answered for %v: %s", errTimedOut, a.timeout, plain(err))
+			return fmt.Errorf("%w; no node answered for %v: %s", errTimedOut, a.timeout, plain(err))
 		case errors.As(err, &said):
-			silent("no answer (%s); asking on", said.why)
+			silent("no answer (%s); retrying", said.why)
 		}
 		pause(ctx, every)
 	}
@@ -77,16 +77,21 @@ func (a *asker) await(ctx context.Context, look func(context.Context) error) err
 	return err
 }
 
-// gaveUp says that what was asked for stands.
+// gaveUp reports that the command stopped waiting, and that its request is still pending.
 func (a *asker) gaveUp(ctx context.Context) error {
-	stands := "what was asked for stands and goes on without this command, which can be repeated"
-	if a.undo != "" {
-		stands += "; " + a.undo + " takes it back"
-	}
+	stands := "the request is still pending, and repeating this command resumes the wait" + a.howToUndo()
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return fmt.Errorf("interrupted; %s", stands)
 	}
-	return fmt.Errorf("%w after %v; %s; --timeout allows more", errTimedOut, a.timeout, stands)
+	return fmt.Errorf("%w after %v; %s; use --timeout to wait longer", errTimedOut, a.timeout, stands)
+}
+
+// howToUndo is a clause that names the command which cancels the request. It is empty if there is none.
+func (a *asker) howToUndo() string {
+	if a.undo == "" {
+		return ""
+	}
+	return "; " + a.undo + " cancels it"
 }
 
 // took is how long it has taken.

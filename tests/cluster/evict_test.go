@@ -68,7 +68,7 @@ func TestAHandOverDoesNotWaitForAColdSuccessor(t *testing.T) {
 	before, after := <-stopped, <-follows
 	t.Logf("FIGURE asked for a hand-over: the leader works on for %v, and its successor works %v later", before.Sub(asked).Round(time.Millisecond), after.Sub(before).Round(time.Millisecond))
 	if gap := after.Sub(before); before.Sub(asked) < takes || gap > harness.Within(takes/2) {
-		t.Errorf("the leader stopped %v after it was asked for, and nobody worked for %v", before.Sub(asked), gap)
+		t.Errorf("the leader stopped %v after it was handing over, and nobody worked for %v", before.Sub(asked), gap)
 	}
 }
 

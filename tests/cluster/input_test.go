@@ -57,8 +57,8 @@ func badConfigurations(t *testing.T, n *harness.Node) {
 	for name, bad := range map[string]struct{ old, replacement, says string }{
 		"unknown key":            {"nodeId:", "leaseDurations: 2s\n    nodeId:", `:3: mesh\.leadership\.leaseDurations: .*leaseDuration`},
 		"unknown section":        {"mesh:", "meshes: {}\nmesh:", `:1: meshes: .*mesh`},
-		"a day's lease":          {"nodeId:", "leaseDuration: 24h\n    nodeId:", `:3: mesh\.leadership\.leaseDuration: .*out of bounds; from 100ms to 1h`},
-		"no lease at all":        {"nodeId:", "leaseDuration: 0s\n    nodeId:", `:3: mesh\.leadership\.leaseDuration: .*out of bounds`},
+		"a day's lease":          {"nodeId:", "leaseDuration: 24h\n    nodeId:", `:3: mesh\.leadership\.leaseDuration: .*out of range; use 100ms to 1h`},
+		"no lease at all":        {"nodeId:", "leaseDuration: 0s\n    nodeId:", `:3: mesh\.leadership\.leaseDuration: .*out of range`},
 		"a negative lease":       {"nodeId:", "leaseDuration: -2s\n    nodeId:", `:3: mesh\.leadership\.leaseDuration: `},
 		"no duration":            {"nodeId:", "leaseDuration: soon\n    nodeId:", `:3: mesh\.leadership\.leaseDuration: .*soon`},
 		"a duration too far":     {"nodeId:", "leaseDuration: 99999999h\n    nodeId:", `:3: mesh\.leadership\.leaseDuration: `},

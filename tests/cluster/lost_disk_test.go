@@ -53,7 +53,7 @@ func TestAVoterWithoutItsDiskIsReplaced(t *testing.T) {
 
 	fourth := c.Join("node-4", behind)
 	o := &operator{t, c}
-	o.says("node-1 is removed", "mesh", "nodes", "replace", wiped.ID, "--by", fourth.ID, "--peer", fourth.Peer, "--http", fourth.HTTP, "--grpc", fourth.GRPC)
+	o.says("node-1 was removed", "mesh", "nodes", "replace", wiped.ID, "--by", fourth.ID, "--peer", fourth.Peer, "--http", fourth.HTTP, "--grpc", fourth.GRPC)
 	c.AwaitVoters(15*time.Second, behind.ID, third.ID, fourth.ID)
 	c.AwaitSettled(20 * time.Second)
 }

@@ -96,7 +96,7 @@ func TestWhatOperatorsType(t *testing.T) {
 	t.Run("nodes", func(t *testing.T) { o.t = t; changeNodes(o) })
 	t.Run("audit", func(t *testing.T) {
 		o.t = t
-		o.says("none was changed, none is missing", "mesh", "leaders", "audit", "--after", "0", "--limit", "100000", "--verify")
+		o.says("none is altered or missing", "mesh", "leaders", "audit", "--after", "0", "--limit", "100000", "--verify")
 		o.says("kernel update", "mesh", "leaders", "audit", "--limit", "1000")
 		o.says("client/operate", "mesh", "leaders", "audit", "--scope", "global-control")
 	})
@@ -109,33 +109,42 @@ func moveLeaders(o *operator) {
 	if before == to {
 		to = "node-2"
 	}
-	o.says(fmt.Sprintf("%s went from %s to %s", scope, before, to), "mesh", "leaders", "transfer", "--scope", scope, "--to", to, "--why", "a test")
+	o.says(fmt.Sprintf("%s moved from %s to %s", scope, before, to), "mesh", "leaders", "transfer", "--scope", scope, "--to", to, "--why", "a test")
 	if now := o.leader(scope); now != to {
 		o.t.Errorf("%s leads after the transfer to %s", now, to)
 	}
-	o.says("leads "+scope+" already", "mesh", "leaders", "transfer", "--scope", scope, "--to", to)
-	o.says(scope+" went from "+to, "mesh", "leaders", "resign", "--scope", scope)
+	o.says("already leads "+scope, "mesh", "leaders", "transfer", "--scope", scope, "--to", to)
+	o.says(scope+" moved from "+to, "mesh", "leaders", "resign", "--scope", scope)
 	if now := o.leader(scope); now == to {
 		o.t.Errorf("%s leads after it resigned", now)
 	}
 	if said := o.types(1, "mesh", "leaders", "transfer", "--scope", "global-contrl", "--to", to); !strings.Contains(said, "did you mean global-control?") {
 		o.t.Error(said)
 	}
-	if said := o.types(1, "mesh", "leaders", "transfer", "--scope", scope, "--to", "nobody"); !strings.Contains(said, "does not stand") {
+	if said := o.types(1, "mesh", "leaders", "transfer", "--scope", scope, "--to", "nobody"); !strings.Contains(said, `"nobody"`) {
 		o.t.Error(said)
+	}
+	// A script that repeats a command with its request id does not depose the successor too.
+	for _, verb := range []string{"resign", "evict"} {
+		line := []string{"mesh", "leaders", verb, "--scope", scope, "--request-id", "once"}
+		o.says(scope+" moved from ", line...)
+		successor := o.leader(scope)
+		if o.says("already executed", line...); o.leader(scope) != successor {
+			o.t.Errorf("repeating %s deposed %s", verb, successor)
+		}
 	}
 }
 
 func drainPeers(o *operator) {
 	o.types(0, "mesh", "leaders", "rebalance") // a node that came late leads nothing yet
-	o.says("node-2 leads nothing any more", "mesh", "peers", "drain", "node-2", "--why", "kernel update")
+	o.says("node-2 is drained", "mesh", "peers", "drain", "node-2", "--why", "kernel update")
 	i := slices.IndexFunc(o.peers(), func(p peerRow) bool { return p.ID == "node-2" })
 	if p := o.peers()[i]; p.Leads != 0 || !p.Draining {
 		o.t.Errorf("drained: %+v", p)
 	}
 	o.says("node-2 leads nothing; it stays cordoned", "mesh", "peers", "drain", "node-2")
 	o.says("drained", "mesh", "peers", "status", "node-2")
-	o.says("may be elected again", "mesh", "peers", "uncordon", "node-2")
+	o.says("is eligible again", "mesh", "peers", "uncordon", "node-2")
 	o.types(0, "mesh", "leaders", "rebalance", "--dry-run")
 	o.says("balanced: ", "mesh", "leaders", "rebalance", "--rate", "64/s")
 	least, most := harness.ScopeCount, 0
@@ -146,11 +155,11 @@ func drainPeers(o *operator) {
 		o.t.Errorf("balanced: %+v", o.peers())
 	}
 	o.says("is cordoned", "mesh", "peers", "cordon", "node-3")
-	o.says("may be elected again", "mesh", "peers", "uncordon", "node-3")
+	o.says("is eligible again", "mesh", "peers", "uncordon", "node-3")
 	// Everybody else is cordoned: nobody can take anything, which is said.
 	o.types(0, "mesh", "peers", "cordon", "node-2")
 	o.types(0, "mesh", "peers", "cordon", "node-3")
-	if said := o.types(1, "mesh", "peers", "drain", "node-1", "--timeout", "2s"); !strings.Contains(said, "stuck: nobody else can lead ") {
+	if said := o.types(1, "mesh", "peers", "drain", "node-1", "--timeout", "2s"); !strings.Contains(said, "stuck: no other member can lead ") {
 		o.t.Error(said)
 	}
 	o.types(0, "mesh", "peers", "uncordon", "node-2")
@@ -163,21 +172,21 @@ func drainPeers(o *operator) {
 func changeNodes(o *operator) {
 	fourth := o.c.Join("node-4", o.c.Nodes[0])
 	add := []string{"mesh", "nodes", "add", "node-4", "--peer", fourth.Peer, "--http", fourth.HTTP, "--grpc", fourth.GRPC, "--why", "more room"}
-	o.says("node-4 is a voter", add...)
-	o.says("node-4 is a voter", add...) // repeated
+	o.says("node-4 became a voter", add...)
+	o.says("node-4 became a voter", add...) // repeated
 	o.says("node-4", "mesh", "nodes", "list", "-o", "wide")
-	o.says("node-4 is registrar", "mesh", "nodes", "move-registrar", "--to", "node-4")
-	o.says("node-4 is registrar already", "mesh", "nodes", "move-registrar", "--to", "node-4")
-	o.says(" is registrar", "mesh", "nodes", "move-registrar")
+	o.says("node-4 became the registrar", "mesh", "nodes", "move-registrar", "--to", "node-4")
+	o.says("node-4 is already the registrar", "mesh", "nodes", "move-registrar", "--to", "node-4")
+	o.says(" became the registrar", "mesh", "nodes", "move-registrar")
 
 	fifth := o.c.Join("node-5", o.c.Nodes[0])
-	o.says("node-4 is removed", "mesh", "nodes", "replace", "node-4", "--by", "node-5", "--peer", fifth.Peer, "--http", fifth.HTTP, "--grpc", fifth.GRPC)
+	o.says("node-4 was removed", "mesh", "nodes", "replace", "node-4", "--by", "node-5", "--peer", fifth.Peer, "--http", fifth.HTTP, "--grpc", fifth.GRPC)
 	o.c.Leave(fourth)
 	if code := fourth.AwaitExit(10 * time.Second); code != exitRemoved {
 		o.t.Errorf("the node that was replaced ended with code %d, want %d", code, exitRemoved)
 	}
-	o.says("node-5 is removed", "mesh", "nodes", "remove", "node-5")
-	o.says("node-5 is removed", "mesh", "nodes", "remove", "node-5")
+	o.says("node-5 was removed", "mesh", "nodes", "remove", "node-5")
+	o.says("node-5 was removed", "mesh", "nodes", "remove", "node-5")
 	o.c.Leave(fifth)
 	if said := o.types(1, add...); !strings.Contains(said, "never used again") {
 		o.t.Error(said)

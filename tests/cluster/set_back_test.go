@@ -70,7 +70,7 @@ func TestSetBackAndLostData(t *testing.T) {
 		spoil       func(n *harness.Node) error
 	}{
 		{"copies restored", "ends at entry", restore},
-		{"all lost", "a new one begins", func(*harness.Node) error { return nil }},
+		{"all lost", "a new log is created", func(*harness.Node) error { return nil }},
 	} {
 		killAll(c)
 		for _, n := range c.Nodes {

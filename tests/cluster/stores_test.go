@@ -225,7 +225,7 @@ func TestStoreComesUpLater(t *testing.T) {
 			}
 			for _, n := range c.Nodes {
 				harness.Await(t, 10*time.Second, n.ID+" saying that the store is not reachable", func() error {
-					return unready(n, "/readyz", "the store does not answer: it could not be reached since this node started: ")
+					return unready(n, "/readyz", "the store does not answer: unreachable since this node started: ")
 				})
 			}
 			c.Store.Restart()

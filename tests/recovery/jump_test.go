@@ -47,7 +47,7 @@ func TestJumpAfterALaggingReplicaWasPromoted(t *testing.T) {
 			fences := map[string]uint64{}
 			grown(t, fences, c.AwaitSettled(harness.StartWithin))
 			config := c.Nodes[0].Config
-			refusedBy(t, "nothing waits for a jump", "fence", "jump", "--yes", "--config", config)
+			refusedBy(t, "no jump is needed", "fence", "jump", "--yes", "--config", config)
 
 			harness.Await(t, 10*time.Second, "the replica follows", p.level)
 			p.link.Refuse(true)
@@ -82,7 +82,7 @@ func TestJumpAfterALaggingReplicaWasPromoted(t *testing.T) {
 			if must(t, registry.VerifyChain(nil, records)); records[0].Seq != 1 {
 				t.Errorf("the published trail begins with record %d", records[0].Seq)
 			}
-			refusedBy(t, "nothing waits for a jump", "fence", "jump", "--yes", "--config", config)
+			refusedBy(t, "no jump is needed", "fence", "jump", "--yes", "--config", config)
 
 			must(t, p.damage())
 			before := at.lead(t)
