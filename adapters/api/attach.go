@@ -265,7 +265,7 @@ func (a *attached) admit(k *core.Keepalive) (passed bool, err error) {
 	}
 	if !a.add(k.Session, release) {
 		release()
-		return false, &core.Error{Code: core.CodeLimit, Field: "session", Message: fmt.Sprintf("more than %d sessions on one stream; open another stream stream", MaxStreamSessions)}
+		return false, &core.Error{Code: core.CodeLimit, Field: "session", Message: fmt.Sprintf("more than %d sessions on one stream; open another stream", MaxStreamSessions)}
 	}
 	return true, nil
 }

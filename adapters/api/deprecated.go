@@ -91,6 +91,6 @@ func withTimeoutHeader(r *http.Request) (context.Context, context.CancelFunc, er
 	if n == 0 {
 		return r.Context(), func() {}, nil // a59a86e took this as no timeout
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), min(time.Duration(n), math.MaxInt64/unit)*unit)
+	ctx, cancel := context.WithTimeout(r.Context(), time.Duration(min(n, math.MaxInt64/int64(unit)))*unit)
 	return ctx, cancel, nil
 }

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -10,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
@@ -24,14 +26,32 @@ func (w *world) awaitCurrentRules() {
 	})
 }
 
+// gathering is a node that executes no command until all expected commands have arrived.
+type gathering struct {
+	Source
+	expected *sync.WaitGroup
+}
+
+func (g gathering) Do(ctx context.Context, c *logpb.Command) (*core.Result, error) {
+	g.expected.Done()
+	g.expected.Wait()
+	return g.Source.Do(ctx, c)
+}
+
+// All requests pass the node's early check before the first is executed, so only the registry can refuse them.
 func TestConcurrentRequestsCannotExceedTheSessionLimit(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, 1)
+	const requests, limit = 20, 3
+	var expected sync.WaitGroup
+	expected.Add(requests)
+	w := newWorld(t, 1, func(s settings) {
+		s.options.Source, s.options.SessionsPerMember, s.options.Window = gathering{s.options.Source, &expected}, limit, time.Minute
+	})
 	w.awaitCurrentRules()
 	c := w.nodes[0].member("all")
 	var opened atomic.Int32
 	var calls sync.WaitGroup
-	for range 50 {
+	for range requests {
 		calls.Go(func() {
 			if _, err := c.OpenSession(w.ctx(), openRequest("all", "job")); err != nil {
 				refused(t, "a session too many", err, codes.ResourceExhausted, "limit")
@@ -41,8 +61,8 @@ func TestConcurrentRequestsCannotExceedTheSessionLimit(t *testing.T) {
 		})
 	}
 	calls.Wait()
-	if opened.Load() != 4 {
-		t.Errorf("%d sessions were opened, want 4", opened.Load())
+	if opened.Load() != limit {
+		t.Errorf("%d sessions were opened, want %d", opened.Load(), limit)
 	}
 }
 
