@@ -199,6 +199,9 @@ func (w *World) advance(r *replica, g *registry.Registry, tokens []core.Token, s
 
 // checkLimits checks that the registry keeps its configured limits.
 func (w *World) checkLimits(g *registry.Registry, sessions int) {
+	if n := g.LiveSessions(greedyID); n > greedySessions {
+		w.checks.violated(check.Violation{Property: check.LimitsProperty, At: w.now, Text: fmt.Sprintf("member %s has %d sessions; its quota is %d", greedyID, n, greedySessions)})
+	}
 	l := w.scenario.Limits
 	if l != (registry.Limits{}) && (sessions > l.Sessions || len(w.checks.reference.names) > l.Scopes || g.History().Len() > l.History) {
 		w.checks.violated(check.Violation{Property: check.LimitsProperty, At: w.now,

@@ -133,6 +133,8 @@ type Workload struct {
 	CordonEvery   Duration
 	RetireEvery   Duration
 	ReadEvery     Duration
+	EvictEvery    Duration // the next scope, in turn, is taken from its leader at once
+	GreedEvery    Duration // one member asks for more sessions than its quota allows, all at once
 	NodesEvery    Duration // a change of nodes; needs Spares
 }
 
@@ -178,7 +180,7 @@ func Scenarios() []Scenario {
 		drawnScenario(), everything(), steady(), registrarChurn(), clockEdge(), clockBeyond(), partitions(), crashes(), slowDisk(),
 		handOver(), retireRedeclare(), laggingReplica(), lostViews(), snapshots(), oneWayCut(), stableRegistrar(), standStills(), silentMembers(), stalls(),
 		contestedElections(), lateDecisions(), lateExpiries(), lostCancels(), deposedRegistrar(), stalledReceipts(),
-		stuckHolders(), noGossip(), gossipLies(), nodeChurn(), lostDisks(), storeFaults(), storeRestarts(), storeFailOvers(), storeQuickFailOvers(), storeLostWrites(),
+		stuckHolders(), evictions(), greedyMember(), noGossip(), gossipLies(), nodeChurn(), lostDisks(), storeFaults(), storeRestarts(), storeFailOvers(), storeQuickFailOvers(), storeLostWrites(),
 	}
 }
 
@@ -459,6 +461,23 @@ func stuckHolders() Scenario {
 		fault("isolate-registrar", 12*sec, 500*ms, 3*sec),
 		fault("hand-over", 9*sec, 0, 0),
 	}
+	return s
+}
+
+func evictions() Scenario {
+	s := baseline("evictions", "one member is evicted from scope after scope, so that an eviction is always pending")
+	s.Members, s.FormationMembers, s.Scopes, s.Subscribers = 1, 1, 24, 0
+	s.Duration, s.Quiet, s.TTL, s.Gossip = Duration(20*sec), Duration(5*sec), Duration(sec), honestGossip()
+	s.ViewBytes = core.MaxViewBytes
+	s.Network.DelayMin, s.Network.DelayMax = 15*ms, 20*ms
+	s.Workload = Workload{EffectEvery: Duration(700 * ms), EvictEvery: Duration(25 * ms)}
+	return s
+}
+
+func greedyMember() Scenario {
+	s := baseline("greedy-member", "a member asks all replicas at once for more sessions than its quota allows")
+	s.Workload.GreedEvery = Duration(2 * sec)
+	s.Faults = []FaultRate{fault("isolate-registrar", 12*sec, 500*ms, 3*sec), fault("replica-crash", 15*sec, 50*ms, 2*sec)}
 	return s
 }
 

@@ -22,6 +22,7 @@ type workload struct {
 	rng     *rand.Rand
 	next    uint64
 	tags    uint64
+	evicted int
 	waiting map[uint64]*request
 	reads   map[uint64]*read
 }
@@ -57,6 +58,8 @@ func (l *workload) begin() {
 	l.every(s.CordonEvery.D(), l.cordon)
 	l.every(s.RetireEvery.D(), l.retire)
 	l.every(s.ReadEvery.D(), l.read)
+	l.every(s.EvictEvery.D(), l.evict)
+	l.every(s.GreedEvery.D(), l.exceedQuota)
 }
 
 func (l *workload) every(interval time.Duration, act func()) {
@@ -123,6 +126,25 @@ func (l *workload) transfer() {
 	if t.GetWithinNs() > 0 { // an impatient operator asks again, and does not repeat the successor
 		again := &logpb.Transfer{Scope: t.Scope, Reason: core.AskTransfer, WithinNs: t.WithinNs}
 		l.submit(&logpb.Command{Kind: &logpb.Command_Transfer{Transfer: again}}, time.Duration(t.GetWithinNs()/4))
+	}
+}
+
+func (l *workload) evict() {
+	l.evicted++
+	t := &logpb.Transfer{Scope: l.w.scenario.scopeName(l.evicted % l.w.scenario.Scopes), Reason: core.AskTransfer, WithinNs: new(int64)}
+	l.submit(&logpb.Command{Kind: &logpb.Command_Transfer{Transfer: t}}, 0)
+}
+
+// The greedy member campaigns for nothing, and lets its sessions expire.
+const (
+	greedyID       = "greedy"
+	greedySessions = 2
+)
+
+func (l *workload) exceedQuota() {
+	for range 2 * greedySessions {
+		open := &logpb.OpenSession{MemberId: greedyID, TtlNs: int64(l.w.scenario.TTL)}
+		l.submit(&logpb.Command{Quota: &logpb.Quota{MemberId: greedyID, Sessions: greedySessions}, Kind: &logpb.Command_OpenSession{OpenSession: open}}, 0)
 	}
 }
 

@@ -41,7 +41,7 @@ func (r *Replica) look(s *sweep, every time.Duration, plan func(from int, wallNs
 		return nil
 	}
 	if s.next == 0 {
-		s.began, s.timed = revision, r.env.Registry.AnyHoldEnds(r.env.Wall)
+		s.began, s.idleAt, s.timed = revision, 0, r.env.Registry.AnyHoldEnds(r.env.Wall)
 	}
 	moves, next := plan(s.next, r.env.Wall)
 	if len(moves) > 0 {
@@ -50,7 +50,6 @@ func (r *Replica) look(s *sweep, every time.Duration, plan func(from int, wallNs
 	if s.next = next; next == 0 {
 		s.idleAt = s.began
 	} else {
-		s.idleAt = 0
 		s.at = r.env.Now.Add(every / 16)
 	}
 	return nil
