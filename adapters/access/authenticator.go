@@ -125,9 +125,9 @@ func (a *Authenticator) Authenticate(ctx context.Context, e Evidence) (Caller, e
 	case token == "" && r.AnonymousRead:
 		return Anonymous(e.Remote), nil
 	case token == "" && r.keys == nil:
-		return Caller{}, unauthenticated("a credential", "no client certificate was presented; want one of a client or a member")
+		return Caller{}, unauthenticated("a credential", "no client certificate was presented; use a client or member certificate")
 	case token == "":
-		return Caller{}, unauthenticated("a credential", "no client certificate was presented; want one of a client or a member, or a bearer token")
+		return Caller{}, unauthenticated("a credential", "no client certificate was presented; use a client or member certificate, or a bearer token")
 	case r.keys == nil:
 		return Caller{}, unauthenticated("a certificate", "bearer tokens are not accepted here; use a client certificate, or set access.bearer.jwks on the nodes")
 	case e.TLS == nil:

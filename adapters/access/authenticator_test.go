@@ -247,9 +247,9 @@ func TestBadOptionsAreRefused(t *testing.T) {
 		"every kind":        {Entry{Match: "spiffe://test.cluster/*"}, "match: "},
 		"deeper":            {Entry{Match: "spiffe://test.cluster/member/a/b"}, "match: "},
 		"no subject":        {Entry{Match: "subject:"}, "match: "},
-		"a second name":     {Entry{Match: own, Member: "b"}, "member: is written"},
+		"a second name":     {Entry{Match: own, Member: "b"}, "member: must not be set"},
 		"no name to act as": {Entry{Match: "subject:CN=a", Roles: []Role{RoleMember}}, "member: "},
-		"grants of nobody":  {Entry{Match: "subject:CN=a", Roles: []Role{RoleRead}, Grants: []Grant{jobGrant}}, "add it"},
+		"grants of nobody":  {Entry{Match: "subject:CN=a", Roles: []Role{RoleRead}, Grants: []Grant{jobGrant}}, "add the role"},
 		"an empty grant":    {Entry{Match: own, Grants: []Grant{{}}}, "no condition"},
 		"a priority":        {Entry{Match: own, Grants: []Grant{jobGrant}, MaxPriority: core.MaxPriority + 1}, "maxPriority"},
 	} {

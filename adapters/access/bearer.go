@@ -64,7 +64,7 @@ func (b Bearer) Check() error {
 	case remote && (err != nil || u.Scheme != "https" || u.Hostname() == "" || u.User != nil || u.Fragment != ""):
 		return errors.New("jwks: is neither a file nor a plain https URL; write one like https://id.example/keys.json")
 	case !remote && b.CA != "":
-		return errors.New("ca: is written, but jwks is a file; leave it out, or write an https URL")
+		return errors.New("ca: has no effect when jwks is a file; remove it, or set jwks to an https URL")
 	}
 	return nil
 }

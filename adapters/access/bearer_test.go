@@ -123,7 +123,7 @@ func TestRolesAndGrantsOfTokens(t *testing.T) {
 		"a condition in capital": {one(map[string]any{"kind": "shard", "Namespace": "ns"}), "", "", nil, `"Namespace" is unknown`},
 		"half a priority":        {one(map[string]any{"id": "a", "maxPriority": 1.5}), "", "", nil, "maxPriority: has the wrong type"},
 		"an absurd priority":     {one(map[string]any{"id": "a", "maxPriority": 1e9}), "", "", nil, "maxPriority: has the wrong type"},
-		"every scope, but":       {one(map[string]any{"id": "*", "kind": "shard"}), "", "", nil, "has every scope and further conditions"},
+		"every scope, but":       {one(map[string]any{"id": "*", "kind": "shard"}), "", "", nil, "cannot be combined with further conditions"},
 		"a bad id":               {one(map[string]any{"id": "shard/ns"}), "", "", nil, "grants[0]: scope: "},
 		"a grant as text":        {one("*"), "", "", nil, "wrong JSON type"},
 		"many grants": {map[string]any{"roles": []string{"mesh.member"}, "member": "w", "grants": slicesOf(65, map[string]any{"id": "a"})}, "", "", nil,

@@ -57,15 +57,15 @@ func (e Entry) Check(cluster string) error {
 	case !isURI && !subject.MatchString(e.Match):
 		return fmt.Errorf("match: %q matches nothing in this cluster; write %s%s/member/NAME or .../client/ROLE, either with * at the end, or subject:CN=NAME, or correct clusterId", clip(e.Match), spiffeScheme, cluster)
 	case ownName && e.Member != "":
-		return errors.New("member: is written, but the certificate names the member; leave it out")
+		return errors.New("member: must not be set, because the certificate names the member; remove it")
 	case len(e.Roles) == 0 && len(e.Grants) == 0:
 		return errors.New("gives nothing; add roles or scopes")
 	case !ownName && acts && e.Member == "":
 		return errors.New("member: is missing; name the member that these certificates act as")
 	case !ownName && !acts && (e.Member != "" || len(e.Grants) > 0):
-		return fmt.Errorf("roles: member and scopes are of use with %s only; add it, or leave them out", RoleMember)
+		return fmt.Errorf("roles: member and scopes require the role %s; add the role, or remove them", RoleMember)
 	case len(e.Grants) > MaxEntryGrants:
-		return fmt.Errorf("scopes: %d; at most %d are right", len(e.Grants), MaxEntryGrants)
+		return fmt.Errorf("scopes: %d entries; at most %d are allowed", len(e.Grants), MaxEntryGrants)
 	case e.MaxPriority > core.MaxPriority || e.MaxPriority < -core.MaxPriority:
 		return fmt.Errorf("maxPriority: %d is out of bounds; use a value from %d to %d", e.MaxPriority, -core.MaxPriority, core.MaxPriority)
 	}

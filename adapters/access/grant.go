@@ -145,7 +145,7 @@ func (g Grant) check() error {
 	others := g.Kind != "" || g.Namespace != "" || len(g.Labels) > 0
 	switch {
 	case g.ID == EveryScope && others:
-		return fmt.Errorf("has every scope and further conditions; write %q, or the conditions", EveryScope)
+		return fmt.Errorf("%q cannot be combined with further conditions; keep one or the other", EveryScope)
 	case g.ID == EveryScope:
 		return nil
 	case g.ID == "" && !others:
