@@ -31,9 +31,9 @@ func (s scenario) drain(member string, within time.Duration) {
 func TestAHandoverSkipsAnUnresponsiveSuccessor(t *testing.T) {
 	play(t, func(t *testing.T, s scenario) {
 		const ttl, stopping = 30 * time.Second, 14 * time.Second
-		s.join(client.Options{MemberID: "alice", TTL: ttl}, s.stopsIn(stopping), billing)
-		s.join(client.Options{MemberID: "bob", TTL: ttl}, s.stopsIn(0), billing)
-		carol := s.join(client.Options{MemberID: "carol", TTL: ttl}, s.stopsIn(0), billing)
+		s.join(client.Options{MemberID: "alice", TTL: ttl}, s.stopsIn(stopping), billingScope)
+		s.join(client.Options{MemberID: "bob", TTL: ttl}, s.stopsIn(0), billingScope)
+		carol := s.join(client.Options{MemberID: "carol", TTL: ttl}, s.stopsIn(0), billingScope)
 		s.ask(&controlpb.TransferRequest{Scope: "billing", ToMember: "bob"})
 		s.Pause("bob")
 		if !happensWithin(stopping+time.Second, func() bool { return leaderOf("billing", carol) != "" }) {
@@ -53,7 +53,7 @@ func TestRebalancingLeavesATransferredScopeAlone(t *testing.T) {
 	t.Run("against priority", func(t *testing.T) {
 		play(t, func(_ *testing.T, s scenario) {
 			s.join(client.Options{MemberID: "alice"}, s.stopsIn(0), client.Scope{ID: "billing", Priority: 1})
-			stays(s, "billing", s.join(client.Options{MemberID: "bob"}, s.stopsIn(0), billing))
+			stays(s, "billing", s.join(client.Options{MemberID: "bob"}, s.stopsIn(0), billingScope))
 		})
 	})
 	t.Run("against load", func(t *testing.T) {
@@ -75,7 +75,7 @@ func TestASeriesOfEvictionsLeavesOtherScopesAlone(t *testing.T) {
 		const latency = 20 * time.Millisecond
 		s := scenario{leadershiptest.Start(t, leadershiptest.Options{Latency: latency}), t}
 		ids := s.declareJobs(150)
-		alice := s.join(client.Options{MemberID: "alice"}, s.stopsIn(0), jobs, billing)
+		alice := s.join(client.Options{MemberID: "alice"}, s.stopsIn(0), jobs, billingScope)
 		before := s.AwaitLeader("billing", alice)
 		var requests sync.WaitGroup
 		for _, id := range ids {
@@ -104,8 +104,8 @@ func TestRepeatingACommandDoesNotMoveItsDeadline(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			play(t, func(t *testing.T, s scenario) {
-				s.join(client.Options{MemberID: "alice"}, s.stopsIn(time.Hour), billing)
-				bob := s.join(client.Options{MemberID: "bob"}, s.stopsIn(0), billing)
+				s.join(client.Options{MemberID: "alice"}, s.stopsIn(time.Hour), billingScope)
+				bob := s.join(client.Options{MemberID: "bob"}, s.stopsIn(0), billingScope)
 				command(s)
 				time.Sleep(within - time.Second)
 				command(s)
@@ -119,9 +119,9 @@ func TestRepeatingACommandDoesNotMoveItsDeadline(t *testing.T) {
 
 func TestEvictingKeepsTheSuccessorOfAPendingTransfer(t *testing.T) {
 	play(t, func(t *testing.T, s scenario) {
-		s.join(client.Options{MemberID: "alice"}, s.stopsIn(time.Hour), billing)
-		bob := s.join(client.Options{MemberID: "bob"}, s.stopsIn(0), billing)
-		carol := s.join(client.Options{MemberID: "carol"}, s.stopsIn(0), billing)
+		s.join(client.Options{MemberID: "alice"}, s.stopsIn(time.Hour), billingScope)
+		bob := s.join(client.Options{MemberID: "bob"}, s.stopsIn(0), billingScope)
+		carol := s.join(client.Options{MemberID: "carol"}, s.stopsIn(0), billingScope)
 		s.ask(&controlpb.TransferRequest{Scope: "billing", ToMember: "carol"})
 		time.Sleep(time.Second)
 		s.ask(&controlpb.TransferRequest{Scope: "billing", Within: durationpb.New(0)})
@@ -135,8 +135,8 @@ func TestEvictingKeepsTheSuccessorOfAPendingTransfer(t *testing.T) {
 // Alice's function is already stopping when the transfer is cancelled, so she is elected again.
 func TestCancellingATransferKeepsTheLeader(t *testing.T) {
 	play(t, func(t *testing.T, s scenario) {
-		alice := s.join(client.Options{MemberID: "alice"}, s.stopsIn(5*time.Second), billing)
-		bob := s.join(client.Options{MemberID: "bob"}, s.stopsIn(0), billing)
+		alice := s.join(client.Options{MemberID: "alice"}, s.stopsIn(5*time.Second), billingScope)
+		bob := s.join(client.Options{MemberID: "bob"}, s.stopsIn(0), billingScope)
 		s.ask(&controlpb.TransferRequest{Scope: "billing", ToMember: "bob"})
 		time.Sleep(time.Second)
 		s.must(s.Registry().CancelTransfer(t.Context(), &controlpb.CancelTransferRequest{RequestId: rand.Text(), Scope: "billing"}))

@@ -31,10 +31,10 @@ func TestAHandoverToAStuckMemberStartsNoSecondCall(t *testing.T) {
 					calls.Add(1)
 					<-unstick
 					return nil
-				}, billing)
+				}, billingScope)
 				s.must(s.Registry().RetireScopes(t.Context(), &controlpb.RetireScopesRequest{RequestId: rand.Text(), Scopes: []string{"billing"}, Within: durationpb.New(0)}))
 				time.Sleep(time.Second)
-				alice := s.join(client.Options{MemberID: "alice"}, s.stopsIn(0), billing)
+				alice := s.join(client.Options{MemberID: "alice"}, s.stopsIn(0), billingScope)
 				before := s.AwaitLeader("billing", alice)
 				s.ask(&controlpb.TransferRequest{Scope: "billing", ToMember: "bob"})
 				time.Sleep(time.Second)
@@ -65,8 +65,8 @@ func TestGoexitReleasesTheScope(t *testing.T) {
 			case <-ctx.Done():
 			}
 			return nil
-		}, billing)
-		bob := s.join(client.Options{MemberID: "bob"}, s.stopsIn(0), billing)
+		}, billingScope)
+		bob := s.join(client.Options{MemberID: "bob"}, s.stopsIn(0), billingScope)
 		exit <- struct{}{}
 		if !happensWithin(100*time.Millisecond, func() bool { return leaderOf("billing", bob) != "" }) {
 			t.Fatal("bob does not take over")
@@ -86,11 +86,11 @@ func TestAFailedPrepareDoesNotDelayAFailover(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			play(t, func(t *testing.T, s scenario) {
-				s.join(client.Options{MemberID: "alice"}, s.stopsIn(0), billing)
+				s.join(client.Options{MemberID: "alice"}, s.stopsIn(0), billingScope)
 				bob := s.join(client.Options{MemberID: "bob", Prepare: func(context.Context, client.Token) error {
 					time.Sleep(300 * time.Millisecond)
 					return fail()
-				}}, s.stopsIn(0), billing)
+				}}, s.stopsIn(0), billingScope)
 				s.ask(&controlpb.TransferRequest{Scope: "billing", ToMember: "bob"})
 				s.Pause("alice")
 				time.Sleep(500 * time.Millisecond)
@@ -108,8 +108,8 @@ func TestAFailedPrepareDoesNotDelayAFailover(t *testing.T) {
 // The first call of Prepare is for a leader that has gone since, so its result says nothing about the second.
 func TestALateResultOfPrepareDoesNotAnswerANewerRequest(t *testing.T) {
 	play(t, func(t *testing.T, s scenario) {
-		s.join(client.Options{MemberID: "alice"}, s.stopsIn(0), billing)
-		carol := s.join(client.Options{MemberID: "carol"}, s.stopsIn(0), billing)
+		s.join(client.Options{MemberID: "alice"}, s.stopsIn(0), billingScope)
+		carol := s.join(client.Options{MemberID: "carol"}, s.stopsIn(0), billingScope)
 		loaded := map[string]chan struct{}{"alice": make(chan struct{}), "carol": make(chan struct{})}
 		bob := s.join(client.Options{MemberID: "bob", Prepare: func(ctx context.Context, leader client.Token) error {
 			select {
@@ -117,7 +117,7 @@ func TestALateResultOfPrepareDoesNotAnswerANewerRequest(t *testing.T) {
 			case <-ctx.Done():
 			}
 			return ctx.Err()
-		}}, s.stopsIn(0), billing)
+		}}, s.stopsIn(0), billingScope)
 		s.ask(&controlpb.TransferRequest{Scope: "billing", ToMember: "bob"})
 		time.Sleep(time.Second)
 		s.Transfer("billing", carol)

@@ -13,9 +13,9 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-var billing = client.Scope{ID: "billing"}
+var billingScope = client.Scope{ID: "billing"}
 
-type leaderFunc = func(context.Context, client.Token) error
+type workFunc = func(context.Context, client.Token) error
 
 // scenario is a cluster in virtual time, with the helpers that the scenario tests share.
 type scenario struct {
@@ -29,7 +29,7 @@ func play(t *testing.T, test func(t *testing.T, s scenario)) {
 }
 
 // join starts a member that runs f for the scopes, and gives it a second to campaign.
-func (s scenario) join(o client.Options, f leaderFunc, scopes ...client.Scope) *client.Client {
+func (s scenario) join(o client.Options, f workFunc, scopes ...client.Scope) *client.Client {
 	c := s.Member(o)
 	go func() { _ = c.Run(s.t.Context(), scopes, f) }()
 	time.Sleep(time.Second)
@@ -37,7 +37,7 @@ func (s scenario) join(o client.Options, f leaderFunc, scopes ...client.Scope) *
 }
 
 // stopsIn returns a function that leads until its context ends, and then needs d to stop.
-func (s scenario) stopsIn(d time.Duration) leaderFunc {
+func (s scenario) stopsIn(d time.Duration) workFunc {
 	return func(ctx context.Context, _ client.Token) error {
 		<-ctx.Done()
 		select {
