@@ -64,7 +64,7 @@ func badConfigurations(t *testing.T, n *harness.Node) {
 		"a duration too far":     {"nodeId:", "leaseDuration: 99999999h\n    nodeId:", `:3: mesh\.leadership\.leaseDuration: `},
 		"a window too short":     {"nodeId:", "maxElectionWindow: 2s\n    nodeId:", `:3: mesh\.leadership\.maxElectionWindow: 2s is shorter than .*at least`},
 		"heartbeats too slow":    {"nodeId:", "heartbeatInterval: 500ms\n    nodeId:", `:3: mesh\.leadership\.heartbeatInterval: .*a heartbeatInterval of less than`},
-		"a port out of range":    {n.HTTP, "127.0.0.1:77777", `mesh\.leadership\.listeners\.http: .*host:port`},
+		"a port out of range":    {n.HTTP, "127.0.0.1:77777", `mesh\.leadership\.listeners\.http: .*too high`},
 		"a node that is no peer": {"nodeId: node-1", "nodeId: node-9", `:3: mesh\.leadership\.nodeId: .*not among the peers`},
 		"malformed YAML":         {"nodeId:", "nodeId: [\n    nodeId:", `yaml|YAML`},
 	} {

@@ -163,7 +163,7 @@ func drainPeers(o *operator) {
 		o.t.Error(said)
 	}
 	o.types(0, "mesh", "peers", "uncordon", "node-2")
-	o.says("node-1 leads nothing", "mesh", "peers", "drain", "node-1") // it stood all the time
+	o.says("it stays cordoned", "mesh", "peers", "drain", "node-1") // it stood all the time
 	for _, member := range []string{"node-1", "node-3"} {
 		o.types(0, "mesh", "peers", "uncordon", member)
 	}
