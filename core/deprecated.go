@@ -77,7 +77,12 @@ func NewScopeSpec(id string) (*logpb.ScopeSpec, error) {
 	return spec, nil
 }
 
-// StoreMark is what a replica has seen in an external store.
+// The records that make up a log in an external store.
 //
-// Deprecated: Use [logpb.StoreMark].
-type StoreMark = logpb.StoreMark
+// Deprecated: Use the types of the same names in package [logpb].
+type (
+	Lead           = logpb.Lead
+	StoredEntry    = logpb.StoredEntry
+	StoredSnapshot = logpb.StoredSnapshot
+	StoreMark      = logpb.StoreMark
+)

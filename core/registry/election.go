@@ -18,6 +18,9 @@ import (
 //  5. the member whose id comes first;
 //  6. the newer session, if both belong to the same member.
 //
+// A session that resigned on request comes before those noted silent, and one whose handover was
+// cancelled is re-elected; see staysWith.
+//
 // Cordoned members are not candidates, nor are those that the log holds to be dead, left or of an
 // unsupported version according to gossip, nor sessions that rest from the scope.
 //
