@@ -9,7 +9,7 @@ import (
 func TestOldGossipSettings(t *testing.T) {
 	const gossip = "  gossip: {listen: \"127.0.0.1:7414\", plaintext: true, retransmit: 6}\n"
 	c, problems := load(least+gossip, "MESH_GOSSIP__PUSHPULLINTERVAL=3s")
-	if problems != "" || c.Gossip.Retransmit != 6 || c.Gossip.FullExchange != 3*time.Second {
+	if problems != "" || c.Gossip.Retransmit != 6 || c.Gossip.FullExchange != 3*time.Second { //nolint:staticcheck // the deprecated settings are under test
 		t.Errorf("%+v: %s", c.Gossip, problems)
 	}
 	if _, problems := load(least+gossip, "MESH_GOSSIP__RETRANSMIT=33"); !strings.Contains(problems, "retransmit: 33") {

@@ -120,19 +120,23 @@ func TestMigrateBetweenStoresAndBack(t *testing.T) {
 
 // Whichever reply is lost, at most one end serves, and the migration can be finished.
 func TestInterruptedMigrationResumes(t *testing.T) {
+	t.Parallel()
 	for _, way := range [][2]string{{"raft", "a:1"}, {"a:1", "b:1"}, {"a:1", "raft"}} {
-		for calls, interrupted := 0, true; interrupted; calls++ {
-			e := newEstate(t, way[0])
-			e.budget = calls
-			err := e.migration(way[0], way[1]).run(t.Context())
-			if interrupted, e.budget = e.budget < 0, -1; e.serves(t, way[0]) && e.serves(t, way[1]) {
-				t.Fatalf("%v after %d calls (%v): both ends serve", way, calls, err)
+		t.Run(way[0]+" to "+way[1], func(t *testing.T) {
+			t.Parallel()
+			for calls, interrupted := 0, true; interrupted; calls++ {
+				e := newEstate(t, way[0])
+				e.budget = calls
+				err := e.migration(way[0], way[1]).run(t.Context())
+				if interrupted, e.budget = e.budget < 0, -1; e.serves(t, way[0]) && e.serves(t, way[1]) {
+					t.Fatalf("%v after %d calls (%v): both ends serve", way, calls, err)
+				}
+				if err := e.migration(way[0], way[1]).run(t.Context()); err != nil {
+					t.Fatalf("%v after %d calls: %v", way, calls, err)
+				}
+				e.mustBeAt(t, way[1])
 			}
-			if err := e.migration(way[0], way[1]).run(t.Context()); err != nil {
-				t.Fatalf("%v after %d calls: %v", way, calls, err)
-			}
-			e.mustBeAt(t, way[1])
-		}
+		})
 	}
 }
 

@@ -148,6 +148,8 @@ func oldGossipKeyCommands() []*cobra.Command {
 }
 
 // listGossipKeys prints the ids of the keys in a file, unless the command has already failed.
+//
+// Deprecated: it serves the hidden `keys gossip` commands.
 func listGossipKeys(cmd *cobra.Command, file string, failed error) error {
 	keys, err := gossip.ListKeys(file)
 	if err = cmp.Or(failed, err); err != nil {
