@@ -1,0 +1,191 @@
+//go:build compat
+
+package compat_test
+
+import (
+	"bytes"
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/omnirelay/leadership/adapters/localcluster"
+	"github.com/omnirelay/leadership/adapters/storeserver"
+	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/tests/cluster/harness"
+)
+
+// patience bounds every wait. The harness stretches it for loaded machines.
+const patience = 10 * time.Second
+
+// commonSettings are valid in every release. Nodes lead three scopes, and members may lead any other.
+const commonSettings = `scopes: [global-control]
+shards: [{namespace: nodes, from: "0", to: "1"}]
+rebalanceInterval: "off"
+access:
+  grants: [{match: "spiffe://compat/member/*", scopes: ["*"]}]
+`
+
+// longLeases keeps nodes from losing their scopes on a loaded machine.
+const longLeases = "leaseDuration: 30s\nmaxElectionWindow: 1m\n"
+
+// A cluster is a set of nodes, each of which can run the leaderd of any source.
+type cluster struct {
+	*harness.Cluster
+	t     *testing.T
+	dir   string
+	local *localcluster.Cluster
+	admin *http.Client
+}
+
+// newCluster writes the certificates and configurations of nodes on free ports. It does not start the nodes.
+func newCluster(t *testing.T, nodes int, settings localcluster.Settings) *cluster {
+	t.Helper()
+	listeners, err := localcluster.FreeListeners(nodes)
+	must(t, err)
+	return newClusterAt(t, listeners, settings)
+}
+
+func newClusterAt(t *testing.T, listeners []localcluster.Listeners, settings localcluster.Settings) *cluster {
+	t.Helper()
+	dir := t.TempDir()
+	local, err := localcluster.Lay(dir, "compat", listeners)
+	must(t, err)
+	settings.Leadership = commonSettings + settings.Leadership
+	must(t, local.Configure(settings))
+	must(t, os.WriteFile(local.Path(), localcluster.Encode(local.File()), 0o600))
+	c := &cluster{Cluster: harness.Open(t, local.File()), t: t, dir: dir, local: local}
+	c.Authority = local.Authority
+	for i, n := range c.Nodes {
+		n.Node = local.Nodes[i]
+	}
+	pair, err := c.Authority.IssueClient(transport.RoleAdmin)
+	must(t, err)
+	c.admin = c.ClientOf(pair)
+	t.Cleanup(c.kill)
+	return c
+}
+
+// startServer starts a private store server, which ends with the test.
+func startServer(t *testing.T, kind storeserver.Kind) *storeserver.Server {
+	t.Helper()
+	server, err := storeserver.Start(t.Context(), storeserver.Options{Kind: kind, Dir: filepath.Join(t.TempDir(), string(kind))})
+	if err != nil {
+		t.Fatalf("%v (ci/setup installs the store servers)", err)
+	}
+	t.Cleanup(server.Kill)
+	return server
+}
+
+// startStore starts a private store server and returns the settings that keep the registry in it.
+func startStore(t *testing.T, kind storeserver.Kind) string {
+	t.Helper()
+	server := startServer(t, kind)
+	return fmt.Sprintf("registry:\n  store: %s\n  %s\n", kind, server.Settings(server.Address()))
+}
+
+// start runs the leaderd of s on every node, and waits until the nodes are ready and lead their scopes.
+func (c *cluster) start(s *source) {
+	c.t.Helper()
+	for _, n := range c.Nodes {
+		must(c.t, n.Node.Start(s.program(c.t, "leaderd")))
+	}
+	for _, n := range c.Nodes {
+		c.awaitReady(n)
+	}
+	c.awaitLed("global-control", "shard/nodes/0", "shard/nodes/1")
+}
+
+func (c *cluster) awaitReady(n *harness.Node) {
+	c.t.Helper()
+	harness.Await(c.t, patience, n.ID+" is ready", func() error {
+		if n.Ended() {
+			c.t.Fatalf("%s exited: %v", n.ID, n.State())
+		}
+		return n.Ready()
+	})
+}
+
+// awaitLed waits until the first node reports a leader for each scope.
+func (c *cluster) awaitLed(scopes ...string) {
+	c.t.Helper()
+	harness.Await(c.t, patience, "every scope has a leader", func() error {
+		leaders, err := c.Nodes[0].Leaders()
+		for _, scope := range scopes {
+			if _, led := leaders.ByScope[scope]; !led && err == nil {
+				err = fmt.Errorf("%s has no leader", scope)
+			}
+		}
+		return err
+	})
+}
+
+func (c *cluster) kill() {
+	for _, n := range c.Nodes {
+		if n.Process != nil {
+			n.Kill()
+		}
+	}
+}
+
+// configFlags returns a --config flag for each node.
+func (c *cluster) configFlags() (flags []string) {
+	for _, n := range c.Nodes {
+		flags = append(flags, "--config", n.Config)
+	}
+	return flags
+}
+
+// omnirelay runs the CLI of s against the cluster and returns its standard output.
+func (c *cluster) omnirelay(s *source, args ...string) string {
+	c.t.Helper()
+	return mustRun(c.t, c.dir, s.program(c.t, "omnirelay"), append(args, "--cluster", c.local.Path())...)
+}
+
+// object is a JSON object.
+type object = map[string]any
+
+// get returns the first node's answer to a GET request.
+func (c *cluster) get(path string) []byte {
+	c.t.Helper()
+	return c.ask(http.MethodGet, path, nil)
+}
+
+// post sends a request to the first node as an administrator. A retry does not repeat its effect.
+func (c *cluster) post(path string, body object) {
+	c.t.Helper()
+	body["requestId"] = rand.Text()
+	data, err := json.Marshal(body)
+	must(c.t, err)
+	c.ask(http.MethodPost, path, data)
+}
+
+// ask repeats a request while the node is unavailable or limits its rate.
+func (c *cluster) ask(method, path string, body []byte) []byte {
+	c.t.Helper()
+	var answer *harness.Answer
+	harness.Await(c.t, patience, method+" "+path, func() (err error) {
+		answer, err = harness.Ask(c.admin, patience, method, c.Nodes[0].URL+path, bytes.NewReader(body), http.Header{"Content-Type": {"application/json"}})
+		if err == nil && (answer.Status == http.StatusTooManyRequests || answer.Status > http.StatusNotImplemented) {
+			err = fmt.Errorf("status %d: %s", answer.Status, answer.Body)
+		}
+		return err
+	})
+	if answer.Status != http.StatusOK {
+		c.t.Fatalf("%s %s: status %d: %s", method, path, answer.Status, answer.Body)
+	}
+	return answer.Body
+}
+
+func (c *cluster) declare(scopes ...string) {
+	c.t.Helper()
+	var specs []object
+	for _, id := range scopes {
+		specs = append(specs, object{"id": id})
+	}
+	c.post("/control/scopes/declare", object{"scopes": specs})
+}

@@ -1,0 +1,138 @@
+//go:build compat
+
+package compat_test
+
+import (
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/omnirelay/leadership/adapters/disk"
+	"github.com/omnirelay/leadership/adapters/fence"
+	"github.com/omnirelay/leadership/adapters/localcluster"
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/tests/cluster/harness"
+)
+
+var writeFixtures = flag.Bool("write-fixtures", false, "write the fixtures of each release that has none")
+
+// The files in a fixture archive, beside the data directories node-1 to node-3. An archive holds no keys.
+const (
+	contentsFile = "contents.json"
+	backupFile   = "registry.backup"
+	marksFile    = "marks"
+)
+
+const frequentSnapshots = "snapshotEntries: 100\n"
+
+// fixtureMarks are the high-water marks in every fixture.
+var fixtureMarks = map[string]uint64{"billing/eu": 7, "shard/work/0": 1<<53 - 1}
+
+func fixturePath(r *source) string {
+	return filepath.Join(today.dir, "tests/compat/testdata/fixtures", r.name+".tar.gz")
+}
+
+// fixtureCluster returns three nodes at fixed loopback addresses, because the registry stores the addresses of its
+// nodes. A lock keeps other tests and other runs on this machine from using them at the same time.
+func fixtureCluster(t *testing.T) *cluster {
+	t.Helper()
+	harness.Await(t, time.Minute, "the addresses of the fixtures are free", func() error {
+		lock, err := disk.Lock(filepath.Join(os.TempDir(), fmt.Sprintf("leadership-compat-%d.lock", os.Getuid())))
+		if err == nil {
+			t.Cleanup(func() { lock.Close() })
+		}
+		return err
+	})
+	var listeners []localcluster.Listeners
+	for i := range 3 {
+		listeners = append(listeners, localcluster.ListenersFrom(fmt.Sprint("127.74.11.", i+1), 17411))
+	}
+	return newClusterAt(t, listeners, localcluster.Settings{Leadership: frequentSnapshots})
+}
+
+// TestWriteFixtures runs only under ci/compat --write-fixtures. It never replaces a fixture.
+func TestWriteFixtures(t *testing.T) {
+	if !*writeFixtures {
+		t.Skip("run ci/compat --write-fixtures after adding a release")
+	}
+	eachReadableRelease(t, func(t *testing.T, r *source) {
+		if _, err := os.Stat(fixturePath(r)); err == nil {
+			t.Skipf("%s exists", fixturePath(r))
+		}
+		c := fixtureCluster(t)
+		c.start(r)
+		leader := c.fillRegistry(r, shortTTL) // A restore may wait for the longest TTL in the backup.
+		stored, err := json.Marshal(c.contents())
+		must(t, err)
+		must(t, os.WriteFile(filepath.Join(c.dir, contentsFile), stored, 0o600))
+		// The nodes are killed, so that the next release has to replay their log and end a session.
+		c.kill()
+		leader.Kill()
+		mustRun(t, c.dir, r.program(t, "leaderd"), append([]string{"backup", backupFile}, c.configFlags()...)...)
+		for scope, mark := range fixtureMarks {
+			mustRun(t, c.dir, r.program(t, "marks"), marksFile, fmt.Sprintf("%s=%d", scope, mark))
+		}
+		mustRun(t, c.dir, "tar", "-czf", fixturePath(r), contentsFile, backupFile, marksFile, "node-1", "node-2", "node-3")
+	})
+}
+
+// unpackFixture writes the files of a release's fixture to dir, and returns what its registry holds.
+func unpackFixture(t *testing.T, r *source, dir string) (stored contents) {
+	t.Helper()
+	if _, err := os.Stat(fixturePath(r)); err != nil {
+		t.Fatalf("%v; run ci/compat --write-fixtures and commit the file", err)
+	}
+	mustRun(t, dir, "tar", "--no-same-owner", "-xzf", fixturePath(r))
+	must(t, json.Unmarshal(readFile(t, dir, contentsFile), &stored))
+	return stored
+}
+
+func TestRaftDirectoriesOpenWhole(t *testing.T) {
+	eachReadableRelease(t, func(t *testing.T, r *source) {
+		c := fixtureCluster(t)
+		stored := unpackFixture(t, r, c.dir)
+		c.start(today)
+		c.wantWhole(stored)
+	})
+}
+
+func TestBackupRestoresWhole(t *testing.T) {
+	eachReadableRelease(t, func(t *testing.T, r *source) {
+		dir := t.TempDir()
+		stored := unpackFixture(t, r, dir)
+		c := newCluster(t, 3, localcluster.Settings{})
+		mustRun(t, dir, today.program(t, "leaderd"), append([]string{"restore", backupFile}, c.configFlags()...)...)
+		c.start(today)
+		c.wantWhole(stored)
+	})
+}
+
+func TestMarksFileOpensWhole(t *testing.T) {
+	eachReadableRelease(t, func(t *testing.T, r *source) {
+		dir := t.TempDir()
+		unpackFixture(t, r, dir)
+		file, err := fence.OpenFile(filepath.Join(dir, marksFile))
+		must(t, err)
+		defer func() { must(t, file.Close()) }()
+		marks, err := file.Load(t.Context())
+		must(t, err)
+		if diff := cmp.Diff(fixtureMarks, marks); diff != "" {
+			t.Errorf("the marks differ (-stored +opened):\n%s", diff)
+		}
+		guard, err := fence.New(t.Context(), fence.Options{Marks: file})
+		must(t, err)
+		for scope, mark := range fixtureMarks {
+			if err := guard.Admit(t.Context(), scope, mark-1); !errors.As(err, new(*core.StaleError)) {
+				t.Errorf("a stale fencing token for %s got %v, want a StaleError", scope, err)
+			}
+			must(t, guard.Admit(t.Context(), scope, mark))
+		}
+	})
+}

@@ -1,0 +1,71 @@
+//go:build compat
+
+package compat_test
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// TestGoAPI compares every package that another module can import.
+func TestGoAPI(t *testing.T) {
+	eachRelease(t, func(t *testing.T, r *source) { report(t, r, checkGo, goAPIChanges(t, r, today)) })
+}
+
+// goAPIChanges returns the incompatible changes that apidiff finds.
+func goAPIChanges(t *testing.T, released, current *source) (changes []string) {
+	t.Helper()
+	apidiff := today.once(t, "apidiff", func(path string) error {
+		_, err := run(filepath.Join(today.dir, "tools/compat"), "go", "build", "-trimpath", "-o", path, "tool")
+		return err
+	})
+	exports := func(s *source) string {
+		return s.once(t, "exports", func(path string) error {
+			// The flags match those of the other builds, so that both use the same entries of the build cache.
+			_, err := run(s.dir, "env", "GOFLAGS=-trimpath -buildvcs=false", apidiff, "-m", "-w", path, module)
+			return err
+		})
+	}
+	for _, line := range contentLines(mustRun(t, ".", apidiff, "-m", "-incompatible", exports(released), exports(current))) {
+		// Other lines are notes about a change that is listed as well.
+		if change, ok := strings.CutPrefix(line, "- "); ok {
+			changes = append(changes, strings.NewReplacer(module+"/", "", "./", "").Replace(change))
+		}
+	}
+	// apidiff also reports commands and packages that have only tests, which nobody can import.
+	const unimportable = `{{if or (not .GoFiles) (eq .Name "main")}}{{.ImportPath}}{{end}}`
+	for _, path := range contentLines(mustRun(t, released.dir, "go", "list", "-f", unimportable, "./...")) {
+		path = strings.TrimPrefix(path, module+"/")
+		changes = slices.DeleteFunc(changes, func(change string) bool {
+			return change == "package "+path+": removed" || strings.HasPrefix(change, path+".")
+		})
+	}
+	slices.Sort(changes)
+	return changes
+}
+
+func TestGoAPICheckFindsBreaks(t *testing.T) {
+	t.Parallel()
+	version := func(code string) *source {
+		return sourceOf(t, map[string]string{"go.mod": "module " + module + "\ngo 1.26\n", "p/p.go": "package p\n" + code})
+	}
+	released := version("func F() {}\nfunc G(int) {}\ntype I interface{ A() }\ntype S struct{ N int }")
+	current := version("func New() {}\nfunc G(string) {}\ntype I interface{ A(); B() }\ntype S struct{ N int; L []int }")
+	wantLines(t, goAPIChanges(t, released, current),
+		"p.F: removed", "p.G: changed from func(int) to func(string)", "p.I.B: added", "p.S: old is comparable, new is not")
+}
+
+// sourceOf returns a source that has only these files, for testing a check.
+func sourceOf(t *testing.T, files map[string]string) *source {
+	t.Helper()
+	s := &source{name: "sample", dir: t.TempDir(), out: t.TempDir()}
+	for name, content := range files {
+		path := filepath.Join(s.dir, name)
+		must(t, os.MkdirAll(filepath.Dir(path), 0o700))
+		must(t, os.WriteFile(path, []byte(content), 0o600))
+	}
+	return s
+}

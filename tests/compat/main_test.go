@@ -1,0 +1,155 @@
+//go:build compat
+
+// Package compat_test checks that programs and stored data of every release work with the working tree.
+// Run it with ci/compat, which provides its tools. The promises are in docs/compatibility.md.
+package compat_test
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+const module = "github.com/omnirelay/leadership"
+
+// oldestReadableFormat is the oldest data format that the working tree opens.
+const oldestReadableFormat = 2
+
+var (
+	today    *source   // the working tree
+	releases []*source // oldest first
+)
+
+func TestMain(m *testing.M) {
+	work, err := os.MkdirTemp("", "leadership-compat-")
+	if err == nil {
+		err = loadSources(work)
+	}
+	code := 1
+	if err == nil {
+		code = m.Run()
+	} else {
+		fmt.Fprintln(os.Stderr, "compat:", err)
+	}
+	os.RemoveAll(work)
+	os.Exit(code)
+}
+
+// loadSources unpacks every release of releases.txt below the directory work.
+func loadSources(work string) error {
+	root, err := filepath.Abs("../..")
+	if err != nil {
+		return err
+	}
+	today = &source{name: "working-tree", dir: root, out: filepath.Join(work, "working-tree")}
+	list, err := os.ReadFile("releases.txt")
+	if err != nil {
+		return err
+	}
+	for _, line := range contentLines(string(list)) {
+		r := &source{}
+		if _, err := fmt.Sscanf(line, "%s %d", &r.name, &r.format); err != nil {
+			return fmt.Errorf("releases.txt: invalid line %q: want a commit or tag, and a format number", line)
+		}
+		r.out = filepath.Join(work, r.name)
+		r.dir = filepath.Join(r.out, "src")
+		if err := unpackRelease(root, r.name, r.dir); err != nil {
+			return err
+		}
+		releases = append(releases, r)
+	}
+	return os.Mkdir(today.out, 0o700)
+}
+
+// unpackRelease writes the files of a commit in the repository to dir.
+func unpackRelease(repository, commit, dir string) error {
+	if _, err := run(repository, "git", "cat-file", "-e", commit+"^{commit}"); err != nil {
+		return fmt.Errorf("release %s is not in the git history of %s: these checks need a full clone; "+
+			"in a shallow clone, run `git fetch --unshallow --tags`: %w", commit, repository, err)
+	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	_, err := run(repository, "bash", "-o", "pipefail", "-c", `git archive "$0" | tar -x -C "$1"`, commit, dir)
+	return err
+}
+
+// eachRelease runs check for all releases in parallel.
+func eachRelease(t *testing.T, check func(t *testing.T, r *source)) {
+	t.Helper()
+	eachSince(t, 0, check)
+}
+
+// eachReadableRelease runs check in parallel for the releases whose data the working tree opens.
+func eachReadableRelease(t *testing.T, check func(t *testing.T, r *source)) {
+	t.Helper()
+	eachSince(t, oldestReadableFormat, check)
+}
+
+func eachSince(t *testing.T, format int, check func(t *testing.T, r *source)) {
+	t.Helper()
+	t.Parallel()
+	for _, r := range releases {
+		if r.format >= format {
+			t.Run(r.name, func(t *testing.T) {
+				t.Parallel()
+				check(t, r)
+			})
+		}
+	}
+}
+
+// run runs a program in dir and returns its standard output. An error includes both outputs.
+func run(dir, program string, args ...string) (string, error) {
+	var stdout, stderr bytes.Buffer
+	cmd := exec.Command(program, args...)
+	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &stdout, &stderr
+	if err := cmd.Run(); err != nil {
+		return stdout.String(), fmt.Errorf("%s: %w\n%s%s", cmd, err, &stdout, &stderr)
+	}
+	return stdout.String(), nil
+}
+
+func mustRun(t *testing.T, dir, program string, args ...string) string {
+	t.Helper()
+	out, err := run(dir, program, args...)
+	must(t, err)
+	return out
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func readFile(t *testing.T, path ...string) []byte {
+	t.Helper()
+	data, err := os.ReadFile(filepath.Join(path...))
+	must(t, err)
+	return data
+}
+
+// contentLines returns the lines of text that are neither empty nor comments.
+func contentLines(text string) (lines []string) {
+	for line := range strings.Lines(text) {
+		if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "#") {
+			lines = append(lines, line)
+		}
+	}
+	return lines
+}
+
+func TestMissingHistoryIsExplained(t *testing.T) {
+	clone := t.TempDir()
+	mustRun(t, clone, "git", "init", "--quiet")
+	err := unpackRelease(clone, releases[0].name, t.TempDir())
+	if err == nil || !strings.Contains(err.Error(), "git fetch --unshallow") {
+		t.Errorf("a clone without the release gives the error %v", err)
+	}
+}

@@ -1,0 +1,128 @@
+//go:build compat
+
+package compat_test
+
+import (
+	"fmt"
+	"regexp"
+	"testing"
+
+	"github.com/omnirelay/leadership/adapters/localcluster"
+	"github.com/omnirelay/leadership/adapters/storeserver"
+	"github.com/omnirelay/leadership/tests/cluster/harness"
+)
+
+// TestRollingUpgrade runs on raft, and on PostgreSQL because that store also has a schema to migrate.
+func TestRollingUpgrade(t *testing.T) {
+	eachReadableRelease(t, func(t *testing.T, r *source) {
+		t.Run("raft", func(t *testing.T) {
+			t.Parallel()
+			upgradeAndRollBack(t, r, "")
+		})
+		t.Run("postgres", func(t *testing.T) {
+			t.Parallel()
+			upgradeAndRollBack(t, r, startStore(t, storeserver.Postgres))
+		})
+	})
+}
+
+// upgradeAndRollBack upgrades two of three nodes, rolls them back, and then upgrades all three. A member that uses the
+// release's SDK must lead under one fencing token throughout, and all nodes must agree on the audit trail.
+func upgradeAndRollBack(t *testing.T, r *source, store string) {
+	const kept = "shard/kept/0"
+	c := newCluster(t, 3, localcluster.Settings{Leadership: frequentSnapshots + store})
+	c.start(r)
+	c.declare(kept)
+	keeper := c.startMember(r, "keeper", "kept", longTTL)
+	fence := keeper.awaitLeads(0, kept)
+	roll := func(to *source, nodes ...*harness.Node) {
+		t.Helper()
+		for _, n := range nodes {
+			c.restart(n, to)
+			c.awaitReady(n)
+			leaders, err := n.Leaders()
+			must(t, err)
+			if got := leaders.ByScope[kept]; got.LeaderID != keeper.id || got.FenceToken != fence {
+				t.Fatalf("%s runs %s and reports %+v, want %s with fencing token %d", n.ID, to.name, got, keeper.id, fence)
+			}
+			keeper.wantLost()
+		}
+	}
+	// On raft, each kind of node takes a turn as registrar, so that each applies entries that the other kind wrote.
+	// On an external store, the next registrar is whichever node takes over first.
+	moveRegistrar := func(to *harness.Node) {
+		t.Helper()
+		args := []string{"mesh", "nodes", "move-registrar", "--timeout", harness.Within(patience).String()}
+		if store == "" {
+			args = append(args, "--to", to.ID)
+		}
+		c.omnirelay(today, args...)
+	}
+	roll(today, c.Nodes[:2]...)
+	moveRegistrar(c.Nodes[0])
+	c.fillRegistry(today, longTTL).Kill()
+	moveRegistrar(c.Nodes[2])
+	c.changeLeaders(today, "mixed", longTTL)
+	wantValidTrail(t, c.AwaitTrail(patience))
+
+	roll(r, c.Nodes[:2]...)
+	c.changeLeaders(today, "rolled-back", longTTL)
+
+	roll(today, c.Nodes...)
+	c.changeLeaders(r, "upgraded", longTTL)
+	wantValidTrail(t, c.AwaitTrail(patience))
+
+	last := c.Nodes[2]
+	if protocolOf(t, r) == protocolOf(t, today) {
+		roll(r, last)
+		return
+	}
+	// The newer protocol is now active. The release must refuse to run, and leave the data usable.
+	c.awaitProtocol(last, protocolOf(t, today))
+	c.restart(last, r)
+	if code := last.AwaitExit(patience); code == 0 {
+		t.Errorf("release %s exited with code 0 on data of a newer protocol", r.name)
+	}
+	t.Logf("the release refuses the upgraded data:\n%s", last.LogTail(1))
+	roll(today, last)
+	wantValidTrail(t, c.AwaitTrail(patience))
+}
+
+// restart stops a node with SIGTERM if it runs, and starts the leaderd of s on its data.
+func (c *cluster) restart(n *harness.Node, s *source) {
+	c.t.Helper()
+	if n.Running() {
+		n.Terminate()
+		if code := n.AwaitExit(patience); code != 0 {
+			c.t.Fatalf("%s exited with code %d after SIGTERM", n.ID, code)
+		}
+	}
+	must(c.t, n.Node.Start(s.program(c.t, "leaderd")))
+}
+
+// protocolOf returns the protocol version that leaderd version prints.
+func protocolOf(t *testing.T, s *source) string {
+	t.Helper()
+	version := mustRun(t, s.out, s.program(t, "leaderd"), "version")
+	match := regexp.MustCompile(`protocol (\d+)`).FindStringSubmatch(version)
+	if match == nil {
+		t.Fatalf("no protocol version in %q", version)
+	}
+	return match[1]
+}
+
+// awaitProtocol waits until a node reports a protocol version as active.
+func (c *cluster) awaitProtocol(n *harness.Node, version string) {
+	c.t.Helper()
+	active := regexp.MustCompile(`(?m)^mesh_leadership_protocol_version (\d+)$`)
+	harness.Await(c.t, patience, "protocol "+version+" is active", func() error {
+		answer, err := n.Get("/metrics")
+		if err != nil {
+			return err
+		}
+		if match := active.FindSubmatch(answer.Body); match == nil || string(match[1]) != version {
+			return fmt.Errorf("%s reports %q", n.ID, match)
+		}
+		return nil
+	})
+}

@@ -1,0 +1,91 @@
+//go:build compat
+
+package compat_test
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"sync"
+	"testing"
+)
+
+// A source is a release or the working tree, with everything that this run has built from it.
+type source struct {
+	name   string
+	format int    // of the data that a release stores
+	dir    string // the source code
+	out    string // build results
+
+	built sync.Map // from the name of a build result to its func() error
+}
+
+// once returns the path of a build result. The first caller builds it, and the others wait for that.
+func (s *source) once(t *testing.T, name string, build func(path string) error) string {
+	t.Helper()
+	path := filepath.Join(s.out, name)
+	result, _ := s.built.LoadOrStore(name, sync.OnceValue(func() error { return build(path) }))
+	must(t, result.(func() error)())
+	return path
+}
+
+// program returns the path of leaderd, omnirelay or simrun, or of a program in testdata: member or marks.
+func (s *source) program(t *testing.T, name string) string {
+	t.Helper()
+	s.once(t, "overlay.json", s.buildPrograms)
+	return filepath.Join(s.bin(), name)
+}
+
+// bin is the directory of the programs. It outlives the run, so that go build need not link them again if it finds
+// them up to date.
+func (s *source) bin() string { return filepath.Join(today.dir, ".tools/compat", s.name) }
+
+// buildPrograms writes an overlay file and builds all programs with it. The files in testdata/probe do nothing unless
+// [source.probe] sets their environment variable.
+func (s *source) buildPrograms(overlay string) error {
+	added := map[string]string{
+		"cmd/leaderd/probe_commands.go":   "probe/commands.go",
+		"cmd/omnirelay/probe_commands.go": "probe/commands.go",
+		"cmd/simrun/probe_commands.go":    "probe/commands.go",
+		"cmd/leaderd/probe_settings.go":   "probe/settings.go",
+		"cmd/member/main.go":              "member/main.go",
+		"cmd/marks/main.go":               "marks/main.go",
+	}
+	if s.has("adapters/kubernetes") {
+		added["cmd/leaderd/probe_routes.go"] = "probe/routes.go"
+	}
+	files := map[string]string{}
+	for path, file := range added {
+		files[filepath.Join(s.dir, path)] = filepath.Join(today.dir, "tests/compat/testdata", file)
+	}
+	if err := writeOverlay(overlay, files); err != nil {
+		return err
+	}
+	_, err := run(s.dir, "go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-overlay", overlay, "-o", s.bin()+"/",
+		"./cmd/leaderd", "./cmd/omnirelay", "./cmd/simrun", "./cmd/member", "./cmd/marks")
+	return err
+}
+
+// writeOverlay writes a file for go build -overlay. The keys of files are the paths at which the values appear.
+func writeOverlay(path string, files map[string]string) error {
+	data, err := json.Marshal(map[string]any{"Replace": files})
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(path, data, 0o600)
+}
+
+// probe returns the lines that a file in testdata/probe prints from inside a program.
+func (s *source) probe(t *testing.T, program, topic string) []string {
+	t.Helper()
+	lines := contentLines(mustRun(t, s.out, "env", "LEADERSHIP_COMPAT_PROBE="+topic, s.program(t, program)))
+	if len(lines) == 0 {
+		t.Fatalf("%s of %s lists no %s", program, s.name, topic)
+	}
+	return lines
+}
+
+func (s *source) has(path string) bool {
+	_, err := os.Stat(filepath.Join(s.dir, path))
+	return err == nil
+}
