@@ -214,8 +214,8 @@ func (g *game) bounded(d deadline, within *durationpb.Duration, applies func(bef
 			if !s.Led || !applies(s, after.scopes[scope]) {
 				continue
 			}
-			if h := g.scopes[scope]; !h.preparingAt.Before(began.Add(-lookEvery)) {
-				h.preparingAt = d.from // it may have failed while the answer was on its way
+			if h := g.scopes[scope]; !h.preparingAt.Before(began.Add(-lookEvery)) || g.anyRests(scope, s.Leader.Fence) {
+				h.preparingAt = d.from // the successor may have declined while the answer was on its way
 			}
 			d.scope, d.fence = scope, s.Leader.Fence
 			g.deadlines = append(g.deadlines, d)

@@ -162,6 +162,13 @@ func (r *referee) end(c *call) {
 	c.freeAt[c.scope] = time.Now().Add(backoff)
 }
 
+// anyRests reports whether a process still runs a call from before the given fence, or backs off from
+// the scope. Asked to prepare, such a process declines without a call of Prepare.
+func (r *referee) anyRests(scope string, fence uint64) bool {
+	return slices.ContainsFunc(r.calls, func(c *call) bool { return c.scope == scope && c.fence < fence }) ||
+		slices.ContainsFunc(r.processes, func(p *process) bool { return p.freeAt[scope].After(time.Now().Add(-slack)) })
+}
+
 // fault records that machines are disturbed for a while.
 func (r *referee) fault(lasts time.Duration) {
 	r.with(func() { r.calmAt = latest(r.calmAt, time.Now().Add(lasts+recovery)) })
