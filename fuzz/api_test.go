@@ -28,7 +28,7 @@ func callers(k key) []string {
 	}
 	return []string{
 		claims("admin", `"roles":["mesh.admin"]`),
-		claims("m", `"roles":["mesh.member"],"member":"m","grants":[{"id":"a","maxPriority":10},{"kind":"shard","namespace":"x"}]`),
+		claims("m", `"roles":["mesh.member"],"member":"m","grants":[{"id":"a","maxPriority":10},{"id":"b"},{"kind":"shard","namespace":"x"}]`),
 		claims("operate", `"roles":["mesh.operate"]`),
 		claims("read", `"roles":["mesh.read"]`),
 		claims("stranger", `"roles":["other"]`),

@@ -72,7 +72,7 @@ func exampleRequests() map[protoreflect.FullName][]proto.Message {
 		&controlpb.KeepAliveRequest{Session: 2, Number: 1},
 		&controlpb.StandRequest{RequestId: "s", Session: 1, Selector: &controlpb.Selector{Id: "a"}, Number: 1},
 		&controlpb.StandRequest{RequestId: "s", Session: 1, Selector: &controlpb.Selector{}, Priority: 11},
-		&controlpb.WithdrawRequest{RequestId: "w", Session: 1, Selector: &controlpb.Selector{}},
+		&controlpb.WithdrawRequest{RequestId: "w", Session: 1, Selector: &controlpb.Selector{Id: "a"}},
 		&controlpb.ResignRequest{RequestId: "r", Session: 1, GivenUp: []*controlpb.Claim{{Scope: "a", FenceToken: 1}}},
 		&controlpb.CloseSessionRequest{RequestId: "c", Session: 1},
 		&controlpb.CloseSessionRequest{RequestId: "c", Session: 3},

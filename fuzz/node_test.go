@@ -36,10 +36,12 @@ func (n *node) begin(t testing.TB) {
 	n.registry, n.index, n.changed = registry.New(0), 0, make(chan struct{})
 	n.mu.Unlock()
 	everything := []*logpb.Stand{{Selector: &logpb.Selector{}}}
+	granted := []*logpb.Stand{{Selector: &logpb.Selector{Id: "a"}}, {Selector: &logpb.Selector{Id: "b"}}, {Selector: &logpb.Selector{Kind: "shard", Namespace: "x"}}}
 	for _, c := range []*logpb.Command{
 		{Kind: &logpb.Command_Bootstrap{Bootstrap: &logpb.Bootstrap{ClusterId: "demo", Voters: []uint64{1}}}},
+		{Kind: &logpb.Command_ActivateVersion{ActivateVersion: &logpb.ActivateVersion{Version: registry.ProtocolVersion}}},
 		{Kind: &logpb.Command_DeclareScopes{DeclareScopes: &logpb.DeclareScopes{Scopes: []*logpb.ScopeSpec{{Id: "a"}, {Id: "b"}, {Id: "shard/x/1"}}}}},
-		{Kind: &logpb.Command_OpenSession{OpenSession: &logpb.OpenSession{MemberId: "m", TtlNs: 2e9, Labels: map[string]string{"zone": "z"}, Stands: everything}}},
+		{Kind: &logpb.Command_OpenSession{OpenSession: &logpb.OpenSession{MemberId: "m", TtlNs: 2e9, Labels: map[string]string{"zone": "z"}, Stands: granted}}},
 		{Kind: &logpb.Command_OpenSession{OpenSession: &logpb.OpenSession{MemberId: "m", TtlNs: 2e9}}},
 		{Kind: &logpb.Command_CloseSession{CloseSession: &logpb.CloseSession{Session: 2}}},
 		{Kind: &logpb.Command_OpenSession{OpenSession: &logpb.OpenSession{MemberId: "other", TtlNs: 3e9, Stands: everything}}},

@@ -31,8 +31,8 @@ func BenchmarkCrowd(b *testing.B) {
 	}{
 		{1, 1, 10, 2 * time.Second}, {1, 1, 10_000, 2 * time.Second}, {1000, 1000, 10, 2 * time.Second},
 		{6000, 6000, 1, 30 * time.Second}, // each may connect to all nodes: this process needs 18,000 open files
-		// The nodes have a few sessions and scopes of their own.
-		{core.MaxSessions - 10, 1000, 1, 20 * time.Second}, {core.MaxSessions - 10, 250, 1, 30 * time.Second}, {core.MaxSessions - 10, 250, 10, 30 * time.Second},
+		// 50 sessions are reserved for the nodes.
+		{core.MaxSessions - 50, 1000, 1, 20 * time.Second}, {core.MaxSessions - 50, 250, 1, 30 * time.Second}, {core.MaxSessions - 50, 250, 10, 30 * time.Second},
 	} {
 		b.Run(fmt.Sprintf("members=%d/each=%d/ttl=%v", c.members, c.each, c.ttl), func(b *testing.B) { crowd(b, c.members, c.wave, c.each, c.ttl) })
 	}
