@@ -49,7 +49,7 @@ name. If the node's own member leads scopes, drain it first. Repeating the comma
 	use: "move-registrar", short: "Make another node the registrar, and wait",
 	long: `The registrar is the node that leads the log and expires leases. Move it before you stop its node, so that
 the cluster does not have to wait for an election timeout. No scope changes its leader. Without --to, any
-other node takes over.`,
+other node takes over. With an external store, a node other than --to may take over; the command then fails.`,
 	example: "  omnirelay mesh nodes move-registrar --to node-2",
 	roles:   operateRoles, timeout: 10 * time.Minute, until: "another node is the registrar",
 	flags: "to no-wait", names: (*asker).nodes, run: (*asker).moveRegistrar,
@@ -121,6 +121,8 @@ func (a *asker) moveRegistrar(ctx context.Context) error {
 		switch {
 		case name != "" && (name == a.to || a.to == "" && name != present):
 			return a.result(now, "%s became the registrar after %v", name, a.took())
+		case name != "" && name != present && now.GetStore() != "raft":
+			return fmt.Errorf("%w: %s took over instead of %s; with an external store any node may take over, so run the command again", errStuck, name, a.to)
 		case reachable(to) == "no":
 			return fmt.Errorf("%w: %s does not answer the registrar; start leaderd on it, or choose another node", errStuck, a.to)
 		}
