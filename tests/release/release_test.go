@@ -1,0 +1,94 @@
+//go:build setup
+
+// Package release_test builds the release archive for this platform and uses it as someone would
+// who has no clone of the repository.
+package release_test
+
+import (
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"strings"
+	"testing"
+)
+
+const version = "v0.0.0-test"
+
+func TestTheArchiveIsComplete(t *testing.T) {
+	dist := t.TempDir()
+	t.Setenv("DIST", dist)
+	run(t, "../..", "ci/release", version, runtime.GOOS+"/"+runtime.GOARCH)
+	run(t, dist, "sha256sum", "--check", "SHA256SUMS")
+	name := "leadership-" + version + "-" + runtime.GOOS + "-" + runtime.GOARCH
+	run(t, dist, "tar", "-xzf", name+".tar.gz")
+	root := filepath.Join(dist, name)
+
+	for _, program := range []string{"leaderd", "omnirelay", "simrun"} {
+		if out := run(t, root, "./"+program, "--version"); !strings.Contains(out, version) {
+			t.Errorf("%s --version prints %q, want %s in it", program, out, version)
+		}
+	}
+	if out := run(t, root, "./simrun", "selftest", "successor-before-ack"); !strings.Contains(out, "plants=1 caught=1 ") {
+		t.Errorf("simrun selftest did not catch the injected bug:\n%s", out)
+	}
+	for _, file := range []string{
+		"docs/man/leaderd.1", "docs/man/omnirelay.1", "docs/man/simrun.1", "deploy/leaderd.service", "sbom.json",
+		"wire/controlpb/leadership_control.proto", "wire/googleapis/google/api/annotations.proto",
+	} {
+		if _, err := os.Stat(filepath.Join(root, file)); err != nil {
+			t.Error(err)
+		}
+	}
+	for _, link := range deadLinks(t, root) {
+		t.Errorf("dead link in the archive: %s", link)
+	}
+}
+
+func TestADeadLinkIsFound(t *testing.T) {
+	root := t.TempDir()
+	page := "[here](README.md#top), [elsewhere](https://example.com/a.md), [gone](docs/gone.md)"
+	if err := os.WriteFile(filepath.Join(root, "README.md"), []byte(page), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if dead := deadLinks(t, root); len(dead) != 1 || dead[0] != "README.md: docs/gone.md" {
+		t.Errorf("found %q, want only docs/gone.md", dead)
+	}
+}
+
+// relativeLink captures the path of a Markdown link that has no URL scheme.
+var relativeLink = regexp.MustCompile(`\]\(([^):#\s]+)(?:#[^)]*)?\)`)
+
+// deadLinks lists the links in the manual under root whose target is missing.
+func deadLinks(t *testing.T, root string) (dead []string) {
+	t.Helper()
+	err := fs.WalkDir(os.DirFS(root), ".", func(page string, _ fs.DirEntry, err error) error {
+		if err != nil || filepath.Ext(page) != ".md" || strings.HasPrefix(page, "licences/") {
+			return err
+		}
+		text, err := os.ReadFile(filepath.Join(root, page))
+		for _, link := range relativeLink.FindAllStringSubmatch(string(text), -1) {
+			if _, missing := os.Stat(filepath.Join(root, filepath.Dir(page), link[1])); missing != nil {
+				dead = append(dead, page+": "+link[1])
+			}
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return dead
+}
+
+func run(t *testing.T, dir, program string, args ...string) string {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), program, args...)
+	cmd.Dir = dir
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", cmd, err, out)
+	}
+	return string(out)
+}
