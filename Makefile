@@ -72,6 +72,7 @@ sim: build ## Check that the simulator catches its injected bugs, repeats exactl
 	bin/simrun determinism --log cas --seeds 1..5
 	bin/simrun swarm --seeds $(SIM_SEEDS)
 	bin/simrun swarm --log cas --seeds $(SIM_SEEDS)
+	go test -count=1 -timeout 30m -run 'TestOperators|TestAScopeThatDoesNotFit' ./leadershiptest
 
 .PHONY: explore
 explore: build ## Look for new bugs: long tests with a new seed, SIM_BUDGET (10m) of simulation per log, and fuzzing

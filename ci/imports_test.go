@@ -23,7 +23,7 @@ type room struct {
 // rooms is the table of the house. A folder that is not in it fails the test, and
 // so does a room that has no package any more.
 var rooms = []room{
-	{path: "core", may: []string{"core/logpb"},
+	{path: "core", may: []string{"core/logpb"}, tests: []string{"core/lease", "core/registry", "core/replica"},
 		why: "the words that all speak: whoever guards a resource takes no more than these"},
 	{path: "core/logpb",
 		why: "the schema of the log outlives every program that reads it"},

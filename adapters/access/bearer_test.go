@@ -346,7 +346,7 @@ func TestKeySets(t *testing.T) {
 		"empty":                   {nil, "not a JWK Set"},
 		"a private key":           {set(ed.public(), pair(ed.key, "p")), "keys[1]: holds a private or secret part"},
 		"a symmetric key":         {set(ed.public(), pair([]byte("secret secret secret secret secr"), "p")), "holds a private or secret part"},
-		"a key of no shape":       {[]byte(`{"keys":[7]}`), "keys[0]: is no JSON object"},
+		"a key of no shape":       {[]byte(`{"keys":[7]}`), "keys[0]: not a JSON object"},
 		"many":                    {[]byte(`{"keys":[` + strings.Repeat(`{},`, issuer.MaxKeys) + `{}]}`), "keys: 65; at most 64"},
 		"huge":                    {bytes.Repeat([]byte(" "), issuer.MaxBytes+1), "larger than the 262144 bytes"},
 		"a long id":               {set(pair(ed.key.Public(), strings.Repeat("x", 257))), "has no key"},

@@ -72,8 +72,8 @@ func TestStreamsAndSessionsAreGivenBack(t *testing.T) {
 	l := newLimiter(t, Limits{RequestsPerSecond: 1, Burst: 1, StreamsPerCaller: 2, SessionsPerMember: 2}, newClock())
 	a := Caller{Key: "a"}
 	for name, open := range map[string]func() (func(), error){
-		"streams from one caller":  func() (func(), error) { return l.Stream(a) },
-		"sessions of one member": func() (func(), error) { return l.Session("a") },
+		"streams from one caller": func() (func(), error) { return l.Stream(a) },
+		"sessions of one member":  func() (func(), error) { return l.Session("a") },
 	} {
 		first, err1 := open()
 		second, err2 := open()

@@ -173,7 +173,9 @@ func (d *page) enum(e protoreflect.EnumDescriptor) {
 		d.line("\n%s", text)
 	}
 	d.line("\n| Value | Number | Description |\n|---|---|---|")
-	each(e.Values(), func(v protoreflect.EnumValueDescriptor) { d.line("| `%s` | %d | %s |", v.Name(), v.Number(), d.cell(v)) })
+	each(e.Values(), func(v protoreflect.EnumValueDescriptor) {
+		d.line("| `%s` | %d | %s |", v.Name(), v.Number(), d.cell(v))
+	})
 }
 
 func comment(of protoreflect.Descriptor) string {

@@ -35,7 +35,7 @@ func (g *Registry) Relocate(m Relocation) []*core.Record {
 	}
 	g.endAll(int64(m.LongestTTL))
 	g.state.LongestTtlNs = g.state.WaitNs // a jump that follows under the rules of version 1 waits that long
-	clear(g.state.Observed) // from the old cluster's gossip
+	clear(g.state.Observed)               // from the old cluster's gossip
 	// The new log counts its terms from 1.
 	g.state.KeeperTerm, g.state.KeeperNumber = 0, 0
 	if m.Voters != nil {

@@ -1,6 +1,6 @@
-// Package acceptance_test is the mission as a test: members that are no leaderd compete
-// on a real cluster, their leaders are killed and paused, and a guarded resource says
-// what came of it.
+// Package acceptance_test checks the main guarantees end to end: members compete on a real
+// cluster, their leaders are killed and paused, and a guarded resource records every write
+// that it accepted.
 package acceptance_test
 
 import (

@@ -19,7 +19,7 @@ import (
 )
 
 // crowdSettings let one machine play all members, who each lead their part of the jobs.
-const crowdSettings = drainSettings + `limits: {connections: 20000, connectionsPerAddress: 20000, handshakeTimeout: 60s, requestsPerSecond: 100000, burst: 100000}
+const crowdSettings = drainSettings + `limits: {connections: 20000, connectionsPerAddress: 20000, handshakeTimeout: 60s, requestsPerSecond: 100000, burst: 100000, scopesPerMember: 75000}
 `
 
 // BenchmarkCrowd has members come that lead some scopes each, in waves, and reports how long
@@ -32,7 +32,7 @@ func BenchmarkCrowd(b *testing.B) {
 		{1, 1, 10, 2 * time.Second}, {1, 1, 10_000, 2 * time.Second}, {1000, 1000, 10, 2 * time.Second},
 		{6000, 6000, 1, 30 * time.Second}, // each may connect to all nodes: this process needs 18,000 open files
 		// 50 sessions are reserved for the nodes.
-		{core.MaxSessions - 50, 1000, 1, 20 * time.Second}, {core.MaxSessions - 50, 250, 1, 30 * time.Second}, {core.MaxSessions - 50, 250, 10, 30 * time.Second},
+		{core.MaxSessions - 50, 1000, 1, 20 * time.Second}, {core.MaxSessions - 50, 250, 1, 30 * time.Second}, {core.MaxStoodScopes/10 - 50, 250, 10, 30 * time.Second},
 	} {
 		b.Run(fmt.Sprintf("members=%d/each=%d/ttl=%v", c.members, c.each, c.ttl), func(b *testing.B) { crowd(b, c.members, c.wave, c.each, c.ttl) })
 	}

@@ -25,7 +25,7 @@ const drained = 5000
 // drainSettings let three members stand for them.
 const drainSettings = `access:
   grants:
-    - {match: "spiffe://cluster-test/member/*", scopes: [{kind: job}], maxPriority: 100}
+    - {match: "spiffe://cluster-test/member/*", scopes: [{kind: job}, "job/*"], maxPriority: 100}
 log: {level: warn}
 `
 
