@@ -87,7 +87,7 @@ func TestRefusalsHaveBothTypes(t *testing.T) {
 }
 
 func TestNeeded(t *testing.T) {
-	held := AuthorityFunc(func(context.Context) error { return nil })
+	held := func(context.Context) error { return nil }
 	options := []OutgoingOption{HeldBy(held), HeldBy(nil), Needed()}
 	sent := func(context.Context, string, any, any, *grpc.ClientConn, ...grpc.CallOption) error { return nil }
 	ok(t, UnaryClientInterceptor(options...)(With(t.Context(), Authority{Scope: "s", Fence: 1}), "", nil, nil, nil, sent))
