@@ -30,6 +30,9 @@ func synchronous(t *testing.T, server *storeserver.Server, names string) {
 	query(t, admin, "ALTER SYSTEM SET synchronous_standby_names = '"+names+"'")
 	query(t, admin, "SELECT pg_reload_conf()")
 	until(t, "the setting", func() bool { return value[string](t, admin, "SHOW synchronous_standby_names") == names })
+	// Commits wait only once the checkpointer has reloaded too. A new session proves that the postmaster
+	// has signalled it, and a checkpoint that it has handled the signal.
+	query(t, session(t, server.URL()), "CHECKPOINT")
 }
 
 func streaming(t *testing.T, primary *storeserver.Server) {
