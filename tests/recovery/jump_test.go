@@ -58,13 +58,13 @@ func TestJumpAfterALaggingReplicaWasPromoted(t *testing.T) {
 			harness.Await(t, 30*time.Second, "the replica is promoted", p.promote)
 			p.clients.SetTarget(p.replica.Address())
 			p.clients.Cut()
-			awaitNotReady(t, c.Nodes, "forgot")
+			awaitNotReady(t, c.Nodes, "lost writes")
 			awaitNotReady(t, c.Nodes, "leaderd fence jump")
 
 			refusedBy(t, "add --yes", "fence", "jump", "--config", config)
 			// One look may be a glimpse of another server: the second closes the log.
 			harness.Await(t, 10*time.Second, "the log is closed", func() error {
-				if lead := at.lead(t); !strings.Contains(lead.Closed, "forgot") {
+				if lead := at.lead(t); !strings.Contains(lead.Closed, "lost writes") {
 					return fmt.Errorf("it is closed by %q", lead.Closed)
 				}
 				return nil

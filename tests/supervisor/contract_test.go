@@ -32,7 +32,7 @@ func TestExitCodes(t *testing.T) {
 		"no such command":    {command: []string{"no-such-command"}, code: 1, says: "no-such-command"},
 		"not a command":      {s: settings{flags: []string{"--isolation", "pidns"}}, command: []string{"/dev/null"}, code: 1, says: "permission denied"},
 		"not granted":        {s: settings{scope: "global-control"}, command: []string{"true"}, code: 1, says: "grant"},
-		"a wrong isolation":  {s: settings{flags: []string{"--isolation", "jail"}}, command: []string{"true"}, code: 1, says: "want auto"},
+		"a wrong isolation":  {s: settings{flags: []string{"--isolation", "jail"}}, command: []string{"true"}, code: 1, says: "must be auto"},
 		"too long a grace":   {s: settings{flags: []string{"--grace", "1s"}}, command: []string{"true"}, code: 1, says: "half the TTL"},
 	} {
 		r := f.runCommand(c.s, "", c.command...)
