@@ -109,6 +109,7 @@ func SchemaSQL(schema string, version int) (string, error) {
 		fmt.Fprintf(&b, "INSERT INTO %s (version, name, checksum) VALUES (%d, '%s', '\\x%s');\n", table, version+i+1, name, checksum(name))
 	}
 	b.WriteString(file("grants"))
+	b.WriteString(file("grants_compatible"))
 	return fill(b.String(), schema), nil
 }
 

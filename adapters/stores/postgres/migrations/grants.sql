@@ -7,7 +7,7 @@ DO $do$
 BEGIN
   IF EXISTS (SELECT FROM pg_roles WHERE rolname = '@name@_runtime') THEN
     GRANT USAGE ON SCHEMA @schema@ TO @name@_runtime;
-    GRANT SELECT ON @schema@.migration, @schema@.compatible_migration TO @name@_runtime;
+    GRANT SELECT ON @schema@.migration TO @name@_runtime;
     GRANT EXECUTE ON FUNCTION @schema@.log_look, @schema@.log_change, @schema@.log_publish TO @name@_runtime;
   END IF;
   IF EXISTS (SELECT FROM pg_roles WHERE rolname = '@name@_reader') THEN
