@@ -1,4 +1,4 @@
-//go:build setup && !portable
+//go:build setup && !race && !portable
 
 package supervisor
 

@@ -1,4 +1,4 @@
-//go:build setup
+//go:build setup && !race
 
 package supervisor
 
@@ -7,7 +7,9 @@ import (
 	"time"
 )
 
-// That these deadlines hold on a busy machine takes the right to a higher priority.
+// These deadlines hold on a busy machine only with the right to raise a priority. They do not hold
+// under the race detector: the kernel frees a helper's memory before it kills the helper's children,
+// and the detector's shadow memory makes that about ten times slower.
 
 // margin is the least that mesh run leaves for the killing.
 const margin = 100 * time.Millisecond

@@ -82,6 +82,9 @@ func showName() { _ = os.WriteFile("/proc/self/comm", []byte(os.Args[0]), 0) }
 // threads wait for each other by yielding, which lets nobody of lower priority run, and two
 // such processes can keep both cores from those that they supervise.
 func hasten() {
+	// With autogroup scheduling, a thread's priority counts only within its session. The helpers
+	// have a session of their own, and the command starts another.
+	_ = os.WriteFile("/proc/self/autogroup", []byte("-20"), 0)
 	threads, err := os.ReadDir("/proc/self/task")
 	if err != nil {
 		return
