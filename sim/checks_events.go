@@ -1,0 +1,143 @@
+package sim
+
+import (
+	"fmt"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/sim/check"
+)
+
+// turned is called after each turn of a replica.
+func (w *World) turned(r *replica) {
+	w.observe(r)
+	had := r.status
+	w.checkNodes(r)
+	r.status = r.core.Status()
+	w.digest.words(uint64(r.id), r.status.RaftTerm, r.status.Applied, r.status.Committed)
+	if had.IsRegistrar != r.status.IsRegistrar || had.TermOpen != r.status.TermOpen || had.RaftTerm != r.status.RaftTerm {
+		w.tracef(r.name, "registrar: %v, term open: %v, term %d", r.status.IsRegistrar, r.status.TermOpen, r.status.RaftTerm)
+		if r.status.TermOpen && !had.TermOpen {
+			w.stats.Terms++
+			w.healthChanged()
+			w.termOpened(r)
+		}
+		w.healthChanged()
+	}
+	for _, s := range w.subscribers {
+		s.turned(r)
+	}
+}
+
+func (c *checks) told(at int64, replica core.NodeID, r *core.Record) {
+	if c.w.lost(r.Revision) {
+		return
+	}
+	fresh := c.agreement.Record(at, replica, r)
+	c.fences.Record(at, r)
+	if fresh {
+		c.exactlyOnce.Record(at, r)
+		c.liveOnly.Record(at, r)
+		if c.reference.version == registry.ProtocolVersion {
+			c.handOver.Record(at, r)
+		}
+		if c.w.scenario.Spares > 0 {
+			c.nodeRecord(at, r)
+			if core.EventKind(r.Kind) == core.EventRegistrarMoved { // which is retried for that long
+				c.w.health.handedOver = at + int64(c.w.scenario.electionWindow())
+			}
+		}
+		c.linearizable.Told(at, r, c.chronicle.Term(r.Revision))
+		c.w.stats.record(r)
+		if r.Reason == core.ReasonSuspected {
+			c.suspected[r.Fence] = at
+			c.w.leaderSuspected(r)
+		}
+		if core.EventKind(r.Kind) == core.EventSplitBrain && c.splitBrain != nil {
+			c.splitBrain.Told(r)
+		}
+		c.w.tracef(r.Scope, "%s %s session %d fence %d at %d.%d (%s)", core.EventKind(r.Kind), r.Scope, r.Session, r.Fence, r.Revision, r.Ordinal, r.Reason)
+	}
+}
+
+func (c *checks) stored(at int64, replica core.NodeID, last, r *core.Record) {
+	c.durable.Stored(at, replica, last, r)
+	c.told(at, replica, r)
+}
+
+// booted checks the audit trail on a replica's disk when its process starts.
+func (c *checks) booted(at int64, r *replica) {
+	var newest uint64
+	if r.disk.last != nil {
+		newest = r.disk.last.Seq
+	}
+	c.durable.Trail(at, r.id, newest, r.disk.auditedTo)
+}
+
+func (c *checks) sent(id core.SessionID, number uint64, s core.Time, m *member) {
+	if c.resurrection != nil {
+		c.resurrection.Sent(id, number, s, m.ttl, c.w.scenario.Epsilon, m.clock)
+	}
+}
+
+func (c *checks) acknowledged(at int64, id core.SessionID, number uint64) {
+	if c.resurrection != nil {
+		c.resurrection.Acknowledged(at, id, number)
+	}
+}
+
+func (c *checks) heard(at int64, id core.SessionID) {
+	c.heardAt[id] = at
+	if c.bounded != nil {
+		c.bounded.Heard(at, id)
+	}
+}
+
+func (c *checks) answered(at int64, requestID string, r *core.Result) {
+	if c.w.lost(r.Revision) {
+		return
+	}
+	c.exactlyOnce.Answered(at, requestID, r)
+	c.acknowledgedCommand(at, requestID, r)
+}
+
+// answeredMember handles the reply to a member. Only the opening of a session must always get
+// the same reply. Other commands of members have a number or a fence, and do nothing when
+// they are repeated after their reply was forgotten.
+func (c *checks) answeredMember(at int64, requestID string, r *core.Result) {
+	if c.w.lost(r.Revision) {
+		return
+	}
+	if r.Session != 0 {
+		c.exactlyOnce.Answered(at, requestID, r)
+	}
+	c.acknowledgedCommand(at, requestID, r)
+}
+
+func (c *checks) acknowledgedCommand(at int64, requestID string, r *core.Result) {
+	if core.Code(r.Code) == core.CodeOK && r.Revision > 0 {
+		c.durable.Acknowledged(at, requestID, r)
+	}
+}
+
+// halted is called when a replica stopped by itself. If it could not apply an entry that
+// another replica applied in another form, that is a violation of Agreement.
+func (w *World) halted(r *replica, err error) {
+	if r.core != nil {
+		if e := r.entry(r.core.Registry().Revision() + 1); e != nil && w.checks.chronicle.Has(e.GetIndex()) {
+			w.checks.agreement.Applied(w.now, r.id, e)
+		}
+	}
+	w.checks.violated(check.Violation{Property: check.NoPanicProperty, At: w.now, Text: r.name + " halted: " + err.Error()})
+}
+
+// spun is called when a process never sleeps.
+func (w *World) spun(p *process) {
+	w.checks.violated(check.Violation{Property: check.NoSpinProperty, At: w.now, Text: fmt.Sprintf("%s took %d turns within %v: its deadline stays in the past", p.name, maxTurns, spinWindow)})
+	w.over = true // otherwise the run would never end
+}
+
+// panicked is called when a process ended by a panic.
+func (w *World) panicked(p *process, what, stack string) {
+	w.checks.violated(check.Violation{Property: check.NoPanicProperty, At: w.now, Text: p.name + " panicked: " + what + "\n" + stack})
+}

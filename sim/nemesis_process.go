@@ -1,0 +1,131 @@
+package sim
+
+import (
+	"time"
+
+	"github.com/omnirelay/leadership/core/log"
+)
+
+func (n *nemesis) crash(r *replica) {
+	if r.up {
+		n.w.stats.Crashes++
+		n.w.tracef(r.name, "crashes")
+		r.kill()
+	}
+}
+
+func (n *nemesis) crashAll(time.Duration) {
+	for _, r := range n.w.replicas {
+		n.crash(r)
+	}
+}
+
+// reboot restarts the machine: its clock starts with another reading.
+func (n *nemesis) reboot(r *replica) {
+	n.crash(r)
+	r.clock = n.w.newClock(n.rng)
+}
+
+func (n *nemesis) pauseReplica(d time.Duration) {
+	r := n.anyReplica()
+	if n.rng.IntN(2) == 0 {
+		r = n.registrar()
+	}
+	n.w.tracef(r.name, "is paused for %v", d)
+	n.pause(&r.process, d)
+}
+
+// standStill keeps all replicas from their next turn for a moment, as when their machines are
+// migrated. They wake one after another. It is too short to excuse a violation of liveness.
+func (n *nemesis) standStill(d time.Duration) {
+	n.w.health.stoodStill = n.w.now + int64(d)
+	for _, r := range n.w.replicas {
+		if r.up && !r.paused {
+			r.stillTo = n.w.now + int64(d) + n.rng.Int64N(int64(10*ms))
+			r.wakeBy(r.wakeAt)
+		}
+	}
+}
+
+func (n *nemesis) pauseMember(d time.Duration) {
+	m := n.anyMember()
+	n.w.tracef(m.member, "%s is paused for %v", m.processName(), d)
+	n.pause(&m.process, d)
+}
+
+func (n *nemesis) pause(p *process, d time.Duration) {
+	p.pause(min(d, n.left()))
+	n.lasting(d, func() {})
+}
+
+// stall makes a process wait at some of its port calls.
+func (n *nemesis) stall(p *process, slow *int, d time.Duration) {
+	n.stallBy(p, slow, d, 3+n.rng.IntN(60), []time.Duration{20 * ms, 300 * ms, 3 * sec}[n.rng.IntN(3)])
+}
+
+// stallBy makes one in oneIn port calls wait, for up to longest.
+func (n *nemesis) stallBy(p *process, slow *int, d time.Duration, oneIn int, longest time.Duration) {
+	*slow++
+	p.stallOneIn, p.stallMax = oneIn, longest
+	n.w.tracef(p.name, "stalls at one in %d port calls for up to %v", p.stallOneIn, p.stallMax)
+	n.lasting(d, func() {
+		p.stallOneIn = 0
+		n.recover(slow, longest)
+	})
+}
+
+// handOver asks the registrar to hand the log over. The one message by which it does so may
+// get lost.
+func (n *nemesis) handOver(time.Duration) {
+	r := n.registrar()
+	n.w.health.handedOver, n.w.health.leaving = n.w.now, termOf(r)
+	n.loseHandOver = n.rng.IntN(3) == 0
+	r.receive(log.Input{HandOver: true})
+}
+
+func (n *nemesis) slowDisk(r *replica, d time.Duration) {
+	r.slow++
+	r.disk.syncMax = []time.Duration{100 * ms, 600 * ms, 3 * sec}[n.rng.IntN(3)]
+	longest := r.disk.syncMax
+	r.disk.syncMin = longest / 10
+	n.w.tracef(r.name, "disk takes up to %v", r.disk.syncMax)
+	n.lasting(d, func() {
+		n.recover(&r.slow, longest)
+		r.disk.syncMin, r.disk.syncMax = n.w.scenario.SyncMin.D(), n.w.scenario.SyncMax.D()
+	})
+}
+
+// recover ends a process's trouble once the last call that the fault slowed must have ended.
+func (n *nemesis) recover(slow *int, longest time.Duration) {
+	n.w.after(longest, func() {
+		*slow--
+		n.w.healthChanged()
+	})
+}
+
+func (n *nemesis) crashMember(time.Duration) {
+	m := n.anyMember()
+	if m.up {
+		n.w.stats.MemberCrashes++
+		n.w.tracef(m.member, "%s crashes", m.processName())
+		m.kill()
+	}
+}
+
+// bendClock changes the rate of one clock within the scenario's bound.
+func (n *nemesis) bendClock(time.Duration) {
+	if i := n.rng.IntN(len(n.w.replicas) + len(n.w.members)); i < len(n.w.replicas) {
+		n.bend(&n.w.replicas[i].process)
+	} else {
+		n.bend(&n.w.members[i-len(n.w.replicas)].process)
+	}
+}
+
+func (n *nemesis) bend(p *process) {
+	ppm := n.w.scenario.Clocks.rate(n.rng)
+	n.w.tracef(p.name, "clock rate changes to %+d ppm", ppm)
+	p.clock.setRate(n.w.now, ppm)
+	if p.up && p.blocked.forInputs && !p.paused {
+		p.wakeBy(min(p.wakeAt, n.w.now+int64(ms))) // its timers follow the clock's new rate
+	}
+}

@@ -1,0 +1,232 @@
+package sim
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/sim/check"
+)
+
+// reference is the registry at the highest revision that any replica has applied.
+type reference struct {
+	revision uint64
+	leaders  map[string]core.Token
+	names    []string // of the declared scopes, sorted
+	scopes   map[string]*declared
+	sessions map[core.SessionID]bool
+	ttls     map[core.SessionID]time.Duration // also of sessions that ended
+	cordoned map[string]bool
+	// barred are the members that may not be elected. unsupported are those of them that stay
+	// barred until gossip says otherwise, even if they are heard.
+	barred, unsupported map[string]bool
+
+	takenTo  uint64 // the revision up to which removals of nodes were checked
+	version  uint32
+	statuses []registry.SessionStatus
+	stands   map[core.SessionID]*sessionStands
+	asked    map[string]asked    // by scope
+	intents  map[uint64]intent   // by fence
+	led      map[leadership]bool // all there ever were
+	fence    uint64              // the highest of any leader
+}
+
+// declared is a scope that the registry knows.
+type declared struct {
+	spec     *logpb.ScopeSpec
+	since    int64 // true time at which it was first seen
+	retiring bool
+	rests    []uint64
+}
+
+func newReference() reference {
+	return reference{leaders: map[string]core.Token{}, scopes: map[string]*declared{}, sessions: map[core.SessionID]bool{}, ttls: map[core.SessionID]time.Duration{}, cordoned: map[string]bool{},
+		barred: map[string]bool{}, unsupported: map[string]bool{}, stands: map[core.SessionID]*sessionStands{}, asked: map[string]asked{}, led: map[leadership]bool{}}
+}
+
+// observe compares what a replica has applied since the last call with the other replicas.
+func (w *World) observe(r *replica) {
+	if r.core == nil {
+		return
+	}
+	g := r.core.Registry()
+	revision := g.Revision()
+	if revision == r.observed || w.lost(revision) {
+		return
+	}
+	// After a jump the revision is far above the index.
+	for i := max(r.observed+1, w.relocatedAt); i <= min(revision, r.core.Status().Applied); i++ {
+		if e := r.entry(i); e != nil {
+			w.checks.agreement.Applied(w.now, r.id, e)
+		}
+	}
+	hash := g.Hash()
+	w.digest.bytes(hash[:])
+	w.checks.agreement.State(w.now, r.id, revision, hash)
+	tokens, sessions := g.Tokens(), g.Sessions()
+	if revision > w.checks.reference.revision {
+		w.advance(r, g, tokens, sessions)
+	}
+	live := make([]core.SessionID, len(sessions))
+	for i := range sessions {
+		live[i] = sessions[i].ID
+	}
+	w.checks.liveOnly.Registry(w.now, r.id, revision, tokens, live)
+	r.client.forget(revision)
+	r.observed = revision
+}
+
+// advance moves the reference to a revision that r is the first to reach.
+func (w *World) advance(r *replica, g *registry.Registry, tokens []core.Token, sessions []registry.SessionStatus) {
+	ref := &w.checks.reference
+	w.endSessions(ref.revision, g, sessions)
+	w.checkLimits(g, len(sessions))
+	w.followStands(g, sessions)
+	w.checkEligible(g, tokens)
+	w.checkElections(g, tokens, sessions)
+	w.checkOperators(g)
+	ref.revision, ref.version, ref.statuses = g.Revision(), g.Version(), sessions
+	clear(ref.cordoned)
+	for _, m := range g.Cordoned() {
+		ref.cordoned[m] = true
+	}
+	w.declareScopes(g)
+	w.changeLeaders(tokens)
+	for i := range tokens {
+		ref.fence = max(ref.fence, tokens[i].Fence)
+	}
+	w.nodes.follow(g, r.core.Members())
+}
+
+// checkLimits checks that the registry keeps its configured limits.
+func (w *World) checkLimits(g *registry.Registry, sessions int) {
+	if n := g.LiveSessions(greedyID); n > greedySessions {
+		w.checks.violated(check.Violation{Property: check.LimitsProperty, At: w.now, Text: fmt.Sprintf("member %s has %d sessions; its quota is %d", greedyID, n, greedySessions)})
+	}
+	l := w.scenario.Limits
+	if l != (registry.Limits{}) && (sessions > l.Sessions || len(w.checks.reference.names) > l.Scopes || g.History().Len() > l.History) {
+		w.checks.violated(check.Violation{Property: check.LimitsProperty, At: w.now,
+			Text: fmt.Sprintf("the registry holds %d sessions, %d scopes and %d records; its limits are %+v", sessions, len(w.checks.reference.names), g.History().Len(), l)})
+	}
+}
+
+func (w *World) endSessions(before uint64, g *registry.Registry, sessions []registry.SessionStatus) {
+	ref := &w.checks.reference
+	live := make(map[core.SessionID]bool, len(sessions))
+	for i := range sessions {
+		s := &sessions[i]
+		live[s.ID] = true
+		if !ref.sessions[s.ID] {
+			w.sessionOpened(s)
+		}
+	}
+	ended := false
+	for id := range ref.sessions {
+		ended = ended || !live[id]
+	}
+	if ended {
+		given := w.sessionsGivenUp(before+1, g.Revision())
+		for _, id := range sortedSessions(ref.sessions) {
+			if !live[id] {
+				w.sessionEnded(id, g.Revision(), given[id])
+			}
+		}
+	}
+	ref.sessions = live
+}
+
+func (w *World) sessionOpened(s *registry.SessionStatus) {
+	w.tracef(s.MemberID, "session %d of %s is open", s.ID, s.MemberID)
+	w.checks.heardAt[s.ID] = w.now
+	w.checks.reference.ttls[s.ID] = s.TTL
+	if w.checks.bounded != nil {
+		w.checks.bounded.Opened(w.now, s.ID, s.TTL)
+	}
+}
+
+// sessionsGivenUp returns the sessions that the members themselves asked to end.
+func (w *World) sessionsGivenUp(from, to uint64) map[core.SessionID]bool {
+	given := map[core.SessionID]bool{}
+	for i := max(from, w.relocatedAt); i <= min(to, w.checks.chronicle.Last()); i++ {
+		for _, c := range w.checks.chronicle.Commands(i) {
+			given[core.SessionID(c.GetCloseSession().GetSession())] = true
+			given[core.SessionID(c.GetOpenSession().GetReplaces())] = true
+		}
+	}
+	return given
+}
+
+func (w *World) sessionEnded(id core.SessionID, revision uint64, given bool) {
+	w.checks.liveOnly.Ended(id, revision)
+	if w.checks.bounded != nil {
+		w.checks.bounded.Ended(id)
+	}
+	if given || w.relocated(id) {
+		return
+	}
+	w.stats.Expiries++
+	w.tracef("", "session %d expires at revision %d", id, revision)
+	if w.checks.resurrection != nil {
+		w.checks.resurrection.Expired(w.now, id)
+	}
+}
+
+func (w *World) declareScopes(g *registry.Registry) {
+	ref := &w.checks.reference
+	scopes := g.Scopes()
+	w.followAsks(scopes)
+	ref.names = ref.names[:0]
+	had := ref.scopes
+	ref.scopes = make(map[string]*declared, len(scopes))
+	for i := range scopes {
+		s := &scopes[i]
+		d := had[s.Spec.Id]
+		if d == nil || d.retiring && !s.Retiring {
+			d = &declared{since: w.now}
+		}
+		d.spec, d.retiring, d.rests = s.Spec, s.Retiring, s.Rests
+		ref.scopes[s.Spec.Id] = d
+		ref.names = append(ref.names, s.Spec.Id)
+	}
+}
+
+// changeLeaders notes the new leaders, and checks all beliefs about each scope whose leader
+// changed.
+func (w *World) changeLeaders(tokens []core.Token) {
+	ref := &w.checks.reference
+	leaders := make(map[string]core.Token, len(tokens))
+	for i := range tokens {
+		leaders[tokens[i].Scope] = tokens[i]
+	}
+	had := ref.leaders
+	ref.leaders = leaders
+	for i := range tokens {
+		if tokens[i].Fence != had[tokens[i].Scope].Fence {
+			w.elected(tokens[i])
+		}
+	}
+	for _, scope := range sortedTokens(had) {
+		if now := leaders[scope]; now.Fence != had[scope].Fence || now.Session != had[scope].Session {
+			ref.led[leadership{scope, had[scope].Session}] = true
+			if since := w.wellSince(had[scope].Session); since == never || w.now-since < int64(w.scenario.unledFor(ref.ttls[had[scope].Session])) {
+				w.health.failedOver[scope] = w.now
+			}
+			w.compareBeliefs(scope)
+		}
+	}
+}
+
+// elected makes a member now and then give a scope up before its replica told it of the
+// election, as a member may that heard of it elsewhere.
+func (w *World) elected(t core.Token) {
+	if w.nemesis.over || w.workload.rng.IntN(25) > 0 {
+		return
+	}
+	for _, m := range w.members {
+		if m.up && m.session == t.Session {
+			m.act(func(core.Time) { m.app.giveUp(t) })
+		}
+	}
+}
