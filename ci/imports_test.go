@@ -137,6 +137,8 @@ var rooms = []room{
 		why: "a node for the tests of what is served, without a loop, a log or a network"},
 	{path: "adapters/logtest", may: []string{"core", "core/coretest", "core/logpb", "core/registry", "core/lease", "core/store", "core/log", "core/replica", "adapters/storeserver", "adapters/host", "adapters/raftlog"},
 		why: "a suite that knew the stores it judges would bend to them"},
+	{path: "adapters/internal/auditquery", may: []string{"core"},
+		why: "a query on the audit trail is the same for every place that stores the trail"},
 	{path: "adapters/internal/sqlguard", tests: []string{"adapters/fence", "adapters/stores/postgres", "adapters/storeserver"},
 		why: "the SQL guard has one source, whoever installs it"},
 	{path: "adapters/fence", may: []string{"core", "wire", "adapters/disk", "adapters/internal/sqlguard"},
