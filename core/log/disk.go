@@ -47,11 +47,31 @@ type Batch struct {
 	// durable before anything based on it is shown. Otherwise a store that lost what it had
 	// acknowledged would be believed, and a fence given twice.
 	Mark *store.Mark
+	// Repaired ends the [Damage] that the replica started with. The disk must forget the damage only after
+	// the rest of this batch is durable.
+	Repaired bool
+	// Verdict replaces the stored verdict, and the zero Verdict removes it; nil: unchanged. A batch that
+	// has a verdict has nothing else.
+	Verdict *Verdict
+}
+
+// Damage says that a disk may have lost raft entries or hard states that were durable. The disk must report
+// it at every start until a batch has Repaired set. Until then the replica neither votes nor campaigns.
+//
+// A damaged Boot holds what is left: any earlier state of the log, possibly without its snapshot. Its commit
+// index and AuditedTo may be beyond its last entry, and the replica ignores them as evidence of commits.
+type Damage struct {
+	// Reason tells the operator what is damaged.
+	Reason string
+	// MaxTerm is at least the highest term that the disk held before the damage. A disk that cannot bound
+	// its term must refuse to open instead.
+	MaxTerm uint64
 }
 
 // Empty reports whether there is nothing to persist.
 func (b *Batch) Empty() bool {
-	return b.Install == nil && b.HardState == nil && len(b.Entries) == 0 && b.Checkpoint == nil && b.AuditedTo == 0 && b.Mark == nil
+	return b.Install == nil && b.HardState == nil && len(b.Entries) == 0 && b.Checkpoint == nil && b.AuditedTo == 0 && b.Mark == nil &&
+		!b.Repaired && b.Verdict == nil
 }
 
 // MustSync reports whether b must be durable before Persist returns, if the disk has the hard
@@ -61,7 +81,7 @@ func (b *Batch) Empty() bool {
 // then the entries that it covers stay.
 func (b *Batch) MustSync(had *raftpb.HardState) bool {
 	hs := b.HardState
-	return b.Install != nil || b.Mark != nil || len(b.Entries) > 0 ||
+	return b.Install != nil || b.Mark != nil || len(b.Entries) > 0 || b.Repaired || b.Verdict != nil ||
 		hs != nil && (had == nil || hs.GetTerm() != had.GetTerm() || hs.GetVote() != had.GetVote())
 }
 
@@ -78,6 +98,10 @@ type Boot struct {
 	// Jump is a JumpFence that an operator requested at this replica; nil: none.
 	Jump *logpb.Command
 	Mark *store.Mark // see Batch; nil: this replica has seen no external store yet
+	// Damage is nil unless the raft log may have lost something that was durable.
+	Damage *Damage
+	// Verdict is why an earlier process halted; nil: none did.
+	Verdict *Verdict
 }
 
 // After returns the content of a disk that held b and made batch durable.
@@ -105,5 +129,13 @@ func (b Boot) After(batch *Batch) Boot {
 	}
 	b.AuditedTo = max(b.AuditedTo, batch.AuditedTo)
 	b.Mark = cmp.Or(batch.Mark, b.Mark)
+	if batch.Repaired {
+		b.Damage = nil
+	}
+	if v := batch.Verdict; v != nil {
+		if b.Verdict = v; *v == (Verdict{}) {
+			b.Verdict = nil
+		}
+	}
 	return b
 }

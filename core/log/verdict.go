@@ -1,0 +1,36 @@
+package log
+
+import "errors"
+
+// ErrNeedsOperator is wrapped by every error that a restart alone cannot resolve. leaderd exits with code 3
+// on such an error.
+var ErrNeedsOperator = errors.New("this node needs an operator")
+
+// Verdict records why a replica halted, so that the replica stays halted after a restart.
+type Verdict struct {
+	Cause HaltCause
+	// Reason is the text of the error that halted the replica.
+	Reason string
+	// Build names the protocol version and store layout that the replica supported.
+	Build string
+}
+
+// HaltCause classifies a [Verdict]. The values are stored and must not change. An unknown value keeps the
+// replica halted.
+type HaltCause string
+
+// The causes of a [Verdict].
+const (
+	// HaltRemoved means that the node was removed from the cluster.
+	HaltRemoved HaltCause = "removed"
+	// HaltLostLog means that the node lost votes or acknowledged entries, and cannot get them back.
+	HaltLostLog HaltCause = "lost-log"
+	// HaltEmpty means that the node started empty in an existing cluster without [Config.Join]. The verdict
+	// ends when the node is started with Join.
+	HaltEmpty HaltCause = "empty"
+	// HaltDiverged means that the other nodes keep a log that contradicts this node's log.
+	HaltDiverged HaltCause = "diverged"
+	// HaltUnusable means that this build cannot use the log or the store. The verdict ends when the node is
+	// started by a build that supports another protocol version or store layout.
+	HaltUnusable HaltCause = "unusable"
+)
