@@ -181,9 +181,12 @@ func (c *Client) lost(change lease.MemberChange) {
 	}
 	l.lose()
 	c.member.Rest(l.token.Scope) // until f has returned
-	if change.Reason == lease.ReasonLeaseLapsed {
+	switch change.Reason {
+	case lease.ReasonLeaseLapsed:
 		l.end(ErrLeaseLapsed)
-	} else {
+	case lease.ReasonInsisted:
+		l.end(fmt.Errorf("%w: it was evicted, or the deadline of its handover passed (%s)", ErrTaken, change.Reason))
+	default:
 		l.end(fmt.Errorf("%w: %s", ErrTaken, change.Reason))
 	}
 }

@@ -113,7 +113,7 @@ func (l *leading) lose(why error) (patience <-chan time.Time) {
 		l.child.kill()
 		return nil
 	}
-	l.job.Note(fmt.Sprintf("%v; asking the command to stop, and killing it after %v at the latest", why, l.job.StopWithin))
+	l.job.Note(fmt.Sprintf("%v; asking the command to stop, and killing it after %v, or sooner if the operator set a deadline", why, l.job.StopWithin))
 	l.pass(syscall.SIGTERM)
 	return time.After(l.job.StopWithin)
 }

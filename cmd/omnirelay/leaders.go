@@ -29,8 +29,8 @@ its node fails, it resumes on another node. If the missed events are no longer k
 expires, the request stays pending. Automatic rebalancing does not move the scope away from MEMBER again.
 
 --cancel cancels a pending handover. A leader that has already begun to stop is then elected again, with a new
-fencing token, if it is still a candidate. mesh run exits once its command has stopped, so its scope still moves.
-An eviction, a retirement or a drain's handover cannot be cancelled this way.`,
+fencing token, if it is still a candidate. --cancel fails if the leader is a mesh run whose command is already
+stopping. An eviction, a retirement or a drain's handover cannot be cancelled this way.`,
 	example: "  omnirelay mesh leaders transfer --scope global-control --to node-2 --why 'kernel update'\n  omnirelay mesh leaders transfer --scope global-control --cancel",
 	roles:   operateRoles, timeout: handOverTimeout, until: "the scope has been handed over",
 	flags: "scope! to cancel within no-wait", names: (*asker).peers, run: (*asker).transfer,

@@ -20,8 +20,8 @@ import (
 var peerVerbs = []verb{{
 	use: "list", short: "List all members with their health and leaderships",
 	long: `Lists all members, combining one node's gossip view with the registry. STATE shows why a member cannot be
-elected. LEADS counts its scopes, including those that it was asked to hand over and those that are stuck
-because no other member can lead them.`,
+elected. LEADS counts its scopes, including those that it was asked to hand over and, during a drain, those
+that are stuck because no other member can lead them.`,
 	example: "  omnirelay mesh peers list --watch\n  omnirelay mesh peers list -o json",
 	flags:   "watch", run: lists((*asker).peers),
 }, {
@@ -97,10 +97,13 @@ func peerState(p *controlpb.Peer) warning {
 }
 
 func leadsText(p *controlpb.Peer) string {
-	if p.GetHandingOver() == 0 && p.GetStuck() == 0 {
-		return fmt.Sprint(p.GetLeads())
+	switch {
+	case p.GetDraining() && p.GetHandingOver()+p.GetStuck() > 0:
+		return fmt.Sprintf("%d (%d handing over, %d stuck)", p.GetLeads(), p.GetHandingOver(), p.GetStuck())
+	case p.GetHandingOver() > 0:
+		return fmt.Sprintf("%d (%d handing over)", p.GetLeads(), p.GetHandingOver())
 	}
-	return fmt.Sprintf("%d (%d handing over, %d stuck)", p.GetLeads(), p.GetHandingOver(), p.GetStuck())
+	return fmt.Sprint(p.GetLeads())
 }
 
 // peer asks for one member.

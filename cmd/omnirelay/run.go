@@ -19,6 +19,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/supervisor"
 	"github.com/omnirelay/leadership/adapters/terminal"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/registry"
 )
 
 // exitLost is the exit code of mesh run when leadership was lost before CMD had ended.
@@ -164,6 +165,7 @@ func (r *runCommand) stand(cmd *cobra.Command, note func(text string)) (*client.
 		return nil, errors.New("no member certificate: " + hint("cert", "issue", "member", "NAME") + " issues one; pass it as --cert and --key, or add it as clients.member to the cluster file")
 	}
 	o.UnsignedTokens = true
+	o.Labels = map[string]string{registry.ExitsOnHandoverLabel: "true"}
 	o.OnWaiting = func(w client.Waiting) { note(w.String()) }
 	o.Logger = slog.New(slog.DiscardHandler)
 	if r.verbose {

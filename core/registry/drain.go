@@ -196,13 +196,13 @@ func (g *Registry) uncordon(member string) {
 	g.fillVacancies()
 }
 
-// endDrain ends a member's drain and withdraws its pending requests.
+// endDrain ends a member's drain and withdraws the pending requests that can still be cancelled.
 func (g *Registry) endDrain(member string) {
 	delete(g.state.Draining, member)
 	delete(g.state.DrainWithinNs, member)
 	for _, id := range g.members[member] {
 		drained := g.sessions[id].drained
-		for _, name := range core.SortedKeysWhere(drained, func(sc *scope) bool { return !sc.Ask.Final }) {
+		for _, name := range core.SortedKeysWhere(drained, func(sc *scope) bool { return !sc.Ask.Final && !g.leaderIsExiting(sc) }) {
 			g.withdrawAsk(drained[name])
 		}
 	}

@@ -212,3 +212,23 @@ func TestARestoreOfAnOldBackupForgetsEndedSessions(t *testing.T) {
 		t.Errorf("elections wait for %v, want 1s", s.g.Wait())
 	}
 }
+
+func TestAHandoverIsNotCancelledOnceItsLeaderExits(t *testing.T) {
+	start := func(commands ...string) *script {
+		return newScript(t, append([]string{"open a labels=" + ExitsOnHandoverLabel + ":true", "stand 1 scope=s declare=1"}, commands...)...)
+	}
+	s := start("open b", "stand 2 scope=s", "transfer s to=b")
+	s.refused("cancel-transfer s", core.CodeConflict, "already stopping")
+	s.refused("transfer s to=a", core.CodeConflict, "already stopping")
+	s.resign("s")
+	s.wantLeader("s", "b")
+
+	s = start("open b", "stand 2 scope=s", "cordon a drain=1", "uncordon a")
+	if s.g.scopes["s"].Ask == nil {
+		t.Error("uncordon reported the handover of an exiting leader as cancelled")
+	}
+
+	s = start("open b prepares=1", "stand 2 scope=s", "transfer s to=b") // the leader has not been told yet
+	s.ok("cancel-transfer s")
+	s.wantLeader("s", "a")
+}

@@ -89,3 +89,31 @@ func TestABulkOfRequestsLeavesRoomForAnEviction(t *testing.T) {
 	s.refused("retire s", core.CodeLimit, "")
 	s.ok("transfer s within=0s")
 }
+
+func TestAPendingHandoverCanBeTightenedWhenFull(t *testing.T) {
+	s := threeMembers(t, "transfer s reason=rebalance")
+	s.g.askBytes = core.MaxAskBytes - 32 // above the share for bulk requests, with room for a deadline
+	s.ok("transfer s reason=rebalance within=1s")
+	s.g.askBytes = core.MaxAskBytes
+	s.refused("transfer s to=c", core.CodeLimit, "")
+}
+
+func TestNodesHaveAReserveOfSessionBytes(t *testing.T) {
+	s := newScript(t, "open a quota=a")
+	s.g.heldBytes = memberSessionBytes
+	s.refused("open b quota=b labels=k:v", core.CodeLimit, "all sessions")
+	s.refused("stand 1 kind=shard quota=a", core.CodeLimit, "all sessions")
+	s.ok("open node labels=k:v")
+}
+
+// The back-offs of all sessions of a member count together, and leave room for other members.
+func TestBackOffQuota(t *testing.T) {
+	s := newScript(t, "declare s1 s2", "open a rests=s1")
+	for i := range restsPerMember - 2 {
+		s.g.sessions[1].resting[fmt.Sprint("other/", i)] = s.g.scopes["s1"]
+	}
+	s.ok("open a rests=s1,s2", "open b rests=s1,s2")
+	if a, b := len(s.g.sessions[2].resting), len(s.g.sessions[3].resting); a != 1 || b != 2 {
+		t.Errorf("a's second session has %d back-offs and b has %d, want 1 and 2", a, b)
+	}
+}

@@ -7,6 +7,10 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 )
 
+// ExitsOnHandoverLabel is a session label. With the value "true" it says that the process stops campaigning once it is
+// asked to hand a scope over, so the handover cannot be cancelled from then on.
+const ExitsOnHandoverLabel = "exits-on-handover"
+
 // transfer asks the leader of a scope to hand it over.
 func (g *Registry) transfer(c *logpb.Transfer, result *core.Result) *core.Error {
 	sc := g.scopes[c.Scope]
@@ -84,9 +88,17 @@ func (g *Registry) cancelTransfer(c *logpb.CancelTransfer) *core.Error {
 	if member := sc.leader.MemberId; g.v4() && g.state.Draining[member] {
 		return core.Refuse(core.CodeConflict, "member %q is being drained, so scope %q would move anyway; uncordon the member first", member, c.Scope)
 	}
+	if g.leaderIsExiting(sc) {
+		return core.Refuse(core.CodeConflict, "the leader of scope %q is already stopping and will not campaign again, so the handover cannot be cancelled; start it again, then transfer the scope back", c.Scope)
+	}
 	g.withdrawAsk(sc)
 	g.hold(sc, &logpb.Hold{RebalanceAfter: g.after(settleTime)})
 	return nil
+}
+
+// leaderIsExiting reports whether the leader was told of the pending handover, and exits because of it.
+func (g *Registry) leaderIsExiting(sc *scope) bool {
+	return g.v4() && sc.Ask.Preparing == 0 && sc.leader.Labels[ExitsOnHandoverLabel] == "true"
 }
 
 // askLeader asks the leader to give the scope up within a time; for nil see newAsk. It never

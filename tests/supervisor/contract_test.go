@@ -117,6 +117,26 @@ func TestHandOver(t *testing.T) {
 	}
 }
 
+// A command that was asked to stop cannot be brought back, so cancelling its handover must fail.
+func TestCancellingFailsOnceTheCommandIsStopping(t *testing.T) {
+	f := newField(t, 1)
+	transfer := func(args ...string) (string, int) {
+		return harness.Output(t, patience, "omnirelay", append([]string{"mesh", "leaders", "transfer", "--cluster", f.cluster.ManifestPath(), "--scope", scope}, args...)...)
+	}
+	f.run(settings{flags: []string{"--stop-within", "10m"}}, traitDeaf)
+	f.ledger.awaitReign(0, patience, actorMain)
+	f.run(settings{member: "heir"}, traitPolite)
+	harness.Await(t, patience, "the handover to be accepted", func() error {
+		if text, code := transfer("--to", "heir", "--no-wait"); code != 0 {
+			return fmt.Errorf("exit code %d: %s", code, text)
+		}
+		return nil
+	})
+	if text, code := transfer("--cancel"); code != 1 || !strings.Contains(text, "already stopping") {
+		t.Errorf("exit code %d, want 1 and the reason: %s", code, text)
+	}
+}
+
 // TestIsolations: what works without a namespace, as long as init is not stopped.
 func TestIsolations(t *testing.T) {
 	f := newField(t, 1)
