@@ -64,7 +64,9 @@ func brokenWalls(rooms []room, pkgs []listed) []string {
 			continue
 		}
 		inhabited[r.path] = true
-		problems = append(problems, crossings(rooms, r, p.ImportPath, p.Imports, r.may)...)
+		problems = append(problems, crossings(rooms, r, p.ImportPath, slices.DeleteFunc(slices.Clone(p.Imports), func(imported string) bool {
+			return imported == module+"/internal/backoff" && strings.HasPrefix(r.path, "adapters/") // every adapter may retry
+		}), r.may)...)
 		tests := slices.DeleteFunc(slices.Concat(p.TestImports, p.XTestImports), func(imported string) bool {
 			return strings.HasPrefix(imported, module+"/internal/testseed") // every test may be seeded
 		})

@@ -83,6 +83,8 @@ var rooms = []room{
 		why:   "text for people is laid out without knowing what it says"},
 	{path: "adapters/terminal/terminaltest",
 		why: "a terminal for tests knows no program that is shown on it"},
+	{path: "internal/backoff",
+		why: "every adapter may import it, so it must not link anything else"},
 	{path: "internal/buildinfo",
 		why: "every program reports its version, so this package must not link anything else"},
 	{path: "internal/manpages",

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/backoff"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -158,7 +159,7 @@ func (c *Client) attachTo(address string, over func()) (served bool, err error) 
 	late.Stop()
 	l := &link{
 		address: address, conn: conn, out: make(chan *controlpb.AttachRequest, maxUnsent), leave: leave,
-		silentAt: core.Never, jitter: jitter(c.o.TTL / 10),
+		silentAt: core.Never, jitter: backoff.Jitter(c.o.TTL / 10),
 	}
 	if err := c.welcomed(l, first.GetWelcome()); err != nil {
 		return false, err

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/omnirelay/leadership/internal/backoff"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -99,7 +100,7 @@ func (c *Client) keepUp() {
 	if !c.learning && !c.closing && !c.o.OnlyEndpoints {
 		c.learning = true
 		c.tasks.Go(func() {
-			for sleep(c.ctx, jitter(learnEvery)) {
+			for backoff.Sleep(c.ctx, backoff.Jitter(learnEvery)) {
 				c.learn()
 			}
 		})

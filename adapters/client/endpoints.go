@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/omnirelay/leadership/internal/backoff"
 )
 
 // nodes are the endpoints that a client knows of.
@@ -46,7 +48,7 @@ func (n *nodes) inTurn(first, longest time.Duration) *endpoints {
 // next is pick, and waits. false: ctx has ended.
 func (e *endpoints) next(ctx context.Context, silent string) (string, bool) {
 	address, pause := e.pick(time.Now(), silent)
-	return address, sleep(ctx, pause)
+	return address, backoff.Sleep(ctx, pause)
 }
 
 // pick returns the node to call and how long to wait before. silent is one that is attached to
@@ -55,7 +57,7 @@ func (e *endpoints) pick(now time.Time, silent string) (address string, pause ti
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if round := len(e.nodes.all()); e.failed > 0 && e.failed%round == 0 {
-		pause = backoff(e.first, e.longest, e.failed/round)
+		pause = retryPause(e.first, e.longest, e.failed/round)
 	}
 	e.hints = slices.DeleteFunc(e.hints, func(a string) bool { return a == silent })
 	if len(e.hints) > 0 {

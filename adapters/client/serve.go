@@ -9,6 +9,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/fence"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/lease"
+	"github.com/omnirelay/leadership/internal/backoff"
 )
 
 // The function of Run is called for a scope only while the member does not rest from that scope. A
@@ -92,7 +93,7 @@ func (c *Client) awaitResignation(scope string) {
 		return c.member.Resigning(scope)
 	}
 	for pending() {
-		if !sleep(ctx, resignationPoll) {
+		if !backoff.Sleep(ctx, resignationPoll) {
 			return
 		}
 	}
@@ -124,7 +125,7 @@ func (r *run) restAfter(l *leaseContext, lasted time.Duration, err error) time.D
 		clear(r.failures) // nobody tells which of them were retired
 	}
 	r.failures[scope]++
-	rest := backoff(minRest, maxRest, r.failures[scope])
+	rest := retryPause(minRest, maxRest, r.failures[scope])
 	if err != nil {
 		r.client.logger.Warn("the leader's function failed; releasing the scope", "scope", scope, "fence", l.token.Fence, "error", err, "pause", rest)
 	}

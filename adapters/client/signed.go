@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/backoff"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -73,10 +74,10 @@ func (c *Client) keepSigned(ctx context.Context, l *leaseContext, fetched func()
 		case ctx.Err() == nil:
 			failed++
 			after, _ := advice(err)
-			pause = max(backoff(minSignPause, maxSignPause, failed), min(after, maxSignPause))
+			pause = max(retryPause(minSignPause, maxSignPause, failed), min(after, maxSignPause))
 			c.logger.Warn("could not fetch a signed token", "scope", l.token.Scope, "fence", l.token.Fence, "error", err)
 		}
-		sleep(ctx, pause)
+		backoff.Sleep(ctx, pause)
 	}
 }
 

@@ -1,12 +1,11 @@
 package client
 
 import (
-	"context"
-	"math/rand/v2"
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/backoff"
 )
 
 // How long a client waits for what. Times that follow from the TTL are the functions below.
@@ -80,19 +79,7 @@ func (c *Client) headStart(about time.Duration) time.Duration {
 	return min(about, callWithin)
 }
 
-// backoff is about base, doubled with every further attempt, at most limit.
-func backoff(base, limit time.Duration, attempt int) time.Duration {
-	return jitter(min(base<<min(attempt-1, 16), limit))
-}
-
-// jitter is between half of d and d.
-func jitter(d time.Duration) time.Duration { return d/2 + rand.N(d/2+1) }
-
-// sleep waits for d, and reports whether ctx has lasted so long.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
+// retryPause is about first, doubled with every further attempt, at most limit.
+func retryPause(first, limit time.Duration, attempt int) time.Duration {
+	return backoff.Jitter(backoff.Policy{First: first, Max: limit}.Delay(attempt))
 }

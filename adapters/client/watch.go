@@ -11,6 +11,7 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/backoff"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -134,7 +135,7 @@ func (f *follower) follow(ctx context.Context, address string) error {
 
 // probe returns when a node does not answer, or says that it does not serve. A refusal is a sign of life.
 func probe(ctx context.Context, conn Conn, every time.Duration) error {
-	for sleep(ctx, every) {
+	for backoff.Sleep(ctx, every) {
 		within, cancel := context.WithTimeout(ctx, every)
 		health, err := healthpb.NewHealthClient(conn).Check(within, &healthpb.HealthCheckRequest{})
 		cancel()

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/omnirelay/leadership/internal/backoff"
 )
 
 const (
@@ -28,13 +30,14 @@ const (
 // follow joins one seed whenever it is no member, until ctx ends: one that comes up later, and one
 // that a long partition made both sides forget.
 func (g *Gossip) follow(ctx context.Context, seed string) {
-	pause, good, said := firstPause, time.Now(), false
+	failures, good, said := 0, time.Now(), false
 	for ctx.Err() == nil {
 		wait := longPause
 		if err := g.try(ctx, seed); err == nil {
-			pause, good, said = firstPause, time.Now(), false
+			failures, good, said = 0, time.Now(), false
 		} else {
-			wait, pause = pause, min(2*pause, longPause)
+			failures++
+			wait = backoff.Policy{First: firstPause, Max: longPause}.Delay(failures)
 			if !said && ctx.Err() == nil && time.Since(good) >= patience {
 				g.options.Logger.Warn("cannot join a gossip seed; retrying", "seed", seed, "for", time.Since(good), "error", strings.Join(strings.Fields(err.Error()), " "))
 				said = true

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/backoff"
 )
 
 // These HTTP headers and gRPC metadata keys name the leadership that a call is meant for.
@@ -36,7 +37,7 @@ func (t *Table) call(ctx context.Context, scope string, try func(*row) (again bo
 		ctx, cancel = context.WithTimeout(ctx, patience)
 		defer cancel()
 	}
-	for pause := minPause; t.life.Err() == nil; pause = min(2*pause, maxPause) {
+	for failures := 1; t.life.Err() == nil; failures++ {
 		r, _, err := t.look(scope)
 		if r != nil {
 			var again bool
@@ -44,8 +45,8 @@ func (t *Table) call(ctx context.Context, scope string, try func(*row) (again bo
 				return err
 			}
 		}
-		if t.await(ctx, scope, r, pause) {
-			pause = minPause
+		if t.await(ctx, scope, r, backoff.Policy{First: minPause, Max: maxPause}.Delay(failures)) {
+			failures = 1
 		}
 		if ctx.Err() != nil {
 			return fmt.Errorf("route: no leader of %q accepted the call: %v: %w", scope, err, ctx.Err()) //nolint:errorlint // the call ends by its context

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/omnirelay/leadership/internal/backoff"
 )
 
 // Pauses between rounds of killing: what is killed needs a moment to die.
@@ -40,7 +42,7 @@ func (s *Site) finish() {
 	if s.Isolation == Cgroup {
 		defer s.removeGroup() // whoever is the last of the three can
 	}
-	for pause := firstPause; ; pause = min(2*pause, lastPause) {
+	for round := 1; ; round++ {
 		if s.Isolation == Cgroup {
 			_ = os.WriteFile(s.killFile(), []byte("1"), 0) // gone: nobody is in it
 		}
@@ -50,7 +52,7 @@ func (s *Site) finish() {
 		if childless() && (s.Isolation != Cgroup || s.emptyGroup()) {
 			return
 		}
-		time.Sleep(pause)
+		time.Sleep(backoff.Policy{First: firstPause, Max: lastPause}.Delay(round))
 	}
 }
 

@@ -18,6 +18,8 @@ import (
 	"github.com/quic-go/quic-go/http3"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/omnirelay/leadership/internal/backoff"
 )
 
 // Dialing of QUIC by clients.
@@ -153,7 +155,7 @@ func (p *quicPath) try() {
 		p.conn, p.failures = (&http3.Transport{DisableCompression: true, Logger: discard}).NewClientConn(conn), 0
 		return
 	}
-	pause := min(minQUICRetry<<min(p.failures, 16), maxQUICRetry)
+	pause := backoff.Policy{First: minQUICRetry, Max: maxQUICRetry}.Delay(p.failures + 1)
 	if p.failures == 0 && p.ctx.Err() == nil {
 		p.o.Logger.Info("no HTTP/3; using HTTP/2", "addr", p.o.Address, "error", err, "again", pause)
 	}
