@@ -190,7 +190,7 @@ func (l *admitting) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &admitted{Conn: Quiet(conn), visitor: l.admission.enter(conn.RemoteAddr(), func() { _ = conn.Close() })}, nil
+	return &admitted{Conn: conn, visitor: l.admission.enter(conn.RemoteAddr(), func() { _ = conn.Close() })}, nil
 }
 
 func (l *admitting) Close() error {

@@ -295,3 +295,8 @@ func (rt *RoundTripper) Close() error {
 	rt.CloseIdleConnections()
 	return nil
 }
+
+// Quiet returns conn unchanged.
+//
+// Deprecated: Use the connection directly.
+func Quiet(conn net.Conn) net.Conn { return conn }
