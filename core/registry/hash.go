@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
 
@@ -10,7 +11,36 @@ import (
 // hashRecord hashes the fields of a record in a fixed order. Texts are prefixed with their length, so
 // that different records never have the same encoding.
 func hashRecord(r *core.Record) []byte {
-	b := make([]byte, 0, 512) // enough for most records
+	b := appendTexts(appendCommonFields(make([]byte, 0, 512), r), r.Why, r.Subject) // enough for most records
+	if r.Address != "" {
+		b = appendTexts(b, r.Address)
+	}
+	sum := sha256.Sum256(b)
+	return sum[:]
+}
+
+// hasFormat1Hash reports whether a record has the hash that release a59a86e gave it. That release had
+// no addresses, and hashed why and subject after their names, and only if they were set.
+func hasFormat1Hash(r *core.Record) bool {
+	b := appendCommonFields(make([]byte, 0, 512), r)
+	if r.Why != "" {
+		b = appendTexts(b, "why", r.Why)
+	}
+	if r.Subject != "" {
+		b = appendTexts(b, "subject", r.Subject)
+	}
+	sum := sha256.Sum256(b)
+	return r.Address == "" && bytes.Equal(sum[:], r.Hash)
+}
+
+// endsFormat1 reports whether a record with a format 1 hash is the one that leaderd import appends.
+// Its successor is the first record with the current hash.
+func endsFormat1(r *core.Record) bool {
+	return core.EventKind(r.Kind) == core.EventRegistrarMoved && r.Reason == core.ReasonMoved
+}
+
+// appendCommonFields appends the fields that every release hashes in the same way.
+func appendCommonFields(b []byte, r *core.Record) []byte {
 	b = appendNumbers(b, r.Seq, r.Revision, uint64(r.Ordinal), uint64(r.Kind))
 	b = appendTexts(b, r.Scope, r.ScopeKind)
 	b = appendNumbers(b, uint64(len(r.Labels)))
@@ -21,12 +51,7 @@ func hashRecord(r *core.Record) []byte {
 	b = appendNumbers(b, r.Session, r.Term, r.Fence)
 	b = appendTexts(b, r.Reason, r.CorrelationId, r.Actor)
 	b = appendNumbers(b, uint64(r.WallNs), uint64(r.IssuedWallNs))
-	b = appendTexts(b, string(r.PrevHash), r.Why, r.Subject)
-	if r.Address != "" {
-		b = appendTexts(b, r.Address)
-	}
-	sum := sha256.Sum256(b)
-	return sum[:]
+	return appendTexts(b, string(r.PrevHash))
 }
 
 func appendNumbers(b []byte, numbers ...uint64) []byte {

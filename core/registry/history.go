@@ -148,16 +148,23 @@ func (h *History) AfterSeq(seq uint64, limit int) (records []*core.Record, ok bo
 }
 
 // VerifyChain checks that records are unmodified and consecutive, and that the first one follows
-// prev unless prev is nil.
+// prev unless prev is nil. It also accepts the records that were imported from release a59a86e.
 func VerifyChain(prev *core.Record, records []*core.Record) error {
+	prevIsOld := prev != nil && hasFormat1Hash(prev)
 	for _, r := range records {
-		if !bytes.Equal(r.Hash, hashRecord(r)) {
+		isOld := !bytes.Equal(r.Hash, hashRecord(r))
+		if isOld && !hasFormat1Hash(r) {
 			return fmt.Errorf("audit record %d: its hash does not match its content", r.Seq)
 		}
 		if prev != nil && (r.Seq != prev.Seq+1 || !bytes.Equal(r.PrevHash, prev.Hash)) {
 			return fmt.Errorf("audit record %d does not follow record %d", r.Seq, prev.Seq)
 		}
-		prev = r
+		// Some edits of why and subject turn a record into a valid one of the other formula with the
+		// same hash. So the formula may change only once, at the import.
+		if prev != nil && isOld != (prevIsOld && !endsFormat1(prev)) {
+			return fmt.Errorf("audit record %d or %d: its hash does not match its content", prev.Seq, r.Seq)
+		}
+		prev, prevIsOld = r, isOld
 	}
 	return nil
 }
