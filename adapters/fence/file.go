@@ -28,7 +28,7 @@ type File struct {
 }
 
 // OpenFile opens the file of high-water marks at path, and creates it if it does not exist. It refuses a damaged file
-// and a file that another process has open.
+// and a file that another process has open. A file of release a59a86e gets the current format at the first save.
 //
 // Deleting the file lets stale leaders in, unless [Options.Registry] is also set.
 func OpenFile(path string) (*File, error) {
@@ -54,7 +54,11 @@ func OpenFile(path string) (*File, error) {
 	}
 	if err != nil {
 		_ = lock.Close()
-		return nil, fmt.Errorf("fence: cannot use the high-water marks in %s: %w; restore the file, or delete it and set Options.Registry", path, err)
+		remedy := "restore the file, or delete it and set Options.Registry"
+		if errors.Is(err, errUnknownFormat) {
+			remedy = "use a newer release, and do not delete the file"
+		}
+		return nil, fmt.Errorf("fence: cannot use the high-water marks in %s: %w; %s", path, err, remedy)
 	}
 	return f, nil
 }
@@ -111,8 +115,11 @@ func formatFile(marks map[string]uint64) []byte {
 	return fmt.Appendf(nil, "%08x %s\n", crc32.Checksum(body, castagnoli), body)
 }
 
-// parseFile reads what formatFile wrote, and nothing else.
+// parseFile reads what formatFile wrote, or a file of release a59a86e, and nothing else.
 func parseFile(data []byte) (marks map[string]uint64, err error) {
+	if rest, named := bytes.CutPrefix(data, []byte(namedFormat)); named {
+		return parseNamedFormat(rest)
+	}
 	_, body, _ := bytes.Cut(data, []byte(" "))
 	if json.Unmarshal(body, &marks) != nil || marks == nil || !bytes.Equal(formatFile(marks), data) {
 		return nil, errors.New("the file is damaged or has another format")

@@ -61,15 +61,16 @@ func FuzzAuthority(f *testing.F) {
 	})
 }
 
-// A file of marks is what formatFile writes, or it is refused.
+// A file of marks is what formatFile writes or has the earlier format, or it is refused.
 func FuzzMarksFile(f *testing.F) {
 	f.Add(formatFile(nil))
 	f.Add(formatFile(map[string]uint64{"a": 1, "shard/mesh.demo/07": MaxFence}))
 	f.Add([]byte("00000000 null\n"))
 	f.Add([]byte(`{"a":5,"a":6}`))
+	f.Add(format1File())
 	f.Fuzz(func(t *testing.T, data []byte) {
 		marks, err := parseFile(data)
-		if err == nil && !bytes.Equal(formatFile(marks), data) {
+		if err == nil && !bytes.HasPrefix(data, []byte(namedFormat)) && !bytes.Equal(formatFile(marks), data) {
 			t.Fatalf("%v is written as %q, and was read from %q", marks, formatFile(marks), data)
 		}
 	})
