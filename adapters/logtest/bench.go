@@ -65,9 +65,12 @@ func caught(part func()) (err error) {
 	return nil
 }
 
-// perform runs a case within its time.
+// hangAfter ends a case that never finishes. It says nothing about speed: every call has its own time limit.
+const hangAfter = 10 * time.Minute
+
+// perform runs a case.
 func (b *bench) perform(run func(*bench)) error {
-	within := caseWithin
+	within := hangAfter
 	if long() {
 		within *= 10
 	}

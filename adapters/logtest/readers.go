@@ -95,7 +95,7 @@ func (h *history) checkpoint(size int, keep uint64) {
 	h.sizes[at] = size
 	h.mu.Unlock()
 	snap := &store.Snapshot{Index: at, Term: h.lead.Term, Chain: h.lead.Chain, Data: pattern(at, size)}
-	h.must(&store.Call{Timeout: caseWithin, Checkpoint: &store.Checkpoint{Term: h.lead.Term, Snapshot: snap, TrimTo: at - min(at, keep)}})
+	h.must(&store.Call{Timeout: bulkTimeout, Checkpoint: &store.Checkpoint{Term: h.lead.Term, Snapshot: snap, TrimTo: at - min(at, keep)}})
 }
 
 // follow reads until ctx has ended and the end of the log is reached.
@@ -170,7 +170,7 @@ func limits(b *bench) {
 	}
 
 	snap := &store.Snapshot{Index: w.lead.Last, Term: 1, Chain: w.lead.Chain, Data: pattern(w.lead.Last, largeSnapshot())}
-	w.must(&store.Call{Timeout: caseWithin, Checkpoint: &store.Checkpoint{Term: 1, Snapshot: snap, TrimTo: w.lead.Last}})
+	w.must(&store.Call{Timeout: bulkTimeout, Checkpoint: &store.Checkpoint{Term: 1, Snapshot: snap, TrimTo: w.lead.Last}})
 	if log := w.log(); len(log.entries) > 0 || !proto.Equal(log.snapshot, snap) {
 		failf("behind a snapshot of all, %d entries; the snapshot has %d bytes of %d", len(log.entries), len(log.snapshot.GetData()), len(snap.Data))
 	}

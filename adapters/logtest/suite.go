@@ -87,8 +87,8 @@ func largeSnapshot() int {
 	return 20 << 20
 }
 
-// caseWithin bounds one case; the long version has ten times as much.
-const caseWithin = 60 * time.Second
+// bulkTimeout is the time limit of a call that writes a large snapshot.
+const bulkTimeout = 60 * time.Second
 
 // cases are the contract. Those with a server do something to it, or to the network.
 var cases = []struct {
