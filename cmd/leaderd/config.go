@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/omnirelay/leadership/adapters/config"
+	"github.com/omnirelay/leadership/adapters/node"
 )
 
 func newConfigCommand() *cobra.Command {
@@ -61,4 +62,13 @@ func writeGaps(out io.Writer, gaps []config.Gap) {
 		}
 		fmt.Fprintln(out, timed("total", g.Sum))
 	}
+}
+
+// loadConfig reads a configuration and checks the files that it names.
+func loadConfig(path string) (*config.Config, error) {
+	c, err := config.Load(path, os.Environ())
+	if err != nil {
+		return nil, err
+	}
+	return c, node.Check(c)
 }

@@ -7,19 +7,14 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
-	"time"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc/grpclog"
 
-	"github.com/omnirelay/leadership/adapters/commandline"
-	"github.com/omnirelay/leadership/adapters/config"
+	"github.com/omnirelay/leadership/adapters/node"
+	"github.com/omnirelay/leadership/adapters/node/allstores"
 	"github.com/omnirelay/leadership/adapters/telemetry"
 )
-
-// handOverWithin bounds a shutdown: what is not handed over by then is led anew
-// when the session expires.
-const handOverWithin = 10 * time.Second
 
 func newServeCommand() *cobra.Command {
 	var path string
@@ -29,7 +24,7 @@ func newServeCommand() *cobra.Command {
 		Long: `Runs one node, which logs to standard error. docs/configuration.md lists the settings.
 
 SIGTERM or SIGINT stops the node after it has handed over its scopes and the registrar role, which may take
-up to ` + handOverWithin.String() + `. SIGHUP reloads the configuration and logs which changes need a restart.`,
+up to ` + node.HandoverTimeout.String() + `. SIGHUP reloads the configuration and logs which changes need a restart.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			reload := make(chan os.Signal, 1)
@@ -45,7 +40,15 @@ up to ` + handOverWithin.String() + `. SIGHUP reloads the configuration and logs
 			for _, w := range c.Warnings() {
 				logger.Warn("questionable setting", "problem", w.String())
 			}
-			return serve(cmd.Context(), c, logger.With("node", c.NodeID), func(n *node) { n.reload(cmd.Context(), reload, path, &level) })
+			n, err := node.Start(cmd.Context(), c, node.WithLogger(logger), node.WithStore(allstores.Open))
+			if err != nil {
+				return err
+			}
+			return serve(cmd.Context(), n, reload, func() {
+				if err := reloadFile(n, path, &level); err != nil {
+					logger.Error("cannot reload the configuration; the previous one stays active", "node", c.NodeID, "error", err)
+				}
+			})
 		},
 	}
 	cmd.Flags().StringVar(&path, "config", "", "configuration file")
@@ -60,32 +63,28 @@ func quietLibraries(logger *slog.Logger) {
 	grpclog.SetLoggerV2(grpclog.NewLoggerV2(io.Discard, lines, lines))
 }
 
-// serve runs the node until ctx ends, and then hands over before it stops. beside runs with it.
-func serve(ctx context.Context, c *config.Config, logger *slog.Logger, beside func(n *node)) error {
-	n, err := newNode(c, logger)
+// serve runs the node until ctx ends or the node fails. It calls reload for each signal on hangup.
+func serve(ctx context.Context, n *node.Node, hangup <-chan os.Signal, reload func()) error {
+	for {
+		select {
+		case <-hangup:
+			reload()
+		case <-n.Done():
+			return n.Err()
+		case <-ctx.Done():
+			return n.Close()
+		}
+	}
+}
+
+// reloadFile applies the configuration file at path to the node and to the log level.
+func reloadFile(n *node.Node, path string, level *slog.LevelVar) error {
+	c, err := loadConfig(path)
 	if err != nil {
 		return err
 	}
-	if err := n.start(); err != nil {
+	if err := n.Reload(c); err != nil {
 		return err
 	}
-	defer n.close()
-	go beside(n)
-	logger.Info("started", "http", c.Listeners.HTTP, "grpc", c.Listeners.GRPC, "peer", c.Listeners.Peer, "version", commandline.Version())
-	select {
-	case err := <-n.failed:
-		return err
-	case <-ctx.Done():
-	}
-	logger.Info("handing over")
-	n.front.api.DismissMembers() // members go to other nodes while this one still leads
-	handOver, cancel := context.WithTimeout(context.Background(), handOverWithin)
-	defer cancel()
-	if err := n.host.Shutdown(handOver); err != nil {
-		logger.Warn("the handover did not finish; the remaining scopes fail over when this node's lease expires", "error", err)
-	} else {
-		n.leaveGossip() // only now: who leaves while its lease lives looks like a leader that is gone
-	}
-	logger.Info("stopped")
-	return nil
+	return level.UnmarshalText([]byte(c.Log.Level))
 }

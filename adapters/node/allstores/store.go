@@ -1,0 +1,52 @@
+// Package allstores opens the external store that a node's configuration names. Importing it links the clients of
+// etcd, PostgreSQL, Redis and S3.
+package allstores
+
+import (
+	"context"
+	"log/slog"
+
+	"github.com/omnirelay/leadership/adapters/config"
+	"github.com/omnirelay/leadership/adapters/node"
+	"github.com/omnirelay/leadership/adapters/stores"
+	"github.com/omnirelay/leadership/adapters/stores/etcd"
+	"github.com/omnirelay/leadership/adapters/stores/postgres"
+	"github.com/omnirelay/leadership/adapters/stores/redis"
+	"github.com/omnirelay/leadership/adapters/stores/s3"
+	corestore "github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/nodeconfig"
+)
+
+// Open makes one attempt to open the configured store. Pass it to [node.WithStore].
+func Open(ctx context.Context, c *config.Config, logger *slog.Logger) (node.Store, error) {
+	s, err := open(ctx, c, logger)
+	if err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+func open(ctx context.Context, c *config.Config, logger *slog.Logger) (*stores.Log, error) {
+	r := &c.Registry
+	by, err := nodeconfig.StoreSecrets(r)
+	if err != nil {
+		return nil, corestore.Unfitf("registry.%v", err)
+	}
+	switch r.Store {
+	case config.StoreEtcd:
+		return etcd.Open(ctx, etcd.Options{
+			Endpoints: r.Etcd.Endpoints, Prefix: r.Etcd.Prefix, Username: r.Etcd.Username, Password: by.Password, TLS: by.TLS, ClusterID: c.ClusterID, Logger: logger,
+		})
+	case config.StorePostgres:
+		return postgres.Open(ctx, postgres.Options{
+			URL: r.Postgres.URL, Password: by.Password, Schema: r.Postgres.Schema, ClusterID: c.ClusterID, Logger: logger,
+		})
+	case config.StoreRedis:
+		return redis.Open(ctx, redis.Options{
+			Address: r.Redis.Address, Username: r.Redis.Username, Password: by.Password, DB: r.Redis.DB, Prefix: r.Redis.Prefix, TLS: by.TLS, ClusterID: c.ClusterID,
+		})
+	}
+	return s3.Open(ctx, s3.Options{
+		Endpoint: r.S3.Endpoint, Region: r.S3.Region, Bucket: r.S3.Bucket, Prefix: r.S3.Prefix, AccessKey: r.S3.AccessKey, SecretKey: by.Password, TLS: by.TLS, ClusterID: c.ClusterID,
+	})
+}

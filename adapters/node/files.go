@@ -1,0 +1,137 @@
+package node
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/omnirelay/leadership/adapters/commandline"
+	"github.com/omnirelay/leadership/adapters/config"
+	"github.com/omnirelay/leadership/adapters/gossip"
+	"github.com/omnirelay/leadership/adapters/signing"
+	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/internal/nodeconfig"
+)
+
+// Check opens every file that a configuration names, and checks its listeners' hosts. It reports all problems at once,
+// as [config.Problems].
+func Check(c *config.Config) error {
+	var f fileCheck
+	f.identity(c)
+	if _, err := nodeconfig.StoreSecrets(&c.Registry); err != nil {
+		key, what, _ := strings.Cut(err.Error(), ": ")
+		f.check("registry."+key, errors.New(what), "")
+	}
+	f.folder("dataDir", c.DataDir)
+	for key, address := range map[string]string{"listeners.http": c.Listeners.HTTP, "listeners.grpc": c.Listeners.GRPC, "listeners.peer": c.Listeners.Peer} {
+		f.host(key, address)
+	}
+	if c.Tokens.Keys != "" {
+		_, err := signing.ReadKeyFile(c.Tokens.Keys)
+		f.check("tokens.keys", err, hint("keys", "new", "--file", c.Tokens.Keys)+" creates one")
+	}
+	if c.Gossip.Enabled && c.Gossip.KeyFile != "" {
+		_, err := gossip.ReadKeys(c.Gossip.KeyFile)
+		f.found = append(f.found, problem("mesh.gossip.keyFile", err, hint("keys", "gossip", "new", c.Gossip.KeyFile)+" creates one")...)
+	}
+	gate, err := newGate(c, slog.New(slog.DiscardHandler))
+	if f.check("access", err, ""); err == nil {
+		gate.Authenticator.Close()
+	}
+	if len(f.found) > 0 {
+		return c.Locate(f.found)
+	}
+	return nil
+}
+
+// hint is a command of omnirelay that can be pasted where this one was typed.
+func hint(args ...string) string { return "`" + commandline.Here("omnirelay", args...) + "`" }
+
+// fileCheck collects problems with the files that settings name.
+type fileCheck struct{ found config.Problems }
+
+// check reports err, if there is one, as a problem with the setting below mesh.leadership.
+func (f *fileCheck) check(key string, err error, want string) {
+	f.found = append(f.found, problem("mesh.leadership."+key, err, want)...)
+}
+
+func problem(key string, err error, want string) config.Problems {
+	if err == nil {
+		return nil
+	}
+	return config.Problems{{Key: key, What: err.Error(), Want: want}}
+}
+
+// identity checks that the certificate is good for this node.
+func (f *fileCheck) identity(c *config.Config) {
+	issue := []string{"cert", "issue", "node", c.NodeID, "--dir", filepath.Dir(c.TLS.Cert)}
+	before := len(f.found)
+	roots, err := transport.ReadRoots(c.TLS.CA)
+	f.check("tls.ca", err, "set it to the cluster's CA certificate, which "+hint("cert", "ca", c.ClusterID)+" creates")
+	_, err = os.Stat(c.TLS.Cert)
+	f.check("tls.cert", err, hint(append(issue, "--out", strings.TrimSuffix(filepath.Base(c.TLS.Cert), ".pem"))...)+" issues it")
+	_, err = os.Stat(c.TLS.Key)
+	f.check("tls.key", err, "set it to the key file that was created with the certificate")
+	if len(f.found) > before {
+		return
+	}
+	pair, err := tls.LoadX509KeyPair(c.TLS.Cert, c.TLS.Key)
+	if err != nil {
+		f.check("tls.key", fmt.Errorf("%s does not match %s: %w", c.TLS.Key, c.TLS.Cert, err), "set it to the key file that was created with the certificate")
+		return
+	}
+	f.check("tls.cert", fits(pair, roots, c), "use this node's own certificate, which "+hint(issue...)+" issues")
+}
+
+// fits reports why a certificate is not one that the other nodes take for this node.
+func fits(pair tls.Certificate, roots *x509.CertPool, c *config.Config) error {
+	who, err := transport.IdentityOf(pair.Leaf)
+	if err != nil {
+		return err
+	}
+	if want := (transport.Identity{Cluster: c.ClusterID, Kind: transport.KindNode, Name: c.NodeID}); who.URI() != want.URI() {
+		return fmt.Errorf("%s is the certificate of %s, but this node is %s", c.TLS.Cert, who.URI(), want.URI())
+	}
+	err = transport.Verify(pair, roots)
+	var unknown x509.UnknownAuthorityError
+	if errors.As(err, &unknown) {
+		return fmt.Errorf("%s was not issued by the CA in %s", c.TLS.Cert, c.TLS.CA)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", c.TLS.Cert, err)
+	}
+	return nil
+}
+
+// host checks that a listener's host is one of this machine. Its port may be in use: by the node itself.
+func (f *fileCheck) host(key, address string) {
+	host, _, _ := net.SplitHostPort(address) // it was checked
+	probe, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
+	if err != nil {
+		f.check(key, fmt.Errorf("this machine has no address %s: %w", host, errors.Unwrap(err)), "use one of its addresses, or 0.0.0.0 for all of them")
+		return
+	}
+	_ = probe.Close() // nobody has called
+}
+
+// folder checks that a folder, or the nearest above it that is there, can be written to.
+func (f *fileCheck) folder(key, path string) {
+	there := path
+	for _, err := os.Stat(there); errors.Is(err, fs.ErrNotExist) && filepath.Dir(there) != there; _, err = os.Stat(there) {
+		there = filepath.Dir(there)
+	}
+	probe, err := os.CreateTemp(there, ".check-")
+	if err != nil {
+		f.check(key, fmt.Errorf("cannot write to %s: %w", path, err), "use a directory that the node's user can write to")
+		return
+	}
+	_ = probe.Close() // nothing was written
+	_ = os.Remove(probe.Name())
+}

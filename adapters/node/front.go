@@ -1,0 +1,127 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"syscall"
+	"time"
+
+	"github.com/omnirelay/leadership/adapters/access"
+	"github.com/omnirelay/leadership/adapters/api"
+	"github.com/omnirelay/leadership/adapters/config"
+	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/core"
+)
+
+// front is what the outside calls: one service, as JSON over HTTP and as gRPC, each on
+// a port of its own, over TCP and QUIC.
+type front struct {
+	gate access.Gate
+	api  *api.Server
+
+	web  *transport.WebFront
+	grpc *transport.GRPCFront
+
+	webListeners, grpcListeners *transport.Dual
+}
+
+// closeWithin bounds how long calls under way may hold up a shutdown.
+const closeWithin = 2 * time.Second
+
+func newFront(n *Node) (f *front, err error) {
+	c := n.config
+	f = &front{}
+	if f.gate, err = newGate(c, n.logger); err != nil {
+		return nil, err
+	}
+	signer, err := newSigner(c, n.logger)
+	if err != nil {
+		return nil, fmt.Errorf("tokens.keys: %w", err)
+	}
+	o := api.Options{
+		Source: n.host, Attach: func(deliver func(core.ReplicaMessage)) (api.Attachment, error) { return n.host.Attach(deliver) },
+		Gate: f.gate, Open: c.Control.Open, Cluster: c.ClusterID, NodeID: c.NodeID, Store: c.Registry.Store, Epsilon: c.ClockDrift,
+		Others: n.addresses, Hint: n.hint, Peers: n.meshPeers, CertificateEnds: n.certificateEnds, Metrics: n.metrics, Logger: n.logger,
+		SessionsPerMember: c.Limits.SessionsPerMember, ScopesPerMember: c.Limits.ScopesPerMember, MaxStreams: c.Streams.Max, MaxBody: int64(c.Limits.RequestBytes),
+		Window: c.MaxElectionWindow, WriteTimeout: c.Streams.WriteTimeout, Heartbeat: c.Streams.Heartbeat,
+	}
+	for _, p := range c.Peers {
+		o.Reserved = append(o.Reserved, p.ID)
+	}
+	if signer != nil {
+		o.Signer, o.Keys = signer, signer.PublicJSON
+	}
+	f.api = api.New(o)
+	f.web = transport.NewWebFront(f.api.HTTPServer(), f.options(n, "h2", "http/1.1"))
+	f.grpc = transport.NewGRPCFront(f.options(n, "h2"), f.api.ServerOptions()...)
+	f.api.Register(f.grpc.Server())
+	return f, nil
+}
+
+// options of both listeners. Certificates are optional, so that a caller without one is
+// told so in words rather than by a broken connection.
+func (f *front) options(n *Node, protocols ...string) transport.FrontOptions {
+	return transport.FrontOptions{TLS: n.certificates.Server(transport.Optional, protocols...), Logger: n.logger, Limits: n.limits()}
+}
+
+// minMessageBytes is the size up to which members fill their gRPC messages, whatever limits.requestBytes says.
+const minMessageBytes = 64 << 10
+
+// limits of each listener.
+func (n *Node) limits() transport.Limits {
+	l := n.config.Limits
+	return transport.Limits{
+		Connections: l.Connections, ConnectionsPerSource: min(l.ConnectionsPerAddress, l.Connections), HandshakeTimeout: l.HandshakeTimeout,
+		MessageBytes: max(l.RequestBytes, minMessageBytes), WriteTimeout: n.config.Streams.WriteTimeout, IdleTimeout: idleTimeout(n.config.LeaseDuration),
+	}
+}
+
+// idleTimeout is after how much silence a QUIC caller counts as gone: before the lease of
+// a member that hangs on it, within what a connection bears.
+func idleTimeout(lease time.Duration) time.Duration {
+	return min(max(lease*3/4, 200*time.Millisecond), 10*time.Second)
+}
+
+func (f *front) listen(at config.Listeners) (err error) {
+	listen := transport.ListenTCP
+	if at.HTTP3 {
+		listen = transport.ListenDual
+	}
+	if f.webListeners, err = listen(at.HTTP); err != nil {
+		return notListening("listeners.http", err)
+	}
+	if f.grpcListeners, err = listen(at.GRPC); err != nil {
+		return notListening("listeners.grpc", err)
+	}
+	return nil
+}
+
+// notListening says what to do about a listener that cannot be opened.
+func notListening(key string, err error) error {
+	if errors.Is(err, syscall.EADDRINUSE) {
+		return fmt.Errorf("%s: %w; stop the program that uses this port, or configure another port", key, err)
+	}
+	return fmt.Errorf("%s: %w", key, err)
+}
+
+func (f *front) serve(ctx context.Context, n *Node) {
+	n.run(func() error { return f.web.Serve(f.webListeners) })
+	n.run(func() error { return f.grpc.Serve(f.grpcListeners) })
+	n.run(func() error { f.api.WatchHealth(ctx); return nil })
+}
+
+// close ends streams and calls, the patient way first.
+func (f *front) close() {
+	f.api.EndStreams()
+	ctx, cancel := context.WithTimeout(context.Background(), closeWithin)
+	defer cancel()
+	grpcEnded := make(chan struct{})
+	go func() {
+		defer close(grpcEnded)
+		f.grpc.Shutdown(ctx)
+	}()
+	_ = f.web.Shutdown(ctx) // what did not end in time was cut
+	<-grpcEnded
+	f.gate.Authenticator.Close()
+}

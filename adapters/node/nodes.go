@@ -1,0 +1,89 @@
+package node
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/omnirelay/leadership/adapters/peers"
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/log"
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/core/replica"
+)
+
+// followNodes lets the connections to other nodes follow the registry's table of them.
+func (n *Node) followNodes(ctx context.Context) error {
+	var seen []registry.NodeInfo
+	removed := 0
+	waits, notReady := map[core.NodeID]string{}, "starting"
+	look := time.NewTicker(time.Second) // what is waited for changes without an entry
+	defer look.Stop()
+	for {
+		changed := n.host.NodesChanged()
+		var nodes []registry.NodeInfo
+		var gone []core.NodeID
+		n.host.View(func(g *registry.Registry, _ replica.Status) {
+			nodes = g.Nodes()
+			for _, name := range g.RemovedNodes() {
+				gone = append(gone, registry.NodeIDOf(name))
+			}
+		})
+		if !slices.Equal(seen, nodes) || len(gone) != removed {
+			seen, removed = nodes, len(gone)
+			n.peers.SetNodes(peerNodes(nodes), gone)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-changed:
+		case <-look.C:
+			n.tellWaits(waits)
+			notReady = n.tellNotReady(notReady)
+		}
+	}
+}
+
+// tellNotReady logs why this node is not ready, when it is for another reason than told,
+// and returns the reason. Once it has been ready, that is an error.
+func (n *Node) tellNotReady(told string) (why string) {
+	n.host.View(func(_ *registry.Registry, s replica.Status) { why = s.NotReadyReason })
+	switch {
+	case why == told:
+	case why == "":
+		n.logger.Info("ready")
+		n.wasReady = true
+	case n.wasReady:
+		n.logger.Error("not ready: clients must use other nodes", "why", why, "todo", hint("status")+" shows which nodes answer")
+	default:
+		n.logger.Info("not ready", "why", why)
+	}
+	return why
+}
+
+// tellWaits logs, on the registrar, why a change of a node does not go on, once.
+func (n *Node) tellWaits(told map[core.NodeID]string) {
+	var nodes []registry.NodeInfo
+	var progress []log.NodeProgress
+	n.host.View(func(g *registry.Registry, s replica.Status) { nodes, progress = g.Nodes(), s.Nodes })
+	now := map[core.NodeID]string{}
+	for _, p := range progress {
+		now[p.ID] = p.Waits
+	}
+	for _, i := range nodes {
+		if why := now[i.ID]; why != "" && why != told[i.ID] {
+			n.logger.Info("a node change is waiting", "name", i.Name, "stage", i.Stage.String(), "why", why)
+		}
+	}
+	maps.Copy(told, now)
+	maps.DeleteFunc(told, func(id core.NodeID, _ string) bool { return now[id] == "" })
+}
+
+func peerNodes(nodes []registry.NodeInfo) []peers.Node {
+	all := make([]peers.Node, 0, len(nodes))
+	for _, i := range nodes {
+		all = append(all, peers.Node{ID: i.ID, Name: i.Name, Address: i.PeerAddress})
+	}
+	return all
+}

@@ -1,0 +1,243 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/omnirelay/leadership/adapters/config"
+	"github.com/omnirelay/leadership/adapters/node"
+	"github.com/omnirelay/leadership/adapters/node/allstores"
+	"github.com/omnirelay/leadership/adapters/raftlog"
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/log/external"
+	"github.com/omnirelay/leadership/core/log/raft"
+	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/core/registry"
+	corestore "github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/nodeconfig"
+)
+
+// store is an open external store.
+type store = node.Store
+
+const (
+	callWithin  = 15 * time.Second
+	bulkWithin  = 2 * time.Minute // a call that moves a whole snapshot
+	fetchesOnce = 10_000          // until the end of a log must be reached
+)
+
+// errDamaged is wrapped by what is wrong with the content of a log that was read, and
+// errUnfit by what a store says of itself: its settings, its role, or what lies in it.
+var (
+	errDamaged = errors.New("the data in the store is damaged")
+	errUnfit   = errors.New("the store is not safe to use")
+)
+
+// LoadConfigs reads the configurations of nodes, which must belong to one registry.
+func LoadConfigs(paths, environ []string) (configs []*config.Config, _ error) {
+	for _, path := range paths {
+		c, err := config.Load(path, environ)
+		if err != nil {
+			return nil, err
+		}
+		if configs = append(configs, c); c.ClusterID != configs[0].ClusterID || placeOf(c) != placeOf(configs[0]) {
+			return nil, fmt.Errorf("%s and %s belong to different registries; clusterId, peers and registry must be the same", paths[0], path)
+		}
+	}
+	return configs, nil
+}
+
+// withStore has the configured store open while use runs.
+func withStore(ctx context.Context, c *config.Config, use func(store) error) error {
+	s, err := allstores.Open(ctx, c, slog.Default())
+	if err != nil {
+		return fmt.Errorf("%s: %w", placeOf(c), err)
+	}
+	return errors.Join(use(s), s.Close())
+}
+
+// ask makes one call; every status but store.OK is an error.
+func ask(ctx context.Context, s store, c *corestore.Call) (*corestore.Reply, error) {
+	if c.Timeout = callWithin; c.Replace != nil || c.Fetch != nil {
+		c.Timeout = bulkWithin
+	}
+	reply := s.Do(ctx, c)
+	switch reply.Status {
+	case corestore.OK:
+		return reply, nil
+	case corestore.Refused:
+		return reply, fmt.Errorf("the store refused: %s", reply.Text) // nothing was changed
+	case corestore.Unfit:
+		return reply, fmt.Errorf("%w: %s", errUnfit, reply.Text)
+	}
+	return reply, fmt.Errorf("the store did not answer, so the outcome is unknown: %s", reply.Text)
+}
+
+// standingLog is a log as it was read.
+type standingLog struct {
+	registry *registry.Registry
+	trail    trailReader
+	jumpsTo  uint64 // of raft logs: the fence of a jump that was asked for and is not made yet; 0: none
+
+	// Of a log in an external store:
+	lead      *corestore.Lead
+	identity  string // of the server that answered
+	published uint64 // the number of the newest audit record there
+}
+
+// readRegistry reads a registry from whatever keeps it.
+func readRegistry(ctx context.Context, configs []*config.Config, use func(*standingLog) error) error {
+	begun := func(log *standingLog) error {
+		if log.registry.ClusterID() == "" {
+			return fmt.Errorf("%s holds no registry yet", placeOf(configs[0]))
+		}
+		return use(log)
+	}
+	if !configs[0].Registry.External() {
+		return readNodes(configs, begun)
+	}
+	return withStore(ctx, configs[0], func(s store) error {
+		log, err := readLog(ctx, s)
+		if err != nil {
+			return err
+		}
+		return begun(log)
+	})
+}
+
+// readLog reads the whole log.
+func readLog(ctx context.Context, s store) (*standingLog, error) {
+	reader := external.NewReader()
+	for range fetchesOnce {
+		reply, err := ask(ctx, s, &corestore.Call{Fetch: reader.Next()})
+		if err != nil {
+			return nil, err
+		}
+		if reply.Lead == nil {
+			return nil, errors.New("the store holds no registry: check the configuration; if all data was lost, restore a backup " + howToRestore)
+		}
+		done, err := reader.Take(reply)
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", errDamaged, err)
+		}
+		if done {
+			l := &standingLog{trail: trailOf(s), published: reply.Published}
+			l.registry, l.lead, l.identity = reader.Registry()
+			return l, nil
+		}
+	}
+	return nil, errors.New("the log grows faster than it can be read: stop the nodes first")
+}
+
+// trailOf reads the audit trail that a store keeps.
+func trailOf(s store) trailReader {
+	return func(ctx context.Context, after uint64) ([]*core.Record, error) {
+		reply, err := ask(ctx, s, &corestore.Call{Trail: &corestore.Trail{After: after, Limit: trailPage}})
+		return reply.Records, err
+	}
+}
+
+// readNodes reads the logs of nodes. The registry is that of the log which has most; the audit
+// trail is put together from all, since one may have joined late, and another have stopped early.
+func readNodes(configs []*config.Config, use func(*standingLog) error) error {
+	var audits []*raftlog.Audit
+	var jumps []*logpb.JumpFence
+	var furthest []uint64 // term and index
+	var found standingLog
+	for _, c := range configs {
+		boot, audit, err := raftlog.Read(nodeconfig.LogOptions(c, c.DataDir))
+		if err != nil {
+			return fmt.Errorf("%s: %w", c.NodeID, err)
+		}
+		defer func() { _ = audit.Close() }() // it was only read
+		g, term, index, err := raft.Read(boot)
+		if err != nil {
+			return fmt.Errorf("%s: %w", c.NodeID, err)
+		}
+		if at := []uint64{term, index}; slices.Compare(at, furthest) > 0 {
+			furthest, found.registry = at, g
+		}
+		audits, jumps = append(audits, audit), append(jumps, boot.Jump.GetJumpFence())
+	}
+	for _, j := range jumps {
+		if !found.registry.JumpedOver(j.GetAbove()) {
+			found.jumpsTo = max(found.jumpsTo, j.GetTo())
+		}
+	}
+	found.trail = func(_ context.Context, after uint64) (next []*core.Record, err error) {
+		for _, audit := range audits {
+			records, failed := audit.Records(after, trailPage)
+			if len(records) > 0 && (len(next) == 0 || records[0].Seq < next[0].Seq) {
+				next = records
+			}
+			err = errors.Join(err, failed)
+		}
+		return next, err
+	}
+	return use(&found)
+}
+
+// replaceLog puts the registry of a log in the place of what the store holds, relocated as move says. The audit
+// records behind log.published are those of more, which may be nil, and then the registry's own. Until all are
+// there the log is closed, with meanwhile as the reason.
+func replaceLog(ctx context.Context, s store, log *standingLog, move registry.Relocation, more trailReader, meanwhile string) (*corestore.Lead, error) {
+	move.Actor, move.CorrelationID, move.WallNs = operator(), randomID(), time.Now().UnixNano()
+	t := &trail{after: log.published, page: more, newest: relocate(log.registry, move)}
+	replace, err := external.Replacement(log.registry, log.lead, log.identity, log.published)
+	if err != nil {
+		return nil, err
+	}
+	lead, published := replace.Lead, log.published
+	lead.Closed = meanwhile
+	if _, err := ask(ctx, s, &corestore.Call{Replace: replace}); err != nil {
+		return nil, err
+	}
+	_, err = t.each(ctx, func(records []*core.Record) error {
+		_, err := ask(ctx, s, &corestore.Call{Publish: &corestore.Publish{Term: lead.Term, After: published, Records: records}})
+		published = records[len(records)-1].Seq
+		return err
+	})
+	if err == nil {
+		_, err = ask(ctx, s, &corestore.Call{Close: &corestore.Close{Guard: new(corestore.PositionOf(lead))}}) // without a reason it opens
+	}
+	return lead, err
+}
+
+// placeOf names where the registry of a configuration lies, for people: it holds no
+// password.
+func placeOf(c *config.Config) string {
+	r := &c.Registry
+	switch r.Store {
+	case config.StoreEtcd:
+		return fmt.Sprintf("etcd at %s, prefix %s", strings.Join(slices.Sorted(slices.Values(r.Etcd.Endpoints)), " "), r.Etcd.Prefix)
+	case config.StorePostgres:
+		u, _ := url.Parse(r.Postgres.URL) // it was checked
+		return fmt.Sprintf("postgres at %s, schema %s", u.Host+u.Path, r.Postgres.Schema)
+	case config.StoreRedis:
+		return fmt.Sprintf("redis at %s, database %d, prefix %s", r.Redis.Address, r.Redis.DB, r.Redis.Prefix)
+	case config.StoreS3:
+		return fmt.Sprintf("s3 at %s, bucket %s, prefix %s", r.S3.Endpoint, r.S3.Bucket, r.S3.Prefix)
+	}
+	var ids []string
+	for _, p := range c.Peers {
+		ids = append(ids, p.ID)
+	}
+	slices.Sort(ids)
+	return "raft of " + strings.Join(ids, " ")
+}
+
+// othersThan are the peers that none of the configurations is of.
+func othersThan(configs ...*config.Config) (names []string) {
+	for _, p := range configs[0].Peers {
+		if !slices.ContainsFunc(configs, func(c *config.Config) bool { return c.NodeID == p.ID }) {
+			names = append(names, p.ID)
+		}
+	}
+	return names
+}
