@@ -1,0 +1,152 @@
+package auditdb
+
+import (
+	"os"
+	"slices"
+	"time"
+
+	"github.com/omnirelay/leadership/core"
+)
+
+const (
+	// The file stops growing when the disk has less free space than reserveBytes or an eighth of its size.
+	reserveBytes = 128 << 20
+	// minBytes is the size that the file may always have.
+	minBytes = 512 << 10
+	// maxShedBytes bounds the blocks that Shed keeps, because it holds them in memory.
+	maxShedBytes = 32 << 20
+	// maxDropBlocks bounds the blocks that one transaction drops.
+	maxDropBlocks = 512
+	// keepDamaged is how long a damaged file is kept for inspection.
+	keepDamaged = 7 * 24 * time.Hour
+)
+
+// spare returns the disk's free space above the reserve, which may be negative, and the reserve.
+func (d *DB) spare() (spare, reserve int64) {
+	free, total := d.space(d.o.Dir)
+	if total <= 0 { // unknown
+		return d.o.MaxBytes, 0
+	}
+	reserve = min(reserveBytes, total/8)
+	return free - reserve, reserve
+}
+
+// limit returns the size that the file may have now. The caller holds mu.
+func (d *DB) limit() int64 {
+	spare, _ := d.spare()
+	size := int64(0)
+	if d.file != nil {
+		size = d.file.size()
+	}
+	return min(d.o.MaxBytes, max(minBytes, size+max(0, spare)))
+}
+
+// evict drops the oldest blocks, up to about size bytes, because the file has reached limit.
+func (d *DB) evict(size, limit int64) (dropped bool, err error) {
+	n, err := d.dropOldest(func(s summary) bool {
+		more := size > 0
+		size -= int64(s.size + len(s.terms))
+		return more
+	})
+	if limit < d.o.MaxBytes {
+		d.dropped += n
+	}
+	return n > 0, err
+}
+
+// dropOldest drops blocks from the start of the trail while drop returns true, and returns the number of their
+// records. It never drops the newest block.
+func (d *DB) dropOldest(drop func(summary) bool) (records uint64, err error) {
+	var c change
+	err = d.file.summaries(1, false, func(s summary) error {
+		if len(c.remove) == maxDropBlocks || d.file.extent.nearest(s.last+1, false) == 0 || !drop(s) {
+			return errStop
+		}
+		c.remove, c.extent, records = append(c.remove, s.first), d.file.extent.from(s.last+1), records+s.last-s.first+1
+		return nil
+	})
+	if err != nil || records == 0 {
+		return 0, err
+	}
+	return records, d.file.commit(c)
+}
+
+// expire drops records from before cutoff at the start of the trail, except for the newest record. It reports whether
+// more of them may remain.
+func (d *DB) expire(cutoffNs int64) (more bool, err error) {
+	if n, err := d.dropOldest(func(s summary) bool { return s.maxWallNs < cutoffNs }); n > 0 || err != nil {
+		return err == nil, err
+	}
+	records, _, err := d.file.blockOf(d.file.extent.nearest(1, false))
+	if err != nil || len(records) < 2 || records[0].WallNs >= cutoffNs {
+		return false, err
+	}
+	keep := slices.IndexFunc(records, func(r *core.Record) bool { return r.WallNs >= cutoffNs })
+	if keep < 0 {
+		keep = len(records) - 1
+	}
+	blocks, err := encodeBlocks(records[keep:])
+	if err != nil {
+		return false, err
+	}
+	return false, d.file.commit(change{remove: []uint64{records[0].Seq}, put: blocks, extent: d.file.extent.from(records[keep].Seq)})
+}
+
+// Shed frees disk space and reports whether it could. It first deletes files that were moved aside. Otherwise it
+// replaces the file with one that holds at most the newer half of the records. Shed itself needs no free space.
+func (d *DB) Shed() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.closed {
+		return false
+	}
+	if os.Remove(d.path(damagedName)) == nil {
+		return true
+	}
+	if d.stopSalvage(); os.Remove(d.path(oldName)) == nil {
+		return true
+	}
+	if err := d.open(); err != nil || d.file.size() <= minBytes {
+		return false
+	}
+	// A bbolt file never shrinks, so the blocks to keep wait in memory while the file is deleted.
+	before, room := d.file.extent, min(d.file.used/3, maxShedBytes)
+	var keep []block
+	_ = d.file.summaries(before.Last, true, func(s summary) error { // damage only shortens what is kept
+		b, err := d.file.block(s)
+		if err != nil || room <= 0 {
+			return errStop
+		}
+		b.body, b.terms = slices.Clone(b.body), slices.Clone(b.terms)
+		keep, room = append(keep, b), room-int64(s.size+len(s.terms))
+		return nil
+	})
+	slices.Reverse(keep)
+	d.closeFile()
+	if err := os.Remove(d.path(FileName)); err != nil {
+		d.report(err)
+		return false
+	}
+	d.known = Extent{}
+	err := d.open()
+	for some := range slices.Chunk(keep, 64) {
+		if err != nil {
+			break
+		}
+		c := change{put: some, extent: d.file.extent}
+		for _, b := range some {
+			c.extent = c.extent.with(b.first, b.last)
+		}
+		if err = d.file.commit(c); err != nil {
+			d.closeFile()
+		}
+	}
+	d.report(err)
+	dropped := before.Last - before.First + 1 - before.Missing()
+	for _, b := range keep {
+		dropped -= b.last - b.first + 1
+	}
+	d.dropped += dropped
+	d.o.Logger.Warn("the disk is nearly full, so old audit records were dropped; free disk space or enlarge the volume", "records", dropped)
+	return true
+}
