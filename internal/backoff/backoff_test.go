@@ -10,8 +10,8 @@ import (
 
 func TestDelayDoublesUpToTheMaximum(t *testing.T) {
 	p := Policy{First: time.Second, Max: 5 * time.Second}
-	for failures, seconds := range map[int]time.Duration{-1: 1, 0: 1, 1: 1, 2: 2, 3: 4, 4: 5, 35: 5, 64: 5, math.MaxInt: 5} {
-		if got := p.Delay(failures); got != seconds*time.Second {
+	for failures, seconds := range map[int]int{-1: 1, 0: 1, 1: 1, 2: 2, 3: 4, 4: 5, 35: 5, 64: 5, math.MaxInt: 5} {
+		if got := p.Delay(failures); got != time.Duration(seconds)*time.Second {
 			t.Errorf("Delay(%d) = %v, want %d s", failures, got, seconds)
 		}
 	}
