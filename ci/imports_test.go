@@ -60,7 +60,7 @@ var rooms = []room{
 		why: "settings are read and checked before anything they configure exists; access and gossip declare their own"},
 	{path: "adapters/raftlog", may: []string{"core", "core/logpb", "core/store", "core/log", "adapters/disk"}, tests: []string{"core/registry", "core/replica"},
 		why: "a log is opened and tested without the loop that drives it"},
-	{path: "adapters/internal/auditdb", may: []string{"core", "core/registry", "adapters/disk"}, tests: []string{"core/logpb"},
+	{path: "adapters/internal/auditdb", may: []string{"core", "core/registry", "adapters/disk", "adapters/internal/auditquery"}, tests: []string{"core/logpb"},
 		why: "the audit file is expendable, so it must not depend on the log or the network"},
 	{path: "adapters/stores", may: []string{"core/store"}, tests: []string{"core"},
 		why: "the calls on a store are made in one place, whatever server answers"},

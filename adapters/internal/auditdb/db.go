@@ -161,8 +161,7 @@ func (d *DB) report(err error) {
 	}
 }
 
-// Extent returns the range of stored records.
-func (d *DB) Extent() (e Extent) {
+func (d *DB) extent() (e Extent) {
 	_ = d.read(func(v view) error { // a closed trail is empty
 		e = v.extent
 		return nil
@@ -199,10 +198,11 @@ func (d *DB) Stats() (s Stats) {
 		if d.file != nil {
 			s.Bytes = d.file.size()
 		}
-		return v.summaries(1, false, func(first summary) error {
-			s.Oldest = time.Unix(0, first.minWallNs)
-			return errStop
-		})
+		ns, err := v.oldestWallNs()
+		if ns != 0 {
+			s.Oldest = time.Unix(0, ns)
+		}
+		return err
 	})
 	return s
 }

@@ -6,14 +6,16 @@ import (
 	"fmt"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 )
 
 const (
-	// PageRecords and PageBytes bound the records that one [Peer.Fetch] returns.
-	PageRecords = 4096
-	PageBytes   = 1 << 20
+	// A page for a peer ends with the block that takes it to pageRecords or pageBytes.
+	pageRecords = 4096
+	pageBytes   = 1 << 20
 )
 
 // Peer is another copy of the trail.
@@ -24,20 +26,29 @@ type Peer struct {
 }
 
 // Preceding returns a page of consecutive records that ends with the record before-1, or none if that is not stored.
-func (d *DB) Preceding(ctx context.Context, before uint64) ([]*core.Record, error) {
-	e := d.Extent()
-	if !e.holds(before - 1) {
+func (d *DB) Preceding(before uint64) (records []*core.Record, err error) {
+	if before < 2 {
 		return nil, nil
 	}
-	a, err := d.Query(ctx, Query{Before: before, Newest: true, Limit: PageRecords, MaxBytes: PageBytes})
-	if err != nil {
-		return nil, err
-	}
-	start := len(a.Records)
-	for ; start > 0 && a.Records[start-1].Seq == before-1; before-- {
-		start--
-	}
-	return a.Records[start:], nil
+	size := 0
+	err = d.read(func(v view) error {
+		return v.summaries(before-1, true, func(s summary) error {
+			if s.last < before-1 || size >= pageBytes || len(records) >= pageRecords {
+				return errStop
+			}
+			block, err := v.records(s)
+			if err != nil {
+				return err
+			}
+			block = block[:before-s.first]
+			for _, r := range block {
+				size += proto.Size(r)
+			}
+			records, before = append(block, records...), s.first
+			return nil
+		})
+	})
+	return records, err
 }
 
 // wanted returns the ranges to ask peers for, newest first. Each ends just before a stored record. The range before

@@ -161,7 +161,7 @@ func (r *refiller) step(ctx context.Context, now time.Time) {
 // catchUp restores the end of the trail from the registry. An idle node would otherwise have no stored record against
 // which to verify a peer's records. It leaves new records to the log for one step.
 func (r *refiller) catchUp() {
-	e := r.db.Extent()
+	e := r.db.extent()
 	last, waited := e.nearest(e.Last, true), r.recent
 	next := r.sources.Recent(last, 1)
 	if r.recent = 0; len(next) == 0 {
@@ -173,7 +173,7 @@ func (r *refiller) catchUp() {
 }
 
 func (r *refiller) fromRegistry(_ context.Context, before uint64) ([]*core.Record, error) {
-	records := r.sources.Recent(before-1-min(before-1, PageRecords), PageRecords)
+	records := r.sources.Recent(before-1-min(before-1, pageRecords), pageRecords)
 	records = slices.DeleteFunc(slices.Clone(records), func(r *core.Record) bool { return r.Seq >= before })
 	if n := len(records); n == 0 || records[n-1].Seq != before-1 { // the registry is still replaying its log
 		return nil, nil

@@ -126,3 +126,12 @@ func (v view) newest() (*core.Record, error) {
 	_, r, err := v.blockOf(v.extent.nearest(v.extent.Last, true))
 	return r, err
 }
+
+// oldestWallNs returns the time of the oldest stored record, or 0.
+func (v view) oldestWallNs() (ns int64, err error) {
+	err = v.summaries(1, false, func(s summary) error {
+		ns = s.minWallNs
+		return errStop
+	})
+	return ns, err
+}
