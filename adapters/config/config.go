@@ -46,6 +46,7 @@ type Config struct {
 	SnapshotEntries   uint64        `yaml:"snapshotEntries" in:"100 to 10000000"`
 
 	Registry  Registry  `yaml:"registry"`
+	Audit     Audit     `yaml:"audit"`
 	Listeners Listeners `yaml:"listeners"`
 	TLS       TLS       `yaml:"tls"`
 	Peers     []Peer    `yaml:"peers"`
@@ -187,6 +188,7 @@ func Default() Config {
 		RebalanceInterval:  Interval(core.DefaultRebalanceInterval),
 		SnapshotEntries:    core.DefaultSnapshotEntries,
 		Registry:           Registry{Store: StoreRaft},
+		Audit:              Audit{MaxSize: defaultAuditSize, MaxAge: Off},
 		Listeners:          Listeners{HTTP3: true},
 		Limits: Limits{Connections: 4096, ConnectionsPerAddress: 2048, StreamsPerCaller: 128, RequestsPerSecond: 200, Burst: 400,
 			SessionsPerMember: 4, HandshakeTimeout: 5 * time.Second, RequestBytes: 64 << 10, ScopesPerMember: core.DefaultScopesPerMember},
@@ -220,6 +222,9 @@ func (c *Config) derive() {
 	}
 	if !c.written("formationMembers") {
 		c.FormationMembers = uint32(len(c.Peers))
+	}
+	if c.Registry.External() && c.Registry.Store != StorePostgres && !c.written("audit.maxSize") {
+		c.Audit.MaxSize = smallStoreAuditSize
 	}
 	c.Registry.derive(c.ClusterID)
 	if !c.read.written(gossipKey + ".enabled") {

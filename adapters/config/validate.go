@@ -24,6 +24,7 @@ func (c *Config) problems() (found Problems) {
 	}
 	c.judgeBounds(j)
 	c.judgePeers(j)
+	c.Audit.judge(j.below("audit"))
 	c.Access.judge(j.below("access"), c.ClusterID)
 	c.declare(j)
 	if len(found) == 0 {
@@ -109,7 +110,9 @@ func (c *Config) judgeTiming(j judge) {
 
 // Warnings returns the problems that do not keep a node from starting. The Config must come from [Load].
 func (c *Config) Warnings() (found Problems) {
-	judge{rootKey, &found}.check("maxElectionWindow", c.shortWindow())
+	j := judge{rootKey, &found}
+	j.check("maxElectionWindow", c.shortWindow())
+	c.warnOfMemberScopes(j)
 	return c.Locate(found)
 }
 

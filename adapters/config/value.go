@@ -25,6 +25,8 @@ func setText(v reflect.Value, text string) (err error) {
 		*to, err = parseDuration(text)
 	case *Interval:
 		*to, err = parseInterval(text)
+	case *Size:
+		*to, err = parseSize(text)
 	case *core.Epsilon:
 		*to, err = parseDrift(text)
 	case *Scope:

@@ -55,6 +55,11 @@ mesh:
       #   accessKey: mesh
       #   secretKeyFile: s3-secret
 
+    # The oldest audit records are dropped at either limit. See docs/audit.md.
+    audit:
+      maxSize: 384MiB
+      maxAge: off
+
     listeners:             # the three addresses are required
       http: 127.0.0.1:7411
       grpc: 127.0.0.1:7412

@@ -103,6 +103,8 @@ func typeName(t reflect.Type) string {
 		return "duration"
 	case t == reflect.TypeFor[config.Interval]():
 		return "duration or `off`"
+	case t == reflect.TypeFor[config.Size]():
+		return "size"
 	case t == reflect.TypeFor[core.Epsilon]():
 		return "percentage"
 	case t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Struct:
