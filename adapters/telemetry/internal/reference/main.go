@@ -45,6 +45,7 @@ See [observability](observability/README.md) for scrape settings, alerts and a d
 // sections are the tables of the page. A metric belongs to the last one whose prefix it has.
 var sections = []struct{ prefix, heading string }{
 	{"mesh_leadership_", "## Elections, nodes and API"},
+	{"mesh_leadership_audit_", "## Audit trail\n\nThese metrics describe the stored [audit trail](audit.md): the node's own file, or the trail in the external store."},
 	{"mesh_leadership_store_", "## External store\n\nThese metrics exist only if `registry.store` is not `raft`."},
 	{"mesh_gossip_", "## Gossip\n\nThese metrics are 0 on a node that does not gossip."},
 }
@@ -93,6 +94,7 @@ func reference() (string, error) {
 		View: func(f func(*registry.Registry, replica.Status)) { f(g, replica.Status{}) },
 	})
 	m.WatchGossip(func() gossip.Stats { return gossip.Stats{} })
+	m.WatchAudit(func() telemetry.AuditStats { return telemetry.AuditStats{Oldest: time.Now()} })
 	m.Request("/metrics", http.StatusOK)
 	scrape := httptest.NewRecorder()
 	m.Handler().ServeHTTP(scrape, &http.Request{})
