@@ -23,7 +23,7 @@ import (
 	"github.com/omnirelay/leadership/wire/nodewire"
 )
 
-// maxInbound connections of one node are served at once: its two, and those whose end has not been noticed
+// maxInbound connections of one node are served at once: its two, one for audit records, and those whose end has not been noticed
 // yet. One more ends the oldest.
 const maxInbound = 8
 
@@ -37,7 +37,7 @@ func (p *Peers) Serve(l net.Listener, limits transport.Limits) {
 	ctx, cancel := context.WithCancel(p.ctx)
 	defer cancel()
 	context.AfterFunc(ctx, func() { _ = l.Close() })
-	config := p.o.Certificates.Server(transport.Required, Protocol)
+	config := p.o.Certificates.Server(transport.Required, Protocol, auditProtocol)
 	for {
 		switch conn, err := l.Accept(); {
 		case errors.Is(err, net.ErrClosed):
@@ -64,6 +64,10 @@ func (p *Peers) serve(ctx context.Context, conn *tls.Conn) {
 	}
 	defer p.leave(from, conn.NetConn())
 	transport.ProveConn(conn.NetConn())
+	if conn.ConnectionState().NegotiatedProtocol == auditProtocol {
+		p.serveAudit(conn, in)
+		return
+	}
 	go func() {
 		defer cancel()
 		for ctx.Err() == nil {

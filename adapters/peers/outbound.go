@@ -16,6 +16,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/transport"
 	corelog "github.com/omnirelay/leadership/core/log"
+	"github.com/omnirelay/leadership/internal/backoff"
 	"github.com/omnirelay/leadership/wire/nodepb"
 	"github.com/omnirelay/leadership/wire/nodewire"
 )
@@ -101,7 +102,7 @@ func (out *outbound) run(ctx context.Context) {
 // pause grows from MinReconnect to MaxReconnect, less up to a fifth: nodes that lost a peer together do not
 // come back together.
 func pause(failures int) time.Duration {
-	d := min(transport.MinReconnect<<min(failures, 8), transport.MaxReconnect)
+	d := backoff.Policy{First: transport.MinReconnect, Max: transport.MaxReconnect}.Delay(failures + 1)
 	return d - rand.N(d/5)
 }
 
@@ -115,7 +116,7 @@ func (out *outbound) exchange(ctx context.Context, send func(context.Context, *t
 	defer end(nil)
 	context.AfterFunc(ctx, func() { _ = raw.Close() })
 	o := &out.peers.o
-	conn := tls.Client(transport.Quiet(raw), o.Certificates.Client(out.Name, Protocol))
+	conn := tls.Client(raw, o.Certificates.Client(out.Name, Protocol))
 	in := bufio.NewReader(conn)
 	_ = conn.SetReadDeadline(time.Now().Add(deadAfter)) // the next read tells of a closed connection
 	if _, err := protodelim.MarshalTo(conn, &nodepb.Hello{ClusterId: o.ClusterID, From: uint64(o.Self), To: uint64(out.ID), Address: out.peers.address}); err != nil {

@@ -2,7 +2,8 @@
 //
 // Each node keeps one connection to each other one, by mutual TLS, and only sends on it; node.proto has the
 // protocol. A snapshot gets a connection of its own, so that heartbeats do not wait behind it. Any
-// message may be lost: the protocols above repeat what matters.
+// message may be lost: the protocols above repeat what matters. Missing audit records are fetched on separate
+// connections; audit.proto has that protocol.
 package peers
 
 import (
@@ -74,6 +75,7 @@ type Peers struct {
 	inbound  map[core.NodeID][]net.Conn // oldest first
 	known    map[core.NodeID]Node       // as configuration or registry said last
 	removed  map[core.NodeID]bool
+	audit    AuditPages // nil until ServeAudit
 
 	ctx    context.Context
 	cancel context.CancelFunc
