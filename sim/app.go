@@ -61,12 +61,14 @@ func (a *app) changed(c *lease.MemberChange) {
 	switch c.Kind {
 	case lease.ChangeGained:
 		m.w.tracef(c.Token.Scope, "%s gains %s under fence %d", m.processName(), c.Token.Scope, c.Token.Fence)
+		m.w.gained(m, c.Token)
 		a.known = append(a.known, c.Token)
 		if len(a.known) > maxKnown {
 			a.known = a.known[1:]
 		}
 	case lease.ChangeLost:
 		m.w.tracef(c.Token.Scope, "%s loses %s under fence %d: %s", m.processName(), c.Token.Scope, c.Token.Fence, c.Reason)
+		m.w.lostScope(m, c.Token, c.Reason)
 		if c.Reason == lease.ReasonInsisted {
 			a.rest(c.Token.Scope, m.w.scenario.Workload.FinishMax.D())
 		}

@@ -18,6 +18,9 @@ type conn struct {
 	life    int // incarnation of the member's process
 	replica *replica
 	era     int // incarnation of the replica's process
+
+	// What an sdkClient knows: the replica has answered, or has closed the connection.
+	answered, closed bool
 }
 
 // attach connects a member to a replica.
@@ -39,7 +42,8 @@ func (w *World) attach(m *member, r *replica) {
 
 // current reports whether the member still uses this connection.
 func (c *conn) current() bool {
-	return c.member.up && c.member.conn == c && c.member.incarnation == c.life
+	m := c.member
+	return m.up && m.incarnation == c.life && (m.conn == c || c.w.sla != nil && slices.Contains(c.w.sla.clientOf(c).former, c))
 }
 
 // toReplica sends a member's message.
@@ -47,10 +51,18 @@ func (c *conn) toReplica(m core.MemberMessage) {
 	if m.Keepalive != nil {
 		defer c.w.network.renewing(m.Keepalive.Session)()
 	}
+	c.traceToReplica("sent", m)
+	if c.w.sla != nil {
+		c.w.sla.clientOf(c).sent(c, m)
+	}
 	c.w.network.send(c.member.at, c.replica.at, func() {
-		if !c.replica.up || c.replica.incarnation != c.era {
+		if !c.replica.up || c.replica.incarnation != c.era || c.w.sla != nil && c.replica.conns[c.id] == nil {
+			if c.w.sla != nil {
+				c.w.sla.clientOf(c).closedByNode(c) // a TCP reset, or an ICMP port-unreachable reply
+			}
 			return
 		}
+		c.traceToReplica("delivered", m)
 		d := &c.w.digest
 		d.words(uint64(c.w.now), uint64(c.id), 5)
 		if m.Keepalive != nil {
@@ -69,9 +81,14 @@ func (c *conn) toMember(m core.ReplicaMessage) {
 	if m.Ack != nil {
 		defer c.w.network.renewing(m.Ack.Session)()
 	}
+	c.traceToMember("sent", m)
 	c.w.network.send(c.replica.at, c.member.at, func() {
 		if !c.current() {
 			return
+		}
+		c.traceToMember("delivered", m)
+		if c.w.sla != nil {
+			c.w.sla.clientOf(c).heard(c)
 		}
 		d := &c.w.digest
 		d.words(uint64(c.w.now), uint64(c.id), 6)
@@ -102,7 +119,7 @@ func (c *conn) detach() { c.end(false) }
 func (c *conn) end(broken bool) {
 	r := c.replica
 	ending := log.Input{Detached: c.id}
-	if broken && c.w.gossip.on() {
+	if broken && (c.w.gossip.on() || c.w.sla != nil && c.w.sla.TCP) {
 		ending = log.Input{Broken: c.id}
 	}
 	c.w.network.send(c.member.at, r.at, func() {
@@ -116,6 +133,12 @@ func (c *conn) end(broken bool) {
 // replicaDied makes the member reconnect when the notice that its replica ended arrives; that
 // may be lost.
 func (c *conn) replicaDied() {
+	if r := c.w.sla; r != nil {
+		if r.TCP {
+			r.clientOf(c).closedByNode(c)
+		}
+		return
+	}
 	if c.w.network.chance(200) {
 		return
 	}

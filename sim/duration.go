@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"time"
+
+	"github.com/omnirelay/leadership/sim/internal/document"
 )
 
 // Duration is a time.Duration that scenario files write like "1.5s".
@@ -28,3 +30,22 @@ const (
 	ms  = time.Millisecond
 	sec = time.Second
 )
+
+// MarshalJSON writes the delays like "1.5ms".
+func (q Quality) MarshalJSON() ([]byte, error) {
+	return json.Marshal(struct {
+		DelayMin, DelayMax    Duration
+		Loss, Duplicate, Late int
+		LateMax               Duration
+	}{Duration(q.DelayMin), Duration(q.DelayMax), q.Loss, q.Duplicate, q.Late, Duration(q.LateMax)})
+}
+
+// UnmarshalJSON reads delays like "1.5ms", or as numbers of nanoseconds.
+func (q *Quality) UnmarshalJSON(b []byte) error {
+	d, err := document.Parse("network.json", b)
+	if err != nil {
+		return err
+	}
+	d.Decode(q)
+	return d.Err()
+}

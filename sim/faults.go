@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -88,14 +87,4 @@ func Faults() []string {
 	}
 	slices.Sort(names)
 	return names
-}
-
-func (f FaultRate) check() error {
-	if faults[f.Fault] == nil {
-		return fmt.Errorf("faults: no fault is named %q; want one of %v", f.Fault, Faults())
-	}
-	if f.Every <= 0 || f.Min < 0 || f.Max < f.Min {
-		return fmt.Errorf("faults: %s: every %v, min %v, max %v; want every > 0 and 0 <= min <= max", f.Fault, f.Every.D(), f.Min.D(), f.Max.D())
-	}
-	return nil
 }

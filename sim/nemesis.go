@@ -35,6 +35,9 @@ func (n *nemesis) schedule(f FaultRate) {
 		}
 		d := f.Min.D() + time.Duration(n.rng.Int64N(int64(f.Max-f.Min)+1))
 		n.w.tracef("", "fault: %s for up to %v", f.Fault, d)
+		if t := n.w.trace; t != nil && t.timeline != nil {
+			t.timeline.injected(f.Fault, min(d, n.left()))
+		}
 		faults[f.Fault](n, d)
 		n.w.healthChanged()
 		n.schedule(f)

@@ -109,6 +109,8 @@ func (n *network) chanceOf(rng *rand.Rand, perMille int) bool {
 
 func (n *network) way(from, to endpoint) time.Duration { return n.ways[int(from)*n.size+int(to)] }
 
+func (n *network) setWay(from, to endpoint, d time.Duration) { n.ways[int(from)*n.size+int(to)] = d }
+
 func (n *network) delay(from, to endpoint) time.Duration {
 	if n.chance(n.quality.Late) {
 		n.mishaps++

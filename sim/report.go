@@ -52,9 +52,13 @@ type Stats struct {
 	// from gossip.
 	SplitBrains  map[string]int
 	Observations int
-	// Failovers are the times for which a scope that had a leader had none, accurate to
-	// sampleEvery.
+	// Failovers has one entry for each time that a scope lost its leader to a fault: the time from the fault until
+	// a member gained the scope under a higher fence. Handovers are not included.
 	Failovers []time.Duration
+	// Unended counts the failovers that had not ended when the run did.
+	Unended int
+	// Probes counts how often each coverage probe was reached.
+	Probes map[string]int
 
 	vacatedBy map[string]string
 }
@@ -120,6 +124,13 @@ func (s *Stats) Add(o *Stats) {
 	}
 	s.Observations += o.Observations
 	s.Failovers = append(s.Failovers, o.Failovers...)
+	s.Unended += o.Unended
+	if s.Probes == nil {
+		s.Probes = map[string]int{}
+	}
+	for probe, n := range o.Probes {
+		s.Probes[probe] += n
+	}
 }
 
 // Causes lists the causes of elections, sorted.

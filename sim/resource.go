@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"time"
 
@@ -43,6 +44,12 @@ func (r *resource) receive(e effect) {
 	}
 	r.marks[e.scope] = e.fence
 	r.w.stats.EffectsApplied++
+	if t := r.w.trace; t != nil {
+		t.write(r.w.now, e.scope, fmt.Sprintf("%s accepts an effect on %s under fence %d", r.name, e.scope, e.fence))
+	}
+	if r.w.sla != nil {
+		r.w.sla.effectAccepted(e)
+	}
 	r.w.checks.noStaleEffect.Applied(r.w.now, r.name, e.scope, e.fence)
 }
 

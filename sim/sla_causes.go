@@ -1,0 +1,173 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/omnirelay/leadership/core/log"
+)
+
+// Cause is a kind of fault whose failover time [Deployment.Measure] measures.
+type Cause struct{ Name, About string }
+
+// Causes lists all causes.
+func Causes() []Cause {
+	all := make([]Cause, len(slaCauses))
+	for i, c := range slaCauses {
+		all[i] = c.Cause
+	}
+	return all
+}
+
+type slaCause struct {
+	Cause
+	inject func(r *slaRun) (repair func())
+}
+
+var slaCauses = []slaCause{
+	{Cause{"leader-killed", "A leader's process is killed."}, (*slaRun).killLeader},
+	{Cause{"leader-paused", "A leader's process is paused."}, (*slaRun).pauseLeader},
+	{Cause{"leader-isolated", "A leader is cut off from the network."}, func(r *slaRun) func() { return r.cutOff(r.hitLeader().at) }},
+	{Cause{"registrar-killed", "The registrar is killed as a leader resigns."}, (*slaRun).killRegistrar},
+	{Cause{"registrar-silent", "The registrar's host vanishes as a leader resigns."}, func(r *slaRun) func() {
+		return r.cutOff(r.w.nemesis.registrar().at)
+	}},
+	{Cause{"leader-and-registrar", "The hosts of a leader and of the registrar vanish together."}, func(r *slaRun) func() {
+		return r.cutOff(r.hitLeader().at, r.w.nemesis.registrar().at)
+	}},
+	{Cause{"zone-lost", "All nodes and members in a leader's zone vanish."}, (*slaRun).loseZone},
+	{Cause{"slow-disk", "The registrar's disk, or the external store, becomes slow as a leader resigns."}, (*slaRun).slowDisk},
+	{Cause{"rolling-restart", "Each node in turn shuts down and restarts as a leader resigns."}, (*slaRun).restartNext},
+	{Cause{"handover", "A leader resigns, and nothing fails."}, func(*slaRun) func() { return func() {} }},
+}
+
+const (
+	// slowSync is the mean time of a write to a slow disk, unless ten ordinary writes take longer.
+	slowSync = 500 * ms
+	// slowFor is how long a disk stays slow, unless a lease is longer.
+	slowFor = 2 * sec
+	// restartTakes is how long a node is down during a rolling restart.
+	restartTakes = sec
+	// shutdownWithin is how long leaderd waits for another registrar when it shuts down.
+	shutdownWithin = 10 * sec
+)
+
+// hitLeader picks the leader of a random scope as a victim.
+func (r *slaRun) hitLeader() *member {
+	m := r.leaders[r.anyScope()].member
+	r.victims[m] = true
+	return m
+}
+
+func (r *slaRun) killLeader() func() {
+	m := r.hitLeader()
+	r.w.tracef(m.member, "%s is killed", m.processName())
+	m.kill()
+	return m.boot
+}
+
+func (r *slaRun) pauseLeader() func() {
+	m := r.hitLeader()
+	r.w.tracef(m.member, "%s is paused", m.processName())
+	m.pause(slaForever)
+	return func() {
+		m.paused, m.owed = false, false
+		m.wake()
+	}
+}
+
+func (r *slaRun) killRegistrar() func() {
+	registrar := r.w.nemesis.registrar()
+	r.w.nemesis.crash(registrar)
+	return registrar.boot
+}
+
+// cutOff cuts all links between some machines and the rest.
+func (r *slaRun) cutOff(machines ...endpoint) (repair func()) {
+	net := r.w.network
+	var links [][2]endpoint
+	for other := range endpoint(net.size) {
+		if !slices.Contains(machines, other) {
+			for _, at := range machines {
+				links = append(links, bothWays(at, other)...)
+			}
+		}
+	}
+	for _, at := range machines {
+		r.w.tracef("", "%s is cut off", r.nameOf(at))
+	}
+	for _, l := range links {
+		net.cut(l[0], l[1])
+	}
+	return func() {
+		for _, l := range links {
+			net.mend(l[0], l[1])
+		}
+	}
+}
+
+func (r *slaRun) nameOf(at endpoint) string {
+	if int(at) < r.Nodes {
+		return r.w.replicas[at].name
+	}
+	return r.w.members[int(at)-r.Nodes].processName()
+}
+
+func (r *slaRun) loseZone() func() {
+	zone := r.zoneOf(r.hitLeader().at)
+	var machines []endpoint
+	for at := range endpoint(r.Nodes + r.Members) {
+		if r.zoneOf(at) == zone {
+			machines = append(machines, at)
+		}
+	}
+	for _, m := range r.w.members {
+		if r.zoneOf(m.at) == zone {
+			r.victims[m] = true
+		}
+	}
+	return r.cutOff(machines...)
+}
+
+func (r *slaRun) slowDisk() func() {
+	d := r.w.nemesis.registrar().disk
+	setSync := func(mean time.Duration) {
+		if r.w.store != nil {
+			r.w.store.serveMax = mean * 3 / 2
+		} else {
+			d.syncMin, d.syncMax = mean/2, mean*3/2
+		}
+	}
+	setSync(max(slowSync, 10*r.Sync))
+	r.busy++
+	r.w.after(max(slowFor, r.LeaseDuration), func() {
+		setSync(r.Sync)
+		r.busy--
+	})
+	return func() {}
+}
+
+// restartNext restarts the next node as leaderd does: a registrar hands the log over before it exits.
+func (r *slaRun) restartNext() func() {
+	node, deadline := r.w.replicas[r.injected%r.Nodes], r.w.now+int64(shutdownWithin)
+	node.receive(log.Input{HandOver: true})
+	r.busy++
+	var exit func()
+	exit = func() {
+		if node.status.IsRegistrar && r.Nodes > 1 && r.w.now < deadline {
+			r.w.after(ms, exit)
+			return
+		}
+		r.w.tracef(node.name, "shuts down")
+		for _, c := range sortedConns(node.conns) {
+			r.clientOf(c).closedByNode(c)
+		}
+		node.kill()
+		r.w.after(restartTakes, func() {
+			node.boot()
+			r.busy--
+		})
+	}
+	exit()
+	return func() {}
+}

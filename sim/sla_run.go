@@ -1,0 +1,225 @@
+package sim
+
+import (
+	"io"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/lease"
+	"github.com/omnirelay/leadership/core/log"
+)
+
+// slaRun drives a world in which nothing fails or restarts by itself. It injects one fault at a time into a healthy
+// cluster, and waits for the effects of the new leaders.
+type slaRun struct {
+	*Deployment
+	w       *World
+	rng     *rand.Rand
+	clients []sdkClient // by member
+
+	leaders  map[string]slaLeader // by scope: the member that last gained it
+	accepted map[string]uint64    // by scope: the highest fence under which an effect was accepted
+	injected int
+	deposed  int
+
+	// The state of the current fault.
+	victims map[*member]bool
+	waiting map[string]uint64 // scopes without a working leader, and the fence that they lost
+	endedAt int64             // when the last scope left waiting
+	busy    int               // parts of the fault that are still under way and end by themselves
+}
+
+type slaLeader struct {
+	member *member
+	fence  uint64
+}
+
+const (
+	// slaForever is longer than any measurement.
+	slaForever = 10 * 365 * 24 * time.Hour
+	// slaClockPPM is the rate error of ordinary clocks.
+	slaClockPPM = 100
+	// zoneRTT is the longest round trip within one of several zones.
+	zoneRTT = 500 * time.Microsecond
+	// slaPoll is how often a run tests what it waits for. Gaps are timed exactly, whatever its value.
+	slaPoll = 25 * ms
+)
+
+func newSLARun(d *Deployment, seed uint64, out io.Writer) *slaRun {
+	w := newWorld(Options{Seed: seed, Scenario: d.scenario(), Log: d.Log})
+	if out != nil {
+		w.trace = &trace{out: out}
+	}
+	r := &slaRun{Deployment: d, w: w, rng: w.source("sla"), clients: make([]sdkClient, d.Members),
+		leaders: map[string]slaLeader{}, accepted: map[string]uint64{}}
+	w.sla = r
+	for i, m := range w.members {
+		m.standing = stands{}
+		r.clients[i] = sdkClient{m: m, order: r.rng.Perm(d.Nodes), rng: r.rng}
+	}
+	for from := range endpoint(w.network.size) {
+		for to := range endpoint(w.network.size) {
+			if a, b := r.zoneOf(from), r.zoneOf(to); a != b || a == noZone {
+				w.network.setWay(from, to, (d.RTT-d.nearRTT())/2)
+			}
+		}
+	}
+	w.begin()
+	w.nemesis.over = true
+	return r
+}
+
+func (d *Deployment) nearRTT() time.Duration {
+	if d.Zones == 1 {
+		return d.RTT
+	}
+	return min(d.RTT, zoneRTT)
+}
+
+func (d *Deployment) scenario() Scenario {
+	s := baseline("sla", "one fault after another")
+	s.Replicas, s.Members, s.Scopes, s.Resources, s.Subscribers = d.Nodes, d.Members, d.Scopes, 1, 0
+	s.Duration, s.SafetyOnly, s.Workload, s.RebalanceInterval = Duration(slaForever), true, Workload{}, -1
+	s.TTL, s.Epsilon, s.Clocks = Duration(d.LeaseDuration), d.ClockDrift, Clocks{MaxPPM: slaClockPPM}
+	s.Patience = Duration(slaForever) // sdkClient decides when a member changes its node
+	s.ElectionTimeout, s.HeartbeatInterval = Duration(d.ElectionTimeout), Duration(d.HeartbeatInterval)
+	s.FormationMembers, s.SnapshotEntries, s.ViewBytes, s.Gossip.FastScopes = d.Members, d.SnapshotEntries, 0, d.FastScopes
+	s.Network = Quality{DelayMin: d.nearRTT() * 45 / 100, DelayMax: d.nearRTT() * 55 / 100}
+	s.SyncMin, s.SyncMax = Duration(d.Sync/2), Duration(d.Sync*3/2)
+	s.Store.ServeMin, s.Store.ServeMax = s.SyncMin, s.SyncMax
+	return s
+}
+
+// noZone is the zone of the guarded resource and of an external store, which survive the loss of any zone.
+const noZone = -1
+
+func (r *slaRun) zoneOf(at endpoint) int {
+	switch i := int(at); {
+	case i < r.Nodes:
+		return i % r.Zones
+	case i < r.Nodes+r.Members:
+		return (i - r.Nodes) % r.Zones
+	}
+	return noZone
+}
+
+func (r *slaRun) configureReplica(c *log.Config) { c.MaxElectionWindow = r.MaxElectionWindow }
+
+func (r *slaRun) configureMember(c *lease.MemberConfig) {
+	c.Weight, c.Manual, c.RenewalLead, c.Backoff = 1, true, r.RenewalLeadTime, r.ElectionBackoff
+}
+
+// gained makes a new leader act at once.
+func (r *slaRun) gained(m *member, t core.Token) {
+	if had := r.leaders[t.Scope]; t.Fence > had.fence {
+		r.lost(had.member, core.Token{Scope: t.Scope, Fence: had.fence}) // if it has not noticed that yet
+		r.leaders[t.Scope] = slaLeader{m, t.Fence}
+	}
+	m.app.send(effect{scope: t.Scope, fence: t.Fence})
+}
+
+// lost counts a leader that the current fault deposed without hitting it. Its scope becomes part of the gap.
+func (r *slaRun) lost(m *member, t core.Token) {
+	if _, known := r.waiting[t.Scope]; r.waiting != nil && !known && r.leaders[t.Scope] == (slaLeader{m, t.Fence}) {
+		r.deposed++
+		r.waiting[t.Scope] = t.Fence
+	}
+}
+
+func (r *slaRun) effectAccepted(e effect) {
+	r.accepted[e.scope] = e.fence
+	if lost, known := r.waiting[e.scope]; known && e.fence > lost {
+		delete(r.waiting, e.scope)
+		r.endedAt = r.w.now
+	}
+}
+
+// await runs the world until a condition holds, and reports whether it did in time.
+func (r *slaRun) await(holds func() bool) bool {
+	for end := r.w.now + int64(r.Patience()); !r.w.over && r.w.now < end; {
+		if holds() {
+			return true
+		}
+		r.w.playTo(r.w.now + int64(slaPoll))
+	}
+	return false
+}
+
+// renewedSince reports whether every member that the fault did not hit has had a keepalive acknowledged that it sent
+// after an instant.
+func (r *slaRun) renewedSince(at int64) bool {
+	return !slices.ContainsFunc(r.w.members, func(m *member) bool {
+		return !r.victims[m] && (!m.up || m.core.Until(m.now()) <= m.clock.At(at).Add(r.ClockDrift.Shrink(m.ttl)))
+	})
+}
+
+// settle waits until all nodes are ready and every scope has a working leader, and then for a random time, so that
+// faults hit at any point between two keepalives and two heartbeats.
+func (r *slaRun) settle() bool {
+	since := r.w.now
+	healthy := func() bool { return r.renewedSince(since) && r.nodesReady() && r.allLed() }
+	for range 10 {
+		if !r.await(healthy) {
+			return false
+		}
+		r.w.playTo(r.w.now + r.rng.Int64N(int64(core.KeepaliveInterval(r.LeaseDuration))) + r.rng.Int64N(int64(r.HeartbeatInterval)))
+		if !r.w.over && healthy() {
+			return true
+		}
+	}
+	return false
+}
+
+func (r *slaRun) nodesReady() bool {
+	registrar := r.w.nemesis.registrar()
+	return registrar.status.TermOpen && !slices.ContainsFunc(r.w.replicas, func(o *replica) bool {
+		return !o.up || !o.status.Ready || o.status.RaftTerm != registrar.status.RaftTerm
+	})
+}
+
+func (r *slaRun) allLed() bool {
+	for scope, l := range r.leaders {
+		if t, ok := l.member.believes(scope); !ok || t.Fence != r.accepted[scope] {
+			return false
+		}
+	}
+	return len(r.leaders) == r.Scopes
+}
+
+// inject injects one fault and returns its gap. The fault lasts until every scope has a working leader again and all
+// other members have renewed their leases despite it. It is then repaired.
+func (r *slaRun) inject(c *slaCause) (gap time.Duration, ended bool) {
+	began := r.w.now
+	r.victims, r.waiting = map[*member]bool{}, map[string]uint64{}
+	r.w.tracef("", "fault: %s", c.Name)
+	repair := c.inject(r)
+	r.injected++
+	for scope, l := range r.leaders {
+		if r.victims[l.member] {
+			r.waiting[scope] = l.fence
+		}
+	}
+	if len(r.victims) == 0 {
+		r.resignOne()
+	}
+	if !r.await(func() bool { return len(r.waiting) == 0 && r.busy == 0 && r.renewedSince(began) }) {
+		return 0, false
+	}
+	gap = time.Duration(r.endedAt - began)
+	r.w.tracef("", "the fault is repaired; the gap was %v", gap)
+	r.victims, r.waiting = nil, nil
+	repair()
+	return gap, true
+}
+
+func (r *slaRun) anyScope() string { return r.w.scenario.scopeName(r.rng.IntN(r.Scopes)) }
+
+// resignOne makes one leader resign. A fault that hits no leader is timed by how long it delays that handover.
+func (r *slaRun) resignOne() {
+	scope := r.anyScope()
+	l := r.leaders[scope]
+	r.waiting[scope] = l.fence
+	l.member.act(func(core.Time) { l.member.app.giveUp(core.Token{Scope: scope, Fence: l.fence}) })
+}
