@@ -17,8 +17,11 @@ type checks struct {
 
 	chronicle *check.Chronicle
 	reference reference
-	heardAt   map[core.SessionID]int64 // when a keepalive last reached a replica
-	suspected map[uint64]int64         // by fence: when its leadership ended on suspicion
+	mirrors   []mirror                   // by replica
+	holders   map[string][]*member       // by scope: the members that held it after their latest step
+	owners    map[core.SessionID]*member // the members that have sent a keepalive for a session
+	heardAt   map[core.SessionID]int64   // when a keepalive last reached a replica
+	suspected map[uint64]int64           // by fence: when its leadership ended on suspicion
 
 	exclusive     *check.ExclusiveLease  // nil when clocks may break their promise
 	holder        *check.HolderIsLeader  // likewise
@@ -59,7 +62,8 @@ const orderTimeout = 20 * time.Second
 
 func newChecks(w *World, stopAt []check.Property) *checks {
 	c := &checks{w: w, stopAt: stopAt, chronicle: check.NewChronicle(), reference: newReference(), heardAt: map[core.SessionID]int64{},
-		suspected: map[uint64]int64{}}
+		suspected: map[uint64]int64{}, holders: map[string][]*member{}, owners: map[core.SessionID]*member{},
+		mirrors: make([]mirror, w.scenario.Replicas+w.scenario.Spares)}
 	report := check.Report(c.violated)
 	c.fences = check.NewFenceMonotonic(report)
 	c.noStaleEffect = check.NewNoStaleEffect(report)

@@ -72,6 +72,9 @@ func (c *checks) booted(at int64, r *replica) {
 		newest = r.disk.last.Seq
 	}
 	c.durable.Trail(at, r.id, newest, r.disk.auditedTo)
+	if !c.mirrors[r.id-1].intact() {
+		r.misused("has modified a scope, session or reply that earlier snapshots share")
+	}
 }
 
 func (c *checks) sent(id core.SessionID, number uint64, s core.Time, m *member) {

@@ -42,19 +42,18 @@ func (w *World) commandsSince(g *registry.Registry) (commands []*logpb.Command) 
 
 // checkOperators checks what became of the pending requests between the reference and g, and notes the
 // operators' intents.
-func (w *World) checkOperators(g *registry.Registry) {
-	ref, commands := &w.checks.reference, w.commandsSince(g)
+func (w *World) checkOperators(g *registry.Registry, scopes []registry.ScopeStatus, commands []*logpb.Command) {
+	ref := &w.checks.reference
 	next := g.Revision() == ref.revision+1 && len(commands) > 0
-	intents := map[uint64]intent{}
-	for _, s := range g.Scopes() {
+	for i := range scopes {
+		s := &scopes[i]
 		if !s.Led {
 			continue
 		}
 		t, in := s.Leader, ref.intents[s.Fence]
 		had, wasAsked := ref.asked[t.Scope]
 		cancels := slices.ContainsFunc(commands, func(c *logpb.Command) bool { return mayCancel(c, t) })
-		// After a jump the chronicle cannot name the commands of a revision.
-		in.mayBeCancelled = in.mayBeCancelled || cancels || w.relocatedAt > 0
+		in.mayBeCancelled = in.mayBeCancelled || cancels
 		switch {
 		case !wasAsked || !next:
 		case had.fence != t.Fence:
@@ -67,9 +66,8 @@ func (w *World) checkOperators(g *registry.Registry) {
 		if in.placed && s.Ask != nil && s.Ask.Reason == core.AskRebalance && !wasAsked && s.Ask.Since-t.IssuedAtWall < operatorMemory {
 			w.checks.handOver.Undone(w.now, t)
 		}
-		intents[t.Fence] = in
+		ref.intents[t.Fence] = in
 	}
-	ref.intents = intents
 }
 
 // resigns reports whether the commands are one resignation of a leadership.

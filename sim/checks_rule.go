@@ -122,7 +122,7 @@ func (w *World) checkElections(g *registry.Registry, tokens []core.Token, sessio
 	}
 	switch last, in := now[former.Session], ref.intents[former.Fence]; {
 	case slices.ContainsFunc(commands, asks): // the request may have changed in the same entry
-	case !wasAsked && t.Session == former.Session && in.mayBeCancelled:
+	case !wasAsked && t.Session == former.Session && (in.mayBeCancelled || w.relocatedAt > 0): // after a jump the chronicle cannot name the commands of a revision
 	case !wasAsked && in.cancelled && canStay && resigns(commands, former.Fence) && t.IssuedAtWall-in.cancelledWall < operatorMemory:
 		w.checks.handOver.MovedAnyway(w.now, t)
 	case asked == "":
@@ -204,16 +204,15 @@ func (w *World) followAsks(scopes []registry.ScopeStatus) {
 // checkAnswered checks whether an undisturbed holder still has a scope that it was asked for
 // long ago.
 func (w *World) checkAnswered(t core.Token, a asked) {
-	for _, m := range w.members {
-		if !m.up || m.session != t.Session || m.deaf() && !a.Final {
-			continue
-		}
-		patience := 2*w.scenario.unledFor(m.ttl) + w.scenario.Workload.FinishMax.D()
-		if a.Final {
-			patience = w.scenario.unledFor(m.ttl)
-		}
-		if a.since <= w.now-int64(patience) && w.undisturbed(m) {
-			w.checks.handOver.Unanswered(w.now, t, patience)
-		}
+	m := w.memberWith(t.Session)
+	if m == nil || m.deaf() && !a.Final {
+		return
+	}
+	patience := 2*w.scenario.unledFor(m.ttl) + w.scenario.Workload.FinishMax.D()
+	if a.Final {
+		patience = w.scenario.unledFor(m.ttl)
+	}
+	if a.since <= w.now-int64(patience) && w.undisturbed(m) {
+		w.checks.handOver.Unanswered(w.now, t, patience)
 	}
 }

@@ -20,6 +20,10 @@ type health struct {
 	// registrarSince is since when that term is untouched.
 	registrarSince int64
 	unled          map[string]int64 // since when a scope that had a leader has none
+	// suspects are the scopes that may have no leader, and since which sample they have none (never: since no
+	// sample yet). It is nil if elections are not checked.
+	suspects map[string]int64
+	reach    []uint // by member: see reachOf
 	// failedOver is when the registry last replaced a leader that was in trouble, or still had
 	// time. The successor may be in trouble, too, and its lease shorter, so the time that it may
 	// take starts then.
@@ -57,6 +61,9 @@ func (w *World) healthChanged() {
 // sample checks the world at regular intervals.
 func (w *World) sample() {
 	w.measure()
+	if w.health.suspects == nil && w.checks.sla != nil {
+		w.health.suspects = map[string]int64{}
+	}
 	w.checkLiveness()
 	w.after(sampleEvery, w.sample)
 }
@@ -76,6 +83,10 @@ func (w *World) measure() {
 		if h.failedOver == nil {
 			h.failedOver = map[string]int64{}
 		}
+	}
+	h.reach = h.reach[:0]
+	for _, m := range w.members {
+		h.reach = append(h.reach, w.reachOf(m))
 	}
 	for i := range h.majorities {
 		w.measureMajority(&h.majorities[i])
@@ -135,8 +146,8 @@ func setOf(nodes []core.NodeID) (set uint) {
 
 func (w *World) measureMajority(m *majority) {
 	m.since = since(m.since, w.now, w.majorityHealthy(m.set))
-	for i, member := range w.members {
-		m.members[i] = since(m.members[i], w.now, m.since != never && w.memberHealthy(member, m.set))
+	for i, reach := range w.health.reach {
+		m.members[i] = since(m.members[i], w.now, m.since != never && m.set&^reach == 0)
 	}
 }
 
@@ -171,21 +182,25 @@ func (w *World) majorityHealthy(set uint) bool {
 	return true
 }
 
-// memberHealthy reports whether nothing in the world keeps the member from leading.
-func (w *World) memberHealthy(m *member, set uint) bool {
+// reachOf returns the set of replicas that a member can reach. It is empty if anything else in the world
+// keeps the member from leading.
+func (w *World) reachOf(m *member) (set uint) {
 	if !m.up || m.paused || m.slow > 0 || m.closing {
-		return false
+		return 0
 	}
 	if most, live := w.scenario.Limits.Sessions, w.checks.reference.sessions; most > 0 && len(live) >= most && !live[m.session] {
-		return false // there is no room for it yet
-	}
-	for i, r := range w.replicas {
-		if set&(1<<i) != 0 && !w.network.open(m.at, r.at) {
-			return false
-		}
+		return 0 // there is no room for it yet
 	}
 	// It does not matter whether gossip calls it dead, since its keepalives are heard.
-	return !w.checks.reference.cordoned[m.member] && w.gossip.untouched(m)
+	if w.checks.reference.cordoned[m.member] || !w.gossip.untouched(m) {
+		return 0
+	}
+	for i, r := range w.replicas {
+		if w.network.open(m.at, r.at) {
+			set |= 1 << i
+		}
+	}
+	return set
 }
 
 func termOf(r *replica) term { return term{r.id, r.incarnation, r.status.RaftTerm} }
@@ -257,91 +272,6 @@ func (w *World) healthyTerm() term {
 	return best
 }
 
-// checkLiveness checks for what should have happened by now.
-func (w *World) checkLiveness() {
-	if w.checks.bounded != nil {
-		w.checks.bounded.Check(w.now)
-	}
-	if w.checks.splitBrain != nil {
-		w.checks.splitBrain.Check(w.now)
-	}
-	if w.checks.sla == nil {
-		return
-	}
-	w.checkHandOver()
-	for _, name := range w.checks.reference.names {
-		s, led := w.checks.reference.scopes[name], w.led(name)
-		since, within := w.owedSince(name, s)
-		w.checks.sla.Sample(w.now, name, led, since, within)
-		w.health.timeFailover(w, name, led)
-	}
-}
-
-// timeFailover measures how long a scope that had a leader has none.
-func (h *health) timeFailover(w *World, scope string, led bool) {
-	if h.unled == nil {
-		h.unled = map[string]int64{}
-	}
-	since, known := h.unled[scope]
-	switch {
-	case led && known && since > 0:
-		w.stats.Failovers = append(w.stats.Failovers, time.Duration(w.now-since))
-		h.unled[scope] = 0
-	case led:
-		h.unled[scope] = 0
-	case known && since == 0:
-		h.unled[scope] = w.now
-	}
-}
-
-// led reports whether a running process believes that it leads the scope.
-func (w *World) led(scope string) bool {
-	for _, m := range w.members {
-		if _, ok := m.believes(scope); ok {
-			return true
-		}
-	}
-	return false
-}
-
-// owedSince is since when the scope should have a leader, and within which time: since a
-// majority is untouched, and a member that can reach it stands for the scope. A leader that
-// is in trouble but still heard keeps the scope: the time counts from its last keepalive, or
-// from the end of its trouble.
-func (w *World) owedSince(name string, s *declared) (since int64, within time.Duration) {
-	if s.retiring {
-		return never, 0
-	}
-	owed := never
-	for _, maj := range w.health.majorities {
-		for i, m := range w.members {
-			at, lease := max(maj.members[i], m.standsChangedAt), w.scenario.unledFor(m.ttl)
-			if ready := m.app.readyAt[name]; ready == never {
-				at = never
-			} else if at != never {
-				at = max(at, ready)
-			}
-			if at != never && m.standing.selects(s.spec) && (owed == never || at+int64(lease) < owed+int64(within)) {
-				owed, within = at, lease
-			}
-		}
-	}
-	leader, led := w.checks.reference.leaders[name]
-	well := w.wellSince(leader.Session)
-	switch {
-	case owed == never:
-		return never, 0
-	case led && well == never:
-		owed = max(owed, w.checks.heardAt[leader.Session])
-	case led:
-		owed = max(owed, well)
-	}
-	if led {
-		within = max(within, w.scenario.unledFor(w.checks.reference.ttls[leader.Session]))
-	}
-	return max(owed, s.since, w.health.failedOver[name], w.health.troubled), within
-}
-
 // termOpened notes whether a fault or a request ended the previous term. If neither did, it
 // reports the change.
 func (w *World) termOpened(r *replica) {
@@ -360,13 +290,24 @@ func (w *World) termOpened(r *replica) {
 // wellSince is since when the process with the session is untouched and can reach an
 // untouched majority; never: it is not, or cannot.
 func (w *World) wellSince(id core.SessionID) int64 {
+	if m := w.memberWith(id); m != nil {
+		return w.memberWellSince(m)
+	}
+	return never
+}
+
+func (w *World) memberWellSince(m *member) int64 {
 	well := never
-	for i, m := range w.members {
-		if m.up && m.session == id {
-			for _, maj := range w.health.majorities {
-				well = min(well, maj.members[i])
-			}
-		}
+	for i := range w.health.majorities {
+		well = min(well, w.health.majorities[i].members[m.index])
 	}
 	return well
+}
+
+// memberWith returns the running member that has the session; nil: none.
+func (w *World) memberWith(id core.SessionID) *member {
+	if m := w.checks.owners[id]; m != nil && m.up && m.session == id {
+		return m
+	}
+	return nil
 }

@@ -31,7 +31,9 @@ type member struct {
 	slow            int // faults that slow it
 	app             app
 	standing        stands
-	standsChangedAt int64      // when that changed last
+	standsChangedAt int64 // when that changed last
+	believed        beliefs
+	named           string     // see processName
 	falsely         core.Claim // what its keepalives claim besides; zero: nothing
 }
 
@@ -72,7 +74,7 @@ func (s stands) selectors() []*logpb.Selector {
 func newMember(w *World, index int, at endpoint, rng *rand.Rand) *member {
 	m := &member{index: index, at: at, member: w.scenario.memberName(index), ttl: w.scenario.ttlOf(index)}
 	m.process = process{w: w, name: "member-" + strconv.Itoa(index+1), rng: rng, clock: w.newClock(rng)}
-	m.onEnd = m.down
+	m.onEnd, m.named = m.down, m.member+"#0"
 	if index > 0 && rng.IntN(4) == 0 {
 		m.standing = stands{shardsOnly: true}
 	}
@@ -87,7 +89,7 @@ func newMember(w *World, index int, at endpoint, rng *rand.Rand) *member {
 }
 
 // processName names one incarnation of the process.
-func (m *member) processName() string { return m.member + "#" + strconv.Itoa(m.incarnation) }
+func (m *member) processName() string { return m.named }
 
 // boot starts the next incarnation.
 func (m *member) boot() {
@@ -105,6 +107,7 @@ func (m *member) boot() {
 }
 
 func (m *member) run() {
+	m.named = m.member + "#" + strconv.Itoa(m.incarnation)
 	var err error
 	m.core, err = lease.NewMember(m.w.memberConfig(m), m.now())
 	for _, sel := range m.standing.selectors() {
@@ -140,6 +143,9 @@ func (m *member) turn() {
 	for i := range inputs {
 		m.take(now, &inputs[i])
 	}
+	if m.inbox == nil {
+		m.inbox = inputs[:0]
+	}
 	m.core.Tick(now)
 	out := m.core.TakeOutput()
 	m.noteKeepalives(now, out.Messages)
@@ -170,7 +176,9 @@ func (m *member) take(now core.Time, in *memberInput) {
 func (m *member) noteKeepalives(now core.Time, messages []core.MemberMessage) {
 	for i := range messages {
 		if k := messages[i].Keepalive; k != nil {
-			m.session = k.Session
+			if m.session != k.Session {
+				m.session, m.w.checks.owners[k.Session] = k.Session, m
+			}
 			m.w.checks.sent(k.Session, k.Number, now, m)
 			if m.falsely.Fence != 0 {
 				k.Claims = append(k.Claims[:min(len(k.Claims), core.MaxClaims-1)], m.falsely)

@@ -10,5 +10,3 @@ import (
 func sortedSessions(m map[core.SessionID]bool) []core.SessionID {
 	return slices.Sorted(maps.Keys(m))
 }
-
-func sortedTokens(m map[string]core.Token) []string { return slices.Sorted(maps.Keys(m)) }

@@ -2,6 +2,8 @@ package sim
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
@@ -43,7 +45,7 @@ type declared struct {
 
 func newReference() reference {
 	return reference{leaders: map[string]core.Token{}, scopes: map[string]*declared{}, sessions: map[core.SessionID]bool{}, ttls: map[core.SessionID]time.Duration{}, cordoned: map[string]bool{},
-		barred: map[string]bool{}, unsupported: map[string]bool{}, stands: map[core.SessionID]*sessionStands{}, asked: map[string]asked{}, led: map[leadership]bool{}}
+		barred: map[string]bool{}, unsupported: map[string]bool{}, stands: map[core.SessionID]*sessionStands{}, asked: map[string]asked{}, intents: map[uint64]intent{}, led: map[leadership]bool{}}
 }
 
 // observe compares what a replica has applied since the last call with the other replicas.
@@ -62,42 +64,101 @@ func (w *World) observe(r *replica) {
 			w.checks.agreement.Applied(w.now, r.id, e)
 		}
 	}
-	hash := g.Hash()
-	w.digest.bytes(hash[:])
+	diff, hash := w.checks.mirrors[r.id-1].update(g)
+	w.digest.bytes(hash[:16])
 	w.checks.agreement.State(w.now, r.id, revision, hash)
-	tokens, sessions := g.Tokens(), g.Sessions()
 	if revision > w.checks.reference.revision {
-		w.advance(r, g, tokens, sessions)
+		w.advance(r, g, &diff)
 	}
-	live := make([]core.SessionID, len(sessions))
-	for i := range sessions {
-		live[i] = sessions[i].ID
+	w.checkLive(r, g, &diff)
+	for _, s := range w.subscribers {
+		s.changed(r, diff.scopes)
 	}
-	w.checks.liveOnly.Registry(w.now, r.id, revision, tokens, live)
 	r.client.forget(revision)
 	r.observed = revision
 }
 
+// checkLive checks the sessions of a replica's registry, and that they include the leaders.
+func (w *World) checkLive(r *replica, g *registry.Registry, diff *difference) {
+	if !diff.sessions && len(diff.scopes) == 0 {
+		return
+	}
+	live := g.SessionsAfter(0, core.MaxSessions)
+	var leaders []core.Token
+	add := func(scope string) {
+		if t, led := g.Token(scope); led {
+			leaders = append(leaders, t)
+		}
+	}
+	for _, scope := range diff.scopes {
+		add(scope)
+	}
+	if diff.ended {
+		for _, sc := range g.State().Scopes {
+			if _, found := slices.BinarySearch(live, core.SessionID(sc.Leader)); !found {
+				add(sc.Spec.Id)
+			}
+		}
+	}
+	w.checks.liveOnly.Registry(w.now, r.id, g.Revision(), leaders, live)
+}
+
 // advance moves the reference to a revision that r is the first to reach.
-func (w *World) advance(r *replica, g *registry.Registry, tokens []core.Token, sessions []registry.SessionStatus) {
+func (w *World) advance(r *replica, g *registry.Registry, diff *difference) {
 	ref := &w.checks.reference
+	sessions, commands := g.Sessions(), w.commandsSince(g)
+	names := ref.affected(g, diff, commands)
+	scopes, tokens := make([]registry.ScopeStatus, 0, len(names)), make([]core.Token, 0, len(names))
+	var removed []string
+	for _, name := range names {
+		s, declared := g.Scope(name)
+		if !declared {
+			removed = append(removed, name)
+			continue
+		}
+		if scopes = append(scopes, s); s.Led {
+			tokens = append(tokens, s.Leader)
+		}
+	}
 	w.endSessions(ref.revision, g, sessions)
 	w.checkLimits(g, len(sessions))
 	w.followStands(g, sessions)
 	w.checkEligible(g, tokens)
 	w.checkElections(g, tokens, sessions)
-	w.checkOperators(g)
+	w.checkOperators(g, scopes, commands)
 	ref.revision, ref.version, ref.statuses = g.Revision(), g.Version(), sessions
 	clear(ref.cordoned)
 	for _, m := range g.Cordoned() {
 		ref.cordoned[m] = true
 	}
-	w.declareScopes(g)
-	w.changeLeaders(tokens)
+	w.followAsks(scopes)
+	w.declareScopes(scopes, removed)
+	w.changeLeaders(names, tokens)
 	for i := range tokens {
 		ref.fence = max(ref.fence, tokens[i].Fence)
 	}
 	w.nodes.follow(g, r.core.Members())
+}
+
+// affected lists the scopes that the checkers must look at when the reference moves to g: those that
+// changed, those whose leaders are asked for them, and those that the commands concern. It is sorted.
+func (r *reference) affected(g *registry.Registry, diff *difference, commands []*logpb.Command) []string {
+	names := slices.AppendSeq(slices.Clone(diff.scopes), maps.Keys(r.asked))
+	all := diff.from != r.revision // then the difference is not one from the reference
+	for _, c := range commands {
+		all = all || c.GetCordon() != nil && !c.GetCordon().Cordoned
+		if scope := c.GetTransfer().GetScope() + c.GetCancelTransfer().GetScope(); scope != "" {
+			names = append(names, scope)
+		}
+	}
+	if all {
+		names = append(names, r.names...)
+		for _, sc := range g.State().Scopes {
+			names = append(names, sc.Spec.Id)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // checkLimits checks that the registry keeps its configured limits.
@@ -173,48 +234,57 @@ func (w *World) sessionEnded(id core.SessionID, revision uint64, given bool) {
 	}
 }
 
-func (w *World) declareScopes(g *registry.Registry) {
+func (w *World) declareScopes(scopes []registry.ScopeStatus, removed []string) {
 	ref := &w.checks.reference
-	scopes := g.Scopes()
-	w.followAsks(scopes)
-	ref.names = ref.names[:0]
-	had := ref.scopes
-	ref.scopes = make(map[string]*declared, len(scopes))
+	for _, name := range removed {
+		if i, found := slices.BinarySearch(ref.names, name); found {
+			ref.names = slices.Delete(ref.names, i, i+1)
+			delete(ref.scopes, name)
+		}
+	}
 	for i := range scopes {
 		s := &scopes[i]
-		d := had[s.Spec.Id]
+		d := ref.scopes[s.Spec.Id]
+		if d == nil {
+			at, _ := slices.BinarySearch(ref.names, s.Spec.Id)
+			ref.names = slices.Insert(ref.names, at, s.Spec.Id)
+			w.health.suspect(s.Spec.Id)
+		}
 		if d == nil || d.retiring && !s.Retiring {
 			d = &declared{since: w.now}
 		}
 		d.spec, d.retiring, d.rests = s.Spec, s.Retiring, s.Rests
 		ref.scopes[s.Spec.Id] = d
-		ref.names = append(ref.names, s.Spec.Id)
 	}
 }
 
-// changeLeaders notes the new leaders, and checks all beliefs about each scope whose leader
-// changed.
-func (w *World) changeLeaders(tokens []core.Token) {
+// changeLeaders notes the leaders of the named scopes, and checks all beliefs about each scope whose leader
+// changed. Both lists are sorted.
+func (w *World) changeLeaders(names []string, tokens []core.Token) {
 	ref := &w.checks.reference
-	leaders := make(map[string]core.Token, len(tokens))
-	for i := range tokens {
-		leaders[tokens[i].Scope] = tokens[i]
-	}
-	had := ref.leaders
-	ref.leaders = leaders
-	for i := range tokens {
-		if tokens[i].Fence != had[tokens[i].Scope].Fence {
-			w.elected(tokens[i])
-		}
-	}
-	for _, scope := range sortedTokens(had) {
-		if now := leaders[scope]; now.Fence != had[scope].Fence || now.Session != had[scope].Session {
-			ref.led[leadership{scope, had[scope].Session}] = true
-			if since := w.wellSince(had[scope].Session); since == never || w.now-since < int64(w.scenario.unledFor(ref.ttls[had[scope].Session])) {
-				w.health.failedOver[scope] = w.now
+	for _, scope := range names {
+		had, wasLed := ref.leaders[scope]
+		var now core.Token
+		if len(tokens) > 0 && tokens[0].Scope == scope {
+			now, tokens = tokens[0], tokens[1:]
+			ref.leaders[scope] = now
+			if now.Fence != had.Fence {
+				w.elected(now)
 			}
-			w.compareBeliefs(scope)
+		} else {
+			delete(ref.leaders, scope)
 		}
+		if !wasLed || now.Fence == had.Fence && now.Session == had.Session {
+			continue
+		}
+		if now.Fence != had.Fence {
+			delete(ref.intents, had.Fence)
+		}
+		ref.led[leadership{scope, had.Session}] = true
+		if since := w.wellSince(had.Session); since == never || w.now-since < int64(w.scenario.unledFor(ref.ttls[had.Session])) {
+			w.health.failedOver[scope] = w.now
+		}
+		w.compareBeliefs(scope)
 	}
 }
 
@@ -224,9 +294,7 @@ func (w *World) elected(t core.Token) {
 	if w.nemesis.over || w.workload.rng.IntN(25) > 0 {
 		return
 	}
-	for _, m := range w.members {
-		if m.up && m.session == t.Session {
-			m.act(func(core.Time) { m.app.giveUp(t) })
-		}
+	if m := w.memberWith(t.Session); m != nil {
+		m.act(func(core.Time) { m.app.giveUp(t) })
 	}
 }

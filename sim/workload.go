@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -33,6 +34,7 @@ type request struct {
 	tries   int
 	done    bool
 	sentAt  int64
+	setUp   bool // the run needs it to succeed
 }
 
 // read is a linearizable read under way.
@@ -104,12 +106,36 @@ func (l *workload) spec(i int) *logpb.ScopeSpec {
 	return spec
 }
 
+// declareAll declares the scopes of the scenario, in as few commands as the registry allows.
 func (l *workload) declareAll() {
-	d := &logpb.DeclareScopes{}
-	for i := range l.w.scenario.Scopes {
-		d.Scopes = append(d.Scopes, l.spec(i))
+	all := make([]*logpb.ScopeSpec, l.w.scenario.Scopes)
+	for i := range all {
+		all[i] = l.spec(i)
 	}
-	l.submit(&logpb.Command{Kind: &logpb.Command_DeclareScopes{DeclareScopes: d}}, 0)
+	for some := range slices.Chunk(all, core.MaxScopesPerCmd) {
+		l.submit(declaration(some...), 0).setUp = true
+	}
+}
+
+func declaration(scopes ...*logpb.ScopeSpec) *logpb.Command {
+	return &logpb.Command{Kind: &logpb.Command_DeclareScopes{DeclareScopes: &logpb.DeclareScopes{Scopes: scopes}}}
+}
+
+// setUpRefused ends the run, because a world without its scopes proves nothing. A declaration that took long
+// may be too old, or be overtaken by the operator who retires and declares scopes; then each scope is
+// declared separately.
+func (l *workload) setUpRefused(c *logpb.Command, r *core.Result) {
+	s, code := &l.w.scenario, core.Code(r.Code)
+	overtaken := s.Workload.RetireEvery > 0 && (code == core.CodeRetiring || code == core.CodeLimit && s.Limits.Scopes >= s.Scopes)
+	if overtaken || code == core.CodeTooOld {
+		for _, spec := range c.GetDeclareScopes().Scopes {
+			l.submit(declaration(spec), 0)
+		}
+		return
+	}
+	l.w.checks.violated(check.Violation{Property: check.HarnessProperty, At: l.w.now,
+		Text: fmt.Sprintf("the registry refused to declare the scenario's scopes (%s): %s", r.Code, r.Message)})
+	l.w.over = true
 }
 
 func (l *workload) transfer() {
@@ -168,14 +194,13 @@ func (l *workload) retire() {
 	}
 	l.submit(&logpb.Command{Kind: &logpb.Command_RetireScopes{RetireScopes: &logpb.RetireScopes{Scopes: []string{l.w.scenario.scopeName(i)}}}}, 0)
 	for range 3 {
-		again := &logpb.Command{Kind: &logpb.Command_DeclareScopes{DeclareScopes: &logpb.DeclareScopes{Scopes: []*logpb.ScopeSpec{l.spec(i)}}}}
-		l.submit(again, time.Duration(l.rng.Int64N(int64(2*sec))))
+		l.submit(declaration(l.spec(i)), time.Duration(l.rng.Int64N(int64(2*sec))))
 	}
 }
 
 // submit sends a command after a delay, with its own request id, and repeats it until it is
 // answered, at most maxTries times.
-func (l *workload) submit(c *logpb.Command, after time.Duration) {
+func (l *workload) submit(c *logpb.Command, after time.Duration) *request {
 	l.next++
 	c.RequestId = fmt.Sprintf("op-%d", l.next)
 	c.CorrelationId, c.Actor = c.RequestId, "operator"
@@ -191,6 +216,7 @@ func (l *workload) submit(c *logpb.Command, after time.Duration) {
 			l.w.after(spread(l.rng, 10*sec), func() { l.send(r) })
 		}
 	})
+	return r
 }
 
 func (l *workload) try(r *request) {
@@ -231,6 +257,9 @@ func (l *workload) answered(from *replica, d *corereplica.RequestDone) {
 	if !r.done {
 		r.done = true
 		l.w.checks.linearizable.Answered(r.sentAt, l.w.now, r.command, d.Result)
+		if r.setUp && core.Code(d.Result.Code) != core.CodeOK {
+			l.setUpRefused(r.command, d.Result)
+		}
 	}
 }
 

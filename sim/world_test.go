@@ -1,13 +1,21 @@
 package sim
 
 import (
+	"runtime/debug"
 	"testing"
 	"time"
 
 	"go.uber.org/goleak"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/sim/check"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(400) // as simrun does: runs make much garbage and keep little
+	goleak.VerifyTestMain(m)
+}
 
 // named returns a scenario by its name.
 func named(t *testing.T, name string) Scenario {
@@ -94,5 +102,21 @@ func TestSwarmKeepsItsBudget(t *testing.T) {
 	swarm := Swarm{Options: Options{Scenario: named(t, "steady")}, From: 1, Budget: 50 * time.Millisecond, Jobs: 1}
 	if total := swarm.Run(); total.Runs == 0 || total.Wall > 5*time.Second {
 		t.Errorf("%d runs in %v", total.Runs, total.Wall)
+	}
+}
+
+// One command declares at most 1,024 scopes.
+func TestScopesBeyondOneCommandAreDeclared(t *testing.T) {
+	r := Run(Options{Seed: 1, Scenario: sized(3, 4, core.MaxScopesPerCmd+1, 3*sec)})
+	if n := r.Stats.Elections[core.ReasonScopeDeclared]; n <= core.MaxScopesPerCmd || len(r.Violations) > 0 {
+		t.Errorf("%d scopes got their first leader; %v", n, r.Violations)
+	}
+}
+
+func TestRefusedSetUpIsReported(t *testing.T) {
+	s := named(t, "steady")
+	s.Limits = registry.Limits{Sessions: 10, Scopes: s.Scopes - 1, Replies: 100, History: 100, Elections: 10}
+	if r := Run(Options{Seed: 1, Scenario: s}); len(r.Violations) != 1 || r.Violations[0].Property != check.HarnessProperty {
+		t.Errorf("violations %v, want %s", r.Violations, check.HarnessProperty)
 	}
 }

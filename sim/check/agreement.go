@@ -5,7 +5,6 @@ import (
 	"maps"
 
 	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/core"
 )
@@ -66,9 +65,19 @@ func (c *Agreement) Record(at int64, replica core.NodeID, r *core.Record) bool {
 	case fresh || had == r:
 	case had == nil:
 		c.report.plain(AgreementProperty, at, "replica %d told record %d before anybody told record %d", replica, r.Seq, r.Seq-1)
-	case !proto.Equal(had, r):
+	case !sameRecord(had, r):
 		c.report.scope(AgreementProperty, at, r.Scope, "replica %d told record %d as %s of %s at %d.%d where another told %s of %s at %d.%d", replica, r.Seq,
 			core.EventKind(r.Kind), r.Scope, r.Revision, r.Ordinal, core.EventKind(had.Kind), had.Scope, had.Revision, had.Ordinal)
 	}
 	return fresh
+}
+
+// sameRecord is proto.Equal for records, without the cost of reflection.
+func sameRecord(a, b *core.Record) bool {
+	return a.Seq == b.Seq && a.Revision == b.Revision && a.Ordinal == b.Ordinal && a.Kind == b.Kind &&
+		a.Scope == b.Scope && a.ScopeKind == b.ScopeKind && maps.Equal(a.Labels, b.Labels) &&
+		a.MemberId == b.MemberId && a.Address == b.Address && a.Session == b.Session && a.Term == b.Term && a.Fence == b.Fence &&
+		a.Reason == b.Reason && a.CorrelationId == b.CorrelationId && a.Actor == b.Actor && a.Why == b.Why && a.Subject == b.Subject &&
+		a.WallNs == b.WallNs && a.IssuedWallNs == b.IssuedWallNs && a.SilentNs == b.SilentNs && a.LeaseNs == b.LeaseNs &&
+		bytes.Equal(a.PrevHash, b.PrevHash) && bytes.Equal(a.Hash, b.Hash)
 }

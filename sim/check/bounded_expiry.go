@@ -1,7 +1,6 @@
 package check
 
 import (
-	"maps"
 	"slices"
 	"time"
 
@@ -81,7 +80,14 @@ func (c *BoundedExpiry) Check(at int64) {
 	if !c.term {
 		return
 	}
-	for _, id := range slices.Sorted(maps.Keys(c.silent)) {
+	var long []core.SessionID // within the slack a term adds nothing
+	for id, s := range c.silent {
+		if time.Duration(at-max(c.since, s.since)) > c.slack {
+			long = append(long, id)
+		}
+	}
+	slices.Sort(long)
+	for _, id := range long {
 		c.checkOne(at, id, c.silent[id])
 	}
 }

@@ -46,6 +46,8 @@ const (
 	// NoSpinProperty is broken by a process that never sleeps, since its deadline stays in
 	// the past.
 	NoSpinProperty Property = "NoSpin"
+	// HarnessProperty says nothing about the service: the simulator could not set the scenario up.
+	HarnessProperty Property = "Harness"
 )
 
 // Liveness reports whether the property says that something happens in time,

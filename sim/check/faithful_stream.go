@@ -19,6 +19,7 @@ type FaithfulStream struct {
 	cursor    core.Cursor
 	inside    bool // within a snapshot
 	leaders   map[string]lead
+	changed   []string // the scopes whose leaders the stream changed since the last comparison
 }
 
 type lead struct {
@@ -37,6 +38,7 @@ func (c *FaithfulStream) Cursor() core.Cursor { return c.cursor }
 // Restart is called when the subscriber starts over from a snapshot.
 func (c *FaithfulStream) Restart() {
 	c.cursor, c.inside = core.Cursor{}, true
+	c.changed = slices.AppendSeq(c.changed, maps.Keys(c.leaders))
 	clear(c.leaders)
 }
 
@@ -51,6 +53,7 @@ func (c *FaithfulStream) Item(at int64, item registry.StreamItem) {
 			c.fail(at, item.Token.Scope, "a snapshot item of %s amid events", item.Token.Scope)
 		}
 		c.leaders[item.Token.Scope] = lead{item.Token.Session, item.Token.Fence}
+		c.changed = append(c.changed, item.Token.Scope)
 	case core.EventObserved:
 		c.mark(item)
 	default:
@@ -107,6 +110,7 @@ func (c *FaithfulStream) next() *core.Record {
 }
 
 func (c *FaithfulStream) apply(at int64, r *core.Record) {
+	c.changed = append(c.changed, r.Scope)
 	switch k := core.EventKind(r.Kind); {
 	case k == core.EventElected:
 		if had := c.leaders[r.Scope]; had.fence >= r.Fence {
@@ -124,6 +128,7 @@ func (c *FaithfulStream) CaughtUp(at int64, revision uint64, leaders []core.Toke
 	if c.inside || c.cursor.Revision > revision {
 		return
 	}
+	c.changed = c.changed[:0]
 	want := make(map[string]lead, len(leaders))
 	for i := range leaders {
 		if !c.tells(leaders[i].Scope) {
@@ -136,6 +141,27 @@ func (c *FaithfulStream) CaughtUp(at int64, revision uint64, leaders []core.Toke
 	}
 	scope := difference(want, c.leaders)
 	c.fail(at, scope, "%s at revision %d: the stream says %+v and the registry %+v", scope, revision, c.leaders[scope], want[scope])
+}
+
+// CaughtUpAgain does what [FaithfulStream.CaughtUp] does, for a registry in which only the leaders of the given
+// scopes may have changed since the last comparison. It costs time only for what changed.
+func (c *FaithfulStream) CaughtUpAgain(at int64, g *registry.Registry, changed []string) {
+	c.changed = append(c.changed, changed...)
+	if c.inside || c.cursor.Revision > g.Revision() {
+		return
+	}
+	slices.Sort(c.changed)
+	for _, scope := range slices.Compact(c.changed) {
+		var want lead
+		if t, led := g.Token(scope); led && c.tells(scope) {
+			want = lead{t.Session, t.Fence}
+		}
+		if c.leaders[scope] != want {
+			c.fail(at, scope, "%s at revision %d: the stream says %+v and the registry %+v", scope, g.Revision(), c.leaders[scope], want)
+			break
+		}
+	}
+	c.changed = c.changed[:0]
 }
 
 func difference(a, b map[string]lead) string {

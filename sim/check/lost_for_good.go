@@ -20,27 +20,37 @@ func NewLostForGood(report Report) *LostForGood {
 // Holds checks all that a process believes to lead after a step, at which its clock showed
 // now.
 func (c *LostForGood) Holds(at int64, process string, now core.Time, held []lease.Holding) {
-	had, lost := c.held[process], c.lost[process]
-	if lost == nil {
-		lost = map[string]uint64{}
-		c.lost[process] = lost
-	}
+	had := c.held[process]
 	for scope, h := range had {
 		if now >= h.Until {
-			lost[scope] = max(lost[scope], h.Fence)
+			c.Ended(process, scope, h.Fence)
 		}
 	}
 	holds := make(map[string]lease.Holding, len(held))
 	for _, h := range held {
 		holds[h.Scope] = h
-		if h.Fence <= lost[h.Scope] {
-			c.report.scope(LostForGoodProperty, at, h.Scope, "%s leads %s under fence %d, which it had lost", process, h.Scope, h.Fence)
-		}
+		c.Began(at, process, h.Scope, h.Fence)
 	}
 	for scope, h := range had {
 		if holds[scope].Fence != h.Fence {
-			lost[scope] = max(lost[scope], h.Fence)
+			c.Ended(process, scope, h.Fence)
 		}
 	}
 	c.held[process] = holds
+}
+
+// Ended notes that a process no longer leads under a fence. A caller that knows what has changed calls Ended and
+// [LostForGood.Began] instead of [LostForGood.Holds].
+func (c *LostForGood) Ended(process, scope string, fence uint64) {
+	if c.lost[process] == nil {
+		c.lost[process] = map[string]uint64{}
+	}
+	c.lost[process][scope] = max(c.lost[process][scope], fence)
+}
+
+// Began checks a fence under which a process begins to lead.
+func (c *LostForGood) Began(at int64, process, scope string, fence uint64) {
+	if fence <= c.lost[process][scope] {
+		c.report.scope(LostForGoodProperty, at, scope, "%s leads %s under fence %d, which it had lost", process, scope, fence)
+	}
 }
