@@ -124,7 +124,8 @@ func encodeBlocks(records []*core.Record) (blocks []block, err error) {
 			b.terms = order.AppendUint32(b.terms, h)
 		}
 		b.body = append([]byte{blockTag}, s2.EncodeBetter(nil, plain)...)
-		b.size, blocks = len(b.body), append(blocks, b)
+		b.size = len(b.body)
+		blocks = append(blocks, b)
 	}
 	return blocks, nil
 }
