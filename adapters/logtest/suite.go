@@ -104,6 +104,7 @@ var cases = []struct {
 	{name: "late calls", run: lateCalls, server: true},
 	{name: "full server", run: fullServer, server: true},
 	{name: "older copy", run: olderCopy, server: true},
+	{name: "audit trail", run: auditTrail},
 }
 
 // Store runs the whole contract on a kind of store. It takes about half a minute;

@@ -112,6 +112,12 @@ func TestMutantsAreFound(t *testing.T) {
 			}
 			return do(c)
 		}},
+		"the audit trail is never trimmed": {auditTrail, func(c *store.Call, do doing) *store.Reply {
+			if t := c.TrimTrail; t != nil {
+				return do(&store.Call{ID: c.ID, TrimTrail: &store.TrimTrail{Term: t.Term}})
+			}
+			return do(c)
+		}},
 		"a snapshot is cut short": {limits, func(c *store.Call, do doing) *store.Reply {
 			r := do(c)
 			if s := r.Snapshot; s != nil {

@@ -59,6 +59,10 @@ func Open(ctx context.Context, c Cells, cluster string, checks ...func(context.C
 	return l, nil
 }
 
+// KeepWholeTrail stops the log from dropping all but the newest 100,000 audit records. The caller must then bound the
+// trail with [store.TrimTrail] calls, as a node does. Call it before the first call of [Log.Do].
+func (l *Log) KeepWholeTrail() { l.client.KeepWholeTrail = true }
+
 // Close ends all calls.
 func (l *Log) Close() error { return l.cells.Close() }
 

@@ -56,6 +56,9 @@ type Change struct {
 	Drop    [][2]string // [from, to); none of Write
 	// Trail is not nil if the audit trail changes, for a store where people read it.
 	Trail *TrailChange
+	// TrimTrailTo is not 0 if the audit records up to this number are dropped. Drop already names their cells, so only
+	// a driver that keeps its own copy of the records needs this field.
+	TrimTrailTo uint64
 }
 
 // TrailChange drops the audit records above After and adds others.
@@ -78,6 +81,7 @@ func IsUnfit(err error) bool { return errors.As(err, new(*UnfitError)) }
 
 // Names of cells: their order is that of numbers.
 const (
+	recordsBegin = "a/"
 	recordsEnd   = "a0"
 	entriesBegin = "e/"
 	entriesEnd   = "e0"

@@ -7,13 +7,17 @@ import (
 const (
 	pieceBytes  = 1 << 20 // of a snapshot, or of audit records, in one cell
 	trimPiece   = 1_000   // entries dropped by one change
-	keepRecords = 100_000 // the newest audit records stay, and those in a cell with one of them
+	keepRecords = 100_000 // without KeepWholeTrail, the newest audit records stay, and those in a cell with one of them
+	recordBytes = 256     // the usual size of an audit record
 	maxCells    = 16_384  // looked at together
 )
 
 // Client turns the calls of one process into looks and changes. Calls may overlap, but not two fetches.
 type Client struct {
 	Cluster string // whose log it is
+	// KeepWholeTrail leaves it to [TrimTrail] calls to bound the audit trail. Without it, [Publish] drops all but the
+	// newest 100,000 records.
+	KeepWholeTrail bool
 
 	// seen is the head after the latest change, so that the next need not look first. It is used in turn.
 	seen Sight

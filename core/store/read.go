@@ -96,14 +96,16 @@ func (l *link) download(at *logpb.StoredSnapshotPlace) (*Snapshot, error) {
 // trail reads audit records.
 func (l *link) trail(t *Trail) (*Reply, error) {
 	var found []*core.Record
-	for after := min(t.After, 1<<62); ; {
-		sight, h, err := l.look(Range{From: recordsName(after + 1), To: recordsEnd, Bytes: pieceBytes, Most: min(max(t.Limit-len(found), 0), maxCells)})
+	after := min(t.After, 1<<62)
+	for from := recordsName(after + 1); ; {
+		wanted := min(max(t.Limit-len(found), 0), maxCells)
+		sight, h, err := l.look(Range{From: from, To: recordsEnd, Bytes: min(wanted*recordBytes, pieceBytes), Most: wanted})
 		if err != nil {
 			return nil, err
 		}
 		for i := 0; i < len(sight.Cells) && len(found) < t.Limit; i++ {
 			records, err := decodeRecords(sight.Cells[i])
-			if err != nil {
+			if err != nil && !t.SkipDamaged {
 				return nil, err
 			}
 			for _, r := range records {
@@ -111,6 +113,7 @@ func (l *link) trail(t *Trail) (*Reply, error) {
 					found, after = append(found, r), r.Seq
 				}
 			}
+			from = sight.Cells[i].Name + "!" // sorts before the next name, and is printable
 		}
 		if len(sight.Cells) == 0 || len(found) >= t.Limit {
 			r := reply(sight, h)

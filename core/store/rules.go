@@ -49,6 +49,8 @@ func Apply(h *Head, server string, c *Call, at *logpb.StoredSnapshotPlace) (e Ef
 		return Effect{}, closeLog(h, server, c.Close)
 	case c.Replace != nil:
 		return Effect{}, replace(h, c.Replace, at)
+	case c.TrimTrail != nil:
+		return trimTrail(h, c.TrimTrail)
 	}
 	return Effect{None: true}, ""
 }
@@ -97,6 +99,15 @@ func publish(h *Head, p *Publish) (e Effect, refused string) {
 	}
 	h.Published = p.Records[len(p.Records)-1].Seq
 	return Effect{Records: p.Records}, ""
+}
+
+// trimTrail leaves the head as it is. The head is written anyway, so that a late call cannot drop records of a log that
+// has replaced this one.
+func trimTrail(h *Head, t *TrimTrail) (e Effect, refused string) {
+	if h.Lead.GetTerm() != t.Term {
+		return e, "the term has changed"
+	}
+	return Effect{None: h.Published <= 1 || t.To == 0}, ""
 }
 
 func checkpoint(h *Head, c *Checkpoint, at *logpb.StoredSnapshotPlace) (refused string) {

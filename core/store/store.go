@@ -60,6 +60,8 @@ type Call struct {
 	// Made by operators' commands, never by a replica:
 	Replace *Replace
 	Trail   *Trail
+	// Made by a node, outside its replica:
+	TrimTrail *TrimTrail
 }
 
 // Position is where a writer believes the log to end: its latest term and the index of its
@@ -181,6 +183,15 @@ type Replace struct {
 type Trail struct {
 	After uint64
 	Limit int
+	// SkipDamaged leaves out records that cannot be decoded. Without it, they make the reply Unfit.
+	SkipDamaged bool
+}
+
+// TrimTrail drops the published audit records with a number up to To, if Lead.Term is Term. Otherwise it changes
+// nothing and is refused. The newest record always stays, and so may records that were published together with one
+// that stays.
+type TrimTrail struct {
+	Term, To uint64
 }
 
 // Status is the outcome of a call. The zero value is none.
@@ -222,7 +233,7 @@ type Reply struct {
 	// Attested holds the round in which each replica last attested Identity.
 	Attested map[core.NodeID]uint64
 
-	// Of Fetch and Publish: the number of the newest published audit record, 0: none.
+	// Of Fetch, Publish and Trail: the number of the newest published audit record, 0: none.
 	Published uint64
 
 	// Of Trail:

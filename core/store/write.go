@@ -96,7 +96,7 @@ func (l *link) attempt(c *Call, up upload) (r *Reply, trim [][2]string, err erro
 	case effect.None:
 		return reply(sight, h), nil, nil
 	}
-	change, err := compose(sight, h, c, effect)
+	change, err := l.compose(sight, h, c, effect)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -136,7 +136,7 @@ func (l *link) own(c *Call) error {
 }
 
 // compose returns the change that makes the head and its effect durable.
-func compose(s Sight, h *Head, c *Call, e Effect) (*Change, error) {
+func (l *link) compose(s Sight, h *Head, c *Call, e Effect) (*Change, error) {
 	change := &Change{Server: s.Server, Version: s.Version}
 	var err error
 	if change.Head, err = proto.Marshal(h); err != nil {
@@ -153,9 +153,13 @@ func compose(s Sight, h *Head, c *Call, e Effect) (*Change, error) {
 	if len(e.Records) > 0 {
 		add(recordsName(h.Published), &logpb.State{History: e.Records})
 		change.Trail = &TrailChange{After: c.Publish.After, Records: e.Records}
-		if h.Published > keepRecords { // not from the beginning: a server may go through all that it has dropped before
+		if !l.KeepWholeTrail && h.Published > keepRecords { // not from the beginning: a server may go through all that it has dropped before
 			change.Drop = append(change.Drop, [2]string{recordsName(max(c.Publish.After, keepRecords) - keepRecords + 1), recordsName(h.Published - keepRecords + 1)})
 		}
+	}
+	if c.TrimTrail != nil {
+		change.TrimTrailTo = min(c.TrimTrail.To, h.Published-1)
+		change.Drop = append(change.Drop, [2]string{recordsBegin, recordsName(change.TrimTrailTo + 1)})
 	}
 	if c.Checkpoint != nil || c.Replace != nil {
 		change.Drop = append(change.Drop, otherSnapshots(h.Snapshot.GetName())...)

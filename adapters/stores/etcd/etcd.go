@@ -23,6 +23,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/omnirelay/leadership/adapters/stores"
+	"github.com/omnirelay/leadership/adapters/stores/internal/oldlayout"
 	"github.com/omnirelay/leadership/core/store"
 )
 
@@ -42,22 +43,41 @@ func Open(ctx context.Context, o Options) (*stores.Log, error) {
 	return stores.Open(ctx, s, o.ClusterID, s.checkPrefix, s.checkMembers)
 }
 
-// checkPrefix looks for what is not ours.
+// oldKeys are where release a59a86e kept its keys below the prefix. An import leaves them in place.
+var oldKeys = []string{"attest/", "audit/", "chunk/", "entry/", "head/", "jump/"}
+
+// checkPrefix refuses keys that are not part of this log.
 func (s *server) checkPrefix(ctx context.Context) error {
-	from, end := s.options.Prefix, clientv3.GetPrefixRangeEnd(s.options.Prefix)
+	first := func(from, to string) clientv3.Op {
+		return clientv3.OpGet(from, clientv3.WithRange(to), clientv3.WithLimit(1), clientv3.WithKeysOnly())
+	}
+	below := func(prefix string) [2]string { return [2]string{prefix, clientv3.GetPrefixRangeEnd(prefix)} }
+	known := [][2]string{{s.headKey(), s.headKey() + "\x00"}}
+	for _, name := range oldKeys {
+		known = append(known, below(s.options.Prefix+name))
+	}
 	var ops []clientv3.Op
-	for _, known := range [][2]string{{s.cellKey(""), clientv3.GetPrefixRangeEnd(s.cellKey(""))}, {s.headKey(), s.headKey() + "\x00"}, {end, end}} {
-		ops = append(ops, clientv3.OpGet(from, clientv3.WithRange(known[0]), clientv3.WithLimit(1), clientv3.WithKeysOnly()))
-		from = known[1]
+	for _, keys := range known {
+		ops = append(ops, first(keys[0], keys[1]))
+	}
+	from, end := s.options.Prefix, clientv3.GetPrefixRangeEnd(s.options.Prefix)
+	known = append(known, below(s.cellKey("")), [2]string{end, end})
+	slices.SortFunc(known, func(a, b [2]string) int { return strings.Compare(a[0], b[0]) })
+	for _, keys := range known {
+		ops, from = append(ops, first(from, keys[0])), keys[1]
 	}
 	got, err := s.look(ctx, ops...)
 	if err != nil {
 		return s.explain(err)
 	}
-	for _, r := range got.Responses {
-		if kvs := r.GetResponseRange().Kvs; len(kvs) > 0 {
-			return store.Unfitf("key %s does not belong to this log: choose an unused prefix", kvs[0].Key)
-		}
+	found := func(r *pb.ResponseOp) bool { return len(r.GetResponseRange().Kvs) > 0 }
+	head, old, others := got.Responses[0], got.Responses[1:1+len(oldKeys)], got.Responses[1+len(oldKeys):]
+	if !found(head) && slices.ContainsFunc(old, found) {
+		return oldlayout.Refusal("prefix", s.options.Prefix)
+	}
+	if i := slices.IndexFunc(others, found); i >= 0 {
+		return store.Unfitf("key %s was written by another program or a newer leaderd: use that leaderd, or choose an unused prefix for a new cluster",
+			others[i].GetResponseRange().Kvs[0].Key)
 	}
 	return nil
 }

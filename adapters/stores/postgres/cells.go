@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"context"
+	"math"
 
 	"github.com/omnirelay/leadership/core/store"
 )
@@ -45,7 +46,10 @@ func (s *server) Change(ctx context.Context, c *store.Change) (version uint64, e
 	if err != nil {
 		return 0, s.explain(err)
 	}
-	if c.Trail != nil {
+	if c.TrimTrailTo > 0 && changed > 0 {
+		s.trimTo.Store(int64(min(c.TrimTrailTo, math.MaxInt64))) //nolint:gosec // bounded
+	}
+	if c.Trail != nil || c.TrimTrailTo > 0 {
 		select {
 		case s.trail <- struct{}{}:
 		default:

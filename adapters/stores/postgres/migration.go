@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/omnirelay/leadership/adapters/internal/sqlguard"
+	"github.com/omnirelay/leadership/adapters/stores/internal/oldlayout"
 	"github.com/omnirelay/leadership/core/store"
 )
 
@@ -24,7 +25,7 @@ var files embed.FS
 const minServer = 140000
 
 // migrations are the steps of the schema, in order. A step that was released is never changed.
-var migrations = []string{"0001_log", "0002_audit", "0003_fence", guardStep}
+var migrations = []string{"0001_log", "0002_audit", "0003_fence", guardStep, "0005_retention"}
 
 // guardStep installs the guard that the store shares with package sqlfence.
 const guardStep = "0004_guard"
@@ -32,6 +33,9 @@ const guardStep = "0004_guard"
 // required is the version that the log needs. The later steps are recorded in the table compatible_migration, which
 // earlier releases do not read, so that their nodes still start during a rolling upgrade and after a rollback.
 const required = 3
+
+// oldChecksum begins the checksum of the first migration of release a59a86e.
+const oldChecksum = "5e88ef550f79442b"
 
 // step returns the SQL of a migration.
 func step(name string) string {
@@ -150,7 +154,7 @@ func migrate(ctx context.Context, tx pgx.Tx, schema string, logger *slog.Logger)
 	case err == nil && notes[warningKey] != nil:
 		logger.Warn("the schema was migrated with a warning; call guard again on each guarded partitioned table", "schema", schema, "error", notes[warningKey])
 	case e.Code == codeForbidden && version >= required:
-		logger.Warn(fmt.Sprintf("the SQL fencing guard is outdated and this role may not upgrade it; "+
+		logger.Warn(fmt.Sprintf("the SQL fencing guard or the audit retention is outdated and this role may not upgrade it; "+
 			"run the output of `leaderd postgres schema --schema %s --from %d` as a member of %[1]s_owner", schema, version), "schema", schema)
 		_, err = tx.Exec(ctx, "ROLLBACK TO SAVEPOINT migration")
 	case e.Code == codeForbidden:
@@ -167,6 +171,9 @@ func applied(ctx context.Context, tx pgx.Tx, schema string) (int, error) {
 	sums, err := recorded(ctx, tx, schema, "migration", 0)
 	if err != nil {
 		return 0, err
+	}
+	if len(sums) > 0 && strings.HasPrefix(sums[0], oldChecksum) {
+		return 0, oldlayout.Refusal("schema", schema)
 	}
 	if len(sums) > required {
 		return 0, store.Unfitf("schema %s is at version %d, newer than %d: use a newer leaderd", schema, len(sums), required)

@@ -10,6 +10,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"sync/atomic"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -37,6 +38,7 @@ type server struct {
 	life    context.Context // ends with Close
 	end     context.CancelFunc
 	trail   chan struct{} // there may be something to publish
+	trimTo  atomic.Int64  // the table audit should lose its rows up to this seq; 0: none
 }
 
 // Open opens the log in a schema. It first migrates the schema, if the role has the privileges.

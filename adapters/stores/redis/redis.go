@@ -19,6 +19,8 @@ import (
 	"github.com/redis/go-redis/v9/maintnotifications"
 
 	"github.com/omnirelay/leadership/adapters/stores"
+	"github.com/omnirelay/leadership/adapters/stores/internal/oldlayout"
+	"github.com/omnirelay/leadership/core/store"
 )
 
 const (
@@ -60,7 +62,24 @@ func Open(ctx context.Context, o Options) (*stores.Log, error) {
 		// Flat replies, and nothing pushed.
 		Protocol: 2, DisableIdentity: true, MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 	})
-	return stores.Open(ctx, s, o.ClusterID)
+	return stores.Open(ctx, s, o.ClusterID, func(ctx context.Context) error { return s.checkPrefix(ctx, o.Prefix) })
+}
+
+// checkPrefix refuses a prefix that has no head, but keys of release a59a86e. An import leaves those keys in place.
+func (s *server) checkPrefix(ctx context.Context, prefix string) error {
+	if sight, err := s.Look(ctx, store.Range{}); err != nil || len(sight.Head) > 0 {
+		return err
+	}
+	for _, name := range []string{"lead", "entries", "snapshot", "audit"} {
+		kind, err := s.client.Type(ctx, prefix+name).Result()
+		if err != nil {
+			return s.explain(err)
+		}
+		if kind != "none" {
+			return oldlayout.Refusal("prefix", prefix)
+		}
+	}
+	return nil
 }
 
 // dialer makes connections that notice within about deadAfter that the other

@@ -1,7 +1,8 @@
--- Runs with grants.sql, for the table that 0004_guard adds.
+-- Runs with grants.sql, for what the steps from 0004_guard on add.
 DO $do$
 BEGIN
   IF EXISTS (SELECT FROM pg_roles WHERE rolname = '@name@_runtime') THEN
     GRANT SELECT ON @schema@.compatible_migration TO @name@_runtime;
+    GRANT EXECUTE ON FUNCTION @schema@.log_trim_audit TO @name@_runtime;
   END IF;
 END $do$;
