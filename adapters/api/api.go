@@ -17,6 +17,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/clock"
+	"github.com/omnirelay/leadership/adapters/internal/auditquery"
 	"github.com/omnirelay/leadership/adapters/kubernetes"
 	"github.com/omnirelay/leadership/adapters/signing"
 	"github.com/omnirelay/leadership/adapters/stream"
@@ -88,6 +89,8 @@ type Options struct {
 	Peers func() []*controlpb.Peer
 	// CertificateEnds is when this node's certificate expires; nil: that is not told.
 	CertificateEnds func() time.Time
+	// Audit is the stored audit trail. If it is nil, only the records in the registry's history are served.
+	Audit auditquery.Source
 	// Store is where the registry is kept: raft, etcd, postgres, redis or s3.
 	Store string
 	// Epsilon is the error allowed to clocks.
@@ -146,6 +149,7 @@ type Server struct {
 	encoded    [stream.Batch]atomic.Pointer[encodedRecord] // the latest events, by their number
 	weighing   chan struct{}                               // holds one while a copy of the registry is looked at
 	maxWeighed int
+	searching  chan struct{} // holds one for each search of the stored audit trail
 }
 
 // New returns the API. HTTPServer and Register serve it.
@@ -168,7 +172,7 @@ func New(o Options) *Server {
 		o.boottime = clock.Boottime
 	}
 	s := &Server{
-		o: o, health: health.NewServer(), weighing: make(chan struct{}, 1), maxWeighed: maxWeighed,
+		o: o, health: health.NewServer(), weighing: make(chan struct{}, 1), maxWeighed: maxWeighed, searching: make(chan struct{}, maxSearches),
 		readers: map[string]chan struct{}{telemetry.APISSE: make(chan struct{}, o.MaxStreams), telemetry.APIGRPC: make(chan struct{}, o.MaxStreams)},
 	}
 	core.DefaultTo[services](&s.o.operations, s)

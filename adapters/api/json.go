@@ -135,7 +135,7 @@ func set(m proto.Message, field protoreflect.FieldDescriptor, text string) error
 func (r *request) alias(m proto.Message, name protoreflect.Name, header string) error {
 	values := r.Header.Values(header)
 	field := m.ProtoReflect().Descriptor().Fields().ByName(name)
-	if len(values) == 0 || field == nil {
+	if len(values) == 0 || field == nil || r.route.method == http.MethodGet { // in a read, the field is a filter
 		return nil
 	}
 	if len(values) > 1 {

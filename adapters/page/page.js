@@ -1,6 +1,8 @@
 // What the page shows comes from the API of the address that it was loaded from: lists tell what there is, the stream of
 // events tells each change as it happens.
 
+import { auditDialog } from './audit.js'
+
 const $ = id => document.getElementById(id)
 const rowHeight = 34 // pixels, as --row in page.css
 const spare = 10 // rows drawn above and below those in sight
@@ -85,7 +87,7 @@ function follow() {
 function take(e) {
   recent = [e, ...recent.slice(0, most.events - 1)]
   if (e.scope && e.revision > listed) change(e)
-  if (e.scope === opened.scope) loadHistory()
+  if (opened.scope ? e.scope === opened.scope : opened.member && opened.member === (e.leaderId || e.memberId)) reloadHistory()
   soon()
 }
 
@@ -157,7 +159,11 @@ function arrange() {
 }
 const rearrange = later(100, arrange)
 
-const clock = time => new Date(time).toLocaleTimeString([], { hour12: false })
+// clock is a time of today, or a date and a time.
+function clock(time) {
+  const at = new Date(time)
+  return at.toDateString() === new Date().toDateString() ? at.toLocaleTimeString([], { hour12: false }) : at.toLocaleString([], { hour12: false })
+}
 
 function age(time) {
   const s = Math.max(0, (Date.now() - new Date(time)) / 1000)
@@ -307,11 +313,11 @@ function open(what) {
   $('subject').textContent = what.scope ?? what.member
   $('why').value = $('to').value = $('answer').textContent = ''
   $('history').replaceChildren()
-  $('past').hidden = !what.scope
   $('successor').hidden = $('to').disabled = !what.scope
   drawDetails()
   if (!$('details').open) $('details').showModal()
-  if (what.scope) { loadHistory(); look() }
+  loadHistory()
+  if (what.scope) look()
 }
 
 function drawDetails() {
@@ -350,11 +356,22 @@ async function act(event) {
   look()
 }
 
+const historyFilter = () => opened.scope ? { scope: opened.scope } : { memberId: opened.member }
+
 async function loadHistory() {
-  const scope = opened.scope
-  const { records } = await call('control/audit?limit=1000&scope=' + encodeURIComponent(scope)).catch(() => ({ records: [] }))
-  if (scope === opened.scope) $('history').replaceChildren(...records.slice(-most.history).reverse().map(r => eventLine(r, '')))
+  const about = opened
+  if (!about.scope && !about.member) return
+  const lines = await call('control/audit?' + new URLSearchParams({ limit: most.history, ...historyFilter() })).then(
+    ({ records }) => records.reverse().map(r => eventLine(r, about.scope ? '' : r.scope)), error => [element('li', {}, error.message)])
+  if (about === opened) $('history').replaceChildren(...lines)
 }
+const reloadHistory = later(200, loadHistory)
+
+const openAudit = auditDialog(call, r => {
+  const line = eventLine(r, r.scope || r.subject)
+  line.append(' ', element('small', {}, [`record ${r.seq}`, r.actor && `by ${r.actor}`, r.correlationId].filter(Boolean).join(' · ')))
+  return line
+})
 
 function step(event) {
   const id = event.target.dataset.scope, by = { ArrowDown: 1, ArrowUp: -1 }[event.key]
@@ -369,6 +386,8 @@ function step(event) {
 
 $('rows').addEventListener('scroll', onFrame(drawScopes), { passive: true })
 $('rows').addEventListener('keydown', step)
+$('open-audit').addEventListener('click', () => openAudit({}))
+$('whole-history').addEventListener('click', () => openAudit(historyFilter()))
 $('search').addEventListener('input', arrange)
 $('show').addEventListener('change', arrange)
 $('act').addEventListener('submit', act)
@@ -376,7 +395,7 @@ $('act').addEventListener('input', drawDetails)
 $('details').addEventListener('close', () => { opened = {}; history.replaceState(null, '', location.pathname) })
 document.addEventListener('click', ({ target }) => { if (target.dataset?.scope || target.dataset?.member) open({ ...target.dataset }) })
 document.addEventListener('keydown', event => {
-  if (event.key !== '/' || /INPUT/.test(event.target.tagName)) return
+  if (event.key !== '/' || $('audit').open || /INPUT/.test(event.target.tagName)) return
   event.preventDefault()
   $('search').focus()
 })

@@ -3,127 +3,202 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/hex"
-	"errors"
 	"fmt"
+	"time"
 
-	"google.golang.org/protobuf/proto"
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// auditBatch is how many records one request asks for at most.
-const auditBatch = 1000
+// maxAuditLimit is the largest --limit.
+const maxAuditLimit = 100_000
+
+var auditVerb = verb{
+	use: "audit", short: "Show the audit trail: what changed, who asked for it, and why",
+	long: `Shows audit records, newest last. Every change of leadership, members and nodes is recorded, with the caller
+and the reason. The command shows the newest records that match all filters, or the oldest ones with --after.
+It also says where the node's trail begins and where it has gaps.
+
+--verify recomputes the hash of every record that the node keeps, or of those that --after, --before and
+--limit select. Other filters only choose which records are shown, because the chain includes all records.
+The exit code is 1 if a record was altered or is missing. With --follow, verification starts at the newest
+records unless --after is given.`,
+	example: `  omnirelay mesh leaders audit --scope global-control --limit 20
+  omnirelay mesh leaders audit --member worker-3 --since 2h
+  omnirelay mesh leaders audit --follow
+  omnirelay mesh leaders audit --verify`,
+	flags: "scope", ownFlags: (*asker).defineAuditFlags, names: (*asker).peers, run: (*asker).audit,
+}
+
+// auditOptions are the flags of the command audit.
+type auditOptions struct {
+	member, correlationID, since, until string
+	after                               int64
+	before                              uint64
+	limit                               uint32
+	verify, follow, skipMissing         bool
+	given                               func(flag string) bool
+}
+
+func (a *asker) defineAuditFlags(cmd *cobra.Command) {
+	f, o := cmd.Flags(), &a.trail
+	o.given = f.Changed
+	f.StringVar(&o.member, "member", "", "show only records about this member")
+	f.StringVar(&o.correlationID, "correlation-id", "", "show only records with this correlation id")
+	f.StringVar(&o.since, "since", "", "show only records from this time on: RFC 3339, a date in UTC, or an age such as 90m")
+	f.StringVar(&o.until, "until", "", "show only records before this time, written like --since")
+	f.Int64Var(&o.after, "after", -1, "start after this sequence number; 0 starts at the oldest record that is kept, and a negative number shows the newest records")
+	f.Uint64Var(&o.before, "before", 0, "end before this sequence number")
+	f.Uint32Var(&o.limit, "limit", 100, "most records to show, 1 to 100000")
+	f.BoolVar(&o.skipMissing, "skip-missing", false, "with --after or --follow, continue past records that are no longer kept instead of failing")
+	f.BoolVar(&o.verify, "verify", false, "verify the hash chain")
+	f.BoolVarP(&o.follow, "follow", "f", false, "keep printing new records until interrupted")
+	cmd.MarkFlagsMutuallyExclusive("before", "follow")
+}
+
+// request returns the request that the flags describe, without a limit.
+func (o *auditOptions) request(scope string, now time.Time) (r *controlpb.ReadAuditRequest, err error) {
+	if o.limit < 1 || o.limit > maxAuditLimit {
+		return nil, fmt.Errorf("--limit %d: must be 1 to %d", o.limit, maxAuditLimit)
+	}
+	r = &controlpb.ReadAuditRequest{Scope: scope, MemberId: o.member, CorrelationId: o.correlationID, SkipMissing: o.skipMissing || o.after == 0}
+	if o.after >= 0 {
+		r.After = new(uint64(o.after))
+	}
+	if o.given("before") {
+		r.Before = new(o.before)
+	}
+	if r.Since, err = parseTime("since", o.since, now); err != nil {
+		return nil, err
+	}
+	r.Until, err = parseTime("until", o.until, now)
+	return r, err
+}
+
+// parseTime reads the value of a flag as a time, a date or an age. An empty value gives nil.
+func parseTime(flag, text string, now time.Time) (*timestamppb.Timestamp, error) {
+	if text == "" {
+		return nil, nil
+	}
+	if age, err := time.ParseDuration(text); err == nil && age >= 0 {
+		return timestamppb.New(now.Add(-age)), nil
+	}
+	for _, layout := range []string{time.RFC3339, time.DateOnly} {
+		if at, err := time.Parse(layout, text); err == nil {
+			return timestamppb.New(at), nil
+		}
+	}
+	return nil, fmt.Errorf("--%s %q: want a time such as 2026-09-21T14:13:20Z, a date such as 2026-09-21, or an age such as 90m", flag, text)
+}
 
 // audit shows records of the audit trail.
 func (a *asker) audit(ctx context.Context) error {
-	if a.following {
-		return a.followAudit(ctx)
+	filter, err := a.trail.request(a.scope, time.Now())
+	if err != nil {
+		return err
 	}
-	records, err := a.readAudit(ctx)
-	if err == nil && a.verify {
-		_, err = verify(nil, records)
+	r, err := newAuditReader(ctx, a, filter, &a.trail)
+	if a.trail.follow {
+		if err == nil {
+			err = a.followAudit(ctx, r)
+		}
+		return unlessInterrupted(ctx, err)
 	}
 	if err != nil {
 		return err
 	}
-	if n := len(records); a.verify && n > 0 {
-		defer a.note("verified %s, %d to %d: none is altered or missing; the last hash is %s",
-			plural(n, "record"), records[0].GetSeq(), records[n-1].GetSeq(), records[n-1].GetHash())
-	} else if a.verify {
-		defer a.note("no records to verify")
+	answer, err := r.read(ctx)
+	if err != nil {
+		return err
 	}
-	return a.showList(a.auditList(records))
+	if err := a.showList(auditList(answer)); err != nil {
+		return err
+	}
+	a.noteTrail(answer)
+	if r.verifier == nil {
+		return nil
+	}
+	if err := r.verifier.gapsError(); err != nil {
+		return err
+	}
+	a.note("%s", r.verifier.summary())
+	return nil
+}
+
+// followAudit prints the requested records and then every new one.
+func (a *asker) followAudit(ctx context.Context, r *auditReader) error {
+	table := a.newTable(auditHeads)
+	show := func(records []*controlpb.AuditRecord) error {
+		l := auditList(&controlpb.ReadAuditResponse{Records: records})
+		switch {
+		case len(records) == 0:
+			return nil
+		case a.forPrograms():
+			return a.print(l.answer)
+		}
+		for _, cells := range l.rows {
+			table.Add(cells...)
+		}
+		return a.table(table)
+	}
+	verified := func() error {
+		if r.verifier == nil {
+			return nil
+		}
+		return r.verifier.gapsError()
+	}
+	answer, err := r.read(ctx)
+	if err != nil {
+		return err
+	}
+	a.noteTrail(&controlpb.ReadAuditResponse{Trail: answer.GetTrail()})
+	if err := cmp.Or(show(answer.GetRecords()), verified()); err != nil {
+		return err
+	}
+	r.turnForward()
+	return a.again(ctx, pollEvery, func(context.Context) error { // a backlog may take longer than one attempt has
+		for {
+			records, more, err := r.next(ctx, auditBatch)
+			if err == nil {
+				records, err = r.check(records)
+			}
+			if err := cmp.Or(err, show(records), verified()); err != nil || !more {
+				return cmp.Or(err, errPending)
+			}
+		}
+	}, a.note)
 }
 
 const auditHeads = "SEQ TIME KIND ABOUT MEMBER TERM FENCE REASON ACTOR WHY | CORRELATION SESSION REVISION HASH"
 
-// auditList lists the records that --scope selects.
-func (a *asker) auditList(records []*controlpb.AuditRecord) *list {
-	shown := &controlpb.ReadAuditResponse{}
-	l := &list{answer: shown, heads: auditHeads}
-	for _, r := range records {
-		if a.scope == "" || r.GetScope() == a.scope {
-			shown.Records = append(shown.Records, r)
-			l.add(r.GetSeq(), r.GetOccurredAt(), state(r.GetKind()), cmp.Or(r.GetScope(), r.GetSubject()), r.GetMemberId(), r.GetTerm(), r.GetFenceToken(),
-				r.GetReason(), r.GetActor(), r.GetWhy(), r.GetCorrelationId(), r.GetSession(), r.GetRevision(), fmt.Sprintf("%.12s", r.GetHash()))
-		}
+func auditList(answer *controlpb.ReadAuditResponse) *list {
+	l := &list{answer: answer, heads: auditHeads}
+	for _, r := range answer.GetRecords() {
+		l.add(r.GetSeq(), r.GetOccurredAt(), state(r.GetKind()), cmp.Or(r.GetScope(), r.GetSubject()), r.GetMemberId(), r.GetTerm(), r.GetFenceToken(),
+			r.GetReason(), r.GetActor(), r.GetWhy(), r.GetCorrelationId(), r.GetSession(), r.GetRevision(), fmt.Sprintf("%.12s", r.GetHash()))
 	}
 	return l
 }
 
-// readAudit reads the records after --after, or the newest. To be verified all are asked for: the chain
-// goes through those of other scopes.
-func (a *asker) readAudit(ctx context.Context) (records []*controlpb.AuditRecord, _ error) {
-	if a.limit < 1 || a.limit > 100_000 {
-		return nil, fmt.Errorf("--limit %d: must be 1 to 100000", a.limit)
+// noteTrail says what the node keeps and how to continue. Programs find both in the answer.
+func (a *asker) noteTrail(answer *controlpb.ReadAuditResponse) {
+	trail := answer.GetTrail()
+	if a.forPrograms() || trail.GetLastSeq() == 0 {
+		return
 	}
-	request := &controlpb.ReadAuditRequest{}
-	if !a.verify {
-		request.Scope = a.scope
-	}
-	if a.after >= 0 {
-		request.After = proto.Uint64(uint64(a.after))
-	}
-	for {
-		request.Limit = proto.Uint32(min(a.limit-uint32(len(records)), auditBatch))
-		answer, err := a.ReadAudit(ctx, request)
-		records = append(records, answer.GetRecords()...)
-		if a.after < 0 || len(answer.GetRecords()) == 0 || len(records) >= int(a.limit) {
-			return records, err
+	a.note("this node keeps records %d to %d, from %s", trail.GetFirstSeq(), trail.GetLastSeq(), clock(trail.GetFirstOccurredAt().AsTime()))
+	if trail.GetMissing() > 0 {
+		var gaps []string
+		for _, g := range trail.GetGaps() {
+			gaps = append(gaps, fmt.Sprintf("%d to %d", g.GetFirstSeq(), g.GetLastSeq()))
 		}
-		request.After = &records[len(records)-1].Seq
+		a.note("%d of them are missing: %s", trail.GetMissing(), some(gaps))
 	}
-}
-
-// errChain is an audit trail that is not what was recorded.
-var errChain = errors.New("the audit trail has been tampered with, or is damaged")
-
-// verify recomputes the hashes of records and checks that they form a chain, which continues from previous
-// unless that is nil. It returns the last record of the chain.
-func verify(previous *core.Record, records []*controlpb.AuditRecord) (last *core.Record, _ error) {
-	last = previous
-	var chain []*core.Record
-	for _, r := range records {
-		record, err := recordOf(r)
-		if err != nil {
-			return nil, err
-		}
-		chain, last = append(chain, record), record
+	if answer.NextBefore != nil {
+		a.note("older records may match; continue with --before %d", answer.GetNextBefore())
+	} else if answer.NextAfter != nil {
+		a.note("newer records may match; continue with --after %d", answer.GetNextAfter())
 	}
-	if err := registry.VerifyChain(previous, chain); err != nil {
-		return nil, fmt.Errorf("%w: %w; use --grpc-url to compare it with another node's", errChain, err)
-	}
-	return last, nil
-}
-
-// kindNumbers are those of all kinds of events.
-var kindNumbers = func() map[string]uint32 {
-	numbers := map[string]uint32{}
-	for k := range uint32(64) { // more than there are: others are named by their number
-		numbers[core.EventKind(k).String()] = k
-	}
-	return numbers
-}()
-
-// recordOf is the record as it was hashed.
-func recordOf(a *controlpb.AuditRecord) (*core.Record, error) {
-	kind, known := kindNumbers[a.GetKind()]
-	if !known {
-		return nil, fmt.Errorf("cannot verify record %d: this omnirelay does not know the kind %s; use the same version as the node", a.GetSeq(), a.GetKind())
-	}
-	previous, err1 := hex.DecodeString(a.GetPreviousHash())
-	hash, err2 := hex.DecodeString(a.GetHash())
-	if err := errors.Join(err1, err2); err != nil {
-		return nil, fmt.Errorf("%w: record %d has an invalid hash: %w", errChain, a.GetSeq(), err)
-	}
-	r := &core.Record{Seq: a.GetSeq(), Revision: a.GetRevision(), Ordinal: a.GetOrdinal(), Kind: kind, Scope: a.GetScope(), ScopeKind: a.GetScopeKind(), Labels: a.GetLabels(),
-		MemberId: a.GetMemberId(), Session: a.GetSession(), Term: a.GetTerm(), Fence: a.GetFenceToken(), Reason: a.GetReason(), CorrelationId: a.GetCorrelationId(),
-		Actor: a.GetActor(), WallNs: a.GetOccurredAt().AsTime().UnixNano(), PrevHash: previous, Hash: hash, Why: a.GetWhy(), Subject: a.GetSubject(), Address: a.GetAddress()}
-	if a.GetIssuedAt() != nil {
-		r.IssuedWallNs = a.GetIssuedAt().AsTime().UnixNano()
-	}
-	return r, nil
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"bufio"
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -11,17 +10,13 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/adapters/gossip"
-	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
 // addOldFlags adds the hidden flags of release a59a86e to a command.
 //
-// Deprecated: use --no-wait instead of --wait=false, and `mesh leaders status --watch` instead of
-// `audit --follow`. Lists are polled once a second without --every.
+// Deprecated: use --no-wait instead of --wait=false. Lists are polled once a second without --every.
 func (a *asker) addOldFlags(cmd *cobra.Command) {
 	f, wait := cmd.Flags(), true
 	if f.Lookup("no-wait") != nil {
@@ -31,10 +26,7 @@ func (a *asker) addOldFlags(cmd *cobra.Command) {
 	if f.Lookup("watch") != nil && cmd.Name() == "list" {
 		f.DurationVar(&a.every, "every", watchEvery, "with --watch, how often to poll")
 	}
-	if cmd.Name() == "audit" {
-		f.BoolVar(&a.following, "follow", false, "keep printing new records")
-	}
-	for _, name := range []string{"wait", "every", "follow"} {
+	for _, name := range []string{"wait", "every"} {
 		_ = f.MarkHidden(name) // fails only where the command lacks the flag
 	}
 	cmd.PreRunE = func(*cobra.Command, []string) error {
@@ -43,63 +35,6 @@ func (a *asker) addOldFlags(cmd *cobra.Command) {
 		}
 		return nil
 	}
-}
-
-// followAudit prints the requested audit records and then every new one, until it is interrupted.
-//
-// Deprecated: it serves `audit --follow`.
-func (a *asker) followAudit(ctx context.Context) error {
-	after := uint64(max(a.after, 0))
-	if a.after < 0 { // the scope may have no recent record to continue from
-		newest, err := a.ReadAudit(ctx, &controlpb.ReadAuditRequest{Limit: proto.Uint32(1)})
-		if err != nil {
-			return unlessInterrupted(ctx, err)
-		}
-		for _, r := range newest.GetRecords() {
-			after = r.GetSeq()
-		}
-	}
-	table := a.newTable(auditHeads)
-	var verified *core.Record
-	show := func(records []*controlpb.AuditRecord) (err error) {
-		if a.verify {
-			if verified, err = verify(verified, records); err != nil {
-				return err
-			}
-		}
-		for _, r := range records {
-			after = max(after, r.GetSeq())
-		}
-		l := a.auditList(records)
-		if len(l.rows) > 0 && a.forPrograms() {
-			return a.print(l.answer)
-		}
-		for _, cells := range l.rows {
-			table.Add(cells...)
-		}
-		if len(l.rows) > 0 {
-			return a.table(table)
-		}
-		return nil
-	}
-	records, err := a.readAudit(ctx)
-	if err == nil {
-		err = show(records)
-	}
-	if err != nil {
-		return unlessInterrupted(ctx, err)
-	}
-	return unlessInterrupted(ctx, a.again(ctx, pollEvery, func(ctx context.Context) error {
-		for {
-			page, err := a.ReadAudit(ctx, &controlpb.ReadAuditRequest{After: proto.Uint64(after), Limit: proto.Uint32(auditBatch)})
-			if err == nil {
-				err = show(page.GetRecords())
-			}
-			if err != nil || len(page.GetRecords()) < auditBatch {
-				return cmp.Or(err, errPending)
-			}
-		}
-	}, a.note))
 }
 
 // oldGossipKeyCommands returns the hidden commands that edit a gossip key file.

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"google.golang.org/genproto/googleapis/api/annotations"
 	"google.golang.org/grpc"
@@ -21,6 +22,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/wire"
@@ -81,6 +83,8 @@ func routeOf(method string, request protoreflect.Message) (verb, path string, bo
 		if part := "{" + string(field.Name()) + "}"; strings.Contains(path, part) {
 			path = strings.Replace(path, part, url.PathEscape(value.String()), 1)
 			request.Clear(field)
+		} else if at, is := timestampOf(value); is {
+			query.Set(field.JSONName(), at.AsTime().Format(time.RFC3339Nano))
 		} else {
 			query.Set(field.JSONName(), value.String())
 		}
@@ -91,6 +95,14 @@ func routeOf(method string, request protoreflect.Message) (verb, path string, bo
 	}
 	body, err = protojson.Marshal(request.Interface())
 	return http.MethodPost, path, body, err
+}
+
+// timestampOf returns the value of a field if it is a time.
+func timestampOf(value protoreflect.Value) (at *timestamppb.Timestamp, is bool) {
+	if m, ok := value.Interface().(protoreflect.Message); ok {
+		at, is = m.Interface().(*timestamppb.Timestamp)
+	}
+	return at, is
 }
 
 // send returns the body of a successful response. Any other result becomes the status that gRPC would give.

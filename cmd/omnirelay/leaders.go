@@ -63,17 +63,7 @@ request, and waits for them to finish. It may also move scopes that an operator 
 	example: "  omnirelay mesh leaders rebalance --dry-run\n  omnirelay mesh leaders rebalance --rate 30/m --why 'node-4 is new'",
 	roles:   operateRoles, timeout: 10 * time.Minute, until: "the scopes are balanced",
 	flags: "dry-run rate", run: (*asker).rebalance,
-}, {
-	use: "audit", short: "Show the audit trail: what changed, who asked for it, and why",
-	long: `Shows audit records, newest last. Every change of leadership, members and nodes is recorded, with the caller
-and the reason.
-
---verify recomputes each record's hash. The exit code is 1 if a record was altered or does not follow the
-previous one. This proves that the records read are complete and in order, but says nothing about earlier
-ones. With --verify and --scope, --limit counts the records of all scopes, because the chain includes them.`,
-	example: "  omnirelay mesh leaders audit --scope global-control --limit 20\n  omnirelay mesh leaders audit --verify",
-	flags:   "scope after limit verify", run: (*asker).audit,
-}}
+}, auditVerb}
 
 // leaders shows who leads what, now or as it changes.
 func (a *asker) leaders(ctx context.Context) error {

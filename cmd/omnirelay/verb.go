@@ -26,6 +26,8 @@ type verb struct {
 	until   string        // what it waits for; empty: an answer
 	names   look          // what completes its arguments, --to and --member
 	run     func(*asker, context.Context) error
+
+	ownFlags func(*asker, *cobra.Command) // defines flags that no other verb has; may be nil
 }
 
 // options are the arguments and flags of verbs.
@@ -37,17 +39,16 @@ type options struct {
 	node, url   string // the only node to ask, by its grpc or http listener; empty: all
 	timeout     time.Duration
 
-	why, requestID, scope, member, to, rate      string
-	by, peerAddress, httpAddress, grpcAddress    string // of a new node
-	watch, noWait, cancel, force, dryRun, verify bool
-	deadline                                     *durationpb.Duration // --within; nil: there is none
-	after                                        int64
-	limit                                        uint32
-	port                                         uint16
+	why, requestID, scope, member, to, rate   string
+	by, peerAddress, httpAddress, grpcAddress string // of a new node
+	watch, noWait, cancel, force, dryRun      bool
+	deadline                                  *durationpb.Duration // --within; nil: there is none
+	port                                      uint16
 
-	every     time.Duration // of the hidden --every; 0: watchEvery
-	following bool          // the hidden --follow
-	namedID   bool          // --request-id was given, so this command may have run before
+	every   time.Duration // of the hidden --every; 0: watchEvery
+	namedID bool          // --request-id was given, so this command may have run before
+
+	trail auditOptions
 }
 
 // defineFlags gives cmd those flags that v takes.
@@ -78,10 +79,7 @@ func (a *asker) defineFlags(cmd *cobra.Command, v verb) {
 	f.BoolVar(&a.cancel, "cancel", false, "cancel the scope's pending handover")
 	f.BoolVar(&a.force, "force", false, "accept an unknown member, such as one that has not started yet")
 	f.BoolVar(&a.dryRun, "dry-run", false, "show the moves without making them")
-	f.BoolVar(&a.verify, "verify", false, "verify the hash chain of the records")
 	f.Duration("within", 0, "how long a leader may take to stop before it is evicted; a later request can only shorten this (default: no limit)")
-	f.Int64Var(&a.after, "after", -1, "start after this sequence number; a negative number shows the newest records")
-	f.Uint32Var(&a.limit, "limit", 100, "most records to read, 1 to 100000; without --after, at most 1000 are read")
 	f.Uint16Var(&a.port, "port", 0, "port to listen on (default: any free port)")
 	for name := range strings.FieldsSeq(v.flags) {
 		name, required := strings.CutSuffix(name, "!")
@@ -89,6 +87,9 @@ func (a *asker) defineFlags(cmd *cobra.Command, v verb) {
 		if required {
 			_ = cmd.MarkFlagRequired(name) // it is there
 		}
+	}
+	if v.ownFlags != nil {
+		v.ownFlags(a, cmd)
 	}
 	cmd.MarkFlagsOneRequired(v.oneOf...)
 	cmd.MarkFlagsMutuallyExclusive(v.oneOf...)

@@ -825,10 +825,23 @@ type ReadAuditRequest struct {
 	// Returns only the records of this scope. Empty means all records.
 	Scope string `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
 	// Returns the oldest records whose seq is higher than this value. If it is absent, the newest records are returned.
+	// The call fails with too-old if the next record is no longer kept, unless skip_missing is set.
 	After *uint64 `protobuf:"varint,2,opt,name=after,proto3,oneof" json:"after,omitempty"`
 	// The maximum number of records, from 1 to 1,000. The default is 100. Over gRPC, fewer are returned if they would
 	// exceed 4 MiB.
-	Limit         *uint32 `protobuf:"varint,3,opt,name=limit,proto3,oneof" json:"limit,omitempty"`
+	Limit *uint32 `protobuf:"varint,3,opt,name=limit,proto3,oneof" json:"limit,omitempty"`
+	// Returns only records whose seq is lower than this value.
+	Before *uint64 `protobuf:"varint,4,opt,name=before,proto3,oneof" json:"before,omitempty"`
+	// Returns only the records about this member. Empty means all records.
+	MemberId string `protobuf:"bytes,5,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	// Returns only the records with this correlation id. Empty means all records.
+	CorrelationId string `protobuf:"bytes,6,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
+	// Returns only records of this time or later.
+	Since *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=since,proto3" json:"since,omitempty"`
+	// Returns only records before this time.
+	Until *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=until,proto3" json:"until,omitempty"`
+	// With after, continues past records that were dropped or lost. A search without after always does.
+	SkipMissing   bool `protobuf:"varint,9,opt,name=skip_missing,json=skipMissing,proto3" json:"skip_missing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -884,10 +897,60 @@ func (x *ReadAuditRequest) GetLimit() uint32 {
 	return 0
 }
 
+func (x *ReadAuditRequest) GetBefore() uint64 {
+	if x != nil && x.Before != nil {
+		return *x.Before
+	}
+	return 0
+}
+
+func (x *ReadAuditRequest) GetMemberId() string {
+	if x != nil {
+		return x.MemberId
+	}
+	return ""
+}
+
+func (x *ReadAuditRequest) GetCorrelationId() string {
+	if x != nil {
+		return x.CorrelationId
+	}
+	return ""
+}
+
+func (x *ReadAuditRequest) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+func (x *ReadAuditRequest) GetUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Until
+	}
+	return nil
+}
+
+func (x *ReadAuditRequest) GetSkipMissing() bool {
+	if x != nil {
+		return x.SkipMissing
+	}
+	return false
+}
+
 type ReadAuditResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The records, oldest first.
-	Records       []*AuditRecord `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`
+	Records []*AuditRecord `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`
+	// Present if the request has after and newer records remain to be searched, even if this response has no records.
+	// Repeat the request with this value as after.
+	NextAfter *uint64 `protobuf:"varint,2,opt,name=next_after,json=nextAfter,proto3,oneof" json:"next_after,omitempty"`
+	// Present if the request has no after and older records remain to be searched, even if this response has no records.
+	// Repeat the request with this value as before.
+	NextBefore *uint64 `protobuf:"varint,3,opt,name=next_before,json=nextBefore,proto3,oneof" json:"next_before,omitempty"`
+	// The part of the trail that this node can serve.
+	Trail         *AuditTrail `protobuf:"bytes,4,opt,name=trail,proto3" json:"trail,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -927,6 +990,164 @@ func (x *ReadAuditResponse) GetRecords() []*AuditRecord {
 		return x.Records
 	}
 	return nil
+}
+
+func (x *ReadAuditResponse) GetNextAfter() uint64 {
+	if x != nil && x.NextAfter != nil {
+		return *x.NextAfter
+	}
+	return 0
+}
+
+func (x *ReadAuditResponse) GetNextBefore() uint64 {
+	if x != nil && x.NextBefore != nil {
+		return *x.NextBefore
+	}
+	return 0
+}
+
+func (x *ReadAuditResponse) GetTrail() *AuditTrail {
+	if x != nil {
+		return x.Trail
+	}
+	return nil
+}
+
+// AuditTrail says where a node's audit trail begins and ends, and where it has gaps.
+type AuditTrail struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The seq of the oldest record that is kept, or 0 if there are no records.
+	FirstSeq uint64 `protobuf:"varint,1,opt,name=first_seq,json=firstSeq,proto3" json:"first_seq,omitempty"`
+	// The time of the oldest record that is kept.
+	FirstOccurredAt *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=first_occurred_at,json=firstOccurredAt,proto3" json:"first_occurred_at,omitempty"`
+	// The seq of the newest record, or 0 if there are no records.
+	LastSeq uint64 `protobuf:"varint,3,opt,name=last_seq,json=lastSeq,proto3" json:"last_seq,omitempty"`
+	// The number of records between first_seq and last_seq that are missing.
+	Missing uint64 `protobuf:"varint,4,opt,name=missing,proto3" json:"missing,omitempty"`
+	// The ranges of missing records, oldest first. If there are more than 100, those nearest to the search are listed.
+	Gaps          []*AuditGap `protobuf:"bytes,5,rep,name=gaps,proto3" json:"gaps,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AuditTrail) Reset() {
+	*x = AuditTrail{}
+	mi := &file_leadership_registry_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AuditTrail) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AuditTrail) ProtoMessage() {}
+
+func (x *AuditTrail) ProtoReflect() protoreflect.Message {
+	mi := &file_leadership_registry_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AuditTrail.ProtoReflect.Descriptor instead.
+func (*AuditTrail) Descriptor() ([]byte, []int) {
+	return file_leadership_registry_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *AuditTrail) GetFirstSeq() uint64 {
+	if x != nil {
+		return x.FirstSeq
+	}
+	return 0
+}
+
+func (x *AuditTrail) GetFirstOccurredAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.FirstOccurredAt
+	}
+	return nil
+}
+
+func (x *AuditTrail) GetLastSeq() uint64 {
+	if x != nil {
+		return x.LastSeq
+	}
+	return 0
+}
+
+func (x *AuditTrail) GetMissing() uint64 {
+	if x != nil {
+		return x.Missing
+	}
+	return 0
+}
+
+func (x *AuditTrail) GetGaps() []*AuditGap {
+	if x != nil {
+		return x.Gaps
+	}
+	return nil
+}
+
+// AuditGap is a range of missing audit records.
+type AuditGap struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The seq of the first missing record.
+	FirstSeq uint64 `protobuf:"varint,1,opt,name=first_seq,json=firstSeq,proto3" json:"first_seq,omitempty"`
+	// The seq of the last missing record.
+	LastSeq       uint64 `protobuf:"varint,2,opt,name=last_seq,json=lastSeq,proto3" json:"last_seq,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AuditGap) Reset() {
+	*x = AuditGap{}
+	mi := &file_leadership_registry_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AuditGap) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AuditGap) ProtoMessage() {}
+
+func (x *AuditGap) ProtoReflect() protoreflect.Message {
+	mi := &file_leadership_registry_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AuditGap.ProtoReflect.Descriptor instead.
+func (*AuditGap) Descriptor() ([]byte, []int) {
+	return file_leadership_registry_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *AuditGap) GetFirstSeq() uint64 {
+	if x != nil {
+		return x.FirstSeq
+	}
+	return 0
+}
+
+func (x *AuditGap) GetLastSeq() uint64 {
+	if x != nil {
+		return x.LastSeq
+	}
+	return 0
 }
 
 // AuditRecord is one change to the registry. The records form a hash chain.
@@ -981,7 +1202,7 @@ type AuditRecord struct {
 
 func (x *AuditRecord) Reset() {
 	*x = AuditRecord{}
-	mi := &file_leadership_registry_proto_msgTypes[11]
+	mi := &file_leadership_registry_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -993,7 +1214,7 @@ func (x *AuditRecord) String() string {
 func (*AuditRecord) ProtoMessage() {}
 
 func (x *AuditRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[11]
+	mi := &file_leadership_registry_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1006,7 +1227,7 @@ func (x *AuditRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRecord.ProtoReflect.Descriptor instead.
 func (*AuditRecord) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{11}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *AuditRecord) GetSeq() uint64 {
@@ -1177,7 +1398,7 @@ type ScopeSpec struct {
 
 func (x *ScopeSpec) Reset() {
 	*x = ScopeSpec{}
-	mi := &file_leadership_registry_proto_msgTypes[12]
+	mi := &file_leadership_registry_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1189,7 +1410,7 @@ func (x *ScopeSpec) String() string {
 func (*ScopeSpec) ProtoMessage() {}
 
 func (x *ScopeSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[12]
+	mi := &file_leadership_registry_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1202,7 +1423,7 @@ func (x *ScopeSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScopeSpec.ProtoReflect.Descriptor instead.
 func (*ScopeSpec) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{12}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ScopeSpec) GetId() string {
@@ -1260,7 +1481,7 @@ type DeclareScopesRequest struct {
 
 func (x *DeclareScopesRequest) Reset() {
 	*x = DeclareScopesRequest{}
-	mi := &file_leadership_registry_proto_msgTypes[13]
+	mi := &file_leadership_registry_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1272,7 +1493,7 @@ func (x *DeclareScopesRequest) String() string {
 func (*DeclareScopesRequest) ProtoMessage() {}
 
 func (x *DeclareScopesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[13]
+	mi := &file_leadership_registry_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1285,7 +1506,7 @@ func (x *DeclareScopesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeclareScopesRequest.ProtoReflect.Descriptor instead.
 func (*DeclareScopesRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{13}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DeclareScopesRequest) GetRequestId() string {
@@ -1340,7 +1561,7 @@ type DeclareScopesResponse struct {
 
 func (x *DeclareScopesResponse) Reset() {
 	*x = DeclareScopesResponse{}
-	mi := &file_leadership_registry_proto_msgTypes[14]
+	mi := &file_leadership_registry_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1352,7 +1573,7 @@ func (x *DeclareScopesResponse) String() string {
 func (*DeclareScopesResponse) ProtoMessage() {}
 
 func (x *DeclareScopesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[14]
+	mi := &file_leadership_registry_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1365,7 +1586,7 @@ func (x *DeclareScopesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeclareScopesResponse.ProtoReflect.Descriptor instead.
 func (*DeclareScopesResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{14}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DeclareScopesResponse) GetRevision() uint64 {
@@ -1395,7 +1616,7 @@ type RetireScopesRequest struct {
 
 func (x *RetireScopesRequest) Reset() {
 	*x = RetireScopesRequest{}
-	mi := &file_leadership_registry_proto_msgTypes[15]
+	mi := &file_leadership_registry_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1407,7 +1628,7 @@ func (x *RetireScopesRequest) String() string {
 func (*RetireScopesRequest) ProtoMessage() {}
 
 func (x *RetireScopesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[15]
+	mi := &file_leadership_registry_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1420,7 +1641,7 @@ func (x *RetireScopesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireScopesRequest.ProtoReflect.Descriptor instead.
 func (*RetireScopesRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{15}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RetireScopesRequest) GetRequestId() string {
@@ -1475,7 +1696,7 @@ type RetireScopesResponse struct {
 
 func (x *RetireScopesResponse) Reset() {
 	*x = RetireScopesResponse{}
-	mi := &file_leadership_registry_proto_msgTypes[16]
+	mi := &file_leadership_registry_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1487,7 +1708,7 @@ func (x *RetireScopesResponse) String() string {
 func (*RetireScopesResponse) ProtoMessage() {}
 
 func (x *RetireScopesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[16]
+	mi := &file_leadership_registry_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1500,7 +1721,7 @@ func (x *RetireScopesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireScopesResponse.ProtoReflect.Descriptor instead.
 func (*RetireScopesResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{16}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RetireScopesResponse) GetRevision() uint64 {
@@ -1535,7 +1756,7 @@ type TransferRequest struct {
 
 func (x *TransferRequest) Reset() {
 	*x = TransferRequest{}
-	mi := &file_leadership_registry_proto_msgTypes[17]
+	mi := &file_leadership_registry_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1547,7 +1768,7 @@ func (x *TransferRequest) String() string {
 func (*TransferRequest) ProtoMessage() {}
 
 func (x *TransferRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[17]
+	mi := &file_leadership_registry_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1560,7 +1781,7 @@ func (x *TransferRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferRequest.ProtoReflect.Descriptor instead.
 func (*TransferRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{17}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *TransferRequest) GetRequestId() string {
@@ -1629,7 +1850,7 @@ type TransferResponse struct {
 
 func (x *TransferResponse) Reset() {
 	*x = TransferResponse{}
-	mi := &file_leadership_registry_proto_msgTypes[18]
+	mi := &file_leadership_registry_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1641,7 +1862,7 @@ func (x *TransferResponse) String() string {
 func (*TransferResponse) ProtoMessage() {}
 
 func (x *TransferResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[18]
+	mi := &file_leadership_registry_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1654,7 +1875,7 @@ func (x *TransferResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferResponse.ProtoReflect.Descriptor instead.
 func (*TransferResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{18}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *TransferResponse) GetRevision() uint64 {
@@ -1682,7 +1903,7 @@ type CancelTransferRequest struct {
 
 func (x *CancelTransferRequest) Reset() {
 	*x = CancelTransferRequest{}
-	mi := &file_leadership_registry_proto_msgTypes[19]
+	mi := &file_leadership_registry_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1694,7 +1915,7 @@ func (x *CancelTransferRequest) String() string {
 func (*CancelTransferRequest) ProtoMessage() {}
 
 func (x *CancelTransferRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[19]
+	mi := &file_leadership_registry_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1707,7 +1928,7 @@ func (x *CancelTransferRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelTransferRequest.ProtoReflect.Descriptor instead.
 func (*CancelTransferRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{19}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *CancelTransferRequest) GetRequestId() string {
@@ -1755,7 +1976,7 @@ type CancelTransferResponse struct {
 
 func (x *CancelTransferResponse) Reset() {
 	*x = CancelTransferResponse{}
-	mi := &file_leadership_registry_proto_msgTypes[20]
+	mi := &file_leadership_registry_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1767,7 +1988,7 @@ func (x *CancelTransferResponse) String() string {
 func (*CancelTransferResponse) ProtoMessage() {}
 
 func (x *CancelTransferResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[20]
+	mi := &file_leadership_registry_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1780,7 +2001,7 @@ func (x *CancelTransferResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelTransferResponse.ProtoReflect.Descriptor instead.
 func (*CancelTransferResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{20}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *CancelTransferResponse) GetRevision() uint64 {
@@ -1811,7 +2032,7 @@ type RebalanceRequest struct {
 
 func (x *RebalanceRequest) Reset() {
 	*x = RebalanceRequest{}
-	mi := &file_leadership_registry_proto_msgTypes[21]
+	mi := &file_leadership_registry_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1823,7 +2044,7 @@ func (x *RebalanceRequest) String() string {
 func (*RebalanceRequest) ProtoMessage() {}
 
 func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[21]
+	mi := &file_leadership_registry_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1836,7 +2057,7 @@ func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceRequest.ProtoReflect.Descriptor instead.
 func (*RebalanceRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{21}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RebalanceRequest) GetRequestId() string {
@@ -1895,7 +2116,7 @@ type RebalanceResponse struct {
 
 func (x *RebalanceResponse) Reset() {
 	*x = RebalanceResponse{}
-	mi := &file_leadership_registry_proto_msgTypes[22]
+	mi := &file_leadership_registry_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1907,7 +2128,7 @@ func (x *RebalanceResponse) String() string {
 func (*RebalanceResponse) ProtoMessage() {}
 
 func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[22]
+	mi := &file_leadership_registry_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1920,7 +2141,7 @@ func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceResponse.ProtoReflect.Descriptor instead.
 func (*RebalanceResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{22}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RebalanceResponse) GetRevision() uint64 {
@@ -1964,7 +2185,7 @@ type Move struct {
 
 func (x *Move) Reset() {
 	*x = Move{}
-	mi := &file_leadership_registry_proto_msgTypes[23]
+	mi := &file_leadership_registry_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1976,7 +2197,7 @@ func (x *Move) String() string {
 func (*Move) ProtoMessage() {}
 
 func (x *Move) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[23]
+	mi := &file_leadership_registry_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1989,7 +2210,7 @@ func (x *Move) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Move.ProtoReflect.Descriptor instead.
 func (*Move) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{23}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Move) GetScope() string {
@@ -2049,7 +2270,7 @@ type CordonRequest struct {
 
 func (x *CordonRequest) Reset() {
 	*x = CordonRequest{}
-	mi := &file_leadership_registry_proto_msgTypes[24]
+	mi := &file_leadership_registry_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2061,7 +2282,7 @@ func (x *CordonRequest) String() string {
 func (*CordonRequest) ProtoMessage() {}
 
 func (x *CordonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[24]
+	mi := &file_leadership_registry_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2074,7 +2295,7 @@ func (x *CordonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CordonRequest.ProtoReflect.Descriptor instead.
 func (*CordonRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{24}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CordonRequest) GetRequestId() string {
@@ -2136,7 +2357,7 @@ type CordonResponse struct {
 
 func (x *CordonResponse) Reset() {
 	*x = CordonResponse{}
-	mi := &file_leadership_registry_proto_msgTypes[25]
+	mi := &file_leadership_registry_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2148,7 +2369,7 @@ func (x *CordonResponse) String() string {
 func (*CordonResponse) ProtoMessage() {}
 
 func (x *CordonResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[25]
+	mi := &file_leadership_registry_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2161,7 +2382,7 @@ func (x *CordonResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CordonResponse.ProtoReflect.Descriptor instead.
 func (*CordonResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{25}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CordonResponse) GetRevision() uint64 {
@@ -2189,7 +2410,7 @@ type UncordonRequest struct {
 
 func (x *UncordonRequest) Reset() {
 	*x = UncordonRequest{}
-	mi := &file_leadership_registry_proto_msgTypes[26]
+	mi := &file_leadership_registry_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2201,7 +2422,7 @@ func (x *UncordonRequest) String() string {
 func (*UncordonRequest) ProtoMessage() {}
 
 func (x *UncordonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[26]
+	mi := &file_leadership_registry_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2214,7 +2435,7 @@ func (x *UncordonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UncordonRequest.ProtoReflect.Descriptor instead.
 func (*UncordonRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{26}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *UncordonRequest) GetRequestId() string {
@@ -2262,7 +2483,7 @@ type UncordonResponse struct {
 
 func (x *UncordonResponse) Reset() {
 	*x = UncordonResponse{}
-	mi := &file_leadership_registry_proto_msgTypes[27]
+	mi := &file_leadership_registry_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2274,7 +2495,7 @@ func (x *UncordonResponse) String() string {
 func (*UncordonResponse) ProtoMessage() {}
 
 func (x *UncordonResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[27]
+	mi := &file_leadership_registry_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2287,7 +2508,7 @@ func (x *UncordonResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UncordonResponse.ProtoReflect.Descriptor instead.
 func (*UncordonResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{27}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *UncordonResponse) GetRevision() uint64 {
@@ -2365,15 +2586,39 @@ const file_leadership_registry_proto_rawDesc = "" +
 	"\x06silent\x18\b \x01(\bR\x06silent\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"r\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe5\x02\n" +
 	"\x10ReadAuditRequest\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x19\n" +
 	"\x05after\x18\x02 \x01(\x04H\x00R\x05after\x88\x01\x01\x12\x19\n" +
-	"\x05limit\x18\x03 \x01(\rH\x01R\x05limit\x88\x01\x01B\b\n" +
+	"\x05limit\x18\x03 \x01(\rH\x01R\x05limit\x88\x01\x01\x12\x1b\n" +
+	"\x06before\x18\x04 \x01(\x04H\x02R\x06before\x88\x01\x01\x12\x1b\n" +
+	"\tmember_id\x18\x05 \x01(\tR\bmemberId\x12%\n" +
+	"\x0ecorrelation_id\x18\x06 \x01(\tR\rcorrelationId\x120\n" +
+	"\x05since\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x120\n" +
+	"\x05until\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12!\n" +
+	"\fskip_missing\x18\t \x01(\bR\vskipMissingB\b\n" +
 	"\x06_afterB\b\n" +
-	"\x06_limit\"U\n" +
+	"\x06_limitB\t\n" +
+	"\a_before\"\xfb\x01\n" +
 	"\x11ReadAuditResponse\x12@\n" +
-	"\arecords\x18\x01 \x03(\v2&.omnirelay.mesh.control.v1.AuditRecordR\arecords\"\xdb\x05\n" +
+	"\arecords\x18\x01 \x03(\v2&.omnirelay.mesh.control.v1.AuditRecordR\arecords\x12\"\n" +
+	"\n" +
+	"next_after\x18\x02 \x01(\x04H\x00R\tnextAfter\x88\x01\x01\x12$\n" +
+	"\vnext_before\x18\x03 \x01(\x04H\x01R\n" +
+	"nextBefore\x88\x01\x01\x12;\n" +
+	"\x05trail\x18\x04 \x01(\v2%.omnirelay.mesh.control.v1.AuditTrailR\x05trailB\r\n" +
+	"\v_next_afterB\x0e\n" +
+	"\f_next_before\"\xdf\x01\n" +
+	"\n" +
+	"AuditTrail\x12\x1b\n" +
+	"\tfirst_seq\x18\x01 \x01(\x04R\bfirstSeq\x12F\n" +
+	"\x11first_occurred_at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x0ffirstOccurredAt\x12\x19\n" +
+	"\blast_seq\x18\x03 \x01(\x04R\alastSeq\x12\x18\n" +
+	"\amissing\x18\x04 \x01(\x04R\amissing\x127\n" +
+	"\x04gaps\x18\x05 \x03(\v2#.omnirelay.mesh.control.v1.AuditGapR\x04gaps\"B\n" +
+	"\bAuditGap\x12\x1b\n" +
+	"\tfirst_seq\x18\x01 \x01(\x04R\bfirstSeq\x12\x19\n" +
+	"\blast_seq\x18\x02 \x01(\x04R\alastSeq\"\xdb\x05\n" +
 	"\vAuditRecord\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x18\n" +
@@ -2526,7 +2771,7 @@ func file_leadership_registry_proto_rawDescGZIP() []byte {
 }
 
 var file_leadership_registry_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_leadership_registry_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
+var file_leadership_registry_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
 var file_leadership_registry_proto_goTypes = []any{
 	(Failover)(0),                  // 0: omnirelay.mesh.control.v1.Failover
 	(*ListLeadersRequest)(nil),     // 1: omnirelay.mesh.control.v1.ListLeadersRequest
@@ -2540,85 +2785,92 @@ var file_leadership_registry_proto_goTypes = []any{
 	(*Session)(nil),                // 9: omnirelay.mesh.control.v1.Session
 	(*ReadAuditRequest)(nil),       // 10: omnirelay.mesh.control.v1.ReadAuditRequest
 	(*ReadAuditResponse)(nil),      // 11: omnirelay.mesh.control.v1.ReadAuditResponse
-	(*AuditRecord)(nil),            // 12: omnirelay.mesh.control.v1.AuditRecord
-	(*ScopeSpec)(nil),              // 13: omnirelay.mesh.control.v1.ScopeSpec
-	(*DeclareScopesRequest)(nil),   // 14: omnirelay.mesh.control.v1.DeclareScopesRequest
-	(*DeclareScopesResponse)(nil),  // 15: omnirelay.mesh.control.v1.DeclareScopesResponse
-	(*RetireScopesRequest)(nil),    // 16: omnirelay.mesh.control.v1.RetireScopesRequest
-	(*RetireScopesResponse)(nil),   // 17: omnirelay.mesh.control.v1.RetireScopesResponse
-	(*TransferRequest)(nil),        // 18: omnirelay.mesh.control.v1.TransferRequest
-	(*TransferResponse)(nil),       // 19: omnirelay.mesh.control.v1.TransferResponse
-	(*CancelTransferRequest)(nil),  // 20: omnirelay.mesh.control.v1.CancelTransferRequest
-	(*CancelTransferResponse)(nil), // 21: omnirelay.mesh.control.v1.CancelTransferResponse
-	(*RebalanceRequest)(nil),       // 22: omnirelay.mesh.control.v1.RebalanceRequest
-	(*RebalanceResponse)(nil),      // 23: omnirelay.mesh.control.v1.RebalanceResponse
-	(*Move)(nil),                   // 24: omnirelay.mesh.control.v1.Move
-	(*CordonRequest)(nil),          // 25: omnirelay.mesh.control.v1.CordonRequest
-	(*CordonResponse)(nil),         // 26: omnirelay.mesh.control.v1.CordonResponse
-	(*UncordonRequest)(nil),        // 27: omnirelay.mesh.control.v1.UncordonRequest
-	(*UncordonResponse)(nil),       // 28: omnirelay.mesh.control.v1.UncordonResponse
-	nil,                            // 29: omnirelay.mesh.control.v1.Scope.LabelsEntry
-	nil,                            // 30: omnirelay.mesh.control.v1.Session.LabelsEntry
-	nil,                            // 31: omnirelay.mesh.control.v1.AuditRecord.LabelsEntry
-	nil,                            // 32: omnirelay.mesh.control.v1.ScopeSpec.LabelsEntry
-	(*timestamppb.Timestamp)(nil),  // 33: google.protobuf.Timestamp
-	(*LeadershipToken)(nil),        // 34: omnirelay.mesh.control.v1.LeadershipToken
-	(*HandOver)(nil),               // 35: omnirelay.mesh.control.v1.HandOver
-	(*durationpb.Duration)(nil),    // 36: google.protobuf.Duration
-	(*Wish)(nil),                   // 37: omnirelay.mesh.control.v1.Wish
+	(*AuditTrail)(nil),             // 12: omnirelay.mesh.control.v1.AuditTrail
+	(*AuditGap)(nil),               // 13: omnirelay.mesh.control.v1.AuditGap
+	(*AuditRecord)(nil),            // 14: omnirelay.mesh.control.v1.AuditRecord
+	(*ScopeSpec)(nil),              // 15: omnirelay.mesh.control.v1.ScopeSpec
+	(*DeclareScopesRequest)(nil),   // 16: omnirelay.mesh.control.v1.DeclareScopesRequest
+	(*DeclareScopesResponse)(nil),  // 17: omnirelay.mesh.control.v1.DeclareScopesResponse
+	(*RetireScopesRequest)(nil),    // 18: omnirelay.mesh.control.v1.RetireScopesRequest
+	(*RetireScopesResponse)(nil),   // 19: omnirelay.mesh.control.v1.RetireScopesResponse
+	(*TransferRequest)(nil),        // 20: omnirelay.mesh.control.v1.TransferRequest
+	(*TransferResponse)(nil),       // 21: omnirelay.mesh.control.v1.TransferResponse
+	(*CancelTransferRequest)(nil),  // 22: omnirelay.mesh.control.v1.CancelTransferRequest
+	(*CancelTransferResponse)(nil), // 23: omnirelay.mesh.control.v1.CancelTransferResponse
+	(*RebalanceRequest)(nil),       // 24: omnirelay.mesh.control.v1.RebalanceRequest
+	(*RebalanceResponse)(nil),      // 25: omnirelay.mesh.control.v1.RebalanceResponse
+	(*Move)(nil),                   // 26: omnirelay.mesh.control.v1.Move
+	(*CordonRequest)(nil),          // 27: omnirelay.mesh.control.v1.CordonRequest
+	(*CordonResponse)(nil),         // 28: omnirelay.mesh.control.v1.CordonResponse
+	(*UncordonRequest)(nil),        // 29: omnirelay.mesh.control.v1.UncordonRequest
+	(*UncordonResponse)(nil),       // 30: omnirelay.mesh.control.v1.UncordonResponse
+	nil,                            // 31: omnirelay.mesh.control.v1.Scope.LabelsEntry
+	nil,                            // 32: omnirelay.mesh.control.v1.Session.LabelsEntry
+	nil,                            // 33: omnirelay.mesh.control.v1.AuditRecord.LabelsEntry
+	nil,                            // 34: omnirelay.mesh.control.v1.ScopeSpec.LabelsEntry
+	(*timestamppb.Timestamp)(nil),  // 35: google.protobuf.Timestamp
+	(*LeadershipToken)(nil),        // 36: omnirelay.mesh.control.v1.LeadershipToken
+	(*HandOver)(nil),               // 37: omnirelay.mesh.control.v1.HandOver
+	(*durationpb.Duration)(nil),    // 38: google.protobuf.Duration
+	(*Wish)(nil),                   // 39: omnirelay.mesh.control.v1.Wish
 }
 var file_leadership_registry_proto_depIdxs = []int32{
-	33, // 0: omnirelay.mesh.control.v1.ListLeadersResponse.generated_at:type_name -> google.protobuf.Timestamp
-	34, // 1: omnirelay.mesh.control.v1.ListLeadersResponse.tokens:type_name -> omnirelay.mesh.control.v1.LeadershipToken
+	35, // 0: omnirelay.mesh.control.v1.ListLeadersResponse.generated_at:type_name -> google.protobuf.Timestamp
+	36, // 1: omnirelay.mesh.control.v1.ListLeadersResponse.tokens:type_name -> omnirelay.mesh.control.v1.LeadershipToken
 	5,  // 2: omnirelay.mesh.control.v1.ListScopesResponse.scopes:type_name -> omnirelay.mesh.control.v1.Scope
-	29, // 3: omnirelay.mesh.control.v1.Scope.labels:type_name -> omnirelay.mesh.control.v1.Scope.LabelsEntry
+	31, // 3: omnirelay.mesh.control.v1.Scope.labels:type_name -> omnirelay.mesh.control.v1.Scope.LabelsEntry
 	0,  // 4: omnirelay.mesh.control.v1.Scope.failover:type_name -> omnirelay.mesh.control.v1.Failover
-	34, // 5: omnirelay.mesh.control.v1.Scope.leader:type_name -> omnirelay.mesh.control.v1.LeadershipToken
-	35, // 6: omnirelay.mesh.control.v1.Scope.hand_over:type_name -> omnirelay.mesh.control.v1.HandOver
+	36, // 5: omnirelay.mesh.control.v1.Scope.leader:type_name -> omnirelay.mesh.control.v1.LeadershipToken
+	37, // 6: omnirelay.mesh.control.v1.Scope.hand_over:type_name -> omnirelay.mesh.control.v1.HandOver
 	6,  // 7: omnirelay.mesh.control.v1.Scope.vacancy:type_name -> omnirelay.mesh.control.v1.Vacancy
-	33, // 8: omnirelay.mesh.control.v1.Vacancy.since:type_name -> google.protobuf.Timestamp
-	36, // 9: omnirelay.mesh.control.v1.Vacancy.wait:type_name -> google.protobuf.Duration
+	35, // 8: omnirelay.mesh.control.v1.Vacancy.since:type_name -> google.protobuf.Timestamp
+	38, // 9: omnirelay.mesh.control.v1.Vacancy.wait:type_name -> google.protobuf.Duration
 	9,  // 10: omnirelay.mesh.control.v1.ListSessionsResponse.sessions:type_name -> omnirelay.mesh.control.v1.Session
-	30, // 11: omnirelay.mesh.control.v1.Session.labels:type_name -> omnirelay.mesh.control.v1.Session.LabelsEntry
-	37, // 12: omnirelay.mesh.control.v1.Session.stands:type_name -> omnirelay.mesh.control.v1.Wish
-	12, // 13: omnirelay.mesh.control.v1.ReadAuditResponse.records:type_name -> omnirelay.mesh.control.v1.AuditRecord
-	31, // 14: omnirelay.mesh.control.v1.AuditRecord.labels:type_name -> omnirelay.mesh.control.v1.AuditRecord.LabelsEntry
-	33, // 15: omnirelay.mesh.control.v1.AuditRecord.occurred_at:type_name -> google.protobuf.Timestamp
-	33, // 16: omnirelay.mesh.control.v1.AuditRecord.issued_at:type_name -> google.protobuf.Timestamp
-	32, // 17: omnirelay.mesh.control.v1.ScopeSpec.labels:type_name -> omnirelay.mesh.control.v1.ScopeSpec.LabelsEntry
-	0,  // 18: omnirelay.mesh.control.v1.ScopeSpec.failover:type_name -> omnirelay.mesh.control.v1.Failover
-	13, // 19: omnirelay.mesh.control.v1.DeclareScopesRequest.scopes:type_name -> omnirelay.mesh.control.v1.ScopeSpec
-	36, // 20: omnirelay.mesh.control.v1.RetireScopesRequest.within:type_name -> google.protobuf.Duration
-	36, // 21: omnirelay.mesh.control.v1.TransferRequest.within:type_name -> google.protobuf.Duration
-	24, // 22: omnirelay.mesh.control.v1.RebalanceResponse.moves:type_name -> omnirelay.mesh.control.v1.Move
-	36, // 23: omnirelay.mesh.control.v1.CordonRequest.within:type_name -> google.protobuf.Duration
-	1,  // 24: omnirelay.mesh.control.v1.LeadershipRegistryService.ListLeaders:input_type -> omnirelay.mesh.control.v1.ListLeadersRequest
-	3,  // 25: omnirelay.mesh.control.v1.LeadershipRegistryService.ListScopes:input_type -> omnirelay.mesh.control.v1.ListScopesRequest
-	7,  // 26: omnirelay.mesh.control.v1.LeadershipRegistryService.ListSessions:input_type -> omnirelay.mesh.control.v1.ListSessionsRequest
-	10, // 27: omnirelay.mesh.control.v1.LeadershipRegistryService.ReadAudit:input_type -> omnirelay.mesh.control.v1.ReadAuditRequest
-	14, // 28: omnirelay.mesh.control.v1.LeadershipRegistryService.DeclareScopes:input_type -> omnirelay.mesh.control.v1.DeclareScopesRequest
-	16, // 29: omnirelay.mesh.control.v1.LeadershipRegistryService.RetireScopes:input_type -> omnirelay.mesh.control.v1.RetireScopesRequest
-	18, // 30: omnirelay.mesh.control.v1.LeadershipRegistryService.Transfer:input_type -> omnirelay.mesh.control.v1.TransferRequest
-	20, // 31: omnirelay.mesh.control.v1.LeadershipRegistryService.CancelTransfer:input_type -> omnirelay.mesh.control.v1.CancelTransferRequest
-	22, // 32: omnirelay.mesh.control.v1.LeadershipRegistryService.Rebalance:input_type -> omnirelay.mesh.control.v1.RebalanceRequest
-	25, // 33: omnirelay.mesh.control.v1.LeadershipRegistryService.Cordon:input_type -> omnirelay.mesh.control.v1.CordonRequest
-	27, // 34: omnirelay.mesh.control.v1.LeadershipRegistryService.Uncordon:input_type -> omnirelay.mesh.control.v1.UncordonRequest
-	2,  // 35: omnirelay.mesh.control.v1.LeadershipRegistryService.ListLeaders:output_type -> omnirelay.mesh.control.v1.ListLeadersResponse
-	4,  // 36: omnirelay.mesh.control.v1.LeadershipRegistryService.ListScopes:output_type -> omnirelay.mesh.control.v1.ListScopesResponse
-	8,  // 37: omnirelay.mesh.control.v1.LeadershipRegistryService.ListSessions:output_type -> omnirelay.mesh.control.v1.ListSessionsResponse
-	11, // 38: omnirelay.mesh.control.v1.LeadershipRegistryService.ReadAudit:output_type -> omnirelay.mesh.control.v1.ReadAuditResponse
-	15, // 39: omnirelay.mesh.control.v1.LeadershipRegistryService.DeclareScopes:output_type -> omnirelay.mesh.control.v1.DeclareScopesResponse
-	17, // 40: omnirelay.mesh.control.v1.LeadershipRegistryService.RetireScopes:output_type -> omnirelay.mesh.control.v1.RetireScopesResponse
-	19, // 41: omnirelay.mesh.control.v1.LeadershipRegistryService.Transfer:output_type -> omnirelay.mesh.control.v1.TransferResponse
-	21, // 42: omnirelay.mesh.control.v1.LeadershipRegistryService.CancelTransfer:output_type -> omnirelay.mesh.control.v1.CancelTransferResponse
-	23, // 43: omnirelay.mesh.control.v1.LeadershipRegistryService.Rebalance:output_type -> omnirelay.mesh.control.v1.RebalanceResponse
-	26, // 44: omnirelay.mesh.control.v1.LeadershipRegistryService.Cordon:output_type -> omnirelay.mesh.control.v1.CordonResponse
-	28, // 45: omnirelay.mesh.control.v1.LeadershipRegistryService.Uncordon:output_type -> omnirelay.mesh.control.v1.UncordonResponse
-	35, // [35:46] is the sub-list for method output_type
-	24, // [24:35] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	32, // 11: omnirelay.mesh.control.v1.Session.labels:type_name -> omnirelay.mesh.control.v1.Session.LabelsEntry
+	39, // 12: omnirelay.mesh.control.v1.Session.stands:type_name -> omnirelay.mesh.control.v1.Wish
+	35, // 13: omnirelay.mesh.control.v1.ReadAuditRequest.since:type_name -> google.protobuf.Timestamp
+	35, // 14: omnirelay.mesh.control.v1.ReadAuditRequest.until:type_name -> google.protobuf.Timestamp
+	14, // 15: omnirelay.mesh.control.v1.ReadAuditResponse.records:type_name -> omnirelay.mesh.control.v1.AuditRecord
+	12, // 16: omnirelay.mesh.control.v1.ReadAuditResponse.trail:type_name -> omnirelay.mesh.control.v1.AuditTrail
+	35, // 17: omnirelay.mesh.control.v1.AuditTrail.first_occurred_at:type_name -> google.protobuf.Timestamp
+	13, // 18: omnirelay.mesh.control.v1.AuditTrail.gaps:type_name -> omnirelay.mesh.control.v1.AuditGap
+	33, // 19: omnirelay.mesh.control.v1.AuditRecord.labels:type_name -> omnirelay.mesh.control.v1.AuditRecord.LabelsEntry
+	35, // 20: omnirelay.mesh.control.v1.AuditRecord.occurred_at:type_name -> google.protobuf.Timestamp
+	35, // 21: omnirelay.mesh.control.v1.AuditRecord.issued_at:type_name -> google.protobuf.Timestamp
+	34, // 22: omnirelay.mesh.control.v1.ScopeSpec.labels:type_name -> omnirelay.mesh.control.v1.ScopeSpec.LabelsEntry
+	0,  // 23: omnirelay.mesh.control.v1.ScopeSpec.failover:type_name -> omnirelay.mesh.control.v1.Failover
+	15, // 24: omnirelay.mesh.control.v1.DeclareScopesRequest.scopes:type_name -> omnirelay.mesh.control.v1.ScopeSpec
+	38, // 25: omnirelay.mesh.control.v1.RetireScopesRequest.within:type_name -> google.protobuf.Duration
+	38, // 26: omnirelay.mesh.control.v1.TransferRequest.within:type_name -> google.protobuf.Duration
+	26, // 27: omnirelay.mesh.control.v1.RebalanceResponse.moves:type_name -> omnirelay.mesh.control.v1.Move
+	38, // 28: omnirelay.mesh.control.v1.CordonRequest.within:type_name -> google.protobuf.Duration
+	1,  // 29: omnirelay.mesh.control.v1.LeadershipRegistryService.ListLeaders:input_type -> omnirelay.mesh.control.v1.ListLeadersRequest
+	3,  // 30: omnirelay.mesh.control.v1.LeadershipRegistryService.ListScopes:input_type -> omnirelay.mesh.control.v1.ListScopesRequest
+	7,  // 31: omnirelay.mesh.control.v1.LeadershipRegistryService.ListSessions:input_type -> omnirelay.mesh.control.v1.ListSessionsRequest
+	10, // 32: omnirelay.mesh.control.v1.LeadershipRegistryService.ReadAudit:input_type -> omnirelay.mesh.control.v1.ReadAuditRequest
+	16, // 33: omnirelay.mesh.control.v1.LeadershipRegistryService.DeclareScopes:input_type -> omnirelay.mesh.control.v1.DeclareScopesRequest
+	18, // 34: omnirelay.mesh.control.v1.LeadershipRegistryService.RetireScopes:input_type -> omnirelay.mesh.control.v1.RetireScopesRequest
+	20, // 35: omnirelay.mesh.control.v1.LeadershipRegistryService.Transfer:input_type -> omnirelay.mesh.control.v1.TransferRequest
+	22, // 36: omnirelay.mesh.control.v1.LeadershipRegistryService.CancelTransfer:input_type -> omnirelay.mesh.control.v1.CancelTransferRequest
+	24, // 37: omnirelay.mesh.control.v1.LeadershipRegistryService.Rebalance:input_type -> omnirelay.mesh.control.v1.RebalanceRequest
+	27, // 38: omnirelay.mesh.control.v1.LeadershipRegistryService.Cordon:input_type -> omnirelay.mesh.control.v1.CordonRequest
+	29, // 39: omnirelay.mesh.control.v1.LeadershipRegistryService.Uncordon:input_type -> omnirelay.mesh.control.v1.UncordonRequest
+	2,  // 40: omnirelay.mesh.control.v1.LeadershipRegistryService.ListLeaders:output_type -> omnirelay.mesh.control.v1.ListLeadersResponse
+	4,  // 41: omnirelay.mesh.control.v1.LeadershipRegistryService.ListScopes:output_type -> omnirelay.mesh.control.v1.ListScopesResponse
+	8,  // 42: omnirelay.mesh.control.v1.LeadershipRegistryService.ListSessions:output_type -> omnirelay.mesh.control.v1.ListSessionsResponse
+	11, // 43: omnirelay.mesh.control.v1.LeadershipRegistryService.ReadAudit:output_type -> omnirelay.mesh.control.v1.ReadAuditResponse
+	17, // 44: omnirelay.mesh.control.v1.LeadershipRegistryService.DeclareScopes:output_type -> omnirelay.mesh.control.v1.DeclareScopesResponse
+	19, // 45: omnirelay.mesh.control.v1.LeadershipRegistryService.RetireScopes:output_type -> omnirelay.mesh.control.v1.RetireScopesResponse
+	21, // 46: omnirelay.mesh.control.v1.LeadershipRegistryService.Transfer:output_type -> omnirelay.mesh.control.v1.TransferResponse
+	23, // 47: omnirelay.mesh.control.v1.LeadershipRegistryService.CancelTransfer:output_type -> omnirelay.mesh.control.v1.CancelTransferResponse
+	25, // 48: omnirelay.mesh.control.v1.LeadershipRegistryService.Rebalance:output_type -> omnirelay.mesh.control.v1.RebalanceResponse
+	28, // 49: omnirelay.mesh.control.v1.LeadershipRegistryService.Cordon:output_type -> omnirelay.mesh.control.v1.CordonResponse
+	30, // 50: omnirelay.mesh.control.v1.LeadershipRegistryService.Uncordon:output_type -> omnirelay.mesh.control.v1.UncordonResponse
+	40, // [40:51] is the sub-list for method output_type
+	29, // [29:40] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_leadership_registry_proto_init() }
@@ -2632,14 +2884,15 @@ func file_leadership_registry_proto_init() {
 	file_leadership_registry_proto_msgTypes[3].OneofWrappers = []any{}
 	file_leadership_registry_proto_msgTypes[7].OneofWrappers = []any{}
 	file_leadership_registry_proto_msgTypes[9].OneofWrappers = []any{}
-	file_leadership_registry_proto_msgTypes[21].OneofWrappers = []any{}
+	file_leadership_registry_proto_msgTypes[10].OneofWrappers = []any{}
+	file_leadership_registry_proto_msgTypes[23].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_leadership_registry_proto_rawDesc), len(file_leadership_registry_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   32,
+			NumMessages:   34,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

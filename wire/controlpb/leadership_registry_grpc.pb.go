@@ -54,7 +54,8 @@ type LeadershipRegistryServiceClient interface {
 	ListScopes(ctx context.Context, in *ListScopesRequest, opts ...grpc.CallOption) (*ListScopesResponse, error)
 	// ListSessions lists the live sessions, with their candidacies and the scopes that they lead.
 	ListSessions(ctx context.Context, in *ListSessionsRequest, opts ...grpc.CallOption) (*ListSessionsResponse, error)
-	// ReadAudit returns recent records of the audit trail.
+	// ReadAudit searches the audit trail that this node keeps. One call does a bounded amount of work; the response says
+	// where to continue.
 	ReadAudit(ctx context.Context, in *ReadAuditRequest, opts ...grpc.CallOption) (*ReadAuditResponse, error)
 	// DeclareScopes creates scopes, or changes the preferred member and failover mode of existing ones. Either all
 	// changes are applied or none. To change the kind or labels of a scope, retire it first. A member may create scopes
@@ -214,7 +215,8 @@ type LeadershipRegistryServiceServer interface {
 	ListScopes(context.Context, *ListScopesRequest) (*ListScopesResponse, error)
 	// ListSessions lists the live sessions, with their candidacies and the scopes that they lead.
 	ListSessions(context.Context, *ListSessionsRequest) (*ListSessionsResponse, error)
-	// ReadAudit returns recent records of the audit trail.
+	// ReadAudit searches the audit trail that this node keeps. One call does a bounded amount of work; the response says
+	// where to continue.
 	ReadAudit(context.Context, *ReadAuditRequest) (*ReadAuditResponse, error)
 	// DeclareScopes creates scopes, or changes the preferred member and failover mode of existing ones. Either all
 	// changes are applied or none. To change the kind or labels of a scope, retire it first. A member may create scopes
