@@ -33,8 +33,12 @@ func (d *disk) checkBatch(b *log.Batch) {
 	r, had := d.w.replicas[d.replica-1], d.hardState
 	r.demand(!d.failed, "writes after a write has failed")
 	r.demand(!b.Empty(), "writes nothing")
+	committed := had.GetCommit()
+	if d.damage != nil { // the stored commit index may be beyond the log
+		committed = 0
+	}
 	if hs := b.HardState; hs != nil && had != nil {
-		r.demand(hs.GetTerm() >= had.GetTerm() && hs.GetCommit() >= had.GetCommit(), "takes its term or commit back: from %v to %v", had, hs)
+		r.demand(hs.GetTerm() >= had.GetTerm() && hs.GetCommit() >= committed, "takes its term or commit back: from %v to %v", had, hs)
 		r.demand(hs.GetTerm() != had.GetTerm() || had.GetVote() == 0 || hs.GetVote() == had.GetVote(), "votes twice in term %d", hs.GetTerm())
 	}
 	last := d.lastIndex()
@@ -44,7 +48,7 @@ func (d *disk) checkBatch(b *log.Batch) {
 	}
 	for i, e := range b.Entries {
 		if i == 0 {
-			r.demand(e.GetIndex() <= last+1 && e.GetIndex() > had.GetCommit(), "appends entry %d to a log that ends at %d and is committed up to %d", e.GetIndex(), last, had.GetCommit())
+			r.demand(e.GetIndex() <= last+1 && e.GetIndex() > committed, "appends entry %d to a log that ends at %d and is committed up to %d", e.GetIndex(), last, committed)
 		} else {
 			r.demand(e.GetIndex() == b.Entries[i-1].GetIndex()+1, "appends entry %d behind %d", e.GetIndex(), b.Entries[i-1].GetIndex())
 		}
@@ -70,10 +74,13 @@ func (d *disk) lastIndex() uint64 {
 func (r *replica) checkSent(m *log.Message) {
 	r.demand(!r.disk.failed, "sends after a write has failed")
 	r.demand(m.From == r.id && m.To != r.id && m.To != 0, "sends from %d to %d", m.From, m.To)
+	r.demand(r.disk.verdict == nil, "sends although its disk says that it has halted")
 	said := m.Raft
 	if said == nil {
 		return
 	}
+	r.checkAbstains(said)
+	r.checkStaysOut(said)
 	has := r.disk.hardState
 	later := has.GetTerm() > said.GetTerm() // it will not vote in the older term again
 	switch said.GetType() {

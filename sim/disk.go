@@ -30,7 +30,12 @@ type disk struct {
 	snapshot  *raftpb.Snapshot
 	entries   []*raftpb.Entry
 	trail
-	mark *corestore.Mark
+	mark    *corestore.Mark
+	damage  *log.Damage
+	verdict *log.Verdict
+
+	past    []logImage // after each of the latest synced writes
+	maxTerm uint64     // the highest that it ever held
 
 	// What a crash leaves at least: see log.Batch.MustSync.
 	syncedState *raftpb.HardState
@@ -40,6 +45,7 @@ type disk struct {
 	syncMin, syncMax time.Duration
 	failNext         bool
 	wiped            bool // it lost what it held
+	rolledBack       bool // it was restored from an older copy
 	failed           bool // until the process restarts
 	prepared         *raftpb.Snapshot
 }
@@ -131,8 +137,13 @@ func (d *disk) apply(b *log.Batch) {
 	if b.Mark != nil {
 		d.setMark(b.Mark)
 	}
+	if b.Repaired {
+		d.damage = nil
+	}
+	d.verdict = log.Boot{Verdict: d.verdict}.After(&log.Batch{Verdict: b.Verdict}).Verdict
 	if must {
 		d.syncedState = d.hardState
+		d.remember()
 	}
 	if b.Install != nil || d.rng.IntN(4) == 0 {
 		d.syncedTrail = d.trail
@@ -155,7 +166,7 @@ func (d *disk) crash() {
 }
 
 func (d *disk) install(s *raftpb.Snapshot) {
-	d.snapshot, d.entries, d.checkpoint = s, nil, log.Batch{}
+	d.snapshot, d.entries, d.checkpoint, d.past = s, nil, log.Batch{}, nil
 	d.w.stats.SnapshotInstalls++
 }
 
@@ -234,6 +245,6 @@ func (d *disk) boot() log.Boot {
 	d.failed, d.checkpoint = false, log.Batch{}
 	return log.Boot{
 		HardState: d.hardState, Snapshot: d.snapshot, Entries: slices.Clone(d.entries),
-		AuditedTo: d.auditedTo, LastRecord: d.last, Mark: d.mark,
+		AuditedTo: d.auditedTo, LastRecord: d.last, Mark: d.mark, Damage: d.damage, Verdict: d.verdict,
 	}
 }

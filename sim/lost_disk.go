@@ -29,7 +29,7 @@ func (n *nemesis) wipeVoter(time.Duration) {
 
 // founded reports whether a disk holds a raft log.
 func (d *disk) founded() bool {
-	boot := d.boot()
+	boot := log.Boot{HardState: d.hardState, Snapshot: d.snapshot, Entries: d.entries}
 	return boot.Founding() == log.FoundingOver
 }
 
@@ -38,9 +38,9 @@ func (w *World) haltedByLostLog(r *replica, err error) bool {
 	if !errors.Is(err, raft.ErrLostLog) {
 		return false
 	}
-	r.gone = true
+	r.gone = !r.disk.rolledBack // a rolled-back replica is restarted, and must stay halted
 	w.tracef(r.name, "finds that it lost its log")
-	if !r.disk.wiped {
+	if !r.disk.wiped && !r.disk.rolledBack {
 		w.checks.durable.Lost(w.now, r.id, err.Error())
 	}
 	return true

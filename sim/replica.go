@@ -74,21 +74,30 @@ func (r *replica) run() {
 	var err error
 	r.core, err = corereplica.New(r.w.replicaConfig(r), r.disk.boot(), r.Now())
 	if err != nil {
-		r.w.halted(r, err)
+		r.stopped(err)
 		return
 	}
 	r.drive = corereplica.NewDrive(r.core, r.disk, r)
 	for {
 		if err := r.drive.Turn(); err != nil {
-			if !errors.Is(err, errInjected) && !r.w.haltedAsRemoved(r, err) && !r.w.haltedByLostLog(r, err) {
-				r.w.halted(r, err)
-			}
+			r.stopped(err)
 			return
 		}
 		r.checkUnanswered()
 		r.w.turned(r)
 		r.countTurn()
 		r.wait(block{until: r.nextTurn(), forInputs: true})
+	}
+}
+
+// stopped checks the error that ended the replica or kept it from starting.
+func (r *replica) stopped(err error) {
+	if errors.Is(err, errInjected) {
+		return
+	}
+	r.demand(!errors.Is(err, log.ErrNeedsOperator) || r.disk.verdict != nil, "halts without recording why: %v", err)
+	if !r.w.haltedAsRemoved(r, err) && !r.w.haltedByLostLog(r, err) {
+		r.w.halted(r, err)
 	}
 }
 
@@ -268,7 +277,7 @@ func (w *World) digestMessage(m *log.Message) {
 	case m.Suspicion != 0:
 		d.words(7, uint64(m.Suspicion))
 	case m.Founding != nil:
-		d.words(8, m.Founding.Life, uint64(m.Founding.Stage))
+		d.words(8, m.Founding.Life, uint64(m.Founding.Stage), m.Founding.Term, m.Founding.Index)
 	case m.Written != nil:
 		d.words(9, m.Written.Last)
 	case m.Ack != nil:

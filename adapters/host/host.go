@@ -128,6 +128,8 @@ type watched struct {
 	nodes     uint64
 	registrar core.NodeID
 	ready     bool
+	// recovering is true while the log is damaged.
+	recovering bool
 }
 
 // broadcast wakes all who wait. It costs nothing while nobody does.
@@ -154,7 +156,8 @@ func (b *broadcast) wake() {
 	}
 }
 
-// New returns a host that resumes from o.Boot. Start it with [Host.Run].
+// New returns a host that resumes from o.Boot. Start it with [Host.Run]. If o.Boot records that
+// the node halted and needs an operator, New returns an error that wraps [log.ErrNeedsOperator].
 func New(o Options) (*Host, error) {
 	if o.Evaluation <= 0 {
 		o.Evaluation = DefaultEvaluation
@@ -178,6 +181,9 @@ func New(o Options) (*Host, error) {
 	var err error
 	if h.replica, err = replica.New(h.o.Core, o.Boot, now); err != nil {
 		return nil, err
+	}
+	if h.seen.recovering = h.replica.Status().Recovering; h.seen.recovering {
+		h.logger.Warn("the log is damaged; this node does not vote until the registrar has refilled it", "damage", o.Boot.Damage.Reason)
 	}
 	h.drive = replica.NewDrive(h.replica, &lockedLog{Disk: o.Log, h: h}, &world{h: h})
 	if o.Member != nil {
@@ -207,7 +213,8 @@ func (h *Host) newMember(now core.Time) error {
 
 // Run runs the node until ctx ends, and then returns nil. If the replica halts, for example after a disk
 // error, Run returns the cause. After Run has returned, the member leads nothing and no store call or
-// snapshot is in progress. Call Run only once.
+// snapshot is in progress. An error that wraps [log.ErrNeedsOperator] is recorded in Options.Log, and also
+// keeps the node from restarting. Call Run only once.
 func (h *Host) Run(ctx context.Context) error {
 	var end context.CancelFunc
 	h.running, end = context.WithCancel(ctx)
@@ -268,8 +275,11 @@ func (h *Host) pause() time.Duration {
 // announce wakes those who wait for a change.
 func (h *Host) announce() {
 	s, before := h.status(), h.seen
-	if h.seen = (watched{revision: s.Applied, nodes: s.NodeChanges, registrar: s.Registrar, ready: s.Ready}); h.seen != before {
+	if h.seen = (watched{revision: s.Applied, nodes: s.NodeChanges, registrar: s.Registrar, ready: s.Ready, recovering: s.Recovering}); h.seen != before {
 		h.changed.wake()
+	}
+	if before.recovering && !s.Recovering {
+		h.logger.Info("the damaged log is repaired; this node votes again")
 	}
 	if before.revision = s.Applied; h.seen != before {
 		h.nodesChanged.wake()

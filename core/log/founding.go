@@ -18,6 +18,9 @@ type Founding struct {
 	Life   uint64
 	Answer bool
 	Stage  FoundingStage // the sender's
+	// An answer also says what the asking replica's disk is known to have held: a term, and a
+	// committed entry. 0 means that nothing is known.
+	Term, Index uint64
 }
 
 // Founding returns how far the founding of the raft log has come.

@@ -105,6 +105,7 @@ type Status struct {
 	Campaigns, Checkpoints uint64 // since the start
 	NotReady               string // why this copy must not be relied on; empty: it may
 	Nodes                  []NodeProgress
+	Recovering             bool // see [Damage]
 }
 
 // Env is the state of the replica that its log reads and never changes.

@@ -6,6 +6,19 @@ import "errors"
 // on such an error.
 var ErrNeedsOperator = errors.New("this node needs an operator")
 
+// HaltError is an error that halts a replica until an operator has acted. It wraps Err and
+// [ErrNeedsOperator].
+type HaltError struct {
+	Cause HaltCause
+	Err   error
+}
+
+// Error implements the error interface.
+func (e *HaltError) Error() string { return e.Err.Error() }
+
+// Unwrap returns Err and [ErrNeedsOperator].
+func (e *HaltError) Unwrap() []error { return []error{e.Err, ErrNeedsOperator} }
+
 // Verdict records why a replica halted, so that the replica stays halted after a restart.
 type Verdict struct {
 	Cause HaltCause

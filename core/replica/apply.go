@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -52,8 +53,12 @@ func (r *Replica) stepLog(in *log.Input) {
 		r.watchLead(o)
 	}
 	r.progress(p)
-	if err != nil {
+	switch {
+	case err == nil:
+	case in.Taken != nil && in.Taken.Err != nil: // a failed write, which a restart may resolve
 		r.Halt(err)
+	default:
+		r.condemn(err)
 	}
 }
 
@@ -127,8 +132,10 @@ func (r *Replica) HasReady() bool {
 
 // Ready returns the next step. Call Advance once that is durable and sent.
 func (r *Replica) Ready() log.Ready {
-	rd := log.Ready{}
-	if err := r.log.Ready(&rd); err != nil {
+	rd := log.Ready{Batch: log.Batch{Version: r.env.Registry.RulesVersion()}}
+	if err := r.log.Ready(&rd); errors.Is(err, log.ErrNeedsOperator) {
+		r.condemn(err)
+	} else if err != nil {
 		r.Halt(err)
 	}
 	return rd
@@ -139,7 +146,7 @@ func (r *Replica) Ready() log.Ready {
 func (r *Replica) Advance(now core.Time) Emission {
 	r.env.Now = now
 	if err := r.advance(); err != nil {
-		r.Halt(err)
+		r.condemn(err)
 		return Emission{}
 	}
 	r.out.Reads = append(r.out.Reads, r.reads.ready(r.log.AppliedTo())...)

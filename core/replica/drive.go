@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"fmt"
+
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/store"
@@ -68,8 +70,37 @@ func NewDrive(r *Replica, log log.Disk, world World) *Drive {
 
 // Turn runs one turn. It returns the error that stopped the drive for good: a storage error,
 // or what halted the replica. The caller runs the next turn when something has arrived or
-// Deadline has come.
+// Deadline has come. If the error wraps [log.ErrNeedsOperator], the disk has recorded it.
 func (d *Drive) Turn() error {
+	if err := d.record(); err != nil {
+		return err
+	}
+	err := d.turn()
+	if failed := d.record(); failed != nil {
+		return failed
+	}
+	return err
+}
+
+// record makes a new verdict durable, or removes one that has ended.
+func (d *Drive) record() error {
+	verdict := d.replica.verdict
+	if verdict == nil {
+		return nil
+	}
+	d.replica.verdict = nil
+	err := d.log.Persist(log.Batch{Verdict: verdict})
+	if err == nil {
+		return nil
+	}
+	if halted := d.replica.Err(); halted != nil {
+		return fmt.Errorf("%w. Keep this node stopped, because the halt could not be recorded: %w", halted, err)
+	}
+	d.replica.Halt(err)
+	return err
+}
+
+func (d *Drive) turn() error {
 	if err := d.replica.Err(); err != nil {
 		return err
 	}

@@ -103,7 +103,7 @@ func (r *Replica) bootstrap() {
 	d.bootstrapAt = core.Never
 	if id := r.env.Registry.ClusterID(); id != "" {
 		if id != r.env.Config.ClusterID {
-			r.Halt(fmt.Errorf("the registry belongs to cluster %q, this node is configured for %q", id, r.env.Config.ClusterID))
+			r.condemn(fmt.Errorf("the registry belongs to cluster %q, this node is configured for %q", id, r.env.Config.ClusterID))
 		}
 		return
 	}

@@ -99,7 +99,8 @@ func (r *Replica) handOver() {
 
 // removed halts this replica: it must no longer take part.
 func (r *Replica) removed(how string) {
-	r.Halt(fmt.Errorf("%w%s; its name is never used again: to rejoin, it needs another name and an empty data directory", ErrRemoved, how))
+	err := fmt.Errorf("%w%s; its name is never used again: to rejoin, it needs another name and an empty data directory", ErrRemoved, how)
+	r.condemn(&log.HaltError{Cause: log.HaltRemoved, Err: err})
 }
 
 // listensTo reports whether a replica's messages count. Over raft, those of every node count

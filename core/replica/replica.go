@@ -22,6 +22,8 @@ type Replica struct {
 	log    log.Log
 	keeper *lease.Keeper
 	err    error
+	// verdict is what the disk must record next; nil: nothing.
+	verdict *log.Verdict
 
 	// leadHeard is when this replica last heard from another registrar, or ended its own
 	// term.
@@ -55,6 +57,9 @@ func New(cfg log.Config, boot log.Boot, now core.Time) (*Replica, error) {
 		requests: newRequestTable(), reads: newReadTable(), attached: newAttachments(), duties: newDuties(),
 		gossip: newGossip(), evictions: evictions{},
 	}
+	if err := r.uphold(boot.Verdict); err != nil {
+		return nil, err
+	}
 	r.env.Life = r.env.Rand.Uint64()
 	g, err := registry.New(cfg.MaxVersion), error(nil)
 	if cfg.Store {
@@ -76,7 +81,7 @@ func (r *Replica) Registry() *registry.Registry { return r.env.Registry }
 // Err is what halted the replica, nil while it runs.
 func (r *Replica) Err() error { return r.err }
 
-// Halt stops the replica for good.
+// Halt stops the replica for good. It records no [log.Verdict], so a restart may resume.
 func (r *Replica) Halt(err error) {
 	if r.err == nil {
 		r.err = err
@@ -108,6 +113,9 @@ type Status struct {
 	// Nodes is what the registrar knows about the members of a raft log; empty elsewhere.
 	Nodes           []log.NodeProgress
 	AttachedMembers int
+	// Recovering is true while the log is damaged and the registrar has not refilled it. The
+	// replica does not vote and is not ready meanwhile.
+	Recovering bool
 }
 
 // Doubt is the refusal to answer from a copy that may be behind without bound; nil if the replica is ready.
@@ -127,6 +135,7 @@ func (r *Replica) Status() Status {
 		Applied: r.log.AppliedTo(), Committed: log.Committed, Version: r.env.Registry.Version(), Forming: forming,
 		SnapshotInstalls: r.installs, Checkpoints: log.Checkpoints, Campaigns: log.Campaigns,
 		TermsLed: r.termsLed, NodeChanges: r.nodeChanges, PendingRequests: len(r.requests.byID), AttachedMembers: len(r.attached.bySession), Nodes: log.Nodes,
+		Recovering: log.Recovering,
 	}
 	s.NotReadyReason = r.notReady(log.NotReady)
 	s.Ready = s.NotReadyReason == ""

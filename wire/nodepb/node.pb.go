@@ -619,13 +619,17 @@ func (x *Suspicion) GetSession() uint64 {
 	return 0
 }
 
-// Founding is a question or an answer of replicas that found a log.
+// Founding is a question or an answer of replicas that found a log, or of one that has restarted.
 type Founding struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Identifies the life of the replica that asks; an answer repeats it.
-	Life          uint64         `protobuf:"varint,1,opt,name=life,proto3" json:"life,omitempty"`
-	Answer        bool           `protobuf:"varint,2,opt,name=answer,proto3" json:"answer,omitempty"`
-	Stage         Founding_Stage `protobuf:"varint,3,opt,name=stage,proto3,enum=omnirelay.leadership.node.v1.Founding_Stage" json:"stage,omitempty"`
+	Life   uint64         `protobuf:"varint,1,opt,name=life,proto3" json:"life,omitempty"`
+	Answer bool           `protobuf:"varint,2,opt,name=answer,proto3" json:"answer,omitempty"`
+	Stage  Founding_Stage `protobuf:"varint,3,opt,name=stage,proto3,enum=omnirelay.leadership.node.v1.Founding_Stage" json:"stage,omitempty"`
+	// In an answer: the highest term, and the newest committed entry, that the asking replica's disk
+	// is known to have held. A replica whose disk holds less was rolled back. 0: unknown.
+	Term          uint64 `protobuf:"varint,4,opt,name=term,proto3" json:"term,omitempty"`
+	Index         uint64 `protobuf:"varint,5,opt,name=index,proto3" json:"index,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -679,6 +683,20 @@ func (x *Founding) GetStage() Founding_Stage {
 		return x.Stage
 	}
 	return Founding_STAGE_UNSPECIFIED
+}
+
+func (x *Founding) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *Founding) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
 }
 
 // Written tells that the log in the store has grown up to an entry.
@@ -923,11 +941,13 @@ const file_node_proto_rawDesc = "" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x14\n" +
 	"\x05fence\x18\x02 \x01(\x04R\x05fence\"%\n" +
 	"\tSuspicion\x12\x18\n" +
-	"\asession\x18\x01 \x01(\x04R\asession\"\xcb\x01\n" +
+	"\asession\x18\x01 \x01(\x04R\asession\"\xf5\x01\n" +
 	"\bFounding\x12\x12\n" +
 	"\x04life\x18\x01 \x01(\x04R\x04life\x12\x16\n" +
 	"\x06answer\x18\x02 \x01(\bR\x06answer\x12B\n" +
-	"\x05stage\x18\x03 \x01(\x0e2,.omnirelay.leadership.node.v1.Founding.StageR\x05stage\"O\n" +
+	"\x05stage\x18\x03 \x01(\x0e2,.omnirelay.leadership.node.v1.Founding.StageR\x05stage\x12\x12\n" +
+	"\x04term\x18\x04 \x01(\x04R\x04term\x12\x14\n" +
+	"\x05index\x18\x05 \x01(\x04R\x05index\"O\n" +
 	"\x05Stage\x12\x15\n" +
 	"\x11STAGE_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tSTAGE_NEW\x10\x01\x12\x10\n" +

@@ -53,7 +53,7 @@ func EncodeMessage(m *log.Message) (*nodepb.Message, error) {
 		out.Kind = &nodepb.Message_Suspicion{Suspicion: &nodepb.Suspicion{Session: uint64(m.Suspicion)}}
 	case m.Founding != nil:
 		f := m.Founding
-		out.Kind = &nodepb.Message_Founding{Founding: &nodepb.Founding{Life: f.Life, Answer: f.Answer, Stage: nodepb.Founding_Stage(f.Stage)}}
+		out.Kind = &nodepb.Message_Founding{Founding: &nodepb.Founding{Life: f.Life, Answer: f.Answer, Stage: nodepb.Founding_Stage(f.Stage), Term: f.Term, Index: f.Index}}
 	case m.Written != nil:
 		out.Kind = &nodepb.Message_Written{Written: &nodepb.Written{Last: m.Written.Last}}
 	case m.Ack != nil:
@@ -133,7 +133,7 @@ func decodeMessage(m *nodepb.Message) (log.Message, error) {
 		out.Suspicion = core.SessionID(k.Suspicion.GetSession())
 	case *nodepb.Message_Founding:
 		f := k.Founding
-		out.Founding = &log.Founding{Life: f.GetLife(), Answer: f.GetAnswer(), Stage: log.FoundingStage(f.GetStage())}
+		out.Founding = &log.Founding{Life: f.GetLife(), Answer: f.GetAnswer(), Stage: log.FoundingStage(f.GetStage()), Term: f.GetTerm(), Index: f.GetIndex()}
 	case *nodepb.Message_Written:
 		out.Written = &log.Written{Last: k.Written.GetLast()}
 	case *nodepb.Message_Ack:

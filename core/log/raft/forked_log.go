@@ -40,19 +40,23 @@ func (l *Log) contradicts(m *raftpb.Message) bool {
 	})
 }
 
+func diverged(format string, args ...any) error {
+	return &log.HaltError{Cause: log.HaltDiverged, Err: fmt.Errorf(format, args...)}
+}
+
 // requestJump asks the registrar for the jump, if it is one of this log's voters. The
 // replica halts at the next message, when the request has been sent.
 func (l *Log) requestJump(registrar core.NodeID) {
 	r := l.env
 	if !slices.Contains(l.confState.GetVoters(), uint64(registrar)) { // this log's numbers mean nothing there
-		l.fail(fmt.Errorf("this node's data directory holds the log of a different registry than the one that %s leads; start this node with an empty data directory", l.env.NodeName(registrar)))
+		l.fail(diverged("this node's data directory holds the log of a different registry than the one that %s leads; start this node with an empty data directory", l.env.NodeName(registrar)))
 		return
 	}
 	above := r.Registry.HighestGiven()
 	jump := r.Own(&logpb.Command{Kind: &logpb.Command_JumpFence{JumpFence: &logpb.JumpFence{To: registry.JumpTo(above, r.Wall), Above: above, LongestTtlNs: int64(r.Registry.LongestLease())}}})
 	jump.Base = math.MaxUint64 // this replica's revision is of another history
 	l.outbox = append(l.outbox, log.Message{From: r.Config.ID, To: registrar, Proposal: []*logpb.Command{jump}})
-	l.haltNext = fmt.Errorf("the other nodes' data directories were rolled back: %s leads a log that lacks entries committed here, up to entry %d. "+
+	l.haltNext = diverged("the other nodes' data directories were rolled back: %s leads a log that lacks entries committed here, up to entry %d. "+
 		"It was asked to advance the fencing counter past every number that this node knows (as leaderd fence jump does); the missing entries are lost. "+
 		"If this node has the better data, stop all nodes and restore the others from it. Otherwise replace it. %s", l.env.NodeName(registrar), l.appliedIndex, l.replaceBy())
 }

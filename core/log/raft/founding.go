@@ -69,7 +69,11 @@ func (l *Log) newFounding(boot *log.Boot) *founding {
 func (l *Log) receiveFounding(from core.NodeID, m *log.Founding) {
 	f := l.founding
 	if !m.Answer {
-		l.sendFounding(from, log.Founding{Life: m.Life, Answer: true})
+		known := l.witnessed[from]
+		l.sendFounding(from, log.Founding{Life: m.Life, Answer: true, Term: known.term, Index: known.index})
+	}
+	if f == nil || m.Answer { // while it bootstraps, the replica asks at its own pace
+		l.hearWitness(from, m)
 	}
 	if f == nil {
 		return
@@ -93,7 +97,7 @@ func (l *Log) hearOfLog(from core.NodeID) {
 	case f.stage == log.FoundingMarked:
 		l.found()
 	default:
-		l.lostLog("its data directory is empty, and " + l.env.NodeName(from) + " keeps a log")
+		l.lostLog(log.HaltEmpty, "its data directory is empty, and "+l.env.NodeName(from)+" keeps a log")
 	}
 }
 
@@ -107,9 +111,12 @@ func (l *Log) found() {
 	}
 }
 
-func (l *Log) lostLog(how string) {
-	l.fail(fmt.Errorf("%w: %s; if it voted again, elections could be lost and fencing tokens issued twice. %s. "+
-		"If this node is new to the cluster, start it with join: true", ErrLostLog, how, l.replaceBy()))
+func (l *Log) lostLog(cause log.HaltCause, how string) {
+	remedy := l.replaceBy()
+	if cause == log.HaltEmpty {
+		remedy += ". If this node is new to the cluster, start it with join: true"
+	}
+	l.fail(&log.HaltError{Cause: cause, Err: fmt.Errorf("%w: %s; if it voted again, elections could be lost and fencing tokens issued twice. %s", ErrLostLog, how, remedy)})
 }
 
 // replaceBy tells the operator how to replace this node.
@@ -192,14 +199,17 @@ func (l *Log) admits(from core.NodeID, m *raftpb.Message) bool {
 		l.requestJump(from)
 		return false
 	// A registrar announces to a follower only commits up to what that follower has
-	// acknowledged.
-	case m.GetType() == raftpb.MsgHeartbeat && m.GetCommit() > last:
-		l.lostLog(fmt.Sprintf("it had acknowledged entry %d, and its data directory holds entries up to %d", m.GetCommit(), last))
+	// acknowledged. A damaged replica expects that from the registrars of older terms.
+	case m.GetType() == raftpb.MsgHeartbeat && m.GetCommit() > last && (l.recovery == nil || m.GetTerm() > l.recovery.MaxTerm):
+		l.lostLog(log.HaltLostLog, fmt.Sprintf("it had acknowledged entry %d, and its data directory holds entries up to %d", m.GetCommit(), last))
 	// A node that joins gets its vote only when it has the log.
 	case l.joins() && l.takenForVoter(m):
-		l.lostLog("its data directory is empty, and " + l.env.NodeName(from) + " counts it as a voter")
+		l.lostLog(log.HaltLostLog, "its data directory is empty, and "+l.env.NodeName(from)+" counts it as a voter")
+	case l.unanswered(from):
+		l.askWitness(from)
+		return false
 	}
-	return l.broken == nil
+	return l.broken == nil && !l.abstains(m)
 }
 
 // takenForVoter reports whether the sender of a message counts this replica as a voter.

@@ -49,6 +49,14 @@ func nodeIDs(ids []uint64) []core.NodeID {
 // firstVoters returns the voters that a log without a snapshot began with: those of its
 // first command, if it holds that. The configuration may name others by now.
 func (l *Log) firstVoters(entries []*raftpb.Entry) []core.NodeID {
+	if voters := bootstrapVoters(entries); voters != nil {
+		return voters
+	}
+	return l.env.Config.Voters
+}
+
+// bootstrapVoters returns the voters in a log's first command; nil: the entries lack it.
+func bootstrapVoters(entries []*raftpb.Entry) []core.NodeID {
 	for _, e := range entries {
 		if e.GetType() != raftpb.EntryNormal || len(e.GetData()) == 0 {
 			continue
@@ -63,7 +71,7 @@ func (l *Log) firstVoters(entries []*raftpb.Entry) []core.NodeID {
 			}
 		}
 	}
-	return l.env.Config.Voters
+	return nil
 }
 
 // votes reports whether this replica may vote. One that may not never campaigns.
@@ -74,7 +82,7 @@ func (l *Log) votes() bool {
 
 // joins reports whether this replica still waits for the first message of a log that it is
 // to join.
-func (l *Log) joins() bool { return len(l.confState.GetVoters()) == 0 }
+func (l *Log) joins() bool { return len(l.confState.GetVoters()) == 0 && l.recovery == nil }
 
 // changeMembers applies an entry that changes the members of the log. raft must be told of
 // each, including those replayed after a restart.

@@ -56,6 +56,12 @@ type Log struct {
 	bootCommit uint64        // the commit index at the start
 	outbox     []log.Message // to be sent, besides raft's own messages
 
+	recovery      *recovery              // nil: the log is not damaged
+	unsaved       *raftpb.HardState      // what raft started from, if the disk does not hold it yet
+	rollback      *rollbackCheck         // nil: the disk was empty at the start
+	witnessed     map[core.NodeID]extent // what the other replicas' disks are known to have held
+	witnessedTerm uint64                 // of the latest entry whose proposer was noted
+
 	campaigns, checkpoints uint64
 
 	// answered is the latest entry that this replica told a registrar it has. That is told again only if asked is
@@ -89,16 +95,21 @@ func New(r *log.Env, boot log.Boot) (*Log, *registry.Registry, error) {
 	l := &Log{
 		env: r, reportAt: map[core.NodeID]core.Time{}, heard: map[core.NodeID]core.Time{}, lost: map[core.NodeID]core.Time{}, waits: map[core.NodeID]string{}, changeDue: core.MinTime, nextTick: core.Never, auditedTo: boot.AuditedTo,
 		confirmedAt: r.Now, // an earlier life may have helped until now
-		replayCheck: boot.LastRecord, storage: &raftStorage{MemoryStorage: raft.NewMemoryStorage()},
+		replayCheck: boot.LastRecord, storage: &raftStorage{MemoryStorage: raft.NewMemoryStorage()}, witnessed: map[core.NodeID]extent{},
 	}
 	l.timer = log.ElectionTimer{Timeout: r.Config.ElectionTimeout, Turn: l.turn, Rng: r.Rand, IgnoreUntil: core.MinTime}
 	l.auditSeq = boot.LastRecord.GetSeq()
+	l.witness(core.NodeID(boot.HardState.GetVote()), boot.HardState.GetTerm(), 0)
+	l.witnessEntries(boot.Entries)
+	if boot.Damage != nil {
+		boot = l.salvage(boot)
+	}
 	snap := boot.Snapshot
 	if r.Config.Join && boot.Founding() == log.FoundingMarked {
 		boot.HardState = nil // it never voted
 	}
 	switch waiting := raft.IsEmptySnap(snap) && boot.HardState.GetCommit() == 0; {
-	case waiting && r.Config.Join:
+	case waiting && (r.Config.Join || l.recovery != nil):
 		snap = nil // the registrar sends one
 	case waiting && boot.HardState != nil:
 		return nil, nil, errors.New("this node was started to join a cluster and has not been added yet; start it with join: true")
@@ -131,7 +142,11 @@ func New(r *log.Env, boot log.Boot) (*Log, *registry.Registry, error) {
 	l.confState = snap.GetMetadata().GetConfState()
 	l.timer.Reset(r.Now)
 	l.node, err = raft.NewRawNode(l.raftConfig(snap.GetMetadata().GetIndex()))
-	return l, registry, err
+	if err != nil {
+		return nil, nil, err
+	}
+	l.rollback = l.newRollbackCheck(&boot)
+	return l, registry, nil
 }
 
 // FirstSnapshot returns the snapshot that a raft log among voters starts from. registry is
@@ -219,6 +234,7 @@ func (l *Log) receive(m *log.Message) {
 		l.answered.asked = true
 	}
 	_ = l.node.Step(m.Raft) // what raft refuses counts as lost
+	l.witnessMessage(m.From, m.Raft)
 	switch m.Raft.GetType() {
 	case raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap:
 		if st := l.node.BasicStatus(); st.Lead == uint64(m.From) && st.GetTerm() == m.Raft.GetTerm() {
@@ -258,6 +274,7 @@ func (l *Log) Tick() log.Progress {
 		l.tickFounding()
 		return l.takeOutbox()
 	}
+	l.askWitnesses()
 	if l.env.Leading {
 		if now >= l.nextTick {
 			// One tick, however late it comes: messages that arrived while the process stood
@@ -275,7 +292,7 @@ func (l *Log) Tick() log.Progress {
 			l.node.ReportSnapshot(uint64(id), raft.SnapshotFinish)
 		}
 	}
-	return log.Progress{}
+	return l.takeOutbox()
 }
 
 func (l *Log) tickFollower() {
@@ -284,7 +301,9 @@ func (l *Log) tickFollower() {
 		_ = l.node.ForgetLeader() // raft refuses only proposals and messages of others
 	}
 	if now >= l.timer.CampaignAt {
-		if l.votes() {
+		if l.recovery != nil {
+			l.awaitRepair()
+		} else if l.votes() {
 			l.campaigns++
 			_ = l.node.Campaign()
 		}
@@ -312,6 +331,7 @@ func (l *Log) Lead() log.Lead {
 }
 
 func (l *Log) TermBegan() (former core.Time) {
+	l.endStart()
 	l.asked, l.askAgain = 0, 0
 	l.nextTick = l.env.Now.Add(l.env.Config.HeartbeatInterval)
 	if l.formerTerm != l.env.Term {
@@ -331,7 +351,7 @@ func (l *Log) Propose(data []byte) error { return l.node.Propose(data) }
 func (l *Log) Doubtful() bool { return false }
 
 func (l *Log) Status() log.Status {
-	return log.Status{Committed: l.commit, Campaigns: l.campaigns, Checkpoints: l.checkpoints, NotReady: l.notReady(), Nodes: l.progress()}
+	return log.Status{Committed: l.commit, Campaigns: l.campaigns, Checkpoints: l.checkpoints, NotReady: l.notReady(), Nodes: l.progress(), Recovering: l.recovery != nil}
 }
 
 func (l *Log) Members() registry.Members { return membersOf(l.confState) }
@@ -339,6 +359,9 @@ func (l *Log) Members() registry.Members { return membersOf(l.confState) }
 func (l *Log) AppliedTo() uint64 { return l.appliedIndex }
 
 func (l *Log) notReady() string {
+	if l.recovery != nil {
+		return l.notRecovered()
+	}
 	if l.joins() {
 		return "this node has not joined yet: add it to the cluster, or wait until the registrar reaches it"
 	}
@@ -419,7 +442,7 @@ func (l *Log) confirmed(p *log.Progress, rs raft.ReadState) {
 }
 
 func (l *Log) HasReady() bool {
-	return l.node.HasReady() || l.checkpoint != nil || (l.founding != nil && l.founding.marking)
+	return l.node.HasReady() || l.checkpoint != nil || l.unsaved != nil || l.broken != nil || (l.founding != nil && l.founding.marking)
 }
 
 func (l *Log) Ready(rd *log.Ready) error {
@@ -428,13 +451,15 @@ func (l *Log) Ready(rd *log.Ready) error {
 	} else {
 		l.current = raft.Ready{}
 	}
-	rd.Batch.HardState, rd.Batch.Entries = l.current.HardState, l.current.Entries
+	rd.Batch.HardState, rd.Batch.Entries = cmp.Or(l.current.HardState, l.unsaved), l.current.Entries
+	l.unsaved = nil
 	if l.founding != nil && l.founding.marking {
 		rd.Batch.HardState = foundingMark()
 	}
 	if !raft.IsEmptySnap(l.current.Snapshot) {
 		l.prepareInstall(&rd.Batch)
 	}
+	l.markRepaired(&rd.Batch)
 	rd.Batch.Checkpoint, rd.Batch.CompactTo = l.checkpoint, l.compactTo
 	if len(l.auditBatch) > 0 {
 		l.markAudit(&rd.Batch, l.auditBatch, l.appliedIndex)
@@ -460,7 +485,8 @@ func (l *Log) Ready(rd *log.Ready) error {
 // would be a quarter of the messages of an election. If the earlier answer was lost, the registrar asks after its
 // next heartbeat.
 func (l *Log) needless(m *raftpb.Message) bool {
-	if m.GetType() != raftpb.MsgAppResp || m.GetReject() {
+	// An answer without an index tells a deposed registrar the new term, and is repeated until it arrives.
+	if m.GetType() != raftpb.MsgAppResp || m.GetReject() || m.GetIndex() == 0 {
 		return false
 	}
 	a := &l.answered
@@ -479,6 +505,7 @@ func repeated(later []*raftpb.Message, m *raftpb.Message) bool {
 
 func (l *Log) envelope(m *raftpb.Message) log.Message {
 	to := core.NodeID(m.GetTo())
+	l.witnessSent(to, m)
 	if m.GetType() == raftpb.MsgSnap {
 		// raft sends nothing more to that follower until it is told that the snapshot
 		// arrived. If it is told too early, it probes, is rejected and sends the snapshot
@@ -496,12 +523,19 @@ func (l *Log) envelope(m *raftpb.Message) log.Message {
 func (l *Log) prepareInstall(b *log.Batch) {
 	restored, err := registryFrom(l.current.Snapshot, l.env.Config.MaxVersion)
 	if err != nil {
+		// After a restart the registrar sends the snapshot again, which helps only if it was garbled.
+		if _, garbled := registry.DecodeSnapshot(l.current.Snapshot.GetData()); garbled == nil {
+			err = &log.HaltError{Cause: log.HaltUnusable, Err: err}
+		}
 		l.fail(err)
 		return
 	}
 	l.restored = restored
 	b.Install = l.current.Snapshot
 	l.checkpoint, l.compactTo = nil, 0 // a checkpoint of this replica is older
+	if b.Install.GetMetadata().GetIndex() <= l.auditedTo {
+		return // the audit trail survived the damage of the log
+	}
 	records, ok := restored.History().AfterSeq(l.auditSeq, core.MaxHistory)
 	if !ok { // the snapshot lacks some of the skipped records: the chain restarts after the gap
 		records = restored.History().Records()
@@ -532,6 +566,9 @@ func (l *Log) Advance() (p log.Progress, err error) {
 	}
 	if err := l.store(rd); err != nil {
 		return p, err
+	}
+	if l.recovery != nil && l.recovery.repairing {
+		l.recovery = nil
 	}
 	p.Lead = l.Lead()
 	for _, e := range rd.CommittedEntries {
@@ -569,6 +606,7 @@ func (l *Log) store(rd raft.Ready) error {
 		}
 	}
 	l.checkpoint, l.compactTo = nil, 0
+	l.witnessEntries(rd.Entries)
 	return l.storage.Append(rd.Entries)
 }
 
@@ -600,7 +638,7 @@ func (l *Log) Applied(index uint64, out *registry.Outcome) ([]*core.Record, erro
 		if c := l.replayCheck; c != nil && rec.GetSeq() == c.GetSeq() {
 			l.replayCheck = nil
 			if string(c.GetHash()) != string(rec.GetHash()) {
-				return nil, fmt.Errorf("replaying the log gives a different audit record %d than the stored one: the log or the audit trail belongs to another node", c.GetSeq())
+				return nil, diverged("replaying the log gives a different audit record %d than the stored one: the log or the audit trail belongs to another node", c.GetSeq())
 			}
 		}
 	}
