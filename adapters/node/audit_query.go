@@ -1,0 +1,48 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"github.com/omnirelay/leadership/adapters/internal/auditquery"
+	"github.com/omnirelay/leadership/adapters/internal/storetrail"
+	"github.com/omnirelay/leadership/adapters/telemetry"
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/core/replica"
+)
+
+// newAuditSource returns the stored audit trail for the API. It must be called once. With an external store, it also
+// adds the trail's metrics.
+func (n *Node) newAuditSource() auditquery.Source {
+	if n.store == nil {
+		return nil
+	}
+	trail := storetrail.New(storetrail.Options{
+		Store: n.store, MaxBytes: int64(n.config.Audit.MaxSize), MaxAge: time.Duration(n.config.Audit.MaxAge), Logger: n.logger,
+		IsRegistrar: func() (is bool) {
+			n.host.View(func(_ *registry.Registry, s replica.Status) { is = s.IsRegistrar })
+			return is
+		},
+	})
+	n.metrics.WatchAudit(func() telemetry.AuditStats {
+		extent, size := trail.Stats()
+		//nolint:gosec // sizes are not negative
+		stats := telemetry.AuditStats{First: extent.First, Last: extent.Last, Bytes: uint64(size), MaxBytes: uint64(n.config.Audit.MaxSize)}
+		for _, gap := range extent.Gaps {
+			stats.Missing += gap.Last - gap.First + 1
+		}
+		if extent.First > 0 {
+			stats.Oldest = time.Unix(0, extent.FirstWallNs)
+		}
+		return stats
+	})
+	return trail
+}
+
+// followStoreTrail indexes and trims the audit trail in an external store until ctx ends.
+func followStoreTrail(ctx context.Context, source auditquery.Source) error {
+	if trail, inStore := source.(*storetrail.Trail); inStore {
+		trail.Run(ctx)
+	}
+	return nil
+}
