@@ -116,8 +116,7 @@ func (d *DB) put(blocks []block, evict bool) error {
 	for _, b := range blocks {
 		size += int64(b.size + len(b.terms))
 	}
-	// The rest of the limit is slack: bbolt copies every page that it changes, and a block needs adjacent pages.
-	excess := d.file.used + size - limit/8*7
+	excess := d.file.used + size - capacity(limit)
 	for {
 		dropped := false
 		if excess > 0 && !evict {
@@ -133,7 +132,7 @@ func (d *DB) put(blocks []block, evict bool) error {
 		for _, b := range blocks {
 			extent = extent.with(b.first, b.last)
 		}
-		err := d.file.commit(change{put: blocks, extent: extent, limit: limit - limit/32})
+		err := d.file.commit(change{put: blocks, extent: extent, limit: limit - slack(limit)})
 		if !errors.Is(err, bolterrors.ErrMaxSizeReached) {
 			return err
 		}

@@ -41,12 +41,13 @@ type Options struct {
 	MaxAge time.Duration
 	// Logger may be nil.
 	Logger *slog.Logger
+
+	space func(dir string) (free, total int64) // tests replace diskSpace
 }
 
 // DB is an audit trail on disk. Its methods may be called concurrently.
 type DB struct {
 	o        Options
-	space    func(dir string) (free, total int64) // tests replace it
 	failures rate.Sometimes
 	tasks    sync.WaitGroup
 
@@ -64,7 +65,10 @@ type DB struct {
 func Open(o Options) (*DB, error) {
 	o.MaxBytes = min(cmp.Or(o.MaxBytes, DefaultMaxBytes), math.MaxInt/2) // bbolt maps the whole file into memory
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler)).With("file", filepath.Join(o.Dir, FileName))
-	d := &DB{o: o, space: diskSpace, failures: rate.Sometimes{Interval: time.Minute}}
+	if o.space == nil {
+		o.space = diskSpace
+	}
+	d := &DB{o: o, failures: rate.Sometimes{Interval: time.Minute}}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	err := d.open()

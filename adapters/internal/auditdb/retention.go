@@ -23,7 +23,7 @@ const (
 
 // spare returns the disk's free space above the reserve, which may be negative, and the reserve.
 func (d *DB) spare() (spare, reserve int64) {
-	free, total := d.space(d.o.Dir)
+	free, total := d.o.space(d.o.Dir)
 	if total <= 0 { // unknown
 		return d.o.MaxBytes, 0
 	}
@@ -40,6 +40,13 @@ func (d *DB) limit() int64 {
 	}
 	return min(d.o.MaxBytes, max(minBytes, size+max(0, spare)))
 }
+
+// slack is a part of limit that must stay free, because bbolt copies every page that it changes and needs adjacent
+// pages for a block. Adding records may use one such part, and dropping records a second one.
+func slack(limit int64) int64 { return max(limit/32, min(limit/6, 256<<10)) }
+
+// capacity returns how many bytes may be in use in a file with the given limit.
+func capacity(limit int64) int64 { return limit - 2*slack(limit) }
 
 // evict drops the oldest blocks, up to about size bytes, because the file has reached limit.
 func (d *DB) evict(size, limit int64) (dropped bool, err error) {

@@ -1,0 +1,140 @@
+package auditdb
+
+import (
+	"os"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func directorySize(dir string) (size int64) {
+	files, _ := os.ReadDir(dir)
+	for _, f := range files {
+		if info, err := f.Info(); err == nil {
+			size += info.Size()
+		}
+	}
+	return size
+}
+
+// newestOnly checks that the trail holds at least the newest n of all records, has dropped the first, and has no gap.
+func newestOnly(t *testing.T, d *DB, total, n int) {
+	t.Helper()
+	all := chain(t, total)
+	records := stored(t, d, all)
+	if len(records) < n || len(records) == total || d.Stats().Missing() != 0 || d.Stats().Damaged != 0 {
+		t.Fatalf("the trail has records %s of %d: %+v", ranges(records), total, d.Stats())
+	}
+	sameRecords(t, records, all[total-len(records):])
+}
+
+func TestTheFileStaysWithinItsSizeLimit(t *testing.T) {
+	total := 30_000
+	if !testing.Short() {
+		total = 100_000
+	}
+	for _, batch := range []int{170, total} {
+		d := openDB(t, Options{MaxBytes: 1 << 20})
+		for piece := range slices.Chunk(chain(t, total), batch) {
+			must(t, d.Append(piece))
+			if size := directorySize(d.o.Dir); size > d.o.MaxBytes {
+				t.Fatalf("the file has %d bytes at record %d", size, piece[0].Seq)
+			}
+		}
+		newestOnly(t, reopen(t, d), total, 4000)
+		if n := d.Stats().DroppedForSpace; n != 0 {
+			t.Errorf("%d records count as dropped for lack of disk space", n)
+		}
+	}
+}
+
+func TestALowerLimitShrinksTheFile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := openDB(t, Options{})
+		must(t, d.Append(chain(t, 30_000)))
+		d.o.MaxBytes = 1 << 20
+		d = reopen(t, d)
+		maintain(t, d, nil)(3 * tick)
+		if size := directorySize(d.o.Dir); size > d.o.MaxBytes {
+			t.Errorf("the directory has %d bytes", size)
+		}
+		newestOnly(t, d, 30_000, 4000)
+	})
+}
+
+func TestOldRecordsExpire(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all, peer := chain(t, 3000), openDB(t, Options{})
+		d := openDB(t, Options{MaxAge: 10 * time.Second})
+		must(t, d.Append(all))
+		must(t, peer.Append(all))
+		run := maintain(t, d, all, peerOf(peer)) // neither the registry nor the peer may bring expired records back
+		run(tick + expireEvery + 5*tick)
+		records, cutoff := stored(t, d, all), epoch.Add(tick+expireEvery-d.o.MaxAge)
+		if first := records[0]; first.WallNs != cutoff.UnixNano() || all[first.Seq-2].WallNs >= first.WallNs || !d.Stats().Oldest.Equal(cutoff) {
+			t.Errorf("the trail begins with %v, want the first record of %v", first, cutoff)
+		}
+		run(4 * time.Minute)
+		sameRecords(t, stored(t, d, all), all[len(all)-1:])
+	})
+}
+
+// smallDisk simulates a disk of 16 MiB, whose reserve is 2 MiB, on which other files take others bytes.
+func smallDisk(others *atomic.Int64) func(string) (int64, int64) {
+	return func(dir string) (free, total int64) { return max(0, 16<<20-others.Load()-directorySize(dir)), 16 << 20 }
+}
+
+func TestTheFileLeavesAReserveOnTheDisk(t *testing.T) {
+	var others atomic.Int64
+	others.Store(13 << 20)
+	d := openDB(t, Options{space: smallDisk(&others)})
+	for piece := range slices.Chunk(chain(t, 30_000), 1000) {
+		must(t, d.Append(piece))
+	}
+	newestOnly(t, d, 30_000, 4000)
+	if s := d.Stats(); s.Bytes > 1<<20 || s.MaxBytes != 1<<20 || s.DroppedForSpace != s.First-1 {
+		t.Errorf("got %+v", s)
+	}
+}
+
+func TestAFullDiskCostsOldRecordsUntilThereIsRoomAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var others atomic.Int64
+		all, d, peer := chain(t, 30_000), openDB(t, Options{space: smallDisk(&others)}), openDB(t, Options{})
+		must(t, d.Append(all))
+		must(t, peer.Append(all))
+		run, size := maintain(t, d, nil, peerOf(peer)), d.Stats().Bytes
+		others.Store(16<<20 - size)
+		run(5 * tick)
+		newestOnly(t, d, 30_000, 4000)
+		if s := d.Stats(); s.Bytes > size/2 || s.DroppedForSpace == 0 {
+			t.Errorf("the file had %d bytes: %+v", size, s)
+		}
+		others.Store(0)
+		run(2 * tick)
+		sameRecords(t, stored(t, d, all), all)
+	})
+}
+
+func TestShedDeletesTheDamagedFileFirstAndEnds(t *testing.T) {
+	d := openDB(t, Options{})
+	must(t, d.Append(chain(t, 30_000)))
+	must(t, os.WriteFile(d.path(damagedName), []byte("old"), fileMode))
+	if !d.Shed() || exists(d.path(damagedName)) || d.Stats().First != 1 {
+		t.Fatalf("the first call left %+v", d.Stats())
+	}
+	for size := d.Stats().Bytes; d.Shed(); size = d.Stats().Bytes {
+		if now := d.Stats().Bytes; now >= size {
+			t.Fatalf("the file went from %d to %d bytes", size, now)
+		}
+	}
+	newestOnly(t, reopen(t, d), 30_000, 256)
+}
+
+func TestDiskSpaceIsKnown(t *testing.T) {
+	if free, total := diskSpace(t.TempDir()); free <= 0 || free > total {
+		t.Errorf("%d of %d bytes are free", free, total)
+	}
+}
