@@ -222,6 +222,7 @@ func (r *replica) sendMessage(m *log.Message) {
 	to, msg := r.w.replicas[m.To-1], *m
 	open := r.w.network.send(r.at, to.at, func() {
 		r.w.digestMessage(&msg)
+		r.w.traceDelivery(&msg)
 		if r.w.rejectRemoved(r, to) {
 			return
 		}

@@ -135,6 +135,7 @@ func drawMessage(t *rapid.T) log.Message {
 		m.Suspicion = session
 	case 4:
 		m.Founding = &log.Founding{Life: number, Answer: rapid.Bool().Draw(t, "answer"), Stage: log.FoundingStage(rapid.IntRange(1, 3).Draw(t, "stage"))}
+		m.Founding.Term, m.Founding.Index = rapid.Uint64().Draw(t, "term"), rapid.Uint64().Draw(t, "index")
 	case 5:
 		m.Written = &log.Written{Last: number}
 	default:
