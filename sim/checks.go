@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -23,6 +24,10 @@ type checks struct {
 	heardAt   map[core.SessionID]int64   // when a keepalive last reached a replica
 	suspected map[uint64]int64           // by fence: when its leadership ended on suspicion
 
+	ahead   writeAhead
+	causes  lossCauses
+	overdue map[deadline]int64 // since when the registrar's wall clock is past each
+
 	exclusive     *check.ExclusiveLease  // nil when clocks may break their promise
 	holder        *check.HolderIsLeader  // likewise
 	resurrection  *check.NoResurrection  // likewise
@@ -36,8 +41,8 @@ type checks struct {
 	exactlyOnce   *check.ExactlyOnce
 	liveOnly      *check.LiveSessionOnly
 	eligible      *check.EligibleOnly
-	kept          *check.KeptSession        // nil as bounded is, and without gossip
-	splitBrain    *check.SplitBrainReported // likewise
+	kept          *check.KeptSession        // nil as bounded is
+	splitBrain    *check.SplitBrainReported // likewise, and without gossip
 	linearizable  *check.Linearizable
 	orderly       *check.OrderlyNodes
 	rule          *check.ElectionRule
@@ -64,6 +69,8 @@ func newChecks(w *World, stopAt []check.Property) *checks {
 	c := &checks{w: w, stopAt: stopAt, chronicle: check.NewChronicle(), reference: newReference(), heardAt: map[core.SessionID]int64{},
 		suspected: map[uint64]int64{}, holders: map[string][]*member{}, owners: map[core.SessionID]*member{},
 		mirrors: make([]mirror, w.scenario.Replicas+w.scenario.Spares)}
+	c.ahead, c.causes = newWriteAhead(), newLossCauses()
+	w.probe(probeRuns)
 	report := check.Report(c.violated)
 	c.fences = check.NewFenceMonotonic(report)
 	c.noStaleEffect = check.NewNoStaleEffect(report)
@@ -86,8 +93,8 @@ func newChecks(w *World, stopAt []check.Property) *checks {
 		c.bounded = check.NewBoundedExpiry(report, w.scenario.Epsilon, w.expirySlack())
 		c.stable = check.NewStableRegistrar(report)
 		c.sla = check.NewElectionSLA(report)
+		c.kept = check.NewKeptSession(report)
 		if w.scenario.Gossip.Every > 0 {
-			c.kept = check.NewKeptSession(report)
 			c.splitBrain = check.NewSplitBrainReported(report, reportWithin)
 		}
 	}
@@ -106,6 +113,11 @@ func (c *checks) violated(v check.Violation) {
 	if len(c.stopAt) == 0 || slices.Contains(c.stopAt, v.Property) {
 		c.w.over = true
 	}
+}
+
+// failf reports a violation at this instant. scope may be empty.
+func (c *checks) failf(p check.Property, scope, format string, args ...any) {
+	c.violated(check.Violation{Property: p, At: c.w.now, Scope: scope, Text: fmt.Sprintf(format, args...)})
 }
 
 // finish runs the last checks at the end of a run.

@@ -14,6 +14,9 @@ func (w *World) turned(r *replica) {
 	had := r.status
 	w.checkNodes(r)
 	r.status = r.core.Status()
+	if r.status.SnapshotInstalls > had.SnapshotInstalls {
+		w.probePending("a received snapshot", r.core.Registry())
+	}
 	w.digest.words(uint64(r.id), r.status.RaftTerm, r.status.Applied, r.status.Committed)
 	if had.IsRegistrar != r.status.IsRegistrar || had.TermOpen != r.status.TermOpen || had.RaftTerm != r.status.RaftTerm {
 		w.tracef(r.name, "registrar: %v, term open: %v, term %d", r.status.IsRegistrar, r.status.TermOpen, r.status.RaftTerm)
@@ -37,6 +40,8 @@ func (c *checks) told(at int64, replica core.NodeID, r *core.Record) {
 	c.fences.Record(at, r)
 	if fresh {
 		c.exactlyOnce.Record(at, r)
+		c.checkCause(r)
+		c.w.probeRecord(r)
 		c.liveOnly.Record(at, r)
 		if c.reference.version == registry.ProtocolVersion {
 			c.handOver.Record(at, r)

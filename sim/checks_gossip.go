@@ -55,7 +55,7 @@ func (w *World) sessionLost(m *member, c *lease.MemberChange) {
 			silent++
 		}
 	}
-	if w.checks.kept != nil && silent < 2 && !w.relocated(c.Session) && w.undisturbed(m) && !w.network.lostAllRenewals(c.Session, m.ttl) {
+	if w.checks.kept != nil && silent < 2 && !m.deaf() && !w.relocated(c.Session) && w.undisturbed(m) && !w.network.lostAllRenewals(c.Session, m.ttl) {
 		w.checks.kept.Lost(w.now, m.processName(), c.Session, c.Reason)
 	}
 }

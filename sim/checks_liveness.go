@@ -18,6 +18,7 @@ func (w *World) checkLiveness() {
 	if w.checks.sla != nil {
 		w.checkHandOver()
 		w.checkUnled()
+		w.checkDeadlines()
 	}
 }
 
@@ -56,24 +57,6 @@ func (w *World) checkUnled() {
 			since, within = w.owedSince(name, s, able) // no election is due within the window
 		}
 		w.checks.sla.Sample(w.now, name, led, since, within)
-		h.timeFailover(w, name, led)
-	}
-}
-
-// timeFailover measures how long a scope that had a leader has none.
-func (h *health) timeFailover(w *World, scope string, led bool) {
-	if h.unled == nil {
-		h.unled = map[string]int64{}
-	}
-	since, known := h.unled[scope]
-	switch {
-	case led && known && since > 0:
-		w.stats.Failovers = append(w.stats.Failovers, time.Duration(w.now-since))
-		h.unled[scope] = 0
-	case led:
-		h.unled[scope] = 0
-	case known && since == 0:
-		h.unled[scope] = w.now
 	}
 }
 

@@ -54,13 +54,22 @@ func (w *World) checkOperators(g *registry.Registry, scopes []registry.ScopeStat
 		had, wasAsked := ref.asked[t.Scope]
 		cancels := slices.ContainsFunc(commands, func(c *logpb.Command) bool { return mayCancel(c, t) })
 		in.mayBeCancelled = in.mayBeCancelled || cancels
+		if next && w.relocatedAt == 0 {
+			w.checkRequestKept(s, commands, g.History().Last().GetWallNs())
+		}
 		switch {
 		case !wasAsked || !next:
 		case had.fence != t.Fence:
 			in.placed = had.Reason == core.AskTransfer && !had.Preparing && resigns(commands, had.fence)
 		case s.Ask == nil && !had.Preparing:
 			in.cancelled, in.cancelledWall = true, g.History().Last().GetWallNs()
+			if had.dueWall != 0 {
+				w.probe("deadline cancelled")
+			}
 		case s.Ask != nil && !cancels && s.Ask.Since == had.Since:
+			if s.Ask.Final && !had.Final && slices.ContainsFunc(commands, func(c *logpb.Command) bool { return c.GetInsist() != nil }) {
+				w.probe("deadline enforced")
+			}
 			w.checks.handOver.Amended(w.now, t, check.PendingRequest{Ask: had.Ask, DueWall: had.dueWall}, check.PendingRequest{Ask: *s.Ask, DueWall: s.DueWall})
 		}
 		if in.placed && s.Ask != nil && s.Ask.Reason == core.AskRebalance && !wasAsked && s.Ask.Since-t.IssuedAtWall < operatorMemory {

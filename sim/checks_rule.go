@@ -194,7 +194,9 @@ func (w *World) followAsks(scopes []registry.ScopeStatus) {
 			now.since = had.since
 		}
 		ref.asked[s.Spec.Id] = now
-		if !now.Preparing {
+		if now.Preparing {
+			w.probe("successor prepares")
+		} else {
 			w.checkAnswered(s.Leader, now)
 		}
 		w.checks.handOver.Asked(w.now, s.Leader, *s.Ask, ref.cordoned[s.Leader.LeaderID])

@@ -108,6 +108,9 @@ func (g *gossip) tell(r *replica, m *member, health core.Health) {
 	if v.lie != core.HealthUnknown {
 		health = v.lie
 	}
+	if health == core.HealthSuspect || health == core.HealthDead {
+		g.w.checks.causes.suspectedAt[m] = g.w.now
+	}
 	if r.up {
 		r.receive(log.Input{Gossip: &core.GossipNews{MemberID: m.member, Health: health, Unsupported: v.bad}})
 	}

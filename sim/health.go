@@ -19,7 +19,6 @@ type health struct {
 	term       term
 	// registrarSince is since when that term is untouched.
 	registrarSince int64
-	unled          map[string]int64 // since when a scope that had a leader has none
 	// suspects are the scopes that may have no leader, and since which sample they have none (never: since no
 	// sample yet). It is nil if elections are not checked.
 	suspects map[string]int64
@@ -278,6 +277,12 @@ func (w *World) termOpened(r *replica) {
 	h := &w.health
 	had := h.registrar
 	h.registrar = r.id
+	if had != 0 && had != r.id {
+		w.probePending("a change of registrar", r.core.Registry())
+		if r.status.PendingRequests > 0 {
+			w.probe("command pending at a change of registrar")
+		}
+	}
 	well := had != 0 && w.majoritySince(had) < w.now-int64(w.scenario.electionWindow())
 	switch {
 	case !well || w.now-h.handedOver < int64(w.scenario.electionWindow()) || w.nodes.leaves(had):

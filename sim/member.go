@@ -33,6 +33,7 @@ type member struct {
 	standing        stands
 	standsChangedAt int64 // when that changed last
 	believed        beliefs
+	entitled        entitlement
 	named           string     // see processName
 	falsely         core.Claim // what its keepalives claim besides; zero: nothing
 }
@@ -97,7 +98,7 @@ func (m *member) boot() {
 		return
 	}
 	m.inbox, m.core, m.conn, m.session, m.closing = nil, nil, nil, 0, false
-	m.stallOneIn = 0
+	m.stallOneIn, m.entitled = 0, entitlement{}
 	m.app.reset()
 	m.w.tracef(m.member, "%s starts again", m.name)
 	m.start(m.run)
@@ -139,9 +140,10 @@ func (m *member) turn() {
 	m.port()
 	inputs := m.inbox
 	m.inbox = nil
-	now := m.now()
+	now, promised, acted := m.now(), m.entitled.promised, false
 	for i := range inputs {
 		m.take(now, &inputs[i])
+		acted = acted || inputs[i].act != nil
 	}
 	if m.inbox == nil {
 		m.inbox = inputs[:0]
@@ -149,6 +151,10 @@ func (m *member) turn() {
 	m.core.Tick(now)
 	out := m.core.TakeOutput()
 	m.noteKeepalives(now, out.Messages)
+	m.entitled.sent(out.Messages, now, m.w.scenario.Epsilon.Shrink(m.ttl))
+	m.w.checks.causes.requested(out.Messages)
+	m.w.checkLease(m, now)
+	m.w.checkLosses(m, out.Changes, acted, promised)
 	m.w.believed(m)
 	for i := range out.Changes {
 		m.app.changed(&out.Changes[i])
@@ -165,6 +171,8 @@ func (m *member) turn() {
 func (m *member) take(now core.Time, in *memberInput) {
 	switch {
 	case in.message != nil:
+		m.w.checkReceived(m, in.message)
+		m.w.probeDelivered(in.message)
 		m.core.Step(now, *in.message)
 	case in.attached:
 		m.core.Attached(now)

@@ -53,13 +53,20 @@ func (w *World) observe(r *replica) {
 	if r.core == nil {
 		return
 	}
+	r.noteStored()
 	g := r.core.Registry()
 	revision := g.Revision()
 	if revision == r.observed || w.lost(revision) {
 		return
 	}
-	// After a jump the revision is far above the index.
-	for i := max(r.observed+1, w.relocatedAt); i <= min(revision, r.core.Status().Applied); i++ {
+	applied := revision
+	if w.store != nil { // after a jump the revision is far above the index
+		applied = min(revision, r.core.Status().Applied)
+	} else if r.observed == 0 && r.disk.snapshot != nil {
+		w.probePending("a restart from a snapshot", g)
+	}
+	r.checkApplied(applied)
+	for i := max(r.observed+1, w.relocatedAt); i <= applied; i++ {
 		if e := r.entry(i); e != nil {
 			w.checks.agreement.Applied(w.now, r.id, e)
 		}

@@ -45,7 +45,7 @@ func draw(seed uint64, log Log, length Duration) Scenario {
 // leases of members, the names of scopes and members, and limits that can be reached.
 func (s *Scenario) widen(log Log, rng *rand.Rand) {
 	s.Far = []Duration{0, 0, Duration(20 * ms), Duration(200 * ms)}[rng.IntN(4)]
-	s.ElectionTimeout = max([]Duration{Duration(300 * ms), 0, Duration(time.Second)}[rng.IntN(3)], 6*s.Far)
+	s.ElectionTimeout = max(Duration([]time.Duration{300 * ms, core.DefaultElectionTimeout, sec}[rng.IntN(3)]), 6*s.Far)
 	if rng.IntN(2) == 0 { // as over connections, which do not lose or delay messages
 		s.Network.Loss, s.Network.Late = 0, 0
 	}

@@ -250,8 +250,14 @@ func (l *workload) answered(from *replica, d *corereplica.RequestDone) {
 	l.w.digest.words(uint64(l.w.now), d.Tag, d.Result.Revision)
 	l.w.checks.answered(l.w.now, r.command.RequestId, d.Result)
 	l.w.tracef(aboutRequests, "%s answers %s: %q %s", from.name, r.command.RequestId, d.Result.Code, d.Result.Message)
+	if d.Result.Code != "" {
+		l.w.probe("operator refused " + d.Result.Code)
+	}
 	switch core.Code(d.Result.Code) {
-	case core.CodeUnavailable, core.CodeOverloaded, core.CodeHalted:
+	case core.CodeUnavailable:
+		l.w.checkUnavailable(from, "request "+r.command.RequestId)
+		fallthrough
+	case core.CodeOverloaded, core.CodeHalted:
 		return // the outcome is unknown, or nothing was done: it is sent again
 	}
 	if !r.done {
@@ -282,6 +288,9 @@ func (l *workload) readDone(from *replica, d *corereplica.ReadDone) {
 	}
 	delete(l.reads, d.Tag)
 	if d.Err != nil {
+		if l.w.probe("read refused"); d.Err.Code == core.CodeUnavailable {
+			l.w.checkUnavailable(from, "a read")
+		}
 		return
 	}
 	g := from.core.Registry()

@@ -27,8 +27,8 @@ const (
 	FaithfulStreamProperty  Property = "FaithfulStream"
 	ElectionSLAProperty     Property = "ElectionSLA"
 	LinearizableProperty    Property = "Linearizable"
-	// KeptSession, EligibleOnly and SplitBrainReported are about gossip.
-	KeptSessionProperty        Property = "KeptSession"
+	KeptSessionProperty     Property = "KeptSession"
+	// EligibleOnly and SplitBrainReported are about gossip.
 	EligibleOnlyProperty       Property = "EligibleOnly"
 	SplitBrainReportedProperty Property = "SplitBrainReported"
 	OrderlyNodesProperty       Property = "OrderlyNodes"
@@ -36,6 +36,16 @@ const (
 	ElectionRuleProperty       Property = "ElectionRule"
 	LostForGoodProperty        Property = "LostForGood"
 	OrderlyHandOverProperty    Property = "OrderlyHandOver"
+	// CausedLossProperty is broken when a member loses a scope or its session for a reason that has not happened.
+	CausedLossProperty Property = "CausedLoss"
+	// RightfulLeaderProperty is broken when a resource, the registry or the member's own lease refuses a current leader.
+	RightfulLeaderProperty Property = "RightfulLeader"
+	// WriteAheadProperty is broken by a message, reply or event that promises what is not on disk yet.
+	WriteAheadProperty Property = "WriteAhead"
+	// KeptRequestProperty is broken when a request to hand a scope over appears, vanishes or becomes final without a cause.
+	KeptRequestProperty Property = "KeptRequest"
+	// TimelyRequestProperty is broken when a healthy registrar ignores a deadline, or leaves a pending request unanswered.
+	TimelyRequestProperty Property = "TimelyRequest"
 	// LimitsProperty is broken by a registry that holds more than its limits.
 	LimitsProperty Property = "Limits"
 	// ContractProperty is broken by a replica that misuses its disk, its network, the store
@@ -53,7 +63,8 @@ const (
 // Liveness reports whether the property says that something happens in time,
 // rather than that something never happens.
 func (p Property) Liveness() bool {
-	return p == BoundedExpiryProperty || p == ElectionSLAProperty || p == KeptSessionProperty || p == StableRegistrarProperty || p == SplitBrainReportedProperty
+	return p == BoundedExpiryProperty || p == ElectionSLAProperty || p == KeptSessionProperty || p == StableRegistrarProperty || p == SplitBrainReportedProperty ||
+		p == TimelyRequestProperty
 }
 
 // Violation is one broken property, with a short explanation.

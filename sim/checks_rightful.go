@@ -1,0 +1,93 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/sim/check"
+)
+
+// entitlement is what one incarnation of a member has sent and been promised, for [check.RightfulLeaderProperty].
+type entitlement struct {
+	renewals []renewal                 // that are not acknowledged, oldest first
+	commands map[string]*logpb.Command // by request id, until they are answered
+	promised promise
+}
+
+// promise is a lease, by the member's clock.
+type promise struct {
+	session core.SessionID
+	until   core.Time
+}
+
+type renewal struct {
+	promise
+	number uint64
+}
+
+// sent notes a member's messages. lease is how long an acknowledged keepalive lets it lead.
+func (e *entitlement) sent(messages []core.MemberMessage, now core.Time, lease time.Duration) {
+	for i := range messages {
+		if k := messages[i].Keepalive; k != nil {
+			kept := e.renewals[max(0, len(e.renewals)+1-core.MaxInFlight):]
+			e.renewals = append(kept, renewal{promise{k.Session, now.Add(lease)}, k.Number})
+		}
+		if c := messages[i].Command; c != nil {
+			if e.commands == nil {
+				e.commands = map[string]*logpb.Command{}
+			}
+			e.commands[c.RequestId] = c
+		}
+	}
+}
+
+// checkReceived checks a message that a member takes: the registry must not deny a live session or a current
+// leadership. The reference is at least as new as any answer.
+func (w *World) checkReceived(m *member, message *core.ReplicaMessage) {
+	e, ref := &m.entitled, &w.checks.reference
+	if a := message.Ack; a != nil {
+		if i := slices.IndexFunc(e.renewals, func(r renewal) bool { return r.session == a.Session && r.number == a.Number }); i >= 0 {
+			e.promised = e.renewals[i].promise
+			e.renewals = slices.Delete(e.renewals, 0, i+1)
+		}
+	}
+	if message.Reply == nil {
+		return
+	}
+	c, result := e.commands[message.Reply.RequestID], message.Reply.Result
+	if result.Revision == 0 || c == nil {
+		return
+	}
+	delete(e.commands, c.RequestId)
+	id := core.SessionID(c.GetResign().GetSession() + c.GetStand().GetSession() + c.GetWithdraw().GetSession() + c.GetCloseSession().GetSession())
+	refused := false
+	switch core.Code(result.Code) {
+	case core.CodeSessionEnded:
+		refused = ref.sessions[id]
+	case core.CodeNotFound: // a withdrawal may name an unknown selector
+		refused = ref.sessions[id] && c.GetWithdraw() == nil
+	case core.CodeNotLeader:
+		refused = slices.ContainsFunc(c.GetResign().GetGivenUp(), func(l *logpb.Leadership) bool { return ref.leaders[l.Scope].Fence == l.Fence })
+	}
+	if refused && !w.relocated(id) {
+		w.checks.failf(check.RightfulLeaderProperty, "", "request %s of the live session %d was refused: %s", c.RequestId, id, result.Message)
+	}
+}
+
+// checkLease checks, after a step, that a member may lead for as long as the acknowledgements promised.
+func (w *World) checkLease(m *member, now core.Time) {
+	p := m.entitled.promised
+	if until := m.core.Until(now); p.session == m.core.Session() && p.session != 0 && !m.closing && until < p.until {
+		w.checks.failf(check.RightfulLeaderProperty, "", "the lease of %s ends %v before the end that was acknowledged", m.processName(), p.until.Sub(until))
+	}
+}
+
+// checkRefused checks an effect that a resource's guard refused.
+func (r *resource) checkRefused(e effect) {
+	if e.fence >= r.marks[e.scope] {
+		r.w.checks.failf(check.RightfulLeaderProperty, e.scope, "%s refused an effect on %s under fence %d, and has accepted none above fence %d",
+			r.name, e.scope, e.fence, r.marks[e.scope])
+	}
+}
