@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"container/heap"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -93,7 +92,7 @@ func drawSettings(rng *rand.Rand, log Log, near bool) (config.Config, Scenario) 
 func (w *World) until(limit time.Duration, holds func() bool) time.Duration {
 	from := w.now
 	for !w.over && w.now < from+int64(limit) && !holds() {
-		e := heap.Pop(&w.events).(event)
+		e := w.events.pop()
 		w.now = e.at
 		e.run()
 	}

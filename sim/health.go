@@ -52,13 +52,17 @@ type term struct {
 }
 
 func (w *World) healthChanged() {
-	if w.now > 0 && !w.over {
+	if w.now > 0 && !w.over && w.sla == nil {
+		w.failovers.observe()
 		w.measure()
 	}
 }
 
-// sample checks the world at regular intervals.
+// sample checks the world at regular intervals. A run that measures an SLA judges liveness itself.
 func (w *World) sample() {
+	if w.sla != nil {
+		return
+	}
 	w.measure()
 	if w.health.suspects == nil && w.checks.sla != nil {
 		w.health.suspects = map[string]int64{}

@@ -62,7 +62,31 @@ type expectedProbes struct {
 	names []string
 }
 
-var mustHit = []expectedProbes{}
+// mustHit gives each probe so many runs that a swarm misses it by chance less than once in 100,000 swarms.
+var mustHit = []expectedProbes{
+	{runs: 30, names: []string{ // at least two runs in five hit these
+		"DRAIN_REQUESTED drain", "DRAIN_REQUESTED rebalance", "DRAIN_REQUESTED retire", "DRAIN_REQUESTED transfer",
+		"EXPIRED process-proven-dead", "EXPIRED session-expired", "LOST retire", "LOST session-expired",
+		"STEPPED_DOWN rebalance", "STEPPED_DOWN resigned", "STEPPED_DOWN transfer", "MEMBER_CORDONED", "MEMBER_UNCORDONED", "SCOPE_RETIRED",
+		"command pending at a change of registrar", "handover pending at a change of registrar",
+		"operator refused conflict", "operator refused not-found", "operator refused retiring", "view in parts", "view of an ended session",
+	}},
+	{runs: 100, names: []string{ // one run in seven
+		"DRAIN_CANCELLED", "EXPIRED session-silent", "STEPPED_DOWN drain", "STEPPED_DOWN session-closed", "eviction", "successor prepares",
+		"deadline enforced", "deadline pending at a change of registrar", "handover pending at a received snapshot",
+		"member refused not-leader", "operator refused unavailable", "read refused",
+	}},
+	{runs: 100, only: LogRaft, names: []string{"handover pending at a restart from a snapshot"}},
+	{runs: 1_500, names: []string{ // one run in a hundred: those of a single scenario
+		"MEMBER_OBSERVED", "SPLIT_BRAIN leader-gone", "SPLIT_BRAIN two-claimants", "deadline cancelled",
+		"deadline pending at a received snapshot", "member refused unavailable", "operator refused limit",
+	}},
+	{runs: 1_500, only: LogRaft, names: []string{
+		"NODE_ADDED", "NODE_PROMOTED", "NODE_REMOVED", "REGISTRAR_MOVED", "deadline pending at a restart from a snapshot",
+		"member refused limit", "member refused too-old", "stream resynchronised",
+	}},
+	{runs: 1_500, only: LogCAS, names: []string{"EXPIRED registry-moved"}},
+}
 
 // missingProbes lists the probes that a default swarm should have hit in its runs, and did not.
 func missingProbes(s *Stats, log Log) []string { return unhit(s, log, s.Probes[probeRuns]) }

@@ -169,6 +169,7 @@ func (s *Stats) Missing(log Log) []string {
 			}
 		}
 	}
+	missing = append(missing, missingProbes(s, log)...)
 	slices.Sort(missing)
 	return missing
 }

@@ -38,6 +38,7 @@ func (r *resource) receive(e effect) {
 	}
 	r.w.digest.words(uint64(r.w.now), uint64(r.at), e.fence, e.seq)
 	if err := r.guard.Admit(e.scope, e.fence); err != nil {
+		r.checkRefused(e)
 		r.w.stats.StaleEffectsRefused++
 		r.w.tracef(e.scope, "%s refused effect %d under fence %d", r.name, e.seq, e.fence)
 		return

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"container/heap"
 	"strings"
 	"testing"
 	"time"
@@ -28,7 +27,7 @@ func benchStore(t *testing.T) (*World, *replica) {
 func pass(w *World, d time.Duration) {
 	end := w.now + int64(d)
 	for len(w.events) > 0 && w.events[0].at <= end {
-		e := heap.Pop(&w.events).(event)
+		e := w.events.pop()
 		w.now = e.at
 		e.run()
 	}
