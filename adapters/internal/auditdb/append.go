@@ -2,6 +2,7 @@ package auditdb
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -120,7 +121,7 @@ func (d *DB) put(blocks []block, evict bool) error {
 	for {
 		dropped := false
 		if excess > 0 && !evict {
-			return errFull
+			return cmp.Or(d.dropLeadingGap(), errFull)
 		}
 		if excess > 0 {
 			var err error

@@ -1,8 +1,11 @@
+//go:build unix
+
 package auditdb
 
 import (
 	"fmt"
 	"runtime"
+	"syscall"
 	"testing"
 	"time"
 
@@ -18,15 +21,15 @@ func BenchmarkTrail(b *testing.B) {
 			var middle *core.Record
 			var writing time.Duration
 			for n := 0; n < size; n += 4000 {
-				records, began := h.next(4000), time.Now()
+				records, began := h.next(4000), cpuTime(b)
 				must(b, d.Append(records))
-				if writing += time.Since(began); n == size/2 {
+				if writing += cpuTime(b) - began; n == size/2 {
 					middle = records[0]
 				}
 			}
 			must(b, d.Close())
 			b.Run("open", func(b *testing.B) {
-				for b.Loop() {
+				for range timed(b) {
 					opened, err := Open(d.o)
 					if must(b, err); opened.Last().GetSeq() != uint64(size) {
 						b.Fatal("the last record is missing")
@@ -34,15 +37,15 @@ func BenchmarkTrail(b *testing.B) {
 					must(b, opened.Close())
 				}
 				before := heapBytes()
-				d = openDB(b, d.o)
+				opened := openDB(b, d.o)
 				b.ReportMetric(float64(heapBytes()-before)/1024, "heap-KiB")
-				b.ReportMetric(float64(d.Stats().Bytes)/(1<<20), "disk-MiB")
-				b.ReportMetric(float64(size)/writing.Seconds(), "built-records/s")
+				b.ReportMetric(float64(opened.Stats().Bytes)/(1<<20), "disk-MiB")
+				b.ReportMetric(float64(size)/writing.Seconds(), "built-records/cpu-s")
 			})
-			d = reopen(b, d)
+			d = openDB(b, d.o)
 			benchmarkQueries(b, d, middle)
 			b.Run("append-16", func(b *testing.B) {
-				for b.Loop() {
+				for range timed(b) {
 					must(b, d.Append(h.next(16)))
 				}
 			})
@@ -67,7 +70,7 @@ func benchmarkQueries(b *testing.B, d *DB, middle *core.Record) {
 			q.Limit = 100
 			c.narrow(&q)
 			b.ReportAllocs()
-			for b.Loop() {
+			for range timed(b) {
 				if page, err := d.Search(b.Context(), q); err != nil || len(page.Records) == 0 {
 					b.Fatalf("found %d records: %v", len(page.Records), err)
 				}
@@ -82,4 +85,23 @@ func heapBytes() int64 {
 	runtime.GC() // the second one empties the pools
 	runtime.ReadMemStats(&m)
 	return int64(m.HeapAlloc)
+}
+
+// timed is b.Loop that also reports the CPU time, which depends less on the machine's load.
+func timed(b *testing.B) func(func() bool) {
+	return func(yield func() bool) {
+		began := cpuTime(b)
+		for b.Loop() {
+			if !yield() {
+				return
+			}
+		}
+		b.ReportMetric((cpuTime(b)-began).Seconds()*1000/float64(b.N), "cpu-ms/op")
+	}
+}
+
+func cpuTime(b *testing.B) time.Duration {
+	var usage syscall.Rusage
+	must(b, syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }

@@ -61,7 +61,7 @@ func (d *DB) wanted() []Gap {
 	}
 	e := d.file.extent
 	gaps := e.absent(1, e.nearest(e.Last, true))
-	if len(gaps) > 0 && gaps[0].First == 1 && d.file.used > capacity(d.limit())/16*15 {
+	if len(gaps) > 0 && gaps[0].Last < e.First && d.nearlyFull() {
 		gaps = gaps[1:]
 	}
 	slices.Reverse(gaps)

@@ -120,10 +120,14 @@ func TestASingleNodeRefillsFromItsRegistry(t *testing.T) {
 func TestRefillDoesNotUndoRetention(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all, d := chain(t, 30_000), openDB(t, Options{MaxBytes: 1 << 20})
-		must(t, d.Append(all[29_000:]))
-		run := maintain(t, d, nil, peerOf(holding(t, all)))
-		run(3 * tick)
-		newestOnly(t, d, 30_000, 4000)
+		must(t, d.Append(all[:10]))
+		must(t, os.Remove(d.path(FileName))) // the trail now starts with a gap that is too large to fill
+		run := maintain(t, d, all[29_000:], peerOf(holding(t, all)))
+		run(5 * tick)
+		records := stored(t, d, all)
+		if s := d.Stats(); len(records) < 4000 || s.Last != 30_000 || s.Missing() != 0 || s.Bytes > d.o.MaxBytes {
+			t.Fatalf("the trail has records %s: %+v", ranges(records), s)
+		}
 		before := d.file.transaction
 		if run(3 * time.Minute); d.file.transaction != before {
 			t.Error("the full file is still being written")

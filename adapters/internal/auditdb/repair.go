@@ -129,10 +129,7 @@ func (d *DB) finishSalvage(s *salvage, err error) {
 		return
 	}
 	d.stopSalvage()
-	if errors.Is(err, errFull) { // the trail now begins later
-		err = d.file.commit(change{extent: d.file.extent.from(1)})
-	}
-	if err != nil && !errors.Is(err, errConflict) {
+	if d.file == nil || err != nil && !errors.Is(err, errConflict) && !errors.Is(err, errFull) {
 		d.closeFile() // the next write opens it and starts the copy again
 		d.report(err)
 		return

@@ -33,7 +33,10 @@ func (d *DB) spare() (spare, reserve int64) {
 
 // limit returns the size that the file may have now. The caller holds mu.
 func (d *DB) limit() int64 {
-	spare, _ := d.spare()
+	spare, reserve := d.spare()
+	if d.copying != nil { // the old file's space is about to become free
+		spare += reserve / 2
+	}
 	size := int64(0)
 	if d.file != nil {
 		size = d.file.size()
@@ -77,6 +80,17 @@ func (d *DB) dropOldest(drop func(summary) bool) (records uint64, err error) {
 	}
 	return records, d.file.commit(c)
 }
+
+// dropLeadingGap makes the trail begin with a stored record, because the file has no room for older ones.
+func (d *DB) dropLeadingGap() error {
+	if e := d.file.extent; !e.holds(e.First) {
+		return d.file.commit(change{extent: e.from(1)})
+	}
+	return nil
+}
+
+// nearlyFull reports whether the open file is about to drop records for new ones. The caller holds mu.
+func (d *DB) nearlyFull() bool { return d.file.used > capacity(d.limit())/8*7 }
 
 // expire drops records from before cutoff at the start of the trail, except for the newest record. It reports whether
 // more of them may remain.

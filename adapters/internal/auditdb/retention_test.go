@@ -118,6 +118,25 @@ func TestAFullDiskCostsOldRecordsUntilThereIsRoomAgain(t *testing.T) {
 	})
 }
 
+func TestADamagedFileIsKeptUnlessItsSpaceIsNeeded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var others atomic.Int64
+		others.Store(12 << 20)
+		all, d := chain(t, 12_000), openDB(t, Options{space: smallDisk(&others)})
+		must(t, os.WriteFile(d.path(damagedName), make([]byte, 1<<20), fileMode))
+		run := maintain(t, d, nil)
+		must(t, d.Append(all[:1000]))
+		if run(tick); !exists(d.path(damagedName)) {
+			t.Fatal("the damaged file was deleted at once")
+		}
+		for piece := range slices.Chunk(all, 250) {
+			must(t, d.Append(piece))
+			run(tick)
+		}
+		sameRecords(t, stored(t, d, all), all)
+	})
+}
+
 func TestShedDeletesTheDamagedFileFirstAndEnds(t *testing.T) {
 	d := openDB(t, Options{})
 	must(t, d.Append(chain(t, 30_000)))

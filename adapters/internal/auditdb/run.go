@@ -73,7 +73,7 @@ type keeper struct {
 func (k *keeper) step(ctx context.Context, now time.Time) {
 	d := k.db
 	spare, reserve := d.spare()
-	if info, err := os.Stat(d.path(damagedName)); err == nil && (spare < 0 || now.Sub(info.ModTime()) > keepDamaged) {
+	if info, err := os.Stat(d.path(damagedName)); err == nil && (spare < 0 || d.lacksSpace() || now.Sub(info.ModTime()) > keepDamaged) {
 		d.report(os.Remove(d.path(damagedName)))
 	} else if spare < -reserve/4*3 {
 		d.Shed()
@@ -92,6 +92,13 @@ func (k *keeper) step(ctx context.Context, now time.Time) {
 	if !now.Before(k.scrubAt) {
 		k.scrub(now)
 	}
+}
+
+// lacksSpace reports whether the disk keeps the file from growing.
+func (d *DB) lacksSpace() bool {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	return d.file != nil && d.limit() < d.o.MaxBytes && d.nearlyFull()
 }
 
 // checkFile notices a file that was deleted, overwritten or cut, and replaces one that is above its limit.
