@@ -107,14 +107,14 @@ func TestStaleTransactionComesBeforeOrFails(t *testing.T) {
 
 			ok(t, older.Commit())
 			err := <-done
-			if err != nil && (level == sql.LevelReadCommitted || !repeated(err)) {
-				t.Fatal(err)
-			}
-			if err != nil { // the snapshot was taken before: to be repeated
+			// A successor that had to wait retries with a new snapshot. It waits for the older transaction, and
+			// perhaps once more while the late one is being refused.
+			for retries := 0; level != sql.LevelReadCommitted && repeated(err) && retries < 2; retries++ {
 				ok(t, newer.Rollback())
 				newer = begin(t, db, level)
-				ok(t, sqlfence.Admit(t.Context(), newer, "s", 6))
+				err = sqlfence.Admit(t.Context(), newer, "s", 6)
 			}
+			ok(t, err)
 			query(t, newer, "INSERT INTO assignments VALUES ('a', 's', 6)")
 			ok(t, newer.Commit())
 			if err := <-lateDone; err == nil {
