@@ -83,9 +83,6 @@ func (w *World) measure() {
 		if w.store == nil {
 			h.majorities = majoritiesAmong(len(w.replicas), &w.nodes.log, len(w.members))
 		}
-		if h.failedOver == nil {
-			h.failedOver = map[string]int64{}
-		}
 	}
 	h.reach = h.reach[:0]
 	for _, m := range w.members {
