@@ -58,7 +58,7 @@ var rooms = []room{
 		why: "the first program of a newcomer needs one import and one call"},
 	{path: "adapters/config", may: []string{"core", "core/logpb", "core/registry", "adapters/access", "adapters/commandline", "adapters/gossip"},
 		why: "settings are read and checked before anything they configure exists; access and gossip declare their own"},
-	{path: "adapters/raftlog", may: []string{"core", "core/logpb", "core/store", "core/log", "adapters/disk"}, tests: []string{"core/registry", "core/replica"},
+	{path: "adapters/raftlog", may: []string{"core", "core/logpb", "core/store", "core/log", "adapters/disk", "adapters/internal/auditdb"}, tests: []string{"core/registry", "core/replica"},
 		why: "a log is opened and tested without the loop that drives it"},
 	{path: "adapters/internal/auditdb", may: []string{"core", "core/registry", "adapters/disk", "adapters/internal/auditquery"}, tests: []string{"core/logpb"},
 		why: "the audit file is expendable, so it must not depend on the log or the network"},

@@ -37,9 +37,9 @@ type backlog struct {
 }
 
 // add takes the records and the checkpoint of a batch; true: no more should wait. flush is called when it is time
-// to write them.
+// to write them. New entries start the timer too, so that the state soon counts their frame as durable.
 func (t *backlog) add(b *log.Batch, flush func()) (full bool) {
-	if b.AuditedTo == 0 && b.Checkpoint == nil {
+	if b.AuditedTo == 0 && b.Checkpoint == nil && b.HardState == nil && len(b.Entries) == 0 {
 		return false
 	}
 	t.mu.Lock()

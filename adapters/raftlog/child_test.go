@@ -24,7 +24,9 @@ const (
 	childDir   = "RAFTLOG_CHILD_DIR"
 	childLimit = "RAFTLOG_CHILD_FILE_LIMIT" // bytes a file may grow to, in decimal
 	childMark  = "RAFTLOG_CHILD_MARK"       // not empty: of a node with an external store
-	childSteps = 2_000
+	// childUpgrade, if not empty, makes the child upgrade the data format and end.
+	childUpgrade = "RAFTLOG_CHILD_UPGRADE"
+	childSteps   = 2_000
 )
 
 func TestMain(m *testing.M) {
@@ -50,11 +52,32 @@ func runChild(dir, limit string) int {
 		fmt.Println("open", err)
 		return 1
 	}
+	if os.Getenv(childUpgrade) != "" {
+		return runUpgradeChild(l, boot)
+	}
 	auditAgain(l, boot)
 	for i := storyEnd(boot) + 1; i <= childSteps; i++ {
 		if err := l.persistStep(i); err != nil {
 			fmt.Println("failed", i, err)
 			reportShut(l, i)
+			return 1
+		}
+		fmt.Println("ack", i)
+	}
+	return 0
+}
+
+// runUpgradeChild writes three steps of the story, and activates the protocol with the second. It ends at once if
+// the log was damaged.
+func runUpgradeChild(l *Log, boot log.Boot) int {
+	end := storyEnd(boot)
+	for i := end + 1; i <= end+3 && boot.Damage == nil; i++ {
+		b := storyBatch(i)
+		if i > end+1 {
+			b.Version = format3Protocol
+		}
+		if err := l.Persist(b); err != nil {
+			fmt.Println("failed", i, err)
 			return 1
 		}
 		fmt.Println("ack", i)

@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"bytes"
 	"math/rand/v2"
 	"os"
 	"testing"
@@ -10,59 +11,48 @@ import (
 	"github.com/omnirelay/leadership/core/log"
 )
 
-// Killed at any write: the newest frame is torn into sectors of which any subset is there, zeros in place of the others and behind.
-func TestATornFrameCostsOneEntry(t *testing.T) {
+// The power fails during a write: any subset of the frame's sectors is there, and the header does not count it.
+func TestATornFrameIsTruncatedAndLogged(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
-	for n := range 300 {
-		dir := memoryDir(t)
-		l := mustOpen(t, dir)
-		steps := uint64(3 + rng.IntN(60))
-		var before int64
-		for i := uint64(1); i <= steps; i++ {
-			before = l.wal.size
-			if err := l.persistStep(i); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if steps%25 == 0 {
-			_ = l.Close()
+	dir := memoryDir(t)
+	l := mustOpen(t, dir)
+	for step := uint64(1); step <= 150; step++ {
+		if b := storyBatch(step); b.Checkpoint != nil || b.Records != nil {
+			must(t, l.persistStep(step), l.flush())
 			continue
 		}
-		path := l.wal.path(l.wal.last().first)
-		data, err := os.ReadFile(path) // with zeros
-		if err != nil {
-			t.Fatal(err)
-		}
-		size := l.wal.size
-		_ = l.Close()
-		torn := false
-		for at := before; at < size; {
-			end := min((at/512+1)*512, size)
-			if rng.IntN(2) == 0 {
-				clear(data[at:end])
-				torn = true
-			}
-			at = end
-		}
-		if err := os.WriteFile(path, data, fileMode); err != nil {
-			t.Fatal(err)
-		}
-		l, boot, err := Open(options(dir))
-		if err != nil {
-			t.Fatalf("%d steps %d: %v", n, steps, err)
-		}
-		end := storyEnd(boot)
-		if want := steps; (!torn && end != want) || (torn && end != want-1) {
-			t.Fatalf("%d: steps %d torn %v: end %d", n, steps, torn, end)
-		}
-		next := storyBatch(end + 1)
-		next.Records = nil // Close has written those of the torn step
-		if err := l.persist(next); err != nil {
-			t.Fatal(err)
-		}
+		name, start := segmentName(l.wal.last().first), l.wal.size
+		before := files(t, dir)
+		must(t, l.persistStep(step))
+		end := l.wal.size
 		mustClose(t, l)
-		_ = os.RemoveAll(dir)
+		whole := changed(files(t, dir)[name], 0, before[name][:block]...)
+		torn := append(bytes.Clone(whole), make([]byte, block)...)
+		for at := start; at < end; at = (at/sector + 1) * sector {
+			if rng.IntN(2) == 0 {
+				clear(torn[at : (at/sector+1)*sector])
+			}
+		}
+		before[name] = torn
+		restore(t, dir, before)
+
+		reopened, boot, logged, err := openLogging(dir)
+		must(t, err)
+		l = reopened
+		want, lost := step, !bytes.HasPrefix(torn, whole)
+		if lost {
+			want--
+			must(t, l.persistStep(step))
+		}
+		if d := difference(boot, storyTwin(want).boot()); d != "" {
+			t.Fatalf("step %d, lost %t: %s", step, lost, d)
+		}
+		truncated := lost && len(bytes.TrimRight(torn[start:], "\x00")) > 0
+		if logged.has("truncating an interrupted write") != truncated {
+			t.Fatalf("step %d: truncated %t, logged %q", step, truncated, logged.text)
+		}
 	}
+	mustClose(t, l)
 }
 
 // The disk is full: the write of a batch fails, and before the log is shut the audit trail's timer writes the state.
@@ -85,9 +75,9 @@ func TestAFailedWriteCommitsNothing(t *testing.T) {
 	_ = l.shut("persist", os.ErrInvalid) // the second half
 	l.wal.file = file
 	_ = l.Close()
-	l, _, err = Open(options(dir))
-	if err != nil {
-		t.Fatalf("after the restart: %v", err)
+	l, boot, err := Open(options(dir))
+	if err != nil || boot.Damage != nil {
+		t.Fatalf("after the restart: %v, damage %v", err, boot.Damage)
 	}
 	mustClose(t, l)
 }
@@ -105,9 +95,9 @@ func TestTheTermOfASnapshotStays(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = l.Close() // the process dies before wal.append
-	l, _, err := Open(options(dir))
-	if err != nil {
-		t.Fatalf("after the restart: %v", err)
+	l, boot, err := Open(options(dir))
+	if err != nil || boot.Damage != nil {
+		t.Fatalf("after the restart: %v, damage %v", err, boot.Damage)
 	}
 	mustClose(t, l)
 }
@@ -139,10 +129,10 @@ func TestWhatIsWrittenBesideACheckpointIsKept(t *testing.T) {
 		_ = l.shut("the process dies", os.ErrInvalid)
 		_ = l.Close()
 		l, boot, err := Open(options(dir))
-		if err != nil {
-			t.Fatal(err)
+		if err != nil || boot.Damage != nil {
+			t.Fatal(err, boot.Damage)
 		}
-		if s, err := readState(l.folder); err != nil || s.LastSegment != l.wal.last().first {
+		if s, _, err := readState(l.folder); err != nil || s.LastSegment != l.wal.last().first {
 			t.Error("the loss of the last segment would not be noticed")
 		}
 		if boot.HardState.GetVote() != 3 || end != nil && len(boot.Entries) != 2 {

@@ -4,245 +4,289 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"math"
-	"math/rand/v2"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 
-	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/adapters/internal/auditdb"
 	"github.com/omnirelay/leadership/core/log"
 )
 
-// storyBatch is step i of a story that uses every part of the log. Its content
-// depends on i alone, so that whoever reads the log back knows what must be there.
-func storyBatch(i uint64) log.Batch {
-	index, term := originIndex+i, 1+i/50
-	b := log.Batch{
-		HardState: hardState(term, 1, index-1),
-		Entries:   []*raftpb.Entry{entry(index, term, content(i, int(i*37%900)))},
-	}
-	if i%25 == 0 {
-		b.Checkpoint, b.CompactTo = snapshot(index-5, 1+(i-5)/50, content(i, 9000)), index-20
-	}
-	if i%3 == 0 {
-		b.Records, b.AuditedTo = []*core.Record{record(i/3, index-1)}, index-1
-	}
-	return b
-}
-
-// storyTwin is what a log must hold after steps 1 to n.
-func storyTwin(n uint64) *twin {
-	w := new(twin)
-	for i := uint64(1); i <= n; i++ {
-		w.apply(storyBatch(i))
-	}
-	return w
-}
-
-// persist is Persist for a batch whose checkpoint was not written ahead yet.
-func (l *Log) persist(b log.Batch) error {
-	if b.Checkpoint != nil {
-		if err := l.Prepare(b.Checkpoint); err != nil {
-			return err
-		}
-	}
-	return l.Persist(b)
-}
-
-// persistStep writes a step of the story, and its checkpoint on this thread instead of by the timer: files and
-// system calls are then the same each time.
-func (l *Log) persistStep(i uint64) error {
-	b := storyBatch(i)
-	checkpoint := b.Checkpoint
-	b.Checkpoint = nil
-	if err := l.Persist(b); err != nil || checkpoint == nil {
-		return err
-	}
-	if err := l.Prepare(checkpoint); err != nil {
-		return err
-	}
-	return l.update("persist", func() error { return l.checkpoint(checkpoint) })
-}
-
-// records returns the whole audit trail, once all that waits is written.
-func (l *Log) records() ([]*core.Record, error) {
-	if err := l.flush(); err != nil {
-		return nil, err
-	}
-	return l.audit.Records(0, math.MaxInt)
-}
-
-// writeStory writes n steps and a session into a new log.
-func writeStory(t *testing.T, dir string, n uint64) {
-	t.Helper()
-	l := mustOpen(t, dir)
-	for i := uint64(1); i <= n; i++ {
-		if err := l.persistStep(i); err != nil {
-			t.Fatalf("persist %d: %v", i, err)
-		}
-	}
-	if err := l.SetSession(77); err != nil {
-		t.Fatal(err)
-	}
-	mustClose(t, l)
-}
-
-// files are those of the log in a data directory, by their names.
-func files(t testing.TB, dir string) map[string][]byte {
-	t.Helper()
-	all := map[string][]byte{}
-	entries, err := os.ReadDir(filepath.Join(dir, folderName))
-	for _, e := range entries {
-		if err == nil {
-			all[e.Name()], err = os.ReadFile(filepath.Join(dir, folderName, e.Name()))
-		}
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	return all
-}
-
-func mustOpen(t testing.TB, dir string) *Log {
-	t.Helper()
-	l, _, err := Open(options(dir))
-	if err != nil {
-		t.Fatalf("open: %v", err)
-	}
-	return l
-}
-
-func mustClose(t testing.TB, l *Log) {
-	t.Helper()
-	if err := l.Close(); err != nil {
-		t.Fatalf("close: %v", err)
-	}
-}
-
-// mustCloseShut closes a log that has failed, which Close must tell: it may have been the timer that met the error.
-func mustCloseShut(t testing.TB, l *Log) {
-	t.Helper()
-	if err := l.Close(); !errors.Is(err, ErrShut) {
-		t.Fatalf("close: %v, want that it is shut", err)
-	}
-}
-
-// damage is one way in which a file of a sound log was changed behind the program's back.
+// damage is the content of a file after one kind of damage at an offset.
 type damage struct {
-	name string
-	path string // in the folder of the log
-	file []byte
+	kind string
+	at   int
+	data []byte // nil: the file is deleted
 }
 
-// judge opens a damaged copy of the log in sound. Refused with a message that names the log, or
-// exactly the content that was written and a log that goes on: nothing else. cut: the newest
-// entry may be gone.
-func judge(t *testing.T, sound string, d damage, steps uint64, cut bool) (refused bool) {
-	t.Helper()
-	dir, err := os.MkdirTemp(filepath.Dir(sound), "damaged")
-	if err != nil {
-		t.Fatal(err)
+// damagesOf damages every n-th sector of a file in each way.
+func damagesOf(file []byte, n int) (all []damage) {
+	for at := 0; at < len(file); at += n * sector {
+		size := min(sector, len(file)-at)
+		bit := at + (at/sector*37+21)%size
+		all = append(all,
+			damage{"flipped", bit, changed(file, bit, file[bit]^1<<(at/sector%8))},
+			damage{"zeroed", at, changed(file, at, make([]byte, size)...)},
+			damage{"zeroed", at / block * block, changed(file, at/block*block, make([]byte, block)...)},
+			damage{"garbled", at, changed(file, at, content(uint64(at), size)...)},
+			damage{"cut", at, file[:at]},
+			damage{"cut", bit, file[:bit]})
 	}
-	defer os.RemoveAll(dir)
-	if err := os.CopyFS(dir, os.DirFS(sound)); err != nil {
-		t.Fatal(err)
-	}
-	overwrite(t, dir, d.path, d.file)
-	l, boot, err := Open(options(dir))
-	if err != nil {
-		if text := err.Error(); !strings.Contains(text, filepath.Join(dir, folderName)) || !strings.HasSuffix(text, replaceRemedy) {
-			t.Fatalf("%s: refused without naming the log and what to do: %v", d.name, err)
-		}
-		return true
-	}
-	want := storyTwin(steps)
-	if cut && storyEnd(boot) == steps-1 {
-		want.entries = want.entries[:len(want.entries)-1]
-		steps--
-	}
-	if diff := difference(boot, want.boot()); diff != "" {
-		t.Fatalf("%s: opened with other content: %s", d.name, diff)
-	}
-	if records, err := l.records(); err != nil || recordsDifference(records, want.records) != "" {
-		t.Fatalf("%s: opened with other records: %v %s", d.name, err, recordsDifference(records, want.records))
-	}
-	if l.state.Session != 77 {
-		t.Fatalf("%s: opened with session %d", d.name, l.state.Session)
-	}
-	for i := steps + 1; i <= steps+4; i++ {
-		if err := l.persistStep(i); err != nil {
-			t.Fatalf("%s: opened, but cannot go on: %v", d.name, err)
-		}
-	}
+	return slices.DeleteFunc(all, func(d damage) bool { return bytes.Equal(d.data, file) })
+}
+
+// The outcomes of opening a damaged directory. A refusal and a silent loss both fail the test.
+const (
+	outcomeWhole    = "nothing lost"
+	outcomeAuditGap = "audit records missing"
+	outcomeReported = "loss reported"
+)
+
+// damageSteps ends the story two steps after its last audit record, so that those steps are in no state.
+const damageSteps = 62
+
+// soundFiles returns the files of a log with two snapshots behind it, and the same files some steps earlier.
+func soundFiles(t *testing.T, end func(testing.TB, *Log)) (sound, earlier map[string][]byte) {
+	dir := memoryDir(t)
+	l := mustOpen(t, dir)
+	persistSteps(t, l, 1, 55)
 	mustClose(t, l)
-	l, boot, err = Open(options(dir))
-	if err != nil {
-		t.Fatalf("%s: opened once, then refused: %v", d.name, err)
-	}
-	defer mustClose(t, l)
-	if diff := difference(boot, storyTwin(steps+4).boot()); diff != "" {
-		t.Fatalf("%s: went on to other content: %s", d.name, diff)
-	}
-	return false
+	earlier = files(t, dir)
+	l = mustOpen(t, dir)
+	persistSteps(t, l, 56, damageSteps-2)
+	must(t, l.flush())
+	persistSteps(t, l, damageSteps-1, damageSteps)
+	last, size := segmentName(l.wal.last().first), int(l.wal.size)
+	end(t, l)
+	sound = files(t, dir)
+	sound[last] = sound[last][:min(len(sound[last]), size+block)] // most of the preallocated zeros only cost time
+	return sound, earlier
 }
 
-const damageSteps = 164
-
-func changed(file []byte, at int, by ...byte) []byte {
-	out := bytes.Clone(file)
-	copy(out[at:], by)
-	return out
-}
-
-// TestDamageIsRefused spoils state, snapshot and audit trail as disks do. Only what lies behind the frames
-// that count may change without a refusal.
-func TestDamageIsRefused(t *testing.T) {
-	sound := filepath.Join(memoryDir(t), "sound")
-	writeStory(t, sound, damageSteps)
-	all, rng := files(t, sound), rand.New(rand.NewPCG(1, 2))
-	for _, name := range []string{stateName, snapshotName(146), auditName} {
-		file := all[name]
-		counts := len(file)
-		if _, length, err := stateFrame.header(file); err == nil {
-			counts = frameHeader + int(length)
-		}
-		try := func(what string, spoiled []byte) {
-			d := damage{name + ": " + what, name, spoiled}
-			if refused := judge(t, sound, d, damageSteps, false); refused == bytes.HasPrefix(spoiled, file[:counts]) {
-				t.Errorf("%s: refused: %t", d.name, refused)
+// TestDamageIsNeverSilent damages each sector of each file, after a clean stop and after a kill. With -short it takes
+// every fifth sector. With -v it prints the outcomes.
+func TestDamageIsNeverSilent(t *testing.T) {
+	stride := 1
+	if testing.Short() {
+		stride = 5
+	}
+	dir, outcomes := filepath.Join(memoryDir(t), "data"), map[string]int{}
+	for ending, end := range map[string]func(testing.TB, *Log){"closed": mustClose, "killed": kill} {
+		sound, earlier := soundFiles(t, end)
+		for name, file := range sound {
+			all := append(damagesOf(file, stride), damage{"deleted", 0, nil})
+			if old, ok := earlier[name]; ok && !bytes.Equal(old, file) {
+				all = append(all, damage{"outdated", 0, old})
+			}
+			for _, d := range all {
+				restore(t, dir, sound)
+				if overwrite(t, dir, name, d.data); d.data == nil {
+					remove(t, dir, folderName, name)
+				}
+				outcome, err := judge(dir)
+				family, _, _ := strings.Cut(name, "-")
+				switch {
+				case err != nil:
+				case outcome == outcomeReported && family != "wal" && family != "snapshot", outcome == outcomeAuditGap && name != auditdb.FileName:
+					err = errors.New(outcome)
+				}
+				if err != nil {
+					t.Fatalf("%s, %s %s at %d: %v", ending, name, d.kind, d.at, err)
+				}
+				outcomes[fmt.Sprintf("%-10s %-8s %s", family, d.kind, outcome)]++
 			}
 		}
-		for at := 0; at < len(file); at += 1 + at/64 {
-			try(fmt.Sprintf("byte %d flipped", at), changed(file, at, file[at]^1<<rng.IntN(8)))
-			try(fmt.Sprintf("cut to %d", at), file[:at])
-		}
-		for at := 0; at < len(file); at += sector {
-			other := rng.IntN(len(file)/sector) * sector
-			try(fmt.Sprintf("sector at %d zeroed", at), changed(file, at, make([]byte, sector)...))
-			try(fmt.Sprintf("sector at %d garbled", at), changed(file, at, content(uint64(at), sector)...))
-			try(fmt.Sprintf("sector at %d written to %d", other, at), changed(file, at, file[other:other+sector]...))
-		}
-		try("cut by one byte", file[:len(file)-1])
-		try("longer", append(bytes.Clone(file), content(1, 5000)...))
-		for other, data := range all {
-			try("the content of "+other, data)
-		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(outcomes)) {
+		t.Logf("%-42s %d", key, outcomes[key])
 	}
 }
 
-// A disk may keep what was there before. Such a file is sound in itself, and does not fit the others.
-func TestAFileOfThePastIsRefused(t *testing.T) {
-	past, sound := filepath.Join(memoryDir(t), "past"), filepath.Join(memoryDir(t), "sound")
-	writeStory(t, past, damageSteps-80)
-	writeStory(t, sound, damageSteps)
-	old := files(t, past)
-	for name, data := range map[string][]byte{stateName: old[stateName], auditName: old[auditName], snapshotName(146): old[snapshotName(71)]} {
-		if len(data) == 0 || !judge(t, sound, damage{name, name, data}, damageSteps, false) {
-			t.Errorf("%s of the past, %d bytes: not refused", name, len(data))
+// judge opens a damaged log of damageSteps steps, refills it if necessary, and checks that it then works.
+func judge(dir string) (outcome string, err error) {
+	l, boot, logged, err := openLogging(dir)
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = l.Close() }()
+	want := storyTwin(damageSteps)
+	records, err := l.records()
+	if err != nil {
+		return "", err
+	}
+	for _, r := range records {
+		if !proto.Equal(r, want.records[r.Seq-1]) {
+			return "", fmt.Errorf("wrong record %v", r)
 		}
 	}
+	switch {
+	case boot.Damage != nil:
+		outcome = outcomeReported
+		if !logged.has("the raft log is damaged and was truncated") {
+			return "", errors.New("the truncation was not logged")
+		}
+		err = errors.Join(checkSalvaged(boot, want), refill(l, boot, want))
+	case len(records) < len(want.records):
+		outcome, err = outcomeAuditGap, checkRaft(boot, want)
+	default:
+		outcome, err = outcomeWhole, checkRaft(boot, want)
+	}
+	if err := errors.Join(err, l.persistStep(damageSteps+1), l.Close()); err != nil {
+		return "", err
+	}
+	again, boot, logged, err := openLogging(dir)
+	if err != nil {
+		return "", err
+	}
+	if logged.has("copy of the state") {
+		err = errors.New("the state was not repaired at the first start")
+	}
+	return outcome, errors.Join(err, checkRaft(boot, storyTwin(damageSteps+1)), again.Close())
+}
+
+// checkRaft compares everything but the audit trail.
+func checkRaft(boot log.Boot, want *twin) error {
+	boot.LastRecord = want.boot().LastRecord
+	if d := difference(boot, want.boot()); d != "" {
+		return errors.New(d)
+	}
+	return nil
+}
+
+// checkSalvaged checks that a damaged log holds only what was written, and bounds the term.
+func checkSalvaged(boot log.Boot, want *twin) error {
+	switch base := max(boot.Snapshot.GetMetadata().GetIndex(), originIndex); {
+	case boot.Damage.MaxTerm < want.hard.GetTerm() || boot.Damage.Reason == "":
+		return fmt.Errorf("damage %+v in term %d", boot.Damage, want.hard.GetTerm())
+	case boot.Snapshot != nil && !proto.Equal(boot.Snapshot, want.snap), boot.Snapshot == nil && len(boot.Entries) > 0:
+		return fmt.Errorf("snapshot %v with %d entries", boot.Snapshot.GetMetadata(), len(boot.Entries))
+	case max(boot.HardState.GetCommit(), boot.AuditedTo) > base:
+		return fmt.Errorf("hard state %v and audited to %d, with a snapshot at %d", boot.HardState, boot.AuditedTo, base)
+	case !slices.EqualFunc(boot.Entries, want.entries[:len(boot.Entries)], func(a, b *raftpb.Entry) bool { return proto.Equal(a, b) }):
+		return errors.New("the entries are not a prefix of those written")
+	}
+	return nil
+}
+
+// refill writes what a damaged log lacks, as the registrar would send it.
+func refill(l *Log, boot log.Boot, want *twin) error {
+	b := log.Batch{HardState: want.hard, Entries: want.entries[len(boot.Entries):], Repaired: true}
+	if boot.Snapshot == nil {
+		b.Install = want.snap
+	}
+	return errors.Join(l.Persist(b), l.Persist(log.Batch{Records: want.records, AuditedTo: want.auditedTo}))
+}
+
+func mustOpenDamaged(t *testing.T, dir string) (*Log, log.Boot) {
+	t.Helper()
+	l, boot, err := Open(options(dir))
+	if err != nil || boot.Damage == nil {
+		t.Fatalf("want damage, got %v, %v", boot.Damage, err)
+	}
+	return l, boot
+}
+
+// flipNewest flips a bit in the last frame of a segment.
+func flipNewest(t *testing.T, dir, name string) {
+	t.Helper()
+	flip(t, dir, name, len(bytes.TrimRight(files(t, dir)[name], "\x00"))-1)
+}
+
+func TestDamageIsReportedUntilTheLogIsRefilled(t *testing.T) {
+	dir := memoryDir(t)
+	writeStory(t, dir, 30)
+	flipNewest(t, dir, segmentName(26))
+	damaged := files(t, dir)
+
+	read, audit, err := Read(options(dir))
+	must(t, err, audit.Close())
+	if read.Damage == nil || storyEnd(read) != 29 || !maps.EqualFunc(damaged, files(t, dir), bytes.Equal) {
+		t.Fatalf("Read returned damage %v and %d steps, or changed the files", read.Damage, storyEnd(read))
+	}
+
+	l, first := mustOpenDamaged(t, dir)
+	must(t, l.Persist(log.Batch{HardState: hardState(first.Damage.MaxTerm+1, 0, 21)}))
+	kill(t, l)
+	if kept, err := os.ReadFile(filepath.Join(dir, damagedName, segmentName(26))); err != nil || !bytes.Equal(kept, damaged[segmentName(26)]) {
+		t.Errorf("the damaged segment was not kept: %v", err)
+	}
+	l, second := mustOpenDamaged(t, dir)
+	if *second.Damage != *first.Damage || storyEnd(second) != 29 {
+		t.Errorf("after a restart: %+v and %d steps, want %+v", second.Damage, storyEnd(second), first.Damage)
+	}
+	must(t, l.Persist(log.Batch{HardState: hardState(first.Damage.MaxTerm+1, 0, 31), Entries: storyBatch(30).Entries, Repaired: true}))
+	kill(t, l)
+	mustClose(t, mustOpen(t, dir))
+}
+
+// The lost frame may hold a vote in any term, so the state must have allowed that term first.
+func TestTheTermOfALostVoteIsBounded(t *testing.T) {
+	for _, term := range []uint64{2, termMargin + 1, termMargin + 2, 5000} {
+		dir := memoryDir(t)
+		writeStory(t, dir, 3)
+		l := mustOpen(t, dir)
+		must(t, l.Persist(log.Batch{HardState: hardState(term, 3, 3)}))
+		kill(t, l)
+		flipNewest(t, dir, segmentName(1))
+		l, boot := mustOpenDamaged(t, dir)
+		if boot.Damage.MaxTerm < term {
+			t.Errorf("a vote in term %d is lost, and the bound is %d", term, boot.Damage.MaxTerm)
+		}
+		mustClose(t, l)
+	}
+}
+
+// After a power failure the header may not count the newest frame. A flipped bit in it is damage all the same.
+func TestAFlippedBitIsNotAnInterruptedWrite(t *testing.T) {
+	dir := memoryDir(t)
+	writeStory(t, dir, 3)
+	before := files(t, dir)
+	l := mustOpen(t, dir)
+	persistSteps(t, l, 4, 4)
+	mustClose(t, l)
+	name := segmentName(1)
+	before[name] = changed(files(t, dir)[name], 0, before[name][:block]...)
+	restore(t, dir, before)
+	flipNewest(t, dir, name)
+	l, _ = mustOpenDamaged(t, dir)
+	mustClose(t, l)
+}
+
+// The lost frame had replaced the entries of a deposed registrar. They must not reappear after the snapshot.
+func TestReplacedEntriesDoNotFollowTheSnapshot(t *testing.T) {
+	dir := memoryDir(t)
+	l := mustOpen(t, dir)
+	for _, term := range []uint64{2, 3} {
+		must(t, l.Persist(log.Batch{HardState: hardState(term, 1, 1), Entries: []*raftpb.Entry{entry(2, term, nil), entry(3, term, nil)}}))
+	}
+	must(t, l.persist(log.Batch{HardState: hardState(3, 1, 3), Checkpoint: snapshot(2, 3, nil)}))
+	mustClose(t, l)
+	flipNewest(t, dir, segmentName(1))
+	l, boot := mustOpenDamaged(t, dir)
+	defer mustClose(t, l)
+	if len(boot.Entries) > 0 {
+		t.Errorf("%v follow a snapshot of term 3", boot.Entries)
+	}
+}
+
+// A log whose only frame is lost looks empty, but another node must not take it over.
+func TestADamagedLogKeepsItsOwner(t *testing.T) {
+	dir := memoryDir(t)
+	l := mustOpen(t, dir)
+	persistSteps(t, l, 1, 1)
+	kill(t, l)
+	flipNewest(t, dir, segmentName(1))
+	o := options(dir)
+	o.NodeID++
+	if _, _, err := Open(o); !says(err, "it belongs to node 2") {
+		t.Error(err)
+	}
+	l, _ = mustOpenDamaged(t, dir)
+	mustClose(t, l)
 }

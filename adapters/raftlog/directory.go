@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"github.com/omnirelay/leadership/adapters/disk"
+	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/logpb"
 )
 
@@ -19,6 +20,12 @@ const (
 	folderName = "log"
 	newName    = "log.new" // a folder being created, not yet a log
 	lockName   = "lock"
+
+	// format1Name is the log of release a59a86e. The importer renames it with these suffixes while it works, and
+	// when it has finished.
+	format1Name     = "raft.db"
+	importingSuffix = ".importing"
+	importedSuffix  = ".imported"
 
 	ownerWidth = 20 // digits of a process id in the lock file, and to spare
 
@@ -97,8 +104,16 @@ func (l *lock) sign() error {
 
 func (l *lock) release() error { return l.file.Close() }
 
-// Exists reports whether a data directory holds a log.
+// Exists reports whether a data directory holds a log. It fails if the directory holds data of release a59a86e
+// that has not been imported.
 func Exists(dir string) (bool, error) {
+	if err := refuseFormat1(dir); err != nil {
+		return false, err
+	}
+	return hasLog(dir)
+}
+
+func hasLog(dir string) (bool, error) {
 	_, err := os.Lstat(filepath.Join(dir, folderName))
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
@@ -106,8 +121,26 @@ func Exists(dir string) (bool, error) {
 	return err == nil, unusable(dir, err)
 }
 
+func present(dir, name string) bool {
+	_, err := os.Lstat(filepath.Join(dir, name))
+	return err == nil
+}
+
+// refuseFormat1 refuses a directory whose only data is that of release a59a86e.
+func refuseFormat1(dir string) error {
+	for _, name := range []string{format1Name, format1Name + importingSuffix} {
+		if present(dir, name) && !present(dir, folderName) {
+			return refuse(filepath.Join(dir, name),
+				"stop all nodes and run `leaderd import --config FILE` with this node's configuration; do not delete it, or fencing tokens start again at 1",
+				"this is data of release a59a86e, which must be imported once")
+		}
+	}
+	return nil
+}
+
 // findFolder makes the log in a directory that was never used, and refuses what else lies in its place there.
 func findFolder(o Options, used bool) error {
+	used = used || present(o.Dir, format1Name+importedSuffix)
 	there, err := Exists(o.Dir)
 	switch {
 	case err != nil:
@@ -117,7 +150,8 @@ func findFolder(o Options, used bool) error {
 	case !there:
 		return unusable(o.Dir, create(o))
 	}
-	if _, err := os.Stat(filepath.Join(o.folder(), stateName)); !used && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)) {
+	_, err = os.Stat(filepath.Join(o.folder(), stateName))
+	if !used && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)) && !present(o.folder(), stateCopyName) {
 		return refuse(o.folder(), "check the configured data directory; if that belongs to something else, give this node a directory of its own", "this is not a leaderd log")
 	}
 	return nil
@@ -126,25 +160,20 @@ func findFolder(o Options, used bool) error {
 // create makes a new, empty log. It appears under its name only when it is complete, so that a crash in
 // between leaves nothing half made.
 func create(o Options) error {
-	s := state{&logpb.DiskState{ClusterId: o.ClusterID, Node: uint64(o.NodeID), Store: o.store()}}
-	var empty []string
-	if s.Store == storeRaft {
-		s.FirstSegment, s.LastSegment, empty = 1, 1, []string{segmentName(1), auditName}
-	}
-	data, err := s.encode()
-	if err != nil {
-		return err
-	}
+	s := state{&logpb.DiskState{ClusterId: o.ClusterID, Node: uint64(o.NodeID), Store: o.store()}, schema}
 	fresh := filepath.Join(o.Dir, newName)
 	if err := cmp.Or(os.RemoveAll(fresh), os.Mkdir(fresh, dirMode)); err != nil {
 		return err
 	}
-	for _, name := range empty {
-		if err := disk.Replace(filepath.Join(fresh, name), fileMode, nil); err != nil {
+	if s.Store == storeRaft {
+		s.FirstSegment, s.LastSegment, s.HeadersFrom = 1, 1, 1
+		s.allowTerm(0)
+		if err := disk.Replace(filepath.Join(fresh, segmentName(1)), fileMode, headerBlock(1, 1)); err != nil {
 			return err
 		}
 	}
-	if err := disk.Replace(filepath.Join(fresh, stateName), fileMode, data); err != nil {
+	files := stateFiles{folder: fresh}
+	if err := errors.Join(files.write(s), files.close()); err != nil {
 		return err
 	}
 	return move(fresh, o.folder())
@@ -167,8 +196,11 @@ func Install(dir, staged string) error {
 		return err
 	}
 	defer lock.file.Close()
-	if there, err := Exists(dir); err != nil || there {
+	if there, err := hasLog(dir); err != nil || there {
 		return cmp.Or(err, refuse(dir, "use an empty directory, or move the existing log away", "this data directory holds a log already"))
+	}
+	if err := writeVerdict(dir, log.Verdict{}); err != nil { // it was about an earlier log
+		return unusable(dir, err)
 	}
 	// In this order: without its jump, the log would give fences again.
 	if err := move(filepath.Join(staged, jumpName), filepath.Join(dir, jumpName)); err != nil {

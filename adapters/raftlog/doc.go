@@ -3,20 +3,21 @@
 //
 //	lock              who holds it
 //	jump              a jump of the fences that an operator asked for
+//	halted            why the replica halted, if it needs an operator
+//	damaged/          the files that the last repair replaced
 //	log/state         whose log it is, and which of the files below count, and how far
+//	log/state.copy    the second copy of the state
 //	log/wal-N         raft's hard states and entries
 //	log/snapshot-N    the registry at index N
 //	log/spare         the snapshot before that, to be overwritten by the next
-//	log/audit         the audit trail
+//	log/audit.db      the audit trail
 //
-// A replica whose registry lies in an external store has only the state, with its mark in it.
+// A replica whose registry lies in an external store has only log/state, which holds both copies and the mark.
 //
-// Files count when the state names them, and from then on stay as they are or grow. The state is one sector that
-// is overwritten in place: like PostgreSQL's control file, it relies on a disk writing a sector whole or
-// not at all. So a crash leaves nothing to repair but the newest frame of the write-ahead log, and Read can
-// follow a node that writes.
+// Files count when the state names them, and from then on stay as they are or grow. So a crash leaves nothing to
+// repair but the newest frame of the write-ahead log, and Read can follow a node that writes.
 //
-// Nothing that is read back is believed: every frame has a checksum, and what does not add up is refused,
-// with what to do about it. It cannot be noticed that the newest write is gone, nor an older copy of a whole
-// data directory: never restore one for a voter, and of all voters only with a jump (AskJump).
+// Every frame has a checksum, and durable frames are counted. [Open] repairs what it can from a second copy, and
+// otherwise reports the loss as [log.Damage] or refuses the directory. This package cannot recognize an older copy
+// of a whole data directory: never restore one for a voter, and of all voters only with a jump (AskJump).
 package raftlog

@@ -9,14 +9,17 @@ import (
 	"testing"
 )
 
-// syncsOfOpen is how often Open calls fdatasync on a log that is there.
-const syncsOfOpen = 1
+// How often Open calls fdatasync on a log that is there.
+const (
+	syncsOfOpen     = 2
+	syncsOfMarkOpen = 1
+)
 
 // TestSyncFails lets every sync from the n-th on fail: those of the write-ahead log, one for each step, and
 // after step 25 those of a snapshot, the audit trail and the state. The failed step may be there after a restart
 // although it was never acknowledged: what stands in a file after a failed sync proves nothing, hence the latch.
 func TestSyncFails(t *testing.T) {
-	for n, acked := range map[uint64]uint64{1: 0, 2: 1, 3: 2, 25: 24, 26: 24, 27: 24, 28: 24, 29: 25, 30: 26, 100: 90} {
+	for n, acked := range map[uint64]uint64{1: 0, 2: 1, 3: 2, 25: 24, 26: 24, 27: 24, 28: 24, 29: 24, 30: 24, 31: 25, 32: 26, 100: 84} {
 		dir := memoryDir(t)
 		mustClose(t, mustOpen(t, dir))
 		c := startFailing(t, dir, "fdatasync", syncsOfOpen+n)
@@ -29,9 +32,9 @@ func TestSyncFails(t *testing.T) {
 	}
 }
 
-// fsync is for folders, and for a segment that ends: three times in Open, three times for a checkpoint.
+// fsync is for folders, and for a segment that ends: three times in Open, four times for a checkpoint.
 func TestSyncFailsAtACheckpoint(t *testing.T) {
-	for n := uint64(4); n <= 6; n++ {
+	for n := uint64(4); n <= 7; n++ {
 		dir := memoryDir(t)
 		mustClose(t, mustOpen(t, dir))
 		c := startFailing(t, dir, "fsync", n)
@@ -101,7 +104,7 @@ func TestMarkSyncFails(t *testing.T) {
 		dir := memoryDir(t)
 		l, _ := mustOpenMark(t, dir)
 		mustClose(t, l)
-		c := startFailing(t, dir, "fdatasync", syncsOfOpen+n)
+		c := startFailing(t, dir, "fdatasync", syncsOfMarkOpen+n)
 		c.finish(t)
 		if !strings.Contains(c.failed, "input/output error") || c.acked != n-1 {
 			t.Fatalf("sync %d: %d acknowledged, failed with %q", n, c.acked, c.failed)

@@ -23,6 +23,7 @@ const (
 	auditFrame                    // its offset in the file
 	stateFrame                    // the schema
 	jumpFrame                     // 0
+	headerFrame                   // the number of the segment's first frame
 )
 
 var (

@@ -45,7 +45,7 @@ func AskedJump(dir string) (*logpb.Command, error) {
 		err = errors.New("the file does not hold a jump request")
 	}
 	if err != nil {
-		return nil, refuse(path, "remove the file and run leaderd fence jump again", "cannot read the pending fence jump: %w", err)
+		return nil, permanent{refuse(path, "remove the file and run leaderd fence jump again", "cannot read the pending fence jump: %w", err)}
 	}
 	return c, nil
 }

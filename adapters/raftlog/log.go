@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math"
-	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/omnirelay/leadership/adapters/disk"
+	"github.com/omnirelay/leadership/adapters/internal/auditdb"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
 )
@@ -28,6 +31,12 @@ type Options struct {
 	// Store names where the registry is kept. Empty or raft: in this log. A directory of one store is refused
 	// for another.
 	Store string
+	// AuditMaxBytes limits the size of the audit trail, and AuditMaxAge the age of its records. Zero selects the
+	// default size and no age limit.
+	AuditMaxBytes int64
+	AuditMaxAge   time.Duration
+	// Logger receives truncations, repairs and migrations. Nil means [slog.Default].
+	Logger *slog.Logger
 }
 
 const storeRaft = "raft"
@@ -39,31 +48,40 @@ func (o Options) folder() string { return filepath.Join(o.Dir, folderName) }
 type Log struct {
 	folder string
 	lock   *lock
+	logger *slog.Logger
+	trail  *auditdb.DB // nil: the log holds a mark
+	shed   shedder
 
 	// Entries wait for neither mu nor what is in the backlog.
-	wal     *wal // nil: the log holds a mark
-	backlog backlog
+	wal       *wal // nil: the log holds a mark
+	backlog   backlog
+	termLimit atomic.Uint64 // of the durable state
+	format2   atomic.Bool   // the durable state is in format 2
 
 	errMu sync.Mutex
 	err   error // the first storage error, or ErrClosed
 
-	mu    sync.Mutex
-	state state // as it is in file, unless there is an error
-	file  *os.File
-	audit *Audit // nil: the log holds a mark
+	mu       sync.Mutex
+	state    state // as it is in files, unless there is an error
+	files    stateFiles
+	trailErr error // the first failure to write the audit trail
 }
 
 var _ log.Disk = (*Log)(nil)
 
 // Open opens the log in a data directory, or makes a new one in a directory that never held one, and
-// returns what it holds. It reads and verifies all of it. A directory that it cannot vouch for is left as
+// returns what it holds. It verifies everything but the audit trail. A damaged raft log is cut back to its
+// readable part, and [log.Boot.Damage] reports that. A directory that cannot be used safely is left as
 // it is, and the error says what to do.
 func Open(o Options) (*Log, log.Boot, error) {
+	if err := refuseFormat1(o.Dir); err != nil { // before the lock file is created
+		return nil, log.Boot{}, err
+	}
 	lock, err := takeLock(o.Dir)
 	if err != nil {
 		return nil, log.Boot{}, err
 	}
-	l := &Log{folder: o.folder(), lock: lock}
+	l := &Log{folder: o.folder(), lock: lock, logger: cmp.Or(o.Logger, slog.Default())}
 	boot, err := l.open(o)
 	if err != nil {
 		_ = l.release() // what closing says beside err would only hide it
@@ -77,39 +95,76 @@ func (l *Log) open(o Options) (log.Boot, error) {
 		return log.Boot{}, err
 	}
 	f, err := readFolder(o)
-	if err == nil && f.wal != nil {
-		err = f.openAudit(o, os.O_RDWR)
-	}
-	l.state, l.wal, l.audit = f.state, f.wal, f.audit
-	if err == nil {
-		f.boot.Jump, err = AskedJump(o.Dir)
-	}
 	if err != nil {
 		return log.Boot{}, err
 	}
+	if f.damage != nil && f.copies.byOldRelease {
+		return log.Boot{}, f.damage // that release keeps no term limit
+	}
+	if f.boot.Jump, err = AskedJump(o.Dir); err != nil {
+		return log.Boot{}, err
+	}
+	f.boot.Verdict = readVerdict(o.Dir)
+	l.state, l.wal = f.state, f.wal
 	l.state.Node = uint64(o.NodeID)
-	return f.boot, unusable(l.folder, l.resume())
+	l.files = stateFiles{folder: l.folder, copyFirst: f.copies.copyFirst}
+	if l.wal != nil {
+		if err := l.openTrail(o); err != nil {
+			return log.Boot{}, err
+		}
+	}
+	if err := l.resume(&f); err != nil {
+		return log.Boot{}, unusable(l.folder, err)
+	}
+	if l.wal != nil {
+		f.boot.LastRecord = l.trail.Last()
+	}
+	return f.boot, nil
 }
 
 // resume makes durable what was read, which a process that was killed may have written and not synced, and
 // removes what that one left behind.
-func (l *Log) resume() (err error) {
+func (l *Log) resume(f *found) error {
 	if err := disk.SyncFolder(filepath.Dir(l.folder)); err != nil {
 		return err
 	}
 	if l.wal != nil {
-		if err := cmp.Or(l.wal.resume(), disk.SyncFolder(l.folder)); err != nil {
+		if err := l.resumeWAL(f); err != nil {
 			return err
 		}
-		l.state.LastSegment = l.wal.last().first // a checkpoint may have begun it
 	}
-	if l.file, err = os.OpenFile(filepath.Join(l.folder, stateName), os.O_WRONLY, 0); err != nil {
+	if err := l.writeState(); err != nil {
 		return err
 	}
-	if err := l.state.write(l.file); err != nil {
-		return err
+	if f.copies.damage != nil {
+		l.logger.Warn("rewrote a damaged copy of the state from the other copy; nothing was lost", "path", l.folder, "damage", f.copies.damage)
+	}
+	if f.damage != nil {
+		l.keepDamagedFiles(f)
+	}
+	if l.wal != nil {
+		if err := l.copyAuditFile(); err != nil {
+			return err
+		}
+		if err := l.startHeaders(); err != nil {
+			return err
+		}
 	}
 	return cmp.Or(l.tidy(math.MaxUint64), l.lock.sign())
+}
+
+func (l *Log) resumeWAL(f *found) error {
+	w := l.wal
+	if f.damage != nil {
+		if err := l.replaceWAL(f); err != nil {
+			return err
+		}
+	} else if w.torn > 0 {
+		l.logger.Warn("truncating an interrupted write at the end of the write-ahead log",
+			"path", w.path(w.last().first), "offset", w.size, "bytes", w.torn)
+	}
+	l.state.LastSegment = w.last().first // a checkpoint may have begun it
+	return cmp.Or(w.resume(), disk.SyncFolder(l.folder))
 }
 
 // LastSession is the session that SetSession noted last; 0: none, or its process may
@@ -170,7 +225,7 @@ func (l *Log) Close() error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return errors.Join(err, l.release())
+	return errors.Join(err, l.trailErr, l.release())
 }
 
 // release closes what is open, the lock last.
@@ -178,11 +233,8 @@ func (l *Log) release() (err error) {
 	if l.wal != nil {
 		err = l.wal.close()
 	}
-	if l.audit != nil {
-		err = errors.Join(err, l.audit.Close())
+	if l.trail != nil {
+		err = errors.Join(err, l.trail.Close())
 	}
-	if l.file != nil {
-		err = errors.Join(err, l.file.Close())
-	}
-	return errors.Join(err, l.lock.release())
+	return errors.Join(err, l.files.close(), l.lock.release())
 }

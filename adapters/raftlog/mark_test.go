@@ -149,7 +149,7 @@ func TestTheLargestMarkFits(t *testing.T) {
 	defer mustClose(t, l)
 	m := &store.Mark{ClusterId: o.ClusterID, Identity: strings.Repeat("s", store.MaxServerName), Chain: recordHash(1), Witness: true,
 		Generation: most, Index: most, Term: most, NextFence: most, NextSession: most, Shown: most, Round: most}
-	l.lock.name = most
+	l.lock.name, l.state.Sequence = most, most/2
 	if err := errors.Join(l.SetSession(most), l.Persist(log.Batch{Mark: m})); err != nil {
 		t.Error(err)
 	}
@@ -164,23 +164,42 @@ func TestMarkRefusals(t *testing.T) {
 		{"another cluster", nil, func(o *Options) { o.ClusterID = "mesh.other" }},
 		{"the log gone", func(dir string) { remove(t, dir, folderName) }, nil},
 		{"the state gone", func(dir string) { remove(t, dir, folderName, stateName) }, nil},
-		{"a flipped byte", func(dir string) { flip(t, dir, stateName, 60) }, nil},
+		{"both copies damaged", func(dir string) { flip(t, dir, stateName, 60); flip(t, dir, stateName, block+60) }, nil},
 	})
 }
 
-// Every flipped byte of a mark is refused: none may look like a write that a crash cut off.
-func TestFlippedBytesOfAMark(t *testing.T) {
+// Damage to one copy of a mark never brings back an older mark. The file is refused only if no copy is left.
+func TestDamageToAMark(t *testing.T) {
 	dir := memoryDir(t)
-	file := writeMarks(t, dir, 20)
-	_, length, err := stateFrame.header(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for bit := range 8 * (frameHeader + int(length)) {
-		overwrite(t, dir, stateName, changed(file, bit/8, file[bit/8]^1<<(bit%8)))
-		if _, _, err := Open(markOptions(dir)); !says(err, markRemedy) {
-			t.Fatalf("bit %d: %v", bit, err)
+	l, _ := mustOpenMark(t, dir)
+	must(t, l.Persist(log.Batch{Mark: markAt(19)}), l.Persist(log.Batch{Mark: markAt(20)}))
+	sound := files(t, dir)[stateName] // before Close writes the state again
+	mustClose(t, l)
+	_, length, err := stateFrame.header(sound)
+	must(t, err)
+	size := frameHeader + int(length)
+	all := damagesOf(sound, 1)
+	for at := range size {
+		for _, at := range []int{at, block + at} {
+			all = append(all, damage{"flipped", at, changed(sound, at, sound[at]^1<<(at%8))})
 		}
+	}
+	for _, d := range all {
+		overwrite(t, dir, stateName, d.data)
+		l, boot, err := Open(markOptions(dir))
+		if len(d.data) < size {
+			if !says(err, markRemedy) || !errors.Is(err, log.ErrNeedsOperator) {
+				t.Fatalf("%s at %d: %v", d.kind, d.at, err)
+			}
+			continue
+		}
+		if err != nil || !proto.Equal(boot.Mark, markAt(20)) {
+			t.Fatalf("%s at %d: mark %v, %v", d.kind, d.at, boot.Mark, err)
+		}
+		if _, copies, err := readState(l.folder); err != nil || copies.damage != nil {
+			t.Fatalf("%s at %d: not repaired: %v, %v", d.kind, d.at, err, copies.damage)
+		}
+		mustClose(t, l)
 	}
 }
 

@@ -9,32 +9,53 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
 )
 
 // Persist writes hard states and entries into the write-ahead log, or a mark into the state, with one sync.
 // A received snapshot is written before them; audit records and checkpoints follow later. Its first error
-// shuts the log.
+// shuts the log. An error of audit.db is the exception: only [Log.Close] returns it.
 func (l *Log) Persist(b log.Batch) error {
-	if l.wal == nil {
-		return l.update("persist", func() error { return l.state.keepMark(b) })
-	}
 	if err := l.failed(); err != nil {
 		return err
 	}
+	var err error
+	switch {
+	case b.Verdict != nil:
+		return l.persistVerdict(*b.Verdict)
+	case l.wal == nil:
+		err = l.update("persist", func() error { return l.state.keepMark(b) })
+	default:
+		err = l.persistRaft(&b)
+	}
+	if err == nil && b.Version >= format3Protocol && l.format2.Load() {
+		return l.upgrade()
+	}
+	return err
+}
+
+func (l *Log) persistRaft(b *log.Batch) error {
 	if b.Mark != nil {
 		return l.shut("persist", errNoMark)
 	}
-	if b.Install != nil {
-		if err := l.update("persist", func() error { return l.install(&b) }); err != nil {
+	if term := b.HardState.GetTerm(); term > l.termLimit.Load() {
+		if err := l.update("raise the term limit", func() error { l.state.allowTerm(term); return nil }); err != nil {
 			return err
 		}
 	}
-	if err := l.wal.append(&b); err != nil {
+	if b.Install != nil {
+		if err := l.update("persist", func() error { return l.install(b) }); err != nil {
+			return err
+		}
+	}
+	if err := l.wal.append(b); err != nil {
 		return l.shut("persist", err)
 	}
-	if b.Install == nil && l.backlog.add(&b, func() { _ = l.flush() }) { // the next call returns its error
+	full := b.Install == nil && l.backlog.add(b, func() { _ = l.flush() }) // the next call returns its error
+	switch {
+	case b.Repaired:
+		return l.update("record the repair", func() error { l.state.Damage, l.state.DamageTerm = "", 0; return nil })
+	case full:
 		return l.flush()
 	}
 	return nil
@@ -60,7 +81,7 @@ func (l *Log) update(doing string, change func() error) error {
 		err = change()
 	}
 	if err == nil {
-		err = l.state.write(l.file)
+		err = l.writeState()
 	}
 	if err != nil {
 		return l.shut(doing, err)
@@ -73,34 +94,37 @@ func (l *Log) update(doing string, change func() error) error {
 	return nil
 }
 
+// writeState makes the state durable.
+func (l *Log) writeState() error {
+	s := l.state
+	if l.wal != nil {
+		_, s.NextFrame = l.wal.position()
+		s.allowTerm(s.GetTerm())
+	}
+	if err := l.shed.retry(func() error { return l.files.write(s) }); err != nil {
+		return err
+	}
+	l.termLimit.Store(s.TermLimit)
+	l.format2.Store(s.isFormat2())
+	return nil
+}
+
+// takeHardState copies the newest hard state of the write-ahead log into the state.
+func (l *Log) takeHardState() {
+	hard, _ := l.wal.position()
+	l.state.setHardState(hard)
+}
+
 func (l *Log) writeBacklog() error {
 	if l.wal == nil {
 		return nil
 	}
 	waiting := l.backlog.take()
-	l.state.setHardState(l.wal.hardState())
+	l.takeHardState()
 	if err := l.addRecords(waiting.records, waiting.to); err != nil || waiting.checkpoint == nil {
 		return err
 	}
 	return l.checkpoint(waiting.checkpoint)
-}
-
-// addRecords extends the audit trail, which is then complete up to an index; 0: as before.
-func (l *Log) addRecords(records []*core.Record, auditedTo uint64) (err error) {
-	s := l.state
-	switch {
-	case auditedTo != 0 && auditedTo < s.AuditedTo:
-		return fmt.Errorf("audited to %d after %d", auditedTo, s.AuditedTo)
-	case len(records) > 0 && auditedTo == 0:
-		return fmt.Errorf("audit record %d lacks the log index up to which the audit trail is complete", records[0].Seq)
-	case s.AuditedTo < s.Installed:
-		if records, err = l.audit.join(records); err != nil {
-			return err
-		}
-	}
-	err = l.audit.append(records)
-	s.AuditFrom, s.AuditEnd, s.AuditedTo = l.audit.from, l.audit.end, max(s.AuditedTo, auditedTo)
-	return err
 }
 
 // install replaces snapshot and entries. The audit trail stays.
@@ -111,7 +135,7 @@ func (l *Log) install(b *log.Batch) error {
 	if err := l.addRecords(b.Records, b.AuditedTo); err != nil {
 		return err
 	}
-	if err := writeSnapshot(l.folder, b.Install); err != nil {
+	if err := l.writeSnapshot(b.Install); err != nil {
 		return err
 	}
 	return l.setSnapshot(index, math.MaxUint64)
@@ -124,7 +148,7 @@ func (l *Log) checkpoint(snap *raftpb.Snapshot) error {
 		return err // or the entries that it stands for would be lost
 	}
 	err := l.setSnapshot(index, index)
-	l.state.setHardState(l.wal.hardState()) // a vote may have gone into a dropped segment meanwhile
+	l.takeHardState() // a vote may have gone into a dropped segment meanwhile
 	return err
 }
 
@@ -139,13 +163,15 @@ func (l *Log) setSnapshot(index, dropTo uint64) (err error) {
 	return err
 }
 
-// tidy removes the segments, and the snapshots below an index, that the durable state does not name.
+// tidy removes the segments, and the snapshots below an index, that the durable state does not name. It also
+// removes the audit file of format 2 once nothing needs it.
 func (l *Log) tidy(below uint64) error {
 	files, err := os.ReadDir(l.folder)
 	for _, f := range files {
 		name := f.Name()
 		if name >= segmentPrefix && name < segmentName(l.state.FirstSegment) ||
-			name >= snapshotPrefix && name < snapshotName(below) && name != snapshotName(l.state.Snapshot) {
+			name >= snapshotPrefix && name < snapshotName(below) && name != snapshotName(l.state.Snapshot) ||
+			name == auditName && !l.state.needsAuditFile() {
 			err = errors.Join(err, os.Remove(filepath.Join(l.folder, name)))
 		}
 	}

@@ -1,13 +1,16 @@
 package raftlog
 
 import (
+	"encoding/hex"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
@@ -21,10 +24,7 @@ func TestContradictingRecordsAreRefused(t *testing.T) {
 		batch log.Batch
 	}{
 		{"audited to 8 after 9", log.Batch{AuditedTo: 8}},
-		{"audit record 5: want record 4 next", log.Batch{Records: []*core.Record{record(5, 10)}, AuditedTo: 10}},
-		{"audit record 3: want record 4 next", log.Batch{Records: []*core.Record{record(3, 10)}, AuditedTo: 10}},
-		{"audit record 4: it does not hold the hash of record 3", log.Batch{
-			Records: []*core.Record{{Seq: 4, Revision: 10, PrevHash: []byte("x")}}, AuditedTo: 10}},
+		{"audit record 4 lacks the log index", log.Batch{Records: []*core.Record{record(4, 10)}, HardState: hardState(1, 1, 10)}},
 	} {
 		dir := memoryDir(t)
 		writeStory(t, dir, 10)
@@ -50,22 +50,52 @@ func TestContradictingRecordsAreRefused(t *testing.T) {
 	}
 }
 
-// The records of a received snapshot must agree with those stored before it.
-func TestInstalledTrailMustAgree(t *testing.T) {
+// The trail is expendable: records that contradict it replace it, and the log stays open.
+func TestAContradictedTrailIsReplaced(t *testing.T) {
 	dir := memoryDir(t)
 	writeStory(t, dir, 10)
 	l := mustOpen(t, dir)
-	defer mustCloseShut(t, l)
-	if err := l.Persist(log.Batch{Install: snapshot(30, 1, nil)}); err != nil {
-		t.Fatal(err)
+	other := record(3, 10)
+	other.Hash = []byte("another")
+	must(t, l.Persist(log.Batch{Install: snapshot(30, 1, nil), Records: []*core.Record{other}, AuditedTo: 30}))
+	if last := l.Trail().Last(); !proto.Equal(last, other) {
+		t.Errorf("the trail ends with %v", last)
 	}
-	forged := record(3, 10)
-	forged.Hash = []byte("another")
-	if err := l.Persist(log.Batch{Records: []*core.Record{forged}, AuditedTo: 30}); err != nil {
-		t.Fatal(err)
+	mustClose(t, l)
+}
+
+// A restore writes runs of records with gaps between them, faster than they are flushed.
+func TestRecordsMayHaveGaps(t *testing.T) {
+	dir := memoryDir(t)
+	writeStory(t, dir, 2)
+	l := mustOpen(t, dir)
+	defer mustClose(t, l)
+	want := []*core.Record{record(4, 2), record(5, 2), record(9, 2)}
+	must(t, l.Persist(log.Batch{Records: want[:2], AuditedTo: 2}), l.Persist(log.Batch{Records: want[2:], AuditedTo: 2}))
+	got, err := l.records()
+	if d := recordsDifference(got, want); err != nil || d != "" {
+		t.Error(err, d)
 	}
-	if err := l.flush(); !says(err, "audit record 3 differs from the one stored") {
-		t.Errorf("%v", err)
+}
+
+func TestTheTrailKeepsToItsLimit(t *testing.T) {
+	o := options(memoryDir(t))
+	o.AuditMaxBytes = 1 << 20
+	l, _, err := Open(o)
+	must(t, err)
+	defer mustClose(t, l)
+	const all = 2000
+	b := log.Batch{HardState: hardState(1, 1, 2), Entries: []*raftpb.Entry{entry(2, 1, nil)}, AuditedTo: 2}
+	random := rand.NewChaCha8([32]byte{})
+	for seq := uint64(1); seq <= all; seq++ {
+		r, noise := record(seq, 2), make([]byte, 1000)
+		_, _ = random.Read(noise)
+		r.Reason = hex.EncodeToString(noise)
+		b.Records = append(b.Records, r)
+	}
+	must(t, l.Persist(b), l.flush())
+	if s := l.Trail().Stats(); s.First <= 1 || s.Last != all || s.Bytes > o.AuditMaxBytes {
+		t.Errorf("%+v", s)
 	}
 }
 
@@ -80,10 +110,10 @@ func TestClosedLog(t *testing.T) {
 	}
 }
 
-// What waits is written when the log is closed. Who has just filled one must hear if that fails.
+// A trail that cannot be written does not stop the log, but a program that has just filled one must learn of it.
 func TestCloseTellsWhatItCouldNotWrite(t *testing.T) {
 	l := mustOpen(t, memoryDir(t))
-	if err := errors.Join(l.Persist(storyBatch(1)), l.Persist(storyBatch(2)), l.audit.file.Close(), l.Persist(storyBatch(3))); err != nil {
+	if err := errors.Join(l.Persist(storyBatch(1)), l.Persist(storyBatch(2)), l.trail.Close(), l.Persist(storyBatch(3)), l.flush(), l.Persist(storyBatch(4))); err != nil {
 		t.Fatal(err)
 	}
 	if err := l.Close(); !says(err, "write audit trail") {
@@ -93,8 +123,11 @@ func TestCloseTellsWhatItCouldNotWrite(t *testing.T) {
 
 // What is acknowledged while the log is being closed is there.
 func TestCloseBesidePersist(t *testing.T) {
-	base := memoryDir(t)
-	for round := range 300 {
+	base, rounds := memoryDir(t), 300
+	if testing.Short() {
+		rounds = 60
+	}
+	for round := range rounds {
 		dir := filepath.Join(base, fmt.Sprint(round))
 		l, begun, acked := mustOpen(t, dir), make(chan struct{}), make(chan int)
 		go func() {
@@ -108,7 +141,7 @@ func TestCloseBesidePersist(t *testing.T) {
 		mustClose(t, l)
 		n := <-acked
 		l, boot, err := Open(options(dir))
-		if err != nil || len(boot.Entries) < n {
+		if err != nil || boot.Damage != nil || len(boot.Entries) < n {
 			t.Fatalf("%d acknowledged, %d there: %v", n, len(boot.Entries), err)
 		}
 		mustClose(t, l)

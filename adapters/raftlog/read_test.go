@@ -6,41 +6,45 @@ import (
 	"slices"
 	"testing"
 
-	"go.etcd.io/raft/v3/raftpb"
-
+	"github.com/omnirelay/leadership/adapters/internal/auditdb"
 	"github.com/omnirelay/leadership/core/log"
 )
 
-// A trail that is longer than one step of its index is read from any place.
+// A trail is read from any place, from audit.db and from the audit file of format 2.
 func TestRecordsAreReadFromAnyPlace(t *testing.T) {
-	const all = 12_000
+	const all = 7_000
 	dir := memoryDir(t)
+	restore(t, dir, format2Files(t))
 	l := mustOpen(t, dir)
-	b := log.Batch{HardState: hardState(1, 1, 2), Entries: []*raftpb.Entry{entry(2, 1, nil)}, AuditedTo: 2}
-	for seq := uint64(1); seq <= all; seq++ {
-		b.Records = append(b.Records, record(seq, 2))
+	want := storyTwin(format2Steps).records
+	stored := len(want)
+	for seq := uint64(stored + 1); seq <= all; seq++ {
+		want = append(want, record(seq, 31))
 	}
-	if err := l.Persist(b); err != nil {
-		t.Fatal(err)
-	}
+	must(t, l.Persist(log.Batch{Records: want[stored:], AuditedTo: 30}))
 	mustClose(t, l)
-	_, audit, err := Read(options(dir))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = audit.Close() }()
-	if len(audit.index) < 3 {
-		t.Fatalf("the index has %d places", len(audit.index))
-	}
-	second := audit.index[1].seq
-	for _, after := range []uint64{0, second - 2, second - 1, second, all - 5, all, 1 << 63, math.MaxUint64} {
-		for _, limit := range []int{-1, 0, 1, frameRecords + 1, math.MaxInt} {
-			want := b.Records[min(after, all):]
-			got, err := audit.Records(after, limit)
-			if d := recordsDifference(got, want[:min(len(want), max(limit, 0))]); err != nil || d != "" {
-				t.Errorf("after %d, limit %d: %v %s", after, limit, err, d)
+	both := files(t, dir)
+	for _, missing := range []string{auditName, auditdb.FileName} {
+		restore(t, dir, both)
+		remove(t, dir, folderName, missing)
+		boot, audit, err := Read(options(dir))
+		if err != nil || boot.LastRecord.GetSeq() != all {
+			t.Fatalf("without %s: last record %v, %v", missing, boot.LastRecord, err)
+		}
+		second := uint64(auditPage)
+		if audit.file != nil {
+			second = audit.file.index[1].seq
+		}
+		for _, after := range []uint64{0, second - 2, second - 1, second, all - 5, all, 1 << 63, math.MaxUint64} {
+			for _, limit := range []int{-1, 0, 1, frameRecords + 1, math.MaxInt} {
+				want := want[min(after, all):]
+				got, err := audit.Records(after, limit)
+				if d := recordsDifference(got, want[:min(len(want), max(limit, 0))]); err != nil || d != "" {
+					t.Errorf("without %s, after %d, limit %d: %v %s", missing, after, limit, err, d)
+				}
 			}
 		}
+		must(t, audit.Close())
 	}
 }
 
@@ -65,8 +69,8 @@ func TestReadBesideAWriter(t *testing.T) {
 			continue
 		}
 		boot, audit, err := Read(options(dir))
-		if err != nil {
-			t.Errorf("after step %d: %v", acknowledged, err)
+		if err != nil || boot.Damage != nil {
+			t.Errorf("after step %d: %v, damage %v", acknowledged, err, boot.Damage)
 			continue
 		}
 		records, err := audit.Records(0, math.MaxInt)

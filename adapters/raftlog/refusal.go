@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io/fs"
 	"syscall"
+
+	"github.com/omnirelay/leadership/core/log"
 )
 
 // refusal is why a data directory is not used: what was found where, and what to do about it.
@@ -16,10 +18,15 @@ func refuse(path, remedy, format string, args ...any) error {
 	return refusal{fmt.Errorf("%s: %w; %s", path, fmt.Errorf(format, args...), remedy)}
 }
 
+// permanent is a refusal that a restart cannot resolve. It matches [log.ErrNeedsOperator].
+type permanent struct{ error }
+
+func (p permanent) Unwrap() []error { return []error{p.error, log.ErrNeedsOperator} }
+
 const (
 	ownerRemedy = "check the configured ids and the data directory; a node cannot use another node's log"
 
-	// replaceRemedy is the way back after damage. A voter that started empty would have
+	// replaceRemedy is the way back after damage that the node cannot repair. A voter that started empty would have
 	// forgotten its votes and the entries it acknowledged; core refuses that.
 	replaceRemedy = "this node cannot rejoin: while the other nodes run, replace it with a new node (omnirelay mesh nodes replace). " +
 		"If the other nodes are not a majority, restore a backup (leaderd restore)"
@@ -32,19 +39,22 @@ const (
 		"Otherwise do the same, then run leaderd fence jump; the nodes wait until you do"
 )
 
-// explain makes a refusal of what went wrong while a log was read. It is damage, unless the operating system
-// refused something: that says nothing about the content.
+// isDamage reports whether an error from reading the log is about its content. A call that the operating system
+// refused says nothing about the content.
+func isDamage(err error) bool {
+	return err != nil && !errors.As(err, new(refusal)) && (!errors.As(err, new(syscall.Errno)) || errors.Is(err, fs.ErrNotExist))
+}
+
+// explain makes a refusal of what went wrong while a log was read.
 func explain(o Options, err error) error {
 	remedy := replaceRemedy
 	switch {
-	case errors.As(err, new(refusal)):
-		return err
-	case errors.As(err, new(syscall.Errno)) && !errors.Is(err, fs.ErrNotExist):
+	case !isDamage(err):
 		return unusable(o.folder(), err)
 	case o.store() != storeRaft:
 		remedy = markRemedy
 	}
-	return refuse(o.folder(), remedy, "the log is damaged: %w", err)
+	return permanent{refuse(o.folder(), remedy, "the log is damaged: %w", err)}
 }
 
 // unusable is a refusal for what the operating system does not let us do; nil without an error.

@@ -20,7 +20,6 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
-	"github.com/omnirelay/leadership/core/logpb"
 )
 
 // A log in which nothing stands is taken over by a node with another name, once.
@@ -57,8 +56,6 @@ type refusalCase struct {
 
 // Each case spoils a directory that holds a log of thirty steps: a snapshot at 21, two segments, ten records.
 func TestRefusals(t *testing.T) {
-	forged := record(2, 5)
-	forged.Hash = []byte("another")
 	compareRefusals(t, "testdata/refusals.txt", options, func(dir string) { writeStory(t, dir, 30) }, []refusalCase{
 		{"another cluster", nil, func(o *Options) { o.ClusterID = "mesh.other" }},
 		{"another node", nil, func(o *Options) { o.NodeID = 3 }},
@@ -66,29 +63,22 @@ func TestRefusals(t *testing.T) {
 		{"newer schema", func(dir string) {
 			overwrite(t, dir, stateName, stateFrame.seal(append(make([]byte, frameHeader), "laid out in a way not known here"...), schema+1))
 		}, nil},
-		{"a folder of another program", func(dir string) { remove(t, dir, lockName); remove(t, dir, folderName, stateName) }, nil},
+		{"a folder of another program", func(dir string) { remove(t, dir, lockName); removeState(t, dir) }, nil},
 		{"a text file in its place", func(dir string) {
 			remove(t, dir, lockName)
 			remove(t, dir, folderName)
 			overwrite(t, dir, "", []byte("nodes:\n- a\n"))
 		}, nil},
 		{"the log gone", func(dir string) { remove(t, dir, folderName) }, nil},
-		{"the state gone", func(dir string) { remove(t, dir, folderName, stateName) }, nil},
-		{"an empty state", func(dir string) { overwrite(t, dir, stateName, nil) }, nil},
-		{"a flipped byte in the state", func(dir string) { flip(t, dir, stateName, 30) }, nil},
-		{"a commit index beyond the entries", func(dir string) { editState(t, dir, func(s state) { s.Commit = 32 }) }, nil},
-		{"the audit trail gone", func(dir string) { remove(t, dir, folderName, auditName) }, nil},
-		{"the end of the audit trail gone", func(dir string) { overwrite(t, dir, auditName, files(t, dir)[auditName][:100]) }, nil},
-		{"a flipped byte in an audit record", func(dir string) { flip(t, dir, auditName, 30) }, nil},
-		{"a gap in the audit trail", func(dir string) { forgeAudit(t, dir, record(1, 2), record(3, 8)) }, nil},
-		{"a broken audit chain", func(dir string) { forgeAudit(t, dir, record(1, 2), forged, record(3, 8)) }, nil},
-		{"the first segment gone", func(dir string) { remove(t, dir, folderName, segmentName(1)) }, nil},
-		{"the last segment gone", func(dir string) { remove(t, dir, folderName, segmentName(26)) }, nil},
-		{"a damaged entry", func(dir string) { flip(t, dir, segmentName(1), 100) }, nil},
-		{"the snapshot gone", func(dir string) { remove(t, dir, folderName, snapshotName(21)) }, nil},
-		{"the snapshot of another index", func(dir string) {
-			overwrite(t, dir, snapshotName(22), files(t, dir)[snapshotName(21)])
-			editState(t, dir, func(s state) { s.Snapshot = 22 })
+		{"the log gone after an import", func(dir string) {
+			remove(t, dir)
+			must(t, os.Mkdir(dir, dirMode), os.WriteFile(filepath.Join(dir, format1Name+importedSuffix), nil, fileMode))
+		}, nil},
+		{"both copies of the state gone", func(dir string) { removeState(t, dir) }, nil},
+		{"both copies of the state damaged", func(dir string) { flip(t, dir, stateName, 30); flip(t, dir, stateCopyName, 30) }, nil},
+		{"a damaged entry that release 5e687b5 wrote last", func(dir string) {
+			restore(t, dir, format2Files(t))
+			flip(t, dir, segmentName(1), 100)
 		}, nil},
 		{"a second opener", func(dir string) {
 			l := mustOpen(t, dir)
@@ -121,6 +111,9 @@ func compareRefusals(t *testing.T, path string, options func(dir string) Options
 			mustClose(t, l)
 			t.Errorf("%s: opened", c.name)
 			continue
+		}
+		if errors.Is(err, log.ErrNeedsOperator) {
+			c.name += " (needs an operator)"
 		}
 		text := strings.NewReplacer(dir, "DIR", replaceRemedy, "REPLACE", markRemedy, "REMEDY").Replace(err.Error())
 		fmt.Fprintf(&seen, "%s\n  %s\n", c.name, regexp.MustCompile(`process \d+`).ReplaceAllString(text, "process PID"))
@@ -213,33 +206,36 @@ func TestNewDirectoryIsPrivate(t *testing.T) {
 	}
 }
 
-func editState(t *testing.T, dir string, edit func(state)) {
-	t.Helper()
-	s, err := readState(filepath.Join(dir, folderName))
-	if err != nil {
-		t.Fatal(err)
+// Data of release a59a86e is neither empty nor damaged, whether or not its lock file is there.
+func TestFormat1IsRefusedByName(t *testing.T) {
+	for _, names := range [][]string{{format1Name}, {lockName, format1Name}, {format1Name + importingSuffix}} {
+		dir := memoryDir(t)
+		for _, name := range names {
+			must(t, os.WriteFile(filepath.Join(dir, name), []byte("77\n"), fileMode))
+		}
+		_, _, raftErr := Open(options(dir))
+		_, _, markErr := Open(markOptions(dir))
+		_, _, readErr := Read(options(dir))
+		_, existsErr := Exists(dir)
+		for _, err := range []error{raftErr, markErr, readErr, existsErr} {
+			if !says(err, "data of release a59a86e") || !says(err, "leaderd import --config FILE") || says(err, "damaged") {
+				t.Errorf("%v: %v", names, err)
+			}
+		}
+		if left, err := os.ReadDir(dir); err != nil || len(left) != len(names) {
+			t.Errorf("%v: the directory now holds %v, %v", names, left, err)
+		}
 	}
-	edit(s)
-	data, err := s.encode()
-	if err != nil {
-		t.Fatal(err)
-	}
-	overwrite(t, dir, stateName, data)
 }
 
-// forgeAudit makes records the audit trail, with good checksums.
-func forgeAudit(t *testing.T, dir string, records ...*core.Record) {
+func removeState(t *testing.T, dir string) {
 	t.Helper()
-	frame, err := auditFrame.encode(0, &logpb.State{History: records})
-	if err != nil {
-		t.Fatal(err)
-	}
-	overwrite(t, dir, auditName, frame)
-	editState(t, dir, func(s state) { s.AuditEnd = int64(len(frame)) })
+	remove(t, dir, folderName, stateName)
+	remove(t, dir, folderName, stateCopyName)
 }
 
 // overwrite writes a file of the log in a data directory.
-func overwrite(t *testing.T, dir, name string, data []byte) {
+func overwrite(t testing.TB, dir, name string, data []byte) {
 	t.Helper()
 	if err := os.WriteFile(filepath.Join(dir, folderName, name), data, 0o600); err != nil {
 		t.Fatal(err)

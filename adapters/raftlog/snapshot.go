@@ -31,23 +31,28 @@ func (l *Log) Prepare(snap *raftpb.Snapshot) error {
 	if err := l.failed(); err != nil {
 		return err
 	}
-	if err := writeSnapshot(l.folder, snap); err != nil {
+	if err := l.writeSnapshot(snap); err != nil {
 		return l.shut("write a checkpoint", err)
 	}
 	return nil
 }
 
-func writeSnapshot(folder string, snap *raftpb.Snapshot) error {
+func (l *Log) writeSnapshot(snap *raftpb.Snapshot) error {
 	index := snap.GetMetadata().GetIndex()
 	frame, err := snapshotFrame.encode(index, snap)
 	if err != nil {
 		return err
 	}
-	path := filepath.Join(folder, snapshotName(index))
+	path := filepath.Join(l.folder, snapshotName(index))
 	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
 		return err // it was written whole, by this process: Open has removed all others
 	}
-	_ = os.Rename(filepath.Join(folder, spareName), path) // if there is one
+	_ = os.Rename(filepath.Join(l.folder, spareName), path) // if there is one
+	return l.shed.retry(func() error { return writeInParts(path, frame) })
+}
+
+// writeInParts makes frame the durable content of the file at path.
+func writeInParts(path string, frame []byte) error {
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, fileMode)
 	if err != nil {
 		return err
@@ -64,7 +69,7 @@ func writeSnapshot(folder string, snap *raftpb.Snapshot) error {
 			return err
 		}
 	}
-	return disk.SyncFolder(folder)
+	return disk.SyncFolder(filepath.Dir(path))
 }
 
 // readSnapshot reads the one at an index; 0: there is none.

@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/omnirelay/leadership/adapters/internal/auditdb"
 	"github.com/omnirelay/leadership/core/log"
 )
 
@@ -42,7 +43,7 @@ func TestACheckpointIsWrittenAhead(t *testing.T) {
 		t.Fatalf("the checkpoint is not what was written: %v", err)
 	}
 	defer mustClose(t, l)
-	if left := slices.Sorted(maps.Keys(files(t, dir))); !slices.Equal(left, []string{auditName, snapshotName(5), stateName, segmentName(1), segmentName(11)}) {
+	if left := slices.Sorted(maps.Keys(files(t, dir))); !slices.Equal(left, []string{auditdb.FileName, snapshotName(5), stateName, stateCopyName, segmentName(1), segmentName(11)}) {
 		t.Errorf("%v are left", left)
 	}
 }

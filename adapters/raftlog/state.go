@@ -3,60 +3,32 @@ package raftlog
 import (
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 
-	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/omnirelay/leadership/core/logpb"
 )
 
+// The schema is the version of all files, and is stored as the number of the state's frame. It is one less than
+// the data format, because format 1 was a single bbolt file.
 const (
-	stateName = "state"
-	// sector is the size of the state: what a disk writes whole or not at all.
-	sector = 512
-	// schema is the version of all files. A newer one is refused.
-	schema = 1
+	schemaFormat2 = 1
+	schema        = 2
 )
 
+// termMargin is how far the term limit is kept ahead of the term, so that an election rarely has to raise it.
+const termMargin = 64
+
 // state is what makes everything else count.
-type state struct{ *logpb.DiskState }
-
-// readState reads the state in a folder.
-func readState(folder string) (state, error) {
-	s := state{&logpb.DiskState{}}
-	data, err := os.ReadFile(filepath.Join(folder, stateName))
-	if err != nil {
-		return s, err
-	}
-	if found, _, err := stateFrame.header(data); err == nil && found > schema {
-		return s, refuse(folder, "run the newer version of leaderd; this data cannot be downgraded",
-			"written by a newer program: schema %d, this version supports up to %d", found, schema)
-	}
-	return s, within(stateName, stateFrame.decode(data, schema, s.DiskState))
+type state struct {
+	*logpb.DiskState
+	schema uint64
 }
 
-// encode returns the whole file.
-func (s state) encode() ([]byte, error) {
-	frame, err := stateFrame.encode(schema, s.DiskState)
-	if len(frame) > sector {
-		return nil, fmt.Errorf("the cluster and server names are %d bytes too long", len(frame)-sector)
-	}
-	return append(frame, make([]byte, sector-len(frame))...), err
-}
+func (s state) isFormat2() bool { return s.schema == schemaFormat2 }
 
-// write makes the state durable in its file.
-func (s state) write(file *os.File) error {
-	data, err := s.encode()
-	if err != nil {
-		return err
-	}
-	if _, err := file.WriteAt(data, 0); err != nil {
-		return err
-	}
-	return fileutil.Fdatasync(file)
-}
+// allowTerm raises the term limit, if needed, so that frames with the given term may be written.
+func (s state) allowTerm(term uint64) { s.TermLimit = max(s.TermLimit, term+termMargin) }
 
 func (s state) hardState() *raftpb.HardState {
 	if s.Term == nil {
@@ -105,6 +77,7 @@ func (s state) check(snap *raftpb.Snapshot, entries []*raftpb.Entry) error {
 		return fmt.Errorf("a gap between the snapshot at %d and the first entry %d", base, entries[0].GetIndex())
 	case s.GetTerm() < term:
 		return fmt.Errorf("a snapshot of term %d above the stored term %d", term, s.GetTerm())
+	case s.Damage != "": // the replica ignores the commit index until the log is refilled
 	case empty && s.Commit == 0: // it waits to be let in, and knows of a term only
 	case s.Commit < base || max(s.Commit, s.AuditedTo) > last:
 		return fmt.Errorf("entries up to %d were committed, but the log ends at %d", max(s.Commit, s.AuditedTo), last)

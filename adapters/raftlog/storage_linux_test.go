@@ -17,7 +17,7 @@ import (
 // TestFileSizeLimit needs no privilege: the process may not grow a file any further.
 func TestFileSizeLimit(t *testing.T) {
 	dir := memoryDir(t)
-	c := startChild(t, dir, fmt.Sprint(30_000))
+	c := startChild(t, dir, fmt.Sprint(12_000))
 	c.finish(t)
 	c.mustBeShut(t, "file too large")
 	if c.acked < 10 {
@@ -44,23 +44,6 @@ func TestKilledWriter(t *testing.T) {
 		}
 		c.finish(t)
 		c.mustHold(t, dir)
-	}
-}
-
-// An audit trail that loses its end under the running process is noticed when it is read, and at the next start.
-func TestFileCutUnderTheProcess(t *testing.T) {
-	dir := memoryDir(t)
-	writeStory(t, dir, 40)
-	l := mustOpen(t, dir)
-	if err := errors.Join(os.Truncate(l.audit.file.Name(), 100), l.persistStep(41), l.persistStep(42)); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := l.records(); !says(err, "audit, at byte 0") {
-		t.Errorf("%v, want an error that names the file", err)
-	}
-	mustClose(t, l)
-	if _, _, err := Open(options(dir)); !says(err, "the log is damaged") {
-		t.Errorf("opened again: %v", err)
 	}
 }
 

@@ -2,9 +2,12 @@ package raftlog
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"fmt"
+	"log/slog"
 	"os"
+	"slices"
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -46,11 +49,9 @@ func (w *twin) apply(b log.Batch) {
 		w.entries = w.entries[1:]
 	}
 	for _, r := range b.Records {
-		switch n := w.lastSeq(); {
-		case n != 0 && r.Seq > n+1:
-			w.records = []*core.Record{r}
-		case n == 0 || r.Seq == n+1:
-			w.records = append(w.records, r)
+		at, stored := slices.BinarySearchFunc(w.records, r, func(a, b *core.Record) int { return cmp.Compare(a.Seq, b.Seq) })
+		if !stored {
+			w.records = slices.Insert(w.records, at, r)
 		}
 	}
 	w.auditedTo = max(w.auditedTo, b.AuditedTo)
@@ -96,6 +97,8 @@ func (w *twin) termOf(index uint64) uint64 {
 // difference says where two boots differ; empty: nowhere.
 func difference(got, want log.Boot) string {
 	switch {
+	case got.Damage != nil:
+		return "damage: " + got.Damage.Reason
 	case (got.HardState == nil) != (want.HardState == nil) || !proto.Equal(got.HardState, want.HardState):
 		return fmt.Sprintf("hard state %v, want %v", got.HardState, want.HardState)
 	case (got.Snapshot == nil) != (want.Snapshot == nil) || !proto.Equal(got.Snapshot, want.Snapshot):
@@ -171,7 +174,9 @@ func memoryDir(t testing.TB) string {
 	return dir
 }
 
-func options(dir string) Options { return Options{Dir: dir, ClusterID: "mesh.test", NodeID: 2} }
+func options(dir string) Options {
+	return Options{Dir: dir, ClusterID: "mesh.test", NodeID: 2, Logger: slog.New(slog.DiscardHandler)}
+}
 
 // model drives a log and its twin with the same batches.
 type model struct {
@@ -216,13 +221,17 @@ func (m *model) reopen(t *rapid.T) {
 	if err := m.log.flush(); err != nil {
 		t.Fatalf("flush: %v", err)
 	}
-	got, err := m.log.audit.Records(after, limit)
+	_, audit, err := Read(options(m.dir))
 	if err != nil {
+		t.Fatalf("read: %v", err)
+	}
+	got, err := audit.Records(after, limit)
+	if err := cmp.Or(err, audit.Close()); err != nil {
 		t.Fatalf("records: %v", err)
 	}
 	var want []*core.Record
 	for _, r := range m.twin.records {
-		if r.Seq > after && len(want) < limit {
+		if r.Seq > after && len(want) < limit && (len(want) == 0 || r.Seq == want[len(want)-1].Seq+1) {
 			want = append(want, r)
 		}
 	}

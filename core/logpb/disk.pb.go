@@ -50,10 +50,26 @@ type DiskState struct {
 	// The first segment of the write-ahead log, and the last one that must be there.
 	FirstSegment uint64 `protobuf:"varint,12,opt,name=first_segment,json=firstSegment,proto3" json:"first_segment,omitempty"`
 	LastSegment  uint64 `protobuf:"varint,13,opt,name=last_segment,json=lastSegment,proto3" json:"last_segment,omitempty"`
-	// The audit trail lies between these offsets of its file, and is complete up to this index.
-	AuditFrom     int64  `protobuf:"varint,14,opt,name=audit_from,json=auditFrom,proto3" json:"audit_from,omitempty"`
-	AuditEnd      int64  `protobuf:"varint,15,opt,name=audit_end,json=auditEnd,proto3" json:"audit_end,omitempty"`
-	AuditedTo     uint64 `protobuf:"varint,16,opt,name=audited_to,json=auditedTo,proto3" json:"audited_to,omitempty"`
+	// Format 2 keeps its audit trail between these offsets of the file "audit".
+	AuditFrom int64 `protobuf:"varint,14,opt,name=audit_from,json=auditFrom,proto3" json:"audit_from,omitempty"`
+	AuditEnd  int64 `protobuf:"varint,15,opt,name=audit_end,json=auditEnd,proto3" json:"audit_end,omitempty"`
+	// The log index up to which audit records were written.
+	AuditedTo uint64 `protobuf:"varint,16,opt,name=audited_to,json=auditedTo,proto3" json:"audited_to,omitempty"`
+	// Counts the writes of the state. The copy with the higher number is the newer one.
+	Sequence uint64 `protobuf:"varint,17,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	// No frame of the write-ahead log has a higher term, so the term of a lost frame is bounded.
+	TermLimit uint64 `protobuf:"varint,18,opt,name=term_limit,json=termLimit,proto3" json:"term_limit,omitempty"`
+	// What was found damaged, and term_limit at that time. Both are cleared when the log has been refilled.
+	Damage     string `protobuf:"bytes,19,opt,name=damage,proto3" json:"damage,omitempty"`
+	DamageTerm uint64 `protobuf:"varint,20,opt,name=damage_term,json=damageTerm,proto3" json:"damage_term,omitempty"`
+	// Segments with this number or a higher one begin with a header; 0: none does (format 2).
+	HeadersFrom uint64 `protobuf:"varint,21,opt,name=headers_from,json=headersFrom,proto3" json:"headers_from,omitempty"`
+	// All frames of the write-ahead log with a lower number were durable when the state was written.
+	NextFrame uint64 `protobuf:"varint,22,opt,name=next_frame,json=nextFrame,proto3" json:"next_frame,omitempty"`
+	// The sequence number of the newest audit record written.
+	AuditSeq uint64 `protobuf:"varint,23,opt,name=audit_seq,json=auditSeq,proto3" json:"audit_seq,omitempty"`
+	// The offset up to which the file "audit" has been copied into audit.db.
+	AuditCopied   int64 `protobuf:"varint,24,opt,name=audit_copied,json=auditCopied,proto3" json:"audit_copied,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -200,12 +216,68 @@ func (x *DiskState) GetAuditedTo() uint64 {
 	return 0
 }
 
+func (x *DiskState) GetSequence() uint64 {
+	if x != nil {
+		return x.Sequence
+	}
+	return 0
+}
+
+func (x *DiskState) GetTermLimit() uint64 {
+	if x != nil {
+		return x.TermLimit
+	}
+	return 0
+}
+
+func (x *DiskState) GetDamage() string {
+	if x != nil {
+		return x.Damage
+	}
+	return ""
+}
+
+func (x *DiskState) GetDamageTerm() uint64 {
+	if x != nil {
+		return x.DamageTerm
+	}
+	return 0
+}
+
+func (x *DiskState) GetHeadersFrom() uint64 {
+	if x != nil {
+		return x.HeadersFrom
+	}
+	return 0
+}
+
+func (x *DiskState) GetNextFrame() uint64 {
+	if x != nil {
+		return x.NextFrame
+	}
+	return 0
+}
+
+func (x *DiskState) GetAuditSeq() uint64 {
+	if x != nil {
+		return x.AuditSeq
+	}
+	return 0
+}
+
+func (x *DiskState) GetAuditCopied() int64 {
+	if x != nil {
+		return x.AuditCopied
+	}
+	return 0
+}
+
 var File_disk_proto protoreflect.FileDescriptor
 
 const file_disk_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"disk.proto\x12\x1bomnirelay.leadership.log.v1\x1a\tlog.proto\"\xf8\x03\n" +
+	"disk.proto\x12\x1bomnirelay.leadership.log.v1\x1a\tlog.proto\"\xee\x05\n" +
 	"\tDiskState\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +
@@ -226,7 +298,18 @@ const file_disk_proto_rawDesc = "" +
 	"audit_from\x18\x0e \x01(\x03R\tauditFrom\x12\x1b\n" +
 	"\taudit_end\x18\x0f \x01(\x03R\bauditEnd\x12\x1d\n" +
 	"\n" +
-	"audited_to\x18\x10 \x01(\x04R\tauditedToB\a\n" +
+	"audited_to\x18\x10 \x01(\x04R\tauditedTo\x12\x1a\n" +
+	"\bsequence\x18\x11 \x01(\x04R\bsequence\x12\x1d\n" +
+	"\n" +
+	"term_limit\x18\x12 \x01(\x04R\ttermLimit\x12\x16\n" +
+	"\x06damage\x18\x13 \x01(\tR\x06damage\x12\x1f\n" +
+	"\vdamage_term\x18\x14 \x01(\x04R\n" +
+	"damageTerm\x12!\n" +
+	"\fheaders_from\x18\x15 \x01(\x04R\vheadersFrom\x12\x1d\n" +
+	"\n" +
+	"next_frame\x18\x16 \x01(\x04R\tnextFrame\x12\x1b\n" +
+	"\taudit_seq\x18\x17 \x01(\x04R\bauditSeq\x12!\n" +
+	"\faudit_copied\x18\x18 \x01(\x03R\vauditCopiedB\a\n" +
 	"\x05_termB,Z*github.com/omnirelay/leadership/core/logpbb\x06proto3"
 
 var (

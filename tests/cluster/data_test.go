@@ -1,17 +1,17 @@
 package cluster_test
 
 import (
-	"bytes"
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/omnirelay/leadership/tests/cluster/harness"
 )
 
-// TestBadDataIsRefused gives a node data that is damaged or not its own: it refuses
+// TestBadDataIsRefused gives a node data that is beyond repair or not its own: it refuses
 // to serve and says what to do, and the cluster goes on without it.
 func TestBadDataIsRefused(t *testing.T) {
 	t.Parallel()
@@ -24,10 +24,8 @@ func TestBadDataIsRefused(t *testing.T) {
 	}
 	serving := func(dir string) string { return n.Rewrite(n.DataDir, dir) }
 
-	refusesToServe(t, "a flipped byte", serving(spoiled(t, n, "log/audit", flipByte)), "audit", "the checksum does not match", "omnirelay mesh nodes replace")
-	refusesToServe(t, "a file cut short", serving(spoiled(t, n, "log/audit", cut)), "audit", "truncated", "omnirelay mesh nodes replace")
-	refusesToServe(t, "a file of text", serving(spoiled(t, n, "log/state", writeText)), "state", "omnirelay mesh nodes replace")
-	refusesToServe(t, "the log gone", serving(spoiled(t, n, "log", os.RemoveAll)), "missing, although the directory has been used", "omnirelay mesh nodes replace")
+	needsOperator(t, serving(spoiled(t, n, "log", overwriteStates)), "the log is damaged: state")
+	needsOperator(t, serving(spoiled(t, n, "log", os.RemoveAll)), "missing, although the directory has been used")
 	refusesToServe(t, "the data of another node", n.Rewrite("dataDir: \""+n.DataDir, "dataDir: \""+copied(t, n), "nodeId: "+n.ID, "nodeId: "+other.ID), "node")
 	refusesToServe(t, "the data of another cluster", n.Rewrite(n.DataDir, copied(t, n), "clusterId: ", "clusterId: other-"), "cluster")
 	refusesToServe(t, "a file for a directory", serving(spoiledPath(t, n)), "dataDir", "not a directory")
@@ -38,6 +36,15 @@ func TestBadDataIsRefused(t *testing.T) {
 	n.Start()
 	c.AwaitSettled(20 * time.Second)
 	verifyAudit(t, c)
+}
+
+// needsOperator checks that leaderd exits with code 3 and names the cause and the remedy.
+func needsOperator(t *testing.T, config, cause string) {
+	t.Helper()
+	out, code := harness.Output(t, 10*time.Second, "leaderd", "serve", "--config", config)
+	if code != 3 || !strings.Contains(out, cause) || !strings.Contains(out, "omnirelay mesh nodes replace") {
+		t.Errorf("code %d: %s; want code 3, %q and the remedy", code, out, cause)
+	}
 }
 
 // copied is a copy of the node's data directory, without its lock.
@@ -65,17 +72,8 @@ func spoiledPath(t *testing.T, n *harness.Node) string {
 	return filepath.Join(copied(t, n), "lock")
 }
 
-// flipByte changes one byte of the name of a shard.
-func flipByte(path string) error {
-	data, err := os.ReadFile(path)
-	at := bytes.Index(data, []byte("shard/mesh.demo/"))
-	if at < 0 {
-		return errors.Join(err, errors.New("no shard is named"))
-	}
-	data[at+7] ^= 1
-	return os.WriteFile(path, data, 0o600)
+// overwriteStates replaces both copies of the state in a log directory with text.
+func overwriteStates(dir string) error {
+	text := []byte("nodes:\n- a\n")
+	return errors.Join(os.WriteFile(filepath.Join(dir, "state"), text, 0o600), os.WriteFile(filepath.Join(dir, "state.copy"), text, 0o600))
 }
-
-func cut(path string) error { return os.Truncate(path, 1000) }
-
-func writeText(path string) error { return os.WriteFile(path, []byte("nodes:\n- a\n"), 0o600) }

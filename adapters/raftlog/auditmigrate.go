@@ -1,0 +1,121 @@
+package raftlog
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"go.etcd.io/etcd/client/pkg/v3/fileutil"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/logpb"
+)
+
+const (
+	// frameRecords is the most audit records of one frame.
+	frameRecords = 256
+	// copyRecords is how many records are copied into audit.db between two writes of the state.
+	copyRecords = 8192
+)
+
+// copyAuditFile copies the part of format 2's audit file that audit.db lacks, and skips damaged frames. It records
+// its progress in the state. If the copy fails, the node runs anyway, keeps the file, and tries again at its next start.
+func (l *Log) copyAuditFile() error {
+	s := l.state
+	if s.AuditCopied >= s.AuditEnd {
+		return nil
+	}
+	path := filepath.Join(l.folder, auditName)
+	l.logger.Info("copying the audit trail into audit.db", "path", path, "bytes", s.AuditEnd-s.AuditCopied)
+	file, err := openAuditFile(l.folder, s.AuditEnd)
+	if err == nil {
+		defer file.Close()
+	}
+	for err == nil && s.AuditCopied < s.AuditEnd {
+		if err = l.copyAuditPart(file); err == nil {
+			if err := l.writeState(); err != nil {
+				return err
+			}
+		}
+	}
+	if err == nil {
+		return nil
+	}
+	l.logger.Warn("cannot copy the audit trail into audit.db", "path", path, "error", err)
+	s.AuditFrom = s.AuditEnd // the last record is unknown, so new ones cannot be linked to it
+	if errors.Is(err, fs.ErrNotExist) {
+		s.AuditCopied = s.AuditEnd
+	}
+	return l.writeState()
+}
+
+func (l *Log) copyAuditPart(file *auditFile) error {
+	s := l.state
+	var records []*core.Record
+	at := s.AuditCopied
+	for at < s.AuditEnd && len(records) < copyRecords {
+		frame, err := file.readFrom(at)
+		if err != nil {
+			return err
+		}
+		if frame.at > at {
+			l.logger.Warn("skipping a damaged part of the audit trail", "path", file.Name(), "offset", at, "bytes", frame.at-at)
+			s.AuditFrom = max(s.AuditFrom, frame.at) // or release 5e687b5 would refuse to start
+		}
+		records, at = append(records, frame.records...), frame.next
+	}
+	for len(records) > 0 {
+		run := firstRun(records)
+		if err := l.trail.Append(run); err != nil {
+			return err
+		}
+		records, s.AuditSeq = records[len(run):], max(s.AuditSeq, run[len(run)-1].Seq)
+	}
+	s.AuditCopied = at
+	return nil
+}
+
+// appendAuditFile adds consecutive records to format 2's audit file, so that release 5e687b5 finds them after a
+// rollback. That release accepts no gap, so after a gap or a failed write its trail starts again. copied says whether
+// audit.db has the records.
+func (l *Log) appendAuditFile(records []*core.Record, copied bool) {
+	s := l.state
+	records = slices.DeleteFunc(slices.Clone(records), func(r *core.Record) bool { return r.Seq <= s.AuditSeq })
+	if len(records) == 0 {
+		return
+	}
+	end, err := writeAuditFrames(filepath.Join(l.folder, auditName), s.AuditEnd, records)
+	if err != nil || records[0].Seq != s.AuditSeq+1 {
+		s.AuditFrom = s.AuditEnd
+	}
+	if err != nil {
+		l.logger.Warn("cannot write the audit file that is kept for a rollback", "error", err)
+		return
+	}
+	if copied && s.AuditCopied == s.AuditEnd {
+		s.AuditCopied = end
+	}
+	s.AuditEnd = end
+}
+
+// writeAuditFrames durably writes records at an offset, and returns the offset after them.
+func writeAuditFrames(path string, at int64, records []*core.Record) (int64, error) {
+	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, fileMode)
+	if err != nil {
+		return 0, err
+	}
+	for some := range slices.Chunk(records, frameRecords) {
+		frame, err := auditFrame.encode(uint64(at), &logpb.State{History: some})
+		if err == nil {
+			_, err = file.WriteAt(frame, at)
+		}
+		if err != nil {
+			return 0, errors.Join(err, file.Close())
+		}
+		at += int64(len(frame))
+	}
+	return at, cmp.Or(fileutil.Fdatasync(file), file.Close())
+}

@@ -1,0 +1,79 @@
+package raftlog
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/omnirelay/leadership/adapters/internal/auditdb"
+	"github.com/omnirelay/leadership/core"
+)
+
+// Trail returns the audit trail on disk, or nil if the registry is in an external store. It lags behind
+// [Log.Persist] by up to a second. [Log.Close] closes it.
+func (l *Log) Trail() *auditdb.DB { return l.trail }
+
+func (l *Log) openTrail(o Options) (err error) {
+	l.trail, err = auditdb.Open(auditdb.Options{Dir: l.folder, MaxBytes: o.AuditMaxBytes, MaxAge: o.AuditMaxAge, Logger: l.logger})
+	if err != nil {
+		return permanent{refusal{err}} // it names a newer format
+	}
+	l.shed, l.wal.shed = l.trail.Shed, l.trail.Shed
+	return nil
+}
+
+// addRecords extends the audit trail, which is then complete up to an index; 0: as before.
+func (l *Log) addRecords(records []*core.Record, auditedTo uint64) error {
+	s := l.state
+	switch {
+	case auditedTo != 0 && auditedTo < s.AuditedTo && s.Damage == "":
+		return fmt.Errorf("audited to %d after %d", auditedTo, s.AuditedTo)
+	case len(records) > 0 && auditedTo == 0:
+		return fmt.Errorf("audit record %d lacks the log index up to which the audit trail is complete", records[0].Seq)
+	}
+	for len(records) > 0 {
+		run := firstRun(records)
+		records = records[len(run):]
+		stored := l.appendTrail(run)
+		if s.isFormat2() {
+			l.appendAuditFile(run, stored)
+		}
+		s.AuditSeq = max(s.AuditSeq, run[len(run)-1].Seq)
+	}
+	// After a failed write the index stays, so that the next start replays what the log still holds. Release 5e687b5
+	// would refuse to write those records again.
+	if l.trailErr == nil || s.isFormat2() {
+		s.AuditedTo = max(s.AuditedTo, auditedTo)
+	}
+	return nil
+}
+
+// appendTrail writes consecutive records to audit.db and reports whether that succeeded. A failure leaves a gap and
+// does not stop the node.
+func (l *Log) appendTrail(records []*core.Record) bool {
+	err := l.trail.Append(records)
+	l.trailErr = cmp.Or(l.trailErr, within("write audit trail", err))
+	return err == nil
+}
+
+// firstRun returns the records up to the first break in their sequence numbers.
+func firstRun(records []*core.Record) []*core.Record {
+	for i := 1; i < len(records); i++ {
+		if records[i].Seq != records[i-1].Seq+1 {
+			return records[:i]
+		}
+	}
+	return records
+}
+
+// shedder frees disk space by dropping old audit records, and reports whether it freed any. It may be nil.
+type shedder func() bool
+
+// retry repeats write while the disk is full and space can be freed. Each attempt must write all of its data again,
+// because the kernel may have dropped the pages of a failed sync.
+func (shed shedder) retry(write func() error) error {
+	err := write()
+	for noRoom(err) && shed != nil && shed() {
+		err = write()
+	}
+	return err
+}
