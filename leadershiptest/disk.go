@@ -57,3 +57,12 @@ func (l *life) Persist(b log.Batch) error {
 
 // Prepare implements log.Disk.
 func (l *life) Prepare(*raftpb.Snapshot) error { return nil }
+
+// LastSession implements nodeenv.Log. The nodes run no member of their own, so there is no session to keep.
+func (l *life) LastSession() uint64 { return 0 }
+
+// SetSession implements nodeenv.Log.
+func (l *life) SetSession(uint64) error { return nil }
+
+// Close implements nodeenv.Log.
+func (l *life) Close() error { return nil }

@@ -3,16 +3,13 @@ package leadershiptest
 import (
 	"bytes"
 	"context"
-	"crypto/tls"
 	"encoding/json"
 	"fmt"
 	"io"
-	"log"
 	"net/http"
 	"strconv"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/api"
 	"github.com/omnirelay/leadership/adapters/kubernetes"
 )
 
@@ -37,24 +34,6 @@ type kubeLease struct {
 		Seconds int    `json:"leaseDurationSeconds"`
 		Renewed string `json:"renewTime,omitempty"`
 	} `json:"spec"`
-}
-
-// serveHTTP serves the HTTP API of whichever process currently runs on a node.
-func (g *game) serveHTTP(n *node) {
-	var current *api.Server
-	var handler http.Handler
-	server := &http.Server{ErrorLog: log.New(io.Discard, "", 0), Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		n.mu.Lock()
-		if current != n.api {
-			current, handler = n.api, n.api.Handler()
-		}
-		serving := handler
-		n.mu.Unlock()
-		serving.ServeHTTP(w, r)
-	})}
-	listener := tls.NewListener(g.Listen(n.Name+":7411"), g.serverTLS(n))
-	go func() { _ = server.Serve(listener) }()
-	g.t.Cleanup(func() { _ = server.Close() })
 }
 
 // elect campaigns for the Lease as client-go does: it leads until renewDeadline after it sent the

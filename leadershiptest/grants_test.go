@@ -15,7 +15,8 @@ import (
 func (c *Cluster) grantOnly(scope string) {
 	members := access.Entry{Match: "spiffe://" + clusterID + "/member/*", Grants: []access.Grant{{ID: scope}}}
 	for _, n := range c.nodes {
-		if err := n.auth.Set(access.Options{Cluster: clusterID, Entries: []access.Entry{members}}); err != nil {
+		n.config.Access.Grants = []access.Entry{members}
+if err := n.node.Reload(&n.config); err != nil {
 			c.t.Fatal(err)
 		}
 	}

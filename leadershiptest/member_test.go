@@ -93,6 +93,7 @@ func TestRunWaitsForRoom(t *testing.T) {
 		c, w := Start(t, Options{}), &watch{t: t}
 		defer w.over()
 		var lives []*client.Client
+		sessionsPerMember := c.nodes[0].config.Limits.SessionsPerMember
 		for range sessionsPerMember + 1 {
 			life := c.Member(client.Options{MemberID: "alice"})
 			lives = append(lives, life)

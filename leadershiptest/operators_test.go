@@ -66,9 +66,6 @@ func operate(t *testing.T, seed uint64) {
 	g := &game{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 0)), referee: newReferee(allScopes...), focus: billingScope}
 	g.Cluster = Start(t, Options{Latency: time.Millisecond + upTo(g.rng, 4*time.Millisecond)})
 	t.Cleanup(g.running.Wait)
-	for _, n := range g.nodes {
-		g.serveHTTP(n)
-	}
 	for _, scope := range jobScopes {
 		g.declare(scope)
 	}

@@ -14,7 +14,6 @@ import (
 // TestSwarm troubles one machine of six after another, often the registrar's: it is cut off,
 // wholly or in one direction; a member sleeps; one node loses power, or all do. A leader loses
 // its scope only when it was its own machine, or no registrar is found for too long.
-// make virtual repeats a seed exactly.
 func TestSwarm(t *testing.T) {
 	seeds := uint64(10)
 	if os.Getenv("LEADERSHIP_CHAOS") != "" {

@@ -20,6 +20,8 @@ type Caller struct {
 	Grants []Grant
 	// Anonymous callers showed no credential.
 	Anonymous bool
+	// InProcess marks the program that embeds the node. No credential sets it.
+	InProcess bool
 	// Key is what a Limiter counts by: equal for all calls of one identity.
 	Key string
 	// Expires is when the credential ends, and with it what rests on it, streams too.

@@ -33,8 +33,11 @@ func CallerFrom(ctx context.Context) Caller {
 }
 
 // Enter admits a call as [Gate.Admit] does. It returns a context that carries the caller, for [CallerFrom] and
-// [Follow].
+// [Follow]. If ctx already carries a caller with [Caller.InProcess], the call needs no evidence and is only counted.
 func (g Gate) Enter(ctx context.Context, e Evidence) (context.Context, error) {
+	if caller := CallerFrom(ctx); caller.InProcess {
+		return ctx, g.Limiter.Request(caller)
+	}
 	a := &admission{authenticator: g.Authenticator, evidence: e, rules: g.Authenticator.rules.Load()}
 	caller, err := g.Admit(ctx, e)
 	if err != nil {

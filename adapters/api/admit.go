@@ -139,15 +139,15 @@ func mayDeclare(c access.Caller, r *controlpb.DeclareScopesRequest) error {
 	return nil
 }
 
-// actAs refuses whoever is not the member. The members of the cluster's own nodes are
-// nobody's from outside, whatever a credential says: their process holds them.
+// actAs refuses a caller that is not the member. No credential allows acting under a node's id; only the process
+// that embeds the node may do that.
 func (s *Server) actAs(c access.Caller, memberID string) error {
 	node := slices.Contains(s.o.Reserved, memberID)
 	s.o.Source.View(func(g *registry.Registry, _ replica.Status) {
 		_, added := g.Node(memberID)
 		node = node || added
 	})
-	if node {
+	if node && (!c.InProcess || memberID != s.o.NodeID) {
 		return &access.Denied{Want: "a member id of your own", Have: c.Member, Message: "member " + memberID + " is a node of this cluster; use a different member id"}
 	}
 	return c.MayActAs(memberID)

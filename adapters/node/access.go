@@ -10,11 +10,11 @@ import (
 
 // newGate recognizes callers and counts what they take, as the configuration says.
 func newGate(c *config.Config, logger *slog.Logger) (access.Gate, error) {
-	authenticator, err := access.New(accessOptions(c, logger))
+	limiter, err := access.NewLimiter(accessLimits(c))
 	if err != nil {
 		return access.Gate{}, err
 	}
-	limiter, err := access.NewLimiter(accessLimits(c))
+	authenticator, err := access.New(accessOptions(c, logger))
 	return access.Gate{Authenticator: authenticator, Limiter: limiter}, err
 }
 

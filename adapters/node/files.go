@@ -18,11 +18,29 @@ import (
 	"github.com/omnirelay/leadership/adapters/signing"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/internal/nodeconfig"
+	"github.com/omnirelay/leadership/internal/nodeenv"
 )
 
-// Check opens every file that a configuration names, and checks its listeners' hosts. It reports all problems at once,
-// as [config.Problems].
+// Check validates a configuration as [Start] does, without starting a node. That includes the files that it names and
+// the hosts of its listeners. It reports all problems at once, as [config.Problems].
 func Check(c *config.Config) error {
+	_, err := complete(c, realMachine{})
+	return err
+}
+
+// complete returns a validated copy of c, with its derived settings.
+func complete(c *config.Config, m nodeenv.Machine) (*config.Config, error) {
+	if c == nil {
+		return nil, errors.New("the configuration is nil; get one from config.Load or config.Default")
+	}
+	c, err := c.Complete()
+	if err != nil {
+		return nil, err
+	}
+	return c, m.Check(c)
+}
+
+func checkFiles(c *config.Config) error {
 	var f fileCheck
 	f.identity(c)
 	if _, err := nodeconfig.StoreSecrets(&c.Registry); err != nil {

@@ -2,14 +2,12 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"syscall"
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/api"
-	"github.com/omnirelay/leadership/adapters/config"
+	"github.com/omnirelay/leadership/adapters/internal/auditquery"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
 )
@@ -17,27 +15,22 @@ import (
 // front is what the outside calls: one service, as JSON over HTTP and as gRPC, each on
 // a port of its own, over TCP and QUIC.
 type front struct {
-	gate access.Gate
-	api  *api.Server
+	gate  access.Gate
+	api   *api.Server
+	audit auditquery.Source
 
 	web  *transport.WebFront
 	grpc *transport.GRPCFront
-
-	webListeners, grpcListeners *transport.Dual
 }
 
-// closeWithin bounds how long calls under way may hold up a shutdown.
-const closeWithin = 2 * time.Second
-
-func newFront(n *Node) (f *front, err error) {
-	c := n.config
-	f = &front{}
-	if f.gate, err = newGate(c, n.logger); err != nil {
-		return nil, err
-	}
+func (n *Node) openFront() error {
+	c, f := n.config, &front{}
 	signer, err := newSigner(c, n.logger)
 	if err != nil {
-		return nil, fmt.Errorf("tokens.keys: %w", err)
+		return fmt.Errorf("tokens.keys: %w", err)
+	}
+	if f.gate, err = newGate(c, n.logger); err != nil {
+		return err
 	}
 	o := api.Options{
 		Source: n.host, Attach: func(deliver func(core.ReplicaMessage)) (api.Attachment, error) { return n.host.Attach(deliver) },
@@ -52,11 +45,14 @@ func newFront(n *Node) (f *front, err error) {
 	if signer != nil {
 		o.Signer, o.Keys = signer, signer.PublicJSON
 	}
+	f.audit = n.newAuditSource()
+	o.Audit = f.audit
 	f.api = api.New(o)
 	f.web = transport.NewWebFront(f.api.HTTPServer(), f.options(n, "h2", "http/1.1"))
 	f.grpc = transport.NewGRPCFront(f.options(n, "h2"), f.api.ServerOptions()...)
 	f.api.Register(f.grpc.Server())
-	return f, nil
+	n.front = f
+	return nil
 }
 
 // options of both listeners. Certificates are optional, so that a caller without one is
@@ -83,32 +79,11 @@ func idleTimeout(lease time.Duration) time.Duration {
 	return min(max(lease*3/4, 200*time.Millisecond), 10*time.Second)
 }
 
-func (f *front) listen(at config.Listeners) (err error) {
-	listen := transport.ListenTCP
-	if at.HTTP3 {
-		listen = transport.ListenDual
-	}
-	if f.webListeners, err = listen(at.HTTP); err != nil {
-		return notListening("listeners.http", err)
-	}
-	if f.grpcListeners, err = listen(at.GRPC); err != nil {
-		return notListening("listeners.grpc", err)
-	}
-	return nil
-}
-
-// notListening says what to do about a listener that cannot be opened.
-func notListening(key string, err error) error {
-	if errors.Is(err, syscall.EADDRINUSE) {
-		return fmt.Errorf("%s: %w; stop the program that uses this port, or configure another port", key, err)
-	}
-	return fmt.Errorf("%s: %w", key, err)
-}
-
 func (f *front) serve(ctx context.Context, n *Node) {
-	n.run(func() error { return f.web.Serve(f.webListeners) })
-	n.run(func() error { return f.grpc.Serve(f.grpcListeners) })
+	n.run(func() error { return f.web.Serve(n.httpListener) })
+	n.run(func() error { return f.grpc.Serve(n.grpcListener) })
 	n.run(func() error { f.api.WatchHealth(ctx); return nil })
+	n.run(func() error { return followStoreTrail(ctx, f.audit) })
 }
 
 // close ends streams and calls, the patient way first.
@@ -124,4 +99,12 @@ func (f *front) close() {
 	_ = f.web.Shutdown(ctx) // what did not end in time was cut
 	<-grpcEnded
 	f.gate.Authenticator.Close()
+}
+
+// abort closes all connections at once, without a shutdown notice.
+func (f *front) abort() {
+	now, cancel := context.WithCancel(context.Background())
+	cancel()
+	f.grpc.Server().Stop()
+	_ = f.web.Shutdown(now) // its error says that requests were cut, as intended
 }

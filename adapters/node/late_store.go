@@ -3,12 +3,11 @@ package node
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"sync"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/config"
 	corestore "github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/backoff"
 )
 
 const (
@@ -31,8 +30,8 @@ type lateStore struct {
 }
 
 // newLateStore tries once to open the configured store. It refuses one that is unfit.
-func newLateStore(ctx context.Context, open OpenStore, c *config.Config, logger *slog.Logger) (*lateStore, error) {
-	l := &lateStore{there: make(chan struct{}), open: func(ctx context.Context) (Store, error) { return open(ctx, c, logger) }}
+func newLateStore(ctx context.Context, open func(context.Context) (Store, error)) (*lateStore, error) {
+	l := &lateStore{there: make(chan struct{}), open: open}
 	err := l.try(ctx, firstOpenWithin)
 	if corestore.IsUnfit(err) {
 		return nil, err
@@ -47,6 +46,9 @@ func (l *lateStore) try(ctx context.Context, within time.Duration) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.reason = err; err == nil {
+		if log, trims := s.(interface{ KeepWholeTrail() }); trims {
+			log.KeepWholeTrail() // the node applies the configured retention instead
+		}
 		l.store = s
 		close(l.there)
 	}
@@ -56,12 +58,8 @@ func (l *lateStore) try(ctx context.Context, within time.Duration) error {
 // run tries until the store is open or ctx ends. The error is that of a store which
 // must not be used.
 func (l *lateStore) run(ctx context.Context) error {
-	for pause := openPause; !l.isOpen(); pause = min(2*pause, maxOpenPause) {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(pause):
-		}
+	pauses := backoff.Policy{First: openPause, Max: maxOpenPause}
+	for failures := 1; !l.isOpen() && backoff.Sleep(ctx, pauses.Delay(failures)); failures++ {
 		if err := l.try(ctx, openWithin); corestore.IsUnfit(err) {
 			return fmt.Errorf("the store is not safe to use: %w", err)
 		}

@@ -50,7 +50,7 @@ func (n *Node) followNodes(ctx context.Context) error {
 func (n *Node) tellNotReady(told string) (why string) {
 	n.host.View(func(_ *registry.Registry, s replica.Status) { why = s.NotReadyReason })
 	switch {
-	case why == told:
+	case why == told, n.stopping.Err() != nil:
 	case why == "":
 		n.logger.Info("ready")
 		n.wasReady = true
@@ -86,4 +86,16 @@ func peerNodes(nodes []registry.NodeInfo) []peers.Node {
 		all = append(all, peers.Node{ID: i.ID, Name: i.Name, Address: i.PeerAddress})
 	}
 	return all
+}
+
+func (n *Node) peersOptions() peers.Options {
+	o := peers.Options{
+		ClusterID: n.config.ClusterID, Self: n.config.Replica(),
+		Certificates: n.certificates, Deliver: n.host.Deliver, Unreachable: n.host.Unreachable, Logger: n.logger,
+		Open: !n.config.Registry.External(), Removed: n.host.Removed,
+	}
+	for _, p := range n.config.Peers {
+		o.Nodes = append(o.Nodes, peers.Node{ID: p.Replica(), Name: p.ID, Address: p.Address})
+	}
+	return o
 }

@@ -4,29 +4,50 @@ import (
 	"context"
 	"log/slog"
 
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/adapters/host"
+	"github.com/omnirelay/leadership/internal/nodeenv"
 )
 
 // Option changes how [Start] runs a node.
-type Option func(*options)
+type Option func(*nodeenv.Options)
 
-type options struct {
-	logger    *slog.Logger
-	openStore OpenStore
+// WithLogger sets the node's logger. The default is [slog.Default]. The node adds its id as the attribute "node", and
+// ignores the settings log.level and log.format.
+func WithLogger(logger *slog.Logger) Option { return func(o *nodeenv.Options) { o.Logger = logger } }
+
+// WithRegisterer registers the node's metrics with r until the node stops. They carry the node's id as the label
+// "node". The Go runtime's and the process's metrics are then left to the program, also on the node's own /metrics.
+func WithRegisterer(r prometheus.Registerer) Option {
+	return func(o *nodeenv.Options) { o.Registerer = r }
 }
 
-// WithLogger sets the logger. The default is [slog.Default].
-func WithLogger(logger *slog.Logger) Option { return func(o *options) { o.logger = logger } }
+// WithMember configures [Node.Client], for example with an Address or a Prepare function. MemberID defaults to the
+// node's id, and Labels, Weight, TTL, ClockDrift and Logger default to those of the node. The options that choose and
+// authenticate a connection are ignored.
+func WithMember(member client.Options) Option { return func(o *nodeenv.Options) { o.Member = member } }
 
-// Store is an open external store.
+// Store is an open external store, as returned by the Open functions of the packages under adapters/stores.
 type Store interface {
 	host.Store
 	Close() error
 }
 
-// OpenStore makes one attempt to open an external store.
+// OpenStore makes one attempt to open an external store. After an error the node tries again, unless
+// [github.com/omnirelay/leadership/core/store.IsUnfit] reports that the store must not be used.
 type OpenStore func(ctx context.Context, c *config.Config, logger *slog.Logger) (Store, error)
 
-// WithStore sets how the node opens its external store. It is required unless registry.store is raft.
-func WithStore(open OpenStore) Option { return func(o *options) { o.openStore = open } }
+// WithStore sets how the node opens its external store, which it closes when it stops. The option is required unless
+// registry.store is raft. [github.com/omnirelay/leadership/adapters/node/allstores.Open] opens any supported store.
+func WithStore(open OpenStore) Option {
+	return func(o *nodeenv.Options) {
+		if o.OpenStore = nil; open != nil {
+			o.OpenStore = func(ctx context.Context, c *config.Config, logger *slog.Logger) (nodeenv.Store, error) {
+				return open(ctx, c, logger)
+			}
+		}
+	}
+}

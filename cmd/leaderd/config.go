@@ -31,8 +31,11 @@ func newConfigCommand() *cobra.Command {
 		Short: "Check a configuration and the files that it names, and report every problem with its line and key",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := loadConfig(args[0])
+			c, err := config.Load(args[0], os.Environ())
 			if err != nil {
+				return err
+			}
+			if err := node.Check(c); err != nil {
 				return err
 			}
 			for _, w := range c.Warnings() {
@@ -62,13 +65,4 @@ func writeGaps(out io.Writer, gaps []config.Gap) {
 		}
 		fmt.Fprintln(out, timed("total", g.Sum))
 	}
-}
-
-// loadConfig reads a configuration and checks the files that it names.
-func loadConfig(path string) (*config.Config, error) {
-	c, err := config.Load(path, os.Environ())
-	if err != nil {
-		return nil, err
-	}
-	return c, node.Check(c)
 }

@@ -6,11 +6,14 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc/grpclog"
 
+	"github.com/omnirelay/leadership/adapters/commandline"
+	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/adapters/node"
 	"github.com/omnirelay/leadership/adapters/node/allstores"
 	"github.com/omnirelay/leadership/adapters/telemetry"
@@ -29,7 +32,7 @@ up to ` + node.HandoverTimeout.String() + `. SIGHUP reloads the configuration an
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			reload := make(chan os.Signal, 1)
 			signal.Notify(reload, syscall.SIGHUP) // from the first moment on it ends nothing
-			c, err := loadConfig(path)
+			c, err := config.Load(path, os.Environ())
 			if err != nil {
 				return err
 			}
@@ -37,18 +40,17 @@ up to ` + node.HandoverTimeout.String() + `. SIGHUP reloads the configuration an
 			_ = level.UnmarshalText([]byte(c.Log.Level)) // it was checked
 			logger := telemetry.NewLogger(os.Stderr, c.Log.Format, &level)
 			quietLibraries(logger)
-			for _, w := range c.Warnings() {
-				logger.Warn("questionable setting", "problem", w.String())
-			}
-			n, err := node.Start(cmd.Context(), c, node.WithLogger(logger), node.WithStore(allstores.Open))
+			// A signal during the start stops the node in order once it runs.
+			n, err := node.Start(context.WithoutCancel(cmd.Context()), c, node.WithLogger(logger), node.WithStore(allstores.Open))
 			if err != nil {
-				return err
+				return withConfigPath(err, path)
 			}
-			return serve(cmd.Context(), n, reload, func() {
+			err = serve(cmd.Context(), n, reload, func() {
 				if err := reloadFile(n, path, &level); err != nil {
 					logger.Error("cannot reload the configuration; the previous one stays active", "node", c.NodeID, "error", err)
 				}
 			})
+			return withConfigPath(err, path)
 		},
 	}
 	cmd.Flags().StringVar(&path, "config", "", "configuration file")
@@ -79,12 +81,32 @@ func serve(ctx context.Context, n *node.Node, hangup <-chan os.Signal, reload fu
 
 // reloadFile applies the configuration file at path to the node and to the log level.
 func reloadFile(n *node.Node, path string, level *slog.LevelVar) error {
-	c, err := loadConfig(path)
+	c, err := config.Load(path, os.Environ())
 	if err != nil {
 		return err
 	}
-	if err := n.Reload(c); err != nil {
+	before := level.Level()
+	_ = level.UnmarshalText([]byte(c.Log.Level)) // Load has checked it; Reload logs at the new level
+	if err = n.Reload(c); err != nil {
+		level.Set(before)
+	}
+	return err
+}
+
+// withConfigPath fills in the configuration's path where an error suggests a command, so that it can be pasted.
+func withConfigPath(err error, path string) error {
+	const placeholder = "--config FILE"
+	if err == nil || !strings.Contains(err.Error(), placeholder) {
 		return err
 	}
-	return level.UnmarshalText([]byte(c.Log.Level))
+	return rewordedError{err, strings.ReplaceAll(err.Error(), placeholder, "--config "+commandline.Quote(path))}
 }
+
+// rewordedError changes an error's text, but not the exit code that follows from it.
+type rewordedError struct {
+	cause error
+	text  string
+}
+
+func (e rewordedError) Error() string { return e.text }
+func (e rewordedError) Unwrap() error { return e.cause }

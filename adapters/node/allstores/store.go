@@ -23,6 +23,7 @@ func Open(ctx context.Context, c *config.Config, logger *slog.Logger) (node.Stor
 	if err != nil {
 		return nil, err
 	}
+	s.KeepWholeTrail() // nodes apply the configured retention, and commands must not trim
 	return s, nil
 }
 
