@@ -12,7 +12,6 @@ EXPLORE_SEED ?=
 FUZZ_TIME ?= 30s
 CHAOS_RUNS ?= 10
 BENCH ?=
-SEED ?= 0..19
 
 # Packages with tests that need what ci/setup installs. Those of tests/ start clusters.
 SETUP = $(addprefix ./,$(sort $(dir $(shell grep -rl '^//go:build setup' --include='*_test.go' adapters cmd))))
@@ -81,10 +80,6 @@ explore: build ## Look for new bugs: long tests with a new seed, SIM_BUDGET (10m
 .PHONY: try
 try: build ## Inject the bug in the file PLANT and see whether the simulator catches it; see CONTRIBUTING.md
 	bin/simrun selftest $(basename $(notdir $(PLANT)))
-
-.PHONY: virtual
-virtual: ## Run SEED (0..19) of the cluster in virtual time so that it can be repeated exactly
-	ci/virtual $(SEED)
 
 .PHONY: fuzz
 fuzz: ## Run every fuzz target for FUZZ_TIME (30s), continuing from earlier runs
