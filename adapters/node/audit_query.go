@@ -15,7 +15,7 @@ import (
 // adds the trail's metrics.
 func (n *Node) newAuditSource() auditquery.Source {
 	if n.store == nil {
-		return nil
+		return n.log.Trail()
 	}
 	trail := storetrail.New(storetrail.Options{
 		Store: n.store, MaxBytes: int64(n.config.Audit.MaxSize), MaxAge: time.Duration(n.config.Audit.MaxAge), Logger: n.logger,
