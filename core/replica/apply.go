@@ -234,6 +234,7 @@ func (r *Replica) take(term uint64, out *registry.Outcome) {
 // openTerm is called when the first entry of this replica's term is applied.
 func (r *Replica) openTerm() {
 	r.env.TermOpen = true
+	r.duties.checkedAt = r.env.Now // raft has held back a running check until now
 	r.keeper.Open(r.env.Now, r.env.Registry, r.notedAt, r.leadHeard)
 	r.evictions.begin(r.env.Now, r.env.Registry)
 	r.duties.open(r.env.Now, r.env.Config.RebalanceInterval)
