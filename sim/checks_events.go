@@ -52,7 +52,9 @@ func (c *checks) told(at int64, replica core.NodeID, r *core.Record) {
 				c.w.health.handedOver = at + int64(c.w.scenario.electionWindow())
 			}
 		}
-		c.linearizable.Told(at, r, c.chronicle.Term(r.Revision))
+		if c.w.sla == nil { // a measurement has no readers, and never searches for an order
+			c.linearizable.Told(at, r, c.chronicle.Term(r.Revision))
+		}
 		c.w.stats.record(r)
 		if r.Reason == core.ReasonSuspected {
 			c.suspected[r.Fence] = at
@@ -61,7 +63,9 @@ func (c *checks) told(at int64, replica core.NodeID, r *core.Record) {
 		if core.EventKind(r.Kind) == core.EventSplitBrain && c.splitBrain != nil {
 			c.splitBrain.Told(r)
 		}
-		c.w.tracef(r.Scope, "%s %s session %d fence %d at %d.%d (%s)", core.EventKind(r.Kind), r.Scope, r.Session, r.Fence, r.Revision, r.Ordinal, r.Reason)
+		if c.w.trace != nil { // the arguments would allocate for every record
+			c.w.tracef(r.Scope, "%s %s session %d fence %d at %d.%d (%s)", core.EventKind(r.Kind), r.Scope, r.Session, r.Fence, r.Revision, r.Ordinal, r.Reason)
+		}
 	}
 }
 
@@ -77,7 +81,7 @@ func (c *checks) booted(at int64, r *replica) {
 		newest = r.disk.last.Seq
 	}
 	c.durable.Trail(at, r.id, newest, r.disk.auditedTo)
-	if !c.mirrors[r.id-1].intact() {
+	if c.w.sla == nil && !c.mirrors[r.id-1].intact() {
 		r.misused("has modified a scope, session or reply that earlier snapshots share")
 	}
 }

@@ -6,6 +6,10 @@ import "testing"
 // handed over all the time, by requests and drains, and by members that end and come back;
 // with and without gossip.
 func TestHealthyRunsReportNoSplitBrain(t *testing.T) {
+	seeds := uint64(6)
+	if testing.Short() {
+		seeds = 2
+	}
 	for _, name := range []string{"steady", "hand-over"} {
 		for _, setup := range []GossipSetup{{}, honestGossip()} {
 			s := named(t, name)
@@ -14,7 +18,7 @@ func TestHealthyRunsReportNoSplitBrain(t *testing.T) {
 			s.Gossip = setup
 			s.Gossip.FastScopes = 4 * min(1, s.Gossip.FastScopes)
 			for _, log := range []Log{LogRaft, LogCAS} {
-				if total := clean(t, s, log, 1, 6); len(total.Stats.SplitBrains) > 0 {
+				if total := clean(t, s, log, 1, seeds); len(total.Stats.SplitBrains) > 0 {
 					t.Errorf("%s over %s, gossip %+v: %v", name, log, setup, total.Stats.SplitBrains)
 				}
 			}

@@ -31,21 +31,26 @@ type difference struct {
 	ended    bool     // a session ended
 }
 
-// update makes the mirror show g. It returns the difference and a hash of the whole state.
-func (m *mirror) update(g *registry.Registry) (difference, [32]byte) {
+// follow makes the mirror show g, and returns the difference. If h is nil, it hashes nothing.
+func (m *mirror) follow(g *registry.Registry, h *hasher) difference {
 	s, d := g.State(), difference{from: m.revision}
 	m.revision = s.Revision
-	m.scopes.update(s.Scopes, &m.hasher, func(sc *logpb.Scope) { d.scopes = append(d.scopes, sc.Spec.Id) })
+	m.scopes.update(s.Scopes, h, func(sc *logpb.Scope) { d.scopes = append(d.scopes, sc.Spec.Id) })
 	slices.Sort(d.scopes)
 	d.scopes = slices.Compact(d.scopes)
-	m.sessions.update(s.Sessions, &m.hasher, func(p *logpb.Session) {
+	m.sessions.update(s.Sessions, h, func(p *logpb.Session) {
 		_, live := g.Session(core.SessionID(p.Id))
 		d.sessions, d.ended = true, d.ended || !live
 	})
-	m.replies.update(s.Replies, &m.hasher, func(*logpb.Reply) {})
+	m.replies.update(s.Replies, h, func(*logpb.Reply) {})
+	return d
+}
 
+// update is like follow, and also returns a hash of the whole state.
+func (m *mirror) update(g *registry.Registry) (difference, [32]byte) {
+	d := m.follow(g, &m.hasher)
 	var hash [32]byte
-	rest := m.hasher.hash(withoutLists(s))
+	rest := m.hasher.hash(withoutLists(g.State()))
 	all := digest{}
 	all.words(rest, m.scopes.sum, m.sessions.ordered(), m.replies.ordered()) // scopes are stored in no order
 	binary.BigEndian.PutUint64(hash[:], all.a)
@@ -82,6 +87,9 @@ type hasher struct {
 }
 
 func (h *hasher) hash(m proto.Message) uint64 {
+	if h == nil {
+		return 0
+	}
 	sc, ok := m.(*logpb.Scope)
 	if !ok {
 		return h.encoded(m, 0)

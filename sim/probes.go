@@ -77,15 +77,15 @@ var mustHit = []expectedProbes{
 		"member refused not-leader", "operator refused unavailable", "read refused",
 	}},
 	{runs: 100, only: LogRaft, names: []string{"handover pending at a restart from a snapshot"}},
-	{runs: 1_500, names: []string{ // one run in a hundred: those of a single scenario
+	{runs: 5_000, names: []string{ // one run in 400: a single scenario reaches them
 		"MEMBER_OBSERVED", "SPLIT_BRAIN leader-gone", "SPLIT_BRAIN two-claimants", "deadline cancelled",
 		"deadline pending at a received snapshot", "member refused unavailable", "operator refused limit",
 	}},
-	{runs: 1_500, only: LogRaft, names: []string{
+	{runs: 5_000, only: LogRaft, names: []string{
 		"NODE_ADDED", "NODE_PROMOTED", "NODE_REMOVED", "REGISTRAR_MOVED", "deadline pending at a restart from a snapshot",
 		"member refused limit", "member refused too-old", "stream resynchronised",
 	}},
-	{runs: 1_500, only: LogCAS, names: []string{"EXPIRED registry-moved"}},
+	{runs: 5_000, only: LogCAS, names: []string{"EXPIRED registry-moved"}},
 }
 
 // missingProbes lists the probes that a default swarm should have hit in its runs, and did not.

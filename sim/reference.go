@@ -71,18 +71,28 @@ func (w *World) observe(r *replica) {
 			w.checks.agreement.Applied(w.now, r.id, e)
 		}
 	}
+	if w.sla == nil {
+		w.checkState(r, g)
+	} else if revision > w.checks.reference.revision { // a measurement compares the replicas' entries and records only
+		diff := w.checks.mirrors[r.id-1].follow(g, nil)
+		w.advance(r, g, &diff)
+	}
+	r.client.forget(revision)
+	r.observed = revision
+}
+
+// checkState checks what has changed in a replica's registry.
+func (w *World) checkState(r *replica, g *registry.Registry) {
 	diff, hash := w.checks.mirrors[r.id-1].update(g)
 	w.digest.bytes(hash[:16])
-	w.checks.agreement.State(w.now, r.id, revision, hash)
-	if revision > w.checks.reference.revision {
+	w.checks.agreement.State(w.now, r.id, g.Revision(), hash)
+	if g.Revision() > w.checks.reference.revision {
 		w.advance(r, g, &diff)
 	}
 	w.checkLive(r, g, &diff)
 	for _, s := range w.subscribers {
 		s.changed(r, diff.scopes)
 	}
-	r.client.forget(revision)
-	r.observed = revision
 }
 
 // checkLive checks the sessions of a replica's registry, and that they include the leaders.

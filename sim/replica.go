@@ -209,6 +209,7 @@ func (r *replica) checkpoint(c *log.Checkpoint) {
 
 func (r *replica) sendMessage(m *log.Message) {
 	r.checkSent(m)
+	r.checkPromised(m)
 	if m.Ack != nil {
 		r.w.checks.acknowledged(r.w.now, m.Ack.Session, m.Ack.Number)
 		defer r.w.network.renewing(m.Ack.Session)()

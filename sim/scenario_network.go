@@ -91,3 +91,13 @@ func contestedElections() Scenario {
 	}
 	return s
 }
+
+func distantReplicas() Scenario {
+	s := baseline("distant-replicas", "the registrar changes where a round trip takes more than a third of the election timeout")
+	s.only = LogRaft
+	s.Replicas, s.Members, s.Scopes = 5, 6, 6
+	s.Duration, s.Quiet, s.ElectionTimeout = Duration(20*sec), Duration(8*sec), Duration(300*ms)
+	s.Network = Quality{DelayMin: 52 * ms, DelayMax: 55 * ms}
+	s.Faults = []FaultRate{fault("deaf-registrar", 7*sec, 500*ms, sec)}
+	return s
+}

@@ -1,7 +1,9 @@
 package sim
 
 import (
+	"math"
 	"runtime/debug"
+	"slices"
 	"testing"
 	"time"
 
@@ -44,22 +46,37 @@ func TestEveryScenarioIsClean(t *testing.T) {
 		seeds = 1
 	}
 	for _, log := range []Log{LogRaft, LogCAS} {
+		all, left := Stats{}, 0
 		for _, s := range Scenarios() {
 			if s.On(log) == nil {
-				t.Run(string(log)+"/"+s.Name, func(t *testing.T) { clean(t, s, log, 1, seeds) })
+				left++
+				t.Run(string(log)+"/"+s.Name, func(t *testing.T) {
+					total := clean(t, s, log, 1, seeds)
+					all.Add(&total.Stats)
+					left--
+				})
 			}
+		}
+		if missing := unhit(&all, log, 100); left == 0 && len(missing) > 0 { // unless -run selected some
+			t.Errorf("%s: no scenario hits the probes %q", log, missing)
 		}
 	}
 }
 
 func TestDefaultReachesEverything(t *testing.T) {
 	if testing.Short() {
-		t.Skip("70 seeds")
+		t.Skip("hundreds of seeds")
 	}
+	const batch, most = 50, 5_000
 	for _, log := range []Log{LogRaft, LogCAS} {
-		total := clean(t, named(t, "default"), log, 101, 135)
-		if missing := total.Stats.Missing(log); len(missing) > 0 {
-			t.Errorf("%s: never met: %v", log, missing)
+		all := Stats{}
+		missing := func() []string { return append(all.Missing(log), unhit(&all, log, math.MaxInt)...) }
+		for from := uint64(101); from <= most && len(missing()) > 0; from += batch {
+			total := clean(t, named(t, "default"), log, from, from+batch-1)
+			all.Add(&total.Stats)
+		}
+		if len(missing()) > 0 {
+			t.Errorf("%s: never met: %v", log, missing())
 		}
 	}
 }
@@ -118,5 +135,15 @@ func TestRefusedSetUpIsReported(t *testing.T) {
 	s.Limits = registry.Limits{Sessions: 10, Scopes: s.Scopes - 1, Replies: 100, History: 100, Elections: 10}
 	if r := Run(Options{Seed: 1, Scenario: s}); len(r.Violations) != 1 || r.Violations[0].Property != check.HarnessProperty {
 		t.Errorf("violations %v, want %s", r.Violations, check.HarnessProperty)
+	}
+}
+
+func TestMissedProbeFailsALongSwarm(t *testing.T) {
+	s := Run(Options{Seed: 1, Scenario: named(t, "steady")}).Stats
+	for runs, want := range map[int]bool{1: false, 100: true} {
+		s.Probes[probeRuns] = runs
+		if missing := s.Missing(LogRaft); slices.Contains(missing, "eviction") != want || slices.Contains(missing, "DRAIN_REQUESTED transfer") {
+			t.Errorf("after %d runs without evictions: missing %q", runs, missing)
+		}
 	}
 }
