@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -184,7 +185,7 @@ func (w *World) checkLimits(g *registry.Registry, sessions int) {
 		w.checks.violated(check.Violation{Property: check.LimitsProperty, At: w.now, Text: fmt.Sprintf("member %s has %d sessions; its quota is %d", greedyID, n, greedySessions)})
 	}
 	l := w.scenario.Limits
-	if l != (registry.Limits{}) && (sessions > l.Sessions || len(w.checks.reference.names) > l.Scopes || g.History().Len() > l.History) {
+	if sessions > cmp.Or(l.Sessions, core.MaxSessions) || len(w.checks.reference.names) > cmp.Or(l.Scopes, core.MaxScopes) || g.History().Len() > cmp.Or(l.History, core.MaxHistory) {
 		w.checks.violated(check.Violation{Property: check.LimitsProperty, At: w.now,
 			Text: fmt.Sprintf("the registry holds %d sessions, %d scopes and %d records; its limits are %+v", sessions, len(w.checks.reference.names), g.History().Len(), l)})
 	}

@@ -132,7 +132,7 @@ func TestScopesBeyondOneCommandAreDeclared(t *testing.T) {
 
 func TestRefusedSetUpIsReported(t *testing.T) {
 	s := named(t, "steady")
-	s.Limits = registry.Limits{Sessions: 10, Scopes: s.Scopes - 1, Replies: 100, History: 100, Elections: 10}
+	s.Limits = registry.Limits{Scopes: s.Scopes - 1}
 	if r := Run(Options{Seed: 1, Scenario: s}); len(r.Violations) != 1 || r.Violations[0].Property != check.HarnessProperty {
 		t.Errorf("violations %v, want %s", r.Violations, check.HarnessProperty)
 	}
@@ -146,4 +146,10 @@ func TestMissedProbeFailsALongSwarm(t *testing.T) {
 			t.Errorf("after %d runs without evictions: missing %q", runs, missing)
 		}
 	}
+}
+
+func TestAnUnsetLimitIsTheDefault(t *testing.T) {
+	s := named(t, "steady")
+	s.Duration, s.Quiet, s.Limits = Duration(3*sec), Duration(sec), registry.Limits{Scopes: s.Scopes}
+	clean(t, s, LogRaft, 1, 1)
 }
