@@ -109,7 +109,7 @@ func (a *auditFile) read(at int64) (auditEntry, error) {
 		data = make([]byte, frameHeader+length)
 		n, err = a.ReadAt(data, at)
 	}
-	if err != nil && err != io.EOF {
+	if err != nil && !errors.Is(err, io.EOF) {
 		return auditEntry{}, err
 	}
 	frame := &logpb.State{}
@@ -128,7 +128,7 @@ func (a *auditFile) findHeader(at int64) (int64, error) {
 				return at, nil
 			}
 		}
-		if err == io.EOF {
+		if errors.Is(err, io.EOF) {
 			break
 		} else if err != nil {
 			return 0, err

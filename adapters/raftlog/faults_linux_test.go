@@ -4,9 +4,15 @@ package raftlog
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/omnirelay/leadership/core/log"
 )
 
 // How often Open calls fdatasync on a log that is there.
@@ -67,10 +73,10 @@ func TestSyncFailsAtCreation(t *testing.T) {
 	}
 }
 
-// TestFullFileSystem fills a small file system, then gives it room.
-func TestFullFileSystem(t *testing.T) {
+// smallFileSystem mounts a file system of the given size for one test.
+func smallFileSystem(t *testing.T, size string) string {
 	dir := t.TempDir()
-	if err := syscall.Mount("raftlog", dir, "tmpfs", 0, "size=64k"); err != nil {
+	if err := syscall.Mount("raftlog", dir, "tmpfs", 0, "size="+size); err != nil {
 		t.Fatalf("mount, which needs root: %v", err)
 	}
 	t.Cleanup(func() {
@@ -78,6 +84,35 @@ func TestFullFileSystem(t *testing.T) {
 			t.Errorf("unmount: %v", err)
 		}
 	})
+	return dir
+}
+
+// Another program fills the disk. Audit records are dropped to make room for entries and for a snapshot.
+func TestAFullDiskCostsAuditRecordsFirst(t *testing.T) {
+	const size = 2 << 20
+	for name, b := range map[string]log.Batch{
+		"entry":    {Entries: []*raftpb.Entry{entry(3, 1, content(3, size))}},
+		"snapshot": {Checkpoint: snapshot(2, 1, content(2, size))},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := smallFileSystem(t, "64m")
+			l := mustOpen(t, filepath.Join(dir, "data"))
+			defer mustClose(t, l)
+			must(t, l.Persist(largeRecords(4000)), l.flush())
+			if err := os.WriteFile(filepath.Join(dir, "filler"), make([]byte, 64<<20), fileMode); !noRoom(err) {
+				t.Fatalf("the disk is not full: %v", err)
+			}
+			must(t, l.persist(b), l.flush())
+			if s := l.Trail().Stats(); s.DroppedForSpace == 0 {
+				t.Errorf("no record was dropped: %+v", s)
+			}
+		})
+	}
+}
+
+// TestFullFileSystem fills a small file system, then gives it room.
+func TestFullFileSystem(t *testing.T) {
+	dir := smallFileSystem(t, "64k")
 	data := dir + "/data"
 	c := startChild(t, data, "")
 	c.finish(t)

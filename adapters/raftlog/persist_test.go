@@ -78,6 +78,19 @@ func TestRecordsMayHaveGaps(t *testing.T) {
 	}
 }
 
+// largeRecords returns the first batch of a log, with n records of 2 kB that compress badly.
+func largeRecords(n uint64) log.Batch {
+	b := log.Batch{HardState: hardState(1, 1, 2), Entries: []*raftpb.Entry{entry(2, 1, nil)}, AuditedTo: 2}
+	random := rand.NewChaCha8([32]byte{})
+	for seq := uint64(1); seq <= n; seq++ {
+		r, noise := record(seq, 2), make([]byte, 1000)
+		_, _ = random.Read(noise)
+		r.Reason = hex.EncodeToString(noise)
+		b.Records = append(b.Records, r)
+	}
+	return b
+}
+
 func TestTheTrailKeepsToItsLimit(t *testing.T) {
 	o := options(memoryDir(t))
 	o.AuditMaxBytes = 1 << 20
@@ -85,15 +98,7 @@ func TestTheTrailKeepsToItsLimit(t *testing.T) {
 	must(t, err)
 	defer mustClose(t, l)
 	const all = 2000
-	b := log.Batch{HardState: hardState(1, 1, 2), Entries: []*raftpb.Entry{entry(2, 1, nil)}, AuditedTo: 2}
-	random := rand.NewChaCha8([32]byte{})
-	for seq := uint64(1); seq <= all; seq++ {
-		r, noise := record(seq, 2), make([]byte, 1000)
-		_, _ = random.Read(noise)
-		r.Reason = hex.EncodeToString(noise)
-		b.Records = append(b.Records, r)
-	}
-	must(t, l.Persist(b), l.flush())
+	must(t, l.Persist(largeRecords(all)), l.flush())
 	if s := l.Trail().Stats(); s.First <= 1 || s.Last != all || s.Bytes > o.AuditMaxBytes {
 		t.Errorf("%+v", s)
 	}

@@ -55,7 +55,7 @@ func readState(folder string) (state, stateCopies, error) {
 	}
 	switch {
 	case copyErr == nil && (mainErr != nil || second.Sequence > main.Sequence):
-		return second, stateCopies{damage: mainErr}, nil
+		return second, stateCopies{damage: mainErr}, nil //nolint:nilerr // one readable copy is enough
 	case mainErr != nil:
 		return state{}, stateCopies{}, mainErr
 	case main.isFormat2():

@@ -63,7 +63,7 @@ func readVerdict(dir string) *log.Verdict {
 		err = errors.New("it names no cause")
 	}
 	if err != nil {
-		return &log.Verdict{Cause: haltUnreadable, Reason: fmt.Sprintf("cannot read why this node halted from %s: %v; %s", path, err, replaceRemedy)}
+		return &log.Verdict{Cause: haltUnreadable, Reason: fmt.Sprintf("cannot read why this node halted from %s: %v; look for the cause in the node's earlier log messages", path, err)}
 	}
 	return &log.Verdict{Cause: v.Cause, Reason: v.Reason, Build: v.Build}
 }
