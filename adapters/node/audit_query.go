@@ -6,6 +6,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/internal/auditquery"
 	"github.com/omnirelay/leadership/adapters/internal/storetrail"
+	"github.com/omnirelay/leadership/adapters/raftlog"
 	"github.com/omnirelay/leadership/adapters/telemetry"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
@@ -15,7 +16,10 @@ import (
 // adds the trail's metrics.
 func (n *Node) newAuditSource() auditquery.Source {
 	if n.store == nil {
-		return n.log.Trail()
+		if log, onDisk := n.log.(*raftlog.Log); onDisk {
+			return log.Trail()
+		}
+		return nil // a test's log in memory
 	}
 	trail := storetrail.New(storetrail.Options{
 		Store: n.store, MaxBytes: int64(n.config.Audit.MaxSize), MaxAge: time.Duration(n.config.Audit.MaxAge), Logger: n.logger,
