@@ -9,7 +9,7 @@ import (
 type Swarm struct {
 	Options Options // of every run; the seed is the run's own
 	// From and To bound the seeds, both included. With a Budget, seeds from From on are run
-	// until that time is over.
+	// until that time is over, and at least one.
 	From, To uint64
 	Budget   time.Duration
 	Jobs     int
@@ -41,7 +41,8 @@ func (s *Swarm) Run() Total {
 	take := func() (uint64, bool) {
 		mu.Lock()
 		defer mu.Unlock()
-		if s.Budget > 0 && time.Since(started) >= s.Budget || s.Budget == 0 && next > s.To || len(total.Failed) >= maxFailed {
+		spent := s.Budget > 0 && next != s.From && time.Since(started) >= s.Budget
+		if spent || s.Budget == 0 && next > s.To || len(total.Failed) >= maxFailed {
 			return 0, false
 		}
 		next++

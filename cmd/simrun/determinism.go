@@ -29,7 +29,7 @@ func newDeterminismCommand() *cobra.Command {
 		Short: "Check that each seed gives the same result in repeated runs and in a second process",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			o, _, err := world.options()
+			o, _, err := world.options(cmd)
 			if err != nil {
 				return err
 			}
@@ -44,6 +44,7 @@ func newDeterminismCommand() *cobra.Command {
 		},
 	}
 	world.register(cmd)
+	world.registerChecks(cmd)
 	cmd.Flags().StringVar(&seeds, "seeds", "", "seeds to run, A..B")
 	cmd.Flags().IntVar(&jobs, "jobs", 4*defaultJobs(), "number of runs to execute in parallel")
 	cmd.Flags().BoolVar(&child, "hashes", false, "only print each seed's hash")

@@ -37,7 +37,7 @@ func TestExitCodes(t *testing.T) {
 		{exitPass, []string{"run", "--scenario", "steady", "--for", "5s"}},
 		{exitSafety, []string{"run", "--plant", "successor-before-ack"}},
 		{exitLiveness, []string{"run", "--plant", "no-prevote-checkquorum", "--seed", "2"}},
-		{exitSLA, []string{"run", "--scenario", "steady", "--for", "60s", "--sla", "failover.max<1ns"}},
+		{exitSLA, []string{"run", "--scenario", "clock-edge", "--for", "30s", "--sla", "failover.max<1ns"}},
 		{exitUnknown, []string{"swarm", "--seeds", "1..1", "--for", "2s"}},
 		{exitUsage, []string{"run", "--no-such-flag"}},
 		{exitUsage, []string{"fly"}},

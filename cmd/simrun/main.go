@@ -1,5 +1,6 @@
-// Command simrun runs the election core in a deterministic simulation with injected faults. It runs
-// one seed or many, checks that runs repeat exactly, and checks that injected bugs are caught.
+// Command simrun runs the election core in a deterministic simulation with injected faults. It measures
+// failover times against an SLA, runs one seed or many, minimizes a failure, checks that runs repeat exactly, and
+// checks that injected bugs are caught.
 package main
 
 import (
@@ -75,6 +76,7 @@ func newCommand() *cobra.Command {
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}
-	root.AddCommand(newRunCommand(), newSwarmCommand(), newDeterminismCommand(), newSelftestCommand(), newScenariosCommand(), manpages.Command("simrun"))
+	root.AddCommand(newSLACommand(), newRunCommand(), newSwarmCommand(), newMinimizeCommand(),
+		newDeterminismCommand(), newSelftestCommand(), newScenariosCommand(), manpages.Command("simrun"))
 	return root
 }

@@ -1,81 +1,91 @@
 package main
 
 import (
+	"bufio"
 	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/omnirelay/leadership/cmd/simrun/internal/chart"
 	"github.com/omnirelay/leadership/sim"
-	"github.com/omnirelay/leadership/sim/check"
 )
 
+type runFlags struct {
+	worldFlags
+	out   string
+	trace bool
+}
+
 func newRunCommand() *cobra.Command {
-	var (
-		world worldFlags
-		seed  uint64
-		out   string
-	)
+	var f runFlags
 	cmd := &cobra.Command{
 		Use:   "run",
 		Short: "Run one seed and report any violated property",
 		Args:  cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			o, bounds, err := world.options()
-			if err != nil {
-				return err
-			}
-			o.Seed = seed
-			return runOne(cmd.OutOrStdout(), o, bounds, world.report, out)
-		},
+		RunE:  func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
-	world.register(cmd)
-	cmd.Flags().Uint64Var(&seed, "seed", 1, "random seed; the same seed repeats the same run")
-	cmd.Flags().StringVar(&out, "out", "", "directory for the report and, after a failure, its explanation")
+	f.register(cmd)
+	f.registerChecks(cmd)
+	f.registerSeed(cmd)
+	cmd.Flags().StringVar(&f.out, "out", "", "directory for the report, an HTML timeline and, after a failure, its explanation")
+	cmd.Flags().BoolVar(&f.trace, "trace", false, "print the full history: every event and message")
 	return cmd
 }
 
-func runOne(w io.Writer, o sim.Options, bounds []bound, format, out string) error {
-	r := sim.Run(o)
-	printStats(w, &r.Stats)
-	explanation := ""
-	if len(r.Violations) > 0 {
-		explanation = sim.Explain(o)
-		fmt.Fprintln(w, explanation)
+func (f *runFlags) run(cmd *cobra.Command) error {
+	out, err := newOutput(cmd, f.report)
+	if err != nil {
+		return err
 	}
-	if out != "" {
-		if err := writeOut(out, o, &r, explanation); err != nil {
-			return ended(exitHarness, "%v", err)
+	o, bounds, err := f.options(cmd)
+	if err != nil {
+		return err
+	}
+	if err := makeOutDir(f.out); err != nil {
+		return err
+	}
+	r := sim.Run(o)
+	var replay sim.Replay
+	switch {
+	case f.trace:
+		history := bufio.NewWriter(out.text)
+		replay = o.Replay(&r, history)
+		if err := history.Flush(); err != nil {
+			return ended(exitHarness, "cannot write the history: %v", err)
+		}
+	case f.out != "" || len(r.Violations) > 0:
+		replay = o.Replay(&r, nil)
+	}
+	printStats(out.text, &r.Stats)
+	if replay.Explanation != "" {
+		fmt.Fprintln(out.text, replay.Explanation)
+	}
+	shared := judgeStats(&r.Stats, bounds, nil)
+	if len(r.Violations) > 0 { // the violation ended the run early, so a lack of evidence says nothing more
+		shared = slices.DeleteFunc(shared, func(f finding) bool { return f.code == exitUnknown })
+	}
+	printReasons(out.text, shared)
+	verdict := gravest(findingOf(&r, o.StopAt), gravest(shared...))
+	if f.out != "" {
+		if err := saveRun(f.out, f.saved(&o), &r, &replay, &verdict); err != nil {
+			return err
 		}
 	}
-	broken := brokenBounds(bounds, &r.Stats)
-	for _, b := range broken {
-		fmt.Fprintln(w, b)
+	if err := out.printRuns([]sim.Report{r}, o.StopAt, shared); err != nil {
+		return err
 	}
-	if err := printReport(w, format, []sim.Report{r}); err != nil {
-		return ended(exitHarness, "%v", err)
-	}
-	fmt.Fprintln(w, lastLine(&r, o.StopAt))
-	code := exitOf(&r)
-	if code == exitPass && len(broken) > 0 {
-		code = exitSLA
-	}
-	return ended(code, "")
+	fmt.Fprintln(out.text, lastLine(&r, &verdict))
+	return ended(verdict.code, "")
 }
 
 // lastLine is read by scripts: its format is fixed.
-func lastLine(r *sim.Report, looked []check.Property) string {
-	result, property := "pass", "none"
-	if len(r.Violations) > 0 {
-		result, property = "fail", string(named(r, looked).Property)
-	}
-	return fmt.Sprintf("seed=%d result=%s property=%s hash=%s simulated=%v wall=%v", r.Seed, result, property, r.Hash, r.Simulated, r.Wall.Round(time.Millisecond))
+func lastLine(r *sim.Report, verdict *finding) string {
+	return fmt.Sprintf("seed=%d %s hash=%s simulated=%v wall=%v", r.Seed, verdict.summary(), r.Hash, r.Simulated, r.Wall.Round(time.Millisecond))
 }
 
 func printStats(w io.Writer, s *sim.Stats) {
@@ -95,27 +105,26 @@ func printStats(w io.Writer, s *sim.Stats) {
 		}
 		fmt.Fprintln(w)
 	}
-	fmt.Fprintf(w, "failover: p50=%v p99=%v max=%v of %d\n", s.Failover(50), s.Failover(99), s.Failover(100), len(s.Failovers))
+	fmt.Fprintf(w, "failover: p50=%v p99=%v max=%v of %d", rounded(s.Failover(50)), rounded(s.Failover(99)), rounded(s.Failover(100)), len(s.Failovers))
+	if s.Unended > 0 {
+		fmt.Fprintf(w, " unended=%d", s.Unended)
+	}
+	fmt.Fprintln(w)
 }
 
-// writeOut leaves the report, and what explains a failure, in a directory.
-func writeOut(dir string, o sim.Options, r *sim.Report, explanation string) error {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return err
-	}
+// saveRun writes the report, the timeline and the explanation of a failure. The report can be passed to --scenario.
+func saveRun(dir string, run *sim.SavedRun, r *sim.Report, replay *sim.Replay, verdict *finding) error {
+	base := fmt.Sprintf("seed-%d", r.Seed)
 	data, err := json.MarshalIndent(struct {
-		Scenario sim.Scenario
-		Report   *sim.Report
-	}{o.Played(), r}, "", "  ")
-	if err != nil {
+		*sim.SavedRun
+		Report judgedRun
+	}{run, judgedRun{*r, verdict.result(), verdict.code, verdict.reason}}, "", "  ")
+	if err := save(dir, base+".json", append(data, '\n'), err); err != nil {
 		return err
 	}
-	base := filepath.Join(dir, fmt.Sprintf("seed-%d", r.Seed))
-	if err := os.WriteFile(base+".json", append(data, '\n'), 0o644); err != nil {
+	data, err = chart.RunPage(&chart.Run{Seed: r.Seed, Scenario: r.Scenario, Passed: verdict.code == exitPass, Reason: verdict.reason, Replay: replay})
+	if err := save(dir, base+".html", data, err); err != nil || replay.Explanation == "" {
 		return err
 	}
-	if explanation == "" {
-		return nil
-	}
-	return os.WriteFile(base+".txt", []byte(explanation+"\n"), 0o644)
+	return save(dir, base+".txt", []byte(replay.Explanation+"\n"), nil)
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -21,28 +22,66 @@ func logsOf(s *sim.Scenario) string {
 	return strings.Join(logs, ",")
 }
 
+type scenariosFlags struct {
+	show, format, log string
+	seed              uint64
+	faults            bool
+}
+
 func newScenariosCommand() *cobra.Command {
-	var show string
+	var f scenariosFlags
 	cmd := &cobra.Command{
 		Use:   "scenarios",
-		Short: "List the scenarios, or print one as a JSON file that you can edit",
+		Short: "List the scenarios or faults, or print a scenario as a file that you can edit",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if show == "" {
+			w := cmd.OutOrStdout()
+			switch {
+			case f.show != "":
+				return f.print(w)
+			case f.faults:
+				fmt.Fprintln(w, strings.Join(sim.Faults(), "\n"))
+			default:
 				for _, s := range sim.Scenarios() {
-					fmt.Fprintf(cmd.OutOrStdout(), "%-19s %-8s %s\n", s.Name, logsOf(&s), s.About)
+					fmt.Fprintf(w, "%-19s %-8s %s\n", s.Name, logsOf(&s), s.About)
 				}
-				return nil
 			}
-			s, err := sim.ScenarioByName(show)
-			if err != nil {
-				return fmt.Errorf("--show: %w", err)
-			}
-			data, err := json.MarshalIndent(s, "", "  ")
-			fmt.Fprintln(cmd.OutOrStdout(), string(data))
-			return err
+			return nil
 		},
 	}
-	cmd.Flags().StringVar(&show, "show", "", "print this scenario as JSON")
+	flags := cmd.Flags()
+	flags.StringVar(&f.show, "show", "", "print this scenario, given by name or as a file")
+	flags.StringVar(&f.format, "format", "json", "format for --show: json or yaml")
+	flags.Uint64Var(&f.seed, "seed", 1, "seed for --show; many scenarios choose their faults and sizes by seed")
+	flags.StringVar(&f.log, "log", "", "log for --show: raft or cas; by default raft, unless the scenario needs cas")
+	flags.BoolVar(&f.faults, "faults", false, "list the faults that a scenario can inject")
+	cmd.MarkFlagsMutuallyExclusive("show", "faults")
 	return cmd
+}
+
+// print prints a scenario as one seed plays it, since a file cannot vary by seed.
+func (f *scenariosFlags) print(w io.Writer) error {
+	s, err := sim.LoadScenario(f.show)
+	if err != nil {
+		return fmt.Errorf("--show: %w", err)
+	}
+	o := sim.Options{Seed: f.seed, Scenario: s}
+	if o.Log, err = logFor(&s, f.log); err != nil {
+		return err
+	}
+	s = o.Played()
+	var data []byte
+	switch f.format {
+	case "json":
+		data, err = json.MarshalIndent(s, "", "  ")
+		data = append(data, '\n')
+	case "yaml":
+		data, err = s.YAML()
+	default:
+		return fmt.Errorf("--format %q: want json or yaml", f.format)
+	}
+	if err == nil {
+		_, err = w.Write(data)
+	}
+	return err
 }

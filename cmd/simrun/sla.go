@@ -1,62 +1,146 @@
 package main
 
 import (
+	"bufio"
 	"fmt"
-	"strconv"
+	"os"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
+
+	"github.com/omnirelay/leadership/adapters/terminal"
 	"github.com/omnirelay/leadership/sim"
 )
 
-// bound is a limit on a measured time, like failover.p99<3s.
-type bound struct {
-	percentile int
-	limit      time.Duration
-	text       string
+// maxSamples is the limit of --samples.
+const maxSamples = 100_000
+
+type slaFlags struct {
+	config        string
+	deployment    sim.Deployment
+	causes, sla   []string
+	samples, jobs int
+	seed          uint64
+	report, out   string
+	trace         bool
 }
 
-func parseBounds(texts []string) ([]bound, error) {
-	var bounds []bound
-	for _, text := range texts {
-		b, err := parseBound(text)
-		if err != nil {
-			return nil, err
-		}
-		bounds = append(bounds, b)
+func newSLACommand() *cobra.Command {
+	var f slaFlags
+	cmd := &cobra.Command{
+		Use:   "sla --config FILE",
+		Short: "Measure how long a scope has no working leader after each kind of fault",
+		Long: `Simulate a cluster with the settings of a leaderd configuration, and inject each kind of fault many times.
+A sample is the time from one fault until every affected scope has had an effect accepted under a higher fencing token.
+The files that the configuration names, such as certificates, are not needed.`,
+		Example: `  simrun sla --config leaderd.yaml --members 200 --scopes 5000 --zones 3 --rtt 2ms --sla 'failover.p99<5s'`,
+		Args:    cobra.NoArgs,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
 	}
-	return bounds, nil
+	flags, d := cmd.Flags(), &f.deployment
+	flags.StringVar(&f.config, "config", "", "leaderd configuration file (required)")
+	flags.IntVar(&d.Members, "members", 0, "number of members, each campaigning for every scope; by default one per node, and at least 3")
+	flags.IntVar(&d.Scopes, "scopes", 0, "number of scopes; by default as many as the configuration declares")
+	flags.IntVar(&d.Zones, "zones", 3, "number of zones over which the nodes and members are spread")
+	flags.DurationVar(&d.RTT, "rtt", time.Millisecond, "round-trip time between zones")
+	flags.DurationVar(&d.Sync, "sync", time.Millisecond, "time of a durable write to a disk or to the external store")
+	flags.StringArrayVar(&f.sla, "sla", nil, "bound that every cause must keep, like 'failover.p99<5s'; may be repeated")
+	flags.StringSliceVar(&f.causes, "cause", nil, "measure only these causes, like leader-killed,zone-lost")
+	flags.IntVar(&f.samples, "samples", 100, "number of faults of each cause")
+	flags.Uint64Var(&f.seed, "seed", 1, fmt.Sprintf("first seed; each seed simulates %d faults", faultsPerSeed))
+	flags.IntVar(&f.jobs, "jobs", defaultJobs(), "number of seeds to run in parallel")
+	flags.StringVar(&f.report, "report", "", reportUsage)
+	flags.StringVar(&f.out, "out", "", "directory for sla.html, which plots the results, and sla.json")
+	flags.BoolVar(&f.trace, "trace", false, "print the full history of each cause's worst seed")
+	return cmd
 }
 
-func parseBound(text string) (bound, error) {
-	wrong := fmt.Errorf("--sla %q: want failover.pNN<DURATION or failover.max<DURATION, like 'failover.p99<3s'", text)
-	what, limit, ok := strings.Cut(text, "<")
-	rank, isFailover := strings.CutPrefix(what, "failover.")
-	if !ok || !isFailover {
-		return bound{}, wrong
+func (f *slaFlags) run(cmd *cobra.Command) error {
+	out, err := newOutput(cmd, f.report)
+	if err != nil {
+		return err
 	}
-	b := bound{percentile: 100, text: text}
-	if rank != "max" {
-		n, err := strconv.Atoi(strings.TrimPrefix(rank, "p"))
-		if err != nil || !strings.HasPrefix(rank, "p") || n < 1 || n > 100 {
-			return bound{}, wrong
+	s, err := f.study(cmd)
+	if err != nil {
+		return err
+	}
+	if err := makeOutDir(f.out); err != nil {
+		return err
+	}
+	progress := terminal.NewProgress(cmd.ErrOrStderr())
+	err = s.measure(f.jobs, func(cause string, done, all int) {
+		if terminal.Live(cmd.ErrOrStderr()) {
+			progress.Tell("simulating %s: %d%% (%d of %d seeds)", cause, 100*done/all, done, all)
 		}
-		b.percentile = n
+	})
+	progress.Done()
+	if err == nil && f.trace {
+		history := bufio.NewWriter(out.text)
+		if err = s.traceWorstSeeds(history); err == nil {
+			err = history.Flush()
+		}
 	}
-	var err error
-	if b.limit, err = time.ParseDuration(limit); err != nil || b.limit <= 0 {
-		return bound{}, wrong
+	if err != nil {
+		return ended(exitHarness, "%v", err)
 	}
-	return b, nil
+	return s.publish(out, f.out)
 }
 
-// brokenBounds tells which bounds the measured times do not keep.
-func brokenBounds(bounds []bound, s *sim.Stats) []string {
-	var broken []string
-	for _, b := range bounds {
-		if got := s.Failover(b.percentile); got >= b.limit {
-			broken = append(broken, fmt.Sprintf("SLA %s is broken: measured %v", b.text, got))
+// study checks the flags, and returns what they ask for.
+func (f *slaFlags) study(cmd *cobra.Command) (*study, error) {
+	switch {
+	case f.config == "":
+		return nil, fmt.Errorf("--config is required: name a leaderd configuration file")
+	case f.samples < 1 || f.samples > maxSamples:
+		return nil, fmt.Errorf("--samples %d: want 1 to %d", f.samples, maxSamples)
+	case f.jobs < 1 || f.jobs > maxJobs:
+		return nil, fmt.Errorf("--jobs %d: want 1 to %d", f.jobs, maxJobs)
+	}
+	bounds, err := parseBounds(f.sla)
+	if err != nil {
+		return nil, err
+	}
+	settings, err := loadSettings(f.config, os.Environ())
+	if err != nil {
+		return nil, ended(exitUsage, "--config: %v", err)
+	}
+	s := &study{deployment: deploymentOf(settings), bounds: bounds, samples: f.samples, seed: f.seed}
+	d := &s.deployment
+	d.Zones, d.RTT, d.Sync = f.deployment.Zones, f.deployment.RTT, f.deployment.Sync
+	if cmd.Flags().Changed("members") {
+		d.Members = f.deployment.Members
+	}
+	if cmd.Flags().Changed("scopes") {
+		d.FastScopes = int(int64(d.FastScopes) * int64(f.deployment.Scopes) / int64(d.Scopes))
+		d.Scopes = f.deployment.Scopes
+	}
+	if err := d.Validate(); err != nil {
+		return nil, err
+	}
+	s.rows, err = f.rows()
+	return s, err
+}
+
+// rows returns an empty row for each cause that is to be measured.
+func (f *slaFlags) rows() (rows []*causeRow, err error) {
+	var names []string
+	for _, c := range sim.Causes() {
+		names = append(names, c.Name)
+		named := slices.Contains(f.causes, c.Name)
+		skipped := c.Name == "zone-lost" && f.deployment.Zones == 1
+		if skipped && named {
+			return nil, fmt.Errorf("--cause zone-lost needs --zones 2 or more")
+		}
+		if named || len(f.causes) == 0 {
+			rows = append(rows, &causeRow{Cause: c, skipped: skipped})
 		}
 	}
-	return broken
+	for _, name := range f.causes {
+		if !slices.Contains(names, name) {
+			return nil, fmt.Errorf("--cause %q: want one of %s", name, strings.Join(names, ", "))
+		}
+	}
+	return rows, nil
 }

@@ -2,8 +2,7 @@ package main
 
 import (
 	"fmt"
-	"io"
-	"strings"
+	"math/rand/v2"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -24,7 +23,11 @@ func newSwarmCommand() *cobra.Command {
 		Short: "Run many seeds in parallel",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			o, bounds, err := world.options()
+			out, err := newOutput(cmd, world.report)
+			if err != nil {
+				return err
+			}
+			o, bounds, err := world.options(cmd)
 			if err != nil {
 				return err
 			}
@@ -32,75 +35,67 @@ func newSwarmCommand() *cobra.Command {
 			switch {
 			case (seeds == "") == (budget == 0):
 				return fmt.Errorf("want either --seeds or --budget")
-			case budget < 0 || jobs < 1:
-				return fmt.Errorf("want a positive --budget and --jobs")
+			case budget < 0 || jobs < 1 || jobs > maxJobs:
+				return fmt.Errorf("want a positive --budget, and 1 to %d --jobs", maxJobs)
 			case seeds != "" && cmd.Flags().Changed("first-seed"):
 				return fmt.Errorf("--first-seed needs --budget; --seeds already names the first seed")
 			case seeds != "":
 				if s.From, s.To, err = parseSeeds(seeds); err != nil {
 					return err
 				}
+			default:
+				if !cmd.Flags().Changed("first-seed") {
+					s.From = 1 + rand.Uint64N(maxFirstSeed)
+				}
+				fmt.Fprintf(out.text, "first-seed=%d\n", s.From)
 			}
-			return swarm(cmd.OutOrStdout(), s, bounds, &world)
+			return swarm(out, s, bounds, &world)
 		},
 	}
 	world.register(cmd)
+	world.registerChecks(cmd)
 	cmd.Flags().StringVar(&seeds, "seeds", "", "seeds to run, A..B")
 	cmd.Flags().DurationVar(&budget, "budget", 0, "run consecutive seeds until this much real time has passed")
-	cmd.Flags().Uint64Var(&first, "first-seed", 1, "seed at which --budget starts")
+	cmd.Flags().Uint64Var(&first, "first-seed", 0, "seed at which --budget starts; by default a random seed, which is printed")
 	cmd.Flags().IntVar(&jobs, "jobs", defaultJobs(), "number of seeds to run in parallel")
 	return cmd
 }
 
-func swarm(w io.Writer, s *sim.Swarm, bounds []bound, world *worldFlags) error {
+// maxFirstSeed keeps a random first seed short enough to read, and exact as a JSON number.
+const maxFirstSeed = 1 << 40
+
+func swarm(out output, s *sim.Swarm, bounds []bound, world *worldFlags) error {
+	w, o := out.text, &s.Options
 	var all []sim.Report
 	s.Done = func(r sim.Report) {
-		if world.report != "" {
+		if out.format != "" {
 			all = append(all, r)
 		}
-		if len(r.Violations) > 0 {
-			fmt.Fprintln(w, lastLine(&r, s.Options.StopAt))
+		if f := findingOf(&r, o.StopAt); f.code != exitPass {
+			fmt.Fprintln(w, lastLine(&r, &f))
 		}
 	}
 	total := s.Run()
 	printStats(w, &total.Stats)
-	code := exitPass
+	var verdict finding
 	for i := range total.Failed {
-		code = worst(code, exitOf(&total.Failed[i]))
+		verdict = gravest(verdict, findingOf(&total.Failed[i], o.StopAt))
 	}
 	if len(total.Failed) > 0 {
-		o := s.Options
-		o.Seed = total.Failed[0].Seed
-		fmt.Fprintln(w, sim.Explain(o))
-		fmt.Fprintln(w, "again:", world.again(o.Seed))
+		fmt.Fprintln(w, o.Replay(&total.Failed[0], nil).Explanation)
+		fmt.Fprintln(w, "again:", world.again(total.Failed[0].Seed))
 	}
-	code = worse(w, code, s, &total, bounds)
-	if err := printReport(w, world.report, all); err != nil {
-		return ended(exitHarness, "%v", err)
+	var missing []string
+	if o.Scenario.Name == "default" { // only the default has every fault
+		missing = total.Stats.Missing(o.Log)
 	}
-	fmt.Fprintf(w, "seeds=%d..%d runs=%d failed=%d simulated=%v wall=%v speed=%.0f\n", s.From, s.From+uint64(total.Runs)-1, total.Runs,
-		len(total.Failed), total.Simulated, total.Wall.Round(time.Millisecond), total.Simulated.Seconds()/total.Wall.Seconds())
-	return ended(code, "")
-}
-
-// worse turns a pass into a failure when a bound is broken, or when the swarm did
-// not reach what it is there to reach. Only the default has every fault.
-func worse(w io.Writer, code int, s *sim.Swarm, total *sim.Total, bounds []bound) int {
-	broken := brokenBounds(bounds, &total.Stats)
-	for _, b := range broken {
-		fmt.Fprintln(w, b)
+	shared := judgeStats(&total.Stats, bounds, missing)
+	printReasons(w, shared)
+	verdict = gravest(verdict, gravest(shared...))
+	if err := out.printRuns(all, o.StopAt, shared); err != nil {
+		return err
 	}
-	if code == exitPass && len(broken) > 0 {
-		code = exitSLA
-	}
-	if s.Options.Scenario.Name != "default" {
-		return code
-	}
-	if missing := total.Stats.Missing(s.Options.Log); len(missing) > 0 {
-		fmt.Fprintln(w, "no seed reached these events:", strings.Join(missing, ", "))
-		if code == exitPass {
-			code = exitUnknown
-		}
-	}
-	return code
+	fmt.Fprintf(w, "seeds=%d..%d runs=%d failed=%d simulated=%v wall=%v speed=%.0f %s\n", s.From, s.From+uint64(total.Runs)-1, total.Runs,
+		len(total.Failed), total.Simulated, total.Wall.Round(time.Millisecond), total.Simulated.Seconds()/total.Wall.Seconds(), verdict.summary())
+	return ended(verdict.code, "")
 }

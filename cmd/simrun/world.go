@@ -14,13 +14,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/omnirelay/leadership/sim"
-	"github.com/omnirelay/leadership/sim/check"
 	"github.com/omnirelay/leadership/sim/plants"
 )
 
-// worldFlags say what is simulated; run and swarm share them.
+// worldFlags say what is simulated; run, swarm, determinism and minimize share them.
 type worldFlags struct {
 	scenario string
+	seed     uint64
 	length   time.Duration
 	log      string
 	plant    string
@@ -30,24 +30,36 @@ type worldFlags struct {
 
 func (f *worldFlags) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	flags.StringVar(&f.scenario, "scenario", "", "scenario name (see simrun scenarios) or JSON file; by default each seed chooses its own faults, and --plant uses the bug's scenario")
+	flags.StringVar(&f.scenario, "scenario", "", "scenario name (see simrun scenarios), or a YAML or JSON file; by default each seed chooses its own faults, and --plant uses the bug's scenario")
 	flags.DurationVar(&f.length, "for", 0, "simulated duration of a run; by default the scenario sets it")
-	flags.StringVar(&f.log, "log", "", "log to simulate: raft (embedded) or cas (external store); by default raft, and --plant uses the bug's log")
+	flags.StringVar(&f.log, "log", "", "log to simulate: raft (embedded) or cas (external store); by default raft, unless the scenario or --plant needs cas")
 	flags.StringVar(&f.plant, "plant", "", "bug to inject (see simrun selftest --list)")
-	flags.StringVar(&f.report, "report", "", "also print a report: json or junit")
-	flags.StringArrayVar(&f.sla, "sla", nil, "bound on a measured time, like 'failover.p99<3s'; may be repeated")
 }
 
-// options turns the flags into what the simulator takes.
-func (f *worldFlags) options() (sim.Options, []bound, error) {
-	var o sim.Options
-	if f.report != "" && f.report != "json" && f.report != "junit" {
-		return o, nil, fmt.Errorf("--report %q: want json or junit", f.report)
+func (f *worldFlags) registerChecks(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.report, "report", "", reportUsage)
+	cmd.Flags().StringArrayVar(&f.sla, "sla", nil, "bound on the failover time, like 'failover.p99<3s'; may be repeated")
+}
+
+func (f *worldFlags) registerSeed(cmd *cobra.Command) {
+	cmd.Flags().Uint64Var(&f.seed, "seed", 1, "random seed; the same seed repeats the same run, and a saved run supplies its own")
+}
+
+// options turns the flags into what the simulator takes. A saved run, and then the injected bug, supply what the flags
+// leave open.
+func (f *worldFlags) options(cmd *cobra.Command) (sim.Options, []bound, error) {
+	o := sim.Options{Seed: f.seed}
+	if f.scenario != "" {
+		saved, err := sim.LoadRun(f.scenario)
+		if err != nil {
+			return o, nil, ended(exitUsage, "--scenario: %v", err)
+		}
+		o.Scenario, f.log, f.plant = saved.Scenario, cmp.Or(f.log, string(saved.Log)), cmp.Or(f.plant, saved.Plant)
+		if !cmd.Flags().Changed("seed") {
+			o.Seed = saved.Seed
+		}
 	}
 	if err := f.setPlant(&o); err != nil {
-		return o, nil, err
-	}
-	if err := f.setLog(&o); err != nil {
 		return o, nil, err
 	}
 	if err := f.setScenario(&o); err != nil {
@@ -55,6 +67,11 @@ func (f *worldFlags) options() (sim.Options, []bound, error) {
 	}
 	bounds, err := parseBounds(f.sla)
 	return o, bounds, err
+}
+
+// saved returns what repeats the run of o.
+func (f *worldFlags) saved(o *sim.Options) *sim.SavedRun {
+	return &sim.SavedRun{Seed: o.Seed, Log: o.Log, Plant: f.plant, Scenario: o.Played()}
 }
 
 // again is the command that repeats one run.
@@ -98,29 +115,31 @@ func (f *worldFlags) setPlant(o *sim.Options) error {
 	return err
 }
 
-func (f *worldFlags) setLog(o *sim.Options) error {
-	if f.log == "" {
-		f.log = string(sim.LogRaft)
+// logFor returns the log that --log names, or else the first that the scenario can be run over.
+func logFor(s *sim.Scenario, name string) (sim.Log, error) {
+	if name == "" {
+		if name = string(sim.LogRaft); s.On(sim.LogRaft) != nil {
+			name = string(sim.LogCAS)
+		}
 	}
-	var err error
-	if o.Log, err = sim.ParseLog(f.log); err != nil {
-		return fmt.Errorf("--log %q: want raft or cas", f.log)
+	log, err := sim.ParseLog(name)
+	if err != nil {
+		return "", fmt.Errorf("--log %q: want raft or cas", name)
 	}
-	return nil
+	return log, s.On(log)
 }
 
-func (f *worldFlags) setScenario(o *sim.Options) error {
-	name := f.scenario
-	if name == "" {
-		name = "default"
+// setScenario chooses the scenario if none was given, the log, and the length.
+func (f *worldFlags) setScenario(o *sim.Options) (err error) {
+	if o.Scenario.Replicas == 0 {
+		if o.Scenario, err = sim.ScenarioByName(cmp.Or(f.scenario, "default")); err != nil {
+			return err
+		}
 	}
-	var err error
-	if o.Scenario, err = sim.LoadScenario(name); err != nil {
-		return fmt.Errorf("--scenario: %w", err)
+	if o.Log, err = logFor(&o.Scenario, f.log); err != nil {
+		return err
 	}
-	if err := o.Scenario.On(o.Log); err != nil {
-		return fmt.Errorf("--scenario: %w", err)
-	}
+	f.log = string(o.Log)
 	if f.length != 0 {
 		if err := o.Scenario.Lengthen(f.length); err != nil {
 			return fmt.Errorf("--for: %w", err)
@@ -129,8 +148,11 @@ func (f *worldFlags) setScenario(o *sim.Options) error {
 	return nil
 }
 
+// maxJobs is the limit of --jobs.
+const maxJobs = 1024
+
 // defaultJobs is how many runs go side by side.
-func defaultJobs() int { return runtime.GOMAXPROCS(0) }
+func defaultJobs() int { return min(runtime.GOMAXPROCS(0), maxJobs) }
 
 // parseSeeds reads A..B.
 func parseSeeds(s string) (from, to uint64, err error) {
@@ -144,38 +166,4 @@ func parseSeeds(s string) (from, to uint64, err error) {
 		}
 	}
 	return 0, 0, fmt.Errorf("--seeds %q: want A..B with A <= B, like 1..100", s)
-}
-
-// named picks the violation that a report is about: of the property that was
-// looked for, or else the first.
-func named(r *sim.Report, looked []check.Property) check.Violation {
-	if v, ok := r.Violated(looked); ok {
-		return v
-	}
-	return r.Violations[0]
-}
-
-// exitOf is the exit code of a run: a broken safety property outweighs liveness,
-// and that what could not be decided.
-func exitOf(r *sim.Report) int {
-	code := exitPass
-	for _, v := range r.Violations {
-		switch {
-		case v.Unknown:
-			code = worst(code, exitUnknown)
-		case v.Property.Liveness():
-			code = worst(code, exitLiveness)
-		default:
-			code = exitSafety
-		}
-	}
-	return code
-}
-
-// worst is the graver of two exit codes of runs.
-func worst(a, b int) int {
-	if a == exitPass || b != exitPass && b < a {
-		return b
-	}
-	return a
 }

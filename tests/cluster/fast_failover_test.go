@@ -32,6 +32,9 @@ type memberOptions struct {
 	TLS         transport.Files
 	Prefer      transport.Preference
 	Scopes      []string
+
+	TTL           time.Duration // 0: the default
+	OnlyEndpoints bool
 }
 
 // serveMember leads until it is told to end, and returns the exit code.
@@ -41,7 +44,8 @@ func serveMember(text string) int {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
-	m, err := client.New(client.Options{MemberID: o.ID, Cluster: o.Cluster, Endpoints: o.Endpoints, TLS: o.TLS, Prefer: o.Prefer})
+	m, err := client.New(client.Options{MemberID: o.ID, Cluster: o.Cluster, Endpoints: o.Endpoints, TLS: o.TLS, Prefer: o.Prefer,
+		TTL: o.TTL, OnlyEndpoints: o.OnlyEndpoints})
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1

@@ -1,0 +1,243 @@
+package cluster_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"net"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/tests/cluster/harness"
+)
+
+const predictedTTL = 5 * time.Second
+
+var predictedCauses = []string{"leader-killed", "leader-paused", "leader-isolated"}
+
+// TestSimrunPredictsRealFailovers kills, pauses and isolates real leaders, and times each fault until a guarded
+// resource accepts an effect of the successor. The medians must be within 15 % of what simrun sla predicts from the
+// same configuration. With -short, one leader of each kind must only be in the right order of magnitude.
+//
+// A busy machine can spoil a round, but a wrong prediction fails every round, so the test takes the first that agrees.
+func TestSimrunPredictsRealFailovers(t *testing.T) {
+	t.Parallel()
+	leaders, rounds := 5, 4
+	agrees := func(got, predicted time.Duration) bool { return math.Abs(float64(predicted)/float64(got)-1) <= 0.15 }
+	if testing.Short() {
+		leaders = 1
+		agrees = func(got, predicted time.Duration) bool { return got > predicted/2 && got < harness.Within(predicted) }
+	}
+	c := harness.New(t, harness.Options{Settings: fmt.Sprintf(`leaseDuration: %v
+maxElectionWindow: 10s
+rebalanceInterval: "off"
+access:
+  grants:
+    - {match: "spiffe://cluster-test/member/*", scopes: ["job/*"]}
+`, predictedTTL)})
+	predicted := predictMedians(t, c.Nodes[0].Config)
+	for round := range rounds {
+		gaps, wrong := measureFailovers(t, c, round, leaders), 0
+		for _, cause := range predictedCauses {
+			t.Logf("FIGURE %s: predicted p50=%v, measured %s", cause, predicted[cause], distribution(gaps[cause]))
+			if !agrees(slices.Sorted(slices.Values(gaps[cause]))[leaders/2], predicted[cause]) {
+				wrong++
+			}
+		}
+		if wrong == 0 {
+			return
+		}
+	}
+	t.Errorf("the predictions disagree with the real processes in all %d rounds", rounds)
+}
+
+func predictMedians(t *testing.T, config string) map[string]time.Duration {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), "go", "run", "../../cmd/simrun", "sla", "--config", config, "--report", "json",
+		"--scopes", "3", "--zones", "1", "--rtt", "200us", "--samples", "30", "--cause", strings.Join(predictedCauses, ","))
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	var report struct {
+		Causes []struct {
+			Cause string
+			P50Ms float64
+		}
+	}
+	if err = errors.Join(err, json.Unmarshal(out, &report)); err != nil {
+		t.Fatalf("simrun sla: %v\n%s", err, &stderr)
+	}
+	medians := map[string]time.Duration{}
+	for _, c := range report.Causes {
+		medians[c.Cause] = time.Duration(c.P50Ms) * time.Millisecond
+	}
+	return medians
+}
+
+// victim is a process that leads one scope until its fault hits it.
+type victim struct {
+	cause, scope string
+	process      *harness.Process
+	isolated     atomic.Bool
+	hitAt        time.Time
+}
+
+// measureFailovers hits a number of leaders with each cause, and returns the gaps by cause.
+func measureFailovers(t *testing.T, c *harness.Cluster, round, leaders int) map[string][]time.Duration {
+	t.Helper()
+	var victims []*victim
+	for i := range leaders {
+		for _, cause := range predictedCauses {
+			victims = append(victims, startVictim(t, c, cause, fmt.Sprintf("%s-%d-%d", cause, round, i)))
+			defer victims[len(victims)-1].process.Kill()
+		}
+	}
+	resource, byScope := harness.StartResource(t), map[string]*victim{}
+	for _, v := range victims {
+		byScope[v.scope] = v
+		harness.Await(t, 20*time.Second, "a leader of "+v.scope, func() error {
+			all, err := c.Nodes[0].Leaders()
+			if token := all.ByScope[v.scope]; err != nil || token.FenceToken == 0 {
+				return errors.Join(err, errors.New("it has none"))
+			}
+			return nil
+		})
+	}
+	gained, stop := startSuccessor(t, c, fmt.Sprint("successor-", round), victims)
+	defer stop()
+
+	// The faults are spread over one keepalive interval, as the simulated ones are.
+	pace := time.NewTicker(core.KeepaliveInterval(predictedTTL) / time.Duration(len(victims)))
+	defer pace.Stop()
+	for _, v := range victims {
+		<-pace.C
+		v.hit()
+	}
+	gaps, overdue := map[string][]time.Duration{}, time.After(harness.Within(4*predictedTTL))
+	for len(byScope) > 0 {
+		select {
+		case token := <-gained:
+			if v := byScope[token.Scope]; v != nil && resource.Act(harness.Effect{Scope: token.Scope, Fence: token.Fence}) == "" {
+				gaps[v.cause] = append(gaps[v.cause], time.Since(v.hitAt))
+				delete(byScope, token.Scope)
+			}
+		case <-overdue:
+			t.Fatalf("%d scopes got no successor", len(byScope))
+		}
+	}
+	return gaps
+}
+
+func (v *victim) hit() {
+	v.hitAt = time.Now()
+	switch v.cause {
+	case "leader-killed":
+		v.process.Signal(syscall.SIGKILL)
+	case "leader-paused":
+		v.process.Signal(syscall.SIGSTOP)
+	default:
+		v.isolated.Store(true)
+	}
+}
+
+func startVictim(t *testing.T, c *harness.Cluster, cause, id string) *victim {
+	t.Helper()
+	v := &victim{cause: cause, scope: "job/" + id}
+	text, err := json.Marshal(memberOptions{
+		ID: id, Cluster: c.Authority.Cluster(), TLS: memberFiles(t, c, id), Scopes: []string{v.scope}, TTL: predictedTTL,
+		Endpoints: []string{v.proxy(t, c.Nodes[0].GRPC)}, OnlyEndpoints: true, Prefer: transport.OnlyHTTP2,
+	})
+	self, selfErr := os.Executable()
+	if err = errors.Join(err, selfErr); err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.Command(self)
+	cmd.Env = append(os.Environ(), memberEnv+"="+string(text))
+	v.process = harness.Start(t, cmd)
+	return v
+}
+
+// proxy forwards TCP connections to a node. Once the victim is isolated, it drops all data and closes nothing.
+func (v *victim) proxy(t *testing.T, node string) (address string) {
+	t.Helper()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { listener.Close() })
+	forward := func(to, from net.Conn) {
+		context.AfterFunc(t.Context(), func() { to.Close() })
+		_, _ = io.Copy(droppingWriter{to, &v.isolated}, from) // it ends when either side does
+		if !v.isolated.Load() {
+			to.Close()
+		}
+	}
+	go func() {
+		for in, err := listener.Accept(); err == nil; in, err = listener.Accept() {
+			out, err := net.Dial("tcp", node)
+			if err != nil {
+				in.Close()
+				continue
+			}
+			go forward(in, out)
+			go forward(out, in)
+		}
+	}()
+	return listener.Addr().String()
+}
+
+type droppingWriter struct {
+	io.Writer
+	drop *atomic.Bool
+}
+
+func (w droppingWriter) Write(p []byte) (int, error) {
+	if w.drop.Load() {
+		return len(p), nil
+	}
+	return w.Writer.Write(p)
+}
+
+// startSuccessor campaigns for the scopes of all victims, and returns the tokens that it gains.
+func startSuccessor(t *testing.T, c *harness.Cluster, id string, victims []*victim) (_ <-chan client.Token, stop func()) {
+	t.Helper()
+	m, err := client.New(client.Options{MemberID: id, Cluster: c.Authority.Cluster(), Endpoints: []string{c.Nodes[1].GRPC},
+		TLS: memberFiles(t, c, id), TTL: predictedTTL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var scopes []client.Scope
+	for _, v := range victims {
+		scopes = append(scopes, client.Scope{ID: v.scope})
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	gained, done := make(chan client.Token), make(chan error, 1)
+	go func() {
+		done <- m.Run(ctx, scopes, func(ctx context.Context, token client.Token) error {
+			select {
+			case gained <- token:
+				<-ctx.Done()
+			case <-ctx.Done():
+			}
+			return nil
+		})
+	}()
+	return gained, func() {
+		cancel()
+		if err := errors.Join(<-done, m.Close()); err != nil {
+			t.Logf("%s: %v", id, err)
+		}
+	}
+}
