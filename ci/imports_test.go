@@ -158,7 +158,7 @@ var rooms = []room{
 	{path: "adapters/storeserver", may: []string{"adapters/spawn", "adapters/disk"},
 		why: "starts programs of others, and knows as little of us as they do"},
 
-	{path: "adapters/node", may: []string{"core", "core/logpb", "core/registry", "core/lease", "core/store", "core/log", "core/replica", "wire", "adapters/*", "internal/*"},
+	{path: "adapters/node", may: []string{"core", "core/logpb", "core/registry", "core/lease", "core/store", "core/log", "core/replica", "wire", "adapters/*", "adapters/internal/*", "internal/*"},
 		tests: []string{"core/coretest"},
 		why:   "a program that embeds a node with the raft log links no store client"},
 	{path: "adapters/node/allstores", may: []string{"core/store", "adapters/config", "adapters/node", "adapters/stores", "adapters/stores/*", "internal/nodeconfig"},

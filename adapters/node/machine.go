@@ -18,8 +18,10 @@ type realMachine struct{}
 
 func (realMachine) Check(c *config.Config) error { return checkFiles(c) }
 
-func (realMachine) OpenLog(c *config.Config, _ *slog.Logger) (nodeenv.Log, log.Boot, error) {
-	l, boot, err := raftlog.Open(nodeconfig.LogOptions(c, c.DataDir))
+func (realMachine) OpenLog(c *config.Config, logger *slog.Logger) (nodeenv.Log, log.Boot, error) {
+	o := nodeconfig.LogOptions(c, c.DataDir)
+	o.Logger = logger
+	l, boot, err := raftlog.Open(o)
 	if err != nil {
 		return nil, boot, err
 	}

@@ -148,6 +148,7 @@ func (n *Node) openPeers() (err error) {
 func (n *Node) start() {
 	ctx, cancel := context.WithCancel(context.Background())
 	n.cancel = cancel
+	n.startAuditFile(ctx)
 	n.running.Go(func() { n.peers.Serve(n.peerListener.TCP, n.limits()) })
 	n.run(func() error { return n.host.Run(ctx) })
 	if n.store != nil {
