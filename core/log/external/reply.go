@@ -303,7 +303,10 @@ func (l *Log) fetched(s *storeSlot, reply *store.Reply) {
 	maps.Copy(l.attested, reply.Attested)
 	l.fetchedTo = place{index: reply.Lead.GetLast(), chain: reply.Lead.GetChain()}
 	l.publishedTo(reply.Published)
-	if !l.extend(s, reply) {
+	whole := l.extend(s, reply)
+	// The entries before a flaw in the reply are applied, so the mark must cover them too.
+	l.verified = l.verified || l.end.index >= l.floor.index
+	if !whole {
 		return
 	}
 	if l.end.index < reply.Lead.GetLast() {
@@ -312,7 +315,6 @@ func (l *Log) fetched(s *storeSlot, reply *store.Reply) {
 	if !l.read && l.end.index >= reply.Lead.GetLast() {
 		l.read, l.bootTerm = true, reply.Lead.GetTerm()
 	}
-	l.verified = l.verified || l.end.index >= l.floor.index
 	l.loss, l.lostAt, l.closing = "", nil, false // what looked like a loss was an answer of another server
 	l.findTrouble()
 	l.scheduleCampaign()
