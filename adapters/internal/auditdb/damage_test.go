@@ -95,10 +95,10 @@ func TestADamagedTreeLosesNothing(t *testing.T) {
 	good := image(t, all[:2000])
 	tr, err := readTree(bytes.NewReader(good))
 	must(t, err)
-	root, err := tr.node(tr.root)
+	root, err := tr.node(tr.root, nil)
 	must(t, err)
 	branch := native.Uint64(root.entries[0].value)
-	blocks, err := tr.node(branch)
+	blocks, err := tr.node(branch, nil)
 	if err != nil || blocks.leaf {
 		t.Fatalf("the blocks have no branch page: %v", err)
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"io"
+	"slices"
 	"sort"
 )
 
@@ -73,21 +74,21 @@ func readTree(file io.ReaderAt) (tree, error) {
 	return newest, nil
 }
 
-// page returns a page with its overflow pages.
-func (t tree) page(id, maxPages uint64) ([]byte, error) {
+// page returns a page with its overflow pages. It reuses the memory of buffer if that is large enough.
+func (t tree) page(id, maxPages uint64, buffer []byte) ([]byte, error) {
 	if id < 2 || id >= t.pages {
 		return nil, damagef("page %d is outside the file", id)
 	}
-	var header [pageHeader]byte
-	if _, err := t.file.ReadAt(header[:], int64(id)*pageSize); err != nil {
+	data := slices.Grow(buffer[:0], pageSize)[:pageSize]
+	if _, err := t.file.ReadAt(data, int64(id)*pageSize); err != nil {
 		return nil, damagef("page %d: %w", id, err)
 	}
-	n := uint64(native.Uint32(header[12:])) + 1
-	if native.Uint64(header[:]) != id || n > min(maxPages, t.pages-id) {
+	n := uint64(native.Uint32(data[12:])) + 1
+	if native.Uint64(data) != id || n > min(maxPages, t.pages-id) {
 		return nil, damagef("page %d has an invalid header", id)
 	}
-	data := make([]byte, n*pageSize)
-	if _, err := t.file.ReadAt(data, int64(id)*pageSize); err != nil {
+	data = slices.Grow(data, int(n-1)*pageSize)[:n*pageSize]
+	if _, err := t.file.ReadAt(data[pageSize:], int64(id+1)*pageSize); err != nil {
 		return nil, damagef("page %d: %w", id, err)
 	}
 	return data, nil
@@ -97,6 +98,7 @@ func (t tree) page(id, maxPages uint64) ([]byte, error) {
 type node struct {
 	leaf    bool
 	entries []entry
+	data    []byte // the pages that the entries point into
 }
 
 type entry struct {
@@ -105,8 +107,8 @@ type entry struct {
 	bucket     bool   // in a leaf: the value describes a bucket
 }
 
-func (t tree) node(id uint64) (node, error) {
-	data, err := t.page(id, maxNodePages)
+func (t tree) node(id uint64, buffer []byte) (node, error) {
+	data, err := t.page(id, maxNodePages, buffer)
 	if err != nil {
 		return node{}, err
 	}
@@ -114,6 +116,7 @@ func (t tree) node(id uint64) (node, error) {
 	if size == 0 || len(data)-size >= pageSize {
 		return node{}, damagef("page %d is not a valid branch or leaf", id)
 	}
+	n.data = data
 	return n, nil
 }
 
@@ -154,9 +157,9 @@ func (n node) floor(key []byte) int {
 }
 
 // child reads the node below entry i of a branch at some depth.
-func (t tree) child(n node, i, depth int) (node, error) {
+func (t tree) child(n node, i, depth int, buffer []byte) (node, error) {
 	id := n.entries[i].child
-	c, err := t.node(id)
+	c, err := t.node(id, buffer)
 	if err == nil && (depth >= maxDepth || len(c.entries) == 0 || !bytes.Equal(c.entries[0].key, n.entries[i].key) ||
 		i+1 < len(n.entries) && bytes.Compare(c.entries[len(c.entries)-1].key, n.entries[i+1].key) >= 0) {
 		err = damagef("page %d does not belong to its parent", id)
@@ -166,7 +169,7 @@ func (t tree) child(n node, i, depth int) (node, error) {
 
 // bucket returns the root node of a bucket.
 func (t tree) bucket(name string) (node, error) {
-	root, err := t.node(t.root)
+	root, err := t.node(t.root, nil)
 	if err != nil {
 		return node{}, err
 	}
@@ -175,7 +178,7 @@ func (t tree) bucket(name string) (node, error) {
 			continue
 		}
 		if id := native.Uint64(e.value); id != 0 && len(e.value) == bucketHeader {
-			return t.node(id)
+			return t.node(id, nil)
 		} else if n, size := parseNode(e.value[bucketHeader:]); id == 0 && n.leaf && size == len(e.value)-bucketHeader {
 			return n, nil
 		}
@@ -187,7 +190,7 @@ func (t tree) bucket(name string) (node, error) {
 var errStop = errors.New("stop")
 
 // scan visits the entries of a bucket in order. It starts at the last entry whose key is at most from, or else at
-// the first entry. If visit returns errStop, scan returns nil.
+// the first entry. An entry is valid until scan moves on to the next one. If visit returns errStop, scan returns nil.
 func (t tree) scan(bucket string, from []byte, backwards bool, visit func(entry) error) error {
 	step := 1
 	if backwards {
@@ -195,11 +198,11 @@ func (t tree) scan(bucket string, from []byte, backwards bool, visit func(entry)
 	}
 	var descend func(n node, depth int) error
 	descend = func(n node, depth int) (err error) {
+		var c node
 		for i := n.floor(from); err == nil && i >= 0 && i < len(n.entries); i += step {
-			var c node
 			if n.leaf {
 				err = visit(n.entries[i])
-			} else if c, err = t.child(n, i, depth); err == nil {
+			} else if c, err = t.child(n, i, depth, c.data); err == nil {
 				err = descend(c, depth+1)
 			}
 		}
@@ -238,7 +241,7 @@ func (t tree) checkRange(bucket string, low, high []byte, wide bool) error {
 	var descend func(n node, depth int) error
 	descend = func(n node, depth int) error {
 		for i := max(0, n.floor(low)-margin); !n.leaf && i <= min(n.floor(high)+margin, len(n.entries)-1); i++ {
-			c, err := t.child(n, i, depth)
+			c, err := t.child(n, i, depth, nil)
 			if err == nil {
 				err = descend(c, depth+1)
 			}
@@ -257,7 +260,7 @@ func (t tree) checkRange(bucket string, low, high []byte, wide bool) error {
 
 // usedBytes checks the list of free pages, and returns the size of all other pages.
 func (t tree) usedBytes() (int64, error) {
-	data, err := t.page(t.freelist, t.pages*8/pageSize+2)
+	data, err := t.page(t.freelist, t.pages*8/pageSize+2, nil)
 	if err != nil {
 		return 0, err
 	}

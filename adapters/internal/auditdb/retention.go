@@ -138,7 +138,7 @@ func (d *DB) Shed() bool {
 		if err != nil || room <= 0 {
 			return errStop
 		}
-		b.body, b.terms = slices.Clone(b.body), slices.Clone(b.terms)
+		b.body, b.terms = slices.Clone(b.body), slices.Clone(b.terms) // they point into whole pages
 		keep, room = append(keep, b), room-int64(s.size+len(s.terms))
 		return nil
 	})

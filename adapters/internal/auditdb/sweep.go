@@ -13,6 +13,7 @@ import (
 type sweep struct {
 	tree   tree
 	blocks []location // in ascending order
+	buffer []byte
 }
 
 type location struct {
@@ -22,7 +23,7 @@ type location struct {
 
 // sweepFile looks at every page of a file. It skips blocks that start before the record from.
 func sweepFile(file *os.File, from uint64) sweep {
-	s := sweep{tree: tree{file: file}}
+	s := sweep{tree: tree{file: file}, buffer: make([]byte, blockBytes)}
 	if info, err := file.Stat(); err == nil {
 		s.tree.pages = uint64(info.Size()) / pageSize
 	}
@@ -37,9 +38,9 @@ func sweepFile(file *os.File, from uint64) sweep {
 	return s
 }
 
-// blocksIn returns the blocks in a page, if it is a valid leaf.
+// blocksIn returns the blocks in a page, if it is a valid leaf. They are valid until the next call.
 func (s sweep) blocksIn(page uint64) (blocks []entry) {
-	n, _ := s.tree.node(page) // most pages are not the start of a node
+	n, _ := s.tree.node(page, s.buffer) // most pages are not the start of a node
 	entries := n.entries
 	for _, e := range n.entries {
 		if e.bucket && string(e.key) == blocksBucket && len(e.value) > bucketHeader { // a small bucket is stored inline
