@@ -1,6 +1,8 @@
 // Command embed runs the leadership service inside another program: one node, one
 // member, one resource that guards itself. It ends by itself and fails loudly when
 // something it shows does not hold.
+//
+// It uses package host, without a network. To embed a whole node, see examples/service.
 package main
 
 import (
