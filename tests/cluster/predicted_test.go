@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"math"
 	"net"
 	"os"
@@ -214,7 +215,7 @@ func (w droppingWriter) Write(p []byte) (int, error) {
 func startSuccessor(t *testing.T, c *harness.Cluster, id string, victims []*victim) (_ <-chan client.Token, stop func()) {
 	t.Helper()
 	m, err := client.New(client.Options{MemberID: id, Cluster: c.Authority.Cluster(), Endpoints: []string{c.Nodes[1].GRPC},
-		TLS: memberFiles(t, c, id), TTL: predictedTTL})
+		TLS: memberFiles(t, c, id), TTL: predictedTTL, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
