@@ -142,7 +142,7 @@ func (r *slaRun) slowDisk() func() {
 	r.busy++
 	r.w.after(max(slowFor, r.LeaseDuration), func() {
 		setSync(r.Sync)
-		r.busy--
+		r.partEnded()
 	})
 	return func() {}
 }
@@ -165,7 +165,7 @@ func (r *slaRun) restartNext() func() {
 		node.kill()
 		r.w.after(restartTakes, func() {
 			node.boot()
-			r.busy--
+			r.partEnded()
 		})
 	}
 	exit()

@@ -23,6 +23,8 @@ type slaRun struct {
 	accepted map[string]uint64    // by scope: the highest fence under which an effect was accepted
 	injected int
 	deposed  int
+	// changedAt is when the latest fault began, or ended by itself. Every member must renew its lease after that.
+	changedAt int64
 
 	// The state of the current fault.
 	victims map[*member]bool
@@ -158,8 +160,7 @@ func (r *slaRun) renewedSince(at int64) bool {
 // settle waits until all nodes are ready and every scope has a working leader, and then for a random time, so that
 // faults hit at any point between two keepalives and two heartbeats.
 func (r *slaRun) settle() bool {
-	since := r.w.now
-	healthy := func() bool { return r.renewedSince(since) && r.nodesReady() && r.allLed() }
+	healthy := func() bool { return r.renewedSince(r.changedAt) && r.nodesReady() && r.allLed() }
 	for range 10 {
 		if !r.await(healthy) {
 			return false
@@ -192,6 +193,7 @@ func (r *slaRun) allLed() bool {
 // other members have renewed their leases despite it. It is then repaired.
 func (r *slaRun) inject(c *slaCause) (gap time.Duration, ended bool) {
 	began := r.w.now
+	r.changedAt = began
 	r.victims, r.waiting = map[*member]bool{}, map[string]uint64{}
 	r.w.tracef("", "fault: %s", c.Name)
 	repair := c.inject(r)
@@ -213,6 +215,9 @@ func (r *slaRun) inject(c *slaCause) (gap time.Duration, ended bool) {
 	repair()
 	return gap, true
 }
+
+// partEnded is called when a part of the fault has ended by itself.
+func (r *slaRun) partEnded() { r.busy, r.changedAt = r.busy-1, r.w.now }
 
 func (r *slaRun) anyScope() string { return r.w.scenario.scopeName(r.rng.IntN(r.Scopes)) }
 

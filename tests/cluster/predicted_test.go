@@ -179,17 +179,17 @@ func (v *victim) proxy(t *testing.T, node string) (address string) {
 	}
 	t.Cleanup(func() { listener.Close() })
 	forward := func(to, from net.Conn) {
-		context.AfterFunc(t.Context(), func() { to.Close() })
+		context.AfterFunc(t.Context(), func() { _ = to.Close() })
 		_, _ = io.Copy(droppingWriter{to, &v.isolated}, from) // it ends when either side does
 		if !v.isolated.Load() {
-			to.Close()
+			_ = to.Close()
 		}
 	}
 	go func() {
 		for in, err := listener.Accept(); err == nil; in, err = listener.Accept() {
 			out, err := net.Dial("tcp", node)
 			if err != nil {
-				in.Close()
+				_ = in.Close()
 				continue
 			}
 			go forward(in, out)

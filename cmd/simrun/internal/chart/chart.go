@@ -50,7 +50,7 @@ func (a axis) ticks() (marks []mark) {
 			step *= 2
 		}
 	}
-	for t := (a.from + step - 1) / step * step; t <= a.to; t += step {
+	for t := (a.from + step - 1).Truncate(step); t <= a.to; t += step {
 		marks = append(marks, mark{a.x(t), t.String()})
 	}
 	return marks
