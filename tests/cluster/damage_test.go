@@ -106,12 +106,21 @@ func TestAVerdictSurvivesARestart(t *testing.T) {
 	if err := os.CopyFS(older, os.DirFS(restored.DataDir)); err != nil {
 		t.Fatal(err)
 	}
+	behind.Kill()
 	restored.Start()
+	harness.Await(t, 15*time.Second, restored.ID+" as registrar", func() error {
+		if restored.IsRegistrar() {
+			return nil
+		}
+		_, err := witness.Change("/control/registrar/move", map[string]any{"to": restored.ID})
+		return errors.Join(errors.New("it is not the registrar yet"), err)
+	})
 	commitWithout(t, c, behind, "pay/run")
-	restored.Kill()
+	killAll(c)
 	if err := errors.Join(os.RemoveAll(restored.DataDir), os.CopyFS(restored.DataDir, os.DirFS(older))); err != nil {
 		t.Fatal(err)
 	}
+	witness.Start() // only its disk remembers the later term
 
 	halts := func(says string) {
 		t.Helper()
@@ -124,7 +133,7 @@ func TestAVerdictSurvivesARestart(t *testing.T) {
 			t.Errorf("want %q and no session, got: %s", says, restored.LogTail(10))
 		}
 	}
-	halts("this node has lost its log")
+	halts("its data directory was restored from an older copy")
 	witness.Kill()
 	behind.Start()
 	halts("halted in an earlier run: this node has lost its log")
