@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"reflect"
 	"slices"
 	"sync"
@@ -15,6 +14,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/backoff"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -265,13 +265,12 @@ func (g *Guard) Seed(ctx context.Context) error {
 	if g.o.Seeder == nil {
 		return errors.New("fence: Options.Seeder is missing")
 	}
-	var retry backoff
-	for {
+	for failures := 1; ; failures++ {
 		err := g.seedOnce(ctx)
 		if err == nil {
 			return nil
 		}
-		if !retry.wait(ctx) {
+		if !backoff.Sleep(ctx, retryPause(failures)) {
 			return fmt.Errorf("fence: not seeded: %w: %w", ctx.Err(), err)
 		}
 	}
@@ -279,11 +278,11 @@ func (g *Guard) Seed(ctx context.Context) error {
 
 // seeding is the state of Options.Seeder, under the guard's lock.
 type seeding struct {
-	named   map[string]bool // the scopes of all answers; nil before the first
-	running bool
-	failed  error
-	next    time.Time // when it may run again
-	retry   backoff
+	named    map[string]bool // the scopes of all answers; nil before the first
+	running  bool
+	failed   error
+	next     time.Time // when it may run again
+	failures int
 }
 
 // seeded returns nil if the guard knows enough about the scope. Otherwise it starts the Seeder.
@@ -298,10 +297,10 @@ func (g *Guard) seeded(scope string) error {
 			err := g.seedOnce(context.Background())
 			g.mu.Lock()
 			defer g.mu.Unlock()
-			if err == nil {
-				s.retry = 0
+			if s.failures++; err == nil {
+				s.failures = 1
 			}
-			s.running, s.failed, s.next = false, err, time.Now().Add(s.retry.next())
+			s.running, s.failed, s.next = false, err, time.Now().Add(retryPause(s.failures))
 		}()
 	}
 	return &NotReadyError{Reason: fmt.Sprintf("the registry has not reported a leader of %q yet", scope), RetryAfter: max(comeBack, time.Until(s.next)), Why: s.failed}
@@ -358,23 +357,9 @@ func (g *Guard) learn(l Leaders) error {
 	return nil
 }
 
-// backoff doubles from 200 ms to 5 s, with jitter.
-type backoff time.Duration
-
-func (b *backoff) next() time.Duration {
-	d := min(max(2*time.Duration(*b), 200*time.Millisecond), 5*time.Second)
-	*b = backoff(d)
-	return d/2 + rand.N(d/2+1)
-}
-
-// wait returns false if ctx ends first.
-func (b *backoff) wait(ctx context.Context) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(b.next()):
-		return true
-	}
+// retryPause returns the pause after a number of consecutive failures.
+func retryPause(failures int) time.Duration {
+	return backoff.Jitter(backoff.Policy{First: 200 * time.Millisecond, Max: 5 * time.Second}.Delay(failures))
 }
 
 // Subscriber opens event streams. A [controlpb.LeadershipControlServiceClient] implements it.
@@ -390,7 +375,7 @@ type Subscriber interface {
 // Deprecated: Pass the events of the client SDK to [Guard.Observe].
 func (g *Guard) Follow(ctx context.Context, from Subscriber) error {
 	var last *controlpb.LeadershipEvent // the last one with a cursor
-	var retry backoff
+	failures := 0
 	follow := func() error {
 		ctx, cancel := context.WithCancel(ctx) // ends the stream
 		defer cancel()
@@ -398,7 +383,7 @@ func (g *Guard) Follow(ctx context.Context, from Subscriber) error {
 		for err == nil {
 			var e *controlpb.LeadershipEvent
 			if e, err = stream.Recv(); err == nil {
-				retry = 0
+				failures = 0
 				g.observeEvent(e)
 				if e.GetRevision() != 0 {
 					last = e
@@ -411,7 +396,7 @@ func (g *Guard) Follow(ctx context.Context, from Subscriber) error {
 		if err := follow(); ctx.Err() == nil {
 			g.o.Logger.Info("the event stream of the fencing guard ended; subscribing again", "error", err)
 		}
-		if !retry.wait(ctx) {
+		if failures++; !backoff.Sleep(ctx, retryPause(failures)) {
 			return ctx.Err()
 		}
 	}
