@@ -15,7 +15,8 @@ func newBackupCommand() *cobra.Command {
 		Use:   "backup --config FILE BACKUP",
 		Short: "Back up the registry to a file, from any store",
 		Long: `Writes a consistent copy of the registry to the file BACKUP: scopes, fencing tokens, nodes and audit trail. The
-nodes may be running or stopped. An older backup at that path is replaced; any other file is refused.
+nodes may be running or stopped. An older backup at that path is replaced; a newer backup or any other file is
+refused. Audit records that are missing or damaged are reported and left out.
 
 FILE is a node's configuration. With registry.store raft, the log is read from that node's data directory,
 and may lack the newest entries. If several nodes' directories are on this machine, repeat --config for each,

@@ -225,30 +225,32 @@ func TestATrailInParts(t *testing.T) {
 	}
 }
 
-// Nobody at hand has the records between those of a node that stopped early and those of one that joined late.
+// A trail that is trimmed or has a gap is backed up and restored as it is. The backup that is replaced fills gaps.
 func TestATrailWithAGap(t *testing.T) {
-	h, configs := newHistory(t, 20), raftConfigs(t.TempDir())[:2]
-	early, _, err := raftlog.Open(nodeconfig.LogOptions(configs[0], configs[0].DataDir))
+	h := newHistory(t, 20)
+	state := h.last.Snapshot()
+	state.History = state.History[100:]
+	g, err := registry.Restore(proto.CloneOf(state), 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, path := newModelStore("server-a"), filepath.Join(t.TempDir(), "registry.backup")
-	lacks := len(h.records) - 4
-	h.writeStoreFrom(t, s, lacks)
-	if err := errors.Join(early.Persist(raftBatch(h.entries[:len(h.entries)-15], h.records)), early.Close(),
-		backUpModel(t.Context(), s, path), Restore(t.Context(), io.Discard, configs[1:], path, 0)); err != nil {
+	read := &standingLog{registry: g, trails: []trailReader{pagesOf(slices.Concat(h.records[9:20], h.records[30:]))}}
+	const gap = "10 records, starting with record 21, are missing"
+	var out strings.Builder
+	if err := backUp(t.Context(), &out, read, "nodes", backedUp(t, h, false)); err != nil || strings.Contains(out.String(), gap) || !strings.Contains(out.String(), " records, 10 to ") {
+		t.Errorf("onto a backup that has the gap's records: %v: %s", err, &out)
+	}
+	path, s, node := filepath.Join(t.TempDir(), "registry.backup"), newModelStore("server-b"), raftConfigs(t.TempDir())[:1]
+	if err := backUp(t.Context(), &out, read, "nodes", path); err != nil || !strings.Contains(out.String(), gap) {
+		t.Fatalf("%v: %s", err, &out)
+	}
+	_, err = restoreInto(t.Context(), s, storeConfig("b:1"), path, 0)
+	if err := errors.Join(err, Restore(t.Context(), io.Discard, node, path, 0)); err != nil {
 		t.Fatal(err)
 	}
-	if out := backUpTelling(t, configs, path); !strings.Contains(out, fmt.Sprintf("Audit record %d is unavailable", lacks)) || !strings.Contains(out, fmt.Sprintf(" records, %d to ", lacks+1)) {
-		t.Error(out)
-	}
-	if err := Restore(t.Context(), io.Discard, raftConfigs(t.TempDir()), path, 0); err != nil {
-		t.Error(err)
-	}
-	whole := backedUp(t, h, false)
-	err = readRegistry(t.Context(), configs, func(read *standingLog) error { return backUp(t.Context(), io.Discard, read, "nodes", whole) })
-	if err == nil || !strings.Contains(err.Error(), "would lack records") {
-		t.Errorf("over a backup that has the records before the gap: %v", err)
+	inStore, err := (&trail{page: trailOf(s), newest: h.records[len(h.records)-1:]}).each(t.Context(), func([]*core.Record) error { return nil })
+	if inNode := backUpTelling(t, node, path); err != nil || inStore.first != 10 || inStore.missing != 10 || !strings.Contains(inNode, gap) {
+		t.Errorf("the store has %v, %v; the node has %s", inStore, err, inNode)
 	}
 }
 
@@ -285,9 +287,9 @@ func TestManyLeadersAreRestoredAndJumped(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		mustGoOn(t, h, read.registry, read.trail)
+		mustGoOn(t, h, read.registry, read.trails[0])
 	}
-	if err := readNodes(node, func(read *standingLog) error { mustGoOn(t, h, read.registry, read.trail); return nil }); err != nil {
+	if err := readNodes(node, func(read *standingLog) error { mustGoOn(t, h, read.registry, read.trails[0]); return nil }); err != nil {
 		t.Error(err)
 	}
 }
@@ -353,7 +355,7 @@ func TestJumpEndedAtEveryCall(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			mustGoOn(t, h, read.registry, read.trail)
+			mustGoOn(t, h, read.registry, read.trails[0])
 		}
 	}
 }
@@ -380,7 +382,7 @@ func TestABackupReplacesOnlyABackup(t *testing.T) {
 	h, dir := newHistory(t, 3), t.TempDir()
 	nodes := raftConfigs(t.TempDir())[:1]
 	h.writeRaft(t, nodes)
-	older, empty, settings, link := backedUp(t, h, false), filepath.Join(dir, "empty"), filepath.Join(dir, "n2.yaml"), filepath.Join(dir, "link")
+	older, empty, settings, link := backedUp(t, newHistory(t, 0), false), filepath.Join(dir, "empty"), filepath.Join(dir, "n2.yaml"), filepath.Join(dir, "link")
 	if err := errors.Join(os.WriteFile(empty, nil, 0o600), os.WriteFile(settings, []byte("mesh: {}"), 0o600), os.Symlink(empty, link)); err != nil {
 		t.Fatal(err)
 	}

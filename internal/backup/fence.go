@@ -27,7 +27,13 @@ const maxFence = 1 << 53
 
 // jumpOver returns the fence to go on with, where those up to highest are known to have been given.
 func jumpOver(highest uint64) (uint64, error) {
-	to := registry.JumpTo(highest, time.Now().UnixNano())
+	now := time.Now().UnixNano()
+	to := registry.JumpTo(highest, now)
+	// Release a59a86e jumped to 2^20 numbers per second since 1970, which is ahead of JumpTo's clock. A counter that it
+	// advanced follows that faster clock, or two restores of one backup would issue the same tokens.
+	if fast := uint64(max(now, 0)) / 953; to == highest+registry.JumpAhead && fast > highest {
+		to = fast
+	}
 	if to >= maxFence || to < highest {
 		return 0, fmt.Errorf("cannot advance the fencing counter above %d: JSON clients cannot represent tokens of 2^53 or more; check --above", highest)
 	}
@@ -75,6 +81,8 @@ func (j *jump) run(ctx context.Context, s store) error {
 		return fmt.Errorf("%w. Nothing was changed. Fix the store first. If the log itself is damaged, restore a backup %s", err, howToRestore)
 	case err != nil:
 		return err
+	case log.lead.Closed == Importing:
+		return errors.New("an import of this log was interrupted; run leaderd import again")
 	case log.lead.Closed == restoring:
 		return errors.New("a restore of this log was interrupted; run leaderd restore again")
 	case !j.force && parseNote(log.lead.Closed).stage > copying:
@@ -119,7 +127,7 @@ func lastInBoth(ctx context.Context, log *standingLog) (last uint64, err error) 
 	// Records are chained: where two trails agree, they agree in all before.
 	same := sort.Search(int(newest-oldest), func(i int) bool {
 		made, _ := history.AfterSeq(oldest+uint64(i), 1)
-		there, failed := log.trail(ctx, oldest+uint64(i))
+		there, failed := log.trails[0](ctx, oldest+uint64(i))
 		err = errors.Join(err, failed)
 		return len(there) == 0 || len(made) == 0 || !bytes.Equal(there[0].Hash, made[0].Hash)
 	})
@@ -166,7 +174,14 @@ func readDirectory(c *config.Config) (g *registry.Registry, found string, err er
 		return nil, "", err
 	}
 	g, term, index, err := raft.Read(boot)
-	return g, fmt.Sprintf("ends at entry %d of term %d", index, term), errors.Join(err, log.Close())
+	found = fmt.Sprintf("ends at entry %d of term %d", index, term)
+	if boot.Damage != nil {
+		found += "; it is damaged, and a jump does not make the node vote"
+	}
+	if boot.Verdict != nil {
+		found += "; the node stays halted until you delete the file named halted"
+	}
+	return g, found, errors.Join(err, log.Close())
 }
 
 // askJump has the log in a data directory go on with the fence to, where fences up to highest are

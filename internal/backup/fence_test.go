@@ -100,7 +100,7 @@ func mustVerify(t *testing.T, s *modelStore) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	sum, err := (&trail{page: log.trail, newest: log.registry.History().Records()}).each(t.Context(), func([]*core.Record) error { return nil })
+	sum, err := (&trail{page: log.trails[0], newest: log.registry.History().Records()}).each(t.Context(), func([]*core.Record) error { return nil })
 	if head, _ := log.registry.History().Head(); sum.first != 1 || sum.last != head || log.published != head || err != nil {
 		t.Errorf("the trail has %v of %d, and %d are published: %v", sum, head, log.published, err)
 	}

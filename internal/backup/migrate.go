@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -140,7 +139,7 @@ func (m *migration) move(ctx context.Context, src *source) error {
 		func() error { return src.set(note{max(src.note.stage, copying), to}) },
 		func() error {
 			return src.read(func(log *standingLog) error {
-				return backUp(ctx, out, &standingLog{registry: log.registry, trail: log.trail}, placeOf(m.from[0]), path)
+				return backUp(ctx, out, &standingLog{registry: log.registry, trails: log.trails}, placeOf(m.from[0]), path)
 			})
 		},
 		func() error { return src.set(note{filling, to}) },
@@ -284,15 +283,10 @@ func adoptDirectory(c *config.Config, moved *registry.Registry) error {
 		if g := raftRegistry(c); g != nil && !moved.JumpedOver(g.HighestGiven()) {
 			return fmt.Errorf("%s holds a raft log that was not migrated to %s; give this node an empty data directory", c.DataDir, placeOf(c))
 		}
-		staged := filepath.Join(c.DataDir, "restoring")
-		if err := errors.Join(setAside(c.DataDir), os.RemoveAll(staged)); err != nil {
+		if err := setAside(c.DataDir); err != nil {
 			return err
 		}
-		log, _, err := raftlog.Open(nodeconfig.LogOptions(c, staged))
-		if err != nil {
-			return err
-		}
-		return cmp.Or(log.Close(), moveLog(staged, c.DataDir), os.RemoveAll(staged))
+		return CreateLog(c)
 	})
 }
 
@@ -396,7 +390,7 @@ func checkRaftSource(configs []*config.Config, log *standingLog) error {
 	voters, given := 0, 0
 	for _, n := range log.registry.Nodes() {
 		if n.Stage != registry.NodeLearner {
-			if voters++; slices.ContainsFunc(configs, func(c *config.Config) bool { return c.Replica() == n.ID }) {
+			if voters++; slices.ContainsFunc(configs, func(c *config.Config) bool { return c.Replica() == n.ID && !slices.Contains(log.damaged, c.NodeID) }) {
 				given++
 			}
 		}
@@ -407,7 +401,7 @@ func checkRaftSource(configs []*config.Config, log *standingLog) error {
 	case log.jumpsTo > 0:
 		return errors.New("the source has a pending fence jump; start its nodes once before you migrate it")
 	case given <= voters/2:
-		return fmt.Errorf("--from names %d of %d voters; give the files of a majority", given, voters)
+		return fmt.Errorf("--from names %d of %d voters; give the files of a majority whose logs are not damaged", given, voters)
 	}
 	for _, c := range configs {
 		if err := withDirectory(c, func() error { return nil }); err != nil {

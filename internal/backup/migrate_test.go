@@ -81,7 +81,7 @@ func (e *estate) mustBeAt(t *testing.T, place string) {
 		}
 	}
 	check := func(log *standingLog) error {
-		mustGoOn(t, e.history, log.registry, log.trail)
+		mustGoOn(t, e.history, log.registry, log.trails[0])
 		if next := max(log.jumpsTo, nextFence(log.registry)); next <= nextFence(e.history.last) {
 			t.Errorf("the next fence is %d", next)
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/url"
 	"slices"
@@ -82,8 +83,11 @@ func ask(ctx context.Context, s store, c *corestore.Call) (*corestore.Reply, err
 // standingLog is a log as it was read.
 type standingLog struct {
 	registry *registry.Registry
-	trail    trailReader
-	jumpsTo  uint64 // of raft logs: the fence of a jump that was asked for and is not made yet; 0: none
+	trails   []trailReader // the stored copies of the audit trail
+	jumpsTo  uint64        // of raft logs: the fence of a jump that was asked for and is not made yet; 0: none
+	term     uint64        // of raft logs: the term of the last entry
+	damaged  []string      // of raft logs: the nodes whose logs may lack entries
+	warnings []string
 
 	// Of a log in an external store:
 	lead      *corestore.Lead
@@ -91,11 +95,17 @@ type standingLog struct {
 	published uint64 // the number of the newest audit record there
 }
 
+func (l *standingLog) warn(out io.Writer) {
+	for _, warning := range l.warnings {
+		fmt.Fprintf(out, "Warning: %s\n", warning)
+	}
+}
+
 // readRegistry reads a registry from whatever keeps it.
 func readRegistry(ctx context.Context, configs []*config.Config, use func(*standingLog) error) error {
 	begun := func(log *standingLog) error {
 		if log.registry.ClusterID() == "" {
-			return fmt.Errorf("%s holds no registry yet", placeOf(configs[0]))
+			return errors.New(strings.Join(append([]string{placeOf(configs[0]) + " holds no registry yet"}, log.warnings...), ". "))
 		}
 		return use(log)
 	}
@@ -127,7 +137,7 @@ func readLog(ctx context.Context, s store) (*standingLog, error) {
 			return nil, fmt.Errorf("%w: %w", errDamaged, err)
 		}
 		if done {
-			l := &standingLog{trail: trailOf(s), published: reply.Published}
+			l := &standingLog{trails: []trailReader{trailOf(s)}, published: reply.Published}
 			l.registry, l.lead, l.identity = reader.Registry()
 			return l, nil
 		}
@@ -138,7 +148,7 @@ func readLog(ctx context.Context, s store) (*standingLog, error) {
 // trailOf reads the audit trail that a store keeps.
 func trailOf(s store) trailReader {
 	return func(ctx context.Context, after uint64) ([]*core.Record, error) {
-		reply, err := ask(ctx, s, &corestore.Call{Trail: &corestore.Trail{After: after, Limit: trailPage}})
+		reply, err := ask(ctx, s, &corestore.Call{Trail: &corestore.Trail{After: after, Limit: trailPage, SkipDamaged: true}})
 		return reply.Records, err
 	}
 }
@@ -146,7 +156,6 @@ func trailOf(s store) trailReader {
 // readNodes reads the logs of nodes. The registry is that of the log which has most; the audit
 // trail is put together from all, since one may have joined late, and another have stopped early.
 func readNodes(configs []*config.Config, use func(*standingLog) error) error {
-	var audits []*raftlog.Audit
 	var jumps []*logpb.JumpFence
 	var furthest []uint64 // term and index
 	var found standingLog
@@ -161,24 +170,22 @@ func readNodes(configs []*config.Config, use func(*standingLog) error) error {
 			return fmt.Errorf("%s: %w", c.NodeID, err)
 		}
 		if at := []uint64{term, index}; slices.Compare(at, furthest) > 0 {
-			furthest, found.registry = at, g
+			furthest, found.registry, found.term = at, g, term
 		}
-		audits, jumps = append(audits, audit), append(jumps, boot.Jump.GetJumpFence())
+		if boot.Damage != nil {
+			found.damaged = append(found.damaged, c.NodeID)
+			found.warnings = append(found.warnings, fmt.Sprintf("The log in %s is damaged (%s); the newest changes may be missing.", c.DataDir, boot.Damage.Reason))
+		}
+		if boot.Verdict != nil {
+			found.warnings = append(found.warnings, fmt.Sprintf("%s has halted: %s", c.NodeID, boot.Verdict.Reason))
+		}
+		found.trails = append(found.trails, func(_ context.Context, after uint64) ([]*core.Record, error) { return audit.Records(after, trailPage) })
+		jumps = append(jumps, boot.Jump.GetJumpFence())
 	}
 	for _, j := range jumps {
 		if !found.registry.JumpedOver(j.GetAbove()) {
 			found.jumpsTo = max(found.jumpsTo, j.GetTo())
 		}
-	}
-	found.trail = func(_ context.Context, after uint64) (next []*core.Record, err error) {
-		for _, audit := range audits {
-			records, failed := audit.Records(after, trailPage)
-			if len(records) > 0 && (len(next) == 0 || records[0].Seq < next[0].Seq) {
-				next = records
-			}
-			err = errors.Join(err, failed)
-		}
-		return next, err
 	}
 	return use(&found)
 }

@@ -41,6 +41,7 @@ func Restore(ctx context.Context, out io.Writer, configs []*config.Config, path 
 		return fmt.Errorf("%s is a backup of cluster %s, but clusterId is %s; they must be the same", path, b.registry.ClusterID(), c.ClusterID)
 	}
 	fmt.Fprintf(out, "%s, taken at %s: %s\n", path, b.taken.Format(time.RFC3339), told(b.registry, s))
+	s.reportGaps(out)
 	if !c.Registry.External() {
 		return restoreNodes(ctx, out, configs, b, max(above, b.registry.HighestGiven()))
 	}
@@ -65,8 +66,11 @@ func restoreStore(ctx context.Context, s store, c *config.Config, b *backup, abo
 	if err != nil {
 		return 0, err
 	}
-	before := reply.Lead
-	if before != nil && before.Closed != restoring {
+	before, meanwhile := reply.Lead, restoring
+	if b.imported {
+		meanwhile = Importing
+	}
+	if before != nil && before.Closed != meanwhile {
 		return 0, fmt.Errorf("%s already holds a registry; nothing was changed: choose an empty prefix or schema, or delete that registry", placeOf(c))
 	}
 	if err := b.begin(); err != nil {
@@ -78,7 +82,7 @@ func restoreStore(ctx context.Context, s store, c *config.Config, b *backup, abo
 		return 0, err
 	}
 	move := registry.Relocation{JumpTo: to, LongestTTL: c.LeaseDuration, Voters: votersOf(c)}
-	_, err = replaceLog(ctx, s, &standingLog{registry: g, lead: before, identity: reply.Identity}, move, b.page, restoring)
+	_, err = replaceLog(ctx, s, &standingLog{registry: g, lead: before, identity: reply.Identity}, move, b.page, meanwhile)
 	return nextFence(g), err
 }
 
@@ -111,7 +115,7 @@ func restoreNodes(ctx context.Context, out io.Writer, configs []*config.Config, 
 		return err
 	}
 	for _, c := range configs {
-		if err := restoreNode(ctx, c, b, to, above); err != nil {
+		if err := restoreNode(ctx, c, b, to, above, func() error { return nil }); err != nil {
 			return fmt.Errorf("%s: %w", c.NodeID, err)
 		}
 		fmt.Fprintf(out, "Done: %s, in %s.\n", c.NodeID, c.DataDir)
@@ -123,8 +127,9 @@ func restoreNodes(ctx context.Context, out io.Writer, configs []*config.Config, 
 	return nil
 }
 
-// restoreNode makes a log beside the place where it belongs, and puts it there when it is whole.
-func restoreNode(ctx context.Context, c *config.Config, b *backup, to, above uint64) error {
+// restoreNode makes a log beside the place where it belongs, and puts it there when it is whole and ready has
+// returned.
+func restoreNode(ctx context.Context, c *config.Config, b *backup, to, above uint64, ready func() error) error {
 	staged := filepath.Join(c.DataDir, "restoring")
 	if err := os.MkdirAll(c.DataDir, 0o700); err != nil {
 		return err
@@ -147,6 +152,9 @@ func restoreNode(ctx context.Context, c *config.Config, b *backup, to, above uin
 	if err := askJump(staged, to, above, c.LeaseDuration); err != nil {
 		return err
 	}
+	if err := ready(); err != nil {
+		return err
+	}
 	if err := raftlog.Install(c.DataDir, staged); err != nil {
 		return err
 	}
@@ -159,12 +167,15 @@ func fillLog(ctx context.Context, l *raftlog.Log, c *config.Config, b *backup) e
 	if err := b.begin(); err != nil {
 		return err
 	}
-	g, voters := b.registry, votersOf(c)
+	g, voters, actor := b.registry, votersOf(c), "leaderd restore"
+	if b.imported {
+		voters, actor = nil, "leaderd import"
+	}
 	hash := g.Hash()
 	newest := relocate(g, registry.Relocation{
-		Voters: voters, Actor: "leaderd restore", CorrelationID: core.UUID(binary.BigEndian.Uint64(hash[:8]), binary.BigEndian.Uint64(hash[8:])), WallNs: g.History().Last().GetWallNs(),
+		Voters: voters, Actor: actor, CorrelationID: core.UUID(binary.BigEndian.Uint64(hash[:8]), binary.BigEndian.Uint64(hash[8:])), WallNs: g.History().Last().GetWallNs(),
 	})
-	snapshot, err := raft.Encode(g, voters)
+	snapshot, err := raft.Encode(g, g.Voters())
 	if err != nil {
 		return err
 	}

@@ -14,7 +14,10 @@ import (
 
 // Status prints the nodes and leaders as of the registry's last write, without contacting a node.
 func Status(ctx context.Context, out io.Writer, configs []*config.Config) error {
-	return readRegistry(ctx, configs, func(log *standingLog) error { return showPicture(out, placeOf(configs[0]), log.registry) })
+	return readRegistry(ctx, configs, func(log *standingLog) error {
+		log.warn(out)
+		return showPicture(out, placeOf(configs[0]), log.registry)
+	})
 }
 
 // showPicture says first that it is old.

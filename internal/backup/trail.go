@@ -2,8 +2,10 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"sort"
 
@@ -16,7 +18,7 @@ const trailPage = 1_000
 
 // trailReader returns the audit records behind the one with the number after, up to trailPage of
 // them; none: these were the last.
-type trailReader func(ctx context.Context, after uint64) ([]*core.Record, error)
+type trailReader = func(ctx context.Context, after uint64) ([]*core.Record, error)
 
 // trail is the audit trail of a registry behind the record with the number after: what was written down, and
 // then what only the registry has.
@@ -33,40 +35,54 @@ func relocate(g *registry.Registry, move registry.Relocation) []*core.Record {
 	return append(before, g.Relocate(move)...)
 }
 
-// summary is what is told of a trail that was found whole.
+// summary describes a trail that was verified.
 type summary struct {
 	first, last uint64 // numbers of its records; 0: there are none
 	hash        []byte // of the last one
+	missing     uint64 // how many records between first and last it lacks
+	firstGap    uint64 // the first of them
 }
 
 func (s summary) String() string {
 	if s.last == 0 {
 		return "no records"
 	}
-	return fmt.Sprintf("%d records, %d to %d, the last with hash %x", s.last-s.first+1, s.first, s.last, s.hash)
+	return fmt.Sprintf("%d records, %d to %d, the last with hash %x", s.last-s.first+1-s.missing, s.first, s.last, s.hash)
 }
 
-// each visits the trail from its first record to its last, in order, at most trailPage records at once. It
-// checks the chain end to end, and that it ends where the registry says.
+func (s summary) reportGaps(out io.Writer) {
+	if s.missing > 0 {
+		fmt.Fprintf(out, "Warning: The audit trail has gaps. %d records, starting with record %d, are missing or do not match their hashes.\n", s.missing, s.firstGap)
+	}
+}
+
+// each visits the trail in order, in runs of at most trailPage consecutive records. It checks the chain between the
+// gaps, and that it ends where the registry says.
 func (t *trail) each(ctx context.Context, visit func([]*core.Record) error) (s summary, err error) {
 	var last *core.Record
-	for {
-		records, err := t.next(ctx, max(t.after, s.last))
-		if err != nil {
-			return s, err
+	for records := []*core.Record(nil); ; {
+		if len(records) == 0 {
+			if records, err = t.next(ctx, max(t.after, s.last)); err != nil {
+				return s, err
+			}
 		}
 		if len(records) == 0 {
 			break
 		}
-		if err := registry.VerifyChain(last, records); err != nil {
+		n := 1
+		for n < len(records) && records[n].Seq == records[n-1].Seq+1 {
+			n++
+		}
+		run := records[:n]
+		if last != nil && run[0].Seq > last.Seq+1 {
+			s.missing, s.firstGap, last = s.missing+run[0].Seq-last.Seq-1, cmp.Or(s.firstGap, last.Seq+1), nil
+		}
+		if err := registry.VerifyChain(last, run); err != nil {
 			return s, err
 		}
-		if s.first == 0 {
-			s.first = records[0].Seq
-		}
-		last = records[len(records)-1]
-		s.last, s.hash = last.Seq, last.Hash
-		if err := visit(records); err != nil {
+		last, records = run[n-1], records[n:]
+		s.first, s.last, s.hash = cmp.Or(s.first, run[0].Seq), last.Seq, last.Hash
+		if err := visit(run); err != nil {
 			return s, err
 		}
 	}
@@ -75,23 +91,6 @@ func (t *trail) each(ctx context.Context, visit func([]*core.Record) error) (s s
 			s.last, s.hash, head.GetSeq(), head.GetHash())
 	}
 	return s, nil
-}
-
-// skipGaps has the trail begin behind its last gap, and reports whether there is one. A node that was long
-// away lacks records for good, and so may all that are at hand.
-func (t *trail) skipGaps(ctx context.Context) (found bool, err error) {
-	for last := uint64(0); ; {
-		records, err := t.next(ctx, last)
-		if err != nil || len(records) == 0 {
-			return found, err
-		}
-		for _, r := range records {
-			if last != 0 && r.Seq > last+1 {
-				t.after, found = r.Seq-1, true
-			}
-			last = r.Seq
-		}
-	}
 }
 
 // head is the last record that the registry made; nil: none.

@@ -1,0 +1,174 @@
+package backup
+
+import (
+	"bufio"
+	"bytes"
+	"compress/gzip"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/encoding/protodelim"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/omnirelay/leadership/adapters/disk"
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/registry"
+)
+
+// A backup is gzip, whose checksum covers all of it: the state of a registry as a BytesValue, and
+// then its audit records, each message behind its length.
+
+// backupFormat is the comment in the header.
+const (
+	formatPrefix = "leadership registry, format "
+	backupFormat = formatPrefix + "1"
+)
+
+// termField starts the optional gzip extra field that holds the raft term of the last entry: two letters that name the
+// field, and its length.
+const termField = "LT\x08\x00"
+
+var errNewerFormat = errors.New("a newer leaderd wrote this backup")
+
+// maxBackupMessage is more than the state can have, in bytes.
+const maxBackupMessage = core.MaxSnapshotBytes + 16
+
+// backup is a file that is read from its beginning to its end, once or more often. It stays the same
+// when another backup takes its name meanwhile.
+type backup struct {
+	path     string
+	file     *os.File
+	messages *bufio.Reader
+	taken    time.Time
+	term     uint64 // see termField; 0: unknown
+	registry *registry.Registry
+	imported bool // see [Import]
+}
+
+func openBackup(path string) (*backup, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	b := &backup{path: path, file: file}
+	if err := b.begin(); err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return b, nil
+}
+
+// begin reads the registry anew; the audit records follow by page.
+func (b *backup) begin() error {
+	if _, err := b.file.Seek(0, io.SeekStart); err != nil {
+		return err
+	}
+	if err := b.readHeader(); errors.Is(err, errNewerFormat) {
+		return fmt.Errorf("%s: %w; nothing was restored: use that leaderd", b.path, err)
+	} else if err != nil {
+		return b.broken(err)
+	}
+	state, err := b.readState()
+	if err != nil {
+		return b.broken(err)
+	}
+	decoded, err := registry.DecodeSnapshot(state)
+	if err != nil {
+		return b.broken(err)
+	}
+	if b.registry, err = registry.Restore(decoded, 0); err != nil {
+		return fmt.Errorf("%s is intact, but this leaderd cannot restore it: %w", b.path, err)
+	}
+	return nil
+}
+
+func (b *backup) readHeader() error {
+	unzipped, err := gzip.NewReader(b.file)
+	if err != nil {
+		return err
+	}
+	if format, _ := strconv.Atoi(strings.TrimPrefix(unzipped.Comment, formatPrefix)); format > 1 {
+		return fmt.Errorf("%w, in format %d", errNewerFormat, format)
+	}
+	if unzipped.Comment != backupFormat {
+		return fmt.Errorf("its format is %q, not %q", unzipped.Comment, backupFormat)
+	}
+	if term, ok := bytes.CutPrefix(unzipped.Extra, []byte(termField)); ok && len(term) >= 8 {
+		b.term = binary.LittleEndian.Uint64(term)
+	}
+	b.taken, b.messages = unzipped.ModTime, bufio.NewReader(unzipped)
+	return nil
+}
+
+// readState reads the encoded snapshot that follows the header.
+func (b *backup) readState() ([]byte, error) {
+	state := &wrapperspb.BytesValue{}
+	err := b.next(state)
+	return state.Value, err
+}
+
+func (b *backup) next(m proto.Message) error {
+	return protodelim.UnmarshalOptions{MaxSize: maxBackupMessage}.UnmarshalFrom(b.messages, m)
+}
+
+func (b *backup) broken(err error) error {
+	return fmt.Errorf("%s is not a complete backup, so nothing was restored: %w; use another backup", b.path, err)
+}
+
+// page returns the next audit records.
+func (b *backup) page(context.Context, uint64) (records []*core.Record, err error) {
+	for len(records) < trailPage {
+		r := &core.Record{}
+		err := b.next(r)
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err != nil {
+			return nil, b.broken(err)
+		}
+		records = append(records, r)
+	}
+	return records, nil
+}
+
+// check reads the file to its end.
+func (b *backup) check(ctx context.Context) (summary, error) {
+	return (&trail{page: b.page, newest: b.registry.History().Records()}).each(ctx, func([]*core.Record) error { return nil })
+}
+
+// writeBackup writes a registry and its audit trail to a file, whole or not at all. It calls finish before
+// the file gets its name.
+func writeBackup(ctx context.Context, path string, log *standingLog, t *trail, finish func() error) (s summary, err error) {
+	state, err := registry.EncodeSnapshot(log.registry.Snapshot())
+	if err != nil {
+		return s, err
+	}
+	err = disk.Stream(path, filepath.Join(filepath.Dir(path), unfinished+randomID()), 0o600, func(file io.Writer) (err error) {
+		zipped := gzip.NewWriter(file)
+		zipped.Comment, zipped.ModTime = backupFormat, time.Now()
+		if log.term != 0 {
+			zipped.Extra = binary.LittleEndian.AppendUint64([]byte(termField), log.term)
+		}
+		if _, err := protodelim.MarshalTo(zipped, wrapperspb.Bytes(state)); err != nil {
+			return err
+		}
+		s, err = t.each(ctx, func(records []*core.Record) error {
+			for _, r := range records {
+				if _, err := protodelim.MarshalTo(zipped, r); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+		return errors.Join(err, zipped.Close(), finish())
+	})
+	return s, err
+}

@@ -1,0 +1,74 @@
+package backup
+
+import (
+	"context"
+	"slices"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/logpb"
+)
+
+// pagesOf reads records seven at a time.
+func pagesOf(records []*core.Record) trailReader {
+	return func(_ context.Context, after uint64) ([]*core.Record, error) {
+		rest := slices.DeleteFunc(slices.Clone(records), func(r *core.Record) bool { return r.Seq <= after })
+		return rest[:min(len(rest), 7)], nil
+	}
+}
+
+func TestSalvageKeepsEveryIntactRecord(t *testing.T) {
+	all := newHistory(t, 0).records
+	stored, newest := all[:95], all[90:]
+	changed := func(seqs ...uint64) []*core.Record {
+		records := slices.Clone(stored)
+		for _, seq := range seqs {
+			records[seq-1] = proto.CloneOf(records[seq-1])
+			records[seq-1].Actor = "somebody else"
+		}
+		return records
+	}
+	// A record of another history has a valid hash, and follows its predecessor.
+	other, fork := newHistory(t, 0), newHistory(t, 0)
+	cordon := func(h *history, members ...string) {
+		for _, m := range members {
+			h.apply(t, &logpb.Command{Kind: &logpb.Command_Cordon{Cordon: &logpb.Cordon{MemberId: m, Cordoned: true}}})
+		}
+	}
+	cordon(other, "forged")
+	cordon(fork, "a", "b", "c")
+
+	for name, c := range map[string]struct {
+		sources     [][]*core.Record
+		newest      []*core.Record
+		first       uint64
+		wantMissing []uint64
+	}{
+		"whole":                    {[][]*core.Record{stored}, newest, 1, nil},
+		"trimmed":                  {[][]*core.Record{stored[40:]}, newest, 41, nil},
+		"nothing stored":           {[][]*core.Record{nil}, newest, 91, nil},
+		"gaps":                     {[][]*core.Record{slices.Concat(stored[:3], stored[5:89])}, newest, 1, []uint64{4, 5, 90}},
+		"damaged":                  {[][]*core.Record{changed(8, 9, 10, 11, 12, 13, 14, 30, 93)}, newest, 1, []uint64{8, 9, 10, 11, 12, 13, 14, 30}},
+		"damaged in only one copy": {[][]*core.Record{changed(3, 30), changed(4, 50)}, newest, 1, nil},
+		"forged":                   {[][]*core.Record{slices.Concat(other.records, fork.records[101:])}, fork.records[102:], 1, []uint64{101, 102}},
+	} {
+		var sources []trailReader
+		for _, records := range c.sources {
+			sources = append(sources, pagesOf(records))
+		}
+		var missing []uint64
+		next := c.first
+		s, err := salvage(c.newest, sources...).each(t.Context(), func(run []*core.Record) error {
+			for ; next < run[0].Seq; next++ {
+				missing = append(missing, next)
+			}
+			next += uint64(len(run))
+			return nil
+		})
+		if err != nil || s.first != c.first || !slices.Equal(missing, c.wantMissing) || s.missing != uint64(len(missing)) {
+			t.Errorf("%s: got %v, missing %v, error %v", name, s, missing, err)
+		}
+	}
+}

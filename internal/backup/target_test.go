@@ -1,0 +1,66 @@
+package backup
+
+import (
+	"bytes"
+	"compress/gzip"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestStaleNodeDoesNotReplaceANewerBackup(t *testing.T) {
+	nodes, path := raftConfigs(t.TempDir()), filepath.Join(t.TempDir(), "registry.backup")
+	newHistory(t, 10).writeRaft(t, nodes)
+	stale, current := nodes[:1], nodes[1:2]
+	if err := errors.Join(backUpNodes(t.Context(), stale, path), backUpNodes(t.Context(), current, path)); err != nil {
+		t.Fatal(err)
+	}
+	before, _ := os.ReadFile(path)
+	err := backUpNodes(t.Context(), stale, path)
+	if after, _ := os.ReadFile(path); err == nil || !strings.Contains(err.Error(), "back up a node that is up to date") || !bytes.Equal(before, after) {
+		t.Errorf("got the error %v; the file is unchanged: %t", err, bytes.Equal(before, after))
+	}
+}
+
+// A deposed registrar may have more entries than its successor.
+func TestLaterTermIsNewerThanLongerLog(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "registry.backup")
+	deposed, successor := &standingLog{registry: newHistory(t, 5).last, term: 1}, &standingLog{registry: newHistory(t, 2).last, term: 2}
+	for i, log := range []*standingLog{deposed, successor, deposed} {
+		if err := backUp(t.Context(), io.Discard, log, "nodes", path); (err != nil) != (i == 2) {
+			t.Errorf("backup %d: got the error %v", i+1, err)
+		}
+	}
+}
+
+func TestNewerBackupFormatIsRefusedByName(t *testing.T) {
+	var data bytes.Buffer
+	zipped, path := gzip.NewWriter(&data), filepath.Join(t.TempDir(), "registry.backup")
+	zipped.Comment = formatPrefix + "7"
+	if err := errors.Join(zipped.Close(), os.WriteFile(path, data.Bytes(), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	for _, err := range []error{
+		Restore(t.Context(), io.Discard, raftConfigs(t.TempDir()), path, 0),
+		backUp(t.Context(), io.Discard, &standingLog{registry: newHistory(t, 0).last}, "nodes", path),
+	} {
+		if err == nil || !strings.Contains(err.Error(), "a newer leaderd wrote this backup, in format 7") {
+			t.Errorf("got the error %v", err)
+		}
+	}
+}
+
+// Release a59a86e advanced the counter by a faster clock. Later jumps from one backup must still differ.
+func TestJumpsAfterOneOfTheOldReleaseFollowItsClock(t *testing.T) {
+	for _, age := range []time.Duration{time.Minute, 24 * time.Hour} {
+		before := time.Now()
+		to, err := jumpOver(uint64(before.Add(-age).Unix()) << 20)
+		if least, most := uint64(before.UnixNano())/953, uint64(time.Now().UnixNano())/953; err != nil || to < least || to > most {
+			t.Errorf("%v after the old jump: got %d, %v; want %d to %d", age, to, err, least, most)
+		}
+	}
+}
