@@ -13,6 +13,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/commandline"
 	"github.com/omnirelay/leadership/adapters/config"
+	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/log/raft"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
@@ -22,10 +23,9 @@ import (
 // Exit codes.
 const (
 	exitFailed = 1
-	// exitReplaced: the node was removed from its cluster, or lost its log and must be
-	// replaced. To start it again is of no use.
-	exitReplaced = 3
-	exitUsage    = 64
+	// exitHalted means that the node needs an operator, and that restarting it does not help.
+	exitHalted = 3
+	exitUsage  = 64
 )
 
 func main() {
@@ -45,8 +45,8 @@ func main() {
 	if errors.As(err, &usage) {
 		os.Exit(exitUsage)
 	}
-	if errors.Is(err, replica.ErrRemoved) || errors.Is(err, raft.ErrLostLog) {
-		os.Exit(exitReplaced)
+	if errors.Is(err, log.ErrNeedsOperator) || errors.Is(err, replica.ErrRemoved) || errors.Is(err, raft.ErrLostLog) {
+		os.Exit(exitHalted)
 	}
 	os.Exit(exitFailed)
 }
@@ -58,13 +58,13 @@ func newCommand() *cobra.Command {
 		Long: `leaderd is one node of a leader election cluster. The nodes store the registry, which elects one leader per
 scope and gives each election a fencing token. Use omnirelay to operate a running cluster.
 
-Exit codes: 0 done, 1 failed, 3 the node was removed or lost its log (replace it instead of restarting it),
-64 invalid command line.`,
+Exit codes: 0 done, 1 failed, 3 the node needs an operator and restarting it does not help (see
+docs/runbooks/node-halted.md), 64 invalid command line.`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}
 	root.AddCommand(newServeCommand(), newDevCommand(), newConfigCommand())
-	root.AddCommand(newFenceCommand(), newStatusCommand(), newBackupCommand(), newRestoreCommand(), newPostgresCommand(), newMigrateCommand(), manpages.Command("leaderd"))
+	root.AddCommand(newFenceCommand(), newStatusCommand(), newBackupCommand(), newRestoreCommand(), newImportCommand(), newPostgresCommand(), newMigrateCommand(), manpages.Command("leaderd"))
 	commandline.Complete(root, fmt.Sprintf("protocol %d, ", registry.ProtocolVersion))
 	return root
 }

@@ -84,8 +84,11 @@ func startServer(t *testing.T, kind storeserver.Kind) *storeserver.Server {
 // startStore starts a private store server and returns the settings that keep the registry in it.
 func startStore(t *testing.T, kind storeserver.Kind) string {
 	t.Helper()
-	server := startServer(t, kind)
-	return fmt.Sprintf("registry:\n  store: %s\n  %s\n", kind, server.Settings(server.Address()))
+	return storeSettings(startServer(t, kind))
+}
+
+func storeSettings(server *storeserver.Server) string {
+	return fmt.Sprintf("registry:\n  store: %s\n  %s\n", server.Kind(), server.Settings(server.Address()))
 }
 
 // start runs the leaderd of s on every node, and waits until the nodes are ready and lead their scopes.

@@ -62,24 +62,35 @@ func TestWriteFixtures(t *testing.T) {
 	if !*writeFixtures {
 		t.Skip("run ci/compat --write-fixtures after adding a release")
 	}
-	eachReadableRelease(t, func(t *testing.T, r *source) {
+	eachRelease(t, func(t *testing.T, r *source) {
 		if _, err := os.Stat(fixturePath(r)); err == nil {
 			t.Skipf("%s exists", fixturePath(r))
 		}
 		c := fixtureCluster(t)
 		c.start(r)
 		leader := c.fillRegistry(r, shortTTL) // A restore may wait for the longest TTL in the backup.
+		// The logs differ in length.
+		c.Nodes[2].Kill()
+		c.post("/control/members/late/cordon", object{})
+		c.declare("billing/late")
+		all := c.Nodes
+		c.Nodes = all[:2]
 		stored, err := json.Marshal(c.contents())
+		c.Nodes = all
 		must(t, err)
 		must(t, os.WriteFile(filepath.Join(c.dir, contentsFile), stored, 0o600))
 		// The nodes are killed, so that the next release has to replay their log and end a session.
 		c.kill()
 		leader.Kill()
-		mustRun(t, c.dir, r.program(t, "leaderd"), append([]string{"backup", backupFile}, c.configFlags()...)...)
+		files := []string{contentsFile, marksFile, "node-1", "node-2", "node-3"}
+		if r.format > importedFormat { // that format had no backups
+			mustRun(t, c.dir, r.program(t, "leaderd"), append([]string{"backup", backupFile}, c.configFlags()...)...)
+			files = append(files, backupFile)
+		}
 		for scope, mark := range fixtureMarks {
 			mustRun(t, c.dir, r.program(t, "marks"), marksFile, fmt.Sprintf("%s=%d", scope, mark))
 		}
-		mustRun(t, c.dir, "tar", "-czf", fixturePath(r), contentsFile, backupFile, marksFile, "node-1", "node-2", "node-3")
+		mustRun(t, c.dir, "tar", append([]string{"-czf", fixturePath(r)}, files...)...)
 	})
 }
 
@@ -115,7 +126,7 @@ func TestBackupRestoresWhole(t *testing.T) {
 }
 
 func TestMarksFileOpensWhole(t *testing.T) {
-	eachReadableRelease(t, func(t *testing.T, r *source) {
+	eachRelease(t, func(t *testing.T, r *source) {
 		dir := t.TempDir()
 		unpackFixture(t, r, dir)
 		file, err := fence.OpenFile(filepath.Join(dir, marksFile))

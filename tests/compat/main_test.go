@@ -16,9 +16,6 @@ import (
 
 const module = "github.com/omnirelay/leadership"
 
-// oldestReadableFormat is the oldest data format that the working tree opens.
-const oldestReadableFormat = 2
-
 var (
 	today    *source   // the working tree
 	releases []*source // oldest first
@@ -81,20 +78,20 @@ func unpackRelease(repository, commit, dir string) error {
 // eachRelease runs check for all releases in parallel.
 func eachRelease(t *testing.T, check func(t *testing.T, r *source)) {
 	t.Helper()
-	eachSince(t, 0, check)
+	eachWhere(t, func(*source) bool { return true }, check)
 }
 
-// eachReadableRelease runs check in parallel for the releases whose data the working tree opens.
+// eachReadableRelease runs check in parallel for the releases whose data opens without leaderd import.
 func eachReadableRelease(t *testing.T, check func(t *testing.T, r *source)) {
 	t.Helper()
-	eachSince(t, oldestReadableFormat, check)
+	eachWhere(t, func(r *source) bool { return r.format > importedFormat }, check)
 }
 
-func eachSince(t *testing.T, format int, check func(t *testing.T, r *source)) {
+func eachWhere(t *testing.T, selected func(*source) bool, check func(t *testing.T, r *source)) {
 	t.Helper()
 	t.Parallel()
 	for _, r := range releases {
-		if r.format >= format {
+		if selected(r) {
 			t.Run(r.name, func(t *testing.T) {
 				t.Parallel()
 				check(t, r)

@@ -29,7 +29,8 @@ func (s *source) once(t *testing.T, name string, build func(path string) error) 
 	return path
 }
 
-// program returns the path of leaderd, omnirelay or simrun, or of a program in testdata: member or marks.
+// program returns the path of leaderd, omnirelay or simrun, or of a program in testdata: member, marks or, for a
+// release of the imported format, history.
 func (s *source) program(t *testing.T, name string) string {
 	t.Helper()
 	s.once(t, "overlay.json", s.buildPrograms)
@@ -54,6 +55,10 @@ func (s *source) buildPrograms(overlay string) error {
 	if s.has("adapters/kubernetes") {
 		added["cmd/leaderd/probe_routes.go"] = "probe/routes.go"
 	}
+	programs := []string{"./cmd/leaderd", "./cmd/omnirelay", "./cmd/simrun", "./cmd/member", "./cmd/marks"}
+	if s.format == importedFormat {
+		added["cmd/history/main.go"], programs = "history/main.go", append(programs, "./cmd/history")
+	}
 	files := map[string]string{}
 	for path, file := range added {
 		files[filepath.Join(s.dir, path)] = filepath.Join(today.dir, "tests/compat/testdata", file)
@@ -61,8 +66,7 @@ func (s *source) buildPrograms(overlay string) error {
 	if err := writeOverlay(overlay, files); err != nil {
 		return err
 	}
-	_, err := run(s.dir, "go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-overlay", overlay, "-o", s.bin()+"/",
-		"./cmd/leaderd", "./cmd/omnirelay", "./cmd/simrun", "./cmd/member", "./cmd/marks")
+	_, err := run(s.dir, "go", append([]string{"build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-overlay", overlay, "-o", s.bin() + "/"}, programs...)...)
 	return err
 }
 
