@@ -53,6 +53,23 @@ groups:
         expr: min by (job, instance) (mesh_leadership_store_up)
       - record: leadership:certificate_days:min
         expr: min by (job, instance) (mesh_leadership_certificate_expiry_timestamp_seconds - time()) / 86400
+      # A gap that nobody can refill stays until retention drops it, so count only those of the last day.
+      - record: leadership:audit_missing:new1d
+        expr: mesh_leadership_audit_missing_records - min_over_time(mesh_leadership_audit_missing_records[1d])
+      # Damage is often found at startup, before the first scrape, so a recent start counts from 0.
+      - record: leadership:audit_damage:increase1h
+        expr: >-
+          (mesh_leadership_audit_damage_total and on (job, instance) time() - process_start_time_seconds < 3600)
+          or increase(mesh_leadership_audit_damage_total[1h])
+      - record: leadership:audit_dropped_for_space:increase1h
+        expr: increase(mesh_leadership_audit_dropped_for_space_total[1h])
+      # The age of the oldest record. It counts as at least a week until the size limit drops records.
+      - record: leadership:audit_retention_days:min
+        expr: >-
+          ((time() - mesh_leadership_audit_oldest_timestamp_seconds) / 86400
+          and mesh_leadership_audit_first_sequence > 1
+          and mesh_leadership_audit_size_bytes > 0.8 * mesh_leadership_audit_limit_bytes)
+          or clamp_min((time() - mesh_leadership_audit_oldest_timestamp_seconds) / 86400, 7)
 
   - name: leadership-alerts
     rules:
@@ -219,3 +236,33 @@ groups:
           summary: "The certificate of {{ $labels.instance }} expires in {{ $value | printf \"%.1f\" }} days"
           description: "After that, nobody can connect to the node."
           runbook: docs/runbooks/alerts.md#leadershipcertificateexpires
+      - alert: LeadershipAuditRetentionShort
+        expr: leadership:audit_retention_days:min < 7
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The audit trail of {{ $labels.instance }} covers only {{ $value | printf \"%.1f\" }} days"
+          description: "The trail has reached its size limit, so older records are dropped."
+          runbook: docs/runbooks/alerts.md#leadershipauditretentionshort
+      - alert: LeadershipAuditDiskFull
+        expr: leadership:audit_dropped_for_space:increase1h > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} drops audit records for lack of disk space"
+          description: "The node stops if the disk fills up after the audit trail has given up its space."
+          runbook: docs/runbooks/alerts.md#leadershipauditdiskfull
+      - alert: LeadershipAuditDamaged
+        expr: leadership:audit_damage:increase1h > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} found damage in its audit file"
+          description: "The node repairs the file by itself, but its disk may be failing."
+          runbook: docs/runbooks/alerts.md#leadershipauditdamaged
+      - alert: LeadershipAuditGap
+        expr: leadership:audit_missing:new1d > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The audit trail of {{ $labels.instance }} lacks {{ $value }} records"
+          description: "No reachable node has the records to refill the gap."
+          runbook: docs/runbooks/alerts.md#leadershipauditgap

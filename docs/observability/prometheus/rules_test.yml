@@ -296,3 +296,94 @@ tests:
       - eval_time: 9m
         expr: ALERTS{alertname="LeadershipCertificateExpires"}
         exp_samples: [{labels: 'ALERTS{alertname="LeadershipCertificateExpires", alertstate="firing", instance="a", job="leadership", severity="warning"}', value: 1}]
+
+  - name: LeadershipAuditRetentionShort
+    interval: 15s
+    input_series:
+      - series: 'mesh_leadership_audit_oldest_timestamp_seconds{job="leadership", instance="full"}'
+        values: '0x80'
+      - series: 'mesh_leadership_audit_first_sequence{job="leadership", instance="full"}'
+        values: '500x80'
+      - series: 'mesh_leadership_audit_size_bytes{job="leadership", instance="full"}'
+        values: '95x80'
+      - series: 'mesh_leadership_audit_limit_bytes{job="leadership", instance="full"}'
+        values: '100x80'
+      - series: 'mesh_leadership_audit_oldest_timestamp_seconds{job="leadership", instance="new"}'
+        values: '0x80'
+      - series: 'mesh_leadership_audit_first_sequence{job="leadership", instance="new"}'
+        values: '1x80'
+      - series: 'mesh_leadership_audit_size_bytes{job="leadership", instance="new"}'
+        values: '95x80'
+      - series: 'mesh_leadership_audit_limit_bytes{job="leadership", instance="new"}'
+        values: '100x80'
+      - series: 'mesh_leadership_audit_oldest_timestamp_seconds{job="leadership", instance="limited-by-age"}'
+        values: '0x80'
+      - series: 'mesh_leadership_audit_first_sequence{job="leadership", instance="limited-by-age"}'
+        values: '500x80'
+      - series: 'mesh_leadership_audit_size_bytes{job="leadership", instance="limited-by-age"}'
+        values: '10x80'
+      - series: 'mesh_leadership_audit_limit_bytes{job="leadership", instance="limited-by-age"}'
+        values: '100x80'
+      - series: 'mesh_leadership_audit_oldest_timestamp_seconds{job="leadership", instance="full-and-old"}'
+        values: '-864000x80'
+      - series: 'mesh_leadership_audit_first_sequence{job="leadership", instance="full-and-old"}'
+        values: '500x80'
+      - series: 'mesh_leadership_audit_size_bytes{job="leadership", instance="full-and-old"}'
+        values: '95x80'
+      - series: 'mesh_leadership_audit_limit_bytes{job="leadership", instance="full-and-old"}'
+        values: '100x80'
+    promql_expr_test:
+      - eval_time: 18m
+        expr: ALERTS{alertname="LeadershipAuditRetentionShort"}
+        exp_samples:
+          - {labels: 'ALERTS{alertname="LeadershipAuditRetentionShort", alertstate="firing", instance="full", job="leadership", severity="warning"}', value: 1}
+
+  - name: LeadershipAuditDiskFull
+    interval: 15s
+    input_series:
+      - series: 'mesh_leadership_audit_dropped_for_space_total{job="leadership", instance="a"}'
+        values: '0x5 900x30'
+      - series: 'mesh_leadership_audit_dropped_for_space_total{job="leadership", instance="b"}'
+        values: '0x35'
+    promql_expr_test:
+      - eval_time: 3m
+        expr: ALERTS{alertname="LeadershipAuditDiskFull"}
+        exp_samples:
+          - {labels: 'ALERTS{alertname="LeadershipAuditDiskFull", alertstate="firing", instance="a", job="leadership", severity="warning"}', value: 1}
+
+  - name: LeadershipAuditDamaged
+    interval: 15s
+    input_series:
+      - series: 'mesh_leadership_audit_damage_total{job="leadership", instance="running"}'
+        values: '0x5 1x30'
+      - series: 'process_start_time_seconds{job="leadership", instance="running"}'
+        values: '-9000x35'
+      - series: 'mesh_leadership_audit_damage_total{job="leadership", instance="started"}'
+        values: '1x35'
+      - series: 'process_start_time_seconds{job="leadership", instance="started"}'
+        values: '0x35'
+      - series: 'mesh_leadership_audit_damage_total{job="leadership", instance="long-ago"}'
+        values: '1x35'
+      - series: 'process_start_time_seconds{job="leadership", instance="long-ago"}'
+        values: '-9000x35'
+    promql_expr_test:
+      - eval_time: 3m
+        expr: ALERTS{alertname="LeadershipAuditDamaged"}
+        exp_samples:
+          - {labels: 'ALERTS{alertname="LeadershipAuditDamaged", alertstate="firing", instance="running", job="leadership", severity="warning"}', value: 1}
+          - {labels: 'ALERTS{alertname="LeadershipAuditDamaged", alertstate="firing", instance="started", job="leadership", severity="warning"}', value: 1}
+
+  - name: LeadershipAuditGap
+    interval: 15s
+    input_series:
+      - series: 'mesh_leadership_audit_missing_records{job="leadership", instance="a"}'
+        values: '0x4 256x80'
+      - series: 'mesh_leadership_audit_missing_records{job="leadership", instance="refilled"}'
+        values: '0x4 256x8 0x70'
+      - series: 'mesh_leadership_audit_missing_records{job="leadership", instance="old-gap"}'
+        values: '256x85'
+    promql_expr_test:
+      - eval_time: 18m
+        expr: ALERTS{alertname="LeadershipAuditGap"}
+        exp_samples:
+          - {labels: 'ALERTS{alertname="LeadershipAuditGap", alertstate="firing", instance="a", job="leadership", severity="warning"}', value: 1}

@@ -1,0 +1,112 @@
+package cluster_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/tests/cluster/harness"
+	"github.com/omnirelay/leadership/wire/controlpb"
+)
+
+const auditMetric = "mesh_leadership_audit_"
+
+// TestTheAuditFileIsRefilledFromPeers writes more records than the registry keeps, so that only another node's file
+// has the first ones.
+func TestTheAuditFileIsRefilledFromPeers(t *testing.T) {
+	t.Parallel()
+	c := harness.New(t, harness.Options{Settings: "snapshotEntries: 100\n"})
+	first, n := c.Nodes[0], c.Nodes[2]
+	path := filepath.Join(n.DataDir, "log", "audit.db")
+	declareAndRetire(t, first, []string{"early/scope"})
+	n.Kill()
+	var ids []string
+	for i := range 256 {
+		ids = append(ids, fmt.Sprint("churn/", i))
+	}
+	for written := 0; written < core.MaxHistory+20_000; written += 2 * len(ids) {
+		declareAndRetire(t, first, ids)
+	}
+	awaitWhole := func(what string, damaged float64) {
+		t.Helper()
+		harness.Await(t, 30*time.Second, "a whole trail after "+what, func() error {
+			if err := n.Ready(); err != nil {
+				return err
+			}
+			metric := func(name string) float64 { return metricOf(t, n, auditMetric+name) }
+			if d, last, first, missing := metric("damage_total"), metric("last_sequence"), metric("first_sequence"), metric("missing_records"); d != damaged ||
+				last < core.MaxHistory+20_000 || first != 1 || missing != 0 {
+				return fmt.Errorf("damaged %v times, records %v to %v, %v missing", d, first, last, missing)
+			}
+			return nil
+		})
+		answer, err := n.Get("/control/audit?scope=early/scope")
+		var page controlpb.ReadAuditResponse
+		if err != nil || protojson.Unmarshal(answer.Body, &page) != nil || len(page.Records) < 2 {
+			t.Fatalf("after %s, the early scope has the records %v: %v", what, page.Records, err)
+		}
+	}
+	n.Start()
+	awaitWhole("a long absence", 0)
+	if !n.LoggedSince(0, "refilled the audit trail") {
+		t.Error("the node had no gap to refill")
+	}
+
+	zeroPages(t, path)
+	backup := harness.Leaderd("backup", "--config", n.Config, filepath.Join(t.TempDir(), "backup"))
+	if out, err := backup.CombinedOutput(); err != nil {
+		t.Errorf("the backup of the running node failed: %v\n%s", err, out)
+	}
+	awaitWhole("damage to the open file", 1)
+	if _, err := os.Stat(path + ".damaged"); err != nil {
+		t.Error(err)
+	}
+
+	n.Kill()
+	if err := os.Remove(path); err != nil {
+		t.Fatal(err)
+	}
+	n.Start()
+	awaitWhole("the loss of the file", 0)
+	c.AwaitSettled(20 * time.Second)
+	verify := harness.Omnirelay("mesh", "leaders", "audit", "--verify", "--cluster", c.ManifestPath(), "--grpc-url", n.GRPC)
+	if out, err := verify.CombinedOutput(); err != nil {
+		t.Errorf("audit --verify: %v\n%s", err, out)
+	}
+}
+
+func declareAndRetire(t *testing.T, n *harness.Node, ids []string) {
+	t.Helper()
+	var scopes []map[string]string
+	for _, id := range ids {
+		scopes = append(scopes, map[string]string{"id": id})
+	}
+	n.MustChange("/control/scopes/declare", map[string]any{"scopes": scopes})
+	n.MustChange("/control/scopes/retire", map[string]any{"scopes": ids})
+}
+
+// zeroPages zeroes the first two pages of a file, and 64 pages in its middle.
+func zeroPages(t *testing.T, path string) {
+	t.Helper()
+	const page = 4096
+	file, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	info, err := file.Stat()
+	if err == nil {
+		_, err = file.WriteAt(make([]byte, 64*page), info.Size()/2/page*page)
+	}
+	if err == nil {
+		_, err = file.WriteAt(make([]byte, 2*page), 0)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
