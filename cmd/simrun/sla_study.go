@@ -12,8 +12,8 @@ import (
 	"github.com/omnirelay/leadership/sim"
 )
 
-// faultsPerSeed is how many faults one simulated cluster suffers. Starting a large cluster costs more than a fault.
-const faultsPerSeed = 10
+// faultsPerSeed is how many faults one simulated cluster suffers. Starting a large cluster costs as much as several faults.
+const faultsPerSeed = 25
 
 // study is one execution of the command sla.
 type study struct {
