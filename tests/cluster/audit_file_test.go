@@ -16,20 +16,24 @@ import (
 
 const auditMetric = "mesh_leadership_audit_"
 
-// TestTheAuditFileIsRefilledFromPeers writes more records than the registry keeps, so that only another node's file
-// has the first ones.
-func TestTheAuditFileIsRefilledFromPeers(t *testing.T) {
+// TestTheAuditFileIsRefilled writes more records than the registry keeps, so that only another node's file
+// has the first ones. With -short it writes few records, and the node refills the file from its own registry.
+func TestTheAuditFileIsRefilled(t *testing.T) {
 	t.Parallel()
 	c := harness.New(t, harness.Options{Settings: "snapshotEntries: 100\n"})
 	first, n := c.Nodes[0], c.Nodes[2]
 	path := filepath.Join(n.DataDir, "log", "audit.db")
 	declareAndRetire(t, first, []string{"early/scope"})
 	n.Kill()
+	records := core.MaxHistory + 20_000
+	if testing.Short() {
+		records = 6000
+	}
 	var ids []string
 	for i := range 256 {
 		ids = append(ids, fmt.Sprint("churn/", i))
 	}
-	for written := 0; written < core.MaxHistory+20_000; written += 2 * len(ids) {
+	for written := 0; written < records; written += 2 * len(ids) {
 		declareAndRetire(t, first, ids)
 	}
 	awaitWhole := func(what string, damaged float64) {
@@ -40,7 +44,7 @@ func TestTheAuditFileIsRefilledFromPeers(t *testing.T) {
 			}
 			metric := func(name string) float64 { return metricOf(t, n, auditMetric+name) }
 			if d, last, first, missing := metric("damage_total"), metric("last_sequence"), metric("first_sequence"), metric("missing_records"); d != damaged ||
-				last < core.MaxHistory+20_000 || first != 1 || missing != 0 {
+				last < float64(records) || first != 1 || missing != 0 {
 				return fmt.Errorf("damaged %v times, records %v to %v, %v missing", d, first, last, missing)
 			}
 			return nil
@@ -53,7 +57,7 @@ func TestTheAuditFileIsRefilledFromPeers(t *testing.T) {
 	}
 	n.Start()
 	awaitWhole("a long absence", 0)
-	if !n.LoggedSince(0, "refilled the audit trail") {
+	if !testing.Short() && !n.LoggedSince(0, "refilled the audit trail") {
 		t.Error("the node had no gap to refill")
 	}
 

@@ -78,7 +78,7 @@ func TestEveryPageDamaged(t *testing.T) {
 		}
 	}
 	if random.Shuffle(len(cases), func(i, j int) { cases[i], cases[j] = cases[j], cases[i] }); testing.Short() {
-		cases = cases[:12]
+		cases = cases[:6]
 	}
 	for i, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
