@@ -16,7 +16,7 @@ func (c *Cluster) grantOnly(scope string) {
 	members := access.Entry{Match: "spiffe://" + clusterID + "/member/*", Grants: []access.Grant{{ID: scope}}}
 	for _, n := range c.nodes {
 		n.config.Access.Grants = []access.Entry{members}
-if err := n.node.Reload(&n.config); err != nil {
+		if err := n.node.Reload(&n.config); err != nil {
 			c.t.Fatal(err)
 		}
 	}
