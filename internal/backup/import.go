@@ -49,8 +49,8 @@ func NewImport(ctx context.Context, out io.Writer, dir string, g *registry.Regis
 	return &Import{b}, nil
 }
 
-// Close deletes the temporary backup.
-func (i *Import) Close() error { return errors.Join(i.backup.file.Close(), os.Remove(i.backup.path)) }
+// Discard deletes the temporary backup. If that fails, a later import or backup in the same directory deletes it.
+func (i *Import) Discard() { _ = errors.Join(i.backup.file.Close(), os.Remove(i.backup.path)) }
 
 // FillDirectory gives a raft node its log. It calls ready when the log is durable but not in place yet; after that,
 // nobody may hold the lock of the directory. above is a fencing token that is known to have been issued, or 0.

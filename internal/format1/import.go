@@ -92,7 +92,7 @@ func checkReplay(ctx context.Context, g *replay, stored backup.TrailReader) erro
 	}
 }
 
-// stage converts a finished replay. The caller must close the result.
+// stage converts a finished replay. The caller must discard the result.
 func (m *importer) stage(ctx context.Context, g *replay, trails ...backup.TrailReader) (*backup.Import, error) {
 	current, newest, err := g.registry()
 	if err != nil {

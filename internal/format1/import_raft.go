@@ -41,7 +41,7 @@ func (m *importer) importRaft(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%w. Nothing was changed", err)
 	}
-	defer staged.Close()
+	defer staged.Discard()
 	closeLogs() // Windows cannot rename an open file
 	for _, d := range pending {
 		ready := func() error {

@@ -233,7 +233,7 @@ func (m *importer) fill(ctx context.Context, old oldStore, log *storedLog, marks
 	if err != nil {
 		return err
 	}
-	defer staged.Close()
+	defer staged.Discard()
 	return staged.FillStore(ctx, m.directories[0].config, above, lease)
 }
 

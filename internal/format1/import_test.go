@@ -66,7 +66,7 @@ func imported(t *testing.T, c *config.Config) *registry.Registry {
 	t.Helper()
 	boot, audit, err := raftlog.Read(nodeconfig.LogOptions(c, c.DataDir))
 	must(t, err)
-	defer audit.Close()
+	defer func() { must(t, audit.Close()) }()
 	g, _, _, err := raft.Read(boot)
 	must(t, err)
 	if to := boot.Jump.GetJumpFence().GetTo(); to < g.LastFence()+registry.JumpAhead || len(g.Sessions()) > 0 || g.Wait() < core.DefaultTTL {

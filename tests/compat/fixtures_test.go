@@ -17,7 +17,9 @@ import (
 	"github.com/omnirelay/leadership/adapters/disk"
 	"github.com/omnirelay/leadership/adapters/fence"
 	"github.com/omnirelay/leadership/adapters/localcluster"
+	"github.com/omnirelay/leadership/adapters/raftlog"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/tests/cluster/harness"
 )
 
@@ -111,7 +113,36 @@ func TestRaftDirectoriesOpenWhole(t *testing.T) {
 		stored := unpackFixture(t, r, c.dir)
 		c.start(today)
 		c.wantWhole(stored)
+		c.wantWholeAfterRestart(stored)
 	})
+}
+
+// wantWholeAfterRestart kills the nodes once they use the current data format. Each node's audit.db must hold the
+// release's records, which the API could also serve from memory, and the nodes must start again.
+func (c *cluster) wantWholeAfterRestart(stored contents) {
+	c.t.Helper()
+	for _, n := range c.Nodes {
+		c.awaitProtocol(n, protocolOf(c.t, today))
+	}
+	for _, n := range c.Nodes {
+		harness.Await(c.t, patience, n.ID+" has the release's records on disk", func() error {
+			readFile(c.t, c.dataDir(n), "log", "audit.db")
+			_, audit, err := raftlog.Read(raftlog.Options{Dir: c.dataDir(n), ClusterID: "compat", NodeID: registry.NodeIDOf(n.ID)})
+			if err != nil {
+				return err
+			}
+			records, err := audit.Records(0, len(stored.Records))
+			if err == nil && (len(records) != len(stored.Records) || records[0].Seq != 1) {
+				err = fmt.Errorf("it has %d of %d records", len(records), len(stored.Records))
+			}
+			return errors.Join(err, audit.Close(), registry.VerifyChain(nil, records))
+		})
+	}
+	c.kill()
+	c.start(today)
+	if lost := lostContents(stored, c.contents()); lost != "" {
+		c.t.Errorf("after a restart, the registry differs from what the release stored (-stored +opened):\n%s", lost)
+	}
 }
 
 func TestBackupRestoresWhole(t *testing.T) {

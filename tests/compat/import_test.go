@@ -77,6 +77,7 @@ func TestRaftDirectoriesAreImportedWhole(t *testing.T) {
 		c.start(today)
 		c.wantWhole(stored)
 		c.omnirelay(today, "mesh", "leaders", "audit", "--after", "0", "--verify")
+		c.wantWholeAfterRestart(stored)
 	})
 }
 
@@ -138,13 +139,19 @@ func importStore(t *testing.T, r *source, server *storeserver.Server) {
 	checkGuard()
 }
 
+func connectPostgres(t *testing.T, server *storeserver.Server) *pgx.Conn {
+	t.Helper()
+	conn, err := pgx.Connect(t.Context(), server.URL())
+	must(t, err)
+	t.Cleanup(func() { _ = conn.Close(t.Context()) })
+	return conn
+}
+
 // guardTable puts the store's SQL guard on a table and raises its high-water mark. The result checks that the guard
 // still refuses a lower fencing token.
 func guardTable(t *testing.T, server *storeserver.Server) (check func()) {
-	conn, err := pgx.Connect(t.Context(), server.URL())
-	must(t, err)
-	t.Cleanup(func() { conn.Close(t.Context()) })
-	_, err = conn.Exec(t.Context(), `CREATE TABLE public.orders (fence bigint);
+	conn := connectPostgres(t, server)
+	_, err := conn.Exec(t.Context(), `CREATE TABLE public.orders (fence bigint);
 		SELECT leadership.guard('public.orders', scope => 'orders', fence_column => 'fence');
 		INSERT INTO public.orders VALUES (7)`)
 	must(t, err)
@@ -180,10 +187,8 @@ func TestImportReplaysLikeTheRelease(t *testing.T) {
 func TestPostgresImportNeedsTheOwnerOnce(t *testing.T) {
 	eachImportedRelease(t, func(t *testing.T, r *source) {
 		server := startServer(t, storeserver.Postgres)
-		conn, err := pgx.Connect(t.Context(), server.URL())
-		must(t, err)
-		defer conn.Close(t.Context())
-		_, err = conn.Exec(t.Context(), mustRun(t, r.out, r.program(t, "leaderd"), "postgres", "roles")+
+		conn := connectPostgres(t, server)
+		_, err := conn.Exec(t.Context(), mustRun(t, r.out, r.program(t, "leaderd"), "postgres", "roles")+
 			"CREATE ROLE migrator LOGIN IN ROLE leadership_owner; CREATE ROLE runner LOGIN IN ROLE leadership_runtime")
 		must(t, err)
 		c := newCluster(t, 1, localcluster.Settings{Leadership: storeSettings(server)})
