@@ -105,6 +105,7 @@ func (f *fileCheck) identity(c *config.Config) {
 		f.check("tls.key", fmt.Errorf("%s does not match %s: %w", c.TLS.Key, c.TLS.Cert, err), "set it to the key file that was created with the certificate")
 		return
 	}
+	issue[len(issue)-1] = filepath.Dir(c.TLS.CA) // the certificate's own directory may hold another CA
 	f.check("tls.cert", fits(pair, roots, c), "use this node's own certificate, which "+hint(issue...)+" issues")
 }
 

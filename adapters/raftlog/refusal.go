@@ -24,7 +24,7 @@ type permanent struct{ error }
 func (p permanent) Unwrap() []error { return []error{p.error, log.ErrNeedsOperator} }
 
 const (
-	ownerRemedy = "check the configured ids and the data directory; a node cannot use another node's log"
+	ownerRemedy = "a node cannot use another node's log: check clusterId, nodeId and dataDir (a node's number is a hash of its nodeId)"
 
 	// replaceRemedy is the way back after damage that the node cannot repair. A voter that started empty would have
 	// forgotten its votes and the entries it acknowledged; core refuses that.

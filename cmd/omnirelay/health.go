@@ -247,8 +247,11 @@ func (a *asker) showHealth(views []view, troubles []trouble) error {
 		if best.GetStale() != "" {
 			old = fmt.Sprintf(" (possibly stale: from %s at revision %d)", best.GetNode(), best.GetRevision())
 		}
-		fmt.Fprintf(a.out, "\n%s, %d with a leader; %s, %d healthy%s\n", plural(best.GetScopes(), "scope"), best.GetScopes()-best.GetVacantScopes(),
-			plural(best.GetMembers(), "member"), best.GetMembers()-best.GetAilingMembers(), old)
+		members := "" // they are counted by gossip, which may be off
+		if best.GetMembers() > 0 {
+			members = fmt.Sprintf("; %s, %d healthy", plural(best.GetMembers(), "member"), best.GetMembers()-best.GetAilingMembers())
+		}
+		fmt.Fprintf(a.out, "\n%s, %d with a leader%s%s\n", plural(best.GetScopes(), "scope"), best.GetScopes()-best.GetVacantScopes(), members, old)
 	}
 	for _, w := range troubles {
 		fmt.Fprintf(a.out, "\n  %s\n", terminal.Clean(w.What))

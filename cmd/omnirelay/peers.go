@@ -21,7 +21,8 @@ var peerVerbs = []verb{{
 	use: "list", short: "List all members with their health and leaderships",
 	long: `Lists all members, combining one node's gossip view with the registry. STATE shows why a member cannot be
 elected. LEADS counts its scopes, including those that it was asked to hand over and, during a drain, those
-that are stuck because no other member can lead them.`,
+that are stuck because no other member can lead them. A member that has a live session but does not take part
+in gossip has the status in-session.`,
 	example: "  omnirelay mesh peers list --watch\n  omnirelay mesh peers list -o json",
 	flags:   "watch", run: lists((*asker).peers),
 }, {
@@ -55,7 +56,11 @@ expires first, it exits with 2. The drain stays active in both cases.`,
 const peerHeads = "ID STATUS STATE LEADS ROLE REGION SEEN | SESSIONS CLUSTER VERSION HTTP3 ADDRESS LABELS"
 
 func peerCells(p *controlpb.Peer) []terminal.Cell {
-	return row(p.GetId(), state(p.GetStatus()), peerState(p), leadsText(p), p.GetRole(), p.GetRegion(), seen(p),
+	status, lastSeen := p.GetStatus(), seen(p)
+	if p.GetLastSeen() == nil && status == "unknown" && p.GetSessions() > 0 { // it has a session, but does not gossip
+		status, lastSeen = "in-session", ""
+	}
+	return row(p.GetId(), state(status), peerState(p), leadsText(p), p.GetRole(), p.GetRegion(), lastSeen,
 		p.GetSessions(), p.GetClusterId(), p.GetMeshVersion(), p.GetHttp3Support(), p.GetAddress(), labelsText(p.GetLabels()))
 }
 

@@ -105,7 +105,11 @@ func printStats(w io.Writer, s *sim.Stats) {
 		}
 		fmt.Fprintln(w)
 	}
-	fmt.Fprintf(w, "failover: p50=%v p99=%v max=%v of %d", rounded(s.Failover(50)), rounded(s.Failover(99)), rounded(s.Failover(100)), len(s.Failovers))
+	if len(s.Failovers) == 0 {
+		fmt.Fprint(w, "failover: no samples")
+	} else {
+		fmt.Fprintf(w, "failover: p50=%v p99=%v max=%v of %d", rounded(s.Failover(50)), rounded(s.Failover(99)), rounded(s.Failover(100)), len(s.Failovers))
+	}
 	if s.Unended > 0 {
 		fmt.Fprintf(w, " unended=%d", s.Unended)
 	}

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"math"
+	"slices"
 	"strconv"
 	"time"
 
@@ -32,7 +34,7 @@ type causeReport struct {
 	Result  string `json:"result"`
 	Reason  string `json:"reason,omitempty"`
 	Samples int    `json:"samples"`
-	// The times are null without samples.
+	// A time is null without samples, or if the failover at that rank never ended.
 	P50Ms     *float64 `json:"p50Ms"`
 	P99Ms     *float64 `json:"p99Ms"`
 	MaxMs     *float64 `json:"maxMs"`
@@ -42,6 +44,14 @@ type causeReport struct {
 }
 
 func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
+
+// never is the duration of a failover that did not end.
+const never = time.Duration(math.MaxInt64)
+
+// percentile ranks the failovers that never ended above all others.
+func (r *causeRow) percentile(p int) time.Duration {
+	return percentile(slices.Concat(r.gaps, slices.Repeat([]time.Duration{never}, r.unended)), p)
+}
 
 func (r *causeRow) result() string {
 	if r.skipped {
@@ -92,10 +102,13 @@ func (s *study) report(verdict *finding) *slaReport {
 	for _, row := range s.rows {
 		c := causeReport{Cause: row.Name, Result: row.result(), Reason: row.verdict.reason, Samples: len(row.gaps),
 			Unended: row.unended, Deposed: row.deposed, WorstSeed: s.worstSeed(row)}
-		if len(row.gaps) > 0 {
-			at := func(p int) *float64 { return new(milliseconds(percentile(row.gaps, p))) }
-			c.P50Ms, c.P99Ms, c.MaxMs = at(50), at(99), at(100)
+		at := func(p int) *float64 {
+			if d := row.percentile(p); len(row.gaps) > 0 && d != never {
+				return new(milliseconds(d))
+			}
+			return nil
 		}
+		c.P50Ms, c.P99Ms, c.MaxMs = at(50), at(99), at(100)
 		r.Causes = append(r.Causes, c)
 	}
 	return r
@@ -115,15 +128,14 @@ func (s *study) describe() string {
 func (s *study) cells(row *causeRow) []string {
 	cells := []string{strconv.Itoa(len(row.gaps)), "-", "-", "-", strconv.Itoa(row.deposed), strconv.FormatUint(s.worstSeed(row), 10)}
 	for i, p := range []int{50, 99, 100} {
-		if len(row.gaps) > 0 {
-			cells[1+i] = rounded(percentile(row.gaps, p)).String()
+		if d := row.percentile(p); d == never {
+			cells[1+i] = "never"
+		} else if len(row.gaps) > 0 {
+			cells[1+i] = rounded(d).String()
 		}
 	}
-	switch {
-	case row.skipped:
+	if row.skipped {
 		cells[4], cells[5] = "-", "-"
-	case row.unended > 0:
-		cells[3] = "never"
 	}
 	return cells
 }

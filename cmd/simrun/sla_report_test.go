@@ -1,0 +1,17 @@
+package main
+
+import (
+	"testing"
+	"time"
+)
+
+func TestPercentilesCountFailoversThatNeverEnded(t *testing.T) {
+	row := &causeRow{gaps: []time.Duration{3, 1, 2}, unended: 1}
+	if median, p99 := row.percentile(50), row.percentile(99); median != 2 || p99 != never {
+		t.Errorf("one of four unended: median %v and p99 %v, want 2ns and never", median, p99)
+	}
+	row.unended = 4
+	if median := row.percentile(50); median != never {
+		t.Errorf("four of seven unended: median %v, want never", median)
+	}
+}
