@@ -73,8 +73,13 @@ func (o *auditOptions) request(scope string, now time.Time) (r *controlpb.ReadAu
 	if r.Since, err = parseTime("since", o.since, now); err != nil {
 		return nil, err
 	}
-	r.Until, err = parseTime("until", o.until, now)
-	return r, err
+	if r.Until, err = parseTime("until", o.until, now); err != nil {
+		return nil, err
+	}
+	if r.Since != nil && r.Until != nil && !r.Since.AsTime().Before(r.Until.AsTime()) {
+		return nil, fmt.Errorf("--until %s is not later than --since %s, so no record can match; a date means the start of that day", o.until, o.since)
+	}
+	return r, nil
 }
 
 // parseTime reads the value of a flag as a time, a date or an age. An empty value gives nil.

@@ -183,7 +183,7 @@ func (a *asker) troubles(views []view) []trouble {
 		case v.ready:
 			add("", "%s is running, but refused this request: %s", name, v.failure)
 		case v.failure != "":
-			add("check that leaderd is running there, and read its log", "%s does not answer at %s: %s", name, v.address, v.failure)
+			add("check that leaderd is running there, and read its log; if the node was removed or replaced, update the cluster file", "%s does not answer at %s: %s", name, v.address, v.failure)
 		case v.status.GetStale() != "":
 			add("check its log and its connections to the other nodes", "%s may be stale: %s", name, v.status.GetStale())
 		}

@@ -104,6 +104,11 @@ func (l *standingLog) warn(out io.Writer) {
 // readRegistry reads a registry from whatever keeps it.
 func readRegistry(ctx context.Context, configs []*config.Config, use func(*standingLog) error) error {
 	begun := func(log *standingLog) error {
+		if log.registry.ClusterID() == "" && len(log.damaged) > 0 {
+			return fmt.Errorf("the log of %s is too damaged to read the registry from it. Back up another node, or restore an earlier backup. "+
+				"If you have neither, move the data directory aside and run leaderd fence jump before you start a node, or fencing tokens would repeat",
+				strings.Join(log.damaged, " and "))
+		}
 		if log.registry.ClusterID() == "" {
 			return errors.New(strings.Join(append([]string{placeOf(configs[0]) + " holds no registry yet"}, log.warnings...), ". "))
 		}

@@ -57,6 +57,7 @@ func (l *Log) requestJump(registrar core.NodeID) {
 	jump.Base = math.MaxUint64 // this replica's revision is of another history
 	l.outbox = append(l.outbox, log.Message{From: r.Config.ID, To: registrar, Proposal: []*logpb.Command{jump}})
 	l.haltNext = diverged("the other nodes' data directories were rolled back: %s leads a log that lacks entries committed here, up to entry %d. "+
-		"It was asked to advance the fencing counter past every number that this node knows (as leaderd fence jump does); the missing entries are lost. "+
-		"If this node has the better data, stop all nodes and restore the others from it. Otherwise replace it. %s", l.env.NodeName(registrar), l.appliedIndex, l.replaceBy())
+		"It was asked to advance the fencing counter past every number that this node knows (as leaderd fence jump does); the missing entries are lost, "+
+		"and fencing tokens issued since the rollback may have been issued before. "+
+		"If this node has the better data, back it up, stop all nodes, and restore every node into an empty data directory. Otherwise replace it. %s", l.env.NodeName(registrar), l.appliedIndex, l.replaceBy())
 }

@@ -87,7 +87,7 @@ func (l *Log) abstains(m *raftpb.Message) bool {
 func (l *Log) awaitRepair() {
 	if l.recovery.alone {
 		l.fail(&log.HaltError{Cause: log.HaltLostLog, Err: fmt.Errorf("%w: %s, and no other voter has a copy; if it continued, fencing tokens could be issued twice. "+
-			"Save what is left with leaderd backup, move the data directory aside, and run leaderd restore", ErrLostLog, l.recovery.Reason)})
+			"Save what is left with leaderd backup (or use an earlier backup), move the data directory aside, and run leaderd restore", ErrLostLog, l.recovery.Reason)})
 	}
 }
 

@@ -1,0 +1,25 @@
+package backup
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// A node that has lost the start of its log must not be called empty: starting it anew would repeat fencing tokens.
+func TestANodeWithAnUnreadableLogIsNotCalledEmpty(t *testing.T) {
+	configs := raftConfigs(t.TempDir())[:1]
+	newHistory(t, 3).writeRaft(t, configs)
+	files, err := filepath.Glob(filepath.Join(configs[0].DataDir, "log", "wal-*"))
+	if err != nil || len(files) != 1 {
+		t.Fatalf("files: %v, %v", files, err)
+	}
+	if err := os.Truncate(files[0], 10); err != nil {
+		t.Fatal(err)
+	}
+	err = backUpNodes(t.Context(), configs, filepath.Join(t.TempDir(), "backup"))
+	if err == nil || !strings.Contains(err.Error(), "too damaged") || !strings.Contains(err.Error(), "fence jump") {
+		t.Errorf("got %v, want the damage and its remedy", err)
+	}
+}
