@@ -118,7 +118,9 @@ func TestLargeEntriesArrive(t *testing.T) {
 func TestASnapshotThatIsStuckHoldsNoMessageUp(t *testing.T) {
 	n, admitted := nodeBeside(t)
 	messages := receive(t, admitted)
-	n.peers.Send([]corelog.Message{snapMessage(1, 2, make([]byte, core.MaxSnapshotBytes))})
+	// This is more than the socket buffers hold. Copying the largest snapshot can stall a race build for so
+	// long that a queued message expires.
+	n.peers.Send([]corelog.Message{snapMessage(1, 2, make([]byte, 12<<20))})
 	receive(t, admitted) // and never read
 	for number := range uint64(20) {
 		n.peers.Send([]corelog.Message{n.ack(2, number+1)})
