@@ -7,6 +7,11 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 )
 
+// MaxReplayRecords is about how many audit records the entries after a snapshot may produce before the next
+// snapshot is due. One small entry can change thousands of scopes, so the number and size of the entries do not
+// bound how long a restart takes to replay them.
+const MaxReplayRecords = 1 << 16
+
 // Checkpoint is a snapshot that a replica wants taken of its own state. Encoding and storing
 // one takes long, so it is done outside the loop: Take may run on another goroutine while the
 // replica keeps running, and its result is the replica's next input.

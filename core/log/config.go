@@ -48,7 +48,7 @@ type Config struct {
 	// scopes; negative: never.
 	RebalanceInterval time.Duration
 	// SnapshotEntries is the most entries that are applied between two snapshots; one is
-	// taken earlier when they hold MaxLogBytes.
+	// taken earlier when they hold MaxLogBytes or produce MaxReplayRecords.
 	SnapshotEntries uint64
 	// ViewBytes is the approximate size limit of one view, the message that tells a member
 	// what it leads; 0: MaxViewBytes.

@@ -74,7 +74,8 @@ type Log struct {
 	staged, applying  []*store.Entry
 	restored, adopted *registry.Registry
 	restoredAt        place
-	logBytes          int // of the entries applied since the last checkpoint
+	logBytes          int    // of the entries applied since the last checkpoint
+	snapshotRecord    uint64 // the newest audit record of the last snapshot that this replica wrote or loaded
 
 	// This replica's term as registrar.
 	holding    bool
@@ -281,6 +282,7 @@ func (l *Log) Advance() (log.Progress, error) {
 // load makes the registry of a fetched snapshot this replica's.
 func (l *Log) load(g *registry.Registry, p *log.Progress) {
 	l.at, l.logBytes, l.backlog = l.restoredAt, 0, slices.Clone(g.History().Records())
+	l.snapshotRecord, _ = g.History().Head()
 	l.settleBacklog()
 	p.Restored = g
 	if l.env.Registry.Revision() == 0 {

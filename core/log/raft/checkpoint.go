@@ -44,7 +44,9 @@ func (s *raftStorage) install(snap *raftpb.Snapshot) error {
 func (l *Log) Settled() (*log.Checkpoint, error) {
 	applied, last := l.appliedIndex, l.storage.index()
 	full := l.logBytes > core.MaxLogBytes
-	if l.taking || applied == last || (!full && last >= l.storage.changedAt && l.period(applied) == l.period(last)) {
+	record, _ := l.env.Registry.History().Head()
+	slowReplay := record > l.snapshotRecord+log.MaxReplayRecords+uint64(l.env.Config.ID)%16*1024 // not all replicas at once
+	if l.taking || applied == last || (!full && !slowReplay && last >= l.storage.changedAt && l.period(applied) == l.period(last)) {
 		return nil, nil
 	}
 	term, err := l.storage.Term(applied)
@@ -55,7 +57,7 @@ func (l *Log) Settled() (*log.Checkpoint, error) {
 	if full {
 		c.Keep = 0
 	}
-	l.taking, l.logBytes = true, 0
+	l.taking, l.logBytes, l.snapshotRecord = true, 0, record
 	return c, nil
 }
 

@@ -30,19 +30,20 @@ type Log struct {
 	storage *raftStorage
 	timer   log.ElectionTimer
 
-	vote         uint64
-	appliedIndex uint64    // of the newest applied entry
-	tickedAt     core.Time // by the registrar
-	nextTick     core.Time
-	commit       uint64
-	confState    *raftpb.ConfState
-	current      raft.Ready
-	restored     *registry.Registry // from a received snapshot that is being made durable
-	taking       bool               // a checkpoint is being taken outside the loop
-	checkpoint   *raftpb.Snapshot   // a finished one, for the next batch
-	compactTo    uint64
-	logBytes     int                       // of the entries applied since the last checkpoint
-	reportAt     map[core.NodeID]core.Time // when to tell raft that a snapshot arrived
+	vote           uint64
+	appliedIndex   uint64    // of the newest applied entry
+	tickedAt       core.Time // by the registrar
+	nextTick       core.Time
+	commit         uint64
+	confState      *raftpb.ConfState
+	current        raft.Ready
+	restored       *registry.Registry // from a received snapshot that is being made durable
+	taking         bool               // a checkpoint is being taken outside the loop
+	checkpoint     *raftpb.Snapshot   // a finished one, for the next batch
+	compactTo      uint64
+	logBytes       int                       // of the entries applied since the last checkpoint
+	snapshotRecord uint64                    // the newest audit record of the last checkpoint since the start
+	reportAt       map[core.NodeID]core.Time // when to tell raft that a snapshot arrived
 
 	// The audit trail between applied and durable.
 	auditedTo   uint64 // durable

@@ -67,7 +67,7 @@ var descriptions = map[string]description{
 	"formationMembers":                   {meaning: "How many members the first elections wait for, so that the first process to start does not get every scope.", preset: "the number of `peers`"},
 	"formationWindow":                    {meaning: "The longest wait for `formationMembers`."},
 	"rebalanceInterval":                  {meaning: "The time between rounds of automatic rebalancing, 10ms to 1h."},
-	"snapshotEntries":                    {meaning: "How many log entries accumulate before a snapshot is taken."},
+	"snapshotEntries":                    {meaning: "How many log entries accumulate before a snapshot is taken. About 65,000 audit records also cause one."},
 	"audit.maxSize":                      {meaning: "The most space that the [audit trail](audit.md) takes, on each node or in the external store. The oldest records are dropped first.", preset: "`%v`; `64MiB` with etcd, Redis or S3"},
 	"audit.maxAge":                       {meaning: "The age at which audit records are dropped, at least 1s. For example, `2160h` is 90 days.", preset: "`off`"},
 	"registry.store":                     {meaning: "Where the registry is stored: `raft` (on the nodes), `etcd`, `postgres`, `redis` or `s3`."},
