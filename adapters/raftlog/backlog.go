@@ -16,8 +16,9 @@ const (
 	// sync. The entries that it was made of are durable: a replica that dies before makes
 	// it again.
 	trailDelay = time.Second
-	// trailBatch is how many do not wait for more.
-	trailBatch = 1024
+	// trailBatch is how many do not wait for more. Each write costs several syncs, so smaller batches
+	// lower the throughput of elections.
+	trailBatch = 16384
 	// maxTrail bounds how many wait: more than the end of a session and its elections make.
 	maxTrail = 4 * core.MaxLeads
 )
