@@ -170,7 +170,7 @@ func (w *World) majorityHealthy(set uint) bool {
 		if set&(1<<i) == 0 {
 			continue
 		}
-		if !a.up || a.paused || a.slow > 0 || a.crashAfter > 0 || a.disk.failNext || a.disk.wiped {
+		if !a.up || a.paused || a.slow > 0 || a.crashAfter > 0 || a.disk.failNext || a.disk.wiped || a.missesSnapshot(set) {
 			return false
 		}
 		for j, b := range w.replicas[:i] {

@@ -37,7 +37,8 @@ type replica struct {
 	observed uint64 // the latest revision of this incarnation that the checkers have seen
 	status   corereplica.Status
 	client   storeClient
-	slow     int // faults that slow its disk or its process
+	transfer snapshotTransfer // the latest to this replica
+	slow     int              // faults that slow its disk or its process
 	// idle: it is not a node yet. joins: it was added after the founding. gone: it never
 	// starts again.
 	idle, joins, gone bool
@@ -118,6 +119,7 @@ func (r *replica) nextTurn() int64 {
 // down is called when the process has ended.
 func (r *replica) down() {
 	r.downAt = r.w.now
+	r.transfer.lost = true
 	r.disk.crash()
 	for _, c := range sortedConns(r.conns) {
 		c.replicaDied()
@@ -220,7 +222,7 @@ func (r *replica) sendMessage(m *log.Message) {
 	if m.To == 0 || int(m.To) > len(r.w.replicas) || r.w.nemesis.intercept(r, m) {
 		return
 	}
-	to, msg := r.w.replicas[m.To-1], *m
+	to, msg, mishaps := r.w.replicas[m.To-1], *m, r.w.network.mishaps
 	open := r.w.network.send(r.at, to.at, func() {
 		r.w.digestMessage(&msg)
 		r.w.traceDelivery(&msg)
@@ -230,8 +232,12 @@ func (r *replica) sendMessage(m *log.Message) {
 		if msg.Keepalive != nil && to.up {
 			r.w.checks.heard(r.w.now, msg.Keepalive.Session)
 		}
+		if r.transfer.answeredBy(&msg) {
+			r.transfer = snapshotTransfer{}
+		}
 		to.receive(log.Input{Message: r.w.carried(&msg)})
 	})
+	r.noteSnapshot(m, to, !open || !to.up || r.w.network.mishaps != mishaps)
 	if (!open || !to.up) && r.rng.IntN(4) == 0 {
 		r.inbox = append(r.inbox, log.Input{Unreachable: m.To})
 	}

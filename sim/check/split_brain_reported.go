@@ -21,11 +21,12 @@ type claimant struct {
 	fence         uint64
 }
 
-// falseClaim is repeated in every keepalive since then.
+// falseClaim was in every keepalive of a session from since to last. The registrar reports only a claim that is
+// repeated, so time after the last keepalive does not count: the member may have crashed or been paused.
 type falseClaim struct {
 	claimant
-	since int64
-	ttl   time.Duration
+	since, last int64
+	ttl         time.Duration
 }
 
 func NewSplitBrainReported(report Report, within time.Duration) *SplitBrainReported {
@@ -36,8 +37,9 @@ func NewSplitBrainReported(report Report, within time.Duration) *SplitBrainRepor
 func (c *SplitBrainReported) Claims(at int64, id core.SessionID, ttl time.Duration, member string, claim core.Claim) {
 	who := claimant{member, claim.Scope, claim.Fence}
 	if f := c.claims[id]; f == nil || f.claimant != who {
-		c.claims[id] = &falseClaim{who, at, ttl}
+		c.claims[id] = &falseClaim{claimant: who, since: at, ttl: ttl}
 	}
+	c.claims[id].last = at
 }
 
 // Agrees is called for each other keepalive.
@@ -59,9 +61,9 @@ func (c *SplitBrainReported) Told(r *core.Record) {
 func (c *SplitBrainReported) Check(at int64) {
 	for _, id := range core.SortedKeys(c.claims) {
 		f := c.claims[id]
-		if time.Duration(at-f.since) > f.ttl+c.within && !c.told[f.claimant] && !c.recent[f.member] {
+		if time.Duration(f.last-f.since) > f.ttl+c.within && !c.told[f.claimant] && !c.recent[f.member] {
 			c.told[f.claimant] = true
-			c.report.scope(SplitBrainReportedProperty, at, f.scope, "%s has claimed %s under fence %d for %v, which the log does not give it, and nobody reports it", f.member, f.scope, f.fence, time.Duration(at-f.since))
+			c.report.scope(SplitBrainReportedProperty, at, f.scope, "%s has claimed %s under fence %d for %v, which the log does not give it, and nobody reports it", f.member, f.scope, f.fence, time.Duration(f.last-f.since))
 		}
 	}
 }
