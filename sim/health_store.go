@@ -16,12 +16,24 @@ func (w *World) storeHealthy(set uint) bool {
 		return false // every replica must find its mark on the server first
 	}
 	for i, r := range w.replicas {
+		served := !r.client.toOldStore && w.network.open(r.at, v.at) && !r.attestedPast(v)
 		switch within := set&(1<<i) != 0; {
-		case within && (r.client.toOldStore || !w.network.open(r.at, v.at)):
+		case within && !served:
 			return false
-		case !within && r.up && !r.paused && !r.client.toOldStore && w.network.open(r.at, v.at):
+		case !within && r.up && !r.paused && served:
 			return false
 		}
 	}
 	return true
+}
+
+// attestedPast reports whether the log was accepted on v, but the replica's disk holds a later attestation, or one for
+// another server in the same round. That can happen during two failovers. The replica must then distrust v until the
+// log is accepted on a later server, or an operator advances the fencing counter.
+func (r *replica) attestedPast(v *storeServer) bool {
+	lead, mark := v.lead(), r.disk.mark
+	if lead.GetIdentity() != v.Identity || mark.GetIdentity() == "" || mark.Generation != lead.Generation {
+		return false
+	}
+	return mark.Round > lead.Round || mark.Round == lead.Round && mark.Identity != v.Identity
 }

@@ -43,6 +43,7 @@ var regressions = []struct {
 	{LogCAS, "store-quick-fail-overs", 21, "the same"},
 	{LogCAS, "store-restarts", 4, "a lost fetch was waited for so long that a server that was back was not asked"},
 	{LogCAS, "store-lost-writes", 8, "a stream went on across a jump and kept a leader whose election was lost"},
+	{LogCAS, "default", 3003734, "a replica that had attested a former server last was expected to use the current one"},
 }
 
 func TestSeedsThatOnceFailed(t *testing.T) {
