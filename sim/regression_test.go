@@ -26,6 +26,7 @@ var regressions = []struct {
 	{LogRaft, "node-churn", 5, "the only voter was expected to hand the log over"},
 	{LogRaft, "default", 2000231, "a member that had crashed was counted as repeating its false claim"},
 	{LogRaft, "default", 2002180, "a follower whose answer to a snapshot was lost was counted as part of a healthy majority"},
+	{LogRaft, "default", 2004598, "a fast failover passed over a successor that had been late to prepare"},
 
 	{LogCAS, "no-gossip", 134, "an append meant for a server that is gone was repeated on its successor, for ever"},
 	{LogCAS, "store-lost-writes", 1, "a replica that had told of what was lost did not tell of what the jump ended"},

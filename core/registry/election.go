@@ -86,6 +86,11 @@ func (g *Registry) candidateFor(s *session, sc *scope) (c candidate, ok bool) {
 	if sc.leader != s && (g.full(s) || sc.passesOver(s)) {
 		return candidate{}, false
 	}
+	return g.candidacy(s, sc)
+}
+
+// candidacy is like candidateFor, but ok is false only when s does not stand for sc.
+func (g *Registry) candidacy(s *session, sc *scope) (c candidate, ok bool) {
 	c = candidate{session: s, load: uint64(len(s.leads)) + 1, weight: s.weight()}
 	for _, l := range g.slates.selecting(sc) {
 		for _, x := range l.of(s) {
@@ -151,6 +156,23 @@ func (b *ballot) best(sc *scope, except exclusion) candidate {
 	for _, l := range b.g.slates.selecting(sc) {
 		if c := b.first(b.rankingOf(l), 0, sc, except); c.better(&best) {
 			best = c
+		}
+	}
+	return best
+}
+
+// bestForFailover is like best, but includes the sessions that were late to prepare for a pending
+// handover: a failover ends the handover, and needs no preparation. Before protocol 4 they were passed over.
+func (b *ballot) bestForFailover(sc *scope) candidate {
+	g, best := b.g, b.best(sc, nobody)
+	if !g.v4() {
+		return best
+	}
+	for _, id := range sc.Ask.GetLate() {
+		if s := g.sessions[core.SessionID(id)]; s != nil && !g.full(s) && !sc.rests(s) {
+			if c, ok := g.candidacy(s, sc); ok && c.better(&best) {
+				best = c
+			}
 		}
 	}
 	return best

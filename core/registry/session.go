@@ -343,7 +343,7 @@ func (g *Registry) failOverFast(s *session) {
 		if sc.retiring() || g.state.Forming {
 			continue
 		}
-		if best := ballot.best(sc, nobody).session; best != nil && !best.Noted {
+		if best := ballot.bestForFailover(sc).session; best != nil && !best.Noted {
 			g.vacate(sc, core.EventExpired, core.ReasonSuspected)
 			g.elect(sc, best)
 			taken = true
