@@ -92,7 +92,7 @@ func TestShardsAreLedByOneWhileLeadersAreKilledAndPaused(t *testing.T) {
 func build(t *testing.T) (program string) {
 	t.Helper()
 	program = filepath.Join(t.TempDir(), "shards")
-	cmd := exec.Command("go", "build", "-o", program, "github.com/omnirelay/leadership/tests/acceptance/play")
+	cmd := exec.Command("go", "build", "-ldflags=-s", "-o", program, "github.com/omnirelay/leadership/tests/acceptance/play")
 	if text, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("building shards: %v\n%s", err, text)
 	}

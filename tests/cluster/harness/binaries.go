@@ -34,11 +34,14 @@ func program(name string) string {
 var build = sync.OnceFunc(func() {
 	const module = "github.com/omnirelay/leadership"
 	root, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", module).Output()
-	cmd := exec.Command("go", "build", "-o", binaries, "./cmd/leaderd", "./cmd/omnirelay")
-	cmd.Dir = strings.TrimSpace(string(root)) // also for tests that are modules of their own
-	out, failed := cmd.CombinedOutput()
-	if err = errors.Join(err, failed); err != nil {
-		panic(fmt.Sprintf("building the programs under test: %v\n%s", err, out))
+	for _, name := range []string{"leaderd", "omnirelay"} {
+		// go run keeps the linked program in the build cache. go build would link it again for every test package.
+		cmd := exec.Command("go", "run", "-exec", "cp", "./cmd/"+name, filepath.Join(binaries, name))
+		cmd.Dir = strings.TrimSpace(string(root)) // also for tests that are modules of their own
+		out, failed := cmd.CombinedOutput()
+		if err = errors.Join(err, failed); err != nil {
+			panic(fmt.Sprintf("building %s: %v\n%s", name, err, out))
+		}
 	}
 })
 
