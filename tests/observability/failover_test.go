@@ -43,7 +43,8 @@ func TestEveryQueryShowsAFailover(t *testing.T) {
 	others := c.Others(s.victim)
 	l := newLoad(t, c, others[0])
 	leave := l.declare()
-	l.runJob()
+	// Prometheus sees this job led. It must not be listed as lost once it has succeeded.
+	l.runJob(func() { s.await("the job running", `max(mesh_leadership_leader{scope="job/report"})`, 1) })
 	l.follow(others[0])
 	l.refuse(others[0])
 	uncordon := l.drain(others[1].ID)

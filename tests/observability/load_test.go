@@ -62,11 +62,14 @@ func (l *load) channel(n *harness.Node, config *tls.Config, prefer transport.Pre
 	return channel
 }
 
-// runJob completes one period of a job.
-func (l *load) runJob() {
+// runJob completes one period of a job that calls work.
+func (l *load) runJob(work func()) {
 	l.t.Helper()
 	member := l.member("report-1")
-	_, err := member.OncePer(l.t.Context(), client.Scope{ID: "job/report"}, time.Hour, func(context.Context, client.Token) error { return nil })
+	_, err := member.OncePer(l.t.Context(), client.Scope{ID: "job/report"}, time.Hour, func(context.Context, client.Token) error {
+		work()
+		return nil
+	})
 	must(l.t, err)
 	must(l.t, member.Close())
 }
