@@ -13,6 +13,9 @@ FUZZ_TIME ?= 30s
 CHAOS_RUNS ?= 10
 BENCH ?=
 
+# Many tests wait for timers, so one more package runs at once than there are CPUs.
+PACKAGES_AT_ONCE = $(shell expr $$(getconf _NPROCESSORS_ONLN) + 1)
+
 # Packages with tests that need what ci/setup installs. Those of tests/ start clusters.
 SETUP = $(addprefix ./,$(sort $(dir $(shell grep -rl '^//go:build setup' --include='*_test.go' adapters cmd))))
 
@@ -42,7 +45,7 @@ generate: ## Regenerate the protobuf code, the reference pages and the man pages
 
 .PHONY: test
 test: ## Run all tests that need only Go, including real clusters (five to eight minutes on two cores)
-	go test -short -count=1 -parallel 6 -timeout 15m ./...
+	go test -short -count=1 -p $(PACKAGES_AT_ONCE) -parallel 6 -timeout 15m ./...
 
 .PHONY: test-short
 test-short: ## Test the core and the simulator (one minute)
@@ -50,7 +53,7 @@ test-short: ## Test the core and the simulator (one minute)
 
 .PHONY: test-race
 test-race: ## Test the adapters under the race detector; needs a C compiler
-	go test -race -short -count=1 -timeout 15m ./adapters/...
+	go test -race -short -count=1 -p $(PACKAGES_AT_ONCE) -timeout 15m ./adapters/...
 
 .PHONY: test-stores
 test-stores: ## Run the tests that need real stores, network namespaces or a browser; as root, after ci/setup
