@@ -1,9 +1,12 @@
 package auditdb
 
 import (
+	"errors"
 	"os"
 	"slices"
 	"time"
+
+	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/omnirelay/leadership/core"
 )
@@ -17,6 +20,8 @@ const (
 	maxShedBytes = 32 << 20
 	// maxDropBlocks bounds the blocks that one transaction drops.
 	maxDropBlocks = 512
+	// maxLeafBlocks is the most blocks of full size that bbolt keeps in one leaf.
+	maxLeafBlocks = 4
 	// keepDamaged is how long a damaged file is kept for inspection.
 	keepDamaged = 7 * 24 * time.Hour
 )
@@ -66,19 +71,46 @@ func (d *DB) evict(size, limit int64) (dropped bool, err error) {
 
 // dropOldest drops blocks from the start of the trail while drop returns true, and returns the number of their
 // records. It never drops the newest block.
+//
+// bbolt copies the blocks that share a leaf with a dropped one. If those copies would take the file beyond its limit,
+// dropOldest drops these blocks too.
 func (d *DB) dropOldest(drop func(summary) bool) (records uint64, err error) {
-	var c change
+	var oldest []summary
+	wanted := 0
 	err = d.file.summaries(1, false, func(s summary) error {
-		if len(c.remove) == maxDropBlocks || d.file.extent.nearest(s.last+1, false) == 0 || !drop(s) {
+		if len(oldest) == wanted+maxLeafBlocks || d.file.extent.nearest(s.last+1, false) == 0 {
 			return errStop
 		}
-		c.remove, c.extent, records = append(c.remove, s.first), d.file.extent.from(s.last+1), records+s.last-s.first+1
+		if len(oldest) == wanted && wanted < maxDropBlocks && drop(s) {
+			wanted++
+		}
+		if wanted == 0 {
+			return errStop
+		}
+		oldest = append(oldest, s)
 		return nil
 	})
-	if err != nil || records == 0 {
+	if err != nil || wanted == 0 {
 		return 0, err
 	}
-	return records, d.file.commit(c)
+	for n := wanted; n <= len(oldest); n++ {
+		if records, err = d.dropBlocks(oldest[:n], d.o.MaxBytes); !errors.Is(err, bolterrors.ErrMaxSizeReached) {
+			return records, err
+		}
+	}
+	return d.dropBlocks(oldest[:wanted], 0) // a file without any free page must grow, or nothing could ever be dropped
+}
+
+// dropBlocks drops the first blocks of the trail, and returns the number of their records. limit is as in [change].
+func (d *DB) dropBlocks(blocks []summary, limit int64) (records uint64, err error) {
+	c := change{extent: d.file.extent.from(blocks[len(blocks)-1].last + 1), limit: limit}
+	for _, s := range blocks {
+		c.remove, records = append(c.remove, s.first), records+s.last-s.first+1
+	}
+	if err := d.file.commit(c); err != nil {
+		return 0, err
+	}
+	return records, nil
 }
 
 // dropLeadingGap makes the trail begin with a stored record, because the file has no room for older ones.
@@ -110,7 +142,11 @@ func (d *DB) expire(cutoffNs int64) (more bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	return false, d.file.commit(change{remove: []uint64{records[0].Seq}, put: blocks, extent: d.file.extent.from(records[keep].Seq)})
+	trim := change{remove: []uint64{records[0].Seq}, put: blocks, extent: d.file.extent.from(records[keep].Seq), limit: d.o.MaxBytes}
+	if err := d.file.commit(trim); !errors.Is(err, bolterrors.ErrMaxSizeReached) {
+		return false, err
+	}
+	return d.evict(1, d.o.MaxBytes)
 }
 
 // Shed frees disk space and reports whether it could. It first deletes files that were moved aside. Otherwise it

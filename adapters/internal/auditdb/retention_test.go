@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/omnirelay/leadership/core"
 )
 
 func directorySize(dir string) (size int64) {
@@ -47,6 +49,32 @@ func TestTheFileStaysWithinItsSizeLimit(t *testing.T) {
 		if n := d.Stats().DroppedForSpace; n != 0 {
 			t.Errorf("%d records count as dropped for lack of disk space", n)
 		}
+	}
+}
+
+// Dropping a block makes bbolt copy its neighbours, which needs adjacent free pages that a full file may lack.
+func TestDroppingRecordsDoesNotGrowAFullFile(t *testing.T) {
+	for name, drop := range map[string]func(d *DB, oldest *core.Record) (bool, error){
+		"for space": func(d *DB, _ *core.Record) (bool, error) { return d.evict(1, d.o.MaxBytes) },
+		"for age":   func(d *DB, oldest *core.Record) (bool, error) { return d.expire(oldest.WallNs + 1) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			for total := 5000; total <= 6000; total += 500 {
+				d, all := openDB(t, Options{}), chain(t, total)
+				for piece := range slices.Chunk(all, 170) {
+					must(t, d.Append(piece))
+				}
+				d.o.MaxBytes = directorySize(d.o.Dir)
+				for i := range 3 {
+					_, err := drop(d, all[d.file.extent.First-1])
+					must(t, err)
+					if size := directorySize(d.o.Dir); size > d.o.MaxBytes {
+						t.Fatalf("drop %d of %d records grew the file from %d to %d bytes", i, total, d.o.MaxBytes, size)
+					}
+				}
+				newestOnly(t, d, total, total/3)
+			}
+		})
 	}
 }
 
