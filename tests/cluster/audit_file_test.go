@@ -57,8 +57,8 @@ func TestTheAuditFileIsRefilled(t *testing.T) {
 	}
 	n.Start()
 	awaitWhole("a long absence", 0)
-	if !testing.Short() && !n.LoggedSince(0, "refilled the audit trail") {
-		t.Error("the node had no gap to refill")
+	if !testing.Short() { // otherwise the snapshot holds every record, and leaves no gap
+		n.AwaitLogged(0, "refilled the audit trail")
 	}
 
 	zeroPages(t, path)

@@ -111,17 +111,13 @@ func (s *stories) away(t *testing.T) {
 		s.c.Store.Kill()
 		s.unbelieved(t, down)
 		for i, n := range s.c.Nodes {
-			if !n.LoggedSince(sizes[i], "the store does not answer") {
-				t.Errorf("%s did not log that its store does not answer", n.ID)
-			}
+			n.AwaitLogged(sizes[i], "the store does not answer")
 		}
 		s.c.Store.Restart()
 		took := harness.Await(t, recoveredWithin, "everything elected anew", func() error { return s.serves(before, 1) })
 		s.returned = append(s.returned, took)
 		for i, n := range s.c.Nodes {
-			if !n.LoggedSince(sizes[i], "the store answers again") {
-				t.Errorf("%s did not log that its store answers again", n.ID)
-			}
+			n.AwaitLogged(sizes[i], "the store answers again")
 		}
 	}
 }

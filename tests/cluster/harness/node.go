@@ -71,6 +71,17 @@ func (n *Node) LoggedSince(size int64, text string) bool {
 	return strings.Contains(string(data[size:]), text)
 }
 
+// AwaitLogged waits until [Node.LoggedSince] holds. A running node may write a line well after the event.
+func (n *Node) AwaitLogged(size int64, text string) {
+	n.cluster.t.Helper()
+	Await(n.cluster.t, 10*time.Second, fmt.Sprintf("%s logging %q", n.ID, text), func() error {
+		if !n.LoggedSince(size, text) {
+			return fmt.Errorf("its log ends with:\n%s", n.LogTail(5))
+		}
+		return nil
+	})
+}
+
 // LogTail returns the last lines of the log but those of transitions, which the
 // audit trail has too.
 func (n *Node) LogTail(lines int) string {
