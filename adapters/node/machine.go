@@ -1,6 +1,7 @@
 package node
 
 import (
+	"fmt"
 	"log/slog"
 
 	"github.com/omnirelay/leadership/adapters/clock"
@@ -22,10 +23,17 @@ func (realMachine) OpenLog(c *config.Config, logger *slog.Logger) (nodeenv.Log, 
 	o := nodeconfig.LogOptions(c, c.DataDir)
 	o.Logger = logger
 	l, boot, err := raftlog.Open(o)
-	if err != nil {
-		return nil, boot, err
+	if err == nil {
+		return l, boot, nil
 	}
-	return l, boot, nil
+	// A migration moves the log aside. The usual remedy for a missing log, a restore, would start a second cluster.
+	if there, failed := raftlog.Exists(c.DataDir); failed == nil && !there {
+		if progress := nodeconfig.Migration(c); progress != "" {
+			err = fmt.Errorf("%w: leaderd migrate closed %s (%s); do not restore it. Start the nodes of the target, or repeat the migration if it was interrupted",
+				log.ErrNeedsOperator, c.DataDir, progress)
+		}
+	}
+	return nil, boot, err
 }
 
 func (realMachine) Listen(address string, http3 bool) (*transport.Dual, error) {

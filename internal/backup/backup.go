@@ -8,11 +8,12 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/internal/nodeconfig"
 )
 
 // Save writes the registry that the configurations name to the file at path.
 func Save(ctx context.Context, out io.Writer, configs []*config.Config, path string) error {
-	return readRegistry(ctx, configs, func(log *standingLog) error { return backUp(ctx, out, log, placeOf(configs[0]), path) })
+	return readRegistry(ctx, configs, func(log *standingLog) error { return backUp(ctx, out, log, nodeconfig.Place(configs[0]), path) })
 }
 
 // backUp writes a log to a file, unless it may lack something.

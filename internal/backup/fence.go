@@ -97,7 +97,7 @@ func (j *jump) run(ctx context.Context, s store) error {
 	}
 	g := log.registry
 	head, _ := g.History().Head()
-	j.row("registry", "%s, cluster %s", placeOf(j.config), j.config.ClusterID)
+	j.row("registry", "%s, cluster %s", nodeconfig.Place(j.config), j.config.ClusterID)
 	j.row("closed", "%s", cmp.Or(log.lead.Closed, "no"))
 	j.row("server", "%s; the log was last verified on %s", log.identity, log.lead.Identity)
 	j.row("log ends", "at entry %d of term %d, generation %d", log.lead.Last, log.lead.Term, log.lead.Generation)

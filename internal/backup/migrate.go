@@ -83,14 +83,14 @@ func (m *migration) withSource(ctx context.Context, use func(*source) error) err
 	return m.open(ctx, m.from[0], func(s store) error {
 		src, err := storeSource(ctx, s)
 		if err != nil {
-			return fmt.Errorf("%s: %w", placeOf(m.from[0]), err)
+			return fmt.Errorf("%s: %w", nodeconfig.Place(m.from[0]), err)
 		}
 		return use(src)
 	})
 }
 
 func (m *migration) run(ctx context.Context) error {
-	from, to := placeOf(m.from[0]), placeOf(m.to[0])
+	from, to := nodeconfig.Place(m.from[0]), nodeconfig.Place(m.to[0])
 	switch missing := othersThan(m.to...); {
 	case m.from[0].ClusterID != m.to[0].ClusterID:
 		return fmt.Errorf("the source is cluster %s and the target is cluster %s; use the same clusterId", m.from[0].ClusterID, m.to[0].ClusterID)
@@ -119,13 +119,14 @@ func (m *migration) run(ctx context.Context) error {
 }
 
 func (m *migration) move(ctx context.Context, src *source) error {
-	out, to := m.console.Out, placeOf(m.to[0])
+	out, to := m.console.Out, nodeconfig.Place(m.to[0])
 	if src.note.stage < filling {
 		if err := m.checkTarget(ctx); err != nil {
 			return err
 		}
 	}
-	fmt.Fprintf(out, "from     %s\nto       %s\nEvery session ends, and no scope has a leader until the target's nodes run.\n", placeOf(m.from[0]), to)
+	fmt.Fprintf(out, "from     %s\nto       %s\nThe registry is copied through a temporary backup, which is deleted afterwards.\n"+
+		"Every session ends, and no scope has a leader until the target's nodes run.\n", nodeconfig.Place(m.from[0]), to)
 	if err := m.console.confirm(); err != nil {
 		return err
 	}
@@ -139,7 +140,7 @@ func (m *migration) move(ctx context.Context, src *source) error {
 		func() error { return src.set(note{max(src.note.stage, copying), to}) },
 		func() error {
 			return src.read(func(log *standingLog) error {
-				return backUp(ctx, out, &standingLog{registry: log.registry, trails: log.trails}, placeOf(m.from[0]), path)
+				return backUp(ctx, out, &standingLog{registry: log.registry, trails: log.trails}, nodeconfig.Place(m.from[0]), path)
 			})
 		},
 		func() error { return src.set(note{filling, to}) },
@@ -155,7 +156,7 @@ func (m *migration) move(ctx context.Context, src *source) error {
 
 // checkTarget refuses a target that holds a registry, unless that one was migrated away.
 func (m *migration) checkTarget(ctx context.Context) error {
-	occupied := fmt.Errorf("%s already holds a registry, so nothing was changed; choose an empty target", placeOf(m.to[0]))
+	occupied := fmt.Errorf("%s already holds a registry, so nothing was changed; choose an empty target", nodeconfig.Place(m.to[0]))
 	if m.to[0].Registry.External() {
 		return m.open(ctx, m.to[0], func(s store) error {
 			reply, err := ask(ctx, s, &corestore.Call{Confirm: &corestore.Confirm{}})
@@ -199,7 +200,7 @@ func (m *migration) fill(ctx context.Context, path string) error {
 			if m.isRaftSource(c) {
 				return nil
 			}
-			return errors.Join(setAside(c.DataDir), os.RemoveAll(filepath.Join(c.DataDir, noteName)))
+			return errors.Join(setAside(c.DataDir), os.RemoveAll(filepath.Join(c.DataDir, nodeconfig.MigrationFile)))
 		})
 		if empty = append(empty, c); err != nil {
 			return err
@@ -233,7 +234,7 @@ func fillStore(ctx context.Context, s store, c *config.Config, b *backup) error 
 
 func (m *migration) reopen(ctx context.Context) error {
 	return m.withSource(ctx, func(src *source) error {
-		place := placeOf(m.from[0])
+		place := nodeconfig.Place(m.from[0])
 		switch {
 		case src.note.stage == 0:
 			return fmt.Errorf("%s is open, so there is nothing to undo", place)
@@ -281,7 +282,7 @@ func adoptDirectory(c *config.Config, moved *registry.Registry) error {
 	}
 	return withDirectory(c, func() error {
 		if g := raftRegistry(c); g != nil && !moved.JumpedOver(g.HighestGiven()) {
-			return fmt.Errorf("%s holds a raft log that was not migrated to %s; give this node an empty data directory", c.DataDir, placeOf(c))
+			return fmt.Errorf("%s holds a raft log that was not migrated to %s; give this node an empty data directory", c.DataDir, nodeconfig.Place(c))
 		}
 		if err := setAside(c.DataDir); err != nil {
 			return err
@@ -337,13 +338,12 @@ func recloseStore(ctx context.Context, s store, reason string) error {
 const (
 	// AsideName is the subdirectory in which a data directory keeps its contents from before a migration.
 	AsideName = "before-migration"
-	noteName  = "migration" // two lines: the source, and the note
 )
 
 func withRaftSource(configs []*config.Config, use func(*source) error) error {
-	place := placeOf(configs[0]) + "\n"
+	place := nodeconfig.Place(configs[0]) + "\n"
 	noteOf := func(c *config.Config) note {
-		text, _ := os.ReadFile(filepath.Join(c.DataDir, noteName)) // there is none before a migration
+		text, _ := os.ReadFile(filepath.Join(c.DataDir, nodeconfig.MigrationFile)) // there is none before a migration
 		if rest, ours := strings.CutPrefix(string(text), place); ours {
 			return parseNote(rest)
 		}
@@ -397,7 +397,7 @@ func checkRaftSource(configs []*config.Config, log *standingLog) error {
 	}
 	switch {
 	case log.registry.ClusterID() == "":
-		return fmt.Errorf("%s holds no registry yet", placeOf(configs[0]))
+		return fmt.Errorf("%s holds no registry yet", nodeconfig.Place(configs[0]))
 	case log.jumpsTo > 0:
 		return errors.New("the source has a pending fence jump; start its nodes once before you migrate it")
 	case given <= voters/2:
@@ -413,7 +413,7 @@ func checkRaftSource(configs []*config.Config, log *standingLog) error {
 
 // noteDirectory writes the note and moves the log aside. The zero note undoes both.
 func noteDirectory(dir string, isAside bool, n note, place string) error {
-	path := filepath.Join(dir, noteName)
+	path := filepath.Join(dir, nodeconfig.MigrationFile)
 	if n.stage == 0 {
 		if isAside {
 			if err := moveLog(filepath.Join(dir, AsideName), dir); err != nil {

@@ -146,7 +146,7 @@ func TestReopenOnlyBeforeTheRestore(t *testing.T) {
 	for _, from := range []string{"raft", "a:1"} {
 		e := newEstate(t, from)
 		m := e.migration(from, "b:1")
-		err := m.withSource(t.Context(), func(src *source) error { return src.set(note{copying, placeOf(m.to[0])}) })
+		err := m.withSource(t.Context(), func(src *source) error { return src.set(note{copying, nodeconfig.Place(m.to[0])}) })
 		if err != nil || e.serves(t, from) {
 			t.Fatalf("%s was not closed: %v", from, err)
 		}

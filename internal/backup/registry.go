@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -47,7 +46,7 @@ func LoadConfigs(paths, environ []string) (configs []*config.Config, _ error) {
 		if err != nil {
 			return nil, err
 		}
-		if configs = append(configs, c); c.ClusterID != configs[0].ClusterID || placeOf(c) != placeOf(configs[0]) {
+		if configs = append(configs, c); c.ClusterID != configs[0].ClusterID || nodeconfig.Place(c) != nodeconfig.Place(configs[0]) {
 			return nil, fmt.Errorf("%s and %s belong to different registries; clusterId, peers and registry must be the same", paths[0], path)
 		}
 	}
@@ -58,7 +57,7 @@ func LoadConfigs(paths, environ []string) (configs []*config.Config, _ error) {
 func withStore(ctx context.Context, c *config.Config, use func(store) error) error {
 	s, err := allstores.Open(ctx, c, slog.Default())
 	if err != nil {
-		return fmt.Errorf("%s: %w", placeOf(c), err)
+		return fmt.Errorf("%s: %w", nodeconfig.Place(c), err)
 	}
 	return errors.Join(use(s), s.Close())
 }
@@ -110,7 +109,7 @@ func readRegistry(ctx context.Context, configs []*config.Config, use func(*stand
 				strings.Join(log.damaged, " and "))
 		}
 		if log.registry.ClusterID() == "" {
-			return errors.New(strings.Join(append([]string{placeOf(configs[0]) + " holds no registry yet"}, log.warnings...), ". "))
+			return errors.New(strings.Join(append([]string{nodeconfig.Place(configs[0]) + " holds no registry yet"}, log.warnings...), ". "))
 		}
 		return use(log)
 	}
@@ -219,29 +218,6 @@ func replaceLog(ctx context.Context, s store, log *standingLog, move registry.Re
 		_, err = ask(ctx, s, &corestore.Call{Close: &corestore.Close{Guard: new(corestore.PositionOf(lead))}}) // without a reason it opens
 	}
 	return lead, err
-}
-
-// placeOf names where the registry of a configuration lies, for people: it holds no
-// password.
-func placeOf(c *config.Config) string {
-	r := &c.Registry
-	switch r.Store {
-	case config.StoreEtcd:
-		return fmt.Sprintf("etcd at %s, prefix %s", strings.Join(slices.Sorted(slices.Values(r.Etcd.Endpoints)), " "), r.Etcd.Prefix)
-	case config.StorePostgres:
-		u, _ := url.Parse(r.Postgres.URL) // it was checked
-		return fmt.Sprintf("postgres at %s, schema %s", u.Host+u.Path, r.Postgres.Schema)
-	case config.StoreRedis:
-		return fmt.Sprintf("redis at %s, database %d, prefix %s", r.Redis.Address, r.Redis.DB, r.Redis.Prefix)
-	case config.StoreS3:
-		return fmt.Sprintf("s3 at %s, bucket %s, prefix %s", r.S3.Endpoint, r.S3.Bucket, r.S3.Prefix)
-	}
-	var ids []string
-	for _, p := range c.Peers {
-		ids = append(ids, p.ID)
-	}
-	slices.Sort(ids)
-	return "raft of " + strings.Join(ids, " ")
 }
 
 // othersThan are the peers that none of the configurations is of.

@@ -58,7 +58,7 @@ func restore(ctx context.Context, out io.Writer, configs []*config.Config, b *ba
 	return withStore(ctx, c, func(s store) error {
 		next, err := restoreStore(ctx, s, c, b, above)
 		if err == nil {
-			fmt.Fprintf(out, "Done: %s continues with fence %d. Start the nodes; nodes that used another store need an empty dataDir.\n", placeOf(c), next)
+			fmt.Fprintf(out, "Done: %s continues with fence %d. Start the nodes; nodes that used another store need an empty dataDir.\n", nodeconfig.Place(c), next)
 		}
 		return err
 	})
@@ -81,7 +81,7 @@ func restoreStore(ctx context.Context, s store, c *config.Config, b *backup, abo
 		meanwhile = Importing
 	}
 	if before != nil && before.Closed != meanwhile {
-		return 0, fmt.Errorf("%s already holds a registry; nothing was changed: choose an empty prefix or schema, or delete that registry", placeOf(c))
+		return 0, fmt.Errorf("%s already holds a registry; nothing was changed: choose an empty prefix or schema, or delete that registry", nodeconfig.Place(c))
 	}
 	if err := b.begin(); err != nil {
 		return 0, err

@@ -10,13 +10,14 @@ import (
 	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/adapters/terminal"
 	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/internal/nodeconfig"
 )
 
 // Status prints the nodes and leaders as of the registry's last write, without contacting a node.
 func Status(ctx context.Context, out io.Writer, configs []*config.Config) error {
 	return readRegistry(ctx, configs, func(log *standingLog) error {
 		log.warn(out)
-		return showPicture(out, placeOf(configs[0]), log.registry)
+		return showPicture(out, nodeconfig.Place(configs[0]), log.registry)
 	})
 }
 

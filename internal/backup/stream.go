@@ -8,12 +8,13 @@ import (
 	"os"
 
 	"github.com/omnirelay/leadership/adapters/config"
+	"github.com/omnirelay/leadership/internal/nodeconfig"
 )
 
 // SaveTo is like [Save], but writes the backup to a stream. After an error, what was written cannot be restored.
 func SaveTo(ctx context.Context, out io.Writer, configs []*config.Config, stream io.Writer) error {
 	return readRegistry(ctx, configs, func(log *standingLog) error {
-		if err := log.checkComplete(placeOf(configs[0])); err != nil {
+		if err := log.checkComplete(nodeconfig.Place(configs[0])); err != nil {
 			return err
 		}
 		s, err := encodeBackup(ctx, stream, log, salvage(log.registry.History().Records(), log.trails...))
