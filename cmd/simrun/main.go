@@ -78,5 +78,9 @@ func newCommand() *cobra.Command {
 	}
 	root.AddCommand(newSLACommand(), newRunCommand(), newSwarmCommand(), newMinimizeCommand(),
 		newDeterminismCommand(), newSelftestCommand(), newScenariosCommand(), manpages.Command("simrun"))
+	root.AddCommand(&cobra.Command{
+		Use: "version", Short: "Print the version of this build", Args: cobra.NoArgs,
+		Run: func(cmd *cobra.Command, _ []string) { fmt.Fprintln(cmd.OutOrStdout(), root.Name(), root.Version) },
+	})
 	return root
 }

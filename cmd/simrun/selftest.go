@@ -40,7 +40,7 @@ func newSelftestCommand() *cobra.Command {
 			if err := plants.Woven(); err != nil {
 				return ended(exitUsage, "%v", err)
 			}
-			return selftest(w, trials, jobs)
+			return selftest(w, trials, jobs, len(names) == 0)
 		},
 	}
 	cmd.Flags().BoolVar(&list, "list", false, "only list the injected bugs, with the property and scenario that must catch each")
@@ -81,7 +81,7 @@ func listUntried(w io.Writer) error {
 	return err
 }
 
-func selftest(w io.Writer, trials []sim.Trial, jobs int) error {
+func selftest(w io.Writer, trials []sim.Trial, jobs int, all bool) error {
 	started := time.Now()
 	failed := 0
 	results := sim.Selftest(trials, jobs, huntInChild, func(r sim.TrialResult) {
@@ -90,8 +90,10 @@ func selftest(w io.Writer, trials []sim.Trial, jobs int) error {
 			failed++
 		}
 	})
-	if err := listUntried(w); err != nil {
-		return err
+	if all {
+		if err := listUntried(w); err != nil {
+			return err
+		}
 	}
 	needed := make([]int, len(results))
 	for i := range results {
