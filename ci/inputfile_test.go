@@ -27,6 +27,7 @@ var rawReaders = map[string]string{
 	"ci/":                              "generated files",
 	"internal/backup/":                 "backups, which are binary and have their own limits",
 	"internal/inputfile/":              "it is the reader",
+	"internal/nodeconfig/place.go":     "the note that leaderd migrate wrote",
 	"internal/witness/kernel_linux.go": "/proc",
 	"leadershiptest/":                  "certificates that it issued in memory",
 	"sim/plants/":                      "source code, byte for byte",
