@@ -209,6 +209,13 @@ func (c *Client) detached(l *link) {
 	}
 }
 
+// sentKeepalive is a keepalive that counts as unanswered from silentAt on.
+type sentKeepalive struct {
+	session      core.SessionID
+	number       uint64
+	at, silentAt core.Time
+}
+
 // heard tells that a node answered. The others are left. mu is held.
 func (c *Client) heard(now core.Time, l *link) {
 	if l.silentAt != core.Never {
@@ -229,6 +236,10 @@ func (c *Client) heard(now core.Time, l *link) {
 		}
 	}
 	c.link, c.former = l, nil
+	// The answer was to an earlier message. Waiting for the next keepalive to notice silence could cost the lease.
+	if k := c.unacked; k != nil && k.session == c.member.Session() {
+		l.askedAt, l.silentAt = k.at, k.silentAt
+	}
 }
 
 // dismiss leaves a node that is not needed any more, without a break: the node would take

@@ -64,6 +64,8 @@ type Client struct {
 	started  bool
 	learning bool
 	closing  bool
+	opening  string         // the id of the request to open a session, while it is unanswered
+	unacked  *sentKeepalive // the latest keepalive, until it is acknowledged
 
 	declarations []*declaration // to be sent
 	declaring    bool           // a task sends them
@@ -82,6 +84,7 @@ type Client struct {
 	wake    chan struct{}
 	wanting chan struct{}   // holds a token when something may be stood for and not led
 	doubted chan struct{}   // holds a token when a node may have started or stopped serving
+	opened  chan struct{}   // holds a token when a request to open a session was answered
 	closed  chan struct{}   // holds a token when the session is closed
 	ctx     context.Context // of everything that runs for this client
 	stop    context.CancelFunc
@@ -98,7 +101,8 @@ func New(o Options) (*Client, error) {
 	c := &Client{
 		o: o, clock: o.Clock, logger: o.Logger, cluster: o.Cluster,
 		asked: map[string]*run{}, manual: manual{led: map[string]uint64{}}, signing: make(chan struct{}, maxSigning),
-		wake: make(chan struct{}, 1), wanting: make(chan struct{}, 1), doubted: make(chan struct{}, 1), closed: make(chan struct{}, 1), stopping: make(chan struct{}),
+		wake: make(chan struct{}, 1), wanting: make(chan struct{}, 1), doubted: make(chan struct{}, 1),
+		opened: make(chan struct{}, 1), closed: make(chan struct{}, 1), stopping: make(chan struct{}),
 	}
 	var memberErr, dialErr error
 	c.member, memberErr = o.newMember(c.clock.Now())
@@ -217,7 +221,18 @@ func (c *Client) Close() error {
 
 // closeSession ends the session while that is of use to anybody.
 func (c *Client) closeSession() error {
+	// A session can only be closed by its id. One that is being opened would win scopes and hold them until it expires.
+	ctx, cancel := context.WithTimeout(c.ctx, min(c.o.TTL, answerWithin))
+	defer cancel()
 	c.mu.Lock()
+	for c.opening != "" && ctx.Err() == nil {
+		c.mu.Unlock()
+		select {
+		case <-c.opened:
+		case <-ctx.Done():
+		}
+		c.mu.Lock()
+	}
 	c.member.Close()
 	c.mu.Unlock()
 	c.poke()

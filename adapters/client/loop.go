@@ -73,11 +73,18 @@ func (c *Client) send(now core.Time, m core.MemberMessage) {
 	if m.Command != nil {
 		c.expect(m.Command)
 	}
+	silentAt := now.Add(c.silentAfter(m))
+	if k := m.Keepalive; k != nil {
+		c.unacked = &sentKeepalive{session: k.Session, number: k.Number, at: now, silentAt: silentAt}
+	}
+	if m.Command.GetOpenSession() != nil {
+		c.opening = m.Command.GetRequestId()
+	}
 	p, err := wire.AttachRequestOf(m)
 	if err != nil {
 		panic(err) // the member says nothing else
 	}
-	c.link.send(p, now, now.Add(c.silentAfter(m)))
+	c.link.send(p, now, silentAt)
 	for _, f := range c.former {
 		f.send(p, now, core.Never)
 	}
@@ -106,9 +113,16 @@ func (c *Client) receive(l *link, m core.ReplicaMessage) {
 	}
 	now := c.clock.Now()
 	if m.Ack != nil {
+		if k := c.unacked; k != nil && m.Ack.Session == k.session && m.Ack.Number >= k.number {
+			c.unacked = nil
+		}
 		c.heard(now, l)
 	}
 	if m.Reply != nil {
+		if m.Reply.RequestID == c.opening {
+			c.opening = ""
+			signal(c.opened)
+		}
 		c.replied(now, l, m.Reply)
 	}
 	c.member.Step(now, m)
