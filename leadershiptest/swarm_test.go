@@ -81,7 +81,10 @@ func swarm(t *testing.T, r *rand.Rand) {
 // latest acknowledged keepalive was sent, up to 1/5 before the cut, and up to 3/10 pass until
 // another node is looked for. The rest also has to do for some 20 messages, one after another:
 // those that a usual answer takes, a handshake, and an answer.
-func (c *Cluster) bearable(ttl time.Duration) time.Duration { return ttl*2/5 - 20*c.latency }
+// A usual answer also waits for the registrar's next heartbeat, for at most TTL/10.
+func (c *Cluster) bearable(ttl time.Duration) time.Duration {
+	return ttl*2/5 - 20*c.latency - min(ttl/10, core.DefaultHeartbeatInterval)
+}
 
 // pass lets time pass, and returns how much of it there was no registrar.
 func (c *Cluster) pass(d time.Duration) (without time.Duration) {
