@@ -62,6 +62,11 @@ func (s *Server) LimitFiles(bytes uint64) error {
 	if bytes > 0 {
 		limit = strconv.FormatUint(bytes, 10)
 	}
+	// A process that is started meanwhile would inherit the old limit, and be missing from the list.
+	if p := s.process.Load(); !p.Ended() && stateOf(p.PID()) != 'T' {
+		s.Pause()
+		defer s.Resume()
+	}
 	for _, pid := range s.pids() {
 		// By a program that runs as the server does: even root may need a capability to limit others.
 		err := run(s.command(context.Background(), "prlimit", "--pid", strconv.Itoa(pid), "--fsize="+limit+":unlimited"))
