@@ -89,7 +89,8 @@ func write(kind string, busy bool, ends time.Time) {
 	}
 	fence := os.Getenv("LEADERSHIP_FENCE")
 	for {
-		if _, err := fmt.Fprintf(log, "%d %s %s\n", clock.Boottime(), fence, kind); err != nil {
+		// SIGKILL can cut a write at a page boundary. Lines of 64 bytes never cross one.
+		if _, err := fmt.Fprintf(log, "%20d %20s %21s\n", clock.Boottime(), fence, kind); err != nil {
 			os.Exit(98)
 		}
 		if !ends.IsZero() && time.Now().After(ends) {

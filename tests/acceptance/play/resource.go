@@ -95,9 +95,6 @@ func openLedger(dir string) (*ledger, error) {
 	if l.accepted, err = openJournal(path); err != nil {
 		return nil, err
 	}
-	if err := l.accepted.file.Truncate(accepted.offset); err != nil { // a line that was cut was never acknowledged
-		return nil, err
-	}
 	l.refused, err = openJournal(filepath.Join(dir, refusedFile))
 	return l, err
 }
