@@ -342,13 +342,7 @@ const (
 
 func withRaftSource(configs []*config.Config, use func(*source) error) error {
 	place := nodeconfig.Place(configs[0]) + "\n"
-	noteOf := func(c *config.Config) note {
-		text, _ := os.ReadFile(filepath.Join(c.DataDir, nodeconfig.MigrationFile)) // there is none before a migration
-		if rest, ours := strings.CutPrefix(string(text), place); ours {
-			return parseNote(rest)
-		}
-		return note{}
-	}
+	noteOf := func(c *config.Config) note { return parseNote(nodeconfig.Migration(c)) }
 	isAside := func(c *config.Config) bool {
 		there, _ := raftlog.Exists(c.DataDir) // reading the log reports the error
 		return noteOf(c).stage > copying || noteOf(c).stage == copying && !there
