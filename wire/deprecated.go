@@ -22,8 +22,11 @@ func givenUpOf(r *controlpb.ResignRequest) ([]*controlpb.Claim, error) {
 	if len(r.GetGivenUp()) > 0 {
 		return nil, core.Invalid("scope", "cannot be combined with givenUp; list every scope in givenUp")
 	}
+	if r.GetFenceToken() == 0 {
+		return nil, core.Invalid("fenceToken", "is missing; send the fencing token of the leadership that you resign from")
+	}
 	return []*controlpb.Claim{{Scope: r.GetScope(), FenceToken: r.GetFenceToken()}},
-		cmp.Or(checkPositive("fenceToken", r.GetFenceToken()), core.ParseScopeID(r.GetScope()))
+		cmp.Or(checkNumber("fenceToken", r.GetFenceToken()), core.ParseScopeID(r.GetScope()))
 }
 
 // checkViewRevision checks the view_revision of a keepalive.

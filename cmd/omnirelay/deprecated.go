@@ -21,7 +21,6 @@ func (a *asker) addOldFlags(cmd *cobra.Command) {
 	f, wait := cmd.Flags(), true
 	if f.Lookup("no-wait") != nil {
 		f.BoolVar(&wait, "wait", true, "wait for the result")
-		cmd.MarkFlagsMutuallyExclusive("wait", "no-wait")
 	}
 	if f.Lookup("watch") != nil && cmd.Name() == "list" {
 		f.DurationVar(&a.every, "every", watchEvery, "with --watch, how often to poll")
@@ -30,6 +29,9 @@ func (a *asker) addOldFlags(cmd *cobra.Command) {
 		_ = f.MarkHidden(name) // fails only where the command lacks the flag
 	}
 	cmd.PreRunE = func(*cobra.Command, []string) error {
+		if f.Changed("wait") && f.Changed("no-wait") {
+			return errors.New("--wait and --no-wait cannot be combined; remove --wait, because waiting is the default")
+		}
 		if a.noWait = a.noWait || !wait; f.Changed("every") && a.every < 100*time.Millisecond {
 			return fmt.Errorf("--every %v: must be at least 100ms", a.every)
 		}
