@@ -74,6 +74,7 @@ sim: build ## Check that the simulator catches its injected bugs, repeats exactl
 	bin/simrun determinism --log cas --seeds 1..5
 	bin/simrun swarm --seeds $(SIM_SEEDS)
 	bin/simrun swarm --log cas --seeds $(SIM_SEEDS)
+	go test -count=1 -timeout 30m -run TestDefaultReachesEverything ./sim
 	go test -count=1 -timeout 30m -run 'TestOperators|TestAScopeThatDoesNotFit' ./leadershiptest
 
 .PHONY: explore
