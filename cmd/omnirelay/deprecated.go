@@ -30,7 +30,7 @@ func (a *asker) addOldFlags(cmd *cobra.Command) {
 	}
 	cmd.PreRunE = func(*cobra.Command, []string) error {
 		if f.Changed("wait") && f.Changed("no-wait") {
-			return errors.New("--wait and --no-wait cannot be combined; remove --wait, because waiting is the default")
+			return errors.New("--wait and --no-wait cannot be combined; pass only one of them")
 		}
 		if a.noWait = a.noWait || !wait; f.Changed("every") && a.every < 100*time.Millisecond {
 			return fmt.Errorf("--every %v: must be at least 100ms", a.every)
