@@ -65,14 +65,14 @@ func brokenWalls(rooms []room, pkgs []listed) []string {
 		}
 		inhabited[r.path] = true
 		problems = append(problems, crossings(rooms, r, p.ImportPath, slices.DeleteFunc(slices.Clone(p.Imports), func(imported string) bool {
-			if imported == module+"/internal/inputfile" {
+			if imported == module+"/internal/base/inputfile" {
 				return !strings.HasPrefix(r.path, "core") // all input files have one reader
 			}
-			return imported == module+"/internal/backoff" && strings.HasPrefix(r.path, "adapters/") // every adapter may retry
+			return imported == module+"/internal/base/backoff" && strings.HasPrefix(r.path, "adapters/") // every adapter may retry
 		}), r.may)...)
 		tests := slices.DeleteFunc(slices.Concat(p.TestImports, p.XTestImports), func(imported string) bool {
-			return strings.HasPrefix(imported, module+"/internal/testseed") || // every test may be seeded
-				imported == module+"/internal/inputfile"
+			return strings.HasPrefix(imported, module+"/internal/base/testseed") || // every test may be seeded
+				imported == module+"/internal/base/inputfile"
 		})
 		problems = append(problems, crossings(rooms, r, p.ImportPath+" (its tests)", tests, slices.Concat(r.may, r.tests))...)
 	}

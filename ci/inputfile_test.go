@@ -10,28 +10,28 @@ import (
 	"testing/fstest"
 )
 
-// rawRead matches the calls that read a file or PEM without internal/inputfile. They have no size limit, fail on a byte
+// rawRead matches the calls that read a file or PEM without internal/base/inputfile. They have no size limit, fail on a byte
 // order mark, or skip a damaged certificate silently.
 var rawRead = regexp.MustCompile(`\bos\.(ReadFile|Open)\b|\btls\.LoadX509KeyPair\(|\.AppendCertsFromPEM\(|\bpem\.Decode\(`)
 
 // rawReaders are the files and directories that read no file from a person, with what they read instead.
 var rawReaders = map[string]string{
-	"adapters/disk/disk.go":            "directories, to sync them",
-	"adapters/fence/file.go":           "the high-water marks that a guard wrote",
-	"adapters/internal/auditdb/":       "a node's data",
-	"adapters/raftlog/":                "a node's data",
-	"adapters/spawn/":                  "the output of child processes",
-	"adapters/storeserver/":            "the logs of servers for tests",
-	"adapters/supervisor/":             "/proc and cgroups",
-	"bench/":                           "/proc and the output of child processes",
-	"ci/":                              "generated files",
-	"internal/backup/":                 "backups, which are binary and have their own limits",
-	"internal/inputfile/":              "it is the reader",
-	"internal/nodeconfig/place.go":     "the note that leaderd migrate wrote",
-	"internal/witness/kernel_linux.go": "/proc",
-	"leadershiptest/":                  "certificates that it issued in memory",
-	"sim/plants/":                      "source code, byte for byte",
-	"tests/":                           "what tests wrote",
+	"adapters/disk/disk.go":             "directories, to sync them",
+	"adapters/fence/file.go":            "the high-water marks that a guard wrote",
+	"internal/audit/auditdb/":           "a node's data",
+	"adapters/raftlog/":                 "a node's data",
+	"adapters/spawn/":                   "the output of child processes",
+	"adapters/storeserver/":             "the logs of servers for tests",
+	"adapters/supervisor/":              "/proc and cgroups",
+	"bench/":                            "/proc and the output of child processes",
+	"ci/":                               "generated files",
+	"internal/tool/backup/":             "backups, which are binary and have their own limits",
+	"internal/base/inputfile/":          "it is the reader",
+	"internal/node/nodeconfig/place.go": "the note that leaderd migrate wrote",
+	"internal/witness/kernel_linux.go":  "/proc",
+	"leadershiptest/":                   "certificates that it issued in memory",
+	"sim/plants/":                       "source code, byte for byte",
+	"tests/":                            "what tests wrote",
 }
 
 func rawReads(t *testing.T, tree fs.FS) (problems []string) {
@@ -53,7 +53,7 @@ func rawReads(t *testing.T, tree fs.FS) (problems []string) {
 		}
 		source, err := fs.ReadFile(tree, path)
 		for _, call := range rawRead.FindAllString(string(source), -1) {
-			problems = append(problems, path+" uses "+strings.Trim(call, ".(")+": use internal/inputfile, or add the file to rawReaders if no person writes what it reads")
+			problems = append(problems, path+" uses "+strings.Trim(call, ".(")+": use internal/base/inputfile, or add the file to rawReaders if no person writes what it reads")
 		}
 		return err
 	})

@@ -19,7 +19,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
-	"github.com/omnirelay/leadership/internal/nodeenv"
+	"github.com/omnirelay/leadership/internal/node/nodeenv"
 )
 
 // machine runs one node with [node.Start]. It implements [nodeenv.Machine] with a virtual disk, network and clock.

@@ -18,8 +18,6 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/clock"
-	"github.com/omnirelay/leadership/adapters/internal/auditquery"
-	"github.com/omnirelay/leadership/adapters/internal/leaseapi"
 	"github.com/omnirelay/leadership/adapters/kubernetes"
 	"github.com/omnirelay/leadership/adapters/signing"
 	"github.com/omnirelay/leadership/adapters/stream"
@@ -29,6 +27,8 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/audit/auditquery"
+	"github.com/omnirelay/leadership/internal/leaseapi"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 

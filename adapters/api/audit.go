@@ -10,8 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/omnirelay/leadership/adapters/internal/auditquery"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/audit/auditquery"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )

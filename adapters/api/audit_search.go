@@ -3,10 +3,10 @@ package api
 import (
 	"context"
 
-	"github.com/omnirelay/leadership/adapters/internal/auditquery"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/audit/auditquery"
 )
 
 // maxSearches is how many searches of the stored audit trail run at once. Further ones wait.

@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/access"
-	"github.com/omnirelay/leadership/adapters/internal/leaseapi"
 	"github.com/omnirelay/leadership/adapters/kubernetes"
 	"github.com/omnirelay/leadership/adapters/telemetry"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/leaseapi"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 

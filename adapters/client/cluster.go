@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/omnirelay/leadership/adapters/transport"
-	"github.com/omnirelay/leadership/internal/inputfile"
+	"github.com/omnirelay/leadership/internal/base/inputfile"
 )
 
 const (

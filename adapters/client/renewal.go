@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/omnirelay/leadership/adapters/transport"
-	"github.com/omnirelay/leadership/internal/backoff"
+	"github.com/omnirelay/leadership/internal/base/backoff"
 )
 
 // A node refuses a connection's calls once the certificate of its handshake has expired, even if the files were

@@ -9,7 +9,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/fence"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/lease"
-	"github.com/omnirelay/leadership/internal/backoff"
+	"github.com/omnirelay/leadership/internal/base/backoff"
 )
 
 // The function of Run is called for a scope only while the member does not rest from that scope. A

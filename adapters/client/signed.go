@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/backoff"
+	"github.com/omnirelay/leadership/internal/base/backoff"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 

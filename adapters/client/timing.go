@@ -6,7 +6,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/backoff"
+	"github.com/omnirelay/leadership/internal/base/backoff"
 )
 
 // How long a client waits for what. Times that follow from the TTL are the functions below.

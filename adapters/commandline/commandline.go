@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/omnirelay/leadership/internal/buildinfo"
+	"github.com/omnirelay/leadership/internal/base/buildinfo"
 )
 
 // UsageError is a command line that makes no sense.

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/omnirelay/leadership/adapters/gossip"
-	"github.com/omnirelay/leadership/internal/inputfile"
+	"github.com/omnirelay/leadership/internal/base/inputfile"
 )
 
 // rootKey is where our settings stand in the file.

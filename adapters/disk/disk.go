@@ -8,7 +8,7 @@ import (
 	"os"
 	"runtime"
 
-	"github.com/omnirelay/leadership/internal/inputfile"
+	"github.com/omnirelay/leadership/internal/base/inputfile"
 )
 
 // ErrLocked means that another process has the lock.

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/backoff"
+	"github.com/omnirelay/leadership/internal/base/backoff"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )

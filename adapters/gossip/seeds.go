@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/omnirelay/leadership/internal/backoff"
+	"github.com/omnirelay/leadership/internal/base/backoff"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/internal/leaseapi"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/leaseapi"
 )
 
 // claim is the body of a write.

@@ -15,10 +15,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/internal/leaseapi"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/leaseapi"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/internal/leaseapi"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/leaseapi"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/omnirelay/leadership/adapters/internal/leaseapi"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/leaseapi"
 )
 
 // metadata is an ObjectMeta as decoded from JSON. The labels, annotations, owner references and finalizers of a Lease

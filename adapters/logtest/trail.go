@@ -9,10 +9,10 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/omnirelay/leadership/adapters/internal/auditquery"
-	"github.com/omnirelay/leadership/adapters/internal/storetrail"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/audit/auditquery"
+	"github.com/omnirelay/leadership/internal/audit/storetrail"
 )
 
 // auditTrail searches a trail that has a gap, trims it by size and by age, and replaces the trimmed log.

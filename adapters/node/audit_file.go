@@ -4,13 +4,13 @@ import (
 	"context"
 	"slices"
 
-	"github.com/omnirelay/leadership/adapters/internal/auditdb"
 	"github.com/omnirelay/leadership/adapters/peers"
 	"github.com/omnirelay/leadership/adapters/raftlog"
 	"github.com/omnirelay/leadership/adapters/telemetry"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/audit/auditdb"
 )
 
 // startAuditFile adds the metrics of audit.db, offers its records to other nodes, and maintains it until ctx ends. A

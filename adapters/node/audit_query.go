@@ -4,12 +4,12 @@ import (
 	"context"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/internal/auditquery"
-	"github.com/omnirelay/leadership/adapters/internal/storetrail"
 	"github.com/omnirelay/leadership/adapters/raftlog"
 	"github.com/omnirelay/leadership/adapters/telemetry"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/audit/auditquery"
+	"github.com/omnirelay/leadership/internal/audit/storetrail"
 )
 
 // newAuditSource returns the stored audit trail for the API. It must be called once. With an external store, it also

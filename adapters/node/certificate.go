@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/telemetry"
-	"github.com/omnirelay/leadership/internal/nodecert"
+	"github.com/omnirelay/leadership/internal/node/nodecert"
 )
 
 const (

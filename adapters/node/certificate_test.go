@@ -12,7 +12,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/adapters/transport"
-	"github.com/omnirelay/leadership/internal/nodecert"
+	"github.com/omnirelay/leadership/internal/node/nodecert"
 )
 
 // lines are of a log that is read while it is written.

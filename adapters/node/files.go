@@ -15,10 +15,10 @@ import (
 	"github.com/omnirelay/leadership/adapters/gossip"
 	"github.com/omnirelay/leadership/adapters/signing"
 	"github.com/omnirelay/leadership/adapters/transport"
-	"github.com/omnirelay/leadership/internal/inputfile"
-	"github.com/omnirelay/leadership/internal/nodecert"
-	"github.com/omnirelay/leadership/internal/nodeconfig"
-	"github.com/omnirelay/leadership/internal/nodeenv"
+	"github.com/omnirelay/leadership/internal/base/inputfile"
+	"github.com/omnirelay/leadership/internal/node/nodecert"
+	"github.com/omnirelay/leadership/internal/node/nodeconfig"
+	"github.com/omnirelay/leadership/internal/node/nodeenv"
 )
 
 // Check validates a configuration as [Start] does, without starting a node. That includes the files that it names and

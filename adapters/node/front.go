@@ -7,9 +7,9 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/api"
-	"github.com/omnirelay/leadership/adapters/internal/auditquery"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/audit/auditquery"
 )
 
 // front is what the outside calls: one service, as JSON over HTTP and as gRPC, each on

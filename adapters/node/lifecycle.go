@@ -11,8 +11,8 @@ import (
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
-	"github.com/omnirelay/leadership/internal/buildinfo"
-	"github.com/omnirelay/leadership/internal/nodeenv"
+	"github.com/omnirelay/leadership/internal/base/buildinfo"
+	"github.com/omnirelay/leadership/internal/node/nodeenv"
 )
 
 // HandoverTimeout bounds the handover in [Node.Close]. Scopes that remain fail over when the node's lease expires.

@@ -10,8 +10,8 @@ import (
 	"github.com/omnirelay/leadership/adapters/raftlog"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core/log"
-	"github.com/omnirelay/leadership/internal/nodeconfig"
-	"github.com/omnirelay/leadership/internal/nodeenv"
+	"github.com/omnirelay/leadership/internal/node/nodeconfig"
+	"github.com/omnirelay/leadership/internal/node/nodeenv"
 )
 
 // realMachine is the [nodeenv.Machine] of every node outside leadershiptest.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/node"
 	"github.com/omnirelay/leadership/core/log"
-	"github.com/omnirelay/leadership/internal/nodeconfig"
+	"github.com/omnirelay/leadership/internal/node/nodeconfig"
 )
 
 func TestAMigratedNodeNamesTheTargetInsteadOfDamage(t *testing.T) {

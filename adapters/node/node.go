@@ -17,8 +17,8 @@ import (
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
-	"github.com/omnirelay/leadership/internal/nodecert"
-	"github.com/omnirelay/leadership/internal/nodeenv"
+	"github.com/omnirelay/leadership/internal/node/nodecert"
+	"github.com/omnirelay/leadership/internal/node/nodeenv"
 )
 
 // Node is a running node of a cluster. Its methods are safe for concurrent use.

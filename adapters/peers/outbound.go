@@ -18,7 +18,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
 	corelog "github.com/omnirelay/leadership/core/log"
-	"github.com/omnirelay/leadership/internal/backoff"
+	"github.com/omnirelay/leadership/internal/base/backoff"
 	"github.com/omnirelay/leadership/wire/nodepb"
 	"github.com/omnirelay/leadership/wire/nodewire"
 )

@@ -5,8 +5,8 @@ import (
 	"io/fs"
 	"slices"
 
-	"github.com/omnirelay/leadership/adapters/internal/auditdb"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/audit/auditdb"
 )
 
 // auditPage is how many records Audit reads from a file at a time.

@@ -14,8 +14,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/omnirelay/leadership/adapters/internal/auditdb"
 	"github.com/omnirelay/leadership/core/log"
+	"github.com/omnirelay/leadership/internal/audit/auditdb"
 )
 
 // damage is the content of a file after one kind of damage at an offset.

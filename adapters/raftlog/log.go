@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/disk"
-	"github.com/omnirelay/leadership/adapters/internal/auditdb"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
+	"github.com/omnirelay/leadership/internal/audit/auditdb"
 )
 
 // ErrClosed is what a log returns once Close was called.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/omnirelay/leadership/adapters/internal/auditdb"
 	"github.com/omnirelay/leadership/core/log"
+	"github.com/omnirelay/leadership/internal/audit/auditdb"
 )
 
 // A trail is read from any place, from audit.db and from the audit file of format 2.

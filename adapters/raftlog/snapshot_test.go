@@ -10,8 +10,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/omnirelay/leadership/adapters/internal/auditdb"
 	"github.com/omnirelay/leadership/core/log"
+	"github.com/omnirelay/leadership/internal/audit/auditdb"
 )
 
 // What is written ahead counts for nothing until a batch says so, and what nothing came of

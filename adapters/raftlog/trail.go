@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/omnirelay/leadership/adapters/internal/auditdb"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/audit/auditdb"
 )
 
 // Trail returns the audit trail on disk, or nil if the registry is in an external store. It lags behind

@@ -8,10 +8,10 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/omnirelay/leadership/adapters/internal/auditdb"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/internal/audit/auditdb"
 )
 
 // format2Steps is how many steps of the story release 5e687b5 wrote into testdata/format2.

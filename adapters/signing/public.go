@@ -16,7 +16,7 @@ import (
 	"github.com/go-jose/go-jose/v4/json"
 
 	"github.com/omnirelay/leadership/adapters/watched"
-	"github.com/omnirelay/leadership/internal/inputfile"
+	"github.com/omnirelay/leadership/internal/base/inputfile"
 )
 
 // Source says where public keys are published: in a file or at an HTTPS URL. Every node serves its keys at

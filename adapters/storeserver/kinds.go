@@ -19,7 +19,7 @@ import (
 	"sync"
 
 	"github.com/omnirelay/leadership/adapters/spawn"
-	"github.com/omnirelay/leadership/internal/inputfile"
+	"github.com/omnirelay/leadership/internal/base/inputfile"
 )
 
 // program is what differs from kind to kind.

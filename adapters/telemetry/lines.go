@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/logqueue"
+	"github.com/omnirelay/leadership/internal/base/logqueue"
 )
 
 // line is what one log line tells: a record, or what is wrong with it.

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/disk"
-	"github.com/omnirelay/leadership/internal/inputfile"
+	"github.com/omnirelay/leadership/internal/base/inputfile"
 )
 
 // Validity of what an Authority issues. Long enough for a cluster that is left

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/omnirelay/leadership/internal/inputfile"
+	"github.com/omnirelay/leadership/internal/base/inputfile"
 )
 
 // How a URL is fetched.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/adapters/node"
-	"github.com/omnirelay/leadership/internal/nodecert"
+	"github.com/omnirelay/leadership/internal/node/nodecert"
 )
 
 func newConfigCommand() *cobra.Command {

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/omnirelay/leadership/adapters/commandline"
-	"github.com/omnirelay/leadership/internal/backup"
+	"github.com/omnirelay/leadership/internal/tool/backup"
 )
 
 // newMigrateCommand returns the hidden command that moves a registry to another store.

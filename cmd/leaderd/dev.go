@@ -5,7 +5,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/commandline"
 	"github.com/omnirelay/leadership/adapters/config"
-	"github.com/omnirelay/leadership/internal/devcluster"
+	"github.com/omnirelay/leadership/internal/tool/devcluster"
 )
 
 func newDevCommand() *cobra.Command {

@@ -18,7 +18,7 @@ import (
 	"github.com/omnirelay/leadership/core/log/raft"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
-	"github.com/omnirelay/leadership/internal/manpages"
+	"github.com/omnirelay/leadership/internal/tool/manpages"
 	"github.com/omnirelay/leadership/internal/witness"
 )
 

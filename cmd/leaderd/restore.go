@@ -10,7 +10,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/adapters/terminal"
-	"github.com/omnirelay/leadership/internal/backup"
+	"github.com/omnirelay/leadership/internal/tool/backup"
 )
 
 func newRestoreCommand() *cobra.Command {

@@ -18,7 +18,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/node"
 	"github.com/omnirelay/leadership/adapters/node/allstores"
 	"github.com/omnirelay/leadership/adapters/telemetry"
-	"github.com/omnirelay/leadership/internal/logqueue"
+	"github.com/omnirelay/leadership/internal/base/logqueue"
 )
 
 func newServeCommand() *cobra.Command {

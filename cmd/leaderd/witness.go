@@ -6,7 +6,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/adapters/node"
-	"github.com/omnirelay/leadership/internal/nodeenv"
+	"github.com/omnirelay/leadership/internal/node/nodeenv"
 	"github.com/omnirelay/leadership/internal/witness"
 )
 

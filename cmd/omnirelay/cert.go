@@ -18,7 +18,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/transport"
-	"github.com/omnirelay/leadership/internal/inputfile"
+	"github.com/omnirelay/leadership/internal/base/inputfile"
 )
 
 // Files of an authority in its folder.

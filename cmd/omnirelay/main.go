@@ -18,7 +18,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/commandline"
 	"github.com/omnirelay/leadership/adapters/supervisor"
 	"github.com/omnirelay/leadership/adapters/terminal"
-	"github.com/omnirelay/leadership/internal/manpages"
+	"github.com/omnirelay/leadership/internal/tool/manpages"
 )
 
 // Exit codes of every command.

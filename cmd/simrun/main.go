@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/omnirelay/leadership/internal/buildinfo"
-	"github.com/omnirelay/leadership/internal/manpages"
+	"github.com/omnirelay/leadership/internal/base/buildinfo"
+	"github.com/omnirelay/leadership/internal/tool/manpages"
 )
 
 // Exit codes, as users and scripts rely on them.

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/omnirelay/leadership/internal/backoff"
+	"github.com/omnirelay/leadership/internal/base/backoff"
 )
 
 const (

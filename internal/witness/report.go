@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/omnirelay/leadership/adapters/transport"
-	"github.com/omnirelay/leadership/internal/backoff"
+	"github.com/omnirelay/leadership/internal/base/backoff"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 

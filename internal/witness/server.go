@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/disk"
-	"github.com/omnirelay/leadership/internal/backoff"
+	"github.com/omnirelay/leadership/internal/base/backoff"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/transport"
-	"github.com/omnirelay/leadership/internal/backoff"
+	"github.com/omnirelay/leadership/internal/base/backoff"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 

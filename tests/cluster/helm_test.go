@@ -25,7 +25,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/spawn"
 	"github.com/omnirelay/leadership/adapters/storeserver"
-	"github.com/omnirelay/leadership/internal/inputfile"
+	"github.com/omnirelay/leadership/internal/base/inputfile"
 	"github.com/omnirelay/leadership/tests/cluster/harness"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/testseed"
+	"github.com/omnirelay/leadership/internal/base/testseed"
 	"github.com/omnirelay/leadership/tests/cluster/harness"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/internal/testseed"
+	"github.com/omnirelay/leadership/internal/base/testseed"
 	"github.com/omnirelay/leadership/tests/cluster/harness"
 )
 

@@ -8,8 +8,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/omnirelay/leadership/adapters/fence"
-	"github.com/omnirelay/leadership/adapters/fence/internal/pgsql"
 	"github.com/omnirelay/leadership/adapters/fence/sqlfence"
+	"github.com/omnirelay/leadership/internal/sqlguard/pgsql"
 )
 
 // Admit checks the fencing token n of the scope's leader in a transaction that you manage. It behaves like

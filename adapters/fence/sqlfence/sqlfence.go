@@ -20,8 +20,8 @@ import (
 	"strings"
 
 	"github.com/omnirelay/leadership/adapters/fence"
-	"github.com/omnirelay/leadership/adapters/fence/internal/pgsql"
-	"github.com/omnirelay/leadership/adapters/internal/sqlguard"
+	"github.com/omnirelay/leadership/internal/sqlguard"
+	"github.com/omnirelay/leadership/internal/sqlguard/pgsql"
 )
 
 //go:embed schema.sql

@@ -20,7 +20,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/adapters/storeserver"
 	corestore "github.com/omnirelay/leadership/core/store"
-	"github.com/omnirelay/leadership/internal/nodeconfig"
+	"github.com/omnirelay/leadership/internal/node/nodeconfig"
 )
 
 func noError(t *testing.T, err error) {

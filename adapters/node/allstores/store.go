@@ -14,7 +14,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/stores/redis"
 	"github.com/omnirelay/leadership/adapters/stores/s3"
 	corestore "github.com/omnirelay/leadership/core/store"
-	"github.com/omnirelay/leadership/internal/nodeconfig"
+	"github.com/omnirelay/leadership/internal/node/nodeconfig"
 )
 
 // Open makes one attempt to open the configured store. Pass it to [node.WithStore].

@@ -23,8 +23,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/omnirelay/leadership/adapters/stores"
-	"github.com/omnirelay/leadership/adapters/stores/internal/oldlayout"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/legacy/oldlayout"
 )
 
 // Options say where the log lies and how it is reached. adapters/config checks them.

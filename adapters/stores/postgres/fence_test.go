@@ -53,7 +53,7 @@ const (
 	update = "UPDATE app.assignments SET fence = $2, owner = 'y' WHERE id = $1"
 )
 
-// The suite in adapters/internal/sqlguard covers the rest of the guard. In the store, the fence of a leader that never
+// The suite in internal/sqlguard covers the rest of the guard. In the store, the fence of a leader that never
 // wrote counts as soon as it is published, also after the scope was vacated and retired.
 func TestTheGuardKnowsPublishedFences(t *testing.T) {
 	_, s, app := fenced(t)

@@ -13,9 +13,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/omnirelay/leadership/adapters/internal/sqlguard"
-	"github.com/omnirelay/leadership/adapters/stores/internal/oldlayout"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/legacy/oldlayout"
+	"github.com/omnirelay/leadership/internal/sqlguard"
 )
 
 //go:embed migrations/*.sql

@@ -19,8 +19,8 @@ import (
 	"github.com/redis/go-redis/v9/maintnotifications"
 
 	"github.com/omnirelay/leadership/adapters/stores"
-	"github.com/omnirelay/leadership/adapters/stores/internal/oldlayout"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/legacy/oldlayout"
 )
 
 const (
