@@ -44,7 +44,7 @@ func (g *Registry) cordon(c *logpb.Cordon) *core.Error {
 			if c.WithinNs != nil {
 				g.hurry(s, c.WithinNs)
 			}
-			if len(g.asked)-before < core.MaxLeads || !g.v4() { // else the entry is large enough, and the registrar goes on
+			if len(g.asked)-before < core.MaxLeads || !g.follows(boundedDrainEntries) { // else the entry is large enough, and the registrar goes on
 				g.drainNext(s, "")
 			}
 		}
@@ -90,7 +90,7 @@ const drainSlice = core.MaxResigns
 // once, because every further slice would get the full time again.
 func (g *Registry) drainsAtOnce(s *session) bool {
 	_, bounded := g.state.DrainWithinNs[s.MemberId]
-	return bounded && g.v4()
+	return bounded && g.follows(timedDrainsAskAtOnce)
 }
 
 // drainLimit is how many scopes a drain asks a session for at a time.

@@ -165,7 +165,7 @@ func (b *ballot) best(sc *scope, except exclusion) candidate {
 // handover: a failover ends the handover, and needs no preparation. Before protocol 4 they were passed over.
 func (b *ballot) bestForFailover(sc *scope) candidate {
 	g, best := b.g, b.best(sc, nobody)
-	if !g.v4() {
+	if !g.follows(failoverTakesLateSuccessors) {
 		return best
 	}
 	for _, id := range sc.Ask.GetLate() {
@@ -271,7 +271,7 @@ func (g *Registry) electNamed(sc *scope, to successor) bool {
 		return false
 	}
 	best := g.named(to, sc)
-	if best == nil || best.Noted && g.v4() {
+	if best == nil || best.Noted && g.follows(responsiveSuccessorsOnly) {
 		return false
 	}
 	g.elect(sc, best)

@@ -27,4 +27,4 @@ func (g *Registry) WitnessedSessions(key string) (ids []core.SessionID) {
 
 // RecordsExits reports whether every replica understands CloseSession.exited. Until then a witness's report closes
 // the session as its member would.
-func (g *Registry) RecordsExits() bool { return g.v4() }
+func (g *Registry) RecordsExits() bool { return g.follows(witnessedExits) }

@@ -36,7 +36,7 @@ func (g *Registry) after(d time.Duration) uint64 {
 
 // hold extends the hold of a led scope by the times that are set in h.
 func (g *Registry) hold(sc *scope, h *logpb.Hold) {
-	if !g.v4() {
+	if !g.follows(scopeHolds) {
 		return
 	}
 	g.edit(sc)

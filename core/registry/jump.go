@@ -46,7 +46,7 @@ func (g *Registry) jumpFence(c *logpb.JumpFence) {
 		return // another node asked for the same jump
 	}
 	g.jump(max(c.To, c.Above+1, g.HighestGiven()+1))
-	if g.v4() {
+	if g.follows(jumpWaitsForLiveLeases) {
 		g.endAll(c.LongestTtlNs)
 	} else {
 		g.endAll(max(c.LongestTtlNs, g.state.LongestTtlNs))

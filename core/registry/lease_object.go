@@ -146,7 +146,7 @@ func (g *Registry) publishLeases() {
 
 // followLease updates the Lease of a scope after an event. s is the session that the event concerns.
 func (g *Registry) followLease(kind core.EventKind, sc *scope, s *session) {
-	if !g.v4() || !isLeaseID(sc.Spec.Id) {
+	if !g.follows(leaseObjects) || !isLeaseID(sc.Spec.Id) {
 		return
 	}
 	switch {

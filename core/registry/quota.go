@@ -137,13 +137,13 @@ func (g *Registry) mayRest(s *session) bool {
 	for _, id := range g.members[s.MemberId] {
 		own += len(g.sessions[id].resting)
 	}
-	return g.resting < core.MaxRests && (own < restsPerMember || !g.v4())
+	return g.resting < core.MaxRests && (own < restsPerMember || !g.follows(backOffsPerMember))
 }
 
 // bulkAskBytes is how much of MaxAskBytes drains, rebalancing and retirements may fill. The rest is for
 // transfers and evictions, which an operator may need during a large drain.
 func (g *Registry) bulkAskBytes() int {
-	if g.v4() {
+	if g.follows(roomForTransfers) {
 		return core.MaxAskBytes / 8 * 7
 	}
 	return core.MaxAskBytes
@@ -152,7 +152,7 @@ func (g *Registry) bulkAskBytes() int {
 // askFits reports whether there is room to make ask the pending request for a scope.
 func (g *Registry) askFits(sc *scope, ask *logpb.Ask) bool {
 	total := g.askBytes + proto.Size(ask)
-	if g.v4() && sc.Ask != nil {
+	if g.follows(amendedHandovers) && sc.Ask != nil {
 		return total-proto.Size(sc.Ask) <= core.MaxAskBytes
 	}
 	return total <= g.bulkAskBytes() || total <= core.MaxAskBytes && (ask.Final || ask.Reason == core.AskTransfer)

@@ -29,7 +29,7 @@ func (g *Registry) rest(s *session, scopes []string) {
 		}
 		switch {
 		case sc.Ask.GetPreparing() != s.Id:
-		case g.v4(): // it stays out of this handover even if it is ready again at once
+		case g.follows(backOffLeavesHandover): // it stays out of this handover even if it is ready again at once
 			g.late(sc)
 		default:
 			g.unprepared(sc)

@@ -101,7 +101,7 @@ func (g *Registry) declare(spec *logpb.ScopeSpec) {
 		return
 	}
 	sc := &scope{Scope: &logpb.Scope{Spec: spec, VacantSinceNs: g.entry.WallNs, DeclaredBy: g.command.Quota.GetMemberId()}, made: g.state.Revision, traits: traitsOf(spec)}
-	sc.OnDemand = g.v4() && g.command.GetDeclareScopes() == nil
+	sc.OnDemand = g.follows(scopesOnDemand) && g.command.GetDeclareScopes() == nil
 	g.addScope(sc)
 	g.account(sc, 1)
 	g.open = append(g.open, sc)

@@ -1,3 +1,3 @@
 package registry
 
-import _ "github.com/omnirelay/leadership/internal/testseed/rapidseed"
+import _ "github.com/omnirelay/leadership/internal/base/testseed/rapidseed"

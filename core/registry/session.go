@@ -136,7 +136,7 @@ func (g *Registry) removeSession(s *session) {
 
 // end ends a session and its leaderships, without electing successors.
 func (g *Registry) end(s *session, kind core.EventKind, reason string) {
-	if g.v4() {
+	if g.follows(backOffsEndWithSession) {
 		g.endRests(s)
 	}
 	g.removeSession(s)

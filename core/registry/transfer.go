@@ -55,7 +55,7 @@ func (g *Registry) transfer(c *logpb.Transfer, result *core.Result) *core.Error 
 // transferToLeader handles a transfer to the session that leads the scope. The operator wants the scope
 // to stay there, so a pending handover is cancelled.
 func (g *Registry) transferToLeader(sc *scope, reason string) *core.Error {
-	if !g.v4() || reason != core.AskTransfer {
+	if !g.follows(transferToLeaderCancels) || reason != core.AskTransfer {
 		return nil
 	}
 	if sc.Ask != nil {
@@ -85,7 +85,7 @@ func (g *Registry) cancelTransfer(c *logpb.CancelTransfer) *core.Error {
 	if sc.Ask.Final {
 		return core.Refuse(core.CodeConflict, g.worded("the leader of scope %q was told to release it at once, which cannot be cancelled"), c.Scope)
 	}
-	if member := sc.leader.MemberId; g.v4() && g.state.Draining[member] {
+	if member := sc.leader.MemberId; g.follows(cancelOnlyIfLeaderStays) && g.state.Draining[member] {
 		return core.Refuse(core.CodeConflict, "member %q is being drained, so scope %q would move anyway; uncordon the member first", member, c.Scope)
 	}
 	if g.leaderIsExiting(sc) {
@@ -98,14 +98,14 @@ func (g *Registry) cancelTransfer(c *logpb.CancelTransfer) *core.Error {
 
 // leaderIsExiting reports whether the leader was told of the pending handover, and exits because of it.
 func (g *Registry) leaderIsExiting(sc *scope) bool {
-	return g.v4() && sc.Ask.Preparing == 0 && sc.leader.Labels[ExitsOnHandoverLabel] == "true"
+	return g.follows(cancelOnlyIfLeaderStays) && sc.Ask.Preparing == 0 && sc.leader.Labels[ExitsOnHandoverLabel] == "true"
 }
 
 // askLeader asks the leader to give the scope up within a time; for nil see newAsk. It never
 // replaces a request to retire the scope, and a final request stays final. ok is false if too much is
 // asked for already.
 func (g *Registry) askLeader(sc *scope, reason string, to successor, within *int64) (ok bool) {
-	if sc.Ask != nil && g.v4() {
+	if sc.Ask != nil && g.follows(amendedHandovers) {
 		return g.amendAsk(sc, reason, to, within)
 	}
 	same := sc.Ask != nil && sc.Ask.Reason == reason && (to.member == "" || sc.Ask.ToMember == to.member)
@@ -146,7 +146,7 @@ func (g *Registry) newAsk(sc *scope, reason string, to successor, within *int64)
 		within = &ns
 	}
 	ask := &logpb.Ask{Reason: reason, ToMember: to.member, ToSession: to.session, CorrelationId: g.command.CorrelationId, Actor: g.command.Actor, Why: g.command.Why, SinceNs: g.entry.WallNs, WithinNs: within}
-	ask.Named = g.v4() && reason == core.AskTransfer && to.member != ""
+	ask.Named = g.follows(namedSuccessors) && reason == core.AskTransfer && to.member != ""
 	allow(ask, g.entry.WallNs)
 	return ask
 }
@@ -259,7 +259,7 @@ func (g *Registry) resignScope(sc *scope, ballot *ballot) {
 // otherwise go to an unresponsive session.
 func (g *Registry) staysWith(former *session, sc *scope, asked *logpb.Ask, hold *logpb.Hold, ballot *ballot) bool {
 	cancelled := asked == nil && unixSeconds(g.entry.WallNs) < hold.GetReelectBefore()
-	if !g.v4() || g.state.Forming || former.Noted || asked == nil && !cancelled {
+	if !g.follows(leaderReelected) || g.state.Forming || former.Noted || asked == nil && !cancelled {
 		return false
 	}
 	if _, may := g.candidateFor(former, sc); !may {

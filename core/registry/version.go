@@ -17,13 +17,7 @@ import (
 // would go on applying the old rules and diverge unnoticed. At ActivateVersion it stops instead.
 //
 // Everything that Apply does is subject to the gate, including the text of a refusal, because replies
-// are part of the state. Versions 2 and 3 have the same rules as version 1.
-
-// version4 adds quotas, holds, jobs, idle scopes, Lease objects, and the handover rules that keep deadlines and successors.
-const version4 uint32 = 4
-
-// v4 reports whether the rules of version 4 are active.
-func (g *Registry) v4() bool { return g.state.RulesVersion >= version4 }
+// are part of the state. rules.go lists what each version changed.
 
 // RulesVersion returns the protocol version whose rules the registry applies.
 func (g *Registry) RulesVersion() uint32 { return max(g.state.RulesVersion, 1) }
@@ -46,7 +40,7 @@ var CommandVersion = func(c *logpb.Command) uint32 {
 // Compatible returns c without the optional fields that some replica may not understand yet. It
 // does not modify c.
 func (g *Registry) Compatible(c *logpb.Command) *logpb.Command {
-	if c.Quota == nil || g.v4() {
+	if c.Quota == nil || g.follows(memberQuotas) {
 		return c
 	}
 	c = shallowClone(c)
@@ -72,7 +66,7 @@ func (g *Registry) CanActivate(version uint32, replicas []core.NodeID) bool {
 func (g *Registry) activateVersion(a *logpb.ActivateVersion) {
 	g.state.RulesVersion = max(g.state.RulesVersion, a.Version)
 	g.state.ActiveVersion = max(g.state.ActiveVersion, a.Version)
-	if g.v4() {
+	if g.follows(leaseObjects) {
 		g.adoptLeases()
 	}
 }

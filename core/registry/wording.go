@@ -84,7 +84,7 @@ var rewordings = []struct{ text, version1 string }{
 
 // worded returns the format of a refusal as the active rules have it.
 func (g *Registry) worded(text string) string {
-	if !g.v4() {
+	if !g.follows(plainRefusals) {
 		for _, w := range rewordings {
 			if w.text == text {
 				return w.version1

@@ -1,0 +1,60 @@
+package registry
+
+// A rule is one change to what [Registry.Apply] does. Its value is the protocol version that introduced it.
+// Replicas replay old entries, so the behaviour from before a rule must stay in the code. See version.go for how a
+// version becomes active.
+type rule uint32
+
+// version4 is the protocol of release 0.3. Versions 2 and 3 have the same rules as version 1.
+const version4 = 4
+
+// The rules of protocol 4.
+const (
+	// memberQuotas lets a command carry the quota of its member.
+	memberQuotas rule = version4
+	// leaseObjects stores Kubernetes Lease objects in the registry.
+	leaseObjects rule = version4
+	// witnessedExits records that a witness closed a session, and not its member.
+	witnessedExits rule = version4
+	// scopesOnDemand marks a scope that a candidacy created, so that it can be removed once it is idle.
+	scopesOnDemand rule = version4
+	// plainRefusals rewords the refusals that wording.go lists.
+	plainRefusals rule = version4
+	// jumpWaitsForLiveLeases makes a fence jump wait for the longest lease that the command names or that is live,
+	// instead of the longest that was ever granted.
+	jumpWaitsForLiveLeases rule = version4
+
+	// scopeHolds keeps the rebalancer away from a scope that has just moved, or that an operator has placed.
+	scopeHolds rule = version4
+	// amendedHandovers merges a repeated handover request into the pending one, which keeps its deadline and successor.
+	amendedHandovers rule = version4
+	// namedSuccessors records whether an operator chose the successor of a handover.
+	namedSuccessors rule = version4
+	// transferToLeaderCancels makes a transfer to the current leader cancel the pending handover.
+	transferToLeaderCancels rule = version4
+	// cancelOnlyIfLeaderStays refuses to cancel a handover whose leader is being drained or is already exiting.
+	cancelOnlyIfLeaderStays rule = version4
+	// leaderReelected elects a leader that has resigned again if its handover was cancelled, or if only an
+	// unresponsive session could succeed it.
+	leaderReelected rule = version4
+	// responsiveSuccessorsOnly passes over a named successor that is marked unresponsive.
+	responsiveSuccessorsOnly rule = version4
+	// backOffLeavesHandover keeps a successor that backs off while it prepares out of the rest of that handover.
+	backOffLeavesHandover rule = version4
+	// failoverTakesLateSuccessors lets a failover elect a session that was late to prepare for a handover.
+	failoverTakesLateSuccessors rule = version4
+
+	// timedDrainsAskAtOnce makes a drain with a time limit ask for all of a session's scopes together.
+	timedDrainsAskAtOnce rule = version4
+	// boundedDrainEntries limits the handovers that one drain command starts.
+	boundedDrainEntries rule = version4
+	// roomForTransfers reserves part of the space for pending handovers for transfers and evictions.
+	roomForTransfers rule = version4
+	// backOffsPerMember limits the back-offs of one member.
+	backOffsPerMember rule = version4
+	// backOffsEndWithSession removes the back-offs of a session when it ends.
+	backOffsEndWithSession rule = version4
+)
+
+// follows reports whether a rule is active.
+func (g *Registry) follows(r rule) bool { return g.state.RulesVersion >= uint32(r) }
