@@ -22,6 +22,7 @@ var (
 	inlineLink   = regexp.MustCompile(`\]\(([^)\s]+)[^)]*\)`)
 	externalLink = regexp.MustCompile(`^[a-z]+:`)
 	headingLine  = regexp.MustCompile(`(?m)^#+ +(.*\S)`)
+	pagePath     = regexp.MustCompile(`\bdocs/[\w/-]+\.md(#[\w-]+)?`)
 	notInAnchor  = regexp.MustCompile(`[^\pL\pN _-]`)
 )
 
@@ -48,6 +49,39 @@ func TestManualLinksAreChecked(t *testing.T) {
 	if got := linkProblems(t, tree); !slices.Equal(got, want) {
 		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
+}
+
+// Help texts, errors, comments, scripts and alert rules name pages by their path from the root of the repository.
+func TestPagesNamedInOtherFiles(t *testing.T) {
+	for _, problem := range pathProblems(t, os.DirFS("..")) {
+		t.Error(problem)
+	}
+	tree := fstest.MapFS{
+		manualIndex: {Data: []byte("# Index\n")},
+		"rules.yml": {Data: []byte("docs/README.md#index, docs/README.md#gone and docs/gone.md.")},
+	}
+	want := []string{"rules.yml names docs/README.md#gone, which does not exist", "rules.yml names docs/gone.md, which does not exist"}
+	if got := pathProblems(t, tree); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// pathProblems lists the paths of pages that lead nowhere. It leaves out tests, which fail if a page that they read is missing.
+func pathProblems(t *testing.T, tree fs.FS) (problems []string) {
+	t.Helper()
+	pages := markdownPages(t, tree)
+	eachFile(t, tree, func(name string) bool { return !strings.HasSuffix(name, "_test.go") }, func(name, text string) {
+		if !strings.Contains(text, "docs/") {
+			return
+		}
+		for _, address := range pagePath.FindAllString(text, -1) {
+			page, anchor, _ := strings.Cut(address, "#")
+			if pages[page] == "" || anchor != "" && !slices.Contains(headingAnchors(pages[page]), anchor) {
+				problems = append(problems, fmt.Sprintf("%s names %s, which does not exist", name, address))
+			}
+		}
+	})
+	return problems
 }
 
 // linkProblems lists the relative links that lead nowhere, and the pages that the index does not lead to.
@@ -101,26 +135,35 @@ func linkProblems(t *testing.T, tree fs.FS) (problems []string) {
 func markdownPages(t *testing.T, tree fs.FS) map[string]string {
 	t.Helper()
 	pages := map[string]string{}
+	eachFile(t, tree, func(name string) bool { return path.Ext(name) == ".md" }, func(name, text string) {
+		pages[name] = codeBlock.ReplaceAllString(text, "")
+	})
+	if pages[manualIndex] == "" {
+		t.Fatalf("%s is missing or empty", manualIndex)
+	}
+	return pages
+}
+
+// eachFile visits the wanted files, except those in hidden directories, build output and test data.
+func eachFile(t *testing.T, tree fs.FS, wanted func(name string) bool, visit func(name, text string)) {
+	t.Helper()
+	skipped := []string{"bin", "dist", "testdata", "node_modules", "__pycache__"}
 	err := fs.WalkDir(tree, ".", func(name string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
-		case entry.IsDir() && name != "." && (entry.Name()[0] == '.' || slices.Contains([]string{"bin", "dist", "testdata"}, entry.Name())):
+		case entry.IsDir() && name != "." && (entry.Name()[0] == '.' || slices.Contains(skipped, entry.Name())):
 			return fs.SkipDir
-		case path.Ext(name) != ".md":
+		case !entry.Type().IsRegular() || !wanted(name):
 			return nil
 		}
 		text, err := fs.ReadFile(tree, name)
-		pages[name] = codeBlock.ReplaceAllString(string(text), "")
+		visit(name, string(text))
 		return err
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if pages[manualIndex] == "" {
-		t.Fatalf("%s is missing or empty", manualIndex)
-	}
-	return pages
 }
 
 // headingAnchors returns the anchors that GitHub gives to the headings of a page.

@@ -8,12 +8,12 @@ import (
 	"testing"
 )
 
-// namedTests matches the way docs/security.md names tests: a directory, then the names of tests in it.
+// namedTests matches the way docs/operate/security.md names tests: a directory, then the names of tests in it.
 var namedTests = regexp.MustCompile("`([a-z][a-z0-9/]*): ((?:(?:Test|Fuzz)[A-Za-z0-9_]+(?:, )?)+)`")
 
-// Every defence and limit in docs/security.md must name a test, and that test must exist.
+// Every defence and limit in docs/operate/security.md must name a test, and that test must exist.
 func TestSecurityNamesTestsThatExist(t *testing.T) {
-	data, err := os.ReadFile("../docs/security.md")
+	data, err := os.ReadFile("../docs/operate/security.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,7 +25,7 @@ func TestSecurityNamesTestsThatExist(t *testing.T) {
 		}
 		for name := range strings.SplitSeq(match[2], ", ") {
 			if !strings.Contains(sources[folder], "\nfunc "+name+"(") {
-				t.Errorf("docs/security.md names %s in %s, which does not exist", name, folder)
+				t.Errorf("docs/operate/security.md names %s in %s, which does not exist", name, folder)
 			}
 		}
 	}
@@ -37,7 +37,7 @@ func TestSecurityNamesTestsThatExist(t *testing.T) {
 		}
 		for _, row := range lines[2:] {
 			if rows++; !namedTests.MatchString(row) {
-				t.Errorf("docs/security.md names no test for %q", row)
+				t.Errorf("docs/operate/security.md names no test for %q", row)
 			}
 		}
 	}
@@ -50,7 +50,7 @@ func testsIn(t *testing.T, folder string) string {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join("..", folder, "*_test.go"))
 	if err != nil || len(files) == 0 {
-		t.Errorf("docs/security.md names tests of %s, which has none (%v)", folder, err)
+		t.Errorf("docs/operate/security.md names tests of %s, which has none (%v)", folder, err)
 	}
 	var all strings.Builder
 	for _, file := range files {

@@ -1,5 +1,5 @@
 # Three nodes on one machine, for testing. First put the certificates into tls/ next to this file,
-# readable by user 65532. See docs/deploy.md.
+# readable by user 65532. See docs/operate/deploy.md.
 x-node: &node
   image: leaderd
   restart: on-failure

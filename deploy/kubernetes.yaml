@@ -1,4 +1,4 @@
-# Three nodes with one volume each. Create the secret leaderd-tls first. See docs/deploy.md.
+# Three nodes with one volume each. Create the secret leaderd-tls first. See docs/operate/deploy.md.
 apiVersion: v1
 kind: Service
 metadata: {name: leaderd, labels: {app: leaderd}}

@@ -1,5 +1,5 @@
 # An application with a witness, which reports its crash so that the successor need not wait for the lease.
-# See docs/witness.md. Replace the images, the node address and the name of the secret.
+# See docs/build/witness.md. Replace the images, the node address and the name of the secret.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

@@ -102,7 +102,7 @@ func TestALargeScenarioFileIsRefused(t *testing.T) {
 }
 
 func TestTheManualDescribesEveryFieldAndCause(t *testing.T) {
-	page, err := os.ReadFile("../docs/simulation.md")
+	page, err := os.ReadFile("../docs/operate/simulation.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -115,7 +115,7 @@ func TestTheManualDescribesEveryFieldAndCause(t *testing.T) {
 	}
 	for _, name := range names {
 		if !regexp.MustCompile("[`.]" + name + "[`.]").Match(page) {
-			t.Errorf("docs/simulation.md does not describe %s", name)
+			t.Errorf("docs/operate/simulation.md does not describe %s", name)
 		}
 	}
 	_, example, _ := strings.Cut(string(page), "```yaml\n")

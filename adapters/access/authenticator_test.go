@@ -266,7 +266,7 @@ func TestBadOptionsAreRefused(t *testing.T) {
 	}
 }
 
-// TestWhoMayDoWhat is the table of docs/security.md: every credential against every
+// TestWhoMayDoWhat is the table of docs/operate/security.md: every credential against every
 // operation.
 func TestWhoMayDoWhat(t *testing.T) {
 	s := newSigner(t, "k1", jose.EdDSA)

@@ -23,9 +23,9 @@ func readFile(t *testing.T, path string) string {
 	return string(data)
 }
 
-// docs/api.md names every route and operation, and the manual names every special HTTP status.
+// docs/reference/api.md names every route and operation, and the manual names every special HTTP status.
 func TestThePageIsComplete(t *testing.T) {
-	page := readFile(t, "docs/api.md")
+	page := readFile(t, "docs/reference/api.md")
 	for path, item := range openAPIDocument(t).Paths {
 		for _, o := range item {
 			if last := path[strings.LastIndex(path, "/"):]; !strings.Contains(page, last) {
@@ -36,7 +36,7 @@ func TestThePageIsComplete(t *testing.T) {
 			}
 		}
 	}
-	page += readFile(t, "docs/errors.md")
+	page += readFile(t, "docs/reference/errors.md")
 	for _, status := range []int{http.StatusMethodNotAllowed, http.StatusRequestTimeout, http.StatusRequestEntityTooLarge,
 		http.StatusRequestURITooLong, http.StatusUnsupportedMediaType, http.StatusTooEarly} {
 		if !strings.Contains(page, fmt.Sprint(status)) {
@@ -45,10 +45,10 @@ func TestThePageIsComplete(t *testing.T) {
 	}
 }
 
-// documentedCodes returns the HTTP and gRPC status of each code in a section of docs/errors.md.
+// documentedCodes returns the HTTP and gRPC status of each code in a section of docs/reference/errors.md.
 func documentedCodes(t *testing.T, heading string) map[string]string {
 	t.Helper()
-	_, section, _ := strings.Cut(readFile(t, "docs/errors.md"), "\n## "+heading+"\n")
+	_, section, _ := strings.Cut(readFile(t, "docs/reference/errors.md"), "\n## "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	rows := map[string]string{}
 	for _, row := range regexp.MustCompile("(?m)^\\| `([a-z-]+)` \\| (\\d+) \\| `(\\w+)` \\| \\w").FindAllStringSubmatch(section, -1) {
@@ -61,7 +61,7 @@ func statuses(http int, grpc codes.Code) string {
 	return fmt.Sprint(http, " ", strings.ToUpper(wordStart.ReplaceAllString(grpc.String(), "${1}_$2")))
 }
 
-// docs/errors.md lists exactly the codes that the source declares, with the statuses that nodes send.
+// docs/reference/errors.md lists exactly the codes that the source declares, with the statuses that nodes send.
 func TestErrorsPageMatchesTheCode(t *testing.T) {
 	want := map[string]string{}
 	declarations := readFile(t, "core/errors.go") + readFile(t, "wire/problem.go") + `Code = "internal"`
@@ -74,7 +74,7 @@ func TestErrorsPageMatchesTheCode(t *testing.T) {
 	}
 }
 
-// docs/errors.md lists exactly the codes of the guards. Their table is not exported, so this reads its source.
+// docs/reference/errors.md lists exactly the codes of the guards. Their table is not exported, so this reads its source.
 func TestErrorsPageMatchesTheGuards(t *testing.T) {
 	source := readFile(t, "adapters/fence/refusal.go")
 	have := documentedCodes(t, "Guards")

@@ -31,10 +31,10 @@ func (n *node) web() string {
 	return server.URL
 }
 
-// documented is the script of docs/members.md.
+// documented is the script of docs/build/members.md.
 func documented(t *testing.T) string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/members.md")
+	page, err := os.ReadFile("../../docs/build/members.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +42,7 @@ func documented(t *testing.T) string {
 	script, _, closed := strings.Cut(rest, "\n```\n")
 	quick := strings.Replace(script, "ttl=30 ", "ttl=5 ", 1) // renews every second
 	if !found || !closed || quick == script {
-		t.Fatal("docs/members.md has no shell script with a TTL of 30 seconds any more")
+		t.Fatal("docs/build/members.md has no shell script with a TTL of 30 seconds any more")
 	}
 	path := filepath.Join(t.TempDir(), "lead.sh")
 	if err := os.WriteFile(path, []byte(quick), 0o600); err != nil {

@@ -12,7 +12,7 @@ import (
 	coreregistry "github.com/omnirelay/leadership/core/registry"
 )
 
-// Config holds the settings under mesh.leadership. docs/configuration.md, which is generated from these structs,
+// Config holds the settings under mesh.leadership. docs/reference/configuration.md, which is generated from these structs,
 // describes each of them. Struct tags define what is valid:
 //
 //	need    the setting is required; the text tells the user what to set

@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-// The Go code of docs/fencing.md is that of examples, which run.
+// The Go code of docs/build/fencing.md is that of examples, which run.
 func TestDocsShowWhatRuns(t *testing.T) {
-	text, err := os.ReadFile("../../docs/fencing.md")
+	text, err := os.ReadFile("../../docs/build/fencing.md")
 	ok(t, err)
 	files, err := filepath.Glob("*/example_test.go")
 	ok(t, err)

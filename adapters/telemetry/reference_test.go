@@ -12,7 +12,7 @@ import (
 
 // The reference is made from a scrape, which omits a metric that has no series yet.
 func TestTheReferenceListsEveryRegisteredMetric(t *testing.T) {
-	page, err := os.ReadFile("../../docs/metrics.md")
+	page, err := os.ReadFile("../../docs/reference/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -23,7 +23,7 @@ func TestTheReferenceListsEveryRegisteredMetric(t *testing.T) {
 	for d := range descs {
 		if name := ours.FindStringSubmatch(d.String()); name != nil {
 			if found++; !strings.Contains(string(page), "| `"+name[1]+"` |") {
-				t.Errorf("docs/metrics.md lacks %s; give it a series in internal/reference, and run make generate", name[1])
+				t.Errorf("docs/reference/metrics.md lacks %s; give it a series in internal/reference, and run make generate", name[1])
 			}
 		}
 	}

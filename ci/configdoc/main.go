@@ -1,4 +1,4 @@
-// Command configdoc prints docs/configuration.md. The keys, types, defaults and ranges come from the
+// Command configdoc prints docs/reference/configuration.md. The keys, types, defaults and ranges come from the
 // configuration's structs. It fails if a key has no description, or a description has no key.
 package main
 
@@ -22,7 +22,7 @@ func main() {
 		_, err = os.Stdout.WriteString(page)
 	}
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "docs/configuration.md:", err)
+		fmt.Fprintln(os.Stderr, "docs/reference/configuration.md:", err)
 		os.Exit(1)
 	}
 }

@@ -1,4 +1,4 @@
-// Grpcdoc generates docs/grpc.md from the comments in the public schemas. It fails if a service,
+// Grpcdoc generates docs/reference/grpc.md from the comments in the public schemas. It fails if a service,
 // method, field or enum value has no comment.
 //
 // usage: grpcdoc IMAGE, with the schemas as buf builds them; writes to standard output

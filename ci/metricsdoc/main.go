@@ -1,4 +1,4 @@
-// Command metricsdoc prints docs/metrics.md from a scrape of every metric that a node can export. It fails if a
+// Command metricsdoc prints docs/reference/metrics.md from a scrape of every metric that a node can export. It fails if a
 // metric has no description.
 package main
 
@@ -39,14 +39,14 @@ max(mesh_leadership_scopes{state="unled"} and on(instance) mesh_leadership_ready
 
 Every node counts every election, so aggregate such counters with ` + "`max`, not `sum`" + `. Series whose label values are listed
 here exist from startup, with the value 0. Nodes also export the standard ` + "`go_*` and `process_*`" + ` metrics.
-See [observability](observability/README.md) for scrape settings, alerts and a dashboard.
+See [observability](../operate/monitoring.md) for scrape settings, alerts and a dashboard.
 `
 
 // sections are the tables of the page. A metric belongs to the last one whose prefix it has.
 var sections = []struct{ prefix, heading string }{
 	{"mesh_leadership_", "## Elections, nodes and API"},
-	{"mesh_leadership_audit_", "## Audit trail\n\nThese metrics describe the stored [audit trail](audit.md): the node's own file, or the trail in the external store."},
-	{"mesh_leadership_job_", "## Jobs\n\nThese metrics describe the latest runs of [jobs](jobs.md). They remain after the job's idle scope was removed."},
+	{"mesh_leadership_audit_", "## Audit trail\n\nThese metrics describe the stored [audit trail](../operate/audit.md): the node's own file, or the trail in the external store."},
+	{"mesh_leadership_job_", "## Jobs\n\nThese metrics describe the latest runs of [jobs](../build/jobs.md). They remain after the job's idle scope was removed."},
 	{"mesh_leadership_store_", "## External store\n\nThese metrics exist only if `registry.store` is not `raft`."},
 	{"mesh_gossip_", "## Gossip\n\nThese metrics are 0 on a node that does not gossip."},
 }
@@ -69,7 +69,7 @@ func main() {
 		_, err = os.Stdout.WriteString(page)
 	}
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "docs/metrics.md:", err)
+		fmt.Fprintln(os.Stderr, "docs/reference/metrics.md:", err)
 		os.Exit(1)
 	}
 }

@@ -26,7 +26,7 @@ func newServeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "serve --config FILE",
 		Short: "Run one node",
-		Long: `Runs one node, which logs to standard error. docs/configuration.md lists the settings.
+		Long: `Runs one node, which logs to standard error. docs/reference/configuration.md lists the settings.
 
 SIGTERM or SIGINT stops the node after it has handed over its scopes and the registrar role, which may take
 up to ` + node.HandoverTimeout.String() + `. SIGHUP reloads the configuration and logs which changes need a restart.`,

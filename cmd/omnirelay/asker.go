@@ -82,7 +82,7 @@ func (a *asker) open(cmd *cobra.Command) (err error) {
 		nodes = []string{a.node}
 	}
 	if len(nodes) == 0 {
-		return fmt.Errorf("no cluster file found: pass --cluster or set %s; `%s` writes %s, and docs/cli.md describes the format",
+		return fmt.Errorf("no cluster file found: pass --cluster or set %s; `%s` writes %s, and docs/reference/cli.md describes the format",
 			client.ClusterVariable, commandline.Here("leaderd", "dev"), client.LocalCluster)
 	}
 	if err := a.identify(); err != nil {

@@ -39,7 +39,7 @@ is the first part of that name; write ID=HOST to choose another id, or to use an
   cluster.json  the cluster file for omnirelay and the SDK, with the first --member
 
 Existing files are never overwritten. Keep tls/ca-key.pem private, and use omnirelay cert to issue and renew
-certificates later. docs/deploy.md shows how to start the nodes.`,
+certificates later. docs/operate/deploy.md shows how to start the nodes.`,
 		"  omnirelay init production a.example.com b.example.com c.example.com --member billing\n"+
 			"  omnirelay init test node-1=10.0.0.1 node-2=10.0.0.2 node-3=10.0.0.3 --dir test", c.run)
 	cmd.Args = cobra.MinimumNArgs(2)

@@ -106,7 +106,7 @@ Exit codes:
 	f.DurationVar(&r.member.TTL, "ttl", runTTL, "lease duration: another member can be elected this long after the last renewal")
 	f.DurationVar(&r.grace, "grace", 0, "time between SIGTERM and SIGKILL when the lease cannot be renewed (default a fifth of the TTL)")
 	f.DurationVar(&r.stopWithin, "stop-within", 10*time.Second, "time between SIGTERM and SIGKILL in a handover, unless the operator's --within ends sooner, and for processes that CMD leaves behind")
-	f.Var(&r.isolation, "isolation", "how to track CMD's descendants so that all can be killed; see docs/mesh-run.md")
+	f.Var(&r.isolation, "isolation", "how to track CMD's descendants so that all can be killed; see docs/build/mesh-run.md")
 	f.BoolVar(&r.noWitness, "no-witness", false, "if this process is killed, make the successor wait for the lease instead of only for CMD's death")
 	f.BoolVarP(&r.verbose, "verbose", "v", false, "log session events to standard error")
 	f.StringVar(&r.asker.clusterPath, "cluster", "", clusterUsage)

@@ -9,7 +9,7 @@ replicas: 3
 # Member ids. Each may lead the scopes ID/*.
 members: []
 
-# Further settings under mesh.leadership, for all nodes; see docs/configuration.md. They override the chart's own, and a
+# Further settings under mesh.leadership, for all nodes; see docs/reference/configuration.md. They override the chart's own, and a
 # change restarts the pods one at a time.
 settings: {}
 # Settings for single pods, by pod name. A change applies when that pod restarts.
@@ -28,7 +28,7 @@ certManager:
   issuerRef: {}
 
 # Adds a sidecar that reports a crash of leaderd, so that the scopes that the node itself leads move at once; see
-# docs/witness.md. It needs Kubernetes 1.29.
+# docs/build/witness.md. It needs Kubernetes 1.29.
 witness: false
 
 storage: {size: 1Gi, className: ""}

@@ -4,7 +4,7 @@
 //   await once('db/migrate', 'v42', migrate)   // one process runs migrate(lease) to success
 //
 // The cluster file named by OMNIRELAY_CLUSTER gives the nodes and the member's certificate. The numbered rules in the
-// comments are the timing rules of docs/members.md. All durations are in milliseconds.
+// comments are the timing rules of docs/build/members.md. All durations are in milliseconds.
 
 import { createHash, randomBytes, randomInt, randomUUID, X509Certificate } from 'node:crypto'
 import { existsSync, readFileSync, statSync } from 'node:fs'
@@ -20,7 +20,7 @@ const maxAnswer = 1 << 20 // characters
 const maxError = 128 // bytes
 const recordWithin = 30_000
 
-/** The cluster refused a request, and a retry would not help. code is one of those in docs/errors.md. */
+/** The cluster refused a request, and a retry would not help. code is one of those in docs/reference/errors.md. */
 export class Refused extends Error {
   constructor(code, detail) {
     super(`${code}: ${detail}`)
@@ -379,7 +379,7 @@ function readCluster() {
   return cluster
 }
 
-// Lets the host's witness report the exit of this process, so that a successor need not wait (docs/witness.md).
+// Lets the host's witness report the exit of this process, so that a successor need not wait (docs/build/witness.md).
 class Witness {
   static #byPath = new Map()
   #secret = randomBytes(32).toString('hex')

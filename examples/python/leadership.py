@@ -4,7 +4,7 @@
     leadership.once("db/migrate", "v42", migrate)     # one process runs migrate(lease) to success
 
 The cluster file named by OMNIRELAY_CLUSTER gives the nodes and the member's certificate. The numbered rules in the
-comments are the timing rules of docs/members.md.
+comments are the timing rules of docs/build/members.md.
 """
 
 import contextlib
@@ -33,7 +33,7 @@ _CONTROLS = re.compile(r"[\x00-\x1f\x7f-\x9f\u061c\u200e\u200f\u202a-\u202e\u206
 
 
 class Refused(Exception):
-    """The cluster refused a request, and a retry would not help. code is one of those in docs/errors.md."""
+    """The cluster refused a request, and a retry would not help. code is one of those in docs/reference/errors.md."""
 
     def __init__(self, code, detail):
         super().__init__(f"{code}: {detail}")
@@ -384,7 +384,7 @@ def _member_of(cert):
 
 
 class _Witness:
-    """Lets the host's witness report the exit of this process, so that a successor need not wait (docs/witness.md)."""
+    """Lets the host's witness report the exit of this process, so that a successor need not wait (docs/build/witness.md)."""
 
     _by_process = {}
 

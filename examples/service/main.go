@@ -1,5 +1,5 @@
 // Command service is a service whose three processes form their own cluster and elect a leader, without leaderd.
-// docs/embedding.md shows how to create its certificates and run it.
+// docs/build/embedding.md shows how to create its certificates and run it.
 package main
 
 import (

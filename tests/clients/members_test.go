@@ -150,7 +150,7 @@ func TestTheProgramsOfTheManual(t *testing.T) {
 	must(t, err)
 	must(t, os.WriteFile(filepath.Join(dir, "leadership.mjs"), library, 0o600))
 	start := func(language, block, name string) *worker {
-		source := harness.Printed(t, "../../docs/members.md", block)
+		source := harness.Printed(t, "../../docs/build/members.md", block)
 		if lines := strings.Count(source, "\n"); lines > 10 {
 			t.Errorf("the %s program has %d lines, want at most 10", block, lines)
 		}

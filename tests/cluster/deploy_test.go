@@ -16,10 +16,10 @@ import (
 	"github.com/omnirelay/leadership/tests/cluster/harness"
 )
 
-// The files of deploy/ make a cluster as docs/deploy.md says, for each way to run them. Only names and paths are of this machine.
+// The files of deploy/ make a cluster as docs/operate/deploy.md says, for each way to run them. Only names and paths are of this machine.
 func TestDeployed(t *testing.T) {
 	t.Parallel()
-	page, compose, kubernetes := contents(t, "docs/deploy.md"), contents(t, "deploy/compose.yaml"), contents(t, "deploy/kubernetes.yaml")
+	page, compose, kubernetes := contents(t, "docs/operate/deploy.md"), contents(t, "deploy/compose.yaml"), contents(t, "deploy/kubernetes.yaml")
 	for _, way := range []struct {
 		name, clusterFile string
 		config            func(i int) string // nil: the file from omnirelay init
@@ -82,7 +82,7 @@ func TestDeployed(t *testing.T) {
 			if way.name == "systemd" { // the shell has none of the unit's environment
 				maintenance := strings.NewReplacer("sudo -u leaderd ", "", "/etc/leaderd/leaderd.yaml", "running-0.yaml")
 				d.run(maintenance.Replace(block(t, page, "sudo -u leaderd")))
-				d.run("MESH_LEADERSHIP__DATADIR=restored " + maintenance.Replace(command(t, contents(t, "docs/backup.md"), "sudo -u leaderd leaderd restore")))
+				d.run("MESH_LEADERSHIP__DATADIR=restored " + maintenance.Replace(command(t, contents(t, "docs/operate/backup.md"), "sudo -u leaderd leaderd restore")))
 			}
 			if way.name != "kubernetes" {
 				return
@@ -103,7 +103,7 @@ func TestDeployed(t *testing.T) {
 	}
 }
 
-// deployment is a directory in which the commands of docs/deploy.md run, with three nodes on loopback.
+// deployment is a directory in which the commands of docs/operate/deploy.md run, with three nodes on loopback.
 type deployment struct {
 	t         *testing.T
 	dir       string

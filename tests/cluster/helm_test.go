@@ -29,11 +29,11 @@ import (
 	"github.com/omnirelay/leadership/tests/cluster/harness"
 )
 
-// The chart is installed into a real API server with the commands of docs/deploy.md. The test then does the work of the
+// The chart is installed into a real API server with the commands of docs/operate/deploy.md. The test then does the work of the
 // kubelet and of cert-manager: it writes the volumes that the stored objects describe, and starts the nodes.
 func TestHelmChart(t *testing.T) {
 	t.Parallel()
-	page, kubeconfig := contents(t, "docs/deploy.md"), startAPIServer(t)
+	page, kubeconfig := contents(t, "docs/operate/deploy.md"), startAPIServer(t)
 	_, withCertManager, _ := strings.Cut(page, "### With cert-manager")
 	for name, section := range map[string]string{"secret": page, "cert-manager": withCertManager} {
 		t.Run(name, func(t *testing.T) {

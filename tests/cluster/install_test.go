@@ -13,7 +13,7 @@ import (
 // systemctl by a script that runs the unit's command as the unit's user.
 func TestInstallScript(t *testing.T) {
 	t.Parallel()
-	d, page := newDeployment(t), contents(t, "docs/deploy.md")
+	d, page := newDeployment(t), contents(t, "docs/operate/deploy.md")
 	d.run("mkdir fake; cp -L --remove-destination $(readlink leaderd omnirelay) .")
 	for name, script := range map[string]string{
 		"ssh": `shift 2; cd /; exec sh -c "$1"`,

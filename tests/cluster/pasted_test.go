@@ -18,9 +18,9 @@ import (
 func TestPagesWorkWhenPasted(t *testing.T) {
 	printed := func(page, language string) string { return harness.Printed(t, "../../"+page, language) }
 	for page, source := range map[string]string{
-		"docs/sdk.md":     printed("README.md", "go"),
-		"docs/shards.md":  contents(t, "examples/orders/main.go"),
-		"docs/testing.md": contents(t, "leadershiptest/billing_test.go"),
+		"docs/build/sdk.md":     printed("README.md", "go"),
+		"docs/build/shards.md":  contents(t, "examples/orders/main.go"),
+		"docs/build/testing.md": contents(t, "leadershiptest/billing_test.go"),
 	} {
 		if printed(page, "go") != source {
 			t.Errorf("%s does not show what runs:\n%s", page, source)
@@ -28,7 +28,7 @@ func TestPagesWorkWhenPasted(t *testing.T) {
 	}
 	programs, home := map[string]string{}, t.TempDir()
 	for _, page := range []string{"sdk", "routing", "shards", "fencing"} {
-		programs[page] = harness.Compile(t, printed("docs/"+page+".md", "go"))
+		programs[page] = harness.Compile(t, printed("docs/build/"+page+".md", "go"))
 	}
 	if err := os.Symlink(filepath.Dir(harness.Omnirelay().Path), filepath.Join(home, "bin")); err != nil {
 		t.Fatal(err)
@@ -74,7 +74,7 @@ func TestPagesWorkWhenPasted(t *testing.T) {
 		})
 	})
 	harness.StartOfUser(t, home, programs["fencing"]).Awaits("refused: stale leader", "fence 7")
-	for _, page := range []string{"docs/mesh-run.md", "docs/moving.md"} {
+	for _, page := range []string{"docs/build/mesh-run.md", "docs/start/moving.md"} {
 		harness.StartOfUser(t, home, "sh", "-c", printed(page, "sh")).Awaits(" under fence ")
 	}
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // reviewedExceptions identifies the entries of exceptions.txt. Each entry breaks a promise to users, so a change to
-// that file needs a second, deliberate change here, and an explanation in docs/upgrades.md.
+// that file needs a second, deliberate change here, and an explanation in docs/operate/upgrades.md.
 const reviewedExceptions = "223 entries, 119a705fc9463a10"
 
 // A check is a kind of comparison, as named in exceptions.txt.
@@ -39,7 +39,7 @@ func TestExceptionsAreReviewed(t *testing.T) {
 	sum := sha256.Sum256([]byte(strings.Join(exceptions(t), "\n")))
 	if got := fmt.Sprintf("%d entries, %x", len(exceptions(t)), sum[:8]); got != reviewedExceptions {
 		t.Errorf("exceptions.txt has changed. Restore what broke instead of adding an exception. If that is impossible, "+
-			"explain the change in docs/upgrades.md and set reviewedExceptions to %q", got)
+			"explain the change in docs/operate/upgrades.md and set reviewedExceptions to %q", got)
 	}
 }
 

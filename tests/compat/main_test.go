@@ -1,7 +1,7 @@
 //go:build compat
 
 // Package compat_test checks that programs and stored data of every release work with the working tree.
-// Run it with ci/compat, which provides its tools. The promises are in docs/compatibility.md.
+// Run it with ci/compat, which provides its tools. The promises are in docs/reference/compatibility.md.
 package compat_test
 
 import (

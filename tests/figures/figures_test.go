@@ -17,7 +17,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/storeserver"
 )
 
-// BenchmarkLogs is run as docs/performance.md shows. The figures of one run may be compared with
+// BenchmarkLogs is run as docs/reference/performance.md shows. The figures of one run may be compared with
 // each other, not with those of another machine.
 func BenchmarkLogs(b *testing.B) {
 	binary, err := filepath.Abs("../../.tools/bin/etcd")

@@ -173,7 +173,7 @@ func (c *site) pause(t *testing.T) {
 	}
 }
 
-// With the settings that docs/kubernetes.md advises, a leader that is cut off stops before the next begins.
+// With the settings that docs/build/kubernetes.md advises, a leader that is cut off stops before the next begins.
 func (c *site) cut(t *testing.T) {
 	s := settings{Lease: "cut", Lasts: 15 * time.Second, Renews: 6 * time.Second, Every: time.Second}
 	leader, before, others := next(t, 15*time.Second, c.stand(t, s, 2))
@@ -183,12 +183,12 @@ func (c *site) cut(t *testing.T) {
 	}
 }
 
-// What docs/kubernetes.md begins with works as it is printed, but for the port.
+// What docs/build/kubernetes.md begins with works as it is printed, but for the port.
 func TestThePageWorksWhenPasted(t *testing.T) {
 	home := t.TempDir()
 	dev := harness.StartDevOf(t, home)
 	printed := func(language string) string {
-		return strings.ReplaceAll(harness.Printed(t, "../../docs/kubernetes.md", language), "https://127.0.0.1:7411", dev.Cluster.Nodes[0].URL)
+		return strings.ReplaceAll(harness.Printed(t, "../../docs/build/kubernetes.md", language), "https://127.0.0.1:7411", dev.Cluster.Nodes[0].URL)
 	}
 	harness.StartOfUser(t, home, "sh", "-c", `cd clone && exec "$0"`, harness.Compile(t, printed("go"))).Awaits("leads under fence")
 	harness.StartOfUser(t, home, "sh", "-c", "cd clone && "+printed("sh")).Awaits("first", "elector-")
@@ -198,10 +198,10 @@ func TestThePageWorksWhenPasted(t *testing.T) {
 func TestThePagePinsClientGo(t *testing.T) {
 	version, err := exec.Command("go", "list", "-m", "-f", "{{.Version}}", "k8s.io/client-go").Output()
 	must(t, err)
-	page, err := os.ReadFile("../../docs/kubernetes.md")
+	page, err := os.ReadFile("../../docs/build/kubernetes.md")
 	must(t, err)
 	if want := "go get k8s.io/client-go@" + strings.TrimSpace(string(version)) + " "; !strings.Contains(string(page), want) {
-		t.Errorf("docs/kubernetes.md does not say %q", want)
+		t.Errorf("docs/build/kubernetes.md does not say %q", want)
 	}
 }
 

@@ -4,7 +4,7 @@
 // 	protoc        (unknown)
 // source: leadership_job.proto
 
-// The calls that run a job to success once per key. docs/jobs.md explains them.
+// The calls that run a job to success once per key. docs/build/jobs.md explains them.
 
 package controlpb
 

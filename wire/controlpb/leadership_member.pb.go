@@ -4,7 +4,7 @@
 // 	protoc        (unknown)
 // source: leadership_member.proto
 
-// The calls that a process uses to take part in leader elections. docs/members.md gives the timing rules that a client
+// The calls that a process uses to take part in leader elections. docs/build/members.md gives the timing rules that a client
 // must follow, and the Go SDK (adapters/client) implements them.
 
 package controlpb
@@ -1344,7 +1344,7 @@ func (x *SignTokenRequest) GetFenceToken() uint64 {
 
 type SignTokenResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A JSON Web Token signed with Ed25519. docs/tokens.md lists its claims.
+	// A JSON Web Token signed with Ed25519. docs/build/tokens.md lists its claims.
 	Token string `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
 	// The time at which the signed token expires.
 	ExpiresAt     *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`
@@ -2108,7 +2108,7 @@ type Reply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The id of the request.
 	RequestId string `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// Empty on success. Otherwise one of the codes in docs/errors.md.
+	// Empty on success. Otherwise one of the codes in docs/reference/errors.md.
 	Code string `protobuf:"bytes,2,opt,name=code,proto3" json:"code,omitempty"`
 	// Describes the error for people.
 	Message string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`

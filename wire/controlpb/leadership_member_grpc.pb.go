@@ -4,7 +4,7 @@
 // - protoc             (unknown)
 // source: leadership_member.proto
 
-// The calls that a process uses to take part in leader elections. docs/members.md gives the timing rules that a client
+// The calls that a process uses to take part in leader elections. docs/build/members.md gives the timing rules that a client
 // must follow, and the Go SDK (adapters/client) implements them.
 
 package controlpb

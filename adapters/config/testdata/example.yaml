@@ -1,5 +1,5 @@
 # An example configuration for one leaderd node of three. The values are examples, not a list of defaults:
-# docs/configuration.md gives every key's default and meaning. Check a file with `leaderd config check FILE`.
+# docs/reference/configuration.md gives every key's default and meaning. Check a file with `leaderd config check FILE`.
 # Relative paths start at this file's directory.
 mesh:
   leadership:
@@ -55,7 +55,7 @@ mesh:
       #   accessKey: mesh # or accessKeyFile, which is reloaded
       #   secretKeyFile: s3-secret
 
-    # The oldest audit records are dropped at either limit. See docs/audit.md.
+    # The oldest audit records are dropped at either limit. See docs/operate/audit.md.
     audit:
       maxSize: 384MiB
       maxAge: off
@@ -91,7 +91,7 @@ mesh:
       - {namespace: mesh.demo, from: "00", to: "63"}
       - {namespace: mesh.extra, ids: [red, green], ledBy: members}
 
-    # Permissions beyond the role that each certificate names. See docs/security.md.
+    # Permissions beyond the role that each certificate names. See docs/operate/security.md.
     access:
       anonymousRead: false
       grants:
@@ -131,7 +131,7 @@ mesh:
       level: info
       format: auto
 
-  # Optional membership and failure detection. See docs/gossip.md.
+  # Optional membership and failure detection. See docs/operate/gossip.md.
   gossip:
     enabled: true
     listen: 127.0.0.1:7414       # required

@@ -1,5 +1,5 @@
 // Package redis keeps the log on a single Redis primary that keeps everything it acknowledges
-// (docs/redis.md). Each call is one Lua script, which Redis runs by itself from its begin to its end
+// (docs/operate/redis.md). Each call is one Lua script, which Redis runs by itself from its begin to its end
 // and writes to its append-only file as one transaction. Each script first finds out which server
 // runs it (run_id and master_replid: a restart changes the first, a promotion the second) and
 // whether that is a primary with an append-only file.

@@ -1,5 +1,5 @@
 // Package s3 keeps the log in object storage: Amazon S3, or another one that speaks its protocol and
-// writes on conditions (docs/s3.md). One object, the index, holds the head and the newest cells, and
+// writes on conditions (docs/operate/s3.md). One object, the index, holds the head and the newest cells, and
 // is only replaced as long as it is the one that was read. Older cells lie in objects that never
 // change, and that nobody sees before the index names them.
 package s3
