@@ -102,7 +102,7 @@ func TestALargeScenarioFileIsRefused(t *testing.T) {
 }
 
 func TestTheManualDescribesEveryFieldAndCause(t *testing.T) {
-	page, err := os.ReadFile("../docs/operate/simulation.md")
+	page, err := os.ReadFile("../docs/reference/simrun.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -115,10 +115,14 @@ func TestTheManualDescribesEveryFieldAndCause(t *testing.T) {
 	}
 	for _, name := range names {
 		if !regexp.MustCompile("[`.]" + name + "[`.]").Match(page) {
-			t.Errorf("docs/operate/simulation.md does not describe %s", name)
+			t.Errorf("docs/reference/simrun.md does not describe %s", name)
 		}
 	}
-	_, example, _ := strings.Cut(string(page), "```yaml\n")
+	guide, err := os.ReadFile("../docs/operate/simulation.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, example, _ := strings.Cut(string(guide), "```yaml\n")
 	example, _, _ = strings.Cut(example, "```")
 	if _, err := parseRun("example.yaml", []byte(example)); err != nil {
 		t.Error(err)
