@@ -18,7 +18,6 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/clock"
-	"github.com/omnirelay/leadership/adapters/kubernetes"
 	"github.com/omnirelay/leadership/adapters/signing"
 	"github.com/omnirelay/leadership/adapters/stream"
 	"github.com/omnirelay/leadership/adapters/telemetry"
@@ -29,6 +28,7 @@ import (
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/internal/audit/auditquery"
 	"github.com/omnirelay/leadership/internal/leaseapi"
+	"github.com/omnirelay/leadership/internal/legacy/leases"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -155,7 +155,7 @@ type Server struct {
 	end, dismiss  context.CancelFunc
 
 	health     *health.Server
-	leases     *kubernetes.Leases // serves until protocol 4 is active
+	leases     *leases.Leases // serves until protocol 4 is active
 	leaseAPI   *leaseapi.Server
 	readers    map[string]chan struct{}                    // by API: holds one for each event stream
 	encoded    [stream.Batch]atomic.Pointer[encodedRecord] // the latest events, by their number
@@ -190,7 +190,7 @@ func New(o Options) *Server {
 	core.DefaultTo[services](&s.o.operations, s)
 	s.life, s.end = context.WithCancel(context.Background())
 	s.members, s.dismiss = context.WithCancel(s.life)
-	s.leases, s.leaseAPI = kubernetes.New(s.o.operations, o.Source), leaseapi.New(leaseNode{o.Source, s})
+	s.leases, s.leaseAPI = leases.New(s.o.operations, o.Source), leaseapi.New(leaseNode{o.Source, s})
 	s.setHealth()
 	return s
 }

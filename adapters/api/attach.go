@@ -23,6 +23,7 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/legacy/views"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -52,7 +53,7 @@ type attached struct {
 	at       Attachment
 	allowed  *rate.Limiter
 	asked    *rate.Limiter // of the resignations that do not count against the caller
-	views    *completeViews
+	views    *views.Stream
 	outbox
 }
 
@@ -66,7 +67,7 @@ func (s *Server) Attach(stream memberStream) error {
 	if s.members.Err() != nil {
 		return errClosing
 	}
-	a := &attached{service: s, stream: stream, outbox: newOutbox(s.o.Source.ExpiresAt), views: newCompleteViews(s.o.Source),
+	a := &attached{service: s, stream: stream, outbox: newOutbox(s.o.Source.ExpiresAt), views: views.NewStream(s.o.Source),
 		allowed: rate.NewLimiter(MaxStreamMessages, MaxStreamMessages), asked: rate.NewLimiter(MaxStreamMessages, MaxStreamMessages)}
 	if a.at, err = s.o.Attach(a.deliver); err != nil {
 		return err
@@ -147,7 +148,7 @@ func (a *attached) run(ctx context.Context, send func([]*controlpb.AttachRespons
 }
 
 // take returns everything that waits to be sent, with views in the form that the member understands.
-func (a *attached) take() []*controlpb.AttachResponse { return a.responses(a.views.replace(a.empty())) }
+func (a *attached) take() []*controlpb.AttachResponse { return a.responses(a.views.Replace(a.empty())) }
 
 func (a *attached) welcome(ctx context.Context) []*controlpb.AttachResponse {
 	o := &a.service.o
@@ -237,7 +238,7 @@ func (a *attached) keepalive(k *core.Keepalive, p *controlpb.KeepAliveRequest) e
 	if allowed, err := a.mayRenew(k.Session); !allowed {
 		return err
 	}
-	k.ViewPosition = a.views.position(p)
+	k.ViewPosition = a.views.Position(p)
 	a.at.Send(core.MemberMessage{Keepalive: k}) // what is dropped comes again
 	return nil
 }

@@ -17,7 +17,7 @@ const maxSearches = 2
 func (s *Server) searchAudit(ctx context.Context, q auditquery.Query) (auditquery.Page, auditquery.Extent, error) {
 	var page auditquery.Page
 	var extent auditquery.Extent
-	err := s.read(func(g *registry.Registry, _ replica.Status) { page, extent = searchHistory(g.History(), q) })
+	err := s.read(func(g *registry.Registry, _ replica.Status) { page, extent = auditquery.SearchHistory(g.History(), q) })
 	if err != nil || s.o.Audit == nil || extent.First <= 1 {
 		return page, extent, err
 	}
@@ -34,36 +34,7 @@ func (s *Server) searchAudit(ctx context.Context, q auditquery.Query) (auditquer
 	if err != nil {
 		return page, extent, s.unreadable(ctx, err)
 	}
-	return page, joinExtents(stored, extent), nil
-}
-
-// searchHistory searches the records that the registry has in memory. If it has none, the extent begins with the next
-// record.
-func searchHistory(h *registry.History, q auditquery.Query) (page auditquery.Page, extent auditquery.Extent) {
-	all := h.Records()
-	if len(all) == 0 {
-		last, _ := h.Head()
-		return page, auditquery.Extent{First: last + 1, Last: last}
-	}
-	extent = auditquery.Extent{First: h.First().Seq, Last: h.Last().Seq, FirstWallNs: h.First().WallNs}
-	if q.After >= extent.First {
-		all, _ = h.AfterSeq(q.After, len(all))
-	}
-	for i := range all {
-		r := all[i]
-		if q.Descending {
-			r = all[len(all)-1-i]
-		}
-		if !q.Matches(r) {
-			continue
-		}
-		if len(page.Records) == q.Limit {
-			page.StoppedAt = page.Records[q.Limit-1].Seq
-			break
-		}
-		page.Records = append(page.Records, r)
-	}
-	return page, extent
+	return page, auditquery.JoinExtents(stored, extent), nil
 }
 
 // addStored combines the result of q on the stored trail with recent, which is the result on the newer records.
@@ -92,25 +63,6 @@ func (s *Server) addStored(ctx context.Context, q auditquery.Query, recent audit
 		}
 	}
 	return page, err
-}
-
-// joinExtents puts the stored records that are older than the history before it.
-func joinExtents(stored, history auditquery.Extent) auditquery.Extent {
-	if stored.First == 0 || stored.First >= history.First {
-		return history
-	}
-	all := auditquery.Extent{First: stored.First, FirstWallNs: stored.FirstWallNs, Last: history.Last}
-	for _, g := range stored.Gaps {
-		if g.First < history.First {
-			all.Gaps = append(all.Gaps, auditquery.Gap{First: g.First, Last: min(g.Last, history.First-1)})
-		}
-	}
-	if n := len(all.Gaps); n > 0 && all.Gaps[n-1].Last == stored.Last {
-		all.Gaps[n-1].Last = history.First - 1
-	} else if stored.Last+1 < history.First {
-		all.Gaps = append(all.Gaps, auditquery.Gap{First: stored.Last + 1, Last: history.First - 1})
-	}
-	return all
 }
 
 // unreadable is the refusal of a failed read. The cause goes only to the log, since it may name files and servers.

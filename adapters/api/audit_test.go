@@ -189,7 +189,7 @@ func TestAuditFromStorage(t *testing.T) {
 
 func TestRecordsBetweenStorageAndHistoryAreAGap(t *testing.T) {
 	stored := auditquery.Extent{First: 1, Last: 10, Gaps: []auditquery.Gap{{First: 3, Last: 3}, {First: 9, Last: 10}}}
-	got := joinExtents(stored, auditquery.Extent{First: 20, Last: 30})
+	got := auditquery.JoinExtents(stored, auditquery.Extent{First: 20, Last: 30})
 	if got.First != 1 || got.Last != 30 || !slices.Equal(got.Gaps, []auditquery.Gap{{First: 3, Last: 3}, {First: 9, Last: 19}}) {
 		t.Errorf("%+v", got)
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/internal/legacy/views"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -142,8 +143,8 @@ func largestLabels() map[string]string {
 }
 
 // signalled returns what a stream sends when the replica has this view for session 1.
-func signalled(c *completeViews, v *core.View) *core.View {
-	if sent := c.replace([]core.ReplicaMessage{{View: v}}); len(sent) > 0 {
+func signalled(c *views.Stream, v *core.View) *core.View {
+	if sent := c.Replace([]core.ReplicaMessage{{View: v}}); len(sent) > 0 {
 		return sent[0].View
 	}
 	return nil
@@ -166,9 +167,9 @@ func TestOnlyProofSelectsIncrementalViews(t *testing.T) {
 		"below every revision":     {&controlpb.KeepAliveRequest{ViewPosition: session.OpenedAt - 1}, true},
 		"above every revision":     {&controlpb.KeepAliveRequest{ViewPosition: g.Revision() + 1}, true},
 	} {
-		c, delta := newCompleteViews(still{g: g}), &core.View{Session: 1, Live: true, After: 1}
+		c, delta := views.NewStream(still{g: g}), &core.View{Session: 1, Live: true, After: 1}
 		tc.k.Session = 1
-		c.position(tc.k)
+		c.Position(tc.k)
 		if sent := signalled(c, delta); (sent == delta) != tc.incremental || !tc.incremental && len(sent.Grants) != 100 {
 			t.Errorf("%s: sent %d grants, want incremental = %v", name, len(sent.Grants), tc.incremental)
 		}
@@ -181,26 +182,26 @@ func TestViewsAboveTheDefaultMessageLimit(t *testing.T) {
 	const scopes = 1100
 	g := leading(t, scopes, largestLabels())
 	signal := &core.View{Session: 1, Live: true}
-	probed := func() (*completeViews, *core.View) {
-		c := newCompleteViews(still{g: g})
-		c.position(&controlpb.KeepAliveRequest{Session: 1})
+	probed := func() (*views.Stream, *core.View) {
+		c := views.NewStream(still{g: g})
+		c.Position(&controlpb.KeepAliveRequest{Session: 1})
 		first := signalled(c, signal)
-		if !first.More || !fitsGRPC(first) {
+		if !first.More || !views.FitsGRPC(first) {
 			t.Fatalf("an unknown member was sent %d grants at once", len(first.Grants))
 		}
 		return c, first
 	}
 	c, first := probed()
-	c.position(&controlpb.KeepAliveRequest{Session: 1, ViewPosition: first.Revision})
+	c.Position(&controlpb.KeepAliveRequest{Session: 1, ViewPosition: first.Revision})
 	if v := signalled(c, signal); len(v.Grants) != scopes {
 		t.Errorf("a member that answered with the revision was sent %d grants, want %d", len(v.Grants), scopes)
 	}
 	c, first = probed()
-	if at := c.position(&controlpb.KeepAliveRequest{Session: 1, ViewPosition: first.Position}); at != first.Position || signalled(c, signal) != signal {
+	if at := c.Position(&controlpb.KeepAliveRequest{Session: 1, ViewPosition: first.Position}); at != first.Position || signalled(c, signal) != signal {
 		t.Errorf("a member that answered with position %d continues at %d, or not incrementally", first.Position, at)
 	}
-	c = newCompleteViews(still{g: g})
-	c.position(&controlpb.KeepAliveRequest{Session: 1, Claims: []*controlpb.Claim{{Scope: "more/1000", FenceToken: 1}}})
+	c = views.NewStream(still{g: g})
+	c.Position(&controlpb.KeepAliveRequest{Session: 1, Claims: []*controlpb.Claim{{Scope: "more/1000", FenceToken: 1}}})
 	if v := signalled(c, signal); len(v.Grants) != scopes {
 		t.Errorf("an old member that attached again was sent %d grants, want %d", len(v.Grants), scopes)
 	}

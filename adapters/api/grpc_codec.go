@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/adapters/access"
+	"github.com/omnirelay/leadership/internal/legacy/views"
 )
 
 // encodeReply counts a reply as its caller's until it is written out, or refuses it when too much waits for the
@@ -46,7 +47,7 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 	joined := data.MaterializeToBuffer(mem.DefaultBufferPool())
 	defer joined.Free()
-	upgradeResign(joined.ReadOnlyData(), v) // nothing else reads a request's buffer
+	views.UpgradeResign(joined.ReadOnlyData(), v) // nothing else reads a request's buffer
 	return c.CodecV2.Unmarshal(mem.BufferSlice{joined}, v)
 }
 

@@ -19,10 +19,10 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/omnirelay/leadership/adapters/access"
-	"github.com/omnirelay/leadership/adapters/kubernetes"
 	"github.com/omnirelay/leadership/adapters/page"
 	"github.com/omnirelay/leadership/adapters/signing"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/leaseapi"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -109,7 +109,7 @@ func (s *Server) Handler() http.Handler {
 		all = append(all, route{method: http.MethodGet, path: path, name: "page", always: true, answer: func(w http.ResponseWriter, r *request) error { page.Serve(w, r.Request, file); return nil }})
 	}
 	all = append(all, route{method: http.MethodGet, path: page.VerdictPath, name: "page", answer: s.verdict})
-	for path, methods := range kubernetes.Routes {
+	for path, methods := range leaseapi.Routes() {
 		for _, method := range methods {
 			all = append(all, route{method: method, path: path, name: "leases", kubernetes: true, stream: true, answer: s.lease})
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/legacy/views"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -96,7 +97,7 @@ func (s *Server) renew(ctx context.Context, k *core.Keepalive, ttl time.Duration
 // nil if nothing has changed since the member's last view.
 func (s *Server) viewFor(ctx context.Context, k *controlpb.KeepAliveRequest) (*controlpb.SessionView, error) {
 	// In JSON the name of the field shows that it holds a position.
-	incremental := k.GetViewPosition() != 0 && !overGRPC(ctx) || readsIncrementalViews(s.o.Source, k)
+	incremental := k.GetViewPosition() != 0 && !overGRPC(ctx) || views.ReadsIncremental(s.o.Source, k)
 	for {
 		changed := s.o.Source.Changed()
 		view, current := s.look(k, incremental)
@@ -105,7 +106,7 @@ func (s *Server) viewFor(ctx context.Context, k *controlpb.KeepAliveRequest) (*c
 			return nil, nil
 		case current && !view.Live:
 			return nil, sessionEnded(core.SessionID(k.GetSession()))
-		case current && !incremental && overGRPC(ctx) && !fitsGRPC(view):
+		case current && !incremental && overGRPC(ctx) && !views.FitsGRPC(view):
 			incremental = true
 			continue
 		case current:
@@ -129,12 +130,12 @@ func (s *Server) look(k *controlpb.KeepAliveRequest, incremental bool) (view *co
 		case !current:
 		case incremental:
 			view, _ = g.View(id, k.GetViewPosition())
-		case !hasViewAt(k, g.Revision()):
-			view = completeView(g, id)
+		case !views.HasViewAt(k, g.Revision()):
+			view = views.Complete(g, id)
 		}
 	})
 	if view != nil && !incremental {
-		sortGrants(view)
+		views.SortGrants(view)
 	}
 	return view, current
 }

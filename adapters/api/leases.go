@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/access"
-	"github.com/omnirelay/leadership/adapters/kubernetes"
 	"github.com/omnirelay/leadership/adapters/telemetry"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/internal/leaseapi"
+	"github.com/omnirelay/leadership/internal/legacy/leases"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -44,7 +44,7 @@ func (s *Server) lease(w http.ResponseWriter, r *request) (err error) {
 func (s *Server) answerLease(w http.ResponseWriter, r *request) error {
 	response, err := leaseapi.Discover(r.Request)
 	var body []byte
-	if kubernetes.Writes(r.Request) {
+	if leaseapi.Writes(r.Request) {
 		body, err = s.readBody(w, r)
 	}
 	switch {
@@ -99,7 +99,7 @@ func (s *Server) watchLeases(w http.ResponseWriter, r *request) error {
 // watchLeaseScopes serves a watch before protocol 4. It ends when that becomes active, because renewals then change
 // Leases without an event.
 func (s *Server) watchLeaseScopes(w http.ResponseWriter, r *request) error {
-	if !kubernetes.Watches(r.Request) {
+	if !leases.Watches(r.Request) {
 		return core.Refuse(core.CodeUnsupported, "this form of watch needs protocol 4; use watch=true, or finish upgrading all nodes")
 	}
 	watch, err := s.leases.Watch(r.Request)

@@ -15,9 +15,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/omnirelay/leadership/adapters/access"
-	"github.com/omnirelay/leadership/adapters/kubernetes"
 	"github.com/omnirelay/leadership/adapters/telemetry"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/leaseapi"
 	"github.com/omnirelay/leadership/wire"
 )
 
@@ -124,7 +124,7 @@ func (s *Server) writeProblem(w *statusWriter, req *http.Request, rt route, err 
 		header.Del("Connection") // it has no such thing
 	}
 	if rt.kubernetes {
-		writeJSON(w, problem.Status, kubernetes.StatusOf(problem))
+		writeJSON(w, problem.Status, leaseapi.Failure(problem.Status, problem.Detail))
 		return
 	}
 	header.Set("Content-Type", wire.ProblemContentType)

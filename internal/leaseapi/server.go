@@ -77,7 +77,7 @@ func ok(body any) *Response { return &Response{Code: http.StatusOK, Body: body} 
 // Answer answers a request to one of [Routes] that is neither a watch nor for discovery. An error is a [*Status], or
 // comes from the node or from the check of the caller's rights.
 func (s *Server) Answer(r *http.Request, body []byte) (*Response, error) {
-	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
+	reads := !Writes(r)
 	switch {
 	case reads && r.Pattern == oneLease:
 		return s.get(r)
@@ -106,3 +106,6 @@ func (s *Server) catchUp(ctx context.Context) error {
 	}
 	return s.node.ReadBarrier(ctx)
 }
+
+// Writes reports whether a request may change a Lease, and so may have a body.
+func Writes(r *http.Request) bool { return r.Method != http.MethodGet && r.Method != http.MethodHead }

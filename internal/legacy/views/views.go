@@ -1,6 +1,15 @@
-package api
+// Package views serves the members of release 0.1, which know neither incremental views nor today's resignations.
+//
+// Those members treat every view as complete, require its grants in sorted order, and repeat a resignation until a
+// view no longer shows the scope. They send the revision of their last view in the keepalive field where later members
+// send its position.
+//
+// A complete, sorted view is correct for the members of every release. A member therefore gets such
+// views until one of its keepalives proves that it understands incremental ones.
+package views
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"sync"
@@ -14,17 +23,28 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// Members of release a59a86e treat every view as complete, require its grants in sorted order, and
-// repeat a resignation until a view no longer shows the scope. They send the revision of their last
-// view in the keepalive field where later members send its position.
-//
-// A complete, sorted view is correct for the members of every release. A member therefore gets such
-// views until one of its keepalives proves that it understands incremental ones.
+// grpcMessageBytes is the largest message that gRPC clients accept by default.
+const grpcMessageBytes = 4 << 20
 
-// readsIncrementalViews reports whether a keepalive cannot have come from a member of a59a86e.
-func readsIncrementalViews(source Source, k *controlpb.KeepAliveRequest) (proven bool) {
+// Source is the node whose registry is read.
+type Source interface {
+	View(f func(g *registry.Registry, s replica.Status))
+}
+
+// lastViewOf returns the number by which a keepalive names its last view: a position or a revision.
+func lastViewOf(k *controlpb.KeepAliveRequest) uint64 {
+	return cmp.Or(k.GetViewPosition(), k.GetViewRevision()) //nolint:staticcheck // serves the deprecated field
+}
+
+// HasViewAt reports whether a keepalive says, by the deprecated field, that its member has the view of this revision.
+func HasViewAt(k *controlpb.KeepAliveRequest, revision uint64) bool {
+	return k.GetViewRevision() == revision //nolint:staticcheck // serves the deprecated field
+}
+
+// ReadsIncremental reports whether a keepalive cannot have come from a member of 0.1.
+func ReadsIncremental(source Source, k *controlpb.KeepAliveRequest) (proven bool) {
 	if k.GetIncrementalViews() || len(k.GetSeen()) > 0 {
-		return true // a59a86e has neither field
+		return true // 0.1 has neither field
 	}
 	if n := k.GetViewPosition(); n != 0 {
 		source.View(func(g *registry.Registry, _ replica.Status) {
@@ -36,8 +56,8 @@ func readsIncrementalViews(source Source, k *controlpb.KeepAliveRequest) (proven
 	return proven
 }
 
-// completeView joins all parts of a session's view. It returns nil if the session is unknown.
-func completeView(g *registry.Registry, id core.SessionID) *core.View {
+// Complete joins all parts of a session's view. It returns nil if the session is unknown.
+func Complete(g *registry.Registry, id core.SessionID) *core.View {
 	v, _ := g.View(id, 0)
 	for v != nil && v.More {
 		rest, _ := g.View(id, v.Position)
@@ -46,19 +66,20 @@ func completeView(g *registry.Registry, id core.SessionID) *core.View {
 	return v
 }
 
-func sortGrants(v *core.View) {
+// SortGrants orders the grants of a view by scope.
+func SortGrants(v *core.View) {
 	slices.SortFunc(v.Grants, func(a, b core.Grant) int { return strings.Compare(a.Scope, b.Scope) })
 }
 
-// fitsGRPC reports whether a gRPC client with default settings accepts a message that holds v.
-func fitsGRPC(v *core.View) bool {
+// FitsGRPC reports whether a gRPC client with default settings accepts a message that holds v.
+func FitsGRPC(v *core.View) bool {
 	const envelope, expiresAt = 128, 16 // bytes that are added to the view, and to each grant
 	return proto.Size(wire.SessionViewProto(v))+envelope+expiresAt*len(v.Grants) <= grpcMessageBytes
 }
 
-// completeViews replaces the incremental views on one Attach stream with complete ones, for the
+// Stream replaces the incremental views on one Attach stream with complete ones, for the
 // members that may need that.
-type completeViews struct {
+type Stream struct {
 	source Source
 
 	mu          sync.Mutex
@@ -66,8 +87,9 @@ type completeViews struct {
 	sessions    map[core.SessionID]*sentView
 }
 
-func newCompleteViews(source Source) *completeViews {
-	return &completeViews{source: source, sessions: map[core.SessionID]*sentView{}}
+// NewStream returns the state of a new Attach stream.
+func NewStream(source Source) *Stream {
+	return &Stream{source: source, sessions: map[core.SessionID]*sentView{}}
 }
 
 // sentView describes the last view that a session was sent.
@@ -75,13 +97,13 @@ type sentView struct {
 	revision, position uint64 // both 0 before the first view
 	leads              int    // how many scopes the session led
 	partial            bool   // it was only the first part of a view
-	// wantsAll is true if the member has behaved like one of a59a86e. It then gets complete views
+	// wantsAll is true if the member has behaved like one of 0.1. It then gets complete views
 	// even above the default message limit of gRPC, which the SDK of that release raises.
 	wantsAll bool
 }
 
-// position returns the view position to pass to the replica for a keepalive of a live session.
-func (c *completeViews) position(k *controlpb.KeepAliveRequest) uint64 {
+// Position returns the view position to pass to the replica for a keepalive of a live session.
+func (c *Stream) Position(k *controlpb.KeepAliveRequest) uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	id, n := core.SessionID(k.GetSession()), lastViewOf(k)
@@ -90,7 +112,7 @@ func (c *completeViews) position(k *controlpb.KeepAliveRequest) uint64 {
 		sent = &sentView{}
 	}
 	asksForNextPart := sent.partial && n == sent.position && n != sent.revision
-	if c.incremental = c.incremental || asksForNextPart || readsIncrementalViews(c.source, k); c.incremental {
+	if c.incremental = c.incremental || asksForNextPart || ReadsIncremental(c.source, k); c.incremental {
 		return k.GetViewPosition()
 	}
 	c.sessions[id] = sent
@@ -101,10 +123,10 @@ func (c *completeViews) position(k *controlpb.KeepAliveRequest) uint64 {
 	return 0 // the member does not have the last view
 }
 
-// replace returns the messages to send in place of these. A view from the replica only signals that
+// Replace returns the messages to send in place of these. A view from the replica only signals that
 // its session has changed. The replica signals nothing after a resignation, so a changed number of
 // scopes also causes a view.
-func (c *completeViews) replace(messages []core.ReplicaMessage) []core.ReplicaMessage {
+func (c *Stream) Replace(messages []core.ReplicaMessage) []core.ReplicaMessage {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.incremental {
@@ -135,29 +157,29 @@ func (c *completeViews) replace(messages []core.ReplicaMessage) []core.ReplicaMe
 
 // next returns the view to send to a session, or nil. If a view is due but cannot be sent now, the
 // replica signals it again after the next keepalive.
-func (c *completeViews) next(id core.SessionID, changed bool) (v *core.View) {
+func (c *Stream) next(id core.SessionID, changed bool) (v *core.View) {
 	sent := c.sessions[id]
 	var first *core.View
 	var leads int
 	c.source.View(func(g *registry.Registry, st replica.Status) {
 		session, live := g.Session(id)
 		if leads = session.Led; live && st.Ready && (changed || sent.revision != 0 && leads != sent.leads) {
-			v = completeView(g, id)
+			v = Complete(g, id)
 			first, _ = g.View(id, 0)
 		}
 	})
 	if v == nil {
 		return nil
 	}
-	if first.More && !sent.wantsAll && !fitsGRPC(v) {
+	if first.More && !sent.wantsAll && !FitsGRPC(v) {
 		// The complete view would break the stream of a later member. The first part is harmless to
-		// a member of a59a86e that holds nothing else, and its answer shows which kind it is.
+		// a member of 0.1 that holds nothing else, and its answer shows which kind it is.
 		if sent.leads > 0 && !sent.partial {
 			return nil
 		}
 		v = first
 	}
-	sortGrants(v)
+	SortGrants(v)
 	sent.revision, sent.position, sent.leads, sent.partial = v.Revision, v.Position, leads, v.More
 	return v
 }

@@ -1,4 +1,4 @@
-package kubernetes
+package leases
 
 import (
 	"encoding/base64"
@@ -59,7 +59,7 @@ func (m metadata) merged(patch metadata) metadata {
 		}
 		maps.Copy(entries, changes)
 		maps.DeleteFunc(entries, func(key string, value any) bool {
-			return value == nil || field == "annotations" && key == FenceAnnotation // the server sets the fence
+			return value == nil || field == "annotations" && key == leaseapi.FenceAnnotation // the server sets the fence
 		})
 		if len(entries) > 0 {
 			result[field] = entries

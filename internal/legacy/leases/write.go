@@ -1,4 +1,4 @@
-package kubernetes
+package leases
 
 import (
 	"cmp"

@@ -1,4 +1,4 @@
-package kubernetes
+package leases
 
 import (
 	"cmp"
@@ -23,8 +23,6 @@ const (
 	holderLabel = "holderIdentity"
 	// durationLabel is the label of a scope that stores the duration of a Lease that was created without a holder.
 	durationLabel = "leaseDurationSeconds"
-	// FenceAnnotation is the annotation that has the fencing token of a Lease's holder.
-	FenceAnnotation = leaseapi.FenceAnnotation
 )
 
 // object is one of JSON.
@@ -203,7 +201,7 @@ func (l *lease) times() (since, renewed time.Time) {
 
 func (l *lease) metadata() object {
 	m := l.stored()
-	annotations := object{FenceAnnotation: l.fence()}
+	annotations := object{leaseapi.FenceAnnotation: l.fence()}
 	written, _ := m["annotations"].(object)
 	maps.Copy(annotations, written)
 	m["namespace"], m["name"], m["resourceVersion"], m["annotations"] = l.namespace, l.name, resourceVersion(l.revision, l.state()), annotations
