@@ -13,6 +13,9 @@ import (
 type checks struct {
 	w      *World
 	stopAt []check.Property
+	// light compares only the entries and records of the replicas, not their states, and searches for no linearization.
+	// It is for large worlds without readers.
+	light bool
 
 	violations []check.Violation // the first of each property
 
@@ -113,20 +116,20 @@ func (c *checks) violated(v check.Violation) {
 	}
 	c.violations = append(c.violations, v)
 	if len(c.stopAt) == 0 || slices.Contains(c.stopAt, v.Property) {
-		c.w.over = true
+		c.w.Over = true
 	}
 }
 
 // failf reports a violation at this instant. scope may be empty.
 func (c *checks) failf(p check.Property, scope, format string, args ...any) {
-	c.violated(check.Violation{Property: p, At: c.w.now, Scope: scope, Text: fmt.Sprintf(format, args...)})
+	c.violated(check.Violation{Property: p, At: c.w.Now, Scope: scope, Text: fmt.Sprintf(format, args...)})
 }
 
 // finish runs the last checks at the end of a run.
 func (w *World) finish() {
 	for _, r := range w.replicas {
 		w.observe(r)
-		w.checks.booted(w.now, r)
+		w.checks.booted(w.Now, r)
 	}
 	for _, s := range w.subscribers {
 		s.finish()

@@ -62,7 +62,7 @@ func (w *World) believed(m *member) {
 		w.health.suspect(g.scope)
 	}
 	for _, g := range begun {
-		c.lost.Began(w.now, m.processName(), g.scope, g.fence)
+		c.lost.Began(w.Now, m.processName(), g.scope, g.fence)
 		c.holders[g.scope] = append(c.holders[g.scope], m)
 		w.health.suspect(g.scope)
 		w.compareBeliefs(g.scope)
@@ -84,10 +84,10 @@ func (w *World) compareBeliefs(scope string) {
 		}
 		all = append(all, check.Belief{Process: m.processName(), Token: t})
 		if led || !w.relocated(t.Session) {
-			c.holder.Observe(w.now, all[len(all)-1], leader, led)
+			c.holder.Observe(w.Now, all[len(all)-1], leader, led)
 		}
 	}
-	c.exclusive.Observe(w.now, scope, all)
+	c.exclusive.Observe(w.Now, scope, all)
 }
 
 // led reports whether a running process believes that it leads the scope.

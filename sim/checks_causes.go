@@ -76,7 +76,7 @@ func (w *World) mayBeSilent(id core.SessionID, suspected bool) bool {
 	if w.checks.sla == nil || m == nil || m.core == nil || m.core.Session() != id || m.deaf() || !w.undisturbed(m) {
 		return true
 	}
-	long, all := w.now-2*int64(w.scenario.unledFor(m.ttl)), uint(1)<<len(w.replicas)-1
+	long, all := w.Now-2*int64(w.scenario.unledFor(m.ttl)), uint(1)<<len(w.replicas)-1
 	reachesAll := slices.ContainsFunc(w.health.majorities, func(maj majority) bool { return maj.set == all && maj.members[m.index] <= long })
 	unlucky := w.network.unlucky[id]
 	at, gossiped := w.checks.causes.suspectedAt[m]

@@ -1,11 +1,10 @@
 package sim
 
 import (
-	"fmt"
-
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/sim/check"
+	"github.com/omnirelay/leadership/sim/internal/kernel"
 )
 
 // turned is called after each turn of a replica.
@@ -17,9 +16,9 @@ func (w *World) turned(r *replica) {
 	if r.status.SnapshotInstalls > had.SnapshotInstalls {
 		w.probePending("a received snapshot", r.core.Registry())
 	}
-	w.digest.words(uint64(r.id), r.status.RaftTerm, r.status.Applied, r.status.Committed)
+	w.Digest.Words(uint64(r.id), r.status.RaftTerm, r.status.Applied, r.status.Committed)
 	if had.IsRegistrar != r.status.IsRegistrar || had.TermOpen != r.status.TermOpen || had.RaftTerm != r.status.RaftTerm {
-		w.tracef(r.name, "registrar: %v, term open: %v, term %d", r.status.IsRegistrar, r.status.TermOpen, r.status.RaftTerm)
+		w.tracef(r.Name, "registrar: %v, term open: %v, term %d", r.status.IsRegistrar, r.status.TermOpen, r.status.RaftTerm)
 		if r.status.TermOpen && !had.TermOpen {
 			w.stats.Terms++
 			w.healthChanged()
@@ -52,7 +51,7 @@ func (c *checks) told(at int64, replica core.NodeID, r *core.Record) {
 				c.w.health.handedOver = at + int64(c.w.scenario.electionWindow())
 			}
 		}
-		if c.w.sla == nil { // a measurement has no readers, and never searches for an order
+		if !c.light {
 			c.linearizable.Told(at, r, c.chronicle.Term(r.Revision))
 		}
 		c.w.stats.record(r)
@@ -81,14 +80,14 @@ func (c *checks) booted(at int64, r *replica) {
 		newest = r.disk.last.Seq
 	}
 	c.durable.Trail(at, r.id, newest, r.disk.auditedTo)
-	if c.w.sla == nil && !c.mirrors[r.id-1].intact() {
+	if !c.light && !c.mirrors[r.id-1].intact() {
 		r.misused("has modified a scope, session or reply that earlier snapshots share")
 	}
 }
 
 func (c *checks) sent(id core.SessionID, number uint64, s core.Time, m *member) {
 	if c.resurrection != nil {
-		c.resurrection.Sent(id, number, s, m.ttl, c.w.scenario.Epsilon, m.clock)
+		c.resurrection.Sent(id, number, s, m.ttl, c.w.scenario.Epsilon, m.Clock)
 	}
 }
 
@@ -137,19 +136,26 @@ func (c *checks) acknowledgedCommand(at int64, requestID string, r *core.Result)
 func (w *World) halted(r *replica, err error) {
 	if r.core != nil {
 		if e := r.entry(r.core.Registry().Revision() + 1); e != nil && w.checks.chronicle.Has(e.GetIndex()) {
-			w.checks.agreement.Applied(w.now, r.id, e)
+			w.checks.agreement.Applied(w.Now, r.id, e)
 		}
 	}
-	w.checks.violated(check.Violation{Property: check.NoPanicProperty, At: w.now, Text: r.name + " halted: " + err.Error()})
+	w.checks.violated(check.Violation{Property: check.NoPanicProperty, At: w.Now, Text: r.Name + " halted: " + err.Error()})
 }
 
-// spun is called when a process never sleeps.
-func (w *World) spun(p *process) {
-	w.checks.violated(check.Violation{Property: check.NoSpinProperty, At: w.now, Text: fmt.Sprintf("%s took %d turns within %v: its deadline stays in the past", p.name, maxTurns, spinWindow)})
-	w.over = true // otherwise the run would never end
+// watcher implements [kernel.Watcher].
+type watcher struct{ w *World }
+
+func (k watcher) CrashedAtPort(p *process) {
+	k.w.stats.Crashes++
+	k.w.tracef(p.Name, "crashes at a port call")
 }
 
-// panicked is called when a process ended by a panic.
-func (w *World) panicked(p *process, what, stack string) {
-	w.checks.violated(check.Violation{Property: check.NoPanicProperty, At: w.now, Text: p.name + " panicked: " + what + "\n" + stack})
+func (k watcher) Spun(p *process) {
+	k.w.checks.failf(check.NoSpinProperty, "", "%s took %d turns within %v: its deadline stays in the past",
+		p.Name, kernel.MaxTurns, kernel.SpinWindow)
+	k.w.Over = true // otherwise the run would never end
+}
+
+func (k watcher) Panicked(p *process, what, stack string) {
+	k.w.checks.failf(check.NoPanicProperty, "", "%s panicked: %s\n%s", p.Name, what, stack)
 }

@@ -37,7 +37,7 @@ func (w *World) checkEligible(g *registry.Registry, tokens []core.Token) {
 			if s := ref.scopes[t.Scope]; s != nil && !changed && ref.stands[t.Session] != nil && w.relocatedAt == 0 {
 				_, stands = ref.standsFor(t.Session, s.spec)
 			}
-			w.checks.eligible.Elected(w.now, t, before[t.LeaderID] && ref.barred[t.LeaderID], stands)
+			w.checks.eligible.Elected(w.Now, t, before[t.LeaderID] && ref.barred[t.LeaderID], stands)
 		}
 	}
 }
@@ -51,12 +51,12 @@ func changesEligibility(c *logpb.Command) bool {
 func (w *World) sessionLost(m *member, c *lease.MemberChange) {
 	silent := 0
 	for _, r := range w.replicas {
-		if !r.up || r.paused || r.slow > 0 || !w.network.open(m.at, r.at) {
+		if !r.Up || r.Paused || r.slow > 0 || !w.network.Open(m.at, r.at) {
 			silent++
 		}
 	}
 	if w.checks.kept != nil && silent < 2 && !m.deaf() && !w.relocated(c.Session) && w.undisturbed(m) && !w.network.lostAllRenewals(c.Session, m.ttl) {
-		w.checks.kept.Lost(w.now, m.processName(), c.Session, c.Reason)
+		w.checks.kept.Lost(w.Now, m.processName(), c.Session, c.Reason)
 	}
 }
 
@@ -64,19 +64,19 @@ func (w *World) sessionLost(m *member, c *lease.MemberChange) {
 // replicas stood still. At other times a suspicion may have a cause: a lost message, or false
 // gossip.
 func (w *World) leaderSuspected(r *core.Record) {
-	if w.checks.kept == nil || w.now > w.health.stoodStill+int64(500*ms) {
+	if w.checks.kept == nil || w.Now > w.health.stoodStill+int64(500*ms) {
 		return
 	}
 	for _, m := range w.members {
-		if m.up && m.session == core.SessionID(r.Session) && w.undisturbed(m) {
-			w.checks.kept.Replaced(w.now, m.processName(), r.Scope)
+		if m.Up && m.session == core.SessionID(r.Session) && w.undisturbed(m) {
+			w.checks.kept.Replaced(w.Now, m.processName(), r.Scope)
 		}
 	}
 }
 
 // undisturbed reports whether no fault has touched the member or the registry for long.
 func (w *World) undisturbed(m *member) bool {
-	long := w.now - 2*int64(w.scenario.unledFor(m.ttl))
+	long := w.Now - 2*int64(w.scenario.unledFor(m.ttl))
 	well := false
 	for i := range w.health.majorities {
 		maj := &w.health.majorities[i]
@@ -102,5 +102,5 @@ func (c *checks) claimed(m *member) {
 		c.splitBrain.Agrees(m.session)
 		return
 	}
-	c.splitBrain.Claims(c.w.now, m.session, m.ttl, m.member, m.falsely)
+	c.splitBrain.Claims(c.w.Now, m.session, m.ttl, m.member, m.falsely)
 }

@@ -10,12 +10,15 @@ import (
 // checkLiveness checks for what should have happened by now.
 func (w *World) checkLiveness() {
 	if w.checks.bounded != nil {
-		w.checks.bounded.Check(w.now)
+		w.checks.bounded.Check(w.Now)
 	}
 	if w.checks.splitBrain != nil {
-		w.checks.splitBrain.Check(w.now)
+		w.checks.splitBrain.Check(w.Now)
 	}
 	if w.checks.sla != nil {
+		if w.health.suspects == nil {
+			w.health.suspects = map[string]int64{}
+		}
 		w.checkHandOver()
 		w.checkUnled()
 		w.checkDeadlines()
@@ -53,10 +56,10 @@ func (w *World) checkUnled() {
 		led, since, within := w.led(name), never, time.Duration(0)
 		if led {
 			delete(h.suspects, name)
-		} else if h.suspects[name] = min(h.suspects[name], w.now); w.now-h.suspects[name] > window {
+		} else if h.suspects[name] = min(h.suspects[name], w.Now); w.Now-h.suspects[name] > window {
 			since, within = w.owedSince(name, s, able) // no election is due within the window
 		}
-		w.checks.sla.Sample(w.now, name, led, since, within)
+		w.checks.sla.Sample(w.Now, name, led, since, within)
 	}
 }
 

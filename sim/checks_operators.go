@@ -70,10 +70,10 @@ func (w *World) checkOperators(g *registry.Registry, scopes []registry.ScopeStat
 			if s.Ask.Final && !had.Final && slices.ContainsFunc(commands, func(c *logpb.Command) bool { return c.GetInsist() != nil }) {
 				w.probe("deadline enforced")
 			}
-			w.checks.handOver.Amended(w.now, t, check.PendingRequest{Ask: had.Ask, DueWall: had.dueWall}, check.PendingRequest{Ask: *s.Ask, DueWall: s.DueWall})
+			w.checks.handOver.Amended(w.Now, t, check.PendingRequest{Ask: had.Ask, DueWall: had.dueWall}, check.PendingRequest{Ask: *s.Ask, DueWall: s.DueWall})
 		}
 		if in.placed && s.Ask != nil && s.Ask.Reason == core.AskRebalance && !wasAsked && s.Ask.Since-t.IssuedAtWall < operatorMemory {
-			w.checks.handOver.Undone(w.now, t)
+			w.checks.handOver.Undone(w.Now, t)
 		}
 		ref.intents[t.Fence] = in
 	}

@@ -46,7 +46,7 @@ type deadline struct {
 // registrar set them and whether it learned of them from the log or from a snapshot.
 func (w *World) checkDeadlines() {
 	c, h := w.checks, &w.health
-	if w.now%int64(4*sampleEvery) != 0 {
+	if w.Now%int64(4*sampleEvery) != 0 {
 		return
 	}
 	before := c.overdue
@@ -68,11 +68,11 @@ func (w *World) checkDeadlines() {
 		}
 		since, known := before[d]
 		if !known {
-			since = w.now
+			since = w.Now
 		}
 		c.overdue[d] = since
-		if late := time.Duration(w.now - max(since, h.registrarSince)); late > w.answerWithin() {
-			c.failf(check.TimelyRequestProperty, sc.Spec.Id, "the deadline for handing %s over passed more than %v ago, and %s has not acted on it", sc.Spec.Id, late, r.name)
+		if late := time.Duration(w.Now - max(since, h.registrarSince)); late > w.answerWithin() {
+			c.failf(check.TimelyRequestProperty, sc.Spec.Id, "the deadline for handing %s over passed more than %v ago, and %s has not acted on it", sc.Spec.Id, late, r.Name)
 		}
 	}
 }
@@ -84,13 +84,13 @@ func (w *World) checkUnavailable(r *replica, what string) {
 	if w.checks.sla == nil || !w.reliable() || within > w.scenario.electionWindow()*9/10 {
 		return
 	}
-	from := w.now - int64(within)
+	from := w.Now - int64(within)
 	if w.registrarSince() > from {
 		return
 	}
 	both := setOf([]core.NodeID{r.id, h.term.replica})
 	if slices.ContainsFunc(h.majorities, func(m majority) bool { return m.set&both == both && m.since <= from }) {
-		w.checks.failf(check.TimelyRequestProperty, "", "%s gave up on %s although it has reached a healthy registrar for %v", r.name, what, within)
+		w.checks.failf(check.TimelyRequestProperty, "", "%s gave up on %s although it has reached a healthy registrar for %v", r.Name, what, within)
 	}
 }
 

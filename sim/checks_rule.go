@@ -100,7 +100,7 @@ func (w *World) checkElections(g *registry.Registry, tokens []core.Token, sessio
 		return
 	}
 	if slices.Contains(ref.scopes[t.Scope].rests, uint64(t.Session)) {
-		w.checks.rule.Rests(w.now, t)
+		w.checks.rule.Rests(w.Now, t)
 	}
 	now := map[core.SessionID]*registry.SessionStatus{}
 	for i := range sessions {
@@ -124,13 +124,13 @@ func (w *World) checkElections(g *registry.Registry, tokens []core.Token, sessio
 	case slices.ContainsFunc(commands, asks): // the request may have changed in the same entry
 	case !wasAsked && t.Session == former.Session && (in.mayBeCancelled || w.relocatedAt > 0): // after a jump the chronicle cannot name the commands of a revision
 	case !wasAsked && in.cancelled && canStay && resigns(commands, former.Fence) && t.IssuedAtWall-in.cancelledWall < operatorMemory:
-		w.checks.handOver.MovedAnyway(w.now, t)
+		w.checks.handOver.MovedAnyway(w.Now, t)
 	case asked == "":
-		w.checks.rule.Elected(w.now, t, all)
+		w.checks.rule.Elected(w.Now, t, all)
 	case canLead && last != nil && !last.Noted:
-		w.checks.handOver.HandedOver(w.now, asked, t)
+		w.checks.handOver.HandedOver(w.Now, asked, t)
 	case resigns(commands, former.Fence):
-		w.checks.handOver.Successor(w.now, t, all)
+		w.checks.handOver.Successor(w.Now, t, all)
 	}
 }
 
@@ -189,7 +189,7 @@ func (w *World) followAsks(scopes []registry.ScopeStatus) {
 		if s.Ask == nil || !s.Led {
 			continue
 		}
-		now := asked{*s.Ask, s.Leader.Fence, w.now, s.DueWall}
+		now := asked{*s.Ask, s.Leader.Fence, w.Now, s.DueWall}
 		if had := before[s.Spec.Id]; had.Ask == now.Ask && had.fence == now.fence {
 			now.since = had.since
 		}
@@ -199,7 +199,7 @@ func (w *World) followAsks(scopes []registry.ScopeStatus) {
 		} else {
 			w.checkAnswered(s.Leader, now)
 		}
-		w.checks.handOver.Asked(w.now, s.Leader, *s.Ask, ref.cordoned[s.Leader.LeaderID])
+		w.checks.handOver.Asked(w.Now, s.Leader, *s.Ask, ref.cordoned[s.Leader.LeaderID])
 	}
 }
 
@@ -214,7 +214,7 @@ func (w *World) checkAnswered(t core.Token, a asked) {
 	if a.Final {
 		patience = w.scenario.unledFor(m.ttl)
 	}
-	if a.since <= w.now-int64(patience) && w.undisturbed(m) {
-		w.checks.handOver.Unanswered(w.now, t, patience)
+	if a.since <= w.Now-int64(patience) && w.undisturbed(m) {
+		w.checks.handOver.Unanswered(w.Now, t, patience)
 	}
 }

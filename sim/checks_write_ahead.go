@@ -29,7 +29,7 @@ func newWriteAhead() writeAhead {
 }
 
 func (r *replica) promisedEarly(format string, args ...any) {
-	r.w.checks.failf(check.WriteAheadProperty, "", r.name+" "+format, args...)
+	r.w.checks.failf(check.WriteAheadProperty, "", r.Name+" "+format, args...)
 }
 
 // noteStored notes the entries on a replica's disk that are not known to be committed.

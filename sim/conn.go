@@ -19,22 +19,22 @@ type conn struct {
 	replica *replica
 	era     int // incarnation of the replica's process
 
-	// What an sdkClient knows: the replica has answered, or has closed the connection.
+	// What a client may note: the replica has answered, or has closed the connection.
 	answered, closed bool
 }
 
 // attach connects a member to a replica.
 func (w *World) attach(m *member, r *replica) {
 	w.conns++
-	c := &conn{w: w, id: core.ConnID(w.conns), member: m, life: m.incarnation, replica: r, era: r.incarnation}
+	c := &conn{w: w, id: core.ConnID(w.conns), member: m, life: m.Incarnation, replica: r, era: r.Incarnation}
 	m.conn = c
-	if r.up {
+	if r.Up {
 		r.conns[c.id] = c
 	}
-	w.tracef(m.member, "%s attaches to %s", m.processName(), r.name)
-	w.after(w.network.delay(r.at, m.at), func() {
+	w.tracef(m.member, "%s attaches to %s", m.processName(), r.Name)
+	w.After(w.network.Delay(r.at, m.at), func() {
 		if c.current() {
-			m.heardAt = w.now
+			m.heardAt = w.Now
 			m.receive(memberInput{attached: true})
 		}
 	})
@@ -43,8 +43,13 @@ func (w *World) attach(m *member, r *replica) {
 // current reports whether the member still uses this connection.
 func (c *conn) current() bool {
 	m := c.member
-	return m.up && m.incarnation == c.life && (m.conn == c || c.w.sla != nil && slices.Contains(c.w.sla.clientOf(c).former, c))
+	return m.Up && m.Incarnation == c.life && (m.conn == c || c.client().keeps(c))
 }
+
+func (c *conn) client() client { return c.w.driver.clientOf(c) }
+
+// replicaRuns reports whether the process that accepted the connection still runs.
+func (c *conn) replicaRuns() bool { return c.replica.Up && c.replica.Incarnation == c.era }
 
 // toReplica sends a member's message.
 func (c *conn) toReplica(m core.MemberMessage) {
@@ -52,25 +57,20 @@ func (c *conn) toReplica(m core.MemberMessage) {
 		defer c.w.network.renewing(m.Keepalive.Session)()
 	}
 	c.traceToReplica("sent", m)
-	if c.w.sla != nil {
-		c.w.sla.clientOf(c).sent(c, m)
-	}
-	c.w.network.send(c.member.at, c.replica.at, func() {
-		if !c.replica.up || c.replica.incarnation != c.era || c.w.sla != nil && c.replica.conns[c.id] == nil {
-			if c.w.sla != nil {
-				c.w.sla.clientOf(c).closedByNode(c) // a TCP reset, or an ICMP port-unreachable reply
-			}
+	c.client().sent(c, m)
+	c.w.network.Send(c.member.at, c.replica.at, func() {
+		if !c.client().arrives(c) {
 			return
 		}
 		c.traceToReplica("delivered", m)
-		d := &c.w.digest
-		d.words(uint64(c.w.now), uint64(c.id), 5)
+		d := &c.w.Digest
+		d.Words(uint64(c.w.Now), uint64(c.id), 5)
 		if m.Keepalive != nil {
-			d.words(uint64(m.Keepalive.Session), m.Keepalive.Number)
-			c.w.checks.heard(c.w.now, m.Keepalive.Session)
+			d.Words(uint64(m.Keepalive.Session), m.Keepalive.Number)
+			c.w.checks.heard(c.w.Now, m.Keepalive.Session)
 		}
 		if m.Command != nil {
-			d.text(m.Command.RequestId)
+			d.Text(m.Command.RequestId)
 		}
 		c.replica.receive(log.Input{Member: &log.MemberInput{Conn: c.id, Message: m}})
 	})
@@ -82,23 +82,21 @@ func (c *conn) toMember(m core.ReplicaMessage) {
 		defer c.w.network.renewing(m.Ack.Session)()
 	}
 	c.traceToMember("sent", m)
-	c.w.network.send(c.replica.at, c.member.at, func() {
+	c.w.network.Send(c.replica.at, c.member.at, func() {
 		if !c.current() {
 			return
 		}
 		c.traceToMember("delivered", m)
-		if c.w.sla != nil {
-			c.w.sla.clientOf(c).heard(c)
-		}
-		d := &c.w.digest
-		d.words(uint64(c.w.now), uint64(c.id), 6)
+		c.client().heard(c)
+		d := &c.w.Digest
+		d.Words(uint64(c.w.Now), uint64(c.id), 6)
 		if m.View != nil {
-			d.words(m.View.Revision, m.View.Position, uint64(len(m.View.Grants)))
+			d.Words(m.View.Revision, m.View.Position, uint64(len(m.View.Grants)))
 		}
 		if m.Ack != nil {
-			d.words(uint64(m.Ack.Session), m.Ack.Number)
+			d.Words(uint64(m.Ack.Session), m.Ack.Number)
 		}
-		c.member.heardAt = c.w.now
+		c.member.heardAt = c.w.Now
 		if m.View != nil && c.member.deaf() {
 			v := *m.View
 			v.Grants = slices.Clone(v.Grants)
@@ -119,32 +117,13 @@ func (c *conn) detach() { c.end(false) }
 func (c *conn) end(broken bool) {
 	r := c.replica
 	ending := log.Input{Detached: c.id}
-	if broken && (c.w.gossip.on() || c.w.sla != nil && c.w.sla.TCP) {
+	if broken && c.client().reportsBreaks() {
 		ending = log.Input{Broken: c.id}
 	}
-	c.w.network.send(c.member.at, r.at, func() {
-		if r.up && r.incarnation == c.era {
+	c.w.network.Send(c.member.at, r.at, func() {
+		if c.replicaRuns() {
 			delete(r.conns, c.id)
 			r.receive(ending)
-		}
-	})
-}
-
-// replicaDied makes the member reconnect when the notice that its replica ended arrives; that
-// may be lost.
-func (c *conn) replicaDied() {
-	if r := c.w.sla; r != nil {
-		if r.TCP {
-			r.clientOf(c).closedByNode(c)
-		}
-		return
-	}
-	if c.w.network.chance(200) {
-		return
-	}
-	c.w.network.send(c.replica.at, c.member.at, func() {
-		if c.current() {
-			c.member.reconnect()
 		}
 	})
 }

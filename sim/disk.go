@@ -14,6 +14,7 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 	corestore "github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/sim/check"
+	"github.com/omnirelay/leadership/sim/internal/kernel"
 )
 
 // errInjected is the error of a failing disk.
@@ -58,10 +59,10 @@ type trail struct {
 
 // Persist implements log.Disk.
 func (d *disk) Persist(b log.Batch) error {
-	d.process.port()
+	d.process.Port()
 	d.w.observe(d.w.replicas[d.replica-1])
 	for _, e := range b.Entries {
-		d.w.checks.linearizable.Proposed(d.w.now, e.GetIndex(), e.GetTerm())
+		d.w.checks.linearizable.Proposed(d.w.Now, e.GetIndex(), e.GetTerm())
 	}
 	d.checkBatch(&b)
 	if d.failNext {
@@ -80,13 +81,13 @@ func (d *disk) Persist(b log.Batch) error {
 		return nil
 	}
 	sync := d.syncMin + time.Duration(d.rng.Int64N(int64(d.syncMax-d.syncMin)+1))
-	d.process.sleep(sync * 3 / 4)
+	d.process.Sleep(sync * 3 / 4)
 	if d.w.nemesis.crashAtVote(d, &b) {
-		d.w.tracef(d.process.name, "crashes before its vote is durable")
-		panic(crashed{})
+		d.w.tracef(d.process.Name, "crashes before its vote is durable")
+		kernel.Crash()
 	}
 	d.apply(&b)
-	d.process.sleep(sync / 4)
+	d.process.Sleep(sync / 4)
 	return nil
 }
 
@@ -106,7 +107,7 @@ func (d *disk) setMark(m *corestore.Mark) {
 	}
 	within := m.Generation > had.Generation || m.Generation == had.Generation && m.Index >= had.Index && m.Term >= had.Term && m.Round >= had.Round
 	if !within || m.NextFence < had.NextFence || m.NextSession < had.NextSession || had.Witness && !m.Witness {
-		d.w.checks.violated(check.Violation{Property: check.DurableProperty, At: d.w.now, Text: fmt.Sprintf("the mark of replica %d goes back from %v to %v", d.replica, had, m)})
+		d.w.checks.violated(check.Violation{Property: check.DurableProperty, At: d.w.Now, Text: fmt.Sprintf("the mark of replica %d goes back from %v to %v", d.replica, had, m)})
 	}
 }
 
@@ -152,7 +153,7 @@ func (d *disk) apply(b *log.Batch) {
 			d.compact(c.CompactTo)
 		}
 	}
-	d.w.digest.words(uint64(d.replica), uint64(len(d.entries)), d.auditedTo)
+	d.w.Digest.Words(uint64(d.replica), uint64(len(d.entries)), d.auditedTo)
 }
 
 // crash may take what was not synced.
@@ -207,7 +208,7 @@ func (d *disk) bridge(b *log.Batch) bool {
 }
 
 func (d *disk) store(r *core.Record) {
-	d.w.checks.stored(d.w.now, d.replica, d.last, r)
+	d.w.checks.stored(d.w.Now, d.replica, d.last, r)
 	d.last = r
 }
 

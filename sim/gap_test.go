@@ -36,8 +36,8 @@ var causes = map[string]func(n *nemesis, m *member, r *replica, d time.Duration)
 	},
 	"registrar-killed": func(n *nemesis, _ *member, r *replica, d time.Duration) {
 		r.gone = true // nothing restarts it
-		r.kill()
-		n.w.after(d, func() { r.gone = false; r.boot() })
+		r.Kill()
+		n.w.After(d, func() { r.gone = false; r.boot() })
 	},
 	"registrar-silent": func(n *nemesis, _ *member, r *replica, d time.Duration) { n.vanish(r, d) },
 	"member-and-registrar": func(n *nemesis, m *member, r *replica, d time.Duration) {
@@ -48,13 +48,13 @@ var causes = map[string]func(n *nemesis, m *member, r *replica, d time.Duration)
 
 // die kills a member. Its next life does not know that this one is dead.
 func (m *member) die() {
-	m.kill()
+	m.Kill()
 	m.replaces = 0
 }
 
 func (n *nemesis) silence(m *member, d time.Duration) {
 	if n.rng.IntN(2) == 0 {
-		m.pause(d)
+		m.Pause(d)
 	} else {
 		n.cutLinks(n.linksOf(m), d)
 	}
@@ -94,13 +94,11 @@ func drawSettings(rng *rand.Rand, log Log, near bool) (config.Config, Scenario) 
 
 // until plays until a condition holds, or for limit, and returns how long that took.
 func (w *World) until(limit time.Duration, holds func() bool) time.Duration {
-	from := w.now
-	for !w.over && w.now < from+int64(limit) && !holds() {
-		e := w.events.pop()
-		w.now = e.at
-		e.run()
+	from := w.Now
+	for !w.Over && w.Now < from+int64(limit) && !holds() {
+		w.Step()
 	}
-	return time.Duration(w.now - from)
+	return time.Duration(w.Now - from)
 }
 
 // leaderOf returns who believes that it leads a scope, under the highest fence.
@@ -116,7 +114,7 @@ func (w *World) leaderOf(scope string) (leader *member, fence uint64) {
 // newestTerm returns the latest term that takes commands, and its registrar.
 func (w *World) newestTerm() (registrar *replica, term uint64) {
 	for _, r := range w.replicas {
-		if r.up && r.status.TermOpen && r.status.RaftTerm > term {
+		if r.Up && r.status.TermOpen && r.status.RaftTerm > term {
 			registrar, term = r, r.status.RaftTerm
 		}
 	}

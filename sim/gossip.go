@@ -51,36 +51,36 @@ func (g *gossip) begin() {
 		g.views = append(g.views, make([]gossipView, len(g.w.members)))
 	}
 	for _, m := range g.w.members {
-		g.w.after(spread(g.rng, g.w.scenario.Gossip.Every.D()), func() { g.round(m) })
+		g.w.After(spread(g.rng, g.w.scenario.Gossip.Every.D()), func() { g.round(m) })
 	}
-	g.w.after(100*ms, g.detectSilent)
+	g.w.After(100*ms, g.detectSilent)
 }
 
 // round lets every replica hear a member.
 func (g *gossip) round(m *member) {
-	if m.up && !m.paused && m.core != nil {
+	if m.Up && !m.Paused && m.core != nil {
 		for _, r := range g.w.replicas {
 			if g.reaches(m, r) {
-				g.w.after(g.delay(), func() { g.heard(r, m) })
+				g.w.After(g.delay(), func() { g.heard(r, m) })
 			}
 		}
 	}
-	g.w.after(spread(g.rng, g.w.scenario.Gossip.Every.D()), func() { g.round(m) })
+	g.w.After(spread(g.rng, g.w.scenario.Gossip.Every.D()), func() { g.round(m) })
 }
 
 // reaches reports whether a member's gossip can reach a replica, directly or through one
 // other machine.
 func (g *gossip) reaches(m *member, r *replica) bool {
-	if g.w.network.open(m.at, r.at) {
+	if g.w.network.Open(m.at, r.at) {
 		return true
 	}
 	for _, o := range g.w.replicas {
-		if o.up && g.w.network.open(m.at, o.at) && g.w.network.open(o.at, r.at) {
+		if o.Up && g.w.network.Open(m.at, o.at) && g.w.network.Open(o.at, r.at) {
 			return true
 		}
 	}
 	for _, o := range g.w.members {
-		if o != m && o.up && g.w.network.open(m.at, o.at) && g.w.network.open(o.at, r.at) {
+		if o != m && o.Up && g.w.network.Open(m.at, o.at) && g.w.network.Open(o.at, r.at) {
 			return true
 		}
 	}
@@ -97,7 +97,7 @@ func (g *gossip) delay() time.Duration {
 
 func (g *gossip) heard(r *replica, m *member) {
 	v := &g.views[r.id-1][m.index]
-	v.heardAt = g.w.now
+	v.heardAt = g.w.Now
 	g.tell(r, m, core.HealthAlive)
 }
 
@@ -109,9 +109,9 @@ func (g *gossip) tell(r *replica, m *member, health core.Health) {
 		health = v.lie
 	}
 	if health == core.HealthSuspect || health == core.HealthDead {
-		g.w.checks.causes.suspectedAt[m] = g.w.now
+		g.w.checks.causes.suspectedAt[m] = g.w.Now
 	}
-	if r.up {
+	if r.Up {
 		r.receive(log.Input{Gossip: &core.GossipNews{MemberID: m.member, Health: health, Unsupported: v.bad}})
 	}
 }
@@ -122,7 +122,7 @@ func (g *gossip) detectSilent() {
 	for _, r := range g.w.replicas {
 		for _, m := range g.w.members {
 			v := &g.views[r.id-1][m.index]
-			silent := time.Duration(g.w.now - v.heardAt)
+			silent := time.Duration(g.w.Now - v.heardAt)
 			switch {
 			case v.heardAt == 0:
 			case silent > s.DeadAfter.D() && v.told == core.HealthSuspect:
@@ -132,7 +132,7 @@ func (g *gossip) detectSilent() {
 			}
 		}
 	}
-	g.w.after(100*ms, g.detectSilent)
+	g.w.After(100*ms, g.detectSilent)
 }
 
 // left tells every replica that a member left in order.
@@ -141,8 +141,8 @@ func (g *gossip) left(m *member) {
 		return
 	}
 	for _, r := range g.w.replicas {
-		g.w.after(g.delay(), func() {
-			if !m.up {
+		g.w.After(g.delay(), func() {
+			if !m.Up {
 				g.tell(r, m, core.HealthLeft)
 			}
 		})
@@ -171,7 +171,7 @@ func (n *nemesis) lie(d time.Duration, health core.Health, bad bool) {
 		}
 		v := &g.views[r.id-1][m.index]
 		v.lie, v.bad = health, bad
-		n.w.tracef(m.member, "gossip lies to %s about %s for %v: %v, unsupported %v", r.name, m.member, d, health, bad)
+		n.w.tracef(m.member, "gossip lies to %s about %s for %v: %v, unsupported %v", r.Name, m.member, d, health, bad)
 		g.tell(r, m, v.told)
 		n.lasting(d, func() {
 			v.lie, v.bad = core.HealthUnknown, false
@@ -187,7 +187,7 @@ func (n *nemesis) splitViews(d time.Duration) {
 		for _, m := range n.w.members {
 			v := &g.views[r.id-1][m.index]
 			v.lie = core.Health(1 + g.rng.IntN(int(core.HealthLeft)))
-			n.w.tracef(m.member, "gossip tells %s for %v that %s is %v", r.name, d, m.member, v.lie)
+			n.w.tracef(m.member, "gossip tells %s for %v that %s is %v", r.Name, d, m.member, v.lie)
 			g.tell(r, m, v.told)
 			n.lasting(d, func() {
 				v.lie = core.HealthUnknown

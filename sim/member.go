@@ -10,12 +10,14 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/lease"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/sim/internal/kernel"
 )
 
 // member is a process that may lead: core's own Member, with a small application that acts on
 // resources while it believes that it leads.
 type member struct {
 	process
+	w       *World
 	member  string // member id
 	ttl     time.Duration
 	index   int
@@ -73,9 +75,9 @@ func (s stands) selectors() []*logpb.Selector {
 }
 
 func newMember(w *World, index int, at endpoint, rng *rand.Rand) *member {
-	m := &member{index: index, at: at, member: w.scenario.memberName(index), ttl: w.scenario.ttlOf(index)}
-	m.process = process{w: w, name: "member-" + strconv.Itoa(index+1), rng: rng, clock: w.newClock(rng)}
-	m.onEnd, m.named = m.down, m.member+"#0"
+	m := &member{w: w, index: index, at: at, member: w.scenario.memberName(index), ttl: w.scenario.ttlOf(index)}
+	m.process = w.NewProcess("member-"+strconv.Itoa(index+1), rng, w.newClock(rng))
+	m.OnEnd, m.named = m.down, m.member+"#0"
 	if index > 0 && rng.IntN(4) == 0 {
 		m.standing = stands{shardsOnly: true}
 	}
@@ -94,21 +96,21 @@ func (m *member) processName() string { return m.named }
 
 // boot starts the next incarnation.
 func (m *member) boot() {
-	if m.up {
+	if m.Up {
 		return
 	}
 	m.inbox, m.core, m.conn, m.session, m.closing = nil, nil, nil, 0, false
-	m.stallOneIn, m.entitled = 0, entitlement{}
+	m.StallOneIn, m.entitled = 0, entitlement{}
 	m.app.reset()
-	m.w.tracef(m.member, "%s starts again", m.name)
-	m.start(m.run)
+	m.w.tracef(m.member, "%s starts again", m.Name)
+	m.Start(m.run)
 	m.reconnect()
 	m.app.begin()
 	m.w.healthChanged()
 }
 
 func (m *member) run() {
-	m.named = m.member + "#" + strconv.Itoa(m.incarnation)
+	m.named = m.member + "#" + strconv.Itoa(m.Incarnation)
 	var err error
 	m.core, err = lease.NewMember(m.w.memberConfig(m), m.now())
 	for _, sel := range m.standing.selectors() {
@@ -122,8 +124,8 @@ func (m *member) run() {
 	m.replaces = 0
 	for !m.done() {
 		m.turn()
-		m.countTurn()
-		m.wait(block{until: m.nextTurn(), forInputs: true})
+		m.CountTurn()
+		m.Wait(kernel.Block{Until: m.nextTurn(), ForInputs: true})
 	}
 }
 
@@ -133,11 +135,11 @@ func (m *member) done() bool { return m.closing && m.core.Closed() }
 // deaf reports whether the member never reads what it is asked.
 func (m *member) deaf() bool { return m.index < m.w.scenario.Deaf }
 
-func (m *member) now() core.Time { return m.clock.At(m.w.now) }
+func (m *member) now() core.Time { return m.Clock.At(m.w.Now) }
 
 // turn does what a host does: take the inputs, read the clock, step, and only then send.
 func (m *member) turn() {
-	m.port()
+	m.Port()
 	inputs := m.inbox
 	m.inbox = nil
 	now, promised, acted := m.now(), m.entitled.promised, false
@@ -159,7 +161,7 @@ func (m *member) turn() {
 	for i := range out.Changes {
 		m.app.changed(&out.Changes[i])
 	}
-	m.port() // the process may stall between reading the clock and sending
+	m.Port() // the process may stall between reading the clock and sending
 	for i := range out.Messages {
 		if m.conn != nil {
 			m.conn.toReplica(out.Messages[i])
@@ -198,7 +200,7 @@ func (m *member) noteKeepalives(now core.Time, messages []core.MemberMessage) {
 
 // watchConnection connects to another replica when this one is silent.
 func (m *member) watchConnection() {
-	if m.w.now-m.heardAt > int64(m.patience()) {
+	if m.w.Now-m.heardAt > int64(m.patience()) {
 		m.reconnect()
 	}
 }
@@ -213,13 +215,13 @@ func (m *member) patience() time.Duration {
 }
 
 func (m *member) nextTurn() int64 {
-	soon := m.w.now + int64(20*time.Microsecond)
+	soon := m.w.Now + int64(20*time.Microsecond)
 	if len(m.inbox) > 0 {
 		return soon
 	}
 	due := m.heardAt + int64(m.patience()) + 1
-	if at := m.clock.when(m.core.Deadline()); at != never {
-		due = min(due, at+m.rng.Int64N(int64(time.Millisecond)))
+	if at := m.Clock.When(m.core.Deadline()); at != never {
+		due = min(due, at+m.Rand.Int64N(int64(time.Millisecond)))
 	}
 	return max(soon, due)
 }
@@ -231,20 +233,20 @@ func (m *member) reconnect() {
 	}
 	running := m.w.running()
 	n := len(running)
-	i := m.rng.IntN(n)
+	i := m.Rand.IntN(n)
 	if m.conn != nil && n > 1 && running[i] == m.conn.replica {
 		i = (i + 1) % n
 	}
-	m.heardAt = m.w.now
+	m.heardAt = m.w.Now
 	m.w.attach(m, running[i])
 }
 
 func (m *member) receive(in memberInput) {
-	if !m.up || len(m.inbox) >= maxInbox {
+	if !m.Up || len(m.inbox) >= maxInbox {
 		return
 	}
 	m.inbox = append(m.inbox, in)
-	m.arrived()
+	m.Arrived()
 }
 
 // act makes the application do something in the process's next turn.
@@ -260,13 +262,15 @@ func (m *member) down() {
 	}
 	m.conn, m.inbox, m.core = nil, nil, nil
 	m.w.healthChanged()
-	m.w.rejoinLater(m)
+	if !m.w.Over {
+		m.w.driver.memberEnded(m)
+	}
 }
 
 // believes returns what the member believes about a scope at this instant. A paused process
 // believes, too.
 func (m *member) believes(scope string) (core.Token, bool) {
-	if !m.up || m.core == nil {
+	if !m.Up || m.core == nil {
 		return core.Token{}, false
 	}
 	return m.core.Holds(scope, m.now())

@@ -20,7 +20,7 @@ func (n *nemesis) begin() {
 	for _, f := range n.w.scenario.Faults {
 		n.schedule(f)
 	}
-	n.w.at(int64(n.w.scenario.Duration-n.w.scenario.Quiet), n.quiet)
+	n.w.At(int64(n.w.scenario.Duration-n.w.scenario.Quiet), n.quiet)
 }
 
 // schedule injects f now and then.
@@ -29,7 +29,7 @@ func (n *nemesis) schedule(f FaultRate) {
 	if !f.Steady {
 		wait = spread(n.rng, wait)
 	}
-	n.w.after(wait, func() {
+	n.w.After(wait, func() {
 		if n.over {
 			return
 		}
@@ -54,7 +54,7 @@ func (n *nemesis) lasting(d time.Duration, undo func()) {
 			n.w.healthChanged()
 		}
 	}
-	n.w.after(d, once)
+	n.w.After(d, once)
 	n.undo = append(n.undo, once)
 }
 
@@ -69,7 +69,7 @@ func (n *nemesis) quiet() {
 	n.trap.end()
 	n.triggers = triggers{}
 	for _, r := range n.w.replicas {
-		r.crashAfter, r.disk.failNext = 0, false
+		r.CrashAfter, r.disk.failNext = 0, false
 	}
 }
 
@@ -100,7 +100,7 @@ func (n *nemesis) anyMember() *member { return n.w.members[n.rng.IntN(len(n.w.me
 func (n *nemesis) registrar() *replica {
 	var found *replica
 	for _, r := range n.w.replicas {
-		if r.up && r.status.IsRegistrar && (found == nil || r.status.RaftTerm > found.status.RaftTerm) {
+		if r.Up && r.status.IsRegistrar && (found == nil || r.status.RaftTerm > found.status.RaftTerm) {
 			found = r
 		}
 	}
@@ -112,5 +112,5 @@ func (n *nemesis) registrar() *replica {
 
 // left is the time until the quiet part begins.
 func (n *nemesis) left() time.Duration {
-	return time.Duration(int64(n.w.scenario.Duration-n.w.scenario.Quiet) - n.w.now)
+	return time.Duration(int64(n.w.scenario.Duration-n.w.scenario.Quiet) - n.w.Now)
 }

@@ -1,16 +1,20 @@
 package sim
 
-import "time"
+import (
+	"time"
+
+	"github.com/omnirelay/leadership/sim/internal/kernel"
+)
 
 // cutLinks cuts links, given as from and to, for d.
 func (n *nemesis) cutLinks(links [][2]endpoint, d time.Duration) {
 	n.w.stats.Cuts++
 	for _, l := range links {
-		n.w.network.cut(l[0], l[1])
+		n.w.network.Cut(l[0], l[1])
 	}
 	n.lasting(d, func() {
 		for _, l := range links {
-			n.w.network.mend(l[0], l[1])
+			n.w.network.Mend(l[0], l[1])
 		}
 	})
 }
@@ -23,13 +27,13 @@ func (n *nemesis) isolate(r *replica, d time.Duration) {
 		n.isolateAmongReplicas(r, d)
 		return
 	}
-	n.w.tracef(r.name, "is cut off from everything for %v", d)
+	n.w.tracef(r.Name, "is cut off from everything for %v", d)
 	n.cutLinks(append(n.linksAmongReplicas(r), n.linksToMembers(r)...), d)
 }
 
 // isolateAmongReplicas cuts a replica off from the other replicas; members still reach it.
 func (n *nemesis) isolateAmongReplicas(r *replica, d time.Duration) {
-	n.w.tracef(r.name, "is cut off from the other replicas for %v", d)
+	n.w.tracef(r.Name, "is cut off from the other replicas for %v", d)
 	n.cutLinks(n.linksAmongReplicas(r), d)
 }
 
@@ -60,7 +64,7 @@ func (n *nemesis) linksToMembers(r *replica) (links [][2]endpoint) {
 
 // oneWay cuts all messages to a replica (deaf), or all from it, among replicas.
 func (n *nemesis) oneWay(r *replica, d time.Duration, deaf bool) {
-	n.w.tracef(r.name, "is cut off one way for %v (deaf: %v)", d, deaf)
+	n.w.tracef(r.Name, "is cut off one way for %v (deaf: %v)", d, deaf)
 	var links [][2]endpoint
 	for _, at := range n.peers(r) {
 		if deaf {
@@ -75,7 +79,7 @@ func (n *nemesis) oneWay(r *replica, d time.Duration, deaf bool) {
 func (n *nemesis) oneWayLink(d time.Duration) {
 	a, b := n.anyReplica(), n.anyReplica()
 	if a != b {
-		n.w.tracef("", "link from %s to %s is cut for %v", a.name, b.name, d)
+		n.w.tracef("", "link from %s to %s is cut for %v", a.Name, b.Name, d)
 		n.cutLinks([][2]endpoint{{a.at, b.at}}, d)
 	}
 }
@@ -87,25 +91,25 @@ func (n *nemesis) flap(d time.Duration) {
 	if a == b {
 		return
 	}
-	n.w.tracef("", "link between %s and %s flaps for %v", a.name, b.name, d)
+	n.w.tracef("", "link between %s and %s flaps for %v", a.Name, b.Name, d)
 	longest := time.Duration(20+n.rng.IntN(1500)) * ms
-	end := n.w.now + int64(d)
+	end := n.w.Now + int64(d)
 	var next func()
 	next = func() {
-		if n.over || n.w.now > end {
+		if n.over || n.w.Now > end {
 			return
 		}
 		n.w.network.disconnect(a, b)
 		n.w.network.disconnect(b, a)
 		n.cutLinks(bothWays(a.at, b.at), time.Duration(n.rng.IntN(30))*ms)
-		n.w.after(time.Duration(n.rng.Int64N(int64(longest)))+ms, next)
+		n.w.After(time.Duration(n.rng.Int64N(int64(longest)))+ms, next)
 	}
 	next()
 }
 
 // split divides all machines into two sides.
 func (n *nemesis) split(d time.Duration) {
-	side := make([]bool, n.w.network.size)
+	side := make([]bool, n.w.network.Size)
 	for i := range side {
 		side[i] = n.rng.IntN(2) == 0
 	}
@@ -124,7 +128,7 @@ func (n *nemesis) split(d time.Duration) {
 // lag cuts a replica off from what the others send it, but not from the members.
 func (n *nemesis) lag(d time.Duration) {
 	r := n.anyReplica()
-	n.w.tracef(r.name, "lags for %v", d)
+	n.w.tracef(r.Name, "lags for %v", d)
 	var links [][2]endpoint
 	for _, at := range n.peers(r) {
 		links = append(links, [2]endpoint{at, r.at})
@@ -160,12 +164,12 @@ func (n *nemesis) isolateMember(d time.Duration) {
 func (n *nemesis) delayMember(d time.Duration) {
 	m := n.anyMember()
 	ttl := m.ttl
-	n.w.network.held[m.at] = ttl*4/5 + time.Duration(n.rng.Int64N(int64(ttl/4)))
-	n.w.tracef(m.member, "%s is heard %v late", m.processName(), n.w.network.held[m.at])
+	n.w.network.Held[m.at] = ttl*4/5 + time.Duration(n.rng.Int64N(int64(ttl/4)))
+	n.w.tracef(m.member, "%s is heard %v late", m.processName(), n.w.network.Held[m.at])
 	m.slow++
 	n.lasting(ttl/4, func() {
 		m.slow--
-		n.w.network.held[m.at] = 0
+		n.w.network.Held[m.at] = 0
 		if !n.over {
 			n.cutLinks(n.linksOf(m), d)
 		}
@@ -183,7 +187,7 @@ func (n *nemesis) linksOf(m *member) (links [][2]endpoint) {
 // leaveOneReplica cuts a member off from all replicas but one.
 func (n *nemesis) leaveOneReplica(d time.Duration) {
 	m, left := n.anyMember(), n.anyReplica()
-	n.w.tracef(m.member, "%s can reach only %s for %v", m.processName(), left.name, d)
+	n.w.tracef(m.member, "%s can reach only %s for %v", m.processName(), left.Name, d)
 	var links [][2]endpoint
 	for _, r := range n.w.replicas {
 		if r != left {
@@ -196,13 +200,13 @@ func (n *nemesis) leaveOneReplica(d time.Duration) {
 // storm makes the whole network bad for a while.
 func (n *nemesis) storm(d time.Duration) {
 	net := n.w.network
-	net.storms++
-	net.quality.Loss, net.quality.Duplicate = n.rng.IntN(300), n.rng.IntN(200)
-	net.quality.Late, net.quality.LateMax = n.rng.IntN(200), time.Duration(n.rng.Int64N(int64(3*n.w.scenario.TTL)))+ms
-	n.w.tracef("", "storm: %+v", net.quality)
+	net.Storms++
+	net.Quality.Loss, net.Quality.Duplicate = n.rng.IntN(300), n.rng.IntN(200)
+	net.Quality.Late, net.Quality.LateMax = n.rng.IntN(200), time.Duration(n.rng.Int64N(int64(3*n.w.scenario.TTL)))+ms
+	n.w.tracef("", "storm: %+v", net.Quality)
 	n.lasting(d, func() {
-		if net.storms--; net.storms == 0 {
-			net.quality = n.w.scenario.Network
+		if net.Storms--; net.Storms == 0 {
+			net.Quality = kernel.Quality(n.w.scenario.Network)
 		}
 	})
 }

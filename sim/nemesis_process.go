@@ -7,10 +7,10 @@ import (
 )
 
 func (n *nemesis) crash(r *replica) {
-	if r.up {
+	if r.Up {
 		n.w.stats.Crashes++
-		n.w.tracef(r.name, "crashes")
-		r.kill()
+		n.w.tracef(r.Name, "crashes")
+		r.Kill()
 	}
 }
 
@@ -23,7 +23,7 @@ func (n *nemesis) crashAll(time.Duration) {
 // reboot restarts the machine: its clock starts with another reading.
 func (n *nemesis) reboot(r *replica) {
 	n.crash(r)
-	r.clock = n.w.newClock(n.rng)
+	r.Clock = n.w.newClock(n.rng)
 }
 
 func (n *nemesis) pauseReplica(d time.Duration) {
@@ -31,18 +31,17 @@ func (n *nemesis) pauseReplica(d time.Duration) {
 	if n.rng.IntN(2) == 0 {
 		r = n.registrar()
 	}
-	n.w.tracef(r.name, "is paused for %v", d)
+	n.w.tracef(r.Name, "is paused for %v", d)
 	n.pause(&r.process, d)
 }
 
 // standStill keeps all replicas from their next turn for a moment, as when their machines are
 // migrated. They wake one after another. It is too short to excuse a violation of liveness.
 func (n *nemesis) standStill(d time.Duration) {
-	n.w.health.stoodStill = n.w.now + int64(d)
+	n.w.health.stoodStill = n.w.Now + int64(d)
 	for _, r := range n.w.replicas {
-		if r.up && !r.paused {
-			r.stillTo = n.w.now + int64(d) + n.rng.Int64N(int64(10*ms))
-			r.wakeBy(r.wakeAt)
+		if r.Up && !r.Paused {
+			r.HoldUntil(n.w.Now + int64(d) + n.rng.Int64N(int64(10*ms)))
 		}
 	}
 }
@@ -54,7 +53,7 @@ func (n *nemesis) pauseMember(d time.Duration) {
 }
 
 func (n *nemesis) pause(p *process, d time.Duration) {
-	p.pause(min(d, n.left()))
+	p.Pause(min(d, n.left()))
 	n.lasting(d, func() {})
 }
 
@@ -66,10 +65,10 @@ func (n *nemesis) stall(p *process, slow *int, d time.Duration) {
 // stallBy makes one in oneIn port calls wait, for up to longest.
 func (n *nemesis) stallBy(p *process, slow *int, d time.Duration, oneIn int, longest time.Duration) {
 	*slow++
-	p.stallOneIn, p.stallMax = oneIn, longest
-	n.w.tracef(p.name, "stalls at one in %d port calls for up to %v", p.stallOneIn, p.stallMax)
+	p.StallOneIn, p.StallMax = oneIn, longest
+	n.w.tracef(p.Name, "stalls at one in %d port calls for up to %v", p.StallOneIn, p.StallMax)
 	n.lasting(d, func() {
-		p.stallOneIn = 0
+		p.StallOneIn = 0
 		n.recover(slow, longest)
 	})
 }
@@ -78,7 +77,7 @@ func (n *nemesis) stallBy(p *process, slow *int, d time.Duration, oneIn int, lon
 // get lost.
 func (n *nemesis) handOver(time.Duration) {
 	r := n.registrar()
-	n.w.health.handedOver, n.w.health.leaving = n.w.now, termOf(r)
+	n.w.health.handedOver, n.w.health.leaving = n.w.Now, termOf(r)
 	n.loseHandOver = n.rng.IntN(3) == 0
 	r.receive(log.Input{HandOver: true})
 }
@@ -88,7 +87,7 @@ func (n *nemesis) slowDisk(r *replica, d time.Duration) {
 	r.disk.syncMax = []time.Duration{100 * ms, 600 * ms, 3 * sec}[n.rng.IntN(3)]
 	longest := r.disk.syncMax
 	r.disk.syncMin = longest / 10
-	n.w.tracef(r.name, "has a slow disk: a write takes up to %v", r.disk.syncMax)
+	n.w.tracef(r.Name, "has a slow disk: a write takes up to %v", r.disk.syncMax)
 	n.lasting(d, func() {
 		n.recover(&r.slow, longest)
 		r.disk.syncMin, r.disk.syncMax = n.w.scenario.SyncMin.D(), n.w.scenario.SyncMax.D()
@@ -97,7 +96,7 @@ func (n *nemesis) slowDisk(r *replica, d time.Duration) {
 
 // recover ends a process's trouble once the last call that the fault slowed must have ended.
 func (n *nemesis) recover(slow *int, longest time.Duration) {
-	n.w.after(longest, func() {
+	n.w.After(longest, func() {
 		*slow--
 		n.w.healthChanged()
 	})
@@ -105,10 +104,10 @@ func (n *nemesis) recover(slow *int, longest time.Duration) {
 
 func (n *nemesis) crashMember(time.Duration) {
 	m := n.anyMember()
-	if m.up {
+	if m.Up {
 		n.w.stats.MemberCrashes++
 		n.w.tracef(m.member, "%s crashes", m.processName())
-		m.kill()
+		m.Kill()
 	}
 }
 
@@ -123,9 +122,6 @@ func (n *nemesis) bendClock(time.Duration) {
 
 func (n *nemesis) bend(p *process) {
 	ppm := n.w.scenario.Clocks.rate(n.rng)
-	n.w.tracef(p.name, "%s: the clock rate changes to %+d ppm", p.name, ppm)
-	p.clock.setRate(n.w.now, ppm)
-	if p.up && p.blocked.forInputs && !p.paused {
-		p.wakeBy(min(p.wakeAt, n.w.now+int64(ms))) // its timers follow the clock's new rate
-	}
+	n.w.tracef(p.Name, "%s: the clock rate changes to %+d ppm", p.Name, ppm)
+	p.SetClockRate(ppm)
 }

@@ -56,7 +56,7 @@ func (n *nemesis) loseCalls(d time.Duration) {
 func (n *nemesis) lagTail(d time.Duration) {
 	r := n.anyReplica()
 	lag := 50*ms + time.Duration(n.rng.Int64N(int64(400*ms)))
-	n.w.tracef(r.name, "answers of the store take %v to it and the tail of the log %v, for %v", lag/2, lag, d)
+	n.w.tracef(r.Name, "answers of the store take %v to it and the tail of the log %v, for %v", lag/2, lag, d)
 	r.slow++
 	r.client.lag = lag
 	n.lasting(d, func() {
@@ -69,7 +69,7 @@ func (n *nemesis) lagTail(d time.Duration) {
 func (n *nemesis) wipeMark(time.Duration) {
 	r := n.anyReplica()
 	n.crash(r)
-	n.w.tracef(r.name, "loses its mark")
+	n.w.tracef(r.Name, "loses its mark")
 	r.disk.mark, n.w.store.wiped = nil, true
 }
 
@@ -80,7 +80,7 @@ func (n *nemesis) cutStore(r *replica, d time.Duration) {
 		heard = n.rng.IntN(2) == 0
 		said = !heard
 	}
-	n.w.tracef(r.name, "is cut from the store for %v (its calls: %v, the answers: %v)", d, said, heard)
+	n.w.tracef(r.Name, "is cut from the store for %v (its calls: %v, the answers: %v)", d, said, heard)
 	var links [][2]endpoint
 	for _, at := range n.w.storePlaces() {
 		if said {
@@ -100,11 +100,11 @@ func (n *nemesis) interceptCall(r *replica, c *corestore.Call, deliver func()) b
 	case c.Confirm != nil && c.Confirm.Beat && n.atCheck > 0:
 		d := n.atCheck
 		n.atCheck = 0
-		n.w.after(0, func() { n.pauseAtCheck(r, d) })
+		n.w.After(0, func() { n.pauseAtCheck(r, d) })
 	case c.Attest != nil && n.atAttest > 0:
 		d := n.atAttest
 		n.atAttest = 0
-		n.w.after(0, func() { n.w.store.failOver(0, d) })
+		n.w.After(0, func() { n.w.store.failOver(0, d) })
 	case c.Append == nil:
 	case n.atExpiry > 0 && appends(c.Append, isExpiry):
 		d := n.atExpiry
@@ -126,9 +126,9 @@ func (n *nemesis) interceptCall(r *replica, c *corestore.Call, deliver func()) b
 
 // holdUp delays an append, perhaps until its term is over.
 func (n *nemesis) holdUp(r *replica, d time.Duration, deliver func()) {
-	n.w.tracef(r.name, "its append is held up for %v", d)
+	n.w.tracef(r.Name, "its append is held up for %v", d)
 	r.slow++
-	n.w.after(d, deliver)
+	n.w.After(d, deliver)
 	n.lasting(min(d, n.w.scenario.electionTimeout()), func() { n.recover(&r.slow, n.w.scenario.electionTimeout()) })
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
 	corereplica "github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/sim/internal/kernel"
 )
 
 // maxInbox is how many inputs wait for a process. More are lost, as with a full socket
@@ -21,6 +22,7 @@ const maxInbox = 8 * core.MaxMessagesPerTurn
 // simulated clock, disk and network.
 type replica struct {
 	process
+	w     *World
 	id    core.NodeID
 	at    endpoint
 	disk  *disk
@@ -46,28 +48,28 @@ type replica struct {
 }
 
 func newReplica(w *World, id core.NodeID, rng *rand.Rand) *replica {
-	r := &replica{id: id, at: endpoint(id - 1)}
-	r.process = process{w: w, name: "replica-" + string(rune('0'+id)), rng: rng, clock: w.newClock(rng)}
+	r := &replica{w: w, id: id, at: endpoint(id - 1)}
+	r.process = w.NewProcess("replica-"+string(rune('0'+id)), rng, w.newClock(rng))
 	r.wall = rng.Int64N(int64(time.Hour))
 	r.disk = &disk{w: w, process: &r.process, replica: id, rng: rng, syncMin: w.scenario.SyncMin.D(), syncMax: w.scenario.SyncMax.D()}
-	r.onEnd = r.down
+	r.OnEnd = r.down
 	return r
 }
 
 // boot starts the next incarnation from what the disk holds.
 func (r *replica) boot() {
-	if r.up || r.gone {
+	if r.Up || r.gone {
 		return
 	}
 	r.inbox, r.conns, r.observed = nil, map[core.ConnID]*conn{}, 0
 	r.client.restart()
 	r.core, r.drive, r.status = nil, nil, corereplica.Status{}
-	r.stallOneIn = 0
+	r.StallOneIn = 0
 	r.unanswered, r.asked = unanswered{}, nil
-	r.w.checks.booted(r.w.now, r)
-	r.upAt = r.w.now
-	r.w.tracef(r.name, "starts")
-	r.start(r.run)
+	r.w.checks.booted(r.w.Now, r)
+	r.upAt = r.w.Now
+	r.w.tracef(r.Name, "starts")
+	r.Start(r.run)
 	r.w.healthChanged()
 }
 
@@ -86,8 +88,8 @@ func (r *replica) run() {
 		}
 		r.checkUnanswered()
 		r.w.turned(r)
-		r.countTurn()
-		r.wait(block{until: r.nextTurn(), forInputs: true})
+		r.CountTurn()
+		r.Wait(kernel.Block{Until: r.nextTurn(), ForInputs: true})
 	}
 }
 
@@ -105,24 +107,24 @@ func (r *replica) stopped(err error) {
 // nextTurn is when the next turn is due, in true time. A host's timer fires a little late,
 // never early.
 func (r *replica) nextTurn() int64 {
-	soon := r.w.now + int64(20*time.Microsecond)
+	soon := r.w.Now + int64(20*time.Microsecond)
 	if len(r.inbox) > 0 {
 		return soon
 	}
-	due := r.clock.when(r.drive.Deadline())
+	due := r.Clock.When(r.drive.Deadline())
 	if due == never {
 		return never
 	}
-	return max(soon, due+r.rng.Int64N(int64(time.Millisecond)))
+	return max(soon, due+r.Rand.Int64N(int64(time.Millisecond)))
 }
 
 // down is called when the process has ended.
 func (r *replica) down() {
-	r.downAt = r.w.now
+	r.downAt = r.w.Now
 	r.transfer.lost = true
 	r.disk.crash()
 	for _, c := range sortedConns(r.conns) {
-		c.replicaDied()
+		c.client().replicaDied(c)
 	}
 	for _, o := range r.w.replicas {
 		if o != r {
@@ -132,21 +134,23 @@ func (r *replica) down() {
 	r.inbox, r.conns = nil, nil
 	r.core, r.drive, r.status = nil, nil, corereplica.Status{}
 	r.w.healthChanged()
-	r.w.restartLater(r)
+	if !r.w.Over {
+		r.w.driver.replicaEnded(r)
+	}
 }
 
 // receive adds an input to the inbox.
 func (r *replica) receive(in log.Input) {
-	if !r.up || len(r.inbox) >= maxInbox {
+	if !r.Up || len(r.inbox) >= maxInbox {
 		return
 	}
 	r.inbox = append(r.inbox, in)
-	r.arrived()
+	r.Arrived()
 }
 
 // Drain implements replica.World.
 func (r *replica) Drain() []log.Input {
-	r.port()
+	r.Port()
 	n := min(len(r.inbox), core.MaxMessagesPerTurn)
 	inputs := r.inbox[:n:n]
 	r.inbox = r.inbox[n:]
@@ -160,21 +164,21 @@ func (r *replica) Drain() []log.Input {
 
 // Now implements replica.World.
 func (r *replica) Now() core.Time {
-	r.port()
-	now := r.clock.At(r.w.now)
+	r.Port()
+	now := r.Clock.At(r.w.Now)
 	r.readClock(now)
 	return now
 }
 
 // Wall implements replica.World.
-func (r *replica) Wall() int64 { return r.wall + r.w.now }
+func (r *replica) Wall() int64 { return r.wall + r.w.Now }
 
 // Emit implements replica.World.
 func (r *replica) Emit(e corereplica.Emission) {
-	r.port()
+	r.Port()
 	r.w.observe(r)
 	for _, rec := range e.Records {
-		r.w.checks.told(r.w.now, r.id, rec)
+		r.w.checks.told(r.w.Now, r.id, rec)
 	}
 	for i := range e.Messages {
 		r.sendMessage(&e.Messages[i])
@@ -200,11 +204,11 @@ func (r *replica) Emit(e corereplica.Emission) {
 
 // checkpoint takes a checkpoint outside the loop, unless the process ends before that.
 func (r *replica) checkpoint(c *log.Checkpoint) {
-	life := r.incarnation
-	r.w.after(time.Duration(r.rng.Int64N(int64(400*time.Millisecond))), func() {
-		if r.up && r.incarnation == life {
+	life := r.Incarnation
+	r.w.After(time.Duration(r.Rand.Int64N(int64(400*time.Millisecond))), func() {
+		if r.Up && r.Incarnation == life {
 			r.inbox = append(r.inbox, c.Take(r.disk))
-			r.arrived()
+			r.Arrived()
 		}
 	})
 }
@@ -213,7 +217,7 @@ func (r *replica) sendMessage(m *log.Message) {
 	r.checkSent(m)
 	r.checkPromised(m)
 	if m.Ack != nil {
-		r.w.checks.acknowledged(r.w.now, m.Ack.Session, m.Ack.Number)
+		r.w.checks.acknowledged(r.w.Now, m.Ack.Session, m.Ack.Number)
 		defer r.w.network.renewing(m.Ack.Session)()
 	}
 	if m.Keepalive != nil {
@@ -222,8 +226,8 @@ func (r *replica) sendMessage(m *log.Message) {
 	if m.To == 0 || int(m.To) > len(r.w.replicas) || r.w.nemesis.intercept(r, m) {
 		return
 	}
-	to, msg, mishaps := r.w.replicas[m.To-1], *m, r.w.network.mishaps
-	open := r.w.network.send(r.at, to.at, func() {
+	to, msg, mishaps := r.w.replicas[m.To-1], *m, r.w.network.Mishaps
+	open := r.w.network.Send(r.at, to.at, func() {
 		r.w.digestMessage(&msg)
 		if msg.Ack != nil && to.conns[msg.Conn] == nil {
 			r.w.network.abandoned(msg.Ack.Session)
@@ -232,16 +236,16 @@ func (r *replica) sendMessage(m *log.Message) {
 		if r.w.rejectRemoved(r, to) {
 			return
 		}
-		if msg.Keepalive != nil && to.up {
-			r.w.checks.heard(r.w.now, msg.Keepalive.Session)
+		if msg.Keepalive != nil && to.Up {
+			r.w.checks.heard(r.w.Now, msg.Keepalive.Session)
 		}
 		if r.transfer.answeredBy(&msg) {
 			r.transfer = snapshotTransfer{}
 		}
 		to.receive(log.Input{Message: r.w.carried(&msg)})
 	})
-	r.noteSnapshot(m, to, !open || !to.up || r.w.network.mishaps != mishaps)
-	if (!open || !to.up) && r.rng.IntN(4) == 0 {
+	r.noteSnapshot(m, to, !open || !to.Up || r.w.network.Mishaps != mishaps)
+	if (!open || !to.Up) && r.Rand.IntN(4) == 0 {
 		r.inbox = append(r.inbox, log.Input{Unreachable: m.To})
 	}
 }
@@ -266,10 +270,10 @@ func (w *World) carried(m *log.Message) *log.Message {
 
 func (r *replica) sendMember(m *corereplica.MemberOutput) {
 	if a := m.Message.Ack; a != nil {
-		r.w.checks.acknowledged(r.w.now, a.Session, a.Number)
+		r.w.checks.acknowledged(r.w.Now, a.Session, a.Number)
 	}
 	if p := m.Message.Reply; p != nil {
-		r.w.checks.answeredMember(r.w.now, p.RequestID, p.Result)
+		r.w.checks.answeredMember(r.w.Now, p.RequestID, p.Result)
 	}
 	if c := r.conns[m.Conn]; c != nil {
 		c.toMember(m.Message)
@@ -278,33 +282,33 @@ func (r *replica) sendMember(m *corereplica.MemberOutput) {
 
 // digestMessage folds a delivered message into the hash of the run.
 func (w *World) digestMessage(m *log.Message) {
-	d := &w.digest
-	d.words(uint64(w.now), uint64(m.From), uint64(m.To))
+	d := &w.Digest
+	d.Words(uint64(w.Now), uint64(m.From), uint64(m.To))
 	switch {
 	case m.Raft != nil:
 		digestRaft(d, m.Raft)
 	case m.Keepalive != nil:
-		d.words(2, uint64(m.Keepalive.Session), m.Keepalive.Number)
+		d.Words(2, uint64(m.Keepalive.Session), m.Keepalive.Number)
 	case m.Suspicion != 0:
-		d.words(7, uint64(m.Suspicion))
+		d.Words(7, uint64(m.Suspicion))
 	case m.Founding != nil:
-		d.words(8, m.Founding.Life, uint64(m.Founding.Stage), m.Founding.Term, m.Founding.Index)
+		d.Words(8, m.Founding.Life, uint64(m.Founding.Stage), m.Founding.Term, m.Founding.Index)
 	case m.Written != nil:
-		d.words(9, m.Written.Last)
+		d.Words(9, m.Written.Last)
 	case m.Ack != nil:
-		d.words(3, uint64(m.Ack.Session), m.Ack.Number)
+		d.Words(3, uint64(m.Ack.Session), m.Ack.Number)
 	case m.Proposal != nil:
-		d.words(4, uint64(len(m.Proposal)))
+		d.Words(4, uint64(len(m.Proposal)))
 		for _, c := range m.Proposal {
-			d.text(c.RequestId)
+			d.Text(c.RequestId)
 		}
 	}
 }
 
-func digestRaft(d *digest, m *raftpb.Message) {
-	d.words(1, uint64(m.GetType()), m.GetTerm(), m.GetIndex(), m.GetLogTerm(), m.GetCommit(), uint64(len(m.GetEntries())))
-	d.bytes(m.GetContext())
+func digestRaft(d *kernel.Digest, m *raftpb.Message) {
+	d.Words(1, uint64(m.GetType()), m.GetTerm(), m.GetIndex(), m.GetLogTerm(), m.GetCommit(), uint64(len(m.GetEntries())))
+	d.Bytes(m.GetContext())
 	for _, e := range m.GetEntries() {
-		d.bytes(e.GetData())
+		d.Bytes(e.GetData())
 	}
 }

@@ -176,7 +176,7 @@ func (s *Stats) Missing(log Log) []string {
 
 func (w *World) report(wall time.Duration) Report {
 	return Report{
-		Seed: w.seed, Scenario: w.scenario.Name, Violations: w.checks.violations, Hash: w.digest.String(),
-		Simulated: time.Duration(w.now), Wall: wall, Stats: w.stats,
+		Seed: w.seed, Scenario: w.scenario.Name, Violations: w.checks.violations, Hash: w.Digest.String(),
+		Simulated: time.Duration(w.Now), Wall: wall, Stats: w.stats,
 	}
 }

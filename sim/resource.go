@@ -36,7 +36,7 @@ func (r *resource) receive(e effect) {
 	if !r.up {
 		return
 	}
-	r.w.digest.words(uint64(r.w.now), uint64(r.at), e.fence, e.seq)
+	r.w.Digest.Words(uint64(r.w.Now), uint64(r.at), e.fence, e.seq)
 	if err := r.guard.Admit(e.scope, e.fence); err != nil {
 		r.checkRefused(e)
 		r.w.stats.StaleEffectsRefused++
@@ -46,12 +46,10 @@ func (r *resource) receive(e effect) {
 	r.marks[e.scope] = e.fence
 	r.w.stats.EffectsApplied++
 	if t := r.w.trace; t != nil {
-		t.write(r.w.now, e.scope, fmt.Sprintf("%s accepts an effect on %s under fence %d", r.name, e.scope, e.fence))
+		t.write(r.w.Now, e.scope, fmt.Sprintf("%s accepts an effect on %s under fence %d", r.name, e.scope, e.fence))
 	}
-	if r.w.sla != nil {
-		r.w.sla.effectAccepted(e)
-	}
-	r.w.checks.noStaleEffect.Applied(r.w.now, r.name, e.scope, e.fence)
+	r.w.driver.effectAccepted(e)
+	r.w.checks.noStaleEffect.Applied(r.w.Now, r.name, e.scope, e.fence)
 }
 
 // restart stops the resource for d. It restarts with the marks on its disk.
@@ -60,7 +58,7 @@ func (r *resource) restart(d time.Duration) {
 		return
 	}
 	r.up = false
-	r.w.after(d, func() {
+	r.w.After(d, func() {
 		r.up, r.guard = true, core.NewGuard(r.marks)
 	})
 }

@@ -89,16 +89,16 @@ func (d *Deployment) Measure(cause string, seed uint64, faults int, trace io.Wri
 	r := newSLARun(d, seed, trace)
 	defer r.w.stop()
 	var m Measurement
-	for len(m.Gaps) < faults && !m.Unended && !r.w.over {
+	for len(m.Gaps) < faults && !m.Unended && !r.w.Over {
 		if !r.settle() {
-			m.Unsettled = !r.w.over
+			m.Unsettled = !r.w.Over
 			break
 		}
 		gap, ended := r.inject(&slaCauses[i])
-		if m.Unended = !ended && !r.w.over; ended {
+		if m.Unended = !ended && !r.w.Over; ended {
 			m.Gaps = append(m.Gaps, gap)
 		}
 	}
-	m.Deposed, m.Violations, m.Simulated = r.deposed, r.w.checks.violations, time.Duration(r.w.now)
+	m.Deposed, m.Violations, m.Simulated = r.deposed, r.w.checks.violations, time.Duration(r.w.Now)
 	return m, nil
 }

@@ -63,14 +63,14 @@ func (r *slaRun) hitLeader() *member {
 func (r *slaRun) killLeader() func() {
 	m := r.hitLeader()
 	r.w.tracef(m.member, "%s is killed", m.processName())
-	m.kill()
+	m.Kill()
 	return m.boot
 }
 
 func (r *slaRun) killWitnessedLeader() func() {
 	m := r.hitLeader()
 	r.w.tracef(m.member, "%s is killed", m.processName())
-	m.kill()
+	m.Kill()
 	if !r.IgnoreExits {
 		r.w.witness(m, r.w.replicas[r.rng.IntN(r.Nodes)], 0)
 	}
@@ -80,11 +80,8 @@ func (r *slaRun) killWitnessedLeader() func() {
 func (r *slaRun) pauseLeader() func() {
 	m := r.hitLeader()
 	r.w.tracef(m.member, "%s is paused", m.processName())
-	m.pause(slaForever)
-	return func() {
-		m.paused, m.owed = false, false
-		m.wake()
-	}
+	m.Pause(slaForever)
+	return m.Continue
 }
 
 func (r *slaRun) killRegistrar() func() {
@@ -97,7 +94,7 @@ func (r *slaRun) killRegistrar() func() {
 func (r *slaRun) cutOff(machines ...endpoint) (repair func()) {
 	net := r.w.network
 	var links [][2]endpoint
-	for other := range endpoint(net.size) {
+	for other := range endpoint(net.Size) {
 		if !slices.Contains(machines, other) {
 			for _, at := range machines {
 				links = append(links, bothWays(at, other)...)
@@ -108,18 +105,18 @@ func (r *slaRun) cutOff(machines ...endpoint) (repair func()) {
 		r.w.tracef("", "%s is cut off", r.nameOf(at))
 	}
 	for _, l := range links {
-		net.cut(l[0], l[1])
+		net.Cut(l[0], l[1])
 	}
 	return func() {
 		for _, l := range links {
-			net.mend(l[0], l[1])
+			net.Mend(l[0], l[1])
 		}
 	}
 }
 
 func (r *slaRun) nameOf(at endpoint) string {
 	if int(at) < r.Nodes {
-		return r.w.replicas[at].name
+		return r.w.replicas[at].Name
 	}
 	return r.w.members[int(at)-r.Nodes].processName()
 }
@@ -151,7 +148,7 @@ func (r *slaRun) slowDisk() func() {
 	}
 	setSync(max(slowSync, 10*r.Sync))
 	r.busy++
-	r.w.after(max(slowFor, r.LeaseDuration), func() {
+	r.w.After(max(slowFor, r.LeaseDuration), func() {
 		setSync(r.Sync)
 		r.partEnded()
 	})
@@ -160,21 +157,21 @@ func (r *slaRun) slowDisk() func() {
 
 // restartNext restarts the next node as leaderd does: a registrar hands the log over before it exits.
 func (r *slaRun) restartNext() func() {
-	node, deadline := r.w.replicas[r.injected%r.Nodes], r.w.now+int64(shutdownWithin)
+	node, deadline := r.w.replicas[r.injected%r.Nodes], r.w.Now+int64(shutdownWithin)
 	node.receive(log.Input{HandOver: true})
 	r.busy++
 	var exit func()
 	exit = func() {
-		if node.status.IsRegistrar && r.Nodes > 1 && r.w.now < deadline {
-			r.w.after(ms, exit)
+		if node.status.IsRegistrar && r.Nodes > 1 && r.w.Now < deadline {
+			r.w.After(ms, exit)
 			return
 		}
-		r.w.tracef(node.name, "shuts down")
+		r.w.tracef(node.Name, "shuts down")
 		for _, c := range sortedConns(node.conns) {
-			r.clientOf(c).closedByNode(c)
+			r.clients[c.member.index].closedByNode(c)
 		}
-		node.kill()
-		r.w.after(restartTakes, func() {
+		node.Kill()
+		r.w.After(restartTakes, func() {
 			node.boot()
 			r.partEnded()
 		})

@@ -15,6 +15,7 @@ type sdkClient struct {
 	rng   *rand.Rand
 	order []int // of the replicas, tried in turn
 	turn  int
+	tcp   bool
 
 	former   []*conn       // silent connections, which stay open until one connection answers
 	askedAt  int64         // when the oldest unanswered message was sent; 0: all are answered
@@ -26,7 +27,7 @@ type sdkClient struct {
 // maxHeadStart is the longest that the SDK waits for one node before it also calls the next.
 const maxHeadStart = 3 * sec
 
-func (r *slaRun) clientOf(c *conn) *sdkClient { return &r.clients[c.member.index] }
+func (r *slaRun) clientOf(c *conn) client { return &r.clients[c.member.index] }
 
 func (s *sdkClient) patience() time.Duration {
 	return min(min(s.m.ttl/5, sec)+s.slowest, s.m.ttl*2/5)
@@ -45,15 +46,15 @@ func (s *sdkClient) sent(c *conn, msg core.MemberMessage) {
 	if msg.Keepalive != nil && c.answered {
 		wait = max(wait, core.KeepaliveInterval(ttl))
 	}
-	due := w.now + int64(wait+ttl/20) + s.rng.Int64N(int64(ttl/20))
+	due := w.Now + int64(wait+ttl/20) + s.rng.Int64N(int64(ttl/20))
 	if s.askedAt == 0 {
-		s.askedAt, s.silentAt = w.now, never
+		s.askedAt, s.silentAt = w.Now, never
 	}
 	if due >= s.silentAt {
 		return
 	}
 	s.silentAt = due
-	w.at(due, func() {
+	w.At(due, func() {
 		if s.askedAt != 0 && s.silentAt == due {
 			s.findNode()
 		}
@@ -63,7 +64,7 @@ func (s *sdkClient) sent(c *conn, msg core.MemberMessage) {
 // heard makes the connection that answered the only one.
 func (s *sdkClient) heard(c *conn) {
 	if s.askedAt != 0 {
-		s.slowest = max(time.Duration(s.m.w.now-s.askedAt), s.slowest-s.slowest/8)
+		s.slowest = max(time.Duration(s.m.w.Now-s.askedAt), s.slowest-s.slowest/8)
 	}
 	s.askedAt, c.answered = 0, true
 	s.search++
@@ -78,9 +79,27 @@ func (s *sdkClient) heard(c *conn) {
 	s.m.conn, s.former = c, nil
 }
 
+func (s *sdkClient) keeps(c *conn) bool { return slices.Contains(s.former, c) }
+
+func (s *sdkClient) reportsBreaks() bool { return s.tcp }
+
+func (s *sdkClient) arrives(c *conn) bool {
+	open := c.replicaRuns() && c.replica.conns[c.id] != nil
+	if !open {
+		s.closedByNode(c) // a TCP reset, or an ICMP port-unreachable reply
+	}
+	return open
+}
+
+func (s *sdkClient) replicaDied(c *conn) {
+	if s.tcp {
+		s.closedByNode(c)
+	}
+}
+
 // closedByNode tells the member, if it can be reached, that a connection no longer exists.
 func (s *sdkClient) closedByNode(c *conn) {
-	c.w.network.send(c.replica.at, c.member.at, func() {
+	c.w.network.Send(c.replica.at, c.member.at, func() {
 		if c.current() && s.m.conn == c && !c.closed {
 			c.closed = true
 			s.findNode()
@@ -96,21 +115,21 @@ func (s *sdkClient) findNode() {
 // call connects to the next node. It goes on to another if that node refuses, or does not answer within headStart.
 func (s *sdkClient) call(search int, headStart time.Duration) {
 	m, w := s.m, s.m.w
-	if search != s.search || !m.up {
+	if search != s.search || !m.Up {
 		return
 	}
 	r := s.next()
-	rtt := 2 * w.network.delay(m.at, r.at)
+	rtt := 2 * w.network.Delay(m.at, r.at)
 	switch {
-	case m.paused || !w.network.open(m.at, r.at):
-		w.after(headStart, func() { s.call(search, min(2*headStart, maxHeadStart)) })
-	case !r.up:
+	case m.Paused || !w.network.Open(m.at, r.at):
+		w.After(headStart, func() { s.call(search, min(2*headStart, maxHeadStart)) })
+	case !r.Up:
 		if s.turn == 0 {
 			rtt += m.ttl / 20 // the pause after each round
 		}
-		w.after(rtt, func() { s.call(search, headStart) })
+		w.After(rtt, func() { s.call(search, headStart) })
 	default:
-		w.after(2*rtt, func() { // a handshake, and the opening of the stream
+		w.After(2*rtt, func() { // a handshake, and the opening of the stream
 			if search == s.search {
 				s.former = append(slices.DeleteFunc(s.former, func(c *conn) bool { return c.replica == r }), m.conn)
 				s.askedAt = 0

@@ -54,17 +54,17 @@ func newSLARun(d *Deployment, seed uint64, out io.Writer) *slaRun {
 	if out != nil {
 		w.trace = &trace{out: out}
 	}
-	r := &slaRun{Deployment: d, w: w, rng: w.source("sla"), clients: make([]sdkClient, d.Members),
+	r := &slaRun{Deployment: d, w: w, rng: w.Source("sla"), clients: make([]sdkClient, d.Members),
 		leaders: map[string]slaLeader{}, accepted: map[string]uint64{}}
-	w.sla = r
+	w.driver, w.checks.light = r, true
 	for i, m := range w.members {
 		m.standing = stands{}
-		r.clients[i] = sdkClient{m: m, order: r.rng.Perm(d.Nodes), rng: r.rng}
+		r.clients[i] = sdkClient{m: m, tcp: d.TCP, order: r.rng.Perm(d.Nodes), rng: r.rng}
 	}
-	for from := range endpoint(w.network.size) {
-		for to := range endpoint(w.network.size) {
+	for from := range endpoint(w.network.Size) {
+		for to := range endpoint(w.network.Size) {
 			if a, b := r.zoneOf(from), r.zoneOf(to); a != b || a == noZone {
-				w.network.setWay(from, to, (d.RTT-d.nearRTT())/2)
+				w.network.SetWay(from, to, (d.RTT-d.nearRTT())/2)
 			}
 		}
 	}
@@ -107,6 +107,14 @@ func (r *slaRun) zoneOf(at endpoint) int {
 	return noZone
 }
 
+// The study restarts processes and judges liveness itself.
+func (r *slaRun) begin()                {}
+func (r *slaRun) finish()               {}
+func (r *slaRun) healthChanged()        {}
+func (r *slaRun) replicaEnded(*replica) {}
+
+func (r *slaRun) memberEnded(m *member) { r.clients[m.index].reset() }
+
 func (r *slaRun) configureReplica(c *log.Config) { c.MaxElectionWindow = r.MaxElectionWindow }
 
 func (r *slaRun) configureMember(c *lease.MemberConfig) {
@@ -116,14 +124,14 @@ func (r *slaRun) configureMember(c *lease.MemberConfig) {
 // gained makes a new leader act at once.
 func (r *slaRun) gained(m *member, t core.Token) {
 	if had := r.leaders[t.Scope]; t.Fence > had.fence {
-		r.lost(had.member, core.Token{Scope: t.Scope, Fence: had.fence}) // if it has not noticed that yet
+		r.lost(had.member, core.Token{Scope: t.Scope, Fence: had.fence}, "") // if it has not noticed that yet
 		r.leaders[t.Scope] = slaLeader{m, t.Fence}
 	}
 	m.app.send(effect{scope: t.Scope, fence: t.Fence})
 }
 
 // lost counts a leader that the current fault deposed without hitting it. Its scope becomes part of the gap.
-func (r *slaRun) lost(m *member, t core.Token) {
+func (r *slaRun) lost(m *member, t core.Token, _ string) {
 	if _, known := r.waiting[t.Scope]; r.waiting != nil && !known && r.leaders[t.Scope] == (slaLeader{m, t.Fence}) {
 		r.deposed++
 		r.waiting[t.Scope] = t.Fence
@@ -134,17 +142,17 @@ func (r *slaRun) effectAccepted(e effect) {
 	r.accepted[e.scope] = e.fence
 	if lost, known := r.waiting[e.scope]; known && e.fence > lost {
 		delete(r.waiting, e.scope)
-		r.endedAt = r.w.now
+		r.endedAt = r.w.Now
 	}
 }
 
 // await runs the world until a condition holds, and reports whether it did in time.
 func (r *slaRun) await(holds func() bool) bool {
-	for end := r.w.now + int64(r.Patience()); !r.w.over && r.w.now < end; {
+	for end := r.w.Now + int64(r.Patience()); !r.w.Over && r.w.Now < end; {
 		if holds() {
 			return true
 		}
-		r.w.playTo(r.w.now + int64(slaPoll))
+		r.w.RunTo(r.w.Now + int64(slaPoll))
 	}
 	return false
 }
@@ -153,7 +161,7 @@ func (r *slaRun) await(holds func() bool) bool {
 // after an instant.
 func (r *slaRun) renewedSince(at int64) bool {
 	return !slices.ContainsFunc(r.w.members, func(m *member) bool {
-		return !r.victims[m] && (!m.up || m.core.Until(m.now()) <= m.clock.At(at).Add(r.ClockDrift.Shrink(m.ttl)))
+		return !r.victims[m] && (!m.Up || m.core.Until(m.now()) <= m.Clock.At(at).Add(r.ClockDrift.Shrink(m.ttl)))
 	})
 }
 
@@ -165,8 +173,8 @@ func (r *slaRun) settle() bool {
 		if !r.await(healthy) {
 			return false
 		}
-		r.w.playTo(r.w.now + r.rng.Int64N(int64(core.KeepaliveInterval(r.LeaseDuration))) + r.rng.Int64N(int64(r.HeartbeatInterval)))
-		if !r.w.over && healthy() {
+		r.w.RunTo(r.w.Now + r.rng.Int64N(int64(core.KeepaliveInterval(r.LeaseDuration))) + r.rng.Int64N(int64(r.HeartbeatInterval)))
+		if !r.w.Over && healthy() {
 			return true
 		}
 	}
@@ -176,7 +184,7 @@ func (r *slaRun) settle() bool {
 func (r *slaRun) nodesReady() bool {
 	registrar := r.w.nemesis.registrar()
 	return registrar.status.TermOpen && !slices.ContainsFunc(r.w.replicas, func(o *replica) bool {
-		return !o.up || !o.status.Ready || o.status.RaftTerm != registrar.status.RaftTerm
+		return !o.Up || !o.status.Ready || o.status.RaftTerm != registrar.status.RaftTerm
 	})
 }
 
@@ -192,7 +200,7 @@ func (r *slaRun) allLed() bool {
 // inject injects one fault and returns its gap. The fault lasts until every scope has a working leader again and all
 // other members have renewed their leases despite it. It is then repaired.
 func (r *slaRun) inject(c *slaCause) (gap time.Duration, ended bool) {
-	began := r.w.now
+	began := r.w.Now
 	r.changedAt = began
 	r.victims, r.waiting = map[*member]bool{}, map[string]uint64{}
 	r.w.tracef("", "fault: %s", c.Name)
@@ -217,7 +225,7 @@ func (r *slaRun) inject(c *slaCause) (gap time.Duration, ended bool) {
 }
 
 // partEnded is called when a part of the fault has ended by itself.
-func (r *slaRun) partEnded() { r.busy, r.changedAt = r.busy-1, r.w.now }
+func (r *slaRun) partEnded() { r.busy, r.changedAt = r.busy-1, r.w.Now }
 
 func (r *slaRun) anyScope() string { return r.w.scenario.scopeName(r.rng.IntN(r.Scopes)) }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	corestore "github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/sim/check"
+	"github.com/omnirelay/leadership/sim/internal/kernel"
 )
 
 // store is the external store that holds the log: two machines, one of which is the primary.
@@ -116,14 +117,14 @@ func (v *storeServer) lead() *corestore.Lead {
 func (v *storeServer) arrive(c *serverCall) {
 	if !v.up {
 		if v.s.rng.IntN(2) == 0 {
-			v.s.w.network.call(v.at, c.from.at, func() { c.from.storeFailed(c, "connection refused") })
+			v.s.w.network.Call(v.at, c.from.at, func() { c.from.storeFailed(c, "connection refused") })
 		}
 		return
 	}
 	life, took := v.life, v.s.serveTime()
 	before := time.Duration(v.s.rng.Int64N(int64(took) + 1))
 	c.rest = took - before
-	v.s.w.after(before, func() { v.execute(c, life) })
+	v.s.w.After(before, func() { v.execute(c, life) })
 }
 
 func (s *store) serveTime() time.Duration {
@@ -136,8 +137,8 @@ func (v *storeServer) execute(c *serverCall, life int) {
 	switch w := v.s.w; {
 	case !v.up || v.life != life:
 		return
-	case w.now < v.until:
-		w.at(v.until, func() { v.execute(c, life) })
+	case w.Now < v.until:
+		w.At(v.until, func() { v.execute(c, life) })
 		return
 	}
 	v.perform(c)
@@ -149,16 +150,16 @@ func (v *storeServer) perform(c *serverCall) {
 	reply := c.client.Do(&steps{storeServer: v, beat: c.call.Confirm != nil}, c.call)
 	s.leaveOut(reply)
 	s.noteCall(v, c, reply)
-	if s.w.network.chanceOf(s.rng, s.loseReply) {
+	if kernel.Chance(s.rng, s.loseReply) {
 		return
 	}
 	life, rest := v.life, c.rest+c.from.client.lag/2
 	if c.call.Fetch != nil {
 		rest += c.from.client.lag / 2
 	}
-	s.w.after(rest, func() {
+	s.w.After(rest, func() {
 		if v.life == life {
-			s.w.network.call(v.at, c.from.at, func() { c.from.storeAnswered(c, reply) })
+			s.w.network.Call(v.at, c.from.at, func() { c.from.storeAnswered(c, reply) })
 		}
 	})
 }
@@ -172,7 +173,7 @@ type steps struct {
 }
 
 func (v *steps) Change(c *corestore.Change) (uint64, error) {
-	if v.changes++; v.changes > 1 && v.s.w.network.chanceOf(v.s.rng, v.s.loseCalls) {
+	if v.changes++; v.changes > 1 && kernel.Chance(v.s.rng, v.s.loseCalls) {
 		return 0, errors.New("the connection broke")
 	}
 	if !v.beat {
@@ -183,7 +184,7 @@ func (v *steps) Change(c *corestore.Change) (uint64, error) {
 
 // leaveOut breaks the contract on purpose: it removes an entry from the answer to a fetch.
 func (s *store) leaveOut(reply *corestore.Reply) {
-	if n := len(reply.Entries); n > 2 && s.w.network.chanceOf(s.rng, s.skip) {
+	if n := len(reply.Entries); n > 2 && kernel.Chance(s.rng, s.skip) {
 		i := 1 + s.rng.IntN(n-2)
 		reply.Entries = slices.Delete(slices.Clone(reply.Entries), i, i+1)
 	}
@@ -201,24 +202,24 @@ func (v *storeServer) remember() {
 func (s *store) noteCall(v *storeServer, c *serverCall, reply *corestore.Reply) {
 	w := s.w
 	w.stats.StoreCalls++
-	w.digest.words(uint64(w.now), uint64(c.from.id), c.call.ID, uint64(reply.Status), reply.Lead.GetTerm(), reply.Lead.GetLast(), reply.Lead.GetBeat())
-	w.digest.bytes(reply.Lead.GetChain())
+	w.Digest.Words(uint64(w.Now), uint64(c.from.id), c.call.ID, uint64(reply.Status), reply.Lead.GetTerm(), reply.Lead.GetLast(), reply.Lead.GetBeat())
+	w.Digest.Bytes(reply.Lead.GetChain())
 	switch {
 	case c.call.Append != nil:
-		w.tracef(c.from.name, "append at %+v on %s: %s %s", c.call.Append.Guard, v.Identity, statusName(reply.Status), reply.Text)
+		w.tracef(c.from.Name, "append at %+v on %s: %s %s", c.call.Append.Guard, v.Identity, statusName(reply.Status), reply.Text)
 		if reply.Status == corestore.OK {
 			s.lossy = s.lossy || v != s.main()
 			for _, e := range c.call.Append.Entries {
-				w.checks.linearizable.Proposed(w.now, e.Index, e.Term)
+				w.checks.linearizable.Proposed(w.Now, e.Index, e.Term)
 			}
 		}
 	case c.call.Attest != nil:
-		w.tracef(c.from.name, "attests %s: %s %s", c.call.Attest.Identity, statusName(reply.Status), reply.Text)
+		w.tracef(c.from.Name, "attests %s: %s %s", c.call.Attest.Identity, statusName(reply.Status), reply.Text)
 	case c.call.Close != nil:
-		w.tracef(c.from.name, "closes the log on %s: %s: %s %s", v.Identity, c.call.Close.Reason, statusName(reply.Status), reply.Text)
+		w.tracef(c.from.Name, "closes the log on %s: %s: %s %s", v.Identity, c.call.Close.Reason, statusName(reply.Status), reply.Text)
 		// On a superseded server, acknowledged entries are indeed missing.
 		if reply.Status == corestore.OK && !s.lossy && v == s.main() {
-			w.checks.violated(check.Violation{Property: check.NoPanicProperty, At: w.now, Text: c.from.name + " closed a log that lost nothing: " + c.call.Close.Reason})
+			w.checks.violated(check.Violation{Property: check.NoPanicProperty, At: w.Now, Text: c.from.Name + " closed a log that lost nothing: " + c.call.Close.Reason})
 		}
 	case c.call.Publish != nil && reply.Status == corestore.OK && v == s.main():
 		s.published(c.call.Publish)
@@ -232,10 +233,10 @@ func (s *store) published(p *corestore.Publish) {
 		if n := len(s.trail); n > 0 {
 			last = s.trail[n-1]
 		}
-		s.w.checks.stored(s.w.now, 0, last, r)
+		s.w.checks.stored(s.w.Now, 0, last, r)
 		s.trail = append(s.trail, r)
 	}
-	s.w.checks.durable.Trail(s.w.now, 0, uint64(len(s.trail)), p.Records[len(p.Records)-1].Revision-1)
+	s.w.checks.durable.Trail(s.w.Now, 0, uint64(len(s.trail)), p.Records[len(p.Records)-1].Revision-1)
 }
 
 func statusName(s corestore.Status) string {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/omnirelay/leadership/core/log"
 	corestore "github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/sim/internal/kernel"
 )
 
 // storeClient is a replica's side of its calls on the external store. In reality a host and
@@ -43,12 +44,12 @@ func (r *replica) call(c *corestore.Call) {
 			r.client.tail.add(e)
 		}
 	}
-	sent := serverCall{call: c, from: r, client: r.client.Client, life: r.incarnation}
+	sent := serverCall{call: c, from: r, client: r.client.Client, life: r.Incarnation}
 	r.client.pending[c.ID] = true
-	r.w.after(c.Timeout+time.Duration(r.rng.Int64N(int64(ms))), func() { r.storeFailed(&sent, "no answer in time") })
+	r.w.After(c.Timeout+time.Duration(r.Rand.Int64N(int64(ms))), func() { r.storeFailed(&sent, "no answer in time") })
 	s := r.w.store
 	v := s.server(r)
-	if r.w.network.chanceOf(s.rng, s.loseCalls) {
+	if kernel.Chance(s.rng, s.loseCalls) {
 		return
 	}
 	send := func() { r.sendCall(v, &sent) }
@@ -56,7 +57,7 @@ func (r *replica) call(c *corestore.Call) {
 		return
 	}
 	send()
-	if r.w.network.chanceOf(s.rng, s.repeat) {
+	if kernel.Chance(s.rng, s.repeat) {
 		send()
 	}
 }
@@ -64,14 +65,14 @@ func (r *replica) call(c *corestore.Call) {
 // sendCall sends a call to a server.
 func (r *replica) sendCall(v *storeServer, c *serverCall) {
 	again := *c
-	if !r.w.network.call(r.at, v.at, func() { v.arrive(&again) }) && v.s.rng.IntN(4) == 0 {
-		r.w.after(ms, func() { r.storeFailed(c, "no route to host") })
+	if !r.w.network.Call(r.at, v.at, func() { v.arrive(&again) }) && v.s.rng.IntN(4) == 0 {
+		r.w.After(ms, func() { r.storeFailed(c, "no route to host") })
 	}
 }
 
 // storeAnswered passes an answer to the process that made the call.
 func (r *replica) storeAnswered(c *serverCall, reply *corestore.Reply) {
-	if r.up && r.incarnation == c.life && r.client.pending[c.call.ID] {
+	if r.Up && r.Incarnation == c.life && r.client.pending[c.call.ID] {
 		delete(r.client.pending, c.call.ID)
 		r.receive(log.Input{Store: reply})
 	}

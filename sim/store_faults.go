@@ -10,7 +10,7 @@ import (
 // continues.
 func (s *store) pause(d time.Duration) {
 	v := s.main()
-	v.until = max(v.until, s.w.now+int64(d))
+	v.until = max(v.until, s.w.Now+int64(d))
 }
 
 // crash stops the primary. It restarts after a while with everything that it acknowledged.
@@ -21,7 +21,7 @@ func (s *store) crash(down time.Duration) {
 	}
 	v.end()
 	s.w.stats.StoreRestarts++
-	s.w.after(down, func() {
+	s.w.After(down, func() {
 		v.up = true
 		if !s.w.scenario.Store.KeepsIdentity {
 			v.Identity = s.newIdentity()
@@ -35,7 +35,7 @@ func (s *store) crash(down time.Duration) {
 // end ends a server's process.
 func (v *storeServer) end() {
 	v.up, v.until = false, 0
-	v.s.aloneAt = v.s.w.now
+	v.s.aloneAt = v.s.w.Now
 	v.life++
 }
 
@@ -73,12 +73,12 @@ func (s *store) failOver(missing int, outlives time.Duration) {
 func (s *store) strand(old *storeServer, outlives time.Duration) {
 	for _, r := range s.w.replicas {
 		r.client.toOldStore = s.rng.IntN(2) == 0
-		s.w.after(time.Duration(s.rng.Int64N(int64(outlives))), func() { r.client.toOldStore = false })
+		s.w.After(time.Duration(s.rng.Int64N(int64(outlives))), func() { r.client.toOldStore = false })
 	}
 	flaps := s.rng.IntN(2)
 	s.flapping += flaps
 	life := old.life
-	s.w.after(outlives, func() {
+	s.w.After(outlives, func() {
 		s.flapping -= flaps
 		if old.life == life {
 			old.end()

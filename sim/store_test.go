@@ -17,7 +17,7 @@ func benchStore(t *testing.T) (*World, *replica) {
 	t.Helper()
 	w := newWorld(Options{Seed: 1, Scenario: named(t, "steady"), Log: LogCAS})
 	for _, r := range w.replicas {
-		r.up = true
+		r.Up = true
 		r.client.restart()
 	}
 	return w, w.replicas[0]
@@ -25,13 +25,7 @@ func benchStore(t *testing.T) (*World, *replica) {
 
 // pass runs the world for d.
 func pass(w *World, d time.Duration) {
-	end := w.now + int64(d)
-	for len(w.events) > 0 && w.events[0].at <= end {
-		e := w.events.pop()
-		w.now = e.at
-		e.run()
-	}
-	w.now = end
+	w.RunTo(w.Now + int64(d))
 }
 
 // appendCall returns the append that follows the log on the primary.

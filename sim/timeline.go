@@ -55,7 +55,7 @@ type openSpan struct {
 func newTimelineRecorder(w *World, scope string, length time.Duration) *timelineRecorder {
 	t := &timelineRecorder{w: w, scope: scope, open: map[openSpan]int{}}
 	for _, r := range w.replicas {
-		t.lanes = append(t.lanes, Lane{Name: r.name})
+		t.lanes = append(t.lanes, Lane{Name: r.Name})
 	}
 	for _, m := range w.members {
 		t.lanes = append(t.lanes, Lane{Name: m.member})
@@ -64,9 +64,9 @@ func newTimelineRecorder(w *World, scope string, length time.Duration) *timeline
 	var tick func()
 	tick = func() {
 		t.sample()
-		w.after(every, tick)
+		w.After(every, tick)
 	}
-	w.after(every, tick)
+	w.After(every, tick)
 	return t
 }
 
@@ -75,16 +75,16 @@ func (t *timelineRecorder) sample() {
 	for i, r := range w.replicas {
 		t.set(i, SpanFault, t.faultOf(&r.process, r.at, r.slow, !r.idle))
 		label := ""
-		if r.up && r.status.IsRegistrar {
+		if r.Up && r.status.IsRegistrar {
 			label = fmt.Sprint("term ", r.status.RaftTerm)
 		}
 		t.set(i, SpanRegistrar, label)
 	}
 	for i, m := range w.members {
 		lane := len(w.replicas) + i
-		t.set(lane, SpanFault, t.faultOf(&m.process, m.at, m.slow, m.incarnation > 0))
+		t.set(lane, SpanFault, t.faultOf(&m.process, m.at, m.slow, m.Incarnation > 0))
 		session, fence := "", ""
-		if m.up && m.core != nil && m.core.Leads(m.now()) {
+		if m.Up && m.core != nil && m.core.Leads(m.now()) {
 			session = fmt.Sprint("session ", m.core.Session())
 		}
 		if token, ok := m.believes(t.scope); ok {
@@ -100,9 +100,9 @@ func (t *timelineRecorder) faultOf(p *process, at endpoint, slow int, started bo
 	switch {
 	case !started:
 		return ""
-	case !p.up:
+	case !p.Up:
 		return "down"
-	case p.paused:
+	case p.Paused:
 		return "paused"
 	case slow > 0:
 		return "slow"
@@ -112,7 +112,7 @@ func (t *timelineRecorder) faultOf(p *process, at endpoint, slow int, started bo
 		if r.at != at {
 			others++
 		}
-		if !t.w.network.open(at, r.at) {
+		if !t.w.network.Open(at, r.at) {
 			cut++
 		}
 	}
@@ -127,7 +127,7 @@ func (t *timelineRecorder) faultOf(p *process, at endpoint, slow int, started bo
 
 // set extends the open span of a kind to the present, and starts another if the label has changed.
 func (t *timelineRecorder) set(lane int, kind SpanKind, label string) {
-	key, now, spans := openSpan{lane, kind}, time.Duration(t.w.now), &t.lanes[lane].Spans
+	key, now, spans := openSpan{lane, kind}, time.Duration(t.w.Now), &t.lanes[lane].Spans
 	if i, open := t.open[key]; open {
 		if (*spans)[i].Label == label {
 			(*spans)[i].To = now
@@ -147,10 +147,10 @@ func (t *timelineRecorder) injected(fault string, d time.Duration) {
 	if i < 0 {
 		i, t.lanes = len(t.lanes), append(t.lanes, Lane{Name: fault})
 	}
-	now := time.Duration(t.w.now)
+	now := time.Duration(t.w.Now)
 	t.lanes[i].Spans = append(t.lanes[i].Spans, Span{Kind: SpanFault, From: now, To: now + d})
 }
 
 func (t *timelineRecorder) result() Timeline {
-	return Timeline{End: time.Duration(t.w.now), Lanes: t.lanes}
+	return Timeline{End: time.Duration(t.w.Now), Lanes: t.lanes}
 }

@@ -10,11 +10,11 @@ import (
 
 // traceToReplica traces a member's message. The verb says what happens to it, "sent" or "delivered".
 func (c *conn) traceToReplica(verb string, m core.MemberMessage) {
-	t, now := c.w.trace, c.w.now
+	t, now := c.w.trace, c.w.Now
 	if t == nil {
 		return
 	}
-	route := c.member.processName() + " -> " + c.replica.name + " " + verb
+	route := c.member.processName() + " -> " + c.replica.Name + " " + verb
 	if k := m.Keepalive; k != nil {
 		t.addRenewal(now, k.Session, fmt.Sprintf("%s: keepalive %d of session %d", route, k.Number, k.Session))
 	}
@@ -25,11 +25,11 @@ func (c *conn) traceToReplica(verb string, m core.MemberMessage) {
 
 // traceToMember traces a replica's message to a member.
 func (c *conn) traceToMember(verb string, m core.ReplicaMessage) {
-	t, now := c.w.trace, c.w.now
+	t, now := c.w.trace, c.w.Now
 	if t == nil {
 		return
 	}
-	route := c.replica.name + " -> " + c.member.processName() + " " + verb
+	route := c.replica.Name + " -> " + c.member.processName() + " " + verb
 	if a := m.Ack; a != nil {
 		t.addRenewal(now, a.Session, fmt.Sprintf("%s: acknowledgement of keepalive %d of session %d", route, a.Number, a.Session))
 	}
@@ -50,7 +50,7 @@ func (w *World) traceDelivery(m *log.Message) {
 	text := "control message"
 	switch {
 	case m.Keepalive != nil:
-		w.trace.addRenewal(w.now, m.Keepalive.Session, fmt.Sprintf("%skeepalive %d of session %d", route, m.Keepalive.Number, m.Keepalive.Session))
+		w.trace.addRenewal(w.Now, m.Keepalive.Session, fmt.Sprintf("%skeepalive %d of session %d", route, m.Keepalive.Number, m.Keepalive.Session))
 		return
 	case m.Ack != nil:
 		text = fmt.Sprintf("acknowledgement of keepalive %d of session %d", m.Ack.Number, m.Ack.Session)
@@ -64,7 +64,7 @@ func (w *World) traceDelivery(m *log.Message) {
 	case m.Written != nil:
 		text = fmt.Sprintf("the store holds entry %d", m.Written.Last)
 	}
-	w.trace.write(w.now, "", route+text)
+	w.trace.write(w.Now, "", route+text)
 }
 
 func describeCommand(c *logpb.Command) string {

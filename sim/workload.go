@@ -69,7 +69,7 @@ func (l *workload) every(interval time.Duration, act func()) {
 	if interval <= 0 {
 		return
 	}
-	l.w.after(spread(l.rng, interval), func() {
+	l.w.After(spread(l.rng, interval), func() {
 		if !l.w.nemesis.over {
 			act()
 			l.every(interval, act)
@@ -134,9 +134,9 @@ func (l *workload) setUpRefused(c *logpb.Command, r *core.Result) {
 		}
 		return
 	}
-	l.w.checks.violated(check.Violation{Property: check.HarnessProperty, At: l.w.now,
+	l.w.checks.violated(check.Violation{Property: check.HarnessProperty, At: l.w.Now,
 		Text: fmt.Sprintf("the registry refused to declare the scenario's scopes (%s): %s", r.Code, r.Message)})
-	l.w.over = true
+	l.w.Over = true
 }
 
 func (l *workload) transfer() {
@@ -206,15 +206,15 @@ func (l *workload) submit(c *logpb.Command, after time.Duration) *request {
 	c.RequestId = fmt.Sprintf("op-%d", l.next)
 	c.CorrelationId, c.Actor = c.RequestId, "operator"
 	r := &request{command: c}
-	l.w.after(after, func() {
+	l.w.After(after, func() {
 		c.Base = l.w.checks.reference.revision
-		r.sentAt = l.w.now
+		r.sentAt = l.w.Now
 		l.try(r)
 		if l.rng.IntN(10) == 0 { // an impatient client sends it twice at once
 			l.send(r)
 		}
 		if l.rng.IntN(10) == 0 { // a client that lost the answer sends it again much later
-			l.w.after(spread(l.rng, 10*sec), func() { l.send(r) })
+			l.w.After(spread(l.rng, 10*sec), func() { l.send(r) })
 		}
 	})
 	return r
@@ -226,14 +226,14 @@ func (l *workload) try(r *request) {
 	}
 	r.tries++
 	l.send(r)
-	l.w.after(spread(l.rng, 2*sec), func() { l.try(r) })
+	l.w.After(spread(l.rng, 2*sec), func() { l.try(r) })
 }
 
 // send sends the command to a random replica, if that is up.
 func (l *workload) send(r *request) {
 	running := l.w.running()
 	to := running[l.rng.IntN(len(running))]
-	if !to.up {
+	if !to.Up {
 		return
 	}
 	l.tags++
@@ -248,9 +248,9 @@ func (l *workload) answered(from *replica, d *corereplica.RequestDone) {
 		return
 	}
 	delete(l.waiting, d.Tag)
-	l.w.digest.words(uint64(l.w.now), d.Tag, d.Result.Revision)
-	l.w.checks.answered(l.w.now, r.command.RequestId, d.Result)
-	l.w.tracef(aboutRequests, "%s answers %s: %q %s", from.name, r.command.RequestId, d.Result.Code, d.Result.Message)
+	l.w.Digest.Words(uint64(l.w.Now), d.Tag, d.Result.Revision)
+	l.w.checks.answered(l.w.Now, r.command.RequestId, d.Result)
+	l.w.tracef(aboutRequests, "%s answers %s: %q %s", from.Name, r.command.RequestId, d.Result.Code, d.Result.Message)
 	if d.Result.Code != "" {
 		l.w.probe("operator refused " + d.Result.Code)
 	}
@@ -263,7 +263,7 @@ func (l *workload) answered(from *replica, d *corereplica.RequestDone) {
 	}
 	if !r.done {
 		r.done = true
-		l.w.checks.linearizable.Answered(r.sentAt, l.w.now, r.command, d.Result)
+		l.w.checks.linearizable.Answered(r.sentAt, l.w.Now, r.command, d.Result)
 		if r.then != nil {
 			r.then(d.Result)
 		}
@@ -276,11 +276,11 @@ func (l *workload) answered(from *replica, d *corereplica.RequestDone) {
 func (l *workload) read() {
 	running := l.w.running()
 	to := running[l.rng.IntN(len(running))]
-	if !to.up {
+	if !to.Up {
 		return
 	}
 	l.tags++
-	l.reads[l.tags] = &read{scope: l.anyScope(), askedAt: l.w.now, replica: to, life: to.incarnation}
+	l.reads[l.tags] = &read{scope: l.anyScope(), askedAt: l.w.Now, replica: to, life: to.Incarnation}
 	to.receive(log.Input{Read: &log.ReadInput{Tag: l.tags}})
 }
 
@@ -300,8 +300,8 @@ func (l *workload) readDone(from *replica, d *corereplica.ReadDone) {
 	g := from.core.Registry()
 	found := viewOf(g, r.scope)
 	l.w.stats.Reads++
-	l.w.tracef(r.scope, "a client that asked %s at %v reads %s: %+v at revision %d", from.name, time.Duration(r.askedAt), r.scope, found, g.Revision())
-	l.w.checks.linearizable.Read(r.askedAt, l.w.now, from.name, r.scope, found, g.Revision())
+	l.w.tracef(r.scope, "a client that asked %s at %v reads %s: %+v at revision %d", from.Name, time.Duration(r.askedAt), r.scope, found, g.Revision())
+	l.w.checks.linearizable.Read(r.askedAt, l.w.Now, from.Name, r.scope, found, g.Revision())
 }
 
 // viewOf returns what a reader finds of a scope.
@@ -312,4 +312,16 @@ func viewOf(g *registry.Registry, scope string) check.ScopeView {
 		v.Ask, v.Final = s.Ask.CorrelationID, s.Ask.Final
 	}
 	return v
+}
+
+// elected makes a member now and then give a scope up before its replica told it of the
+// election, as a member may that heard of it elsewhere.
+func (l *workload) elected(t core.Token) {
+	w := l.w
+	if w.nemesis.over || l.rng.IntN(25) > 0 {
+		return
+	}
+	if m := w.memberWith(t.Session); m != nil {
+		m.act(func(core.Time) { m.app.giveUp(t) })
+	}
 }

@@ -44,7 +44,7 @@ func (s *subscriber) move() {
 	if s.rng.IntN(8) == 0 {
 		s.checks.Restart()
 	}
-	s.w.after(spread(s.rng, 3*sec), s.move)
+	s.w.After(spread(s.rng, 3*sec), s.move)
 }
 
 // turned reads what a turn of its replica added; one time in four it leaves that for later.
@@ -52,14 +52,14 @@ func (s *subscriber) turned(r *replica) {
 	if r != s.w.replicas[s.from] || s.rng.IntN(4) == 0 || s.w.lost(r.core.Registry().Revision()) {
 		return
 	}
-	if s.stream == nil || s.life != r.incarnation {
+	if s.stream == nil || s.life != r.Incarnation {
 		s.attach(r)
 	}
 	s.read(r, 1+s.rng.IntN(16))
 }
 
 func (s *subscriber) attach(r *replica) {
-	s.life, s.seen = r.incarnation, 0
+	s.life, s.seen = r.Incarnation, 0
 	var resume *core.Cursor
 	if s.checks.Whole() {
 		c := s.checks.Cursor()
@@ -74,11 +74,11 @@ func (s *subscriber) read(r *replica, limit int) {
 	g := r.core.Registry()
 	items := s.stream.Poll(g, limit)
 	for i := range items {
-		s.w.digest.words(uint64(items[i].Kind), items[i].Cursor.Revision, uint64(items[i].Cursor.Ordinal))
+		s.w.Digest.Words(uint64(items[i].Kind), items[i].Cursor.Revision, uint64(items[i].Cursor.Ordinal))
 		if items[i].Reason == core.ReasonResync {
 			s.w.probe("stream resynchronised")
 		}
-		s.checks.Item(s.w.now, items[i])
+		s.checks.Item(s.w.Now, items[i])
 	}
 	if len(items) < limit && (len(items) > 0 || s.seen != g.Revision()) {
 		s.compare(g)
@@ -92,9 +92,9 @@ func (s *subscriber) compare(g *registry.Registry) {
 		return
 	}
 	if s.seen == 0 {
-		s.checks.CaughtUp(s.w.now, g.Revision(), g.Tokens())
+		s.checks.CaughtUp(s.w.Now, g.Revision(), g.Tokens())
 	} else {
-		s.checks.CaughtUpAgain(s.w.now, g, s.stale)
+		s.checks.CaughtUpAgain(s.w.Now, g, s.stale)
 	}
 	s.seen, s.stale = g.Revision(), s.stale[:0]
 }
@@ -112,7 +112,7 @@ func (s *subscriber) finish() {
 	if r.core == nil || s.w.lost(r.core.Registry().Revision()) {
 		return
 	}
-	if s.stream == nil || s.life != r.incarnation {
+	if s.stream == nil || s.life != r.Incarnation {
 		s.attach(r)
 	}
 	s.seen = 0

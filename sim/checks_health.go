@@ -52,23 +52,9 @@ type term struct {
 }
 
 func (w *World) healthChanged() {
-	if w.now > 0 && !w.over && w.sla == nil {
-		w.failovers.observe()
-		w.measure()
+	if w.Now > 0 && !w.Over {
+		w.driver.healthChanged()
 	}
-}
-
-// sample checks the world at regular intervals. A run that measures an SLA judges liveness itself.
-func (w *World) sample() {
-	if w.sla != nil {
-		return
-	}
-	w.measure()
-	if w.health.suspects == nil && w.checks.sla != nil {
-		w.health.suspects = map[string]int64{}
-	}
-	w.checkLiveness()
-	w.after(sampleEvery, w.sample)
 }
 
 // measure updates since when each part is healthy.
@@ -145,9 +131,9 @@ func setOf(nodes []core.NodeID) (set uint) {
 }
 
 func (w *World) measureMajority(m *majority) {
-	m.since = since(m.since, w.now, w.majorityHealthy(m.set))
+	m.since = since(m.since, w.Now, w.majorityHealthy(m.set))
 	for i, reach := range w.health.reach {
-		m.members[i] = since(m.members[i], w.now, m.since != never && m.set&^reach == 0)
+		m.members[i] = since(m.members[i], w.Now, m.since != never && m.set&^reach == 0)
 	}
 }
 
@@ -163,18 +149,18 @@ func since(had, now int64, holds bool) int64 {
 }
 
 func (w *World) majorityHealthy(set uint) bool {
-	if w.network.storms > 0 || w.store != nil && !w.storeHealthy(set) || w.scenario.Spares > 0 && !w.decidesForAll(set) {
+	if w.network.Storms > 0 || w.store != nil && !w.storeHealthy(set) || w.scenario.Spares > 0 && !w.decidesForAll(set) {
 		return false
 	}
 	for i, a := range w.replicas {
 		if set&(1<<i) == 0 {
 			continue
 		}
-		if !a.up || a.paused || a.slow > 0 || a.crashAfter > 0 || a.disk.failNext || a.disk.wiped || a.missesSnapshot(set) {
+		if !a.Up || a.Paused || a.slow > 0 || a.CrashAfter > 0 || a.disk.failNext || a.disk.wiped || a.missesSnapshot(set) {
 			return false
 		}
 		for j, b := range w.replicas[:i] {
-			if set&(1<<j) != 0 && !w.network.open(a.at, b.at) {
+			if set&(1<<j) != 0 && !w.network.Open(a.at, b.at) {
 				return false
 			}
 		}
@@ -185,7 +171,7 @@ func (w *World) majorityHealthy(set uint) bool {
 // reachOf returns the set of replicas that a member can reach. It is empty if anything else in the world
 // keeps the member from leading.
 func (w *World) reachOf(m *member) (set uint) {
-	if !m.up || m.paused || m.slow > 0 || m.closing {
+	if !m.Up || m.Paused || m.slow > 0 || m.closing {
 		return 0
 	}
 	if most, live := w.scenario.Limits.Sessions, w.checks.reference.sessions; most > 0 && len(live) >= most && !live[m.session] {
@@ -196,26 +182,26 @@ func (w *World) reachOf(m *member) (set uint) {
 		return 0
 	}
 	for i, r := range w.replicas {
-		if w.network.open(m.at, r.at) {
+		if w.network.Open(m.at, r.at) {
 			set |= 1 << i
 		}
 	}
 	return set
 }
 
-func termOf(r *replica) term { return term{r.id, r.incarnation, r.status.RaftTerm} }
+func termOf(r *replica) term { return term{r.id, r.Incarnation, r.status.RaftTerm} }
 
 // checkHandOver checks whether a registrar is still in the term that it was asked to hand
 // over, although nothing prevented it.
 func (w *World) checkHandOver() {
 	h := &w.health
-	if h.leaving.replica == 0 || w.now-h.handedOver < int64(w.scenario.electionWindow()) {
+	if h.leaving.replica == 0 || w.Now-h.handedOver < int64(w.scenario.electionWindow()) {
 		return
 	}
 	r := w.replicas[h.leaving.replica-1]
 	alone := w.scenario.Spares > 0 && len(w.nodes.log.Voters) == 1
-	if !alone && r.up && r.status.IsRegistrar && termOf(r) == h.leaving && w.majoritySince(r.id) <= h.handedOver {
-		w.checks.stable.Kept(w.now, r.id, time.Duration(h.handedOver))
+	if !alone && r.Up && r.status.IsRegistrar && termOf(r) == h.leaving && w.majoritySince(r.id) <= h.handedOver {
+		w.checks.stable.Kept(w.Now, r.id, time.Duration(h.handedOver))
 	}
 	h.leaving = term{}
 }
@@ -237,7 +223,7 @@ func (w *World) measureTerm() {
 	if now == w.health.term {
 		return
 	}
-	w.health.term, w.health.registrarSince = now, w.now
+	w.health.term, w.health.registrarSince = now, w.Now
 	if w.checks.splitBrain != nil {
 		w.checks.splitBrain.Registrar()
 	}
@@ -245,9 +231,9 @@ func (w *World) measureTerm() {
 		return
 	}
 	if now.replica == 0 {
-		w.checks.bounded.TermEnded(w.now)
+		w.checks.bounded.TermEnded(w.Now)
 	} else {
-		w.checks.bounded.TermBegan(w.now)
+		w.checks.bounded.TermBegan(w.Now)
 	}
 }
 
@@ -256,16 +242,16 @@ func (w *World) measureTerm() {
 // election timeout, raft accepts no proposals (seed 5836).
 func (w *World) healthyTerm() term {
 	var best term
-	if w.now-w.health.handedOver < 2*int64(w.scenario.electionTimeout()) {
+	if w.Now-w.health.handedOver < 2*int64(w.scenario.electionTimeout()) {
 		return best
 	}
 	for i, r := range w.replicas {
-		if !r.up || !r.status.IsRegistrar || !r.status.TermOpen || r.status.RaftTerm <= best.term || w.nodes.leaves(r.id) {
+		if !r.Up || !r.status.IsRegistrar || !r.status.TermOpen || r.status.RaftTerm <= best.term || w.nodes.leaves(r.id) {
 			continue
 		}
 		for _, m := range w.health.majorities {
 			if m.since != never && m.set&(1<<i) != 0 {
-				best = term{r.id, r.incarnation, r.status.RaftTerm}
+				best = term{r.id, r.Incarnation, r.status.RaftTerm}
 			}
 		}
 	}
@@ -284,12 +270,12 @@ func (w *World) termOpened(r *replica) {
 			w.probe("command pending at a change of registrar")
 		}
 	}
-	well := had != 0 && w.majoritySince(had) < w.now-int64(w.scenario.electionWindow())
+	well := had != 0 && w.majoritySince(had) < w.Now-int64(w.scenario.electionWindow())
 	switch {
-	case !well || w.now-h.handedOver < int64(w.scenario.electionWindow()) || w.nodes.leaves(had):
-		h.troubled = w.now
+	case !well || w.Now-h.handedOver < int64(w.scenario.electionWindow()) || w.nodes.leaves(had):
+		h.troubled = w.Now
 	case w.checks.stable != nil && had != r.id: // over a store, a registrar may take the log over from itself
-		w.checks.stable.Taken(w.now, had, r.id)
+		w.checks.stable.Taken(w.Now, had, r.id)
 	}
 }
 
@@ -312,7 +298,7 @@ func (w *World) memberWellSince(m *member) int64 {
 
 // memberWith returns the running member that has the session; nil: none.
 func (w *World) memberWith(id core.SessionID) *member {
-	if m := w.checks.owners[id]; m != nil && m.up && m.session == id {
+	if m := w.checks.owners[id]; m != nil && m.Up && m.session == id {
 		return m
 	}
 	return nil

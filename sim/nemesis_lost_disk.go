@@ -23,7 +23,7 @@ func (n *nemesis) wipeVoter(time.Duration) {
 		return
 	}
 	n.crash(r)
-	n.w.tracef(r.name, "loses its disk")
+	n.w.tracef(r.Name, "loses its disk")
 	r.disk.wipe()
 }
 
@@ -39,9 +39,9 @@ func (w *World) haltedByLostLog(r *replica, err error) bool {
 		return false
 	}
 	r.gone = !r.disk.rolledBack // a rolled-back replica is restarted, and must stay halted
-	w.tracef(r.name, "finds that it lost its log")
+	w.tracef(r.Name, "finds that it lost its log")
 	if !r.disk.wiped && !r.disk.rolledBack {
-		w.checks.durable.Lost(w.now, r.id, err.Error())
+		w.checks.durable.Lost(w.Now, r.id, err.Error())
 	}
 	return true
 }

@@ -62,14 +62,14 @@ func (t *trap) intercept(n *nemesis, r *replica, m *log.Message) bool {
 // is due.
 func (t *trap) start(n *nemesis, r *replica, m *raftpb.Message) {
 	for _, member := range n.w.members {
-		if !member.up || member.session == 0 {
+		if !member.Up || member.session == 0 {
 			continue
 		}
 		if _, ok := decisionFor(m, logpb.KeeperDecision_KIND_CANCEL, member.session); ok {
 			*t = trap{stage: trapNote, registrar: r, session: member.session}
-			n.w.tracef(r.name, "the trap closes on session %d", t.session)
+			n.w.tracef(r.Name, "the trap closes on session %d", t.session)
 			n.pause(&member.process, core.NoteAfter(member.ttl)+time.Duration(10+n.rng.IntN(60))*ms)
-			n.w.after(n.w.scenario.TTL.D(), func() { t.end() })
+			n.w.After(n.w.scenario.TTL.D(), func() { t.end() })
 			return
 		}
 	}
@@ -78,7 +78,7 @@ func (t *trap) start(n *nemesis, r *replica, m *raftpb.Message) {
 func (t *trap) keepBack(n *nemesis, from *replica, m log.Message) {
 	to := t.registrar
 	t.held = append(t.held, func() {
-		n.w.network.send(from.at, to.at, func() { to.receive(log.Input{Message: &m}) })
+		n.w.network.Send(from.at, to.at, func() { to.receive(log.Input{Message: &m}) })
 	})
 }
 
@@ -87,15 +87,15 @@ func (t *trap) keepBack(n *nemesis, from *replica, m log.Message) {
 func (t *trap) lose(n *nemesis) {
 	t.stage = trapLost
 	registrar, session := t.registrar, t.session
-	n.w.tracef(registrar.name, "the trap: the second cancel is lost")
-	n.w.after(15*ms, t.release)
-	n.w.after(200*ms, func() {
+	n.w.tracef(registrar.Name, "the trap: the second cancel is lost")
+	n.w.After(15*ms, t.release)
+	n.w.After(200*ms, func() {
 		if n.over {
 			return
 		}
 		n.isolate(registrar, 2*sec)
 		for _, m := range n.w.members {
-			if m.up && m.session == session {
+			if m.Up && m.session == session {
 				n.cutLinks(n.linksOf(m), 3*sec)
 			}
 		}

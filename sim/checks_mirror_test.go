@@ -21,7 +21,7 @@ func playedRegistry(t *testing.T) (*registry.Registry, *mirror) {
 	}
 	w := newWorld(Options{Seed: 1, Scenario: s})
 	var g *registry.Registry
-	w.at(int64(s.Duration), func() { g = w.replicas[0].core.Registry() })
+	w.At(int64(s.Duration), func() { g = w.replicas[0].core.Registry() })
 	if r := w.play(); len(r.Violations) > 0 {
 		t.Fatal(r.Violations)
 	}

@@ -32,7 +32,7 @@ func witnessedExits() Scenario {
 // repeat its report for up to d, by when the member has usually restarted.
 func (n *nemesis) strikeWitnessed(d time.Duration) {
 	m := n.anyMember()
-	if !m.up {
+	if !m.Up {
 		return
 	}
 	if n.rng.IntN(3) == 0 {
@@ -41,7 +41,7 @@ func (n *nemesis) strikeWitnessed(d time.Duration) {
 	} else {
 		n.w.stats.MemberCrashes++
 		n.w.tracef(m.member, "%s crashes", m.processName())
-		m.kill()
+		m.Kill()
 	}
 	lag := time.Duration(0)
 	if n.rng.IntN(3) == 0 {
@@ -58,15 +58,15 @@ const reportRoundTrips = 2
 
 // witness looks at a member's process now. If that has exited, it reports to a replica after a lag.
 func (w *World) witness(m *member, to *replica, lag time.Duration) {
-	if m.up {
+	if m.Up {
 		return
 	}
 	key, name := m.exitKey(), m.processName()
 	w.checks.causes.exited[m.session] = true
-	w.after(lag+2*reportRoundTrips*w.network.delay(m.at, to.at), func() {
-		w.network.send(m.at, to.at, func() {
-			if to.up && to.core != nil {
-				w.tracef(m.member, "the witness tells %s that %s has exited", to.name, name)
+	w.After(lag+2*reportRoundTrips*w.network.Delay(m.at, to.at), func() {
+		w.network.Send(m.at, to.at, func() {
+			if to.Up && to.core != nil {
+				w.tracef(m.member, "the witness tells %s that %s has exited", to.Name, name)
 				w.endWitnessed(to, key)
 			}
 		})

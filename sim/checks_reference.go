@@ -69,12 +69,12 @@ func (w *World) observe(r *replica) {
 	r.checkApplied(applied)
 	for i := max(r.observed+1, w.relocatedAt); i <= applied; i++ {
 		if e := r.entry(i); e != nil {
-			w.checks.agreement.Applied(w.now, r.id, e)
+			w.checks.agreement.Applied(w.Now, r.id, e)
 		}
 	}
-	if w.sla == nil {
+	if !w.checks.light {
 		w.checkState(r, g)
-	} else if revision > w.checks.reference.revision { // a measurement compares the replicas' entries and records only
+	} else if revision > w.checks.reference.revision {
 		diff := w.checks.mirrors[r.id-1].follow(g, nil)
 		w.advance(r, g, &diff)
 	}
@@ -85,8 +85,8 @@ func (w *World) observe(r *replica) {
 // checkState checks what has changed in a replica's registry.
 func (w *World) checkState(r *replica, g *registry.Registry) {
 	diff, hash := w.checks.mirrors[r.id-1].update(g)
-	w.digest.bytes(hash[:16])
-	w.checks.agreement.State(w.now, r.id, g.Revision(), hash)
+	w.Digest.Bytes(hash[:16])
+	w.checks.agreement.State(w.Now, r.id, g.Revision(), hash)
 	if g.Revision() > w.checks.reference.revision {
 		w.advance(r, g, &diff)
 	}
@@ -118,7 +118,7 @@ func (w *World) checkLive(r *replica, g *registry.Registry, diff *difference) {
 			}
 		}
 	}
-	w.checks.liveOnly.Registry(w.now, r.id, g.Revision(), leaders, live)
+	w.checks.liveOnly.Registry(w.Now, r.id, g.Revision(), leaders, live)
 }
 
 // advance moves the reference to a revision that r is the first to reach.
@@ -182,11 +182,11 @@ func (r *reference) affected(g *registry.Registry, diff *difference, commands []
 // checkLimits checks that the registry keeps its configured limits.
 func (w *World) checkLimits(g *registry.Registry, sessions int) {
 	if n := g.LiveSessions(greedyID); n > greedySessions {
-		w.checks.violated(check.Violation{Property: check.LimitsProperty, At: w.now, Text: fmt.Sprintf("member %s has %d sessions; its quota is %d", greedyID, n, greedySessions)})
+		w.checks.violated(check.Violation{Property: check.LimitsProperty, At: w.Now, Text: fmt.Sprintf("member %s has %d sessions; its quota is %d", greedyID, n, greedySessions)})
 	}
 	l := w.scenario.Limits
 	if sessions > cmp.Or(l.Sessions, core.MaxSessions) || len(w.checks.reference.names) > cmp.Or(l.Scopes, core.MaxScopes) || g.History().Len() > cmp.Or(l.History, core.MaxHistory) {
-		w.checks.violated(check.Violation{Property: check.LimitsProperty, At: w.now,
+		w.checks.violated(check.Violation{Property: check.LimitsProperty, At: w.Now,
 			Text: fmt.Sprintf("the registry holds %d sessions, %d scopes and %d records; its limits are %+v", sessions, len(w.checks.reference.names), g.History().Len(), l)})
 	}
 }
@@ -207,7 +207,7 @@ func (w *World) endSessions(before uint64, g *registry.Registry, sessions []regi
 	}
 	if ended {
 		given := w.sessionsGivenUp(before+1, g.Revision())
-		for _, id := range sortedSessions(ref.sessions) {
+		for _, id := range slices.Sorted(maps.Keys(ref.sessions)) {
 			if !live[id] {
 				w.sessionEnded(id, g.Revision(), given[id])
 			}
@@ -218,10 +218,10 @@ func (w *World) endSessions(before uint64, g *registry.Registry, sessions []regi
 
 func (w *World) sessionOpened(s *registry.SessionStatus) {
 	w.tracef(s.MemberID, "session %d of %s is open", s.ID, s.MemberID)
-	w.checks.heardAt[s.ID] = w.now
+	w.checks.heardAt[s.ID] = w.Now
 	w.checks.reference.ttls[s.ID] = s.TTL
 	if w.checks.bounded != nil {
-		w.checks.bounded.Opened(w.now, s.ID, s.TTL)
+		w.checks.bounded.Opened(w.Now, s.ID, s.TTL)
 	}
 }
 
@@ -248,7 +248,7 @@ func (w *World) sessionEnded(id core.SessionID, revision uint64, given bool) {
 	w.stats.Expiries++
 	w.tracef("", "session %d expires at revision %d", id, revision)
 	if w.checks.resurrection != nil {
-		w.checks.resurrection.Expired(w.now, id)
+		w.checks.resurrection.Expired(w.Now, id)
 	}
 }
 
@@ -269,7 +269,7 @@ func (w *World) declareScopes(scopes []registry.ScopeStatus, removed []string) {
 			w.health.suspect(s.Spec.Id)
 		}
 		if d == nil || d.retiring && !s.Retiring {
-			d = &declared{since: w.now}
+			d = &declared{since: w.Now}
 		}
 		d.spec, d.retiring, d.rests = s.Spec, s.Retiring, s.Rests
 		ref.scopes[s.Spec.Id] = d
@@ -287,7 +287,7 @@ func (w *World) changeLeaders(names []string, tokens []core.Token) {
 			now, tokens = tokens[0], tokens[1:]
 			ref.leaders[scope] = now
 			if now.Fence != had.Fence {
-				w.elected(now)
+				w.workload.elected(now)
 			}
 		} else {
 			delete(ref.leaders, scope)
@@ -299,20 +299,9 @@ func (w *World) changeLeaders(names []string, tokens []core.Token) {
 			delete(ref.intents, had.Fence)
 		}
 		ref.led[leadership{scope, had.Session}] = true
-		if since := w.wellSince(had.Session); since == never || w.now-since < int64(w.scenario.unledFor(ref.ttls[had.Session])) {
-			w.health.failedOver[scope] = w.now
+		if since := w.wellSince(had.Session); since == never || w.Now-since < int64(w.scenario.unledFor(ref.ttls[had.Session])) {
+			w.health.failedOver[scope] = w.Now
 		}
 		w.compareBeliefs(scope)
-	}
-}
-
-// elected makes a member now and then give a scope up before its replica told it of the
-// election, as a member may that heard of it elsewhere.
-func (w *World) elected(t core.Token) {
-	if w.nemesis.over || w.workload.rng.IntN(25) > 0 {
-		return
-	}
-	if m := w.memberWith(t.Session); m != nil {
-		m.act(func(core.Time) { m.app.giveUp(t) })
 	}
 }

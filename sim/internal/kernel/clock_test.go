@@ -1,4 +1,4 @@
-package sim
+package kernel
 
 import (
 	"testing"
@@ -9,11 +9,11 @@ import (
 )
 
 func TestClockKeepsItsRateThroughBends(t *testing.T) {
-	c := newClock(0, 1000, 10_000)
+	c := NewClock(0, 1000, 10_000)
 	if got := c.At(1_000_000); got != 1000+1_010_000 {
 		t.Errorf("one per cent fast: %d", got)
 	}
-	c.setRate(1_000_000, -10_000)
+	c.SetRate(1_000_000, -10_000)
 	if got := c.At(2_000_000); got != 1000+1_010_000+990_000 {
 		t.Errorf("then one per cent slow: %d", got)
 	}
@@ -26,9 +26,9 @@ func TestClockKeepsItsRateThroughBends(t *testing.T) {
 func TestClockWhenIsTheFirstInstant(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		from := rapid.Int64Range(0, 1e12).Draw(t, "from")
-		c := newClock(from, core.Time(rapid.Int64Range(0, 4e18).Draw(t, "shows")), rapid.Int64Range(-400_000, 400_000).Draw(t, "ppm"))
+		c := NewClock(from, core.Time(rapid.Int64Range(0, 4e18).Draw(t, "shows")), rapid.Int64Range(-400_000, 400_000).Draw(t, "ppm"))
 		at := from + rapid.Int64Range(0, 1e13).Draw(t, "later")
-		w := c.when(c.At(at))
+		w := c.When(c.At(at))
 		if w > at || c.At(w) != c.At(at) {
 			t.Fatalf("the clock shows %d at %d, and when says %d", c.At(at), at, w)
 		}

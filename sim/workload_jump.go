@@ -16,17 +16,17 @@ import (
 // again, some time after the replicas closed the log or one asked for an operator. It waits
 // until the superseded server is gone.
 func (s *store) operator() {
-	s.w.after(spread(s.rng, 400*ms), s.operator)
+	s.w.After(spread(s.rng, 400*ms), s.operator)
 	if s.main().lead().GetClosed() == "" && !s.operatorNeeded() {
 		s.closedAt = never
 		return
 	}
 	if s.closedAt == never {
-		s.closedAt = s.w.now
-		s.jumpAt = s.w.now + s.rng.Int64N(int64(5*sec))
+		s.closedAt = s.w.Now
+		s.jumpAt = s.w.Now + s.rng.Int64N(int64(5*sec))
 	}
 	s.checkClosed()
-	if s.w.now >= s.jumpAt && s.main().up && !s.servers[1-s.primary].up {
+	if s.w.Now >= s.jumpAt && s.main().up && !s.servers[1-s.primary].up {
 		s.jump()
 	}
 }
@@ -34,7 +34,7 @@ func (s *store) operator() {
 // operatorNeeded reports whether a replica asks for an operator.
 func (s *store) operatorNeeded() bool {
 	return slices.ContainsFunc(s.w.replicas, func(r *replica) bool {
-		return r.up && strings.Contains(r.status.NotReadyReason, "an operator must advance the fencing counter")
+		return r.Up && strings.Contains(r.status.NotReadyReason, "an operator must advance the fencing counter")
 	})
 }
 
@@ -45,12 +45,12 @@ const closedGrace = 2 * sec
 // no other server is left.
 func (s *store) checkClosed() {
 	w := s.w
-	if s.main().lead().GetClosed() == "" || w.now-max(s.closedAt, s.aloneAt) < int64(closedGrace) || s.servers[1-s.primary].up || s.slow > 0 || s.flapping > 0 || w.network.storms > 0 {
+	if s.main().lead().GetClosed() == "" || w.Now-max(s.closedAt, s.aloneAt) < int64(closedGrace) || s.servers[1-s.primary].up || s.slow > 0 || s.flapping > 0 || w.network.Storms > 0 {
 		return
 	}
 	for _, r := range w.replicas {
-		if r.up && !r.paused && r.slow == 0 && r.status.Ready && !r.client.toOldStore && w.network.open(r.at, s.main().at) {
-			w.checks.violated(check.Violation{Property: check.DurableProperty, At: w.now, Text: r.name + " says it is ready although the log was closed: " + s.main().lead().GetClosed()})
+		if r.Up && !r.Paused && r.slow == 0 && r.status.Ready && !r.client.toOldStore && w.network.Open(r.at, s.main().at) {
+			w.checks.violated(check.Violation{Property: check.DurableProperty, At: w.Now, Text: r.Name + " says it is ready although the log was closed: " + s.main().lead().GetClosed()})
 		}
 	}
 }
@@ -64,7 +64,7 @@ func (s *store) jump() {
 		return
 	}
 	if err != nil {
-		w.checks.violated(check.Violation{Property: check.NoPanicProperty, At: w.now, Text: "the operator's jump failed: " + err.Error()})
+		w.checks.violated(check.Violation{Property: check.NoPanicProperty, At: w.Now, Text: "the operator's jump failed: " + err.Error()})
 		return
 	}
 	w.stats.Jumps++
@@ -127,7 +127,7 @@ func (v *storeServer) jump(m registry.Relocation) (moved move, err error) {
 // jumped tells the checkers what was lost: everything after a revision, and no more.
 func (w *World) jumped(m move) {
 	c, kept := w.checks, m.kept
-	c.linearizable.Relocated(w.now, kept)
+	c.linearizable.Relocated(w.Now, kept)
 	c.chronicle.Relocated(kept)
 	c.agreement.Relocated(kept)
 	c.exactlyOnce.Relocated(kept)
@@ -137,10 +137,10 @@ func (w *World) jumped(m move) {
 	for _, r := range m.records {
 		// The command has told them. A replica that lost its mark takes them for told already, and
 		// may be the first to go on.
-		c.told(w.now, 0, r)
+		c.told(w.Now, 0, r)
 	}
 	// Elections wait until the leaders before the jump have stopped.
-	w.health.troubled = w.now + 2*int64(w.scenario.longestTTL())
+	w.health.troubled = w.Now + 2*int64(w.scenario.longestTTL())
 	w.healthChanged()
 }
 

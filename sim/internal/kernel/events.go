@@ -1,4 +1,4 @@
-package sim
+package kernel
 
 // event is something that happens at an instant.
 type event struct {

@@ -18,7 +18,7 @@ import (
 
 // misused reports that a replica broke the contract of one of its ports.
 func (r *replica) misused(format string, args ...any) {
-	r.w.checks.violated(check.Violation{Property: check.ContractProperty, At: r.w.now, Text: r.name + " " + fmt.Sprintf(format, args...)})
+	r.w.checks.violated(check.Violation{Property: check.ContractProperty, At: r.w.Now, Text: r.Name + " " + fmt.Sprintf(format, args...)})
 }
 
 // demand reports a misuse unless the condition holds.

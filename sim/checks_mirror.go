@@ -10,6 +10,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/sim/internal/kernel"
 )
 
 // mirror remembers a replica's registry as the checkers last saw it, so that they look only at what has
@@ -53,10 +54,11 @@ func (m *mirror) update(g *registry.Registry) (difference, [32]byte) {
 	d := m.follow(g, &m.hasher)
 	var hash [32]byte
 	rest := m.hasher.hash(withoutLists(g.State()))
-	all := digest{}
-	all.words(rest, m.scopes.sum+m.jobs.sum, m.sessions.ordered(), m.replies.ordered()) // scopes and jobs are stored in no order
-	binary.BigEndian.PutUint64(hash[:], all.a)
-	binary.BigEndian.PutUint64(hash[8:], all.b)
+	all := kernel.Digest{}
+	all.Words(rest, m.scopes.sum+m.jobs.sum, m.sessions.ordered(), m.replies.ordered()) // scopes and jobs are stored in no order
+	a, b := all.Sum()
+	binary.BigEndian.PutUint64(hash[:], a)
+	binary.BigEndian.PutUint64(hash[8:], b)
 	return d, hash
 }
 
@@ -114,10 +116,11 @@ func (h *hasher) encoded(m proto.Message, seed uint64) uint64 {
 	if h.buffer, err = (proto.MarshalOptions{Deterministic: true}).MarshalAppend(h.buffer[:0], m); err != nil {
 		panic(err) // only for text that is not UTF-8
 	}
-	d := digest{a: seed}
-	d.bytes(h.buffer)
-	d.word(0) // mixes the last bytes into all bits
-	return d.b
+	d := kernel.DigestFrom(seed)
+	d.Bytes(h.buffer)
+	d.Word(0) // mixes the last bytes into all bits
+	_, hash := d.Sum()
+	return hash
 }
 
 // hashedList is a copy of a list of messages, with the hash of each.

@@ -5,7 +5,7 @@ package sim
 func (w *World) storeHealthy(set uint) bool {
 	s := w.store
 	v := s.main()
-	if !v.up || w.now < v.until || s.slow > 0 || s.flapping > 0 {
+	if !v.up || w.Now < v.until || s.slow > 0 || s.flapping > 0 {
 		return false
 	}
 	lead := v.lead()
@@ -16,11 +16,11 @@ func (w *World) storeHealthy(set uint) bool {
 		return false // every replica must find its mark on the server first
 	}
 	for i, r := range w.replicas {
-		served := !r.client.toOldStore && w.network.open(r.at, v.at) && !r.attestedPast(v)
+		served := !r.client.toOldStore && w.network.Open(r.at, v.at) && !r.attestedPast(v)
 		switch within := set&(1<<i) != 0; {
 		case within && !served:
 			return false
-		case !within && r.up && !r.paused && served:
+		case !within && r.Up && !r.Paused && served:
 			return false
 		}
 	}

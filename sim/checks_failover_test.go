@@ -36,7 +36,7 @@ func TestAFailoverThatOutlastsTheRunIsCounted(t *testing.T) {
 	s := steady()
 	s.SafetyOnly, s.Workload, s.Duration, s.Quiet = true, Workload{}, Duration(12*sec), Duration(5*sec)
 	w := newWorld(Options{Seed: 1, Scenario: s})
-	w.after(4*sec, func() { w.network.quality.Loss = 1000 })
+	w.After(4*sec, func() { w.network.Quality.Loss = 1000 })
 	if r := w.play(); r.Stats.Unended != s.Scopes {
 		t.Errorf("%d failovers did not end, want %d", r.Stats.Unended, s.Scopes)
 	}

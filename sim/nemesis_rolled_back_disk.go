@@ -23,7 +23,7 @@ func (n *nemesis) rollBackDisk(d time.Duration) {
 	for i, r := range w.replicas {
 		copies[i] = *r.disk
 	}
-	w.after(d, func() {
+	w.After(d, func() {
 		rolledBack := w.countDisks(func(d *disk) bool { return d.rolledBack })
 		i := slices.IndexFunc(w.replicas, func(r *replica) bool { return w.allProve(r, &copies[r.id-1]) })
 		if n.over || i < 0 || 2*(rolledBack+1) > len(w.replicas) {
@@ -31,7 +31,7 @@ func (n *nemesis) rollBackDisk(d time.Duration) {
 		}
 		r := w.replicas[i]
 		n.crash(r)
-		w.tracef(r.name, "is restored from a copy of term %d", copies[i].hardState.GetTerm())
+		w.tracef(r.Name, "is restored from a copy of term %d", copies[i].hardState.GetTerm())
 		*r.disk = copies[i]
 		r.disk.rolledBack = true
 	})

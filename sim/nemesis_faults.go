@@ -9,7 +9,7 @@ import (
 // faults are all faults by name. Each lasts at most d.
 var faults = map[string]func(n *nemesis, d time.Duration){
 	"replica-crash":         func(n *nemesis, _ time.Duration) { n.crash(n.anyReplica()) },
-	"replica-crash-at-port": func(n *nemesis, _ time.Duration) { n.anyReplica().crashAfter = 1 + n.rng.IntN(12) },
+	"replica-crash-at-port": func(n *nemesis, _ time.Duration) { n.anyReplica().CrashAfter = 1 + n.rng.IntN(12) },
 	"all-crash":             (*nemesis).crashAll,
 	"replica-pause":         (*nemesis).pauseReplica,
 	"replica-stalls":        func(n *nemesis, d time.Duration) { r := n.anyReplica(); n.stall(&r.process, &r.slow, d) },

@@ -41,7 +41,7 @@ func (n *nemesis) damageDisk(d time.Duration) {
 		return
 	}
 	n.isolate(lagging, d)
-	n.w.after(d, func() {
+	n.w.After(d, func() {
 		if !n.over {
 			n.isolate(registrar, 3*sec)
 			n.damage(victim)
@@ -57,8 +57,8 @@ func (n *nemesis) damage(r *replica) {
 	}
 	n.crash(r)
 	r.disk.loseWrites(n.rng)
-	n.w.tracef(r.name, "finds its log damaged: it ends at entry %d of term %d", r.disk.lastIndex(), r.disk.hardState.GetTerm())
-	n.w.after(n.left()+n.w.scenario.Quiet.D()*9/10, r.checkRepaired)
+	n.w.tracef(r.Name, "finds its log damaged: it ends at entry %d of term %d", r.disk.lastIndex(), r.disk.hardState.GetTerm())
+	n.w.After(n.left()+n.w.scenario.Quiet.D()*9/10, r.checkRepaired)
 }
 
 // loseWrites returns the log to an earlier state. The commit index and the audit trail are
@@ -93,7 +93,7 @@ func (w *World) countDisks(matches func(*disk) bool) (n int) {
 func (r *replica) checkRepaired() {
 	w := r.w
 	if whole := w.countDisks(func(d *disk) bool { return d.damage == nil }); r.disk.damage != nil && 2*whole > len(w.replicas) {
-		w.checks.violated(check.Violation{Property: check.DurableProperty, At: w.now, Text: fmt.Sprintf("%s is still damaged, although %d replicas could refill its log", r.name, whole)})
+		w.checks.violated(check.Violation{Property: check.DurableProperty, At: w.Now, Text: fmt.Sprintf("%s is still damaged, although %d replicas could refill its log", r.Name, whole)})
 	}
 }
 

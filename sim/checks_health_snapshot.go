@@ -27,9 +27,9 @@ func (r *replica) noteSnapshot(m *log.Message, to *replica, lost bool) {
 	switch {
 	case m.Raft.GetType() == raftpb.MsgSnap:
 		to.transfer = snapshotTransfer{
-			sender:  term{r.id, r.incarnation, m.Raft.GetTerm()},
+			sender:  term{r.id, r.Incarnation, m.Raft.GetTerm()},
 			index:   m.Raft.GetSnapshot().GetMetadata().GetIndex(),
-			retryAt: r.w.now + 2*int64(r.w.scenario.electionTimeout()),
+			retryAt: r.w.Now + 2*int64(r.w.scenario.electionTimeout()),
 			lost:    lost,
 		}
 	case lost && r.transfer.answeredBy(m):
@@ -41,5 +41,5 @@ func (r *replica) noteSnapshot(m *log.Message, to *replica, lost bool) {
 // the snapshot or the answer.
 func (r *replica) missesSnapshot(set uint) bool {
 	t := &r.transfer
-	return t.lost && r.w.now < t.retryAt && set&(1<<(t.sender.replica-1)) != 0 && termOf(r.w.replicas[t.sender.replica-1]) == t.sender
+	return t.lost && r.w.Now < t.retryAt && set&(1<<(t.sender.replica-1)) != 0 && termOf(r.w.replicas[t.sender.replica-1]) == t.sender
 }

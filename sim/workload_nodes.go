@@ -45,7 +45,7 @@ func (o *nodeOperators) begin() {
 }
 
 func (o *nodeOperators) next() {
-	o.w.after(spread(o.rng, o.w.scenario.Workload.NodesEvery.D()), func() {
+	o.w.After(spread(o.rng, o.w.scenario.Workload.NodesEvery.D()), func() {
 		if !o.w.nemesis.over {
 			o.act()
 			o.next()
@@ -105,7 +105,7 @@ func (o *nodeOperators) checkRemovals(g *registry.Registry) {
 					silent = append(silent, n.ID)
 				}
 			}
-			w.checks.orderly.Spared(w.now, name, left, silent)
+			w.checks.orderly.Spared(w.Now, name, left, silent)
 		}
 	}
 	w.checks.reference.takenTo = g.Revision()
@@ -113,7 +113,7 @@ func (o *nodeOperators) checkRemovals(g *registry.Registry) {
 
 // wasDown reports whether a replica was down at an instant, and had been for long.
 func (r *replica) wasDown(at int64, long time.Duration) bool {
-	return r.downAt > 0 && r.downAt < at-int64(long) && (!r.up || r.upAt > at)
+	return r.downAt > 0 && r.downAt < at-int64(long) && (!r.Up || r.upAt > at)
 }
 
 // leaves reports whether a node is being removed or replaced. As registrar it hands the log
@@ -187,7 +187,7 @@ func (o *nodeOperators) spare() *replica {
 	for _, r := range o.w.replicas {
 		if r.idle {
 			r.idle, r.joins = false, true
-			o.w.after(time.Duration(o.rng.Int64N(int64(2*sec))), r.boot)
+			o.w.After(time.Duration(o.rng.Int64N(int64(2*sec))), r.boot)
 			return r
 		}
 	}
@@ -235,7 +235,7 @@ func (o *nodeOperators) breakDown() {
 	n := o.nodes[o.rng.IntN(len(o.nodes))]
 	r := o.w.replicas[n.ID-1]
 	r.gone = o.rng.IntN(2) == 0
-	o.w.tracef(r.name, "loses its disk and breaks for ever: %v", r.gone)
+	o.w.tracef(r.Name, "loses its disk and breaks for ever: %v", r.gone)
 	o.w.nemesis.crash(r)
 	r.disk.wipe()
 	o.w.healthChanged()
@@ -279,9 +279,9 @@ func (w *World) haltedAsRemoved(r *replica, err error) bool {
 		return false
 	}
 	r.gone = true
-	w.tracef(r.name, "learns that it was removed")
+	w.tracef(r.Name, "learns that it was removed")
 	if !w.nodes.removed[nodeNameOf(r)] {
-		w.checks.orderly.WronglyRemoved(w.now, r.id)
+		w.checks.orderly.WronglyRemoved(w.Now, r.id)
 	}
 	return true
 }
@@ -292,9 +292,9 @@ func (w *World) rejectRemoved(from, to *replica) bool {
 	if w.scenario.Spares == 0 || to.core == nil || !to.core.Registry().RemovedNode(from.id) {
 		return false
 	}
-	life := from.incarnation
-	w.network.send(to.at, from.at, func() {
-		if from.incarnation == life {
+	life := from.Incarnation
+	w.network.Send(to.at, from.at, func() {
+		if from.Incarnation == life {
 			from.receive(log.Input{Removed: true})
 		}
 	})
@@ -307,7 +307,7 @@ func (w *World) checkNodes(r *replica) {
 	if w.scenario.Spares == 0 || g.ClusterID() == "" {
 		return
 	}
-	w.checks.orderly.Members(w.now, r.id, g.Revision(), r.core.Members(), g.Voters())
+	w.checks.orderly.Members(w.Now, r.id, g.Revision(), r.core.Members(), g.Voters())
 }
 
 // nodeRecord checks a record about a node against that node's disk.
@@ -341,12 +341,12 @@ func (w *World) checkUnsettled() {
 		why := "nobody says why"
 		for _, s := range w.replicas {
 			for _, p := range s.status.Nodes {
-				if s.up && p.ID == n.ID && p.Waits != "" {
+				if s.Up && p.ID == n.ID && p.Waits != "" {
 					why = p.Waits
 				}
 			}
 		}
-		w.checks.orderly.Unsettled(w.now, n, why)
+		w.checks.orderly.Unsettled(w.Now, n, why)
 	}
 }
 
@@ -363,7 +363,7 @@ func (n *nemesis) splitAtMembers(r *replica, m *log.Message) bool {
 	}
 	d := n.atMembers
 	n.atMembers = 0
-	n.w.tracef(r.name, "is cut off with %v, which it gains as voters, for %v", gained, d)
+	n.w.tracef(r.Name, "is cut off with %v, which it gains as voters, for %v", gained, d)
 	side := func(id core.NodeID) bool { return id == r.id || slices.Contains(gained, id) }
 	var links [][2]endpoint
 	for _, a := range n.w.replicas {

@@ -1,4 +1,4 @@
-package sim
+package kernel
 
 import (
 	"math"
@@ -8,12 +8,12 @@ import (
 
 const million = 1_000_000
 
-// never is an instant of true time that is not reached.
-const never int64 = math.MaxInt64
+// Never is an instant of true time that is not reached.
+const Never int64 = math.MaxInt64
 
-// clock is the clock of one machine; it also counts suspended time. It is a straight line
+// Clock is the clock of one machine; it also counts suspended time. It is a straight line
 // over true time that bends where its rate changes.
-type clock struct {
+type Clock struct {
 	segments []segment
 }
 
@@ -24,12 +24,13 @@ type segment struct {
 	ppm  int64     // rate error in parts per million
 }
 
-func newClock(at int64, shows core.Time, ppm int64) *clock {
-	return &clock{segments: []segment{{from: at, base: shows, ppm: ppm}}}
+// NewClock returns a clock that shows a reading at an instant of true time, and has a rate error in parts per million.
+func NewClock(at int64, shows core.Time, ppm int64) *Clock {
+	return &Clock{segments: []segment{{from: at, base: shows, ppm: ppm}}}
 }
 
 // At returns what the clock shows at an instant of true time.
-func (c *clock) At(t int64) core.Time {
+func (c *Clock) At(t int64) core.Time {
 	i := len(c.segments) - 1
 	for i > 0 && t < c.segments[i].from {
 		i--
@@ -39,11 +40,11 @@ func (c *clock) At(t int64) core.Time {
 	return s.base + core.Time(d/million*rate+d%million*rate/million)
 }
 
-// when returns the first instant of true time at which the clock shows at least r, if its
+// When returns the first instant of true time at which the clock shows at least r, if its
 // rate stays as it is.
-func (c *clock) when(r core.Time) int64 {
+func (c *Clock) When(r core.Time) int64 {
 	if r == core.Never {
-		return never
+		return Never
 	}
 	s := c.segments[len(c.segments)-1]
 	d := int64(r - s.base)
@@ -54,7 +55,7 @@ func (c *clock) when(r core.Time) int64 {
 	return s.from + d/rate*million + (d%rate*million+rate-1)/rate
 }
 
-// setRate changes the clock's rate error from instant t on.
-func (c *clock) setRate(t, ppm int64) {
+// SetRate changes the clock's rate error from instant t on.
+func (c *Clock) SetRate(t, ppm int64) {
 	c.segments = append(c.segments, segment{from: t, base: c.At(t), ppm: ppm})
 }

@@ -53,7 +53,7 @@ func (n *nemesis) intercept(r *replica, m *log.Message) bool {
 	case n.atCheck > 0 && m.Raft.GetType() == raftpb.MsgHeartbeat && len(m.Raft.GetContext()) > 0:
 		d := n.atCheck
 		n.atCheck = 0
-		n.w.after(0, func() { n.pauseAtCheck(r, d) })
+		n.w.After(0, func() { n.pauseAtCheck(r, d) })
 	}
 	return n.holes[r.id] > 0 && len(m.Raft.GetEntries()) > 0
 }
@@ -79,9 +79,9 @@ func dataCarries(data []byte, such func(*logpb.Command) bool) bool {
 // blackHole drops a replica's messages that carry entries, and lets the small ones through,
 // as a path with a broken MTU does. Afterwards the replica is often cut off.
 func (n *nemesis) blackHole(r *replica, d time.Duration) {
-	n.w.tracef(r.name, "its appends vanish for %v", d)
+	n.w.tracef(r.Name, "its appends vanish for %v", d)
 	// Its heartbeats arrive, so nobody replaces it, and nothing can be elected.
-	n.w.health.troubled = max(n.w.health.troubled, n.w.now+int64(d))
+	n.w.health.troubled = max(n.w.health.troubled, n.w.Now+int64(d))
 	if n.holes == nil {
 		n.holes = map[core.NodeID]int{}
 	}
@@ -102,9 +102,9 @@ func (n *nemesis) pauseAtCheck(r *replica, d time.Duration) {
 	if n.over {
 		return
 	}
-	n.w.tracef(r.name, "is paused for %v amid a check, and cut off", d)
+	n.w.tracef(r.Name, "is paused for %v amid a check, and cut off", d)
 	n.pause(&r.process, d)
-	n.w.after(2*n.w.network.quality.DelayMax, func() {
+	n.w.After(2*n.w.network.Quality.DelayMax, func() {
 		if !n.over {
 			n.isolateAmongReplicas(r, d+200*ms)
 		}

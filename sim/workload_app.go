@@ -44,11 +44,11 @@ func (a *app) every(interval time.Duration, act func(now core.Time)) {
 	if interval <= 0 {
 		return
 	}
-	m, life := a.m, a.m.incarnation
+	m, life := a.m, a.m.Incarnation
 	var again func()
 	again = func() {
-		m.w.after(spread(m.w.workload.rng, interval), func() {
-			if m.up && m.incarnation == life && !m.closing {
+		m.w.After(spread(m.w.workload.rng, interval), func() {
+			if m.Up && m.Incarnation == life && !m.closing {
 				m.act(act)
 				again()
 			}
@@ -63,14 +63,17 @@ func (a *app) changed(c *lease.MemberChange) {
 	switch c.Kind {
 	case lease.ChangeGained:
 		m.w.tracef(c.Token.Scope, "%s gains %s under fence %d", m.processName(), c.Token.Scope, c.Token.Fence)
-		m.w.gained(m, c.Token)
+		if m.w.trace != nil {
+			m.w.trace.gained(m.w.Now, c.Token)
+		}
+		m.w.driver.gained(m, c.Token)
 		a.known = append(a.known, c.Token)
 		if len(a.known) > maxKnown {
 			a.known = a.known[1:]
 		}
 	case lease.ChangeLost:
 		m.w.tracef(c.Token.Scope, "%s loses %s under fence %d: %s", m.processName(), c.Token.Scope, c.Token.Fence, c.Reason)
-		m.w.lostScope(m, c.Token, c.Reason)
+		m.w.driver.lost(m, c.Token, c.Reason)
 		if c.Reason == lease.ReasonInsisted {
 			a.rest(c.Token.Scope, m.w.scenario.Workload.FinishMax.D())
 		}
@@ -83,7 +86,7 @@ func (a *app) changed(c *lease.MemberChange) {
 	case lease.ChangeAsked:
 		m.w.tracef(c.Token.Scope, "%s is asked for %s under fence %d", m.processName(), c.Token.Scope, c.Token.Fence)
 		if now := m.w.checks.reference.asked[c.Token.Scope]; now.Preparing && now.CorrelationID == c.Ask.CorrelationID {
-			m.w.checks.handOver.TooEarly(m.w.now, c.Token)
+			m.w.checks.handOver.TooEarly(m.w.Now, c.Token)
 		}
 		a.finish(c.Token)
 	}
@@ -121,15 +124,15 @@ func (a *app) rest(scope string, within time.Duration) {
 	a.readyAt[scope] = never
 	a.after(within, func() {
 		a.m.core.Ready(scope)
-		a.readyAt[scope] = a.m.w.now
+		a.readyAt[scope] = a.m.w.Now
 	})
 }
 
 // after has the application do something within a time, unless the process has ended.
 func (a *app) after(within time.Duration, act func()) {
-	m, life := a.m, a.m.incarnation
-	m.w.after(time.Duration(m.w.workload.rng.Int64N(int64(within)+1)), func() {
-		if m.up && m.incarnation == life {
+	m, life := a.m, a.m.Incarnation
+	m.w.After(time.Duration(m.w.workload.rng.Int64N(int64(within)+1)), func() {
+		if m.Up && m.Incarnation == life {
 			m.act(func(core.Time) { act() })
 		}
 	})
@@ -154,9 +157,9 @@ func (a *app) effect(now core.Time) {
 		return
 	}
 	// The member checked that it leads, but the effect may come late.
-	life := m.incarnation
-	m.w.after(time.Duration(rng.Int64N(int64(2*m.ttl))), func() {
-		if m.up && m.incarnation == life {
+	life := m.Incarnation
+	m.w.After(time.Duration(rng.Int64N(int64(2*m.ttl))), func() {
+		if m.Up && m.Incarnation == life {
 			m.act(func(core.Time) { a.send(e) })
 		}
 	})
@@ -179,7 +182,7 @@ func (a *app) choose(now core.Time) (core.Token, bool) {
 func (a *app) send(e effect) {
 	w := a.m.w
 	r := w.resourceOf(e.scope)
-	w.network.send(a.m.at, r.at, func() { r.receive(e) })
+	w.network.Send(a.m.at, r.at, func() { r.receive(e) })
 }
 
 // resign gives up one scope without being asked.
@@ -206,21 +209,21 @@ func (a *app) changeStands(core.Time) {
 	if !slices.ContainsFunc(s.only, func(o *logpb.Selector) bool { return proto.Equal(o, sel) }) && m.core.Stand(sel, s.priority) == nil {
 		s.only = append(slices.Clone(s.only), sel)
 	}
-	m.standsChangedAt = m.w.now
+	m.standsChangedAt = m.w.Now
 	m.w.healthChanged()
 }
 
 // close ends the session in an orderly way. The process ends when that is acknowledged, or a
 // while later, like one that is killed after its grace period.
 func (a *app) close(core.Time) {
-	m, life := a.m, a.m.incarnation
+	m, life := a.m, a.m.Incarnation
 	m.w.tracef(m.member, "%s closes", m.processName())
 	m.closing = true
 	m.w.stats.Closes++
 	m.core.Close()
-	m.w.after(min(3*m.ttl, 10*sec), func() {
-		if m.up && m.incarnation == life {
-			m.kill()
+	m.w.After(min(3*m.ttl, 10*sec), func() {
+		if m.Up && m.Incarnation == life {
+			m.Kill()
 		}
 	})
 }

@@ -35,19 +35,19 @@ func newFailoverMeter(w *World) *failoverMeter {
 func (f *failoverMeter) observe() {
 	w := f.w
 	for i, m := range w.members {
-		reaches := slices.ContainsFunc(w.running(), func(r *replica) bool { return w.network.open(m.at, r.at) })
-		switch t, troubled := &f.troubles[i], m.up && (m.paused || m.slow > 0 || !reaches); {
+		reaches := slices.ContainsFunc(w.running(), func(r *replica) bool { return w.network.Open(m.at, r.at) })
+		switch t, troubled := &f.troubles[i], m.Up && (m.Paused || m.slow > 0 || !reaches); {
 		case troubled && t.to != never:
-			*t = trouble{from: w.now, to: never}
+			*t = trouble{from: w.Now, to: never}
 		case !troubled && t.to == never:
-			t.to = w.now
+			t.to = w.Now
 		}
 	}
 }
 
 // faultOf returns when the trouble began that can have ended a term; never: there was none.
 func (f *failoverMeter) faultOf(t *leaderTerm) int64 {
-	if p := f.troubles[t.member.index]; p.to > 0 && p.to >= f.w.now-int64(t.member.ttl) {
+	if p := f.troubles[t.member.index]; p.to > 0 && p.to >= f.w.Now-int64(t.member.ttl) {
 		return max(p.from, t.gainedAt)
 	}
 	return never
@@ -62,10 +62,10 @@ func (f *failoverMeter) gained(m *member, token core.Token) {
 			t.failedAt = f.faultOf(t)
 		}
 		if t.failedAt != never && f.declaredSince(token.Scope, t.failedAt) {
-			f.w.stats.Failovers = append(f.w.stats.Failovers, time.Duration(f.w.now-t.failedAt))
+			f.w.stats.Failovers = append(f.w.stats.Failovers, time.Duration(f.w.Now-t.failedAt))
 		}
 	}
-	f.terms[token.Scope] = &leaderTerm{member: m, fence: token.Fence, gainedAt: f.w.now, failedAt: never}
+	f.terms[token.Scope] = &leaderTerm{member: m, fence: token.Fence, gainedAt: f.w.Now, failedAt: never}
 }
 
 func (f *failoverMeter) lost(token core.Token, reason string) {
@@ -75,7 +75,7 @@ func (f *failoverMeter) lost(token core.Token, reason string) {
 	}
 	switch reason {
 	case core.ReasonExpired, lease.ReasonLeaseLapsed:
-		t.failedAt = min(f.faultOf(t), f.w.now)
+		t.failedAt = min(f.faultOf(t), f.w.Now)
 	case lease.ReasonTaken: // without a fault, an operator took it
 		t.failedAt = f.faultOf(t)
 	}
@@ -88,7 +88,7 @@ func (f *failoverMeter) lost(token core.Token, reason string) {
 func (f *failoverMeter) ended(m *member) {
 	for _, t := range f.terms {
 		if t.member == m && t.failedAt == never {
-			t.failedAt = min(f.faultOf(t), f.w.now)
+			t.failedAt = min(f.faultOf(t), f.w.Now)
 		}
 	}
 }
@@ -103,7 +103,7 @@ func (f *failoverMeter) declaredSince(scope string, at int64) bool {
 // that began in the quiet part and are not yet overdue.
 func (f *failoverMeter) finish() {
 	w, s := f.w, &f.w.scenario
-	latest := max(int64(s.Duration-s.Quiet), w.now-int64(s.unledFor(s.longestTTL())))
+	latest := max(int64(s.Duration-s.Quiet), w.Now-int64(s.unledFor(s.longestTTL())))
 	for scope, t := range f.terms {
 		if t.failedAt > latest || !f.declaredSince(scope, t.failedAt) {
 			continue

@@ -51,22 +51,22 @@ func (a *app) beginRun(now core.Time) {
 		return
 	}
 	// Retiring a scope and losing the log both erase the history of a job, so keys differ afterwards.
-	run := &jobRun{key: fmt.Sprintf("%d.%d.%d", scope.since, w.relocatedAt, w.now/int64(jobPeriod)-w.workload.rng.Int64N(2))}
+	run := &jobRun{key: fmt.Sprintf("%d.%d.%d", scope.since, w.relocatedAt, w.Now/int64(jobPeriod)-w.workload.rng.Int64N(2))}
 	a.runs[t.Fence] = run
-	begin, life := &logpb.BeginRun{Session: uint64(t.Session), Scope: t.Scope, Fence: t.Fence, Key: run.key}, m.incarnation
+	begin, life := &logpb.BeginRun{Session: uint64(t.Session), Scope: t.Scope, Fence: t.Fence, Key: run.key}, m.Incarnation
 	w.workload.submit(&logpb.Command{Kind: &logpb.Command_BeginRun{BeginRun: begin}}, 0).then = func(r *core.Result) {
 		next := func() { a.giveUp(t) }
 		switch {
 		case r.Code != "":
 		case r.Completed:
 			w.probe("job skipped")
-			w.checks.runOnce.Skipped(w.now, t.Scope, run.key)
+			w.checks.runOnce.Skipped(w.Now, t.Scope, run.key)
 		default:
 			w.tracef(t.Scope, "%s may run key %s of %s under fence %d", m.member, run.key, t.Scope, t.Fence)
-			w.checks.runOnce.Allowed(w.now, t.Scope, run.key, t.Fence)
+			w.checks.runOnce.Allowed(w.Now, t.Scope, run.key, t.Fence)
 			next = func() { a.finishRun(t, run) }
 		}
-		if m.incarnation == life {
+		if m.Incarnation == life {
 			a.after(w.scenario.Workload.FinishMax.D(), next)
 		}
 	}
@@ -77,7 +77,7 @@ func (a *app) finishRun(t core.Token, run *jobRun) {
 	w, failure := a.m.w, errJobFailed
 	if run.succeeded = w.workload.rng.IntN(4) > 0; run.succeeded {
 		failure = nil
-		w.checks.runOnce.Succeeded(w.now, t.Scope, run.key)
+		w.checks.runOnce.Succeeded(w.Now, t.Scope, run.key)
 	}
 	w.tracef(t.Scope, "%s reports key %s of %s under fence %d: succeeded %v", a.m.processName(), run.key, t.Scope, t.Fence, run.succeeded)
 	a.m.core.Finish(t.Scope, t.Fence, failure)
@@ -91,6 +91,6 @@ func (a *app) runAnswered(c *lease.MemberChange) {
 		w.probe("job result too late")
 	case run.succeeded:
 		w.probe("job completed")
-		w.checks.runOnce.Recorded(w.now, c.Token.Scope, run.key, c.Token.Fence)
+		w.checks.runOnce.Recorded(w.Now, c.Token.Scope, run.key, c.Token.Fence)
 	}
 }

@@ -1,0 +1,3 @@
+package kernel
+
+import _ "github.com/omnirelay/leadership/internal/base/testseed/rapidseed"
