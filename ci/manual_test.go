@@ -66,6 +66,24 @@ func TestPagesNamedInOtherFiles(t *testing.T) {
 	}
 }
 
+// The manual calls releases by their version numbers. Only one table maps those to commits.
+func TestManualNamesReleasesByVersion(t *testing.T) {
+	const table = "docs/reference/compatibility.md"
+	pages := markdownPages(t, os.DirFS(".."))
+	releases := regexp.MustCompile("(?m)^\\| [0-9.]+ \\| `([0-9a-f]{7})` ").FindAllStringSubmatch(pages[table], -1)
+	if len(releases) < 3 {
+		t.Fatalf("found only %d releases in %s; has the format of its table changed?", len(releases), table)
+	}
+	for _, release := range releases {
+		commit := regexp.MustCompile(`\b` + release[1] + `\b`) // not the prefix of the tables that an import renames
+		for name, text := range pages {
+			if name != table && commit.MatchString(text) {
+				t.Errorf("%s names the commit %s; use the release's version number", name, release[1])
+			}
+		}
+	}
+}
+
 // pathProblems lists the paths of pages that lead nowhere. It leaves out tests, which fail if a page that they read is missing.
 func pathProblems(t *testing.T, tree fs.FS) (problems []string) {
 	t.Helper()

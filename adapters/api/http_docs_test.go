@@ -51,7 +51,7 @@ func documentedCodes(t *testing.T, heading string) map[string]string {
 	_, section, _ := strings.Cut(readFile(t, "docs/reference/errors.md"), "\n## "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	rows := map[string]string{}
-	for _, row := range regexp.MustCompile("(?m)^\\| `([a-z-]+)` \\| (\\d+) \\| `(\\w+)` \\| \\w").FindAllStringSubmatch(section, -1) {
+	for _, row := range regexp.MustCompile("(?m)^\\| `([a-z-]+)` \\| (\\d+|none) \\| `(\\w+)` \\| \\w").FindAllStringSubmatch(section, -1) {
 		rows[row[1]] = row[2] + " " + row[3]
 	}
 	return rows
@@ -83,9 +83,16 @@ func TestErrorsPageMatchesTheGuards(t *testing.T) {
 		t.Errorf("the page has %d codes, and the guards have %d", len(have), len(declared))
 	}
 	for _, d := range declared {
+		row := have[d[2]]
+		if d[2] == "authority-lost" { // the caller's own error: no HTTP response carries its status
+			if !strings.HasPrefix(row, "none ") {
+				t.Errorf("%s: the page has %q, but no request is sent", d[2], row)
+			}
+			row = strings.Replace(row, "none", "409", 1)
+		}
 		var status int
 		var grpc string
-		_, _ = fmt.Sscan(have[d[2]], &status, &grpc) // a missing row fails below
+		_, _ = fmt.Sscan(row, &status, &grpc) // a missing row fails below
 		sent := regexp.MustCompile(d[1] + `: +\{".*", codes\.(\w+), http\.Status(\w+)\}`).FindStringSubmatch(source)
 		if sent == nil || !strings.EqualFold(sent[1], strings.ReplaceAll(grpc, "_", "")) || sent[2] != strings.ReplaceAll(http.StatusText(status), " ", "") {
 			t.Errorf("%s: the page has %q, but the guards send %q", d[2], have[d[2]], sent)

@@ -185,7 +185,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The p99 election duration is {{ $value }} ms"
-          description: "Replacing a killed leader takes one TTL, 2 s by default. Longer waits mean registrar changes, slow disks or missing candidates."
+          description: "Replacing a failed leader takes one TTL, 2 s by default, unless a witness reports its exit. Longer waits mean registrar changes, slow disks or missing candidates."
           runbook: docs/runbooks/alerts.md#leadershipelectionsslow
       - alert: LeadershipDiskSlow
         expr: leadership:persist_seconds:p99_5m > 0.1
