@@ -72,7 +72,7 @@ func brokenWalls(rooms []room, pkgs []listed) []string {
 		}), r.may)...)
 		tests := slices.DeleteFunc(slices.Concat(p.TestImports, p.XTestImports), func(imported string) bool {
 			return strings.HasPrefix(imported, module+"/internal/base/testseed") || // every test may be seeded
-				imported == module+"/internal/base/inputfile"
+				imported == module+"/internal/base/poll" || imported == module+"/internal/base/inputfile"
 		})
 		problems = append(problems, crossings(rooms, r, p.ImportPath+" (its tests)", tests, slices.Concat(r.may, r.tests))...)
 	}

@@ -101,6 +101,8 @@ var rooms = []room{
 		why: "every program writes its man pages the same way"},
 	{path: "internal/base/testseed",
 		why: "every test may import it, so it must not import the code under test"},
+	{path: "internal/base/poll",
+		why: "every test may import it, so it must not import the code under test"},
 	{path: "adapters/commandline", may: []string{"internal/base/buildinfo"},
 		why: "what all programs say alike knows none of them"},
 	{path: "adapters/signing", may: []string{"core", "adapters/disk", "adapters/watched"},
@@ -208,7 +210,7 @@ var rooms = []room{
 		why: "the metrics page is generated from a scrape, without a running node"},
 	{path: "fuzz", tests: []string{"wire/nodewire", "core", "core/logpb", "core/registry", "core/lease", "core/log", "core/replica", "wire", "adapters/*"},
 		why: "targets reach readers as strangers do, through what packages export"},
-	{path: "tests", may: []string{"core", "core/logpb", "core/registry", "core/log", "core/replica", "wire", "adapters/*"}, tests: []string{"core/lease", "core/store", "wire", "adapters/*", "adapters/stores/*"},
+	{path: "tests", may: []string{"core", "core/logpb", "core/registry", "core/log", "core/replica", "wire", "adapters/*", "internal/base/poll"}, tests: []string{"core/lease", "core/store", "wire", "adapters/*", "adapters/stores/*"},
 		why: "tests with real processes see what a user sees, and no simulation"},
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/base/poll"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -313,7 +314,7 @@ func TestSessionsOfOneMemberAreBounded(t *testing.T) {
 	// The place is given back with the stream.
 	r.stop()
 	_ = r.end()
-	w.until("the place is free", func() bool {
+	poll.Until(w.t, "the place is free", func() bool {
 		again := c.attach()
 		if err := again.keepalive(third.Session, 2); err != nil {
 			return false

@@ -7,6 +7,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/base/poll"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -79,7 +80,7 @@ func TestHowAStreamEnds(t *testing.T) {
 			tc.end(w, r)
 			_ = r.end()
 			want := map[bool][2]int{true: {1, 0}, false: {0, 1}}[tc.broken]
-			w.until("the attachment has ended as it should", func() bool { return e.are(want[0], want[1]) })
+			poll.Until(w.t, "the attachment has ended as it should", func() bool { return e.are(want[0], want[1]) })
 		})
 	}
 }
@@ -100,7 +101,7 @@ func TestABrokenStreamIsNoted(t *testing.T) {
 	if err := r.end(); err == nil {
 		t.Fatal("the stream goes on")
 	}
-	w.until("the session is noted", func() bool { return w.noted(session) })
+	poll.Until(w.t, "the session is noted", func() bool { return w.noted(session) })
 	again := c.attach()
 	if err := again.keepalive(session, 2); err != nil {
 		t.Fatal(err)

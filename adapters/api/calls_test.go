@@ -18,6 +18,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/internal/base/poll"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -412,7 +413,7 @@ func TestANodeThatIsBehindCatchesUp(t *testing.T) {
 	behind := w.nodes[2]
 	w.cut(behind.id)
 	var session uint64
-	w.until("the others go on", func() bool {
+	poll.Until(w.t, "the others go on", func() bool {
 		ask := openRequest("worker-1", "job")
 		ask.RequestId = "open"
 		opened, err := w.nodes[0].member("worker-1").OpenSession(w.ctx(), ask)
@@ -449,7 +450,7 @@ func TestCallsAreBoundedWithoutARegistrar(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 3, func(s settings) { s.options.Window = time.Second })
 	session := w.nodes[0].member("worker-1").open("worker-1", "job")
-	w.until("node 1 knows the session", func() bool { return w.nodes[0].service.session(core.SessionID(session)).live })
+	poll.Until(w.t, "node 1 knows the session", func() bool { return w.nodes[0].service.session(core.SessionID(session)).live })
 	w.cut(1)
 	w.cut(2)
 	w.cut(3)

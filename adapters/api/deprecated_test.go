@@ -18,6 +18,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/internal/base/poll"
 	"github.com/omnirelay/leadership/internal/legacy/views"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -228,7 +229,7 @@ func TestOldJSONBodies(t *testing.T) {
 		return answer.GetView()
 	}
 	var first *controlpb.SessionView
-	w.until("it leads", func() bool { first = renew(0); return len(first.GetGrants()) == 1 })
+	poll.Until(w.t, "it leads", func() bool { first = renew(0); return len(first.GetGrants()) == 1 })
 	resign := &controlpb.ResignRequest{}
 	if err := decode(fmt.Appendf(nil, `{"session": %d, "scope": "job", "fenceToken": %d}`, session, first.Grants[0].Token.FenceToken), resign); err != nil {
 		t.Fatal(err)

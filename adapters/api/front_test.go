@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/internal/base/poll"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -56,8 +57,8 @@ func TestMemberMovesBetweenProtocols(t *testing.T) {
 		}
 		session, before := d.session(), d.acked()
 		cut := d.run(&caller{LeadershipMemberServiceClient: controlpb.NewLeadershipMemberServiceClient(channel), node: n})
-		w.until("it is acknowledged by way of "+tc.protocol, func() bool { return d.acked() > before+1 })
-		w.until("it leads", func() bool { _, held := d.holds("job"); return held })
+		poll.Until(w.t, "it is acknowledged by way of "+tc.protocol, func() bool { return d.acked() > before+1 })
+		poll.Until(w.t, "it leads", func() bool { _, held := d.holds("job"); return held })
 		d.mu.Lock()
 		if d.welcome.GetTransport() != tc.protocol || d.welcome.GetNodeId() != n.service.o.NodeID {
 			t.Errorf("welcome %v, want %s", d.welcome, tc.protocol)

@@ -19,6 +19,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/internal/base/poll"
 	"github.com/omnirelay/leadership/wire"
 )
 
@@ -326,7 +327,7 @@ func TestStreamsAreBounded(t *testing.T) {
 	}
 	one.close()
 	// The server learns of the end by itself.
-	await(t, "the slot of a reader that left is free", func() bool { return len(st.server.readers[telemetry.APISSE]) < 2 })
+	poll.Until(t, "the slot of a reader that left is free", func() bool { return len(st.server.readers[telemetry.APISSE]) < 2 })
 	st.connect(http2, "", "")
 }
 
@@ -345,7 +346,7 @@ func TestStoppedReaderIsCutOverSSE(t *testing.T) {
 			ids[i] = fmt.Sprintf("filler/%d/%s", i, strings.Repeat("x", 60))
 		}
 		written := int64(0)
-		await(t, "a reader that stopped is cut", func() bool {
+		poll.Until(t, "a reader that stopped is cut", func() bool {
 			if seen.Load() == written { // no faster than the live reader reads
 				st.node.Declare(ids...)
 				st.node.Retire(ids...)
@@ -353,7 +354,7 @@ func TestStoppedReaderIsCutOverSSE(t *testing.T) {
 			}
 			return len(st.server.readers[telemetry.APISSE]) == 1
 		})
-		await(t, "the live reader has seen everything", func() bool { return seen.Load() == written })
+		poll.Until(t, "the live reader has seen everything", func() bool { return seen.Load() == written })
 		if !strings.Contains(st.scrape(), `mesh_leadership_streams_cut_total{api="sse"} 1`) {
 			t.Error("the cut is not counted")
 		}
@@ -379,7 +380,7 @@ func TestAReaderThatLeavesIsNotCut(t *testing.T) {
 			st.node.Retire(ids...)
 		}
 		r.close()
-		await(t, "the stream ends", func() bool { return len(st.server.readers[telemetry.APISSE]) == 0 })
+		poll.Until(t, "the stream ends", func() bool { return len(st.server.readers[telemetry.APISSE]) == 0 })
 		if !strings.Contains(st.scrape(), `mesh_leadership_streams_cut_total{api="sse"} 0`) {
 			t.Error("a reader that left is counted as cut")
 		}
@@ -422,18 +423,6 @@ func (r *reader) drain() *atomic.Int64 {
 	}()
 	r.site.t.Cleanup(func() { r.close(); <-done })
 	return seen
-}
-
-// await gives what must come all the time that a loaded machine may need.
-func await(t *testing.T, what string, is func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(time.Minute)
-	for !is() {
-		if time.Now().After(deadline) {
-			t.Fatal("waited in vain: " + what)
-		}
-		time.Sleep(time.Millisecond)
-	}
 }
 
 func TestStreamOfANodeWithoutTheClusterEnds(t *testing.T) {

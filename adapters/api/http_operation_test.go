@@ -20,6 +20,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/poll"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -274,13 +275,11 @@ func TestUnreadAnswersAreBounded(t *testing.T) {
 		}
 		list(http.StatusOK)
 		_, caller := st.service.last()
-		unread, err := limiter.Answer(caller, access.MaxUnread)
-		for deadline := time.Now().Add(10 * time.Second); err != nil; unread, err = limiter.Answer(caller, access.MaxUnread) {
-			if time.Now().After(deadline) {
-				t.Fatalf("%s: the first is read and still counted: %v", protocol, err)
-			}
-			time.Sleep(time.Millisecond)
-		}
+		var unread func()
+		poll.UntilNil(t, "the release of the first answer", func() (err error) {
+			unread, err = limiter.Answer(caller, access.MaxUnread)
+			return err
+		})
 		if p := read[wire.Problem](t, list(http.StatusTooManyRequests)); p.Code != string(core.CodeOverloaded) {
 			t.Errorf("%s: %+v", protocol, p)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/lease"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/internal/base/poll"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -161,7 +162,7 @@ func TestMemberLeadsOverAStream(t *testing.T) {
 	w.declare("job", "other")
 	d := newDriven(t, "worker-1", "life-1", 2*time.Second, "job")
 	cut := d.run(w.nodes[0].member("worker-1"))
-	w.until("the member leads", func() bool { _, held := d.holds("job"); return held })
+	poll.Until(w.t, "the member leads", func() bool { _, held := d.holds("job"); return held })
 	if _, held := d.holds("other"); held {
 		t.Error("it leads what it does not stand for")
 	}
@@ -174,7 +175,7 @@ func TestMemberLeadsOverAStream(t *testing.T) {
 		_ = cut()
 		before := d.acked()
 		cut = d.run(n.member("worker-1"))
-		w.until("it is acknowledged by way of another node", func() bool { return d.acked() > before+2 })
+		poll.Until(w.t, "it is acknowledged by way of another node", func() bool { return d.acked() > before+2 })
 		if now, held := d.holds("job"); !held || now.Fence != token.Fence || now.Term != token.Term || d.session() != session {
 			t.Errorf("after moving to node %d: session %d, %+v, held %v", n.id, d.session(), now, held)
 		}
@@ -183,13 +184,13 @@ func TestMemberLeadsOverAStream(t *testing.T) {
 	d.mu.Lock()
 	d.member.GiveUp("job", token.Fence)
 	d.mu.Unlock()
-	w.until("it leads again", func() bool { now, held := d.holds("job"); return held && now.Fence > token.Fence })
+	poll.Until(w.t, "it leads again", func() bool { now, held := d.holds("job"); return held && now.Fence > token.Fence })
 	// Closed in order, nothing is led.
 	d.mu.Lock()
 	d.member.Close()
 	d.mu.Unlock()
-	w.until("the session is closed", func() bool { d.mu.Lock(); defer d.mu.Unlock(); return d.member.Closed() })
-	w.until("nobody leads", func() bool { _, led := w.nodes[2].Token("job"); return !led })
+	poll.Until(w.t, "the session is closed", func() bool { d.mu.Lock(); defer d.mu.Unlock(); return d.member.Closed() })
+	poll.Until(w.t, "nobody leads", func() bool { _, led := w.nodes[2].Token("job"); return !led })
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, c := range d.changes {

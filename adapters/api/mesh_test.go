@@ -14,6 +14,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/poll"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -71,7 +72,7 @@ func TestPeers(t *testing.T) {
 	}
 	// As soon as somebody stands for it, it is asked of who drains.
 	n.member("worker-3").open("worker-3", "job")
-	w.until("worker-1 is asked", func() bool {
+	poll.Until(w.t, "worker-1 is asked", func() bool {
 		one, err := c.mesh.ListPeers(ctx, &controlpb.ListPeersRequest{MemberId: "worker-1"})
 		return err == nil && len(one.Peers) == 1 && one.Peers[0].HandingOver == 1 && one.Peers[0].Stuck == 0
 	})
@@ -265,7 +266,7 @@ func TestNodes(t *testing.T) {
 		t.Errorf("added again %v, %v", again, err)
 	}
 	registrars := 0
-	w.until("the registrar tells how far it is", func() bool {
+	poll.Until(w.t, "the registrar tells how far it is", func() bool {
 		registrars = 0
 		for _, n := range w.nodes {
 			got, err := n.client(transport.RoleRead).mesh.ListNodes(ctx, &controlpb.ListNodesRequest{})
@@ -298,12 +299,12 @@ func TestTheStatusOfALoneNode(t *testing.T) {
 	w := newWorld(t, 3)
 	w.declare("billing", "mail")
 	c := w.nodes[1].client(transport.RoleRead).mesh
-	w.until("the scopes are known", func() bool {
+	poll.Until(w.t, "the scopes are known", func() bool {
 		got, err := c.ReadStatus(w.ctx(), &controlpb.ReadStatusRequest{})
 		return err == nil && got.Stale == "" && got.Scopes == 2 && got.VacantScopes == 2 && got.Vacancies[0].Vacancy.Reason == "nobody-stands"
 	})
 	w.cut(w.nodes[1].id)
-	w.until("the node is alone", func() bool {
+	poll.Until(w.t, "the node is alone", func() bool {
 		got, err := c.ReadStatus(w.ctx(), &controlpb.ReadStatusRequest{})
 		return err == nil && got.Stale != "" && got.Scopes == 2 && len(got.Nodes) == 3
 	})

@@ -15,12 +15,13 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/base/poll"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
 // awaitCurrentRules waits until the registry follows the rules of this release, which include quotas.
 func (w *world) awaitCurrentRules() {
-	w.until("the current rules apply", func() (current bool) {
+	poll.Until(w.t, "the current rules apply", func() (current bool) {
 		w.nodes[0].View(func(g *registry.Registry, _ replica.Status) { current = g.RulesVersion() == registry.ProtocolVersion })
 		return current
 	})

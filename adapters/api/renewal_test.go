@@ -7,6 +7,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/internal/base/poll"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -29,7 +30,7 @@ func TestRemovedGrantStopsRenewals(t *testing.T) {
 	session := c.open("all", "kept")
 	r := c.attach()
 	r.ask(standing("stand", session, "lost", 1), "stand")
-	w.until("it leads", func() bool { _, led := n.Token("lost"); return led })
+	poll.Until(w.t, "it leads", func() bool { _, led := n.Token("lost"); return led })
 	token, _ := n.Token("lost")
 	number := uint64(1)
 	if err := r.keepalive(session, number); err != nil {
@@ -39,7 +40,7 @@ func TestRemovedGrantStopsRenewals(t *testing.T) {
 
 	n.grantOnly(access.Grant{ID: "kept"})
 	var end error
-	w.until("the stream ends", func() bool { // the reload reaches the stream in the background
+	poll.Until(w.t, "the stream ends", func() bool { // the reload reaches the stream in the background
 		number++
 		_ = r.keepalive(session, number) // Recv returns the error
 		for m := (*controlpb.AttachResponse)(nil); end == nil && m.GetAcknowledgement() == nil; {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/internal/base/poll"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -90,7 +91,7 @@ func TestTheScriptOfTheDocumentationLeads(t *testing.T) {
 		data, _ := os.ReadFile(steps) // not there before the first step
 		return strings.Contains(string(data), what)
 	}
-	w.until("a step is done", func() bool { return did("job 1\n") })
+	poll.Until(w.t, "a step is done", func() bool { return did("job 1\n") })
 	if token, led := w.nodes[0].Token("job"); !led || token.LeaderID != "worker-1" {
 		t.Errorf("token %+v", token)
 	}
@@ -98,7 +99,7 @@ func TestTheScriptOfTheDocumentationLeads(t *testing.T) {
 	if _, err := w.nodes[0].client(transport.RoleOperate).registry.Transfer(w.ctx(), &controlpb.TransferRequest{Scope: "job", ToMember: "worker-2"}); err != nil {
 		t.Fatal(err)
 	}
-	w.until("it is handed over", func() bool { token, _ := w.nodes[0].Token("job"); return token.LeaderID == "worker-2" })
+	poll.Until(w.t, "it is handed over", func() bool { token, _ := w.nodes[0].Token("job"); return token.LeaderID == "worker-2" })
 	if err := script.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}

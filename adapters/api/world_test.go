@@ -28,6 +28,7 @@ import (
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/base/poll"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -77,7 +78,7 @@ func newWorld(t *testing.T, n int, edit ...func(settings)) *world {
 	for _, id := range voters {
 		w.start(id, voters, edit)
 	}
-	w.until("the nodes serve", func() bool {
+	poll.Until(w.t, "the nodes serve", func() bool {
 		for _, n := range w.nodes {
 			if !n.ready() {
 				return false
@@ -252,18 +253,6 @@ func (w *world) ctx() context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	w.t.Cleanup(cancel)
 	return ctx
-}
-
-func (w *world) until(what string, cond func() bool) {
-	w.t.Helper()
-	deadline := time.After(30 * time.Second)
-	for !cond() {
-		select {
-		case <-time.After(2 * time.Millisecond):
-		case <-deadline:
-			w.t.Fatalf("waited in vain for: %s", what)
-		}
-	}
 }
 
 func (w *world) declare(scopes ...string) {

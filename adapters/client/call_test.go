@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/omnirelay/leadership/internal/base/poll"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -78,7 +79,7 @@ func TestCallsWaitForNodesThatAreThere(t *testing.T) {
 	done := make(chan error)
 	go func() { done <- declare(t.Context(), c, "a") }()
 	before := n.calls()
-	await(t, within, "called again", func() bool { return n.calls() > before })
+	poll.Within(t, within, "called again", func() bool { return n.calls() > before })
 	n.change(func() { n.refusal = nil })
 	if err := next(t, "an answer", done); err != nil {
 		t.Error(err)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/lease"
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 // readChanges forwards a client's changes to a channel, and closes that when the loop ends.
@@ -22,7 +23,7 @@ func readChanges(t *testing.T, c *Client) <-chan Change {
 			}
 		}
 	}()
-	await(t, within, "a reader", func() bool { c.mu.Lock(); defer c.mu.Unlock(); return len(c.manual.readers) == 1 })
+	poll.Within(t, within, "a reader", func() bool { c.mu.Lock(); defer c.mu.Unlock(); return len(c.manual.readers) == 1 })
 	return changes
 }
 
@@ -62,7 +63,7 @@ func TestStandLeadsUntilGiveUp(t *testing.T) {
 	if lost := nextChange(t, changes, core.ChangeLost); lost.Reason != core.ReasonResigned {
 		t.Errorf("lost: %+v", lost)
 	}
-	await(t, within, "a vacancy", func() bool { _, led := r.leader("a"); return !led })
+	poll.Within(t, within, "a vacancy", func() bool { _, led := r.leader("a"); return !led })
 	if err := c.Close(); err != nil {
 		t.Error(err)
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/fence"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/poll"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -75,7 +76,7 @@ func TestTheSessionGoesOnFromAnotherNode(t *testing.T) {
 			second := other(first, nodes)
 			first.change(func() { first.refusal = status.Error(codes.Unavailable, "lost") })
 			lose(first, []*node{second})
-			await(t, within, "renewed by the other", func() bool { return attachedTo(c, nodes...) == second && renewed(c) })
+			poll.Within(t, within, "renewed by the other", func() bool { return attachedTo(c, nodes...) == second && renewed(c) })
 			unbroken(t, r, begun)
 		})
 	}
@@ -92,7 +93,7 @@ func TestNodesThatDoNotAnswerAreNotWaitedFor(t *testing.T) {
 	for _, n := range nodes[:2] {
 		n.change(func() { n.mute = true })
 	}
-	await(t, within, "renewed by the third", func() bool { return attachedTo(c, nodes...) == nodes[2] && renewed(c) })
+	poll.Within(t, within, "renewed by the third", func() bool { return attachedTo(c, nodes...) == nodes[2] && renewed(c) })
 	unbroken(t, r, begun)
 }
 
@@ -155,12 +156,12 @@ func TestANodeThatIsSilentIsKeptUntilThereIsAnother(t *testing.T) {
 	begun := next(t, "a call", stand(t, c, "a").begun)
 	nodes[1].change(func() { nodes[1].mute = true })
 	nodes[0].change(func() { nodes[0].lonely = true })
-	await(t, within, "the other called", func() bool { return nodes[1].calls() > 0 })
+	poll.Within(t, within, "the other called", func() bool { return nodes[1].calls() > 0 })
 	if attachedTo(c, nodes...) != nodes[0] {
 		t.Error("it has left")
 	}
 	nodes[0].change(func() { nodes[0].lonely = false })
-	await(t, within, "renewed", func() bool { return renewed(c) })
+	poll.Within(t, within, "renewed", func() bool { return renewed(c) })
 	unbroken(t, r, begun)
 }
 
@@ -193,9 +194,9 @@ func TestANodeOutsideOfTheOptionsIsTriedWhenItWasNamed(t *testing.T) {
 	c := newClient(t, "alice", []*node{known}, longLease)
 	begun := next(t, "a call", stand(t, c, "a").begun)
 	known.farewell(named.address)
-	await(t, within, "attached to the node that was named", func() bool { return attachedTo(c, named) != nil })
+	poll.Within(t, within, "attached to the node that was named", func() bool { return attachedTo(c, named) != nil })
 	named.farewell()
-	await(t, within, "attached to the known one again", func() bool { return attachedTo(c, known) != nil })
+	poll.Within(t, within, "attached to the known one again", func() bool { return attachedTo(c, known) != nil })
 	unbroken(t, r, begun)
 }
 
@@ -212,7 +213,7 @@ func TestARetryHintIsHeeded(t *testing.T) {
 	began := time.Now()
 	c := newClient(t, "alice", []*node{n})
 	lead := stand(t, c, "a")
-	await(t, within, "a refusal", func() bool { return n.calls() > 0 })
+	poll.Within(t, within, "a refusal", func() bool { return n.calls() > 0 })
 	n.change(func() { n.refusal = nil })
 	next(t, "a call", lead.begun)
 	if took := time.Since(began); took < 700*time.Millisecond {
@@ -251,8 +252,8 @@ func TestAnotherClusterIsRefused(t *testing.T) {
 			begun := next(t, "a call", lead.begun)
 			before := stranger.calls()
 			attachedTo(c, friend).endStreams(nil)
-			await(t, within, "the stranger called", func() bool { return stranger.calls() > before })
-			await(t, within, "attached to the friend again", func() bool { return attachedTo(c, friend) != nil })
+			poll.Within(t, within, "the stranger called", func() bool { return stranger.calls() > before })
+			poll.Within(t, within, "attached to the friend again", func() bool { return attachedTo(c, friend) != nil })
 			unbroken(t, r, begun)
 			lead.stop()
 			if err := next(t, "the end", lead.result); err != nil {
@@ -297,7 +298,7 @@ func TestANodeWithSenselessDriftIsRefused(t *testing.T) {
 	n.change(func() { n.welcome.ClockDriftPermille = 500 })
 	c := newClient(t, "alice", []*node{n})
 	stand(t, c, "a")
-	await(t, within, "two tries", func() bool { return n.calls() > 1 })
+	poll.Within(t, within, "two tries", func() bool { return n.calls() > 1 })
 	if c.session() != 0 {
 		t.Error("it opened a session there")
 	}
@@ -321,8 +322,9 @@ func TestSignedTokensAreFetchedAndRefreshed(t *testing.T) {
 	}
 	child, cancel := context.WithCancel(begun.ctx)
 	defer cancel()
-	took := await(t, within, "a fresh token", func() bool { a, _ := fence.From(child); return a.Token != first.Token })
-	if took < 500*time.Millisecond {
+	start := time.Now()
+	poll.Within(t, within, "a fresh token", func() bool { a, _ := fence.From(child); return a.Token != first.Token })
+	if took := time.Since(start); took < 500*time.Millisecond {
 		t.Errorf("it was refreshed after %v, want half its life", took)
 	}
 	if a, _ := fence.From(fence.With(child, fence.Authority{Scope: "b", Fence: 1})); a.Scope != "b" || a.Token != "" {
@@ -445,7 +447,7 @@ func TestCloseWaitsForManyRuns(t *testing.T) {
 			}()
 		}
 		var runs []*run
-		await(t, within, "all running", func() bool {
+		poll.Within(t, within, "all running", func() bool {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			runs = slices.Clone(c.runs)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 // refuseScope makes a node refuse every request that campaigns for a scope.
@@ -54,7 +55,7 @@ func TestARefusedOpeningEndsOnlyTheRunThatCausedIt(t *testing.T) {
 			c := newClient(t, "alice", []*node{n}, longLease)
 			c.started = true // so that the first opening has the stands of both runs
 			allowed, refused := stand(t, c, "a"), stand(t, c, "b")
-			await(t, within, "both runs", func() bool { return len(c.unled()) == 2 })
+			poll.Within(t, within, "both runs", func() bool { return len(c.unled()) == 2 })
 			c.mu.Lock()
 			c.started = false
 			c.start()
@@ -77,7 +78,7 @@ func TestARevokedGrantEndsOnlyItsRun(t *testing.T) {
 	n.refuseScope("b", &core.Result{Code: "denied"})
 	n.endStreams(status.Error(codes.PermissionDenied, "a grant was removed"))
 	wantRefusal(t, revoked, "denied")
-	await(t, within, "b released", func() bool { _, led := r.leader("b"); return !led })
+	poll.Within(t, within, "b released", func() bool { _, led := r.leader("b"); return !led })
 	unbroken(t, r, begun)
 }
 
@@ -89,7 +90,7 @@ func TestAStandThatMeetsAHaltedNodeIsRepeated(t *testing.T) {
 	next(t, "a call for a", stand(t, c, "a").begun)
 	n.refuseScope("b", &core.Result{Code: string(core.CodeHalted)})
 	second := stand(t, c, "b")
-	await(t, within, "another attachment", func() bool { return n.calls() > 1 })
+	poll.Within(t, within, "another attachment", func() bool { return n.calls() > 1 })
 	n.change(func() { n.refuses = nil })
 	next(t, "a call for b", second.begun)
 }

@@ -471,16 +471,3 @@ func loggerOf(t testing.TB) *slog.Logger {
 	}
 	return slog.New(slog.NewTextHandler(os.Stderr, nil)).With("test", t.Name())
 }
-
-// await waits until cond is true.
-func await(t testing.TB, within time.Duration, what string, cond func() bool) time.Duration {
-	t.Helper()
-	start := time.Now()
-	for !cond() {
-		if time.Since(start) > within {
-			t.Fatalf("%s: not within %v", what, within)
-		}
-		time.Sleep(2 * time.Millisecond) // between two looks
-	}
-	return time.Since(start)
-}

@@ -14,6 +14,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/fence"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 // within is how long anything but the end of a lease may take on a busy machine.
@@ -100,7 +101,7 @@ func TestRunLeadsUntilItsContextEnds(t *testing.T) {
 	if err := Leading(led["a"].ctx); !errors.Is(err, ErrNotLeading) {
 		t.Errorf("after the end: Leading says %v", err)
 	}
-	await(t, within, "both given up", func() bool {
+	poll.Within(t, within, "both given up", func() bool {
 		_, a := r.leader("a")
 		_, b := r.leader("b")
 		return !a && !b
@@ -120,7 +121,7 @@ func TestGainedWhenTheLeaseIsAlmostOver(t *testing.T) {
 	next(t, "the end of the context", lead.ended)
 	r.declare("b")
 	granted, _ := r.leader("b")
-	await(t, within, "the grant seen", func() bool { _, holds := c.Holds("b"); return holds })
+	poll.Within(t, within, "the grant seen", func() bool { _, holds := c.Holds("b"); return holds })
 	n.change(func() { n.lonely = false })
 	for begun := next(t, "a call", lead.begun); begun.token.Scope != "b"; begun = next(t, "a call", lead.begun) {
 	}
@@ -149,7 +150,7 @@ func TestALeaseEndsByTheClockWhileAllNodesAreGone(t *testing.T) {
 	if cause := context.Cause(ended.ctx); !errors.Is(cause, ErrLeaseLapsed) {
 		t.Errorf("it ended since %v", cause)
 	}
-	await(t, testTTL, "the end of Holds", func() bool { _, holds := c.Holds("a"); return !holds })
+	poll.Within(t, testTTL, "the end of Holds", func() bool { _, holds := c.Holds("a"); return !holds })
 	if err := Leading(begun.ctx); !errors.Is(err, ErrNotLeading) {
 		t.Errorf("Leading says %v", err)
 	}
@@ -194,7 +195,7 @@ func TestErrReadsTheClock(t *testing.T) {
 	}
 	child, cancel := context.WithTimeout(ctx, time.Hour)
 	defer cancel()
-	await(t, within, "the end", func() bool { return ctx.Err() != nil })
+	poll.Within(t, within, "the end", func() bool { return ctx.Err() != nil })
 	if c.clock.Now() < core.Time(c.until.Load()) {
 		t.Error("it ended too early")
 	}
@@ -221,7 +222,7 @@ func TestTokensTellTheEndOfTheLease(t *testing.T) {
 	if first <= lead.token.IssuedAtWall {
 		t.Errorf("it ends at %d, and began at %d", first, lead.token.IssuedAtWall)
 	}
-	await(t, within, "a later end", func() bool {
+	poll.Within(t, within, "a later end", func() bool {
 		now, holds := c.Holds("a")
 		held := c.Held()
 		return holds && now.ExpiresAtWall > first && len(held) == 1 && held[0].ExpiresAtWall > first
@@ -257,7 +258,7 @@ func TestAHandOverWaitsForTheFunction(t *testing.T) {
 	}()
 	next(t, "alice's call", begun)
 	second := stand(t, bob, "a")
-	await(t, within, "bob standing", func() bool { return bob.session() != 0 })
+	poll.Within(t, within, "bob standing", func() bool { return bob.session() != 0 })
 	r.transfer("a", "bob")
 	got := next(t, "the request", asked)
 	var why *HandOver
@@ -330,9 +331,9 @@ func TestAFunctionThatFailsGivesWayToAnotherMember(t *testing.T) {
 			return errors.New("no luck")
 		})
 	}()
-	await(t, within, "alice leading", func() bool { _, ok := alice.Holds("a"); return ok })
+	poll.Within(t, within, "alice leading", func() bool { _, ok := alice.Holds("a"); return ok })
 	second := stand(t, bob, "a")
-	await(t, within, "bob standing", func() bool { return bob.session() != 0 })
+	poll.Within(t, within, "bob standing", func() bool { return bob.session() != 0 })
 	close(fail)
 	next(t, "bob's call", second.begun)
 }
@@ -377,7 +378,7 @@ func TestAFunctionIsNeverCalledTwiceAtOnceForAScope(t *testing.T) {
 	}()
 	first := next(t, "a call", calls)
 	r.expire(first.token.Session)
-	await(t, within, "another session", func() bool { return c.session() > first.token.Session })
+	poll.Within(t, within, "another session", func() bool { return c.session() > first.token.Session })
 	if led, ok := r.leader("a"); ok {
 		t.Errorf("elected under fence %d while the function runs", led.Fence)
 	}
@@ -413,7 +414,7 @@ func TestRunWaitsForRoomForItsSession(t *testing.T) {
 	}
 	c := newClient(t, "alice", []*node{r.serve()})
 	lead := stand(t, c, "a")
-	await(t, within, "a refusal", func() bool { w := c.Waiting(); return len(w) == 1 && w[0].Obstacle == Limited })
+	poll.Within(t, within, "a refusal", func() bool { w := c.Waiting(); return len(w) == 1 && w[0].Obstacle == Limited })
 	r.expire(dead)
 	select {
 	case err := <-lead.result:
@@ -442,7 +443,7 @@ func TestRunRefusesWhatItCannotStandFor(t *testing.T) {
 	c := newClient(t, "alice", []*node{{address: "127.0.0.1:1"}})
 	lead := func(context.Context, Token) error { return nil }
 	stand(t, c, "taken")
-	await(t, within, "standing", func() bool { return len(c.unled()) == 1 })
+	poll.Within(t, within, "standing", func() bool { return len(c.unled()) == 1 })
 	for name, scopes := range map[string][]Scope{
 		"none": nil, "everything": {{}}, "a malformed id": {{ID: "a b"}}, "one twice": {{ID: "a"}, {ID: "a"}},
 		"one stood for": {{ID: "taken"}}, "a priority beyond the limit": {{ID: "a", Priority: core.MaxPriority + 1}},
@@ -485,7 +486,7 @@ func TestRunLeadsWhatASelectorPicks(t *testing.T) {
 	if err := next(t, "the end", result); err != nil {
 		t.Error(err)
 	}
-	await(t, within, "all given up", func() bool {
+	poll.Within(t, within, "all given up", func() bool {
 		for _, s := range shards {
 			if _, ok := r.leader(s); ok {
 				return false
@@ -514,9 +515,9 @@ func TestRunsShareAScopeNever(t *testing.T) {
 	}()
 	next(t, "a call", begun)
 	stop()
-	await(t, within, "the end begun", func() bool { c.mu.Lock(); defer c.mu.Unlock(); return c.runs[0].selectors == nil })
+	poll.Within(t, within, "the end begun", func() bool { c.mu.Lock(); defer c.mu.Unlock(); return c.runs[0].selectors == nil })
 	second := stand(t, c, "a")
-	await(t, within, "standing", func() bool { c.mu.Lock(); defer c.mu.Unlock(); return len(c.runs) == 2 })
+	poll.Within(t, within, "standing", func() bool { c.mu.Lock(); defer c.mu.Unlock(); return len(c.runs) == 2 })
 	r.expire(c.session())
 	select {
 	case got := <-second.begun:
@@ -542,7 +543,7 @@ func TestARefusalThatComesTwiceEndsNoOtherRun(t *testing.T) {
 	other := stand(t, c, "forbidden")
 	var asked []string
 	var l *link
-	await(t, within, "the other stood for", func() bool {
+	poll.Within(t, within, "the other stood for", func() bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		asked, l = core.SortedKeys(c.asked), c.link

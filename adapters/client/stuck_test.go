@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 // stuck has alice lead scope a with a function that returns only when told, while bob waits.
@@ -26,7 +27,7 @@ func stuck(t *testing.T, change ...func(*Options)) (r *registry, alice *Client, 
 	first = next(t, "a leader", calls)
 	bob := newClient(t, "bob", []*node{n})
 	begun = stand(t, bob, "a").begun
-	await(t, within, "bob standing", func() bool { return bob.session() != 0 })
+	poll.Within(t, within, "bob standing", func() bool { return bob.session() != 0 })
 	return r, alice, first, release, begun, calls
 }
 
@@ -49,7 +50,7 @@ func TestAFunctionThatDoesNotReturnLosesItsScope(t *testing.T) {
 	// Nobody else stands now, and alice is still not elected.
 	r.apply(&logpb.Command{Kind: &logpb.Command_Cordon{Cordon: &logpb.Cordon{MemberId: "bob", Cordoned: true}}})
 	r.evict("a")
-	await(t, within, "a vacancy", func() bool { _, led := r.leader("a"); return !led })
+	poll.Within(t, within, "a vacancy", func() bool { _, led := r.leader("a"); return !led })
 	close(release)
 	next(t, "alice again", calls)
 }
@@ -104,7 +105,7 @@ func TestASuccessorPreparesBeforeTheLeaderIsAsked(t *testing.T) {
 		}
 	})
 	second := stand(t, bob, "a")
-	await(t, within, "bob standing", func() bool { return bob.session() != 0 })
+	poll.Within(t, within, "bob standing", func() bool { return bob.session() != 0 })
 
 	r.transfer("a", "bob")
 	if of := next(t, "a word to prepare", prepares); of.LeaderID != "alice" {
@@ -121,7 +122,7 @@ func TestASuccessorPreparesBeforeTheLeaderIsAsked(t *testing.T) {
 	r.transfer("a", "bob")
 	next(t, "a word to prepare", prepares)
 	outcome <- errors.New("no luck")
-	await(t, within, "the request withdrawn", func() bool { return !r.asked("a") })
+	poll.Within(t, within, "the request withdrawn", func() bool { return !r.asked("a") })
 	if leads.ctx.Err() != nil {
 		t.Error("the leader was asked although nobody can follow")
 	}
@@ -142,14 +143,14 @@ func TestAFailedPreparationCostsNoLeadership(t *testing.T) {
 		}
 	})
 	begun := stand(t, bob, "a").begun
-	await(t, within, "bob standing", func() bool { return bob.session() != 0 })
+	poll.Within(t, within, "bob standing", func() bool { return bob.session() != 0 })
 	r.transfer("a", "bob")
 	next(t, "a word to prepare", prepares)
 	r.expire(leads.token.Session)
 	second := next(t, "the successor", begun)
 	outcome <- errors.New("too late")
 	<-prepared
-	await(t, within, "the outcome taken", func() bool { bob.mu.Lock(); defer bob.mu.Unlock(); return !bob.member.Prepares("a") })
+	poll.Within(t, within, "the outcome taken", func() bool { bob.mu.Lock(); defer bob.mu.Unlock(); return !bob.member.Prepares("a") })
 	if led, ok := r.leader("a"); !ok || led.Fence != second.token.Fence || second.ctx.Err() != nil {
 		t.Errorf("it leads no more: %v", context.Cause(second.ctx))
 	}

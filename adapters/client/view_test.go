@@ -9,6 +9,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 // A member is told of all that it leads, however much that is: else the registry would count
@@ -39,12 +40,12 @@ func TestAMemberIsToldOfAllThatItLeads(t *testing.T) {
 			return nil
 		})
 	}()
-	await(t, time.Minute, "every scope being led", func() bool { return len(c.Held()) == scopes })
+	poll.Within(t, time.Minute, "every scope being led", func() bool { return len(c.Held()) == scopes })
 	stop()
 	if err := <-ended; err != nil {
 		t.Error(err)
 	}
-	await(t, time.Minute, "every scope being given up", func() bool {
+	poll.Within(t, time.Minute, "every scope being given up", func() bool {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		return len(r.g.Tokens()) == 0

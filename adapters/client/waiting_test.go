@@ -10,6 +10,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/internal/base/poll"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -76,7 +77,7 @@ func TestWaitingNamesTheLeader(t *testing.T) {
 	third := newClient(t, "c", []*node{n})
 	stand(t, third, "job")
 	r.transferAs(t, "job", "c")
-	await(t, 3*within, "the next leader", func() bool { // who leads is not asked all the time
+	poll.Within(t, 3*within, "the next leader", func() bool { // who leads is not asked all the time
 		select {
 		case w = <-waits:
 			return true
@@ -91,12 +92,12 @@ func TestWaitingNamesTheLeader(t *testing.T) {
 	if err := next(t, "the end", result); err != nil {
 		t.Error(err)
 	}
-	await(t, within, "nothing is waited for", func() bool { return len(second.Waiting()) == 0 })
+	poll.Within(t, within, "nothing is waited for", func() bool { return len(second.Waiting()) == 0 })
 }
 
 // transferAs hands a scope over as soon as somebody can take it.
 func (r *registry) transferAs(t testing.TB, scope, to string) {
-	await(t, within, to+" to stand", func() bool {
+	poll.Within(t, within, to+" to stand", func() bool {
 		return r.apply(&logpb.Command{Kind: &logpb.Command_Transfer{Transfer: &logpb.Transfer{Scope: scope, ToMember: to}}}).GetCode() == ""
 	})
 }

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 func openFile(t *testing.T, path string) *File {
@@ -89,7 +91,7 @@ func TestFileThatCannotBeWritten(t *testing.T) {
 	ok(t, os.Mkdir(path+".new", 0o700)) // where the new file would be written
 	refusedAs[*NotReadyError](t, g.Admit(t.Context(), "s", 6))
 	ok(t, os.Remove(path+".new"))
-	until(t, "the disk is tried again", func() bool { return g.Admit(t.Context(), "s", 6) == nil })
+	poll.Until(t, "the disk is tried again", func() bool { return g.Admit(t.Context(), "s", 6) == nil })
 }
 
 func TestFileSaysWhatItIsGiven(t *testing.T) {

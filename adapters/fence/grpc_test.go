@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 // resource is a service with a method of each kind.
@@ -385,7 +386,7 @@ func TestLostAuthorityIsNotSent(t *testing.T) {
 	if _, err := stream.Recv(); status.Code(err) != codes.Canceled {
 		t.Errorf("the stream goes on: %v", err)
 	}
-	until(t, "no action under way", func() bool {
+	poll.Until(t, "no action under way", func() bool {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		return len(g.gates) == 0

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 func TestOptionsAreChecked(t *testing.T) {
@@ -58,7 +59,7 @@ func TestMarksComeBeforeEffects(t *testing.T) {
 			return nil
 		})
 	}()
-	until(t, "a mark on its way to the disk", func() bool { return g.Mark("s") == 5 })
+	poll.Until(t, "a mark on its way to the disk", func() bool { return g.Mark("s") == 5 })
 	if began.Load() {
 		t.Error("the action began before its mark was durable")
 	}
@@ -109,11 +110,11 @@ func TestMarksAreSavedTogether(t *testing.T) {
 		})
 	}
 	admit("first")
-	until(t, "the first on its way", func() bool { return g.Mark("first") == 9 })
+	poll.Until(t, "the first on its way", func() bool { return g.Mark("first") == 9 })
 	for i := range 100 {
 		admit(fmt.Sprintf("s%d", i))
 	}
-	until(t, "all others waiting", func() bool {
+	poll.Until(t, "all others waiting", func() bool {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		return len(g.unsaved) == 100

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"sync"
 	"testing"
-	"time"
 
 	"go.uber.org/goleak"
 
@@ -90,17 +89,5 @@ func refusedAs[T error](t testing.TB, err error) {
 	t.Helper()
 	if want := new(T); !errors.As(err, want) {
 		t.Fatalf("%v; want a %T", err, *want)
-	}
-}
-
-// until waits for a condition that another goroutine brings about.
-func until(t testing.TB, what string, holds func() bool) {
-	t.Helper()
-	end := time.Now().Add(10 * time.Second)
-	for !holds() {
-		if time.Now().After(end) {
-			t.Fatalf("not in time: %s", what)
-		}
-		time.Sleep(time.Millisecond)
 	}
 }

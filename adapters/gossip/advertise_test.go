@@ -15,6 +15,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/spawn"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 // names is a resolver whose answers a test changes.
@@ -70,7 +71,7 @@ func TestOneNameForAllMembersIsASeed(t *testing.T) {
 		o.Listen = "127.0.0." + n + port
 		all = append(all, m.startWith(dns, o))
 	}
-	until(t, "all know each other", func() bool {
+	poll.Within(t, within, "all know each other", func() bool {
 		return !slices.ContainsFunc(all, func(g *Gossip) bool { return g.Stats().Members[core.HealthAlive] < 3 })
 	})
 }
@@ -86,11 +87,11 @@ func TestAdvertiseFollowsItsName(t *testing.T) {
 		t.Errorf("announces %q before its name resolves", b.Address())
 	}
 	dns.Store("b.test", "127.0.0.3")
-	until(t, "b announces the stale address", func() bool {
+	poll.Within(t, within, "b announces the stale address", func() bool {
 		return slices.ContainsFunc(a.Peers(), func(p Peer) bool { return p.Address == "127.0.0.3"+port })
 	})
 	dns.Store("b.test", "127.0.0.2")
-	until(t, "both are alive at the right addresses", func() bool {
+	poll.Within(t, within, "both are alive at the right addresses", func() bool {
 		return seesAlive(a.Gossip, "b", o.Listen) && seesAlive(b, "a", a.Address())
 	})
 	dns.Store("b.test", "127.0.0.1 127.0.0.2")

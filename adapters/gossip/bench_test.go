@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 // joinLimit is within how long 95 % of the members must know one that joins.
@@ -50,7 +51,7 @@ func BenchmarkJoinProcesses(b *testing.B) {
 		name := fmt.Sprint("joiner", i)
 		joiner := startChild(b, role{Name: name, KeyFile: m.keyFile, Seeds: []string{all[i%4].address}})
 		for _, c := range all {
-			until(b, "the joiner is known", func() bool { _, ok := c.when(name, core.HealthAlive, time.Time{}); return ok })
+			poll.Within(b, within, "the joiner is known", func() bool { _, ok := c.when(name, core.HealthAlive, time.Time{}); return ok })
 			at, _ := c.when(name, core.HealthAlive, time.Time{})
 			took = append(took, at.Sub(joiner.begun))
 		}
@@ -147,7 +148,7 @@ func BenchmarkJoinCrowd(b *testing.B) {
 	for i := range max(b.N, 10) {
 		id := fmt.Sprint("joiner", i)
 		_, begun := c.add(b, id)
-		until(b, "all know the joiner", func() bool {
+		poll.Within(b, within, "all know the joiner", func() bool {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			return len(c.known[id]) == len(c.members) // itself among them
@@ -233,7 +234,10 @@ func suspicion(b *testing.B, r role, hogs int) {
 		victim := len(all) - 1
 		at := all[victim].kill()
 		for _, c := range all[:victim] {
-			until(b, "the victim is suspect", func() bool { _, ok := c.when(names[victim], core.HealthSuspect, at); return ok })
+			poll.Within(b, within, "the victim is suspect", func() bool {
+				_, ok := c.when(names[victim], core.HealthSuspect, at)
+				return ok
+			})
 			seen, _ := c.when(names[victim], core.HealthSuspect, at)
 			took = append(took, seen.Sub(at))
 		}
@@ -245,7 +249,10 @@ func suspicion(b *testing.B, r role, hogs int) {
 		r.Name, r.KeyFile, r.Seeds, r.Watch = victims[i], m.keyFile, []string{all[0].address}, nil
 		all, names = append(all, startChild(b, r)), append(names, r.Name)
 		for _, c := range all[:victim] {
-			until(b, "the next victim is known", func() bool { _, ok := c.when(r.Name, core.HealthAlive, time.Time{}); return ok })
+			poll.Within(b, within, "the next victim is known", func() bool {
+				_, ok := c.when(r.Name, core.HealthAlive, time.Time{})
+				return ok
+			})
 		}
 	}
 	slices.Sort(took)

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/poll"
 	"github.com/omnirelay/leadership/wire/nodepb"
 )
 
@@ -32,18 +33,6 @@ func TestMain(m *testing.M) {
 
 // within is how long anything may take on a machine that does much else besides.
 const within = 20 * time.Second
-
-// until waits for a condition.
-func until(t testing.TB, what string, holds func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(within)
-	for !holds() {
-		if time.Now().After(deadline) {
-			t.Fatalf("not within %v: %s", within, what)
-		}
-		time.Sleep(2 * time.Millisecond)
-	}
-}
 
 // mesh makes members of one cluster for a test.
 type mesh struct {
@@ -143,7 +132,9 @@ func (x *member) status(id string) core.Health {
 
 func (x *member) sees(id string, h core.Health) {
 	x.t.Helper()
-	until(x.t, fmt.Sprintf("%s sees %s %s, but %s", x.options.Name, id, h, x.status(id)), func() bool { return x.status(id) == h })
+	poll.Within(x.t, within, fmt.Sprintf("%s sees %s %s, but %s", x.options.Name, id, h, x.status(id)), func() bool {
+		return x.status(id) == h
+	})
 }
 
 // told is all that was delivered of a member.
@@ -186,7 +177,7 @@ func TestJoinLeaveRejoin(t *testing.T) {
 	b.stop()
 	a.sees("b", core.HealthLeft)
 	c.sees("b", core.HealthLeft)
-	until(t, "a is told that b left", func() bool { return slices.Contains(a.healths("b"), core.HealthLeft) })
+	poll.Within(t, within, "a is told that b left", func() bool { return slices.Contains(a.healths("b"), core.HealthLeft) })
 	if slices.Contains(a.healths("b"), core.HealthDead) || slices.Contains(c.healths("b"), core.HealthDead) {
 		t.Error("one who said farewell was called dead")
 	}
@@ -206,7 +197,7 @@ func TestKilledMemberIsDeadAndComesBack(t *testing.T) {
 	address := b.Address()
 	b.stop()
 	a.sees("b", core.HealthDead)
-	until(t, "a is told", func() bool {
+	poll.Within(t, within, "a is told", func() bool {
 		h := a.healths("b")
 		return h[len(h)-1] == core.HealthDead
 	})
@@ -222,7 +213,7 @@ func TestSeedThatComesUpLater(t *testing.T) {
 	address := first.Address()
 	first.stop()
 	b := m.start(m.options("b", address))
-	until(t, "b has tried in vain", func() bool { return b.Stats().JoinsFailed > 1 })
+	poll.Within(t, within, "b has tried in vain", func() bool { return b.Stats().JoinsFailed > 1 })
 	o := m.options("a")
 	o.Listen = address
 	a := m.start(o)
@@ -242,7 +233,7 @@ func TestIdleRoundsPause(t *testing.T) {
 			return &member{Gossip: g, t: t}
 		}
 		paused := func(want int) {
-			until(t, fmt.Sprint(want, " members pause"), func() bool {
+			poll.Within(t, within, fmt.Sprint(want, " members pause"), func() bool {
 				stacks := make([]byte, 1<<20)
 				return bytes.Count(stacks[:runtime.Stack(stacks, true)], []byte("gossip.delegate.GetBroadcasts(")) == want
 			})

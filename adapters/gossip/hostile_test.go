@@ -20,6 +20,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/poll"
 	"github.com/omnirelay/leadership/wire/nodepb"
 )
 
@@ -114,7 +115,7 @@ func TestStrangersAreRefused(t *testing.T) {
 			b.sees("a", core.HealthAlive)
 			s := m.stranger(tc.member, tc.label, tc.key, tc.meta)
 			_, _ = s.Join([]string{a.Address()}) // whether it thinks so does not matter
-			until(t, "the log says: "+tc.reason, func() bool { return log.says(tc.reason) })
+			poll.Within(t, within, "the log says: "+tc.reason, func() bool { return log.says(tc.reason) })
 			no := a.Stats().Refused
 			counted := map[string]uint64{"no installed keys could decrypt": no.Key, "remote state is not encrypted": no.Key,
 				"unacceptable label": no.Label, "is a member of cluster": no.Cluster, "ignoring alive message": no.Metadata}
@@ -144,7 +145,7 @@ func TestUnsupportedVersionIsShown(t *testing.T) {
 		o.MeshVersion = version
 		m.start(o)
 		a.sees(id, core.HealthAlive)
-		until(t, "a is told", func() bool { return len(a.told(id)) > 0 })
+		poll.Within(t, within, "a is told", func() bool { return len(a.told(id)) > 0 })
 		if news := a.told(id)[0]; !news.Unsupported || news.Health != core.HealthAlive {
 			t.Errorf("%+v", news)
 		}
@@ -257,7 +258,7 @@ func TestTwoProcessesUnderOneName(t *testing.T) {
 	b := m.start(m.options("b", a.Address()))
 	a.sees("b", core.HealthAlive)
 	twin := m.start(m.options("b", a.Address()))
-	until(t, "both see it", func() bool { return a.Stats().Conflicts > 0 && twin.Stats().Conflicts > 0 })
+	poll.Within(t, within, "both see it", func() bool { return a.Stats().Conflicts > 0 && twin.Stats().Conflicts > 0 })
 	for _, p := range a.Peers() {
 		if p.ID == "b" && (p.Address != b.Address() || p.Health != core.HealthAlive) {
 			t.Errorf("a knows b as %+v", p)
@@ -265,7 +266,7 @@ func TestTwoProcessesUnderOneName(t *testing.T) {
 	}
 	// When the first one ends, the name is free for the other.
 	b.stop()
-	until(t, "a takes the other", func() bool {
+	poll.Within(t, within, "a takes the other", func() bool {
 		for _, p := range a.Peers() {
 			if p.ID == "b" && p.Address == twin.Address() && p.Health == core.HealthAlive {
 				return true

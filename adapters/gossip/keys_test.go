@@ -10,6 +10,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/disk"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 func must[T any](t testing.TB) func(T, error) T {
@@ -98,10 +99,10 @@ func TestKeysAreRotatedWithoutLosingAMember(t *testing.T) {
 		reloads++
 		for _, x := range members {
 			write(t, files[x.options.Name], keys)
-			until(t, "the file is read again", func() bool { return x.Stats().KeyReloads == reloads })
+			poll.Within(t, within, "the file is read again", func() bool { return x.Stats().KeyReloads == reloads })
 			for _, y := range members {
 				for _, z := range members {
-					until(t, "an answer", func() bool { return y == z || y.ping(target{z.options.Name, z.Address()}) == nil })
+					poll.Within(t, within, "an answer", func() bool { return y == z || y.ping(target{z.options.Name, z.Address()}) == nil })
 				}
 			}
 		}
@@ -129,16 +130,16 @@ func TestBadKeyFileLeavesTheOldKeysInForce(t *testing.T) {
 	if err := os.WriteFile(m.keyFile, []byte("damaged"), keyMode); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "it is noticed", func() bool { return a.Stats().KeyReloadsFailed == 1 })
+	poll.Within(t, within, "it is noticed", func() bool { return a.Stats().KeyReloadsFailed == 1 })
 	if s := a.Stats(); s.Keys != 1 || s.KeyReloads != 0 {
 		t.Errorf("%+v", s)
 	}
 	if err := os.Remove(m.keyFile); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "it is noticed", func() bool { return a.Stats().KeyReloadsFailed == 2 })
+	poll.Within(t, within, "it is noticed", func() bool { return a.Stats().KeyReloadsFailed == 2 })
 	write(t, m.keyFile, newKey(t))
-	until(t, "it is read again", func() bool { return a.Stats().KeyReloads == 1 })
+	poll.Within(t, within, "it is read again", func() bool { return a.Stats().KeyReloads == 1 })
 }
 
 // memberlist goes through the keys while they change.

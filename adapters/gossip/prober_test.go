@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 // A member that is watched and killed is suspect after a few probes, long before
@@ -28,7 +29,7 @@ func TestWatchedMemberIsSuspectedFast(t *testing.T) {
 	a.watch = []string{"a", "b", "nobody"}
 	a.mu.Unlock()
 	a.sees("b", core.HealthAlive)
-	until(t, "b is probed", func() bool { return a.Stats().ProbesAnswered > 3 })
+	poll.Within(t, within, "b is probed", func() bool { return a.Stats().ProbesAnswered > 3 })
 	if s := a.Stats(); s.Watched != 1 {
 		t.Errorf("%d are watched: itself and those who are not there are not to be", s.Watched)
 	}
@@ -37,7 +38,7 @@ func TestWatchedMemberIsSuspectedFast(t *testing.T) {
 	b.stop()
 	a.sees("b", core.HealthSuspect)
 	t.Logf("suspect %v after its end", time.Since(killed))
-	until(t, "a is told", func() bool { return slices.Contains(a.healths("b"), core.HealthSuspect) })
+	poll.Within(t, within, "a is told", func() bool { return slices.Contains(a.healths("b"), core.HealthSuspect) })
 	if s := a.Stats(); s.Suspicions == 0 || s.ProbesMissed < uint64(a.options.WatchMisses) {
 		t.Errorf("%+v", s)
 	}
@@ -49,7 +50,7 @@ func TestWatchedMemberIsSuspectedFast(t *testing.T) {
 	o.Listen = address
 	m.start(o)
 	a.sees("b", core.HealthAlive)
-	until(t, "a is told", func() bool {
+	poll.Within(t, within, "a is told", func() bool {
 		h := a.healths("b")
 		return h[len(h)-1] == core.HealthAlive
 	})

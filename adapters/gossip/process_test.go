@@ -17,6 +17,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/spawn"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 // A member can be a process of its own: this test binary, told so by its environment.
@@ -217,7 +218,10 @@ func processes(t testing.TB, m *mesh, n int, r role) (all []*child, names []stri
 	}
 	for i, c := range all {
 		for _, id := range names {
-			until(t, fmt.Sprintf("p%d knows %s", i, id), func() bool { _, ok := c.when(id, core.HealthAlive, time.Time{}); return ok })
+			poll.Within(t, within, fmt.Sprintf("p%d knows %s", i, id), func() bool {
+				_, ok := c.when(id, core.HealthAlive, time.Time{})
+				return ok
+			})
 		}
 	}
 	return all, names
@@ -230,7 +234,7 @@ func TestProcessesJoinLeaveAndDie(t *testing.T) {
 	all, names := processes(t, m, 4, role{Period: 100 * time.Millisecond, Misses: 3})
 	joiner := startChild(t, role{Name: "joiner", KeyFile: m.keyFile, Seeds: []string{all[1].address}, Watch: names, Period: 100 * time.Millisecond, Misses: 3})
 	for i, c := range all {
-		until(t, "the joiner is known", func() bool { _, ok := c.when("joiner", core.HealthAlive, time.Time{}); return ok })
+		poll.Within(t, within, "the joiner is known", func() bool { _, ok := c.when("joiner", core.HealthAlive, time.Time{}); return ok })
 		at, _ := c.when("joiner", core.HealthAlive, time.Time{})
 		if took := at.Sub(joiner.begun); took > 10*time.Second {
 			t.Errorf("p%d knew of it after %v", i, took)
@@ -238,13 +242,13 @@ func TestProcessesJoinLeaveAndDie(t *testing.T) {
 	}
 	joiner.stop()
 	for _, c := range all {
-		until(t, "the joiner has left", func() bool { _, ok := c.when("joiner", core.HealthLeft, time.Time{}); return ok })
+		poll.Within(t, within, "the joiner has left", func() bool { _, ok := c.when("joiner", core.HealthLeft, time.Time{}); return ok })
 		if c.count(core.HealthDead, time.Time{}) != 0 {
 			t.Error("one who said farewell was called dead")
 		}
 	}
 	killed := all[3].kill()
 	for _, c := range all[:3] {
-		until(t, "p3 is suspect", func() bool { _, ok := c.when("p3", core.HealthSuspect, killed); return ok })
+		poll.Within(t, within, "p3 is suspect", func() bool { _, ok := c.when("p3", core.HealthSuspect, killed); return ok })
 	}
 }

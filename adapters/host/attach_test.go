@@ -12,6 +12,7 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 // door is what an attachment was told.
@@ -55,7 +56,7 @@ func (d *door) open(t *testing.T, h *Host, at *Attachment, member string) core.S
 		t.Fatal("the opening was not taken")
 	}
 	var reply core.ReplicaMessage
-	until(t, h, "the session is open", func() (ok bool) {
+	poll.Until(t, "the session is open", func() (ok bool) {
 		reply, ok = d.find(func(m core.ReplicaMessage) bool { return m.Reply != nil && m.Reply.RequestID == id })
 		return ok
 	})
@@ -84,8 +85,8 @@ func TestAttachedMemberLeads(t *testing.T) {
 	at := first.attach(t, all[0].Host)
 	session := first.open(t, all[0].Host, at, "outside")
 	at.Send(keepalive(session, 1))
-	until(t, all[0].Host, "the keepalive is acknowledged", func() bool { _, ok := first.find(acked(session, 1)); return ok })
-	until(t, all[0].Host, "the grant is shown", func() bool {
+	poll.Until(t, "the keepalive is acknowledged", func() bool { _, ok := first.find(acked(session, 1)); return ok })
+	poll.Until(t, "the grant is shown", func() bool {
 		_, ok := first.find(func(m core.ReplicaMessage) bool { return m.View != nil && len(m.View.Grants) == 1 })
 		return ok
 	})
@@ -93,7 +94,7 @@ func TestAttachedMemberLeads(t *testing.T) {
 	// The session goes on at another node.
 	other := second.attach(t, all[1].Host)
 	other.Send(keepalive(session, 2))
-	until(t, all[1].Host, "the keepalive is acknowledged elsewhere", func() bool { _, ok := second.find(acked(session, 2)); return ok })
+	poll.Until(t, "the keepalive is acknowledged elsewhere", func() bool { _, ok := second.find(acked(session, 2)); return ok })
 	if _, ok := first.find(acked(session, 2)); ok {
 		t.Error("an acknowledgement came to the wrong node")
 	}
@@ -113,7 +114,7 @@ func TestAttachmentsAreKeptApart(t *testing.T) {
 			session := d.open(t, h.Host, at, fmt.Sprintf("m%d", i))
 			for n := uint64(1); n <= 20; n++ {
 				at.Send(keepalive(session, n))
-				until(t, h.Host, "an acknowledgement", func() bool { _, ok := d.find(acked(session, n)); return ok })
+				poll.Until(t, "an acknowledgement", func() bool { _, ok := d.find(acked(session, n)); return ok })
 			}
 			at.Detach()
 		})
@@ -130,7 +131,7 @@ func TestAttachmentsAreKeptApart(t *testing.T) {
 			}
 		}
 	}
-	until(t, h.Host, "all places are free", func() bool {
+	poll.Until(t, "all places are free", func() bool {
 		h.attachments.mu.Lock()
 		defer h.attachments.mu.Unlock()
 		return len(h.attachments.byConn) == 0 && h.attachments.waiting == 0
@@ -226,7 +227,7 @@ func TestFloodOfMembersLeavesRoom(t *testing.T) {
 	if err := <-done; err != nil {
 		t.Errorf("a caller of this node: %v", err)
 	}
-	until(t, h.Host, "the places are free again", func() bool {
+	poll.Until(t, "the places are free again", func() bool {
 		h.attachments.mu.Lock()
 		defer h.attachments.mu.Unlock()
 		return len(h.attachments.byConn) == 0 && h.attachments.waiting == 0

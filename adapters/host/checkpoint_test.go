@@ -9,6 +9,7 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 // slowWriter is a log that takes as long as it is told to write a checkpoint.
@@ -44,5 +45,5 @@ func TestACheckpointHoldsUpNothing(t *testing.T) {
 		t.Errorf("%d checkpoints count that are not written yet", n)
 	}
 	close(log.written)
-	until(t, h.Host, "a checkpoint", func() bool { return status().Checkpoints > 0 })
+	poll.Until(t, "a checkpoint", func() bool { return status().Checkpoints > 0 })
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 // memberStatus finds a member in the registry of a host.
@@ -30,19 +31,19 @@ func TestGossipIsAdvice(t *testing.T) {
 	at := d.attach(t, all[0].Host)
 	session := d.open(t, all[0].Host, at, "outside")
 	at.Send(keepalive(session, 1))
-	until(t, all[0].Host, "the keepalive is acknowledged", func() bool { _, ok := d.find(acked(session, 1)); return ok })
+	poll.Until(t, "the keepalive is acknowledged", func() bool { _, ok := d.find(acked(session, 1)); return ok })
 	for _, h := range all {
 		if !h.Gossip(core.GossipNews{MemberID: "outside", Health: core.HealthDead}) {
 			t.Fatal("the inbox is full")
 		}
 	}
 	for _, h := range all {
-		until(t, h.Host, "the member is ineligible", func() bool { return memberStatus(h.Host, "outside").Ineligible == "dead" })
-		until(t, h.Host, "its session is noted", func() bool { return sessionNoted(h.Host, session) })
+		poll.Until(t, "the member is ineligible", func() bool { return memberStatus(h.Host, "outside").Ineligible == "dead" })
+		poll.Until(t, "its session is noted", func() bool { return sessionNoted(h.Host, session) })
 	}
 	at.Send(keepalive(session, 2))
 	for _, h := range all {
-		until(t, h.Host, "the member is eligible again", func() bool { return memberStatus(h.Host, "outside").Ineligible == "" })
+		poll.Until(t, "the member is eligible again", func() bool { return memberStatus(h.Host, "outside").Ineligible == "" })
 	}
 }
 
@@ -53,10 +54,10 @@ func TestABrokenAttachmentIsASuspicion(t *testing.T) {
 		at := d.attach(t, h.Host)
 		session := d.open(t, h.Host, at, string(rune('a'+i)))
 		at.Send(keepalive(session, 1))
-		until(t, h.Host, "the keepalive is acknowledged", func() bool { _, ok := d.find(acked(session, 1)); return ok })
+		poll.Until(t, "the keepalive is acknowledged", func() bool { _, ok := d.find(acked(session, 1)); return ok })
 		at.Break()
 		at.Detach() // is too late to change anything
-		until(t, h.Host, "the session is noted", func() bool { return sessionNoted(h.Host, session) })
+		poll.Until(t, "the session is noted", func() bool { return sessionNoted(h.Host, session) })
 		if at.Send(keepalive(session, 2)) {
 			t.Error("a broken attachment takes messages")
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -128,20 +129,6 @@ func within(t *testing.T) context.Context {
 	return ctx
 }
 
-// until waits for a condition that follows changes of h.
-func until(t *testing.T, h *Host, what string, cond func() bool) {
-	t.Helper()
-	deadline := time.After(20 * time.Second)
-	for !cond() {
-		select {
-		case <-h.Changed():
-		case <-time.After(5 * time.Millisecond): // what the member believes is no change of the registry
-		case <-deadline:
-			t.Fatalf("waited in vain for: %s", what)
-		}
-	}
-}
-
 func declare(t *testing.T, h *Host, scopes ...string) {
 	t.Helper()
 	d := &logpb.DeclareScopes{}
@@ -157,7 +144,7 @@ func declare(t *testing.T, h *Host, scopes ...string) {
 func TestOneHostElectsItself(t *testing.T) {
 	h := cluster(t, 1, nil)[0]
 	declare(t, h.Host, core.GlobalControl)
-	until(t, h.Host, "the own member leads", func() bool { _, held := h.Holds(core.GlobalControl); return held })
+	poll.Until(t, "the own member leads", func() bool { _, held := h.Holds(core.GlobalControl); return held })
 	now, held := h.Held()
 	if len(held) != 1 || held[0].Until <= now || held[0].Until > now.Add(time.Second) {
 		t.Errorf("held %+v at %d", held, now)
@@ -201,7 +188,7 @@ func TestSubscribeTellsEachTermOnce(t *testing.T) {
 			cancel()
 			continue
 		}
-		until(t, h.Host, "the grant is believed", func() bool { _, held := h.Holds("a/b"); return held })
+		poll.Until(t, "the grant is believed", func() bool { _, held := h.Holds("a/b"); return held })
 		h.GiveUp("a/b", item.Record.Fence)
 		// It may be elected again at once, alone as it is: under another fence.
 		if token, held := h.Holds("a/b"); held && token.Fence <= item.Record.Fence {
@@ -218,7 +205,7 @@ func TestShutdownHandsEverythingOver(t *testing.T) {
 	all := cluster(t, 3, nil)
 	declare(t, all[0].Host, "s/1", "s/2", "s/3", "s/4", "s/5", "s/6")
 	var registrar *running
-	until(t, all[0].Host, "all scopes are led and a registrar leads the log", func() bool {
+	poll.Until(t, "all scopes are led and a registrar leads the log", func() bool {
 		_, tokens := all[0].Snapshot()
 		for _, h := range all {
 			h.View(func(_ *registry.Registry, s replica.Status) {
@@ -247,7 +234,7 @@ func TestShutdownHandsEverythingOver(t *testing.T) {
 		if h == registrar {
 			continue
 		}
-		until(t, h.Host, "the others lead everything", func() bool {
+		poll.Until(t, "the others lead everything", func() bool {
 			_, tokens := h.Snapshot()
 			for _, tok := range tokens {
 				if tok.LeaderID == registrar.MemberID() {
@@ -262,7 +249,7 @@ func TestShutdownHandsEverythingOver(t *testing.T) {
 func TestHangingDiskHangsNobodyWhoLooks(t *testing.T) {
 	h := cluster(t, 1, nil)[0]
 	declare(t, h.Host, "a/b")
-	until(t, h.Host, "the own member leads", func() bool { _, held := h.Holds("a/b"); return held })
+	poll.Until(t, "the own member leads", func() bool { _, held := h.Holds("a/b"); return held })
 	goOn := make(chan struct{})
 	h.log.set(goOn, nil)
 	done := make(chan error, 1)
@@ -273,7 +260,7 @@ func TestHangingDiskHangsNobodyWhoLooks(t *testing.T) {
 	}()
 	<-h.log.hung
 	// Nothing renews the lease while the disk hangs: it ends by the clock alone.
-	until(t, h.Host, "the lease lapses", func() bool { _, held := h.Holds("a/b"); return !held })
+	poll.Until(t, "the lease lapses", func() bool { _, held := h.Holds("a/b"); return !held })
 	if _, tokens := h.Snapshot(); len(tokens) != 1 {
 		t.Errorf("tokens %v", tokens)
 	}
@@ -287,7 +274,7 @@ func TestHangingDiskHangsNobodyWhoLooks(t *testing.T) {
 func TestFailingDiskStopsTheHost(t *testing.T) {
 	h := cluster(t, 1, nil)[0]
 	declare(t, h.Host, "a/b")
-	until(t, h.Host, "the own member leads", func() bool { _, held := h.Holds("a/b"); return held })
+	poll.Until(t, "the own member leads", func() bool { _, held := h.Holds("a/b"); return held })
 	broken := errors.New("broken disk")
 	h.log.set(nil, broken)
 	_, err := h.Do(within(t), &logpb.Command{RequestId: "x", Kind: &logpb.Command_Read{Read: &logpb.Read{}}})
@@ -315,7 +302,7 @@ func TestFailingDiskStopsTheHost(t *testing.T) {
 func TestACursorOfAnotherHistoryIsResynced(t *testing.T) {
 	h := cluster(t, 1, nil)[0]
 	declare(t, h.Host, "a/b")
-	until(t, h.Host, "the own member leads", func() bool { _, held := h.Holds("a/b"); return held })
+	poll.Until(t, "the own member leads", func() bool { _, held := h.Holds("a/b"); return held })
 	var seen []string
 	for item, err := range h.Subscribe(within(t), registry.Filter{}, &core.Cursor{Revision: 1 << 40, Ordinal: 1}) {
 		if err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 // modelStore is the contract behind a lock, and a switch.
@@ -59,7 +60,7 @@ func TestTwoHostsOnAStore(t *testing.T) {
 	all := cluster(t, 2, onStore(newModelStore()))
 	declare(t, all[0].Host, "s/1", "s/2")
 	for i, h := range all {
-		until(t, h.Host, "each host leads one scope", func() bool { _, held := h.Held(); return len(held) == 1 })
+		poll.Until(t, "each host leads one scope", func() bool { _, held := h.Held(); return len(held) == 1 })
 		if err := h.ReadBarrier(within(t)); err != nil {
 			t.Errorf("host %d: %v", i, err)
 		}
@@ -76,7 +77,7 @@ func TestTwoHostsOnAStore(t *testing.T) {
 	}
 	for _, h := range all {
 		if h != registrar {
-			until(t, h.Host, "the other leads both", func() bool { _, held := h.Held(); return len(held) == 2 })
+			poll.Until(t, "the other leads both", func() bool { _, held := h.Held(); return len(held) == 2 })
 		}
 	}
 }
@@ -86,7 +87,7 @@ func TestOneHostComesBackToItsStore(t *testing.T) {
 	s := newModelStore()
 	first := cluster(t, 1, onStore(s))[0]
 	declare(t, first.Host, "a/b")
-	until(t, first.Host, "the own member leads", func() bool { _, held := first.Holds("a/b"); return held })
+	poll.Until(t, "the own member leads", func() bool { _, held := first.Holds("a/b"); return held })
 	token, _ := first.Token("a/b")
 	if err := first.Shutdown(within(t)); err != nil {
 		t.Fatal(err)
@@ -95,7 +96,7 @@ func TestOneHostComesBackToItsStore(t *testing.T) {
 		t.Fatal(err)
 	}
 	again := cluster(t, 1, onStore(s))[0]
-	until(t, again.Host, "it leads again", func() bool { _, held := again.Holds("a/b"); return held })
+	poll.Until(t, "it leads again", func() bool { _, held := again.Holds("a/b"); return held })
 	if now, _ := again.Token("a/b"); now.Fence <= token.Fence {
 		t.Errorf("fence %d after %d", now.Fence, token.Fence)
 	}
@@ -120,13 +121,13 @@ func TestStoreThatIsDown(t *testing.T) {
 		}
 	})[0]
 	declare(t, h.Host, "a/b")
-	until(t, h.Host, "the own member leads", func() bool { _, held := h.Holds("a/b"); return held })
+	poll.Until(t, "the own member leads", func() bool { _, held := h.Holds("a/b"); return held })
 	if answered.Load() == 0 || failed.Load() > 0 {
 		t.Errorf("told of %d answered calls and %d failed ones", answered.Load(), failed.Load())
 	}
 	s.set(true)
-	until(t, h.Host, "the lease lapses", func() bool { _, held := h.Holds("a/b"); return !held })
-	until(t, h.Host, "the reason is told", func() (told bool) {
+	poll.Until(t, "the lease lapses", func() bool { _, held := h.Holds("a/b"); return !held })
+	poll.Until(t, "the reason is told", func() (told bool) {
 		h.View(func(_ *registry.Registry, s replica.Status) {
 			told = s.NotReadyReason == "the store does not answer: the store is down"
 		})
@@ -136,7 +137,7 @@ func TestStoreThatIsDown(t *testing.T) {
 		t.Error("told of no failed call")
 	}
 	s.set(false)
-	until(t, h.Host, "it leads again", func() bool { _, held := h.Holds("a/b"); return held })
+	poll.Until(t, "it leads again", func() bool { _, held := h.Holds("a/b"); return held })
 }
 
 // A node that is shut down while its store is away does not wait for it longer than
@@ -145,7 +146,7 @@ func TestShutdownWithoutItsStore(t *testing.T) {
 	s := newModelStore()
 	h := cluster(t, 1, onStore(s))[0]
 	declare(t, h.Host, "a/b")
-	until(t, h.Host, "the own member leads", func() bool { _, held := h.Holds("a/b"); return held })
+	poll.Until(t, "the own member leads", func() bool { _, held := h.Holds("a/b"); return held })
 	s.set(true)
 	begun := time.Now()
 	err := h.Shutdown(within(t)) // for 20 s, if it were to wait for the store
@@ -160,7 +161,7 @@ func TestShutdownWithoutItsStore(t *testing.T) {
 // Run ends with its calls: none outlives it (TestMain looks for goroutines).
 func TestRunEndsItsCalls(t *testing.T) {
 	h := cluster(t, 1, onStore(stuckStore{}))[0]
-	until(t, h.Host, "the status is there", func() bool { return h.Changed() != nil })
+	poll.Until(t, "the status is there", func() bool { return h.Changed() != nil })
 	if err := h.end(); err != nil {
 		t.Error(err)
 	}

@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -14,6 +15,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/node"
 	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 // blockedOutput blocks every write until the test ends.
@@ -44,19 +46,14 @@ func TestAProgramsBlockedLoggerDoesNotStallItsNode(t *testing.T) {
 
 func awaitGauge(t *testing.T, metrics *prometheus.Registry, name string, want float64) {
 	t.Helper()
-	ctx, poll := patient(t), time.Tick(10*time.Millisecond)
-	for {
+	poll.Until(t, fmt.Sprintf("%s becoming %v", name, want), func() bool {
 		for _, family := range must(metrics.Gather()) {
 			if family.GetName() == "mesh_leadership_"+name && family.GetMetric()[0].GetGauge().GetValue() == want {
-				return
+				return true
 			}
 		}
-		select {
-		case <-poll:
-		case <-ctx.Done():
-			t.Fatalf("%s did not become %v", name, want)
-		}
-	}
+		return false
+	})
 }
 
 func TestCertificatesAreRenewedUnderARunningLeader(t *testing.T) {

@@ -21,6 +21,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
 	corelog "github.com/omnirelay/leadership/core/log"
+	"github.com/omnirelay/leadership/internal/base/poll"
 	"github.com/omnirelay/leadership/wire/nodepb"
 )
 
@@ -66,11 +67,7 @@ func (n *testNode) logger() *slog.Logger {
 // logs waits until the node has logged text.
 func (n *testNode) logs(text string) {
 	n.t.Helper()
-	for end := time.Now().Add(patience); !strings.Contains(n.log.String(), text); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			n.t.Fatalf("%q was not logged", text)
-		}
-	}
+	poll.Until(n.t, "the log line "+text, func() bool { return strings.Contains(n.log.String(), text) })
 }
 
 // cluster starts n nodes that know each other.

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 // echo answers every line with the line and keeps what it got.
@@ -125,15 +127,6 @@ func (c *caller) mustBeCut() {
 	}
 }
 
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for end := time.Now().Add(20 * time.Second); !ok(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("never seen: %s", what)
-		}
-	}
-}
-
 func TestProxyForwards(t *testing.T) {
 	p, _ := mustProxy(t)
 	c := dial(t, p)
@@ -180,7 +173,7 @@ func TestProxySwallowsAnswers(t *testing.T) {
 	c.mustHear("a")
 	p.Swallow(true)
 	c.say("b")
-	eventually(t, "a lost answer", func() bool { return p.Swallowed() == 2 })
+	poll.Until(t, "a lost answer", func() bool { return p.Swallowed() == 2 })
 	if e.lines() != "a b" {
 		t.Errorf("the server got %q, want a b", e.lines())
 	}
@@ -200,11 +193,11 @@ func TestProxyHoldsAndDeliversLate(t *testing.T) {
 	_ = c.Close() // hung up, with the request on its way
 	d.say("c")
 	d.mustHearNothing(50 * time.Millisecond)
-	eventually(t, "two held requests", func() bool { return p.Held() == 4 })
+	poll.Until(t, "two held requests", func() bool { return p.Held() == 4 })
 	if e.lines() != "a" {
 		t.Errorf("the server got %q while all was held", e.lines())
 	}
 	p.Hold(false)
 	d.mustHear("c")
-	eventually(t, "the late request", func() bool { return strings.Contains(e.lines(), "b") })
+	poll.Until(t, "the late request", func() bool { return strings.Contains(e.lines(), "b") })
 }

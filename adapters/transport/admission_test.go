@@ -9,6 +9,8 @@ import (
 	"time"
 
 	testpb "google.golang.org/grpc/interop/grpc_testing"
+
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 // guests makes connections of addresses, and notes whose had to end.
@@ -135,7 +137,7 @@ func TestStrangersKeepNobodyOut(t *testing.T) {
 		const places = 8
 		s := serveGRPC(t, knows(), Limits{Connections: places, Strangers: places, HandshakeTimeout: time.Minute})
 		openSilent(t, s.address, 3*places)
-		eventually(t, "all places are taken", func() bool { return s.stats().Strangers == places })
+		poll.Within(t, patience, "all places are taken", func() bool { return s.stats().Strangers == places })
 		stream, err := testpb.NewTestServiceClient(s.channel(only(p))).FullDuplexCall(patient(t))
 		if err != nil {
 			t.Fatal(err)
@@ -143,7 +145,7 @@ func TestStrangersKeepNobodyOut(t *testing.T) {
 		say(t, stream)
 		before := s.stats().Ended
 		openSilent(t, s.address, 3*places)
-		eventually(t, "others had to make room", func() bool { return s.stats().Ended >= before+2*places })
+		poll.Within(t, patience, "others had to make room", func() bool { return s.stats().Ended >= before+2*places })
 		say(t, stream)
 		if got := s.stats().Known; got != 1 {
 			t.Errorf("%d callers are known, want 1", got)
@@ -189,7 +191,7 @@ func TestAStopDoesNotWaitForTheSilent(t *testing.T) {
 	if err := tls.Client(conn[0], config).HandshakeContext(patient(t)); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "both are there", func() bool { return s.stats().Strangers == 2 })
+	poll.Within(t, patience, "both are there", func() bool { return s.stats().Strangers == 2 })
 	stopped := make(chan struct{})
 	go func() {
 		defer close(stopped)

@@ -21,6 +21,8 @@ import (
 	"google.golang.org/grpc/codes"
 	testpb "google.golang.org/grpc/interop/grpc_testing"
 	"google.golang.org/grpc/status"
+
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 // heap is what is in use after a collection.
@@ -325,15 +327,6 @@ func closedWithin(t *testing.T, conn net.Conn, d time.Duration) {
 	}
 }
 
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for end := time.Now().Add(patience); !ok(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("never: %s", what)
-		}
-	}
-}
-
 // TestHandshakesThatNeverEnd, on every way in.
 func TestHandshakesThatNeverEnd(t *testing.T) {
 	t.Parallel()
@@ -374,8 +367,8 @@ func TestHandshakesThatNeverEnd(t *testing.T) {
 				_, _ = mute.Dial(ctx, target, config, nil)
 			}()
 			began := time.Now()
-			eventually(t, "the handshake begins", func() bool { return s.stats().Strangers == 1 })
-			eventually(t, "it is given up", func() bool { return s.stats().Strangers == 0 })
+			poll.Within(t, patience, "the handshake begins", func() bool { return s.stats().Strangers == 1 })
+			poll.Within(t, patience, "it is given up", func() bool { return s.stats().Strangers == 0 })
 			if took := time.Since(began); took > timeout+soon {
 				t.Errorf("given up after %v", took)
 			}
@@ -433,7 +426,7 @@ func TestAFloodOfHandshakes(t *testing.T) {
 	for range 5 * places {
 		dials.Go(func() { _, _ = flood.Dial(ctx, target, config, nil) })
 	}
-	eventually(t, "half of the places are taken", func() bool { return s.grpc.admission.stats().Strangers == places/2 })
+	poll.Within(t, patience, "half of the places are taken", func() bool { return s.grpc.admission.stats().Strangers == places/2 })
 	for range 5 {
 		if protocol, _ := protocolOf(t, s.channel(only(OnlyHTTP3))); protocol != HTTP3 {
 			t.Errorf("over %s", protocol)

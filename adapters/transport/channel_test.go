@@ -18,6 +18,8 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
+
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 // soon is how quickly something must happen that nothing holds up. Generous: the
@@ -322,7 +324,7 @@ func TestSilenceOnUDP(t *testing.T) {
 	t.Logf("fell back after %v", first)
 
 	s.serveQUIC(udp)
-	eventually(t, "HTTP/3 is used", func() bool {
+	poll.Within(t, patience, "HTTP/3 is used", func() bool {
 		protocol, _ := protocolOf(t, c)
 		return protocol == HTTP3
 	})
@@ -370,7 +372,7 @@ func TestAServerWithoutHTTP3(t *testing.T) {
 		t.Errorf("a call took %v: it waited for the retry", took)
 	}
 	s.serveQUIC(silent)
-	eventually(t, "HTTP/3 is used", func() bool {
+	poll.Within(t, patience, "HTTP/3 is used", func() bool {
 		protocol, _ := protocolOf(t, c)
 		return protocol == HTTP3
 	})

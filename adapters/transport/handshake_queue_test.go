@@ -11,6 +11,8 @@ import (
 	"google.golang.org/grpc/codes"
 	testpb "google.golang.org/grpc/interop/grpc_testing"
 	"google.golang.org/grpc/status"
+
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 var busySource, quietSource = SourceOf("10.0.0.1"), SourceOf("10.0.0.2")
@@ -89,7 +91,7 @@ func TestStalledHandshakesLoseTheirTurn(t *testing.T) {
 
 func awaitQueue(t *testing.T, q *handshakeQueue, what string, wantActive, wantWaiting int) {
 	t.Helper()
-	eventually(t, what, func() bool {
+	poll.Within(t, patience, what, func() bool {
 		active, waiting := q.counts()
 		return active == wantActive && waiting == wantWaiting
 	})
@@ -158,7 +160,7 @@ func TestQUICIsRefusedWhileHandshakesWait(t *testing.T) {
 	t.Parallel()
 	s := serveGRPC(t, &testService{}, Limits{Strangers: 2, HandshakeTimeout: time.Minute})
 	s.rawTCP() // half of the limit on unauthenticated connections is used, so senders must prove their address
-	eventually(t, "the connection is counted", func() bool { return s.stats().Strangers == 1 })
+	poll.Within(t, patience, "the connection is counted", func() bool { return s.stats().Strangers == 1 })
 	turns := occupy(t, &s.grpc.admission.handshakes, maxHandshakes, false)
 	if _, err := s.rawQUIC(nil); err == nil {
 		t.Error("a QUIC handshake passed the full queue")
@@ -180,7 +182,7 @@ func TestStopAcceptingKeepsCallsInProgress(t *testing.T) {
 		}
 		say(t, stream)
 		s.grpc.StopAccepting()
-		eventually(t, "new connections are refused", func() bool {
+		poll.Within(t, patience, "new connections are refused", func() bool {
 			_, err := testpb.NewTestServiceClient(s.channel(only(p))).UnaryCall(patient(t), &testpb.SimpleRequest{})
 			return status.Code(err) == codes.Unavailable
 		})

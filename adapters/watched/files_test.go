@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 // A change that leaves size and time of a young file as they were is noticed a moment later.
@@ -30,11 +32,7 @@ func TestAChangeInTheSameTickIsNoticed(t *testing.T) {
 		t.Fatal(err)
 	}
 	write("after!", now)
-	for end := time.Now().Add(5 * tick); f.Get() != "after!"; time.Sleep(tick / 20) {
-		if time.Now().After(end) {
-			t.Fatal("it was not read again")
-		}
-	}
+	poll.Within(t, 5*tick, "a second read", func() bool { return f.Get() == "after!" })
 	reads := f.again
 	if f.Get(); f.again != reads || !f.again.IsZero() {
 		t.Error("an old file is read again and again")

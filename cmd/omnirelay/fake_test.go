@@ -16,7 +16,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
@@ -35,6 +34,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/terminal/terminaltest"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/poll"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -340,21 +340,21 @@ var escapes = regexp.MustCompile("\x1b\\[[0-9;?]*[A-Za-z]")
 func showsCommand(ts *testscript.TestScript, raw bool, args []string) {
 	f := ts.Value(fakeKey{}).(*fake)
 	pattern := regexp.MustCompile("(?m)" + args[0])
-	var text string
-	for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
-		text = f.tty.Said()
+	ts.Check(poll.For(poll.Limit, func() error {
+		text := f.tty.Said()
 		if !raw {
 			text = strings.ReplaceAll(text, "\x1b[H", "\n")
 			text = strings.ReplaceAll(escapes.ReplaceAllString(text, ""), "\r", "\n")
 		}
-		if pattern.MatchString(text[min(f.seen, len(text)):]) {
-			if !raw {
-				f.seen += pattern.FindStringIndex(text[f.seen:])[1]
-			}
-			return
+		match := pattern.FindStringIndex(text[min(f.seen, len(text)):])
+		if match == nil {
+			return fmt.Errorf("the terminal does not show %s:\n%q", args[0], text[max(0, len(text)-2000):])
 		}
-	}
-	ts.Fatalf("the terminal never showed %s:\n%q", args[0], text[max(0, len(text)-2000):])
+		if !raw {
+			f.seen += match[1]
+		}
+		return nil
+	}))
 }
 
 func typeCommand(ts *testscript.TestScript, _ bool, args []string) {

@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -24,6 +25,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/api/apitest"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 func TestMain(m *testing.M) {
@@ -238,16 +240,13 @@ func nodeCommand(ts *testscript.TestScript, _ bool, args []string) {
 // awaitCommand waits until a file matches a pattern.
 func awaitCommand(ts *testscript.TestScript, _ bool, args []string) {
 	pattern := regexp.MustCompile("(?m)" + args[1])
-	deadline := time.Now().Add(20 * time.Second)
-	var last []byte
-	for time.Now().Before(deadline) {
-		last, _ = os.ReadFile(ts.MkAbs(args[0])) // it may not be there yet
-		if pattern.Match(last) {
-			return
+	ts.Check(poll.For(poll.Limit, func() error {
+		text, _ := os.ReadFile(ts.MkAbs(args[0])) // it may not be there yet
+		if !pattern.Match(text) {
+			return fmt.Errorf("%s does not match %s:\n%s", args[0], args[1], text)
 		}
-		time.Sleep(5 * time.Millisecond)
-	}
-	ts.Fatalf("%s never matched %s:\n%s", args[0], args[1], last)
+		return nil
+	}))
 }
 
 // codeCommand runs a command and wants exactly this exit code.

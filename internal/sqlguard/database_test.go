@@ -18,6 +18,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/fence/sqlfence"
 	"github.com/omnirelay/leadership/adapters/stores/postgres"
 	"github.com/omnirelay/leadership/adapters/storeserver"
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 const (
@@ -100,11 +101,7 @@ func (db *database) awaitBlocked(n int) {
 
 func (db *database) await(query string) {
 	db.t.Helper()
-	for end := time.Now().Add(time.Minute); db.number(query) == 0; time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) {
-			db.t.Fatalf("never true: %s", query)
-		}
-	}
+	poll.Until(db.t, query, func() bool { return db.number(query) != 0 })
 }
 
 type session struct {

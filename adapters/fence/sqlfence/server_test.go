@@ -10,7 +10,6 @@ import (
 	"os"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"go.uber.org/goleak"
 
@@ -111,16 +110,6 @@ func malformed(t testing.TB, err error) {
 	var e *core.Error
 	if !errors.As(err, &e) || e.Code != core.CodeInvalid {
 		t.Fatalf("%v; want it refused as malformed", err)
-	}
-}
-
-// until waits for what another session brings about.
-func until(t testing.TB, what string, holds func() bool) {
-	t.Helper()
-	for end := time.Now().Add(20 * time.Second); !holds(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("never seen: %s", what)
-		}
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/fence"
 	"github.com/omnirelay/leadership/adapters/fence/sqlfence"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 // admitted runs one admitted transaction and commits it.
@@ -97,13 +98,13 @@ func TestStaleTransactionComesBeforeOrFails(t *testing.T) {
 			ok(t, sqlfence.Admit(t.Context(), older, "s", 5))
 			done := make(chan error, 1)
 			go func() { done <- sqlfence.Admit(context.Background(), newer, "s", 6) }()
-			until(t, "the successor waits", func() bool { return waiting(t, db) == 1 })
+			poll.Until(t, "the successor waits", func() bool { return waiting(t, db) == 1 })
 
 			// One more of the deposed leader waits behind its successor, and does not
 			// join the one before: so they cannot keep it out for ever.
 			lateDone := make(chan error, 1)
 			go func() { lateDone <- sqlfence.Admit(context.Background(), late, "s", 5) }()
-			until(t, "the late one waits", func() bool { return waiting(t, db) == 2 })
+			poll.Until(t, "the late one waits", func() bool { return waiting(t, db) == 2 })
 
 			ok(t, older.Commit())
 			err := <-done
@@ -333,7 +334,7 @@ func TestTheSuccessorSeesItsPredecessor(t *testing.T) {
 				return tx.QueryRowContext(ctx, "SELECT count(*) FROM assignments").Scan(&seen)
 			})
 		}()
-		until(t, "the successor waits", func() bool { return waiting(t, db) == 1 })
+		poll.Until(t, "the successor waits", func() bool { return waiting(t, db) == 1 })
 		query(t, old, "INSERT INTO assignments VALUES ('a', 's', 5)")
 		ok(t, old.Commit())
 		ok(t, <-done)

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -20,6 +19,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/adapters/storeserver"
 	corestore "github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/base/poll"
 	"github.com/omnirelay/leadership/internal/node/nodeconfig"
 )
 
@@ -134,15 +134,16 @@ func TestCredentialsAreReloaded(t *testing.T) {
 			t.Cleanup(func() { _ = s.Close() })
 			await := func(status corestore.Status, text string) {
 				t.Helper()
-				for end := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+				poll.UntilNil(t, fmt.Sprintf("status %d (%s)", status, text), func() error {
 					r := s.Do(t.Context(), &corestore.Call{Confirm: &corestore.Confirm{}})
 					if r.Status == status && strings.Contains(r.Text, text) {
-						return
+						return nil
 					}
-					if r.Status == corestore.Unfit || time.Now().After(end) {
-						t.Fatalf("status %d (%s), want %d (%s)", r.Status, r.Text, status, text)
+					if r.Status == corestore.Unfit {
+						t.Fatalf("the store is unfit: %s", r.Text)
 					}
-				}
+					return fmt.Errorf("status %d (%s)", r.Status, r.Text)
+				})
 			}
 
 			rotated := writeFiles(t)

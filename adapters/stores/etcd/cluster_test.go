@@ -15,6 +15,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/storeserver"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 // callWithin is what core gives a call by default.
@@ -84,19 +85,10 @@ func TestConfirmNeedsQuorum(t *testing.T) {
 			}
 			members[1].Resume()
 			members[2].Resume()
-			until(t, "a confirmation with a quorum", func() bool {
+			poll.Until(t, "a confirmation with a quorum", func() bool {
 				return alone.Do(t.Context(), &store.Call{Timeout: time.Second, Confirm: &store.Confirm{}}).Status == store.OK
 			})
 		})
-	}
-}
-
-func until(t *testing.T, what string, is func() bool) {
-	t.Helper()
-	for end := time.Now().Add(patience); !is(); {
-		if time.Now().After(end) {
-			t.Fatalf("never seen: %s", what)
-		}
 	}
 }
 

@@ -4,10 +4,10 @@ package etcd
 
 import (
 	"bytes"
+	"errors"
 	"log/slog"
 	"strings"
 	"testing"
-	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -15,6 +15,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/storeserver"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 // mirror copies the test's keys from one etcd to another, as they are now.
@@ -119,11 +120,10 @@ func restart(t *testing.T, server *storeserver.Server, s *stores.Log) {
 	if err := server.Restart(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	for end := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
-		if r := s.Do(t.Context(), &store.Call{Confirm: &store.Confirm{}}); r.Status == store.OK {
-			return
-		} else if time.Now().After(end) {
-			t.Fatal(r.Text)
+	poll.UntilNil(t, "a confirmation", func() error {
+		if r := s.Do(t.Context(), &store.Call{Confirm: &store.Confirm{}}); r.Status != store.OK {
+			return errors.New(r.Text)
 		}
-	}
+		return nil
+	})
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/stores/postgres"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 // unfit reports that trying again cannot help, as a caller asks it.
@@ -31,7 +32,7 @@ func TestUnsafeServerIsRefusedAndWatched(t *testing.T) {
 		server.Stop()
 		startIn(t, dir, portOf(t, server), setting+"=off")
 		var r *store.Reply
-		until(t, "an answer", func() bool {
+		poll.Until(t, "an answer", func() bool {
 			r = try(s, &store.Call{Fetch: &store.Fetch{}})
 			return r.Status != store.Failed
 		})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/stores/postgres"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 // A backend that waits for its synchronous standby outlives its client, so only a fixed number may wait.
@@ -25,15 +26,15 @@ func TestMissingStandbyHoldsFewConnections(t *testing.T) {
 	for taken := 1; taken <= slots; taken++ {
 		ctx, giveUp := context.WithCancel(t.Context())
 		go s.Do(ctx, &store.Call{Timeout: time.Minute, Confirm: &store.Confirm{}})
-		until(t, "one more waiting commit", func() bool { return waiting("SyncRep") == taken })
+		poll.Until(t, "one more waiting commit", func() bool { return waiting("SyncRep") == taken })
 		giveUp()
 	}
 	timeout := 50 * time.Millisecond // it grows until the server's own error arrives in time
-	until(t, "an error that names the standby", func() bool {
+	poll.Until(t, "an error that names the standby", func() bool {
 		timeout *= 2
 		return strings.Contains(do(t, s, store.Failed, &store.Call{Timeout: timeout, Confirm: &store.Confirm{}}).Text, "synchronous standby")
 	})
-	until(t, "the end of all other calls", func() bool { return waiting("Lock") == 0 })
+	poll.Until(t, "the end of all other calls", func() bool { return waiting("Lock") == 0 })
 	if n := waiting("SyncRep"); n != slots {
 		t.Fatalf("%d backends wait for the standby, want %d", n, slots)
 	}

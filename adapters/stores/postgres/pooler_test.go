@@ -20,6 +20,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/stores/postgres"
 	"github.com/omnirelay/leadership/adapters/storeserver"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 // pooler runs pgbouncer in transaction mode before a server, on a Unix socket, with
@@ -58,7 +59,7 @@ default_pool_size = 3
 			t.Logf("pgbouncer: %s", said.String())
 		}
 	})
-	until(t, "the pooler to answer", func() bool {
+	poll.Until(t, "the pooler to answer", func() bool {
 		conn, err := net.Dial("unix", filepath.Join(dir, ".s.PGSQL.6432"))
 		if err == nil {
 			_ = conn.Close()

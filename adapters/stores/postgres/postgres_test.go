@@ -8,6 +8,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/stores/postgres"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 func TestServerOutOfReach(t *testing.T) {
@@ -23,7 +24,7 @@ func TestServerOutOfReach(t *testing.T) {
 		t.Errorf("%v, want an error that may pass", err)
 	}
 	ok(t, server.Restart(t.Context()))
-	until(t, "an answer", func() bool {
+	poll.Until(t, "an answer", func() bool {
 		return try(s, &store.Call{Confirm: &store.Confirm{}}).Status == store.OK
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/storeserver"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 // both is a URL of two servers.
@@ -29,7 +30,7 @@ func synchronous(t *testing.T, server *storeserver.Server, names string) {
 	admin := session(t, server.URL())
 	query(t, admin, "ALTER SYSTEM SET synchronous_standby_names = '"+names+"'")
 	query(t, admin, "SELECT pg_reload_conf()")
-	until(t, "the setting", func() bool { return value[string](t, admin, "SHOW synchronous_standby_names") == names })
+	poll.Until(t, "the setting", func() bool { return value[string](t, admin, "SHOW synchronous_standby_names") == names })
 	// Commits wait only once the checkpointer has reloaded too. A new session proves that the postmaster
 	// has signalled it, and a checkpoint that it has handled the signal.
 	query(t, session(t, server.URL()), "CHECKPOINT")
@@ -38,7 +39,7 @@ func synchronous(t *testing.T, server *storeserver.Server, names string) {
 func streaming(t *testing.T, primary *storeserver.Server) {
 	t.Helper()
 	admin := session(t, primary.URL())
-	until(t, "a standby that streams", func() bool {
+	poll.Until(t, "a standby that streams", func() bool {
 		return value[int](t, admin, "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'") == 1
 	})
 }
@@ -77,7 +78,7 @@ func TestFailOverToSynchronousStandby(t *testing.T) {
 	primary.Kill()
 	promote(t, standby)
 	var after *store.Reply
-	until(t, "the promoted server", func() bool {
+	poll.Until(t, "the promoted server", func() bool {
 		after = try(s, &store.Call{Confirm: &store.Confirm{}})
 		return after.Status == store.OK
 	})
@@ -119,10 +120,10 @@ func TestGivingUpDoesNotCancelTheStandby(t *testing.T) {
 	}
 	// An operator who cancels it gets it: the server commits, and warns.
 	query(t, admin, "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'")
-	until(t, "the commit that was cancelled", func() bool { return fetched(t, s, 0).Lead.Last == 2 })
+	poll.Until(t, "the commit that was cancelled", func() bool { return fetched(t, s, 0).Lead.Last == 2 })
 	third := make(chan *store.Reply)
 	go func() { third <- try(s, &store.Call{Confirm: &store.Confirm{}}) }()
-	until(t, "a commit that waits", func() bool { return waiting() == 1 })
+	poll.Until(t, "a commit that waits", func() bool { return waiting() == 1 })
 	query(t, admin, "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'")
 	if r := <-third; r.Status != store.Failed || !strings.Contains(r.Text, "on the primary alone") {
 		t.Errorf("a commit that was cancelled: %+v", r)

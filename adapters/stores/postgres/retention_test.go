@@ -8,6 +8,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/stores/postgres"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 // The runtime role trims the table audit together with the log, and the table leaders keeps its rows.
@@ -22,7 +23,7 @@ func TestRetentionTrimsTheAuditTable(t *testing.T) {
 	const rows = "SELECT string_agg(seq::text, ' ' ORDER BY seq) FROM leadership.audit"
 
 	do(t, s, store.OK, &store.Call{TrimTrail: &store.TrimTrail{Term: 1, To: 2}})
-	until(t, "the old rows deleted", func() bool { return value[string](t, admin, rows) == "3 4" })
+	poll.Until(t, "the old rows deleted", func() bool { return value[string](t, admin, rows) == "3 4" })
 	if leader := value[string](t, admin, "SELECT leader_id FROM leadership.leaders WHERE scope = 's'"); leader != "m" {
 		t.Errorf("the leader of s is %q, want m", leader)
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/storeserver"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 const cluster = "one"
@@ -111,16 +112,6 @@ func ok(t testing.TB, err error) {
 	}
 }
 
-// until waits for a condition.
-func until(t *testing.T, what string, is func() bool) {
-	t.Helper()
-	for end := time.Now().Add(30 * time.Second); !is(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("never seen: %s", what)
-		}
-	}
-}
-
 func try(s *stores.Log, c *store.Call) *store.Reply {
 	if c.Timeout == 0 {
 		c.Timeout = 10 * time.Second
@@ -190,9 +181,5 @@ func publish(t *testing.T, s *stores.Log, admin *pgx.Conn, records ...*core.Reco
 	r := confirmed(t, s)
 	do(t, s, store.OK, &store.Call{Publish: &store.Publish{
 		Term: r.Lead.Term, After: records[0].Seq - 1, Records: records}})
-	for end := time.Now().Add(10 * time.Second); value[int](t, admin, "SELECT count(*) FROM leadership.pending") > 0; time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("what was published is still pending")
-		}
-	}
+	poll.Until(t, "no pending records", func() bool { return value[int](t, admin, "SELECT count(*) FROM leadership.pending") == 0 })
 }

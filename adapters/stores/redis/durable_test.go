@@ -20,6 +20,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 // triple is an append of three entries that belong together.
@@ -110,16 +111,6 @@ func startProxy(t *testing.T, target string) *storeserver.Proxy {
 	}
 	t.Cleanup(p.Close)
 	return p
-}
-
-// until waits for a condition.
-func until(t *testing.T, what string, is func() bool) {
-	t.Helper()
-	for end := time.Now().Add(10 * time.Second); !is(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("never seen: %s", what)
-		}
-	}
 }
 
 // A server whose memory is full changes nothing, and says how to go on.
@@ -233,8 +224,10 @@ func TestNothingIsRepeatedUnasked(t *testing.T) {
 	answer := make(chan *store.Reply)
 	go func() { answer <- do(s, publish) }()
 	operator := admin(t, server.Address())
-	until(t, "the record was published", func() bool { return operator.ZLexCount(t.Context(), "/leadership/test/names", "[a/", "[a0").Val() == 2 })
-	until(t, "the answer was lost", func() bool { return network.Swallowed() > 0 })
+	poll.Until(t, "the record was published", func() bool {
+		return operator.ZLexCount(t.Context(), "/leadership/test/names", "[a/", "[a0").Val() == 2
+	})
+	poll.Until(t, "the answer was lost", func() bool { return network.Swallowed() > 0 })
 	network.Swallow(false) // cuts the connection
 	if r := <-answer; r.Status != store.Failed {
 		t.Fatalf("status %d %s", r.Status, r.Text)

@@ -4,12 +4,14 @@ package redis
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 // mustRefuse opens a store that must be found unfit for the reason given.
@@ -29,14 +31,14 @@ func mustRefuse(t *testing.T, o Options, reason string) {
 func await(t *testing.T, s *stores.Log, status store.Status, text string) *store.Reply {
 	t.Helper()
 	var r *store.Reply
-	for end := time.Now().Add(5 * time.Second); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+	poll.UntilNil(t, fmt.Sprintf("status %d and text %q", status, text), func() error {
 		r = do(s, &store.Call{Timeout: time.Second, Confirm: &store.Confirm{}})
-		if r.Status == status && strings.Contains(r.Text, text) {
-			return r
+		if r.Status != status || !strings.Contains(r.Text, text) {
+			return fmt.Errorf("status %d and text %q", r.Status, r.Text)
 		}
-	}
-	t.Fatalf("last status %d, text %q; want %d and %q", r.Status, r.Text, status, text)
-	return nil
+		return nil
+	})
+	return r
 }
 
 func TestSettingsAreCheckedAndWatched(t *testing.T) {
@@ -129,7 +131,7 @@ func TestReplicaIsRefusedAndNoticed(t *testing.T) {
 	command(t, admin(t, replica.Address()), "REPLICAOF", host, port)
 	await(t, other, store.Unfit, "the server is a replica of "+primary.Address())
 	mustRefuse(t, testOptions(replica.Address()), "the server is a replica of "+primary.Address())
-	until(t, "the replica is attached", func() bool {
+	poll.Until(t, "the replica is attached", func() bool {
 		return strings.Contains(admin(t, primary.Address()).Info(t.Context(), "replication").Val(), "state=online")
 	})
 	mustDo(t, s, appendOf(store.Position{}, 1, identityOf(t, s), nil))
@@ -165,7 +167,7 @@ func TestPrimaryThatWasAReplicaIsAnother(t *testing.T) {
 	host, port, _ := strings.Cut(other.Address(), ":")
 	operator := admin(t, server.Address())
 	command(t, operator, "REPLICAOF", host, port)
-	until(t, "it has the data of the other", func() bool {
+	poll.Until(t, "it has the data of the other", func() bool {
 		return strings.Contains(operator.Info(t.Context(), "replication").Val(), "master_link_status:up")
 	})
 	command(t, operator, "REPLICAOF", "NO", "ONE")

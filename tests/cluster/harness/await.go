@@ -3,10 +3,9 @@ package harness
 import (
 	"testing"
 	"time"
-)
 
-// pollEvery is the pause between two looks at a condition.
-const pollEvery = 10 * time.Millisecond
+	"github.com/omnirelay/leadership/internal/base/poll"
+)
 
 // slack stretches every bound: clusters run side by side, and beside whatever else the
 // machine does. What is promised by the clock is compared by clocks that the processes read.
@@ -19,18 +18,9 @@ func Within(d time.Duration) time.Duration { return slack * d }
 // Within(within), with the last error. It returns how long it took.
 func Await(t testing.TB, within time.Duration, what string, cond func() error) time.Duration {
 	t.Helper()
-	within = Within(within)
 	start := time.Now()
-	tick := time.NewTicker(pollEvery)
-	defer tick.Stop()
-	for {
-		err := cond()
-		if err == nil {
-			return time.Since(start)
-		}
-		if time.Since(start) > within {
-			t.Fatalf("%s: not within %v: %v", what, within, err)
-		}
-		<-tick.C
+	if err := poll.For(Within(within), cond); err != nil {
+		t.Fatalf("%s: %v", what, err)
 	}
+	return time.Since(start)
 }
