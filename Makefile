@@ -17,7 +17,7 @@ BENCH ?=
 PACKAGES_AT_ONCE = $(shell expr $$(getconf _NPROCESSORS_ONLN) + 1)
 
 # Packages with tests that need what ci/setup installs. Those of tests/ start clusters.
-SETUP = $(addprefix ./,$(sort $(dir $(shell grep -rl '^//go:build setup' --include='*_test.go' adapters cmd))))
+SETUP = $(addprefix ./,$(sort $(dir $(shell grep -rl '^//go:build setup' --include='*_test.go' adapters cmd internal))))
 
 .PHONY: help
 help: ## Show this list
