@@ -14,8 +14,14 @@ import (
 // TestTheKernelKillsAtTheDeadline, without a process of ours that runs.
 func TestTheKernelKillsAtTheDeadline(t *testing.T) {
 	t.Parallel()
+	for _, isolation := range []Isolation{PIDNamespace, Cgroup, None} {
+		t.Run(string(isolation), func(t *testing.T) { killedAtTheDeadline(t, isolation) })
+	}
+}
+
+func killedAtTheDeadline(t *testing.T, isolation Isolation) {
 	s := in(4 * time.Second) // the command starts before, on a busy machine too
-	k, path := begun(t, Auto, s)
+	k, path := begun(t, isolation, s)
 	if err := unix.Kill(-k.process.Process.Pid, unix.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
@@ -29,8 +35,14 @@ func TestTheKernelKillsAtTheDeadline(t *testing.T) {
 
 // TestTheDeadlineHoldsWhileOthersWantEveryCore: they are four for each.
 func TestTheDeadlineHoldsWhileOthersWantEveryCore(t *testing.T) {
+	for _, isolation := range []Isolation{PIDNamespace, Auto} {
+		t.Run(string(isolation), func(t *testing.T) { killedOnABusyMachine(t, isolation) })
+	}
+}
+
+func killedOnABusyMachine(t *testing.T, isolation Isolation) {
 	s := in(3 * time.Second)
-	k, path := begun(t, Auto, s)
+	k, path := begun(t, isolation, s)
 	for range 4 * runtime.NumCPU() {
 		hog := exec.Command("sh", "-c", "while :; do :; done")
 		if err := hog.Start(); err != nil {

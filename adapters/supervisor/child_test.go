@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"os"
 	"path/filepath"
+	"sync"
 	"testing"
 	"time"
 
@@ -68,6 +69,16 @@ func program(t *testing.T) string {
 	return path
 }
 
+// isolations returns each isolation that works on this machine.
+var isolations = sync.OnceValue(func() (working []Isolation) {
+	for _, isolation := range []Isolation{PIDNamespace, Cgroup, None} {
+		if _, err := Survey(isolation); err == nil {
+			working = append(working, isolation)
+		}
+	}
+	return working
+})
+
 // begun starts the command and waits until it acts.
 func begun(t *testing.T, isolation Isolation, s schedule) (*child, string) {
 	t.Helper()
@@ -102,12 +113,12 @@ func begun(t *testing.T, isolation Isolation, s schedule) (*child, string) {
 
 func in(d time.Duration) schedule {
 	at := clock.Boottime() + int64(d)
-	return schedule{TermAt: at + int64(time.Hour), KillAt: at, LastAt: at + int64(50*time.Millisecond)}
+	return schedule{TermAt: at + int64(time.Hour), KillAt: at}
 }
 
 // TestTheEndIsThatOfTheLast: a command is over when all of it is.
 func TestTheEndIsThatOfTheLast(t *testing.T) {
-	for _, isolation := range []Isolation{Auto, None} {
+	for _, isolation := range isolations() {
 		k, path := begun(t, isolation, in(time.Hour))
 		k.kill()
 		<-k.dead

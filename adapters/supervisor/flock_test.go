@@ -77,7 +77,7 @@ func TestAScriptWithoutAnInterpreterLineRuns(t *testing.T) {
 	if err := os.WriteFile("job", []byte(`echo "ran $1"`), 0o700); err != nil { //nolint:gosec // it is a program
 		t.Fatal(err)
 	}
-	for _, isolation := range []Isolation{Auto, None} {
+	for _, isolation := range isolations() {
 		for _, name := range []string{"./job", "job"} {
 			s := startScript(t, isolation, []string{"PATH=."}, name, "a b")
 			awaitLines(t, s.lines, "ran a b")
@@ -91,7 +91,7 @@ func TestAMissingInterpreterIsReported(t *testing.T) {
 	if err := os.WriteFile(path, []byte("#!/no/such/shell\n"), 0o700); err != nil { //nolint:gosec // it is a program
 		t.Fatal(err)
 	}
-	for _, isolation := range []Isolation{Auto, None} {
+	for _, isolation := range isolations() {
 		if code, err := startScript(t, isolation, nil, path).watch(t, &Job{})(); err == nil {
 			t.Errorf("%s: exit code %d, want an error", isolation, code)
 		}
@@ -102,7 +102,7 @@ func TestAMissingInterpreterIsReported(t *testing.T) {
 const worker = `exec 2>/dev/null; trap 'echo asked; read -r line; echo saved; exit' TERM; echo up; while :; do sleep 0.05; done`
 
 func TestAWorkerBelowAShellGetsSIGTERMAndTimeToFinish(t *testing.T) {
-	for _, isolation := range []Isolation{Auto, None} {
+	for _, isolation := range isolations() {
 		for _, shell := range []string{`sh -c "$0"; :`, `trap : TERM; sh -c "$0"; exit 143`} {
 			s, signals := startScript(t, isolation, nil, "sh", "-c", shell, worker), make(chan os.Signal)
 			result := s.watch(t, &Job{Signals: signals, StopWithin: time.Hour})
@@ -121,7 +121,7 @@ func TestAWorkerBelowAShellGetsSIGTERMAndTimeToFinish(t *testing.T) {
 func TestProcessesLeftBehindGetSIGTERMBeforeSIGKILL(t *testing.T) {
 	// The shell exits when the background worker has set its trap.
 	const shell = `exec 3<&0; (sh -c "$0" <&3 &) | read -r up; exit 7`
-	for _, isolation := range []Isolation{Auto, None} {
+	for _, isolation := range isolations() {
 		s := startScript(t, isolation, nil, "sh", "-c", "exec 4>&1; "+shell, `trap 'echo asked >&4; read -r line; echo saved >&4; exit' TERM; echo up; while :; do sleep 0.05; done 2>/dev/null`)
 		result := s.watch(t, &Job{StopWithin: time.Hour})
 		awaitLines(t, s.lines, "asked")
@@ -140,7 +140,7 @@ func TestProcessesLeftBehindGetSIGTERMBeforeSIGKILL(t *testing.T) {
 
 // systemd stops a service by sending SIGTERM to all of its processes.
 func TestHelpersSurviveSIGTERM(t *testing.T) {
-	for _, isolation := range []Isolation{Auto, None} {
+	for _, isolation := range isolations() {
 		s := startScript(t, isolation, nil, "sh", "-c", `trap '' TERM; echo up; read -r line; exit 7`)
 		result := s.watch(t, &Job{})
 		awaitLines(t, s.lines, "up")
@@ -156,7 +156,7 @@ func TestHelpersSurviveSIGTERM(t *testing.T) {
 
 // On a busy machine, the first schedule may run out while the helpers start. A renewal must still count.
 func TestTheCommandStartsOnlyOnAScheduleThatHasNotRunOut(t *testing.T) {
-	for _, isolation := range []Isolation{Auto, None} {
+	for _, isolation := range isolations() {
 		site, err := Survey(isolation)
 		if err != nil {
 			t.Fatal(err)

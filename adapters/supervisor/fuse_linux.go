@@ -8,7 +8,7 @@ import (
 	"math"
 	"os"
 	"os/exec"
-	"strconv"
+	"path/filepath"
 	"syscall"
 	"unsafe"
 
@@ -32,13 +32,32 @@ const self = "/proc/self/exe"
 func executable() (string, error) { return self, nil }
 
 // firstAttributes give the fuse a session of its own, and a process group that it shares with init only.
-func firstAttributes() *syscall.SysProcAttr {
-	return &syscall.SysProcAttr{Setsid: true, Pdeathsig: unix.SIGKILL}
+func (s *Site) firstAttributes() *syscall.SysProcAttr {
+	return &syscall.SysProcAttr{Setsid: true, Pdeathsig: s.endSignal()}
 }
 
-// awaitHelpers waits for the end of the fuse, kills init, which the supervisor has adopted by then,
-// and reaps both. PID 1 of a namespace can be reaped only when all others in it are gone.
-func awaitHelpers(fuse *exec.Cmd) {
+// endSignal is what a helper gets when its parent dies, and what the fuse gets at the deadline. The death of the
+// helpers ends a PID namespace. Without one, a helper must stay alive to kill, and is only woken in case it is stopped.
+func (s *Site) endSignal() unix.Signal {
+	if s.Isolation == PIDNamespace {
+		return unix.SIGKILL
+	}
+	return unix.SIGCONT
+}
+
+// killHelper makes the fuse end the command at once.
+func (s *Site) killHelper(fuse *os.Process, orders *os.File) {
+	_ = orders.Close()
+	_ = fuse.Signal(s.endSignal()) // it may have exited
+}
+
+// awaitHelpers waits for the fuse. With a PID namespace it also kills and reaps init, which the supervisor has adopted
+// by then. PID 1 of a namespace can be reaped only when all others in it are gone.
+func (s *Site) awaitHelpers(fuse *exec.Cmd) {
+	if s.Isolation != PIDNamespace {
+		_ = fuse.Wait() // if it was killed, init kills the descendants
+		return
+	}
 	group := fuse.Process.Pid // no other process gets this number until the fuse is reaped
 	for unix.Waitid(unix.P_PID, group, nil, unix.WEXITED|unix.WNOWAIT, nil) == unix.EINTR {
 	}
@@ -48,12 +67,17 @@ func awaitHelpers(fuse *exec.Cmd) {
 	}
 }
 
-// fuse is the body of the process that dies at the deadline. It starts init and passes orders on to it.
+// fuse is the body of the first helper. It starts init and passes orders on to it. With a PID namespace it dies at the
+// deadline. Without one, init does, and the fuse then kills the remaining descendants.
 func fuse(h *helper) error {
 	showName()
 	withstand()
-	t, err := newTimer(math.MaxInt64)
-	if err := errors.Join(err, adopt(), unix.Prctl(unix.PR_SET_PDEATHSIG, uintptr(unix.SIGKILL), 0, 0, 0)); err != nil {
+	if h.site.Isolation != PIDNamespace {
+		defer h.allowReport()
+		defer h.site.killDescendants()
+	}
+	t, err := newTimer(h.site.endSignal(), math.MaxInt64)
+	if err := errors.Join(err, adopt(), unix.Prctl(unix.PR_SET_PDEATHSIG, uintptr(h.site.endSignal()), 0, 0, 0)); err != nil {
 		return err
 	}
 	// Init starts CMD only on a schedule that has not run out, and gets one only after the timer is set to it.
@@ -64,23 +88,31 @@ func fuse(h *helper) error {
 	}
 	hasten()
 	go func() {
-		armed := false
-		for o, more := (order{Schedule: h.schedule}), true; more; o, more = <-h.orders {
-			if o.Signal == 0 {
-				if armed = armed || o.Schedule.allowsStart(clock.Boottime()); !armed {
-					continue // it ran out while this process was starting
-				}
-				if t.set(o.Schedule.KillAt) != nil {
-					break
-				}
-			}
-			below.send(o)
+		h.relay(&below, t)
+		if h.site.Isolation == PIDNamespace {
+			os.Exit(1) // init dies with it
 		}
-		os.Exit(1) // init dies with it, or sees its orders end and kills the others
+		_ = below.process.Process.Kill()
 	}()
 	_ = below.process.Wait() // it has reported how CMD ended
-	h.site.finish()
 	return nil
+}
+
+// relay sets the timer to each schedule and passes the orders on to init. It returns when the command must be killed.
+func (h *helper) relay(below *child, t timer) {
+	armed := false
+	for o, more := (order{Schedule: h.schedule}), true; more; o, more = <-h.orders {
+		if o.Signal == 0 {
+			armed = armed || o.Schedule.allowsStart(clock.Boottime())
+			if !armed {
+				continue // it ran out while this process was starting
+			}
+			if t.set(o.Schedule.KillAt) != nil {
+				return
+			}
+		}
+		below.send(o)
+	}
 }
 
 // showName has ps show the name of the helper instead of "exe".
@@ -95,19 +127,20 @@ func hasten() {
 	// With autogroup scheduling, a thread's priority counts only within its session. The helpers
 	// have a session of their own, and the command starts another.
 	_ = os.WriteFile("/proc/self/autogroup", []byte("-20"), 0)
-	threads, err := os.ReadDir("/proc/self/task")
-	if err != nil {
+	if statusField("/proc/self", "Seccomp") == "2" { // a filter such as ~@resources kills a caller of setpriority
 		return
 	}
+	threads, _ := filepath.Glob("/proc/self/task/*") // the pattern is valid
+	for i := range threads {
+		threads[i] = filepath.Base(threads[i])
+	}
 	const first = -20 // nice
-	for _, thread := range threads {
-		if id, err := strconv.Atoi(thread.Name()); err == nil {
-			_ = unix.Setpriority(unix.PRIO_PROCESS, id, first)
-		}
+	for _, id := range localIDs(threads) {
+		_ = unix.Setpriority(unix.PRIO_PROCESS, id, first)
 	}
 }
 
-// timer kills its own process at a moment of CLOCK_BOOTTIME. The kernel does it, whether
+// timer signals its own process at a moment of CLOCK_BOOTTIME. The kernel does it, whether
 // the process runs, waits or is stopped.
 type timer struct{ id int32 }
 
@@ -119,8 +152,8 @@ type sigevent struct {
 	_      [56 - unsafe.Sizeof(uintptr(0))]byte
 }
 
-func newTimer(at int64) (timer, error) {
-	event := sigevent{signo: int32(unix.SIGKILL)}
+func newTimer(sig unix.Signal, at int64) (timer, error) {
+	event := sigevent{signo: int32(sig)}
 	var t timer
 	_, _, errno := unix.Syscall(unix.SYS_TIMER_CREATE, unix.CLOCK_BOOTTIME, uintptr(unsafe.Pointer(&event)), uintptr(unsafe.Pointer(&t.id)))
 	if errno != 0 {
@@ -129,16 +162,14 @@ func newTimer(at int64) (timer, error) {
 	return t, t.set(at)
 }
 
-// set replaces the moment. One that is past kills at once.
+// set replaces the moment. One that is past fires at once. The signal repeats, in case the process is stopped again.
 func (t timer) set(at int64) error {
-	spec := unix.ItimerSpec{Value: unix.NsecToTimespec(max(at, 1))} // 0 would disarm it
-	const absolute = 1                                              // TIMER_ABSTIME
+	at = max(at, 1) // 0 would disarm it
+	spec := unix.ItimerSpec{Value: unix.NsecToTimespec(at), Interval: unix.NsecToTimespec(int64(look))}
+	const absolute = 1 // TIMER_ABSTIME
 	_, _, errno := unix.Syscall6(unix.SYS_TIMER_SETTIME, uintptr(t.id), absolute, uintptr(unsafe.Pointer(&spec)), 0, 0, 0)
 	if errno != 0 {
 		return fmt.Errorf("timer_settime: %w", errno)
 	}
 	return nil
 }
-
-// killHelper leaves those below it to the kernel.
-func killHelper(first *os.Process) { _ = first.Kill() }

@@ -42,10 +42,11 @@ type report struct {
 	Note   string // for the user
 }
 
-// receive reads a pipe. The channel is closed when all writers are gone.
-func receive[T any](pipe *os.File) <-chan T {
-	all := make(chan T, 64)
+// receive reads a pipe. Both channels are closed when all writers are gone.
+func receive[T any](pipe *os.File) (messages <-chan T, ended <-chan struct{}) {
+	all, done := make(chan T, 64), make(chan struct{})
 	go func() {
+		defer close(done)
 		defer close(all)
 		defer pipe.Close()
 		for decoder := json.NewDecoder(pipe); ; {
@@ -56,7 +57,7 @@ func receive[T any](pipe *os.File) <-chan T {
 			all <- next
 		}
 	}()
-	return all
+	return all, done
 }
 
 // child is a running helper, as the process that started it sees it.
@@ -76,10 +77,10 @@ func start(c Command, s schedule) (*child, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer up.Close()
-	k := &child{reports: receive[report](reports), dead: make(chan struct{})}
+	received, helpersGone := receive[report](reports)
+	k := &child{reports: received, dead: make(chan struct{})}
 	if err := c.Site.prepare(); err != nil {
-		return nil, err
+		return nil, errors.Join(err, up.Close())
 	}
 	started := make(chan error)
 	go func() {
@@ -90,10 +91,12 @@ func start(c Command, s schedule) (*child, error) {
 			defer ownPIDLent.Store(false)
 			k.pids.Command = os.Getpid()
 		}
-		err := k.launch(firstHelper, firstAttributes(), c, s, up)
+		err := k.launch(firstHelper, c.Site.firstAttributes(), c, s, up)
+		_ = up.Close()
 		started <- err
 		if err == nil {
-			awaitHelpers(k.process)
+			c.Site.awaitHelpers(k.process)
+			<-helpersGone
 		}
 	}()
 	if err := <-started; err != nil {
@@ -129,7 +132,7 @@ func (k *child) launch(name string, attributes *syscall.SysProcAttr, c Command, 
 	if err != nil {
 		return errors.Join(err, orders.Close())
 	}
-	k.orders, k.kill = make(chan order, 64), func() { killHelper(k.process.Process) }
+	k.orders, k.kill = make(chan order, 64), func() { c.Site.killHelper(k.process.Process, orders) }
 	k.send(first)
 	go func() {
 		defer orders.Close()
@@ -175,7 +178,8 @@ func Enter() {
 	if down == nil || up == nil {
 		refuseDirectRun()
 	}
-	h := &helper{command: os.Args[3:], orders: receive[order](down), up: up}
+	orders, _ := receive[order](down)
+	h := &helper{command: os.Args[3:], orders: orders, up: up}
 	if first, more := <-h.orders; more {
 		h.site, h.pids, h.schedule = first.Site, first.PIDs, first.Schedule
 		if first.Witness != 0 {

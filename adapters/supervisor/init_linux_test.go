@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"strconv"
 	"testing"
 	"time"
 
@@ -27,7 +28,7 @@ func finishLate(string) {
 	if err := initiate(h); err != nil {
 		panic(err)
 	}
-	time.Sleep(time.Duration(h.schedule.LastAt-clock.Boottime()) + 50*time.Millisecond) // past the moment
+	time.Sleep(time.Duration(h.schedule.KillAt-clock.Boottime()) + 50*time.Millisecond) // past the moment
 	os.Exit(0)
 }
 
@@ -58,10 +59,10 @@ func TestASignalBeforeTheCommandRunsIsKept(t *testing.T) {
 
 // TestNoProcessIsLeftWhenTheCommandCountsAsDead: the scope is given up at that moment.
 func TestNoProcessIsLeftWhenTheCommandCountsAsDead(t *testing.T) {
-	for _, isolation := range []Isolation{Auto, None} {
+	for _, isolation := range isolations() {
 		k, lines := listener(t, isolation)
 		awaitLines(t, lines, "CMD listens", "child listens")
-		below := descendants(k.process.Process.Pid)
+		below := localIDs(walk(strconv.Itoa(k.process.Process.Pid), listedChildren))
 		if len(below) != 3 {
 			t.Fatalf("%s: %v, want init, CMD and its child", isolation, below)
 		}

@@ -4,15 +4,14 @@ package supervisor
 type Isolation string
 
 const (
-	// Auto chooses the strongest isolation that works on this machine.
+	// Auto chooses Cgroup where it works, and None elsewhere. It never chooses a namespace.
 	Auto Isolation = "auto"
-	// PIDNamespace has the kernel kill all descendants, even if the helper processes are stopped.
+	// PIDNamespace has the kernel kill all descendants, even if every helper process is killed. The command cannot see
+	// other processes, so it takes locks that name a process id for stale. Without root it also gets a user namespace.
 	PIDNamespace Isolation = "pidns"
-	// Cgroup has a helper process kill all descendants at once through cgroup.kill. If both helpers are stopped, only
-	// the command itself is killed.
+	// Cgroup has a helper process kill all descendants at once through cgroup.kill.
 	Cgroup Isolation = "cgroup"
-	// None has a helper process walk the process tree and kill descendants until none is left. If both helpers are
-	// stopped, only the command itself is killed.
+	// None has a helper process adopt and kill descendants until none is left.
 	None Isolation = "none"
 )
 

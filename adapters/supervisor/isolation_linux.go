@@ -7,11 +7,13 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -19,10 +21,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const withoutNamespace = "if the helper processes are stopped, the command is killed in time but its descendants are not"
+// What each isolation without a namespace does not guarantee.
+const (
+	cgroupWarning = "isolation cgroup: processes that leave the command's process group survive if this process and both helpers are killed"
+	noneWarning   = "isolation none: processes of other users survive, and so do processes that leave the command's process group " +
+		"if both helpers are killed"
+)
 
 // Survey checks that the requested isolation works on this machine, and returns an error if it does not. With [Auto]
-// it chooses the strongest one that works.
+// it chooses one.
 func Survey(wish Isolation) (Site, error) {
 	switch wish {
 	case PIDNamespace:
@@ -30,17 +37,12 @@ func Survey(wish Isolation) (Site, error) {
 	case Cgroup:
 		return surveyCgroup()
 	case None:
-		return Site{Isolation: None, Warning: "isolation none: " + withoutNamespace}, nil
-	}
-	site, noNamespace := surveyNamespace()
-	if noNamespace == nil {
-		return site, nil
+		return Site{Isolation: None, Warning: noneWarning}, nil
 	}
 	site, noCgroup := surveyCgroup()
 	if noCgroup != nil {
-		site, _ = Survey(None)
+		site = Site{Isolation: None, Warning: noneWarning + "; " + strings.ReplaceAll(noCgroup.Error(), "\n", "; ")}
 	}
-	site.Warning += "; " + strings.ReplaceAll(errors.Join(noNamespace, noCgroup).Error(), "\n", "; ")
 	return site, nil
 }
 
@@ -56,8 +58,11 @@ func answerProbe() {
 	if os.Args[0] != probeName {
 		return
 	}
-	if slices.Contains(os.Args, string(PIDNamespace)) && os.Getpid() != 1 {
-		os.Exit(1)
+	if slices.Contains(os.Args, string(PIDNamespace)) {
+		if os.Getpid() != 1 {
+			os.Exit(1)
+		}
+		_ = mountProc() // init survives an error, but not a system call filter that kills it
 	}
 	os.Exit(0)
 }
@@ -70,6 +75,9 @@ func surveyNamespace() (Site, error) {
 		if err == nil {
 			return site, nil
 		}
+		if exit := (*exec.ExitError)(nil); errors.As(err, &exit) && exit.Sys().(syscall.WaitStatus).Signal() == unix.SIGSYS {
+			return Site{}, errors.New("a system call filter forbids mounting /proc in a PID namespace; under systemd, add SystemCallFilter=@mount")
+		}
 		if errors.Is(err, unix.ENOSPC) {
 			err = errors.New("a kernel limit was reached (sysctl user.max_pid_namespaces or user.max_user_namespaces, or 32 nested namespaces)")
 		}
@@ -80,11 +88,10 @@ func surveyNamespace() (Site, error) {
 
 // initAttributes are those of init, wherever it is started.
 func (s *Site) initAttributes() *syscall.SysProcAttr {
-	a := &syscall.SysProcAttr{}
+	a := &syscall.SysProcAttr{Pdeathsig: s.endSignal()}
 	if s.Isolation != PIDNamespace {
 		return a
 	}
-	a.Pdeathsig = unix.SIGKILL
 	a.Cloneflags = unix.CLONE_NEWPID | unix.CLONE_NEWNS
 	if s.UserNS {
 		a.Cloneflags |= unix.CLONE_NEWUSER
@@ -111,7 +118,7 @@ func surveyCgroup() (Site, error) {
 	if err != nil {
 		return Site{}, fmt.Errorf("cannot use a cgroup: %w", err)
 	}
-	return Site{Isolation: Cgroup, Warning: "isolation cgroup: " + withoutNamespace}, nil
+	return Site{Isolation: Cgroup, Warning: cgroupWarning}, nil
 }
 
 var (
@@ -140,18 +147,45 @@ func (s *Site) joinGroup(a *syscall.SysProcAttr) (err error) {
 
 func (s *Site) killFile() string { return filepath.Join(s.Group, "cgroup.kill") }
 
-// emptyGroup reports whether nobody is in the cgroup.
-func (s *Site) emptyGroup() bool {
+// killGroup kills every process in the cgroup, and reports whether none is left.
+func (s *Site) killGroup() (empty bool) {
+	_ = os.WriteFile(s.killFile(), []byte("1"), 0) // another process may have removed the cgroup
 	events, err := os.ReadFile(filepath.Join(s.Group, "cgroup.events"))
 	return errors.Is(err, os.ErrNotExist) || err == nil && bytes.Contains(events, []byte("populated 0"))
 }
 
+// groupTree returns the run's cgroup and those that the command has created in it, parents first.
+func (s *Site) groupTree() (groups []string) {
+	if s.Group == "" {
+		return nil
+	}
+	_ = filepath.WalkDir(s.Group, func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.IsDir() {
+			groups = append(groups, path)
+		}
+		return nil
+	})
+	return groups
+}
+
+// groupMembers returns the processes in the run's cgroup, including those that /proc hides.
+func (s *Site) groupMembers() (pids []int) {
+	for _, group := range s.groupTree() {
+		list, _ := os.ReadFile(filepath.Join(group, "cgroup.procs")) // empty if the cgroup is gone
+		for id := range strings.FieldsSeq(string(list)) {
+			if pid, _ := strconv.Atoi(id); pid > 0 {
+				pids = append(pids, pid)
+			}
+		}
+	}
+	return pids
+}
+
 // removeGroup tries for a moment: the kernel counts what has just died a little longer.
 func (s *Site) removeGroup() {
-	for pause := firstPause; pause <= lastPause; pause *= 2 {
-		if err := os.Remove(s.Group); err == nil || errors.Is(err, os.ErrNotExist) {
-			return
+	for _, group := range slices.Backward(s.groupTree()) {
+		for pause := firstPause; pause <= lastPause && errors.Is(unix.Rmdir(group), unix.EBUSY); pause *= 2 {
+			time.Sleep(pause)
 		}
-		time.Sleep(pause)
 	}
 }

@@ -80,7 +80,8 @@ type Job struct {
 	// Witness, if not nil, is the result of [StartWitness] for Client's options. A job never uses a shared witness,
 	// because that would not wait for the command.
 	Witness *Witness
-	// Signals are passed on to the command; see [Forwarded].
+	// Signals are passed on to the command; see [Forwarded]. Pass a buffered channel directly from [os/signal.Notify],
+	// so that a run which SIGTERM has stopped is never taken for a success.
 	Signals <-chan os.Signal
 	// Note receives progress messages for the user. It must not be nil.
 	Note func(text string)

@@ -19,8 +19,8 @@ const firstHelper, helpers = "omnirelay-keeper", "omnirelay-keeper"
 
 var bodies = map[string]func(*helper) error{firstHelper: keep}
 
-// Survey checks that the requested isolation works on this machine, and returns an error if it does not. With [Auto]
-// it chooses the strongest one that works. Only [None] is available outside Linux.
+// Survey checks that the requested isolation works on this machine, and returns an error if it does not. Only
+// [None] is available outside Linux.
 func Survey(wish Isolation) (Site, error) {
 	if wish != Auto && wish != None {
 		return Site{}, errors.New("this isolation is available only on Linux")
@@ -37,6 +37,9 @@ func answerProbe()           {}
 func enterExec()             {}
 func (*Site) prepare() error { return nil }
 func (*Site) finish()        {}
+
+// awaitHandlers cannot ask the kernel for signals that are on their way.
+func awaitHandlers() {}
 
 func executable() (string, error) { return os.Executable() }
 

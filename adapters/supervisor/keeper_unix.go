@@ -16,7 +16,7 @@ import (
 const weakness = "processes that leave the command's process group are not killed with it, and nothing is killed while omnirelay and omnirelay-keeper are both stopped"
 
 // firstAttributes have the keeper lead a session, and so a process group, of its own.
-func firstAttributes() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setsid: true} }
+func (*Site) firstAttributes() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setsid: true} }
 
 // bindGroup has nothing to do: CMD is in the keeper's process group.
 func bindGroup() error { return nil }
@@ -40,7 +40,7 @@ func trackDescendants() (await func(), err error) {
 }
 
 // awaitHelpers waits for the end of the keeper, and kills its group until nothing is left of it.
-func awaitHelpers(keeper *exec.Cmd) {
+func (*Site) awaitHelpers(keeper *exec.Cmd) {
 	_ = keeper.Wait() // how it ended is of no interest
 	for unix.Kill(-keeper.Process.Pid, unix.SIGKILL) == nil {
 		time.Sleep(time.Millisecond)
@@ -48,4 +48,4 @@ func awaitHelpers(keeper *exec.Cmd) {
 }
 
 // killHelper kills the whole group in one step: this process may be stopped before a second.
-func killHelper(keeper *os.Process) { _ = unix.Kill(-keeper.Pid, unix.SIGKILL) }
+func (*Site) killHelper(keeper *os.Process, _ *os.File) { _ = unix.Kill(-keeper.Pid, unix.SIGKILL) }

@@ -24,7 +24,7 @@ var withstood = Forwarded
 func ends(os.Signal) bool { return true }
 
 // firstAttributes have the keeper lead a group of its own, for signals.
-func firstAttributes() *syscall.SysProcAttr {
+func (*Site) firstAttributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{CreationFlags: windows.CREATE_NEW_PROCESS_GROUP}
 }
 
@@ -59,7 +59,7 @@ func bindGroup() error {
 func killOwnGroup() {} // it ends with the keeper
 
 // awaitHelpers waits for the end of the keeper, with which its job object ends.
-func awaitHelpers(keeper *exec.Cmd) { _ = keeper.Wait() }
+func (*Site) awaitHelpers(keeper *exec.Cmd) { _ = keeper.Wait() }
 
 // trackDescendants returns a function that does not wait: descendants are killed when CMD exits.
 func trackDescendants() (await func(), err error) { return func() {}, nil }
@@ -70,4 +70,4 @@ func (*Site) signal(*os.Process, syscall.Signal) {
 }
 
 // killHelper leaves those below it to the kernel.
-func killHelper(first *os.Process) { _ = first.Kill() }
+func (*Site) killHelper(first *os.Process, _ *os.File) { _ = first.Kill() }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/signal"
 	"syscall"
 	"time"
 
@@ -91,6 +92,18 @@ func (l *leading) pass(s os.Signal) {
 	}
 }
 
+// passEarlierSignals handles the signals that were sent to this process before now. A service manager signals this
+// process and then CMD, and the report of CMD's exit can overtake the first signal.
+func (l *leading) passEarlierSignals() {
+	awaitHandlers()
+	barrier := make(chan os.Signal, 1)
+	signal.Notify(barrier, syscall.SIGTERM)
+	signal.Stop(barrier) // waits until the runtime has delivered the signals that it has handled
+	for range len(l.job.Signals) {
+		l.pass(<-l.job.Signals)
+	}
+}
+
 // stop sends SIGTERM and starts the wait for SIGKILL, unless that wait has begun.
 func (l *leading) stop() {
 	if l.patience == nil {
@@ -133,6 +146,9 @@ func (l *leading) heed(r report) {
 		l.job.Note(fmt.Sprintf("the lease was not renewed in time; the command was asked to stop and will be killed within %v", l.job.Grace))
 		l.miss(client.ErrLeaseLapsed)
 	case r.Ended:
+		if l.job.once() && r.Code == 0 {
+			l.passEarlierSignals()
+		}
 		l.ended, l.code = true, r.Code
 		l.windDown()
 	}

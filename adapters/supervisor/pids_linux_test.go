@@ -10,13 +10,10 @@ import (
 )
 
 func TestConcurrentJobsHaveDifferentProcessIDs(t *testing.T) {
-	site, err := Survey(Auto)
-	if err != nil {
-		t.Fatal(err)
-	}
+	isolation := isolations()[0] // a PID namespace, where there is one
 	seen := map[string]bool{}
 	for job := range 3 {
-		s := startScript(t, Auto, nil, "sh", "-c", `echo $$; for n in 1 2 3 4 5; do sh -c 'echo $$'; done; read -r line`)
+		s := startScript(t, isolation, nil, "sh", "-c", `echo $$; for n in 1 2 3 4 5; do sh -c 'echo $$'; done; read -r line`)
 		for process := range 6 {
 			pid := <-s.lines
 			if seen[pid] {
@@ -26,7 +23,7 @@ func TestConcurrentJobsHaveDifferentProcessIDs(t *testing.T) {
 		}
 	}
 	// Low ids belong to the threads of init.
-	if own := os.Getpid(); site.Isolation == PIDNamespace && own > reservedPIDs && !seen[strconv.Itoa(own)] {
+	if own := os.Getpid(); isolation == PIDNamespace && own > reservedPIDs && !seen[strconv.Itoa(own)] {
 		t.Errorf("no command has the supervisor's id %d: %v", own, seen)
 	}
 }

@@ -5,8 +5,7 @@ import "time"
 // schedule is what is left of a lease, on CLOCK_BOOTTIME.
 type schedule struct {
 	TermAt int64 // CMD is told to end
-	KillAt int64 // the fuse dies, and with it all in the namespace
-	LastAt int64 // init dies, where it is no PID 1 and was to kill all at KillAt
+	KillAt int64 // CMD and its descendants are killed
 }
 
 // allowsStart reports whether CMD may still be started at the given time.
@@ -19,7 +18,6 @@ const slewTenths = 1
 // scheduleOf reckons from a reading of CLOCK_BOOTTIME that was made before the rest of the
 // lease was asked for. margin is what the killing may take, grace what CMD has to end.
 func scheduleOf(now int64, remaining, margin, grace time.Duration) schedule {
-	at := func(rest time.Duration) int64 { return now + int64(rest)*(10-slewTenths)/10 }
-	kill := at(remaining - margin)
-	return schedule{TermAt: kill - int64(grace), KillAt: kill, LastAt: at(remaining - margin/2)}
+	kill := now + int64(remaining-margin)*(10-slewTenths)/10
+	return schedule{TermAt: kill - int64(grace), KillAt: kill}
 }

@@ -10,12 +10,11 @@ import (
 func TestASlowClockKillsInTime(t *testing.T) {
 	const now, remaining, margin, grace = int64(1e15), 4 * time.Second, 500 * time.Millisecond, time.Second
 	s := scheduleOf(now, remaining, margin, grace)
-	if !(now < s.TermAt && s.TermAt < s.KillAt && s.KillAt < s.LastAt) || time.Duration(s.KillAt-s.TermAt) != grace {
+	if !(now < s.TermAt && s.TermAt < s.KillAt) || time.Duration(s.KillAt-s.TermAt) != grace {
 		t.Fatalf("%+v", s)
 	}
-	inTrueTime := func(at int64) time.Duration { return time.Duration(at-now) * 10 / 9 }
-	if kill, last := inTrueTime(s.KillAt), inTrueTime(s.LastAt); kill > remaining-margin || last > remaining-margin/2 {
-		t.Errorf("by a clock that is slow by a tenth: killed after %v and %v of %v", kill, last, remaining)
+	if kill := time.Duration(s.KillAt-now) * 10 / 9; kill > remaining-margin {
+		t.Errorf("by a clock that is slow by a tenth: killed after %v of %v", kill, remaining)
 	}
 	if s := scheduleOf(now, margin/2, margin, grace); s.KillAt >= now {
 		t.Errorf("with less than the margin left: %+v at %d", s, now)

@@ -43,7 +43,7 @@ func listen(name string) {
 // TestSignalsOfTheTerminalAreForTheGroup: a shell that waits takes no ^C for its own that
 // what it waits for did not get. SIGTERM is for all descendants, and the others are for CMD.
 func TestSignalsOfTheTerminalAreForTheGroup(t *testing.T) {
-	for _, isolation := range []Isolation{Auto, None} {
+	for _, isolation := range isolations() {
 		k, lines := listener(t, isolation)
 		want := []string{"CMD listens", "child listens"}
 		for _, s := range []unix.Signal{unix.SIGTERM, unix.SIGUSR1, unix.SIGUSR2, unix.SIGINT, unix.SIGQUIT, unix.SIGHUP, unix.SIGWINCH} {

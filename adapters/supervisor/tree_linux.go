@@ -3,10 +3,8 @@
 package supervisor
 
 import (
-	"bytes"
-	"fmt"
 	"os"
-	"path/filepath"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -27,32 +25,40 @@ func adopt() error {
 
 // prepare is called by the supervisor before it starts the fuse.
 func (s *Site) prepare() error {
-	if err := adopt(); err != nil || s.Isolation != Cgroup {
-		return err
+	switch s.Isolation {
+	case PIDNamespace:
+		return adopt() // to wait for init after the fuse has died
+	case Cgroup:
+		return s.makeGroup()
 	}
-	return s.makeGroup()
+	return nil
 }
 
-// finish kills all descendants of this process and returns when they and their cgroup are
-// gone. In a PID namespace the kernel does that.
+// finish kills the processes in the run's cgroup, if it has one, and removes the cgroup.
 func (s *Site) finish() {
-	if s.Isolation == PIDNamespace {
-		return
-	}
 	if s.Isolation == Cgroup {
-		defer s.removeGroup() // whoever is the last of the three can
+		repeat(s.killGroup)
+		s.removeGroup()
 	}
-	for round := 1; ; round++ {
-		if s.Isolation == Cgroup {
-			_ = os.WriteFile(s.killFile(), []byte("1"), 0) // gone: nobody is in it
-		}
-		for _, pid := range descendants(os.Getpid()) {
-			_ = unix.Kill(pid, unix.SIGKILL) // gone, or of another user: found again in the next round
-		}
-		if childless() && (s.Isolation != Cgroup || s.emptyGroup()) {
-			return
-		}
-		time.Sleep(backoff.Policy{First: firstPause, Max: lastPause}.Delay(round))
+}
+
+// killDescendants returns when all descendants of this process are dead. Only a helper may call it: the supervisor can
+// have children that do not belong to the command, such as the filter in `> >(gzip >log)`.
+func (s *Site) killDescendants() {
+	if s.Isolation == Cgroup {
+		s.killGroup()
+	}
+	repeat(func() bool {
+		signalGroups(descendants(), unix.SIGKILL)
+		return childless()
+	})
+	s.finish()
+}
+
+// repeat calls round until it returns true.
+func repeat(round func() (done bool)) {
+	for n := 1; !round(); n++ {
+		time.Sleep(backoff.Policy{First: firstPause, Max: lastPause}.Delay(n))
 	}
 }
 
@@ -62,13 +68,18 @@ func (s *Site) signalAll(sig unix.Signal) {
 		_ = unix.Kill(-1, sig) // every other process of the namespace
 		return
 	}
-	// A signal to a process group also reaches a process that is being forked. Every descendant's group
-	// consists of descendants, because CMD starts a session.
+	// There is no second round, so list twice: one listing can miss a process while its parent or sibling exits.
+	signalGroups(slices.Concat(descendants(), s.groupMembers(), descendants()), sig)
+}
+
+// signalGroups signals the process group of each descendant once, which also reaches processes that are hidden or
+// being forked. These groups contain only descendants, because CMD starts a session.
+func signalGroups(descendants []int, sig unix.Signal) {
 	signalled := map[int]bool{unix.Getpgrp(): true}
-	for _, pid := range descendants(os.Getpid()) {
+	for _, pid := range descendants {
 		if group, err := unix.Getpgid(pid); err == nil && group > 1 && !signalled[group] {
 			signalled[group] = true
-			_ = unix.Kill(-group, sig)
+			_ = unix.Kill(-group, sig) // gone, or of another user
 		}
 	}
 }
@@ -87,31 +98,19 @@ func childless() bool {
 	}
 }
 
-// descendants lists the processes below one.
-func descendants(of int) (found []int) {
-	children := map[int][]int{}
-	stats, _ := filepath.Glob("/proc/[0-9]*/stat") // the pattern is good
-	for _, path := range stats {
-		if pid, parent, ok := readStat(path); ok {
-			children[parent] = append(children[parent], pid)
+// killGroupAtExit has the kernel send SIGKILL to a process group when this process ends, even by SIGKILL. It keeps
+// both ends of a pipe open and asks for that signal on I/O: whichever end is closed first is an event on the other.
+func killGroupAtExit(group int) error {
+	var ends [2]int
+	if err := unix.Pipe2(ends[:], unix.O_CLOEXEC); err != nil {
+		return os.NewSyscallError("pipe", err)
+	}
+	for _, end := range ends {
+		for _, setting := range [][2]int{{unix.F_SETOWN, -group}, {unix.F_SETSIG, int(unix.SIGKILL)}, {unix.F_SETFL, unix.O_ASYNC}} {
+			if _, err := unix.FcntlInt(uintptr(end), setting[0], setting[1]); err != nil {
+				return os.NewSyscallError("fcntl", err)
+			}
 		}
 	}
-	next := []int{of}
-	for len(next) > 0 {
-		below := children[next[0]]
-		delete(children, next[0]) // a number used again could close a circle
-		found = append(found, below...)
-		next = append(next[1:], below...)
-	}
-	return found
-}
-
-// readStat reads pid and parent from a line like 12 (name) S 1 ...; the name may contain
-// anything.
-func readStat(path string) (pid, parent int, ok bool) {
-	data, _ := os.ReadFile(path) // empty: the process is gone
-	var state string
-	_, noPID := fmt.Sscan(string(data), &pid)
-	_, noParent := fmt.Sscan(string(data[bytes.LastIndexByte(data, ')')+1:]), &state, &parent)
-	return pid, parent, noPID == nil && noParent == nil
+	return nil
 }

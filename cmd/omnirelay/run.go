@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"runtime"
 	"strings"
 	"syscall"
 	"time"
@@ -19,6 +20,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/supervisor"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/internal/witness"
 )
 
 // Exit codes of mesh run, besides those of every command. Those from 64 on follow sysexits(3).
@@ -40,9 +42,10 @@ func (e *exitCode) Error() string { return fmt.Sprint(e.cause) }
 func (e *exitCode) Unwrap() error { return e.cause }
 
 const (
-	// runTTL is longer than that of services: a command that has to be stopped and started
-	// is not to be for every hiccup of the network.
-	runTTL = 5 * time.Second
+	// runTTL is as long as the default maxElectionWindow allows, so that a command survives short network outages.
+	runTTL = 4 * time.Second
+	// longGraceTTL is the default for a --grace that does not fit into runTTL.
+	longGraceTTL = 5 * time.Second
 	// minRunTTL leaves a tenth of a second for the killing.
 	minRunTTL = time.Second
 	// noWaitTimeout is how long --no-wait waits for the cluster. It outlasts the election of a registrar.
@@ -70,8 +73,8 @@ func newRunCommand() *cobra.Command {
 		Use:   "run --scope S [flags] -- CMD ARGS...",
 		Short: "Run a command only while leading a scope",
 		Long: `Campaigns for the scope and runs CMD once elected. CMD and all of its descendants are killed before another
-member can be elected, even if the network fails or this process is suspended. If the operating system cannot
-guarantee that, a warning is printed at startup. CMD gets LEADERSHIP_SCOPE, LEADERSHIP_TERM and
+member can be elected, even if the network fails or this process is suspended. --verbose prints the
+exceptions that apply on this machine. CMD gets LEADERSHIP_SCOPE, LEADERSHIP_TERM and
 LEADERSHIP_FENCE (the fencing token) in its environment.
 
 With --once or --once-per, CMD runs to success once among all hosts, and the others exit with 0 without
@@ -106,7 +109,7 @@ Exit codes:
 	f.DurationVar(&r.member.TTL, "ttl", runTTL, "lease duration: another member can be elected this long after the last renewal")
 	f.DurationVar(&r.grace, "grace", 0, "time between SIGTERM and SIGKILL when the lease cannot be renewed (default a fifth of the TTL)")
 	f.DurationVar(&r.stopWithin, "stop-within", 10*time.Second, "time between SIGTERM and SIGKILL in a handover, unless the operator's --within ends sooner, and for processes that CMD leaves behind")
-	f.Var(&r.isolation, "isolation", "how to track CMD's descendants so that all can be killed; see docs/build/mesh-run.md")
+	f.Var(&r.isolation, "isolation", "how to track CMD's descendants; auto is cgroup or none, and pidns hides other processes from CMD; see docs/build/mesh-run.md")
 	f.BoolVar(&r.noWitness, "no-witness", false, "if this process is killed, make the successor wait for the lease instead of only for CMD's death")
 	f.BoolVarP(&r.verbose, "verbose", "v", false, "log session events to standard error")
 	f.StringVar(&r.asker.clusterPath, "cluster", "", clusterUsage)
@@ -147,6 +150,9 @@ func (r *runCommand) run(cmd *cobra.Command, args []string) error {
 	if err := r.check(cmd, args); err != nil {
 		return err
 	}
+	if !cmd.Flags().Changed("ttl") && r.grace > runTTL/2-runTTL/10 {
+		r.member.TTL = longGraceTTL
+	}
 	if r.noWait {
 		r.limit = cmp.Or(r.limit, noWaitTimeout)
 	}
@@ -163,13 +169,6 @@ func (r *runCommand) run(cmd *cobra.Command, args []string) error {
 }
 
 func (r *runCommand) supervise(cmd *cobra.Command, args []string, note func(text string)) error {
-	site, err := supervisor.Survey(supervisor.Isolation(r.isolation.String()))
-	if err != nil {
-		return fmt.Errorf("--isolation %s: %w; use auto to pick a method that works on this machine", &r.isolation, err)
-	}
-	if site.Warning != "" {
-		note(site.Warning)
-	}
 	signals := make(chan os.Signal, 16)
 	for _, s := range supervisor.Forwarded {
 		if !signal.Ignored(s) { // as under nohup
@@ -177,6 +176,16 @@ func (r *runCommand) supervise(cmd *cobra.Command, args []string, note func(text
 		}
 	}
 	defer signal.Stop(signals)
+	site, err := supervisor.Survey(supervisor.Isolation(r.isolation.String()))
+	if err != nil {
+		return fmt.Errorf("--isolation %s: %w; use auto to pick a method that works on this machine", &r.isolation, err)
+	}
+	if site.Warning != "" && (r.verbose || runtime.GOOS != "linux") { // on Linux, little remains that is worth a line in every run
+		note(site.Warning)
+	}
+	if cmd.Context().Err() != nil && len(signals) == 0 { // the signal came before it could be forwarded
+		return &exitCode{code: 128 + int(syscall.SIGTERM)}
+	}
 	c, err := r.stand(cmd, note)
 	defer r.witness.Close()
 	if err != nil {
@@ -237,6 +246,7 @@ func (r *runCommand) stand(cmd *cobra.Command, note func(text string)) (*client.
 	if r.verbose {
 		o.Logger = slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil))
 	}
+	o.Witness = cmp.Or(os.Getenv(witness.Variable), cluster.Witness)
 	if r.noWitness {
 		o.Witness = client.NoWitness
 	}

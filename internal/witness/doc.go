@@ -6,6 +6,9 @@
 // exited and that every copy of the socket is closed. The second condition covers a fork, which has its parent's lease
 // in memory and may still act on it.
 //
+// A supervisor greets a shared witness with "watch-also" and a pidfd of its container's process 1 ([LinkNamespace]).
+// The witness then waits for that process too.
+//
 // A shared witness listens on a path. A private one ([Start]) is a child of the member and gets one end of a socket
 // pair. It accepts these further lines, which a supervisor uses to cover the command that it runs:
 //

@@ -149,3 +149,14 @@ func AwaitMe(socket *os.File) error {
 	defer func() { _ = unix.Close(pidfd) }()
 	return send(socket, lineAlso, unix.UnixRights(pidfd))
 }
+
+// sendWithFirstProcess writes a line with a pidfd of process 1 of the caller's PID namespace.
+func sendWithFirstProcess(conn *net.UnixConn, line string) error {
+	pidfd, err := unix.PidfdOpen(1, 0)
+	if err != nil {
+		return fmt.Errorf("%w: pidfd_open: %w", errUnsupported, err)
+	}
+	defer func() { _ = unix.Close(pidfd) }()
+	_, _, err = conn.WriteMsgUnix([]byte(line), unix.UnixRights(pidfd), nil)
+	return err
+}

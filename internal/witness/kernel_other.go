@@ -21,3 +21,4 @@ func receive(*net.UnixConn) ([]byte, []*os.File, error) { return nil, nil, errUn
 func socketPair() (a, b *os.File, err error)            { return nil, nil, errUnsupported }
 func detached() *syscall.SysProcAttr                    { return nil }
 func send(*os.File, string, []byte) error               { return errUnsupported }
+func sendWithFirstProcess(*net.UnixConn, string) error  { return errUnsupported }

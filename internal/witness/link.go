@@ -49,8 +49,20 @@ func Find(chosen, inClusterFile string) string {
 // Link keeps this process entrusted to the shared witness at a socket until ctx ends. It connects again with the same
 // key if the witness is absent or restarts. Once Link has returned, no witness reports the key.
 func Link(ctx context.Context, socket string, key Key, logger *slog.Logger) {
+	keepLinked(ctx, socket, logger, func(conn *net.UnixConn) error { return greet(conn, key) })
+}
+
+// LinkNamespace is like [Link], but the witness also waits for the exit of process 1 of this PID namespace. That
+// proves that every descendant of this process is dead too.
+func LinkNamespace(ctx context.Context, socket string, key Key, logger *slog.Logger) {
+	keepLinked(ctx, socket, logger, func(conn *net.UnixConn) error {
+		return sendWithFirstProcess(conn, fmt.Sprintf("%s %s %d\n", verbWatchAlso, key, os.Getpid()))
+	})
+}
+
+func keepLinked(ctx context.Context, socket string, logger *slog.Logger, greet func(*net.UnixConn) error) {
 	for failures := 0; ; failures++ {
-		watched, err := linkOnce(ctx, socket, key)
+		watched, err := linkOnce(ctx, socket, greet)
 		if ctx.Err() != nil {
 			return
 		}
@@ -66,13 +78,13 @@ func Link(ctx context.Context, socket string, key Key, logger *slog.Logger) {
 	}
 }
 
-func linkOnce(ctx context.Context, socket string, key Key) (watched bool, err error) {
+func linkOnce(ctx context.Context, socket string, greet func(*net.UnixConn) error) (watched bool, err error) {
 	conn, err := new(net.Dialer).DialContext(ctx, "unix", socket)
 	if err != nil {
 		return false, err
 	}
 	defer func() { _ = conn.Close() }()
-	if err := greet(conn, key); err != nil {
+	if err := greet(conn.(*net.UnixConn)); err != nil {
 		return false, err
 	}
 	defer io.WriteString(conn, lineHold) //nolint:errcheck // a witness that is gone reports nothing
@@ -83,6 +95,9 @@ func linkOnce(ctx context.Context, socket string, key Key) (watched bool, err er
 	_, err = conn.Read(make([]byte, 1))
 	return true, fmt.Errorf("the witness closed the connection: %w", err)
 }
+
+// verbWatchAlso starts a greeting that carries the pidfd of one more process to wait for.
+const verbWatchAlso = "watch-also"
 
 // Lines without arguments.
 const (

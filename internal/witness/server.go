@@ -145,6 +145,9 @@ func (w *watch) greeting() error {
 	line, err := w.lines.next()
 	_ = w.lines.conn.SetReadDeadline(time.Time{})
 	words := strings.Fields(line)
+	if len(words) > 0 && words[0] == verbWatchAlso && len(w.lines.files) == 1 {
+		words[0], w.processes, w.lines.files = "watch", w.lines.files, nil
+	}
 	if err != nil || len(words) != 3 || words[0] != "watch" || !ValidKey(words[1]) {
 		return errors.New(`the first line must be "watch KEY PID", with a key of 64 lower-case hexadecimal digits`)
 	}

@@ -27,7 +27,7 @@ func TestExitCodes(t *testing.T) {
 		"success":            {command: []string{"true"}, code: 0},
 		"killed by a signal": {command: []string{"sh", "-c", "kill -INT $$"}, code: 130},
 		"its environment":    {command: []string{"sh", "-c", `test "$LEADERSHIP_SCOPE" = jobs/nightly && test "$LEADERSHIP_TERM" -gt 0 && test "$LEADERSHIP_FENCE" -gt 0`}},
-		"its own /proc":      {command: []string{"sh", "-c", `test "$(readlink /proc/self)" = "$(sh -c 'echo $PPID')" || test -d /proc/$$`}},
+		"its own /proc":      {s: settings{flags: []string{"--isolation", "pidns"}}, command: []string{"sh", "-c", `test "$(readlink /proc/self)" = "$(sh -c 'echo $PPID')" || test -d /proc/$$`}},
 		"its descriptors":    {s: settings{files: numbered(t, 3, 9)}, command: []string{"sh", "-c", "for n in 3 4 5 6 7 8 9; do read -r x <&$n && test $x = $n || exit 1; done"}},
 		"no such command":    {command: []string{"no-such-command"}, code: 1, says: "no-such-command"},
 		"not a command":      {s: settings{flags: []string{"--isolation", "pidns"}}, command: []string{"/dev/null"}, code: 1, says: "permission denied"},
@@ -137,10 +137,11 @@ func TestCancellingFailsOnceTheCommandIsStopping(t *testing.T) {
 	}
 }
 
-// TestIsolations: what works without a namespace, as long as init is not stopped.
+// TestIsolations covers the last resort, none, and checks that --verbose names each isolation's limits.
 func TestIsolations(t *testing.T) {
 	f := newField(t, 1)
-	stopped := loss{name: "stopped", strike: func(r *runner) { stop(r.cmd.Process.Pid, r.fuse()) }, mend: (*runner).proceed, code: lost}
+	stopped := loss{name: "all are stopped", mend: (*runner).proceed, code: lost,
+		strike: func(r *runner) { stop(r.cmd.Process.Pid, r.fuse(), r.init()) }}
 	ended := loss{name: "init is killed", strike: func(r *runner) { _ = syscall.Kill(r.init(), syscall.SIGKILL) }, code: 1}
 	killed := loss{name: "killed", strike: func(r *runner) { r.signal(syscall.SIGKILL) }, code: killed}
 	for isolation, losses := range map[string][]loss{"cgroup": {killed}, "none": {stopped, ended}} {
@@ -161,19 +162,6 @@ func TestIsolations(t *testing.T) {
 			}
 		}
 	}
-}
-
-// TestTheCommandItselfDiesWithoutANamespace: that much is promised when all helpers are
-// stopped. The command has no daemons here: they would live on.
-func TestTheCommandItselfDiesWithoutANamespace(t *testing.T) {
-	f := newField(t, 1)
-	flags := []string{"--isolation", "none"}
-	first := f.run(settings{flags: flags}, traitDeaf)
-	reign := f.ledger.awaitReign(0, patience, actorMain)
-	l := loss{name: "all are stopped", flags: flags, code: lost, mend: (*runner).proceed,
-		strike: func(r *runner) { stop(r.cmd.Process.Pid, r.fuse(), r.init()) }}
-	outcome, _, _ := f.lose(l, first, reign)
-	t.Logf("%s: nobody acted for %v", outcome.loss, outcome.gap)
 }
 
 // TestUsersWithoutRights have namespaces of their own where the kernel gives them any.

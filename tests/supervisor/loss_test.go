@@ -128,6 +128,12 @@ func (f *field) gap(before, after uint64) time.Duration {
 // TestNothingOutlivesTheLease loses leadership in every way to a successor that waits;
 // with LEADERSHIP_CHAOS fifty times by partitions and pauses, on three nodes.
 func TestNothingOutlivesTheLease(t *testing.T) {
+	for _, isolation := range []string{"auto", "pidns"} {
+		t.Run(isolation, func(t *testing.T) { loseInEveryWay(t, []string{"--isolation", isolation}) })
+	}
+}
+
+func loseInEveryWay(t *testing.T, flags []string) {
 	nodes, rounds := 1, losses
 	if os.Getenv("LEADERSHIP_CHAOS") != "" {
 		nodes = 3
@@ -136,11 +142,11 @@ func TestNothingOutlivesTheLease(t *testing.T) {
 		}
 	}
 	f := newField(t, nodes)
-	r := f.run(settings{}, stubborn...)
+	r := f.run(settings{flags: flags}, stubborn...)
 	reign := f.ledger.awaitReign(0, patience, actorMain, actorDaemon)
 	gaps := map[string][]time.Duration{}
 	for _, l := range rounds {
-		l.traits = stubborn
+		l.traits, l.flags = stubborn, flags
 		var outcome round
 		outcome, r, reign = f.lose(l, r, reign)
 		gaps[outcome.loss] = append(gaps[outcome.loss], outcome.gap)

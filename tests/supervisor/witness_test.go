@@ -12,7 +12,7 @@ import (
 // TestAKilledSupervisorIsReplacedOnceItsCommandIsDead uses a lease that outlasts the test. The ledger fails the test if
 // anything of the first command writes after the second has begun.
 func TestAKilledSupervisorIsReplacedOnceItsCommandIsDead(t *testing.T) {
-	for _, isolation := range []string{"pidns", "none"} {
+	for _, isolation := range []string{"pidns", "cgroup", "none"} {
 		t.Run(isolation, func(t *testing.T) {
 			f := newField(t, 1)
 			flags := []string{"--isolation", isolation, "--ttl", "30m"}
@@ -33,7 +33,7 @@ func TestTheLeaseAppliesWithoutProof(t *testing.T) {
 		"nothing is left to kill the descendants": {[]string{"--isolation", "none"}, func(r *runner) {
 			fuse, init := r.fuse(), r.init()
 			stop(r.cmd.Process.Pid, fuse, init)
-			_ = syscall.Kill(init, syscall.SIGKILL)
+			_ = syscall.Kill(-fuse, syscall.SIGKILL)
 			r.signal(syscall.SIGKILL)
 		}},
 	} {
