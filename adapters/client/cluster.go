@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/internal/base/inputfile"
@@ -15,6 +16,8 @@ const (
 	ClusterVariable = "OMNIRELAY_CLUSTER"
 	// LocalCluster is the cluster file that "leaderd dev" writes in its working directory.
 	LocalCluster = ".dev/" + ClusterFile
+	// SystemCluster is the cluster file for all users of a machine. Cron jobs and services find it without a setting.
+	SystemCluster = "/etc/omnirelay/" + ClusterFile
 	// ClusterFile is the name of a cluster file within a directory.
 	ClusterFile = "cluster.json"
 
@@ -72,28 +75,37 @@ func UserCluster() (string, error) {
 }
 
 // FindCluster reads the cluster file at path, which may also be its directory. If path is empty, it uses the file
-// that [ClusterVariable] names, or else [LocalCluster], or else [UserCluster]. It returns nil and no error if no
-// file was named and none exists.
-func FindCluster(path string) (*Cluster, error) {
+// that [ClusterVariable] names, or else the first of [LocalCluster], [UserCluster] and [SystemCluster]. It returns nil
+// and no error if no file was named and none is accessible.
+func FindCluster(path string) (*Cluster, error) { return findCluster(path, SystemCluster) }
+
+func findCluster(path, system string) (*Cluster, error) {
 	if path == "" {
 		path = os.Getenv(ClusterVariable)
 	}
 	if path != "" {
 		return ReadCluster(path)
 	}
-	c, err := ReadCluster(LocalCluster)
-	if !errors.Is(err, os.ErrNotExist) {
-		return c, err
+	// A process that has changed its user often keeps a working directory and a home that it may not enter.
+	if _, err := os.Stat("."); err == nil {
+		if c, err := ReadCluster(LocalCluster); !absent(err) {
+			return c, err
+		}
 	}
-	if path, err = UserCluster(); err != nil {
-		return nil, nil //nolint:nilerr // this user has no home
+	paths := []string{system}
+	if user, err := UserCluster(); err == nil {
+		paths = []string{user, system}
 	}
-	c, err = ReadCluster(path)
-	if errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission) { // who becomes another user may keep the home of before
-		return nil, nil
+	for _, path := range paths {
+		if c, err := ReadCluster(path); !absent(err) && !errors.Is(err, os.ErrPermission) {
+			return c, err
+		}
 	}
-	return c, err
+	return nil, nil
 }
+
+// absent reports whether an error means that there is no such file. A service's home may be /dev/null.
+func absent(err error) bool { return errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) }
 
 // ReadCluster reads the cluster file at path, which may also be its directory. Relative paths in the file are
 // resolved against that directory.
@@ -164,7 +176,9 @@ func (o *Options) locate() error {
 			return err
 		}
 		if c == nil {
-			return fmt.Errorf("no cluster found: Options.Endpoints is empty and there is no cluster file; start a local cluster with `make run` or `leaderd dev`, or set %s to a cluster file", ClusterVariable)
+			return fmt.Errorf("no cluster found: Options.Endpoints is empty and there is no cluster file; "+
+				"start a local cluster with `make run` or `leaderd dev`, set %s to a cluster file, or install a readable %s",
+				ClusterVariable, SystemCluster)
 		}
 		o.Endpoints, witnessInFile = c.Endpoints(), c.Witness
 		if o.TLS == (transport.Files{}) {

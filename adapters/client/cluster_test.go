@@ -31,10 +31,11 @@ func writeCluster(t *testing.T, path, text string) {
 	}
 }
 
-// The nearest cluster file counts: the one that was named, the one here, the user's.
+// The nearest cluster file counts: the one that was named, the one here, the user's, the machine's.
 func TestWhereTheClusterFileIs(t *testing.T) {
 	atHome(t)
-	if c, err := FindCluster(""); c != nil || err != nil {
+	system := filepath.Join(t.TempDir(), "cluster.json")
+	if c, err := findCluster("", system); c != nil || err != nil {
 		t.Fatalf("found %+v, %v where there is none", c, err)
 	}
 	user, err := UserCluster()
@@ -42,12 +43,12 @@ func TestWhereTheClusterFileIs(t *testing.T) {
 		t.Fatal(err)
 	}
 	named := filepath.Join(t.TempDir(), "cluster.json")
-	for _, step := range []struct{ node, path string }{{"users", user}, {"here", LocalCluster}, {"named", named}} {
+	for _, step := range []struct{ node, path string }{{"machine", system}, {"users", user}, {"here", LocalCluster}, {"named", named}} {
 		writeCluster(t, step.path, `{"nodes":[{"id":"`+step.node+`","grpc":"a:1"}],"ca":"tls/ca.pem","clients":{"member":{"cert":"/m.pem","key":"m-key.pem"}}}`)
 		if step.path == named {
 			t.Setenv(ClusterVariable, filepath.Dir(named)) // its folder does
 		}
-		c, err := FindCluster("")
+		c, err := findCluster("", system)
 		if err != nil || c.Nodes[0].ID != step.node {
 			t.Fatalf("found %+v, %v; want that of %s", c, err, step.path)
 		}
@@ -67,6 +68,22 @@ func TestWhereTheClusterFileIs(t *testing.T) {
 	}
 	if _, err := FindCluster("nowhere"); err == nil {
 		t.Error("a file that was named and is not there is passed over")
+	}
+}
+
+func TestAServiceWithoutAHomeFindsTheMachinesClusterFile(t *testing.T) {
+	atHome(t)
+	system := filepath.Join(t.TempDir(), "cluster.json")
+	writeCluster(t, system, `{"nodes":[{"id":"a","grpc":"a:1"}]}`)
+	for _, home := range []string{"", "/nonexistent", os.DevNull} {
+		t.Setenv("HOME", home)
+		if c, err := findCluster("", system); err != nil || c == nil || c.Path != system {
+			t.Errorf("HOME=%s: found %+v, %v", home, c, err)
+		}
+	}
+	writeCluster(t, system, `{"nodes":`)
+	if _, err := findCluster("", system); err == nil || !strings.Contains(err.Error(), system) {
+		t.Errorf("a damaged file gave %v", err)
 	}
 }
 

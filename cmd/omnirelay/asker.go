@@ -42,7 +42,8 @@ var (
 const (
 	answerTimeout = 10 * time.Second
 	perNode       = 3 * time.Second // bounds one attempt of those that are repeated
-	clusterUsage  = "cluster file with the nodes' addresses and your certificates, or its directory (default $" + client.ClusterVariable + ", or " + client.LocalCluster + ")"
+	clusterUsage  = "cluster file with the nodes' addresses and your certificates, or its directory (default $" + client.ClusterVariable + ", " +
+		client.LocalCluster + " or " + client.SystemCluster + ")"
 )
 
 // asker is what all commands share that ask a cluster. It is the connection of its own clients.
@@ -82,8 +83,9 @@ func (a *asker) open(cmd *cobra.Command) (err error) {
 		nodes = []string{a.node}
 	}
 	if len(nodes) == 0 {
-		return fmt.Errorf("no cluster file found: pass --cluster or set %s; `%s` writes %s, and docs/reference/cli.md describes the format",
-			client.ClusterVariable, commandline.Here("leaderd", "dev"), client.LocalCluster)
+		return fmt.Errorf("no cluster file found: pass --cluster or set %s, or install a readable %s; "+
+			"`%s` writes %s, and docs/reference/cli.md describes the format",
+			client.ClusterVariable, client.SystemCluster, commandline.Here("leaderd", "dev"), client.LocalCluster)
 	}
 	if err := a.identify(); err != nil {
 		return err

@@ -75,8 +75,8 @@ omnirelay also manages certificates and keys, and can run a command only while i
 During an outage, start with: omnirelay status
 
 The cluster file lists the nodes and your certificates. It is taken from --cluster, then from
-` + client.ClusterVariable + `, then from ` + client.LocalCluster + `, and finally from the leaderd dev that you started last.
-Each command presents the least privileged certificate that is sufficient.
+` + client.ClusterVariable + `, then from ` + client.LocalCluster + `, then from the leaderd dev that you started last, and finally
+from ` + client.SystemCluster + `. Each command presents the least privileged certificate that is sufficient.
 
 Exit codes: 0 done, 1 refused or failed, 2 timed out. mesh run has its own exit codes.`,
 		SilenceErrors: true,

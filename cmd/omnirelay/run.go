@@ -233,7 +233,8 @@ func (r *runCommand) stand(cmd *cobra.Command, note func(text string)) (*client.
 	}
 	switch {
 	case len(o.Endpoints) == 0:
-		return nil, fmt.Errorf("no cluster file found: pass --cluster, set %s, or pass --grpc-url, --ca, --cert and --key", client.ClusterVariable)
+		return nil, fmt.Errorf("no cluster file found: pass --cluster, set %s, install a readable %s, or pass --grpc-url, --ca, --cert and --key",
+			client.ClusterVariable, client.SystemCluster)
 	case o.TLS.CA == "":
 		return nil, errors.New("no certificate authority is configured: pass --ca, or set ca in the cluster file")
 	case o.TLS.Cert == "" || o.TLS.Key == "":

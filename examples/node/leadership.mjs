@@ -354,7 +354,8 @@ class Nodes {
 function readCluster() {
   const userConfig = { darwin: path.join(os.homedir(), 'Library/Application Support'), win32: process.env.APPDATA }[process.platform] ||
     process.env.XDG_CONFIG_HOME || path.join(os.homedir(), '.config')
-  let file = process.env.OMNIRELAY_CLUSTER || ['.dev/cluster.json', path.join(userConfig, 'omnirelay/cluster.json')].find(existsSync)
+  let file = process.env.OMNIRELAY_CLUSTER ||
+    ['.dev/cluster.json', path.join(userConfig, 'omnirelay/cluster.json'), '/etc/omnirelay/cluster.json'].find(existsSync)
   if (!file) throw new Error('no cluster file found; start a cluster with `leaderd dev`, or set OMNIRELAY_CLUSTER')
   file = path.resolve(file, statSync(file).isDirectory() ? 'cluster.json' : '')
   const beside = name => path.resolve(path.dirname(file), name)

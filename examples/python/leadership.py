@@ -333,7 +333,7 @@ class _Cluster:
     def __init__(self):
         path = os.environ.get("OMNIRELAY_CLUSTER")
         if not path:
-            path = next(filter(os.path.exists, (".dev/cluster.json", _user_cluster())), None)
+            path = next(filter(os.path.exists, (".dev/cluster.json", _user_cluster(), "/etc/omnirelay/cluster.json")), None)
         if not path:
             raise FileNotFoundError("no cluster file found; start a cluster with `leaderd dev`, or set OMNIRELAY_CLUSTER")
         path = os.path.abspath(os.path.join(path, "cluster.json") if os.path.isdir(path) else path)
