@@ -8,6 +8,7 @@ import (
 	"io"
 
 	"github.com/omnirelay/leadership/adapters/config"
+	"github.com/omnirelay/leadership/internal/audit/auditchain"
 	"github.com/omnirelay/leadership/internal/tool/backup"
 )
 
@@ -69,7 +70,7 @@ func (m *importer) steps(steps ...func() error) error {
 }
 
 // checkReplay compares the records of a replay with those that the old nodes stored.
-func checkReplay(ctx context.Context, g *replay, stored backup.TrailReader) error {
+func checkReplay(ctx context.Context, g *replay, stored auditchain.Reader) error {
 	if len(g.History) == 0 {
 		return nil
 	}
@@ -93,12 +94,12 @@ func checkReplay(ctx context.Context, g *replay, stored backup.TrailReader) erro
 }
 
 // stage converts a finished replay. The caller must discard the result.
-func (m *importer) stage(ctx context.Context, g *replay, trails ...backup.TrailReader) (*backup.Import, error) {
+func (m *importer) stage(ctx context.Context, g *replay, trails ...auditchain.Reader) (*backup.File, error) {
 	current, newest, err := g.registry()
 	if err != nil {
 		return nil, err
 	}
-	return backup.NewImport(ctx, m.out, m.directories[0].config.DataDir, current, newest, trails...)
+	return backup.Stage(ctx, m.out, m.directories[0].config.DataDir, current, newest, trails...)
 }
 
 // checkCluster refuses a registry that is empty or belongs to another cluster.

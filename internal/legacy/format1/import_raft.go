@@ -10,6 +10,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/internal/audit/auditchain"
 	"github.com/omnirelay/leadership/internal/tool/backup"
 )
 
@@ -132,9 +133,9 @@ func (m *importer) openLog(logs raftLogs, path string) (core.NodeID, error) {
 }
 
 // stageRaft converts the most advanced log, with the audit records of all logs.
-func (m *importer) stageRaft(ctx context.Context, logs raftLogs) (*backup.Import, error) {
+func (m *importer) stageRaft(ctx context.Context, logs raftLogs) (*backup.File, error) {
 	var best *raftDB
-	var trails []backup.TrailReader
+	var trails []auditchain.Reader
 	for _, id := range core.SortedKeys(logs) {
 		if best == nil || logs[id].end.after(best.end) {
 			best = logs[id]

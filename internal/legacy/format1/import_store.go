@@ -16,6 +16,7 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/legacy/oldlayout"
 	"github.com/omnirelay/leadership/internal/node/nodeconfig"
 	"github.com/omnirelay/leadership/internal/tool/backup"
 )
@@ -34,7 +35,7 @@ const (
 type oldStore interface {
 	// read returns the old log, whose lead is nil if there is none.
 	read(ctx context.Context) (*storedLog, error)
-	// records is a backup.TrailReader.
+	// records is a auditchain.Reader.
 	records(ctx context.Context, after uint64) ([]*core.Record, error)
 	// claim atomically closes the log to old nodes, and writes the first head of the current layout.
 	claim(ctx context.Context, log *storedLog, head []byte) error
@@ -170,7 +171,7 @@ func (m *importer) convertStore(ctx context.Context, old oldStore, marks map[*di
 			"To import the old data instead, stop all nodes, delete the keys head, names and cells under the prefix, " +
 			"move the nodes' directories named log away, and add --above with the highest fencing token issued since")
 	}
-	status, err := backup.ReadStore(ctx, c)
+	status, err := readStore(ctx, c)
 	if err != nil || status.Registry != nil {
 		return status.Registry, err
 	}
@@ -180,7 +181,7 @@ func (m *importer) convertStore(ctx context.Context, old oldStore, marks map[*di
 	if err := m.steps(func() error { return m.fill(ctx, old, log, marks, status.Server) }); err != nil {
 		return nil, fmt.Errorf("%w; run the command again", err)
 	}
-	status, err = backup.ReadStore(ctx, c)
+	status, err = readStore(ctx, c)
 	return status.Registry, err
 }
 
@@ -206,7 +207,7 @@ func (m *importer) claim(ctx context.Context, old oldStore, log *storedLog) erro
 		return fmt.Errorf("%w. Nothing was changed; if nodes are still running, stop them and try again", err)
 	}
 	first := store.NewHead()
-	first.Lead = &logpb.Lead{Schema: store.Schema, ClusterId: c.ClusterID, Term: 1, Closed: backup.Importing}
+	first.Lead = &logpb.Lead{Schema: store.Schema, ClusterId: c.ClusterID, Term: 1, Closed: oldlayout.Importing}
 	head, err := proto.Marshal(first)
 	if err != nil {
 		return err
@@ -234,7 +235,7 @@ func (m *importer) fill(ctx context.Context, old oldStore, log *storedLog, marks
 		return err
 	}
 	defer staged.Discard()
-	return staged.FillStore(ctx, m.directories[0].config, above, lease)
+	return fillStore(ctx, staged, m.directories[0].config, above, lease)
 }
 
 // decodeRecord appends a stored audit record to a page. One that cannot be decoded becomes a record without a valid hash,

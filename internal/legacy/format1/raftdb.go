@@ -215,7 +215,7 @@ func (f *raftDB) snapshot() (*raftpb.Snapshot, error) {
 	return snapshot, f.getMessage("snapshot", "snapshot", snapshot)
 }
 
-// records is a backup.TrailReader. It skips records that cannot be read.
+// records is a auditchain.Reader. It skips records that cannot be read.
 func (f *raftDB) records(ctx context.Context, after uint64) (page []*core.Record, _ error) {
 	for seq := max(after+1, f.state.FirstRecord); seq <= f.state.LastRecord && len(page) < pageRecords; seq++ {
 		if r := (&core.Record{}); f.getMessage("records", numberKey(seq), r) == nil {

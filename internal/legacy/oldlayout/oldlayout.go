@@ -1,10 +1,31 @@
-// Package oldlayout words the refusal of a store that release a59a86e wrote.
+// Package oldlayout holds what current code must recognise in a store: the data of release 0.1, and the reasons with
+// which leaderd import and leaderd migrate close a log. The store drivers import it, so it must stay small.
 package oldlayout
 
-import "github.com/omnirelay/leadership/core/store"
+import (
+	"strings"
+
+	"github.com/omnirelay/leadership/core/store"
+)
 
 // Refusal returns the error for a place that must be imported. kind is "prefix" or "schema".
 func Refusal(kind, name string) error {
 	return store.Unfitf("%s %s holds the registry of release a59a86e, which must be imported once: stop all nodes and run "+
 		"`leaderd import --config FILE` with this node's configuration; do not delete it or choose another %[1]s, or fencing tokens start again at 1", kind, name)
+}
+
+// Importing is the reason why the log of an external store is closed until leaderd import has finished. It is stored and
+// compared, so its text must never change.
+const Importing = "it is being imported from release a59a86e: if `leaderd import --config FILE` was interrupted, run it again"
+
+// The reasons with which leaderd migrate closes its source start with one of these, in this order, and end with the target.
+const (
+	MovingTo     = "moving to "
+	HandedOverTo = "handed over to "
+	MovedTo      = "moved to "
+)
+
+// Migrated reports whether a log that was closed for this reason may have been served from another store since.
+func Migrated(reason string) bool {
+	return strings.HasPrefix(reason, HandedOverTo) || strings.HasPrefix(reason, MovedTo)
 }

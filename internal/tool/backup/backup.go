@@ -8,16 +8,18 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/internal/audit/auditchain"
+	"github.com/omnirelay/leadership/internal/legacy/oldlayout"
 	"github.com/omnirelay/leadership/internal/node/nodeconfig"
 )
 
 // Save writes the registry that the configurations name to the file at path.
 func Save(ctx context.Context, out io.Writer, configs []*config.Config, path string) error {
-	return readRegistry(ctx, configs, func(log *standingLog) error { return backUp(ctx, out, log, nodeconfig.Place(configs[0]), path) })
+	return readRegistry(ctx, configs, func(log *StoredLog) error { return Write(ctx, out, log, nodeconfig.Place(configs[0]), path) })
 }
 
-// backUp writes a log to a file, unless it may lack something.
-func backUp(ctx context.Context, out io.Writer, log *standingLog, place, path string) error {
+// Write writes a log to a file, unless it may lack something.
+func Write(ctx context.Context, out io.Writer, log *StoredLog, place, path string) error {
 	if err := log.checkComplete(place); err != nil {
 		return err
 	}
@@ -27,7 +29,7 @@ func backUp(ctx context.Context, out io.Writer, log *standingLog, place, path st
 	}
 	defer replaced.close()
 	sweep(filepath.Dir(path))
-	t := salvage(log.registry.History().Records(), append(log.trails, replaced.fillGaps)...)
+	t := auditchain.Salvage(log.Registry.History().Records(), append(log.Trails, replaced.fillGaps)...)
 	s, err := writeBackup(ctx, path, log, t, func() error {
 		replaced.close()
 		latest, err := openTarget(path, log) // another backup may have finished meanwhile
@@ -44,30 +46,30 @@ func backUp(ctx context.Context, out io.Writer, log *standingLog, place, path st
 }
 
 // checkComplete refuses a log that may lack acknowledged writes.
-func (l *standingLog) checkComplete(place string) error {
-	if l.lead.GetClosed() == Importing {
-		return fmt.Errorf("%s is closed: %s", place, Importing)
+func (l *StoredLog) checkComplete(place string) error {
+	if l.Lead.GetClosed() == oldlayout.Importing {
+		return fmt.Errorf("%s is closed: %s", place, oldlayout.Importing)
 	}
-	if closed := l.lead.GetClosed(); closed != "" {
+	if closed := l.Lead.GetClosed(); closed != "" {
 		return fmt.Errorf("%s is closed and may have lost acknowledged writes: %s. Run leaderd fence jump first", place, closed)
 	}
-	if l.lead.GetIdentity() != l.identity {
+	if l.Lead.GetIdentity() != l.Identity {
 		return fmt.Errorf("%s was restarted or replaced and may have lost acknowledged writes; start the nodes and wait until they are ready, or run leaderd fence jump", place)
 	}
 	return nil
 }
 
 // report says what was written to path.
-func (l *standingLog) report(out io.Writer, path string, s summary) {
-	fmt.Fprintf(out, "%s: %s\n", path, told(l.registry, s))
-	s.reportGaps(out)
+func (l *StoredLog) report(out io.Writer, path string, s auditchain.Summary) {
+	fmt.Fprintf(out, "%s: %s\n", path, told(l.Registry, s))
+	s.ReportGaps(out)
 	l.warn(out)
-	if l.jumpsTo > 0 {
-		fmt.Fprintf(out, "A fence jump is still pending: restore this backup with --above %d.\n", l.jumpsTo)
+	if l.JumpsTo > 0 {
+		fmt.Fprintf(out, "A fence jump is still pending: restore this backup with --above %d.\n", l.JumpsTo)
 	}
 }
 
 // told says what a backup holds.
-func told(g *registry.Registry, s summary) string {
+func told(g *registry.Registry, s auditchain.Summary) string {
 	return fmt.Sprintf("cluster %s at revision %d, %d scopes, next fence %d, audit trail of %s", g.ClusterID(), g.Revision(), len(g.Scopes()), nextFence(g), s)
 }

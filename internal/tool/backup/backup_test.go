@@ -14,7 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/adapters/config"
@@ -25,21 +24,23 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	corestore "github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/audit/auditchain"
 	"github.com/omnirelay/leadership/internal/node/nodeconfig"
+	"github.com/omnirelay/leadership/internal/tool/backup/backuptest"
 )
 
 // backedUp writes a backup of a history that lies in a store, or in the logs of three nodes.
-func backedUp(t testing.TB, h *history, inRaft bool) (path string) {
+func backedUp(t testing.TB, h *backuptest.History, inRaft bool) (path string) {
 	t.Helper()
 	path = filepath.Join(t.TempDir(), "registry.backup")
 	var err error
 	if inRaft {
-		configs := raftConfigs(t.TempDir())
-		h.writeRaft(t, configs)
+		configs := backuptest.RaftConfigs(t.TempDir())
+		h.WriteRaft(t, configs)
 		err = backUpNodes(t.Context(), configs, path)
 	} else {
-		s := newModelStore("server-a")
-		h.writeStore(t, s)
+		s := backuptest.NewStore("server-a")
+		h.WriteStore(t, s)
 		err = backUpModel(t.Context(), s, path)
 	}
 	if err != nil {
@@ -48,77 +49,57 @@ func backedUp(t testing.TB, h *history, inRaft bool) (path string) {
 	return path
 }
 
-func backUpModel(ctx context.Context, s *modelStore, path string) error {
-	read, err := readLog(ctx, s)
+func backUpModel(ctx context.Context, s *backuptest.Store, path string) error {
+	read, err := ReadLog(ctx, s)
 	if err != nil {
 		return err
 	}
-	return backUp(ctx, io.Discard, read, "a store", path)
+	return Write(ctx, io.Discard, read, "a store", path)
 }
 
 func backUpNodes(ctx context.Context, configs []*config.Config, path string) error {
-	return readRegistry(ctx, configs, func(read *standingLog) error { return backUp(ctx, io.Discard, read, "nodes", path) })
+	return readRegistry(ctx, configs, func(read *StoredLog) error { return Write(ctx, io.Discard, read, "nodes", path) })
 }
 
 func restoreInto(ctx context.Context, s store, c *config.Config, path string, above uint64) (uint64, error) {
-	b, err := openBackup(path)
+	b, err := Open(path)
 	if err != nil {
 		return 0, err
 	}
 	defer b.file.Close()
-	return restoreStore(ctx, s, c, b, above)
+	return RestoreStore(ctx, s, c, b, above)
 }
 
 // backUpTelling backs nodes up, and returns what the command says.
 func backUpTelling(t *testing.T, configs []*config.Config, path string) string {
 	t.Helper()
 	var out strings.Builder
-	if err := readRegistry(t.Context(), configs, func(read *standingLog) error { return backUp(t.Context(), &out, read, "nodes", path) }); err != nil {
+	if err := readRegistry(t.Context(), configs, func(read *StoredLog) error { return Write(t.Context(), &out, read, "nodes", path) }); err != nil {
 		t.Fatal(err)
 	}
 	return out.String()
 }
 
-// mustGoOn checks that a registry holds all of a history, and that nobody leads any more.
-func mustGoOn(t testing.TB, h *history, g *registry.Registry, page trailReader) {
-	t.Helper()
-	if len(g.Scopes()) != len(h.last.Scopes()) || len(g.Sessions()) != 0 || g.Wait() == 0 {
-		t.Errorf("%d scopes, %d sessions go on, elections wait for %v", len(g.Scopes()), len(g.Sessions()), g.Wait())
-	}
-	var all []*core.Record
-	if _, err := (&trail{page: page, newest: g.History().Records()}).each(t.Context(), func(records []*core.Record) error {
-		all = append(all, records...)
-		return nil
-	}); err != nil {
-		t.Error(err)
-	}
-	for i, r := range h.records {
-		if i >= len(all) || !bytes.Equal(all[i].Hash, r.Hash) {
-			t.Fatalf("audit record %d is missing, or another", r.Seq)
-		}
-	}
-}
-
 func TestEveryStoreIsRestoredFromEveryOther(t *testing.T) {
-	h := newHistory(t, 20)
+	h := backuptest.NewHistory(t, 20)
 	for _, fromRaft := range []bool{false, true} {
 		path := backedUp(t, h, fromRaft)
 
-		s := newModelStore("server-b")
-		next, err := restoreInto(t.Context(), s, storeConfig("b:1"), path, 0)
+		s := backuptest.NewStore("server-b")
+		next, err := restoreInto(t.Context(), s, backuptest.StoreConfig("b:1"), path, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
-		read, err := readLog(t.Context(), s)
+		read, err := ReadLog(t.Context(), s)
 		if err != nil {
 			t.Fatal(err)
 		}
-		mustGoOn(t, h, read.registry, trailOf(s))
-		if !s.open(t) || next != nextFence(read.registry) || next < nextFence(h.last)+registry.JumpAhead {
-			t.Errorf("open: %t, next fence %d, before %d", s.open(t), next, nextFence(h.last))
+		backuptest.MustGoOn(t, h, read.Registry, trailOf(s))
+		if !s.Open(t) || next != nextFence(read.Registry) || next < nextFence(h.Last)+registry.JumpAhead {
+			t.Errorf("open: %t, next fence %d, before %d", s.Open(t), next, nextFence(h.Last))
 		}
 
-		configs := raftConfigs(t.TempDir())
+		configs := backuptest.RaftConfigs(t.TempDir())
 		if err := errors.Join(Restore(t.Context(), io.Discard, configs[:2], path, 0), Restore(t.Context(), io.Discard, configs[2:], path, 0)); err != nil {
 			t.Fatal(err)
 		}
@@ -132,14 +113,16 @@ func TestEveryStoreIsRestoredFromEveryOther(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			mustGoOn(t, h, g, func(_ context.Context, after uint64) ([]*core.Record, error) { return audit.Records(after, trailPage) })
+			backuptest.MustGoOn(t, h, g, func(_ context.Context, after uint64) ([]*core.Record, error) {
+				return audit.Records(after, auditchain.PageSize)
+			})
 			if err := audit.Close(); err != nil {
 				t.Error(err)
 			}
 			if i == 0 {
 				first = g.Hash()
 			}
-			if g.Hash() != first || boot.Founding() != log.FoundingOver || boot.Jump.GetJumpFence().GetTo() < nextFence(h.last)+registry.JumpAhead {
+			if g.Hash() != first || boot.Founding() != log.FoundingOver || boot.Jump.GetJumpFence().GetTo() < nextFence(h.Last)+registry.JumpAhead {
 				t.Errorf("%s: state hash %x, of the first node %x; it is to jump to %v", c.NodeID, g.Hash(), first, boot.Jump)
 			}
 		}
@@ -148,11 +131,11 @@ func TestEveryStoreIsRestoredFromEveryOther(t *testing.T) {
 
 // Whatever backups are restored in whatever order, no fence is given twice.
 func TestLaterRestorationsGoFurther(t *testing.T) {
-	old := backedUp(t, newHistory(t, 3), false)
+	old := backedUp(t, backuptest.NewHistory(t, 3), false)
 	recent, last := filepath.Join(t.TempDir(), "recent.backup"), uint64(0)
 	for i, path := range []string{old, recent, recent, old, old} {
-		s := newModelStore("server-b")
-		next, err := restoreInto(t.Context(), s, storeConfig("b:1"), path, 0)
+		s := backuptest.NewStore("server-b")
+		next, err := restoreInto(t.Context(), s, backuptest.StoreConfig("b:1"), path, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -171,15 +154,15 @@ func TestLaterRestorationsGoFurther(t *testing.T) {
 // A clock that is behind is outdone by a fence that the operator names, unless that is too high for JSON.
 func TestRestorationAboveAKnownFence(t *testing.T) {
 	const above = 1 << 52
-	path, s, nodes := backedUp(t, newHistory(t, 3), false), newModelStore("server-b"), raftConfigs(t.TempDir())
+	path, s, nodes := backedUp(t, backuptest.NewHistory(t, 3), false), backuptest.NewStore("server-b"), backuptest.RaftConfigs(t.TempDir())
 	var out bytes.Buffer
 	for _, tooHigh := range []uint64{maxFence - 1, 1<<64 - 1} {
-		_, inStore := restoreInto(t.Context(), s, storeConfig("b:1"), path, tooHigh)
+		_, inStore := restoreInto(t.Context(), s, backuptest.StoreConfig("b:1"), path, tooHigh)
 		if inRaft := Restore(t.Context(), &out, nodes, path, tooHigh); inStore == nil || inRaft == nil {
 			t.Fatalf("above %d: in a store %v, in raft %v", tooHigh, inStore, inRaft)
 		}
 	}
-	if next, err := restoreInto(t.Context(), s, storeConfig("b:1"), path, above); err != nil || next <= above {
+	if next, err := restoreInto(t.Context(), s, backuptest.StoreConfig("b:1"), path, above); err != nil || next <= above {
 		t.Errorf("a store goes on with %d, %v", next, err)
 	}
 	if err := Restore(t.Context(), &out, nodes, path, above); err != nil {
@@ -195,17 +178,17 @@ func TestRestorationAboveAKnownFence(t *testing.T) {
 
 // The audit trail may lie in parts with several nodes: one stopped early, another joined late.
 func TestATrailInParts(t *testing.T) {
-	h := newHistory(t, 20)
-	configs := raftConfigs(t.TempDir())[:2]
+	h := backuptest.NewHistory(t, 20)
+	configs := backuptest.RaftConfigs(t.TempDir())[:2]
 	early, _, err := raftlog.Open(nodeconfig.LogOptions(configs[0], configs[0].DataDir))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(early.Persist(raftBatch(h.entries[:len(h.entries)-5], h.records)), early.Close()); err != nil {
+	if err := errors.Join(early.Persist(backuptest.RaftBatch(h.Entries[:len(h.Entries)-5], h.Records)), early.Close()); err != nil {
 		t.Fatal(err)
 	}
-	s, late := newModelStore("server-a"), filepath.Join(t.TempDir(), "late.backup")
-	h.writeStoreFrom(t, s, 9)
+	s, late := backuptest.NewStore("server-a"), filepath.Join(t.TempDir(), "late.backup")
+	h.WriteStoreFrom(t, s, 9)
 	if err := errors.Join(backUpModel(t.Context(), s, late), Restore(t.Context(), io.Discard, configs[1:], late, 0)); err != nil {
 		t.Fatal(err)
 	}
@@ -214,11 +197,11 @@ func TestATrailInParts(t *testing.T) {
 		if err := backUpNodes(t.Context(), configs, path); err != nil {
 			t.Fatal(err)
 		}
-		b, err := openBackup(path)
+		b, err := Open(path)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if sum, err := b.check(t.Context()); err != nil || sum.first != 1 {
+		if sum, err := b.check(t.Context()); err != nil || sum.First != 1 {
 			t.Errorf("%v, %v", sum, err)
 		}
 		slices.Reverse(configs)
@@ -227,38 +210,38 @@ func TestATrailInParts(t *testing.T) {
 
 // A trail that is trimmed or has a gap is backed up and restored as it is. The backup that is replaced fills gaps.
 func TestATrailWithAGap(t *testing.T) {
-	h := newHistory(t, 20)
-	state := h.last.Snapshot()
+	h := backuptest.NewHistory(t, 20)
+	state := h.Last.Snapshot()
 	state.History = state.History[100:]
 	g, err := registry.Restore(proto.CloneOf(state), 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	read := &standingLog{registry: g, trails: []trailReader{pagesOf(slices.Concat(h.records[9:20], h.records[30:]))}}
+	read := &StoredLog{Registry: g, Trails: []auditchain.Reader{backuptest.PagesOf(slices.Concat(h.Records[9:20], h.Records[30:]))}}
 	const gap = "10 records, starting with record 21, are missing"
 	var out strings.Builder
-	if err := backUp(t.Context(), &out, read, "nodes", backedUp(t, h, false)); err != nil || strings.Contains(out.String(), gap) || !strings.Contains(out.String(), " records, 10 to ") {
+	if err := Write(t.Context(), &out, read, "nodes", backedUp(t, h, false)); err != nil || strings.Contains(out.String(), gap) || !strings.Contains(out.String(), " records, 10 to ") {
 		t.Errorf("onto a backup that has the gap's records: %v: %s", err, &out)
 	}
-	path, s, node := filepath.Join(t.TempDir(), "registry.backup"), newModelStore("server-b"), raftConfigs(t.TempDir())[:1]
-	if err := backUp(t.Context(), &out, read, "nodes", path); err != nil || !strings.Contains(out.String(), gap) {
+	path, s, node := filepath.Join(t.TempDir(), "registry.backup"), backuptest.NewStore("server-b"), backuptest.RaftConfigs(t.TempDir())[:1]
+	if err := Write(t.Context(), &out, read, "nodes", path); err != nil || !strings.Contains(out.String(), gap) {
 		t.Fatalf("%v: %s", err, &out)
 	}
-	_, err = restoreInto(t.Context(), s, storeConfig("b:1"), path, 0)
+	_, err = restoreInto(t.Context(), s, backuptest.StoreConfig("b:1"), path, 0)
 	if err := errors.Join(err, Restore(t.Context(), io.Discard, node, path, 0)); err != nil {
 		t.Fatal(err)
 	}
-	inStore, err := (&trail{page: trailOf(s), newest: h.records[len(h.records)-1:]}).each(t.Context(), func([]*core.Record) error { return nil })
-	if inNode := backUpTelling(t, node, path); err != nil || inStore.first != 10 || inStore.missing != 10 || !strings.Contains(inNode, gap) {
+	inStore, err := (&auditchain.Trail{Page: trailOf(s), Newest: h.Records[len(h.Records)-1:]}).Each(t.Context(), func([]*core.Record) error { return nil })
+	if inNode := backUpTelling(t, node, path); err != nil || inStore.First != 10 || inStore.Missing != 10 || !strings.Contains(inNode, gap) {
 		t.Errorf("the store has %v, %v; the node has %s", inStore, err, inNode)
 	}
 }
 
 // More scopes are led than the history keeps records: the end of each leader is in the audit trail all the same.
 func TestManyLeadersAreRestoredAndJumped(t *testing.T) {
-	h := newHistory(t, 3)
+	h := backuptest.NewHistory(t, 3)
 	for i := range 2 {
-		h.apply(t, &logpb.Command{Kind: &logpb.Command_OpenSession{OpenSession: &logpb.OpenSession{
+		h.Apply(t, &logpb.Command{Kind: &logpb.Command_OpenSession{OpenSession: &logpb.OpenSession{
 			MemberId: fmt.Sprint("further-", i), Weight: 1, TtlNs: 2e9, Stands: []*logpb.Stand{{Selector: &logpb.Selector{}}}}}})
 	}
 	for n := 0; n <= core.MaxHistory; n += core.MaxScopesPerCmd {
@@ -266,30 +249,30 @@ func TestManyLeadersAreRestoredAndJumped(t *testing.T) {
 		for i := range core.MaxScopesPerCmd {
 			d.Scopes = append(d.Scopes, &logpb.ScopeSpec{Id: fmt.Sprint("shard/many/", n+i)})
 		}
-		h.apply(t, &logpb.Command{Kind: &logpb.Command_DeclareScopes{DeclareScopes: d}})
+		h.Apply(t, &logpb.Command{Kind: &logpb.Command_DeclareScopes{DeclareScopes: d}})
 	}
-	if _, scopes, vacant := h.last.Count(); scopes-vacant <= core.MaxHistory {
+	if _, scopes, vacant := h.Last.Count(); scopes-vacant <= core.MaxHistory {
 		t.Fatalf("only %d scopes are led", scopes-vacant)
 	}
-	jumped, restored, node := newModelStore("server-a"), newModelStore("server-b"), raftConfigs(t.TempDir())[:1]
-	h.writeStore(t, jumped)
+	jumped, restored, node := backuptest.NewStore("server-a"), backuptest.NewStore("server-b"), backuptest.RaftConfigs(t.TempDir())[:1]
+	h.WriteStore(t, jumped)
 	path := filepath.Join(t.TempDir(), "registry.backup")
 	if err := backUpModel(t.Context(), jumped, path); err != nil {
 		t.Fatal(err)
 	}
 	_, jumpErr := runJump(jumped, true)
-	_, restoreErr := restoreInto(t.Context(), restored, storeConfig("b:1"), path, 0)
+	_, restoreErr := restoreInto(t.Context(), restored, backuptest.StoreConfig("b:1"), path, 0)
 	if err := errors.Join(jumpErr, restoreErr, Restore(t.Context(), io.Discard, node, path, 0)); err != nil {
 		t.Fatal(err)
 	}
-	for _, s := range []*modelStore{jumped, restored} {
-		read, err := readLog(t.Context(), s)
+	for _, s := range []*backuptest.Store{jumped, restored} {
+		read, err := ReadLog(t.Context(), s)
 		if err != nil {
 			t.Fatal(err)
 		}
-		mustGoOn(t, h, read.registry, read.trails[0])
+		backuptest.MustGoOn(t, h, read.Registry, read.Trails[0])
 	}
-	if err := readNodes(node, func(read *standingLog) error { mustGoOn(t, h, read.registry, read.trails[0]); return nil }); err != nil {
+	if err := ReadNodes(node, func(read *StoredLog) error { backuptest.MustGoOn(t, h, read.Registry, read.Trails[0]); return nil }); err != nil {
 		t.Error(err)
 	}
 }
@@ -297,7 +280,7 @@ func TestManyLeadersAreRestoredAndJumped(t *testing.T) {
 // Each machine of a stopped cluster may be restored from a backup of its own: nodes that differed at one index
 // would never notice.
 func TestBackupsOfOneRevisionRestoreAlike(t *testing.T) {
-	path, nodes := backedUp(t, newHistory(t, 3), false), raftConfigs(t.TempDir())
+	path, nodes := backedUp(t, backuptest.NewHistory(t, 3), false), backuptest.RaftConfigs(t.TempDir())
 	data, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -316,8 +299,8 @@ func TestBackupsOfOneRevisionRestoreAlike(t *testing.T) {
 
 // A backup holds the registry, and no jump that is still to be made.
 func TestABackupTellsOfAJumpThatIsOwed(t *testing.T) {
-	h, nodes, path := newHistory(t, 3), raftConfigs(t.TempDir()), filepath.Join(t.TempDir(), "registry.backup")
-	h.writeRaft(t, nodes)
+	h, nodes, path := backuptest.NewHistory(t, 3), backuptest.RaftConfigs(t.TempDir()), filepath.Join(t.TempDir(), "registry.backup")
+	h.WriteRaft(t, nodes)
 	if out := backUpTelling(t, nodes, path); strings.Contains(out, "--above") {
 		t.Error(out)
 	}
@@ -332,40 +315,40 @@ func TestABackupTellsOfAJumpThatIsOwed(t *testing.T) {
 // A jump is ended at each of its calls, before and behind its effect, and run again. No restoration may take the
 // log for one of its own meanwhile.
 func TestJumpEndedAtEveryCall(t *testing.T) {
-	h := newHistory(t, 20)
+	h := backuptest.NewHistory(t, 20)
 	path := backedUp(t, h, false)
 	for ends := 1; ; ends++ {
 		for _, behind := range []bool{false, true} {
-			s := newModelStore("server-a")
-			h.writeStore(t, s)
+			s := backuptest.NewStore("server-a")
+			h.WriteStore(t, s)
 			closeLog(s, "the store forgot")
 			process := &countdown{left: ends, behind: behind}
 			if _, err := runJump(&countedStore{s, process}, false); err == nil && !process.ended {
 				return
 			}
-			if _, err := restoreInto(t.Context(), s, storeConfig("a:1"), path, 0); err == nil {
+			if _, err := restoreInto(t.Context(), s, backuptest.StoreConfig("a:1"), path, 0); err == nil {
 				t.Fatalf("ended at call %d (behind %t): it was overwritten", ends, behind)
 			}
-			if !s.open(t) { // else its last call was made
+			if !s.Open(t) { // else its last call was made
 				if _, err := runJump(s, false); err != nil {
 					t.Fatalf("ended at call %d (behind %t), run again: %v", ends, behind, err)
 				}
 			}
-			read, err := readLog(t.Context(), s)
+			read, err := ReadLog(t.Context(), s)
 			if err != nil {
 				t.Fatal(err)
 			}
-			mustGoOn(t, h, read.registry, read.trails[0])
+			backuptest.MustGoOn(t, h, read.Registry, read.Trails[0])
 		}
 	}
 }
 
 // What may lack something takes the place of no good backup.
 func TestADoubtfulLogIsNotBackedUp(t *testing.T) {
-	s := newModelStore("server-a")
-	newHistory(t, 3).writeStore(t, s)
+	s := backuptest.NewStore("server-a")
+	backuptest.NewHistory(t, 3).WriteStore(t, s)
 	path := filepath.Join(t.TempDir(), "registry.backup")
-	s.server = "server-b"
+	s.Server = "server-b"
 	if err := backUpModel(t.Context(), s, path); err == nil || !strings.Contains(err.Error(), "start the nodes and wait until they are ready") {
 		t.Errorf("on another server: %v", err)
 	}
@@ -379,10 +362,10 @@ func TestADoubtfulLogIsNotBackedUp(t *testing.T) {
 }
 
 func TestABackupReplacesOnlyABackup(t *testing.T) {
-	h, dir := newHistory(t, 3), t.TempDir()
-	nodes := raftConfigs(t.TempDir())[:1]
-	h.writeRaft(t, nodes)
-	older, empty, settings, link := backedUp(t, newHistory(t, 0), false), filepath.Join(dir, "empty"), filepath.Join(dir, "n2.yaml"), filepath.Join(dir, "link")
+	h, dir := backuptest.NewHistory(t, 3), t.TempDir()
+	nodes := backuptest.RaftConfigs(t.TempDir())[:1]
+	h.WriteRaft(t, nodes)
+	older, empty, settings, link := backedUp(t, backuptest.NewHistory(t, 0), false), filepath.Join(dir, "empty"), filepath.Join(dir, "n2.yaml"), filepath.Join(dir, "link")
 	if err := errors.Join(os.WriteFile(empty, nil, 0o600), os.WriteFile(settings, []byte("mesh: {}"), 0o600), os.Symlink(empty, link)); err != nil {
 		t.Fatal(err)
 	}
@@ -404,8 +387,8 @@ func TestABackupReplacesOnlyABackup(t *testing.T) {
 
 // Backups to one file do not hinder each other, and clear away what one that was killed has left.
 func TestBackupsAtOnceAfterAKilledOne(t *testing.T) {
-	nodes, dir := raftConfigs(t.TempDir())[:1], t.TempDir()
-	newHistory(t, 20).writeRaft(t, nodes)
+	nodes, dir := backuptest.RaftConfigs(t.TempDir())[:1], t.TempDir()
+	backuptest.NewHistory(t, 20).WriteRaft(t, nodes)
 	killed, other, path := filepath.Join(dir, ".leaderd-unfinished-1"), filepath.Join(dir, "other"), filepath.Join(dir, "registry.backup")
 	for _, old := range []string{killed, other} {
 		if err := errors.Join(os.WriteFile(old, nil, 0o600), os.Chtimes(old, time.Time{}, time.Now().AddDate(0, 0, -2))); err != nil {
@@ -421,7 +404,7 @@ func TestBackupsAtOnceAfterAKilledOne(t *testing.T) {
 		})
 	}
 	all.Wait()
-	b, err := openBackup(path)
+	b, err := Open(path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -435,14 +418,14 @@ func TestBackupsAtOnceAfterAKilledOne(t *testing.T) {
 
 // A node may write its log while that is backed up.
 func TestBackupOfANodeThatWrites(t *testing.T) {
-	h := newHistory(t, 300)
-	c := raftConfigs(t.TempDir())[0]
+	h := backuptest.NewHistory(t, 300)
+	c := backuptest.RaftConfigs(t.TempDir())[0]
 	l, _, err := raftlog.Open(nodeconfig.LogOptions(c, c.DataDir))
 	if err != nil {
 		t.Fatal(err)
 	}
 	persist := func(to int) {
-		if err := l.Persist(raftBatch(h.entries[:to], h.records)); err != nil {
+		if err := l.Persist(backuptest.RaftBatch(h.Entries[:to], h.Records)); err != nil {
 			t.Error(err)
 		}
 	}
@@ -450,10 +433,10 @@ func TestBackupOfANodeThatWrites(t *testing.T) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		for to := 6; to <= len(h.entries); to++ {
-			b := raftBatch(h.entries[:to], h.records)
+		for to := 6; to <= len(h.Entries); to++ {
+			b := backuptest.RaftBatch(h.Entries[:to], h.Records)
 			last := b.Entries[to-1:]
-			b.Entries, b.Records = last, slicesAfter(b.Records, h.entries[to-4].Index)
+			b.Entries, b.Records = last, slicesAfter(b.Records, h.Entries[to-4].Index)
 			if err := l.Persist(b); err != nil {
 				t.Error(err)
 				return
@@ -471,23 +454,23 @@ func TestBackupOfANodeThatWrites(t *testing.T) {
 		if err := backUpNodes(t.Context(), []*config.Config{c}, path); err != nil {
 			t.Fatal(err)
 		}
-		b, err := openBackup(path)
+		b, err := Open(path)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if _, err := b.check(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if b.registry.Revision() < before {
-			t.Fatalf("revision %d after %d", b.registry.Revision(), before)
+		if b.Registry.Revision() < before {
+			t.Fatalf("revision %d after %d", b.Registry.Revision(), before)
 		}
-		before = b.registry.Revision()
+		before = b.Registry.Revision()
 	}
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if before != h.last.Revision() {
-		t.Errorf("the last of %d backups is of revision %d, want %d", backups, before, h.last.Revision())
+	if before != h.Last.Revision() {
+		t.Errorf("the last of %d backups is of revision %d, want %d", backups, before, h.Last.Revision())
 	}
 	t.Logf("%d backups", backups)
 	if left, err := os.ReadDir(filepath.Dir(path)); err != nil || len(left) != 1 {
@@ -505,28 +488,28 @@ func slicesAfter(records []*core.Record, revision uint64) []*core.Record {
 
 // A restoration is ended at each of its calls, before and behind its effect, and run again.
 func TestRestorationEndedAtEveryCall(t *testing.T) {
-	h := newHistory(t, 20)
+	h := backuptest.NewHistory(t, 20)
 	path := backedUp(t, h, false)
-	c := storeConfig("b:1")
+	c := backuptest.StoreConfig("b:1")
 	for ends := 1; ; ends++ {
 		for _, behind := range []bool{false, true} {
-			s := newModelStore("server-b")
+			s := backuptest.NewStore("server-b")
 			process := &countdown{left: ends, behind: behind}
 			_, err := restoreInto(t.Context(), &countedStore{s, process}, c, path, 0)
 			if err == nil && !process.ended {
 				t.Logf("%d calls", ends-1)
 				return
 			}
-			if !s.open(t) { // else its last call was made
+			if !s.Open(t) { // else its last call was made
 				if _, err := restoreInto(t.Context(), s, c, path, 0); err != nil {
 					t.Fatalf("ended at call %d (behind %t), run again: %v", ends, behind, err)
 				}
 			}
-			read, err := readLog(t.Context(), s)
+			read, err := ReadLog(t.Context(), s)
 			if err != nil {
 				t.Fatal(err)
 			}
-			mustGoOn(t, h, read.registry, trailOf(s))
+			backuptest.MustGoOn(t, h, read.Registry, trailOf(s))
 		}
 	}
 }
@@ -539,17 +522,17 @@ type countdown struct {
 }
 
 type countedStore struct {
-	*modelStore
+	*backuptest.Store
 	process *countdown
 }
 
 func (s *countedStore) Do(ctx context.Context, c *corestore.Call) *corestore.Reply {
 	p := s.process
 	if p.left--; p.left > 0 {
-		return s.modelStore.Do(ctx, c)
+		return s.Store.Do(ctx, c)
 	}
 	if p.left == 0 && p.behind {
-		s.modelStore.Do(ctx, c)
+		s.Store.Do(ctx, c)
 	}
 	p.ended = true
 	return &corestore.Reply{ID: c.ID, Status: corestore.Failed, Text: "the process ended"}
@@ -557,24 +540,24 @@ func (s *countedStore) Do(ctx context.Context, c *corestore.Call) *corestore.Rep
 
 // Nothing that is there is overwritten.
 func TestRestorationRefuses(t *testing.T) {
-	h := newHistory(t, 3)
+	h := backuptest.NewHistory(t, 3)
 	path := backedUp(t, h, false)
-	s := newModelStore("server-b")
-	h.writeStore(t, s)
+	s := backuptest.NewStore("server-b")
+	h.WriteStore(t, s)
 	for _, closed := range []string{"", "the store forgot"} {
 		if closed != "" {
 			closeLog(s, closed)
 		}
-		before := s.lead(t)
-		if _, err := restoreInto(t.Context(), s, storeConfig("b:1"), path, 0); err == nil || !strings.Contains(err.Error(), "holds a registry") {
+		before := s.Lead(t)
+		if _, err := restoreInto(t.Context(), s, backuptest.StoreConfig("b:1"), path, 0); err == nil || !strings.Contains(err.Error(), "holds a registry") {
 			t.Errorf("onto a registry: %v", err)
 		}
-		if !proto.Equal(before, s.lead(t)) {
+		if !proto.Equal(before, s.Lead(t)) {
 			t.Error("the log was changed")
 		}
 	}
-	nodes := raftConfigs(t.TempDir())
-	h.writeRaft(t, nodes[1:2])
+	nodes := backuptest.RaftConfigs(t.TempDir())
+	h.WriteRaft(t, nodes[1:2])
 	if err := Restore(t.Context(), io.Discard, nodes, path, 0); err == nil || !strings.Contains(err.Error(), "node-2: the data directory") {
 		t.Errorf("onto a node's log: %v", err)
 	}
@@ -589,9 +572,9 @@ func TestRestorationRefuses(t *testing.T) {
 
 // Of restorations that run at once one is made, whole.
 func TestRestorationsAtOnce(t *testing.T) {
-	path := backedUp(t, newHistory(t, 3), false)
+	path := backedUp(t, backuptest.NewHistory(t, 3), false)
 	for range 10 {
-		nodes := raftConfigs(t.TempDir())[:1]
+		nodes := backuptest.RaftConfigs(t.TempDir())[:1]
 		var all sync.WaitGroup
 		for range 4 {
 			all.Go(func() { _ = Restore(t.Context(), io.Discard, nodes, path, 0) })
@@ -604,7 +587,7 @@ func TestRestorationsAtOnce(t *testing.T) {
 }
 
 func TestADataDirectoryIsNoPattern(t *testing.T) {
-	path, nodes := backedUp(t, newHistory(t, 3), false), raftConfigs(filepath.Join(t.TempDir(), "data[1]"))
+	path, nodes := backedUp(t, backuptest.NewHistory(t, 3), false), backuptest.RaftConfigs(filepath.Join(t.TempDir(), "data[1]"))
 	if err := errors.Join(Restore(t.Context(), io.Discard, nodes, path, 0), backUpNodes(t.Context(), nodes, path)); err != nil {
 		t.Error(err)
 	}
@@ -612,7 +595,7 @@ func TestADataDirectoryIsNoPattern(t *testing.T) {
 
 // A file that is not whole is found out before anything is written.
 func TestADamagedBackupIsRefused(t *testing.T) {
-	whole, err := os.ReadFile(backedUp(t, newHistory(t, 3), false))
+	whole, err := os.ReadFile(backedUp(t, backuptest.NewHistory(t, 3), false))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -626,7 +609,7 @@ func TestADamagedBackupIsRefused(t *testing.T) {
 		other[i] ^= 1
 		damaged[fmt.Sprint("changed at ", i)] = other
 	}
-	c := raftConfigs(t.TempDir())[0]
+	c := backuptest.RaftConfigs(t.TempDir())[0]
 	path := filepath.Join(t.TempDir(), "damaged")
 	for name, data := range damaged {
 		if err := os.WriteFile(path, data, 0o600); err != nil {
@@ -643,7 +626,7 @@ func TestADamagedBackupIsRefused(t *testing.T) {
 
 // FuzzBackup: whatever a file holds, it is read or refused.
 func FuzzBackup(f *testing.F) {
-	whole, err := os.ReadFile(backedUp(f, newHistory(f, 1), false))
+	whole, err := os.ReadFile(backedUp(f, backuptest.NewHistory(f, 1), false))
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -654,25 +637,9 @@ func FuzzBackup(f *testing.F) {
 		if err := os.WriteFile(path, data, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if b, err := openBackup(path); err == nil {
+		if b, err := Open(path); err == nil {
 			_, _ = b.check(t.Context())
 			_ = b.file.Close()
 		}
 	})
-}
-
-// raftBatch is a log of entries of which all but the last is committed, and the records
-// that they made audited up to some entries before.
-func raftBatch(entries []*corestore.Entry, records []*core.Record) log.Batch {
-	b := log.Batch{HardState: &raftpb.HardState{Term: proto.Uint64(1), Commit: proto.Uint64(entries[len(entries)-2].Index)}}
-	for _, e := range entries {
-		b.Entries = append(b.Entries, &raftpb.Entry{Term: proto.Uint64(e.Term), Index: proto.Uint64(e.Index), Data: e.Data})
-	}
-	b.AuditedTo = entries[len(entries)-3].Index
-	for _, r := range records {
-		if r.Revision <= b.AuditedTo {
-			b.Records = append(b.Records, r)
-		}
-	}
-	return b
 }

@@ -18,8 +18,8 @@ type Console struct {
 	Yes bool // the operator has confirmed in advance
 }
 
-// confirm returns nil if the operator agrees to what was printed, with --yes or by typing yes on a terminal.
-func (c Console) confirm() error {
+// Confirm returns nil if the operator agrees to what was printed, with --yes or by typing yes on a terminal.
+func (c Console) Confirm() error {
 	if c.Yes {
 		return nil
 	}

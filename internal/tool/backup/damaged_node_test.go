@@ -5,12 +5,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/omnirelay/leadership/internal/tool/backup/backuptest"
 )
 
 // A node that has lost the start of its log must not be called empty: starting it anew would repeat fencing tokens.
 func TestANodeWithAnUnreadableLogIsNotCalledEmpty(t *testing.T) {
-	configs := raftConfigs(t.TempDir())[:1]
-	newHistory(t, 3).writeRaft(t, configs)
+	configs := backuptest.RaftConfigs(t.TempDir())[:1]
+	backuptest.NewHistory(t, 3).WriteRaft(t, configs)
 	files, err := filepath.Glob(filepath.Join(configs[0].DataDir, "log", "wal-*"))
 	if err != nil || len(files) != 1 {
 		t.Fatalf("files: %v, %v", files, err)

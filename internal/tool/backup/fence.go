@@ -19,6 +19,7 @@ import (
 	"github.com/omnirelay/leadership/core/log/raft"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/internal/legacy/oldlayout"
 	"github.com/omnirelay/leadership/internal/node/nodeconfig"
 )
 
@@ -65,7 +66,7 @@ func (j *jump) start(ctx context.Context) error {
 	if !j.config.Registry.External() {
 		return j.runRaft()
 	}
-	return withStore(ctx, j.config, func(s store) error { return j.run(ctx, s) })
+	return WithStore(ctx, j.config, func(s store) error { return j.run(ctx, s) })
 }
 
 // jumping closes a log until the audit records of its jump are published.
@@ -73,7 +74,7 @@ const jumping = "a fence jump is in progress: if leaderd fence jump was interrup
 
 // run makes the jump in an external store.
 func (j *jump) run(ctx context.Context, s store) error {
-	log, err := readLog(ctx, s)
+	log, err := ReadLog(ctx, s)
 	switch {
 	case errors.Is(err, errDamaged):
 		return fmt.Errorf("%w. Nothing was changed. Restore a backup %s", err, howToRestore)
@@ -81,27 +82,27 @@ func (j *jump) run(ctx context.Context, s store) error {
 		return fmt.Errorf("%w. Nothing was changed. Fix the store first. If the log itself is damaged, restore a backup %s", err, howToRestore)
 	case err != nil:
 		return err
-	case log.lead.Closed == Importing:
+	case log.Lead.Closed == oldlayout.Importing:
 		return errors.New("an import of this log was interrupted; run leaderd import again")
-	case log.lead.Closed == restoring:
+	case log.Lead.Closed == Restoring:
 		return errors.New("a restore of this log was interrupted; run leaderd restore again")
-	case !j.force && parseNote(log.lead.Closed).stage > copying:
-		return fmt.Errorf("this registry was %s, and a jump would start a second copy of it. If that copy is permanently lost, add --force", log.lead.Closed)
-	case !j.force && log.lead.Closed == "" && log.lead.Identity == log.identity:
+	case !j.force && oldlayout.Migrated(log.Lead.Closed):
+		return fmt.Errorf("this registry was %s, and a jump would start a second copy of it. If that copy is permanently lost, add --force", log.Lead.Closed)
+	case !j.force && log.Lead.Closed == "" && log.Lead.Identity == log.Identity:
 		return errors.New("no jump is needed: the log is open and the store was not replaced. To advance the fencing counter anyway, add --force")
-	case log.registry.ClusterID() == "":
+	case log.Registry.ClusterID() == "":
 		return errors.New("the log has no registry left to resume. Restore a backup " + howToRestore + ". If you have no backup, start a new cluster with an empty store prefix or schema and empty data directories")
 	}
-	if log.published, err = lastInBoth(ctx, log); err != nil {
+	if log.Published, err = lastInBoth(ctx, log); err != nil {
 		return err
 	}
-	g := log.registry
+	g := log.Registry
 	head, _ := g.History().Head()
 	j.row("registry", "%s, cluster %s", nodeconfig.Place(j.config), j.config.ClusterID)
-	j.row("closed", "%s", cmp.Or(log.lead.Closed, "no"))
-	j.row("server", "%s; the log was last verified on %s", log.identity, log.lead.Identity)
-	j.row("log ends", "at entry %d of term %d, generation %d", log.lead.Last, log.lead.Term, log.lead.Generation)
-	j.row("audit trail", "the store's copy matches the log up to record %d; the log ends at record %d", log.published, head)
+	j.row("closed", "%s", cmp.Or(log.Lead.Closed, "no"))
+	j.row("server", "%s; the log was last verified on %s", log.Identity, log.Lead.Identity)
+	j.row("log ends", "at entry %d of term %d, generation %d", log.Lead.Last, log.Lead.Term, log.Lead.Generation)
+	j.row("audit trail", "the store's copy matches the log up to record %d; the log ends at record %d", log.Published, head)
 	const warning = "\nMake sure that no leaderd can reach a former server of this store. If one came back, two registries could run at once.\n" +
 		"Acknowledged commands after the end of this log are lost. Running nodes resume automatically.\n"
 	if err := j.agree(g, warning); err != nil {
@@ -117,17 +118,17 @@ func (j *jump) run(ctx context.Context, s store) error {
 
 // lastInBoth is the number of the newest audit record that the store published and the log made: what was
 // published behind it tells of entries that are gone.
-func lastInBoth(ctx context.Context, log *standingLog) (last uint64, err error) {
-	history := log.registry.History()
+func lastInBoth(ctx context.Context, log *StoredLog) (last uint64, err error) {
+	history := log.Registry.History()
 	head, _ := history.Head()
-	newest, oldest := min(log.published, head), head-uint64(history.Len()) // the one before the oldest kept
+	newest, oldest := min(log.Published, head), head-uint64(history.Len()) // the one before the oldest kept
 	if newest <= oldest {
 		return newest, nil // nothing to compare
 	}
 	// Records are chained: where two trails agree, they agree in all before.
 	same := sort.Search(int(newest-oldest), func(i int) bool {
 		made, _ := history.AfterSeq(oldest+uint64(i), 1)
-		there, failed := log.trails[0](ctx, oldest+uint64(i))
+		there, failed := log.Trails[0](ctx, oldest+uint64(i))
 		err = errors.Join(err, failed)
 		return len(there) == 0 || len(made) == 0 || !bytes.Equal(there[0].Hash, made[0].Hash)
 	})
@@ -156,7 +157,7 @@ func (j *jump) runRaft() error {
 		return err
 	}
 	next := "Start the node."
-	if names := othersThan(c); len(names) > 0 {
+	if names := OthersThan(c); len(names) > 0 {
 		next = "Keep all nodes stopped until you have also run this for " + strings.Join(names, ", ") + ", or they could issue old fencing tokens again. Then start them."
 	}
 	fmt.Fprintf(j.console.Out, "\nDone: %s continues with fence %d, or higher if another node's jump is higher.\n%s\n", c.NodeID, j.to, next)
@@ -214,7 +215,7 @@ func (j *jump) agree(g *registry.Registry, warning string) (err error) {
 	j.row("elections", "wait %v after the next registrar starts, until all earlier leases have expired",
 		max(j.config.ClockDrift.Stretch(longest), j.config.FormationWindow))
 	fmt.Fprint(j.console.Out, warning)
-	return j.console.confirm()
+	return j.console.Confirm()
 }
 
 // nextFence is the fence of the next election.

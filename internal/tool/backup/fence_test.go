@@ -20,29 +20,32 @@ import (
 	"github.com/omnirelay/leadership/core/log/external"
 	"github.com/omnirelay/leadership/core/registry"
 	corestore "github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/audit/auditchain"
+	"github.com/omnirelay/leadership/internal/legacy/oldlayout"
 	"github.com/omnirelay/leadership/internal/node/nodeconfig"
+	"github.com/omnirelay/leadership/internal/tool/backup/backuptest"
 )
 
-func closeLog(s *modelStore, reason string) {
+func closeLog(s *backuptest.Store, reason string) {
 	s.Do(context.Background(), &corestore.Call{Close: &corestore.Close{Reason: reason}})
 }
 
 // runJump jumps, and returns what was printed.
 func runJump(s store, force bool) (string, error) {
 	var out bytes.Buffer
-	c := storeConfig("a:1")
+	c := backuptest.StoreConfig("a:1")
 	c.LeaseDuration = 3 * time.Second
 	err := (&jump{console: Console{Out: &out, Yes: true}, config: c, force: force}).run(context.Background(), s)
 	return out.String(), err
 }
 
 func TestJumpGoesOnFarAhead(t *testing.T) {
-	h := newHistory(t, 10)
-	s := newModelStore("server-a")
-	h.writeStore(t, s)
-	s.server = "server-b"
+	h := backuptest.NewHistory(t, 10)
+	s := backuptest.NewStore("server-a")
+	h.WriteStore(t, s)
+	s.Server = "server-b"
 	closeLog(s, "the store forgot")
-	before := s.lead(t)
+	before := s.Lead(t)
 	text, err := runJump(s, false)
 	if err != nil {
 		t.Fatal(err)
@@ -52,16 +55,16 @@ func TestJumpGoesOnFarAhead(t *testing.T) {
 			t.Errorf("%q is not told:\n%s", want, text)
 		}
 	}
-	after := s.lead(t)
+	after := s.Lead(t)
 	if after.Closed != "" || after.Term != before.Term+1 || after.Generation <= before.Generation || after.Identity != "server-b" {
 		t.Errorf("%v", after)
 	}
-	log, err := readLog(context.Background(), s)
+	log, err := ReadLog(context.Background(), s)
 	if err != nil {
 		t.Fatal(err)
 	}
-	g := log.registry
-	if got, least := nextFence(g), nextFence(h.last)+registry.JumpAhead; got < least || got >= maxFence {
+	g := log.Registry
+	if got, least := nextFence(g), nextFence(h.Last)+registry.JumpAhead; got < least || got >= maxFence {
 		t.Errorf("next fence %d, want at least %d", got, least)
 	}
 	if g.Wait() != 3*time.Second || g.Revision() < registry.JumpAhead {
@@ -72,10 +75,10 @@ func TestJumpGoesOnFarAhead(t *testing.T) {
 
 // The published trail may tell of entries that are gone: those records go too.
 func TestJumpDropsRecordsOfLostEntries(t *testing.T) {
-	long, short := newHistory(t, 20), newHistory(t, 3)
-	s := newModelStore("server-a")
-	long.writeStore(t, s)
-	replace, err := external.Replacement(short.last, &corestore.Lead{Term: 1, Last: long.last.Revision()}, "server-a", uint64(len(long.records)))
+	long, short := backuptest.NewHistory(t, 20), backuptest.NewHistory(t, 3)
+	s := backuptest.NewStore("server-a")
+	long.WriteStore(t, s)
+	replace, err := external.Replacement(short.Last, &corestore.Lead{Term: 1, Last: long.Last.Revision()}, "server-a", uint64(len(long.Records)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -88,21 +91,21 @@ func TestJumpDropsRecordsOfLostEntries(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := fmt.Sprintf("matches the log up to record %d; the log ends at record %d", len(short.records), len(short.records)); !strings.Contains(text, want) {
+	if want := fmt.Sprintf("matches the log up to record %d; the log ends at record %d", len(short.Records), len(short.Records)); !strings.Contains(text, want) {
 		t.Errorf("%q is not told:\n%s", want, text)
 	}
 	mustVerify(t, s)
 }
 
-func mustVerify(t *testing.T, s *modelStore) {
+func mustVerify(t *testing.T, s *backuptest.Store) {
 	t.Helper()
-	log, err := readLog(context.Background(), s)
+	log, err := ReadLog(context.Background(), s)
 	if err != nil {
 		t.Fatal(err)
 	}
-	sum, err := (&trail{page: log.trails[0], newest: log.registry.History().Records()}).each(t.Context(), func([]*core.Record) error { return nil })
-	if head, _ := log.registry.History().Head(); sum.first != 1 || sum.last != head || log.published != head || err != nil {
-		t.Errorf("the trail has %v of %d, and %d are published: %v", sum, head, log.published, err)
+	sum, err := (&auditchain.Trail{Page: log.Trails[0], Newest: log.Registry.History().Records()}).Each(t.Context(), func([]*core.Record) error { return nil })
+	if head, _ := log.Registry.History().Head(); sum.First != 1 || sum.Last != head || log.Published != head || err != nil {
+		t.Errorf("the trail has %v of %d, and %d are published: %v", sum, head, log.Published, err)
 	}
 }
 
@@ -110,14 +113,16 @@ func TestJumpRefuses(t *testing.T) {
 	for _, c := range []struct {
 		name, want string
 		force      bool
-		spoil      func(*modelStore)
+		spoil      func(*backuptest.Store)
 	}{
-		{"an open log", "no jump is needed", false, func(*modelStore) {}},
-		{"a log that is being restored", "run leaderd restore again", true, func(s *modelStore) { closeLog(s, restoring) }},
-		{"no log", "holds no registry", true, func(s *modelStore) { *s = *newModelStore("server-a") }},
-		{"a log that lost all but its first term", "no registry left to resume", true, func(s *modelStore) {
-			cluster := s.lead(t).ClusterId
-			*s = *newModelStore("server-a")
+		{"an open log", "no jump is needed", false, func(*backuptest.Store) {}},
+		{"a log that is being restored", "run leaderd restore again", true, func(s *backuptest.Store) { closeLog(s, Restoring) }},
+		{"a log that was handed over", "second copy", false, func(s *backuptest.Store) { closeLog(s, oldlayout.HandedOverTo+"raft") }},
+		{"a log that was migrated", "second copy", false, func(s *backuptest.Store) { closeLog(s, oldlayout.MovedTo+"raft") }},
+		{"no log", "holds no registry", true, func(s *backuptest.Store) { *s = *backuptest.NewStore("server-a") }},
+		{"a log that lost all but its first term", "no registry left to resume", true, func(s *backuptest.Store) {
+			cluster := s.Lead(t).ClusterId
+			*s = *backuptest.NewStore("server-a")
 			chain := corestore.ChainEntry(nil, 1, 1, nil)
 			r := s.Do(context.Background(), &corestore.Call{Append: &corestore.Append{
 				Lead:    &corestore.Lead{Schema: corestore.Schema, ClusterId: cluster, Term: 1, Holder: 1, Last: 1, Chain: chain, AppendId: []byte("a"), Identity: "server-a"},
@@ -129,20 +134,20 @@ func TestJumpRefuses(t *testing.T) {
 			closeLog(s, "the store forgot")
 		}},
 	} {
-		s := newModelStore("server-a")
-		newHistory(t, 2).writeStore(t, s)
+		s := backuptest.NewStore("server-a")
+		backuptest.NewHistory(t, 2).WriteStore(t, s)
 		c.spoil(s)
-		before := s.lead(t)
+		before := s.Lead(t)
 		if _, err := runJump(s, c.force); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", c.name, err, c.want)
 		}
-		if !proto.Equal(before, s.lead(t)) {
+		if !proto.Equal(before, s.Lead(t)) {
 			t.Errorf("%s: the log was changed", c.name)
 		}
 	}
-	s := newModelStore("server-a")
-	newHistory(t, 2).writeStore(t, s)
-	if _, err := runJump(s, true); err != nil || !s.open(t) {
+	s := backuptest.NewStore("server-a")
+	backuptest.NewHistory(t, 2).WriteStore(t, s)
+	if _, err := runJump(s, true); err != nil || !s.Open(t) {
 		t.Errorf("with force: %v", err)
 	}
 }
@@ -150,26 +155,26 @@ func TestJumpRefuses(t *testing.T) {
 // A server that waits for a replica which is gone for good is jumped without having
 // been closed.
 func TestJumpOnAnotherServer(t *testing.T) {
-	s := newModelStore("server-a")
-	newHistory(t, 2).writeStore(t, s)
-	s.server = "server-b"
+	s := backuptest.NewStore("server-a")
+	backuptest.NewHistory(t, 2).WriteStore(t, s)
+	s.Server = "server-b"
 	if _, err := runJump(s, false); err != nil {
 		t.Fatal(err)
 	}
-	if got := s.lead(t).Identity; got != "server-b" {
+	if got := s.Lead(t).Identity; got != "server-b" {
 		t.Errorf("the log is on %s", got)
 	}
 }
 
 // unfitStore says that it must not be used.
-type unfitStore struct{ *modelStore }
+type unfitStore struct{ *backuptest.Store }
 
 func (unfitStore) Do(_ context.Context, c *corestore.Call) *corestore.Reply {
 	return &corestore.Reply{ID: c.ID, Status: corestore.Unfit, Text: "entry 7 does not decode"}
 }
 
 func TestJumpSaysWhatAnUnfitStoreNeeds(t *testing.T) {
-	_, err := runJump(unfitStore{newModelStore("server-a")}, true)
+	_, err := runJump(unfitStore{backuptest.NewStore("server-a")}, true)
 	for _, want := range []string{"entry 7 does not decode", "Nothing was changed", "restore a backup", "leaderd restore"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
@@ -185,7 +190,7 @@ func TestConfirm(t *testing.T) {
 			t.Fatal(err)
 		}
 		console := Console{In: terminal, Out: io.Discard}
-		if err := console.confirm(); (err == nil) != agreed {
+		if err := console.Confirm(); (err == nil) != agreed {
 			t.Errorf("%q: %v", answer, err)
 		}
 	}
@@ -198,11 +203,11 @@ func TestConfirm(t *testing.T) {
 		t.Fatal(err)
 	}
 	console := Console{In: read, Out: io.Discard}
-	if err := console.confirm(); err == nil || !strings.Contains(err.Error(), "add --yes") {
+	if err := console.Confirm(); err == nil || !strings.Contains(err.Error(), "add --yes") {
 		t.Errorf("a pipe agrees: %v", err)
 	}
 	console.Yes = true
-	if err := console.confirm(); err != nil {
+	if err := console.Confirm(); err != nil {
 		t.Error(err)
 	}
 }
@@ -221,12 +226,12 @@ func openTerminal(t *testing.T) (terminal, keyboard *os.File) {
 
 // spoiled is a store whose entries are not what was written.
 type spoiled struct {
-	*modelStore
+	*backuptest.Store
 	spoil func(*corestore.Reply)
 }
 
 func (s spoiled) Do(ctx context.Context, c *corestore.Call) *corestore.Reply {
-	r := s.modelStore.Do(ctx, c)
+	r := s.Store.Do(ctx, c)
 	if c.Fetch != nil {
 		s.spoil(r)
 	}
@@ -248,17 +253,17 @@ func TestJumpLeavesDamageAlone(t *testing.T) {
 			r.Snapshot = &corestore.Snapshot{Index: r.Lead.Last, Data: []byte("not a snapshot")}
 		},
 	} {
-		s := newModelStore("server-a")
-		newHistory(t, 5).writeStore(t, s)
+		s := backuptest.NewStore("server-a")
+		backuptest.NewHistory(t, 5).WriteStore(t, s)
 		closeLog(s, "the store forgot")
-		before := s.lead(t)
+		before := s.Lead(t)
 		_, err := runJump(spoiled{s, spoil}, true)
 		for _, want := range []string{"is damaged", "Nothing was changed", "Restore a backup", "leaderd restore"} {
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%s: %v, want %q", name, err, want)
 			}
 		}
-		if !proto.Equal(before, s.lead(t)) {
+		if !proto.Equal(before, s.Lead(t)) {
 			t.Errorf("%s: the log was changed", name)
 		}
 	}
@@ -267,10 +272,10 @@ func TestJumpLeavesDamageAlone(t *testing.T) {
 // On raft the jump is left in the data directory, whether that holds a log or nothing, and
 // says from where to where. Asked again, it goes above what was asked for before.
 func TestJumpOfARaftNode(t *testing.T) {
-	h := newHistory(t, 10)
-	nodes := raftConfigs(t.TempDir())
+	h := backuptest.NewHistory(t, 10)
+	nodes := backuptest.RaftConfigs(t.TempDir())
 	full, empty := nodes[0], nodes[1]
-	h.writeRaft(t, nodes[:1])
+	h.WriteRaft(t, nodes[:1])
 	for _, of := range []struct {
 		config *config.Config
 		above  uint64

@@ -22,6 +22,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/disk"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/internal/audit/auditchain"
 )
 
 // A backup is gzip, whose checksum covers all of it: the state of a registry as a BytesValue, and
@@ -39,32 +40,36 @@ const termField = "LT\x08\x00"
 
 var errNewerFormat = errors.New("a newer leaderd wrote this backup")
 
-// backup is a file that is read from its beginning to its end, once or more often. It stays the same
+// File is a backup file that is read from its beginning to its end, once or more often. It stays the same
 // when another backup takes its name meanwhile.
-type backup struct {
+type File struct {
 	path     string
 	file     io.ReadSeekCloser
 	messages *bufio.Reader
 	taken    time.Time
 	term     uint64 // see termField; 0: unknown
-	registry *registry.Registry
-	imported bool // see [Import]
+	Registry *registry.Registry
+	staged   bool // see [Stage]
 }
 
-func openBackup(path string) (*backup, error) {
+// Open opens a backup and reads its registry.
+func Open(path string) (*File, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
-	b := &backup{path: path, file: file}
+	b := &File{path: path, file: file}
 	if err := b.begin(); err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
 	return b, nil
 }
 
+// Close closes the file.
+func (b *File) Close() error { return b.file.Close() }
+
 // begin reads the registry anew; the audit records follow by page.
-func (b *backup) begin() error {
+func (b *File) begin() error {
 	if _, err := b.file.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
@@ -81,13 +86,13 @@ func (b *backup) begin() error {
 	if err != nil {
 		return b.broken(err)
 	}
-	if b.registry, err = registry.Restore(decoded, 0); err != nil {
+	if b.Registry, err = registry.Restore(decoded, 0); err != nil {
 		return fmt.Errorf("%s is intact, but this leaderd cannot restore it: %w", b.path, err)
 	}
 	return nil
 }
 
-func (b *backup) readHeader() error {
+func (b *File) readHeader() error {
 	unzipped, err := gzip.NewReader(b.file)
 	if err != nil {
 		return err
@@ -106,7 +111,7 @@ func (b *backup) readHeader() error {
 }
 
 // readState reads the encoded snapshot that follows the header.
-func (b *backup) readState() ([]byte, error) {
+func (b *File) readState() ([]byte, error) {
 	state := &wrapperspb.BytesValue{}
 	if err := b.next(state, maxState); err != nil {
 		return nil, err
@@ -117,17 +122,17 @@ func (b *backup) readState() ([]byte, error) {
 	return state.Value, nil
 }
 
-func (b *backup) next(m proto.Message, limit int64) error {
+func (b *File) next(m proto.Message, limit int64) error {
 	return protodelim.UnmarshalOptions{MaxSize: limit}.UnmarshalFrom(b.messages, m)
 }
 
-func (b *backup) broken(err error) error {
+func (b *File) broken(err error) error {
 	return fmt.Errorf("%s is not a complete backup, so nothing was restored: %w; use another backup", b.path, err)
 }
 
 // page returns the next audit records.
-func (b *backup) page(context.Context, uint64) (records []*core.Record, err error) {
-	for len(records) < trailPage {
+func (b *File) page(context.Context, uint64) (records []*core.Record, err error) {
+	for len(records) < auditchain.PageSize {
 		r := &core.Record{}
 		err := b.next(r, maxRecord)
 		if errors.Is(err, io.EOF) {
@@ -142,13 +147,13 @@ func (b *backup) page(context.Context, uint64) (records []*core.Record, err erro
 }
 
 // check reads the file to its end.
-func (b *backup) check(ctx context.Context) (summary, error) {
-	return (&trail{page: b.page, newest: b.registry.History().Records()}).each(ctx, func([]*core.Record) error { return nil })
+func (b *File) check(ctx context.Context) (auditchain.Summary, error) {
+	return (&auditchain.Trail{Page: b.page, Newest: b.Registry.History().Records()}).Each(ctx, func([]*core.Record) error { return nil })
 }
 
 // writeBackup writes a registry and its audit trail to a file, whole or not at all. It calls finish before
 // the file gets its name.
-func writeBackup(ctx context.Context, path string, log *standingLog, t *trail, finish func() error) (s summary, err error) {
+func writeBackup(ctx context.Context, path string, log *StoredLog, t *auditchain.Trail, finish func() error) (s auditchain.Summary, err error) {
 	err = disk.Stream(path, filepath.Join(filepath.Dir(path), unfinished+randomID()), 0o600, func(file io.Writer) (err error) {
 		s, err = encodeBackup(ctx, file, log, t)
 		return errors.Join(err, finish())
@@ -157,8 +162,8 @@ func writeBackup(ctx context.Context, path string, log *standingLog, t *trail, f
 }
 
 // encodeBackup writes a registry and its audit trail. After an error it omits the checksum that ends a backup.
-func encodeBackup(ctx context.Context, to io.Writer, log *standingLog, t *trail) (s summary, err error) {
-	state, err := registry.EncodeSnapshot(log.registry.Snapshot())
+func encodeBackup(ctx context.Context, to io.Writer, log *StoredLog, t *auditchain.Trail) (s auditchain.Summary, err error) {
+	state, err := registry.EncodeSnapshot(log.Registry.Snapshot())
 	if err != nil {
 		return s, err
 	}
@@ -170,7 +175,7 @@ func encodeBackup(ctx context.Context, to io.Writer, log *standingLog, t *trail)
 	if _, err := protodelim.MarshalTo(zipped, wrapperspb.Bytes(state)); err != nil {
 		return s, err
 	}
-	s, err = t.each(ctx, func(records []*core.Record) error {
+	s, err = t.Each(ctx, func(records []*core.Record) error {
 		for _, r := range records {
 			if _, err := protodelim.MarshalTo(zipped, r); err != nil {
 				return err

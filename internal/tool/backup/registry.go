@@ -20,6 +20,7 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	corestore "github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/audit/auditchain"
 	"github.com/omnirelay/leadership/internal/node/nodeconfig"
 )
 
@@ -53,8 +54,8 @@ func LoadConfigs(paths, environ []string) (configs []*config.Config, _ error) {
 	return configs, nil
 }
 
-// withStore has the configured store open while use runs.
-func withStore(ctx context.Context, c *config.Config, use func(store) error) error {
+// WithStore has the configured store open while use runs.
+func WithStore(ctx context.Context, c *config.Config, use func(store) error) error {
 	s, err := allstores.Open(ctx, c, slog.Default())
 	if err != nil {
 		return fmt.Errorf("%s: %w", nodeconfig.Place(c), err)
@@ -62,8 +63,8 @@ func withStore(ctx context.Context, c *config.Config, use func(store) error) err
 	return errors.Join(use(s), s.Close())
 }
 
-// ask makes one call; every status but store.OK is an error.
-func ask(ctx context.Context, s store, c *corestore.Call) (*corestore.Reply, error) {
+// Ask makes one call; every status but store.OK is an error.
+func Ask(ctx context.Context, s store, c *corestore.Call) (*corestore.Reply, error) {
 	if c.Timeout = callWithin; c.Replace != nil || c.Fetch != nil {
 		c.Timeout = bulkWithin
 	}
@@ -79,45 +80,45 @@ func ask(ctx context.Context, s store, c *corestore.Call) (*corestore.Reply, err
 	return reply, fmt.Errorf("the store did not answer, so the outcome is unknown: %s", reply.Text)
 }
 
-// standingLog is a log as it was read.
-type standingLog struct {
-	registry *registry.Registry
-	trails   []trailReader // the stored copies of the audit trail
-	jumpsTo  uint64        // of raft logs: the fence of a jump that was asked for and is not made yet; 0: none
-	term     uint64        // of raft logs: the term of the last entry
-	damaged  []string      // of raft logs: the nodes whose logs may lack entries
+// StoredLog is a log as it was read.
+type StoredLog struct {
+	Registry *registry.Registry
+	Trails   []auditchain.Reader // the stored copies of the audit trail
+	JumpsTo  uint64              // of raft logs: the fence of a jump that was asked for and is not made yet; 0: none
+	term     uint64              // of raft logs: the term of the last entry
+	Damaged  []string            // of raft logs: the nodes whose logs may lack entries
 	warnings []string
 
 	// Of a log in an external store:
-	lead      *corestore.Lead
-	identity  string // of the server that answered
-	published uint64 // the number of the newest audit record there
+	Lead      *corestore.Lead
+	Identity  string // of the server that answered
+	Published uint64 // the number of the newest audit record there
 }
 
-func (l *standingLog) warn(out io.Writer) {
+func (l *StoredLog) warn(out io.Writer) {
 	for _, warning := range l.warnings {
 		fmt.Fprintf(out, "Warning: %s\n", warning)
 	}
 }
 
 // readRegistry reads a registry from whatever keeps it.
-func readRegistry(ctx context.Context, configs []*config.Config, use func(*standingLog) error) error {
-	begun := func(log *standingLog) error {
-		if log.registry.ClusterID() == "" && len(log.damaged) > 0 {
+func readRegistry(ctx context.Context, configs []*config.Config, use func(*StoredLog) error) error {
+	begun := func(log *StoredLog) error {
+		if log.Registry.ClusterID() == "" && len(log.Damaged) > 0 {
 			return fmt.Errorf("the log of %s is too damaged to read the registry from it. Back up another node, or restore an earlier backup. "+
 				"If you have neither, move the data directory aside and run leaderd fence jump before you start a node, or fencing tokens would repeat",
-				strings.Join(log.damaged, " and "))
+				strings.Join(log.Damaged, " and "))
 		}
-		if log.registry.ClusterID() == "" {
+		if log.Registry.ClusterID() == "" {
 			return errors.New(strings.Join(append([]string{nodeconfig.Place(configs[0]) + " holds no registry yet"}, log.warnings...), ". "))
 		}
 		return use(log)
 	}
 	if !configs[0].Registry.External() {
-		return readNodes(configs, begun)
+		return ReadNodes(configs, begun)
 	}
-	return withStore(ctx, configs[0], func(s store) error {
-		log, err := readLog(ctx, s)
+	return WithStore(ctx, configs[0], func(s store) error {
+		log, err := ReadLog(ctx, s)
 		if err != nil {
 			return err
 		}
@@ -125,11 +126,11 @@ func readRegistry(ctx context.Context, configs []*config.Config, use func(*stand
 	})
 }
 
-// readLog reads the whole log.
-func readLog(ctx context.Context, s store) (*standingLog, error) {
+// ReadLog reads the whole log.
+func ReadLog(ctx context.Context, s store) (*StoredLog, error) {
 	reader := external.NewReader()
 	for range fetchesOnce {
-		reply, err := ask(ctx, s, &corestore.Call{Fetch: reader.Next()})
+		reply, err := Ask(ctx, s, &corestore.Call{Fetch: reader.Next()})
 		if err != nil {
 			return nil, err
 		}
@@ -141,8 +142,8 @@ func readLog(ctx context.Context, s store) (*standingLog, error) {
 			return nil, fmt.Errorf("%w: %w", errDamaged, err)
 		}
 		if done {
-			l := &standingLog{trails: []trailReader{trailOf(s)}, published: reply.Published}
-			l.registry, l.lead, l.identity = reader.Registry()
+			l := &StoredLog{Trails: []auditchain.Reader{trailOf(s)}, Published: reply.Published}
+			l.Registry, l.Lead, l.Identity = reader.Registry()
 			return l, nil
 		}
 	}
@@ -150,19 +151,19 @@ func readLog(ctx context.Context, s store) (*standingLog, error) {
 }
 
 // trailOf reads the audit trail that a store keeps.
-func trailOf(s store) trailReader {
+func trailOf(s store) auditchain.Reader {
 	return func(ctx context.Context, after uint64) ([]*core.Record, error) {
-		reply, err := ask(ctx, s, &corestore.Call{Trail: &corestore.Trail{After: after, Limit: trailPage, SkipDamaged: true}})
+		reply, err := Ask(ctx, s, &corestore.Call{Trail: &corestore.Trail{After: after, Limit: auditchain.PageSize, SkipDamaged: true}})
 		return reply.Records, err
 	}
 }
 
-// readNodes reads the logs of nodes. The registry is that of the log which has most; the audit
+// ReadNodes reads the logs of nodes. The registry is that of the log which has most; the audit
 // trail is put together from all, since one may have joined late, and another have stopped early.
-func readNodes(configs []*config.Config, use func(*standingLog) error) error {
+func ReadNodes(configs []*config.Config, use func(*StoredLog) error) error {
 	var jumps []*logpb.JumpFence
 	var furthest []uint64 // term and index
-	var found standingLog
+	var found StoredLog
 	for _, c := range configs {
 		boot, audit, err := raftlog.Read(nodeconfig.LogOptions(c, c.DataDir))
 		if err != nil {
@@ -174,21 +175,23 @@ func readNodes(configs []*config.Config, use func(*standingLog) error) error {
 			return fmt.Errorf("%s: %w", c.NodeID, err)
 		}
 		if at := []uint64{term, index}; slices.Compare(at, furthest) > 0 {
-			furthest, found.registry, found.term = at, g, term
+			furthest, found.Registry, found.term = at, g, term
 		}
 		if boot.Damage != nil {
-			found.damaged = append(found.damaged, c.NodeID)
+			found.Damaged = append(found.Damaged, c.NodeID)
 			found.warnings = append(found.warnings, fmt.Sprintf("The log in %s is damaged (%s); the newest changes may be missing.", c.DataDir, boot.Damage.Reason))
 		}
 		if boot.Verdict != nil {
 			found.warnings = append(found.warnings, fmt.Sprintf("%s has halted: %s", c.NodeID, boot.Verdict.Reason))
 		}
-		found.trails = append(found.trails, func(_ context.Context, after uint64) ([]*core.Record, error) { return audit.Records(after, trailPage) })
+		found.Trails = append(found.Trails, func(_ context.Context, after uint64) ([]*core.Record, error) {
+			return audit.Records(after, auditchain.PageSize)
+		})
 		jumps = append(jumps, boot.Jump.GetJumpFence())
 	}
 	for _, j := range jumps {
-		if !found.registry.JumpedOver(j.GetAbove()) {
-			found.jumpsTo = max(found.jumpsTo, j.GetTo())
+		if !found.Registry.JumpedOver(j.GetAbove()) {
+			found.JumpsTo = max(found.JumpsTo, j.GetTo())
 		}
 	}
 	return use(&found)
@@ -197,35 +200,42 @@ func readNodes(configs []*config.Config, use func(*standingLog) error) error {
 // replaceLog puts the registry of a log in the place of what the store holds, relocated as move says. The audit
 // records behind log.published are those of more, which may be nil, and then the registry's own. Until all are
 // there the log is closed, with meanwhile as the reason.
-func replaceLog(ctx context.Context, s store, log *standingLog, move registry.Relocation, more trailReader, meanwhile string) (*corestore.Lead, error) {
+func replaceLog(ctx context.Context, s store, log *StoredLog, move registry.Relocation, more auditchain.Reader, meanwhile string) (*corestore.Lead, error) {
 	move.Actor, move.CorrelationID, move.WallNs = operator(), randomID(), time.Now().UnixNano()
-	t := &trail{after: log.published, page: more, newest: relocate(log.registry, move)}
-	replace, err := external.Replacement(log.registry, log.lead, log.identity, log.published)
+	t := &auditchain.Trail{After: log.Published, Page: more, Newest: relocate(log.Registry, move)}
+	replace, err := external.Replacement(log.Registry, log.Lead, log.Identity, log.Published)
 	if err != nil {
 		return nil, err
 	}
-	lead, published := replace.Lead, log.published
+	lead, published := replace.Lead, log.Published
 	lead.Closed = meanwhile
-	if _, err := ask(ctx, s, &corestore.Call{Replace: replace}); err != nil {
+	if _, err := Ask(ctx, s, &corestore.Call{Replace: replace}); err != nil {
 		return nil, err
 	}
-	_, err = t.each(ctx, func(records []*core.Record) error {
-		_, err := ask(ctx, s, &corestore.Call{Publish: &corestore.Publish{Term: lead.Term, After: published, Records: records}})
+	_, err = t.Each(ctx, func(records []*core.Record) error {
+		_, err := Ask(ctx, s, &corestore.Call{Publish: &corestore.Publish{Term: lead.Term, After: published, Records: records}})
 		published = records[len(records)-1].Seq
 		return err
 	})
 	if err == nil {
-		_, err = ask(ctx, s, &corestore.Call{Close: &corestore.Close{Guard: new(corestore.PositionOf(lead))}}) // without a reason it opens
+		_, err = Ask(ctx, s, &corestore.Call{Close: &corestore.Close{Guard: new(corestore.PositionOf(lead))}}) // without a reason it opens
 	}
 	return lead, err
 }
 
-// othersThan are the peers that none of the configurations is of.
-func othersThan(configs ...*config.Config) (names []string) {
+// OthersThan are the peers that none of the configurations is of.
+func OthersThan(configs ...*config.Config) (names []string) {
 	for _, p := range configs[0].Peers {
 		if !slices.ContainsFunc(configs, func(c *config.Config) bool { return c.NodeID == p.ID }) {
 			names = append(names, p.ID)
 		}
 	}
 	return names
+}
+
+// relocate relocates a registry and returns its newest audit records. It makes one for each leader, which
+// may be more than its history keeps.
+func relocate(g *registry.Registry, move registry.Relocation) []*core.Record {
+	before := slices.Clone(g.History().Records())
+	return append(before, g.Relocate(move)...)
 }

@@ -22,6 +22,8 @@ import (
 	"github.com/omnirelay/leadership/core/log/raft"
 	"github.com/omnirelay/leadership/core/registry"
 	corestore "github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/audit/auditchain"
+	"github.com/omnirelay/leadership/internal/legacy/oldlayout"
 	"github.com/omnirelay/leadership/internal/node/nodeconfig"
 )
 
@@ -35,10 +37,10 @@ func Restore(ctx context.Context, out io.Writer, configs []*config.Config, path 
 	if _, err := file.Seek(0, io.SeekStart); err != nil { // a pipe
 		return RestoreFrom(ctx, out, configs, path, file, above)
 	}
-	return restore(ctx, out, configs, &backup{path: path, file: file}, above)
+	return restore(ctx, out, configs, &File{path: path, file: file}, above)
 }
 
-func restore(ctx context.Context, out io.Writer, configs []*config.Config, b *backup, above uint64) error {
+func restore(ctx context.Context, out io.Writer, configs []*config.Config, b *File, above uint64) error {
 	c, path := configs[0], b.path
 	if err := b.begin(); err != nil {
 		return err
@@ -47,16 +49,16 @@ func restore(ctx context.Context, out io.Writer, configs []*config.Config, b *ba
 	if err != nil {
 		return err
 	}
-	if b.registry.ClusterID() != c.ClusterID {
-		return fmt.Errorf("%s is a backup of cluster %s, but clusterId is %s; they must be the same", path, b.registry.ClusterID(), c.ClusterID)
+	if b.Registry.ClusterID() != c.ClusterID {
+		return fmt.Errorf("%s is a backup of cluster %s, but clusterId is %s; they must be the same", path, b.Registry.ClusterID(), c.ClusterID)
 	}
-	fmt.Fprintf(out, "%s, taken at %s: %s\n", path, b.taken.Format(time.RFC3339), told(b.registry, s))
-	s.reportGaps(out)
+	fmt.Fprintf(out, "%s, taken at %s: %s\n", path, b.taken.Format(time.RFC3339), told(b.Registry, s))
+	s.ReportGaps(out)
 	if !c.Registry.External() {
-		return restoreNodes(ctx, out, configs, b, max(above, b.registry.HighestGiven()))
+		return RestoreNodes(ctx, out, configs, b, max(above, b.Registry.HighestGiven()))
 	}
-	return withStore(ctx, c, func(s store) error {
-		next, err := restoreStore(ctx, s, c, b, above)
+	return WithStore(ctx, c, func(s store) error {
+		next, err := RestoreStore(ctx, s, c, b, above)
 		if err == nil {
 			fmt.Fprintf(out, "Done: %s continues with fence %d. Start the nodes; nodes that used another store need an empty dataDir.\n", nodeconfig.Place(c), next)
 		}
@@ -67,18 +69,18 @@ func restore(ctx context.Context, out io.Writer, configs []*config.Config, b *ba
 // howToRestore follows the advice to restore a backup.
 const howToRestore = "into an empty store (leaderd restore), or restore a complete copy with the store's own tools and then run leaderd fence jump"
 
-// restoring closes a log until it is whole.
-const restoring = "it is being restored: if leaderd restore was interrupted, run it again"
+// Restoring closes a log until it is whole.
+const Restoring = "it is being restored: if leaderd restore was interrupted, run it again"
 
-// restoreStore fills an external store, and returns its next fence.
-func restoreStore(ctx context.Context, s store, c *config.Config, b *backup, above uint64) (uint64, error) {
-	reply, err := ask(ctx, s, &corestore.Call{Confirm: &corestore.Confirm{}})
+// RestoreStore fills an external store, and returns its next fence.
+func RestoreStore(ctx context.Context, s store, c *config.Config, b *File, above uint64) (uint64, error) {
+	reply, err := Ask(ctx, s, &corestore.Call{Confirm: &corestore.Confirm{}})
 	if err != nil {
 		return 0, err
 	}
-	before, meanwhile := reply.Lead, restoring
-	if b.imported {
-		meanwhile = Importing
+	before, meanwhile := reply.Lead, Restoring
+	if b.staged {
+		meanwhile = oldlayout.Importing
 	}
 	if before != nil && before.Closed != meanwhile {
 		return 0, fmt.Errorf("%s already holds a registry; nothing was changed: choose an empty prefix or schema, or delete that registry", nodeconfig.Place(c))
@@ -86,13 +88,13 @@ func restoreStore(ctx context.Context, s store, c *config.Config, b *backup, abo
 	if err := b.begin(); err != nil {
 		return 0, err
 	}
-	g := b.registry
+	g := b.Registry
 	to, err := jumpOver(max(above, g.HighestGiven()))
 	if err != nil {
 		return 0, err
 	}
 	move := registry.Relocation{JumpTo: to, LongestTTL: c.LeaseDuration, Voters: votersOf(c)}
-	_, err = replaceLog(ctx, s, &standingLog{registry: g, lead: before, identity: reply.Identity}, move, b.page, meanwhile)
+	_, err = replaceLog(ctx, s, &StoredLog{Registry: g, Lead: before, Identity: reply.Identity}, move, b.page, meanwhile)
 	return nextFence(g), err
 }
 
@@ -104,8 +106,8 @@ func votersOf(c *config.Config) (voters []core.NodeID) {
 	return voters
 }
 
-// restoreNodes fills data directories, with the same log in each and in those of other machines.
-func restoreNodes(ctx context.Context, out io.Writer, configs []*config.Config, b *backup, above uint64) error {
+// RestoreNodes fills data directories, with the same log in each and in those of other machines.
+func RestoreNodes(ctx context.Context, out io.Writer, configs []*config.Config, b *File, above uint64) error {
 	for _, c := range configs {
 		there, err := raftlog.Exists(c.DataDir)
 		if err != nil {
@@ -131,7 +133,7 @@ func restoreNodes(ctx context.Context, out io.Writer, configs []*config.Config, 
 		fmt.Fprintf(out, "Done: %s, in %s.\n", c.NodeID, c.DataDir)
 	}
 	fmt.Fprintf(out, "The registry continues with fence %d, or with the fence printed on the machine whose node becomes registrar first.\n", to)
-	if names := othersThan(configs...); len(names) > 0 {
+	if names := OthersThan(configs...); len(names) > 0 {
 		fmt.Fprintf(out, "Before you start any node, restore the same file with the same flags for %s.\n", strings.Join(names, ", "))
 	}
 	return nil
@@ -139,7 +141,7 @@ func restoreNodes(ctx context.Context, out io.Writer, configs []*config.Config, 
 
 // restoreNode makes a log beside the place where it belongs, and puts it there when it is whole and ready has
 // returned.
-func restoreNode(ctx context.Context, c *config.Config, b *backup, to, above uint64, ready func() error) error {
+func restoreNode(ctx context.Context, c *config.Config, b *File, to, above uint64, ready func() error) error {
 	staged := filepath.Join(c.DataDir, "restoring")
 	if err := os.MkdirAll(c.DataDir, 0o700); err != nil {
 		return err
@@ -173,12 +175,12 @@ func restoreNode(ctx context.Context, c *config.Config, b *backup, to, above uin
 
 // fillLog writes the registry of a backup as the beginning of a raft log. It is the same for each
 // node, and for each backup of one revision. Only the jump, which the first registrar makes, depends on the time.
-func fillLog(ctx context.Context, l *raftlog.Log, c *config.Config, b *backup) error {
+func fillLog(ctx context.Context, l *raftlog.Log, c *config.Config, b *File) error {
 	if err := b.begin(); err != nil {
 		return err
 	}
-	g, voters, actor := b.registry, votersOf(c), "leaderd restore"
-	if b.imported {
+	g, voters, actor := b.Registry, votersOf(c), "leaderd restore"
+	if b.staged {
 		voters, actor = nil, "leaderd import"
 	}
 	hash := g.Hash()
@@ -193,7 +195,7 @@ func fillLog(ctx context.Context, l *raftlog.Log, c *config.Config, b *backup) e
 	if err := l.Persist(log.Batch{Install: snapshot, HardState: &raftpb.HardState{Term: at.Term, Commit: proto.Uint64(at.GetIndex())}}); err != nil {
 		return err
 	}
-	_, err = (&trail{page: b.page, newest: newest}).each(ctx, func(records []*core.Record) error {
+	_, err = (&auditchain.Trail{Page: b.page, Newest: newest}).Each(ctx, func(records []*core.Record) error {
 		return l.Persist(log.Batch{Records: records, AuditedTo: records[len(records)-1].Revision})
 	})
 	return errors.Join(err, l.Persist(log.Batch{AuditedTo: at.GetIndex()}))

@@ -15,9 +15,9 @@ import (
 
 // Status prints the nodes and leaders as of the registry's last write, without contacting a node.
 func Status(ctx context.Context, out io.Writer, configs []*config.Config) error {
-	return readRegistry(ctx, configs, func(log *standingLog) error {
+	return readRegistry(ctx, configs, func(log *StoredLog) error {
 		log.warn(out)
-		return showPicture(out, nodeconfig.Place(configs[0]), log.registry)
+		return showPicture(out, nodeconfig.Place(configs[0]), log.Registry)
 	})
 }
 

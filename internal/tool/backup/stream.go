@@ -8,16 +8,17 @@ import (
 	"os"
 
 	"github.com/omnirelay/leadership/adapters/config"
+	"github.com/omnirelay/leadership/internal/audit/auditchain"
 	"github.com/omnirelay/leadership/internal/node/nodeconfig"
 )
 
 // SaveTo is like [Save], but writes the backup to a stream. After an error, what was written cannot be restored.
 func SaveTo(ctx context.Context, out io.Writer, configs []*config.Config, stream io.Writer) error {
-	return readRegistry(ctx, configs, func(log *standingLog) error {
+	return readRegistry(ctx, configs, func(log *StoredLog) error {
 		if err := log.checkComplete(nodeconfig.Place(configs[0])); err != nil {
 			return err
 		}
-		s, err := encodeBackup(ctx, stream, log, salvage(log.registry.History().Records(), log.trails...))
+		s, err := encodeBackup(ctx, stream, log, auditchain.Salvage(log.Registry.History().Records(), log.Trails...))
 		if err == nil {
 			log.report(out, "standard output", s)
 		}
@@ -32,11 +33,11 @@ func RestoreFrom(ctx context.Context, out io.Writer, configs []*config.Config, n
 		return err
 	}
 	defer func() { _ = copied.Close() }() // it is only a copy
-	return restore(ctx, out, configs, &backup{path: name, file: copied}, above)
+	return restore(ctx, out, configs, &File{path: name, file: copied}, above)
 }
 
 // spool lets a stream be read several times, by copying it to a temporary file as it is read. A stream that is not a
-// backup is therefore refused before it fills the disk.
+// File is therefore refused before it fills the disk.
 type spool struct {
 	source io.Reader
 	file   *os.File

@@ -22,11 +22,13 @@ import (
 	"github.com/omnirelay/leadership/adapters/raftlog"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/internal/audit/auditchain"
+	"github.com/omnirelay/leadership/internal/tool/backup/backuptest"
 )
 
 func TestABackupGoesThroughAPipe(t *testing.T) {
-	h, from, to := newHistory(t, 1), raftConfigs(t.TempDir()), raftConfigs(t.TempDir())
-	h.writeRaft(t, from)
+	h, from, to := backuptest.NewHistory(t, 1), backuptest.RaftConfigs(t.TempDir()), backuptest.RaftConfigs(t.TempDir())
+	h.WriteRaft(t, from)
 	var stream, notes bytes.Buffer
 	if err := SaveTo(t.Context(), &notes, from, &stream); err != nil || !strings.Contains(notes.String(), "50 scopes") {
 		t.Fatalf("%v: %s", err, &notes)
@@ -42,8 +44,8 @@ func TestABackupGoesThroughAPipe(t *testing.T) {
 	if err := RestoreFrom(t.Context(), io.Discard, to, "pipe", iotest.HalfReader(&stream), 0); err != nil {
 		t.Fatal(err)
 	}
-	if err := readRegistry(t.Context(), to[2:], func(log *standingLog) error {
-		if n := len(log.registry.Scopes()); n != 50 {
+	if err := readRegistry(t.Context(), to[2:], func(log *StoredLog) error {
+		if n := len(log.Registry.Scopes()); n != 50 {
 			t.Errorf("restored %d scopes", n)
 		}
 		return nil
@@ -57,11 +59,11 @@ func TestABackupGoesThroughAPipe(t *testing.T) {
 
 func TestTheOutputOfAFailedBackupCannotBeRestored(t *testing.T) {
 	var stream bytes.Buffer
-	failing := &trail{page: func(context.Context, uint64) ([]*core.Record, error) { return nil, errors.New("the store is gone") }}
-	if _, err := encodeBackup(t.Context(), &stream, &standingLog{registry: newHistory(t, 0).last}, failing); err == nil {
+	failing := &auditchain.Trail{Page: func(context.Context, uint64) ([]*core.Record, error) { return nil, errors.New("the store is gone") }}
+	if _, err := encodeBackup(t.Context(), &stream, &StoredLog{Registry: backuptest.NewHistory(t, 0).Last}, failing); err == nil {
 		t.Fatal("no error")
 	}
-	if err := RestoreFrom(t.Context(), io.Discard, raftConfigs(t.TempDir()), "pipe", &stream, 0); err == nil {
+	if err := RestoreFrom(t.Context(), io.Discard, backuptest.RaftConfigs(t.TempDir()), "pipe", &stream, 0); err == nil {
 		t.Error("it was restored")
 	}
 }
@@ -101,7 +103,7 @@ func TestASmallBackupCannotTakeMuchMemory(t *testing.T) {
 		path := craft(t, wrapperspb.Bytes(append(delimited(1, state), delimited(2, hash[:])...)))
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		_, err := openBackup(path)
+		_, err := Open(path)
 		runtime.ReadMemStats(&after)
 		if err == nil || !strings.Contains(err.Error(), want+" that a registry can hold") {
 			t.Errorf("%s: got %v", want, err)
@@ -113,12 +115,12 @@ func TestASmallBackupCannotTakeMuchMemory(t *testing.T) {
 }
 
 func TestAnOversizedAuditRecordIsRefused(t *testing.T) {
-	state, err := registry.EncodeSnapshot(newHistory(t, 0).last.Snapshot())
+	state, err := registry.EncodeSnapshot(backuptest.NewHistory(t, 0).Last.Snapshot())
 	if err != nil {
 		t.Fatal(err)
 	}
 	path := craft(t, wrapperspb.Bytes(state), &core.Record{Seq: 1 << 40, Why: strings.Repeat("a", 1<<20)})
-	if err := Restore(t.Context(), io.Discard, raftConfigs(t.TempDir()), path, 0); err == nil || !strings.Contains(err.Error(), "maximum") {
+	if err := Restore(t.Context(), io.Discard, backuptest.RaftConfigs(t.TempDir()), path, 0); err == nil || !strings.Contains(err.Error(), "maximum") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -19,12 +19,12 @@ import (
 
 // target is the file that a new backup replaces.
 type target struct {
-	old     *backup // nil: the file is missing, empty or damaged, or belongs to another cluster
+	old     *File // nil: the file is missing, empty or damaged, or belongs to another cluster
 	pending []*core.Record
 }
 
 // openTarget refuses a path that holds a newer backup than log, or something else than a backup.
-func openTarget(path string, log *standingLog) (*target, error) {
+func openTarget(path string, log *StoredLog) (*target, error) {
 	info, err := os.Lstat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -40,7 +40,7 @@ func openTarget(path string, log *standingLog) (*target, error) {
 	if err != nil {
 		return nil, err
 	}
-	old := &backup{path: path, file: file}
+	old := &File{path: path, file: file}
 	state, err := old.readReplaceable(log)
 	if state == nil {
 		return &target{}, errors.Join(err, file.Close())
@@ -50,7 +50,7 @@ func openTarget(path string, log *standingLog) (*target, error) {
 
 // readReplaceable returns the state in an older backup of log's cluster. It returns nil for a backup that is of no use,
 // and an error for a file that must be kept.
-func (b *backup) readReplaceable(log *standingLog) (*logpb.State, error) {
+func (b *File) readReplaceable(log *StoredLog) (*logpb.State, error) {
 	if err := b.readHeader(); errors.Is(err, errNewerFormat) {
 		return nil, fmt.Errorf("%s: %w; nothing was changed: choose another path", b.path, err)
 	} else if err != nil {
@@ -58,7 +58,7 @@ func (b *backup) readReplaceable(log *standingLog) (*logpb.State, error) {
 	}
 	data, _ := b.readState() // a damaged backup has no state
 	old, _ := registry.DecodeSnapshot(data)
-	now := log.registry.Snapshot()
+	now := log.Registry.Snapshot()
 	if old == nil || old.ClusterId != now.ClusterId {
 		return nil, nil
 	}
@@ -74,7 +74,7 @@ func (b *backup) readReplaceable(log *standingLog) (*logpb.State, error) {
 	return old, nil
 }
 
-// fillGaps is a trailReader of the old backup's records. It offers none from before the start of the new trail, which
+// fillGaps is an [auditchain.Reader] of the old backup's records. It offers none from before the start of the new trail, which
 // retention has removed.
 func (t *target) fillGaps(ctx context.Context, after uint64) ([]*core.Record, error) {
 	for t.old != nil && after > 0 {

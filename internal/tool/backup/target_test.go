@@ -10,11 +10,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/omnirelay/leadership/internal/tool/backup/backuptest"
 )
 
 func TestStaleNodeDoesNotReplaceANewerBackup(t *testing.T) {
-	nodes, path := raftConfigs(t.TempDir()), filepath.Join(t.TempDir(), "registry.backup")
-	newHistory(t, 10).writeRaft(t, nodes)
+	nodes, path := backuptest.RaftConfigs(t.TempDir()), filepath.Join(t.TempDir(), "registry.backup")
+	backuptest.NewHistory(t, 10).WriteRaft(t, nodes)
 	stale, current := nodes[:1], nodes[1:2]
 	if err := errors.Join(backUpNodes(t.Context(), stale, path), backUpNodes(t.Context(), current, path)); err != nil {
 		t.Fatal(err)
@@ -29,9 +31,9 @@ func TestStaleNodeDoesNotReplaceANewerBackup(t *testing.T) {
 // A deposed registrar may have more entries than its successor.
 func TestLaterTermIsNewerThanLongerLog(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "registry.backup")
-	deposed, successor := &standingLog{registry: newHistory(t, 5).last, term: 1}, &standingLog{registry: newHistory(t, 2).last, term: 2}
-	for i, log := range []*standingLog{deposed, successor, deposed} {
-		if err := backUp(t.Context(), io.Discard, log, "nodes", path); (err != nil) != (i == 2) {
+	deposed, successor := &StoredLog{Registry: backuptest.NewHistory(t, 5).Last, term: 1}, &StoredLog{Registry: backuptest.NewHistory(t, 2).Last, term: 2}
+	for i, log := range []*StoredLog{deposed, successor, deposed} {
+		if err := Write(t.Context(), io.Discard, log, "nodes", path); (err != nil) != (i == 2) {
 			t.Errorf("backup %d: got the error %v", i+1, err)
 		}
 	}
@@ -45,8 +47,8 @@ func TestNewerBackupFormatIsRefusedByName(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, err := range []error{
-		Restore(t.Context(), io.Discard, raftConfigs(t.TempDir()), path, 0),
-		backUp(t.Context(), io.Discard, &standingLog{registry: newHistory(t, 0).last}, "nodes", path),
+		Restore(t.Context(), io.Discard, backuptest.RaftConfigs(t.TempDir()), path, 0),
+		Write(t.Context(), io.Discard, &StoredLog{Registry: backuptest.NewHistory(t, 0).Last}, "nodes", path),
 	} {
 		if err == nil || !strings.Contains(err.Error(), "a newer leaderd wrote this backup, in format 7") {
 			t.Errorf("got the error %v", err)

@@ -1,4 +1,4 @@
-package backup
+package migrate
 
 import (
 	"context"
@@ -8,48 +8,52 @@ import (
 	"testing"
 
 	"github.com/omnirelay/leadership/adapters/config"
+	"github.com/omnirelay/leadership/adapters/node"
 	"github.com/omnirelay/leadership/adapters/raftlog"
 	corestore "github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/legacy/oldlayout"
 	"github.com/omnirelay/leadership/internal/node/nodeconfig"
+	"github.com/omnirelay/leadership/internal/tool/backup"
+	"github.com/omnirelay/leadership/internal/tool/backup/backuptest"
 )
 
 // estate has three data directories and two stores, which a registry moves among.
 type estate struct {
-	history *history
+	history *backuptest.History
 	dir     string
-	stores  map[string]*modelStore
+	stores  map[string]*backuptest.Store
 	budget  int // store calls until one fails; negative: none does
 }
 
 func newEstate(t *testing.T, place string) *estate {
 	t.Helper()
-	e := &estate{newHistory(t, 6), t.TempDir(), map[string]*modelStore{"a:1": newModelStore("a"), "b:1": newModelStore("b")}, -1}
+	e := &estate{backuptest.NewHistory(t, 6), t.TempDir(), map[string]*backuptest.Store{"a:1": backuptest.NewStore("a"), "b:1": backuptest.NewStore("b")}, -1}
 	if place == "raft" {
-		e.history.writeRaft(t, e.configs(place))
+		e.history.WriteRaft(t, e.configs(place))
 	} else {
-		e.history.writeStore(t, e.stores[place])
+		e.history.WriteStore(t, e.stores[place])
 	}
 	return e
 }
 
 // configs describes the same three nodes with the registry in "raft" or in the store at an address.
 func (e *estate) configs(place string) []*config.Config {
-	configs := raftConfigs(e.dir)
+	configs := backuptest.RaftConfigs(e.dir)
 	for _, c := range configs {
 		if place != "raft" {
-			c.Registry = storeConfig(place).Registry
+			c.Registry = backuptest.StoreConfig(place).Registry
 		}
 	}
 	return configs
 }
 
 type budgetStore struct {
-	*modelStore
+	*backuptest.Store
 	budget *int
 }
 
 func (s budgetStore) Do(ctx context.Context, c *corestore.Call) *corestore.Reply {
-	reply := s.modelStore.Do(ctx, c)
+	reply := s.Store.Do(ctx, c)
 	if *s.budget--; *s.budget == -1 {
 		return &corestore.Reply{Status: corestore.Failed, Text: "the reply was lost"}
 	}
@@ -57,8 +61,8 @@ func (s budgetStore) Do(ctx context.Context, c *corestore.Call) *corestore.Reply
 }
 
 func (e *estate) migration(from, to string) *migration {
-	return &migration{console: Console{Out: io.Discard, Yes: true}, from: e.configs(from), to: e.configs(to),
-		open: func(_ context.Context, c *config.Config, use func(store) error) error {
+	return &migration{console: backup.Console{Out: io.Discard, Yes: true}, from: e.configs(from), to: e.configs(to),
+		open: func(_ context.Context, c *config.Config, use func(node.Store) error) error {
 			return use(budgetStore{e.stores[c.Registry.Redis.Address], &e.budget})
 		}}
 }
@@ -67,7 +71,7 @@ func (e *estate) migration(from, to string) *migration {
 func (e *estate) serves(t *testing.T, place string) bool {
 	t.Helper()
 	if place != "raft" {
-		lead := e.stores[place].lead(t)
+		lead := e.stores[place].Lead(t)
 		return lead != nil && lead.Closed == ""
 	}
 	return raftRegistry(e.configs(place)[0]) != nil
@@ -80,17 +84,17 @@ func (e *estate) mustBeAt(t *testing.T, place string) {
 			t.Fatalf("the registry should be at %s only; %s serves: %t", place, other, other != place)
 		}
 	}
-	check := func(log *standingLog) error {
-		mustGoOn(t, e.history, log.registry, log.trails[0])
-		if next := max(log.jumpsTo, nextFence(log.registry)); next <= nextFence(e.history.last) {
+	check := func(log *backup.StoredLog) error {
+		backuptest.MustGoOn(t, e.history, log.Registry, log.Trails[0])
+		if next := max(log.JumpsTo, log.Registry.LastFence()+1); next <= e.history.Last.LastFence()+1 {
 			t.Errorf("the next fence is %d", next)
 		}
 		return nil
 	}
 	var err error
 	if place == "raft" {
-		err = readNodes(e.configs(place), check)
-	} else if log, failed := readLog(t.Context(), e.stores[place]); failed != nil {
+		err = backup.ReadNodes(e.configs(place), check)
+	} else if log, failed := backup.ReadLog(t.Context(), e.stores[place]); failed != nil {
 		err = failed
 	} else {
 		err = check(log)
@@ -177,7 +181,7 @@ func TestMigrateRefuses(t *testing.T) {
 	refused(withDirectory(m.from[2], func() error { return m.run(t.Context()) }), "stop the node first")
 	m.console.Yes = false
 	refused(m.run(t.Context()), "--yes")
-	e.history.writeStore(t, e.stores["b:1"])
+	e.history.WriteStore(t, e.stores["b:1"])
 	refused(e.migration("raft", "b:1").run(t.Context()), "already holds a registry")
 	refused(e.migration("raft", "b:1").adopt(t.Context()), "was not migrated")
 
@@ -186,11 +190,12 @@ func TestMigrateRefuses(t *testing.T) {
 		t.Fatal(err)
 	}
 	refused(e.migration("b:1", "raft").run(t.Context()), "migrate it from there")
-	_, err := runJump(e.stores["b:1"], false)
-	refused(err, "second copy")
+	if closed := e.stores["b:1"].Lead(t).Closed; !oldlayout.Migrated(closed) {
+		t.Errorf("a fence jump would revive the source, which is closed with %q", closed)
+	}
 }
 
-func mustSource(t *testing.T, s store) *source {
+func mustSource(t *testing.T, s node.Store) *source {
 	t.Helper()
 	src, err := storeSource(t.Context(), s)
 	if err != nil {

@@ -1,46 +1,49 @@
-package backup
+// Package migrate implements leaderd migrate, the deprecated command of release 0.1 that moves a registry to another
+// store. It closes the source, backs it up, and restores the backup into the target.
+package migrate
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/adapters/disk"
+	"github.com/omnirelay/leadership/adapters/node"
 	"github.com/omnirelay/leadership/adapters/raftlog"
 	"github.com/omnirelay/leadership/core/log/external"
 	"github.com/omnirelay/leadership/core/registry"
 	corestore "github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/legacy/oldlayout"
 	"github.com/omnirelay/leadership/internal/node/nodeconfig"
+	"github.com/omnirelay/leadership/internal/tool/backup"
 )
 
-// Migrate moves a registry from one store to another. Repeat it if it was interrupted.
-func Migrate(ctx context.Context, console Console, from, to []*config.Config) error {
-	return (&migration{console: console, from: from, to: to, open: withStore}).run(ctx)
+// Run moves a registry from one store to another. Repeat it if it was interrupted.
+func Run(ctx context.Context, console backup.Console, from, to []*config.Config) error {
+	return (&migration{console: console, from: from, to: to, open: backup.WithStore}).run(ctx)
 }
 
 // Reopen returns the source of a migration to service, if the restore has not begun.
-func Reopen(ctx context.Context, console Console, from []*config.Config) error {
-	return (&migration{console: console, from: from, open: withStore}).reopen(ctx)
+func Reopen(ctx context.Context, console backup.Console, from []*config.Config) error {
+	return (&migration{console: console, from: from, open: backup.WithStore}).reopen(ctx)
 }
 
 // Adopt prepares the data directories of nodes for the store that their registry was migrated to.
-func Adopt(ctx context.Context, console Console, to []*config.Config) error {
-	return (&migration{console: console, to: to, open: withStore}).adopt(ctx)
+func Adopt(ctx context.Context, console backup.Console, to []*config.Config) error {
+	return (&migration{console: console, to: to, open: backup.WithStore}).adopt(ctx)
 }
 
 // migration never lets both ends serve: it closes the source before it fills the target. A note at the source
 // records how far it got.
 type migration struct {
-	console  Console
+	console  backup.Console
 	from, to []*config.Config
-	open     func(context.Context, *config.Config, func(store) error) error
+	open     func(context.Context, *config.Config, func(node.Store) error) error
 }
 
 // note is why a source is closed. The zero value means that no migration closed it.
@@ -56,7 +59,7 @@ const (
 	migrated
 )
 
-var notePrefixes = []string{copying: "moving to ", filling: "handed over to ", migrated: "moved to "}
+var notePrefixes = []string{copying: oldlayout.MovingTo, filling: oldlayout.HandedOverTo, migrated: oldlayout.MovedTo}
 
 func (n note) String() string { return notePrefixes[n.stage] + n.target }
 
@@ -72,7 +75,7 @@ func parseNote(text string) note {
 // source is where a registry is moved from.
 type source struct {
 	note note
-	read func(use func(*standingLog) error) error
+	read func(use func(*backup.StoredLog) error) error
 	set  func(note) error // closes the source; the zero note reopens it
 }
 
@@ -80,7 +83,7 @@ func (m *migration) withSource(ctx context.Context, use func(*source) error) err
 	if !m.from[0].Registry.External() {
 		return withRaftSource(m.from, use)
 	}
-	return m.open(ctx, m.from[0], func(s store) error {
+	return m.open(ctx, m.from[0], func(s node.Store) error {
 		src, err := storeSource(ctx, s)
 		if err != nil {
 			return fmt.Errorf("%s: %w", nodeconfig.Place(m.from[0]), err)
@@ -91,7 +94,7 @@ func (m *migration) withSource(ctx context.Context, use func(*source) error) err
 
 func (m *migration) run(ctx context.Context) error {
 	from, to := nodeconfig.Place(m.from[0]), nodeconfig.Place(m.to[0])
-	switch missing := othersThan(m.to...); {
+	switch missing := backup.OthersThan(m.to...); {
 	case m.from[0].ClusterID != m.to[0].ClusterID:
 		return fmt.Errorf("the source is cluster %s and the target is cluster %s; use the same clusterId", m.from[0].ClusterID, m.to[0].ClusterID)
 	case from == to:
@@ -127,7 +130,7 @@ func (m *migration) move(ctx context.Context, src *source) error {
 	}
 	fmt.Fprintf(out, "from     %s\nto       %s\nThe registry is copied through a temporary backup, which is deleted afterwards.\n"+
 		"Every session ends, and no scope has a leader until the target's nodes run.\n", nodeconfig.Place(m.from[0]), to)
-	if err := m.console.confirm(); err != nil {
+	if err := m.console.Confirm(); err != nil {
 		return err
 	}
 	dir, err := os.MkdirTemp("", "leaderd-migrate-")
@@ -139,8 +142,8 @@ func (m *migration) move(ctx context.Context, src *source) error {
 	for _, step := range []func() error{
 		func() error { return src.set(note{max(src.note.stage, copying), to}) },
 		func() error {
-			return src.read(func(log *standingLog) error {
-				return backUp(ctx, out, &standingLog{registry: log.registry, trails: log.trails}, nodeconfig.Place(m.from[0]), path)
+			return src.read(func(log *backup.StoredLog) error {
+				return backup.Write(ctx, out, &backup.StoredLog{Registry: log.Registry, Trails: log.Trails}, nodeconfig.Place(m.from[0]), path)
 			})
 		},
 		func() error { return src.set(note{filling, to}) },
@@ -158,9 +161,9 @@ func (m *migration) move(ctx context.Context, src *source) error {
 func (m *migration) checkTarget(ctx context.Context) error {
 	occupied := fmt.Errorf("%s already holds a registry, so nothing was changed; choose an empty target", nodeconfig.Place(m.to[0]))
 	if m.to[0].Registry.External() {
-		return m.open(ctx, m.to[0], func(s store) error {
-			reply, err := ask(ctx, s, &corestore.Call{Confirm: &corestore.Confirm{}})
-			if err == nil && reply.Lead != nil && reply.Lead.Closed != restoring && parseNote(reply.Lead.Closed).stage != migrated {
+		return m.open(ctx, m.to[0], func(s node.Store) error {
+			reply, err := backup.Ask(ctx, s, &corestore.Call{Confirm: &corestore.Confirm{}})
+			if err == nil && reply.Lead != nil && reply.Lead.Closed != backup.Restoring && parseNote(reply.Lead.Closed).stage != migrated {
 				return occupied
 			}
 			return err
@@ -183,13 +186,13 @@ func (m *migration) isRaftSource(c *config.Config) bool {
 
 // fill restores a backup into whatever part of the target does not have it yet.
 func (m *migration) fill(ctx context.Context, path string) error {
-	b, err := openBackup(path)
+	b, err := backup.Open(path)
 	if err != nil {
 		return err
 	}
-	defer b.file.Close()
+	defer b.Close()
 	if m.to[0].Registry.External() {
-		return m.open(ctx, m.to[0], func(s store) error { return fillStore(ctx, s, m.to[0], b) })
+		return m.open(ctx, m.to[0], func(s node.Store) error { return fillStore(ctx, s, m.to[0], b) })
 	}
 	var empty []*config.Config
 	for _, c := range m.to {
@@ -209,26 +212,26 @@ func (m *migration) fill(ctx context.Context, path string) error {
 	if len(empty) == 0 {
 		return nil
 	}
-	return restoreNodes(ctx, m.console.Out, empty, b, b.registry.HighestGiven())
+	return backup.RestoreNodes(ctx, m.console.Out, empty, b, b.Registry.HighestGiven())
 }
 
-func fillStore(ctx context.Context, s store, c *config.Config, b *backup) error {
-	reply, err := ask(ctx, s, &corestore.Call{Confirm: &corestore.Confirm{}})
+func fillStore(ctx context.Context, s node.Store, c *config.Config, b *backup.File) error {
+	reply, err := backup.Ask(ctx, s, &corestore.Call{Confirm: &corestore.Confirm{}})
 	if err != nil {
 		return err
 	}
-	if closed := reply.Lead.GetClosed(); reply.Lead != nil && closed != restoring {
-		log, err := readLog(ctx, s)
-		if err != nil || log.registry.JumpedOver(b.registry.HighestGiven()) {
+	if closed := reply.Lead.GetClosed(); reply.Lead != nil && closed != backup.Restoring {
+		log, err := backup.ReadLog(ctx, s)
+		if err != nil || log.Registry.JumpedOver(b.Registry.HighestGiven()) {
 			return err // an earlier run has filled it
 		}
 		if parseNote(closed).stage == migrated {
-			if err := recloseStore(ctx, s, restoring); err != nil {
+			if err := recloseStore(ctx, s, backup.Restoring); err != nil {
 				return err
 			}
 		}
 	}
-	_, err = restoreStore(ctx, s, c, b, 0)
+	_, err = backup.RestoreStore(ctx, s, c, b, 0)
 	return err
 }
 
@@ -242,7 +245,7 @@ func (m *migration) reopen(ctx context.Context) error {
 			return fmt.Errorf("the registry of %s was %s, which may have served it; repeat the migration to finish it", place, src.note)
 		}
 		fmt.Fprintf(m.console.Out, "%s is %s, which was not changed.\n", place, src.note)
-		if err := m.console.confirm(); err != nil {
+		if err := m.console.Confirm(); err != nil {
 			return err
 		}
 		if err := src.set(note{}); err != nil {
@@ -258,13 +261,13 @@ func (m *migration) adopt(ctx context.Context) error {
 	if !m.to[0].Registry.External() {
 		return errors.New("--adopt is not needed for raft: the migration fills all data directories")
 	}
-	return m.open(ctx, m.to[0], func(s store) error {
-		log, err := readLog(ctx, s)
+	return m.open(ctx, m.to[0], func(s node.Store) error {
+		log, err := backup.ReadLog(ctx, s)
 		if err != nil {
 			return err
 		}
 		for _, c := range m.to {
-			said, failed := "ready for "+c.Registry.Store, adoptDirectory(c, log.registry)
+			said, failed := "ready for "+c.Registry.Store, adoptDirectory(c, log.Registry)
 			if errors.Is(failed, disk.ErrLocked) {
 				said, failed = "in use; stop the node, then run leaderd migrate --adopt --to FILE", nil
 			}
@@ -287,22 +290,22 @@ func adoptDirectory(c *config.Config, moved *registry.Registry) error {
 		if err := setAside(c.DataDir); err != nil {
 			return err
 		}
-		return CreateLog(c)
+		return backup.CreateLog(c)
 	})
 }
 
-func storeSource(ctx context.Context, s store) (*source, error) {
-	log, err := readLog(ctx, s)
+func storeSource(ctx context.Context, s node.Store) (*source, error) {
+	log, err := backup.ReadLog(ctx, s)
 	if err != nil {
 		return nil, err
 	}
-	closed := log.lead.Closed
+	closed := log.Lead.Closed
 	src := &source{note: parseNote(closed)}
-	if src.note.stage == 0 && (closed != "" || log.lead.Identity != log.identity) {
+	if src.note.stage == 0 && (closed != "" || log.Lead.Identity != log.Identity) {
 		return nil, errors.New("the store is closed or was replaced, and may have lost writes; run leaderd fence jump first")
 	}
-	src.read = func(use func(*standingLog) error) error {
-		log, err := readLog(ctx, s)
+	src.read = func(use func(*backup.StoredLog) error) error {
+		log, err := backup.ReadLog(ctx, s)
 		if err != nil {
 			return err
 		}
@@ -313,158 +316,23 @@ func storeSource(ctx context.Context, s store) (*source, error) {
 			return recloseStore(ctx, s, n.String())
 		}
 		closed = n.String()
-		_, err = ask(ctx, s, &corestore.Call{Close: &corestore.Close{Identity: log.identity, Reason: closed}})
+		_, err = backup.Ask(ctx, s, &corestore.Call{Close: &corestore.Close{Identity: log.Identity, Reason: closed}})
 		return err
 	}
 	return src, nil
 }
 
 // recloseStore changes why a log is closed, without opening it in between.
-func recloseStore(ctx context.Context, s store, reason string) error {
-	log, err := readLog(ctx, s)
-	if err != nil || log.lead.Closed == reason {
+func recloseStore(ctx context.Context, s node.Store, reason string) error {
+	log, err := backup.ReadLog(ctx, s)
+	if err != nil || log.Lead.Closed == reason {
 		return err
 	}
-	replace, err := external.Replacement(log.registry, log.lead, log.lead.Identity, log.published)
+	replace, err := external.Replacement(log.Registry, log.Lead, log.Lead.Identity, log.Published)
 	if err != nil {
 		return err
 	}
 	replace.Lead.Closed = reason
-	_, err = ask(ctx, s, &corestore.Call{Replace: replace})
+	_, err = backup.Ask(ctx, s, &corestore.Call{Replace: replace})
 	return err
-}
-
-// A raft source is closed by moving each log aside: a node refuses to start from a used directory without one.
-const (
-	// AsideName is the subdirectory in which a data directory keeps its contents from before a migration.
-	AsideName = "before-migration"
-)
-
-func withRaftSource(configs []*config.Config, use func(*source) error) error {
-	place := nodeconfig.Place(configs[0]) + "\n"
-	noteOf := func(c *config.Config) note { return parseNote(nodeconfig.Migration(c)) }
-	isAside := func(c *config.Config) bool {
-		there, _ := raftlog.Exists(c.DataDir) // reading the log reports the error
-		return noteOf(c).stage > copying || noteOf(c).stage == copying && !there
-	}
-	src := &source{}
-	for _, c := range configs {
-		if n := noteOf(c); n.stage > src.note.stage {
-			src.note = n
-		}
-	}
-	src.read = func(use func(*standingLog) error) error {
-		var logs []*config.Config
-		for _, c := range configs {
-			if logs = append(logs, new(*c)); isAside(c) {
-				logs[len(logs)-1].DataDir = filepath.Join(c.DataDir, AsideName)
-			}
-		}
-		return readNodes(logs, use)
-	}
-	src.set = func(n note) error {
-		for _, c := range configs {
-			if err := withDirectory(c, func() error { return noteDirectory(c.DataDir, isAside(c), n, place) }); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
-	if src.note.stage < migrated {
-		if err := src.read(func(log *standingLog) error { return checkRaftSource(configs, log) }); err != nil {
-			return err
-		}
-	}
-	return use(src)
-}
-
-// checkRaftSource requires a majority of the voters, stopped: they have every committed entry, and the
-// others cannot serve without them.
-func checkRaftSource(configs []*config.Config, log *standingLog) error {
-	voters, given := 0, 0
-	for _, n := range log.registry.Nodes() {
-		if n.Stage != registry.NodeLearner {
-			if voters++; slices.ContainsFunc(configs, func(c *config.Config) bool { return c.Replica() == n.ID && !slices.Contains(log.damaged, c.NodeID) }) {
-				given++
-			}
-		}
-	}
-	switch {
-	case log.registry.ClusterID() == "":
-		return fmt.Errorf("%s holds no registry yet", nodeconfig.Place(configs[0]))
-	case log.jumpsTo > 0:
-		return errors.New("the source has a pending fence jump; start its nodes once before you migrate it")
-	case given <= voters/2:
-		return fmt.Errorf("--from names %d of %d voters; give the files of a majority whose logs are not damaged", given, voters)
-	}
-	for _, c := range configs {
-		if err := withDirectory(c, func() error { return nil }); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// noteDirectory writes the note and moves the log aside. The zero note undoes both.
-func noteDirectory(dir string, isAside bool, n note, place string) error {
-	path := filepath.Join(dir, nodeconfig.MigrationFile)
-	if n.stage == 0 {
-		if isAside {
-			if err := moveLog(filepath.Join(dir, AsideName), dir); err != nil {
-				return err
-			}
-		}
-		return os.RemoveAll(path)
-	}
-	if err := disk.Replace(path, 0o600, []byte(place+n.String())); err != nil || isAside {
-		return err
-	}
-	return setAside(dir)
-}
-
-// withDirectory holds the lock on a node's data directory while use runs.
-func withDirectory(c *config.Config, use func() error) error {
-	if err := os.MkdirAll(c.DataDir, 0o700); err != nil {
-		return err
-	}
-	lock, err := disk.Lock(filepath.Join(c.DataDir, "lock"))
-	if err != nil {
-		return fmt.Errorf("%s: cannot lock %s: %w; stop the node first", c.NodeID, c.DataDir, err)
-	}
-	defer lock.Close()
-	return use()
-}
-
-// raftRegistry returns the registry in a node's raft log, or nil if its data directory has no readable one.
-func raftRegistry(c *config.Config) (g *registry.Registry) {
-	asRaft := *c
-	asRaft.Registry.Store = config.StoreRaft
-	_ = readNodes([]*config.Config{&asRaft}, func(log *standingLog) error { g = log.registry; return nil }) // an error leaves g nil
-	return g
-}
-
-// setAside moves the log of a data directory, if it has one, into AsideName. It deletes nothing.
-func setAside(dir string) error {
-	if there, err := raftlog.Exists(dir); err != nil || !there {
-		return err
-	}
-	aside := filepath.Join(dir, AsideName)
-	if err := os.Rename(aside, fmt.Sprint(aside, "-", time.Now().UnixNano())); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	if err := os.Mkdir(aside, 0o700); err != nil {
-		return err
-	}
-	return moveLog(dir, aside)
-}
-
-// moveLog moves a log, and then the fence jump that belongs to it, from one data directory to another.
-func moveLog(from, to string) error {
-	if err := os.Rename(filepath.Join(from, "log"), filepath.Join(to, "log")); err != nil {
-		return err
-	}
-	if err := os.Rename(filepath.Join(from, "jump"), filepath.Join(to, "jump")); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return errors.Join(disk.SyncFolder(to), disk.SyncFolder(from))
 }

@@ -1,4 +1,4 @@
-package backup
+package auditchain
 
 import (
 	"context"
@@ -8,10 +8,13 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 )
 
-// salvage returns the audit trail that ends with newest. It takes the earlier records from whichever source has them
+// maxSeq is above the number of every genuine record. A forged number beyond it must not end the search.
+const maxSeq = 1 << 53
+
+// Salvage returns the audit trail that ends with newest. It takes the earlier records from whichever source has them
 // intact, and leaves a gap where none does. If a record does not follow its predecessor, either may be forged, so both
 // are left out. The trail can be read once.
-func salvage(newest []*core.Record, sources ...trailReader) *trail {
+func Salvage(newest []*core.Record, sources ...Reader) *Trail {
 	var held *core.Record // the latest record, which waits for the check of its successor
 	suspect, done := false, len(newest) == 0
 	page := func(ctx context.Context, _ uint64) (good []*core.Record, _ error) {
@@ -33,11 +36,11 @@ func salvage(newest []*core.Record, sources ...trailReader) *trail {
 		}
 		return good, nil
 	}
-	return &trail{page: page, newest: newest}
+	return &Trail{Page: page, Newest: newest}
 }
 
 // earliestRun returns the run of intact records that starts soonest after a sequence number.
-func earliestRun(ctx context.Context, after uint64, sources []trailReader) (earliest []*core.Record, _ error) {
+func earliestRun(ctx context.Context, after uint64, sources []Reader) (earliest []*core.Record, _ error) {
 	for _, source := range sources {
 		run, err := intactRun(ctx, after, source)
 		switch {
@@ -53,7 +56,7 @@ func earliestRun(ctx context.Context, after uint64, sources []trailReader) (earl
 }
 
 // intactRun returns the next consecutive records of a source that match their hashes.
-func intactRun(ctx context.Context, after uint64, source trailReader) (run []*core.Record, _ error) {
+func intactRun(ctx context.Context, after uint64, source Reader) (run []*core.Record, _ error) {
 	for len(run) == 0 {
 		page, err := source(ctx, after)
 		if err != nil || len(page) == 0 {
@@ -67,7 +70,7 @@ func intactRun(ctx context.Context, after uint64, source trailReader) (run []*co
 				run = append(run, r)
 			}
 		}
-		after = max(after+1, min(page[len(page)-1].Seq, maxFence))
+		after = max(after+1, min(page[len(page)-1].Seq, maxSeq))
 	}
 	return run, nil
 }

@@ -1,7 +1,6 @@
-package backup
+package auditchain_test
 
 import (
-	"context"
 	"slices"
 	"testing"
 
@@ -9,18 +8,12 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/internal/audit/auditchain"
+	"github.com/omnirelay/leadership/internal/tool/backup/backuptest"
 )
 
-// pagesOf reads records seven at a time.
-func pagesOf(records []*core.Record) trailReader {
-	return func(_ context.Context, after uint64) ([]*core.Record, error) {
-		rest := slices.DeleteFunc(slices.Clone(records), func(r *core.Record) bool { return r.Seq <= after })
-		return rest[:min(len(rest), 7)], nil
-	}
-}
-
 func TestSalvageKeepsEveryIntactRecord(t *testing.T) {
-	all := newHistory(t, 0).records
+	all := backuptest.NewHistory(t, 0).Records
 	stored, newest := all[:95], all[90:]
 	changed := func(seqs ...uint64) []*core.Record {
 		records := slices.Clone(stored)
@@ -31,10 +24,10 @@ func TestSalvageKeepsEveryIntactRecord(t *testing.T) {
 		return records
 	}
 	// A record of another history has a valid hash, and follows its predecessor.
-	other, fork := newHistory(t, 0), newHistory(t, 0)
-	cordon := func(h *history, members ...string) {
+	other, fork := backuptest.NewHistory(t, 0), backuptest.NewHistory(t, 0)
+	cordon := func(h *backuptest.History, members ...string) {
 		for _, m := range members {
-			h.apply(t, &logpb.Command{Kind: &logpb.Command_Cordon{Cordon: &logpb.Cordon{MemberId: m, Cordoned: true}}})
+			h.Apply(t, &logpb.Command{Kind: &logpb.Command_Cordon{Cordon: &logpb.Cordon{MemberId: m, Cordoned: true}}})
 		}
 	}
 	cordon(other, "forged")
@@ -52,22 +45,22 @@ func TestSalvageKeepsEveryIntactRecord(t *testing.T) {
 		"gaps":                     {[][]*core.Record{slices.Concat(stored[:3], stored[5:89])}, newest, 1, []uint64{4, 5, 90}},
 		"damaged":                  {[][]*core.Record{changed(8, 9, 10, 11, 12, 13, 14, 30, 93)}, newest, 1, []uint64{8, 9, 10, 11, 12, 13, 14, 30}},
 		"damaged in only one copy": {[][]*core.Record{changed(3, 30), changed(4, 50)}, newest, 1, nil},
-		"forged":                   {[][]*core.Record{slices.Concat(other.records, fork.records[101:])}, fork.records[102:], 1, []uint64{101, 102}},
+		"forged":                   {[][]*core.Record{slices.Concat(other.Records, fork.Records[101:])}, fork.Records[102:], 1, []uint64{101, 102}},
 	} {
-		var sources []trailReader
+		var sources []auditchain.Reader
 		for _, records := range c.sources {
-			sources = append(sources, pagesOf(records))
+			sources = append(sources, backuptest.PagesOf(records))
 		}
 		var missing []uint64
 		next := c.first
-		s, err := salvage(c.newest, sources...).each(t.Context(), func(run []*core.Record) error {
+		s, err := auditchain.Salvage(c.newest, sources...).Each(t.Context(), func(run []*core.Record) error {
 			for ; next < run[0].Seq; next++ {
 				missing = append(missing, next)
 			}
 			next += uint64(len(run))
 			return nil
 		})
-		if err != nil || s.first != c.first || !slices.Equal(missing, c.wantMissing) || s.missing != uint64(len(missing)) {
+		if err != nil || s.First != c.first || !slices.Equal(missing, c.wantMissing) || s.Missing != uint64(len(missing)) {
 			t.Errorf("%s: got %v, missing %v, error %v", name, s, missing, err)
 		}
 	}
