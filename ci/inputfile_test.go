@@ -25,6 +25,7 @@ var rawReaders = map[string]string{
 	"adapters/supervisor/":              "/proc and cgroups",
 	"bench/":                            "/proc and the output of child processes",
 	"ci/":                               "generated files",
+	"internal/legacy/format2/":          "a node's data",
 	"internal/tool/backup/":             "backups, which are binary and have their own limits",
 	"internal/base/inputfile/":          "it is the reader",
 	"internal/node/nodeconfig/place.go": "the note that leaderd migrate wrote",

@@ -7,6 +7,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/internal/audit/auditdb"
+	"github.com/omnirelay/leadership/internal/legacy/format2"
 )
 
 // auditPage is how many records Audit reads from a file at a time.
@@ -15,16 +16,16 @@ const auditPage = 4096
 // Audit reads the audit trail of a log, which another process may be writing.
 type Audit struct {
 	db     *auditdb.Reader
-	file   *auditFile // nil: the directory has no audit file of format 2
-	newest uint64     // the sequence number of the newest record when the log was read
+	file   *format2.AuditFile // nil: the directory has no audit file of format 2
+	newest uint64             // the sequence number of the newest record when the log was read
 }
 
 func openAudit(folder string, s state) (*Audit, error) {
 	a := &Audit{newest: s.AuditSeq}
 	if s.needsAuditFile() {
-		file, err := indexAuditFile(folder, s)
+		file, err := format2.IndexAuditFile(folder, min(s.AuditFrom, s.AuditCopied), s.AuditEnd)
 		if err == nil {
-			a.file, a.newest = file, max(a.newest, file.newest)
+			a.file, a.newest = file, max(a.newest, file.Newest)
 		} else if !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
@@ -64,7 +65,7 @@ func (a *Audit) page(after uint64, limit int) ([]*core.Record, error) {
 	if err != nil || a.file == nil || len(records) > 0 && records[0].Seq == after+1 {
 		return records, err
 	}
-	older, err := a.file.records(after, limit)
+	older, err := a.file.Records(after, limit)
 	if len(older) > 0 && (len(records) == 0 || older[0].Seq < records[0].Seq) {
 		return older, err
 	}

@@ -1,25 +1,21 @@
 package raftlog
 
 import (
-	"cmp"
 	"errors"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 
-	"go.etcd.io/etcd/client/pkg/v3/fileutil"
-
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/internal/audit/auditchain"
+	"github.com/omnirelay/leadership/internal/legacy/format2"
 )
 
-const (
-	// frameRecords is the most audit records of one frame.
-	frameRecords = 256
-	// copyRecords is how many records are copied into audit.db between two writes of the state.
-	copyRecords = 8192
-)
+// copyRecords is how many records are copied into audit.db between two writes of the state.
+const copyRecords = 8192
+
+// needsAuditFile reports whether release 5e687b5 may still open the directory, or audit.db lacks a part of the file.
+func (s state) needsAuditFile() bool { return s.isFormat2() || s.AuditCopied < s.AuditEnd }
 
 // copyAuditFile copies the part of format 2's audit file that audit.db lacks, and skips damaged frames. It records
 // its progress in the state. If the copy fails, the node runs anyway, keeps the file, and tries again at its next start.
@@ -28,9 +24,9 @@ func (l *Log) copyAuditFile() error {
 	if s.AuditCopied >= s.AuditEnd {
 		return nil
 	}
-	path := filepath.Join(l.folder, auditName)
+	path := filepath.Join(l.folder, format2.AuditName)
 	l.logger.Info("copying the audit trail into audit.db", "path", path, "bytes", s.AuditEnd-s.AuditCopied)
-	file, err := openAuditFile(l.folder, s.AuditEnd)
+	file, err := format2.OpenAuditFile(l.folder, s.AuditEnd)
 	if err == nil {
 		defer file.Close()
 	}
@@ -52,23 +48,23 @@ func (l *Log) copyAuditFile() error {
 	return l.writeState()
 }
 
-func (l *Log) copyAuditPart(file *auditFile) error {
+func (l *Log) copyAuditPart(file *format2.AuditFile) error {
 	s := l.state
 	var records []*core.Record
 	at := s.AuditCopied
 	for at < s.AuditEnd && len(records) < copyRecords {
-		frame, err := file.readFrom(at)
+		frame, err := file.FrameFrom(at)
 		if err != nil {
 			return err
 		}
-		if frame.at > at {
-			l.logger.Warn("skipping a damaged part of the audit trail", "path", file.Name(), "offset", at, "bytes", frame.at-at)
-			s.AuditFrom = max(s.AuditFrom, frame.at) // or release 5e687b5 would refuse to start
+		if frame.At > at {
+			l.logger.Warn("skipping a damaged part of the audit trail", "path", file.Name(), "offset", at, "bytes", frame.At-at)
+			s.AuditFrom = max(s.AuditFrom, frame.At) // or release 5e687b5 would refuse to start
 		}
-		records, at = append(records, frame.records...), frame.next
+		records, at = append(records, frame.Records...), frame.Next
 	}
 	for len(records) > 0 {
-		run := firstRun(records)
+		run := auditchain.FirstRun(records)
 		if err := l.trail.Append(run); err != nil {
 			return err
 		}
@@ -87,7 +83,7 @@ func (l *Log) appendAuditFile(records []*core.Record, copied bool) {
 	if len(records) == 0 {
 		return
 	}
-	end, err := writeAuditFrames(filepath.Join(l.folder, auditName), s.AuditEnd, records)
+	end, err := format2.WriteAuditFrames(filepath.Join(l.folder, format2.AuditName), s.AuditEnd, records)
 	if err != nil || records[0].Seq != s.AuditSeq+1 {
 		s.AuditFrom = s.AuditEnd
 	}
@@ -99,23 +95,4 @@ func (l *Log) appendAuditFile(records []*core.Record, copied bool) {
 		s.AuditCopied = end
 	}
 	s.AuditEnd = end
-}
-
-// writeAuditFrames durably writes records at an offset, and returns the offset after them.
-func writeAuditFrames(path string, at int64, records []*core.Record) (int64, error) {
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, fileMode)
-	if err != nil {
-		return 0, err
-	}
-	for some := range slices.Chunk(records, frameRecords) {
-		frame, err := auditFrame.encode(uint64(at), &logpb.State{History: some})
-		if err == nil {
-			_, err = file.WriteAt(frame, at)
-		}
-		if err != nil {
-			return 0, errors.Join(err, file.Close())
-		}
-		at += int64(len(frame))
-	}
-	return at, cmp.Or(fileutil.Fdatasync(file), file.Close())
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/disk"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/internal/logframe"
 )
 
 // jumpName is the file in which a node that stands still is asked for a jump. It lies
@@ -17,7 +18,7 @@ const jumpName = "jump"
 // AskJump has the replica of a data directory begin with a jump: a JumpFence. It takes the
 // place of what was asked for before. Nobody may use the directory.
 func AskJump(dir string, c *logpb.Command) error {
-	frame, err := jumpFrame.encode(0, c)
+	frame, err := logframe.Jump.Encode(0, c)
 	if err != nil {
 		return err
 	}
@@ -40,7 +41,7 @@ func AskedJump(dir string) (*logpb.Command, error) {
 		return nil, unusable(path, err)
 	}
 	c := &logpb.Command{}
-	err = jumpFrame.decode(value, 0, c)
+	err = logframe.Jump.Decode(value, 0, c)
 	if err == nil && c.GetJumpFence() == nil {
 		err = errors.New("the file does not hold a jump request")
 	}

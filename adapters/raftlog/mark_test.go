@@ -15,6 +15,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/logframe"
 )
 
 func markOptions(dir string) Options {
@@ -175,9 +176,9 @@ func TestDamageToAMark(t *testing.T) {
 	must(t, l.Persist(log.Batch{Mark: markAt(19)}), l.Persist(log.Batch{Mark: markAt(20)}))
 	sound := files(t, dir)[stateName] // before Close writes the state again
 	mustClose(t, l)
-	_, length, err := stateFrame.header(sound)
+	_, length, err := logframe.State.Header(sound)
 	must(t, err)
-	size := frameHeader + int(length)
+	size := logframe.HeaderBytes + int(length)
 	all := damagesOf(sound, 1)
 	for at := range size {
 		for _, at := range []int{at, block + at} {

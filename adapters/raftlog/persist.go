@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/omnirelay/leadership/core/log"
+	"github.com/omnirelay/leadership/internal/legacy/format2"
 )
 
 // Persist writes hard states and entries into the write-ahead log, or a mark into the state, with one sync.
@@ -171,7 +172,7 @@ func (l *Log) tidy(below uint64) error {
 		name := f.Name()
 		if name >= segmentPrefix && name < segmentName(l.state.FirstSegment) ||
 			name >= snapshotPrefix && name < snapshotName(below) && name != snapshotName(l.state.Snapshot) ||
-			name == auditName && !l.state.needsAuditFile() {
+			name == format2.AuditName && !l.state.needsAuditFile() {
 			err = errors.Join(err, os.Remove(filepath.Join(l.folder, name)))
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/internal/audit/auditdb"
+	"github.com/omnirelay/leadership/internal/legacy/format2"
 )
 
 // A trail is read from any place, from audit.db and from the audit file of format 2.
@@ -24,7 +25,7 @@ func TestRecordsAreReadFromAnyPlace(t *testing.T) {
 	must(t, l.Persist(log.Batch{Records: want[stored:], AuditedTo: 30}))
 	mustClose(t, l)
 	both := files(t, dir)
-	for _, missing := range []string{auditName, auditdb.FileName} {
+	for _, missing := range []string{format2.AuditName, auditdb.FileName} {
 		restore(t, dir, both)
 		remove(t, dir, folderName, missing)
 		boot, audit, err := Read(options(dir))
@@ -33,10 +34,10 @@ func TestRecordsAreReadFromAnyPlace(t *testing.T) {
 		}
 		second := uint64(auditPage)
 		if audit.file != nil {
-			second = audit.file.index[1].seq
+			second = audit.file.Index[1].Seq
 		}
 		for _, after := range []uint64{0, second - 2, second - 1, second, all - 5, all, 1 << 63, math.MaxUint64} {
-			for _, limit := range []int{-1, 0, 1, frameRecords + 1, math.MaxInt} {
+			for _, limit := range []int{-1, 0, 1, format2.FrameRecords + 1, math.MaxInt} {
 				want := want[min(after, all):]
 				got, err := audit.Records(after, limit)
 				if d := recordsDifference(got, want[:min(len(want), max(limit, 0))]); err != nil || d != "" {

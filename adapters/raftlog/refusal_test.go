@@ -20,6 +20,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
+	"github.com/omnirelay/leadership/internal/logframe"
 )
 
 // A log in which nothing stands is taken over by a node with another name, once.
@@ -61,7 +62,7 @@ func TestRefusals(t *testing.T) {
 		{"another node", nil, func(o *Options) { o.NodeID = 3 }},
 		{"a raft log for another store", nil, func(o *Options) { o.Store = "postgres" }},
 		{"newer schema", func(dir string) {
-			overwrite(t, dir, stateName, stateFrame.seal(append(make([]byte, frameHeader), "laid out in a way not known here"...), schema+1))
+			overwrite(t, dir, stateName, logframe.State.Seal(append(make([]byte, logframe.HeaderBytes), "laid out in a way not known here"...), schema+1))
 		}, nil},
 		{"a folder of another program", func(dir string) { remove(t, dir, lockName); removeState(t, dir) }, nil},
 		{"a text file in its place", func(dir string) {

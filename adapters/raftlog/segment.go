@@ -11,6 +11,8 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/encoding/protodelim"
+
+	"github.com/omnirelay/leadership/internal/logframe"
 )
 
 const (
@@ -25,7 +27,7 @@ func segmentName(first uint64) string { return fmt.Sprintf("%s%016x", segmentPre
 // encodeHeader returns the header of a segment in which the frames from first up to, but not including, next
 // are durable.
 func encodeHeader(first, next uint64) []byte {
-	return headerFrame.seal(binary.BigEndian.AppendUint64(make([]byte, frameHeader, frameHeader+8), next), first)
+	return logframe.SegmentHeader.Seal(binary.BigEndian.AppendUint64(make([]byte, logframe.HeaderBytes, logframe.HeaderBytes+8), next), first)
 }
 
 // headerBlock pads a header to a block of its own, so that one lost block cannot take both frames and their count.
@@ -36,9 +38,9 @@ func headerBlock(first, next uint64) []byte {
 }
 
 func decodeHeader(data []byte, first uint64) (next uint64, err error) {
-	payload, err := headerFrame.payload(data, first)
+	payload, err := logframe.SegmentHeader.Payload(data, first)
 	if err == nil && (len(payload) != 8 || len(data) < block) {
-		err = errShort
+		err = logframe.ErrShort
 	}
 	if err != nil {
 		return 0, within("header", err)
@@ -97,14 +99,14 @@ func (w *wal) readSegment(data []byte, entries []*raftpb.Entry) ([]*raftpb.Entry
 	}
 	w.newest = nil
 	for {
-		content, err := walFrame.payload(data[at:], w.frame)
+		content, err := logframe.WAL.Payload(data[at:], w.frame)
 		if err != nil {
 			break
 		}
 		if entries, err = w.take(content, entries); err != nil {
 			return nil, fmt.Errorf("frame %x: %w", w.frame, err)
 		}
-		w.newest = data[at:][:frameHeader+len(content)]
+		w.newest = data[at:][:logframe.HeaderBytes+len(content)]
 		at += len(w.newest)
 		w.frame++
 	}
@@ -124,12 +126,12 @@ func (w *wal) checkTail(data []byte) error {
 	}
 	start := int(w.size)
 	for at := start; at < start+w.torn; at++ {
-		if n, _, err := walFrame.header(data[at:]); err == nil && n > w.frame && n < w.frame+maxLost {
+		if n, _, err := logframe.WAL.Header(data[at:]); err == nil && n > w.frame && n < w.frame+maxLost {
 			return fmt.Errorf("frame %x is damaged, and frame %x follows", w.frame, n)
 		}
 	}
-	end := w.size + frameHeader
-	if n, length, err := walFrame.header(data[start:]); err == nil && n == w.frame {
+	end := w.size + logframe.HeaderBytes
+	if n, length, err := logframe.WAL.Header(data[start:]); err == nil && n == w.frame {
 		end += length
 	}
 	if end > int64(len(data)) {

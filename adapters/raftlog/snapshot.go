@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/omnirelay/leadership/adapters/disk"
+	"github.com/omnirelay/leadership/internal/logframe"
 )
 
 const (
@@ -39,7 +40,7 @@ func (l *Log) Prepare(snap *raftpb.Snapshot) error {
 
 func (l *Log) writeSnapshot(snap *raftpb.Snapshot) error {
 	index := snap.GetMetadata().GetIndex()
-	frame, err := snapshotFrame.encode(index, snap)
+	frame, err := logframe.Snapshot.Encode(index, snap)
 	if err != nil {
 		return err
 	}
@@ -82,5 +83,5 @@ func readSnapshot(folder string, index uint64) (*raftpb.Snapshot, error) {
 		return nil, err
 	}
 	snap := &raftpb.Snapshot{}
-	return snap, within(snapshotName(index), snapshotFrame.decode(data, index, snap))
+	return snap, within(snapshotName(index), logframe.Snapshot.Decode(data, index, snap))
 }

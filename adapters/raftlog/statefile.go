@@ -13,6 +13,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/disk"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/internal/logframe"
 )
 
 const (
@@ -66,7 +67,7 @@ func readState(folder string) (state, stateCopies, error) {
 
 func decodeState(folder, name string, data []byte) (state, error) {
 	s := state{&logpb.DiskState{}, schema}
-	switch found, _, err := stateFrame.header(data); {
+	switch found, _, err := logframe.State.Header(data); {
 	case err != nil:
 	case found > schema:
 		return s, permanent{refuse(folder, "run the newer version of leaderd; this data cannot be downgraded",
@@ -74,12 +75,12 @@ func decodeState(folder, name string, data []byte) (state, error) {
 	case found == schemaFormat2:
 		s.schema = found
 	}
-	return s, within(name, stateFrame.decode(data, s.schema, s.DiskState))
+	return s, within(name, logframe.State.Decode(data, s.schema, s.DiskState))
 }
 
 // encode returns one copy.
 func (s state) encode() ([]byte, error) {
-	frame, err := stateFrame.encode(s.schema, s.DiskState)
+	frame, err := logframe.State.Encode(s.schema, s.DiskState)
 	if len(frame) > sector {
 		return nil, fmt.Errorf("the cluster and server names are %d bytes too long", len(frame)-sector)
 	}

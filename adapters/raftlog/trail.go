@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/audit/auditchain"
 	"github.com/omnirelay/leadership/internal/audit/auditdb"
 )
 
@@ -31,7 +32,7 @@ func (l *Log) addRecords(records []*core.Record, auditedTo uint64) error {
 		return fmt.Errorf("audit record %d lacks the log index up to which the audit trail is complete", records[0].Seq)
 	}
 	for len(records) > 0 {
-		run := firstRun(records)
+		run := auditchain.FirstRun(records)
 		records = records[len(run):]
 		stored := l.appendTrail(run)
 		if s.isFormat2() {
@@ -53,16 +54,6 @@ func (l *Log) appendTrail(records []*core.Record) bool {
 	err := l.trail.Append(records)
 	l.trailErr = cmp.Or(l.trailErr, within("write audit trail", err))
 	return err == nil
-}
-
-// firstRun returns the records up to the first break in their sequence numbers.
-func firstRun(records []*core.Record) []*core.Record {
-	for i := 1; i < len(records); i++ {
-		if records[i].Seq != records[i-1].Seq+1 {
-			return records[:i]
-		}
-	}
-	return records
 }
 
 // shedder frees disk space by dropping old audit records, and reports whether it freed any. It may be nil.

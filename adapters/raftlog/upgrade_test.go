@@ -11,7 +11,10 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/internal/audit/auditchain"
 	"github.com/omnirelay/leadership/internal/audit/auditdb"
+	"github.com/omnirelay/leadership/internal/legacy/format2"
+	"github.com/omnirelay/leadership/internal/logframe"
 )
 
 // format2Steps is how many steps of the story release 5e687b5 wrote into testdata/format2.
@@ -38,15 +41,15 @@ func mustHoldStory(t *testing.T, dir string, steps uint64) *Log {
 func rollbackTrail(t *testing.T, dir string) (records []*core.Record) {
 	t.Helper()
 	all, s := files(t, dir), &logpb.DiskState{}
-	must(t, stateFrame.decode(all[stateName], schemaFormat2, s))
-	_, err := walFrame.payload(all[segmentName(s.FirstSegment)], s.FirstSegment)
+	must(t, logframe.State.Decode(all[stateName], schemaFormat2, s))
+	_, err := logframe.WAL.Payload(all[segmentName(s.FirstSegment)], s.FirstSegment)
 	must(t, err)
 	for at := s.AuditFrom; at < s.AuditEnd; {
 		frame := &logpb.State{}
-		must(t, auditFrame.decode(all[auditName][at:], uint64(at), frame))
-		records, at = append(records, frame.History...), at+int64(frameHeader+proto.Size(frame))
+		must(t, logframe.Audit.Decode(all[format2.AuditName][at:], uint64(at), frame))
+		records, at = append(records, frame.History...), at+int64(logframe.HeaderBytes+proto.Size(frame))
 	}
-	if len(firstRun(records)) != len(records) {
+	if len(auditchain.FirstRun(records)) != len(records) {
 		t.Fatalf("the audit file has a gap: %v", records)
 	}
 	return records
@@ -66,7 +69,7 @@ func TestFormat2StaysUntilTheProtocolIsActive(t *testing.T) {
 
 		l = mustHoldStory(t, dir, steps)
 		must(t, l.Persist(log.Batch{Version: format3Protocol}))
-		if number, _, err := stateFrame.header(files(t, dir)[stateName]); err != nil || number <= schemaFormat2 {
+		if number, _, err := logframe.State.Header(files(t, dir)[stateName]); err != nil || number <= schemaFormat2 {
 			t.Fatalf("release 5e687b5 would accept schema %d, %v", number, err)
 		}
 		persistSteps(t, l, steps+1, steps+1)
@@ -75,7 +78,7 @@ func TestFormat2StaysUntilTheProtocolIsActive(t *testing.T) {
 		}
 		mustClose(t, l)
 		mustClose(t, mustHoldStory(t, dir, steps+1))
-		if all := files(t, dir); all[auditName] != nil || all[stateCopyName] == nil {
+		if all := files(t, dir); all[format2.AuditName] != nil || all[stateCopyName] == nil {
 			t.Error("the audit file remains, or the state has one copy")
 		}
 	}
@@ -120,15 +123,15 @@ func TestAMarkIsUpgraded(t *testing.T) {
 func TestADamagedAuditFileIsMigrated(t *testing.T) {
 	sound, want := format2Files(t), storyTwin(format2Steps).records // one record in each frame
 	dir := memoryDir(t)
-	for _, d := range append(damagesOf(sound[auditName], 1), damage{"deleted", 0, nil}) {
+	for _, d := range append(damagesOf(sound[format2.AuditName], 1), damage{"deleted", 0, nil}) {
 		restore(t, dir, sound)
-		if overwrite(t, dir, auditName, d.data); d.data == nil {
-			remove(t, dir, folderName, auditName)
+		if overwrite(t, dir, format2.AuditName, d.data); d.data == nil {
+			remove(t, dir, folderName, format2.AuditName)
 		}
 		intact := slices.DeleteFunc(slices.Clone(want), func(r *core.Record) bool {
 			encoded, _ := proto.Marshal(&logpb.State{History: []*core.Record{r}})
-			at := bytes.Index(sound[auditName], encoded) - frameHeader
-			return !bytes.Contains(d.data, sound[auditName][at:][:frameHeader+len(encoded)])
+			at := bytes.Index(sound[format2.AuditName], encoded) - logframe.HeaderBytes
+			return !bytes.Contains(d.data, sound[format2.AuditName][at:][:logframe.HeaderBytes+len(encoded)])
 		})
 		_, audit, err := Read(options(dir))
 		must(t, err)
@@ -142,7 +145,7 @@ func TestADamagedAuditFileIsMigrated(t *testing.T) {
 		if trail := rollbackTrail(t, dir); !proto.Equal(trail[len(trail)-1], newest) {
 			t.Errorf("%s at %d: a rollback would find %v", d.kind, d.at, trail)
 		}
-		remove(t, dir, folderName, auditName)
+		remove(t, dir, folderName, format2.AuditName)
 		l = mustOpen(t, dir)
 		migrated, err := l.records()
 		must(t, err, l.Close())

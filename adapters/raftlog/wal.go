@@ -15,6 +15,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/disk"
 	"github.com/omnirelay/leadership/core/log"
+	"github.com/omnirelay/leadership/internal/logframe"
 )
 
 // wal is the write-ahead log: raft's hard states and entries, one frame and one sync for each
@@ -116,14 +117,14 @@ func (w *wal) writeAt(data []byte, offset int64) error {
 }
 
 func encodeWALFrame(number uint64, hard *raftpb.HardState, entries []*raftpb.Entry) ([]byte, error) {
-	frame := bytes.NewBuffer(make([]byte, frameHeader, 1024))
+	frame := bytes.NewBuffer(make([]byte, logframe.HeaderBytes, 1024))
 	_, err := protodelim.MarshalTo(frame, hard)
 	for _, e := range entries {
 		if err == nil {
 			_, err = protodelim.MarshalTo(frame, e)
 		}
 	}
-	return walFrame.seal(frame.Bytes(), number), err
+	return logframe.WAL.Seal(frame.Bytes(), number), err
 }
 
 func (s *segment) add(entries ...*raftpb.Entry) {

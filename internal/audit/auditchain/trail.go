@@ -64,18 +64,14 @@ func (t *Trail) Each(ctx context.Context, visit func([]*core.Record) error) (s S
 		if len(records) == 0 {
 			break
 		}
-		n := 1
-		for n < len(records) && records[n].Seq == records[n-1].Seq+1 {
-			n++
-		}
-		run := records[:n]
+		run := FirstRun(records)
 		if last != nil && run[0].Seq > last.Seq+1 {
 			s.Missing, s.FirstGap, last = s.Missing+run[0].Seq-last.Seq-1, cmp.Or(s.FirstGap, last.Seq+1), nil
 		}
 		if err := registry.VerifyChain(last, run); err != nil {
 			return s, err
 		}
-		last, records = run[n-1], records[n:]
+		last, records = run[len(run)-1], records[len(run):]
 		s.First, s.Last, s.Hash = cmp.Or(s.First, run[0].Seq), last.Seq, last.Hash
 		if err := visit(run); err != nil {
 			return s, err
@@ -107,4 +103,14 @@ func (t *Trail) next(ctx context.Context, after uint64) ([]*core.Record, error) 
 	}
 	records := t.Newest[sort.Search(len(t.Newest), func(i int) bool { return t.Newest[i].Seq > after }):]
 	return records[:min(len(records), PageSize)], nil
+}
+
+// FirstRun returns the records up to the first break in their sequence numbers.
+func FirstRun(records []*core.Record) []*core.Record {
+	for i := 1; i < len(records); i++ {
+		if records[i].Seq != records[i-1].Seq+1 {
+			return records[:i]
+		}
+	}
+	return records
 }

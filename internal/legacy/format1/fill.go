@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/config"
-	"github.com/omnirelay/leadership/adapters/node"
 	"github.com/omnirelay/leadership/core/registry"
 	corestore "github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/internal/legacy/oldlayout"
@@ -17,7 +16,7 @@ import (
 func fillStore(ctx context.Context, staged *backup.File, c *config.Config, above uint64, lease time.Duration) error {
 	waiting := *c
 	waiting.LeaseDuration = max(c.LeaseDuration, lease)
-	return backup.WithStore(ctx, c, func(s node.Store) error {
+	return backup.WithStore(ctx, c, func(s backup.Store) error {
 		_, err := backup.RestoreStore(ctx, s, &waiting, staged, above)
 		return err
 	})
@@ -31,7 +30,7 @@ type storeStatus struct {
 
 // readStore reads the log in the external store of a configuration.
 func readStore(ctx context.Context, c *config.Config) (status storeStatus, err error) {
-	err = backup.WithStore(ctx, c, func(s node.Store) error {
+	err = backup.WithStore(ctx, c, func(s backup.Store) error {
 		reply, err := backup.Ask(ctx, s, &corestore.Call{Confirm: &corestore.Confirm{}})
 		if status.Server = reply.Identity; err != nil || reply.Lead.GetClosed() == oldlayout.Importing {
 			return err

@@ -13,7 +13,6 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/adapters/disk"
-	"github.com/omnirelay/leadership/adapters/node"
 	"github.com/omnirelay/leadership/adapters/raftlog"
 	"github.com/omnirelay/leadership/core/log/external"
 	"github.com/omnirelay/leadership/core/registry"
@@ -43,7 +42,7 @@ func Adopt(ctx context.Context, console backup.Console, to []*config.Config) err
 type migration struct {
 	console  backup.Console
 	from, to []*config.Config
-	open     func(context.Context, *config.Config, func(node.Store) error) error
+	open     func(context.Context, *config.Config, func(backup.Store) error) error
 }
 
 // note is why a source is closed. The zero value means that no migration closed it.
@@ -83,7 +82,7 @@ func (m *migration) withSource(ctx context.Context, use func(*source) error) err
 	if !m.from[0].Registry.External() {
 		return withRaftSource(m.from, use)
 	}
-	return m.open(ctx, m.from[0], func(s node.Store) error {
+	return m.open(ctx, m.from[0], func(s backup.Store) error {
 		src, err := storeSource(ctx, s)
 		if err != nil {
 			return fmt.Errorf("%s: %w", nodeconfig.Place(m.from[0]), err)
@@ -161,7 +160,7 @@ func (m *migration) move(ctx context.Context, src *source) error {
 func (m *migration) checkTarget(ctx context.Context) error {
 	occupied := fmt.Errorf("%s already holds a registry, so nothing was changed; choose an empty target", nodeconfig.Place(m.to[0]))
 	if m.to[0].Registry.External() {
-		return m.open(ctx, m.to[0], func(s node.Store) error {
+		return m.open(ctx, m.to[0], func(s backup.Store) error {
 			reply, err := backup.Ask(ctx, s, &corestore.Call{Confirm: &corestore.Confirm{}})
 			if err == nil && reply.Lead != nil && reply.Lead.Closed != backup.Restoring && parseNote(reply.Lead.Closed).stage != migrated {
 				return occupied
@@ -192,7 +191,7 @@ func (m *migration) fill(ctx context.Context, path string) error {
 	}
 	defer b.Close()
 	if m.to[0].Registry.External() {
-		return m.open(ctx, m.to[0], func(s node.Store) error { return fillStore(ctx, s, m.to[0], b) })
+		return m.open(ctx, m.to[0], func(s backup.Store) error { return fillStore(ctx, s, m.to[0], b) })
 	}
 	var empty []*config.Config
 	for _, c := range m.to {
@@ -215,7 +214,7 @@ func (m *migration) fill(ctx context.Context, path string) error {
 	return backup.RestoreNodes(ctx, m.console.Out, empty, b, b.Registry.HighestGiven())
 }
 
-func fillStore(ctx context.Context, s node.Store, c *config.Config, b *backup.File) error {
+func fillStore(ctx context.Context, s backup.Store, c *config.Config, b *backup.File) error {
 	reply, err := backup.Ask(ctx, s, &corestore.Call{Confirm: &corestore.Confirm{}})
 	if err != nil {
 		return err
@@ -261,7 +260,7 @@ func (m *migration) adopt(ctx context.Context) error {
 	if !m.to[0].Registry.External() {
 		return errors.New("--adopt is not needed for raft: the migration fills all data directories")
 	}
-	return m.open(ctx, m.to[0], func(s node.Store) error {
+	return m.open(ctx, m.to[0], func(s backup.Store) error {
 		log, err := backup.ReadLog(ctx, s)
 		if err != nil {
 			return err
@@ -294,7 +293,7 @@ func adoptDirectory(c *config.Config, moved *registry.Registry) error {
 	})
 }
 
-func storeSource(ctx context.Context, s node.Store) (*source, error) {
+func storeSource(ctx context.Context, s backup.Store) (*source, error) {
 	log, err := backup.ReadLog(ctx, s)
 	if err != nil {
 		return nil, err
@@ -323,7 +322,7 @@ func storeSource(ctx context.Context, s node.Store) (*source, error) {
 }
 
 // recloseStore changes why a log is closed, without opening it in between.
-func recloseStore(ctx context.Context, s node.Store, reason string) error {
+func recloseStore(ctx context.Context, s backup.Store, reason string) error {
 	log, err := backup.ReadLog(ctx, s)
 	if err != nil || log.Lead.Closed == reason {
 		return err

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/omnirelay/leadership/adapters/config"
-	"github.com/omnirelay/leadership/adapters/node"
 	"github.com/omnirelay/leadership/adapters/raftlog"
 	corestore "github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/internal/legacy/oldlayout"
@@ -62,7 +61,7 @@ func (s budgetStore) Do(ctx context.Context, c *corestore.Call) *corestore.Reply
 
 func (e *estate) migration(from, to string) *migration {
 	return &migration{console: backup.Console{Out: io.Discard, Yes: true}, from: e.configs(from), to: e.configs(to),
-		open: func(_ context.Context, c *config.Config, use func(node.Store) error) error {
+		open: func(_ context.Context, c *config.Config, use func(backup.Store) error) error {
 			return use(budgetStore{e.stores[c.Registry.Redis.Address], &e.budget})
 		}}
 }
@@ -195,7 +194,7 @@ func TestMigrateRefuses(t *testing.T) {
 	}
 }
 
-func mustSource(t *testing.T, s node.Store) *source {
+func mustSource(t *testing.T, s backup.Store) *source {
 	t.Helper()
 	src, err := storeSource(t.Context(), s)
 	if err != nil {

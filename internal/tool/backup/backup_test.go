@@ -61,7 +61,7 @@ func backUpNodes(ctx context.Context, configs []*config.Config, path string) err
 	return readRegistry(ctx, configs, func(read *StoredLog) error { return Write(ctx, io.Discard, read, "nodes", path) })
 }
 
-func restoreInto(ctx context.Context, s store, c *config.Config, path string, above uint64) (uint64, error) {
+func restoreInto(ctx context.Context, s Store, c *config.Config, path string, above uint64) (uint64, error) {
 	b, err := Open(path)
 	if err != nil {
 		return 0, err

@@ -66,14 +66,14 @@ func (j *jump) start(ctx context.Context) error {
 	if !j.config.Registry.External() {
 		return j.runRaft()
 	}
-	return WithStore(ctx, j.config, func(s store) error { return j.run(ctx, s) })
+	return WithStore(ctx, j.config, func(s Store) error { return j.run(ctx, s) })
 }
 
 // jumping closes a log until the audit records of its jump are published.
 const jumping = "a fence jump is in progress: if leaderd fence jump was interrupted, run it again"
 
 // run makes the jump in an external store.
-func (j *jump) run(ctx context.Context, s store) error {
+func (j *jump) run(ctx context.Context, s Store) error {
 	log, err := ReadLog(ctx, s)
 	switch {
 	case errors.Is(err, errDamaged):

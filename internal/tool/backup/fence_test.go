@@ -31,7 +31,7 @@ func closeLog(s *backuptest.Store, reason string) {
 }
 
 // runJump jumps, and returns what was printed.
-func runJump(s store, force bool) (string, error) {
+func runJump(s Store, force bool) (string, error) {
 	var out bytes.Buffer
 	c := backuptest.StoreConfig("a:1")
 	c.LeaseDuration = 3 * time.Second

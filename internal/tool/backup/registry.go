@@ -24,8 +24,8 @@ import (
 	"github.com/omnirelay/leadership/internal/node/nodeconfig"
 )
 
-// store is an open external store.
-type store = node.Store
+// Store is an open external store.
+type Store = node.Store
 
 const (
 	callWithin  = 15 * time.Second
@@ -55,7 +55,7 @@ func LoadConfigs(paths, environ []string) (configs []*config.Config, _ error) {
 }
 
 // WithStore has the configured store open while use runs.
-func WithStore(ctx context.Context, c *config.Config, use func(store) error) error {
+func WithStore(ctx context.Context, c *config.Config, use func(Store) error) error {
 	s, err := allstores.Open(ctx, c, slog.Default())
 	if err != nil {
 		return fmt.Errorf("%s: %w", nodeconfig.Place(c), err)
@@ -64,7 +64,7 @@ func WithStore(ctx context.Context, c *config.Config, use func(store) error) err
 }
 
 // Ask makes one call; every status but store.OK is an error.
-func Ask(ctx context.Context, s store, c *corestore.Call) (*corestore.Reply, error) {
+func Ask(ctx context.Context, s Store, c *corestore.Call) (*corestore.Reply, error) {
 	if c.Timeout = callWithin; c.Replace != nil || c.Fetch != nil {
 		c.Timeout = bulkWithin
 	}
@@ -117,7 +117,7 @@ func readRegistry(ctx context.Context, configs []*config.Config, use func(*Store
 	if !configs[0].Registry.External() {
 		return ReadNodes(configs, begun)
 	}
-	return WithStore(ctx, configs[0], func(s store) error {
+	return WithStore(ctx, configs[0], func(s Store) error {
 		log, err := ReadLog(ctx, s)
 		if err != nil {
 			return err
@@ -127,7 +127,7 @@ func readRegistry(ctx context.Context, configs []*config.Config, use func(*Store
 }
 
 // ReadLog reads the whole log.
-func ReadLog(ctx context.Context, s store) (*StoredLog, error) {
+func ReadLog(ctx context.Context, s Store) (*StoredLog, error) {
 	reader := external.NewReader()
 	for range fetchesOnce {
 		reply, err := Ask(ctx, s, &corestore.Call{Fetch: reader.Next()})
@@ -151,7 +151,7 @@ func ReadLog(ctx context.Context, s store) (*StoredLog, error) {
 }
 
 // trailOf reads the audit trail that a store keeps.
-func trailOf(s store) auditchain.Reader {
+func trailOf(s Store) auditchain.Reader {
 	return func(ctx context.Context, after uint64) ([]*core.Record, error) {
 		reply, err := Ask(ctx, s, &corestore.Call{Trail: &corestore.Trail{After: after, Limit: auditchain.PageSize, SkipDamaged: true}})
 		return reply.Records, err
@@ -200,7 +200,7 @@ func ReadNodes(configs []*config.Config, use func(*StoredLog) error) error {
 // replaceLog puts the registry of a log in the place of what the store holds, relocated as move says. The audit
 // records behind log.published are those of more, which may be nil, and then the registry's own. Until all are
 // there the log is closed, with meanwhile as the reason.
-func replaceLog(ctx context.Context, s store, log *StoredLog, move registry.Relocation, more auditchain.Reader, meanwhile string) (*corestore.Lead, error) {
+func replaceLog(ctx context.Context, s Store, log *StoredLog, move registry.Relocation, more auditchain.Reader, meanwhile string) (*corestore.Lead, error) {
 	move.Actor, move.CorrelationID, move.WallNs = operator(), randomID(), time.Now().UnixNano()
 	t := &auditchain.Trail{After: log.Published, Page: more, Newest: relocate(log.Registry, move)}
 	replace, err := external.Replacement(log.Registry, log.Lead, log.Identity, log.Published)

@@ -57,7 +57,7 @@ func restore(ctx context.Context, out io.Writer, configs []*config.Config, b *Fi
 	if !c.Registry.External() {
 		return RestoreNodes(ctx, out, configs, b, max(above, b.Registry.HighestGiven()))
 	}
-	return WithStore(ctx, c, func(s store) error {
+	return WithStore(ctx, c, func(s Store) error {
 		next, err := RestoreStore(ctx, s, c, b, above)
 		if err == nil {
 			fmt.Fprintf(out, "Done: %s continues with fence %d. Start the nodes; nodes that used another store need an empty dataDir.\n", nodeconfig.Place(c), next)
@@ -73,7 +73,7 @@ const howToRestore = "into an empty store (leaderd restore), or restore a comple
 const Restoring = "it is being restored: if leaderd restore was interrupted, run it again"
 
 // RestoreStore fills an external store, and returns its next fence.
-func RestoreStore(ctx context.Context, s store, c *config.Config, b *File, above uint64) (uint64, error) {
+func RestoreStore(ctx context.Context, s Store, c *config.Config, b *File, above uint64) (uint64, error) {
 	reply, err := Ask(ctx, s, &corestore.Call{Confirm: &corestore.Confirm{}})
 	if err != nil {
 		return 0, err
