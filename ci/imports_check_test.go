@@ -21,7 +21,7 @@ type listed struct {
 }
 
 // listPackages asks go list about packages of the main module. A pattern that
-// matches nothing fails the test: a rule about a package that vanished is no rule.
+// matches nothing fails the test, because its rules would check nothing.
 func listPackages(t *testing.T, args ...string) []listed {
 	t.Helper()
 	cmd := exec.Command("go", append([]string{"list", "-json", "-tags", "setup"}, args...)...)
@@ -53,18 +53,18 @@ func decodePackages(t *testing.T, out []byte) []listed {
 	}
 }
 
-// brokenWalls compares who imports whom with the table.
-func brokenWalls(rooms []room, pkgs []listed) []string {
-	problems := unknownRooms(rooms)
-	inhabited := map[string]bool{}
+// brokenImportRules compares the imports of packages with the table.
+func brokenImportRules(rules []importRule, pkgs []listed) []string {
+	problems := mistakesInTable(rules)
+	used := map[string]bool{}
 	for _, p := range pkgs {
-		r := roomOf(rooms, p.ImportPath)
+		r := ruleOf(rules, p.ImportPath)
 		if r == nil {
-			problems = append(problems, fmt.Sprintf("%s is in no room: add its folder to the table in ci/imports_test.go", p.ImportPath))
+			problems = append(problems, fmt.Sprintf("%s has no import rule: add its directory to the table in ci/imports_test.go", p.ImportPath))
 			continue
 		}
-		inhabited[r.path] = true
-		problems = append(problems, crossings(rooms, r, p.ImportPath, slices.DeleteFunc(slices.Clone(p.Imports), func(imported string) bool {
+		used[r.path] = true
+		problems = append(problems, forbiddenImports(rules, r, p.ImportPath, slices.DeleteFunc(slices.Clone(p.Imports), func(imported string) bool {
 			if imported == module+"/internal/base/inputfile" {
 				return !strings.HasPrefix(r.path, "core") // all input files have one reader
 			}
@@ -74,41 +74,41 @@ func brokenWalls(rooms []room, pkgs []listed) []string {
 			return strings.HasPrefix(imported, module+"/internal/base/testseed") || // every test may be seeded
 				imported == module+"/internal/base/poll" || imported == module+"/internal/base/inputfile"
 		})
-		problems = append(problems, crossings(rooms, r, p.ImportPath+" (its tests)", tests, slices.Concat(r.may, r.tests))...)
+		problems = append(problems, forbiddenImports(rules, r, p.ImportPath+" (its tests)", tests, slices.Concat(r.may, r.tests))...)
 	}
-	for _, r := range rooms {
-		if !inhabited[r.path] {
-			problems = append(problems, fmt.Sprintf("room %s holds no package: a rule about nothing guards nothing", r.path))
+	for _, r := range rules {
+		if !used[r.path] {
+			problems = append(problems, fmt.Sprintf("the import rule for %s covers no package: remove it", r.path))
 		}
 	}
 	return problems
 }
 
-// unknownRooms finds names in the table that stand for no room.
-func unknownRooms(rooms []room) []string {
+// mistakesInTable finds names in the table that are not the path of a rule.
+func mistakesInTable(rules []importRule) []string {
 	var problems []string
-	for _, r := range rooms {
+	for _, r := range rules {
 		if r.why == "" {
-			problems = append(problems, fmt.Sprintf("room %s: its wall has no reason", r.path))
+			problems = append(problems, fmt.Sprintf("the import rule for %s has no reason", r.path))
 		}
 		for _, name := range slices.Concat(r.may, r.tests) {
-			if !slices.ContainsFunc(rooms, func(o room) bool { return matches(name, o.path) }) {
-				problems = append(problems, fmt.Sprintf("room %s may import %s, which is no room", r.path, name))
+			if !slices.ContainsFunc(rules, func(o importRule) bool { return matches(name, o.path) }) {
+				problems = append(problems, fmt.Sprintf("%s may import %s, which has no import rule", r.path, name))
 			}
 		}
 	}
 	return problems
 }
 
-func crossings(rooms []room, from *room, who string, imports, may []string) []string {
+func forbiddenImports(rules []importRule, from *importRule, who string, imports, may []string) []string {
 	var problems []string
 	for _, imported := range imports {
-		to := roomOf(rooms, imported)
+		to := ruleOf(rules, imported)
 		if !ours(imported) || to == nil || to.path == from.path {
-			continue // a package of ours in no room is reported where it is listed
+			continue // a package of ours without a rule is reported where it is listed
 		}
 		if !slices.ContainsFunc(may, func(name string) bool { return matches(name, to.path) }) {
-			problems = append(problems, fmt.Sprintf("%s imports %s: %s may import of ours [%s], because %s",
+			problems = append(problems, fmt.Sprintf("%s imports %s: of this module, %s may import only [%s], because %s",
 				who, imported, from.path, strings.Join(may, " "), from.why))
 		}
 	}
@@ -122,11 +122,11 @@ func matches(pattern, name string) bool {
 
 func ours(importPath string) bool { return strings.HasPrefix(importPath+"/", module+"/") }
 
-// roomOf finds the room with the longest path that holds the package.
-func roomOf(rooms []room, importPath string) *room {
-	var found *room
-	for i := range rooms {
-		r := &rooms[i]
+// ruleOf finds the rule with the longest path that covers the package.
+func ruleOf(rules []importRule, importPath string) *importRule {
+	var found *importRule
+	for i := range rules {
+		r := &rules[i]
 		holds := strings.HasPrefix(importPath+"/", module+"/"+r.path+"/") || r.path == "." && importPath == module
 		if holds && (found == nil || len(r.path) > len(found.path)) {
 			found = r
@@ -157,7 +157,7 @@ func refused(imported string) string {
 	if reason, banned := coreBans[imported]; banned {
 		return reason
 	}
-	if coreImports[imported] != "" || ours(imported) { // ours: the table of rooms decides
+	if coreImports[imported] != "" || ours(imported) { // ours: importRules decides
 		return ""
 	}
 	return "not on the allow-list in ci/imports_test.go: add it with a reason, or do it in an adapter"

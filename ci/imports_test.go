@@ -1,6 +1,5 @@
-// Package ci_test holds the rules of the house as tests: who may import whom, and
-// what keeps core pure. Each rule is checked on the tree and, so that it cannot
-// rot, on small sources that break it.
+// Package ci_test checks the rules of the source tree: which packages may import which, and what keeps core pure. Each
+// rule is checked on the tree, and on small sources that break it.
 package ci_test
 
 import (
@@ -10,44 +9,42 @@ import (
 
 const module = "github.com/omnirelay/leadership"
 
-// room is a folder with a wall: its packages may import those of the rooms named
-// here and no others of ours.
-type room struct {
-	path string   // the folder, . for that of the module alone; a longer path of another room takes precedence
-	may  []string // rooms its code may import; * stands for one path element
-	// tests names rooms that its tests may import besides.
-	tests []string
-	why   string // what the wall keeps out
+// importRule says which directories of this module the packages in a directory may import.
+type importRule struct {
+	path  string   // the directory, or . for the root package alone; a rule with a longer path takes precedence
+	may   []string // the paths of the rules whose packages its code may import; * stands for one path element
+	tests []string // what its tests may import in addition
+	why   string   // the reason for the limit
 }
 
-// rooms is the table of the house. A folder that is not in it fails the test, and
-// so does a room that has no package any more.
-var rooms = []room{
+// importRules must cover every package, and every rule must cover one. imports_layers_test.go has the rules that span
+// the tree; a row here cannot override those.
+var importRules = []importRule{
 	{path: "core", may: []string{"core/logpb"}, tests: []string{"core/lease", "core/registry", "core/replica"},
-		why: "the words that all speak: whoever guards a resource takes no more than these"},
+		why: "a program that guards a resource links only these shared types"},
 	{path: "core/logpb",
 		why: "the schema of the log outlives every program that reads it"},
 	{path: "core/registry", may: []string{"core", "core/logpb"}, tests: []string{"core/coretest"},
-		why: "the state machine knows neither the log that feeds it nor who asks"},
+		why: "the state machine depends neither on the log that feeds it nor on its callers"},
 	{path: "core/lease", may: []string{"core", "core/logpb", "core/registry"}, tests: []string{"core/coretest"},
-		why: "both ends of a lease are argued in one place, whatever log lies under them"},
+		why: "both ends of a lease work the same on every log"},
 	{path: "core/store", may: []string{"core", "core/logpb"},
-		why: "what a store promises is the same to whoever keeps one and whoever calls it"},
+		why: "the store contract is the same for the drivers and their callers"},
 	{path: "core/log", may: []string{"core", "core/logpb", "core/registry", "core/store"},
-		why: "a log is what it promises, not how it keeps that"},
+		why: "the log interface must not depend on an implementation"},
 	{path: "core/log/raft", may: []string{"core", "core/logpb", "core/registry", "core/log"},
-		why: "a log returns what became true, and calls nobody"},
+		why: "a log returns its results and calls nothing above it"},
 	{path: "core/log/external", may: []string{"core", "core/logpb", "core/registry", "core/log", "core/store"},
-		why: "a log returns what became true, and calls nobody"},
+		why: "a log returns its results and calls nothing above it"},
 	{path: "core/replica", may: []string{"core", "core/logpb", "core/registry", "core/lease", "core/store", "core/log", "core/log/raft", "core/log/external"},
 		tests: []string{"core/coretest"},
-		why:   "only here an entry is applied, and nothing in core knows of it"},
+		why:   "it joins the parts of core, and none of them imports it"},
 	{path: "core/coretest", may: []string{"core", "core/logpb", "core/store"},
-		why: "what tests of core share says the same to all of them"},
+		why: "the tests of every part of core import it"},
 	{path: "wire", may: []string{"core", "core/logpb", "core/registry", "core/lease", "core/log", "core/replica"},
-		why: "messages are converted to and from what core says, wherever they travel"},
+		why: "messages are converted to and from the types of core, whatever carries them"},
 	{path: "wire/nodewire", may: []string{"core", "core/logpb", "core/log", "wire"}, tests: []string{"core/registry", "core/lease", "core/replica"},
-		why: "what only nodes say to each other is linked by nothing else"},
+		why: "only nodes link the messages between nodes"},
 	{path: "sim", may: []string{"core", "core/logpb", "core/registry", "core/lease", "core/store", "core/log", "core/log/raft", "core/log/external", "core/replica", "sim/plants", "wire"},
 		tests: []string{"adapters/config"},
 		why:   "a simulated world that reaches into the real one repeats nothing"},
@@ -70,26 +67,26 @@ var rooms = []room{
 	{path: "adapters/stores", may: []string{"core/store"}, tests: []string{"core"},
 		why: "the calls on a store are made in one place, whatever server answers"},
 	{path: "internal/legacy/oldlayout", may: []string{"core/store"},
-		why: "every driver refuses the data of the first release in the same words"},
+		why: "every store driver imports it"},
 	{path: "adapters/stores/etcd", may: []string{"core/store", "adapters/stores", "internal/legacy/oldlayout"}, tests: []string{"core", "adapters/logtest", "adapters/storeserver"},
-		why: "a driver compares and writes, and knows no rule of the log"},
+		why: "a driver only compares and writes, and core applies the rules of the log"},
 	{path: "adapters/stores/postgres", may: []string{"core", "core/store", "adapters/stores", "internal/legacy/oldlayout", "internal/sqlguard"},
 		tests: []string{"adapters/spawn", "adapters/logtest", "adapters/storeserver"},
-		why:   "a driver compares and writes, and knows no rule of the log"},
+		why:   "a driver only compares and writes, and core applies the rules of the log"},
 	{path: "adapters/stores/redis", may: []string{"core", "core/store", "adapters/stores", "internal/legacy/oldlayout"},
 		tests: []string{"core/logpb", "adapters/storeserver", "adapters/logtest"},
-		why:   "a driver compares and writes, and knows no rule of the log"},
+		why:   "a driver only compares and writes, and core applies the rules of the log"},
 	{path: "adapters/stores/s3", may: []string{"core/logpb", "core/store", "adapters/stores"}, tests: []string{"core", "adapters/storeserver", "adapters/logtest"},
-		why: "a driver compares and writes, and knows no rule of the log"},
+		why: "a driver only compares and writes, and core applies the rules of the log"},
 	{path: "adapters/access", may: []string{"core", "core/logpb", "core/registry", "wire", "adapters/signing", "adapters/transport"}, tests: []string{"adapters/watched"},
 		why: "who may call is decided apart from what is called, and the same on every API"},
 	{path: "adapters/transport", may: []string{"core", "core/registry", "core/log", "wire", "adapters/disk", "adapters/watched"},
-		why: "listeners and connections know nothing of what is served on them"},
+		why: "listeners and connections do not depend on what they serve"},
 	{path: "adapters/peers", may: []string{"core", "core/log", "core/registry", "wire", "wire/nodewire", "adapters/transport"},
-		why: "nodes reach each other without a word on who leads"},
+		why: "messages between nodes do not depend on leadership"},
 	{path: "adapters/terminal",
 		tests: []string{"adapters/terminal/terminaltest"},
-		why:   "text for people is laid out without knowing what it says"},
+		why:   "text is laid out without knowing what it means"},
 	{path: "adapters/terminal/terminaltest",
 		why: "a terminal for tests knows no program that is shown on it"},
 	{path: "internal/base/backoff",
@@ -109,49 +106,49 @@ var rooms = []room{
 	{path: "internal/base/poll",
 		why: "every test may import it, so it must not import the code under test"},
 	{path: "adapters/commandline", may: []string{"internal/base/buildinfo"},
-		why: "what all programs say alike knows none of them"},
+		why: "behaviour that all programs share must not depend on one of them"},
 	{path: "adapters/signing", may: []string{"core", "adapters/disk", "adapters/watched"},
-		why: "whoever verifies a token needs nothing of those who serve or lead"},
+		why: "a program that verifies tokens needs neither a node nor the SDK"},
 	{path: "adapters/telemetry", may: []string{"core", "core/logpb", "core/registry", "core/store", "core/replica", "adapters/gossip", "internal/base/logqueue"},
 		tests: []string{"core/coretest"},
-		why:   "logs and metrics are told, they ask nobody"},
+		why:   "logs and metrics receive their data and call nothing"},
 	{path: "adapters/clock", may: []string{"core"},
 		why: "the clock of leases is one for servers and members alike"},
 	{path: "adapters/spawn",
-		why: "what systems do differently with processes is written once, for whoever starts some"},
+		why: "it only hides how platforms start and stop processes"},
 	{path: "adapters/disk",
-		why: "what systems do differently with files is written once, for whoever keeps some"},
+		why: "it only hides how platforms lock and sync files"},
 	{path: "adapters/watched",
-		why: "what others change is watched in one way, whatever it means"},
+		why: "files and URLs are reloaded in one way, whatever they contain"},
 	{path: "adapters/gossip", may: []string{"core", "wire", "adapters/disk", "adapters/transport", "adapters/watched"},
 		tests: []string{"adapters/spawn"},
-		why:   "gossip tells what it hears, and knows neither who listens nor what is done about it"},
+		why:   "gossip reports what it observes, and others decide what to do about it"},
 	{path: "adapters/stream", may: []string{"core/registry", "core/replica"},
-		why: "a reader is told the same, whether it calls a node or embeds one"},
+		why: "a subscriber gets the same events, whether it calls a node or embeds one"},
 	{path: "adapters/host", may: []string{"core", "core/logpb", "core/registry", "core/lease", "core/store", "core/log", "core/replica", "adapters/clock", "adapters/stream"},
 		tests: []string{"core/coretest", "adapters/raftlog"},
 		why:   "the loop is handed its log and its network, so that tests can hand it others"},
 	{path: "adapters/api", may: []string{"core", "core/lease", "core/logpb", "core/registry", "core/replica", "wire", "docs",
 		"adapters/access", "adapters/clock", "internal/audit/auditquery", "internal/leaseapi", "internal/legacy/leases", "internal/legacy/views", "adapters/page", "adapters/signing", "adapters/stream", "adapters/telemetry", "adapters/transport", "internal/health", "internal/witness"},
 		tests: []string{"core/log", "adapters/api/apitest", "adapters/host"},
-		why:   "what the API does is written once, and knows none of the ways it is called by"},
+		why:   "the API is given its node, and depends on neither the log nor the main loop"},
 	{path: "adapters/client", may: []string{"core", "core/logpb", "core/lease", "wire", "adapters/clock", "adapters/fence", "adapters/transport", "internal/witness"}, tests: []string{"core/registry"},
-		why: "a member is linked with the protocol's side of members, and nothing of the registry's"},
+		why: "a member links its own side of the protocol, and not the registry's"},
 	{path: "adapters/route", may: []string{"core", "wire", "adapters/client"}, tests: []string{"leadershiptest", "adapters/fence"},
-		why: "who calls a leader knows what streams of events tell, and no more"},
+		why: "routing needs only the event stream"},
 	{path: "adapters/shards", may: []string{"core", "wire", "adapters/client", "adapters/route"}, tests: []string{"leadershiptest"},
-		why: "shards are scopes, led and called as all others"},
+		why: "shards are ordinary scopes"},
 	{path: "leadershiptest", may: []string{"core", "core/logpb", "core/registry", "core/log", "core/replica", "wire", "adapters/*", "internal/node/nodeenv"}, tests: []string{"core/lease"},
 		why: "people test against the nodes that ship, and no simulation of them"},
 	{path: "examples/service", may: []string{"adapters/client", "adapters/config", "adapters/node"}, tests: []string{"adapters/spawn", "adapters/transport"},
 		why: "shows that three imports are enough to embed a node"},
 	{path: "examples/orders", may: []string{"adapters/client", "adapters/shards"},
-		why: "shows what a service can do with what a service has"},
+		why: "the example uses only the packages for applications"},
 	{path: "adapters/localcluster", may: []string{"adapters/client", "adapters/disk", "adapters/gossip", "adapters/spawn", "adapters/transport"},
 		why: "clusters on this machine are laid out in one way, whoever starts them"},
 	{path: "adapters/supervisor", may: []string{"adapters/client", "adapters/clock", "internal/witness"}, tests: []string{"leadershiptest", "wire"},
 		why: "kills in time whatever the registry or the network do, and so knows nothing of them but the lease"},
-	{path: "adapters/page", may: []string{"wire", "internal/health"}, why: "the page knows of a cluster what its API tells"},
+	{path: "adapters/page", may: []string{"wire", "internal/health"}, why: "the page shows only what the API returns"},
 	{path: "internal/health", may: []string{"core/registry", "wire", "adapters/commandline", "adapters/transport"},
 		why: "omnirelay status and the page reach the same verdict from the nodes' answers alone"},
 	{path: "internal/leaseapi", may: []string{"core", "core/logpb", "core/registry", "core/replica", "adapters/access"},
@@ -160,14 +157,14 @@ var rooms = []room{
 		tests: []string{"core", "core/log", "core/logpb", "core/registry", "core/replica", "adapters/*"},
 		why:   "it only forwards the names that earlier releases exported"},
 	{path: "internal/legacy/leases", may: []string{"core", "core/logpb", "core/registry", "core/replica", "wire", "adapters/access", "internal/leaseapi"},
-		why: "translates what electors ask for, and decides nothing that the registry decides"},
+		why: "it translates electors' requests, and the registry decides"},
 	{path: "internal/legacy/views", may: []string{"core", "core/registry", "core/replica", "wire"},
 		why: "it converts messages, whatever carries them"},
 	{path: "adapters/api/apitest", may: []string{"core", "core/logpb", "core/registry", "core/lease", "core/replica"},
 		why: "a node for the tests of what is served, without a loop, a log or a network"},
 	{path: "adapters/logtest", may: []string{"core", "core/coretest", "core/logpb", "core/registry", "core/lease", "core/store", "core/log", "core/replica", "adapters/storeserver", "adapters/host", "adapters/raftlog",
 		"internal/audit/auditquery", "internal/audit/storetrail"},
-		why: "a suite that knew the stores it judges would bend to them"},
+		why: "the conformance suite must not depend on the drivers that it checks"},
 	{path: "internal/audit/auditquery", may: []string{"core", "core/registry"},
 		why: "a query on the audit trail is the same for every place that stores the trail"},
 	{path: "internal/audit/storetrail", may: []string{"core", "core/store", "internal/audit/auditquery"},
@@ -178,7 +175,7 @@ var rooms = []room{
 		tests: []string{"adapters/signing", "adapters/storeserver"},
 		why:   "a resource takes the guard without taking a node of the registry"},
 	{path: "adapters/storeserver", may: []string{"adapters/spawn", "adapters/disk"},
-		why: "starts programs of others, and knows as little of us as they do"},
+		why: "it only starts third-party servers"},
 
 	{path: "adapters/node", may: []string{"core", "core/logpb", "core/registry", "core/lease", "core/store", "core/log", "core/replica", "wire", "adapters/*", "internal/*", "internal/audit/*", "internal/base/*", "internal/node/*"},
 		tests: []string{"core/coretest"},
@@ -195,7 +192,7 @@ var rooms = []room{
 	{path: "internal/legacy/format1", may: []string{"core", "core/logpb", "core/registry", "core/store", "adapters/config", "adapters/disk", "adapters/stores/postgres", "internal/tool/backup", "internal/node/nodeconfig",
 		"internal/audit/auditchain", "internal/legacy/oldlayout"},
 		tests: []string{"core/log/raft", "adapters/raftlog"},
-		why:   "only leaderd import reads the data of release a59a86e"},
+		why:   "only leaderd import reads the data of release 0.1"},
 	{path: "internal/tool/backup", may: []string{"core", "core/logpb", "core/registry", "core/store", "core/log", "core/log/*", "adapters/*", "adapters/node/allstores", "internal/node/*",
 		"core/coretest", "internal/audit/auditchain", "internal/legacy/oldlayout"},
 		tests: []string{"core/coretest"},
@@ -216,12 +213,12 @@ var rooms = []room{
 		why: "adapters only read settings and print results: a verdict on core must not rest on one"},
 
 	{path: "docs", why: "the description of the API travels in the program that serves it"},
-	{path: "ci", why: "the rules of the house look at the others from outside"},
+	{path: "ci", why: "the checks read the tree and import none of it"},
 	{path: "ci/configdoc", may: []string{"core", "adapters/config"}, why: "the settings page is generated from the settings alone"},
 	{path: "ci/metricsdoc", may: []string{"core/logpb", "core/registry", "core/replica", "adapters/gossip", "adapters/telemetry"},
 		why: "the metrics page is generated from a scrape, without a running node"},
 	{path: "fuzz", tests: []string{"wire/nodewire", "core", "core/logpb", "core/registry", "core/lease", "core/log", "core/replica", "wire", "adapters/*"},
-		why: "targets reach readers as strangers do, through what packages export"},
+		why: "fuzz targets reach the decoders through exported names, as outside input does"},
 	{path: "tests", may: []string{"core", "core/logpb", "core/registry", "core/log", "core/replica", "wire", "adapters/*", "internal/base/poll"}, tests: []string{"core/lease", "core/store", "wire", "adapters/*", "adapters/stores/*"},
 		why: "tests with real processes see what a user sees, and no simulation"},
 }
@@ -291,8 +288,8 @@ var closureBans = map[string]string{
 	"database/sql": "a library of core's that opens databases cannot be simulated",
 }
 
-func TestRooms(t *testing.T) {
-	report(t, brokenWalls(rooms, listPackages(t, "./...")))
+func TestImportRules(t *testing.T) {
+	report(t, brokenImportRules(importRules, listPackages(t, "./...")))
 }
 
 func TestEveryPackageSaysWhatItIs(t *testing.T) {
@@ -318,7 +315,7 @@ func report(t *testing.T, problems []string) {
 	}
 }
 
-// Who stands for leadership or guards a resource takes no consensus with it.
+// A program that campaigns for leadership or guards a resource must not link Raft.
 func TestTheSDKLinksNoRaft(t *testing.T) {
 	for _, p := range listPackages(t, "-deps", ".", "./adapters/client", "./adapters/fence/...", "./adapters/supervisor") {
 		if strings.HasPrefix(p.ImportPath, "go.etcd.io/raft/") {
