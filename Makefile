@@ -16,8 +16,15 @@ BENCH ?=
 # Many tests wait for timers, so one more package runs at once than there are CPUs.
 PACKAGES_AT_ONCE = $(shell expr $$(getconf _NPROCESSORS_ONLN) + 1)
 
-# Packages with tests that need what ci/setup installs. Those of tests/ start clusters.
-SETUP = $(addprefix ./,$(sort $(dir $(shell grep -rl '^//go:build setup' --include='*_test.go' adapters cmd internal))))
+# Lists of packages name what they leave out, so that a new directory is tested without a change here.
+PACKAGES = $(subst github.com/omnirelay/leadership,.,$(shell go list -e ./...))
+except = $(filter-out $(foreach directory,$(1),./$(directory) ./$(directory)/%),$(PACKAGES))
+
+# These run on one goroutine, or test the other packages from outside.
+NO_RACE = ci cmd core examples fuzz leadershiptest sim tests wire
+
+# Packages with tests that need what ci/setup installs, apart from those of tests/.
+SETUP = $(shell ci/test-stores --packages)
 
 .PHONY: help
 help: ## Show this list
@@ -52,8 +59,8 @@ test-short: ## Test the core and the simulator (one minute)
 	go test -short ./core/... ./sim
 
 .PHONY: test-race
-test-race: ## Test the adapters under the race detector; needs a C compiler
-	go test -race -short -count=1 -p $(PACKAGES_AT_ONCE) -timeout 15m ./adapters/...
+test-race: ## Test adapters/ and internal/ under the race detector; needs a C compiler
+	go test -race -vet=off -short -count=1 -p $(PACKAGES_AT_ONCE) -timeout 15m $(call except,$(NO_RACE))
 
 .PHONY: test-stores
 test-stores: ## Run the tests that need real stores, network namespaces or a browser; as root, after ci/setup

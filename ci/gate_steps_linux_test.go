@@ -1,0 +1,158 @@
+package ci_test
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// testScripts are the scripts whose calls of go test count. They are run here, with recordingGo in place of go.
+var testScripts = []string{"ci/test-stores", "ci/compat", "ci/examples"}
+
+// recordingGo answers queries, writes the directory and the arguments of each go test to a file, and does nothing else.
+const recordingGo = `#!/usr/bin/env bash
+case " $* " in
+  " list "* | " env "*) exec "$REAL_GO" "$@" ;;
+  " test "* | " -C "*" test "*) printf '%s\n' "$(pwd -P)" "$@" >"$(mktemp "$RECORDS/XXXXXX")" ;;
+esac
+`
+
+// gateSteps returns the commands that .ci/run passes to its function step.
+func gateSteps(t *testing.T) (steps []string) {
+	t.Helper()
+	script, err := os.ReadFile("../.ci/run")
+	noError(t, err)
+	for _, match := range regexp.MustCompile(`(?m)^ *step ([^#\n]+)`).FindAllSubmatch(script, -1) {
+		steps = append(steps, strings.TrimSpace(string(match[1])))
+	}
+	return steps
+}
+
+// goTestsOf returns the calls of go test that the steps make.
+func goTestsOf(t *testing.T, steps ...string) (runs []goTest) {
+	t.Helper()
+	for _, step := range steps {
+		commands := step
+		if target, ok := strings.CutPrefix(step, "make "); ok {
+			commands = shell(t, "make --dry-run --no-print-directory "+target, "MAKEFLAGS=")
+		}
+		for command := range strings.Lines(strings.ReplaceAll(commands, "\\\n", " ")) {
+			program, _, _ := strings.Cut(strings.TrimSpace(command), " ")
+			if regexp.MustCompile(`^(\w+=\S* )*go test `).MatchString(command) || slices.Contains(testScripts, program) {
+				for _, run := range record(t, command) {
+					run.step = step
+					runs = append(runs, run)
+				}
+			}
+		}
+	}
+	return runs
+}
+
+// record runs a command without building or testing anything, and returns its calls of go test.
+func record(t *testing.T, command string) (runs []goTest) {
+	t.Helper()
+	realGo, err := exec.LookPath("go")
+	noError(t, err)
+	root := strings.TrimSpace(shell(t, "pwd -P"))
+	stubs, records := t.TempDir(), t.TempDir()
+	noError(t, os.WriteFile(filepath.Join(stubs, "go"), []byte(recordingGo), 0o700))
+	noError(t, os.WriteFile(filepath.Join(stubs, "functions"), []byte("ci/tools() { :; }"), 0o600))
+	shell(t, command, "REAL_GO="+realGo, "RECORDS="+records, "PATH="+stubs+":"+os.Getenv("PATH"), "BASH_ENV="+stubs+"/functions")
+	files, err := os.ReadDir(records)
+	noError(t, err)
+	for _, file := range files {
+		text, err := os.ReadFile(filepath.Join(records, file.Name()))
+		noError(t, err)
+		words := strings.Split(strings.TrimSpace(string(text)), "\n")
+		dir, err := filepath.Rel(root, words[0])
+		noError(t, err)
+		runs = append(runs, parseGoTest(t, dir, words[1:]))
+	}
+	return runs
+}
+
+// shell runs a command in the root of the repository and returns its output.
+func shell(t *testing.T, command string, env ...string) string {
+	t.Helper()
+	var stderr strings.Builder
+	cmd := exec.Command("bash", "-euc", command)
+	cmd.Dir, cmd.Env, cmd.Stderr = "..", append(os.Environ(), env...), &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", command, err, &stderr)
+	}
+	return string(out)
+}
+
+func noError(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// goTest is one call of go test.
+type goTest struct {
+	step         string
+	module       string   // the directory of its go.mod, relative to the root
+	patterns     []string // directories relative to the root, which may end in "..."
+	tags         []string
+	only, except *regexp.Regexp // -run and -skip
+	race, short  bool
+}
+
+// parseGoTest reads the arguments of the go command, which was called in dir.
+func parseGoTest(t *testing.T, dir string, args []string) (run goTest) {
+	t.Helper()
+	if args[0] == "-C" {
+		dir, args = path.Join(dir, args[1]), args[2:]
+	}
+	flags := flag.NewFlagSet("go test", flag.ContinueOnError)
+	tags, only, except := flags.String("tags", "", ""), flags.String("run", "", ""), flags.String("skip", "^$", "")
+	flags.BoolVar(&run.race, "race", false, "")
+	flags.BoolVar(&run.short, "short", false, "")
+	flags.Bool("v", false, "")
+	for _, name := range []string{"count", "p", "parallel", "timeout", "vet"} {
+		flags.String(name, "", "selects no test")
+	}
+	for args = args[1:]; len(args) > 0; args = flags.Args()[1:] {
+		noError(t, flags.Parse(args))
+		if flags.NArg() == 0 {
+			break
+		}
+		run.patterns = append(run.patterns, path.Join(dir, strings.TrimPrefix(flags.Arg(0), module)))
+	}
+	run.module, run.only, run.except = moduleOf(dir), regexp.MustCompile(*only), regexp.MustCompile(*except)
+	if *tags != "" {
+		run.tags = strings.Split(*tags, ",")
+	}
+	if run.race {
+		run.tags = append(run.tags, "race")
+	}
+	return run
+}
+
+func (g goTest) String() string {
+	return fmt.Sprintf("%s (tags %v, short %v)", g.step, g.tags, g.short)
+}
+
+func (g goTest) builds(file testFile) bool {
+	dir := path.Dir(file.path)
+	selected := slices.ContainsFunc(g.patterns, func(pattern string) bool {
+		prefix, tree := strings.CutSuffix(pattern, "...")
+		return dir == pattern || tree && strings.HasPrefix(dir+"/", prefix)
+	})
+	return selected && file.module == g.module && file.matches(g.tags...)
+}
+
+func (g goTest) runs(file testFile, test testFunc) bool {
+	return g.only.MatchString(test.name) && !g.except.MatchString(test.name) && !(g.short && test.long) && g.builds(file)
+}
