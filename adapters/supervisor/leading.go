@@ -146,7 +146,7 @@ func (l *leading) heed(r report) {
 		l.job.Note(fmt.Sprintf("the lease was not renewed in time; the command was asked to stop and will be killed within %v", l.job.Grace))
 		l.miss(client.ErrLeaseLapsed)
 	case r.Ended:
-		if l.job.once() && r.Code == 0 {
+		if l.job.once() && r.Code == 0 && l.job.Signals != nil {
 			l.passEarlierSignals()
 		}
 		l.ended, l.code = true, r.Code

@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/omnirelay/leadership/adapters/clock"
 )
 
@@ -34,11 +36,15 @@ const (
 	traitBusy    = "busy"    // never rests
 	traitQuick   = "quick"   // ends with code 7 after a moment
 	traitPolite  = "polite"  // ends with code 0 on SIGTERM
+	traitHidden  = "hidden"  // is not dumpable, like ssh-agent, so hidepid hides it from its own user
 )
 
 func act() {
 	kind, traits, _ := strings.Cut(os.Getenv(actorEnv), ",")
 	has := func(trait string) bool { return strings.Contains(","+traits+",", ","+trait+",") }
+	if has(traitHidden) && unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0) != nil {
+		os.Exit(97)
+	}
 	if kind == actorHelper {
 		spawn(actorDaemon + "," + traits)
 		os.Exit(0)

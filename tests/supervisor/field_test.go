@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -24,7 +25,7 @@ const (
 	patience = 30 * time.Second
 	grants   = `access:
   grants:
-    - {match: "spiffe://cluster-test/member/*", scopes: ["jobs/*"], maxPriority: 100}
+    - {match: "spiffe://cluster-test/member/*", scopes: ["jobs/*", "backup/*"], maxPriority: 100}
 `
 )
 
@@ -76,6 +77,7 @@ type settings struct {
 	flags  []string
 	scope  string     // empty: scope
 	files  []*os.File // left open for the command, from descriptor 3 on
+	under  []string   // a program that starts mesh run; it runs as root, and must change to user itself
 }
 
 // run starts mesh run with this program as the command.
@@ -104,7 +106,8 @@ func (f *field) runCommand(s settings, actor string, command ...string) *runner 
 	if s.user != 0 {
 		program, command[0] = f.publish(program, 0o755), f.publish(command[0], 0o755)
 	}
-	r.cmd = exec.Command(program, "mesh", "run", "--scope", s.scope, "--ttl", ttl.String(), "-v")
+	args := slices.Concat(s.under, []string{program, "mesh", "run", "--scope", s.scope, "--ttl", ttl.String(), "-v"})
+	r.cmd = exec.Command(args[0], args[1:]...)
 	r.cmd.Args = append(r.cmd.Args, f.identity(s.member, s.user)...)
 	r.cmd.Args = append(append(append(r.cmd.Args, s.flags...), "--"), command...)
 	r.cmd.Env = append(os.Environ(), actorEnv+"="+actor, logEnv+"="+f.ledger.path)
@@ -114,6 +117,9 @@ func (f *field) runCommand(s settings, actor string, command ...string) *runner 
 	r.cmd.Stdout, r.cmd.Stderr, r.cmd.ExtraFiles = out, out, s.files
 	r.cmd.SysProcAttr = &syscall.SysProcAttr{
 		Setpgid: true, Pdeathsig: syscall.SIGKILL, Credential: &syscall.Credential{Uid: uint32(s.user), Gid: uint32(r.group)},
+	}
+	if s.under != nil {
+		r.cmd.SysProcAttr.Credential.Uid = 0
 	}
 	nft(f.t, fmt.Sprintf("add rule inet field tag meta skgid %d ct mark set %d\n", r.group, r.group))
 	r.start()
@@ -224,22 +230,36 @@ func (r *runner) awaitStanding() {
 	})
 }
 
+// awaitGone waits until a process has exited and was reaped.
+func (r *runner) awaitGone(pid int) {
+	r.f.t.Helper()
+	harness.Await(r.f.t, patience, "the exit of a process", func() error {
+		if exists(pid, r) {
+			return fmt.Errorf("process %d exists", pid)
+		}
+		return nil
+	})
+}
+
 // below lists the processes below the runner: the fuse, init, the command.
 func (r *runner) below() []int { return below(r.cmd.Process.Pid) }
 
 func below(pid int) (all []int) {
+	for _, child := range children(pid) {
+		if command, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", child)); !strings.HasPrefix(string(command), "omnirelay-witness") {
+			all = append(append(all, child), below(child)...)
+		}
+	}
+	return all
+}
+
+func children(pid int) (all []int) {
 	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid)) // the pattern is good
 	for _, list := range lists {
-		data, err := os.ReadFile(list)
-		if err != nil {
-			continue // it ended
-		}
-		for _, text := range strings.Fields(string(data)) {
-			if command, _ := os.ReadFile("/proc/" + text + "/cmdline"); strings.HasPrefix(string(command), "omnirelay-witness") {
-				continue
-			}
+		data, _ := os.ReadFile(list) // empty if the thread has ended
+		for text := range strings.FieldsSeq(string(data)) {
 			if child, err := strconv.Atoi(text); err == nil {
-				all = append(append(all, child), below(child)...)
+				all = append(all, child)
 			}
 		}
 	}
@@ -248,6 +268,23 @@ func below(pid int) (all []int) {
 
 func (r *runner) fuse() int { return r.below()[0] }
 func (r *runner) init() int { return r.below()[1] }
+
+// supervisor returns mesh run's process, which need not be the one that the test has started.
+func (r *runner) supervisor() int {
+	r.f.t.Helper()
+	for _, pid := range append(r.below(), r.cmd.Process.Pid) {
+		if children := below(pid); len(children) > 0 {
+			if command, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", children[0])); strings.HasPrefix(string(command), "omnirelay-fuse") {
+				return pid
+			}
+		}
+	}
+	r.f.t.Fatalf("runner %d has no fuse", r.group)
+	return 0
+}
+
+// command returns the command's process.
+func (r *runner) command() int { return below(r.supervisor())[2] }
 
 // cut takes the network away from the runner, both ways.
 func (r *runner) cut() {

@@ -18,6 +18,9 @@ import (
 const inside = "SUPERVISOR_TEST_NAMESPACE"
 
 func TestMain(m *testing.M) {
+	if len(os.Args) > 2 && os.Args[1] == filtered {
+		panic(execFiltered(os.Args[2:]))
+	}
 	if os.Getenv(actorEnv) != "" {
 		act() // does not return
 	}
