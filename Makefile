@@ -13,12 +13,18 @@ FUZZ_TIME ?= 30s
 CHAOS_RUNS ?= 10
 BENCH ?=
 
-# Many tests wait for timers, so one more package runs at once than there are CPUs.
-PACKAGES_AT_ONCE = $(shell expr $$(getconf _NPROCESSORS_ONLN) + 1)
+# Many tests wait for timers, so more packages run at once than there are CPUs.
+cpus_plus = $(shell expr $$(getconf _NPROCESSORS_ONLN) + $(1))
+
+# make lint does the vetting. The compiler and the linker yield to the tests, some of which hold real leases.
+TEST_FLAGS = -count=1 -vet=off -toolexec nice
 
 # Lists of packages name what they leave out, so that a new directory is tested without a change here.
 PACKAGES = $(subst github.com/omnirelay/leadership,.,$(shell go list -e ./...))
 except = $(filter-out $(foreach directory,$(1),./$(directory) ./$(directory)/%),$(PACKAGES))
+
+# The simulator's tests compute for minutes and compile the core again with injected bugs. make sim runs them.
+SIMULATOR = sim cmd/simrun
 
 # These run on one goroutine, or test the other packages from outside.
 NO_RACE = ci cmd core examples fuzz leadershiptest sim tests wire
@@ -50,17 +56,19 @@ demo: ## Run a sharded service while its leaders are stopped, killed and paused;
 generate: ## Regenerate the protobuf code, the reference pages and the man pages
 	ci/generate
 
+# tests/cluster waits longest, so it starts first and the other packages use the CPUs meanwhile.
 .PHONY: test
-test: ## Run all tests that need only Go, including real clusters (five to eight minutes on two cores)
-	go test -short -count=1 -p $(PACKAGES_AT_ONCE) -parallel 6 -timeout 15m ./...
+test: ## Run the tests that need only Go, including real clusters; make sim tests the simulator
+	@echo "Testing. The first result comes when the real clusters have finished, which takes a few minutes."
+	@go test $(TEST_FLAGS) -short -p $(call cpus_plus,2) -parallel 6 -timeout 15m ./tests/cluster $(call except,$(SIMULATOR))
 
 .PHONY: test-short
 test-short: ## Test the core and the simulator (one minute)
-	go test -short ./core/... ./sim
+	go test -vet=off -short ./core/... ./sim
 
 .PHONY: test-race
 test-race: ## Test adapters/ and internal/ under the race detector; needs a C compiler
-	go test -race -vet=off -short -count=1 -p $(PACKAGES_AT_ONCE) -timeout 15m $(call except,$(NO_RACE))
+	@go test $(TEST_FLAGS) -race -short -p $(call cpus_plus,1) -timeout 15m $(call except,$(NO_RACE))
 
 .PHONY: test-stores
 test-stores: ## Run the tests that need real stores, network namespaces or a browser; as root, after ci/setup
@@ -75,14 +83,15 @@ lint: ## Check formatting, linters, schemas, generated files and known vulnerabi
 	ci/lint
 
 .PHONY: sim
-sim: build ## Check that the simulator catches its injected bugs, repeats exactly, and passes SIM_SEEDS (1..100)
+sim: build ## Test the simulator: it catches its injected bugs, repeats exactly, and passes SIM_SEEDS (1..100)
+	go test $(TEST_FLAGS) -short -timeout 30m $(SIMULATOR:%=./%/...)
 	bin/simrun selftest
 	bin/simrun determinism --seeds 1..5
 	bin/simrun determinism --log cas --seeds 1..5
 	bin/simrun swarm --seeds $(SIM_SEEDS)
 	bin/simrun swarm --log cas --seeds $(SIM_SEEDS)
-	go test -count=1 -timeout 30m -run TestDefaultReachesEverything ./sim
-	go test -count=1 -timeout 30m -run 'TestOperators|TestAScopeThatDoesNotFit' ./leadershiptest
+	go test $(TEST_FLAGS) -timeout 30m -run TestDefaultReachesEverything ./sim
+	go test $(TEST_FLAGS) -timeout 30m -run 'TestOperators|TestAScopeThatDoesNotFit' ./leadershiptest
 
 .PHONY: explore
 explore: build ## Look for new bugs: long tests with a new seed, SIM_BUDGET (10m) of simulation per log, and fuzzing

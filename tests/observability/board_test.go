@@ -1,3 +1,7 @@
+//go:build setup
+
+// These tests need only Go. They are tagged so that make test does not download and compile Grafana's SDK.
+
 package observability_test
 
 import (

@@ -1,3 +1,5 @@
+//go:build setup
+
 // Package observability_test holds docs/observability against the programs it is for:
 // a real Prometheus that scrapes a real cluster, and what Grafana reads.
 package observability_test
