@@ -65,8 +65,8 @@ func brokenImportRules(rules []importRule, pkgs []listed) []string {
 		}
 		used[r.path] = true
 		problems = append(problems, forbiddenImports(rules, r, p.ImportPath, slices.DeleteFunc(slices.Clone(p.Imports), func(imported string) bool {
-			if imported == module+"/internal/base/inputfile" {
-				return !strings.HasPrefix(r.path, "core") // all input files have one reader
+			if imported == module+"/internal/base/inputfile" || strings.HasPrefix(imported, module+"/internal/base/strict") {
+				return !strings.HasPrefix(r.path, "core") // all input files have one reader and one decoder
 			}
 			return imported == module+"/internal/base/backoff" && strings.HasPrefix(r.path, "adapters/") // every adapter may retry
 		}), r.may)...)

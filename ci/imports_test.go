@@ -93,6 +93,8 @@ var importRules = []importRule{
 		why: "every adapter may import it, so it must not link anything else"},
 	{path: "internal/base/inputfile",
 		why: "every package outside core may read a person's file with it, so it must not link anything else"},
+	{path: "internal/base/strict",
+		why: "the SDK, the settings and the simulator decode their files with it"},
 	{path: "internal/base/logqueue",
 		why: "a queue for log lines needs to know nothing about what is logged"},
 	{path: "internal/witness", may: []string{"core", "core/registry", "wire", "adapters/disk", "adapters/transport", "internal/base/backoff"},
@@ -315,10 +317,10 @@ func report(t *testing.T, problems []string) {
 	}
 }
 
-// A program that campaigns for leadership or guards a resource must not link Raft.
-func TestTheSDKLinksNoRaft(t *testing.T) {
+// A program that campaigns for leadership or guards a resource must link neither Raft nor a YAML library.
+func TestTheSDKLinksNoRaftOrYAML(t *testing.T) {
 	for _, p := range listPackages(t, "-deps", ".", "./adapters/client", "./adapters/fence/...", "./adapters/supervisor") {
-		if strings.HasPrefix(p.ImportPath, "go.etcd.io/raft/") {
+		if strings.HasPrefix(p.ImportPath, "go.etcd.io/raft/") || strings.Contains(p.ImportPath, "yaml") {
 			t.Errorf("%s is linked", p.ImportPath)
 		}
 	}

@@ -14,8 +14,8 @@ import (
 
 func TestProblemsInAScenarioFileNameTheirLine(t *testing.T) {
 	for _, tt := range []struct{ name, text, want string }{
-		{"s.yaml", "members: 3\nmembres: 4\n", `s.yaml:2: unknown field "membres"`},
-		{"s.yaml", "members: 3\nmembers: 4\n", "s.yaml:2: members: is already set on line 1"},
+		{"s.yaml", "members: 3\nmembres: 4\n", `s.yaml:2: membres: unknown key; did you mean members?`},
+		{"s.yaml", "members: 3\nmembers: 4\n", "s.yaml:2: members: is set twice, first on line 1"},
 		{"s.yaml", "members:\n", "s.yaml:1: members: has no value"},
 		{"s.yaml", "members: 2.5\n", `s.yaml:1: members: invalid value "2.5"`},
 		{"s.yaml", "\nnetwork:\n  delayMax: 5\n", `s.yaml:3: network.delayMax: invalid value "5"; want a duration`},
@@ -25,13 +25,13 @@ func TestProblemsInAScenarioFileNameTheirLine(t *testing.T) {
 		{"s.yaml", "seed: 3\nscenario:\n  replicas: 99\n", "s.yaml:3: scenario.replicas: 99"},
 		{"s.yaml", "scenario: {}\nlog: tape\n", `s.yaml:2: log: no log is named "tape"`},
 		{"s.yaml", "members: 3\n  scopes: 4\n", "s.yaml:2: invalid YAML"},
-		{"s.yaml", "members: 3\n---\nmembers: 4\n", "more than one YAML document"},
+		{"s.yaml", "members: 3\n---\nmembers: 4\n", "a second document"},
 		{"s.yaml", "# nothing\n", "the file is empty"},
-		{"s.yaml", "drawn: true\n", `unknown field "drawn"`},
+		{"s.yaml", "drawn: true\n", `drawn: unknown key`},
 		{"s.json", "{\n\"Members\": 3,\n\"TTL\": \"soon\"\n}", `s.json:3: ttl: invalid value "soon"`},
 		{"s.json", "{\n\"Members\": 3,\n\"Scopes\": 4 5\n}", "s.json:3: invalid JSON"},
 		{"s.json", "{\"Members\": 3}\n, \"Scopes\": 4}", "text follows the end of the JSON value"},
-		{"s.json", "{\"Members\": 3,\n\"members\": 4}", "s.json:2: members: is already set on line 1"},
+		{"s.json", "{\"Members\": 3,\n\"members\": 4}", "s.json:2: members: is set twice, first on line 1"},
 		{"s.json", strings.Repeat("[", 1000), "nested more than"},
 	} {
 		if _, err := parseRun(tt.name, []byte(tt.text)); err == nil || !strings.Contains(err.Error(), tt.want) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/internal/base/inputfile"
+	"github.com/omnirelay/leadership/internal/base/strict"
 )
 
 const (
@@ -118,7 +119,7 @@ func ReadCluster(path string) (*Cluster, error) {
 		return nil, fmt.Errorf("cluster file: %w", err)
 	}
 	c := &Cluster{Path: path}
-	if err := inputfile.JSON(text, c); err != nil {
+	if err := strict.JSON(text, c); err != nil {
 		return nil, fmt.Errorf("cluster file: %s is not JSON as leaderd writes it: %w", path, err)
 	}
 	if len(c.Nodes) == 0 {

@@ -2,9 +2,7 @@ package config
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"reflect"
 	"regexp"
@@ -12,7 +10,8 @@ import (
 	"strings"
 	"unicode"
 
-	"go.yaml.in/yaml/v3"
+	"github.com/omnirelay/leadership/internal/base/strict"
+	"github.com/omnirelay/leadership/internal/base/strict/strictyaml"
 )
 
 // prefixes start the name of every variable that overrides a setting, in any case:
@@ -98,12 +97,12 @@ func (r *reader) override(value string, v reflect.Value) {
 	for _, part := range strings.Split(r.variable[len("MESH_"):], "__") {
 		known := map[string]reflect.Value{}
 		if v.Kind() == reflect.Struct {
-			known = fields(v)
+			known = dialect().Fields(v)
 		}
 		names := slices.Sorted(maps.Keys(known))
 		at := slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, part) })
 		if at < 0 {
-			r.problem(0, "", "does not match any setting", suggest(part, known))
+			r.problem(0, "", "does not match any setting", dialect().Suggest(part, known))
 			return
 		}
 		key, v = key+"."+names[at], known[names[at]]
@@ -113,15 +112,13 @@ func (r *reader) override(value string, v reflect.Value) {
 		return
 	}
 	r.variables[key] = r.variable
-	node := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: value}
+	node := &strict.Node{Kind: strict.Scalar, Tag: strict.TagString, Text: value}
 	if k := v.Kind(); k == reflect.Slice || k == reflect.Map || k == reflect.Struct {
-		var document, second yaml.Node
-		decoder := yaml.NewDecoder(strings.NewReader(value))
-		if decoder.Decode(&document) != nil || !errors.Is(decoder.Decode(&second), io.EOF) {
-			r.problem(0, key, "invalid YAML", "use "+describe(v.Type())+" on one line, such as [a, b] or {a: b}")
+		node, _ = strictyaml.Parse([]byte(value), clip) // the parser's remedies are for files
+		if node == nil {
+			r.problem(0, key, "invalid YAML", "use "+dialect().Describe(v.Type())+" on one line, such as [a, b] or {a: b}")
 			return
 		}
-		node = document.Content[0]
 	}
 	r.value(node, v, key)
 }

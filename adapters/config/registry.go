@@ -145,7 +145,7 @@ func (r *Registry) judge(j judge) {
 		return
 	}
 	j = j.below(r.Store)
-	j.walk(fields(reflect.ValueOf(*r))[r.Store], "")
+	j.walk(dialect().Fields(reflect.ValueOf(*r))[r.Store], "")
 	_, password, tls := r.Secrets()
 	j.refuseIf((tls.Cert == "") != (tls.Key == ""), "tls", "has only one of cert and key; set both or neither")
 	const noPassword = "is missing; set it to the file with the password for username"

@@ -54,7 +54,7 @@ func setPlain(v reflect.Value, text string) error {
 	case v.CanInt() || v.CanUint():
 		return fmt.Errorf("%q is not an integer in the allowed range; use decimal digits", clip(text))
 	default:
-		return fmt.Errorf("%q is not allowed here; use %s", clip(text), describe(v.Type()))
+		return fmt.Errorf("%q is not allowed here; use %s", clip(text), dialect().Describe(v.Type()))
 	}
 	return nil
 }

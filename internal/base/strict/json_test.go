@@ -1,4 +1,4 @@
-package inputfile
+package strict
 
 import (
 	"encoding/json"
@@ -18,6 +18,7 @@ func FuzzJSON(f *testing.F) {
 	}
 	f.Add([]byte(`{"items": [{"name": "a", "other": [1e999, {}]}, null], "named": {"a": null, "b": {"SIZE": 1}}}`))
 	f.Add([]byte(`{"itmes": [], "named": null, "named": {}}`))
+	f.Add([]byte(`{"items": [{"size": 1.0}, {"size": "1"}, {"name": 1}]} x`))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		var got, want file
 		if JSON(text, &got) == nil && (json.Unmarshal(text, &want) != nil || !reflect.DeepEqual(got, want)) {
