@@ -36,10 +36,11 @@ const longLeases = "leaseDuration: 30s\nmaxElectionWindow: 1m\n"
 // A cluster is a set of nodes, each of which can run the leaderd of any source.
 type cluster struct {
 	*harness.Cluster
-	t     *testing.T
-	dir   string
-	local *localcluster.Cluster
-	admin *http.Client
+	t      *testing.T
+	dir    string
+	local  *localcluster.Cluster
+	admin  *http.Client
+	member *http.Client // has the certificate that the cluster file gives to members
 }
 
 // newCluster writes the certificates and configurations of nodes on free ports. It does not start the nodes.
@@ -55,6 +56,7 @@ func newClusterAt(t *testing.T, listeners []localcluster.Listeners, settings loc
 	dir := t.TempDir()
 	local, err := localcluster.Lay(dir, "compat", listeners)
 	must(t, err)
+	must(t, local.Admit("member", transport.Identity{Kind: transport.KindMember, Name: "caller"}))
 	settings.Leadership = commonSettings + settings.Leadership
 	must(t, local.Configure(settings))
 	must(t, os.WriteFile(local.Path(), localcluster.Encode(local.File()), 0o600))
@@ -66,6 +68,9 @@ func newClusterAt(t *testing.T, listeners []localcluster.Listeners, settings loc
 	pair, err := c.Authority.IssueClient(transport.RoleAdmin)
 	must(t, err)
 	c.admin = c.ClientOf(pair)
+	pair, err = c.Authority.Issue(transport.Request{Identity: transport.Identity{Kind: transport.KindMember, Name: "caller"}})
+	must(t, err)
+	c.member = c.ClientOf(pair)
 	t.Cleanup(c.kill)
 	return c
 }
@@ -155,7 +160,7 @@ type object = map[string]any
 // get returns the first node's answer to a GET request.
 func (c *cluster) get(path string) []byte {
 	c.t.Helper()
-	return c.ask(http.MethodGet, path, nil)
+	return c.askAs(c.admin, http.MethodGet, path, nil)
 }
 
 // post sends a request to the first node as an administrator. A retry does not repeat its effect.
@@ -164,21 +169,22 @@ func (c *cluster) post(path string, body object) {
 	body["requestId"] = rand.Text()
 	data, err := json.Marshal(body)
 	must(c.t, err)
-	c.ask(http.MethodPost, path, data)
+	c.askAs(c.admin, http.MethodPost, path, data)
 }
 
-// ask repeats a request while the node is unavailable or limits its rate.
-func (c *cluster) ask(method, path string, body []byte) []byte {
+// askAs repeats a request while the node is unavailable or limits its rate.
+func (c *cluster) askAs(who *http.Client, method, path string, body []byte) []byte {
 	c.t.Helper()
 	var answer *harness.Answer
+	header := http.Header{"Content-Type": {"application/json"}}
 	harness.Await(c.t, patience, method+" "+path, func() (err error) {
-		answer, err = harness.Ask(c.admin, patience, method, c.Nodes[0].URL+path, bytes.NewReader(body), http.Header{"Content-Type": {"application/json"}})
+		answer, err = harness.Ask(who, patience, method, c.Nodes[0].URL+path, bytes.NewReader(body), header)
 		if err == nil && (answer.Status == http.StatusTooManyRequests || answer.Status > http.StatusNotImplemented) {
 			err = fmt.Errorf("status %d: %s", answer.Status, answer.Body)
 		}
 		return err
 	})
-	if answer.Status != http.StatusOK {
+	if answer.Status != http.StatusOK && answer.Status != http.StatusCreated {
 		c.t.Fatalf("%s %s: status %d: %s", method, path, answer.Status, answer.Body)
 	}
 	return answer.Body

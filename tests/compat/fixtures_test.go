@@ -12,33 +12,25 @@ import (
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
-
 	"github.com/omnirelay/leadership/adapters/disk"
-	"github.com/omnirelay/leadership/adapters/fence"
 	"github.com/omnirelay/leadership/adapters/localcluster"
 	"github.com/omnirelay/leadership/adapters/raftlog"
-	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/tests/cluster/harness"
 )
 
 var writeFixtures = flag.Bool("write-fixtures", false, "write the fixtures of each release that has none")
 
-// The files in a fixture archive, beside the data directories node-1 to node-3. An archive holds no keys.
+// The files in a fixture archive, beside the data directories node-1 to node-3 and [marksFiles]. An archive holds no keys.
 const (
 	contentsFile = "contents.json"
 	backupFile   = "registry.backup"
-	marksFile    = "marks"
 )
 
 const frequentSnapshots = "snapshotEntries: 100\n"
 
-// fixtureMarks are the high-water marks in every fixture.
-var fixtureMarks = map[string]uint64{"billing/eu": 7, "shard/work/0": 1<<53 - 1}
-
 func fixturePath(r *source) string {
-	return filepath.Join(today.dir, "tests/compat/testdata/fixtures", r.name+".tar.gz")
+	return filepath.Join(today.dir, "tests/compat/testdata/fixtures", r.commit+".tar.gz")
 }
 
 // fixtureCluster returns three nodes at fixed loopback addresses, because the registry stores the addresses of its
@@ -70,27 +62,35 @@ func TestWriteFixtures(t *testing.T) {
 		}
 		c := fixtureCluster(t)
 		c.start(r)
-		leader := c.fillRegistry(r, shortTTL) // A restore may wait for the longest TTL in the backup.
+		leader, done := c.fillWithWork(r, shortTTL) // A restore may wait for the longest TTL in the backup.
 		// The logs differ in length.
 		c.Nodes[2].Kill()
 		c.post("/control/members/late/cordon", object{})
 		c.declare("billing/late")
 		all := c.Nodes
 		c.Nodes = all[:2]
-		stored, err := json.Marshal(c.contents())
+		written := c.contents(r)
+		written.work = done
 		c.Nodes = all
+		stored, err := json.Marshal(written)
 		must(t, err)
 		must(t, os.WriteFile(filepath.Join(c.dir, contentsFile), stored, 0o600))
+		if r.format >= jobsFormat {
+			for _, n := range all[:2] {
+				harness.Await(t, patience, n.ID+" has written audit.db", func() error { return c.recordsOnDisk(n, written.Records) })
+			}
+		}
 		// The nodes are killed, so that the next release has to replay their log and end a session.
 		c.kill()
 		leader.Kill()
-		files := []string{contentsFile, marksFile, "node-1", "node-2", "node-3"}
+		files := []string{contentsFile, "node-1", "node-2", "node-3"}
 		if r.format > importedFormat { // that format had no backups
 			mustRun(t, c.dir, r.program(t, "leaderd"), append([]string{"backup", backupFile}, c.configFlags()...)...)
 			files = append(files, backupFile)
 		}
-		for scope, mark := range fixtureMarks {
-			mustRun(t, c.dir, r.program(t, "marks"), marksFile, fmt.Sprintf("%s=%d", scope, mark))
+		for file, marks := range marksFiles(r) {
+			writeMarks(t, r, filepath.Join(c.dir, file), marks)
+			files = append(files, file)
 		}
 		mustRun(t, c.dir, "tar", append([]string{"-czf", fixturePath(r)}, files...)...)
 	})
@@ -111,38 +111,49 @@ func TestRaftDirectoriesOpenWhole(t *testing.T) {
 	eachReadableRelease(t, func(t *testing.T, r *source) {
 		c := fixtureCluster(t)
 		stored := unpackFixture(t, r, c.dir)
+		if r.format >= jobsFormat {
+			// This reads the release's own audit.db, before a node can refill it. The last node was killed early.
+			must(t, errors.Join(c.recordsOnDisk(c.Nodes[0], stored.Records), c.recordsOnDisk(c.Nodes[1], stored.Records)))
+		}
 		c.start(today)
-		c.wantWhole(stored)
-		c.wantWholeAfterRestart(stored)
+		c.wantWhole(r, stored)
+		c.wantWholeAfterRestart(r, stored)
+		c.wantWorkContinues(r, stored)
 	})
 }
 
 // wantWholeAfterRestart kills the nodes once they use the current data format. Each node's audit.db must hold the
 // release's records, which the API could also serve from memory, and the nodes must start again.
-func (c *cluster) wantWholeAfterRestart(stored contents) {
+func (c *cluster) wantWholeAfterRestart(r *source, stored contents) {
 	c.t.Helper()
 	for _, n := range c.Nodes {
 		c.awaitProtocol(n, protocolOf(c.t, today))
 	}
 	for _, n := range c.Nodes {
 		harness.Await(c.t, patience, n.ID+" has the release's records on disk", func() error {
-			readFile(c.t, c.dataDir(n), "log", "audit.db")
-			_, audit, err := raftlog.Read(raftlog.Options{Dir: c.dataDir(n), ClusterID: "compat", NodeID: registry.NodeIDOf(n.ID)})
-			if err != nil {
-				return err
-			}
-			records, err := audit.Records(0, len(stored.Records))
-			if err == nil && (len(records) != len(stored.Records) || records[0].Seq != 1) {
-				err = fmt.Errorf("it has %d of %d records", len(records), len(stored.Records))
-			}
-			return errors.Join(err, audit.Close(), registry.VerifyChain(nil, records))
+			return c.recordsOnDisk(n, stored.Records)
 		})
 	}
 	c.kill()
 	c.start(today)
-	if lost := lostContents(stored, c.contents()); lost != "" {
+	if lost := lostContents(stored, c.contents(r)); lost != "" {
 		c.t.Errorf("after a restart, the registry differs from what the release stored (-stored +opened):\n%s", lost)
 	}
+}
+
+// recordsOnDisk returns an error unless a node's audit.db starts with the given records.
+func (c *cluster) recordsOnDisk(n *harness.Node, want []object) error {
+	c.t.Helper()
+	readFile(c.t, c.dataDir(n), "log", "audit.db")
+	_, audit, err := raftlog.Read(raftlog.Options{Dir: c.dataDir(n), ClusterID: "compat", NodeID: registry.NodeIDOf(n.ID)})
+	if err != nil {
+		return err
+	}
+	records, err := audit.Records(0, len(want))
+	if err == nil && (len(records) != len(want) || records[0].Seq != 1) {
+		err = fmt.Errorf("%s has %d of %d records", n.ID, len(records), len(want))
+	}
+	return errors.Join(err, audit.Close(), registry.VerifyChain(nil, records))
 }
 
 func TestBackupRestoresWhole(t *testing.T) {
@@ -152,29 +163,7 @@ func TestBackupRestoresWhole(t *testing.T) {
 		c := newCluster(t, 3, localcluster.Settings{})
 		mustRun(t, dir, today.program(t, "leaderd"), append([]string{"restore", backupFile}, c.configFlags()...)...)
 		c.start(today)
-		c.wantWhole(stored)
-	})
-}
-
-func TestMarksFileOpensWhole(t *testing.T) {
-	eachRelease(t, func(t *testing.T, r *source) {
-		dir := t.TempDir()
-		unpackFixture(t, r, dir)
-		file, err := fence.OpenFile(filepath.Join(dir, marksFile))
-		must(t, err)
-		defer func() { must(t, file.Close()) }()
-		marks, err := file.Load(t.Context())
-		must(t, err)
-		if diff := cmp.Diff(fixtureMarks, marks); diff != "" {
-			t.Errorf("the marks differ (-stored +opened):\n%s", diff)
-		}
-		guard, err := fence.New(t.Context(), fence.Options{Marks: file})
-		must(t, err)
-		for scope, mark := range fixtureMarks {
-			if err := guard.Admit(t.Context(), scope, mark-1); !errors.As(err, new(*core.StaleError)) {
-				t.Errorf("a stale fencing token for %s got %v, want a StaleError", scope, err)
-			}
-			must(t, guard.Admit(t.Context(), scope, mark))
-		}
+		c.wantWhole(r, stored)
+		c.wantWorkContinues(r, stored)
 	})
 }

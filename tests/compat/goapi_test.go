@@ -3,6 +3,7 @@
 package compat_test
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,7 +13,16 @@ import (
 
 // TestGoAPI compares every package that another module can import.
 func TestGoAPI(t *testing.T) {
-	eachRelease(t, func(t *testing.T, r *source) { report(t, r, checkGo, goAPIChanges(t, r, today)) })
+	eachRelease(t, func(t *testing.T, r *source) {
+		report(t, r, checkGo, slices.DeleteFunc(goAPIChanges(t, r, today), raisesProtocol))
+	})
+}
+
+// raisesProtocol reports whether a change is the rise of the protocol version, which every new replicated rule needs.
+func raisesProtocol(change string) bool {
+	var from, to int
+	_, err := fmt.Sscanf(change, "core/registry.ProtocolVersion: value changed from %d to %d", &from, &to)
+	return err == nil && to > from
 }
 
 // goAPIChanges returns the incompatible changes that apidiff finds.
@@ -56,6 +66,9 @@ func TestGoAPICheckFindsBreaks(t *testing.T) {
 	current := version("func New() {}\nfunc G(string) {}\ntype I interface{ A(); B() }\ntype S struct{ N int; L []int }")
 	wantLines(t, goAPIChanges(t, released, current),
 		"p.F: removed", "p.G: changed from func(int) to func(string)", "p.I.B: added", "p.S: old is comparable, new is not")
+	if raisesProtocol("core/registry.ProtocolVersion: value changed from 4 to 3") || raisesProtocol("core/registry.ProtocolVersion: removed") {
+		t.Error("only a higher protocol version is compatible")
+	}
 }
 
 // sourceOf returns a source that has only these files, for testing a check.

@@ -48,7 +48,7 @@ func (c *cluster) wantExit(n *harness.Node, s *source) string {
 func (c *cluster) wantImportAdvice(n *harness.Node, r *source) {
 	c.t.Helper()
 	said := c.wantExit(n, today)
-	if !strings.Contains(said, "release "+r.name) || !strings.Contains(said, "leaderd import --config "+n.Config) || strings.Contains(said, "damaged") {
+	if !strings.Contains(said, "release "+r.commit) || !strings.Contains(said, "leaderd import --config "+n.Config) || strings.Contains(said, "damaged") {
 		c.t.Fatalf("%s refuses the data with: %s", n.ID, said)
 	}
 }
@@ -75,9 +75,9 @@ func TestRaftDirectoriesAreImportedWhole(t *testing.T) {
 		}
 		c.wantExit(stale, r)
 		c.start(today)
-		c.wantWhole(stored)
+		c.wantWhole(r, stored)
 		c.omnirelay(today, "mesh", "leaders", "audit", "--after", "0", "--verify")
-		c.wantWholeAfterRestart(stored)
+		c.wantWholeAfterRestart(r, stored)
 	})
 }
 
@@ -99,7 +99,7 @@ func importStore(t *testing.T, r *source, server *storeserver.Server) {
 	first, forgotten := c.Nodes[0], c.Nodes[1]
 	c.start(r)
 	leader := c.fillRegistry(r, shortTTL)
-	stored := c.contents()
+	stored := c.contents(r)
 	checkGuard := func() {}
 	if server.Kind() == storeserver.Postgres {
 		checkGuard = guardTable(t, server)
@@ -135,7 +135,7 @@ func importStore(t *testing.T, r *source, server *storeserver.Server) {
 		must(t, err)
 	}
 	c.start(today)
-	c.wantWhole(stored)
+	c.wantWhole(r, stored)
 	checkGuard()
 }
 

@@ -49,12 +49,12 @@ func loadSources(work string) error {
 	}
 	for _, line := range contentLines(string(list)) {
 		r := &source{}
-		if _, err := fmt.Sscanf(line, "%s %d", &r.name, &r.format); err != nil {
-			return fmt.Errorf("releases.txt: invalid line %q: want a commit or tag, and a format number", line)
+		if _, err := fmt.Sscanf(line, "%s %s %d %s", &r.name, &r.commit, &r.format, &r.protocol); err != nil {
+			return fmt.Errorf("releases.txt: invalid line %q: want a version, a commit, a format number and a protocol number", line)
 		}
 		r.out = filepath.Join(work, r.name)
 		r.dir = filepath.Join(r.out, "src")
-		if err := unpackRelease(root, r.name, r.dir); err != nil {
+		if err := unpackRelease(root, r.commit, r.dir); err != nil {
 			return err
 		}
 		releases = append(releases, r)
@@ -65,7 +65,7 @@ func loadSources(work string) error {
 // unpackRelease writes the files of a commit in the repository to dir.
 func unpackRelease(repository, commit, dir string) error {
 	if _, err := run(repository, "git", "cat-file", "-e", commit+"^{commit}"); err != nil {
-		return fmt.Errorf("release %s is not in the git history of %s: these checks need a full clone; "+
+		return fmt.Errorf("the released commit %s is not in the git history of %s: these checks need a full clone; "+
 			"in a shallow clone, run `git fetch --unshallow --tags`: %w", commit, repository, err)
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -145,7 +145,7 @@ func contentLines(text string) (lines []string) {
 func TestMissingHistoryIsExplained(t *testing.T) {
 	clone := t.TempDir()
 	mustRun(t, clone, "git", "init", "--quiet")
-	err := unpackRelease(clone, releases[0].name, t.TempDir())
+	err := unpackRelease(clone, releases[0].commit, t.TempDir())
 	if err == nil || !strings.Contains(err.Error(), "git fetch --unshallow") {
 		t.Errorf("a clone without the release gives the error %v", err)
 	}

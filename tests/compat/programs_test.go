@@ -47,7 +47,7 @@ func TestExamplePrograms(t *testing.T) {
 			}
 			t.Log(err)
 			broken = append(broken, example)
-			if patch := filepath.Join("tests/compat/testdata/programs", r.name, filepath.Base(dir)+".patch"); today.has(patch) {
+			if patch := filepath.Join("tests/compat/testdata/programs", r.commit, filepath.Base(dir)+".patch"); today.has(patch) {
 				mustRun(t, dir, "git", "apply", filepath.Join(today.dir, patch))
 				must(t, tryExample(t, dir))
 			}

@@ -5,11 +5,14 @@ package compat_test
 import (
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/omnirelay/leadership/tests/cluster/harness"
 )
@@ -36,6 +39,20 @@ func (c *cluster) fillRegistry(s *source, ttl time.Duration) *member {
 	return leader
 }
 
+// fillWithWork is [cluster.fillRegistry] for nodes of release r. If r has jobs, it also stores jobs, idle scopes and
+// Leases, both before and after the entries that cause a snapshot.
+func (c *cluster) fillWithWork(r *source, ttl time.Duration) (leader *member, done work) {
+	c.t.Helper()
+	if !r.hasJobs() {
+		return c.fillRegistry(r, ttl), done
+	}
+	c.awaitProtocol(c.Nodes[0], r.protocol)
+	c.storeWork(r, "early", &done)
+	leader = c.fillRegistry(r, ttl)
+	c.storeWork(r, "late", &done)
+	return leader, done
+}
+
 // changeLeaders elects two members for the scope shard/NAMESPACE/0 in turn, by resignation, drain, transfer and
 // shutdown.
 func (c *cluster) changeLeaders(s *source, namespace string, ttl time.Duration) {
@@ -60,18 +77,24 @@ func (c *cluster) changeLeaders(s *source, namespace string, ttl time.Duration) 
 
 // contents is what a registry must still hold after an upgrade. Fixtures store it as JSON.
 type contents struct {
-	Scopes []struct {
-		ID, Kind, PreferredMember, Failover string
-		Labels                              map[string]string
-	}
+	Scopes    []scope
 	Cordoned  []string
 	Nodes     []struct{ Name, Stage string }
 	LastFence uint64
 	Records   []object // the audit trail
+	Jobs      []object `json:",omitempty"`
+	Leases    []object `json:",omitempty"`
+	work
 }
 
-// contents reads the registry from the first node.
-func (c *cluster) contents() (all contents) {
+type scope struct {
+	ID, Kind, PreferredMember, Failover string
+	Labels                              map[string]string
+	Idle                                bool
+}
+
+// contents reads the registry from the first node, as far as release r could have written it.
+func (c *cluster) contents(r *source) (all contents) {
 	c.t.Helper()
 	c.AwaitTrail(patience)
 	var members struct {
@@ -93,32 +116,51 @@ func (c *cluster) contents() (all contents) {
 		c.t.Fatalf("a part of the registry is empty: %d scopes, %d nodes, %d cordons, %d audit records, last fence %d",
 			len(all.Scopes), len(all.Nodes), len(all.Cordoned), len(all.Records), all.LastFence)
 	}
+	if r.hasJobs() {
+		all.Jobs, all.Leases = c.jobs(), c.leases()
+		if len(all.Jobs) == 0 || len(all.Leases) == 0 || !slices.ContainsFunc(all.Scopes, func(s scope) bool { return s.Idle }) {
+			c.t.Fatalf("the registry lacks jobs, Leases or idle scopes: %d jobs, %d Leases, scopes %v", len(all.Jobs), len(all.Leases), all.Scopes)
+		}
+	}
 	return all
 }
 
 // wantWhole checks that the cluster holds everything that a release stored, and that its next election continues the
 // terms, the fencing tokens and the audit trail.
-func (c *cluster) wantWhole(stored contents) {
+func (c *cluster) wantWhole(r *source, stored contents) {
 	c.t.Helper()
-	if lost := lostContents(stored, c.contents()); lost != "" {
+	if lost := lostContents(stored, c.contents(r)); lost != "" {
 		c.t.Fatalf("the registry differs from what the release stored (-stored +opened):\n%s", lost)
 	}
 	c.startMember(today, "successor", "work", longTTL).awaitLeads(stored.LastFence, "shard/work/0")
 	wantValidTrail(c.t, c.AwaitTrail(patience))
 }
 
-// lostContents returns the differences, except for later audit records, higher fencing tokens and new JSON fields.
+// lostContents returns the differences, except for later audit records, higher fencing tokens, new JSON fields, and
+// idle scopes whose removal is in the audit trail. A fixture's idle scopes are due a minute after the nodes start.
 func lostContents(stored, opened contents) string {
-	opened.LastFence = min(opened.LastFence, stored.LastFence)
-	opened.Records = slices.Clone(opened.Records[:min(len(opened.Records), len(stored.Records))])
-	for i, record := range opened.Records {
-		opened.Records[i] = object{}
-		for field := range stored.Records[i] {
-			opened.Records[i][field] = record[field]
-		}
+	later := opened.Records[min(len(opened.Records), len(stored.Records)):]
+	collected := func(s scope) bool {
+		return s.Idle && slices.ContainsFunc(later, func(record object) bool {
+			return record["scope"] == s.ID && strings.HasSuffix(fmt.Sprint(record["kind"]), "SCOPE_RETIRED") && record["reason"] == "idle"
+		})
 	}
-	return cmp.Diff(stored, opened)
+	stored.Scopes = slices.DeleteFunc(slices.Clone(stored.Scopes), collected)
+	opened.Scopes = slices.DeleteFunc(slices.Clone(opened.Scopes), collected)
+	opened.Records = opened.Records[:len(opened.Records)-len(later)]
+	opened.LastFence = min(opened.LastFence, stored.LastFence)
+	return cmp.Diff(stored, opened, cmpopts.EquateEmpty(), cmpopts.IgnoreUnexported(contents{}), ignoreNewFields)
 }
+
+// ignoreNewFields ignores the fields that only the second of two JSON objects has.
+var ignoreNewFields = cmp.FilterPath(func(path cmp.Path) bool {
+	field, ok := path.Last().(cmp.MapIndex)
+	if !ok || path.Index(-2).Type() != reflect.TypeFor[object]() {
+		return false
+	}
+	stored, _ := field.Values()
+	return !stored.IsValid()
+}, cmp.Ignore())
 
 func wantValidTrail(t *testing.T, trail harness.Trail) {
 	t.Helper()
@@ -128,18 +170,42 @@ func wantValidTrail(t *testing.T, trail harness.Trail) {
 }
 
 func TestContentsCheckFindsLosses(t *testing.T) {
-	stored := contents{LastFence: 7, Cordoned: []string{"a"}, Records: []object{{"hash": "1"}, {"hash": "2"}}}
+	sample := func() contents {
+		return contents{
+			LastFence: 7, Cordoned: []string{"a"}, Records: []object{{"hash": "1"}, {"hash": "2"}},
+			Scopes: []scope{{ID: "declared"}, {ID: "job", Idle: true}},
+			Jobs:   []object{{"completedKeys": []any{"v1", "v2"}, "lastRun": object{"result": "failed"}}},
+			Leases: []object{{"metadata": object{"uid": "1"}}},
+		}
+	}
+	collect := func(c *contents, i int) {
+		c.Records = append(c.Records, object{"kind": "SCOPE_RETIRED", "scope": c.Scopes[i].ID, "reason": "idle"})
+		c.Scopes = slices.Delete(c.Scopes, i, i+1)
+	}
 	for name, c := range map[string]struct {
-		opened contents
+		change func(c *contents)
 		whole  bool
 	}{
-		"grown":          {contents{LastFence: 9, Cordoned: []string{"a"}, Records: []object{{"hash": "1", "new": 1}, {"hash": "2"}, {"hash": "3"}}}, true},
-		"lower fence":    {contents{LastFence: 6, Cordoned: []string{"a"}, Records: stored.Records}, false},
-		"lost cordon":    {contents{LastFence: 7, Records: stored.Records}, false},
-		"lost record":    {contents{LastFence: 7, Cordoned: []string{"a"}, Records: stored.Records[:1]}, false},
-		"changed record": {contents{LastFence: 7, Cordoned: []string{"a"}, Records: []object{{"hash": "1"}, {"hash": "3"}}}, false},
+		"higher fence":             {func(c *contents) { c.LastFence++ }, true},
+		"later record":             {func(c *contents) { c.Records = append(c.Records, object{"hash": "3"}) }, true},
+		"new field":                {func(c *contents) { c.Records[0]["new"], c.Jobs[0]["lastRun"].(object)["new"] = 1, 1 }, true},
+		"collected idle scope":     {func(c *contents) { collect(c, 1) }, true},
+		"collected declared scope": {func(c *contents) { collect(c, 0) }, false},
+		"lost idle scope":          {func(c *contents) { c.Scopes = c.Scopes[:1] }, false},
+		"scope no longer idle":     {func(c *contents) { c.Scopes[1].Idle = false }, false},
+		"lower fence":              {func(c *contents) { c.LastFence-- }, false},
+		"lost cordon":              {func(c *contents) { c.Cordoned = nil }, false},
+		"lost record":              {func(c *contents) { c.Records = c.Records[:1] }, false},
+		"changed record":           {func(c *contents) { c.Records[1]["hash"] = "3" }, false},
+		"lost job":                 {func(c *contents) { c.Jobs = nil }, false},
+		"lost key":                 {func(c *contents) { c.Jobs[0]["completedKeys"] = []any{"v2"} }, false},
+		"lost result":              {func(c *contents) { c.Jobs[0]["lastRun"] = object{} }, false},
+		"lost Lease":               {func(c *contents) { c.Leases = nil }, false},
+		"changed Lease":            {func(c *contents) { c.Leases[0]["metadata"] = object{"uid": "2"} }, false},
 	} {
-		if lost := lostContents(stored, c.opened); (lost == "") != c.whole {
+		opened := sample()
+		c.change(&opened)
+		if lost := lostContents(sample(), opened); (lost == "") != c.whole {
 			t.Errorf("%s: got the difference %q", name, lost)
 		}
 	}

@@ -58,27 +58,34 @@ func upgradeAndRollBack(t *testing.T, r *source, store string) {
 		}
 		c.omnirelay(today, args...)
 	}
+	continueWork := c.startWork(r)
 	roll(today, c.Nodes[:2]...)
 	moveRegistrar(c.Nodes[0])
+	continueWork("mixed")
 	c.fillRegistry(today, longTTL).Kill()
 	moveRegistrar(c.Nodes[2])
 	c.changeLeaders(today, "mixed", longTTL)
 	wantValidTrail(t, c.AwaitTrail(patience))
+	c.awaitProtocol(c.Nodes[0], r.protocol) // The last node holds the new protocol back.
 
 	roll(r, c.Nodes[:2]...)
 	c.changeLeaders(today, "rolled-back", longTTL)
+	continueWork("rolled-back")
 
 	roll(today, c.Nodes...)
 	c.changeLeaders(r, "upgraded", longTTL)
 	wantValidTrail(t, c.AwaitTrail(patience))
 
 	last := c.Nodes[2]
-	if protocolOf(t, r) == protocolOf(t, today) {
+	for _, n := range c.Nodes {
+		c.awaitProtocol(n, protocolOf(t, today))
+	}
+	continueWork("upgraded")
+	if r.protocol == protocolOf(t, today) {
 		roll(r, last)
 		return
 	}
 	// The newer protocol is now active. The release must refuse to run, and leave the data usable.
-	c.awaitProtocol(last, protocolOf(t, today))
 	c.restart(last, r)
 	if code := last.AwaitExit(patience); code == 0 {
 		t.Errorf("release %s exited with code 0 on data of a newer protocol", r.name)
@@ -88,8 +95,40 @@ func upgradeAndRollBack(t *testing.T, r *source, store string) {
 	wantValidTrail(t, c.AwaitTrail(patience))
 }
 
+// startWork completes jobs and takes a Lease on nodes of release r, if r has both. The result continues that work in a
+// later stage of an upgrade. It renews the Lease, lets today's clients complete more jobs, and checks that the clients
+// of both sides skip every job that was completed in any stage.
+func (c *cluster) startWork(r *source) (continueWork func(stage string)) {
+	c.t.Helper()
+	if !r.hasJobs() {
+		return func(string) {}
+	}
+	c.awaitProtocol(c.Nodes[0], r.protocol)
+	old, current := r.callers(goSDK, meshRun), today.callers(goSDK, meshRun)
+	byOld, byCurrent := c.completeJobs("before", old), []job(nil)
+	lease, fence := c.holdLease(c.createLease("kept"), "elector")
+	return func(stage string) {
+		c.t.Helper()
+		var renewed uint64
+		if lease, renewed = c.holdLease(lease, "elector"); renewed != fence {
+			c.t.Errorf("%s: the Lease has fencing token %d, want %d", stage, renewed, fence)
+		}
+		byCurrent = append(byCurrent, c.completeJobs(stage, current)...)
+		c.wantDone(byOld, current)
+		c.wantDone(byCurrent, old)
+		c.wantDone(byOld, old[:1])
+		c.wantDone(byCurrent, current[:1])
+	}
+}
+
 // restart stops a node with SIGTERM if it runs, and starts the leaderd of s on its data.
 func (c *cluster) restart(n *harness.Node, s *source) {
+	c.t.Helper()
+	c.stop(n)
+	must(c.t, n.Node.Start(s.program(c.t, "leaderd")))
+}
+
+func (c *cluster) stop(n *harness.Node) {
 	c.t.Helper()
 	if n.Running() {
 		n.Terminate()
@@ -97,7 +136,14 @@ func (c *cluster) restart(n *harness.Node, s *source) {
 			c.t.Fatalf("%s exited with code %d after SIGTERM", n.ID, code)
 		}
 	}
-	must(c.t, n.Node.Start(s.program(c.t, "leaderd")))
+}
+
+func TestReleasesHaveTheirListedProtocol(t *testing.T) {
+	eachRelease(t, func(t *testing.T, r *source) {
+		if got := protocolOf(t, r); got != r.protocol {
+			t.Errorf("leaderd has protocol %s, but releases.txt says %s", got, r.protocol)
+		}
+	})
 }
 
 // protocolOf returns the protocol version that leaderd version prints.

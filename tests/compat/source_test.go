@@ -12,10 +12,12 @@ import (
 
 // A source is a release or the working tree, with everything that this run has built from it.
 type source struct {
-	name   string
-	format int    // of the data that a release stores
-	dir    string // the source code
-	out    string // build results
+	name     string // the version of a release
+	commit   string
+	format   int // of the data that a release stores
+	protocol string
+	dir      string // the source code
+	out      string // build results
 
 	built sync.Map // from the name of a build result to its func() error
 }
@@ -29,8 +31,8 @@ func (s *source) once(t *testing.T, name string, build func(path string) error) 
 	return path
 }
 
-// program returns the path of leaderd, omnirelay or simrun, or of a program in testdata: member, marks or, for a
-// release of the imported format, history.
+// program returns the path of leaderd, omnirelay or simrun, or of a program in testdata: member, marks, app if
+// the source has jobs, or history for a release of the imported format.
 func (s *source) program(t *testing.T, name string) string {
 	t.Helper()
 	s.once(t, "overlay.json", s.buildPrograms)
@@ -58,6 +60,9 @@ func (s *source) buildPrograms(overlay string) error {
 	programs := []string{"./cmd/leaderd", "./cmd/omnirelay", "./cmd/simrun", "./cmd/member", "./cmd/marks"}
 	if s.format == importedFormat {
 		added["cmd/history/main.go"], programs = "history/main.go", append(programs, "./cmd/history")
+	}
+	if s.hasJobs() {
+		added["cmd/app/main.go"], programs = "programs/0.3/app.go", append(programs, "./cmd/app")
 	}
 	files := map[string]string{}
 	for path, file := range added {

@@ -19,12 +19,14 @@ func TestExternalStoresOpenWhole(t *testing.T) {
 				t.Parallel()
 				c := newCluster(t, 1, localcluster.Settings{Leadership: frequentSnapshots + startStore(t, storeserver.Kind(kind))})
 				c.start(r)
-				leader := c.fillRegistry(r, longTTL)
-				stored := c.contents()
+				leader, done := c.fillWithWork(r, longTTL)
+				stored := c.contents(r)
+				stored.work = done
 				c.kill()
 				leader.Kill()
 				c.start(today)
-				c.wantWhole(stored)
+				c.wantWhole(r, stored)
+				c.wantWorkContinues(r, stored)
 			})
 		}
 	})

@@ -1,0 +1,139 @@
+//go:build compat
+
+package compat_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/omnirelay/leadership/adapters/localcluster"
+)
+
+const day = 24 * time.Hour
+
+// A job is one piece of work: a named key, or one period.
+type job struct {
+	Scope  string
+	Key    string        `json:",omitempty"`
+	Period time.Duration `json:",omitempty"`
+	Asked  time.Time     // just before the first call
+}
+
+// ended reports whether the job's period is over, so that a call at the time now means another piece of work.
+func (j job) ended(now time.Time) bool {
+	seconds := int64(j.Period / time.Second)
+	return seconds > 0 && j.Asked.Unix()/seconds != now.Unix()/seconds
+}
+
+// runJob calls a job, whose work fails unless result is "succeed". It reports whether the caller did the work.
+func (c *cluster) runJob(p caller, j job, result string) (ran bool) {
+	c.t.Helper()
+	args := []string{"once", j.Scope, j.Key, result}
+	if j.Period > 0 {
+		args = []string{"once-per", j.Scope, strconv.Itoa(int(j.Period / time.Second)), result}
+	}
+	process := c.startCall(p.command(c, args...))
+	code, said := process.awaitExit(), process.said()
+	ran = slices.Contains(strings.Split(said, "\n"), "ran")
+	if failed := ran && result != "succeed"; (code != 0) != failed {
+		c.t.Fatalf("%s %v exited with code %d:\n%s", p, args, code, said)
+	}
+	return ran
+}
+
+// wantRun calls a job and checks that the caller does the work.
+func (c *cluster) wantRun(p caller, j job, result string) job {
+	c.t.Helper()
+	j.Asked = time.Now().UTC()
+	if !c.runJob(p, j, result) {
+		c.t.Fatalf("%s did not run %+v, which has never succeeded", p, j)
+	}
+	return j
+}
+
+// completeJobs lets each caller complete a named key, a day and an hour, in new scopes below prefix.
+func (c *cluster) completeJobs(prefix string, callers []caller) (done []job) {
+	c.t.Helper()
+	for _, p := range callers {
+		scope := fmt.Sprintf("%s/%s/", prefix, p)
+		for _, j := range []job{
+			{Scope: scope + "named", Key: "v42"}, {Scope: scope + "daily", Period: day}, {Scope: scope + "hourly", Period: time.Hour},
+		} {
+			done = append(done, c.wantRun(p, j, "succeed"))
+		}
+	}
+	return done
+}
+
+// repeated calls each job with each caller, and describes the calls that did the work again.
+func (c *cluster) repeated(done []job, callers []caller) (repeats []string) {
+	c.t.Helper()
+	for _, p := range callers {
+		for _, j := range done {
+			if c.runJob(p, j, "succeed") && !j.ended(time.Now()) {
+				repeats = append(repeats, fmt.Sprintf("%s ran %s again", p, j.Scope))
+			}
+		}
+	}
+	return repeats
+}
+
+func (c *cluster) wantDone(done []job, callers []caller) {
+	c.t.Helper()
+	wantLines(c.t, c.repeated(done, callers))
+}
+
+// TestJobsCountAcrossReleases runs the clients of a release and today's clients against today's node. Work that a
+// client of one side has completed must count as done in every language of the other side, and failed work must not.
+func TestJobsCountAcrossReleases(t *testing.T) {
+	eachReleaseWithJobs(t, func(t *testing.T, r *source) {
+		c := newCluster(t, 1, localcluster.Settings{Leadership: longLeases})
+		c.start(today)
+		c.awaitProtocol(c.Nodes[0], protocolOf(t, today))
+		for _, sides := range [][2]*source{{r, today}, {today, r}} {
+			first, second := sides[0].callers(languages...), sides[1].callers(languages...)
+			c.wantDone(c.completeJobs("done", first), second)
+			for i, p := range first {
+				failed := c.wantRun(p, job{Scope: "failed/" + p.String(), Key: "v42"}, "fail")
+				c.wantDone([]job{c.wantRun(second[i], failed, "succeed")}, first[i:i+1])
+			}
+		}
+		wantValidTrail(t, c.AwaitTrail(patience))
+	})
+}
+
+// TestJobCheckFindsRepeats erases the history of a job by retiring its scope.
+func TestJobCheckFindsRepeats(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1, localcluster.Settings{Leadership: longLeases})
+	c.start(today)
+	c.awaitProtocol(c.Nodes[0], protocolOf(t, today))
+	for _, p := range today.callers(languages...) {
+		done := c.wantRun(p, job{Scope: "erased/" + p.String(), Key: "v42"}, "succeed")
+		c.post("/control/scopes/retire", object{"scopes": []string{done.Scope}})
+		wantLines(t, c.repeated([]job{done, done}, []caller{p}), fmt.Sprintf("%s ran %s again", p, done.Scope))
+	}
+	hourly := job{Period: time.Hour, Asked: time.Unix(3600, 0)}
+	if hourly.ended(time.Unix(7199, 0)) || !hourly.ended(time.Unix(7200, 0)) {
+		t.Error("a repeat must be excused exactly from the start of the next period")
+	}
+}
+
+// jobs returns every job with its completed keys.
+func (c *cluster) jobs() (all []object) {
+	c.t.Helper()
+	read := func(query string) []object {
+		var answer struct{ Jobs []object }
+		must(c.t, json.Unmarshal(c.get("/control/jobs?linearizable=true"+query), &answer))
+		return answer.Jobs
+	}
+	for _, listed := range read("") {
+		all = append(all, read(fmt.Sprint("&scope=", listed["scope"]))...)
+	}
+	return all
+}

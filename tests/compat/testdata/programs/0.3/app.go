@@ -1,0 +1,94 @@
+// Command app uses the Go API that release 0.3 introduced. It is built against that release and every later one, and
+// against the working tree. Never adapt it to the working tree.
+//
+// It prints "leading FENCE" when it is elected, and "ran" when it runs a job. A job fails unless RESULT is "succeed".
+// worker.py and worker.mjs accept the first three commands too.
+//
+//	app run SCOPE
+//	app once SCOPE KEY RESULT
+//	app once-per SCOPE SECONDS RESULT
+//	app serve --config FILE    embeds a node, runs one key of the job "embedded/job", and leads "embedded/service"
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/omnirelay/leadership"
+	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/adapters/config"
+	"github.com/omnirelay/leadership/adapters/node"
+)
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	defer stop()
+	commands := map[string]func(context.Context, []string) error{"run": run, "once": once, "once-per": oncePer, "serve": serve}
+	if err := commands[os.Args[1]](ctx, os.Args[2:]); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func run(ctx context.Context, args []string) error {
+	c, err := client.New(client.Options{TTL: 50 * time.Minute})
+	if err != nil {
+		return err
+	}
+	return errors.Join(c.Run(ctx, []client.Scope{{ID: args[0]}}, lead), c.Close())
+}
+
+func once(ctx context.Context, args []string) error {
+	_, err := leadership.Once(ctx, args[0], args[1], job(args[2]))
+	return err
+}
+
+func oncePer(ctx context.Context, args []string) error {
+	period, err := time.ParseDuration(args[1] + "s")
+	if err != nil {
+		return err
+	}
+	_, err = leadership.OncePer(ctx, args[0], period, job(args[2]))
+	return err
+}
+
+func serve(ctx context.Context, args []string) error {
+	settings, err := config.Load(args[1], os.Environ())
+	if err != nil {
+		return err
+	}
+	n, err := node.Start(ctx, settings)
+	if err != nil {
+		return err
+	}
+	if err := n.WaitReady(ctx); err != nil {
+		return errors.Join(err, n.Close())
+	}
+	ran, err := n.Client().Once(ctx, client.Scope{ID: "embedded/job"}, "v1", job("succeed"))
+	if err != nil {
+		return errors.Join(err, n.Close())
+	}
+	fmt.Println("ran here:", ran)
+	return errors.Join(n.Run(ctx, []client.Scope{{ID: "embedded/service"}}, lead), n.Close())
+}
+
+func lead(ctx context.Context, t leadership.Token) error {
+	fmt.Println("leading", t.Fence)
+	<-ctx.Done()
+	return nil
+}
+
+func job(result string) func(context.Context, leadership.Token) error {
+	return func(context.Context, leadership.Token) error {
+		fmt.Println("ran")
+		if result != "succeed" {
+			return errors.New("told to fail")
+		}
+		return nil
+	}
+}
