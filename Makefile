@@ -118,7 +118,7 @@ bench-quick: QUICK = -quick
 bench-quick: bench ## The same with fewer repetitions
 
 .PHONY: release
-release: ## Build the archives for every platform in dist/; VERSION defaults to git describe
+release: ## Build the archives for every platform in dist/; VERSION defaults to the number in the source
 	ci/release $(VERSION)
 
 .PHONY: clean

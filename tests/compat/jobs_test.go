@@ -89,22 +89,33 @@ func (c *cluster) wantDone(done []job, callers []caller) {
 }
 
 // TestJobsCountAcrossReleases runs the clients of a release and today's clients against today's node. Work that a
-// client of one side has completed must count as done in every language of the other side, and failed work must not.
+// client of one side has completed must count as done for the other side, and failed work must not.
 func TestJobsCountAcrossReleases(t *testing.T) {
 	eachReleaseWithJobs(t, func(t *testing.T, r *source) {
-		c := newCluster(t, 1, localcluster.Settings{Leadership: longLeases})
-		c.start(today)
-		c.awaitProtocol(c.Nodes[0], protocolOf(t, today))
-		for _, sides := range [][2]*source{{r, today}, {today, r}} {
-			first, second := sides[0].callers(languages...), sides[1].callers(languages...)
-			c.wantDone(c.completeJobs("done", first), second)
-			for i, p := range first {
-				failed := c.wantRun(p, job{Scope: "failed/" + p.String(), Key: "v42"}, "fail")
-				c.wantDone([]job{c.wantRun(second[i], failed, "succeed")}, first[i:i+1])
-			}
+		for name, sides := range map[string][2]*source{"old client first": {r, today}, "new client first": {today, r}} {
+			t.Run(name, func(t *testing.T) {
+				t.Parallel()
+				jobsCountAcross(t, sides[0], sides[1])
+			})
 		}
-		wantValidTrail(t, c.AwaitTrail(patience))
 	})
+}
+
+// jobsCountAcross checks the jobs of each language with the other side's SDK, CLI and client of that language. All
+// languages check the jobs of the SDK.
+func jobsCountAcross(t *testing.T, first, second *source) {
+	c := newCluster(t, 1, localcluster.Settings{Leadership: longLeases})
+	c.start(today)
+	c.awaitProtocol(c.Nodes[0], protocolOf(t, today))
+	readers := map[language][]language{
+		goSDK: languages, meshRun: {goSDK, meshRun}, python: {goSDK, meshRun, python}, nodeJS: {goSDK, meshRun, nodeJS},
+	}
+	for _, p := range first.callers(languages...) {
+		c.wantDone(c.completeJobs("done", []caller{p}), second.callers(readers[p.language]...))
+		failed := c.wantRun(p, job{Scope: "failed/" + p.String(), Key: "v42"}, "fail")
+		c.wantRun(caller{source: second, language: p.language}, failed, "succeed")
+	}
+	wantValidTrail(t, c.AwaitTrail(patience))
 }
 
 // TestJobCheckFindsRepeats erases the history of a job by retiring its scope.

@@ -44,8 +44,7 @@ func (c *cluster) wantWorkContinues(r *source, stored contents) {
 		return
 	}
 	c.awaitProtocol(c.Nodes[0], protocolOf(c.t, today))
-	current := slices.Clone(stored.Done)
-	current = slices.DeleteFunc(current, func(j job) bool { return j.ended(time.Now()) })
+	current := slices.DeleteFunc(slices.Clone(stored.Done), func(j job) bool { return j.ended(time.Now()) })
 	for _, j := range stored.Done {
 		// Only the Python member's clock can be turned back to a period that has ended.
 		if j.Period > 0 && j.Period < century && strings.Contains(j.Scope, string(meshRun)) {

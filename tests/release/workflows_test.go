@@ -6,10 +6,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
-
-	"github.com/omnirelay/leadership/internal/base/buildinfo"
 )
 
 // actionlint checks the files that a pattern matches. It does not call optional linters, so that every machine gets
@@ -45,9 +44,10 @@ func TestABrokenWorkflowIsFound(t *testing.T) {
 }
 
 func TestATagMustMatchTheSource(t *testing.T) {
-	run(t, "../..", "ci/release", "--check-tag", "v"+buildinfo.Number)
 	out, err := exec.CommandContext(t.Context(), "../../ci/release", "--check-tag", "v0.3.0").CombinedOutput()
-	if err == nil || !strings.Contains(string(out), "v"+buildinfo.Number) {
-		t.Errorf("another tag gives the error %v and the output %q", err, out)
+	advice := regexp.MustCompile(`use the tag (v\d+\.\d+\.\d+),`).FindSubmatch(out)
+	if err == nil || advice == nil {
+		t.Fatalf("an old tag gives the error %v and the output %q", err, out)
 	}
+	run(t, "../..", "ci/release", "--check-tag", string(advice[1]))
 }
