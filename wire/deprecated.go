@@ -10,7 +10,7 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// This file keeps the request fields and the names of release a59a86e working.
+// This file keeps the request fields and the names of release 0.1 working.
 
 // givenUpOf returns the leaderships that r releases, from either given_up or scope and fence_token.
 //

@@ -23,7 +23,7 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// oldResign encodes a ResignRequest with the field numbers of a59a86e.
+// oldResign encodes a ResignRequest with the field numbers of 0.1.
 func oldResign(id string, session uint64, scope string, fence uint64) (b []byte) {
 	b = protowire.AppendString(protowire.AppendTag(b, 1, protowire.BytesType), id)
 	b = protowire.AppendVarint(protowire.AppendTag(b, 4, protowire.VarintType), session)
@@ -68,7 +68,7 @@ func scopesOf(v *controlpb.SessionView) []string {
 	return idsOf(v.GetGrants(), func(g *controlpb.Grant) string { return g.GetToken().GetScope() })
 }
 
-// A member of a59a86e gets every scope in every view, sorted, and a view after its resignation.
+// A member of 0.1 gets every scope in every view, sorted, and a view after its resignation.
 func TestOldMemberGetsCompleteViews(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)
@@ -164,7 +164,7 @@ func TestOnlyProofSelectsIncrementalViews(t *testing.T) {
 		"current revision":         {&controlpb.KeepAliveRequest{ViewPosition: g.Revision()}, false},
 		"revision of another node": {&controlpb.KeepAliveRequest{ViewPosition: g.Revision() + 5, Cursor: g.Revision() + 5}, false},
 		"declared":                 {&controlpb.KeepAliveRequest{IncrementalViews: true}, true},
-		"SDK of 5e687b5":           {&controlpb.KeepAliveRequest{Seen: claims}, true},
+		"SDK of 0.2":               {&controlpb.KeepAliveRequest{Seen: claims}, true},
 		"below every revision":     {&controlpb.KeepAliveRequest{ViewPosition: session.OpenedAt - 1}, true},
 		"above every revision":     {&controlpb.KeepAliveRequest{ViewPosition: g.Revision() + 1}, true},
 	} {
@@ -177,7 +177,7 @@ func TestOnlyProofSelectsIncrementalViews(t *testing.T) {
 	}
 }
 
-// A view above 4 MiB goes whole to a member of a59a86e, and in parts to a later member.
+// A view above 4 MiB goes whole to a member of 0.1, and in parts to a later member.
 func TestViewsAboveTheDefaultMessageLimit(t *testing.T) {
 	t.Parallel()
 	const scopes = 1100
@@ -208,7 +208,7 @@ func TestViewsAboveTheDefaultMessageLimit(t *testing.T) {
 	}
 }
 
-// JSON members of a59a86e renew with viewRevision, and resign with scope and fenceToken.
+// JSON members of 0.1 renew with viewRevision, and resign with scope and fenceToken.
 func TestOldJSONBodies(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)

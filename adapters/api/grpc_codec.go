@@ -43,7 +43,7 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 	return c.CodecV2.Marshal(v)
 }
 
-// Unmarshal also accepts the resignations of release a59a86e.
+// Unmarshal also accepts the resignations of release 0.1.
 func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 	joined := data.MaterializeToBuffer(mem.DefaultBufferPool())
 	defer joined.Free()

@@ -293,7 +293,7 @@ func TestValidTimingKeepsTheBounds(t *testing.T) {
 		window, trip := c.MaxElectionWindow.Seconds(), assumedRoundTrip.Worst.Seconds()
 		const slack = 1e-6
 		note, failover := 0.4*lease/(1-eps)+commit, (3*election+lease*(1+eps))/(1-eps)-min(3*election, lease/2)+3*commit+2*trip
-		released := 2*election + max(lease*(1+eps)/(1-eps)+commit, lease*(1+eps)+0.05) // what a59a86e accepted
+		released := 2*election + max(lease*(1+eps)/(1-eps)+commit, lease*(1+eps)+0.05) // what release 0.1 accepted
 		right := note < lease/2 && min(failover, released) <= window && 3*c.HeartbeatInterval.Seconds() < election
 		near := near(note, lease/2, slack) || near(failover, window, slack) || near(released, window, slack) || near(3*c.HeartbeatInterval.Seconds(), election, slack)
 		err := c.problems().orNil()

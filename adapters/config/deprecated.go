@@ -22,7 +22,7 @@ func parsePermille(text string) (drift core.Epsilon, ok bool) {
 	return core.Epsilon(n), err == nil
 }
 
-// oldFailoverBound is the shortest maxElectionWindow that release a59a86e accepted.
+// oldFailoverBound is the shortest maxElectionWindow that release 0.1 accepted.
 //
 // Deprecated: [Config.Gaps] gives the real worst case. A window between the two only causes a warning.
 func (c *Config) oldFailoverBound() time.Duration {

@@ -29,7 +29,7 @@ type File struct {
 }
 
 // OpenFile opens the file of high-water marks at path, and creates it if it does not exist. It refuses a damaged file
-// and a file that another process has open. A file of release a59a86e gets the current format at the first save.
+// and a file that another process has open. A file of release 0.1 gets the current format at the first save.
 //
 // Deleting the file lets stale leaders in, unless [Options.Registry] is also set.
 func OpenFile(path string) (*File, error) {
@@ -149,7 +149,7 @@ func formatFile(marks map[string]uint64) []byte {
 	return fmt.Appendf(nil, "%08x %s\n", crc32.Checksum(body, castagnoli), body)
 }
 
-// parseFile reads what formatFile or formatJournal wrote, or a file of release a59a86e, and nothing else.
+// parseFile reads what formatFile or formatJournal wrote, or a file of release 0.1, and nothing else.
 func parseFile(data []byte) (marks map[string]uint64, err error) {
 	if rest, named := bytes.CutPrefix(data, []byte(namedFormat)); named {
 		return parseNamedFormat(rest)

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// namedFormat starts a file of marks whose first line names its format. Release a59a86e wrote format 1: the number, a
+// namedFormat starts a file of marks whose first line names its format. Release 0.1 wrote format 1: the number, a
 // checksum of the following lines, and then one line "FENCE SCOPE" for each scope.
 const namedFormat = "leadership-marks "
 

@@ -49,7 +49,7 @@ func TestFetchAudit(t *testing.T) {
 	}
 }
 
-// Release 5e687b5 offers only Protocol. It must never get a request that it would take for a message.
+// Release 0.2 offers only Protocol. It must never get a request that it would take for a message.
 func TestFetchAuditFromAnOlderNode(t *testing.T) {
 	a := authority(t, testCluster)
 	l := listen(t, "127.0.0.1:0")

@@ -14,7 +14,7 @@ import (
 // copyRecords is how many records are copied into audit.db between two writes of the state.
 const copyRecords = 8192
 
-// needsAuditFile reports whether release 5e687b5 may still open the directory, or audit.db lacks a part of the file.
+// needsAuditFile reports whether release 0.2 may still open the directory, or audit.db lacks a part of the file.
 func (s state) needsAuditFile() bool { return s.isFormat2() || s.AuditCopied < s.AuditEnd }
 
 // copyAuditFile copies the part of format 2's audit file that audit.db lacks, and skips damaged frames. It records
@@ -59,7 +59,7 @@ func (l *Log) copyAuditPart(file *format2.AuditFile) error {
 		}
 		if frame.At > at {
 			l.logger.Warn("skipping a damaged part of the audit trail", "path", file.Name(), "offset", at, "bytes", frame.At-at)
-			s.AuditFrom = max(s.AuditFrom, frame.At) // or release 5e687b5 would refuse to start
+			s.AuditFrom = max(s.AuditFrom, frame.At) // or release 0.2 would refuse to start
 		}
 		records, at = append(records, frame.Records...), frame.Next
 	}
@@ -74,7 +74,7 @@ func (l *Log) copyAuditPart(file *format2.AuditFile) error {
 	return nil
 }
 
-// appendAuditFile adds consecutive records to format 2's audit file, so that release 5e687b5 finds them after a
+// appendAuditFile adds consecutive records to format 2's audit file, so that release 0.2 finds them after a
 // rollback. That release accepts no gap, so after a gap or a failed write its trail starts again. copied says whether
 // audit.db has the records.
 func (l *Log) appendAuditFile(records []*core.Record, copied bool) {

@@ -21,7 +21,7 @@ const (
 	newName    = "log.new" // a folder being created, not yet a log
 	lockName   = "lock"
 
-	// format1Name is the log of release a59a86e. The importer renames it with these suffixes while it works, and
+	// format1Name is the log of release 0.1. The importer renames it with these suffixes while it works, and
 	// when it has finished.
 	format1Name     = "raft.db"
 	importingSuffix = ".importing"
@@ -104,7 +104,7 @@ func (l *lock) sign() error {
 
 func (l *lock) release() error { return l.file.Close() }
 
-// Exists reports whether a data directory holds a log. It fails if the directory holds data of release a59a86e
+// Exists reports whether a data directory holds a log. It fails if the directory holds data of release 0.1
 // that has not been imported.
 func Exists(dir string) (bool, error) {
 	if err := refuseFormat1(dir); err != nil {
@@ -126,13 +126,13 @@ func present(dir, name string) bool {
 	return err == nil
 }
 
-// refuseFormat1 refuses a directory whose only data is that of release a59a86e.
+// refuseFormat1 refuses a directory whose only data is that of release 0.1.
 func refuseFormat1(dir string) error {
 	for _, name := range []string{format1Name, format1Name + importingSuffix} {
 		if present(dir, name) && !present(dir, folderName) {
 			return refuse(filepath.Join(dir, name),
 				"stop all nodes and run `leaderd import --config FILE` with this node's configuration; do not delete it, or fencing tokens start again at 1",
-				"this is data of release a59a86e, which must be imported once")
+				"this is data of release 0.1, which must be imported once")
 		}
 	}
 	return nil

@@ -77,7 +77,7 @@ func TestRefusals(t *testing.T) {
 		}, nil},
 		{"both copies of the state gone", func(dir string) { removeState(t, dir) }, nil},
 		{"both copies of the state damaged", func(dir string) { flip(t, dir, stateName, 30); flip(t, dir, stateCopyName, 30) }, nil},
-		{"a damaged entry that release 5e687b5 wrote last", func(dir string) {
+		{"a damaged entry that release 0.2 wrote last", func(dir string) {
 			restore(t, dir, format2Files(t))
 			flip(t, dir, segmentName(1), 100)
 		}, nil},
@@ -207,7 +207,7 @@ func TestNewDirectoryIsPrivate(t *testing.T) {
 	}
 }
 
-// Data of release a59a86e is neither empty nor damaged, whether or not its lock file is there.
+// Data of release 0.1 is neither empty nor damaged, whether or not its lock file is there.
 func TestFormat1IsRefusedByName(t *testing.T) {
 	for _, names := range [][]string{{format1Name}, {lockName, format1Name}, {format1Name + importingSuffix}} {
 		dir := memoryDir(t)
@@ -219,7 +219,7 @@ func TestFormat1IsRefusedByName(t *testing.T) {
 		_, _, readErr := Read(options(dir))
 		_, existsErr := Exists(dir)
 		for _, err := range []error{raftErr, markErr, readErr, existsErr} {
-			if !says(err, "data of release a59a86e") || !says(err, "leaderd import --config FILE") || says(err, "damaged") {
+			if !says(err, "data of release 0.1") || !says(err, "leaderd import --config FILE") || says(err, "damaged") {
 				t.Errorf("%v: %v", names, err)
 			}
 		}

@@ -25,7 +25,7 @@ const (
 	block = 4096
 )
 
-// stamp ends the sector of a raft state in format 2. Release 5e687b5 overwrites it with zeros, which shows that
+// stamp ends the sector of a raft state in format 2. Release 0.2 overwrites it with zeros, which shows that
 // it has run since, and that the fields it does not know may be stale.
 const stamp = "\xffv3\xff"
 
@@ -33,7 +33,7 @@ const stamp = "\xffv3\xff"
 type stateCopies struct {
 	damage       error // why one copy is unreadable; nil: none is
 	copyFirst    bool  // the next write must start with state.copy, because the other copy is the one in use
-	byOldRelease bool  // release 5e687b5 wrote the state last
+	byOldRelease bool  // release 0.2 wrote the state last
 }
 
 // readState returns the newest readable copy of the state in a folder. Both copies are durable before anything

@@ -40,7 +40,7 @@ func (l *Log) addRecords(records []*core.Record, auditedTo uint64) error {
 		}
 		s.AuditSeq = max(s.AuditSeq, run[len(run)-1].Seq)
 	}
-	// After a failed write the index stays, so that the next start replays what the log still holds. Release 5e687b5
+	// After a failed write the index stays, so that the next start replays what the log still holds. Release 0.2
 	// would refuse to write those records again.
 	if l.trailErr == nil || s.isFormat2() {
 		s.AuditedTo = max(s.AuditedTo, auditedTo)

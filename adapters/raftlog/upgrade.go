@@ -1,6 +1,6 @@
 package raftlog
 
-// format3Protocol is the protocol version whose activation ends rollbacks to release 5e687b5. Until then a directory
+// format3Protocol is the protocol version whose activation ends rollbacks to release 0.2. Until then a directory
 // that the release created stays in format 2.
 const format3Protocol = 4
 

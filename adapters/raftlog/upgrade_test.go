@@ -17,7 +17,7 @@ import (
 	"github.com/omnirelay/leadership/internal/logframe"
 )
 
-// format2Steps is how many steps of the story release 5e687b5 wrote into testdata/format2.
+// format2Steps is how many steps of the story release 0.2 wrote into testdata/format2.
 const format2Steps = 30
 
 func format2Files(t testing.TB) map[string][]byte { return files(t, "testdata/format2") }
@@ -37,7 +37,7 @@ func mustHoldStory(t *testing.T, dir string, steps uint64) *Log {
 	return l
 }
 
-// rollbackTrail returns the audit trail that release 5e687b5 would find, and fails if it would refuse the directory.
+// rollbackTrail returns the audit trail that release 0.2 would find, and fails if it would refuse the directory.
 func rollbackTrail(t *testing.T, dir string) (records []*core.Record) {
 	t.Helper()
 	all, s := files(t, dir), &logpb.DiskState{}
@@ -70,7 +70,7 @@ func TestFormat2StaysUntilTheProtocolIsActive(t *testing.T) {
 		l = mustHoldStory(t, dir, steps)
 		must(t, l.Persist(log.Batch{Version: format3Protocol}))
 		if number, _, err := logframe.State.Header(files(t, dir)[stateName]); err != nil || number <= schemaFormat2 {
-			t.Fatalf("release 5e687b5 would accept schema %d, %v", number, err)
+			t.Fatalf("release 0.2 would accept schema %d, %v", number, err)
 		}
 		persistSteps(t, l, steps+1, steps+1)
 		if last := l.wal.last().first; !l.wal.hasHeader(last) {
@@ -155,7 +155,7 @@ func TestADamagedAuditFileIsMigrated(t *testing.T) {
 	}
 }
 
-// Release 5e687b5 keeps no term limit. Damage after it ran is refused, and damage after this release ran is repaired.
+// Release 0.2 keeps no term limit. Damage after it ran is refused, and damage after this release ran is repaired.
 func TestDamageInFormat2(t *testing.T) {
 	dir := memoryDir(t)
 	restore(t, dir, format2Files(t))

@@ -13,8 +13,8 @@ import (
 func newImportCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "import --config FILE [RAFT.DB ...]",
-		Short: "Convert the data of release a59a86e in place",
-		Long: `Converts the data of release a59a86e: scopes, cordons, terms, fencing tokens, nodes and audit trail. Stop all
+		Short: "Convert the data of release 0.1 in place",
+		Long: `Converts the data of release 0.1: scopes, cordons, terms, fencing tokens, nodes and audit trail. Stop all
 nodes, run this command for every node with its usual configuration, and then start the nodes. Repeat --config
 for each node whose data directory is on this machine.
 

@@ -67,9 +67,9 @@ func (n stoppedNodes) run(ids []string, args ...string) error {
 	return cmd.ExecuteContext(n.t.Context())
 }
 
-// unpackOldLogs gives the nodes the logs that release a59a86e wrote.
+// unpackOldLogs gives the nodes the logs that release 0.1 wrote.
 func (n stoppedNodes) unpackOldLogs() {
-	packed, err := os.Open("../../tests/compat/testdata/fixtures/a59a86e.tar.gz")
+	packed, err := os.Open("../../tests/compat/testdata/fixtures/0.1.tar.gz")
 	n.must(err)
 	defer packed.Close()
 	unzipped, err := gzip.NewReader(packed)

@@ -14,7 +14,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/gossip"
 )
 
-// addOldFlags adds the hidden flags of release a59a86e to a command.
+// addOldFlags adds the hidden flags of release 0.1 to a command.
 //
 // Deprecated: use --no-wait instead of --wait=false. Lists are polled once a second without --every.
 func (a *asker) addOldFlags(cmd *cobra.Command) {

@@ -19,7 +19,7 @@ func hashRecord(r *core.Record) []byte {
 	return sum[:]
 }
 
-// hasFormat1Hash reports whether a record has the hash that release a59a86e gave it. That release had
+// hasFormat1Hash reports whether a record has the hash that release 0.1 gave it. That release had
 // no addresses, and hashed why and subject after their names, and only if they were set.
 func hasFormat1Hash(r *core.Record) bool {
 	b := appendCommonFields(make([]byte, 0, 512), r)

@@ -9,7 +9,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 )
 
-// importedChain returns four records of release a59a86e, of which the last marks the import, and three current ones.
+// importedChain returns four records of release 0.1, of which the last marks the import, and three current ones.
 // The current ones have the texts with which the two hash formulas collide.
 func importedChain() (chain []*core.Record) {
 	add := func(r *core.Record, oldTexts ...string) {

@@ -156,7 +156,7 @@ func (h *History) AfterSeq(seq uint64, limit int) (records []*core.Record, ok bo
 }
 
 // VerifyChain checks that records are unmodified and consecutive, and that the first one follows
-// prev unless prev is nil. It also accepts the records that were imported from release a59a86e.
+// prev unless prev is nil. It also accepts the records that were imported from release 0.1.
 func VerifyChain(prev *core.Record, records []*core.Record) error {
 	prevIsOld := prev != nil && hasFormat1Hash(prev)
 	for _, r := range records {

@@ -11,7 +11,7 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 )
 
-// version1Digest is the digest that this test computes with release 5e687b5. It must never change. This
+// version1Digest is the digest that this test computes with release 0.2. It must never change. This
 // file uses nothing newer, so it can be copied into that release.
 const version1Digest = "6039cf737d9ed6eb6168d7b057236dba919f8e394da1f887d4dae54112c2a943"
 

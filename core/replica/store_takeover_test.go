@@ -59,7 +59,7 @@ func TestAKilledRegistrarOnAStoreCostsOneTTL(t *testing.T) {
 	}
 }
 
-// A registrar of release 5e687b5 promises no confirm window, so its successor waits for a whole TTL.
+// A registrar of release 0.2 promises no confirm window, so its successor waits for a whole TTL.
 func TestARegistrarWithoutAConfirmWindowIsWaitedOut(t *testing.T) {
 	k := newTakeover(t, 0)
 	k.store.model.Head.Lead.ConfirmWindowNs = 0

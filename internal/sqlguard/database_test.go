@@ -50,11 +50,11 @@ func TestMain(m *testing.M) {
 // entry is one way to install the guard.
 type entry struct {
 	name, schema              string
-	install, release, upgrade string // SQL: of today, of release 5e687b5, and from that to today
+	install, release, upgrade string // SQL: of today, of release 0.2, and from that to today
 }
 
 func entries(t *testing.T) []entry {
-	standalone, err := os.ReadFile("testdata/sqlfence_5e687b5.sql")
+	standalone, err := os.ReadFile("testdata/sqlfence_0.2.sql")
 	ok(t, err)
 	store, err := postgres.SchemaSQL(postgres.DefaultSchema, 0)
 	ok(t, err)

@@ -79,7 +79,7 @@ func TestPartitionsAndChildTables(t *testing.T) {
 	})
 }
 
-// An installation of release 5e687b5 keeps its marks and its triggers, and gets every correction.
+// An installation of release 0.2 keeps its marks and its triggers, and gets every correction.
 func TestUpgrade(t *testing.T) {
 	for _, e := range entries(t) {
 		t.Run(e.name, func(t *testing.T) {

@@ -46,6 +46,7 @@ type cluster struct {
 // newCluster writes the certificates and configurations of nodes on free ports. It does not start the nodes.
 func newCluster(t *testing.T, nodes int, settings localcluster.Settings) *cluster {
 	t.Helper()
+	today.program(t, "leaderd") // A build in the middle of a test would keep a node down for minutes.
 	listeners, err := localcluster.FreeListeners(nodes)
 	must(t, err)
 	return newClusterAt(t, listeners, settings)

@@ -30,13 +30,14 @@ const (
 const frequentSnapshots = "snapshotEntries: 100\n"
 
 func fixturePath(r *source) string {
-	return filepath.Join(today.dir, "tests/compat/testdata/fixtures", r.commit+".tar.gz")
+	return filepath.Join(today.dir, "tests/compat/testdata/fixtures", r.name+".tar.gz")
 }
 
 // fixtureCluster returns three nodes at fixed loopback addresses, because the registry stores the addresses of its
 // nodes. A lock keeps other tests and other runs on this machine from using them at the same time.
 func fixtureCluster(t *testing.T) *cluster {
 	t.Helper()
+	today.program(t, "leaderd") // before other tests wait for the lock
 	harness.Await(t, time.Minute, "the addresses of the fixtures are free", func() error {
 		lock, err := disk.Lock(filepath.Join(os.TempDir(), fmt.Sprintf("leadership-compat-%d.lock", os.Getuid())))
 		if err == nil {

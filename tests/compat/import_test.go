@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -48,7 +49,7 @@ func (c *cluster) wantExit(n *harness.Node, s *source) string {
 func (c *cluster) wantImportAdvice(n *harness.Node, r *source) {
 	c.t.Helper()
 	said := c.wantExit(n, today)
-	if !strings.Contains(said, "release "+r.commit) || !strings.Contains(said, "leaderd import --config "+n.Config) || strings.Contains(said, "damaged") {
+	if !strings.Contains(said, "release "+r.name) || !strings.Contains(said, "leaderd import --config "+n.Config) || strings.Contains(said, "damaged") {
 		c.t.Fatalf("%s refuses the data with: %s", n.ID, said)
 	}
 }
@@ -88,13 +89,20 @@ func TestExternalStoresAreImportedWhole(t *testing.T) {
 		for _, kind := range []storeserver.Kind{storeserver.Etcd, storeserver.Postgres, storeserver.Redis} {
 			t.Run(string(kind), func(t *testing.T) {
 				t.Parallel()
-				importStore(t, r, startServer(t, kind))
+				importStore(t, r, today, startServer(t, kind))
 			})
 		}
+		// Release 0.3 closed the log with another text.
+		t.Run("begun by 0.3", func(t *testing.T) {
+			t.Parallel()
+			first := slices.IndexFunc(releases, func(s *source) bool { return s.name == "0.3" })
+			importStore(t, r, releases[first], startServer(t, storeserver.Postgres))
+		})
 	})
 }
 
-func importStore(t *testing.T, r *source, server *storeserver.Server) {
+// importStore interrupts an import by the leaderd of beginner, and finishes it with today's.
+func importStore(t *testing.T, r, beginner *source, server *storeserver.Server) {
 	c := newCluster(t, 2, localcluster.Settings{Leadership: frequentSnapshots + storeSettings(server)})
 	first, forgotten := c.Nodes[0], c.Nodes[1]
 	c.start(r)
@@ -113,7 +121,7 @@ func importStore(t *testing.T, r *source, server *storeserver.Server) {
 
 	// An impossible --above ends the import after it has closed the old log, and before it has filled the new one.
 	harness.Await(t, patience, "the import closes the old log", func() error {
-		_, err := c.importNode(first, "--above", fmt.Sprint(uint64(1)<<53))
+		_, err := run(c.dir, beginner.program(t, "leaderd"), "import", "--config", first.Config, "--above", fmt.Sprint(uint64(1)<<53))
 		if err == nil || !strings.Contains(err.Error(), "check --above") {
 			return fmt.Errorf("got the error %w", err) // the running node may have changed the log
 		}

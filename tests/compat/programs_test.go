@@ -25,7 +25,7 @@ func TestProgramsOfTheManual(t *testing.T) {
 		"COMPAT_TLS="+c.local.TLS(""),
 		"COMPAT_POSTGRES="+storeserver.PostgresURL(startServer(t, storeserver.Postgres).Address()),
 		"COMPAT_REDIS="+startServer(t, storeserver.Redis).Address(),
-		"go", "test", "-trimpath", "-vet=off", "-count=1", "-timeout=5m", "./testdata/programs/a59a86e")
+		"go", "test", "-trimpath", "-vet=off", "-count=1", "-timeout=5m", "./testdata/programs/0.1")
 }
 
 // TestExamplePrograms compiles the example programs of each release, unchanged, against the working tree.
@@ -47,7 +47,7 @@ func TestExamplePrograms(t *testing.T) {
 			}
 			t.Log(err)
 			broken = append(broken, example)
-			if patch := filepath.Join("tests/compat/testdata/programs", r.commit, filepath.Base(dir)+".patch"); today.has(patch) {
+			if patch := filepath.Join("tests/compat/testdata/programs", r.name, filepath.Base(dir)+".patch"); today.has(patch) {
 				mustRun(t, dir, "git", "apply", filepath.Join(today.dir, patch))
 				must(t, tryExample(t, dir))
 			}

@@ -50,7 +50,7 @@ func Open(ctx context.Context, o Options) (*stores.Log, error) {
 	return log, err
 }
 
-// oldKeys are where release a59a86e kept its keys below the prefix. An import leaves them in place.
+// oldKeys are where release 0.1 kept its keys below the prefix. An import leaves them in place.
 var oldKeys = []string{"attest/", "audit/", "chunk/", "entry/", "head/", "jump/"}
 
 // checkPrefix refuses keys that are not part of this log.

@@ -34,7 +34,7 @@ const guardStep = "0004_guard"
 // earlier releases do not read, so that their nodes still start during a rolling upgrade and after a rollback.
 const required = 3
 
-// oldChecksum begins the checksum of the first migration of release a59a86e.
+// oldChecksum begins the checksum of the first migration of release 0.1.
 const oldChecksum = "5e88ef550f79442b"
 
 // step returns the SQL of a migration.

@@ -75,7 +75,7 @@ func Open(ctx context.Context, o Options) (*stores.Log, error) {
 	return stores.Open(ctx, s, o.ClusterID, func(ctx context.Context) error { return s.checkPrefix(ctx, o.Prefix) })
 }
 
-// checkPrefix refuses a prefix that has no head, but keys of release a59a86e. An import leaves those keys in place.
+// checkPrefix refuses a prefix that has no head, but keys of release 0.1. An import leaves those keys in place.
 func (s *server) checkPrefix(ctx context.Context, prefix string) error {
 	if sight, err := s.Look(ctx, store.Range{}); err != nil || len(sight.Head) > 0 {
 		return err

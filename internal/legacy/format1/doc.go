@@ -1,4 +1,4 @@
-// Package format1 imports the stored data of release a59a86e: raft.db, and that release's layouts in etcd, PostgreSQL
+// Package format1 imports the stored data of release 0.1: raft.db, and that release's layouts in etcd, PostgreSQL
 // and Redis. It implements leaderd import.
 //
 // A log of that release is a snapshot and the entries after it. The current registry elects by other rules, so this

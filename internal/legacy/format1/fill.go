@@ -32,7 +32,7 @@ type storeStatus struct {
 func readStore(ctx context.Context, c *config.Config) (status storeStatus, err error) {
 	err = backup.WithStore(ctx, c, func(s backup.Store) error {
 		reply, err := backup.Ask(ctx, s, &corestore.Call{Confirm: &corestore.Confirm{}})
-		if status.Server = reply.Identity; err != nil || reply.Lead.GetClosed() == oldlayout.Importing {
+		if status.Server = reply.Identity; err != nil || oldlayout.IsImporting(reply.Lead.GetClosed()) {
 			return err
 		}
 		log, err := backup.ReadLog(ctx, s)

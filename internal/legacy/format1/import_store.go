@@ -31,7 +31,7 @@ const (
 	claimedReason = "imported by a newer leaderd"
 )
 
-// oldStore is the layout of release a59a86e in an external store.
+// oldStore is the layout of release 0.1 in an external store.
 type oldStore interface {
 	// read returns the old log, whose lead is nil if there is none.
 	read(ctx context.Context) (*storedLog, error)
@@ -88,7 +88,7 @@ func connect(ctx context.Context, r *config.Registry) (oldStore, error) {
 	case config.StoreRedis:
 		return connectRedis(r.Redis, secrets), nil
 	}
-	return nil, fmt.Errorf("release a59a86e had no registry.store %s; import with the old settings, and change the store afterwards", r.Store)
+	return nil, fmt.Errorf("release 0.1 had no registry.store %s; import with the old settings, and change the store afterwards", r.Store)
 }
 
 func (m *importer) importStore(ctx context.Context) error {
@@ -191,13 +191,13 @@ func (m *importer) claim(ctx context.Context, old oldStore, log *storedLog) erro
 	migrated := strings.Contains(log.lead.GetClosed(), "(migration ")
 	switch {
 	case log.lead == nil:
-		return errors.New("the store holds no log of release a59a86e; check the registry settings, or restore the store from its own backup")
+		return errors.New("the store holds no log of release 0.1; check the registry settings, or restore the store from its own backup")
 	case log.lead.Schema == claimedLayout:
 		return errors.New("this registry was imported before, and its newer data is gone; restore a backup into an empty prefix (leaderd restore)")
 	case log.lead.Schema != oldLayout:
-		return fmt.Errorf("the log has the unknown layout %d, which release a59a86e did not write", log.lead.Schema)
+		return fmt.Errorf("the log has the unknown layout %d, which release 0.1 did not write", log.lead.Schema)
 	case migrated:
-		return fmt.Errorf("the log was closed by leaderd migrate (%s); import the place where the registry is now, or finish that migration with release a59a86e", log.lead.Closed)
+		return fmt.Errorf("the log was closed by leaderd migrate (%s); import the place where the registry is now, or finish that migration with release 0.1", log.lead.Closed)
 	}
 	g, err := log.replay()
 	if err == nil {

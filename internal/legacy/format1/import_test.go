@@ -23,10 +23,10 @@ import (
 	"github.com/omnirelay/leadership/internal/node/nodeconfig"
 )
 
-// fixture has the data directories of three killed nodes, written by release a59a86e. The log of node-3 lacks the scope
+// fixture has the data directories of three killed nodes, written by release 0.1. The log of node-3 lacks the scope
 // lateScope and a cordon. The tests in tests/compat start nodes on the result, and cover the external stores.
 const (
-	fixture   = "../../../tests/compat/testdata/fixtures/a59a86e.tar.gz"
+	fixture   = "../../../tests/compat/testdata/fixtures/0.1.tar.gz"
 	lateScope = "billing/late"
 )
 

@@ -17,7 +17,8 @@ import (
 	"github.com/omnirelay/leadership/internal/node/nodeconfig"
 )
 
-// keptPrefix starts the names of the old tables after the claim.
+// keptPrefix starts the names of the old tables after the claim. It is the commit of release 0.1, and must never change,
+// because an interrupted import is continued from these tables.
 const keptPrefix = "a59a86e_"
 
 // postgresStore reads the old tables lead, snapshot, entry and audit.

@@ -175,7 +175,7 @@ func (f *raftDB) decodeIdentity(b []byte) error {
 	f.node, f.store = core.NodeID(binary.BigEndian.Uint64(b[4:])), config.StoreRaft
 	switch end := 1 + int(rest[0]); {
 	case schema != 1 && schema != 2:
-		return fmt.Errorf("unknown schema %d, which release a59a86e did not write", schema)
+		return fmt.Errorf("unknown schema %d, which release 0.1 did not write", schema)
 	case schema == 2 && end > len(rest):
 		return tooShort
 	case schema == 2:
@@ -191,7 +191,7 @@ func (f *raftDB) checkOwner(c *config.Config) error {
 	case f.cluster != c.ClusterID:
 		return fmt.Errorf("%s belongs to cluster %q, but clusterId is %q", f.path, f.cluster, c.ClusterID)
 	case f.seal != "":
-		return fmt.Errorf("%s was closed by leaderd migrate (%s); finish or undo that migration with release a59a86e first", f.path, f.seal)
+		return fmt.Errorf("%s was closed by leaderd migrate (%s); finish or undo that migration with release 0.1 first", f.path, f.seal)
 	case f.store != c.Registry.Store:
 		return fmt.Errorf("%s belongs to a node with registry.store %s, not %s; import with the old settings, and change the store afterwards", f.path, f.store, c.Registry.Store)
 	}
@@ -256,7 +256,7 @@ func (f *raftDB) replay() (*replay, error) {
 	return g, nil
 }
 
-var errChangingVoters = errors.New("the nodes were stopped during a change of the voters; run them on release a59a86e until it has finished")
+var errChangingVoters = errors.New("the nodes were stopped during a change of the voters; run them on release 0.1 until it has finished")
 
 // changeMembers applies an entry that changes the members of the log, and returns the new members.
 func changeMembers(g *replay, members *raftpb.ConfState, e *raftpb.Entry) (_ *raftpb.ConfState, err error) {

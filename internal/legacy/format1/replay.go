@@ -10,7 +10,7 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 )
 
-// The limits of release a59a86e. They decided which commands took effect, so they must never change.
+// The limits of release 0.1. They decided which commands took effect, so they must never change.
 const (
 	maxScopes       = 16_384
 	maxSessions     = 1_024 // also the limit of cordons
@@ -27,7 +27,7 @@ const (
 	drainBudget     = 1 << 15 // sessions that one step of a drain examines
 )
 
-// replay is the state machine of release a59a86e, without its replies: a refused command simply has no effect.
+// replay is the state machine of release 0.1, without its replies: a refused command simply has no effect.
 type replay struct {
 	*logpb.State // its History keeps every record; Sessions and Scopes are filled by registry
 	sessions     map[uint64]*session

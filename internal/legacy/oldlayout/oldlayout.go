@@ -10,13 +10,19 @@ import (
 
 // Refusal returns the error for a place that must be imported. kind is "prefix" or "schema".
 func Refusal(kind, name string) error {
-	return store.Unfitf("%s %s holds the registry of release a59a86e, which must be imported once: stop all nodes and run "+
+	return store.Unfitf("%s %s holds the registry of release 0.1, which must be imported once: stop all nodes and run "+
 		"`leaderd import --config FILE` with this node's configuration; do not delete it or choose another %[1]s, or fencing tokens start again at 1", kind, name)
 }
 
-// Importing is the reason why the log of an external store is closed until leaderd import has finished. It is stored and
-// compared, so its text must never change.
-const Importing = "it is being imported from release a59a86e: if `leaderd import --config FILE` was interrupted, run it again"
+// Importing is the reason why the log of an external store is closed until leaderd import has finished. It is stored, so
+// compare it with [IsImporting].
+const Importing = importingFrom + "0.1: if `leaderd import --config FILE` was interrupted, run it again"
+
+// importingFrom must never change. Release 0.3 stored it too, followed by a commit in place of the version.
+const importingFrom = "it is being imported from release "
+
+// IsImporting reports whether leaderd import of any release closed a log with this reason.
+func IsImporting(reason string) bool { return strings.HasPrefix(reason, importingFrom) }
 
 // The reasons with which leaderd migrate closes its source start with one of these, in this order, and end with the target.
 const (

@@ -47,7 +47,7 @@ func Write(ctx context.Context, out io.Writer, log *StoredLog, place, path strin
 
 // checkComplete refuses a log that may lack acknowledged writes.
 func (l *StoredLog) checkComplete(place string) error {
-	if l.Lead.GetClosed() == oldlayout.Importing {
+	if oldlayout.IsImporting(l.Lead.GetClosed()) {
 		return fmt.Errorf("%s is closed: %s", place, oldlayout.Importing)
 	}
 	if closed := l.Lead.GetClosed(); closed != "" {

@@ -30,7 +30,7 @@ const maxFence = 1 << 53
 func jumpOver(highest uint64) (uint64, error) {
 	now := time.Now().UnixNano()
 	to := registry.JumpTo(highest, now)
-	// Release a59a86e jumped to 2^20 numbers per second since 1970, which is ahead of JumpTo's clock. A counter that it
+	// Release 0.1 jumped to 2^20 numbers per second since 1970, which is ahead of JumpTo's clock. A counter that it
 	// advanced follows that faster clock, or two restores of one backup would issue the same tokens.
 	if fast := uint64(max(now, 0)) / 953; to == highest+registry.JumpAhead && fast > highest {
 		to = fast
@@ -82,7 +82,7 @@ func (j *jump) run(ctx context.Context, s Store) error {
 		return fmt.Errorf("%w. Nothing was changed. Fix the store first. If the log itself is damaged, restore a backup %s", err, howToRestore)
 	case err != nil:
 		return err
-	case log.Lead.Closed == oldlayout.Importing:
+	case oldlayout.IsImporting(log.Lead.Closed):
 		return errors.New("an import of this log was interrupted; run leaderd import again")
 	case log.Lead.Closed == Restoring:
 		return errors.New("a restore of this log was interrupted; run leaderd restore again")

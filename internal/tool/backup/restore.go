@@ -79,10 +79,11 @@ func RestoreStore(ctx context.Context, s Store, c *config.Config, b *File, above
 		return 0, err
 	}
 	before, meanwhile := reply.Lead, Restoring
+	unfinished := before.GetClosed() == Restoring
 	if b.staged {
-		meanwhile = oldlayout.Importing
+		meanwhile, unfinished = oldlayout.Importing, oldlayout.IsImporting(before.GetClosed())
 	}
-	if before != nil && before.Closed != meanwhile {
+	if before != nil && !unfinished {
 		return 0, fmt.Errorf("%s already holds a registry; nothing was changed: choose an empty prefix or schema, or delete that registry", nodeconfig.Place(c))
 	}
 	if err := b.begin(); err != nil {

@@ -56,7 +56,7 @@ func TestNewerBackupFormatIsRefusedByName(t *testing.T) {
 	}
 }
 
-// Release a59a86e advanced the counter by a faster clock. Later jumps from one backup must still differ.
+// Release 0.1 advanced the counter by a faster clock. Later jumps from one backup must still differ.
 func TestJumpsAfterOneOfTheOldReleaseFollowItsClock(t *testing.T) {
 	for _, age := range []time.Duration{time.Minute, 24 * time.Hour} {
 		before := time.Now()

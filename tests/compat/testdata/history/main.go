@@ -1,5 +1,5 @@
 // Command history writes the raft.db of node-1 with a random history and all its audit records. It is built against
-// release a59a86e. It prints what leaderd import must report, and then the names of the other voters.
+// release 0.1. It prints what leaderd import must report, and then the names of the other voters.
 //
 // usage: history DIR SEED
 package main

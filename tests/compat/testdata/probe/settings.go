@@ -25,7 +25,7 @@ func probeSetting(key string, t reflect.Type) {
 	switch kind := t.Kind(); {
 	case kind == reflect.Struct:
 		for field := range t.Fields() {
-			// Release a59a86e names its keys in koanf tags.
+			// Release 0.1 names its keys in koanf tags.
 			if name := cmp.Or(field.Tag.Get("yaml"), field.Tag.Get("koanf")); name != "" && name != "-" {
 				probeSetting(key+"."+name, field.Type)
 			}

@@ -1,4 +1,4 @@
-// Package program holds the code that the manual of release a59a86e shows. Never adapt that code to the working tree.
+// Package program holds the code that the manual of release 0.1 shows. Never adapt that code to the working tree.
 //
 // TestProgramsOfTheManual runs these tests, and names a cluster and two servers in their environment.
 package program
