@@ -8,6 +8,9 @@ package kubernetes
 import (
 	"net/http"
 
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/internal/leaseapi"
 	"github.com/omnirelay/leadership/internal/legacy/leases"
 	"github.com/omnirelay/leadership/wire"
@@ -20,22 +23,39 @@ const FenceAnnotation = leaseapi.FenceAnnotation
 // Routes are the patterns of the paths that are served, with their methods.
 var Routes = leaseapi.Routes()
 
-type (
-	// Source is the node whose registry is read.
-	Source = leases.Source
-	// Leases answers Lease requests for one node, with its methods Answer and Watch. It is safe for concurrent use.
-	Leases = leases.Leases
-	// Watch reports how Leases change: first the lines in First, and then the events after the cursor After.
-	Watch = leases.Watch
-)
+// Source is the node whose registry is read.
+type Source interface {
+	View(f func(g *registry.Registry, s replica.Status))
+	Changed() <-chan struct{}
+}
+
+// Leases answers for one node. It is safe for concurrent use.
+type Leases struct{ inner *leases.Leases } // not an alias, which apidiff reports as a changed type
 
 // New returns the Leases of a node. To create Leases without a holder, service must also have the DeclareScopes
 // method of the registry service.
 func New(service controlpb.LeadershipMemberServiceServer, source Source) *Leases {
-	return leases.New(service, source)
+	return &Leases{leases.New(service, source)}
 }
 
-// Watches reports whether a request is for the Watch method of [Leases].
+// Answer answers a request to one of [Routes], except a watch, with a value to be encoded as JSON.
+func (l *Leases) Answer(r *http.Request, body []byte) (any, error) { return l.inner.Answer(r, body) }
+
+// Watch reports how Leases change: first the lines in First, and then the events after the cursor After.
+type Watch struct {
+	First []byte
+	After core.Cursor
+	// Encode converts events to lines. If it also returns an error, those lines are the last.
+	Encode func([]registry.StreamItem) ([]byte, error)
+}
+
+// Watch starts a watch.
+func (l *Leases) Watch(r *http.Request) (*Watch, error) {
+	watch, err := l.inner.Watch(r)
+	return (*Watch)(watch), err
+}
+
+// Watches reports whether a request is for [Leases.Watch].
 func Watches(r *http.Request) bool { return leases.Watches(r) }
 
 // Writes reports whether a request may change a Lease, and so may have a body.

@@ -66,7 +66,7 @@ func Open(path string) (*File, error) {
 }
 
 // Close closes the file.
-func (b *File) Close() error { return b.file.Close() }
+func (b *File) Close() { _ = b.file.Close() } // it was only read
 
 // begin reads the registry anew; the audit records follow by page.
 func (b *File) begin() error {

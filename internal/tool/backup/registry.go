@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/config"
-	"github.com/omnirelay/leadership/adapters/node"
 	"github.com/omnirelay/leadership/adapters/node/allstores"
 	"github.com/omnirelay/leadership/adapters/raftlog"
 	"github.com/omnirelay/leadership/core"
@@ -25,7 +24,10 @@ import (
 )
 
 // Store is an open external store.
-type Store = node.Store
+type Store interface {
+	Do(ctx context.Context, c *corestore.Call) *corestore.Reply
+	Close() error
+}
 
 const (
 	callWithin  = 15 * time.Second
