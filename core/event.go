@@ -36,6 +36,8 @@ const (
 	EventNodePromoted     EventKind = 17
 	EventNodeRemoved      EventKind = 18
 	EventRegistrarMoved   EventKind = 19 // the registrar was asked to hand over the log
+
+	EventJobChanged EventKind = 20 // the history of a scope's job changed other than by a run
 )
 
 var eventKindNames = [...]string{
@@ -45,7 +47,7 @@ var eventKindNames = [...]string{
 	EventScopeDeclared: "SCOPE_DECLARED", EventScopeRetired: "SCOPE_RETIRED", EventSplitBrain: "SPLIT_BRAIN",
 	EventMemberCordoned: "MEMBER_CORDONED", EventMemberUncordoned: "MEMBER_UNCORDONED", EventMemberObserved: "MEMBER_OBSERVED",
 	EventNodeAdded: "NODE_ADDED", EventNodePromoted: "NODE_PROMOTED", EventNodeRemoved: "NODE_REMOVED",
-	EventRegistrarMoved: "REGISTRAR_MOVED",
+	EventRegistrarMoved: "REGISTRAR_MOVED", EventJobChanged: "JOB_CHANGED",
 }
 
 // String returns the name that the API uses for the kind, such as "ELECTED".
@@ -79,6 +81,11 @@ const (
 	ReasonScopeIdle     = "idle"   // the registry removed a scope that nobody wanted
 	ReasonCordon        = "cordon" // a cordon with a drain has AskDrain instead
 	ReasonUncordon      = "uncordon"
+
+	ReasonKeyCompleted     = "key-completed"     // an operator marked a key of a job as completed
+	ReasonKeyForgotten     = "key-forgotten"     // an operator removed keys of a job
+	ReasonHistoryShortened = "history-shortened" // the registry forgot the oldest keys of a job to make room
+	ReasonHistoryForgotten = "history-forgotten" // the registry forgot a whole job to make room
 )
 
 // Record is one change of the registry. It serves both as an event in a stream and as an entry in the

@@ -11,6 +11,22 @@ const (
 	RunSucceeded   = "succeeded"
 	RunFailed      = "failed"
 	RunInterrupted = "interrupted" // the leadership ended without a result
+	RunWaiting     = "waiting"     // no run of the key has begun, and a caller has waited for it
+)
+
+// The verdicts on a key of a job. Only a key that is due may run.
+const (
+	KeyDue        = "due"
+	KeyCompleted  = "completed"
+	KeySuperseded = "superseded" // a later period of its schedule is waiting or has begun
+	KeyExhausted  = "exhausted"  // the permitted runs have all ended without a success
+	KeyUncertain  = "uncertain"  // keys that changed while the caller waited have been forgotten
+)
+
+// The problems of a job, besides [RunFailed] and [RunInterrupted].
+const (
+	JobHung    = "hung"    // a run takes longer than its limit or its period
+	JobOverdue = "overdue" // there has been no success for one and a half periods
 )
 
 // CheckRunKey checks the key of a run: 1 to [MaxRunKey] bytes of printable UTF-8. The error names field.

@@ -62,7 +62,10 @@ const (
 	MaxIdleScopes      = 4_096     // idle scopes; declaring another scope then removes the oldest of them
 	MaxRunKey          = 128       // bytes
 	MaxRunError        = 128       // bytes of the description of a failed run
-	MaxCompletedKeys   = 128       // keys that the history of one job remembers
+	MaxCompletedKeys   = 128       // keys that the history of one job remembers under protocol 4
+	MaxJobKeys         = 10_000    // keys that the history of one job remembers
+	MaxSchedules       = 16        // schedules of one job
+	MaxSchedule        = 64        // bytes of the name of a schedule
 	MaxJobBytes        = 8 << 20   // histories of all jobs together, encoded
 	MaxInFlight        = 64        // keepalives whose sending time a member remembers
 	MaxSnapshotBytes   = 128 << 20 // more than all limits above allow together

@@ -16,9 +16,11 @@ import (
 // BeginRunCommand converts a request to begin a run of a job into a log command.
 func BeginRunCommand(r *controlpb.BeginRunRequest) (*logpb.Command, error) {
 	c, err := ofSession(r)
-	period, periodErr := durationOf("period", r.GetPeriod(), 0)
-	c.Kind = &logpb.Command_BeginRun{BeginRun: &logpb.BeginRun{Session: r.GetSession(), Scope: r.GetScope(), Fence: r.GetFenceToken(), Key: r.GetKey(), PeriodNs: int64(period)}}
-	return c, cmp.Or(err, checkPositive("fenceToken", r.GetFenceToken()), periodErr)
+	b, workErr := WorkOf(r)
+	maxRun, maxRunErr := durationOf("maxRunTime", r.GetMaxRunTime(), 0)
+	b.Session, b.Fence, b.MaxRunNs = r.GetSession(), r.GetFenceToken(), int64(maxRun)
+	c.Kind = &logpb.Command_BeginRun{BeginRun: b}
+	return c, cmp.Or(err, checkPositive("fenceToken", r.GetFenceToken()), workErr, maxRunErr)
 }
 
 // addOutcomes adds the results of runs to a resignation, and their leaderships to those that it releases.
@@ -47,20 +49,34 @@ func outcomesProto(finished []*logpb.RunOutcome) (all []*controlpb.RunOutcome) {
 
 // JobProto converts the history of a job for the public API.
 func JobProto(j registry.JobStatus) *controlpb.Job {
-	p := &controlpb.Job{Scope: j.Scope, LastRun: runProto(j.LastRun, j.LastResult()), LastSuccess: runProto(j.LastSuccess, core.RunSucceeded), CompletedKeys: slices.Clone(j.Completed)}
+	p := &controlpb.Job{Scope: j.Scope, LastRun: JobRunProto(j.LastRun), LastSuccess: JobRunProto(j.LastSuccess), CompletedKeys: slices.Clone(j.Completed)}
+	p.ForgottenKeys = j.Forgotten
 	if j.Period > 0 {
 		p.Period = durationpb.New(j.Period)
 	}
 	return p
 }
 
-func runProto(r *logpb.Run, result string) *controlpb.JobRun {
+// JobRunProto converts a run, which may be nil, for the public API.
+func JobRunProto(r *logpb.Run) *controlpb.JobRun {
 	if r == nil {
 		return nil
 	}
+	result := registry.ResultName(r.Result)
 	p := &controlpb.JobRun{Key: r.Key, MemberId: r.MemberId, FenceToken: r.Fence, Result: result, StartedAt: timestamp(wallTime(r.StartedNs)), Error: r.Error}
+	p.Schedule = r.Period.GetSchedule()
 	if result != core.RunRunning {
 		p.Duration = durationpb.New(time.Duration(r.DurationNs))
 	}
 	return p
+}
+
+// JobProblemsProto converts the problems of jobs for the public API.
+func JobProblemsProto(problems []registry.JobProblem) (all []*controlpb.JobProblem) {
+	for _, p := range problems {
+		all = append(all, &controlpb.JobProblem{
+			Scope: p.Scope, Kind: p.Kind, Key: p.Key, Schedule: p.Schedule, Since: timestamp(wallTime(p.SinceWall)), Error: p.Error,
+		})
+	}
+	return all
 }

@@ -134,12 +134,13 @@ type services interface {
 	controlpb.LeadershipRegistryServiceServer
 	controlpb.LeadershipMeshServiceServer
 	controlpb.LeadershipJobServiceServer
+	controlpb.LeadershipJobKeyServiceServer
 }
 
 // schema is the table of the operations.
 var schema = []*grpc.ServiceDesc{
 	&controlpb.LeadershipMemberService_ServiceDesc, &controlpb.LeadershipRegistryService_ServiceDesc, &controlpb.LeadershipMeshService_ServiceDesc,
-	&controlpb.LeadershipJobService_ServiceDesc,
+	&controlpb.LeadershipJobService_ServiceDesc, &controlpb.LeadershipJobKeyService_ServiceDesc,
 }
 
 // Server answers the public API. It is safe for concurrent use.
@@ -149,6 +150,7 @@ type Server struct {
 	controlpb.UnimplementedLeadershipRegistryServiceServer
 	controlpb.UnimplementedLeadershipMeshServiceServer
 	controlpb.UnimplementedLeadershipJobServiceServer
+	controlpb.UnimplementedLeadershipJobKeyServiceServer
 	controlpb.UnimplementedLeadershipWitnessServiceServer
 	o             Options
 	life, members context.Context // of all streams, and of those of members

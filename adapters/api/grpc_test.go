@@ -32,6 +32,7 @@ type unimplemented struct {
 	controlpb.UnimplementedLeadershipRegistryServiceServer
 	controlpb.UnimplementedLeadershipMeshServiceServer
 	controlpb.UnimplementedLeadershipJobServiceServer
+	controlpb.UnimplementedLeadershipJobKeyServiceServer
 }
 
 func (st *site) dial(certs ...tls.Certificate) *grpc.ClientConn {

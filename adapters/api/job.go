@@ -1,18 +1,30 @@
 package api
 
 import (
+	"cmp"
 	"context"
+	"time"
 
+	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
+// listedKeys is how many keys the history of one job shows with their states.
+const listedKeys = 1000
+
 // BeginRun records that the caller begins a run of a job, unless its key is completed.
 func (s *Server) BeginRun(ctx context.Context, r *controlpb.BeginRunRequest) (*controlpb.BeginRunResponse, error) {
 	result, err := ofMember(ctx, s, wire.BeginRunCommand, r)
-	return &controlpb.BeginRunResponse{Revision: result.GetRevision(), Completed: result.GetCompleted()}, err
+	verdict := core.KeyDue // the rules of protocol 4 give none
+	if result.GetCompleted() {
+		verdict = core.KeyCompleted
+	}
+	return &controlpb.BeginRunResponse{
+		Revision: result.GetRevision(), Completed: result.GetCompleted(), Verdict: cmp.Or(result.GetVerdict(), verdict), Attempts: result.GetAttempts(),
+	}, err
 }
 
 // ListJobs returns the histories of jobs.
@@ -41,21 +53,26 @@ func (s *Server) jobs(scope string, p part, answer *controlpb.ListJobsResponse) 
 		ids, next = pageOf(all.Scopes(p.after, p.size+1), p.size)
 	}
 	var found []registry.JobStatus
+	var histories []registry.JobHistory
 	err = s.read(func(g *registry.Registry, _ replica.Status) {
 		if p.first {
 			answer.Revision = g.Revision()
 		}
 		for _, id := range ids {
 			if job, known := g.Job(id); known {
-				found = append(found, job)
+				found, histories = append(found, job), append(histories, g.JobHistory(id))
 			}
 		}
 	})
-	for _, job := range found {
+	for i, status := range found {
+		job := wire.JobProto(status)
+		job.Problems = wire.JobProblemsProto(histories[i].Problems(time.Now().UnixNano()))
 		if scope == "" {
-			job.Completed = nil
+			job.CompletedKeys = nil
+		} else {
+			job.Keys = wire.JobKeysProto(histories[i].Keys(listedKeys))
 		}
-		jobs = append(jobs, wire.JobProto(job))
+		jobs = append(jobs, job)
 	}
 	return jobs, next, err
 }

@@ -3,10 +3,13 @@ package api
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -57,5 +60,60 @@ func TestJobsByUnaryCalls(t *testing.T) {
 	list(&controlpb.ListJobsRequest{Scope: "b"}, "b", "", "k")
 	if none, err := reader.ListJobs(w.ctx(), &controlpb.ListJobsRequest{Scope: "unknown"}); err != nil || len(none.Jobs) > 0 {
 		t.Errorf("an unknown scope: %v, %v", none, err)
+	}
+}
+
+func TestWhoMayChangeTheKeysOfAJob(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 1)
+	const scope = "shard/other/1"
+	w.declare(scope)
+	node := w.nodes[0]
+	reader := controlpb.NewLeadershipJobKeyServiceClient(node.client(transport.RoleRead).conn)
+	operator := controlpb.NewLeadershipJobKeyServiceClient(node.client(transport.RoleOperate).conn)
+	worker := controlpb.NewLeadershipJobKeyServiceClient(node.member("all").conn)
+	outsider := controlpb.NewLeadershipJobKeyServiceClient(node.member("worker-2").conn)
+	const first, second = "2020-01-01T00:00:00Z", "2020-01-01T01:00:00Z"
+	await := func(c controlpb.LeadershipJobKeyServiceClient, key string, wait time.Duration, want string) {
+		t.Helper()
+		request := &controlpb.AwaitKeyRequest{Scope: scope, Key: key, Period: durationpb.New(time.Hour), Wait: durationpb.New(wait)}
+		if got, err := c.AwaitKey(w.ctx(), request); err != nil || got.Verdict != want {
+			t.Fatalf("%s: got %v, %v, want %s", key, got, err, want)
+		}
+	}
+
+	// Only a member that may lead the scope, and that waits, supersedes earlier periods.
+	await(reader, second, time.Millisecond, core.KeyDue)
+	await(outsider, second, time.Millisecond, core.KeyDue)
+	await(worker, second, 0, core.KeyDue)
+	await(reader, first, 0, core.KeyDue)
+	await(worker, second, time.Millisecond, core.KeyDue)
+	await(reader, first, time.Hour, core.KeySuperseded)
+
+	done, forget := &controlpb.CompleteKeyRequest{Scope: scope, Key: second}, &controlpb.ForgetKeyRequest{Scope: scope, Schedule: "1h"}
+	for _, c := range []controlpb.LeadershipJobKeyServiceClient{reader, worker} {
+		_, err := c.CompleteKey(w.ctx(), done)
+		refused(t, "complete", err, codes.PermissionDenied, "denied")
+		_, err = c.ForgetKey(w.ctx(), forget)
+		refused(t, "forget", err, codes.PermissionDenied, "denied")
+	}
+	if _, err := operator.CompleteKey(w.ctx(), done); err != nil {
+		t.Fatal(err)
+	}
+	await(reader, second, time.Hour, core.KeyCompleted)
+	if _, err := operator.ForgetKey(w.ctx(), forget); err != nil {
+		t.Fatal(err)
+	}
+	await(reader, first, 0, core.KeyDue)
+
+	for name, request := range map[string]*controlpb.AwaitKeyRequest{
+		"no key":          {Scope: scope},
+		"no scope":        {Key: "k"},
+		"no period start": {Scope: scope, Key: "k", Schedule: "1mo"},
+		"short period":    {Scope: scope, Key: "k", Period: durationpb.New(time.Millisecond)},
+		"negative wait":   {Scope: scope, Key: "k", Wait: durationpb.New(-time.Second)},
+	} {
+		_, err := worker.AwaitKey(w.ctx(), request)
+		refused(t, name, err, codes.InvalidArgument, "invalid")
 	}
 }

@@ -26,7 +26,9 @@ func (s *Server) ReadStatus(context.Context, *controlpb.ReadStatusRequest) (*con
 	answer := &controlpb.ReadStatusResponse{Node: s.o.NodeID, ClusterId: s.o.Cluster, Store: s.o.Store}
 	members := ifSet(s.o.Peers)
 	slices.SortFunc(members, func(a, b *controlpb.Peer) int { return cmp.Compare(a.Id, b.Id) })
+	var jobs *registry.JobListing
 	s.o.Source.View(func(g *registry.Registry, st replica.Status) {
+		jobs = g.ListJobs()
 		_, scopes, vacant := g.Count()
 		answer.Stale, answer.Revision, answer.Scopes, answer.VacantScopes = st.NotReadyReason, g.Revision(), uint32(scopes), uint32(vacant-g.IdleScopes())
 		answer.IdleScopes = uint32(g.IdleScopes())
@@ -57,6 +59,8 @@ func (s *Server) ReadStatus(context.Context, *controlpb.ReadStatusRequest) (*con
 			}
 		}
 	})
+	problems := jobs.Problems(time.Now().UnixNano())
+	answer.JobProblemCount, answer.JobProblems = uint32(len(problems)), wire.JobProblemsProto(problems[:min(len(problems), maxAiling)])
 	return answer, nil
 }
 

@@ -1,6 +1,6 @@
 // The last run of each job.
 
-import { $, age, element, redraw, serverNow, span } from './dom.js'
+import { $, age, element, redraw, span } from './dom.js'
 
 const most = 200
 const styles = { succeeded: 'good', running: '' } // all others are bad
@@ -12,11 +12,13 @@ function duration({ duration, startedAt }) {
   return seconds < 60 ? seconds.toFixed(1) + ' s' : span(seconds)
 }
 
-// overdue follows the alert LeadershipJobMissed.
-const overdue = ({ period, lastSuccess }) => Boolean(period && lastSuccess) && serverNow() - new Date(lastSuccess.startedAt) - 1000 * parseFloat(lastSuccess.duration ?? 0) > 1500 * parseFloat(period)
+// others lists the problems that the result of the last run does not show: a hung or overdue job, or a failure in another schedule.
+const others = ({ problems = [], lastRun }) => problems
+  .filter(({ kind, schedule }) => kind !== lastRun.result || schedule !== lastRun.schedule)
+  .map(({ kind, schedule }) => schedule === lastRun.schedule ? kind : `${schedule || 'named key'} ${kind}`)
 
-const result = job => [job.lastRun.result, job.lastRun.error].filter(Boolean).join(': ') + (overdue(job) ? ', overdue' : '')
-const style = job => styles[job.lastRun.result] === undefined ? 'bad' : overdue(job) ? 'warn' : styles[job.lastRun.result]
+const result = job => [[job.lastRun.result, job.lastRun.error].filter(Boolean).join(': '), ...others(job)].join(', ')
+const style = job => styles[job.lastRun.result] === undefined ? 'bad' : others(job).length > 0 ? 'warn' : styles[job.lastRun.result]
 
 // lastRun describes the last run of a scope's job, if it has one.
 export function lastRun(scope) {

@@ -173,7 +173,7 @@ var Commands = map[string]func(l Line) *logpb.Command{
 		}}}
 	},
 	"activate": func(l Line) *logpb.Command {
-		return &logpb.Command{Kind: &logpb.Command_ActivateVersion{ActivateVersion: &logpb.ActivateVersion{Version: uint32(l.Num("version", 4))}}}
+		return &logpb.Command{Kind: &logpb.Command_ActivateVersion{ActivateVersion: &logpb.ActivateVersion{Version: uint32(l.Num("version", 5))}}}
 	},
 	"open": func(l Line) *logpb.Command {
 		open := &logpb.OpenSession{
@@ -208,8 +208,18 @@ var Commands = map[string]func(l Line) *logpb.Command{
 	},
 	"begin": func(l Line) *logpb.Command {
 		return &logpb.Command{Kind: &logpb.Command_BeginRun{BeginRun: &logpb.BeginRun{
-			Session: l.NumAt(0), Scope: l.At(1), Fence: l.NumAt(2), Key: l.At(3), PeriodNs: int64(l.Dur("period", 0)),
+			Session: l.NumAt(0), Scope: l.At(1), Fence: l.NumAt(2), Key: l.At(3), PeriodNs: int64(l.Dur("period", 0)), Period: l.period(),
+			MaxAttempts: uint32(l.Num("attempts", 0)), MaxRunNs: int64(l.Dur("limit", 0)), Since: uint64(l.Num("since", 0)),
 		}}}
+	},
+	"await": func(l Line) *logpb.Command {
+		return &logpb.Command{Kind: &logpb.Command_AnnouncePeriod{AnnouncePeriod: &logpb.AnnouncePeriod{Scope: l.At(0), Key: l.At(1), Period: l.period()}}}
+	},
+	"complete-key": func(l Line) *logpb.Command {
+		return &logpb.Command{Kind: &logpb.Command_EditJob{EditJob: &logpb.EditJob{Scope: l.At(0), Key: l.Key["key"], Period: l.period(), Complete: true}}}
+	},
+	"forget-key": func(l Line) *logpb.Command {
+		return &logpb.Command{Kind: &logpb.Command_EditJob{EditJob: &logpb.EditJob{Scope: l.At(0), Key: l.Key["key"], Period: l.period()}}}
 	},
 	"finish": func(l Line) *logpb.Command {
 		outcome := &logpb.RunOutcome{Scope: l.At(1), Fence: l.NumAt(2), Succeeded: l.Key["error"] == "", Error: l.Key["error"]}
@@ -318,4 +328,12 @@ func Ask(a *core.Ask) string {
 		s += ", at once"
 	}
 	return s
+}
+
+// period returns the period that schedule= and start=, in Unix seconds, name. It is nil without a schedule.
+func (l Line) period() *logpb.Period {
+	if l.Key["schedule"] == "" {
+		return nil
+	}
+	return &logpb.Period{Schedule: l.Key["schedule"], StartS: int64(l.Num("start", 0))}
 }

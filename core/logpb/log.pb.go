@@ -125,7 +125,7 @@ func (x ScopeSpec_Failover) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ScopeSpec_Failover.Descriptor instead.
 func (ScopeSpec_Failover) EnumDescriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{20, 0}
+	return file_log_proto_rawDescGZIP(), []int{23, 0}
 }
 
 type Observation_Health int32
@@ -178,7 +178,7 @@ func (x Observation_Health) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Observation_Health.Descriptor instead.
 func (Observation_Health) EnumDescriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{27, 0}
+	return file_log_proto_rawDescGZIP(), []int{30, 0}
 }
 
 type Node_Stage int32
@@ -236,7 +236,7 @@ func (x Node_Stage) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Node_Stage.Descriptor instead.
 func (Node_Stage) EnumDescriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{30, 0}
+	return file_log_proto_rawDescGZIP(), []int{33, 0}
 }
 
 type Run_Result int32
@@ -292,7 +292,7 @@ func (x Run_Result) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Run_Result.Descriptor instead.
 func (Run_Result) EnumDescriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{41, 0}
+	return file_log_proto_rawDescGZIP(), []int{45, 0}
 }
 
 type WriteLease_Action int32
@@ -359,7 +359,7 @@ func (x WriteLease_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WriteLease_Action.Descriptor instead.
 func (WriteLease_Action) EnumDescriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{44, 0}
+	return file_log_proto_rawDescGZIP(), []int{48, 0}
 }
 
 // Entry is the payload of one log entry: a batch of commands that take effect in order, at one
@@ -475,6 +475,8 @@ type Command struct {
 	//	*Command_ActivateVersion
 	//	*Command_BeginRun
 	//	*Command_CollectScopes
+	//	*Command_AnnouncePeriod
+	//	*Command_EditJob
 	//	*Command_WriteLease
 	Kind          isCommand_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
@@ -803,6 +805,24 @@ func (x *Command) GetCollectScopes() *CollectScopes {
 	return nil
 }
 
+func (x *Command) GetAnnouncePeriod() *AnnouncePeriod {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_AnnouncePeriod); ok {
+			return x.AnnouncePeriod
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetEditJob() *EditJob {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_EditJob); ok {
+			return x.EditJob
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetWriteLease() *WriteLease {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_WriteLease); ok {
@@ -924,6 +944,14 @@ type Command_CollectScopes struct {
 	CollectScopes *CollectScopes `protobuf:"bytes,36,opt,name=collect_scopes,json=collectScopes,proto3,oneof"`
 }
 
+type Command_AnnouncePeriod struct {
+	AnnouncePeriod *AnnouncePeriod `protobuf:"bytes,37,opt,name=announce_period,json=announcePeriod,proto3,oneof"`
+}
+
+type Command_EditJob struct {
+	EditJob *EditJob `protobuf:"bytes,38,opt,name=edit_job,json=editJob,proto3,oneof"`
+}
+
 type Command_WriteLease struct {
 	WriteLease *WriteLease `protobuf:"bytes,50,opt,name=write_lease,json=writeLease,proto3,oneof"`
 }
@@ -981,6 +1009,10 @@ func (*Command_ActivateVersion) isCommand_Kind() {}
 func (*Command_BeginRun) isCommand_Kind() {}
 
 func (*Command_CollectScopes) isCommand_Kind() {}
+
+func (*Command_AnnouncePeriod) isCommand_Kind() {}
+
+func (*Command_EditJob) isCommand_Kind() {}
 
 func (*Command_WriteLease) isCommand_Kind() {}
 
@@ -1793,7 +1825,15 @@ type BeginRun struct {
 	Fence   uint64                 `protobuf:"varint,3,opt,name=fence,proto3" json:"fence,omitempty"`
 	Key     string                 `protobuf:"bytes,4,opt,name=key,proto3" json:"key,omitempty"`
 	// How often the job is meant to run; 0: not known.
-	PeriodNs      int64 `protobuf:"varint,5,opt,name=period_ns,json=periodNs,proto3" json:"period_ns,omitempty"`
+	PeriodNs int64 `protobuf:"varint,5,opt,name=period_ns,json=periodNs,proto3" json:"period_ns,omitempty"`
+	// The period that the key names; absent for a named key. This field and the next ones are since version 5.
+	Period *Period `protobuf:"bytes,6,opt,name=period,proto3" json:"period,omitempty"`
+	// How many runs of the key may begin; 0: any number.
+	MaxAttempts uint32 `protobuf:"varint,7,opt,name=max_attempts,json=maxAttempts,proto3" json:"max_attempts,omitempty"`
+	// How long the member lets the run take; 0: no limit. Informational.
+	MaxRunNs int64 `protobuf:"varint,8,opt,name=max_run_ns,json=maxRunNs,proto3" json:"max_run_ns,omitempty"`
+	// A revision at which the caller saw that the key had to run; 0: none.
+	Since         uint64 `protobuf:"varint,9,opt,name=since,proto3" json:"since,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1863,6 +1903,231 @@ func (x *BeginRun) GetPeriodNs() int64 {
 	return 0
 }
 
+func (x *BeginRun) GetPeriod() *Period {
+	if x != nil {
+		return x.Period
+	}
+	return nil
+}
+
+func (x *BeginRun) GetMaxAttempts() uint32 {
+	if x != nil {
+		return x.MaxAttempts
+	}
+	return 0
+}
+
+func (x *BeginRun) GetMaxRunNs() int64 {
+	if x != nil {
+		return x.MaxRunNs
+	}
+	return 0
+}
+
+func (x *BeginRun) GetSince() uint64 {
+	if x != nil {
+		return x.Since
+	}
+	return 0
+}
+
+// Period is one period of a recurring job. Since version 5.
+type Period struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Names the series of periods, such as "24h" or "1mo Europe/Berlin". Different schedules share no keys.
+	Schedule string `protobuf:"bytes,1,opt,name=schedule,proto3" json:"schedule,omitempty"`
+	// When the period begins, in Unix seconds and the nanoseconds after them.
+	StartS        int64  `protobuf:"varint,2,opt,name=start_s,json=startS,proto3" json:"start_s,omitempty"`
+	StartNs       uint32 `protobuf:"varint,3,opt,name=start_ns,json=startNs,proto3" json:"start_ns,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Period) Reset() {
+	*x = Period{}
+	mi := &file_log_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Period) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Period) ProtoMessage() {}
+
+func (x *Period) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Period.ProtoReflect.Descriptor instead.
+func (*Period) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Period) GetSchedule() string {
+	if x != nil {
+		return x.Schedule
+	}
+	return ""
+}
+
+func (x *Period) GetStartS() int64 {
+	if x != nil {
+		return x.StartS
+	}
+	return 0
+}
+
+func (x *Period) GetStartNs() uint32 {
+	if x != nil {
+		return x.StartNs
+	}
+	return 0
+}
+
+// AnnouncePeriod records that a caller waits to run a period, so that those who wait for earlier ones give up. Since
+// version 5.
+type AnnouncePeriod struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Scope         string                 `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
+	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	Period        *Period                `protobuf:"bytes,3,opt,name=period,proto3" json:"period,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AnnouncePeriod) Reset() {
+	*x = AnnouncePeriod{}
+	mi := &file_log_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AnnouncePeriod) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AnnouncePeriod) ProtoMessage() {}
+
+func (x *AnnouncePeriod) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AnnouncePeriod.ProtoReflect.Descriptor instead.
+func (*AnnouncePeriod) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *AnnouncePeriod) GetScope() string {
+	if x != nil {
+		return x.Scope
+	}
+	return ""
+}
+
+func (x *AnnouncePeriod) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *AnnouncePeriod) GetPeriod() *Period {
+	if x != nil {
+		return x.Period
+	}
+	return nil
+}
+
+// EditJob changes the history of a job for an operator. Since version 5.
+type EditJob struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Scope string                 `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
+	// Empty only to forget all keys of a schedule.
+	Key string `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	// The schedule of the key. It may be absent if only one schedule has the key.
+	Period *Period `protobuf:"bytes,3,opt,name=period,proto3" json:"period,omitempty"`
+	// True marks the key as completed, and false forgets it.
+	Complete      bool `protobuf:"varint,4,opt,name=complete,proto3" json:"complete,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EditJob) Reset() {
+	*x = EditJob{}
+	mi := &file_log_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EditJob) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EditJob) ProtoMessage() {}
+
+func (x *EditJob) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EditJob.ProtoReflect.Descriptor instead.
+func (*EditJob) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *EditJob) GetScope() string {
+	if x != nil {
+		return x.Scope
+	}
+	return ""
+}
+
+func (x *EditJob) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *EditJob) GetPeriod() *Period {
+	if x != nil {
+		return x.Period
+	}
+	return nil
+}
+
+func (x *EditJob) GetComplete() bool {
+	if x != nil {
+		return x.Complete
+	}
+	return false
+}
+
 // RunOutcome is the result of the run that began under a fence.
 type RunOutcome struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1876,7 +2141,7 @@ type RunOutcome struct {
 
 func (x *RunOutcome) Reset() {
 	*x = RunOutcome{}
-	mi := &file_log_proto_msgTypes[14]
+	mi := &file_log_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1888,7 +2153,7 @@ func (x *RunOutcome) String() string {
 func (*RunOutcome) ProtoMessage() {}
 
 func (x *RunOutcome) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[14]
+	mi := &file_log_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1901,7 +2166,7 @@ func (x *RunOutcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunOutcome.ProtoReflect.Descriptor instead.
 func (*RunOutcome) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{14}
+	return file_log_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RunOutcome) GetScope() string {
@@ -1941,7 +2206,7 @@ type CollectScopes struct {
 
 func (x *CollectScopes) Reset() {
 	*x = CollectScopes{}
-	mi := &file_log_proto_msgTypes[15]
+	mi := &file_log_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1953,7 +2218,7 @@ func (x *CollectScopes) String() string {
 func (*CollectScopes) ProtoMessage() {}
 
 func (x *CollectScopes) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[15]
+	mi := &file_log_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1966,7 +2231,7 @@ func (x *CollectScopes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectScopes.ProtoReflect.Descriptor instead.
 func (*CollectScopes) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{15}
+	return file_log_proto_rawDescGZIP(), []int{18}
 }
 
 // Leadership is one term of one scope.
@@ -1980,7 +2245,7 @@ type Leadership struct {
 
 func (x *Leadership) Reset() {
 	*x = Leadership{}
-	mi := &file_log_proto_msgTypes[16]
+	mi := &file_log_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1992,7 +2257,7 @@ func (x *Leadership) String() string {
 func (*Leadership) ProtoMessage() {}
 
 func (x *Leadership) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[16]
+	mi := &file_log_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2005,7 +2270,7 @@ func (x *Leadership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Leadership.ProtoReflect.Descriptor instead.
 func (*Leadership) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{16}
+	return file_log_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Leadership) GetScope() string {
@@ -2042,7 +2307,7 @@ type Transfer struct {
 
 func (x *Transfer) Reset() {
 	*x = Transfer{}
-	mi := &file_log_proto_msgTypes[17]
+	mi := &file_log_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2054,7 +2319,7 @@ func (x *Transfer) String() string {
 func (*Transfer) ProtoMessage() {}
 
 func (x *Transfer) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[17]
+	mi := &file_log_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2067,7 +2332,7 @@ func (x *Transfer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transfer.ProtoReflect.Descriptor instead.
 func (*Transfer) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{17}
+	return file_log_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Transfer) GetScope() string {
@@ -2122,7 +2387,7 @@ type Insist struct {
 
 func (x *Insist) Reset() {
 	*x = Insist{}
-	mi := &file_log_proto_msgTypes[18]
+	mi := &file_log_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2134,7 +2399,7 @@ func (x *Insist) String() string {
 func (*Insist) ProtoMessage() {}
 
 func (x *Insist) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[18]
+	mi := &file_log_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2147,7 +2412,7 @@ func (x *Insist) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Insist.ProtoReflect.Descriptor instead.
 func (*Insist) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{18}
+	return file_log_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Insist) GetLeaderships() []*Leadership {
@@ -2168,7 +2433,7 @@ type CancelTransfer struct {
 
 func (x *CancelTransfer) Reset() {
 	*x = CancelTransfer{}
-	mi := &file_log_proto_msgTypes[19]
+	mi := &file_log_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2180,7 +2445,7 @@ func (x *CancelTransfer) String() string {
 func (*CancelTransfer) ProtoMessage() {}
 
 func (x *CancelTransfer) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[19]
+	mi := &file_log_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2193,7 +2458,7 @@ func (x *CancelTransfer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelTransfer.ProtoReflect.Descriptor instead.
 func (*CancelTransfer) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{19}
+	return file_log_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *CancelTransfer) GetScope() string {
@@ -2217,7 +2482,7 @@ type ScopeSpec struct {
 
 func (x *ScopeSpec) Reset() {
 	*x = ScopeSpec{}
-	mi := &file_log_proto_msgTypes[20]
+	mi := &file_log_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2229,7 +2494,7 @@ func (x *ScopeSpec) String() string {
 func (*ScopeSpec) ProtoMessage() {}
 
 func (x *ScopeSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[20]
+	mi := &file_log_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2242,7 +2507,7 @@ func (x *ScopeSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScopeSpec.ProtoReflect.Descriptor instead.
 func (*ScopeSpec) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{20}
+	return file_log_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ScopeSpec) GetId() string {
@@ -2291,7 +2556,7 @@ type DeclareScopes struct {
 
 func (x *DeclareScopes) Reset() {
 	*x = DeclareScopes{}
-	mi := &file_log_proto_msgTypes[21]
+	mi := &file_log_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2303,7 +2568,7 @@ func (x *DeclareScopes) String() string {
 func (*DeclareScopes) ProtoMessage() {}
 
 func (x *DeclareScopes) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[21]
+	mi := &file_log_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2316,7 +2581,7 @@ func (x *DeclareScopes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeclareScopes.ProtoReflect.Descriptor instead.
 func (*DeclareScopes) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{21}
+	return file_log_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *DeclareScopes) GetScopes() []*ScopeSpec {
@@ -2344,7 +2609,7 @@ type RetireScopes struct {
 
 func (x *RetireScopes) Reset() {
 	*x = RetireScopes{}
-	mi := &file_log_proto_msgTypes[22]
+	mi := &file_log_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2356,7 +2621,7 @@ func (x *RetireScopes) String() string {
 func (*RetireScopes) ProtoMessage() {}
 
 func (x *RetireScopes) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[22]
+	mi := &file_log_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2369,7 +2634,7 @@ func (x *RetireScopes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireScopes.ProtoReflect.Descriptor instead.
 func (*RetireScopes) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{22}
+	return file_log_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RetireScopes) GetScopes() []string {
@@ -2402,7 +2667,7 @@ type Cordon struct {
 
 func (x *Cordon) Reset() {
 	*x = Cordon{}
-	mi := &file_log_proto_msgTypes[23]
+	mi := &file_log_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2414,7 +2679,7 @@ func (x *Cordon) String() string {
 func (*Cordon) ProtoMessage() {}
 
 func (x *Cordon) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[23]
+	mi := &file_log_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2427,7 +2692,7 @@ func (x *Cordon) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cordon.ProtoReflect.Descriptor instead.
 func (*Cordon) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{23}
+	return file_log_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Cordon) GetMemberId() string {
@@ -2470,7 +2735,7 @@ type EndFormation struct {
 
 func (x *EndFormation) Reset() {
 	*x = EndFormation{}
-	mi := &file_log_proto_msgTypes[24]
+	mi := &file_log_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2482,7 +2747,7 @@ func (x *EndFormation) String() string {
 func (*EndFormation) ProtoMessage() {}
 
 func (x *EndFormation) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[24]
+	mi := &file_log_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2495,7 +2760,7 @@ func (x *EndFormation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndFormation.ProtoReflect.Descriptor instead.
 func (*EndFormation) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{24}
+	return file_log_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *EndFormation) GetFormation() uint64 {
@@ -2515,7 +2780,7 @@ type Elect struct {
 
 func (x *Elect) Reset() {
 	*x = Elect{}
-	mi := &file_log_proto_msgTypes[25]
+	mi := &file_log_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2527,7 +2792,7 @@ func (x *Elect) String() string {
 func (*Elect) ProtoMessage() {}
 
 func (x *Elect) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[25]
+	mi := &file_log_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2540,7 +2805,7 @@ func (x *Elect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Elect.ProtoReflect.Descriptor instead.
 func (*Elect) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{25}
+	return file_log_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Elect) GetScopes() []string {
@@ -2561,7 +2826,7 @@ type ObserveMembers struct {
 
 func (x *ObserveMembers) Reset() {
 	*x = ObserveMembers{}
-	mi := &file_log_proto_msgTypes[26]
+	mi := &file_log_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2573,7 +2838,7 @@ func (x *ObserveMembers) String() string {
 func (*ObserveMembers) ProtoMessage() {}
 
 func (x *ObserveMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[26]
+	mi := &file_log_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2586,7 +2851,7 @@ func (x *ObserveMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObserveMembers.ProtoReflect.Descriptor instead.
 func (*ObserveMembers) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{26}
+	return file_log_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ObserveMembers) GetMembers() []*Observation {
@@ -2609,7 +2874,7 @@ type Observation struct {
 
 func (x *Observation) Reset() {
 	*x = Observation{}
-	mi := &file_log_proto_msgTypes[27]
+	mi := &file_log_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2621,7 +2886,7 @@ func (x *Observation) String() string {
 func (*Observation) ProtoMessage() {}
 
 func (x *Observation) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[27]
+	mi := &file_log_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2634,7 +2899,7 @@ func (x *Observation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Observation.ProtoReflect.Descriptor instead.
 func (*Observation) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{27}
+	return file_log_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Observation) GetMemberId() string {
@@ -2668,7 +2933,7 @@ type ReportSplitBrain struct {
 
 func (x *ReportSplitBrain) Reset() {
 	*x = ReportSplitBrain{}
-	mi := &file_log_proto_msgTypes[28]
+	mi := &file_log_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2680,7 +2945,7 @@ func (x *ReportSplitBrain) String() string {
 func (*ReportSplitBrain) ProtoMessage() {}
 
 func (x *ReportSplitBrain) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[28]
+	mi := &file_log_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2693,7 +2958,7 @@ func (x *ReportSplitBrain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSplitBrain.ProtoReflect.Descriptor instead.
 func (*ReportSplitBrain) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{28}
+	return file_log_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ReportSplitBrain) GetReports() []*SplitBrain {
@@ -2719,7 +2984,7 @@ type SplitBrain struct {
 
 func (x *SplitBrain) Reset() {
 	*x = SplitBrain{}
-	mi := &file_log_proto_msgTypes[29]
+	mi := &file_log_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2731,7 +2996,7 @@ func (x *SplitBrain) String() string {
 func (*SplitBrain) ProtoMessage() {}
 
 func (x *SplitBrain) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[29]
+	mi := &file_log_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2744,7 +3009,7 @@ func (x *SplitBrain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitBrain.ProtoReflect.Descriptor instead.
 func (*SplitBrain) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{29}
+	return file_log_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *SplitBrain) GetScope() string {
@@ -2797,7 +3062,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_log_proto_msgTypes[30]
+	mi := &file_log_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2809,7 +3074,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[30]
+	mi := &file_log_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2822,7 +3087,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{30}
+	return file_log_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Node) GetId() uint64 {
@@ -2906,7 +3171,7 @@ type AddNode struct {
 
 func (x *AddNode) Reset() {
 	*x = AddNode{}
-	mi := &file_log_proto_msgTypes[31]
+	mi := &file_log_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2918,7 +3183,7 @@ func (x *AddNode) String() string {
 func (*AddNode) ProtoMessage() {}
 
 func (x *AddNode) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[31]
+	mi := &file_log_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2931,7 +3196,7 @@ func (x *AddNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddNode.ProtoReflect.Descriptor instead.
 func (*AddNode) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{31}
+	return file_log_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *AddNode) GetNode() *Node {
@@ -2955,7 +3220,7 @@ type RemoveNode struct {
 
 func (x *RemoveNode) Reset() {
 	*x = RemoveNode{}
-	mi := &file_log_proto_msgTypes[32]
+	mi := &file_log_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2967,7 +3232,7 @@ func (x *RemoveNode) String() string {
 func (*RemoveNode) ProtoMessage() {}
 
 func (x *RemoveNode) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[32]
+	mi := &file_log_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2980,7 +3245,7 @@ func (x *RemoveNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNode.ProtoReflect.Descriptor instead.
 func (*RemoveNode) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{32}
+	return file_log_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *RemoveNode) GetName() string {
@@ -3009,7 +3274,7 @@ type ReplaceNode struct {
 
 func (x *ReplaceNode) Reset() {
 	*x = ReplaceNode{}
-	mi := &file_log_proto_msgTypes[33]
+	mi := &file_log_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3021,7 +3286,7 @@ func (x *ReplaceNode) String() string {
 func (*ReplaceNode) ProtoMessage() {}
 
 func (x *ReplaceNode) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[33]
+	mi := &file_log_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3034,7 +3299,7 @@ func (x *ReplaceNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceNode.ProtoReflect.Descriptor instead.
 func (*ReplaceNode) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{33}
+	return file_log_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ReplaceNode) GetName() string {
@@ -3062,7 +3327,7 @@ type MoveRegistrar struct {
 
 func (x *MoveRegistrar) Reset() {
 	*x = MoveRegistrar{}
-	mi := &file_log_proto_msgTypes[34]
+	mi := &file_log_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3074,7 +3339,7 @@ func (x *MoveRegistrar) String() string {
 func (*MoveRegistrar) ProtoMessage() {}
 
 func (x *MoveRegistrar) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[34]
+	mi := &file_log_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3087,7 +3352,7 @@ func (x *MoveRegistrar) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveRegistrar.ProtoReflect.Descriptor instead.
 func (*MoveRegistrar) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{34}
+	return file_log_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *MoveRegistrar) GetTo() string {
@@ -3114,7 +3379,7 @@ type JumpFence struct {
 
 func (x *JumpFence) Reset() {
 	*x = JumpFence{}
-	mi := &file_log_proto_msgTypes[35]
+	mi := &file_log_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3126,7 +3391,7 @@ func (x *JumpFence) String() string {
 func (*JumpFence) ProtoMessage() {}
 
 func (x *JumpFence) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[35]
+	mi := &file_log_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3139,7 +3404,7 @@ func (x *JumpFence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JumpFence.ProtoReflect.Descriptor instead.
 func (*JumpFence) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{35}
+	return file_log_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *JumpFence) GetTo() uint64 {
@@ -3172,7 +3437,7 @@ type Read struct {
 
 func (x *Read) Reset() {
 	*x = Read{}
-	mi := &file_log_proto_msgTypes[36]
+	mi := &file_log_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3184,7 +3449,7 @@ func (x *Read) String() string {
 func (*Read) ProtoMessage() {}
 
 func (x *Read) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[36]
+	mi := &file_log_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3197,7 +3462,7 @@ func (x *Read) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Read.ProtoReflect.Descriptor instead.
 func (*Read) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{36}
+	return file_log_proto_rawDescGZIP(), []int{39}
 }
 
 // Result is the reply to a command.
@@ -3212,8 +3477,11 @@ type Result struct {
 	Session uint64 `protobuf:"varint,5,opt,name=session,proto3" json:"session,omitempty"`
 	// Transfer, Resign: the current fence of the scope, if it has a leader.
 	Fence uint64 `protobuf:"varint,6,opt,name=fence,proto3" json:"fence,omitempty"`
-	// BeginRun: a run with the key has succeeded before. Since version 4.
+	// BeginRun: the key must not run. In version 4 the only cause is that it has succeeded. Since version 4.
 	Completed bool `protobuf:"varint,7,opt,name=completed,proto3" json:"completed,omitempty"`
+	// BeginRun: the verdict on the key, and how many of its runs have begun, counting this one. Since version 5.
+	Verdict  string `protobuf:"bytes,8,opt,name=verdict,proto3" json:"verdict,omitempty"`
+	Attempts uint32 `protobuf:"varint,9,opt,name=attempts,proto3" json:"attempts,omitempty"`
 	// WriteLease: the version of the Lease. session and fence are those of its holder. Since version 4.
 	LeaseVersion  uint64 `protobuf:"varint,50,opt,name=lease_version,json=leaseVersion,proto3" json:"lease_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -3222,7 +3490,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_log_proto_msgTypes[37]
+	mi := &file_log_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3234,7 +3502,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[37]
+	mi := &file_log_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3247,7 +3515,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{37}
+	return file_log_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Result) GetCode() string {
@@ -3299,6 +3567,20 @@ func (x *Result) GetCompleted() bool {
 	return false
 }
 
+func (x *Result) GetVerdict() string {
+	if x != nil {
+		return x.Verdict
+	}
+	return ""
+}
+
+func (x *Result) GetAttempts() uint32 {
+	if x != nil {
+		return x.Attempts
+	}
+	return 0
+}
+
 func (x *Result) GetLeaseVersion() uint64 {
 	if x != nil {
 		return x.LeaseVersion
@@ -3333,7 +3615,7 @@ type Record struct {
 	// The requester's reason, in its own words.
 	Why string `protobuf:"bytes,19,opt,name=why,proto3" json:"why,omitempty"`
 	// Depends on the kind: the node of NODE_* and REGISTRAR_MOVED, the health of MEMBER_OBSERVED, "at-once"
-	// for DRAIN_REQUESTED when the leader has no time left.
+	// for DRAIN_REQUESTED when the leader has no time left, the keys of JOB_CHANGED.
 	Subject string `protobuf:"bytes,20,opt,name=subject,proto3" json:"subject,omitempty"`
 	// How long the leader had been silent when its leadership ended. For metrics; not shown in the
 	// audit trail.
@@ -3352,7 +3634,7 @@ type Record struct {
 
 func (x *Record) Reset() {
 	*x = Record{}
-	mi := &file_log_proto_msgTypes[38]
+	mi := &file_log_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3364,7 +3646,7 @@ func (x *Record) String() string {
 func (*Record) ProtoMessage() {}
 
 func (x *Record) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[38]
+	mi := &file_log_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3377,7 +3659,7 @@ func (x *Record) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Record.ProtoReflect.Descriptor instead.
 func (*Record) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{38}
+	return file_log_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Record) GetSeq() uint64 {
@@ -3622,6 +3904,8 @@ type State struct {
 	// The histories of jobs. They are separate from the scopes, because they outlive idle ones. Since
 	// version 4.
 	Jobs []*Job `protobuf:"bytes,35,rep,name=jobs,proto3" json:"jobs,omitempty"`
+	// The horizon of a job that has no history; see Job. Since version 5.
+	JobHorizon uint64 `protobuf:"varint,36,opt,name=job_horizon,json=jobHorizon,proto3" json:"job_horizon,omitempty"`
 	// The number of the latest change of any Lease. Since version 4.
 	LeaseVersion uint64 `protobuf:"varint,50,opt,name=lease_version,json=leaseVersion,proto3" json:"lease_version,omitempty"`
 	// The latest deleted Leases that had holders, oldest first. Since version 4.
@@ -3632,7 +3916,7 @@ type State struct {
 
 func (x *State) Reset() {
 	*x = State{}
-	mi := &file_log_proto_msgTypes[39]
+	mi := &file_log_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3644,7 +3928,7 @@ func (x *State) String() string {
 func (*State) ProtoMessage() {}
 
 func (x *State) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[39]
+	mi := &file_log_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3657,7 +3941,7 @@ func (x *State) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use State.ProtoReflect.Descriptor instead.
 func (*State) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{39}
+	return file_log_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *State) GetFormat() uint32 {
@@ -3905,6 +4189,13 @@ func (x *State) GetJobs() []*Job {
 	return nil
 }
 
+func (x *State) GetJobHorizon() uint64 {
+	if x != nil {
+		return x.JobHorizon
+	}
+	return 0
+}
+
 func (x *State) GetLeaseVersion() uint64 {
 	if x != nil {
 		return x.LeaseVersion
@@ -3925,18 +4216,26 @@ type Job struct {
 	Scope string                 `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
 	// See BeginRun.
 	PeriodNs int64 `protobuf:"varint,2,opt,name=period_ns,json=periodNs,proto3" json:"period_ns,omitempty"`
-	LastRun  *Run  `protobuf:"bytes,3,opt,name=last_run,json=lastRun,proto3" json:"last_run,omitempty"`
+	// Absent if no run has begun, which is possible since version 5.
+	LastRun *Run `protobuf:"bytes,3,opt,name=last_run,json=lastRun,proto3" json:"last_run,omitempty"`
 	// The latest run that succeeded before last_run.
 	EarlierSuccess *Run `protobuf:"bytes,4,opt,name=earlier_success,json=earlierSuccess,proto3" json:"earlier_success,omitempty"`
-	// The latest keys that succeeded, oldest first. Without them a key would run again.
-	Completed     []string `protobuf:"bytes,5,rep,name=completed,proto3" json:"completed,omitempty"`
+	// The latest keys that succeeded under version 4, oldest first. Without them a key would run again.
+	Completed []string `protobuf:"bytes,5,rep,name=completed,proto3" json:"completed,omitempty"`
+	// What is known of later keys, in the order of their latest changes. This field and the next ones are since version 5.
+	Keys []*JobKey `protobuf:"bytes,6,rep,name=keys,proto3" json:"keys,omitempty"`
+	// The latest revision at which a key changed that has been forgotten to make room. Without it a caller that has
+	// waited since before then could run a key that succeeded meanwhile.
+	Horizon uint64 `protobuf:"varint,7,opt,name=horizon,proto3" json:"horizon,omitempty"`
+	// How many keys have been forgotten to make room. Informational.
+	Forgotten     uint64 `protobuf:"varint,8,opt,name=forgotten,proto3" json:"forgotten,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Job) Reset() {
 	*x = Job{}
-	mi := &file_log_proto_msgTypes[40]
+	mi := &file_log_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3948,7 +4247,7 @@ func (x *Job) String() string {
 func (*Job) ProtoMessage() {}
 
 func (x *Job) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[40]
+	mi := &file_log_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3961,7 +4260,7 @@ func (x *Job) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Job.ProtoReflect.Descriptor instead.
 func (*Job) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{40}
+	return file_log_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Job) GetScope() string {
@@ -3999,6 +4298,125 @@ func (x *Job) GetCompleted() []string {
 	return nil
 }
 
+func (x *Job) GetKeys() []*JobKey {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+func (x *Job) GetHorizon() uint64 {
+	if x != nil {
+		return x.Horizon
+	}
+	return 0
+}
+
+func (x *Job) GetForgotten() uint64 {
+	if x != nil {
+		return x.Forgotten
+	}
+	return 0
+}
+
+// JobKey is the state of one piece of work. Since version 5.
+type JobKey struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Key   string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	// Absent for a named key.
+	Period *Period `protobuf:"bytes,2,opt,name=period,proto3" json:"period,omitempty"`
+	// The result of its latest run; unspecified while a caller only waits for it.
+	Result Run_Result `protobuf:"varint,3,opt,name=result,proto3,enum=omnirelay.leadership.log.v1.Run_Result" json:"result,omitempty"`
+	// How many of its runs have begun. Without it a limit on attempts would hold only for one host.
+	Attempts uint32 `protobuf:"varint,4,opt,name=attempts,proto3" json:"attempts,omitempty"`
+	// The revision of its latest change, and the registrar's wall clock at that time in Unix seconds.
+	Revision uint64 `protobuf:"varint,5,opt,name=revision,proto3" json:"revision,omitempty"`
+	WallS    int64  `protobuf:"varint,6,opt,name=wall_s,json=wallS,proto3" json:"wall_s,omitempty"`
+	// See BeginRun.
+	PeriodNs      int64 `protobuf:"varint,7,opt,name=period_ns,json=periodNs,proto3" json:"period_ns,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JobKey) Reset() {
+	*x = JobKey{}
+	mi := &file_log_proto_msgTypes[44]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JobKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JobKey) ProtoMessage() {}
+
+func (x *JobKey) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[44]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JobKey.ProtoReflect.Descriptor instead.
+func (*JobKey) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{44}
+}
+
+func (x *JobKey) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *JobKey) GetPeriod() *Period {
+	if x != nil {
+		return x.Period
+	}
+	return nil
+}
+
+func (x *JobKey) GetResult() Run_Result {
+	if x != nil {
+		return x.Result
+	}
+	return Run_RESULT_UNSPECIFIED
+}
+
+func (x *JobKey) GetAttempts() uint32 {
+	if x != nil {
+		return x.Attempts
+	}
+	return 0
+}
+
+func (x *JobKey) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *JobKey) GetWallS() int64 {
+	if x != nil {
+		return x.WallS
+	}
+	return 0
+}
+
+func (x *JobKey) GetPeriodNs() int64 {
+	if x != nil {
+		return x.PeriodNs
+	}
+	return 0
+}
+
 // Run is one attempt to do the work that a key names. Its times are informational.
 type Run struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -4007,16 +4425,19 @@ type Run struct {
 	Fence    uint64                 `protobuf:"varint,3,opt,name=fence,proto3" json:"fence,omitempty"`
 	Result   Run_Result             `protobuf:"varint,4,opt,name=result,proto3,enum=omnirelay.leadership.log.v1.Run_Result" json:"result,omitempty"`
 	// Unix nanoseconds by the wall clock of the registrar.
-	StartedNs     int64  `protobuf:"varint,5,opt,name=started_ns,json=startedNs,proto3" json:"started_ns,omitempty"`
-	DurationNs    int64  `protobuf:"varint,6,opt,name=duration_ns,json=durationNs,proto3" json:"duration_ns,omitempty"`
-	Error         string `protobuf:"bytes,7,opt,name=error,proto3" json:"error,omitempty"`
+	StartedNs  int64  `protobuf:"varint,5,opt,name=started_ns,json=startedNs,proto3" json:"started_ns,omitempty"`
+	DurationNs int64  `protobuf:"varint,6,opt,name=duration_ns,json=durationNs,proto3" json:"duration_ns,omitempty"`
+	Error      string `protobuf:"bytes,7,opt,name=error,proto3" json:"error,omitempty"`
+	// See BeginRun. Since version 5.
+	Period        *Period `protobuf:"bytes,8,opt,name=period,proto3" json:"period,omitempty"`
+	MaxRunNs      int64   `protobuf:"varint,9,opt,name=max_run_ns,json=maxRunNs,proto3" json:"max_run_ns,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Run) Reset() {
 	*x = Run{}
-	mi := &file_log_proto_msgTypes[41]
+	mi := &file_log_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4028,7 +4449,7 @@ func (x *Run) String() string {
 func (*Run) ProtoMessage() {}
 
 func (x *Run) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[41]
+	mi := &file_log_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4041,7 +4462,7 @@ func (x *Run) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Run.ProtoReflect.Descriptor instead.
 func (*Run) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{41}
+	return file_log_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Run) GetKey() string {
@@ -4093,6 +4514,20 @@ func (x *Run) GetError() string {
 	return ""
 }
 
+func (x *Run) GetPeriod() *Period {
+	if x != nil {
+		return x.Period
+	}
+	return nil
+}
+
+func (x *Run) GetMaxRunNs() int64 {
+	if x != nil {
+		return x.MaxRunNs
+	}
+	return 0
+}
+
 // Session is a member's one lease with the registry.
 type Session struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -4120,7 +4555,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_log_proto_msgTypes[42]
+	mi := &file_log_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4132,7 +4567,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[42]
+	mi := &file_log_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4145,7 +4580,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{42}
+	return file_log_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Session) GetId() uint64 {
@@ -4285,7 +4720,7 @@ type Scope struct {
 
 func (x *Scope) Reset() {
 	*x = Scope{}
-	mi := &file_log_proto_msgTypes[43]
+	mi := &file_log_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4297,7 +4732,7 @@ func (x *Scope) String() string {
 func (*Scope) ProtoMessage() {}
 
 func (x *Scope) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[43]
+	mi := &file_log_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4310,7 +4745,7 @@ func (x *Scope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scope.ProtoReflect.Descriptor instead.
 func (*Scope) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{43}
+	return file_log_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Scope) GetSpec() *ScopeSpec {
@@ -4444,7 +4879,7 @@ type WriteLease struct {
 
 func (x *WriteLease) Reset() {
 	*x = WriteLease{}
-	mi := &file_log_proto_msgTypes[44]
+	mi := &file_log_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4456,7 +4891,7 @@ func (x *WriteLease) String() string {
 func (*WriteLease) ProtoMessage() {}
 
 func (x *WriteLease) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[44]
+	mi := &file_log_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4469,7 +4904,7 @@ func (x *WriteLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteLease.ProtoReflect.Descriptor instead.
 func (*WriteLease) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{44}
+	return file_log_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *WriteLease) GetAction() WriteLease_Action {
@@ -4548,7 +4983,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_log_proto_msgTypes[45]
+	mi := &file_log_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4560,7 +4995,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[45]
+	mi := &file_log_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4573,7 +5008,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{45}
+	return file_log_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Lease) GetVersion() uint64 {
@@ -4664,7 +5099,7 @@ type DeletedLease struct {
 
 func (x *DeletedLease) Reset() {
 	*x = DeletedLease{}
-	mi := &file_log_proto_msgTypes[46]
+	mi := &file_log_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4676,7 +5111,7 @@ func (x *DeletedLease) String() string {
 func (*DeletedLease) ProtoMessage() {}
 
 func (x *DeletedLease) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[46]
+	mi := &file_log_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4689,7 +5124,7 @@ func (x *DeletedLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedLease.ProtoReflect.Descriptor instead.
 func (*DeletedLease) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{46}
+	return file_log_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *DeletedLease) GetScope() string {
@@ -4723,7 +5158,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_log_proto_msgTypes[47]
+	mi := &file_log_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4735,7 +5170,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[47]
+	mi := &file_log_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4748,7 +5183,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{47}
+	return file_log_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Hold) GetRebalanceAfter() uint64 {
@@ -4805,7 +5240,7 @@ type Ask struct {
 
 func (x *Ask) Reset() {
 	*x = Ask{}
-	mi := &file_log_proto_msgTypes[48]
+	mi := &file_log_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4817,7 +5252,7 @@ func (x *Ask) String() string {
 func (*Ask) ProtoMessage() {}
 
 func (x *Ask) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[48]
+	mi := &file_log_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4830,7 +5265,7 @@ func (x *Ask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ask.ProtoReflect.Descriptor instead.
 func (*Ask) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{48}
+	return file_log_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Ask) GetReason() string {
@@ -4936,7 +5371,7 @@ type Reply struct {
 
 func (x *Reply) Reset() {
 	*x = Reply{}
-	mi := &file_log_proto_msgTypes[49]
+	mi := &file_log_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4948,7 +5383,7 @@ func (x *Reply) String() string {
 func (*Reply) ProtoMessage() {}
 
 func (x *Reply) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[49]
+	mi := &file_log_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4961,7 +5396,7 @@ func (x *Reply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reply.ProtoReflect.Descriptor instead.
 func (*Reply) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{49}
+	return file_log_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Reply) GetRequestId() string {
@@ -4997,7 +5432,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_log_proto_msgTypes[50]
+	mi := &file_log_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5009,7 +5444,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[50]
+	mi := &file_log_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5022,7 +5457,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{50}
+	return file_log_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Snapshot) GetState() []byte {
@@ -5078,7 +5513,7 @@ type Lead struct {
 
 func (x *Lead) Reset() {
 	*x = Lead{}
-	mi := &file_log_proto_msgTypes[51]
+	mi := &file_log_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5090,7 +5525,7 @@ func (x *Lead) String() string {
 func (*Lead) ProtoMessage() {}
 
 func (x *Lead) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[51]
+	mi := &file_log_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5103,7 +5538,7 @@ func (x *Lead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lead.ProtoReflect.Descriptor instead.
 func (*Lead) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{51}
+	return file_log_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Lead) GetSchema() uint32 {
@@ -5223,7 +5658,7 @@ type StoredHead struct {
 
 func (x *StoredHead) Reset() {
 	*x = StoredHead{}
-	mi := &file_log_proto_msgTypes[52]
+	mi := &file_log_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5235,7 +5670,7 @@ func (x *StoredHead) String() string {
 func (*StoredHead) ProtoMessage() {}
 
 func (x *StoredHead) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[52]
+	mi := &file_log_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5248,7 +5683,7 @@ func (x *StoredHead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredHead.ProtoReflect.Descriptor instead.
 func (*StoredHead) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{52}
+	return file_log_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *StoredHead) GetLead() *Lead {
@@ -5321,7 +5756,7 @@ type StoredSnapshotPlace struct {
 
 func (x *StoredSnapshotPlace) Reset() {
 	*x = StoredSnapshotPlace{}
-	mi := &file_log_proto_msgTypes[53]
+	mi := &file_log_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5333,7 +5768,7 @@ func (x *StoredSnapshotPlace) String() string {
 func (*StoredSnapshotPlace) ProtoMessage() {}
 
 func (x *StoredSnapshotPlace) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[53]
+	mi := &file_log_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5346,7 +5781,7 @@ func (x *StoredSnapshotPlace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredSnapshotPlace.ProtoReflect.Descriptor instead.
 func (*StoredSnapshotPlace) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{53}
+	return file_log_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *StoredSnapshotPlace) GetIndex() uint64 {
@@ -5399,7 +5834,7 @@ type StoredEntry struct {
 
 func (x *StoredEntry) Reset() {
 	*x = StoredEntry{}
-	mi := &file_log_proto_msgTypes[54]
+	mi := &file_log_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5411,7 +5846,7 @@ func (x *StoredEntry) String() string {
 func (*StoredEntry) ProtoMessage() {}
 
 func (x *StoredEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[54]
+	mi := &file_log_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5424,7 +5859,7 @@ func (x *StoredEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredEntry.ProtoReflect.Descriptor instead.
 func (*StoredEntry) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{54}
+	return file_log_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *StoredEntry) GetIndex() uint64 {
@@ -5469,7 +5904,7 @@ type StoredSnapshot struct {
 
 func (x *StoredSnapshot) Reset() {
 	*x = StoredSnapshot{}
-	mi := &file_log_proto_msgTypes[55]
+	mi := &file_log_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5481,7 +5916,7 @@ func (x *StoredSnapshot) String() string {
 func (*StoredSnapshot) ProtoMessage() {}
 
 func (x *StoredSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[55]
+	mi := &file_log_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5494,7 +5929,7 @@ func (x *StoredSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredSnapshot.ProtoReflect.Descriptor instead.
 func (*StoredSnapshot) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{55}
+	return file_log_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *StoredSnapshot) GetIndex() uint64 {
@@ -5557,7 +5992,7 @@ type StoreMark struct {
 
 func (x *StoreMark) Reset() {
 	*x = StoreMark{}
-	mi := &file_log_proto_msgTypes[56]
+	mi := &file_log_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5569,7 +6004,7 @@ func (x *StoreMark) String() string {
 func (*StoreMark) ProtoMessage() {}
 
 func (x *StoreMark) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[56]
+	mi := &file_log_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5582,7 +6017,7 @@ func (x *StoreMark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreMark.ProtoReflect.Descriptor instead.
 func (*StoreMark) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{56}
+	return file_log_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *StoreMark) GetClusterId() string {
@@ -5681,7 +6116,7 @@ type StoredIndex struct {
 
 func (x *StoredIndex) Reset() {
 	*x = StoredIndex{}
-	mi := &file_log_proto_msgTypes[57]
+	mi := &file_log_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5693,7 +6128,7 @@ func (x *StoredIndex) String() string {
 func (*StoredIndex) ProtoMessage() {}
 
 func (x *StoredIndex) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[57]
+	mi := &file_log_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5706,7 +6141,7 @@ func (x *StoredIndex) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredIndex.ProtoReflect.Descriptor instead.
 func (*StoredIndex) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{57}
+	return file_log_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *StoredIndex) GetServer() string {
@@ -5761,7 +6196,7 @@ type StoredCell struct {
 
 func (x *StoredCell) Reset() {
 	*x = StoredCell{}
-	mi := &file_log_proto_msgTypes[58]
+	mi := &file_log_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5773,7 +6208,7 @@ func (x *StoredCell) String() string {
 func (*StoredCell) ProtoMessage() {}
 
 func (x *StoredCell) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[58]
+	mi := &file_log_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5786,7 +6221,7 @@ func (x *StoredCell) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredCell.ProtoReflect.Descriptor instead.
 func (*StoredCell) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{58}
+	return file_log_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *StoredCell) GetName() string {
@@ -5813,7 +6248,7 @@ type StoredCells struct {
 
 func (x *StoredCells) Reset() {
 	*x = StoredCells{}
-	mi := &file_log_proto_msgTypes[59]
+	mi := &file_log_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5825,7 +6260,7 @@ func (x *StoredCells) String() string {
 func (*StoredCells) ProtoMessage() {}
 
 func (x *StoredCells) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[59]
+	mi := &file_log_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5838,7 +6273,7 @@ func (x *StoredCells) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredCells.ProtoReflect.Descriptor instead.
 func (*StoredCells) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{59}
+	return file_log_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *StoredCells) GetCells() []*StoredCell {
@@ -5861,7 +6296,7 @@ type StoredBatch struct {
 
 func (x *StoredBatch) Reset() {
 	*x = StoredBatch{}
-	mi := &file_log_proto_msgTypes[60]
+	mi := &file_log_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5873,7 +6308,7 @@ func (x *StoredBatch) String() string {
 func (*StoredBatch) ProtoMessage() {}
 
 func (x *StoredBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[60]
+	mi := &file_log_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5886,7 +6321,7 @@ func (x *StoredBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredBatch.ProtoReflect.Descriptor instead.
 func (*StoredBatch) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{60}
+	return file_log_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *StoredBatch) GetObject() string {
@@ -5922,7 +6357,7 @@ type Lease_Holder struct {
 
 func (x *Lease_Holder) Reset() {
 	*x = Lease_Holder{}
-	mi := &file_log_proto_msgTypes[73]
+	mi := &file_log_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5934,7 +6369,7 @@ func (x *Lease_Holder) String() string {
 func (*Lease_Holder) ProtoMessage() {}
 
 func (x *Lease_Holder) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[73]
+	mi := &file_log_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5947,7 +6382,7 @@ func (x *Lease_Holder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease_Holder.ProtoReflect.Descriptor instead.
 func (*Lease_Holder) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{45, 0}
+	return file_log_proto_rawDescGZIP(), []int{49, 0}
 }
 
 func (x *Lease_Holder) GetMemberId() string {
@@ -5975,7 +6410,7 @@ type Lease_Candidate struct {
 
 func (x *Lease_Candidate) Reset() {
 	*x = Lease_Candidate{}
-	mi := &file_log_proto_msgTypes[74]
+	mi := &file_log_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5987,7 +6422,7 @@ func (x *Lease_Candidate) String() string {
 func (*Lease_Candidate) ProtoMessage() {}
 
 func (x *Lease_Candidate) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[74]
+	mi := &file_log_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6000,7 +6435,7 @@ func (x *Lease_Candidate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease_Candidate.ProtoReflect.Descriptor instead.
 func (*Lease_Candidate) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{45, 1}
+	return file_log_proto_rawDescGZIP(), []int{49, 1}
 }
 
 func (x *Lease_Candidate) GetMemberId() string {
@@ -6030,7 +6465,7 @@ type Lease_Reservation struct {
 
 func (x *Lease_Reservation) Reset() {
 	*x = Lease_Reservation{}
-	mi := &file_log_proto_msgTypes[75]
+	mi := &file_log_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6042,7 +6477,7 @@ func (x *Lease_Reservation) String() string {
 func (*Lease_Reservation) ProtoMessage() {}
 
 func (x *Lease_Reservation) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[75]
+	mi := &file_log_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6055,7 +6490,7 @@ func (x *Lease_Reservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease_Reservation.ProtoReflect.Descriptor instead.
 func (*Lease_Reservation) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{45, 2}
+	return file_log_proto_rawDescGZIP(), []int{49, 2}
 }
 
 func (x *Lease_Reservation) GetToMember() string {
@@ -6087,7 +6522,7 @@ const file_log_proto_rawDesc = "" +
 	"\x05Entry\x12\x1a\n" +
 	"\bproposer\x18\x01 \x01(\x04R\bproposer\x12\x17\n" +
 	"\awall_ns\x18\x02 \x01(\x03R\x06wallNs\x12@\n" +
-	"\bcommands\x18\x03 \x03(\v2$.omnirelay.leadership.log.v1.CommandR\bcommands\"\x96\x12\n" +
+	"\bcommands\x18\x03 \x03(\v2$.omnirelay.leadership.log.v1.CommandR\bcommands\"\xb1\x13\n" +
 	"\aCommand\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12\x12\n" +
@@ -6125,7 +6560,9 @@ const file_log_proto_rawDesc = "" +
 	"\x06insist\x18! \x01(\v2#.omnirelay.leadership.log.v1.InsistH\x00R\x06insist\x12Y\n" +
 	"\x10activate_version\x18\" \x01(\v2,.omnirelay.leadership.log.v1.ActivateVersionH\x00R\x0factivateVersion\x12D\n" +
 	"\tbegin_run\x18# \x01(\v2%.omnirelay.leadership.log.v1.BeginRunH\x00R\bbeginRun\x12S\n" +
-	"\x0ecollect_scopes\x18$ \x01(\v2*.omnirelay.leadership.log.v1.CollectScopesH\x00R\rcollectScopes\x12J\n" +
+	"\x0ecollect_scopes\x18$ \x01(\v2*.omnirelay.leadership.log.v1.CollectScopesH\x00R\rcollectScopes\x12V\n" +
+	"\x0fannounce_period\x18% \x01(\v2+.omnirelay.leadership.log.v1.AnnouncePeriodH\x00R\x0eannouncePeriod\x12A\n" +
+	"\bedit_job\x18& \x01(\v2$.omnirelay.leadership.log.v1.EditJobH\x00R\aeditJob\x12J\n" +
 	"\vwrite_lease\x182 \x01(\v2'.omnirelay.leadership.log.v1.WriteLeaseH\x00R\n" +
 	"writeLeaseB\x06\n" +
 	"\x04kind\"X\n" +
@@ -6198,13 +6635,31 @@ const file_log_proto_rawDesc = "" +
 	"\bgiven_up\x18\x02 \x03(\v2'.omnirelay.leadership.log.v1.LeadershipR\agivenUp\x12\x14\n" +
 	"\x05rests\x18\x03 \x03(\tR\x05rests\x12\x14\n" +
 	"\x05ready\x18\x04 \x03(\tR\x05ready\x12C\n" +
-	"\bfinished\x18\x05 \x03(\v2'.omnirelay.leadership.log.v1.RunOutcomeR\bfinished\"\x7f\n" +
+	"\bfinished\x18\x05 \x03(\v2'.omnirelay.leadership.log.v1.RunOutcomeR\bfinished\"\x93\x02\n" +
 	"\bBeginRun\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x14\n" +
 	"\x05scope\x18\x02 \x01(\tR\x05scope\x12\x14\n" +
 	"\x05fence\x18\x03 \x01(\x04R\x05fence\x12\x10\n" +
 	"\x03key\x18\x04 \x01(\tR\x03key\x12\x1b\n" +
-	"\tperiod_ns\x18\x05 \x01(\x03R\bperiodNs\"l\n" +
+	"\tperiod_ns\x18\x05 \x01(\x03R\bperiodNs\x12;\n" +
+	"\x06period\x18\x06 \x01(\v2#.omnirelay.leadership.log.v1.PeriodR\x06period\x12!\n" +
+	"\fmax_attempts\x18\a \x01(\rR\vmaxAttempts\x12\x1c\n" +
+	"\n" +
+	"max_run_ns\x18\b \x01(\x03R\bmaxRunNs\x12\x14\n" +
+	"\x05since\x18\t \x01(\x04R\x05since\"X\n" +
+	"\x06Period\x12\x1a\n" +
+	"\bschedule\x18\x01 \x01(\tR\bschedule\x12\x17\n" +
+	"\astart_s\x18\x02 \x01(\x03R\x06startS\x12\x19\n" +
+	"\bstart_ns\x18\x03 \x01(\rR\astartNs\"u\n" +
+	"\x0eAnnouncePeriod\x12\x14\n" +
+	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\tR\x03key\x12;\n" +
+	"\x06period\x18\x03 \x01(\v2#.omnirelay.leadership.log.v1.PeriodR\x06period\"\x8a\x01\n" +
+	"\aEditJob\x12\x14\n" +
+	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\tR\x03key\x12;\n" +
+	"\x06period\x18\x03 \x01(\v2#.omnirelay.leadership.log.v1.PeriodR\x06period\x12\x1a\n" +
+	"\bcomplete\x18\x04 \x01(\bR\bcomplete\"l\n" +
 	"\n" +
 	"RunOutcome\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x14\n" +
@@ -6314,7 +6769,7 @@ const file_log_proto_rawDesc = "" +
 	"\x02to\x18\x01 \x01(\x04R\x02to\x12\x14\n" +
 	"\x05above\x18\x02 \x01(\x04R\x05above\x12$\n" +
 	"\x0elongest_ttl_ns\x18\x03 \x01(\x03R\flongestTtlNs\"\x06\n" +
-	"\x04Read\"\xdb\x01\n" +
+	"\x04Read\"\x91\x02\n" +
 	"\x06Result\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x14\n" +
@@ -6322,7 +6777,9 @@ const file_log_proto_rawDesc = "" +
 	"\brevision\x18\x04 \x01(\x04R\brevision\x12\x18\n" +
 	"\asession\x18\x05 \x01(\x04R\asession\x12\x14\n" +
 	"\x05fence\x18\x06 \x01(\x04R\x05fence\x12\x1c\n" +
-	"\tcompleted\x18\a \x01(\bR\tcompleted\x12#\n" +
+	"\tcompleted\x18\a \x01(\bR\tcompleted\x12\x18\n" +
+	"\averdict\x18\b \x01(\tR\averdict\x12\x1a\n" +
+	"\battempts\x18\t \x01(\rR\battempts\x12#\n" +
 	"\rlease_version\x182 \x01(\x04R\fleaseVersion\"\xde\x05\n" +
 	"\x06Record\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x1a\n" +
@@ -6353,7 +6810,7 @@ const file_log_proto_rawDesc = "" +
 	"\twanted_ns\x18\x18 \x01(\x03R\bwantedNs\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xdd\x11\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xfe\x11\n" +
 	"\x05State\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x1d\n" +
 	"\n" +
@@ -6394,7 +6851,9 @@ const file_log_proto_rawDesc = "" +
 	"\await_ns\x18\x1c \x01(\x03R\x06waitNs\x12$\n" +
 	"\x0elongest_ttl_ns\x18\x1d \x01(\x03R\flongestTtlNs\x12\x1b\n" +
 	"\tjumped_to\x18\x1e \x01(\x04R\bjumpedTo\x124\n" +
-	"\x04jobs\x18# \x03(\v2 .omnirelay.leadership.log.v1.JobR\x04jobs\x12#\n" +
+	"\x04jobs\x18# \x03(\v2 .omnirelay.leadership.log.v1.JobR\x04jobs\x12\x1f\n" +
+	"\vjob_horizon\x18$ \x01(\x04R\n" +
+	"jobHorizon\x12#\n" +
 	"\rlease_version\x182 \x01(\x04R\fleaseVersion\x12P\n" +
 	"\x0edeleted_leases\x183 \x03(\v2).omnirelay.leadership.log.v1.DeletedLeaseR\rdeletedLeases\x1a;\n" +
 	"\rCordonedEntry\x12\x10\n" +
@@ -6418,13 +6877,24 @@ const file_log_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a;\n" +
 	"\rVersionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x04R\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xde\x01\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xcf\x02\n" +
 	"\x03Job\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x1b\n" +
 	"\tperiod_ns\x18\x02 \x01(\x03R\bperiodNs\x12;\n" +
 	"\blast_run\x18\x03 \x01(\v2 .omnirelay.leadership.log.v1.RunR\alastRun\x12I\n" +
 	"\x0fearlier_success\x18\x04 \x01(\v2 .omnirelay.leadership.log.v1.RunR\x0eearlierSuccess\x12\x1c\n" +
-	"\tcompleted\x18\x05 \x03(\tR\tcompleted\"\xd8\x02\n" +
+	"\tcompleted\x18\x05 \x03(\tR\tcompleted\x127\n" +
+	"\x04keys\x18\x06 \x03(\v2#.omnirelay.leadership.log.v1.JobKeyR\x04keys\x12\x18\n" +
+	"\ahorizon\x18\a \x01(\x04R\ahorizon\x12\x1c\n" +
+	"\tforgotten\x18\b \x01(\x04R\tforgotten\"\x84\x02\n" +
+	"\x06JobKey\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12;\n" +
+	"\x06period\x18\x02 \x01(\v2#.omnirelay.leadership.log.v1.PeriodR\x06period\x12?\n" +
+	"\x06result\x18\x03 \x01(\x0e2'.omnirelay.leadership.log.v1.Run.ResultR\x06result\x12\x1a\n" +
+	"\battempts\x18\x04 \x01(\rR\battempts\x12\x1a\n" +
+	"\brevision\x18\x05 \x01(\x04R\brevision\x12\x15\n" +
+	"\x06wall_s\x18\x06 \x01(\x03R\x05wallS\x12\x1b\n" +
+	"\tperiod_ns\x18\a \x01(\x03R\bperiodNs\"\xb3\x03\n" +
 	"\x03Run\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1b\n" +
 	"\tmember_id\x18\x02 \x01(\tR\bmemberId\x12\x14\n" +
@@ -6434,7 +6904,10 @@ const file_log_proto_rawDesc = "" +
 	"started_ns\x18\x05 \x01(\x03R\tstartedNs\x12\x1f\n" +
 	"\vduration_ns\x18\x06 \x01(\x03R\n" +
 	"durationNs\x12\x14\n" +
-	"\x05error\x18\a \x01(\tR\x05error\"u\n" +
+	"\x05error\x18\a \x01(\tR\x05error\x12;\n" +
+	"\x06period\x18\b \x01(\v2#.omnirelay.leadership.log.v1.PeriodR\x06period\x12\x1c\n" +
+	"\n" +
+	"max_run_ns\x18\t \x01(\x03R\bmaxRunNs\"u\n" +
 	"\x06Result\x12\x16\n" +
 	"\x12RESULT_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eRESULT_RUNNING\x10\x01\x12\x14\n" +
@@ -6654,7 +7127,7 @@ func file_log_proto_rawDescGZIP() []byte {
 }
 
 var file_log_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 77)
+var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 81)
 var file_log_proto_goTypes = []any{
 	(KeeperDecision_Kind)(0),    // 0: omnirelay.leadership.log.v1.KeeperDecision.Kind
 	(ScopeSpec_Failover)(0),     // 1: omnirelay.leadership.log.v1.ScopeSpec.Failover
@@ -6676,69 +7149,73 @@ var file_log_proto_goTypes = []any{
 	(*Withdraw)(nil),            // 17: omnirelay.leadership.log.v1.Withdraw
 	(*Resign)(nil),              // 18: omnirelay.leadership.log.v1.Resign
 	(*BeginRun)(nil),            // 19: omnirelay.leadership.log.v1.BeginRun
-	(*RunOutcome)(nil),          // 20: omnirelay.leadership.log.v1.RunOutcome
-	(*CollectScopes)(nil),       // 21: omnirelay.leadership.log.v1.CollectScopes
-	(*Leadership)(nil),          // 22: omnirelay.leadership.log.v1.Leadership
-	(*Transfer)(nil),            // 23: omnirelay.leadership.log.v1.Transfer
-	(*Insist)(nil),              // 24: omnirelay.leadership.log.v1.Insist
-	(*CancelTransfer)(nil),      // 25: omnirelay.leadership.log.v1.CancelTransfer
-	(*ScopeSpec)(nil),           // 26: omnirelay.leadership.log.v1.ScopeSpec
-	(*DeclareScopes)(nil),       // 27: omnirelay.leadership.log.v1.DeclareScopes
-	(*RetireScopes)(nil),        // 28: omnirelay.leadership.log.v1.RetireScopes
-	(*Cordon)(nil),              // 29: omnirelay.leadership.log.v1.Cordon
-	(*EndFormation)(nil),        // 30: omnirelay.leadership.log.v1.EndFormation
-	(*Elect)(nil),               // 31: omnirelay.leadership.log.v1.Elect
-	(*ObserveMembers)(nil),      // 32: omnirelay.leadership.log.v1.ObserveMembers
-	(*Observation)(nil),         // 33: omnirelay.leadership.log.v1.Observation
-	(*ReportSplitBrain)(nil),    // 34: omnirelay.leadership.log.v1.ReportSplitBrain
-	(*SplitBrain)(nil),          // 35: omnirelay.leadership.log.v1.SplitBrain
-	(*Node)(nil),                // 36: omnirelay.leadership.log.v1.Node
-	(*AddNode)(nil),             // 37: omnirelay.leadership.log.v1.AddNode
-	(*RemoveNode)(nil),          // 38: omnirelay.leadership.log.v1.RemoveNode
-	(*ReplaceNode)(nil),         // 39: omnirelay.leadership.log.v1.ReplaceNode
-	(*MoveRegistrar)(nil),       // 40: omnirelay.leadership.log.v1.MoveRegistrar
-	(*JumpFence)(nil),           // 41: omnirelay.leadership.log.v1.JumpFence
-	(*Read)(nil),                // 42: omnirelay.leadership.log.v1.Read
-	(*Result)(nil),              // 43: omnirelay.leadership.log.v1.Result
-	(*Record)(nil),              // 44: omnirelay.leadership.log.v1.Record
-	(*State)(nil),               // 45: omnirelay.leadership.log.v1.State
-	(*Job)(nil),                 // 46: omnirelay.leadership.log.v1.Job
-	(*Run)(nil),                 // 47: omnirelay.leadership.log.v1.Run
-	(*Session)(nil),             // 48: omnirelay.leadership.log.v1.Session
-	(*Scope)(nil),               // 49: omnirelay.leadership.log.v1.Scope
-	(*WriteLease)(nil),          // 50: omnirelay.leadership.log.v1.WriteLease
-	(*Lease)(nil),               // 51: omnirelay.leadership.log.v1.Lease
-	(*DeletedLease)(nil),        // 52: omnirelay.leadership.log.v1.DeletedLease
-	(*Hold)(nil),                // 53: omnirelay.leadership.log.v1.Hold
-	(*Ask)(nil),                 // 54: omnirelay.leadership.log.v1.Ask
-	(*Reply)(nil),               // 55: omnirelay.leadership.log.v1.Reply
-	(*Snapshot)(nil),            // 56: omnirelay.leadership.log.v1.Snapshot
-	(*Lead)(nil),                // 57: omnirelay.leadership.log.v1.Lead
-	(*StoredHead)(nil),          // 58: omnirelay.leadership.log.v1.StoredHead
-	(*StoredSnapshotPlace)(nil), // 59: omnirelay.leadership.log.v1.StoredSnapshotPlace
-	(*StoredEntry)(nil),         // 60: omnirelay.leadership.log.v1.StoredEntry
-	(*StoredSnapshot)(nil),      // 61: omnirelay.leadership.log.v1.StoredSnapshot
-	(*StoreMark)(nil),           // 62: omnirelay.leadership.log.v1.StoreMark
-	(*StoredIndex)(nil),         // 63: omnirelay.leadership.log.v1.StoredIndex
-	(*StoredCell)(nil),          // 64: omnirelay.leadership.log.v1.StoredCell
-	(*StoredCells)(nil),         // 65: omnirelay.leadership.log.v1.StoredCells
-	(*StoredBatch)(nil),         // 66: omnirelay.leadership.log.v1.StoredBatch
-	nil,                         // 67: omnirelay.leadership.log.v1.OpenSession.LabelsEntry
-	nil,                         // 68: omnirelay.leadership.log.v1.Selector.LabelsEntry
-	nil,                         // 69: omnirelay.leadership.log.v1.ScopeSpec.LabelsEntry
-	nil,                         // 70: omnirelay.leadership.log.v1.Record.LabelsEntry
-	nil,                         // 71: omnirelay.leadership.log.v1.State.CordonedEntry
-	nil,                         // 72: omnirelay.leadership.log.v1.State.DrainingEntry
-	nil,                         // 73: omnirelay.leadership.log.v1.State.DrainWithinNsEntry
-	nil,                         // 74: omnirelay.leadership.log.v1.State.ObservedEntry
-	nil,                         // 75: omnirelay.leadership.log.v1.State.NodesEntry
-	nil,                         // 76: omnirelay.leadership.log.v1.State.RemovedNodesEntry
-	nil,                         // 77: omnirelay.leadership.log.v1.State.VersionsEntry
-	nil,                         // 78: omnirelay.leadership.log.v1.Session.LabelsEntry
-	(*Lease_Holder)(nil),        // 79: omnirelay.leadership.log.v1.Lease.Holder
-	(*Lease_Candidate)(nil),     // 80: omnirelay.leadership.log.v1.Lease.Candidate
-	(*Lease_Reservation)(nil),   // 81: omnirelay.leadership.log.v1.Lease.Reservation
-	nil,                         // 82: omnirelay.leadership.log.v1.StoredHead.AttestedEntry
+	(*Period)(nil),              // 20: omnirelay.leadership.log.v1.Period
+	(*AnnouncePeriod)(nil),      // 21: omnirelay.leadership.log.v1.AnnouncePeriod
+	(*EditJob)(nil),             // 22: omnirelay.leadership.log.v1.EditJob
+	(*RunOutcome)(nil),          // 23: omnirelay.leadership.log.v1.RunOutcome
+	(*CollectScopes)(nil),       // 24: omnirelay.leadership.log.v1.CollectScopes
+	(*Leadership)(nil),          // 25: omnirelay.leadership.log.v1.Leadership
+	(*Transfer)(nil),            // 26: omnirelay.leadership.log.v1.Transfer
+	(*Insist)(nil),              // 27: omnirelay.leadership.log.v1.Insist
+	(*CancelTransfer)(nil),      // 28: omnirelay.leadership.log.v1.CancelTransfer
+	(*ScopeSpec)(nil),           // 29: omnirelay.leadership.log.v1.ScopeSpec
+	(*DeclareScopes)(nil),       // 30: omnirelay.leadership.log.v1.DeclareScopes
+	(*RetireScopes)(nil),        // 31: omnirelay.leadership.log.v1.RetireScopes
+	(*Cordon)(nil),              // 32: omnirelay.leadership.log.v1.Cordon
+	(*EndFormation)(nil),        // 33: omnirelay.leadership.log.v1.EndFormation
+	(*Elect)(nil),               // 34: omnirelay.leadership.log.v1.Elect
+	(*ObserveMembers)(nil),      // 35: omnirelay.leadership.log.v1.ObserveMembers
+	(*Observation)(nil),         // 36: omnirelay.leadership.log.v1.Observation
+	(*ReportSplitBrain)(nil),    // 37: omnirelay.leadership.log.v1.ReportSplitBrain
+	(*SplitBrain)(nil),          // 38: omnirelay.leadership.log.v1.SplitBrain
+	(*Node)(nil),                // 39: omnirelay.leadership.log.v1.Node
+	(*AddNode)(nil),             // 40: omnirelay.leadership.log.v1.AddNode
+	(*RemoveNode)(nil),          // 41: omnirelay.leadership.log.v1.RemoveNode
+	(*ReplaceNode)(nil),         // 42: omnirelay.leadership.log.v1.ReplaceNode
+	(*MoveRegistrar)(nil),       // 43: omnirelay.leadership.log.v1.MoveRegistrar
+	(*JumpFence)(nil),           // 44: omnirelay.leadership.log.v1.JumpFence
+	(*Read)(nil),                // 45: omnirelay.leadership.log.v1.Read
+	(*Result)(nil),              // 46: omnirelay.leadership.log.v1.Result
+	(*Record)(nil),              // 47: omnirelay.leadership.log.v1.Record
+	(*State)(nil),               // 48: omnirelay.leadership.log.v1.State
+	(*Job)(nil),                 // 49: omnirelay.leadership.log.v1.Job
+	(*JobKey)(nil),              // 50: omnirelay.leadership.log.v1.JobKey
+	(*Run)(nil),                 // 51: omnirelay.leadership.log.v1.Run
+	(*Session)(nil),             // 52: omnirelay.leadership.log.v1.Session
+	(*Scope)(nil),               // 53: omnirelay.leadership.log.v1.Scope
+	(*WriteLease)(nil),          // 54: omnirelay.leadership.log.v1.WriteLease
+	(*Lease)(nil),               // 55: omnirelay.leadership.log.v1.Lease
+	(*DeletedLease)(nil),        // 56: omnirelay.leadership.log.v1.DeletedLease
+	(*Hold)(nil),                // 57: omnirelay.leadership.log.v1.Hold
+	(*Ask)(nil),                 // 58: omnirelay.leadership.log.v1.Ask
+	(*Reply)(nil),               // 59: omnirelay.leadership.log.v1.Reply
+	(*Snapshot)(nil),            // 60: omnirelay.leadership.log.v1.Snapshot
+	(*Lead)(nil),                // 61: omnirelay.leadership.log.v1.Lead
+	(*StoredHead)(nil),          // 62: omnirelay.leadership.log.v1.StoredHead
+	(*StoredSnapshotPlace)(nil), // 63: omnirelay.leadership.log.v1.StoredSnapshotPlace
+	(*StoredEntry)(nil),         // 64: omnirelay.leadership.log.v1.StoredEntry
+	(*StoredSnapshot)(nil),      // 65: omnirelay.leadership.log.v1.StoredSnapshot
+	(*StoreMark)(nil),           // 66: omnirelay.leadership.log.v1.StoreMark
+	(*StoredIndex)(nil),         // 67: omnirelay.leadership.log.v1.StoredIndex
+	(*StoredCell)(nil),          // 68: omnirelay.leadership.log.v1.StoredCell
+	(*StoredCells)(nil),         // 69: omnirelay.leadership.log.v1.StoredCells
+	(*StoredBatch)(nil),         // 70: omnirelay.leadership.log.v1.StoredBatch
+	nil,                         // 71: omnirelay.leadership.log.v1.OpenSession.LabelsEntry
+	nil,                         // 72: omnirelay.leadership.log.v1.Selector.LabelsEntry
+	nil,                         // 73: omnirelay.leadership.log.v1.ScopeSpec.LabelsEntry
+	nil,                         // 74: omnirelay.leadership.log.v1.Record.LabelsEntry
+	nil,                         // 75: omnirelay.leadership.log.v1.State.CordonedEntry
+	nil,                         // 76: omnirelay.leadership.log.v1.State.DrainingEntry
+	nil,                         // 77: omnirelay.leadership.log.v1.State.DrainWithinNsEntry
+	nil,                         // 78: omnirelay.leadership.log.v1.State.ObservedEntry
+	nil,                         // 79: omnirelay.leadership.log.v1.State.NodesEntry
+	nil,                         // 80: omnirelay.leadership.log.v1.State.RemovedNodesEntry
+	nil,                         // 81: omnirelay.leadership.log.v1.State.VersionsEntry
+	nil,                         // 82: omnirelay.leadership.log.v1.Session.LabelsEntry
+	(*Lease_Holder)(nil),        // 83: omnirelay.leadership.log.v1.Lease.Holder
+	(*Lease_Candidate)(nil),     // 84: omnirelay.leadership.log.v1.Lease.Candidate
+	(*Lease_Reservation)(nil),   // 85: omnirelay.leadership.log.v1.Lease.Reservation
+	nil,                         // 86: omnirelay.leadership.log.v1.StoredHead.AttestedEntry
 }
 var file_log_proto_depIdxs = []int32{
 	7,  // 0: omnirelay.leadership.log.v1.Entry.commands:type_name -> omnirelay.leadership.log.v1.Command
@@ -6751,89 +7228,98 @@ var file_log_proto_depIdxs = []int32{
 	16, // 7: omnirelay.leadership.log.v1.Command.stand:type_name -> omnirelay.leadership.log.v1.Stand
 	17, // 8: omnirelay.leadership.log.v1.Command.withdraw:type_name -> omnirelay.leadership.log.v1.Withdraw
 	18, // 9: omnirelay.leadership.log.v1.Command.resign:type_name -> omnirelay.leadership.log.v1.Resign
-	23, // 10: omnirelay.leadership.log.v1.Command.transfer:type_name -> omnirelay.leadership.log.v1.Transfer
-	25, // 11: omnirelay.leadership.log.v1.Command.cancel_transfer:type_name -> omnirelay.leadership.log.v1.CancelTransfer
-	27, // 12: omnirelay.leadership.log.v1.Command.declare_scopes:type_name -> omnirelay.leadership.log.v1.DeclareScopes
-	28, // 13: omnirelay.leadership.log.v1.Command.retire_scopes:type_name -> omnirelay.leadership.log.v1.RetireScopes
-	29, // 14: omnirelay.leadership.log.v1.Command.cordon:type_name -> omnirelay.leadership.log.v1.Cordon
-	30, // 15: omnirelay.leadership.log.v1.Command.end_formation:type_name -> omnirelay.leadership.log.v1.EndFormation
-	42, // 16: omnirelay.leadership.log.v1.Command.read:type_name -> omnirelay.leadership.log.v1.Read
-	32, // 17: omnirelay.leadership.log.v1.Command.observe_members:type_name -> omnirelay.leadership.log.v1.ObserveMembers
-	34, // 18: omnirelay.leadership.log.v1.Command.report_split_brain:type_name -> omnirelay.leadership.log.v1.ReportSplitBrain
-	37, // 19: omnirelay.leadership.log.v1.Command.add_node:type_name -> omnirelay.leadership.log.v1.AddNode
-	38, // 20: omnirelay.leadership.log.v1.Command.remove_node:type_name -> omnirelay.leadership.log.v1.RemoveNode
-	39, // 21: omnirelay.leadership.log.v1.Command.replace_node:type_name -> omnirelay.leadership.log.v1.ReplaceNode
-	40, // 22: omnirelay.leadership.log.v1.Command.move_registrar:type_name -> omnirelay.leadership.log.v1.MoveRegistrar
-	41, // 23: omnirelay.leadership.log.v1.Command.jump_fence:type_name -> omnirelay.leadership.log.v1.JumpFence
-	31, // 24: omnirelay.leadership.log.v1.Command.elect:type_name -> omnirelay.leadership.log.v1.Elect
-	24, // 25: omnirelay.leadership.log.v1.Command.insist:type_name -> omnirelay.leadership.log.v1.Insist
+	26, // 10: omnirelay.leadership.log.v1.Command.transfer:type_name -> omnirelay.leadership.log.v1.Transfer
+	28, // 11: omnirelay.leadership.log.v1.Command.cancel_transfer:type_name -> omnirelay.leadership.log.v1.CancelTransfer
+	30, // 12: omnirelay.leadership.log.v1.Command.declare_scopes:type_name -> omnirelay.leadership.log.v1.DeclareScopes
+	31, // 13: omnirelay.leadership.log.v1.Command.retire_scopes:type_name -> omnirelay.leadership.log.v1.RetireScopes
+	32, // 14: omnirelay.leadership.log.v1.Command.cordon:type_name -> omnirelay.leadership.log.v1.Cordon
+	33, // 15: omnirelay.leadership.log.v1.Command.end_formation:type_name -> omnirelay.leadership.log.v1.EndFormation
+	45, // 16: omnirelay.leadership.log.v1.Command.read:type_name -> omnirelay.leadership.log.v1.Read
+	35, // 17: omnirelay.leadership.log.v1.Command.observe_members:type_name -> omnirelay.leadership.log.v1.ObserveMembers
+	37, // 18: omnirelay.leadership.log.v1.Command.report_split_brain:type_name -> omnirelay.leadership.log.v1.ReportSplitBrain
+	40, // 19: omnirelay.leadership.log.v1.Command.add_node:type_name -> omnirelay.leadership.log.v1.AddNode
+	41, // 20: omnirelay.leadership.log.v1.Command.remove_node:type_name -> omnirelay.leadership.log.v1.RemoveNode
+	42, // 21: omnirelay.leadership.log.v1.Command.replace_node:type_name -> omnirelay.leadership.log.v1.ReplaceNode
+	43, // 22: omnirelay.leadership.log.v1.Command.move_registrar:type_name -> omnirelay.leadership.log.v1.MoveRegistrar
+	44, // 23: omnirelay.leadership.log.v1.Command.jump_fence:type_name -> omnirelay.leadership.log.v1.JumpFence
+	34, // 24: omnirelay.leadership.log.v1.Command.elect:type_name -> omnirelay.leadership.log.v1.Elect
+	27, // 25: omnirelay.leadership.log.v1.Command.insist:type_name -> omnirelay.leadership.log.v1.Insist
 	9,  // 26: omnirelay.leadership.log.v1.Command.activate_version:type_name -> omnirelay.leadership.log.v1.ActivateVersion
 	19, // 27: omnirelay.leadership.log.v1.Command.begin_run:type_name -> omnirelay.leadership.log.v1.BeginRun
-	21, // 28: omnirelay.leadership.log.v1.Command.collect_scopes:type_name -> omnirelay.leadership.log.v1.CollectScopes
-	50, // 29: omnirelay.leadership.log.v1.Command.write_lease:type_name -> omnirelay.leadership.log.v1.WriteLease
-	36, // 30: omnirelay.leadership.log.v1.AnnounceVersion.node:type_name -> omnirelay.leadership.log.v1.Node
-	67, // 31: omnirelay.leadership.log.v1.OpenSession.labels:type_name -> omnirelay.leadership.log.v1.OpenSession.LabelsEntry
-	16, // 32: omnirelay.leadership.log.v1.OpenSession.stands:type_name -> omnirelay.leadership.log.v1.Stand
-	0,  // 33: omnirelay.leadership.log.v1.KeeperDecision.kind:type_name -> omnirelay.leadership.log.v1.KeeperDecision.Kind
-	68, // 34: omnirelay.leadership.log.v1.Selector.labels:type_name -> omnirelay.leadership.log.v1.Selector.LabelsEntry
-	15, // 35: omnirelay.leadership.log.v1.Stand.selector:type_name -> omnirelay.leadership.log.v1.Selector
-	15, // 36: omnirelay.leadership.log.v1.Withdraw.selector:type_name -> omnirelay.leadership.log.v1.Selector
-	22, // 37: omnirelay.leadership.log.v1.Resign.given_up:type_name -> omnirelay.leadership.log.v1.Leadership
-	20, // 38: omnirelay.leadership.log.v1.Resign.finished:type_name -> omnirelay.leadership.log.v1.RunOutcome
-	22, // 39: omnirelay.leadership.log.v1.Insist.leaderships:type_name -> omnirelay.leadership.log.v1.Leadership
-	69, // 40: omnirelay.leadership.log.v1.ScopeSpec.labels:type_name -> omnirelay.leadership.log.v1.ScopeSpec.LabelsEntry
-	1,  // 41: omnirelay.leadership.log.v1.ScopeSpec.failover:type_name -> omnirelay.leadership.log.v1.ScopeSpec.Failover
-	26, // 42: omnirelay.leadership.log.v1.DeclareScopes.scopes:type_name -> omnirelay.leadership.log.v1.ScopeSpec
-	33, // 43: omnirelay.leadership.log.v1.ObserveMembers.members:type_name -> omnirelay.leadership.log.v1.Observation
-	2,  // 44: omnirelay.leadership.log.v1.Observation.health:type_name -> omnirelay.leadership.log.v1.Observation.Health
-	35, // 45: omnirelay.leadership.log.v1.ReportSplitBrain.reports:type_name -> omnirelay.leadership.log.v1.SplitBrain
-	3,  // 46: omnirelay.leadership.log.v1.Node.stage:type_name -> omnirelay.leadership.log.v1.Node.Stage
-	36, // 47: omnirelay.leadership.log.v1.AddNode.node:type_name -> omnirelay.leadership.log.v1.Node
-	36, // 48: omnirelay.leadership.log.v1.ReplaceNode.by:type_name -> omnirelay.leadership.log.v1.Node
-	70, // 49: omnirelay.leadership.log.v1.Record.labels:type_name -> omnirelay.leadership.log.v1.Record.LabelsEntry
-	48, // 50: omnirelay.leadership.log.v1.State.sessions:type_name -> omnirelay.leadership.log.v1.Session
-	49, // 51: omnirelay.leadership.log.v1.State.scopes:type_name -> omnirelay.leadership.log.v1.Scope
-	71, // 52: omnirelay.leadership.log.v1.State.cordoned:type_name -> omnirelay.leadership.log.v1.State.CordonedEntry
-	72, // 53: omnirelay.leadership.log.v1.State.draining:type_name -> omnirelay.leadership.log.v1.State.DrainingEntry
-	73, // 54: omnirelay.leadership.log.v1.State.drain_within_ns:type_name -> omnirelay.leadership.log.v1.State.DrainWithinNsEntry
-	74, // 55: omnirelay.leadership.log.v1.State.observed:type_name -> omnirelay.leadership.log.v1.State.ObservedEntry
-	55, // 56: omnirelay.leadership.log.v1.State.replies:type_name -> omnirelay.leadership.log.v1.Reply
-	44, // 57: omnirelay.leadership.log.v1.State.history:type_name -> omnirelay.leadership.log.v1.Record
-	75, // 58: omnirelay.leadership.log.v1.State.nodes:type_name -> omnirelay.leadership.log.v1.State.NodesEntry
-	76, // 59: omnirelay.leadership.log.v1.State.removed_nodes:type_name -> omnirelay.leadership.log.v1.State.RemovedNodesEntry
-	77, // 60: omnirelay.leadership.log.v1.State.versions:type_name -> omnirelay.leadership.log.v1.State.VersionsEntry
-	46, // 61: omnirelay.leadership.log.v1.State.jobs:type_name -> omnirelay.leadership.log.v1.Job
-	52, // 62: omnirelay.leadership.log.v1.State.deleted_leases:type_name -> omnirelay.leadership.log.v1.DeletedLease
-	47, // 63: omnirelay.leadership.log.v1.Job.last_run:type_name -> omnirelay.leadership.log.v1.Run
-	47, // 64: omnirelay.leadership.log.v1.Job.earlier_success:type_name -> omnirelay.leadership.log.v1.Run
-	4,  // 65: omnirelay.leadership.log.v1.Run.result:type_name -> omnirelay.leadership.log.v1.Run.Result
-	78, // 66: omnirelay.leadership.log.v1.Session.labels:type_name -> omnirelay.leadership.log.v1.Session.LabelsEntry
-	16, // 67: omnirelay.leadership.log.v1.Session.stands:type_name -> omnirelay.leadership.log.v1.Stand
-	26, // 68: omnirelay.leadership.log.v1.Scope.spec:type_name -> omnirelay.leadership.log.v1.ScopeSpec
-	54, // 69: omnirelay.leadership.log.v1.Scope.ask:type_name -> omnirelay.leadership.log.v1.Ask
-	1,  // 70: omnirelay.leadership.log.v1.Scope.failover:type_name -> omnirelay.leadership.log.v1.ScopeSpec.Failover
-	53, // 71: omnirelay.leadership.log.v1.Scope.hold:type_name -> omnirelay.leadership.log.v1.Hold
-	51, // 72: omnirelay.leadership.log.v1.Scope.lease:type_name -> omnirelay.leadership.log.v1.Lease
-	5,  // 73: omnirelay.leadership.log.v1.WriteLease.action:type_name -> omnirelay.leadership.log.v1.WriteLease.Action
-	79, // 74: omnirelay.leadership.log.v1.Lease.holder:type_name -> omnirelay.leadership.log.v1.Lease.Holder
-	79, // 75: omnirelay.leadership.log.v1.Lease.holders:type_name -> omnirelay.leadership.log.v1.Lease.Holder
-	80, // 76: omnirelay.leadership.log.v1.Lease.candidates:type_name -> omnirelay.leadership.log.v1.Lease.Candidate
-	81, // 77: omnirelay.leadership.log.v1.Lease.reservation:type_name -> omnirelay.leadership.log.v1.Lease.Reservation
-	79, // 78: omnirelay.leadership.log.v1.DeletedLease.holders:type_name -> omnirelay.leadership.log.v1.Lease.Holder
-	43, // 79: omnirelay.leadership.log.v1.Reply.result:type_name -> omnirelay.leadership.log.v1.Result
-	57, // 80: omnirelay.leadership.log.v1.StoredHead.lead:type_name -> omnirelay.leadership.log.v1.Lead
-	59, // 81: omnirelay.leadership.log.v1.StoredHead.snapshot:type_name -> omnirelay.leadership.log.v1.StoredSnapshotPlace
-	82, // 82: omnirelay.leadership.log.v1.StoredHead.attested:type_name -> omnirelay.leadership.log.v1.StoredHead.AttestedEntry
-	64, // 83: omnirelay.leadership.log.v1.StoredIndex.cells:type_name -> omnirelay.leadership.log.v1.StoredCell
-	66, // 84: omnirelay.leadership.log.v1.StoredIndex.batches:type_name -> omnirelay.leadership.log.v1.StoredBatch
-	64, // 85: omnirelay.leadership.log.v1.StoredCells.cells:type_name -> omnirelay.leadership.log.v1.StoredCell
-	33, // 86: omnirelay.leadership.log.v1.State.ObservedEntry.value:type_name -> omnirelay.leadership.log.v1.Observation
-	36, // 87: omnirelay.leadership.log.v1.State.NodesEntry.value:type_name -> omnirelay.leadership.log.v1.Node
-	88, // [88:88] is the sub-list for method output_type
-	88, // [88:88] is the sub-list for method input_type
-	88, // [88:88] is the sub-list for extension type_name
-	88, // [88:88] is the sub-list for extension extendee
-	0,  // [0:88] is the sub-list for field type_name
+	24, // 28: omnirelay.leadership.log.v1.Command.collect_scopes:type_name -> omnirelay.leadership.log.v1.CollectScopes
+	21, // 29: omnirelay.leadership.log.v1.Command.announce_period:type_name -> omnirelay.leadership.log.v1.AnnouncePeriod
+	22, // 30: omnirelay.leadership.log.v1.Command.edit_job:type_name -> omnirelay.leadership.log.v1.EditJob
+	54, // 31: omnirelay.leadership.log.v1.Command.write_lease:type_name -> omnirelay.leadership.log.v1.WriteLease
+	39, // 32: omnirelay.leadership.log.v1.AnnounceVersion.node:type_name -> omnirelay.leadership.log.v1.Node
+	71, // 33: omnirelay.leadership.log.v1.OpenSession.labels:type_name -> omnirelay.leadership.log.v1.OpenSession.LabelsEntry
+	16, // 34: omnirelay.leadership.log.v1.OpenSession.stands:type_name -> omnirelay.leadership.log.v1.Stand
+	0,  // 35: omnirelay.leadership.log.v1.KeeperDecision.kind:type_name -> omnirelay.leadership.log.v1.KeeperDecision.Kind
+	72, // 36: omnirelay.leadership.log.v1.Selector.labels:type_name -> omnirelay.leadership.log.v1.Selector.LabelsEntry
+	15, // 37: omnirelay.leadership.log.v1.Stand.selector:type_name -> omnirelay.leadership.log.v1.Selector
+	15, // 38: omnirelay.leadership.log.v1.Withdraw.selector:type_name -> omnirelay.leadership.log.v1.Selector
+	25, // 39: omnirelay.leadership.log.v1.Resign.given_up:type_name -> omnirelay.leadership.log.v1.Leadership
+	23, // 40: omnirelay.leadership.log.v1.Resign.finished:type_name -> omnirelay.leadership.log.v1.RunOutcome
+	20, // 41: omnirelay.leadership.log.v1.BeginRun.period:type_name -> omnirelay.leadership.log.v1.Period
+	20, // 42: omnirelay.leadership.log.v1.AnnouncePeriod.period:type_name -> omnirelay.leadership.log.v1.Period
+	20, // 43: omnirelay.leadership.log.v1.EditJob.period:type_name -> omnirelay.leadership.log.v1.Period
+	25, // 44: omnirelay.leadership.log.v1.Insist.leaderships:type_name -> omnirelay.leadership.log.v1.Leadership
+	73, // 45: omnirelay.leadership.log.v1.ScopeSpec.labels:type_name -> omnirelay.leadership.log.v1.ScopeSpec.LabelsEntry
+	1,  // 46: omnirelay.leadership.log.v1.ScopeSpec.failover:type_name -> omnirelay.leadership.log.v1.ScopeSpec.Failover
+	29, // 47: omnirelay.leadership.log.v1.DeclareScopes.scopes:type_name -> omnirelay.leadership.log.v1.ScopeSpec
+	36, // 48: omnirelay.leadership.log.v1.ObserveMembers.members:type_name -> omnirelay.leadership.log.v1.Observation
+	2,  // 49: omnirelay.leadership.log.v1.Observation.health:type_name -> omnirelay.leadership.log.v1.Observation.Health
+	38, // 50: omnirelay.leadership.log.v1.ReportSplitBrain.reports:type_name -> omnirelay.leadership.log.v1.SplitBrain
+	3,  // 51: omnirelay.leadership.log.v1.Node.stage:type_name -> omnirelay.leadership.log.v1.Node.Stage
+	39, // 52: omnirelay.leadership.log.v1.AddNode.node:type_name -> omnirelay.leadership.log.v1.Node
+	39, // 53: omnirelay.leadership.log.v1.ReplaceNode.by:type_name -> omnirelay.leadership.log.v1.Node
+	74, // 54: omnirelay.leadership.log.v1.Record.labels:type_name -> omnirelay.leadership.log.v1.Record.LabelsEntry
+	52, // 55: omnirelay.leadership.log.v1.State.sessions:type_name -> omnirelay.leadership.log.v1.Session
+	53, // 56: omnirelay.leadership.log.v1.State.scopes:type_name -> omnirelay.leadership.log.v1.Scope
+	75, // 57: omnirelay.leadership.log.v1.State.cordoned:type_name -> omnirelay.leadership.log.v1.State.CordonedEntry
+	76, // 58: omnirelay.leadership.log.v1.State.draining:type_name -> omnirelay.leadership.log.v1.State.DrainingEntry
+	77, // 59: omnirelay.leadership.log.v1.State.drain_within_ns:type_name -> omnirelay.leadership.log.v1.State.DrainWithinNsEntry
+	78, // 60: omnirelay.leadership.log.v1.State.observed:type_name -> omnirelay.leadership.log.v1.State.ObservedEntry
+	59, // 61: omnirelay.leadership.log.v1.State.replies:type_name -> omnirelay.leadership.log.v1.Reply
+	47, // 62: omnirelay.leadership.log.v1.State.history:type_name -> omnirelay.leadership.log.v1.Record
+	79, // 63: omnirelay.leadership.log.v1.State.nodes:type_name -> omnirelay.leadership.log.v1.State.NodesEntry
+	80, // 64: omnirelay.leadership.log.v1.State.removed_nodes:type_name -> omnirelay.leadership.log.v1.State.RemovedNodesEntry
+	81, // 65: omnirelay.leadership.log.v1.State.versions:type_name -> omnirelay.leadership.log.v1.State.VersionsEntry
+	49, // 66: omnirelay.leadership.log.v1.State.jobs:type_name -> omnirelay.leadership.log.v1.Job
+	56, // 67: omnirelay.leadership.log.v1.State.deleted_leases:type_name -> omnirelay.leadership.log.v1.DeletedLease
+	51, // 68: omnirelay.leadership.log.v1.Job.last_run:type_name -> omnirelay.leadership.log.v1.Run
+	51, // 69: omnirelay.leadership.log.v1.Job.earlier_success:type_name -> omnirelay.leadership.log.v1.Run
+	50, // 70: omnirelay.leadership.log.v1.Job.keys:type_name -> omnirelay.leadership.log.v1.JobKey
+	20, // 71: omnirelay.leadership.log.v1.JobKey.period:type_name -> omnirelay.leadership.log.v1.Period
+	4,  // 72: omnirelay.leadership.log.v1.JobKey.result:type_name -> omnirelay.leadership.log.v1.Run.Result
+	4,  // 73: omnirelay.leadership.log.v1.Run.result:type_name -> omnirelay.leadership.log.v1.Run.Result
+	20, // 74: omnirelay.leadership.log.v1.Run.period:type_name -> omnirelay.leadership.log.v1.Period
+	82, // 75: omnirelay.leadership.log.v1.Session.labels:type_name -> omnirelay.leadership.log.v1.Session.LabelsEntry
+	16, // 76: omnirelay.leadership.log.v1.Session.stands:type_name -> omnirelay.leadership.log.v1.Stand
+	29, // 77: omnirelay.leadership.log.v1.Scope.spec:type_name -> omnirelay.leadership.log.v1.ScopeSpec
+	58, // 78: omnirelay.leadership.log.v1.Scope.ask:type_name -> omnirelay.leadership.log.v1.Ask
+	1,  // 79: omnirelay.leadership.log.v1.Scope.failover:type_name -> omnirelay.leadership.log.v1.ScopeSpec.Failover
+	57, // 80: omnirelay.leadership.log.v1.Scope.hold:type_name -> omnirelay.leadership.log.v1.Hold
+	55, // 81: omnirelay.leadership.log.v1.Scope.lease:type_name -> omnirelay.leadership.log.v1.Lease
+	5,  // 82: omnirelay.leadership.log.v1.WriteLease.action:type_name -> omnirelay.leadership.log.v1.WriteLease.Action
+	83, // 83: omnirelay.leadership.log.v1.Lease.holder:type_name -> omnirelay.leadership.log.v1.Lease.Holder
+	83, // 84: omnirelay.leadership.log.v1.Lease.holders:type_name -> omnirelay.leadership.log.v1.Lease.Holder
+	84, // 85: omnirelay.leadership.log.v1.Lease.candidates:type_name -> omnirelay.leadership.log.v1.Lease.Candidate
+	85, // 86: omnirelay.leadership.log.v1.Lease.reservation:type_name -> omnirelay.leadership.log.v1.Lease.Reservation
+	83, // 87: omnirelay.leadership.log.v1.DeletedLease.holders:type_name -> omnirelay.leadership.log.v1.Lease.Holder
+	46, // 88: omnirelay.leadership.log.v1.Reply.result:type_name -> omnirelay.leadership.log.v1.Result
+	61, // 89: omnirelay.leadership.log.v1.StoredHead.lead:type_name -> omnirelay.leadership.log.v1.Lead
+	63, // 90: omnirelay.leadership.log.v1.StoredHead.snapshot:type_name -> omnirelay.leadership.log.v1.StoredSnapshotPlace
+	86, // 91: omnirelay.leadership.log.v1.StoredHead.attested:type_name -> omnirelay.leadership.log.v1.StoredHead.AttestedEntry
+	68, // 92: omnirelay.leadership.log.v1.StoredIndex.cells:type_name -> omnirelay.leadership.log.v1.StoredCell
+	70, // 93: omnirelay.leadership.log.v1.StoredIndex.batches:type_name -> omnirelay.leadership.log.v1.StoredBatch
+	68, // 94: omnirelay.leadership.log.v1.StoredCells.cells:type_name -> omnirelay.leadership.log.v1.StoredCell
+	36, // 95: omnirelay.leadership.log.v1.State.ObservedEntry.value:type_name -> omnirelay.leadership.log.v1.Observation
+	39, // 96: omnirelay.leadership.log.v1.State.NodesEntry.value:type_name -> omnirelay.leadership.log.v1.Node
+	97, // [97:97] is the sub-list for method output_type
+	97, // [97:97] is the sub-list for method input_type
+	97, // [97:97] is the sub-list for extension type_name
+	97, // [97:97] is the sub-list for extension extendee
+	0,  // [0:97] is the sub-list for field type_name
 }
 
 func init() { file_log_proto_init() }
@@ -6869,19 +7355,21 @@ func file_log_proto_init() {
 		(*Command_ActivateVersion)(nil),
 		(*Command_BeginRun)(nil),
 		(*Command_CollectScopes)(nil),
+		(*Command_AnnouncePeriod)(nil),
+		(*Command_EditJob)(nil),
 		(*Command_WriteLease)(nil),
 	}
-	file_log_proto_msgTypes[17].OneofWrappers = []any{}
-	file_log_proto_msgTypes[22].OneofWrappers = []any{}
-	file_log_proto_msgTypes[23].OneofWrappers = []any{}
-	file_log_proto_msgTypes[48].OneofWrappers = []any{}
+	file_log_proto_msgTypes[20].OneofWrappers = []any{}
+	file_log_proto_msgTypes[25].OneofWrappers = []any{}
+	file_log_proto_msgTypes[26].OneofWrappers = []any{}
+	file_log_proto_msgTypes[52].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_log_proto_rawDesc), len(file_log_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   77,
+			NumMessages:   81,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

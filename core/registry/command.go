@@ -123,6 +123,10 @@ func validateKind(c *logpb.Command) error {
 		return cmp.Or(validateResign(k.Resign), validateOutcomes(k.Resign.Finished))
 	case *logpb.Command_BeginRun:
 		return validateBeginRun(k.BeginRun)
+	case *logpb.Command_AnnouncePeriod:
+		return validateAnnouncePeriod(k.AnnouncePeriod)
+	case *logpb.Command_EditJob:
+		return validateEditJob(k.EditJob)
 	case *logpb.Command_Transfer:
 		return validateTransfer(k.Transfer)
 	case *logpb.Command_CancelTransfer:

@@ -1,10 +1,6 @@
 package registry
 
 import (
-	"cmp"
-	"slices"
-	"time"
-
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 )
@@ -12,61 +8,56 @@ import (
 // A job is a scope whose leaders do one piece of work each. The leader asks whether its key is
 // completed (BeginRun), and reports the result when it resigns. Only the leader can begin, and a result
 // counts only until the next run begins, so no run of a key begins after its success was recorded.
-// Wall times are stored for display and decide nothing.
-
-func validateBeginRun(b *logpb.BeginRun) error {
-	if b.PeriodNs != 0 {
-		if err := core.CheckJobPeriod("period", time.Duration(b.PeriodNs)); err != nil {
-			return err
-		}
-	}
-	return cmp.Or(needSession(b.Session), core.ParseScopeID(b.Scope), core.CheckRunKey("key", b.Key))
-}
-
-func validateOutcomes(finished []*logpb.RunOutcome) error {
-	if len(finished) > core.MaxResigns {
-		return core.Invalid("finished", "has %d entries, at most %d are allowed", len(finished), core.MaxResigns)
-	}
-	for _, o := range finished {
-		if o.Succeeded && o.Error != "" {
-			return core.Invalid("finished", "the run of scope %q has both succeeded and error; set only one", o.Scope)
-		}
-		if err := cmp.Or(core.ParseScopeID(o.Scope), core.CheckText("error", o.Error, core.MaxRunError)); err != nil {
-			return err
-		}
-	}
-	return nil
-}
+// job_keys.go decides which keys may run, and job_room.go which are forgotten.
 
 func (g *Registry) beginRun(c *logpb.BeginRun, result *core.Result) *core.Error {
 	s, err := g.liveSession(c.Session)
 	if err != nil {
 		return err
 	}
-	if sc := s.leads[c.Scope]; sc == nil || sc.Fence != c.Fence {
+	sc := s.leads[c.Scope]
+	if sc == nil || sc.Fence != c.Fence {
 		return core.Refuse(core.CodeNotLeader, "session %d does not lead scope %q under fence %d", c.Session, c.Scope, c.Fence)
 	}
-	job := g.jobs.get(c.Scope)
-	if last := job.GetLastRun(); last.GetFence() == c.Fence {
-		if last.Key != c.Key {
-			return core.Refuse(core.CodeConflict, "a run with another key has begun under fence %d; resign, and campaign again for the next run", c.Fence)
+	history := g.JobHistory(c.Scope)
+	repeated := history.job.GetLastRun().GetFence() == c.Fence
+	if repeated && history.job.LastRun.Key != c.Key {
+		return core.Refuse(core.CodeConflict, "a run with another key has begun under fence %d; resign, and campaign again for the next run", c.Fence)
+	}
+	run := &logpb.Run{
+		Key: c.Key, MemberId: s.MemberId, Fence: c.Fence, Result: logpb.Run_RESULT_RUNNING, StartedNs: g.entry.WallNs,
+		Period: c.Period, MaxRunNs: c.MaxRunNs,
+	}
+	if !g.follows(jobKeys) {
+		if repeated {
+			return nil
 		}
+		return g.beginRunV4(c, run, result)
+	}
+	result.Verdict, result.Attempts = core.KeyDue, history.find(c.Key, c.Period).GetAttempts()
+	if repeated {
 		return nil
 	}
-	if slices.Contains(job.GetCompleted(), c.Key) {
+	if result.Verdict = history.Verdict(c); result.Verdict != core.KeyDue {
 		result.Completed = true
 		return nil
 	}
-	begun := &logpb.Job{
-		Scope: c.Scope, PeriodNs: c.PeriodNs, EarlierSuccess: lastSuccess(job), Completed: job.GetCompleted(),
-		LastRun: &logpb.Run{Key: c.Key, MemberId: s.MemberId, Fence: c.Fence, Result: logpb.Run_RESULT_RUNNING, StartedNs: g.entry.WallNs},
+	if sc.Ask != nil && g.follows(undisturbedRuns) { // the handover would end the run at once, and use up an attempt
+		return core.Refuse(core.CodeNotLeader, "scope %q is being handed over, so the run was not begun; resign, and campaign again", c.Scope)
 	}
-	if !g.jobs.makeRoom(begun) {
-		return core.OverLimit("jobs", "the histories of running jobs take %d bytes, which is the limit; wait until some runs have finished", core.MaxJobBytes)
+	job, err := g.admitKey(c.Scope, c.Period)
+	if err != nil {
+		return err
 	}
-	g.jobs.put(begun)
-	g.history.shareWith(g.jobs.bytes)
+	result.Attempts++
+	job.PeriodNs, job.EarlierSuccess, job.LastRun = c.PeriodNs, lastSuccess(job), run
+	g.putKey(job, &logpb.JobKey{Key: c.Key, Period: c.Period, Result: run.Result, Attempts: result.Attempts, PeriodNs: c.PeriodNs})
 	return nil
+}
+
+// mustNotDisturb reports whether only an operator or a lost lease may end the leadership of a scope.
+func (g *Registry) mustNotDisturb(sc *scope) bool {
+	return g.follows(undisturbedRuns) && running(g.jobs.get(sc.Spec.Id))
 }
 
 func lastSuccess(job *logpb.Job) *logpb.Run {
@@ -125,91 +116,20 @@ func (g *Registry) interruptRun(sc *scope) {
 }
 
 func (g *Registry) endRun(job *logpb.Job, result logpb.Run_Result, failure string) {
-	last := job.LastRun
-	ended := &logpb.Job{Scope: job.Scope, PeriodNs: job.PeriodNs, EarlierSuccess: job.EarlierSuccess, Completed: job.Completed, LastRun: &logpb.Run{
-		Key: last.Key, MemberId: last.MemberId, Fence: last.Fence, StartedNs: last.StartedNs,
-		Result: result, Error: failure, DurationNs: max(0, g.entry.WallNs-last.StartedNs),
-	}}
+	job, run := shallowClone(job), shallowClone(job.LastRun)
+	run.Result, run.Error, run.DurationNs = result, failure, max(0, g.entry.WallNs-run.StartedNs)
+	job.LastRun = run
 	if result == logpb.Run_RESULT_SUCCEEDED {
-		ended.EarlierSuccess = nil
-		ended.Completed = append(latest(job.Completed, core.MaxCompletedKeys-1), last.Key)
+		job.EarlierSuccess = nil
 	}
-	g.jobs.put(ended)
-}
-
-// latest returns a copy of the last n keys.
-func latest(keys []string, n int) []string { return slices.Clone(keys[max(0, len(keys)-n):]) }
-
-// JobStatus describes the history of one job. Its fields must not be modified.
-type JobStatus struct {
-	Scope       string
-	Period      time.Duration // 0 if it is not known
-	LastRun     *logpb.Run
-	LastSuccess *logpb.Run // nil if there is none
-	Completed   []string   // the latest keys that succeeded, oldest first
-	// Recurring means that the job has a period, or has begun a run after an earlier success.
-	Recurring bool
-}
-
-// LastResult returns the result of the latest run, such as [core.RunSucceeded].
-func (j JobStatus) LastResult() string {
-	switch j.LastRun.GetResult() {
-	case logpb.Run_RESULT_RUNNING:
-		return core.RunRunning
-	case logpb.Run_RESULT_SUCCEEDED:
-		return core.RunSucceeded
-	case logpb.Run_RESULT_FAILED:
-		return core.RunFailed
+	if !g.follows(jobKeys) {
+		g.endRunV4(job)
+		return
 	}
-	return core.RunInterrupted
-}
-
-func jobStatus(job *logpb.Job) JobStatus {
-	return JobStatus{
-		Scope: job.Scope, Period: time.Duration(job.PeriodNs), LastRun: job.LastRun, LastSuccess: lastSuccess(job), Completed: job.Completed, Recurring: recurring(job),
+	key := JobHistory{job: job}.find(run.Key, run.Period)
+	if succeeded(key) { // an operator has marked it
+		g.jobs.put(job)
+		return
 	}
-}
-
-// Job describes the job of one scope. It returns false if the registry remembers no run of that scope.
-func (g *Registry) Job(scope string) (JobStatus, bool) {
-	job := g.jobs.get(scope)
-	if job == nil {
-		return JobStatus{}, false
-	}
-	return jobStatus(job), true
-}
-
-// JobListing holds the jobs of one revision. Later entries do not change it.
-type JobListing struct{ jobs []*logpb.Job }
-
-// ListJobs returns all jobs. It copies only a list of pointers.
-func (g *Registry) ListJobs() *JobListing { return &JobListing{slices.Clone(g.state.Jobs)} }
-
-// Len returns the number of jobs.
-func (l *JobListing) Len() int { return len(l.jobs) }
-
-// Scopes returns the sorted scopes of the first n jobs that follow after.
-func (l *JobListing) Scopes(after string, n int) []string {
-	ids := firstIDs{after: after, n: n}
-	for _, job := range l.jobs {
-		ids.add(job.Scope)
-	}
-	return ids.sorted()
-}
-
-// Steadiest returns n jobs, chosen so that the choice changes little while one-off jobs come and go:
-// the recurring jobs that ran last, and then the oldest of the others.
-func (l *JobListing) Steadiest(n int) (chosen []JobStatus) {
-	slices.SortFunc(l.jobs, newestFirst)
-	for _, job := range l.jobs {
-		if recurring(job) && len(chosen) < n {
-			chosen = append(chosen, jobStatus(job))
-		}
-	}
-	for _, job := range slices.Backward(l.jobs) {
-		if !recurring(job) && len(chosen) < n {
-			chosen = append(chosen, jobStatus(job))
-		}
-	}
-	return chosen
+	g.putKey(job, &logpb.JobKey{Key: run.Key, Period: run.Period, Result: result, Attempts: max(key.GetAttempts(), 1), PeriodNs: job.PeriodNs})
 }

@@ -3,8 +3,6 @@ package registry
 import (
 	"cmp"
 	"fmt"
-	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -12,26 +10,24 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 )
 
-// keptKeys is how many completed keys a history keeps when it is shortened to make room.
-const keptKeys = 8
-
 // jobTable holds the histories of jobs within a limit on their total size. Their messages are shared
 // with snapshots and listings, so they are replaced and never modified.
 type jobTable struct {
 	state *logpb.State   // holds the jobs, in no order
 	at    map[string]int // by scope, the index in that list
 	bytes int            // sum of jobBytes
-	limit int
+	limit int            // of bytes
+	keys  int            // the limit on the keys of one job
 }
 
 func newJobTable(state *logpb.State) jobTable {
-	return jobTable{state: state, at: map[string]int{}, limit: core.MaxJobBytes}
+	return jobTable{state: state, at: map[string]int{}, limit: core.MaxJobBytes, keys: core.MaxJobKeys}
 }
 
 // restore indexes the jobs of a snapshot.
 func (t *jobTable) restore() error {
 	for i, job := range t.state.Jobs {
-		if _, twice := t.at[job.Scope]; twice || job.LastRun == nil {
+		if _, twice := t.at[job.Scope]; twice || job.LastRun == nil && t.state.RulesVersion < uint32(jobKeys) {
 			return fmt.Errorf("the snapshot holds the job of scope %q twice, or without a run", job.Scope)
 		}
 		t.at[job.Scope] = i
@@ -47,7 +43,7 @@ func jobBytes(job *logpb.Job) int {
 		return 0
 	}
 	n := proto.Size(job) + 8
-	if running(job) || job.LastRun.Result == logpb.Run_RESULT_INTERRUPTED {
+	if running(job) || job.LastRun.GetResult() == logpb.Run_RESULT_INTERRUPTED {
 		n += max(core.MaxRunKey, core.MaxRunError) + 16
 	}
 	if running(job) {
@@ -88,65 +84,12 @@ func (t *jobTable) forget(scope string) {
 	delete(t.at, scope)
 }
 
-// makeRoom reports whether a job can be stored. If the table is full, it first frees an eighth of it, so
-// that the cost of choosing is spread over many runs. A long history is shortened before it is forgotten.
-func (t *jobTable) makeRoom(job *logpb.Job) bool {
-	more := jobBytes(job) - jobBytes(t.get(job.Scope))
-	if t.bytes+more <= t.limit {
-		return true
-	}
-	for _, old := range t.evictionOrder() {
-		switch {
-		case t.bytes+more <= t.limit/8*7:
-			return true
-		case running(old) || old.Scope == job.Scope:
-		case len(old.Completed) > keptKeys:
-			short := shallowClone(old)
-			short.Completed = latest(old.Completed, keptKeys)
-			t.put(short)
-		default:
-			t.forget(old.Scope)
-		}
-	}
-	return t.bytes+more <= t.limit
-}
-
-// evictionOrder lists the jobs, the first to forget first. Each job belongs to three groups: the jobs of
-// its member, the jobs whose scopes have the same first segment, and the recurring or the one-off jobs.
-// Its rank is the size of the newer jobs in these groups. A flood of similar jobs therefore displaces its
-// own oldest histories, and not that of a job that runs once a month.
-func (t *jobTable) evictionOrder() []*logpb.Job {
-	type ranked struct {
-		job  *logpb.Job
-		rank int
-	}
-	jobs := slices.SortedFunc(slices.Values(t.state.Jobs), newestFirst)
-	all := make([]ranked, len(jobs))
-	byMember, byPrefix, byRecurring := map[string]int{}, map[string]int{}, map[bool]int{}
-	for i, job := range jobs {
-		member, size := job.LastRun.MemberId, jobBytes(job)
-		prefix, _, _ := strings.Cut(job.Scope, "/")
-		all[i] = ranked{job, byMember[member] + byPrefix[prefix] + byRecurring[recurring(job)]}
-		byMember[member] += size
-		byPrefix[prefix] += size
-		byRecurring[recurring(job)] += size
-	}
-	slices.SortFunc(all, func(a, b ranked) int {
-		if a.rank != b.rank {
-			return cmp.Compare(b.rank, a.rank)
-		}
-		return newestFirst(b.job, a.job)
-	})
-	for i, r := range all {
-		jobs[i] = r.job
-	}
-	return jobs
-}
-
 // newestFirst orders jobs by their latest runs. No two runs have the same fence.
-func newestFirst(a, b *logpb.Job) int { return cmp.Compare(b.LastRun.Fence, a.LastRun.Fence) }
+func newestFirst(a, b *logpb.Job) int {
+	return cmp.Or(cmp.Compare(b.LastRun.GetFence(), a.LastRun.GetFence()), cmp.Compare(a.Scope, b.Scope))
+}
 
 // recurring reports whether a job has a period, or has begun a run after an earlier success.
 func recurring(job *logpb.Job) bool {
-	return job.PeriodNs > 0 || job.EarlierSuccess != nil || len(job.Completed) > 1
+	return job.PeriodNs > 0 || job.EarlierSuccess != nil || len(job.Completed)+len(job.Keys) > 1
 }

@@ -112,8 +112,8 @@ func TestALateResultCountsUntilAnotherRunBegins(t *testing.T) {
 	s.wantResult("job", core.RunRunning)
 }
 
-func TestAJobRemembersItsLatestKeys(t *testing.T) {
-	s := newScript(t)
+func TestProtocol4RemembersTheLatestKeys(t *testing.T) {
+	s := scriptAt(t, 4)
 	for i := range core.MaxCompletedKeys + 1 {
 		if !s.runOnce("a", "job", fmt.Sprint(i), 0) {
 			t.Fatalf("key %d did not run", i)
@@ -174,7 +174,7 @@ func TestAFloodOfJobsDisplacesOnlyItsOwnHistories(t *testing.T) {
 
 func TestLongHistoriesAreShortenedBeforeAnyIsForgotten(t *testing.T) {
 	s := newScript(t)
-	s.g.jobs.limit = 8 << 10
+	s.g.jobs.limit = 16 << 10
 	key := func(day int) string { return fmt.Sprintf("%020d", day) }
 	for day := range 60 {
 		for tenant := range 20 {
@@ -189,11 +189,13 @@ func TestLongHistoriesAreShortenedBeforeAnyIsForgotten(t *testing.T) {
 }
 
 func TestRunningJobsAreNeverForgotten(t *testing.T) {
-	s := twoHosts(t)
-	s.g.jobs.limit = s.g.jobs.bytes + 100
-	s.ok("stand 1 scope=second declare=1")
-	s.refused("begin 1 second 2 k", core.CodeLimit, "running jobs")
-	s.ok("finish 1 job 1", "begin 1 second 2 k")
+	for version, spare := range map[int]int{4: 100, 5: jobGrowth - 1} {
+		s := scriptAt(t, version, "open a", "open b", "stand 1 scope=job declare=1", "stand 2 scope=job declare=1", "begin 1 job 1 k")
+		s.g.jobs.limit = s.g.jobs.bytes + spare
+		s.ok("stand 1 scope=second declare=1")
+		s.refused("begin 1 second 2 k", core.CodeLimit, "running jobs")
+		s.ok("finish 1 job 1", "begin 1 second 2 k")
+	}
 }
 
 func TestJobsWaitForProtocol4(t *testing.T) {
@@ -208,6 +210,8 @@ func TestJobsWaitForProtocol4(t *testing.T) {
 func TestInvalidRunsAreRefused(t *testing.T) {
 	for line, field := range map[string]string{
 		"begin 1 job 1 " + strings.Repeat("k", core.MaxRunKey+1): "key", "begin 1 job 1 k period=1ms": "period", "begin 1 job 1 k period=-1h": "period",
+		"begin 1 job 1 k limit=-1s": "maxRunTime", "await job k": "period", "complete-key job schedule=1h": "key", "forget-key job": "key",
+		"begin 1 job 1 k schedule=" + strings.Repeat("s", core.MaxSchedule+1): "schedule",
 		"begin 1 a//b 1 k": "scope", "begin 0 job 1 k": "session", "finish 1 job 1 error=" + strings.Repeat("e", core.MaxRunError+1): "error",
 	} {
 		if code, got := coretest.Refusal(t, ValidateCommand(newScript(t).command(coretest.Parse(t, line)))); code != core.CodeInvalid || got != field {

@@ -15,7 +15,7 @@ import (
 //   - these are equal, and with the scope it would lead fewer per weight than the leader without it.
 //
 // So no scope moves back and forth. A scope stays if its leader was asked to hand it over already,
-// is its preferred member, no longer stands for it or is cordoned. Nothing moves to a session that backs
+// is its preferred member, is running a job, no longer stands for it or is cordoned. Nothing moves to a session that backs
 // off from a scope that another session leads: a process that fails at one shard would be given the next.
 
 // PlanRebalance plans the moves that restore balance: the fewest possible if every member stands for
@@ -27,7 +27,7 @@ func (g *Registry) PlanRebalance() []*logpb.Transfer { return g.PlanRebalanceAt(
 // PlanRebalanceAt is like [Registry.PlanRebalance], but skips the scopes for which no successor could
 // prepare shortly before wallNs, a time in Unix nanoseconds.
 func (g *Registry) PlanRebalanceAt(wallNs int64) []*logpb.Transfer {
-	scopes, _ := g.examine(0, len(g.state.Scopes), func(sc *scope) bool { return movable(sc) && !sc.awaitsRetry(wallNs) })
+	scopes, _ := g.examine(0, len(g.state.Scopes), func(sc *scope) bool { return g.rebalances(sc) && !sc.awaitsRetry(wallNs) })
 	return g.plan(scopes)
 }
 
@@ -41,7 +41,7 @@ func (g *Registry) PlanMoves(from int) (moves []*logpb.Transfer, next int) {
 // nanoseconds. It skips the scopes that an operator has placed, and those for which no successor
 // could prepare shortly before.
 func (g *Registry) PlanMovesAt(from int, wallNs int64) (moves []*logpb.Transfer, next int) {
-	scopes, next := g.examine(from, planWindow, func(sc *scope) bool { return movable(sc) && !sc.awaitsRetry(wallNs) && !sc.placed(wallNs) })
+	scopes, next := g.examine(from, planWindow, func(sc *scope) bool { return g.rebalances(sc) && !sc.awaitsRetry(wallNs) && !sc.placed(wallNs) })
 	return g.plan(scopes), next
 }
 
@@ -49,6 +49,9 @@ func (g *Registry) PlanMovesAt(from int, wallNs int64) (moves []*logpb.Transfer,
 const planWindow = 1024
 
 func movable(sc *scope) bool { return sc.leader != nil && sc.Ask == nil }
+
+// rebalances reports whether rebalancing may move a scope. A move would end the run of a job.
+func (g *Registry) rebalances(sc *scope) bool { return movable(sc) && !running(g.jobs.get(sc.Spec.Id)) }
 
 // examine returns those of the next n scopes that wanted accepts, sorted by id.
 func (g *Registry) examine(from, n int, wanted func(sc *scope) bool) (found []*scope, next int) {

@@ -10,7 +10,7 @@ import (
 )
 
 // ProtocolVersion is the newest command schema this build understands.
-const ProtocolVersion uint32 = 4
+const ProtocolVersion uint32 = 5
 
 // Registry is the state machine that the log feeds: sessions, scopes, their leaders, and all
 // numbers that must be unique. Registries that applied the same entries are equal in every field.
@@ -218,6 +218,10 @@ func (g *Registry) dispatch(c *logpb.Command, result *core.Result) *core.Error {
 		return g.resignAndFinish(k.Resign, result)
 	case *logpb.Command_BeginRun:
 		return g.beginRun(k.BeginRun, result)
+	case *logpb.Command_AnnouncePeriod:
+		return g.announcePeriod(k.AnnouncePeriod)
+	case *logpb.Command_EditJob:
+		return g.editJob(k.EditJob)
 	case *logpb.Command_CollectScopes:
 		g.collectScopes()
 	case *logpb.Command_Transfer:

@@ -56,5 +56,17 @@ const (
 	backOffsEndWithSession rule = version4
 )
 
+// version5 is the protocol of release 0.4.
+const version5 = 5
+
+// The rules of protocol 5.
+const (
+	// jobKeys keeps the state of each key of a job, separates schedules, and records every key that is forgotten to
+	// make room.
+	jobKeys rule = version5
+	// undisturbedRuns lets only an operator or a lost lease end the run of a job.
+	undisturbedRuns rule = version5
+)
+
 // follows reports whether a rule is active.
 func (g *Registry) follows(r rule) bool { return g.state.RulesVersion >= uint32(r) }

@@ -352,7 +352,7 @@ func (g *Registry) failOverFast(s *session) {
 	ballot := g.newBallot(nil) // only s loses scopes, which is last anyway
 	for _, id := range core.SortedKeysWhere(s.leads, func(sc *scope) bool { return sc.Failover == logpb.ScopeSpec_FAILOVER_FAST }) {
 		sc := s.leads[id]
-		if sc.retiring() || g.state.Forming {
+		if sc.retiring() || g.state.Forming || g.mustNotDisturb(sc) {
 			continue
 		}
 		if best := ballot.bestForFailover(sc).session; best != nil && !best.Noted {

@@ -43,6 +43,9 @@ func (g *Registry) transfer(c *logpb.Transfer, result *core.Result) *core.Error 
 	if c.Reason == core.AskRebalance && sc.Ask != nil && sc.Ask.Reason != core.AskRebalance {
 		return core.Refuse(core.CodeConflict, g.worded("another handover of scope %q was requested after this move was planned"), c.Scope)
 	}
+	if c.Reason == core.AskRebalance && g.mustNotDisturb(sc) {
+		return core.Refuse(core.CodeConflict, "the leader of scope %q began to run a job after this move was planned", c.Scope)
+	}
 	if !g.askLeader(sc, c.Reason, to, c.WithinNs) {
 		return g.tooManyAsks()
 	}

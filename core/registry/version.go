@@ -29,6 +29,8 @@ var CommandVersion = func(c *logpb.Command) uint32 {
 	switch {
 	case c.GetActivateVersion() != nil:
 		return max(c.GetActivateVersion().Version, version4)
+	case c.GetAnnouncePeriod() != nil, c.GetEditJob() != nil, c.GetBeginRun().GetMaxAttempts() > 0, hasKeyDetails(c.GetBeginRun()):
+		return version5
 	case c.Quota != nil, c.GetWriteLease() != nil, c.GetBeginRun() != nil, c.GetCollectScopes() != nil, len(c.GetResign().GetFinished()) > 0:
 		return version4
 	case c.GetCloseSession().GetExited():
@@ -40,12 +42,22 @@ var CommandVersion = func(c *logpb.Command) uint32 {
 // Compatible returns c without the optional fields that some replica may not understand yet. It
 // does not modify c.
 func (g *Registry) Compatible(c *logpb.Command) *logpb.Command {
+	if b := c.GetBeginRun(); hasKeyDetails(b) && !g.follows(jobKeys) {
+		b, c = shallowClone(b), shallowClone(c)
+		b.Period, b.MaxRunNs, b.Since = nil, 0, 0
+		c.Kind = &logpb.Command_BeginRun{BeginRun: b}
+	}
 	if c.Quota == nil || g.follows(memberQuotas) {
 		return c
 	}
 	c = shallowClone(c)
 	c.Quota = nil
 	return c
+}
+
+// hasKeyDetails reports whether b has fields of protocol 5 that a run can do without.
+func hasKeyDetails(b *logpb.BeginRun) bool {
+	return b.GetPeriod() != nil || b.GetMaxRunNs() != 0 || b.GetSince() != 0
 }
 
 // CanActivate reports whether the rules of a version are not active yet, although all the given

@@ -71,6 +71,9 @@ const (
 	LeadershipEventKind_LEADERSHIP_EVENT_KIND_NODE_REMOVED LeadershipEventKind = 18
 	// The registrar (the node that leads the log) was asked to hand that role to the node named in subject.
 	LeadershipEventKind_LEADERSHIP_EVENT_KIND_REGISTRAR_MOVED LeadershipEventKind = 19
+	// The history of a job changed other than by a run. The reason is key-completed or key-forgotten if an operator did
+	// that, and history-shortened or history-forgotten if the registry needed the room. The subject names the keys.
+	LeadershipEventKind_LEADERSHIP_EVENT_KIND_JOB_CHANGED LeadershipEventKind = 20
 )
 
 // Enum value maps for LeadershipEventKind.
@@ -96,6 +99,7 @@ var (
 		17: "LEADERSHIP_EVENT_KIND_NODE_PROMOTED",
 		18: "LEADERSHIP_EVENT_KIND_NODE_REMOVED",
 		19: "LEADERSHIP_EVENT_KIND_REGISTRAR_MOVED",
+		20: "LEADERSHIP_EVENT_KIND_JOB_CHANGED",
 	}
 	LeadershipEventKind_value = map[string]int32{
 		"LEADERSHIP_EVENT_KIND_UNSPECIFIED":       0,
@@ -118,6 +122,7 @@ var (
 		"LEADERSHIP_EVENT_KIND_NODE_PROMOTED":     17,
 		"LEADERSHIP_EVENT_KIND_NODE_REMOVED":      18,
 		"LEADERSHIP_EVENT_KIND_REGISTRAR_MOVED":   19,
+		"LEADERSHIP_EVENT_KIND_JOB_CHANGED":       20,
 	}
 )
 
@@ -364,7 +369,7 @@ type LeadershipEvent struct {
 	Ordinal uint32 `protobuf:"varint,9,opt,name=ordinal,proto3" json:"ordinal,omitempty"`
 	// The negotiated protocol, HTTP/2.0 or HTTP/3.0. Only the first event of a stream has it.
 	Transport string `protobuf:"bytes,10,opt,name=transport,proto3" json:"transport,omitempty"`
-	// The node of a NODE_* or REGISTRAR_MOVED event, the health of a MEMBER_OBSERVED event, or at-once if a
+	// The node of a NODE_* or REGISTRAR_MOVED event, the keys of JOB_CHANGED, the health of MEMBER_OBSERVED, or at-once if a
 	// DRAIN_REQUESTED event leaves the leader no time.
 	Subject string `protobuf:"bytes,11,opt,name=subject,proto3" json:"subject,omitempty"`
 	// The reason that the operator gave for the change, if any.
@@ -527,7 +532,7 @@ const file_leadership_control_proto_rawDesc = "" +
 	"\ttransport\x18\n" +
 	" \x01(\tR\ttransport\x12\x18\n" +
 	"\asubject\x18\v \x01(\tR\asubject\x12\x10\n" +
-	"\x03why\x18\f \x01(\tR\x03why*\xaa\x06\n" +
+	"\x03why\x18\f \x01(\tR\x03why*\xd1\x06\n" +
 	"\x13LeadershipEventKind\x12%\n" +
 	"!LEADERSHIP_EVENT_KIND_UNSPECIFIED\x10\x00\x12\"\n" +
 	"\x1eLEADERSHIP_EVENT_KIND_SNAPSHOT\x10\x01\x12\"\n" +
@@ -549,7 +554,8 @@ const file_leadership_control_proto_rawDesc = "" +
 	" LEADERSHIP_EVENT_KIND_NODE_ADDED\x10\x10\x12'\n" +
 	"#LEADERSHIP_EVENT_KIND_NODE_PROMOTED\x10\x11\x12&\n" +
 	"\"LEADERSHIP_EVENT_KIND_NODE_REMOVED\x10\x12\x12)\n" +
-	"%LEADERSHIP_EVENT_KIND_REGISTRAR_MOVED\x10\x132\x8c\x01\n" +
+	"%LEADERSHIP_EVENT_KIND_REGISTRAR_MOVED\x10\x13\x12%\n" +
+	"!LEADERSHIP_EVENT_KIND_JOB_CHANGED\x10\x142\x8c\x01\n" +
 	"\x18LeadershipControlService\x12p\n" +
 	"\tSubscribe\x125.omnirelay.mesh.control.v1.LeadershipSubscribeRequest\x1a*.omnirelay.mesh.control.v1.LeadershipEvent0\x01B0Z.github.com/omnirelay/leadership/wire/controlpbb\x06proto3"
 

@@ -42,8 +42,18 @@ type BeginRunRequest struct {
 	FenceToken uint64 `protobuf:"varint,6,opt,name=fence_token,json=fenceToken,proto3" json:"fence_token,omitempty"`
 	// Names the piece of work, such as a date: 1 to 128 bytes of text without control characters.
 	Key string `protobuf:"bytes,7,opt,name=key,proto3" json:"key,omitempty"`
-	// How often the job is meant to run, at least 1 s. It is optional, and lets alerts detect a missed run.
-	Period        *durationpb.Duration `protobuf:"bytes,8,opt,name=period,proto3" json:"period,omitempty"`
+	// How often the job is meant to run, at least 1 s. It is optional, and lets alerts detect a missed run. If the key is
+	// the start of such a period in UTC, counted from the Unix epoch and in RFC 3339 format, it names that period.
+	Period *durationpb.Duration `protobuf:"bytes,8,opt,name=period,proto3" json:"period,omitempty"`
+	// Names a series of calendar periods, such as "1mo Europe/Berlin", in at most 64 bytes. The key must then be the start
+	// of a period in RFC 3339 format. Different schedules share no keys.
+	Schedule string `protobuf:"bytes,9,opt,name=schedule,proto3" json:"schedule,omitempty"`
+	// How many runs of the key may begin, among all members. 0 means no limit. A limit needs protocol 5.
+	MaxAttempts uint32 `protobuf:"varint,10,opt,name=max_attempts,json=maxAttempts,proto3" json:"max_attempts,omitempty"`
+	// How long the member lets the run take. The cluster does not enforce it, but reports a longer run as hung.
+	MaxRunTime *durationpb.Duration `protobuf:"bytes,11,opt,name=max_run_time,json=maxRunTime,proto3" json:"max_run_time,omitempty"`
+	// The revision of the caller's latest AwaitKey response, or 0.
+	Since         uint64 `protobuf:"varint,12,opt,name=since,proto3" json:"since,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -134,12 +144,44 @@ func (x *BeginRunRequest) GetPeriod() *durationpb.Duration {
 	return nil
 }
 
+func (x *BeginRunRequest) GetSchedule() string {
+	if x != nil {
+		return x.Schedule
+	}
+	return ""
+}
+
+func (x *BeginRunRequest) GetMaxAttempts() uint32 {
+	if x != nil {
+		return x.MaxAttempts
+	}
+	return 0
+}
+
+func (x *BeginRunRequest) GetMaxRunTime() *durationpb.Duration {
+	if x != nil {
+		return x.MaxRunTime
+	}
+	return nil
+}
+
+func (x *BeginRunRequest) GetSince() uint64 {
+	if x != nil {
+		return x.Since
+	}
+	return 0
+}
+
 type BeginRunResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The registry revision at which the request was applied.
 	Revision uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
-	// True if a run with this key has succeeded before. The member must not do the work, and should release the scope.
-	Completed     bool `protobuf:"varint,2,opt,name=completed,proto3" json:"completed,omitempty"`
+	// True if the member must not do the work, and should release the scope. The verdict says why.
+	Completed bool `protobuf:"varint,2,opt,name=completed,proto3" json:"completed,omitempty"`
+	// One of due, completed, superseded, exhausted or uncertain; see AwaitKeyResponse.verdict.
+	Verdict string `protobuf:"bytes,3,opt,name=verdict,proto3" json:"verdict,omitempty"`
+	// How many runs of the key have begun, counting this one. It is 0 before protocol 5.
+	Attempts      uint32 `protobuf:"varint,4,opt,name=attempts,proto3" json:"attempts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -188,6 +230,492 @@ func (x *BeginRunResponse) GetCompleted() bool {
 	return false
 }
 
+func (x *BeginRunResponse) GetVerdict() string {
+	if x != nil {
+		return x.Verdict
+	}
+	return ""
+}
+
+func (x *BeginRunResponse) GetAttempts() uint32 {
+	if x != nil {
+		return x.Attempts
+	}
+	return 0
+}
+
+type AwaitKeyRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id of the job's scope.
+	Scope string `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
+	// See BeginRunRequest.key.
+	Key string `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	// See BeginRunRequest.period.
+	Period *durationpb.Duration `protobuf:"bytes,3,opt,name=period,proto3" json:"period,omitempty"`
+	// See BeginRunRequest.schedule.
+	Schedule string `protobuf:"bytes,4,opt,name=schedule,proto3" json:"schedule,omitempty"`
+	// See BeginRunRequest.max_attempts.
+	MaxAttempts uint32 `protobuf:"varint,5,opt,name=max_attempts,json=maxAttempts,proto3" json:"max_attempts,omitempty"`
+	// The revision of the previous response to this caller, or 0 in its first call.
+	Since uint64 `protobuf:"varint,6,opt,name=since,proto3" json:"since,omitempty"`
+	// How long to wait while the key is due. The node answers after its maxElectionWindow at the latest. If this is absent,
+	// the node answers at once and changes nothing.
+	Wait          *durationpb.Duration `protobuf:"bytes,7,opt,name=wait,proto3" json:"wait,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AwaitKeyRequest) Reset() {
+	*x = AwaitKeyRequest{}
+	mi := &file_leadership_job_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AwaitKeyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AwaitKeyRequest) ProtoMessage() {}
+
+func (x *AwaitKeyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_leadership_job_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AwaitKeyRequest.ProtoReflect.Descriptor instead.
+func (*AwaitKeyRequest) Descriptor() ([]byte, []int) {
+	return file_leadership_job_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *AwaitKeyRequest) GetScope() string {
+	if x != nil {
+		return x.Scope
+	}
+	return ""
+}
+
+func (x *AwaitKeyRequest) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *AwaitKeyRequest) GetPeriod() *durationpb.Duration {
+	if x != nil {
+		return x.Period
+	}
+	return nil
+}
+
+func (x *AwaitKeyRequest) GetSchedule() string {
+	if x != nil {
+		return x.Schedule
+	}
+	return ""
+}
+
+func (x *AwaitKeyRequest) GetMaxAttempts() uint32 {
+	if x != nil {
+		return x.MaxAttempts
+	}
+	return 0
+}
+
+func (x *AwaitKeyRequest) GetSince() uint64 {
+	if x != nil {
+		return x.Since
+	}
+	return 0
+}
+
+func (x *AwaitKeyRequest) GetWait() *durationpb.Duration {
+	if x != nil {
+		return x.Wait
+	}
+	return nil
+}
+
+type AwaitKeyResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The registry revision at which the verdict was read.
+	Revision uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	// due: the key has to run, or is running. completed: it has succeeded. superseded: a later period of its schedule is
+	// waiting or has begun. exhausted: max_attempts runs have ended without a success. uncertain: keys that changed after
+	// the revision since have been forgotten, so the key may have succeeded.
+	Verdict string `protobuf:"bytes,2,opt,name=verdict,proto3" json:"verdict,omitempty"`
+	// The job's run that is in progress, with any key. Absent if there is none.
+	Running *JobRun `protobuf:"bytes,3,opt,name=running,proto3" json:"running,omitempty"`
+	// See Job.forgotten_keys.
+	ForgottenKeys uint64 `protobuf:"varint,4,opt,name=forgotten_keys,json=forgottenKeys,proto3" json:"forgotten_keys,omitempty"`
+	// True if a run is in progress and the caller's member uses half of its sessions. A caller without a session should not
+	// open one now, but call again. Otherwise the callers behind a hung run would leave none for the member's other work.
+	Crowded       bool `protobuf:"varint,5,opt,name=crowded,proto3" json:"crowded,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AwaitKeyResponse) Reset() {
+	*x = AwaitKeyResponse{}
+	mi := &file_leadership_job_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AwaitKeyResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AwaitKeyResponse) ProtoMessage() {}
+
+func (x *AwaitKeyResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_leadership_job_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AwaitKeyResponse.ProtoReflect.Descriptor instead.
+func (*AwaitKeyResponse) Descriptor() ([]byte, []int) {
+	return file_leadership_job_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *AwaitKeyResponse) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *AwaitKeyResponse) GetVerdict() string {
+	if x != nil {
+		return x.Verdict
+	}
+	return ""
+}
+
+func (x *AwaitKeyResponse) GetRunning() *JobRun {
+	if x != nil {
+		return x.Running
+	}
+	return nil
+}
+
+func (x *AwaitKeyResponse) GetForgottenKeys() uint64 {
+	if x != nil {
+		return x.ForgottenKeys
+	}
+	return 0
+}
+
+func (x *AwaitKeyResponse) GetCrowded() bool {
+	if x != nil {
+		return x.Crowded
+	}
+	return false
+}
+
+type CompleteKeyRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The idempotency key: up to 100 printable ASCII characters. Send the same value with each retry.
+	RequestId string `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Identifies the request in logs, events and the audit trail. If empty, the node generates a UUID.
+	CorrelationId string `protobuf:"bytes,2,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
+	// A revision that the caller saw before the first attempt, or 0. See OpenSessionRequest.base.
+	Base uint64 `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
+	// The id of the job's scope. The job need not have run.
+	Scope string `protobuf:"bytes,4,opt,name=scope,proto3" json:"scope,omitempty"`
+	// The key to mark.
+	Key string `protobuf:"bytes,5,opt,name=key,proto3" json:"key,omitempty"`
+	// The schedule of the key, as ListJobs shows it. It is required only if several schedules have the key.
+	Schedule string `protobuf:"bytes,6,opt,name=schedule,proto3" json:"schedule,omitempty"`
+	// The reason for the change, at most 256 bytes. It is stored in the audit trail.
+	Why           string `protobuf:"bytes,7,opt,name=why,proto3" json:"why,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CompleteKeyRequest) Reset() {
+	*x = CompleteKeyRequest{}
+	mi := &file_leadership_job_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CompleteKeyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CompleteKeyRequest) ProtoMessage() {}
+
+func (x *CompleteKeyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_leadership_job_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CompleteKeyRequest.ProtoReflect.Descriptor instead.
+func (*CompleteKeyRequest) Descriptor() ([]byte, []int) {
+	return file_leadership_job_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *CompleteKeyRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+func (x *CompleteKeyRequest) GetCorrelationId() string {
+	if x != nil {
+		return x.CorrelationId
+	}
+	return ""
+}
+
+func (x *CompleteKeyRequest) GetBase() uint64 {
+	if x != nil {
+		return x.Base
+	}
+	return 0
+}
+
+func (x *CompleteKeyRequest) GetScope() string {
+	if x != nil {
+		return x.Scope
+	}
+	return ""
+}
+
+func (x *CompleteKeyRequest) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *CompleteKeyRequest) GetSchedule() string {
+	if x != nil {
+		return x.Schedule
+	}
+	return ""
+}
+
+func (x *CompleteKeyRequest) GetWhy() string {
+	if x != nil {
+		return x.Why
+	}
+	return ""
+}
+
+type CompleteKeyResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The registry revision at which the request was applied.
+	Revision      uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CompleteKeyResponse) Reset() {
+	*x = CompleteKeyResponse{}
+	mi := &file_leadership_job_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CompleteKeyResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CompleteKeyResponse) ProtoMessage() {}
+
+func (x *CompleteKeyResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_leadership_job_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CompleteKeyResponse.ProtoReflect.Descriptor instead.
+func (*CompleteKeyResponse) Descriptor() ([]byte, []int) {
+	return file_leadership_job_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *CompleteKeyResponse) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+type ForgetKeyRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The idempotency key: up to 100 printable ASCII characters. Send the same value with each retry.
+	RequestId string `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Identifies the request in logs, events and the audit trail. If empty, the node generates a UUID.
+	CorrelationId string `protobuf:"bytes,2,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
+	// A revision that the caller saw before the first attempt, or 0. See OpenSessionRequest.base.
+	Base uint64 `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
+	// The id of the job's scope.
+	Scope string `protobuf:"bytes,4,opt,name=scope,proto3" json:"scope,omitempty"`
+	// The key to forget. Leave it empty to forget all keys of the schedule.
+	Key string `protobuf:"bytes,5,opt,name=key,proto3" json:"key,omitempty"`
+	// The schedule of the key, as ListJobs shows it. It is required only if several schedules have the key.
+	Schedule string `protobuf:"bytes,6,opt,name=schedule,proto3" json:"schedule,omitempty"`
+	// The reason for the change, at most 256 bytes. It is stored in the audit trail.
+	Why           string `protobuf:"bytes,7,opt,name=why,proto3" json:"why,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ForgetKeyRequest) Reset() {
+	*x = ForgetKeyRequest{}
+	mi := &file_leadership_job_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ForgetKeyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ForgetKeyRequest) ProtoMessage() {}
+
+func (x *ForgetKeyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_leadership_job_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ForgetKeyRequest.ProtoReflect.Descriptor instead.
+func (*ForgetKeyRequest) Descriptor() ([]byte, []int) {
+	return file_leadership_job_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *ForgetKeyRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+func (x *ForgetKeyRequest) GetCorrelationId() string {
+	if x != nil {
+		return x.CorrelationId
+	}
+	return ""
+}
+
+func (x *ForgetKeyRequest) GetBase() uint64 {
+	if x != nil {
+		return x.Base
+	}
+	return 0
+}
+
+func (x *ForgetKeyRequest) GetScope() string {
+	if x != nil {
+		return x.Scope
+	}
+	return ""
+}
+
+func (x *ForgetKeyRequest) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *ForgetKeyRequest) GetSchedule() string {
+	if x != nil {
+		return x.Schedule
+	}
+	return ""
+}
+
+func (x *ForgetKeyRequest) GetWhy() string {
+	if x != nil {
+		return x.Why
+	}
+	return ""
+}
+
+type ForgetKeyResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The registry revision at which the request was applied.
+	Revision      uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ForgetKeyResponse) Reset() {
+	*x = ForgetKeyResponse{}
+	mi := &file_leadership_job_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ForgetKeyResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ForgetKeyResponse) ProtoMessage() {}
+
+func (x *ForgetKeyResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_leadership_job_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ForgetKeyResponse.ProtoReflect.Descriptor instead.
+func (*ForgetKeyResponse) Descriptor() ([]byte, []int) {
+	return file_leadership_job_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ForgetKeyResponse) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
 type ListJobsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Returns only the job of the scope with this id, or an empty list if there is none. Empty means all jobs.
@@ -205,7 +733,7 @@ type ListJobsRequest struct {
 
 func (x *ListJobsRequest) Reset() {
 	*x = ListJobsRequest{}
-	mi := &file_leadership_job_proto_msgTypes[2]
+	mi := &file_leadership_job_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -217,7 +745,7 @@ func (x *ListJobsRequest) String() string {
 func (*ListJobsRequest) ProtoMessage() {}
 
 func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_job_proto_msgTypes[2]
+	mi := &file_leadership_job_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -230,7 +758,7 @@ func (x *ListJobsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsRequest.ProtoReflect.Descriptor instead.
 func (*ListJobsRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_job_proto_rawDescGZIP(), []int{2}
+	return file_leadership_job_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ListJobsRequest) GetScope() string {
@@ -275,7 +803,7 @@ type ListJobsResponse struct {
 
 func (x *ListJobsResponse) Reset() {
 	*x = ListJobsResponse{}
-	mi := &file_leadership_job_proto_msgTypes[3]
+	mi := &file_leadership_job_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -287,7 +815,7 @@ func (x *ListJobsResponse) String() string {
 func (*ListJobsResponse) ProtoMessage() {}
 
 func (x *ListJobsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_job_proto_msgTypes[3]
+	mi := &file_leadership_job_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -300,7 +828,7 @@ func (x *ListJobsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListJobsResponse.ProtoReflect.Descriptor instead.
 func (*ListJobsResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_job_proto_rawDescGZIP(), []int{3}
+	return file_leadership_job_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ListJobsResponse) GetRevision() uint64 {
@@ -331,19 +859,25 @@ type Job struct {
 	Scope string `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
 	// How often the job is meant to run. Absent if the latest run did not say.
 	Period *durationpb.Duration `protobuf:"bytes,2,opt,name=period,proto3" json:"period,omitempty"`
-	// The run that began last.
+	// The run that began last. Absent if none has begun.
 	LastRun *JobRun `protobuf:"bytes,3,opt,name=last_run,json=lastRun,proto3" json:"last_run,omitempty"`
 	// The latest run that succeeded, if any.
 	LastSuccess *JobRun `protobuf:"bytes,4,opt,name=last_success,json=lastSuccess,proto3" json:"last_success,omitempty"`
-	// Up to 128 of the latest keys that succeeded, oldest first. Present only if the request names a scope.
+	// The keys that are known to have succeeded, in any schedule, oldest first. Present only if the request names a scope.
 	CompletedKeys []string `protobuf:"bytes,5,rep,name=completed_keys,json=completedKeys,proto3" json:"completed_keys,omitempty"`
+	// What is wrong with the job, by the clock of the node that answered.
+	Problems []*JobProblem `protobuf:"bytes,6,rep,name=problems,proto3" json:"problems,omitempty"`
+	// How many keys the registry has forgotten to make room. Such a key runs again if a caller asks for it.
+	ForgottenKeys uint64 `protobuf:"varint,7,opt,name=forgotten_keys,json=forgottenKeys,proto3" json:"forgotten_keys,omitempty"`
+	// The latest 1,000 keys in any state, oldest first. Present only if the request names a scope.
+	Keys          []*JobKey `protobuf:"bytes,8,rep,name=keys,proto3" json:"keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Job) Reset() {
 	*x = Job{}
-	mi := &file_leadership_job_proto_msgTypes[4]
+	mi := &file_leadership_job_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -355,7 +889,7 @@ func (x *Job) String() string {
 func (*Job) ProtoMessage() {}
 
 func (x *Job) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_job_proto_msgTypes[4]
+	mi := &file_leadership_job_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -368,7 +902,7 @@ func (x *Job) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Job.ProtoReflect.Descriptor instead.
 func (*Job) Descriptor() ([]byte, []int) {
-	return file_leadership_job_proto_rawDescGZIP(), []int{4}
+	return file_leadership_job_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Job) GetScope() string {
@@ -406,6 +940,201 @@ func (x *Job) GetCompletedKeys() []string {
 	return nil
 }
 
+func (x *Job) GetProblems() []*JobProblem {
+	if x != nil {
+		return x.Problems
+	}
+	return nil
+}
+
+func (x *Job) GetForgottenKeys() uint64 {
+	if x != nil {
+		return x.ForgottenKeys
+	}
+	return 0
+}
+
+func (x *Job) GetKeys() []*JobKey {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+// JobKey is the state of one piece of work.
+type JobKey struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The key.
+	Key string `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	// The schedule whose period the key names. Empty for a named key.
+	Schedule string `protobuf:"bytes,2,opt,name=schedule,proto3" json:"schedule,omitempty"`
+	// One of waiting, running, succeeded, failed or interrupted.
+	State string `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"`
+	// How many runs of the key have begun. It is 0 if that is not known.
+	Attempts uint32 `protobuf:"varint,4,opt,name=attempts,proto3" json:"attempts,omitempty"`
+	// When the state last changed. Absent for a key that was recorded before protocol 5.
+	ChangedAt     *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=changed_at,json=changedAt,proto3" json:"changed_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JobKey) Reset() {
+	*x = JobKey{}
+	mi := &file_leadership_job_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JobKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JobKey) ProtoMessage() {}
+
+func (x *JobKey) ProtoReflect() protoreflect.Message {
+	mi := &file_leadership_job_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JobKey.ProtoReflect.Descriptor instead.
+func (*JobKey) Descriptor() ([]byte, []int) {
+	return file_leadership_job_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *JobKey) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *JobKey) GetSchedule() string {
+	if x != nil {
+		return x.Schedule
+	}
+	return ""
+}
+
+func (x *JobKey) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *JobKey) GetAttempts() uint32 {
+	if x != nil {
+		return x.Attempts
+	}
+	return 0
+}
+
+func (x *JobKey) GetChangedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ChangedAt
+	}
+	return nil
+}
+
+// JobProblem is something about a job that needs an operator's attention.
+type JobProblem struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id of the job's scope.
+	Scope string `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
+	// failed or interrupted: the latest run ended in that way. hung: a run takes too long. overdue: there has been no
+	// success for one and a half periods.
+	Kind string `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
+	// The key of the run; for overdue, of the latest success.
+	Key string `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`
+	// The schedule of the key. Empty for a named key.
+	Schedule string `protobuf:"bytes,4,opt,name=schedule,proto3" json:"schedule,omitempty"`
+	// When the run ended, or when the hung run began.
+	Since *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`
+	// The member's description of the failure, if it is still known.
+	Error         string `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *JobProblem) Reset() {
+	*x = JobProblem{}
+	mi := &file_leadership_job_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *JobProblem) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*JobProblem) ProtoMessage() {}
+
+func (x *JobProblem) ProtoReflect() protoreflect.Message {
+	mi := &file_leadership_job_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use JobProblem.ProtoReflect.Descriptor instead.
+func (*JobProblem) Descriptor() ([]byte, []int) {
+	return file_leadership_job_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *JobProblem) GetScope() string {
+	if x != nil {
+		return x.Scope
+	}
+	return ""
+}
+
+func (x *JobProblem) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *JobProblem) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *JobProblem) GetSchedule() string {
+	if x != nil {
+		return x.Schedule
+	}
+	return ""
+}
+
+func (x *JobProblem) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+func (x *JobProblem) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
 // JobRun is one attempt to do the work that a key names.
 type JobRun struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -422,14 +1151,16 @@ type JobRun struct {
 	// The time from the beginning of the run until its result was recorded. Absent while it is running.
 	Duration *durationpb.Duration `protobuf:"bytes,6,opt,name=duration,proto3" json:"duration,omitempty"`
 	// The member's description of a failure, if any.
-	Error         string `protobuf:"bytes,7,opt,name=error,proto3" json:"error,omitempty"`
+	Error string `protobuf:"bytes,7,opt,name=error,proto3" json:"error,omitempty"`
+	// The schedule whose period the key names. Empty for a named key.
+	Schedule      string `protobuf:"bytes,8,opt,name=schedule,proto3" json:"schedule,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *JobRun) Reset() {
 	*x = JobRun{}
-	mi := &file_leadership_job_proto_msgTypes[5]
+	mi := &file_leadership_job_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -441,7 +1172,7 @@ func (x *JobRun) String() string {
 func (*JobRun) ProtoMessage() {}
 
 func (x *JobRun) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_job_proto_msgTypes[5]
+	mi := &file_leadership_job_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -454,7 +1185,7 @@ func (x *JobRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobRun.ProtoReflect.Descriptor instead.
 func (*JobRun) Descriptor() ([]byte, []int) {
-	return file_leadership_job_proto_rawDescGZIP(), []int{5}
+	return file_leadership_job_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *JobRun) GetKey() string {
@@ -506,11 +1237,18 @@ func (x *JobRun) GetError() string {
 	return ""
 }
 
+func (x *JobRun) GetSchedule() string {
+	if x != nil {
+		return x.Schedule
+	}
+	return ""
+}
+
 var File_leadership_job_proto protoreflect.FileDescriptor
 
 const file_leadership_job_proto_rawDesc = "" +
 	"\n" +
-	"\x14leadership_job.proto\x12\x19omnirelay.mesh.control.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x81\x02\n" +
+	"\x14leadership_job.proto\x12\x19omnirelay.mesh.control.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x93\x03\n" +
 	"\x0fBeginRunRequest\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12%\n" +
@@ -521,10 +1259,54 @@ const file_leadership_job_proto_rawDesc = "" +
 	"\vfence_token\x18\x06 \x01(\x04R\n" +
 	"fenceToken\x12\x10\n" +
 	"\x03key\x18\a \x01(\tR\x03key\x121\n" +
-	"\x06period\x18\b \x01(\v2\x19.google.protobuf.DurationR\x06period\"L\n" +
+	"\x06period\x18\b \x01(\v2\x19.google.protobuf.DurationR\x06period\x12\x1a\n" +
+	"\bschedule\x18\t \x01(\tR\bschedule\x12!\n" +
+	"\fmax_attempts\x18\n" +
+	" \x01(\rR\vmaxAttempts\x12;\n" +
+	"\fmax_run_time\x18\v \x01(\v2\x19.google.protobuf.DurationR\n" +
+	"maxRunTime\x12\x14\n" +
+	"\x05since\x18\f \x01(\x04R\x05since\"\x82\x01\n" +
 	"\x10BeginRunResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x1c\n" +
-	"\tcompleted\x18\x02 \x01(\bR\tcompleted\"~\n" +
+	"\tcompleted\x18\x02 \x01(\bR\tcompleted\x12\x18\n" +
+	"\averdict\x18\x03 \x01(\tR\averdict\x12\x1a\n" +
+	"\battempts\x18\x04 \x01(\rR\battempts\"\xf0\x01\n" +
+	"\x0fAwaitKeyRequest\x12\x14\n" +
+	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\tR\x03key\x121\n" +
+	"\x06period\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x06period\x12\x1a\n" +
+	"\bschedule\x18\x04 \x01(\tR\bschedule\x12!\n" +
+	"\fmax_attempts\x18\x05 \x01(\rR\vmaxAttempts\x12\x14\n" +
+	"\x05since\x18\x06 \x01(\x04R\x05since\x12-\n" +
+	"\x04wait\x18\a \x01(\v2\x19.google.protobuf.DurationR\x04wait\"\xc6\x01\n" +
+	"\x10AwaitKeyResponse\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x18\n" +
+	"\averdict\x18\x02 \x01(\tR\averdict\x12;\n" +
+	"\arunning\x18\x03 \x01(\v2!.omnirelay.mesh.control.v1.JobRunR\arunning\x12%\n" +
+	"\x0eforgotten_keys\x18\x04 \x01(\x04R\rforgottenKeys\x12\x18\n" +
+	"\acrowded\x18\x05 \x01(\bR\acrowded\"\xc4\x01\n" +
+	"\x12CompleteKeyRequest\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\x01 \x01(\tR\trequestId\x12%\n" +
+	"\x0ecorrelation_id\x18\x02 \x01(\tR\rcorrelationId\x12\x12\n" +
+	"\x04base\x18\x03 \x01(\x04R\x04base\x12\x14\n" +
+	"\x05scope\x18\x04 \x01(\tR\x05scope\x12\x10\n" +
+	"\x03key\x18\x05 \x01(\tR\x03key\x12\x1a\n" +
+	"\bschedule\x18\x06 \x01(\tR\bschedule\x12\x10\n" +
+	"\x03why\x18\a \x01(\tR\x03why\"1\n" +
+	"\x13CompleteKeyResponse\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\"\xc2\x01\n" +
+	"\x10ForgetKeyRequest\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\x01 \x01(\tR\trequestId\x12%\n" +
+	"\x0ecorrelation_id\x18\x02 \x01(\tR\rcorrelationId\x12\x12\n" +
+	"\x04base\x18\x03 \x01(\x04R\x04base\x12\x14\n" +
+	"\x05scope\x18\x04 \x01(\tR\x05scope\x12\x10\n" +
+	"\x03key\x18\x05 \x01(\tR\x03key\x12\x1a\n" +
+	"\bschedule\x18\x06 \x01(\tR\bschedule\x12\x10\n" +
+	"\x03why\x18\a \x01(\tR\x03why\"/\n" +
+	"\x11ForgetKeyResponse\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\"~\n" +
 	"\x0fListJobsRequest\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\"\n" +
 	"\flinearizable\x18\x02 \x01(\bR\flinearizable\x12\x14\n" +
@@ -534,13 +1316,31 @@ const file_leadership_job_proto_rawDesc = "" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x122\n" +
 	"\x04jobs\x18\x02 \x03(\v2\x1e.omnirelay.mesh.control.v1.JobR\x04jobs\x12\x17\n" +
 	"\x04next\x18\x03 \x01(\tH\x00R\x04next\x88\x01\x01B\a\n" +
-	"\x05_next\"\xf9\x01\n" +
+	"\x05_next\"\x9a\x03\n" +
 	"\x03Job\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x121\n" +
 	"\x06period\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x06period\x12<\n" +
 	"\blast_run\x18\x03 \x01(\v2!.omnirelay.mesh.control.v1.JobRunR\alastRun\x12D\n" +
 	"\flast_success\x18\x04 \x01(\v2!.omnirelay.mesh.control.v1.JobRunR\vlastSuccess\x12%\n" +
-	"\x0ecompleted_keys\x18\x05 \x03(\tR\rcompletedKeys\"\xf8\x01\n" +
+	"\x0ecompleted_keys\x18\x05 \x03(\tR\rcompletedKeys\x12A\n" +
+	"\bproblems\x18\x06 \x03(\v2%.omnirelay.mesh.control.v1.JobProblemR\bproblems\x12%\n" +
+	"\x0eforgotten_keys\x18\a \x01(\x04R\rforgottenKeys\x125\n" +
+	"\x04keys\x18\b \x03(\v2!.omnirelay.mesh.control.v1.JobKeyR\x04keys\"\xa3\x01\n" +
+	"\x06JobKey\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1a\n" +
+	"\bschedule\x18\x02 \x01(\tR\bschedule\x12\x14\n" +
+	"\x05state\x18\x03 \x01(\tR\x05state\x12\x1a\n" +
+	"\battempts\x18\x04 \x01(\rR\battempts\x129\n" +
+	"\n" +
+	"changed_at\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\tchangedAt\"\xac\x01\n" +
+	"\n" +
+	"JobProblem\x12\x14\n" +
+	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x12\n" +
+	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x10\n" +
+	"\x03key\x18\x03 \x01(\tR\x03key\x12\x1a\n" +
+	"\bschedule\x18\x04 \x01(\tR\bschedule\x120\n" +
+	"\x05since\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x14\n" +
+	"\x05error\x18\x06 \x01(\tR\x05error\"\x94\x02\n" +
 	"\x06JobRun\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1b\n" +
 	"\tmember_id\x18\x02 \x01(\tR\bmemberId\x12\x1f\n" +
@@ -550,10 +1350,15 @@ const file_leadership_job_proto_rawDesc = "" +
 	"\n" +
 	"started_at\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\tstartedAt\x125\n" +
 	"\bduration\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\bduration\x12\x14\n" +
-	"\x05error\x18\a \x01(\tR\x05error2\xa6\x02\n" +
+	"\x05error\x18\a \x01(\tR\x05error\x12\x1a\n" +
+	"\bschedule\x18\b \x01(\tR\bschedule2\xa6\x02\n" +
 	"\x14LeadershipJobService\x12\x91\x01\n" +
 	"\bBeginRun\x12*.omnirelay.mesh.control.v1.BeginRunRequest\x1a+.omnirelay.mesh.control.v1.BeginRunResponse\",\x82\xd3\xe4\x93\x02&:\x01*\"!/control/sessions/{session}/begin\x12z\n" +
-	"\bListJobs\x12*.omnirelay.mesh.control.v1.ListJobsRequest\x1a+.omnirelay.mesh.control.v1.ListJobsResponse\"\x15\x82\xd3\xe4\x93\x02\x0f\x12\r/control/jobsB0Z.github.com/omnirelay/leadership/wire/controlpbb\x06proto3"
+	"\bListJobs\x12*.omnirelay.mesh.control.v1.ListJobsRequest\x1a+.omnirelay.mesh.control.v1.ListJobsResponse\"\x15\x82\xd3\xe4\x93\x02\x0f\x12\r/control/jobs2\xbb\x03\n" +
+	"\x17LeadershipJobKeyService\x12\x83\x01\n" +
+	"\bAwaitKey\x12*.omnirelay.mesh.control.v1.AwaitKeyRequest\x1a+.omnirelay.mesh.control.v1.AwaitKeyResponse\"\x1e\x82\xd3\xe4\x93\x02\x18:\x01*\"\x13/control/jobs/await\x12\x8f\x01\n" +
+	"\vCompleteKey\x12-.omnirelay.mesh.control.v1.CompleteKeyRequest\x1a..omnirelay.mesh.control.v1.CompleteKeyResponse\"!\x82\xd3\xe4\x93\x02\x1b:\x01*\"\x16/control/jobs/complete\x12\x87\x01\n" +
+	"\tForgetKey\x12+.omnirelay.mesh.control.v1.ForgetKeyRequest\x1a,.omnirelay.mesh.control.v1.ForgetKeyResponse\"\x1f\x82\xd3\xe4\x93\x02\x19:\x01*\"\x14/control/jobs/forgetB0Z.github.com/omnirelay/leadership/wire/controlpbb\x06proto3"
 
 var (
 	file_leadership_job_proto_rawDescOnce sync.Once
@@ -567,34 +1372,56 @@ func file_leadership_job_proto_rawDescGZIP() []byte {
 	return file_leadership_job_proto_rawDescData
 }
 
-var file_leadership_job_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_leadership_job_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_leadership_job_proto_goTypes = []any{
 	(*BeginRunRequest)(nil),       // 0: omnirelay.mesh.control.v1.BeginRunRequest
 	(*BeginRunResponse)(nil),      // 1: omnirelay.mesh.control.v1.BeginRunResponse
-	(*ListJobsRequest)(nil),       // 2: omnirelay.mesh.control.v1.ListJobsRequest
-	(*ListJobsResponse)(nil),      // 3: omnirelay.mesh.control.v1.ListJobsResponse
-	(*Job)(nil),                   // 4: omnirelay.mesh.control.v1.Job
-	(*JobRun)(nil),                // 5: omnirelay.mesh.control.v1.JobRun
-	(*durationpb.Duration)(nil),   // 6: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 7: google.protobuf.Timestamp
+	(*AwaitKeyRequest)(nil),       // 2: omnirelay.mesh.control.v1.AwaitKeyRequest
+	(*AwaitKeyResponse)(nil),      // 3: omnirelay.mesh.control.v1.AwaitKeyResponse
+	(*CompleteKeyRequest)(nil),    // 4: omnirelay.mesh.control.v1.CompleteKeyRequest
+	(*CompleteKeyResponse)(nil),   // 5: omnirelay.mesh.control.v1.CompleteKeyResponse
+	(*ForgetKeyRequest)(nil),      // 6: omnirelay.mesh.control.v1.ForgetKeyRequest
+	(*ForgetKeyResponse)(nil),     // 7: omnirelay.mesh.control.v1.ForgetKeyResponse
+	(*ListJobsRequest)(nil),       // 8: omnirelay.mesh.control.v1.ListJobsRequest
+	(*ListJobsResponse)(nil),      // 9: omnirelay.mesh.control.v1.ListJobsResponse
+	(*Job)(nil),                   // 10: omnirelay.mesh.control.v1.Job
+	(*JobKey)(nil),                // 11: omnirelay.mesh.control.v1.JobKey
+	(*JobProblem)(nil),            // 12: omnirelay.mesh.control.v1.JobProblem
+	(*JobRun)(nil),                // 13: omnirelay.mesh.control.v1.JobRun
+	(*durationpb.Duration)(nil),   // 14: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil), // 15: google.protobuf.Timestamp
 }
 var file_leadership_job_proto_depIdxs = []int32{
-	6, // 0: omnirelay.mesh.control.v1.BeginRunRequest.period:type_name -> google.protobuf.Duration
-	4, // 1: omnirelay.mesh.control.v1.ListJobsResponse.jobs:type_name -> omnirelay.mesh.control.v1.Job
-	6, // 2: omnirelay.mesh.control.v1.Job.period:type_name -> google.protobuf.Duration
-	5, // 3: omnirelay.mesh.control.v1.Job.last_run:type_name -> omnirelay.mesh.control.v1.JobRun
-	5, // 4: omnirelay.mesh.control.v1.Job.last_success:type_name -> omnirelay.mesh.control.v1.JobRun
-	7, // 5: omnirelay.mesh.control.v1.JobRun.started_at:type_name -> google.protobuf.Timestamp
-	6, // 6: omnirelay.mesh.control.v1.JobRun.duration:type_name -> google.protobuf.Duration
-	0, // 7: omnirelay.mesh.control.v1.LeadershipJobService.BeginRun:input_type -> omnirelay.mesh.control.v1.BeginRunRequest
-	2, // 8: omnirelay.mesh.control.v1.LeadershipJobService.ListJobs:input_type -> omnirelay.mesh.control.v1.ListJobsRequest
-	1, // 9: omnirelay.mesh.control.v1.LeadershipJobService.BeginRun:output_type -> omnirelay.mesh.control.v1.BeginRunResponse
-	3, // 10: omnirelay.mesh.control.v1.LeadershipJobService.ListJobs:output_type -> omnirelay.mesh.control.v1.ListJobsResponse
-	9, // [9:11] is the sub-list for method output_type
-	7, // [7:9] is the sub-list for method input_type
-	7, // [7:7] is the sub-list for extension type_name
-	7, // [7:7] is the sub-list for extension extendee
-	0, // [0:7] is the sub-list for field type_name
+	14, // 0: omnirelay.mesh.control.v1.BeginRunRequest.period:type_name -> google.protobuf.Duration
+	14, // 1: omnirelay.mesh.control.v1.BeginRunRequest.max_run_time:type_name -> google.protobuf.Duration
+	14, // 2: omnirelay.mesh.control.v1.AwaitKeyRequest.period:type_name -> google.protobuf.Duration
+	14, // 3: omnirelay.mesh.control.v1.AwaitKeyRequest.wait:type_name -> google.protobuf.Duration
+	13, // 4: omnirelay.mesh.control.v1.AwaitKeyResponse.running:type_name -> omnirelay.mesh.control.v1.JobRun
+	10, // 5: omnirelay.mesh.control.v1.ListJobsResponse.jobs:type_name -> omnirelay.mesh.control.v1.Job
+	14, // 6: omnirelay.mesh.control.v1.Job.period:type_name -> google.protobuf.Duration
+	13, // 7: omnirelay.mesh.control.v1.Job.last_run:type_name -> omnirelay.mesh.control.v1.JobRun
+	13, // 8: omnirelay.mesh.control.v1.Job.last_success:type_name -> omnirelay.mesh.control.v1.JobRun
+	12, // 9: omnirelay.mesh.control.v1.Job.problems:type_name -> omnirelay.mesh.control.v1.JobProblem
+	11, // 10: omnirelay.mesh.control.v1.Job.keys:type_name -> omnirelay.mesh.control.v1.JobKey
+	15, // 11: omnirelay.mesh.control.v1.JobKey.changed_at:type_name -> google.protobuf.Timestamp
+	15, // 12: omnirelay.mesh.control.v1.JobProblem.since:type_name -> google.protobuf.Timestamp
+	15, // 13: omnirelay.mesh.control.v1.JobRun.started_at:type_name -> google.protobuf.Timestamp
+	14, // 14: omnirelay.mesh.control.v1.JobRun.duration:type_name -> google.protobuf.Duration
+	0,  // 15: omnirelay.mesh.control.v1.LeadershipJobService.BeginRun:input_type -> omnirelay.mesh.control.v1.BeginRunRequest
+	8,  // 16: omnirelay.mesh.control.v1.LeadershipJobService.ListJobs:input_type -> omnirelay.mesh.control.v1.ListJobsRequest
+	2,  // 17: omnirelay.mesh.control.v1.LeadershipJobKeyService.AwaitKey:input_type -> omnirelay.mesh.control.v1.AwaitKeyRequest
+	4,  // 18: omnirelay.mesh.control.v1.LeadershipJobKeyService.CompleteKey:input_type -> omnirelay.mesh.control.v1.CompleteKeyRequest
+	6,  // 19: omnirelay.mesh.control.v1.LeadershipJobKeyService.ForgetKey:input_type -> omnirelay.mesh.control.v1.ForgetKeyRequest
+	1,  // 20: omnirelay.mesh.control.v1.LeadershipJobService.BeginRun:output_type -> omnirelay.mesh.control.v1.BeginRunResponse
+	9,  // 21: omnirelay.mesh.control.v1.LeadershipJobService.ListJobs:output_type -> omnirelay.mesh.control.v1.ListJobsResponse
+	3,  // 22: omnirelay.mesh.control.v1.LeadershipJobKeyService.AwaitKey:output_type -> omnirelay.mesh.control.v1.AwaitKeyResponse
+	5,  // 23: omnirelay.mesh.control.v1.LeadershipJobKeyService.CompleteKey:output_type -> omnirelay.mesh.control.v1.CompleteKeyResponse
+	7,  // 24: omnirelay.mesh.control.v1.LeadershipJobKeyService.ForgetKey:output_type -> omnirelay.mesh.control.v1.ForgetKeyResponse
+	20, // [20:25] is the sub-list for method output_type
+	15, // [15:20] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_leadership_job_proto_init() }
@@ -602,16 +1429,16 @@ func file_leadership_job_proto_init() {
 	if File_leadership_job_proto != nil {
 		return
 	}
-	file_leadership_job_proto_msgTypes[3].OneofWrappers = []any{}
+	file_leadership_job_proto_msgTypes[9].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_leadership_job_proto_rawDesc), len(file_leadership_job_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   14,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_leadership_job_proto_goTypes,
 		DependencyIndexes: file_leadership_job_proto_depIdxs,

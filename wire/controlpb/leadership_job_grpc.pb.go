@@ -173,3 +173,198 @@ var LeadershipJobService_ServiceDesc = grpc.ServiceDesc{
 	Streams:  []grpc.StreamDesc{},
 	Metadata: "leadership_job.proto",
 }
+
+const (
+	LeadershipJobKeyService_AwaitKey_FullMethodName    = "/omnirelay.mesh.control.v1.LeadershipJobKeyService/AwaitKey"
+	LeadershipJobKeyService_CompleteKey_FullMethodName = "/omnirelay.mesh.control.v1.LeadershipJobKeyService/CompleteKey"
+	LeadershipJobKeyService_ForgetKey_FullMethodName   = "/omnirelay.mesh.control.v1.LeadershipJobKeyService/ForgetKey"
+)
+
+// LeadershipJobKeyServiceClient is the client API for LeadershipJobKeyService service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// LeadershipJobKeyService waits for and edits single keys of jobs. It needs protocol 5. AwaitKey requires the role
+// mesh.read, and the other calls require mesh.operate.
+type LeadershipJobKeyServiceClient interface {
+	// AwaitKey says whether a key still has to run, and can wait until it no longer does. The answer includes every
+	// change that was acknowledged before the call. If a member that may campaign for the scope waits for a period, the
+	// earlier periods of that schedule are superseded.
+	AwaitKey(ctx context.Context, in *AwaitKeyRequest, opts ...grpc.CallOption) (*AwaitKeyResponse, error)
+	// CompleteKey marks a key as completed without running it.
+	CompleteKey(ctx context.Context, in *CompleteKeyRequest, opts ...grpc.CallOption) (*CompleteKeyResponse, error)
+	// ForgetKey removes a key and its attempts from a job's history, so that it can run again.
+	ForgetKey(ctx context.Context, in *ForgetKeyRequest, opts ...grpc.CallOption) (*ForgetKeyResponse, error)
+}
+
+type leadershipJobKeyServiceClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewLeadershipJobKeyServiceClient(cc grpc.ClientConnInterface) LeadershipJobKeyServiceClient {
+	return &leadershipJobKeyServiceClient{cc}
+}
+
+func (c *leadershipJobKeyServiceClient) AwaitKey(ctx context.Context, in *AwaitKeyRequest, opts ...grpc.CallOption) (*AwaitKeyResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(AwaitKeyResponse)
+	err := c.cc.Invoke(ctx, LeadershipJobKeyService_AwaitKey_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *leadershipJobKeyServiceClient) CompleteKey(ctx context.Context, in *CompleteKeyRequest, opts ...grpc.CallOption) (*CompleteKeyResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CompleteKeyResponse)
+	err := c.cc.Invoke(ctx, LeadershipJobKeyService_CompleteKey_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *leadershipJobKeyServiceClient) ForgetKey(ctx context.Context, in *ForgetKeyRequest, opts ...grpc.CallOption) (*ForgetKeyResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ForgetKeyResponse)
+	err := c.cc.Invoke(ctx, LeadershipJobKeyService_ForgetKey_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// LeadershipJobKeyServiceServer is the server API for LeadershipJobKeyService service.
+// All implementations must embed UnimplementedLeadershipJobKeyServiceServer
+// for forward compatibility.
+//
+// LeadershipJobKeyService waits for and edits single keys of jobs. It needs protocol 5. AwaitKey requires the role
+// mesh.read, and the other calls require mesh.operate.
+type LeadershipJobKeyServiceServer interface {
+	// AwaitKey says whether a key still has to run, and can wait until it no longer does. The answer includes every
+	// change that was acknowledged before the call. If a member that may campaign for the scope waits for a period, the
+	// earlier periods of that schedule are superseded.
+	AwaitKey(context.Context, *AwaitKeyRequest) (*AwaitKeyResponse, error)
+	// CompleteKey marks a key as completed without running it.
+	CompleteKey(context.Context, *CompleteKeyRequest) (*CompleteKeyResponse, error)
+	// ForgetKey removes a key and its attempts from a job's history, so that it can run again.
+	ForgetKey(context.Context, *ForgetKeyRequest) (*ForgetKeyResponse, error)
+	mustEmbedUnimplementedLeadershipJobKeyServiceServer()
+}
+
+// UnimplementedLeadershipJobKeyServiceServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedLeadershipJobKeyServiceServer struct{}
+
+func (UnimplementedLeadershipJobKeyServiceServer) AwaitKey(context.Context, *AwaitKeyRequest) (*AwaitKeyResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method AwaitKey not implemented")
+}
+func (UnimplementedLeadershipJobKeyServiceServer) CompleteKey(context.Context, *CompleteKeyRequest) (*CompleteKeyResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CompleteKey not implemented")
+}
+func (UnimplementedLeadershipJobKeyServiceServer) ForgetKey(context.Context, *ForgetKeyRequest) (*ForgetKeyResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ForgetKey not implemented")
+}
+func (UnimplementedLeadershipJobKeyServiceServer) mustEmbedUnimplementedLeadershipJobKeyServiceServer() {
+}
+func (UnimplementedLeadershipJobKeyServiceServer) testEmbeddedByValue() {}
+
+// UnsafeLeadershipJobKeyServiceServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to LeadershipJobKeyServiceServer will
+// result in compilation errors.
+type UnsafeLeadershipJobKeyServiceServer interface {
+	mustEmbedUnimplementedLeadershipJobKeyServiceServer()
+}
+
+func RegisterLeadershipJobKeyServiceServer(s grpc.ServiceRegistrar, srv LeadershipJobKeyServiceServer) {
+	// If the following call panics, it indicates UnimplementedLeadershipJobKeyServiceServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&LeadershipJobKeyService_ServiceDesc, srv)
+}
+
+func _LeadershipJobKeyService_AwaitKey_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AwaitKeyRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LeadershipJobKeyServiceServer).AwaitKey(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: LeadershipJobKeyService_AwaitKey_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LeadershipJobKeyServiceServer).AwaitKey(ctx, req.(*AwaitKeyRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _LeadershipJobKeyService_CompleteKey_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CompleteKeyRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LeadershipJobKeyServiceServer).CompleteKey(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: LeadershipJobKeyService_CompleteKey_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LeadershipJobKeyServiceServer).CompleteKey(ctx, req.(*CompleteKeyRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _LeadershipJobKeyService_ForgetKey_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ForgetKeyRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LeadershipJobKeyServiceServer).ForgetKey(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: LeadershipJobKeyService_ForgetKey_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LeadershipJobKeyServiceServer).ForgetKey(ctx, req.(*ForgetKeyRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// LeadershipJobKeyService_ServiceDesc is the grpc.ServiceDesc for LeadershipJobKeyService service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var LeadershipJobKeyService_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "omnirelay.mesh.control.v1.LeadershipJobKeyService",
+	HandlerType: (*LeadershipJobKeyServiceServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "AwaitKey",
+			Handler:    _LeadershipJobKeyService_AwaitKey_Handler,
+		},
+		{
+			MethodName: "CompleteKey",
+			Handler:    _LeadershipJobKeyService_CompleteKey_Handler,
+		},
+		{
+			MethodName: "ForgetKey",
+			Handler:    _LeadershipJobKeyService_ForgetKey_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "leadership_job.proto",
+}

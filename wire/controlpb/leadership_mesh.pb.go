@@ -94,7 +94,11 @@ type ReadStatusResponse struct {
 	// earlier leases to expire. Absent in all other cases.
 	ElectionWait *durationpb.Duration `protobuf:"bytes,14,opt,name=election_wait,json=electionWait,proto3" json:"election_wait,omitempty"`
 	// The number of idle scopes. See Scope.idle.
-	IdleScopes    uint32 `protobuf:"varint,15,opt,name=idle_scopes,json=idleScopes,proto3" json:"idle_scopes,omitempty"`
+	IdleScopes uint32 `protobuf:"varint,15,opt,name=idle_scopes,json=idleScopes,proto3" json:"idle_scopes,omitempty"`
+	// The number of problems of jobs.
+	JobProblemCount uint32 `protobuf:"varint,16,opt,name=job_problem_count,json=jobProblemCount,proto3" json:"job_problem_count,omitempty"`
+	// The first 20 of those problems, sorted by scope.
+	JobProblems   []*JobProblem `protobuf:"bytes,17,rep,name=job_problems,json=jobProblems,proto3" json:"job_problems,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -232,6 +236,20 @@ func (x *ReadStatusResponse) GetIdleScopes() uint32 {
 		return x.IdleScopes
 	}
 	return 0
+}
+
+func (x *ReadStatusResponse) GetJobProblemCount() uint32 {
+	if x != nil {
+		return x.JobProblemCount
+	}
+	return 0
+}
+
+func (x *ReadStatusResponse) GetJobProblems() []*JobProblem {
+	if x != nil {
+		return x.JobProblems
+	}
+	return nil
 }
 
 type ListPeersRequest struct {
@@ -1377,8 +1395,8 @@ var File_leadership_mesh_proto protoreflect.FileDescriptor
 
 const file_leadership_mesh_proto_rawDesc = "" +
 	"\n" +
-	"\x15leadership_mesh.proto\x12\x19omnirelay.mesh.control.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x19leadership_registry.proto\"\x13\n" +
-	"\x11ReadStatusRequest\"\xdf\x04\n" +
+	"\x15leadership_mesh.proto\x12\x19omnirelay.mesh.control.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x14leadership_job.proto\x1a\x19leadership_registry.proto\"\x13\n" +
+	"\x11ReadStatusRequest\"\xd5\x05\n" +
 	"\x12ReadStatusResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1d\n" +
 	"\n" +
@@ -1398,7 +1416,9 @@ const file_leadership_mesh_proto_rawDesc = "" +
 	"hand_overs\x18\r \x03(\v2 .omnirelay.mesh.control.v1.ScopeR\thandOvers\x12>\n" +
 	"\relection_wait\x18\x0e \x01(\v2\x19.google.protobuf.DurationR\felectionWait\x12\x1f\n" +
 	"\vidle_scopes\x18\x0f \x01(\rR\n" +
-	"idleScopes\"b\n" +
+	"idleScopes\x12*\n" +
+	"\x11job_problem_count\x18\x10 \x01(\rR\x0fjobProblemCount\x12H\n" +
+	"\fjob_problems\x18\x11 \x03(\v2%.omnirelay.mesh.control.v1.JobProblemR\vjobProblems\"b\n" +
 	"\x10ListPeersRequest\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\tR\bmemberId\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\tR\x05after\x12\x1b\n" +
@@ -1540,7 +1560,8 @@ var file_leadership_mesh_proto_goTypes = []any{
 	nil,                           // 17: omnirelay.mesh.control.v1.Peer.LabelsEntry
 	(*Scope)(nil),                 // 18: omnirelay.mesh.control.v1.Scope
 	(*durationpb.Duration)(nil),   // 19: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil), // 20: google.protobuf.Timestamp
+	(*JobProblem)(nil),            // 20: omnirelay.mesh.control.v1.JobProblem
+	(*timestamppb.Timestamp)(nil), // 21: google.protobuf.Timestamp
 }
 var file_leadership_mesh_proto_depIdxs = []int32{
 	7,  // 0: omnirelay.mesh.control.v1.ReadStatusResponse.nodes:type_name -> omnirelay.mesh.control.v1.Node
@@ -1548,31 +1569,32 @@ var file_leadership_mesh_proto_depIdxs = []int32{
 	4,  // 2: omnirelay.mesh.control.v1.ReadStatusResponse.ailing:type_name -> omnirelay.mesh.control.v1.Peer
 	18, // 3: omnirelay.mesh.control.v1.ReadStatusResponse.hand_overs:type_name -> omnirelay.mesh.control.v1.Scope
 	19, // 4: omnirelay.mesh.control.v1.ReadStatusResponse.election_wait:type_name -> google.protobuf.Duration
-	4,  // 5: omnirelay.mesh.control.v1.ListPeersResponse.peers:type_name -> omnirelay.mesh.control.v1.Peer
-	17, // 6: omnirelay.mesh.control.v1.Peer.labels:type_name -> omnirelay.mesh.control.v1.Peer.LabelsEntry
-	20, // 7: omnirelay.mesh.control.v1.Peer.last_seen:type_name -> google.protobuf.Timestamp
-	7,  // 8: omnirelay.mesh.control.v1.ListNodesResponse.nodes:type_name -> omnirelay.mesh.control.v1.Node
-	8,  // 9: omnirelay.mesh.control.v1.AddNodeRequest.node:type_name -> omnirelay.mesh.control.v1.NewNode
-	8,  // 10: omnirelay.mesh.control.v1.ReplaceNodeRequest.by:type_name -> omnirelay.mesh.control.v1.NewNode
-	0,  // 11: omnirelay.mesh.control.v1.LeadershipMeshService.ReadStatus:input_type -> omnirelay.mesh.control.v1.ReadStatusRequest
-	2,  // 12: omnirelay.mesh.control.v1.LeadershipMeshService.ListPeers:input_type -> omnirelay.mesh.control.v1.ListPeersRequest
-	5,  // 13: omnirelay.mesh.control.v1.LeadershipMeshService.ListNodes:input_type -> omnirelay.mesh.control.v1.ListNodesRequest
-	9,  // 14: omnirelay.mesh.control.v1.LeadershipMeshService.AddNode:input_type -> omnirelay.mesh.control.v1.AddNodeRequest
-	11, // 15: omnirelay.mesh.control.v1.LeadershipMeshService.RemoveNode:input_type -> omnirelay.mesh.control.v1.RemoveNodeRequest
-	13, // 16: omnirelay.mesh.control.v1.LeadershipMeshService.ReplaceNode:input_type -> omnirelay.mesh.control.v1.ReplaceNodeRequest
-	15, // 17: omnirelay.mesh.control.v1.LeadershipMeshService.MoveRegistrar:input_type -> omnirelay.mesh.control.v1.MoveRegistrarRequest
-	1,  // 18: omnirelay.mesh.control.v1.LeadershipMeshService.ReadStatus:output_type -> omnirelay.mesh.control.v1.ReadStatusResponse
-	3,  // 19: omnirelay.mesh.control.v1.LeadershipMeshService.ListPeers:output_type -> omnirelay.mesh.control.v1.ListPeersResponse
-	6,  // 20: omnirelay.mesh.control.v1.LeadershipMeshService.ListNodes:output_type -> omnirelay.mesh.control.v1.ListNodesResponse
-	10, // 21: omnirelay.mesh.control.v1.LeadershipMeshService.AddNode:output_type -> omnirelay.mesh.control.v1.AddNodeResponse
-	12, // 22: omnirelay.mesh.control.v1.LeadershipMeshService.RemoveNode:output_type -> omnirelay.mesh.control.v1.RemoveNodeResponse
-	14, // 23: omnirelay.mesh.control.v1.LeadershipMeshService.ReplaceNode:output_type -> omnirelay.mesh.control.v1.ReplaceNodeResponse
-	16, // 24: omnirelay.mesh.control.v1.LeadershipMeshService.MoveRegistrar:output_type -> omnirelay.mesh.control.v1.MoveRegistrarResponse
-	18, // [18:25] is the sub-list for method output_type
-	11, // [11:18] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	20, // 5: omnirelay.mesh.control.v1.ReadStatusResponse.job_problems:type_name -> omnirelay.mesh.control.v1.JobProblem
+	4,  // 6: omnirelay.mesh.control.v1.ListPeersResponse.peers:type_name -> omnirelay.mesh.control.v1.Peer
+	17, // 7: omnirelay.mesh.control.v1.Peer.labels:type_name -> omnirelay.mesh.control.v1.Peer.LabelsEntry
+	21, // 8: omnirelay.mesh.control.v1.Peer.last_seen:type_name -> google.protobuf.Timestamp
+	7,  // 9: omnirelay.mesh.control.v1.ListNodesResponse.nodes:type_name -> omnirelay.mesh.control.v1.Node
+	8,  // 10: omnirelay.mesh.control.v1.AddNodeRequest.node:type_name -> omnirelay.mesh.control.v1.NewNode
+	8,  // 11: omnirelay.mesh.control.v1.ReplaceNodeRequest.by:type_name -> omnirelay.mesh.control.v1.NewNode
+	0,  // 12: omnirelay.mesh.control.v1.LeadershipMeshService.ReadStatus:input_type -> omnirelay.mesh.control.v1.ReadStatusRequest
+	2,  // 13: omnirelay.mesh.control.v1.LeadershipMeshService.ListPeers:input_type -> omnirelay.mesh.control.v1.ListPeersRequest
+	5,  // 14: omnirelay.mesh.control.v1.LeadershipMeshService.ListNodes:input_type -> omnirelay.mesh.control.v1.ListNodesRequest
+	9,  // 15: omnirelay.mesh.control.v1.LeadershipMeshService.AddNode:input_type -> omnirelay.mesh.control.v1.AddNodeRequest
+	11, // 16: omnirelay.mesh.control.v1.LeadershipMeshService.RemoveNode:input_type -> omnirelay.mesh.control.v1.RemoveNodeRequest
+	13, // 17: omnirelay.mesh.control.v1.LeadershipMeshService.ReplaceNode:input_type -> omnirelay.mesh.control.v1.ReplaceNodeRequest
+	15, // 18: omnirelay.mesh.control.v1.LeadershipMeshService.MoveRegistrar:input_type -> omnirelay.mesh.control.v1.MoveRegistrarRequest
+	1,  // 19: omnirelay.mesh.control.v1.LeadershipMeshService.ReadStatus:output_type -> omnirelay.mesh.control.v1.ReadStatusResponse
+	3,  // 20: omnirelay.mesh.control.v1.LeadershipMeshService.ListPeers:output_type -> omnirelay.mesh.control.v1.ListPeersResponse
+	6,  // 21: omnirelay.mesh.control.v1.LeadershipMeshService.ListNodes:output_type -> omnirelay.mesh.control.v1.ListNodesResponse
+	10, // 22: omnirelay.mesh.control.v1.LeadershipMeshService.AddNode:output_type -> omnirelay.mesh.control.v1.AddNodeResponse
+	12, // 23: omnirelay.mesh.control.v1.LeadershipMeshService.RemoveNode:output_type -> omnirelay.mesh.control.v1.RemoveNodeResponse
+	14, // 24: omnirelay.mesh.control.v1.LeadershipMeshService.ReplaceNode:output_type -> omnirelay.mesh.control.v1.ReplaceNodeResponse
+	16, // 25: omnirelay.mesh.control.v1.LeadershipMeshService.MoveRegistrar:output_type -> omnirelay.mesh.control.v1.MoveRegistrarResponse
+	19, // [19:26] is the sub-list for method output_type
+	12, // [12:19] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_leadership_mesh_proto_init() }
@@ -1580,6 +1602,7 @@ func file_leadership_mesh_proto_init() {
 	if File_leadership_mesh_proto != nil {
 		return
 	}
+	file_leadership_job_proto_init()
 	file_leadership_registry_proto_init()
 	file_leadership_mesh_proto_msgTypes[3].OneofWrappers = []any{}
 	file_leadership_mesh_proto_msgTypes[7].OneofWrappers = []any{}

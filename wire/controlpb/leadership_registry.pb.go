@@ -1201,7 +1201,7 @@ type AuditRecord struct {
 	Hash string `protobuf:"bytes,18,opt,name=hash,proto3" json:"hash,omitempty"`
 	// The reason that the operator gave for the change, if any.
 	Why string `protobuf:"bytes,19,opt,name=why,proto3" json:"why,omitempty"`
-	// The node of a NODE_* or REGISTRAR_MOVED event, the health of a MEMBER_OBSERVED event, or at-once if a
+	// The node of a NODE_* or REGISTRAR_MOVED event, the keys of JOB_CHANGED, the health of MEMBER_OBSERVED, or at-once if a
 	// DRAIN_REQUESTED event leaves the leader no time.
 	Subject string `protobuf:"bytes,20,opt,name=subject,proto3" json:"subject,omitempty"`
 	// The address that the session published, if any.

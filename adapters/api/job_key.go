@@ -1,0 +1,101 @@
+package api
+
+import (
+	"context"
+
+	"github.com/omnirelay/leadership/adapters/access"
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/wire"
+	"github.com/omnirelay/leadership/wire/controlpb"
+)
+
+// CompleteKey marks a key of a job as completed. For operators.
+func (s *Server) CompleteKey(ctx context.Context, r *controlpb.CompleteKeyRequest) (*controlpb.CompleteKeyResponse, error) {
+	result, err := ofOperator(ctx, s, access.Caller.MayOperate, wire.CompleteKeyCommand, r)
+	return &controlpb.CompleteKeyResponse{Revision: result.GetRevision()}, err
+}
+
+// ForgetKey removes a key or a schedule from the history of a job. For operators.
+func (s *Server) ForgetKey(ctx context.Context, r *controlpb.ForgetKeyRequest) (*controlpb.ForgetKeyResponse, error) {
+	result, err := ofOperator(ctx, s, access.Caller.MayOperate, wire.ForgetKeyCommand, r)
+	return &controlpb.ForgetKeyResponse{Revision: result.GetRevision()}, err
+}
+
+// AwaitKey returns the verdict on a key of a job, once the key is not due or the caller's time to wait is over.
+func (s *Server) AwaitKey(ctx context.Context, r *controlpb.AwaitKeyRequest) (*controlpb.AwaitKeyResponse, error) {
+	work, err := wire.WorkOf(r)
+	if err != nil {
+		return nil, err
+	}
+	if r.GetWait().AsDuration() < 0 {
+		return nil, core.Invalid("wait", "is %v, and must not be negative", r.GetWait().AsDuration())
+	}
+	waiting, stop := context.WithTimeout(s.members, min(r.GetWait().AsDuration(), s.o.Window))
+	defer stop()
+	if err := s.prepareWait(ctx, work, r.GetWait().AsDuration() > 0); err != nil {
+		return nil, err
+	}
+	var seen registry.JobHistory
+	answer := &controlpb.AwaitKeyResponse{}
+	for {
+		changed := s.o.Source.Changed()
+		history, err := s.jobHistory(work.Scope, access.CallerFrom(ctx).Member, answer)
+		if err != nil {
+			return nil, err
+		}
+		if answer.Verdict == "" || history != seen {
+			seen, answer.Verdict = history, history.Verdict(work)
+			answer.Running, answer.ForgottenKeys = wire.JobRunProto(history.Running()), history.Forgotten()
+		}
+		if answer.Verdict != core.KeyDue {
+			return answer, nil
+		}
+		work.Since = answer.Revision
+		select {
+		case <-changed:
+		case <-waiting.Done():
+			return answer, nil
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// jobHistory reads the history of a job, and sets the parts of an answer to a member that do not depend on its key.
+func (s *Server) jobHistory(scope, member string, answer *controlpb.AwaitKeyResponse) (h registry.JobHistory, err error) {
+	var supported bool
+	err = s.read(func(g *registry.Registry, _ replica.Status) {
+		h, answer.Revision, supported = g.JobHistory(scope), g.Revision(), g.KeepsJobKeys()
+		answer.Crowded = h.Running() != nil && 2*g.LiveSessions(member) >= s.o.SessionsPerMember
+	})
+	if err == nil && !supported {
+		err = core.Refuse(core.CodeUnsupported, "this request needs protocol 5; finish upgrading all nodes")
+	}
+	return h, err
+}
+
+// prepareWait brings this node's copy up to date. If a member waits for a new period of a job that it may run, it also
+// announces that period.
+func (s *Server) prepareWait(ctx context.Context, work *logpb.BeginRun, waits bool) error {
+	ctx, cancel := s.bounded(ctx)
+	defer cancel()
+	if err := s.barrier(ctx); err != nil || !waits || work.Period == nil {
+		return err
+	}
+	caller, announces := access.CallerFrom(ctx), false
+	s.o.Source.View(func(g *registry.Registry, _ replica.Status) {
+		sc, declared := g.Scope(work.Scope)
+		may := declared && caller.MayLead(sc.Spec) == nil || !declared && caller.MayDeclare(&logpb.Selector{Id: work.Scope}) == nil
+		h := g.JobHistory(work.Scope)
+		announces = may && g.KeepsJobKeys() && !h.Knows(work.Key, work.Period) && h.Verdict(work) == core.KeyDue
+	})
+	if !announces {
+		return nil
+	}
+	announce := &logpb.AnnouncePeriod{Scope: work.Scope, Key: work.Key, Period: work.Period}
+	_, err := s.execute(ctx, caller, &logpb.Command{Kind: &logpb.Command_AnnouncePeriod{AnnouncePeriod: announce}})
+	return err
+}

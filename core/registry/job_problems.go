@@ -1,0 +1,112 @@
+package registry
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/logpb"
+)
+
+const (
+	// stopTime is how long a run may take to stop after its longest run time, before it counts as hung.
+	stopTime = time.Minute
+	// longRun is when a run with neither a limit nor a period counts as hung.
+	longRun = 24 * time.Hour
+	// failureShown is how long the failure of a named key is a problem. Nothing may ever run that job again.
+	failureShown = 24 * time.Hour
+)
+
+// JobProblem is something about a job that needs an operator's attention.
+type JobProblem struct {
+	Scope string
+	// Kind is [core.RunFailed], [core.RunInterrupted], [core.JobHung] or [core.JobOverdue].
+	Kind          string
+	Key, Schedule string
+	// SinceWall is when the run ended, or when the hung run began, in Unix nanoseconds.
+	SinceWall int64
+	// Error describes a failure, if it is that of the job's last run.
+	Error string
+}
+
+// Problems returns the problems of all jobs at a wall time in Unix nanoseconds, sorted by scope.
+func (l *JobListing) Problems(wallNs int64) (all []JobProblem) {
+	for _, job := range l.jobs {
+		all = append(all, JobHistory{job: job}.Problems(wallNs)...)
+	}
+	slices.SortStableFunc(all, func(a, b JobProblem) int { return cmp.Compare(a.Scope, b.Scope) })
+	return all
+}
+
+// Problems returns the problems of the job at a wall time in Unix nanoseconds: at most one for its named keys, and one
+// for each schedule.
+func (h JobHistory) Problems(wallNs int64) (all []JobProblem) {
+	for _, schedule := range append([]string{""}, h.schedules()...) {
+		p := cmp.Or(h.hung(schedule, wallNs), h.failed(schedule, wallNs), h.overdue(schedule, wallNs))
+		if p != nil {
+			p.Scope, p.Schedule = h.job.Scope, schedule
+			all = append(all, *p)
+		}
+	}
+	return all
+}
+
+func (h JobHistory) hung(schedule string, wallNs int64) *JobProblem {
+	run := h.Running()
+	if run == nil || run.Period.GetSchedule() != schedule {
+		return nil
+	}
+	took, limit := wallNs-run.StartedNs, cmp.Or(h.job.PeriodNs, int64(longRun))
+	if run.MaxRunNs > 0 {
+		took, limit = took-int64(stopTime), run.MaxRunNs
+	}
+	if took <= limit {
+		return nil
+	}
+	return &JobProblem{Kind: core.JobHung, Key: run.Key, SinceWall: run.StartedNs}
+}
+
+func (h JobHistory) failed(schedule string, wallNs int64) *JobProblem {
+	k := h.newest(schedule, func(k *logpb.JobKey) bool { return k.Result != logpb.Run_RESULT_UNSPECIFIED })
+	if r := k.GetResult(); r != logpb.Run_RESULT_FAILED && r != logpb.Run_RESULT_INTERRUPTED {
+		return nil
+	}
+	p := &JobProblem{Kind: ResultName(k.Result), Key: k.Key, SinceWall: k.WallS * int64(time.Second)}
+	if schedule == "" && wallNs-p.SinceWall > int64(failureShown) {
+		return nil
+	}
+	if ofLastRun(h.job, k) {
+		p.Error = h.job.LastRun.Error
+	}
+	return p
+}
+
+// overdue follows the alert LeadershipJobMissed, for one schedule.
+func (h JobHistory) overdue(schedule string, wallNs int64) *JobProblem {
+	p, period := &JobProblem{Kind: core.JobOverdue}, int64(0)
+	if k := h.newest(schedule, succeeded); k != nil {
+		p.Key, p.SinceWall = k.Key, (k.WallS+1)*int64(time.Second)
+		period = h.newest(schedule, func(k *logpb.JobKey) bool { return k.PeriodNs > 0 }).GetPeriodNs()
+	} else if run := lastSuccess(h.job); run != nil && schedule == "" && len(h.job.Keys) == 0 { // it last ran under protocol 4
+		p.Key, p.SinceWall, period = run.Key, run.StartedNs+run.DurationNs, h.job.PeriodNs
+	}
+	// Named keys have a period only as long as the job's runs say so.
+	if schedule == "" && (h.job.GetPeriodNs() == 0 || h.job.LastRun.GetPeriod() != nil) {
+		return nil
+	}
+	if period == 0 || (wallNs-p.SinceWall)/3*2 <= period {
+		return nil
+	}
+	return p
+}
+
+// newest returns the key of a schedule that changed last among those that wanted accepts, or nil.
+func (h JobHistory) newest(schedule string, wanted func(*logpb.JobKey) bool) *logpb.JobKey {
+	for _, k := range slices.Backward(h.job.GetKeys()) {
+		if k.Period.GetSchedule() == schedule && wanted(k) {
+			return k
+		}
+	}
+	return nil
+}
