@@ -219,15 +219,3 @@ func TestThreeHostsRunEachPeriodOnce(t *testing.T) {
 		}
 	})
 }
-
-func TestPeriodKey(t *testing.T) {
-	at := time.Date(2026, 12, 27, 0, 30, 10, 0, time.FixedZone("east", 3600))
-	for period, want := range map[time.Duration]string{
-		24 * time.Hour: "2026-12-26T00:00:00Z", time.Hour: "2026-12-26T23:00:00Z", 7 * 24 * time.Hour: "2026-12-24T00:00:00Z",
-		7 * time.Second: time.Unix(at.Unix()/7*7, 0).UTC().Format(time.RFC3339),
-	} {
-		if got := client.PeriodKey(at, period); got != want {
-			t.Errorf("PeriodKey for %v is %s, want %s", period, got, want)
-		}
-	}
-}

@@ -62,7 +62,7 @@ func (c *Client) invokeAt(ctx context.Context, address, method string, args, rep
 		return false, err
 	}
 	defer conn.release()
-	limited, cancel := context.WithTimeout(ctx, c.calls.timeout(address))
+	limited, cancel := context.WithTimeout(ctx, c.calls.timeout(address)+heldFor(options))
 	defer cancel()
 	err = conn.Invoke(limited, method, args, reply, options...)
 	if end, bounded := ctx.Deadline(); bounded && !time.Now().Before(end) {
@@ -80,6 +80,21 @@ func (c *Client) invokeAt(ctx context.Context, address, method string, args, rep
 	}
 	c.calls.refused(address, err)
 	return true, err
+}
+
+// longPoll is the option of a call that the node may hold for that long before it answers.
+type longPoll struct {
+	grpc.EmptyCallOption
+	wait time.Duration
+}
+
+func heldFor(options []grpc.CallOption) time.Duration {
+	for _, o := range options {
+		if poll, ok := o.(longPoll); ok {
+			return poll.wait
+		}
+	}
+	return 0
 }
 
 // NewStream implements [grpc.ClientConnInterface]. The stream ends when its node fails; [Client.Events] resumes on

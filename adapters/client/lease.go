@@ -18,6 +18,7 @@ type leaseContext struct {
 	client          *Client
 	token           Token
 	signature       signature
+	job             *JobRun       // set before the function of a job is called
 	lost            chan struct{} // closed when held becomes false
 
 	// Guarded by the client's mu.

@@ -73,7 +73,7 @@ type run struct {
 	selectors []*logpb.Selector // that it still stands for
 	serving   sync.WaitGroup
 	over      chan struct{} // closed when Run returns
-	job       *job          // nil unless the run belongs to Once
+	job       *jobCall      // nil unless the run belongs to Once
 
 	// By scope.
 	calls     map[string]*leaseContext // of f, that have not returned

@@ -32,12 +32,10 @@ func (j *Job) campaign(ctx context.Context) *campaign {
 	go func() {
 		defer close(c.done)
 		ran := true
-		switch {
-		case j.Key != "":
-			ran, c.err = j.Client.Once(c.ctx, j.Scope, j.Key, c.hold)
-		case j.Period != 0:
-			ran, c.err = j.Client.OncePer(c.ctx, j.Scope, j.Period, c.hold)
-		default:
+		if c.recorded {
+			work := client.Job{Scope: j.Scope, Key: j.Key, Period: j.period(), Attempts: j.Attempts, MaxRunTime: j.MaxRunTime}
+			ran, c.err = j.Client.RunJob(c.ctx, work, c.hold)
+		} else {
 			c.err = j.Client.Run(c.ctx, []client.Scope{j.Scope}, c.hold)
 		}
 		if !ran && c.err == nil {

@@ -42,7 +42,8 @@ func (i *Interrupted) Error() string { return "interrupted by a signal: " + i.Si
 type Command struct {
 	// Args holds the program, which is looked up in PATH, and its arguments. It must not be empty.
 	Args []string
-	// Env is the environment. The job adds LEADERSHIP_SCOPE, LEADERSHIP_TERM and LEADERSHIP_FENCE.
+	// Env is the environment. The job adds LEADERSHIP_SCOPE, LEADERSHIP_TERM and LEADERSHIP_FENCE. With a key or a period, it
+	// also adds LEADERSHIP_KEY, LEADERSHIP_PERIOD_START (in Unix seconds) and LEADERSHIP_ATTEMPT.
 	Env []string
 	// Stdin, Stdout and Stderr are passed to the program. They must not be nil.
 	Stdin, Stdout, Stderr *os.File
@@ -64,6 +65,12 @@ type Job struct {
 	// Period derives the key from the clock instead; see [client.Client.OncePer]. Set at most one of them.
 	Key    string
 	Period time.Duration
+	// Schedule is like Period, and can also count weeks or months, or use a time zone. Set at most one of the three.
+	Schedule client.Period
+	// Attempts limits the runs of a key among all jobs, and MaxRunTime the time until the command is asked to stop as in a
+	// handover. Both need a key or a period, and 0 means no limit. See [client.Job].
+	Attempts   int
+	MaxRunTime time.Duration
 	// TTL is the TTL of the client's session.
 	TTL time.Duration
 	// Margin is how long before the end of an unrenewed lease the command is killed. Grace is how long before that it
@@ -92,8 +99,12 @@ type Job struct {
 // Validate returns an error if the job's durations are negative or do not fit into the TTL.
 func (j *Job) Validate() error {
 	switch {
-	case j.Key != "" && j.Period != 0:
+	case j.Key != "" && j.period() != client.Period{}:
 		return errors.New("both a key and a period are set; use one of them")
+	case j.Period != 0 && j.Schedule != client.Period{}:
+		return errors.New("both a period and a schedule are set; use one of them")
+	case !j.once() && (j.Attempts != 0 || j.MaxRunTime != 0):
+		return errors.New("a limit on attempts or on the run time needs a key or a period")
 	case j.Margin <= 0 || j.Grace < 0:
 		return fmt.Errorf("grace: the margin (%v) must be positive, and the grace period (%v) must not be negative", j.Margin, j.Grace)
 	case j.Margin+j.Grace > j.TTL/2:
@@ -111,7 +122,8 @@ func (j *Job) Validate() error {
 //
 // With a Key or Period, Run returns 0 without starting the command if the key is completed. A run completes its key
 // if the command exits with 0 without having been asked to stop. If the cluster does not confirm that record, the
-// error wraps [client.ErrNotRecorded].
+// error wraps [client.ErrNotRecorded]. It may also wrap the other errors of [client.Client.RunJob], and
+// [client.ErrRunTooLong].
 func (j *Job) Run(ctx context.Context) (code int, err error) {
 	if err := j.Validate(); err != nil {
 		return 0, err
@@ -152,7 +164,21 @@ func (j *Job) Run(ctx context.Context) (code int, err error) {
 const explainWithin = 2 * time.Second
 
 // once reports whether the job's runs are recorded.
-func (j *Job) once() bool { return j.Key != "" || j.Period != 0 }
+func (j *Job) once() bool { return j.Key != "" || j.period() != client.Period{} }
+
+func (j *Job) period() client.Period { return cmp.Or(j.Schedule, client.Period{Duration: j.Period}) }
+
+// describe returns the environment variables that tell the command which work to do, and warns if that may be a repetition.
+func (j *Job) describe(run client.JobRun) []string {
+	if run.MayRepeat {
+		j.Note("the cluster has forgotten old keys of " + j.Scope.ID + "; if " + run.Key + " is one of them, it is running again")
+	}
+	start := "" // not left out, or the command would inherit that of an outer job
+	if !run.PeriodStart.IsZero() {
+		start = strconv.FormatInt(run.PeriodStart.Unix(), 10)
+	}
+	return []string{"LEADERSHIP_KEY=" + run.Key, "LEADERSHIP_PERIOD_START=" + start, "LEADERSHIP_ATTEMPT=" + strconv.Itoa(run.Attempt)}
+}
 
 // election is what the function of client.Client.Run is called with.
 type election struct {
@@ -208,6 +234,9 @@ func (j *Job) lead(e election) *leading {
 	c := j.Command
 	c.Env = append(c.Env[:len(c.Env):len(c.Env)],
 		"LEADERSHIP_SCOPE="+t.Scope, "LEADERSHIP_TERM="+strconv.FormatUint(t.Term, 10), "LEADERSHIP_FENCE="+strconv.FormatUint(t.Fence, 10))
+	if run, ok := client.JobRunOf(e.ctx); ok {
+		c.Env = append(c.Env, j.describe(run)...)
+	}
 	j.Client.DisableWitness()
 	var err error
 	if c.witness, err = j.Witness.hold(); err != nil {

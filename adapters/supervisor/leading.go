@@ -161,10 +161,10 @@ func (l *leading) miss(why error) {
 	}
 }
 
-// lose ends the command: at leisure when the scope is to be handed over, else at once.
+// lose ends the command: with SIGTERM in a handover or when its time is up, and else at once.
 func (l *leading) lose(why error) (handover bool) {
 	l.miss(why)
-	if !errors.Is(why, client.ErrHandOver) {
+	if !errors.Is(why, client.ErrHandOver) && !errors.Is(why, client.ErrRunTooLong) {
 		l.child.kill()
 		return false
 	}
@@ -178,6 +178,8 @@ func (l *leading) verdict() (int, error) {
 	switch {
 	case l.err != nil:
 		return 0, l.err
+	case errors.Is(l.lost, client.ErrRunTooLong):
+		return 0, l.lost
 	case l.lost != nil:
 		return 0, fmt.Errorf("%w: %w", ErrLost, l.lost)
 	case l.ended:

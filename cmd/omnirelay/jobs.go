@@ -1,13 +1,16 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -16,12 +19,14 @@ var jobVerbs = []verb{{
 	use: "list", short: "Show the last run of each job",
 	long: `Shows the last run of each job, its result and its duration. A job is a scope that was used with --once or
 --once-per of mesh run, or with Once of the SDK. RESULT is running, succeeded, failed or interrupted; a run is
-interrupted if its leadership ended without a result. SUCCEEDED is when the last successful run started.
+interrupted if its leadership ended without a result. SUCCEEDED is when the last successful run started. RESULT
+also says if a run is hung, if the job is overdue, or if another schedule of the scope has a problem.
 
-mesh scopes retire deletes a job's history, so that its keys can run again.`,
+mesh jobs keys shows the keys of one job. mesh scopes retire deletes a job's history, so that all of its keys can
+run again.`,
 	example: "  omnirelay mesh jobs list\n  omnirelay mesh jobs list --scope billing/nightly -o json",
 	flags:   "scope watch", run: lists((*asker).jobs),
-}}
+}, keysVerb, doneVerb, forgetVerb}
 
 func (a *asker) listJobs(ctx context.Context, request *controlpb.ListJobsRequest) (*controlpb.ListJobsResponse, error) {
 	answer, err := controlpb.NewLeadershipJobServiceClient(a).ListJobs(ctx, request)
@@ -33,20 +38,18 @@ func (a *asker) listJobs(ctx context.Context, request *controlpb.ListJobsRequest
 
 func (a *asker) jobs(ctx context.Context) (*list, error) {
 	answer, err := a.listJobs(ctx, &controlpb.ListJobsRequest{Scope: a.scope})
-	l := &list{answer: answer, heads: "SCOPE KEY RESULT STARTED DURATION MEMBER SUCCEEDED ERROR | PERIOD FENCE"}
+	l := &list{answer: answer, heads: "SCOPE KEY RESULT STARTED DURATION MEMBER SUCCEEDED ERROR | FORGOTTEN PERIOD FENCE"}
 	for _, job := range answer.GetJobs() {
 		run := job.GetLastRun()
-		var result, took, period any = state(run.GetResult()), nil, nil
-		if run.GetResult() == "failed" || run.GetResult() == "interrupted" {
-			result = warning(run.GetResult())
-		}
+		var took, period any
 		if run.GetDuration() != nil {
 			took = run.GetDuration().AsDuration().Round(time.Millisecond)
 		}
 		if job.GetPeriod() != nil {
 			period = job.GetPeriod().AsDuration()
 		}
-		l.add(job.GetScope(), run.GetKey(), result, run.GetStartedAt(), took, run.GetMemberId(), job.GetLastSuccess().GetStartedAt(), run.GetError(), period, run.GetFenceToken())
+		l.add(job.GetScope(), run.GetKey(), jobResult(job), run.GetStartedAt(), took, run.GetMemberId(), job.GetLastSuccess().GetStartedAt(), run.GetError(),
+			job.GetForgottenKeys(), period, run.GetFenceToken())
 	}
 	switch l.volatile = noColumn; {
 	case len(l.rows) > 0:
@@ -56,6 +59,28 @@ func (a *asker) jobs(ctx context.Context) (*list, error) {
 		l.foot = "no job has run; " + a.hint("mesh", "run", "--scope", "SCOPE", "--once-per", "24h", "--", "COMMAND") + " runs one"
 	}
 	return l, err
+}
+
+// jobResult returns the result of a job's last run, followed by the problems that this result does not show.
+func jobResult(job *controlpb.Job) any {
+	run := job.GetLastRun()
+	said := []string{cmp.Or(run.GetResult(), "never ran")}
+	for _, p := range job.GetProblems() {
+		if p.GetSchedule() != run.GetSchedule() {
+			said = append(said, cmp.Or(p.GetSchedule(), "named key")+" "+p.GetKind())
+		} else if p.GetKind() != run.GetResult() {
+			said = append(said, p.GetKind())
+		}
+	}
+	return runState(strings.Join(said, ", "), len(said) > 1)
+}
+
+// runState returns the cell for the state of a run or a key.
+func runState(text string, troubled bool) any {
+	if troubled || text == core.RunFailed || text == core.RunInterrupted {
+		return warning(text)
+	}
+	return state(text)
 }
 
 // isJob reports whether runs of the scope are recorded. They outlive the scope, which is collected when it is idle.

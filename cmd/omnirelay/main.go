@@ -110,6 +110,8 @@ func newLeaf(use, short, long, example string, run func(cmd *cobra.Command, args
 	takes := cobra.ExactArgs(arguments(use))
 	if strings.HasSuffix(use, "...") {
 		takes = cobra.MinimumNArgs(1)
+	} else if strings.HasSuffix(use, "]") {
+		takes = cobra.RangeArgs(arguments(use)-1, arguments(use))
 	}
 	return &cobra.Command{Use: use, Short: short, Long: long, Example: example, Args: takes, RunE: run}
 }

@@ -56,8 +56,8 @@ const (
 type runCommand struct {
 	asker                    asker // for completion and hints
 	member                   client.Options
-	scope, key               string
-	period                   time.Duration
+	job                      jobFlags
+	scope                    string
 	priority                 int32
 	isolation                commandline.Choice
 	grace, stopWithin, limit time.Duration
@@ -78,8 +78,8 @@ exceptions that apply on this machine. CMD gets LEADERSHIP_SCOPE, LEADERSHIP_TER
 LEADERSHIP_FENCE (the fencing token) in its environment.
 
 With --once or --once-per, CMD runs to success once among all hosts, and the others exit with 0 without
-running it. If CMD fails or its host dies, a host that is waiting runs it. omnirelay mesh jobs list shows the
-last run.
+running it. If CMD fails or its host dies, a host that is waiting runs it. CMD also gets LEADERSHIP_KEY,
+LEADERSHIP_PERIOD_START (in Unix seconds) and LEADERSHIP_ATTEMPT. omnirelay mesh jobs list shows the last run.
 
 Exit codes:
   CMD's  CMD ended (128+n if signal n killed it)
@@ -89,8 +89,12 @@ Exit codes:
   69     not elected in time, and no other leader is known; the cluster may be down
   71     not elected in time because of a limit of the cluster
   74     CMD succeeded, but the cluster did not confirm the record, so CMD may run again
-  75     another process leads, and --no-wait was given`,
+  75     another process leads, and --no-wait was given
+  79     not run, because a later period is waiting or has begun
+  80     not run, because the key has used all of its --attempts
+  124    CMD was stopped after --max-run-time`,
 		Example: `  omnirelay mesh run --scope billing/nightly --once-per 24h --quiet -- ./bill --all
+  omnirelay mesh run --scope billing/monthly --once-per 1mo --time-zone Europe/Berlin --attempts 3 -- ./invoice
   omnirelay mesh run --scope db/migrate --once v42 -- ./migrate
   omnirelay mesh run --scope billing/worker -- ./worker`,
 		Args: cobra.ArbitraryArgs,
@@ -99,8 +103,6 @@ Exit codes:
 	cmd.Flags().SetInterspersed(false) // what follows CMD is CMD's
 	f := cmd.Flags()
 	f.StringVar(&r.scope, "scope", "", "scope to lead; it is declared if it does not exist")
-	f.StringVar(&r.key, "once", "", "run CMD to success only once for this key, such as a date or a version")
-	f.DurationVar(&r.period, "once-per", 0, "run CMD to success only once in each period, such as 24h; periods are counted in UTC by this machine's clock")
 	f.BoolVar(&r.noWait, "no-wait", false, "exit with 75 at once if another process leads")
 	f.BoolVarP(&r.quiet, "quiet", "q", false, "print progress and warnings only if the run fails; CMD's output is not affected")
 	f.StringVar(&r.member.Address, "address", "", "host:port at which CMD accepts requests, published to clients that look up the leader")
@@ -118,7 +120,7 @@ Exit codes:
 	f.StringVar(&r.member.TLS.Cert, "cert", "", "member certificate file, instead of clients.member in the cluster file")
 	f.StringVar(&r.member.TLS.Key, "key", "", "private key file for --cert")
 	f.StringVar(&r.member.MemberID, "member-id", "", "member id to campaign as (default: the id in the certificate)")
-	cmd.MarkFlagsMutuallyExclusive("once", "once-per")
+	r.job.define(cmd)
 	complete(cmd, "scope", r.asker.offer((*asker).scopes, 1))
 	complete(cmd, "isolation", fixed(r.isolation.Of))
 	return cmd
@@ -137,13 +139,7 @@ func (r *runCommand) check(cmd *cobra.Command, args []string) error {
 	if r.limit < 0 || r.grace < 0 || r.stopWithin < 0 {
 		return errors.New("--timeout, --grace and --stop-within must not be negative")
 	}
-	switch { // an empty shell variable must not turn a job into one that runs on every host
-	case cmd.Flags().Changed("once"):
-		return core.CheckRunKey("--once", r.key)
-	case cmd.Flags().Changed("once-per"):
-		return core.CheckJobPeriod("--once-per", r.period)
-	}
-	return nil
+	return r.job.check(cmd)
 }
 
 func (r *runCommand) run(cmd *cobra.Command, args []string) error {
@@ -194,13 +190,14 @@ func (r *runCommand) supervise(cmd *cobra.Command, args []string, note func(text
 	defer c.Close() // its session would expire all the same
 	ttl := r.member.TTL
 	job := &supervisor.Job{
-		Client: c, Scope: client.Scope{ID: r.scope, Priority: r.priority, NoWait: r.noWait}, Key: r.key, Period: r.period,
+		Client: c, Scope: client.Scope{ID: r.scope, Priority: r.priority, NoWait: r.noWait},
+		Key: r.job.key, Schedule: r.job.period, Attempts: r.job.attempts, MaxRunTime: r.job.maxRunTime,
 		TTL: ttl, Margin: ttl / 10, Grace: cmp.Or(r.grace, ttl/5), StopWithin: r.stopWithin,
 		WaitFor: r.limit, Signals: signals, Note: note, Witness: r.witness,
 		Command: supervisor.Command{Args: args, Env: os.Environ(), Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Site: site},
 	}
 	code, err := job.Run(context.WithoutCancel(cmd.Context())) // signals are the command's
-	if err == nil && code != 0 && (r.quiet || r.key != "" || r.period != 0) {
+	if err == nil && code != 0 && (r.quiet || r.job.recorded()) {
 		note(fmt.Sprintf("the command failed with exit code %d", code)) // cron's mail does not show the code
 	}
 	return r.result(code, withoutMethodName(err))
@@ -210,7 +207,7 @@ func (r *runCommand) supervise(cmd *cobra.Command, args []string, note func(text
 func withoutMethodName(err error) error {
 	if cause := errors.Unwrap(err); cause != nil {
 		switch strings.TrimSuffix(err.Error(), cause.Error()) {
-		case "client: Once: ", "client: Run: ":
+		case "client: RunJob: ", "client: Run: ":
 			return cause
 		}
 	}
@@ -276,6 +273,8 @@ func (r *runCommand) result(code int, err error) error {
 		return &exitCode{code: exitBusy, cause: err}
 	case errors.Is(err, client.ErrNotRecorded):
 		return &exitCode{code: exitNotRecorded, cause: err}
+	case jobExitCode(err) != 0:
+		return &exitCode{code: jobExitCode(err), cause: err}
 	case errors.As(err, &late):
 		return r.notElected(late.Why)
 	case errors.As(err, &interrupted):

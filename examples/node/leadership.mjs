@@ -97,9 +97,9 @@ export async function run(scope, work, options) {
 /**
  * Runs work(lease) to success once for key, across all processes. Resolves to { ran, result }.
  *
- * If the key is already completed, or options.signal is aborted while waiting, ran is false. Returning from work
- * completes the key, so work that stops early must throw, as lease.check() does. That error is thrown here, and a
- * waiting process runs the work. A process that dies after its effect and before the record causes a second run.
+ * If the key is completed, a later period has superseded it, or options.signal is aborted while waiting, ran is false.
+ * Returning from work completes the key, so work that stops early must throw, as lease.check() does. That error is thrown
+ * here, and a waiting process runs the work. A process that dies after its effect and before the record causes a second run.
  */
 export async function once(scope, key, work, options) {
   return runJob(new Member(scope, options), { key }, work)
@@ -113,9 +113,19 @@ export async function oncePer(scope, period, work, options) {
 }
 
 async function runJob(member, job, work) {
-  if (await member.completed(job.key)) return { ran: false }
+  job = { ...job, scope: member.selector.id }
+  if (!await member.isDue(member.nodes, job).finally(() => member.nodes.close())) return { ran: false }
+  member.watch(job)
+  return runWhenElected(member, job, work).finally(() => member.released.abort())
+}
+
+async function runWhenElected(member, job, work) {
   let outcome
-  while (!outcome && !member.signal.aborted) {
+  while (!outcome && !member.givesUp()) {
+    if (member.crowded) {
+      await sleep(member.ttl / 20, member.released.signal)
+      continue
+    }
     outcome = await member.campaign(async lease => {
       const claim = { scope: lease.scope, fenceToken: lease.fence }
       try {
@@ -126,6 +136,7 @@ async function runJob(member, job, work) {
         throw error
       }
       if (!lease.held()) return
+      member.released.abort()
       let result
       try {
         result = await work(lease)
@@ -149,6 +160,8 @@ function describe(error) {
 // The candidacy of one call to run or once. Each leadership has its own session.
 class Member {
   session = 0
+  released = new AbortController() // aborted when a job has nothing left to wait for
+  crowded = false // a job must wait without a session
 
   constructor(scope, { ttl = 5000, kind = '', signal = new AbortController().signal } = {}) {
     if (!scope) throw new TypeError('the scope is empty; give a name such as billing/eu')
@@ -168,20 +181,33 @@ class Member {
     }
   }
 
-  // Returns whether key is known to be completed. If no node says so, the campaign decides.
-  async completed(key) {
-    const query = new URLSearchParams({ scope: this.selector.id, linearizable: true })
-    for (let tries = this.cluster.urls.length; tries > 0 && !this.signal.aborted; tries--) {
+  givesUp() {
+    return this.signal.aborted || this.released.signal.aborted
+  }
+
+  // Returns false if the job's key is known not to run. If no node says so, the campaign decides.
+  async isDue(nodes, job, wait) {
+    for (let tries = this.cluster.urls.length; tries > 0 && !this.givesUp(); tries--) {
       try {
-        const { jobs } = await this.nodes.request('GET', `/control/jobs?${query}`)
-        return jobs.some(job => job.completedKeys?.includes(key))
+        const { verdict, revision, crowded = false } = await nodes.request('POST', '/control/jobs/await', { ...job, wait })
+        if (verdict !== 'due') return false
+        job.since = revision
+        this.crowded = crowded
+        break
       } catch (error) {
         if (!(error instanceof Unavailable)) break
-      } finally {
-        this.nodes.close()
       }
     }
-    return false
+    return true
+  }
+
+  // Ends the wait to be elected once the job's key must not run. That does not affect work that has begun.
+  async watch(job) {
+    const nodes = new Nodes(this.cluster, this.ttl)
+    do await sleep(this.ttl / 20, this.released.signal)
+    while (!this.givesUp() && await this.isDue(nodes, job, `${(this.ttl / 8000).toFixed(3)}s`))
+    this.released.abort()
+    nodes.close()
   }
 
   async open(stands, giveUp) {
@@ -196,14 +222,16 @@ class Member {
   async campaign(lead) {
     let session
     try {
-      session = new Session(this, await this.open([{ selector: this.selector }], () => this.signal.aborted))
+      session = new Session(this, await this.open([{ selector: this.selector }], () => this.givesUp()))
     } catch (error) {
       if (error instanceof Unavailable) return
       throw error
     }
     const stop = () => session.stopWork('the campaign was stopped')
     this.signal.addEventListener('abort', stop)
-    if (this.signal.aborted) stop()
+    const leave = () => session.fence || stop()
+    this.released.signal.addEventListener('abort', leave)
+    if (this.givesUp()) stop()
     try {
       await session.decided
       if (session.error) throw session.error
@@ -211,6 +239,7 @@ class Member {
       if (lease.held()) return await lead(lease)
     } finally {
       this.signal.removeEventListener('abort', stop)
+      this.released.signal.removeEventListener('abort', leave)
       session.end('the scope was released')
       await this.command(`/${this.session}/close`, {}, after(this.ttl)).catch(() => {}) // the session then expires
       this.nodes.close()

@@ -103,9 +103,10 @@ def run(scope, work, *, ttl=5, kind="", stop=None):
 def once(scope, key, work, *, ttl=5, kind="", stop=None):
     """Run work(lease) to success once for key, across all processes. Return (ran, result).
 
-    If the key is already completed, or stop is set while waiting, ran is false. Returning from work completes the key,
-    so work that stops early must raise, as lease.check() does. That exception is raised here, and a waiting process
-    runs the work. A process that dies after its effect and before the record causes a second run.
+    If the key is completed, a later period has superseded it, or stop is set while waiting, ran is false. Returning
+    from work completes the key, so work that stops early must raise, as lease.check() does. That exception is raised
+    here, and a waiting process runs the work. A process that dies after its effect and before the record causes a
+    second run.
     """
     return _once(_Member(scope, ttl, kind, stop), {"key": key}, work)
 
@@ -119,9 +120,22 @@ def once_per(scope, seconds, work, *, ttl=5, kind="", stop=None):
 
 
 def _once(member, job, work):
-    if member.completed(job["key"]):
-        return False, None
-    while not member.stop.is_set():
+    job = {**job, "scope": member.selector["id"]}
+    with contextlib.closing(member.nodes):
+        if not member.is_due(member.nodes, job, {}):
+            return False, None
+    threading.Thread(target=member.watch, args=(job,), name="leadership-job", daemon=True).start()
+    try:
+        return _run_when_elected(member, job, work)
+    finally:
+        member.released.set()
+
+
+def _run_when_elected(member, job, work):
+    while not member.gives_up():
+        if member.crowded:
+            member.released.wait(member.ttl / 20)
+            continue
         with member.campaign() as lease:
             if not lease:
                 continue
@@ -137,6 +151,7 @@ def _once(member, job, work):
                 continue
             if not lease.held():
                 continue
+            member.released.set()
             try:
                 result = work(lease)
             except Exception as error:
@@ -163,6 +178,11 @@ class _Member:
             raise ValueError("the scope is empty; give a name such as billing/eu")
         self.cluster, self.pid, self.session = _Cluster(), os.getpid(), 0
         self.nodes = _Nodes(self.cluster, ttl)
+        self.released = threading.Event()  # a job has nothing left to wait for
+        self.crowded = False  # a job must wait without a session
+
+    def gives_up(self):
+        return self.stop.is_set() or self.released.is_set()
 
     def command(self, path, body, give_up):
         """Repeat a request under one id until a node answers it, or until give_up() is true."""
@@ -176,17 +196,26 @@ class _Member:
                 if give_up():
                     raise
 
-    def completed(self, key):
-        """Return whether key is known to be completed. If no node says so, the campaign decides."""
-        query = urllib.parse.urlencode({"scope": self.selector["id"], "linearizable": "true"})
-        with contextlib.closing(self.nodes), contextlib.suppress(Refused):
+    def is_due(self, nodes, job, wait):
+        """Return false if the job's key is known not to run. If no node says so, the campaign decides."""
+        with contextlib.suppress(Refused):
             for _ in self.cluster.urls:
-                if self.stop.is_set():
+                if self.gives_up():
                     break
                 with contextlib.suppress(_Unavailable):
-                    jobs = self.nodes.request("GET", "/control/jobs?" + query)["jobs"]
-                    return any(key in job.get("completedKeys", ()) for job in jobs)
-        return False
+                    answer = nodes.request("POST", "/control/jobs/await", json.dumps({**job, **wait}).encode())
+                    if answer["verdict"] != "due":
+                        return False
+                    job["since"], self.crowded = answer["revision"], answer.get("crowded", False)
+                    break
+        return True
+
+    def watch(self, job):
+        """End the wait to be elected once the job's key must not run. That does not affect work that has begun."""
+        with contextlib.closing(_Nodes(self.cluster, self.ttl)) as nodes:
+            while not self.released.wait(self.ttl / 20):
+                if not self.is_due(nodes, job, {"wait": f"{self.ttl / 8:.3f}s"}):
+                    self.released.set()
 
     def open(self, stands, give_up):
         opened = self.command("", {"memberId": self.cluster.member, "ttl": f"{self.ttl:.3f}s", "stands": stands,
@@ -198,7 +227,7 @@ class _Member:
     def campaign(self):
         """Yield a Lease when elected, or None if the session ends first. Release the scope on exit (rule 7)."""
         try:
-            session = _Session(self, self.open([{"selector": self.selector}], self.stop.is_set))
+            session = _Session(self, self.open([{"selector": self.selector}], self.gives_up))
         except _Unavailable:
             if os.getpid() != self.pid:
                 raise
@@ -207,7 +236,7 @@ class _Member:
             yield None
             return
         try:
-            _sleep(float("inf"), lambda: session.fence or session.ended.is_set() or self.stop.is_set())
+            _sleep(float("inf"), lambda: session.fence or session.ended.is_set() or self.gives_up())
             lease = Lease(session)
             yield lease if lease.fence and lease.held() else None
             if session.refusal and not lease.fence:

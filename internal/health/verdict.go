@@ -113,6 +113,7 @@ func (a Advisor) Judge(views []View, now time.Time) *Verdict {
 		v.Nodes = append(v.Nodes, n)
 	}
 	v.add(a.scopeTroubles(best, now)...)
+	v.add(a.jobTroubles(best)...)
 	for _, m := range best.GetAiling() {
 		if m.GetStatus() != "alive" && m.GetStatus() != "left" {
 			v.addf(a.command("mesh", "peers", "status", m.GetId()), "member %s is %s", m.GetId(), m.GetStatus())

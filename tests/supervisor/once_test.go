@@ -12,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/omnirelay/leadership/tests/cluster/harness"
 )
@@ -178,4 +179,47 @@ func TestRunsPerPeriod(t *testing.T) {
 		tally[fmt.Sprintf("%s: %d starts, %d effects", fault.name, starts, effects)]++
 	}
 	t.Logf("FIGURE periods by fault and result: %v", tally)
+}
+
+func TestJobOptionsAndTheOperatorsCommands(t *testing.T) {
+	f := newField(t, 1)
+	const century = "1970-01-01T00:00:00+09:00"
+	job := func(flags ...string) settings {
+		return with(slices.Concat([]string{"--once-per", "1200mo", "--time-zone", "Asia/Tokyo", "--attempts", "2"}, flags)...)
+	}
+	show := `echo "[$LEADERSHIP_KEY $LEADERSHIP_PERIOD_START $LEADERSHIP_ATTEMPT]"`
+	f.runCommand(job(), "", "sh", "-c", show+"; exit 7").expect(7, "["+century+" -32400 1]")
+	f.runCommand(job("--max-run-time", "100ms"), "", "sleep", "600").expect(124, "longest run time of 100ms")
+	f.runCommand(job(), "", "true").expect(80, "all of its attempts")
+	text, code := harness.Output(t, patience, "omnirelay", "status", "--cluster", f.cluster.ManifestPath())
+	if code == 0 || !strings.Contains(text, "(every 1200mo Asia/Tokyo) failed") || !strings.Contains(text, "mesh jobs done") {
+		t.Errorf("status exits with %d: %s", code, text)
+	}
+	f.cli("mesh", "jobs", "done", "--scope", scope, century)
+	f.cli("status")
+	f.runCommand(job(), "", "false").expect(0, "already succeeded")
+	f.cli("mesh", "jobs", "forget", "--scope", scope, century)
+	f.runCommand(job(), "", "sh", "-c", show).expect(0, " 1]")
+
+	// While one run takes long, the waiter for a period gives up when that of the next period arrives.
+	long := f.runCommand(with("--once", "long"), "", "sh", "-c", "echo up; exec sleep 600")
+	long.awaitOutput("up\n")
+	waiter := f.runCommand(with("--once-per", "1s"), "", "false")
+	harness.Await(t, patience, "the first period to be announced", func() error {
+		if !strings.Contains(f.cli("mesh", "jobs", "keys", "--scope", scope), "waiting") {
+			return errors.New("not yet")
+		}
+		return nil
+	})
+	announced := time.Now().Unix()
+	harness.Await(t, patience, "the next period", func() error {
+		if time.Now().Unix() == announced {
+			return errors.New("not yet")
+		}
+		return nil
+	})
+	next := f.runCommand(with("--once-per", "1s"), "", "echo", "latest")
+	waiter.expect(79, "a later period")
+	long.signal(syscall.SIGTERM)
+	next.expect(0, "latest")
 }

@@ -1,0 +1,122 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/omnirelay/leadership/core"
+)
+
+// The errors of [Client.RunJob], [Client.Once] and [Client.OncePer].
+var (
+	// ErrNotRecorded means that the function succeeded, but the cluster did not confirm that. The key may run again.
+	ErrNotRecorded = errors.New("the work succeeded, but the cluster has not confirmed its record, so it may run again")
+	// ErrSuperseded means that the function was not called, because a later period of the job is waiting or has begun.
+	ErrSuperseded = errors.New("a later period of the job is waiting or has begun")
+	// ErrNoAttemptsLeft means that the function was not called, because [Job.Attempts] runs of the key have ended without
+	// a success.
+	ErrNoAttemptsLeft = errors.New("the key has used all of its attempts without a success")
+	// ErrHistoryLost means that the function was not called, because the key may have succeeded: the cluster forgot keys of
+	// the job while this caller could not ask about them.
+	ErrHistoryLost = errors.New("the job's history was shortened during the wait, so the key may have succeeded; check that before you start it again")
+	// ErrRunTooLong is the cause with which the function's context ends after [Job.MaxRunTime].
+	ErrRunTooLong = errors.New("the run exceeded its longest run time")
+)
+
+// Job describes one piece of work for [Client.RunJob]. Set either Key or Period.
+type Job struct {
+	// Scope must have an ID. Only one run of a scope is in progress at a time, whatever its key or period.
+	Scope Scope
+	// Key names the piece of work, such as a version.
+	Key string
+	// Period derives the key from this machine's clock: it is the start of the current period in RFC 3339 format. A call in
+	// the last twentieth of a period, and at most 5 s before its end, waits for the next period and counts for that.
+	Period Period
+	// Attempts limits how many runs of the key may begin, among all callers. With 1 the key runs at most once, and 0 means no
+	// limit. A limit needs protocol 5.
+	Attempts int
+	// MaxRunTime ends the function's context with [ErrRunTooLong]. 0 means no limit. As after every end of that context, the
+	// scope is released if the function has not returned within [Options.Grace].
+	MaxRunTime time.Duration
+}
+
+func (j Job) check() error {
+	switch {
+	case j.Scope.ID == "":
+		return errors.New("scope: a job needs one scope; set its ID")
+	case j.Attempts < 0 || j.Attempts > math.MaxInt32:
+		return fmt.Errorf("attempts: %d is out of range; use a positive number, or 0 for no limit", j.Attempts)
+	case j.MaxRunTime < 0:
+		return fmt.Errorf("the longest run time is %v; use a positive duration, or 0 for no limit", j.MaxRunTime)
+	case j.Key != "" && j.Period != Period{}:
+		return errors.New("both a key and a period are set; use one of them")
+	}
+	_, err := j.Scope.selector()
+	if j.Period == (Period{}) {
+		return cmp.Or(err, core.CheckRunKey("key", j.Key))
+	}
+	return cmp.Or(err, j.Period.check())
+}
+
+// JobRun tells the function of a job which work it is to do.
+type JobRun struct {
+	// Key is [Job.Key], or the key that was derived from the period.
+	Key string
+	// PeriodStart is when the period began, in its time zone. It is zero for a named key. Use it instead of the current time,
+	// because a run that had to wait may begin in a later period.
+	PeriodStart time.Time
+	// Attempt counts the runs of the key that have begun, including this one. It is 0 before protocol 5.
+	Attempt int
+	// MayRepeat is true if the cluster has forgotten old keys of this job to make room, and does not know this named key.
+	// The key may then have succeeded long ago.
+	MayRepeat bool
+}
+
+// JobRunOf returns the run that [Client.RunJob], [Client.Once] or [Client.OncePer] made ctx for. It returns false for any
+// other context.
+func JobRunOf(ctx context.Context) (JobRun, bool) {
+	l, ok := ctx.Value(leaseKey{}).(*leaseContext)
+	if !ok || l.job == nil {
+		return JobRun{}, false
+	}
+	return *l.job, true
+}
+
+// RunJob runs f to success once per key, among all processes that call it for the scope. It waits until this process
+// leads the scope, calls f unless the key must not run, and records the result in the log entry that releases the scope.
+// It stops waiting as soon as the key must not run.
+//
+//   - If the key was completed before or meanwhile, RunJob returns false and nil.
+//   - If f was called, RunJob returns true and the error of f. After an error, a process that is waiting or
+//     comes later runs the key under a higher fencing token. One call never calls f twice.
+//   - If f succeeded and the cluster did not confirm that within a minute, RunJob returns true and [ErrNotRecorded].
+//   - Otherwise it returns false and the cause of ctx, a refusal, [ErrSuperseded], [ErrNoAttemptsLeft], [ErrHistoryLost],
+//     [ErrBusy] or [ErrClosed].
+//
+// The context of f is the same as in [Client.Run], and [JobRunOf] reads the key from it. Rebalancing and priorities never
+// end it. The function must return an error if it stops early, because nil means that the work is done. If the process dies
+// after the work and before the record, the work runs again. The cluster remembers the latest [core.MaxJobKeys] keys of
+// a scope.
+//
+// Concurrent calls on one client for the same scope take turns.
+func (c *Client) RunJob(ctx context.Context, j Job, f func(ctx context.Context, t Token) error) (ran bool, err error) {
+	return c.runJob(ctx, "RunJob", j, f)
+}
+
+// Once is [Client.RunJob] for a named key, such as a date or a version, without limits.
+func (c *Client) Once(ctx context.Context, scope Scope, key string, f func(ctx context.Context, t Token) error) (ran bool, err error) {
+	return c.runJob(ctx, "Once", Job{Scope: scope, Key: key}, f)
+}
+
+// OncePer is [Client.RunJob] for periods of a fixed length in UTC, without limits. The period must be at least a second, and
+// its key is [PeriodKey].
+func (c *Client) OncePer(ctx context.Context, scope Scope, period time.Duration, f func(ctx context.Context, t Token) error) (ran bool, err error) {
+	if err := core.CheckJobPeriod("period", period); err != nil {
+		return false, fmt.Errorf("client: Once: %w", err)
+	}
+	return c.runJob(ctx, "Once", Job{Scope: scope, Period: Period{Duration: period}}, f)
+}

@@ -1,0 +1,148 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/backoff"
+	"github.com/omnirelay/leadership/wire/controlpb"
+)
+
+// While a call campaigns, it also asks the cluster whether its key is still due, so that it can leave without being
+// elected. These answers only end a wait. BeginRun alone allows a run.
+
+const (
+	// lookupWithin bounds the read that spares a late caller the campaign. If it fails, the campaign decides.
+	lookupWithin = time.Second
+	// watchAfter is how long a call waits before it watches its key. Most calls have been elected by then.
+	watchAfter = 50 * time.Millisecond
+	// pollFor is how long a node may hold one request of a waiting call.
+	pollFor = 4 * time.Second
+	// pollEvery is the shortest time between two such requests.
+	pollEvery = time.Second
+)
+
+// errCompleted ends the wait of a call whose key has succeeded.
+var errCompleted = errors.New("the key is completed")
+
+// verdictError returns why a key with that verdict must not run, or nil if it is due.
+func verdictError(verdict string) error {
+	switch verdict {
+	case core.KeyDue:
+		return nil
+	case core.KeyCompleted:
+		return errCompleted
+	case core.KeySuperseded:
+		return ErrSuperseded
+	case core.KeyExhausted:
+		return ErrNoAttemptsLeft
+	case core.KeyUncertain:
+		return ErrHistoryLost
+	}
+	return fmt.Errorf("the cluster does not let the key run, and calls it %.40q; upgrade this program", verdict)
+}
+
+// lookUp returns why the call ends without a campaign, or nil.
+func (j *jobCall) lookUp(ctx context.Context) error {
+	if j.Attempts == 0 { // a limit must wait for an answer, because an older node would ignore it
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, lookupWithin)
+		defer cancel()
+	}
+	answer, err := j.ask(ctx, 0)
+	for j.Attempts > 0 && err != nil && finalRefusal(err) == nil && j.pause(ctx, pollEvery) {
+		answer, err = j.ask(ctx, 0)
+	}
+	switch {
+	case err != nil && j.Attempts > 0:
+		return cmp.Or(finalRefusal(err), context.Cause(ctx), ErrClosed)
+	case err != nil:
+		return nil
+	case answer.GetVerdict() != core.KeyDue:
+		return verdictError(answer.GetVerdict())
+	case answer.GetRunning() != nil && j.Scope.NoWait:
+		run := answer.GetRunning()
+		return fmt.Errorf("%w: %s has led %s since %s", ErrBusy, run.GetMemberId(), j.Scope.ID, run.GetStartedAt().AsTime().Local().Format(time.DateTime))
+	}
+	return nil
+}
+
+// awaitRoom puts off the campaign while the cluster asks this member not to open another session for it.
+func (j *jobCall) awaitRoom(ctx context.Context) {
+	j.client.mu.Lock()
+	hasSession := j.client.member.Session() != 0
+	j.client.mu.Unlock()
+	for !hasSession && j.crowded.Load() && j.pause(ctx, pollEvery) {
+		continue // watch asks again
+	}
+}
+
+// watch ends the wait as soon as the key must not run. It returns when ctx ends.
+func (j *jobCall) watch(ctx context.Context) {
+	for pause := watchAfter; j.pause(ctx, pause); {
+		asked := time.Now()
+		if answer, err := j.ask(ctx, pollFor); err == nil && answer.GetVerdict() != core.KeyDue {
+			j.release(verdictError(answer.GetVerdict()))
+			return
+		}
+		pause = pollEvery - time.Since(asked)
+	}
+}
+
+// pause reports whether the call may go on after d.
+func (j *jobCall) pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-j.client.stopping:
+		return false
+	default:
+		return backoff.Sleep(ctx, max(d, 0))
+	}
+}
+
+// release ends the wait for a reason, unless the call is beginning its run or has begun it.
+func (j *jobCall) release(why error) {
+	j.client.mu.Lock()
+	defer j.client.mu.Unlock()
+	if j.released = why; !j.leading {
+		j.stopWaiting(why)
+	}
+}
+
+// ask returns the verdict on the key, for which the node may wait.
+func (j *jobCall) ask(ctx context.Context, wait time.Duration) (*controlpb.AwaitKeyResponse, error) {
+	request := &controlpb.AwaitKeyRequest{
+		Scope: j.Scope.ID, Key: j.run.Key, Period: j.period, Schedule: j.schedule, MaxAttempts: uint32(j.Attempts), Since: j.since.Load(),
+	}
+	if wait > 0 && !j.Scope.NoWait { // a caller that is about to leave must not supersede those that wait
+		request.Wait = durationpb.New(wait)
+	}
+	answer, err := controlpb.NewLeadershipJobKeyServiceClient(j.client).AwaitKey(ctx, request, longPoll{wait: wait})
+	j.crowded.Store(answer.GetCrowded())
+	switch {
+	case unsupported(err) && j.Attempts == 0:
+		return j.askProtocol4(ctx)
+	case err == nil && answer.GetVerdict() == core.KeyDue:
+		j.since.Store(answer.GetRevision())
+		j.forgotten.Store(answer.GetForgottenKeys())
+	}
+	return answer, err
+}
+
+// askProtocol4 finds the verdict in the list of completed keys, which is all that protocol 4 offers.
+func (j *jobCall) askProtocol4(ctx context.Context) (*controlpb.AwaitKeyResponse, error) {
+	request := &controlpb.ListJobsRequest{Scope: j.Scope.ID, Linearizable: true}
+	list, err := controlpb.NewLeadershipJobServiceClient(j.client).ListJobs(ctx, request)
+	for _, found := range list.GetJobs() {
+		if slices.Contains(found.GetCompletedKeys(), j.run.Key) {
+			return &controlpb.AwaitKeyResponse{Verdict: core.KeyCompleted}, nil
+		}
+	}
+	return &controlpb.AwaitKeyResponse{Verdict: core.KeyDue}, err
+}

@@ -1,0 +1,80 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/omnirelay/leadership/wire/controlpb"
+)
+
+// The verbs of `mesh jobs` for single keys.
+var (
+	keysVerb = verb{
+		use: "keys", short: "Show the keys of one job",
+		long: `Shows the latest 1,000 keys that a job remembers, oldest first. SCHEDULE is the period of --once-per with its
+time zone, and is empty for a key that was named with --once. STATE is waiting, running, succeeded, failed or
+interrupted.`,
+		example: "  omnirelay mesh jobs keys --scope billing/nightly",
+		flags:   "scope! watch", run: lists((*asker).jobKeys),
+	}
+	doneVerb = verb{
+		use: "done KEY", short: "Mark a key of a job as done, so that it does not run",
+		long: `Marks a key as succeeded without running it, for example after you did the work by hand. Callers that wait for
+the key exit with 0. A run that is in progress is not stopped. The job need not have run before.`,
+		example: "  omnirelay mesh jobs done --scope db/migrate v42",
+		roles:   operateRoles, flags: "scope! schedule", run: (*asker).completeKey,
+	}
+	forgetVerb = verb{
+		use: "forget [KEY]", short: "Forget a key of a job, so that it can run again",
+		long: `Forgets a key and its attempts, so that the next caller runs it. This does not start a run, and a period that a
+later one has superseded stays superseded. With --schedule and no key, it forgets all keys of that schedule,
+which then no longer counts as overdue.`,
+		example: "  omnirelay mesh jobs forget --scope db/migrate v42\n  omnirelay mesh jobs forget --scope billing/nightly --schedule 24h",
+		roles:   operateRoles, flags: "scope! schedule", run: (*asker).forgetKey,
+	}
+)
+
+func (a *asker) jobKeys(ctx context.Context) (*list, error) {
+	answer, err := a.listJobs(ctx, &controlpb.ListJobsRequest{Scope: a.scope})
+	l := &list{answer: answer, heads: "KEY SCHEDULE STATE ATTEMPTS CHANGED", volatile: noColumn}
+	l.foot = "no key of " + a.scope + " is recorded; " + a.hint("mesh", "jobs", "list") + " lists all jobs"
+	for _, job := range answer.GetJobs() {
+		for _, k := range job.GetKeys() {
+			l.add(k.GetKey(), k.GetSchedule(), runState(k.GetState(), false), k.GetAttempts(), k.GetChangedAt())
+			l.foot = ""
+		}
+		if n := job.GetForgottenKeys(); n > 0 {
+			l.foot = fmt.Sprintf("%d older keys were forgotten to make room, and would run again", n)
+		}
+	}
+	return l, err
+}
+
+func (a *asker) completeKey(ctx context.Context) error {
+	request := &controlpb.CompleteKeyRequest{RequestId: a.requestID, Why: a.why, Scope: a.scope, Key: a.name, Schedule: a.schedule}
+	answer, err := controlpb.NewLeadershipJobKeyServiceClient(a).CompleteKey(ctx, request)
+	return a.resultOr(needsJobKeys(err), answer, "%s of %s is marked as done", a.name, a.scope)
+}
+
+func (a *asker) forgetKey(ctx context.Context) error {
+	if a.name == "" && (a.schedule == "" || len(a.args) > 0) { // an empty shell variable must not forget a whole schedule
+		return errors.New("no key is given; name one, or pass only --schedule to forget all keys of a schedule")
+	}
+	request := &controlpb.ForgetKeyRequest{RequestId: a.requestID, Why: a.why, Scope: a.scope, Key: a.name, Schedule: a.schedule}
+	answer, err := controlpb.NewLeadershipJobKeyServiceClient(a).ForgetKey(ctx, request)
+	if a.name == "" {
+		return a.resultOr(needsJobKeys(err), answer, "the schedule %s of %s is forgotten", a.schedule, a.scope)
+	}
+	return a.resultOr(needsJobKeys(err), answer, "%s of %s is forgotten, and can run again", a.name, a.scope)
+}
+
+func needsJobKeys(err error) error {
+	if status.Code(err) == codes.Unimplemented {
+		return errors.New("the cluster cannot edit the keys of jobs yet; upgrade all of its nodes")
+	}
+	return err
+}

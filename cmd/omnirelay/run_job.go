@@ -1,0 +1,88 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"time"
+	_ "time/tzdata" // for --time-zone on hosts and in images that have no zone files
+
+	"github.com/spf13/cobra"
+
+	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/core"
+)
+
+// Exit codes of mesh run for jobs. The first two follow those of sysexits(3), and the last is that of timeout(1).
+const (
+	exitSuperseded = 79
+	exitNoAttempts = 80
+	exitRunTooLong = 124
+)
+
+// jobFlags are the flags of `mesh run` that make its command a job.
+type jobFlags struct {
+	key, every, zone string
+	attempts         int
+	maxRunTime       time.Duration
+
+	period client.Period // set by check
+}
+
+func (j *jobFlags) define(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringVar(&j.key, "once", "", "run CMD to success only once for this key, such as a date or a version")
+	f.StringVar(&j.every, "once-per", "", "run CMD to success only once in each `period` of this machine's clock, such as 15m, 6h, 1d, 1w or 1mo")
+	f.StringVar(&j.zone, "time-zone", "UTC", "time zone in which --once-per counts its periods, such as Europe/Berlin")
+	f.IntVar(&j.attempts, "attempts", 0, "how many runs of one key may begin among all hosts; 1 means at most once (default: no limit)")
+	f.DurationVar(&j.maxRunTime, "max-run-time", 0, "stop CMD after this long, and record the run as failed (default: no limit)")
+	cmd.MarkFlagsMutuallyExclusive("once", "once-per")
+}
+
+// check refuses empty values too, because an empty shell variable must not turn a job into one that runs on every host.
+func (j *jobFlags) check(cmd *cobra.Command) error {
+	given := cmd.Flags().Changed
+	switch {
+	case given("time-zone") && !given("once-per"):
+		return errors.New("--time-zone needs --once-per")
+	case (given("attempts") || given("max-run-time")) && !given("once") && !given("once-per"):
+		return errors.New("--attempts and --max-run-time need --once or --once-per")
+	case given("attempts") && j.attempts < 1:
+		return fmt.Errorf("--attempts %d: must be at least 1; leave the flag out for no limit", j.attempts)
+	case given("max-run-time") && j.maxRunTime <= 0:
+		return fmt.Errorf("--max-run-time %v: must be positive; leave the flag out for no limit", j.maxRunTime)
+	case given("once"):
+		return core.CheckRunKey("--once", j.key)
+	case given("once-per"):
+		return j.parsePeriod()
+	}
+	return nil
+}
+
+func (j *jobFlags) parsePeriod() error {
+	period, err := client.ParsePeriod(j.every)
+	if err != nil {
+		return fmt.Errorf("--once-per: %w", err)
+	}
+	period.Location, err = time.LoadLocation(j.zone)
+	if err != nil || j.zone == "" || j.zone == "Local" {
+		return fmt.Errorf("--time-zone %.64q: unknown time zone; use a name such as Europe/Berlin or UTC, and the same on every host", j.zone)
+	}
+	j.period = period
+	return nil
+}
+
+// recorded reports whether the command is a job.
+func (j *jobFlags) recorded() bool { return j.key != "" || j.every != "" }
+
+// jobExitCode returns the exit code for an error that only a job can have, and else 0.
+func jobExitCode(err error) int {
+	switch {
+	case errors.Is(err, client.ErrSuperseded):
+		return exitSuperseded
+	case errors.Is(err, client.ErrNoAttemptsLeft):
+		return exitNoAttempts
+	case errors.Is(err, client.ErrRunTooLong):
+		return exitRunTooLong
+	}
+	return 0
+}
