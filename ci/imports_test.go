@@ -151,7 +151,7 @@ var importRules = []importRule{
 	{path: "adapters/supervisor", may: []string{"adapters/client", "adapters/clock", "internal/witness"}, tests: []string{"leadershiptest", "wire"},
 		why: "kills in time whatever the registry or the network do, and so knows nothing of them but the lease"},
 	{path: "adapters/page", may: []string{"wire", "internal/health"}, why: "the page shows only what the API returns"},
-	{path: "internal/health", may: []string{"core/registry", "wire", "adapters/commandline", "adapters/transport"},
+	{path: "internal/health", may: []string{"core", "core/registry", "wire", "adapters/commandline", "adapters/transport"},
 		why: "omnirelay status and the page reach the same verdict from the nodes' answers alone"},
 	{path: "internal/leaseapi", may: []string{"core", "core/logpb", "core/registry", "core/replica", "adapters/access"},
 		why: "applies the Kubernetes API conventions to Lease objects, and leaves the leadership to the registry"},
