@@ -211,7 +211,7 @@ var importRules = []importRule{
 	{path: "cmd/omnirelay", may: []string{"core", "core/registry", "wire", "adapters/*", "internal/*", "internal/tool/manpages"},
 		tests: []string{"core/replica", "adapters/api/apitest", "adapters/terminal/terminaltest"},
 		why:   "the shipped program cannot plant a bug or enter a simulation"},
-	{path: "cmd/simrun", may: []string{"core/logpb", "wire", "sim", "sim/plants", "internal/base/*", "internal/tool/manpages", "adapters/config", "adapters/terminal"},
+	{path: "cmd/simrun", may: []string{"core", "core/logpb", "wire", "sim", "sim/plants", "internal/base/*", "internal/tool/manpages", "adapters/config", "adapters/terminal"},
 		why: "adapters only read settings and print results: a verdict on core must not rest on one"},
 
 	{path: "docs", why: "the description of the API travels in the program that serves it"},

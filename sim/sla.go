@@ -68,6 +68,8 @@ type Measurement struct {
 	Gaps []time.Duration
 	// Deposed counts the scopes whose leader lost them although the fault did not hit that leader.
 	Deposed int
+	// DeposedByFault has the part of Deposed that belongs to each entry of Gaps.
+	DeposedByFault []int
 	// Unended says that a scope still had no leader after [Deployment.Patience]. No further fault was injected.
 	Unended bool
 	// Unsettled says that the cluster did not become healthy before the next fault, so that the run ended early.
@@ -94,9 +96,10 @@ func (d *Deployment) Measure(cause string, seed uint64, faults int, trace io.Wri
 			m.Unsettled = !r.w.Over
 			break
 		}
+		before := r.deposed
 		gap, ended := r.inject(&slaCauses[i])
 		if m.Unended = !ended && !r.w.Over; ended {
-			m.Gaps = append(m.Gaps, gap)
+			m.Gaps, m.DeposedByFault = append(m.Gaps, gap), append(m.DeposedByFault, r.deposed-before)
 		}
 	}
 	m.Deposed, m.Violations, m.Simulated = r.deposed, r.w.checks.violations, time.Duration(r.w.Now)

@@ -52,7 +52,8 @@ const (
 func newSLARun(d *Deployment, seed uint64, out io.Writer) *slaRun {
 	w := newWorld(Options{Seed: seed, Scenario: d.scenario(), Log: d.Log})
 	if out != nil {
-		w.trace = &trace{out: out}
+		w.trace = &trace{out: out, leases: map[*member]tracedLease{}}
+		w.traceClocks()
 	}
 	r := &slaRun{Deployment: d, w: w, rng: w.Source("sla"), clients: make([]sdkClient, d.Members),
 		leaders: map[string]slaLeader{}, accepted: map[string]uint64{}}

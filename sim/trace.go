@@ -15,13 +15,15 @@ import (
 // trace receives a line for each thing that happens, if the run is traced. It keeps the lines that can explain a
 // violation.
 type trace struct {
-	out      io.Writer // receives every line; may be nil
-	count    int
-	events   []line
-	renewals map[core.SessionID][]line   // the latest keepalives and acknowledgements
-	leaders  map[string][]core.SessionID // by scope: the last two sessions that gained it
-	stopAt   int64                       // renewals after this instant are not kept
-	timeline *timelineRecorder           // may be nil
+	out       io.Writer // receives every line; may be nil
+	count     int
+	events    []line
+	renewals  map[core.SessionID][]line        // the latest keepalives, acknowledgements and leases
+	leaders   map[string][]core.SessionID      // by scope: the last two sessions that gained it
+	leases    map[*member]tracedLease          // nil: leases are not traced
+	leaseEnds map[core.SessionID]time.Duration // in true time, as of stopAt
+	stopAt    int64                            // renewals after this instant are not kept
+	timeline  *timelineRecorder                // may be nil
 }
 
 type line struct {
@@ -35,7 +37,7 @@ const (
 	// explanationLines is how many events explain a violation.
 	explanationLines = 40
 	// renewalLines is how many lines about the keepalives of each session involved are added to those events.
-	renewalLines = 24
+	renewalLines = 30
 	// maxEvents bounds the memory of a trace. The older half is dropped when it is reached.
 	maxEvents = 1 << 20
 )
@@ -76,6 +78,11 @@ func (t *trace) gained(at int64, token core.Token) {
 	}
 }
 
+// involved returns the sessions that a violation concerns.
+func (t *trace) involved(v check.Violation) []core.SessionID {
+	return append(slices.Clone(t.leaders[v.Scope]), v.Session)
+}
+
 // explain returns the last events before a violation that concern it, with the last keepalives and acknowledgements
 // of the sessions involved.
 func (t *trace) explain(v check.Violation) string {
@@ -85,7 +92,7 @@ func (t *trace) explain(v check.Violation) string {
 			picked = append(picked, l)
 		}
 	}
-	for _, id := range append(t.leaders[v.Scope], v.Session) {
+	for _, id := range t.involved(v) {
 		picked = append(picked, t.renewals[id]...)
 	}
 	slices.SortFunc(picked, func(a, b line) int { return cmp.Compare(a.number, b.number) })
@@ -135,7 +142,9 @@ func (o *Options) Replay(r *Report, history io.Writer) Replay {
 	again.Seed = r.Seed
 	w := newWorld(again)
 	w.trace = &trace{out: history, stopAt: v.At, renewals: map[core.SessionID][]line{}, leaders: map[string][]core.SessionID{},
+		leases: map[*member]tracedLease{}, leaseEnds: map[core.SessionID]time.Duration{},
 		timeline: newTimelineRecorder(w, v.Scope, r.Simulated)}
+	w.traceClocks()
 	switch repeated := w.play(); {
 	case repeated.Hash != r.Hash:
 		replay.Explanation = "the seed ran differently the second time: the run is not deterministic"
@@ -143,7 +152,7 @@ func (o *Options) Replay(r *Report, history io.Writer) Replay {
 			replay.Explanation = v.String() + "\n" + replay.Explanation
 		}
 	case replay.Violation != nil:
-		replay.Explanation = v.String() + "\n" + w.trace.explain(v)
+		replay.Explanation = v.String() + "\n" + w.explainClocks(v.At, w.trace.involved(v)) + "\n" + w.trace.explain(v)
 	}
 	replay.Timeline = w.trace.timeline.result()
 	return replay

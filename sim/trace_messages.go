@@ -32,6 +32,9 @@ func (c *conn) traceToMember(verb string, m core.ReplicaMessage) {
 	route := c.replica.Name + " -> " + c.member.processName() + " " + verb
 	if a := m.Ack; a != nil {
 		t.addRenewal(now, a.Session, fmt.Sprintf("%s: acknowledgement of keepalive %d of session %d", route, a.Number, a.Session))
+		if verb == "delivered" && t.leases != nil {
+			c.w.traceRenewal(c.member, a.Session)
+		}
 	}
 	if v := m.View; v != nil {
 		t.write(now, "", fmt.Sprintf("%s: view of session %d at revision %d with %d grants, live: %v", route, v.Session, v.Revision, len(v.Grants), v.Live))

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -20,12 +21,12 @@ func TestAReplayShowsMessagesLeasesAndFaults(t *testing.T) {
 	var history strings.Builder
 	replay := o.Replay(&r, &history)
 
-	for _, want := range []string{"sent: keepalive", "delivered: acknowledgement of keepalive", "fault: member-pause"} {
+	for _, want := range []string{"sent: keepalive", "delivered: acknowledgement of keepalive", "fault: member-pause", "lasts until"} {
 		if !strings.Contains(replay.Explanation, want) || !strings.Contains(history.String(), want) {
 			t.Errorf("the explanation or the history lacks %q:\n%s", want, replay.Explanation)
 		}
 	}
-	for _, want := range []string{"open_session", "view of session", "accepts an effect"} {
+	for _, want := range []string{"open_session", "view of session", "accepts an effect", "the clock of replica-1 runs", "the clock of m1 runs"} {
 		if !strings.Contains(history.String(), want) {
 			t.Errorf("the history lacks %q", want)
 		}
@@ -43,5 +44,21 @@ func TestAReplayShowsMessagesLeasesAndFaults(t *testing.T) {
 		return s.Label == "paused" && s.From.Round(10*ms) == 4*time.Second && s.To.Round(10*ms) == 5*time.Second
 	}) {
 		t.Errorf("the timeline lacks the pause from 4 to 5 s: %v", spans)
+	}
+}
+
+func TestATraceShowsTheEndOfAPausedMembersLease(t *testing.T) {
+	s := steady()
+	s.Duration, s.Quiet = Duration(9*sec), Duration(2*sec)
+	s.Faults = []FaultRate{{Fault: "member-pause", Every: Duration(4 * sec), Min: Duration(3 * sec), Max: Duration(3 * sec), Steady: true}}
+	o := Options{Seed: 1, Scenario: s}
+	r := Run(o)
+	var history strings.Builder
+	if replay := o.Replay(&r, &history); replay.Explanation != "" {
+		t.Fatal(replay.Explanation)
+	}
+	end := regexp.MustCompile(`(?m)^ +(\S+)  (the lease of \S+ for session \d+) ends$`).FindStringSubmatch(history.String())
+	if end == nil || !strings.Contains(history.String(), end[2]+" lasts until "+end[1]+":") {
+		t.Errorf("no lease ends at the time that its last renewal named: %q", end)
 	}
 }

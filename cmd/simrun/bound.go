@@ -1,18 +1,29 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 )
 
-// bound is a limit on a measured time, like failover.p99<3s.
+// bound is a limit on a percentile of the samples, like failover.p99<3s or deposed.max<1.
 type bound struct {
 	percentile int
-	limit      time.Duration
+	deposed    bool          // it limits the scopes that healthy leaders lose in one fault, not the failover time
+	limit      time.Duration // of the failover time
+	scopes     int           // the limit of deposed
 	text       string
+}
+
+// evidence holds the samples that a bound is compared with.
+type evidence struct {
+	gaps    []time.Duration
+	deposed []int // one for each gap; only the command sla has them
+	unended int
 }
 
 // maxBounds is how often --sla may be given.
@@ -34,13 +45,11 @@ func parseBounds(texts []string) ([]bound, error) {
 }
 
 func parseBound(text string) (bound, error) {
-	wrong := fmt.Errorf("--sla %q: want failover.pNN<DURATION or failover.max<DURATION, like 'failover.p99<3s'", text)
-	what, limit, ok := strings.Cut(text, "<")
-	rank, isFailover := strings.CutPrefix(what, "failover.")
-	if !ok || !isFailover {
-		return bound{}, wrong
-	}
-	b := bound{percentile: 100, text: text}
+	wrong := fmt.Errorf("--sla %q: want failover.RANK<DURATION or deposed.RANK<COUNT, where RANK is max or pNN, "+
+		"like 'failover.p99<3s' or 'deposed.max<1'", text)
+	what, limit, _ := strings.Cut(text, "<")
+	measure, rank, _ := strings.Cut(what, ".")
+	b := bound{percentile: 100, deposed: measure == "deposed", text: text}
 	if rank != "max" {
 		n, err := strconv.Atoi(strings.TrimPrefix(rank, "p"))
 		if err != nil || !strings.HasPrefix(rank, "p") || n < 1 || n > 100 {
@@ -49,7 +58,13 @@ func parseBound(text string) (bound, error) {
 		b.percentile = n
 	}
 	var err error
-	if b.limit, err = time.ParseDuration(limit); err != nil || b.limit <= 0 {
+	switch measure {
+	case "failover":
+		b.limit, err = time.ParseDuration(limit)
+	case "deposed":
+		b.scopes, err = strconv.Atoi(limit)
+	}
+	if err != nil || b.limit <= 0 && b.scopes <= 0 {
 		return bound{}, wrong
 	}
 	return b, nil
@@ -58,31 +73,58 @@ func parseBound(text string) (bound, error) {
 // minSamples is the least evidence for any bound.
 const minSamples = 10
 
-// samplesNeeded is how many samples can show that the bound holds: enough that one of them lies beyond the
-// percentile. The maximum needs as many as p99, which it implies.
-func (b bound) samplesNeeded() int {
-	beyond := max(100-b.percentile, 1)
-	return max(minSamples, (100+beyond-1)/beyond)
+// tolerated is the share of faults that may reach the limit. No number of samples proves a maximum, so it needs the
+// evidence of p99, and no sample at the limit.
+func (b bound) tolerated() float64 { return float64(max(100-b.percentile, 1)) / 100 }
+
+// samplesNeeded is how many samples show that the bound holds, at some risk, if none of them reaches the limit.
+func (b bound) samplesNeeded(risk float64) int {
+	return max(minSamples, int(math.Ceil(math.Log(risk)/math.Log1p(-b.tolerated()))))
 }
 
-// judge compares failover times with the bound. Few samples can break a bound, but cannot show that it holds.
-func (b bound) judge(samples []time.Duration, unended int) finding {
+// over returns how many samples reach the limit.
+func (b bound) over(e evidence) (n int) {
+	for i, gap := range e.gaps {
+		if b.deposed && e.deposed[i] >= b.scopes || !b.deposed && gap >= b.limit {
+			n++
+		}
+	}
+	return n
+}
+
+// judge compares the samples with the bound. It passes only if a deployment that just misses the bound would give such
+// good samples with a probability of at most risk. Few samples can break a bound, but cannot show that it holds.
+func (b bound) judge(e evidence, risk float64) finding {
 	f := finding{name: b.text}
-	switch got := percentile(samples, b.percentile); {
-	case unended > 0:
-		f.fail(exitSLA, "SLA %s is broken: %s never ended", b.text, plural(unended, "failover"))
-	case got >= b.limit:
-		f.fail(exitSLA, "SLA %s is broken: measured %v", b.text, rounded(got))
-	case len(samples) < b.samplesNeeded():
-		f.fail(exitUnknown, "SLA %s is not verified: it needs %d samples, and %d were measured", b.text, b.samplesNeeded(), len(samples))
+	n, over := len(e.gaps), b.over(e)
+	switch {
+	case e.unended > 0:
+		f.fail(exitSLA, "SLA %s is broken: %s never ended", b.text, plural(e.unended, "failover"))
+	case b.deposed && percentile(e.deposed, b.percentile) >= b.scopes:
+		f.fail(exitSLA, "SLA %s is broken: measured %s; %d of %d samples reach the limit",
+			b.text, plural(percentile(e.deposed, b.percentile), "scope"), over, n)
+	case !b.deposed && percentile(e.gaps, b.percentile) >= b.limit:
+		f.fail(exitSLA, "SLA %s is broken: measured %v; %d of %d samples reach the limit",
+			b.text, rounded(percentile(e.gaps, b.percentile)), over, n)
+	case n < b.samplesNeeded(risk):
+		f.fail(exitUnknown, "SLA %s is not verified: it needs %d samples for 95%% confidence, and %d were measured", b.text, b.samplesNeeded(risk), n)
+	case chanceOfAtMost(over, n, b.tolerated()) > risk:
+		f.fail(exitUnknown, "SLA %s is not verified: %d of %d samples reach the limit, which is too close for 95%% confidence; "+
+			"take more samples, or leave a wider margin", b.text, over, n)
 	}
 	return f
 }
 
+// clearlyBroken reports whether a deployment that keeps the bound is unlikely to give such bad samples.
+func (b bound) clearlyBroken(e evidence, risk float64) bool {
+	over := b.over(e)
+	return over > 0 && (b.percentile == 100 || 1-chanceOfAtMost(over-1, len(e.gaps), b.tolerated()) <= risk)
+}
+
 // percentile uses the nearest rank; it is 0 without samples.
-func percentile(samples []time.Duration, p int) time.Duration {
+func percentile[T cmp.Ordered](samples []T, p int) (zero T) {
 	if len(samples) == 0 {
-		return 0
+		return zero
 	}
 	return slices.Sorted(slices.Values(samples))[(len(samples)*p+99)/100-1]
 }

@@ -29,7 +29,8 @@ func newMinimizeCommand() *cobra.Command {
 		Use:   "minimize",
 		Short: "Shrink a failing run while the same property fails",
 		Long: `Drop faults, members, scopes, operator commands and time from a failing run while the same property fails.
-The result is printed as a YAML file that simrun run --scenario repeats. Progress goes to standard error.`,
+The result is printed as a YAML file that simrun run --scenario repeats, without the fields that have their defaults.
+Progress goes to standard error.`,
 		Example: "  simrun minimize --seed 42 --scenario registrar-churn > small.yaml\n  simrun run --scenario small.yaml --trace",
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
@@ -70,7 +71,7 @@ func (f *minimizeFlags) run(cmd *cobra.Command) error {
 		fmt.Fprintln(w, "the budget is spent; a larger --budget may find a smaller run")
 	}
 	small := f.saved(&search.Options)
-	data, err := small.YAML()
+	data, err := minimize.File(small)
 	if err == nil {
 		_, err = cmd.OutOrStdout().Write(data)
 	}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -18,7 +17,7 @@ import (
 type runFlags struct {
 	worldFlags
 	out   string
-	trace bool
+	trace traceFlags
 }
 
 func newRunCommand() *cobra.Command {
@@ -33,7 +32,7 @@ func newRunCommand() *cobra.Command {
 	f.registerChecks(cmd)
 	f.registerSeed(cmd)
 	cmd.Flags().StringVar(&f.out, "out", "", "directory for the report, an HTML timeline and, after a failure, its explanation")
-	cmd.Flags().BoolVar(&f.trace, "trace", false, "print the full history: every event and message")
+	f.trace.register(cmd, "print the full history: every event and message")
 	return cmd
 }
 
@@ -46,16 +45,19 @@ func (f *runFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+	if err := f.trace.check(cmd); err != nil {
+		return err
+	}
 	if err := makeOutDir(f.out); err != nil {
 		return err
 	}
 	r := sim.Run(o)
 	var replay sim.Replay
 	switch {
-	case f.trace:
-		history := bufio.NewWriter(out.text)
+	case f.trace.on:
+		history := f.trace.history(out.text)
 		replay = o.Replay(&r, history)
-		if err := history.Flush(); err != nil {
+		if err := history.out.Flush(); err != nil {
 			return ended(exitHarness, "cannot write the history: %v", err)
 		}
 	case f.out != "" || len(r.Violations) > 0:

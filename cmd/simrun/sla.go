@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"fmt"
 	"os"
 	"slices"
@@ -14,17 +13,22 @@ import (
 	"github.com/omnirelay/leadership/sim"
 )
 
-// maxSamples is the limit of --samples.
-const maxSamples = 100_000
+const (
+	// maxSamples is the limit of --samples and --max-samples.
+	maxSamples = 100_000
+	// defaultMaxSamples is enough to pass p99 if about 0.6% of the samples reach the limit.
+	defaultMaxSamples = 3200
+)
 
 type slaFlags struct {
 	config        string
 	deployment    sim.Deployment
 	causes, sla   []string
 	samples, jobs int
+	maxSamples    int
 	seed          uint64
 	report, out   string
-	trace         bool
+	trace         traceFlags
 }
 
 func newSLACommand() *cobra.Command {
@@ -34,6 +38,8 @@ func newSLACommand() *cobra.Command {
 		Short: "Measure how long a scope has no working leader after each kind of fault",
 		Long: `Simulate a cluster with the settings of a leaderd configuration, and inject each kind of fault many times.
 A sample is the time from one fault until every affected scope has had an effect accepted under a higher fencing token.
+A bound passes only with 95% confidence, so the command takes more samples until the answer is clear.
+If a fault deposes leaders that it did not hit, the command warns and names a TTL that avoids it.
 The files that the configuration names, such as certificates, are not needed.`,
 		Example: `  simrun sla --config leaderd.yaml --members 200 --scopes 5000 --zones 3 --rtt 2ms --sla 'failover.p99<5s'`,
 		Args:    cobra.NoArgs,
@@ -46,14 +52,16 @@ The files that the configuration names, such as certificates, are not needed.`,
 	flags.IntVar(&d.Zones, "zones", 3, "number of zones over which the nodes and members are spread")
 	flags.DurationVar(&d.RTT, "rtt", time.Millisecond, "round-trip time between zones")
 	flags.DurationVar(&d.Sync, "sync", time.Millisecond, "time of a durable write to a disk or to the external store")
-	flags.StringArrayVar(&f.sla, "sla", nil, "bound that every cause must keep, like 'failover.p99<5s'; may be repeated")
+	flags.StringArrayVar(&f.sla, "sla", nil, "bound that every cause must keep, like 'failover.p99<5s' or 'deposed.max<1'; may be repeated")
 	flags.StringSliceVar(&f.causes, "cause", nil, "measure only these causes, like leader-killed,zone-lost")
-	flags.IntVar(&f.samples, "samples", 100, "number of faults of each cause")
+	flags.IntVar(&f.samples, "samples", 100, "number of faults of each cause; if it is not set, more follow while a bound is undecided")
+	flags.IntVar(&f.maxSamples, "max-samples", 0,
+		fmt.Sprintf("most faults of each cause while a bound is undecided; by default --samples if that is set, or else %d", defaultMaxSamples))
 	flags.Uint64Var(&f.seed, "seed", 1, fmt.Sprintf("first seed; each seed simulates %d faults", faultsPerSeed))
 	flags.IntVar(&f.jobs, "jobs", defaultJobs(), "number of seeds to run in parallel")
 	flags.StringVar(&f.report, "report", "", reportUsage)
 	flags.StringVar(&f.out, "out", "", "directory for sla.html, which plots the results, and sla.json")
-	flags.BoolVar(&f.trace, "trace", false, "print the full history of each cause's worst seed")
+	f.trace.register(cmd, "print the full history of each cause's worst seed")
 	return cmd
 }
 
@@ -70,16 +78,16 @@ func (f *slaFlags) run(cmd *cobra.Command) error {
 		return err
 	}
 	progress := terminal.NewProgress(cmd.ErrOrStderr())
-	err = s.measure(f.jobs, func(cause string, done, all int) {
+	err = s.measure(func(cause string, done, all int) {
 		if terminal.Live(cmd.ErrOrStderr()) {
 			progress.Tell("simulating %s: %d%% (%d of %d seeds)", cause, 100*done/all, done, all)
 		}
 	})
 	progress.Done()
-	if err == nil && f.trace {
-		history := bufio.NewWriter(out.text)
+	if err == nil && f.trace.on {
+		history := f.trace.history(out.text)
 		if err = s.traceWorstSeeds(history); err == nil {
-			err = history.Flush()
+			err = history.out.Flush()
 		}
 	}
 	if err != nil {
@@ -90,13 +98,24 @@ func (f *slaFlags) run(cmd *cobra.Command) error {
 
 // study checks the flags, and returns what they ask for.
 func (f *slaFlags) study(cmd *cobra.Command) (*study, error) {
+	if !cmd.Flags().Changed("max-samples") {
+		f.maxSamples = defaultMaxSamples
+		if cmd.Flags().Changed("samples") {
+			f.maxSamples = f.samples
+		}
+	}
 	switch {
 	case f.config == "":
 		return nil, fmt.Errorf("--config is required: name a leaderd configuration file")
 	case f.samples < 1 || f.samples > maxSamples:
 		return nil, fmt.Errorf("--samples %d: want 1 to %d", f.samples, maxSamples)
+	case f.maxSamples < f.samples || f.maxSamples > maxSamples:
+		return nil, fmt.Errorf("--max-samples %d: want --samples (%d) to %d", f.maxSamples, f.samples, maxSamples)
 	case f.jobs < 1 || f.jobs > maxJobs:
 		return nil, fmt.Errorf("--jobs %d: want 1 to %d", f.jobs, maxJobs)
+	}
+	if err := f.trace.check(cmd); err != nil {
+		return nil, err
 	}
 	bounds, err := parseBounds(f.sla)
 	if err != nil {
@@ -106,7 +125,8 @@ func (f *slaFlags) study(cmd *cobra.Command) (*study, error) {
 	if err != nil {
 		return nil, ended(exitUsage, "--config: %v", err)
 	}
-	s := &study{deployment: deploymentOf(settings), bounds: bounds, samples: f.samples, seed: f.seed}
+	s := &study{settings: settings, deployment: deploymentOf(settings), bounds: bounds, seed: f.seed, jobs: f.jobs}
+	s.rounds = roundsOf(f.samples, f.maxSamples)
 	d := &s.deployment
 	d.Zones, d.RTT, d.Sync = f.deployment.Zones, f.deployment.RTT, f.deployment.Sync
 	if cmd.Flags().Changed("members") {

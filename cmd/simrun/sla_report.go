@@ -28,6 +28,10 @@ type slaReport struct {
 	SyncMs          float64       `json:"syncMs"`
 	LeaseDurationMs float64       `json:"leaseDurationMs"`
 	Causes          []causeReport `json:"causes"`
+
+	// Warning is set if healthy leaders were deposed, and Advice if longer settings avoid that.
+	Warning string  `json:"warning,omitempty"`
+	Advice  *advice `json:"advice,omitempty"`
 }
 
 type causeReport struct {
@@ -99,6 +103,7 @@ func (s *study) report(verdict *finding) *slaReport {
 	r := &slaReport{
 		Result: verdict.result(), ExitCode: verdict.code, SLA: []string{}, Nodes: d.Nodes, Members: d.Members, Scopes: d.Scopes, Zones: d.Zones,
 		RTTMs: milliseconds(d.RTT), SyncMs: milliseconds(d.Sync), LeaseDurationMs: milliseconds(d.LeaseDuration),
+		Warning: s.warning, Advice: s.advice,
 	}
 	for _, b := range s.bounds {
 		r.SLA = append(r.SLA, b.text)
@@ -115,7 +120,7 @@ func (s *study) report(verdict *finding) *slaReport {
 		c.P50Ms, c.P99Ms, c.MaxMs = at(50), at(99), at(100)
 		c.OtherPercentilesMs = map[string]*float64{}
 		for _, b := range s.bounds {
-			if !slices.Contains(tablePercentiles, b.percentile) {
+			if !b.deposed && !slices.Contains(tablePercentiles, b.percentile) {
 				c.OtherPercentilesMs["p"+strconv.Itoa(b.percentile)] = at(b.percentile)
 			}
 		}
@@ -169,13 +174,16 @@ func (s *study) printTable(w io.Writer) error {
 			fmt.Fprintf(w, "%s: %s\n", row.Name, row.verdict.reason)
 		}
 	}
+	if s.warning != "" {
+		fmt.Fprintln(w, "warning:", s.warning)
+	}
 	return nil
 }
 
 // printOtherPercentiles prints the slowest cause for each bound whose percentile has no column in the table.
 func (s *study) printOtherPercentiles(w io.Writer) {
 	for _, b := range s.bounds {
-		if slices.Contains(tablePercentiles, b.percentile) {
+		if b.deposed || slices.Contains(tablePercentiles, b.percentile) {
 			continue
 		}
 		slowest := slices.MaxFunc(s.rows, func(x, y *causeRow) int { return cmp.Compare(x.percentile(b.percentile), y.percentile(b.percentile)) })
@@ -186,9 +194,11 @@ func (s *study) printOtherPercentiles(w io.Writer) {
 }
 
 func (s *study) page(verdict *finding) *chart.SLA {
-	page := &chart.SLA{Deployment: s.describe(), Passed: verdict.code == exitPass}
+	page := &chart.SLA{Deployment: s.describe(), Passed: verdict.code == exitPass, Warning: s.warning}
 	for _, b := range s.bounds {
-		page.Bounds = append(page.Bounds, chart.Bound{Text: b.text, Limit: b.limit})
+		if !b.deposed {
+			page.Bounds = append(page.Bounds, chart.Bound{Text: b.text, Limit: b.limit})
+		}
 	}
 	for _, row := range s.rows {
 		page.Causes = append(page.Causes, chart.Cause{Cause: row.Cause, Result: row.result(), Reason: row.verdict.reason, Gaps: row.gaps, Figures: s.cells(row)})

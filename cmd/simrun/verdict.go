@@ -107,18 +107,18 @@ func findingOf(r *sim.Report, looked []check.Property) finding {
 func judgeStats(s *sim.Stats, bounds []bound, mustReach []string) []finding {
 	var findings []finding
 	for _, b := range bounds {
-		findings = append(findings, b.judge(s.Failovers, s.Unended))
+		findings = append(findings, b.judge(evidence{gaps: s.Failovers, unended: s.Unended}, risk))
 	}
-	evidence := finding{name: "evidence"}
+	reached := finding{name: "evidence"}
 	switch {
 	case len(mustReach) > 0:
-		evidence.fail(exitUnknown, "no seed reached these events: %s", strings.Join(mustReach, ", "))
+		reached.fail(exitUnknown, "no seed reached these events: %s", strings.Join(mustReach, ", "))
 	case len(s.Elections) == 0:
-		evidence.fail(exitUnknown, "no leader was ever elected, so nothing was checked; run longer, or with fewer faults")
+		reached.fail(exitUnknown, "no leader was ever elected, so nothing was checked; run longer, or with fewer faults")
 	default:
 		return findings
 	}
-	return append(findings, evidence)
+	return append(findings, reached)
 }
 
 func printReasons(w io.Writer, findings []finding) {

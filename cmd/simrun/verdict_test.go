@@ -53,7 +53,7 @@ func TestTheLastLineAndBothReportsAgreeWithTheExitCode(t *testing.T) {
 		"swarm, broken":      {exitSLA, []string{"swarm", "--seeds", "1..1", "--scenario", pauses, "--sla", "failover.p50<1ms"}},
 		"swarm, no election": {exitUnknown, []string{"swarm", "--seeds", "1..2", "--scenario", silence}},
 		"swarm, refused":     {exitHarness, []string{"swarm", "--seeds", "1..2", "--scenario", refused}},
-		"sla":                {exitPass, append(sla, "--cause", "handover", "--sla", "failover.p90<1s")},
+		"sla":                {exitPass, append(sla, "--cause", "handover", "--sla", "failover.p50<1s")},
 		"sla, broken":        {exitSLA, append(sla, "--cause", "handover", "--sla", "failover.p90<1ms")},
 		"sla, few samples":   {exitUnknown, append(sla, "--cause", "handover", "--sla", "failover.p99<1s")},
 		"sla, never ends":    {exitLiveness, append(sla, "--cause", "zone-lost", "--zones", "2")},
@@ -91,13 +91,14 @@ func TestABoundNeedsEvidence(t *testing.T) {
 		samples, unended, code int
 	}{
 		{"failover.p50<2s", 9, 0, exitUnknown}, {"failover.p50<2s", 10, 0, exitPass},
-		{"failover.p95<2s", 19, 0, exitUnknown}, {"failover.p95<2s", 20, 0, exitPass},
-		{"failover.p99<2s", 99, 0, exitUnknown}, {"failover.p99<2s", 100, 0, exitPass},
-		{"failover.max<2s", 99, 0, exitUnknown}, {"failover.max<2s", 100, 0, exitPass},
+		{"failover.p95<2s", 58, 0, exitUnknown}, {"failover.p95<2s", 59, 0, exitPass},
+		{"failover.p99<2s", 298, 0, exitUnknown}, {"failover.p99<2s", 299, 0, exitPass},
+		{"failover.max<2s", 298, 0, exitUnknown}, {"failover.max<2s", 299, 0, exitPass},
 		{"failover.p99<1s", 1, 0, exitSLA}, {"failover.p50<2s", 100, 1, exitSLA},
 	} {
 		b, err := parseBound(tt.bound)
-		if f := b.judge(slices.Repeat([]time.Duration{time.Second}, tt.samples), tt.unended); err != nil || f.code != tt.code {
+		e := evidence{gaps: slices.Repeat([]time.Duration{time.Second}, tt.samples), unended: tt.unended}
+		if f := b.judge(e, risk); err != nil || f.code != tt.code {
 			t.Errorf("%+v: exit %d, %v", tt, f.code, err)
 		}
 	}

@@ -66,6 +66,9 @@ func (f *worldFlags) options(cmd *cobra.Command) (sim.Options, []bound, error) {
 		return o, nil, err
 	}
 	bounds, err := parseBounds(f.sla)
+	if i := slices.IndexFunc(bounds, func(b bound) bool { return b.deposed }); i >= 0 {
+		return o, nil, fmt.Errorf("--sla %q: only simrun sla counts deposed leaders", bounds[i].text)
+	}
 	return o, bounds, err
 }
 

@@ -13,6 +13,7 @@ import (
 type SLA struct {
 	Deployment string
 	Passed     bool
+	Warning    string
 	Bounds     []Bound
 	Causes     []Cause
 }
