@@ -290,10 +290,10 @@ active proctype time() {
  * No acknowledged keepalive arrived after the moment from which the current registrar counts the session's silence.
  * What is left of the lease tells the age of its keepalive.
  */
-#define TakeoverBound (lease == 0 || !open || silence / FAST <= (SHRUNK - lease) / SLOW)
+#define HonestSilence (lease == 0 || !open || silence / FAST <= (SHRUNK - lease) / SLOW)
 
 #ifndef ONLY
-#define ONLY (ExclusiveLease && TakeoverBound)
+#define ONLY (ExclusiveLease && HonestSilence)
 #endif
 
 active proctype invariants() {

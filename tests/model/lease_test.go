@@ -44,9 +44,9 @@ func TestTwoMembersLeadWithoutAnyOneRule(t *testing.T) {
 	}
 }
 
-func TestTakeoverBoundCanFail(t *testing.T) {
-	wantViolation(t, "raft", "VOTER_SILENCE", "TakeoverBound")
-	wantViolation(t, "store", "WINDOW_FROM_CALL", "TakeoverBound")
+func TestHonestSilenceCanFail(t *testing.T) {
+	wantViolation(t, "raft", "VOTER_SILENCE", "HonestSilence")
+	wantViolation(t, "store", "WINDOW_FROM_CALL", "HonestSilence")
 }
 
 func wantViolation(t *testing.T, log, rule, invariant string) {
