@@ -129,6 +129,15 @@ func TestOnceRunsToSuccessOnce(t *testing.T) {
 		late.awaitExit(0)
 		awaitBody(t, node, "/control/jobs", `"result":"running"`)
 
+		// A waiter that cannot be elected leaves when its key succeeds.
+		_, err := node.Change("/control/members/cordoned/cordon", map[string]any{})
+		must(t, err)
+		cordoned := startWorker(t, c, language, "cordoned", "once", scope, ttl, "another key")
+		awaitBody(t, node, "/control/sessions?memberId=cordoned", scope)
+		other.tell("succeed")
+		cordoned.awaitText("skipped")
+		cordoned.awaitExit(0)
+
 		periodic := startWorker(t, c, language, "periodic", "once-per", "report", "60")
 		periodic.tell("succeed")
 		periodic.awaitText("ran with result 42")
