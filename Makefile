@@ -8,6 +8,8 @@ SHELL := bash
 NODES ?= 3
 SIM_BUDGET ?= 10m
 SIM_SEEDS ?= 1..100
+MUTANTS ?= 200
+MUTANT_SAMPLE ?= 1
 EXPLORE_SEED ?=
 FUZZ_TIME ?= 30s
 CHAOS_RUNS ?= 10
@@ -88,10 +90,17 @@ sim: build ## Test the simulator: it catches its injected bugs, repeats exactly,
 	bin/simrun selftest
 	bin/simrun determinism --seeds 1..5
 	bin/simrun determinism --log cas --seeds 1..5
-	bin/simrun swarm --seeds $(SIM_SEEDS)
-	bin/simrun swarm --log cas --seeds $(SIM_SEEDS)
+	ci/swarm $(SIM_SEEDS) $(if $(filter command line,$(origin SIM_SEEDS)),report,check)
 	go test $(TEST_FLAGS) -timeout 30m -run TestDefaultReachesEverything ./sim
 	go test $(TEST_FLAGS) -timeout 30m -run 'TestOperators|TestAScopeThatDoesNotFit' ./leadershiptest
+
+.PHONY: coverage-floors
+coverage-floors: ## Rewrite the floors that make sim puts on the swarm's coverage of each file of core
+	ci/swarm $(SIM_SEEDS) rewrite
+
+.PHONY: mutants
+mutants: ## Count how many of MUTANTS (200) mechanical changes to core the swarm catches; takes hours, and resumes
+	go run ./ci/mutants -mutants $(MUTANTS) -sample $(MUTANT_SAMPLE) -seeds $(SIM_SEEDS)
 
 .PHONY: explore
 explore: build ## Look for new bugs: long tests with a new seed, SIM_BUDGET (10m) of simulation per log, and fuzzing

@@ -216,6 +216,7 @@ var importRules = []importRule{
 
 	{path: "docs", why: "the description of the API travels in the program that serves it"},
 	{path: "ci", why: "the checks read the tree and import none of it"},
+	{path: "ci/mutants", may: []string{"sim"}, why: "mutants are judged by the simulator alone"},
 	{path: "ci/configdoc", may: []string{"core", "adapters/config"}, why: "the settings page is generated from the settings alone"},
 	{path: "ci/metricsdoc", may: []string{"core/logpb", "core/registry", "core/replica", "adapters/gossip", "adapters/telemetry"},
 		why: "the metrics page is generated from a scrape, without a running node"},

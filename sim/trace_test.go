@@ -26,7 +26,8 @@ func TestAReplayShowsMessagesLeasesAndFaults(t *testing.T) {
 			t.Errorf("the explanation or the history lacks %q:\n%s", want, replay.Explanation)
 		}
 	}
-	for _, want := range []string{"open_session", "view of session", "accepts an effect", "the clock of replica-1 runs", "the clock of m1 runs"} {
+	for _, want := range []string{"open_session", "view of session", "accepts an effect",
+		"the clock of replica-1 runs", "the clock of m1 runs"} {
 		if !strings.Contains(history.String(), want) {
 			t.Errorf("the history lacks %q", want)
 		}

@@ -107,7 +107,8 @@ func (b bound) judge(e evidence, risk float64) finding {
 		f.fail(exitSLA, "SLA %s is broken: measured %v; %d of %d samples reach the limit",
 			b.text, rounded(percentile(e.gaps, b.percentile)), over, n)
 	case n < b.samplesNeeded(risk):
-		f.fail(exitUnknown, "SLA %s is not verified: it needs %d samples for 95%% confidence, and %d were measured", b.text, b.samplesNeeded(risk), n)
+		f.fail(exitUnknown, "SLA %s is not verified: it needs %d samples for 95%% confidence, and %d were measured",
+			b.text, b.samplesNeeded(risk), n)
 	case chanceOfAtMost(over, n, b.tolerated()) > risk:
 		f.fail(exitUnknown, "SLA %s is not verified: %d of %d samples reach the limit, which is too close for 95%% confidence; "+
 			"take more samples, or leave a wider margin", b.text, over, n)

@@ -55,8 +55,8 @@ func TestParseBound(t *testing.T) {
 	if err != nil || b.percentile != 99 || b.limit.Seconds() != 3 {
 		t.Error(b, err)
 	}
-	for _, bad := range []string{"", "failover", "failover.p99", "failover.p0<3s", "failover.99<3s", "failover.p99<3", "failover.max<-1s", "gain.p50<1s",
-		"deposed<1", "deposed.max<0", "deposed.max<1s"} {
+	for _, bad := range []string{"", "failover", "failover.p99", "failover.p0<3s", "failover.99<3s", "failover.p99<3",
+		"failover.max<-1s", "gain.p50<1s", "deposed<1", "deposed.max<0", "deposed.max<1s"} {
 		if _, err := parseBound(bad); err == nil {
 			t.Errorf("%q was taken", bad)
 		}

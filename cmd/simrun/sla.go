@@ -56,7 +56,8 @@ The files that the configuration names, such as certificates, are not needed.`,
 	flags.StringSliceVar(&f.causes, "cause", nil, "measure only these causes, like leader-killed,zone-lost")
 	flags.IntVar(&f.samples, "samples", 100, "number of faults of each cause; if it is not set, more follow while a bound is undecided")
 	flags.IntVar(&f.maxSamples, "max-samples", 0,
-		fmt.Sprintf("most faults of each cause while a bound is undecided; by default --samples if that is set, or else %d", defaultMaxSamples))
+		fmt.Sprintf("most faults of each cause while a bound is undecided; by default --samples if that is set, or else %d",
+			defaultMaxSamples))
 	flags.Uint64Var(&f.seed, "seed", 1, fmt.Sprintf("first seed; each seed simulates %d faults", faultsPerSeed))
 	flags.IntVar(&f.jobs, "jobs", defaultJobs(), "number of seeds to run in parallel")
 	flags.StringVar(&f.report, "report", "", reportUsage)

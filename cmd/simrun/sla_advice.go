@@ -41,7 +41,8 @@ func (s *study) advise(progress progressFunc) error {
 			return err
 		case spared:
 			s.advice = &advice{milliseconds(t.LeaseDuration), milliseconds(t.ElectionTimeout), milliseconds(t.MaxElectionWindow)}
-			s.warning += fmt.Sprintf(" They lose none to the same faults with %s. Members need at least that TTL too, and failovers take longer.",
+			s.warning += fmt.Sprintf(" They lose none to the same faults with %s. "+
+				"Members need at least that TTL too, and failovers take longer.",
 				describeChange(s.settings.Timing(), t))
 			return nil
 		}
