@@ -160,3 +160,15 @@ func (s *service) BeginRun(ctx context.Context, r *controlpb.BeginRunRequest) (*
 func (s *service) ListJobs(ctx context.Context, r *controlpb.ListJobsRequest) (*controlpb.ListJobsResponse, error) {
 	return ask[*controlpb.ListJobsResponse](s, ctx, r)
 }
+
+func (s *service) AwaitKey(ctx context.Context, r *controlpb.AwaitKeyRequest) (*controlpb.AwaitKeyResponse, error) {
+	return ask[*controlpb.AwaitKeyResponse](s, ctx, r)
+}
+
+func (s *service) CompleteKey(ctx context.Context, r *controlpb.CompleteKeyRequest) (*controlpb.CompleteKeyResponse, error) {
+	return ask[*controlpb.CompleteKeyResponse](s, ctx, r)
+}
+
+func (s *service) ForgetKey(ctx context.Context, r *controlpb.ForgetKeyRequest) (*controlpb.ForgetKeyResponse, error) {
+	return ask[*controlpb.ForgetKeyResponse](s, ctx, r)
+}
