@@ -73,6 +73,5 @@ func editedKeys(c *logpb.EditJob) string {
 }
 
 func (g *Registry) recordJob(scope, reason, keys string) {
-	r := &core.Record{Kind: uint32(core.EventJobChanged), Scope: scope, Reason: reason, Subject: keys}
-	g.keep(r)
+	g.keep(&core.Record{Kind: uint32(core.EventJobChanged), Scope: scope, Reason: reason, Subject: keys})
 }

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/coretest"
 	"github.com/omnirelay/leadership/core/logpb"
@@ -221,6 +223,13 @@ func TestAnOperatorCompletesAndForgetsKeys(t *testing.T) {
 	want := []string{"key-completed: v1", "key-completed: v2", "key-forgotten: k of schedule 24h", "key-forgotten: k"}
 	if got := s.jobRecords("job"); !slices.Equal(got, want) {
 		t.Errorf("the records are %q", got)
+	}
+}
+
+func TestTheRecordOfAJobWithLabelsSurvivesASnapshot(t *testing.T) {
+	s := newScript(t, "declare shard/ns/1", "complete-key shard/ns/1 key=v1")
+	if restored := restoreCopy(t, s.g); !proto.Equal(restored.History().Last(), s.g.History().Last()) {
+		t.Errorf("the record is now %v", restored.History().Last())
 	}
 }
 

@@ -218,7 +218,7 @@ func (g *Registry) restoreScope(p *logpb.Scope) error {
 // retirement.
 func carriesLabels(r *core.Record) bool {
 	kind := core.EventKind(r.Kind)
-	return kind == core.EventScopeRetired || kind == core.EventSplitBrain // its scope may not be declared
+	return kind == core.EventScopeRetired || kind == core.EventSplitBrain || kind == core.EventJobChanged // its scope may not be declared
 }
 
 func withoutLabels(r *core.Record) *core.Record {
