@@ -68,9 +68,10 @@ test: ## Run the tests that need only Go, including real clusters; make sim test
 test-short: ## Test the core and the simulator (one minute)
 	go test -vet=off -short ./core/... ./sim
 
+# internal/ starts first, because its backup and audit tests compute longest under the race detector.
 .PHONY: test-race
 test-race: ## Test adapters/ and internal/ under the race detector; needs a C compiler
-	@go test $(TEST_FLAGS) -race -short -p $(call cpus_plus,1) -timeout 15m $(call except,$(NO_RACE))
+	@go test $(TEST_FLAGS) -race -short -p $(call cpus_plus,1) -timeout 15m ./internal/... $(call except,$(NO_RACE))
 
 .PHONY: test-stores
 test-stores: ## Run the tests that need real stores, network namespaces or a browser; as root, after ci/setup
