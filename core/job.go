@@ -21,6 +21,7 @@ const (
 	KeySuperseded = "superseded" // a later period of its schedule is waiting or has begun
 	KeyExhausted  = "exhausted"  // the permitted runs have all ended without a success
 	KeyUncertain  = "uncertain"  // keys that changed while the caller waited have been forgotten
+	KeyRetired    = "retired"    // the scope was retired while the caller waited
 )
 
 // The problems of a job, besides [RunFailed] and [RunInterrupted].

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -110,6 +111,20 @@ func TestAWaiterLeavesWithoutBeingElected(t *testing.T) {
 		}
 		s.cordon("b", false)
 		s.wantOnce(other, true, nil)
+	})
+}
+
+func TestAWaiterLeavesWhenItsScopeIsRetired(t *testing.T) {
+	play(t, func(t *testing.T, s scenario) {
+		job := client.Job{Scope: billingScope, Key: "k"}
+		running, waiter := s.startJob(s.host("a"), job, worksFor(time.Hour)), s.startJob(s.host("b"), job, nil)
+		s.must(s.Registry().RetireScopes(t.Context(), &controlpb.RetireScopesRequest{RequestId: cryptorand.Text(), Scopes: []string{"billing"}}))
+		s.wantOnce(running, true, client.ErrHandOver)
+		time.Sleep(2 * time.Second)
+		if len(waiter) == 0 || !strings.Contains(fmt.Sprint((<-waiter).err), "retired") {
+			t.Error("the waiter was not told of the retirement")
+		}
+		s.wantOnce(s.startJob(s.host("b"), job, worksFor(0)), true, nil)
 	})
 }
 

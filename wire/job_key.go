@@ -74,18 +74,18 @@ func periodOf(schedule, key string) (*logpb.Period, error) {
 
 // CompleteKeyCommand converts a request to mark a key as completed into a log command.
 func CompleteKeyCommand(r *controlpb.CompleteKeyRequest) (*logpb.Command, error) {
-	c, err := commandOf(r)
-	period, periodErr := periodOf(r.GetSchedule(), r.GetKey())
-	c.Kind = &logpb.Command_EditJob{EditJob: &logpb.EditJob{Scope: r.GetScope(), Key: r.GetKey(), Period: period, Complete: true}}
-	return c, cmp.Or(err, periodErr)
+	return editCommand(r, r.GetSchedule(), &logpb.EditJob{Scope: r.GetScope(), Key: r.GetKey(), Complete: true})
 }
 
 // ForgetKeyCommand converts a request to forget a key or a schedule into a log command.
 func ForgetKeyCommand(r *controlpb.ForgetKeyRequest) (*logpb.Command, error) {
+	return editCommand(r, r.GetSchedule(), &logpb.EditJob{Scope: r.GetScope(), Key: r.GetKey()})
+}
+
+func editCommand(r request, schedule string, edit *logpb.EditJob) (*logpb.Command, error) {
 	c, err := commandOf(r)
-	edit := &logpb.EditJob{Scope: r.GetScope(), Key: r.GetKey()}
-	if r.GetSchedule() != "" {
-		edit.Period = &logpb.Period{Schedule: r.GetSchedule()}
+	if schedule != "" {
+		edit.Period = &logpb.Period{Schedule: schedule}
 	}
 	c.Kind = &logpb.Command_EditJob{EditJob: edit}
 	return c, err

@@ -38,17 +38,15 @@ func (s *Server) AwaitKey(ctx context.Context, r *controlpb.AwaitKeyRequest) (*c
 	if err := s.prepareWait(ctx, work, r.GetWait().AsDuration() > 0); err != nil {
 		return nil, err
 	}
-	var seen registry.JobHistory
-	answer := &controlpb.AwaitKeyResponse{}
+	var due *registry.JobHistory // the latest history by which the key was due
 	for {
 		changed := s.o.Source.Changed()
-		history, err := s.jobHistory(work.Scope, access.CallerFrom(ctx).Member, answer)
+		answer, history, err := s.readJob(work, access.CallerFrom(ctx).Member)
 		if err != nil {
 			return nil, err
 		}
-		if answer.Verdict == "" || history != seen {
-			seen, answer.Verdict = history, history.Verdict(work)
-			answer.Running, answer.ForgottenKeys = wire.JobRunProto(history.Running()), history.Forgotten()
+		if answer.Verdict == core.KeyDue && (due == nil || history != *due) {
+			answer.Verdict, due = history.Verdict(work), &history
 		}
 		if answer.Verdict != core.KeyDue {
 			return answer, nil
@@ -64,17 +62,23 @@ func (s *Server) AwaitKey(ctx context.Context, r *controlpb.AwaitKeyRequest) (*c
 	}
 }
 
-// jobHistory reads the history of a job, and sets the parts of an answer to a member that do not depend on its key.
-func (s *Server) jobHistory(scope, member string, answer *controlpb.AwaitKeyResponse) (h registry.JobHistory, err error) {
+// readJob returns the history of a job, and an answer to a member that does not consider the key yet.
+func (s *Server) readJob(work *logpb.BeginRun, member string) (answer *controlpb.AwaitKeyResponse, h registry.JobHistory, err error) {
 	var supported bool
 	err = s.read(func(g *registry.Registry, _ replica.Status) {
-		h, answer.Revision, supported = g.JobHistory(scope), g.Revision(), g.KeepsJobKeys()
-		answer.Crowded = h.Running() != nil && 2*g.LiveSessions(member) >= s.o.SessionsPerMember
+		h, supported = g.JobHistory(work.Scope), g.KeepsJobKeys()
+		answer = &controlpb.AwaitKeyResponse{
+			Revision: g.Revision(), Verdict: core.KeyDue, Running: wire.JobRunProto(h.Running()), ForgottenKeys: h.Forgotten(),
+			Crowded: h.Running() != nil && 2*g.LiveSessions(member) >= s.o.SessionsPerMember,
+		}
+		if work.Since > 0 && g.RetiredSince(work.Scope, work.Since) {
+			answer.Verdict = core.KeyRetired
+		}
 	})
 	if err == nil && !supported {
 		err = core.Refuse(core.CodeUnsupported, "this request needs protocol 5; finish upgrading all nodes")
 	}
-	return h, err
+	return answer, h, err
 }
 
 // prepareWait brings this node's copy up to date. If a member waits for a new period of a job that it may run, it also

@@ -49,7 +49,7 @@ func (j Job) check() error {
 	case j.Scope.ID == "":
 		return errors.New("scope: a job needs one scope; set its ID")
 	case j.Attempts < 0 || j.Attempts > math.MaxInt32:
-		return fmt.Errorf("attempts: %d is out of range; use a positive number, or 0 for no limit", j.Attempts)
+		return fmt.Errorf("attempts: %d is out of range; use a limit from 1 to %d", j.Attempts, math.MaxInt32)
 	case j.MaxRunTime < 0:
 		return fmt.Errorf("the longest run time is %v; use a positive duration, or 0 for no limit", j.MaxRunTime)
 	case j.Key != "" && j.Period != Period{}:

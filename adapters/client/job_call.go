@@ -52,6 +52,8 @@ func (c *Client) runJob(ctx context.Context, method string, job Job, f func(ctx 
 	switch ran = j.fence != 0; {
 	case j.result != nil:
 		return ran, j.result
+	case errors.Is(err, ErrSuperseded), errors.Is(err, ErrNoAttemptsLeft), errors.Is(err, ErrHistoryLost):
+		return ran, fmt.Errorf("client: %s: %s of %s was not run: %w", method, j.run.Key, j.Scope.ID, err)
 	case err != nil && !errors.Is(err, errCompleted):
 		return ran, fmt.Errorf("client: %s: %w", method, err)
 	}

@@ -45,6 +45,8 @@ func verdictError(verdict string) error {
 		return ErrNoAttemptsLeft
 	case core.KeyUncertain:
 		return ErrHistoryLost
+	case core.KeyRetired:
+		return errors.New("an administrator retired the job's scope during the wait")
 	}
 	return fmt.Errorf("the cluster does not let the key run, and calls it %.40q; upgrade this program", verdict)
 }

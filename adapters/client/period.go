@@ -53,7 +53,10 @@ func ParsePeriod(text string) (Period, error) {
 		if err != nil {
 			return Period{}, fmt.Errorf("invalid period %.40q; write it like 15m, 6h, 1d, 1w or 1mo", text)
 		}
-		return Period{Duration: d}, core.CheckJobPeriod("period", d)
+		if d < core.MinJobPeriod {
+			return Period{}, fmt.Errorf("invalid period %.40q; use at least %v", text, core.MinJobPeriod)
+		}
+		return Period{Duration: d}, nil
 	}
 	if n < 1 || n > mostPeriodUnits {
 		return Period{}, fmt.Errorf("invalid period %.40q; use 1 to %d days, weeks or months", text, mostPeriodUnits)

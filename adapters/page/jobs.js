@@ -15,7 +15,7 @@ function duration({ duration, startedAt }) {
 // others lists the problems that the result of the last run does not show: a hung or overdue job, or a failure in another schedule.
 const others = ({ problems = [], lastRun }) => problems
   .filter(({ kind, schedule }) => kind !== lastRun.result || schedule !== lastRun.schedule)
-  .map(({ kind, schedule }) => schedule === lastRun.schedule ? kind : `${schedule || 'named key'} ${kind}`)
+  .map(({ kind, schedule }) => schedule === lastRun.schedule ? kind : `${kind} (schedule ${schedule || 'none'})`)
 
 const result = job => [[job.lastRun.result, job.lastRun.error].filter(Boolean).join(': '), ...others(job)].join(', ')
 const style = job => styles[job.lastRun.result] === undefined ? 'bad' : others(job).length > 0 ? 'warn' : styles[job.lastRun.result]

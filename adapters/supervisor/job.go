@@ -130,15 +130,10 @@ func (j *Job) Run(ctx context.Context) (code int, err error) {
 	}
 	c := j.campaign(ctx)
 	e, err := j.await(c.ctx, c.elected)
-	if errors.Is(err, ErrNotElected) {
-		asking, cancel := context.WithTimeout(ctx, explainWithin)
-		defer cancel()
-		err = &NotElected{Why: j.Client.Explain(asking, j.Scope.ID)}
-	}
 	if err != nil {
 		c.abandon(err)
 		if errors.Is(err, errCompleted) {
-			j.Note("not running the command: this run of " + j.Scope.ID + " has already succeeded")
+			j.Note("not running the command: " + cmp.Or(j.Key, "the current period") + " of " + j.Scope.ID + " has already succeeded")
 			return 0, nil
 		}
 		return 0, err
@@ -199,7 +194,10 @@ func (j *Job) await(ctx context.Context, elected <-chan election) (election, err
 		case e := <-elected:
 			return e, nil
 		case <-late:
-			return election{}, ErrNotElected
+			if err := j.notElected(ctx); err != nil {
+				return election{}, err
+			}
+			late = time.After(j.tick())
 		case s := <-j.Signals:
 			if ends(s) {
 				return election{}, &Interrupted{s}
@@ -208,6 +206,18 @@ func (j *Job) await(ctx context.Context, elected <-chan election) (election, err
 			return election{}, context.Cause(ctx)
 		}
 	}
+}
+
+// notElected explains why the wait has failed. It returns nil if this process has been elected after all, because its run may
+// have begun, and giving up would use an attempt for nothing.
+func (j *Job) notElected(ctx context.Context) error {
+	asking, cancel := context.WithTimeout(ctx, explainWithin)
+	defer cancel()
+	why := j.Client.Explain(asking, j.Scope.ID)
+	if _, leads := j.Client.Holds(j.Scope.ID); leads || ctx.Err() != nil {
+		return nil
+	}
+	return &NotElected{Why: why}
 }
 
 // tick is how often the fuse is told how long the lease is by now.

@@ -215,6 +215,9 @@ func (a *asker) Invoke(ctx context.Context, method string, args, reply any, opti
 
 // meant adds to the refusal of an unknown name in a request which ones come close, or how to see all.
 func (a *asker) meant(ctx context.Context, err error, request protoreflect.Message) error {
+	if request.Descriptor().Fields().ByName("schedule") != nil && isRefusal(err, core.CodeNotFound) { // the name of a job or its key
+		return fmt.Errorf("%w; %s lists the jobs, and %s the keys", err, a.hint("mesh", "jobs", "list"), a.hint("mesh", "jobs", "keys", "--scope", a.scope))
+	}
 	for _, kind := range []struct {
 		field protoreflect.Name
 		group string

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -181,7 +182,7 @@ const auditHeads = "SEQ TIME KIND ABOUT MEMBER TERM FENCE REASON ACTOR WHY | COR
 func auditList(answer *controlpb.ReadAuditResponse) *list {
 	l := &list{answer: answer, heads: auditHeads}
 	for _, r := range answer.GetRecords() {
-		l.add(r.GetSeq(), r.GetOccurredAt(), state(r.GetKind()), cmp.Or(r.GetScope(), r.GetSubject()), r.GetMemberId(), r.GetTerm(), r.GetFenceToken(),
+		l.add(r.GetSeq(), r.GetOccurredAt(), state(r.GetKind()), auditSubject(r), r.GetMemberId(), r.GetTerm(), r.GetFenceToken(),
 			r.GetReason(), r.GetActor(), r.GetWhy(), r.GetCorrelationId(), r.GetSession(), r.GetRevision(), fmt.Sprintf("%.12s", r.GetHash()))
 	}
 	return l
@@ -206,4 +207,12 @@ func (a *asker) noteTrail(answer *controlpb.ReadAuditResponse) {
 	} else if answer.NextAfter != nil {
 		a.note("newer records may match; continue with --after %d", answer.GetNextAfter())
 	}
+}
+
+// auditSubject names what a record is about: a scope, the keys of its job, or a node.
+func auditSubject(r *controlpb.AuditRecord) string {
+	if r.GetKind() == core.EventJobChanged.String() {
+		return r.GetScope() + ": " + r.GetSubject()
+	}
+	return cmp.Or(r.GetScope(), r.GetSubject())
 }

@@ -20,7 +20,8 @@ var jobVerbs = []verb{{
 	long: `Shows the last run of each job, its result and its duration. A job is a scope that was used with --once or
 --once-per of mesh run, or with Once of the SDK. RESULT is running, succeeded, failed or interrupted; a run is
 interrupted if its leadership ended without a result. SUCCEEDED is when the last successful run started. RESULT
-also says if a run is hung, if the job is overdue, or if another schedule of the scope has a problem.
+also says if a run is hung, if the job is overdue, or if another schedule of the scope has a problem. A job that
+has only keys that were marked as done never ran.
 
 mesh jobs keys shows the keys of one job. mesh scopes retire deletes a job's history, so that all of its keys can
 run again.`,
@@ -67,7 +68,7 @@ func jobResult(job *controlpb.Job) any {
 	said := []string{cmp.Or(run.GetResult(), "never ran")}
 	for _, p := range job.GetProblems() {
 		if p.GetSchedule() != run.GetSchedule() {
-			said = append(said, cmp.Or(p.GetSchedule(), "named key")+" "+p.GetKind())
+			said = append(said, p.GetKind()+" (schedule "+cmp.Or(p.GetSchedule(), "none")+")")
 		} else if p.GetKind() != run.GetResult() {
 			said = append(said, p.GetKind())
 		}

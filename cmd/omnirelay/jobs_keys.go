@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -24,7 +27,8 @@ interrupted.`,
 	doneVerb = verb{
 		use: "done KEY", short: "Mark a key of a job as done, so that it does not run",
 		long: `Marks a key as succeeded without running it, for example after you did the work by hand. Callers that wait for
-the key exit with 0. A run that is in progress is not stopped. The job need not have run before.`,
+the key exit with 0. A run that is in progress is not stopped. The job need not have run before. For a
+period that no caller has started yet, write the key exactly as LEADERSHIP_KEY would show it, without --schedule.`,
 		example: "  omnirelay mesh jobs done --scope db/migrate v42",
 		roles:   operateRoles, flags: "scope! schedule", run: (*asker).completeKey,
 	}
@@ -54,9 +58,26 @@ func (a *asker) jobKeys(ctx context.Context) (*list, error) {
 	return l, err
 }
 
+// scheduleName returns the name under which the cluster knows a schedule that is written as for --once-per, such as 1d.
+func scheduleName(text string) string {
+	every, zone, _ := strings.Cut(text, " ")
+	period, err := client.ParsePeriod(every)
+	if err == nil {
+		period.Location, err = time.LoadLocation(zone)
+	}
+	if err != nil {
+		return text // a member in another language may have chosen that name
+	}
+	return period.String()
+}
+
 func (a *asker) completeKey(ctx context.Context) error {
-	request := &controlpb.CompleteKeyRequest{RequestId: a.requestID, Why: a.why, Scope: a.scope, Key: a.name, Schedule: a.schedule}
+	known := a.isJob(ctx, a.scope)
+	request := &controlpb.CompleteKeyRequest{RequestId: a.requestID, Why: a.why, Scope: a.scope, Key: a.name, Schedule: scheduleName(a.schedule)}
 	answer, err := controlpb.NewLeadershipJobKeyServiceClient(a).CompleteKey(ctx, request)
+	if err == nil && !known {
+		a.note("%s had no history; if the name is mistyped, %s removes it", a.scope, a.hint("mesh", "scopes", "retire", a.scope))
+	}
 	return a.resultOr(needsJobKeys(err), answer, "%s of %s is marked as done", a.name, a.scope)
 }
 
@@ -64,7 +85,7 @@ func (a *asker) forgetKey(ctx context.Context) error {
 	if a.name == "" && (a.schedule == "" || len(a.args) > 0) { // an empty shell variable must not forget a whole schedule
 		return errors.New("no key is given; name one, or pass only --schedule to forget all keys of a schedule")
 	}
-	request := &controlpb.ForgetKeyRequest{RequestId: a.requestID, Why: a.why, Scope: a.scope, Key: a.name, Schedule: a.schedule}
+	request := &controlpb.ForgetKeyRequest{RequestId: a.requestID, Why: a.why, Scope: a.scope, Key: a.name, Schedule: scheduleName(a.schedule)}
 	answer, err := controlpb.NewLeadershipJobKeyServiceClient(a).ForgetKey(ctx, request)
 	if a.name == "" {
 		return a.resultOr(needsJobKeys(err), answer, "the schedule %s of %s is forgotten", a.schedule, a.scope)

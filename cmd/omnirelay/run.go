@@ -273,8 +273,8 @@ func (r *runCommand) result(code int, err error) error {
 		return &exitCode{code: exitBusy, cause: err}
 	case errors.Is(err, client.ErrNotRecorded):
 		return &exitCode{code: exitNotRecorded, cause: err}
-	case jobExitCode(err) != 0:
-		return &exitCode{code: jobExitCode(err), cause: err}
+	case r.jobResult(err) != nil:
+		return r.jobResult(err)
 	case errors.As(err, &late):
 		return r.notElected(late.Why)
 	case errors.As(err, &interrupted):

@@ -74,15 +74,16 @@ func (j *jobFlags) parsePeriod() error {
 // recorded reports whether the command is a job.
 func (j *jobFlags) recorded() bool { return j.key != "" || j.every != "" }
 
-// jobExitCode returns the exit code for an error that only a job can have, and else 0.
-func jobExitCode(err error) int {
+// jobResult returns the exit code and the remedy for an error that only a job can have, and else nil.
+func (r *runCommand) jobResult(err error) *exitCode {
 	switch {
 	case errors.Is(err, client.ErrSuperseded):
-		return exitSuperseded
+		return &exitCode{code: exitSuperseded, cause: err}
 	case errors.Is(err, client.ErrNoAttemptsLeft):
-		return exitNoAttempts
+		forget := r.asker.hint("mesh", "jobs", "forget", "--scope", r.scope, "KEY")
+		return &exitCode{code: exitNoAttempts, cause: fmt.Errorf("%w; raise --attempts, or reset the count with %s", err, forget)}
 	case errors.Is(err, client.ErrRunTooLong):
-		return exitRunTooLong
+		return &exitCode{code: exitRunTooLong, cause: fmt.Errorf("%w (--max-run-time)", err)}
 	}
-	return 0
+	return nil
 }

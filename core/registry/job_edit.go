@@ -17,16 +17,28 @@ func (g *Registry) editJob(c *logpb.EditJob) *core.Error {
 		return core.Refuse(core.CodeConflict, "job %q has the key %q in the schedules %s; name one of them",
 			c.Scope, c.Key, strings.Join(schedules, " and "))
 	}
+	edit := g.forgetKeys
 	if c.Complete {
-		return g.completeKey(c, found)
+		edit = g.completeKey
 	}
-	return g.forgetKeys(c, found)
+	if err := edit(c, found); err != nil {
+		return err
+	}
+	if sc := g.scopes[c.Scope]; sc != nil && sc.Abandoned { // the operator has dealt with the run that was interrupted
+		g.edit(sc)
+		sc.Abandoned = false
+		g.demand.update(sc)
+	}
+	return nil
 }
 
-// completeKey marks the keys that the command names, or adds its key if there are none. A run of the key goes on.
+// completeKey marks the keys that the command names, or adds a named key if there are none. A run of the key goes on.
 func (g *Registry) completeKey(c *logpb.EditJob, found []*logpb.JobKey) *core.Error {
+	if len(found) == 0 && c.Period != nil { // only callers know which periods a schedule has
+		return core.Refuse(core.CodeNotFound, "job %q does not know %s; leave the schedule out to mark that key for all schedules", c.Scope, editedKeys(c))
+	}
 	if len(found) == 0 {
-		found = []*logpb.JobKey{{Key: c.Key, Period: c.Period}}
+		found = []*logpb.JobKey{{Key: c.Key}}
 	}
 	for _, k := range found {
 		job, err := g.admitKey(c.Scope, k.Period)
@@ -45,7 +57,7 @@ func (g *Registry) completeKey(c *logpb.EditJob, found []*logpb.JobKey) *core.Er
 func (g *Registry) forgetKeys(c *logpb.EditJob, found []*logpb.JobKey) *core.Error {
 	old := g.jobs.get(c.Scope)
 	if old == nil {
-		return core.Refuse(core.CodeNotFound, "scope %q has no job history; check its name in the list of jobs", c.Scope)
+		return core.Refuse(core.CodeNotFound, "scope %q has no job history", c.Scope)
 	}
 	forgets := func(k *logpb.JobKey) bool { return slices.Contains(found, k) || k.Key == c.Key && k.Period == nil }
 	if running(old) && slices.ContainsFunc(old.Keys, func(k *logpb.JobKey) bool { return forgets(k) && ofLastRun(old, k) }) {
@@ -54,7 +66,7 @@ func (g *Registry) forgetKeys(c *logpb.EditJob, found []*logpb.JobKey) *core.Err
 	job := shallowClone(old)
 	job.Keys, job.Completed = without(old.Keys, forgets), without(old.Completed, func(key string) bool { return key == c.Key })
 	if len(job.Keys) == len(old.Keys) && len(job.Completed) == len(old.Completed) {
-		return core.Refuse(core.CodeNotFound, "job %q does not remember %s; check the list of its keys", c.Scope, editedKeys(c))
+		return core.Refuse(core.CodeNotFound, "job %q does not remember %s", c.Scope, editedKeys(c))
 	}
 	g.jobs.put(job)
 	g.recordJob(c.Scope, core.ReasonKeyForgotten, editedKeys(c))

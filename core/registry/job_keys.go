@@ -35,6 +35,19 @@ func (g *Registry) JobHistory(scope string) JobHistory {
 	return JobHistory{horizon: g.state.JobHorizon}
 }
 
+// RetiredSince reports whether the kept records show that a scope was retired, with its job, after a revision.
+func (g *Registry) RetiredSince(scope string, revision uint64) bool {
+	for _, r := range slices.Backward(g.state.History) {
+		if r.Revision <= revision {
+			break
+		}
+		if r.Scope == scope && core.EventKind(r.Kind) == core.EventScopeRetired && r.Reason == core.ReasonScopeRetired {
+			return true
+		}
+	}
+	return false
+}
+
 // KeepsJobKeys reports whether the rules of protocol 5 for jobs are active.
 func (g *Registry) KeepsJobKeys() bool { return g.follows(jobKeys) }
 

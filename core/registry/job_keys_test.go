@@ -213,6 +213,7 @@ func TestAnOperatorCompletesAndForgetsKeys(t *testing.T) {
 	s.finish("job", "error=late")
 	s.wantVerdict("v2", core.KeyCompleted)
 
+	s.refused("complete-key job key=k schedule=1h", core.CodeNotFound, "leave the schedule out")
 	s.run("k schedule=1h", "k schedule=24h")
 	s.refused("forget-key job key=k", core.CodeConflict, "1h and 24h")
 	s.ok("forget-key job key=k schedule=24h")
@@ -224,6 +225,14 @@ func TestAnOperatorCompletesAndForgetsKeys(t *testing.T) {
 	if got := s.jobRecords("job"); !slices.Equal(got, want) {
 		t.Errorf("the records are %q", got)
 	}
+}
+
+func TestAnOperatorsDecisionEndsTheAlarmAboutAnInterruptedRun(t *testing.T) {
+	s := oneHost(t)
+	s.ok("begin 1 job 1 k", "expire 1 term=1 number=1")
+	s.wantState("job", "vacant")
+	s.ok("complete-key job key=k")
+	s.wantState("job", "idle")
 }
 
 func TestTheRecordOfAJobWithLabelsSurvivesASnapshot(t *testing.T) {

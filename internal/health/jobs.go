@@ -53,9 +53,11 @@ func (a Advisor) jobRemedy(p *controlpb.JobProblem) string {
 	case p.GetKind() == core.JobOverdue:
 		return "check the timers that start it; if it was stopped for good, run " + a.command("mesh", "scopes", "retire", p.GetScope())
 	}
-	done := slices.Concat([]string{"mesh", "jobs", "done"}, of, []string{p.GetKey()})
 	if strings.HasPrefix(p.GetKey(), "-") { // it must not be read as a flag
-		done = slices.Insert(done, len(done)-1, "--")
+		of = append(of, "--")
 	}
-	return "run the job again, or accept the result with " + a.command(done...)
+	edit := func(verb string) string {
+		return a.command(slices.Concat([]string{"mesh", "jobs", verb}, of, []string{p.GetKey()})...)
+	}
+	return "run the job again, after " + edit("forget") + " if it has no attempts left; or accept the result with " + edit("done")
 }

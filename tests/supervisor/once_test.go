@@ -198,7 +198,7 @@ func TestJobOptionsAndTheOperatorsCommands(t *testing.T) {
 	f.cli("mesh", "jobs", "done", "--scope", scope, century)
 	f.cli("status")
 	f.runCommand(job(), "", "false").expect(0, "already succeeded")
-	f.cli("mesh", "jobs", "forget", "--scope", scope, century)
+	f.cli("mesh", "jobs", "forget", "--scope", scope, "--schedule", "01200mo Asia/Tokyo", century)
 	f.runCommand(job(), "", "sh", "-c", show).expect(0, " 1]")
 
 	// While one run takes long, the waiter for a period gives up when that of the next period arrives.
@@ -222,4 +222,15 @@ func TestJobOptionsAndTheOperatorsCommands(t *testing.T) {
 	waiter.expect(79, "a later period")
 	long.signal(syscall.SIGTERM)
 	next.expect(0, "latest")
+}
+
+// Whenever the timeout expires, the command either runs or keeps its only attempt.
+func TestATimeoutUsesNoAttempt(t *testing.T) {
+	f := newField(t, 1)
+	for timeout := time.Millisecond; timeout < 200*time.Millisecond; timeout = timeout * 3 / 2 {
+		job := []string{"--once", timeout.String(), "--attempts", "1"}
+		if f.runCommand(with(append(job, "--timeout", timeout.String())...), "", "true").awaitExit(patience) != 0 {
+			f.runCommand(with(job...), "", "echo", "ran").expect(0, "ran")
+		}
+	}
 }

@@ -350,7 +350,8 @@ type AwaitKeyResponse struct {
 	Revision uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	// due: the key has to run, or is running. completed: it has succeeded. superseded: a later period of its schedule is
 	// waiting or has begun. exhausted: max_attempts runs have ended without a success. uncertain: keys that changed after
-	// the revision since have been forgotten, so the key may have succeeded.
+	// the revision since have been forgotten, so the key may have succeeded. retired: the scope was retired after that
+	// revision.
 	Verdict string `protobuf:"bytes,2,opt,name=verdict,proto3" json:"verdict,omitempty"`
 	// The job's run that is in progress, with any key. Absent if there is none.
 	Running *JobRun `protobuf:"bytes,3,opt,name=running,proto3" json:"running,omitempty"`
@@ -440,7 +441,8 @@ type CompleteKeyRequest struct {
 	Scope string `protobuf:"bytes,4,opt,name=scope,proto3" json:"scope,omitempty"`
 	// The key to mark.
 	Key string `protobuf:"bytes,5,opt,name=key,proto3" json:"key,omitempty"`
-	// The schedule of the key, as ListJobs shows it. It is required only if several schedules have the key.
+	// The schedule of the key, as ListJobs shows it, which must have the key. It is required if several schedules have it. A
+	// key that the job does not know is marked without a schedule, and then counts for all.
 	Schedule string `protobuf:"bytes,6,opt,name=schedule,proto3" json:"schedule,omitempty"`
 	// The reason for the change, at most 256 bytes. It is stored in the audit trail.
 	Why           string `protobuf:"bytes,7,opt,name=why,proto3" json:"why,omitempty"`
