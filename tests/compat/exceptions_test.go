@@ -12,7 +12,7 @@ import (
 
 // reviewedExceptions identifies the entries of exceptions.txt. Each entry breaks a promise to users, so a change to
 // that file needs a second, deliberate change here, and an explanation in docs/operate/upgrades.md.
-const reviewedExceptions = "222 entries, faa4c150df306592"
+const reviewedExceptions = "225 entries, 55e36601d42c2cd2"
 
 // A check is a kind of comparison, as named in exceptions.txt.
 type check string

@@ -14,7 +14,11 @@ import (
 	"github.com/omnirelay/leadership/adapters/localcluster"
 )
 
-const day = 24 * time.Hour
+const (
+	day = 24 * time.Hour
+	// early is how long before a period begins a call of today's clients counts for that period.
+	early = 5 * time.Second
+)
 
 // A job is one piece of work: a named key, or one period.
 type job struct {
@@ -24,10 +28,10 @@ type job struct {
 	Asked  time.Time     // just before the first call
 }
 
-// ended reports whether the job's period is over, so that a call at the time now means another piece of work.
+// ended reports whether the job's period is over or about to end, so that a call at the time now may mean other work.
 func (j job) ended(now time.Time) bool {
 	seconds := int64(j.Period / time.Second)
-	return seconds > 0 && j.Asked.Unix()/seconds != now.Unix()/seconds
+	return seconds > 0 && j.Asked.Unix()/seconds != now.Add(early).Unix()/seconds
 }
 
 // runJob calls a job, whose work fails unless result is "succeed". It reports whether the caller did the work.
@@ -130,8 +134,8 @@ func TestJobCheckFindsRepeats(t *testing.T) {
 		wantLines(t, c.repeated([]job{done, done}, []caller{p}), fmt.Sprintf("%s ran %s again", p, done.Scope))
 	}
 	hourly := job{Period: time.Hour, Asked: time.Unix(3600, 0)}
-	if hourly.ended(time.Unix(7199, 0)) || !hourly.ended(time.Unix(7200, 0)) {
-		t.Error("a repeat must be excused exactly from the start of the next period")
+	if hourly.ended(time.Unix(7194, 0)) || !hourly.ended(time.Unix(7195, 0)) {
+		t.Error("a repeat must be excused exactly from when a call can count for the next period")
 	}
 }
 

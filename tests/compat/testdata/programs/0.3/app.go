@@ -15,16 +15,22 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"log/slog"
 	"os"
 	"os/signal"
 	"syscall"
 	"time"
 
 	"github.com/omnirelay/leadership"
+	"github.com/omnirelay/leadership/adapters/api"
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/adapters/node"
+	"github.com/omnirelay/leadership/adapters/raftlog"
 )
+
+// This must compile, although the field and the result have internal types.
+var _ = func(l *raftlog.Log) api.Options { return api.Options{Audit: l.Trail()} }
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
@@ -62,7 +68,7 @@ func serve(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	n, err := node.Start(ctx, settings)
+	n, err := node.Start(ctx, settings, []node.Option{node.WithLogger(slog.Default())}...)
 	if err != nil {
 		return err
 	}
