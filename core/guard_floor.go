@@ -20,7 +20,7 @@ const (
 // lowest fencing token for scopes without a mark whose ids start with "job/", and "*" holds that for all scopes.
 func IsFloor(key string) bool {
 	prefix, found := strings.CutSuffix(key, "/*")
-	return key == everyScope || found && !strings.Contains(prefix, "/") && ParseScopeID(prefix) == nil
+	return key == everyScope || found && checkName("scope", prefix, MaxScopeSegment) == nil
 }
 
 // Floors returns a copy of the floors, which is empty until the guard has forgotten marks.

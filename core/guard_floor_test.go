@@ -72,6 +72,22 @@ func TestShortLivedScopesDisturbNoOtherLeader(t *testing.T) {
 	}
 }
 
+// "shard" alone is not a valid scope id, but it is the prefix of all shards.
+func TestTheFloorOfShardsSurvivesARestart(t *testing.T) {
+	g := smallGuard(2, nil)
+	for n := range uint64(8) {
+		if err := g.Admit(fmt.Sprint("shard/orders/", n), n+2); err != nil {
+			t.Fatal(err)
+		}
+	}
+	restarted := NewGuard(g.Marks())
+	for n := range uint64(8) {
+		if restarted.Check(fmt.Sprint("shard/orders/", n), n+1) == nil {
+			t.Errorf("a stale token of shard %d is accepted after a restart", n)
+		}
+	}
+}
+
 func TestFloorsAreBounded(t *testing.T) {
 	g := smallGuard(4, nil)
 	for n := range uint64(8 * maxFloors) {
