@@ -221,15 +221,15 @@ func carriesLabels(r *core.Record) bool {
 	return kind == core.EventScopeRetired || kind == core.EventSplitBrain || kind == core.EventJobChanged // its scope may not be declared
 }
 
+
+// withoutLabels names every field, because copying by reflection took half the time of encoding a snapshot.
 func withoutLabels(r *core.Record) *core.Record {
-	c := &core.Record{}
-	r.ProtoReflect().Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
-		if f.Name() != "labels" {
-			c.ProtoReflect().Set(f, v)
-		}
-		return true
-	})
-	return c
+	return &core.Record{
+		Seq: r.Seq, Revision: r.Revision, Ordinal: r.Ordinal, Kind: r.Kind, Scope: r.Scope, ScopeKind: r.ScopeKind, MemberId: r.MemberId,
+		Session: r.Session, Term: r.Term, Fence: r.Fence, Reason: r.Reason, CorrelationId: r.CorrelationId, Actor: r.Actor,
+		WallNs: r.WallNs, IssuedWallNs: r.IssuedWallNs, PrevHash: r.PrevHash, Hash: r.Hash, Why: r.Why, Subject: r.Subject,
+		SilentNs: r.SilentNs, LeaseNs: r.LeaseNs, Address: r.Address, WantedNs: r.WantedNs,
+	}
 }
 
 // restoreLabels restores the labels that EncodeSnapshot omitted, from the scope's next retirement
