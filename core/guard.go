@@ -21,7 +21,7 @@ type Guard struct {
 	index  map[string]int    // position in marks, by scope
 	floors map[string]uint64 // by pattern; see IsFloor
 	uses   uint64            // number of admissions
-	limit  int               // of marks; tests lower it
+	limit  int               // of marks
 }
 
 type guardMark struct {
@@ -55,6 +55,10 @@ func NewGuard(marks map[string]uint64) *Guard {
 	}
 	return g
 }
+
+// SetLimit lowers the number of marks that the guard keeps, to save memory. A limit outside the range from 1 to
+// [MaxGuardScopes] is replaced by the nearest value inside it.
+func (g *Guard) SetLimit(marks int) { g.limit = min(max(marks, 1), MaxGuardScopes) }
 
 // Admit admits an action with the given fencing token and raises the scope's mark to it. It returns a
 // [*StaleError] if the token is below the mark, and an [*Error] if the scope id or the token is invalid.

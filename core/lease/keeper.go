@@ -112,6 +112,9 @@ func (k *Keeper) Begin(term uint64, former core.Time) {
 	k.term, k.former = term, former
 }
 
+// Former returns the time that was passed to [Keeper.Begin].
+func (k *Keeper) Former() core.Time { return k.former }
+
 // End ends the term and discards everything that belongs to it.
 func (k *Keeper) End() {
 	*k = *NewKeeper(k.epsilon)

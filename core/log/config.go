@@ -47,6 +47,8 @@ type Config struct {
 	// RebalanceInterval is the pause between two rounds of rebalancing, each of some
 	// scopes; negative: never.
 	RebalanceInterval time.Duration
+	// CollectInterval is how often the registrar looks for scopes that have been idle for too long; default: a minute.
+	CollectInterval time.Duration
 	// SnapshotEntries is the most entries that are applied between two snapshots; one is
 	// taken earlier when they hold MaxLogBytes or produce MaxReplayRecords.
 	SnapshotEntries uint64
@@ -71,6 +73,7 @@ func (c *Config) EnsureDefaults() {
 	core.DefaultTo(&c.MaxElectionWindow, core.DefaultMaxElectionWindow)
 	core.DefaultTo(&c.FormationWindow, core.DefaultFormationWindow)
 	core.DefaultTo(&c.RebalanceInterval, core.DefaultRebalanceInterval)
+	core.DefaultTo(&c.CollectInterval, time.Minute)
 	core.DefaultTo(&c.SnapshotEntries, core.DefaultSnapshotEntries)
 	core.DefaultTo(&c.ViewBytes, core.MaxViewBytes)
 	core.DefaultTo(&c.MaxVersion, registry.ProtocolVersion)

@@ -1,16 +1,11 @@
 package replica
 
 import (
-	"time"
-
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 )
 
-// collectEvery is how often the registrar looks for scopes that have been idle for too long, while any are idle.
-const collectEvery = time.Minute
-
-// collect is the registrar's duty to have such scopes removed.
+// collect is the registrar's duty to have scopes removed that have been idle for too long.
 func (r *Replica) collect() {
 	d := &r.duties
 	if r.env.Now < d.collectAt {
@@ -25,6 +20,6 @@ func (r *Replica) collect() {
 
 func (r *Replica) scheduleCollection() {
 	if r.env.TermOpen && r.env.Registry.IdleScopes() > 0 {
-		r.duties.collectAt = min(r.duties.collectAt, r.env.Now.Add(collectEvery))
+		r.duties.collectAt = min(r.duties.collectAt, r.env.Now.Add(r.env.Config.CollectInterval))
 	}
 }

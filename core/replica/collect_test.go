@@ -24,7 +24,7 @@ func TestTheRegistrarCollectsIdleScopes(t *testing.T) {
 	if g := b.registry(); !g.Idle("job") || g.Revision() != revision {
 		t.Fatalf("idle: %v; %d entries were written while nothing was due", g.Idle("job"), g.Revision()-revision)
 	}
-	b.run(time.Minute + 2*collectEvery)
+	b.run(3 * time.Minute)
 	if _, declared := b.registry().Scope("job"); declared {
 		t.Error("the idle scope was not collected")
 	}

@@ -116,6 +116,9 @@ type Status struct {
 	// Recovering is true while the log is damaged and the registrar has not refilled it. The
 	// replica does not vote and is not ready meanwhile.
 	Recovering bool
+	// LeasesCountFrom is set on the registrar. It assumes that no former registrar acknowledged a keepalive that
+	// arrived after this time.
+	LeasesCountFrom core.Time
 }
 
 // Doubt is the refusal to answer from a copy that may be behind without bound; nil if the replica is ready.
@@ -135,7 +138,7 @@ func (r *Replica) Status() Status {
 		Applied: r.log.AppliedTo(), Committed: log.Committed, Version: r.env.Registry.Version(), Forming: forming,
 		SnapshotInstalls: r.installs, Checkpoints: log.Checkpoints, Campaigns: log.Campaigns,
 		TermsLed: r.termsLed, NodeChanges: r.nodeChanges, PendingRequests: len(r.requests.byID), AttachedMembers: len(r.attached.bySession), Nodes: log.Nodes,
-		Recovering: log.Recovering,
+		Recovering: log.Recovering, LeasesCountFrom: r.keeper.Former(),
 	}
 	s.NotReadyReason = r.notReady(log.NotReady)
 	s.Ready = s.NotReadyReason == ""
