@@ -27,9 +27,12 @@ type checks struct {
 	heardAt   map[core.SessionID]int64   // when a keepalive last reached a replica
 	suspected map[uint64]int64           // by fence: when its leadership ended on suspicion
 
-	ahead   writeAhead
-	causes  lossCauses
-	overdue map[deadline]int64 // since when the registrar's wall clock is past each
+	shadow   shadow
+	silence  silence
+	versions versions
+	ahead    writeAhead
+	causes   lossCauses
+	overdue  map[deadline]int64 // since when the registrar's wall clock is past each
 
 	exclusive     *check.ExclusiveLease  // nil when clocks may break their promise
 	holder        *check.HolderIsLeader  // likewise
@@ -73,7 +76,7 @@ func newChecks(w *World, stopAt []check.Property) *checks {
 	c := &checks{w: w, stopAt: stopAt, chronicle: check.NewChronicle(), reference: newReference(), heardAt: map[core.SessionID]int64{},
 		suspected: map[uint64]int64{}, holders: map[string][]*member{}, owners: map[core.SessionID]*member{},
 		mirrors: make([]mirror, w.scenario.Replicas+w.scenario.Spares)}
-	c.ahead, c.causes = newWriteAhead(), newLossCauses()
+	c.ahead, c.causes, c.silence = newWriteAhead(), newLossCauses(), newSilence()
 	w.probe(probeRuns)
 	report := check.Report(c.violated)
 	c.fences = check.NewFenceMonotonic(report)
@@ -135,5 +138,6 @@ func (w *World) finish() {
 		s.finish()
 	}
 	w.checkUnsettled()
+	w.checkActivated()
 	w.checks.linearizable.Check()
 }

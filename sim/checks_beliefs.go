@@ -87,6 +87,14 @@ func (w *World) compareBeliefs(scope string) {
 			c.holder.Observe(w.Now, all[len(all)-1], leader, led)
 		}
 	}
+	for _, e := range w.electors {
+		if e.believes(scope) {
+			all = append(all, check.Belief{Process: e.name, Token: e.token})
+			if led || !w.relocated(e.token.Session) {
+				c.holder.Observe(w.Now, all[len(all)-1], leader, led)
+			}
+		}
+	}
 	c.exclusive.Observe(w.Now, scope, all)
 }
 

@@ -13,6 +13,7 @@ import (
 type lossCauses struct {
 	resigned, asked, evicted map[uint64]bool         // by fence
 	closed, replaced         map[core.SessionID]bool // at the member's request
+	released                 map[core.SessionID]bool // an elector has given its Lease up
 	exited                   map[core.SessionID]bool // a witness saw the exit of its process
 	suspectedAt              map[*member]int64       // when gossip last called it suspect or dead
 }
@@ -21,7 +22,7 @@ func newLossCauses() lossCauses {
 	return lossCauses{
 		resigned: map[uint64]bool{}, asked: map[uint64]bool{}, evicted: map[uint64]bool{},
 		closed: map[core.SessionID]bool{}, replaced: map[core.SessionID]bool{}, suspectedAt: map[*member]int64{},
-		exited: map[core.SessionID]bool{},
+		exited: map[core.SessionID]bool{}, released: map[core.SessionID]bool{},
 	}
 }
 

@@ -1,8 +1,9 @@
 package sim
 
 import (
+	"time"
+
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/sim/check"
 	"github.com/omnirelay/leadership/sim/internal/kernel"
 )
@@ -13,6 +14,10 @@ func (w *World) turned(r *replica) {
 	had := r.status
 	w.checkNodes(r)
 	r.status = r.core.Status()
+	r.checkEvidenceHeeded()
+	if r.status.IsRegistrar && (!had.IsRegistrar || had.RaftTerm != r.status.RaftTerm) {
+		w.tookOver(r)
+	}
 	if r.status.SnapshotInstalls > had.SnapshotInstalls {
 		w.probePending("a received snapshot", r.core.Registry())
 	}
@@ -42,7 +47,7 @@ func (c *checks) told(at int64, replica core.NodeID, r *core.Record) {
 		c.checkCause(r)
 		c.w.probeRecord(r)
 		c.liveOnly.Record(at, r)
-		if c.reference.version == registry.ProtocolVersion {
+		if c.reference.rules >= modernRules {
 			c.handOver.Record(at, r)
 		}
 		if c.w.scenario.Spares > 0 {
@@ -85,9 +90,9 @@ func (c *checks) booted(at int64, r *replica) {
 	}
 }
 
-func (c *checks) sent(id core.SessionID, number uint64, s core.Time, m *member) {
+func (c *checks) sent(id core.SessionID, number uint64, s core.Time, ttl time.Duration, clock check.Clock) {
 	if c.resurrection != nil {
-		c.resurrection.Sent(id, number, s, m.ttl, c.w.scenario.Epsilon, m.Clock)
+		c.resurrection.Sent(id, number, s, ttl, c.w.scenario.Epsilon, clock)
 	}
 }
 

@@ -149,6 +149,9 @@ func since(had, now int64, holds bool) int64 {
 }
 
 func (w *World) majorityHealthy(set uint) bool {
+	if w.countDisks(func(d *disk) bool { return d.damage != nil }) > 0 { // the repair forces a new term
+		return false
+	}
 	if w.network.Storms > 0 || w.store != nil && !w.storeHealthy(set) || w.scenario.Spares > 0 && !w.decidesForAll(set) {
 		return false
 	}
@@ -156,7 +159,7 @@ func (w *World) majorityHealthy(set uint) bool {
 		if set&(1<<i) == 0 {
 			continue
 		}
-		if !a.Up || a.Paused || a.slow > 0 || a.CrashAfter > 0 || a.disk.failNext || a.disk.wiped || a.missesSnapshot(set) {
+		if !a.Up || a.Paused || a.slow > 0 || a.CrashAfter > 0 || a.disk.failNext || a.disk.wiped || a.disk.lostTail || w.tooOld(a) || a.missesSnapshot(set) {
 			return false
 		}
 		for j, b := range w.replicas[:i] {
@@ -176,6 +179,9 @@ func (w *World) reachOf(m *member) (set uint) {
 	}
 	if most, live := w.scenario.Limits.Sessions, w.checks.reference.sessions; most > 0 && len(live) >= most && !live[m.session] {
 		return 0 // there is no room for it yet
+	}
+	if w.leadsMost(len(m.believed.grants)) {
+		return 0
 	}
 	// It does not matter whether gossip calls it dead, since its keepalives are heard.
 	if w.checks.reference.cordoned[m.member] || !w.gossip.untouched(m) {
@@ -276,6 +282,14 @@ func (w *World) termOpened(r *replica) {
 		h.troubled = w.Now
 	case w.checks.stable != nil && had != r.id: // over a store, a registrar may take the log over from itself
 		w.checks.stable.Taken(w.Now, had, r.id)
+	}
+	w.electionsWait(r.core.Registry().Wait())
+}
+
+// electionsWait notes that elections wait for the leases from before a jump. Each new term starts that wait again.
+func (w *World) electionsWait(wait time.Duration) {
+	if e := w.scenario.Epsilon; wait > 0 {
+		w.health.troubled = max(w.health.troubled, w.Now+int64(e.Stretch(e.Stretch(wait))))
 	}
 }
 

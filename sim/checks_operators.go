@@ -14,6 +14,9 @@ import (
 // what an operator did. It is shorter than every hold of the registry.
 const operatorMemory = int64(5 * time.Minute)
 
+// modernRules is the first protocol version that makes these promises to operators.
+const modernRules = 4
+
 // intent is what operators have asked for during one leadership.
 type intent struct {
 	// placed means that the leadership began with a transfer.
@@ -58,7 +61,7 @@ func (w *World) checkOperators(g *registry.Registry, scopes []registry.ScopeStat
 			w.checkRequestKept(s, commands, g.History().Last().GetWallNs())
 		}
 		switch {
-		case !wasAsked || !next:
+		case !wasAsked || !next || ref.rules < modernRules:
 		case had.fence != t.Fence:
 			in.placed = had.Reason == core.AskTransfer && !had.Preparing && resigns(commands, had.fence)
 		case s.Ask == nil && !had.Preparing:
@@ -72,7 +75,7 @@ func (w *World) checkOperators(g *registry.Registry, scopes []registry.ScopeStat
 			}
 			w.checks.handOver.Amended(w.Now, t, check.PendingRequest{Ask: had.Ask, DueWall: had.dueWall}, check.PendingRequest{Ask: *s.Ask, DueWall: s.DueWall})
 		}
-		if in.placed && s.Ask != nil && s.Ask.Reason == core.AskRebalance && !wasAsked && s.Ask.Since-t.IssuedAtWall < operatorMemory {
+		if in.placed && s.Ask != nil && s.Ask.Reason == core.AskRebalance && !wasAsked && !w.scenario.Workload.AllOptions && s.Ask.Since-t.IssuedAtWall < operatorMemory {
 			w.checks.handOver.Undone(w.Now, t)
 		}
 		ref.intents[t.Fence] = in

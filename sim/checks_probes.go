@@ -31,6 +31,9 @@ func (w *World) probeRecord(r *core.Record) {
 	if w.probe(name); r.Subject == core.AtOnce {
 		w.probe("eviction")
 	}
+	if r.Reason == core.ReasonScopeIdle {
+		w.probe("idle scope removed")
+	}
 }
 
 // probePending counts an event that a handover, or its deadline, has to survive.
@@ -77,7 +80,7 @@ var mustHit = []expectedProbes{
 		"member refused not-leader", "operator refused unavailable", "read refused",
 	}},
 	{runs: 100, only: LogRaft, names: []string{"handover pending at a restart from a snapshot"}},
-	{runs: 5_000, names: []string{ // one run in 400: a single scenario reaches them
+	{runs: 5_000, names: []string{ // one run in 400, or more
 		"MEMBER_OBSERVED", "EXPIRED process-exited", "SPLIT_BRAIN leader-gone", "SPLIT_BRAIN two-claimants", "deadline cancelled",
 		"deadline pending at a received snapshot", "member refused unavailable", "operator refused limit",
 		"job completed", "job skipped", "job result too late",
@@ -86,6 +89,11 @@ var mustHit = []expectedProbes{
 		"NODE_ADDED", "NODE_PROMOTED", "NODE_REMOVED", "REGISTRAR_MOVED", "deadline pending at a restart from a snapshot",
 		"member refused limit", "member refused too-old", "stream resynchronised",
 	}},
+	{runs: 5_000, names: []string{
+		"lease ACTION_STORE", "lease ACTION_TAKE", "lease ACTION_RENEW", "lease ACTION_RELEASE", "lease ACTION_DELETE", "lease ACTION_WAIT",
+		"idle scope removed", "effect below a guard's floor", "invalid command", "node rolled back", "node too old", "renewal in a stream",
+	}},
+	{runs: 5_000, only: LogRaft, names: []string{"disk lost its tail", "node lost its log", "EXPIRED registry-moved"}},
 	{runs: 5_000, only: LogCAS, names: []string{"EXPIRED registry-moved"}},
 }
 

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
@@ -26,14 +28,16 @@ type reference struct {
 	// barred until gossip says otherwise, even if they are heard.
 	barred, unsupported map[string]bool
 
-	takenTo  uint64 // the revision up to which removals of nodes were checked
-	version  uint32
-	statuses []registry.SessionStatus
-	stands   map[core.SessionID]*sessionStands
-	asked    map[string]asked    // by scope
-	intents  map[uint64]intent   // by fence
-	led      map[leadership]bool // all there ever were
-	fence    uint64              // the highest of any leader
+	takenTo        uint64 // the revision up to which removals of nodes were checked
+	version, rules uint32
+	wait           time.Duration // for the leases from before a jump
+	clusterID      string
+	statuses       []registry.SessionStatus
+	stands         map[core.SessionID]*sessionStands
+	asked          map[string]asked    // by scope
+	intents        map[uint64]intent   // by fence
+	led            map[leadership]bool // all there ever were
+	fence          uint64              // the highest of any leader
 }
 
 // declared is a scope that the registry knows.
@@ -60,17 +64,14 @@ func (w *World) observe(r *replica) {
 	if revision == r.observed || w.lost(revision) {
 		return
 	}
-	applied := revision
-	if w.store != nil { // after a jump the revision is far above the index
-		applied = min(revision, r.core.Status().Applied)
-	} else if r.observed == 0 && r.disk.snapshot != nil {
+	applied := w.appliedIndex(r, revision)
+	if w.store == nil && r.observed == 0 && r.disk.snapshot != nil {
 		w.probePending("a restart from a snapshot", g)
 	}
 	r.checkApplied(applied)
-	for i := max(r.observed+1, w.relocatedAt); i <= applied; i++ {
-		if e := r.entry(i); e != nil {
-			w.checks.agreement.Applied(w.Now, r.id, e)
-		}
+	w.observeEntries(r, applied)
+	if revision > w.checks.reference.revision && !w.checks.light {
+		w.alignShadow(g, applied)
 	}
 	if !w.checks.light {
 		w.checkState(r, g)
@@ -80,6 +81,42 @@ func (w *World) observe(r *replica) {
 	}
 	r.client.forget(revision)
 	r.observed = revision
+}
+
+// appliedIndex returns the index of the newest entry that a replica has applied. After a jump, the revision is far above it.
+func (w *World) appliedIndex(r *replica, revision uint64) uint64 {
+	if w.store != nil {
+		return min(revision, r.core.Status().Applied)
+	}
+	if j := &w.jump; j.to != 0 && j.index == 0 && revision >= j.to {
+		j.index = r.core.Status().Applied - (revision - j.to)
+		w.stats.Jumps++
+		w.continuesAt(j.to, core.SessionID(j.to))
+	}
+	return w.jump.indexOf(revision)
+}
+
+// observeEntries passes the entries that a replica has applied since the last call to the checkers, which know them by
+// their revisions.
+func (w *World) observeEntries(r *replica, applied uint64) {
+	from := w.jump.indexOf(r.observed) + 1
+	if w.store != nil {
+		from = max(from, w.relocatedAt)
+	}
+	for i := from; i <= applied; i++ {
+		e := r.entry(i)
+		if e == nil {
+			continue
+		}
+		w.followEntry(e)
+		revision := w.jump.revisionOf(i)
+		if revision == i || i == w.jump.index { // commands that precede the jump in its entry keep the old revision
+			w.checks.agreement.Applied(w.Now, r.id, e)
+		}
+		if revision != i {
+			w.checks.agreement.Applied(w.Now, r.id, &raftpb.Entry{Type: e.Type, Index: &revision, Term: e.Term, Data: e.Data})
+		}
+	}
 }
 
 // checkState checks what has changed in a replica's registry.
@@ -145,6 +182,12 @@ func (w *World) advance(r *replica, g *registry.Registry, diff *difference) {
 	w.checkElections(g, tokens, sessions)
 	w.checkOperators(g, scopes, commands)
 	ref.revision, ref.version, ref.statuses = g.Revision(), g.Version(), sessions
+	if g.Wait() != ref.wait {
+		ref.wait = g.Wait()
+		w.electionsWait(ref.wait)
+	}
+	ref.rules, ref.clusterID = g.RulesVersion(), g.ClusterID()
+	w.checks.versions.rules = max(w.checks.versions.rules, ref.rules)
 	clear(ref.cordoned)
 	for _, m := range g.Cordoned() {
 		ref.cordoned[m] = true
@@ -181,7 +224,7 @@ func (r *reference) affected(g *registry.Registry, diff *difference, commands []
 
 // checkLimits checks that the registry keeps its configured limits.
 func (w *World) checkLimits(g *registry.Registry, sessions int) {
-	if n := g.LiveSessions(greedyID); n > greedySessions {
+	if n := g.LiveSessions(greedyID); n > greedySessions && w.scenario.FirstProtocol != oldestProtocol { // which has no quotas
 		w.checks.violated(check.Violation{Property: check.LimitsProperty, At: w.Now, Text: fmt.Sprintf("member %s has %d sessions; its quota is %d", greedyID, n, greedySessions)})
 	}
 	l := w.scenario.Limits
@@ -242,7 +285,7 @@ func (w *World) sessionEnded(id core.SessionID, revision uint64, given bool) {
 	if w.checks.bounded != nil {
 		w.checks.bounded.Ended(id)
 	}
-	if given || w.relocated(id) {
+	if given || w.checks.causes.released[id] || w.relocated(id) {
 		return
 	}
 	w.stats.Expiries++

@@ -86,8 +86,31 @@ func (w *World) checkLease(m *member, now core.Time) {
 
 // checkRefused checks an effect that a resource's guard refused.
 func (r *resource) checkRefused(e effect) {
-	if e.fence >= r.marks[e.scope] {
+	if r.w.scenario.GuardMarks > 0 && !r.guard.Has(e.scope) && e.fence < r.highest {
+		r.w.probe("effect below a guard's floor")
+	} else if e.fence >= r.marks[e.scope] {
 		r.w.checks.failf(check.RightfulLeaderProperty, e.scope, "%s refused an effect on %s under fence %d, and has accepted none above fence %d",
 			r.name, e.scope, e.fence, r.marks[e.scope])
+	}
+}
+
+// checkMarks checks that a guard keeps its limit.
+func (r *resource) checkMarks() {
+	limit := r.w.scenario.GuardMarks
+	if limit > 0 && len(r.guard.Marks())-len(r.guard.Floors()) > limit {
+		r.w.checks.failf(check.LimitsProperty, "", "the guard of %s keeps more than %d marks", r.name, limit)
+	}
+}
+
+// checkRenewal checks a renewal that a stream reports. It may have waited in the stream, but its session must have led
+// the scope, and the replica must not call a live session expired.
+func (w *World) checkRenewal(r *replica, t *core.Token) {
+	w.probe("renewal in a stream")
+	ref, now := &w.checks.reference, r.Clock.At(w.Now)
+	_, live := r.core.Registry().Session(t.Session)
+	left := r.core.ExpiresAt(now, t.Session).Sub(now)
+	led := ref.leaders[t.Scope].Session == t.Session || ref.led[leadership{t.Scope, t.Session}] || w.relocatedAt > 0
+	if !led || live != (left > 0) || live && left > w.scenario.Epsilon.Stretch(ref.ttls[t.Session]) {
+		w.checks.failf(check.FaithfulStreamProperty, t.Scope, "%s reports that session %d has renewed %s for %v", r.Name, t.Session, t.Scope, left)
 	}
 }

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -9,6 +10,7 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/sim/check"
+	"github.com/omnirelay/leadership/sim/internal/transition"
 )
 
 // leadership names a scope with a session that led it.
@@ -69,7 +71,7 @@ func (r *reference) changeStand(session, number uint64, sel *logpb.Selector, sta
 func (r *reference) standsFor(id core.SessionID, spec *logpb.ScopeSpec) (priority int32, stands bool) {
 	if s := r.stands[id]; s != nil {
 		for _, st := range s.stands {
-			if selects(st.Selector, spec) && (!stands || st.Priority > priority) {
+			if transition.Selects(st.Selector, spec) && (!stands || st.Priority > priority) {
 				priority, stands = st.Priority, true
 			}
 		}
@@ -96,7 +98,7 @@ func (w *World) checkElections(g *registry.Registry, tokens []core.Token, sessio
 		return
 	}
 	t, ok := ref.onlyElection(tokens)
-	if !ok {
+	if !ok || isTask(t.Scope) || ref.stands[t.Session] == nil { // the registry may have refused a candidacy for a task
 		return
 	}
 	if slices.Contains(ref.scopes[t.Scope].rests, uint64(t.Session)) {
@@ -112,7 +114,7 @@ func (w *World) checkElections(g *registry.Registry, tokens []core.Token, sessio
 	asked, canLead, canStay := request.To, false, false
 	for i := range ref.statuses {
 		if s := &ref.statuses[i]; now[s.ID] != nil {
-			if c, ok := ref.candidate(t, s, now[s.ID]); ok {
+			if c, ok := ref.candidate(t, s, now[s.ID]); ok && !w.leadsMost(s.Led) {
 				c.Asked = c.GaveUp && wasAsked
 				all = append(all, c)
 				canLead = canLead || s.MemberID == asked && !s.Noted && s.ID != former.Session
@@ -121,6 +123,7 @@ func (w *World) checkElections(g *registry.Registry, tokens []core.Token, sessio
 		}
 	}
 	switch last, in := now[former.Session], ref.intents[former.Fence]; {
+	case ref.rules < modernRules && (wasAsked || in.mayBeCancelled):
 	case slices.ContainsFunc(commands, asks): // the request may have changed in the same entry
 	case !wasAsked && t.Session == former.Session && (in.mayBeCancelled || w.relocatedAt > 0): // after a jump the chronicle cannot name the commands of a revision
 	case !wasAsked && in.cancelled && canStay && resigns(commands, former.Fence) && t.IssuedAtWall-in.cancelledWall < operatorMemory:
@@ -199,7 +202,10 @@ func (w *World) followAsks(scopes []registry.ScopeStatus) {
 		} else {
 			w.checkAnswered(s.Leader, now)
 		}
-		w.checks.handOver.Asked(w.Now, s.Leader, *s.Ask, ref.cordoned[s.Leader.LeaderID])
+		// Lifting a cordon does not withdraw a request that is final, or that makes the leader exit.
+		if !now.Final && !w.exitsOnHandover(s.Leader.Session) {
+			w.checks.handOver.Asked(w.Now, s.Leader, *s.Ask, ref.cordoned[s.Leader.LeaderID])
+		}
 	}
 }
 
@@ -218,3 +224,12 @@ func (w *World) checkAnswered(t core.Token, a asked) {
 		w.checks.handOver.Unanswered(w.Now, t, patience)
 	}
 }
+
+func (w *World) exitsOnHandover(id core.SessionID) bool {
+	return slices.ContainsFunc(w.checks.reference.statuses, func(s registry.SessionStatus) bool {
+		return s.ID == id && s.Labels[registry.ExitsOnHandoverLabel] != ""
+	})
+}
+
+// leadsMost reports whether a session that leads so many scopes may not be elected for another.
+func (w *World) leadsMost(led int) bool { return led >= cmp.Or(w.scenario.Limits.Leads, core.MaxLeads) }

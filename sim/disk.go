@@ -11,6 +11,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
+	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	corestore "github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/sim/check"
@@ -34,6 +35,7 @@ type disk struct {
 	mark    *corestore.Mark
 	damage  *log.Damage
 	verdict *log.Verdict
+	jump    *logpb.Command
 
 	past    []logImage // after each of the latest synced writes
 	maxTerm uint64     // the highest that it ever held
@@ -47,6 +49,7 @@ type disk struct {
 	failNext         bool
 	wiped            bool // it lost what it held
 	rolledBack       bool // it was restored from an older copy
+	lostTail         bool // likewise, but the copy lacked only entries that all other disks hold
 	failed           bool // until the process restarts
 	prepared         *raftpb.Snapshot
 }
@@ -65,6 +68,7 @@ func (d *disk) Persist(b log.Batch) error {
 		d.w.checks.linearizable.Proposed(d.w.Now, e.GetIndex(), e.GetTerm())
 	}
 	d.checkBatch(&b)
+	d.w.replicas[d.replica-1].noteActivations(b.Entries)
 	if d.failNext {
 		d.failNext, d.failed = false, true
 		d.w.stats.DiskErrors++
@@ -246,6 +250,6 @@ func (d *disk) boot() log.Boot {
 	d.failed, d.checkpoint = false, log.Batch{}
 	return log.Boot{
 		HardState: d.hardState, Snapshot: d.snapshot, Entries: slices.Clone(d.entries),
-		AuditedTo: d.auditedTo, LastRecord: d.last, Mark: d.mark, Damage: d.damage, Verdict: d.verdict,
+		AuditedTo: d.auditedTo, LastRecord: d.last, Mark: d.mark, Damage: d.damage, Verdict: d.verdict, Jump: d.jump,
 	}
 }

@@ -4,13 +4,13 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/lease"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/sim/internal/kernel"
+	"github.com/omnirelay/leadership/sim/internal/transition"
 )
 
 // member is a process that may lead: core's own Member, with a small application that acts on
@@ -56,12 +56,7 @@ type stands struct {
 
 // selects reports whether the member stands for the scope.
 func (s stands) selects(spec *logpb.ScopeSpec) bool {
-	return slices.ContainsFunc(s.selectors(), func(sel *logpb.Selector) bool { return selects(sel, spec) })
-}
-
-func selects(sel *logpb.Selector, spec *logpb.ScopeSpec) bool {
-	return (sel.Id == "" || sel.Id == spec.Id) && (sel.Kind == "" || sel.Kind == spec.Kind) &&
-		(sel.Namespace == "" || spec.Kind == core.KindShard && strings.HasPrefix(spec.Id, "shard/"+sel.Namespace+"/"))
+	return slices.ContainsFunc(s.selectors(), func(sel *logpb.Selector) bool { return transition.Selects(sel, spec) })
 }
 
 func (s stands) selectors() []*logpb.Selector {
@@ -86,6 +81,9 @@ func newMember(w *World, index int, at endpoint, rng *rand.Rand) *member {
 	}
 	if w.scenario.AlikeNames {
 		m.standing.only = w.scenario.standsOnlyFor(rng)
+	}
+	if w.scenario.Selective {
+		m.standing.only = m.someSelectors()
 	}
 	m.app.m = m
 	return m
@@ -164,6 +162,7 @@ func (m *member) turn() {
 	m.Port() // the process may stall between reading the clock and sending
 	for i := range out.Messages {
 		if m.conn != nil {
+			out.Messages[i].Command = m.authorized(out.Messages[i].Command)
 			m.conn.toReplica(out.Messages[i])
 		}
 	}
@@ -189,7 +188,7 @@ func (m *member) noteKeepalives(now core.Time, messages []core.MemberMessage) {
 			if m.session != k.Session {
 				m.session, m.w.checks.owners[k.Session] = k.Session, m
 			}
-			m.w.checks.sent(k.Session, k.Number, now, m)
+			m.w.checks.sent(k.Session, k.Number, now, m.ttl, m.Clock)
 			if m.falsely.Fence != 0 {
 				k.Claims = append(k.Claims[:min(len(k.Claims), core.MaxClaims-1)], m.falsely)
 			}

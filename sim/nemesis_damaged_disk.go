@@ -50,7 +50,7 @@ func (n *nemesis) damageDisk(d time.Duration) {
 }
 
 func (n *nemesis) damage(r *replica) {
-	damaged := n.w.countDisks(func(d *disk) bool { return d.damage != nil && d != r.disk })
+	damaged := n.w.countDisks(func(d *disk) bool { return !d.whole() && d != r.disk })
 	// A damaged majority stops the cluster for the rest of the run, so that is rare.
 	if !r.disk.founded() || 2*(damaged+1) > len(n.w.replicas) && n.rng.IntN(10) > 0 {
 		return
@@ -79,6 +79,9 @@ func (d *disk) loseWrites(rng *rand.Rand) {
 	d.compact(d.snapshot.GetMetadata().GetIndex())
 }
 
+// whole reports whether a replica can vote with this disk.
+func (d *disk) whole() bool { return d.damage == nil && d.verdict == nil && !d.wiped }
+
 func (w *World) countDisks(matches func(*disk) bool) (n int) {
 	for _, r := range w.replicas {
 		if matches(r.disk) {
@@ -92,7 +95,7 @@ func (w *World) countDisks(matches func(*disk) bool) (n int) {
 // undamaged replicas are a majority.
 func (r *replica) checkRepaired() {
 	w := r.w
-	if whole := w.countDisks(func(d *disk) bool { return d.damage == nil }); r.disk.damage != nil && 2*whole > len(w.replicas) {
+	if whole := w.countDisks((*disk).whole); r.disk.damage != nil && r.disk.verdict == nil && 2*whole > len(w.replicas) {
 		w.checks.violated(check.Violation{Property: check.DurableProperty, At: w.Now, Text: fmt.Sprintf("%s is still damaged, although %d replicas could refill its log", r.Name, whole)})
 	}
 }

@@ -50,10 +50,13 @@ var faults = map[string]func(n *nemesis, d time.Duration){
 			n.trap.stage = trapLaid
 		}
 	},
-	"split-at-members": func(n *nemesis, d time.Duration) { n.atMembers = d },
-	"crash-at-vote":    func(n *nemesis, _ time.Duration) { n.atVote = true },
-	"hand-over":        (*nemesis).handOver,
-	"voter-wiped":      (*nemesis).wipeVoter,
+	"split-at-members":      func(n *nemesis, d time.Duration) { n.atMembers = d },
+	"crash-at-vote":         func(n *nemesis, _ time.Duration) { n.atVote = true },
+	"hand-over":             (*nemesis).handOver,
+	"registrar-in-minority": (*nemesis).strandRegistrar,
+	"wall-leap":             (*nemesis).leapWalls,
+	"fence-jump":            (*nemesis).requestJump,
+	"voter-wiped":           (*nemesis).wipeVoter,
 
 	// Faults of the external store:
 	"store-restart":   func(n *nemesis, d time.Duration) { n.w.store.crash(d) },

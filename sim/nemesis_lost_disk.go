@@ -39,8 +39,10 @@ func (w *World) haltedByLostLog(r *replica, err error) bool {
 		return false
 	}
 	r.gone = !r.disk.rolledBack // a rolled-back replica is restarted, and must stay halted
+	w.probe("node lost its log")
 	w.tracef(r.Name, "finds that it lost its log")
-	if !r.disk.wiped && !r.disk.rolledBack {
+	beyondRepair := r.disk.damage != nil && len(w.replicas) == 1
+	if !r.disk.wiped && !r.disk.rolledBack && !r.disk.lostTail && !beyondRepair {
 		w.checks.durable.Lost(w.Now, r.id, err.Error())
 	}
 	return true

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"time"
 
 	"github.com/omnirelay/leadership/sim/internal/kernel"
@@ -207,6 +208,26 @@ func (n *nemesis) storm(d time.Duration) {
 	n.lasting(d, func() {
 		if net.Storms--; net.Storms == 0 {
 			net.Quality = kernel.Quality(n.w.scenario.Network)
+		}
+	})
+}
+
+// strandRegistrar cuts the registrar and one follower off from the other replicas. The follower acknowledges entries
+// that may never be committed, and then restarts.
+func (n *nemesis) strandRegistrar(d time.Duration) {
+	registrar, follower := n.registrar(), n.anyReplica()
+	n.w.tracef(registrar.Name, "can reach only %s for %v", follower.Name, d)
+	var links [][2]endpoint
+	for _, r := range n.w.replicas {
+		if r != registrar && r != follower {
+			links = slices.Concat(links, bothWays(r.at, registrar.at), bothWays(r.at, follower.at))
+		}
+	}
+	n.cutLinks(links, d)
+	n.w.After(d/2, func() {
+		if !n.over && follower.Up {
+			n.hasty = true
+			n.crash(follower)
 		}
 	})
 }

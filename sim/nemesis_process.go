@@ -75,8 +75,9 @@ func (n *nemesis) stallBy(p *process, slow *int, d time.Duration, oneIn int, lon
 
 // handOver asks the registrar to hand the log over. The one message by which it does so may
 // get lost.
-func (n *nemesis) handOver(time.Duration) {
-	r := n.registrar()
+func (n *nemesis) handOver(time.Duration) { n.askToHandOver(n.registrar()) }
+
+func (n *nemesis) askToHandOver(r *replica) {
 	n.w.health.handedOver, n.w.health.leaving = n.w.Now, termOf(r)
 	n.loseHandOver = n.rng.IntN(3) == 0
 	r.receive(log.Input{HandOver: true})
@@ -124,4 +125,14 @@ func (n *nemesis) bend(p *process) {
 	ppm := n.w.scenario.Clocks.rate(n.rng)
 	n.w.tracef(p.Name, "%s: the clock rate changes to %+d ppm", p.Name, ppm)
 	p.SetClockRate(ppm)
+}
+
+// leapWalls moves the wall clocks of all nodes forward. That shrinks the registry's long timers, such as holds, the time
+// to prepare and the lifetime of idle scopes.
+func (n *nemesis) leapWalls(time.Duration) {
+	by := pick(n.rng, 20*sec, 40*sec, 11*time.Minute, 50*time.Minute, 70*time.Minute, 70*time.Minute)
+	n.w.tracef("", "all wall clocks leap forward by %v", by)
+	for _, r := range n.w.replicas {
+		r.wall += int64(by)
+	}
 }

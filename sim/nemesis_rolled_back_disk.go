@@ -13,6 +13,7 @@ import (
 
 func init() {
 	faults["disk-rolled-back"] = (*nemesis).rollBackDisk
+	faults["disk-loses-tail"] = (*nemesis).loseTail
 }
 
 // rollBackDisk copies every disk, and later restores one of the copies. It chooses a replica whose
@@ -73,4 +74,47 @@ func rolledBackDisks() Scenario {
 		s.Network.Late, s.Network.LateMax = rng.IntN(50), 2*sec
 	}
 	return s
+}
+
+// loseTail copies a follower's disk, and restores the copy after d. It does so only if the other replicas hold all
+// that is lost, so the cluster is safe whether or not it notices. The follower restarts when only the former registrar
+// can prove the rollback, and that one's answer comes late.
+func (n *nemesis) loseTail(d time.Duration) {
+	w, r := n.w, n.anyReplica()
+	older := *r.disk
+	w.After(d, func() {
+		registrar := n.registrar()
+		if n.over || r == registrar || !w.mayLoseTail(r, &older) {
+			return
+		}
+		for _, o := range w.replicas {
+			if o != registrar {
+				n.hasty = o != r
+				n.crash(o)
+				n.hasty = false
+			}
+		}
+		w.tracef(r.Name, "is restored from a copy that ends at entry %d instead of %d", older.lastIndex(), r.disk.lastIndex())
+		*r.disk = older
+		r.disk.lostTail = true
+		w.probe("disk lost its tail")
+		n.cutLinks(bothWays(r.at, registrar.at), spread(n.rng, 1500*ms))
+		n.askToHandOver(registrar)
+		w.After(spread(n.rng, 400*ms), r.boot)
+	})
+}
+
+// mayLoseTail reports whether restoring a copy of r's disk loses entries, but no vote and nothing that another disk lacks.
+func (w *World) mayLoseTail(r *replica, older *disk) bool {
+	now, last := r.disk, r.disk.entry(r.disk.lastIndex())
+	intact := func(d *disk) bool {
+		return d.whole() && !d.rolledBack && !d.lostTail
+	}
+	if last == nil || len(w.replicas) < 3 || !intact(older) || older.lastIndex() >= last.GetIndex() || older.jump != now.jump ||
+		older.syncedState.GetTerm() != now.hardState.GetTerm() || older.syncedState.GetVote() != now.hardState.GetVote() {
+		return false
+	}
+	return len(w.replicas) == w.countDisks(func(d *disk) bool {
+		return intact(d) && d.entry(last.GetIndex()).GetTerm() == last.GetTerm() && d.hardState.GetCommit() >= last.GetIndex()
+	})
 }

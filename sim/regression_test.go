@@ -9,11 +9,11 @@ var regressions = []struct {
 	seed     uint64
 	found    string
 }{
-	{LogCAS, "default", 523, "the time that a leader with a long lease had was counted against its successor"},
+	{LogCAS, "testdata/regressions/523.yaml", 523, "the time that a leader with a long lease had was counted against its successor"},
 	{LogRaft, "no-gossip", 19, "a keeper whose proposals the log dropped decided again at once, without end"},
 	{LogRaft, "everything", 826, "a member that rested from a scope was held to owe it a leader"},
-	{LogRaft, "default", 826, "a member that never ended preparing was not elected any more"},
-	{LogRaft, "default", 4, "the network lost five renewals in a row by chance, and the member was held to be untroubled"},
+	{LogRaft, "testdata/regressions/826.yaml", 826, "a member that never ended preparing was not elected any more"},
+	{LogRaft, "testdata/regressions/4.yaml", 4, "the network lost five renewals in a row by chance, and the member was held to be untroubled"},
 	{LogRaft, "no-gossip", 128, "a deposed registrar's duties kept its deadline in the past"},
 	{LogRaft, "no-gossip", 162, "the same, while the log was handed over"},
 	{LogRaft, "no-gossip", 639, "churn of terms by faults was counted against ElectionSLA"},
@@ -24,9 +24,9 @@ var regressions = []struct {
 	{LogRaft, "no-gossip", 3169, "a slow disk's last write outlasted the fault and was counted against BoundedExpiry"},
 	{LogRaft, "no-gossip", 5836, "raft takes no proposals while the term is handed to a replica that does not take it"},
 	{LogRaft, "node-churn", 5, "the only voter was expected to hand the log over"},
-	{LogRaft, "default", 2000231, "a member that had crashed was counted as repeating its false claim"},
-	{LogRaft, "default", 2002180, "a follower whose answer to a snapshot was lost was counted as part of a healthy majority"},
-	{LogRaft, "default", 2004598, "a fast failover passed over a successor that had been late to prepare"},
+	{LogRaft, "testdata/regressions/2000231.yaml", 2000231, "a member that had crashed was counted as repeating its false claim"},
+	{LogRaft, "testdata/regressions/2002180.yaml", 2002180, "a follower whose answer to a snapshot was lost was counted as part of a healthy majority"},
+	{LogRaft, "testdata/regressions/2004598.yaml", 2004598, "a fast failover passed over a successor that had been late to prepare"},
 
 	{LogCAS, "no-gossip", 134, "an append meant for a server that is gone was repeated on its successor, for ever"},
 	{LogCAS, "store-lost-writes", 1, "a replica that had told of what was lost did not tell of what the jump ended"},
@@ -44,12 +44,16 @@ var regressions = []struct {
 	{LogCAS, "store-quick-fail-overs", 21, "the same"},
 	{LogCAS, "store-restarts", 4, "a lost fetch was waited for so long that a server that was back was not asked"},
 	{LogCAS, "store-lost-writes", 8, "a stream went on across a jump and kept a leader whose election was lost"},
-	{LogCAS, "default", 3003734, "a replica that had attested a former server last was expected to use the current one"},
+	{LogCAS, "testdata/regressions/3003734.yaml", 3003734, "a replica that had attested a former server last was expected to use the current one"},
 }
 
 func TestSeedsThatOnceFailed(t *testing.T) {
 	for _, tr := range regressions {
-		for _, v := range Run(Options{Seed: tr.seed, Scenario: named(t, tr.scenario), Log: tr.log}).Violations {
+		s, err := LoadScenario(tr.scenario)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, v := range Run(Options{Seed: tr.seed, Scenario: s, Log: tr.log}).Violations {
 			t.Errorf("%s over %s, seed %d, which had found that %s:\n%v", tr.scenario, tr.log, tr.seed, tr.found, v)
 		}
 	}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"errors"
 	"math/rand/v2"
 	"time"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
+	"github.com/omnirelay/leadership/core/registry"
 	corereplica "github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/sim/internal/kernel"
 )
@@ -32,6 +34,9 @@ type replica struct {
 	inbox []log.Input
 	conns map[core.ConnID]*conn
 
+	version    uint32 // the newest protocol that it understands
+	evidence   diskEvidence
+	keepalives keepalives
 	unanswered unanswered
 	asked      []uint64  // tags of the local callers whose requests the turn took
 	turnAt     core.Time // the first reading of the clock in the turn; 0: none yet
@@ -50,6 +55,7 @@ type replica struct {
 func newReplica(w *World, id core.NodeID, rng *rand.Rand) *replica {
 	r := &replica{w: w, id: id, at: endpoint(id - 1)}
 	r.process = w.NewProcess("replica-"+string(rune('0'+id)), rng, w.newClock(rng))
+	r.version = cmp.Or(uint32(w.scenario.FirstProtocol), registry.ProtocolVersion)
 	r.wall = rng.Int64N(int64(time.Hour))
 	r.disk = &disk{w: w, process: &r.process, replica: id, rng: rng, syncMin: w.scenario.SyncMin.D(), syncMax: w.scenario.SyncMax.D()}
 	r.OnEnd = r.down
@@ -66,6 +72,7 @@ func (r *replica) boot() {
 	r.core, r.drive, r.status = nil, nil, corereplica.Status{}
 	r.StallOneIn = 0
 	r.unanswered, r.asked = unanswered{}, nil
+	r.evidence, r.keepalives = r.newDiskEvidence(), keepalives{arrived: map[core.Ack]int64{}}
 	r.w.checks.booted(r.w.Now, r)
 	r.upAt = r.w.Now
 	r.w.tracef(r.Name, "starts")
@@ -99,7 +106,12 @@ func (r *replica) stopped(err error) {
 		return
 	}
 	r.demand(!errors.Is(err, log.ErrNeedsOperator) || r.disk.verdict != nil, "halts without recording why: %v", err)
-	if !r.w.haltedAsRemoved(r, err) && !r.w.haltedByLostLog(r, err) {
+	switch {
+	case r.w.haltedAsRemoved(r, err), r.w.haltedByLostLog(r, err):
+	case r.w.tooOld(r):
+		r.w.tracef(r.Name, "halts: %v", err)
+		r.w.workload.upgradeHalted(r)
+	default:
 		r.w.halted(r, err)
 	}
 }
@@ -144,6 +156,7 @@ func (r *replica) receive(in log.Input) {
 	if !r.Up || len(r.inbox) >= maxInbox {
 		return
 	}
+	r.noteArrival(&in)
 	r.inbox = append(r.inbox, in)
 	r.Arrived()
 }
@@ -159,6 +172,13 @@ func (r *replica) Drain() []log.Input {
 	}
 	r.noteEntries(inputs)
 	r.noteCallers(inputs)
+	for i := range inputs {
+		if m := inputs[i].Message; m != nil && m.Ack != nil {
+			r.noteRelay(m.Ack)
+		} else if m != nil {
+			r.noteEvidence(m)
+		}
+	}
 	return inputs
 }
 
@@ -216,7 +236,10 @@ func (r *replica) checkpoint(c *log.Checkpoint) {
 func (r *replica) sendMessage(m *log.Message) {
 	r.checkSent(m)
 	r.checkPromised(m)
+	r.checkEvidenceSent(m)
+	r.noteActivations(m.Raft.GetEntries())
 	if m.Ack != nil {
+		r.checkAck(m.Ack)
 		r.w.checks.acknowledged(r.w.Now, m.Ack.Session, m.Ack.Number)
 		defer r.w.network.renewing(m.Ack.Session)()
 	}
@@ -271,6 +294,12 @@ func (w *World) carried(m *log.Message) *log.Message {
 func (r *replica) sendMember(m *corereplica.MemberOutput) {
 	if a := m.Message.Ack; a != nil {
 		r.w.checks.acknowledged(r.w.Now, a.Session, a.Number)
+		r.checkAck(a)
+		for _, e := range r.w.electors {
+			if e.conn == m.Conn {
+				e.acknowledge(r, a)
+			}
+		}
 	}
 	if p := m.Message.Reply; p != nil {
 		r.w.checks.answeredMember(r.w.Now, p.RequestID, p.Result)

@@ -18,17 +18,27 @@ type effect struct {
 // resource is something that leaders act on. Its guard refuses older leaders. The guard's
 // mark is durable together with the effect.
 type resource struct {
-	w     *World
-	name  string
-	at    endpoint
-	rng   *rand.Rand
-	up    bool
-	guard *core.Guard
-	marks map[string]uint64 // on its disk
+	w       *World
+	name    string
+	at      endpoint
+	rng     *rand.Rand
+	up      bool
+	guard   *core.Guard
+	marks   map[string]uint64 // the highest fences accepted, even if the guard has forgotten them
+	highest uint64            // of all marks
 }
 
 func newResource(w *World, name string, at endpoint, rng *rand.Rand) *resource {
-	return &resource{w: w, name: name, at: at, rng: rng, up: true, guard: core.NewGuard(nil), marks: map[string]uint64{}}
+	r := &resource{w: w, name: name, at: at, rng: rng, marks: map[string]uint64{}}
+	r.start(nil)
+	return r
+}
+
+func (r *resource) start(stored map[string]uint64) {
+	r.up, r.guard = true, core.NewGuard(stored)
+	if limit := r.w.scenario.GuardMarks; limit > 0 {
+		r.guard.SetLimit(limit)
+	}
 }
 
 // receive applies an effect or refuses it.
@@ -43,7 +53,8 @@ func (r *resource) receive(e effect) {
 		r.w.tracef(e.scope, "%s refused effect %d under fence %d", r.name, e.seq, e.fence)
 		return
 	}
-	r.marks[e.scope] = e.fence
+	r.marks[e.scope], r.highest = e.fence, max(r.highest, e.fence)
+	r.checkMarks()
 	r.w.stats.EffectsApplied++
 	if t := r.w.trace; t != nil {
 		t.write(r.w.Now, e.scope, fmt.Sprintf("%s accepts an effect on %s under fence %d", r.name, e.scope, e.fence))
@@ -59,6 +70,6 @@ func (r *resource) restart(d time.Duration) {
 	}
 	r.up = false
 	r.w.After(d, func() {
-		r.up, r.guard = true, core.NewGuard(r.marks)
+		r.start(r.guard.Marks())
 	})
 }

@@ -17,6 +17,10 @@ type Scenario struct {
 	Replicas, Members, Scopes, Resources, Subscribers int
 	// Spares are machines that may become nodes of the registry; 0: the nodes never change.
 	Spares int
+	// Electors is how many Kubernetes leader electors compete for Leases, three for each.
+	Electors int
+	// FirstProtocol is the protocol version with which all nodes start; 0: the newest.
+	FirstProtocol int
 
 	// Duration is the simulated length. Its last part, Quiet, has no faults, so that
 	// everything that must happen in the end has enough time.
@@ -42,6 +46,14 @@ type Scenario struct {
 	// or where one is a prefix of another. Members then also stand for single scopes and
 	// namespaces.
 	AlikeNames bool
+	// Selective makes members campaign by kind, namespace and labels instead of for all scopes.
+	Selective bool
+	// ScopeQuota is how many scopes a member may declare on demand, and CollectInterval is how often the registrar
+	// looks for idle ones. 0 means core's default.
+	ScopeQuota      int
+	CollectInterval Duration
+	// GuardMarks is how many high-water marks the guard of a resource keeps; 0: core's limit.
+	GuardMarks int
 
 	Clocks  Clocks
 	Network Quality
@@ -117,6 +129,12 @@ type Workload struct {
 	EvictEvery    Duration // the next scope, in turn, is taken from its leader at once
 	GreedEvery    Duration // one member asks for more sessions than its quota allows, all at once
 	NodesEvery    Duration // a change of nodes; needs Spares
+	DemandEvery   Duration // per member: it campaigns for a scope that it declares on demand
+	RefusedEvery  Duration // a command that must be refused
+	UpgradeEvery  Duration // a node restarts with a newer or older protocol; needs FirstProtocol
+
+	// AllOptions makes operators, members and readers use the optional fields of their requests, too.
+	AllOptions bool
 }
 
 // FaultRate is the mean interval of a fault, and how long it lasts.

@@ -24,14 +24,7 @@ func gossipLies() Scenario {
 	s := baseline("gossip-lies", "gossip suspects, buries and waves farewell to the living, each replica hears something else, late, and members claim what they do not lead")
 	s.Gossip = honestGossip()
 	s.Gossip.FastScopes = 4
-	s.Faults = []FaultRate{
-		fault("gossip-suspects", 2*sec, 50*ms, 4*sec),
-		fault("gossip-buries", 2*sec, 50*ms, 5*sec),
-		fault("gossip-waves", 4*sec, 50*ms, 5*sec),
-		fault("gossip-unsupported", 6*sec, 200*ms, 5*sec),
-		fault("gossip-splits", 6*sec, 200*ms, 4*sec),
-		fault("gossip-late", 5*sec, 500*ms, 5*sec),
-		fault("false-claim", 5*sec, 500*ms, 12*sec),
+	s.Faults = append(gossipFaults(),
 		fault("member-crash", 12*sec, 0, 0),
 		fault("member-pause", 8*sec, 300*ms, 3*sec),
 		fault("isolate-member", 8*sec, 500*ms, 4*sec),
@@ -39,7 +32,7 @@ func gossipLies() Scenario {
 		fault("isolate-registrar", 12*sec, 300*ms, 3*sec),
 		fault("replica-crash", 15*sec, 100*ms, 3*sec),
 		fault("hand-over", 20*sec, 0, 0),
-	}
+	)
 	s.vary = func(s *Scenario, rng *rand.Rand) {
 		s.Faults = append(chosen(s.Faults[:7], rng), chosen(s.Faults[7:], rng)...)
 		s.Members = 2 + rng.IntN(4)
@@ -51,4 +44,16 @@ func gossipLies() Scenario {
 		}
 	}
 	return s
+}
+
+func gossipFaults() []FaultRate {
+	return []FaultRate{
+		fault("gossip-suspects", 2*sec, 50*ms, 4*sec),
+		fault("gossip-buries", 2*sec, 50*ms, 5*sec),
+		fault("gossip-waves", 4*sec, 50*ms, 5*sec),
+		fault("gossip-unsupported", 6*sec, 200*ms, 5*sec),
+		fault("gossip-splits", 6*sec, 200*ms, 4*sec),
+		fault("gossip-late", 5*sec, 500*ms, 5*sec),
+		fault("false-claim", 5*sec, 500*ms, 12*sec),
+	}
 }

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -25,18 +26,35 @@ func TestEveryScenarioIsValid(t *testing.T) {
 	}
 }
 
-// Every fault must be in some scenario, or nothing tests it.
-func TestEveryFaultIsUsed(t *testing.T) {
-	used := map[string]bool{}
-	for _, s := range Scenarios() {
-		for _, f := range slices.Concat(s.Faults, allFaults(), storeTroubles()) {
-			used[f.Fault] = true
+// A fault that the default scenario never draws, or draws rarely, tests nothing.
+func TestDefaultDrawsEveryFault(t *testing.T) {
+	const seeds, least = 500, 10
+	used := map[string]int{}
+	for seed := range uint64(seeds) {
+		for _, log := range []Log{LogRaft, LogCAS} {
+			s := draw(seed, log, 0)
+			if err := errors.Join(s.Validate(), s.On(log)); err != nil {
+				t.Fatalf("seed %d, %s: %v", seed, log, err)
+			}
+			for _, f := range s.Faults {
+				used[f.Fault]++
+			}
 		}
 	}
 	for _, f := range Faults() {
-		if !used[f] {
-			t.Errorf("no scenario uses %s", f)
+		if used[f] < least {
+			t.Errorf("only %d of %d seeds draw the fault %s; add it to a feature", used[f], seeds, f)
 		}
+	}
+}
+
+func TestFeaturesExcludeOnlyEarlierOnes(t *testing.T) {
+	var earlier []string
+	for _, f := range features() {
+		if slices.Contains(earlier, f.name) || slices.ContainsFunc(f.unless, func(o string) bool { return !slices.Contains(earlier, o) }) {
+			t.Errorf("the feature %q is listed twice, or one of %q does not precede it", f.name, f.unless)
+		}
+		earlier = append(earlier, f.name)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/registry"
 )
 
 // Limits of what a scenario may request.
@@ -16,6 +17,7 @@ const (
 	maxScopes      = 20_000
 	maxResources   = 64
 	maxSubscribers = 64
+	maxElectors    = 64
 	maxFaults      = 256
 	maxLength      = 24 * time.Hour
 )
@@ -64,6 +66,12 @@ func (s *Scenario) problems() []error {
 func (s *Scenario) validateSizes(v *validator) {
 	v.count("replicas", s.Replicas, 1, core.MaxReplicas)
 	v.count("spares", s.Spares, 0, 9-min(s.Replicas, 9))
+	v.count("electors", s.Electors, 0, maxElectors)
+	v.count("scopeQuota", s.ScopeQuota, 0, core.MaxScopes)
+	v.count("guardMarks", s.GuardMarks, 0, core.MaxGuardScopes)
+	if s.FirstProtocol != 0 {
+		v.count("firstProtocol", s.FirstProtocol, oldestProtocol, int(registry.ProtocolVersion))
+	}
 	v.count("members", s.Members, 1, maxMembers)
 	v.count("scopes", s.Scopes, 1, maxScopes)
 	v.count("resources", s.Resources, 1, maxResources)
@@ -83,6 +91,7 @@ func (s *Scenario) validateTimes(v *validator) {
 	}
 	v.duration("patience", s.Patience.D(), ms, maxLength)
 	v.interval("electionTimeout", s.ElectionTimeout)
+	v.interval("collectInterval", s.CollectInterval)
 	v.interval("heartbeatInterval", s.HeartbeatInterval)
 }
 
@@ -115,12 +124,14 @@ func (s *Scenario) validateWorkload(v *validator) {
 		{"effect", w.EffectEvery}, {"resign", w.ResignEvery}, {"close", w.CloseEvery}, {"transfer", w.TransferEvery},
 		{"cancel", w.CancelEvery}, {"cordon", w.CordonEvery}, {"retire", w.RetireEvery}, {"read", w.ReadEvery},
 		{"evict", w.EvictEvery}, {"greed", w.GreedEvery}, {"nodes", w.NodesEvery}, {"run", w.RunEvery},
+		{"demand", w.DemandEvery}, {"refused", w.RefusedEvery}, {"upgrade", w.UpgradeEvery},
 	} {
 		v.interval("workload."+f.name+"Every", f.every)
 	}
 	v.duration("workload.finishMax", w.FinishMax.D(), 0, maxLength)
 	v.duration("workload.withinMax", w.WithinMax.D(), 0, maxLength)
 	v.require(w.StuckOneIn >= 0, "workload.stuckOneIn", "%d; want 0 or more", w.StuckOneIn)
+	v.require(w.UpgradeEvery == 0 || s.FirstProtocol != 0, "workload.upgradeEvery", "needs an older protocol to start with; set firstProtocol")
 	v.require(s.Spares == 0 || w.NodesEvery != 0, "workload.nodesEvery", "want more than 0 when there are spares")
 }
 

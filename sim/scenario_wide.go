@@ -12,43 +12,12 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
-	"github.com/omnirelay/leadership/core/registry"
 )
 
-// drawnScenario is the default, so that nobody needs to know which scenario finds what.
-func drawnScenario() Scenario {
-	s := baseline("default", "another of these for each seed; half of them are everything, in a wider world: leases, distances, names and limits differ, too")
-	s.drawn = true
-	return s
-}
-
-// draw returns the scenario that a seed plays by default.
-func draw(seed uint64, log Log, length Duration) Scenario {
-	rng := rand.New(rand.NewPCG(seed, 0xd4a3))
-	s := everything()
-	wide := rng.IntN(2) == 0
-	if !wide {
-		all := slices.DeleteFunc(Scenarios(), func(s Scenario) bool { return s.drawn || s.On(log) != nil })
-		s = all[rng.IntN(len(all))]
-	}
-	s = s.forSeed(seed, log)
-	if wide {
-		s.widen(log, rng)
-	}
-	if length > 0 {
-		s.Duration, s.Quiet = length, min(s.Quiet, length/2)
-	}
-	return s
-}
-
-// widen varies what is the same in all named scenarios: the distance between machines, the
-// leases of members, the names of scopes and members, and limits that can be reached.
-func (s *Scenario) widen(log Log, rng *rand.Rand) {
+// varyDistances varies the distance between machines, and the leases of members.
+func (s *Scenario) varyDistances(rng *rand.Rand) {
 	s.Far = []Duration{0, 0, Duration(20 * ms), Duration(200 * ms)}[rng.IntN(4)]
 	s.ElectionTimeout = max(Duration([]time.Duration{300 * ms, core.DefaultElectionTimeout, sec}[rng.IntN(3)]), 6*s.Far)
-	if rng.IntN(2) == 0 { // as over connections, which do not lose or delay messages
-		s.Network.Loss, s.Network.Late = 0, 0
-	}
 	least, most := core.MinTTL, []time.Duration{2 * sec, 10 * sec, 3 * time.Minute}[rng.IntN(3)]
 	if s.Network.Loss+s.Network.Late > 0 {
 		least = sec // so that a lease outlasts some lost keepalives
@@ -57,11 +26,6 @@ func (s *Scenario) widen(log Log, rng *rand.Rand) {
 	s.TTLs = nil
 	for range s.Members {
 		s.TTLs = append(s.TTLs, Duration(between(max(least, 2*s.roundTrip()), most, rng)))
-	}
-	s.AlikeNames = rng.IntN(2) == 0
-	s.ViewBytes = []int{1, 350, 2_000, 0}[rng.IntN(4)]
-	if log != LogCAS && rng.IntN(2) == 0 {
-		s.Limits = registry.Limits{Sessions: s.Members + rng.IntN(2), Scopes: s.Scopes + 1, Replies: 20 + rng.IntN(60), History: 10 + rng.IntN(60), Elections: 1 + rng.IntN(s.Scopes)}
 	}
 }
 

@@ -34,6 +34,7 @@ func (c *storeClient) restart() {
 // that arrives later, or twice, is still executed.
 func (r *replica) call(c *corestore.Call) {
 	r.checkCall(c)
+	r.noteWrite(c)
 	if c.Checkpoint != nil {
 		if err := c.Checkpoint.Encode(); err != nil {
 			panic(err)
@@ -42,6 +43,7 @@ func (r *replica) call(c *corestore.Call) {
 	if c.Append != nil {
 		for _, e := range c.Append.Entries {
 			r.client.tail.add(e)
+			r.noteActivation(e.Data)
 		}
 	}
 	sent := serverCall{call: c, from: r, client: r.client.Client, life: r.Incarnation}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -30,12 +31,13 @@ type workload struct {
 
 // request is one command of an operator, however often it is sent.
 type request struct {
-	command *logpb.Command
-	tries   int
-	done    bool
-	sentAt  int64
-	setUp   bool               // the run needs it to succeed
-	then    func(*core.Result) // called with the first definite answer; may be nil
+	command   *logpb.Command
+	tries     int
+	done      bool
+	sentAt    int64
+	setUp     bool               // the run needs it to succeed
+	unordered bool               // it is left out of the check of linearizability
+	then      func(*core.Result) // called with the first definite answer; may be nil
 }
 
 // read is a linearizable read under way.
@@ -63,6 +65,10 @@ func (l *workload) begin() {
 	l.every(s.ReadEvery.D(), l.read)
 	l.every(s.EvictEvery.D(), l.evict)
 	l.every(s.GreedEvery.D(), l.exceedQuota)
+	l.every(s.RefusedEvery.D(), l.sendRefused)
+	l.every(s.UpgradeEvery.D(), l.changeVersion)
+	l.every(4*s.DemandEvery.D(), l.adoptTask)
+	l.beginOptions()
 }
 
 func (l *workload) every(interval time.Duration, act func()) {
@@ -101,6 +107,9 @@ func (l *workload) spec(i int) *logpb.ScopeSpec {
 	if i%5 == 3 {
 		spec.PreferredMember = l.w.members[i%len(l.w.members)].member
 	}
+	if l.w.scenario.Selective {
+		spec.Labels = map[string]string{tierLabel: strconv.Itoa(i % 2)}
+	}
 	if i < l.w.scenario.Gossip.FastScopes {
 		spec.Failover = logpb.ScopeSpec_FAILOVER_FAST
 	}
@@ -127,7 +136,7 @@ func declaration(scopes ...*logpb.ScopeSpec) *logpb.Command {
 // declared separately.
 func (l *workload) setUpRefused(c *logpb.Command, r *core.Result) {
 	s, code := &l.w.scenario, core.Code(r.Code)
-	overtaken := s.Workload.RetireEvery > 0 && (code == core.CodeRetiring || code == core.CodeLimit && s.Limits.Scopes >= s.Scopes)
+	overtaken := (s.Workload.RetireEvery > 0 || s.Electors > 0) && (code == core.CodeRetiring || code == core.CodeLimit && s.Limits.Scopes >= s.Scopes)
 	if overtaken || code == core.CodeTooOld {
 		for _, spec := range c.GetDeclareScopes().Scopes {
 			l.submit(declaration(spec), 0)
@@ -263,7 +272,9 @@ func (l *workload) answered(from *replica, d *corereplica.RequestDone) {
 	}
 	if !r.done {
 		r.done = true
-		l.w.checks.linearizable.Answered(r.sentAt, l.w.Now, r.command, d.Result)
+		if !r.unordered {
+			l.w.checks.linearizable.Answered(r.sentAt, l.w.Now, r.command, d.Result)
+		}
 		if r.then != nil {
 			r.then(d.Result)
 		}

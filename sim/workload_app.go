@@ -33,6 +33,7 @@ func (a *app) begin() {
 	a.every(wl.ResignEvery.D(), a.resign)
 	a.every(wl.CloseEvery.D(), a.close)
 	a.every(wl.RunEvery.D(), a.beginRun)
+	a.every(wl.DemandEvery.D(), a.demand)
 	if a.m.standing.only != nil {
 		a.every(8*sec, a.changeStands)
 	}

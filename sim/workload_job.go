@@ -54,6 +54,7 @@ func (a *app) beginRun(now core.Time) {
 	run := &jobRun{key: fmt.Sprintf("%d.%d.%d", scope.since, w.relocatedAt, w.Now/int64(jobPeriod)-w.workload.rng.Int64N(2))}
 	a.runs[t.Fence] = run
 	begin, life := &logpb.BeginRun{Session: uint64(t.Session), Scope: t.Scope, Fence: t.Fence, Key: run.key}, m.Incarnation
+	begin.PeriodNs = int64(jobPeriod)
 	w.workload.submit(&logpb.Command{Kind: &logpb.Command_BeginRun{BeginRun: begin}}, 0).then = func(r *core.Result) {
 		next := func() { a.giveUp(t) }
 		switch {
@@ -92,5 +93,22 @@ func (a *app) runAnswered(c *lease.MemberChange) {
 	case run.succeeded:
 		w.probe("job completed")
 		w.checks.runOnce.Recorded(w.Now, c.Token.Scope, run.key, c.Token.Fence)
+	}
+}
+
+// mixJobs is the feature "jobs" of the default scenario.
+func mixJobs(m *mix) { m.Workload.RunEvery = m.between(400*ms, 2*sec) }
+
+func invalidOfJobs() []invalidCommand {
+	finish := func(o *logpb.RunOutcome) *logpb.Resign {
+		return &logpb.Resign{Session: 1, GivenUp: []*logpb.Leadership{{Scope: "a", Fence: 1}}, Finished: []*logpb.RunOutcome{o}}
+	}
+	return []invalidCommand{
+		{"key", &logpb.BeginRun{Session: 1, Scope: "a", Fence: 1}},
+		{"period", &logpb.BeginRun{Session: 1, Scope: "a", Fence: 1, Key: "a", PeriodNs: 1}},
+		{"period", &logpb.AnnouncePeriod{Scope: "a", Key: "a"}},
+		{"key", &logpb.EditJob{Scope: "a", Complete: true}},
+		{"finished", finish(&logpb.RunOutcome{Scope: "a", Fence: 1, Succeeded: true, Error: "both"})},
+		{"error", finish(&logpb.RunOutcome{Scope: "a", Fence: 1, Error: "two\nlines"})},
 	}
 }

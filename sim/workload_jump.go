@@ -102,6 +102,9 @@ func (v *storeServer) jump(m registry.Relocation) (moved move, err error) {
 			m.LongestTTL = max(m.LongestTTL, member.ttl)
 		}
 	}
+	for _, e := range v.s.w.electors {
+		m.LongestTTL = max(m.LongestTTL, e.ttl)
+	}
 	g.Relocate(m)
 	seq, _ := g.History().Head()
 	replace, err := external.Replacement(g, lead, identity, seq)
@@ -133,15 +136,20 @@ func (w *World) jumped(m move) {
 	c.exactlyOnce.Relocated(kept)
 	c.fences.Relocated(kept)
 	w.losses = append(w.losses, revisions{m.kept + 1, m.now - 1})
-	w.relocatedAt, w.sessionsFrom = m.now, m.session
+	c.shadow, c.silence = shadow{}, newSilence()
+	w.continuesAt(m.now, m.session)
 	for _, r := range m.records {
 		// The command has told them. A replica that lost its mark takes them for told already, and
 		// may be the first to go on.
 		c.told(w.Now, 0, r)
 	}
-	// Elections wait until the leaders before the jump have stopped.
-	w.health.troubled = w.Now + 2*int64(w.scenario.longestTTL())
 	w.healthChanged()
+}
+
+// continuesAt notes the revision and the first session after a jump.
+func (w *World) continuesAt(revision uint64, session core.SessionID) {
+	w.relocatedAt, w.sessionsFrom = revision, session
+	w.health.troubled = max(w.health.troubled, w.Now)
 }
 
 // revisions is a range of revisions, both ends included.

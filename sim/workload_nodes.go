@@ -56,12 +56,14 @@ func (o *nodeOperators) next() {
 func nodeNameOf(r *replica) string { return fmt.Sprintf("node-%d", r.id) }
 
 func nodeAddressesOf(r *replica) log.NodeAddresses {
-	return log.NodeAddresses{Peer: fmt.Sprintf("10.0.0.%d:7413", r.id)}
+	host := fmt.Sprint("10.0.0.", r.id)
+	return log.NodeAddresses{Peer: host + ":7413", HTTP: host + ":7411", GRPC: host + ":7412"}
 }
 
 // node describes a machine to the registry.
 func (o *nodeOperators) node(r *replica) *logpb.Node {
-	return &logpb.Node{Id: uint64(r.id), Name: nodeNameOf(r), PeerAddress: nodeAddressesOf(r).Peer}
+	a := nodeAddressesOf(r)
+	return &logpb.Node{Id: uint64(r.id), Name: nodeNameOf(r), PeerAddress: a.Peer, HttpAddress: a.HTTP, GrpcAddress: a.GRPC}
 }
 
 // follow notes the nodes of the registry at a newer revision.
@@ -186,7 +188,7 @@ func (o *nodeOperators) present() string {
 func (o *nodeOperators) spare() *replica {
 	for _, r := range o.w.replicas {
 		if r.idle {
-			r.idle, r.joins = false, true
+			r.idle, r.joins, r.version = false, true, max(r.version, o.w.checks.versions.rules)
 			o.w.After(time.Duration(o.rng.Int64N(int64(2*sec))), r.boot)
 			return r
 		}

@@ -68,12 +68,20 @@ func (s *subscriber) attach(r *replica) {
 		s.checks.Restart()
 	}
 	s.stream = registry.NewSubscription(registry.Filter{Scope: s.scope}, resume)
+	if s.w.scenario.Workload.AllOptions {
+		s.stream.WithRenewals()
+	}
 }
 
 func (s *subscriber) read(r *replica, limit int) {
 	g := r.core.Registry()
-	items := s.stream.Poll(g, limit)
+	now := r.Clock.At(s.w.Now)
+	items, _ := s.stream.PollAt(now, r.core.Heard(now), g, limit)
 	for i := range items {
+		if items[i].Kind == core.EventRenewed {
+			s.w.checkRenewal(r, items[i].Token)
+			continue
+		}
 		s.w.Digest.Words(uint64(items[i].Kind), items[i].Cursor.Revision, uint64(items[i].Cursor.Ordinal))
 		if items[i].Reason == core.ReasonResync {
 			s.w.probe("stream resynchronised")

@@ -63,20 +63,38 @@ func TestEveryScenarioIsClean(t *testing.T) {
 	}
 }
 
+// The default scenario must hit every probe on each log, and commit every kind of command with each of its fields.
 func TestDefaultReachesEverything(t *testing.T) {
 	if testing.Short() {
 		t.Skip("hundreds of seeds")
 	}
-	const batch, most = 50, 5_000
-	for _, log := range []Log{LogRaft, LogCAS} {
+	const first, most = 101, 2_000
+	fields := everythingUnsent()
+	for _, log := range []Log{LogCAS, LogRaft} {
 		all := Stats{}
-		missing := func() []string { return append(all.Missing(log), unhit(&all, log, math.MaxInt)...) }
-		for from := uint64(101); from <= most && len(missing()) > 0; from += batch {
-			total := clean(t, named(t, "default"), log, from, from+batch-1)
-			all.Add(&total.Stats)
+		missing := func() []string {
+			names := append(all.Missing(log), unhit(&all, log, math.MaxInt)...)
+			if log == LogRaft { // some commands exist only there
+				names = append(names, fields.names()...)
+			}
+			return names
+		}
+		seed := uint64(first)
+		for ; seed < first+most && len(missing()) > 0; seed++ {
+			o := Options{Seed: seed, Scenario: named(t, "default"), Log: log}
+			w := newWorld(o)
+			r := w.play()
+			if len(r.Violations) > 0 {
+				t.Fatalf("%s, seed %d: %s", log, seed, Explain(o))
+			}
+			all.Add(&r.Stats)
+			fields.sentIn(w)
+			if seed%50 == 0 {
+				t.Logf("%s: up to seed %d, still missing: %q", log, seed, missing())
+			}
 		}
 		if len(missing()) > 0 {
-			t.Errorf("%s: never met: %v", log, missing())
+			t.Errorf("%s: never met: %q", log, missing())
 		}
 	}
 }

@@ -48,6 +48,20 @@ const (
 	TimelyRequestProperty Property = "TimelyRequest"
 	// RunOnceProperty is broken when the key of a job runs after its success was recorded, or is skipped without a success.
 	RunOnceProperty Property = "RunOnce"
+	// CommandEffectProperty is broken by a command that is accepted or refused wrongly, or that does not do what it says.
+	CommandEffectProperty Property = "CommandEffect"
+	// SoundStateProperty is broken by a registry that contradicts itself, or that changes without a cause in the log.
+	SoundStateProperty Property = "SoundState"
+	// FaithfulQueryProperty is broken when the answer to a query differs from the registry's state.
+	FaithfulQueryProperty Property = "FaithfulQuery"
+	// RefusalProperty is broken when an invalid command reaches the log, or its refusal names the wrong field.
+	RefusalProperty Property = "Refusal"
+	// HonestSilenceProperty is broken when a registrar counts time as silence in which an acknowledged keepalive arrived.
+	HonestSilenceProperty Property = "HonestSilence"
+	// DiskEvidenceProperty is broken when a replica draws a wrong conclusion about a damaged or rolled-back disk.
+	DiskEvidenceProperty Property = "DiskEvidence"
+	// VersionGateProperty is broken when the rules of a protocol version become active too early, or never.
+	VersionGateProperty Property = "VersionGate"
 	// LimitsProperty is broken by a registry that holds more than its limits.
 	LimitsProperty Property = "Limits"
 	// ContractProperty is broken by a replica that misuses its disk, its network, the store

@@ -82,6 +82,14 @@ func (h *Chronicle) Commands(index uint64) []*logpb.Command {
 	return d.Commands
 }
 
+// AllCommands returns the commands of all applied entries, in order.
+func (h *Chronicle) AllCommands() (all []*logpb.Command) {
+	for _, index := range slices.Sorted(maps.Keys(h.entries)) {
+		all = append(all, h.Commands(index)...)
+	}
+	return all
+}
+
 // record adds a record. had is the one added before with the same number. If the record's
 // predecessor is unknown, it returns nil and false.
 func (h *Chronicle) record(r *core.Record) (had *core.Record, fresh bool) {

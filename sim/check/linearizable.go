@@ -35,8 +35,9 @@ type Linearizable struct {
 	timeout  time.Duration
 	proposed map[place]int64 // when an entry was first written anywhere
 	scopes   map[string]*chain
-	claims   []operation // of revisions
-	since    int64       // operations called before this are left out
+	claims   []operation     // of revisions
+	hurrying map[string]bool // by correlation id; see Hurries
+	since    int64           // operations called before this are left out
 }
 
 // place identifies one entry of the log, committed or not.
@@ -82,7 +83,7 @@ type operation struct {
 // NewLinearizable gives porcupine that much time for each scope's history. What it cannot
 // decide by then is reported as unknown.
 func NewLinearizable(report Report, timeout time.Duration) *Linearizable {
-	return &Linearizable{report: report, timeout: timeout, proposed: map[place]int64{}, scopes: map[string]*chain{}}
+	return &Linearizable{report: report, timeout: timeout, proposed: map[place]int64{}, scopes: map[string]*chain{}, hurrying: map[string]bool{}}
 }
 
 // Proposed is called when an entry is being written somewhere: it cannot have taken effect
@@ -106,6 +107,10 @@ func (c *Linearizable) chainOf(scope string) *chain {
 	return h
 }
 
+// Hurries names a drain with a deadline. Such a drain records that it has shortened other pending requests, but these
+// keep their correlation ids.
+func (c *Linearizable) Hurries(correlationID string) { c.hurrying[correlationID] = true }
+
 // Told adds a record that the outside is told for the first time, in order. term is that of
 // its entry.
 func (c *Linearizable) Told(at int64, r *core.Record, term uint64) {
@@ -117,6 +122,9 @@ func (c *Linearizable) Told(at int64, r *core.Record, term uint64) {
 	if n := len(h.steps); n > 0 {
 		last := h.steps[n-1]
 		view = last.view.after(r)
+		if c.hurrying[r.CorrelationId] && r.Reason != core.AskDrain && view.Ask != "" {
+			view.Ask = last.view.Ask
+		}
 		if last.revision == r.Revision && last.correlation == r.CorrelationId {
 			last.view = view
 			last.text += " " + describeRecord(r)

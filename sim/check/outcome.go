@@ -76,7 +76,7 @@ func cancelSaw(r *core.Result) func(ScopeView) bool {
 	case core.CodeRetiring:
 		return func(v ScopeView) bool { return v.Retiring }
 	case core.CodeConflict:
-		if strings.Contains(r.Message, "is being drained") {
+		if strings.Contains(r.Message, "is being drained") || strings.Contains(r.Message, "is already stopping") {
 			return func(v ScopeView) bool { return v.Ask != "" && !v.Final && !v.Retiring }
 		}
 		return func(v ScopeView) bool { return v.Declared && (v.Ask == "" || v.Final) }

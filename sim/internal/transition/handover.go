@@ -1,0 +1,217 @@
+package transition
+
+import (
+	"slices"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/core/registry"
+)
+
+// canFollow reports whether a session could take a scope over from its leader before the entry.
+func (s *Step) canFollow(x *logpb.Session, sc *logpb.Scope) bool {
+	b := s.Before
+	return b.eligible(x, sc) && !s.full(b.led[x.Id]) && !slices.Contains(sc.Ask.GetLate(), x.Id)
+}
+
+// canReceive reports whether a transfer may name a member.
+func (s *Step) canReceive(member string, sc *logpb.Scope) bool {
+	b := s.Before
+	if sc.Lease.GetElector() && (member == sc.Lease.Holder.MemberId || !b.barred(member) && waits(sc, member)) {
+		return true
+	}
+	return slices.ContainsFunc(b.Sessions, func(x *logpb.Session) bool {
+		_, stands := priority(x, sc)
+		return x.MemberId == member && (s.canFollow(x, sc) || x.Id == sc.Leader && stands && !b.barred(member))
+	})
+}
+
+// uncancellable reports whether the handover of a led scope can no longer be cancelled.
+func (s *Step) uncancellable(sc *logpb.Scope) bool {
+	return sc.Ask.GetFinal() || s.modern() && sc.Ask != nil && (s.Before.Draining[s.Before.leader(sc).MemberId] || s.exiting(sc))
+}
+
+func (s *Step) exiting(sc *logpb.Scope) bool {
+	return s.modern() && sc.Ask.Preparing == 0 && s.Before.leader(sc).Labels[registry.ExitsOnHandoverLabel] == "true"
+}
+
+func (s *Step) transfer(c *logpb.Transfer) {
+	b, id := s.Before, c.Scope
+	had, sc := b.scope(id), s.After.scope(id)
+	if had == nil || retiring(had) {
+		stale := c.Fence != 0 && c.Fence != had.GetFence()
+		if s.accepted(id, refusal{had == nil, core.CodeNotFound}, refusal{c.WithinNs == nil, core.CodeRetiring}, refusal{stale, core.CodeConflict}) {
+			s.checkDeadline(had, sc, c.WithinNs)
+		}
+		return
+	}
+	impossible := had.Leader == 0 || c.Fence != 0 && c.Fence != had.Fence || c.ToMember != "" && !s.canReceive(c.ToMember, had)
+	if !impossible && b.leader(had).MemberId == c.ToMember {
+		s.transferToLeader(c, had, sc)
+		return
+	}
+	outdated := c.Reason == core.AskDrain && (had.Ask != nil || !b.Draining[b.leader(had).GetMemberId()]) ||
+		c.Reason == core.AskRebalance && (had.Ask != nil && had.Ask.Reason != core.AskRebalance || b.runProtects(id))
+	if s.accepted(id, refusal{impossible || outdated, core.CodeConflict}) {
+		s.checkAsked(c, had, sc)
+	}
+}
+
+func (s *Step) transferToLeader(c *logpb.Transfer, had, sc *logpb.Scope) {
+	if c.ToSession != 0 || c.Reason != core.AskTransfer || !s.modern() {
+		return
+	}
+	if s.accepted(c.Scope, refusal{s.uncancellable(had), core.CodeConflict}) {
+		s.want(sc.Ask == nil && held(sc.Hold.GetRebalanceAfter(), s.WallNs), c.Scope, "did not keep the scope with its leader")
+	}
+}
+
+// held reports whether a hold that ends at a time in Unix seconds is in force.
+func held(until uint64, wallNs int64) bool { return uint64(wallNs/1e9) < until }
+
+// checkAsked checks the pending handover after an accepted transfer.
+func (s *Step) checkAsked(c *logpb.Transfer, had, sc *logpb.Scope) {
+	ask := sc.GetAsk()
+	if ask == nil || sc.Fence != had.Fence || s.result.Fence != had.Fence {
+		s.want(false, c.Scope, "did not ask the leader")
+		return
+	}
+	s.want(ask.Reason == c.Reason && (c.ToMember == "" || ask.ToMember == c.ToMember), c.Scope, "left the request {%v}", ask)
+	s.checkDeadline(had, sc, c.WithinNs)
+	if had.Ask != nil {
+		return
+	}
+	s.want(ask.CorrelationId == s.command.CorrelationId && ask.Actor == s.command.Actor && ask.Why == s.command.Why &&
+		ask.ToSession == c.ToSession && ask.SinceNs == s.WallNs &&
+		ask.Named == (s.modern() && c.Reason == core.AskTransfer && c.ToMember != ""), c.Scope, "made the request {%v}", ask)
+	if ids := s.Before.sessionsOf(c.ToMember); len(ids) == 1 && !ask.Final {
+		x := s.Before.session(uint64(ids[0]))
+		s.want(ask.Preparing == x.Id == x.Prepares, c.Scope, "must wait for the successor if and only if that prepares: {%v}", ask)
+	}
+}
+
+// checkDeadline checks that a leader has at most the time that a command allows, and at least the time that it had
+// before or was given now.
+func (s *Step) checkDeadline(had, sc *logpb.Scope, within *int64) {
+	id, ask := had.Spec.Id, sc.GetAsk()
+	if ns, timed := s.Before.DrainWithinNs[s.Before.leader(had).GetMemberId()]; timed && within == nil {
+		within = &ns
+	}
+	switch {
+	case ask == nil || !s.modern():
+	case had.Ask.GetFinal() || within != nil && *within == 0:
+		s.want(ask.Final, id, "did not tell the leader to release %s at once", id)
+	case within == nil:
+		s.want(!ask.Final && (had.Ask.GetUntilNs() != 0 || ask.Preparing != 0 || ask.UntilNs == 0), id, "set a deadline: {%v}", ask)
+	case ask.Preparing != 0:
+		s.want(ask.WithinNs != nil && *ask.WithinNs <= *within, id, "did not limit the leader's time: {%v}", ask)
+	case had.Ask.GetPreparing() == 0:
+		due := s.WallNs + *within
+		if before := had.Ask.GetUntilNs(); before != 0 {
+			due = min(due, before)
+		}
+		s.want(!ask.Final && ask.UntilNs == due, id, "should have left the deadline %d: {%v}", due, ask)
+	}
+}
+
+func (s *Step) cancel(c *logpb.CancelTransfer) {
+	had, sc := s.Before.scope(c.Scope), s.After.scope(c.Scope)
+	if !s.accepted(c.Scope, refusal{had == nil, core.CodeNotFound}, refusal{retiring(had), core.CodeRetiring},
+		refusal{had.GetAsk() == nil || s.uncancellable(had), core.CodeConflict}) {
+		return
+	}
+	s.want(sc.GetAsk() == nil && sc.GetFence() == had.Fence, c.Scope, "did not cancel the handover")
+	s.want(!s.modern() || held(sc.GetHold().GetRebalanceAfter(), s.WallNs), c.Scope, "lets rebalancing undo it at once")
+}
+
+func (s *Step) cordon(c *logpb.Cordon) {
+	b, a, member := s.Before, s.After, c.MemberId
+	if !s.accepted("") {
+		return
+	}
+	s.want(a.Cordoned[member] == c.Cordoned && a.Draining[member] == (c.Drain || c.Cordoned && b.Draining[member]), "", "did not take effect")
+	if ns, timed := a.DrainWithinNs[member]; c.WithinNs != nil {
+		s.want(timed && ns == *c.WithinNs, "", "did not record its deadline")
+	}
+	for _, had := range b.Scopes {
+		switch sc := a.scope(had.Spec.Id); {
+		case had.Leader == 0:
+		case b.leader(had).MemberId != member || c.Cordoned && !c.Drain:
+			s.want(same(had.Ask, sc.GetAsk()), had.Spec.Id, "changed the handover of %s", had.Spec.Id)
+		case c.Drain:
+			s.checkDrained(had, sc, c.WithinNs)
+		default:
+			ends := had.Ask.GetReason() == core.AskDrain && !had.Ask.Final && !s.exiting(had)
+			s.want(ends && sc.GetAsk() == nil || !ends && same(had.Ask, sc.GetAsk()), had.Spec.Id, "left the request {%v}", sc.GetAsk())
+		}
+	}
+}
+
+// checkDrained checks that a drain asks for a scope if and only if a responsive session of another member can lead it.
+func (s *Step) checkDrained(had, sc *logpb.Scope, within *int64) {
+	b, id := s.Before, had.Spec.Id
+	if had.Ask == nil && !had.Lease.GetElector() {
+		movable := !b.Forming && slices.ContainsFunc(b.Sessions, func(x *logpb.Session) bool {
+			return x.MemberId != b.leader(had).MemberId && !x.Noted && s.canFollow(x, had)
+		})
+		s.want(movable == (sc.GetAsk().GetReason() == core.AskDrain), id, "must ask for %s if and only if it can move", id)
+	}
+	if had.Ask != nil {
+		s.want(sc.GetAsk().GetReason() == had.Ask.Reason, id, "replaced the request for %s", id)
+	}
+	overdue := had.Ask.GetUntilNs() != 0 && had.Ask.UntilNs <= s.WallNs // the registrar is about to make it final
+	if had.Ask == nil || within != nil && !overdue {
+		s.checkDeadline(had, sc, within)
+	}
+}
+
+func (s *Step) insist(c *logpb.Insist) {
+	for _, had := range s.Before.Scopes {
+		id, ask := had.Spec.Id, s.After.scope(had.Spec.Id).GetAsk()
+		named := slices.ContainsFunc(c.Leaderships, func(l *logpb.Leadership) bool { return l.Scope == id && l.Fence == had.Fence })
+		switch until := had.Ask.GetUntilNs(); {
+		case !named || until == 0 || until > s.WallNs || had.Ask.Final:
+			s.want(same(had.Ask, ask), id, "changed the handover of %s, which is not overdue", id)
+		case had.Ask.Preparing == 0:
+			s.want(ask.GetFinal(), id, "did not enforce the deadline for %s", id)
+		default:
+			s.want(ask.GetPreparing() != had.Ask.Preparing, id, "still waits for the late successor for %s", id)
+		}
+	}
+}
+
+func (s *Step) resign(c *logpb.Resign) {
+	b, led := s.Before, false
+	for _, had := range b.Scopes {
+		id, sc := had.Spec.Id, s.After.scope(had.Spec.Id)
+		named := slices.ContainsFunc(c.GivenUp, func(l *logpb.Leadership) bool { return l.Scope == id && l.Fence == had.Fence })
+		given := named && had.Leader == c.Session
+		ended := sc.GetLeader() == 0 || sc.Fence != had.Fence
+		s.want(had.Leader == 0 || ended == given, id, "must end exactly the leaderships that it names, but was wrong about %s", id)
+		if led = led || given; given && len(c.Rests)+len(c.Ready) == 0 {
+			s.checkSuccessor(had, sc)
+		}
+	}
+	if len(c.Finished) == 0 && len(c.Rests)+len(c.Ready) == 0 {
+		s.accepted("", refusal{!led, core.CodeNotLeader})
+	}
+	if b.session(c.Session) != nil {
+		s.checkRests(c.Session, c.Rests, c.Ready)
+	}
+}
+
+// checkSuccessor checks a scope whose leader has resigned.
+func (s *Step) checkSuccessor(had, sc *logpb.Scope) {
+	id := had.Spec.Id
+	s.want(retiring(had) == (sc == nil), id, "must remove %s if and only if it was being retired", id)
+	if sc.GetLeader() == 0 || !s.modern() {
+		return
+	}
+	if had.Ask.GetReason() == core.AskTransfer {
+		s.want(held(sc.Hold.GetRebalanceAfter(), s.WallNs), id, "lets rebalancing undo the transfer of %s at once", id)
+	}
+	former := s.Before.leader(had)
+	if had.Ask == nil && held(had.Hold.GetReelectBefore(), s.WallNs) && !former.Noted && s.Before.eligible(former, had) {
+		s.want(sc.Leader == former.Id, id, "moved %s although its handover was cancelled", id)
+	}
+}
