@@ -83,7 +83,7 @@ var mustHit = []expectedProbes{
 	{runs: 5_000, names: []string{ // one run in 400, or more
 		"MEMBER_OBSERVED", "EXPIRED process-exited", "SPLIT_BRAIN leader-gone", "SPLIT_BRAIN two-claimants", "deadline cancelled",
 		"deadline pending at a received snapshot", "member refused unavailable", "operator refused limit",
-		"job completed", "job skipped", "job result too late",
+		"job completed", "job skipped", "job result too late", "job key superseded", "job key exhausted", "JOB_CHANGED",
 	}},
 	{runs: 5_000, only: LogRaft, names: []string{
 		"NODE_ADDED", "NODE_PROMOTED", "NODE_REMOVED", "REGISTRAR_MOVED", "deadline pending at a restart from a snapshot",
@@ -93,7 +93,7 @@ var mustHit = []expectedProbes{
 		"lease ACTION_STORE", "lease ACTION_TAKE", "lease ACTION_RENEW", "lease ACTION_RELEASE", "lease ACTION_DELETE", "lease ACTION_WAIT",
 		"idle scope removed", "effect below a guard's floor", "invalid command", "node rolled back", "node too old", "renewal in a stream",
 	}},
-	{runs: 5_000, only: LogRaft, names: []string{"disk lost its tail", "node lost its log", "EXPIRED registry-moved"}},
+	{runs: 5_000, only: LogRaft, names: []string{"disk lost its tail", "node lost its log", "job key uncertain", "EXPIRED registry-moved"}},
 	{runs: 5_000, only: LogCAS, names: []string{"EXPIRED registry-moved"}},
 }
 

@@ -135,6 +135,8 @@ type Workload struct {
 
 	// AllOptions makes operators, members and readers use the optional fields of their requests, too.
 	AllOptions bool
+	// JobOptions gives jobs periods and limits on attempts, and makes operators edit their keys. It needs RunEvery.
+	JobOptions bool
 }
 
 // FaultRate is the mean interval of a fault, and how long it lasts.

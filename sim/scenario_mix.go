@@ -57,6 +57,7 @@ func features() []feature {
 		{name: "node changes", percent: 20, only: LogRaft, apply: mixNodeChanges},
 		{name: "small guards", percent: 30, apply: func(m *mix) { m.GuardMarks = 1 + m.rng.IntN(4) }},
 		{name: "small limits", percent: 45, only: LogRaft, apply: mixLimits},
+		{name: "small job limits", percent: 50, only: LogRaft, apply: mixJobLimits},
 	}, faultFeatures())
 }
 

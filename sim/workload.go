@@ -66,6 +66,9 @@ func (l *workload) begin() {
 	l.every(s.EvictEvery.D(), l.evict)
 	l.every(s.GreedEvery.D(), l.exceedQuota)
 	l.every(s.RefusedEvery.D(), l.sendRefused)
+	if s.JobOptions {
+		l.every(s.RunEvery.D(), l.touchJob)
+	}
 	l.every(s.UpgradeEvery.D(), l.changeVersion)
 	l.every(4*s.DemandEvery.D(), l.adoptTask)
 	l.beginOptions()

@@ -26,7 +26,7 @@ func everythingUnsent() unsent {
 func (u unsent) add(m protoreflect.MessageDescriptor) {
 	for i := range m.Fields().Len() {
 		f := m.Fields().Get(i)
-		if u[f.FullName()] || slices.Contains(slices.Concat(unusedInCommands, unsentJobFields), string(m.Name()+"."+f.Name())) {
+		if u[f.FullName()] || slices.Contains(unusedInCommands, string(m.Name()+"."+f.Name())) {
 			continue
 		}
 		u[f.FullName()] = true

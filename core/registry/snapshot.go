@@ -221,7 +221,6 @@ func carriesLabels(r *core.Record) bool {
 	return kind == core.EventScopeRetired || kind == core.EventSplitBrain || kind == core.EventJobChanged // its scope may not be declared
 }
 
-
 // withoutLabels names every field, because copying by reflection took half the time of encoding a snapshot.
 func withoutLabels(r *core.Record) *core.Record {
 	return &core.Record{

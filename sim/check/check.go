@@ -48,6 +48,10 @@ const (
 	TimelyRequestProperty Property = "TimelyRequest"
 	// RunOnceProperty is broken when the key of a job runs after its success was recorded, or is skipped without a success.
 	RunOnceProperty Property = "RunOnce"
+	// UndisturbedRunProperty is broken when anything but an operator or a lost lease ends the run of a job.
+	UndisturbedRunProperty Property = "UndisturbedRun"
+	// KeptKeysProperty is broken when a job forgets a key that could run again, and leaves no record or no horizon.
+	KeptKeysProperty Property = "KeptKeys"
 	// CommandEffectProperty is broken by a command that is accepted or refused wrongly, or that does not do what it says.
 	CommandEffectProperty Property = "CommandEffect"
 	// SoundStateProperty is broken by a registry that contradicts itself, or that changes without a cause in the log.

@@ -89,7 +89,7 @@ func (s *Step) overScopeLimit(added int) refusal {
 }
 
 func (s *Step) retire(c *logpb.RetireScopes) {
-	unknown := slices.ContainsFunc(c.Scopes, func(id string) bool { return s.Before.scope(id) == nil && !s.Before.hasJob(id) })
+	unknown := slices.ContainsFunc(c.Scopes, func(id string) bool { return s.Before.scope(id) == nil && s.Before.job(id) == nil })
 	if !s.accepted("", refusal{unknown, core.CodeNotFound}) {
 		return
 	}

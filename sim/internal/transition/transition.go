@@ -38,6 +38,7 @@ type Step struct {
 func (s *Step) Check() {
 	s.checkState()
 	s.checkChanges()
+	s.checkJobs()
 	if len(s.Outcome.Commands) != 1 {
 		return
 	}
@@ -73,6 +74,13 @@ func (s *Step) checkCommand() {
 		s.keeper(k.Keeper)
 	case *logpb.Command_Resign:
 		s.resign(k.Resign)
+		s.finishRuns(k.Resign)
+	case *logpb.Command_BeginRun:
+		s.beginRun(k.BeginRun)
+	case *logpb.Command_AnnouncePeriod:
+		s.announcePeriod(k.AnnouncePeriod)
+	case *logpb.Command_EditJob:
+		s.editJob(k.EditJob)
 	case *logpb.Command_Transfer:
 		s.transfer(k.Transfer)
 	case *logpb.Command_CancelTransfer:
