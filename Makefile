@@ -62,7 +62,7 @@ generate: ## Regenerate the protobuf code, the reference pages and the man pages
 .PHONY: test
 test: ## Run the tests that need only Go, including real clusters; make sim tests the simulator
 	@echo "Testing. The first result comes when the real clusters have finished, which takes a few minutes."
-	@go test $(TEST_FLAGS) -short -p $(call cpus_plus,2) -parallel 6 -timeout 15m ./tests/cluster $(call except,$(SIMULATOR))
+	@go test $(TEST_FLAGS) -short -p $(call cpus_plus,1) -parallel 6 -timeout 15m ./tests/cluster $(call except,$(SIMULATOR))
 
 .PHONY: test-short
 test-short: ## Test the core and the simulator (one minute)

@@ -19,7 +19,7 @@ import (
 // the pod or machine, which reports when the supervisor's whole PID namespace has ended.
 type Witness struct {
 	private *witness.Private // nil in process 1
-	unlink  func()           // ends the link to the shared witness
+	unlink  *func()          // ends the link to the shared witness; a pointer keeps the type comparable
 }
 
 // StartWitness starts a witness for the client that will be created with o, and adds a label to o. Endpoints and TLS.CA
@@ -32,7 +32,7 @@ func StartWitness(o *client.Options) (*Witness, error) {
 	if off || !witness.Supported || firstProcess && shared == "" {
 		return nil, nil
 	}
-	w, key := &Witness{unlink: func() {}}, witness.NewKey()
+	w, key := &Witness{unlink: new(func() {})}, witness.NewKey()
 	if !firstProcess {
 		private, err := witness.Start()
 		if err != nil {
@@ -45,7 +45,7 @@ func StartWitness(o *client.Options) (*Witness, error) {
 		w.private, key = private, private.Key
 	}
 	if shared != "" {
-		w.unlink = link(shared, key, cmp.Or(o.Logger, slog.Default()))
+		*w.unlink = link(shared, key, cmp.Or(o.Logger, slog.Default()))
 	}
 	o.Labels = key.Label(o.Labels)
 	return w, nil
@@ -67,7 +67,9 @@ func (w *Witness) Close() {
 	if w == nil {
 		return
 	}
-	w.unlink()
+	if w.unlink != nil {
+		(*w.unlink)()
+	}
 	if w.private != nil {
 		w.private.Close()
 	}

@@ -335,5 +335,5 @@ func (l Line) period() *logpb.Period {
 	if l.Key["schedule"] == "" {
 		return nil
 	}
-	return &logpb.Period{Schedule: l.Key["schedule"], StartS: int64(l.Num("start", 0))}
+	return &logpb.Period{Schedule: l.Key["schedule"], StartS: l.Num("start", 0)}
 }

@@ -205,7 +205,7 @@ func sameProblems(t *testing.T, dev *harness.Dev, dead string) string {
 	return fmt.Sprintf(`[...document.querySelectorAll('#troubles b')].map(b => b.innerText.split(' at ')[0]).join() === %q`, strings.Join(want, ","))
 }
 
-// A finished job is shown with its result and is no problem. A vacancy is one, and its reason is shown in full.
+// A finished job is shown with its result and is no problem. A failed job and a vacancy are, and their reasons are shown in full.
 func TestJobsAndVacancies(t *testing.T) {
 	dev := harness.StartDev(t)
 	t.Setenv(client.ClusterVariable, dev.Manifest)
@@ -221,6 +221,10 @@ func TestJobsAndVacancies(t *testing.T) {
 	}
 	b := open(t, dev)
 	b.await("the failed job first", `/^report\/weekly\s.* ago\s+failed: <b>disk full<\/b>\s+[\d.]+ s\s+member-1\s+backup\/nightly\s.* ago\s+succeeded\s+[\d.]+ s/.test(`+text("#job-rows")+`)`)
+	b.await("the failure in the verdict", text("#troubles")+`.includes('job report/weekly failed')`)
+	if out, err := harness.Omnirelay("mesh", "jobs", "done", "--scope", "report/weekly", "k").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
 	b.await("an idle scope", leader("backup/nightly")+`?.startsWith('idle') && `+text("#verdict")+` === 'healthy' && `+text("#vacant")+` === '0'`)
 
 	if out, err := harness.Omnirelay("mesh", "peers", "cordon", "member-1", "--force").CombinedOutput(); err != nil {
