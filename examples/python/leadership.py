@@ -22,6 +22,7 @@ import sys
 import threading
 import time
 import urllib.parse
+from collections.abc import Callable
 
 __all__ = ["Lease", "LeaseEnded", "NotRecorded", "Refused", "once", "once_per", "run"]
 
@@ -131,7 +132,7 @@ def _once(member, job, work):
         member.released.set()
 
 
-def _run_when_elected(member, job, work):
+def _run_when_elected(member: "_Member", job: "dict[str, object]", work: "Callable[[Lease], object]") -> "tuple[bool, object]":
     while not member.gives_up():
         if member.crowded:
             member.released.wait(member.ttl / 20)
@@ -181,7 +182,7 @@ class _Member:
         self.released = threading.Event()  # a job has nothing left to wait for
         self.crowded = False  # a job must wait without a session
 
-    def gives_up(self):
+    def gives_up(self) -> bool:
         return self.stop.is_set() or self.released.is_set()
 
     def command(self, path, body, give_up):
@@ -196,7 +197,7 @@ class _Member:
                 if give_up():
                     raise
 
-    def is_due(self, nodes, job, wait):
+    def is_due(self, nodes: "_Nodes", job: "dict[str, object]", wait: "dict[str, str]") -> bool:
         """Return false if the job's key is known not to run. If no node says so, the campaign decides."""
         with contextlib.suppress(Refused):
             for _ in self.cluster.urls:
@@ -210,7 +211,7 @@ class _Member:
                     break
         return True
 
-    def watch(self, job):
+    def watch(self, job: "dict[str, object]") -> None:
         """End the wait to be elected once the job's key must not run. That does not affect work that has begun."""
         with contextlib.closing(_Nodes(self.cluster, self.ttl)) as nodes:
             while not self.released.wait(self.ttl / 20):
