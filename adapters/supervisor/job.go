@@ -129,7 +129,7 @@ func (j *Job) Run(ctx context.Context) (code int, err error) {
 		return 0, err
 	}
 	c := j.campaign(ctx)
-	e, err := j.await(c.ctx, c.elected)
+	e, err := j.awaitElection(c)
 	if err != nil {
 		c.abandon(err)
 		if errors.Is(err, errCompleted) {
@@ -194,10 +194,7 @@ func (j *Job) await(ctx context.Context, elected <-chan election) (election, err
 		case e := <-elected:
 			return e, nil
 		case <-late:
-			if err := j.notElected(ctx); err != nil {
-				return election{}, err
-			}
-			late = time.After(j.tick())
+			return election{}, ErrNotElected
 		case s := <-j.Signals:
 			if ends(s) {
 				return election{}, &Interrupted{s}
@@ -208,16 +205,21 @@ func (j *Job) await(ctx context.Context, elected <-chan election) (election, err
 	}
 }
 
-// notElected explains why the wait has failed. It returns nil if this process has been elected after all, because its run may
-// have begun, and giving up would use an attempt for nothing.
-func (j *Job) notElected(ctx context.Context) error {
-	asking, cancel := context.WithTimeout(ctx, explainWithin)
-	defer cancel()
-	why := j.Client.Explain(asking, j.Scope.ID)
-	if _, leads := j.Client.Holds(j.Scope.ID); leads || ctx.Err() != nil {
-		return nil
+// awaitElection is like await, and explains a timeout. It goes on waiting if this process has been elected after all, because
+// its run may have begun, and giving up would use an attempt for nothing.
+func (j *Job) awaitElection(c *campaign) (election, error) {
+	e, err := j.await(c.ctx, c.elected)
+	briefly := &Job{Signals: j.Signals, WaitFor: j.tick()}
+	for errors.Is(err, ErrNotElected) {
+		asking, cancel := context.WithTimeout(c.ctx, explainWithin)
+		why := j.Client.Explain(asking, j.Scope.ID)
+		cancel()
+		if _, leads := j.Client.Holds(j.Scope.ID); !leads && c.ctx.Err() == nil {
+			return election{}, &NotElected{Why: why}
+		}
+		e, err = briefly.await(c.ctx, c.elected)
 	}
-	return &NotElected{Why: why}
+	return e, err
 }
 
 // tick is how often the fuse is told how long the lease is by now.
