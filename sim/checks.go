@@ -29,6 +29,7 @@ type checks struct {
 
 	shadow   shadow
 	silence  silence
+	renewals leaseRenewals
 	versions versions
 	ahead    writeAhead
 	causes   lossCauses
@@ -77,6 +78,7 @@ func newChecks(w *World, stopAt []check.Property) *checks {
 		suspected: map[uint64]int64{}, holders: map[string][]*member{}, owners: map[core.SessionID]*member{},
 		mirrors: make([]mirror, w.scenario.Replicas+w.scenario.Spares)}
 	c.ahead, c.causes, c.silence = newWriteAhead(), newLossCauses(), newSilence()
+	c.renewals = newLeaseRenewals()
 	w.probe(probeRuns)
 	report := check.Report(c.violated)
 	c.fences = check.NewFenceMonotonic(report)

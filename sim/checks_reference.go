@@ -176,6 +176,7 @@ func (w *World) advance(r *replica, g *registry.Registry, diff *difference) {
 		}
 	}
 	w.endSessions(ref.revision, g, sessions)
+	w.followRenewals(sessions)
 	w.checkLimits(g, len(sessions))
 	w.followStands(g, sessions)
 	w.checkEligible(g, tokens)

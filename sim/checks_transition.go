@@ -49,6 +49,7 @@ func (w *World) followEntry(e *raftpb.Entry) {
 		Limits: w.scenario.Limits, Fail: w.checks.failf,
 	}
 	s.state, s.index, s.steps = step.After, e.GetIndex(), s.steps+1
+	w.checkRenewals(out, step.Before.RulesVersion, w.checks.linearizable.ProposedAt(e.GetIndex(), e.GetTerm()))
 	step.Check()
 	step.CheckLeaseWatch(s.registry)
 	if s.index%queryEvery == 0 {

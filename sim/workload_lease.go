@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"time"
@@ -8,11 +9,13 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/sim/internal/kernel"
 )
 
 // elector is a Kubernetes leader elector together with the Lease API that serves it. It reads its Lease from any
-// replica, writes it conditionally, and sends a keepalive after each accepted write. It runs on a member's machine.
+// replica and writes it conditionally. It leads for a TTL from each renewal that it learns of, by a reply or by a read.
+// Before protocol 5 it sends a keepalive after each accepted write instead. It runs on a member's machine.
 type elector struct {
 	w     *World
 	rng   *rand.Rand
@@ -27,6 +30,18 @@ type elector struct {
 	token  core.Token           // of its latest leadership; zero: it has given that up
 	leases map[uint64]core.Time // by keepalive: until when an acknowledgement lets it lead
 	until  core.Time
+
+	repliedAt  int64         // when its latest write was accepted, in true time
+	pausing    bool          // it waits for the last moment to renew
+	unanswered *electorWrite // the latest renewal whose reply it ignores
+}
+
+// electorWrite is a write that an elector has sent.
+type electorWrite struct {
+	*logpb.WriteLease
+	renews bool      // by the rules of the replica that the elector has read from
+	readAt uint64    // that replica's revision
+	until  core.Time // until when the write lets the elector lead
 }
 
 func leaseScope(i int) string { return fmt.Sprintf("lease/sim/%d", i) }
@@ -42,8 +57,8 @@ func newElector(w *World, i int) *elector {
 
 func (e *elector) begin() {
 	e.w.After(spread(e.rng, e.ttl/4), func() {
-		if r := pick(e.rng, e.w.running()...); r.core != nil && e.w.network.Open(e.host.at, r.at) {
-			e.act(r.core.Registry().Lease(e.scope))
+		if g := e.read(); g != nil && !e.pausing {
+			e.act(g)
 		}
 		if e.rng.IntN(12) == 0 && !e.w.nemesis.over {
 			e.operate()
@@ -52,15 +67,55 @@ func (e *elector) begin() {
 	})
 }
 
-// act makes one write. l is the Lease as the elector has read it, which may be out of date.
-func (e *elector) act(l *logpb.Lease) {
-	c := &logpb.WriteLease{Scope: e.scope, Version: l.GetVersion(), MemberId: e.name, Identity: "pod-" + e.name, TtlNs: int64(e.ttl)}
+// read returns the registry of a replica, which may be out of date, or nil if the elector cannot reach that replica.
+func (e *elector) read() *registry.Registry {
+	r := pick(e.rng, e.w.running()...)
+	if r.core == nil || !e.w.network.Open(e.host.at, r.at) {
+		return nil
+	}
+	g := r.core.Registry()
+	if l, u := g.Lease(e.scope), e.unanswered; u != nil && e.holds(l) && bytes.Equal(l.Object, u.Object) {
+		e.w.probe("renewal read after a lost reply")
+		e.unanswered = nil
+		e.leadUntil(u.until)
+	}
+	return g
+}
+
+func (e *elector) holds(l *logpb.Lease) bool {
+	return e.token.Fence != 0 && l.GetFence() == e.token.Fence
+}
+
+func (e *elector) leadUntil(until core.Time) {
+	e.until = max(e.until, until)
+	e.w.compareBeliefs(e.scope)
+}
+
+// newWrite returns a renewal of the Lease in g.
+func (e *elector) newWrite(g *registry.Registry) *electorWrite {
 	e.writes++
-	c.Object = fmt.Appendf(nil, `{"by":%q,"write":%d}`, e.name, e.writes/2)
-	holds, roll := e.token.Fence != 0 && l.GetFence() == e.token.Fence, e.rng.IntN(20)
+	return &electorWrite{
+		WriteLease: &logpb.WriteLease{
+			Action: logpb.WriteLease_ACTION_RENEW, Scope: e.scope, Version: g.Lease(e.scope).GetVersion(), MemberId: e.name,
+			Identity: "pod-" + e.name, TtlNs: int64(e.ttl), Object: fmt.Appendf(nil, `{"by":%q,"write":%d}`, e.name, e.writes/2),
+		},
+		renews: g.LeaseWritesRenew(), readAt: g.Revision(), until: e.clock.At(e.w.Now).Add(e.w.scenario.Epsilon.Shrink(e.ttl)),
+	}
+}
+
+// act makes one write to the Lease as it is in g.
+func (e *elector) act(g *registry.Registry) {
+	l, c := g.Lease(e.scope), e.newWrite(g)
+	holds, roll := e.holds(l), e.rng.IntN(20)
 	switch {
+	case holds && roll < 3 && c.renews: // the reply is lost
+		c.Object, e.unanswered = fmt.Appendf(nil, `{"by":%q,"unanswered":%d}`, e.name, e.writes), c
+		e.submit(c)
+		return
+	case holds && roll < 6 && c.renews:
+		e.renewLate()
+		return
 	case holds && roll < 15:
-		c.Action = logpb.WriteLease_ACTION_RENEW
 	case holds && roll == 15: // the process dies
 		e.token = core.Token{}
 		return
@@ -85,18 +140,39 @@ func (e *elector) stop(id core.SessionID) {
 	e.w.checks.causes.closed[id], e.w.checks.causes.released[id] = true, true
 }
 
-func (e *elector) write(c *logpb.WriteLease) {
-	command := &logpb.Command{Kind: &logpb.Command_WriteLease{WriteLease: c}, Quota: &logpb.Quota{MemberId: e.name}}
-	e.w.workload.order(command).then = func(r *core.Result) {
+// renewLate sends the next renewal so late that it races with the expiry.
+func (e *elector) renewLate() {
+	w, clock := e.w, e.w.nemesis.registrar().Clock
+	expiry := clock.When(clock.At(e.repliedAt).Add(w.scenario.Epsilon.Stretch(e.ttl)))
+	e.pausing = true
+	w.After(max(0, time.Duration(expiry-w.Now-e.rng.Int64N(int64(w.scenario.roundTrip()/2)))), func() {
+		e.pausing = false
+		if g := e.read(); g != nil && e.holds(g.Lease(e.scope)) {
+			e.write(e.newWrite(g))
+		}
+	})
+}
+
+func (e *elector) submit(c *electorWrite) *request {
+	return e.w.workload.order(&logpb.Command{Kind: &logpb.Command_WriteLease{WriteLease: c.WriteLease}, Quota: &logpb.Quota{MemberId: e.name}})
+}
+
+func (e *elector) write(c *electorWrite) {
+	e.submit(c).then = func(r *core.Result) {
 		if r.Code != "" {
 			return
 		}
 		e.w.probe("lease " + c.Action.String())
-		id := core.SessionID(r.Session)
-		if c.Action == logpb.WriteLease_ACTION_TAKE && r.Fence > e.token.Fence && !e.w.checks.causes.released[id] {
+		id, takes := core.SessionID(r.Session), c.Action == logpb.WriteLease_ACTION_TAKE
+		if takes && r.Fence > e.token.Fence && !e.w.checks.causes.released[id] {
 			e.token, e.until = core.Token{Scope: e.scope, LeaderID: e.name, Session: id, Fence: r.Fence}, core.MinTime
 		}
-		if id == e.token.Session && id != 0 && (c.Action == logpb.WriteLease_ACTION_TAKE || c.Action == logpb.WriteLease_ACTION_RENEW) {
+		switch {
+		case id != e.token.Session || id == 0 || !takes && c.Action != logpb.WriteLease_ACTION_RENEW:
+		case c.renews && !e.w.lost(c.readAt): // a restore may have gone back to older rules
+			e.repliedAt = e.w.Now
+			e.leadUntil(c.until)
+		default:
 			e.keepAlive()
 		}
 	}
@@ -117,8 +193,7 @@ func (e *elector) keepAlive() {
 func (e *elector) acknowledge(from *replica, a *core.Ack) {
 	e.w.network.Send(from.at, e.host.at, func() {
 		if a.Session == e.token.Session {
-			e.until = max(e.until, e.leases[a.Number])
-			e.w.compareBeliefs(e.scope)
+			e.leadUntil(e.leases[a.Number])
 		}
 	})
 }

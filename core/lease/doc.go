@@ -23,4 +23,8 @@
 // times extended a lease. So the registrar counts from there, or from TTL/2 before its first entry,
 // so that members that live have time to be heard. For scopes with FAST failover, only the fence
 // keeps a former leader's effects out.
+//
+// The holder of a Kubernetes Lease renews through the log instead. The keeper counts from applying
+// the entry, and a new registrar from its own first entry. Each decision names the number of renewals
+// that the keeper knew, and the registry ignores it if another renewal is ahead of it in the log.
 package lease

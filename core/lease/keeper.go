@@ -56,6 +56,7 @@ type trackedSession struct {
 	// lastAlive is the latest known sign of life, possibly before this term. Informational.
 	lastAlive core.Time
 	counted   uint64
+	renewals  uint64 // see [registry.SessionStatus]
 	nextNote  core.Time
 
 	// The session is noted at suspectAt unless a keepalive arrives before. suspectedAt is when a
@@ -142,6 +143,10 @@ func (k *Keeper) Open(now core.Time, g *registry.Registry, notedAt map[core.Sess
 				t.lastAlive = now.Add(-t.silence)
 			}
 		}
+		if t.renewals = s.Renewals; s.Renewals > 0 && !s.Noted {
+			// A renewal in the log needed no check, so it may be later than former.
+			t.base, t.silence = now, 0
+		}
 		if t.insistedAt = core.Never; s.Insisted {
 			t.insistedAt, t.answeredTo = now, core.MinTime
 		}
@@ -171,6 +176,27 @@ func (k *Keeper) Opened(now core.Time, id core.SessionID, ttl time.Duration) {
 	t.ttl, t.base, t.lastAlive, t.openedNow = ttl, now, now, true
 	t.nextNote = now.Add(core.NoteAfter(ttl))
 	k.dirty[id] = true
+}
+
+// Renewed must be called after an entry has changed a session, with the session's number of renewals in the log. A new
+// renewal counts like a keepalive that arrives now. The registry voids all earlier decisions that it has not applied yet,
+// so the keeper no longer waits for them.
+func (k *Keeper) Renewed(now core.Time, id core.SessionID, renewals uint64) {
+	t := k.sessions[id]
+	if !k.open || t == nil || t.renewals == renewals {
+		return
+	}
+	t.renewals = renewals
+	t.hear(now)
+	t.held, t.wantCancel, t.cancelPending, t.expirePending = false, false, 0, 0
+	k.dirty[id] = true
+	k.tryAck(t)
+}
+
+// hear ends the session's silence.
+func (t *trackedSession) hear(now core.Time) {
+	t.base, t.silence, t.lastAlive, t.heard = now, 0, now, true
+	t.nextNote, t.suspectAt = now.Add(core.NoteAfter(t.ttl)), core.Never
 }
 
 // Insist must be called when the registry has told a session's member to let go of a scope at once,
@@ -239,8 +265,7 @@ func (k *Keeper) Receive(now core.Time, home core.NodeID, conn core.ConnID, f *c
 	}
 	t.counted = f.Number
 	k.checkBy = min(k.checkBy, now.Add(t.patience()))
-	t.base, t.silence, t.lastAlive, t.heard = now, 0, now, true
-	t.nextNote, t.suspectAt = now.Add(core.NoteAfter(t.ttl)), core.Never
+	t.hear(now)
 	t.wait(&waitingKeepalive{received: now, ack: KeeperAck{Ack: &core.Ack{Session: t.id, Number: f.Number}, Home: home, Conn: conn, Cursor: f.Cursor}})
 	k.fresh[t.id] = true
 	// Propose the cancel only after the note that it cancels.
@@ -468,7 +493,7 @@ func (k *Keeper) decide(now core.Time, t *trackedSession) *logpb.KeeperDecision 
 
 func (k *Keeper) decision(kind logpb.KeeperDecision_Kind, t *trackedSession) *logpb.KeeperDecision {
 	k.number++
-	return &logpb.KeeperDecision{Term: k.term, Number: k.number, Kind: kind, Session: uint64(t.id)}
+	return &logpb.KeeperDecision{Term: k.term, Number: k.number, Kind: kind, Session: uint64(t.id), Renewals: t.renewals}
 }
 
 // expiryOf is when the session has been silent, or without an acknowledgement because of insistedAt, for
@@ -518,7 +543,7 @@ func (k *Keeper) Dropped(now core.Time, d *logpb.KeeperDecision) {
 func (k *Keeper) Applied(a registry.KeeperApplied) {
 	d := a.Decision
 	t := k.sessions[core.SessionID(d.Session)]
-	if t == nil {
+	if t == nil || d.Renewals != t.renewals { // a renewal has voided or undone the decision
 		return
 	}
 	k.dirty[t.id] = true

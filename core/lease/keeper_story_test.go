@@ -23,6 +23,7 @@ import (
 //	TIME first-entry heard=TIME   apply the term's first entry; the previous term was last heard of at heard,
 //	                              by default now
 //	TIME noted SESSION            this replica applies the session's note
+//	TIME take                     apply the write that takes a Kubernetes Lease for 2 s; renew: one that renews it
 //	TIME receive SESSION NUMBER   a keepalive arrives
 //	TIME suspect SESSION grace=D  somebody reports that the member is gone
 //	TIME insist SESSION           the member has to let go of a scope at once; answered SESSION: it did
@@ -77,6 +78,12 @@ func (s *keeperStory) moment(line string) {
 		s.k.Open(s.now, s.g, s.notedAt, core.Time(l.Dur("heard", time.Duration(s.former))))
 	case "noted":
 		s.notedAt[core.SessionID(l.NumAt(0))] = s.now
+	case "take":
+		s.apply(&logpb.Command{RequestId: "activate", Kind: &logpb.Command_ActivateVersion{
+			ActivateVersion: &logpb.ActivateVersion{Version: registry.ProtocolVersion}}})
+		s.writeLease(logpb.WriteLease_ACTION_TAKE)
+	case "renew":
+		s.writeLease(logpb.WriteLease_ACTION_RENEW)
 	case "receive":
 		s.k.Receive(s.now, 2, 7, &core.Keepalive{Session: core.SessionID(l.NumAt(0)), Number: l.NumAt(1)})
 	case "suspect":
@@ -105,6 +112,13 @@ func (s *keeperStory) moment(line string) {
 		s.t.Fatalf("unknown verb in %q", line)
 	}
 	s.showAcks()
+}
+
+func (s *keeperStory) writeLease(action logpb.WriteLease_Action) {
+	const scope = "lease/apps/job"
+	s.requests++
+	s.apply(&logpb.Command{RequestId: fmt.Sprint("r", s.requests), Kind: &logpb.Command_WriteLease{WriteLease: &logpb.WriteLease{
+		Action: action, Scope: scope, Version: s.g.Lease(scope).GetVersion(), MemberId: "m", Identity: "a", TtlNs: int64(2 * time.Second)}}})
 }
 
 func (s *keeperStory) say(format string, args ...any) {
@@ -191,6 +205,7 @@ func (s *keeperStory) apply(c *logpb.Command) {
 	for _, id := range out.Sessions {
 		if st, live := s.g.Session(id); live {
 			s.k.Opened(s.now, id, st.TTL)
+			s.k.Renewed(s.now, id, st.Renewals)
 		} else {
 			s.k.Ended(id)
 			s.say("session %d ended", id)

@@ -303,7 +303,8 @@ const (
 	WriteLease_ACTION_STORE WriteLease_Action = 1
 	// Stores the object, and elects a new session. The holder may do that to get a longer TTL.
 	WriteLease_ACTION_TAKE WriteLease_Action = 2
-	// Stores the object, unless the holder was asked to hand over. A keepalive must follow.
+	// Stores the object, unless the holder was asked to hand over. Since version 5, RENEW and TAKE also renew the
+	// holder's session. Before that, only a keepalive does.
 	WriteLease_ACTION_RENEW WriteLease_Action = 3
 	// Stores the object, and ends the holder's session.
 	WriteLease_ACTION_RELEASE WriteLease_Action = 4
@@ -1442,7 +1443,9 @@ type KeeperDecision struct {
 	AgeNs int64 `protobuf:"varint,5,opt,name=age_ns,json=ageNs,proto3" json:"age_ns,omitempty"`
 	// NOTE, EXPIRE: the time since the latest known sign of life, which may be an estimate.
 	// Informational.
-	SilentNs      int64 `protobuf:"varint,6,opt,name=silent_ns,json=silentNs,proto3" json:"silent_ns,omitempty"`
+	SilentNs int64 `protobuf:"varint,6,opt,name=silent_ns,json=silentNs,proto3" json:"silent_ns,omitempty"`
+	// Session.renewals as the registrar knew it. The decision is void if a later renewal has overtaken it. Since version 5.
+	Renewals      uint64 `protobuf:"varint,7,opt,name=renewals,proto3" json:"renewals,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1515,6 +1518,13 @@ func (x *KeeperDecision) GetAgeNs() int64 {
 func (x *KeeperDecision) GetSilentNs() int64 {
 	if x != nil {
 		return x.SilentNs
+	}
+	return 0
+}
+
+func (x *KeeperDecision) GetRenewals() uint64 {
+	if x != nil {
+		return x.Renewals
 	}
 	return 0
 }
@@ -4546,9 +4556,11 @@ type Session struct {
 	NotedAgeNs int64  `protobuf:"varint,10,opt,name=noted_age_ns,json=notedAgeNs,proto3" json:"noted_age_ns,omitempty"`
 	NotedAt    uint64 `protobuf:"varint,11,opt,name=noted_at,json=notedAt,proto3" json:"noted_at,omitempty"`
 	// The number of the last stand or withdrawal that took effect.
-	Wish          uint64 `protobuf:"varint,12,opt,name=wish,proto3" json:"wish,omitempty"`
-	Prepares      bool   `protobuf:"varint,13,opt,name=prepares,proto3" json:"prepares,omitempty"`
-	Address       string `protobuf:"bytes,14,opt,name=address,proto3" json:"address,omitempty"`
+	Wish     uint64 `protobuf:"varint,12,opt,name=wish,proto3" json:"wish,omitempty"`
+	Prepares bool   `protobuf:"varint,13,opt,name=prepares,proto3" json:"prepares,omitempty"`
+	Address  string `protobuf:"bytes,14,opt,name=address,proto3" json:"address,omitempty"`
+	// How many writes to a Kubernetes Lease have renewed the session, including the one that opened it. Since version 5.
+	Renewals      uint64 `protobuf:"varint,15,opt,name=renewals,proto3" json:"renewals,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4679,6 +4691,13 @@ func (x *Session) GetAddress() string {
 		return x.Address
 	}
 	return ""
+}
+
+func (x *Session) GetRenewals() uint64 {
+	if x != nil {
+		return x.Renewals
+	}
+	return 0
 }
 
 // Scope is what one leader is elected for.
@@ -4976,7 +4995,9 @@ type Lease struct {
 	Candidates  []*Lease_Candidate `protobuf:"bytes,9,rep,name=candidates,proto3" json:"candidates,omitempty"`
 	Reservation *Lease_Reservation `protobuf:"bytes,10,opt,name=reservation,proto3" json:"reservation,omitempty"`
 	// Whether the latest leadership has ended without a release.
-	Expired       bool `protobuf:"varint,11,opt,name=expired,proto3" json:"expired,omitempty"`
+	Expired bool `protobuf:"varint,11,opt,name=expired,proto3" json:"expired,omitempty"`
+	// The fence of the latest leadership, if it has ended and was an elector's. Since version 5.
+	FormerFence   uint64 `protobuf:"varint,12,opt,name=former_fence,json=formerFence,proto3" json:"former_fence,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5086,6 +5107,13 @@ func (x *Lease) GetExpired() bool {
 		return x.Expired
 	}
 	return false
+}
+
+func (x *Lease) GetFormerFence() uint64 {
+	if x != nil {
+		return x.FormerFence
+	}
+	return 0
 }
 
 // DeletedLease lists the holders of a deleted Lease, which may still write to a new Lease of the same name.
@@ -6599,14 +6627,15 @@ const file_log_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"@\n" +
 	"\fCloseSession\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x16\n" +
-	"\x06exited\x18( \x01(\bR\x06exited\"\x9f\x02\n" +
+	"\x06exited\x18( \x01(\bR\x06exited\"\xbb\x02\n" +
 	"\x0eKeeperDecision\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\x04R\x04term\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12D\n" +
 	"\x04kind\x18\x03 \x01(\x0e20.omnirelay.leadership.log.v1.KeeperDecision.KindR\x04kind\x12\x18\n" +
 	"\asession\x18\x04 \x01(\x04R\asession\x12\x15\n" +
 	"\x06age_ns\x18\x05 \x01(\x03R\x05ageNs\x12\x1b\n" +
-	"\tsilent_ns\x18\x06 \x01(\x03R\bsilentNs\"M\n" +
+	"\tsilent_ns\x18\x06 \x01(\x03R\bsilentNs\x12\x1a\n" +
+	"\brenewals\x18\a \x01(\x04R\brenewals\"M\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tKIND_NOTE\x10\x01\x12\x0f\n" +
@@ -6913,7 +6942,7 @@ const file_log_proto_rawDesc = "" +
 	"\x0eRESULT_RUNNING\x10\x01\x12\x14\n" +
 	"\x10RESULT_SUCCEEDED\x10\x02\x12\x11\n" +
 	"\rRESULT_FAILED\x10\x03\x12\x16\n" +
-	"\x12RESULT_INTERRUPTED\x10\x04\"\xf4\x03\n" +
+	"\x12RESULT_INTERRUPTED\x10\x04\"\x90\x04\n" +
 	"\aSession\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\tmember_id\x18\x02 \x01(\tR\bmemberId\x12H\n" +
@@ -6930,7 +6959,8 @@ const file_log_proto_rawDesc = "" +
 	"\bnoted_at\x18\v \x01(\x04R\anotedAt\x12\x12\n" +
 	"\x04wish\x18\f \x01(\x04R\x04wish\x12\x1a\n" +
 	"\bprepares\x18\r \x01(\bR\bprepares\x12\x18\n" +
-	"\aaddress\x18\x0e \x01(\tR\aaddress\x1a9\n" +
+	"\aaddress\x18\x0e \x01(\tR\aaddress\x12\x1a\n" +
+	"\brenewals\x18\x0f \x01(\x04R\brenewals\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf2\x04\n" +
@@ -6970,7 +7000,7 @@ const file_log_proto_rawDesc = "" +
 	"\fACTION_RENEW\x10\x03\x12\x12\n" +
 	"\x0eACTION_RELEASE\x10\x04\x12\x11\n" +
 	"\rACTION_DELETE\x10\x05\x12\x0f\n" +
-	"\vACTION_WAIT\x10\x06\"\xea\x05\n" +
+	"\vACTION_WAIT\x10\x06\"\x8d\x06\n" +
 	"\x05Lease\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x16\n" +
 	"\x06object\x18\x02 \x01(\fR\x06object\x12A\n" +
@@ -6985,7 +7015,8 @@ const file_log_proto_rawDesc = "" +
 	"candidates\x12P\n" +
 	"\vreservation\x18\n" +
 	" \x01(\v2..omnirelay.leadership.log.v1.Lease.ReservationR\vreservation\x12\x18\n" +
-	"\aexpired\x18\v \x01(\bR\aexpired\x1aA\n" +
+	"\aexpired\x18\v \x01(\bR\aexpired\x12!\n" +
+	"\fformer_fence\x18\f \x01(\x04R\vformerFence\x1aA\n" +
 	"\x06Holder\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\tR\bmemberId\x12\x1a\n" +
 	"\bidentity\x18\x02 \x01(\tR\bidentity\x1aJ\n" +

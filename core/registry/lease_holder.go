@@ -30,7 +30,8 @@ func setHolder(l *logpb.Lease, sc *scope, s *session) {
 	identity := s.Labels[leaseIdentityLabel]
 	l.Holder = &logpb.Lease_Holder{MemberId: s.MemberId, Identity: cmp.Or(identity, s.MemberId)}
 	l.Fence, l.TtlNs, l.Elector, l.SinceWallNs, l.Reservation = sc.Fence, s.TtlNs, identity != "", sc.IssuedWallNs, nil
-	if l.Expired = false; l.Elector {
+	l.Expired, l.FormerFence = false, 0
+	if l.Elector {
 		l.Holders = withHolder(l.Holders, l.Holder)
 	}
 }

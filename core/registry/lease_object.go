@@ -160,8 +160,15 @@ func (g *Registry) followLease(kind core.EventKind, sc *scope, s *session) {
 		g.markLease(sc)
 		g.editLease(sc, func(l *logpb.Lease) { setHolder(l, sc, s) })
 	case kind.EndsLeadership():
-		g.markLease(sc)
+		// Electors time a Lease from its last change, so an expiry must not be one. Only a holder that has written the
+		// Lease is shown as it was written.
+		if s.Renewals == 0 || g.command.GetKeeper().GetKind() != logpb.KeeperDecision_KIND_EXPIRE {
+			g.markLease(sc)
+		}
 		g.editLease(sc, func(l *logpb.Lease) {
+			if l.Elector && g.follows(leaseWritesRenew) {
+				l.FormerFence = l.Fence
+			}
 			l.Reservation, l.Expired = g.reservation(sc), kind != core.EventSteppedDown
 			l.Holder, l.Fence, l.TtlNs, l.Elector, l.SinceWallNs = nil, 0, 0, false, g.entry.WallNs
 		})

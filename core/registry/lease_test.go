@@ -45,7 +45,14 @@ func (s *script) write(action logpb.WriteLease_Action, who string) {
 func (s *script) expireLease() {
 	s.t.Helper()
 	token, _ := s.g.Token(testLease)
-	decision := &logpb.KeeperDecision{Term: 1, Number: s.g.Revision(), Kind: logpb.KeeperDecision_KIND_EXPIRE, Session: uint64(token.Session)}
+	session, _ := s.g.Session(token.Session)
+	s.decideAbout(session, logpb.KeeperDecision_KIND_EXPIRE)
+}
+
+// decideAbout applies a decision that the registrar made when the session had the given status.
+func (s *script) decideAbout(seen SessionStatus, kind logpb.KeeperDecision_Kind) {
+	s.t.Helper()
+	decision := &logpb.KeeperDecision{Term: 1, Number: s.g.Revision(), Kind: kind, Session: uint64(seen.ID), Renewals: seen.Renewals}
 	s.applyUnchecked(&logpb.Command{Kind: &logpb.Command_Keeper{Keeper: decision}})
 }
 
@@ -82,6 +89,55 @@ func TestOnlyOneWriteOfALeaseVersionSucceeds(t *testing.T) {
 	s.wantWrite(late, core.CodeConflict)
 	if sessions, _, _ := s.g.Count(); sessions != 1 || s.g.Lease(testLease).Fence != 2 {
 		t.Errorf("%d sessions, and the Lease is %v", sessions, s.g.Lease(testLease))
+	}
+}
+
+func TestARenewalVoidsEarlierDecisions(t *testing.T) {
+	s := newScript(t)
+	s.write(takeLease, "m/a")
+	seen, _ := s.g.Session(1)
+	s.decideAbout(seen, logpb.KeeperDecision_KIND_NOTE)
+	s.write(renewLease, "")
+	for _, kind := range []logpb.KeeperDecision_Kind{logpb.KeeperDecision_KIND_NOTE, logpb.KeeperDecision_KIND_EXPIRE} {
+		s.decideAbout(seen, kind)
+		if now, live := s.g.Session(1); !live || now.Noted {
+			t.Fatalf("after an outdated %v, the session is %+v", kind, now)
+		}
+	}
+}
+
+func TestOnlyAnAcceptedRenewalCounts(t *testing.T) {
+	s := newScript(t)
+	s.write(takeLease, "old/a")
+	stale := s.leaseWrite(renewLease, "")
+	s.write(storeLease, "")
+	s.wantWrite(stale, core.CodeConflict)
+	s.write(waitForLease, "new")
+	s.transferLease("new")
+	s.wantWrite(s.leaseWrite(renewLease, ""), core.CodeConflict)
+	if session, _ := s.g.Session(1); session.Renewals != 1 {
+		t.Errorf("the session has %d renewals, want only the write that opened it", session.Renewals)
+	}
+}
+
+func TestAnExpiryChangesALeaseOnlyUnderProtocol4(t *testing.T) {
+	for version, want := range map[uint32]int{version4: 1, version5: 0} {
+		s := &script{t: t, registryStory: registryStory{g: New(0), term: 1}}
+		s.ok("bootstrap")
+		s.submit(&logpb.Command{Kind: &logpb.Command_ActivateVersion{ActivateVersion: &logpb.ActivateVersion{Version: version}}}, false)
+		s.write(takeLease, "m/a")
+		if session, _ := s.g.Session(1); (session.Renewals > 0) != (version == version5) {
+			t.Errorf("protocol %d: the session has %d renewals", version, session.Renewals)
+		}
+		before, late := s.g.LeaseVersion(), s.leaseWrite(renewLease, "")
+		s.expireLease()
+		changes, _ := s.g.LeaseChanges(before, 10)
+		if l := s.g.Lease(testLease); len(changes) != want || l.Holder != nil || (l.FormerFence == 1) != (version == version5) {
+			t.Errorf("protocol %d: %d changes, and the Lease is %v", version, len(changes), l)
+		}
+		if r := s.submit(&logpb.Command{Kind: &logpb.Command_WriteLease{WriteLease: late}}, true); r.Field != "version" {
+			t.Errorf("protocol %d: a late renewal is not told to read again: %v", version, r)
+		}
 	}
 }
 

@@ -55,7 +55,7 @@ func (g *Registry) writeLease(c *logpb.WriteLease, result *core.Result) *core.Er
 		return g.addCandidate(sc, c.MemberId)
 	}
 	if g.Lease(c.Scope).GetVersion() != c.Version {
-		return &core.Error{Code: core.CodeConflict, Field: "version", Message: "the Lease has changed; read it again"}
+		return leaseChanged()
 	}
 	if err := g.checkLeaseWrite(sc, c); err != nil {
 		return err
@@ -84,6 +84,11 @@ func (g *Registry) writeLease(c *logpb.WriteLease, result *core.Result) *core.Er
 	return nil
 }
 
+// leaseChanged refuses a write that was planned for an earlier state of the Lease.
+func leaseChanged() *core.Error {
+	return &core.Error{Code: core.CodeConflict, Field: "version", Message: "the Lease has changed; read it again"}
+}
+
 // checkLeaseWrite refuses a write that the leadership or a limit does not allow. sc is nil for a new Lease.
 func (g *Registry) checkLeaseWrite(sc *scope, c *logpb.WriteLease) *core.Error {
 	l := g.Lease(c.Scope)
@@ -100,6 +105,8 @@ func (g *Registry) checkLeaseWrite(sc *scope, c *logpb.WriteLease) *core.Error {
 		return core.Refuse(core.CodeConflict, "the Lease is held by %q", l.Holder.Identity)
 	case c.Action == logpb.WriteLease_ACTION_DELETE:
 		return nil
+	case !held && !takes && g.follows(leaseWritesRenew): // an expiry does not change the version
+		return leaseChanged()
 	case !held && !takes:
 		return core.Refuse(core.CodeConflict, "the Lease has no holder")
 	case c.Action == logpb.WriteLease_ACTION_RELEASE:
@@ -161,5 +168,25 @@ func (g *Registry) applyLeaseWrite(sc *scope, c *logpb.WriteLease, taker *sessio
 	case taker != nil:
 		g.wake(sc)
 		g.elect(sc, taker) // a formation only balances scopes among candidates, so it need not be over
+		g.renewByWrite(taker)
+	case c.Action == logpb.WriteLease_ACTION_RENEW:
+		g.renewByWrite(sc.leader)
 	}
+}
+
+// LeaseWritesRenew reports whether a write that takes or renews a Kubernetes Lease also renews the holder's session.
+// Until then, the session needs a keepalive.
+func (g *Registry) LeaseWritesRenew() bool { return g.follows(leaseWritesRenew) }
+
+// renewByWrite gives a session a new TTL from this entry on. The holder can read the write even if it never gets the
+// reply, so the renewal must not depend on any later message. It voids the decisions about the session that are still on
+// their way into the log.
+func (g *Registry) renewByWrite(s *session) {
+	if !g.follows(leaseWritesRenew) {
+		return
+	}
+	g.editSession(s)
+	s.Renewals++
+	s.Noted, s.NotedAgeNs, s.NotedAt = false, 0, 0
+	g.touch(s)
 }

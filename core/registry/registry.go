@@ -103,7 +103,8 @@ type Outcome struct {
 	Results  []*core.Result   // one per command
 	Records  []*core.Record   // in order
 	// Sessions lists the sessions that were opened or ended, whose note of silence was made or
-	// cancelled, or whose view changed, in the order of these changes. An id may repeat.
+	// cancelled, that a write to a Lease renewed, or whose view changed, in the order of these changes.
+	// An id may repeat.
 	Sessions []core.SessionID
 	// Notes lists the sessions that this entry noted silent.
 	Notes []core.SessionID
@@ -424,6 +425,8 @@ type SessionStatus struct {
 	// Ineligible is gossip's objection to electing the member: see Observation.Ineligible.
 	Ineligible string
 	OpenedAt   uint64 // the revision at which the session was opened
+	// Renewals counts the writes to a Kubernetes Lease that have renewed the session.
+	Renewals uint64
 }
 
 // Session describes a live session.
@@ -436,6 +439,7 @@ func (g *Registry) Session(id core.SessionID) (SessionStatus, bool) {
 		ID: s.id(), MemberID: s.MemberId, Labels: s.Labels, Weight: s.Weight, TTL: time.Duration(s.TtlNs), Noted: s.Noted, NotedAge: time.Duration(s.NotedAgeNs),
 		Stands: s.Stands, Led: len(s.leads), Insisted: s.insisted > 0, Cordoned: g.state.Cordoned[s.MemberId],
 		Draining: g.state.Draining[s.MemberId], Ineligible: g.Observation(s.MemberId).Ineligible(), OpenedAt: s.OpenedAt,
+		Renewals: s.Renewals,
 	}, true
 }
 

@@ -66,6 +66,9 @@ const (
 	jobKeys rule = version5
 	// undisturbedRuns lets only an operator or a lost lease end the run of a job.
 	undisturbedRuns rule = version5
+	// leaseWritesRenew makes the write that takes or renews a Kubernetes Lease renew the holder's session, and keeps the
+	// version of a Lease when that session expires.
+	leaseWritesRenew rule = version5
 )
 
 // follows reports whether a rule is active.

@@ -310,12 +310,15 @@ func (g *Registry) withdraw(c *logpb.Withdraw) *core.Error {
 // keeperDecision applies a registrar's decision about a silent session.
 //
 // Its position in the log decides whether it takes effect: its term must be that of the log entry,
-// and its number must be above the last one applied. The check must not depend on anything else,
-// such as who committed the entry, because that may differ between replicas.
+// its number must be above the last one applied, and no renewal in the log may have overtaken it.
+// The check must not depend on anything else, such as who committed the entry, because that may
+// differ between replicas.
 func (g *Registry) keeperDecision(k *logpb.KeeperDecision, term uint64) *core.Result {
 	stale := k.Term != term
 	repeated := k.Term < g.state.KeeperTerm || (k.Term == g.state.KeeperTerm && k.Number <= g.state.KeeperNumber)
-	void := stale || repeated
+	s := g.sessions[core.SessionID(k.Session)]
+	overtaken := s != nil && s.Renewals != k.Renewals
+	void := stale || repeated || overtaken
 	g.outcome.Keeper = append(g.outcome.Keeper, KeeperApplied{Decision: k, Void: void})
 	if void {
 		return &core.Result{Revision: g.state.Revision}
@@ -323,7 +326,7 @@ func (g *Registry) keeperDecision(k *logpb.KeeperDecision, term uint64) *core.Re
 	if k.Term > g.state.KeeperTerm || k.Number > g.state.KeeperNumber {
 		g.state.KeeperTerm, g.state.KeeperNumber = k.Term, k.Number
 	}
-	if s := g.sessions[core.SessionID(k.Session)]; s != nil {
+	if s != nil {
 		g.decide(s, k)
 	}
 	return &core.Result{Revision: g.state.Revision}

@@ -31,6 +31,8 @@ var CommandVersion = func(c *logpb.Command) uint32 {
 		return max(c.GetActivateVersion().Version, version4)
 	case c.GetAnnouncePeriod() != nil, c.GetEditJob() != nil, c.GetBeginRun().GetMaxAttempts() > 0, hasKeyDetails(c.GetBeginRun()):
 		return version5
+	case c.GetKeeper().GetRenewals() != 0:
+		return version5
 	case c.Quota != nil, c.GetWriteLease() != nil, c.GetBeginRun() != nil, c.GetCollectScopes() != nil, len(c.GetResign().GetFinished()) > 0:
 		return version4
 	case c.GetCloseSession().GetExited():

@@ -262,6 +262,7 @@ func (r *Replica) followSessions(out *registry.Outcome) {
 				delete(r.notedAt, id)
 			}
 			r.keeper.Opened(r.env.Now, id, s.TTL)
+			r.keeper.Renewed(r.env.Now, id, s.Renewals)
 			r.keeper.Insist(r.env.Now, id, s.Insisted)
 			if evicting {
 				r.keeper.Answered(id, since)

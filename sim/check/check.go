@@ -62,6 +62,8 @@ const (
 	RefusalProperty Property = "Refusal"
 	// HonestSilenceProperty is broken when a registrar counts time as silence in which an acknowledged keepalive arrived.
 	HonestSilenceProperty Property = "HonestSilence"
+	// CountedRenewalProperty is broken when a registrar counts time as silence in which a Kubernetes Lease was renewed.
+	CountedRenewalProperty Property = "CountedRenewal"
 	// DiskEvidenceProperty is broken when a replica draws a wrong conclusion about a damaged or rolled-back disk.
 	DiskEvidenceProperty Property = "DiskEvidence"
 	// VersionGateProperty is broken when the rules of a protocol version become active too early, or never.

@@ -2,6 +2,7 @@ package transition
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"github.com/omnirelay/leadership/core"
@@ -22,9 +23,18 @@ func (s *Step) checkLeaseFollows(had, sc *logpb.Scope) {
 	leader := s.After.leader(sc)
 	s.sound(l.Holder.GetMemberId() == leader.GetMemberId() && l.TtlNs == leader.GetTtlNs() && (l.Fence == sc.Fence || leader == nil) &&
 		(l.Fence != 0) == (leader != nil), id, "the Lease {%v} does not show the leadership of %s", l, id)
-	changed := before == nil || l.Fence != before.Fence || !bytes.Equal(l.Object, before.Object)
+	changed := before == nil || shownFence(l) != shownFence(before) || !bytes.Equal(l.Object, before.Object)
+	s.sound(!s.expiredAlone(had, sc) || l.Version == before.Version, id, "the expiry of its holder gave the Lease of %s a new version", id)
 	s.sound(!changed || l.Version > s.Before.LeaseVersion, id, "the Lease of %s changed without a new version", id)
 	s.sound(l.Version <= s.After.LeaseVersion, id, "the Lease of %s has a version that was not given yet", id)
+}
+
+func shownFence(l *logpb.Lease) uint64 { return cmp.Or(l.Fence, l.FormerFence) }
+
+// expiredAlone reports whether the entry did nothing but expire an elector that had written the Lease.
+func (s *Step) expiredAlone(had, sc *logpb.Scope) bool {
+	commands := s.Outcome.Commands
+	return len(commands) == 1 && commands[0].GetKeeper() != nil && s.Before.session(had.GetLeader()).GetRenewals() > 0 && sc.Leader == 0
 }
 
 func (s *Step) writeLease(c *logpb.WriteLease) {
@@ -58,6 +68,12 @@ func (s *Step) writeLease(c *logpb.WriteLease) {
 		s.result.LeaseVersion == l.Version && s.result.Fence == l.Fence && s.result.Session == sc.Leader, id, "left the Lease {%v}", l)
 	s.want(!takes || l.GetElector() && l.Holder.MemberId == c.MemberId && l.Holder.Identity == c.Identity && l.TtlNs == c.TtlNs &&
 		sc.Leader >= s.Before.NextSession, id, "left the Lease {%v}", l)
+	holder, renewals := s.After.leader(sc), s.Before.session(sc.GetLeader()).GetRenewals()
+	renews := (takes || c.Action == logpb.WriteLease_ACTION_RENEW) && s.Before.RulesVersion >= renewingRules
+	if renews {
+		renewals++
+	}
+	s.want(holder.GetRenewals() == renewals && !(renews && holder.GetNoted()), id, "left the holder's session {%v}", holder)
 }
 
 // leaseForbids reports whether the leadership of a scope forbids a write to its Lease.

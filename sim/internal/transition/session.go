@@ -110,7 +110,7 @@ func (s *Step) keeper(k *logpb.KeeperDecision) {
 	b, had, now := s.Before, s.Before.session(k.Session), s.After.session(k.Session)
 	void := k.Term != s.Term || cmp.Or(cmp.Compare(k.Term, b.KeeperTerm), cmp.Compare(k.Number, b.KeeperNumber)) <= 0
 	switch {
-	case void || had == nil:
+	case void || had == nil || had.Renewals != k.Renewals:
 		s.unchanged("is void")
 		s.want(same(had, now), "", "is void, but changed the session")
 	case k.Kind == logpb.KeeperDecision_KIND_EXPIRE:

@@ -18,6 +18,9 @@ import (
 // modernRules is the first protocol version whose rules for handovers and Leases are checked in detail.
 const modernRules = 4
 
+// renewingRules is the first protocol version in which a write to a Lease renews the holder's session.
+const renewingRules = 5
+
 // Fail reports a broken promise. The scope may be empty.
 type Fail func(p check.Property, scope, format string, args ...any)
 
