@@ -44,7 +44,10 @@ func TestALeaseGoesFromHandToHand(t *testing.T) {
 	free := b.get()
 	expect(t, "after that", free, http.StatusOK, "")
 	if free.Spec.LeaseDurationSeconds == nil || free.Spec.RenewTime == nil || free.Spec.AcquireTime == nil {
-		t.Errorf("a free Lease lacks fields: %+v", free.Spec)
+		t.Fatalf("a free Lease lacks fields: %+v", free.Spec)
+	}
+	if seconds := *free.Spec.LeaseDurationSeconds; seconds != 15 || time.Since(*free.Spec.RenewTime) < 15*time.Second {
+		t.Errorf("a free Lease shows %d s from %v; electors may inherit the duration, or wait for its end", seconds, free.Spec.RenewTime)
 	}
 	expect(t, "a renewal that was under way all the time", a.write(http.MethodPut, "a", held.Metadata.ResourceVersion, 60), http.StatusConflict, "")
 	next := b.write(http.MethodPut, "b", free.Metadata.ResourceVersion, 60)

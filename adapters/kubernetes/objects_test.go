@@ -3,6 +3,7 @@ package kubernetes_test
 import (
 	"fmt"
 	"net/http"
+	"reflect"
 	"strings"
 	"sync"
 	"testing"
@@ -87,8 +88,10 @@ func TestAFormerHolderCannotTouchItsSuccessor(t *testing.T) {
 			a, b := w.member("app"), w.member("app")
 			expect(t, "a creates", a.write(http.MethodPost, "a", "", 600), http.StatusCreated, "a")
 			lose(a)
-			if late := a.patch("", renewal); late.Code < http.StatusBadRequest {
-				t.Errorf("a renews a Lease that it lost: %+v", late)
+			if name != "ended" { // otherwise the Lease still names a, which may take it again
+				if late := a.patch("", renewal); late.Code < http.StatusBadRequest {
+					t.Errorf("a renews a Lease that it gave up: %+v", late)
+				}
 			}
 			if taken := b.write(http.MethodPut, "b", "", 600); taken.Metadata.Annotations["leadership/fence"] != "2" {
 				t.Fatalf("b takes it: %+v", taken)
@@ -119,19 +122,18 @@ func TestTheOnlyHolderOfAMemberReleasesOnANewConnection(t *testing.T) {
 	expect(t, "released by fabric8", w.member("app").patch("", fabric8Release), http.StatusOK, "")
 }
 
-func TestAnExpiredLeaseIsShownAsReleased(t *testing.T) {
+func TestAnExpiredLeaseIsShownAsItWasWritten(t *testing.T) {
 	w := newObjectWorld(t)
-	a := w.member("app")
-	created := a.create(`{"metadata":{"name":"job","labels":{"team":"a"}},"spec":{"holderIdentity":"a","leaseDurationSeconds":600}}`)
-	events := a.watch(leases + "?watch=true&resourceVersion=" + created.Metadata.ResourceVersion)
-	w.endSession()
-	kind, free := next(t, events)
-	if kind != "MODIFIED" || free.holder() != "" || *free.Spec.LeaseDurationSeconds != 1 || free.Metadata.Labels["team"] != "a" {
-		t.Errorf("%s: %+v", kind, free)
+	a, b := w.member("app"), w.member("app")
+	created := a.write(http.MethodPost, "a", "", 2)
+	events := b.watch(leases + "?watch=true&resourceVersion=" + created.Metadata.ResourceVersion)
+	w.until("the lease ends", func(g *registry.Registry, _ replica.Status) bool { _, led := g.Token(jobScope); return !led })
+	if expired := b.get(); !reflect.DeepEqual(expired.Metadata, created.Metadata) || !reflect.DeepEqual(expired.Spec, created.Spec) {
+		t.Errorf("the expiry turned %+v into %+v", created, expired)
 	}
-	expect(t, "a late renewal", a.write(http.MethodPut, "a", created.Metadata.ResourceVersion, 600), http.StatusConflict, "")
-	if taken := a.patch("", `{"spec":{"holderIdentity":"b"}}`); taken.holder() != "b" || *taken.Spec.LeaseDurationSeconds != 600 {
-		t.Errorf("a patch without a duration: %+v", taken)
+	expect(t, "b takes it", b.write(http.MethodPut, "b", created.Metadata.ResourceVersion, 600), http.StatusOK, "b")
+	if kind, first := next(t, events); kind != "MODIFIED" || first.holder() != "b" {
+		t.Errorf("the first event is %s: %+v", kind, first)
 	}
 }
 

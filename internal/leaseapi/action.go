@@ -24,45 +24,54 @@ func (s *Server) actionOf(w *writeRequest, c *current, next *lease) (logpb.Write
 	namesHolder := w.patch == nil || w.patch.mentions("holderIdentity")
 	renews := w.patch != nil && w.patch.mentions("renewTime")
 	releases := !namesHolder && releasesByDuration(w.patch, c, next)
+	if releases && holder != "" {
+		next.Spec.HolderIdentity, holder = new(""), ""
+	}
 	switch {
-	case !c.held() && holder != "":
-		return logpb.WriteLease_ACTION_TAKE, cmp.Or(caller.MayStand(c.selector(), 0), mayWrite(caller, c))
-	case !c.held() && renews && !namesHolder && !releases && len(c.state.GetHolders()) > 0:
-		return 0, conflict(w.name, "the Lease has no holder, so it cannot be renewed; set spec.holderIdentity to take it")
-	case !c.held():
-		return logpb.WriteLease_ACTION_STORE, mayWrite(caller, c)
-	case holder == "" || releases:
-		if releases {
-			next.Spec.HolderIdentity = new("")
-		}
+	case holder == "" && c.held():
 		return logpb.WriteLease_ACTION_RELEASE, s.mayRelease(w.Request, c, !releases)
-	case holder != c.state.Holder.Identity:
+	case holder == "" && renews && !namesHolder && !releases && len(c.state.GetHolders()) > 0:
+		return 0, conflict(w.name, "the Lease has no holder, so it cannot be renewed; set spec.holderIdentity to take it")
+	case holder == "":
+		return logpb.WriteLease_ACTION_STORE, mayWrite(caller, c)
+	case holder != c.named().GetIdentity() && c.held():
 		return 0, conflict(w.name, "it is held by %.80q and has not expired", c.state.Holder.Identity)
+	case holder != c.named().GetIdentity():
+		return logpb.WriteLease_ACTION_TAKE, mayTake(caller, c)
 	}
 	sameSpec := bytes.Equal(encode(next.Spec), encode(c.lease.Spec))
 	// Tools send the whole object to change a label. From another member, that does not claim to be the holder.
-	claims := namesHolder && (caller.Member == c.state.Holder.MemberId || bytes.Equal(encode(next), encode(c.lease)))
-	if sameSpec && !renews && !claims {
+	claims := namesHolder && (caller.Member == c.named().MemberId || bytes.Equal(encode(next), encode(c.lease)))
+	switch {
+	case sameSpec && !renews && (!claims || c.lapsed && next.finalized()):
 		return logpb.WriteLease_ACTION_STORE, mayWrite(caller, c)
+	case c.lapsed && namesHolder:
+		return logpb.WriteLease_ACTION_TAKE, mayTake(caller, c)
 	}
-	if err := cmp.Or(caller.MayActAs(c.state.Holder.MemberId), caller.MayStand(c.selector(), 0)); err != nil {
+	if err := cmp.Or(caller.MayActAs(c.named().MemberId), caller.MayStand(c.selector(), 0)); err != nil {
 		return 0, err
 	}
-	if !namesHolder && !s.fromHolder(w.Request, c, false) {
-		return 0, conflict(w.name, "it is held by %.80q, and this patch may come from another process; set spec.holderIdentity, or the fieldManager parameter, to your identity", holder)
+	// The sender of a conditional patch has read who held the Lease. If it were refused, a lone elector could never return.
+	if !namesHolder && !s.fromHolder(w.Request, c, false) && (!c.lapsed || !w.patch.conditional()) {
+		return 0, conflict(w.name, "it names the holder %.80q, and this patch may come from another process; "+
+			"set spec.holderIdentity, or the fieldManager parameter, to your identity", holder)
 	}
-	if next.Spec.seconds() != 0 && int64(ttlOf(next)) > c.state.TtlNs {
-		return logpb.WriteLease_ACTION_TAKE, nil // the TTL of a session is fixed
+	if c.lapsed || next.Spec.seconds() != 0 && int64(ttlOf(next)) > c.state.TtlNs {
+		return logpb.WriteLease_ACTION_TAKE, nil // a session cannot come back, and its TTL is fixed
 	}
 	return logpb.WriteLease_ACTION_RENEW, nil
 }
 
+func mayTake(caller access.Caller, c *current) error {
+	return cmp.Or(caller.MayStand(c.selector(), 0), mayWrite(caller, c))
+}
+
 // releasesByDuration reports whether a patch without a holder is a release by fabric8. That client leaves the null
 // holder out, and sends a duration of 1 s with acquireTime equal to renewTime. Without those times, the same patch
-// renews a Lease of 1 s, or one that has ended and may have been of 1 s.
+// renews a Lease of 1 s, or one that was released and may have been of 1 s.
 func releasesByDuration(p *patch, c *current, next *lease) bool {
 	restarted := p.mentions("acquireTime") && next.Spec.AcquireTime != "" && next.Spec.AcquireTime == next.Spec.RenewTime
-	return p.mentions("leaseDurationSeconds") && next.Spec.seconds() == 1 && (restarted || c.held() && c.lease.Spec.seconds() != 1)
+	return p.mentions("leaseDurationSeconds") && next.Spec.seconds() == 1 && (restarted || c.named() != nil && c.lease.Spec.seconds() != 1)
 }
 
 // mayWrite allows administrators, and members with a grant, to change a Lease without holding it.

@@ -9,7 +9,7 @@ import (
 )
 
 // Processes often share a credential, and a release or a short renewal does not name its sender. This file decides
-// whether such a request comes from the holder. The caller must already be known to be the holder's member.
+// whether such a request comes from the holder that the Lease names. The caller must already be known to be its member.
 
 // fromHolder reports whether a request identifies the holder, or no other process can believe that it holds the Lease.
 // explicit means that the request clears holderIdentity.
@@ -17,19 +17,20 @@ func (s *Server) fromHolder(r *http.Request, c *current, explicit bool) bool {
 	if s.identifiesHolder(r, c, explicit) {
 		return true
 	}
-	holder, manager := c.state.Holder, r.URL.Query().Get("fieldManager")
+	holder, manager := c.named(), r.URL.Query().Get("fieldManager")
 	holdersManager := slices.ContainsFunc(c.lease.Metadata.ManagedFields, func(m managedFields) bool { return m.Manager == manager && m.Fields[holderPath] })
 	predecessor := slices.ContainsFunc(c.state.Holders, func(h *logpb.Lease_Holder) bool {
 		return h.MemberId == "" || h.MemberId == holder.MemberId && h.Identity != holder.Identity
 	})
-	return c.state.Elector && !predecessor && (manager == "" || holdersManager)
+	return c.namesElector() && !predecessor && (manager == "" || holdersManager)
 }
 
 // identifiesHolder reports whether a request has the holder's identity as its fieldManager, or uses a connection on
 // which the holder renewed. A connection that an earlier holder used too counts only for an explicit release.
 func (s *Server) identifiesHolder(r *http.Request, c *current, explicit bool) bool {
 	use := s.connections.get(r, c.scope)
-	return c.state.Elector && (r.URL.Query().Get("fieldManager") == c.state.Holder.Identity || use.fence == c.state.Fence && (explicit || !use.shared))
+	renewedHere := use.fence == c.status.Fence && (explicit || !use.shared)
+	return c.namesElector() && (r.URL.Query().Get("fieldManager") == c.named().Identity || renewedHere)
 }
 
 // maxConnectionUses is the number of entries after which the older ones are forgotten.
@@ -47,7 +48,6 @@ type connectionUse struct {
 	fence    uint64 // of the leadership that was taken or renewed last
 	identity string // of its holder
 	shared   bool   // several holders have used the connection
-	read     uint64 // the version that was read last
 }
 
 func (c *connections) get(r *http.Request, scope string) connectionUse {
@@ -63,22 +63,14 @@ func (c *connections) find(key connectionKey) connectionUse {
 	return c.older[key]
 }
 
-func (c *connections) update(r *http.Request, scope string, change func(*connectionUse)) {
+// held records that a connection took or renewed a Lease.
+func (c *connections) held(r *http.Request, scope, identity string, fence uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	key := connectionKey{r.RemoteAddr, scope}
 	use := c.find(key)
-	change(&use)
 	if c.recent == nil || len(c.recent) >= maxConnectionUses {
 		c.recent, c.older = map[connectionKey]connectionUse{}, c.recent
 	}
-	c.recent[key] = use
-}
-
-// held records that a connection took or renewed a Lease.
-func (c *connections) held(r *http.Request, scope, identity string, fence uint64) {
-	c.update(r, scope, func(use *connectionUse) {
-		use.shared = use.shared || use.identity != "" && use.identity != identity
-		use.fence, use.identity = fence, identity
-	})
+	c.recent[key] = connectionUse{fence: fence, identity: identity, shared: use.shared || use.identity != "" && use.identity != identity}
 }

@@ -2,8 +2,11 @@ package leaseapi
 
 import (
 	"bytes"
+	"cmp"
+	"context"
 	"errors"
 	"net/http"
+	"time"
 
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/core"
@@ -25,6 +28,7 @@ const maxAttempts = 32
 // The first attempt saves a round trip by trusting this node's copy. Only the registry can confirm such a plan, so an
 // answer that needs no write is given only after the copy has caught up.
 func (s *Server) change(r *http.Request, name string, dryRun bool, decide func(*current) (*plan, error)) (*Response, error) {
+	patience := time.Now().Add(maxExpiryWait)
 	for attempt := range maxAttempts {
 		if attempt > 0 {
 			if err := s.catchUp(r.Context()); err != nil {
@@ -36,6 +40,12 @@ func (s *Server) change(r *http.Request, name string, dryRun bool, decide func(*
 			return nil, err
 		}
 		p, err := decide(c)
+		if early, is := errors.AsType[*earlyError](err); is {
+			if s.awaitExpiry(r.Context(), c.scope, patience) {
+				continue
+			}
+			err = early.error
+		}
 		if err == nil && !dryRun && !p.changesNothing(c) {
 			if response, err := s.commit(r, c, p); !errors.Is(err, errChanged) {
 				return response, err
@@ -53,12 +63,12 @@ func (p *plan) changesNothing(c *current) bool {
 	return p.action == logpb.WriteLease_ACTION_STORE && c.lease != nil && bytes.Equal(encode(p.lease), c.state.Object)
 }
 
-// fenceWithoutWrite is the fence to show if the plan is not carried out. A dry run gets no new one.
+// fenceWithoutWrite is the fence to show if the plan elects nobody. A dry run gets no new one.
 func (p *plan) fenceWithoutWrite(c *current) uint64 {
-	if p.lease.Spec.holder() == "" {
+	if p.lease.Spec.holder() == "" || p.action == logpb.WriteLease_ACTION_TAKE && !c.held() {
 		return 0
 	}
-	return c.state.GetFence()
+	return c.fence()
 }
 
 var errChanged = errors.New("the Lease has changed")
@@ -72,6 +82,11 @@ func (s *Server) commit(r *http.Request, c *current, p *plan) (*Response, error)
 	if p.action == logpb.WriteLease_ACTION_TAKE {
 		w.MemberId, w.Identity, w.TtlNs = access.CallerFrom(r.Context()).Member, holder, int64(ttlOf(p.lease))
 	}
+	if p.action == logpb.WriteLease_ACTION_RENEW && !c.writesRenew {
+		if err := s.keepAliveBefore(r.Context(), c); err != nil {
+			return nil, err
+		}
+	}
 	result, err := s.node.WriteLease(r.Context(), w)
 	if refusal, is := errors.AsType[*core.Error](err); is && refusal.Code == core.CodeConflict {
 		if refusal.Field == "version" {
@@ -84,12 +99,14 @@ func (s *Server) commit(r *http.Request, c *current, p *plan) (*Response, error)
 	}
 	if p.action == logpb.WriteLease_ACTION_TAKE || p.action == logpb.WriteLease_ACTION_RENEW {
 		s.connections.held(r, c.scope, holder, result.Fence)
-		if err := s.keepAlive(r.Context(), c.scope, name, result); err != nil {
+	}
+	if p.action == logpb.WriteLease_ACTION_TAKE && !c.writesRenew {
+		if err := s.keepAliveAfter(context.WithoutCancel(r.Context()), c.scope, name, result); err != nil {
 			return nil, err
 		}
 	}
 	if p.action == logpb.WriteLease_ACTION_DELETE {
 		return p.response(withServerFields(p.lease, w.Version, 0)), nil
 	}
-	return p.response(withServerFields(p.lease, result.LeaseVersion, result.Fence)), nil
+	return p.response(withServerFields(p.lease, result.LeaseVersion, cmp.Or(result.Fence, p.fenceWithoutWrite(c)))), nil
 }

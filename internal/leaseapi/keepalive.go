@@ -2,12 +2,15 @@ package leaseapi
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 )
+
+// Under protocol 4, a write does not renew the holder's session, so a keepalive must go with it.
 
 const (
 	// firstKeepalive is above the numbers that were used before protocol 4, which are Unix microseconds.
@@ -82,16 +85,34 @@ func (k *keepalives) leave(id core.SessionID, q *keepaliveQueue) {
 	}
 }
 
-// keepAlive renews the session that a write left as the holder. Even a new session has no lease without that.
-func (s *Server) keepAlive(ctx context.Context, scope, name string, written *core.Result) error {
-	id := core.SessionID(written.Session)
-	answer := s.keepalives.share(ctx, id, func(q *keepaliveQueue) error { return s.sendKeepalives(ctx, id, q) })
+// keepAliveBefore renews the holder's session before its renewal is written, so that the Lease never shows a renewal
+// that does not count.
+func (s *Server) keepAliveBefore(ctx context.Context, c *current) error {
+	if ask := c.status.Ask; ask != nil && !ask.Preparing {
+		return conflict(c.lease.Metadata.Name, "the Lease is not renewed because a handover was requested (%s)", ask.Reason)
+	}
+	return s.keepAlive(ctx, c.scope, c.session.ID, c.state.Fence, 1)
+}
+
+// keepAliveAfter renews the session that a write has opened. Even a new session has no lease without that.
+func (s *Server) keepAliveAfter(ctx context.Context, scope, name string, written *core.Result) error {
+	err := s.keepAlive(ctx, scope, core.SessionID(written.Session), written.Fence, 0)
+	if errors.Is(err, errChanged) {
+		return conflict(name, "the Lease was lost before the write took effect; read it again")
+	}
+	return err
+}
+
+// keepAlive renews a session. It returns errChanged if the session no longer holds the Lease under the fence. ahead
+// is how far the revision of the write is above the current one.
+func (s *Server) keepAlive(ctx context.Context, scope string, id core.SessionID, fence, ahead uint64) error {
+	answer := s.keepalives.share(ctx, id, func(q *keepaliveQueue) error { return s.sendKeepalives(ctx, id, ahead, q) })
 	var held bool
-	if err := s.read(func(g *registry.Registry) { held = g.Lease(scope).GetFence() == written.Fence }); err != nil {
+	if err := s.read(func(g *registry.Registry) { held = g.Lease(scope).GetFence() == fence }); err != nil {
 		return err
 	}
 	if !held {
-		return conflict(name, "the Lease was lost before the renewal took effect; read it again")
+		return errChanged
 	}
 	return answer
 }
@@ -100,7 +121,7 @@ func (s *Server) keepAlive(ctx context.Context, scope, name string, written *cor
 //
 // The registrar ignores a keepalive unless its number is the highest so far. Revisions provide such numbers on every
 // node. If a renewal on another node overtakes this one, another keepalive follows while the first is still awaited.
-func (s *Server) sendKeepalives(ctx context.Context, id core.SessionID, q *keepaliveQueue) error {
+func (s *Server) sendKeepalives(ctx context.Context, id core.SessionID, ahead uint64, q *keepaliveQueue) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	answers := make(chan error, keepalivesPerRevision)
@@ -108,7 +129,7 @@ func (s *Server) sendKeepalives(ctx context.Context, id core.SessionID, q *keepa
 		var age uint64
 		err := s.read(func(g *registry.Registry) {
 			if session, live := g.Session(id); live {
-				age = g.Revision() - session.OpenedAt
+				age = g.Revision() + ahead - session.OpenedAt
 			}
 		})
 		if err != nil {

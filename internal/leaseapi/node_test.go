@@ -29,10 +29,15 @@ type testNode struct {
 	counted uint64
 }
 
-func newTestNode(t *testing.T) *testNode {
+func newTestNode(t *testing.T) *testNode { return newTestNodeAt(t, registry.ProtocolVersion) }
+
+// keepaliveProtocol is the protocol version in which a write needs a keepalive.
+const keepaliveProtocol = 4
+
+func newTestNodeAt(t *testing.T, version uint32) *testNode {
 	n := &testNode{t: t, g: registry.New(0), changed: make(chan struct{})}
 	n.apply(&logpb.Command{Kind: &logpb.Command_Bootstrap{Bootstrap: &logpb.Bootstrap{ClusterId: "test", Voters: []uint64{1}}}})
-	n.apply(&logpb.Command{Kind: &logpb.Command_ActivateVersion{ActivateVersion: &logpb.ActivateVersion{Version: registry.ProtocolVersion}}})
+	n.apply(&logpb.Command{Kind: &logpb.Command_ActivateVersion{ActivateVersion: &logpb.ActivateVersion{Version: version}}})
 	return n
 }
 
@@ -91,7 +96,11 @@ func (n *testNode) KeepAlive(ctx context.Context, _ core.SessionID, number uint6
 }
 
 func (n *testNode) decide(kind logpb.KeeperDecision_Kind, age time.Duration) {
-	decision := &logpb.KeeperDecision{Term: 1, Number: uint64(kind), Kind: kind, Session: 1, AgeNs: int64(age)}
+	decision := &logpb.KeeperDecision{Term: 1, Kind: kind, AgeNs: int64(age)}
+	n.View(func(g *registry.Registry, _ replica.Status) {
+		holder := g.Sessions()[0]
+		decision.Number, decision.Session, decision.Renewals = g.Revision(), uint64(holder.ID), holder.Renewals
+	})
 	n.apply(&logpb.Command{Kind: &logpb.Command_Keeper{Keeper: decision}})
 }
 
@@ -118,28 +127,9 @@ func holderAfter(t *testing.T, s *Server, connection, method, body string) strin
 	return response.Body.(*lease).Spec.holder()
 }
 
-// A holder that renews late reads the Lease first. That read must not wait for the expiry, as a candidate's does.
-func TestOnlyCandidatesWaitForAnExpiry(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		node := newTestNode(t)
-		s := New(node)
-		holderAfter(t, s, "holder", http.MethodPut, heldByA)
-		for _, connection := range []string{"holder", "candidate"} {
-			holderAfter(t, s, connection, http.MethodGet, "")
-		}
-		node.decide(logpb.KeeperDecision_KIND_NOTE, 12*time.Second)
-		time.AfterFunc(3*time.Second, func() { node.decide(logpb.KeeperDecision_KIND_EXPIRE, 0) })
-		for _, c := range [][2]string{{"holder", "a"}, {"reconnected", "a"}, {"candidate", ""}} {
-			if holder := holderAfter(t, s, c[0], http.MethodGet, ""); holder != c[1] {
-				t.Errorf("the %s connection sees holder %q, want %q", c[0], holder, c[1])
-			}
-		}
-	})
-}
-
 func TestARenewalThatWasOvertakenIsAnswered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		node := newTestNode(t)
+		node := newTestNodeAt(t, keepaliveProtocol)
 		holderAfter(t, New(node), "first", http.MethodPut, heldByA)
 		node.counted += keepalivesPerRevision // another node has used the number of the next renewal
 		began := time.Now()
@@ -173,7 +163,7 @@ func (n slowNode) KeepAlive(ctx context.Context, id core.SessionID, number uint6
 // Renewals that arrive during a keepalive must not rely on it, and they all share the next one.
 func TestConcurrentRenewalsShareTheNextKeepalive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		node := slowNode{newTestNode(t), 10 * time.Millisecond}
+		node := slowNode{newTestNodeAt(t, keepaliveProtocol), 10 * time.Millisecond}
 		s := New(node)
 		holderAfter(t, s, "holder", http.MethodPut, heldByA)
 		began := time.Now()

@@ -87,6 +87,11 @@ func (m *microTime) UnmarshalJSON(data []byte) error {
 // timestamp returns the current time with the precision of metadata.
 func timestamp() time.Time { return time.Now().UTC().Truncate(time.Second) }
 
+// finalized reports whether the Lease was marked for deletion and has no finalizer left.
+func (l *lease) finalized() bool {
+	return !l.Metadata.DeletionTimestamp.IsZero() && len(l.Metadata.Finalizers) == 0
+}
+
 // clone returns a copy whose labels and annotations may be modified.
 func (l *lease) clone() *lease {
 	c := *l

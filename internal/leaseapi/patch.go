@@ -59,6 +59,15 @@ func (p *patch) mentions(field string) bool {
 	})
 }
 
+// conditional reports whether the patch applies only to one version of the Lease.
+func (p *patch) conditional() bool {
+	version, _ := child(p.document, "metadata")["resourceVersion"].(string)
+	return version != "" || slices.ContainsFunc(p.operations, func(op jsonpatch.Operation) bool {
+		path, _ := op.Path()
+		return path == "/metadata/resourceVersion" && op.Kind() != "remove"
+	})
+}
+
 // applyTo returns the result of any kind of patch but server-side apply. It may modify o.
 func (p *patch) applyTo(o object) (object, error) {
 	switch p.kind {

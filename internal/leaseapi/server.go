@@ -3,7 +3,7 @@
 //
 // A write is computed from the current object, as kube-apiserver does it. The registry then stores the result and
 // changes the leadership in one step, unless the Lease has changed meanwhile. The registry alone decides who holds a
-// Lease and when it expires.
+// Lease and when it expires. An expiry does not change the object: it only lets the next write take the Lease.
 package leaseapi
 
 import (

@@ -47,9 +47,32 @@ type current struct {
 	// last has lost the Lease without releasing it.
 	lease  *lease
 	lapsed bool
+	// writesRenew means that a write renews the holder's session without a keepalive, which needs protocol 5.
+	writesRenew bool
 }
 
 func (c *current) held() bool { return c.state.GetHolder() != nil }
+
+// named returns the holder that the Lease names, whose session may have ended, or nil. Its member is empty if it is unknown.
+func (c *current) named() *logpb.Lease_Holder {
+	if !c.lapsed {
+		return c.state.GetHolder()
+	}
+	if all := c.state.Holders; len(all) > 0 && all[len(all)-1].Identity == c.lease.Spec.holder() {
+		return all[len(all)-1]
+	}
+	return &logpb.Lease_Holder{Identity: c.lease.Spec.holder()}
+}
+
+func (c *current) namesElector() bool { return c.state.Elector || c.lapsed }
+
+// fence returns the fence of the holder that the Lease names, or 0.
+func (c *current) fence() uint64 {
+	if c.lapsed {
+		return c.state.FormerFence
+	}
+	return c.state.GetFence()
+}
 
 // selector describes the scope for checking grants. An administrator may have declared it with another kind.
 func (c *current) selector() *logpb.Selector {
@@ -91,9 +114,11 @@ func (s *Server) show(scope string, state *logpb.Lease) (*lease, error) {
 func (c *current) readScope(g *registry.Registry) {
 	c.status, _ = g.Scope(c.scope)
 	c.session, _ = g.Session(c.status.Leader.Session)
+	c.writesRenew = g.LeaseWritesRenew()
 }
 
-// decode sets c.lease from the stored object and the leadership, which takes precedence.
+// decode sets c.lease to the stored object. Electors time a Lease from its last change, and write back what they have
+// read, so the spec stays as it was written even after an expiry. Only a holder that does not write needs one made up.
 func (c *current) decode() error {
 	written, since := len(c.state.Object) > 0, time.Unix(0, c.state.SinceWallNs)
 	if c.lease = (&lease{}); !written {
@@ -108,7 +133,7 @@ func (c *current) decode() error {
 		*spec = leaseSpec{HolderIdentity: &c.state.Holder.Identity, LeaseDurationSeconds: new(max(1, int32(c.state.TtlNs/int64(time.Second)))),
 			AcquireTime: micro(since), RenewTime: micro(time.Now()), LeaseTransitions: new(int32(c.status.Term))}
 	case !c.held() && spec.holder() != "":
-		spec.HolderIdentity, c.lapsed = new(""), true
+		c.lapsed = true
 	}
 	return nil
 }
@@ -126,12 +151,18 @@ func (c *current) unwritten(since time.Time) *lease {
 	}
 	l.Metadata.Namespace, l.Metadata.Name = splitScope(c.scope)
 	l.Metadata.UID, l.Metadata.CreationTimestamp = uidFrom(c.scope), since.UTC().Truncate(time.Second)
-	if c.status.Term > 0 {
-		seconds = 1
-	}
-	l.Spec = leaseSpec{HolderIdentity: new(""), LeaseDurationSeconds: new(max(1, int32(seconds))), AcquireTime: micro(since), RenewTime: micro(since),
+	seconds, renewed := FreeSpec(seconds, since)
+	l.Spec = leaseSpec{HolderIdentity: new(""), LeaseDurationSeconds: new(int32(seconds)), AcquireTime: micro(renewed), RenewTime: micro(renewed),
 		LeaseTransitions: new(int32(c.status.Term))}
 	return l
+}
+
+// FreeSpec returns the duration and the renewal time to show for a Lease without a stored spec that has been free since
+// a time. created is the duration with which it was created, or 0. The duration must be fit to hold the Lease with, because
+// electors may write it back. The renewal is so old that the Lease has expired, because some electors ignore the holder.
+func FreeSpec(created int64, since time.Time) (seconds int64, renewed time.Time) {
+	seconds = cmp.Or(max(0, created), defaultSeconds)
+	return seconds, since.Add(-time.Duration(seconds) * time.Second)
 }
 
 // MetadataLabel, followed by 0, 1, 2 and so on, names the labels that store the metadata of a Lease before protocol 4,
@@ -158,15 +189,8 @@ func uidFrom(text string) string {
 	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:16])
 }
 
-// shown returns the object that clients see. A lapsed Lease has a duration of 1 s, as after a release by client-go,
-// because some electors wait that long even if there is no holder.
-func (c *current) shown() *lease {
-	l := withServerFields(c.lease, c.state.Version, c.state.Fence)
-	if c.lapsed {
-		l.Spec.LeaseDurationSeconds = new(int32(1))
-	}
-	return l
-}
+// shown returns the object that clients see.
+func (c *current) shown() *lease { return withServerFields(c.lease, c.state.Version, c.fence()) }
 
 // withServerFields returns a copy of a Lease with its resourceVersion and fence. Each is empty if it is 0.
 func withServerFields(l *lease, version, fence uint64) *lease {

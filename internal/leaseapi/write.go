@@ -139,10 +139,13 @@ func (w *writeRequest) plan(s *Server) func(*current) (*plan, error) {
 		if c.lease == nil {
 			p.response = func(l *lease) *Response { return &Response{Code: http.StatusCreated, Body: present(w.Request, l)} }
 		}
-		if p.action, err = s.actionOf(w, c, next); err != nil {
+		p.action, err = s.actionOf(w, c, next)
+		if err != nil && c.expiring() {
+			return nil, &earlyError{err}
+		} else if err != nil {
 			return nil, err
 		}
-		if !next.Metadata.DeletionTimestamp.IsZero() && len(next.Metadata.Finalizers) == 0 {
+		if next.finalized() {
 			if p.action != logpb.WriteLease_ACTION_RELEASE {
 				err = s.mayDelete(w.Request, c, false)
 			}
@@ -209,7 +212,7 @@ func (w *writeRequest) applied(old *lease) (*lease, error) {
 }
 
 func (w *writeRequest) patched(c *current) (next *lease, err error) {
-	o, err := w.patch.applyTo(withServerFields(c.lease, c.state.Version, c.state.Fence).object())
+	o, err := w.patch.applyTo(c.shown().object())
 	if err != nil {
 		return nil, err
 	}

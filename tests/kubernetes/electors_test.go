@@ -132,12 +132,16 @@ func TestElectorsOfKubernetes(t *testing.T) {
 	t.Run("a node dies", c.nodeDies)
 }
 
+// failover is the longest time that client-go needs to replace a leader, and two seconds more. A candidate reads every
+// 1 to 2.2 retry periods. It needs one read to see the last renewal, and another after it has waited for a whole lease.
+func (s *settings) failover() time.Duration { return s.Lasts + 2*s.Every*22/10 + 2*time.Second }
+
 func (c *site) takeOver(t *testing.T, s settings) {
 	began := time.Now()
 	leader, before, others := next(t, 15*time.Second, c.stand(t, s, 3))
 	leader.Kill()
 	killed := time.Now()
-	_, after, _ := next(t, s.Lasts+2*time.Second, others)
+	_, after, _ := next(t, s.failover(), others)
 	took := time.Since(killed)
 	t.Logf("a lease of %v: the next leads after %v", s.Lasts, took.Round(10*time.Millisecond))
 	if lasted := time.Since(began); lasted < s.Lasts { // how long before the kill it renewed is up to the machine
@@ -155,7 +159,7 @@ func (c *site) pause(t *testing.T) {
 	s.Lease = "pause"
 	paused, before, others := next(t, 15*time.Second, c.stand(t, s, 2))
 	paused.Signal(syscall.SIGSTOP)
-	leader, after, _ := next(t, 2*s.Lasts+time.Second, others)
+	leader, after, _ := next(t, s.failover(), others)
 	paused.Signal(syscall.SIGCONT)
 	woken := time.Now()
 	if _, err := paused.AwaitExit(15 * time.Second); err != nil {
@@ -178,7 +182,7 @@ func (c *site) cut(t *testing.T) {
 	s := settings{Lease: "cut", Lasts: 15 * time.Second, Renews: 6 * time.Second, Every: time.Second}
 	leader, before, others := next(t, 15*time.Second, c.stand(t, s, 2))
 	leader.Signal(syscall.SIGUSR1)
-	if _, after, _ := next(t, s.Lasts+2*time.Second, others); after <= before || len(leader.stops) == 0 {
+	if _, after, _ := next(t, s.failover(), others); after <= before || len(leader.stops) == 0 {
 		t.Errorf("fence %d follows %d; the former leader has stopped: %t", after, before, len(leader.stops) > 0)
 	}
 }

@@ -52,11 +52,11 @@ func (l *lease) createdSeconds() int64 {
 	return max(0, seconds)
 }
 
-// seconds is the Lease's leaseDurationSeconds. It is 1 after a leadership has ended, since some electors wait that
-// long even for a Lease without a holder.
+// seconds is the Lease's leaseDurationSeconds.
 func (l *lease) seconds() int64 {
-	if l.scope.Term == 0 {
-		return max(1, l.createdSeconds())
+	if !l.scope.Led {
+		seconds, _ := leaseapi.FreeSpec(l.createdSeconds(), time.Time{})
+		return seconds
 	}
 	return max(1, int64(l.session.TTL/time.Second))
 }
@@ -189,13 +189,13 @@ func (l *lease) fence() string {
 	return strconv.FormatUint(l.scope.Fence, 10)
 }
 
-// times are since when the Lease is held, or free, and when it was renewed. That was just now while it is
+// times are when the Lease was acquired, and when it was renewed. That was just now while it is
 // held: no reader has to judge by its own clock whether the holder lives.
 func (l *lease) times() (since, renewed time.Time) {
 	if l.scope.Led {
 		return time.Unix(0, l.scope.Leader.IssuedAtWall), time.Now()
 	}
-	free := time.Unix(0, l.scope.VacantSinceWall)
+	_, free := leaseapi.FreeSpec(l.createdSeconds(), time.Unix(0, l.scope.VacantSinceWall))
 	return free, free
 }
 
