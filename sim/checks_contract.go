@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"time"
 
@@ -9,6 +10,8 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
+	"github.com/omnirelay/leadership/core/log/raft"
+	corereplica "github.com/omnirelay/leadership/core/replica"
 	corestore "github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/sim/check"
 )
@@ -79,6 +82,7 @@ func (r *replica) checkSent(m *log.Message) {
 	if said == nil {
 		return
 	}
+	r.demand(said.GetFrom() == uint64(r.id), "sends %v in the name of replica %d, which other nodes refuse", said.GetType(), said.GetFrom())
 	r.checkAbstains(said)
 	r.checkStaysOut(said)
 	has := r.disk.hardState
@@ -94,6 +98,19 @@ func (r *replica) checkSent(m *log.Message) {
 		r.demand(said.GetReject() || said.GetIndex() <= r.disk.lastIndex(), "acknowledges entries up to %d, and those up to %d are durable", said.GetIndex(), r.disk.lastIndex())
 	}
 	r.demand(said.GetTerm() <= has.GetTerm(), "speaks in term %d, and %d is durable", said.GetTerm(), has.GetTerm())
+}
+
+// checkVerdict checks that a halt is recorded if its proof came from another node, and that it is not recorded if a
+// restart would find the cause again.
+func (r *replica) checkVerdict(err error) {
+	lost := errors.Is(err, raft.ErrLostLog)
+	alone := r.disk.damage != nil && len(r.w.replicas) == 1
+	switch {
+	case lost && !alone, hasDiverged(err), errors.Is(err, corereplica.ErrRemoved) && r.disk.jump == nil:
+		r.demand(r.disk.verdict != nil, "halts without recording why: %v", err)
+	case !errors.Is(err, corereplica.ErrRemoved):
+		r.demand(r.disk.verdict == nil, "records a halt that a restart would check again: %v", err)
+	}
 }
 
 // checkCall checks a call on the store against its contract.

@@ -50,6 +50,7 @@ type disk struct {
 	wiped            bool // it lost what it held
 	rolledBack       bool // it was restored from an older copy
 	lostTail         bool // likewise, but the copy lacked only entries that all other disks hold
+	preRestore       bool // it holds the log from before a restore
 	failed           bool // until the process restarts
 	prepared         *raftpb.Snapshot
 }

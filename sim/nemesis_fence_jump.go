@@ -16,15 +16,11 @@ type fenceJump struct {
 
 // requestJump stops some nodes, and leaves the request for a jump in their data directories.
 func (n *nemesis) requestJump(time.Duration) {
-	w, ref := n.w, &n.w.checks.reference
-	if w.jump.to != 0 || w.store != nil || w.scenario.Spares > 0 || ref.clusterID == "" {
+	w := n.w
+	if !w.mayJump() {
 		return
 	}
-	above := max(ref.revision, ref.fence)
-	w.jump.to = above + 1<<30
-	jump := &logpb.JumpFence{To: w.jump.to, Above: above, LongestTtlNs: int64(pick(n.rng, 0, 3*sec))}
-	c := &logpb.Command{RequestId: "jump", CorrelationId: "jump", Actor: "operator", Base: math.MaxUint64}
-	c.Kind = &logpb.Command_JumpFence{JumpFence: jump}
+	c := n.newJump()
 	first := n.anyReplica()
 	for _, r := range w.replicas {
 		if r == first || n.rng.IntN(2) == 0 {
@@ -32,6 +28,21 @@ func (n *nemesis) requestJump(time.Duration) {
 			r.disk.jump = c
 		}
 	}
+}
+
+func (w *World) mayJump() bool {
+	return w.jump.to == 0 && w.store == nil && w.scenario.Spares == 0 && w.checks.reference.clusterID != ""
+}
+
+// newJump returns the request for the run's jump.
+func (n *nemesis) newJump() *logpb.Command {
+	w, ref := n.w, &n.w.checks.reference
+	above := max(ref.revision, ref.fence)
+	w.jump.to = above + 1<<30
+	jump := &logpb.JumpFence{To: w.jump.to, Above: above, LongestTtlNs: int64(pick(n.rng, 0, 3*sec))}
+	c := &logpb.Command{RequestId: "jump", CorrelationId: "jump", Actor: "operator", Base: math.MaxUint64}
+	c.Kind = &logpb.Command_JumpFence{JumpFence: jump}
+	return c
 }
 
 // revisionOf returns the revision of the entry at an index.

@@ -105,9 +105,9 @@ func (r *replica) stopped(err error) {
 	if errors.Is(err, errInjected) {
 		return
 	}
-	r.demand(!errors.Is(err, log.ErrNeedsOperator) || r.disk.verdict != nil, "halts without recording why: %v", err)
+	r.checkVerdict(err)
 	switch {
-	case r.w.haltedAsRemoved(r, err), r.w.haltedByLostLog(r, err):
+	case r.w.haltedAsRemoved(r, err), r.w.haltedByLostLog(r, err), r.w.haltedAfterRestore(r, err):
 	case r.w.tooOld(r):
 		r.w.tracef(r.Name, "halts: %v", err)
 		r.w.workload.upgradeHalted(r)

@@ -37,7 +37,7 @@ func Scenarios() []Scenario {
 		handOver(), retireRedeclare(), laggingReplica(), lostViews(), snapshots(), oneWayCut(), stableRegistrar(), standStills(), silentMembers(), stalls(),
 		contestedElections(), lateDecisions(), lateExpiries(), lostCancels(), deposedRegistrar(), stalledReceipts(),
 		stuckHolders(), evictions(), greedyMember(), noGossip(), gossipLies(), nodeChurn(), lostDisks(), storeFaults(), storeRestarts(), storeFailOvers(), storeQuickFailOvers(), storeLostWrites(),
-		damagedDisks(), rolledBackDisks(),
+		damagedDisks(), rolledBackDisks(), restores(),
 		pendingRequests(), distantReplicas(), jobs(), witnessedExits(),
 	}
 }

@@ -72,7 +72,7 @@ func faultFeatures() []feature {
 		{name: "fence jump", percent: 10, only: LogRaft, unless: []string{"node changes"}, apply: func(m *mix) {
 			m.always(fault("fence-jump", 20*sec, 0, 0))
 		}},
-		{name: "restored disks", percent: 12, only: LogRaft, unless: []string{"node changes", "fence jump"}, apply: mixRestoredDisks},
+		{name: "restored disks", percent: 18, only: LogRaft, unless: []string{"node changes", "fence jump"}, apply: mixRestoredDisks},
 		{name: "damaged disks", percent: 35, only: LogRaft, unless: []string{"node changes", "restored disks"}, apply: func(m *mix) {
 			m.always(fault("disk-damaged", 4*sec, 300*ms, 2*sec))
 		}},
@@ -261,6 +261,10 @@ func mixLostCancels(m *mix) {
 
 func mixRestoredDisks(m *mix) {
 	m.Replicas, m.SafetyOnly = max(m.Replicas, 3), true
+	if m.chance(33) {
+		m.always(restores().Faults[0], fault("isolate-registrar", 4*sec, 700*ms, 2*sec))
+		return
+	}
 	m.SnapshotEntries = 10_000 // the entries that prove a rollback stay in the log
 	m.always(fault("disk-rolled-back", 3*sec, sec, 6*sec), fault("isolate-registrar", 4*sec, 700*ms, 2*sec))
 }

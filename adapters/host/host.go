@@ -213,8 +213,8 @@ func (h *Host) newMember(now core.Time) error {
 
 // Run runs the node until ctx ends, and then returns nil. If the replica halts, for example after a disk
 // error, Run returns the cause. After Run has returned, the member leads nothing and no store call or
-// snapshot is in progress. An error that wraps [log.ErrNeedsOperator] is recorded in Options.Log, and also
-// keeps the node from restarting. Call Run only once.
+// snapshot is in progress. After an error that wraps [log.ErrNeedsOperator], a restart alone does not
+// help. Call Run only once.
 func (h *Host) Run(ctx context.Context) error {
 	var end context.CancelFunc
 	h.running, end = context.WithCancel(ctx)

@@ -71,7 +71,9 @@ type Lead struct {
 // Progress is what became true in the log. Handle the fields in this order.
 type Progress struct {
 	// Heard says that another registrar gave a sign of life.
-	Heard    bool
+	Heard bool
+	// Twin says that a registrar with this replica's id, which is not this life of it, gave a sign of life.
+	Twin     bool
 	Messages []Message
 	// Restored is a state that replaces the replica's own; nil: none. ShownTo is not 0 only
 	// for the first state that this life reads from a store: an earlier life has shown its

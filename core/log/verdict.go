@@ -19,7 +19,8 @@ func (e *HaltError) Error() string { return e.Err.Error() }
 // Unwrap returns Err and [ErrNeedsOperator].
 func (e *HaltError) Unwrap() []error { return []error{e.Err, ErrNeedsOperator} }
 
-// Verdict records why a replica halted, so that the replica stays halted after a restart.
+// Verdict records why a replica halted, so that the replica stays halted after a restart. It is stored only if the cause
+// is certain and a restart would not find it again.
 type Verdict struct {
 	Cause HaltCause
 	// Reason is the text of the error that halted the replica.
@@ -43,7 +44,7 @@ const (
 	HaltEmpty HaltCause = "empty"
 	// HaltDiverged means that the other nodes keep a log that contradicts this node's log.
 	HaltDiverged HaltCause = "diverged"
-	// HaltUnusable means that this build cannot use the log or the store. The verdict ends when the node is
-	// started by a build that supports another protocol version or store layout.
+	// HaltUnusable means that this build cannot use the log or the store as they are. Every start checks that
+	// again, so no verdict is stored. A verdict of an earlier release with this cause is removed.
 	HaltUnusable HaltCause = "unusable"
 )

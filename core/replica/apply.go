@@ -9,6 +9,7 @@ import (
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/core/store"
 )
 
 // adopt makes g this replica's registry. It dates the notes of silence in g now: that is
@@ -55,7 +56,7 @@ func (r *Replica) stepLog(in *log.Input) {
 	r.progress(p)
 	switch {
 	case err == nil:
-	case in.Taken != nil && in.Taken.Err != nil: // a failed write, which a restart may resolve
+	case in.Taken != nil && in.Taken.Err != nil, store.IsUnfit(err): // a restart resolves these once the disk or the store works
 		r.Halt(err)
 	default:
 		r.condemn(err)
@@ -66,6 +67,9 @@ func (r *Replica) stepLog(in *log.Input) {
 func (r *Replica) progress(p log.Progress) {
 	if p.Heard {
 		r.leadHeard = r.env.Now
+	}
+	if p.Twin {
+		r.noteTwin()
 	}
 	r.out.Messages = append(r.out.Messages, p.Messages...)
 	if p.Check != 0 {
@@ -222,6 +226,7 @@ func (r *Replica) take(term uint64, out *registry.Outcome) {
 	r.scheduleCollection()
 	if out.Nodes || slices.ContainsFunc(out.Commands, func(c *logpb.Command) bool { return c.GetAnnounceVersion() != nil }) {
 		r.nodeChanges++
+		r.watchAddresses()
 		if r.env.TermOpen {
 			r.duties.activateAt = r.env.Now
 		}

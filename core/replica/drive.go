@@ -70,7 +70,7 @@ func NewDrive(r *Replica, log log.Disk, world World) *Drive {
 
 // Turn runs one turn. It returns the error that stopped the drive for good: a storage error,
 // or what halted the replica. The caller runs the next turn when something has arrived or
-// Deadline has come. If the error wraps [log.ErrNeedsOperator], the disk has recorded it.
+// Deadline has come. If the error is a [log.HaltError] whose cause is stored, the disk has recorded it.
 func (d *Drive) Turn() error {
 	if err := d.record(); err != nil {
 		return err

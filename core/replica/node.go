@@ -66,7 +66,7 @@ func (r *Replica) followNodes(term uint64, out *registry.Outcome) {
 		r.duties.nodesAt = r.env.Now
 	}
 	if out.Nodes && r.env.Registry.RemovedNode(r.env.Config.ID) {
-		r.removed("")
+		r.removed(log.HaltRemoved, "")
 	}
 	// An order that names no node is fulfilled when another replica has become registrar
 	// since.
@@ -98,9 +98,22 @@ func (r *Replica) handOver() {
 }
 
 // removed halts this replica: it must no longer take part.
-func (r *Replica) removed(how string) {
+func (r *Replica) removed(cause log.HaltCause, how string) {
 	err := fmt.Errorf("%w%s; its name is never used again: to rejoin, it needs another name and an empty data directory", ErrRemoved, how)
-	r.condemn(&log.HaltError{Cause: log.HaltRemoved, Err: err})
+	r.condemn(&log.HaltError{Cause: cause, Err: err})
+}
+
+// toldRemoved handles another node's word that this one was removed. A restore can bring a removed node back, and the
+// other node may have data from before it. So after an operator's jump the word counts only while this replica has no
+// registrar, and is not recorded. The other node repeats it at every attempt to connect.
+func (r *Replica) toldRemoved() {
+	const how = ", according to another node"
+	switch {
+	case r.jump == nil:
+		r.removed(log.HaltRemoved, how)
+	case !r.owesJump() && !r.env.Leading && r.env.Now.Sub(r.leadHeard) > r.env.Config.MaxElectionWindow:
+		r.removed(log.HaltUnusable, how)
+	}
 }
 
 // listensTo reports whether a replica's messages count. Over raft, those of every node count

@@ -198,16 +198,22 @@ func TestADamagedSoleVoterHalts(t *testing.T) {
 	if !errors.Is(n.halted, raft.ErrLostLog) || !strings.Contains(n.halted.Error(), "leaderd restore") || n.replica.Status().TermsLed != 0 {
 		t.Error(n.halted)
 	}
-	n.staysHalted(raft.ErrLostLog)
+	n.wantUnstoredHalt(log.ErrNeedsOperator)
+	n.halted = nil
+	b.start(n.id)
+	b.until(3*time.Second, "halt after a restart", func() bool { return n.halted != nil })
 }
 
-// The first node's configuration and its remaining log both name only itself.
+// The first node's configuration names only itself, and the others are out of reach at first.
 func TestTheFirstNodeOfAGrownClusterRecovers(t *testing.T) {
 	s := newNodeStory(t, 1, 10_000)
 	s.run(3 * time.Second)
 	for _, line := range []string{"boot n2", "add n2", "settle", "boot n3", "add n3", "settle"} {
 		s.play(coretest.Parse(t, line))
 	}
+	s.isolate(1, true)
 	s.damage(s.nodes[1], log.Boot{})
+	s.run(3 * time.Second)
+	s.isolate(1, false)
 	s.awaitRepair(s.nodes[1])
 }

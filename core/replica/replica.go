@@ -38,6 +38,7 @@ type Replica struct {
 	splitBrain splitBrain
 	reads      readTable
 	duties     duties
+	twin       twin
 	jump       *logpb.Command // requested by an operator; nil: none
 
 	out                             Emission
@@ -57,7 +58,7 @@ func New(cfg log.Config, boot log.Boot, now core.Time) (*Replica, error) {
 		requests: newRequestTable(), reads: newReadTable(), attached: newAttachments(), duties: newDuties(),
 		gossip: newGossip(), evictions: evictions{},
 	}
-	if err := r.uphold(boot.Verdict); err != nil {
+	if err := r.uphold(boot.Verdict, boot.Damage != nil); err != nil {
 		return nil, err
 	}
 	r.env.Life = r.env.Rand.Uint64()
@@ -151,6 +152,8 @@ func (r *Replica) notReady(log string) string {
 	switch {
 	case r.err != nil:
 		return fmt.Sprintf("this node halted: %v", r.err)
+	case r.twinReason() != "":
+		return r.twinReason()
 	case log != "":
 		return log
 	case r.env.Leading && !r.env.TermOpen:
@@ -192,7 +195,7 @@ func (r *Replica) step(in *log.Input) {
 	case in.Store != nil, in.Taken != nil:
 		r.stepLog(in)
 	case in.Removed:
-		r.removed(", according to another node")
+		r.toldRemoved()
 	case in.HandOver:
 		r.askHandOver(0)
 	}

@@ -11,26 +11,28 @@ import (
 )
 
 // The evidence for a halt may be gone after a restart: the node that gave it may be down. So the
-// disk records a verdict, and the replica refuses to start until an operator has removed it.
+// disk records a verdict, and the replica refuses to start until an operator has removed it. A cause
+// that every start finds again is not recorded, so that the node runs as soon as the cause is gone.
+// docs/runbooks/node-halted.md lists every halt and its proof.
 
-// maxVerdictReason limits the stored text of a verdict, in bytes. It may quote a store's answer.
+// maxVerdictReason limits the stored text of a verdict, in bytes.
 const maxVerdictReason = 4096
 
-// condemn halts the replica, and has the disk record why.
+// condemn halts the replica until an operator has acted. The disk records why, unless the cause is
+// [log.HaltUnusable], as it is for any error that names none.
 func (r *Replica) condemn(err error) {
 	if r.err != nil {
 		return
 	}
-	cause := log.HaltUnusable
-	if known, ok := errors.AsType[*log.HaltError](err); ok {
-		cause = known.Cause
-	} else {
-		err = &log.HaltError{Cause: cause, Err: err}
+	switch known, ok := errors.AsType[*log.HaltError](err); {
+	case !ok:
+		err = &log.HaltError{Cause: log.HaltUnusable, Err: err}
+	case known.Cause != log.HaltUnusable:
+		reason := err.Error()
+		reason = strings.ToValidUTF8(reason[:min(len(reason), maxVerdictReason)], "")
+		r.verdict = &log.Verdict{Cause: known.Cause, Reason: reason, Build: r.build()}
 	}
-	reason := err.Error()
-	reason = strings.ToValidUTF8(reason[:min(len(reason), maxVerdictReason)], "")
-	r.verdict = &log.Verdict{Cause: cause, Reason: reason, Build: r.build()}
-	r.Halt(withRemedy(cause, err))
+	r.Halt(err)
 }
 
 // build names what this replica supports, for [log.Verdict].
@@ -48,12 +50,13 @@ func withRemedy(cause log.HaltCause, err error) error {
 }
 
 // uphold returns the error of a stored verdict. If the operator has done what the verdict asked
-// for, it has the disk remove the verdict instead.
-func (r *Replica) uphold(v *log.Verdict) error {
+// for, or this start checks its cause again, it has the disk remove the verdict instead.
+func (r *Replica) uphold(v *log.Verdict, damaged bool) error {
 	switch {
 	case v == nil:
 		return nil
-	case v.Cause == log.HaltEmpty && r.env.Config.Join, v.Cause == log.HaltUnusable && v.Build != r.build():
+	case v.Cause == log.HaltEmpty && r.env.Config.Join, v.Cause == log.HaltUnusable,
+		v.Cause == log.HaltLostLog && damaged && strings.Contains(v.Reason, "no other voter has a copy"): // stored by release 0.3
 		r.verdict = &log.Verdict{}
 		return nil
 	}

@@ -6,9 +6,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/coretest"
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/log/raft"
 	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/core/store"
 )
 
 // staysHalted checks that a halted node needs an operator and refuses to start again.
@@ -23,6 +26,40 @@ func (n *benchNode) staysHalted(kind error) {
 	}
 	if !strings.Contains(restart.Error(), n.halted.Error()) {
 		t.Errorf("it halted with %q, and says %q after a restart", n.halted, restart)
+	}
+}
+
+// wantUnstoredHalt checks that a node has halted, and that its disk does not say so.
+func (n *benchNode) wantUnstoredHalt(kind error) {
+	n.b.t.Helper()
+	if !errors.Is(n.halted, kind) || n.log.boot.Verdict != nil {
+		n.b.t.Fatalf("node %d halted by %v with the verdict %+v", n.id, n.halted, n.log.boot.Verdict)
+	}
+}
+
+func TestAnUnfitStoreNeedsOnlyARestart(t *testing.T) {
+	r := coretest.Must(New(log.Config{ID: 1, Voters: []core.NodeID{1}, ClusterID: "c", Store: true}, log.Boot{}, 1))
+	r.HasReady() // plans the first fetch
+	call := r.Ready().Calls[0]
+	r.Step(2, []log.Input{{Store: &store.Reply{ID: call.ID, Status: store.Unfit, Text: "appendonly is no"}}})
+	if err := r.Err(); !store.IsUnfit(err) || errors.Is(err, log.ErrNeedsOperator) || r.verdict != nil {
+		t.Errorf("halted by %v with the verdict %+v", err, r.verdict)
+	}
+}
+
+// Release 0.3 stored these causes, which every start checks again.
+func TestVerdictsOfEarlierReleasesAreCheckedAgain(t *testing.T) {
+	b := newBench(t, 3, nil)
+	b.run(2 * time.Second)
+	n := b.others(b.registrar())[0]
+	n.log.boot.Verdict = &log.Verdict{Cause: log.HaltUnusable, Reason: "the store must not be used", Build: n.replica.build()}
+	b.start(n.id)
+	b.awaitRepair(n)
+	n.log.boot.Verdict = &log.Verdict{Cause: log.HaltLostLog, Reason: "this node has lost its log: a flipped bit, and no other voter has a copy"}
+	b.damage(n, n.log.boot)
+	b.awaitRepair(n)
+	if v := n.log.boot.Verdict; v != nil {
+		t.Errorf("the disk still holds %+v", v)
 	}
 }
 
@@ -55,16 +92,16 @@ func TestTheVerdictOfAnEmptyNodeEndsWithJoin(t *testing.T) {
 	n.staysHalted(raft.ErrLostLog)
 }
 
-func TestTheVerdictOfAnOldBuildEndsWithAnUpgrade(t *testing.T) {
+func TestAnOldBuildHaltsAtEveryStartUntilItIsUpgraded(t *testing.T) {
 	onEachLog(t, func(t *testing.T, store bool) {
 		b := newBench(t, 3, func(c *log.Config) { c.Store = store })
 		b.run(3 * time.Second)
 		n := b.others(b.registrar())[0]
 		n.mayHalt = true
-		b.restartWith(n.id, registry.ProtocolVersion-1)
-		n.staysHalted(log.ErrNeedsOperator)
-		if !strings.Contains(n.halted.Error(), `delete the file "halted"`) {
-			t.Error(n.halted)
+		for range 2 {
+			n.halted = nil
+			b.restartWith(n.id, registry.ProtocolVersion-1)
+			n.wantUnstoredHalt(log.ErrNeedsOperator)
 		}
 		b.restartWith(n.id, registry.ProtocolVersion)
 		if s := n.replica.Status(); !s.Ready || n.log.boot.Verdict != nil {

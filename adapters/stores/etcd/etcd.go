@@ -155,7 +155,7 @@ func (s *server) explain(err error) error {
 	case is(err, rpctypes.ErrUserEmpty):
 		return stores.Deniedf("etcd requires authentication: set Username and Password, or TLS with a client certificate")
 	case is(err, rpctypes.ErrCorrupt):
-		return store.Unfitf("etcd's members disagree about their data (alarm CORRUPT): restore the corrupt member from the others")
+		return stores.Deniedf("etcd's members disagree about their data (alarm CORRUPT): restore the corrupt member from the others")
 	case is(err, rpctypes.ErrRequestTooLarge, rpctypes.ErrTooManyOps):
 		return store.Unfitf("etcd's limits are below its defaults (%v): --max-request-bytes must be at least 1572864 and --max-txn-ops 128", err)
 	case is(err, context.DeadlineExceeded, context.Canceled):

@@ -119,10 +119,10 @@ func unfitRole(facts map[string]string) error {
 	case err != nil || version < oldestMajor:
 		return store.Unfitf("the server has version %q: use Redis %d.0 or newer", facts["redis_version"], oldestMajor)
 	case facts["role"] != "master":
-		return store.Unfitf("the server is a replica of %s:%s and may lack acknowledged writes: set the address to the primary",
+		return stores.Deniedf("the server is a replica of %s:%s and may lack acknowledged writes: set the address to the primary",
 			facts["master_host"], facts["master_port"])
 	case facts["aof_last_write_status"] != "ok":
-		return store.Unfitf("aof_last_write_status is %s: free space on the server's disk", facts["aof_last_write_status"])
+		return stores.Deniedf("aof_last_write_status is %s: free space on the server's disk", facts["aof_last_write_status"])
 	}
 	return nil
 }
@@ -140,6 +140,9 @@ func factsOf(info string) map[string]string {
 
 var errPermission = stores.Deniedf("the user lacks a permission that the log needs: see the ACL in docs/operate/redis.md")
 
+// errReplica passes when a failover has ended, so a running node waits for that.
+var errReplica = stores.Deniedf("the server is a replica: set the address to the primary")
+
 // cures say what the errors of a server mean for us, by their first words.
 var cures = map[string]error{
 	"OOM":                               errors.New("the server's memory is full: raise maxmemory (docs/operate/redis.md says what a log needs), or move other data elsewhere"),
@@ -148,8 +151,8 @@ var cures = map[string]error{
 	"LOADING":                           errors.New("the server is still loading its data: wait"),
 	"BUSY ":                             errors.New("another program's script is blocking the server: end it with SCRIPT KILL, or wait"),
 	"ERR max number of clients":         errors.New("raise maxclients, or close connections of other programs"),
-	"READONLY":                          store.Unfitf("the server is a replica: set the address to the primary"),
-	"MASTERDOWN":                        store.Unfitf("the server is a replica: set the address to the primary"),
+	"READONLY":                          errReplica,
+	"MASTERDOWN":                        errReplica,
 	"NOPERM":                            errPermission,
 	"ERR The user executing the script": errPermission,
 	"ERR ACL failure in script":         errPermission,

@@ -123,18 +123,20 @@ func TestSentinelIsRefusedAndNoticed(t *testing.T) {
 	await(t, s, store.OK, "")
 }
 
-// A primary with a replica is fit; a replica is not, nor is a primary that became one.
+// A primary with a replica is fit. A replica is refused at the start; a running log waits until it is a primary again.
 func TestReplicaIsRefusedAndNoticed(t *testing.T) {
 	primary, replica := startServer(t, "--repl-diskless-sync-delay", "0"), startServer(t)
 	host, port, _ := strings.Cut(primary.Address(), ":")
 	s, other := openStore(t, testOptions(primary.Address())), openStore(t, testOptions(replica.Address()))
 	command(t, admin(t, replica.Address()), "REPLICAOF", host, port)
-	await(t, other, store.Unfit, "the server is a replica of "+primary.Address())
+	await(t, other, store.Failed, "the server is a replica of "+primary.Address())
 	mustRefuse(t, testOptions(replica.Address()), "the server is a replica of "+primary.Address())
 	poll.Until(t, "the replica is attached", func() bool {
 		return strings.Contains(admin(t, primary.Address()).Info(t.Context(), "replication").Val(), "state=online")
 	})
 	mustDo(t, s, appendOf(store.Position{}, 1, identityOf(t, s), nil))
+	command(t, admin(t, replica.Address()), "REPLICAOF", "NO", "ONE")
+	await(t, other, store.OK, "")
 }
 
 // What was found out about one server says nothing about the next behind the same

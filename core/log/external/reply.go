@@ -40,7 +40,7 @@ func (l *Log) receive(reply *store.Reply) {
 	case kind == callFetch && l.holding:
 		// Asked before the term began: the answer is older than what the term is based on.
 	case reply.Status == store.Unfit:
-		l.fail(fmt.Errorf("the store must not be used: %s", reply.Text))
+		l.fail(store.Unfitf("the store must not be used: %s", reply.Text))
 	case reply.Status == store.Failed:
 		if kind == callFetch && l.env.Now.Sub(s.sentAt) > l.env.Config.ElectionTimeout {
 			l.timeouts++
@@ -185,6 +185,8 @@ func (l *Log) take(reply *store.Reply) {
 		l.shortenWait()
 		if lead.Holder != uint64(l.env.Config.ID) {
 			l.progress.Heard = true
+		} else if !l.holding && lead.Term != l.lastHeld {
+			l.progress.Twin = l.progress.Twin || had.GetTerm() == lead.Term
 		}
 	}
 	switch {

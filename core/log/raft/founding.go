@@ -195,8 +195,10 @@ func (l *Log) admits(from core.NodeID, m *raftpb.Message) bool {
 	case l.broken != nil:
 	case l.haltNext != nil: // the request for the jump was sent
 		l.fail(l.haltNext)
-	case m.GetType() == raftpb.MsgApp && l.contradicts(m):
-		l.requestJump(from)
+	case l.ofFormerLog(from, m), l.predatesJump(m.GetTerm()) && !l.jumpPending() && m.GetCommit() > last:
+		return false
+	case l.contradicts(m):
+		l.requestJump(from, m.GetTerm())
 		return false
 	// A registrar announces to a follower only commits up to what that follower has
 	// acknowledged. A damaged replica expects that from the registrars of older terms.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
+	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 )
 
@@ -63,6 +64,8 @@ type Log struct {
 	rollback      *rollbackCheck         // nil: the disk was empty at the start
 	witnessed     map[core.NodeID]extent // what the other replicas' disks are known to have held
 	witnessedTerm uint64                 // of the latest entry whose proposer was noted
+	jump          *logpb.JumpFence       // requested by an operator; nil: none
+	formerLead    core.NodeID            // a registrar of the log from before a restore; 0: none was heard
 
 	campaigns, checkpoints uint64
 
@@ -92,6 +95,9 @@ type Log struct {
 // voters.
 const firstIndex = 1
 
+// firstTerm is the term of the snapshot that a new or restored log starts with. No entry has it.
+const firstTerm = 1
+
 // New builds raft, and the registry to start with, from what the disk holds.
 func New(r *log.Env, boot log.Boot) (*Log, *registry.Registry, error) {
 	l := &Log{
@@ -101,6 +107,7 @@ func New(r *log.Env, boot log.Boot) (*Log, *registry.Registry, error) {
 	}
 	l.timer = log.ElectionTimer{Timeout: r.Config.ElectionTimeout, Turn: l.turn, Rng: r.Rand, IgnoreUntil: core.MinTime}
 	l.auditSeq = boot.LastRecord.GetSeq()
+	l.jump = boot.Jump.GetJumpFence()
 	l.witness(core.NodeID(boot.HardState.GetVote()), boot.HardState.GetTerm(), 0)
 	l.witnessEntries(boot.Entries)
 	if boot.Damage != nil {
@@ -159,7 +166,7 @@ func FirstSnapshot(voters []core.NodeID, index uint64, registry []byte) *raftpb.
 		conf.Voters = append(conf.Voters, uint64(v))
 	}
 	return &raftpb.Snapshot{Data: registry, Metadata: &raftpb.SnapshotMetadata{
-		Index: proto.Uint64(index), Term: proto.Uint64(1), ConfState: conf,
+		Index: proto.Uint64(index), Term: proto.Uint64(firstTerm), ConfState: conf,
 	}}
 }
 
@@ -280,6 +287,7 @@ func (l *Log) Tick() log.Progress {
 		l.tickFounding()
 		return l.takeOutbox()
 	}
+	l.leap()
 	l.askWitnesses()
 	if l.env.Leading {
 		if now >= l.nextTick {
@@ -374,6 +382,9 @@ func (l *Log) notReady() string {
 	}
 	if l.founding != nil {
 		return l.notFounded()
+	}
+	if l.formerLead != 0 && l.firstRestoredTerm() != 0 {
+		return l.notRestoredAlike()
 	}
 	if n := len(l.confState.GetVoters()); l.env.Lead == 0 {
 		return fmt.Sprintf("no registrar: fewer than %d of the %d registry nodes can reach each other and vote, or they are electing one", n/2+1, n)
@@ -472,7 +483,7 @@ func (l *Log) Ready(rd *log.Ready) error {
 		l.markAudit(&rd.Batch, l.auditBatch, l.appliedIndex)
 	}
 	for i, m := range l.current.Messages {
-		if m.GetType() == raftpb.MsgHeartbeat && repeated(l.current.Messages[i+1:], m) || l.needless(m) {
+		if m.GetType() == raftpb.MsgHeartbeat && repeated(l.current.Messages[i+1:], m) || l.needless(m) || l.relayed(m) {
 			continue
 		}
 		switch m.GetType() {
@@ -501,6 +512,10 @@ func (l *Log) needless(m *raftpb.Message) bool {
 	a.term, a.index = m.GetTerm(), m.GetIndex()
 	return same && !a.asked
 }
+
+// relayed reports whether m passes on another replica's read, as raft does after the registrar has changed. A node may
+// speak only for itself, and the reader asks again when it learns of the new registrar.
+func (l *Log) relayed(m *raftpb.Message) bool { return m.GetFrom() != uint64(l.env.Config.ID) }
 
 // repeated reports whether a later message is a heartbeat to the same replica. That one says all that m does: it carries the
 // latest of raft's checks, and who answers it has answered all before.
@@ -538,6 +553,10 @@ func (l *Log) prepareInstall(b *log.Batch) {
 			err = &log.HaltError{Cause: log.HaltUnusable, Err: err}
 		}
 		l.fail(err)
+		return
+	}
+	if l.lacksRecords(restored) {
+		l.fail(l.otherHistory())
 		return
 	}
 	l.restored = restored
@@ -648,7 +667,7 @@ func (l *Log) Applied(index uint64, out *registry.Outcome) ([]*core.Record, erro
 		if c := l.replayCheck; c != nil && rec.GetSeq() == c.GetSeq() {
 			l.replayCheck = nil
 			if string(c.GetHash()) != string(rec.GetHash()) {
-				return nil, diverged("replaying the log gives a different audit record %d than the stored one: the log or the audit trail belongs to another node", c.GetSeq())
+				return nil, fmt.Errorf("replaying the log gives a different audit record %d than the stored one: the log or the audit trail belongs to another node", c.GetSeq())
 			}
 		}
 	}

@@ -28,7 +28,7 @@ import (
 // recovery is the state of a replica whose log is damaged.
 type recovery struct {
 	log.Damage
-	alone     bool // no other node can have the log
+	alone     bool // the rest of the log names no other node
 	repairing bool // the current batch completes the repair
 }
 
@@ -55,18 +55,19 @@ func (l *Log) salvage(boot log.Boot) log.Boot {
 	return boot
 }
 
-// keptAlone reports whether neither the disk nor the configuration names another node.
+// keptAlone reports whether the rest of the log names this node as its only member. The configuration cannot show that,
+// because the cluster may have grown since it was written.
 func (l *Log) keptAlone(boot *log.Boot) bool {
 	c := &l.env.Config
 	if boot.Snapshot == nil {
-		return !c.Join && len(c.Voters) == 1
+		return false
 	}
 	meta := boot.Snapshot.GetMetadata()
 	changed := slices.ContainsFunc(boot.Entries, func(e *raftpb.Entry) bool {
 		return e.GetType() == raftpb.EntryConfChangeV2 && e.GetIndex() > meta.GetIndex()
 	})
 	conf := meta.GetConfState()
-	return !changed && len(conf.GetVotersOutgoing()) == 0 && slices.Equal(conf.GetVoters(), []uint64{uint64(c.ID)})
+	return !changed && len(conf.GetVotersOutgoing())+len(conf.GetLearners()) == 0 && slices.Equal(conf.GetVoters(), []uint64{uint64(c.ID)})
 }
 
 // abstains reports whether a message must be dropped because it could make a damaged replica
@@ -83,10 +84,11 @@ func (l *Log) abstains(m *raftpb.Message) bool {
 }
 
 // awaitRepair replaces the campaign of a damaged replica. A sole voter halts, because no
-// registrar can appear. It has listened for an election timeout in case the cluster has grown.
+// registrar can appear. The lost entries may have added nodes, so it has listened for an election timeout, and
+// listens again at every start.
 func (l *Log) awaitRepair() {
 	if l.recovery.alone {
-		l.fail(&log.HaltError{Cause: log.HaltLostLog, Err: fmt.Errorf("%w: %s, and no other voter has a copy; if it continued, fencing tokens could be issued twice. "+
+		l.fail(&log.HaltError{Cause: log.HaltUnusable, Err: fmt.Errorf("%w: %s, and no other voter has a copy; if it continued, fencing tokens could be issued twice. "+
 			"Save what is left with leaderd backup (or use an earlier backup), move the data directory aside, and run leaderd restore", ErrLostLog, l.recovery.Reason)})
 	}
 }
@@ -109,7 +111,7 @@ func (l *Log) notRecovered() string {
 	reason := "this node's log is damaged (" + l.recovery.Reason + "); it does not vote until the registrar has refilled the log"
 	if l.env.Lead == 0 {
 		reason += ". There is no registrar yet: a majority of the voters must be running and undamaged. " +
-			"If that is no longer possible, rebuild the cluster with leaderd backup and leaderd restore"
+			"If that is no longer possible, or this is the only node, rebuild the cluster with leaderd backup and leaderd restore"
 	}
 	return reason
 }

@@ -37,8 +37,7 @@ type rollbackCheck struct {
 	// registrar cannot hide a rollback by refilling the log first.
 	start      extent
 	startUntil core.Time
-	damaged    bool             // the replica started with a damaged log, so missing entries prove nothing
-	jump       *logpb.JumpFence // requested by an operator; nil: none
+	damaged    bool // the replica started with a damaged log, so missing entries prove nothing
 }
 
 // startTimeouts is for how many election timeouts answers are compared with the disk as it
@@ -49,7 +48,7 @@ const startTimeouts = 4
 // its own check.
 func (l *Log) newRollbackCheck(boot *log.Boot) *rollbackCheck {
 	c := &rollbackCheck{
-		life: l.env.Life, answered: map[core.NodeID]bool{}, askAt: core.MinTime, damaged: boot.Damage != nil, jump: boot.Jump.GetJumpFence(),
+		life: l.env.Life, answered: map[core.NodeID]bool{}, askAt: core.MinTime, damaged: boot.Damage != nil,
 		start: l.extent(), startUntil: l.env.Now.Add(startTimeouts * l.env.Config.ElectionTimeout),
 	}
 	if f := l.founding; f != nil {
@@ -69,6 +68,12 @@ func (l *Log) extent() extent {
 // witness notes that another replica's disk has reached a term and holds a committed entry.
 func (l *Log) witness(id core.NodeID, term, index uint64) {
 	had := l.witnessed[id]
+	switch { // an index from before a jump may be of another log
+	case term > had.term+minLeap:
+		had.index = 0
+	case term != 0 && term+minLeap < had.term:
+		return
+	}
 	l.witnessed[id] = extent{term: max(had.term, term), index: max(had.index, index)}
 }
 
@@ -160,7 +165,7 @@ func (l *Log) hearWitness(from core.NodeID, m *log.Founding) {
 		return
 	}
 	c.answered[from] = true
-	if l.jumpPending() || !l.joins() && !slices.Contains(l.others(), from) {
+	if l.jumpPending() || l.predatesJump(m.Term) || !l.joins() && !slices.Contains(l.others(), from) {
 		return
 	}
 	has := l.extent()
@@ -177,11 +182,4 @@ func (l *Log) hearWitness(from core.NodeID, m *log.Founding) {
 	case m.Term > has.term:
 		l.lostLog(log.HaltLostLog, fmt.Sprintf(older+"%s knows that it reached term %d, and it holds term %d", name, m.Term, has.term))
 	}
-}
-
-// jumpPending reports whether an operator has accepted a rollback with leaderd fence jump, and
-// the log does not hold that jump yet.
-func (l *Log) jumpPending() bool {
-	jump := l.rollback.jump
-	return jump != nil && !l.env.Registry.JumpedOver(jump.Above)
 }
