@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -40,13 +41,15 @@ source to service instead. On other machines, --adopt --to FILE prepares a node'
 			if err != nil {
 				return err
 			}
-			switch {
-			case reopen:
-				return migrate.Reopen(cmd.Context(), consoleOf(cmd, yes), source)
-			case adopt:
-				return migrate.Adopt(cmd.Context(), consoleOf(cmd, yes), target)
-			}
-			return migrate.Run(cmd.Context(), consoleOf(cmd, yes), source, target)
+			return changeData(slices.Concat(source, target), func() error {
+				switch {
+				case reopen:
+					return migrate.Reopen(cmd.Context(), consoleOf(cmd, yes), source)
+				case adopt:
+					return migrate.Adopt(cmd.Context(), consoleOf(cmd, yes), target)
+				}
+				return migrate.Run(cmd.Context(), consoleOf(cmd, yes), source, target)
+			})
 		},
 	}
 	f := command.Flags()

@@ -32,7 +32,7 @@ stores, run it once; the nodes may keep running.`,
 				return err
 			}
 			c.LeaseDuration = max(c.LeaseDuration, longest)
-			return backup.Jump(cmd.Context(), consoleOf(cmd, yes), c, o)
+			return changeData([]*config.Config{c}, func() error { return backup.Jump(cmd.Context(), consoleOf(cmd, yes), c, o) })
 		},
 	}
 	jump.Flags().StringVar(&path, "config", "", "configuration file of a node")

@@ -36,6 +36,6 @@ interrupted, run it again.`,
 			c.LeaseDuration = max(c.LeaseDuration, longest)
 		}
 		o.Copies = args
-		return format1.Import(ctx, cmd.OutOrStdout(), configs, o)
+		return changeData(configs, func() error { return format1.Import(ctx, cmd.OutOrStdout(), configs, o) })
 	})
 }

@@ -37,12 +37,14 @@ for each node whose data directory is on this machine. With other stores, one co
 		for _, c := range configs {
 			c.LeaseDuration = max(c.LeaseDuration, longest)
 		}
-		switch {
-		case args[0] != "-":
-			return backup.Restore(ctx, cmd.OutOrStdout(), configs, args[0], above)
-		case terminal.Is(os.Stdin):
-			return errors.New("standard input is a terminal; redirect it from a backup, and run docker or kubectl with -i and without -t")
-		}
-		return backup.RestoreFrom(ctx, cmd.OutOrStdout(), configs, "standard input", cmd.InOrStdin(), above)
+		return changeData(configs, func() error {
+			switch {
+			case args[0] != "-":
+				return backup.Restore(ctx, cmd.OutOrStdout(), configs, args[0], above)
+			case terminal.Is(os.Stdin):
+				return errors.New("standard input is a terminal; redirect it from a backup, and run docker or kubectl with -i and without -t")
+			}
+			return backup.RestoreFrom(ctx, cmd.OutOrStdout(), configs, "standard input", cmd.InOrStdin(), above)
+		})
 	})
 }
