@@ -11,6 +11,7 @@ import (
 	"maps"
 	"net"
 	"net/url"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -344,7 +345,12 @@ func (a *asker) distrust(text string) string {
 // howToRenew says how to replace a certificate; the authority's key is beside its certificate, if it
 // is here.
 func (a *asker) howToRenew(name string) string {
-	return hint("cert", "key", "rotate", name, "--dir", filepath.Dir(a.cluster.CA)) + " issues a new one"
+	dir := filepath.Dir(a.cluster.CA)
+	exists := func(name string) bool { _, err := os.Stat(filepath.Join(dir, name)); return err == nil }
+	if issued := "node-" + name; !exists(name) && exists(issued) { // by cert issue, and not by init
+		name = issued
+	}
+	return hint("cert", "key", "rotate", name, "--dir", dir) + " issues a new one"
 }
 
 // howToIssue says how to come by a certificate of a role.
