@@ -96,6 +96,9 @@ type Options struct {
 	OnMemberCall func(ctx context.Context, member string, conn *tls.ConnectionState)
 	// Audit is the stored audit trail. If it is nil, only the records in the registry's history are served.
 	Audit auditquery.Source
+	// Settings returns the node's active settings for administrators, as a value that encodes to JSON and holds no
+	// secret. It may be nil.
+	Settings func() any
 	// Store is where the registry is kept: raft, etcd, postgres, redis or s3.
 	Store string
 	// Epsilon is the error allowed to clocks.

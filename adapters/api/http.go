@@ -61,6 +61,7 @@ type route struct {
 	stream    bool                           // goes out bit by bit, and so is not compressed
 	query     []protoreflect.FieldDescriptor // its parameters; others are refused
 	variables []protoreflect.FieldDescriptor // of the path
+	options   []string                       // parameters that are not fields of a message
 	// kubernetes: its callers expect an API server of Kubernetes, which ignores parameters that it does not
 	// know, takes bodies of several types with several methods, and refuses by a Status.
 	kubernetes bool
@@ -104,7 +105,7 @@ func (s *Server) Handler() http.Handler {
 		panic(err) // the options are constants
 	}
 	byPath := map[string][]route{"/": {{method: "*", name: "unknown", always: true, answer: unknown}}}
-	all := s.routes()
+	all := append(s.routes(), s.debugRoutes()...)
 	for path, file := range page.Paths {
 		all = append(all, route{method: http.MethodGet, path: path, name: "page", always: true, answer: func(w http.ResponseWriter, r *request) error { page.Serve(w, r.Request, file); return nil }})
 	}
@@ -287,7 +288,7 @@ func (rt route) params() (names []string) {
 	for _, field := range rt.query {
 		names = append(names, field.JSONName())
 	}
-	return names
+	return append(names, rt.options...)
 }
 
 func knownParams(rt route) string {

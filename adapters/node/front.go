@@ -46,7 +46,7 @@ func (n *Node) openFront() error {
 		o.Signer, o.Keys = signer, signer.PublicJSON
 	}
 	f.audit = n.newAuditSource()
-	o.Audit = f.audit
+	o.Audit, o.Settings = f.audit, n.settings
 	f.api = api.New(o)
 	limits := n.listenerLimits()
 	f.web = transport.NewWebFront(f.api.HTTPServer(), f.options(n, limits.http, "h2", "http/1.1"))

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -48,7 +49,7 @@ type Node struct {
 	sessions chan core.SessionID // to be saved for the next start
 
 	reloading sync.Mutex
-	active    config.Config // config with the reloaded settings
+	active    atomic.Pointer[config.Config] // config with the reloaded settings
 
 	stopping context.Context // ends with the reason why the node stops
 	stop     context.CancelCauseFunc
@@ -59,9 +60,10 @@ type Node struct {
 
 func newNode(c *config.Config, env nodeenv.Options) *Node {
 	n := &Node{
-		config: c, active: *c, env: env, logger: queuedLogger(env.Logger).With("node", c.NodeID), files: processFileLimit(),
+		config: c, env: env, logger: queuedLogger(env.Logger).With("node", c.NodeID), files: processFileLimit(),
 		sessions: make(chan core.SessionID, 1), done: make(chan struct{}), members: nodecert.NewMembers(),
 	}
+	n.active.Store(c)
 	n.exit = n.newExitWatch()
 	n.stopping, n.stop = context.WithCancelCause(context.Background())
 	return n

@@ -2,6 +2,7 @@ package node
 
 import (
 	"github.com/omnirelay/leadership/adapters/config"
+	"github.com/omnirelay/leadership/internal/node/redact"
 )
 
 // Reload applies the settings of c that can change while the node runs, and logs which others need a restart. After an
@@ -16,12 +17,16 @@ func (n *Node) Reload(c *config.Config) error {
 	if n.stopping.Err() != nil {
 		return n.stopError()
 	}
-	next := n.active.Reloaded(c)
+	active := n.active.Load()
+	next := active.Reloaded(c)
 	if err := n.front.gate.Authenticator.Set(accessOptions(&next, n.logger)); err != nil {
 		return err
 	}
 	n.front.gate.Limiter.Set(accessLimits(&next))
-	n.logger.Info("configuration reloaded", "inForce", next.Changed(&n.active), "takeARestart", c.Changed(&next))
-	n.active = next
+	n.logger.Info("configuration reloaded", "inForce", next.Changed(active), "takeARestart", c.Changed(&next))
+	n.active.Store(&next)
 	return nil
 }
+
+// settings returns the active settings without secrets. It does not wait for a reload, which may hang on a disk.
+func (n *Node) settings() any { return redact.Settings(n.active.Load()) }
