@@ -19,6 +19,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/node/allstores"
 	"github.com/omnirelay/leadership/adapters/telemetry"
 	"github.com/omnirelay/leadership/internal/base/logqueue"
+	"github.com/omnirelay/leadership/internal/tool/systemd"
 )
 
 func newServeCommand() *cobra.Command {
@@ -29,7 +30,10 @@ func newServeCommand() *cobra.Command {
 		Long: `Runs one node, which logs to standard error. docs/reference/configuration.md lists the settings.
 
 SIGTERM or SIGINT stops the node after it has handed over its scopes and the registrar role, which may take
-up to ` + node.HandoverTimeout.String() + `. SIGHUP reloads the configuration and logs which changes need a restart.`,
+up to ` + node.HandoverTimeout.String() + `. SIGHUP reloads the configuration and logs which changes need a restart.
+
+Under systemd with Type=notify, the node reports that it is ready as soon as it listens, without waiting for
+other nodes.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			reload := make(chan os.Signal, 1)
@@ -52,7 +56,7 @@ up to ` + node.HandoverTimeout.String() + `. SIGHUP reloads the configuration an
 				dismissWitness()
 				return withConfigPath(err, path)
 			}
-			err = serve(cmd.Context(), n, reload, func() {
+			err = serve(cmd.Context(), n, logger, reload, func() {
 				if err := reloadFile(n, path, &level); err != nil {
 					logger.Error("cannot reload the configuration; the previous one stays active", "node", c.NodeID, "error", err)
 				}
@@ -86,14 +90,19 @@ func redirectLibraries(logger *slog.Logger) {
 }
 
 // serve runs the node until ctx ends or the node fails. It calls reload for each signal on hangup.
-func serve(ctx context.Context, n *node.Node, hangup <-chan os.Signal, reload func()) error {
+func serve(ctx context.Context, n *node.Node, logger *slog.Logger, hangup <-chan os.Signal, reload func()) error {
+	// Waiting for a majority here would block the start of a new cluster's first node, and the boot of its machine.
+	systemd.Ready(logger)
 	for {
 		select {
 		case <-hangup:
+			systemd.Reloading(logger)
 			reload()
+			systemd.Ready(logger)
 		case <-n.Done():
 			return n.Err()
 		case <-ctx.Done():
+			systemd.Stopping(logger)
 			return n.Close()
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/internal/tool/systemd"
 	"github.com/omnirelay/leadership/internal/witness"
 )
 
@@ -55,6 +56,7 @@ func (w *witnessCommand) run(cmd *cobra.Command, _ []string) error {
 	}
 	logger := slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil))
 	logger.Info("listening", "socket", socket, "nodes", cluster.Endpoints)
+	systemd.Ready(logger)
 	standby := &witness.Standby{Cluster: func() witness.Cluster {
 		if edited, _, err := w.cluster(); err == nil { // otherwise the addresses from the start are used
 			return edited
