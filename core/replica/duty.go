@@ -115,7 +115,7 @@ func (r *Replica) bootstrap() {
 		b.Voters = append(b.Voters, uint64(v))
 	}
 	r.initiate(&logpb.Command{Kind: &logpb.Command_Bootstrap{Bootstrap: b}})
-	r.proposeActivation() // a new cluster has no older nodes to wait for
+	r.proposeActivation(r.env.Config.MaxVersion) // a new cluster has no older nodes to wait for
 }
 
 // form ends a formation that has waited long enough: since the first member stood or, after

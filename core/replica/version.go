@@ -39,8 +39,7 @@ func (r *Replica) announcement(self *logpb.Node) *logpb.Command {
 	}})
 }
 
-// activate is the registrar's duty to switch to the rules of its protocol version once every node
-// supports them.
+// activate is the registrar's duty to switch to the newest rules that every node supports.
 func (r *Replica) activate() {
 	d, g := &r.duties, r.env.Registry
 	if r.env.Now < d.activateAt {
@@ -50,16 +49,20 @@ func (r *Replica) activate() {
 	if r.env.Config.Store { // the registry knows only the first nodes, and those may be long gone
 		replicas = r.env.Config.Voters
 	}
-	if d.activateAt = core.Never; g.CanActivate(r.env.Config.MaxVersion, replicas) {
-		d.activateAt = r.env.Now.Add(r.env.Config.ElectionTimeout)
-		r.proposeActivation()
+	d.activateAt = core.Never
+	for version := r.env.Config.MaxVersion; version > g.RulesVersion(); version-- {
+		if g.CanActivate(version, replicas) {
+			d.activateAt = r.env.Now.Add(r.env.Config.ElectionTimeout)
+			r.proposeActivation(version)
+			return
+		}
 	}
 }
 
-// proposeActivation proposes the rules of this replica's protocol version, if that version has any.
-func (r *Replica) proposeActivation() {
-	c := &logpb.Command{Kind: &logpb.Command_ActivateVersion{ActivateVersion: &logpb.ActivateVersion{Version: r.env.Config.MaxVersion}}}
-	if registry.CommandVersion(c) <= r.env.Config.MaxVersion {
+// proposeActivation proposes the rules of a protocol version, if that version has any.
+func (r *Replica) proposeActivation(version uint32) {
+	c := &logpb.Command{Kind: &logpb.Command_ActivateVersion{ActivateVersion: &logpb.ActivateVersion{Version: version}}}
+	if registry.CommandVersion(c) <= version {
 		r.initiate(c)
 	}
 }
