@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -55,6 +56,10 @@ type storeServer struct {
 	life  int
 	until int64 // paused until
 	past  []*corestore.Memory
+
+	// The checks ask for the lead record all the time, so it is decoded only when the head has changed.
+	head    []byte
+	decoded *corestore.Lead
 }
 
 // maxPast is how many earlier states a server keeps, for a successor that misses the last
@@ -109,7 +114,11 @@ func (v *storeServer) position() corestore.Position { return corestore.PositionO
 
 // lead returns the lead record on a server; nil: it holds none.
 func (v *storeServer) lead() *corestore.Lead {
-	return v.do(&corestore.Call{Confirm: &corestore.Confirm{}}).Lead
+	sight, _ := v.Look(corestore.Range{}) // it cannot fail
+	if !bytes.Equal(sight.Head, v.head) {
+		v.head, v.decoded = sight.Head, v.do(&corestore.Call{Confirm: &corestore.Confirm{}}).Lead
+	}
+	return v.decoded
 }
 
 // arrive handles a call from the network. It is executed after a while, or when a paused

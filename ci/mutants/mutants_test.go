@@ -88,10 +88,11 @@ func TestAStudySkipsStopsEarlyAndResumes(t *testing.T) {
 	var made []string
 	interruption := errors.New("interrupted")
 	s := &study{sample: sampleOf(t, "./testdata/sample", 3, 1), runs: runs, jobs: 1, dir: t.TempDir(), progress: io.Discard}
-	// Every run reaches mutant 1, which the second catches. None reaches mutant 2. Those on cas reach mutant 3.
+	// Every run reaches mutant 1, which the second catches. None reaches mutant 2. All reach mutant 3, which differs on cas.
 	s.simulate = func(_ context.Context, r run, mutant int, _ time.Duration) (out outcome, err error) {
 		made = append(made, fmt.Sprint(mutant, " ", r))
-		out.Reached, out.Hash = map[string][]int{"raft": {1}, "cas": {1, 3}}[r.Log], fmt.Sprint(mutant == 3 && r.Seed == 2)
+		out.Reached, out.Different = []int{1, 3}, map[string][]int{"raft": {1}, "cas": {1, 3}}[r.Log]
+		out.Hash = fmt.Sprint(mutant == 3 && r.Seed == 2)
 		switch {
 		case mutant == 1 && r.Log == "cas":
 			out.Failure = "Durable"
@@ -115,7 +116,7 @@ func TestAStudySkipsStopsEarlyAndResumes(t *testing.T) {
 	if err := s.report(&report); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{s.sample[1].diff(), "changed 1 of the 2 runs",
+	for _, want := range []string{s.sample[1].diff(), "changed 1 of the 4 runs",
 		"caught 1 of 3 mutants (33%); 1 survived, and 1 were never"} {
 		if !strings.Contains(report.String(), want) {
 			t.Errorf("the report lacks %q:\n%s", want, &report)

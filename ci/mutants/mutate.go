@@ -121,9 +121,9 @@ func (f *finder) force(kind string, condition ast.Expr, value bool) {
 	switch t := f.info.Types[condition]; {
 	case t.Value != nil || !types.AssignableTo(t.Type, types.Typ[types.Bool]):
 	case value:
-		f.add(kind, condition, "true", "(_mutant.Is(%d) || (", "))")
+		f.add(kind, condition, "true", "(_mutant.Skips(%[1]d) || _mutant.Saw(%[1]d, true, ", "))")
 	default:
-		f.add(kind, condition, "false", "(!_mutant.Is(%d) && (", "))")
+		f.add(kind, condition, "false", "(!_mutant.Skips(%[1]d) && _mutant.Saw(%[1]d, false, ", "))")
 	}
 }
 

@@ -35,7 +35,7 @@ type outcome struct {
 type verdict struct {
 	Failure string // empty: the mutant was not caught
 	By      run
-	Runs    int // that were made; 0: no run reaches the mutant
+	Runs    int // that reach the mutant, up to the one that caught it
 	Changed int // runs that passed with another hash
 }
 
@@ -114,18 +114,21 @@ func (s *study) measureBaseline(ctx context.Context, i int) (err error) {
 	return err
 }
 
-// hunt makes runs until one fails. It skips those that do not reach the mutant, which would repeat their baseline exactly.
+// hunt makes runs until one fails. It skips those in which the mutant never has another value than the original, because
+// they would repeat their baseline exactly.
 func (s *study) hunt(ctx context.Context, m *mutant) (v verdict, err error) {
 	for i, r := range s.runs {
 		baseline := &s.baseline[i]
-		if !slices.Contains(baseline.Reached, m.number) {
+		if slices.Contains(baseline.Reached, m.number) {
+			v.Runs++
+		}
+		if !slices.Contains(baseline.Different, m.number) {
 			continue
 		}
 		out, err := s.simulate(ctx, r, m.number, hangFactor*baseline.CPU+hangMargin)
 		if err != nil {
 			return v, err
 		}
-		v.Runs++
 		if out.Failure != "" {
 			v.Failure, v.By = out.Failure, r
 			break

@@ -15,37 +15,51 @@ const (
 )
 
 var (
-	number, _ = strconv.Atoi(os.Getenv(Variable))
-	reached   [MaxMutants + 1]bool
+	number, _        = strconv.Atoi(os.Getenv(Variable))
+	reached, differs [MaxMutants + 1]bool
 )
 
-// Is reports whether a mutant is the active one.
+// Is reports whether a mutant is the active one, at a place where it always does something else than the original.
 func Is(mutant int) bool {
-	reached[mutant] = true
+	reached[mutant], differs[mutant] = true, true
 	return mutant == number
 }
 
-// Pick returns mutated if the mutant is active, and original otherwise.
-func Pick[T any](mutant int, original, mutated T) T {
-	if Is(mutant) {
-		return mutated
-	}
+// Skips reports whether the active mutant replaces a condition. If not, the condition's value goes through [Saw].
+func Skips(mutant int) bool { return mutant == number }
+
+// Saw notes the value that a mutant would have had, and returns the original.
+func Saw[T comparable](mutant int, mutated, original T) T {
+	reached[mutant] = true
+	differs[mutant] = differs[mutant] || mutated != original
 	return original
 }
 
-// Reached lists the mutants whose code has run in this process.
-func Reached() (mutants []int) {
+// Pick returns mutated if the mutant is active, and original otherwise.
+func Pick[T comparable](mutant int, original, mutated T) T {
+	if Skips(mutant) {
+		return mutated
+	}
+	return Saw(mutant, mutated, original)
+}
+
+// Reached lists the mutants whose code has run in this process, and those of them that would have had another value.
+func Reached() (all, different []int) {
 	for mutant, is := range &reached {
 		if is {
-			mutants = append(mutants, mutant)
+			all = append(all, mutant)
+		}
+		if differs[mutant] {
+			different = append(different, mutant)
 		}
 	}
-	return mutants
+	return all, different
 }
 
 // Outcome is what the worker prints about its run.
 type Outcome struct {
 	Failure string // the violated property, or how the run went out of control; empty: it passed
 	Hash    string
-	Reached []int
+	// Reached lists the mutants whose code ran. Only those in Different could have changed the run.
+	Reached, Different []int
 }

@@ -45,7 +45,8 @@ func main() {
 
 func run(o sim.Options) active.Outcome {
 	r := sim.Run(o)
-	out := active.Outcome{Hash: r.Hash, Reached: active.Reached()}
+	out := active.Outcome{Hash: r.Hash}
+	out.Reached, out.Different = active.Reached()
 	for _, v := range r.Violations {
 		if !v.Unknown && out.Failure == "" { // a checker that gave up has caught nothing
 			out.Failure = string(v.Property)
