@@ -204,7 +204,9 @@ func (b *ballot) first(r ranking, i int, sc *scope, except exclusion) candidate 
 	if i >= len(r) {
 		return candidate{}
 	}
-	for r[i].load <= b.loads.of(r[i].session) { // it was elected since
+	// A load can be -1 and wrap around, if the session has lost a scope that it was planned to lose. Both sides therefore
+	// count the new scope; otherwise the loop would never end.
+	for r[i].load < b.loads.of(r[i].session)+1 { // it was elected since
 		b.examined++
 		r[i].load = b.loads.of(r[i].session) + 1
 		r.sink(i)

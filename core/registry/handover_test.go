@@ -232,3 +232,23 @@ func TestAHandoverIsNotCancelledOnceItsLeaderExits(t *testing.T) {
 	s.ok("cancel-transfer s")
 	s.wantLeader("s", "a")
 }
+
+// Successors are chosen with planned loads, which one entry keeps while its commands change the real ones.
+func TestAnEntryThatPlansAHandoverAndCompletesItEnds(t *testing.T) {
+	s := newScript(t, "open z stands=custom prepares=1", "declare s", "open b stands=custom prepares=1", "open c stands=custom prepares=1",
+		"declare t", "declare u", "open d stands=custom prepares=1", "transfer s to=b")
+	s.wantLeader("s", "z")
+	var commands []*logpb.Command
+	for _, line := range []string{"transfer t", "resign 1", "transfer u"} {
+		commands = append(commands, s.command(coretest.Parse(t, line)))
+	}
+	token, _ := s.g.Token("s")
+	commands[1].GetResign().GivenUp = []*logpb.Leadership{{Scope: "s", Fence: token.Fence}}
+	out, err := s.g.Apply(s.g.Revision()+1, 1, coretest.MustMarshal(t, &logpb.Entry{Commands: commands}))
+	if err != nil || out.Results[2].Code != "" {
+		t.Fatal(out, err)
+	}
+	if u, _ := s.g.Scope("u"); u.Ask == nil {
+		t.Error("u is not asked for")
+	}
+}
