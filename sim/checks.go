@@ -141,5 +141,9 @@ func (w *World) finish() {
 	}
 	w.checkUnsettled()
 	w.checkActivated()
+	w.checkBackup()
+	if w.store != nil {
+		w.store.checkTrail()
+	}
 	w.checks.linearizable.Check()
 }

@@ -45,6 +45,9 @@ func (c *checks) told(at int64, replica core.NodeID, r *core.Record) {
 	if fresh {
 		c.exactlyOnce.Record(at, r)
 		c.checkCause(r)
+		if core.EventKind(r.Kind) == core.EventScopeRetired {
+			c.w.workload.retirements[r.Scope]++
+		}
 		c.w.probeRecord(r)
 		c.liveOnly.Record(at, r)
 		if c.reference.rules >= modernRules {

@@ -93,6 +93,7 @@ var mustHit = []expectedProbes{
 		"lease ACTION_STORE", "lease ACTION_TAKE", "lease ACTION_RENEW", "lease ACTION_RELEASE", "lease ACTION_DELETE", "lease ACTION_WAIT",
 		"renewal read after a lost reply", "expiry overtaken by a renewal",
 		"idle scope removed", "effect below a guard's floor", "invalid command", "node rolled back", "node too old", "renewal in a stream",
+		"restore",
 	}},
 	{runs: 5_000, only: LogRaft, names: []string{"disk lost its tail", "node lost its log", "job key uncertain", "EXPIRED registry-moved"}},
 	{runs: 5_000, only: LogCAS, names: []string{"EXPIRED registry-moved"}},

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/sim/check"
@@ -57,6 +59,7 @@ func (w *World) checkReceived(m *member, message *core.ReplicaMessage) {
 		return
 	}
 	c, result := e.commands[message.Reply.RequestID], message.Reply.Result
+	w.checkValid(c, result)
 	if result.Revision == 0 || c == nil {
 		return
 	}
@@ -73,6 +76,20 @@ func (w *World) checkReceived(m *member, message *core.ReplicaMessage) {
 	}
 	if refused && !w.relocated(id) {
 		w.checks.failf(check.RightfulLeaderProperty, "", "request %s of the live session %d was refused: %s", c.RequestId, id, result.Message)
+	}
+}
+
+// checkValid checks the answer to a command that is valid in every state. Only a cluster on older rules may drop its options.
+func (w *World) checkValid(c *logpb.Command, r *core.Result) {
+	if c.GetBeginRun() != nil && w.scenario.FirstProtocol == 0 && w.relocatedAt == 0 {
+		for _, logged := range w.checks.chronicle.Commands(r.Revision) {
+			if logged.RequestId == c.RequestId && !proto.Equal(logged.GetBeginRun(), c.GetBeginRun()) {
+				w.checks.failf(check.CommandEffectProperty, "", "{%v} reached the log as {%v}", c, logged)
+			}
+		}
+	}
+	if code := core.Code(r.Code); r.Revision == 0 && (code == core.CodeInvalid || code == core.CodeLimit) {
+		w.checks.failf(check.RefusalProperty, "", "the valid command {%v} was refused: %s %s", c, r.Field, r.Message)
 	}
 }
 

@@ -133,6 +133,9 @@ func (m *member) done() bool { return m.closing && m.core.Closed() }
 // deaf reports whether the member never reads what it is asked.
 func (m *member) deaf() bool { return m.index < m.w.scenario.Deaf }
 
+// learnsDrift reports whether the member assumes too little clock drift until its first lease begins.
+func (m *member) learnsDrift() bool { return m.w.scenario.Workload.AllOptions && m.index == 1 }
+
 func (m *member) now() core.Time { return m.Clock.At(m.w.Now) }
 
 // turn does what a host does: take the inputs, read the clock, step, and only then send.
@@ -175,6 +178,11 @@ func (m *member) take(now core.Time, in *memberInput) {
 		m.w.checkReceived(m, in.message)
 		m.w.probeDelivered(in.message)
 		m.core.Step(now, *in.message)
+		if m.learnsDrift() && in.message.Ack != nil {
+			if err := m.core.Widen(now, core.Epsilon(m.w.scenario.Epsilon.Permille())); err != nil {
+				panic(err) // the scenario is invalid
+			}
+		}
 	case in.attached:
 		m.core.Attached(now)
 	case in.act != nil:

@@ -1,8 +1,12 @@
 package sim
 
 import (
+	"fmt"
+	"math"
 	"sync"
 	"time"
+
+	"github.com/omnirelay/leadership/sim/check"
 )
 
 // Swarm runs many seeds of one scenario in parallel.
@@ -53,7 +57,7 @@ func (s *Swarm) Run() Total {
 			for seed, ok := take(); ok; seed, ok = take() {
 				o := s.Options
 				o.Seed = seed
-				r := Run(o)
+				r := playWatched(newWorld(o), hangAfter)
 				mu.Lock()
 				total.add(&r)
 				if s.Done != nil {
@@ -66,6 +70,28 @@ func (s *Swarm) Run() Total {
 	wait.Wait()
 	total.Wall = time.Since(started)
 	return total
+}
+
+// hangAfter is the real time after which one event counts as an endless loop. The slowest take seconds.
+const hangAfter = 3 * time.Minute
+
+// playWatched plays a world, and reports an event that does not end. Nothing can stop that event's goroutine.
+func playWatched(w *World, limit time.Duration) Report {
+	done := make(chan Report, 1)
+	hung := Report{Seed: w.seed, Scenario: w.scenario.Name, Violations: []check.Violation{{
+		Property: check.NoSpinProperty,
+		Text:     fmt.Sprintf("one step has not ended after %v of real time; run this seed alone, and send it SIGQUIT to see where", limit),
+	}}}
+	go func() { done <- w.play() }()
+	for seen := uint64(math.MaxUint64); seen != w.Steps.Load(); {
+		seen = w.Steps.Load()
+		select {
+		case r := <-done:
+			return r
+		case <-time.After(limit):
+		}
+	}
+	return hung
 }
 
 func (t *Total) add(r *Report) {

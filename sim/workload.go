@@ -27,6 +27,9 @@ type workload struct {
 	evicted int
 	waiting map[uint64]*request
 	reads   map[uint64]*read
+
+	nodeRequests []*logpb.Command // all that add, replace or remove a node
+	retirements  map[string]int   // by scope
 }
 
 // request is one command of an operator, however often it is sent.
@@ -37,6 +40,7 @@ type request struct {
 	sentAt    int64
 	setUp     bool               // the run needs it to succeed
 	unordered bool               // it is left out of the check of linearizability
+	invalid   bool               // it may be refused before it reaches the log
 	then      func(*core.Result) // called with the first definite answer; may be nil
 }
 
@@ -52,7 +56,7 @@ type read struct {
 const maxTries = 8
 
 func newWorkload(w *World, rng *rand.Rand) *workload {
-	return &workload{w: w, rng: rng, waiting: map[uint64]*request{}, reads: map[uint64]*read{}}
+	return &workload{w: w, rng: rng, waiting: map[uint64]*request{}, reads: map[uint64]*read{}, retirements: map[string]int{}}
 }
 
 func (l *workload) begin() {
@@ -217,6 +221,9 @@ func (l *workload) submit(c *logpb.Command, after time.Duration) *request {
 	l.next++
 	c.RequestId = fmt.Sprintf("op-%d", l.next)
 	c.CorrelationId, c.Actor = c.RequestId, "operator"
+	if c.GetAddNode() != nil || c.GetReplaceNode() != nil || c.GetRemoveNode() != nil {
+		l.nodeRequests = append(l.nodeRequests, c)
+	}
 	r := &request{command: c}
 	l.w.After(after, func() {
 		c.Base = l.w.checks.reference.revision
@@ -275,6 +282,9 @@ func (l *workload) answered(from *replica, d *corereplica.RequestDone) {
 	}
 	if !r.done {
 		r.done = true
+		if !r.invalid {
+			l.w.checkValid(r.command, d.Result)
+		}
 		if !r.unordered {
 			l.w.checks.linearizable.Answered(r.sentAt, l.w.Now, r.command, d.Result)
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/lease"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/sim/check"
 )
 
 // app is what a member does with its leadership. It acts on guarded resources, sometimes long
@@ -36,6 +37,10 @@ func (a *app) begin() {
 	a.every(wl.DemandEvery.D(), a.demand)
 	if a.m.standing.only != nil {
 		a.every(8*sec, a.changeStands)
+	}
+	if wl.AllOptions {
+		a.every(10*sec, func(core.Time) { a.m.core.RepeatStands() })
+		a.every(sec, func(now core.Time) { a.m.core.RenewEarly(now) })
 	}
 }
 
@@ -142,6 +147,9 @@ func (a *app) after(within time.Duration, act func()) {
 func (a *app) giveUp(t core.Token) {
 	a.m.w.tracef(t.Scope, "%s gives %s up under fence %d", a.m.processName(), t.Scope, t.Fence)
 	a.m.core.GiveUp(t.Scope, t.Fence)
+	if !a.m.core.Resigning(t.Scope) {
+		a.m.w.checks.failf(check.FaithfulQueryProperty, t.Scope, "%s has given %s up, and does not wait for the answer", a.m.processName(), t.Scope)
+	}
 }
 
 // effect acts on the resource of a scope that the member believes it leads.
@@ -174,6 +182,9 @@ func (a *app) choose(now core.Time) (core.Token, bool) {
 		return a.known[rng.IntN(len(a.known))], true
 	}
 	held := a.m.core.Held(now)
+	if a.m.core.Leads(now) != (len(held) > 0) {
+		a.m.w.checks.failf(check.FaithfulQueryProperty, "", "%s holds %d scopes, and is wrong about whether it leads", a.m.processName(), len(held))
+	}
 	if len(held) == 0 {
 		return core.Token{}, false
 	}

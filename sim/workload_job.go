@@ -57,13 +57,14 @@ func (l *workload) anyPeriod() (key string, period *logpb.Period, length time.Du
 
 // anyWork returns the next piece of work for a scope: a key that is followed to its end, a period, or one of a few named keys
 // that operators edit.
-func (l *workload) anyWork(id string, scope *declared) (work *logpb.BeginRun, followed bool) {
+func (l *workload) anyWork(id string) (work *logpb.BeginRun, followed bool) {
 	w := l.w
 	work = &logpb.BeginRun{Scope: id}
 	switch kind := l.rng.IntN(4); {
 	case kind == 0 || !w.scenario.Workload.JobOptions:
 		// Retiring a scope and losing the log both erase the history of a job, so keys differ afterwards.
-		work.Key, work.PeriodNs = fmt.Sprintf("%d.%d.%d", scope.since, w.relocatedAt, w.Now/int64(jobPeriod)-l.rng.Int64N(2)), int64(jobPeriod)
+		work.Key = fmt.Sprintf("%d.%d.%d", l.retirements[id], w.relocatedAt, w.Now/int64(jobPeriod)-l.rng.Int64N(2))
+		work.PeriodNs = int64(jobPeriod)
 		return work, w.scenario.Limits.JobBytes+w.scenario.Limits.JobKeys == 0
 	case kind == 1:
 		work.Key = editedKey(l.rng)
@@ -87,11 +88,10 @@ func (a *app) beginRun(now core.Time) {
 		return
 	}
 	t := held[w.workload.rng.IntN(w.workload.rng.IntN(len(held))+1)].Token // the first scopes get long histories
-	scope := w.checks.reference.scopes[t.Scope]
-	if scope == nil || a.runs[t.Fence] != nil && !w.scenario.Workload.JobOptions {
+	if w.checks.reference.scopes[t.Scope] == nil || a.runs[t.Fence] != nil && !w.scenario.Workload.JobOptions {
 		return
 	}
-	begin, followed := w.workload.anyWork(t.Scope, scope)
+	begin, followed := w.workload.anyWork(t.Scope)
 	begin.Session, begin.Fence = uint64(t.Session), t.Fence
 	command := &logpb.Command{Kind: &logpb.Command_BeginRun{BeginRun: begin}}
 	if first := a.runs[t.Fence]; first != nil {

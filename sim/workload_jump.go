@@ -86,13 +86,20 @@ type move struct {
 // to continue from that.
 var errNotBegun = errors.New("the log holds no registry")
 
+// read reads the whole log on a server, as an operator's command does.
+func (v *storeServer) read() (reader *external.Reader, err error) {
+	reader = external.NewReader()
+	for done := false; !done && err == nil; {
+		done, err = reader.Take(v.do(&corestore.Call{Fetch: reader.Next()}))
+	}
+	return reader, err
+}
+
 // jump replaces the log on a server by its content after a jump.
 func (v *storeServer) jump(m registry.Relocation) (moved move, err error) {
-	reader := external.NewReader()
-	for done := false; !done; {
-		if done, err = reader.Take(v.do(&corestore.Call{Fetch: reader.Next()})); err != nil {
-			return moved, err
-		}
+	reader, err := v.read()
+	if err != nil {
+		return moved, err
 	}
 	g, lead, identity := reader.Registry()
 	moved.kept = g.Revision()

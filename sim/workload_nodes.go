@@ -15,6 +15,7 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	corereplica "github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/sim/check"
 )
 
 // nodeOperators add, remove and replace nodes of the registry and move its registrar, through
@@ -28,6 +29,8 @@ type nodeOperators struct {
 	log     registry.Members // whose majorities decide
 	asked   []*logpb.Command // earlier requests, to be repeated
 	removed map[string]bool  // names of removed nodes
+
+	changedAt int64 // when nodes last changed
 }
 
 func newNodeOperators(w *World, rng *rand.Rand) *nodeOperators {
@@ -72,7 +75,9 @@ func (o *nodeOperators) follow(g *registry.Registry, log registry.Members) {
 		return
 	}
 	o.checkRemovals(g)
-	o.nodes = g.Nodes()
+	if nodes := g.Nodes(); !slices.Equal(nodes, o.nodes) {
+		o.nodes, o.changedAt = nodes, o.w.Now
+	}
 	for _, name := range g.RemovedNodes() {
 		o.removed[name] = true
 	}
@@ -125,8 +130,11 @@ func (o *nodeOperators) leaves(id core.NodeID) bool {
 	return i >= 0 && (o.nodes[i].Stage == registry.NodeLeaving || slices.ContainsFunc(o.nodes, func(n registry.NodeInfo) bool { return n.Replaces == o.nodes[i].Name }))
 }
 
-// act makes one request.
+// act makes one request. With all options, a second operator sometimes interferes while it is carried out.
 func (o *nodeOperators) act() {
+	if o.w.scenario.Workload.AllOptions && o.rng.IntN(2) == 0 {
+		o.w.After(spread(o.rng, 200*ms), o.interfere)
+	}
 	switch roll := o.rng.IntN(20); {
 	case roll < 5:
 		o.add()
@@ -143,6 +151,25 @@ func (o *nodeOperators) act() {
 	default:
 		o.repeat()
 	}
+}
+
+// interfere makes a request about two present nodes, which usually contradicts their stages.
+func (o *nodeOperators) interfere() {
+	if len(o.nodes) < 2 || o.w.nemesis.over {
+		return
+	}
+	a, b := pick(o.rng, o.nodes[:len(o.nodes)-1]...), o.nodes[len(o.nodes)-1]
+	if o.rng.IntN(2) == 0 {
+		a, b = b, a
+	}
+	moved := o.node(o.w.replicas[a.ID-1])
+	moved.HttpAddress = "elsewhere:7411"
+	o.w.workload.order(commandOf(pick[proto.Message](o.rng,
+		&logpb.AddNode{Node: moved},
+		&logpb.ReplaceNode{Name: a.Name, By: o.node(o.w.replicas[b.ID-1])},
+		&logpb.ReplaceNode{Name: a.Name, By: o.node(o.w.replicas[b.ID-1])},
+		&logpb.MoveRegistrar{To: a.Name},
+	)))
 }
 
 // submit requests a change of nodes.
@@ -324,11 +351,27 @@ func (c *checks) nodeRecord(at int64, rec *core.Record) {
 		}
 	}
 	c.orderly.Record(at, rec, newest)
+	kind := core.EventKind(rec.Kind)
+	if kind != core.EventNodeAdded && kind != core.EventNodePromoted && kind != core.EventNodeRemoved {
+		return
+	}
+	requested := slices.ContainsFunc(c.w.workload.nodeRequests, func(r *logpb.Command) bool {
+		named := r.GetRemoveNode().GetName() + r.GetReplaceNode().GetName()
+		if kind != core.EventNodeRemoved {
+			named = r.GetAddNode().GetNode().GetName() + r.GetReplaceNode().GetBy().GetName()
+		}
+		return named == rec.Subject && r.CorrelationId == rec.CorrelationId && r.Actor == rec.Actor && r.Why == rec.Why
+	})
+	if !requested {
+		c.failf(check.OrderlyNodesProperty, "", "nobody asked for {%v}", rec)
+	}
 }
 
-// checkUnsettled reports requested changes of nodes that were not carried out by the end.
+// checkUnsettled reports requested changes of nodes that have made no progress for long at the end of a run. A step may
+// need several elections.
 func (w *World) checkUnsettled() {
-	if w.scenario.Spares == 0 {
+	idle := min(time.Duration(w.Now-w.nodes.changedAt), w.scenario.Quiet.D())
+	if w.scenario.Spares == 0 || idle < w.scenario.electionWindow()*3/2 {
 		return
 	}
 	for _, v := range w.nodes.voters {
@@ -337,7 +380,8 @@ func (w *World) checkUnsettled() {
 		}
 	}
 	for _, n := range w.nodes.nodes {
-		if n.Stage == registry.NodeVoter && n.Replaces == "" || w.replicas[n.ID-1].gone && n.Stage == registry.NodeLearner {
+		r := w.replicas[n.ID-1]
+		if n.Stage == registry.NodeVoter && n.Replaces == "" || n.Stage == registry.NodeLearner && (r.gone || r.version < w.checks.reference.version) {
 			continue
 		}
 		why := "nobody says why"

@@ -127,7 +127,9 @@ func invalidOfOperators() []invalidCommand {
 // sendRefused sends a command that must be refused, either because it is invalid or because it contradicts the state.
 func (l *workload) sendRefused() {
 	if l.rng.IntN(3) == 0 {
-		l.order(commandOf(l.impossible())).then = func(r *core.Result) {
+		sent := l.order(commandOf(l.impossible()))
+		sent.invalid = len(l.w.checks.reference.statuses) == 0 // then it may name no session
+		sent.then = func(r *core.Result) {
 			if r.Code == "" {
 				l.w.checks.failf(check.RefusalProperty, "", "an impossible command was accepted at revision %d", r.Revision)
 			}
@@ -135,7 +137,9 @@ func (l *workload) sendRefused() {
 		return
 	}
 	invalid := pick(l.rng, invalidCommands...)
-	l.order(commandOf(invalid.kind)).then = func(r *core.Result) {
+	sent := l.order(commandOf(invalid.kind))
+	sent.invalid = true
+	sent.then = func(r *core.Result) {
 		l.w.probe("invalid command")
 		if r.Code == "" || r.Revision != 0 || r.Field != invalid.field {
 			l.w.checks.failf(check.RefusalProperty, "", "%T has an invalid %s, but was answered {%v}", invalid.kind, invalid.field, r)

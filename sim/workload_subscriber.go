@@ -62,7 +62,10 @@ func (s *subscriber) attach(r *replica) {
 	s.life, s.seen = r.Incarnation, 0
 	var resume *core.Cursor
 	if s.checks.Whole() {
-		c := s.checks.Cursor()
+		c, err := core.ParseCursor(s.checks.Cursor().String()) // as in Last-Event-ID
+		if err != nil || c != s.checks.Cursor() {
+			s.w.checks.failf(check.FaithfulStreamProperty, "", "the cursor %+v is read back as %+v: %v", s.checks.Cursor(), c, err)
+		}
 		resume = &c
 	} else {
 		s.checks.Restart()

@@ -171,3 +171,15 @@ func TestAnUnsetLimitIsTheDefault(t *testing.T) {
 	s.Duration, s.Quiet, s.Limits = Duration(3*sec), Duration(sec), registry.Limits{Scopes: s.Scopes}
 	clean(t, s, LogRaft, 1, 1)
 }
+
+func TestASwarmReportsAStepThatNeverEnds(t *testing.T) {
+	w, release := newWorld(Options{Seed: 7, Scenario: named(t, "steady")}), make(chan struct{})
+	defer close(release)
+	w.At(0, func() {
+		<-release
+		w.Over = true
+	})
+	if r := playWatched(w, time.Millisecond); r.Seed != 7 || len(r.Violations) != 1 || r.Violations[0].Property != check.NoSpinProperty {
+		t.Errorf("got %+v", r)
+	}
+}

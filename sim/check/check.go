@@ -68,6 +68,8 @@ const (
 	DiskEvidenceProperty Property = "DiskEvidence"
 	// VersionGateProperty is broken when the rules of a protocol version become active too early, or never.
 	VersionGateProperty Property = "VersionGate"
+	// RestorableProperty is broken when a backup differs from the registry, or a restore loses what it must keep.
+	RestorableProperty Property = "Restorable"
 	// LimitsProperty is broken by a registry that holds more than its limits.
 	LimitsProperty Property = "Limits"
 	// ContractProperty is broken by a replica that misuses its disk, its network, the store

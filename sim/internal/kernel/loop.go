@@ -7,6 +7,7 @@ package kernel
 
 import (
 	"math/rand/v2"
+	"sync/atomic"
 	"time"
 )
 
@@ -15,6 +16,8 @@ type Loop struct {
 	Now    int64 // true time, in nanoseconds
 	Over   bool  // no further event runs
 	Digest Digest
+	// Steps counts the events that have begun. Another goroutine may read it.
+	Steps atomic.Uint64
 
 	seed    uint64
 	events  eventHeap
@@ -48,6 +51,7 @@ func (l *Loop) After(d time.Duration, f func()) { l.At(l.Now+int64(d), f) }
 func (l *Loop) Step() {
 	e := l.events.pop()
 	l.Now = e.at
+	l.Steps.Add(1)
 	e.run()
 }
 

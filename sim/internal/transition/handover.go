@@ -88,6 +88,38 @@ func (s *Step) checkAsked(c *logpb.Transfer, had, sc *logpb.Scope) {
 		x := s.Before.session(uint64(ids[0]))
 		s.want(ask.Preparing == x.Id == x.Prepares, c.Scope, "must wait for the successor if and only if that prepares: {%v}", ask)
 	}
+	if c.ToMember == "" && !ask.Final {
+		s.checkPreparer(had, ask)
+	}
+}
+
+// checkPreparer checks that a handover without a named successor waits for a session that can follow, if all of them prepare.
+func (s *Step) checkPreparer(had *logpb.Scope, ask *logpb.Ask) {
+	b, some, all := s.Before, false, true
+	for _, x := range b.Sessions {
+		follows := x.MemberId != b.leader(had).MemberId && s.canFollow(x, had)
+		some, all = some || follows && !x.Noted, all && (!follows || x.Prepares)
+		s.want(follows || x.Id != ask.Preparing, had.Spec.Id, "waits for session %d, which cannot follow", x.Id)
+	}
+	s.want(!some || !all || b.Forming || had.Lease != nil || ask.Preparing != 0, had.Spec.Id, "does not let the successor prepare: {%v}", ask)
+	s.want(ask.Preparing == 0 || ask.UntilNs == s.WallNs+int64(core.MaxPrepare), had.Spec.Id, "gives the successor another time: {%v}", ask)
+}
+
+// checkPrepared checks the handovers that wait for the session of a command that only reports on its preparations.
+func (s *Step) checkPrepared(c *logpb.Resign) {
+	for _, had := range s.Before.Scopes {
+		id := had.Spec.Id
+		if had.Ask.GetPreparing() != c.Session || !slices.Contains(c.Ready, id) {
+			continue
+		}
+		x, ask := s.Before.session(c.Session), s.After.scope(id).GetAsk()
+		if slices.Contains(c.Rests, id) {
+			s.want(ask.GetPreparing() != x.Id, id, "still waits for a successor that could not prepare")
+		} else if s.canFollow(x, had) && !s.full(s.After.led[x.Id]) {
+			s.want(ask != nil && ask.Preparing == 0 && ask.ToMember == x.MemberId && ask.ToSession == x.Id && ask.SinceNs == s.WallNs &&
+				(ask.WithinNs == nil || ask.Final || ask.UntilNs == s.WallNs+*ask.WithinNs), id, "did not ask the leader from now on: {%v}", ask)
+		}
+	}
 }
 
 // checkDeadline checks that a leader has at most the time that a command allows, and at least the time that it had
@@ -197,6 +229,9 @@ func (s *Step) resign(c *logpb.Resign) {
 	}
 	if b.session(c.Session) != nil {
 		s.checkRests(c.Session, c.Rests, c.Ready)
+		if len(c.GivenUp) == 0 {
+			s.checkPrepared(c)
+		}
 	}
 }
 

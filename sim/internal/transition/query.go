@@ -27,6 +27,9 @@ func (s *Step) CheckQueries(g *registry.Registry) {
 	q.sessions()
 	q.members()
 	q.plans()
+	q.fastMembers()
+	q.jobs()
+	q.retirements()
 }
 
 // answer compares one answer with the truth.
@@ -117,6 +120,19 @@ func (q queries) members() {
 			q.answer("DrainRecord", []string{r.MemberId, r.Reason}, []string{member, core.AskDrain})
 		}
 	}
+}
+
+func (q queries) fastMembers() {
+	found := map[string]bool{}
+	for _, sc := range q.After.Scopes {
+		for _, x := range q.After.Sessions {
+			_, stands := priority(x, sc)
+			if sc.Spec.Failover == logpb.ScopeSpec_FAILOVER_FAST && (stands && !q.After.barred(x.MemberId) || sc.Leader == x.Id) {
+				found[x.MemberId] = true
+			}
+		}
+	}
+	q.answer("FastMembers", q.g.FastMembers(), core.SortedKeys(found))
 }
 
 // plans checks that rebalancing proposes only moves that are allowed and that improve something.

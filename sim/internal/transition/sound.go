@@ -63,6 +63,7 @@ func (s *Step) checkLed(sc *logpb.Scope) {
 // checkChanges checks that everything which the entry changed has a cause in it.
 func (s *Step) checkChanges() {
 	s.checkRecords()
+	s.checkAudit()
 	for _, sc := range s.After.Scopes {
 		if had := s.Before.scope(sc.Spec.Id); had != sc {
 			s.checkChanged(had, sc)

@@ -106,6 +106,14 @@ func (s *Step) checkCommand() {
 		s.endFormation(k.EndFormation)
 	case *logpb.Command_JumpFence:
 		s.jump(k.JumpFence)
+	case *logpb.Command_AddNode:
+		s.addNode(k.AddNode.Node)
+	case *logpb.Command_ReplaceNode:
+		s.replaceNode(k.ReplaceNode)
+	case *logpb.Command_RemoveNode:
+		s.removeNode(k.RemoveNode)
+	case *logpb.Command_MoveRegistrar:
+		s.moveRegistrar(k.MoveRegistrar)
 	case *logpb.Command_Read:
 		s.unchanged("only reads")
 	}
