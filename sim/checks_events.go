@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"strings"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
@@ -126,6 +127,9 @@ func (c *checks) answered(at int64, requestID string, r *core.Result) {
 func (c *checks) answeredMember(at int64, requestID string, r *core.Result) {
 	if c.w.lost(r.Revision) {
 		return
+	}
+	if strings.HasPrefix(requestID, overstepping) && r.Revision != 0 {
+		c.failf(check.RefusalProperty, "", "an operator's command reached the log through a member's connection")
 	}
 	if r.Session != 0 {
 		c.exactlyOnce.Answered(at, requestID, r)

@@ -59,8 +59,10 @@ func (w *World) checkReceived(m *member, message *core.ReplicaMessage) {
 		return
 	}
 	c, result := e.commands[message.Reply.RequestID], message.Reply.Result
-	w.checkValid(c, result)
-	if result.Revision == 0 || c == nil {
+	if c == nil {
+		return
+	}
+	if w.checkValid(c, result); result.Revision == 0 {
 		return
 	}
 	delete(e.commands, c.RequestId)

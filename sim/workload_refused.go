@@ -126,6 +126,9 @@ func invalidOfOperators() []invalidCommand {
 
 // sendRefused sends a command that must be refused, either because it is invalid or because it contradicts the state.
 func (l *workload) sendRefused() {
+	if l.rng.IntN(4) == 0 {
+		l.overstep()
+	}
 	if l.rng.IntN(3) == 0 {
 		sent := l.order(commandOf(l.impossible()))
 		sent.invalid = len(l.w.checks.reference.statuses) == 0 // then it may name no session
@@ -169,4 +172,37 @@ func (l *workload) impossible() proto.Message {
 		&logpb.ReplaceNode{Name: "unknown", By: &logpb.Node{Name: "other", PeerAddress: "other:7413"}},
 		&logpb.MoveRegistrar{To: "unknown"},
 	)
+}
+
+// overstepping begins the request id of an operator's command that a member sends.
+const overstepping = "overstep-"
+
+// overstep makes a request about something that belongs to somebody else. The state may change before it is executed, so
+// its answer is checked where its entry is applied.
+func (l *workload) overstep() {
+	w, ref := l.w, &l.w.checks.reference
+	m, scope := pick(l.rng, w.members...), l.rng.IntN(w.scenario.Scopes)
+	leader, led := ref.leaders[w.scenario.scopeName(scope)]
+	if !led || m.conn == nil || m.session == 0 || m.member == leader.LeaderID {
+		return
+	}
+	switch l.rng.IntN(4) {
+	case 0:
+		c := commandOf(&logpb.Cordon{MemberId: leader.LeaderID, Cordoned: true})
+		c.RequestId = fmt.Sprint(overstepping, w.Now)
+		m.conn.toReplica(core.MemberMessage{Command: c})
+	case 1:
+		l.order(commandOf(&logpb.OpenSession{MemberId: "stranger", TtlNs: int64(w.scenario.TTL), Replaces: uint64(leader.Session)}))
+	case 2:
+		l.order(commandOf(&logpb.Resign{
+			Session: uint64(m.session), GivenUp: []*logpb.Leadership{{Scope: leader.Scope, Fence: leader.Fence}},
+			Finished: []*logpb.RunOutcome{{Scope: leader.Scope, Fence: leader.Fence, Succeeded: true}},
+		}))
+	case 3:
+		if w.scenario.Workload.RetireEvery == 0 && w.scenario.Electors == 0 { // otherwise it could be the first declaration
+			spec := l.spec(scope)
+			spec.Labels = map[string]string{tierLabel: "other"}
+			l.order(declaration(spec))
+		}
+	}
 }

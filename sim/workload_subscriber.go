@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"math/rand/v2"
+	"time"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
@@ -22,6 +23,8 @@ type subscriber struct {
 	// stale are the scopes that have changed on the replica since then.
 	stale  []string
 	checks *check.FaithfulStream
+	// renewed is when the stream last reported each leader. It lacks those that the stream had a reason to leave out since.
+	renewed map[core.SessionID]core.Time
 }
 
 func newSubscriber(w *World, i int, rng *rand.Rand) *subscriber {
@@ -59,7 +62,7 @@ func (s *subscriber) turned(r *replica) {
 }
 
 func (s *subscriber) attach(r *replica) {
-	s.life, s.seen = r.Incarnation, 0
+	s.life, s.seen, s.renewed = r.Incarnation, 0, map[core.SessionID]core.Time{}
 	var resume *core.Cursor
 	if s.checks.Whole() {
 		c, err := core.ParseCursor(s.checks.Cursor().String()) // as in Last-Event-ID
@@ -80,9 +83,13 @@ func (s *subscriber) read(r *replica, limit int) {
 	g := r.core.Registry()
 	now := r.Clock.At(s.w.Now)
 	items, _ := s.stream.PollAt(now, r.core.Heard(now), g, limit)
+	if now.Sub(r.core.Heard(now)) >= g.ShortestTTL() { // then it must not report leases as renewed
+		clear(s.renewed)
+	}
 	for i := range items {
 		if items[i].Kind == core.EventRenewed {
 			s.w.checkRenewal(r, items[i].Token)
+			s.renewed[items[i].Token.Session] = now
 			continue
 		}
 		s.w.Digest.Words(uint64(items[i].Kind), items[i].Cursor.Revision, uint64(items[i].Cursor.Ordinal))
@@ -93,6 +100,24 @@ func (s *subscriber) read(r *replica, limit int) {
 	}
 	if len(items) < limit && (len(items) > 0 || s.seen != g.Revision()) {
 		s.compare(g)
+		s.checkRenewed(r, now)
+	}
+}
+
+// checkRenewed checks that a stream which has been read to its end reports each responsive leader once per keepalive interval.
+func (s *subscriber) checkRenewed(r *replica, now core.Time) {
+	g := r.core.Registry()
+	if !s.stream.Renews() || s.scope != "" || s.w.checks.light {
+		return
+	}
+	for _, x := range g.State().Sessions {
+		id, ttl := core.SessionID(x.Id), time.Duration(x.TtlNs)
+		last, known := s.renewed[id]
+		if !known || x.Noted || s.stream.Ahead(g) || len(g.LedBy(id, 1)) == 0 {
+			delete(s.renewed, id)
+		} else if now.Sub(last) > core.KeepaliveInterval(ttl) {
+			s.w.checks.failf(check.FaithfulStreamProperty, "", "%s has reported no renewal of session %d for %v", r.Name, id, now.Sub(last))
+		}
 	}
 }
 

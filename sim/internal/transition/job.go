@@ -163,6 +163,9 @@ func (s *Step) checkKeysKept(had *logpb.Job) {
 			s.promise(told, kept, id, "forgot %s, and a caller that waits for it cannot tell", k.Key)
 		case is == nil:
 			s.promise(superseded(now, k.Period), kept, id, "forgot %s without a record", k.Key)
+			s.promise(k.Result != succeeded || slices.ContainsFunc(now.GetKeys(), func(o *logpb.JobKey) bool {
+				return o.Result == succeeded && o.Period.GetSchedule() == k.Period.GetSchedule()
+			}), kept, id, "forgot %s, the latest success of its schedule", k.Key)
 		case !forRoom:
 			s.promise(is.Attempts >= k.Attempts && (k.Result != succeeded || is.Result == succeeded), kept, id, "changed {%v} into {%v}", k, is)
 		}
