@@ -81,7 +81,11 @@ func (s *Step) replaceNode(c *logpb.ReplaceNode) {
 		s.keepsNodes()
 		return
 	}
-	s.requested(c.By, max(by.GetStage(), joining), c.Name)
+	if by == nil {
+		s.requested(c.By, joining, c.Name)
+	} else {
+		s.requested(by, by.Stage, c.Name)
+	}
 }
 
 func (s *Step) removeNode(c *logpb.RemoveNode) {
