@@ -35,6 +35,8 @@ type checks struct {
 	causes   lossCauses
 	overdue  map[deadline]int64 // since when the registrar's wall clock is past each
 
+	storeRules storeRules
+
 	exclusive     *check.ExclusiveLease  // nil when clocks may break their promise
 	holder        *check.HolderIsLeader  // likewise
 	resurrection  *check.NoResurrection  // likewise

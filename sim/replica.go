@@ -82,12 +82,13 @@ func (r *replica) boot() {
 
 func (r *replica) run() {
 	var err error
-	r.core, err = corereplica.New(r.w.replicaConfig(r), r.disk.boot(), r.Now())
+	config, boot := r.w.replicaConfig(r), r.disk.boot()
+	r.core, err = corereplica.New(config, boot, r.Now())
 	if err != nil {
 		r.stopped(err)
 		return
 	}
-	r.drive = corereplica.NewDrive(r.core, r.disk, r)
+	r.drive = r.newDrive(config, boot)
 	for {
 		if err := r.drive.Turn(); err != nil {
 			r.stopped(err)

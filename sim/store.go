@@ -156,7 +156,7 @@ func (v *storeServer) execute(c *serverCall, life int) {
 // perform executes the call and sends the answer.
 func (v *storeServer) perform(c *serverCall) {
 	s := v.s
-	reply := c.client.Do(&steps{storeServer: v, beat: c.call.Confirm != nil}, c.call)
+	reply := v.checked(c.client, &steps{storeServer: v, beat: c.call.Confirm != nil}, c.call, c.from.id)
 	s.leaveOut(reply)
 	s.noteCall(v, c, reply)
 	if kernel.Chance(s.rng, s.loseReply) {

@@ -12,13 +12,14 @@ import (
 )
 
 // benchStore returns a world with a store that runs only as far as a test lets it. Its
-// replicas are up and do nothing.
+// replicas are up, have attested the empty store, and do nothing else.
 func benchStore(t *testing.T) (*World, *replica) {
 	t.Helper()
 	w := newWorld(Options{Seed: 1, Scenario: named(t, "steady"), Log: LogCAS})
 	for _, r := range w.replicas {
 		r.Up = true
 		r.client.restart()
+		w.store.main().do(&corestore.Call{Attest: &corestore.Attest{Identity: w.store.main().Identity, Node: r.id}})
 	}
 	return w, w.replicas[0]
 }

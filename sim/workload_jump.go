@@ -122,7 +122,7 @@ func (v *storeServer) jump(m registry.Relocation) (moved move, err error) {
 		return moved, errNotBegun
 	}
 	call := &corestore.Call{Replace: replace}
-	if r := v.do(call); r.Status != corestore.OK {
+	if r := v.checked(&corestore.Client{Cluster: clusterID}, v, call, 0); r.Status != corestore.OK {
 		return moved, errors.New(r.Text)
 	}
 	moved.now, moved.session = g.Revision(), core.SessionID(g.Snapshot().NextSession)

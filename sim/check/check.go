@@ -66,6 +66,18 @@ const (
 	CountedRenewalProperty Property = "CountedRenewal"
 	// DiskEvidenceProperty is broken when a replica draws a wrong conclusion about a damaged or rolled-back disk.
 	DiskEvidenceProperty Property = "DiskEvidence"
+	// ConfirmedRenewalProperty is broken by an acknowledgement or a lease that lacks one of its conditions.
+	ConfirmedRenewalProperty Property = "ConfirmedRenewal"
+	// CountedSilenceProperty is broken when a registrar counts a session's silence from the wrong moment of its own clock.
+	CountedSilenceProperty Property = "CountedSilence"
+	// StoreRulesProperty is broken by a call on the external store whose effect or reply differs from the contract.
+	StoreRulesProperty Property = "StoreRules"
+	// HighWaterMarkProperty is broken when a replica attests or follows a store server that may have lost what it has seen.
+	HighWaterMarkProperty Property = "HighWaterMark"
+	// FreshCopyProperty is broken by a stale read, and by a replica that calls itself ready although it may be stale.
+	FreshCopyProperty Property = "FreshCopy"
+	// CatchUpProperty is broken when a healthy replica stays behind, or does not take snapshots or publish audit records.
+	CatchUpProperty Property = "CatchUp"
 	// VersionGateProperty is broken when the rules of a protocol version become active too early, or never.
 	VersionGateProperty Property = "VersionGate"
 	// RestorableProperty is broken when a backup differs from the registry, or a restore loses what it must keep.
@@ -88,7 +100,7 @@ const (
 // rather than that something never happens.
 func (p Property) Liveness() bool {
 	return p == BoundedExpiryProperty || p == ElectionSLAProperty || p == KeptSessionProperty || p == StableRegistrarProperty || p == SplitBrainReportedProperty ||
-		p == TimelyRequestProperty
+		p == TimelyRequestProperty || p == CatchUpProperty
 }
 
 // Violation is one broken property, with a short explanation.
