@@ -96,9 +96,7 @@ func serve(ctx context.Context, n *node.Node, logger *slog.Logger, hangup <-chan
 	for {
 		select {
 		case <-hangup:
-			systemd.Reloading(logger)
 			reload()
-			systemd.Ready(logger)
 		case <-n.Done():
 			return n.Err()
 		case <-ctx.Done():

@@ -5,7 +5,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -14,7 +13,7 @@ import (
 )
 
 // startNotifying starts a command as systemd starts a unit with Type=notify. The function that it returns waits for
-// the next notification, and checks its first line.
+// the next notification, and checks it.
 func startNotifying(t *testing.T, cmd *exec.Cmd) (*harness.Process, func(state string)) {
 	t.Helper()
 	socket := filepath.Join(socketDir(t), "notify")
@@ -29,7 +28,7 @@ func startNotifying(t *testing.T, cmd *exec.Cmd) (*harness.Process, func(state s
 		message := make([]byte, 4096)
 		_ = conn.SetReadDeadline(time.Now().Add(harness.Within(10 * time.Second)))
 		n, _, err := conn.ReadFrom(message)
-		if state, _, _ := strings.Cut(string(message[:n]), "\n"); err != nil || state != want {
+		if err != nil || string(message[:n]) != want {
 			t.Fatalf("systemd got %q, %v; want %s", message[:n], err, want)
 		}
 	}
@@ -52,8 +51,7 @@ func TestSystemdIsNotified(t *testing.T) {
 	d := newDeployment(t)
 	d.run(command(t, contents(t, "docs/operate/deploy.md"), "./omnirelay init production leaderd-0.leaderd "))
 	config := filepath.Join(d.dir, "leaderd-0.yaml")
-	valid := d.local(0, d.read("leaderd-0.yaml"))
-	write(t, config, valid)
+	write(t, config, d.local(0, d.read("leaderd-0.yaml")))
 	cmd := harness.Leaderd("serve", "--config", config)
 	node, expect := startNotifying(t, cmd)
 	signal := func(s syscall.Signal) {
@@ -62,12 +60,7 @@ func TestSystemdIsNotified(t *testing.T) {
 		}
 	}
 	expect("READY=1")
-	for _, text := range []string{valid, "mesh: invalid"} {
-		write(t, config, text)
-		signal(syscall.SIGHUP)
-		expect("RELOADING=1")
-		expect("READY=1")
-	}
+	signal(syscall.SIGHUP)
 	signal(syscall.SIGTERM)
 	expect("STOPPING=1")
 	if code, err := node.AwaitExit(15 * time.Second); err != nil || code != 0 {

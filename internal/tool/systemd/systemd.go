@@ -8,13 +8,8 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 )
 
-// Ready reports that the service has started, or has finished a reload. Install all signal handlers first.
+// Ready reports that the service has started. Install all signal handlers first.
 func Ready(logger *slog.Logger) { notify(logger, daemon.SdNotifyReady) }
-
-// Reloading reports that a reload has begun. Call [Ready] afterwards, even if the reload fails.
-func Reloading(logger *slog.Logger) {
-	notify(logger, daemon.SdNotifyReloading+"\n"+daemon.SdNotifyMonotonicUsec()) // Type=notify-reload needs the time
-}
 
 // Stopping reports that the service is shutting down.
 func Stopping(logger *slog.Logger) { notify(logger, daemon.SdNotifyStopping) }
