@@ -77,6 +77,10 @@ test-race: ## Test adapters/ and internal/ under the race detector; needs a C co
 test-stores: ## Run the tests that need real stores, network namespaces or a browser; as root, after ci/setup
 	ci/test-stores
 
+.PHONY: test-image
+test-image: ## Build the container image with both of Docker's builders, and run a node in it; needs a Docker engine
+	go test $(TEST_FLAGS) -tags image -run '^TestImage$$' ./tests/cluster
+
 .PHONY: compat
 compat: ## Check that programs and stored data of earlier releases still work; after ci/setup
 	ci/compat

@@ -9,7 +9,8 @@ import (
 
 // outsideGate lists the test files that the gate does not run, each with the make target that does.
 var outsideGate = map[string]string{
-	"adapters/raftlog/power_linux_test.go": "make chaos", // needs loop devices
+	"adapters/raftlog/power_linux_test.go": "make chaos",      // needs loop devices
+	"tests/cluster/image_test.go":          "make test-image", // needs a Docker engine
 }
 
 // The log of this test lists the steps that run each test: go test -v -run TestTheGateRunsEveryTest ./ci
