@@ -111,4 +111,5 @@ func TestAgainstKubeAPIServer(t *testing.T) {
 	if long {
 		t.Run("clients of the reference", func(t *testing.T) { runClients(t, reference) })
 	}
+	t.Run("failovers", func(t *testing.T) { compareFailovers(t, ours, reference, cluster) })
 }

@@ -4,6 +4,7 @@ package kubernetes_test
 
 import (
 	"cmp"
+	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -36,7 +37,7 @@ type apiServer struct {
 // startOurs starts a cluster of one node.
 func startOurs(t *testing.T) (*apiServer, *harness.Cluster) {
 	t.Helper()
-	c := harness.New(t, harness.Options{Nodes: 1, Settings: "limits: {requestsPerSecond: 10000, burst: 10000, sessionsPerMember: 64}\n" +
+	c := harness.New(t, harness.Options{Nodes: 1, Settings: "limits: {requestsPerSecond: 10000, burst: 10000, sessionsPerMember: 256}\n" +
 		"access:\n  grants:\n    - {match: \"spiffe://cluster-test/member/apps\", scopes: [lease/*]}\n"})
 	dir := t.TempDir()
 	s := &apiServer{url: c.Nodes[0].URL, ca: filepath.Join(dir, "ca.pem"), cert: filepath.Join(dir, "cert.pem"), key: filepath.Join(dir, "key.pem")}
@@ -178,7 +179,11 @@ type answer struct {
 }
 
 func (s *apiServer) open(t *testing.T, r request) (*http.Response, error) {
-	sent, err := http.NewRequestWithContext(t.Context(), r.method, s.url+r.path, strings.NewReader(r.body))
+	return s.openWithin(t.Context(), r)
+}
+
+func (s *apiServer) openWithin(ctx context.Context, r request) (*http.Response, error) {
+	sent, err := http.NewRequestWithContext(ctx, r.method, s.url+r.path, strings.NewReader(r.body))
 	if err != nil {
 		return nil, err
 	}
