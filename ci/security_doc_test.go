@@ -90,7 +90,7 @@ func testsIn(t *testing.T, folder string) string {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join("..", folder, "*_test.go"))
 	if err != nil || len(files) == 0 {
-		t.Errorf("%s names tests of %s, which has none (%v)", securityTestsPage, folder, err)
+		t.Errorf("a page names tests of %s, which has none (%v)", folder, err)
 	}
 	var all strings.Builder
 	for _, file := range files {

@@ -25,6 +25,7 @@ type sightings struct {
 	window   time.Duration
 	provenAt core.Time // when the latest reply was taken that named the replica's own term
 	campaign storeCampaign
+	watch    storeWatch
 }
 
 // sighting is a lead record, and when the replica first saw it.
@@ -45,6 +46,7 @@ type pendingCall struct {
 type storeCampaign struct {
 	term, first uint64     // first is the index of the term's first entry
 	replaces    []sighting // the lead record that it replaces, as each server showed it
+	watch       storeWatch // at that time
 	won         bool
 	wonAt       core.Time
 	beat        uint64 // that the takeover found
@@ -74,6 +76,9 @@ func (m *monitor) tookReply(reply *corestore.Reply) {
 	delete(s.calls, reply.ID)
 	if known && c.Checkpoint != nil {
 		m.compaction.endedAt = m.w.Now
+	}
+	if known {
+		m.noteWatched(&c, reply)
 	}
 	if !known || reply.Status != corestore.OK && reply.Status != corestore.Refused {
 		return
@@ -144,7 +149,7 @@ func (m *monitor) checkNewAppend(a *corestore.Append) {
 	if a.Lead.Holder == 0 { // it gives the log up
 		return
 	}
-	s.campaign = storeCampaign{term: a.Lead.Term, first: a.Guard.Last + 1}
+	s.campaign = storeCampaign{term: a.Lead.Term, first: a.Guard.Last + 1, watch: s.watch}
 	for _, seen := range s.newest {
 		if !a.Adopt && corestore.PositionOf(seen.lead) == a.Guard {
 			s.campaign.replaces = append(s.campaign.replaces, seen)

@@ -126,7 +126,7 @@ func (m *monitor) checkStoreKeptUp(window time.Duration) {
 		m.broke(check.CatchUpProperty, "has not published audit record %d within %v", r.record, window)
 	}
 	if !waits && m.compaction.endedAt < r.since && r.revision > head.First+2*m.config.SnapshotEntries {
-		m.broke(check.CatchUpProperty, "has left the entries from %d to %d in the store for %v without a snapshot", head.First, r.revision, window)
+		m.broke(check.CatchUpProperty, "has left entries %d to %d in the store for %v without a snapshot", head.First, r.revision, window)
 	}
 }
 
@@ -145,7 +145,8 @@ func (m *monitor) checkCheckpoint(c *log.Checkpoint) {
 	k.index, k.taking = max(k.index, index), true
 	e, conf := m.disk.entry(index), c.Meta.GetConfState()
 	sameVoters := len(conf.GetVoters()) == len(members.Voters) && len(conf.GetVotersOutgoing()) == len(members.Outgoing)
-	if c.State.Revision != m.counting.revision || index != m.core.Status().Applied || e != nil && e.GetTerm() != c.Meta.GetTerm() || !sameVoters {
+	sameEntry := index == m.core.Status().Applied && (e == nil || e.GetTerm() == c.Meta.GetTerm())
+	if c.State.Revision != m.counting.revision || !sameEntry || !sameVoters {
 		m.broke(check.DurableProperty, "takes a snapshot of revision %d as {%v}, which is not its present state", c.State.Revision, c.Meta)
 	}
 }

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"encoding/binary"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	corereplica "github.com/omnirelay/leadership/core/replica"
+	corestore "github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/sim/check"
 )
 
@@ -103,6 +105,31 @@ func (m *monitor) checkCountsFrom(s *corereplica.Status) {
 	}
 }
 
+// storeWatch says since when a replica has watched the lead record without a break.
+type storeWatch struct {
+	server           string
+	since, fetchedAt core.Time
+	unbroken         bool // the latest fetch continued the watch, or began a new one
+	unsure           bool // the replica has seen several servers or logs, and may have ignored any reply
+}
+
+func (m *monitor) noteWatched(c *pendingCall, reply *corestore.Reply) {
+	w, own := &m.sightings.watch, &m.sightings.campaign
+	if reply.Status != corestore.Failed {
+		w.server = cmp.Or(w.server, reply.Identity)
+		lead := reply.Lead
+		w.unsure = w.unsure || w.server != reply.Identity || lead.GetGeneration() > 0 || lead != nil && lead.Identity != w.server
+	}
+	if c.Fetch == nil {
+		return
+	}
+	if !w.unbroken || m.now.Sub(w.fetchedAt) > m.config.ElectionTimeout {
+		w.since = m.now
+	}
+	leads := m.status.IsRegistrar || own.won && own.wonAt == m.now // a registrar ignores its fetches
+	w.fetchedAt, w.unbroken = m.now, reply.Status == corestore.OK && !leads
+}
+
 // checkCountsFromWrite checks that a registrar over a store counts from the end of its predecessor's last confirm window,
 // or from its own takeover if it cannot be sure that it saw the last write.
 func (m *monitor) checkCountsFromWrite(term uint64, from core.Time) {
@@ -113,8 +140,14 @@ func (m *monitor) checkCountsFromWrite(term uint64, from core.Time) {
 	}
 	earliest, drift := c.wonAt, m.config.Epsilon.Permille()
 	for _, s := range c.replaces {
-		if window := s.lead.ConfirmWindowNs; window > 0 && s.lead.Beat == c.beat {
-			earliest = min(earliest, s.at.Add(time.Duration(window*(1000+drift)/(1000-drift))))
+		if s.lead.ConfirmWindowNs <= 0 || s.lead.Beat != c.beat {
+			continue
+		}
+		window := time.Duration(s.lead.ConfirmWindowNs * (1000 + drift) / (1000 - drift))
+		earliest = min(earliest, s.at.Add(window))
+		late := from.Sub(max(s.at, c.watch.since).Add(window))
+		if late > time.Microsecond && c.watch.unbroken && !c.watch.unsure {
+			m.broke(check.CountedSilenceProperty, "counts leases in term %d from %v after its predecessor's last confirm window", term, late)
 		}
 	}
 	if from < earliest {

@@ -42,6 +42,7 @@ func (s *Step) Check() {
 	s.checkState()
 	s.checkChanges()
 	s.checkJobs()
+	s.checkJobRoom()
 	if len(s.Outcome.Commands) != 1 {
 		return
 	}
