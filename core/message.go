@@ -59,8 +59,12 @@ type Keepalive struct {
 	// more, successive keepalives list them in turn.
 	Claims []Claim
 	// Seen holds at most one claim: the highest fencing token that the member has led under or that a resource
-	// has required. If the registry never issued that token, the log was rolled back.
+	// has required. A resource may require a token of another scope, or the next one to be issued, so only a
+	// higher token shows that the log was rolled back.
 	Seen []Claim
+	// Led holds at most one claim: the highest fencing token that the member has led under. If the registry never
+	// issued that token for that scope, the log was rolled back.
+	Led []Claim
 }
 
 // ReplicaMessage is sent by a replica to an attached member. Exactly one pointer is set.

@@ -71,15 +71,19 @@ func KeepaliveOf(k *controlpb.KeepAliveRequest) (*core.Keepalive, error) {
 	if err != nil {
 		return nil, err
 	}
+	led, err := claimsOf("led", k.GetLed())
+	if err != nil {
+		return nil, err
+	}
 	return &core.Keepalive{Session: core.SessionID(k.GetSession()), Number: k.GetNumber(), Cursor: k.GetCursor(),
-		ViewPosition: k.GetViewPosition(), Claims: claims, Seen: seen}, nil
+		ViewPosition: k.GetViewPosition(), Claims: claims, Seen: seen, Led: led}, nil
 }
 
 // KeepAliveProto converts a keepalive for sending. The request declares that its sender understands incremental
 // views.
 func KeepAliveProto(k *core.Keepalive) *controlpb.KeepAliveRequest {
 	return &controlpb.KeepAliveRequest{Session: uint64(k.Session), Number: k.Number, Cursor: k.Cursor,
-		ViewPosition: k.ViewPosition, Claims: claimsProto(k.Claims), Seen: claimsProto(k.Seen), IncrementalViews: true}
+		ViewPosition: k.ViewPosition, Claims: claimsProto(k.Claims), Seen: claimsProto(k.Seen), Led: claimsProto(k.Led), IncrementalViews: true}
 }
 
 // AttachRequestOf converts a member's message for sending on an Attach stream. It omits the actor of a command,

@@ -67,6 +67,7 @@ type Member struct {
 	// State of the session.
 	cursor       uint64       // highest revision seen from any replica
 	seen         []core.Claim // at most one claim: the highest fence led under in any session or required by a resource
+	ledUnder     []core.Claim // at most one claim: the highest fence led under in any session
 	viewPosition uint64       // Position of the latest view applied
 	// unshown holds the scopes that a full view, of which more parts follow, has not shown so far.
 	unshown     map[string]bool
@@ -394,10 +395,14 @@ func (m *Member) believes(now core.Time) bool {
 }
 
 // Saw records a fence that a resource required or the member led under.
-func (m *Member) Saw(c core.Claim) {
-	if len(m.seen) == 0 || c.Fence > m.seen[0].Fence {
-		m.seen = []core.Claim{c}
+func (m *Member) Saw(c core.Claim) { m.seen = highest(m.seen, c) }
+
+// highest returns a list of one claim: c, unless had holds a fence that is at least as high.
+func highest(had []core.Claim, c core.Claim) []core.Claim {
+	if len(had) == 0 || c.Fence > had[0].Fence {
+		return []core.Claim{c}
 	}
+	return had
 }
 
 // TakeOutput returns and clears the accumulated output.

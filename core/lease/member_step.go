@@ -122,6 +122,7 @@ func (m *Member) take(g core.Grant) {
 	}
 	delete(m.preparing, g.Scope)
 	m.Saw(core.Claim{Scope: g.Scope, Fence: g.Fence})
+	m.ledUnder = highest(m.ledUnder, core.Claim{Scope: g.Scope, Fence: g.Fence})
 	old, had := m.grants.get(g.Scope)
 	switch {
 	case m.rests[g.Scope]:

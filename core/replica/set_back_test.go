@@ -241,3 +241,32 @@ func TestMembersTellThatTheLogWasSetBack(t *testing.T) {
 	}
 	b.same()
 }
+
+// A guard's floor is a token of another scope, or the token after the latest. The same numbers prove a rollback
+// only if the member has led under them.
+func TestAGuardsFloorIsNoSignOfARollback(t *testing.T) {
+	b := newBench(t, 3, nil)
+	b.run(2 * time.Second)
+	m := willing(t, b.join("m", b.others(b.registrar())[0].id, time.Second))
+	for _, scope := range []string{"s", "t"} {
+		b.do(coretest.Declare(scope, scope))
+		b.until(5*time.Second, "leader", func() bool { return b.leads(m, scope) })
+	}
+	g := b.registrar().replica.Registry()
+	reported := func() bool {
+		return slices.ContainsFunc(g.History().Records(), func(r *core.Record) bool { return r.Reason == registry.SplitBrainSetBack })
+	}
+	for _, floor := range []uint64{g.LastFence(), g.NextFence()} {
+		m.member.Saw(core.Claim{Scope: "s", Fence: floor})
+		if b.run(time.Second); reported() {
+			t.Fatalf("the floor %d was reported", floor)
+		}
+	}
+	b.hook = func(m log.Message) bool {
+		if m.Keepalive != nil {
+			m.Keepalive.Led = []core.Claim{{Scope: "s", Fence: g.LastFence()}}
+		}
+		return false
+	}
+	b.until(time.Second, "report", reported)
+}

@@ -46,7 +46,7 @@ func (r *Replica) receiveClaims(k *core.Keepalive) {
 	s, live := r.env.Registry.Session(k.Session)
 	patience := s.TTL
 	if live {
-		r.reportSetBack(s.MemberID, k.Seen)
+		r.reportSetBack(s.MemberID, k)
 	} else {
 		patience = r.env.Registry.LongestTTL()
 	}
@@ -115,13 +115,26 @@ func (r *Replica) reportSplitBrain(p *logpb.SplitBrain) bool {
 }
 
 // reportSetBack reports a member that has seen what this log never gave. It stops nothing, since
-// the member may err or lie.
-func (r *Replica) reportSetBack(member string, seen []core.Claim) {
-	i := slices.IndexFunc(seen, func(c core.Claim) bool {
-		return !r.env.Registry.Gave(c) && c.Fence != 0 && core.ParseScopeID(c.Scope) == nil
-	})
-	if i >= 0 {
-		r.reportSplitBrain(&logpb.SplitBrain{Scope: seen[i].Scope, MemberId: member, Fence: seen[i].Fence, Reason: registry.SplitBrainSetBack})
+// the member may err or lie. A guard's floor may be a token of another scope, or one more than the
+// latest token, so what a resource has required counts only if it is higher still.
+func (r *Replica) reportSetBack(member string, k *core.Keepalive) {
+	g := r.env.Registry
+	report := func(c core.Claim) bool {
+		lost := !g.Gave(c) && c.Fence != 0 && core.ParseScopeID(c.Scope) == nil
+		if lost {
+			r.reportSplitBrain(&logpb.SplitBrain{Scope: c.Scope, MemberId: member, Fence: c.Fence, Reason: registry.SplitBrainSetBack})
+		}
+		return lost
+	}
+	for _, c := range k.Led {
+		if report(c) {
+			return
+		}
+	}
+	for _, c := range k.Seen {
+		if c.Fence > g.NextFence() && report(c) {
+			return
+		}
 	}
 }
 

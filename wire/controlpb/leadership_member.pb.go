@@ -400,7 +400,7 @@ type KeepAliveRequest struct {
 	// leaders of one scope. A member that leads more scopes should rotate through them.
 	Claims []*Claim `protobuf:"bytes,5,rep,name=claims,proto3" json:"claims,omitempty"`
 	// Optional. The highest fencing token that the member has seen, either its own or one that a resource required. A
-	// token that the registry never issued shows that the log was rolled back.
+	// token above the next one that the registry would issue shows that the log was rolled back.
 	Seen []*Claim `protobuf:"bytes,6,rep,name=seen,proto3" json:"seen,omitempty"`
 	// Set this to true if the member understands SessionView.after, position and more. Otherwise the node sends complete
 	// views until it sees the member return a position.
@@ -409,7 +409,10 @@ type KeepAliveRequest struct {
 	// complete views.
 	//
 	// Deprecated: Marked as deprecated in leadership_member.proto.
-	ViewRevision  uint64 `protobuf:"varint,8,opt,name=view_revision,json=viewRevision,proto3" json:"view_revision,omitempty"`
+	ViewRevision uint64 `protobuf:"varint,8,opt,name=view_revision,json=viewRevision,proto3" json:"view_revision,omitempty"`
+	// Optional. The highest fencing token that the member itself has led under, in any session. A token that the registry
+	// never issued for that scope shows that the log was rolled back.
+	Led           []*Claim `protobuf:"bytes,9,rep,name=led,proto3" json:"led,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -499,6 +502,13 @@ func (x *KeepAliveRequest) GetViewRevision() uint64 {
 		return x.ViewRevision
 	}
 	return 0
+}
+
+func (x *KeepAliveRequest) GetLed() []*Claim {
+	if x != nil {
+		return x.Led
+	}
+	return nil
 }
 
 // Claim identifies one leadership by its scope and fencing token.
@@ -2298,7 +2308,7 @@ const file_leadership_member_proto_rawDesc = "" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12+\n" +
 	"\x03ttl\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12/\n" +
 	"\x05lease\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x05lease\x12H\n" +
-	"\x12keepalive_interval\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x11keepaliveInterval\"\xc7\x02\n" +
+	"\x12keepalive_interval\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x11keepaliveInterval\"\xfb\x02\n" +
 	"\x10KeepAliveRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x16\n" +
@@ -2307,7 +2317,8 @@ const file_leadership_member_proto_rawDesc = "" +
 	"\x06claims\x18\x05 \x03(\v2 .omnirelay.mesh.control.v1.ClaimR\x06claims\x124\n" +
 	"\x04seen\x18\x06 \x03(\v2 .omnirelay.mesh.control.v1.ClaimR\x04seen\x12+\n" +
 	"\x11incremental_views\x18\a \x01(\bR\x10incrementalViews\x12'\n" +
-	"\rview_revision\x18\b \x01(\x04B\x02\x18\x01R\fviewRevision\">\n" +
+	"\rview_revision\x18\b \x01(\x04B\x02\x18\x01R\fviewRevision\x122\n" +
+	"\x03led\x18\t \x03(\v2 .omnirelay.mesh.control.v1.ClaimR\x03led\">\n" +
 	"\x05Claim\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x1f\n" +
 	"\vfence_token\x18\x02 \x01(\x04R\n" +
@@ -2506,50 +2517,51 @@ var file_leadership_member_proto_depIdxs = []int32{
 	29, // 7: omnirelay.mesh.control.v1.OpenSessionResponse.keepalive_interval:type_name -> google.protobuf.Duration
 	5,  // 8: omnirelay.mesh.control.v1.KeepAliveRequest.claims:type_name -> omnirelay.mesh.control.v1.Claim
 	5,  // 9: omnirelay.mesh.control.v1.KeepAliveRequest.seen:type_name -> omnirelay.mesh.control.v1.Claim
-	29, // 10: omnirelay.mesh.control.v1.KeepAliveResponse.lease:type_name -> google.protobuf.Duration
-	18, // 11: omnirelay.mesh.control.v1.KeepAliveResponse.view:type_name -> omnirelay.mesh.control.v1.SessionView
-	0,  // 12: omnirelay.mesh.control.v1.StandRequest.selector:type_name -> omnirelay.mesh.control.v1.Selector
-	0,  // 13: omnirelay.mesh.control.v1.WithdrawRequest.selector:type_name -> omnirelay.mesh.control.v1.Selector
-	5,  // 14: omnirelay.mesh.control.v1.ResignRequest.given_up:type_name -> omnirelay.mesh.control.v1.Claim
-	14, // 15: omnirelay.mesh.control.v1.ResignRequest.finished:type_name -> omnirelay.mesh.control.v1.RunOutcome
-	30, // 16: omnirelay.mesh.control.v1.SignTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
-	19, // 17: omnirelay.mesh.control.v1.SessionView.grants:type_name -> omnirelay.mesh.control.v1.Grant
-	31, // 18: omnirelay.mesh.control.v1.Grant.token:type_name -> omnirelay.mesh.control.v1.LeadershipToken
-	20, // 19: omnirelay.mesh.control.v1.Grant.hand_over:type_name -> omnirelay.mesh.control.v1.HandOver
-	30, // 20: omnirelay.mesh.control.v1.HandOver.since:type_name -> google.protobuf.Timestamp
-	4,  // 21: omnirelay.mesh.control.v1.AttachRequest.keep_alive:type_name -> omnirelay.mesh.control.v1.KeepAliveRequest
-	2,  // 22: omnirelay.mesh.control.v1.AttachRequest.open_session:type_name -> omnirelay.mesh.control.v1.OpenSessionRequest
-	7,  // 23: omnirelay.mesh.control.v1.AttachRequest.close_session:type_name -> omnirelay.mesh.control.v1.CloseSessionRequest
-	9,  // 24: omnirelay.mesh.control.v1.AttachRequest.stand:type_name -> omnirelay.mesh.control.v1.StandRequest
-	11, // 25: omnirelay.mesh.control.v1.AttachRequest.withdraw:type_name -> omnirelay.mesh.control.v1.WithdrawRequest
-	13, // 26: omnirelay.mesh.control.v1.AttachRequest.resign:type_name -> omnirelay.mesh.control.v1.ResignRequest
-	23, // 27: omnirelay.mesh.control.v1.AttachResponse.welcome:type_name -> omnirelay.mesh.control.v1.Welcome
-	24, // 28: omnirelay.mesh.control.v1.AttachResponse.acknowledgement:type_name -> omnirelay.mesh.control.v1.Acknowledgement
-	18, // 29: omnirelay.mesh.control.v1.AttachResponse.view:type_name -> omnirelay.mesh.control.v1.SessionView
-	25, // 30: omnirelay.mesh.control.v1.AttachResponse.reply:type_name -> omnirelay.mesh.control.v1.Reply
-	26, // 31: omnirelay.mesh.control.v1.AttachResponse.farewell:type_name -> omnirelay.mesh.control.v1.Farewell
-	29, // 32: omnirelay.mesh.control.v1.Reply.retry_after:type_name -> google.protobuf.Duration
-	21, // 33: omnirelay.mesh.control.v1.LeadershipMemberService.Attach:input_type -> omnirelay.mesh.control.v1.AttachRequest
-	2,  // 34: omnirelay.mesh.control.v1.LeadershipMemberService.OpenSession:input_type -> omnirelay.mesh.control.v1.OpenSessionRequest
-	4,  // 35: omnirelay.mesh.control.v1.LeadershipMemberService.KeepAlive:input_type -> omnirelay.mesh.control.v1.KeepAliveRequest
-	7,  // 36: omnirelay.mesh.control.v1.LeadershipMemberService.CloseSession:input_type -> omnirelay.mesh.control.v1.CloseSessionRequest
-	9,  // 37: omnirelay.mesh.control.v1.LeadershipMemberService.Stand:input_type -> omnirelay.mesh.control.v1.StandRequest
-	11, // 38: omnirelay.mesh.control.v1.LeadershipMemberService.Withdraw:input_type -> omnirelay.mesh.control.v1.WithdrawRequest
-	13, // 39: omnirelay.mesh.control.v1.LeadershipMemberService.Resign:input_type -> omnirelay.mesh.control.v1.ResignRequest
-	16, // 40: omnirelay.mesh.control.v1.LeadershipMemberService.SignToken:input_type -> omnirelay.mesh.control.v1.SignTokenRequest
-	22, // 41: omnirelay.mesh.control.v1.LeadershipMemberService.Attach:output_type -> omnirelay.mesh.control.v1.AttachResponse
-	3,  // 42: omnirelay.mesh.control.v1.LeadershipMemberService.OpenSession:output_type -> omnirelay.mesh.control.v1.OpenSessionResponse
-	6,  // 43: omnirelay.mesh.control.v1.LeadershipMemberService.KeepAlive:output_type -> omnirelay.mesh.control.v1.KeepAliveResponse
-	8,  // 44: omnirelay.mesh.control.v1.LeadershipMemberService.CloseSession:output_type -> omnirelay.mesh.control.v1.CloseSessionResponse
-	10, // 45: omnirelay.mesh.control.v1.LeadershipMemberService.Stand:output_type -> omnirelay.mesh.control.v1.StandResponse
-	12, // 46: omnirelay.mesh.control.v1.LeadershipMemberService.Withdraw:output_type -> omnirelay.mesh.control.v1.WithdrawResponse
-	15, // 47: omnirelay.mesh.control.v1.LeadershipMemberService.Resign:output_type -> omnirelay.mesh.control.v1.ResignResponse
-	17, // 48: omnirelay.mesh.control.v1.LeadershipMemberService.SignToken:output_type -> omnirelay.mesh.control.v1.SignTokenResponse
-	41, // [41:49] is the sub-list for method output_type
-	33, // [33:41] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	5,  // 10: omnirelay.mesh.control.v1.KeepAliveRequest.led:type_name -> omnirelay.mesh.control.v1.Claim
+	29, // 11: omnirelay.mesh.control.v1.KeepAliveResponse.lease:type_name -> google.protobuf.Duration
+	18, // 12: omnirelay.mesh.control.v1.KeepAliveResponse.view:type_name -> omnirelay.mesh.control.v1.SessionView
+	0,  // 13: omnirelay.mesh.control.v1.StandRequest.selector:type_name -> omnirelay.mesh.control.v1.Selector
+	0,  // 14: omnirelay.mesh.control.v1.WithdrawRequest.selector:type_name -> omnirelay.mesh.control.v1.Selector
+	5,  // 15: omnirelay.mesh.control.v1.ResignRequest.given_up:type_name -> omnirelay.mesh.control.v1.Claim
+	14, // 16: omnirelay.mesh.control.v1.ResignRequest.finished:type_name -> omnirelay.mesh.control.v1.RunOutcome
+	30, // 17: omnirelay.mesh.control.v1.SignTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
+	19, // 18: omnirelay.mesh.control.v1.SessionView.grants:type_name -> omnirelay.mesh.control.v1.Grant
+	31, // 19: omnirelay.mesh.control.v1.Grant.token:type_name -> omnirelay.mesh.control.v1.LeadershipToken
+	20, // 20: omnirelay.mesh.control.v1.Grant.hand_over:type_name -> omnirelay.mesh.control.v1.HandOver
+	30, // 21: omnirelay.mesh.control.v1.HandOver.since:type_name -> google.protobuf.Timestamp
+	4,  // 22: omnirelay.mesh.control.v1.AttachRequest.keep_alive:type_name -> omnirelay.mesh.control.v1.KeepAliveRequest
+	2,  // 23: omnirelay.mesh.control.v1.AttachRequest.open_session:type_name -> omnirelay.mesh.control.v1.OpenSessionRequest
+	7,  // 24: omnirelay.mesh.control.v1.AttachRequest.close_session:type_name -> omnirelay.mesh.control.v1.CloseSessionRequest
+	9,  // 25: omnirelay.mesh.control.v1.AttachRequest.stand:type_name -> omnirelay.mesh.control.v1.StandRequest
+	11, // 26: omnirelay.mesh.control.v1.AttachRequest.withdraw:type_name -> omnirelay.mesh.control.v1.WithdrawRequest
+	13, // 27: omnirelay.mesh.control.v1.AttachRequest.resign:type_name -> omnirelay.mesh.control.v1.ResignRequest
+	23, // 28: omnirelay.mesh.control.v1.AttachResponse.welcome:type_name -> omnirelay.mesh.control.v1.Welcome
+	24, // 29: omnirelay.mesh.control.v1.AttachResponse.acknowledgement:type_name -> omnirelay.mesh.control.v1.Acknowledgement
+	18, // 30: omnirelay.mesh.control.v1.AttachResponse.view:type_name -> omnirelay.mesh.control.v1.SessionView
+	25, // 31: omnirelay.mesh.control.v1.AttachResponse.reply:type_name -> omnirelay.mesh.control.v1.Reply
+	26, // 32: omnirelay.mesh.control.v1.AttachResponse.farewell:type_name -> omnirelay.mesh.control.v1.Farewell
+	29, // 33: omnirelay.mesh.control.v1.Reply.retry_after:type_name -> google.protobuf.Duration
+	21, // 34: omnirelay.mesh.control.v1.LeadershipMemberService.Attach:input_type -> omnirelay.mesh.control.v1.AttachRequest
+	2,  // 35: omnirelay.mesh.control.v1.LeadershipMemberService.OpenSession:input_type -> omnirelay.mesh.control.v1.OpenSessionRequest
+	4,  // 36: omnirelay.mesh.control.v1.LeadershipMemberService.KeepAlive:input_type -> omnirelay.mesh.control.v1.KeepAliveRequest
+	7,  // 37: omnirelay.mesh.control.v1.LeadershipMemberService.CloseSession:input_type -> omnirelay.mesh.control.v1.CloseSessionRequest
+	9,  // 38: omnirelay.mesh.control.v1.LeadershipMemberService.Stand:input_type -> omnirelay.mesh.control.v1.StandRequest
+	11, // 39: omnirelay.mesh.control.v1.LeadershipMemberService.Withdraw:input_type -> omnirelay.mesh.control.v1.WithdrawRequest
+	13, // 40: omnirelay.mesh.control.v1.LeadershipMemberService.Resign:input_type -> omnirelay.mesh.control.v1.ResignRequest
+	16, // 41: omnirelay.mesh.control.v1.LeadershipMemberService.SignToken:input_type -> omnirelay.mesh.control.v1.SignTokenRequest
+	22, // 42: omnirelay.mesh.control.v1.LeadershipMemberService.Attach:output_type -> omnirelay.mesh.control.v1.AttachResponse
+	3,  // 43: omnirelay.mesh.control.v1.LeadershipMemberService.OpenSession:output_type -> omnirelay.mesh.control.v1.OpenSessionResponse
+	6,  // 44: omnirelay.mesh.control.v1.LeadershipMemberService.KeepAlive:output_type -> omnirelay.mesh.control.v1.KeepAliveResponse
+	8,  // 45: omnirelay.mesh.control.v1.LeadershipMemberService.CloseSession:output_type -> omnirelay.mesh.control.v1.CloseSessionResponse
+	10, // 46: omnirelay.mesh.control.v1.LeadershipMemberService.Stand:output_type -> omnirelay.mesh.control.v1.StandResponse
+	12, // 47: omnirelay.mesh.control.v1.LeadershipMemberService.Withdraw:output_type -> omnirelay.mesh.control.v1.WithdrawResponse
+	15, // 48: omnirelay.mesh.control.v1.LeadershipMemberService.Resign:output_type -> omnirelay.mesh.control.v1.ResignResponse
+	17, // 49: omnirelay.mesh.control.v1.LeadershipMemberService.SignToken:output_type -> omnirelay.mesh.control.v1.SignTokenResponse
+	42, // [42:50] is the sub-list for method output_type
+	34, // [34:42] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_leadership_member_proto_init() }

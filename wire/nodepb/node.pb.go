@@ -445,6 +445,7 @@ type Keepalive struct {
 	// The highest revision that the member has seen.
 	Cursor        uint64   `protobuf:"varint,5,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	Seen          []*Claim `protobuf:"bytes,6,rep,name=seen,proto3" json:"seen,omitempty"`
+	Led           []*Claim `protobuf:"bytes,7,rep,name=led,proto3" json:"led,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -517,6 +518,13 @@ func (x *Keepalive) GetCursor() uint64 {
 func (x *Keepalive) GetSeen() []*Claim {
 	if x != nil {
 		return x.Seen
+	}
+	return nil
+}
+
+func (x *Keepalive) GetLed() []*Claim {
+	if x != nil {
+		return x.Led
 	}
 	return nil
 }
@@ -929,14 +937,15 @@ const file_node_proto_rawDesc = "" +
 	"\awritten\x18\t \x01(\v2%.omnirelay.leadership.node.v1.WrittenH\x00R\awrittenB\x06\n" +
 	"\x04kind\"&\n" +
 	"\bProposal\x12\x1a\n" +
-	"\bcommands\x18\x01 \x03(\fR\bcommands\"\xdf\x01\n" +
+	"\bcommands\x18\x01 \x03(\fR\bcommands\"\x96\x02\n" +
 	"\tKeepalive\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x12\n" +
 	"\x04conn\x18\x03 \x01(\x04R\x04conn\x12;\n" +
 	"\x06claims\x18\x04 \x03(\v2#.omnirelay.leadership.node.v1.ClaimR\x06claims\x12\x16\n" +
 	"\x06cursor\x18\x05 \x01(\x04R\x06cursor\x127\n" +
-	"\x04seen\x18\x06 \x03(\v2#.omnirelay.leadership.node.v1.ClaimR\x04seen\"3\n" +
+	"\x04seen\x18\x06 \x03(\v2#.omnirelay.leadership.node.v1.ClaimR\x04seen\x125\n" +
+	"\x03led\x18\a \x03(\v2#.omnirelay.leadership.node.v1.ClaimR\x03led\"3\n" +
 	"\x05Claim\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x14\n" +
 	"\x05fence\x18\x02 \x01(\x04R\x05fence\"%\n" +
@@ -1011,13 +1020,14 @@ var file_node_proto_depIdxs = []int32{
 	9,  // 5: omnirelay.leadership.node.v1.Message.written:type_name -> omnirelay.leadership.node.v1.Written
 	6,  // 6: omnirelay.leadership.node.v1.Keepalive.claims:type_name -> omnirelay.leadership.node.v1.Claim
 	6,  // 7: omnirelay.leadership.node.v1.Keepalive.seen:type_name -> omnirelay.leadership.node.v1.Claim
-	0,  // 8: omnirelay.leadership.node.v1.Founding.stage:type_name -> omnirelay.leadership.node.v1.Founding.Stage
-	12, // 9: omnirelay.leadership.node.v1.Profile.labels:type_name -> omnirelay.leadership.node.v1.Profile.LabelsEntry
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	6,  // 8: omnirelay.leadership.node.v1.Keepalive.led:type_name -> omnirelay.leadership.node.v1.Claim
+	0,  // 9: omnirelay.leadership.node.v1.Founding.stage:type_name -> omnirelay.leadership.node.v1.Founding.Stage
+	12, // 10: omnirelay.leadership.node.v1.Profile.labels:type_name -> omnirelay.leadership.node.v1.Profile.LabelsEntry
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_node_proto_init() }

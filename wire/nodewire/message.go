@@ -48,7 +48,7 @@ func EncodeMessage(m *log.Message) (*nodepb.Message, error) {
 		k := m.Keepalive
 		out.Kind = &nodepb.Message_Keepalive{Keepalive: &nodepb.Keepalive{
 			Session: uint64(k.Session), Number: k.Number, Conn: uint64(m.Conn), Claims: nodeClaims(k.Claims),
-			Cursor: k.Cursor, Seen: nodeClaims(k.Seen)}}
+			Cursor: k.Cursor, Seen: nodeClaims(k.Seen), Led: nodeClaims(k.Led)}}
 	case m.Suspicion != 0:
 		out.Kind = &nodepb.Message_Suspicion{Suspicion: &nodepb.Suspicion{Session: uint64(m.Suspicion)}}
 	case m.Founding != nil:
@@ -128,7 +128,8 @@ func decodeMessage(m *nodepb.Message) (log.Message, error) {
 	case *nodepb.Message_Keepalive:
 		out.Conn = core.ConnID(k.Keepalive.GetConn())
 		out.Keepalive = &core.Keepalive{Session: core.SessionID(k.Keepalive.GetSession()), Number: k.Keepalive.GetNumber(),
-			Cursor: k.Keepalive.GetCursor(), Claims: claimsFromNode(k.Keepalive.GetClaims()), Seen: claimsFromNode(k.Keepalive.GetSeen())}
+			Cursor: k.Keepalive.GetCursor(), Claims: claimsFromNode(k.Keepalive.GetClaims()), Seen: claimsFromNode(k.Keepalive.GetSeen()),
+			Led: claimsFromNode(k.Keepalive.GetLed())}
 	case *nodepb.Message_Suspicion:
 		out.Suspicion = core.SessionID(k.Suspicion.GetSession())
 	case *nodepb.Message_Founding:
@@ -182,7 +183,8 @@ func check(m *log.Message) error {
 		return checkRaft(m.Raft, m.From, m.To)
 	case m.Keepalive != nil:
 		k := m.Keepalive
-		return cmp.Or(wire.CheckKeepalive("keepalive", k.Session, k.Number), wire.CheckClaims("keepalive.claims", k.Claims), wire.CheckClaims("keepalive.seen", k.Seen))
+		return cmp.Or(wire.CheckKeepalive("keepalive", k.Session, k.Number), wire.CheckClaims("keepalive.claims", k.Claims),
+			wire.CheckClaims("keepalive.seen", k.Seen), wire.CheckClaims("keepalive.led", k.Led))
 	case m.Ack != nil:
 		return wire.CheckKeepalive("ack", m.Ack.Session, m.Ack.Number)
 	case m.Founding != nil && (m.Founding.Stage < log.FoundingNew || m.Founding.Stage > log.FoundingOver):
