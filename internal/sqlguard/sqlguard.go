@@ -13,3 +13,9 @@ import _ "embed"
 //
 //go:embed 0004_guard.sql
 var Source string
+
+// Columns must run after [Source], with the same placeholders. It makes guard refuse columns that its trigger cannot
+// read. It is a migration of the store too.
+//
+//go:embed 0007_guard_columns.sql
+var Columns string

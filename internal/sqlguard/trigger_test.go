@@ -40,6 +40,24 @@ func TestTransactionsNameTheirWriter(t *testing.T) {
 	})
 }
 
+func TestColumnsThatTheTriggerCannotReadAreRefused(t *testing.T) {
+	each(t, func(_ *testing.T, db *database) {
+		db.do(`CREATE TABLE made (id int, at timestamptz, token bigint DEFAULT 4,
+			scope text GENERATED ALWAYS AS ('shard/' || id::text) STORED, fence bigint GENERATED ALWAYS AS (token) STORED)`)
+		db.refuse(invalid, `column "scope" of`, "SELECT guard('made', scope_column => 'scope')")
+		db.refuse(invalid, "is generated", "SELECT guard('made', scope => 's', fence_column => 'fence')")
+		db.refuse(invalid, "cannot hold a fencing token", "SELECT guard('made', scope => 's', fence_column => 'at')")
+		db.do("INSERT INTO made (id) VALUES (1)") // nothing was installed
+
+		db.do("SELECT guard('made', scope => 's', fence_column => 'token'); INSERT INTO made (id) VALUES (2)")
+		db.refuse(stale, "at least 4", "INSERT INTO made (id, token) VALUES (3, 3)")
+
+		db.do("CREATE TABLE parent (id int, fence bigint)")
+		db.do("CREATE TABLE child (fence bigint GENERATED ALWAYS AS (id) STORED) INHERITS (parent)")
+		db.refuse(invalid, "child is generated", "SELECT guard('parent', scope => 's', fence_column => 'fence')")
+	})
+}
+
 func TestALeaderStaysInItsScope(t *testing.T) {
 	each(t, func(t *testing.T, db *database) {
 		db.do("INSERT INTO work VALUES ('a', 'victim', 5), ('b', 'other', 99); CREATE TABLE fixed (id int); SELECT guard('fixed', scope => 'victim')")

@@ -33,7 +33,7 @@ var schemaSQL string
 var Migration = migration("leadership_fence")
 
 func migration(schema string) string {
-	text := strings.Replace(schemaSQL, "@guard@", sqlguard.Source, 1)
+	text := strings.Replace(schemaSQL, "@guard@", sqlguard.Source+sqlguard.Columns, 1)
 	return strings.NewReplacer("@schema@", `"`+schema+`"`, "@name@", schema, "@settings@", "leadership").Replace(text)
 }
 

@@ -25,10 +25,13 @@ var files embed.FS
 const minServer = 140000
 
 // migrations are the steps of the schema, in order. A step that was released is never changed.
-var migrations = []string{"0001_log", "0002_audit", "0003_fence", guardStep, "0005_retention", "0006_commit_slots"}
+var migrations = []string{"0001_log", "0002_audit", "0003_fence", guardStep, "0005_retention", "0006_commit_slots", guardColumnsStep}
 
-// guardStep installs the guard that the store shares with package sqlfence.
-const guardStep = "0004_guard"
+// These steps install the guard that the store shares with package sqlfence.
+const (
+	guardStep        = "0004_guard"
+	guardColumnsStep = "0007_guard_columns"
+)
 
 // required is the version that the log needs. The later steps are recorded in the table compatible_migration, which
 // earlier releases do not read, so that their nodes still start during a rolling upgrade and after a rollback.
@@ -39,8 +42,11 @@ const oldChecksum = "5e88ef550f79442b"
 
 // step returns the SQL of a migration.
 func step(name string) string {
-	if name == guardStep {
+	switch name {
+	case guardStep:
 		return file(name) + sqlguard.Source
+	case guardColumnsStep:
+		return sqlguard.Columns
 	}
 	return file(name)
 }
