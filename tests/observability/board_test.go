@@ -38,6 +38,7 @@ type variable struct {
 	Definition, AllValue           string
 	IncludeAll, Multi              bool
 	Refresh                        int
+	Current                        struct{ Value any }
 }
 
 type source struct{ Type, UID string }
@@ -46,7 +47,7 @@ type annotation struct {
 	Name, Expr string
 	BuiltIn    int
 	Datasource source
-	Target     struct{ RefID, Expr string }
+	Target     struct{ RefID, Expr, Interval string }
 }
 
 type panel struct {
@@ -64,6 +65,7 @@ type panel struct {
 
 type target struct {
 	RefID, Expr, LegendFormat, Format string
+	Interval                          string
 	Datasource                        source
 	Instant, Range                    bool
 }
@@ -148,12 +150,35 @@ func (b board) checkVariables(t *testing.T) {
 			if err := json.Unmarshal(v.Query, &q); err != nil || q.Query != v.Definition || q.RefID == "" || v.Refresh != 2 || v.Datasource == nil || *v.Datasource != chosen {
 				t.Errorf("variable %s: %v, %+v", v.Name, err, v)
 			}
+		case "custom":
+			if v.Name != "scrape" || v.Current.Value != "1m" {
+				t.Errorf("variable %s is %v, want scrape at Prometheus's default of 1m", v.Name, v.Current.Value)
+			}
 		default:
 			t.Errorf("variable %s is of type %q", v.Name, v.Type)
 		}
 	}
-	if want := []string{"datasource", "job", "node", "scope"}; !slices.Equal(names, want) {
+	if want := []string{"datasource", "job", "node", "scope", "scrape"}; !slices.Equal(names, want) {
 		t.Errorf("variables %v, want %v", names, want)
+	}
+}
+
+// Grafana makes $__rate_interval four times a query's minimum step. Without one, it assumes the data source's scrape
+// interval, 15s by default, and a rate is empty at Prometheus's default of 1m.
+func TestRatesOnTheBoardFollowTheScrapeInterval(t *testing.T) {
+	b := readBoard(t)
+	check := func(expr, step string) {
+		if strings.Contains(expr, "$__rate_interval") && step != "$scrape" {
+			t.Errorf("%s has the minimum step %q", expr, step)
+		}
+	}
+	for _, a := range b.Annotations.List {
+		check(a.Target.Expr, a.Target.Interval)
+	}
+	for _, p := range b.Panels {
+		for _, q := range p.Targets {
+			check(q.Expr, q.Interval)
+		}
 	}
 }
 

@@ -1,5 +1,8 @@
 # Recording rules and alerts. Every alert compares a recorded series with a threshold,
 # so you can graph the value that triggered it.
+#
+# The rules work with scrape intervals up to 1m, Prometheus's default. At that interval a rate over [1m] is empty,
+# so each falls back to the last two samples (irate) of the series that are still scraped.
 groups:
   - name: leadership-recorded
     rules:
@@ -19,23 +22,41 @@ groups:
         expr: max by (job) (mesh_leadership_handovers{state="stuck"} and on (job, instance) mesh_leadership_ready == 1)
       # Every node counts every transition and incident, so take the maximum, not the sum.
       - record: leadership:elections:rate1m
-        expr: max by (job) (sum by (job, instance) (rate(mesh_leadership_transitions_total{transition="elected"}[1m])))
+        expr: >-
+          max by (job) (sum by (job, instance) (
+          rate(mesh_leadership_transitions_total{transition="elected"}[1m])
+          or irate(mesh_leadership_transitions_total{transition="elected"}[3m])
+          and mesh_leadership_transitions_total{transition="elected"}))
       - record: leadership:expiries:rate1m
-        expr: max by (job) (sum by (job, instance) (rate(mesh_leadership_transitions_total{transition="expired"}[1m])))
+        expr: >-
+          max by (job) (sum by (job, instance) (
+          rate(mesh_leadership_transitions_total{transition="expired"}[1m])
+          or irate(mesh_leadership_transitions_total{transition="expired"}[3m])
+          and mesh_leadership_transitions_total{transition="expired"}))
       - record: leadership:split_brain:increase10m
         expr: max by (job, reason) (increase(mesh_leadership_split_brain_total[10m]))
       - record: leadership:sla_breaches:increase10m
         expr: max by (job) (increase(mesh_leadership_sla_breaches_total[10m]))
       - record: leadership:registrar_terms:increase10m
         expr: sum by (job) (increase(mesh_leadership_registrar_terms_total[10m]))
+      # The changes of the registrar that no operator asked for.
+      - record: leadership:registrar_changes:increase10m
+        expr: >-
+          clamp_min(leadership:registrar_terms:increase10m
+          - max by (job) (increase(mesh_leadership_records_total{kind="registrar_moved"}[10m])), 0)
+          or leadership:registrar_terms:increase10m
       - record: leadership:election_duration_ms:p99_5m
         expr: histogram_quantile(0.99, sum by (job, le) (rate(mesh_leadership_election_duration_ms_bucket[5m])))
       - record: leadership:persist_seconds:p99_5m
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(mesh_leadership_persist_duration_seconds_bucket[5m])))
       - record: leadership:keepalives_acknowledged:share1m
         expr: >-
-          rate(mesh_leadership_keepalives_total{outcome="acknowledged"}[1m]) / on (job, instance)
-          rate(mesh_leadership_keepalives_total{outcome="sent"}[1m])
+          (rate(mesh_leadership_keepalives_total{outcome="acknowledged"}[1m])
+          or irate(mesh_leadership_keepalives_total{outcome="acknowledged"}[3m])
+          and mesh_leadership_keepalives_total{outcome="acknowledged"})
+          / on (job, instance)
+          (rate(mesh_leadership_keepalives_total{outcome="sent"}[1m])
+          or irate(mesh_leadership_keepalives_total{outcome="sent"}[3m]))
       - record: leadership:entries_behind:max
         expr: >-
           max by (job) (mesh_leadership_committed_index) - on (job) group_right
@@ -43,9 +64,15 @@ groups:
       - record: leadership:members_suspected:max
         expr: max by (job) (sum by (job, instance) (mesh_gossip_members{status=~"suspect|dead"}))
       - record: leadership:requests_refused:rate1m
-        expr: sum by (job, api, reason) (rate(mesh_leadership_requests_refused_total[1m]))
+        expr: >-
+          sum by (job, api, reason) (
+          rate(mesh_leadership_requests_refused_total[1m])
+          or irate(mesh_leadership_requests_refused_total[3m]) and mesh_leadership_requests_refused_total)
       - record: leadership:streams_refused:rate1m
-        expr: sum by (job, api) (rate(mesh_leadership_streams_refused_total[1m]))
+        expr: >-
+          sum by (job, api) (
+          rate(mesh_leadership_streams_refused_total[1m])
+          or irate(mesh_leadership_streams_refused_total[3m]) and mesh_leadership_streams_refused_total)
       - record: leadership:leaders_not_shown:max
         expr: max by (job) (mesh_leadership_leader_series_omitted)
       - record: leadership:log_lines_dropped:increase10m
@@ -166,7 +193,7 @@ groups:
           description: "Its copy of the registry may be stale. Its /readyz endpoint gives the reason."
           runbook: docs/runbooks/alerts.md#leadershipnodenotready
       - alert: LeadershipRegistrarChanges
-        expr: leadership:registrar_terms:increase10m > 5
+        expr: leadership:registrar_changes:increase10m > 5
         labels: {severity: warning}
         annotations:
           summary: "The registrar changed {{ $value }} times in ten minutes"

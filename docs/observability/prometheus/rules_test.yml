@@ -239,6 +239,16 @@ tests:
         expr: ALERTS{alertname="LeadershipRegistrarChanges"}
         exp_samples: [{labels: 'ALERTS{alertname="LeadershipRegistrarChanges", alertstate="firing", job="leadership", severity="warning"}', value: 1}]
 
+  - name: an operator moves the registrar
+    interval: 15s
+    input_series:
+      - series: 'mesh_leadership_registrar_terms_total{job="leadership", instance="a"}'
+        values: '0+1x40'
+      - series: 'mesh_leadership_records_total{job="leadership", instance="a", kind="registrar_moved"}'
+        values: '0+1x40'
+    promql_expr_test:
+      - {eval_time: 8m, expr: ALERTS, exp_samples: []}
+
   - name: LeadershipChurn
     interval: 15s
     input_series:

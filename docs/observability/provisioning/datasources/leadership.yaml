@@ -10,5 +10,5 @@ datasources:
     jsonData:
       httpMethod: POST
       prometheusType: Prometheus
-      # Must equal scrape_interval in prometheus.yml. The dashboard's rates depend on it.
+      # Must equal scrape_interval in prometheus.yml.
       timeInterval: 5s
