@@ -231,7 +231,11 @@ func (h *Host) Run(ctx context.Context) error {
 		case <-timer.C:
 		}
 		if err := h.turn(); err != nil {
-			h.logger.Error("this node halted", "error", err)
+			level := slog.LevelError
+			if errors.Is(err, replica.ErrRemoved) { // an operator has asked for that
+				level = slog.LevelWarn
+			}
+			h.logger.Log(ctx, level, "this node halted", "error", err)
 			h.announce()
 			return fmt.Errorf("this node halted: %w", err)
 		}

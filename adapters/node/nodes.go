@@ -17,7 +17,7 @@ import (
 func (n *Node) followNodes(ctx context.Context) error {
 	var seen []registry.NodeInfo
 	removed := 0
-	waits, notReady := map[core.NodeID]string{}, "starting"
+	waits, notReady := map[core.NodeID]string{}, unreadiness{why: "starting"}
 	look := time.NewTicker(time.Second) // what is waited for changes without an entry
 	defer look.Stop()
 	for {
@@ -41,26 +41,41 @@ func (n *Node) followNodes(ctx context.Context) error {
 		case <-changed:
 		case <-look.C:
 			n.tellWaits(waits)
-			notReady = n.tellNotReady(notReady)
+			n.tellNotReady(&notReady)
 		}
 	}
 }
 
-// tellNotReady logs why this node is not ready, when it is for another reason than told,
-// and returns the reason. Once it has been ready, that is an error.
-func (n *Node) tellNotReady(told string) (why string) {
-	n.host.View(func(_ *registry.Registry, s replica.Status) { why = s.NotReadyReason })
-	switch {
-	case why == told, n.stopping.Err() != nil:
-	case why == "":
+// unreadiness is what a node has logged about not being ready.
+type unreadiness struct {
+	why     string // empty: it is ready
+	since   time.Time
+	lasting bool // for longer than maxElectionWindow
+}
+
+// tellNotReady logs why this node is not ready, whenever the reason changes. Once the node has been ready, that is a
+// warning, because every change of the registrar causes it briefly. It becomes an error after maxElectionWindow.
+func (n *Node) tellNotReady(told *unreadiness) {
+	now := unreadiness{since: told.since}
+	n.host.View(func(_ *registry.Registry, s replica.Status) { now.why = s.NotReadyReason })
+	if told.why == "" {
+		now.since = time.Now()
+	}
+	now.lasting = n.wasReady && now.why != "" && time.Since(now.since) > n.active.Load().MaxElectionWindow
+	const message = "not ready: clients must use other nodes"
+	switch todo := hint("status") + " shows which nodes answer"; {
+	case now.why == told.why && now.lasting == told.lasting, n.stopping.Err() != nil:
+	case now.why == "":
 		n.logger.Info("ready")
 		n.wasReady = true
+	case now.lasting:
+		n.logger.Error(message, "why", now.why, "todo", todo)
 	case n.wasReady:
-		n.logger.Error("not ready: clients must use other nodes", "why", why, "todo", hint("status")+" shows which nodes answer")
+		n.logger.Warn(message, "why", now.why, "todo", todo)
 	default:
-		n.logger.Info("not ready", "why", why)
+		n.logger.Info("not ready", "why", now.why)
 	}
-	return why
+	*told = now
 }
 
 // tellWaits logs, on the registrar, why a change of a node does not go on, once.
