@@ -55,7 +55,8 @@ func (w *World) checkRenewalCounted(a registry.KeeperApplied, at int64) {
 		w.probe("expiry overtaken by a renewal")
 	case a.Void:
 	case expires && silent < ttl:
-		w.checks.failf(check.CountedRenewalProperty, "", "session %d is expired %v after a renewal that its Lease shows; its TTL is %v", id, silent, ttl)
+		w.checks.failf(check.CountedRenewalProperty, "", "session %d is expired %v after a renewal that its Lease shows; its TTL is %v",
+			id, silent, ttl)
 	case time.Duration(k.AgeNs) > w.scenario.Epsilon.Stretch(silent)+time.Microsecond:
 		w.checks.failf(check.CountedRenewalProperty, "", "session %d is marked silent for %v, but its Lease shows a renewal from %v before",
 			id, time.Duration(k.AgeNs), silent)

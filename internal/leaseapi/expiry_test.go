@@ -146,7 +146,8 @@ func TestARenewalBehindTheExpiryTakesTheLeaseAgain(t *testing.T) {
 	node := expiringNode{newTestNode(t)}
 	s := New(node)
 	holderAfter(t, s, "holder", http.MethodPut, heldFor60)
-	if _, err := s.Answer(request(t.Context(), "holder", http.MethodPatch, "", typeMergePatch), []byte(renewal)); err != nil || node.fence() != 2 {
+	_, err := s.Answer(request(t.Context(), "holder", http.MethodPatch, "", typeMergePatch), []byte(renewal))
+	if err != nil || node.fence() != 2 {
 		t.Errorf("the fence is %d: %v", node.fence(), err)
 	}
 }

@@ -152,8 +152,8 @@ func (c *current) unwritten(since time.Time) *lease {
 	l.Metadata.Namespace, l.Metadata.Name = splitScope(c.scope)
 	l.Metadata.UID, l.Metadata.CreationTimestamp = uidFrom(c.scope), since.UTC().Truncate(time.Second)
 	seconds, renewed := FreeSpec(seconds, since)
-	l.Spec = leaseSpec{HolderIdentity: new(""), LeaseDurationSeconds: new(int32(seconds)), AcquireTime: micro(renewed), RenewTime: micro(renewed),
-		LeaseTransitions: new(int32(c.status.Term))}
+	l.Spec = leaseSpec{HolderIdentity: new(""), LeaseDurationSeconds: new(int32(seconds)), AcquireTime: micro(renewed),
+		RenewTime: micro(renewed), LeaseTransitions: new(int32(c.status.Term))}
 	return l
 }
 
