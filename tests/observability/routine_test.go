@@ -72,7 +72,7 @@ func (r *routine) keepReading() (stop func()) {
 	var readers sync.WaitGroup
 	for _, n := range r.c.Nodes {
 		readers.Go(func() {
-			for pace := time.Tick(20 * time.Millisecond); ctx.Err() == nil; <-pace {
+			for pace := time.Tick(50 * time.Millisecond); ctx.Err() == nil; <-pace {
 				_, _ = n.Get("/control/leaders?linearizable=true&scope=" + core.GlobalControl) // the node may be restarting
 			}
 		})

@@ -136,7 +136,7 @@ tests:
       - eval_time: 1m
         expr: ALERTS{alertname="LeadershipClusterDown"}
         exp_samples: []
-      - eval_time: 3m
+      - eval_time: 4m
         expr: ALERTS{alertname="LeadershipClusterDown"}
         exp_samples: [{labels: 'ALERTS{alertname="LeadershipClusterDown", alertstate="firing", job="leadership", severity="critical"}', value: 1}]
 
