@@ -118,7 +118,9 @@ func TestProfilesAreBounded(t *testing.T) {
 	check(http.StatusServiceUnavailable, "profile?seconds=1", "mutex?seconds=1")
 	check(http.StatusOK, "goroutine")
 	leave()
-	<-done
+	if err := <-done; err == nil {
+		t.Error("the recording ended before its caller left")
+	}
 	poll.Until(t, "a caller that leaves frees the slot", func() bool { return expect(http.StatusOK, "profile?seconds=1") == nil })
 
 	done = record(t.Context())

@@ -88,7 +88,7 @@ func (s *Server) sendProfile(w http.ResponseWriter, r *request, slot *sync.Mutex
 
 func recordCPU(ctx context.Context, out io.Writer) error {
 	if err := pprof.StartCPUProfile(out); err != nil {
-		return later(core.CodeOverloaded, time.Second, "another part of this process is taking a CPU profile; try again when it has finished")
+		return later(core.CodeOverloaded, time.Second, "this process is already taking a CPU profile; try again when it has finished")
 	}
 	<-ctx.Done()
 	pprof.StopCPUProfile()

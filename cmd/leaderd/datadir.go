@@ -17,7 +17,8 @@ func changeData(configs []*config.Config, change func() error) error {
 	err := explainMissingDirectory(configs, change())
 	for _, c := range configs {
 		if failed := giveToOwner(c.DataDir); failed != nil {
-			err = errors.Join(err, fmt.Errorf("cannot give the files in %s to its owner: %w; use chown -R before you start the node", c.DataDir, failed))
+			failed = fmt.Errorf("cannot give the files in %s to its owner: %w; use chown -R before you start the node", c.DataDir, failed)
+			err = errors.Join(err, failed)
 		}
 	}
 	return err

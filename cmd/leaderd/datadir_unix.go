@@ -21,7 +21,7 @@ func giveToOwner(directory string) error {
 	} else if err != nil {
 		return err
 	}
-	defer root.Close()
+	defer func() { _ = root.Close() }() // nothing was written
 	info, err := root.Stat(".")
 	if err != nil {
 		return err

@@ -42,7 +42,8 @@ for each node whose data directory is on this machine. With other stores, one co
 			case args[0] != "-":
 				return backup.Restore(ctx, cmd.OutOrStdout(), configs, args[0], above)
 			case terminal.Is(os.Stdin):
-				return errors.New("standard input is a terminal; redirect it from a backup, and run docker or kubectl with -i and without -t")
+				return errors.New("standard input is a terminal; redirect it from a backup, " +
+					"and run docker or kubectl with -i and without -t")
 			}
 			return backup.RestoreFrom(ctx, cmd.OutOrStdout(), configs, "standard input", cmd.InOrStdin(), above)
 		})

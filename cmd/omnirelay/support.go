@@ -48,8 +48,8 @@ FILE defaults to support-bundle-TIME.tar.gz, and must not exist. If FILE is -, t
 	f.StringVar(&a.clusterPath, "cluster", "", clusterUsage)
 	f.StringVar(&a.url, "url", "", "start from the node at this URL, such as https://127.0.0.1:7411, instead of those in the cluster file")
 	f.DurationVar(&a.timeout, "timeout", answerTimeout, "how long to wait for each answer")
-	f.StringArrayVar(&s.configs, "config", nil, "configuration file of a node on this machine, whose files are examined too; may be repeated")
-	f.DurationVar(&s.cpuProfile, "cpu-profile", 5*time.Second, "length of each node's CPU profile, in whole seconds up to 1m; 0 leaves it out")
+	f.StringArrayVar(&s.configs, "config", nil, "configuration of a node on this machine, whose files are read too; may be repeated")
+	f.DurationVar(&s.cpuProfile, "cpu-profile", 5*time.Second, "length of each node's CPU profile, up to 1m; 0s omits it")
 	return cmd
 }
 
@@ -106,7 +106,8 @@ func writeNew(name string, stdout io.Writer, write func(io.Writer) error) error 
 // collect fills the bundle. If unreachable is not nil, it says why the cluster cannot be asked.
 func (s *supportCommand) collect(ctx context.Context, b *support.Bundle, unreachable error) {
 	b.AddJSON("about.json", map[string]any{
-		"time": time.Now().UTC(), "omnirelay": commandline.Version(), "platform": runtime.GOOS + "/" + runtime.GOARCH, "role": s.asker.presented,
+		"time": time.Now().UTC(), "omnirelay": commandline.Version(),
+		"platform": runtime.GOOS + "/" + runtime.GOARCH, "role": s.asker.presented,
 	})
 	var all sync.WaitGroup
 	defer all.Wait()
@@ -151,7 +152,7 @@ func (s *supportCommand) addNodes(ctx context.Context, b *support.Bundle, views 
 	for _, v := range views {
 		all.Go(func() {
 			conn := newHTTPConn(s.httpURL(v, views), s.asker.currentTLS)
-			defer conn.Close()
+			defer conn.client.CloseIdleConnections()
 			fetcher := support.Fetcher{Client: conn.client, Timeout: s.asker.timeout, CPUSeconds: int(s.cpuProfile / time.Second)}
 			fetcher.AddNode(ctx, b, cmp.Or(v.Name, v.Address), conn.base)
 		})

@@ -73,7 +73,8 @@ func secretsIn(t *testing.T, dir string) (secrets []string) {
 func TestSupportBundle(t *testing.T) {
 	t.Parallel()
 	const querySecret = "hunter2"
-	c := harness.New(t, harness.Options{Gossip: true, Settings: `access: {bearer: {jwks: "https://localhost:0/keys?key=` + querySecret + `"}}` + "\n"})
+	const settings = `access: {bearer: {jwks: "https://localhost:0/keys?key=` + querySecret + `"}}` + "\n"
+	c := harness.New(t, harness.Options{Gossip: true, Settings: settings})
 	secrets := append(secretsIn(t, filepath.Dir(c.ManifestPath())), querySecret, "PRIVATE KEY")
 	check := func(when string, want map[string]string, args ...string) {
 		t.Helper()
@@ -93,10 +94,12 @@ func TestSupportBundle(t *testing.T) {
 	}
 
 	always := map[string]string{
-		"status.json": "cluster-test", "settings.json": `"leaseDuration":"2s"`, "metrics.txt": "mesh_leadership_", "audit.json": "global-control",
-		"goroutines.txt": "adapters/host", "heap.pprof": "inuse_space",
+		"status.json": "cluster-test", "settings.json": `"leaseDuration":"2s"`, "metrics.txt": "mesh_leadership_",
+		"audit.json": "global-control", "goroutines.txt": "adapters/host", "heap.pprof": "inuse_space",
 	}
-	want := map[string]string{"status.txt": "node-3", "certificates.txt": "node/node-2", "about.json": "admin", "nodes/node-2/cpu.pprof": "cpu"}
+	want := map[string]string{
+		"status.txt": "node-3", "certificates.txt": "node/node-2", "about.json": "admin", "nodes/node-2/cpu.pprof": "cpu",
+	}
 	for name, text := range always {
 		for _, n := range c.Nodes {
 			want["nodes/"+n.ID+"/"+name] = text

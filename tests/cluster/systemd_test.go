@@ -32,7 +32,8 @@ func (m *machine) reloadWith(burst int) {
 	m.t.Helper()
 	pid := m.property("leaderd", "MainPID")
 	m.run(fmt.Sprintf("cp leaderd-0.yaml %s; echo '    limits: {burst: %d}' >>%[1]s; systemctl reload leaderd", nodeConfig, burst))
-	m.await(fmt.Sprintf(`omnirelay support-bundle --cpu-profile 0s - | tar -xzO support-bundle/nodes/leaderd-0/settings.json | grep '"burst":%d,'`, burst))
+	const settings = "omnirelay support-bundle --cpu-profile 0s - | tar -xzO support-bundle/nodes/leaderd-0/settings.json"
+	m.await(fmt.Sprintf(`%s | grep '"burst":%d,'`, settings, burst))
 	if now := m.property("leaderd", "MainPID"); now != pid {
 		m.t.Fatalf("a reload replaced process %s by %s", pid, now)
 	}
@@ -131,7 +132,8 @@ func TestSystemdRestore(t *testing.T) {
 func TestSystemdRunsTheWitnessAndTheJob(t *testing.T) {
 	t.Parallel()
 	m, page := bootMachine(t), contents(t, "docs/build/mesh-run.md")
-	m.run("./omnirelay init production leaderd-0 --member backup; deploy/install --no-start leaderd-0\n" + block(t, page, "install -m 755 omnirelay"))
+	m.run("./omnirelay init production leaderd-0 --member backup; deploy/install --no-start leaderd-0")
+	m.run(block(t, page, "install -m 755 omnirelay"))
 
 	// The socket exists as soon as the witness has started, and the node's sandbox lets it connect.
 	m.run(`install -m 644 deploy/omnirelay-witness.service /etc/systemd/system

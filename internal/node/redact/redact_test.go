@@ -35,7 +35,8 @@ func TestSettingsHoldNoSecret(t *testing.T) {
 	if strings.Contains(text, secret) {
 		t.Errorf("the secret is in %s", text)
 	}
-	for _, kept := range []string{`"zone":"west"`, "sslmode=require", "leaderd@db/x", "etcd:2379", "id.example/keys", `"leaseDuration":"2s"`} {
+	for _, kept := range []string{`"zone":"west"`, "sslmode=require", "leaderd@db/x", "etcd:2379",
+		"id.example/keys", `"leaseDuration":"2s"`} {
 		if !strings.Contains(text, kept) {
 			t.Errorf("%s is not in %s", kept, text)
 		}
@@ -60,7 +61,8 @@ func TestURL(t *testing.T) {
 
 // Every value is written as a configuration file would have it.
 func TestSettingsCanBeReadAgain(t *testing.T) {
-	want, err := config.Load("../../../deploy/leaderd.yaml", []string{"MESH_LEADERSHIP__CLOCKDRIFT=0.5%", "MESH_LEADERSHIP__AUDIT__MAXAGE=48h"})
+	want, err := config.Load("../../../deploy/leaderd.yaml",
+		[]string{"MESH_LEADERSHIP__CLOCKDRIFT=0.5%", "MESH_LEADERSHIP__AUDIT__MAXAGE=48h"})
 	if err != nil {
 		t.Fatal(err)
 	}

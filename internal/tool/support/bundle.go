@@ -102,7 +102,8 @@ func (b *Bundle) Write(out io.Writer) error {
 		if strings.HasSuffix(name, ".txt") {
 			content = credentialsInURL.ReplaceAll(content, []byte("://"+redact.Hidden+"@"))
 		}
-		if err := archive.WriteHeader(&tar.Header{Name: topDirectory + name, Mode: 0o600, Size: int64(len(content)), ModTime: now}); err != nil {
+		header := &tar.Header{Name: topDirectory + name, Mode: 0o600, Size: int64(len(content)), ModTime: now}
+		if err := archive.WriteHeader(header); err != nil {
 			return err
 		}
 		if _, err := archive.Write(content); err != nil {

@@ -93,7 +93,8 @@ func TestANodeOfAnEarlierReleaseGivesWhatItHas(t *testing.T) {
 			_, _ = io.WriteString(w, r.URL.Path)
 		}
 	}, "a")
-	if files["nodes/a/audit.json"] != "/control/audit" || !strings.Contains(files[MissingFile], "/debug/settings answered 404 Not Found: unknown path") {
+	if files["nodes/a/audit.json"] != "/control/audit" ||
+		!strings.Contains(files[MissingFile], "/debug/settings answered 404 Not Found: unknown path") {
 		t.Errorf("the bundle has %q", files)
 	}
 }
@@ -120,12 +121,14 @@ func TestANodeControlsNeitherPathsNorSize(t *testing.T) {
 func TestErrorsQuoteNoSecret(t *testing.T) {
 	const secret = "hunter2"
 	b, path := New(), filepath.Join(t.TempDir(), "leaderd.yaml")
-	if err := os.WriteFile(path, []byte("mesh:\n  leadership:\n    registry: {store: redis, redis: {db: "+secret+"}}\n"), 0o600); err != nil {
+	const text = "mesh:\n  leadership:\n    registry: {store: redis, redis: {db: " + secret + "}}\n"
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	Local{Timeout: time.Hour}.AddNode(t.Context(), b, path)
 	b.Add("nodes/", nil, errors.New("cannot reach https://user:"+secret+"@proxy/"))
-	if missing := unpack(t, b)[MissingFile]; strings.Contains(missing, secret) || !strings.Contains(missing, "line 3") || !strings.Contains(missing, "@proxy") {
+	missing := unpack(t, b)[MissingFile]
+	if strings.Contains(missing, secret) || !strings.Contains(missing, "line 3") || !strings.Contains(missing, "@proxy") {
 		t.Errorf("%s has:\n%s", MissingFile, missing)
 	}
 }
