@@ -3,6 +3,7 @@
 rule_files:
   - rules.yml
 evaluation_interval: 15s
+group_eval_order: [leadership-recorded, leadership-alerts] # otherwise the order is random, and an alert may fire one evaluation later
 
 tests:
   - name: a healthy cluster
