@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"math"
 	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
+	"github.com/omnirelay/leadership/core/log/external"
 	"github.com/omnirelay/leadership/core/log/raft"
 	"github.com/omnirelay/leadership/core/registry"
 	corestore "github.com/omnirelay/leadership/core/store"
@@ -38,6 +40,7 @@ func (w *World) checkBackup() {
 	case (w.store == nil || g.Revision() == live.Revision()) && g.Hash() != live.Hash():
 		w.checks.failf(check.RestorableProperty, "", "the backup of revision %d differs from %s at %d", g.Revision(), r.Name, live.Revision())
 	default:
+		w.checkDamagedCopies(r, g)
 		w.checkRestore(g)
 	}
 }
@@ -63,6 +66,59 @@ func (w *World) readBackup(r *replica) (*registry.Registry, error) {
 		w.checks.failf(check.RestorableProperty, "", "the log of %s is read up to entry %d instead of %d", r.Name, last, applied)
 	}
 	return g, err
+}
+
+// damagedCopies is how many damaged copies of a log are read after a backup.
+const damagedCopies = 4
+
+// checkDamagedCopies damages copies of the store, or of a replica's snapshot. Reading one must fail, unless it gives the
+// same registry as the original.
+func (w *World) checkDamagedCopies(r *replica, whole *registry.Registry) {
+	for i := range uint64(damagedCopies) {
+		choice := w.seed/backupOneIn*damagedCopies + i
+		original, damaged, err := whole, (*registry.Registry)(nil), error(nil)
+		if w.store != nil {
+			var reader *external.Reader
+			reader, err = w.store.main().damagedCopy(choice).read()
+			damaged, _, _ = reader.Registry()
+		} else if data := r.disk.snapshot.GetData(); len(data) > 0 {
+			if damaged, err = registry.ReadSnapshot(withFlippedBit(data, choice), 0); err == nil {
+				original, err = registry.ReadSnapshot(data, 0)
+			}
+		}
+		if err == nil && damaged != nil && damaged.Hash() != original.Hash() {
+			w.checks.failf(check.RestorableProperty, "", "a damaged copy of revision %d is read as another registry, of revision %d",
+				original.Revision(), damaged.Revision())
+		}
+	}
+}
+
+func withFlippedBit(data []byte, choice uint64) []byte {
+	data = slices.Clone(data)
+	data[choice*7919%uint64(len(data))] ^= 1 << (choice % 8)
+	return data
+}
+
+// damagedCopy returns a copy of the server that lacks its head or one cell, or has a flipped bit in one cell.
+func (v *storeServer) damagedCopy(choice uint64) *storeServer {
+	sight, _ := v.Look(corestore.Range{To: "~", Most: math.MaxInt, Bytes: math.MaxInt}) // it cannot fail
+	// Half of the choices hit one of the last cells of each kind, such as the newest entry.
+	i := int(choice * 31 % uint64(len(sight.Cells)))
+	for choice/4%2 == 0 && i+1 < len(sight.Cells) && sight.Cells[i+1].Name[0] == sight.Cells[i].Name[0] {
+		i++
+	}
+	change := &corestore.Change{Server: v.Identity, Head: sight.Head, Write: sight.Cells}
+	switch choice % 4 {
+	case 0:
+		change.Write = slices.Delete(sight.Cells, i, i+1)
+	case 1:
+		change.Head = nil
+	default:
+		sight.Cells[i].Value = withFlippedBit(sight.Cells[i].Value, choice)
+	}
+	copied := &storeServer{Memory: &corestore.Memory{Identity: v.Identity}}
+	_, _ = copied.Change(change) // it cannot fail
+	return copied
 }
 
 // checkRestore restores g to two nodes. They may be nodes that the cluster has removed, or has not added yet.
