@@ -68,10 +68,12 @@ func brokenImportRules(rules []importRule, pkgs []listed) []string {
 			if imported == module+"/internal/base/inputfile" || strings.HasPrefix(imported, module+"/internal/base/strict") {
 				return !strings.HasPrefix(r.path, "core") // all input files have one reader and one decoder
 			}
-			return imported == module+"/internal/base/backoff" && strings.HasPrefix(r.path, "adapters/") // every adapter may retry
+			common := imported == module+"/internal/base/backoff" || imported == module+"/internal/base/resolve"
+			return common && strings.HasPrefix(r.path, "adapters/") // every adapter may retry, and connect to a name
 		}), r.may)...)
 		tests := slices.DeleteFunc(slices.Concat(p.TestImports, p.XTestImports), func(imported string) bool {
 			return strings.HasPrefix(imported, module+"/internal/base/testseed") || // every test may be seeded
+				imported == module+"/internal/base/resolve/resolvetest" ||
 				imported == module+"/internal/base/poll" || imported == module+"/internal/base/inputfile"
 		})
 		problems = append(problems, forbiddenImports(rules, r, p.ImportPath+" (its tests)", tests, slices.Concat(r.may, r.tests))...)

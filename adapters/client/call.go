@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/omnirelay/leadership/internal/base/backoff"
+	"github.com/omnirelay/leadership/internal/base/resolve"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -129,17 +130,27 @@ func unanswered(err error) bool {
 	return code == codes.Unavailable || code == codes.DeadlineExceeded
 }
 
-// keepUp has the client learn of nodes that come and go, from its first use to its end.
+// keepUp has the client learn of nodes that come and go, and of their IP addresses, from its first use to its end.
 func (c *Client) keepUp() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.learning && !c.closing && !c.o.OnlyEndpoints {
-		c.learning = true
-		c.tasks.Go(func() {
-			for backoff.Sleep(c.ctx, backoff.Jitter(learnEvery)) {
+	if c.learning || c.closing {
+		return
+	}
+	c.learning = true
+	c.tasks.Go(func() {
+		for c.prefetch(); backoff.Sleep(c.ctx, backoff.Jitter(learnEvery)); c.prefetch() {
+			if !c.o.OnlyEndpoints {
 				c.learn()
 			}
-		})
+		}
+	})
+}
+
+// prefetch resolves the names of all nodes, because a failover has no time for a slow name server.
+func (c *Client) prefetch() {
+	if c.o.Dial == nil { // other dialers may not use DNS
+		resolve.Prefetch(c.nodes.all()...)
 	}
 }
 

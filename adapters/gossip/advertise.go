@@ -20,10 +20,6 @@ const (
 // lookupFunc returns the IP addresses of a host.
 type lookupFunc func(ctx context.Context, host string) ([]netip.Addr, error)
 
-func lookupHost(ctx context.Context, host string) ([]netip.Addr, error) {
-	return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
-}
-
 // resolve returns the addresses behind host:port, sorted, with IPv4 first.
 func (g *Gossip) resolve(ctx context.Context, address string) ([]netip.AddrPort, error) {
 	if literal, err := netip.ParseAddrPort(address); err == nil {

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/resolve"
 )
 
 const (
@@ -59,7 +60,7 @@ type Gossip struct {
 
 // New listens and is ready to be joined. It joins nobody before Run. The error says when the keys cannot be read, the
 // port is taken, or the profile is too long. If Advertise is a name that does not resolve yet, Run waits for it.
-func New(o Options) (*Gossip, error) { return newGossip(o, lookupHost, resolveEvery) }
+func New(o Options) (*Gossip, error) { return newGossip(o, resolve.Host, resolveEvery) }
 
 func newGossip(o Options, lookup lookupFunc, resolveEvery time.Duration) (*Gossip, error) {
 	g := &Gossip{options: o, counts: &counts{}, lines: rate.NewLimiter(1, 10), stirred: make(chan struct{}, 1), lookup: lookup, resolveEvery: resolveEvery}

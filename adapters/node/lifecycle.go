@@ -48,6 +48,7 @@ func Start(ctx context.Context, c *config.Config, options ...Option) (*Node, err
 		return nil, err
 	}
 	n.start()
+	n.running.Go(func() { n.watchNames(n.stopping) })
 	at := n.Listeners()
 	n.logger.Info("started", "http", at.HTTP, "grpc", at.GRPC, "peer", at.Peer, "version", buildinfo.Version())
 	go n.supervise()

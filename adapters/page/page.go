@@ -15,6 +15,8 @@ import (
 	"net/http/httputil"
 	"sync/atomic"
 	"time"
+
+	"github.com/omnirelay/leadership/internal/base/resolve"
 )
 
 //go:embed index.html page.css *.js
@@ -62,12 +64,13 @@ func ListenReloading(address string, nodes []string, config func() *tls.Config) 
 }
 
 func proxy(nodes []string, config func() *tls.Config) http.Handler {
+	resolve.Prefetch(nodes...)
 	cluster := &turns{nodes: nodes, base: &http.Transport{
 		ForceAttemptHTTP2: true, ResponseHeaderTimeout: perNode,
 		DialTLSContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 			settings := cmp.Or(config(), &tls.Config{MinVersion: tls.VersionTLS13}).Clone()
 			settings.NextProtos = []string{"h2", "http/1.1"}
-			return (&tls.Dialer{NetDialer: &net.Dialer{Timeout: perNode}, Config: settings}).DialContext(ctx, network, address)
+			return resolve.TLSDialer(&net.Dialer{Timeout: perNode}, settings)(ctx, network, address)
 		},
 		HTTP2: &http.HTTP2Config{SendPingTimeout: perNode, PingTimeout: perNode}, // or a stream would hang on a node that is paused
 	}}

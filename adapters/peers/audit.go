@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/resolve"
 	"github.com/omnirelay/leadership/wire/nodepb"
 )
 
@@ -52,7 +53,7 @@ func (p *Peers) Nodes() (nodes []Node) {
 func (p *Peers) FetchAudit(ctx context.Context, from Node, before uint64) ([]*core.Record, error) {
 	ctx, cancel := context.WithTimeout(ctx, auditTimeout)
 	defer cancel()
-	raw, err := (&net.Dialer{Timeout: connectTimeout}).DialContext(ctx, "tcp", from.Address)
+	raw, err := resolve.Dialer(&net.Dialer{Timeout: connectTimeout})(ctx, "tcp", from.Address)
 	if err != nil {
 		return nil, err
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	corelog "github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/internal/base/backoff"
+	"github.com/omnirelay/leadership/internal/base/resolve"
 	"github.com/omnirelay/leadership/wire/nodepb"
 	"github.com/omnirelay/leadership/wire/nodewire"
 )
@@ -33,7 +34,7 @@ const (
 	batchBytes = 64 << 10
 	// snapshotTimeout bounds the sending of one snapshot: the largest at 1 MiB a second.
 	snapshotTimeout = 128 * time.Second
-	// connectTimeout bounds one attempt. A failover may wait for the next one.
+	// connectTimeout bounds one attempt, after the name lookup. A failover may wait for the next one.
 	connectTimeout = time.Second
 	// deadAfter is how long a connection may leave data unacknowledged, and by how much an Answer may be late.
 	deadAfter = 2 * time.Second
@@ -141,7 +142,7 @@ func pause(failures int) time.Duration {
 
 // exchange connects, has send use the connection once the peer has admitted it, and returns why it ended.
 func (out *outbound) exchange(ctx context.Context, address string, send func(context.Context, *tls.Conn) error) error {
-	raw, err := (&net.Dialer{Timeout: connectTimeout, Control: watchByKernel}).DialContext(ctx, "tcp", address)
+	raw, err := resolve.Dialer(&net.Dialer{Timeout: connectTimeout, Control: watchByKernel})(ctx, "tcp", address)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/base/resolve"
 )
 
 const (
@@ -26,6 +27,9 @@ type Cells interface {
 	Change(ctx context.Context, c *store.Change) (version uint64, err error)
 	Close() error
 }
+
+// addressed is a driver that reports each host:port to which it may connect.
+type addressed interface{ Addresses() []string }
 
 // denied is a refusal that a running log waits out, since an operator may lift it. To Open it is a
 // mistake in the settings.
@@ -44,6 +48,11 @@ type Log struct {
 // Open returns the log of a cluster, if the server passes the driver's checks and what lies there is
 // that log or nothing. After an error c is closed; it is a *store.UnfitError if trying again cannot help.
 func Open(ctx context.Context, c Cells, cluster string, checks ...func(context.Context) error) (*Log, error) {
+	if remote, ok := c.(addressed); ok { // a lookup may take longer than any request is allowed to
+		if err := resolve.Await(ctx, remote.Addresses()...); err != nil {
+			return nil, errors.Join(err, c.Close())
+		}
+	}
 	ctx, cancel := context.WithTimeout(ctx, defaultTimeout)
 	defer cancel()
 	l := &Log{cells: c, client: store.Client{Cluster: cluster}, changing: semaphore.NewWeighted(1), fetching: semaphore.NewWeighted(1)}

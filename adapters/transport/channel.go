@@ -16,6 +16,8 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/status"
+
+	"github.com/omnirelay/leadership/internal/base/resolve"
 )
 
 // Preference says which protocols a client uses.
@@ -96,7 +98,7 @@ func (o *ChannelOptions) dialTCP() (*grpc.ClientConn, error) {
 	options := []grpc.DialOption{
 		grpc.WithTransportCredentials(&freshCredentials{TransportCredentials: credentials.NewTLS(nil), o: o}),
 		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) { // without a proxy, like HTTP/3
-			return (&net.Dialer{Timeout: dialTimeout, KeepAlive: -1}).DialContext(ctx, "tcp", address)
+			return resolve.Dialer(&net.Dialer{Timeout: dialTimeout, KeepAlive: -1})(ctx, "tcp", address)
 		}),
 		grpc.WithDisableServiceConfig(), grpc.WithDisableRetry(), grpc.WithUserAgent(o.UserAgent),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(o.MessageBytes)),
@@ -182,7 +184,8 @@ func (f *freshCredentials) ClientHandshake(ctx context.Context, authority string
 	if f.o.HoldsLease != nil && f.o.HoldsLease() {
 		config.NextProtos = append(config.NextProtos, leaseHolder)
 	}
-	return credentials.NewTLS(config).ClientHandshake(ctx, authority, conn)
+	// grpc-go overwrites ServerName with the host of the authority.
+	return credentials.NewTLS(config).ClientHandshake(ctx, cmp.Or(config.ServerName, authority), conn)
 }
 
 func (f *freshCredentials) Clone() credentials.TransportCredentials { return f }

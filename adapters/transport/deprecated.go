@@ -25,6 +25,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/disk"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/resolve"
 )
 
 // ClientCertificates says whether a server requires client certificates.
@@ -221,7 +222,7 @@ func NewRoundTripper(o RoundTripperOptions) (*RoundTripper, error) {
 		DialTLSContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 			config := rt.o.handshake("h2")
 			config.NextProtos = append(config.NextProtos, "http/1.1")
-			return (&tls.Dialer{NetDialer: &net.Dialer{Timeout: dialTimeout}, Config: config}).DialContext(ctx, network, address)
+			return resolve.TLSDialer(&net.Dialer{Timeout: dialTimeout}, config)(ctx, network, address)
 		},
 	}
 	return rt, nil

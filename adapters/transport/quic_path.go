@@ -21,6 +21,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/omnirelay/leadership/internal/base/backoff"
+	"github.com/omnirelay/leadership/internal/base/resolve"
 )
 
 // Dialing of QUIC by clients.
@@ -151,9 +152,7 @@ func (p *quicPath) look() (_ *quicConn, attempt <-chan struct{}) {
 
 // try dials once.
 func (p *quicPath) try() {
-	ctx, cancel := context.WithTimeout(p.ctx, dialTimeout)
-	defer cancel()
-	conn, err := p.dial(ctx)
+	conn, err := p.dial(p.ctx)
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -180,16 +179,18 @@ func (p *quicPath) dial(ctx context.Context) (*quic.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	targets, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	targets, err := resolve.Host(ctx, host)
 	if err != nil {
 		return nil, err
 	}
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
 	config := p.o.handshake(http3.NextProtoH3)
 	config.ClientSessionCache = nil // no resumption, so no early data
 	config.ServerName = cmp.Or(config.ServerName, host)
 	tried := map[int]bool{} // one address of each family
 	for _, to := range targets {
-		if to = to.Unmap(); tried[to.BitLen()] {
+		if tried[to.BitLen()] {
 			continue
 		}
 		tried[to.BitLen()] = true

@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/url"
 	"sync"
 	"time"
 
 	"github.com/omnirelay/leadership/internal/base/inputfile"
+	"github.com/omnirelay/leadership/internal/base/resolve"
 )
 
 // How a URL is fetched.
@@ -144,7 +146,7 @@ func (u *URL[T]) fetch() (content T, err error) {
 	// A transport follows no redirect, which could lead to another's content. It keeps no
 	// connection: fetches are minutes apart.
 	transport := &http.Transport{TLSClientConfig: config, DisableKeepAlives: true, ForceAttemptHTTP2: true,
-		MaxResponseHeaderBytes: 16 << 10, Proxy: http.ProxyFromEnvironment}
+		MaxResponseHeaderBytes: 16 << 10, Proxy: http.ProxyFromEnvironment, DialContext: resolve.Dialer(&net.Dialer{})}
 	response, err := transport.RoundTrip(request)
 	if err != nil {
 		return content, err

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
@@ -25,6 +26,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/resolve"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -40,7 +42,9 @@ type httpConn struct {
 
 func newHTTPConn(base string, config func() *tls.Config) *httpConn {
 	return &httpConn{strings.TrimSuffix(base, "/"), &http.Client{
-		Transport:     &http.Transport{TLSClientConfig: config(), ForceAttemptHTTP2: true, Proxy: http.ProxyFromEnvironment},
+		Transport: &http.Transport{
+			TLSClientConfig: config(), ForceAttemptHTTP2: true, Proxy: http.ProxyFromEnvironment, DialContext: resolve.Dialer(&net.Dialer{}),
+		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
 }

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/omnirelay/leadership/adapters/terminal"
+	"github.com/omnirelay/leadership/internal/base/resolve"
 )
 
 // verb is a command that asks a cluster.
@@ -114,6 +115,9 @@ func (v verb) command() *cobra.Command {
 			return err
 		}
 		defer a.Close()
+		if a.node == "" && len(a.urls) == 0 { // or each attempt would start a lookup of its own; a URL may lead through a proxy
+			resolve.Prefetch(a.cluster.Endpoints()...)
+		}
 		if v.roles == nil {
 			return v.run(a, cmd.Context()) // the timeout bounds each call
 		}

@@ -7,6 +7,7 @@
 // comments are the timing rules of docs/build/members.md. All durations are in milliseconds.
 
 import { createHash, randomBytes, randomInt, randomUUID, X509Certificate } from 'node:crypto'
+import dns from 'node:dns/promises'
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import https from 'node:https'
 import net from 'node:net'
@@ -19,6 +20,7 @@ import { inspect } from 'node:util'
 const maxAnswer = 1 << 20 // characters
 const maxError = 128 // bytes
 const recordWithin = 30_000
+const lookupWithin = 100
 
 /** The cluster refused a request, and a retry would not help. code is one of those in docs/reference/errors.md. */
 export class Refused extends Error {
@@ -325,6 +327,29 @@ class Session {
   }
 }
 
+const lookups = new Map(), addresses = new Map() // by host name: the lookup in progress, and the last good answer
+
+// Starts a lookup, unless one is in progress. The promise gives the error, if there is one.
+function lookUp(host) {
+  if (!lookups.has(host)) {
+    lookups.set(host, dns.lookup(host, { all: true }).then(found => { addresses.set(host, found) }, error => {
+      if (error.code === 'ENOTFOUND') addresses.delete(host) // a name server that only fails says nothing about the name
+      return error
+    }).finally(() => lookups.delete(host)))
+  }
+  return lookups.get(host)
+}
+
+// The lookup option of a connection. It uses the last known addresses if the name server is slow or fails.
+function lookup(host, { all }, done) {
+  Promise.race(addresses.has(host) ? [lookUp(host), delay(lookupWithin)] : [lookUp(host)]).then(error => {
+    const found = addresses.get(host)
+    if (!found) done(error)
+    else if (all) done(null, found)
+    else done(null, found[0].address, found[0].family)
+  })
+}
+
 // Connections to one node at a time. After a failure it moves on to the next node.
 class Nodes {
   #agent
@@ -361,7 +386,7 @@ class Nodes {
   }
 
   async #exchange(method, url, body) {
-    this.#agent ??= new https.Agent({ keepAlive: true, secureContext: this.cluster.tls() })
+    this.#agent ??= new https.Agent({ keepAlive: true, lookup, secureContext: this.cluster.tls() })
     const options = { method, agent: this.#agent, headers: { 'Content-Type': 'application/json' }, signal: AbortSignal.timeout(this.timeout) }
     const response = await new Promise((resolve, reject) => https.request(url, options, resolve).on('error', reject).end(JSON.stringify(body)))
     let text = ''
@@ -406,6 +431,9 @@ function readCluster() {
     tls: () => tls.createSecureContext({ ca: readFileSync(ca), cert: readFileSync(cert), key: readFileSync(key) }),
   }
   cluster.tls() // report unusable files now
+  for (const { hostname } of urls.map(url => new URL(url))) {
+    if (!hostname.startsWith('[')) lookUp(hostname) // a failover has no time for a slow name server
+  }
   return cluster
 }
 

@@ -30,6 +30,7 @@ _log = logging.getLogger("leadership")
 _MAX_ANSWER = 1 << 20  # bytes
 _MAX_ERROR = 128  # bytes
 _RECORD_WITHIN = 30  # seconds
+_LOOKUP_WITHIN = 0.1  # seconds
 _CONTROLS = re.compile(r"[\x00-\x1f\x7f-\x9f\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069]")
 
 
@@ -316,6 +317,49 @@ class _Session:
             self.fence = fence
 
 
+_lookups, _addresses = {}, {}  # by host name: the latest lookup's thread, and the last good answer
+
+
+def _look_up(host):
+    """Start a lookup in the background, unless one is in progress."""
+
+    def ask():
+        try:
+            _addresses[host] = [found[4][0] for found in socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)]
+        except OSError as error:
+            if error.errno == socket.EAI_NONAME:  # a name server that only fails says nothing about the name
+                _addresses.pop(host, None)
+
+    thread = _lookups.get(host)
+    if not thread or not thread.is_alive():
+        thread = threading.Thread(target=ask, daemon=True)
+        thread.start()
+        _lookups[host] = thread
+    return thread
+
+
+class _Connection(http.client.HTTPSConnection):
+    """Uses the last known addresses of its host if the name server is slow or fails."""
+
+    def __init__(self, address, timeout, tls):
+        super().__init__(address, timeout=timeout, context=tls)
+        self.tls = tls
+
+    def connect(self):
+        _look_up(self.host).join(_LOOKUP_WITHIN if self.host in _addresses else self.timeout)
+        failure = OSError(f"cannot resolve {self.host}: the name does not exist, or the name server has not answered")
+        for address in _addresses.get(self.host, ()):
+            try:
+                plain = socket.create_connection((address, self.port), self.timeout)
+            except OSError as error:
+                failure = error
+                continue
+            plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            self.sock = self.tls.wrap_socket(plain, server_hostname=self.host)
+            return
+        raise failure
+
+
 class _Nodes:
     """A connection to one node at a time, for one thread. After a failure it moves on to the next node."""
 
@@ -331,7 +375,7 @@ class _Nodes:
         url = urllib.parse.urlsplit(urls[index])
         try:
             if not self.connection:
-                self.connection = http.client.HTTPSConnection(url.netloc, timeout=self.timeout, context=self.cluster.tls())
+                self.connection = _Connection(url.netloc, self.timeout, self.cluster.tls())
             self.connection.request(method, path, body, {"Content-Type": "application/json"})
             response = self.connection.getresponse()
             answer = json.loads(response.read(_MAX_ANSWER))
@@ -384,6 +428,8 @@ class _Cluster:
         self.witness = os.environ.get("OMNIRELAY_WITNESS") or (witness if witness == "off" else beside(witness))
         self.tls()  # report unusable files now
         self.member = _member_of(self.cert)
+        for url in self.urls:  # a failover has no time for a slow name server
+            _look_up(urllib.parse.urlsplit(url).hostname)
 
     def tls(self):
         """Read the certificates for each connection, so that renewed ones take effect."""

@@ -14,6 +14,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+
+	"github.com/omnirelay/leadership/internal/base/resolve"
 )
 
 // privateName is the name under which a private witness runs.
@@ -97,6 +99,7 @@ func Enter() {
 	standby := &Standby{Cluster: func() Cluster { return *cluster.Load() }}
 	connect := sync.OnceFunc(func() { go standby.Run(context.Background()) })
 	(&Server{Report: standby.Report, Logger: slog.New(slog.DiscardHandler)}).serve(context.Background(), socket, func(c Cluster) {
+		resolve.Prefetch(c.Endpoints...)
 		if cluster.Store(&c); c.KeepConnection {
 			connect()
 		}

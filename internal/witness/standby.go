@@ -9,6 +9,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/internal/base/backoff"
+	"github.com/omnirelay/leadership/internal/base/resolve"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -55,6 +56,7 @@ func (s *Standby) calls(key Key) []call {
 // Run keeps a connection to a random node until ctx ends.
 func (s *Standby) Run(ctx context.Context) {
 	defer s.replace(nil)
+	resolve.Prefetch(s.Cluster().Endpoints...)
 	for pause := firstStandbyAfter; backoff.Sleep(ctx, backoff.Jitter(pause)); pause = checkStandbyEvery {
 		s.refresh(ctx)
 	}
@@ -63,6 +65,7 @@ func (s *Standby) Run(ctx context.Context) {
 // refresh keeps the connection if it works, and otherwise tries one node.
 func (s *Standby) refresh(ctx context.Context) {
 	cluster := s.Cluster()
+	resolve.Prefetch(cluster.Endpoints...) // a report may need any node
 	if open := s.open.Load(); open.belongsTo(cluster) && open.works(ctx) {
 		return
 	}

@@ -43,20 +43,28 @@ type worker struct {
 // startWorker starts a member that has its own certificate, and its own route to each node.
 func startWorker(t *testing.T, c *harness.Cluster, language, id string, args ...string) *worker {
 	t.Helper()
-	w, dir := &worker{t: t, id: id}, t.TempDir()
+	w := &worker{t: t, id: id}
+	dir := w.writeCluster(c, w.forward)
+	w.start(language, append([]string{languages[language]}, args...), "OMNIRELAY_CLUSTER="+dir, "OMNIRELAY_WITNESS=off")
+	return w
+}
+
+// writeCluster returns a directory with the worker's certificate and cluster file. route maps each node's address.
+func (w *worker) writeCluster(c *harness.Cluster, route func(string) string) string {
+	t, dir := w.t, w.t.TempDir()
+	t.Helper()
 	file := client.Cluster{CA: "ca.pem", Clients: map[string]*client.ClusterClient{"member": {Cert: "own.pem", Key: "own-key.pem"}}}
 	for _, n := range c.Nodes {
-		file.Nodes = append(file.Nodes, client.ClusterNode{HTTP: "https://" + w.forward(n.HTTP)})
+		file.Nodes = append(file.Nodes, client.ClusterNode{HTTP: "https://" + route(n.HTTP)})
 	}
 	text, err := json.Marshal(file)
 	must(t, err)
-	pair, err := c.Authority.IssueMember(id)
+	pair, err := c.Authority.IssueMember(w.id)
 	must(t, err)
 	for name, data := range map[string][]byte{client.ClusterFile: text, "ca.pem": c.Authority.CertPEM(), "own.pem": pair.Cert, "own-key.pem": pair.Key} {
 		must(t, os.WriteFile(filepath.Join(dir, name), data, 0o600))
 	}
-	w.start(language, append([]string{languages[language]}, args...), "OMNIRELAY_CLUSTER="+dir, "OMNIRELAY_WITNESS=off")
-	return w
+	return dir
 }
 
 func (w *worker) start(language string, args []string, env ...string) {

@@ -29,6 +29,7 @@ import (
 	"google.golang.org/grpc/peer"
 
 	"github.com/omnirelay/leadership/adapters/stores"
+	"github.com/omnirelay/leadership/internal/base/resolve"
 )
 
 const (
@@ -106,7 +107,7 @@ func (c *connection) dial(ctx context.Context, address string) (net.Conn, error)
 	if c.dialled.Swap(true) {
 		return nil, errors.New("the connection broke")
 	}
-	return new(net.Dialer).DialContext(ctx, "tcp", address)
+	return resolve.Dialer(&net.Dialer{})(ctx, "tcp", address)
 }
 
 // connection returns the one to an endpoint, or a new one if that broke. It does not wait.
@@ -123,7 +124,7 @@ func (s *server) connection(endpoint string) (c *connection, err error) {
 		go c.closeWhenUnused() // a server that shuts down still answers what it has
 
 	}
-	scheme, address, _ := strings.Cut(strings.TrimSuffix(endpoint, "/"), "://")
+	scheme, address := splitEndpoint(endpoint)
 	security := credentials.NewTLS(s.options.Credentials.Current().TLS)
 	if strings.EqualFold(scheme, "http") {
 		security = insecure.NewCredentials()
@@ -138,6 +139,20 @@ func (s *server) connection(endpoint string) (c *connection, err error) {
 		s.connections[endpoint] = c
 	}
 	return c, err
+}
+
+func splitEndpoint(endpoint string) (scheme, address string) {
+	scheme, address, _ = strings.Cut(strings.TrimSuffix(endpoint, "/"), "://")
+	return scheme, address
+}
+
+// Addresses lets [stores.Open] resolve the endpoints.
+func (s *server) Addresses() []string {
+	addresses := make([]string, len(s.options.Endpoints))
+	for i, endpoint := range s.options.Endpoints {
+		_, addresses[i] = splitEndpoint(endpoint)
+	}
+	return addresses
 }
 
 // markUnsent adds errUnsent to the error of a request that no connection took.

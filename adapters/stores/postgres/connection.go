@@ -18,6 +18,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/base/resolve"
 )
 
 const (
@@ -54,7 +55,7 @@ func parseURL(url string) (*pgxpool.Config, error) {
 	if c.ValidateConnect == nil && slices.ContainsFunc(c.Fallbacks, otherHost) {
 		c.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsReadWrite
 	}
-	c.OnNotice = noteWarning
+	c.OnNotice, c.LookupFunc = noteWarning, lookupHost
 	dial := c.DialFunc // wrapped below TLS, because channel binding needs the *tls.Conn itself
 	c.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, address)
@@ -64,6 +65,25 @@ func parseURL(url string) (*pgxpool.Config, error) {
 		return uncancelled{conn}, nil
 	}
 	return p, nil
+}
+
+func lookupHost(ctx context.Context, host string) (addresses []string, err error) {
+	ips, err := resolve.Host(ctx, host)
+	for _, ip := range ips {
+		addresses = append(addresses, ip.String())
+	}
+	return addresses, err
+}
+
+// Addresses lets [stores.Open] resolve all hosts of the URL in parallel. pgx would resolve one after the other.
+func (s *server) Addresses() (addresses []string) {
+	c := s.pool.Config().ConnConfig
+	for _, f := range append([]*pgconn.FallbackConfig{{Host: c.Host, Port: c.Port}}, c.Fallbacks...) {
+		if network, address := pgconn.NetworkAddress(f.Host, f.Port); network == "tcp" {
+			addresses = append(addresses, address)
+		}
+	}
+	return addresses
 }
 
 // reloadCredentials returns a hook that gives each new connection the current password and certificates. pgx reads

@@ -20,6 +20,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/base/resolve"
 	"github.com/omnirelay/leadership/internal/legacy/oldlayout"
 )
 
@@ -100,10 +101,13 @@ func dialer(config *tls.Config) func(context.Context, string, string) (net.Conn,
 		Control:         boundSilence,
 	}
 	if config == nil {
-		return plain.DialContext
+		return resolve.Dialer(plain)
 	}
-	return (&tls.Dialer{NetDialer: plain, Config: config}).DialContext
+	return resolve.TLSDialer(plain, config)
 }
+
+// Addresses lets [stores.Open] resolve the server's name.
+func (s *server) Addresses() []string { return []string{s.client.Options().Addr} }
 
 // Close is part of stores.Cells.
 func (s *server) Close() error {

@@ -2,16 +2,19 @@ package s3
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/tls"
 	"encoding/xml"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/stores"
+	"github.com/omnirelay/leadership/internal/base/resolve"
 )
 
 const (
@@ -20,6 +23,17 @@ const (
 	connections   = 16
 	maxErrorBytes = 64 << 10
 )
+
+// dial has a timeout of its own, because net/http lets an attempt continue after its request has ended.
+var dial = resolve.Dialer(&net.Dialer{Timeout: headerWithin})
+
+// Addresses lets [stores.Open] resolve the endpoint, or the proxy that leads to it.
+func (b *bucket) Addresses() []string {
+	endpoint := b.client.EndpointURL()
+	proxy, _ := http.ProxyFromEnvironment(&http.Request{URL: endpoint}) // the first request reports an invalid setting
+	to := cmp.Or(proxy, endpoint)
+	return []string{net.JoinHostPort(to.Hostname(), to.Port())}
+}
 
 // transport sends the library's requests with the current TLS settings.
 type transport struct {
@@ -39,7 +53,7 @@ func (t *transport) current() *http.Transport {
 			t.pool.CloseIdleConnections()
 		}
 		t.tls, t.pool = config, &http.Transport{
-			Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, MaxIdleConnsPerHost: connections,
+			Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, MaxIdleConnsPerHost: connections, DialContext: dial,
 			IdleConnTimeout: time.Minute, ResponseHeaderTimeout: headerWithin, DisableCompression: true, ExpectContinueTimeout: agreeWithin,
 			TLSNextProto: map[string]func(string, *tls.Conn) http.RoundTripper{}, // HTTP/2 would go on using a connection that is dead
 		}
