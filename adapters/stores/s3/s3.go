@@ -82,9 +82,10 @@ func connect(o Options) (*bucket, error) {
 	if o.Credentials == nil {
 		o.Credentials = stores.Secrets{AccessKey: o.AccessKey, Password: o.SecretKey, TLS: o.TLS}
 	}
-	b := &bucket{options: o, turn: semaphore.NewWeighted(1), transport: &transport{credentials: o.Credentials}, keys: keysOf(o.Credentials)}
+	b := &bucket{options: o, turn: semaphore.NewWeighted(1), transport: &transport{credentials: o.Credentials}}
 	b.latest.Store(&index{StoredIndex: &logpb.StoredIndex{}})
 	b.ended, b.end = context.WithCancel(context.Background())
+	b.keys = keysOf(b.ended, o.Credentials)
 	b.client, err = minio.NewCore(at.Host, &minio.Options{
 		Creds: b.keys, Secure: at.Scheme == "https", Region: o.Region, Transport: b.transport,
 		MaxRetries: 1, // a write that is repeated could find its own effect, and call it another's
