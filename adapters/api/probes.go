@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/omnirelay/leadership/adapters/stream"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
@@ -31,6 +32,9 @@ func (s *Server) alive(w http.ResponseWriter, _ *request) error {
 func (s *Server) ready(w http.ResponseWriter, _ *request) error {
 	if s.members.Err() != nil {
 		return errClosing
+	}
+	if err := stream.Doubt(s.o.Source); err != nil { // unlike read, it answers while the loop holds the registry
+		return err
 	}
 	var st replica.Status
 	if err := s.read(func(_ *registry.Registry, now replica.Status) { st = now }); err != nil {

@@ -30,7 +30,7 @@ func (h *Host) Poll(sub *registry.Subscription, limit int) (items []registry.Str
 	if again = math.MaxInt64; sub.Renews() {
 		now := h.clock.Now()
 		var next core.Time
-		items, next = sub.PollAt(now, h.replica.Heard(now), h.replica.Registry(), limit)
+		items, next = sub.PollAt(now, h.heard(now), h.replica.Registry(), limit)
 		again = next.Sub(now)
 	} else { // thousands may wait for the same change
 		items = sub.Poll(h.replica.Registry(), limit)

@@ -114,10 +114,11 @@ type Host struct {
 	calls       calls
 	attachments attachments
 	running     context.Context // of Run, for what is done beside the loop
-	beside      sync.WaitGroup  // calls on the store, checkpoints
+	beside      sync.WaitGroup  // calls on the store, checkpoints, watchLoop
 
 	changed, nodesChanged broadcast
 	seen                  watched
+	progress              progress
 
 	done chan struct{}
 }
@@ -178,6 +179,8 @@ func New(o Options) (*Host, error) {
 	h.o.Core.Seed = randomSeed()
 	h.o.Core.EnsureDefaults()
 	now := h.clock.Now()
+	h.progress.current.Store(int64(now))
+	h.progress.writing.Store(int64(core.Never))
 	var err error
 	if h.replica, err = replica.New(h.o.Core, o.Boot, now); err != nil {
 		return nil, err
@@ -221,6 +224,7 @@ func (h *Host) Run(ctx context.Context) error {
 	defer h.beside.Wait()
 	defer h.stopped() // what waits for the loop is not kept waiting by the store
 	defer end()
+	h.beside.Go(func() { h.watchLoop(h.running) })
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -250,12 +254,14 @@ func (h *Host) stopped() {
 
 // turn lets the member and the replica take one step each.
 func (h *Host) turn() error {
+	began := h.clock.Now()
 	h.withMember(h.tickMember)
 	h.mu.Lock()
 	err := h.drive.Turn()
 	h.inbox.bundleFor(h.replica.Registry().ShortestTTL())
 	h.mu.Unlock()
 	h.withMember(h.flushMember) // what the replica's answers made it say
+	h.finished(began)
 	h.announce()
 	return err
 }
@@ -300,16 +306,17 @@ func (h *Host) NodesChanged() <-chan struct{} { return h.nodesChanged.next() }
 
 // View calls f with this node's copy of the registry and its status. The copy may be stale; see
 // [Host.ReadBarrier]. f must return quickly, and must not modify or keep the registry or call the host.
+// While the loop is stalled, the status is neither ready nor that of a registrar; see [Host.Stalled].
 func (h *Host) View(f func(g *registry.Registry, s replica.Status)) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
-	f(h.replica.Registry(), h.replica.Status())
+	f(h.replica.Registry(), h.currentStatus())
 }
 
 func (h *Host) status() replica.Status {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
-	return h.replica.Status()
+	return h.currentStatus()
 }
 
 // Deliver passes messages from another replica to this one. It does not block: if too many inputs are

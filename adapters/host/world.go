@@ -70,7 +70,9 @@ func (l *lockedLog) Persist(b log.Batch) error {
 	l.h.mu.Unlock()
 	defer l.h.mu.Lock()
 	start := time.Now()
+	l.h.progress.writing.Store(int64(l.h.clock.Now()))
 	err := l.Disk.Persist(b)
+	l.h.progress.writing.Store(int64(core.Never))
 	if l.h.o.OnPersist != nil {
 		l.h.o.OnPersist(time.Since(start))
 	}

@@ -47,6 +47,7 @@ func Start(ctx context.Context, c *config.Config, options ...Option) (*Node, err
 		n.flushLog()
 		return nil, err
 	}
+	n.metrics.WatchDisk(n.host.PendingWrite)
 	n.start()
 	n.running.Go(func() { n.watchNames(n.stopping) })
 	at := n.Listeners()

@@ -78,6 +78,11 @@ func Tell(ctx context.Context, from Source, stopped <-chan struct{}, sub *regist
 
 // Doubt says why a node cannot vouch for its copy; nil: it can.
 func Doubt(node Source) (err error) {
+	if loop, ok := node.(interface{ Stalled() error }); ok { // View may wait for a loop that is blocked
+		if err := loop.Stalled(); err != nil {
+			return err
+		}
+	}
 	node.View(func(_ *registry.Registry, s replica.Status) { err = s.Doubt() })
 	return err
 }

@@ -107,6 +107,7 @@ func reference() (string, error) {
 	m.WatchCertificates(func() telemetry.CertificateStats {
 		return telemetry.CertificateStats{CAExpires: time.Now(), MemberExpires: time.Now()}
 	})
+	m.WatchDisk(func() time.Duration { return 0 })
 	m.WatchAudit(func() telemetry.AuditStats { return telemetry.AuditStats{Oldest: time.Now()} })
 	m.Request("/metrics", http.StatusOK)
 	scrape := httptest.NewRecorder()
