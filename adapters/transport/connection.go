@@ -16,4 +16,7 @@ const (
 	// ReplyWindow is how much may be under way to a client: 40 MiB a second
 	// at 100 ms round trip. A window that adapts would cost two more frames for each message.
 	ReplyWindow = 4 << 20
+	// packetBytes is the largest UDP payload sent: the size that QUIC requires of every path. quic-go never lowers a
+	// size that it has discovered, so on a path that narrows, pings would keep alive a connection that delivers no data.
+	packetBytes = 1200
 )

@@ -239,11 +239,13 @@ func (p *quicPath) dialOne(ctx context.Context, to *net.UDPAddr, config *tls.Con
 
 func (p *quicPath) config() *quic.Config {
 	return &quic.Config{
-		HandshakeIdleTimeout: dialTimeout,
-		MaxIdleTimeout:       silence(p.o.DeadAfter),
-		KeepAlivePeriod:      silence(p.o.DeadAfter) / 4,
-		MaxIncomingStreams:   -1, // servers open none
-		Versions:             []quic.Version{quic.Version1},
+		HandshakeIdleTimeout:    dialTimeout,
+		MaxIdleTimeout:          silence(p.o.DeadAfter),
+		KeepAlivePeriod:         silence(p.o.DeadAfter) / 4,
+		MaxIncomingStreams:      -1, // servers open none
+		InitialPacketSize:       packetBytes,
+		DisablePathMTUDiscovery: true,
+		Versions:                []quic.Version{quic.Version1},
 	}
 }
 

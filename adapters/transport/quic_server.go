@@ -80,6 +80,8 @@ func (s *quicServer) config() *quic.Config {
 		MaxConnectionReceiveWindow:     connectionWindow,
 		MaxIncomingStreams:             int64(s.limits.Streams),
 		MaxIncomingUniStreams:          controlStreams,
+		InitialPacketSize:              packetBytes,
+		DisablePathMTUDiscovery:        true,
 		Allow0RTT:                      false, // what arrives early can be replayed
 	}
 }
