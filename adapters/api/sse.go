@@ -11,6 +11,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/telemetry"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -42,6 +43,7 @@ func (s *Server) events(w http.ResponseWriter, r *request) error {
 		first = append(fmt.Appendf(nil, "id: %s\n", resume), first...)
 	}
 	w.Header().Set("Content-Type", "text/event-stream")
+	w.Header().Set(wire.HeartbeatHeader, milliseconds(s.o.Heartbeat))
 	// It is patient since a browser's EventSource never comes back after an answer other than 200 (HTML standard, 9.2.3).
 	who := &subscriber{scope: asked.Scope, resume: resume, renewals: asked.IncludeRenewals, patient: true}
 	return s.follow(w, r, who, first, who.sse)

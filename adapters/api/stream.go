@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/access"
@@ -31,6 +32,8 @@ type subscriber struct {
 	scope    string       // an id or a pattern; empty: all
 	resume   *core.Cursor // nil: from the beginning, with a snapshot
 	renewals bool
+	// keepalive is the heartbeat interval that a gRPC caller has asked for, or 0.
+	keepalive time.Duration
 	// A patient one is admitted by a node that cannot vouch for its copy yet, and hears nothing until it can.
 	patient bool
 	begun   bool // it was told an event
@@ -82,7 +85,7 @@ func (s *Server) tell(ctx context.Context, r *subscriber, send func([]registry.S
 	if r.renewals {
 		sub.WithRenewals()
 	}
-	err := stream.Tell(ctx, s.o.Source, nil, sub, s.o.Heartbeat, func(items []registry.StreamItem) error {
+	err := stream.TellWithKeepalive(ctx, s.o.Source, nil, sub, s.o.Heartbeat, r.keepalive, func(items []registry.StreamItem) error {
 		if slices.ContainsFunc(items, func(i registry.StreamItem) bool { return i.Reason == core.ReasonResync }) {
 			s.o.Metrics.StreamResynced(r.api)
 		}
@@ -93,6 +96,9 @@ func (s *Server) tell(ctx context.Context, r *subscriber, send func([]registry.S
 	}
 	return ended(ctx)
 }
+
+// milliseconds formats the value of [wire.HeartbeatHeader].
+func milliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
 
 // event converts an item. The first one says what the stream came by.
 func (r *subscriber) event(item registry.StreamItem) wire.Event {

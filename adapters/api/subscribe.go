@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/mem"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/adapters/stream"
@@ -13,6 +14,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -30,12 +32,24 @@ func (s *Server) Subscribe(r *controlpb.LeadershipSubscribeRequest, out grpc.Ser
 	case r.GetFromOrdinal() > 0:
 		return core.Invalid("from_ordinal", "requires from_revision; send the revision and ordinal of an event, or neither")
 	}
+	var header metadata.MD
+	if ms := r.GetHeartbeatMs(); ms > 0 {
+		who.keepalive = time.Duration(ms) * time.Millisecond
+		if who.keepalive < wire.MinHeartbeat || who.keepalive > wire.MaxHeartbeat {
+			return core.Invalid("heartbeat_ms", "is %d; send %d to %d, or 0 for no heartbeats",
+				ms, wire.MinHeartbeat.Milliseconds(), wire.MaxHeartbeat.Milliseconds())
+		}
+		header = metadata.Pairs(wire.HeartbeatHeader, milliseconds(who.keepalive))
+	}
 	return s.subscribe(out.Context(), who, func(ctx context.Context) error {
-		if err := out.SendHeader(nil); err != nil { // the first event may be long in coming
+		if err := out.SendHeader(header); err != nil { // the first event may be long in coming
 			return err
 		}
 		return sending(ctx, out, s.o.WriteTimeout, func(ctx context.Context, send func([]any) error) error {
 			return s.tell(ctx, who, func(items []registry.StreamItem) error {
+				if len(items) == 0 && who.keepalive > 0 {
+					return send([]any{wire.Heartbeat()})
+				}
 				batch := make([]any, len(items))
 				for i, item := range items {
 					batch[i] = s.encodeEvent(who, item)

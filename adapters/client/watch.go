@@ -28,7 +28,8 @@ type Watch struct {
 	// Renewals includes lease renewals, which have no cursor.
 	Renewals bool
 	// Probe is the interval and timeout of health checks on the node. Without them, it takes many seconds to leave
-	// a node that has vanished or is partitioned from the others.
+	// a node that has vanished or is partitioned from the others. A Probe below 3 s also shortens the interval of
+	// the stream's heartbeats, down to 1 s.
 	Probe time.Duration
 	// OnNode is called with a nil error when a node starts to serve the stream, and with the cause when it stops.
 	OnNode func(endpoint string, ended error)
@@ -38,9 +39,9 @@ type Watch struct {
 // [Watch.From] is set, it starts with a SNAPSHOT event for each scope that has a leader, followed by an OBSERVED
 // event with [core.ReasonSnapshotEnd].
 //
-// If a node fails, the stream resumes on another. If the missed events are no longer kept, or the snapshot was
-// incomplete, Events yields an OBSERVED event with [core.ReasonResync] and a new snapshot. It skips kinds of
-// events that this version does not know.
+// If a node fails, or three of its heartbeats are missing, the stream resumes on another. If the missed events are
+// no longer kept, or the snapshot was incomplete, Events yields an OBSERVED event with [core.ReasonResync] and a new
+// snapshot. It skips heartbeats, and kinds of events that this version does not know.
 //
 // An error ends the sequence. It means that every node refused the request.
 func (c *Client) Events(ctx context.Context, w Watch) iter.Seq2[Event, error] {
@@ -113,7 +114,7 @@ func (f *follower) read(ctx context.Context, conn *connection) error {
 	}
 	late := time.AfterFunc(f.endpoints.timeout(conn.address), func() { leave(nil) })
 	defer late.Stop()
-	req := &controlpb.LeadershipSubscribeRequest{Scope: f.watch.Scope, IncludeRenewals: f.watch.Renewals}
+	req := &controlpb.LeadershipSubscribeRequest{Scope: f.watch.Scope, IncludeRenewals: f.watch.Renewals, HeartbeatMs: f.watch.heartbeatMs()}
 	if from := f.watch.From; from != nil {
 		req.FromRevision, req.FromOrdinal = from.Revision, from.Ordinal
 	}
@@ -121,7 +122,8 @@ func (f *follower) read(ctx context.Context, conn *connection) error {
 	if err != nil {
 		return err
 	}
-	if header, _ := stream.Header(); header == nil { // it comes at once, though there may be nothing to tell
+	header, _ := stream.Header() // it comes at once, though there may be nothing to tell
+	if header == nil {
 		_, err := stream.Recv()
 		return err
 	}
@@ -129,8 +131,9 @@ func (f *follower) read(ctx context.Context, conn *connection) error {
 	f.client.reached(conn)
 	f.tell(conn.address, nil)
 	f.first = true
+	events := &heartbeats{stream: stream, limit: silenceLimit(header), leave: leave}
 	for {
-		p, err := stream.Recv()
+		p, err := events.next()
 		if errors.Is(err, io.EOF) {
 			return errors.New("the node ended the stream")
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"reflect"
 	"slices"
 	"sync"
@@ -369,8 +370,10 @@ type Subscriber interface {
 	Subscribe(ctx context.Context, in *controlpb.LeadershipSubscribeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[controlpb.LeadershipEvent], error)
 }
 
+const followHeartbeatMs = 3000
+
 // Follow raises the marks from the registry's events, so that a former leader is refused before its successor's first
-// call. It resumes a broken stream, and returns the error of ctx when ctx ends.
+// call. It resumes a broken or silent stream, and returns the error of ctx when ctx ends.
 //
 // Deprecated: Pass the events of the client SDK to [Guard.Observe].
 func (g *Guard) Follow(ctx context.Context, from Subscriber) error {
@@ -379,10 +382,17 @@ func (g *Guard) Follow(ctx context.Context, from Subscriber) error {
 	follow := func() error {
 		ctx, cancel := context.WithCancel(ctx) // ends the stream
 		defer cancel()
-		stream, err := from.Subscribe(ctx, &controlpb.LeadershipSubscribeRequest{FromRevision: last.GetRevision(), FromOrdinal: last.GetOrdinal()})
+		stream, err := from.Subscribe(ctx, &controlpb.LeadershipSubscribeRequest{
+			FromRevision: last.GetRevision(), FromOrdinal: last.GetOrdinal(), HeartbeatMs: followHeartbeatMs,
+		})
+		silent, beating := time.AfterFunc(math.MaxInt64, cancel), false // older nodes send no heartbeats
+		defer silent.Stop()
 		for err == nil {
 			var e *controlpb.LeadershipEvent
 			if e, err = stream.Recv(); err == nil {
+				if beating = beating || wire.IsHeartbeat(e); beating {
+					silent.Reset(3 * followHeartbeatMs * time.Millisecond)
+				}
 				failures = 0
 				g.observeEvent(e)
 				if e.GetRevision() != 0 {

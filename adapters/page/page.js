@@ -91,8 +91,13 @@ const reload = later(1000, loadScopes)
 const kinds = ['ELECTED', 'LOST', 'EXPIRED', 'STEPPED_DOWN', 'DRAIN_REQUESTED', 'DRAIN_CANCELLED', 'SCOPE_DECLARED', 'SCOPE_RETIRED', 'SPLIT_BRAIN',
   'MEMBER_CORDONED', 'MEMBER_UNCORDONED', 'MEMBER_OBSERVED', 'NODE_ADDED', 'NODE_PROMOTED', 'NODE_REMOVED', 'REGISTRAR_MOVED', 'JOB_CHANGED']
 
+// An EventSource hides the node's heartbeats, so a stream that has stopped looks like a quiet one. Both are replaced.
+const quietFor = 60_000 // milliseconds
+let heard = 0
+
 function follow() {
   stream?.close()
+  heard = performance.now()
   listed = 0 // revisions may start over after a restore
   stream = new EventSource('control/events/leadership')
   stream.onopen = () => { // read what happened in between; the events from here on are kept
@@ -103,6 +108,7 @@ function follow() {
 }
 
 function take(e) {
+  heard = performance.now()
   remember(e)
   recent = [e, ...recent.slice(0, most.events - 1)]
   if (e.scope && e.revision > listed) change(e)
@@ -129,7 +135,7 @@ async function look() {
   try {
     const [peers] = await Promise.all([callAll('control/peers', 'peers'), loadJobs(call).catch(() => {})]) // an older node has no jobs
     members = peers.peers
-    if (trouble || stream?.readyState === EventSource.CLOSED) follow()
+    if (trouble || stream?.readyState === EventSource.CLOSED || performance.now() - heard > quietFor) follow()
     if (listTrouble) reload()
     trouble = ''
     await Promise.all(inSight().map(askLease))

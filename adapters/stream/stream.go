@@ -4,6 +4,7 @@ package stream
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/omnirelay/leadership/core/registry"
@@ -34,9 +35,17 @@ type Source interface {
 // It returns the error of send, or the node's doubt if there was one at two heartbeats in a row. It returns nil when
 // ctx ends, or when nothing is left to send and stopped is closed. stopped may be nil.
 func Tell(ctx context.Context, from Source, stopped <-chan struct{}, sub *registry.Subscription, heartbeat time.Duration, send func([]registry.StreamItem) error) error {
-	within, done := context.WithTimeout(ctx, heartbeat)
-	from.CheckCursor(within, sub)
-	done()
+	return TellWithKeepalive(ctx, from, stopped, sub, heartbeat, 0, send)
+}
+
+// TellWithKeepalive is [Tell], and also sends an empty batch once per keepalive interval, unless that is 0.
+func TellWithKeepalive(ctx context.Context, from Source, stopped <-chan struct{}, sub *registry.Subscription,
+	heartbeat, keepalive time.Duration, send func([]registry.StreamItem) error,
+) error {
+	alive := time.Tick(keepalive)
+	if err := checkCursor(ctx, from, sub, heartbeat, alive, send); err != nil {
+		return err
+	}
 	beat := time.Tick(heartbeat)
 	ready, doubted := false, false // the node could vouch for its copy once; it could not at the last heartbeat
 	for ctx.Err() == nil {
@@ -62,6 +71,10 @@ func Tell(ctx context.Context, from Source, stopped <-chan struct{}, sub *regist
 		case <-ctx.Done():
 		case <-stopped:
 			return nil
+		case <-alive:
+			if err := send(nil); err != nil {
+				return err
+			}
 		case <-beat:
 			doubt := Doubt(from)
 			if doubt != nil && doubted {
@@ -74,6 +87,30 @@ func Tell(ctx context.Context, from Source, stopped <-chan struct{}, sub *regist
 		}
 	}
 	return nil
+}
+
+// checkCursor keeps the stream alive during [Source.CheckCursor], which may wait for the cluster.
+func checkCursor(ctx context.Context, from Source, sub *registry.Subscription, within time.Duration,
+	alive <-chan time.Time, send func([]registry.StreamItem) error,
+) error {
+	var checking sync.WaitGroup
+	defer checking.Wait()
+	ctx, done := context.WithTimeout(ctx, within)
+	defer done()
+	checking.Go(func() {
+		defer done()
+		from.CheckCursor(ctx, sub)
+	})
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-alive:
+			if err := send(nil); err != nil {
+				return err
+			}
+		}
+	}
 }
 
 // Doubt says why a node cannot vouch for its copy; nil: it can.

@@ -64,8 +64,8 @@ func (c *httpConn) Invoke(ctx context.Context, method string, args, reply any, _
 	if err != nil {
 		return err
 	}
-	defer response.Close()
-	text, err := io.ReadAll(io.LimitReader(response, maxHTTPAnswer))
+	defer response.Body.Close()
+	text, err := io.ReadAll(io.LimitReader(response.Body, maxHTTPAnswer))
 	if err != nil {
 		return status.Error(codes.Unavailable, err.Error())
 	}
@@ -109,8 +109,8 @@ func timestampOf(value protoreflect.Value) (at *timestamppb.Timestamp, is bool) 
 	return at, is
 }
 
-// send returns the body of a successful response. Any other result becomes the status that gRPC would give.
-func (c *httpConn) send(ctx context.Context, verb, path string, body []byte, header http.Header) (io.ReadCloser, error) {
+// send returns a successful response. Any other result becomes the status that gRPC would give.
+func (c *httpConn) send(ctx context.Context, verb, path string, body []byte, header http.Header) (*http.Response, error) {
 	request, err := http.NewRequestWithContext(ctx, verb, c.base+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
@@ -126,7 +126,7 @@ func (c *httpConn) send(ctx context.Context, verb, path string, body []byte, hea
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}
 	if response.StatusCode/100 == 2 {
-		return response.Body, nil
+		return response, nil
 	}
 	defer response.Body.Close()
 	var p wire.Problem
@@ -153,9 +153,10 @@ func (c *httpConn) NewStream(ctx context.Context, _ *grpc.StreamDesc, method str
 
 // eventStream is a Subscribe call over HTTP. It ends with its context.
 type eventStream struct {
-	conn  *httpConn
-	ctx   context.Context
-	lines *bufio.Scanner
+	conn   *httpConn
+	ctx    context.Context
+	lines  *bufio.Scanner
+	header metadata.MD
 }
 
 func (s *eventStream) SendMsg(m any) error {
@@ -166,18 +167,23 @@ func (s *eventStream) SendMsg(m any) error {
 	if from := (core.Cursor{Revision: request.GetFromRevision(), Ordinal: request.GetFromOrdinal()}); from != (core.Cursor{}) {
 		header.Set("Last-Event-ID", from.String())
 	}
-	body, err := s.conn.send(s.ctx, http.MethodGet, "/control/events/leadership?"+query.Encode(), nil, header)
+	response, err := s.conn.send(s.ctx, http.MethodGet, "/control/events/leadership?"+query.Encode(), nil, header)
 	if err != nil {
 		return err
 	}
-	context.AfterFunc(s.ctx, func() { _ = body.Close() })
-	s.lines = bufio.NewScanner(body)
+	context.AfterFunc(s.ctx, func() { _ = response.Body.Close() })
+	s.header = metadata.MD{wire.HeartbeatHeader: response.Header.Values(wire.HeartbeatHeader)}
+	s.lines = bufio.NewScanner(response.Body)
 	s.lines.Buffer(nil, maxHTTPAnswer)
 	return nil
 }
 
 func (s *eventStream) RecvMsg(m any) error {
 	for s.lines.Scan() {
+		if bytes.HasPrefix(s.lines.Bytes(), []byte(":")) { // a comment, which a node sends on a quiet stream
+			proto.Merge(m.(proto.Message), wire.Heartbeat())
+			return nil
+		}
 		var e wire.Event
 		data, ok := bytes.CutPrefix(s.lines.Bytes(), []byte("data: "))
 		if !ok {
@@ -197,7 +203,7 @@ func (s *eventStream) RecvMsg(m any) error {
 	return io.EOF
 }
 
-func (s *eventStream) Header() (metadata.MD, error) { return metadata.MD{}, nil }
+func (s *eventStream) Header() (metadata.MD, error) { return s.header, nil }
 func (s *eventStream) Trailer() metadata.MD         { return nil }
 func (s *eventStream) CloseSend() error             { return nil }
 func (s *eventStream) Context() context.Context     { return s.ctx }

@@ -33,7 +33,8 @@ const (
 	// Reports the leader of a scope at the start of the stream.
 	LeadershipEventKind_LEADERSHIP_EVENT_KIND_SNAPSHOT LeadershipEventKind = 1
 	// Marks a position in the stream. The reason snapshot-end follows a snapshot. The reason resync means that the node
-	// no longer has the events after the cursor, and that a new snapshot follows.
+	// no longer has the events after the cursor, and that a new snapshot follows. The reason heartbeat marks no position,
+	// and is sent only on request.
 	LeadershipEventKind_LEADERSHIP_EVENT_KIND_OBSERVED LeadershipEventKind = 2
 	// A member became the leader of a scope.
 	LeadershipEventKind_LEADERSHIP_EVENT_KIND_ELECTED LeadershipEventKind = 3
@@ -164,8 +165,12 @@ type LeadershipSubscribeRequest struct {
 	// If true, the stream also carries RENEWED events, which update each expires_at several times before it passes.
 	// Otherwise expires_at is sent once, and the caller must treat a leadership as current until an event ends it.
 	IncludeRenewals bool `protobuf:"varint,4,opt,name=include_renewals,json=includeRenewals,proto3" json:"include_renewals,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// If not 0, the node sends a message at least this often, so that the caller can detect a stream that no longer
+	// delivers data. A quiet stream carries OBSERVED events with the reason heartbeat and no cursor. The range is 100 to
+	// 300000. The node confirms the value in the response header leadership-heartbeat-ms; releases before 0.4 ignore it.
+	HeartbeatMs   uint32 `protobuf:"varint,5,opt,name=heartbeat_ms,json=heartbeatMs,proto3" json:"heartbeat_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LeadershipSubscribeRequest) Reset() {
@@ -224,6 +229,13 @@ func (x *LeadershipSubscribeRequest) GetIncludeRenewals() bool {
 		return x.IncludeRenewals
 	}
 	return false
+}
+
+func (x *LeadershipSubscribeRequest) GetHeartbeatMs() uint32 {
+	if x != nil {
+		return x.HeartbeatMs
+	}
+	return 0
 }
 
 // LeadershipToken describes one member's leadership of one scope.
@@ -496,12 +508,13 @@ var File_leadership_control_proto protoreflect.FileDescriptor
 
 const file_leadership_control_proto_rawDesc = "" +
 	"\n" +
-	"\x18leadership_control.proto\x12\x19omnirelay.mesh.control.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\xa5\x01\n" +
+	"\x18leadership_control.proto\x12\x19omnirelay.mesh.control.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\xc8\x01\n" +
 	"\x1aLeadershipSubscribeRequest\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12#\n" +
 	"\rfrom_revision\x18\x02 \x01(\x04R\ffromRevision\x12!\n" +
 	"\ffrom_ordinal\x18\x03 \x01(\rR\vfromOrdinal\x12)\n" +
-	"\x10include_renewals\x18\x04 \x01(\bR\x0fincludeRenewals\"\xb1\x03\n" +
+	"\x10include_renewals\x18\x04 \x01(\bR\x0fincludeRenewals\x12!\n" +
+	"\fheartbeat_ms\x18\x05 \x01(\rR\vheartbeatMs\"\xb1\x03\n" +
 	"\x0fLeadershipToken\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x1d\n" +
 	"\n" +

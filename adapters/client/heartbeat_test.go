@@ -1,0 +1,111 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/omnirelay/leadership/wire"
+	"github.com/omnirelay/leadership/wire/controlpb"
+)
+
+// fadingNode answers every health check. Each of its streams carries one event and five heartbeats, and then nothing.
+type fadingNode struct{ old bool } // an old node ignores the request for heartbeats
+
+func (fadingNode) Invoke(context.Context, string, any, any, ...grpc.CallOption) error { return nil }
+
+func (fadingNode) Close() error { return nil }
+
+func (n fadingNode) NewStream(ctx context.Context, _ *grpc.StreamDesc, _ string, _ ...grpc.CallOption) (grpc.ClientStream, error) {
+	return &fadingStream{ctx: ctx, old: n.old}, nil
+}
+
+type fadingStream struct {
+	grpc.ClientStream
+	ctx     context.Context
+	old     bool
+	request *controlpb.LeadershipSubscribeRequest
+	sent    int
+}
+
+func (s *fadingStream) SendMsg(m any) error {
+	s.request = m.(*controlpb.LeadershipSubscribeRequest)
+	return nil
+}
+
+func (s *fadingStream) CloseSend() error { return nil }
+
+func (s *fadingStream) Header() (metadata.MD, error) {
+	if s.old {
+		return metadata.MD{}, nil
+	}
+	return metadata.Pairs(wire.HeartbeatHeader, fmt.Sprint(s.request.GetHeartbeatMs())), nil
+}
+
+func (s *fadingStream) RecvMsg(m any) error {
+	e := wire.Heartbeat()
+	switch s.sent++; {
+	case s.ctx.Err() != nil:
+	case s.sent == 1:
+		e = &controlpb.LeadershipEvent{Kind: controlpb.LeadershipEventKind_LEADERSHIP_EVENT_KIND_SCOPE_DECLARED, Revision: s.request.GetFromRevision() + 1}
+	case s.sent <= 6 && !s.old:
+		time.Sleep(time.Duration(s.request.GetHeartbeatMs()) * time.Millisecond)
+	default:
+		<-s.ctx.Done()
+	}
+	proto.Merge(m.(proto.Message), e)
+	return s.ctx.Err()
+}
+
+func TestASilentEventStreamIsReplaced(t *testing.T) {
+	for name, test := range map[string]struct {
+		node        fadingNode
+		probe, busy time.Duration // busy is how long the caller takes for the first event
+		want        []string
+	}{
+		"default":     {want: []string{"event 1 at 0s", "received no event or heartbeat for 9s at 24s", "event 2 at 24s", "2 connections"}},
+		"with probes": {probe: time.Second, want: []string{"event 1 at 0s", "received no event or heartbeat for 3s at 8s", "event 2 at 8s", "2 connections"}},
+		"slow caller": {busy: time.Minute, want: []string{"event 1 at 0s", "received no event or heartbeat for 9s at 1m24s", "event 2 at 1m24s", "2 connections"}},
+		"old node":    {node: fadingNode{old: true}, want: []string{"event 1 at 0s", "1 connections"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				if have := watchFading(t, test.node, test.probe, test.busy); !slices.Equal(have, test.want) {
+					t.Errorf("have %q\nwant %q", have, test.want)
+				}
+			})
+		})
+	}
+}
+
+// watchFading describes what happens until the second event, or for an hour.
+func watchFading(t *testing.T, n fadingNode, probe, busy time.Duration) (story []string) {
+	dialled, began := 0, time.Now()
+	c := newClient(t, "alice", nil, func(o *Options) {
+		o.Endpoints, o.OnlyEndpoints = []string{"node:1"}, true
+		o.Dial = func(string) (Conn, error) { dialled++; return n, nil }
+	})
+	note := func(what any) {
+		story = append(story, fmt.Sprint(what, " at ", time.Since(began).Truncate(time.Second)))
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+	defer cancel()
+	for e := range c.Events(ctx, Watch{Probe: probe, OnNode: func(_ string, ended error) {
+		if ended != nil {
+			note(ended)
+		}
+	}}) {
+		if note(fmt.Sprint("event ", e.Revision)); e.Revision == 2 {
+			break
+		}
+		time.Sleep(busy)
+	}
+	return append(story, fmt.Sprint(dialled, " connections"))
+}
