@@ -73,7 +73,7 @@ docs/runbooks/node-halted.md), 64 invalid command line.`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}
-	root.AddCommand(newServeCommand(), newDevCommand(), newConfigCommand())
+	root.AddCommand(withConfigWatch(newServeCommand()), newDevCommand(), newConfigCommand())
 	root.AddCommand(newFenceCommand(), newStatusCommand(), newBackupCommand(), newRestoreCommand(), newImportCommand(), newPostgresCommand(), newMigrateCommand(), manpages.Command("leaderd"))
 	commandline.Complete(root, fmt.Sprintf("protocol %d, ", registry.ProtocolVersion))
 	return root
