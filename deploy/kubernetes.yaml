@@ -29,7 +29,8 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata: {name: leaderd, labels: {app: leaderd}}
 spec:
-  maxUnavailable: 1
+  # Unlike maxUnavailable, this still counts the voters whose pods were removed with kubectl scale.
+  minAvailable: 2
   selector: {matchLabels: {app: leaderd}}
 ---
 apiVersion: apps/v1
@@ -39,6 +40,9 @@ spec:
   serviceName: leaderd
   replicas: 3
   podManagementPolicy: Parallel
+  minReadySeconds: 10
+  # A rolling update would stop a pod while another is down. After a change, run deploy/restart-pods.
+  updateStrategy: {type: OnDelete, rollingUpdate: null}
   selector: {matchLabels: {app: leaderd}}
   template:
     metadata: {labels: {app: leaderd}}

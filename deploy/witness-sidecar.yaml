@@ -1,5 +1,5 @@
 # An application with a witness, which reports its crash so that the successor need not wait for the lease.
-# See docs/build/witness.md. Replace the images, the node address and the name of the secret.
+# See docs/build/witness.md. Replace the images, the node addresses and the name of the secret.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -17,7 +17,11 @@ spec:
         - name: witness
           restartPolicy: Always # a sidecar: it starts before the application and stops after it
           image: leaderd
-          command: [/omnirelay, witness, --grpc-url, "leaderd:7412", --ca, /etc/omnirelay/ca.crt]
+          command: [/omnirelay, witness, --ca, /etc/omnirelay/ca.crt]
+          args: # each node under a name that is in its certificate, as in cluster.json
+            - --grpc-url=leaderd-0.leaderd.default.svc:7412
+            - --grpc-url=leaderd-1.leaderd.default.svc:7412
+            - --grpc-url=leaderd-2.leaderd.default.svc:7412
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

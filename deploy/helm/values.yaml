@@ -1,3 +1,5 @@
+# docs/operate/helm.md has the recipes for upgrades, scaling and restores.
+
 # The image built from deploy/Containerfile. Required.
 image: ""
 imagePullSecrets: []
@@ -6,16 +8,35 @@ imagePullSecrets: []
 clusterId: production
 # The number of nodes. On a running cluster, change it only while you add or remove a node.
 replicas: 3
-# Member ids. Each may lead the scopes ID/*.
+# Member ids. Each may lead the scopes ID/*. A change restarts no pod.
 members: []
 
 # Further settings under mesh.leadership, for all nodes; see docs/reference/configuration.md. They override the chart's own, and a
-# change restarts the pods one at a time.
+# change restarts the pods one at a time. A change under access restarts no pod.
 settings: {}
-# Settings for single pods, by pod name. A change applies when that pod restarts.
+# Settings for single pods, by pod name. A change restarts no pod, so most settings apply only when you restart that pod.
 pods: {}
 # Secrets to mount at /etc/leaderd/secrets/NAME, such as the password of an external store.
 secrets: []
+# The environment of leaderd, in the format of a container's env and envFrom.
+env: []
+envFrom: []
+# Annotations of the pods. Change one to restart the pods one at a time.
+podAnnotations: {}
+
+serviceAccount:
+  # Whether the chart creates the service account.
+  create: false
+  # Default: RELEASE if the chart creates the account, and otherwise the namespace's default account.
+  name: ""
+  # Annotations of the created account, such as eks.amazonaws.com/role-arn for the S3 store.
+  annotations: {}
+
+# With OnDelete, no change restarts a pod; run deploy/restart-pods afterwards. Use it with tools that only render the chart, such as
+# Argo CD, because the chart then cannot check that all pods are ready.
+updateStrategy: RollingUpdate
+# serve runs the nodes. stopped runs no pods. maintenance runs the pods without nodes, for commands such as leaderd restore.
+mode: serve
 
 # Without cert-manager: the secret that holds ca.pem, and POD.pem and POD-key.pem for every pod. Default: RELEASE-tls.
 tlsSecret: ""

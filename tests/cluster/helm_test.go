@@ -3,80 +3,241 @@
 package cluster_test
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
-	"crypto/tls"
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/json"
-	"encoding/pem"
 	"fmt"
-	"net"
-	"net/http"
-	"net/url"
-	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
+	"regexp"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/omnirelay/leadership/adapters/spawn"
-	"github.com/omnirelay/leadership/adapters/storeserver"
 	"github.com/omnirelay/leadership/internal/base/inputfile"
-	"github.com/omnirelay/leadership/tests/cluster/harness"
 )
 
-// The chart is installed into a real API server with the commands of docs/operate/deploy.md. The test then does the work of the
-// kubelet and of cert-manager: it writes the volumes that the stored objects describe, and starts the nodes.
+const (
+	initForChart    = "./omnirelay init production leaderd-0.leaderd.test-"
+	initForManifest = "./omnirelay init production leaderd-0.leaderd "
+	helmSet         = "helm upgrade leaderd deploy/helm --reuse-values --set "
+	lastToFirst     = "leaderd-2, leaderd-1, leaderd-0"
+)
+
+// The recipes of docs/operate/deploy.md and docs/operate/helm.md run as printed, against a real API server, its real controllers and
+// real nodes. The test does the work of the kubelet and of cert-manager.
 func TestHelmChart(t *testing.T) {
 	t.Parallel()
-	page, kubeconfig := contents(t, "docs/operate/deploy.md"), startAPIServer(t)
-	_, withCertManager, _ := strings.Cut(page, "### With cert-manager")
-	for name, section := range map[string]string{"secret": page, "cert-manager": withCertManager} {
-		t.Run(name, func(t *testing.T) {
-			d := newDeployment(t)
-			d.env = append(d.env, "KUBECONFIG="+kubeconfig, "HOME="+d.dir)
-			d.run(command(t, page, "./omnirelay init production leaderd-0.leaderd.default.svc"))
-			d.run(command(t, section, "kubectl create secret"))
-			d.run(strings.Replace(command(t, section, "helm install"), " --wait", " --set witness=true", 1)) // nothing starts the pods
-			defer d.run("helm uninstall leaderd; kubectl delete secrets --all")
-			before := d.storedObjects()
-			d.checkPod(before.find(t, "StatefulSet", "leaderd"))
-			var nodes []*harness.Process
-			for i := range 3 {
-				nodes = append(nodes, d.startPod(i, before))
-			}
-			if name == "cert-manager" {
-				member := before.find(t, "Secret", "leaderd-member-billing").secretData(t)
-				write(t, filepath.Join(d.dir, "tls/billing.pem"), string(member["tls.crt"]))
-				write(t, filepath.Join(d.dir, "tls/billing-key.pem"), string(member["tls.key"]))
-			}
-			d.elect(page, "deploy/port-forward.json")
-			if name != "cert-manager" {
-				return
-			}
-
-			nodes[1].Kill()
-			d.run("rm -r data-1 pod-1; " + command(t, page, "helm upgrade"))
-			after := d.storedObjects()
-			if after.find(t, "StatefulSet", "leaderd").Metadata.Generation != 1 {
-				t.Error("replacing one node restarts the others")
-			}
-			d.startPod(1, after)
-			d.replaceNode(page)
+	api := startKubernetes(t)
+	t.Run("former release to OnDelete", func(t *testing.T) { testFormerReleaseToOnDelete(t, api) })
+	for _, scenario := range []struct {
+		name, init string
+		run        func(*kubeDeployment)
+	}{
+		{"upgrades", initForChart, testUpgrades},
+		{"scaling", initForChart, testScaling},
+		{"cert-manager", initForChart, testCertManager},
+		{"external store", initForChart, testExternalStore},
+		{"without Helm", initForManifest, testManifest},
+	} {
+		t.Run(scenario.name, func(t *testing.T) {
+			t.Parallel()
+			scenario.run(newKubeDeployment(t, api, scenario.init))
 		})
 	}
-	t.Run("other manifests", func(t *testing.T) {
-		d := newDeployment(t)
-		d.env = append(d.env, "KUBECONFIG="+kubeconfig, "HOME="+d.dir)
-		d.run("helm template other deploy/helm --set 'image=a,replicas=5,secrets={store},storage.className=fast,nodeSelector.disk=ssd' " +
-			"--set 'certManager.issuerRef.name=ca,tolerations[0].operator=Exists,imagePullSecrets[0].name=pull' > other.yaml\n" +
-			"kubectl create --dry-run=server --validate=strict --warnings-as-errors -f other.yaml -f deploy/kubernetes.yaml\n" +
-			"kubectl create --dry-run=server --validate=strict -f deploy/witness-sidecar.yaml")
-	})
+}
+
+// install runs the commands under a heading of docs/operate/deploy.md, with further flags for Helm.
+func (d *kubeDeployment) install(heading, flags string) {
+	d.t.Helper()
+	commands := d.recipe(d.deploy, heading)[0]
+	d.run(command(d.t, commands, "kubectl create secret"))
+	d.run(strings.TrimSpace(command(d.t, commands, "helm install")) + " " + flags)
+	d.awaitReady(3)
+	if key := strings.Split(d.read("tls/ca-key.pem"), "\n")[1]; d.run("grep -rlF -e '"+key+"' "+d.kubelet.dir+" || true") != "" {
+		d.t.Error("a pod can read the CA's key")
+	}
+}
+
+// unpackFormerRelease writes deploy/ of release 0.3 to former/deploy/.
+func (d *deployment) unpackFormerRelease() {
+	d.t.Helper()
+	commit := regexp.MustCompile(`(?m)^0\.3 (\w+) `).FindStringSubmatch(contents(d.t, "tests/compat/releases.txt"))[1]
+	archive := exec.Command("git", "-C", "../..", "archive", "--prefix=former/", "-o", d.dir+"/former.tar", commit, "deploy")
+	if out, err := archive.CombinedOutput(); err != nil {
+		d.t.Fatalf("git archive: %v: %s", err, out)
+	}
+	d.run("tar -xf former.tar")
+}
+
+// Kubernetes refuses OnDelete while the defaults of the former strategy remain. Only a client-side apply removes them.
+func testFormerReleaseToOnDelete(t *testing.T, api *kubeAPI) {
+	d := newDeployment(t)
+	api.createNamespace(t, "former")
+	d.env = append(d.env, "KUBECONFIG="+api.writeKubeconfig(t, d.dir, "former"), "HOME="+d.dir)
+	d.unpackFormerRelease()
+	d.run(`helm install chart former/deploy/helm --set image=a
+		helm upgrade chart deploy/helm --reuse-values --set updateStrategy=OnDelete --server-side=false
+		kubectl apply -f former/deploy/kubernetes.yaml
+		kubectl apply -f deploy/kubernetes.yaml`)
+	if got := d.run("kubectl get statefulsets -o 'jsonpath={..updateStrategy.type}'"); got != "OnDelete OnDelete" {
+		t.Errorf("the update strategies are %q", got)
+	}
+	d.run("helm upgrade chart deploy/helm --reuse-values --set updateStrategy=RollingUpdate")
+}
+
+func testUpgrades(d *kubeDeployment) {
+	d.unpackFormerRelease()
+	d.run("mv deploy current; mv former/deploy deploy")
+	d.install("Kubernetes", "--set witness=true")
+	d.run("rm -r deploy; mv current deploy")
+	upgrade := d.recipe(d.recipes, "Operating on Kubernetes")[0]
+	d.kubelet.crash("leaderd-0")
+	d.awaitReady(2)
+	d.refused(upgrade, "would stop leaderd-1 while leaderd-0 is not ready")
+	d.kubelet.repair("leaderd-0")
+	d.awaitReady(3)
+	d.follow(upgrade)
+	d.wantStops(lastToFirst)
+	d.checkWitness("leaderd-1")
+
+	// The check of the witness has left leaderd-1 down.
+	d.checkNewMember()
+	d.refused(helmSet+"settings.leaseDuration=3s", "would stop leaderd-2 while leaderd-1 is not ready")
+	d.follow(d.recipe(d.recipes, "Upgrade while a pod is down")...)
+	d.wantStops("leaderd-1, leaderd-2, leaderd-0")
+
+	// An upgrade that breaks the last pod goes no further, and the next upgrade may repair it.
+	d.run(helmSet + "'env[0].name=MESH_LEADERSHIP__WEIGHT,env[0].value=heavy'")
+	d.await("grep heavy " + d.kubelet.log("leaderd-2", "leaderd"))
+	d.run(helmSet + "image=example.com/leaderd:3 --set-json 'env=[]' --wait")
+	d.wantStops("leaderd-2, " + lastToFirst)
+	d.elect()
+}
+
+// checkWitness kills the container of a node, and checks that its sidecar ends the node's session.
+func (d *kubeDeployment) checkWitness(pod string) {
+	d.t.Helper()
+	d.await("./omnirelay mesh leaders transfer --scope global-control --to " + pod)
+	d.kubelet.crash(pod)
+	d.await("grep 'reported an exit' " + d.kubelet.log(pod, "witness"))
+	d.awaitReady(2)
+}
+
+func (d *kubeDeployment) checkNewMember() {
+	d.t.Helper()
+	d.run(regexp.MustCompile("`(./omnirelay cert issue member .*?)`").FindStringSubmatch(d.recipes)[1] +
+		"\nsed 's/billing/member-search/g' cluster.json > search.json")
+	campaign := "./omnirelay mesh run --cluster search.json --scope search/test --timeout 1m -- true"
+	d.refused(campaign, "grant")
+	before := d.revision()
+	d.follow(d.recipe(d.recipes, "Add a member")...)
+	d.await(campaign)
+	d.run(helmSet + "settings.access.anonymousRead=true")
+	if d.revision() != before {
+		d.t.Error("a change to the access rules restarts the pods")
+	}
+}
+
+func testScaling(d *kubeDeployment) {
+	d.install("Kubernetes", "")
+	d.checkSidecarAddresses()
+	before := d.revision()
+	d.refused(helmSet+"replicas=5", "pass --set pods.leaderd-3.join=true")
+	d.follow(d.recipe(d.recipes, "Add nodes")...)
+	d.wantVoters("leaderd-0 leaderd-1 leaderd-2 leaderd-3 leaderd-4")
+	d.awaitBudget(5, 1)
+
+	shrink := command(d.t, d.recipes, "helm upgrade leaderd deploy/helm --reset-then-reuse-values")
+	d.refused(shrink, "leaderd-3, which is ready and may still be a voter")
+	d.run("kubectl scale statefulset leaderd --replicas 3")
+	d.awaitBudget(3, 0)
+	d.await("! kubectl get pods | grep 'leaderd-[34]'")
+	d.refused(shrink, "leaderd-3, which has a volume and may still be a voter")
+	d.run(helmSet + "replicas=5 --force-conflicts --wait")
+
+	d.follow(d.recipe(d.recipes, "Remove nodes")...)
+	d.wantVoters("leaderd-0 leaderd-1 leaderd-2")
+	d.awaitBudget(3, 1)
+	d.await(`test "$(kubectl get pvc -o name | wc -l)" = 3`)
+	if d.revision() != before {
+		d.t.Error("scaling restarts the pods")
+	}
+	d.elect()
+}
+
+// checkSidecarAddresses checks that each node's certificate has the name under which deploy/witness-sidecar.yaml dials it.
+func (d *kubeDeployment) checkSidecarAddresses() {
+	d.t.Helper()
+	addresses := regexp.MustCompile(`--grpc-url=(\S+):7412`).FindAllStringSubmatch(d.page("deploy/witness-sidecar.yaml"), -1)
+	if len(addresses) != 3 {
+		d.t.Fatalf("the sidecar dials %q, want three nodes", addresses)
+	}
+	for i, address := range addresses {
+		chain, err := inputfile.Certificates(filepath.Join(d.dir, fmt.Sprintf("tls/leaderd-%d.pem", i)))
+		if err == nil {
+			err = chain[0].VerifyHostname(address[1])
+		}
+		if err != nil {
+			d.t.Error(err)
+		}
+	}
+}
+
+func testCertManager(d *kubeDeployment) {
+	write(d.t, filepath.Join(d.dir, "account.yaml"), d.recipe(d.recipes, "Environment and service account")[0])
+	d.install("With cert-manager", "--values account.yaml --set witness=true")
+	d.run(`kubectl get pod leaderd-0 -o 'jsonpath={.spec.serviceAccountName}' | grep -x leaderd
+		kubectl get serviceaccount leaderd -o yaml | grep role-arn
+		kubectl get secret leaderd-member-billing -o 'jsonpath={.data.tls\.crt}' | base64 -d > tls/billing.pem
+		kubectl get secret leaderd-member-billing -o 'jsonpath={.data.tls\.key}' | base64 -d > tls/billing-key.pem`)
+	d.elect()
+	d.run(command(d.t, contents(d.t, "docs/operate/backup.md"), "kubectl exec leaderd-0"))
+
+	before := d.revision()
+	d.checkWitness("leaderd-1")
+	d.follow(d.recipe(d.deploy, "Replace a lost volume")[1])
+	d.follow(d.recipe(d.recipes, "Add nodes")[1])
+	d.wantVoters("leaderd-0 leaderd-1b leaderd-2 leaderd-3 leaderd-4")
+	if d.revision() != before {
+		d.t.Error("replacing or adding a node restarts the others")
+	}
+
+	// The backup knows neither the new nodes nor this token.
+	lost := d.elect()
+	restore := d.recipe(d.recipes, "Restore a backup")
+	restore[1] = strings.Replace(restore[1], "--reuse-values --set mode=maintenance",
+		"--reset-then-reuse-values --set mode=maintenance,replicas=3,pods.leaderd-3=null,pods.leaderd-4=null", 1)
+	d.follow(restore...)
+	d.wantVoters("leaderd-0 leaderd-1b leaderd-2")
+	d.run("./omnirelay mesh scopes list | grep billing/test")
+	if fence := d.elect(); fence <= lost {
+		d.t.Errorf("the fencing token after the restore is %d, but %d was issued before", fence, lost)
+	}
+}
+
+// With an external store there are no voters, but the nodes must restart to learn of each other.
+func testExternalStore(d *kubeDeployment) {
+	d.install("Kubernetes", "--set 'settings.registry.store=etcd,settings.registry.etcd.endpoints={http://"+d.kubelet.api.etcd+"}'")
+	d.follow(d.recipe(d.recipes, "Add nodes")[0], helmSet+"replicas=4 --wait")
+	d.wantStops(lastToFirst)
+	d.await("./omnirelay mesh leaders transfer --scope global-control --to leaderd-3")
+	d.run(helmSet + "replicas=3 --wait")
+	d.elect()
+}
+
+func testManifest(d *kubeDeployment) {
+	d.run(command(d.t, d.deploy, "kubectl create secret") + "kubectl apply --validate=strict --warnings-as-errors -f deploy/kubernetes.yaml")
+	d.awaitReady(3)
+	d.kubelet.crash("leaderd-0")
+	d.awaitBudget(2, 0)
+	d.run("sed 's/image: leaderd/image: leaderd:2/' deploy/kubernetes.yaml | kubectl apply -f -; sh deploy/restart-pods leaderd")
+	d.wantStops("leaderd-0, leaderd-2, leaderd-1")
+	d.elect()
+
+	// The API server also accepts the manifests that no scenario runs.
+	d.run("helm template other deploy/helm --set 'image=a,replicas=5,secrets={store},storage.className=fast,nodeSelector.disk=ssd' " +
+		"--set 'certManager.issuerRef.name=ca,tolerations[0].operator=Exists,imagePullSecrets[0].name=pull,updateStrategy=OnDelete' " +
+		"--set 'envFrom[0].secretRef.name=aws,podAnnotations.restarted=today,serviceAccount.name=store' > other.yaml\n" +
+		"grep -q secretRef other.yaml; grep -q restarted other.yaml; grep -q 'serviceAccountName: \"store\"' other.yaml\n" +
+		"kubectl create --dry-run=server --validate=strict --warnings-as-errors -f other.yaml\n" +
+		"kubectl create --dry-run=server --validate=strict -f deploy/witness-sidecar.yaml")
 }
 
 func TestHelmChartRefusesValuesWithoutEffect(t *testing.T) {
@@ -86,253 +247,12 @@ func TestHelmChartRefusesValuesWithoutEffect(t *testing.T) {
 		"replica=5":                          "replica",
 		"pods.leaderd-3.join=true":           "there is no pod leaderd-3",
 		"tlsSecret=a,certManager.caSecret=b": "set only one of",
+		"serviceAccount.annotations.a=b":     "without serviceAccount.create",
+		"mode=restore":                       "mode",
 	} {
 		out, err := exec.Command("helm", "template", "leaderd", "../../deploy/helm", "--set", "image=a", "--set", values).CombinedOutput()
 		if err == nil || !strings.Contains(string(out), want) {
 			t.Errorf("%s: got %v, %.300s; want %q", values, err, out, want)
 		}
 	}
-}
-
-// startAPIServer returns the kubeconfig of a new kube-apiserver on loopback. Its default namespace enforces the restricted
-// pod security standard. It stores the objects of cert-manager without a schema.
-func startAPIServer(t *testing.T) string {
-	t.Helper()
-	d := newDeployment(t)
-	etcd, err := storeserver.Start(t.Context(), storeserver.Options{Kind: storeserver.Etcd, Dir: filepath.Join(d.dir, "etcd")})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(etcd.Stop)
-	port, err := spawn.FreePorts(1)
-	if err != nil {
-		t.Fatal(err)
-	}
-	d.run("./omnirelay init kubernetes api")
-	token := rand.Text()
-	write(t, filepath.Join(d.dir, "tokens"), token+",admin,1,system:masters\n")
-	server := exec.Command("kube-apiserver", "--etcd-servers", etcd.URL(), "--bind-address=127.0.0.1", "--advertise-address=127.0.0.1",
-		fmt.Sprint("--secure-port=", port), "--tls-cert-file=tls/api.pem", "--tls-private-key-file=tls/api-key.pem", "--token-auth-file=tokens",
-		"--service-account-issuer=test", "--service-account-key-file=tls/api.pem", "--service-account-signing-key-file=tls/api-key.pem",
-		"--service-cluster-ip-range=10.0.0.0/24", "--endpoint-reconciler-type=none", "--disable-admission-plugins=ServiceAccount",
-		"--anonymous-auth=false", "--watch-cache=false")
-	server.Dir = d.dir
-	harness.Start(t, server)
-	kubeconfig := filepath.Join(d.dir, "kubeconfig")
-	write(t, kubeconfig, fmt.Sprintf(`{apiVersion: v1, kind: Config, current-context: a, contexts: [{name: a, context: {cluster: a, user: a}}],
-  clusters: [{name: a, cluster: {server: "https://127.0.0.1:%d", certificate-authority: tls/ca.pem}}], users: [{name: a, user: {token: %s}}]}`, port, token))
-	d.env = append(d.env, "KUBECONFIG="+kubeconfig, "HOME="+d.dir)
-	awaitNamespace(t, port, token, filepath.Join(d.dir, "tls/ca.pem"))
-	var definitions strings.Builder
-	for _, kind := range []string{"Issuer", "Certificate"} {
-		fmt.Fprintf(&definitions, `---
-{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: %[1]ss.cert-manager.io},
- spec: {group: cert-manager.io, scope: Namespaced, names: {plural: %[1]ss, kind: %[2]s}, versions: [{name: v1, served: true, storage: true,
-  schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]}}
-`, strings.ToLower(kind), kind)
-	}
-	write(t, filepath.Join(d.dir, "definitions.yaml"), definitions.String())
-	d.run(`kubectl create --validate=false -f definitions.yaml
-		kubectl wait --for condition=established --timeout 5m -f definitions.yaml
-		kubectl label namespace default pod-security.kubernetes.io/enforce=restricted`)
-	return kubeconfig
-}
-
-func awaitNamespace(t *testing.T, port int, token, ca string) {
-	t.Helper()
-	roots, err := inputfile.Roots(ca)
-	if err != nil {
-		t.Fatal(err)
-	}
-	client := &http.Client{Timeout: time.Minute, Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}}}
-	defer client.CloseIdleConnections()
-	for _, path := range []string{"/readyz", "/api/v1/namespaces/default"} {
-		harness.Await(t, time.Minute, "kube-apiserver", func() error {
-			request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, fmt.Sprintf("https://127.0.0.1:%d%s", port, path), nil)
-			if err != nil {
-				return err
-			}
-			request.Header.Set("Authorization", "Bearer "+token)
-			response, err := client.Do(request)
-			if err != nil {
-				return err
-			}
-			defer response.Body.Close()
-			if response.StatusCode != http.StatusOK {
-				return fmt.Errorf("%s: %s", path, response.Status)
-			}
-			return nil
-		})
-	}
-}
-
-type kubeObject struct {
-	Kind     string
-	Metadata struct {
-		Name       string
-		Generation int
-	}
-	Data, Spec json.RawMessage
-}
-
-type kubeObjects []kubeObject
-
-func decodeJSON[T any](t *testing.T, text []byte) (value T) {
-	t.Helper()
-	if err := json.Unmarshal(text, &value); err != nil {
-		t.Fatal(err)
-	}
-	return value
-}
-
-func (o kubeObject) secretData(t *testing.T) map[string][]byte {
-	t.Helper()
-	return decodeJSON[map[string][]byte](t, o.Data)
-}
-
-func (all kubeObjects) find(t *testing.T, kind, name string) kubeObject {
-	t.Helper()
-	i := slices.IndexFunc(all, func(o kubeObject) bool { return o.Kind == kind && o.Metadata.Name == name })
-	if i < 0 {
-		t.Fatalf("there is no %s %q", kind, name)
-	}
-	return all[i]
-}
-
-// storedObjects returns what the API server holds, and a secret for every Certificate.
-func (d *deployment) storedObjects() kubeObjects {
-	list := d.run("kubectl get statefulsets,configmaps,secrets,issuers,certificates -o json")
-	all := decodeJSON[struct{ Items kubeObjects }](d.t, []byte(list)).Items
-	for _, o := range all {
-		if o.Kind == "Certificate" {
-			all = append(all, all.issue(d.t, o))
-		}
-	}
-	return all
-}
-
-// issue returns the secret that a CA issuer of cert-manager creates for a Certificate.
-func (all kubeObjects) issue(t *testing.T, certificate kubeObject) kubeObject {
-	t.Helper()
-	must := func(err error) {
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	spec := decodeJSON[struct {
-		SecretName, CommonName string
-		IssuerRef              struct{ Kind, Name string }
-		Usages, URIs, DNSNames []string
-		IPAddresses            []net.IP
-	}](t, certificate.Spec)
-	issuer := decodeJSON[struct{ CA struct{ SecretName string } }](t, all.find(t, spec.IssuerRef.Kind, spec.IssuerRef.Name).Spec)
-	caFiles := all.find(t, "Secret", issuer.CA.SecretName).secretData(t)
-	ca, err := tls.X509KeyPair(caFiles["tls.crt"], caFiles["tls.key"])
-	must(err)
-	template := &x509.Certificate{Subject: pkix.Name{CommonName: spec.CommonName}, DNSNames: spec.DNSNames, IPAddresses: spec.IPAddresses,
-		NotBefore: time.Now(), NotAfter: time.Now().Add(90 * 24 * time.Hour), BasicConstraintsValid: true}
-	for _, text := range spec.URIs {
-		uri, err := url.Parse(text)
-		must(err)
-		template.URIs = append(template.URIs, uri)
-	}
-	for _, usage := range spec.Usages {
-		switch usage {
-		case "digital signature":
-			template.KeyUsage = x509.KeyUsageDigitalSignature
-		case "server auth":
-			template.ExtKeyUsage = append(template.ExtKeyUsage, x509.ExtKeyUsageServerAuth)
-		case "client auth":
-			template.ExtKeyUsage = append(template.ExtKeyUsage, x509.ExtKeyUsageClientAuth)
-		default:
-			t.Fatalf("unknown usage %q", usage)
-		}
-	}
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	must(err)
-	der, err := x509.CreateCertificate(rand.Reader, template, ca.Leaf, key.Public(), ca.PrivateKey)
-	must(err)
-	keyDER, err := x509.MarshalECPrivateKey(key)
-	must(err)
-	secret := kubeObject{Kind: "Secret"}
-	secret.Metadata.Name = spec.SecretName
-	secret.Data, err = json.Marshal(map[string][]byte{"ca.crt": caFiles["tls.crt"],
-		"tls.crt": pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}),
-		"tls.key": pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: keyDER})})
-	must(err)
-	return secret
-}
-
-// checkPod has the API server validate a pod of the StatefulSet, which it checks more strictly than the template.
-func (d *deployment) checkPod(set kubeObject) {
-	spec := decodeJSON[struct{ Template struct{ Spec map[string]any } }](d.t, set.Spec).Template.Spec
-	volumes, _ := spec["volumes"].([]any)
-	spec["volumes"] = append(volumes, map[string]any{"name": "data", "persistentVolumeClaim": map[string]any{"claimName": "data-leaderd-0"}})
-	pod, err := json.Marshal(map[string]any{"apiVersion": "v1", "kind": "Pod", "metadata": map[string]any{"name": "leaderd-0"}, "spec": spec})
-	if err != nil {
-		d.t.Fatal(err)
-	}
-	write(d.t, filepath.Join(d.dir, "pod.json"), string(pod))
-	d.run("kubectl create --dry-run=server --validate=false -f pod.json")
-}
-
-// startPod writes the volumes of a pod below pod-i, and starts its node.
-func (d *deployment) startPod(i int, all kubeObjects) *harness.Process {
-	t := d.t
-	inPod := strings.NewReplacer("/etc/leaderd/", fmt.Sprintf("%s/pod-%d/", d.dir, i)).Replace
-	type source struct {
-		Name  string
-		Items []struct{ Key, Path string }
-	}
-	pod := decodeJSON[struct {
-		Template struct {
-			Spec struct {
-				Containers []struct {
-					Args         []string
-					VolumeMounts []struct{ Name, MountPath string }
-				}
-				Volumes []struct {
-					Name      string
-					ConfigMap *source
-					Projected struct{ Sources []struct{ Secret source } }
-				}
-			}
-		}
-	}](t, all.find(t, "StatefulSet", "leaderd").Spec).Template.Spec
-	mounts, files := map[string]string{}, map[string]string{}
-	for _, m := range pod.Containers[0].VolumeMounts {
-		mounts[m.Name] = m.MountPath + "/"
-	}
-	for _, v := range pod.Volumes {
-		if v.ConfigMap != nil {
-			for name, text := range decodeJSON[map[string]string](t, all.find(t, "ConfigMap", v.ConfigMap.Name).Data) {
-				files[mounts[v.Name]+name] = text
-			}
-		}
-		for _, s := range v.Projected.Sources {
-			data := all.find(t, "Secret", s.Secret.Name).secretData(t)
-			for _, item := range s.Secret.Items {
-				files[mounts[v.Name]+item.Path] = string(data[item.Key])
-			}
-			for name, content := range data {
-				if s.Secret.Items == nil {
-					files[mounts[v.Name]+name] = string(content)
-				}
-			}
-		}
-	}
-	for path, text := range files {
-		if !strings.HasPrefix(path, "/etc/leaderd/") {
-			t.Fatalf("%s is outside /etc/leaderd", path)
-		}
-		if strings.HasSuffix(path, "ca-key.pem") {
-			t.Errorf("the pod can read the CA's key at %s", path)
-		}
-		if err := os.MkdirAll(filepath.Dir(inPod(path)), 0o700); err != nil {
-			t.Fatal(err)
-		}
-		write(t, inPod(path), text)
-	}
-	config := files[strings.ReplaceAll(pod.Containers[0].Args[2], "$(POD)", fmt.Sprint("leaderd-", i))]
-	return d.start(i, inPod(config), nil)
 }

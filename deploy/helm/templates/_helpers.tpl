@@ -1,3 +1,5 @@
+{{/* helm upgrade --reuse-values ignores the defaults in values.yaml, so templates must accept that a newer value is missing. */}}
+
 {{/* The labels of all objects, which also select the pods. */}}
 {{- define "leaderd.labels" -}}
 {app.kubernetes.io/name: leaderd, app.kubernetes.io/instance: {{ quote .Release.Name }}}
@@ -6,15 +8,23 @@
 {{/* A JSON list of the nodes, each with its pod, node id and host name. */}}
 {{- define "leaderd.nodes" -}}
 {{- $nodes := list }}
-{{- $unknown := deepCopy .Values.pods }}
+{{- $unknown := dict }}
+{{- range $pod, $settings := .Values.pods }}
+  {{- if $settings }}
+    {{- $_ := set $unknown $pod true }}
+  {{- end }}
+{{- end }}
 {{- range until (int .Values.replicas) }}
   {{- $pod := printf "%s-%d" $.Release.Name . }}
   {{- $host := printf "%s.%s.%s.svc" $pod $.Release.Name $.Release.Namespace }}
-  {{- $nodes = append $nodes (dict "pod" $pod "id" (dig $pod "nodeId" $pod $.Values.pods) "host" $host) }}
+  {{- $id := dig "nodeId" $pod (get $.Values.pods $pod | default dict) }}
+  {{- $nodes = append $nodes (dict "pod" $pod "id" $id "host" $host) }}
   {{- $_ := unset $unknown $pod }}
 {{- end }}
 {{- if $unknown }}
-  {{- fail (printf "pods: there is no pod %s; use names such as %s-0" (keys $unknown | sortAlpha | join ", ") .Release.Name) }}
+  {{- $pod := keys $unknown | sortAlpha | first }}
+  {{- fail (printf "pods: there is no pod %s; use names such as %s-0. To drop the entry, pass --reset-then-reuse-values --set pods.%[1]s=null"
+    $pod .Release.Name) }}
 {{- end }}
 {{- toJson $nodes }}
 {{- end }}
@@ -28,5 +38,20 @@
   {{- toJson (dict "kind" "Issuer" "name" .Release.Name) }}
 {{- else if $c.issuerRef }}
   {{- toJson $c.issuerRef }}
+{{- end }}
+{{- end }}
+
+{{/* Not empty if the nodes store the registry themselves, and therefore need a majority. */}}
+{{- define "leaderd.raft" -}}
+{{- if eq (dig "registry" "store" "raft" .Values.settings) "raft" }}true{{ end }}
+{{- end }}
+
+{{/* The name of the pods' service account, or nothing for the namespace's default. */}}
+{{- define "leaderd.serviceAccount" -}}
+{{- with .Values.serviceAccount }}
+  {{- if and .annotations (not .create) }}
+    {{- fail "serviceAccount.annotations has no effect without serviceAccount.create=true" }}
+  {{- end }}
+  {{- .name | default (ternary $.Release.Name "" (not (empty .create))) }}
 {{- end }}
 {{- end }}

@@ -1,7 +1,9 @@
 {{- $nodes := include "leaderd.nodes" . | fromJsonArray }}
 {{- $peers := list }}
+{{- $endpoints := list }}
 {{- range $nodes }}
   {{- $peers = append $peers (dict "id" .id "http" (print .host ":7411") "grpc" (print .host ":7412") "address" (print .host ":7413")) }}
+  {{- $endpoints = append $endpoints (dict "id" .id "grpc" (print .host ":7412")) }}
 {{- end }}
 {{- $grants := list }}
 {{- range .Values.members }}
@@ -13,12 +15,14 @@ metadata:
   name: {{ quote .Release.Name }}
   labels: {{ include "leaderd.labels" . }}
 data:
+  # The witness reads this file for every report, so it follows the set of nodes without a restart.
+  witness.json: {{ dict "nodes" $endpoints | toJson | quote }}
 {{- range $nodes }}
   {{- $ca := ternary "ca" (print .pod "-ca") (empty (include "leaderd.issuer" $)) }}
   {{- $own := dict "nodeId" .id "clusterId" $.Values.clusterId "dataDir" "/var/lib/leaderd/data" "peers" $peers "scopes" (list "global-control") }}
   {{- $_ := set $own "listeners" (dict "http" "0.0.0.0:7411" "grpc" "0.0.0.0:7412" "peer" "0.0.0.0:7413") }}
   {{- $_ := set $own "tls" (dict "ca" (printf "/etc/leaderd/tls/%s.pem" $ca) "cert" (printf "/etc/leaderd/tls/%s.pem" .pod) "key" (printf "/etc/leaderd/tls/%s-key.pem" .pod)) }}
-  {{- $own = mustMergeOverwrite $own (deepCopy $.Values.settings) (deepCopy (dig .pod dict $.Values.pods)) }}
+  {{- $own = mustMergeOverwrite $own (deepCopy $.Values.settings) (deepCopy (get $.Values.pods .pod | default dict)) }}
   {{- with concat $grants (dig "access" "grants" list $own) }}
     {{- $own = mustMergeOverwrite $own (dict "access" (dict "grants" .)) }}
   {{- end }}
