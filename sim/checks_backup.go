@@ -20,29 +20,39 @@ import (
 // backupOneIn is the share of seeds that end with a backup, which costs as much as another replica.
 const backupOneIn = 3
 
-// checkBackup does, on copies, what `leaderd backup` and `leaderd restore` do. The backup must equal the registry of a
-// replica, and the restored registry must keep what a restore promises.
+// checkBackup does, on copies, what `leaderd backup` and `leaderd restore` do. The restored registry must keep what a
+// restore promises.
 func (w *World) checkBackup() {
-	lowered := w.scenario.Limits != registry.Limits{} // the commands know only the default limits
-	if w.checks.light || lowered || w.seed%backupOneIn != 0 && w.scenario.Spares == 0 {
+	if w.seed%backupOneIn != 0 && w.scenario.Spares == 0 {
 		return
 	}
-	i := slices.IndexFunc(w.replicas, func(r *replica) bool { return r.status.Ready && r.observed == w.checks.reference.revision })
-	if i < 0 || w.replicas[i].core.Registry().Revision() != w.checks.reference.revision {
+	i := slices.IndexFunc(w.replicas, func(r *replica) bool {
+		return r.status.Ready && r.core.Registry().Revision() == w.checks.reference.revision
+	})
+	if i < 0 {
 		return
 	}
-	r := w.replicas[i]
+	if g := w.backupOf(w.replicas[i]); g != nil {
+		w.checkDamagedCopies(w.replicas[i], g)
+		w.checkRestore(g)
+	}
+}
+
+// backupOf takes a backup, which must equal the registry of the replica. It returns nil if there is none to use.
+func (w *World) backupOf(r *replica) *registry.Registry {
+	if w.checks.light || w.scenario.Limits != (registry.Limits{}) { // the commands know only the default limits
+		return nil
+	}
 	g, err := w.readBackup(r)
 	switch live := r.core.Registry(); {
 	case err != nil:
 		w.checks.failf(check.RestorableProperty, "", "the log of %s cannot be read: %v", r.Name, err)
-	case g == nil:
-	case (w.store == nil || g.Revision() == live.Revision()) && g.Hash() != live.Hash():
+	case g != nil && (w.store == nil || g.Revision() == live.Revision()) && g.Hash() != live.Hash():
 		w.checks.failf(check.RestorableProperty, "", "the backup of revision %d differs from %s at %d", g.Revision(), r.Name, live.Revision())
 	default:
-		w.checkDamagedCopies(r, g)
-		w.checkRestore(g)
+		return g
 	}
+	return nil
 }
 
 // readBackup reads the registry from a replica's disk, up to the entry that it applied last, or else from the store. It
@@ -102,10 +112,15 @@ func withFlippedBit(data []byte, choice uint64) []byte {
 // damagedCopy returns a copy of the server that lacks its head or one cell, or has a flipped bit in one cell.
 func (v *storeServer) damagedCopy(choice uint64) *storeServer {
 	sight, _ := v.Look(corestore.Range{To: "~", Most: math.MaxInt, Bytes: math.MaxInt}) // it cannot fail
-	// Half of the choices hit one of the last cells of each kind, such as the newest entry.
+	var last []int                                                                      // of each kind, such as the newest entry
+	for i, c := range sight.Cells {
+		if i+1 == len(sight.Cells) || sight.Cells[i+1].Name[0] != c.Name[0] {
+			last = append(last, i)
+		}
+	}
 	i := int(choice * 31 % uint64(len(sight.Cells)))
-	for choice/4%2 == 0 && i+1 < len(sight.Cells) && sight.Cells[i+1].Name[0] == sight.Cells[i].Name[0] {
-		i++
+	if choice/damagedCopies%3 > 0 {
+		i = last[choice/damagedCopies/3%uint64(len(last))]
 	}
 	change := &corestore.Change{Server: v.Identity, Head: sight.Head, Write: sight.Cells}
 	switch choice % 4 {

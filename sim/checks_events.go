@@ -15,6 +15,10 @@ func (w *World) turned(r *replica) {
 	had := r.status
 	w.checkNodes(r)
 	r.status = r.core.Status()
+	if w.nodes.unsaved && r.status.IsRegistrar {
+		w.nodes.unsaved = false
+		w.backupOf(r)
+	}
 	r.checkEvidenceHeeded()
 	if r.status.IsRegistrar && (!had.IsRegistrar || had.RaftTerm != r.status.RaftTerm) {
 		w.tookOver(r)

@@ -60,7 +60,7 @@ type checkedCall struct {
 	call          *corestore.Call
 	from          core.NodeID // 0: an operator
 	before, after *corestore.Head
-	interrupted   bool // a fault has failed one of its changes
+	interrupted   bool // a fault has failed one of its steps
 }
 
 // checked makes a call on v through server, which may inject faults, and checks its effect and its reply.
@@ -95,7 +95,9 @@ func (c *checkedCall) want(holds bool, format string, args ...any) {
 // Look implements [corestore.Server]. A server in memory shows only durable data, so only this check notices a missing proof.
 func (c *checkedCall) Look(r corestore.Range) (corestore.Sight, error) {
 	c.want(r.Prove || c.call.Fetch != nil, "relies on a read that need not be durable")
-	return c.Server.Look(r)
+	sight, err := c.Server.Look(r)
+	c.interrupted = c.interrupted || err != nil
+	return sight, err
 }
 
 // Change implements [corestore.Server].

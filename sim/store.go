@@ -173,17 +173,32 @@ func (v *storeServer) perform(c *serverCall) {
 	})
 }
 
-// steps is a server as one call sees it. A call of several changes, such as a checkpoint, may end
+// steps is a server as one call sees it. A call of several steps, such as a checkpoint, may end
 // between two of them, and a successor of the server may lack its last ones.
 type steps struct {
 	*storeServer
-	beat    bool // a successor that lacks it has lost nothing
-	changes int
+	beat bool // a successor that lacks it has lost nothing
+	made int
+}
+
+var errBroken = errors.New("the connection broke")
+
+// breaks reports whether the call ends before its next step.
+func (v *steps) breaks() bool {
+	v.made++
+	return v.made > 1 && kernel.Chance(v.s.rng, v.s.loseCalls)
+}
+
+func (v *steps) Look(r corestore.Range) (corestore.Sight, error) {
+	if v.breaks() {
+		return corestore.Sight{}, errBroken
+	}
+	return v.Memory.Look(r)
 }
 
 func (v *steps) Change(c *corestore.Change) (uint64, error) {
-	if v.changes++; v.changes > 1 && kernel.Chance(v.s.rng, v.s.loseCalls) {
-		return 0, errors.New("the connection broke")
+	if v.breaks() {
+		return 0, errBroken
 	}
 	if !v.beat {
 		v.remember()

@@ -31,6 +31,7 @@ type nodeOperators struct {
 	removed map[string]bool  // names of removed nodes
 
 	changedAt int64 // when nodes last changed
+	unsaved   bool  // no backup was taken since the members of the log changed
 }
 
 func newNodeOperators(w *World, rng *rand.Rand) *nodeOperators {
@@ -85,7 +86,7 @@ func (o *nodeOperators) follow(g *registry.Registry, log registry.Members) {
 		o.voters = voters
 	}
 	if !slices.Equal(log.Voters, o.log.Voters) || !slices.Equal(log.Outgoing, o.log.Outgoing) {
-		o.log = log
+		o.log, o.unsaved = log, true
 		o.w.health.majorities = nil // other sets decide now, and are measured from now on
 	}
 }
