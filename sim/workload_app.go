@@ -39,8 +39,10 @@ func (a *app) begin() {
 		a.every(8*sec, a.changeStands)
 	}
 	if wl.AllOptions {
-		a.every(10*sec, func(core.Time) { a.m.core.RepeatStands() })
 		a.every(sec, func(now core.Time) { a.m.core.RenewEarly(now) })
+	}
+	if wl.AllOptions && wl.DemandEvery == 0 { // resignations then wait for all changes of candidacy, which must come to an end
+		a.every(10*sec, func(core.Time) { a.m.core.RepeatStands() })
 	}
 }
 

@@ -163,6 +163,7 @@ func (o *nodeOperators) interfere() {
 	if o.rng.IntN(2) == 0 {
 		a, b = b, a
 	}
+	a.Name = nodeNameOf(o.w.replicas[a.ID-1]) // it may not have announced its name yet
 	moved := o.node(o.w.replicas[a.ID-1])
 	moved.HttpAddress = "elsewhere:7411"
 	o.w.workload.order(commandOf(pick[proto.Message](o.rng,
