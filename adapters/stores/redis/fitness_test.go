@@ -129,6 +129,9 @@ func TestReplicaIsRefusedAndNoticed(t *testing.T) {
 	host, port, _ := strings.Cut(primary.Address(), ":")
 	s, other := openStore(t, testOptions(primary.Address())), openStore(t, testOptions(replica.Address()))
 	command(t, admin(t, replica.Address()), "REPLICAOF", host, port)
+	if r := other.Do(t.Context(), &store.Call{Confirm: &store.Confirm{}}); r.Status != store.Failed { // before the next check is due
+		t.Errorf("status %d: %s", r.Status, r.Text)
+	}
 	await(t, other, store.Failed, "the server is a replica of "+primary.Address())
 	mustRefuse(t, testOptions(replica.Address()), "the server is a replica of "+primary.Address())
 	poll.Until(t, "the replica is attached", func() bool {

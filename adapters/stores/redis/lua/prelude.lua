@@ -11,9 +11,8 @@ local function fact(name)
 end
 local identity = fact('run_id') .. '/' .. fact('master_replid')
 
-if fact('role') ~= 'master' then
-	return {'the server is a replica of ' .. fact('master_host') .. ':' .. fact('master_port') ..
-		' and may lack what was acknowledged: name the primary in the address'}
+if fact('role') ~= 'master' then -- an error, not unfit: it passes when a failover has ended
+	return redis.error_reply('READONLY the server is a replica of ' .. fact('master_host') .. ':' .. fact('master_port'))
 end
 if fact('aof_enabled') ~= '1' then
 	return {'appendonly is no: what is acknowledged would be lost in a crash; set appendonly yes'}
