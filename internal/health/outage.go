@@ -60,7 +60,7 @@ func (a Advisor) Majority(views []View) *Trouble {
 			fmt.Sprintf("start %d more; a damaged log is then repaired automatically", missing)}
 	}
 	return &Trouble{fmt.Sprintf("only %d of %d nodes answer, which is not a majority: %s", len(sound), voters, noElections),
-		fmt.Sprintf("start %d more, and see docs/runbooks/node-halted.md if one exits with code 3; only if their disks are lost, "+
+		fmt.Sprintf("start %d more; if one exits with code 3, see docs/runbooks/node-halted.md; only if their disks are lost, "+
 			"recover the cluster with `leaderd backup` and `leaderd restore`, from a node that took part in every earlier restore", missing)}
 }
 
