@@ -65,14 +65,17 @@ func (s *fadingStream) RecvMsg(m any) error {
 }
 
 func TestASilentEventStreamIsReplaced(t *testing.T) {
+	replaced := func(silence, at string) []string {
+		return []string{"event 1 at 0s", "received no event or heartbeat for " + silence + " at " + at, "event 2 at " + at, "2 connections"}
+	}
 	for name, test := range map[string]struct {
 		node        fadingNode
 		probe, busy time.Duration // busy is how long the caller takes for the first event
 		want        []string
 	}{
-		"default":     {want: []string{"event 1 at 0s", "received no event or heartbeat for 9s at 24s", "event 2 at 24s", "2 connections"}},
-		"with probes": {probe: time.Second, want: []string{"event 1 at 0s", "received no event or heartbeat for 3s at 8s", "event 2 at 8s", "2 connections"}},
-		"slow caller": {busy: time.Minute, want: []string{"event 1 at 0s", "received no event or heartbeat for 9s at 1m24s", "event 2 at 1m24s", "2 connections"}},
+		"default":     {want: replaced("9s", "24s")},
+		"with probes": {probe: time.Second, want: replaced("3s", "8s")},
+		"slow caller": {busy: time.Minute, want: replaced("9s", "1m24s")},
 		"old node":    {node: fadingNode{old: true}, want: []string{"event 1 at 0s", "1 connections"}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -97,11 +100,14 @@ func watchFading(t *testing.T, n fadingNode, probe, busy time.Duration) (story [
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 	defer cancel()
-	for e := range c.Events(ctx, Watch{Probe: probe, OnNode: func(_ string, ended error) {
+	for e, err := range c.Events(ctx, Watch{Probe: probe, OnNode: func(_ string, ended error) {
 		if ended != nil {
 			note(ended)
 		}
 	}}) {
+		if err != nil {
+			t.Fatal(err)
+		}
 		if note(fmt.Sprint("event ", e.Revision)); e.Revision == 2 {
 			break
 		}

@@ -87,7 +87,7 @@ func (n *Name) awaitTurn() {
 
 // serve answers one query in the framing of DNS over TCP.
 func serve(conn net.Conn) {
-	defer conn.Close()
+	defer func() { _ = conn.Close() }()
 	var size uint16
 	if binary.Read(conn, binary.BigEndian, &size) != nil {
 		return
