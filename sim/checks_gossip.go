@@ -82,6 +82,9 @@ func (w *World) undisturbed(m *member) bool {
 		maj := &w.health.majorities[i]
 		well = well || maj.members[m.index] <= long
 	}
+	if m.ttl < 500*ms+2*w.scenario.roundTrip() && w.health.stoodStill > max(long, 0) {
+		return false // only longer leases outlast a moment in which all replicas stand still
+	}
 	return well && !m.closing && w.registrarSince() <= long && w.health.troubled <= long
 }
 
