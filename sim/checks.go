@@ -71,10 +71,6 @@ func (w *World) expirySlack() time.Duration {
 	return slack
 }
 
-// orderTimeout bounds the search for an order of one scope's history, in real time. A run has
-// some hundred operations on a scope; their search takes milliseconds.
-const orderTimeout = 20 * time.Second
-
 func newChecks(w *World, stopAt []check.Property) *checks {
 	c := &checks{w: w, stopAt: stopAt, chronicle: check.NewChronicle(), reference: newReference(), heardAt: map[core.SessionID]int64{},
 		suspected: map[uint64]int64{}, holders: map[string][]*member{}, owners: map[core.SessionID]*member{},
@@ -90,7 +86,7 @@ func newChecks(w *World, stopAt []check.Property) *checks {
 	c.exactlyOnce = check.NewExactlyOnce(report)
 	c.liveOnly = check.NewLiveSessionOnly(report)
 	c.eligible = check.NewEligibleOnly(report)
-	c.linearizable = check.NewLinearizable(report, orderTimeout)
+	c.linearizable = check.NewLinearizable(report, 0)
 	c.orderly = check.NewOrderlyNodes(report)
 	c.rule = check.NewElectionRule(report)
 	c.handOver = check.NewOrderlyHandOver(report)

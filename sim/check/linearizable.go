@@ -10,8 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/anishathalye/porcupine"
-
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 )
@@ -24,7 +22,7 @@ import (
 // first written to a disk or a store, and has happened once anyone outside was told of it.
 // Everything else that a client learnt, by a read or by a command that changed nothing, is an
 // observation: at some point between its call and its return the chain must have looked like
-// that. porcupine finds out, scope by scope, whether there is an order that fits all of
+// that. The checker finds out, scope by scope, whether there is an order that fits all of
 // these.
 //
 // Of the numbers that the service returns, the checker relies only on the order of the steps
@@ -32,7 +30,6 @@ import (
 // answer never returns a smaller revision.
 type Linearizable struct {
 	report   Report
-	timeout  time.Duration
 	proposed map[place]int64 // when an entry was first written anywhere
 	scopes   map[string]*chain
 	claims   []operation     // of revisions
@@ -70,7 +67,7 @@ type step struct {
 	text        string
 }
 
-// operation is one element of a history that porcupine orders.
+// operation is one element of a history.
 type operation struct {
 	call, back int64
 	step       int // the number of the step in the chain, from 1; 0: an observation
@@ -80,10 +77,9 @@ type operation struct {
 	text       string
 }
 
-// NewLinearizable gives porcupine that much time for each scope's history. What it cannot
-// decide by then is reported as unknown.
+// NewLinearizable returns a checker with an empty history. It decides every history quickly, and so ignores the timeout.
 func NewLinearizable(report Report, timeout time.Duration) *Linearizable {
-	return &Linearizable{report: report, timeout: timeout, proposed: map[place]int64{}, scopes: map[string]*chain{}, hurrying: map[string]bool{}}
+	return &Linearizable{report: report, proposed: map[place]int64{}, scopes: map[string]*chain{}, hurrying: map[string]bool{}}
 }
 
 // Proposed is called when an entry is being written somewhere: it cannot have taken effect
@@ -201,9 +197,9 @@ func (c *Linearizable) Read(call, back int64, who, scope string, found ScopeView
 func (c *Linearizable) Check() {
 	for _, scope := range slices.Sorted(maps.Keys(c.scopes)) {
 		h := c.scopes[scope]
-		c.order(scope, h.model(), h.operations(), knownAt)
+		c.order(scope, h.fits, h.operations(), knownAt)
 	}
-	c.order("", claims, c.claims, claimedBy)
+	c.order("", nil, c.claims, claimedBy)
 }
 
 // Relocated is called when an operator's jump made the log continue from revision kept.
@@ -231,88 +227,51 @@ func (h *chain) operations() []operation {
 	return append(ops, h.observations...)
 }
 
-// model is the chain as porcupine's sequential object. Its state is the number of steps
-// taken.
-func (h *chain) model() porcupine.Model {
-	return porcupine.Model{
-		Init: func() any { return 0 },
-		Hash: func(state any) uint64 { return uint64(state.(int)) },
-		Step: func(state, input, _ any) (bool, any) {
-			at, o := state.(int), input.(*operation)
-			if o.step > 0 {
-				return o.step == at+1, o.step
-			}
-			var view ScopeView
-			if at > 0 {
-				view = h.steps[at-1].view
-				if o.reader && h.steps[at-1].passing {
-					return false, at
-				}
-			}
-			return o.such(view), at
-		},
+// fits reports whether an observation is right after so many steps of the chain.
+func (h *chain) fits(steps int, o *operation) bool {
+	if steps == 0 {
+		return o.such(ScopeView{})
 	}
+	last := h.steps[steps-1]
+	return (!o.reader || !last.passing) && o.such(last.view)
 }
 
-// claims is the model of answered revisions. If any order exists in which the revision never
+// claimedBy returns the claims that were answered by an instant, as steps. If any order exists in which the revision never
 // falls, the one sorted by revision is such an order, so only that one is tried.
-var claims = porcupine.Model{
-	Init: func() any { return 0 },
-	Hash: func(state any) uint64 { return uint64(state.(int)) },
-	Step: func(state, input, _ any) (bool, any) {
-		o := input.(*operation)
-		return o.step == state.(int)+1, o.step
-	},
-}
-
-// claimedBy returns the operations that were answered by an instant, in that order.
-func claimedBy(ops []operation, at int64) []porcupine.Operation {
-	var made []*operation
-	for i := range ops {
-		if ops[i].back <= at {
-			made = append(made, &ops[i])
-		}
-	}
-	slices.SortStableFunc(made, func(a, b *operation) int {
+func claimedBy(ops []operation, at int64) []operation {
+	made := slices.DeleteFunc(slices.Clone(ops), func(o operation) bool { return o.back > at })
+	slices.SortStableFunc(made, func(a, b operation) int {
 		return cmp.Or(cmp.Compare(a.revision, b.revision), cmp.Compare(a.call, b.call))
 	})
-	all := make([]porcupine.Operation, len(made))
-	for i, o := range made {
-		o.step = i + 1
-		all[i] = porcupine.Operation{Input: o, Call: o.call, Return: o.back}
+	for i := range made {
+		made[i].step = i + 1
 	}
-	return all
+	return made
 }
 
 // knownAt returns the history of a scope as it was known at an instant. A step that was not
 // told yet may be told at any later time; an observation without an answer is left out.
-func knownAt(ops []operation, at int64) []porcupine.Operation {
-	all := make([]porcupine.Operation, 0, len(ops))
-	for i := range ops {
-		o := &ops[i]
+func knownAt(ops []operation, at int64) []operation {
+	all := make([]operation, 0, len(ops))
+	for _, o := range ops {
 		switch {
 		case o.back <= at:
-			all = append(all, porcupine.Operation{Input: o, Call: o.call, Return: o.back})
+			all = append(all, o)
 		case o.step > 0:
-			all = append(all, porcupine.Operation{Input: o, Call: o.call, Return: math.MaxInt64})
+			o.back = math.MaxInt64
+			all = append(all, o)
 		}
 	}
 	return all
 }
 
-// order reports a history that has no order, or for which none was found in time.
-func (c *Linearizable) order(scope string, m porcupine.Model, ops []operation, known func([]operation, int64) []porcupine.Operation) {
-	illegal := func(at int64) bool {
-		return porcupine.CheckOperationsTimeout(m, known(ops, at), c.timeout) == porcupine.Illegal
-	}
-	switch porcupine.CheckOperationsTimeout(m, known(ops, math.MaxInt64), c.timeout) {
-	case porcupine.Illegal:
+// order reports a history that has no order.
+func (c *Linearizable) order(scope string, fit fits, ops []operation, known func([]operation, int64) []operation) {
+	illegal := func(at int64) bool { return !orderable(known(ops, at), fit) }
+	if illegal(math.MaxInt64) {
 		o := culprit(ops, illegal)
 		c.report.scope(LinearizableProperty, o.back, scope, "no order of what clients and registry did fits any more when it is answered at %v, called at %v: %s\n%s",
 			time.Duration(o.back), time.Duration(o.call), o.text, around(ops, o))
-	case porcupine.Unknown:
-		c.report(Violation{Property: LinearizableProperty, Scope: scope, Unknown: true,
-			Text: fmt.Sprintf("no order of %d operations was found within %v, nor that there is none", len(ops), c.timeout)})
 	}
 }
 

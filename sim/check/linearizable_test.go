@@ -147,18 +147,17 @@ func TestLinearizableNamesTheCulprit(t *testing.T) {
 	}
 }
 
-// Forty concurrent reads and one that fits nowhere: the search would have to try every subset
+// Forty concurrent reads and one that fits nowhere: a search would have to try every subset
 // of the forty.
-func TestLinearizableDoesNotPassWhatItCannotDecide(t *testing.T) {
+func TestLinearizableDecidesAmongManyConcurrentReads(t *testing.T) {
 	s := twoElections()
-	s.timeout = 50 * time.Millisecond
 	for range 40 {
 		s.read(35, 50, led(2), 7)
 	}
 	s.read(35, 50, led(9), 7)
 	s.Check()
 	s.c.want(t, LinearizableProperty, 1)
-	if !s.c[0].Unknown {
-		t.Errorf("want unknown: %v", s.c[0])
+	if s.c[0].Unknown {
+		t.Errorf("want a decision: %v", s.c[0])
 	}
 }
