@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -115,7 +116,7 @@ func (n *Node) openReplica(ctx context.Context) (err error) {
 	n.metrics = telemetry.NewMetrics(telemetry.Options{
 		Logger: n.logger, LeaderSeries: c.Metrics.LeaderSeries, Store: c.Registry.External(), MaxElectionWindow: c.MaxElectionWindow,
 		View:            func(f func(*registry.Registry, replica.Status)) { n.host.View(f) },
-		CertificateEnds: n.certificateEnds,
+		CertificateEnds: n.certificateEnds, Started: time.Now(),
 	})
 	n.metrics.WatchCertificates(n.certificateStats)
 	n.metrics.WatchGossip(n.gossipStats)

@@ -50,6 +50,9 @@ type Options struct {
 	// MaxElectionWindow is how long a scope may be without leader; longer is a breach. 0:
 	// core.DefaultMaxElectionWindow.
 	MaxElectionWindow time.Duration
+	// Started is when the node started. Earlier records, which it applies to catch up, are logged as replayed and are not
+	// counted. If it is zero, every record counts.
+	Started time.Time
 	// Store adds the metrics of an external store.
 	Store bool
 	// View calls f with the registry and the status of now, under a lock; f is quick.
@@ -87,6 +90,9 @@ type Metrics struct {
 func NewMetrics(o Options) *Metrics {
 	o.MaxElectionWindow = cmp.Or(o.MaxElectionWindow, core.DefaultMaxElectionWindow)
 	m := &Metrics{registry: prometheus.NewRegistry(), o: o, history: history{scopes: map[string]*past{}}}
+	if !o.Started.IsZero() {
+		m.history.replay.beforeNs = o.Started.UnixNano()
+	}
 	auto := promauto.With(m.registry)
 	m.countRecords()
 	m.splitBrain = m.counters("split_brain_total", "Signs that two members may have acted as leader of one scope. See "+SplitBrainRunbook+".", label{"reason", splitReasons})

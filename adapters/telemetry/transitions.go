@@ -57,15 +57,21 @@ type history struct {
 	idle      map[string]vacancy // vacancies that were found to be idle, and so are not timed
 	complete  bool               // scopes holds all vacancies that there were after so many installs of snapshots
 	installs  uint64
+	delayed   []vacancy // older than the window, but not than the window and their delay
+	waiting   bool      // elections wait after a restore or fence jump
+	replay    replay
 }
 
 // past is what the records told of one scope.
 type past struct {
 	led      bool
 	fence    uint64
-	vacantAt time.Time // when it was first seen to be vacant; zero: it is not
-	vacantNs int64     // registrar's wall clock at the last sign of the leader's life; 0: not known
-	breached bool      // its vacancy is counted as a breach
+	vacantAt time.Time     // when it was first seen to be vacant; zero: it is not
+	vacantNs int64         // registrar's wall clock at the last sign of the leader's life; 0: not known
+	breached bool          // its vacancy is counted as a breach
+	waited   bool          // its vacancy includes the wait after a restore or fence jump
+	ttl      time.Duration // of the latest leader's lease; 0: not known
+	delay    time.Duration // from the start of its vacancy to the start of the election window
 }
 
 func (h *history) past(scope string) *past {
@@ -88,28 +94,53 @@ func (m *Metrics) Observe(records []*core.Record) {
 			h.scopes, h.complete = map[string]*past{}, false
 		}
 		h.seq = r.Seq
-		kind := core.EventKind(r.Kind)
-		k := cmp.Or(m.records[kind], m.records[0])
-		k.count.Inc()
-		if k.transitions != nil {
-			cmp.Or(k.transitions[r.ScopeKind], k.transitions[core.KindCustom]).Inc()
+		if h.replay.covers(r) {
+			m.lines.add(slog.LevelInfo, m.kindOf(r).message, r, slog.Bool("replayed", true))
+		} else {
+			m.report(r)
 		}
-		switch {
-		case kind == core.EventSplitBrain:
-			m.alarm(slog.LevelWarn, r.Reason, r)
-			continue
-		case kind == core.EventElected:
-			m.elected(h.past(r.Scope), r)
-		case kind.EndsLeadership(), kind == core.EventScopeDeclared && h.scopes[r.Scope] == nil:
-			h.vacate(r.Scope, r.WallNs-r.SilentNs)
-		case kind == core.EventScopeRetired:
-			delete(h.scopes, r.Scope)
-		}
-		m.lines.add(k.level, k.message, r)
+		h.follow(r)
 	}
 	// Most vacancies end with the entry in which they began.
 	for n := len(h.vacancies); n > 0 && !h.lasts(h.vacancies[n-1]); n-- {
 		h.vacancies = h.vacancies[:n-1]
+	}
+}
+
+func (m *Metrics) kindOf(r *core.Record) *recordKind {
+	return cmp.Or(m.records[core.EventKind(r.Kind)], m.records[0])
+}
+
+// report counts and logs a record that the history has not followed yet.
+func (m *Metrics) report(r *core.Record) {
+	k := m.kindOf(r)
+	k.count.Inc()
+	if k.transitions != nil {
+		cmp.Or(k.transitions[r.ScopeKind], k.transitions[core.KindCustom]).Inc()
+	}
+	if core.EventKind(r.Kind) == core.EventSplitBrain {
+		m.alarm(slog.LevelWarn, r.Reason, r)
+		return
+	}
+	if core.EventKind(r.Kind) == core.EventElected {
+		m.elected(m.history.past(r.Scope), r)
+	}
+	m.lines.add(k.level, k.message, r)
+}
+
+// follow updates what is known about the scope of a record.
+func (h *history) follow(r *core.Record) {
+	switch kind := core.EventKind(r.Kind); {
+	case kind == core.EventElected:
+		p := h.past(r.Scope)
+		*p = past{led: true, fence: max(p.fence, r.Fence), ttl: leaderTTL(r)}
+	case kind.EndsLeadership(), kind == core.EventScopeDeclared && h.scopes[r.Scope] == nil:
+		delay := h.past(r.Scope).electorDelay(r)
+		// The electors chose the Lease's duration as well. Only a longer silence is this service's delay.
+		h.vacate(r.Scope, r.WallNs-max(0, r.SilentNs-int64(delay)), delay)
+		h.waiting = h.waiting || r.Reason == core.ReasonMoved
+	case kind == core.EventScopeRetired:
+		delete(h.scopes, r.Scope)
 	}
 }
 
@@ -132,20 +163,25 @@ func (m *Metrics) elected(p *past, r *core.Record) {
 	case r.Fence <= p.fence:
 		m.alarm(slog.LevelError, SplitFenceNotRaised, r)
 	}
-	if r.WantedNs != 0 {
-		p.vacantNs = r.WantedNs // the scope may have been idle before that
-	}
-	// The clocks of two registrars may disagree; time does not run backwards.
-	unled := time.Duration(max(0, r.WallNs-p.vacantNs))
-	if p.vacantNs != 0 {
+	unled, timed := p.unled(r)
+	timed = timed && !m.history.waiting
+	if timed {
 		m.election.Observe(float64(unled) / float64(time.Millisecond))
 	}
 	switch {
 	case p.breached:
 		m.lines.add(slog.LevelInfo, "scope has a leader again after exceeding maxElectionWindow", r, slog.Duration("unled", time.Since(p.vacantAt)))
-	case p.vacantNs != 0 && unled > m.o.MaxElectionWindow:
+	case timed && unled > m.o.MaxElectionWindow:
 		m.breaches.Inc()
 		m.lines.add(slog.LevelError, unledTooLong, r, slog.Duration("unled", unled))
 	}
-	*p = past{led: true, fence: max(p.fence, r.Fence)}
+}
+
+// unled returns how much of the election window an election has used. timed is false if the start of the window is
+// unknown, or if the election came before it.
+func (p *past) unled(election *core.Record) (d time.Duration, timed bool) {
+	since := cmp.Or(election.WantedNs, p.vacantNs) // the scope may have been idle at first
+	// The clocks of two registrars may disagree; time does not run backwards.
+	d = time.Duration(max(0, election.WallNs-since)) - p.delay
+	return d, since != 0 && !p.waited && d >= 0
 }

@@ -16,10 +16,10 @@ type vacancy struct {
 	since time.Time // when it was first seen here
 }
 
-// vacate notes that a scope has no leader.
-func (h *history) vacate(scope string, sinceNs int64) {
+// vacate notes that a scope has no leader. Its window begins after delay.
+func (h *history) vacate(scope string, sinceNs int64, delay time.Duration) {
 	p := h.past(scope)
-	p.led, p.vacantAt, p.vacantNs = false, time.Now(), sinceNs
+	p.led, p.vacantAt, p.vacantNs, p.delay = false, time.Now(), sinceNs, delay
 	h.vacancies = append(h.vacancies, vacancy{scope, p, p.vacantAt})
 }
 
@@ -31,6 +31,7 @@ func (h *history) lasts(v vacancy) bool {
 func (h *history) catchUp(g *registry.Registry, s replica.Status) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.replay.follow(g, s)
 	if h.complete && h.installs == s.SnapshotInstalls {
 		return
 	}
@@ -41,7 +42,7 @@ func (h *history) catchUp(g *registry.Registry, s replica.Status) {
 	})
 	for _, id := range g.Unled() {
 		if h.scopes[id] == nil {
-			h.vacate(id, 0)
+			h.vacate(id, 0, 0)
 		}
 	}
 }
@@ -52,7 +53,7 @@ func (h *history) wake(g *registry.Registry) {
 		if !g.Idle(scope) {
 			delete(h.idle, scope)
 			if now, declared := g.Scope(scope); declared && !now.Led && h.lasts(v) {
-				h.vacate(scope, now.VacantSinceWall)
+				h.vacate(scope, now.VacantSinceWall, 0)
 			}
 		}
 	}
@@ -63,10 +64,17 @@ func (h *history) wake(g *registry.Registry) {
 func (h *history) overdue(g *registry.Registry, allowed time.Duration) (found []vacancy, pending bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.followWait(g)
+	if h.waiting || h.replay.active() {
+		return nil, true
+	}
 	h.wake(g)
+	due := h.delayed
+	h.delayed = nil
 	for len(h.vacancies) > 0 && time.Since(h.vacancies[0].since) > allowed {
-		v := h.vacancies[0]
-		h.vacancies = h.vacancies[1:]
+		due, h.vacancies = append(due, h.vacancies[0]), h.vacancies[1:]
+	}
+	for _, v := range due {
 		// The registry may be ahead of the records. A scope that it has removed or given a leader may have
 		// been idle, and the record of an election says whether it was late.
 		switch now, declared := g.Scope(v.scope); {
@@ -76,12 +84,14 @@ func (h *history) overdue(g *registry.Registry, allowed time.Duration) (found []
 				h.idle = map[string]vacancy{}
 			}
 			h.idle[v.scope] = v
+		case time.Since(v.since) <= allowed+v.of.delay:
+			h.delayed = append(h.delayed, v)
 		case declared && !now.Led:
 			v.of.breached = true
 			found = append(found, v)
 		}
 	}
-	return found, len(h.vacancies) > 0
+	return found, len(h.vacancies)+len(h.delayed) > 0
 }
 
 // unledTooLong is what the log says of a breach.

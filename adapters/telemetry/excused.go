@@ -1,0 +1,63 @@
+package telemetry
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/core/replica"
+)
+
+// Three kinds of time without a leader do not count towards the election window: the delays that the electors of a
+// Kubernetes Lease choose, the wait after a restore or fence jump, and incidents from before this node started.
+
+// electorDelay returns how long electors may take to notice that the leadership that r ends has expired. Each elector
+// times a Lease from when it first read the last renewal, which can be up to one duration late.
+func (p *past) electorDelay(r *core.Record) time.Duration {
+	if core.EventKind(r.Kind) != core.EventExpired || !strings.HasPrefix(r.Scope, "lease/") || strings.Count(r.Scope, "/") != 2 {
+		return 0
+	}
+	return cmp.Or(p.ttl, time.Duration(r.SilentNs)) // a snapshot has no record of the election
+}
+
+// leaderTTL returns the TTL of the session that a record elects. The record holds a fixed share of it.
+func leaderTTL(elected *core.Record) time.Duration {
+	return time.Duration(float64(elected.LeaseNs) / core.HeardLease(time.Second).Seconds())
+}
+
+// followWait notes whether elections wait after a restore or fence jump. When the wait ends, the window of every vacancy
+// begins again.
+func (h *history) followWait(g *registry.Registry) {
+	ended := h.waiting && g.Wait() == 0
+	h.waiting = g.Wait() > 0
+	if !ended {
+		return
+	}
+	for scope, p := range h.scopes {
+		if !p.led && !p.breached {
+			h.vacate(scope, 0, p.delay)
+			p.waited = true
+		}
+	}
+}
+
+// replay recognises the records that a node applies while it catches up after its start.
+type replay struct {
+	beforeNs int64 // when the node started; 0: no record is replayed
+	// until is the revision at which the node was first ready, or 0. It keeps a wrong wall clock from hiding later records.
+	until uint64
+}
+
+func (p *replay) follow(g *registry.Registry, s replica.Status) {
+	if p.active() && s.Ready {
+		p.until = g.Revision()
+	}
+}
+
+func (p *replay) active() bool { return p.beforeNs != 0 && p.until == 0 }
+
+func (p *replay) covers(r *core.Record) bool {
+	return r.WallNs < p.beforeNs && (p.active() || r.Revision <= p.until)
+}
