@@ -52,7 +52,8 @@ func (r *Replica) changeNodes() {
 		return
 	}
 	d.nodesAt = r.env.Now.Add(r.env.Config.HeartbeatInterval)
-	if r.log.ChangeNodes() {
+	// A change that came before the first command would find a registry without voters, and halt every node.
+	if r.env.Registry.ClusterID() != "" && r.log.ChangeNodes() {
 		r.askHandOver(0)
 	}
 }
