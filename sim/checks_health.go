@@ -205,7 +205,7 @@ func (w *World) checkHandOver() {
 		return
 	}
 	r := w.replicas[h.leaving.replica-1]
-	alone := w.scenario.Spares > 0 && len(w.nodes.log.Voters) == 1
+	alone := w.store == nil && len(w.nodes.log.Voters) == 1
 	if !alone && r.Up && r.status.IsRegistrar && termOf(r) == h.leaving && w.majoritySince(r.id) <= h.handedOver {
 		w.checks.stable.Kept(w.Now, r.id, time.Duration(h.handedOver))
 	}

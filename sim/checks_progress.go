@@ -136,7 +136,7 @@ func (m *monitor) checkCheckpoint(c *log.Checkpoint) {
 	k := &m.compaction
 	if c == nil {
 		applied := m.counting.revision
-		if m.w.jump.to == 0 && !k.taking && applied > max(k.index, 1)+m.config.SnapshotEntries {
+		if m.w.jump.to == 0 && m.core.Err() == nil && !k.taking && applied > max(k.index, 1)+m.config.SnapshotEntries {
 			m.broke(check.CatchUpProperty, "has applied entry %d, but has begun no snapshot since entry %d", applied, k.index)
 		}
 		return

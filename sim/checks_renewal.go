@@ -16,10 +16,11 @@ const renewingRules = 5
 type leaseRenewals struct {
 	writtenAt map[core.SessionID]int64  // when the latest accepted write was proposed, in true time
 	counts    map[core.SessionID]uint64 // as in the reference
+	givenUp   map[core.SessionID]bool   // its leadership has ended, so that an expiry changes nothing
 }
 
 func newLeaseRenewals() leaseRenewals {
-	return leaseRenewals{writtenAt: map[core.SessionID]int64{}, counts: map[core.SessionID]uint64{}}
+	return leaseRenewals{writtenAt: map[core.SessionID]int64{}, counts: map[core.SessionID]uint64{}, givenUp: map[core.SessionID]bool{}}
 }
 
 // checkRenewals checks [check.CountedRenewalProperty] for one entry, which was proposed at true time at. rules is the
@@ -27,6 +28,11 @@ func newLeaseRenewals() leaseRenewals {
 func (w *World) checkRenewals(out *registry.Outcome, rules uint32, at int64) {
 	if rules < renewingRules || at == 0 || w.scenario.Clocks.Beyond {
 		return
+	}
+	for _, r := range out.Records {
+		if core.EventKind(r.Kind).EndsLeadership() && r.Reason != core.ReasonExpired {
+			w.checks.renewals.givenUp[core.SessionID(r.Session)] = true
+		}
 	}
 	decisions := out.Keeper
 	for i, c := range out.Commands {
@@ -46,7 +52,7 @@ func (w *World) checkRenewals(out *registry.Outcome, rules uint32, at int64) {
 func (w *World) checkRenewalCounted(a registry.KeeperApplied, at int64) {
 	k, id := a.Decision, core.SessionID(a.Decision.Session)
 	written, known := w.checks.renewals.writtenAt[id]
-	if !known || !w.checks.reference.sessions[id] {
+	if !known || !w.checks.reference.sessions[id] || w.checks.renewals.givenUp[id] {
 		return
 	}
 	expires, silent, ttl := k.Kind == logpb.KeeperDecision_KIND_EXPIRE, time.Duration(at-written), w.checks.reference.ttls[id]

@@ -256,7 +256,7 @@ func (o *nodeOperators) replace(name string) {
 // that it be replaced or removed. Half of these machines start again, with an empty disk.
 func (o *nodeOperators) breakDown() {
 	for _, n := range o.nodes {
-		if n.Stage != registry.NodeVoter || n.Replaces != "" || o.w.replicas[n.ID-1].gone {
+		if n.Stage != registry.NodeVoter || n.Name == "" || n.Replaces != "" || o.w.replicas[n.ID-1].gone {
 			return
 		}
 	}
