@@ -20,7 +20,7 @@ func TestEventsOverHTTPCarryHeartbeats(t *testing.T) {
 	}))
 	defer node.Close()
 	conn := newHTTPConn(node.URL, func() *tls.Config { return node.Client().Transport.(*http.Transport).TLSClientConfig })
-	defer conn.Close()
+	defer func() { _ = conn.Close() }()
 	stream, err := controlpb.NewLeadershipControlServiceClient(conn).Subscribe(t.Context(), &controlpb.LeadershipSubscribeRequest{})
 	if err != nil {
 		t.Fatal(err)

@@ -17,7 +17,7 @@ func TestNodesOutlastARedisFailover(t *testing.T) {
 	t.Parallel()
 	c := harness.New(t, harness.Options{Store: string(storeserver.Redis)})
 	server := redis.NewClient(&redis.Options{Addr: c.Store.Address()})
-	defer server.Close()
+	defer func() { _ = server.Close() }()
 	replicaOf := func(host, port string) {
 		if err := server.Do(t.Context(), "REPLICAOF", host, port).Err(); err != nil {
 			t.Fatal(err)
