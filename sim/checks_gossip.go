@@ -55,6 +55,9 @@ func (w *World) sessionLost(m *member, c *lease.MemberChange) {
 			silent++
 		}
 	}
+	if m.ttl < 250*ms+w.scenario.roundTrip() && w.health.stoodStill > max(w.Now-int64(m.ttl), 0) {
+		return // only a longer lease outlasts a moment in which all replicas stand still
+	}
 	if w.checks.kept != nil && silent < 2 && !m.deaf() && !w.relocated(c.Session) && w.undisturbed(m) && !w.network.lostAllRenewals(c.Session, m.ttl) {
 		w.checks.kept.Lost(w.Now, m.processName(), c.Session, c.Reason)
 	}
@@ -81,9 +84,6 @@ func (w *World) undisturbed(m *member) bool {
 	for i := range w.health.majorities {
 		maj := &w.health.majorities[i]
 		well = well || maj.members[m.index] <= long
-	}
-	if m.ttl < 500*ms+2*w.scenario.roundTrip() && w.health.stoodStill > max(long, 0) {
-		return false // only longer leases outlast a moment in which all replicas stand still
 	}
 	return well && !m.closing && w.registrarSince() <= long && w.health.troubled <= long
 }

@@ -362,7 +362,10 @@ func (c *checks) nodeRecord(at int64, rec *core.Record) {
 		if kind != core.EventNodeRemoved {
 			named = r.GetAddNode().GetNode().GetName() + r.GetReplaceNode().GetBy().GetName()
 		}
-		return named == rec.Subject && r.CorrelationId == rec.CorrelationId && r.Actor == rec.Actor && r.Why == rec.Why
+		// The registry forgets who asked for a replacement once the new node is being removed, or replaces another. The old
+		// node's removal may be in the log by then.
+		forgotten := kind == core.EventNodeRemoved && r.GetReplaceNode() != nil && rec.CorrelationId == ""
+		return named == rec.Subject && (forgotten || r.CorrelationId == rec.CorrelationId && r.Actor == rec.Actor && r.Why == rec.Why)
 	})
 	if !requested {
 		c.failf(check.OrderlyNodesProperty, "", "nobody asked for {%v}", rec)
