@@ -171,14 +171,27 @@ type attachment struct {
 	sessions map[core.SessionID]bool
 }
 
-func (r *registry) serve() *node { return r.serveAt("127.0.0.1:0") }
+// usedAddresses has the address of every node that a test has started.
+var usedAddresses sync.Map
 
-func (r *registry) serveAt(address string) *node {
-	r.t.Helper()
-	l, err := net.Listen("tcp", address)
+// listen returns a listener at an address that no node has had. The kernel reuses the port of a stopped node, whose
+// clients would then reach the registry of another test.
+func listen(t testing.TB) net.Listener {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
-		r.t.Fatal(err)
+		t.Fatal(err)
 	}
+	if _, used := usedAddresses.LoadOrStore(l.Addr().String(), true); used {
+		defer l.Close() // held until then, so that the kernel picks another port
+		return listen(t)
+	}
+	return l
+}
+
+func (r *registry) serve() *node {
+	r.t.Helper()
+	l := listen(r.t)
 	n := &node{registry: r, address: l.Addr().String(), server: grpc.NewServer(grpc.MaxRecvMsgSize(maxRequestBytes)), streams: map[*attachment]context.CancelCauseFunc{}}
 	n.welcome = &controlpb.Welcome{NodeId: "node-" + n.address, ClusterId: r.clusterID(), Transport: "HTTP/2.0", ClockDriftPermille: 10}
 	controlpb.RegisterLeadershipMemberServiceServer(n.server, n)
