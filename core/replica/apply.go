@@ -227,6 +227,9 @@ func (r *Replica) take(term uint64, out *registry.Outcome) {
 	if out.Nodes || slices.ContainsFunc(out.Commands, func(c *logpb.Command) bool { return c.GetAnnounceVersion() != nil }) {
 		r.nodeChanges++
 		r.watchAddresses()
+		if r.duties.announceAt == core.Never { // an announcement from before a restart may have replaced this node's
+			r.duties.announceAt = r.env.Now
+		}
 		if r.env.TermOpen {
 			r.duties.activateAt = r.env.Now
 		}

@@ -91,6 +91,25 @@ func TestARollingUpgradeActivatesTheRulesAfterTheLastNode(t *testing.T) {
 	})
 }
 
+// A node announces the old version, is upgraded, and sees its earlier announcement of the new version. The old one is
+// committed only then.
+func TestALateAnnouncementOfAnOldVersionIsCorrected(t *testing.T) {
+	onEachLog(t, func(t *testing.T, store bool) {
+		b := newBench(t, 3, func(c *log.Config) { c.Store, c.MaxVersion = store, 1 })
+		b.run(2 * time.Second)
+		b.restartWith(1, registry.ProtocolVersion)
+		b.restartWith(2, registry.ProtocolVersion)
+		registrar := b.registrar().replica
+		registrar.requests.enqueue(registrar.stamped(registrar.env.Own(&logpb.Command{
+			Kind: &logpb.Command_AnnounceVersion{AnnounceVersion: &logpb.AnnounceVersion{Replica: 1, MaxVersion: 1}},
+		})))
+		b.run(3 * time.Second)
+		if v := registrar.Registry().AnnouncedVersion(1); v != registry.ProtocolVersion {
+			t.Errorf("the registry has version %d for node 1, want %d", v, registry.ProtocolVersion)
+		}
+	})
+}
+
 // The registry in a store lists only its first nodes as voters. The activation must wait for a node that
 // came later, and must not wait for one that is gone.
 func TestTheActivationInAStoreFollowsTheConfiguredNodes(t *testing.T) {
