@@ -96,7 +96,9 @@ func (c *conn) toMember(m core.ReplicaMessage) {
 		if m.Ack != nil {
 			d.Words(uint64(m.Ack.Session), m.Ack.Number)
 		}
-		c.member.heardAt = c.w.Now
+		if m.Ack != nil || m.Reply != nil { // a replica that cannot reach the registrar may still send views
+			c.member.heardAt, c.member.tried = c.w.Now, 0
+		}
 		if m.View != nil && c.member.deaf() {
 			v := *m.View
 			v.Grants = slices.Clone(v.Grants)

@@ -25,7 +25,8 @@ type member struct {
 	core    *lease.Member
 	inbox   []memberInput
 	conn    *conn
-	heardAt int64 // when anything last arrived from the replica
+	heardAt int64 // when the replica last answered
+	tried   uint  // the set of replicas that it has left since then
 	session core.SessionID
 	// replaces is the session that the next incarnation knows to be dead.
 	replaces        core.SessionID
@@ -213,7 +214,7 @@ func (m *member) watchConnection() {
 	}
 }
 
-// patience is how long the member waits for any message.
+// patience is how long the member waits for an answer.
 func (m *member) patience() time.Duration {
 	s := &m.w.scenario
 	if len(s.TTLs) == 0 {
@@ -234,15 +235,23 @@ func (m *member) nextTurn() int64 {
 	return max(soon, due)
 }
 
-// reconnect connects to a random replica; not to the present one, if there is another.
+// reconnect connects to a random replica. Like the SDK, it returns to a silent one only when it has tried all others.
 func (m *member) reconnect() {
 	if m.conn != nil {
+		m.tried |= 1 << m.conn.replica.id
 		m.conn.detach()
 	}
 	running := m.w.running()
 	n := len(running)
 	i := m.Rand.IntN(n)
-	if m.conn != nil && n > 1 && running[i] == m.conn.replica {
+	untried := func(r *replica) bool { return m.tried&(1<<r.id) == 0 }
+	if !slices.ContainsFunc(running, untried) {
+		m.tried = 0
+		if m.conn != nil && n > 1 {
+			m.tried = 1 << m.conn.replica.id
+		}
+	}
+	for !untried(running[i]) {
 		i = (i + 1) % n
 	}
 	m.heardAt = m.w.Now
