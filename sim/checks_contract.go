@@ -95,7 +95,9 @@ func (r *replica) checkSent(m *log.Message) {
 	case raftpb.MsgVoteResp:
 		r.demand(said.GetReject() || later || has.GetVote() == uint64(m.To), "votes for %d in term %d, which is not durable", m.To, said.GetTerm())
 	case raftpb.MsgAppResp:
-		r.demand(said.GetReject() || said.GetIndex() <= r.disk.lastIndex(), "acknowledges entries up to %d, and those up to %d are durable", said.GetIndex(), r.disk.lastIndex())
+		// The registrar of a later term may have replaced the entries in the same write. Then they can never be committed.
+		r.demand(said.GetReject() || later || said.GetIndex() <= r.disk.lastIndex(),
+			"acknowledges entries up to %d, and those up to %d are durable", said.GetIndex(), r.disk.lastIndex())
 	}
 	r.demand(said.GetTerm() <= has.GetTerm(), "speaks in term %d, and %d is durable", said.GetTerm(), has.GetTerm())
 }

@@ -71,7 +71,7 @@ func (w *World) leaderSuspected(r *core.Record) {
 		return
 	}
 	for _, m := range w.members {
-		if m.Up && m.session == core.SessionID(r.Session) && w.undisturbed(m) {
+		if m.Up && m.session == core.SessionID(r.Session) && w.undisturbed(m) && !w.gossip.liesAbout(m) {
 			w.checks.kept.Replaced(w.Now, m.processName(), r.Scope)
 		}
 	}

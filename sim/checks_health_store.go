@@ -16,6 +16,9 @@ func (w *World) storeHealthy(set uint) bool {
 		return false // every replica must find its mark on the server first
 	}
 	for i, r := range w.replicas {
+		if lead.GetIdentity() != v.Identity && lead.GetGeneration() > 0 && !r.disk.mark.GetWitness() {
+			return false // it lost its mark before the jump, and the failover came before it had a new one
+		}
 		served := !r.client.toOldStore && w.network.Open(r.at, v.at) && !r.attestedPast(v)
 		switch within := set&(1<<i) != 0; {
 		case within && !served:

@@ -38,6 +38,31 @@ type reference struct {
 	intents        map[uint64]intent   // by fence
 	led            map[leadership]bool // all there ever were
 	fence          uint64              // the highest of any leader
+	cancelledAt    map[string]uint64   // by scope: the revision at which a handover was last cancelled
+	tooOld         map[logged]bool     // commands that the registry refused unread
+}
+
+// logged names one occurrence of a command in the log.
+type logged struct {
+	revision  uint64
+	requestID string
+}
+
+// followOutcome notes what the reference would miss of an entry, because it moves by many entries at once.
+func (r *reference) followOutcome(out *registry.Outcome) {
+	for _, rec := range out.Records {
+		switch kind := core.EventKind(rec.Kind); {
+		case kind.EndsLeadership():
+			r.led[leadership{rec.Scope, core.SessionID(rec.Session)}] = true
+		case kind == core.EventDrainCancelled:
+			r.cancelledAt[rec.Scope] = rec.Revision
+		}
+	}
+	for i, c := range out.Commands {
+		if core.Code(out.Results[i].GetCode()) == core.CodeTooOld {
+			r.tooOld[logged{out.Revision, c.RequestId}] = true
+		}
+	}
 }
 
 // declared is a scope that the registry knows.
@@ -50,7 +75,8 @@ type declared struct {
 
 func newReference() reference {
 	return reference{leaders: map[string]core.Token{}, scopes: map[string]*declared{}, sessions: map[core.SessionID]bool{}, ttls: map[core.SessionID]time.Duration{}, cordoned: map[string]bool{},
-		barred: map[string]bool{}, unsupported: map[string]bool{}, stands: map[core.SessionID]*sessionStands{}, asked: map[string]asked{}, intents: map[uint64]intent{}, led: map[leadership]bool{}}
+		barred: map[string]bool{}, unsupported: map[string]bool{}, stands: map[core.SessionID]*sessionStands{}, asked: map[string]asked{}, intents: map[uint64]intent{}, led: map[leadership]bool{},
+		cancelledAt: map[string]uint64{}, tooOld: map[logged]bool{}}
 }
 
 // observe compares what a replica has applied since the last call with the other replicas.

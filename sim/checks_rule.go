@@ -45,6 +45,9 @@ func (w *World) followStands(g *registry.Registry, sessions []registry.SessionSt
 	}
 	for i := max(ref.revision+1, w.relocatedAt); i <= min(g.Revision(), w.checks.chronicle.Last()); i++ {
 		for _, c := range w.checks.chronicle.Commands(i) {
+			if ref.tooOld[logged{i, c.RequestId}] {
+				continue
+			}
 			if s := c.GetStand(); s != nil {
 				ref.changeStand(s.Session, s.Number, s.Selector, s)
 			}
@@ -125,6 +128,7 @@ func (w *World) checkElections(g *registry.Registry, tokens []core.Token, sessio
 	switch last, in := now[former.Session], ref.intents[former.Fence]; {
 	case ref.rules < modernRules && (wasAsked || in.mayBeCancelled):
 	case slices.ContainsFunc(commands, asks): // the request may have changed in the same entry
+	case wasAsked && ref.cancelledAt[t.Scope] == g.Revision(): // by the registry, for example because the successor was late
 	case !wasAsked && t.Session == former.Session && (in.mayBeCancelled || w.relocatedAt > 0): // after a jump the chronicle cannot name the commands of a revision
 	case !wasAsked && in.cancelled && canStay && resigns(commands, former.Fence) && t.IssuedAtWall-in.cancelledWall < operatorMemory:
 		w.checks.handOver.MovedAnyway(w.Now, t)

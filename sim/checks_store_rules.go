@@ -160,10 +160,14 @@ func (c *checkedCall) rule() (allowed bool, change func(*corestore.Head)) {
 	return true, nil
 }
 
-// wantRegistrar checks that the caller holds the term. After a jump, a late call may name a lost term with the same number.
+// wantRegistrar checks that the caller holds the term. After a jump, or on a server that another has replaced, a
+// call may name a lost term with the same number.
 func (c *checkedCall) wantRegistrar() {
 	lead := c.before.Lead
-	c.want(lead.GetHolder() == uint64(c.from) || lead.GetGeneration() > 0, "writes in the term of another registrar")
+	if lead.GetHolder() == uint64(c.from) || lead.GetGeneration() > 0 {
+		return
+	}
+	c.want(c.from != 0 && c.v.s.w.replicas[c.from-1].attestedPast(c.v), "writes in the term of another registrar")
 }
 
 func (c *checkedCall) appendRule(a *corestore.Append) (allowed bool, change func(*corestore.Head)) {

@@ -50,6 +50,7 @@ func (w *World) followEntry(e *raftpb.Entry) {
 	}
 	s.state, s.index, s.steps = step.After, e.GetIndex(), s.steps+1
 	w.checkRenewals(out, step.Before.RulesVersion, w.checks.linearizable.ProposedAt(e.GetIndex(), e.GetTerm()))
+	w.checks.reference.followOutcome(out)
 	step.Check()
 	step.CheckLeaseWatch(s.registry)
 	if s.index%queryEvery == 0 {

@@ -160,6 +160,16 @@ func (g *gossip) untouched(m *member) bool {
 	return !g.w.checks.reference.unsupported[m.member]
 }
 
+// liesAbout reports whether gossip tells any replica a false health of the member.
+func (g *gossip) liesAbout(m *member) bool {
+	for _, views := range g.views {
+		if views[m.index].lie != core.HealthUnknown {
+			return true
+		}
+	}
+	return false
+}
+
 // lie makes gossip say something false about a member to some replicas, or all, for d.
 func (n *nemesis) lie(d time.Duration, health core.Health, bad bool) {
 	g := n.w.gossip

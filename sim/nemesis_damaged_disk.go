@@ -95,6 +95,9 @@ func (w *World) countDisks(matches func(*disk) bool) (n int) {
 // undamaged replicas are a majority.
 func (r *replica) checkRepaired() {
 	w := r.w
+	if w.scenario.contested() {
+		return
+	}
 	if whole := w.countDisks((*disk).whole); r.disk.damage != nil && r.disk.verdict == nil && 2*whole > len(w.replicas) {
 		w.checks.violated(check.Violation{Property: check.DurableProperty, At: w.Now, Text: fmt.Sprintf("%s is still damaged, although %d replicas could refill its log", r.Name, whole)})
 	}

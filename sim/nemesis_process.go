@@ -78,7 +78,10 @@ func (n *nemesis) stallBy(p *process, slow *int, d time.Duration, oneIn int, lon
 func (n *nemesis) handOver(time.Duration) { n.askToHandOver(n.registrar()) }
 
 func (n *nemesis) askToHandOver(r *replica) {
-	n.w.health.handedOver, n.w.health.leaving = n.w.Now, termOf(r)
+	n.w.health.handedOver, n.w.health.leaving = n.w.Now, term{}
+	if r.status.IsRegistrar { // a candidate ignores the request, and may then win its term
+		n.w.health.leaving = termOf(r)
+	}
 	n.loseHandOver = n.rng.IntN(3) == 0
 	r.receive(log.Input{HandOver: true})
 }

@@ -78,6 +78,11 @@ func lostViews() Scenario {
 	return s
 }
 
+// contested reports whether so many messages are late that elections may keep failing without any fault.
+func (s *Scenario) contested() bool {
+	return s.Network.Late >= 200 && s.Network.LateMax > s.electionTimeout()
+}
+
 func contestedElections() Scenario {
 	s := baseline("contested-elections", "slow links, so that several replicas campaign at once, and voters that die as they vote")
 	s.only = LogRaft

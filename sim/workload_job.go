@@ -24,6 +24,8 @@ type jobRun struct {
 	succeeded bool
 	// followed means that nothing may erase the key or stand in for it, so that check.RunOnce can follow it to its end.
 	followed bool
+	// relocatedAt is the latest jump before the run. A later one may lose the beginning of the key's next run.
+	relocatedAt uint64
 }
 
 func jobs() Scenario {
@@ -100,7 +102,7 @@ func (a *app) beginRun(now core.Time) {
 		}
 		return
 	}
-	run, life := &jobRun{key: begin.Key, followed: followed}, m.Incarnation
+	run, life := &jobRun{key: begin.Key, followed: followed, relocatedAt: w.relocatedAt}, m.Incarnation
 	a.runs[t.Fence] = run
 	w.workload.submit(command, 0).then = func(r *core.Result) {
 		next := func() { a.giveUp(t) }
@@ -169,7 +171,7 @@ func (a *app) runAnswered(c *lease.MemberChange) {
 	switch {
 	case c.Reason != "":
 		w.probe("job result too late")
-	case run.succeeded && run.followed:
+	case run.succeeded && run.followed && run.relocatedAt == w.relocatedAt:
 		w.probe("job completed")
 		w.checks.runOnce.Recorded(w.Now, c.Token.Scope, run.key, c.Token.Fence)
 	}

@@ -376,7 +376,7 @@ func (c *checks) nodeRecord(at int64, rec *core.Record) {
 // need several elections.
 func (w *World) checkUnsettled() {
 	idle := min(time.Duration(w.Now-w.nodes.changedAt), w.scenario.Quiet.D())
-	if w.scenario.Spares == 0 || idle < w.scenario.electionWindow()*3/2 {
+	if w.scenario.Spares == 0 || idle < w.scenario.electionWindow()*3/2 || w.scenario.contested() {
 		return
 	}
 	for _, v := range w.nodes.voters {
