@@ -16,6 +16,7 @@ const (
 	CodeConflict       Code = "conflict"      // it contradicts the current state
 	CodeSessionEnded   Code = "session-ended" // the session expired or was closed; open a new one
 	CodeNotLeader      Code = "not-leader"    // the session does not lead the scope under that fence
+	CodeStale          Code = "stale-token"   // the coordinator does not lead its scope under that fence; only for assignments
 	CodeRetiring       Code = "retiring"      // the scope is being retired; retry after its leader has released it
 	CodeLimit          Code = "limit"         // a limit or a quota was reached
 	CodeTooOld         Code = "too-old"       // a retry older than the kept replies: it may have been executed

@@ -38,6 +38,7 @@ const (
 	EventRegistrarMoved   EventKind = 19 // the registrar was asked to hand over the log
 
 	EventJobChanged EventKind = 20 // the history of a scope's job changed other than by a run
+	EventAssigned   EventKind = 21 // a scope's assignment was set or cleared; the record names the assignee, and no leadership
 )
 
 var eventKindNames = [...]string{
@@ -47,7 +48,7 @@ var eventKindNames = [...]string{
 	EventScopeDeclared: "SCOPE_DECLARED", EventScopeRetired: "SCOPE_RETIRED", EventSplitBrain: "SPLIT_BRAIN",
 	EventMemberCordoned: "MEMBER_CORDONED", EventMemberUncordoned: "MEMBER_UNCORDONED", EventMemberObserved: "MEMBER_OBSERVED",
 	EventNodeAdded: "NODE_ADDED", EventNodePromoted: "NODE_PROMOTED", EventNodeRemoved: "NODE_REMOVED",
-	EventRegistrarMoved: "REGISTRAR_MOVED", EventJobChanged: "JOB_CHANGED",
+	EventRegistrarMoved: "REGISTRAR_MOVED", EventJobChanged: "JOB_CHANGED", EventAssigned: "ASSIGNED",
 }
 
 // String returns the name that the API uses for the kind, such as "ELECTED".
@@ -81,6 +82,9 @@ const (
 	ReasonScopeIdle     = "idle"   // the registry removed a scope that nobody wanted
 	ReasonCordon        = "cordon" // a cordon with a drain has AskDrain instead
 	ReasonUncordon      = "uncordon"
+	ReasonProcessGone   = "process-gone" // the registry removed the cordon of a process that had no session any more
+	ReasonAssigned      = "assigned"
+	ReasonUnassigned    = "unassigned"
 
 	ReasonKeyCompleted     = "key-completed"     // an operator marked a key of a job as completed
 	ReasonKeyForgotten     = "key-forgotten"     // an operator removed keys of a job

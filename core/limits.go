@@ -31,6 +31,10 @@ const (
 	MaxScopeSegments   = 8        // parts of a scope id between slashes
 	MaxScopeSegment    = 63       // bytes
 	MaxMemberID        = 128      // bytes
+	MaxProcess         = 128      // bytes of the name of a process
+	MaxAssignments     = 4_096    // scopes assigned by one command
+	MaxZones           = 16       // values that one placement lists
+	MaxGroupCordons    = 1_024    // cordons of processes and of labels
 	MaxRequestID       = 128      // bytes
 	MaxCorrelationID   = 128      // bytes
 	MaxActor           = 256      // bytes
@@ -84,6 +88,10 @@ const (
 	MaxPrepare = 30 * time.Second
 	// MaxIdle is how long an idle scope is kept.
 	MaxIdle = time.Hour
+	// MaxGone is how long the cordon of a process is kept after its last session has ended.
+	MaxGone = time.Hour
+	// MaxStableFor is the longest time for which a placement may require a process to be responsive.
+	MaxStableFor = 24 * time.Hour
 	// MinJobPeriod is the shortest period of a recurring job.
 	MinJobPeriod = time.Second
 
@@ -93,6 +101,7 @@ const (
 	DefaultMaxElectionWindow = 5 * time.Second
 	DefaultFormationWindow   = 2 * time.Second
 	DefaultRebalanceInterval = time.Second
+	DefaultStableFor         = 30 * time.Second
 	DefaultSnapshotEntries   = 10_000
 	DefaultSessionsPerMember = 64     // live sessions of one member
 	DefaultScopesPerMember   = 25_000 // existing scopes that one member has declared

@@ -154,6 +154,9 @@ func CompleteSpec(spec *logpb.ScopeSpec) error {
 	if spec.Failover < logpb.ScopeSpec_FAILOVER_UNSPECIFIED || spec.Failover > logpb.ScopeSpec_FAILOVER_FAST {
 		return Invalid("failover", "unknown mode %d; want LEASE or FAST", spec.Failover)
 	}
+	if err := CheckPlacement(spec.Placement); err != nil {
+		return err
+	}
 	if spec.PreferredMember != "" {
 		return CheckMemberID("preferredMember", spec.PreferredMember)
 	}

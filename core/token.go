@@ -38,11 +38,12 @@ type Token struct {
 	ExpiresAtWall int64
 	Labels        map[string]string
 	Failover      Failover
+	Process       string // the name that the leader's process gave itself; empty if it has none
 }
 
 // Ask is a pending request to the leader of a scope to hand it over.
 type Ask struct {
-	Reason        string // AskTransfer, AskDrain, AskRebalance or AskRetire
+	Reason        string // AskTransfer, AskDrain, AskRebalance, AskAssign or AskRetire
 	To            string // member id of the successor; if empty, the election rule chooses
 	CorrelationID string
 	// Final means that the leader has no time left. It stops leading when it reads the request, and its lease
@@ -62,6 +63,7 @@ const (
 	AskDrain     = "drain"
 	AskRebalance = "rebalance"
 	AskRetire    = "retire"
+	AskAssign    = "assign" // a coordinator has assigned the scope to another process
 )
 
 // Grant tells a member about one scope it leads.

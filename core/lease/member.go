@@ -17,6 +17,7 @@ import (
 type MemberConfig struct {
 	MemberID string
 	Address  string // see core.Token
+	Process  string // see core.Token
 	Labels   map[string]string
 	Weight   uint32 // 0 means 1
 	// TTL is the session's TTL; 0 means DefaultTTL. The member believes in its grants for at most
@@ -168,7 +169,7 @@ func NewMember(cfg MemberConfig, now core.Time) (*Member, error) {
 	core.DefaultTo(&cfg.TTL, core.DefaultTTL)
 	core.DefaultTo(&cfg.Backoff, cfg.TTL/10)
 	core.DefaultTo(&cfg.Weight, 1)
-	open := &logpb.OpenSession{MemberId: cfg.MemberID, Address: cfg.Address, Labels: cfg.Labels, Weight: cfg.Weight, TtlNs: int64(cfg.TTL)}
+	open := &logpb.OpenSession{MemberId: cfg.MemberID, Address: cfg.Address, Process: cfg.Process, Labels: cfg.Labels, Weight: cfg.Weight, TtlNs: int64(cfg.TTL)}
 	if err := registry.ValidateOpen(open); err != nil {
 		return nil, err
 	}

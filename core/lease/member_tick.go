@@ -82,6 +82,7 @@ func (m *Member) sendOpen() {
 	m.dueAt = m.now.Add(m.retryAfter())
 	m.command(m.requestID("open"), &logpb.Command{Base: m.openBase, Kind: &logpb.Command_OpenSession{OpenSession: &logpb.OpenSession{
 		MemberId: m.cfg.MemberID, Address: m.cfg.Address, Labels: m.cfg.Labels, Weight: m.cfg.Weight, TtlNs: int64(m.cfg.TTL), Replaces: uint64(m.cfg.Replaces), Stands: m.openStands, Rests: m.openRests, Prepares: m.cfg.Prepares,
+		Process: m.cfg.Process,
 	}}})
 }
 

@@ -125,7 +125,7 @@ func (x ScopeSpec_Failover) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ScopeSpec_Failover.Descriptor instead.
 func (ScopeSpec_Failover) EnumDescriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{23, 0}
+	return file_log_proto_rawDescGZIP(), []int{27, 0}
 }
 
 type Observation_Health int32
@@ -178,7 +178,7 @@ func (x Observation_Health) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Observation_Health.Descriptor instead.
 func (Observation_Health) EnumDescriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{30, 0}
+	return file_log_proto_rawDescGZIP(), []int{36, 0}
 }
 
 type Node_Stage int32
@@ -236,7 +236,7 @@ func (x Node_Stage) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Node_Stage.Descriptor instead.
 func (Node_Stage) EnumDescriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{33, 0}
+	return file_log_proto_rawDescGZIP(), []int{39, 0}
 }
 
 type Run_Result int32
@@ -292,7 +292,7 @@ func (x Run_Result) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Run_Result.Descriptor instead.
 func (Run_Result) EnumDescriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{45, 0}
+	return file_log_proto_rawDescGZIP(), []int{51, 0}
 }
 
 type WriteLease_Action int32
@@ -360,7 +360,7 @@ func (x WriteLease_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WriteLease_Action.Descriptor instead.
 func (WriteLease_Action) EnumDescriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{48, 0}
+	return file_log_proto_rawDescGZIP(), []int{55, 0}
 }
 
 // Entry is the payload of one log entry: a batch of commands that take effect in order, at one
@@ -478,6 +478,8 @@ type Command struct {
 	//	*Command_CollectScopes
 	//	*Command_AnnouncePeriod
 	//	*Command_EditJob
+	//	*Command_Assign
+	//	*Command_FollowAssignments
 	//	*Command_WriteLease
 	Kind          isCommand_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
@@ -824,6 +826,24 @@ func (x *Command) GetEditJob() *EditJob {
 	return nil
 }
 
+func (x *Command) GetAssign() *Assign {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_Assign); ok {
+			return x.Assign
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetFollowAssignments() *FollowAssignments {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_FollowAssignments); ok {
+			return x.FollowAssignments
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetWriteLease() *WriteLease {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_WriteLease); ok {
@@ -953,6 +973,14 @@ type Command_EditJob struct {
 	EditJob *EditJob `protobuf:"bytes,38,opt,name=edit_job,json=editJob,proto3,oneof"`
 }
 
+type Command_Assign struct {
+	Assign *Assign `protobuf:"bytes,39,opt,name=assign,proto3,oneof"`
+}
+
+type Command_FollowAssignments struct {
+	FollowAssignments *FollowAssignments `protobuf:"bytes,40,opt,name=follow_assignments,json=followAssignments,proto3,oneof"`
+}
+
 type Command_WriteLease struct {
 	WriteLease *WriteLease `protobuf:"bytes,50,opt,name=write_lease,json=writeLease,proto3,oneof"`
 }
@@ -1014,6 +1042,10 @@ func (*Command_CollectScopes) isCommand_Kind() {}
 func (*Command_AnnouncePeriod) isCommand_Kind() {}
 
 func (*Command_EditJob) isCommand_Kind() {}
+
+func (*Command_Assign) isCommand_Kind() {}
+
+func (*Command_FollowAssignments) isCommand_Kind() {}
 
 func (*Command_WriteLease) isCommand_Kind() {}
 
@@ -1273,7 +1305,10 @@ type OpenSession struct {
 	// The member prepares before it takes a scope over from a live leader.
 	Prepares bool `protobuf:"varint,9,opt,name=prepares,proto3" json:"prepares,omitempty"`
 	// host:port at which the process takes calls for what it leads; empty: not published.
-	Address       string `protobuf:"bytes,10,opt,name=address,proto3" json:"address,omitempty"`
+	Address string `protobuf:"bytes,10,opt,name=address,proto3" json:"address,omitempty"`
+	// The name that the process gives itself. It has a meaning only within the member, and need not be unique. Since
+	// version 5.
+	Process       string `protobuf:"bytes,11,opt,name=process,proto3" json:"process,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1374,6 +1409,13 @@ func (x *OpenSession) GetPrepares() bool {
 func (x *OpenSession) GetAddress() string {
 	if x != nil {
 		return x.Address
+	}
+	return ""
+}
+
+func (x *OpenSession) GetProcess() string {
+	if x != nil {
+		return x.Process
 	}
 	return ""
 }
@@ -2207,7 +2249,8 @@ func (x *RunOutcome) GetError() string {
 	return ""
 }
 
-// CollectScopes removes scopes that have been idle for long. Since version 4.
+// CollectScopes removes scopes that have been idle for long. Since version 4. Since version 5 it also removes the
+// cordons of processes that have been gone for long.
 type CollectScopes struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -2310,7 +2353,9 @@ type Transfer struct {
 	// How long the leader may take; absent: as long as it wants. See Ask.
 	WithinNs *int64 `protobuf:"varint,5,opt,name=within_ns,json=withinNs,proto3,oneof" json:"within_ns,omitempty"`
 	// Which session of to_member; 0: its best. With it a scope can move between processes of one member.
-	ToSession     uint64 `protobuf:"varint,6,opt,name=to_session,json=toSession,proto3" json:"to_session,omitempty"`
+	ToSession uint64 `protobuf:"varint,6,opt,name=to_session,json=toSession,proto3" json:"to_session,omitempty"`
+	// Which process of to_member, instead of to_session. Since version 5.
+	ToProcess     string `protobuf:"bytes,7,opt,name=to_process,json=toProcess,proto3" json:"to_process,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2387,6 +2432,248 @@ func (x *Transfer) GetToSession() uint64 {
 	return 0
 }
 
+func (x *Transfer) GetToProcess() string {
+	if x != nil {
+		return x.ToProcess
+	}
+	return ""
+}
+
+// Assign places scopes for a coordinator, which is the leader of another scope. It takes effect as a whole or not at
+// all. Since version 5.
+type Assign struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The leadership under which the caller acts. Without it the command may only clear assignments.
+	Coordinator *Coordinator  `protobuf:"bytes,1,opt,name=coordinator,proto3" json:"coordinator,omitempty"`
+	Assignments []*Assignment `protobuf:"bytes,2,rep,name=assignments,proto3" json:"assignments,omitempty"`
+	// How long each leader may take to hand over; see Transfer.
+	WithinNs      *int64 `protobuf:"varint,3,opt,name=within_ns,json=withinNs,proto3,oneof" json:"within_ns,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Assign) Reset() {
+	*x = Assign{}
+	mi := &file_log_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Assign) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Assign) ProtoMessage() {}
+
+func (x *Assign) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Assign.ProtoReflect.Descriptor instead.
+func (*Assign) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *Assign) GetCoordinator() *Coordinator {
+	if x != nil {
+		return x.Coordinator
+	}
+	return nil
+}
+
+func (x *Assign) GetAssignments() []*Assignment {
+	if x != nil {
+		return x.Assignments
+	}
+	return nil
+}
+
+func (x *Assign) GetWithinNs() int64 {
+	if x != nil && x.WithinNs != nil {
+		return *x.WithinNs
+	}
+	return 0
+}
+
+// Coordinator is a leadership under which scopes are assigned. Since version 5.
+type Coordinator struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Scope string                 `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
+	Fence uint64                 `protobuf:"varint,2,opt,name=fence,proto3" json:"fence,omitempty"`
+	// The member that leads the scope. In a command it is empty if the caller is not a member.
+	MemberId      string `protobuf:"bytes,3,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Coordinator) Reset() {
+	*x = Coordinator{}
+	mi := &file_log_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Coordinator) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Coordinator) ProtoMessage() {}
+
+func (x *Coordinator) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Coordinator.ProtoReflect.Descriptor instead.
+func (*Coordinator) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *Coordinator) GetScope() string {
+	if x != nil {
+		return x.Scope
+	}
+	return ""
+}
+
+func (x *Coordinator) GetFence() uint64 {
+	if x != nil {
+		return x.Fence
+	}
+	return 0
+}
+
+func (x *Coordinator) GetMemberId() string {
+	if x != nil {
+		return x.MemberId
+	}
+	return ""
+}
+
+// Assignment says who is to lead a scope. Since version 5.
+type Assignment struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Scope string                 `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
+	// Empty clears the assignment.
+	MemberId string `protobuf:"bytes,2,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	// Empty means any process of the member.
+	Process       string `protobuf:"bytes,3,opt,name=process,proto3" json:"process,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Assignment) Reset() {
+	*x = Assignment{}
+	mi := &file_log_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Assignment) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Assignment) ProtoMessage() {}
+
+func (x *Assignment) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Assignment.ProtoReflect.Descriptor instead.
+func (*Assignment) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *Assignment) GetScope() string {
+	if x != nil {
+		return x.Scope
+	}
+	return ""
+}
+
+func (x *Assignment) GetMemberId() string {
+	if x != nil {
+		return x.MemberId
+	}
+	return ""
+}
+
+func (x *Assignment) GetProcess() string {
+	if x != nil {
+		return x.Process
+	}
+	return ""
+}
+
+// FollowAssignments starts the handovers that could not start when the scopes were assigned, and those that return
+// scopes after a failover. Since version 5.
+type FollowAssignments struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Scopes        []string               `protobuf:"bytes,1,rep,name=scopes,proto3" json:"scopes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FollowAssignments) Reset() {
+	*x = FollowAssignments{}
+	mi := &file_log_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FollowAssignments) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FollowAssignments) ProtoMessage() {}
+
+func (x *FollowAssignments) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FollowAssignments.ProtoReflect.Descriptor instead.
+func (*FollowAssignments) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *FollowAssignments) GetScopes() []string {
+	if x != nil {
+		return x.Scopes
+	}
+	return nil
+}
+
 // Insist makes requests to hand over final whose time is up.
 type Insist struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2397,7 +2684,7 @@ type Insist struct {
 
 func (x *Insist) Reset() {
 	*x = Insist{}
-	mi := &file_log_proto_msgTypes[21]
+	mi := &file_log_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2409,7 +2696,7 @@ func (x *Insist) String() string {
 func (*Insist) ProtoMessage() {}
 
 func (x *Insist) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[21]
+	mi := &file_log_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2422,7 +2709,7 @@ func (x *Insist) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Insist.ProtoReflect.Descriptor instead.
 func (*Insist) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{21}
+	return file_log_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Insist) GetLeaderships() []*Leadership {
@@ -2443,7 +2730,7 @@ type CancelTransfer struct {
 
 func (x *CancelTransfer) Reset() {
 	*x = CancelTransfer{}
-	mi := &file_log_proto_msgTypes[22]
+	mi := &file_log_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2455,7 +2742,7 @@ func (x *CancelTransfer) String() string {
 func (*CancelTransfer) ProtoMessage() {}
 
 func (x *CancelTransfer) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[22]
+	mi := &file_log_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2468,7 +2755,7 @@ func (x *CancelTransfer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelTransfer.ProtoReflect.Descriptor instead.
 func (*CancelTransfer) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{22}
+	return file_log_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CancelTransfer) GetScope() string {
@@ -2486,13 +2773,15 @@ type ScopeSpec struct {
 	// The member that is preferred over any priority.
 	PreferredMember string             `protobuf:"bytes,4,opt,name=preferred_member,json=preferredMember,proto3" json:"preferred_member,omitempty"`
 	Failover        ScopeSpec_Failover `protobuf:"varint,5,opt,name=failover,proto3,enum=omnirelay.leadership.log.v1.ScopeSpec_Failover" json:"failover,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// In a declaration, an absent placement keeps the one that the scope has, and an empty one removes it. Since version 5.
+	Placement     *Placement `protobuf:"bytes,6,opt,name=placement,proto3" json:"placement,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ScopeSpec) Reset() {
 	*x = ScopeSpec{}
-	mi := &file_log_proto_msgTypes[23]
+	mi := &file_log_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2504,7 +2793,7 @@ func (x *ScopeSpec) String() string {
 func (*ScopeSpec) ProtoMessage() {}
 
 func (x *ScopeSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[23]
+	mi := &file_log_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2517,7 +2806,7 @@ func (x *ScopeSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScopeSpec.ProtoReflect.Descriptor instead.
 func (*ScopeSpec) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{23}
+	return file_log_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ScopeSpec) GetId() string {
@@ -2555,6 +2844,87 @@ func (x *ScopeSpec) GetFailover() ScopeSpec_Failover {
 	return ScopeSpec_FAILOVER_UNSPECIFIED
 }
 
+func (x *ScopeSpec) GetPlacement() *Placement {
+	if x != nil {
+		return x.Placement
+	}
+	return nil
+}
+
+// Placement ranks the candidates of a scope by one of their labels. The values of that label are called zones. Since
+// version 5.
+type Placement struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The key of the label.
+	Label string `protobuf:"bytes,1,opt,name=label,proto3" json:"label,omitempty"`
+	// The preferred zones, the best first. All other zones come after them.
+	Values []string `protobuf:"bytes,2,rep,name=values,proto3" json:"values,omitempty"`
+	// Spreads the scopes of the same kind and namespace evenly over the zones in values, or over all zones if it is empty.
+	Spread bool `protobuf:"varint,3,opt,name=spread,proto3" json:"spread,omitempty"`
+	// How long a session must have been responsive before a scope moves to it from another zone; absent: 30 seconds.
+	StableNs      *int64 `protobuf:"varint,4,opt,name=stable_ns,json=stableNs,proto3,oneof" json:"stable_ns,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Placement) Reset() {
+	*x = Placement{}
+	mi := &file_log_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Placement) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Placement) ProtoMessage() {}
+
+func (x *Placement) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Placement.ProtoReflect.Descriptor instead.
+func (*Placement) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *Placement) GetLabel() string {
+	if x != nil {
+		return x.Label
+	}
+	return ""
+}
+
+func (x *Placement) GetValues() []string {
+	if x != nil {
+		return x.Values
+	}
+	return nil
+}
+
+func (x *Placement) GetSpread() bool {
+	if x != nil {
+		return x.Spread
+	}
+	return false
+}
+
+func (x *Placement) GetStableNs() int64 {
+	if x != nil && x.StableNs != nil {
+		return *x.StableNs
+	}
+	return 0
+}
+
 type DeclareScopes struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Scopes []*ScopeSpec           `protobuf:"bytes,1,rep,name=scopes,proto3" json:"scopes,omitempty"`
@@ -2566,7 +2936,7 @@ type DeclareScopes struct {
 
 func (x *DeclareScopes) Reset() {
 	*x = DeclareScopes{}
-	mi := &file_log_proto_msgTypes[24]
+	mi := &file_log_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2578,7 +2948,7 @@ func (x *DeclareScopes) String() string {
 func (*DeclareScopes) ProtoMessage() {}
 
 func (x *DeclareScopes) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[24]
+	mi := &file_log_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2591,7 +2961,7 @@ func (x *DeclareScopes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeclareScopes.ProtoReflect.Descriptor instead.
 func (*DeclareScopes) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{24}
+	return file_log_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *DeclareScopes) GetScopes() []*ScopeSpec {
@@ -2619,7 +2989,7 @@ type RetireScopes struct {
 
 func (x *RetireScopes) Reset() {
 	*x = RetireScopes{}
-	mi := &file_log_proto_msgTypes[25]
+	mi := &file_log_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2631,7 +3001,7 @@ func (x *RetireScopes) String() string {
 func (*RetireScopes) ProtoMessage() {}
 
 func (x *RetireScopes) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[25]
+	mi := &file_log_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2644,7 +3014,7 @@ func (x *RetireScopes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireScopes.ProtoReflect.Descriptor instead.
 func (*RetireScopes) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{25}
+	return file_log_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *RetireScopes) GetScopes() []string {
@@ -2661,23 +3031,28 @@ func (x *RetireScopes) GetWithinNs() int64 {
 	return 0
 }
 
-// Cordon keeps a member from being elected.
+// Cordon keeps a member, one of its processes, or all sessions with a label from being elected.
 type Cordon struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	MemberId string                 `protobuf:"bytes,1,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty if label is set.
+	MemberId string `protobuf:"bytes,1,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
 	// false lifts the cordon.
 	Cordoned bool `protobuf:"varint,2,opt,name=cordoned,proto3" json:"cordoned,omitempty"`
 	// Also asks the member to hand over the scopes it leads.
 	Drain bool `protobuf:"varint,3,opt,name=drain,proto3" json:"drain,omitempty"`
 	// How long it may take for each of them; see Transfer.
-	WithinNs      *int64 `protobuf:"varint,4,opt,name=within_ns,json=withinNs,proto3,oneof" json:"within_ns,omitempty"`
+	WithinNs *int64 `protobuf:"varint,4,opt,name=within_ns,json=withinNs,proto3,oneof" json:"within_ns,omitempty"`
+	// Limits the cordon to this process of the member. Since version 5.
+	Process string `protobuf:"bytes,5,opt,name=process,proto3" json:"process,omitempty"`
+	// KEY=VALUE: the cordon applies to all sessions with this label, including later ones. Since version 5.
+	Label         string `protobuf:"bytes,6,opt,name=label,proto3" json:"label,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Cordon) Reset() {
 	*x = Cordon{}
-	mi := &file_log_proto_msgTypes[26]
+	mi := &file_log_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2689,7 +3064,7 @@ func (x *Cordon) String() string {
 func (*Cordon) ProtoMessage() {}
 
 func (x *Cordon) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[26]
+	mi := &file_log_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2702,7 +3077,7 @@ func (x *Cordon) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cordon.ProtoReflect.Descriptor instead.
 func (*Cordon) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{26}
+	return file_log_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Cordon) GetMemberId() string {
@@ -2733,6 +3108,125 @@ func (x *Cordon) GetWithinNs() int64 {
 	return 0
 }
 
+func (x *Cordon) GetProcess() string {
+	if x != nil {
+		return x.Process
+	}
+	return ""
+}
+
+func (x *Cordon) GetLabel() string {
+	if x != nil {
+		return x.Label
+	}
+	return ""
+}
+
+// GroupCordon is the cordon of a process or of a label. Since version 5.
+type GroupCordon struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// See Cordon.
+	MemberId string `protobuf:"bytes,1,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	Process  string `protobuf:"bytes,2,opt,name=process,proto3" json:"process,omitempty"`
+	Label    string `protobuf:"bytes,3,opt,name=label,proto3" json:"label,omitempty"`
+	Drain    bool   `protobuf:"varint,4,opt,name=drain,proto3" json:"drain,omitempty"`
+	WithinNs *int64 `protobuf:"varint,5,opt,name=within_ns,json=withinNs,proto3,oneof" json:"within_ns,omitempty"`
+	// Who asked, and why. For the audit records of the drain's later steps.
+	Actor string `protobuf:"bytes,6,opt,name=actor,proto3" json:"actor,omitempty"`
+	Why   string `protobuf:"bytes,7,opt,name=why,proto3" json:"why,omitempty"`
+	// When the last session of the process ended, in Unix nanoseconds by the wall clock of the registrar. Absent while it
+	// has one.
+	GoneNs        *int64 `protobuf:"varint,8,opt,name=gone_ns,json=goneNs,proto3,oneof" json:"gone_ns,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GroupCordon) Reset() {
+	*x = GroupCordon{}
+	mi := &file_log_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GroupCordon) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GroupCordon) ProtoMessage() {}
+
+func (x *GroupCordon) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GroupCordon.ProtoReflect.Descriptor instead.
+func (*GroupCordon) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{32}
+}
+
+func (x *GroupCordon) GetMemberId() string {
+	if x != nil {
+		return x.MemberId
+	}
+	return ""
+}
+
+func (x *GroupCordon) GetProcess() string {
+	if x != nil {
+		return x.Process
+	}
+	return ""
+}
+
+func (x *GroupCordon) GetLabel() string {
+	if x != nil {
+		return x.Label
+	}
+	return ""
+}
+
+func (x *GroupCordon) GetDrain() bool {
+	if x != nil {
+		return x.Drain
+	}
+	return false
+}
+
+func (x *GroupCordon) GetWithinNs() int64 {
+	if x != nil && x.WithinNs != nil {
+		return *x.WithinNs
+	}
+	return 0
+}
+
+func (x *GroupCordon) GetActor() string {
+	if x != nil {
+		return x.Actor
+	}
+	return ""
+}
+
+func (x *GroupCordon) GetWhy() string {
+	if x != nil {
+		return x.Why
+	}
+	return ""
+}
+
+func (x *GroupCordon) GetGoneNs() int64 {
+	if x != nil && x.GoneNs != nil {
+		return *x.GoneNs
+	}
+	return 0
+}
+
 // EndFormation starts elections although fewer members stand than configured.
 type EndFormation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2745,7 +3239,7 @@ type EndFormation struct {
 
 func (x *EndFormation) Reset() {
 	*x = EndFormation{}
-	mi := &file_log_proto_msgTypes[27]
+	mi := &file_log_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2757,7 +3251,7 @@ func (x *EndFormation) String() string {
 func (*EndFormation) ProtoMessage() {}
 
 func (x *EndFormation) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[27]
+	mi := &file_log_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2770,7 +3264,7 @@ func (x *EndFormation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndFormation.ProtoReflect.Descriptor instead.
 func (*EndFormation) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{27}
+	return file_log_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *EndFormation) GetFormation() uint64 {
@@ -2790,7 +3284,7 @@ type Elect struct {
 
 func (x *Elect) Reset() {
 	*x = Elect{}
-	mi := &file_log_proto_msgTypes[28]
+	mi := &file_log_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2802,7 +3296,7 @@ func (x *Elect) String() string {
 func (*Elect) ProtoMessage() {}
 
 func (x *Elect) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[28]
+	mi := &file_log_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2815,7 +3309,7 @@ func (x *Elect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Elect.ProtoReflect.Descriptor instead.
 func (*Elect) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{28}
+	return file_log_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Elect) GetScopes() []string {
@@ -2836,7 +3330,7 @@ type ObserveMembers struct {
 
 func (x *ObserveMembers) Reset() {
 	*x = ObserveMembers{}
-	mi := &file_log_proto_msgTypes[29]
+	mi := &file_log_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2848,7 +3342,7 @@ func (x *ObserveMembers) String() string {
 func (*ObserveMembers) ProtoMessage() {}
 
 func (x *ObserveMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[29]
+	mi := &file_log_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2861,7 +3355,7 @@ func (x *ObserveMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ObserveMembers.ProtoReflect.Descriptor instead.
 func (*ObserveMembers) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{29}
+	return file_log_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ObserveMembers) GetMembers() []*Observation {
@@ -2884,7 +3378,7 @@ type Observation struct {
 
 func (x *Observation) Reset() {
 	*x = Observation{}
-	mi := &file_log_proto_msgTypes[30]
+	mi := &file_log_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2896,7 +3390,7 @@ func (x *Observation) String() string {
 func (*Observation) ProtoMessage() {}
 
 func (x *Observation) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[30]
+	mi := &file_log_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2909,7 +3403,7 @@ func (x *Observation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Observation.ProtoReflect.Descriptor instead.
 func (*Observation) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{30}
+	return file_log_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Observation) GetMemberId() string {
@@ -2943,7 +3437,7 @@ type ReportSplitBrain struct {
 
 func (x *ReportSplitBrain) Reset() {
 	*x = ReportSplitBrain{}
-	mi := &file_log_proto_msgTypes[31]
+	mi := &file_log_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2955,7 +3449,7 @@ func (x *ReportSplitBrain) String() string {
 func (*ReportSplitBrain) ProtoMessage() {}
 
 func (x *ReportSplitBrain) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[31]
+	mi := &file_log_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2968,7 +3462,7 @@ func (x *ReportSplitBrain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSplitBrain.ProtoReflect.Descriptor instead.
 func (*ReportSplitBrain) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{31}
+	return file_log_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ReportSplitBrain) GetReports() []*SplitBrain {
@@ -2994,7 +3488,7 @@ type SplitBrain struct {
 
 func (x *SplitBrain) Reset() {
 	*x = SplitBrain{}
-	mi := &file_log_proto_msgTypes[32]
+	mi := &file_log_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3006,7 +3500,7 @@ func (x *SplitBrain) String() string {
 func (*SplitBrain) ProtoMessage() {}
 
 func (x *SplitBrain) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[32]
+	mi := &file_log_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3019,7 +3513,7 @@ func (x *SplitBrain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitBrain.ProtoReflect.Descriptor instead.
 func (*SplitBrain) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{32}
+	return file_log_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *SplitBrain) GetScope() string {
@@ -3072,7 +3566,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_log_proto_msgTypes[33]
+	mi := &file_log_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3084,7 +3578,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[33]
+	mi := &file_log_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3097,7 +3591,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{33}
+	return file_log_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Node) GetId() uint64 {
@@ -3181,7 +3675,7 @@ type AddNode struct {
 
 func (x *AddNode) Reset() {
 	*x = AddNode{}
-	mi := &file_log_proto_msgTypes[34]
+	mi := &file_log_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3193,7 +3687,7 @@ func (x *AddNode) String() string {
 func (*AddNode) ProtoMessage() {}
 
 func (x *AddNode) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[34]
+	mi := &file_log_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3206,7 +3700,7 @@ func (x *AddNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddNode.ProtoReflect.Descriptor instead.
 func (*AddNode) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{34}
+	return file_log_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *AddNode) GetNode() *Node {
@@ -3230,7 +3724,7 @@ type RemoveNode struct {
 
 func (x *RemoveNode) Reset() {
 	*x = RemoveNode{}
-	mi := &file_log_proto_msgTypes[35]
+	mi := &file_log_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3242,7 +3736,7 @@ func (x *RemoveNode) String() string {
 func (*RemoveNode) ProtoMessage() {}
 
 func (x *RemoveNode) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[35]
+	mi := &file_log_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3255,7 +3749,7 @@ func (x *RemoveNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNode.ProtoReflect.Descriptor instead.
 func (*RemoveNode) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{35}
+	return file_log_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *RemoveNode) GetName() string {
@@ -3284,7 +3778,7 @@ type ReplaceNode struct {
 
 func (x *ReplaceNode) Reset() {
 	*x = ReplaceNode{}
-	mi := &file_log_proto_msgTypes[36]
+	mi := &file_log_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3296,7 +3790,7 @@ func (x *ReplaceNode) String() string {
 func (*ReplaceNode) ProtoMessage() {}
 
 func (x *ReplaceNode) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[36]
+	mi := &file_log_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3309,7 +3803,7 @@ func (x *ReplaceNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceNode.ProtoReflect.Descriptor instead.
 func (*ReplaceNode) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{36}
+	return file_log_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ReplaceNode) GetName() string {
@@ -3337,7 +3831,7 @@ type MoveRegistrar struct {
 
 func (x *MoveRegistrar) Reset() {
 	*x = MoveRegistrar{}
-	mi := &file_log_proto_msgTypes[37]
+	mi := &file_log_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3349,7 +3843,7 @@ func (x *MoveRegistrar) String() string {
 func (*MoveRegistrar) ProtoMessage() {}
 
 func (x *MoveRegistrar) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[37]
+	mi := &file_log_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3362,7 +3856,7 @@ func (x *MoveRegistrar) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveRegistrar.ProtoReflect.Descriptor instead.
 func (*MoveRegistrar) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{37}
+	return file_log_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *MoveRegistrar) GetTo() string {
@@ -3389,7 +3883,7 @@ type JumpFence struct {
 
 func (x *JumpFence) Reset() {
 	*x = JumpFence{}
-	mi := &file_log_proto_msgTypes[38]
+	mi := &file_log_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3401,7 +3895,7 @@ func (x *JumpFence) String() string {
 func (*JumpFence) ProtoMessage() {}
 
 func (x *JumpFence) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[38]
+	mi := &file_log_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3414,7 +3908,7 @@ func (x *JumpFence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JumpFence.ProtoReflect.Descriptor instead.
 func (*JumpFence) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{38}
+	return file_log_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *JumpFence) GetTo() uint64 {
@@ -3447,7 +3941,7 @@ type Read struct {
 
 func (x *Read) Reset() {
 	*x = Read{}
-	mi := &file_log_proto_msgTypes[39]
+	mi := &file_log_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3459,7 +3953,7 @@ func (x *Read) String() string {
 func (*Read) ProtoMessage() {}
 
 func (x *Read) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[39]
+	mi := &file_log_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3472,7 +3966,7 @@ func (x *Read) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Read.ProtoReflect.Descriptor instead.
 func (*Read) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{39}
+	return file_log_proto_rawDescGZIP(), []int{45}
 }
 
 // Result is the reply to a command.
@@ -3485,13 +3979,16 @@ type Result struct {
 	Revision uint64 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
 	// OpenSession: the id of the new session.
 	Session uint64 `protobuf:"varint,5,opt,name=session,proto3" json:"session,omitempty"`
-	// Transfer, Resign: the current fence of the scope, if it has a leader.
+	// Transfer, Resign: the current fence of the scope, if it has a leader. A stale Assign: the lowest fence that is not stale.
 	Fence uint64 `protobuf:"varint,6,opt,name=fence,proto3" json:"fence,omitempty"`
 	// BeginRun: the key must not run. In version 4 the only cause is that it has succeeded. Since version 4.
 	Completed bool `protobuf:"varint,7,opt,name=completed,proto3" json:"completed,omitempty"`
 	// BeginRun: the verdict on the key, and how many of its runs have begun, counting this one. Since version 5.
 	Verdict  string `protobuf:"bytes,8,opt,name=verdict,proto3" json:"verdict,omitempty"`
 	Attempts uint32 `protobuf:"varint,9,opt,name=attempts,proto3" json:"attempts,omitempty"`
+	// Assign: how many assignments changed, and how many of the command's are not met yet. Since version 5.
+	Changed uint32 `protobuf:"varint,10,opt,name=changed,proto3" json:"changed,omitempty"`
+	Unmet   uint32 `protobuf:"varint,11,opt,name=unmet,proto3" json:"unmet,omitempty"`
 	// WriteLease: the version of the Lease. session and fence are those of its holder. Since version 4.
 	LeaseVersion  uint64 `protobuf:"varint,50,opt,name=lease_version,json=leaseVersion,proto3" json:"lease_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -3500,7 +3997,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_log_proto_msgTypes[40]
+	mi := &file_log_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3512,7 +4009,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[40]
+	mi := &file_log_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3525,7 +4022,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{40}
+	return file_log_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Result) GetCode() string {
@@ -3591,6 +4088,20 @@ func (x *Result) GetAttempts() uint32 {
 	return 0
 }
 
+func (x *Result) GetChanged() uint32 {
+	if x != nil {
+		return x.Changed
+	}
+	return 0
+}
+
+func (x *Result) GetUnmet() uint32 {
+	if x != nil {
+		return x.Unmet
+	}
+	return 0
+}
+
 func (x *Result) GetLeaseVersion() uint64 {
 	if x != nil {
 		return x.LeaseVersion
@@ -3625,7 +4136,8 @@ type Record struct {
 	// The requester's reason, in its own words.
 	Why string `protobuf:"bytes,19,opt,name=why,proto3" json:"why,omitempty"`
 	// Depends on the kind: the node of NODE_* and REGISTRAR_MOVED, the health of MEMBER_OBSERVED, "at-once"
-	// for DRAIN_REQUESTED when the leader has no time left, the keys of JOB_CHANGED.
+	// for DRAIN_REQUESTED when the leader has no time left, the keys of JOB_CHANGED. Since version 5, other records
+	// about leaders, assignments and cordons hold their core.Details here, where every release hashes them.
 	Subject string `protobuf:"bytes,20,opt,name=subject,proto3" json:"subject,omitempty"`
 	// How long the leader had been silent when its leadership ended. For metrics; not shown in the
 	// audit trail.
@@ -3644,7 +4156,7 @@ type Record struct {
 
 func (x *Record) Reset() {
 	*x = Record{}
-	mi := &file_log_proto_msgTypes[41]
+	mi := &file_log_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3656,7 +4168,7 @@ func (x *Record) String() string {
 func (*Record) ProtoMessage() {}
 
 func (x *Record) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[41]
+	mi := &file_log_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3669,7 +4181,7 @@ func (x *Record) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Record.ProtoReflect.Descriptor instead.
 func (*Record) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{41}
+	return file_log_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Record) GetSeq() uint64 {
@@ -3916,6 +4428,8 @@ type State struct {
 	Jobs []*Job `protobuf:"bytes,35,rep,name=jobs,proto3" json:"jobs,omitempty"`
 	// The horizon of a job that has no history; see Job. Since version 5.
 	JobHorizon uint64 `protobuf:"varint,36,opt,name=job_horizon,json=jobHorizon,proto3" json:"job_horizon,omitempty"`
+	// The cordons of processes and labels, by MEMBER/PROCESS or KEY=VALUE. Since version 5.
+	GroupCordons map[string]*GroupCordon `protobuf:"bytes,37,rep,name=group_cordons,json=groupCordons,proto3" json:"group_cordons,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The number of the latest change of any Lease. Since version 4.
 	LeaseVersion uint64 `protobuf:"varint,50,opt,name=lease_version,json=leaseVersion,proto3" json:"lease_version,omitempty"`
 	// The latest deleted Leases that had holders, oldest first. Since version 4.
@@ -3926,7 +4440,7 @@ type State struct {
 
 func (x *State) Reset() {
 	*x = State{}
-	mi := &file_log_proto_msgTypes[42]
+	mi := &file_log_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3938,7 +4452,7 @@ func (x *State) String() string {
 func (*State) ProtoMessage() {}
 
 func (x *State) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[42]
+	mi := &file_log_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3951,7 +4465,7 @@ func (x *State) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use State.ProtoReflect.Descriptor instead.
 func (*State) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{42}
+	return file_log_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *State) GetFormat() uint32 {
@@ -4206,6 +4720,13 @@ func (x *State) GetJobHorizon() uint64 {
 	return 0
 }
 
+func (x *State) GetGroupCordons() map[string]*GroupCordon {
+	if x != nil {
+		return x.GroupCordons
+	}
+	return nil
+}
+
 func (x *State) GetLeaseVersion() uint64 {
 	if x != nil {
 		return x.LeaseVersion
@@ -4245,7 +4766,7 @@ type Job struct {
 
 func (x *Job) Reset() {
 	*x = Job{}
-	mi := &file_log_proto_msgTypes[43]
+	mi := &file_log_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4257,7 +4778,7 @@ func (x *Job) String() string {
 func (*Job) ProtoMessage() {}
 
 func (x *Job) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[43]
+	mi := &file_log_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4270,7 +4791,7 @@ func (x *Job) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Job.ProtoReflect.Descriptor instead.
 func (*Job) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{43}
+	return file_log_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Job) GetScope() string {
@@ -4350,7 +4871,7 @@ type JobKey struct {
 
 func (x *JobKey) Reset() {
 	*x = JobKey{}
-	mi := &file_log_proto_msgTypes[44]
+	mi := &file_log_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4362,7 +4883,7 @@ func (x *JobKey) String() string {
 func (*JobKey) ProtoMessage() {}
 
 func (x *JobKey) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[44]
+	mi := &file_log_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4375,7 +4896,7 @@ func (x *JobKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JobKey.ProtoReflect.Descriptor instead.
 func (*JobKey) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{44}
+	return file_log_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *JobKey) GetKey() string {
@@ -4447,7 +4968,7 @@ type Run struct {
 
 func (x *Run) Reset() {
 	*x = Run{}
-	mi := &file_log_proto_msgTypes[45]
+	mi := &file_log_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4459,7 +4980,7 @@ func (x *Run) String() string {
 func (*Run) ProtoMessage() {}
 
 func (x *Run) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[45]
+	mi := &file_log_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4472,7 +4993,7 @@ func (x *Run) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Run.ProtoReflect.Descriptor instead.
 func (*Run) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{45}
+	return file_log_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Run) GetKey() string {
@@ -4560,14 +5081,19 @@ type Session struct {
 	Prepares bool   `protobuf:"varint,13,opt,name=prepares,proto3" json:"prepares,omitempty"`
 	Address  string `protobuf:"bytes,14,opt,name=address,proto3" json:"address,omitempty"`
 	// How many writes to a Kubernetes Lease have renewed the session, including the one that opened it. Since version 5.
-	Renewals      uint64 `protobuf:"varint,15,opt,name=renewals,proto3" json:"renewals,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Renewals uint64 `protobuf:"varint,15,opt,name=renewals,proto3" json:"renewals,omitempty"`
+	// See OpenSession. Since version 5.
+	Process string `protobuf:"bytes,16,opt,name=process,proto3" json:"process,omitempty"`
+	// When the session was opened, or last responded again after it was noted silent, in Unix nanoseconds by the wall clock
+	// of the registrar. Without it scopes would follow a flapping zone. Since version 5.
+	ResponsiveSinceNs int64 `protobuf:"varint,17,opt,name=responsive_since_ns,json=responsiveSinceNs,proto3" json:"responsive_since_ns,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_log_proto_msgTypes[46]
+	mi := &file_log_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4579,7 +5105,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[46]
+	mi := &file_log_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4592,7 +5118,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{46}
+	return file_log_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Session) GetId() uint64 {
@@ -4700,6 +5226,20 @@ func (x *Session) GetRenewals() uint64 {
 	return 0
 }
 
+func (x *Session) GetProcess() string {
+	if x != nil {
+		return x.Process
+	}
+	return ""
+}
+
+func (x *Session) GetResponsiveSinceNs() int64 {
+	if x != nil {
+		return x.ResponsiveSinceNs
+	}
+	return 0
+}
+
 // Scope is what one leader is elected for.
 type Scope struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
@@ -4731,6 +5271,8 @@ type Scope struct {
 	OnDemand bool `protobuf:"varint,14,opt,name=on_demand,json=onDemand,proto3" json:"on_demand,omitempty"`
 	// The latest leadership of an on-demand scope ended without its leader releasing it. Since version 4.
 	Abandoned bool `protobuf:"varint,15,opt,name=abandoned,proto3" json:"abandoned,omitempty"`
+	// It outlasts leaderships. Since version 5.
+	Assigned *Assigned `protobuf:"bytes,16,opt,name=assigned,proto3" json:"assigned,omitempty"`
 	// Set if the id has the form lease/NAMESPACE/NAME. Since version 4.
 	Lease         *Lease `protobuf:"bytes,50,opt,name=lease,proto3" json:"lease,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -4739,7 +5281,7 @@ type Scope struct {
 
 func (x *Scope) Reset() {
 	*x = Scope{}
-	mi := &file_log_proto_msgTypes[47]
+	mi := &file_log_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4751,7 +5293,7 @@ func (x *Scope) String() string {
 func (*Scope) ProtoMessage() {}
 
 func (x *Scope) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[47]
+	mi := &file_log_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4764,7 +5306,7 @@ func (x *Scope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scope.ProtoReflect.Descriptor instead.
 func (*Scope) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{47}
+	return file_log_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Scope) GetSpec() *ScopeSpec {
@@ -4872,11 +5414,116 @@ func (x *Scope) GetAbandoned() bool {
 	return false
 }
 
+func (x *Scope) GetAssigned() *Assigned {
+	if x != nil {
+		return x.Assigned
+	}
+	return nil
+}
+
 func (x *Scope) GetLease() *Lease {
 	if x != nil {
 		return x.Lease
 	}
 	return nil
+}
+
+// Assigned is the assignment of a scope. Its times are Unix nanoseconds by the wall clock of the registrar. Since
+// version 5.
+type Assigned struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// See Assignment.
+	MemberId    string       `protobuf:"bytes,1,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	Process     string       `protobuf:"bytes,2,opt,name=process,proto3" json:"process,omitempty"`
+	Coordinator *Coordinator `protobuf:"bytes,3,opt,name=coordinator,proto3" json:"coordinator,omitempty"`
+	// See Assign.
+	WithinNs *int64 `protobuf:"varint,4,opt,name=within_ns,json=withinNs,proto3,oneof" json:"within_ns,omitempty"`
+	SinceNs  int64  `protobuf:"varint,5,opt,name=since_ns,json=sinceNs,proto3" json:"since_ns,omitempty"`
+	// How often in a row the assignee has lost the scope without being asked, and when it last did. Without them the scope
+	// would follow a process that keeps failing.
+	Losses        uint32 `protobuf:"varint,6,opt,name=losses,proto3" json:"losses,omitempty"`
+	LostNs        int64  `protobuf:"varint,7,opt,name=lost_ns,json=lostNs,proto3" json:"lost_ns,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Assigned) Reset() {
+	*x = Assigned{}
+	mi := &file_log_proto_msgTypes[54]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Assigned) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Assigned) ProtoMessage() {}
+
+func (x *Assigned) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[54]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Assigned.ProtoReflect.Descriptor instead.
+func (*Assigned) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{54}
+}
+
+func (x *Assigned) GetMemberId() string {
+	if x != nil {
+		return x.MemberId
+	}
+	return ""
+}
+
+func (x *Assigned) GetProcess() string {
+	if x != nil {
+		return x.Process
+	}
+	return ""
+}
+
+func (x *Assigned) GetCoordinator() *Coordinator {
+	if x != nil {
+		return x.Coordinator
+	}
+	return nil
+}
+
+func (x *Assigned) GetWithinNs() int64 {
+	if x != nil && x.WithinNs != nil {
+		return *x.WithinNs
+	}
+	return 0
+}
+
+func (x *Assigned) GetSinceNs() int64 {
+	if x != nil {
+		return x.SinceNs
+	}
+	return 0
+}
+
+func (x *Assigned) GetLosses() uint32 {
+	if x != nil {
+		return x.Losses
+	}
+	return 0
+}
+
+func (x *Assigned) GetLostNs() int64 {
+	if x != nil {
+		return x.LostNs
+	}
+	return 0
 }
 
 // WriteLease changes a Kubernetes Lease object and the leadership of its scope in one step. Since version 4.
@@ -4898,7 +5545,7 @@ type WriteLease struct {
 
 func (x *WriteLease) Reset() {
 	*x = WriteLease{}
-	mi := &file_log_proto_msgTypes[48]
+	mi := &file_log_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4910,7 +5557,7 @@ func (x *WriteLease) String() string {
 func (*WriteLease) ProtoMessage() {}
 
 func (x *WriteLease) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[48]
+	mi := &file_log_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4923,7 +5570,7 @@ func (x *WriteLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteLease.ProtoReflect.Descriptor instead.
 func (*WriteLease) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{48}
+	return file_log_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *WriteLease) GetAction() WriteLease_Action {
@@ -5004,7 +5651,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_log_proto_msgTypes[49]
+	mi := &file_log_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5016,7 +5663,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[49]
+	mi := &file_log_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5029,7 +5676,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{49}
+	return file_log_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Lease) GetVersion() uint64 {
@@ -5127,7 +5774,7 @@ type DeletedLease struct {
 
 func (x *DeletedLease) Reset() {
 	*x = DeletedLease{}
-	mi := &file_log_proto_msgTypes[50]
+	mi := &file_log_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5139,7 +5786,7 @@ func (x *DeletedLease) String() string {
 func (*DeletedLease) ProtoMessage() {}
 
 func (x *DeletedLease) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[50]
+	mi := &file_log_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5152,7 +5799,7 @@ func (x *DeletedLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedLease.ProtoReflect.Descriptor instead.
 func (*DeletedLease) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{50}
+	return file_log_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *DeletedLease) GetScope() string {
@@ -5186,7 +5833,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_log_proto_msgTypes[51]
+	mi := &file_log_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5198,7 +5845,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[51]
+	mi := &file_log_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5211,7 +5858,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{51}
+	return file_log_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Hold) GetRebalanceAfter() uint64 {
@@ -5268,7 +5915,7 @@ type Ask struct {
 
 func (x *Ask) Reset() {
 	*x = Ask{}
-	mi := &file_log_proto_msgTypes[52]
+	mi := &file_log_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5280,7 +5927,7 @@ func (x *Ask) String() string {
 func (*Ask) ProtoMessage() {}
 
 func (x *Ask) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[52]
+	mi := &file_log_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5293,7 +5940,7 @@ func (x *Ask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ask.ProtoReflect.Descriptor instead.
 func (*Ask) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{52}
+	return file_log_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Ask) GetReason() string {
@@ -5399,7 +6046,7 @@ type Reply struct {
 
 func (x *Reply) Reset() {
 	*x = Reply{}
-	mi := &file_log_proto_msgTypes[53]
+	mi := &file_log_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5411,7 +6058,7 @@ func (x *Reply) String() string {
 func (*Reply) ProtoMessage() {}
 
 func (x *Reply) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[53]
+	mi := &file_log_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5424,7 +6071,7 @@ func (x *Reply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reply.ProtoReflect.Descriptor instead.
 func (*Reply) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{53}
+	return file_log_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Reply) GetRequestId() string {
@@ -5460,7 +6107,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_log_proto_msgTypes[54]
+	mi := &file_log_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5472,7 +6119,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[54]
+	mi := &file_log_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5485,7 +6132,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{54}
+	return file_log_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Snapshot) GetState() []byte {
@@ -5541,7 +6188,7 @@ type Lead struct {
 
 func (x *Lead) Reset() {
 	*x = Lead{}
-	mi := &file_log_proto_msgTypes[55]
+	mi := &file_log_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5553,7 +6200,7 @@ func (x *Lead) String() string {
 func (*Lead) ProtoMessage() {}
 
 func (x *Lead) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[55]
+	mi := &file_log_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5566,7 +6213,7 @@ func (x *Lead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lead.ProtoReflect.Descriptor instead.
 func (*Lead) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{55}
+	return file_log_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Lead) GetSchema() uint32 {
@@ -5686,7 +6333,7 @@ type StoredHead struct {
 
 func (x *StoredHead) Reset() {
 	*x = StoredHead{}
-	mi := &file_log_proto_msgTypes[56]
+	mi := &file_log_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5698,7 +6345,7 @@ func (x *StoredHead) String() string {
 func (*StoredHead) ProtoMessage() {}
 
 func (x *StoredHead) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[56]
+	mi := &file_log_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5711,7 +6358,7 @@ func (x *StoredHead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredHead.ProtoReflect.Descriptor instead.
 func (*StoredHead) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{56}
+	return file_log_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *StoredHead) GetLead() *Lead {
@@ -5784,7 +6431,7 @@ type StoredSnapshotPlace struct {
 
 func (x *StoredSnapshotPlace) Reset() {
 	*x = StoredSnapshotPlace{}
-	mi := &file_log_proto_msgTypes[57]
+	mi := &file_log_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5796,7 +6443,7 @@ func (x *StoredSnapshotPlace) String() string {
 func (*StoredSnapshotPlace) ProtoMessage() {}
 
 func (x *StoredSnapshotPlace) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[57]
+	mi := &file_log_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5809,7 +6456,7 @@ func (x *StoredSnapshotPlace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredSnapshotPlace.ProtoReflect.Descriptor instead.
 func (*StoredSnapshotPlace) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{57}
+	return file_log_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *StoredSnapshotPlace) GetIndex() uint64 {
@@ -5862,7 +6509,7 @@ type StoredEntry struct {
 
 func (x *StoredEntry) Reset() {
 	*x = StoredEntry{}
-	mi := &file_log_proto_msgTypes[58]
+	mi := &file_log_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5874,7 +6521,7 @@ func (x *StoredEntry) String() string {
 func (*StoredEntry) ProtoMessage() {}
 
 func (x *StoredEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[58]
+	mi := &file_log_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5887,7 +6534,7 @@ func (x *StoredEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredEntry.ProtoReflect.Descriptor instead.
 func (*StoredEntry) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{58}
+	return file_log_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *StoredEntry) GetIndex() uint64 {
@@ -5932,7 +6579,7 @@ type StoredSnapshot struct {
 
 func (x *StoredSnapshot) Reset() {
 	*x = StoredSnapshot{}
-	mi := &file_log_proto_msgTypes[59]
+	mi := &file_log_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5944,7 +6591,7 @@ func (x *StoredSnapshot) String() string {
 func (*StoredSnapshot) ProtoMessage() {}
 
 func (x *StoredSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[59]
+	mi := &file_log_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5957,7 +6604,7 @@ func (x *StoredSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredSnapshot.ProtoReflect.Descriptor instead.
 func (*StoredSnapshot) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{59}
+	return file_log_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *StoredSnapshot) GetIndex() uint64 {
@@ -6020,7 +6667,7 @@ type StoreMark struct {
 
 func (x *StoreMark) Reset() {
 	*x = StoreMark{}
-	mi := &file_log_proto_msgTypes[60]
+	mi := &file_log_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6032,7 +6679,7 @@ func (x *StoreMark) String() string {
 func (*StoreMark) ProtoMessage() {}
 
 func (x *StoreMark) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[60]
+	mi := &file_log_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6045,7 +6692,7 @@ func (x *StoreMark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreMark.ProtoReflect.Descriptor instead.
 func (*StoreMark) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{60}
+	return file_log_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *StoreMark) GetClusterId() string {
@@ -6144,7 +6791,7 @@ type StoredIndex struct {
 
 func (x *StoredIndex) Reset() {
 	*x = StoredIndex{}
-	mi := &file_log_proto_msgTypes[61]
+	mi := &file_log_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6156,7 +6803,7 @@ func (x *StoredIndex) String() string {
 func (*StoredIndex) ProtoMessage() {}
 
 func (x *StoredIndex) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[61]
+	mi := &file_log_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6169,7 +6816,7 @@ func (x *StoredIndex) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredIndex.ProtoReflect.Descriptor instead.
 func (*StoredIndex) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{61}
+	return file_log_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *StoredIndex) GetServer() string {
@@ -6224,7 +6871,7 @@ type StoredCell struct {
 
 func (x *StoredCell) Reset() {
 	*x = StoredCell{}
-	mi := &file_log_proto_msgTypes[62]
+	mi := &file_log_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6236,7 +6883,7 @@ func (x *StoredCell) String() string {
 func (*StoredCell) ProtoMessage() {}
 
 func (x *StoredCell) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[62]
+	mi := &file_log_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6249,7 +6896,7 @@ func (x *StoredCell) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredCell.ProtoReflect.Descriptor instead.
 func (*StoredCell) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{62}
+	return file_log_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *StoredCell) GetName() string {
@@ -6276,7 +6923,7 @@ type StoredCells struct {
 
 func (x *StoredCells) Reset() {
 	*x = StoredCells{}
-	mi := &file_log_proto_msgTypes[63]
+	mi := &file_log_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6288,7 +6935,7 @@ func (x *StoredCells) String() string {
 func (*StoredCells) ProtoMessage() {}
 
 func (x *StoredCells) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[63]
+	mi := &file_log_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6301,7 +6948,7 @@ func (x *StoredCells) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredCells.ProtoReflect.Descriptor instead.
 func (*StoredCells) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{63}
+	return file_log_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *StoredCells) GetCells() []*StoredCell {
@@ -6324,7 +6971,7 @@ type StoredBatch struct {
 
 func (x *StoredBatch) Reset() {
 	*x = StoredBatch{}
-	mi := &file_log_proto_msgTypes[64]
+	mi := &file_log_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6336,7 +6983,7 @@ func (x *StoredBatch) String() string {
 func (*StoredBatch) ProtoMessage() {}
 
 func (x *StoredBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[64]
+	mi := &file_log_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6349,7 +6996,7 @@ func (x *StoredBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredBatch.ProtoReflect.Descriptor instead.
 func (*StoredBatch) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{64}
+	return file_log_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *StoredBatch) GetObject() string {
@@ -6385,7 +7032,7 @@ type Lease_Holder struct {
 
 func (x *Lease_Holder) Reset() {
 	*x = Lease_Holder{}
-	mi := &file_log_proto_msgTypes[77]
+	mi := &file_log_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6397,7 +7044,7 @@ func (x *Lease_Holder) String() string {
 func (*Lease_Holder) ProtoMessage() {}
 
 func (x *Lease_Holder) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[77]
+	mi := &file_log_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6410,7 +7057,7 @@ func (x *Lease_Holder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease_Holder.ProtoReflect.Descriptor instead.
 func (*Lease_Holder) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{49, 0}
+	return file_log_proto_rawDescGZIP(), []int{56, 0}
 }
 
 func (x *Lease_Holder) GetMemberId() string {
@@ -6438,7 +7085,7 @@ type Lease_Candidate struct {
 
 func (x *Lease_Candidate) Reset() {
 	*x = Lease_Candidate{}
-	mi := &file_log_proto_msgTypes[78]
+	mi := &file_log_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6450,7 +7097,7 @@ func (x *Lease_Candidate) String() string {
 func (*Lease_Candidate) ProtoMessage() {}
 
 func (x *Lease_Candidate) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[78]
+	mi := &file_log_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6463,7 +7110,7 @@ func (x *Lease_Candidate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease_Candidate.ProtoReflect.Descriptor instead.
 func (*Lease_Candidate) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{49, 1}
+	return file_log_proto_rawDescGZIP(), []int{56, 1}
 }
 
 func (x *Lease_Candidate) GetMemberId() string {
@@ -6493,7 +7140,7 @@ type Lease_Reservation struct {
 
 func (x *Lease_Reservation) Reset() {
 	*x = Lease_Reservation{}
-	mi := &file_log_proto_msgTypes[79]
+	mi := &file_log_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6505,7 +7152,7 @@ func (x *Lease_Reservation) String() string {
 func (*Lease_Reservation) ProtoMessage() {}
 
 func (x *Lease_Reservation) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[79]
+	mi := &file_log_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6518,7 +7165,7 @@ func (x *Lease_Reservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease_Reservation.ProtoReflect.Descriptor instead.
 func (*Lease_Reservation) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{49, 2}
+	return file_log_proto_rawDescGZIP(), []int{56, 2}
 }
 
 func (x *Lease_Reservation) GetToMember() string {
@@ -6550,7 +7197,7 @@ const file_log_proto_rawDesc = "" +
 	"\x05Entry\x12\x1a\n" +
 	"\bproposer\x18\x01 \x01(\x04R\bproposer\x12\x17\n" +
 	"\awall_ns\x18\x02 \x01(\x03R\x06wallNs\x12@\n" +
-	"\bcommands\x18\x03 \x03(\v2$.omnirelay.leadership.log.v1.CommandR\bcommands\"\xb1\x13\n" +
+	"\bcommands\x18\x03 \x03(\v2$.omnirelay.leadership.log.v1.CommandR\bcommands\"\xd1\x14\n" +
 	"\aCommand\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12\x12\n" +
@@ -6590,7 +7237,9 @@ const file_log_proto_rawDesc = "" +
 	"\tbegin_run\x18# \x01(\v2%.omnirelay.leadership.log.v1.BeginRunH\x00R\bbeginRun\x12S\n" +
 	"\x0ecollect_scopes\x18$ \x01(\v2*.omnirelay.leadership.log.v1.CollectScopesH\x00R\rcollectScopes\x12V\n" +
 	"\x0fannounce_period\x18% \x01(\v2+.omnirelay.leadership.log.v1.AnnouncePeriodH\x00R\x0eannouncePeriod\x12A\n" +
-	"\bedit_job\x18& \x01(\v2$.omnirelay.leadership.log.v1.EditJobH\x00R\aeditJob\x12J\n" +
+	"\bedit_job\x18& \x01(\v2$.omnirelay.leadership.log.v1.EditJobH\x00R\aeditJob\x12=\n" +
+	"\x06assign\x18' \x01(\v2#.omnirelay.leadership.log.v1.AssignH\x00R\x06assign\x12_\n" +
+	"\x12follow_assignments\x18( \x01(\v2..omnirelay.leadership.log.v1.FollowAssignmentsH\x00R\x11followAssignments\x12J\n" +
 	"\vwrite_lease\x182 \x01(\v2'.omnirelay.leadership.log.v1.WriteLeaseH\x00R\n" +
 	"writeLeaseB\x06\n" +
 	"\x04kind\"X\n" +
@@ -6609,7 +7258,7 @@ const file_log_proto_rawDesc = "" +
 	"\areplica\x18\x01 \x01(\x04R\areplica\x12\x1f\n" +
 	"\vmax_version\x18\x02 \x01(\rR\n" +
 	"maxVersion\x125\n" +
-	"\x04node\x18\x03 \x01(\v2!.omnirelay.leadership.log.v1.NodeR\x04node\"\xb4\x03\n" +
+	"\x04node\x18\x03 \x01(\v2!.omnirelay.leadership.log.v1.NodeR\x04node\"\xce\x03\n" +
 	"\vOpenSession\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\tR\bmemberId\x12L\n" +
 	"\x06labels\x18\x02 \x03(\v24.omnirelay.leadership.log.v1.OpenSession.LabelsEntryR\x06labels\x12\x16\n" +
@@ -6621,7 +7270,8 @@ const file_log_proto_rawDesc = "" +
 	"\x05rests\x18\b \x03(\tR\x05rests\x12\x1a\n" +
 	"\bprepares\x18\t \x01(\bR\bprepares\x12\x18\n" +
 	"\aaddress\x18\n" +
-	" \x01(\tR\aaddress\x1a9\n" +
+	" \x01(\tR\aaddress\x12\x18\n" +
+	"\aprocess\x18\v \x01(\tR\aprocess\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"@\n" +
@@ -6699,7 +7349,7 @@ const file_log_proto_rawDesc = "" +
 	"\n" +
 	"Leadership\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x14\n" +
-	"\x05fence\x18\x02 \x01(\x04R\x05fence\"\xba\x01\n" +
+	"\x05fence\x18\x02 \x01(\x04R\x05fence\"\xd9\x01\n" +
 	"\bTransfer\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x1b\n" +
 	"\tto_member\x18\x02 \x01(\tR\btoMember\x12\x16\n" +
@@ -6707,26 +7357,53 @@ const file_log_proto_rawDesc = "" +
 	"\x05fence\x18\x04 \x01(\x04R\x05fence\x12 \n" +
 	"\twithin_ns\x18\x05 \x01(\x03H\x00R\bwithinNs\x88\x01\x01\x12\x1d\n" +
 	"\n" +
-	"to_session\x18\x06 \x01(\x04R\ttoSessionB\f\n" +
+	"to_session\x18\x06 \x01(\x04R\ttoSession\x12\x1d\n" +
 	"\n" +
-	"_within_ns\"S\n" +
+	"to_process\x18\a \x01(\tR\ttoProcessB\f\n" +
+	"\n" +
+	"_within_ns\"\xcf\x01\n" +
+	"\x06Assign\x12J\n" +
+	"\vcoordinator\x18\x01 \x01(\v2(.omnirelay.leadership.log.v1.CoordinatorR\vcoordinator\x12I\n" +
+	"\vassignments\x18\x02 \x03(\v2'.omnirelay.leadership.log.v1.AssignmentR\vassignments\x12 \n" +
+	"\twithin_ns\x18\x03 \x01(\x03H\x00R\bwithinNs\x88\x01\x01B\f\n" +
+	"\n" +
+	"_within_ns\"V\n" +
+	"\vCoordinator\x12\x14\n" +
+	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x14\n" +
+	"\x05fence\x18\x02 \x01(\x04R\x05fence\x12\x1b\n" +
+	"\tmember_id\x18\x03 \x01(\tR\bmemberId\"Y\n" +
+	"\n" +
+	"Assignment\x12\x14\n" +
+	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x1b\n" +
+	"\tmember_id\x18\x02 \x01(\tR\bmemberId\x12\x18\n" +
+	"\aprocess\x18\x03 \x01(\tR\aprocess\"+\n" +
+	"\x11FollowAssignments\x12\x16\n" +
+	"\x06scopes\x18\x01 \x03(\tR\x06scopes\"S\n" +
 	"\x06Insist\x12I\n" +
 	"\vleaderships\x18\x01 \x03(\v2'.omnirelay.leadership.log.v1.LeadershipR\vleaderships\"&\n" +
 	"\x0eCancelTransfer\x12\x14\n" +
-	"\x05scope\x18\x01 \x01(\tR\x05scope\"\xfb\x02\n" +
+	"\x05scope\x18\x01 \x01(\tR\x05scope\"\xc1\x03\n" +
 	"\tScopeSpec\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12J\n" +
 	"\x06labels\x18\x03 \x03(\v22.omnirelay.leadership.log.v1.ScopeSpec.LabelsEntryR\x06labels\x12)\n" +
 	"\x10preferred_member\x18\x04 \x01(\tR\x0fpreferredMember\x12K\n" +
-	"\bfailover\x18\x05 \x01(\x0e2/.omnirelay.leadership.log.v1.ScopeSpec.FailoverR\bfailover\x1a9\n" +
+	"\bfailover\x18\x05 \x01(\x0e2/.omnirelay.leadership.log.v1.ScopeSpec.FailoverR\bfailover\x12D\n" +
+	"\tplacement\x18\x06 \x01(\v2&.omnirelay.leadership.log.v1.PlacementR\tplacement\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"K\n" +
 	"\bFailover\x12\x18\n" +
 	"\x14FAILOVER_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eFAILOVER_LEASE\x10\x01\x12\x11\n" +
-	"\rFAILOVER_FAST\x10\x02\"j\n" +
+	"\rFAILOVER_FAST\x10\x02\"\x81\x01\n" +
+	"\tPlacement\x12\x14\n" +
+	"\x05label\x18\x01 \x01(\tR\x05label\x12\x16\n" +
+	"\x06values\x18\x02 \x03(\tR\x06values\x12\x16\n" +
+	"\x06spread\x18\x03 \x01(\bR\x06spread\x12 \n" +
+	"\tstable_ns\x18\x04 \x01(\x03H\x00R\bstableNs\x88\x01\x01B\f\n" +
+	"\n" +
+	"_stable_ns\"j\n" +
 	"\rDeclareScopes\x12>\n" +
 	"\x06scopes\x18\x01 \x03(\v2&.omnirelay.leadership.log.v1.ScopeSpecR\x06scopes\x12\x19\n" +
 	"\bonly_new\x18\x02 \x01(\bR\aonlyNew\"V\n" +
@@ -6734,14 +7411,29 @@ const file_log_proto_rawDesc = "" +
 	"\x06scopes\x18\x01 \x03(\tR\x06scopes\x12 \n" +
 	"\twithin_ns\x18\x02 \x01(\x03H\x00R\bwithinNs\x88\x01\x01B\f\n" +
 	"\n" +
-	"_within_ns\"\x87\x01\n" +
+	"_within_ns\"\xb7\x01\n" +
 	"\x06Cordon\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\tR\bmemberId\x12\x1a\n" +
 	"\bcordoned\x18\x02 \x01(\bR\bcordoned\x12\x14\n" +
 	"\x05drain\x18\x03 \x01(\bR\x05drain\x12 \n" +
-	"\twithin_ns\x18\x04 \x01(\x03H\x00R\bwithinNs\x88\x01\x01B\f\n" +
+	"\twithin_ns\x18\x04 \x01(\x03H\x00R\bwithinNs\x88\x01\x01\x12\x18\n" +
+	"\aprocess\x18\x05 \x01(\tR\aprocess\x12\x14\n" +
+	"\x05label\x18\x06 \x01(\tR\x05labelB\f\n" +
 	"\n" +
-	"_within_ns\",\n" +
+	"_within_ns\"\xf2\x01\n" +
+	"\vGroupCordon\x12\x1b\n" +
+	"\tmember_id\x18\x01 \x01(\tR\bmemberId\x12\x18\n" +
+	"\aprocess\x18\x02 \x01(\tR\aprocess\x12\x14\n" +
+	"\x05label\x18\x03 \x01(\tR\x05label\x12\x14\n" +
+	"\x05drain\x18\x04 \x01(\bR\x05drain\x12 \n" +
+	"\twithin_ns\x18\x05 \x01(\x03H\x00R\bwithinNs\x88\x01\x01\x12\x14\n" +
+	"\x05actor\x18\x06 \x01(\tR\x05actor\x12\x10\n" +
+	"\x03why\x18\a \x01(\tR\x03why\x12\x1c\n" +
+	"\agone_ns\x18\b \x01(\x03H\x01R\x06goneNs\x88\x01\x01B\f\n" +
+	"\n" +
+	"_within_nsB\n" +
+	"\n" +
+	"\b_gone_ns\",\n" +
 	"\fEndFormation\x12\x1c\n" +
 	"\tformation\x18\x01 \x01(\x04R\tformation\"\x1f\n" +
 	"\x05Elect\x12\x16\n" +
@@ -6798,7 +7490,7 @@ const file_log_proto_rawDesc = "" +
 	"\x02to\x18\x01 \x01(\x04R\x02to\x12\x14\n" +
 	"\x05above\x18\x02 \x01(\x04R\x05above\x12$\n" +
 	"\x0elongest_ttl_ns\x18\x03 \x01(\x03R\flongestTtlNs\"\x06\n" +
-	"\x04Read\"\x91\x02\n" +
+	"\x04Read\"\xc1\x02\n" +
 	"\x06Result\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x14\n" +
@@ -6808,7 +7500,10 @@ const file_log_proto_rawDesc = "" +
 	"\x05fence\x18\x06 \x01(\x04R\x05fence\x12\x1c\n" +
 	"\tcompleted\x18\a \x01(\bR\tcompleted\x12\x18\n" +
 	"\averdict\x18\b \x01(\tR\averdict\x12\x1a\n" +
-	"\battempts\x18\t \x01(\rR\battempts\x12#\n" +
+	"\battempts\x18\t \x01(\rR\battempts\x12\x18\n" +
+	"\achanged\x18\n" +
+	" \x01(\rR\achanged\x12\x14\n" +
+	"\x05unmet\x18\v \x01(\rR\x05unmet\x12#\n" +
 	"\rlease_version\x182 \x01(\x04R\fleaseVersion\"\xde\x05\n" +
 	"\x06Record\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x1a\n" +
@@ -6839,7 +7534,7 @@ const file_log_proto_rawDesc = "" +
 	"\twanted_ns\x18\x18 \x01(\x03R\bwantedNs\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xfe\x11\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc4\x13\n" +
 	"\x05State\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x1d\n" +
 	"\n" +
@@ -6882,7 +7577,8 @@ const file_log_proto_rawDesc = "" +
 	"\tjumped_to\x18\x1e \x01(\x04R\bjumpedTo\x124\n" +
 	"\x04jobs\x18# \x03(\v2 .omnirelay.leadership.log.v1.JobR\x04jobs\x12\x1f\n" +
 	"\vjob_horizon\x18$ \x01(\x04R\n" +
-	"jobHorizon\x12#\n" +
+	"jobHorizon\x12Y\n" +
+	"\rgroup_cordons\x18% \x03(\v24.omnirelay.leadership.log.v1.State.GroupCordonsEntryR\fgroupCordons\x12#\n" +
 	"\rlease_version\x182 \x01(\x04R\fleaseVersion\x12P\n" +
 	"\x0edeleted_leases\x183 \x03(\v2).omnirelay.leadership.log.v1.DeletedLeaseR\rdeletedLeases\x1a;\n" +
 	"\rCordonedEntry\x12\x10\n" +
@@ -6906,7 +7602,10 @@ const file_log_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a;\n" +
 	"\rVersionsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x04R\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\"\xcf\x02\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1ai\n" +
+	"\x11GroupCordonsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12>\n" +
+	"\x05value\x18\x02 \x01(\v2(.omnirelay.leadership.log.v1.GroupCordonR\x05value:\x028\x01\"\xcf\x02\n" +
 	"\x03Job\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x1b\n" +
 	"\tperiod_ns\x18\x02 \x01(\x03R\bperiodNs\x12;\n" +
@@ -6942,7 +7641,7 @@ const file_log_proto_rawDesc = "" +
 	"\x0eRESULT_RUNNING\x10\x01\x12\x14\n" +
 	"\x10RESULT_SUCCEEDED\x10\x02\x12\x11\n" +
 	"\rRESULT_FAILED\x10\x03\x12\x16\n" +
-	"\x12RESULT_INTERRUPTED\x10\x04\"\x90\x04\n" +
+	"\x12RESULT_INTERRUPTED\x10\x04\"\xda\x04\n" +
 	"\aSession\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\tmember_id\x18\x02 \x01(\tR\bmemberId\x12H\n" +
@@ -6960,10 +7659,12 @@ const file_log_proto_rawDesc = "" +
 	"\x04wish\x18\f \x01(\x04R\x04wish\x12\x1a\n" +
 	"\bprepares\x18\r \x01(\bR\bprepares\x12\x18\n" +
 	"\aaddress\x18\x0e \x01(\tR\aaddress\x12\x1a\n" +
-	"\brenewals\x18\x0f \x01(\x04R\brenewals\x1a9\n" +
+	"\brenewals\x18\x0f \x01(\x04R\brenewals\x12\x18\n" +
+	"\aprocess\x18\x10 \x01(\tR\aprocess\x12.\n" +
+	"\x13responsive_since_ns\x18\x11 \x01(\x03R\x11responsiveSinceNs\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf2\x04\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb5\x05\n" +
 	"\x05Scope\x12:\n" +
 	"\x04spec\x18\x01 \x01(\v2&.omnirelay.leadership.log.v1.ScopeSpecR\x04spec\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x16\n" +
@@ -6982,8 +7683,19 @@ const file_log_proto_rawDesc = "" +
 	"declaredBy\x125\n" +
 	"\x04hold\x18\r \x01(\v2!.omnirelay.leadership.log.v1.HoldR\x04hold\x12\x1b\n" +
 	"\ton_demand\x18\x0e \x01(\bR\bonDemand\x12\x1c\n" +
-	"\tabandoned\x18\x0f \x01(\bR\tabandoned\x128\n" +
-	"\x05lease\x182 \x01(\v2\".omnirelay.leadership.log.v1.LeaseR\x05lease\"\xfc\x02\n" +
+	"\tabandoned\x18\x0f \x01(\bR\tabandoned\x12A\n" +
+	"\bassigned\x18\x10 \x01(\v2%.omnirelay.leadership.log.v1.AssignedR\bassigned\x128\n" +
+	"\x05lease\x182 \x01(\v2\".omnirelay.leadership.log.v1.LeaseR\x05lease\"\x89\x02\n" +
+	"\bAssigned\x12\x1b\n" +
+	"\tmember_id\x18\x01 \x01(\tR\bmemberId\x12\x18\n" +
+	"\aprocess\x18\x02 \x01(\tR\aprocess\x12J\n" +
+	"\vcoordinator\x18\x03 \x01(\v2(.omnirelay.leadership.log.v1.CoordinatorR\vcoordinator\x12 \n" +
+	"\twithin_ns\x18\x04 \x01(\x03H\x00R\bwithinNs\x88\x01\x01\x12\x19\n" +
+	"\bsince_ns\x18\x05 \x01(\x03R\asinceNs\x12\x16\n" +
+	"\x06losses\x18\x06 \x01(\rR\x06losses\x12\x17\n" +
+	"\alost_ns\x18\a \x01(\x03R\x06lostNsB\f\n" +
+	"\n" +
+	"_within_ns\"\xfc\x02\n" +
 	"\n" +
 	"WriteLease\x12F\n" +
 	"\x06action\x18\x01 \x01(\x0e2..omnirelay.leadership.log.v1.WriteLease.ActionR\x06action\x12\x14\n" +
@@ -7158,7 +7870,7 @@ func file_log_proto_rawDescGZIP() []byte {
 }
 
 var file_log_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 81)
+var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 89)
 var file_log_proto_goTypes = []any{
 	(KeeperDecision_Kind)(0),    // 0: omnirelay.leadership.log.v1.KeeperDecision.Kind
 	(ScopeSpec_Failover)(0),     // 1: omnirelay.leadership.log.v1.ScopeSpec.Failover
@@ -7187,170 +7899,187 @@ var file_log_proto_goTypes = []any{
 	(*CollectScopes)(nil),       // 24: omnirelay.leadership.log.v1.CollectScopes
 	(*Leadership)(nil),          // 25: omnirelay.leadership.log.v1.Leadership
 	(*Transfer)(nil),            // 26: omnirelay.leadership.log.v1.Transfer
-	(*Insist)(nil),              // 27: omnirelay.leadership.log.v1.Insist
-	(*CancelTransfer)(nil),      // 28: omnirelay.leadership.log.v1.CancelTransfer
-	(*ScopeSpec)(nil),           // 29: omnirelay.leadership.log.v1.ScopeSpec
-	(*DeclareScopes)(nil),       // 30: omnirelay.leadership.log.v1.DeclareScopes
-	(*RetireScopes)(nil),        // 31: omnirelay.leadership.log.v1.RetireScopes
-	(*Cordon)(nil),              // 32: omnirelay.leadership.log.v1.Cordon
-	(*EndFormation)(nil),        // 33: omnirelay.leadership.log.v1.EndFormation
-	(*Elect)(nil),               // 34: omnirelay.leadership.log.v1.Elect
-	(*ObserveMembers)(nil),      // 35: omnirelay.leadership.log.v1.ObserveMembers
-	(*Observation)(nil),         // 36: omnirelay.leadership.log.v1.Observation
-	(*ReportSplitBrain)(nil),    // 37: omnirelay.leadership.log.v1.ReportSplitBrain
-	(*SplitBrain)(nil),          // 38: omnirelay.leadership.log.v1.SplitBrain
-	(*Node)(nil),                // 39: omnirelay.leadership.log.v1.Node
-	(*AddNode)(nil),             // 40: omnirelay.leadership.log.v1.AddNode
-	(*RemoveNode)(nil),          // 41: omnirelay.leadership.log.v1.RemoveNode
-	(*ReplaceNode)(nil),         // 42: omnirelay.leadership.log.v1.ReplaceNode
-	(*MoveRegistrar)(nil),       // 43: omnirelay.leadership.log.v1.MoveRegistrar
-	(*JumpFence)(nil),           // 44: omnirelay.leadership.log.v1.JumpFence
-	(*Read)(nil),                // 45: omnirelay.leadership.log.v1.Read
-	(*Result)(nil),              // 46: omnirelay.leadership.log.v1.Result
-	(*Record)(nil),              // 47: omnirelay.leadership.log.v1.Record
-	(*State)(nil),               // 48: omnirelay.leadership.log.v1.State
-	(*Job)(nil),                 // 49: omnirelay.leadership.log.v1.Job
-	(*JobKey)(nil),              // 50: omnirelay.leadership.log.v1.JobKey
-	(*Run)(nil),                 // 51: omnirelay.leadership.log.v1.Run
-	(*Session)(nil),             // 52: omnirelay.leadership.log.v1.Session
-	(*Scope)(nil),               // 53: omnirelay.leadership.log.v1.Scope
-	(*WriteLease)(nil),          // 54: omnirelay.leadership.log.v1.WriteLease
-	(*Lease)(nil),               // 55: omnirelay.leadership.log.v1.Lease
-	(*DeletedLease)(nil),        // 56: omnirelay.leadership.log.v1.DeletedLease
-	(*Hold)(nil),                // 57: omnirelay.leadership.log.v1.Hold
-	(*Ask)(nil),                 // 58: omnirelay.leadership.log.v1.Ask
-	(*Reply)(nil),               // 59: omnirelay.leadership.log.v1.Reply
-	(*Snapshot)(nil),            // 60: omnirelay.leadership.log.v1.Snapshot
-	(*Lead)(nil),                // 61: omnirelay.leadership.log.v1.Lead
-	(*StoredHead)(nil),          // 62: omnirelay.leadership.log.v1.StoredHead
-	(*StoredSnapshotPlace)(nil), // 63: omnirelay.leadership.log.v1.StoredSnapshotPlace
-	(*StoredEntry)(nil),         // 64: omnirelay.leadership.log.v1.StoredEntry
-	(*StoredSnapshot)(nil),      // 65: omnirelay.leadership.log.v1.StoredSnapshot
-	(*StoreMark)(nil),           // 66: omnirelay.leadership.log.v1.StoreMark
-	(*StoredIndex)(nil),         // 67: omnirelay.leadership.log.v1.StoredIndex
-	(*StoredCell)(nil),          // 68: omnirelay.leadership.log.v1.StoredCell
-	(*StoredCells)(nil),         // 69: omnirelay.leadership.log.v1.StoredCells
-	(*StoredBatch)(nil),         // 70: omnirelay.leadership.log.v1.StoredBatch
-	nil,                         // 71: omnirelay.leadership.log.v1.OpenSession.LabelsEntry
-	nil,                         // 72: omnirelay.leadership.log.v1.Selector.LabelsEntry
-	nil,                         // 73: omnirelay.leadership.log.v1.ScopeSpec.LabelsEntry
-	nil,                         // 74: omnirelay.leadership.log.v1.Record.LabelsEntry
-	nil,                         // 75: omnirelay.leadership.log.v1.State.CordonedEntry
-	nil,                         // 76: omnirelay.leadership.log.v1.State.DrainingEntry
-	nil,                         // 77: omnirelay.leadership.log.v1.State.DrainWithinNsEntry
-	nil,                         // 78: omnirelay.leadership.log.v1.State.ObservedEntry
-	nil,                         // 79: omnirelay.leadership.log.v1.State.NodesEntry
-	nil,                         // 80: omnirelay.leadership.log.v1.State.RemovedNodesEntry
-	nil,                         // 81: omnirelay.leadership.log.v1.State.VersionsEntry
-	nil,                         // 82: omnirelay.leadership.log.v1.Session.LabelsEntry
-	(*Lease_Holder)(nil),        // 83: omnirelay.leadership.log.v1.Lease.Holder
-	(*Lease_Candidate)(nil),     // 84: omnirelay.leadership.log.v1.Lease.Candidate
-	(*Lease_Reservation)(nil),   // 85: omnirelay.leadership.log.v1.Lease.Reservation
-	nil,                         // 86: omnirelay.leadership.log.v1.StoredHead.AttestedEntry
+	(*Assign)(nil),              // 27: omnirelay.leadership.log.v1.Assign
+	(*Coordinator)(nil),         // 28: omnirelay.leadership.log.v1.Coordinator
+	(*Assignment)(nil),          // 29: omnirelay.leadership.log.v1.Assignment
+	(*FollowAssignments)(nil),   // 30: omnirelay.leadership.log.v1.FollowAssignments
+	(*Insist)(nil),              // 31: omnirelay.leadership.log.v1.Insist
+	(*CancelTransfer)(nil),      // 32: omnirelay.leadership.log.v1.CancelTransfer
+	(*ScopeSpec)(nil),           // 33: omnirelay.leadership.log.v1.ScopeSpec
+	(*Placement)(nil),           // 34: omnirelay.leadership.log.v1.Placement
+	(*DeclareScopes)(nil),       // 35: omnirelay.leadership.log.v1.DeclareScopes
+	(*RetireScopes)(nil),        // 36: omnirelay.leadership.log.v1.RetireScopes
+	(*Cordon)(nil),              // 37: omnirelay.leadership.log.v1.Cordon
+	(*GroupCordon)(nil),         // 38: omnirelay.leadership.log.v1.GroupCordon
+	(*EndFormation)(nil),        // 39: omnirelay.leadership.log.v1.EndFormation
+	(*Elect)(nil),               // 40: omnirelay.leadership.log.v1.Elect
+	(*ObserveMembers)(nil),      // 41: omnirelay.leadership.log.v1.ObserveMembers
+	(*Observation)(nil),         // 42: omnirelay.leadership.log.v1.Observation
+	(*ReportSplitBrain)(nil),    // 43: omnirelay.leadership.log.v1.ReportSplitBrain
+	(*SplitBrain)(nil),          // 44: omnirelay.leadership.log.v1.SplitBrain
+	(*Node)(nil),                // 45: omnirelay.leadership.log.v1.Node
+	(*AddNode)(nil),             // 46: omnirelay.leadership.log.v1.AddNode
+	(*RemoveNode)(nil),          // 47: omnirelay.leadership.log.v1.RemoveNode
+	(*ReplaceNode)(nil),         // 48: omnirelay.leadership.log.v1.ReplaceNode
+	(*MoveRegistrar)(nil),       // 49: omnirelay.leadership.log.v1.MoveRegistrar
+	(*JumpFence)(nil),           // 50: omnirelay.leadership.log.v1.JumpFence
+	(*Read)(nil),                // 51: omnirelay.leadership.log.v1.Read
+	(*Result)(nil),              // 52: omnirelay.leadership.log.v1.Result
+	(*Record)(nil),              // 53: omnirelay.leadership.log.v1.Record
+	(*State)(nil),               // 54: omnirelay.leadership.log.v1.State
+	(*Job)(nil),                 // 55: omnirelay.leadership.log.v1.Job
+	(*JobKey)(nil),              // 56: omnirelay.leadership.log.v1.JobKey
+	(*Run)(nil),                 // 57: omnirelay.leadership.log.v1.Run
+	(*Session)(nil),             // 58: omnirelay.leadership.log.v1.Session
+	(*Scope)(nil),               // 59: omnirelay.leadership.log.v1.Scope
+	(*Assigned)(nil),            // 60: omnirelay.leadership.log.v1.Assigned
+	(*WriteLease)(nil),          // 61: omnirelay.leadership.log.v1.WriteLease
+	(*Lease)(nil),               // 62: omnirelay.leadership.log.v1.Lease
+	(*DeletedLease)(nil),        // 63: omnirelay.leadership.log.v1.DeletedLease
+	(*Hold)(nil),                // 64: omnirelay.leadership.log.v1.Hold
+	(*Ask)(nil),                 // 65: omnirelay.leadership.log.v1.Ask
+	(*Reply)(nil),               // 66: omnirelay.leadership.log.v1.Reply
+	(*Snapshot)(nil),            // 67: omnirelay.leadership.log.v1.Snapshot
+	(*Lead)(nil),                // 68: omnirelay.leadership.log.v1.Lead
+	(*StoredHead)(nil),          // 69: omnirelay.leadership.log.v1.StoredHead
+	(*StoredSnapshotPlace)(nil), // 70: omnirelay.leadership.log.v1.StoredSnapshotPlace
+	(*StoredEntry)(nil),         // 71: omnirelay.leadership.log.v1.StoredEntry
+	(*StoredSnapshot)(nil),      // 72: omnirelay.leadership.log.v1.StoredSnapshot
+	(*StoreMark)(nil),           // 73: omnirelay.leadership.log.v1.StoreMark
+	(*StoredIndex)(nil),         // 74: omnirelay.leadership.log.v1.StoredIndex
+	(*StoredCell)(nil),          // 75: omnirelay.leadership.log.v1.StoredCell
+	(*StoredCells)(nil),         // 76: omnirelay.leadership.log.v1.StoredCells
+	(*StoredBatch)(nil),         // 77: omnirelay.leadership.log.v1.StoredBatch
+	nil,                         // 78: omnirelay.leadership.log.v1.OpenSession.LabelsEntry
+	nil,                         // 79: omnirelay.leadership.log.v1.Selector.LabelsEntry
+	nil,                         // 80: omnirelay.leadership.log.v1.ScopeSpec.LabelsEntry
+	nil,                         // 81: omnirelay.leadership.log.v1.Record.LabelsEntry
+	nil,                         // 82: omnirelay.leadership.log.v1.State.CordonedEntry
+	nil,                         // 83: omnirelay.leadership.log.v1.State.DrainingEntry
+	nil,                         // 84: omnirelay.leadership.log.v1.State.DrainWithinNsEntry
+	nil,                         // 85: omnirelay.leadership.log.v1.State.ObservedEntry
+	nil,                         // 86: omnirelay.leadership.log.v1.State.NodesEntry
+	nil,                         // 87: omnirelay.leadership.log.v1.State.RemovedNodesEntry
+	nil,                         // 88: omnirelay.leadership.log.v1.State.VersionsEntry
+	nil,                         // 89: omnirelay.leadership.log.v1.State.GroupCordonsEntry
+	nil,                         // 90: omnirelay.leadership.log.v1.Session.LabelsEntry
+	(*Lease_Holder)(nil),        // 91: omnirelay.leadership.log.v1.Lease.Holder
+	(*Lease_Candidate)(nil),     // 92: omnirelay.leadership.log.v1.Lease.Candidate
+	(*Lease_Reservation)(nil),   // 93: omnirelay.leadership.log.v1.Lease.Reservation
+	nil,                         // 94: omnirelay.leadership.log.v1.StoredHead.AttestedEntry
 }
 var file_log_proto_depIdxs = []int32{
-	7,  // 0: omnirelay.leadership.log.v1.Entry.commands:type_name -> omnirelay.leadership.log.v1.Command
-	8,  // 1: omnirelay.leadership.log.v1.Command.quota:type_name -> omnirelay.leadership.log.v1.Quota
-	10, // 2: omnirelay.leadership.log.v1.Command.bootstrap:type_name -> omnirelay.leadership.log.v1.Bootstrap
-	11, // 3: omnirelay.leadership.log.v1.Command.announce_version:type_name -> omnirelay.leadership.log.v1.AnnounceVersion
-	12, // 4: omnirelay.leadership.log.v1.Command.open_session:type_name -> omnirelay.leadership.log.v1.OpenSession
-	13, // 5: omnirelay.leadership.log.v1.Command.close_session:type_name -> omnirelay.leadership.log.v1.CloseSession
-	14, // 6: omnirelay.leadership.log.v1.Command.keeper:type_name -> omnirelay.leadership.log.v1.KeeperDecision
-	16, // 7: omnirelay.leadership.log.v1.Command.stand:type_name -> omnirelay.leadership.log.v1.Stand
-	17, // 8: omnirelay.leadership.log.v1.Command.withdraw:type_name -> omnirelay.leadership.log.v1.Withdraw
-	18, // 9: omnirelay.leadership.log.v1.Command.resign:type_name -> omnirelay.leadership.log.v1.Resign
-	26, // 10: omnirelay.leadership.log.v1.Command.transfer:type_name -> omnirelay.leadership.log.v1.Transfer
-	28, // 11: omnirelay.leadership.log.v1.Command.cancel_transfer:type_name -> omnirelay.leadership.log.v1.CancelTransfer
-	30, // 12: omnirelay.leadership.log.v1.Command.declare_scopes:type_name -> omnirelay.leadership.log.v1.DeclareScopes
-	31, // 13: omnirelay.leadership.log.v1.Command.retire_scopes:type_name -> omnirelay.leadership.log.v1.RetireScopes
-	32, // 14: omnirelay.leadership.log.v1.Command.cordon:type_name -> omnirelay.leadership.log.v1.Cordon
-	33, // 15: omnirelay.leadership.log.v1.Command.end_formation:type_name -> omnirelay.leadership.log.v1.EndFormation
-	45, // 16: omnirelay.leadership.log.v1.Command.read:type_name -> omnirelay.leadership.log.v1.Read
-	35, // 17: omnirelay.leadership.log.v1.Command.observe_members:type_name -> omnirelay.leadership.log.v1.ObserveMembers
-	37, // 18: omnirelay.leadership.log.v1.Command.report_split_brain:type_name -> omnirelay.leadership.log.v1.ReportSplitBrain
-	40, // 19: omnirelay.leadership.log.v1.Command.add_node:type_name -> omnirelay.leadership.log.v1.AddNode
-	41, // 20: omnirelay.leadership.log.v1.Command.remove_node:type_name -> omnirelay.leadership.log.v1.RemoveNode
-	42, // 21: omnirelay.leadership.log.v1.Command.replace_node:type_name -> omnirelay.leadership.log.v1.ReplaceNode
-	43, // 22: omnirelay.leadership.log.v1.Command.move_registrar:type_name -> omnirelay.leadership.log.v1.MoveRegistrar
-	44, // 23: omnirelay.leadership.log.v1.Command.jump_fence:type_name -> omnirelay.leadership.log.v1.JumpFence
-	34, // 24: omnirelay.leadership.log.v1.Command.elect:type_name -> omnirelay.leadership.log.v1.Elect
-	27, // 25: omnirelay.leadership.log.v1.Command.insist:type_name -> omnirelay.leadership.log.v1.Insist
-	9,  // 26: omnirelay.leadership.log.v1.Command.activate_version:type_name -> omnirelay.leadership.log.v1.ActivateVersion
-	19, // 27: omnirelay.leadership.log.v1.Command.begin_run:type_name -> omnirelay.leadership.log.v1.BeginRun
-	24, // 28: omnirelay.leadership.log.v1.Command.collect_scopes:type_name -> omnirelay.leadership.log.v1.CollectScopes
-	21, // 29: omnirelay.leadership.log.v1.Command.announce_period:type_name -> omnirelay.leadership.log.v1.AnnouncePeriod
-	22, // 30: omnirelay.leadership.log.v1.Command.edit_job:type_name -> omnirelay.leadership.log.v1.EditJob
-	54, // 31: omnirelay.leadership.log.v1.Command.write_lease:type_name -> omnirelay.leadership.log.v1.WriteLease
-	39, // 32: omnirelay.leadership.log.v1.AnnounceVersion.node:type_name -> omnirelay.leadership.log.v1.Node
-	71, // 33: omnirelay.leadership.log.v1.OpenSession.labels:type_name -> omnirelay.leadership.log.v1.OpenSession.LabelsEntry
-	16, // 34: omnirelay.leadership.log.v1.OpenSession.stands:type_name -> omnirelay.leadership.log.v1.Stand
-	0,  // 35: omnirelay.leadership.log.v1.KeeperDecision.kind:type_name -> omnirelay.leadership.log.v1.KeeperDecision.Kind
-	72, // 36: omnirelay.leadership.log.v1.Selector.labels:type_name -> omnirelay.leadership.log.v1.Selector.LabelsEntry
-	15, // 37: omnirelay.leadership.log.v1.Stand.selector:type_name -> omnirelay.leadership.log.v1.Selector
-	15, // 38: omnirelay.leadership.log.v1.Withdraw.selector:type_name -> omnirelay.leadership.log.v1.Selector
-	25, // 39: omnirelay.leadership.log.v1.Resign.given_up:type_name -> omnirelay.leadership.log.v1.Leadership
-	23, // 40: omnirelay.leadership.log.v1.Resign.finished:type_name -> omnirelay.leadership.log.v1.RunOutcome
-	20, // 41: omnirelay.leadership.log.v1.BeginRun.period:type_name -> omnirelay.leadership.log.v1.Period
-	20, // 42: omnirelay.leadership.log.v1.AnnouncePeriod.period:type_name -> omnirelay.leadership.log.v1.Period
-	20, // 43: omnirelay.leadership.log.v1.EditJob.period:type_name -> omnirelay.leadership.log.v1.Period
-	25, // 44: omnirelay.leadership.log.v1.Insist.leaderships:type_name -> omnirelay.leadership.log.v1.Leadership
-	73, // 45: omnirelay.leadership.log.v1.ScopeSpec.labels:type_name -> omnirelay.leadership.log.v1.ScopeSpec.LabelsEntry
-	1,  // 46: omnirelay.leadership.log.v1.ScopeSpec.failover:type_name -> omnirelay.leadership.log.v1.ScopeSpec.Failover
-	29, // 47: omnirelay.leadership.log.v1.DeclareScopes.scopes:type_name -> omnirelay.leadership.log.v1.ScopeSpec
-	36, // 48: omnirelay.leadership.log.v1.ObserveMembers.members:type_name -> omnirelay.leadership.log.v1.Observation
-	2,  // 49: omnirelay.leadership.log.v1.Observation.health:type_name -> omnirelay.leadership.log.v1.Observation.Health
-	38, // 50: omnirelay.leadership.log.v1.ReportSplitBrain.reports:type_name -> omnirelay.leadership.log.v1.SplitBrain
-	3,  // 51: omnirelay.leadership.log.v1.Node.stage:type_name -> omnirelay.leadership.log.v1.Node.Stage
-	39, // 52: omnirelay.leadership.log.v1.AddNode.node:type_name -> omnirelay.leadership.log.v1.Node
-	39, // 53: omnirelay.leadership.log.v1.ReplaceNode.by:type_name -> omnirelay.leadership.log.v1.Node
-	74, // 54: omnirelay.leadership.log.v1.Record.labels:type_name -> omnirelay.leadership.log.v1.Record.LabelsEntry
-	52, // 55: omnirelay.leadership.log.v1.State.sessions:type_name -> omnirelay.leadership.log.v1.Session
-	53, // 56: omnirelay.leadership.log.v1.State.scopes:type_name -> omnirelay.leadership.log.v1.Scope
-	75, // 57: omnirelay.leadership.log.v1.State.cordoned:type_name -> omnirelay.leadership.log.v1.State.CordonedEntry
-	76, // 58: omnirelay.leadership.log.v1.State.draining:type_name -> omnirelay.leadership.log.v1.State.DrainingEntry
-	77, // 59: omnirelay.leadership.log.v1.State.drain_within_ns:type_name -> omnirelay.leadership.log.v1.State.DrainWithinNsEntry
-	78, // 60: omnirelay.leadership.log.v1.State.observed:type_name -> omnirelay.leadership.log.v1.State.ObservedEntry
-	59, // 61: omnirelay.leadership.log.v1.State.replies:type_name -> omnirelay.leadership.log.v1.Reply
-	47, // 62: omnirelay.leadership.log.v1.State.history:type_name -> omnirelay.leadership.log.v1.Record
-	79, // 63: omnirelay.leadership.log.v1.State.nodes:type_name -> omnirelay.leadership.log.v1.State.NodesEntry
-	80, // 64: omnirelay.leadership.log.v1.State.removed_nodes:type_name -> omnirelay.leadership.log.v1.State.RemovedNodesEntry
-	81, // 65: omnirelay.leadership.log.v1.State.versions:type_name -> omnirelay.leadership.log.v1.State.VersionsEntry
-	49, // 66: omnirelay.leadership.log.v1.State.jobs:type_name -> omnirelay.leadership.log.v1.Job
-	56, // 67: omnirelay.leadership.log.v1.State.deleted_leases:type_name -> omnirelay.leadership.log.v1.DeletedLease
-	51, // 68: omnirelay.leadership.log.v1.Job.last_run:type_name -> omnirelay.leadership.log.v1.Run
-	51, // 69: omnirelay.leadership.log.v1.Job.earlier_success:type_name -> omnirelay.leadership.log.v1.Run
-	50, // 70: omnirelay.leadership.log.v1.Job.keys:type_name -> omnirelay.leadership.log.v1.JobKey
-	20, // 71: omnirelay.leadership.log.v1.JobKey.period:type_name -> omnirelay.leadership.log.v1.Period
-	4,  // 72: omnirelay.leadership.log.v1.JobKey.result:type_name -> omnirelay.leadership.log.v1.Run.Result
-	4,  // 73: omnirelay.leadership.log.v1.Run.result:type_name -> omnirelay.leadership.log.v1.Run.Result
-	20, // 74: omnirelay.leadership.log.v1.Run.period:type_name -> omnirelay.leadership.log.v1.Period
-	82, // 75: omnirelay.leadership.log.v1.Session.labels:type_name -> omnirelay.leadership.log.v1.Session.LabelsEntry
-	16, // 76: omnirelay.leadership.log.v1.Session.stands:type_name -> omnirelay.leadership.log.v1.Stand
-	29, // 77: omnirelay.leadership.log.v1.Scope.spec:type_name -> omnirelay.leadership.log.v1.ScopeSpec
-	58, // 78: omnirelay.leadership.log.v1.Scope.ask:type_name -> omnirelay.leadership.log.v1.Ask
-	1,  // 79: omnirelay.leadership.log.v1.Scope.failover:type_name -> omnirelay.leadership.log.v1.ScopeSpec.Failover
-	57, // 80: omnirelay.leadership.log.v1.Scope.hold:type_name -> omnirelay.leadership.log.v1.Hold
-	55, // 81: omnirelay.leadership.log.v1.Scope.lease:type_name -> omnirelay.leadership.log.v1.Lease
-	5,  // 82: omnirelay.leadership.log.v1.WriteLease.action:type_name -> omnirelay.leadership.log.v1.WriteLease.Action
-	83, // 83: omnirelay.leadership.log.v1.Lease.holder:type_name -> omnirelay.leadership.log.v1.Lease.Holder
-	83, // 84: omnirelay.leadership.log.v1.Lease.holders:type_name -> omnirelay.leadership.log.v1.Lease.Holder
-	84, // 85: omnirelay.leadership.log.v1.Lease.candidates:type_name -> omnirelay.leadership.log.v1.Lease.Candidate
-	85, // 86: omnirelay.leadership.log.v1.Lease.reservation:type_name -> omnirelay.leadership.log.v1.Lease.Reservation
-	83, // 87: omnirelay.leadership.log.v1.DeletedLease.holders:type_name -> omnirelay.leadership.log.v1.Lease.Holder
-	46, // 88: omnirelay.leadership.log.v1.Reply.result:type_name -> omnirelay.leadership.log.v1.Result
-	61, // 89: omnirelay.leadership.log.v1.StoredHead.lead:type_name -> omnirelay.leadership.log.v1.Lead
-	63, // 90: omnirelay.leadership.log.v1.StoredHead.snapshot:type_name -> omnirelay.leadership.log.v1.StoredSnapshotPlace
-	86, // 91: omnirelay.leadership.log.v1.StoredHead.attested:type_name -> omnirelay.leadership.log.v1.StoredHead.AttestedEntry
-	68, // 92: omnirelay.leadership.log.v1.StoredIndex.cells:type_name -> omnirelay.leadership.log.v1.StoredCell
-	70, // 93: omnirelay.leadership.log.v1.StoredIndex.batches:type_name -> omnirelay.leadership.log.v1.StoredBatch
-	68, // 94: omnirelay.leadership.log.v1.StoredCells.cells:type_name -> omnirelay.leadership.log.v1.StoredCell
-	36, // 95: omnirelay.leadership.log.v1.State.ObservedEntry.value:type_name -> omnirelay.leadership.log.v1.Observation
-	39, // 96: omnirelay.leadership.log.v1.State.NodesEntry.value:type_name -> omnirelay.leadership.log.v1.Node
-	97, // [97:97] is the sub-list for method output_type
-	97, // [97:97] is the sub-list for method input_type
-	97, // [97:97] is the sub-list for extension type_name
-	97, // [97:97] is the sub-list for extension extendee
-	0,  // [0:97] is the sub-list for field type_name
+	7,   // 0: omnirelay.leadership.log.v1.Entry.commands:type_name -> omnirelay.leadership.log.v1.Command
+	8,   // 1: omnirelay.leadership.log.v1.Command.quota:type_name -> omnirelay.leadership.log.v1.Quota
+	10,  // 2: omnirelay.leadership.log.v1.Command.bootstrap:type_name -> omnirelay.leadership.log.v1.Bootstrap
+	11,  // 3: omnirelay.leadership.log.v1.Command.announce_version:type_name -> omnirelay.leadership.log.v1.AnnounceVersion
+	12,  // 4: omnirelay.leadership.log.v1.Command.open_session:type_name -> omnirelay.leadership.log.v1.OpenSession
+	13,  // 5: omnirelay.leadership.log.v1.Command.close_session:type_name -> omnirelay.leadership.log.v1.CloseSession
+	14,  // 6: omnirelay.leadership.log.v1.Command.keeper:type_name -> omnirelay.leadership.log.v1.KeeperDecision
+	16,  // 7: omnirelay.leadership.log.v1.Command.stand:type_name -> omnirelay.leadership.log.v1.Stand
+	17,  // 8: omnirelay.leadership.log.v1.Command.withdraw:type_name -> omnirelay.leadership.log.v1.Withdraw
+	18,  // 9: omnirelay.leadership.log.v1.Command.resign:type_name -> omnirelay.leadership.log.v1.Resign
+	26,  // 10: omnirelay.leadership.log.v1.Command.transfer:type_name -> omnirelay.leadership.log.v1.Transfer
+	32,  // 11: omnirelay.leadership.log.v1.Command.cancel_transfer:type_name -> omnirelay.leadership.log.v1.CancelTransfer
+	35,  // 12: omnirelay.leadership.log.v1.Command.declare_scopes:type_name -> omnirelay.leadership.log.v1.DeclareScopes
+	36,  // 13: omnirelay.leadership.log.v1.Command.retire_scopes:type_name -> omnirelay.leadership.log.v1.RetireScopes
+	37,  // 14: omnirelay.leadership.log.v1.Command.cordon:type_name -> omnirelay.leadership.log.v1.Cordon
+	39,  // 15: omnirelay.leadership.log.v1.Command.end_formation:type_name -> omnirelay.leadership.log.v1.EndFormation
+	51,  // 16: omnirelay.leadership.log.v1.Command.read:type_name -> omnirelay.leadership.log.v1.Read
+	41,  // 17: omnirelay.leadership.log.v1.Command.observe_members:type_name -> omnirelay.leadership.log.v1.ObserveMembers
+	43,  // 18: omnirelay.leadership.log.v1.Command.report_split_brain:type_name -> omnirelay.leadership.log.v1.ReportSplitBrain
+	46,  // 19: omnirelay.leadership.log.v1.Command.add_node:type_name -> omnirelay.leadership.log.v1.AddNode
+	47,  // 20: omnirelay.leadership.log.v1.Command.remove_node:type_name -> omnirelay.leadership.log.v1.RemoveNode
+	48,  // 21: omnirelay.leadership.log.v1.Command.replace_node:type_name -> omnirelay.leadership.log.v1.ReplaceNode
+	49,  // 22: omnirelay.leadership.log.v1.Command.move_registrar:type_name -> omnirelay.leadership.log.v1.MoveRegistrar
+	50,  // 23: omnirelay.leadership.log.v1.Command.jump_fence:type_name -> omnirelay.leadership.log.v1.JumpFence
+	40,  // 24: omnirelay.leadership.log.v1.Command.elect:type_name -> omnirelay.leadership.log.v1.Elect
+	31,  // 25: omnirelay.leadership.log.v1.Command.insist:type_name -> omnirelay.leadership.log.v1.Insist
+	9,   // 26: omnirelay.leadership.log.v1.Command.activate_version:type_name -> omnirelay.leadership.log.v1.ActivateVersion
+	19,  // 27: omnirelay.leadership.log.v1.Command.begin_run:type_name -> omnirelay.leadership.log.v1.BeginRun
+	24,  // 28: omnirelay.leadership.log.v1.Command.collect_scopes:type_name -> omnirelay.leadership.log.v1.CollectScopes
+	21,  // 29: omnirelay.leadership.log.v1.Command.announce_period:type_name -> omnirelay.leadership.log.v1.AnnouncePeriod
+	22,  // 30: omnirelay.leadership.log.v1.Command.edit_job:type_name -> omnirelay.leadership.log.v1.EditJob
+	27,  // 31: omnirelay.leadership.log.v1.Command.assign:type_name -> omnirelay.leadership.log.v1.Assign
+	30,  // 32: omnirelay.leadership.log.v1.Command.follow_assignments:type_name -> omnirelay.leadership.log.v1.FollowAssignments
+	61,  // 33: omnirelay.leadership.log.v1.Command.write_lease:type_name -> omnirelay.leadership.log.v1.WriteLease
+	45,  // 34: omnirelay.leadership.log.v1.AnnounceVersion.node:type_name -> omnirelay.leadership.log.v1.Node
+	78,  // 35: omnirelay.leadership.log.v1.OpenSession.labels:type_name -> omnirelay.leadership.log.v1.OpenSession.LabelsEntry
+	16,  // 36: omnirelay.leadership.log.v1.OpenSession.stands:type_name -> omnirelay.leadership.log.v1.Stand
+	0,   // 37: omnirelay.leadership.log.v1.KeeperDecision.kind:type_name -> omnirelay.leadership.log.v1.KeeperDecision.Kind
+	79,  // 38: omnirelay.leadership.log.v1.Selector.labels:type_name -> omnirelay.leadership.log.v1.Selector.LabelsEntry
+	15,  // 39: omnirelay.leadership.log.v1.Stand.selector:type_name -> omnirelay.leadership.log.v1.Selector
+	15,  // 40: omnirelay.leadership.log.v1.Withdraw.selector:type_name -> omnirelay.leadership.log.v1.Selector
+	25,  // 41: omnirelay.leadership.log.v1.Resign.given_up:type_name -> omnirelay.leadership.log.v1.Leadership
+	23,  // 42: omnirelay.leadership.log.v1.Resign.finished:type_name -> omnirelay.leadership.log.v1.RunOutcome
+	20,  // 43: omnirelay.leadership.log.v1.BeginRun.period:type_name -> omnirelay.leadership.log.v1.Period
+	20,  // 44: omnirelay.leadership.log.v1.AnnouncePeriod.period:type_name -> omnirelay.leadership.log.v1.Period
+	20,  // 45: omnirelay.leadership.log.v1.EditJob.period:type_name -> omnirelay.leadership.log.v1.Period
+	28,  // 46: omnirelay.leadership.log.v1.Assign.coordinator:type_name -> omnirelay.leadership.log.v1.Coordinator
+	29,  // 47: omnirelay.leadership.log.v1.Assign.assignments:type_name -> omnirelay.leadership.log.v1.Assignment
+	25,  // 48: omnirelay.leadership.log.v1.Insist.leaderships:type_name -> omnirelay.leadership.log.v1.Leadership
+	80,  // 49: omnirelay.leadership.log.v1.ScopeSpec.labels:type_name -> omnirelay.leadership.log.v1.ScopeSpec.LabelsEntry
+	1,   // 50: omnirelay.leadership.log.v1.ScopeSpec.failover:type_name -> omnirelay.leadership.log.v1.ScopeSpec.Failover
+	34,  // 51: omnirelay.leadership.log.v1.ScopeSpec.placement:type_name -> omnirelay.leadership.log.v1.Placement
+	33,  // 52: omnirelay.leadership.log.v1.DeclareScopes.scopes:type_name -> omnirelay.leadership.log.v1.ScopeSpec
+	42,  // 53: omnirelay.leadership.log.v1.ObserveMembers.members:type_name -> omnirelay.leadership.log.v1.Observation
+	2,   // 54: omnirelay.leadership.log.v1.Observation.health:type_name -> omnirelay.leadership.log.v1.Observation.Health
+	44,  // 55: omnirelay.leadership.log.v1.ReportSplitBrain.reports:type_name -> omnirelay.leadership.log.v1.SplitBrain
+	3,   // 56: omnirelay.leadership.log.v1.Node.stage:type_name -> omnirelay.leadership.log.v1.Node.Stage
+	45,  // 57: omnirelay.leadership.log.v1.AddNode.node:type_name -> omnirelay.leadership.log.v1.Node
+	45,  // 58: omnirelay.leadership.log.v1.ReplaceNode.by:type_name -> omnirelay.leadership.log.v1.Node
+	81,  // 59: omnirelay.leadership.log.v1.Record.labels:type_name -> omnirelay.leadership.log.v1.Record.LabelsEntry
+	58,  // 60: omnirelay.leadership.log.v1.State.sessions:type_name -> omnirelay.leadership.log.v1.Session
+	59,  // 61: omnirelay.leadership.log.v1.State.scopes:type_name -> omnirelay.leadership.log.v1.Scope
+	82,  // 62: omnirelay.leadership.log.v1.State.cordoned:type_name -> omnirelay.leadership.log.v1.State.CordonedEntry
+	83,  // 63: omnirelay.leadership.log.v1.State.draining:type_name -> omnirelay.leadership.log.v1.State.DrainingEntry
+	84,  // 64: omnirelay.leadership.log.v1.State.drain_within_ns:type_name -> omnirelay.leadership.log.v1.State.DrainWithinNsEntry
+	85,  // 65: omnirelay.leadership.log.v1.State.observed:type_name -> omnirelay.leadership.log.v1.State.ObservedEntry
+	66,  // 66: omnirelay.leadership.log.v1.State.replies:type_name -> omnirelay.leadership.log.v1.Reply
+	53,  // 67: omnirelay.leadership.log.v1.State.history:type_name -> omnirelay.leadership.log.v1.Record
+	86,  // 68: omnirelay.leadership.log.v1.State.nodes:type_name -> omnirelay.leadership.log.v1.State.NodesEntry
+	87,  // 69: omnirelay.leadership.log.v1.State.removed_nodes:type_name -> omnirelay.leadership.log.v1.State.RemovedNodesEntry
+	88,  // 70: omnirelay.leadership.log.v1.State.versions:type_name -> omnirelay.leadership.log.v1.State.VersionsEntry
+	55,  // 71: omnirelay.leadership.log.v1.State.jobs:type_name -> omnirelay.leadership.log.v1.Job
+	89,  // 72: omnirelay.leadership.log.v1.State.group_cordons:type_name -> omnirelay.leadership.log.v1.State.GroupCordonsEntry
+	63,  // 73: omnirelay.leadership.log.v1.State.deleted_leases:type_name -> omnirelay.leadership.log.v1.DeletedLease
+	57,  // 74: omnirelay.leadership.log.v1.Job.last_run:type_name -> omnirelay.leadership.log.v1.Run
+	57,  // 75: omnirelay.leadership.log.v1.Job.earlier_success:type_name -> omnirelay.leadership.log.v1.Run
+	56,  // 76: omnirelay.leadership.log.v1.Job.keys:type_name -> omnirelay.leadership.log.v1.JobKey
+	20,  // 77: omnirelay.leadership.log.v1.JobKey.period:type_name -> omnirelay.leadership.log.v1.Period
+	4,   // 78: omnirelay.leadership.log.v1.JobKey.result:type_name -> omnirelay.leadership.log.v1.Run.Result
+	4,   // 79: omnirelay.leadership.log.v1.Run.result:type_name -> omnirelay.leadership.log.v1.Run.Result
+	20,  // 80: omnirelay.leadership.log.v1.Run.period:type_name -> omnirelay.leadership.log.v1.Period
+	90,  // 81: omnirelay.leadership.log.v1.Session.labels:type_name -> omnirelay.leadership.log.v1.Session.LabelsEntry
+	16,  // 82: omnirelay.leadership.log.v1.Session.stands:type_name -> omnirelay.leadership.log.v1.Stand
+	33,  // 83: omnirelay.leadership.log.v1.Scope.spec:type_name -> omnirelay.leadership.log.v1.ScopeSpec
+	65,  // 84: omnirelay.leadership.log.v1.Scope.ask:type_name -> omnirelay.leadership.log.v1.Ask
+	1,   // 85: omnirelay.leadership.log.v1.Scope.failover:type_name -> omnirelay.leadership.log.v1.ScopeSpec.Failover
+	64,  // 86: omnirelay.leadership.log.v1.Scope.hold:type_name -> omnirelay.leadership.log.v1.Hold
+	60,  // 87: omnirelay.leadership.log.v1.Scope.assigned:type_name -> omnirelay.leadership.log.v1.Assigned
+	62,  // 88: omnirelay.leadership.log.v1.Scope.lease:type_name -> omnirelay.leadership.log.v1.Lease
+	28,  // 89: omnirelay.leadership.log.v1.Assigned.coordinator:type_name -> omnirelay.leadership.log.v1.Coordinator
+	5,   // 90: omnirelay.leadership.log.v1.WriteLease.action:type_name -> omnirelay.leadership.log.v1.WriteLease.Action
+	91,  // 91: omnirelay.leadership.log.v1.Lease.holder:type_name -> omnirelay.leadership.log.v1.Lease.Holder
+	91,  // 92: omnirelay.leadership.log.v1.Lease.holders:type_name -> omnirelay.leadership.log.v1.Lease.Holder
+	92,  // 93: omnirelay.leadership.log.v1.Lease.candidates:type_name -> omnirelay.leadership.log.v1.Lease.Candidate
+	93,  // 94: omnirelay.leadership.log.v1.Lease.reservation:type_name -> omnirelay.leadership.log.v1.Lease.Reservation
+	91,  // 95: omnirelay.leadership.log.v1.DeletedLease.holders:type_name -> omnirelay.leadership.log.v1.Lease.Holder
+	52,  // 96: omnirelay.leadership.log.v1.Reply.result:type_name -> omnirelay.leadership.log.v1.Result
+	68,  // 97: omnirelay.leadership.log.v1.StoredHead.lead:type_name -> omnirelay.leadership.log.v1.Lead
+	70,  // 98: omnirelay.leadership.log.v1.StoredHead.snapshot:type_name -> omnirelay.leadership.log.v1.StoredSnapshotPlace
+	94,  // 99: omnirelay.leadership.log.v1.StoredHead.attested:type_name -> omnirelay.leadership.log.v1.StoredHead.AttestedEntry
+	75,  // 100: omnirelay.leadership.log.v1.StoredIndex.cells:type_name -> omnirelay.leadership.log.v1.StoredCell
+	77,  // 101: omnirelay.leadership.log.v1.StoredIndex.batches:type_name -> omnirelay.leadership.log.v1.StoredBatch
+	75,  // 102: omnirelay.leadership.log.v1.StoredCells.cells:type_name -> omnirelay.leadership.log.v1.StoredCell
+	42,  // 103: omnirelay.leadership.log.v1.State.ObservedEntry.value:type_name -> omnirelay.leadership.log.v1.Observation
+	45,  // 104: omnirelay.leadership.log.v1.State.NodesEntry.value:type_name -> omnirelay.leadership.log.v1.Node
+	38,  // 105: omnirelay.leadership.log.v1.State.GroupCordonsEntry.value:type_name -> omnirelay.leadership.log.v1.GroupCordon
+	106, // [106:106] is the sub-list for method output_type
+	106, // [106:106] is the sub-list for method input_type
+	106, // [106:106] is the sub-list for extension type_name
+	106, // [106:106] is the sub-list for extension extendee
+	0,   // [0:106] is the sub-list for field type_name
 }
 
 func init() { file_log_proto_init() }
@@ -7388,19 +8117,25 @@ func file_log_proto_init() {
 		(*Command_CollectScopes)(nil),
 		(*Command_AnnouncePeriod)(nil),
 		(*Command_EditJob)(nil),
+		(*Command_Assign)(nil),
+		(*Command_FollowAssignments)(nil),
 		(*Command_WriteLease)(nil),
 	}
 	file_log_proto_msgTypes[20].OneofWrappers = []any{}
-	file_log_proto_msgTypes[25].OneofWrappers = []any{}
-	file_log_proto_msgTypes[26].OneofWrappers = []any{}
-	file_log_proto_msgTypes[52].OneofWrappers = []any{}
+	file_log_proto_msgTypes[21].OneofWrappers = []any{}
+	file_log_proto_msgTypes[28].OneofWrappers = []any{}
+	file_log_proto_msgTypes[30].OneofWrappers = []any{}
+	file_log_proto_msgTypes[31].OneofWrappers = []any{}
+	file_log_proto_msgTypes[32].OneofWrappers = []any{}
+	file_log_proto_msgTypes[54].OneofWrappers = []any{}
+	file_log_proto_msgTypes[59].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_log_proto_rawDesc), len(file_log_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   81,
+			NumMessages:   89,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

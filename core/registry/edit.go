@@ -19,6 +19,7 @@ func cloneScope(s *logpb.Scope) *logpb.Scope {
 		Spec: s.Spec, Term: s.Term, Leader: s.Leader, Fence: s.Fence, IssuedWallNs: s.IssuedWallNs, ResignedBy: s.ResignedBy,
 		Ask: s.Ask, VacantSinceNs: s.VacantSinceNs, Failover: s.Failover, Changed: s.Changed, Rests: s.Rests,
 		DeclaredBy: s.DeclaredBy, Hold: s.Hold, OnDemand: s.OnDemand, Abandoned: s.Abandoned, Lease: s.Lease,
+		Assigned: s.Assigned,
 	}
 }
 

@@ -69,6 +69,12 @@ const (
 	// leaseWritesRenew makes the write that takes or renews a Kubernetes Lease renew the holder's session, and keeps the
 	// version of a Lease when that session expires.
 	leaseWritesRenew rule = version5
+	// processNames lets a session carry the name of its process, which transfers, cordons and assignments can address.
+	processNames rule = version5
+	// stableSessions records since when a session has been responsive, for assignments and zones.
+	stableSessions rule = version5
+	// explainedElections records why a candidate was elected.
+	explainedElections rule = version5
 )
 
 // follows reports whether a rule is active.

@@ -31,7 +31,7 @@ var CommandVersion = func(c *logpb.Command) uint32 {
 		return max(c.GetActivateVersion().Version, version4)
 	case c.GetAnnouncePeriod() != nil, c.GetEditJob() != nil, c.GetBeginRun().GetMaxAttempts() > 0, hasKeyDetails(c.GetBeginRun()):
 		return version5
-	case c.GetKeeper().GetRenewals() != 0:
+	case c.GetKeeper().GetRenewals() != 0, namesProcess(c), places(c):
 		return version5
 	case c.Quota != nil, c.GetWriteLease() != nil, c.GetBeginRun() != nil, c.GetCollectScopes() != nil, len(c.GetResign().GetFinished()) > 0:
 		return version4
@@ -41,6 +41,16 @@ var CommandVersion = func(c *logpb.Command) uint32 {
 	return 1
 }
 
+func namesProcess(c *logpb.Command) bool {
+	return c.GetOpenSession().GetProcess() != "" || c.GetTransfer().GetToProcess() != "" || c.GetCordon().GetProcess() != ""
+}
+
+// places reports whether a command uses assignments or zones.
+func places(c *logpb.Command) bool {
+	return c.GetAssign() != nil || c.GetFollowAssignments() != nil || c.GetCordon().GetLabel() != "" ||
+		slices.ContainsFunc(c.GetDeclareScopes().GetScopes(), func(spec *logpb.ScopeSpec) bool { return spec.GetPlacement() != nil })
+}
+
 // Compatible returns c without the optional fields that some replica may not understand yet. It
 // does not modify c.
 func (g *Registry) Compatible(c *logpb.Command) *logpb.Command {
@@ -48,6 +58,11 @@ func (g *Registry) Compatible(c *logpb.Command) *logpb.Command {
 		b, c = shallowClone(b), shallowClone(c)
 		b.Period, b.MaxRunNs, b.Since = nil, 0, 0
 		c.Kind = &logpb.Command_BeginRun{BeginRun: b}
+	}
+	if o := c.GetOpenSession(); o.GetProcess() != "" && !g.follows(processNames) {
+		o, c = shallowClone(o), shallowClone(c)
+		o.Process = ""
+		c.Kind = &logpb.Command_OpenSession{OpenSession: o}
 	}
 	if c.Quota == nil || g.follows(memberQuotas) {
 		return c
