@@ -24,6 +24,7 @@ type Token struct {
 	ExpiresAt time.Time         `json:"expiresAt,omitzero"`
 	Labels    map[string]string `json:"labels"`
 	Address   string            `json:"address"` // the leader's host:port, if it published one
+	Process   string            `json:"process"` // the name of the leader's process
 }
 
 // Event is the JSON form of one event of the leadership stream.
@@ -37,6 +38,11 @@ type Event struct {
 	OccurredAt    time.Time `json:"occurredAt,omitzero"` // zero for OBSERVED events
 	Subject       string    `json:"subject,omitempty"`   // for example, the node that was added
 	Why           string    `json:"why,omitempty"`       // the operator's reason, if any
+	// Process names the process that the event is about, if any.
+	Process string `json:"process,omitempty"`
+	// CoordinatorScope and CoordinatorFence identify the leadership whose assignment caused the event, if any.
+	CoordinatorScope string `json:"coordinatorScope,omitempty"`
+	CoordinatorFence uint64 `json:"coordinatorFence,omitempty"`
 	// Revision and Ordinal are the cursor after the event. For RENEWED both are 0, since it
 	// has no cursor.
 	Revision uint64 `json:"revision"`

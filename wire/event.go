@@ -19,7 +19,7 @@ func (e Event) Proto() *controlpb.LeadershipEvent {
 		Scope: e.Scope, LeaderId: e.LeaderID, Token: e.Token.Proto(), Reason: e.Reason,
 		CorrelationId: e.CorrelationID, OccurredAt: timestamp(e.OccurredAt),
 		Revision: e.Revision, Ordinal: e.Ordinal, Transport: e.Transport,
-		Subject: e.Subject, Why: e.Why,
+		Subject: e.Subject, Why: e.Why, Process: e.Process, CoordinatorScope: e.CoordinatorScope, CoordinatorFence: e.CoordinatorFence,
 	}
 }
 
@@ -32,6 +32,7 @@ func (t *Token) Proto() *controlpb.LeadershipToken {
 		Scope: t.Scope, ScopeKind: t.ScopeKind, LeaderId: t.LeaderID,
 		Term: int64(t.Term), FenceToken: int64(t.FenceToken),
 		IssuedAt: timestamp(t.IssuedAt), ExpiresAt: timestamp(t.ExpiresAt), Labels: labels(t.Labels), Address: t.Address,
+		Process: t.Process,
 	}
 }
 
@@ -57,7 +58,8 @@ func EventFromProto(p *controlpb.LeadershipEvent) (Event, error) {
 		Kind: core.EventKind(p.GetKind()).String(), Scope: p.GetScope(), LeaderID: p.GetLeaderId(),
 		Token: token, Reason: p.GetReason(), CorrelationID: p.GetCorrelationId(), OccurredAt: occurred,
 		Revision: p.GetRevision(), Ordinal: p.GetOrdinal(), Transport: p.GetTransport(),
-		Subject: p.GetSubject(), Why: p.GetWhy(),
+		Subject: p.GetSubject(), Why: p.GetWhy(), Process: p.GetProcess(),
+		CoordinatorScope: p.GetCoordinatorScope(), CoordinatorFence: p.GetCoordinatorFence(),
 	}, nil
 }
 
@@ -82,7 +84,7 @@ func tokenFromProto(p *controlpb.LeadershipToken) (*Token, error) {
 	return &Token{
 		Scope: p.GetScope(), ScopeKind: p.GetScopeKind(), LeaderID: p.GetLeaderId(),
 		Term: uint64(p.GetTerm()), FenceToken: uint64(p.GetFenceToken()),
-		IssuedAt: issued, ExpiresAt: expires, Labels: labels(p.GetLabels()), Address: p.GetAddress(),
+		IssuedAt: issued, ExpiresAt: expires, Labels: labels(p.GetLabels()), Address: p.GetAddress(), Process: p.GetProcess(),
 	}, nil
 }
 

@@ -207,10 +207,12 @@ func (g *Grant) claim(members map[string]json.RawMessage) error {
 	_ = json.Unmarshal(members["labels"], &labels)
 	noLabels := len(labels) == 0 || slices.Contains(slices.Collect(maps.Values(labels)), nil)
 	var priority float64 // some issuers write 10.0
-	fields := map[string]any{"id": &g.ID, "kind": &g.Kind, "namespace": &g.Namespace, "labels": &g.Labels, "maxPriority": &priority}
+	fields := map[string]any{
+		"id": &g.ID, "kind": &g.Kind, "namespace": &g.Namespace, "labels": &g.Labels, "assigns": &g.Assigns, "maxPriority": &priority,
+	}
 	for name, value := range members {
 		if fields[name] == nil {
-			return fmt.Errorf("%q is unknown; use id, kind, namespace, labels or maxPriority", clip(name))
+			return fmt.Errorf("%q is unknown; use id, kind, namespace, labels, assigns or maxPriority", clip(name))
 		}
 		err := json.Unmarshal(value, fields[name])
 		empty := string(value) == `""` || string(value) == "null" || name == "labels" && noLabels

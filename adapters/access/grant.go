@@ -22,6 +22,9 @@ type Grant struct {
 	Namespace string            `yaml:"namespace"` // the label core.LabelNamespace, which every shard has
 	ID        string            `yaml:"id"`        // an id, PREFIX/* for all ids below PREFIX, or EveryScope alone
 	Labels    map[string]string `yaml:"labels"`
+	// Assigns lists the scopes that the member may place while it leads a scope that this grant covers. Each entry is an
+	// id, PREFIX/*, or EveryScope.
+	Assigns []string `yaml:"assigns"`
 	// MaxPriority is the highest priority that the member may campaign with. An [Entry] sets it for all its grants.
 	MaxPriority int32
 }
@@ -142,6 +145,9 @@ func contains(labels, wanted map[string]string) bool {
 
 // check refuses a grant that is empty or malformed.
 func (g Grant) check() error {
+	if err := g.checkAssigns(); err != nil {
+		return err
+	}
 	others := g.Kind != "" || g.Namespace != "" || len(g.Labels) > 0
 	switch {
 	case g.ID == EveryScope && others:

@@ -49,6 +49,7 @@ type Client struct {
 	calls     *endpoints // of Invoke
 	conns     *connections
 	witness   witnessLink
+	freeName  func() // lets a later client take the default process name
 
 	mu       sync.Mutex
 	member   *lease.Member
@@ -97,9 +98,9 @@ func New(o Options) (*Client, error) {
 		return nil, fmt.Errorf("client: %w", err)
 	}
 	o = o.complete()
-	exitKey := o.newExitKey()
+	exitKey, freeName := o.newExitKey(), o.nameProcess()
 	c := &Client{
-		o: o, clock: o.Clock, logger: o.Logger, cluster: o.Cluster,
+		o: o, clock: o.Clock, logger: o.Logger, cluster: o.Cluster, freeName: freeName,
 		asked: map[string]*run{}, manual: manual{led: map[string]uint64{}}, signing: make(chan struct{}, maxSigning),
 		wake: make(chan struct{}, 1), wanting: make(chan struct{}, 1), doubted: make(chan struct{}, 1),
 		opened: make(chan struct{}, 1), closed: make(chan struct{}, 1), stopping: make(chan struct{}),
@@ -111,6 +112,7 @@ func New(o Options) (*Client, error) {
 		dial, dialErr = newDialer(&o, c.holdsLease)
 	}
 	if err := errors.Join(o.validate(), memberErr, dialErr); err != nil {
+		freeName()
 		return nil, fmt.Errorf("client: %w", err)
 	}
 	c.conns = newConnections(dial)
@@ -216,6 +218,7 @@ func (c *Client) Close() error {
 	c.stop()
 	c.tasks.Wait()
 	c.endChanges()
+	c.freeName()
 	return errors.Join(err, c.conns.close())
 }
 

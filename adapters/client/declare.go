@@ -6,15 +6,17 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// maxDeclarationBytes keeps a request, with its id, below the 64 KiB that a node accepts.
-const maxDeclarationBytes = 62 << 10
+// maxRequestBytes keeps a request, with its id, below the 64 KiB that a node accepts.
+const maxRequestBytes = 62 << 10
 
 // declaration is a call of Declare, or as much of one as fits into a request.
 type declaration struct {
@@ -30,10 +32,37 @@ type declaration struct {
 // After an error, some or all of the scopes may exist; declaring them again is safe. Concurrent calls share
 // requests, and a call that does not fit into one request is split.
 func (c *Client) Declare(ctx context.Context, scopes ...Scope) error {
+	return c.declareAll(ctx, nil, scopes)
+}
+
+// Zones says in which zones scopes should be led. A process is in the zone that one of its [Options.Labels] names.
+type Zones struct {
+	Label  string   // the label that names a process's zone; the default is "zone"
+	Order  []string // the preferred zones, best first
+	Spread bool     // spread the scopes evenly over the zones in Order, or over all zones if it is empty
+	// StableFor is how long a recovered zone must be stable before leaders return to it. The default is 30 s.
+	StableFor time.Duration
+}
+
+// DeclareWithZones is like [Client.Declare], and gives the new scopes a zone preference. It leaves the preference of an
+// existing scope unchanged, so call it before [Client.Run]. If the cluster is too old, the error wraps [ErrUnsupported].
+func (c *Client) DeclareWithZones(ctx context.Context, zones Zones, scopes ...Scope) error {
+	// A node of an older release would ignore the preference. This call succeeds only if the cluster has no such node.
+	if _, err := c.placement().ListZones(ctx, &controlpb.ListZonesRequest{Linearizable: true}); err != nil {
+		return placementError("DeclareWithZones", err)
+	}
+	preference := &controlpb.ZonePreference{Label: zones.Label, Order: slices.Clone(zones.Order), Spread: zones.Spread}
+	if zones.StableFor != 0 {
+		preference.StableFor = durationpb.New(zones.StableFor)
+	}
+	return c.declareAll(ctx, preference, scopes)
+}
+
+func (c *Client) declareAll(ctx context.Context, zones *controlpb.ZonePreference, scopes []Scope) error {
 	if n := len(scopes); n == 0 || n > core.MaxScopesPerCmd {
 		return fmt.Errorf("client: Declare: got %d scopes, want 1 to %d", n, core.MaxScopesPerCmd)
 	}
-	for _, d := range split(scopes) {
+	for _, d := range split(scopes, zones) {
 		if err := c.awaitDeclaration(ctx, d); err != nil {
 			return err
 		}
@@ -42,12 +71,12 @@ func (c *Client) Declare(ctx context.Context, scopes ...Scope) error {
 }
 
 // split divides scopes into declarations that each fit into a request.
-func split(scopes []Scope) (all []*declaration) {
+func split(scopes []Scope, zones *controlpb.ZonePreference) (all []*declaration) {
 	var d *declaration
 	for _, s := range scopes {
-		spec := &controlpb.ScopeSpec{Id: s.ID, Kind: s.Kind, Labels: maps.Clone(s.Labels)}
+		spec := &controlpb.ScopeSpec{Id: s.ID, Kind: s.Kind, Labels: maps.Clone(s.Labels), Zones: zones}
 		size := proto.Size(&controlpb.DeclareScopesRequest{Scopes: []*controlpb.ScopeSpec{spec}})
-		if d == nil || d.bytes+size > maxDeclarationBytes {
+		if d == nil || d.bytes+size > maxRequestBytes {
 			d = &declaration{done: make(chan error, 1)}
 			all = append(all, d)
 		}
@@ -130,7 +159,7 @@ func (c *Client) nextDeclarations() []*declaration {
 	n, scopes, bytes := 0, 0, 0
 	for _, d := range c.declarations {
 		scopes, bytes = scopes+len(d.scopes), bytes+d.bytes
-		if n > 0 && (scopes > core.MaxScopesPerCmd || bytes > maxDeclarationBytes) {
+		if n > 0 && (scopes > core.MaxScopesPerCmd || bytes > maxRequestBytes) {
 			break
 		}
 		n++

@@ -48,14 +48,20 @@ type Options struct {
 	// once.
 	Prefer transport.Preference
 
-	// MemberID names this process; see [core.CheckMemberID]. Two processes with the same id are separate
-	// candidates, but the audit trail cannot tell them apart. The default is the member that the certificate
-	// names. Without a member id, the client can only watch.
+	// MemberID is the identity under which this process campaigns; see [core.CheckMemberID]. Processes that share an
+	// id are separate candidates. The default is the member that the certificate names. Without a member id, the
+	// client can only watch.
 	MemberID string
+	// Process names this process among those of its member, so that tools can show it and transfers, drains and
+	// assignments can address it. It should be unique, and has the syntax of a member id. The default is the value of
+	// [ProcessVariable], or else HOST-PID. While another client of this process has the default name, -2, -3 and so
+	// on is appended.
+	Process string
 	// Address is the host:port at which this process serves the scopes that it leads. It is published in its
 	// tokens, where package route finds it.
 	Address string
-	// Labels describe this process to operators. If it is nil, the host name and process id are used.
+	// Labels describe this process to operators, and the label "zone" names its zone; see [Zones]. If it is nil, the
+	// host name and process id are used.
 	Labels map[string]string
 	// Weight is this member's relative share when scopes are balanced. The default is 1.
 	Weight uint32
@@ -149,6 +155,9 @@ func (o *Options) validate() error {
 	}
 	if o.Margin < 0 || o.Margin >= o.TTL/2 {
 		all = append(all, fmt.Errorf("margin: got %v, want a positive duration below half the TTL of %v", o.Margin, o.TTL))
+	}
+	if o.Process != "" {
+		all = append(all, core.CheckMemberID("process (Options.Process or "+ProcessVariable+")", o.Process))
 	}
 	if o.Grace < 0 {
 		all = append(all, fmt.Errorf("grace: got %v, want a positive duration", o.Grace))

@@ -62,7 +62,7 @@ func (n *Node) openLocalAPI() (err error) {
 	}
 	caller := access.Caller{
 		Name: "node/" + n.config.NodeID, Key: "in-process", InProcess: true, Role: access.RoleAdmin,
-		Member: o.MemberID, Grants: []access.Grant{{ID: access.EveryScope, MaxPriority: core.MaxPriority}},
+		Member: o.MemberID, Grants: []access.Grant{{ID: access.EveryScope, Assigns: []string{access.EveryScope}, MaxPriority: core.MaxPriority}},
 	}
 	// The API registers every method as a stream, so this covers unary calls too.
 	identify := grpc.StreamInterceptor(func(server any, s grpc.ServerStream, _ *grpc.StreamServerInfo, handle grpc.StreamHandler) error {

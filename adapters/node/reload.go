@@ -8,6 +8,21 @@ import (
 // Reload applies the settings of c that can change while the node runs, and logs which others need a restart. After an
 // error, the previous settings stay active. Certificates and keys need no Reload: they are read when their files change.
 func (n *Node) Reload(c *config.Config) error {
+	return n.ReloadFrom(func() (*config.Config, error) { return c, nil })
+}
+
+// ReloadFrom is like [Node.Reload] with the settings that load returns. An error of load also counts as a refused
+// reload in the metric mesh_leadership_config_reload_failing.
+func (n *Node) ReloadFrom(load func() (*config.Config, error)) error {
+	c, err := load()
+	if err == nil {
+		err = n.reload(c)
+	}
+	n.metrics.ConfigReloaded(err)
+	return err
+}
+
+func (n *Node) reload(c *config.Config) error {
 	c, err := complete(c, n.env.Machine)
 	if err != nil {
 		return err

@@ -84,6 +84,7 @@ type Metrics struct {
 	refused    *prometheus.CounterVec
 	requests   *prometheus.CounterVec
 	turnedAway *prometheus.CounterVec
+	badConfig  prometheus.Gauge
 }
 
 // NewMetrics returns the metrics of one node.
@@ -108,6 +109,8 @@ func NewMetrics(o Options) *Metrics {
 	m.requests = m.counters("http_requests_total", "HTTP requests answered, by route and status code.", label{name: "route"}, label{name: "status"})
 	m.turnedAway = m.counters("requests_refused_total", "Requests refused by authentication, authorization, rate limits or overload protection.",
 		label{"api", []string{APIHTTP, APIGRPC}}, label{"reason", []string{"unauthenticated", "forbidden", "rate", "busy"}})
+	m.badConfig = auto.NewGauge(prometheus.GaugeOpts(opts("config_reload_failing",
+		"1 if the node refused its configuration at the last reload, and keeps its previous settings. The node's log says why.")))
 	m.lines = newLines(o.Logger)
 	auto.NewCounterFunc(opts("log_lines_dropped_total", "Log lines that were dropped because the log output was blocked or failed. The audit trail still has its records."),
 		func() float64 { return float64(m.lines.queue.Dropped()) })
@@ -216,3 +219,6 @@ func nameOf(code core.Code) string {
 	}
 	return "internal"
 }
+
+// ConfigReloaded records the result of the latest reload of the node's configuration.
+func (m *Metrics) ConfigReloaded(err error) { m.badConfig.Set(float64(truth(err != nil))) }

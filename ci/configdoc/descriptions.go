@@ -144,6 +144,7 @@ var descriptions = map[string]description{
 	"access.grants[].scopes[].kind":      {meaning: "The kind that a scope must have."},
 	"access.grants[].scopes[].namespace": {meaning: "The shard namespace that a scope must have."},
 	"access.grants[].scopes[].id":        {meaning: "One scope id, `PREFIX/*` for all ids below a prefix, or `*` for every scope."},
+	"access.grants[].scopes[].assigns":   {meaning: "The scopes that the member may place while it leads a scope that this grant covers: ids, `PREFIX/*` or `*`."},
 	"access.grants[].scopes[].labels":    {meaning: "Labels that a scope must have."},
 	"access.grants[].maxPriority":        {meaning: "The highest priority that the member may campaign with."},
 	"access.bearer.jwks":                 {meaning: "A file or `https` URL with the keys that sign JSON Web Tokens. Without it, bearer tokens are refused."},

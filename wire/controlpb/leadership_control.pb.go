@@ -259,7 +259,9 @@ type LeadershipToken struct {
 	// The labels of the scope.
 	Labels map[string]string `protobuf:"bytes,8,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The host:port at which the leader accepts calls. Empty if the leader published no address.
-	Address       string `protobuf:"bytes,9,opt,name=address,proto3" json:"address,omitempty"`
+	Address string `protobuf:"bytes,9,opt,name=address,proto3" json:"address,omitempty"`
+	// The name of the leader's process.
+	Process       string `protobuf:"bytes,10,opt,name=process,proto3" json:"process,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -357,6 +359,13 @@ func (x *LeadershipToken) GetAddress() string {
 	return ""
 }
 
+func (x *LeadershipToken) GetProcess() string {
+	if x != nil {
+		return x.Process
+	}
+	return ""
+}
+
 // LeadershipEvent is one event of a Subscribe stream.
 type LeadershipEvent struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -385,9 +394,15 @@ type LeadershipEvent struct {
 	// DRAIN_REQUESTED event leaves the leader no time.
 	Subject string `protobuf:"bytes,11,opt,name=subject,proto3" json:"subject,omitempty"`
 	// The reason that the operator gave for the change, if any.
-	Why           string `protobuf:"bytes,12,opt,name=why,proto3" json:"why,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Why string `protobuf:"bytes,12,opt,name=why,proto3" json:"why,omitempty"`
+	// The name of the process that the event is about, if any.
+	Process string `protobuf:"bytes,13,opt,name=process,proto3" json:"process,omitempty"`
+	// The scope of the coordinator whose assignment caused the event. Empty for other events.
+	CoordinatorScope string `protobuf:"bytes,14,opt,name=coordinator_scope,json=coordinatorScope,proto3" json:"coordinator_scope,omitempty"`
+	// The fencing token under which that coordinator made the assignment, or 0.
+	CoordinatorFence uint64 `protobuf:"varint,15,opt,name=coordinator_fence,json=coordinatorFence,proto3" json:"coordinator_fence,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *LeadershipEvent) Reset() {
@@ -504,6 +519,27 @@ func (x *LeadershipEvent) GetWhy() string {
 	return ""
 }
 
+func (x *LeadershipEvent) GetProcess() string {
+	if x != nil {
+		return x.Process
+	}
+	return ""
+}
+
+func (x *LeadershipEvent) GetCoordinatorScope() string {
+	if x != nil {
+		return x.CoordinatorScope
+	}
+	return ""
+}
+
+func (x *LeadershipEvent) GetCoordinatorFence() uint64 {
+	if x != nil {
+		return x.CoordinatorFence
+	}
+	return 0
+}
+
 var File_leadership_control_proto protoreflect.FileDescriptor
 
 const file_leadership_control_proto_rawDesc = "" +
@@ -514,7 +550,7 @@ const file_leadership_control_proto_rawDesc = "" +
 	"\rfrom_revision\x18\x02 \x01(\x04R\ffromRevision\x12!\n" +
 	"\ffrom_ordinal\x18\x03 \x01(\rR\vfromOrdinal\x12)\n" +
 	"\x10include_renewals\x18\x04 \x01(\bR\x0fincludeRenewals\x12!\n" +
-	"\fheartbeat_ms\x18\x05 \x01(\rR\vheartbeatMs\"\xb1\x03\n" +
+	"\fheartbeat_ms\x18\x05 \x01(\rR\vheartbeatMs\"\xcb\x03\n" +
 	"\x0fLeadershipToken\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x1d\n" +
 	"\n" +
@@ -527,10 +563,12 @@ const file_leadership_control_proto_rawDesc = "" +
 	"\n" +
 	"expires_at\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\texpiresAt\x12N\n" +
 	"\x06labels\x18\b \x03(\v26.omnirelay.mesh.control.v1.LeadershipToken.LabelsEntryR\x06labels\x12\x18\n" +
-	"\aaddress\x18\t \x01(\tR\aaddress\x1a9\n" +
+	"\aaddress\x18\t \x01(\tR\aaddress\x12\x18\n" +
+	"\aprocess\x18\n" +
+	" \x01(\tR\aprocess\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc6\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xba\x04\n" +
 	"\x0fLeadershipEvent\x12B\n" +
 	"\x04kind\x18\x01 \x01(\x0e2..omnirelay.mesh.control.v1.LeadershipEventKindR\x04kind\x12\x14\n" +
 	"\x05scope\x18\x02 \x01(\tR\x05scope\x12\x1b\n" +
@@ -545,7 +583,10 @@ const file_leadership_control_proto_rawDesc = "" +
 	"\ttransport\x18\n" +
 	" \x01(\tR\ttransport\x12\x18\n" +
 	"\asubject\x18\v \x01(\tR\asubject\x12\x10\n" +
-	"\x03why\x18\f \x01(\tR\x03why*\xd1\x06\n" +
+	"\x03why\x18\f \x01(\tR\x03why\x12\x18\n" +
+	"\aprocess\x18\r \x01(\tR\aprocess\x12+\n" +
+	"\x11coordinator_scope\x18\x0e \x01(\tR\x10coordinatorScope\x12+\n" +
+	"\x11coordinator_fence\x18\x0f \x01(\x04R\x10coordinatorFence*\xd1\x06\n" +
 	"\x13LeadershipEventKind\x12%\n" +
 	"!LEADERSHIP_EVENT_KIND_UNSPECIFIED\x10\x00\x12\"\n" +
 	"\x1eLEADERSHIP_EVENT_KIND_SNAPSHOT\x10\x01\x12\"\n" +

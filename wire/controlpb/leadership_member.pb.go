@@ -183,7 +183,11 @@ type OpenSessionRequest struct {
 	// If true, the member is asked to prepare before it takes over a scope from a live leader. See Grant.prepare.
 	Prepares bool `protobuf:"varint,11,opt,name=prepares,proto3" json:"prepares,omitempty"`
 	// The host:port at which this process accepts calls, if any. It is published in the tokens of the session.
-	Address       string `protobuf:"bytes,12,opt,name=address,proto3" json:"address,omitempty"`
+	Address string `protobuf:"bytes,12,opt,name=address,proto3" json:"address,omitempty"`
+	// The name of this process, which should be unique within the member: up to 128 letters, digits, dots, underscores
+	// or hyphens. If it is empty, the cluster derives a name. Releases before 0.4 ignore it over gRPC and refuse it over
+	// HTTP.
+	Process       string `protobuf:"bytes,13,opt,name=process,proto3" json:"process,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -298,6 +302,13 @@ func (x *OpenSessionRequest) GetPrepares() bool {
 func (x *OpenSessionRequest) GetAddress() string {
 	if x != nil {
 		return x.Address
+	}
+	return ""
+}
+
+func (x *OpenSessionRequest) GetProcess() string {
+	if x != nil {
+		return x.Process
 	}
 	return ""
 }
@@ -1600,7 +1611,9 @@ type HandOver struct {
 	// The time at which the handover was requested.
 	Since *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`
 	// True while the successor is preparing and the leader has not been asked yet.
-	Preparing     bool `protobuf:"varint,6,opt,name=preparing,proto3" json:"preparing,omitempty"`
+	Preparing bool `protobuf:"varint,6,opt,name=preparing,proto3" json:"preparing,omitempty"`
+	// The process of the requested successor. Empty if any process of to_member may follow.
+	ToProcess     string `protobuf:"bytes,7,opt,name=to_process,json=toProcess,proto3" json:"to_process,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1675,6 +1688,13 @@ func (x *HandOver) GetPreparing() bool {
 		return x.Preparing
 	}
 	return false
+}
+
+func (x *HandOver) GetToProcess() string {
+	if x != nil {
+		return x.ToProcess
+	}
+	return ""
 }
 
 // AttachRequest is a message from a member to a node. Every request except a keepalive must have a request id.
@@ -2283,7 +2303,7 @@ const file_leadership_member_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"c\n" +
 	"\x04Wish\x12?\n" +
 	"\bselector\x18\x01 \x01(\v2#.omnirelay.mesh.control.v1.SelectorR\bselector\x12\x1a\n" +
-	"\bpriority\x18\x02 \x01(\x05R\bpriority\"\x8f\x04\n" +
+	"\bpriority\x18\x02 \x01(\x05R\bpriority\"\xa9\x04\n" +
 	"\x12OpenSessionRequest\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12%\n" +
@@ -2298,7 +2318,8 @@ const file_leadership_member_proto_rawDesc = "" +
 	"\x05rests\x18\n" +
 	" \x03(\tR\x05rests\x12\x1a\n" +
 	"\bprepares\x18\v \x01(\bR\bprepares\x12\x18\n" +
-	"\aaddress\x18\f \x01(\tR\aaddress\x1a9\n" +
+	"\aaddress\x18\f \x01(\tR\aaddress\x12\x18\n" +
+	"\aprocess\x18\r \x01(\tR\aprocess\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\t\n" +
@@ -2401,14 +2422,16 @@ const file_leadership_member_proto_rawDesc = "" +
 	"\x05token\x18\x01 \x01(\v2*.omnirelay.mesh.control.v1.LeadershipTokenR\x05token\x12@\n" +
 	"\thand_over\x18\x02 \x01(\v2#.omnirelay.mesh.control.v1.HandOverR\bhandOver\x12#\n" +
 	"\rfast_failover\x18\x03 \x01(\bR\ffastFailover\x12\x18\n" +
-	"\aprepare\x18\x04 \x01(\bR\aprepare\"\xcc\x01\n" +
+	"\aprepare\x18\x04 \x01(\bR\aprepare\"\xeb\x01\n" +
 	"\bHandOver\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x1b\n" +
 	"\tto_member\x18\x02 \x01(\tR\btoMember\x12%\n" +
 	"\x0ecorrelation_id\x18\x03 \x01(\tR\rcorrelationId\x12\x14\n" +
 	"\x05final\x18\x04 \x01(\bR\x05final\x120\n" +
 	"\x05since\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x1c\n" +
-	"\tpreparing\x18\x06 \x01(\bR\tpreparing\"\xf3\x03\n" +
+	"\tpreparing\x18\x06 \x01(\bR\tpreparing\x12\x1d\n" +
+	"\n" +
+	"to_process\x18\a \x01(\tR\ttoProcess\"\xf3\x03\n" +
 	"\rAttachRequest\x12L\n" +
 	"\n" +
 	"keep_alive\x18\x01 \x01(\v2+.omnirelay.mesh.control.v1.KeepAliveRequestH\x00R\tkeepAlive\x12R\n" +

@@ -82,7 +82,7 @@ type ReadStatusResponse struct {
 	VacantScopes uint32 `protobuf:"varint,8,opt,name=vacant_scopes,json=vacantScopes,proto3" json:"vacant_scopes,omitempty"`
 	// The first 20 of those scopes, each with the reason.
 	Vacancies []*Scope `protobuf:"bytes,9,rep,name=vacancies,proto3" json:"vacancies,omitempty"`
-	// The number of members known to gossip.
+	// The number of members that gossip or the registry knows, as in ListPeers.
 	Members uint32 `protobuf:"varint,10,opt,name=members,proto3" json:"members,omitempty"`
 	// How many of those members are cordoned or not alive.
 	AilingMembers uint32 `protobuf:"varint,11,opt,name=ailing_members,json=ailingMembers,proto3" json:"ailing_members,omitempty"`
@@ -98,7 +98,25 @@ type ReadStatusResponse struct {
 	// The number of problems of jobs.
 	JobProblemCount uint32 `protobuf:"varint,16,opt,name=job_problem_count,json=jobProblemCount,proto3" json:"job_problem_count,omitempty"`
 	// The first 20 of those problems, sorted by scope.
-	JobProblems   []*JobProblem `protobuf:"bytes,17,rep,name=job_problems,json=jobProblems,proto3" json:"job_problems,omitempty"`
+	JobProblems []*JobProblem `protobuf:"bytes,17,rep,name=job_problems,json=jobProblems,proto3" json:"job_problems,omitempty"`
+	// The number of processes that have a live session, including the nodes' own members.
+	Processes uint32 `protobuf:"varint,18,opt,name=processes,proto3" json:"processes,omitempty"`
+	// How many of those processes are suspect or excluded from elections.
+	AilingProcessCount uint32 `protobuf:"varint,19,opt,name=ailing_process_count,json=ailingProcessCount,proto3" json:"ailing_process_count,omitempty"`
+	// The first 20 of those processes.
+	AilingProcesses []*Process `protobuf:"bytes,20,rep,name=ailing_processes,json=ailingProcesses,proto3" json:"ailing_processes,omitempty"`
+	// The number of scopes that a node's own member leads while an application campaigns for them.
+	LedByNodeCount uint32 `protobuf:"varint,21,opt,name=led_by_node_count,json=ledByNodeCount,proto3" json:"led_by_node_count,omitempty"`
+	// The first 20 of those scopes, sorted.
+	LedByNode []*NodeLeadership `protobuf:"bytes,22,rep,name=led_by_node,json=ledByNode,proto3" json:"led_by_node,omitempty"`
+	// The number of assignments that are not met, not counting those whose handover is under way.
+	UnmetAssignmentCount uint32 `protobuf:"varint,23,opt,name=unmet_assignment_count,json=unmetAssignmentCount,proto3" json:"unmet_assignment_count,omitempty"`
+	// The first 20 of those assignments, sorted by scope.
+	UnmetAssignments []*Assignment `protobuf:"bytes,24,rep,name=unmet_assignments,json=unmetAssignments,proto3" json:"unmet_assignments,omitempty"`
+	// The zones that an operator has drained.
+	DrainedZones []*Zone `protobuf:"bytes,25,rep,name=drained_zones,json=drainedZones,proto3" json:"drained_zones,omitempty"`
+	// The names of removed nodes, which cannot be used again.
+	Removed       []string `protobuf:"bytes,26,rep,name=removed,proto3" json:"removed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -252,6 +270,69 @@ func (x *ReadStatusResponse) GetJobProblems() []*JobProblem {
 	return nil
 }
 
+func (x *ReadStatusResponse) GetProcesses() uint32 {
+	if x != nil {
+		return x.Processes
+	}
+	return 0
+}
+
+func (x *ReadStatusResponse) GetAilingProcessCount() uint32 {
+	if x != nil {
+		return x.AilingProcessCount
+	}
+	return 0
+}
+
+func (x *ReadStatusResponse) GetAilingProcesses() []*Process {
+	if x != nil {
+		return x.AilingProcesses
+	}
+	return nil
+}
+
+func (x *ReadStatusResponse) GetLedByNodeCount() uint32 {
+	if x != nil {
+		return x.LedByNodeCount
+	}
+	return 0
+}
+
+func (x *ReadStatusResponse) GetLedByNode() []*NodeLeadership {
+	if x != nil {
+		return x.LedByNode
+	}
+	return nil
+}
+
+func (x *ReadStatusResponse) GetUnmetAssignmentCount() uint32 {
+	if x != nil {
+		return x.UnmetAssignmentCount
+	}
+	return 0
+}
+
+func (x *ReadStatusResponse) GetUnmetAssignments() []*Assignment {
+	if x != nil {
+		return x.UnmetAssignments
+	}
+	return nil
+}
+
+func (x *ReadStatusResponse) GetDrainedZones() []*Zone {
+	if x != nil {
+		return x.DrainedZones
+	}
+	return nil
+}
+
+func (x *ReadStatusResponse) GetRemoved() []string {
+	if x != nil {
+		return x.Removed
+	}
+	return nil
+}
+
 type ListPeersRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Returns only this member. Empty means all members.
@@ -393,8 +474,9 @@ type Peer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The member id.
 	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// The health according to this node's gossip: alive, suspect, dead or left. It is unknown if gossip does not know
-	// the member.
+	// The health: alive, suspect, dead or left. A member is alive if one of its sessions is responsive, and suspect if
+	// none is. This node's gossip decides if it has a worse report, or if the member has no session. The value is unknown
+	// only for a member without a session that gossip does not know.
 	Status string `protobuf:"bytes,2,opt,name=status,proto3" json:"status,omitempty"`
 	// The role that the member announces through gossip.
 	Role string `protobuf:"bytes,3,opt,name=role,proto3" json:"role,omitempty"`
@@ -1395,8 +1477,8 @@ var File_leadership_mesh_proto protoreflect.FileDescriptor
 
 const file_leadership_mesh_proto_rawDesc = "" +
 	"\n" +
-	"\x15leadership_mesh.proto\x12\x19omnirelay.mesh.control.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x14leadership_job.proto\x1a\x19leadership_registry.proto\"\x13\n" +
-	"\x11ReadStatusRequest\"\xd5\x05\n" +
+	"\x15leadership_mesh.proto\x12\x19omnirelay.mesh.control.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x14leadership_job.proto\x1a\x1aleadership_placement.proto\x1a\x19leadership_registry.proto\"\x13\n" +
+	"\x11ReadStatusRequest\"\xd4\t\n" +
 	"\x12ReadStatusResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1d\n" +
 	"\n" +
@@ -1418,7 +1500,16 @@ const file_leadership_mesh_proto_rawDesc = "" +
 	"\vidle_scopes\x18\x0f \x01(\rR\n" +
 	"idleScopes\x12*\n" +
 	"\x11job_problem_count\x18\x10 \x01(\rR\x0fjobProblemCount\x12H\n" +
-	"\fjob_problems\x18\x11 \x03(\v2%.omnirelay.mesh.control.v1.JobProblemR\vjobProblems\"b\n" +
+	"\fjob_problems\x18\x11 \x03(\v2%.omnirelay.mesh.control.v1.JobProblemR\vjobProblems\x12\x1c\n" +
+	"\tprocesses\x18\x12 \x01(\rR\tprocesses\x120\n" +
+	"\x14ailing_process_count\x18\x13 \x01(\rR\x12ailingProcessCount\x12M\n" +
+	"\x10ailing_processes\x18\x14 \x03(\v2\".omnirelay.mesh.control.v1.ProcessR\x0failingProcesses\x12)\n" +
+	"\x11led_by_node_count\x18\x15 \x01(\rR\x0eledByNodeCount\x12I\n" +
+	"\vled_by_node\x18\x16 \x03(\v2).omnirelay.mesh.control.v1.NodeLeadershipR\tledByNode\x124\n" +
+	"\x16unmet_assignment_count\x18\x17 \x01(\rR\x14unmetAssignmentCount\x12R\n" +
+	"\x11unmet_assignments\x18\x18 \x03(\v2%.omnirelay.mesh.control.v1.AssignmentR\x10unmetAssignments\x12D\n" +
+	"\rdrained_zones\x18\x19 \x03(\v2\x1f.omnirelay.mesh.control.v1.ZoneR\fdrainedZones\x12\x18\n" +
+	"\aremoved\x18\x1a \x03(\tR\aremoved\"b\n" +
 	"\x10ListPeersRequest\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\tR\bmemberId\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\tR\x05after\x12\x1b\n" +
@@ -1561,7 +1652,11 @@ var file_leadership_mesh_proto_goTypes = []any{
 	(*Scope)(nil),                 // 18: omnirelay.mesh.control.v1.Scope
 	(*durationpb.Duration)(nil),   // 19: google.protobuf.Duration
 	(*JobProblem)(nil),            // 20: omnirelay.mesh.control.v1.JobProblem
-	(*timestamppb.Timestamp)(nil), // 21: google.protobuf.Timestamp
+	(*Process)(nil),               // 21: omnirelay.mesh.control.v1.Process
+	(*NodeLeadership)(nil),        // 22: omnirelay.mesh.control.v1.NodeLeadership
+	(*Assignment)(nil),            // 23: omnirelay.mesh.control.v1.Assignment
+	(*Zone)(nil),                  // 24: omnirelay.mesh.control.v1.Zone
+	(*timestamppb.Timestamp)(nil), // 25: google.protobuf.Timestamp
 }
 var file_leadership_mesh_proto_depIdxs = []int32{
 	7,  // 0: omnirelay.mesh.control.v1.ReadStatusResponse.nodes:type_name -> omnirelay.mesh.control.v1.Node
@@ -1570,31 +1665,35 @@ var file_leadership_mesh_proto_depIdxs = []int32{
 	18, // 3: omnirelay.mesh.control.v1.ReadStatusResponse.hand_overs:type_name -> omnirelay.mesh.control.v1.Scope
 	19, // 4: omnirelay.mesh.control.v1.ReadStatusResponse.election_wait:type_name -> google.protobuf.Duration
 	20, // 5: omnirelay.mesh.control.v1.ReadStatusResponse.job_problems:type_name -> omnirelay.mesh.control.v1.JobProblem
-	4,  // 6: omnirelay.mesh.control.v1.ListPeersResponse.peers:type_name -> omnirelay.mesh.control.v1.Peer
-	17, // 7: omnirelay.mesh.control.v1.Peer.labels:type_name -> omnirelay.mesh.control.v1.Peer.LabelsEntry
-	21, // 8: omnirelay.mesh.control.v1.Peer.last_seen:type_name -> google.protobuf.Timestamp
-	7,  // 9: omnirelay.mesh.control.v1.ListNodesResponse.nodes:type_name -> omnirelay.mesh.control.v1.Node
-	8,  // 10: omnirelay.mesh.control.v1.AddNodeRequest.node:type_name -> omnirelay.mesh.control.v1.NewNode
-	8,  // 11: omnirelay.mesh.control.v1.ReplaceNodeRequest.by:type_name -> omnirelay.mesh.control.v1.NewNode
-	0,  // 12: omnirelay.mesh.control.v1.LeadershipMeshService.ReadStatus:input_type -> omnirelay.mesh.control.v1.ReadStatusRequest
-	2,  // 13: omnirelay.mesh.control.v1.LeadershipMeshService.ListPeers:input_type -> omnirelay.mesh.control.v1.ListPeersRequest
-	5,  // 14: omnirelay.mesh.control.v1.LeadershipMeshService.ListNodes:input_type -> omnirelay.mesh.control.v1.ListNodesRequest
-	9,  // 15: omnirelay.mesh.control.v1.LeadershipMeshService.AddNode:input_type -> omnirelay.mesh.control.v1.AddNodeRequest
-	11, // 16: omnirelay.mesh.control.v1.LeadershipMeshService.RemoveNode:input_type -> omnirelay.mesh.control.v1.RemoveNodeRequest
-	13, // 17: omnirelay.mesh.control.v1.LeadershipMeshService.ReplaceNode:input_type -> omnirelay.mesh.control.v1.ReplaceNodeRequest
-	15, // 18: omnirelay.mesh.control.v1.LeadershipMeshService.MoveRegistrar:input_type -> omnirelay.mesh.control.v1.MoveRegistrarRequest
-	1,  // 19: omnirelay.mesh.control.v1.LeadershipMeshService.ReadStatus:output_type -> omnirelay.mesh.control.v1.ReadStatusResponse
-	3,  // 20: omnirelay.mesh.control.v1.LeadershipMeshService.ListPeers:output_type -> omnirelay.mesh.control.v1.ListPeersResponse
-	6,  // 21: omnirelay.mesh.control.v1.LeadershipMeshService.ListNodes:output_type -> omnirelay.mesh.control.v1.ListNodesResponse
-	10, // 22: omnirelay.mesh.control.v1.LeadershipMeshService.AddNode:output_type -> omnirelay.mesh.control.v1.AddNodeResponse
-	12, // 23: omnirelay.mesh.control.v1.LeadershipMeshService.RemoveNode:output_type -> omnirelay.mesh.control.v1.RemoveNodeResponse
-	14, // 24: omnirelay.mesh.control.v1.LeadershipMeshService.ReplaceNode:output_type -> omnirelay.mesh.control.v1.ReplaceNodeResponse
-	16, // 25: omnirelay.mesh.control.v1.LeadershipMeshService.MoveRegistrar:output_type -> omnirelay.mesh.control.v1.MoveRegistrarResponse
-	19, // [19:26] is the sub-list for method output_type
-	12, // [12:19] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	21, // 6: omnirelay.mesh.control.v1.ReadStatusResponse.ailing_processes:type_name -> omnirelay.mesh.control.v1.Process
+	22, // 7: omnirelay.mesh.control.v1.ReadStatusResponse.led_by_node:type_name -> omnirelay.mesh.control.v1.NodeLeadership
+	23, // 8: omnirelay.mesh.control.v1.ReadStatusResponse.unmet_assignments:type_name -> omnirelay.mesh.control.v1.Assignment
+	24, // 9: omnirelay.mesh.control.v1.ReadStatusResponse.drained_zones:type_name -> omnirelay.mesh.control.v1.Zone
+	4,  // 10: omnirelay.mesh.control.v1.ListPeersResponse.peers:type_name -> omnirelay.mesh.control.v1.Peer
+	17, // 11: omnirelay.mesh.control.v1.Peer.labels:type_name -> omnirelay.mesh.control.v1.Peer.LabelsEntry
+	25, // 12: omnirelay.mesh.control.v1.Peer.last_seen:type_name -> google.protobuf.Timestamp
+	7,  // 13: omnirelay.mesh.control.v1.ListNodesResponse.nodes:type_name -> omnirelay.mesh.control.v1.Node
+	8,  // 14: omnirelay.mesh.control.v1.AddNodeRequest.node:type_name -> omnirelay.mesh.control.v1.NewNode
+	8,  // 15: omnirelay.mesh.control.v1.ReplaceNodeRequest.by:type_name -> omnirelay.mesh.control.v1.NewNode
+	0,  // 16: omnirelay.mesh.control.v1.LeadershipMeshService.ReadStatus:input_type -> omnirelay.mesh.control.v1.ReadStatusRequest
+	2,  // 17: omnirelay.mesh.control.v1.LeadershipMeshService.ListPeers:input_type -> omnirelay.mesh.control.v1.ListPeersRequest
+	5,  // 18: omnirelay.mesh.control.v1.LeadershipMeshService.ListNodes:input_type -> omnirelay.mesh.control.v1.ListNodesRequest
+	9,  // 19: omnirelay.mesh.control.v1.LeadershipMeshService.AddNode:input_type -> omnirelay.mesh.control.v1.AddNodeRequest
+	11, // 20: omnirelay.mesh.control.v1.LeadershipMeshService.RemoveNode:input_type -> omnirelay.mesh.control.v1.RemoveNodeRequest
+	13, // 21: omnirelay.mesh.control.v1.LeadershipMeshService.ReplaceNode:input_type -> omnirelay.mesh.control.v1.ReplaceNodeRequest
+	15, // 22: omnirelay.mesh.control.v1.LeadershipMeshService.MoveRegistrar:input_type -> omnirelay.mesh.control.v1.MoveRegistrarRequest
+	1,  // 23: omnirelay.mesh.control.v1.LeadershipMeshService.ReadStatus:output_type -> omnirelay.mesh.control.v1.ReadStatusResponse
+	3,  // 24: omnirelay.mesh.control.v1.LeadershipMeshService.ListPeers:output_type -> omnirelay.mesh.control.v1.ListPeersResponse
+	6,  // 25: omnirelay.mesh.control.v1.LeadershipMeshService.ListNodes:output_type -> omnirelay.mesh.control.v1.ListNodesResponse
+	10, // 26: omnirelay.mesh.control.v1.LeadershipMeshService.AddNode:output_type -> omnirelay.mesh.control.v1.AddNodeResponse
+	12, // 27: omnirelay.mesh.control.v1.LeadershipMeshService.RemoveNode:output_type -> omnirelay.mesh.control.v1.RemoveNodeResponse
+	14, // 28: omnirelay.mesh.control.v1.LeadershipMeshService.ReplaceNode:output_type -> omnirelay.mesh.control.v1.ReplaceNodeResponse
+	16, // 29: omnirelay.mesh.control.v1.LeadershipMeshService.MoveRegistrar:output_type -> omnirelay.mesh.control.v1.MoveRegistrarResponse
+	23, // [23:30] is the sub-list for method output_type
+	16, // [16:23] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_leadership_mesh_proto_init() }
@@ -1603,6 +1702,7 @@ func file_leadership_mesh_proto_init() {
 		return
 	}
 	file_leadership_job_proto_init()
+	file_leadership_placement_proto_init()
 	file_leadership_registry_proto_init()
 	file_leadership_mesh_proto_msgTypes[3].OneofWrappers = []any{}
 	file_leadership_mesh_proto_msgTypes[7].OneofWrappers = []any{}

@@ -395,7 +395,13 @@ type Scope struct {
 	Vacancy *Vacancy `protobuf:"bytes,9,opt,name=vacancy,proto3" json:"vacancy,omitempty"`
 	// True if having no leader is normal: a candidacy declared the scope, its last leader released it in order, and no
 	// session campaigns for it. An idle scope is removed after an hour at the latest.
-	Idle          bool `protobuf:"varint,10,opt,name=idle,proto3" json:"idle,omitempty"`
+	Idle bool `protobuf:"varint,10,opt,name=idle,proto3" json:"idle,omitempty"`
+	// The zones in which the scope should be led. Absent if it has no preference.
+	Zones *ZonePreference `protobuf:"bytes,11,opt,name=zones,proto3" json:"zones,omitempty"`
+	// Where a coordinator has placed the scope. Absent if none has.
+	Assignment *Assignment `protobuf:"bytes,12,opt,name=assignment,proto3" json:"assignment,omitempty"`
+	// Present if a node's own member leads the scope while an application campaigns for it.
+	LedByNode     *NodeLeadership `protobuf:"bytes,13,opt,name=led_by_node,json=ledByNode,proto3" json:"led_by_node,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -500,6 +506,311 @@ func (x *Scope) GetIdle() bool {
 	return false
 }
 
+func (x *Scope) GetZones() *ZonePreference {
+	if x != nil {
+		return x.Zones
+	}
+	return nil
+}
+
+func (x *Scope) GetAssignment() *Assignment {
+	if x != nil {
+		return x.Assignment
+	}
+	return nil
+}
+
+func (x *Scope) GetLedByNode() *NodeLeadership {
+	if x != nil {
+		return x.LedByNode
+	}
+	return nil
+}
+
+// ZonePreference says in which zones a scope should be led. A process is in the zone that a label of its session names.
+type ZonePreference struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The label that names a process's zone. The default is zone.
+	Label string `protobuf:"bytes,1,opt,name=label,proto3" json:"label,omitempty"`
+	// The preferred zones, best first. Processes in other zones come after all of them.
+	Order []string `protobuf:"bytes,2,rep,name=order,proto3" json:"order,omitempty"`
+	// If true, the scopes of one kind and namespace are spread evenly over the zones in order, or over all zones if order
+	// is empty.
+	Spread bool `protobuf:"varint,3,opt,name=spread,proto3" json:"spread,omitempty"`
+	// How long a recovered zone must be stable before leaders return to it. The default is 30 s.
+	StableFor     *durationpb.Duration `protobuf:"bytes,4,opt,name=stable_for,json=stableFor,proto3" json:"stable_for,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ZonePreference) Reset() {
+	*x = ZonePreference{}
+	mi := &file_leadership_registry_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ZonePreference) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ZonePreference) ProtoMessage() {}
+
+func (x *ZonePreference) ProtoReflect() protoreflect.Message {
+	mi := &file_leadership_registry_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ZonePreference.ProtoReflect.Descriptor instead.
+func (*ZonePreference) Descriptor() ([]byte, []int) {
+	return file_leadership_registry_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ZonePreference) GetLabel() string {
+	if x != nil {
+		return x.Label
+	}
+	return ""
+}
+
+func (x *ZonePreference) GetOrder() []string {
+	if x != nil {
+		return x.Order
+	}
+	return nil
+}
+
+func (x *ZonePreference) GetSpread() bool {
+	if x != nil {
+		return x.Spread
+	}
+	return false
+}
+
+func (x *ZonePreference) GetStableFor() *durationpb.Duration {
+	if x != nil {
+		return x.StableFor
+	}
+	return nil
+}
+
+// Assignment is a coordinator's choice of the process that should lead a scope.
+type Assignment struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id of the placed scope.
+	Scope string `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
+	// The name of the assigned process. Empty if any process of the member may lead the scope.
+	Process string `protobuf:"bytes,2,opt,name=process,proto3" json:"process,omitempty"`
+	// The member that the process belongs to.
+	MemberId string `protobuf:"bytes,3,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	// The scope that the coordinator led.
+	CoordinatorScope string `protobuf:"bytes,4,opt,name=coordinator_scope,json=coordinatorScope,proto3" json:"coordinator_scope,omitempty"`
+	// The fencing token under which the coordinator made the assignment.
+	CoordinatorFence uint64 `protobuf:"varint,5,opt,name=coordinator_fence,json=coordinatorFence,proto3" json:"coordinator_fence,omitempty"`
+	// The time of the assignment.
+	AssignedAt *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=assigned_at,json=assignedAt,proto3" json:"assigned_at,omitempty"`
+	// True if the assigned process leads the scope.
+	Met bool `protobuf:"varint,7,opt,name=met,proto3" json:"met,omitempty"`
+	// A fixed string that says why the assignment is not met. It is moving while the handover is under way.
+	Reason string `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"`
+	// The same reason for people.
+	Detail string `protobuf:"bytes,9,opt,name=detail,proto3" json:"detail,omitempty"`
+	// The member id of the current leader. Empty if the scope has no leader.
+	LeaderId string `protobuf:"bytes,10,opt,name=leader_id,json=leaderId,proto3" json:"leader_id,omitempty"`
+	// The process of the current leader.
+	LeaderProcess string `protobuf:"bytes,11,opt,name=leader_process,json=leaderProcess,proto3" json:"leader_process,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Assignment) Reset() {
+	*x = Assignment{}
+	mi := &file_leadership_registry_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Assignment) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Assignment) ProtoMessage() {}
+
+func (x *Assignment) ProtoReflect() protoreflect.Message {
+	mi := &file_leadership_registry_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Assignment.ProtoReflect.Descriptor instead.
+func (*Assignment) Descriptor() ([]byte, []int) {
+	return file_leadership_registry_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Assignment) GetScope() string {
+	if x != nil {
+		return x.Scope
+	}
+	return ""
+}
+
+func (x *Assignment) GetProcess() string {
+	if x != nil {
+		return x.Process
+	}
+	return ""
+}
+
+func (x *Assignment) GetMemberId() string {
+	if x != nil {
+		return x.MemberId
+	}
+	return ""
+}
+
+func (x *Assignment) GetCoordinatorScope() string {
+	if x != nil {
+		return x.CoordinatorScope
+	}
+	return ""
+}
+
+func (x *Assignment) GetCoordinatorFence() uint64 {
+	if x != nil {
+		return x.CoordinatorFence
+	}
+	return 0
+}
+
+func (x *Assignment) GetAssignedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.AssignedAt
+	}
+	return nil
+}
+
+func (x *Assignment) GetMet() bool {
+	if x != nil {
+		return x.Met
+	}
+	return false
+}
+
+func (x *Assignment) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *Assignment) GetDetail() string {
+	if x != nil {
+		return x.Detail
+	}
+	return ""
+}
+
+func (x *Assignment) GetLeaderId() string {
+	if x != nil {
+		return x.LeaderId
+	}
+	return ""
+}
+
+func (x *Assignment) GetLeaderProcess() string {
+	if x != nil {
+		return x.LeaderProcess
+	}
+	return ""
+}
+
+// NodeLeadership reports that a node's own member leads a scope for which an application waits. The node does no work
+// for the scope. Set ledBy: members for the scope in the nodes' configuration.
+type NodeLeadership struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id of the scope.
+	Scope string `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
+	// The node that leads it.
+	Node string `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	// The member id of one waiting application.
+	WaitingMember string `protobuf:"bytes,3,opt,name=waiting_member,json=waitingMember,proto3" json:"waiting_member,omitempty"`
+	// The name of that application's process.
+	WaitingProcess string `protobuf:"bytes,4,opt,name=waiting_process,json=waitingProcess,proto3" json:"waiting_process,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *NodeLeadership) Reset() {
+	*x = NodeLeadership{}
+	mi := &file_leadership_registry_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeLeadership) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeLeadership) ProtoMessage() {}
+
+func (x *NodeLeadership) ProtoReflect() protoreflect.Message {
+	mi := &file_leadership_registry_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeLeadership.ProtoReflect.Descriptor instead.
+func (*NodeLeadership) Descriptor() ([]byte, []int) {
+	return file_leadership_registry_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *NodeLeadership) GetScope() string {
+	if x != nil {
+		return x.Scope
+	}
+	return ""
+}
+
+func (x *NodeLeadership) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *NodeLeadership) GetWaitingMember() string {
+	if x != nil {
+		return x.WaitingMember
+	}
+	return ""
+}
+
+func (x *NodeLeadership) GetWaitingProcess() string {
+	if x != nil {
+		return x.WaitingProcess
+	}
+	return ""
+}
+
 // Vacancy explains why a scope has no leader.
 type Vacancy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -513,14 +824,18 @@ type Vacancy struct {
 	MemberId string `protobuf:"bytes,3,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
 	// After a restore or a fence jump, elections wait this long, counted from the start of the registrar, for
 	// earlier leases to expire. Absent in all other cases.
-	Wait          *durationpb.Duration `protobuf:"bytes,4,opt,name=wait,proto3" json:"wait,omitempty"`
+	Wait *durationpb.Duration `protobuf:"bytes,4,opt,name=wait,proto3" json:"wait,omitempty"`
+	// The process of that candidate.
+	Process string `protobuf:"bytes,5,opt,name=process,proto3" json:"process,omitempty"`
+	// For an expired Kubernetes Lease, the holderIdentity of its last holder, or else that holder's member id.
+	LastHolder    string `protobuf:"bytes,6,opt,name=last_holder,json=lastHolder,proto3" json:"last_holder,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Vacancy) Reset() {
 	*x = Vacancy{}
-	mi := &file_leadership_registry_proto_msgTypes[5]
+	mi := &file_leadership_registry_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -532,7 +847,7 @@ func (x *Vacancy) String() string {
 func (*Vacancy) ProtoMessage() {}
 
 func (x *Vacancy) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[5]
+	mi := &file_leadership_registry_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -545,7 +860,7 @@ func (x *Vacancy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Vacancy.ProtoReflect.Descriptor instead.
 func (*Vacancy) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{5}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Vacancy) GetSince() *timestamppb.Timestamp {
@@ -576,6 +891,20 @@ func (x *Vacancy) GetWait() *durationpb.Duration {
 	return nil
 }
 
+func (x *Vacancy) GetProcess() string {
+	if x != nil {
+		return x.Process
+	}
+	return ""
+}
+
+func (x *Vacancy) GetLastHolder() string {
+	if x != nil {
+		return x.LastHolder
+	}
+	return ""
+}
+
 type ListSessionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Returns only the sessions of this member. Empty means all members.
@@ -593,7 +922,7 @@ type ListSessionsRequest struct {
 
 func (x *ListSessionsRequest) Reset() {
 	*x = ListSessionsRequest{}
-	mi := &file_leadership_registry_proto_msgTypes[6]
+	mi := &file_leadership_registry_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -605,7 +934,7 @@ func (x *ListSessionsRequest) String() string {
 func (*ListSessionsRequest) ProtoMessage() {}
 
 func (x *ListSessionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[6]
+	mi := &file_leadership_registry_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -618,7 +947,7 @@ func (x *ListSessionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSessionsRequest.ProtoReflect.Descriptor instead.
 func (*ListSessionsRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{6}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ListSessionsRequest) GetMemberId() string {
@@ -665,7 +994,7 @@ type ListSessionsResponse struct {
 
 func (x *ListSessionsResponse) Reset() {
 	*x = ListSessionsResponse{}
-	mi := &file_leadership_registry_proto_msgTypes[7]
+	mi := &file_leadership_registry_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -677,7 +1006,7 @@ func (x *ListSessionsResponse) String() string {
 func (*ListSessionsResponse) ProtoMessage() {}
 
 func (x *ListSessionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[7]
+	mi := &file_leadership_registry_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -690,7 +1019,7 @@ func (x *ListSessionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSessionsResponse.ProtoReflect.Descriptor instead.
 func (*ListSessionsResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{7}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ListSessionsResponse) GetRevision() uint64 {
@@ -739,14 +1068,18 @@ type Session struct {
 	// The ids of the scopes that the session leads, sorted. A paged response has only the first 1,000.
 	Leads []string `protobuf:"bytes,7,rep,name=leads,proto3" json:"leads,omitempty"`
 	// True if the registrar has marked the session unresponsive.
-	Silent        bool `protobuf:"varint,8,opt,name=silent,proto3" json:"silent,omitempty"`
+	Silent bool `protobuf:"varint,8,opt,name=silent,proto3" json:"silent,omitempty"`
+	// The name of the session's process.
+	Process string `protobuf:"bytes,9,opt,name=process,proto3" json:"process,omitempty"`
+	// The host:port at which the process accepts calls. Empty if it published none.
+	Address       string `protobuf:"bytes,10,opt,name=address,proto3" json:"address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_leadership_registry_proto_msgTypes[8]
+	mi := &file_leadership_registry_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -758,7 +1091,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[8]
+	mi := &file_leadership_registry_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -771,7 +1104,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{8}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Session) GetId() uint64 {
@@ -830,6 +1163,20 @@ func (x *Session) GetSilent() bool {
 	return false
 }
 
+func (x *Session) GetProcess() string {
+	if x != nil {
+		return x.Process
+	}
+	return ""
+}
+
+func (x *Session) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
 type ReadAuditRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Returns only the records of this scope. Empty means all records.
@@ -858,7 +1205,7 @@ type ReadAuditRequest struct {
 
 func (x *ReadAuditRequest) Reset() {
 	*x = ReadAuditRequest{}
-	mi := &file_leadership_registry_proto_msgTypes[9]
+	mi := &file_leadership_registry_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -870,7 +1217,7 @@ func (x *ReadAuditRequest) String() string {
 func (*ReadAuditRequest) ProtoMessage() {}
 
 func (x *ReadAuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[9]
+	mi := &file_leadership_registry_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -883,7 +1230,7 @@ func (x *ReadAuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadAuditRequest.ProtoReflect.Descriptor instead.
 func (*ReadAuditRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{9}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ReadAuditRequest) GetScope() string {
@@ -967,7 +1314,7 @@ type ReadAuditResponse struct {
 
 func (x *ReadAuditResponse) Reset() {
 	*x = ReadAuditResponse{}
-	mi := &file_leadership_registry_proto_msgTypes[10]
+	mi := &file_leadership_registry_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -979,7 +1326,7 @@ func (x *ReadAuditResponse) String() string {
 func (*ReadAuditResponse) ProtoMessage() {}
 
 func (x *ReadAuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[10]
+	mi := &file_leadership_registry_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -992,7 +1339,7 @@ func (x *ReadAuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadAuditResponse.ProtoReflect.Descriptor instead.
 func (*ReadAuditResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{10}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ReadAuditResponse) GetRecords() []*AuditRecord {
@@ -1042,7 +1389,7 @@ type AuditTrail struct {
 
 func (x *AuditTrail) Reset() {
 	*x = AuditTrail{}
-	mi := &file_leadership_registry_proto_msgTypes[11]
+	mi := &file_leadership_registry_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1054,7 +1401,7 @@ func (x *AuditTrail) String() string {
 func (*AuditTrail) ProtoMessage() {}
 
 func (x *AuditTrail) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[11]
+	mi := &file_leadership_registry_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1067,7 +1414,7 @@ func (x *AuditTrail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditTrail.ProtoReflect.Descriptor instead.
 func (*AuditTrail) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{11}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *AuditTrail) GetFirstSeq() uint64 {
@@ -1118,7 +1465,7 @@ type AuditGap struct {
 
 func (x *AuditGap) Reset() {
 	*x = AuditGap{}
-	mi := &file_leadership_registry_proto_msgTypes[12]
+	mi := &file_leadership_registry_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1130,7 +1477,7 @@ func (x *AuditGap) String() string {
 func (*AuditGap) ProtoMessage() {}
 
 func (x *AuditGap) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[12]
+	mi := &file_leadership_registry_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1143,7 +1490,7 @@ func (x *AuditGap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditGap.ProtoReflect.Descriptor instead.
 func (*AuditGap) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{12}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *AuditGap) GetFirstSeq() uint64 {
@@ -1205,14 +1552,22 @@ type AuditRecord struct {
 	// DRAIN_REQUESTED event leaves the leader no time.
 	Subject string `protobuf:"bytes,20,opt,name=subject,proto3" json:"subject,omitempty"`
 	// The address that the session published, if any.
-	Address       string `protobuf:"bytes,21,opt,name=address,proto3" json:"address,omitempty"`
+	Address string `protobuf:"bytes,21,opt,name=address,proto3" json:"address,omitempty"`
+	// The name of the process that the record is about, if any.
+	Process string `protobuf:"bytes,22,opt,name=process,proto3" json:"process,omitempty"`
+	// The scope of the coordinator whose assignment caused the change. Empty for other records.
+	CoordinatorScope string `protobuf:"bytes,23,opt,name=coordinator_scope,json=coordinatorScope,proto3" json:"coordinator_scope,omitempty"`
+	// The fencing token under which that coordinator made the assignment, or 0.
+	CoordinatorFence uint64 `protobuf:"varint,24,opt,name=coordinator_fence,json=coordinatorFence,proto3" json:"coordinator_fence,omitempty"`
+	// For ELECTED, a fixed string that says why the candidate won. Empty before protocol 5.
+	WonBy         string `protobuf:"bytes,25,opt,name=won_by,json=wonBy,proto3" json:"won_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AuditRecord) Reset() {
 	*x = AuditRecord{}
-	mi := &file_leadership_registry_proto_msgTypes[13]
+	mi := &file_leadership_registry_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1224,7 +1579,7 @@ func (x *AuditRecord) String() string {
 func (*AuditRecord) ProtoMessage() {}
 
 func (x *AuditRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[13]
+	mi := &file_leadership_registry_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1237,7 +1592,7 @@ func (x *AuditRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRecord.ProtoReflect.Descriptor instead.
 func (*AuditRecord) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{13}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *AuditRecord) GetSeq() uint64 {
@@ -1387,6 +1742,34 @@ func (x *AuditRecord) GetAddress() string {
 	return ""
 }
 
+func (x *AuditRecord) GetProcess() string {
+	if x != nil {
+		return x.Process
+	}
+	return ""
+}
+
+func (x *AuditRecord) GetCoordinatorScope() string {
+	if x != nil {
+		return x.CoordinatorScope
+	}
+	return ""
+}
+
+func (x *AuditRecord) GetCoordinatorFence() uint64 {
+	if x != nil {
+		return x.CoordinatorFence
+	}
+	return 0
+}
+
+func (x *AuditRecord) GetWonBy() string {
+	if x != nil {
+		return x.WonBy
+	}
+	return ""
+}
+
 // ScopeSpec describes a scope to declare.
 type ScopeSpec struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1401,14 +1784,17 @@ type ScopeSpec struct {
 	// The member that wins an election whenever it is an eligible, responsive candidate. Empty means no preference.
 	PreferredMember string `protobuf:"bytes,4,opt,name=preferred_member,json=preferredMember,proto3" json:"preferred_member,omitempty"`
 	// When an unresponsive leader is replaced.
-	Failover      Failover `protobuf:"varint,5,opt,name=failover,proto3,enum=omnirelay.mesh.control.v1.Failover" json:"failover,omitempty"`
+	Failover Failover `protobuf:"varint,5,opt,name=failover,proto3,enum=omnirelay.mesh.control.v1.Failover" json:"failover,omitempty"`
+	// The zones in which the scope should be led. If it is absent, an existing scope keeps its preference, and an empty
+	// message removes that preference. It needs protocol 5, and releases before 0.4 ignore it over gRPC.
+	Zones         *ZonePreference `protobuf:"bytes,6,opt,name=zones,proto3" json:"zones,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ScopeSpec) Reset() {
 	*x = ScopeSpec{}
-	mi := &file_leadership_registry_proto_msgTypes[14]
+	mi := &file_leadership_registry_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1420,7 +1806,7 @@ func (x *ScopeSpec) String() string {
 func (*ScopeSpec) ProtoMessage() {}
 
 func (x *ScopeSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[14]
+	mi := &file_leadership_registry_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1433,7 +1819,7 @@ func (x *ScopeSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScopeSpec.ProtoReflect.Descriptor instead.
 func (*ScopeSpec) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{14}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ScopeSpec) GetId() string {
@@ -1471,6 +1857,13 @@ func (x *ScopeSpec) GetFailover() Failover {
 	return Failover_FAILOVER_UNSPECIFIED
 }
 
+func (x *ScopeSpec) GetZones() *ZonePreference {
+	if x != nil {
+		return x.Zones
+	}
+	return nil
+}
+
 type DeclareScopesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The idempotency key: up to 100 printable ASCII characters. Send the same value with each retry.
@@ -1491,7 +1884,7 @@ type DeclareScopesRequest struct {
 
 func (x *DeclareScopesRequest) Reset() {
 	*x = DeclareScopesRequest{}
-	mi := &file_leadership_registry_proto_msgTypes[15]
+	mi := &file_leadership_registry_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1503,7 +1896,7 @@ func (x *DeclareScopesRequest) String() string {
 func (*DeclareScopesRequest) ProtoMessage() {}
 
 func (x *DeclareScopesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[15]
+	mi := &file_leadership_registry_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1516,7 +1909,7 @@ func (x *DeclareScopesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeclareScopesRequest.ProtoReflect.Descriptor instead.
 func (*DeclareScopesRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{15}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *DeclareScopesRequest) GetRequestId() string {
@@ -1571,7 +1964,7 @@ type DeclareScopesResponse struct {
 
 func (x *DeclareScopesResponse) Reset() {
 	*x = DeclareScopesResponse{}
-	mi := &file_leadership_registry_proto_msgTypes[16]
+	mi := &file_leadership_registry_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1583,7 +1976,7 @@ func (x *DeclareScopesResponse) String() string {
 func (*DeclareScopesResponse) ProtoMessage() {}
 
 func (x *DeclareScopesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[16]
+	mi := &file_leadership_registry_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1596,7 +1989,7 @@ func (x *DeclareScopesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeclareScopesResponse.ProtoReflect.Descriptor instead.
 func (*DeclareScopesResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{16}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *DeclareScopesResponse) GetRevision() uint64 {
@@ -1626,7 +2019,7 @@ type RetireScopesRequest struct {
 
 func (x *RetireScopesRequest) Reset() {
 	*x = RetireScopesRequest{}
-	mi := &file_leadership_registry_proto_msgTypes[17]
+	mi := &file_leadership_registry_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1638,7 +2031,7 @@ func (x *RetireScopesRequest) String() string {
 func (*RetireScopesRequest) ProtoMessage() {}
 
 func (x *RetireScopesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[17]
+	mi := &file_leadership_registry_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1651,7 +2044,7 @@ func (x *RetireScopesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireScopesRequest.ProtoReflect.Descriptor instead.
 func (*RetireScopesRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{17}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RetireScopesRequest) GetRequestId() string {
@@ -1706,7 +2099,7 @@ type RetireScopesResponse struct {
 
 func (x *RetireScopesResponse) Reset() {
 	*x = RetireScopesResponse{}
-	mi := &file_leadership_registry_proto_msgTypes[18]
+	mi := &file_leadership_registry_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1718,7 +2111,7 @@ func (x *RetireScopesResponse) String() string {
 func (*RetireScopesResponse) ProtoMessage() {}
 
 func (x *RetireScopesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[18]
+	mi := &file_leadership_registry_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1731,7 +2124,7 @@ func (x *RetireScopesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireScopesResponse.ProtoReflect.Descriptor instead.
 func (*RetireScopesResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{18}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RetireScopesResponse) GetRevision() uint64 {
@@ -1759,14 +2152,17 @@ type TransferRequest struct {
 	Why string `protobuf:"bytes,7,opt,name=why,proto3" json:"why,omitempty"`
 	// How long the leader may take to resign. After that, its keepalives are not acknowledged until it resigns, so it
 	// loses the scope at the latest when its session expires. Zero means immediately. If absent, there is no deadline.
-	Within        *durationpb.Duration `protobuf:"bytes,8,opt,name=within,proto3" json:"within,omitempty"`
+	Within *durationpb.Duration `protobuf:"bytes,8,opt,name=within,proto3" json:"within,omitempty"`
+	// The process of the requested successor. With it, to_member may be empty if exactly one member has a live process of
+	// that name. Releases before 0.4 ignore it over gRPC.
+	ToProcess     string `protobuf:"bytes,9,opt,name=to_process,json=toProcess,proto3" json:"to_process,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TransferRequest) Reset() {
 	*x = TransferRequest{}
-	mi := &file_leadership_registry_proto_msgTypes[19]
+	mi := &file_leadership_registry_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1778,7 +2174,7 @@ func (x *TransferRequest) String() string {
 func (*TransferRequest) ProtoMessage() {}
 
 func (x *TransferRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[19]
+	mi := &file_leadership_registry_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1791,7 +2187,7 @@ func (x *TransferRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferRequest.ProtoReflect.Descriptor instead.
 func (*TransferRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{19}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *TransferRequest) GetRequestId() string {
@@ -1850,6 +2246,13 @@ func (x *TransferRequest) GetWithin() *durationpb.Duration {
 	return nil
 }
 
+func (x *TransferRequest) GetToProcess() string {
+	if x != nil {
+		return x.ToProcess
+	}
+	return ""
+}
+
 type TransferResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The registry revision at which the request was applied.
@@ -1860,7 +2263,7 @@ type TransferResponse struct {
 
 func (x *TransferResponse) Reset() {
 	*x = TransferResponse{}
-	mi := &file_leadership_registry_proto_msgTypes[20]
+	mi := &file_leadership_registry_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1872,7 +2275,7 @@ func (x *TransferResponse) String() string {
 func (*TransferResponse) ProtoMessage() {}
 
 func (x *TransferResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[20]
+	mi := &file_leadership_registry_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1885,7 +2288,7 @@ func (x *TransferResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferResponse.ProtoReflect.Descriptor instead.
 func (*TransferResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{20}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *TransferResponse) GetRevision() uint64 {
@@ -1913,7 +2316,7 @@ type CancelTransferRequest struct {
 
 func (x *CancelTransferRequest) Reset() {
 	*x = CancelTransferRequest{}
-	mi := &file_leadership_registry_proto_msgTypes[21]
+	mi := &file_leadership_registry_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1925,7 +2328,7 @@ func (x *CancelTransferRequest) String() string {
 func (*CancelTransferRequest) ProtoMessage() {}
 
 func (x *CancelTransferRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[21]
+	mi := &file_leadership_registry_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1938,7 +2341,7 @@ func (x *CancelTransferRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelTransferRequest.ProtoReflect.Descriptor instead.
 func (*CancelTransferRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{21}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *CancelTransferRequest) GetRequestId() string {
@@ -1986,7 +2389,7 @@ type CancelTransferResponse struct {
 
 func (x *CancelTransferResponse) Reset() {
 	*x = CancelTransferResponse{}
-	mi := &file_leadership_registry_proto_msgTypes[22]
+	mi := &file_leadership_registry_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1998,7 +2401,7 @@ func (x *CancelTransferResponse) String() string {
 func (*CancelTransferResponse) ProtoMessage() {}
 
 func (x *CancelTransferResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[22]
+	mi := &file_leadership_registry_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2011,7 +2414,7 @@ func (x *CancelTransferResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelTransferResponse.ProtoReflect.Descriptor instead.
 func (*CancelTransferResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{22}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CancelTransferResponse) GetRevision() uint64 {
@@ -2042,7 +2445,7 @@ type RebalanceRequest struct {
 
 func (x *RebalanceRequest) Reset() {
 	*x = RebalanceRequest{}
-	mi := &file_leadership_registry_proto_msgTypes[23]
+	mi := &file_leadership_registry_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2054,7 +2457,7 @@ func (x *RebalanceRequest) String() string {
 func (*RebalanceRequest) ProtoMessage() {}
 
 func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[23]
+	mi := &file_leadership_registry_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2067,7 +2470,7 @@ func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceRequest.ProtoReflect.Descriptor instead.
 func (*RebalanceRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{23}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RebalanceRequest) GetRequestId() string {
@@ -2126,7 +2529,7 @@ type RebalanceResponse struct {
 
 func (x *RebalanceResponse) Reset() {
 	*x = RebalanceResponse{}
-	mi := &file_leadership_registry_proto_msgTypes[24]
+	mi := &file_leadership_registry_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2138,7 +2541,7 @@ func (x *RebalanceResponse) String() string {
 func (*RebalanceResponse) ProtoMessage() {}
 
 func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[24]
+	mi := &file_leadership_registry_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2151,7 +2554,7 @@ func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceResponse.ProtoReflect.Descriptor instead.
 func (*RebalanceResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{24}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RebalanceResponse) GetRevision() uint64 {
@@ -2188,14 +2591,18 @@ type Move struct {
 	FenceToken uint64 `protobuf:"varint,4,opt,name=fence_token,json=fenceToken,proto3" json:"fence_token,omitempty"`
 	// Empty if the handover was requested. Otherwise an error code, such as conflict if the leader changed in the
 	// meantime.
-	Code          string `protobuf:"bytes,5,opt,name=code,proto3" json:"code,omitempty"`
+	Code string `protobuf:"bytes,5,opt,name=code,proto3" json:"code,omitempty"`
+	// The process of the current leader.
+	FromProcess string `protobuf:"bytes,6,opt,name=from_process,json=fromProcess,proto3" json:"from_process,omitempty"`
+	// The process of the intended successor.
+	ToProcess     string `protobuf:"bytes,7,opt,name=to_process,json=toProcess,proto3" json:"to_process,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Move) Reset() {
 	*x = Move{}
-	mi := &file_leadership_registry_proto_msgTypes[25]
+	mi := &file_leadership_registry_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2207,7 +2614,7 @@ func (x *Move) String() string {
 func (*Move) ProtoMessage() {}
 
 func (x *Move) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[25]
+	mi := &file_leadership_registry_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2220,7 +2627,7 @@ func (x *Move) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Move.ProtoReflect.Descriptor instead.
 func (*Move) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{25}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Move) GetScope() string {
@@ -2258,6 +2665,20 @@ func (x *Move) GetCode() string {
 	return ""
 }
 
+func (x *Move) GetFromProcess() string {
+	if x != nil {
+		return x.FromProcess
+	}
+	return ""
+}
+
+func (x *Move) GetToProcess() string {
+	if x != nil {
+		return x.ToProcess
+	}
+	return ""
+}
+
 type CordonRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The idempotency key: up to 100 printable ASCII characters. Send the same value with each retry.
@@ -2280,7 +2701,7 @@ type CordonRequest struct {
 
 func (x *CordonRequest) Reset() {
 	*x = CordonRequest{}
-	mi := &file_leadership_registry_proto_msgTypes[26]
+	mi := &file_leadership_registry_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2292,7 +2713,7 @@ func (x *CordonRequest) String() string {
 func (*CordonRequest) ProtoMessage() {}
 
 func (x *CordonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[26]
+	mi := &file_leadership_registry_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2305,7 +2726,7 @@ func (x *CordonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CordonRequest.ProtoReflect.Descriptor instead.
 func (*CordonRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{26}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *CordonRequest) GetRequestId() string {
@@ -2367,7 +2788,7 @@ type CordonResponse struct {
 
 func (x *CordonResponse) Reset() {
 	*x = CordonResponse{}
-	mi := &file_leadership_registry_proto_msgTypes[27]
+	mi := &file_leadership_registry_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2379,7 +2800,7 @@ func (x *CordonResponse) String() string {
 func (*CordonResponse) ProtoMessage() {}
 
 func (x *CordonResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[27]
+	mi := &file_leadership_registry_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2392,7 +2813,7 @@ func (x *CordonResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CordonResponse.ProtoReflect.Descriptor instead.
 func (*CordonResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{27}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CordonResponse) GetRevision() uint64 {
@@ -2420,7 +2841,7 @@ type UncordonRequest struct {
 
 func (x *UncordonRequest) Reset() {
 	*x = UncordonRequest{}
-	mi := &file_leadership_registry_proto_msgTypes[28]
+	mi := &file_leadership_registry_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2432,7 +2853,7 @@ func (x *UncordonRequest) String() string {
 func (*UncordonRequest) ProtoMessage() {}
 
 func (x *UncordonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[28]
+	mi := &file_leadership_registry_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2445,7 +2866,7 @@ func (x *UncordonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UncordonRequest.ProtoReflect.Descriptor instead.
 func (*UncordonRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{28}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *UncordonRequest) GetRequestId() string {
@@ -2493,7 +2914,7 @@ type UncordonResponse struct {
 
 func (x *UncordonResponse) Reset() {
 	*x = UncordonResponse{}
-	mi := &file_leadership_registry_proto_msgTypes[29]
+	mi := &file_leadership_registry_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2505,7 +2926,7 @@ func (x *UncordonResponse) String() string {
 func (*UncordonResponse) ProtoMessage() {}
 
 func (x *UncordonResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[29]
+	mi := &file_leadership_registry_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2518,7 +2939,7 @@ func (x *UncordonResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UncordonResponse.ProtoReflect.Descriptor instead.
 func (*UncordonResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{29}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *UncordonResponse) GetRevision() uint64 {
@@ -2555,7 +2976,7 @@ const file_leadership_registry_proto_rawDesc = "" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x128\n" +
 	"\x06scopes\x18\x02 \x03(\v2 .omnirelay.mesh.control.v1.ScopeR\x06scopes\x12\x17\n" +
 	"\x04next\x18\x03 \x01(\tH\x00R\x04next\x88\x01\x01B\a\n" +
-	"\x05_next\"\x8c\x04\n" +
+	"\x05_next\"\xdf\x05\n" +
 	"\x05Scope\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12D\n" +
@@ -2567,15 +2988,49 @@ const file_leadership_registry_proto_rawDesc = "" +
 	"\bretiring\x18\b \x01(\bR\bretiring\x12<\n" +
 	"\avacancy\x18\t \x01(\v2\".omnirelay.mesh.control.v1.VacancyR\avacancy\x12\x12\n" +
 	"\x04idle\x18\n" +
-	" \x01(\bR\x04idle\x1a9\n" +
+	" \x01(\bR\x04idle\x12?\n" +
+	"\x05zones\x18\v \x01(\v2).omnirelay.mesh.control.v1.ZonePreferenceR\x05zones\x12E\n" +
+	"\n" +
+	"assignment\x18\f \x01(\v2%.omnirelay.mesh.control.v1.AssignmentR\n" +
+	"assignment\x12I\n" +
+	"\vled_by_node\x18\r \x01(\v2).omnirelay.mesh.control.v1.NodeLeadershipR\tledByNode\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9f\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8e\x01\n" +
+	"\x0eZonePreference\x12\x14\n" +
+	"\x05label\x18\x01 \x01(\tR\x05label\x12\x14\n" +
+	"\x05order\x18\x02 \x03(\tR\x05order\x12\x16\n" +
+	"\x06spread\x18\x03 \x01(\bR\x06spread\x128\n" +
+	"\n" +
+	"stable_for\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\tstableFor\"\xf6\x02\n" +
+	"\n" +
+	"Assignment\x12\x14\n" +
+	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x18\n" +
+	"\aprocess\x18\x02 \x01(\tR\aprocess\x12\x1b\n" +
+	"\tmember_id\x18\x03 \x01(\tR\bmemberId\x12+\n" +
+	"\x11coordinator_scope\x18\x04 \x01(\tR\x10coordinatorScope\x12+\n" +
+	"\x11coordinator_fence\x18\x05 \x01(\x04R\x10coordinatorFence\x12;\n" +
+	"\vassigned_at\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"assignedAt\x12\x10\n" +
+	"\x03met\x18\a \x01(\bR\x03met\x12\x16\n" +
+	"\x06reason\x18\b \x01(\tR\x06reason\x12\x16\n" +
+	"\x06detail\x18\t \x01(\tR\x06detail\x12\x1b\n" +
+	"\tleader_id\x18\n" +
+	" \x01(\tR\bleaderId\x12%\n" +
+	"\x0eleader_process\x18\v \x01(\tR\rleaderProcess\"\x8a\x01\n" +
+	"\x0eNodeLeadership\x12\x14\n" +
+	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x12\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\x12%\n" +
+	"\x0ewaiting_member\x18\x03 \x01(\tR\rwaitingMember\x12'\n" +
+	"\x0fwaiting_process\x18\x04 \x01(\tR\x0ewaitingProcess\"\xda\x01\n" +
 	"\aVacancy\x120\n" +
 	"\x05since\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1b\n" +
 	"\tmember_id\x18\x03 \x01(\tR\bmemberId\x12-\n" +
-	"\x04wait\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x04wait\"\x89\x01\n" +
+	"\x04wait\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x04wait\x12\x18\n" +
+	"\aprocess\x18\x05 \x01(\tR\aprocess\x12\x1f\n" +
+	"\vlast_holder\x18\x06 \x01(\tR\n" +
+	"lastHolder\"\x89\x01\n" +
 	"\x13ListSessionsRequest\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\tR\bmemberId\x12\"\n" +
 	"\flinearizable\x18\x02 \x01(\bR\flinearizable\x12\x14\n" +
@@ -2586,7 +3041,7 @@ const file_leadership_registry_proto_rawDesc = "" +
 	"\bsessions\x18\x02 \x03(\v2\".omnirelay.mesh.control.v1.SessionR\bsessions\x12\x1a\n" +
 	"\bcordoned\x18\x03 \x03(\tR\bcordoned\x12\x17\n" +
 	"\x04next\x18\x04 \x01(\tH\x00R\x04next\x88\x01\x01B\a\n" +
-	"\x05_next\"\xcf\x02\n" +
+	"\x05_next\"\x83\x03\n" +
 	"\aSession\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\tmember_id\x18\x02 \x01(\tR\bmemberId\x12F\n" +
@@ -2595,7 +3050,10 @@ const file_leadership_registry_proto_rawDesc = "" +
 	"\x06ttl_ms\x18\x05 \x01(\x04R\x05ttlMs\x127\n" +
 	"\x06stands\x18\x06 \x03(\v2\x1f.omnirelay.mesh.control.v1.WishR\x06stands\x12\x14\n" +
 	"\x05leads\x18\a \x03(\tR\x05leads\x12\x16\n" +
-	"\x06silent\x18\b \x01(\bR\x06silent\x1a9\n" +
+	"\x06silent\x18\b \x01(\bR\x06silent\x12\x18\n" +
+	"\aprocess\x18\t \x01(\tR\aprocess\x12\x18\n" +
+	"\aaddress\x18\n" +
+	" \x01(\tR\aaddress\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe5\x02\n" +
@@ -2630,7 +3088,7 @@ const file_leadership_registry_proto_rawDesc = "" +
 	"\x04gaps\x18\x05 \x03(\v2#.omnirelay.mesh.control.v1.AuditGapR\x04gaps\"B\n" +
 	"\bAuditGap\x12\x1b\n" +
 	"\tfirst_seq\x18\x01 \x01(\x04R\bfirstSeq\x12\x19\n" +
-	"\blast_seq\x18\x02 \x01(\x04R\alastSeq\"\xdb\x05\n" +
+	"\blast_seq\x18\x02 \x01(\x04R\alastSeq\"\xe6\x06\n" +
 	"\vAuditRecord\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x18\n" +
@@ -2656,16 +3114,21 @@ const file_leadership_registry_proto_rawDesc = "" +
 	"\x04hash\x18\x12 \x01(\tR\x04hash\x12\x10\n" +
 	"\x03why\x18\x13 \x01(\tR\x03why\x12\x18\n" +
 	"\asubject\x18\x14 \x01(\tR\asubject\x12\x18\n" +
-	"\aaddress\x18\x15 \x01(\tR\aaddress\x1a9\n" +
+	"\aaddress\x18\x15 \x01(\tR\aaddress\x12\x18\n" +
+	"\aprocess\x18\x16 \x01(\tR\aprocess\x12+\n" +
+	"\x11coordinator_scope\x18\x17 \x01(\tR\x10coordinatorScope\x12+\n" +
+	"\x11coordinator_fence\x18\x18 \x01(\x04R\x10coordinatorFence\x12\x15\n" +
+	"\x06won_by\x18\x19 \x01(\tR\x05wonBy\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa0\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe1\x02\n" +
 	"\tScopeSpec\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12H\n" +
 	"\x06labels\x18\x03 \x03(\v20.omnirelay.mesh.control.v1.ScopeSpec.LabelsEntryR\x06labels\x12)\n" +
 	"\x10preferred_member\x18\x04 \x01(\tR\x0fpreferredMember\x12?\n" +
-	"\bfailover\x18\x05 \x01(\x0e2#.omnirelay.mesh.control.v1.FailoverR\bfailover\x1a9\n" +
+	"\bfailover\x18\x05 \x01(\x0e2#.omnirelay.mesh.control.v1.FailoverR\bfailover\x12?\n" +
+	"\x05zones\x18\x06 \x01(\v2).omnirelay.mesh.control.v1.ZonePreferenceR\x05zones\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xdb\x01\n" +
@@ -2688,7 +3151,7 @@ const file_leadership_registry_proto_rawDesc = "" +
 	"\x03why\x18\x05 \x01(\tR\x03why\x121\n" +
 	"\x06within\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\x06within\"2\n" +
 	"\x14RetireScopesResponse\x12\x1a\n" +
-	"\brevision\x18\x01 \x01(\x04R\brevision\"\x84\x02\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\"\xa3\x02\n" +
 	"\x0fTransferRequest\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12%\n" +
@@ -2699,7 +3162,9 @@ const file_leadership_registry_proto_rawDesc = "" +
 	"\vfence_token\x18\x06 \x01(\x04R\n" +
 	"fenceToken\x12\x10\n" +
 	"\x03why\x18\a \x01(\tR\x03why\x121\n" +
-	"\x06within\x18\b \x01(\v2\x19.google.protobuf.DurationR\x06within\".\n" +
+	"\x06within\x18\b \x01(\v2\x19.google.protobuf.DurationR\x06within\x12\x1d\n" +
+	"\n" +
+	"to_process\x18\t \x01(\tR\ttoProcess\".\n" +
 	"\x10TransferResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\"\x99\x01\n" +
 	"\x15CancelTransferRequest\x12\x1d\n" +
@@ -2723,7 +3188,7 @@ const file_leadership_registry_proto_rawDesc = "" +
 	"\x11RebalanceResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x125\n" +
 	"\x05moves\x18\x02 \x03(\v2\x1f.omnirelay.mesh.control.v1.MoveR\x05moves\x12\x1c\n" +
-	"\tremaining\x18\x03 \x01(\rR\tremaining\"\x8f\x01\n" +
+	"\tremaining\x18\x03 \x01(\rR\tremaining\"\xd1\x01\n" +
 	"\x04Move\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x1f\n" +
 	"\vfrom_member\x18\x02 \x01(\tR\n" +
@@ -2731,7 +3196,10 @@ const file_leadership_registry_proto_rawDesc = "" +
 	"\tto_member\x18\x03 \x01(\tR\btoMember\x12\x1f\n" +
 	"\vfence_token\x18\x04 \x01(\x04R\n" +
 	"fenceToken\x12\x12\n" +
-	"\x04code\x18\x05 \x01(\tR\x04code\"\xe1\x01\n" +
+	"\x04code\x18\x05 \x01(\tR\x04code\x12!\n" +
+	"\ffrom_process\x18\x06 \x01(\tR\vfromProcess\x12\x1d\n" +
+	"\n" +
+	"to_process\x18\a \x01(\tR\ttoProcess\"\xe1\x01\n" +
 	"\rCordonRequest\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12%\n" +
@@ -2783,7 +3251,7 @@ func file_leadership_registry_proto_rawDescGZIP() []byte {
 }
 
 var file_leadership_registry_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_leadership_registry_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
+var file_leadership_registry_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
 var file_leadership_registry_proto_goTypes = []any{
 	(Failover)(0),                  // 0: omnirelay.mesh.control.v1.Failover
 	(*ListLeadersRequest)(nil),     // 1: omnirelay.mesh.control.v1.ListLeadersRequest
@@ -2791,98 +3259,107 @@ var file_leadership_registry_proto_goTypes = []any{
 	(*ListScopesRequest)(nil),      // 3: omnirelay.mesh.control.v1.ListScopesRequest
 	(*ListScopesResponse)(nil),     // 4: omnirelay.mesh.control.v1.ListScopesResponse
 	(*Scope)(nil),                  // 5: omnirelay.mesh.control.v1.Scope
-	(*Vacancy)(nil),                // 6: omnirelay.mesh.control.v1.Vacancy
-	(*ListSessionsRequest)(nil),    // 7: omnirelay.mesh.control.v1.ListSessionsRequest
-	(*ListSessionsResponse)(nil),   // 8: omnirelay.mesh.control.v1.ListSessionsResponse
-	(*Session)(nil),                // 9: omnirelay.mesh.control.v1.Session
-	(*ReadAuditRequest)(nil),       // 10: omnirelay.mesh.control.v1.ReadAuditRequest
-	(*ReadAuditResponse)(nil),      // 11: omnirelay.mesh.control.v1.ReadAuditResponse
-	(*AuditTrail)(nil),             // 12: omnirelay.mesh.control.v1.AuditTrail
-	(*AuditGap)(nil),               // 13: omnirelay.mesh.control.v1.AuditGap
-	(*AuditRecord)(nil),            // 14: omnirelay.mesh.control.v1.AuditRecord
-	(*ScopeSpec)(nil),              // 15: omnirelay.mesh.control.v1.ScopeSpec
-	(*DeclareScopesRequest)(nil),   // 16: omnirelay.mesh.control.v1.DeclareScopesRequest
-	(*DeclareScopesResponse)(nil),  // 17: omnirelay.mesh.control.v1.DeclareScopesResponse
-	(*RetireScopesRequest)(nil),    // 18: omnirelay.mesh.control.v1.RetireScopesRequest
-	(*RetireScopesResponse)(nil),   // 19: omnirelay.mesh.control.v1.RetireScopesResponse
-	(*TransferRequest)(nil),        // 20: omnirelay.mesh.control.v1.TransferRequest
-	(*TransferResponse)(nil),       // 21: omnirelay.mesh.control.v1.TransferResponse
-	(*CancelTransferRequest)(nil),  // 22: omnirelay.mesh.control.v1.CancelTransferRequest
-	(*CancelTransferResponse)(nil), // 23: omnirelay.mesh.control.v1.CancelTransferResponse
-	(*RebalanceRequest)(nil),       // 24: omnirelay.mesh.control.v1.RebalanceRequest
-	(*RebalanceResponse)(nil),      // 25: omnirelay.mesh.control.v1.RebalanceResponse
-	(*Move)(nil),                   // 26: omnirelay.mesh.control.v1.Move
-	(*CordonRequest)(nil),          // 27: omnirelay.mesh.control.v1.CordonRequest
-	(*CordonResponse)(nil),         // 28: omnirelay.mesh.control.v1.CordonResponse
-	(*UncordonRequest)(nil),        // 29: omnirelay.mesh.control.v1.UncordonRequest
-	(*UncordonResponse)(nil),       // 30: omnirelay.mesh.control.v1.UncordonResponse
-	nil,                            // 31: omnirelay.mesh.control.v1.Scope.LabelsEntry
-	nil,                            // 32: omnirelay.mesh.control.v1.Session.LabelsEntry
-	nil,                            // 33: omnirelay.mesh.control.v1.AuditRecord.LabelsEntry
-	nil,                            // 34: omnirelay.mesh.control.v1.ScopeSpec.LabelsEntry
-	(*timestamppb.Timestamp)(nil),  // 35: google.protobuf.Timestamp
-	(*LeadershipToken)(nil),        // 36: omnirelay.mesh.control.v1.LeadershipToken
-	(*HandOver)(nil),               // 37: omnirelay.mesh.control.v1.HandOver
-	(*durationpb.Duration)(nil),    // 38: google.protobuf.Duration
-	(*Wish)(nil),                   // 39: omnirelay.mesh.control.v1.Wish
+	(*ZonePreference)(nil),         // 6: omnirelay.mesh.control.v1.ZonePreference
+	(*Assignment)(nil),             // 7: omnirelay.mesh.control.v1.Assignment
+	(*NodeLeadership)(nil),         // 8: omnirelay.mesh.control.v1.NodeLeadership
+	(*Vacancy)(nil),                // 9: omnirelay.mesh.control.v1.Vacancy
+	(*ListSessionsRequest)(nil),    // 10: omnirelay.mesh.control.v1.ListSessionsRequest
+	(*ListSessionsResponse)(nil),   // 11: omnirelay.mesh.control.v1.ListSessionsResponse
+	(*Session)(nil),                // 12: omnirelay.mesh.control.v1.Session
+	(*ReadAuditRequest)(nil),       // 13: omnirelay.mesh.control.v1.ReadAuditRequest
+	(*ReadAuditResponse)(nil),      // 14: omnirelay.mesh.control.v1.ReadAuditResponse
+	(*AuditTrail)(nil),             // 15: omnirelay.mesh.control.v1.AuditTrail
+	(*AuditGap)(nil),               // 16: omnirelay.mesh.control.v1.AuditGap
+	(*AuditRecord)(nil),            // 17: omnirelay.mesh.control.v1.AuditRecord
+	(*ScopeSpec)(nil),              // 18: omnirelay.mesh.control.v1.ScopeSpec
+	(*DeclareScopesRequest)(nil),   // 19: omnirelay.mesh.control.v1.DeclareScopesRequest
+	(*DeclareScopesResponse)(nil),  // 20: omnirelay.mesh.control.v1.DeclareScopesResponse
+	(*RetireScopesRequest)(nil),    // 21: omnirelay.mesh.control.v1.RetireScopesRequest
+	(*RetireScopesResponse)(nil),   // 22: omnirelay.mesh.control.v1.RetireScopesResponse
+	(*TransferRequest)(nil),        // 23: omnirelay.mesh.control.v1.TransferRequest
+	(*TransferResponse)(nil),       // 24: omnirelay.mesh.control.v1.TransferResponse
+	(*CancelTransferRequest)(nil),  // 25: omnirelay.mesh.control.v1.CancelTransferRequest
+	(*CancelTransferResponse)(nil), // 26: omnirelay.mesh.control.v1.CancelTransferResponse
+	(*RebalanceRequest)(nil),       // 27: omnirelay.mesh.control.v1.RebalanceRequest
+	(*RebalanceResponse)(nil),      // 28: omnirelay.mesh.control.v1.RebalanceResponse
+	(*Move)(nil),                   // 29: omnirelay.mesh.control.v1.Move
+	(*CordonRequest)(nil),          // 30: omnirelay.mesh.control.v1.CordonRequest
+	(*CordonResponse)(nil),         // 31: omnirelay.mesh.control.v1.CordonResponse
+	(*UncordonRequest)(nil),        // 32: omnirelay.mesh.control.v1.UncordonRequest
+	(*UncordonResponse)(nil),       // 33: omnirelay.mesh.control.v1.UncordonResponse
+	nil,                            // 34: omnirelay.mesh.control.v1.Scope.LabelsEntry
+	nil,                            // 35: omnirelay.mesh.control.v1.Session.LabelsEntry
+	nil,                            // 36: omnirelay.mesh.control.v1.AuditRecord.LabelsEntry
+	nil,                            // 37: omnirelay.mesh.control.v1.ScopeSpec.LabelsEntry
+	(*timestamppb.Timestamp)(nil),  // 38: google.protobuf.Timestamp
+	(*LeadershipToken)(nil),        // 39: omnirelay.mesh.control.v1.LeadershipToken
+	(*HandOver)(nil),               // 40: omnirelay.mesh.control.v1.HandOver
+	(*durationpb.Duration)(nil),    // 41: google.protobuf.Duration
+	(*Wish)(nil),                   // 42: omnirelay.mesh.control.v1.Wish
 }
 var file_leadership_registry_proto_depIdxs = []int32{
-	35, // 0: omnirelay.mesh.control.v1.ListLeadersResponse.generated_at:type_name -> google.protobuf.Timestamp
-	36, // 1: omnirelay.mesh.control.v1.ListLeadersResponse.tokens:type_name -> omnirelay.mesh.control.v1.LeadershipToken
+	38, // 0: omnirelay.mesh.control.v1.ListLeadersResponse.generated_at:type_name -> google.protobuf.Timestamp
+	39, // 1: omnirelay.mesh.control.v1.ListLeadersResponse.tokens:type_name -> omnirelay.mesh.control.v1.LeadershipToken
 	5,  // 2: omnirelay.mesh.control.v1.ListScopesResponse.scopes:type_name -> omnirelay.mesh.control.v1.Scope
-	31, // 3: omnirelay.mesh.control.v1.Scope.labels:type_name -> omnirelay.mesh.control.v1.Scope.LabelsEntry
+	34, // 3: omnirelay.mesh.control.v1.Scope.labels:type_name -> omnirelay.mesh.control.v1.Scope.LabelsEntry
 	0,  // 4: omnirelay.mesh.control.v1.Scope.failover:type_name -> omnirelay.mesh.control.v1.Failover
-	36, // 5: omnirelay.mesh.control.v1.Scope.leader:type_name -> omnirelay.mesh.control.v1.LeadershipToken
-	37, // 6: omnirelay.mesh.control.v1.Scope.hand_over:type_name -> omnirelay.mesh.control.v1.HandOver
-	6,  // 7: omnirelay.mesh.control.v1.Scope.vacancy:type_name -> omnirelay.mesh.control.v1.Vacancy
-	35, // 8: omnirelay.mesh.control.v1.Vacancy.since:type_name -> google.protobuf.Timestamp
-	38, // 9: omnirelay.mesh.control.v1.Vacancy.wait:type_name -> google.protobuf.Duration
-	9,  // 10: omnirelay.mesh.control.v1.ListSessionsResponse.sessions:type_name -> omnirelay.mesh.control.v1.Session
-	32, // 11: omnirelay.mesh.control.v1.Session.labels:type_name -> omnirelay.mesh.control.v1.Session.LabelsEntry
-	39, // 12: omnirelay.mesh.control.v1.Session.stands:type_name -> omnirelay.mesh.control.v1.Wish
-	35, // 13: omnirelay.mesh.control.v1.ReadAuditRequest.since:type_name -> google.protobuf.Timestamp
-	35, // 14: omnirelay.mesh.control.v1.ReadAuditRequest.until:type_name -> google.protobuf.Timestamp
-	14, // 15: omnirelay.mesh.control.v1.ReadAuditResponse.records:type_name -> omnirelay.mesh.control.v1.AuditRecord
-	12, // 16: omnirelay.mesh.control.v1.ReadAuditResponse.trail:type_name -> omnirelay.mesh.control.v1.AuditTrail
-	35, // 17: omnirelay.mesh.control.v1.AuditTrail.first_occurred_at:type_name -> google.protobuf.Timestamp
-	13, // 18: omnirelay.mesh.control.v1.AuditTrail.gaps:type_name -> omnirelay.mesh.control.v1.AuditGap
-	33, // 19: omnirelay.mesh.control.v1.AuditRecord.labels:type_name -> omnirelay.mesh.control.v1.AuditRecord.LabelsEntry
-	35, // 20: omnirelay.mesh.control.v1.AuditRecord.occurred_at:type_name -> google.protobuf.Timestamp
-	35, // 21: omnirelay.mesh.control.v1.AuditRecord.issued_at:type_name -> google.protobuf.Timestamp
-	34, // 22: omnirelay.mesh.control.v1.ScopeSpec.labels:type_name -> omnirelay.mesh.control.v1.ScopeSpec.LabelsEntry
-	0,  // 23: omnirelay.mesh.control.v1.ScopeSpec.failover:type_name -> omnirelay.mesh.control.v1.Failover
-	15, // 24: omnirelay.mesh.control.v1.DeclareScopesRequest.scopes:type_name -> omnirelay.mesh.control.v1.ScopeSpec
-	38, // 25: omnirelay.mesh.control.v1.RetireScopesRequest.within:type_name -> google.protobuf.Duration
-	38, // 26: omnirelay.mesh.control.v1.TransferRequest.within:type_name -> google.protobuf.Duration
-	26, // 27: omnirelay.mesh.control.v1.RebalanceResponse.moves:type_name -> omnirelay.mesh.control.v1.Move
-	38, // 28: omnirelay.mesh.control.v1.CordonRequest.within:type_name -> google.protobuf.Duration
-	1,  // 29: omnirelay.mesh.control.v1.LeadershipRegistryService.ListLeaders:input_type -> omnirelay.mesh.control.v1.ListLeadersRequest
-	3,  // 30: omnirelay.mesh.control.v1.LeadershipRegistryService.ListScopes:input_type -> omnirelay.mesh.control.v1.ListScopesRequest
-	7,  // 31: omnirelay.mesh.control.v1.LeadershipRegistryService.ListSessions:input_type -> omnirelay.mesh.control.v1.ListSessionsRequest
-	10, // 32: omnirelay.mesh.control.v1.LeadershipRegistryService.ReadAudit:input_type -> omnirelay.mesh.control.v1.ReadAuditRequest
-	16, // 33: omnirelay.mesh.control.v1.LeadershipRegistryService.DeclareScopes:input_type -> omnirelay.mesh.control.v1.DeclareScopesRequest
-	18, // 34: omnirelay.mesh.control.v1.LeadershipRegistryService.RetireScopes:input_type -> omnirelay.mesh.control.v1.RetireScopesRequest
-	20, // 35: omnirelay.mesh.control.v1.LeadershipRegistryService.Transfer:input_type -> omnirelay.mesh.control.v1.TransferRequest
-	22, // 36: omnirelay.mesh.control.v1.LeadershipRegistryService.CancelTransfer:input_type -> omnirelay.mesh.control.v1.CancelTransferRequest
-	24, // 37: omnirelay.mesh.control.v1.LeadershipRegistryService.Rebalance:input_type -> omnirelay.mesh.control.v1.RebalanceRequest
-	27, // 38: omnirelay.mesh.control.v1.LeadershipRegistryService.Cordon:input_type -> omnirelay.mesh.control.v1.CordonRequest
-	29, // 39: omnirelay.mesh.control.v1.LeadershipRegistryService.Uncordon:input_type -> omnirelay.mesh.control.v1.UncordonRequest
-	2,  // 40: omnirelay.mesh.control.v1.LeadershipRegistryService.ListLeaders:output_type -> omnirelay.mesh.control.v1.ListLeadersResponse
-	4,  // 41: omnirelay.mesh.control.v1.LeadershipRegistryService.ListScopes:output_type -> omnirelay.mesh.control.v1.ListScopesResponse
-	8,  // 42: omnirelay.mesh.control.v1.LeadershipRegistryService.ListSessions:output_type -> omnirelay.mesh.control.v1.ListSessionsResponse
-	11, // 43: omnirelay.mesh.control.v1.LeadershipRegistryService.ReadAudit:output_type -> omnirelay.mesh.control.v1.ReadAuditResponse
-	17, // 44: omnirelay.mesh.control.v1.LeadershipRegistryService.DeclareScopes:output_type -> omnirelay.mesh.control.v1.DeclareScopesResponse
-	19, // 45: omnirelay.mesh.control.v1.LeadershipRegistryService.RetireScopes:output_type -> omnirelay.mesh.control.v1.RetireScopesResponse
-	21, // 46: omnirelay.mesh.control.v1.LeadershipRegistryService.Transfer:output_type -> omnirelay.mesh.control.v1.TransferResponse
-	23, // 47: omnirelay.mesh.control.v1.LeadershipRegistryService.CancelTransfer:output_type -> omnirelay.mesh.control.v1.CancelTransferResponse
-	25, // 48: omnirelay.mesh.control.v1.LeadershipRegistryService.Rebalance:output_type -> omnirelay.mesh.control.v1.RebalanceResponse
-	28, // 49: omnirelay.mesh.control.v1.LeadershipRegistryService.Cordon:output_type -> omnirelay.mesh.control.v1.CordonResponse
-	30, // 50: omnirelay.mesh.control.v1.LeadershipRegistryService.Uncordon:output_type -> omnirelay.mesh.control.v1.UncordonResponse
-	40, // [40:51] is the sub-list for method output_type
-	29, // [29:40] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	39, // 5: omnirelay.mesh.control.v1.Scope.leader:type_name -> omnirelay.mesh.control.v1.LeadershipToken
+	40, // 6: omnirelay.mesh.control.v1.Scope.hand_over:type_name -> omnirelay.mesh.control.v1.HandOver
+	9,  // 7: omnirelay.mesh.control.v1.Scope.vacancy:type_name -> omnirelay.mesh.control.v1.Vacancy
+	6,  // 8: omnirelay.mesh.control.v1.Scope.zones:type_name -> omnirelay.mesh.control.v1.ZonePreference
+	7,  // 9: omnirelay.mesh.control.v1.Scope.assignment:type_name -> omnirelay.mesh.control.v1.Assignment
+	8,  // 10: omnirelay.mesh.control.v1.Scope.led_by_node:type_name -> omnirelay.mesh.control.v1.NodeLeadership
+	41, // 11: omnirelay.mesh.control.v1.ZonePreference.stable_for:type_name -> google.protobuf.Duration
+	38, // 12: omnirelay.mesh.control.v1.Assignment.assigned_at:type_name -> google.protobuf.Timestamp
+	38, // 13: omnirelay.mesh.control.v1.Vacancy.since:type_name -> google.protobuf.Timestamp
+	41, // 14: omnirelay.mesh.control.v1.Vacancy.wait:type_name -> google.protobuf.Duration
+	12, // 15: omnirelay.mesh.control.v1.ListSessionsResponse.sessions:type_name -> omnirelay.mesh.control.v1.Session
+	35, // 16: omnirelay.mesh.control.v1.Session.labels:type_name -> omnirelay.mesh.control.v1.Session.LabelsEntry
+	42, // 17: omnirelay.mesh.control.v1.Session.stands:type_name -> omnirelay.mesh.control.v1.Wish
+	38, // 18: omnirelay.mesh.control.v1.ReadAuditRequest.since:type_name -> google.protobuf.Timestamp
+	38, // 19: omnirelay.mesh.control.v1.ReadAuditRequest.until:type_name -> google.protobuf.Timestamp
+	17, // 20: omnirelay.mesh.control.v1.ReadAuditResponse.records:type_name -> omnirelay.mesh.control.v1.AuditRecord
+	15, // 21: omnirelay.mesh.control.v1.ReadAuditResponse.trail:type_name -> omnirelay.mesh.control.v1.AuditTrail
+	38, // 22: omnirelay.mesh.control.v1.AuditTrail.first_occurred_at:type_name -> google.protobuf.Timestamp
+	16, // 23: omnirelay.mesh.control.v1.AuditTrail.gaps:type_name -> omnirelay.mesh.control.v1.AuditGap
+	36, // 24: omnirelay.mesh.control.v1.AuditRecord.labels:type_name -> omnirelay.mesh.control.v1.AuditRecord.LabelsEntry
+	38, // 25: omnirelay.mesh.control.v1.AuditRecord.occurred_at:type_name -> google.protobuf.Timestamp
+	38, // 26: omnirelay.mesh.control.v1.AuditRecord.issued_at:type_name -> google.protobuf.Timestamp
+	37, // 27: omnirelay.mesh.control.v1.ScopeSpec.labels:type_name -> omnirelay.mesh.control.v1.ScopeSpec.LabelsEntry
+	0,  // 28: omnirelay.mesh.control.v1.ScopeSpec.failover:type_name -> omnirelay.mesh.control.v1.Failover
+	6,  // 29: omnirelay.mesh.control.v1.ScopeSpec.zones:type_name -> omnirelay.mesh.control.v1.ZonePreference
+	18, // 30: omnirelay.mesh.control.v1.DeclareScopesRequest.scopes:type_name -> omnirelay.mesh.control.v1.ScopeSpec
+	41, // 31: omnirelay.mesh.control.v1.RetireScopesRequest.within:type_name -> google.protobuf.Duration
+	41, // 32: omnirelay.mesh.control.v1.TransferRequest.within:type_name -> google.protobuf.Duration
+	29, // 33: omnirelay.mesh.control.v1.RebalanceResponse.moves:type_name -> omnirelay.mesh.control.v1.Move
+	41, // 34: omnirelay.mesh.control.v1.CordonRequest.within:type_name -> google.protobuf.Duration
+	1,  // 35: omnirelay.mesh.control.v1.LeadershipRegistryService.ListLeaders:input_type -> omnirelay.mesh.control.v1.ListLeadersRequest
+	3,  // 36: omnirelay.mesh.control.v1.LeadershipRegistryService.ListScopes:input_type -> omnirelay.mesh.control.v1.ListScopesRequest
+	10, // 37: omnirelay.mesh.control.v1.LeadershipRegistryService.ListSessions:input_type -> omnirelay.mesh.control.v1.ListSessionsRequest
+	13, // 38: omnirelay.mesh.control.v1.LeadershipRegistryService.ReadAudit:input_type -> omnirelay.mesh.control.v1.ReadAuditRequest
+	19, // 39: omnirelay.mesh.control.v1.LeadershipRegistryService.DeclareScopes:input_type -> omnirelay.mesh.control.v1.DeclareScopesRequest
+	21, // 40: omnirelay.mesh.control.v1.LeadershipRegistryService.RetireScopes:input_type -> omnirelay.mesh.control.v1.RetireScopesRequest
+	23, // 41: omnirelay.mesh.control.v1.LeadershipRegistryService.Transfer:input_type -> omnirelay.mesh.control.v1.TransferRequest
+	25, // 42: omnirelay.mesh.control.v1.LeadershipRegistryService.CancelTransfer:input_type -> omnirelay.mesh.control.v1.CancelTransferRequest
+	27, // 43: omnirelay.mesh.control.v1.LeadershipRegistryService.Rebalance:input_type -> omnirelay.mesh.control.v1.RebalanceRequest
+	30, // 44: omnirelay.mesh.control.v1.LeadershipRegistryService.Cordon:input_type -> omnirelay.mesh.control.v1.CordonRequest
+	32, // 45: omnirelay.mesh.control.v1.LeadershipRegistryService.Uncordon:input_type -> omnirelay.mesh.control.v1.UncordonRequest
+	2,  // 46: omnirelay.mesh.control.v1.LeadershipRegistryService.ListLeaders:output_type -> omnirelay.mesh.control.v1.ListLeadersResponse
+	4,  // 47: omnirelay.mesh.control.v1.LeadershipRegistryService.ListScopes:output_type -> omnirelay.mesh.control.v1.ListScopesResponse
+	11, // 48: omnirelay.mesh.control.v1.LeadershipRegistryService.ListSessions:output_type -> omnirelay.mesh.control.v1.ListSessionsResponse
+	14, // 49: omnirelay.mesh.control.v1.LeadershipRegistryService.ReadAudit:output_type -> omnirelay.mesh.control.v1.ReadAuditResponse
+	20, // 50: omnirelay.mesh.control.v1.LeadershipRegistryService.DeclareScopes:output_type -> omnirelay.mesh.control.v1.DeclareScopesResponse
+	22, // 51: omnirelay.mesh.control.v1.LeadershipRegistryService.RetireScopes:output_type -> omnirelay.mesh.control.v1.RetireScopesResponse
+	24, // 52: omnirelay.mesh.control.v1.LeadershipRegistryService.Transfer:output_type -> omnirelay.mesh.control.v1.TransferResponse
+	26, // 53: omnirelay.mesh.control.v1.LeadershipRegistryService.CancelTransfer:output_type -> omnirelay.mesh.control.v1.CancelTransferResponse
+	28, // 54: omnirelay.mesh.control.v1.LeadershipRegistryService.Rebalance:output_type -> omnirelay.mesh.control.v1.RebalanceResponse
+	31, // 55: omnirelay.mesh.control.v1.LeadershipRegistryService.Cordon:output_type -> omnirelay.mesh.control.v1.CordonResponse
+	33, // 56: omnirelay.mesh.control.v1.LeadershipRegistryService.Uncordon:output_type -> omnirelay.mesh.control.v1.UncordonResponse
+	46, // [46:57] is the sub-list for method output_type
+	35, // [35:46] is the sub-list for method input_type
+	35, // [35:35] is the sub-list for extension type_name
+	35, // [35:35] is the sub-list for extension extendee
+	0,  // [0:35] is the sub-list for field type_name
 }
 
 func init() { file_leadership_registry_proto_init() }
@@ -2894,17 +3371,17 @@ func file_leadership_registry_proto_init() {
 	file_leadership_member_proto_init()
 	file_leadership_registry_proto_msgTypes[1].OneofWrappers = []any{}
 	file_leadership_registry_proto_msgTypes[3].OneofWrappers = []any{}
-	file_leadership_registry_proto_msgTypes[7].OneofWrappers = []any{}
-	file_leadership_registry_proto_msgTypes[9].OneofWrappers = []any{}
 	file_leadership_registry_proto_msgTypes[10].OneofWrappers = []any{}
-	file_leadership_registry_proto_msgTypes[23].OneofWrappers = []any{}
+	file_leadership_registry_proto_msgTypes[12].OneofWrappers = []any{}
+	file_leadership_registry_proto_msgTypes[13].OneofWrappers = []any{}
+	file_leadership_registry_proto_msgTypes[26].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_leadership_registry_proto_rawDesc), len(file_leadership_registry_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   34,
+			NumMessages:   37,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

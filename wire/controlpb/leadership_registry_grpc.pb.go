@@ -57,9 +57,9 @@ type LeadershipRegistryServiceClient interface {
 	// ReadAudit searches the audit trail that this node keeps. One call does a bounded amount of work; the response says
 	// where to continue.
 	ReadAudit(ctx context.Context, in *ReadAuditRequest, opts ...grpc.CallOption) (*ReadAuditResponse, error)
-	// DeclareScopes creates scopes, or changes the preferred member and failover mode of existing ones. Either all
-	// changes are applied or none. To change the kind or labels of a scope, retire it first. A member may create scopes
-	// that its access grants cover, if it sets only_new and sets no preferred member or failover mode.
+	// DeclareScopes creates scopes, or changes the preferred member, failover mode and zones of existing ones. Either
+	// all changes are applied or none. To change the kind or labels of a scope, retire it first. A member may create
+	// scopes that its access grants cover, if it sets only_new and sets no preferred member or failover mode.
 	DeclareScopes(ctx context.Context, in *DeclareScopesRequest, opts ...grpc.CallOption) (*DeclareScopesResponse, error)
 	// RetireScopes removes scopes. If a scope has a leader, the leader is first asked to hand it over.
 	RetireScopes(ctx context.Context, in *RetireScopesRequest, opts ...grpc.CallOption) (*RetireScopesResponse, error)
@@ -218,9 +218,9 @@ type LeadershipRegistryServiceServer interface {
 	// ReadAudit searches the audit trail that this node keeps. One call does a bounded amount of work; the response says
 	// where to continue.
 	ReadAudit(context.Context, *ReadAuditRequest) (*ReadAuditResponse, error)
-	// DeclareScopes creates scopes, or changes the preferred member and failover mode of existing ones. Either all
-	// changes are applied or none. To change the kind or labels of a scope, retire it first. A member may create scopes
-	// that its access grants cover, if it sets only_new and sets no preferred member or failover mode.
+	// DeclareScopes creates scopes, or changes the preferred member, failover mode and zones of existing ones. Either
+	// all changes are applied or none. To change the kind or labels of a scope, retire it first. A member may create
+	// scopes that its access grants cover, if it sets only_new and sets no preferred member or failover mode.
 	DeclareScopes(context.Context, *DeclareScopesRequest) (*DeclareScopesResponse, error)
 	// RetireScopes removes scopes. If a scope has a leader, the leader is first asked to hand it over.
 	RetireScopes(context.Context, *RetireScopesRequest) (*RetireScopesResponse, error)

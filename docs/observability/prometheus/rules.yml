@@ -89,6 +89,8 @@ groups:
         expr: sum by (job) (mesh_leadership_member_certificates_expiring)
       - record: leadership:certificate_reload_failing:max
         expr: max by (job, instance) (mesh_leadership_certificate_reload_failing)
+      - record: leadership:config_reload_failing:max
+        expr: max by (job, instance) (mesh_leadership_config_reload_failing)
       # The time since a periodic job last succeeded, in periods. Until its first success, its last start counts.
       - record: leadership:job_periods_since_success:min
         expr: >-
@@ -341,6 +343,14 @@ groups:
           summary: "{{ $labels.instance }} cannot use its new certificate files"
           description: "The previous certificate stays active, but the node would not start again. Its log gives the reason."
           runbook: docs/runbooks/alerts.md#leadershipcertificatereloadfails
+      - alert: LeadershipConfigReloadFails
+        expr: leadership:config_reload_failing:max > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} refused its new configuration"
+          description: "The previous settings and grants stay active, and the node may not start again. Its log gives the reason."
+          runbook: docs/runbooks/alerts.md#leadershipconfigreloadfails
       - alert: LeadershipAuditRetentionShort
         expr: leadership:audit_retention_days:min < 7
         for: 15m

@@ -71,6 +71,8 @@ tests:
         values: '0x60'
       - series: 'mesh_leadership_certificate_reload_failing{job="leadership", instance="a"}'
         values: '0x60'
+      - series: 'mesh_leadership_config_reload_failing{job="leadership", instance="a"}'
+        values: '0x60'
       - series: 'mesh_leadership_scopes{job="leadership", instance="a", state="idle"}'
         values: '3x60'
       - series: 'mesh_leadership_job_period_seconds{job="leadership", instance="a", scope="backup"}'
@@ -445,6 +447,16 @@ tests:
       - eval_time: 12m
         expr: ALERTS{alertname="LeadershipCertificateReloadFails"}
         exp_samples: [{labels: 'ALERTS{alertname="LeadershipCertificateReloadFails", alertstate="firing", job="leadership", instance="a", severity="warning"}', value: 1}]
+
+  - name: LeadershipConfigReloadFails
+    interval: 15s
+    input_series:
+      - series: 'mesh_leadership_config_reload_failing{job="leadership", instance="a"}'
+        values: '1x60'
+    promql_expr_test:
+      - eval_time: 12m
+        expr: ALERTS{alertname="LeadershipConfigReloadFails"}
+        exp_samples: [{labels: 'ALERTS{alertname="LeadershipConfigReloadFails", alertstate="firing", job="leadership", instance="a", severity="warning"}', value: 1}]
 
   - name: LeadershipAuditRetentionShort
     interval: 15s
