@@ -2,6 +2,7 @@ package health
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/omnirelay/leadership/core/registry"
@@ -16,28 +17,61 @@ func (a Advisor) scopeTroubles(status *controlpb.ReadStatusResponse, now time.Ti
 	if wait := status.GetElectionWait().AsDuration(); wait > 0 {
 		return []Trouble{{"no scope has a leader: " + recovering(wait), "wait; elections resume automatically"}}
 	}
-	for _, s := range status.GetVacancies() {
-		all = append(all, Trouble{s.GetId() + " has no leader: " + WhyVacant(s), a.vacancyRemedy(s)})
+	return append(a.vacancyTroubles(status), a.handOverTroubles(status, now)...)
+}
+
+// vacancyTroubles reports each cause of vacancies once, however many scopes it affects.
+func (a Advisor) vacancyTroubles(status *controlpb.ReadStatusResponse) (all []Trouble) {
+	groups := groupBy(status.GetVacancies(), vacancyCause)
+	for _, scopes := range groups {
+		all = append(all, a.vacancyTrouble(scopes))
 	}
-	if more := int(status.GetVacantScopes()) - len(status.GetVacancies()); more > 0 {
-		all = append(all, Trouble{fmt.Sprintf("%d more scopes have no leader", more), a.command("mesh", "leaders", "status")})
-	}
-	for _, s := range status.GetHandOvers() {
-		if asked := s.GetHandOver().GetSince().AsTime(); now.Sub(asked) > slowHandOver && !s.GetHandOver().GetPreparing() {
-			all = append(all, Trouble{fmt.Sprintf("%s was asked at %s to hand over %s, but has not released it", s.GetLeader().GetLeaderId(), clock(asked), s.GetId()),
-				a.command("mesh", "leaders", "evict", "--scope", s.GetId())})
-		}
+	switch more := int(status.GetVacantScopes()) - len(status.GetVacancies()); {
+	case more <= 0:
+	case len(groups) == 1 && len(groups[0]) > 1: // the others probably have the same cause, but the status does not say
+		all[0].What += fmt.Sprintf("; another %s no leader either", count(more, "scope has", "scopes have"))
+	default:
+		all = append(all, Trouble{count(more, "more scope has", "more scopes have") + " no leader", a.command("mesh", "leaders", "status")})
 	}
 	return all
 }
 
-// vacancyRemedy says what to do about a scope that has no candidates. It is empty for other vacancies.
-func (a Advisor) vacancyRemedy(s *controlpb.Scope) string {
-	if s.GetVacancy().GetReason() != registry.VacantNobodyStands {
-		return ""
+func vacancyCause(s *controlpb.Scope) string { return WhyVacant(s) }
+
+// vacancyTrouble explains scopes that have no leader for the same reason.
+func (a Advisor) vacancyTrouble(scopes []*controlpb.Scope) Trouble {
+	first := scopes[0]
+	t := Trouble{What: subject(ids(scopes), "has", "have") + " no leader: " + WhyVacant(first)}
+	switch {
+	case first.GetVacancy().GetReason() != registry.VacantNobodyStands:
+	case len(scopes) == 1:
+		t.Todo = "start a candidate, or run the job again (" + a.command("mesh", "jobs", "list") + " shows an interrupted run); " +
+			"if the scope is no longer needed, run " + a.command("mesh", "scopes", "retire", first.GetId())
+	default:
+		t.What = subject(ids(scopes), "has", "have") + " no leader: they have no candidates"
+		t.Todo = "start the programs that lead them; " + a.command("mesh", "leaders", "status") + " lists the scopes, and " +
+			a.command("mesh", "scopes", "retire", "SCOPE") + " removes one that is no longer needed"
 	}
-	return "start a candidate, or run the job again (" + a.command("mesh", "jobs", "list") + " shows an interrupted run); " +
-		"if the scope is no longer needed, run " + a.command("mesh", "scopes", "retire", s.GetId())
+	return t
+}
+
+// handOverTroubles reports each leader once that is slow to hand over.
+func (a Advisor) handOverTroubles(status *controlpb.ReadStatusResponse, now time.Time) (all []Trouble) {
+	slow := slices.DeleteFunc(slices.Clone(status.GetHandOvers()), func(s *controlpb.Scope) bool {
+		return now.Sub(s.GetHandOver().GetSince().AsTime()) <= slowHandOver || s.GetHandOver().GetPreparing()
+	})
+	leader := func(s *controlpb.Scope) string { return s.GetLeader().GetLeaderId() }
+	for _, scopes := range groupBy(slow, leader) {
+		oldest, them := scopes[0], "it"
+		todo := a.command("mesh", "leaders", "evict", "--scope", oldest.GetId())
+		if len(scopes) > 1 {
+			them = "them"
+			todo += " takes one scope from it, and " + a.command("mesh", "leaders", "evict", "--member", leader(oldest)) + " all that it leads"
+		}
+		all = append(all, Trouble{fmt.Sprintf("%s was asked at %s to hand over %s, but has not released %s",
+			leader(oldest), clock(oldest.GetHandOver().GetSince().AsTime()), scopeNames(ids(scopes)), them), todo})
+	}
+	return all
 }
 
 // WhyVacant explains why a scope has no leader.
