@@ -30,6 +30,7 @@ type Table struct {
 	heads  []Cell
 	rows   [][]Cell
 	widths []int
+	limit  int  // the width of a line; 0 means no limit
 	begun  bool // the headings are written
 }
 
@@ -63,13 +64,11 @@ func (t *Table) Keep(n int) { t.rows = t.rows[max(0, len(t.rows)-n):] }
 // Lines are the headings and the rows, without ends of lines.
 func (t *Table) Lines(colours bool) (lines []string) {
 	all := append([][]Cell{t.heads}, t.rows...)
-	for _, row := range all {
-		for i, cell := range row {
-			t.widths[i] = max(t.widths[i], utf8.RuneCountInString(cell.Text))
+	for i, kept := range t.measure(all) {
+		lines = append(lines, align(all[i][:kept], t.widths, colours))
+		if i > 0 {
+			lines = append(lines, t.fold(all[i], kept, colours)...)
 		}
-	}
-	for _, row := range all {
-		lines = append(lines, align(row, t.widths, colours))
 	}
 	return lines
 }

@@ -119,7 +119,7 @@ func (a *asker) audit(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := a.showList(auditList(answer)); err != nil {
+	if err := a.showList(a.auditList(answer)); err != nil {
 		return err
 	}
 	a.noteTrail(answer)
@@ -137,7 +137,7 @@ func (a *asker) audit(ctx context.Context) error {
 func (a *asker) followAudit(ctx context.Context, r *auditReader) error {
 	table := a.newTable(auditHeads)
 	show := func(records []*controlpb.AuditRecord) error {
-		l := auditList(&controlpb.ReadAuditResponse{Records: records})
+		l := a.auditList(&controlpb.ReadAuditResponse{Records: records})
 		switch {
 		case len(records) == 0:
 			return nil
@@ -177,13 +177,14 @@ func (a *asker) followAudit(ctx context.Context, r *auditReader) error {
 	}, a.note)
 }
 
-const auditHeads = "SEQ TIME KIND ABOUT MEMBER TERM FENCE REASON ACTOR WHY | CORRELATION SESSION REVISION HASH"
+const auditHeads = "SEQ TIME KIND ABOUT MEMBER FENCE REASON ACTOR WHY | TERM CORRELATION SESSION REVISION HASH"
 
-func auditList(answer *controlpb.ReadAuditResponse) *list {
+func (p *printer) auditList(answer *controlpb.ReadAuditResponse) *list {
 	l := &list{answer: answer, heads: auditHeads}
 	for _, r := range answer.GetRecords() {
-		l.add(r.GetSeq(), r.GetOccurredAt(), state(r.GetKind()), auditSubject(r), r.GetMemberId(), r.GetTerm(), r.GetFenceToken(),
-			r.GetReason(), r.GetActor(), r.GetWhy(), r.GetCorrelationId(), r.GetSession(), r.GetRevision(), fmt.Sprintf("%.12s", r.GetHash()))
+		l.add(r.GetSeq(), r.GetOccurredAt(), state(r.GetKind()), auditSubject(r), r.GetMemberId(), r.GetFenceToken(),
+			p.reason(r.GetKind(), r.GetReason()), r.GetActor(), r.GetWhy(),
+			r.GetTerm(), r.GetCorrelationId(), r.GetSession(), r.GetRevision(), fmt.Sprintf("%.12s", r.GetHash()))
 	}
 	return l
 }

@@ -53,7 +53,12 @@ func (a *asker) advisor() health.Advisor {
 }
 
 // survey asks all nodes at once, and then those that only other nodes know.
-func (a *asker) survey(ctx context.Context, within time.Duration) (views []health.View) {
+func (a *asker) survey(ctx context.Context, within time.Duration) []health.View {
+	return a.surveyWith(func(v *health.View) { a.look(ctx, v, within) })
+}
+
+// surveyWith is like survey, but calls look for each node.
+func (a *asker) surveyWith(look func(*health.View)) (views []health.View) {
 	for _, n := range a.cluster.Nodes {
 		if a.node == "" || a.node == n.GRPC {
 			views = append(views, health.View{Name: n.ID, Address: n.GRPC})
@@ -63,7 +68,7 @@ func (a *asker) survey(ctx context.Context, within time.Duration) (views []healt
 		views = []health.View{{Address: a.node}}
 	}
 	return health.Survey(views, (*controlpb.Node).GetGrpcAddress, func(v *health.View) {
-		a.look(ctx, v, within)
+		look(v)
 		v.Discovered = v.Discovered && !slices.Contains(a.cluster.Endpoints(), v.Address)
 	})
 }
@@ -103,7 +108,7 @@ func (a *asker) showHealth(views []health.View, verdict *health.Verdict) error {
 	best := health.Freshest(views)
 	t := a.newTable("NODE STATE STAGE REVISION CERTIFICATE ADDRESS")
 	for _, n := range verdict.Nodes {
-		t.Add(row(n.Name, state(n.State), n.Stage, n.Revision, clock(n.Expires), n.Address)...)
+		t.Add(row(n.Name, state(n.State), n.Stage, n.Revision, a.when(n.Expires, toTheSecond), n.Address)...)
 	}
 	if err := a.table(t); err != nil {
 		return err

@@ -49,8 +49,8 @@ func (a *asker) jobs(ctx context.Context) (*list, error) {
 		if job.GetPeriod() != nil {
 			period = job.GetPeriod().AsDuration()
 		}
-		l.add(job.GetScope(), run.GetKey(), jobResult(job), run.GetStartedAt(), took, run.GetMemberId(), job.GetLastSuccess().GetStartedAt(), run.GetError(),
-			job.GetForgottenKeys(), period, run.GetFenceToken())
+		l.add(job.GetScope(), run.GetKey(), jobResult(job), a.stamp(run.GetStartedAt()), took, run.GetMemberId(),
+			a.stamp(job.GetLastSuccess().GetStartedAt()), run.GetError(), job.GetForgottenKeys(), period, run.GetFenceToken())
 	}
 	switch l.volatile = noColumn; {
 	case len(l.rows) > 0:

@@ -48,7 +48,7 @@ func (a *asker) jobKeys(ctx context.Context) (*list, error) {
 	l.foot = "no key of " + a.scope + " is recorded; " + a.hint("mesh", "jobs", "list") + " lists all jobs"
 	for _, job := range answer.GetJobs() {
 		for _, k := range job.GetKeys() {
-			l.add(k.GetKey(), k.GetSchedule(), runState(k.GetState(), false), k.GetAttempts(), k.GetChangedAt())
+			l.add(k.GetKey(), k.GetSchedule(), runState(k.GetState(), false), k.GetAttempts(), a.stamp(k.GetChangedAt()))
 			l.foot = ""
 		}
 		if n := job.GetForgottenKeys(); n > 0 {

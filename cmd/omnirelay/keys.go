@@ -118,16 +118,16 @@ func listKeys(p *printer, set *signing.KeySet, err error) error {
 	if err != nil {
 		return err
 	}
-	t := terminal.NewTable("KID", "STATE", "CREATED", "RETIRED")
+	t := p.newTable("KID STATE CREATED RETIRED")
 	for i, key := range set.Keys() {
 		state, retired := "published", "-"
 		if !key.Retired.IsZero() {
-			state, retired = "retired", stamp(key.Retired)
+			state, retired = "retired", p.when(key.Retired, toTheSecond)
 		}
 		if i == 0 {
 			state = "signing"
 		}
-		t.Add(terminal.Text(key.ID, state, stamp(key.Created), retired)...)
+		t.Add(terminal.Text(key.ID, state, p.when(key.Created, toTheSecond), retired)...)
 	}
 	return p.table(t)
 }

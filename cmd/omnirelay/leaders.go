@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -68,7 +69,7 @@ request, and waits for them to finish. It may also move scopes that an operator 
 // leaders shows who leads what, now or as it changes.
 func (a *asker) leaders(ctx context.Context) error {
 	named := func(a *asker, ctx context.Context) (*list, error) { return a.scopesNamed(ctx, a.scope) }
-	events := a.newTable("TIME EVENT SCOPE LEADER TERM FENCE REASON | CORRELATION").AtLeast(24, 14, 24, 12, 6, 8)
+	events := a.newTable("TIME EVENT SCOPE LEADER FENCE REASON | TERM CORRELATION").AtLeast(13, 12, 14, 8)
 	switch {
 	case a.onScreen():
 		return a.board(ctx, func(a *asker, ctx context.Context) (*list, error) {
@@ -91,7 +92,7 @@ func (a *asker) leaders(ctx context.Context) error {
 				text, err := json.Marshal(e)
 				return errors.Join(err, a.printJSON(text))
 			}
-			events.Add(eventCells(e)...)
+			events.Add(a.eventCells(e)...)
 			return a.table(events)
 		}, a.note)
 	case a.forPrograms():
@@ -113,7 +114,7 @@ func (a *asker) board(ctx context.Context, leaders look, events *terminal.Table)
 	}, func(ctx context.Context) error {
 		return a.follow(ctx, func(e client.Event) error {
 			if e.Revision != 0 && e.Kind != core.EventObserved.String() && e.Kind != core.EventSnapshot.String() {
-				events.Add(eventCells(e)...)
+				events.Add(a.eventCells(e)...)
 				events.Keep(6)
 				latest.Store(append(events.Lines(a.colours), ""))
 			}
@@ -164,10 +165,18 @@ func (a *asker) follow(ctx context.Context, show func(client.Event) error, note 
 	}
 }
 
-func eventCells(e client.Event) []terminal.Cell {
+func (p *printer) eventCells(e client.Event) []terminal.Cell {
 	var term, fence any
 	if e.Token != nil {
 		term, fence = e.Token.Term, e.Token.FenceToken
 	}
-	return row(clock(e.OccurredAt), state(e.Kind), e.Scope, e.LeaderID, term, fence, e.Reason, e.CorrelationID)
+	return row(p.when(e.OccurredAt, toTheMillisecond), state(e.Kind), e.Scope, e.LeaderID, fence, p.reason(e.Kind, e.Reason), term, e.CorrelationID)
+}
+
+// reason is the reason of an event. It is left out if it only repeats the kind, except with -o wide.
+func (p *printer) reason(kind, reason string) string {
+	if !p.wide() && strings.HasSuffix(strings.ToLower(kind), reason) {
+		return ""
+	}
+	return reason
 }

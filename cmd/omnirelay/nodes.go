@@ -17,7 +17,7 @@ import (
 var nodeVerbs = []verb{{
 	use: "list", short: "List the nodes and the progress of node changes",
 	long: `Lists the nodes that store the registry. A learner is catching up and becomes a voter when it has. A leaving
-node is being removed. Only the registrar (the node that leads the log) can fill in LOG and REACHABLE.`,
+node is being removed. LOG and REACHABLE are the view of the registrar, the node that leads the log.`,
 	example: "  omnirelay mesh nodes list --watch",
 	flags:   "watch", run: lists((*asker).nodes),
 }, {
@@ -57,6 +57,7 @@ other node takes over. With an external store, a node other than --to may take o
 
 func (a *asker) nodes(ctx context.Context) (*list, error) {
 	answer, err := a.ListNodes(ctx, &controlpb.ListNodesRequest{})
+	answer = a.registrarsView(ctx, answer)
 	l := &list{answer: answer, heads: "NAME STAGE REGISTRAR REACHABLE LOG REPLACES | PEER HTTP GRPC", volatile: 4}
 	for _, n := range answer.GetNodes() {
 		l.add(n.GetName(), state(n.GetStage()), n.GetRegistrar(), reachable(n), n.GetMatch(), n.GetReplaces(),
@@ -66,6 +67,31 @@ func (a *asker) nodes(ctx context.Context) (*list, error) {
 		l.foot = "removed (these names cannot be reused): " + strings.Join(removed, ", ")
 	}
 	return l, err
+}
+
+// registrarPatience is how long a list of nodes waits for the registrar's own answer.
+const registrarPatience = time.Second
+
+// registrarsView replaces another node's list with that of the registrar, which alone knows how far each node's log is.
+// It keeps the list if the registrar does not answer, or if the command line names the only node to ask.
+func (a *asker) registrarsView(ctx context.Context, nodes *controlpb.ListNodesResponse) *controlpb.ListNodesResponse {
+	registrar := nodeOf(nodes.GetNodes(), registrarOf(nodes))
+	if registrar == nil || registrar.Match != nil || nodes.GetStore() != "raft" || a.node != "" {
+		return nodes
+	}
+	address := registrar.GetGrpcAddress()
+	for _, n := range a.cluster.Nodes {
+		if n.ID == registrar.GetName() {
+			address = n.GRPC
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, registrarPatience)
+	defer cancel()
+	own, method := &controlpb.ListNodesResponse{}, controlpb.LeadershipMeshService_ListNodes_FullMethodName
+	if a.callOnce(ctx, address, a.currentTLS(), method, &controlpb.ListNodesRequest{}, own) != nil {
+		return nodes
+	}
+	return own
 }
 
 // reachable is whether a node answers the registrar; empty: that is not known.

@@ -65,13 +65,14 @@ func (p *printer) result(answer proto.Message, format string, args ...any) error
 	return err
 }
 
-// newTable returns a table with the words of heads as headings; those after a | are for -o wide.
+// newTable returns a table with the words of heads as headings; those after a | are for -o wide. Only that format may be
+// wider than the terminal, or than 80 columns elsewhere.
 func (p *printer) newTable(heads string) *terminal.Table {
 	always, wide, _ := strings.Cut(heads, "|")
 	if p.wide() {
-		always += wide
+		return terminal.NewTable(strings.Fields(always + wide)...)
 	}
-	return terminal.NewTable(strings.Fields(always)...)
+	return terminal.NewTable(strings.Fields(always)...).Fit(terminal.Width(p.out))
 }
 
 func (p *printer) table(t *terminal.Table) error { return t.Write(p.out, p.colours) }
@@ -144,6 +145,31 @@ func clock(t time.Time) string {
 		return "-"
 	}
 	return t.UTC().Format("2006-01-02T15:04:05.000Z")
+}
+
+// Layouts for [printer.when].
+const (
+	toTheSecond      = "15:04:05Z"
+	toTheMillisecond = "15:04:05.000Z"
+)
+
+// when is a time for a table, in UTC: the time of day within the last 24 hours, and otherwise the date. -o wide has both.
+func (p *printer) when(t time.Time, layout string) string {
+	if t.IsZero() || p.wide() {
+		return clock(t)
+	}
+	if age := time.Since(t); age < -time.Minute || age >= 24*time.Hour { // a node's clock may be a little ahead
+		layout = time.DateOnly
+	}
+	return t.UTC().Format(layout)
+}
+
+// stamp is [printer.when] for a time that may be absent.
+func (p *printer) stamp(t *timestamppb.Timestamp) string {
+	if t == nil {
+		return "-"
+	}
+	return p.when(t.AsTime(), toTheSecond)
 }
 
 // some lists the first of many names.

@@ -53,7 +53,7 @@ expires first, it exits with 2. The drain stays active in both cases.`,
 	flags: "force within no-wait", names: (*asker).peers, run: (*asker).drain,
 }}
 
-const peerHeads = "ID STATUS STATE LEADS ROLE REGION SEEN | SESSIONS CLUSTER VERSION HTTP3 ADDRESS LABELS"
+const peerHeads = "ID STATUS STATE LEADS | ROLE REGION SEEN SESSIONS CLUSTER VERSION HTTP3 ADDRESS LABELS"
 
 func peerCells(p *controlpb.Peer) []terminal.Cell {
 	status, lastSeen := p.GetStatus(), seen(p)

@@ -46,7 +46,7 @@ func (a *asker) scopesNamed(ctx context.Context, id string) (*list, error) {
 		if s.GetFailover() == controlpb.Failover_FAILOVER_FAST {
 			failover = "fast"
 		}
-		l.add(s.GetId(), state(cmp.Or(t.GetLeaderId(), "nobody")), t.GetTerm(), t.GetFenceToken(), cmp.Or(t.GetIssuedAt(), s.GetVacancy().GetSince()),
+		l.add(s.GetId(), state(cmp.Or(t.GetLeaderId(), "nobody")), t.GetTerm(), t.GetFenceToken(), a.stamp(cmp.Or(t.GetIssuedAt(), s.GetVacancy().GetSince())),
 			warning(scopeState(s)), t.GetExpiresAt(), t.GetAddress(), s.GetKind(), s.GetPreferredMember(), failover, labelsText(s.GetLabels()))
 	}
 	if len(l.rows) == 0 {

@@ -119,9 +119,35 @@ func (s *supportCommand) collect(ctx context.Context, b *support.Bundle, unreach
 		b.Add("nodes/", nil, unreachable)
 		return
 	}
-	views := s.asker.survey(ctx, s.asker.timeout)
+	s.addCluster(ctx, b)
+}
+
+// addCluster adds the verdict and the parts of each node. A node whose name and URL are known is read while the survey
+// runs, so that a node that hangs costs one timeout instead of two.
+func (s *supportCommand) addCluster(ctx context.Context, b *support.Bundle) {
+	a := &s.asker
+	a.note("collecting from the nodes; this takes about %v if all of them answer", max(s.cpuProfile, time.Second))
+	var all sync.WaitGroup
+	defer all.Wait()
+	var begun sync.Map // by address
+	read := func(v health.View, url string) {
+		if _, again := begun.LoadOrStore(v.Address, true); !again {
+			all.Go(func() { s.addNode(ctx, b, cmp.Or(v.Name, v.Address), url) })
+		}
+	}
+	views := a.surveyWith(func(v *health.View) {
+		if url := s.httpURL(*v, nil); url != "" && v.Name != "" {
+			read(*v, url)
+		}
+		name := cmp.Or(v.Name, v.Address)
+		slow := time.AfterFunc(min(perNode, a.timeout/2), func() { a.note("%s has not answered yet; waiting up to %v for it", name, a.timeout) })
+		defer slow.Stop()
+		a.look(ctx, v, a.timeout)
+	})
 	s.addVerdict(b, views)
-	s.addNodes(ctx, b, views)
+	for _, v := range views {
+		read(v, s.httpURL(v, views))
+	}
 }
 
 // addVerdict adds the output of omnirelay status, and the certificates that it used.
@@ -147,17 +173,11 @@ func (s *supportCommand) addVerdict(b *support.Bundle, views []health.View) {
 	b.Add("certificates.txt", text.Bytes(), nil)
 }
 
-func (s *supportCommand) addNodes(ctx context.Context, b *support.Bundle, views []health.View) {
-	var all sync.WaitGroup
-	for _, v := range views {
-		all.Go(func() {
-			conn := newHTTPConn(s.httpURL(v, views), s.asker.currentTLS)
-			defer conn.client.CloseIdleConnections()
-			fetcher := support.Fetcher{Client: conn.client, Timeout: s.asker.timeout, CPUSeconds: int(s.cpuProfile / time.Second)}
-			fetcher.AddNode(ctx, b, cmp.Or(v.Name, v.Address), conn.base)
-		})
-	}
-	all.Wait()
+func (s *supportCommand) addNode(ctx context.Context, b *support.Bundle, name, url string) {
+	conn := newHTTPConn(url, s.asker.currentTLS)
+	defer conn.client.CloseIdleConnections()
+	fetcher := support.Fetcher{Client: conn.client, Timeout: s.asker.timeout, CPUSeconds: int(s.cpuProfile / time.Second)}
+	fetcher.AddNode(ctx, b, name, conn.base)
 }
 
 // httpURL returns the URL of a node's HTTP listener, or "" if it is unknown. The user's address takes precedence over

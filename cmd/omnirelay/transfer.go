@@ -246,7 +246,7 @@ func (a *asker) rebalance(ctx context.Context) error {
 	if a.dryRun {
 		return a.plan(ctx, t)
 	}
-	t.AtLeast(24, 12, 12, 6)
+	t.AtLeast(18, 12, 12, 6)
 	asked := map[string]uint64{} // fences by scope
 	for batch := 1; ; batch++ {
 		answer, err := a.Rebalance(ctx, &controlpb.RebalanceRequest{RequestId: fmt.Sprint(a.requestID, ".", batch), Limit: &limit, Why: a.why})

@@ -61,7 +61,7 @@ func (a *asker) defineFlags(cmd *cobra.Command, v verb) {
 	f.StringVar(&a.clusterPath, "cluster", "", clusterUsage)
 	f.DurationVar(&a.timeout, "timeout", cmp.Or(v.timeout, answerTimeout), "how long to wait until "+cmp.Or(v.until, "a node answers"))
 	a.format.Of = []string{"table", "wide", "json", "yaml"}
-	f.VarP(&a.format, "output", "o", "output format; json and yaml have the same data as the HTTP API")
+	f.VarP(&a.format, "output", "o", "output format; wide has more columns and one line per row, and json and yaml have the same data as the HTTP API")
 	if v.roles != nil {
 		f.StringVar(&a.why, "why", "", "reason to record in the audit trail, at most 256 bytes")
 		f.StringVar(&a.requestID, "request-id", "", "idempotency key: repeating the command with the same key has no further effect (default: random)")
