@@ -153,6 +153,10 @@ func (l Line) within() *int64 {
 //	end-formation N                             read
 //	observe MEMBER health=dead|left|alive unsupported=1
 //	report MEMBER scope=S fence=N reason=R
+//	assign SCOPE... to=MEMBER process=P leading=SCOPE fence=N as=MEMBER within=D · follow SCOPE...
+//
+// open, transfer, cordon and uncordon take process=NAME. cordon and uncordon take label=KEY:VALUE instead of a member.
+// declare takes by=LABEL zones=A,B spread=1 stable=D; by=- removes the placement.
 //
 // The caller handles id=, base=, actor= and why=, which any command may have.
 var Commands = map[string]func(l Line) *logpb.Command{
@@ -179,6 +183,7 @@ var Commands = map[string]func(l Line) *logpb.Command{
 		open := &logpb.OpenSession{
 			MemberId: l.At(0), Labels: l.labels(), Weight: uint32(l.Num("weight", 1)),
 			TtlNs: int64(l.Dur("ttl", core.DefaultTTL)), Replaces: uint64(l.Num("replaces", 0)), Rests: l.list("rests"), Prepares: l.Num("prepares", 0) == 1,
+			Process: l.Key["process"],
 		}
 		if kinds := l.Str("stands", ""); kinds != "" {
 			for _, kind := range strings.Split(kinds, ",") {
@@ -231,6 +236,7 @@ var Commands = map[string]func(l Line) *logpb.Command{
 	"transfer": func(l Line) *logpb.Command {
 		return &logpb.Command{Kind: &logpb.Command_Transfer{Transfer: &logpb.Transfer{
 			Scope: l.At(0), ToMember: l.Key["to"], Fence: uint64(l.Num("fence", 0)), Reason: l.Key["reason"], WithinNs: l.within(),
+			ToProcess: l.Key["process"],
 		}}}
 	},
 	"cancel-transfer": func(l Line) *logpb.Command {
@@ -239,7 +245,7 @@ var Commands = map[string]func(l Line) *logpb.Command{
 	"declare": func(l Line) *logpb.Command {
 		d := &logpb.DeclareScopes{}
 		for _, id := range l.Pos {
-			spec := &logpb.ScopeSpec{Id: id, Kind: l.Key["kind"], Labels: l.labels(), PreferredMember: l.Key["prefer"]}
+			spec := &logpb.ScopeSpec{Id: id, Kind: l.Key["kind"], Labels: l.labels(), PreferredMember: l.Key["prefer"], Placement: l.placement()}
 			if l.Num("fast", 0) == 1 {
 				spec.Failover = logpb.ScopeSpec_FAILOVER_FAST
 			}
@@ -251,10 +257,14 @@ var Commands = map[string]func(l Line) *logpb.Command{
 		return &logpb.Command{Kind: &logpb.Command_RetireScopes{RetireScopes: &logpb.RetireScopes{Scopes: l.Pos, WithinNs: l.within()}}}
 	},
 	"cordon": func(l Line) *logpb.Command {
-		return &logpb.Command{Kind: &logpb.Command_Cordon{Cordon: &logpb.Cordon{MemberId: l.At(0), Cordoned: true, Drain: l.Num("drain", 0) == 1, WithinNs: l.within()}}}
+		return l.cordon(true)
 	},
 	"uncordon": func(l Line) *logpb.Command {
-		return &logpb.Command{Kind: &logpb.Command_Cordon{Cordon: &logpb.Cordon{MemberId: l.At(0), Drain: l.Num("drain", 0) == 1}}}
+		return l.cordon(false)
+	},
+	"assign": Line.assign,
+	"follow": func(l Line) *logpb.Command {
+		return &logpb.Command{Kind: &logpb.Command_FollowAssignments{FollowAssignments: &logpb.FollowAssignments{Scopes: l.Pos}}}
 	},
 	"end-formation": func(l Line) *logpb.Command {
 		return &logpb.Command{Kind: &logpb.Command_EndFormation{EndFormation: &logpb.EndFormation{Formation: l.NumAt(0)}}}

@@ -65,7 +65,7 @@ func (g *Registry) checkSession(id core.SessionID) error {
 		return g.broken("member %q does not list its session %d", s.MemberId, id)
 	case s.TtlNs < g.shortestTTL || s.TtlNs > g.state.LongestTtlNs:
 		return g.broken("session %d has a TTL of %v, outside the known range of %v to %v", id, time.Duration(s.TtlNs), g.ShortestTTL(), g.LongestTTL())
-	case s.barred != g.barred(s.MemberId):
+	case s.barred != g.bars(s):
 		return g.broken("session %d may be elected although member %q may not, or the other way round", id, s.MemberId)
 	}
 	return nil

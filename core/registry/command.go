@@ -136,13 +136,9 @@ func validateKind(c *logpb.Command) error {
 	case *logpb.Command_RetireScopes:
 		return validateRetire(k.RetireScopes)
 	case *logpb.Command_Cordon:
-		if k.Cordon.Drain && !k.Cordon.Cordoned {
-			return core.Invalid("drain", "a drain needs a cordon; set cordoned too")
-		}
-		if k.Cordon.WithinNs != nil && !k.Cordon.Drain {
-			return core.Invalid("within", "applies only to a drain; set drain too")
-		}
-		return cmp.Or(validateWithin(k.Cordon.WithinNs), core.CheckMemberID("memberId", k.Cordon.MemberId))
+		return validateCordon(k.Cordon)
+	case *logpb.Command_Assign:
+		return validateAssign(k.Assign)
 	case *logpb.Command_WriteLease:
 		return validateWriteLease(k.WriteLease)
 	case *logpb.Command_Read:
@@ -181,7 +177,7 @@ func ValidateOpen(o *logpb.OpenSession) error {
 	if ttl := time.Duration(o.TtlNs); ttl < core.MinTTL || ttl > core.MaxTTL {
 		return core.Invalid("ttl", "%v; want %v to %v", ttl, core.MinTTL, core.MaxTTL)
 	}
-	if err := CheckAddress("address", o.Address); err != nil {
+	if err := cmp.Or(CheckAddress("address", o.Address), core.CheckProcess("process", o.Process)); err != nil {
 		return err
 	}
 	if len(o.Stands) > core.MaxStands {
@@ -261,10 +257,11 @@ func validateTransfer(t *logpb.Transfer) error {
 	if err := validateWithin(t.WithinNs); err != nil {
 		return err
 	}
-	if t.ToMember != "" {
-		if err := core.CheckMemberID("toMember", t.ToMember); err != nil {
-			return err
-		}
+	if err := validateProcess("toMember", t.ToMember, "toProcess", t.ToProcess); err != nil {
+		return err
+	}
+	if t.ToProcess != "" && t.ToSession != 0 {
+		return core.Invalid("toProcess", "cannot be combined with a session; name only one")
 	}
 	if t.Reason != core.AskTransfer && t.Reason != core.AskRebalance {
 		return core.Invalid("reason", "%q; want %q or %q", t.Reason, core.AskTransfer, core.AskRebalance)

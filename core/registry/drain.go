@@ -16,6 +16,9 @@ import (
 // lifted. Lifting the cordon also withdraws the drain's pending requests, so that the member keeps
 // what it still leads.
 func (g *Registry) cordon(c *logpb.Cordon) *core.Error {
+	if c.Process != "" || c.Label != "" {
+		return g.cordonGroup(c)
+	}
 	if !c.Cordoned {
 		g.uncordon(c.MemberId)
 		return nil
@@ -27,29 +30,36 @@ func (g *Registry) cordon(c *logpb.Cordon) *core.Error {
 	g.state.Cordoned[c.MemberId] = true
 	g.updateBarred(c.MemberId)
 	if changed {
-		reason := core.ReasonCordon
-		if c.Drain {
-			reason = core.AskDrain
-		}
-		g.recordMember(core.EventMemberCordoned, c.MemberId, reason, "")
+		g.recordMember(core.EventMemberCordoned, c.MemberId, cordonReason(c), "")
 	}
 	if c.Drain {
 		g.state.Draining[c.MemberId] = true
 		if c.WithinNs != nil {
 			g.state.DrainWithinNs[c.MemberId] = *c.WithinNs
 		}
-		before := len(g.asked)
-		for _, id := range g.members[c.MemberId] {
-			s := g.sessions[id]
-			if c.WithinNs != nil {
-				g.hurry(s, c.WithinNs)
-			}
-			if len(g.asked)-before < core.MaxLeads || !g.follows(boundedDrainEntries) { // else the entry is large enough, and the registrar goes on
-				g.drainNext(s, "")
-			}
-		}
+		g.startDrain(g.sessionsIn(c), c.WithinNs)
 	}
 	return nil
+}
+
+func cordonReason(c *logpb.Cordon) string {
+	if c.Drain {
+		return core.AskDrain
+	}
+	return core.ReasonCordon
+}
+
+// startDrain asks sessions that a drain now applies to for their first scopes.
+func (g *Registry) startDrain(sessions []*session, within *int64) {
+	before := len(g.asked)
+	for _, s := range sessions {
+		if within != nil {
+			g.hurry(s, within)
+		}
+		if len(g.asked)-before < core.MaxLeads || !g.follows(boundedDrainEntries) { // else the entry is large enough, and the registrar goes on
+			g.drainNext(s, "")
+		}
+	}
 }
 
 // hurry gives the time of a drain to what a session was asked for already. A request of another kind
@@ -89,7 +99,7 @@ const drainSlice = core.MaxResigns
 // drainsAtOnce reports whether a session's drain has a time limit. Such a drain asks for all scopes at
 // once, because every further slice would get the full time again.
 func (g *Registry) drainsAtOnce(s *session) bool {
-	_, bounded := g.state.DrainWithinNs[s.MemberId]
+	_, bounded := g.drainWithin(s)
 	return bounded && g.follows(timedDrainsAskAtOnce)
 }
 
@@ -201,16 +211,29 @@ func (g *Registry) endDrain(member string) {
 	delete(g.state.Draining, member)
 	delete(g.state.DrainWithinNs, member)
 	for _, id := range g.members[member] {
-		drained := g.sessions[id].drained
-		for _, name := range core.SortedKeysWhere(drained, func(sc *scope) bool { return !sc.Ask.Final && !g.leaderIsExiting(sc) }) {
-			g.withdrawAsk(drained[name])
-		}
+		g.withdrawDrain(g.sessions[id])
 	}
 }
 
-// canMove reports whether another member than the leader, one that is heard, can lead the scope now.
-func (g *Registry) canMove(sc *scope) bool {
-	return g.waitsForLease(sc, "") || !g.state.Forming && g.canBeLed(sc, func(s *session) bool { return sc.leader.sameMember(s) || s.Noted })
+// withdrawDrain withdraws a session's requests that can still be cancelled, unless another drain applies to it.
+func (g *Registry) withdrawDrain(s *session) {
+	if g.draining(s) {
+		return
+	}
+	for _, name := range core.SortedKeysWhere(s.drained, func(sc *scope) bool { return !sc.Ask.Final && !g.leaderIsExiting(sc) }) {
+		g.withdrawAsk(s.drained[name])
+	}
+}
+
+// noHeir reports whether x is passed over when this leader hands over to no named successor. A scope goes to another
+// member, unless the leader is cordoned without its siblings.
+func (s *session) noHeir(x *session) bool { return !s.barred && s.sameMember(x) }
+
+// canMove reports whether a successor that is heard can lead the scope now.
+func (g *Registry) canMove(sc *scope) bool { return g.canMoveExcept(sc, sc.leader.noHeir) }
+
+func (g *Registry) canMoveExcept(sc *scope, except exclusion) bool {
+	return g.waitsForLease(sc, "") || !g.state.Forming && g.canBeLed(sc, func(s *session) bool { return except(s) || s.Noted })
 }
 
 // Draining lists the members that are being drained, sorted.
@@ -227,7 +250,7 @@ func (g *Registry) PlanDrains(from int) (moves []*logpb.Transfer, next int) {
 // prepare shortly before wallNs, a time in Unix nanoseconds.
 func (g *Registry) PlanDrainsAt(from int, wallNs int64) (moves []*logpb.Transfer, next int) {
 	undrained, next := g.examine(from, planWindow, func(sc *scope) bool {
-		return sc.leader != nil && sc.Ask == nil && g.state.Draining[sc.leader.MemberId] && !sc.awaitsRetry(wallNs) && g.canMove(sc)
+		return sc.leader != nil && sc.Ask == nil && g.draining(sc.leader) && !sc.awaitsRetry(wallNs) && g.canMove(sc)
 	})
 	room := map[*session]int{}
 	for _, sc := range undrained {
@@ -244,7 +267,7 @@ func (g *Registry) PlanDrainsAt(from int, wallNs int64) (moves []*logpb.Transfer
 // kept.
 func (g *Registry) DrainRecord(member string) *core.Record {
 	for _, r := range slices.Backward(g.history.Records()) {
-		if core.EventKind(r.Kind) == core.EventMemberCordoned && r.MemberId == member && r.Reason == core.AskDrain {
+		if core.EventKind(r.Kind) == core.EventMemberCordoned && r.MemberId == member && r.Reason == core.AskDrain && r.Subject == "" {
 			return r
 		}
 	}

@@ -3,6 +3,8 @@ package registry
 import (
 	"cmp"
 	"math"
+	"math/bits"
+	"strings"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
@@ -12,16 +14,19 @@ import (
 // it. Candidates are compared in this order:
 //
 //  1. a session that resigned the scope comes last, one noted silent second to last;
-//  2. the preferred member;
-//  3. the higher priority;
-//  4. fewer scopes led per weight, counting this one;
-//  5. the member whose id comes first;
-//  6. the newer session, if both belong to the same member.
+//  2. the assignee;
+//  3. the preferred member;
+//  4. with a placement: a stable session, then the better zone;
+//  5. the higher priority;
+//  6. with a placement that spreads: the zone that leads fewer scopes of the family;
+//  7. fewer scopes led per weight, counting this one;
+//  8. the member whose id comes first;
+//  9. the newer session, if both belong to the same member.
 //
 // A session that resigned on request comes before those noted silent, and one whose handover was
 // cancelled is re-elected; see staysWith.
 //
-// Cordoned members are not candidates, nor are those that the log holds to be dead, left or of an
+// Cordoned sessions are not candidates, nor are those that the log holds to be dead, left or of an
 // unsupported version according to gossip, nor sessions that rest from the scope.
 //
 // The rule depends only on the registry's state and uses integers only, so that every replica
@@ -33,23 +38,31 @@ type candidate struct {
 	merit   uint64 // see meritOf
 	load    uint64 // scopes led, counting the one to be elected for
 	weight  uint64
+	crowd   int // other scopes of the family that its zone leads, if the scope spreads
 }
 
-// A merit packs the first three criteria of the rule into one number; the higher one wins. The low
-// 32 bits are the priority.
+// A merit packs the first five criteria of the rule into one number; the higher one wins. The low
+// 32 bits are the priority, and the next 8 are the rank of the zone.
 const (
-	meritPreferred uint64 = 1 << (32 + iota) // preferred by the scope
+	meritStable    uint64 = 1 << (40 + iota) // responsive for as long as the scope's placement requires
+	meritPreferred                           // preferred by the scope
+	meritAssigned                            // the scope is assigned to it
 	meritHeard                               // not noted silent
 	meritStayed                              // did not resign the scope
 
-	// meritWish masks the criteria that members and operators set: preference and priority.
+	// meritWish masks the criteria that members and operators set: assignment, preference, placement and priority.
 	meritWish = meritHeard - 1
+
+	meritZoneShift = 32
 )
 
 func meritOf(s *session, priority int32, sc *scope) uint64 {
 	merit := s.merit(priority)
 	if s.MemberId == sc.Spec.PreferredMember {
 		merit |= meritPreferred
+	}
+	if sc.assignedTo(s) {
+		merit |= meritAssigned
 	}
 	if s.Id == sc.ResignedBy {
 		merit &^= meritStayed
@@ -70,7 +83,7 @@ func (s *session) merit(priority int32) uint64 {
 // nor did it resign the scope.
 func (c *candidate) mayFollow() bool { return c.merit >= meritHeard|meritStayed }
 
-// compareWish compares preference and priority only.
+// compareWish compares only the criteria in meritWish.
 func (c *candidate) compareWish(b *candidate) int {
 	return cmp.Compare(c.merit&meritWish, b.merit&meritWish)
 }
@@ -111,31 +124,80 @@ func (c *candidate) better(b *candidate) bool {
 	if c.session == nil || b.session == nil {
 		return c.session != nil
 	}
+	order, _ := c.compare(b)
+	return order > 0
+}
+
+// compare is the election rule: order is above 0 if c precedes b. basis is the criterion that decides; it is empty if
+// the merits do.
+func (c *candidate) compare(b *candidate) (order int, basis core.Basis) {
 	if c.merit != b.merit {
-		return c.merit > b.merit
+		return cmp.Compare(c.merit, b.merit), ""
 	}
-	if n := c.compareLoad(b); n != 0 {
-		return n < 0
+	if c.crowd != b.crowd {
+		return cmp.Compare(b.crowd, c.crowd), core.BasisSpread
 	}
-	if c.session.MemberId != b.session.MemberId {
-		return c.session.MemberId < b.session.MemberId
+	if n := b.compareLoad(c); n != 0 {
+		return n, core.BasisLoad
 	}
-	return c.session.Id > b.session.Id
+	if n := strings.Compare(b.session.MemberId, c.session.MemberId); n != 0 {
+		return n, core.BasisMemberID
+	}
+	return cmp.Compare(c.session.Id, b.session.Id), core.BasisNewerSession
+}
+
+// basisAgainst returns the criterion that separates two candidates.
+func (c *candidate) basisAgainst(b *candidate) core.Basis {
+	if _, basis := c.compare(b); basis != "" {
+		return basis
+	}
+	switch highest := uint64(1) << (bits.Len64(c.merit^b.merit) - 1); {
+	case highest == meritStayed:
+		return core.BasisNotResigned
+	case highest == meritHeard:
+		return core.BasisResponsive
+	case highest == meritAssigned:
+		return core.BasisAssigned
+	case highest == meritPreferred:
+		return core.BasisPreferred
+	case highest == meritStable:
+		return core.BasisStable
+	case highest >= 1<<meritZoneShift:
+		return core.BasisZone
+	}
+	return core.BasisPriority
+}
+
+// forecast is the time and the planned moves under which candidates are compared.
+type forecast struct {
+	g      *Registry
+	wallNs int64
+	loads  loads
+	shifts map[familyZone]int // how many more scopes the zones will lead
+}
+
+// betterOf returns the better of a rated candidate and one that is not rated yet.
+func (f *forecast) betterOf(best, c candidate, sc *scope) candidate {
+	if c = f.rate(c, sc); c.better(&best) {
+		return c
+	}
+	return best
 }
 
 // ballot finds the best candidates for any number of scopes. The rule ranks most candidates alike for
 // every scope, so each slate is ranked once. Candidates may gain scopes meanwhile; a ballot does not
 // notice that one loses some.
 type ballot struct {
-	g        *Registry
-	loads    loads // planned changes
+	forecast
 	rankings map[*slate]ranking
+	zoned    map[zoning][]ranking
 	examined int // see Registry
 }
 
-func (g *Registry) newBallot(planned loads) ballot {
-	return ballot{g: g, loads: planned, rankings: map[*slate]ranking{}}
-}
+// newBallot returns a ballot for the current entry, which ignores pending handovers.
+func (g *Registry) newBallot() ballot { return forecast{g: g, wallNs: g.entry.WallNs}.ballot() }
+
+func (f forecast) ballot() ballot { return ballot{forecast: f, rankings: map[*slate]ranking{}} }
 
 // exclusion says which sessions a ballot passes over.
 type exclusion func(*session) bool
@@ -146,36 +208,72 @@ func (s *session) sameMember(other *session) bool { return other.MemberId == s.M
 
 // best returns the candidate that the rule elects for sc, except for some. There may be none.
 func (b *ballot) best(sc *scope, except exclusion) candidate {
-	// The rankings know neither the preferred member nor who resigned the scope.
-	best := b.g.bestOf(sc.Spec.PreferredMember, sc, except)
-	if s := b.g.sessions[core.SessionID(sc.ResignedBy)]; s != nil && !except(s) {
-		if c, ok := b.g.candidateFor(s, sc); ok && c.better(&best) {
+	return b.bestAmong(b.g.slates.selecting(sc), sc, except)
+}
+
+func (b *ballot) bestAmong(slates []*slate, sc *scope, except exclusion) (best candidate) {
+	// The rankings know neither the preferred member, nor the assignee, nor who resigned the scope.
+	if sc.Spec.PreferredMember != "" {
+		best = b.bestOf(sc.Spec.PreferredMember, sc, except)
+	}
+	if sc.Assigned != nil {
+		if c := b.bestAssignee(sc, except); c.better(&best) {
 			best = c
 		}
 	}
-	for _, l := range b.g.slates.selecting(sc) {
-		if c := b.first(b.rankingOf(l), 0, sc, except); c.better(&best) {
-			best = c
+	if s := b.g.sessions[core.SessionID(sc.ResignedBy)]; s != nil && !except(s) {
+		if c, ok := b.g.candidateFor(s, sc); ok {
+			best = b.betterOf(best, c, sc)
+		}
+	}
+	for _, l := range slates {
+		if sc.Spec.Placement == nil {
+			best = b.betterOf(best, b.first(b.rankingOf(l), 0, sc, except), sc)
+			continue
+		}
+		for _, r := range b.rankingsByZone(l, sc.Spec.Placement) {
+			best = b.betterOf(best, b.first(r, 0, sc, except), sc)
 		}
 	}
 	return best
 }
 
-// bestForFailover is like best, but includes the sessions that were late to prepare for a pending
+// bestForFailover is like bestAmong, but includes the sessions that were late to prepare for a pending
 // handover: a failover ends the handover, and needs no preparation. Before protocol 4 they were passed over.
-func (b *ballot) bestForFailover(sc *scope) candidate {
-	g, best := b.g, b.best(sc, nobody)
+func (b *ballot) bestForFailover(slates []*slate, sc *scope, except exclusion) candidate {
+	g, best := b.g, b.bestAmong(slates, sc, except)
 	if !g.follows(failoverTakesLateSuccessors) {
 		return best
 	}
 	for _, id := range sc.Ask.GetLate() {
-		if s := g.sessions[core.SessionID(id)]; s != nil && !g.full(s) && !sc.rests(s) {
-			if c, ok := g.candidacy(s, sc); ok && c.better(&best) {
-				best = c
+		if s := g.sessions[core.SessionID(id)]; s != nil && !except(s) && !g.full(s) && !sc.rests(s) {
+			if c, ok := g.candidacy(s, sc); ok {
+				best = b.betterOf(best, c, sc)
 			}
 		}
 	}
 	return best
+}
+
+// choice is the result of an election.
+type choice struct {
+	winner   *session // nil: nobody can be elected
+	basis    core.Basis
+	runnerUp *session // the session to which basis refers, if any
+}
+
+// choose holds the election for a scope that is vacant, or whose leader is being replaced.
+func (b *ballot) choose(sc *scope) choice {
+	slates := b.g.slates.selecting(sc)
+	best := b.bestForFailover(slates, sc, nobody)
+	if best.session == nil || !b.g.follows(explainedElections) {
+		return choice{winner: best.session}
+	}
+	second := b.bestForFailover(slates, sc, func(s *session) bool { return s == best.session })
+	if second.session == nil {
+		return choice{winner: best.session, basis: core.BasisOnlyCandidate}
+	}
+	return choice{best.session, best.basisAgainst(&second), second.session}
 }
 
 // ranking is a heap of the stands of one slate, the best on top. A load in it may be too low, since
@@ -188,14 +286,23 @@ func (b *ballot) rankingOf(l *slate) ranking {
 		b.examined += len(l.stands)
 		r = make(ranking, len(l.stands))
 		for i, x := range l.stands {
-			r[i] = candidate{session: x.session, merit: x.session.merit(x.stand.Priority), load: b.loads.of(x.session) + 1, weight: x.session.weight()}
+			r[i] = b.candidateOf(x)
 		}
-		for i := len(r)/2 - 1; i >= 0; i-- {
-			r.sink(i)
-		}
+		r.order()
 		b.rankings[l] = r
 	}
 	return r
+}
+
+func (b *ballot) candidateOf(x stander) candidate {
+	return candidate{session: x.session, merit: x.session.merit(x.stand.Priority), load: b.loads.of(x.session) + 1, weight: x.session.weight()}
+}
+
+// order makes a heap of the candidates.
+func (r ranking) order() {
+	for i := len(r)/2 - 1; i >= 0; i-- {
+		r.sink(i)
+	}
 }
 
 // first returns the best candidate in the part of the heap below i, except for who resigned the scope,
@@ -239,13 +346,19 @@ func (r ranking) sink(i int) {
 }
 
 // bestOf returns the best candidate among the sessions of one member.
-func (g *Registry) bestOf(member string, sc *scope, except exclusion) (best candidate) {
-	for _, id := range g.members[member] {
-		if c, ok := g.candidateFor(g.sessions[id], sc); ok && !except(c.session) && c.better(&best) {
-			best = c
+func (f *forecast) bestOf(member string, sc *scope, except exclusion) (best candidate) {
+	for _, id := range f.g.members[member] {
+		if c, ok := f.g.candidateFor(f.g.sessions[id], sc); ok && !except(c.session) {
+			best = f.betterOf(best, c, sc)
 		}
 	}
 	return best
+}
+
+// bestOf is [forecast.bestOf] at the time of the current entry, if there is one.
+func (g *Registry) bestOf(member string, sc *scope, except exclusion) candidate {
+	f := forecast{g: g, wallNs: g.entry.GetWallNs()}
+	return f.bestOf(member, sc, except)
 }
 
 // successor is who a scope is to go to.
@@ -267,21 +380,29 @@ func (g *Registry) named(to successor, sc *scope) *session {
 	return g.bestOf(to.member, sc, nobody).session
 }
 
-// electNamed elects the successor named by a transfer, if it can still lead and is responsive.
-func (g *Registry) electNamed(sc *scope, to successor) bool {
+// electNamed elects the successor named by a handover, if it can still lead and is responsive.
+func (g *Registry) electNamed(sc *scope, asked *logpb.Ask) bool {
 	if g.state.Forming {
 		return false
 	}
-	best := g.named(to, sc)
+	best := g.named(successorIn(asked), sc)
 	if best == nil || best.Noted && g.follows(responsiveSuccessorsOnly) {
 		return false
 	}
-	g.elect(sc, best)
+	basis := core.BasisSuccessor
+	if asked.Reason == core.AskAssign {
+		if !sc.assignedTo(best) { // the assignment has changed, or the process has gone
+			return false
+		}
+		basis = core.BasisAssigned
+	}
+	g.elect(sc, choice{winner: best, basis: basis})
 	return true
 }
 
-// elect makes s the leader of a vacant scope, with a new term and a new fence.
-func (g *Registry) elect(sc *scope, s *session) {
+// elect makes the winner the leader of a vacant scope, with a new term and a new fence.
+func (g *Registry) elect(sc *scope, chosen choice) {
+	s := chosen.winner
 	g.edit(sc)
 	same := sc.ResignedBy == s.Id
 	sc.Term++
@@ -300,7 +421,9 @@ func (g *Registry) elect(sc *scope, s *session) {
 	g.vacant.remove(sc)
 	s.leads[sc.Spec.Id] = sc
 	g.markChanged(s, sc)
-	g.record(core.EventElected, sc, s, core.ReasonElected)
+	g.countSpread(sc, 1)
+	g.trackUnmet(sc)
+	g.recordElection(sc, chosen)
 	g.demandMet(sc, s)
 }
 
@@ -314,11 +437,14 @@ func (g *Registry) vacate(sc *scope, kind core.EventKind, reason string) {
 	}
 	g.edit(sc)
 	g.record(kind, sc, leader, reason)
+	g.countLoss(sc, kind, reason)
+	g.countSpread(sc, -1)
 	delete(leader.leads, sc.Spec.Id)
 	g.setAsk(sc, nil)
 	g.touch(leader)
 	sc.leader, sc.Leader, sc.Hold = nil, 0, nil
 	g.led--
+	g.trackUnmet(sc)
 	sc.VacantSinceNs = g.entry.WallNs
 	sc.Abandoned = sc.OnDemand && kind != core.EventSteppedDown
 	g.demand.update(sc)

@@ -168,15 +168,19 @@ func idleTooLong(sc *scope, wallNs int64) bool { return wallNs-sc.VacantSinceNs 
 
 func (g *Registry) collectScopes() {
 	g.collect(g.demand.idle, core.MaxScopesPerCmd, func(sc *scope) bool { return idleTooLong(sc, g.entry.WallNs) })
+	for _, key := range g.goneTooLong(g.entry.WallNs) {
+		g.uncordonGroup(g.state.GroupCordons[key], core.ReasonProcessGone)
+	}
 }
 
-// CollectionDue reports whether a scope has been idle for [core.MaxIdle] at a wall time.
+// CollectionDue reports whether a scope has been idle for [core.MaxIdle] at a wall time, or a cordoned process
+// has been gone for [core.MaxGone].
 func (g *Registry) CollectionDue(wallNs int64) (due bool) {
 	core.SortedKeysWhere(g.demand.idle, func(sc *scope) bool {
 		due = due || idleTooLong(sc, wallNs)
 		return false
 	})
-	return due
+	return due || len(g.goneTooLong(wallNs)) > 0
 }
 
 // IdleScopes returns the number of idle scopes. See [Registry.Idle].

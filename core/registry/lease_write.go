@@ -167,7 +167,7 @@ func (g *Registry) applyLeaseWrite(sc *scope, c *logpb.WriteLease, taker *sessio
 		g.remove(sc)
 	case taker != nil:
 		g.wake(sc)
-		g.elect(sc, taker) // a formation only balances scopes among candidates, so it need not be over
+		g.elect(sc, choice{winner: taker, basis: core.BasisLeaseTaken}) // a formation only balances scopes among candidates, so it need not be over
 		g.renewByWrite(taker)
 	case c.Action == logpb.WriteLease_ACTION_RENEW:
 		g.renewByWrite(sc.leader)

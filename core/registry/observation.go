@@ -88,6 +88,9 @@ func (g *Registry) barred(member string) bool {
 	return against
 }
 
+// bars reports whether a session may not be elected for any scope.
+func (g *Registry) bars(s *session) bool { return g.barred(s.MemberId) || len(g.groupCordonsOf(s)) > 0 }
+
 // Observation returns what the log says about a member.
 func (g *Registry) Observation(member string) Observation {
 	if p := g.state.Observed[member]; p != nil {
@@ -121,21 +124,28 @@ type MemberStatus struct {
 // Member describes a member. To compute Stuck it examines the candidates of every scope the member
 // leads.
 func (g *Registry) Member(id string) MemberStatus {
-	m := MemberStatus{Cordoned: g.state.Cordoned[id], Draining: g.state.Draining[id], Ineligible: g.Observation(id).Ineligible(), Sessions: len(g.members[id])}
+	m := MemberStatus{Cordoned: g.state.Cordoned[id], Draining: g.state.Draining[id], Ineligible: g.Observation(id).Ineligible()}
+	g.countLeaderships(&m, &logpb.Cordon{MemberId: id})
+	return m
+}
+
+// countLeaderships counts the sessions of a group and their scopes.
+func (g *Registry) countLeaderships(m *MemberStatus, c group) {
+	inside := func(s *session) bool { return s.in(c) }
 	count := func(sc *scope) bool {
 		m.Leads++
 		if sc.Ask != nil {
 			m.HandingOver++
 		}
-		if !g.canMove(sc) {
+		if !g.canMoveExcept(sc, inside) {
 			m.Stuck++
 		}
 		return false
 	}
-	for _, s := range g.members[id] {
-		core.SortedKeysWhere(g.sessions[s].leads, count) // their order does not matter, and sorting takes long
+	for _, s := range g.sessionsIn(c) {
+		m.Sessions++
+		core.SortedKeysWhere(s.leads, count) // their order does not matter, and sorting takes long
 	}
-	return m
 }
 
 // KnownMembers lists the members that have a live session or are cordoned, draining or ineligible,

@@ -25,16 +25,21 @@ func (g *Registry) heir(sc *scope, to successor) (s *session) {
 	if to.member != "" {
 		s = g.named(to, sc)
 	} else if g.canMove(sc) {
-		if g.heirs == nil {
-			ballot := g.newBallot(g.loads())
-			g.heirs = &ballot
-		}
-		s = g.heirs.best(sc, sc.leader.sameMember).session
+		s = g.heirsBallot().best(sc, sc.leader.noHeir).session
 	}
 	if s == sc.leader {
 		return nil
 	}
 	return s
+}
+
+// heirsBallot returns the ballot that finds the successors in the current entry.
+func (g *Registry) heirsBallot() *ballot {
+	if g.heirs == nil {
+		ballot := g.forecast(g.entry.WallNs).ballot()
+		g.heirs = &ballot
+	}
+	return g.heirs
 }
 
 // prepare has the successor prepare, if it wants to, before the leader is asked.
@@ -43,21 +48,22 @@ func (g *Registry) prepare(sc *scope, ask *logpb.Ask) {
 		return
 	}
 	if s := g.heir(sc, successorIn(ask)); s != nil && s.Prepares {
-		g.await(s, ask)
+		g.await(sc, s, ask)
 	}
 }
 
 // await has a session prepare.
-func (g *Registry) await(s *session, ask *logpb.Ask) {
+func (g *Registry) await(sc *scope, s *session, ask *logpb.Ask) {
 	ask.Preparing, ask.UntilNs = s.Id, g.entry.WallNs+int64(core.MaxPrepare)
-	g.plannedFor(s)
+	g.plannedFor(sc, s)
 }
 
 // plannedFor counts a session as the leader when the next successors are looked for, so that those of a
 // drain are spread.
-func (g *Registry) plannedFor(s *session) {
+func (g *Registry) plannedFor(sc *scope, s *session) {
 	if g.heirs != nil {
 		g.heirs.loads[s]++
+		g.heirs.shift(sc, s)
 	}
 }
 
@@ -91,16 +97,16 @@ func (g *Registry) unprepared(sc *scope) {
 	ask := proto.CloneOf(sc.Ask)
 	ask.Preparing = 0
 	switch s := g.heir(sc, successorIn(ask)); {
-	case s == nil, ask.Reason == core.AskRebalance: // a move to another than was planned may not help
+	case s == nil, ask.Reason == core.AskRebalance, ask.Reason == core.AskAssign: // a move to another than was planned may not help
 		if len(ask.Late) > 0 {
 			g.hold(sc, &logpb.Hold{RetryAfter: g.after(retryTime)})
 		}
 		g.withdrawAsk(sc)
 		return
 	case s.Prepares:
-		g.await(s, ask)
+		g.await(sc, s, ask)
 	case len(ask.Late) > 0: // the election comes after the request, and would not pass them over
-		g.plannedFor(s)
+		g.plannedFor(sc, s)
 		ask.ToMember, ask.ToSession = s.MemberId, s.Id
 		fallthrough
 	default:

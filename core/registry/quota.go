@@ -42,7 +42,10 @@ func (s *scope) size() int { return proto.Size(s.Spec) + len(s.DeclaredBy) + s.l
 // account adds a scope to the totals (sign 1) or subtracts it (sign -1).
 func (g *Registry) account(sc *scope, sign int) {
 	bytes := sign * sc.size()
-	g.scopeBytes += bytes
+	g.scopeBytes += bytes + sign*assignedBytes(sc.Assigned) // no coordinator can use up the quota of the scope's owner
+	if sc.Spec.Placement != nil {
+		g.placements += sign
+	}
 	if sc.DeclaredBy == "" {
 		return
 	}
@@ -65,8 +68,12 @@ func (g *Registry) chargeTo(sc *scope, member string) {
 // charged returns what declaring specs adds to the quota of the current command, if it has one.
 func (g *Registry) charged(specs []*logpb.ScopeSpec) (more usage) {
 	for _, spec := range specs {
-		if q := g.command.Quota; q != nil && g.scopes[spec.Id] == nil {
+		switch q, old := g.command.Quota, g.scopes[spec.Id]; {
+		case q == nil:
+		case old == nil:
 			more = usage{more.scopes + 1, more.bytes + proto.Size(spec) + len(q.MemberId)}
+		default:
+			more.bytes += max(0, proto.Size(spec.Placement)-proto.Size(old.Spec.Placement))
 		}
 	}
 	return more
@@ -75,7 +82,7 @@ func (g *Registry) charged(specs []*logpb.ScopeSpec) (more usage) {
 // checkOwnScopeQuota refuses new scopes that exceed the quota of the current command.
 func (g *Registry) checkOwnScopeQuota(specs []*logpb.ScopeSpec) *core.Error {
 	q, more := g.command.Quota, g.charged(specs)
-	if more.scopes == 0 {
+	if more == (usage{}) {
 		return nil
 	}
 	used := g.declared[q.MemberId]
@@ -97,9 +104,9 @@ func (g *Registry) checkScopeQuota(specs []*logpb.ScopeSpec) *core.Error {
 		return err
 	}
 	switch more := g.charged(specs); {
-	case more.scopes == 0:
+	case more == (usage{}):
 		return nil
-	case len(g.scopes)+more.scopes > core.MaxStoodScopes:
+	case more.scopes > 0 && len(g.scopes)+more.scopes > core.MaxStoodScopes:
 		return core.OverLimit("scopes", "only administrators can declare more than %d scopes in total; retire some", core.MaxStoodScopes)
 	case g.scopeBytes+more.bytes > memberScopeBytes:
 		return core.OverLimit("labels", "only administrators can declare more than %d bytes of scopes in total; shorten labels, or retire scopes", memberScopeBytes)

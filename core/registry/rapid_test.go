@@ -527,7 +527,7 @@ func TestRebalanceFindsAMoveIfThereIsOne(t *testing.T) {
 
 // shouldMove returns a scope that another session should lead, empty if there is none.
 func (m *registryMachine) shouldMove() string {
-	loads := m.g.loads()
+	loads := m.g.forecast(0).loads
 	for _, sc := range m.g.scopes {
 		if sc.leader == nil || sc.Ask != nil {
 			continue

@@ -42,7 +42,9 @@ func (g *Registry) NextSession() core.SessionID { return core.SessionID(g.state.
 // LongestTTL is the longest TTL that any session has had since the registry was created or restored.
 func (g *Registry) LongestTTL() time.Duration { return time.Duration(g.state.LongestTtlNs) }
 
-func (g *Registry) AnyDraining() bool { return len(g.state.Draining) > 0 }
+func (g *Registry) AnyDraining() bool {
+	return len(g.state.Draining) > 0 || g.anyGroupCordon(func(c *logpb.GroupCordon) bool { return c.Drain && !isGone(c) })
+}
 
 func (g *Registry) AnyObserved() bool { return len(g.state.Observed) > 0 }
 
@@ -103,12 +105,7 @@ func (g *Registry) ExplainVacancies(scopes []ScopeStatus) {
 	if !slices.ContainsFunc(scopes, func(s ScopeStatus) bool { return !s.Led }) {
 		return
 	}
-	barred := newSlates()
-	for _, id := range core.SortedKeysWhere(g.sessions, func(s *session) bool { return s.barred }) {
-		for _, st := range g.sessions[id].Stands {
-			barred.enter(g.sessions[id], st)
-		}
-	}
+	barred := g.barredSlates()
 	for i := range scopes {
 		if !scopes[i].Led {
 			scopes[i].Vacancy = g.whyVacant(g.scopes[scopes[i].Spec.Id], barred)
@@ -116,6 +113,17 @@ func (g *Registry) ExplainVacancies(scopes []ScopeStatus) {
 			scopes[i].Idle = g.Idle(scopes[i].Spec.Id)
 		}
 	}
+}
+
+// barredSlates indexes the stands that the registry's slates leave out.
+func (g *Registry) barredSlates() slates {
+	barred := newSlates()
+	for _, id := range core.SortedKeysWhere(g.sessions, func(s *session) bool { return s.barred }) {
+		for _, st := range g.sessions[id].Stands {
+			barred.enter(g.sessions[id], st)
+		}
+	}
+	return barred
 }
 
 func (g *Registry) whyVacant(sc *scope, barred slates) Vacancy {
@@ -134,7 +142,7 @@ func (g *Registry) whyVacant(sc *scope, barred slates) Vacancy {
 		return Vacancy{Reason: VacantNobodyStands}
 	}
 	member := found[0].stands[0].session.MemberId
-	if g.state.Cordoned[member] {
+	if g.cordonedBy(found[0].stands[0].session) != "" {
 		return Vacancy{Reason: VacantCordoned, MemberID: member}
 	}
 	return Vacancy{Reason: g.Observation(member).Ineligible(), MemberID: member}

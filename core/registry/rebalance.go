@@ -11,11 +11,13 @@ import (
 
 // A scope should move to the best other candidate, which may be a process of the same member, by the election rule, if
 //
-//   - the scope prefers that member, or it stands with a higher priority than the leader, or
-//   - these are equal, and with the scope it would lead fewer per weight than the leader without it.
+//   - the scope prefers that member or its zone, or it stands with a higher priority than the leader, or
+//   - these are equal, and the move spreads the scope's family more evenly over the zones, or
+//   - that is equal too, and with the scope it would lead fewer per weight than the leader without it.
 //
 // So no scope moves back and forth. A scope stays if its leader was asked to hand it over already,
-// is its preferred member, is running a job, no longer stands for it or is cordoned. Nothing moves to a session that backs
+// is its preferred member, is running a job, no longer stands for it or is cordoned. An assigned scope stays too.
+// A scope with a placement enters another zone only by a stable session. Nothing moves to a session that backs
 // off from a scope that another session leads: a process that fails at one shard would be given the next.
 
 // PlanRebalance plans the moves that restore balance: the fewest possible if every member stands for
@@ -28,7 +30,7 @@ func (g *Registry) PlanRebalance() []*logpb.Transfer { return g.PlanRebalanceAt(
 // prepare shortly before wallNs, a time in Unix nanoseconds.
 func (g *Registry) PlanRebalanceAt(wallNs int64) []*logpb.Transfer {
 	scopes, _ := g.examine(0, len(g.state.Scopes), func(sc *scope) bool { return g.rebalances(sc) && !sc.awaitsRetry(wallNs) })
-	return g.plan(scopes)
+	return g.plan(scopes, wallNs)
 }
 
 // PlanMoves is PlanRebalance for planWindow scopes. from is 0 for the first ones; next is where to
@@ -42,7 +44,7 @@ func (g *Registry) PlanMoves(from int) (moves []*logpb.Transfer, next int) {
 // could prepare shortly before.
 func (g *Registry) PlanMovesAt(from int, wallNs int64) (moves []*logpb.Transfer, next int) {
 	scopes, next := g.examine(from, planWindow, func(sc *scope) bool { return g.rebalances(sc) && !sc.awaitsRetry(wallNs) && !sc.placed(wallNs) })
-	return g.plan(scopes), next
+	return g.plan(scopes, wallNs), next
 }
 
 // planWindow is how many scopes a registrar examines at once, which takes a few milliseconds.
@@ -51,7 +53,9 @@ const planWindow = 1024
 func movable(sc *scope) bool { return sc.leader != nil && sc.Ask == nil }
 
 // rebalances reports whether rebalancing may move a scope. A move would end the run of a job.
-func (g *Registry) rebalances(sc *scope) bool { return movable(sc) && !running(g.jobs.get(sc.Spec.Id)) }
+func (g *Registry) rebalances(sc *scope) bool {
+	return movable(sc) && sc.Assigned == nil && !running(g.jobs.get(sc.Spec.Id))
+}
 
 // examine returns those of the next n scopes that wanted accepts, sorted by id.
 func (g *Registry) examine(from, n int, wanted func(sc *scope) bool) (found []*scope, next int) {
@@ -71,9 +75,9 @@ type loads map[*session]int
 
 func (l loads) of(s *session) uint64 { return uint64(len(s.leads) + l[s]) }
 
-// loads counts pending transfers as done.
-func (g *Registry) loads() loads {
-	loads := loads{}
+// forecast counts pending transfers as done.
+func (g *Registry) forecast(wallNs int64) forecast {
+	f := forecast{g: g, wallNs: wallNs, loads: loads{}, shifts: map[familyZone]int{}}
 	for _, name := range core.SortedKeysWhere(g.asked, func(sc *scope) bool { return sc.Ask.ToMember != "" || sc.Ask.Preparing != 0 }) {
 		sc := g.asked[name]
 		to := g.sessions[core.SessionID(sc.Ask.Preparing)]
@@ -81,11 +85,12 @@ func (g *Registry) loads() loads {
 			to = g.named(successorIn(sc.Ask), sc)
 		}
 		if to != nil {
-			loads[sc.leader]--
-			loads[to]++
+			f.loads[sc.leader]--
+			f.loads[to]++
+			f.shift(sc, to)
 		}
 	}
-	return loads
+	return f
 }
 
 // leadership is a scope with its leader and who should take it over, as candidates.
@@ -111,23 +116,25 @@ func (f failures) orLeader(sc *scope) exclusion {
 }
 
 // plan plans moves of the given scopes, at most one for each.
-func (g *Registry) plan(scopes []*scope) (moves []*logpb.Transfer) {
+func (g *Registry) plan(scopes []*scope, wallNs int64) (moves []*logpb.Transfer) {
 	if g.state.Forming {
 		return nil
 	}
-	loads, failed := g.loads(), failures{}
+	f, failed := g.forecast(wallNs), failures{}
+	loads := f.loads
 	move := func(l leadership) {
 		loads[l.taker.session]++
+		f.shift(l.scope, l.taker.session)
 		moves = append(moves, &logpb.Transfer{
 			Scope: l.scope.Spec.Id, Fence: l.scope.Fence, ToMember: l.taker.session.MemberId, ToSession: l.taker.session.Id, Reason: core.AskRebalance,
 		})
 	}
 	// Scopes that are wanted more elsewhere must move in any case, so they go first.
-	wanted, others := g.leaderships(scopes, loads, failed)
+	wanted, others := g.leaderships(scopes, f, failed)
 	for _, l := range wanted {
 		loads[l.leader.session]--
 	}
-	ballot := g.newBallot(loads)
+	ballot := f.ballot()
 	for _, l := range wanted {
 		l.taker = ballot.best(l.scope, failed.orLeader(l.scope))
 		move(l)
@@ -135,7 +142,7 @@ func (g *Registry) plan(scopes []*scope) (moves []*logpb.Transfer) {
 	// Then those who lead most give scopes to those who lead least. Who gave some may have room for
 	// others, which only the next ballot notices.
 	for {
-		ballot := g.newBallot(loads)
+		ballot := f.ballot()
 		var leave, stay []leadership
 		for _, l := range others {
 			if l.unbalanced(&ballot, failed) {
@@ -162,15 +169,16 @@ func (g *Registry) plan(scopes []*scope) (moves []*logpb.Transfer) {
 
 // leaderships returns the scopes that another session can take over: those for which it is preferred
 // or has a higher priority than the leader, and those for which it is equal.
-func (g *Registry) leaderships(scopes []*scope, loads loads, failed failures) (wanted, others []leadership) {
-	ballot := g.newBallot(loads)
+func (g *Registry) leaderships(scopes []*scope, f forecast, failed failures) (wanted, others []leadership) {
+	ballot := f.ballot()
 	for _, sc := range scopes {
 		leader, stands := g.candidateFor(sc.leader, sc)
-		if !stands || leader.merit&meritPreferred != 0 {
+		if !stands || leader.merit&meritPreferred != 0 && sc.Spec.Placement == nil {
 			continue
 		}
+		leader = f.rate(leader, sc)
 		best := ballot.best(sc, failed.orLeader(sc))
-		if !best.mayFollow() {
+		if !best.mayFollow() || sc.Spec.Placement != nil && best.merit&meritStable == 0 {
 			continue
 		}
 		switch wish := best.compareWish(&leader); {
@@ -183,12 +191,13 @@ func (g *Registry) leaderships(scopes []*scope, loads loads, failed failures) (w
 	return wanted, others
 }
 
-// unbalanced finds the best taker and reports whether it would lead less with the scope than the
-// leader without it, for their weights.
+// unbalanced finds the best taker and reports whether its zone leads fewer of the scope's family or, if that is equal,
+// whether it would lead less with the scope than the leader without it, for their weights.
 func (l *leadership) unbalanced(b *ballot, failed failures) bool {
 	l.taker = b.best(l.scope, failed.orLeader(l.scope))
 	l.leader.load = b.loads.of(l.leader.session) - 1
-	return l.taker.compareLoad(&l.leader) < 0
+	l.leader = b.rate(l.leader, l.scope)
+	return cmp.Or(cmp.Compare(l.taker.crowd, l.leader.crowd), l.taker.compareLoad(&l.leader)) < 0
 }
 
 // sortByLoad puts the scopes of those first who lead most, counting each scope as given up before the

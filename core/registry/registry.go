@@ -37,6 +37,9 @@ type Registry struct {
 	resting    int                         // number of sessions that rest, counted for each scope
 	preparers  int                         // number of live sessions that prepare for scopes
 	fast       map[string]*scope           // scopes declared with FAST failover
+	unmet      map[string]*scope           // assigned scopes that their assignees do not lead
+	spread     map[familyZone]int          // led scopes whose placement spreads, by zone
+	placements int                         // number of scopes with a placement
 	slates     slates                      // stands of the sessions that may be elected
 	vacant     vacancies                   // scopes without a leader
 	demand     demand                      // scopes that nobody wants
@@ -67,9 +70,10 @@ type Registry struct {
 type session struct {
 	*logpb.Session
 	made    uint64 // revision of the entry that made the message; see edit
+	name    string // by which its process is addressed
 	leads   map[string]*scope
 	changes []viewChange // changes of what it leads, oldest first; see View
-	// barred means that the member may not be elected. The slates do not contain its stands.
+	// barred means that the session may not be elected. The slates do not contain its stands.
 	barred bool
 	// drained holds the scopes that a drain has asked the session to hand over.
 	drained map[string]*scope
@@ -82,7 +86,10 @@ type session struct {
 }
 
 func newSession(p *logpb.Session) *session {
-	return &session{Session: p, leads: map[string]*scope{}, drained: map[string]*scope{}, preparing: map[string]*scope{}, resting: map[string]*scope{}}
+	return &session{
+		Session: p, name: core.ProcessName(p.Process, core.SessionID(p.Id)),
+		leads: map[string]*scope{}, drained: map[string]*scope{}, preparing: map[string]*scope{}, resting: map[string]*scope{},
+	}
 }
 
 func (s *session) id() core.SessionID { return core.SessionID(s.Id) }
@@ -143,6 +150,7 @@ func newRegistry(state *logpb.State, maxVersion uint32) *Registry {
 		history: newHistory(state), replies: newReplyWindow(state), members: map[string][]core.SessionID{}, slates: newSlates(), vacant: newVacancies(), asked: map[string]*scope{}, timed: map[string]*scope{}, fast: map[string]*scope{},
 		removedIDs: map[core.NodeID]bool{}, declared: map[string]usage{}, ttls: map[int64]int{}, shortestTTL: int64(core.MaxTTL),
 		maxVersion: cmp.Or(maxVersion, ProtocolVersion), demand: newDemand(), jobs: newJobTable(state),
+		unmet: map[string]*scope{}, spread: map[familyZone]int{},
 	}
 	g.Limit(core.MaxViewBytes, Limits{})
 	return g
@@ -190,7 +198,11 @@ func (g *Registry) execute(c *logpb.Command, term uint64) *core.Result {
 	}
 	result := &core.Result{Revision: g.state.Revision}
 	if err := g.dispatch(c, result); err != nil {
+		required := result.Fence
 		result = &core.Result{Revision: g.state.Revision, Code: string(err.Code), Field: err.Field, Message: err.Message}
+		if err.Code == core.CodeStale {
+			result.Fence = required
+		}
 	}
 	g.replies.keep(c.RequestId, g.state.Revision, result)
 	return result
@@ -227,6 +239,10 @@ func (g *Registry) dispatch(c *logpb.Command, result *core.Result) *core.Error {
 		g.collectScopes()
 	case *logpb.Command_Transfer:
 		return g.transfer(k.Transfer, result)
+	case *logpb.Command_Assign:
+		return g.assign(k.Assign, result)
+	case *logpb.Command_FollowAssignments:
+		g.followAssignments(k.FollowAssignments)
 	case *logpb.Command_CancelTransfer:
 		return g.cancelTransfer(k.CancelTransfer)
 	case *logpb.Command_DeclareScopes:
@@ -314,7 +330,7 @@ func (s *scope) token() core.Token { return tokenOf(s.Scope, s.leader.Session) }
 func tokenOf(s *logpb.Scope, leader *logpb.Session) core.Token {
 	t := core.Token{
 		Scope: s.Spec.Id, ScopeKind: s.Spec.Kind, LeaderID: leader.MemberId, Address: leader.Address, Session: core.SessionID(leader.Id), Term: s.Term,
-		Fence: s.Fence, IssuedAtWall: s.IssuedWallNs, Labels: s.Spec.Labels,
+		Fence: s.Fence, IssuedAtWall: s.IssuedWallNs, Labels: s.Spec.Labels, Process: leader.Process,
 	}
 	if s.Failover == logpb.ScopeSpec_FAILOVER_FAST {
 		t.Failover = core.FailoverFast
@@ -347,6 +363,9 @@ type ScopeStatus struct {
 	Rests           []uint64 // the sessions that rest from it, some of which may have ended; not to be modified
 	Vacancy         Vacancy  // set by ExplainVacancies
 	Idle            bool     // see [Registry.Idle]; set by ExplainVacancies
+	// Successor is the session that prepares to take the scope over, or that the pending handover names; 0: none.
+	Successor core.SessionID
+	Assigned  *logpb.Assigned // nil if the scope has no assignment; not to be modified
 }
 
 // Scope describes one scope.
@@ -396,6 +415,7 @@ func (s *scope) status() ScopeStatus {
 
 func statusOf(s *logpb.Scope, leader *logpb.Session) ScopeStatus {
 	st := ScopeStatus{Spec: s.Spec, Led: leader != nil, Term: s.Term, Fence: s.Fence, Ask: askOf(s), VacantSinceWall: s.VacantSinceNs, Retiring: retiring(s), Rests: s.Rests}
+	st.Successor, st.Assigned = core.SessionID(cmp.Or(s.Ask.GetPreparing(), s.Ask.GetToSession())), s.Assigned
 	if st.Led {
 		st.Leader = tokenOf(s, leader)
 	}
@@ -419,7 +439,7 @@ type SessionStatus struct {
 	NotedAge time.Duration
 	Stands   []*logpb.Stand // in the order of their declaration; not to be modified
 	Led      int
-	Cordoned bool
+	Cordoned bool // by its member, its process or one of its labels
 	Draining bool
 	Insisted bool // the member was told to let go of a scope at once, and has not said that it did
 	// Ineligible is gossip's objection to electing the member: see Observation.Ineligible.
@@ -427,6 +447,10 @@ type SessionStatus struct {
 	OpenedAt   uint64 // the revision at which the session was opened
 	// Renewals counts the writes to a Kubernetes Lease that have renewed the session.
 	Renewals uint64
+	Process  string // the name by which its process is addressed; see [core.ProcessName]
+	Address  string // see [core.Token]
+	// CordonedBy is the member, MEMBER/PROCESS or KEY=VALUE whose cordon applies to the session; empty if none does.
+	CordonedBy string
 }
 
 // Session describes a live session.
@@ -435,11 +459,12 @@ func (g *Registry) Session(id core.SessionID) (SessionStatus, bool) {
 	if s == nil {
 		return SessionStatus{}, false
 	}
+	cordon := g.cordonedBy(s)
 	return SessionStatus{
 		ID: s.id(), MemberID: s.MemberId, Labels: s.Labels, Weight: s.Weight, TTL: time.Duration(s.TtlNs), Noted: s.Noted, NotedAge: time.Duration(s.NotedAgeNs),
-		Stands: s.Stands, Led: len(s.leads), Insisted: s.insisted > 0, Cordoned: g.state.Cordoned[s.MemberId],
-		Draining: g.state.Draining[s.MemberId], Ineligible: g.Observation(s.MemberId).Ineligible(), OpenedAt: s.OpenedAt,
-		Renewals: s.Renewals,
+		Stands: s.Stands, Led: len(s.leads), Insisted: s.insisted > 0, Cordoned: cordon != "",
+		Draining: g.draining(s), Ineligible: g.Observation(s.MemberId).Ineligible(), OpenedAt: s.OpenedAt,
+		Renewals: s.Renewals, Process: s.name, Address: s.Address, CordonedBy: cordon,
 	}, true
 }
 

@@ -22,6 +22,7 @@ func (g *Registry) declareScopes(c *logpb.DeclareScopes) *core.Error {
 			return sc != nil && !sc.retiring()
 		})
 	}
+	scopes = g.resolvePlacements(scopes)
 	if err := g.admitScopes(scopes, g.mostScopes); err != nil {
 		return err
 	}
@@ -89,13 +90,15 @@ func (g *Registry) undeclared(stands ...*logpb.Stand) (scopes []*logpb.ScopeSpec
 	return scopes
 }
 
-// declare adds a scope, or changes its preferred member and failover. The change takes effect at
+// declare adds a scope, or changes its preferred member, placement and failover. The change takes effect at
 // the next election; a live leader stays.
 func (g *Registry) declare(spec *logpb.ScopeSpec) {
 	if sc := g.scopes[spec.Id]; sc != nil {
 		g.account(sc, -1)
 		g.edit(sc)
+		g.countSpread(sc, -1)
 		sc.Spec = spec
+		g.countSpread(sc, 1)
 		g.account(sc, 1)
 		g.trackFast(sc)
 		return
@@ -157,5 +160,6 @@ func (g *Registry) drop(sc *scope, reason string) {
 	g.countRests(sc, -1)
 	g.account(sc, -1)
 	g.vacant.remove(sc)
+	delete(g.unmet, sc.Spec.Id)
 	g.record(core.EventScopeRetired, sc, nil, reason)
 }

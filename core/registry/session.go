@@ -30,7 +30,9 @@ func (g *Registry) openSession(c *logpb.OpenSession, result *core.Result) *core.
 	}
 	s := newSession(&logpb.Session{
 		Id: g.state.NextSession, MemberId: c.MemberId, Labels: maps.Clone(c.Labels), Weight: c.Weight, TtlNs: c.TtlNs, OpenedAt: g.state.Revision, Prepares: c.Prepares, Address: c.Address,
+		Process: c.Process,
 	})
+	g.restartStability(s)
 	s.made = g.state.Revision
 	for _, st := range c.Stands {
 		s.Stands = append(s.Stands, &logpb.Stand{Session: s.Id, Selector: st.Selector, Priority: st.Priority})
@@ -49,10 +51,11 @@ func (g *Registry) openSession(c *logpb.OpenSession, result *core.Result) *core.
 		g.fillVacancies()
 	}
 	g.clearDeath(c.MemberId)
-	s.barred = g.barred(c.MemberId)
+	s.barred = g.bars(s)
 	g.state.NextSession++
 	g.state.LongestTtlNs = max(g.state.LongestTtlNs, s.TtlNs)
 	g.addSession(s)
+	g.trackGone(s)
 	g.touch(s)
 	g.resetView(s)
 	if replaced {
@@ -140,6 +143,7 @@ func (g *Registry) end(s *session, kind core.EventKind, reason string) {
 		g.endRests(s)
 	}
 	g.removeSession(s)
+	g.trackGone(s)
 	if !s.barred {
 		g.removeStands(s, s.Stands...)
 	}
@@ -232,10 +236,10 @@ func (g *Registry) stand(c *logpb.Stand) *core.Error {
 	return nil
 }
 
-// held is the size of a session's labels, address and stands, encoded. 32 bytes are more than a stand has
+// held is the size of a session's labels, address, name and stands, encoded. 32 bytes are more than a stand has
 // beside its selector.
 func held(s *logpb.Session) int {
-	return proto.Size(&logpb.Session{Labels: s.Labels, Address: s.Address}) + standBytes(s.Stands) + 32*len(s.Stands)
+	return proto.Size(&logpb.Session{Labels: s.Labels, Address: s.Address, Process: s.Process}) + standBytes(s.Stands) + 32*len(s.Stands)
 }
 
 // mayHold refuses what would exceed the limit for all sessions together.
@@ -341,6 +345,9 @@ func (g *Registry) decide(s *session, k *logpb.KeeperDecision) {
 		g.outcome.Sessions = append(g.outcome.Sessions, s.id())
 		g.failOverFast(s)
 	case logpb.KeeperDecision_KIND_CANCEL:
+		if s.Noted {
+			g.restartStability(s)
+		}
 		s.Noted, s.NotedAgeNs, s.NotedAt = false, 0, 0
 		g.outcome.Sessions = append(g.outcome.Sessions, s.id())
 	case logpb.KeeperDecision_KIND_EXPIRE:
@@ -352,15 +359,15 @@ func (g *Registry) decide(s *session, k *logpb.KeeperDecision) {
 // somebody else can lead them. The old leader may still act; only the fence keeps its effects out.
 func (g *Registry) failOverFast(s *session) {
 	taken := false
-	ballot := g.newBallot(nil) // only s loses scopes, which is last anyway
+	ballot := g.newBallot() // only s loses scopes, which is last anyway
 	for _, id := range core.SortedKeysWhere(s.leads, func(sc *scope) bool { return sc.Failover == logpb.ScopeSpec_FAILOVER_FAST }) {
 		sc := s.leads[id]
 		if sc.retiring() || g.state.Forming || g.mustNotDisturb(sc) {
 			continue
 		}
-		if best := ballot.bestForFailover(sc).session; best != nil && !best.Noted {
+		if chosen := ballot.choose(sc); chosen.winner != nil && !chosen.winner.Noted {
 			g.vacate(sc, core.EventExpired, core.ReasonSuspected)
-			g.elect(sc, best)
+			g.elect(sc, chosen)
 			taken = true
 		}
 	}

@@ -198,6 +198,7 @@ func (g *Registry) restoreScope(p *logpb.Scope) error {
 	g.countRests(sc, 1)
 	if p.Leader == 0 {
 		g.vacant.add(sc)
+		g.trackUnmet(sc)
 		return nil
 	}
 	sc.leader = g.sessions[core.SessionID(p.Leader)]
@@ -210,6 +211,8 @@ func (g *Registry) restoreScope(p *logpb.Scope) error {
 	g.led++
 	sc.leader.leads[p.Spec.Id] = sc
 	g.trackAsk(sc)
+	g.trackUnmet(sc)
+	g.countSpread(sc, 1)
 	return nil
 }
 

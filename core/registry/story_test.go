@@ -169,7 +169,8 @@ func (s *registryStory) command(l coretest.Line) *logpb.Command {
 func checkProposed(c *logpb.Command) error {
 	switch c.Kind.(type) {
 	case *logpb.Command_Bootstrap, *logpb.Command_AnnounceVersion, *logpb.Command_Keeper, *logpb.Command_EndFormation,
-		*logpb.Command_ObserveMembers, *logpb.Command_ReportSplitBrain, *logpb.Command_Elect, *logpb.Command_Insist, *logpb.Command_ActivateVersion:
+		*logpb.Command_ObserveMembers, *logpb.Command_ReportSplitBrain, *logpb.Command_Elect, *logpb.Command_Insist, *logpb.Command_ActivateVersion,
+		*logpb.Command_FollowAssignments:
 		return nil
 	}
 	if err := CompleteCommand(c); err != nil {

@@ -32,11 +32,14 @@ func (g *Registry) transfer(c *logpb.Transfer, result *core.Result) *core.Error 
 	if sc.leader == nil {
 		return core.Refuse(core.CodeConflict, g.worded("scope %q has no leader to ask; one is elected as soon as a member campaigns for it"), c.Scope)
 	}
-	to := successor{c.ToMember, c.ToSession}
-	if sc.leader.MemberId == to.member && (to.session == 0 || g.named(to, sc) == sc.leader) {
+	to, err := g.successorOf(c, sc)
+	if err != nil {
+		return err
+	}
+	if sc.leader.MemberId == to.member && (to.session == 0 || g.named(to, sc) == sc.leader || c.ToProcess != "" && to.session == sc.Leader) {
 		return g.transferToLeader(sc, c.Reason)
 	}
-	if c.Reason == core.AskDrain && (!g.state.Draining[sc.leader.MemberId] || sc.Ask != nil) {
+	if c.Reason == core.AskDrain && (!g.draining(sc.leader) || sc.Ask != nil) {
 		// While the command was on its way, the cordon was lifted or the leader was asked already.
 		return core.Refuse(core.CodeConflict, g.worded("the leader of scope %q is not being drained, or a handover is already pending"), c.Scope)
 	}
@@ -45,6 +48,9 @@ func (g *Registry) transfer(c *logpb.Transfer, result *core.Result) *core.Error 
 	}
 	if c.Reason == core.AskRebalance && g.mustNotDisturb(sc) {
 		return core.Refuse(core.CodeConflict, "the leader of scope %q began to run a job after this move was planned", c.Scope)
+	}
+	if c.Reason == core.AskRebalance && sc.Assigned != nil {
+		return core.Refuse(core.CodeConflict, "scope %q is assigned by a coordinator, so it is not rebalanced", c.Scope)
 	}
 	if !g.askLeader(sc, c.Reason, to, c.WithinNs) {
 		return g.tooManyAsks()
@@ -90,6 +96,9 @@ func (g *Registry) cancelTransfer(c *logpb.CancelTransfer) *core.Error {
 	}
 	if member := sc.leader.MemberId; g.follows(cancelOnlyIfLeaderStays) && g.state.Draining[member] {
 		return core.Refuse(core.CodeConflict, "member %q is being drained, so scope %q would move anyway; uncordon the member first", member, c.Scope)
+	}
+	if g.follows(cancelOnlyIfLeaderStays) && g.draining(sc.leader) {
+		return core.Refuse(core.CodeConflict, "%q is being drained, so the scope would move anyway; uncordon it first", g.cordonedBy(sc.leader))
 	}
 	if g.leaderIsExiting(sc) {
 		return core.Refuse(core.CodeConflict, "the leader of scope %q is already stopping and will not campaign again, so the handover cannot be cancelled; start it again, then transfer the scope back", c.Scope)
@@ -145,7 +154,7 @@ func (g *Registry) replaceAsk(sc *scope, ask *logpb.Ask) {
 
 // newAsk returns a request to the leader of sc. Without a time of its own it has that of the leader's drain.
 func (g *Registry) newAsk(sc *scope, reason string, to successor, within *int64) *logpb.Ask {
-	if ns, bounded := g.state.DrainWithinNs[sc.leader.MemberId]; bounded && within == nil {
+	if ns, bounded := g.drainWithin(sc.leader); bounded && within == nil {
 		within = &ns
 	}
 	ask := &logpb.Ask{Reason: reason, ToMember: to.member, ToSession: to.session, CorrelationId: g.command.CorrelationId, Actor: g.command.Actor, Why: g.command.Why, SinceNs: g.entry.WallNs, WithinNs: within}
@@ -206,7 +215,7 @@ func (g *Registry) resign(c *logpb.Resign, result *core.Result) *core.Error {
 		g.ready(s, c.Ready)
 		g.fillVacancies()
 	}
-	ballot := g.newBallot(nil) // only the session loses scopes, and it is not elected for those by the ballot
+	ballot := g.newBallot() // only the session loses scopes, and it is not elected for those by the ballot
 	for _, l := range c.GivenUp {
 		sc := g.scopes[l.Scope]
 		if sc == nil || sc.leader == nil || sc.leader.id() != core.SessionID(c.Session) || sc.Fence != l.Fence {
@@ -238,9 +247,13 @@ func (g *Registry) resignScope(sc *scope, ballot *ballot) {
 	switch {
 	case asked != nil && asked.Reason == core.AskRetire:
 		g.remove(sc)
-	case asked != nil && asked.ToMember != "" && g.electNamed(sc, successorIn(asked)):
+	case asked != nil && asked.ToMember != "" && g.electNamed(sc, asked):
 	case g.staysWith(leader, sc, asked, hold, ballot):
-		g.elect(sc, leader)
+		basis := core.BasisResponsive
+		if asked == nil {
+			basis = core.BasisCancelled
+		}
+		g.elect(sc, choice{winner: leader, basis: basis})
 	default:
 		g.fillBy(ballot)
 	}
@@ -252,7 +265,7 @@ func (g *Registry) resignScope(sc *scope, ballot *ballot) {
 	}
 	// Whoever has no time left is asked for more by the registrar: otherwise its lease would not be renewed before
 	// the drain is over.
-	if asked != nil && asked.Reason == core.AskDrain && !asked.Final && g.state.Draining[leader.MemberId] && len(leader.drained) <= drainSlice/2 && !g.drainsAtOnce(leader) {
+	if asked != nil && asked.Reason == core.AskDrain && !asked.Final && g.draining(leader) && len(leader.drained) <= drainSlice/2 && !g.drainsAtOnce(leader) {
 		g.drainNext(leader, leader.drainExamined(sc.Spec.Id))
 	}
 }

@@ -141,17 +141,21 @@ func (g *Registry) removeStands(s *session, stands ...*logpb.Stand) {
 // updateBarred adds or removes the stands of a member's sessions after it was barred or
 // readmitted.
 func (g *Registry) updateBarred(member string) {
-	barred := g.barred(member)
 	for _, id := range g.members[member] {
-		switch s := g.sessions[id]; {
-		case s.barred == barred:
-		case barred:
-			s.barred = true
-			g.removeStands(s, s.Stands...)
-		default:
-			s.barred = false
-			g.addStands(s, s.Stands...)
-		}
+		g.updateSession(g.sessions[id])
+	}
+}
+
+// updateSession is updateBarred for one session.
+func (g *Registry) updateSession(s *session) {
+	switch barred := g.bars(s); {
+	case s.barred == barred:
+	case barred:
+		s.barred = true
+		g.removeStands(s, s.Stands...)
+	default:
+		s.barred = false
+		g.addStands(s, s.Stands...)
 	}
 }
 
@@ -164,7 +168,7 @@ func (g *Registry) endForming() {
 // fillVacancies elects leaders for the open vacancies, in order of their ids. Those beyond the limit
 // of the entry stay vacant.
 func (g *Registry) fillVacancies() {
-	ballot := g.newBallot(nil)
+	ballot := g.newBallot()
 	g.fillBy(&ballot)
 	g.examined += ballot.examined
 }
@@ -177,8 +181,8 @@ func (g *Registry) fillBy(ballot *ballot) {
 			continue // elected or retired meanwhile
 		}
 		if !g.state.Forming && g.elected < g.mostElections {
-			if best := ballot.best(sc, nobody).session; best != nil {
-				g.elect(sc, best)
+			if chosen := ballot.choose(sc); chosen.winner != nil {
+				g.elect(sc, chosen)
 				g.elected++
 				continue
 			}

@@ -102,7 +102,7 @@ func (g *Registry) View(id core.SessionID, position uint64) (v *core.View, known
 
 // bytesOf is the approximate encoded size of a grant: its texts, plus 128 for the rest.
 func bytesOf(t *core.Grant) int {
-	n := 128 + len(t.Scope) + len(t.ScopeKind) + len(t.LeaderID) + len(t.Address)
+	n := 128 + len(t.Scope) + len(t.ScopeKind) + len(t.LeaderID) + len(t.Address) + len(t.Process)
 	for _, k := range core.SortedKeys(t.Labels) {
 		n += len(k) + len(t.Labels[k]) + 8
 	}

@@ -5,7 +5,8 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 )
 
-// collect is the registrar's duty to have scopes removed that have been idle for too long.
+// collect is the registrar's duty to have scopes removed that have been idle for too long, and the cordons of
+// processes that are gone.
 func (r *Replica) collect() {
 	d := &r.duties
 	if r.env.Now < d.collectAt {
@@ -19,7 +20,7 @@ func (r *Replica) collect() {
 }
 
 func (r *Replica) scheduleCollection() {
-	if r.env.TermOpen && r.env.Registry.IdleScopes() > 0 {
+	if r.env.TermOpen && (r.env.Registry.IdleScopes() > 0 || r.env.Registry.AnyGone()) {
 		r.duties.collectAt = min(r.duties.collectAt, r.env.Now.Add(r.env.Config.CollectInterval))
 	}
 }

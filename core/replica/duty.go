@@ -9,8 +9,8 @@ import (
 )
 
 // duties are what a registrar does on its own initiative, besides the keeper's decisions:
-// bootstrap, announce versions, end a formation, rebalance, continue drains, put what gossip
-// says into the log. Any other replica has one duty: to announce its version.
+// bootstrap, announce versions, end a formation, rebalance, continue drains, follow assignments,
+// put what gossip says into the log. Any other replica has one duty: to announce its version.
 type duties struct {
 	announceAt core.Time
 	// announcements counts those of the node's name, in a row, that had no effect yet.
@@ -21,6 +21,7 @@ type duties struct {
 	formation     uint64    // the one that formAt ends
 	balance       sweep     // by PlanMoves
 	drains        sweep     // by PlanDrains
+	assignments   sweep     // by PlanAssignmentsAt
 	insistAt      core.Time // when to look for leaders whose time to let go is over
 	collectAt     core.Time // when to look for scopes that have been idle for too long
 	nodesAt       core.Time // when to look at the changes of nodes
@@ -44,7 +45,7 @@ func newDuties() duties {
 // forget clears the deadlines of a term, at its beginning and at its end. One that outlived
 // the term would never be met, and the host would never sleep.
 func (d *duties) forget() {
-	d.activateAt, d.collectAt = core.Never, core.Never
+	d.activateAt, d.collectAt, d.assignments.at = core.Never, core.Never, core.Never
 	d.bootstrapAt, d.formAt, d.balance.at, d.formation = core.Never, core.Never, core.Never, 0
 	d.drains.at, d.insistAt, d.nodesAt, d.electAt, d.handOverAt = core.Never, core.Never, core.Never, core.Never, core.Never
 }
@@ -58,7 +59,8 @@ func (d *duties) open(now core.Time, interval time.Duration) {
 }
 
 func (d *duties) deadline() core.Time {
-	return min(d.announceAt, d.bootstrapAt, d.activateAt, d.formAt, d.balance.at, d.drains.at, d.insistAt, d.nodesAt, d.electAt, d.handOverAt, d.collectAt)
+	return min(d.announceAt, d.bootstrapAt, d.activateAt, d.formAt, d.balance.at, d.drains.at, d.insistAt, d.nodesAt, d.electAt, d.handOverAt, d.collectAt,
+		d.assignments.at)
 }
 
 func (r *Replica) tickDuties() {
@@ -74,6 +76,7 @@ func (r *Replica) tickDuties() {
 	r.elect()
 	r.rebalance()
 	r.continueDrains()
+	r.followAssignments()
 	r.insist()
 	r.collect()
 	r.advise()

@@ -15,6 +15,8 @@ const (
 	// scopes every drainEvery, and asks for at most drainMoves of them at a time.
 	drainEvery = time.Second
 	drainMoves = 64
+	// assignEvery is how often the registrar looks for unmet assignments whose handovers can start.
+	assignEvery = 250 * time.Millisecond
 	// insistEvery is how often the registrar looks for leaders whose time to let go is over.
 	insistEvery = 100 * time.Millisecond
 )
@@ -30,7 +32,7 @@ type sweep struct {
 
 // look returns what plan finds, if a look is due. It stays with some scopes until none of them is
 // to move. Once it has seen all without a move, it plans again only when the registry has changed
-// or a hold may have ended.
+// or a wait may have ended.
 func (r *Replica) look(s *sweep, every time.Duration, plan func(from int, wallNs int64) ([]*logpb.Transfer, int)) []*logpb.Transfer {
 	if r.env.Now < s.at {
 		return nil
@@ -41,7 +43,7 @@ func (r *Replica) look(s *sweep, every time.Duration, plan func(from int, wallNs
 		return nil
 	}
 	if s.next == 0 {
-		s.began, s.idleAt, s.timed = revision, 0, r.env.Registry.AnyHoldEnds(r.env.Wall)
+		s.began, s.idleAt, s.timed = revision, 0, r.env.Registry.AnyHoldEnds(r.env.Wall) || r.env.Registry.AnySettling(r.env.Wall)
 	}
 	moves, next := plan(s.next, r.env.Wall)
 	if len(moves) > 0 {
@@ -79,9 +81,25 @@ func (r *Replica) continueDrains() {
 	for _, m := range moves {
 		c := r.initiate(&logpb.Command{Kind: &logpb.Command_Transfer{Transfer: m}})
 		token, _ := g.Token(m.Scope)
-		if asked := g.DrainRecord(token.LeaderID); asked != nil {
-			c.Actor, c.Why = asked.Actor, asked.Why
+		if actor, why, ok := g.DrainRequester(token.Session); ok {
+			c.Actor, c.Why = actor, why
 		}
+	}
+}
+
+// followAssignments starts the handovers that unmet assignments need.
+func (r *Replica) followAssignments() {
+	s, g := &r.duties.assignments, r.env.Registry
+	if g.UnmetAssignments() == 0 {
+		s.at = core.Never
+		return
+	}
+	var scopes []string
+	for _, m := range r.look(s, assignEvery, g.PlanAssignmentsAt) {
+		scopes = append(scopes, m.Scope)
+	}
+	if len(scopes) > 0 {
+		r.initiate(&logpb.Command{Kind: &logpb.Command_FollowAssignments{FollowAssignments: &logpb.FollowAssignments{Scopes: scopes}}})
 	}
 }
 
@@ -99,11 +117,14 @@ func (r *Replica) insist() {
 	}
 }
 
-// scheduleDrains schedules a look at the drains, and at those who have a time to let go, if there are
-// any.
+// scheduleDrains schedules a look at the drains, at unmet assignments, and at those who have a time to let go,
+// if there are any.
 func (r *Replica) scheduleDrains() {
 	if r.env.TermOpen && r.env.Registry.AnyTimed() {
 		r.duties.insistAt = min(r.duties.insistAt, r.env.Now.Add(insistEvery))
+	}
+	if r.env.TermOpen && r.env.Registry.UnmetAssignments() > 0 {
+		r.duties.assignments.at = min(r.duties.assignments.at, r.env.Now.Add(assignEvery))
 	}
 	if r.env.TermOpen && r.env.Registry.AnyDraining() {
 		r.duties.drains.at = min(r.duties.drains.at, r.env.Now.Add(drainEvery))

@@ -68,12 +68,12 @@ func (r *Replica) proposeActivation(version uint32) {
 }
 
 // compatible returns the commands in a form that every replica understands. Before the first entry that
-// form is unknown, so commands with a quota are left out; they are sent again after that entry.
+// form is unknown, so commands with a quota or a process name are left out; they are sent again after that entry.
 func (r *Replica) compatible(commands []*logpb.Command) []*logpb.Command {
 	g := r.env.Registry
 	out := make([]*logpb.Command, 0, len(commands))
 	for _, c := range commands {
-		if c.Quota == nil || g.ClusterID() != "" {
+		if c.Quota == nil && c.GetOpenSession().GetProcess() == "" || g.ClusterID() != "" {
 			out = append(out, g.Compatible(c))
 		}
 	}

@@ -1,0 +1,102 @@
+package registry
+
+import (
+	"cmp"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/logpb"
+)
+
+// AssignmentStatus describes the assignment of one scope.
+type AssignmentStatus struct {
+	Scope    string
+	Assigned *logpb.Assigned // not to be modified
+	Led      bool
+	Leader   core.Token // only if Led
+	Unmet    Obstacle   // why the assignee does not lead the scope; empty if it does
+	// RetryWall is when the obstacle ends by the registrar's wall clock, in Unix nanoseconds. It is 0 unless the obstacle ends
+	// by the passing of time.
+	RetryWall int64
+}
+
+// AssignmentQuery selects assignments. The zero value selects all.
+type AssignmentQuery struct {
+	Pattern string // see [core.CheckScopePattern]
+	After   string // only scopes with a higher id
+	Limit   int
+	Unmet   bool // only assignments that are not met
+}
+
+// UnmetAssignments counts the assigned scopes that their assignees do not lead.
+func (g *Registry) UnmetAssignments() int { return len(g.unmet) }
+
+// Assignment describes the assignment of a scope at wallNs, a time in Unix nanoseconds. ok is false if there is none.
+func (g *Registry) Assignment(scope string, wallNs int64) (status AssignmentStatus, ok bool) {
+	sc := g.scopes[scope]
+	if sc == nil || sc.Assigned == nil {
+		return status, false
+	}
+	status = AssignmentStatus{Scope: scope, Assigned: sc.Assigned}
+	status.Leader, status.Led = g.Token(scope)
+	if g.unmet[scope] != nil {
+		status.Unmet, status.RetryWall = g.whyUnmet(sc, wallNs)
+	}
+	return status, true
+}
+
+// Assignments describes the selected assignments at wallNs, sorted by scope.
+func (g *Registry) Assignments(q AssignmentQuery, wallNs int64) (found []AssignmentStatus) {
+	ids := firstIDs{after: q.After, n: cmp.Or(min(max(q.Limit, 0), core.MaxScopes), core.MaxScopes)}
+	for _, sc := range g.state.Scopes {
+		if sc.Assigned == nil {
+			continue
+		}
+		if id := sc.Spec.Id; (q.Pattern == "" || core.MatchScope(q.Pattern, id)) && (!q.Unmet || g.unmet[id] != nil) {
+			ids.add(id)
+		}
+	}
+	for _, id := range ids.sorted() {
+		status, _ := g.Assignment(id, wallNs)
+		found = append(found, status)
+	}
+	return found
+}
+
+func (g *Registry) whyUnmet(sc *scope, wallNs int64) (why Obstacle, retryWall int64) {
+	if sc.Ask.GetReason() == core.AskAssign && sc.assignedTo(g.sessions[core.SessionID(sc.Ask.ToSession)]) {
+		return ObstacleMoving, 0
+	}
+	f := forecast{g: g, wallNs: wallNs}
+	best := f.bestAssignee(sc, func(s *session) bool { return s.Noted }).session
+	if best == nil {
+		return g.whyNoAssignee(sc), 0
+	}
+	switch kept := g.whyStays(sc, wallNs); {
+	case kept == ObstacleHeld && sc.Hold.RebalanceAfter != pinned:
+		return kept, int64(sc.Hold.RebalanceAfter) * 1e9
+	case kept == ObstacleUnprepared:
+		return kept, int64(sc.Hold.RetryAfter) * 1e9
+	case kept != "":
+		return kept, 0
+	case sc.leader != nil && f.readyAssignee(sc) == nil:
+		return ObstacleSettling, max(sc.Assigned.LostNs, best.ResponsiveSinceNs) + int64(returnDelay(sc.Assigned))
+	}
+	return ObstacleQueued, 0
+}
+
+// whyNoAssignee says why no session of the assignee can take the scope. It describes the newest one that campaigns for it.
+func (g *Registry) whyNoAssignee(sc *scope) Obstacle {
+	why := ObstacleAbsent
+	for _, id := range g.members[sc.Assigned.MemberId] {
+		s := g.sessions[id]
+		if !sc.assignedTo(s) {
+			continue
+		}
+		if _, campaigns := g.anyCandidacy(s, sc); campaigns {
+			why = cmp.Or(g.obstacleOf(s, sc), ObstacleUnresponsive)
+		} else if why == ObstacleAbsent {
+			why = ObstacleNotCampaigning
+		}
+	}
+	return why
+}
