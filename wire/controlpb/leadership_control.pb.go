@@ -47,7 +47,7 @@ const (
 	LeadershipEventKind_LEADERSHIP_EVENT_KIND_EXPIRED LeadershipEventKind = 6
 	// The leader resigned or closed its session.
 	LeadershipEventKind_LEADERSHIP_EVENT_KIND_STEPPED_DOWN LeadershipEventKind = 7
-	// The leader was asked to hand over the scope, by a transfer, drain, rebalance or retirement.
+	// The leader was asked to hand over the scope, by a transfer, drain, rebalance, assignment or retirement.
 	LeadershipEventKind_LEADERSHIP_EVENT_KIND_DRAIN_REQUESTED LeadershipEventKind = 8
 	// The handover request was cancelled.
 	LeadershipEventKind_LEADERSHIP_EVENT_KIND_DRAIN_CANCELLED LeadershipEventKind = 9
@@ -58,9 +58,10 @@ const (
 	// Warns that a scope may have two leaders, that a leader has disappeared while its lease is still valid, or that the
 	// log was rolled back. The reason says which, and leader_id names the member concerned.
 	LeadershipEventKind_LEADERSHIP_EVENT_KIND_SPLIT_BRAIN LeadershipEventKind = 12
-	// An operator excluded a member from elections. The reason is cordon or drain.
+	// An operator excluded a member, one of its processes, or the zone in subject from elections. The reason is cordon or
+	// drain.
 	LeadershipEventKind_LEADERSHIP_EVENT_KIND_MEMBER_CORDONED LeadershipEventKind = 13
-	// An operator allowed a cordoned member to be elected again.
+	// An operator allowed a cordoned member, process or zone to be elected again.
 	LeadershipEventKind_LEADERSHIP_EVENT_KIND_MEMBER_UNCORDONED LeadershipEventKind = 14
 	// Gossip changed whether a member can be elected. The reason is alive, dead, left or unsupported.
 	LeadershipEventKind_LEADERSHIP_EVENT_KIND_MEMBER_OBSERVED LeadershipEventKind = 15
@@ -75,6 +76,9 @@ const (
 	// The history of a job changed other than by a run. The reason is key-completed or key-forgotten if an operator did
 	// that, and history-shortened or history-forgotten if the registry needed the room. The subject names the keys.
 	LeadershipEventKind_LEADERSHIP_EVENT_KIND_JOB_CHANGED LeadershipEventKind = 20
+	// A coordinator placed a scope on the member and process that the event names, or that assignment was removed. The
+	// reason is assigned or unassigned. The leader changes in later events.
+	LeadershipEventKind_LEADERSHIP_EVENT_KIND_ASSIGNED LeadershipEventKind = 21
 )
 
 // Enum value maps for LeadershipEventKind.
@@ -101,6 +105,7 @@ var (
 		18: "LEADERSHIP_EVENT_KIND_NODE_REMOVED",
 		19: "LEADERSHIP_EVENT_KIND_REGISTRAR_MOVED",
 		20: "LEADERSHIP_EVENT_KIND_JOB_CHANGED",
+		21: "LEADERSHIP_EVENT_KIND_ASSIGNED",
 	}
 	LeadershipEventKind_value = map[string]int32{
 		"LEADERSHIP_EVENT_KIND_UNSPECIFIED":       0,
@@ -124,6 +129,7 @@ var (
 		"LEADERSHIP_EVENT_KIND_NODE_REMOVED":      18,
 		"LEADERSHIP_EVENT_KIND_REGISTRAR_MOVED":   19,
 		"LEADERSHIP_EVENT_KIND_JOB_CHANGED":       20,
+		"LEADERSHIP_EVENT_KIND_ASSIGNED":          21,
 	}
 )
 
@@ -390,8 +396,8 @@ type LeadershipEvent struct {
 	Ordinal uint32 `protobuf:"varint,9,opt,name=ordinal,proto3" json:"ordinal,omitempty"`
 	// The negotiated protocol, HTTP/2.0 or HTTP/3.0. Only the first event of a stream has it.
 	Transport string `protobuf:"bytes,10,opt,name=transport,proto3" json:"transport,omitempty"`
-	// The node of a NODE_* or REGISTRAR_MOVED event, the keys of JOB_CHANGED, the health of MEMBER_OBSERVED, or at-once if a
-	// DRAIN_REQUESTED event leaves the leader no time.
+	// The node of a NODE_* or REGISTRAR_MOVED event, the keys of JOB_CHANGED, the health of MEMBER_OBSERVED, the zone of
+	// MEMBER_CORDONED or MEMBER_UNCORDONED as LABEL=VALUE, or at-once if a DRAIN_REQUESTED event leaves the leader no time.
 	Subject string `protobuf:"bytes,11,opt,name=subject,proto3" json:"subject,omitempty"`
 	// The reason that the operator gave for the change, if any.
 	Why string `protobuf:"bytes,12,opt,name=why,proto3" json:"why,omitempty"`
@@ -586,7 +592,7 @@ const file_leadership_control_proto_rawDesc = "" +
 	"\x03why\x18\f \x01(\tR\x03why\x12\x18\n" +
 	"\aprocess\x18\r \x01(\tR\aprocess\x12+\n" +
 	"\x11coordinator_scope\x18\x0e \x01(\tR\x10coordinatorScope\x12+\n" +
-	"\x11coordinator_fence\x18\x0f \x01(\x04R\x10coordinatorFence*\xd1\x06\n" +
+	"\x11coordinator_fence\x18\x0f \x01(\x04R\x10coordinatorFence*\xf5\x06\n" +
 	"\x13LeadershipEventKind\x12%\n" +
 	"!LEADERSHIP_EVENT_KIND_UNSPECIFIED\x10\x00\x12\"\n" +
 	"\x1eLEADERSHIP_EVENT_KIND_SNAPSHOT\x10\x01\x12\"\n" +
@@ -609,7 +615,8 @@ const file_leadership_control_proto_rawDesc = "" +
 	"#LEADERSHIP_EVENT_KIND_NODE_PROMOTED\x10\x11\x12&\n" +
 	"\"LEADERSHIP_EVENT_KIND_NODE_REMOVED\x10\x12\x12)\n" +
 	"%LEADERSHIP_EVENT_KIND_REGISTRAR_MOVED\x10\x13\x12%\n" +
-	"!LEADERSHIP_EVENT_KIND_JOB_CHANGED\x10\x142\x8c\x01\n" +
+	"!LEADERSHIP_EVENT_KIND_JOB_CHANGED\x10\x14\x12\"\n" +
+	"\x1eLEADERSHIP_EVENT_KIND_ASSIGNED\x10\x152\x8c\x01\n" +
 	"\x18LeadershipControlService\x12p\n" +
 	"\tSubscribe\x125.omnirelay.mesh.control.v1.LeadershipSubscribeRequest\x1a*.omnirelay.mesh.control.v1.LeadershipEvent0\x01B0Z.github.com/omnirelay/leadership/wire/controlpbb\x06proto3"
 

@@ -1599,7 +1599,7 @@ func (x *Grant) GetPrepare() bool {
 // HandOver asks a leader to finish its work, stop, and resign.
 type HandOver struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One of transfer, drain, rebalance or retire.
+	// One of transfer, drain, rebalance, assign or retire.
 	Reason string `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
 	// The requested successor. If empty, a normal election chooses one.
 	ToMember string `protobuf:"bytes,2,opt,name=to_member,json=toMember,proto3" json:"to_member,omitempty"`

@@ -38,7 +38,7 @@ type AssignRequest struct {
 	CoordinatorScope string `protobuf:"bytes,4,opt,name=coordinator_scope,json=coordinatorScope,proto3" json:"coordinator_scope,omitempty"`
 	// The fencing token under which the caller leads that scope.
 	FenceToken uint64 `protobuf:"varint,5,opt,name=fence_token,json=fenceToken,proto3" json:"fence_token,omitempty"`
-	// The placements. A scope may appear only once in a request.
+	// The placements. They may have up to 4,096 scopes together, and each scope only once.
 	Placements []*Placement `protobuf:"bytes,6,rep,name=placements,proto3" json:"placements,omitempty"`
 	// Text that the node puts before each entry of Placement.scopes, such as shard/orders/. It keeps large requests short.
 	ScopePrefix string `protobuf:"bytes,7,opt,name=scope_prefix,json=scopePrefix,proto3" json:"scope_prefix,omitempty"`

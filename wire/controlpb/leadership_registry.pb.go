@@ -626,6 +626,9 @@ type Assignment struct {
 	LeaderId string `protobuf:"bytes,10,opt,name=leader_id,json=leaderId,proto3" json:"leader_id,omitempty"`
 	// The process of the current leader.
 	LeaderProcess string `protobuf:"bytes,11,opt,name=leader_process,json=leaderProcess,proto3" json:"leader_process,omitempty"`
+	// The latest of assigned_at, the current leader's election, and the time at which the assigned process lost the scope.
+	// Absent if the assignment is met.
+	UnmetSince    *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=unmet_since,json=unmetSince,proto3" json:"unmet_since,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -735,6 +738,13 @@ func (x *Assignment) GetLeaderProcess() string {
 		return x.LeaderProcess
 	}
 	return ""
+}
+
+func (x *Assignment) GetUnmetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.UnmetSince
+	}
+	return nil
 }
 
 // NodeLeadership reports that a node's own member leads a scope for which an application waits. The node does no work
@@ -1549,7 +1559,8 @@ type AuditRecord struct {
 	// The reason that the operator gave for the change, if any.
 	Why string `protobuf:"bytes,19,opt,name=why,proto3" json:"why,omitempty"`
 	// The node of a NODE_* or REGISTRAR_MOVED event, the keys of JOB_CHANGED, the health of MEMBER_OBSERVED, or at-once if a
-	// DRAIN_REQUESTED event leaves the leader no time.
+	// DRAIN_REQUESTED event leaves the leader no time. Other records hold KEY=VALUE pairs here, which the hash covers; read
+	// process, won_by and the coordinator from their own fields.
 	Subject string `protobuf:"bytes,20,opt,name=subject,proto3" json:"subject,omitempty"`
 	// The address that the session published, if any.
 	Address string `protobuf:"bytes,21,opt,name=address,proto3" json:"address,omitempty"`
@@ -3002,7 +3013,7 @@ const file_leadership_registry_proto_rawDesc = "" +
 	"\x05order\x18\x02 \x03(\tR\x05order\x12\x16\n" +
 	"\x06spread\x18\x03 \x01(\bR\x06spread\x128\n" +
 	"\n" +
-	"stable_for\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\tstableFor\"\xf6\x02\n" +
+	"stable_for\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\tstableFor\"\xb3\x03\n" +
 	"\n" +
 	"Assignment\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x18\n" +
@@ -3017,7 +3028,9 @@ const file_leadership_registry_proto_rawDesc = "" +
 	"\x06detail\x18\t \x01(\tR\x06detail\x12\x1b\n" +
 	"\tleader_id\x18\n" +
 	" \x01(\tR\bleaderId\x12%\n" +
-	"\x0eleader_process\x18\v \x01(\tR\rleaderProcess\"\x8a\x01\n" +
+	"\x0eleader_process\x18\v \x01(\tR\rleaderProcess\x12;\n" +
+	"\vunmet_since\x18\f \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"unmetSince\"\x8a\x01\n" +
 	"\x0eNodeLeadership\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12%\n" +
@@ -3311,55 +3324,56 @@ var file_leadership_registry_proto_depIdxs = []int32{
 	8,  // 10: omnirelay.mesh.control.v1.Scope.led_by_node:type_name -> omnirelay.mesh.control.v1.NodeLeadership
 	41, // 11: omnirelay.mesh.control.v1.ZonePreference.stable_for:type_name -> google.protobuf.Duration
 	38, // 12: omnirelay.mesh.control.v1.Assignment.assigned_at:type_name -> google.protobuf.Timestamp
-	38, // 13: omnirelay.mesh.control.v1.Vacancy.since:type_name -> google.protobuf.Timestamp
-	41, // 14: omnirelay.mesh.control.v1.Vacancy.wait:type_name -> google.protobuf.Duration
-	12, // 15: omnirelay.mesh.control.v1.ListSessionsResponse.sessions:type_name -> omnirelay.mesh.control.v1.Session
-	35, // 16: omnirelay.mesh.control.v1.Session.labels:type_name -> omnirelay.mesh.control.v1.Session.LabelsEntry
-	42, // 17: omnirelay.mesh.control.v1.Session.stands:type_name -> omnirelay.mesh.control.v1.Wish
-	38, // 18: omnirelay.mesh.control.v1.ReadAuditRequest.since:type_name -> google.protobuf.Timestamp
-	38, // 19: omnirelay.mesh.control.v1.ReadAuditRequest.until:type_name -> google.protobuf.Timestamp
-	17, // 20: omnirelay.mesh.control.v1.ReadAuditResponse.records:type_name -> omnirelay.mesh.control.v1.AuditRecord
-	15, // 21: omnirelay.mesh.control.v1.ReadAuditResponse.trail:type_name -> omnirelay.mesh.control.v1.AuditTrail
-	38, // 22: omnirelay.mesh.control.v1.AuditTrail.first_occurred_at:type_name -> google.protobuf.Timestamp
-	16, // 23: omnirelay.mesh.control.v1.AuditTrail.gaps:type_name -> omnirelay.mesh.control.v1.AuditGap
-	36, // 24: omnirelay.mesh.control.v1.AuditRecord.labels:type_name -> omnirelay.mesh.control.v1.AuditRecord.LabelsEntry
-	38, // 25: omnirelay.mesh.control.v1.AuditRecord.occurred_at:type_name -> google.protobuf.Timestamp
-	38, // 26: omnirelay.mesh.control.v1.AuditRecord.issued_at:type_name -> google.protobuf.Timestamp
-	37, // 27: omnirelay.mesh.control.v1.ScopeSpec.labels:type_name -> omnirelay.mesh.control.v1.ScopeSpec.LabelsEntry
-	0,  // 28: omnirelay.mesh.control.v1.ScopeSpec.failover:type_name -> omnirelay.mesh.control.v1.Failover
-	6,  // 29: omnirelay.mesh.control.v1.ScopeSpec.zones:type_name -> omnirelay.mesh.control.v1.ZonePreference
-	18, // 30: omnirelay.mesh.control.v1.DeclareScopesRequest.scopes:type_name -> omnirelay.mesh.control.v1.ScopeSpec
-	41, // 31: omnirelay.mesh.control.v1.RetireScopesRequest.within:type_name -> google.protobuf.Duration
-	41, // 32: omnirelay.mesh.control.v1.TransferRequest.within:type_name -> google.protobuf.Duration
-	29, // 33: omnirelay.mesh.control.v1.RebalanceResponse.moves:type_name -> omnirelay.mesh.control.v1.Move
-	41, // 34: omnirelay.mesh.control.v1.CordonRequest.within:type_name -> google.protobuf.Duration
-	1,  // 35: omnirelay.mesh.control.v1.LeadershipRegistryService.ListLeaders:input_type -> omnirelay.mesh.control.v1.ListLeadersRequest
-	3,  // 36: omnirelay.mesh.control.v1.LeadershipRegistryService.ListScopes:input_type -> omnirelay.mesh.control.v1.ListScopesRequest
-	10, // 37: omnirelay.mesh.control.v1.LeadershipRegistryService.ListSessions:input_type -> omnirelay.mesh.control.v1.ListSessionsRequest
-	13, // 38: omnirelay.mesh.control.v1.LeadershipRegistryService.ReadAudit:input_type -> omnirelay.mesh.control.v1.ReadAuditRequest
-	19, // 39: omnirelay.mesh.control.v1.LeadershipRegistryService.DeclareScopes:input_type -> omnirelay.mesh.control.v1.DeclareScopesRequest
-	21, // 40: omnirelay.mesh.control.v1.LeadershipRegistryService.RetireScopes:input_type -> omnirelay.mesh.control.v1.RetireScopesRequest
-	23, // 41: omnirelay.mesh.control.v1.LeadershipRegistryService.Transfer:input_type -> omnirelay.mesh.control.v1.TransferRequest
-	25, // 42: omnirelay.mesh.control.v1.LeadershipRegistryService.CancelTransfer:input_type -> omnirelay.mesh.control.v1.CancelTransferRequest
-	27, // 43: omnirelay.mesh.control.v1.LeadershipRegistryService.Rebalance:input_type -> omnirelay.mesh.control.v1.RebalanceRequest
-	30, // 44: omnirelay.mesh.control.v1.LeadershipRegistryService.Cordon:input_type -> omnirelay.mesh.control.v1.CordonRequest
-	32, // 45: omnirelay.mesh.control.v1.LeadershipRegistryService.Uncordon:input_type -> omnirelay.mesh.control.v1.UncordonRequest
-	2,  // 46: omnirelay.mesh.control.v1.LeadershipRegistryService.ListLeaders:output_type -> omnirelay.mesh.control.v1.ListLeadersResponse
-	4,  // 47: omnirelay.mesh.control.v1.LeadershipRegistryService.ListScopes:output_type -> omnirelay.mesh.control.v1.ListScopesResponse
-	11, // 48: omnirelay.mesh.control.v1.LeadershipRegistryService.ListSessions:output_type -> omnirelay.mesh.control.v1.ListSessionsResponse
-	14, // 49: omnirelay.mesh.control.v1.LeadershipRegistryService.ReadAudit:output_type -> omnirelay.mesh.control.v1.ReadAuditResponse
-	20, // 50: omnirelay.mesh.control.v1.LeadershipRegistryService.DeclareScopes:output_type -> omnirelay.mesh.control.v1.DeclareScopesResponse
-	22, // 51: omnirelay.mesh.control.v1.LeadershipRegistryService.RetireScopes:output_type -> omnirelay.mesh.control.v1.RetireScopesResponse
-	24, // 52: omnirelay.mesh.control.v1.LeadershipRegistryService.Transfer:output_type -> omnirelay.mesh.control.v1.TransferResponse
-	26, // 53: omnirelay.mesh.control.v1.LeadershipRegistryService.CancelTransfer:output_type -> omnirelay.mesh.control.v1.CancelTransferResponse
-	28, // 54: omnirelay.mesh.control.v1.LeadershipRegistryService.Rebalance:output_type -> omnirelay.mesh.control.v1.RebalanceResponse
-	31, // 55: omnirelay.mesh.control.v1.LeadershipRegistryService.Cordon:output_type -> omnirelay.mesh.control.v1.CordonResponse
-	33, // 56: omnirelay.mesh.control.v1.LeadershipRegistryService.Uncordon:output_type -> omnirelay.mesh.control.v1.UncordonResponse
-	46, // [46:57] is the sub-list for method output_type
-	35, // [35:46] is the sub-list for method input_type
-	35, // [35:35] is the sub-list for extension type_name
-	35, // [35:35] is the sub-list for extension extendee
-	0,  // [0:35] is the sub-list for field type_name
+	38, // 13: omnirelay.mesh.control.v1.Assignment.unmet_since:type_name -> google.protobuf.Timestamp
+	38, // 14: omnirelay.mesh.control.v1.Vacancy.since:type_name -> google.protobuf.Timestamp
+	41, // 15: omnirelay.mesh.control.v1.Vacancy.wait:type_name -> google.protobuf.Duration
+	12, // 16: omnirelay.mesh.control.v1.ListSessionsResponse.sessions:type_name -> omnirelay.mesh.control.v1.Session
+	35, // 17: omnirelay.mesh.control.v1.Session.labels:type_name -> omnirelay.mesh.control.v1.Session.LabelsEntry
+	42, // 18: omnirelay.mesh.control.v1.Session.stands:type_name -> omnirelay.mesh.control.v1.Wish
+	38, // 19: omnirelay.mesh.control.v1.ReadAuditRequest.since:type_name -> google.protobuf.Timestamp
+	38, // 20: omnirelay.mesh.control.v1.ReadAuditRequest.until:type_name -> google.protobuf.Timestamp
+	17, // 21: omnirelay.mesh.control.v1.ReadAuditResponse.records:type_name -> omnirelay.mesh.control.v1.AuditRecord
+	15, // 22: omnirelay.mesh.control.v1.ReadAuditResponse.trail:type_name -> omnirelay.mesh.control.v1.AuditTrail
+	38, // 23: omnirelay.mesh.control.v1.AuditTrail.first_occurred_at:type_name -> google.protobuf.Timestamp
+	16, // 24: omnirelay.mesh.control.v1.AuditTrail.gaps:type_name -> omnirelay.mesh.control.v1.AuditGap
+	36, // 25: omnirelay.mesh.control.v1.AuditRecord.labels:type_name -> omnirelay.mesh.control.v1.AuditRecord.LabelsEntry
+	38, // 26: omnirelay.mesh.control.v1.AuditRecord.occurred_at:type_name -> google.protobuf.Timestamp
+	38, // 27: omnirelay.mesh.control.v1.AuditRecord.issued_at:type_name -> google.protobuf.Timestamp
+	37, // 28: omnirelay.mesh.control.v1.ScopeSpec.labels:type_name -> omnirelay.mesh.control.v1.ScopeSpec.LabelsEntry
+	0,  // 29: omnirelay.mesh.control.v1.ScopeSpec.failover:type_name -> omnirelay.mesh.control.v1.Failover
+	6,  // 30: omnirelay.mesh.control.v1.ScopeSpec.zones:type_name -> omnirelay.mesh.control.v1.ZonePreference
+	18, // 31: omnirelay.mesh.control.v1.DeclareScopesRequest.scopes:type_name -> omnirelay.mesh.control.v1.ScopeSpec
+	41, // 32: omnirelay.mesh.control.v1.RetireScopesRequest.within:type_name -> google.protobuf.Duration
+	41, // 33: omnirelay.mesh.control.v1.TransferRequest.within:type_name -> google.protobuf.Duration
+	29, // 34: omnirelay.mesh.control.v1.RebalanceResponse.moves:type_name -> omnirelay.mesh.control.v1.Move
+	41, // 35: omnirelay.mesh.control.v1.CordonRequest.within:type_name -> google.protobuf.Duration
+	1,  // 36: omnirelay.mesh.control.v1.LeadershipRegistryService.ListLeaders:input_type -> omnirelay.mesh.control.v1.ListLeadersRequest
+	3,  // 37: omnirelay.mesh.control.v1.LeadershipRegistryService.ListScopes:input_type -> omnirelay.mesh.control.v1.ListScopesRequest
+	10, // 38: omnirelay.mesh.control.v1.LeadershipRegistryService.ListSessions:input_type -> omnirelay.mesh.control.v1.ListSessionsRequest
+	13, // 39: omnirelay.mesh.control.v1.LeadershipRegistryService.ReadAudit:input_type -> omnirelay.mesh.control.v1.ReadAuditRequest
+	19, // 40: omnirelay.mesh.control.v1.LeadershipRegistryService.DeclareScopes:input_type -> omnirelay.mesh.control.v1.DeclareScopesRequest
+	21, // 41: omnirelay.mesh.control.v1.LeadershipRegistryService.RetireScopes:input_type -> omnirelay.mesh.control.v1.RetireScopesRequest
+	23, // 42: omnirelay.mesh.control.v1.LeadershipRegistryService.Transfer:input_type -> omnirelay.mesh.control.v1.TransferRequest
+	25, // 43: omnirelay.mesh.control.v1.LeadershipRegistryService.CancelTransfer:input_type -> omnirelay.mesh.control.v1.CancelTransferRequest
+	27, // 44: omnirelay.mesh.control.v1.LeadershipRegistryService.Rebalance:input_type -> omnirelay.mesh.control.v1.RebalanceRequest
+	30, // 45: omnirelay.mesh.control.v1.LeadershipRegistryService.Cordon:input_type -> omnirelay.mesh.control.v1.CordonRequest
+	32, // 46: omnirelay.mesh.control.v1.LeadershipRegistryService.Uncordon:input_type -> omnirelay.mesh.control.v1.UncordonRequest
+	2,  // 47: omnirelay.mesh.control.v1.LeadershipRegistryService.ListLeaders:output_type -> omnirelay.mesh.control.v1.ListLeadersResponse
+	4,  // 48: omnirelay.mesh.control.v1.LeadershipRegistryService.ListScopes:output_type -> omnirelay.mesh.control.v1.ListScopesResponse
+	11, // 49: omnirelay.mesh.control.v1.LeadershipRegistryService.ListSessions:output_type -> omnirelay.mesh.control.v1.ListSessionsResponse
+	14, // 50: omnirelay.mesh.control.v1.LeadershipRegistryService.ReadAudit:output_type -> omnirelay.mesh.control.v1.ReadAuditResponse
+	20, // 51: omnirelay.mesh.control.v1.LeadershipRegistryService.DeclareScopes:output_type -> omnirelay.mesh.control.v1.DeclareScopesResponse
+	22, // 52: omnirelay.mesh.control.v1.LeadershipRegistryService.RetireScopes:output_type -> omnirelay.mesh.control.v1.RetireScopesResponse
+	24, // 53: omnirelay.mesh.control.v1.LeadershipRegistryService.Transfer:output_type -> omnirelay.mesh.control.v1.TransferResponse
+	26, // 54: omnirelay.mesh.control.v1.LeadershipRegistryService.CancelTransfer:output_type -> omnirelay.mesh.control.v1.CancelTransferResponse
+	28, // 55: omnirelay.mesh.control.v1.LeadershipRegistryService.Rebalance:output_type -> omnirelay.mesh.control.v1.RebalanceResponse
+	31, // 56: omnirelay.mesh.control.v1.LeadershipRegistryService.Cordon:output_type -> omnirelay.mesh.control.v1.CordonResponse
+	33, // 57: omnirelay.mesh.control.v1.LeadershipRegistryService.Uncordon:output_type -> omnirelay.mesh.control.v1.UncordonResponse
+	47, // [47:58] is the sub-list for method output_type
+	36, // [36:47] is the sub-list for method input_type
+	36, // [36:36] is the sub-list for extension type_name
+	36, // [36:36] is the sub-list for extension extendee
+	0,  // [0:36] is the sub-list for field type_name
 }
 
 func init() { file_leadership_registry_proto_init() }
