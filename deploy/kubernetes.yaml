@@ -66,7 +66,6 @@ spec:
             - {name: MESH_LEADERSHIP__LISTENERS, value: '{http: "0.0.0.0:7411", grpc: "0.0.0.0:7412", peer: "0.0.0.0:7413"}'}
             - {name: MESH_LEADERSHIP__TLS, value: '{ca: /etc/leaderd/tls/ca.pem, cert: /etc/leaderd/tls/$(POD).pem, key: /etc/leaderd/tls/$(POD)-key.pem}'}
             - {name: MESH_LEADERSHIP__PEERS, valueFrom: {configMapKeyRef: {name: leaderd-nodes, key: peers}}}
-            - {name: MESH_LEADERSHIP__SCOPES, value: '[global-control]'}
             - {name: MESH_LEADERSHIP__ACCESS__GRANTS, value: '[{match: "spiffe://production/member/billing", scopes: ["billing/*"]}]'}
           ports: [{name: http, containerPort: 7411}, {name: grpc, containerPort: 7412}, {name: peer, containerPort: 7413}]
           startupProbe: {httpGet: {path: /healthz, port: http, scheme: HTTPS}, periodSeconds: 2, failureThreshold: 60}

@@ -10,7 +10,6 @@ mesh:
       - {id: leaderd-0, address: "leaderd-0.leaderd:7413", http: "leaderd-0.leaderd:7411", grpc: "leaderd-0.leaderd:7412"}
       - {id: leaderd-1, address: "leaderd-1.leaderd:7413", http: "leaderd-1.leaderd:7411", grpc: "leaderd-1.leaderd:7412"}
       - {id: leaderd-2, address: "leaderd-2.leaderd:7413", http: "leaderd-2.leaderd:7411", grpc: "leaderd-2.leaderd:7412"}
-    scopes: [global-control]
     access:
       grants: # the scopes that each member may lead
         - {match: "spiffe://production/member/billing", scopes: ["billing/*"]}

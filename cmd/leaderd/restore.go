@@ -26,8 +26,9 @@ leaders. For tokens issued after the backup, this relies on this machine's clock
 token that you know with --above. Elections wait for the longest TTL among the backup's sessions, leaseDuration
 and --longest-lease.
 
-With registry.store raft, restore the same file on every node before you start any of them. Repeat --config
-for each node whose data directory is on this machine. With other stores, one configuration is enough.`,
+With registry.store raft, restore the same file on every node that you can reach before you start any of them.
+A majority of the nodes is enough. Repeat --config for each node whose data directory is on this machine.
+With other stores, one configuration is enough.`,
 		Args: cobra.ExactArgs(1),
 	}
 	var above uint64

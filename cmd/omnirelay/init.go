@@ -173,7 +173,6 @@ mesh:
 	for _, n := range nodes {
 		text = fmt.Appendf(text, "      - {id: %s, address: %q, http: %q, grpc: %q}\n", n.id, n.at("7413"), n.at("7411"), n.at("7412"))
 	}
-	text = append(text, "    scopes: [global-control]\n"...)
 	if len(c.members) > 0 {
 		text = append(text, "    access:\n      grants: # the scopes that each member may lead\n"...)
 	}

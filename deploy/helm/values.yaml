@@ -10,6 +10,9 @@ clusterId: production
 replicas: 3
 # Member ids. Each may lead the scopes ID/*. A change restarts no pod.
 members: []
+# Who leads the scope global-control: members or nodes. Default: members in a new release, and an upgrade changes nothing. A change
+# restarts the pods one at a time.
+globalControl: ""
 
 # Further settings under mesh.leadership, for all nodes; see docs/reference/configuration.md. They override the chart's own, and a
 # change restarts the pods one at a time. A change under access restarts no pod.
@@ -49,7 +52,7 @@ certManager:
   issuerRef: {}
 
 # Adds a sidecar that reports a crash of leaderd, so that the scopes that the node itself leads move at once; see
-# docs/build/witness.md. It needs Kubernetes 1.29.
+# docs/build/witness.md. The chart refuses it before Kubernetes 1.29.
 witness: false
 
 storage: {size: 1Gi, className: ""}

@@ -80,6 +80,30 @@ func testFormerReleaseToOnDelete(t *testing.T, api *kubeAPI) {
 		t.Errorf("the update strategies are %q", got)
 	}
 	d.run("helm upgrade chart deploy/helm --reuse-values --set updateStrategy=RollingUpdate")
+	checkGlobalControl(d)
+}
+
+// checkGlobalControl checks that only the value globalControl changes who leads that scope. The release "chart" began with the chart of 0.3.
+func checkGlobalControl(d *deployment) {
+	d.t.Helper()
+	for _, step := range []struct {
+		verb, release, flags string
+		nodesLead            bool
+	}{
+		{"upgrade", "chart", "--reuse-values", true},
+		{"upgrade", "chart", "--reset-values", true},
+		{"upgrade", "chart", "--set globalControl=members", false},
+		{"upgrade", "chart", "--reset-values", false},
+		{"install", "fresh", "", false},
+		{"upgrade", "fresh", "--reset-values", false},
+		{"upgrade", "fresh", "--set globalControl=nodes", true},
+	} {
+		d.run(fmt.Sprintf("helm %s %s deploy/helm --set image=a %s", step.verb, step.release, step.flags))
+		settings := d.run("kubectl get configmap " + step.release + " -o 'jsonpath={.data}'")
+		if strings.Contains(settings, "global-control") != step.nodesLead {
+			d.t.Errorf("after %+v, the nodes have the settings %s", step, settings)
+		}
+	}
 }
 
 func testUpgrades(d *kubeDeployment) {
@@ -182,7 +206,7 @@ func (d *kubeDeployment) checkSidecarAddresses() {
 
 func testCertManager(d *kubeDeployment) {
 	write(d.t, filepath.Join(d.dir, "account.yaml"), d.recipe(d.recipes, "Environment and service account")[0])
-	d.install("With cert-manager", "--values account.yaml --set witness=true")
+	d.install("With cert-manager", "--values account.yaml --set witness=true,globalControl=nodes")
 	d.run(`kubectl get pod leaderd-0 -o 'jsonpath={.spec.serviceAccountName}' | grep -x leaderd
 		kubectl get serviceaccount leaderd -o yaml | grep role-arn
 		kubectl get secret leaderd-member-billing -o 'jsonpath={.data.tls\.crt}' | base64 -d > tls/billing.pem
@@ -214,7 +238,8 @@ func testCertManager(d *kubeDeployment) {
 
 // With an external store there are no voters, but the nodes must restart to learn of each other.
 func testExternalStore(d *kubeDeployment) {
-	d.install("Kubernetes", "--set 'settings.registry.store=etcd,settings.registry.etcd.endpoints={http://"+d.kubelet.api.etcd+"}'")
+	d.install("Kubernetes", "--set globalControl=nodes "+
+		"--set 'settings.registry.store=etcd,settings.registry.etcd.endpoints={http://"+d.kubelet.api.etcd+"}'")
 	d.follow(d.recipe(d.recipes, "Add nodes")[0], helmSet+"replicas=4 --wait")
 	d.wantStops(lastToFirst)
 	d.await("./omnirelay mesh leaders transfer --scope global-control --to leaderd-3")
@@ -249,8 +274,11 @@ func TestHelmChartRefusesValuesWithoutEffect(t *testing.T) {
 		"tlsSecret=a,certManager.caSecret=b": "set only one of",
 		"serviceAccount.annotations.a=b":     "without serviceAccount.create",
 		"mode=restore":                       "mode",
+		"globalControl=nobody":               "globalControl",
+		"witness=true":                       "from Kubernetes 1.29",
 	} {
-		out, err := exec.Command("helm", "template", "leaderd", "../../deploy/helm", "--set", "image=a", "--set", values).CombinedOutput()
+		out, err := exec.Command("helm", "template", "leaderd", "../../deploy/helm", "--kube-version", "v1.28.9-eks-1",
+			"--set", "image=a", "--set", values).CombinedOutput()
 		if err == nil || !strings.Contains(string(out), want) {
 			t.Errorf("%s: got %v, %.300s; want %q", values, err, out, want)
 		}

@@ -55,3 +55,13 @@
   {{- .name | default (ternary $.Release.Name "" (not (empty .create))) }}
 {{- end }}
 {{- end }}
+
+{{/*
+Who leads global-control: nodes or members. An upgrade keeps the choice that the config map records. The chart of release 0.3 recorded
+none, and had the nodes lead.
+*/}}
+{{- define "leaderd.globalControl" -}}
+{{- $installed := lookup "v1" "ConfigMap" .Release.Namespace .Release.Name }}
+{{- $kept := dig "metadata" "annotations" "leaderd/global-control" "nodes" $installed }}
+{{- .Values.globalControl | default (ternary $kept "members" (or .Release.IsUpgrade (not (empty $installed)))) }}
+{{- end }}

@@ -3,7 +3,12 @@
 {{- $labels := include "leaderd.labels" . }}
 {{- $maintenance := eq (.Values.mode | default "serve") "maintenance" }}
 {{- $sidecar := and .Values.witness (not $maintenance) }}
+{{- if and $sidecar (semverCompare "<1.29.0-0" .Capabilities.KubeVersion.Version) }}
+  {{- fail (cat "witness=true needs sidecar containers, which are enabled by default from Kubernetes 1.29, but this cluster runs"
+    (print .Capabilities.KubeVersion.Version ";") "pass --set witness=false, or give helm template your cluster's --kube-version") }}
+{{- end }}
 {{- $needsRestart := dict "clusterId" .Values.clusterId "settings" (omit .Values.settings "access") }}
+{{- $_ := set $needsRestart "globalControl" (include "leaderd.globalControl" .) }}
 {{- if not (include "leaderd.raft" .) }}
   {{- /* With an external store, a node learns of other nodes only from peers. */}}
   {{- $_ := set $needsRestart "replicas" (int .Values.replicas) }}

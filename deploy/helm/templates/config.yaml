@@ -9,17 +9,23 @@
 {{- range .Values.members }}
   {{- $grants = append $grants (dict "match" (printf "spiffe://%s/member/%s" $.Values.clusterId .) "scopes" (list (print . "/*"))) }}
 {{- end }}
+{{- $globalControl := include "leaderd.globalControl" . }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ quote .Release.Name }}
   labels: {{ include "leaderd.labels" . }}
+  # For the next upgrade.
+  annotations: {leaderd/global-control: {{ $globalControl }}}
 data:
   # The witness reads this file for every report, so it follows the set of nodes without a restart.
   witness.json: {{ dict "nodes" $endpoints | toJson | quote }}
 {{- range $nodes }}
   {{- $ca := ternary "ca" (print .pod "-ca") (empty (include "leaderd.issuer" $)) }}
-  {{- $own := dict "nodeId" .id "clusterId" $.Values.clusterId "dataDir" "/var/lib/leaderd/data" "peers" $peers "scopes" (list "global-control") }}
+  {{- $own := dict "nodeId" .id "clusterId" $.Values.clusterId "dataDir" "/var/lib/leaderd/data" "peers" $peers }}
+  {{- if eq $globalControl "nodes" }}
+    {{- $_ := set $own "scopes" (list "global-control") }}
+  {{- end }}
   {{- $_ := set $own "listeners" (dict "http" "0.0.0.0:7411" "grpc" "0.0.0.0:7412" "peer" "0.0.0.0:7413") }}
   {{- $_ := set $own "tls" (dict "ca" (printf "/etc/leaderd/tls/%s.pem" $ca) "cert" (printf "/etc/leaderd/tls/%s.pem" .pod) "key" (printf "/etc/leaderd/tls/%s-key.pem" .pod)) }}
   {{- $own = mustMergeOverwrite $own (deepCopy $.Values.settings) (deepCopy (get $.Values.pods .pod | default dict)) }}

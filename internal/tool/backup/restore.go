@@ -135,7 +135,8 @@ func RestoreNodes(ctx context.Context, out io.Writer, configs []*config.Config, 
 	}
 	fmt.Fprintf(out, "The registry continues with fence %d, or with the fence printed on the machine whose node becomes registrar first.\n", to)
 	if names := OthersThan(configs...); len(names) > 0 {
-		fmt.Fprintf(out, "Before you start any node, restore the same file with the same flags for %s.\n", strings.Join(names, ", "))
+		fmt.Fprintf(out, "Before you start any node, restore the same file with the same flags for %s.\n"+
+			"You can leave out a node that is out of reach, as long as a majority is restored.\n", strings.Join(names, ", "))
 	}
 	return nil
 }

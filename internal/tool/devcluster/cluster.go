@@ -81,7 +81,7 @@ access:
   grants:
     - {match: "spiffe://%s/member/*", scopes: ["*"], maxPriority: 100}
 %sscopes:
-  - global-control
+  - {id: global-control, priority: -1} # any program that campaigns for it outranks the nodes
 shards:
   - {namespace: mesh.demo, from: "00", to: "63"}
 `, c.TLS(devSigningKeys), devClusterID, store.settings)}))
