@@ -108,13 +108,15 @@ func serve(ctx context.Context, n *node.Node, logger *slog.Logger, hangup <-chan
 
 // reloadFile applies the configuration file at path to the node and to the log level.
 func reloadFile(n *node.Node, path string, level *slog.LevelVar) error {
-	c, err := config.Load(path, os.Environ())
-	if err != nil {
-		return err
-	}
 	before := level.Level()
-	_ = level.UnmarshalText([]byte(c.Log.Level)) // Load has checked it; Reload logs at the new level
-	if err = n.Reload(c); err != nil {
+	err := n.ReloadFrom(func() (*config.Config, error) {
+		c, err := config.Load(path, os.Environ())
+		if err == nil {
+			_ = level.UnmarshalText([]byte(c.Log.Level)) // Load has checked it; the reload logs at the new level
+		}
+		return c, err
+	})
+	if err != nil {
 		level.Set(before)
 	}
 	return err
