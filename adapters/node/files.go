@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/omnirelay/leadership/adapters/commandline"
@@ -89,12 +90,17 @@ func problem(key string, err error, want string) config.Problems {
 
 // identity checks that the certificate is good for this node.
 func (f *fileCheck) identity(c *config.Config) {
-	issue := []string{"cert", "issue", "node", c.NodeID, "--dir", filepath.Dir(c.TLS.Cert)}
+	issue := slices.Concat([]string{"cert", "issue", "node", c.NodeID}, hostFlags(c), []string{"--dir", filepath.Dir(c.TLS.Cert)})
 	before := len(f.found)
 	roots, err := transport.ReadRoots(c.TLS.CA)
 	f.check("tls.ca", err, "set it to the cluster's CA certificate, which "+hint("cert", "ca", c.ClusterID)+" creates")
+	remedy := hint(append(issue, "--out", strings.TrimSuffix(filepath.Base(c.TLS.Cert), ".pem"))...) + " issues it"
+	issued := filepath.Join(filepath.Dir(c.TLS.Cert), "node-"+c.NodeID+".pem") // the default name of cert issue
+	if _, err := os.Stat(issued); err == nil {
+		remedy = fmt.Sprintf("set it to %s, which exists, or rename that file and its key", issued)
+	}
 	_, err = os.Stat(c.TLS.Cert)
-	f.check("tls.cert", err, hint(append(issue, "--out", strings.TrimSuffix(filepath.Base(c.TLS.Cert), ".pem"))...)+" issues it")
+	f.check("tls.cert", err, remedy)
 	_, err = os.Stat(c.TLS.Key)
 	f.check("tls.key", err, "set it to the key file that was created with the certificate")
 	if len(f.found) > before {
@@ -111,6 +117,19 @@ func (f *fileCheck) identity(c *config.Config) {
 	}
 	issue[len(issue)-1] = filepath.Dir(c.TLS.CA) // the certificate's own directory may hold another CA
 	f.check("tls.cert", nodecert.Check(c, pair, roots), "use this node's own certificate, which "+hint(issue...)+" issues")
+}
+
+// hostFlags returns a --host flag for each name under which others reach this node. Every certificate covers localhost.
+func hostFlags(c *config.Config) (flags []string) {
+	seen := map[string]bool{"": true, "localhost": true, "127.0.0.1": true, "::1": true}
+	for _, p := range c.Peers {
+		for _, address := range []string{p.Address, p.HTTP, p.GRPC} {
+			if host, _, _ := net.SplitHostPort(address); p.ID == c.NodeID && !seen[host] {
+				flags, seen[host] = append(flags, "--host", host), true
+			}
+		}
+	}
+	return flags
 }
 
 // host checks that a listener's host is one of this machine. Its port may be in use: by the node itself.
