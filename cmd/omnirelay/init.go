@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -25,6 +24,7 @@ import (
 type initCommand struct {
 	dir     string
 	members []string
+	sharded string
 	hosts   []string
 }
 
@@ -38,13 +38,21 @@ is the first part of that name; write ID=HOST to choose another id, or to use an
   tls/          a new CA, and certificates for the nodes, an administrator and each --member
   cluster.json  the cluster file for omnirelay and the SDK, with the first --member
 
+With --sharded NAME, it also creates a certificate and a cluster file for each role of a sharded service:
+
+  NAME-coordinator.json  may lead global-control, and assign the shards shard/NAME/*
+  NAME-worker.json       may lead those shards
+  NAME-client.json       may only read, which is enough to route calls
+
 Existing files are never overwritten. Keep tls/ca-key.pem private, and use omnirelay cert to issue and renew
 certificates later. docs/operate/deploy.md shows how to start the nodes.`,
 		"  omnirelay init production a.example.com b.example.com c.example.com --member billing\n"+
+			"  omnirelay init production a.example.com b.example.com c.example.com --sharded orders\n"+
 			"  omnirelay init test node-1=10.0.0.1 node-2=10.0.0.2 node-3=10.0.0.3 --dir test", c.run)
 	cmd.Args = cobra.MinimumNArgs(2)
 	cmd.Flags().StringVar(&c.dir, "dir", ".", "directory for the files; it is created if needed")
 	cmd.Flags().StringArrayVar(&c.members, "member", nil, "id of a member, which may then lead the scopes ID/*; may be repeated")
+	cmd.Flags().StringVar(&c.sharded, "sharded", "", "name of a sharded service, whose coordinator, workers and clients get grants and cluster files")
 	cmd.Flags().StringArrayVar(&c.hosts, "host", nil, "another name or IP address for every node's certificate, such as a load balancer's; may be repeated")
 	cmd.Flags().String("valid", fmt.Sprintf("%dd", transport.CertificateValidity/day), "lifetime of all certificates but the CA's, such as 30d or 12h")
 	return cmd
@@ -63,22 +71,30 @@ func (c *initCommand) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	files, err := c.certificates(ca, nodes, until)
+	callers, err := c.callers()
+	if err != nil {
+		return err
+	}
+	files, err := c.certificates(ca, nodes, callers, until)
 	if err != nil {
 		return err
 	}
 	for _, n := range nodes {
-		files[n.id+".yaml"] = c.nodeConfig(ca.Cluster(), n, nodes)
+		files[n.id+".yaml"] = initNodeConfig(ca.Cluster(), n, nodes, callers)
 	}
-	if files[client.ClusterFile], err = c.clusterFile(nodes); err != nil {
-		return err
+	clusterFiles := c.clusterFiles(callers)
+	for name, clients := range clusterFiles {
+		if files[name], err = initClusterFile(nodes, clients); err != nil {
+			return err
+		}
 	}
 	if err := createFiles(c.dir, files); err != nil {
 		return err
 	}
 	_, err = fmt.Fprintf(cmd.OutOrStdout(), "Created in %s: %s, tls/ and the configurations of %s.\n"+
 		"The certificates expire at %s; renew them with %s.\n",
-		filepath.Clean(c.dir)+string(filepath.Separator), client.ClusterFile, plural(len(nodes), "node"), stamp(until), hint("cert", "key", "rotate"))
+		filepath.Clean(c.dir)+string(filepath.Separator), strings.Join(slices.Sorted(maps.Keys(clusterFiles)), ", "),
+		plural(len(nodes), "node"), stamp(until), hint("cert", "key", "rotate"))
 	return err
 }
 
@@ -122,7 +138,7 @@ func parseInitNodes(args []string) (nodes []initNode, _ error) {
 }
 
 // certificates returns the contents of the files in tls/, by path.
-func (c *initCommand) certificates(ca *transport.Authority, nodes []initNode, until time.Time) (map[string][]byte, error) {
+func (c *initCommand) certificates(ca *transport.Authority, nodes []initNode, callers []initCaller, until time.Time) (map[string][]byte, error) {
 	for _, host := range c.hosts {
 		if err := checkInitHost(host); err != nil {
 			return nil, fmt.Errorf("--host: %w", err)
@@ -132,11 +148,8 @@ func (c *initCommand) certificates(ca *transport.Authority, nodes []initNode, un
 	for _, n := range nodes {
 		requests = append(requests, transport.Request{Identity: transport.Identity{Kind: transport.KindNode, Name: n.id}, Hosts: append([]string{n.host}, c.hosts...)})
 	}
-	for _, id := range c.members {
-		if err := cmp.Or(core.CheckMemberID("--member", id), core.ParseScopeID(id)); err != nil {
-			return nil, fmt.Errorf("--member %q must be valid as a member id and as the first part of a scope id: %w", id, err)
-		}
-		requests = append(requests, transport.Request{Identity: transport.Identity{Kind: transport.KindMember, Name: id}})
+	for _, caller := range callers {
+		requests = append(requests, transport.Request{Identity: caller.Identity})
 	}
 	files := map[string][]byte{"tls/" + caCertFile: ca.CertPEM(), "tls/" + caKeyFile: ca.KeyPEM()}
 	for _, r := range requests {
@@ -158,8 +171,11 @@ func initPair(name string) *client.ClusterClient {
 	return &client.ClusterClient{Cert: "tls/" + name + ".pem", Key: "tls/" + name + "-key.pem"}
 }
 
-// nodeConfig returns the configuration of one node. All names in it have been checked, and need no escaping.
-func (c *initCommand) nodeConfig(cluster string, own initNode, nodes []initNode) []byte {
+// initNodeConfig returns the configuration of one node. All names in it have been checked, and need no escaping.
+//
+// It declares no scope. A node would campaign for global-control, and a scope that is declared for members counts as a
+// fault until one of them runs.
+func initNodeConfig(cluster string, own initNode, nodes []initNode, callers []initCaller) []byte {
 	text := fmt.Appendf(nil, `# The configuration of one node. Only nodeId, tls.cert and tls.key differ between nodes.
 mesh:
   leadership:
@@ -173,20 +189,19 @@ mesh:
 	for _, n := range nodes {
 		text = fmt.Appendf(text, "      - {id: %s, address: %q, http: %q, grpc: %q}\n", n.id, n.at("7413"), n.at("7411"), n.at("7412"))
 	}
-	if len(c.members) > 0 {
+	if len(callers) > 0 {
 		text = append(text, "    access:\n      grants: # the scopes that each member may lead\n"...)
 	}
-	for _, id := range c.members {
-		text = fmt.Appendf(text, "        - {match: \"spiffe://%s/member/%s\", scopes: [\"%[2]s/*\"]}\n", cluster, id)
+	for _, caller := range callers {
+		if caller.grant != "" {
+			text = fmt.Appendf(text, "        - {match: \"spiffe://%s/member/%s\", scopes: [%s]}\n", cluster, caller.Name, caller.grant)
+		}
 	}
 	return text
 }
 
-func (c *initCommand) clusterFile(nodes []initNode) ([]byte, error) {
-	file := client.Cluster{CA: "tls/" + caCertFile, Clients: map[string]*client.ClusterClient{"admin": initPair("admin")}}
-	if len(c.members) > 0 {
-		file.Clients["member"] = initPair(c.members[0])
-	}
+func initClusterFile(nodes []initNode, clients initClients) ([]byte, error) {
+	file := client.Cluster{CA: "tls/" + caCertFile, Clients: clients}
 	for _, n := range nodes {
 		file.Nodes = append(file.Nodes, client.ClusterNode{ID: n.id, HTTP: "https://" + n.at("7411"), GRPC: n.at("7412")})
 	}

@@ -4,9 +4,11 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 
+	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/adapters/transport"
@@ -28,7 +30,7 @@ func TestInitCreatesFilesThatFitTogether(t *testing.T) {
 	}
 	for id, host := range map[string]string{"a": "a.example.com", "b": "10.0.0.2", "c": "fd00::3"} {
 		c, err := config.Load(filepath.Join(dir, id+".yaml"), nil)
-		if err != nil || c.NodeID != id || len(c.Peers) != 3 || len(c.Access.Grants) != 2 {
+		if err != nil || c.NodeID != id || len(c.Peers) != 3 || len(c.Access.Grants) != 2 || len(c.Scopes) != 0 {
 			t.Fatalf("%s: %+v, %v", id, c, err)
 		}
 		pair, err := inputfile.KeyPair(c.TLS.Cert, c.TLS.Key)
@@ -45,19 +47,54 @@ func TestInitCreatesFilesThatFitTogether(t *testing.T) {
 	}
 }
 
+func TestInitGivesEachRoleOfAShardedServiceItsOwnRights(t *testing.T) {
+	dir := t.TempDir()
+	if err := runInit(dir, "demo a --sharded orders"); err != nil {
+		t.Fatal(err)
+	}
+	c, err := config.Load(filepath.Join(dir, "a.yaml"), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	grants := map[string][]access.Grant{}
+	for _, entry := range c.Access.Grants {
+		grants[entry.Match] = entry.Grants
+	}
+	for role, want := range map[string][]access.Grant{
+		"coordinator": {{ID: "global-control", Assigns: []string{"shard/orders/*"}}},
+		"worker":      {{ID: "shard/orders/*"}},
+		"client":      nil,
+	} {
+		cluster, err := client.ReadCluster(filepath.Join(dir, "orders-"+role+".json"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		own, err := transport.LoadCertificates(cluster.Member(), nil)
+		if err != nil || cluster.Clients["admin"] != nil {
+			t.Fatalf("%s: %v, %v", role, cluster.Clients, err)
+		}
+		if id := own.Identity(); !reflect.DeepEqual(grants[id.URI()], want) || want == nil && id.Role != transport.RoleRead {
+			t.Errorf("%s is %s with the grants %+v, want %+v", role, id.URI(), grants[id.URI()], want)
+		}
+	}
+}
+
 func TestInitCreatesNothingAfterAnError(t *testing.T) {
 	for args, want := range map[string]string{
-		"demo a:7411":                 `invalid host "a:7411"`,
-		"demo 10.0.0.1":               "node-1=10.0.0.1",
-		"demo ../a=b":                 "invalid node id",
-		"demo a=h b=h":                "host h is listed twice",
-		"demo a.east a.west":          "the name a is used twice",
-		"demo a --member ca":          "the name ca is used twice",
-		"demo a --member a/b":         `--member "a/b"`,
-		"demo a --host https://lb":    "--host: invalid host",
-		"demo a b c d e f g h i j":    "10 nodes are too many",
-		"Demo! a":                     "Demo!",
-		"demo a existing --member me": "existing.yaml already exists",
+		"demo a:7411":                          `invalid host "a:7411"`,
+		"demo 10.0.0.1":                        "node-1=10.0.0.1",
+		"demo ../a=b":                          "invalid node id",
+		"demo a=h b=h":                         "host h is listed twice",
+		"demo a.east a.west":                   "the name a is used twice",
+		"demo a --member ca":                   "the name ca is used twice",
+		"demo a --member a/b":                  `--member "a/b"`,
+		"demo a --sharded a/b":                 `--sharded "a/b"`,
+		"demo a --sharded *":                   `--sharded "*"`,
+		"demo a --sharded o --member o-worker": "the name o-worker is used twice",
+		"demo a --host https://lb":             "--host: invalid host",
+		"demo a b c d e f g h i j":             "10 nodes are too many",
+		"Demo! a":                              "Demo!",
+		"demo a existing --member me":          "existing.yaml already exists",
 	} {
 		dir := t.TempDir()
 		existing := filepath.Join(dir, "existing.yaml")

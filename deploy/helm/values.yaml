@@ -10,6 +10,9 @@ clusterId: production
 replicas: 3
 # Member ids. Each may lead the scopes ID/*. A change restarts no pod.
 members: []
+# The name of a sharded service. It adds two members: NAME-coordinator may lead global-control and assign the shards shard/NAME/*, and
+# NAME-worker may lead those shards. A change restarts no pod.
+sharded: ""
 # Who leads the scope global-control: members or nodes. Default: members in a new release, and an upgrade changes nothing. A change
 # restarts the pods one at a time.
 globalControl: ""

@@ -274,6 +274,7 @@ func TestHelmChartRefusesValuesWithoutEffect(t *testing.T) {
 		"tlsSecret=a,certManager.caSecret=b": "set only one of",
 		"serviceAccount.annotations.a=b":     "without serviceAccount.create",
 		"mode=restore":                       "mode",
+		"sharded=a,members={a-worker}":       "remove it from members",
 		"globalControl=nobody":               "globalControl",
 		"witness=true":                       "from Kubernetes 1.29",
 	} {

@@ -29,6 +29,25 @@
 {{- toJson $nodes }}
 {{- end }}
 
+{{/* A JSON list of the members, each with its id and grant. */}}
+{{- define "leaderd.members" -}}
+{{- $members := list }}
+{{- range .Values.members }}
+  {{- $members = append $members (dict "id" . "grant" (print . "/*")) }}
+{{- end }}
+{{- with $name := .Values.sharded }}
+  {{- $shards := printf "shard/%s/*" $name }}
+  {{- range $role, $grant := dict "coordinator" (dict "id" "global-control" "assigns" (list $shards)) "worker" $shards }}
+    {{- $id := printf "%s-%s" $name $role }}
+    {{- if has $id $.Values.members }}
+      {{- fail (printf "sharded=%s adds the member %s; remove it from members" $name $id) }}
+    {{- end }}
+    {{- $members = append $members (dict "id" $id "grant" $grant) }}
+  {{- end }}
+{{- end }}
+{{- toJson $members }}
+{{- end }}
+
 {{/* The issuerRef of the certificates, or nothing if cert-manager is not used. */}}
 {{- define "leaderd.issuer" -}}
 {{- $c := .Values.certManager }}

@@ -26,19 +26,19 @@ spec:
   dnsNames: [{{ quote .id }}, {{ .host }}, {{ $.Release.Name }}.{{ $.Release.Namespace }}.svc, localhost]
   ipAddresses: [127.0.0.1]
 {{- end }}
-{{- range $.Values.members }}
+{{- range include "leaderd.members" $ | fromJsonArray }}
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
-  name: {{ $.Release.Name }}-member-{{ . }}
+  name: {{ $.Release.Name }}-member-{{ .id }}
   labels: {{ include "leaderd.labels" $ }}
 spec:
-  secretName: {{ $.Release.Name }}-member-{{ . }}
+  secretName: {{ $.Release.Name }}-member-{{ .id }}
   issuerRef: {{ $issuer }}
   privateKey: {algorithm: ECDSA, rotationPolicy: Always}
   usages: [digital signature, client auth]
-  commonName: {{ quote . }}
-  uris: ["spiffe://{{ $.Values.clusterId }}/member/{{ . }}"]
+  commonName: {{ quote .id }}
+  uris: ["spiffe://{{ $.Values.clusterId }}/member/{{ .id }}"]
 {{- end }}
 {{- end }}

@@ -6,8 +6,8 @@
   {{- $endpoints = append $endpoints (dict "id" .id "grpc" (print .host ":7412")) }}
 {{- end }}
 {{- $grants := list }}
-{{- range .Values.members }}
-  {{- $grants = append $grants (dict "match" (printf "spiffe://%s/member/%s" $.Values.clusterId .) "scopes" (list (print . "/*"))) }}
+{{- range include "leaderd.members" . | fromJsonArray }}
+  {{- $grants = append $grants (dict "match" (printf "spiffe://%s/member/%s" $.Values.clusterId .id) "scopes" (list .grant)) }}
 {{- end }}
 {{- $globalControl := include "leaderd.globalControl" . }}
 apiVersion: v1

@@ -79,7 +79,7 @@ func newDevCluster(o *Options, store devStore) (*devCluster, error) {
 		c.Configure(localcluster.Settings{Gossip: true, Leadership: fmt.Sprintf(`tokens: {keys: %q}
 access:
   grants:
-    - {match: "spiffe://%s/member/*", scopes: ["*"], maxPriority: 100}
+    - {match: "spiffe://%s/member/*", scopes: [{id: "*", assigns: ["*"]}], maxPriority: 100}
 %sscopes:
   - {id: global-control, priority: -1} # any program that campaigns for it outranks the nodes
 shards:

@@ -1,0 +1,58 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/core"
+)
+
+// initCaller is a program that init issues a certificate for.
+type initCaller struct {
+	transport.Identity
+	grant   string // in YAML; empty: it leads nothing
+	ownFile bool   // it gets a cluster file that names no other certificate
+}
+
+// initClients are the certificates of a cluster file, by purpose.
+type initClients = map[string]*client.ClusterClient
+
+// callers returns the programs that --member and --sharded ask for.
+func (c *initCommand) callers() (all []initCaller, _ error) {
+	member := func(id string) transport.Identity { return transport.Identity{Kind: transport.KindMember, Name: id} }
+	for _, id := range c.members {
+		if err := cmp.Or(core.CheckMemberID("--member", id), core.ParseScopeID(id)); err != nil {
+			return nil, fmt.Errorf("--member %q must be valid as a member id and as the first part of a scope id: %w", id, err)
+		}
+		all = append(all, initCaller{Identity: member(id), grant: fmt.Sprintf("%q", id+"/*")})
+	}
+	name := c.sharded
+	if name == "" {
+		return all, nil
+	}
+	if err := cmp.Or(core.CheckMemberID("--sharded", name+"-coordinator"), core.ParseScopeID("shard/"+name+"/0000")); err != nil {
+		return nil, fmt.Errorf("--sharded %q must be valid at the start of a member id and as a part of a scope id: %w", name, err)
+	}
+	shards := fmt.Sprintf("%q", "shard/"+name+"/*")
+	return append(all,
+		initCaller{member(name + "-coordinator"), fmt.Sprintf("{id: %s, assigns: [%s]}", core.GlobalControl, shards), true},
+		initCaller{member(name + "-worker"), shards, true},
+		initCaller{transport.Identity{Kind: transport.KindClient, Name: name + "-client", Role: transport.RoleRead}, "", true},
+	), nil
+}
+
+// clusterFiles returns the certificates of each cluster file, by file name.
+func (c *initCommand) clusterFiles(callers []initCaller) map[string]initClients {
+	files := map[string]initClients{client.ClusterFile: {"admin": initPair("admin")}}
+	if len(c.members) > 0 {
+		files[client.ClusterFile]["member"] = initPair(c.members[0])
+	}
+	for _, caller := range callers {
+		if caller.ownFile { // the SDK presents the certificate "member", also to watch, and omnirelay reads with "read"
+			files[caller.Name+".json"] = initClients{"member": initPair(caller.Name), "read": initPair(caller.Name)}
+		}
+	}
+	return files
+}
