@@ -3,6 +3,9 @@
 // Each key belongs permanently to one shard. Each shard is a scope, and its leader is the shard's owner. Every process
 // calls [Open] and then [Set.Run] to own its share of the shards. [Set.Handler] and [Set.Transport] send HTTP requests
 // to the owner of a key, and [Set.Do] runs other work only at the owner.
+//
+// The cluster gives every process the same number of shards. To place them by load instead, let the workers call
+// [Set.AddLoad], and run a [Coordinator] with [Balance] or a policy of your own.
 package shards
 
 import (
@@ -12,6 +15,7 @@ import (
 	"fmt"
 	"math/bits"
 	"strconv"
+	"sync/atomic"
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/route"
@@ -32,6 +36,7 @@ type Set struct {
 	count  int
 	table  *route.Table
 	gate   route.Gate
+	totals []atomic.Uint64 // from AddLoad, by shard
 }
 
 // Open returns the set of count shards whose scopes are shard/NAME/0000, shard/NAME/0001 and so on. The count must be
@@ -48,6 +53,7 @@ func Open(ctx context.Context, c *client.Client, name string, count int) (*Set, 
 	if _, err := s.undeclared(ctx); err != nil {
 		return nil, err
 	}
+	s.totals = make([]atomic.Uint64, count)
 	s.table = route.Follow(context.Background(), c, s.prefix()+"*")
 	return s, nil
 }

@@ -1,0 +1,197 @@
+package shards
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/leadershiptest"
+	"github.com/omnirelay/leadership/wire/controlpb"
+)
+
+// loaded is a service of 24 shards under a constant load. Shard n gets 2400/(n+4) requests a second.
+type loaded struct {
+	*leadershiptest.Cluster
+	t        *testing.T
+	keys     [24]string // one for each shard
+	prepare  time.Duration
+	prepared atomic.Int64
+}
+
+func (s *loaded) open(o client.Options) *Set {
+	s.t.Helper()
+	set, err := Open(s.t.Context(), s.Member(o), "orders", len(s.keys))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return set
+}
+
+func startLoaded(t *testing.T, prepare time.Duration) *loaded {
+	s := &loaded{Cluster: leadershiptest.Start(t, leadershiptest.Options{}), t: t, prepare: prepare}
+	for i := 0; slices.Contains(s.keys[:], ""); i++ {
+		s.keys[(&Set{count: len(s.keys)}).Of(fmt.Sprint(i))] = fmt.Sprint(i)
+	}
+	return s
+}
+
+// work starts a worker, which reports its load unless it is mute.
+func (s *loaded) work(name string, mute bool) {
+	ctx := s.t.Context()
+	set := s.open(client.Options{MemberID: name, Process: name, Address: name + ":80", Prepare: func(ctx context.Context, _ client.Token) error {
+		s.prepared.Add(1)
+		select {
+		case <-ctx.Done():
+		case <-time.After(s.prepare):
+		}
+		return ctx.Err()
+	}})
+	handler, listener := set.LoadHandler(), s.Listen(name+":80")
+	if mute {
+		handler = http.NotFoundHandler()
+	}
+	go func() { _ = http.Serve(listener, handler) }()
+	go func() { _ = set.Run(ctx, Callbacks{}) }()
+	go func() {
+		for tick := time.Tick(250 * time.Millisecond); ctx.Err() == nil; {
+			for shard, key := range s.keys {
+				if _, owns := set.client.Holds(set.Scope(shard)); owns {
+					set.AddLoad(key, uint32(600/(shard+4)))
+				}
+			}
+			select {
+			case <-ctx.Done():
+			case <-tick:
+			}
+		}
+	}()
+}
+
+// coordinate returns the coordinator of a new member, once that member leads.
+func (s *loaded) coordinate(name string) *Coordinator {
+	s.t.Helper()
+	set := s.open(client.Options{MemberID: name})
+	go func() {
+		_ = set.client.Run(s.t.Context(), []client.Scope{{ID: core.GlobalControl}}, func(ctx context.Context, _ client.Token) error {
+			<-ctx.Done()
+			return nil
+		})
+	}()
+	c, err := set.Coordinate(s.AwaitLeader(core.GlobalControl, set.client), "http://worker/load", s.Transport(name))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return c
+}
+
+// balance runs rounds of Balance, and returns the last loads and the number of moves that it asked for.
+func (s *loaded) balance(c *Coordinator, rounds int) (l Loads, moves int) {
+	s.t.Helper()
+	for range rounds {
+		var err error
+		if l, err = c.Loads(s.t.Context()); err != nil {
+			s.t.Fatal(err)
+		}
+		plan := Balance(l)
+		for shard, worker := range plan {
+			if worker != l.Shards[shard].Worker {
+				moves++
+			}
+		}
+		if err := c.Assign(s.t.Context(), plan); err != nil {
+			s.t.Fatal(err)
+		}
+	}
+	return l, moves
+}
+
+// wantBalanced wants the shards' real owners to be these workers, and their loads to be even and to stay so.
+func (s *loaded) wantBalanced(c *Coordinator, workers ...string) {
+	s.t.Helper()
+	l, moves := s.balance(c, 5)
+	owners, _ := c.set.table.Leaders()
+	for shard, got := range l.Shards {
+		want := Shard{owners[c.set.Scope(shard)].Process, float64(4 * (600 / (shard + 4))), true}
+		if got.Worker != want.Worker || !got.Assigned || got.Load < 0.8*want.Load || got.Load > 1.2*want.Load {
+			s.t.Errorf("shard %d is %+v, want about %+v", shard, got, want)
+		}
+	}
+	if load, mean := busiest(l); load > 1.3*mean || moves > 0 || !slices.Equal(l.Workers, workers) {
+		s.t.Fatalf("the busiest of %v has %.2f times the mean after %d further moves; want the workers %v", l.Workers, load/mean, moves, workers)
+	}
+}
+
+func TestACoordinatorFollowsTheWorkers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := startLoaded(t, 0)
+		s.work("a", false)
+		c := s.coordinate("first")
+		s.balance(c, 3)
+		s.wantBalanced(c, "a")
+
+		for _, name := range []string{"b", "c", "d"} {
+			s.work(name, false)
+		}
+		s.work("mute", true)
+		s.balance(c, 5)
+		s.wantBalanced(c, "a", "b", "c", "d")
+
+		s.Pause("mute")
+		s.Pause("a")
+		s.balance(c, 10)
+		s.wantBalanced(c, "b", "c", "d")
+
+		s.Resume("a")
+		if _, err := s.Registry().Cordon(t.Context(), &controlpb.CordonRequest{MemberId: "b", Drain: true}); err != nil {
+			t.Fatal(err)
+		}
+		s.balance(c, 15)
+		s.wantBalanced(c, "a", "c", "d")
+
+		s.Pause("first")
+		second := s.coordinate("second")
+		s.wantBalanced(second, "a", "c", "d")
+		s.Resume("first")
+		if err := c.Assign(t.Context(), map[int]string{0: "a"}); !errors.As(err, new(*core.StaleError)) {
+			t.Errorf("the former coordinator got %v, want a stale-token error", err)
+		}
+	})
+}
+
+func TestSlowHandoversAreAskedForOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := startLoaded(t, 10*time.Second)
+		s.work("a", false)
+		c := s.coordinate("first")
+		s.balance(c, 3)
+		s.work("b", false)
+		_, moves := s.balance(c, 15)
+		s.wantBalanced(c, "a", "b")
+		if prepared := int(s.prepared.Load()); moves == 0 || moves != prepared {
+			t.Errorf("%d moves were asked for, and %d prepared", moves, prepared)
+		}
+	})
+}
+
+func TestACoordinatorRefusesBadInput(t *testing.T) {
+	set := &Set{name: "orders", count: 4}
+	for _, url := range []string{"", "/load", "worker:80", "http://a b/"} {
+		if _, err := set.Coordinate(client.Token{}, url, nil); err == nil || !strings.Contains(err.Error(), "invalid load URL") {
+			t.Errorf("%q: got %v", url, err)
+		}
+	}
+	for _, shard := range []int{-1, 4} {
+		if err := (&Coordinator{set: set}).Assign(t.Context(), map[int]string{shard: "a"}); err == nil || !strings.Contains(err.Error(), "0 to 3") {
+			t.Errorf("shard %d: got %v", shard, err)
+		}
+	}
+}
