@@ -42,6 +42,10 @@ type system struct {
 	far     func(dir string, at sites, t config.Timing) cluster // for slow links
 	// omnirelay is the program beside leaderd. It is empty for other systems, and if it is not there.
 	omnirelay string
+	// coordinated starts a cluster for a sharded service. It is nil for other systems.
+	coordinated func(dir string) cluster
+	// example is the program of examples/coordinator beside leaderd, if it is there.
+	example string
 }
 
 func (b *bench) addLeaderd(program string) error {
@@ -57,8 +61,10 @@ func (b *bench) addLeaderd(program string) error {
 		return fmt.Errorf("two programs are named %q: give them as NAME=PATH", name)
 	}
 	omnirelay, _ := exec.LookPath(filepath.Join(filepath.Dir(path), "omnirelay")) // without it, the witnessed row is skipped
-	b.systems = append(b.systems, &system{name: name, version: version, minTTL: core.MinTTL, omnirelay: omnirelay,
-		crowded: func(dir string) cluster { return startOurs(path, dir, sites{}, defaultLimits) },
+	example, _ := exec.LookPath(filepath.Join(filepath.Dir(path), "coordinator"))
+	b.systems = append(b.systems, &system{name: name, version: version, minTTL: core.MinTTL, omnirelay: omnirelay, example: example,
+		coordinated: func(dir string) cluster { return startOurs(path, dir, sites{}, coordinated) },
+		crowded:     func(dir string) cluster { return startOurs(path, dir, sites{}, defaultLimits) },
 		far: func(dir string, at sites, t config.Timing) cluster {
 			return startOurs(path, dir, at, manyCallers+fmt.Sprintf("electionTimeout: %v\nmaxElectionWindow: %v\n", t.ElectionTimeout, t.MaxElectionWindow))
 		},

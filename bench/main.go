@@ -30,6 +30,8 @@ var rows = []row{
 	{"slow", "the registrar is lost while round trips take 50 to 200 ms", slowLinks},
 	{"crowd", "9,900 members connect at once (quick: 500)", crowd},
 	{"mass", "a member that leads 10,000 scopes dies among many others", mass},
+	{"assign", "a coordinator moves 1,000 shards among 20 processes while routed calls go on", assign},
+	{"balance", "examples/coordinator balances a skewed load", balance},
 	{"steady", "CPU and memory while nothing happens, by scopes and by members", steady},
 	{"fanout", "an election is told to 1,000 and 10,000 subscribers (quick: 100 and 1,000)", fanout},
 	{"start", "three servers start on nothing", start},
@@ -46,6 +48,10 @@ func main() {
 	}
 	if len(os.Args) > 3 && os.Args[1] == bareCommand {
 		serveBare(os.Args[2], os.Args[3], os.Args[4:])
+	}
+	if len(os.Args) == 2 && os.Args[1] == workerCommand {
+		workUntilKilled()
+		return
 	}
 	b := &bench{}
 	only := flag.String("rows", "", "measure only these, separated by commas; empty: all")
