@@ -14,6 +14,7 @@ EXPLORE_SEED ?=
 FUZZ_TIME ?= 30s
 CHAOS_RUNS ?= 10
 BENCH ?=
+FROM =
 
 # Many tests wait for timers, so more packages run at once than there are CPUs.
 cpus_plus = $(shell expr $$(getconf _NPROCESSORS_ONLN) + $(1))
@@ -50,9 +51,9 @@ run: ## Build leaderd and omnirelay, and run a three-node cluster on this machin
 	exec bin/leaderd dev --nodes $(NODES)
 
 .PHONY: demo
-demo: ## Run a sharded service while its leaders are stopped, killed and paused; needs curl
-	go build -o bin/ ./cmd/leaderd ./examples/orders
-	examples/orders/demo bin/leaderd bin/orders
+demo: ## Run a sharded service while its coordinator and workers are paused and killed; FROM=DIR uses a cluster from omnirelay init
+	go build -o bin/ ./cmd/leaderd ./examples/coordinator/...
+	bin/demo $(if $(FROM),-from '$(FROM)')
 
 .PHONY: generate
 generate: ## Regenerate the protobuf code, the reference pages and the man pages
@@ -125,7 +126,7 @@ chaos: ## Run the long versions of the store and cluster tests, and power failur
 
 .PHONY: bench bench-quick
 bench: ## Measure leaderd beside etcd (over half an hour; some rows need root); see bench/README.md
-	go build -o bin/ ./cmd/leaderd ./cmd/omnirelay
+	go build -o bin/ ./cmd/leaderd ./cmd/omnirelay ./examples/coordinator
 	ci/tools etcd
 	go -C bench run . $(QUICK) $(BENCH)
 bench-quick: QUICK = -quick
