@@ -70,7 +70,10 @@ type Held struct {
 func TokenOf(t core.Token) Token {
 	token := Token{
 		Scope: t.Scope, ScopeKind: t.ScopeKind, LeaderID: t.LeaderID, Term: t.Term, FenceToken: t.Fence,
-		IssuedAt: wallTime(t.IssuedAtWall), Labels: labels(t.Labels), Address: t.Address,
+		IssuedAt: wallTime(t.IssuedAtWall), Labels: labels(t.Labels), Address: t.Address, Process: t.Process,
+	}
+	if t.Session != 0 {
+		token.Process = core.ProcessName(t.Process, t.Session)
 	}
 	if t.ExpiresAtWall != 0 {
 		token.ExpiresAt = wallTime(t.ExpiresAtWall)
@@ -87,6 +90,7 @@ func EventOf(item registry.StreamItem, now time.Time) Event {
 	if item.Token != nil {
 		t := TokenOf(*item.Token)
 		e.Scope, e.LeaderID, e.Token, e.OccurredAt = t.Scope, t.LeaderID, &t, t.IssuedAt
+		e.Process = t.Process
 		if item.Kind == core.EventRenewed {
 			e.OccurredAt = now.UTC()
 		}
@@ -99,12 +103,16 @@ func EventOfRecord(r *core.Record) Event {
 	e := Event{
 		Kind: core.EventKind(r.Kind).String(), Scope: r.Scope, LeaderID: r.MemberId, Reason: r.Reason,
 		CorrelationID: r.CorrelationId, OccurredAt: wallTime(r.WallNs), Revision: r.Revision, Ordinal: r.Ordinal,
-		Subject: r.Subject, Why: r.Why,
+		Subject: r.Subject, Why: r.Why, Process: ProcessOf(r),
+	}
+	if d := core.DetailsOf(r); d != (core.Details{}) {
+		e.Subject, e.CoordinatorScope, e.CoordinatorFence = d.Label, d.CoordinatorScope, d.CoordinatorFence
 	}
 	if r.Fence != 0 && ofLeadership(core.EventKind(r.Kind)) {
 		e.Token = &Token{
 			Scope: r.Scope, ScopeKind: r.ScopeKind, LeaderID: r.MemberId, Term: r.Term, FenceToken: r.Fence,
 			IssuedAt: wallTime(r.IssuedWallNs), ExpiresAt: wallTime(r.WallNs + r.LeaseNs), Labels: labels(r.Labels), Address: r.Address,
+			Process: e.Process,
 		}
 	}
 	return e

@@ -122,7 +122,8 @@ func AttachRequestOf(m core.MemberMessage) (*controlpb.AttachRequest, error) {
 
 func openSessionProto(c *logpb.Command, o *logpb.OpenSession) *controlpb.OpenSessionRequest {
 	p := &controlpb.OpenSessionRequest{RequestId: c.RequestId, CorrelationId: c.CorrelationId, Base: c.Base, MemberId: o.GetMemberId(),
-		Labels: o.GetLabels(), Ttl: durationpb.New(time.Duration(o.GetTtlNs())), Replaces: o.GetReplaces(), Rests: o.GetRests(), Prepares: o.GetPrepares(), Address: o.GetAddress()}
+		Labels: o.GetLabels(), Ttl: durationpb.New(time.Duration(o.GetTtlNs())), Replaces: o.GetReplaces(), Rests: o.GetRests(), Prepares: o.GetPrepares(), Address: o.GetAddress(),
+		Process: o.GetProcess()}
 	if o.GetWeight() > 0 {
 		p.Weight = &o.Weight
 	}
@@ -235,7 +236,7 @@ func grantFrom(p *controlpb.Grant, session core.SessionID) (core.Grant, error) {
 		return core.Grant{}, err
 	}
 	g := core.Grant{Token: core.Token{Scope: t.GetScope(), ScopeKind: t.GetScopeKind(), LeaderID: t.GetLeaderId(), Address: t.GetAddress(), Session: session,
-		Term: uint64(t.GetTerm()), Fence: uint64(t.GetFenceToken()), Labels: t.GetLabels()}}
+		Term: uint64(t.GetTerm()), Fence: uint64(t.GetFenceToken()), Labels: t.GetLabels(), Process: t.GetProcess()}}
 	if !issued.IsZero() {
 		g.IssuedAtWall = issued.UnixNano()
 	}

@@ -78,6 +78,7 @@ var answers = map[core.Code]answer{
 	core.CodeConflict:       {"Conflict with the current state", http.StatusConflict, codes.FailedPrecondition},
 	core.CodeSessionEnded:   {"The session has ended", http.StatusGone, codes.FailedPrecondition},
 	core.CodeNotLeader:      {"The session does not hold this leadership", http.StatusConflict, codes.FailedPrecondition},
+	core.CodeStale:          {"The fencing token is stale", http.StatusConflict, codes.FailedPrecondition},
 	core.CodeRetiring:       {"The scope is being retired", http.StatusConflict, codes.FailedPrecondition},
 	core.CodeLimit:          {"A limit is reached", http.StatusUnprocessableEntity, codes.ResourceExhausted},
 	core.CodeTooOld:         {"The retry came too late to be recognized", http.StatusConflict, codes.FailedPrecondition},

@@ -15,6 +15,7 @@ import (
 
 // AuditRecordProto converts an audit record, including its hashes, for the public API.
 func AuditRecordProto(r *core.Record) *controlpb.AuditRecord {
+	d := core.DetailsOf(r)
 	a := &controlpb.AuditRecord{
 		Seq: r.Seq, Revision: r.Revision, Ordinal: r.Ordinal, Kind: core.EventKind(r.Kind).String(),
 		Scope: r.Scope, ScopeKind: r.ScopeKind, Labels: labels(r.Labels), MemberId: r.MemberId,
@@ -22,6 +23,7 @@ func AuditRecordProto(r *core.Record) *controlpb.AuditRecord {
 		CorrelationId: r.CorrelationId, Actor: r.Actor, OccurredAt: timestamp(wallTime(r.WallNs)),
 		PreviousHash: hex.EncodeToString(r.PrevHash), Hash: hex.EncodeToString(r.Hash),
 		Why: r.Why, Subject: r.Subject, Address: r.Address,
+		Process: ProcessOf(r), CoordinatorScope: d.CoordinatorScope, CoordinatorFence: d.CoordinatorFence, WonBy: string(d.Basis),
 	}
 	if r.IssuedWallNs != 0 {
 		a.IssuedAt = timestamp(wallTime(r.IssuedWallNs))
@@ -34,6 +36,7 @@ func ScopeProto(s registry.ScopeStatus) *controlpb.Scope {
 	p := &controlpb.Scope{
 		Id: s.Spec.GetId(), Kind: s.Spec.GetKind(), Labels: labels(s.Spec.GetLabels()), PreferredMember: s.Spec.GetPreferredMember(),
 		Failover: controlpb.Failover_FAILOVER_LEASE, HandOver: handOverProto(s.Ask), Retiring: s.Retiring, Idle: s.Idle,
+		Zones: zonesProto(s.Spec.GetPlacement()),
 	}
 	if s.Spec.GetFailover() == logpb.ScopeSpec_FAILOVER_FAST {
 		p.Failover = controlpb.Failover_FAILOVER_FAST
@@ -54,7 +57,7 @@ func ScopeProto(s registry.ScopeStatus) *controlpb.Scope {
 func SessionProto(s registry.SessionStatus, leads []string) *controlpb.Session {
 	p := &controlpb.Session{
 		Id: uint64(s.ID), MemberId: s.MemberID, Labels: labels(s.Labels), Weight: s.Weight,
-		TtlMs: uint64(s.TTL / time.Millisecond), Leads: slices.Clone(leads), Silent: s.Noted,
+		TtlMs: uint64(s.TTL / time.Millisecond), Leads: slices.Clone(leads), Silent: s.Noted, Process: s.Process, Address: s.Address,
 	}
 	for _, w := range s.Stands {
 		p.Stands = append(p.Stands, WishProto(w))

@@ -131,6 +131,7 @@ func OpenSessionCommand(r *controlpb.OpenSessionRequest) (*logpb.Command, error)
 		open.Stands = append(open.Stands, &logpb.Stand{Selector: sel, Priority: w.GetPriority()})
 	}
 	open.Rests, open.Prepares, open.Address = r.GetRests(), r.GetPrepares(), r.GetAddress()
+	open.Process = r.GetProcess()
 	c.Kind = &logpb.Command_OpenSession{OpenSession: open}
 	return c, nil
 }
@@ -217,9 +218,13 @@ func DeclareScopesCommand(r *controlpb.DeclareScopesRequest) (*logpb.Command, er
 		return nil, err
 	}
 	declare := &logpb.DeclareScopes{OnlyNew: r.GetOnlyNew()}
-	for _, s := range r.GetScopes() {
+	for i, s := range r.GetScopes() {
+		placement, err := placementOf(s.GetZones())
+		if err != nil {
+			return nil, inList("scopes", i, err)
+		}
 		declare.Scopes = append(declare.Scopes, &logpb.ScopeSpec{Id: s.GetId(), Kind: s.GetKind(), Labels: s.GetLabels(),
-			PreferredMember: s.GetPreferredMember(), Failover: logpb.ScopeSpec_Failover(s.GetFailover())})
+			PreferredMember: s.GetPreferredMember(), Failover: logpb.ScopeSpec_Failover(s.GetFailover()), Placement: placement})
 	}
 	c.Kind = &logpb.Command_DeclareScopes{DeclareScopes: declare}
 	return c, nil
@@ -237,8 +242,9 @@ func RetireScopesCommand(r *controlpb.RetireScopesRequest) (*logpb.Command, erro
 func TransferCommand(r *controlpb.TransferRequest) (*logpb.Command, error) {
 	c, err := commandOf(r)
 	within, withinErr := withinOf(r.GetWithin())
-	c.Kind = &logpb.Command_Transfer{Transfer: &logpb.Transfer{Scope: r.GetScope(), ToMember: r.GetToMember(), Fence: r.GetFenceToken(), WithinNs: within}}
-	return c, cmp.Or(err, withinErr, checkNumber("fenceToken", r.GetFenceToken()))
+	c.Kind = &logpb.Command_Transfer{Transfer: &logpb.Transfer{
+		Scope: r.GetScope(), ToMember: r.GetToMember(), ToProcess: r.GetToProcess(), Fence: r.GetFenceToken(), WithinNs: within}}
+	return c, cmp.Or(err, withinErr, checkNumber("fenceToken", r.GetFenceToken()), core.CheckProcess("toProcess", r.GetToProcess()))
 }
 
 // CancelTransferCommand converts a request to cancel a handover into a log command.

@@ -138,12 +138,14 @@ type services interface {
 	controlpb.LeadershipMeshServiceServer
 	controlpb.LeadershipJobServiceServer
 	controlpb.LeadershipJobKeyServiceServer
+	controlpb.LeadershipPlacementServiceServer
 }
 
 // schema is the table of the operations.
 var schema = []*grpc.ServiceDesc{
 	&controlpb.LeadershipMemberService_ServiceDesc, &controlpb.LeadershipRegistryService_ServiceDesc, &controlpb.LeadershipMeshService_ServiceDesc,
 	&controlpb.LeadershipJobService_ServiceDesc, &controlpb.LeadershipJobKeyService_ServiceDesc,
+	&controlpb.LeadershipPlacementService_ServiceDesc,
 }
 
 // Server answers the public API. It is safe for concurrent use.
@@ -154,6 +156,7 @@ type Server struct {
 	controlpb.UnimplementedLeadershipMeshServiceServer
 	controlpb.UnimplementedLeadershipJobServiceServer
 	controlpb.UnimplementedLeadershipJobKeyServiceServer
+	controlpb.UnimplementedLeadershipPlacementServiceServer
 	controlpb.UnimplementedLeadershipWitnessServiceServer
 	o             Options
 	life, members context.Context // of all streams, and of those of members

@@ -13,7 +13,7 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// StatusUnknown is the status of a member that the registry knows and gossip does not.
+// StatusUnknown is the status of a member that has no session and that gossip does not know.
 const StatusUnknown = "unknown"
 
 // ListPeers returns the members that gossip or the registry knows.
@@ -23,24 +23,16 @@ func (s *Server) ListPeers(ctx context.Context, r *controlpb.ListPeersRequest) (
 			return nil, err
 		}
 	}
-	gossip := map[string]*controlpb.Peer{}
-	for _, p := range ifSet(s.o.Peers) {
-		gossip[p.Id] = p
-	}
+	gossip := s.gossiped()
 	answer := &controlpb.ListPeersResponse{Self: s.o.NodeID}
 	ids := []string{r.GetMemberId()}
 	err := s.read(func(g *registry.Registry, _ replica.Status) {
 		if answer.Revision = g.Revision(); r.GetMemberId() == "" {
-			ids = g.KnownMembers()
+			ids = knownMembers(g, gossip)
 		}
 	})
 	if err != nil {
 		return nil, err
-	}
-	if r.GetMemberId() == "" {
-		ids = slices.AppendSeq(ids, maps.Keys(gossip))
-		slices.Sort(ids)
-		ids = slices.Compact(ids)
 	}
 	answer.Peers, answer.Next, err = list(ctx, r, answer, (*controlpb.Peer).GetId, func(p part) ([]*controlpb.Peer, *string, error) {
 		rest := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return id <= p.after && r.GetMemberId() == "" })
@@ -51,6 +43,22 @@ func (s *Server) ListPeers(ctx context.Context, r *controlpb.ListPeersRequest) (
 		return nil, &core.Error{Code: core.CodeNotFound, Field: "memberId", Message: "neither gossip nor the registry knows member " + r.GetMemberId()}
 	}
 	return answer, err
+}
+
+// gossiped returns the members that this node's gossip knows, by id.
+func (s *Server) gossiped() map[string]*controlpb.Peer {
+	gossip := map[string]*controlpb.Peer{}
+	for _, p := range ifSet(s.o.Peers) {
+		gossip[p.Id] = p
+	}
+	return gossip
+}
+
+// knownMembers returns the sorted ids of the members that the registry or gossip knows.
+func knownMembers(g *registry.Registry, gossip map[string]*controlpb.Peer) []string {
+	ids := slices.AppendSeq(g.KnownMembers(), maps.Keys(gossip))
+	slices.Sort(ids)
+	return slices.Compact(ids)
 }
 
 // peers describes the members with these ids, and skips unknown ones. It reads the registry once for
@@ -68,14 +76,14 @@ func (s *Server) peers(ids []string, gossip map[string]*controlpb.Peer) (peers [
 
 // peerOf is what gossip and the registry say of a member; nil: neither knows it.
 func peerOf(g *registry.Registry, id string, gossiped *controlpb.Peer) *controlpb.Peer {
-	p := &controlpb.Peer{Id: id, Status: StatusUnknown}
+	p := &controlpb.Peer{Id: id}
 	if gossiped != nil {
 		p = proto.CloneOf(gossiped)
 	} else if session, live := g.SessionOf(id); live {
 		status, _ := g.Session(session)
-		p.Labels = maps.Clone(status.Labels)
-		delete(p.Labels, registry.ExitDigestLabel) // it tells an operator nothing
+		p.Labels = shownLabels(status)
 	}
+	p.Status = memberHealth(g, id, gossiped.GetStatus())
 	if known := registered(p, g); !known && gossiped == nil {
 		return nil
 	}

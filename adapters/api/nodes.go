@@ -18,7 +18,7 @@ func (s *Server) ListNodes(context.Context, *controlpb.ListNodesRequest) (*contr
 	err := s.read(func(g *registry.Registry, st replica.Status) {
 		answer.Revision, answer.Removed = g.Revision(), g.RemovedNodes()
 		for _, n := range g.Nodes() {
-			answer.Nodes = append(answer.Nodes, nodeProto(n, &st))
+			answer.Nodes = append(answer.Nodes, withReachability(nodeProto(n, &st), g))
 		}
 	})
 	return answer, err

@@ -24,7 +24,7 @@ func (s *Server) RetireScopes(ctx context.Context, r *controlpb.RetireScopesRequ
 
 // Transfer asks the holder of a scope to hand it over. For operators.
 func (s *Server) Transfer(ctx context.Context, r *controlpb.TransferRequest) (*controlpb.TransferResponse, error) {
-	result, err := ofOperator(ctx, s, access.Caller.MayOperate, wire.TransferCommand, r)
+	result, err := ofOperator(ctx, s, access.Caller.MayOperate, withMember(ctx, s, wire.TransferCommand), r)
 	return &controlpb.TransferResponse{Revision: result.GetRevision()}, err
 }
 

@@ -101,17 +101,16 @@ func (s *Server) ListScopes(ctx context.Context, r *controlpb.ListScopesRequest)
 		return nil, err
 	}
 	answer := &controlpb.ListScopesResponse{}
-	answer.Scopes, answer.Next, err = list(ctx, r, answer, (*controlpb.Scope).GetId, func(p part) (scopes []*controlpb.Scope, _ *string, _ error) {
+	answer.Scopes, answer.Next, err = list(ctx, r, answer, (*controlpb.Scope).GetId, func(p part) ([]*controlpb.Scope, *string, error) {
+		var details []scopeDetails
 		found, next, err := s.scopes(r.GetScope(), p, false, func(g *registry.Registry, found []registry.ScopeStatus) {
 			if p.first {
 				answer.Revision = g.Revision()
 			}
 			g.ExplainVacancies(found)
+			details = detailsOf(g, found, s.newNodeLed(g))
 		})
-		for _, status := range found {
-			scopes = append(scopes, wire.ScopeProto(status))
-		}
-		return scopes, next, err
+		return scopeProtos(found, details), next, err
 	})
 	if err != nil {
 		return nil, err
@@ -144,9 +143,9 @@ func (s *Server) ListSessions(ctx context.Context, r *controlpb.ListSessionsRequ
 // sessions reads a part of the sessions of one member, or of all members if member is empty. The first
 // part also sets the revision and the cordoned members in answer.
 func (s *Server) sessions(member string, p part, answer *controlpb.ListSessionsResponse) (sessions []*controlpb.Session, next *string, err error) {
-	after, err := strconv.ParseUint(cmp.Or(p.after, "0"), 10, 64)
+	after, err := sessionCursor(p.after)
 	if err != nil {
-		return nil, nil, core.Invalid("after", "invalid value %q; pass the value of next from the previous page", clip(p.after))
+		return nil, nil, err
 	}
 	mostLeads := core.MaxLeads
 	if p.paged {
@@ -163,9 +162,9 @@ func (s *Server) sessions(member string, p part, answer *controlpb.ListSessionsR
 		}
 		ids := g.SessionsOf(member) // cheap, because all waiting members ask for their own sessions at once
 		if member == "" {
-			ids = g.SessionsAfter(core.SessionID(after), p.size+1)
+			ids = g.SessionsAfter(after, p.size+1)
 		}
-		from, _ := slices.BinarySearch(ids, core.SessionID(min(after, wire.MaxNumber)+1))
+		from, _ := slices.BinarySearch(ids, after+1)
 		ids, next = pageOf(ids[from:], p.size)
 		for _, id := range ids {
 			status, _ := g.Session(id)
@@ -176,4 +175,13 @@ func (s *Server) sessions(member string, p part, answer *controlpb.ListSessionsR
 		sessions = append(sessions, wire.SessionProto(status, leads[i]))
 	}
 	return sessions, next, err
+}
+
+// sessionCursor parses the position in a list that is sorted by session id.
+func sessionCursor(after string) (core.SessionID, error) {
+	id, err := strconv.ParseUint(cmp.Or(after, "0"), 10, 64)
+	if err != nil {
+		return 0, core.Invalid("after", "invalid value %q; pass the value of next from the previous page", clip(after))
+	}
+	return core.SessionID(min(id, wire.MaxNumber)), nil
 }

@@ -69,7 +69,9 @@ func (b *balancing) plan(ctx context.Context, limit int) (*controlpb.RebalanceRe
 		for _, m := range next {
 			from, _ := g.Token(m.Scope)
 			b.takers[m.Scope] = core.SessionID(m.ToSession)
-			answer.Moves = append(answer.Moves, &controlpb.Move{Scope: m.Scope, FromMember: from.LeaderID, ToMember: m.ToMember, FenceToken: m.Fence})
+			to, _ := g.Session(core.SessionID(m.ToSession))
+			answer.Moves = append(answer.Moves, &controlpb.Move{Scope: m.Scope, FromMember: from.LeaderID, ToMember: m.ToMember, FenceToken: m.Fence,
+				FromProcess: core.ProcessName(from.Process, from.Session), ToProcess: to.Process})
 		}
 	})
 	slices.SortStableFunc(answer.Moves, func(x, y *controlpb.Move) int { return strings.Compare(x.Scope, y.Scope) })
@@ -117,7 +119,8 @@ func (b *balancing) askedBefore(g *registry.Registry, limit int) (moves []*contr
 	for _, r := range g.History().Records() {
 		ours := core.EventKind(r.Kind) == core.EventDrainRequested && r.Reason == core.AskRebalance && r.Actor == b.caller.Name
 		if ours && len(moves) < limit && g.Reply(b.idOf(r.Scope)) != nil {
-			moves = append(moves, &controlpb.Move{Scope: r.Scope, FromMember: r.MemberId, ToMember: successor(g, r), FenceToken: r.Fence})
+			moves = append(moves, &controlpb.Move{Scope: r.Scope, FromMember: r.MemberId, ToMember: successor(g, r), FenceToken: r.Fence,
+				FromProcess: wire.ProcessOf(r)})
 		}
 	}
 	return moves

@@ -28,6 +28,7 @@ type refusal struct {
 	elsewhere map[string]string // another node that may serve
 	status    int               // of HTTP; 0: that of the code
 	header    http.Header
+	stale     *core.StaleError // the details of a stale fencing token
 }
 
 func (r *refusal) Error() string { return r.problem.Error() }
@@ -87,6 +88,9 @@ func (s *Server) statusOf(method string, err error) error {
 	if denied, is := errors.AsType[*access.Denied](err); is {
 		told.Metadata = map[string]string{"want": denied.Want, "have": denied.Have}
 	}
+	if r.stale != nil { // as a guard reports it
+		told.Metadata = map[string]string{"scope": r.stale.Scope, "fence": fmt.Sprint(r.stale.Fence), "required": fmt.Sprint(r.stale.Required)}
+	}
 	return told.Status().Err()
 }
 
@@ -94,6 +98,10 @@ func (s *Server) statusOf(method string, err error) error {
 type hintedProblem struct {
 	wire.Problem
 	Elsewhere map[string]string `json:"elsewhere,omitempty"`
+	// The remaining fields describe a stale fencing token, as a guard reports it.
+	Scope    string `json:"scope,omitempty"`
+	Fence    uint64 `json:"fence,omitempty"`
+	Required uint64 `json:"required,omitempty"`
 }
 
 // writeProblem answers with an RFC 9457 document.
@@ -128,7 +136,11 @@ func (s *Server) writeProblem(w *statusWriter, req *http.Request, rt route, err 
 		return
 	}
 	header.Set("Content-Type", wire.ProblemContentType)
-	writeJSON(w, problem.Status, hintedProblem{problem, r.elsewhere})
+	document := hintedProblem{Problem: problem, Elsewhere: r.elsewhere}
+	if r.stale != nil {
+		document.Scope, document.Fence, document.Required = r.stale.Scope, r.stale.Fence, r.stale.Required
+	}
+	writeJSON(w, problem.Status, document)
 }
 
 func writeJSON(w http.ResponseWriter, status int, v any) {

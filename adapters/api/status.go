@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/omnirelay/leadership/core"
@@ -18,14 +17,13 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// maxAiling is how many vacancies and ailing members a status names.
+// maxAiling is how many items each list of a status has.
 const maxAiling = 20
 
 // ReadStatus tells what this node knows, whether or not it can vouch for that.
 func (s *Server) ReadStatus(context.Context, *controlpb.ReadStatusRequest) (*controlpb.ReadStatusResponse, error) {
 	answer := &controlpb.ReadStatusResponse{Node: s.o.NodeID, ClusterId: s.o.Cluster, Store: s.o.Store}
-	members := ifSet(s.o.Peers)
-	slices.SortFunc(members, func(a, b *controlpb.Peer) int { return cmp.Compare(a.Id, b.Id) })
+	gossip := s.gossiped()
 	var jobs *registry.JobListing
 	s.o.Source.View(func(g *registry.Registry, st replica.Status) {
 		jobs = g.ListJobs()
@@ -38,30 +36,65 @@ func (s *Server) ReadStatus(context.Context, *controlpb.ReadStatusRequest) (*con
 		for _, n := range g.Nodes() {
 			answer.Nodes = append(answer.Nodes, withReachability(nodeProto(n, &st), g))
 		}
-		vacancies := g.Vacancies(maxAiling)
-		g.ExplainVacancies(vacancies)
-		for _, v := range vacancies {
-			answer.Vacancies = append(answer.Vacancies, wire.ScopeProto(v))
-		}
-		for _, s := range g.HandOvers(maxAiling) {
-			answer.HandOvers = append(answer.HandOvers, wire.ScopeProto(s))
-		}
-		cordoned := g.Cordoned()
-		for _, m := range members {
-			answer.Members++
-			if _, out := slices.BinarySearch(cordoned, m.Id); m.Status == "alive" && !out {
-				continue
-			}
-			if answer.AilingMembers++; len(answer.Ailing) < maxAiling {
-				p := proto.CloneOf(m)
-				registered(p, g)
-				answer.Ailing = append(answer.Ailing, p)
-			}
-		}
+		answer.Removed = g.RemovedNodes()
+		s.addScopes(g, answer)
+		addPeers(g, gossip, answer)
+		s.addProcesses(g, answer)
 	})
 	problems := jobs.Problems(time.Now().UnixNano())
 	answer.JobProblemCount, answer.JobProblems = uint32(len(problems)), wire.JobProblemsProto(problems[:min(len(problems), maxAiling)])
 	return answer, nil
+}
+
+// addScopes adds the scopes that need attention to a status.
+func (s *Server) addScopes(g *registry.Registry, answer *controlpb.ReadStatusResponse) {
+	vacancies, handovers, byNodes := g.Vacancies(maxAiling), g.HandOvers(maxAiling), s.newNodeLed(g)
+	g.ExplainVacancies(vacancies)
+	answer.Vacancies = scopeProtos(vacancies, detailsOf(g, vacancies, byNodes))
+	answer.HandOvers = scopeProtos(handovers, detailsOf(g, handovers, byNodes))
+
+	led := byNodes.all(g)
+	slices.SortFunc(led, func(a, b *controlpb.NodeLeadership) int { return cmp.Compare(a.Scope, b.Scope) })
+	answer.LedByNodeCount, answer.LedByNode = uint32(len(led)), led[:min(len(led), maxAiling)]
+
+	for _, a := range g.Assignments(registry.AssignmentQuery{Unmet: true}, time.Now().UnixNano()) {
+		if a.Unmet == registry.ObstacleMoving {
+			continue
+		}
+		answer.UnmetAssignmentCount++
+		if len(answer.UnmetAssignments) < maxAiling {
+			answer.UnmetAssignments = append(answer.UnmetAssignments, assignmentProto(a))
+		}
+	}
+}
+
+func addPeers(g *registry.Registry, gossip map[string]*controlpb.Peer, answer *controlpb.ReadStatusResponse) {
+	cordoned := g.Cordoned()
+	for _, id := range knownMembers(g, gossip) {
+		answer.Members++
+		if _, out := slices.BinarySearch(cordoned, id); !out && memberHealth(g, id, gossip[id].GetStatus()) == core.HealthAlive.String() {
+			continue
+		}
+		answer.AilingMembers++
+		if len(answer.Ailing) < maxAiling {
+			answer.Ailing = append(answer.Ailing, peerOf(g, id, gossip[id]))
+		}
+	}
+}
+
+// addProcesses adds the processes and the drained zones to a status.
+func (s *Server) addProcesses(g *registry.Registry, answer *controlpb.ReadStatusResponse) {
+	sessions := g.Sessions()
+	answer.Processes, answer.DrainedZones = uint32(len(sessions)), zonesOf(sessions, g.GroupCordons(), "")
+	for _, session := range sessions {
+		if sessionHealth(session) == core.HealthAlive && ineligible(session) == "" {
+			continue
+		}
+		answer.AilingProcessCount++
+		if len(answer.AilingProcesses) < maxAiling {
+			answer.AilingProcesses = append(answer.AilingProcesses, s.processProto(g, session))
+		}
+	}
 }
 
 // withReachability completes what only a Raft registrar knows at first hand. The registrar hears from a node as long
@@ -70,7 +103,7 @@ func withReachability(n *controlpb.Node, g *registry.Registry) *controlpb.Node {
 	if sessions := g.SessionsOf(n.GetName()); n.Reachable == nil && len(sessions) > 0 {
 		n.Reachable = new(slices.ContainsFunc(sessions, func(id core.SessionID) bool {
 			session, live := g.Session(id)
-			return live && !session.Noted
+			return live && sessionHealth(session) == core.HealthAlive
 		}))
 	}
 	return n

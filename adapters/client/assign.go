@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/omnirelay/leadership/adapters/fence"
-	"github.com/omnirelay/leadership/wire"
+	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -55,7 +55,7 @@ func assignRequests(assignments []Assignment) (all []*controlpb.AssignRequest) {
 	var placements map[Assignment]*controlpb.Placement // of the last request, by process and member
 	var scopes, bytes int
 	for _, a := range assignments {
-		if len(all) == 0 || scopes == wire.MaxAssignments || bytes > maxRequestBytes {
+		if len(all) == 0 || scopes == core.MaxAssignments || bytes > maxRequestBytes {
 			all = append(all, &controlpb.AssignRequest{ScopePrefix: prefix})
 			placements, scopes, bytes = map[Assignment]*controlpb.Placement{}, 0, 0
 		}

@@ -156,8 +156,8 @@ func (o *Options) validate() error {
 	if o.Margin < 0 || o.Margin >= o.TTL/2 {
 		all = append(all, fmt.Errorf("margin: got %v, want a positive duration below half the TTL of %v", o.Margin, o.TTL))
 	}
-	if o.Process != "" {
-		all = append(all, core.CheckMemberID("process (Options.Process or "+ProcessVariable+")", o.Process))
+	if err := core.CheckProcess("process", o.Process); err != nil {
+		all = append(all, fmt.Errorf("%w; correct Options.Process or %s", err, ProcessVariable))
 	}
 	if o.Grace < 0 {
 		all = append(all, fmt.Errorf("grace: got %v, want a positive duration", o.Grace))
@@ -176,7 +176,7 @@ func checkEndpoint(address string) error {
 func (o *Options) newMember(now core.Time) (*lease.Member, error) {
 	id := cmp.Or(o.MemberID, "nobody") // who does not stand is never named to anyone
 	return lease.NewMember(lease.MemberConfig{
-		MemberID: id, Address: o.Address, Labels: o.Labels, Weight: o.Weight, TTL: o.TTL, Epsilon: o.ClockDrift,
+		MemberID: id, Process: o.Process, Address: o.Address, Labels: o.Labels, Weight: o.Weight, TTL: o.TTL, Epsilon: o.ClockDrift,
 		Instance: rand.Text(), Seed: mathrand.Uint64(), Manual: true, Prepares: o.Prepare != nil,
 	}, now)
 }

@@ -111,6 +111,7 @@ type Scope struct {
 	LedBy     string            `yaml:"ledBy" of:"nodes members"` // LedByNodes or LedByMembers; empty: nodes lead global-control and shards, members the rest
 	Priority  int32             `yaml:"priority"`                 // of this node's member, where nodes lead; higher is preferred
 	Failover  string            `yaml:"failover" of:"lease fast"` // lease (when empty) or fast
+	Zones     Zones             `yaml:"zones"`
 }
 
 // Who stands for a scope: the members of the nodes themselves, or only other programs. A
@@ -140,6 +141,15 @@ type Shard struct {
 	LedBy     string            `yaml:"ledBy" of:"nodes members"` // empty: nodes
 	Priority  int32             `yaml:"priority"`
 	Failover  string            `yaml:"failover" of:"lease fast"`
+	Zones     Zones             `yaml:"zones"`
+}
+
+// Zones says in which zones a scope should be led. A process is in the zone that a label of its session names.
+type Zones struct {
+	Label     string        `yaml:"label"` // empty: zone
+	Order     []string      `yaml:"order"` // the best first
+	Spread    bool          `yaml:"spread"`
+	StableFor time.Duration `yaml:"stableFor"` // 0: core.DefaultStableFor
 }
 
 // Control settles what may be read over HTTP without a certificate.

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -47,7 +48,8 @@ func (c *Config) declare(j judge) (declared []*logpb.ScopeSpec) {
 			if len(*j.found) > known {
 				break // the other shards of the family would mostly repeat the problem
 			}
-			add(key, Scope{ID: "shard/" + s.Namespace + "/" + id, Labels: s.Labels, Preferred: s.Preferred, LedBy: s.LedBy, Priority: s.Priority, Failover: s.Failover})
+			add(key, Scope{ID: "shard/" + s.Namespace + "/" + id, Labels: s.Labels, Preferred: s.Preferred, LedBy: s.LedBy, Priority: s.Priority,
+				Failover: s.Failover, Zones: s.Zones})
 		}
 	}
 	j.refuseIf(count > core.MaxScopes, "scopes", "declares %d or more scopes, including shards; the limit is %d", count, core.MaxScopes)
@@ -63,7 +65,27 @@ func (s Scope) spec(j judge) *logpb.ScopeSpec {
 		spec.Failover = logpb.ScopeSpec_FAILOVER_FAST
 	}
 	j.check("", core.CompleteSpec(spec))
+	spec.Placement = s.Zones.placement(j)
 	return spec
+}
+
+// placement converts the settings. It returns nil if none is set.
+func (z Zones) placement(j judge) *logpb.Placement {
+	if z.Label == "" && len(z.Order) == 0 && !z.Spread && z.StableFor == 0 {
+		return nil
+	}
+	p := &logpb.Placement{Label: cmp.Or(z.Label, "zone"), Values: z.Order, Spread: z.Spread}
+	if z.StableFor != 0 {
+		p.StableNs = new(int64(z.StableFor))
+	}
+	if j.refuseIf(len(z.Order) == 0 && !z.Spread, "zones", "states no preference; list zones in order, or set spread: true") {
+		return p
+	}
+	if err := core.CheckPlacement(p); err != nil {
+		refusal := core.AsRefusal(err)
+		j.check(strings.NewReplacer("placement", "zones", "values", "order").Replace(refusal.Field), errors.New(refusal.Message))
+	}
+	return p
 }
 
 // ids are those that are written, or the numbers from From to To, padded with zeros to their common width.

@@ -41,8 +41,8 @@ func (n *Node) hostOptions(boot log.Boot) host.Options {
 	}
 	if c.Enabled {
 		o.Member = &lease.MemberConfig{
-			MemberID: c.NodeID, Labels: n.exit.labels(c.Labels), Weight: c.Weight, TTL: c.LeaseDuration, RenewalLead: c.RenewalLeadTime,
-			Backoff: c.ElectionBackoff, Epsilon: c.ClockDrift,
+			MemberID: c.NodeID, Process: c.NodeID, Labels: n.exit.labels(c.Labels), Weight: c.Weight, TTL: c.LeaseDuration,
+			RenewalLead: c.RenewalLeadTime, Backoff: c.ElectionBackoff, Epsilon: c.ClockDrift,
 			// Only one whose end the lock on the data directory proves.
 			Replaces: core.SessionID(n.log.LastSession()),
 		}

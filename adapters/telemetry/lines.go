@@ -37,14 +37,24 @@ func (l lines) add(level slog.Level, message string, r *core.Record, more ...slo
 
 func (l line) entry() slog.Record {
 	r, attrs := l.record, make([]slog.Attr, 0, 16)
-	if core.EventKind(r.Kind) > core.EventSplitBrain { // of a member or a node
+	d := core.DetailsOf(r)
+	switch kind := core.EventKind(r.Kind); {
+	case kind == core.EventAssigned:
+		attrs = append(attrs, slog.String("scope", r.Scope), slog.String("member", r.MemberId))
+	case kind > core.EventSplitBrain: // of a member or a node
 		attrs = append(attrs, slog.String("member", r.MemberId), slog.String("subject", r.Subject))
-	} else {
+	default:
 		attrs = append(attrs, slog.String("scope", r.Scope), slog.String("scopeKind", r.ScopeKind), slog.String("leader", r.MemberId),
 			slog.Uint64("term", r.Term), slog.Uint64("fence", r.Fence))
 	}
 	attrs = append(attrs, slog.String("reason", r.Reason), slog.String("cursor", core.CursorOf(r).String()), slog.Uint64("seq", r.Seq),
 		slog.String("correlationId", r.CorrelationId), slog.String("actor", r.Actor))
+	if d.Process != "" {
+		attrs = append(attrs, slog.String("process", d.Process))
+	}
+	if d.CoordinatorScope != "" {
+		attrs = append(attrs, slog.String("coordinatorScope", d.CoordinatorScope), slog.Uint64("coordinatorFence", d.CoordinatorFence))
+	}
 	if r.Why != "" {
 		attrs = append(attrs, slog.String("why", r.Why))
 	}

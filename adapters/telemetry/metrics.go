@@ -211,7 +211,8 @@ func (m *Metrics) RequestRefused(api, reason string) {
 // codes are what a command can be answered with.
 var codes = []string{"ok", "internal", string(core.CodeInvalid), string(core.CodeNotFound), string(core.CodeConflict), string(core.CodeSessionEnded),
 	string(core.CodeNotLeader), string(core.CodeRetiring), string(core.CodeLimit), string(core.CodeTooOld), string(core.CodeUnsupported),
-	string(core.CodeUnavailable), string(core.CodeOverloaded), string(core.CodeHalted), string(core.CodeAlreadyStarted)}
+	string(core.CodeUnavailable), string(core.CodeOverloaded), string(core.CodeHalted), string(core.CodeAlreadyStarted),
+	string(core.CodeStale)}
 
 func nameOf(code core.Code) string {
 	if name := cmp.Or(string(code), "ok"); slices.Contains(codes, name) {
