@@ -162,6 +162,9 @@ func assignmentProto(a registry.AssignmentStatus) *controlpb.Assignment {
 		CoordinatorScope: to.GetCoordinator().GetScope(), CoordinatorFence: to.GetCoordinator().GetFence(),
 		Met: a.Unmet == "", Reason: string(a.Unmet), Detail: describeObstacle(a.Unmet),
 	}
+	if !p.Met {
+		p.UnmetSince = timestamppb.New(time.Unix(0, max(to.GetSinceNs(), to.GetLostNs(), a.Leader.IssuedAtWall)))
+	}
 	if a.Led {
 		p.LeaderId, p.LeaderProcess = a.Leader.LeaderID, core.ProcessName(a.Leader.Process, a.Leader.Session)
 	}

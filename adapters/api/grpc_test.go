@@ -33,6 +33,7 @@ type unimplemented struct {
 	controlpb.UnimplementedLeadershipMeshServiceServer
 	controlpb.UnimplementedLeadershipJobServiceServer
 	controlpb.UnimplementedLeadershipJobKeyServiceServer
+	controlpb.UnimplementedLeadershipPlacementServiceServer
 }
 
 func (st *site) dial(certs ...tls.Certificate) *grpc.ClientConn {

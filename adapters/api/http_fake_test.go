@@ -172,3 +172,39 @@ func (s *service) CompleteKey(ctx context.Context, r *controlpb.CompleteKeyReque
 func (s *service) ForgetKey(ctx context.Context, r *controlpb.ForgetKeyRequest) (*controlpb.ForgetKeyResponse, error) {
 	return ask[*controlpb.ForgetKeyResponse](s, ctx, r)
 }
+
+func (s *service) Assign(ctx context.Context, r *controlpb.AssignRequest) (*controlpb.AssignResponse, error) {
+	return ask[*controlpb.AssignResponse](s, ctx, r)
+}
+
+func (s *service) ListAssignments(ctx context.Context, r *controlpb.ListAssignmentsRequest) (*controlpb.ListAssignmentsResponse, error) {
+	return ask[*controlpb.ListAssignmentsResponse](s, ctx, r)
+}
+
+func (s *service) ListProcesses(ctx context.Context, r *controlpb.ListProcessesRequest) (*controlpb.ListProcessesResponse, error) {
+	return ask[*controlpb.ListProcessesResponse](s, ctx, r)
+}
+
+func (s *service) CordonProcess(ctx context.Context, r *controlpb.CordonProcessRequest) (*controlpb.CordonProcessResponse, error) {
+	return ask[*controlpb.CordonProcessResponse](s, ctx, r)
+}
+
+func (s *service) UncordonProcess(ctx context.Context, r *controlpb.UncordonProcessRequest) (*controlpb.UncordonProcessResponse, error) {
+	return ask[*controlpb.UncordonProcessResponse](s, ctx, r)
+}
+
+func (s *service) DrainZone(ctx context.Context, r *controlpb.DrainZoneRequest) (*controlpb.DrainZoneResponse, error) {
+	return ask[*controlpb.DrainZoneResponse](s, ctx, r)
+}
+
+func (s *service) UndrainZone(ctx context.Context, r *controlpb.UndrainZoneRequest) (*controlpb.UndrainZoneResponse, error) {
+	return ask[*controlpb.UndrainZoneResponse](s, ctx, r)
+}
+
+func (s *service) ListZones(ctx context.Context, r *controlpb.ListZonesRequest) (*controlpb.ListZonesResponse, error) {
+	return ask[*controlpb.ListZonesResponse](s, ctx, r)
+}
+
+func (s *service) ExplainScope(ctx context.Context, r *controlpb.ExplainScopeRequest) (*controlpb.ExplainScopeResponse, error) {
+	return ask[*controlpb.ExplainScopeResponse](s, ctx, r)
+}

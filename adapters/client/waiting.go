@@ -217,6 +217,9 @@ func (c *Client) nameObstacle(ctx context.Context, registry controlpb.Leadership
 	own, _ := registry.ListSessions(ctx, &controlpb.ListSessionsRequest{MemberId: c.o.MemberID}) // without it less is told
 	if leader != nil {
 		w.Detail = "another process of " + w.Detail
+		if leader.GetProcess() != "" {
+			w.Detail = fmt.Sprintf("%s, as process %s,%s", w.Leader, leader.GetProcess(), since)
+		}
 		for _, session := range own.GetSessions() {
 			if session.GetId() == uint64(self) && slices.Contains(session.GetLeads(), w.Scope) {
 				return Waiting{Scope: w.Scope, Obstacle: Vacant, Detail: "this process is just taking over or releasing it"}
