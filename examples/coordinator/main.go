@@ -81,8 +81,9 @@ func worker(ctx context.Context) {
 	c, orders := open(ctx, listener.Addr().String())
 	defer c.Close()
 	fenced := &http.Client{Transport: client.StampRequests(nil)}
-	http.Handle("GET /load", orders.LoadHandler())
-	http.Handle("POST /", orders.Handler(customer, nil, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	mux := http.NewServeMux()
+	mux.Handle("GET /load", orders.LoadHandler())
+	mux.Handle("POST /", orders.Handler(customer, nil, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		orders.AddLoad(customer(r), 1)
 		t, _ := client.TokenOf(r.Context())
 		if _, err := post(r.Context(), fenced, "http://"+*ledgerAt+"/"+t.Scope, c.Process()+" "+customer(r)); err != nil {
@@ -91,7 +92,7 @@ func worker(ctx context.Context) {
 		}
 		fmt.Fprint(w, c.Process())
 	})))
-	go func() { check(http.Serve(listener, nil)) }()
+	go func() { check(http.Serve(listener, mux)) }()
 	check(orders.Run(ctx, shards.Callbacks{}))
 }
 

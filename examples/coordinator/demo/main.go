@@ -54,8 +54,8 @@ func play(s *stage) {
 	}
 
 	s.say("coordinator-2 and worker-1 are killed. The cluster elects new leaders without waiting for a coordinator")
-	second.Kill()
-	workers[0].Kill()
+	second.kill()
+	workers[0].kill()
 	client.awaitOrders(func(o orders) bool { return o.servedBy(workers[1:]...) })
 	first.show(`^assigned`)
 

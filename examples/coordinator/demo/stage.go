@@ -138,6 +138,12 @@ type actor struct {
 	name, log string
 	input     io.Closer
 	seen      int // bytes of the log that await has passed
+	killed    bool
+}
+
+func (a *actor) kill() {
+	a.killed = true
+	a.Kill()
 }
 
 // pressEnter answers this and every later question of the process.
@@ -176,10 +182,13 @@ func (a *actor) until(what string, holds func() bool) {
 	ctx, cancel := context.WithTimeout(a.stage.ctx, patience)
 	defer cancel()
 	for !holds() {
+		for _, other := range a.stage.actors {
+			if other.Ended() && !other.killed {
+				a.stage.fail(fmt.Sprintf("%s has ended: %s", other.name, other.State()))
+			}
+		}
 		select {
 		case <-time.After(20 * time.Millisecond):
-		case <-a.Done():
-			a.stage.fail(fmt.Sprintf("%s has ended: %s", a.name, a.State()))
 		case <-ctx.Done():
 			a.stage.fail(fmt.Sprintf("%s did not write %s: %v", a.name, what, context.Cause(ctx)))
 		}
