@@ -24,6 +24,7 @@ func registryOf(t testing.TB, scopes, members int, alone bool) *Registry {
 	g := New(0)
 	g.Limit(core.MaxViewBytes, Limits{Scopes: scopes, Sessions: members + 1})
 	apply(t, g, &logpb.Command{RequestId: "b", Kind: &logpb.Command_Bootstrap{Bootstrap: &logpb.Bootstrap{ClusterId: "c", Voters: []uint64{1}}}})
+	apply(t, g, &logpb.Command{RequestId: "a", Kind: &logpb.Command_ActivateVersion{ActivateVersion: &logpb.ActivateVersion{Version: ProtocolVersion}}})
 	open := func(i int) {
 		apply(t, g, &logpb.Command{RequestId: fmt.Sprint("o", i), Base: g.state.Revision, Kind: &logpb.Command_OpenSession{OpenSession: &logpb.OpenSession{
 			MemberId: fmt.Sprint("m", i), Weight: 1, TtlNs: int64(time.Second), Stands: []*logpb.Stand{{Selector: &logpb.Selector{Kind: core.KindShard}}},

@@ -15,6 +15,9 @@ import (
 // a member, and is independent of it. A process keeps its cordon when it opens a new session, so the cordon is stored by
 // name and removed only when the process has been gone for long.
 
+// groupCordonBytes is more than a group cordon takes in a snapshot.
+const groupCordonBytes = 1280
+
 func validateCordon(c *logpb.Cordon) error {
 	switch {
 	case c.Drain && !c.Cordoned:

@@ -69,7 +69,7 @@ func (g *Registry) plannedFor(sc *scope, s *session) {
 
 // prepared asks the leader for the scope, now that its successor is ready, if that may still be elected.
 func (g *Registry) prepared(sc *scope, s *session) {
-	if _, may := g.candidateFor(s, sc); !may {
+	if _, may := g.candidateFor(s, sc); !may || g.entersUnstableZone(sc, sc.Ask, sc.leader, s) {
 		g.unprepared(sc)
 		return
 	}

@@ -155,6 +155,7 @@ func (g *Registry) plan(scopes []*scope, wallNs int64) (moves []*logpb.Transfer)
 			return moves
 		}
 		sortByLoad(leave)
+		sortByCrowd(leave)
 		for _, l := range leave {
 			if l.unbalanced(&ballot, failed) {
 				loads[l.leader.session]--
@@ -211,4 +212,18 @@ func sortByLoad(all []leadership) {
 		given[leader.session]++
 	}
 	slices.SortStableFunc(all, func(a, b leadership) int { return b.leader.compareLoad(&a.leader) })
+}
+
+// sortByCrowd puts the scopes first whose zones lead most of their families, counting each scope as given up before the
+// next one. Otherwise one zone would give up too many, and get some back.
+func sortByCrowd(all []leadership) {
+	given := map[familyZone]int{}
+	for i := range all {
+		if l := &all[i]; l.scope.spreads() {
+			zone := l.scope.familyZoneOf(l.leader.session)
+			l.leader.crowd -= given[zone]
+			given[zone]++
+		}
+	}
+	slices.SortStableFunc(all, func(a, b leadership) int { return cmp.Compare(b.leader.crowd, a.leader.crowd) })
 }

@@ -24,7 +24,7 @@ func full(t *testing.T) *logpb.State {
 	g.state.NextSession, g.state.NextFence, g.state.LongestTtlNs = 1<<52+core.MaxSessions, 1<<52+1, int64(core.MaxTTL)
 	within := int64(core.MaxTTL)
 	for i := range core.MaxSessions {
-		s := &session{Session: &logpb.Session{Id: uint64(1<<52 + i), MemberId: long(core.MaxMemberID, i), Weight: core.MaxWeight, TtlNs: int64(core.MaxTTL), Wish: 1 << 52, Noted: true, NotedAgeNs: int64(core.MaxTTL), NotedAt: 1 << 52, OpenedAt: 1 << 52, Anew: 1 << 52}, leads: map[string]*scope{}, drained: map[string]*scope{}}
+		s := &session{Session: &logpb.Session{Id: uint64(1<<52 + i), MemberId: long(core.MaxMemberID, i), Weight: core.MaxWeight, TtlNs: int64(core.MaxTTL), Wish: 1 << 52, Noted: true, NotedAgeNs: int64(core.MaxTTL), NotedAt: 1 << 52, OpenedAt: 1 << 52, Anew: 1 << 52, ResponsiveSinceNs: 1 << 62}, leads: map[string]*scope{}, drained: map[string]*scope{}}
 		for n := 0; ; n++ {
 			st := &logpb.Stand{Session: s.Id, Selector: &logpb.Selector{Id: long(40, n)}, Priority: -core.MaxPriority}
 			if held(s.Session)+held(&logpb.Session{Stands: []*logpb.Stand{st}}) > core.MaxSessionBytes/core.MaxSessions {
@@ -39,6 +39,10 @@ func full(t *testing.T) *logpb.State {
 	for i := range core.MaxGossipMembers {
 		o := Observation{MemberID: long(core.MaxMemberID, 2*core.MaxSessions+i), Health: core.HealthDead, Unsupported: true}
 		g.state.Observed[o.MemberID] = o.Proto()
+	}
+	for i := range core.MaxGroupCordons {
+		label := long(core.MaxLabelKey, i) + "=" + long(core.MaxLabelValue, i)
+		g.state.GroupCordons[label] = &logpb.GroupCordon{Label: label, Drain: true, WithinNs: &within, Actor: g.command.Actor, Why: g.command.Why}
 	}
 	for i := range core.MaxRemovedNodes {
 		g.state.RemovedNodes[long(core.MaxNodeName, i)] = 1 << 62

@@ -247,6 +247,8 @@ func (g *Registry) resignScope(sc *scope, ballot *ballot) {
 	switch {
 	case asked != nil && asked.Reason == core.AskRetire:
 		g.remove(sc)
+	case asked != nil && sc.Spec.Placement != nil && g.entersUnstableZone(sc, asked, leader, g.named(successorIn(asked), sc)):
+		g.keepInZone(sc, leader, ballot)
 	case asked != nil && asked.ToMember != "" && g.electNamed(sc, asked):
 	case g.staysWith(leader, sc, asked, hold, ballot):
 		basis := core.BasisResponsive

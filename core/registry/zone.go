@@ -63,6 +63,25 @@ func (g *Registry) restartStability(s *session) {
 	}
 }
 
+// entersUnstableZone reports whether a move of the rebalancer would now take a scope from a session to another zone that
+// is not stable. The zone may have flapped since the move was planned.
+func (g *Registry) entersUnstableZone(sc *scope, asked *logpb.Ask, from, to *session) bool {
+	p := sc.Spec.Placement
+	if p == nil || asked.GetReason() != core.AskRebalance || asked.ToMember == "" {
+		return false
+	}
+	return to == nil || to.Noted || sc.zoneOf(to) != sc.zoneOf(from) && !to.stableFor(core.StableFor(p), g.entry.WallNs)
+}
+
+// keepInZone elects the former leader of a scope again, or else the best candidate, because its successor is not stable.
+func (g *Registry) keepInZone(sc *scope, former *session, ballot *ballot) {
+	if _, may := g.candidateFor(former, sc); !may || former.Noted || g.state.Forming {
+		g.fillBy(ballot)
+		return
+	}
+	g.elect(sc, choice{winner: former, basis: core.BasisStable})
+}
+
 // rate returns a candidate with the criteria of the scope's placement added.
 func (f *forecast) rate(c candidate, sc *scope) candidate {
 	p := sc.Spec.Placement
