@@ -57,6 +57,8 @@ func TestGoldenJSON(t *testing.T) {
 	cordoned := &core.Record{Seq: 10, Revision: 1043, Ordinal: 1, Kind: uint32(core.EventMemberCordoned), MemberId: "node-2", Reason: "drain",
 		CorrelationId: "c-2", Actor: "client/operate/ann", Why: "kernel update", WallNs: loggedAt}
 	added := &core.Record{Seq: 11, Revision: 1044, Ordinal: 1, Kind: uint32(core.EventNodeAdded), Subject: "node-4", WallNs: loggedAt}
+	assigned := &core.Record{Seq: 12, Revision: 1045, Ordinal: 1, Kind: uint32(core.EventAssigned), Scope: "job", MemberId: "orders", Reason: "assigned",
+		Subject: core.Details{Process: "web-1", Coordinator: "ctl", CoordinatorScope: "global-control", CoordinatorFence: 7}.String(), WallNs: loggedAt}
 	tokens := []*controlpb.LeadershipToken{new(TokenOf(held)).Proto(), new(TokenOf(global)).Proto()}
 	cases := map[string]any{
 		"leaders":        &controlpb.ListLeadersResponse{GeneratedAt: timestamp(now), Revision: 1042, Tokens: tokens, Next: new("job")},
@@ -68,6 +70,7 @@ func TestGoldenJSON(t *testing.T) {
 		"event-renewed":  EventOf(registry.StreamItem{Kind: core.EventRenewed, Token: &held}, now),
 		"event-split":    EventOfRecord(split),
 		"event-cordoned": EventOfRecord(cordoned),
+		"event-assigned": EventOfRecord(assigned),
 		"event-node":     EventOfRecord(added),
 		"audit-members":  &controlpb.ReadAuditResponse{Records: []*controlpb.AuditRecord{AuditRecordProto(cordoned), AuditRecordProto(added)}},
 		"held":           HeldOf("node-2", []lease.Holding{{Token: token(), Until: 5_000}}, 3_000, 1_000_000),

@@ -47,6 +47,7 @@ func TestDeprecatedResponseTypes(t *testing.T) {
 	expires := func(core.Token) time.Time { return now.Add(time.Second) }
 	leaders := &controlpb.ListLeadersResponse{GeneratedAt: timestamp(now), Revision: 9, Tokens: []*controlpb.LeadershipToken{new(TokenOf(held)).Proto()}}
 	audit := &controlpb.ReadAuditResponse{Records: []*controlpb.AuditRecord{AuditRecordProto(withoutAddress)}}
+	audit.Records[0].Process = "" // the deprecated type has only the fields of its release
 	var decodedLeaders LeadersResponse
 	var decodedAudit AuditResponse
 	if err := errors.Join(json.Unmarshal(JSON(leaders), &decodedLeaders), json.Unmarshal(JSON(audit), &decodedAudit)); err != nil {

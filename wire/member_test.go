@@ -140,7 +140,7 @@ func drawReplicaMessage(t *rapid.T) core.ReplicaMessage {
 		if !v.Live {
 			break
 		}
-		g := core.Grant{Token: core.Token{Scope: fmt.Sprintf("s/%d", i), ScopeKind: "custom", LeaderID: "m", Session: session,
+		g := core.Grant{Token: core.Token{Scope: fmt.Sprintf("s/%d", i), ScopeKind: "custom", LeaderID: "m", Process: "p", Session: session,
 			Term: drawNumber(t, "term"), Fence: drawNumber(t, "fence"), IssuedAtWall: rapid.Int64Range(1, 1<<60).Draw(t, "issued"),
 			Labels: map[string]string{"k": "v"}}}
 		if rapid.Bool().Draw(t, "fast") {

@@ -139,13 +139,14 @@ type services interface {
 	controlpb.LeadershipJobServiceServer
 	controlpb.LeadershipJobKeyServiceServer
 	controlpb.LeadershipPlacementServiceServer
+	controlpb.LeadershipViewServiceServer
 }
 
 // schema is the table of the operations.
 var schema = []*grpc.ServiceDesc{
 	&controlpb.LeadershipMemberService_ServiceDesc, &controlpb.LeadershipRegistryService_ServiceDesc, &controlpb.LeadershipMeshService_ServiceDesc,
 	&controlpb.LeadershipJobService_ServiceDesc, &controlpb.LeadershipJobKeyService_ServiceDesc,
-	&controlpb.LeadershipPlacementService_ServiceDesc,
+	&controlpb.LeadershipPlacementService_ServiceDesc, &controlpb.LeadershipViewService_ServiceDesc,
 }
 
 // Server answers the public API. It is safe for concurrent use.
@@ -157,6 +158,7 @@ type Server struct {
 	controlpb.UnimplementedLeadershipJobServiceServer
 	controlpb.UnimplementedLeadershipJobKeyServiceServer
 	controlpb.UnimplementedLeadershipPlacementServiceServer
+	controlpb.UnimplementedLeadershipViewServiceServer
 	controlpb.UnimplementedLeadershipWitnessServiceServer
 	o             Options
 	life, members context.Context // of all streams, and of those of members

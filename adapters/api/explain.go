@@ -93,10 +93,10 @@ func (e *explanation) findLeader() {
 	case e.status.Led && (e.present || e.status.Leader.IssuedAtWall <= e.atNs):
 		e.leader = &e.status.Leader
 	case e.present:
-	case e.past.election() != nil:
-		e.leader = tokenIn(e.past.latest)
 	case e.past.nextEnd != nil && e.past.nextEnd.IssuedWallNs <= e.atNs:
 		e.leader = tokenIn(e.past.nextEnd)
+	case e.past.election() != nil:
+		e.leader = tokenIn(e.past.latest)
 	}
 	// A gap can hide the records that belong to this state, and show older ones.
 	if elected := e.past.election(); e.leader != nil && elected.GetFence() != e.leader.Fence || e.leader == nil && elected != nil {

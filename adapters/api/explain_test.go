@@ -78,7 +78,8 @@ func TestAnExplanationSaysWhatTheTrailLacks(t *testing.T) {
 	var all []*core.Record
 	st.node.View(func(g *registry.Registry, _ replica.Status) { all = slices.Clone(g.History().Records()) })
 	st.node.Wall = noon.Add(time.Hour).UnixNano()
-	overrun(st.node)
+	st.node.Apply(&logpb.Command{Kind: &logpb.Command_Withdraw{Withdraw: &logpb.Withdraw{Session: 3, Selector: &logpb.Selector{}}}})
+	overrun(st.node) // c keeps job, and leads none of these scopes
 	var first uint64
 	st.node.View(func(g *registry.Registry, _ replica.Status) { first = g.History().First().Seq })
 	for seq := uint64(len(all)) + 1; seq < first; seq++ {

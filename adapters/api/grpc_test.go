@@ -34,6 +34,7 @@ type unimplemented struct {
 	controlpb.UnimplementedLeadershipJobServiceServer
 	controlpb.UnimplementedLeadershipJobKeyServiceServer
 	controlpb.UnimplementedLeadershipPlacementServiceServer
+	controlpb.UnimplementedLeadershipViewServiceServer
 }
 
 func (st *site) dial(certs ...tls.Certificate) *grpc.ClientConn {

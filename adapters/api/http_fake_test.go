@@ -208,3 +208,7 @@ func (s *service) ListZones(ctx context.Context, r *controlpb.ListZonesRequest) 
 func (s *service) ExplainScope(ctx context.Context, r *controlpb.ExplainScopeRequest) (*controlpb.ExplainScopeResponse, error) {
 	return ask[*controlpb.ExplainScopeResponse](s, ctx, r)
 }
+
+func (s *service) AwaitView(ctx context.Context, r *controlpb.AwaitViewRequest) (*controlpb.AwaitViewResponse, error) {
+	return ask[*controlpb.AwaitViewResponse](s, ctx, r)
+}

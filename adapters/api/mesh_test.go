@@ -54,7 +54,7 @@ func TestPeers(t *testing.T) {
 		"absent unknown cordoned=true draining=false sessions=0 leads=0 asked=0 stuck=0 map[] never",
 		"stranger left cordoned=false draining=false sessions=0 leads=0 asked=0 stuck=0 map[] never",
 		// Nobody else stands for its scope: the drain leaves it there until somebody does.
-		"worker-1 unknown cordoned=true draining=true sessions=1 leads=1 asked=0 stuck=1 map[zone:b] never",
+		"worker-1 alive cordoned=true draining=true sessions=1 leads=1 asked=0 stuck=1 map[zone:b] never",
 		"worker-2 suspect cordoned=false draining=false sessions=1 leads=1 asked=0 stuck=1 map[zone:a] 2026-09-21 15:00:00 +0000 UTC",
 	} {
 		p := got.Peers[i]

@@ -119,23 +119,25 @@ func (b *balancing) askedBefore(g *registry.Registry, limit int) (moves []*contr
 	for _, r := range g.History().Records() {
 		ours := core.EventKind(r.Kind) == core.EventDrainRequested && r.Reason == core.AskRebalance && r.Actor == b.caller.Name
 		if ours && len(moves) < limit && g.Reply(b.idOf(r.Scope)) != nil {
-			moves = append(moves, &controlpb.Move{Scope: r.Scope, FromMember: r.MemberId, ToMember: successor(g, r), FenceToken: r.Fence,
-				FromProcess: wire.ProcessOf(r)})
+			m := &controlpb.Move{Scope: r.Scope, FromMember: r.MemberId, FromProcess: wire.ProcessOf(r), FenceToken: r.Fence}
+			m.ToMember, m.ToProcess = successor(g, r)
+			moves = append(moves, m)
 		}
 	}
 	return moves
 }
 
 // successor is who the holder in r was asked for, or who leads now. Empty: neither is known.
-func successor(g *registry.Registry, r *core.Record) string {
+func successor(g *registry.Registry, r *core.Record) (member, process string) {
 	scope, _ := g.Scope(r.Scope)
 	switch {
 	case !scope.Led || scope.Leader.Fence != r.Fence:
-		return scope.Leader.LeaderID
+		return scope.Leader.LeaderID, wire.TokenOf(scope.Leader).Process
 	case scope.Ask != nil:
-		return scope.Ask.To
+		to, _ := g.Session(scope.Successor)
+		return scope.Ask.To, to.Process
 	}
-	return ""
+	return "", ""
 }
 
 // idOf is the request id in the log of the move of one scope. Whereto and under which
