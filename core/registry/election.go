@@ -192,6 +192,7 @@ type ballot struct {
 	rankings map[*slate]ranking
 	zoned    map[zoning][]ranking
 	examined int // see Registry
+	zoneWork int // see zoneWorkPerElection
 }
 
 // newBallot returns a ballot for the current entry, which ignores pending handovers.
@@ -226,12 +227,16 @@ func (b *ballot) bestAmong(slates []*slate, sc *scope, except exclusion) (best c
 			best = b.betterOf(best, c, sc)
 		}
 	}
+	if len(b.zoned) >= maxZonings { // not within the loop, because the order of slates differs between replicas
+		clear(b.zoned)
+	}
 	for _, l := range slates {
 		if sc.Spec.Placement == nil {
 			best = b.betterOf(best, b.first(b.rankingOf(l), 0, sc, except), sc)
 			continue
 		}
 		for _, r := range b.rankingsByZone(l, sc.Spec.Placement) {
+			b.zoneWork++
 			best = b.betterOf(best, b.first(r, 0, sc, except), sc)
 		}
 	}

@@ -62,7 +62,7 @@ type Registry struct {
 	outcome  *Outcome
 	heirs    *ballot  // finds who is to prepare; nil: nobody was looked for, or the candidates changed since
 	open     []*scope // vacancies for which fillVacancies tries to elect a leader
-	elected  int      // number of vacancies filled
+	elected  int      // number of vacancies filled; a costly election counts as several
 	examined int      // vacancies and candidates that elections have examined, for tests
 }
 

@@ -181,9 +181,10 @@ func (g *Registry) fillBy(ballot *ballot) {
 			continue // elected or retired meanwhile
 		}
 		if !g.state.Forming && g.elected < g.mostElections {
+			before := ballot.zoneWork
 			if chosen := ballot.choose(sc); chosen.winner != nil {
 				g.elect(sc, chosen)
-				g.elected++
+				g.elected += 1 + (ballot.zoneWork-before)/zoneWorkPerElection
 				continue
 			}
 		}

@@ -113,6 +113,14 @@ func (f *forecast) shift(sc *scope, to *session) {
 	f.shifts[sc.familyZoneOf(to)]++
 }
 
+const (
+	// maxZonings limits the divisions of slates that a ballot keeps, since every scope may have another placement.
+	maxZonings = 64
+	// zoneWorkPerElection is how many zones or stands a ballot examines in about the time of one plain election. An entry
+	// elects fewer leaders if their placements use a label with many values.
+	zoneWorkPerElection = 64
+)
+
 // zoning identifies the rankings into which placements divide a slate.
 type zoning struct {
 	slate  *slate
@@ -143,7 +151,7 @@ func (b *ballot) rankingsByZone(l *slate, p *logpb.Placement) []ranking {
 	for _, r := range all {
 		r.order()
 	}
-	b.examined += len(l.stands)
+	b.zoneWork += len(l.stands)
 	if b.zoned == nil {
 		b.zoned = map[zoning][]ranking{}
 	}

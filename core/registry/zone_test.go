@@ -165,6 +165,18 @@ func TestEachFamilySpreadsEvenlyOverZonesOfAnySize(t *testing.T) {
 	s.wantZones("shard/n/*", map[string]int{"a": 6, "b": 6, "c": 6})
 }
 
+func TestAnEntryElectsFewerLeadersAmongManyZones(t *testing.T) {
+	s := newScript(t)
+	for i := range 4 * zoneWorkPerElection {
+		s.join(fmt.Sprint("z", i))
+	}
+	s.ok("declare " + shardIDs("n", 1000) + " by=zone spread=1")
+	left, _ := s.g.PlanElections(0)
+	if s.g.led > core.MaxElections/8 || s.g.led+len(left) != 1000 {
+		t.Errorf("one entry elected %d leaders, and the registrar finds %d vacancies", s.g.led, len(left))
+	}
+}
+
 func TestADrainSpreadsTheSuccessorsThatPrepare(t *testing.T) {
 	s := zoned(t, "a")
 	s.ok("declare " + shardIDs("n", 8) + " by=zone spread=1 stable=0s")
