@@ -7,7 +7,7 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// namesShown is how many scopes a trouble names.
+// namesShown is how many scopes, members or processes a trouble names.
 const namesShown = 3
 
 // groupBy collects the items that have the same key, in the order of their first appearance.
@@ -23,19 +23,25 @@ func groupBy[T any](items []T, key func(T) string) (groups [][]T) {
 	return groups
 }
 
-func ids(scopes []*controlpb.Scope) (all []string) {
-	for _, s := range scopes {
-		all = append(all, s.GetId())
+// each returns one text for each item.
+func each[T any](items []T, text func(T) string) (all []string) {
+	for _, item := range items {
+		all = append(all, text(item))
 	}
 	return all
 }
 
-// scopeNames is "a", "a, b and c", or "19 scopes (a, b, c, ...)".
-func scopeNames(names []string) string {
-	if len(names) <= namesShown {
+func ids(scopes []*controlpb.Scope) []string { return each(scopes, (*controlpb.Scope).GetId) }
+
+// someOf is "a", "a, b and c", or "19 scopes (a, b, c, ...)".
+func someOf(things string, names []string) string { return firstOf(len(names), things, names) }
+
+// firstOf is like [someOf] for n things, of which only the first are named.
+func firstOf(n int, things string, names []string) string {
+	if n <= namesShown {
 		return list(names)
 	}
-	return fmt.Sprintf("%d scopes (%s, ...)", len(names), strings.Join(names[:namesShown], ", "))
+	return fmt.Sprintf("%d %s (%s, ...)", n, things, strings.Join(names[:min(len(names), namesShown)], ", "))
 }
 
 // subject names scopes, followed by the singular or the plural of a verb.
@@ -43,7 +49,7 @@ func subject(names []string, one, many string) string {
 	if len(names) == 1 {
 		return names[0] + " " + one
 	}
-	return scopeNames(names) + " " + many
+	return someOf("scopes", names) + " " + many
 }
 
 // count is a number, followed by the singular or the plural of a phrase.

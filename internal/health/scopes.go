@@ -3,8 +3,10 @@ package health
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/omnirelay/leadership/adapters/commandline"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -36,11 +38,40 @@ func (a Advisor) vacancyTroubles(status *controlpb.ReadStatusResponse) (all []Tr
 	return all
 }
 
-func vacancyCause(s *controlpb.Scope) string { return WhyVacant(s) }
+func vacancyCause(s *controlpb.Scope) string {
+	if expiredLease(s) {
+		return "expired Lease" // whoever held it
+	}
+	return WhyVacant(s)
+}
+
+// expiredLease reports whether a scope is a Kubernetes Lease that has expired, and that nobody has tried to take since.
+func expiredLease(s *controlpb.Scope) bool {
+	return s.GetVacancy().GetLastHolder() != "" && s.GetVacancy().GetReason() == registry.VacantNobodyStands
+}
+
+// leaseTrouble explains expired Kubernetes Leases. Their scopes are lease/NAMESPACE/NAME.
+func leaseTrouble(scopes []*controlpb.Scope) Trouble {
+	namespace, name, _ := strings.Cut(strings.TrimPrefix(scopes[0].GetId(), "lease/"), "/")
+	if strings.Contains(name, "_") { // a long name is shortened in the scope's id
+		name = "NAME"
+	}
+	remove := "`kubectl " + commandline.Quote("delete", "lease", name, "--namespace", namespace) + "`"
+	if len(scopes) == 1 {
+		return Trouble{scopes[0].GetId() + " has no leader: " + WhyVacant(scopes[0]),
+			"start a controller that takes the Lease; if it is no longer needed, run " + remove + " against this cluster"}
+	}
+	held := each(scopes, func(s *controlpb.Scope) string { return s.GetId() + " last held by " + s.GetVacancy().GetLastHolder() })
+	return Trouble{"Leases have expired: " + someOf("Leases", held),
+		"start the controllers that take them; delete each one that is no longer needed, as with " + remove + " against this cluster"}
+}
 
 // vacancyTrouble explains scopes that have no leader for the same reason.
 func (a Advisor) vacancyTrouble(scopes []*controlpb.Scope) Trouble {
 	first := scopes[0]
+	if expiredLease(first) {
+		return leaseTrouble(scopes)
+	}
 	t := Trouble{What: subject(ids(scopes), "has", "have") + " no leader: " + WhyVacant(first)}
 	switch {
 	case first.GetVacancy().GetReason() != registry.VacantNobodyStands:
@@ -60,7 +91,7 @@ func (a Advisor) handOverTroubles(status *controlpb.ReadStatusResponse, now time
 	slow := slices.DeleteFunc(slices.Clone(status.GetHandOvers()), func(s *controlpb.Scope) bool {
 		return now.Sub(s.GetHandOver().GetSince().AsTime()) <= slowHandOver || s.GetHandOver().GetPreparing()
 	})
-	leader := func(s *controlpb.Scope) string { return s.GetLeader().GetLeaderId() }
+	leader := func(s *controlpb.Scope) string { return Leader(s.GetLeader()) }
 	for _, scopes := range groupBy(slow, leader) {
 		oldest, them := scopes[0], "it"
 		todo := a.command("mesh", "leaders", "evict", "--scope", oldest.GetId())
@@ -69,7 +100,7 @@ func (a Advisor) handOverTroubles(status *controlpb.ReadStatusResponse, now time
 			todo += " takes one scope from it, and " + a.command("mesh", "leaders", "evict", "--member", leader(oldest)) + " all that it leads"
 		}
 		all = append(all, Trouble{fmt.Sprintf("%s was asked at %s to hand over %s, but has not released %s",
-			leader(oldest), clock(oldest.GetHandOver().GetSince().AsTime()), scopeNames(ids(scopes)), them), todo})
+			leader(oldest), clock(oldest.GetHandOver().GetSince().AsTime()), someOf("scopes", ids(scopes)), them), todo})
 	}
 	return all
 }
@@ -82,7 +113,10 @@ func WhyVacant(s *controlpb.Scope) string {
 	if wait := s.GetVacancy().GetWait().AsDuration(); wait > 0 {
 		return recovering(wait)
 	}
-	member := s.GetVacancy().GetMemberId()
+	if expiredLease(s) {
+		return "the Lease expired; its last holder was " + s.GetVacancy().GetLastHolder()
+	}
+	member := Name(s.GetVacancy().GetMemberId(), s.GetVacancy().GetProcess())
 	switch reason := s.GetVacancy().GetReason(); reason {
 	case registry.VacantNobodyStands:
 		return "it has no candidates"

@@ -54,3 +54,68 @@ func TestOneCauseIsReportedOnce(t *testing.T) {
 	})
 	wantTroubles(t, &controlpb.ReadStatusResponse{HandOvers: slow}, "w was asked at 2026-01-01T11:59:00.000Z to hand over 19 scopes (")
 }
+
+func TestAnExpiredLeaseGetsItsOwnAdvice(t *testing.T) {
+	lease := func(name string) *controlpb.Scope {
+		return &controlpb.Scope{Id: "lease/billing/" + name, Vacancy: &controlpb.Vacancy{Reason: "nobody-stands", LastHolder: "pod-" + name}}
+	}
+	v := wantTroubles(t, &controlpb.ReadStatusResponse{Vacancies: []*controlpb.Scope{lease("a")}},
+		"the Lease expired; its last holder was pod-a")
+	if todo := v.Troubles[0].Todo; !strings.Contains(todo, "`kubectl delete lease a --namespace billing`") || strings.Contains(todo, "job") {
+		t.Errorf("the advice is %q", todo)
+	}
+	wantTroubles(t, &controlpb.ReadStatusResponse{Vacancies: []*controlpb.Scope{lease("a"), lease("b")}},
+		"lease/billing/a last held by pod-a and lease/billing/b last held by pod-b")
+}
+
+func TestNodesThatKeepScopesFromApplications(t *testing.T) {
+	held := []*controlpb.NodeLeadership{{Scope: "global-control", Node: "a", WaitingMember: "app", WaitingProcess: "web-1"}}
+	wantTroubles(t, &controlpb.ReadStatusResponse{LedByNodeCount: 1, LedByNode: held},
+		"while app/web-1 waits for it -> set `ledBy: members` for global-control")
+	for _, s := range shards(19, func(*controlpb.Scope) {}) {
+		held = append(held, &controlpb.NodeLeadership{Scope: s.GetId()})
+	}
+	wantTroubles(t, &controlpb.ReadStatusResponse{LedByNodeCount: 33, LedByNode: held}, "nodes lead 33 scopes (global-control, ")
+}
+
+func TestOnlyLastingUnmetAssignmentsAreReported(t *testing.T) {
+	unmet := func(reason string, since time.Duration) *controlpb.ReadStatusResponse {
+		status := &controlpb.ReadStatusResponse{}
+		for _, s := range shards(19, func(*controlpb.Scope) {}) {
+			status.UnmetAssignments = append(status.UnmetAssignments, &controlpb.Assignment{
+				Scope: s.GetId(), MemberId: "app", Process: "web-1", Reason: reason,
+				AssignedAt: timestamppb.New(noon.Add(-time.Hour)), UnmetSince: timestamppb.New(noon.Add(-since)),
+			})
+		}
+		return status
+	}
+	wantTroubles(t, unmet("absent", time.Second))
+	wantTroubles(t, unmet("absent", time.Minute), "19 scopes (shard/a/00, shard/a/01, shard/a/02, ...) are assigned to app/web-1")
+	if v := wantTroubles(t, unmet("cordoned", time.Minute)); len(v.Notes) != 1 {
+		t.Errorf("notes %q, want one", v.Notes)
+	}
+}
+
+func TestEachUnhealthyProcessIsReportedOnce(t *testing.T) {
+	wantTroubles(t, &controlpb.ReadStatusResponse{
+		Ailing: []*controlpb.Peer{{Id: "solo", Status: "suspect"}, {Id: "planned", Status: "unknown", Cordoned: true}},
+		AilingProcesses: []*controlpb.Process{
+			{MemberId: "solo", Name: "p", Health: "suspect"},
+			{MemberId: "app", Name: "web-1", Health: "suspect"},
+			{MemberId: "app", Name: "web-2", Health: "alive", Cordoned: true},
+		},
+	}, "member solo is suspect", "process app/web-1 is suspect -> `omnirelay mesh peers status app/web-1`")
+}
+
+func TestARemovedNodeNeedsNoRepair(t *testing.T) {
+	status := &controlpb.ReadStatusResponse{
+		Node: "a", Store: "raft", Nodes: []*controlpb.Node{{Name: "a", Stage: "voter", Registrar: true}},
+		Removed: []string{"b"}, Ailing: []*controlpb.Peer{{Id: "b", Status: "dead"}},
+	}
+	for _, name := range []string{"b", ""} { // the page knows only the addresses of the cluster file
+		v := Advisor{}.Judge([]View{{Name: "a", Status: status}, {Name: name, Address: "b:1", Failure: "connection refused"}}, noon)
+		if v.State != Healthy || len(v.Nodes) != 1 || len(v.Notes) != 1 || !strings.Contains(v.Notes[0], "delete it from the cluster file") {
+			t.Errorf("with the name %q: %+v", name, v)
+		}
+	}
+}

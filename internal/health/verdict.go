@@ -8,6 +8,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/commandline"
 	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
 // Trouble is what is wrong, and what to do about it.
@@ -34,7 +35,7 @@ type Verdict struct {
 	Nodes   []Node    `json:"nodes"`
 	// Troubles lists causes before their consequences.
 	Troubles []Trouble `json:"troubles"`
-	// Notes say what could not be checked. They are not faults of the cluster.
+	// Notes say what could not be checked, and what operators have changed for the time being. They are not faults of the cluster.
 	Notes []string `json:"notes"`
 }
 
@@ -80,6 +81,7 @@ func (a Advisor) renew(file string) string {
 func (a Advisor) Judge(views []View, now time.Time) *Verdict {
 	best := Freshest(views)
 	v := &Verdict{Cluster: best.GetClusterId(), At: now, Nodes: []Node{}, Troubles: []Trouble{}, Notes: []string{}}
+	views = v.withoutRemoved(views, best)
 	if t := a.Majority(views); t != nil {
 		v.add(*t)
 	}
@@ -114,11 +116,9 @@ func (a Advisor) Judge(views []View, now time.Time) *Verdict {
 	}
 	v.add(a.scopeTroubles(best, now)...)
 	v.add(a.jobTroubles(best)...)
-	for _, m := range best.GetAiling() {
-		if m.GetStatus() != "alive" && m.GetStatus() != "left" {
-			v.addf(a.command("mesh", "peers", "status", m.GetId()), "member %s is %s", m.GetId(), m.GetStatus())
-		}
-	}
+	v.add(a.ledByNodeTroubles(best)...)
+	v.add(a.memberTroubles(best)...)
+	a.judgePlacement(v, best)
 	switch {
 	case best == nil || best.GetStale() != "":
 		v.State = Unavailable
@@ -128,6 +128,28 @@ func (a Advisor) Judge(views []View, now time.Time) *Verdict {
 		v.State = Healthy
 	}
 	return v
+}
+
+// withoutRemoved leaves out the nodes that were removed but are still in the cluster file, and notes them. A silent
+// address without a name counts as one of them if all current nodes have answered at other addresses.
+func (v *Verdict) withoutRemoved(views []View, best *controlpb.ReadStatusResponse) []View {
+	allAnswer := !slices.ContainsFunc(best.GetNodes(), func(n *controlpb.Node) bool {
+		view := find(views, n.GetName())
+		return view == nil || view.Status == nil
+	})
+	return slices.DeleteFunc(slices.Clone(views), func(view View) bool {
+		switch {
+		case slices.Contains(best.GetRemoved(), view.Name):
+			if !view.Discovered {
+				v.Notes = append(v.Notes, view.Name+" was removed from the cluster; delete it from the cluster file")
+			}
+		case view.Name == "" && allAnswer && len(best.GetRemoved()) > 0:
+			v.Notes = append(v.Notes, "no node of the cluster answers at "+view.Address+"; if its node was removed, delete it from the cluster file")
+		default:
+			return false
+		}
+		return true
+	})
 }
 
 // judgeAnswer returns the state of a node that answered.

@@ -1,0 +1,76 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/wire/controlpb"
+)
+
+// slowAssignment is how long an assignment may be unmet before it is reported.
+const slowAssignment = 10 * time.Second
+
+// ledByNodeTroubles reports the scopes that nodes keep from the applications that campaign for them.
+func (a Advisor) ledByNodeTroubles(status *controlpb.ReadStatusResponse) []Trouble {
+	held := status.GetLedByNode()
+	if len(held) == 0 {
+		return nil
+	}
+	first, scopes := held[0], each(held, (*controlpb.NodeLeadership).GetScope)
+	waiting := Name(first.GetWaitingMember(), first.GetWaitingProcess())
+	what := fmt.Sprintf("the node %s leads %s and does no work for it, while %s waits for it", first.GetNode(), first.GetScope(), waiting)
+	them := first.GetScope()
+	if n := max(int(status.GetLedByNodeCount()), len(held)); n > 1 {
+		them = "these scopes or shards"
+		what = fmt.Sprintf("nodes lead %s and do no work for them, while applications such as %s wait for them", firstOf(n, "scopes", scopes), waiting)
+	}
+	todo := "set `ledBy: members` for " + them + " in every node's configuration"
+	if slices.Contains(scopes, "global-control") {
+		todo += " (Helm: `--set globalControl=members`)"
+	}
+	return []Trouble{{what, todo + ", and restart the nodes one at a time"}}
+}
+
+// judgePlacement reports drained zones, and each cause of lasting unmet assignments once. What an operator asked for is
+// only a note.
+func (a Advisor) judgePlacement(v *Verdict, status *controlpb.ReadStatusResponse) {
+	for _, z := range status.GetDrainedZones() {
+		undo := []string{"mesh", "zones", "undrain", z.GetName()}
+		if z.GetLabel() != "zone" {
+			undo = append(undo, "--label", z.GetLabel())
+		}
+		v.Notes = append(v.Notes, fmt.Sprintf("%s %s is drained, and leads %s; %s ends the drain",
+			z.GetLabel(), z.GetName(), count(int(z.GetLeads()), "scope", "scopes"), a.command(undo...)))
+	}
+	lasting := slices.DeleteFunc(slices.Clone(status.GetUnmetAssignments()), func(x *controlpb.Assignment) bool {
+		return v.At.Sub(x.GetUnmetSince().AsTime()) <= slowAssignment
+	})
+	lists := a.command("mesh", "assignments", "list", "--unmet") + " lists the unmet assignments"
+	if total := int(status.GetUnmetAssignmentCount()); total > len(status.GetUnmetAssignments()) {
+		lists = fmt.Sprintf("%s, %d in all", lists, total)
+	}
+	for _, group := range groupBy(lasting, (*controlpb.Assignment).GetReason) {
+		switch what := unmet(group); registry.Obstacle(group[0].GetReason()) {
+		case registry.ObstacleCordoned, registry.ObstacleHeld, registry.ObstacleRunningJob, registry.ObstacleHandover,
+			registry.ObstacleSettling, registry.ObstacleQueued, registry.ObstacleForming:
+			v.Notes = append(v.Notes, what+"; "+lists)
+		default:
+			v.addf(fmt.Sprintf("check the assigned process, and that a coordinator leads %s and can choose another; %s",
+				group[0].GetCoordinatorScope(), lists), "%s", what)
+		}
+	}
+}
+
+// unmet describes assignments that are not met for the same reason.
+func unmet(group []*controlpb.Assignment) string {
+	first := group[0]
+	targets := groupBy(group, func(x *controlpb.Assignment) string { return Name(x.GetMemberId(), x.GetProcess()) })
+	to := Name(first.GetMemberId(), first.GetProcess())
+	if len(targets) > 1 {
+		to += " and " + count(len(targets)-1, "other", "others")
+	}
+	return fmt.Sprintf("%s assigned to %s, but led elsewhere or not at all: %s",
+		subject(each(group, (*controlpb.Assignment).GetScope), "is", "are"), to, first.GetDetail())
+}
