@@ -219,11 +219,14 @@ func (a *asker) meant(ctx context.Context, err error, request protoreflect.Messa
 	if request.Descriptor().Fields().ByName("schedule") != nil && isRefusal(err, core.CodeNotFound) { // the name of a job or its key
 		return fmt.Errorf("%w; %s lists the jobs, and %s the keys", err, a.hint("mesh", "jobs", "list"), a.hint("mesh", "jobs", "keys", "--scope", a.scope))
 	}
+	if request.Descriptor().Name() == "ListProcessesRequest" && !request.Has(request.Descriptor().Fields().ByName("scope")) {
+		return err // only a node without the route refuses this, and the suggestions would ask it again
+	}
 	for _, kind := range []struct {
 		field protoreflect.Name
 		group string
 		all   look
-	}{{"scope", "scopes", (*asker).scopes}, {"member_id", "peers", (*asker).peers}, {"name", "nodes", (*asker).nodes}, {"to", "nodes", (*asker).nodes}} {
+	}{{"scope", "scopes", (*asker).scopes}, {"member_id", "peers", targets}, {"name", "nodes", (*asker).nodes}, {"to", "nodes", (*asker).nodes}} {
 		field := request.Descriptor().Fields().ByName(kind.field)
 		if !isRefusal(err, core.CodeNotFound) || field == nil || !request.Has(field) {
 			continue
@@ -299,6 +302,8 @@ func (a *asker) explain(ctx context.Context, err error) error {
 		err, text = errors.Join(errTimedOut, err), "timed out; no node answered: "+text+"; wait for the cluster to recover, or raise --timeout"
 	case silent:
 		text += "; is the cluster running? " + a.hint("status") + " checks each node"
+	case reason == "denied" && a.presented == "member" && a.roles[0] == "member":
+		text += "; docs/operate/security.md describes grants"
 	case reason == "denied" && a.presented != "":
 		text += fmt.Sprintf("; the %s certificate was presented, but this command needs the role %s: %s", a.presented, a.roles[0], a.howToIssue(a.roles[0]))
 	case reason == "denied":
@@ -356,6 +361,9 @@ func (a *asker) howToRenew(name string) string {
 // howToIssue says how to come by a certificate of a role.
 func (a *asker) howToIssue(role string) string {
 	issue := []string{"cert", "issue", "client", role}
+	if role == "member" {
+		issue = []string{"cert", "issue", "member", "NAME"}
+	}
 	if folder := filepath.Dir(a.cluster.CA); folder != "." {
 		issue = append(issue, "--dir", folder)
 	}

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/health"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -30,7 +31,7 @@ records unless --after is given.`,
   omnirelay mesh leaders audit --member worker-3 --since 2h
   omnirelay mesh leaders audit --follow
   omnirelay mesh leaders audit --verify`,
-	flags: "scope", ownFlags: (*asker).defineAuditFlags, names: (*asker).peers, run: (*asker).audit,
+	flags: "scope", ownFlags: (*asker).defineAuditFlags, names: members, run: (*asker).audit,
 }
 
 // auditOptions are the flags of the command audit.
@@ -64,6 +65,9 @@ func (o *auditOptions) request(scope string, now time.Time) (r *controlpb.ReadAu
 	if o.limit < 1 || o.limit > maxAuditLimit {
 		return nil, fmt.Errorf("--limit %d: must be 1 to %d", o.limit, maxAuditLimit)
 	}
+	if member, process := splitTarget(o.member); process != "" {
+		return nil, fmt.Errorf("--member %s: the trail is searched by member, not by process; pass --member %s", o.member, member)
+	}
 	r = &controlpb.ReadAuditRequest{Scope: scope, MemberId: o.member, CorrelationId: o.correlationID, SkipMissing: o.skipMissing || o.after == 0}
 	if o.after >= 0 {
 		r.After = new(uint64(o.after))
@@ -96,7 +100,15 @@ func parseTime(flag, text string, now time.Time) (*timestamppb.Timestamp, error)
 			return timestamppb.New(at), nil
 		}
 	}
-	return nil, fmt.Errorf("--%s %q: want a time such as 2026-09-21T14:13:20Z, a date such as 2026-09-21, or an age such as 90m", flag, text)
+	if clock, err := time.Parse(toTheSecond, text); err == nil { // as tables show it; the fraction is optional
+		const day = 24 * time.Hour
+		at := now.Truncate(day).Add(clock.Sub(clock.Truncate(day)))
+		if at.After(now.Add(clockSkew)) {
+			at = at.Add(-day)
+		}
+		return timestamppb.New(at), nil
+	}
+	return nil, fmt.Errorf("--%s %q: want a time such as 2026-09-21T14:13:20Z or 14:13:20Z, a date such as 2026-09-21, or an age such as 90m", flag, text)
 }
 
 // audit shows records of the audit trail.
@@ -177,13 +189,14 @@ func (a *asker) followAudit(ctx context.Context, r *auditReader) error {
 	}, a.note)
 }
 
-const auditHeads = "SEQ TIME KIND ABOUT MEMBER FENCE REASON ACTOR WHY | TERM CORRELATION SESSION REVISION HASH"
+const auditHeads = "SEQ TIME KIND ABOUT MEMBER FENCE REASON ACTOR COORDINATOR WHY | TERM CORRELATION SESSION REVISION HASH"
 
 func (p *printer) auditList(answer *controlpb.ReadAuditResponse) *list {
 	l := &list{answer: answer, heads: auditHeads}
 	for _, r := range answer.GetRecords() {
-		l.add(r.GetSeq(), r.GetOccurredAt(), state(r.GetKind()), auditSubject(r), r.GetMemberId(), r.GetFenceToken(),
-			p.reason(r.GetKind(), r.GetReason()), r.GetActor(), r.GetWhy(),
+		l.add(r.GetSeq(), r.GetOccurredAt(), state(r.GetKind()), auditSubject(r),
+			health.Name(r.GetMemberId(), r.GetProcess()), r.GetFenceToken(),
+			p.reason(r.GetKind(), r.GetReason()), r.GetActor(), coordinatorText(r), r.GetWhy(),
 			r.GetTerm(), r.GetCorrelationId(), r.GetSession(), r.GetRevision(), fmt.Sprintf("%.12s", r.GetHash()))
 	}
 	return l
@@ -215,5 +228,16 @@ func auditSubject(r *controlpb.AuditRecord) string {
 	if r.GetKind() == core.EventJobChanged.String() {
 		return r.GetScope() + ": " + r.GetSubject()
 	}
+	if details := core.ParseDetails(core.EventMemberCordoned, r.GetSubject()); details != (core.Details{}) {
+		return cmp.Or(r.GetScope(), details.Label) // the other details have columns of their own
+	}
 	return cmp.Or(r.GetScope(), r.GetSubject())
+}
+
+// coordinatorText names the leadership under which an assignment was made. It is empty for other records.
+func coordinatorText(r *controlpb.AuditRecord) string {
+	if r.GetCoordinatorScope() == "" {
+		return ""
+	}
+	return fmt.Sprintf("%s@%d", r.GetCoordinatorScope(), r.GetCoordinatorFence())
 }

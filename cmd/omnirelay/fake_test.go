@@ -137,7 +137,8 @@ func (f *fake) stop() {
 // methods are those of the schema by their names.
 var methods = func() map[string]protoreflect.MethodDescriptor {
 	all := map[string]protoreflect.MethodDescriptor{}
-	for _, file := range []protoreflect.FileDescriptor{controlpb.File_leadership_control_proto, controlpb.File_leadership_registry_proto, controlpb.File_leadership_mesh_proto, controlpb.File_leadership_job_proto} {
+	for _, file := range []protoreflect.FileDescriptor{controlpb.File_leadership_control_proto, controlpb.File_leadership_registry_proto, controlpb.File_leadership_mesh_proto,
+		controlpb.File_leadership_job_proto, controlpb.File_leadership_placement_proto} {
 		for i := range file.Services().Len() {
 			for j := range file.Services().Get(i).Methods().Len() {
 				m := file.Services().Get(i).Methods().Get(j)
@@ -252,6 +253,9 @@ func (f *fake) next(node string, method protoreflect.MethodDescriptor, request p
 			f.answers[key] = queue[1:]
 		}
 		return queue[0]
+	}
+	if method.ParentFile() == controlpb.File_leadership_placement_proto {
+		return "refused unsupported this node is of an earlier release"
 	}
 	return "refused not-found nobody told what to answer to " + full
 }

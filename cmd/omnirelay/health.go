@@ -118,7 +118,7 @@ func (a *asker) showHealth(views []health.View, verdict *health.Verdict) error {
 		if best.GetStale() != "" {
 			old = fmt.Sprintf(" (possibly stale: from %s at revision %d)", best.GetNode(), best.GetRevision())
 		}
-		members := "" // they are counted by gossip, which may be off
+		members := "" // earlier releases count them by gossip, which may be off
 		if best.GetMembers() > 0 {
 			members = fmt.Sprintf("; %s, %d healthy", plural(best.GetMembers(), "member"), best.GetMembers()-best.GetAilingMembers())
 		}
@@ -128,6 +128,9 @@ func (a *asker) showHealth(views []health.View, verdict *health.Verdict) error {
 		}
 		led := best.GetScopes() - best.GetVacantScopes() - best.GetIdleScopes()
 		fmt.Fprintf(a.out, "\n%s, %d with a leader%s%s%s\n", plural(best.GetScopes(), "scope"), led, idle, members, old)
+		if n := best.GetProcesses(); n > 0 {
+			fmt.Fprintf(a.out, "%s, %d healthy\n", plural(n, "process"), n-best.GetAilingProcessCount())
+		}
 	}
 	for _, w := range verdict.Troubles {
 		fmt.Fprintf(a.out, "\n  %s\n", terminal.Clean(w.What))

@@ -12,6 +12,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/terminal"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/health"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -25,16 +26,18 @@ its node fails, it resumes on another node. If the missed events are no longer k
 	example: "  omnirelay mesh leaders status\n  omnirelay mesh leaders status --scope global-control -o json\n  omnirelay mesh leaders status --watch",
 	flags:   "scope watch", run: (*asker).leaders,
 }, {
-	use: "transfer --scope SCOPE --to MEMBER", short: "Hand a scope over to another member",
-	long: `Asks the scope's leader to finish its work and hand over to MEMBER, and waits until it has. If --timeout
-expires, the request stays pending. Automatic rebalancing does not move the scope away from MEMBER again.
+	use: "transfer --scope SCOPE --to TARGET", short: "Hand a scope over to another member or process",
+	long: `Asks the scope's leader to finish its work and hand over to TARGET, and waits until it has. If --timeout
+expires, the request stays pending. Automatic rebalancing does not move the scope away from TARGET again.
+
+` + targetHelp + `
 
 --cancel cancels a pending handover. A leader that has already begun to stop is then elected again, with a new
 fencing token, if it is still a candidate. --cancel fails if the leader is a mesh run whose command is already
 stopping. An eviction, a retirement or a drain's handover cannot be cancelled this way.`,
 	example: "  omnirelay mesh leaders transfer --scope global-control --to node-2 --why 'kernel update'\n  omnirelay mesh leaders transfer --scope global-control --cancel",
 	roles:   operateRoles, timeout: handOverTimeout, until: "the scope has been handed over",
-	flags: "scope! to cancel within no-wait", names: (*asker).peers, run: (*asker).transfer,
+	flags: "scope! to cancel within no-wait", names: targets, run: (*asker).transfer,
 }, {
 	use: "resign --scope SCOPE", short: "Ask a scope's leader to resign",
 	long: `Asks the scope's leader to finish its work and release the scope, and waits until it has. A successor that a
@@ -44,8 +47,8 @@ other candidate is eligible. Automatic rebalancing leaves the scope alone for th
 	roles:   operateRoles, timeout: handOverTimeout, until: "the scope has been handed over",
 	flags: "scope! within no-wait", run: (*asker).move,
 }, {
-	use: "evict (--scope SCOPE | --member MEMBER)", short: "Take scopes from a leader without waiting for it to finish",
-	long: `Takes one scope, or all of a member's scopes, from a leader that does not release them. The leader's lease on
+	use: "evict (--scope SCOPE | --member TARGET)", short: "Take scopes from a leader without waiting for it to finish",
+	long: `Takes one scope, or all scopes of a member or process, from a leader that does not release them. The leader's lease on
 the scope ends as soon as it hears of the eviction. If it does not answer, its session is no longer renewed,
 and it loses all of its scopes when its lease expires. An eviction cannot be cancelled.
 
@@ -53,7 +56,7 @@ Work that is still running is stopped only by resources that check fencing token
 again once that work has ended; use mesh peers cordon to prevent that.`,
 	example: "  omnirelay mesh leaders evict --scope global-control --why 'hangs since noon'\n  omnirelay mesh leaders evict --member billing-7",
 	roles:   operateRoles, timeout: handOverTimeout, until: "the scope has been handed over",
-	flags: "scope member no-wait", oneOf: []string{"scope", "member"}, names: (*asker).peers, run: (*asker).evict,
+	flags: "scope member no-wait", oneOf: []string{"scope", "member"}, names: targets, run: (*asker).evict,
 }, {
 	use: "rebalance", short: "Even out leaderships with the fewest moves",
 	long: `Moves scopes to their preferred members, and from members that lead many scopes to members that lead few.
@@ -64,7 +67,7 @@ request, and waits for them to finish. It may also move scopes that an operator 
 	example: "  omnirelay mesh leaders rebalance --dry-run\n  omnirelay mesh leaders rebalance --rate 30/m --why 'node-4 is new'",
 	roles:   operateRoles, timeout: 10 * time.Minute, until: "the scopes are balanced",
 	flags: "dry-run rate", run: (*asker).rebalance,
-}, auditVerb}
+}, explainVerb, auditVerb}
 
 // leaders shows who leads what, now or as it changes.
 func (a *asker) leaders(ctx context.Context) error {
@@ -170,7 +173,8 @@ func (p *printer) eventCells(e client.Event) []terminal.Cell {
 	if e.Token != nil {
 		term, fence = e.Token.Term, e.Token.FenceToken
 	}
-	return row(p.when(e.OccurredAt, toTheMillisecond), state(e.Kind), e.Scope, e.LeaderID, fence, p.reason(e.Kind, e.Reason), term, e.CorrelationID)
+	return row(p.when(e.OccurredAt, toTheMillisecond), state(e.Kind), e.Scope, health.Name(e.LeaderID, e.Process), fence,
+		p.reason(e.Kind, e.Reason), term, e.CorrelationID)
 }
 
 // reason is the reason of an event. It is left out if it only repeats the kind, except with -o wide.

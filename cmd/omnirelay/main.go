@@ -89,7 +89,9 @@ Exit codes: 0 done, 1 refused or failed, 2 timed out. mesh run has its own exit 
 		newVerbs("leaders", "Show and move leaders", leaderVerbs),
 		newVerbs("scopes", "List, declare and retire scopes", scopeVerbs),
 		newVerbs("jobs", "Show the runs of jobs", jobVerbs),
-		newVerbs("peers", "List, cordon and drain members", peerVerbs),
+		newVerbs("peers", "List, cordon and drain members and their processes", peerVerbs),
+		newVerbs("assignments", "Place scopes on processes, as a coordinator", assignmentVerbs),
+		newVerbs("zones", "List and drain zones", zoneVerbs),
 		newVerbs("nodes", "List, add, replace and remove nodes", nodeVerbs),
 		pageVerb.command(), newRunCommand())
 	root.AddCommand(healthVerb.command(), mesh, newInitCommand(), newKeysCommand(), newCertCommand(), newWitnessCommand())
@@ -109,7 +111,9 @@ func newGroup(use, short string, commands ...*cobra.Command) *cobra.Command {
 // newLeaf returns a command that takes the arguments which use shows.
 func newLeaf(use, short, long, example string, run func(cmd *cobra.Command, args []string) error) *cobra.Command {
 	takes := cobra.ExactArgs(arguments(use))
-	if strings.HasSuffix(use, "...") {
+	if strings.HasSuffix(use, "]...") {
+		takes = cobra.ArbitraryArgs
+	} else if strings.HasSuffix(use, "...") {
 		takes = cobra.MinimumNArgs(1)
 	} else if strings.HasSuffix(use, "]") {
 		takes = cobra.RangeArgs(arguments(use)-1, arguments(use))

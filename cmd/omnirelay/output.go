@@ -85,6 +85,7 @@ func (p *printer) note(format string, args ...any) {
 // styles make the states and events stand out that an operator looks for.
 var styles = map[string]terminal.Style{
 	"healthy": terminal.Green, "alive": terminal.Green, "voter": terminal.Green, "yes": terminal.Green, "sends": terminal.Green,
+	"met":   terminal.Green,
 	"stale": terminal.Yellow, "suspect": terminal.Yellow, "learner": terminal.Yellow, "leaving": terminal.Yellow,
 	"no answer": terminal.Red, "dead": terminal.Red, "no": terminal.Red, "nobody": terminal.Red,
 	"left": terminal.Faint, "unknown": terminal.Faint,
@@ -147,6 +148,9 @@ func clock(t time.Time) string {
 	return t.UTC().Format("2006-01-02T15:04:05.000Z")
 }
 
+// clockSkew is how far a node's clock may be ahead before its times count as future.
+const clockSkew = time.Minute
+
 // Layouts for [printer.when].
 const (
 	toTheSecond      = "15:04:05Z"
@@ -158,7 +162,7 @@ func (p *printer) when(t time.Time, layout string) string {
 	if t.IsZero() || p.wide() {
 		return clock(t)
 	}
-	if age := time.Since(t); age < -time.Minute || age >= 24*time.Hour { // a node's clock may be a little ahead
+	if age := time.Since(t); age < -clockSkew || age >= 24*time.Hour-clockSkew {
 		layout = time.DateOnly
 	}
 	return t.UTC().Format(layout)
@@ -185,6 +189,9 @@ func some(names []string) string {
 func plural[N ~int | ~uint32](n N, what string) string {
 	if n == 1 {
 		return "1 " + what
+	}
+	if strings.HasSuffix(what, "s") {
+		what += "e"
 	}
 	return fmt.Sprintf("%d %ss", n, what)
 }

@@ -12,63 +12,93 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/adapters/terminal"
-	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/health"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
 // peerVerbs are those of `mesh peers`.
 var peerVerbs = []verb{{
-	use: "list", short: "List all members with their health and leaderships",
-	long: `Lists all members, combining one node's gossip view with the registry. STATE shows why a member cannot be
-elected. LEADS counts its scopes, including those that it was asked to hand over and, during a drain, those
-that are stuck because no other member can lead them. A member that has a live session but does not take part
-in gossip has the status in-session.`,
+	use: "list", short: "List all members and processes with their health and leaderships",
+	long: `Lists each process as MEMBER/PROCESS, and each member that has no process. STATUS is alive while the process
+renews its session, and suspect while it is overdue; gossip can also report a member as suspect, dead or left.
+STATE shows why a process cannot be elected. LEADS counts its scopes, including those that it was asked to hand
+over and, during a drain, those that are stuck because no other candidate can lead them.
+
+With -o json or yaml, it lists the members; mesh peers processes lists the processes.`,
 	example: "  omnirelay mesh peers list --watch\n  omnirelay mesh peers list -o json",
 	flags:   "watch", run: lists((*asker).peers),
-}, {
-	use: "status MEMBER", short: "Show one member's health, sessions and scopes",
+}, processesVerb, {
+	use: "status TARGET", short: "Show the health, sessions and scopes of one member or process",
+	long:    targetHelp,
 	example: "  omnirelay mesh peers status node-2",
-	names:   (*asker).peers, run: (*asker).peerStatus,
+	names:   targets, run: (*asker).peerStatus,
 }, {
-	use: "cordon MEMBER", short: "Exclude a member from elections",
-	long: `Excludes a member from elections until you uncordon it. The member keeps the scopes that it leads; use drain
-to move them away. Repeating the command changes nothing, and a drain that is in progress continues.`,
+	use: "cordon TARGET", short: "Exclude a member or process from elections",
+	long: `Excludes a member or process from elections until you uncordon it. It keeps the scopes that it leads; use drain
+to move them away. Repeating the command changes nothing, and a drain that is in progress continues. The cordon
+of a process is kept by name, for up to an hour after the process has ended.
+
+` + targetHelp,
 	example: "  omnirelay mesh peers cordon node-2 --why 'new disks tomorrow'",
-	roles:   operateRoles, flags: "force", names: (*asker).peers, run: (*asker).cordon,
+	roles:   operateRoles, flags: "force", names: targets, run: (*asker).cordon,
 }, {
-	use: "uncordon MEMBER", short: "Make a member eligible again, and end its drain",
+	use: "uncordon TARGET", short: "Make a member or process eligible again, and end its drain",
+	long:    targetHelp,
 	example: "  omnirelay mesh peers uncordon node-2",
-	roles:   operateRoles, flags: "force", names: (*asker).peers, run: (*asker).uncordon,
+	roles:   operateRoles, flags: "force", names: targets, run: (*asker).uncordon,
 }, {
-	use: "drain MEMBER", short: "Move all scopes away from a member, and wait",
-	long: `Cordons a member, asks it to hand its scopes over to other members, and waits until it leads none. The drain
-stays active until you uncordon the member, even if you interrupt this command. Repeat the command to resume
+	use: "drain TARGET", short: "Move all scopes away from a member or process, and wait",
+	long: `Cordons a member or process, asks it to hand its scopes over, and waits until it leads none. The drain
+stays active until you uncordon it, even if you interrupt this command. Repeat the command to resume
 waiting. --within limits the whole drain, not each scope.
 
-A scope that no other member can lead is stuck: it stays with the member and moves as soon as another member
+A scope that no other candidate can lead is stuck: it keeps its leader, and moves as soon as another candidate
 is eligible. If only stuck scopes remain for ` + stuckFor.String() + `, the command lists them and exits with 1. If --timeout
-expires first, it exits with 2. The drain stays active in both cases.`,
+expires first, it exits with 2. The drain stays active in both cases.
+
+` + targetHelp,
 	example: "  omnirelay mesh peers drain node-2 --why 'kernel update'",
-	roles:   operateRoles, timeout: 5 * time.Minute, until: "the member leads nothing",
-	flags: "force within no-wait", names: (*asker).peers, run: (*asker).drain,
+	roles:   operateRoles, timeout: 5 * time.Minute, until: "it leads nothing",
+	flags: "force within no-wait", names: targets, run: (*asker).drain,
 }}
 
-const peerHeads = "ID STATUS STATE LEADS | ROLE REGION SEEN SESSIONS CLUSTER VERSION HTTP3 ADDRESS LABELS"
+const peerHeads = "ID STATUS ZONE STATE LEADS | SEEN ROLE REGION SESSIONS CLUSTER VERSION HTTP3 ADDRESS LABELS"
 
 func peerCells(p *controlpb.Peer) []terminal.Cell {
 	status, lastSeen := p.GetStatus(), seen(p)
-	if p.GetLastSeen() == nil && status == "unknown" && p.GetSessions() > 0 { // it has a session, but does not gossip
-		status, lastSeen = "in-session", ""
+	if p.GetLastSeen() == nil && p.GetSessions() > 0 { // it has a session, but does not gossip
+		lastSeen = ""
+		if status == "unknown" { // from a node of an earlier release
+			status = "in-session"
+		}
 	}
-	return row(p.GetId(), state(status), peerState(p), leadsText(p), p.GetRole(), p.GetRegion(), lastSeen,
+	return row(p.GetId(), state(status), p.GetLabels()[zoneLabel], peerState(p), leadsText(p), lastSeen, p.GetRole(), p.GetRegion(),
 		p.GetSessions(), p.GetClusterId(), p.GetMeshVersion(), p.GetHttp3Support(), p.GetAddress(), labelsText(p.GetLabels()))
 }
 
+// members lists one row for each member.
+func members(a *asker, ctx context.Context) (*list, error) { return listPeers(ctx, a, nil) }
+
+// peers lists one row for each process, and for each member that has none.
 func (a *asker) peers(ctx context.Context) (*list, error) {
+	processes, err := knownProcesses(ctx, a, &controlpb.ListProcessesRequest{})
+	if err != nil {
+		return &list{}, err
+	}
+	return listPeers(ctx, a, byMember(processes))
+}
+
+func listPeers(ctx context.Context, a *asker, processes map[string][]*controlpb.Process) (*list, error) {
 	answer, err := a.ListPeers(ctx, &controlpb.ListPeersRequest{})
-	l := &list{answer: answer, heads: peerHeads, volatile: 6}
-	for _, p := range answer.GetPeers() {
-		l.rows = append(l.rows, peerCells(p))
+	l := &list{answer: answer, heads: peerHeads, volatile: 5}
+	for _, member := range answer.GetPeers() {
+		rows := asPeers(member, processes[member.GetId()])
+		if len(rows) == 0 {
+			rows = append(rows, member)
+		}
+		for _, p := range rows {
+			l.rows = append(l.rows, peerCells(p))
+		}
 	}
 	return l, err
 }
@@ -95,6 +125,9 @@ func peerState(p *controlpb.Peer) warning {
 	case p.GetCordoned():
 		all = append(all, "cordoned")
 	}
+	if p.GetIneligible() == zoneDrained {
+		return "its zone is drained"
+	}
 	if p.GetIneligible() != "" {
 		all = append(all, "ineligible: "+p.GetIneligible())
 	}
@@ -111,21 +144,30 @@ func leadsText(p *controlpb.Peer) string {
 	return fmt.Sprint(p.GetLeads())
 }
 
-// peer asks for one member.
-func (a *asker) peer(ctx context.Context, member string) (*controlpb.ListPeersResponse, *controlpb.Peer, error) {
+// peer asks for one member or process.
+func (a *asker) peer(ctx context.Context, target string) (answer, *controlpb.Peer, error) {
+	member, process := splitTarget(target)
 	if member == "" { // all would be read, and the first taken for it
-		return nil, nil, errors.New("MEMBER is empty; give a member id")
+		return nil, nil, errors.New("TARGET is empty; name a member or a process")
 	}
 	answer, err := a.ListPeers(ctx, &controlpb.ListPeersRequest{MemberId: member})
 	if err != nil {
 		return nil, nil, err
 	}
+	if process != "" {
+		return processPeer(ctx, a, answer.GetPeers()[0], process)
+	}
 	return answer, answer.GetPeers()[0], nil
 }
 
-// unfit says why a member cannot be elected for anything; empty: nothing says so.
+// unfit says why a member or process cannot be elected for anything; empty: nothing says so.
 func (a *asker) unfit(p *controlpb.Peer) string {
-	switch {
+	switch member, process := splitTarget(p.GetId()); {
+	case p.GetIneligible() == zoneDrained:
+		return "its zone is drained; " + a.hint("mesh", "zones", "list") + " shows the drained zones"
+	case p.GetCordoned() && process != "":
+		return "it or its member is cordoned; " + a.hint("mesh", "peers", "uncordon", p.GetId()) + " or " +
+			a.hint("mesh", "peers", "uncordon", member) + " makes it eligible again"
 	case p.GetCordoned():
 		return "it is cordoned; " + a.hint("mesh", "peers", "uncordon", p.GetId()) + " makes it eligible again"
 	case p.GetIneligible() != "":
@@ -146,12 +188,15 @@ func (a *asker) whyNot(ctx context.Context, member string) string {
 }
 
 // peerStatus shows one member, a line for each fact.
-func (a *asker) peerStatus(ctx context.Context) error {
+func (a *asker) peerStatus(ctx context.Context) (err error) {
+	if a.name, err = resolveTarget(ctx, a, a.name); err != nil {
+		return err
+	}
 	answer, p, err := a.peer(ctx, a.name)
 	if err != nil || a.forPrograms() {
 		return a.resultOr(err, answer, "")
 	}
-	sessions, err := a.ListSessions(ctx, &controlpb.ListSessionsRequest{MemberId: a.name})
+	sessions, err := sessionsOf(ctx, a, a.name)
 	if err != nil {
 		return err
 	}
@@ -160,7 +205,10 @@ func (a *asker) peerStatus(ctx context.Context) error {
 		t.Add(terminal.Cell{Text: strings.ToLower(heads[i+1])}, cell)
 	}
 	add := func(name, text string) { t.Add(row(name, text)...) }
-	for _, s := range sessions.GetSessions() {
+	for _, s := range sessions {
+		if s.GetProcess() != "" {
+			add("process", health.Name(s.GetMemberId(), s.GetProcess()))
+		}
 		silent := ""
 		if s.GetSilent() {
 			silent = ", UNRESPONSIVE"
@@ -171,13 +219,20 @@ func (a *asker) peerStatus(ctx context.Context) error {
 		}
 		leads := slices.Sorted(slices.Values(s.GetLeads()))
 		if !a.wide() && len(leads) > 10 {
-			leads = []string{some(leads)}
+			leads = append(leads[:10], fmt.Sprintf("%d more, which -o wide lists", len(leads)-10))
 		}
 		for _, scope := range leads {
 			add("  leads", scope)
 		}
 	}
 	return a.table(t)
+}
+
+// sessionsOf reads the sessions of a member or process.
+func sessionsOf(ctx context.Context, a *asker, target string) ([]*controlpb.Session, error) {
+	member, process := splitTarget(target)
+	answer, err := a.ListSessions(ctx, &controlpb.ListSessionsRequest{MemberId: member})
+	return slices.DeleteFunc(answer.GetSessions(), func(s *controlpb.Session) bool { return process != "" && s.GetProcess() != process }), err
 }
 
 func wishText(w *controlpb.Wish) string {
@@ -197,11 +252,14 @@ func wishText(w *controlpb.Wish) string {
 	return strings.Join(parts, ", ")
 }
 
-// known asks for the member on the command line, whose name may be mistyped.
-func (a *asker) known(ctx context.Context) (*controlpb.Peer, error) {
-	_, p, err := a.peer(ctx, a.name)
-	switch {
-	case !isRefusal(err, core.CodeNotFound):
+// known asks for the member or process on the command line, whose name may be mistyped.
+func (a *asker) known(ctx context.Context) (p *controlpb.Peer, err error) {
+	if a.name, err = resolveTarget(ctx, a, a.name); err != nil {
+		return nil, err
+	}
+	_, p, err = a.peer(ctx, a.name)
+	switch _, process := splitTarget(a.name); {
+	case !isUnknown(err) || process != "": // only a live process can be cordoned
 		return p, err
 	case a.force:
 		return nil, nil
@@ -209,20 +267,60 @@ func (a *asker) known(ctx context.Context) (*controlpb.Peer, error) {
 	return nil, fmt.Errorf("%w; pass --force to continue anyway", err)
 }
 
+// exclude cordons the member or process on the command line.
+func exclude(ctx context.Context, a *asker, drain bool) (answer, error) {
+	member, process := splitTarget(a.name)
+	if process == "" {
+		return a.Cordon(ctx, &controlpb.CordonRequest{RequestId: a.requestID, MemberId: member, Drain: drain, Why: a.why, Within: a.deadline})
+	}
+	answer, err := a.placement().CordonProcess(ctx, &controlpb.CordonProcessRequest{
+		RequestId: a.requestID, MemberId: member, Process: process, Drain: drain, Why: a.why, Within: a.deadline,
+	})
+	return answer, needsPlacement(err)
+}
+
 func (a *asker) cordon(ctx context.Context) error {
 	if _, err := a.known(ctx); err != nil {
 		return err
 	}
-	answer, err := a.Cordon(ctx, &controlpb.CordonRequest{RequestId: a.requestID, MemberId: a.name, Why: a.why})
+	answer, err := exclude(ctx, a, false)
 	return a.resultOr(err, answer, "%s is cordoned: it keeps its scopes but is not elected again", a.name)
 }
 
 func (a *asker) uncordon(ctx context.Context) error {
-	if _, err := a.known(ctx); err != nil {
+	_, err := a.known(ctx)
+	member, process := splitTarget(a.name)
+	if process != "" && isUnknown(err) { // the cordon outlasts the process
+		a.note("warning: %v", err)
+	} else if err != nil {
 		return err
 	}
-	answer, err := a.Uncordon(ctx, &controlpb.UncordonRequest{RequestId: a.requestID, MemberId: a.name, Why: a.why})
-	return a.resultOr(err, answer, "%s is eligible again; %s gives it its share of the scopes", a.name, a.hint("mesh", "leaders", "rebalance"))
+	var answer answer
+	if process == "" {
+		answer, err = a.Uncordon(ctx, &controlpb.UncordonRequest{RequestId: a.requestID, MemberId: member, Why: a.why})
+	} else {
+		request := &controlpb.UncordonProcessRequest{RequestId: a.requestID, MemberId: member, Process: process, Why: a.why}
+		answer, err = a.placement().UncordonProcess(ctx, request)
+	}
+	if err != nil {
+		return needsPlacement(err)
+	}
+	if still := stillCordoned(ctx, a); len(still) > 0 {
+		return a.result(answer, "%s is uncordoned, but another cordon of a member, process or zone still excludes %s", a.name, some(still))
+	}
+	return a.result(answer, "%s is eligible again; %s gives it its share of the scopes", a.name, a.hint("mesh", "leaders", "rebalance"))
+}
+
+// stillCordoned names the cordoned processes of the member or process on the command line, if it can read them.
+func stillCordoned(ctx context.Context, a *asker) (names []string) {
+	member, process := splitTarget(a.name)
+	processes, _ := knownProcesses(ctx, a, &controlpb.ListProcessesRequest{MemberId: member, Process: process, Linearizable: true})
+	for _, p := range processes {
+		if p.GetCordoned() {
+			names = append(names, health.Name(member, p.GetName()))
+		}
+	}
+	return names
 }
 
 func (a *asker) drain(ctx context.Context) error {
@@ -230,7 +328,7 @@ func (a *asker) drain(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	asked, err := a.Cordon(ctx, &controlpb.CordonRequest{RequestId: a.requestID, MemberId: a.name, Drain: true, Why: a.why, Within: a.deadline})
+	asked, err := exclude(ctx, a, true)
 	if err != nil || a.noWait {
 		return a.resultOr(err, asked, "%s is being drained; %s shows the progress", a.name, a.hint("mesh", "peers", "status", a.name))
 	}
@@ -238,19 +336,26 @@ func (a *asker) drain(ctx context.Context) error {
 	most := before.GetLeads()
 	return a.await(ctx, func(ctx context.Context) error {
 		answer, p, err := a.peer(ctx, a.name)
-		if isRefusal(err, core.CodeNotFound) { // it left, and nothing is remembered of it
+		if isUnknown(err) { // it left, and nothing is remembered of it
 			return a.result(asked, "%s is gone, and leads nothing", a.name)
 		}
 		if err != nil || answer.GetRevision() < asked.GetRevision() {
 			return cmp.Or(err, errPending) // a node that has not seen the drain yet
 		}
 		most = max(most, p.GetLeads())
-		return a.drained(ctx, answer, p, most)
+		return a.drained(answer, p, most, func() (names []string, err error) {
+			sessions, err := sessionsOf(ctx, a, a.name)
+			for _, s := range sessions {
+				names = append(names, s.GetLeads()...)
+			}
+			return names, err
+		})
 	})
 }
 
-// drained says how far the drain of a member is that led most scopes.
-func (a *asker) drained(ctx context.Context, answer proto.Message, p *controlpb.Peer, most uint32) error {
+// drained reports the progress of draining a member, process or zone, which led most scopes at first. The function
+// remaining names the scopes that it still leads.
+func (a *asker) drained(answer proto.Message, p *controlpb.Peer, most uint32, remaining func() ([]string, error)) error {
 	left, stuck := p.GetLeads(), p.GetStuck()
 	switch {
 	case most == 0:
@@ -264,14 +369,10 @@ func (a *asker) drained(ctx context.Context, answer proto.Message, p *controlpb.
 	if stuck < left {
 		return errPending
 	}
-	sessions, err := a.ListSessions(ctx, &controlpb.ListSessionsRequest{MemberId: a.name})
+	names, err := remaining()
 	if err != nil {
 		return err
 	}
-	var names []string
-	for _, s := range sessions.GetSessions() {
-		names = append(names, s.GetLeads()...)
-	}
-	return fmt.Errorf("%w: no other member can lead %s, so %s remains the leader; start another candidate and the drain will continue, or end the drain with %s",
+	return fmt.Errorf("%w: no other candidate can lead %s, so %s remains the leader; start another candidate and the drain will continue, or end the drain with %s",
 		errStuck, some(names), a.name, a.undo)
 }

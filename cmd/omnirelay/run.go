@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"os/signal"
 	"runtime"
@@ -57,7 +58,7 @@ type runCommand struct {
 	asker                    asker // for completion and hints
 	member                   client.Options
 	job                      jobFlags
-	scope                    string
+	scope, zone              string
 	priority                 int32
 	isolation                commandline.Choice
 	grace, stopWithin, limit time.Duration
@@ -120,6 +121,9 @@ Exit codes:
 	f.StringVar(&r.member.TLS.Cert, "cert", "", "member certificate file, instead of clients.member in the cluster file")
 	f.StringVar(&r.member.TLS.Key, "key", "", "private key file for --cert")
 	f.StringVar(&r.member.MemberID, "member-id", "", "member id to campaign as (default: the id in the certificate)")
+	f.StringVar(&r.member.Process, "name", "", "name of this process in lists and commands (default $"+client.ProcessVariable+", or HOST-PID)")
+	f.StringVar(&r.zone, "zone", "", "zone of this process, for zone preferences and drains; short for --label zone=ZONE")
+	f.StringToStringVar(&r.member.Labels, "label", nil, "label of this process as KEY=VALUE; may be repeated")
 	r.job.define(cmd)
 	complete(cmd, "scope", r.asker.offer((*asker).scopes, 1))
 	complete(cmd, "isolation", fixed(r.isolation.Of))
@@ -139,7 +143,21 @@ func (r *runCommand) check(cmd *cobra.Command, args []string) error {
 	if r.limit < 0 || r.grace < 0 || r.stopWithin < 0 {
 		return errors.New("--timeout, --grace and --stop-within must not be negative")
 	}
-	return r.job.check(cmd)
+	if zone, given := r.member.Labels[zoneLabel]; given && r.zone != "" && zone != r.zone {
+		return fmt.Errorf("--zone %s contradicts --label %s=%s; give only one of them", r.zone, zoneLabel, zone)
+	}
+	return cmp.Or(core.CheckProcess("--name", r.member.Process), r.job.check(cmd))
+}
+
+// labels returns the labels of the session.
+func (r *runCommand) labels() map[string]string {
+	labels := map[string]string{}
+	maps.Copy(labels, r.member.Labels)
+	if r.zone != "" {
+		labels[zoneLabel] = r.zone
+	}
+	labels[registry.ExitsOnHandoverLabel] = "true"
+	return labels
 }
 
 func (r *runCommand) run(cmd *cobra.Command, args []string) error {
@@ -238,7 +256,7 @@ func (r *runCommand) stand(cmd *cobra.Command, note func(text string)) (*client.
 		return nil, errors.New("no member certificate: " + hint("cert", "issue", "member", "NAME") + " issues one; pass it as --cert and --key, or add it as clients.member to the cluster file")
 	}
 	o.UnsignedTokens = true
-	o.Labels = map[string]string{registry.ExitsOnHandoverLabel: "true"}
+	o.Labels = r.labels()
 	o.OnWaiting = func(w client.Waiting) { note(w.String()) }
 	o.Logger = slog.New(slog.DiscardHandler)
 	if r.verbose {

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/spf13/cobra"
+
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/internal/health"
 	"github.com/omnirelay/leadership/wire/controlpb"
@@ -14,16 +16,24 @@ import (
 // scopeVerbs are those of `mesh scopes`.
 var scopeVerbs = []verb{{
 	use: "list", short: "List all declared scopes",
-	long:    "Lists all declared scopes. STATE shows why a scope has no leader, or its pending handover.",
+	long: `Lists all declared scopes. STATE shows why a scope has no leader, its pending handover, or that its assignment
+is not met. -o wide also shows each scope's zone preference and assignment.`,
 	example: "  omnirelay mesh scopes list -o wide",
 	flags:   "watch", run: lists((*asker).scopes),
 }, {
 	use: "declare SCOPE...", short: "Declare scopes, so that each gets a leader",
 	long: `Declares scopes, so that each gets a leader from among its candidates. Declaring a scope does not campaign for
 it: services campaign through the SDK or API, and other programs through omnirelay mesh run. Scopes that
-already exist are not changed.`,
-	example: "  omnirelay mesh scopes declare billing/nightly",
-	roles:   adminRoles, timeout: handOverTimeout, run: (*asker).declare,
+already exist are not changed, except for their zone preference if you give one.
+
+With --zones, processes in the first zone are preferred, then those in the second, and so on. With --spread, the
+scopes of one kind and namespace are spread evenly over zones. With a zone flag, SCOPE may also be a pattern
+such as 'shard/orders/*', which selects the declared scopes below that prefix.`,
+	example: `  omnirelay mesh scopes declare billing/nightly
+  omnirelay mesh scopes declare billing/primary --zones eu-a,eu-b --stable-for 2m
+  omnirelay mesh scopes declare 'shard/orders/*' --spread`,
+	roles: adminRoles, timeout: handOverTimeout, run: (*asker).declare,
+	ownFlags: func(a *asker, cmd *cobra.Command) { a.zones.define(cmd) },
 }, {
 	use: "retire SCOPE...", short: "Stop the leaders of scopes, and delete the scopes",
 	long: `Asks each scope's leader to finish its work and release the scope, and waits until the scopes are deleted.
@@ -40,14 +50,17 @@ func (a *asker) scopes(ctx context.Context) (*list, error) { return a.scopesName
 // scopesNamed is who leads the scope with an id, or all, or why nobody does.
 func (a *asker) scopesNamed(ctx context.Context, id string) (*list, error) {
 	answer, err := a.ListScopes(ctx, &controlpb.ListScopesRequest{Scope: id})
-	l := &list{answer: answer, heads: "SCOPE LEADER TERM FENCE SINCE STATE | EXPIRES ADDRESS KIND PREFERRED FAILOVER LABELS", volatile: 6}
+	const heads = "SCOPE LEADER TERM FENCE SINCE STATE | EXPIRES ADDRESS KIND PREFERRED FAILOVER LABELS ZONES ASSIGNED"
+	l := &list{answer: answer, heads: heads, volatile: 6}
 	for _, s := range answer.GetScopes() {
 		t, failover := s.GetLeader(), "lease"
 		if s.GetFailover() == controlpb.Failover_FAILOVER_FAST {
 			failover = "fast"
 		}
-		l.add(s.GetId(), state(cmp.Or(t.GetLeaderId(), "nobody")), t.GetTerm(), t.GetFenceToken(), a.stamp(cmp.Or(t.GetIssuedAt(), s.GetVacancy().GetSince())),
-			warning(scopeState(s)), t.GetExpiresAt(), t.GetAddress(), s.GetKind(), s.GetPreferredMember(), failover, labelsText(s.GetLabels()))
+		l.add(s.GetId(), state(cmp.Or(health.Leader(t), "nobody")), t.GetTerm(), t.GetFenceToken(),
+			a.stamp(cmp.Or(t.GetIssuedAt(), s.GetVacancy().GetSince())),
+			warning(scopeState(s)), t.GetExpiresAt(), t.GetAddress(), s.GetKind(), s.GetPreferredMember(), failover, labelsText(s.GetLabels()),
+			zonesText(s.GetZones()), assignee(s))
 	}
 	if len(l.rows) == 0 {
 		l.foot = "no scope is declared; " + a.hint("mesh", "scopes", "declare", "SCOPE") + " declares one"
@@ -65,14 +78,32 @@ func scopeState(s *controlpb.Scope) string {
 	case s.GetHandOver().GetPreparing():
 		return "is waiting for the successor to prepare since " + since
 	case s.GetHandOver().GetToMember() != "":
-		return "is being handed over to " + s.GetHandOver().GetToMember() + " since " + since
+		return "is being handed over to " + health.Name(s.GetHandOver().GetToMember(), s.GetHandOver().GetToProcess()) + " since " + since
 	case s.GetHandOver() != nil:
 		return "is being handed over since " + since
+	case s.GetLedByNode() != nil:
+		return "is led by a node while " + health.Name(s.GetLedByNode().GetWaitingMember(), s.GetLedByNode().GetWaitingProcess()) + " waits"
+	case s.GetAssignment() != nil && !s.GetAssignment().GetMet():
+		return "is assigned to " + assignee(s) + " (" + s.GetAssignment().GetReason() + ")"
 	}
 	return "-"
 }
 
+func assignee(s *controlpb.Scope) string {
+	return health.Name(s.GetAssignment().GetMemberId(), s.GetAssignment().GetProcess())
+}
+
+// mostDeclaredLines is how many scopes declare reports one by one.
+const mostDeclaredLines = 5
+
 func (a *asker) declare(ctx context.Context) error {
+	zones, err := a.zones.preference()
+	if err != nil {
+		return err
+	}
+	if zones != nil {
+		return declareWithZones(ctx, a, zones)
+	}
 	request := &controlpb.DeclareScopesRequest{RequestId: a.requestID, Why: a.why, OnlyNew: true}
 	for _, id := range a.args {
 		request.Scopes = append(request.Scopes, &controlpb.ScopeSpec{Id: id})
@@ -85,10 +116,15 @@ func (a *asker) declare(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("the scopes were declared, but reading their leaders failed: %w", err)
 	}
+	if len(there) > mostDeclaredLines {
+		vacant := slices.DeleteFunc(slices.Clone(there), func(s *controlpb.Scope) bool { return s.GetLeader() != nil })
+		return a.result(answer, "%s are declared, %d with a leader; %s shows them",
+			plural(len(there), "scope"), len(there)-len(vacant), a.hint("mesh", "scopes", "list"))
+	}
 	for _, s := range there {
 		said := fmt.Sprintf("%s is declared, but has no leader: %s", s.GetId(), health.WhyVacant(s))
 		if s.GetLeader() != nil {
-			said = fmt.Sprintf("%s is declared, and %s leads it", s.GetId(), s.GetLeader().GetLeaderId())
+			said = fmt.Sprintf("%s is declared, and %s leads it", s.GetId(), health.Leader(s.GetLeader()))
 		} else if s.GetVacancy().GetReason() == registry.VacantNobodyStands {
 			said = fmt.Sprintf("%s is declared; its first candidate will lead it, for example %s", s.GetId(), a.hint("mesh", "run", "--scope", s.GetId(), "--", "COMMAND"))
 		}
@@ -131,6 +167,6 @@ func (a *asker) retire(ctx context.Context) error {
 		case !left[0].GetRetiring():
 			return fmt.Errorf("%s was retired, but a node's configuration or another caller has declared it again", left[0].GetId())
 		}
-		return a.pending("%s is finishing its work on %s", left[0].GetLeader().GetLeaderId(), left[0].GetId())
+		return a.pending("%s is finishing its work on %s", health.Leader(left[0].GetLeader()), left[0].GetId())
 	})
 }

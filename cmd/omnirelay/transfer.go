@@ -29,7 +29,16 @@ func (a *asker) transfer(ctx context.Context) error {
 		answer, err := a.CancelTransfer(ctx, &controlpb.CancelTransferRequest{RequestId: a.requestID, Scope: a.scope, Why: a.why})
 		return a.resultOr(err, answer, "the handover of %s is cancelled", a.scope)
 	case a.to == "":
-		return errors.New("--to is missing: name the member that should lead the scope, or pass --cancel to cancel a pending handover")
+		return errors.New("--to is missing: name the member or process that should lead the scope, or pass --cancel to cancel a pending handover")
+	}
+	var err error
+	if a.to, err = resolveTarget(ctx, a, a.to); err != nil {
+		return err
+	}
+	if _, process := splitTarget(a.to); process != "" {
+		if err := checkPlacement(ctx, a); err != nil {
+			return err
+		}
 	}
 	return a.move(ctx)
 }
@@ -45,13 +54,17 @@ func (a *asker) evict(ctx context.Context) error {
 	if a.member == "" {
 		return a.move(ctx)
 	}
+	var err error
+	if a.member, err = resolveTarget(ctx, a, a.member); err != nil {
+		return err
+	}
 	answer, err := a.current(ctx, "")
 	if err != nil {
 		return err
 	}
 	asked := map[string]int64{} // fences by scope
 	for _, s := range answer.GetScopes() {
-		if l := s.GetLeader(); l.GetLeaderId() == a.member {
+		if l := s.GetLeader(); leads(a.member, l) {
 			if done, err := a.doneBefore(ctx, s); err != nil {
 				return err
 			} else if done {
@@ -65,7 +78,7 @@ func (a *asker) evict(ctx context.Context) error {
 		}
 	}
 	if len(asked) == 0 {
-		if _, _, err := a.peer(ctx, a.member); isRefusal(err, core.CodeNotFound) {
+		if _, _, err := a.peer(ctx, a.member); isUnknown(err) {
 			a.note("warning: %v", err) // it may be gone, or its name mistyped
 		}
 		return a.result(answer, "nothing to evict from %s", a.member)
@@ -104,10 +117,10 @@ func (a *asker) move(ctx context.Context) error {
 	case err != nil:
 		return err
 	case done:
-		return a.result(answer, "request %s was already executed; %s is led by %s", a.requestID, a.scope, cmp.Or(leader.GetLeaderId(), "nobody"))
+		return a.result(answer, "request %s was already executed; %s is led by %s", a.requestID, a.scope, cmp.Or(health.Leader(leader), "nobody"))
 	case leader == nil:
 		return fmt.Errorf("%s has no leader to hand it over; its first eligible candidate will be elected", a.scope)
-	case leader.GetLeaderId() == a.to:
+	case leads(a.to, leader):
 		return a.keep(ctx, answer, cancel)
 	}
 	if a.deadline == nil || a.deadline.AsDuration() > 0 { // an eviction cannot be cancelled
@@ -118,7 +131,7 @@ func (a *asker) move(ctx context.Context) error {
 		return fmt.Errorf("%w; %s", err, a.whyNot(ctx, a.to))
 	}
 	if err != nil || a.noWait {
-		return a.resultOr(err, asked, "%s was asked to hand over %s", leader.GetLeaderId(), a.scope)
+		return a.resultOr(err, asked, "%s was asked to hand over %s", health.Leader(leader), a.scope)
 	}
 	return a.await(ctx, func(ctx context.Context) error { return a.moved(ctx, leader) })
 }
@@ -136,7 +149,7 @@ func (a *asker) keep(ctx context.Context, before *controlpb.ListScopesResponse, 
 	if err != nil {
 		return err
 	}
-	if now := answer.GetScopes()[0]; now.GetHandOver() != nil || now.GetLeader().GetLeaderId() != a.to {
+	if now := answer.GetScopes()[0]; now.GetHandOver() != nil || !leads(a.to, now.GetLeader()) {
 		return fmt.Errorf("%s was already asked to hand over %s (%s), and that request was not cancelled; try %s",
 			a.to, a.scope, s.GetHandOver().GetReason(), cancel)
 	}
@@ -145,8 +158,10 @@ func (a *asker) keep(ctx context.Context, before *controlpb.ListScopesResponse, 
 
 // askLeader asks the leader that was seen, and no later one, to hand a scope over.
 func (a *asker) askLeader(ctx context.Context, requestID string, base uint64, s *controlpb.Scope) (*controlpb.TransferResponse, error) {
+	member, process := splitTarget(a.to)
 	return a.Transfer(ctx, &controlpb.TransferRequest{RequestId: requestID, CorrelationId: a.correlationID(), Base: base,
-		Scope: s.GetId(), ToMember: a.to, FenceToken: uint64(s.GetLeader().GetFenceToken()), Why: a.why, Within: a.deadline})
+		Scope: s.GetId(), ToMember: member, ToProcess: process, FenceToken: uint64(s.GetLeader().GetFenceToken()),
+		Why: a.why, Within: a.deadline})
 }
 
 // correlationID marks the audit records of a handover that has a --request-id. It is empty without one.
@@ -175,13 +190,13 @@ func (a *asker) doneBefore(ctx context.Context, s *controlpb.Scope) (bool, error
 func (a *asker) moved(ctx context.Context, leader *controlpb.LeadershipToken) error {
 	answer, err := a.current(ctx, a.scope)
 	if isRefusal(err, core.CodeNotFound) && a.to == "" {
-		return a.result(&controlpb.ListScopesResponse{}, "%s released %s, which is now retired", leader.GetLeaderId(), a.scope)
+		return a.result(&controlpb.ListScopesResponse{}, "%s released %s, which is now retired", health.Leader(leader), a.scope)
 	}
 	if err != nil {
 		return err
 	}
 	scope := answer.GetScopes()[0]
-	now, before := scope.GetLeader(), leader.GetLeaderId()
+	now, before := scope.GetLeader(), health.Leader(leader)
 	switch {
 	case now == nil && a.to != "":
 		return fmt.Errorf("%w: %s released %s, which now has no leader: %s; its first eligible candidate will be elected", errStuck, before, a.scope, health.WhyVacant(scope))
@@ -193,14 +208,18 @@ func (a *asker) moved(ctx context.Context, leader *controlpb.LeadershipToken) er
 		return cmp.Or(a.canTakeOver(ctx), a.pending("the successor for %s is preparing; %s still leads it", a.scope, before))
 	case now.GetFenceToken() == leader.GetFenceToken():
 		return cmp.Or(a.canTakeOver(ctx), a.pending("%s is finishing its work on %s", before, a.scope))
-	case a.to != "" && now.GetLeaderId() != a.to:
-		return fmt.Errorf("%s is now led by %s, not by %s; %s shows why", a.scope, now.GetLeaderId(), a.to, a.hint("mesh", "leaders", "audit", "--scope", a.scope))
-	case now.GetLeaderId() == before:
-		return a.result(answer, "%s released %s and was elected again (term %d, fence %d): no other member was eligible, or the handover was cancelled",
+	case a.to != "" && !leads(a.to, now):
+		return fmt.Errorf("%s is now led by %s, not by %s; %s shows why", a.scope, health.Leader(now), a.to,
+			a.hint("mesh", "leaders", "explain", "--scope", a.scope))
+	case health.Leader(now) == before && now.GetProcess() == "":
+		return a.result(answer, "%s released %s, and the same process or another of that member now leads it (term %d, fence %d)",
+			before, a.scope, now.GetTerm(), now.GetFenceToken())
+	case health.Leader(now) == before:
+		return a.result(answer, "%s released %s and was elected again (term %d, fence %d): no other candidate was eligible, or the handover was cancelled",
 			before, a.scope, now.GetTerm(), now.GetFenceToken())
 	}
 	return a.result(answer, "%s moved from %s to %s (term %d, fence %d) after %v", a.scope,
-		before, now.GetLeaderId(), now.GetTerm(), now.GetFenceToken(), a.took())
+		before, health.Leader(now), now.GetTerm(), now.GetFenceToken(), a.took())
 }
 
 // canTakeOver finds out whether the member that is to lead the scope is still there.
@@ -293,7 +312,8 @@ func (a *asker) showMoves(t *terminal.Table, answer *controlpb.RebalanceResponse
 		if m.GetCode() != "" {
 			result = warning("not requested: " + m.GetCode())
 		}
-		t.Add(row(m.GetScope(), m.GetFromMember(), m.GetToMember(), m.GetFenceToken(), result)...)
+		from, to := health.Name(m.GetFromMember(), m.GetFromProcess()), health.Name(m.GetToMember(), m.GetToProcess())
+		t.Add(row(m.GetScope(), from, to, m.GetFenceToken(), result)...)
 	}
 	return a.table(t)
 }

@@ -29,6 +29,7 @@ type verb struct {
 	run     func(*asker, context.Context) error
 
 	ownFlags func(*asker, *cobra.Command) // defines flags that no other verb has; may be nil
+	prepare  func(*asker) error           // reads its input before a certificate is chosen and the timeout begins; may be nil
 }
 
 // options are the arguments and flags of verbs.
@@ -50,7 +51,12 @@ type options struct {
 	every   time.Duration // of the hidden --every; 0: watchEvery
 	namedID bool          // --request-id was given, so this command may have run before
 
-	trail auditOptions
+	label, at string // of zones; of explain
+	unmet     bool
+
+	trail     auditOptions
+	assigning assignOptions
+	zones     zoneOptions
 }
 
 // defineFlags gives cmd those flags that v takes.
@@ -70,7 +76,7 @@ func (a *asker) defineFlags(cmd *cobra.Command, v verb) {
 	f = new(cobra.Command).Flags() // v chooses among these
 	f.StringVar(&a.scope, "scope", "", "scope id")
 	f.StringVar(&a.schedule, "schedule", "", "schedule of the key, as mesh jobs keys shows it, such as 24h or '1mo Europe/Berlin'")
-	f.StringVar(&a.member, "member", "", "evict this member from all of its scopes")
+	f.StringVar(&a.member, "member", "", "evict this member or process from all of its scopes")
 	f.StringVar(&a.to, "to", "", "name of the successor")
 	f.StringVar(&a.rate, "rate", "16/s", "most handovers to request per second or minute, such as 16/s or 30/m")
 	f.StringVar(&a.by, "by", "", "name of the new node")
@@ -80,7 +86,9 @@ func (a *asker) defineFlags(cmd *cobra.Command, v verb) {
 	f.BoolVar(&a.watch, "watch", false, "keep showing changes: full screen on a terminal (q quits), otherwise as lines")
 	f.BoolVar(&a.noWait, "no-wait", false, "return as soon as the request is accepted")
 	f.BoolVar(&a.cancel, "cancel", false, "cancel the scope's pending handover")
-	f.BoolVar(&a.force, "force", false, "accept an unknown member, such as one that has not started yet")
+	f.BoolVar(&a.force, "force", false, "accept an unknown name, such as that of a member or zone that has not started yet")
+	f.StringVar(&a.label, "label", zoneLabel, "session label that names a process's zone")
+	f.BoolVar(&a.unmet, "unmet", false, "list only the assignments that are not met")
 	f.BoolVar(&a.dryRun, "dry-run", false, "show the moves without making them")
 	f.Duration("within", 0, "how long a leader may take to stop before it is evicted; a later request can only shorten this (default: no limit)")
 	f.Uint16Var(&a.port, "port", 0, "port to listen on (default: any free port)")
@@ -110,6 +118,11 @@ func (v verb) command() *cobra.Command {
 		}
 		if roles := slices.Concat(v.roles, v.shows); len(roles) > 0 {
 			a.roles = roles
+		}
+		if v.prepare != nil {
+			if err := v.prepare(a); err != nil {
+				return err
+			}
 		}
 		if err := a.open(cmd); err != nil {
 			return err

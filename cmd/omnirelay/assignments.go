@@ -1,0 +1,249 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/health"
+	"github.com/omnirelay/leadership/wire/controlpb"
+)
+
+const (
+	// The variables in which mesh run passes its leadership to the command.
+	scopeVariable = "LEADERSHIP_SCOPE"
+	fenceVariable = "LEADERSHIP_FENCE"
+	// noTarget removes a scope's assignment. An empty target is an error, because it may be an empty shell variable.
+	noTarget = "-"
+	// maxAssignmentFile is the size limit of --file in bytes. It holds core.MaxAssignments of the longest lines.
+	maxAssignmentFile = 4 << 20
+)
+
+var memberRoles = []string{"member"}
+
+// assignmentVerbs are those of `mesh assignments`.
+var assignmentVerbs = []verb{{
+	use: "list", short: "List the assignments, and why any of them is not met",
+	long: `Lists where coordinators have placed scopes. FENCE is the fencing token of the coordinator that made the
+assignment. STATE is met if the assigned process leads the scope, and otherwise says why it does not. --scope
+takes an id, or a pattern such as 'shard/orders/*'.`,
+	example: "  omnirelay mesh assignments list\n  omnirelay mesh assignments list --unmet --watch",
+	flags:   "scope unmet watch", run: lists(listAssignments),
+}, {
+	use: "set [SCOPE=TARGET]...", short: "Place scopes on processes, as the leader of a coordinating scope",
+	long: `Assigns scopes to processes. The cluster records all of the assignments or none, and only if the member of the
+cluster file's member certificate still leads --coordinator under --fence. Under mesh run, both flags default
+to the leadership that it holds. The member's grant must list the scopes under assigns. The command does not
+wait for the handovers.
+
+` + targetHelp + ` A TARGET of - removes the assignment.
+
+--file reads one SCOPE=TARGET or SCOPE TARGET from each line, and skips lines that are empty or begin with #.
+One command takes up to ` + strconv.Itoa(core.MaxAssignments) + ` scopes.`,
+	example: `  omnirelay mesh run --scope global-control -- omnirelay mesh assignments set shard/orders/07=worker-b
+  ./plan | omnirelay mesh assignments set --file - --coordinator global-control --fence 42`,
+	roles: memberRoles, flags: "within", ownFlags: defineAssignFlags,
+	prepare: func(a *asker) error { return a.assigning.read(a.args, parsePair) }, run: assign,
+}, {
+	use: "clear [SCOPE]...", short: "Remove the assignments of scopes",
+	long: `Removes assignments. The scopes keep their leaders, and rebalancing may move them again. With --coordinator and
+--fence, or under mesh run, the command acts as that coordinator, like set. Otherwise it needs an operate
+certificate, which lets an operator clean up after a coordinator that is gone. --file reads one scope from each line.`,
+	example: "  omnirelay mesh assignments clear shard/orders/07 --why 'the coordinator is retired'",
+	roles:   memberRoles, ownFlags: defineAssignFlags, names: listAssignments, prepare: prepareClear, run: assign,
+}}
+
+func listAssignments(a *asker, ctx context.Context) (*list, error) {
+	answer, err := a.placement().ListAssignments(ctx, &controlpb.ListAssignmentsRequest{Scope: a.scope, Unmet: a.unmet})
+	l := &list{answer: answer, heads: "SCOPE ASSIGNED FENCE STATE | LEADER COORDINATOR SINCE", volatile: noColumn}
+	for _, x := range answer.GetAssignments() {
+		leader := cmp.Or(health.Name(x.GetLeaderId(), x.GetLeaderProcess()), "nobody")
+		var result any = state("met")
+		if !x.GetMet() {
+			result = warning(fmt.Sprintf("%s: %s; %s leads", x.GetReason(), x.GetDetail(), leader))
+		}
+		l.add(x.GetScope(), health.Name(x.GetMemberId(), x.GetProcess()), x.GetCoordinatorFence(), result,
+			leader, x.GetCoordinatorScope(), x.GetAssignedAt())
+	}
+	switch {
+	case len(l.rows) > 0:
+	case a.unmet:
+		l.foot = "no assignment is unmet"
+	default:
+		l.foot = "no assignments found"
+	}
+	return l, needsPlacement(err)
+}
+
+// pair is one scope and its target.
+type pair struct{ scope, target string }
+
+// assignOptions are the input of the commands set and clear.
+type assignOptions struct {
+	coordinator, fenceText, file string
+	stdin                        func() io.Reader
+
+	fence uint64
+	pairs []pair
+}
+
+func defineAssignFlags(a *asker, cmd *cobra.Command) {
+	f, o := cmd.Flags(), &a.assigning
+	o.stdin = cmd.InOrStdin
+	f.StringVar(&o.coordinator, "coordinator", "", "scope that the coordinator leads (default $"+scopeVariable+")")
+	f.StringVar(&o.fenceText, "fence", "", "fencing token under which it leads that scope (default $"+fenceVariable+")")
+	f.StringVarP(&o.file, "file", "f", "", "file to read in addition to the arguments; - is standard input")
+}
+
+func prepareClear(a *asker) error {
+	o := &a.assigning
+	parse := func(text string) (pair, error) { return pair{text, noTarget}, nil }
+	if cmp.Or(o.coordinator, o.fenceText, os.Getenv(scopeVariable), os.Getenv(fenceVariable)) != "" {
+		return o.read(a.args, parse)
+	}
+	a.roles = operateRoles
+	return o.readPairs(a.args, parse)
+}
+
+// read takes the coordinator's leadership from the flags or the environment, and then reads the pairs.
+func (o *assignOptions) read(args []string, parse func(string) (pair, error)) (err error) {
+	o.coordinator, o.fenceText = cmp.Or(o.coordinator, os.Getenv(scopeVariable)), cmp.Or(o.fenceText, os.Getenv(fenceVariable))
+	if o.coordinator == "" || o.fenceText == "" {
+		return errors.New("the coordinator's scope or fencing token is missing; " +
+			"pass --coordinator and --fence, or run this command under omnirelay mesh run, which sets both")
+	}
+	if o.fence, err = strconv.ParseUint(o.fenceText, 10, 63); err != nil || o.fence == 0 {
+		return fmt.Errorf("invalid fencing token %q in --fence or %s; want a positive number", o.fenceText, fenceVariable)
+	}
+	return o.readPairs(args, parse)
+}
+
+// readPairs parses the arguments and the lines of the file.
+func (o *assignOptions) readPairs(args []string, parse func(string) (pair, error)) error {
+	if len(args) == 0 && o.file == "" {
+		return errors.New("no scope is given; name the scopes as arguments, or pass --file")
+	}
+	seen := map[string]bool{}
+	add := func(text string) error {
+		p, err := parse(text)
+		switch {
+		case err != nil:
+			return err
+		case seen[p.scope]:
+			return fmt.Errorf("%s is given twice; give each scope once", p.scope)
+		case len(o.pairs) == core.MaxAssignments:
+			return fmt.Errorf("more than %d scopes are given; split them over several commands", core.MaxAssignments)
+		}
+		seen[p.scope], o.pairs = true, append(o.pairs, p)
+		return core.ParseScopeID(p.scope)
+	}
+	for _, arg := range args {
+		if err := add(arg); err != nil {
+			return err
+		}
+	}
+	text, err := o.readFile()
+	if err != nil {
+		return fmt.Errorf("--file %s: %w", o.file, err)
+	}
+	for i, line := range strings.Split(text, "\n") {
+		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+			continue
+		}
+		if err := add(line); err != nil {
+			return fmt.Errorf("--file %s: line %d: %w", o.file, i+1, err)
+		}
+	}
+	return nil
+}
+
+func (o *assignOptions) readFile() (string, error) {
+	if o.file == "" {
+		return "", nil
+	}
+	in := o.stdin()
+	if o.file != "-" {
+		file, err := os.Open(o.file)
+		if err != nil {
+			return "", err
+		}
+		defer file.Close()
+		in = file
+	}
+	text, err := io.ReadAll(io.LimitReader(in, maxAssignmentFile+1))
+	if len(text) > maxAssignmentFile {
+		return "", fmt.Errorf("it is larger than %d MiB; split it over several commands", maxAssignmentFile>>20)
+	}
+	return string(text), err
+}
+
+func parsePair(text string) (pair, error) {
+	words := strings.Fields(strings.Replace(text, "=", " ", 1))
+	if len(words) != 2 || strings.HasPrefix(words[1], "/") || strings.HasSuffix(words[1], "/") {
+		return pair{}, fmt.Errorf("invalid assignment %.100q; want SCOPE=TARGET, or SCOPE=%s to remove one", text, noTarget)
+	}
+	return pair{words[0], words[1]}, nil
+}
+
+// assign sends the pairs of set or clear in one request.
+func assign(a *asker, ctx context.Context) error {
+	o := &a.assigning
+	if len(o.pairs) == 0 {
+		return a.result(&controlpb.AssignResponse{}, "%s names no scope; nothing was changed", o.file)
+	}
+	peers, err := a.ListPeers(ctx, &controlpb.ListPeersRequest{})
+	if err != nil {
+		return err
+	}
+	request := &controlpb.AssignRequest{RequestId: a.requestID, CoordinatorScope: o.coordinator, FenceToken: o.fence, Why: a.why, Within: a.deadline}
+	request.ScopePrefix, request.Placements = placements(o.pairs, peers.GetPeers())
+	answer, err := a.placement().Assign(ctx, request)
+	if isRefusal(err, core.CodeStale) {
+		return fmt.Errorf("%w; nothing was changed, and %s shows who leads", err, a.hint("mesh", "leaders", "explain", "--scope", o.coordinator))
+	}
+	said := fmt.Sprintf("%d of %s changed", answer.GetChanged(), plural(len(o.pairs), "assignment"))
+	if n := answer.GetUnmet(); n > 0 {
+		said += fmt.Sprintf(", %d not met yet; %s shows the progress", n, a.hint("mesh", "assignments", "list", "--unmet"))
+	}
+	return a.resultOr(needsPlacement(err), answer, "%s", said)
+}
+
+// placements groups pairs by target, and takes the common prefix off their scopes. A name without a slash is a member
+// if there is one of that name. Otherwise the node looks for a process of that name.
+func placements(pairs []pair, members []*controlpb.Peer) (prefix string, all []*controlpb.Placement) {
+	isMember := map[string]bool{}
+	for _, m := range members {
+		isMember[m.GetId()] = true
+	}
+	prefix = pairs[0].scope[:strings.LastIndexByte(pairs[0].scope, '/')+1]
+	for _, p := range pairs {
+		for !strings.HasPrefix(p.scope, prefix) {
+			prefix = prefix[:len(prefix)-1]
+		}
+	}
+	byTarget := map[string]*controlpb.Placement{}
+	for _, p := range pairs {
+		to := byTarget[p.target]
+		if to == nil {
+			to = &controlpb.Placement{}
+			switch {
+			case p.target == noTarget:
+			case isMember[p.target] || strings.Contains(p.target, "/"):
+				to.MemberId, to.Process = splitTarget(p.target)
+			default:
+				to.Process = p.target
+			}
+			byTarget[p.target], all = to, append(all, to)
+		}
+		to.Scopes = append(to.Scopes, p.scope[len(prefix):])
+	}
+	return prefix, all
+}

@@ -1,0 +1,53 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/omnirelay/leadership/internal/health"
+	"github.com/omnirelay/leadership/wire/controlpb"
+)
+
+var explainVerb = verb{
+	use: "explain --scope SCOPE", short: "Say who leads a scope, or led it earlier, and why",
+	long: `Says who leads the scope, why the previous leader lost it, how long it was vacant, and why this candidate won.
+It also says why the other candidates do not lead; -o wide lists up to 100 of them. With --at it explains an
+earlier time from the node's audit trail, which does not record the other candidates.`,
+	example: `  omnirelay mesh leaders explain --scope global-control
+  omnirelay mesh leaders explain --scope shard/orders/07 --at 2026-09-21T14:13:20Z
+  omnirelay mesh leaders explain --scope shard/orders/07 --at 90m`,
+	flags: "scope!", run: explainScope,
+	ownFlags: func(a *asker, cmd *cobra.Command) {
+		cmd.Flags().StringVar(&a.at, "at", "", "time to explain: RFC 3339, a date or time of day in UTC, or an age such as 90m (default: now)")
+	},
+}
+
+func explainScope(a *asker, ctx context.Context) error {
+	if a.scope == "" {
+		return errors.New("--scope is empty; give a scope id")
+	}
+	at, err := parseTime("at", a.at, time.Now())
+	if err != nil {
+		return err
+	}
+	answer, err := a.placement().ExplainScope(ctx, &controlpb.ExplainScopeRequest{Scope: a.scope, At: at})
+	if err != nil || a.forPrograms() {
+		return a.resultOr(needsPlacement(err), answer, "")
+	}
+	for _, sentence := range answer.GetSentences() {
+		if err := a.result(answer, "%s", sentence); err != nil {
+			return err
+		}
+	}
+	if !a.wide() || len(answer.GetCandidates()) == 0 {
+		return nil
+	}
+	t := a.newTable("CANDIDATE REASON DETAIL")
+	for _, c := range answer.GetCandidates() {
+		t.Add(row(health.Name(c.GetMemberId(), c.GetProcess()), c.GetReason(), c.GetDetail())...)
+	}
+	return errors.Join(a.result(answer, ""), a.table(t))
+}

@@ -1,0 +1,231 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/wire/controlpb"
+)
+
+// zoneLabel is the session label that names a process's zone, unless a flag names another.
+const zoneLabel = "zone"
+
+// zoneVerbs are those of `mesh zones`.
+var zoneVerbs = []verb{{
+	use: "list", short: "List the zones with their processes and leaderships",
+	long: `Lists the zones that have a live process or are drained. A process is in the zone that the label zone of its
+session names; mesh run sets it with --zone.`,
+	example: "  omnirelay mesh zones list\n  omnirelay mesh zones list --label rack",
+	flags:   "label watch", run: lists(listZones),
+}, {
+	use: "drain ZONE", short: "Move all scopes out of a zone, and wait",
+	long: `Excludes the processes of a zone from elections, asks them to hand their scopes over, and waits until they
+lead none. The drain also covers processes that start later, and stays active until you undrain the zone, even
+if you interrupt this command. Repeat the command to resume waiting.
+
+A scope that has no candidate outside the zone is stuck, and keeps its leader. If only stuck scopes remain for
+` + stuckFor.String() + `, the command lists them and exits with 1. If --timeout expires first, it exits with 2.`,
+	example: "  omnirelay mesh zones drain eu-west-1a --why 'power maintenance'",
+	roles:   operateRoles, timeout: 5 * time.Minute, until: "the zone leads nothing",
+	flags: "label force within no-wait", names: listZones, run: drainZone,
+}, {
+	use: "undrain ZONE", short: "End the drain of a zone",
+	long: `Makes the processes of a drained zone eligible again. Rebalancing then returns the scopes that prefer the zone,
+and assigned scopes return to their processes.`,
+	example: "  omnirelay mesh zones undrain eu-west-1a",
+	roles:   operateRoles, flags: "label", names: listZones, run: undrainZone,
+}}
+
+func listZones(a *asker, ctx context.Context) (*list, error) {
+	answer, err := a.placement().ListZones(ctx, &controlpb.ListZonesRequest{Label: a.label})
+	l := &list{answer: answer, heads: "ZONE LABEL PROCESSES LEADS STATE", volatile: noColumn}
+	for _, z := range answer.GetZones() {
+		l.add(z.GetName(), z.GetLabel(), z.GetProcesses(), z.GetLeads(), peerState(&controlpb.Peer{Draining: z.GetDrained(), Leads: z.GetLeads()}))
+	}
+	if len(l.rows) == 0 {
+		l.foot = "no process has the label " + a.label + "; mesh run sets labels with --zone and --label, and the SDK with Options.Labels"
+	}
+	return l, needsPlacement(err)
+}
+
+// errNoZone marks a zone that has no process and is not drained.
+var errNoZone = errors.New("no process has the label")
+
+// findZone reads the zone that the command line names.
+func findZone(ctx context.Context, a *asker) (*controlpb.Zone, error) {
+	answer, err := a.placement().ListZones(ctx, &controlpb.ListZonesRequest{Label: a.label, Linearizable: true})
+	if err != nil {
+		return nil, needsPlacement(err)
+	}
+	for _, z := range answer.GetZones() {
+		if z.GetName() == a.name && z.GetLabel() == a.label {
+			return z, nil
+		}
+	}
+	return nil, fmt.Errorf("%w %s=%s; %s lists the zones", errNoZone, a.label, a.name, zoneHint(a, "list"))
+}
+
+// zoneHint is a command of `mesh zones` for the same label.
+func zoneHint(a *asker, args ...string) string {
+	if a.label != zoneLabel {
+		args = append(args, "--label", a.label)
+	}
+	return a.hint(append([]string{"mesh", "zones"}, args...)...)
+}
+
+func drainZone(a *asker, ctx context.Context) error {
+	before, err := findZone(ctx, a)
+	switch {
+	case errors.Is(err, errNoZone) && !a.force:
+		return fmt.Errorf("%w; pass --force to continue anyway", err)
+	case err != nil && !errors.Is(err, errNoZone):
+		return err
+	}
+	request := &controlpb.DrainZoneRequest{RequestId: a.requestID, Zone: a.name, Label: a.label, Why: a.why, Within: a.deadline}
+	asked, err := a.placement().DrainZone(ctx, request)
+	if err != nil || a.noWait {
+		return a.resultOr(err, asked, "%s is being drained; %s shows the progress", a.name, zoneHint(a, "list"))
+	}
+	a.undo = zoneHint(a, "undrain", a.name)
+	most := before.GetLeads()
+	return a.await(ctx, func(ctx context.Context) error {
+		now, err := a.placement().ListProcesses(ctx, &controlpb.ListProcessesRequest{Linearizable: true})
+		if err != nil {
+			return err
+		}
+		zone, scopes := &controlpb.Peer{}, []string(nil)
+		for _, p := range now.GetProcesses() {
+			if p.GetLabels()[a.label] == a.name {
+				addSession(zone, p)
+				scopes = append(scopes, p.GetScopes()...)
+			}
+		}
+		most = max(most, zone.GetLeads())
+		return a.drained(asked, zone, most, func() ([]string, error) { return scopes, nil })
+	})
+}
+
+func undrainZone(a *asker, ctx context.Context) error {
+	_, unknown := findZone(ctx, a)
+	if errors.Is(unknown, errNoZone) {
+		a.note("warning: %v", unknown) // its name may be mistyped, or the command repeated
+	} else if unknown != nil {
+		return unknown
+	}
+	answer, err := a.placement().UndrainZone(ctx, &controlpb.UndrainZoneRequest{RequestId: a.requestID, Zone: a.name, Label: a.label, Why: a.why})
+	return a.resultOr(err, answer, "%s is not drained; its processes can be elected", a.name)
+}
+
+// zoneOptions are the flags with which `mesh scopes declare` sets a zone preference.
+type zoneOptions struct {
+	order        []string
+	label        string
+	spread, none bool
+	stableFor    time.Duration
+	given        func(flag string) bool
+}
+
+func (o *zoneOptions) define(cmd *cobra.Command) {
+	f := cmd.Flags()
+	o.given = f.Changed
+	f.StringSliceVar(&o.order, "zones", nil, "zones in which the scopes should be led, best first, such as eu-a,eu-b")
+	f.BoolVar(&o.spread, "spread", false, "spread the scopes evenly over the zones of --zones, or over all zones")
+	f.StringVar(&o.label, "zone-label", zoneLabel, "session label that names a process's zone")
+	f.DurationVar(&o.stableFor, "stable-for", core.DefaultStableFor, "how long a recovered zone must be stable before leaders return to it")
+	f.BoolVar(&o.none, "no-zones", false, "remove the zone preference of the scopes")
+}
+
+// preference returns what the flags describe. It is nil without any of them, and empty for --no-zones.
+func (o *zoneOptions) preference() (*controlpb.ZonePreference, error) {
+	switch set := slices.ContainsFunc([]string{"zones", "spread", "zone-label", "stable-for"}, o.given); {
+	case o.none && set:
+		return nil, errors.New("--no-zones cannot be combined with --zones, --spread, --zone-label or --stable-for")
+	case o.none:
+		return &controlpb.ZonePreference{}, nil
+	case !set:
+		return nil, nil
+	case len(o.order) == 0 && !o.spread:
+		return nil, errors.New("no zone preference is given; pass --zones with at least one zone, or --spread")
+	}
+	return &controlpb.ZonePreference{Label: o.label, Order: o.order, Spread: o.spread, StableFor: durationpb.New(o.stableFor)}, nil
+}
+
+// zonesText writes a preference as eu-a>eu-b or spread:eu-a,eu-b, after its label if that is not the usual one.
+func zonesText(z *controlpb.ZonePreference) string {
+	text := strings.Join(z.GetOrder(), ">")
+	if z.GetSpread() {
+		text = strings.TrimSuffix("spread:"+strings.Join(z.GetOrder(), ","), ":")
+	}
+	if label := z.GetLabel(); label != "" && label != zoneLabel {
+		text = label + "=" + text
+	}
+	return text
+}
+
+// declareBatch is how many scopes with their labels and zones one request takes.
+const declareBatch = 100
+
+// declareWithZones declares the scopes on the command line, and sets the zone preference of those that exist.
+func declareWithZones(ctx context.Context, a *asker, zones *controlpb.ZonePreference) error {
+	if err := checkPlacement(ctx, a); err != nil {
+		return err
+	}
+	there, err := a.current(ctx, "")
+	if err != nil {
+		return err
+	}
+	specs, err := zoneSpecs(a.args, there.GetScopes(), zones)
+	if err != nil {
+		return err
+	}
+	var answer *controlpb.DeclareScopesResponse
+	done := 0
+	for batch := range slices.Chunk(specs, declareBatch) {
+		request := &controlpb.DeclareScopesRequest{RequestId: fmt.Sprint(a.requestID, ".", done), Why: a.why, Scopes: batch}
+		if answer, err = a.DeclareScopes(ctx, request); err != nil && done > 0 {
+			return fmt.Errorf("only %d of %s were declared, and the command is safe to repeat: %w", done, plural(len(specs), "scope"), err)
+		} else if err != nil {
+			return err
+		}
+		done += len(batch)
+	}
+	return a.result(answer, "%s declared with the zone preference %s", plural(done, "scope"), cmp.Or(zonesText(zones), "none"))
+}
+
+// zoneSpecs describes the scopes that ids and patterns select, sorted. Those that exist keep their other settings.
+func zoneSpecs(args []string, there []*controlpb.Scope, zones *controlpb.ZonePreference) (all []*controlpb.ScopeSpec, err error) {
+	specs := map[string]*controlpb.ScopeSpec{}
+	for _, arg := range args {
+		if err := core.CheckScopePattern(arg); err != nil {
+			return nil, err
+		}
+		found := false
+		for _, s := range there {
+			if core.MatchScope(arg, s.GetId()) {
+				found, specs[s.GetId()] = true, &controlpb.ScopeSpec{
+					Id: s.GetId(), Kind: s.GetKind(), Labels: s.GetLabels(),
+					PreferredMember: s.GetPreferredMember(), Failover: s.GetFailover(), Zones: zones,
+				}
+			}
+		}
+		if !found && strings.HasSuffix(arg, "*") {
+			return nil, fmt.Errorf("no declared scope matches %s; name new scopes by their ids", arg)
+		} else if !found {
+			specs[arg] = &controlpb.ScopeSpec{Id: arg, Zones: zones}
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(specs)) {
+		all = append(all, specs[id])
+	}
+	return all, nil
+}
