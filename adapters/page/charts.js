@@ -1,6 +1,6 @@
-// The shard map and the timeline. Both give a leader the same colour.
+// The shard map and the timeline. Both give each leading process the same colour of its own.
 
-import { $, clock, element, plural, redraw, serverNow } from './dom.js'
+import { $, clock, element, plural, redraw, serverNow, whose } from './dom.js'
 
 export const timelineMs = 5 * 60_000
 const most = { shards: 4096, bands: 12, records: 20_000, moves: 3 }
@@ -27,7 +27,7 @@ const legend = entries => entries.map(([leader, text]) => element('li', {}, swat
 // countLeaders returns the number of scopes by leader, sorted by name. Scopes without a leader count under ''.
 function countLeaders(scopes) {
   const counts = new Map()
-  for (const s of scopes) counts.set(s.leader?.leaderId ?? '', (counts.get(s.leader?.leaderId ?? '') ?? 0) + 1)
+  for (const s of scopes) counts.set(whose(s.leader), (counts.get(whose(s.leader)) ?? 0) + 1)
   return new Map([...counts].sort(([a], [b]) => a < b ? -1 : 1))
 }
 
@@ -42,7 +42,7 @@ export function drawShards(scopes) {
   $('shard-more').textContent = [counts.length > most.bands && plural(counts.length - most.bands, 'more leader'),
     shards.length > most.shards && `the first ${most.shards} of ${shards.length} shards are drawn`].filter(Boolean).join('; ')
   $('map').classList.toggle('dense', shards.length > 256)
-  redraw($('map'), shards.slice(0, most.shards).map(s => [s.id, s.leader?.leaderId ?? '']), cells => {
+  redraw($('map'), shards.slice(0, most.shards).map(s => [s.id, whose(s.leader)]), cells => {
     const groups = new Map()
     for (const [id, leader] of cells) {
       const name = id.slice(0, Math.max(0, id.lastIndexOf('/')))
@@ -62,7 +62,7 @@ let completeSince = Infinity // no change after this time is missing
 // remember adds an event or an audit record to the timeline.
 export function remember(e) {
   if (!deltas[e.kind]) return
-  changes.set(`${e.revision}.${e.ordinal}`, { at: +new Date(e.occurredAt), member: e.leaderId || e.memberId, kind: e.kind, reason: e.reason })
+  changes.set(`${e.revision}.${e.ordinal}`, { at: +new Date(e.occurredAt), member: whose(e), kind: e.kind, reason: e.reason })
   if (changes.size <= most.records) return
   const [cursor, dropped] = changes.entries().next().value
   changes.delete(cursor)
@@ -115,7 +115,7 @@ function moves(recent) {
   })
 }
 
-// drawTimeline stacks the number of scopes that each member led, and marks where leaderships ended.
+// drawTimeline stacks the number of scopes that each process led, and marks where leaderships ended.
 export function drawTimeline(scopes) {
   const start = serverNow() - timelineMs, width = timelineMs / 1000
   for (const [cursor, c] of changes) if (c.at < start) changes.delete(cursor)
@@ -127,7 +127,7 @@ export function drawTimeline(scopes) {
   for (const [, counts] of all) for (const [member, n] of counts) if (n > (peaks.get(member) ?? 0)) peaks.set(member, n)
   const ranked = [...peaks.keys()].sort((a, b) => peaks.get(b) - peaks.get(a))
   const bands = ranked.slice(0, most.bands).sort().map(member => ({ name: member, colour: colourOf(member), members: [member] }))
-  if (ranked.length > most.bands) bands.push({ name: plural(ranked.length - most.bands, 'other member'), colour: 'gray', members: ranked.slice(most.bands) })
+  if (ranked.length > most.bands) bands.push({ name: plural(ranked.length - most.bands, 'other leader'), colour: 'gray', members: ranked.slice(most.bands) })
 
   // Each band is drawn from the axis up to its running total, the highest first.
   const totals = all.map(() => 0)

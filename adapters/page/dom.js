@@ -28,6 +28,12 @@ export const age = time => span(Math.max(0, (serverNow() - new Date(time)) / 100
 
 export const plural = (n, noun) => `${n} ${noun}${n === 1 ? '' : 's'}`
 
+// nameOf is the name of a process, as in `omnirelay`: MEMBER/PROCESS, or only the member if the process has no other name.
+export const nameOf = (member = '', process = '') => process && process !== member ? `${member}/${process}` : member
+
+// whose names the process of a token, an event or an audit record. It is empty if there is none.
+export const whose = x => nameOf(x?.leaderId || x?.memberId, x?.process)
+
 const drawnFrom = new WeakMap()
 
 // redraw replaces the content of an element only if data has changed, so that a selection or a tooltip survives.

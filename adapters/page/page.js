@@ -3,7 +3,7 @@
 
 import { auditDialog } from './audit.js'
 import { drawShards, drawTimeline, loadTimeline, remember } from './charts.js'
-import { $, age, clock, element } from './dom.js'
+import { $, age, clock, element, nameOf, redraw, whose } from './dom.js'
 import { lastRun, loadJobs } from './jobs.js'
 import { followVerdict } from './verdict.js'
 
@@ -12,11 +12,12 @@ const spare = 10 // rows drawn above and below those in sight
 const most = { members: 200, events: 100, history: 50, leases: 12 }
 
 const scopes = new Map() // by id, as /control/scopes tells them; at is the revision of a later change
-const leases = new Map() // by member: milliseconds left when last asked
+const leases = new Map() // by process: milliseconds left when last asked
 const retired = new Map() // revisions by id: a list that is older has them still
 let listed = 0 // revision of the list that scopes began with
 let shown = [] // ids of the scopes that filter and search leave, in order
-let members = []
+let members = [] // one for each process, and for each member that has none
+let peers = [] // one for each member
 let recent = []
 let role = ''
 let stream
@@ -89,7 +90,8 @@ const soon = onFrame(draw)
 const reload = later(1000, loadScopes)
 
 const kinds = ['ELECTED', 'LOST', 'EXPIRED', 'STEPPED_DOWN', 'DRAIN_REQUESTED', 'DRAIN_CANCELLED', 'SCOPE_DECLARED', 'SCOPE_RETIRED', 'SPLIT_BRAIN',
-  'MEMBER_CORDONED', 'MEMBER_UNCORDONED', 'MEMBER_OBSERVED', 'NODE_ADDED', 'NODE_PROMOTED', 'NODE_REMOVED', 'REGISTRAR_MOVED', 'JOB_CHANGED']
+  'MEMBER_CORDONED', 'MEMBER_UNCORDONED', 'MEMBER_OBSERVED', 'NODE_ADDED', 'NODE_PROMOTED', 'NODE_REMOVED', 'REGISTRAR_MOVED', 'JOB_CHANGED',
+  'ASSIGNED']
 
 // An EventSource hides the node's heartbeats, so a stream that has stopped looks like a quiet one. Both are replaced.
 const quietFor = 60_000 // milliseconds
@@ -112,7 +114,7 @@ function take(e) {
   remember(e)
   recent = [e, ...recent.slice(0, most.events - 1)]
   if (e.scope && e.revision > listed) change(e)
-  if (opened.scope ? e.scope === opened.scope : opened.member && opened.member === (e.leaderId || e.memberId)) reloadHistory()
+  if (opened.scope ? e.scope === opened.scope : opened.member && concerns(e, opened.member)) reloadHistory()
   soon()
 }
 
@@ -124,7 +126,8 @@ function change(e) {
     case 'SCOPE_RETIRED': scopes.delete(e.scope); retired.set(e.scope, e.revision); break
     case 'DRAIN_REQUESTED': put({ handOver: {} }); break
     case 'DRAIN_CANCELLED': put({ handOver: undefined }); break
-    case 'SPLIT_BRAIN': return
+    case 'ASSIGNED': reload(); return
+    case 'SPLIT_BRAIN': case 'JOB_CHANGED': return
     default: put({ leader: undefined, handOver: undefined, vacancy: { since: e.occurredAt } }); reload() // to learn why, if it lasts
   }
   rearrange()
@@ -133,8 +136,11 @@ function change(e) {
 // look asks for all that no event tells.
 async function look() {
   try {
-    const [peers] = await Promise.all([callAll('control/peers', 'peers'), loadJobs(call).catch(() => {})]) // an older node has no jobs
-    members = peers.peers
+    const [list, { processes }] = await Promise.all([callAll('control/peers', 'peers'),
+      callAll('control/processes', 'processes').catch(() => ({ processes: [] })), // an older node has no processes or jobs
+      loadJobs(call).catch(() => {}), loadExplanation()])
+    peers = list.peers
+    members = byProcess(peers, processes)
     if (trouble || stream?.readyState === EventSource.CLOSED || performance.now() - heard > quietFor) follow()
     if (listTrouble) reload()
     trouble = ''
@@ -146,13 +152,36 @@ async function look() {
   soon()
 }
 
+// byProcess replaces each member with its processes, if it has any. Sessions with the same name are one process.
+function byProcess(peers, processes) {
+  const ofMember = new Map(peers.map(m => [m.id, m])), rows = new Map()
+  for (const p of processes) {
+    const id = nameOf(p.memberId, p.name), member = ofMember.get(p.memberId), before = rows.get(id)
+    const sum = field => (before?.[field] ?? 0) + p[field]
+    const status = member && member.status !== 'alive' ? member.status : before?.status === 'alive' ? 'alive' : p.health
+    rows.set(id, {
+      ...member, id, status, member: p.memberId, process: id === p.memberId ? '' : p.name, zone: p.labels.zone,
+      address: p.address || member?.address, cordoned: p.cordoned, draining: p.draining, ineligible: p.ineligible === 'cordoned' ? '' : p.ineligible,
+      sessions: 1, leads: sum('leads'), handingOver: sum('handingOver'), stuck: sum('stuck'),
+    })
+  }
+  const split = new Set(processes.map(p => p.memberId))
+  return [...rows.values(), ...peers.filter(m => !split.has(m.id))]
+}
+
+// concerns reports whether an event or a record is about a member, or about MEMBER/PROCESS or all of that member.
+function concerns(e, name) {
+  const [member, process] = name.split('/')
+  return (e.leaderId || e.memberId) === member && (!process || !e.process || e.process === process)
+}
+
 // inSight is one scope of each leader that can be seen.
 function inSight() {
   const ids = [...$('body').querySelectorAll('[data-scope]')].map(b => b.dataset.scope)
   if (opened.scope) ids.unshift(opened.scope)
   const one = new Map()
   for (const id of ids) {
-    const leader = scopes.get(id)?.leader?.leaderId
+    const leader = whose(scopes.get(id)?.leader)
     if (leader && !one.has(leader)) one.set(leader, id)
   }
   return [...one.values()].slice(0, most.leases)
@@ -160,7 +189,7 @@ function inSight() {
 
 async function askLease(scope) {
   const answer = await call('control/leaders?scope=' + encodeURIComponent(scope))
-  for (const t of answer.tokens) leases.set(t.leaderId, new Date(t.expiresAt) - new Date(answer.generatedAt))
+  for (const t of answer.tokens) leases.set(whose(t), new Date(t.expiresAt) - new Date(answer.generatedAt))
 }
 
 const vacant = s => !s.leader && !s.idle
@@ -175,7 +204,7 @@ function arrange() {
     if (vacant(s)) count.vacant++
     if (moving(s)) count.moving++
     if (wanted === 'vacant' && !vacant(s) || wanted === 'moving' && !moving(s)) continue
-    if (!text || id.toLowerCase().includes(text) || s.leader?.leaderId.toLowerCase().includes(text)) shown.push(id)
+    if (!text || id.toLowerCase().includes(text) || whose(s.leader).toLowerCase().includes(text)) shown.push(id)
   }
   shown.sort()
   $('all').textContent = scopes.size
@@ -187,7 +216,7 @@ function arrange() {
 const rearrange = later(100, arrange)
 
 function lease(s) {
-  const left = leases.get(s.leader?.leaderId)
+  const left = leases.get(whose(s.leader))
   return left === undefined ? '' : (left / 1000).toFixed(1) + ' s'
 }
 
@@ -197,24 +226,26 @@ function since(s) {
 }
 
 function whyVacant({ vacancy }) {
+  const candidate = nameOf(vacancy?.memberId, vacancy?.process)
   switch (vacancy?.reason) {
     case undefined: return 'nobody'
-    case 'nobody-stands': return 'nobody: no candidates'
+    case 'nobody-stands': return vacancy.lastHolder ? `nobody: the Lease of ${vacancy.lastHolder} expired` : 'nobody: no candidates'
     case 'forming': return vacancy.wait ? 'waiting for earlier leases to expire' : 'waiting for the first members'
-    case 'rests': return `nobody: ${vacancy.memberId} is backing off`
-    case 'full': return `nobody: ${vacancy.memberId} leads too many scopes`
-    default: return `nobody: ${vacancy.memberId} is ${vacancy.reason}`
+    case 'rests': return `nobody: ${candidate} is backing off`
+    case 'full': return `nobody: ${candidate} leads too many scopes`
+    default: return `nobody: ${candidate} is ${vacancy.reason}`
   }
 }
 
 function whoLeads(s) {
   if (!s.leader && s.idle) return ['idle', 'faint']
   if (!s.leader) return [whyVacant(s), 'bad']
-  if (s.retiring) return [s.leader.leaderId + ', being retired', 'warn']
-  if (s.handOver?.preparing) return [`${s.leader.leaderId}, waiting for its successor to prepare`, 'warn']
-  if (s.handOver?.final) return [s.leader.leaderId + ', must resign now', 'warn']
-  if (s.handOver) return [`${s.leader.leaderId}, handing over${s.handOver.toMember ? ' to ' + s.handOver.toMember : ''}`, 'warn']
-  return [s.leader.leaderId, '']
+  const leader = whose(s.leader), successor = nameOf(s.handOver?.toMember, s.handOver?.toProcess)
+  if (s.retiring) return [leader + ', being retired', 'warn']
+  if (s.handOver?.preparing) return [`${leader}, waiting for its successor to prepare`, 'warn']
+  if (s.handOver?.final) return [leader + ', must resign now', 'warn']
+  if (s.handOver) return [`${leader}, handing over${successor && ' to ' + successor}`, 'warn']
+  return [leader, '']
 }
 
 const drawn = { scope: new Map(), member: new Map() } // rows by id
@@ -277,7 +308,8 @@ function drawScopes() {
 function health(m) {
   const all = [m.status]
   if (m.ineligible && m.ineligible !== m.status) all.push(m.ineligible)
-  if (m.draining) all.push(m.leads ? 'draining' : 'drained')
+  if (m.ineligible === 'zone-drained') all[1] = `zone ${m.zone ?? ''} drained`
+  else if (m.draining) all.push(m.leads ? 'draining' : 'drained')
   else if (m.cordoned) all.push('cordoned')
   if (m.stuck) all.push(`${m.stuck} without another candidate`)
   return [all.join(', '), all.length > 1 ? 'warn' : { alive: 'good', suspect: 'warn', dead: 'bad' }[m.status] ?? '']
@@ -293,13 +325,17 @@ function drawMembers() {
     return rowOf('member', m.id, [state, style, state], [m.leads, 'number'])
   }))
   $('more').hidden = found.length <= most.members
-  $('more').textContent = `${found.length - most.members} more members; use the search to find them`
+  $('more').textContent = `${found.length - most.members} more; use the search to find them`
 }
 
 const eventLine = (e, about) => element('li', {},
   element('time', { dateTime: e.occurredAt, title: e.occurredAt }, clock(e.occurredAt)), ' ',
-  [e.kind.toLowerCase().replaceAll('_', ' '), about, e.leaderId || e.memberId, e.token?.fenceToken || e.fenceToken ? 'fence ' + (e.token?.fenceToken || e.fenceToken) : '',
+  [e.kind.toLowerCase().replaceAll('_', ' '), about, whose(e), e.token?.fenceToken || e.fenceToken ? 'fence ' + (e.token?.fenceToken || e.fenceToken) : '',
+    e.coordinatorScope && `by ${e.coordinatorScope} under fence ${e.coordinatorFence}`,
     e.reason !== e.kind.toLowerCase() && e.reason, e.why && `“${e.why}”`].filter(Boolean).join(' · '))
+
+// topic is the scope, the zone or the node that an event is about. Other details in its subject have fields of their own.
+const topic = e => e.scope || (e.subject?.includes('=') ? e.subject.split('label=')[1] : e.subject)
 
 function draw() {
   const why = trouble || listTrouble
@@ -307,12 +343,14 @@ function draw() {
   $('state').className = why ? 'stale' : ''
   drawScopes()
   drawMembers()
-  $('events').replaceChildren(...recent.map(e => eventLine(e, e.scope || e.subject)))
+  $('events').replaceChildren(...recent.map(e => eventLine(e, topic(e))))
   if ($('details').open) drawDetails()
 }
 
-// What the dialog is about: a scope or a member.
+// What the dialog is about: a scope, or a member or process.
 let opened = {}
+
+const openedMember = () => members.find(m => m.id === opened.member) ?? peers.find(m => m.id === opened.member)
 
 function open(what) {
   opened = what
@@ -320,6 +358,7 @@ function open(what) {
   $('subject').textContent = what.scope ?? what.member
   $('why').value = $('to').value = $('answer').textContent = ''
   $('history').replaceChildren()
+  $('explanation').hidden = true
   $('successor').hidden = $('to').disabled = !what.scope
   drawDetails()
   if (!$('details').open) $('details').showModal()
@@ -327,17 +366,43 @@ function open(what) {
   if (what.scope) look()
 }
 
+function assigned(a) {
+  const by = a && `${nameOf(a.memberId, a.process)}, by ${a.coordinatorScope} under fence ${a.coordinatorFence}`
+  return a && !a.met ? `${by}; not met: ${a.detail}` : by
+}
+
+const zones = z => z && (z.spread ? `spread over ${z.order.join(', ') || 'all'}` : z.order.join(', then ')) + ` (label ${z.label})`
+
+function memberLink(id) {
+  const link = element('button', { type: 'button' }, id)
+  link.dataset.member = id
+  return link
+}
+
+// loadExplanation shows the text of `omnirelay mesh leaders explain` for the scope in the dialog.
+async function loadExplanation() {
+  const about = opened
+  if (!about.scope) return
+  const { sentences } = await call('control/explain?' + new URLSearchParams({ scope: about.scope }))
+    .catch(error => ({ sentences: ['No explanation is available: ' + explain(error)] }))
+  if (about !== opened) return
+  redraw($('sentences'), sentences, all => all.map(text => element('p', {}, text)))
+  $('explanation').hidden = false
+}
+
 function drawDetails() {
-  const s = scopes.get(opened.scope), m = members.find(m => m.id === opened.member)
+  const s = scopes.get(opened.scope), m = openedMember()
   const facts = s ? {
     Leader: whoLeads(s)[0], Since: since(s), Term: s.leader?.term, Fence: s.leader?.fenceToken, 'Lease left': lease(s),
+    Assigned: assigned(s.assignment), Zones: zones(s.zones),
     'Last run': lastRun(s.id), Kind: s.kind, 'Preferred member': s.preferredMember, Labels: Object.entries(s.labels ?? {}).map(l => l.join('=')).join(', '),
-  } : m ? { Health: health(m)[0], Leads: m.leads, 'Handing over': m.handingOver, Region: m.region, Version: m.meshVersion, Address: m.address, 'Last seen': m.lastSeen } : { Status: lastRun(opened.scope) ? 'idle' : 'no longer exists', 'Last run': lastRun(opened.scope) }
-  $('facts').replaceChildren(...Object.entries(facts).filter(([, v]) => v !== undefined && v !== '')
-    .flatMap(([k, v]) => [element('dt', {}, k), element('dd', {}, v)]))
-  $('act').hidden = !['mesh.operate', 'mesh.admin'].includes(role) || !(s?.leader || m)
+  } : m ? { Health: health(m)[0], Member: m.process ? m.member : '', Zone: m.zone, Leads: m.leads, 'Handing over': m.handingOver, Region: m.region, Version: m.meshVersion, Address: m.address, 'Last seen': m.lastSeen } : { Status: lastRun(opened.scope) ? 'idle' : 'no longer exists', 'Last run': lastRun(opened.scope) }
+  redraw($('facts'), Object.entries(facts).filter(([, v]) => v !== undefined && v !== ''),
+    all => all.flatMap(([k, v]) => [element('dt', {}, k), element('dd', {}, k === 'Member' ? memberLink(v) : v)]))
+  const excludedByOthers = m?.ineligible === 'zone-drained' || m?.process && peers.find(p => p.id === m.member)?.cordoned
+  $('act').hidden = !['mesh.operate', 'mesh.admin'].includes(role) || !(s?.leader || m) || Boolean(excludedByOthers)
   $('do').textContent = s ? 'Hand over' : m?.cordoned ? 'Uncordon' : 'Drain'
-  if (s) $('eligible').replaceChildren(...members.filter(m => m.id !== s.leader?.leaderId && m.sessions && !m.cordoned && !m.ineligible)
+  if (s) $('eligible').replaceChildren(...members.filter(m => m.id !== whose(s.leader) && m.sessions && !m.cordoned && !m.ineligible)
     .slice(0, most.members).map(m => element('option', { value: m.id })))
   $('command').textContent = command(s, m)
 }
@@ -346,16 +411,27 @@ const quoted = text => /^[\w./:@%+=,-]+$/.test(text) ? text : `'${text.replaceAl
 
 function command(s, m) {
   const why = $('why').value && ' --why ' + quoted($('why').value)
-  if (s) return `omnirelay mesh leaders transfer --scope ${quoted(s.id)} --to ${quoted($('to').value || 'MEMBER')}${why}`
+  if (s) return `omnirelay mesh leaders transfer --scope ${quoted(s.id)} --to ${quoted($('to').value || 'TARGET')}${why}`
   return m ? `omnirelay mesh peers ${m.cordoned ? 'uncordon' : 'drain'} ${quoted(m.id)}${why}` : ''
+}
+
+// successor turns MEMBER, PROCESS or MEMBER/PROCESS into the fields of a transfer.
+function successor(name) {
+  const [member, process] = name.split('/')
+  if (process) return { toMember: member, toProcess: process }
+  return !peers.some(m => m.id === name) && members.some(m => m.process === name) ? { toProcess: name } : { toMember: name }
 }
 
 async function act(event) {
   event.preventDefault()
-  const why = $('why').value, requestId = crypto.randomUUID(), m = members.find(m => m.id === opened.member)
+  const why = $('why').value, requestId = crypto.randomUUID(), m = openedMember()
   try {
-    if (opened.scope) await call('control/transfer', { requestId, scope: opened.scope, toMember: $('to').value, why })
-    else await call(`control/members/${encodeURIComponent(m.id)}/${m.cordoned ? 'uncordon' : 'cordon'}`, { requestId, why, ...!m.cordoned && { drain: true } })
+    if (opened.scope) await call('control/transfer', { requestId, scope: opened.scope, ...successor($('to').value), why })
+    else {
+      const path = m.process ? 'processes/' + encodeURIComponent(m.process) : 'members/' + encodeURIComponent(m.id)
+      await call(`control/${path}/${m.cordoned ? 'uncordon' : 'cordon'}`,
+        { requestId, why, ...m.process && { memberId: m.member }, ...!m.cordoned && { drain: true } })
+    }
     $('answer').textContent = opened.scope ? 'Handover requested. The leader will finish its work first.' : m.cordoned ? 'Uncordoned.' : 'Drain started.'
   } catch (error) {
     $('answer').textContent = error.message
@@ -363,19 +439,20 @@ async function act(event) {
   look()
 }
 
-const historyFilter = () => opened.scope ? { scope: opened.scope } : { memberId: opened.member }
+const historyFilter = () => opened.scope ? { scope: opened.scope } : { memberId: opened.member.split('/')[0] }
 
 async function loadHistory() {
   const about = opened
   if (!about.scope && !about.member) return
   const lines = await call('control/audit?' + new URLSearchParams({ limit: most.history, ...historyFilter() })).then(
-    ({ records }) => records.reverse().map(r => eventLine(r, about.scope ? '' : r.scope)), error => [element('li', {}, error.message)])
+    ({ records }) => records.reverse().filter(r => about.scope || concerns(r, about.member)).map(r => eventLine(r, about.scope ? '' : r.scope)),
+    error => [element('li', {}, error.message)])
   if (about === opened) $('history').replaceChildren(...lines)
 }
-const reloadHistory = later(200, loadHistory)
+const reloadHistory = later(200, () => { loadHistory(); loadExplanation() })
 
 const openAudit = auditDialog(call, r => {
-  const line = eventLine(r, r.scope || r.subject)
+  const line = eventLine(r, topic(r))
   line.append(' ', element('small', {}, [`record ${r.seq}`, r.actor && `by ${r.actor}`, r.correlationId].filter(Boolean).join(' · ')))
   return line
 })
