@@ -7,6 +7,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/sim/check"
+	"github.com/omnirelay/leadership/sim/internal/transition"
 )
 
 // checks passes what happens in the world to the checkers.
@@ -58,6 +59,9 @@ type checks struct {
 	handOver      *check.OrderlyHandOver
 	lost          *check.LostForGood
 	runOnce       *check.RunOnce
+
+	noStaleAssignment *check.NoStaleAssignment
+	owed              map[transition.Move]int64 // since when the registrar should have started each
 }
 
 // expirySlack is what BoundedExpiry allows for network delay and commit in one term. Over an
@@ -92,6 +96,7 @@ func newChecks(w *World, stopAt []check.Property) *checks {
 	c.handOver = check.NewOrderlyHandOver(report)
 	c.lost = check.NewLostForGood(report)
 	c.runOnce = check.NewRunOnce(report)
+	c.noStaleAssignment = check.NewNoStaleAssignment(report)
 	if !w.scenario.Clocks.Beyond {
 		c.exclusive = check.NewExclusiveLease(report)
 		c.holder = check.NewHolderIsLeader(report)

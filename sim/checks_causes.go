@@ -80,7 +80,7 @@ func (w *World) mayBeSilent(id core.SessionID, suspected bool) bool {
 	long, all := w.Now-2*int64(w.scenario.unledFor(m.ttl)), uint(1)<<len(w.replicas)-1
 	reachesAll := slices.ContainsFunc(w.health.majorities, func(maj majority) bool { return maj.set == all && maj.members[m.index] <= long })
 	unlucky := w.network.unlucky[id]
-	at, gossiped := w.checks.causes.suspectedAt[m]
+	at, gossiped := w.checks.causes.suspectedAt[m.gossiper()]
 	return !reachesAll || len(unlucky) > 0 && unlucky[len(unlucky)-1] > long || suspected && gossiped && at > long
 }
 

@@ -50,10 +50,12 @@ func (c *checks) told(at int64, replica core.NodeID, r *core.Record) {
 	if fresh {
 		c.exactlyOnce.Record(at, r)
 		c.checkCause(r)
+		c.noStaleAssignment.Record(at, c.chronicle.Records())
 		if core.EventKind(r.Kind) == core.EventScopeRetired {
 			c.w.workload.retirements[r.Scope]++
 		}
 		c.w.probeRecord(r)
+		c.w.probePlacement(r)
 		c.liveOnly.Record(at, r)
 		if c.reference.rules >= modernRules {
 			c.handOver.Record(at, r)

@@ -184,7 +184,7 @@ func (w *World) reachOf(m *member) (set uint) {
 		return 0
 	}
 	// It does not matter whether gossip calls it dead, since its keepalives are heard.
-	if w.checks.reference.cordoned[m.member] || !w.gossip.untouched(m) {
+	if w.checks.reference.cordonsMember(m) || !w.gossip.untouched(m) {
 		return 0
 	}
 	for i, r := range w.replicas {

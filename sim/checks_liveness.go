@@ -22,6 +22,7 @@ func (w *World) checkLiveness() {
 		w.checkHandOver()
 		w.checkUnled()
 		w.checkDeadlines()
+		w.checkOwedMoves()
 	}
 }
 

@@ -29,10 +29,11 @@ type intent struct {
 }
 
 // mayCancel reports whether a command may cancel the handover of a scope.
-func mayCancel(c *logpb.Command, t core.Token) bool {
+func (r *reference) mayCancel(c *logpb.Command, t core.Token) bool {
 	return c.GetCancelTransfer().GetScope() == t.Scope ||
 		c.GetTransfer().GetScope() == t.Scope && c.GetTransfer().GetToMember() == t.LeaderID ||
-		c.GetCordon().GetMemberId() == t.LeaderID && !c.GetCordon().GetCordoned()
+		r.addresses(c.GetCordon(), t) && !c.GetCordon().GetCordoned() ||
+		c.GetAssign() != nil && assigns(c, t.Scope)
 }
 
 // commandsSince lists the commands after the reference, up to g's revision.
@@ -55,7 +56,7 @@ func (w *World) checkOperators(g *registry.Registry, scopes []registry.ScopeStat
 		}
 		t, in := s.Leader, ref.intents[s.Fence]
 		had, wasAsked := ref.asked[t.Scope]
-		cancels := slices.ContainsFunc(commands, func(c *logpb.Command) bool { return mayCancel(c, t) })
+		cancels := slices.ContainsFunc(commands, func(c *logpb.Command) bool { return ref.mayCancel(c, t) })
 		in.mayBeCancelled = in.mayBeCancelled || cancels
 		if next && w.relocatedAt == 0 {
 			w.checkRequestKept(s, commands, g.History().Last().GetWallNs())
@@ -75,6 +76,7 @@ func (w *World) checkOperators(g *registry.Registry, scopes []registry.ScopeStat
 			}
 			w.checks.handOver.Amended(w.Now, t, check.PendingRequest{Ask: had.Ask, DueWall: had.dueWall}, check.PendingRequest{Ask: *s.Ask, DueWall: s.DueWall})
 		}
+		in.placed = in.placed && !slices.ContainsFunc(commands, func(c *logpb.Command) bool { return c.GetAssign() != nil && assigns(c, t.Scope) })
 		if in.placed && s.Ask != nil && s.Ask.Reason == core.AskRebalance && !wasAsked && !w.scenario.Workload.AllOptions && s.Ask.Since-t.IssuedAtWall < operatorMemory {
 			w.checks.handOver.Undone(w.Now, t)
 		}

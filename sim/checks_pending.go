@@ -20,7 +20,7 @@ func (w *World) checkRequestKept(s *registry.ScopeStatus, commands []*logpb.Comm
 	some := func(such func(*logpb.Command) bool) bool { return slices.ContainsFunc(commands, such) }
 	requests := func(c *logpb.Command) bool {
 		return c.GetTransfer().GetScope() == t.Scope || slices.Contains(c.GetRetireScopes().GetScopes(), t.Scope) ||
-			c.GetCordon().GetMemberId() == t.LeaderID
+			w.checks.reference.addresses(c.GetCordon(), t) || assigns(c, t.Scope)
 	}
 	switch {
 	case !wasAsked && s.Ask != nil && s.Ask.Reason != core.AskDrain && !some(requests):
@@ -28,7 +28,7 @@ func (w *World) checkRequestKept(s *registry.ScopeStatus, commands []*logpb.Comm
 	case !wasAsked || had.Preparing: // a successor that fails to prepare may end the request
 	case had.Final && (s.Ask == nil || !s.Ask.Final):
 		w.checks.failf(check.KeptRequestProperty, t.Scope, "%s was told to release %s at once, and that was taken back", t.LeaderID, t.Scope)
-	case s.Ask == nil && !some(func(c *logpb.Command) bool { return mayCancel(c, t) }):
+	case s.Ask == nil && !some(func(c *logpb.Command) bool { return w.checks.reference.mayCancel(c, t) }):
 		w.checks.failf(check.KeptRequestProperty, t.Scope, "the request to %s for %s is gone, and nobody cancelled it", t.LeaderID, t.Scope)
 	case s.Ask != nil && s.Ask.Final && !had.Final && !some(requests) && (had.dueWall == 0 || wall < had.dueWall):
 		w.checks.failf(check.KeptRequestProperty, t.Scope, "%s is told to release %s at once at wall time %d, and its deadline is %d (0: none)",

@@ -95,6 +95,10 @@ var mustHit = []expectedProbes{
 		"idle scope removed", "effect below a guard's floor", "invalid command", "node rolled back", "node too old", "renewal in a stream",
 		"restore",
 	}},
+	{runs: 5_000, names: []string{
+		"ASSIGNED", "unassigned", "STEPPED_DOWN assign", "operator refused stale-token", "zone drained", "process drained", "process-gone",
+		"elected as assigned", "elected as stable", "elected as zone", "elected as spread",
+	}},
 	{runs: 5_000, only: LogRaft, names: []string{"disk lost its tail", "node lost its log", "job key uncertain", "EXPIRED registry-moved"}},
 	{runs: 5_000, only: LogCAS, names: []string{"EXPIRED registry-moved"}},
 }

@@ -23,7 +23,7 @@ type reference struct {
 	scopes   map[string]*declared
 	sessions map[core.SessionID]bool
 	ttls     map[core.SessionID]time.Duration // also of sessions that ended
-	cordoned map[string]bool
+	cordoned map[string]bool                  // by MEMBER, MEMBER/PROCESS or KEY=VALUE
 	// barred are the members that may not be elected. unsupported are those of them that stay
 	// barred until gossip says otherwise, even if they are heard.
 	barred, unsupported map[string]bool
@@ -71,6 +71,7 @@ type declared struct {
 	since    int64 // true time at which it was first seen
 	retiring bool
 	rests    []uint64
+	assigned *logpb.Assigned
 }
 
 func newReference() reference {
@@ -215,10 +216,7 @@ func (w *World) advance(r *replica, g *registry.Registry, diff *difference) {
 	}
 	ref.rules, ref.clusterID = g.RulesVersion(), g.ClusterID()
 	w.checks.versions.rules = max(w.checks.versions.rules, ref.rules)
-	clear(ref.cordoned)
-	for _, m := range g.Cordoned() {
-		ref.cordoned[m] = true
-	}
+	ref.followCordons(g)
 	w.followAsks(scopes)
 	w.declareScopes(scopes, removed)
 	w.changeLeaders(names, tokens)
@@ -341,7 +339,7 @@ func (w *World) declareScopes(scopes []registry.ScopeStatus, removed []string) {
 		if d == nil || d.retiring && !s.Retiring {
 			d = &declared{since: w.Now}
 		}
-		d.spec, d.retiring, d.rests = s.Spec, s.Retiring, s.Rests
+		d.spec, d.retiring, d.rests, d.assigned = s.Spec, s.Retiring, s.Rests, s.Assigned
 		ref.scopes[s.Spec.Id] = d
 	}
 }

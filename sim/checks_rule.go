@@ -89,7 +89,8 @@ func changesCandidates(c *logpb.Command) bool {
 
 // asks reports whether a command may ask a holder for its scope.
 func asks(c *logpb.Command) bool {
-	return c.GetTransfer() != nil || c.GetCancelTransfer() != nil || c.GetCordon() != nil || c.GetRetireScopes() != nil
+	return c.GetTransfer() != nil || c.GetCancelTransfer() != nil || c.GetCordon() != nil || c.GetRetireScopes() != nil ||
+		c.GetAssign() != nil || c.GetFollowAssignments() != nil
 }
 
 // checkElections compares the election of the entry that g applied with the rule, if that
@@ -119,8 +120,9 @@ func (w *World) checkElections(g *registry.Registry, tokens []core.Token, sessio
 		if s := &ref.statuses[i]; now[s.ID] != nil {
 			if c, ok := ref.candidate(t, s, now[s.ID]); ok && !w.leadsMost(s.Led) {
 				c.Asked = c.GaveUp && wasAsked
+				ref.place(&c, g, t)
 				all = append(all, c)
-				canLead = canLead || s.MemberID == asked && !s.Noted && s.ID != former.Session
+				canLead = canLead || s.MemberID == asked && !s.Noted && s.ID != former.Session && (c.Assigned || request.Reason != core.AskAssign)
 				canStay = canStay || c.GaveUp && !s.Noted
 			}
 		}
@@ -208,7 +210,7 @@ func (w *World) followAsks(scopes []registry.ScopeStatus) {
 		}
 		// Lifting a cordon does not withdraw a request that is final, or that makes the leader exit.
 		if !now.Final && !w.exitsOnHandover(s.Leader.Session) {
-			w.checks.handOver.Asked(w.Now, s.Leader, *s.Ask, ref.cordoned[s.Leader.LeaderID])
+			w.checks.handOver.Asked(w.Now, s.Leader, *s.Ask, ref.cordonsSession(s.Leader.Session))
 		}
 	}
 }

@@ -111,7 +111,7 @@ func (g *gossip) tell(r *replica, m *member, health core.Health) {
 	if health == core.HealthSuspect || health == core.HealthDead {
 		g.w.checks.causes.suspectedAt[m] = g.w.Now
 	}
-	if r.Up {
+	if r.Up && !m.twin() {
 		r.receive(log.Input{Gossip: &core.GossipNews{MemberID: m.member, Health: health, Unsupported: v.bad}})
 	}
 }
@@ -153,7 +153,7 @@ func (g *gossip) left(m *member) {
 // unsupported. Such a member is not elected until gossip says otherwise.
 func (g *gossip) untouched(m *member) bool {
 	for _, views := range g.views {
-		if views[m.index].bad {
+		if views[m.gossiper().index].bad {
 			return false
 		}
 	}
@@ -163,7 +163,7 @@ func (g *gossip) untouched(m *member) bool {
 // liesAbout reports whether gossip tells any replica a false health of the member.
 func (g *gossip) liesAbout(m *member) bool {
 	for _, views := range g.views {
-		if views[m.index].lie != core.HealthUnknown {
+		if views[m.gossiper().index].lie != core.HealthUnknown {
 			return true
 		}
 	}

@@ -73,7 +73,7 @@ func (s stands) selectors() []*logpb.Selector {
 func newMember(w *World, index int, at endpoint, rng *rand.Rand) *member {
 	m := &member{w: w, index: index, at: at, member: w.scenario.memberName(index), ttl: w.scenario.ttlOf(index)}
 	m.process = w.NewProcess("member-"+strconv.Itoa(index+1), rng, w.newClock(rng))
-	m.OnEnd, m.named = m.down, m.member+"#0"
+	m.OnEnd, m.named = m.down, m.host()+"#0"
 	if index > 0 && rng.IntN(4) == 0 {
 		m.standing = stands{shardsOnly: true}
 	}
@@ -109,7 +109,7 @@ func (m *member) boot() {
 }
 
 func (m *member) run() {
-	m.named = m.member + "#" + strconv.Itoa(m.Incarnation)
+	m.named = m.host() + "#" + strconv.Itoa(m.Incarnation)
 	var err error
 	m.core, err = lease.NewMember(m.w.memberConfig(m), m.now())
 	for _, sel := range m.standing.selectors() {

@@ -34,6 +34,8 @@ var faults = map[string]func(n *nemesis, d time.Duration){
 	"member-witnessed":       (*nemesis).strikeWitnessed,
 	"member-pause":           (*nemesis).pauseMember,
 	"member-stalls":          func(n *nemesis, d time.Duration) { m := n.anyMember(); n.stall(&m.process, &m.slow, d) },
+	"depose-coordinator":     (*nemesis).deposeCoordinator,
+	"zone-flaps":             (*nemesis).flapZone,
 	"storm":                  (*nemesis).storm,
 	"slow-disk":              func(n *nemesis, d time.Duration) { n.slowDisk(n.anyReplica(), d) },
 	"slow-registrar-disk":    func(n *nemesis, d time.Duration) { n.slowDisk(n.registrar(), d) },

@@ -48,6 +48,10 @@ type Scenario struct {
 	AlikeNames bool
 	// Selective makes members campaign by kind, namespace and labels instead of for all scopes.
 	Selective bool
+	// Twins is how many of the members are further processes of the first one, as if they shared its certificate.
+	Twins int
+	// Zones is over how many zones the members are spread. Scopes then prefer zones, or spread over them. 0 means none.
+	Zones int
 	// ScopeQuota is how many scopes a member may declare on demand, and CollectInterval is how often the registrar
 	// looks for idle ones. 0 means core's default.
 	ScopeQuota      int
@@ -132,6 +136,9 @@ type Workload struct {
 	DemandEvery   Duration // per member: it campaigns for a scope that it declares on demand
 	RefusedEvery  Duration // a command that must be refused
 	UpgradeEvery  Duration // a node restarts with a newer or older protocol; needs FirstProtocol
+	ProcessEvery  Duration // processes have names, and an operator transfers to one or drains one
+	AssignEvery   Duration // per member: it assigns scopes if it is the coordinator, and sometimes if it no longer is
+	ZoneEvery     Duration // an operator drains a zone or changes a placement; needs Zones
 
 	// AllOptions makes operators, members and readers use the optional fields of their requests, too.
 	AllOptions bool

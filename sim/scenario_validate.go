@@ -74,6 +74,8 @@ func (s *Scenario) validateSizes(v *validator) {
 	}
 	v.count("members", s.Members, 1, maxMembers)
 	v.count("scopes", s.Scopes, 1, maxScopes)
+	v.count("twins", s.Twins, 0, max(s.Members-1, 0))
+	v.count("zones", s.Zones, 0, core.MaxZones-1)
 	v.count("resources", s.Resources, 1, maxResources)
 	v.count("subscribers", s.Subscribers, 0, maxSubscribers)
 	v.count("formationMembers", s.FormationMembers, 0, core.MaxSessions)
@@ -125,6 +127,7 @@ func (s *Scenario) validateWorkload(v *validator) {
 		{"cancel", w.CancelEvery}, {"cordon", w.CordonEvery}, {"retire", w.RetireEvery}, {"read", w.ReadEvery},
 		{"evict", w.EvictEvery}, {"greed", w.GreedEvery}, {"nodes", w.NodesEvery}, {"run", w.RunEvery},
 		{"demand", w.DemandEvery}, {"refused", w.RefusedEvery}, {"upgrade", w.UpgradeEvery},
+		{"process", w.ProcessEvery}, {"assign", w.AssignEvery}, {"zone", w.ZoneEvery},
 	} {
 		v.interval("workload."+f.name+"Every", f.every)
 	}
@@ -132,6 +135,7 @@ func (s *Scenario) validateWorkload(v *validator) {
 	v.duration("workload.withinMax", w.WithinMax.D(), 0, maxLength)
 	v.require(w.StuckOneIn >= 0, "workload.stuckOneIn", "%d; want 0 or more", w.StuckOneIn)
 	v.require(w.UpgradeEvery == 0 || s.FirstProtocol != 0, "workload.upgradeEvery", "needs an older protocol to start with; set firstProtocol")
+	v.require(w.ZoneEvery == 0 || s.Zones != 0, "workload.zoneEvery", "needs members in zones; set zones")
 	v.require(s.Spares == 0 || w.NodesEvery != 0, "workload.nodesEvery", "want more than 0 when there are spares")
 }
 

@@ -83,6 +83,9 @@ var alikeScopes = []string{
 var alikeMembers = []string{"a", "A", "a.", "a-b", "a.b", "a_b", "ab", "aB", "a-", "b"}
 
 func (s *Scenario) memberName(i int) string {
+	if i >= s.Members-s.Twins {
+		i = 0
+	}
 	if s.AlikeNames && i < len(alikeMembers) {
 		return alikeMembers[i]
 	}

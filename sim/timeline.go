@@ -58,7 +58,7 @@ func newTimelineRecorder(w *World, scope string, length time.Duration) *timeline
 		t.lanes = append(t.lanes, Lane{Name: r.Name})
 	}
 	for _, m := range w.members {
-		t.lanes = append(t.lanes, Lane{Name: m.member})
+		t.lanes = append(t.lanes, Lane{Name: m.host()})
 	}
 	every := max(ms, length/timelineSamples)
 	var tick func()

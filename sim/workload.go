@@ -76,6 +76,9 @@ func (l *workload) begin() {
 	l.every(s.UpgradeEvery.D(), l.changeVersion)
 	l.every(4*s.DemandEvery.D(), l.adoptTask)
 	l.beginOptions()
+	l.every(s.ProcessEvery.D(), l.addressProcess)
+	l.every(4*s.AssignEvery.D(), l.meddle)
+	l.beginZones()
 }
 
 func (l *workload) every(interval time.Duration, act func()) {
@@ -224,6 +227,7 @@ func (l *workload) submit(c *logpb.Command, after time.Duration) *request {
 	if c.GetAddNode() != nil || c.GetReplaceNode() != nil || c.GetRemoveNode() != nil {
 		l.nodeRequests = append(l.nodeRequests, c)
 	}
+	l.w.checks.noStaleAssignment.Sent(c)
 	r := &request{command: c}
 	l.w.After(after, func() {
 		c.Base = l.w.checks.reference.revision

@@ -20,6 +20,8 @@ type app struct {
 	known   []core.Token       // the latest grants, newest last: careless acts use them
 	readyAt map[string]int64   // since when the member could lead a scope again from which it rested; never: it rests
 	runs    map[uint64]*jobRun // by fence
+
+	coordinated core.Token // the latest token under which any incarnation has assigned scopes
 }
 
 // maxKnown is how many grants the application keeps for careless acts.
@@ -35,6 +37,7 @@ func (a *app) begin() {
 	a.every(wl.CloseEvery.D(), a.close)
 	a.every(wl.RunEvery.D(), a.beginRun)
 	a.every(wl.DemandEvery.D(), a.demand)
+	a.every(wl.AssignEvery.D(), a.coordinate)
 	if a.m.standing.only != nil {
 		a.every(8*sec, a.changeStands)
 	}

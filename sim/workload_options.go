@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"math"
 	"slices"
 
 	"github.com/omnirelay/leadership/core"
@@ -63,7 +64,11 @@ func (l *workload) transferExactly() {
 // rebalance makes the moves of `omnirelay mesh leaders rebalance`, which overrides earlier transfers.
 func (l *workload) rebalance() {
 	if g := l.anyRegistry(); g != nil {
-		for _, move := range g.PlanRebalance() {
+		wall := int64(math.MaxInt64)
+		if l.w.scenario.Zones > 0 { // whether a zone is stable depends on the time
+			wall = l.w.running()[0].Wall()
+		}
+		for _, move := range g.PlanRebalanceAt(wall) {
 			l.order(commandOf(move))
 		}
 	}

@@ -32,7 +32,7 @@ func commandOf(kind proto.Message) *logpb.Command {
 }
 
 // invalidCommands has at least one entry for each kind of command that has a field.
-var invalidCommands = slices.Concat(invalidOfMembers(), invalidOfOperators(), invalidOfJobs(), []invalidCommand{
+var invalidCommands = slices.Concat(invalidOfMembers(), invalidOfOperators(), invalidOfJobs(), invalidOfCoordinators(), invalidOfZones(), []invalidCommand{
 	// Only replicas may propose these.
 	{"kind", &logpb.Bootstrap{ClusterId: "other"}},
 	{"kind", &logpb.AnnounceVersion{Replica: 1, MaxVersion: 99}},

@@ -82,6 +82,18 @@ const (
 	VersionGateProperty Property = "VersionGate"
 	// RestorableProperty is broken when a backup differs from the registry, or a restore loses what it must keep.
 	RestorableProperty Property = "Restorable"
+	// NoStaleAssignmentProperty is broken when the call of a coordinator that no longer leads its scope changes anything.
+	NoStaleAssignmentProperty Property = "NoStaleAssignment"
+	// KeptAssignmentProperty is broken when an assignment changes without a call, or rebalancing moves an assigned scope.
+	KeptAssignmentProperty Property = "KeptAssignment"
+	// MetAssignmentProperty is broken when a healthy registrar does not move a scope to an assignee that can lead it.
+	MetAssignmentProperty Property = "MetAssignment"
+	// StableZoneProperty is broken when rebalancing moves a scope to a zone that has not been stable for the set time.
+	StableZoneProperty Property = "StableZone"
+	// MetPlacementProperty is broken when a healthy registrar leaves a scope in a drained zone, or outside a better one.
+	MetPlacementProperty Property = "MetPlacement"
+	// TrueBasisProperty is broken when the recorded reason of an election is not why its winner won.
+	TrueBasisProperty Property = "TrueBasis"
 	// LimitsProperty is broken by a registry that holds more than its limits.
 	LimitsProperty Property = "Limits"
 	// ContractProperty is broken by a replica that misuses its disk, its network, the store
@@ -100,7 +112,7 @@ const (
 // rather than that something never happens.
 func (p Property) Liveness() bool {
 	return p == BoundedExpiryProperty || p == ElectionSLAProperty || p == KeptSessionProperty || p == StableRegistrarProperty || p == SplitBrainReportedProperty ||
-		p == TimelyRequestProperty || p == CatchUpProperty
+		p == TimelyRequestProperty || p == CatchUpProperty || p == MetAssignmentProperty || p == MetPlacementProperty
 }
 
 // Violation is one broken property, with a short explanation.

@@ -3,8 +3,8 @@ package check
 import "github.com/omnirelay/leadership/core"
 
 // ElectionRule: of the members that can lead a scope, the rule of the registry elects one
-// that was heard before a silent one, then the preferred one, then the one with the highest
-// priority, then the one that leads least for its weight. The one that gave the scope up
+// that was heard before a silent one, then the assignee, the preferred one, a stable one, one in
+// a better zone, the one with the highest priority, then the one that leads least for its weight. The one that gave the scope up
 // comes last, or before the silent ones if it was asked to, and one that rests is not elected.
 type ElectionRule struct{ report Report }
 
@@ -19,6 +19,14 @@ type Candidate struct {
 	Priority int32
 	// Led is how many scopes it leads, below 0: unknown. Weight is its share of them.
 	Led, Weight int
+	// Assigned means that a coordinator has assigned the scope to it.
+	Assigned bool
+	// Unstable means that it has not been responsive for as long as the scope's placement requires.
+	Unstable bool
+	// ZoneRank is the place of its zone in the scope's placement. The lower place wins.
+	ZoneRank int
+	// SpreadZone is its zone if the scope is spread over zones. Loads are then compared only within a zone.
+	SpreadZone string
 }
 
 // Rests reports the election of a session that could not lead the scope.
@@ -47,7 +55,10 @@ func (c *Candidate) before(b *Candidate) bool {
 	if (c.Asked || b.Asked) && c.Silent != b.Silent {
 		return b.Silent
 	}
-	for _, x := range [][2]bool{{b.GaveUp, c.GaveUp}, {b.Silent, c.Silent}, {c.Preferred, b.Preferred}} {
+	for _, x := range [][2]bool{
+		{b.GaveUp, c.GaveUp}, {b.Silent, c.Silent}, {c.Assigned, b.Assigned}, {c.Preferred, b.Preferred}, {b.Unstable, c.Unstable},
+		{c.ZoneRank < b.ZoneRank, b.ZoneRank < c.ZoneRank},
+	} {
 		if x[0] != x[1] {
 			return x[0]
 		}
@@ -55,5 +66,5 @@ func (c *Candidate) before(b *Candidate) bool {
 	if c.Priority != b.Priority {
 		return c.Priority > b.Priority
 	}
-	return c.Led >= 0 && b.Led >= 0 && (c.Led+1)*b.Weight < (b.Led+1)*c.Weight
+	return c.SpreadZone == b.SpreadZone && c.Led >= 0 && b.Led >= 0 && (c.Led+1)*b.Weight < (b.Led+1)*c.Weight
 }

@@ -55,7 +55,7 @@ func (c *ExactlyOnce) Answered(at int64, requestID string, r *core.Result) {
 // effect that appears in two places happened twice.
 func (c *ExactlyOnce) Record(at int64, r *core.Record) {
 	switch core.EventKind(r.Kind) {
-	case core.EventDrainRequested, core.EventScopeDeclared:
+	case core.EventDrainRequested, core.EventScopeDeclared, core.EventAssigned:
 	default:
 		return
 	}

@@ -29,6 +29,10 @@ func outcome(c *logpb.Command, r *core.Result) (scopes []string, such func(Scope
 		return []string{k.Transfer.Scope}, transferSaw(r, k.Transfer.WithinNs != nil)
 	case *logpb.Command_CancelTransfer:
 		return []string{k.CancelTransfer.Scope}, cancelSaw(r)
+	case *logpb.Command_Assign:
+		if by := k.Assign.Coordinator; by != nil && r.Code == "" {
+			return []string{by.Scope}, func(v ScopeView) bool { return v.Fence == by.Fence }
+		}
 	}
 	return nil, nil
 }

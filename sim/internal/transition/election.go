@@ -13,28 +13,35 @@ import (
 // checkElections repeats each election of the entry by the rule. It follows the records to know how many scopes each
 // session led at the time.
 func (s *Step) checkElections() {
+	for _, r := range s.Outcome.Records {
+		if isElection(r) {
+			s.checkBasis(r)
+		}
+	}
 	c := s.command
 	replaces := s.Before.session(c.GetOpenSession().GetReplaces()) != nil // then some elections precede the new session
-	if replaces || c.GetWriteLease() != nil || c.GetKeeper().GetKind() == logpb.KeeperDecision_KIND_NOTE || len(c.GetResign().GetFinished()) > 0 {
+	if replaces || c.GetWriteLease() != nil || len(c.GetResign().GetFinished()) > 0 {
 		return
 	}
-	led, resigned := maps.Clone(s.Before.led), map[string]uint64{}
+	led, leaders, resigned := maps.Clone(s.Before.led), map[string]uint64{}, map[string]uint64{}
 	for _, r := range s.Outcome.Records {
 		switch kind := core.EventKind(r.Kind); {
 		case kind.EndsLeadership():
 			led[r.Session]--
+			leaders[r.Scope] = 0
 			if c.GetResign() != nil {
 				resigned[r.Scope] = r.Session
 			}
 		case kind == core.EventElected:
-			s.checkElection(r, led, resigned[r.Scope])
+			s.checkElection(r, led, leaders, resigned[r.Scope])
 			led[r.Session]++
+			leaders[r.Scope] = r.Session
 		}
 	}
 }
 
 // checkElection checks one election. resigned is the session that has resigned the scope in this entry, if any.
-func (s *Step) checkElection(r *core.Record, led map[uint64]int, resigned uint64) {
+func (s *Step) checkElection(r *core.Record, led map[uint64]int, leaders map[string]uint64, resigned uint64) {
 	a, had := s.After, s.Before.scope(r.Scope)
 	sc, winner := a.scope(r.Scope), a.session(r.Session)
 	if sc == nil || winner == nil {
@@ -46,29 +53,13 @@ func (s *Step) checkElection(r *core.Record, led map[uint64]int, resigned uint64
 	if resigned != 0 && (winner.Id == resigned || had.GetAsk().GetToMember() == winner.MemberId || had.GetAsk().GetPreparing() != 0) {
 		return // a handover has its own rules
 	}
-	last := cmp.Or(resigned, had.GetResignedBy())
-	for _, x := range a.Sessions {
-		if a.eligible(x, sc) && !s.full(led[x.Id]) && rank(x, winner, sc, last, led) < 0 {
-			s.Fail(check.ElectionRuleProperty, r.Scope, "revision %d elects session %d for %s, although session %d ranks higher; it holds {%v}",
-				r.Revision, winner.Id, r.Scope, x.Id, s.command)
+	c := contest{Step: s, scope: sc, last: cmp.Or(resigned, had.GetResignedBy()), led: led, leaders: leaders}
+	if s.command.GetKeeper().GetKind() == logpb.KeeperDecision_KIND_NOTE && had.GetLeader() != 0 {
+		if c.incumbent = s.Before.leader(had); !s.modern() { // older rules pass over successors that were late to prepare
+			return
 		}
 	}
-}
-
-// rank compares two candidates for a scope. The result is negative if x wins. last is the session that resigned it.
-func rank(x, y *logpb.Session, sc *logpb.Scope, last uint64, led map[uint64]int) int {
-	px, _ := priority(x, sc)
-	py, _ := priority(y, sc)
-	preferred := sc.Spec.PreferredMember
-	return cmp.Or(
-		falseFirst(x.Id == last, y.Id == last),
-		falseFirst(x.Noted, y.Noted),
-		falseFirst(x.MemberId != preferred, y.MemberId != preferred),
-		cmp.Compare(py, px),
-		cmp.Compare((led[x.Id]+1)*int(y.Weight), (led[y.Id]+1)*int(x.Weight)),
-		cmp.Compare(x.MemberId, y.MemberId),
-		cmp.Compare(y.Id, x.Id),
-	)
+	c.check(r, winner)
 }
 
 func falseFirst(a, b bool) int {

@@ -14,25 +14,31 @@ func (s *Step) canFollow(x *logpb.Session, sc *logpb.Scope) bool {
 	return b.eligible(x, sc) && !s.full(b.led[x.Id]) && !slices.Contains(sc.Ask.GetLate(), x.Id)
 }
 
-// canReceive reports whether a transfer may name a member.
-func (s *Step) canReceive(member string, sc *logpb.Scope) bool {
+// canReceive reports whether a transfer may name a member, or one of its processes.
+func (s *Step) canReceive(member, process string, sc *logpb.Scope) bool {
 	b := s.Before
-	if sc.Lease.GetElector() && (member == sc.Lease.Holder.MemberId || !b.barred(member) && waits(sc, member)) {
+	if process == "" && sc.Lease.GetElector() && (member == sc.Lease.Holder.MemberId || !b.barred(member) && waits(sc, member)) {
 		return true
 	}
 	return slices.ContainsFunc(b.Sessions, func(x *logpb.Session) bool {
 		_, stands := priority(x, sc)
-		return x.MemberId == member && (s.canFollow(x, sc) || x.Id == sc.Leader && stands && !b.barred(member))
+		if process != "" && x.Id == sc.Leader && addressed(x, member, process) {
+			return !b.excluded(x) && s.canReceive(member, "", sc)
+		}
+		return addressed(x, member, process) && (process == "" || !x.Noted) && (s.canFollow(x, sc) || x.Id == sc.Leader && stands && !b.excluded(x))
 	})
 }
 
 // uncancellable reports whether the handover of a led scope can no longer be cancelled.
 func (s *Step) uncancellable(sc *logpb.Scope) bool {
-	return sc.Ask.GetFinal() || s.modern() && sc.Ask != nil && (s.Before.Draining[s.Before.leader(sc).MemberId] || s.exiting(sc))
+	return sc.Ask.GetFinal() || s.modern() && sc.Ask != nil && (s.Before.drained(s.Before.leader(sc)) || s.exiting(sc))
 }
 
-func (s *Step) exiting(sc *logpb.Scope) bool {
-	return s.modern() && sc.Ask.Preparing == 0 && s.Before.leader(sc).Labels[registry.ExitsOnHandoverLabel] == "true"
+func (s *Step) exiting(sc *logpb.Scope) bool { return s.exitsFor(s.Before, sc) }
+
+// exitsFor reports whether the leader of a scope exits because of its pending handover.
+func (s *Step) exitsFor(at *State, sc *logpb.Scope) bool {
+	return s.modern() && sc.Ask.Preparing == 0 && at.leader(sc).Labels[registry.ExitsOnHandoverLabel] == "true"
 }
 
 func (s *Step) transfer(c *logpb.Transfer) {
@@ -45,13 +51,13 @@ func (s *Step) transfer(c *logpb.Transfer) {
 		}
 		return
 	}
-	impossible := had.Leader == 0 || c.Fence != 0 && c.Fence != had.Fence || c.ToMember != "" && !s.canReceive(c.ToMember, had)
-	if !impossible && b.leader(had).MemberId == c.ToMember {
+	impossible := had.Leader == 0 || c.Fence != 0 && c.Fence != had.Fence || c.ToMember != "" && !s.canReceive(c.ToMember, c.ToProcess, had)
+	if !impossible && addressed(b.leader(had), c.ToMember, c.ToProcess) {
 		s.transferToLeader(c, had, sc)
 		return
 	}
-	outdated := c.Reason == core.AskDrain && (had.Ask != nil || !b.Draining[b.leader(had).GetMemberId()]) ||
-		c.Reason == core.AskRebalance && (had.Ask != nil && had.Ask.Reason != core.AskRebalance || b.runProtects(id))
+	outdated := c.Reason == core.AskDrain && (had.Ask != nil || !b.drained(b.leader(had))) ||
+		c.Reason == core.AskRebalance && (had.Ask != nil && had.Ask.Reason != core.AskRebalance || b.runProtects(id) || had.Assigned != nil)
 	if s.accepted(id, refusal{impossible || outdated, core.CodeConflict}) {
 		s.checkAsked(c, had, sc)
 	}
@@ -77,12 +83,13 @@ func (s *Step) checkAsked(c *logpb.Transfer, had, sc *logpb.Scope) {
 		return
 	}
 	s.want(ask.Reason == c.Reason && (c.ToMember == "" || ask.ToMember == c.ToMember), c.Scope, "left the request {%v}", ask)
+	s.want(c.ToProcess == "" || addressed(s.After.session(ask.ToSession), c.ToMember, c.ToProcess), c.Scope, "did not name the process: {%v}", ask)
 	s.checkDeadline(had, sc, c.WithinNs)
 	if had.Ask != nil {
 		return
 	}
 	s.want(ask.CorrelationId == s.command.CorrelationId && ask.Actor == s.command.Actor && ask.Why == s.command.Why &&
-		ask.ToSession == c.ToSession && ask.SinceNs == s.WallNs &&
+		(c.ToProcess != "" || ask.ToSession == c.ToSession) && ask.SinceNs == s.WallNs &&
 		ask.Named == (s.modern() && c.Reason == core.AskTransfer && c.ToMember != ""), c.Scope, "made the request {%v}", ask)
 	if ids := s.Before.sessionsOf(c.ToMember); len(ids) == 1 && !ask.Final {
 		x := s.Before.session(uint64(ids[0]))
@@ -97,7 +104,7 @@ func (s *Step) checkAsked(c *logpb.Transfer, had, sc *logpb.Scope) {
 func (s *Step) checkPreparer(had *logpb.Scope, ask *logpb.Ask) {
 	b, some, all := s.Before, false, true
 	for _, x := range b.Sessions {
-		follows := x.MemberId != b.leader(had).MemberId && s.canFollow(x, had)
+		follows := b.relieves(x, b.leader(had)) && s.canFollow(x, had)
 		some, all = some || follows && !x.Noted, all && (!follows || x.Prepares)
 		s.want(follows || x.Id != ask.Preparing, had.Spec.Id, "waits for session %d, which cannot follow", x.Id)
 	}
@@ -126,8 +133,8 @@ func (s *Step) checkPrepared(c *logpb.Resign) {
 // before or was given now.
 func (s *Step) checkDeadline(had, sc *logpb.Scope, within *int64) {
 	id, ask := had.Spec.Id, sc.GetAsk()
-	if ns, timed := s.Before.DrainWithinNs[s.Before.leader(had).GetMemberId()]; timed && within == nil {
-		within = &ns
+	if within == nil {
+		within = s.After.drainWithin(s.Before.leader(had))
 	}
 	switch {
 	case ask == nil || !s.modern():
@@ -157,34 +164,42 @@ func (s *Step) cancel(c *logpb.CancelTransfer) {
 }
 
 func (s *Step) cordon(c *logpb.Cordon) {
-	b, a, member := s.Before, s.After, c.MemberId
-	if !s.accepted("") {
+	b, a := s.Before, s.After
+	if whole := c.Process == "" && c.Label == ""; whole && !s.cordonMember(c) || !whole && !s.cordonGroup(c) {
 		return
-	}
-	s.want(a.Cordoned[member] == c.Cordoned && a.Draining[member] == (c.Drain || c.Cordoned && b.Draining[member]), "", "did not take effect")
-	if ns, timed := a.DrainWithinNs[member]; c.WithinNs != nil {
-		s.want(timed && ns == *c.WithinNs, "", "did not record its deadline")
 	}
 	for _, had := range b.Scopes {
 		switch sc := a.scope(had.Spec.Id); {
 		case had.Leader == 0:
-		case b.leader(had).MemberId != member || c.Cordoned && !c.Drain:
+		case !inGroup(b.leader(had), c) || c.Cordoned && !c.Drain:
 			s.want(same(had.Ask, sc.GetAsk()), had.Spec.Id, "changed the handover of %s", had.Spec.Id)
 		case c.Drain:
 			s.checkDrained(had, sc, c.WithinNs)
 		default:
-			ends := had.Ask.GetReason() == core.AskDrain && !had.Ask.Final && !s.exiting(had)
+			ends := had.Ask.GetReason() == core.AskDrain && !had.Ask.Final && !s.exiting(had) && !a.drained(b.leader(had))
 			s.want(ends && sc.GetAsk() == nil || !ends && same(had.Ask, sc.GetAsk()), had.Spec.Id, "left the request {%v}", sc.GetAsk())
 		}
 	}
 }
 
-// checkDrained checks that a drain asks for a scope if and only if a responsive session of another member can lead it.
+func (s *Step) cordonMember(c *logpb.Cordon) (accepted bool) {
+	b, a, member := s.Before, s.After, c.MemberId
+	if !s.accepted("") {
+		return false
+	}
+	s.want(a.Cordoned[member] == c.Cordoned && a.Draining[member] == (c.Drain || c.Cordoned && b.Draining[member]), "", "did not take effect")
+	if ns, timed := a.DrainWithinNs[member]; c.WithinNs != nil {
+		s.want(timed && ns == *c.WithinNs, "", "did not record its deadline")
+	}
+	return true
+}
+
+// checkDrained checks that a drain asks for a scope if and only if a responsive session without a cordon can lead it.
 func (s *Step) checkDrained(had, sc *logpb.Scope, within *int64) {
 	b, id := s.Before, had.Spec.Id
 	if had.Ask == nil && !had.Lease.GetElector() {
 		movable := !b.Forming && slices.ContainsFunc(b.Sessions, func(x *logpb.Session) bool {
-			return x.MemberId != b.leader(had).MemberId && !x.Noted && s.canFollow(x, had)
+			return !s.After.excluded(x) && !x.Noted && s.canFollow(x, had)
 		})
 		s.want(movable == (sc.GetAsk().GetReason() == core.AskDrain), id, "must ask for %s if and only if it can move", id)
 	}
@@ -242,6 +257,7 @@ func (s *Step) checkSuccessor(had, sc *logpb.Scope) {
 	if sc.GetLeader() == 0 || !s.modern() {
 		return
 	}
+	s.checkAssigneeFollows(had, sc)
 	if had.Ask.GetReason() == core.AskTransfer {
 		s.want(held(sc.Hold.GetRebalanceAfter(), s.WallNs), id, "lets rebalancing undo the transfer of %s at once", id)
 	}

@@ -30,6 +30,8 @@ func (s *Step) CheckQueries(g *registry.Registry) {
 	q.fastMembers()
 	q.jobs()
 	q.retirements()
+	q.assignments()
+	q.explanation()
 }
 
 // answer compares one answer with the truth.
@@ -127,7 +129,7 @@ func (q queries) fastMembers() {
 	for _, sc := range q.After.Scopes {
 		for _, x := range q.After.Sessions {
 			_, stands := priority(x, sc)
-			if sc.Spec.Failover == logpb.ScopeSpec_FAILOVER_FAST && (stands && !q.After.barred(x.MemberId) || sc.Leader == x.Id) {
+			if sc.Spec.Failover == logpb.ScopeSpec_FAILOVER_FAST && (stands && !q.After.excluded(x) || sc.Leader == x.Id) {
 				found[x.MemberId] = true
 			}
 		}
@@ -146,10 +148,11 @@ func (q queries) plans() {
 			q.answer("a plan", m, "that the scope has no leader, or the successor no session")
 			continue
 		}
-		had, _ := priority(from, sc)
-		gets, _ := priority(to, sc)
 		allowed := sc.Ask == nil && a.eligible(to, sc) && !to.Noted && to != from && to.Id != sc.ResignedBy &&
-			from.MemberId != sc.Spec.PreferredMember && (gets >= had || to.MemberId == sc.Spec.PreferredMember)
+			sc.Assigned == nil && noWorse(to, from, sc)
+		if i < len(moves) {
+			q.checkStable(sc, from, to, "plans to move")
+		}
 		onHold := i < len(moves) && (held(sc.Hold.GetRebalanceAfter(), q.WallNs) || held(sc.Hold.GetRetryAfter(), q.WallNs))
 		if !allowed || onHold {
 			q.answer("a plan", m, "that this move is not allowed")

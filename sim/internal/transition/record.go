@@ -48,7 +48,7 @@ func (s *Step) checkRequester(r *core.Record) {
 		s.sound(asked(s.Before.scope(r.Scope)), r.Scope, "{%v} does not name who asked for the handover", r)
 		return
 	}
-	s.sound(got == requesterOf(c) || slices.ContainsFunc(s.Before.Scopes, asked) || len(s.Before.Draining) > 0, r.Scope, "{%v} names another requester", r)
+	s.sound(got == requesterOf(c) || slices.ContainsFunc(s.Before.Scopes, asked) || s.Before.anyDrain(), r.Scope, "{%v} names another requester", r)
 }
 
 // checkLeadershipRecord compares a record with the scope and the session that it is about.

@@ -27,7 +27,8 @@ func CheckRestore(backup, restored *State, m registry.Relocation, fail Fail) {
 	want(restored.KeeperTerm == 0 && restored.KeeperNumber == 0 && len(restored.Observed) == 0, "keeps what the old registrars decided")
 	for _, had := range backup.Scopes {
 		now := restored.scope(had.Spec.Id)
-		kept := now != nil && same(now.Spec, had.Spec) && now.Term == had.Term && now.Fence == had.Fence && now.Leader == 0 && now.Ask == nil
+		kept := now != nil && same(now.Spec, had.Spec) && now.Term == had.Term && now.Fence == had.Fence && now.Leader == 0 && now.Ask == nil &&
+			target(now.Assigned) == target(had.Assigned)
 		want(kept || retiring(had) || had.OnDemand, "turns the scope {%v} into {%v}", had, now)
 	}
 	for _, had := range backup.Jobs {

@@ -68,7 +68,7 @@ func (s *Step) declare(c *logpb.DeclareScopes) {
 	}
 	for _, spec := range c.Scopes {
 		id, had, sc := spec.Id, b.scope(spec.Id), s.After.scope(spec.Id)
-		if had != nil && c.OnlyNew {
+		if spec = declared(spec, had); had != nil && c.OnlyNew {
 			spec = had.Spec
 		}
 		s.want(sc != nil && same(sc.Spec, spec) && !sc.OnDemand, id, "left {%v}", sc)

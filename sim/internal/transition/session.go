@@ -25,6 +25,7 @@ func (s *Step) openSession(c *logpb.OpenSession) {
 		return
 	}
 	s.want(x.MemberId == c.MemberId && x.TtlNs == c.TtlNs && x.Weight == c.Weight && x.Prepares == c.Prepares && x.Address == c.Address &&
+		x.Process == c.Process &&
 		maps.Equal(x.Labels, c.Labels) && slices.EqualFunc(x.Stands, c.Stands, sameStand) && !x.Noted, "", "opened the session {%v}", x)
 	s.want(s.After.session(c.Replaces) == nil, "", "did not end the session that it replaces")
 	health := s.After.Observed[c.MemberId].GetHealth()

@@ -15,7 +15,7 @@ func (s *Step) checkState() {
 	for _, sc := range a.Scopes {
 		if sc.Leader == 0 {
 			s.checkVacant(sc)
-		} else if sc != s.Before.scope(sc.Spec.Id) || len(a.Draining) > 0 {
+		} else if sc != s.Before.scope(sc.Spec.Id) || a.anyDrain() {
 			s.checkLed(sc)
 		}
 	}
@@ -50,7 +50,7 @@ func (s *Step) checkLed(sc *logpb.Scope) {
 	if ask == nil {
 		return
 	}
-	_, timed := a.DrainWithinNs[a.leader(sc).GetMemberId()]
+	timed := a.drainWithin(a.leader(sc)) != nil
 	s.sound(!timed || ask.Final || ask.WithinNs != nil, id, "the leader of %s is drained with a deadline, but its handover has none", id)
 	if ask.Preparing != 0 {
 		s.sound(a.session(ask.Preparing).GetPrepares() && ask.Preparing != sc.Leader && !ask.Final && ask.UntilNs != 0, id,
@@ -74,6 +74,9 @@ func (s *Step) checkChanges() {
 			s.checkEnded(x)
 		}
 	}
+	s.checkAssignmentsKept()
+	s.checkGroupsKept()
+	s.checkResponsiveSince()
 	s.checkFormation()
 	s.checkVersions()
 }

@@ -110,7 +110,7 @@ func priority(x *logpb.Session, sc *logpb.Scope) (highest int32, stands bool) {
 // eligible reports whether a session may be elected for a scope, if it has room for another.
 func (s *State) eligible(x *logpb.Session, sc *logpb.Scope) bool {
 	_, stands := priority(x, sc)
-	return stands && !s.barred(x.MemberId) && !slices.Contains(sc.Rests, x.Id)
+	return stands && !s.excluded(x) && !slices.Contains(sc.Rests, x.Id)
 }
 
 func retiring(sc *logpb.Scope) bool { return sc.GetAsk().GetReason() == core.AskRetire }

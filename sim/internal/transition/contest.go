@@ -1,0 +1,142 @@
+package transition
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/sim/check"
+)
+
+// contest is one election, with the registry as it was at that point of the entry.
+type contest struct {
+	*Step
+	scope   *logpb.Scope
+	last    uint64            // the session that resigned the scope
+	led     map[uint64]int    // by session
+	leaders map[string]uint64 // by scope, where the entry has changed the leader so far
+	// incumbent is the leader if the scope still has one, as in a fast failover.
+	incumbent *logpb.Session
+}
+
+// stable reports whether a session is stable. All are in the zone that a scope has not left yet.
+func (c *contest) stable(x *logpb.Session) bool {
+	p := c.scope.Spec.Placement
+	return Stable(x, p, c.WallNs) || c.incumbent != nil && Zone(x, p) == Zone(c.incumbent, p)
+}
+
+// criterion is the result of comparing two candidates in one respect. The order is negative if the first one wins.
+type criterion struct {
+	basis core.Basis
+	order int
+}
+
+// compare returns the first criterion of the election rule that separates two candidates.
+func (c *contest) compare(x, y *logpb.Session) criterion {
+	sc, p := c.scope, c.scope.Spec.Placement
+	px, _ := priority(x, sc)
+	py, _ := priority(y, sc)
+	preferred := sc.Spec.PreferredMember
+	all := []criterion{
+		{core.BasisNotResigned, falseFirst(x.Id == c.last, y.Id == c.last)},
+		{core.BasisResponsive, falseFirst(x.Noted, y.Noted)},
+		{core.BasisAssigned, falseFirst(!IsAssignee(x, sc.Assigned), !IsAssignee(y, sc.Assigned))},
+		{core.BasisPreferred, falseFirst(x.MemberId != preferred, y.MemberId != preferred)},
+		{core.BasisStable, falseFirst(!c.stable(x), !c.stable(y))},
+		{core.BasisZone, cmp.Compare(ZoneRank(x, p), ZoneRank(y, p))},
+		{core.BasisPriority, cmp.Compare(py, px)},
+		{core.BasisSpread, cmp.Compare(c.familyIn(Zone(x, p)), c.familyIn(Zone(y, p)))},
+		{core.BasisLoad, cmp.Compare((c.led[x.Id]+1)*int(y.Weight), (c.led[y.Id]+1)*int(x.Weight))},
+		{core.BasisMemberID, cmp.Compare(x.MemberId, y.MemberId)},
+		{core.BasisNewerSession, cmp.Compare(y.Id, x.Id)},
+	}
+	return all[max(slices.IndexFunc(all, func(c criterion) bool { return c.order != 0 }), 0)]
+}
+
+// familyIn counts the scopes that are spread together with this one and are led in a zone.
+func (c *contest) familyIn(zone string) (n int) {
+	p := c.scope.Spec.Placement
+	if !p.GetSpread() {
+		return 0
+	}
+	for _, sc := range c.After.Scopes {
+		id, changed := c.leaders[sc.Spec.Id]
+		if !changed {
+			id = c.Before.scope(sc.Spec.Id).GetLeader()
+		}
+		if id != 0 && sameFamily(sc.Spec, c.scope.Spec) && Zone(cmp.Or(c.After.session(id), c.Before.session(id)), p) == zone {
+			n++
+		}
+	}
+	return n
+}
+
+// runnerUp returns the best candidate other than the winner, or nil. named is the runner-up in the record.
+func (c *contest) runnerUp(winner *logpb.Session, named string) (best *logpb.Session) {
+	for _, x := range c.After.Sessions {
+		led := c.led[x.Id]
+		if x.Id == c.incumbent.GetId() && named != core.ProcessID(x.MemberId, x.Process) { // the scope may count against its limit
+			led++
+		}
+		if x != winner && c.After.eligible(x, c.scope) && !c.full(led) && (best == nil || c.compare(x, best).order < 0) {
+			best = x
+		}
+	}
+	return best
+}
+
+// check checks that the winner ranks first, and that the record names the runner-up and what separates the two.
+func (c *contest) check(r *core.Record, winner *logpb.Session) {
+	d, want, over := core.DetailsOf(r), core.BasisOnlyCandidate, ""
+	if x := c.runnerUp(winner, d.RunnerUp); x != nil {
+		decisive := c.compare(winner, x)
+		if decisive.order > 0 {
+			c.Fail(check.ElectionRuleProperty, r.Scope, "revision %d elects session %d for %s, although session %d ranks higher (%s); it holds {%v}",
+				r.Revision, winner.Id, r.Scope, x.Id, decisive.basis, c.command)
+			return
+		}
+		want, over = decisive.basis, core.ProcessID(x.MemberId, x.Process)
+	}
+	if c.Before.RulesVersion >= placementRules && (d.Basis != want || d.RunnerUp != over) {
+		c.Fail(check.TrueBasisProperty, r.Scope, "revision %d elects session %d for %s with %q, but the basis is %s over %q; it holds {%v}",
+			r.Revision, winner.Id, r.Scope, r.Subject, want, over, c.command)
+	}
+}
+
+// checkBasis checks what can be said about the recorded basis of any election, also of one that the rule did not decide.
+func (s *Step) checkBasis(r *core.Record) {
+	had, sc, winner := s.Before.scope(r.Scope), s.After.scope(r.Scope), s.After.session(r.Session)
+	if s.Before.RulesVersion < placementRules || sc == nil || winner == nil {
+		return
+	}
+	d, p, holds := core.DetailsOf(r), sc.Spec.Placement, true
+	switch d.Basis {
+	case "":
+		holds = false
+	case core.BasisAssigned:
+		holds = IsAssignee(winner, sc.Assigned)
+	case core.BasisPreferred:
+		holds = winner.MemberId == sc.Spec.PreferredMember
+	case core.BasisResponsive:
+		holds = !winner.Noted
+	case core.BasisStable, core.BasisZone, core.BasisSpread:
+		holds = p != nil
+	case core.BasisSuccessor:
+		holds = had.GetAsk().GetToMember() == winner.MemberId
+	case core.BasisCancelled:
+		holds = had.GetLeader() == winner.Id && had.Ask == nil && had.Hold.GetReelectBefore() != 0
+	case core.BasisLeaseTaken:
+		holds = s.command.GetWriteLease() != nil
+	}
+	var by *logpb.Coordinator
+	if IsAssignee(winner, sc.Assigned) {
+		by = sc.Assigned.Coordinator
+	}
+	if !holds || d.Process != winner.Process || d.Coordinator != by.GetMemberId() || d.CoordinatorFence != by.GetFence() {
+		s.Fail(check.TrueBasisProperty, r.Scope, "revision %d elects session %d for {%v} with %q; it holds {%v}", r.Revision, winner.Id, sc, r.Subject, s.command)
+	}
+	if had.GetAsk().GetReason() == core.AskRebalance && d.Basis == core.BasisSuccessor {
+		s.checkStable(sc, s.Before.leader(had), winner, "moves")
+	}
+}

@@ -1,0 +1,36 @@
+package sim
+
+func coordinators() Scenario {
+	s := baseline("coordinators", "coordinators assign shards to processes while they are paused and deposed, and workers crash")
+	s.Members, s.Twins, s.Prepares, s.Duration, s.Quiet = 5, 2, true, Duration(50*sec), Duration(20*sec)
+	s.Workload.AssignEvery, s.Workload.ProcessEvery = Duration(sec), Duration(5*sec)
+	s.Faults = []FaultRate{
+		fault("depose-coordinator", 5*sec, sec, 5*sec),
+		fault("member-crash", 5*sec, 0, 0),
+		fault("isolate-registrar", 12*sec, 500*ms, 3*sec),
+	}
+	return s
+}
+
+func flappingZones() Scenario {
+	s := baseline("zones", "scopes prefer zones or spread over them, while zones flap and are drained")
+	s.Members, s.Zones, s.Duration, s.Quiet = 6, 3, Duration(50*sec), Duration(20*sec)
+	s.Workload.ZoneEvery, s.Workload.TransferEvery, s.Workload.RetireEvery = Duration(3*sec), Duration(12*sec), 0
+	s.Faults = []FaultRate{fault("zone-flaps", 6*sec, 2*sec, 10*sec), fault("isolate-registrar", 12*sec, 500*ms, 3*sec)}
+	return s
+}
+
+func mixProcesses(m *mix) {
+	m.Twins, m.Workload.ProcessEvery = m.rng.IntN(m.Members), m.between(500*ms, 5*sec)
+	m.some(30, fault("wall-leap", 10*sec, 0, 0)) // which ends the cordons of processes that are gone
+}
+
+func mixCoordinators(m *mix) {
+	m.Workload.AssignEvery = m.between(400*ms, 4*sec)
+	m.some(60, fault("depose-coordinator", 8*sec, sec, 5*sec))
+}
+
+func mixZones(m *mix) {
+	m.Zones, m.Workload.ZoneEvery = 2+m.rng.IntN(2), m.maybe(sec, 8*sec)
+	m.some(60, fault("zone-flaps", 8*sec, sec, 10*sec))
+}
