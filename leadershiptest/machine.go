@@ -49,7 +49,8 @@ func (m *machine) configure(dir string) {
 	for _, p := range m.cluster.nodes {
 		c.Peers = append(c.Peers, config.Peer{ID: p.Name, Address: p.Name + ":7413", GRPC: p.address()})
 	}
-	c.Access.Grants = []access.Entry{{Match: "spiffe://" + clusterID + "/member/*", Grants: []access.Grant{{ID: access.EveryScope}}, MaxPriority: core.MaxPriority}}
+	everything := []access.Grant{{ID: access.EveryScope, Assigns: []string{access.EveryScope}}}
+	c.Access.Grants = []access.Entry{{Match: "spiffe://" + clusterID + "/member/*", Grants: everything, MaxPriority: core.MaxPriority}}
 	c.Streams.Max = 1000
 	c.Limits.ConnectionsPerAddress = c.Limits.Connections // virtual machines have no IP address, so all count as one
 	m.config = c

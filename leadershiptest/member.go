@@ -12,7 +12,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 )
 
-// Member returns an SDK client on a machine named o.MemberID. The client may lead any scope, and is closed with
+// Member returns an SDK client on a machine named o.MemberID. The client may lead and assign any scope, and is closed with
 // the test. Member overrides the options for the connection and the clock, and turns signed tokens off.
 func (c *Cluster) Member(o client.Options) *client.Client {
 	c.t.Helper()
