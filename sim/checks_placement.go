@@ -120,6 +120,15 @@ func (r *reference) place(c *check.Candidate, g *registry.Registry, t core.Token
 	}
 }
 
+// mayCallOff reports whether a request is a rebalance to a member that has a session which is not stable, at the election
+// that gave t. Package transition checks these elections.
+func (r *reference) mayCallOff(g *registry.Registry, t core.Token, ask core.Ask) bool {
+	p := r.scopes[t.Scope].spec.Placement
+	return p != nil && ask.Reason == core.AskRebalance && slices.ContainsFunc(g.State().Sessions, func(x *logpb.Session) bool {
+		return x.MemberId == ask.To && !transition.Stable(x, p, t.IssuedAtWall)
+	})
+}
+
 // endedOnSuspicion reports whether a fast failover has ended a leadership.
 func endedOnSuspicion(g *registry.Registry, t core.Token) bool {
 	return slices.ContainsFunc(g.History().Records(), func(r *core.Record) bool { return r.Fence == t.Fence && r.Reason == core.ReasonSuspected })

@@ -136,7 +136,7 @@ func (w *World) checkElections(g *registry.Registry, tokens []core.Token, sessio
 		w.checks.handOver.MovedAnyway(w.Now, t)
 	case asked == "":
 		w.checks.rule.Elected(w.Now, t, all)
-	case canLead && last != nil && !last.Noted:
+	case canLead && last != nil && !last.Noted && !ref.mayCallOff(g, t, request.Ask):
 		w.checks.handOver.HandedOver(w.Now, asked, t)
 	case resigns(commands, former.Fence):
 		w.checks.handOver.Successor(w.Now, t, all)

@@ -156,7 +156,7 @@ func (s *Step) checkAssigneeFollows(had, sc *logpb.Scope) {
 		return
 	}
 	for _, x := range s.After.Sessions {
-		able := x.Id != had.Leader && !x.Noted && s.After.eligible(x, sc) && !s.full(s.After.led[x.Id])
+		able := x.Id != had.Leader && !x.Noted && s.canTake(x, sc)
 		if able && x.Id == had.Ask.ToSession && IsAssignee(x, sc.Assigned) {
 			s.Fail(check.KeptAssignmentProperty, sc.Spec.Id, "%s was handed over for session %d, and session %d got it", sc.Spec.Id, x.Id, sc.Leader)
 		}

@@ -104,6 +104,11 @@ func (c *contest) check(r *core.Record, winner *logpb.Session) {
 	}
 }
 
+// canTake reports whether a session could be elected for a scope after the entry.
+func (s *Step) canTake(x *logpb.Session, sc *logpb.Scope) bool {
+	return s.After.eligible(x, sc) && !s.full(s.After.led[x.Id])
+}
+
 // checkBasis checks what can be said about the recorded basis of any election, also of one that the rule did not decide.
 func (s *Step) checkBasis(r *core.Record) {
 	had, sc, winner := s.Before.scope(r.Scope), s.After.scope(r.Scope), s.After.session(r.Session)
@@ -120,7 +125,10 @@ func (s *Step) checkBasis(r *core.Record) {
 		holds = winner.MemberId == sc.Spec.PreferredMember
 	case core.BasisResponsive:
 		holds = !winner.Noted
-	case core.BasisStable, core.BasisZone, core.BasisSpread:
+	case core.BasisStable:
+		to := s.After.session(had.GetAsk().GetToSession())
+		holds = p != nil && (d.RunnerUp != "" || had.GetLeader() == winner.Id && (s.calledOff(had, to) || to != nil && !s.canTake(to, sc)))
+	case core.BasisZone, core.BasisSpread:
 		holds = p != nil
 	case core.BasisSuccessor:
 		holds = had.GetAsk().GetToMember() == winner.MemberId

@@ -122,6 +122,8 @@ func (s *Step) checkPrepared(c *logpb.Resign) {
 		x, ask := s.Before.session(c.Session), s.After.scope(id).GetAsk()
 		if slices.Contains(c.Rests, id) {
 			s.want(ask.GetPreparing() != x.Id, id, "still waits for a successor that could not prepare")
+		} else if s.calledOff(had, x) {
+			s.want(ask == nil, id, "goes on with a move to a zone that is not stable: {%v}", ask)
 		} else if s.canFollow(x, had) && !s.full(s.After.led[x.Id]) {
 			s.want(ask != nil && ask.Preparing == 0 && ask.ToMember == x.MemberId && ask.ToSession == x.Id && ask.SinceNs == s.WallNs &&
 				(ask.WithinNs == nil || ask.Final || ask.UntilNs == s.WallNs+*ask.WithinNs), id, "did not ask the leader from now on: {%v}", ask)

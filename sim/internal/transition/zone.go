@@ -78,6 +78,14 @@ func (s *Step) checkStable(sc *logpb.Scope, from, to *logpb.Session, what string
 	}
 }
 
+// calledOff reports whether a pending rebalance must not end at a session, because that is gone, is unresponsive, or is
+// in another zone and not stable.
+func (s *Step) calledOff(had *logpb.Scope, to *logpb.Session) bool {
+	p := had.Spec.Placement
+	return p != nil && had.Ask.GetReason() == core.AskRebalance &&
+		(to == nil || to.Noted || Zone(to, p) != Zone(s.Before.leader(had), p) && !Stable(to, p, s.WallNs))
+}
+
 // declared returns the specification that a scope has after it was declared as spec.
 func declared(spec *logpb.ScopeSpec, had *logpb.Scope) *logpb.ScopeSpec {
 	p := spec.Placement
