@@ -24,6 +24,8 @@ const (
 	// workerCommand makes this program a worker of the assign row.
 	workerCommand  = "shard-worker"
 	assignedShards = 1000
+	// assignTTL keeps the leases alive while 20 processes start on a small machine. No handover waits for a lease.
+	assignTTL = 10 * time.Second
 
 	// coordinated are the settings of a cluster for a sharded service. Its limits are the defaults.
 	coordinated = `access: {grants: [{match: "spiffe://bench/member/*", scopes: [{id: "*", assigns: ["*"]}]}]}
@@ -66,7 +68,7 @@ func pathOf(r *http.Request) string { return r.URL.Path }
 // workUntilKilled owns shards, and answers every call at once.
 func workUntilKilled() {
 	listener := value(net.Listen("tcp", "127.0.0.1:0"))
-	c := value(client.New(client.Options{Address: listener.Addr().String(), Logger: slog.New(slog.DiscardHandler)}))
+	c := value(client.New(client.Options{Address: listener.Addr().String(), TTL: assignTTL, Logger: slog.New(slog.DiscardHandler)}))
 	set := value(shards.Open(context.Background(), c, "orders", assignedShards))
 	go func() {
 		must(http.Serve(listener, set.Handler(pathOf, nil, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))))
@@ -88,7 +90,8 @@ func (b *bench) startSharded(s *system, count int) *sharded {
 	o := b.keep(s.coordinated).(*oursCluster)
 	must(o.Admit("member", transport.Identity{Kind: transport.KindMember, Name: "orders"}))
 	must(os.WriteFile(o.Path(), localcluster.Encode(o.File()), 0o600))
-	c := value(client.New(client.Options{Endpoints: o.grpc, TLS: o.files("member"), Witness: client.NoWitness, Logger: slog.New(slog.DiscardHandler)}))
+	c := value(client.New(client.Options{Endpoints: o.grpc, TLS: o.files("member"), TTL: assignTTL,
+		Witness: client.NoWitness, Logger: slog.New(slog.DiscardHandler)}))
 	b.cleanup = append(b.cleanup, func() { c.Close() })
 	return &sharded{b: b, file: o.Path(), client: c, set: value(shards.Open(context.Background(), c, "orders", count)), count: count}
 }

@@ -40,11 +40,11 @@ func balance(b *bench) {
 
 		coordinator := service.start("coordinator", s.example, "coordinator")
 		await("the first assignment", func() bool { return strings.Contains(string(value(os.ReadFile(coordinator.log))), "assigned") })
-		service.busiest(customers, 1) // this count began before the assignment
+		_, failedInMoves := service.busiest(customers, 2) // the first count began before the assignment
 		owners, _ := service.set.Table().Leaders()
 		ratio, failed := service.busiest(customers, b.times(8, 4))
 		add("busiest worker with the example's coordinator", "x mean", ratio)
-		add("orders that failed meanwhile", "calls", failed)
+		add("orders that failed during and after the moves", "calls", failedInMoves+failed)
 		moved := 0.0
 		now, _ := service.set.Table().Leaders()
 		for scope, owner := range owners {
@@ -52,7 +52,7 @@ func balance(b *bench) {
 				moved++
 			}
 		}
-		add("shards that moved again meanwhile", "shards", moved)
+		add("shards that moved again", "shards", moved)
 		b.cleanUp()
 	}
 }
