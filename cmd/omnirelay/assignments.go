@@ -33,8 +33,8 @@ var memberRoles = []string{"member"}
 var assignmentVerbs = []verb{{
 	use: "list", short: "List the assignments, and why any of them is not met",
 	long: `Lists where coordinators have placed scopes. FENCE is the fencing token of the coordinator that made the
-assignment. STATE is met if the assigned process leads the scope, and otherwise says why it does not. --scope
-takes an id, or a pattern such as 'shard/orders/*'.`,
+assignment. STATE is met if the assigned process leads the scope, and otherwise says why it does not; LEADER
+then shows who leads instead. --scope takes an id, or a pattern such as 'shard/orders/*'.`,
 	example: "  omnirelay mesh assignments list\n  omnirelay mesh assignments list --unmet --watch",
 	flags:   "scope unmet watch", run: lists(listAssignments),
 }, {
@@ -63,18 +63,23 @@ certificate, which lets an operator clean up after a coordinator that is gone. -
 
 func listAssignments(a *asker, ctx context.Context) (*list, error) {
 	answer, err := a.placement().ListAssignments(ctx, &controlpb.ListAssignmentsRequest{Scope: a.scope, Unmet: a.unmet})
-	l := &list{answer: answer, heads: "SCOPE ASSIGNED FENCE STATE | LEADER COORDINATOR SINCE", volatile: noColumn}
+	l := &list{answer: answer, heads: "SCOPE ASSIGNED FENCE STATE LEADER | COORDINATOR SINCE DETAIL", volatile: noColumn}
+	var reasons []string // each is explained once, below the table
+	explained := map[string]bool{}
 	for _, x := range answer.GetAssignments() {
-		leader := cmp.Or(health.Name(x.GetLeaderId(), x.GetLeaderProcess()), "nobody")
-		var result any = state("met")
+		var result, leader any = state("met"), nil
 		if !x.GetMet() {
-			result = warning(fmt.Sprintf("%s: %s; %s leads", x.GetReason(), x.GetDetail(), leader))
+			result, leader = warning(x.GetReason()), state(cmp.Or(health.Name(x.GetLeaderId(), x.GetLeaderProcess()), "nobody"))
+			if !explained[x.GetReason()] {
+				explained[x.GetReason()], reasons = true, append(reasons, x.GetReason()+": "+x.GetDetail())
+			}
 		}
 		l.add(x.GetScope(), health.Name(x.GetMemberId(), x.GetProcess()), x.GetCoordinatorFence(), result,
-			leader, x.GetCoordinatorScope(), x.GetAssignedAt())
+			leader, x.GetCoordinatorScope(), x.GetAssignedAt(), x.GetDetail())
 	}
 	switch {
 	case len(l.rows) > 0:
+		l.foot = strings.Join(reasons, "; ")
 	case a.unmet:
 		l.foot = "no assignment is unmet"
 	default:

@@ -45,7 +45,7 @@ func (a Advisor) judgePlacement(v *Verdict, status *controlpb.ReadStatusResponse
 			z.GetLabel(), z.GetName(), count(int(z.GetLeads()), "scope", "scopes"), a.command(undo...)))
 	}
 	lasting := slices.DeleteFunc(slices.Clone(status.GetUnmetAssignments()), func(x *controlpb.Assignment) bool {
-		return v.At.Sub(x.GetUnmetSince().AsTime()) <= slowAssignment
+		return x.GetLeaderId() == "" || v.At.Sub(x.GetUnmetSince().AsTime()) <= slowAssignment // a vacancy is reported as such
 	})
 	lists := a.command("mesh", "assignments", "list", "--unmet") + " lists the unmet assignments"
 	if total := int(status.GetUnmetAssignmentCount()); total > len(status.GetUnmetAssignments()) {
@@ -71,6 +71,6 @@ func unmet(group []*controlpb.Assignment) string {
 	if len(targets) > 1 {
 		to += " and " + count(len(targets)-1, "other", "others")
 	}
-	return fmt.Sprintf("%s assigned to %s, but led elsewhere or not at all: %s",
-		subject(each(group, (*controlpb.Assignment).GetScope), "is", "are"), to, first.GetDetail())
+	return fmt.Sprintf("%s assigned to %s, but led by another process (%s: %s)",
+		subject(each(group, (*controlpb.Assignment).GetScope), "is", "are"), to, first.GetReason(), first.GetDetail())
 }

@@ -83,7 +83,7 @@ func TestOnlyLastingUnmetAssignmentsAreReported(t *testing.T) {
 		status := &controlpb.ReadStatusResponse{}
 		for _, s := range shards(19, func(*controlpb.Scope) {}) {
 			status.UnmetAssignments = append(status.UnmetAssignments, &controlpb.Assignment{
-				Scope: s.GetId(), MemberId: "app", Process: "web-1", Reason: reason,
+				Scope: s.GetId(), MemberId: "app", Process: "web-1", Reason: reason, LeaderId: "app",
 				AssignedAt: timestamppb.New(noon.Add(-time.Hour)), UnmetSince: timestamppb.New(noon.Add(-since)),
 			})
 		}
@@ -91,6 +91,11 @@ func TestOnlyLastingUnmetAssignmentsAreReported(t *testing.T) {
 	}
 	wantTroubles(t, unmet("absent", time.Second))
 	wantTroubles(t, unmet("absent", time.Minute), "19 scopes (shard/a/00, shard/a/01, shard/a/02, ...) are assigned to app/web-1")
+	vacant := unmet("absent", time.Minute)
+	for _, x := range vacant.GetUnmetAssignments() {
+		x.LeaderId = ""
+	}
+	wantTroubles(t, vacant)
 	if v := wantTroubles(t, unmet("cordoned", time.Minute)); len(v.Notes) != 1 {
 		t.Errorf("notes %q, want one", v.Notes)
 	}

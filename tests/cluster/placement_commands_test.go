@@ -109,7 +109,7 @@ func TestPlacementCommands(t *testing.T) {
 	if err := second.Close(); err != nil {
 		t.Fatal(err)
 	}
-	p.awaits(0, "mesh assignments list --unmet", `^orders/2 +member-1/web-2 +\d+\s+(state: )?absent: `)
+	p.awaits(0, "mesh assignments list --unmet", `^orders/2 +member-1/web-2 +\d+ +absent +member-1/web-1\nabsent: `)
 	p.types(0, "mesh assignments clear orders/1 orders/2", "^1 of 2 assignments changed$")
 
 	p.start("boss-1", "eu-a", "global-control")
@@ -140,7 +140,7 @@ func assignScopes(p placer) {
 		p.t.Fatal(err)
 	}
 	p.types(0, "mesh run --scope boss -- "+harness.Omnirelay().Path+" mesh assignments set --file "+plan, "^2 of 2 assignments changed")
-	const bothMet = `^orders/1 +member-1/web-1 +(\d+) +met\norders/2 +member-1/web-1 +\d+ +met$`
+	const bothMet = `^orders/1 +member-1/web-1 +(\d+) +met +-\norders/2 +member-1/web-1 +\d+ +met +-$`
 	fence := regexp.MustCompile("(?m)" + bothMet).FindStringSubmatch(p.awaits(0, "mesh assignments list", bothMet))[1]
 	p.types(0, "mesh leaders audit --scope orders/1", `(?s)ASSIGNED.*coordinator: boss@`+fence)
 
