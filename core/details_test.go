@@ -6,7 +6,8 @@ func TestDetailsSurviveTheSubject(t *testing.T) {
 	for subject, d := range map[string]Details{
 		"": {},
 		"process=web-1 basis=load over=b/web-2 coordinator=ctl leading=global-control fence=42": {
-			Process: "web-1", Basis: BasisLoad, RunnerUp: "b/web-2", Coordinator: "ctl", CoordinatorScope: GlobalControl, CoordinatorFence: 42,
+			Process: "web-1", Basis: BasisLoad, RunnerUp: "b/web-2",
+			Coordinator: "ctl", CoordinatorScope: GlobalControl, CoordinatorFence: 42,
 		},
 		"label=zone=a process=b": {Label: "zone=a process=b"},
 	} {

@@ -57,7 +57,7 @@ func validateCoordinator(c *logpb.Coordinator) error {
 	case c == nil:
 		return nil
 	case c.Fence == 0:
-		return core.Invalid("fence", "must not be 0; use the fencing token under which you lead %q", c.Scope[:min(len(c.Scope), core.MaxScopeID)])
+		return core.Invalid("fence", "must not be 0; use the fencing token under which you lead your scope")
 	}
 	return cmp.Or(core.ParseScopeID(c.Scope), validateProcess("coordinator.memberId", c.MemberId, "", ""))
 }
@@ -97,7 +97,8 @@ func (g *Registry) checkCoordinator(c *logpb.Coordinator, result *core.Result) (
 		return nil, core.Refuse(core.CodeStale, "scope %q has no leader, so fence %d is stale and nothing was assigned", c.Scope, c.Fence)
 	case sc.Fence != c.Fence:
 		result.Fence = sc.Fence
-		return nil, core.Refuse(core.CodeStale, "scope %q is led under fence %d, not %d, so nothing was assigned", c.Scope, sc.Fence, c.Fence)
+		return nil, core.Refuse(core.CodeStale,
+			"scope %q is led under fence %d, not %d, so nothing was assigned", c.Scope, sc.Fence, c.Fence)
 	case c.MemberId != "" && c.MemberId != sc.leader.MemberId:
 		result.Fence = sc.Fence
 		return nil, core.Refuse(core.CodeStale, "member %q does not lead scope %q, so nothing was assigned", c.MemberId, c.Scope)
@@ -136,7 +137,8 @@ func (g *Registry) assignmentChanges(c *logpb.Assign, by *logpb.Coordinator) (ch
 		most = memberScopeBytes
 	}
 	if more > 0 && g.scopeBytes+more > most {
-		return nil, core.OverLimit("assignments", "all scopes and their assignments would exceed %d bytes; clear assignments, or retire scopes", most)
+		return nil, core.OverLimit("assignments",
+			"all scopes and their assignments would exceed %d bytes; clear assignments, or retire scopes", most)
 	}
 	return changes, nil
 }
@@ -145,7 +147,8 @@ func sameAssignment(a, b *logpb.Assigned) bool {
 	if a == nil || b == nil {
 		return a == b
 	}
-	return a.MemberId == b.MemberId && a.Process == b.Process && (a.WithinNs == nil) == (b.WithinNs == nil) && a.GetWithinNs() == b.GetWithinNs()
+	return a.MemberId == b.MemberId && a.Process == b.Process &&
+		(a.WithinNs == nil) == (b.WithinNs == nil) && a.GetWithinNs() == b.GetWithinNs()
 }
 
 // assignedBytes is what an assignment counts towards MaxScopeBytes.

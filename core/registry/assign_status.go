@@ -2,6 +2,7 @@ package registry
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
@@ -73,9 +74,9 @@ func (g *Registry) whyUnmet(sc *scope, wallNs int64) (why Obstacle, retryWall in
 	}
 	switch kept := g.whyStays(sc, wallNs); {
 	case kept == ObstacleHeld && sc.Hold.RebalanceAfter != pinned:
-		return kept, int64(sc.Hold.RebalanceAfter) * 1e9
+		return kept, int64(sc.Hold.RebalanceAfter) * int64(time.Second)
 	case kept == ObstacleUnprepared:
-		return kept, int64(sc.Hold.RetryAfter) * 1e9
+		return kept, int64(sc.Hold.RetryAfter) * int64(time.Second)
 	case kept != "":
 		return kept, 0
 	case sc.leader != nil && f.readyAssignee(sc) == nil:

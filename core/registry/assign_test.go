@@ -144,7 +144,8 @@ func TestInvalidPlacementCommands(t *testing.T) {
 		"open w process=a/b": "process", "transfer s process=a": "toMember", "cordon process=a": "memberId",
 		"cordon w label=zone:a": "label", "cordon label=zone": "label", "cordon label=:a": "label",
 		"declare s by=zone": "placement", "declare s by=zone zones=a,a": "placement.values", "declare s by=a/b spread=1": "placement.label",
-		"declare s by=zone spread=1 stable=25h": "placement.stableFor", "declare s by=zone zones=" + strings.Repeat("z,", core.MaxZones): "placement.values",
+		"declare s by=zone spread=1 stable=25h":                          "placement.stableFor",
+		"declare s by=zone zones=" + strings.Repeat("z,", core.MaxZones): "placement.values",
 	} {
 		err := checkProposed(new(registryStory).commandFor(t, line))
 		if err == nil || core.AsRefusal(err).Field != field {
@@ -168,7 +169,8 @@ func TestNoMemberTakesAnotherMembersAssignment(t *testing.T) {
 }
 
 func TestAnAssignmentOutlastsItsCoordinatorAndTheRebalancer(t *testing.T) {
-	s := newScript(t, "open ctl stands=global", "declare global-control", "open w stands=custom", "declare s1 s2 s3 s4", "open x stands=custom")
+	s := newScript(t, "open ctl stands=global", "declare global-control",
+		"open w stands=custom", "declare s1 s2 s3 s4", "open x stands=custom")
 	moves := s.g.PlanRebalance()
 	s.ok("assign s1 s2 s3 s4 to=w"+by, "expire 1", "declare s1 prefer=x")
 	s.wantMoves(0)
@@ -266,7 +268,8 @@ func TestAChangedAssignmentRedirectsItsHandover(t *testing.T) {
 		s.wantAsk("s", "")
 	}
 	// A final request stays, but its successor has no claim any more.
-	s.ok("assign s to=w process=b within=0s"+by, "assign s to=w process=a within=0s"+by, "cordon w process=a", "assign s to=y"+by, "open y stands=custom")
+	s.ok("assign s to=w process=b within=0s"+by, "assign s to=w process=a within=0s"+by, "cordon w process=a",
+		"assign s to=y"+by, "open y stands=custom")
 	s.resign("s")
 	s.wantProcess("s", "y")
 }

@@ -300,7 +300,8 @@ func (b *ballot) rankingOf(l *slate) ranking {
 }
 
 func (b *ballot) candidateOf(x stander) candidate {
-	return candidate{session: x.session, merit: x.session.merit(x.stand.Priority), load: b.loads.of(x.session) + 1, weight: x.session.weight()}
+	s := x.session
+	return candidate{session: s, merit: s.merit(x.stand.Priority), load: b.loads.of(s) + 1, weight: s.weight()}
 }
 
 // order makes a heap of the candidates.

@@ -61,7 +61,8 @@ func TestTheOtherBasesOfElections(t *testing.T) {
 
 func TestExplainListsEveryCandidate(t *testing.T) {
 	s := newScript(t, "open leader stands=custom", "declare s", "open cordoned stands=custom priority=-3", "cordon cordoned",
-		"open worse stands=custom priority=-1", "open better process=p stands=custom priority=1", "open other stands=shard", "transfer s to=leader")
+		"open worse stands=custom priority=-1", "open better process=p stands=custom priority=1",
+		"open other stands=shard", "transfer s to=leader")
 	want := []Candidate{
 		{Session: 1, MemberID: "leader", Process: "session-1", Leads: 1, Leader: true},
 		{Session: 4, MemberID: "better", Process: "p", Priority: 1, Basis: core.BasisPriority, Ahead: true},

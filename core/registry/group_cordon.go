@@ -192,7 +192,9 @@ func (g *Registry) dropOldestGone() bool {
 
 // goneTooLong lists the cordoned processes that have been gone for [core.MaxGone] at wallNs.
 func (g *Registry) goneTooLong(wallNs int64) []string {
-	return core.SortedKeysWhere(g.state.GroupCordons, func(c *logpb.GroupCordon) bool { return isGone(c) && wallNs-*c.GoneNs >= int64(core.MaxGone) })
+	return core.SortedKeysWhere(g.state.GroupCordons, func(c *logpb.GroupCordon) bool {
+		return isGone(c) && wallNs-*c.GoneNs >= int64(core.MaxGone)
+	})
 }
 
 func (g *Registry) anyGroupCordon(wanted func(*logpb.GroupCordon) bool) (found bool) {

@@ -17,12 +17,15 @@ import (
 )
 
 var placementLines = []string{
-	"open $M process=$P labels=zone:$Z stands=custom", "open $M process=$P labels=zone:$Z stands=custom prepares=1", "open $M stands=custom priority=1",
+	"open $M process=$P labels=zone:$Z stands=custom", "open $M process=$P labels=zone:$Z stands=custom prepares=1",
+	"open $M stands=custom priority=1",
 	"expire $N", "close $N", "note $N", "cancel $N", "withdraw $N kind=custom", "resign $N rests=$S", "resign $N ready=$S",
 	"declare $S $R", "declare $S prefer=$M fast=1", "declare s1 s2 s3 s4 s5 $R", "retire $S",
-	"assign $S to=$M $C", "assign $S to=$M process=$P $C", "assign s1 s2 s3 to=$M process=$P $C", "assign $S $C", "assign $S to=$M within=0s $C",
+	"assign $S to=$M $C", "assign $S to=$M process=$P $C", "assign s1 s2 s3 to=$M process=$P $C",
+	"assign $S $C", "assign $S to=$M within=0s $C",
 	"assign $S to=$M leading=s1 fence=$F", "follow s1 s2 s3 s4 s5",
-	"transfer $S", "transfer $S to=$M process=$P", "cancel-transfer $S", "resign $L $S $F", "resign $L $S $F", "begin $L $S $F key", "insist $S $F",
+	"transfer $S", "transfer $S to=$M process=$P", "cancel-transfer $S", "resign $L $S $F", "resign $L $S $F",
+	"begin $L $S $F key", "insist $S $F",
 	"cordon $M drain=1", "cordon $M process=$P drain=1", "cordon label=zone:$Z drain=1 within=5s", "cordon label=zone:$Z",
 	"uncordon $M", "uncordon $M process=$P", "uncordon label=zone:$Z", "uncordon label=zone:$Z",
 }
@@ -161,7 +164,8 @@ func (m *placementMachine) settle() {
 // checkSettled checks that only lasting obstacles remain, and that no scope could be in a better zone.
 func (m *placementMachine) checkSettled() {
 	lasting := []Obstacle{
-		"", ObstacleAbsent, ObstacleNotCampaigning, ObstacleCordoned, ObstacleBackingOff, ObstacleUnresponsive, ObstacleRunningJob, ObstacleHeld,
+		"", ObstacleAbsent, ObstacleNotCampaigning, ObstacleCordoned, ObstacleBackingOff,
+		ObstacleUnresponsive, ObstacleRunningJob, ObstacleHeld,
 	}
 	for _, a := range m.g.Assignments(AssignmentQuery{}, int64(m.wall)) {
 		if !slices.Contains(lasting, a.Unmet) {

@@ -21,7 +21,8 @@ func TestProtocol4DropsNamesAndRefusesTheRest(t *testing.T) {
 		t.Errorf("release 0.3 would compute another state than %v and %v", r, x)
 	}
 	for _, line := range []string{
-		"assign s to=w leading=s fence=1", "follow s", "transfer s to=w process=a", "cordon w process=a", "cordon label=zone:a", "declare s by=zone spread=1",
+		"assign s to=w leading=s fence=1", "follow s", "transfer s to=w process=a",
+		"cordon w process=a", "cordon label=zone:a", "declare s by=zone spread=1",
 	} {
 		s.refused(line, core.CodeUnsupported, "version 5")
 	}

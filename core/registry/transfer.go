@@ -98,7 +98,8 @@ func (g *Registry) cancelTransfer(c *logpb.CancelTransfer) *core.Error {
 		return core.Refuse(core.CodeConflict, "member %q is being drained, so scope %q would move anyway; uncordon the member first", member, c.Scope)
 	}
 	if g.follows(cancelOnlyIfLeaderStays) && g.draining(sc.leader) {
-		return core.Refuse(core.CodeConflict, "%q is being drained, so the scope would move anyway; uncordon it first", g.cordonedBy(sc.leader))
+		return core.Refuse(core.CodeConflict,
+			"%q is being drained, so the scope would move anyway; uncordon it first", g.cordonedBy(sc.leader))
 	}
 	if g.leaderIsExiting(sc) {
 		return core.Refuse(core.CodeConflict, "the leader of scope %q is already stopping and will not campaign again, so the handover cannot be cancelled; start it again, then transfer the scope back", c.Scope)
