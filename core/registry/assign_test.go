@@ -185,7 +185,7 @@ func TestAnAssignmentOutlastsItsCoordinatorAndTheRebalancer(t *testing.T) {
 func TestAScopeFailsOverAtOnceAndReturnsLaterEachTime(t *testing.T) {
 	s := coordinated(t, "")
 	s.ok("close 3", "assign s to=w process=a"+by)
-	for _, seconds := range []time.Duration{1, 2, 4, 8, 16, 32, 64, 128, 256, 256, 1} {
+	for _, seconds := range []int{1, 2, 4, 8, 16, 32, 64, 128, 256, 256, 1} {
 		if seconds == 1 {
 			s.wall += provenAfter
 		}
@@ -195,7 +195,7 @@ func TestAScopeFailsOverAtOnceAndReturnsLaterEachTime(t *testing.T) {
 		s.wantUnmet("s", ObstacleAbsent)
 		s.wall += time.Hour // the process must be stable, however long ago it failed
 		s.ok("open w process=a stands=custom")
-		s.wall += seconds*time.Second - 1
+		s.wall += time.Duration(seconds)*time.Second - 1
 		s.wantUnmet("s", ObstacleSettling)
 		if status, _ := s.g.Assignment("s", int64(s.wall)); s.follow() != 0 || !s.g.AnySettling(int64(s.wall)) || status.RetryWall != int64(s.wall+1) {
 			t.Fatalf("before %d s are over: %+v", seconds, status)
