@@ -1,5 +1,7 @@
 """Leader election with fencing tokens. Copy this file into your project; it needs only Python 3.9 or later.
 
+The package in clients/python accepts the same calls, and adds types, asyncio and more (docs/build/python.md).
+
     leadership.run("billing/eu", consume)             # one process at a time runs consume(lease)
     leadership.once("db/migrate", "v42", migrate)     # one process runs migrate(lease) to success
 
@@ -7,30 +9,36 @@ The cluster file named by OMNIRELAY_CLUSTER gives the nodes and the member's cer
 comments are the timing rules of docs/build/members.md.
 """
 
+import asyncio
+import concurrent.futures
 import contextlib
 import hashlib
 import http.client
+import inspect
 import json
 import logging
 import os
 import random
 import re
 import secrets
+import signal
 import socket
 import ssl
 import sys
 import threading
 import time
+import traceback
 import urllib.parse
 from collections.abc import Callable
 
-__all__ = ["Lease", "LeaseEnded", "NotRecorded", "Refused", "once", "once_per", "run"]
+__all__ = ["GaveUp", "Lease", "LeaseEnded", "NotRecorded", "Refused", "once", "once_per", "run"]
 
 _log = logging.getLogger("leadership")
 _MAX_ANSWER = 1 << 20  # bytes
 _MAX_ERROR = 128  # bytes
 _RECORD_WITHIN = 30  # seconds
 _LOOKUP_WITHIN = 0.1  # seconds
+_LONG_POLL = 4  # seconds
 _CONTROLS = re.compile(r"[\x00-\x1f\x7f-\x9f\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069]")
 
 
@@ -44,6 +52,10 @@ class Refused(Exception):
 
 class LeaseEnded(Exception):
     """Raised by Lease.check when the work must stop."""
+
+
+class GaveUp(Exception):
+    """The work of once was not run here, and its key is not known to have succeeded."""
 
 
 class NotRecorded(Exception):
@@ -60,10 +72,12 @@ class Lease:
     def __init__(self, session):
         self.scope, self.fence, self._session = session.scope, session.fence, session
         self.headers = {"leadership-scope": self.scope, "leadership-fence": str(self.fence)}
+        self._told = False  # the work has learned that it must stop
 
     def held(self):
         """Return whether the work may go on. It reads the clock, so call it before every action (rule 4)."""
-        return self._session.valid() and not self._session.must_stop()
+        self._told = self._told or not self._session.valid() or self._session.must_stop()
+        return not self._told
 
     def check(self):
         """Raise LeaseEnded unless the work may go on."""
@@ -90,7 +104,7 @@ def run(scope, work, *, ttl=5, kind="", stop=None):
                 continue
             began, failed = _now(), False
             try:
-                work(lease)
+                _call(work, lease)
             except LeaseEnded:
                 pass
             except Exception:
@@ -105,10 +119,10 @@ def run(scope, work, *, ttl=5, kind="", stop=None):
 def once(scope, key, work, *, ttl=5, kind="", stop=None):
     """Run work(lease) to success once for key, across all processes. Return (ran, result).
 
-    If the key is completed, a later period has superseded it, or stop is set while waiting, ran is false. Returning
-    from work completes the key, so work that stops early must raise, as lease.check() does. That exception is raised
-    here, and a waiting process runs the work. A process that dies after its effect and before the record causes a
-    second run.
+    ran is false only if the key has succeeded before. GaveUp is raised if the wait ends for another reason, such as
+    stop. Returning from work, or sys.exit(0), completes the key, unless the lease has told the work to stop. Any other
+    ending is a failure: it is raised here, and a waiting process runs the work. A process that dies after its effect and
+    before the record causes a second run.
     """
     return _once(_Member(scope, ttl, kind, stop), {"key": key}, work)
 
@@ -124,13 +138,16 @@ def once_per(scope, seconds, work, *, ttl=5, kind="", stop=None):
 def _once(member, job, work):
     job = {**job, "scope": member.selector["id"]}
     with contextlib.closing(member.nodes):
-        if not member.is_due(member.nodes, job, {}):
-            return False, None
+        member.ask(member.nodes, job, {})
     threading.Thread(target=member.watch, args=(job,), name="leadership-job", daemon=True).start()
     try:
-        return _run_when_elected(member, job, work)
+        ran, result = _run_when_elected(member, job, work)
     finally:
         member.released.set()
+    if not ran and member.verdict != "completed":
+        why = "stop is set" if member.verdict == "due" else f"the cluster's verdict is {member.verdict}"
+        raise GaveUp(f"gave up waiting for {job['key']} of {job['scope']}: {why}")
+    return ran, result
 
 
 def _run_when_elected(member: "_Member", job: "dict[str, object]", work: "Callable[[Lease], object]") -> "tuple[bool, object]":
@@ -143,20 +160,27 @@ def _run_when_elected(member: "_Member", job: "dict[str, object]", work: "Callab
                 continue
             claim = {"scope": lease.scope, "fenceToken": lease.fence}
             try:
-                if member.command(f"/{member.session}/begin", {**claim, **job}, lambda: not lease.held())["completed"]:
-                    break
+                answer = member.command(f"/{member.session}/begin", {**claim, **job}, lambda: not lease.held())
             except _Unavailable:
                 continue
             except Refused as refusal:
                 if refusal.code not in ("not-leader", "session-ended"):
                     raise
                 continue
+            if answer["completed"]:
+                member.verdict = answer.get("verdict") or "completed"
+                break
             if not lease.held():
                 continue
             member.released.set()
             try:
-                result = work(lease)
-            except Exception as error:
+                result = _call(work, lease)
+                if lease._told:
+                    raise LeaseEnded(f"the work for {lease.scope} was told to stop, so its key is not completed")
+            except BaseException as error:
+                if _is_clean_exit(error) and not lease._told and os.getpid() == member.pid:
+                    member.finish({**claim, "succeeded": True})
+                    raise
                 with contextlib.suppress(NotRecorded):  # the run then counts as interrupted
                     member.finish({**claim, "succeeded": False, "error": _describe(error)})
                 raise
@@ -165,10 +189,54 @@ def _run_when_elected(member: "_Member", job: "dict[str, object]", work: "Callab
     return False, None
 
 
+def _call(work, lease):
+    """Run work to its end. An async function gets an event loop of its own."""
+
+    async def finish(pending):
+        while inspect.isawaitable(pending):
+            pending = await pending
+        return pending
+
+    result = work(lease)
+    if inspect.isawaitable(result):
+        result = asyncio.run(finish(result))
+    if inspect.isgenerator(result) or inspect.isasyncgen(result) or isinstance(result, concurrent.futures.Future):
+        raise TypeError(f"the work returned a {type(result).__name__}; finish the work before you return")
+    return result
+
+
+def _is_clean_exit(error):
+    """Return whether the work ended itself with exit code 0. A signal handler that calls sys.exit(0) interrupts it instead."""
+    if not isinstance(error, SystemExit) or error.code not in (None, 0):
+        return False
+    handlers = [getattr(signal.getsignal(number), "__code__", None) for number in signal.valid_signals()]
+    while error is not None:  # a framework may catch an interrupt and exit with code 0
+        frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
+        for caller, frame in zip(frames, frames[1:]):  # a handler gets the interrupted frame as an argument
+            values = [v for local in list(frame.f_locals.values()) for v in (local if type(local) is tuple else (local,))]
+            if frame.f_code in handlers or any(value is caller for value in values):
+                return False
+        if not isinstance(error, (Exception, SystemExit)):
+            return False
+        error = error.__context__
+    return True
+
+
 def _describe(error):
     """Return an exception as text that the cluster accepts: short, and without control characters."""
     text = _CONTROLS.sub(" ", f"{type(error).__name__}: {error}")
     return text.encode(errors="replace")[:_MAX_ERROR].decode(errors="ignore")
+
+
+def _await_key(nodes, request):
+    """Return the verdict on a key. Release 0.3 offers only the list of completed keys."""
+    try:
+        return nodes.request("POST", "/control/jobs/await", json.dumps(request).encode())
+    except Refused as refusal:
+        if refusal.code not in ("not-found", "unsupported"):
+            raise
+    jobs = nodes.request("GET", "/control/jobs?linearizable=true&scope=" + urllib.parse.quote(request["scope"]))["jobs"]
+    return {"verdict": "completed" if any(request["key"] in job["completedKeys"] for job in jobs) else "due"}
 
 
 class _Member:
@@ -182,6 +250,7 @@ class _Member:
         self.nodes = _Nodes(self.cluster, ttl)
         self.released = threading.Event()  # a job has nothing left to wait for
         self.crowded = False  # a job must wait without a session
+        self.verdict = "due"  # on a job's key
 
     def gives_up(self) -> bool:
         return self.stop.is_set() or self.released.is_set()
@@ -198,26 +267,28 @@ class _Member:
                 if give_up():
                     raise
 
-    def is_due(self, nodes: "_Nodes", job: "dict[str, object]", wait: "dict[str, str]") -> bool:
-        """Return false if the job's key is known not to run. If no node says so, the campaign decides."""
+    def ask(self, nodes: "_Nodes", job: "dict[str, object]", wait: "dict[str, str]") -> None:
+        """End the wait if the job's key must not run. If no node says so, the campaign decides."""
         with contextlib.suppress(Refused):
             for _ in self.cluster.urls:
                 if self.gives_up():
                     break
                 with contextlib.suppress(_Unavailable):
-                    answer = nodes.request("POST", "/control/jobs/await", json.dumps({**job, **wait}).encode())
+                    answer = _await_key(nodes, {**job, **wait})
                     if answer["verdict"] != "due":
-                        return False
-                    job["since"], self.crowded = answer["revision"], answer.get("crowded", False)
+                        self.verdict = answer["verdict"]
+                        self.released.set()
+                    elif "revision" in answer:
+                        job["since"], self.crowded = answer["revision"], answer.get("crowded", False)
                     break
-        return True
 
     def watch(self, job: "dict[str, object]") -> None:
         """End the wait to be elected once the job's key must not run. That does not affect work that has begun."""
-        with contextlib.closing(_Nodes(self.cluster, self.ttl)) as nodes:
-            while not self.released.wait(self.ttl / 20):
-                if not self.is_due(nodes, job, {"wait": f"{self.ttl / 8:.3f}s"}):
-                    self.released.set()
+        with contextlib.closing(_Nodes(self.cluster, 4 * (_LONG_POLL + 2))) as nodes:  # the timeout is a quarter of that
+            asked = _now()
+            while not self.released.wait(asked + 0.25 - _now()):
+                asked = _now()
+                self.ask(nodes, job, {"wait": f"{_LONG_POLL}s"})
 
     def open(self, stands, give_up):
         opened = self.command("", {"memberId": self.cluster.member, "ttl": f"{self.ttl:.3f}s", "stands": stands,
