@@ -1,0 +1,40 @@
+"""Leader election with fencing tokens.
+
+    leadership.run("billing/eu", consume)             # one process at a time runs consume(lease)
+    leadership.once("db/migrate", "v42", migrate)     # one process runs migrate(lease) to success
+
+leadership.aio has the same calls for asyncio, and leadership.guard has middleware that rejects former leaders.
+"""
+
+from ._errors import Busy, GaveUp, HistoryLost, LeadershipError, LeaseEnded, NoAttemptsLeft, NotRecorded, Refused, Superseded
+from ._lease import Lease, Outcome
+from ._options import ClusterOptions, JobOptions, LeadOptions, Options, Scope
+from ._threads import lead, leader, once, once_per, run, watch
+from ._watch import Event, Leader
+
+__all__ = [
+    "Busy",
+    "ClusterOptions",
+    "Event",
+    "GaveUp",
+    "HistoryLost",
+    "JobOptions",
+    "LeadOptions",
+    "Leader",
+    "LeadershipError",
+    "Lease",
+    "LeaseEnded",
+    "NoAttemptsLeft",
+    "NotRecorded",
+    "Options",
+    "Outcome",
+    "Refused",
+    "Scope",
+    "Superseded",
+    "lead",
+    "leader",
+    "once",
+    "once_per",
+    "run",
+    "watch",
+]

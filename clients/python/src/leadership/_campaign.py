@@ -1,0 +1,301 @@
+"""Drives the state machine from background threads, so that neither a busy event loop nor a cancellation interrupts it."""
+
+import atexit
+import contextlib
+import functools
+import math
+import os
+import threading
+import time
+from collections.abc import Callable, Iterator
+
+from . import _clock
+from ._cluster import Cluster
+from ._completion import UnfinishedWork
+from ._errors import LeadershipError, LeaseEnded, Refused
+from ._identity import open_request
+from ._monitor import Monitor
+from ._nodes import Nodes, Overloaded, Unavailable, log
+from ._options import Json, Options, Scope, seconds
+from ._state import Session, State, Tenure
+from ._witness import DEFAULT_SOCKET, witness_at
+
+LONG_POLL = 4  # seconds
+
+_TICK = 0.05  # seconds; bounds how late a stop event, or a lease that ended during a suspend, wakes the work
+_CLOSE_WITHIN, _RECORD_WITHIN, _EXIT_WITHIN = 5, 60, 2  # seconds
+_ASK_OLD_NODE_EVERY = 60  # seconds
+_SESSION_IS_OVER = ("session-ended", "not-found")
+
+_open_campaigns: set["Campaign"] = set()
+
+
+class Campaign:
+    """The sessions of one call, one after another. The monitor's lock protects all fields."""
+
+    def __init__(self, scopes: list[Scope], options: Options) -> None:
+        self.ttl = seconds("ttl", options.get("ttl", 5), 0.1, 3600)
+        self.monitor, self.state = Monitor(), State(self.ttl, seconds("grace", options.get("grace", 30)))
+        self._cluster, self._stop, self._pid = Cluster(options), options.get("stop"), os.getpid()
+        path = options.get("witness") or os.environ.get("OMNIRELAY_WITNESS") or self._cluster.witness or DEFAULT_SOCKET
+        self._witness = witness_at(os.fspath(path))
+        self.request = open_request(scopes, options, self._cluster, self._witness, self.ttl)
+        self._nodes = Nodes(self._cluster, min(max(self.ttl / 4, 1), 5))
+        self.standing = True  # false while a job must wait without a session
+        self.error: BaseException | None = None  # what has ended the campaign
+        self.result: Json | None = None  # of a job's run, until the cluster has answered
+        self.objection = "no node answered in time"  # why that result is not recorded; empty once it is
+        self._closing = self._done = False
+        self._close_by = math.inf
+
+    @property
+    def forked(self) -> bool:
+        """Whether this is a forked child. It has none of the threads, and must not touch the lock or the session."""
+        return os.getpid() != self._pid
+
+    def start(self) -> None:
+        _open_campaigns.add(self)
+        try:
+            self.spawn(self._tick)
+            self.spawn(self._drive)
+        except BaseException:
+            self._done = True
+            raise
+
+    def spawn(self, function: Callable[[], None]) -> None:
+        def run() -> None:
+            try:
+                function()
+            except Exception as error:
+                self.stop(error)
+
+        threading.Thread(target=run, name="leadership", daemon=True).start()
+
+    def connect(self, *, warns: bool = False) -> Nodes:
+        """Return a connection for a further thread."""
+        return Nodes(self._cluster, 2, warns=warns)
+
+    @contextlib.contextmanager
+    def changing(self) -> Iterator[float]:
+        """Hold the lock, yield the time, and then wake everything that waits."""
+        with self.monitor.lock:
+            try:
+                yield self.now()
+            finally:
+                self.monitor.notify()
+
+    def now(self) -> float:
+        """Read the clock and the caller's stop event."""
+        if self._stop and self._stop.is_set():
+            self.state.stopping = True
+        return _clock.now()
+
+    def next_tenure(self) -> Tenure | bool:
+        """Poll for a leadership. True means that there will be none."""
+        return self.state.take(self.now()) or self.state.stopping
+
+    @contextlib.contextmanager
+    def serving(self, tenure: Tenure) -> Iterator[None]:
+        """Surround one call of the function of run. A failure is logged, and the campaign continues after a pause."""
+        failed = False
+        try:
+            yield
+        except LeaseEnded:
+            pass
+        except UnfinishedWork:
+            raise
+        except Exception:
+            failed = True
+            log.exception("the work for %s failed", tenure.scope)
+        finally:
+            self.give_back(tenure, failed)
+        if self.forked:
+            raise LeadershipError("a forked child has returned from the work; end it with os._exit or sys.exit")
+
+    def give_back(self, tenure: Tenure, failed: bool = False) -> None:
+        if not self.forked:
+            with self.changing() as now:
+                self.state.give_back(tenure, failed, now)
+
+    def stop(self, error: BaseException | None = None) -> None:
+        """Tell all work to stop, and start no more. The first error is raised to the caller."""
+        if not self.forked:
+            with self.changing() as now:
+                self.error, self.state.stopping = self.error or error, True
+                self.state.advance(now)
+
+    def close(self, *, idle: bool) -> None:
+        """Close the session once all work has been given back. idle promises that no work is running."""
+        self.stop()
+        with self.changing() as now:
+            self._closing = True
+            for tenure in list(self.state.working.values()) if idle else ():
+                self.state.give_back(tenure, False, now)
+
+    def is_closed(self) -> bool:
+        """Poll for the end of close. If no node answers in time, the session is left to expire."""
+        if not self._closing or self.state.working:
+            return False
+        if self._close_by == math.inf:
+            is_success = self.result and self.result["succeeded"]
+            self._close_by = _clock.now() + (_RECORD_WITHIN if is_success else min(max(self.ttl, 1), _CLOSE_WITHIN))
+        return self._done or _clock.now() >= self._close_by
+
+    def _tick(self) -> None:
+        closed = False
+        while not closed:
+            time.sleep(min(_TICK, self.ttl / 20))
+            with self.changing() as now:
+                self.state.advance(now)
+                closed = self.is_closed()
+        with self.changing():
+            self.state.session.ended = True
+        _open_campaigns.discard(self)
+
+    def _drive(self) -> None:
+        """Send the requests that change the registry, one at a time."""
+        with contextlib.closing(self._nodes):
+            while not self._done:
+                try:
+                    self.monitor.wait(self._next_step)()
+                except Unavailable:
+                    pass  # a step gives up only when the campaign is ending
+                except Exception as error:
+                    with self.changing():
+                        self.stop(error)
+                        self.result, self.objection = None, str(error)
+
+    def _next_step(self) -> Callable[[], None] | None:
+        state, now = self.state, self.now()
+        if self.is_closed() or (self._closing and not state.working and not self.result):
+            return self._close_session
+        if state.session.ended:
+            wanted = self.result or (self.standing and not state.stopping)
+            return self._open_session if wanted and state.may_open(now) else None
+        if self.result:
+            return functools.partial(self._record, self.result)
+        if request := state.next_resignation(now):
+            return functools.partial(self._resign, request)
+        return self._nodes.keep_warm if self._nodes.is_cooling() else None  # a handover has no time for a handshake
+
+    def _is_out_of_time(self) -> bool:
+        return _clock.now() >= self._close_by
+
+    def _command(self, verb: str, body: Json) -> Json:
+        return self._nodes.command(f"/control/sessions/{self.state.session.id}/{verb}", body, self._is_out_of_time)
+
+    def _open_session(self) -> None:
+        self._witness.connect()
+        with self.changing() as now:
+            rests = self.state.resting(now)
+            request = {**self.request, "replaces": self.state.session.id, "rests": rests}
+            if self.result:
+                request["stands"] = []
+
+        def give_up() -> bool:
+            return self._is_out_of_time() or (self.state.stopping and not self.result)
+
+        answer = self._nodes.command("/control/sessions", request, give_up, optional=("process",))
+        self._nodes.steer()
+        with self.changing():
+            session = self.state.opened(answer, rests)
+        if not self._closing:
+            views = self.connect()
+            self.spawn(lambda: self._renew(session, views))
+            self.spawn(lambda: self._await_views(session, views))
+
+    def _resign(self, request: Json) -> None:
+        for claim in request.get("givenUp", ()):
+            if (tenure := self.state.working.get(claim["scope"])) and tenure.fence == claim["fenceToken"]:
+                log.error("releasing %s although its work has not returned: %s", tenure.scope, tenure.reason)
+        try:
+            self._command("resign", request)
+        except Refused as refusal:
+            if refusal.code != "not-leader":
+                self._end_session(self.state.session, refusal)
+
+    def _record(self, result: Json) -> None:
+        """Record the result of a run and release the scope, in one step. A new session can report it for an expired one."""
+        objection = ""
+        try:
+            self._command("resign", {"finished": [result], "rests": [result["scope"]]})
+        except Refused as refusal:
+            if refusal.code in _SESSION_IS_OVER:
+                self._end_session(self.state.session, refusal)
+                return
+            objection = str(refusal)
+        with self.changing():
+            self.result, self.objection = None, objection
+
+    def _close_session(self) -> None:
+        with self.changing():
+            self.state.session.ended = True
+        with contextlib.suppress(Unavailable, Refused):  # the session then expires
+            if self.state.session.id:
+                self._command("close", {})
+        with self.changing():
+            self._done = True
+
+    def _end_session(self, session: Session, refusal: Refused) -> None:
+        with self.changing() as now:
+            session.ended = True
+            self.state.advance(now)
+            if refusal.code not in _SESSION_IS_OVER:
+                self.stop(refusal)
+
+    def _pause(self, session: Session, until: float) -> None:
+        self.monitor.wait(lambda: session.ended or _clock.now() >= until)
+
+    def _renew(self, session: Session, views: Nodes) -> None:
+        nodes, number = Nodes(self._cluster, min(self.ttl / 4, 5)), 0
+        try:
+            while not session.ended:
+                self._witness.connect()
+                number, sent = number + 1, _clock.now()  # rules 2 and 8
+                try:
+                    answer = nodes.post(f"/control/sessions/{session.id}/keepalive", {"number": number, "cursor": session.cursor})
+                except Unavailable:
+                    nodes.steer()
+                    views.interrupt()
+                    continue
+                with self.changing() as now:
+                    self.state.acknowledged(session, sent, float(answer["lease"].removesuffix("s")), now)
+                    if view := answer.get("view"):
+                        self.state.viewed(session, view, now)
+                self._pause(session, sent + self.ttl / 5 - min(_TICK, self.ttl / 20))  # a pause can last one tick longer
+        except Refused as refusal:
+            self._end_session(session, refusal)
+        finally:
+            nodes.close()
+            views.abort()
+
+    def _await_views(self, session: Session, nodes: Nodes) -> None:
+        """Learn of elections and handovers at once. Keepalives carry the same views, so no failure here is fatal."""
+        with contextlib.closing(nodes):
+            self.monitor.wait(lambda: session.ended or session.until is not None)
+            while not session.ended:
+                position, asked = session.position, _clock.now()
+                request = {"cursor": session.cursor, "viewPosition": position, "wait": f"{LONG_POLL}s"}
+                try:
+                    view = nodes.post(f"/control/sessions/{session.id}/await", request, LONG_POLL).get("view")
+                    with self.changing() as now:
+                        if view:
+                            self.state.viewed(session, view, now)
+                    pause = _TICK if session.position == position else 0
+                except Unavailable as error:
+                    pause = max(self.ttl / 5, LONG_POLL) if isinstance(error, Overloaded) else 0
+                except Refused as refusal:
+                    if refusal.code == "session-ended":
+                        self._end_session(session, refusal)
+                    pause = _ASK_OLD_NODE_EVERY if refusal.field == "path" else self.ttl / 5
+                self._pause(session, asked + pause)
+
+
+@atexit.register
+def _stop_at_exit() -> None:
+    """Give the calls in daemon threads a moment to stop their work and release their scopes."""
+    campaigns, deadline = [campaign for campaign in _open_campaigns.copy() if not campaign.forked], _clock.now() + _EXIT_WITHIN
+    for campaign in campaigns:
+        campaign.stop()
+    for campaign in campaigns:
+        campaign.monitor.wait(lambda: campaign.is_closed() or _clock.now() >= deadline)  # noqa: B023

@@ -1,0 +1,114 @@
+"""The nodes' addresses and the caller's credentials, from the options or the cluster file."""
+
+import base64
+import json
+import os
+import random
+import re
+import ssl
+import sys
+import urllib.parse
+
+from ._options import ClusterOptions, Json, Path
+from ._resolver import look_up
+
+_MAX_FILE = 1 << 20  # bytes
+_MAX_ENDPOINTS = 64
+
+
+class Cluster:
+    def __init__(self, options: ClusterOptions) -> None:
+        found = {} if "endpoints" in options else _read_file(options.get("cluster"))
+        self._bearer = options.get("bearer")
+        self._ca: Path | None = options.get("ca") or found.get("ca")
+        self._cert: Path | None = options.get("cert") or found.get("cert")
+        self._key: Path | None = options.get("cert_key") if "cert" in options else found.get("key")
+        self.witness: str | None = found.get("witness")
+        if not (self._cert or self._bearer):
+            raise ValueError("no credential found; pass cert and cert_key, or bearer, or add clients.member to the cluster file")
+        urls = options["endpoints"] if "endpoints" in options else found["endpoints"]
+        if isinstance(urls, str) or not 0 < len(urls) <= _MAX_ENDPOINTS:
+            raise ValueError(f"invalid endpoints {urls!r:.200}; give a list of 1 to {_MAX_ENDPOINTS} https URLs")
+        self.addresses = [_address(url) for url in urls]
+        self.current = random.randrange(len(self.addresses))  # the node that all connections follow
+        self.tls()  # report unusable files now
+        for host, _ in self.addresses:  # a failover has no time for a slow name server
+            look_up(host)
+
+    def tls(self) -> ssl.SSLContext:
+        """Read the certificates. Each connection does this, so that renewed ones take effect."""
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        try:
+            if self._ca:
+                context.load_verify_locations(self._ca)
+            else:
+                context.load_default_certs()
+            if self._cert:
+                context.load_cert_chain(self._cert, self._key, password="")  # never prompt on the terminal
+        except OSError as error:
+            raise OSError(f"cannot load the CA {self._ca}, certificate {self._cert} or key {self._key}: {error}") from None
+        return context
+
+    def token(self) -> str:
+        """Return the bearer token, or "" if there is none."""
+        token = ((self._bearer() if callable(self._bearer) else self._bearer) or "").strip()
+        if not re.fullmatch(r"[!-~]*", token):  # http.client would put the token into its error
+            raise ValueError("the bearer token contains spaces or control characters; pass only the token")
+        return token
+
+    def member(self) -> str:
+        """Return the member that the credential names."""
+        name = _member_of_certificate(self._cert) if self._cert else ""
+        if name := name or _member_of_token(self.token()):
+            return name
+        raise ValueError("the credential names no member; pass member=, or use `omnirelay cert issue member NAME`")
+
+
+def _address(url: str) -> tuple[str, int]:
+    parts = urllib.parse.urlsplit(url)
+    if parts.scheme != "https" or not parts.hostname or parts.path.strip("/"):
+        raise ValueError(f"invalid endpoint {url!r:.200}; give a node's http address, such as https://10.0.0.1:7411")
+    return parts.hostname, parts.port or 443
+
+
+def _find_file() -> str:
+    by_system = {"darwin": os.path.expanduser("~/Library/Application Support"), "win32": os.environ.get("APPDATA")}
+    user = by_system.get(sys.platform) or os.environ.get("XDG_CONFIG_HOME") or os.path.expanduser("~/.config")
+    for path in ".dev/cluster.json", os.path.join(user, "omnirelay", "cluster.json"), "/etc/omnirelay/cluster.json":
+        if os.access(path, os.R_OK):
+            return path
+    raise FileNotFoundError("no cluster file found; start a cluster with `leaderd dev`, or set OMNIRELAY_CLUSTER")
+
+
+def _read_file(given: Path | None) -> Json:
+    path = os.path.abspath(given or os.environ.get("OMNIRELAY_CLUSTER") or _find_file())
+    if os.path.isdir(path):
+        path = os.path.join(path, "cluster.json")
+    with open(path, "rb") as file:
+        text = file.read(_MAX_FILE)
+    try:
+        content = json.loads(text)
+        own = (content.get("clients") or {}).get("member") or {}
+        files = {"ca": content["ca"], "cert": own.get("cert"), "key": own.get("key"), "witness": content.get("witness")}
+        found = {k: v if v == "off" else os.path.join(os.path.dirname(path), v) for k, v in files.items() if v}
+        return {**found, "endpoints": [node["http"] for node in content["nodes"] if node.get("http")]}
+    except (AttributeError, KeyError, TypeError, ValueError) as error:
+        raise ValueError(f"the cluster file {path} must be JSON with nodes[].http and ca: {error!r}") from None
+
+
+def _member_of_certificate(path: Path) -> str:
+    """Return NAME from spiffe://CLUSTER/member/NAME. In DER, a URI's length precedes it."""
+    with open(path, encoding="utf-8-sig") as file:
+        pem = re.search("-----BEGIN CERTIFICATE-----(.*?)-----END", file.read(_MAX_FILE), re.S)
+    der = base64.b64decode(pem[1]) if pem else b""
+    for uri in re.finditer(b"spiffe://", der):
+        if name := re.fullmatch(rb"spiffe://[^/]+/member/(.+)", der[uri.start() : uri.start() + der[uri.start() - 1]]):
+            return name[1].decode()
+    return ""
+
+
+def _member_of_token(token: str) -> str:
+    try:
+        return str(json.loads(base64.urlsafe_b64decode(token.split(".")[1] + "=="))["member"])
+    except (LookupError, TypeError, ValueError):
+        return ""

@@ -1,0 +1,44 @@
+"""The exceptions of the package."""
+
+
+class LeadershipError(Exception):
+    """The base class of the package's exceptions."""
+
+
+class Refused(LeadershipError):
+    """The cluster refused a request, and a retry would not help. code is one of those in docs/reference/errors.md."""
+
+    def __init__(self, code: str, detail: str, field: str = "") -> None:
+        super().__init__(code, detail, field)  # task queues and process pools rebuild an exception from its arguments
+        self.code, self.detail, self.field = code, detail, field
+
+    def __str__(self) -> str:
+        return ": ".join(filter(None, (self.code, self.field, self.detail)))
+
+
+class LeaseEnded(LeadershipError):
+    """The work must stop, or has stopped early, because its leadership ended."""
+
+
+class Busy(LeadershipError):
+    """Another process leads the scope, and the caller passed wait=False."""
+
+
+class GaveUp(LeadershipError):
+    """The wait ended before the work began. Another process may still be running it."""
+
+
+class Superseded(LeadershipError):
+    """The work was not run, because a later period of the job is waiting or has begun."""
+
+
+class NoAttemptsLeft(LeadershipError):
+    """The work was not run, because the key has used all of its attempts without a success."""
+
+
+class HistoryLost(LeadershipError):
+    """The work was not run, because the cluster forgot keys of the job during the wait. The key may have succeeded."""
+
+
+class NotRecorded(LeadershipError):
+    """The work succeeded, but the cluster did not confirm the record. The work may run again."""

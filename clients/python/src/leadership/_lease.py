@@ -1,0 +1,69 @@
+"""What the work gets to see of its leadership."""
+
+import threading
+from collections.abc import Mapping
+from datetime import datetime
+from typing import Generic, NamedTuple, TypeVar
+
+from ._campaign import Campaign
+from ._errors import LeaseEnded
+from ._job import Job
+from ._state import Tenure
+
+T = TypeVar("T")
+
+
+class Outcome(NamedTuple, Generic[T]):
+    """What once returns. ran is false only if the key has succeeded before, and result is then None."""
+
+    ran: bool
+    result: T | None
+
+
+class BaseLease:
+    """One leadership of a scope. Send fence, the fencing token, with every write."""
+
+    def __init__(self, campaign: Campaign, tenure: Tenure, job: Job | None = None) -> None:
+        self._campaign, self._tenure = campaign, tenure
+        self.scope: str = tenure.scope
+        self.fence: int = tenure.fence
+        self.term: int = tenure.token.get("term", 0)
+        self.labels: Mapping[str, str] = tenure.token.get("labels", {})
+        self.headers: dict[str, str] = {"leadership-scope": self.scope, "leadership-fence": str(self.fence)}
+        self.key: str = job.key if job else ""
+        self.period_start: datetime | None = job.period_start if job else None
+        self.attempt: int = job.attempt if job else 0
+
+    def __repr__(self) -> str:
+        return f"<Lease of {self.scope} under fencing token {self.fence}>"
+
+    def held(self) -> bool:
+        """Return whether the work may go on. It reads the clock, so call it before every action."""
+        if self._campaign.forked:
+            return False
+        with self._campaign.monitor.lock:
+            holds = self._campaign.state.holds(self._tenure, self._campaign.now())
+            self._tenure.told |= not holds
+            return holds
+
+    def check(self) -> None:
+        """Raise LeaseEnded unless the work may go on."""
+        if not self.held():
+            reason = "a forked child does not inherit it" if self._campaign.forked else self._tenure.reason
+            raise LeaseEnded(f"the lease of {self.scope} under fencing token {self.fence} has ended: {reason}")
+
+
+class Lease(BaseLease):
+    """One leadership of a scope, for work in a thread. Send fence, the fencing token, with every write."""
+
+    def __init__(self, campaign: Campaign, tenure: Tenure, job: Job | None = None) -> None:
+        super().__init__(campaign, tenure, job)
+        self._ended = threading.Event()
+        with campaign.monitor.lock:
+            tenure.on_end.append(self._ended.set)
+
+    def sleep(self, seconds: float | None = None) -> bool:
+        """Sleep, but wake when the work must stop. Without seconds, sleep until then. Return held()."""
+        if self.held():
+            self._ended.wait(None if seconds is None else min(seconds, threading.TIMEOUT_MAX))
+        return self.held()

@@ -1,0 +1,56 @@
+"""A lock and a condition for which both threads and coroutines can wait."""
+
+import asyncio
+import contextlib
+import threading
+from collections.abc import Callable
+from typing import TypeVar
+
+T = TypeVar("T")
+
+
+class Monitor:
+    def __init__(self) -> None:
+        self.lock = threading.RLock()  # reentrant, because a signal handler may call Lease.held
+        self._changed = threading.Condition(self.lock)
+        self._wakers: set[Callable[[], None]] = set()
+
+    def notify(self) -> None:
+        with self.lock:
+            self._changed.notify_all()
+            for wake in self._wakers:
+                wake()
+
+    def wait(self, poll: Callable[[], T | None]) -> T:
+        """Call poll under the lock after every notification, and return its first true result."""
+        with self.lock:
+            while not (result := poll()):
+                self._changed.wait()
+            return result
+
+    async def wait_async(self, poll: Callable[[], T | None]) -> T:
+        """Like wait. There is no await between the last poll and the return, so a cancellation cannot lose a result."""
+        changed = asyncio.Event()
+        wake = in_this_loop(changed.set)
+        try:
+            while True:
+                with self.lock:
+                    if result := poll():
+                        return result
+                    changed.clear()
+                    self._wakers.add(wake)
+                await changed.wait()
+        finally:
+            with self.lock:
+                self._wakers.discard(wake)
+
+
+def in_this_loop(function: Callable[[], None]) -> Callable[[], None]:
+    """Return a callback with which any thread can schedule function in the running event loop."""
+    loop = asyncio.get_running_loop()
+
+    def schedule() -> None:
+        with contextlib.suppress(RuntimeError):  # the loop is closed
+            loop.call_soon_threadsafe(function)
+
+    return schedule

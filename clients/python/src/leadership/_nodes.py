@@ -1,0 +1,175 @@
+"""HTTP calls to whichever node answers."""
+
+import contextlib
+import http.client
+import json
+import logging
+import random
+import secrets
+import socket
+import time
+import urllib.parse
+from collections.abc import Callable, Iterator
+
+from . import _clock, _resolver
+from ._cluster import Cluster
+from ._errors import Refused
+from ._options import Json
+
+log = logging.getLogger("leadership")
+
+_MAX_ANSWER = 16 << 20  # bytes
+_MAX_IDLE = 50  # seconds; a node closes a connection that is idle for a minute
+_TEMPORARY = (None, "unavailable", "halted", "internal", "limit")
+
+
+class Unavailable(Exception):
+    """The outcome of a request is unknown, or the request may succeed later."""
+
+
+class Overloaded(Unavailable):
+    """The node has too many calls from this caller."""
+
+
+class Nodes:
+    """A connection to one node at a time, for one thread. After a failure it moves on to the next node."""
+
+    def __init__(self, cluster: Cluster, timeout: float, *, warns: bool = True) -> None:
+        self._cluster, self._timeout, self._warns = cluster, timeout, warns
+        self._connection: http.client.HTTPConnection | None = None
+        self._socket: socket.socket | None = None
+        self._index = self._followed = cluster.current
+        self._failures = 0
+        self._used = 0.0
+        self._aborted = False
+
+    def get(self, path: str, **query: str) -> Json:
+        return self._call(f"{path}?{urllib.parse.urlencode(query)}", None, 0)
+
+    def post(self, path: str, body: Json, wait: float = 0) -> Json:
+        """Send one request, which the node may hold for wait seconds."""
+        return self._call(path, json.dumps(body).encode(), wait)
+
+    def command(self, path: str, body: Json, give_up: Callable[[], bool], optional: tuple[str, ...] = ()) -> Json:
+        """Repeat a request under one id until a node answers or give_up() is true. An older node may refuse optional fields."""
+        body = {**body, "requestId": secrets.token_hex(16)}
+        while True:
+            try:
+                return self.post(path, body)
+            except Unavailable:
+                if give_up():
+                    raise
+            except Refused as refusal:
+                unknown = refusal.code == "invalid" and "unknown" in refusal.detail
+                if not (unknown and refusal.field in optional and body.pop(refusal.field, None) is not None):
+                    raise
+
+    @contextlib.contextmanager
+    def response(self, path: str, body: bytes | None, headers: dict[str, str], wait: float) -> Iterator[http.client.HTTPResponse]:
+        """Yield a successful response. A failure, also while the caller reads, raises Unavailable or Refused."""
+        try:
+            response = self._send(path, body, headers, wait)
+            if response.status != 200:
+                raise _error_of(response)
+            self._failures = 0
+            yield response
+        except (OSError, http.client.HTTPException, ValueError, Unavailable) as error:
+            raise self._move_on(error) from None
+        finally:
+            self._used = _clock.now()
+
+    def steer(self) -> None:
+        """Make the call's other connections follow this one to its node."""
+        self._cluster.current = self._followed = self._index
+
+    def is_cooling(self) -> bool:
+        """Report whether the connection is open, but will soon have been idle for too long."""
+        return self._connection is not None and _clock.now() - self._used > _MAX_IDLE - 5
+
+    def keep_warm(self) -> None:
+        with contextlib.suppress(Unavailable, Refused), self.response("/healthz", None, {}, 0) as response:
+            response.read(_MAX_ANSWER)
+
+    def set_timeout(self, timeout: float) -> None:
+        if self._socket:
+            self._socket.settimeout(timeout)
+
+    def abort(self) -> None:
+        """End the current call and fail all later ones. Any thread may call this."""
+        self._aborted = True
+        self.interrupt()
+
+    def interrupt(self) -> None:
+        """End the current call. Any thread may call this."""
+        if connected := self._socket:
+            with contextlib.suppress(OSError):
+                socket.socket.shutdown(connected, socket.SHUT_RDWR)  # SSLSocket.shutdown is not safe during a read
+
+    def close(self) -> None:
+        if self._connection:
+            self._connection.close()
+        self._connection = self._socket = None
+
+    def _call(self, path: str, body: bytes | None, wait: float) -> Json:
+        with self.response(path, body, {"Content-Type": "application/json"} if body else {}, wait) as response:
+            return _read_object(response)
+
+    def _send(self, path: str, body: bytes | None, headers: dict[str, str], wait: float) -> http.client.HTTPResponse:
+        try:
+            token = self._cluster.token()
+        except Exception as error:
+            raise Unavailable(f"cannot get a bearer token: {error!r}") from error
+        connection = self._connect()
+        if self._aborted:
+            raise Unavailable("the call was aborted")
+        self.set_timeout(self._timeout + wait)
+        if token:
+            headers = {**headers, "Authorization": f"Bearer {token}"}
+        connection.request("POST" if body else "GET", path, body, headers)
+        return connection.getresponse()
+
+    def _connect(self) -> http.client.HTTPConnection:
+        if self._followed != self._cluster.current:
+            self._index = self._followed = self._cluster.current
+        elif self._connection and self._connection.sock and _clock.now() - self._used < _MAX_IDLE:
+            return self._connection
+        self.close()
+        host, port = self._cluster.addresses[self._index]
+        tls = self._cluster.tls()
+        self._socket = tls.wrap_socket(_resolver.connect(host, port, self._timeout), server_hostname=host)
+        self._connection = http.client.HTTPSConnection(host, port, context=tls)
+        self._connection.sock = self._socket
+        return self._connection
+
+    def _move_on(self, error: Exception) -> Unavailable:
+        self.close()  # behind a load balancer, only a new connection reaches another node
+        addresses = self._cluster.addresses
+        kind = Overloaded if isinstance(error, Overloaded) else Unavailable
+        failure = kind("{}:{}: {}".format(*addresses[self._index], error))
+        if self._aborted:
+            return failure
+        self._index = (self._index + 1) % len(addresses)
+        self._failures += 1
+        if self._warns and self._failures % 100 == 2 * len(addresses) % 100:
+            log.warning("no node serves this process; retrying: %s", failure)
+        time.sleep(min(0.01 * (self._failures - 1), self._timeout / 2) * random.uniform(0.5, 1))
+        return failure
+
+
+def _read_object(response: http.client.HTTPResponse) -> Json:
+    answer = json.loads(response.read(_MAX_ANSWER))
+    if not isinstance(answer, dict):
+        raise ValueError("the answer is not a JSON object")
+    return answer
+
+
+def _error_of(response: http.client.HTTPResponse) -> Exception:
+    try:
+        problem = _read_object(response)
+    except ValueError:  # a proxy's error page
+        problem = {}
+    if problem.get("code") == "overloaded":
+        return Overloaded(problem.get("detail"))
+    if problem.get("code") in _TEMPORARY or response.status == 408:
+        return Unavailable(problem.get("detail") or f"status {response.status}")
+    return Refused(problem["code"], problem.get("detail", ""), problem.get("field", ""))

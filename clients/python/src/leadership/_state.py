@@ -1,0 +1,178 @@
+"""The state machine of a member, shared by threads and asyncio. It does no I/O, and its callers pass in the time.
+
+The numbered rules are the timing rules of docs/build/members.md.
+"""
+
+import dataclasses
+import math
+import random
+from collections.abc import Callable
+
+from ._options import Json
+
+_MAX_BATCH = 200  # scopes in one request
+_MAX_SPENT = 1 << 16
+_SHORT_RUN = 0.2  # seconds
+_MIN_PAUSE, _MAX_PAUSE = 0.1, 30  # seconds
+
+
+@dataclasses.dataclass(eq=False)
+class Session:
+    id: int
+    cursor: int  # the highest revision that any node has reported
+    position: int = 0
+    until: float | None = None  # when the work must stop; None before the first acknowledgement
+    ended: bool = False
+    grants: dict[str, Json] = dataclasses.field(default_factory=dict)
+    rests: set[str] = dataclasses.field(default_factory=set)  # scopes for which the cluster may not elect this session
+
+
+@dataclasses.dataclass(eq=False)
+class Tenure:
+    """One leadership of one scope, from the start of its work until that work has returned."""
+
+    session: Session
+    token: Json
+    began: float
+    deadline: float = math.inf  # a job's time limit
+    reason: str = ""  # why the work must stop
+    ended_at: float = math.inf
+    told: bool = False  # the work has learned that it must stop
+    on_end: list[Callable[[], None]] = dataclasses.field(default_factory=list)
+
+    @property
+    def scope(self) -> str:
+        return str(self.token["scope"])
+
+    @property
+    def fence(self) -> int:
+        return int(self.token["fenceToken"])
+
+    def end(self, reason: str, now: float) -> None:
+        if not self.reason:
+            self.reason, self.ended_at = reason, now
+            for callback in self.on_end:
+                callback()
+
+
+class State:
+    def __init__(self, ttl: float, grace: float) -> None:
+        self._margin, self._grace = ttl / 5, grace  # the margin is the end of the lease, which is left for the work to stop
+        self.session = Session(0, 0, ended=True)
+        self.working: dict[str, Tenure] = {}
+        self.stopping = False
+        self._spent: dict[str, int] = {}  # by scope: no work may start under this fencing token or a lower one
+        self._backoff: dict[str, tuple[float, float]] = {}  # by scope: until when, and the next pause
+
+    def may_open(self, now: float) -> bool:
+        """Report whether a new session is due. It ends the old one, whose work has until the end of the lease to stop."""
+        old = self.session
+        in_use = any(tenure.session is old for tenure in self.working.values())
+        return old.ended and not (in_use and now < (old.until or 0) + self._margin)
+
+    def opened(self, answer: Json, rests: list[str]) -> Session:
+        self.session = Session(answer["session"], answer["revision"], rests=set(rests))
+        return self.session
+
+    def acknowledged(self, session: Session, sent: float, lease: float, now: float) -> None:
+        self.advance(now)  # rule 5: a late acknowledgement revives nothing
+        if not session.ended:
+            session.until = sent + lease - self._margin  # rule 3
+            self.advance(now)
+
+    def viewed(self, session: Session, view: Json, now: float) -> None:
+        if view["revision"] < session.cursor or view.get("after"):  # rule 6; this member asks only for complete views
+            return
+        session.cursor, session.position = view["revision"], view.get("position", 0)
+        session.grants = {grant["token"]["scope"]: grant for grant in view["grants"] if not grant.get("prepare")}
+        session.ended |= not view["live"]
+        self.advance(now)
+
+    def advance(self, now: float) -> None:
+        """End the session and the work whose time is up."""
+        self._expire(now)
+        for tenure in list(self.working.values()):
+            self.holds(tenure, now)
+
+    def holds(self, tenure: Tenure, now: float) -> bool:
+        """Report whether the work may go on (rule 4). Once this is false, it stays false."""
+        self._expire(now)
+        grant = tenure.session.grants.get(tenure.scope)
+        if tenure.session.ended:
+            tenure.end("the lease is over", now)
+        elif not grant or grant["token"]["fenceToken"] != tenure.fence:
+            tenure.end("the cluster has ended the leadership", now)
+        elif _is_asked(grant):
+            tenure.end(f"the cluster asks for a handover ({grant['handOver'].get('reason')})", now)
+        elif self.stopping:
+            tenure.end("the call is stopping", now)
+        elif now >= tenure.deadline:
+            tenure.end("the run has exceeded max_run_time", now)
+        return not tenure.reason
+
+    def take(self, now: float) -> Tenure | None:
+        """Return a leadership whose work can start. The caller must pass it to give_back when that work has stopped."""
+        self._expire(now)
+        if self.session.ended or self.session.until is None:
+            return None
+        for scope, grant in self.session.grants.items():
+            if self._may_start(scope, grant, now):
+                tenure = self.working[scope] = Tenure(self.session, grant["token"], now)
+                self._spend(scope, tenure.fence)
+                return tenure
+        return None
+
+    def give_back(self, tenure: Tenure, failed: bool, now: float) -> None:
+        if self.working.get(tenure.scope) is not tenure:
+            return
+        _, pause = self._backoff.pop(tenure.scope, (0, _MIN_PAUSE))
+        if self.holds(tenure, now) and (failed or now - tenure.began < _SHORT_RUN):
+            self._backoff[tenure.scope] = now + pause * random.uniform(0.5, 1), min(2 * pause, _MAX_PAUSE)
+        tenure.end("the work has returned", now)
+        del self.working[tenure.scope]
+
+    def resting(self, now: float) -> list[str]:
+        """Return the scopes for which a new session must not be elected yet."""
+        return [scope for scope in self.working.keys() | self._backoff.keys() if self._must_rest(scope, now)][:_MAX_BATCH]
+
+    def next_resignation(self, now: float) -> Json | None:
+        """Return the next Resign request, if one is due. The caller must send it until a node answers."""
+        session = self.session
+        if released := [scope for scope, grant in session.grants.items() if self._must_release(scope, grant, now)][:_MAX_BATCH]:
+            claims = [{"scope": scope, "fenceToken": session.grants.pop(scope)["token"]["fenceToken"]} for scope in released]
+            for claim in claims:
+                self._spend(claim["scope"], claim["fenceToken"])
+            rests = [scope for scope in released if self._must_rest(scope, now)]
+            session.rests.update(rests)
+            return {"givenUp": claims, "rests": rests}
+        if ready := [scope for scope in session.rests if not self._must_rest(scope, now)][:_MAX_BATCH]:
+            session.rests.difference_update(ready)
+            return {"ready": ready}
+        return None
+
+    def _expire(self, now: float) -> None:
+        self.session.ended |= self.session.until is not None and now >= self.session.until
+
+    def _spend(self, scope: str, fence: int) -> None:
+        self._spent[scope] = max(fence, self._spent.pop(scope, 0))
+        if len(self._spent) > _MAX_SPENT:
+            oldest = next(iter(self._spent))
+            del self._spent[oldest]
+            self._backoff.pop(oldest, None)
+
+    def _must_rest(self, scope: str, now: float) -> bool:
+        return self.stopping or scope in self.working or now < self._backoff.get(scope, (-math.inf, 0))[0]
+
+    def _may_start(self, scope: str, grant: Json, now: float) -> bool:
+        is_new = grant["token"]["fenceToken"] > self._spent.get(scope, 0)  # rule 7
+        return is_new and not _is_asked(grant) and not self._must_rest(scope, now)
+
+    def _must_release(self, scope: str, grant: Json, now: float) -> bool:
+        tenure = self.working.get(scope)
+        if tenure and tenure.fence == grant["token"]["fenceToken"]:  # rule 7: the work stops first, unless it is out of time
+            return bool(grant.get("handOver", {}).get("final")) or now >= tenure.ended_at + self._grace
+        return not self._may_start(scope, grant, now)
+
+
+def _is_asked(grant: Json) -> bool:
+    return "handOver" in grant and not grant["handOver"].get("preparing")

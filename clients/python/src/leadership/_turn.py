@@ -1,0 +1,82 @@
+"""The wait for one leadership of one scope."""
+
+import contextlib
+import math
+
+from . import _clock
+from ._campaign import Campaign
+from ._errors import Busy, GaveUp
+from ._nodes import Nodes, Unavailable
+from ._options import LeadOptions, Scope, scope_list, seconds
+from ._state import Tenure
+
+_MIN_BUSY_PAUSE, _MAX_BUSY_PAUSE = 0.01, 1  # seconds
+
+
+class Turn:
+    def __init__(self, scope: str | Scope, options: LeadOptions) -> None:
+        if not isinstance(scope, str | Scope) or not (scope.id if isinstance(scope, Scope) else scope):
+            raise ValueError(f"invalid scope {scope!r:.100}; this call needs one scope with an id, such as billing/eu")
+        scopes, timeout = scope_list(scope, options.get("kind", "")), options.get("timeout")
+        self.scope, self.waits = scopes[0].id, options.get("wait", True)
+        self._deadline = math.inf if timeout is None else _clock.now() + seconds("timeout", timeout)
+        self.campaign = Campaign(scopes, options)
+        self.tenure: Tenure | None = None
+        self.verdict: Exception | None = None  # why the wait is pointless
+
+    def start(self) -> None:
+        self.campaign.start()
+        if not self.waits:
+            self.campaign.spawn(self._end_if_busy)
+
+    def poll(self) -> Tenure | None:
+        """Return the leadership once its work can start, or raise the reason to stop waiting."""
+        now = self.campaign.now()
+        if tenure := self._take(now):
+            return tenure
+        if error := self.campaign.error or self.verdict:
+            raise error
+        if self.campaign.state.stopping or now >= self._deadline:
+            cause = "the timeout has passed" if now >= self._deadline else "the call was stopped"
+            raise GaveUp(f"gave up waiting for {self.scope}: {cause}")
+        return None
+
+    def is_waiting(self) -> bool:
+        return not (self.tenure or self.verdict or self.campaign.state.stopping)
+
+    def pause(self, duration: float) -> bool:
+        """Sleep in a background thread, and report whether the caller still waits."""
+        until = _clock.now() + duration
+        self.campaign.monitor.wait(lambda: not self.is_waiting() or _clock.now() >= until)
+        return self.is_waiting()
+
+    def decide(self, verdict: Exception) -> None:
+        with self.campaign.changing():
+            self.verdict = self.verdict or verdict
+
+    def _take(self, now: float) -> Tenure | None:
+        self.tenure = self.campaign.state.take(now)
+        return self.tenure
+
+    def _end_if_busy(self) -> None:
+        state, pause = self.campaign.state, _MIN_BUSY_PAUSE
+        self.campaign.monitor.wait(lambda: not self.is_waiting() or state.session.until is not None)
+        with contextlib.closing(self.campaign.connect()) as nodes:
+            while self.is_waiting():
+                session = state.session
+                with contextlib.suppress(Unavailable):
+                    leader = None if session.ended or session.grants else self._other_leader(nodes, session.id)
+                    if leader and not session.ended:
+                        self.decide(Busy(f"{leader} leads {self.scope}"))
+                self.pause(pause)
+                pause = min(2 * pause, _MAX_BUSY_PAUSE)
+
+    def _other_leader(self, nodes: Nodes, own: int) -> str | None:
+        for token in nodes.get("/control/leaders", scope=self.scope, linearizable="true")["tokens"]:
+            member = str(token["leaderId"])
+            if member != self.campaign.request["memberId"]:
+                return member
+            sessions = nodes.get("/control/sessions", memberId=member, linearizable="true")["sessions"]
+            if any(session["id"] != own and self.scope in session["leads"] for session in sessions):
+                return f"another session of {member}"
+        return None

@@ -1,0 +1,161 @@
+"""The calls of the package for asyncio. They cancel the work when its lease ends, and release the scope after it has unwound."""
+
+import asyncio
+import contextlib
+import functools
+import inspect
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterable
+from datetime import timedelta
+from typing import Any, TypeVar, Unpack
+
+from ._campaign import Campaign
+from ._completion import check_function, finished
+from ._errors import LeaseEnded
+from ._job import AlreadyDone, Job
+from ._lease import BaseLease, Outcome
+from ._monitor import in_this_loop
+from ._options import ClusterOptions, JobOptions, LeadOptions, Options, Scope, check_names, scope_list
+from ._period import parse_period
+from ._state import Tenure
+from ._turn import Turn
+from ._watch import Event, Leader, Stream, read_leader
+
+__all__ = ["Lease", "lead", "leader", "once", "once_per", "run", "watch"]
+
+T = TypeVar("T")
+
+
+class Lease(BaseLease):
+    """One leadership of a scope, for a coroutine. Send fence, the fencing token, with every write."""
+
+
+async def run(
+    scopes: str | Scope | Iterable[str | Scope], work: Callable[[Lease], Awaitable[object]], **options: Unpack[Options]
+) -> None:
+    """Like leadership.run, with one task per scope. Cancelling run cancels those tasks and waits for them."""
+    check_names(options, Options)
+    check_function(work, awaited=True)
+    campaign = Campaign(scope_list(scopes, options.get("kind", "")), options)
+    tasks: set[asyncio.Task[None]] = set()  # the event loop keeps only weak references
+
+    async def serve(tenure: Tenure) -> None:
+        with campaign.serving(tenure):
+            async with _cancelling(campaign, tenure):
+                await _call(work, Lease(campaign, tenure))
+
+    def forget(tenure: Tenure, task: asyncio.Task[None]) -> None:
+        tasks.discard(task)
+        campaign.give_back(tenure)  # the task may have been cancelled before it began
+        if not task.cancelled() and task.exception():
+            campaign.stop(task.exception())
+
+    async with _closing(campaign, idle=False):
+        campaign.start()
+        while isinstance(tenure := await campaign.monitor.wait_async(campaign.next_tenure), Tenure):
+            task = asyncio.create_task(serve(tenure), name=f"leader of {tenure.scope}")
+            tasks.add(task)
+            task.add_done_callback(functools.partial(forget, tenure))
+    if campaign.error:
+        raise campaign.error
+
+
+@contextlib.asynccontextmanager
+async def lead(scope: str | Scope, **options: Unpack[LeadOptions]) -> AsyncIterator[Lease]:
+    """Like leadership.lead. When the lease ends, the block is cancelled, and the with statement raises LeaseEnded."""
+    check_names(options, LeadOptions)
+    turn = Turn(scope, options)
+    async with _closing(turn.campaign, idle=True):
+        turn.start()
+        tenure = await turn.campaign.monitor.wait_async(turn.poll)
+        async with _cancelling(turn.campaign, tenure):
+            yield Lease(turn.campaign, tenure)
+
+
+async def once(scope: str | Scope, key: str, work: Callable[[Lease], Awaitable[T]], **options: Unpack[JobOptions]) -> Outcome[T]:
+    """Like leadership.once. Work that is cancelled has failed, even if it catches the cancellation."""
+    check_function(work, awaited=True)
+    return await _run_job(Job(scope, key, options), work)
+
+
+async def once_per(
+    scope: str | Scope,
+    seconds: float | str | timedelta,
+    work: Callable[[Lease], Awaitable[T]],
+    *,
+    time_zone: str = "UTC",
+    **options: Unpack[JobOptions],
+) -> Outcome[T]:
+    """Like leadership.once_per."""
+    check_function(work, awaited=True)
+    return await _run_job(Job(scope, parse_period(seconds, time_zone), options), work)
+
+
+async def leader(scope: str, *, timeout: float = 10, **options: Unpack[ClusterOptions]) -> Leader | None:  # noqa: ASYNC109
+    """Like leadership.leader."""
+    return await asyncio.to_thread(read_leader, scope, timeout, options)
+
+
+async def watch(pattern: str = "", **options: Unpack[ClusterOptions]) -> AsyncGenerator[Event, None]:
+    """Like leadership.watch."""
+    with contextlib.closing(Stream(pattern, options)) as stream:
+        while True:
+            stream.check_process()
+            yield await stream.monitor.wait_async(stream.poll)
+
+
+async def _run_job(job: Job, work: Callable[[Lease], Awaitable[T]]) -> Outcome[T]:
+    with contextlib.suppress(AlreadyDone), job.confirming():
+        async with _closing(job.campaign, idle=True):
+            job.start()
+            tenure = await job.campaign.monitor.wait_async(job.poll)
+            with job.recording(tenure):
+                async with _cancelling(job.campaign, tenure):
+                    return Outcome(True, await _call(work, Lease(job.campaign, tenure, job)))
+    return Outcome(False, None)
+
+
+async def _call(work: Callable[[Lease], Awaitable[T]], lease: Lease) -> T:
+    pending: Any = work(lease)
+    while inspect.isawaitable(pending):  # a function may return a coroutine or a task that it has not awaited
+        pending = await pending
+    result: T = finished(pending)
+    return result
+
+
+@contextlib.asynccontextmanager
+async def _cancelling(campaign: Campaign, tenure: Tenure) -> AsyncIterator[None]:
+    """Cancel the block when the leadership ends, and turn that cancellation into LeaseEnded."""
+    task, timeout, active = asyncio.current_task(), asyncio.timeout(None), True
+    assert task
+    earlier = task.cancelling()
+
+    def cancel() -> None:
+        if active and task.cancelling() == earlier:  # a second cancellation would interrupt the block's cleanup
+            timeout.reschedule(0)
+
+    try:
+        async with timeout:
+            with campaign.monitor.lock:
+                tenure.on_end.append(in_this_loop(cancel))
+                if tenure.reason:
+                    cancel()
+            yield
+    except TimeoutError:
+        if not timeout.expired():
+            raise
+        raise LeaseEnded(f"the lease of {tenure.scope} under fencing token {tenure.fence} has ended: {tenure.reason}") from None
+    finally:
+        active = False
+        if timeout.expired() or task.cancelling() > earlier:
+            tenure.told, tenure.reason = True, tenure.reason or "the task was cancelled"
+
+
+@contextlib.asynccontextmanager
+async def _closing(campaign: Campaign, *, idle: bool) -> AsyncIterator[None]:
+    """Close the campaign at the end. Its threads finish that even if this wait is cancelled."""
+    try:
+        yield
+    finally:
+        if not campaign.forked:
+            campaign.close(idle=idle)
+            await campaign.monitor.wait_async(campaign.is_closed)
