@@ -55,7 +55,7 @@ func assignRequests(assignments []Assignment) (all []*controlpb.AssignRequest) {
 	var placements map[Assignment]*controlpb.Placement // of the last request, by process and member
 	var scopes, bytes int
 	for _, a := range assignments {
-		if len(all) == 0 || scopes == core.MaxAssignments || bytes > maxRequestBytes {
+		if len(all) == 0 || scopes == core.MaxAssignments || bytes > maxPayloadBytes {
 			all = append(all, &controlpb.AssignRequest{ScopePrefix: prefix})
 			placements, scopes, bytes = map[Assignment]*controlpb.Placement{}, 0, 0
 		}

@@ -15,8 +15,8 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// maxRequestBytes keeps a request, with its id, below the 64 KiB that a node accepts.
-const maxRequestBytes = 62 << 10
+// maxPayloadBytes keeps a request, with its id, below the 64 KiB that a node accepts.
+const maxPayloadBytes = 62 << 10
 
 // declaration is a call of Declare, or as much of one as fits into a request.
 type declaration struct {
@@ -76,7 +76,7 @@ func split(scopes []Scope, zones *controlpb.ZonePreference) (all []*declaration)
 	for _, s := range scopes {
 		spec := &controlpb.ScopeSpec{Id: s.ID, Kind: s.Kind, Labels: maps.Clone(s.Labels), Zones: zones}
 		size := proto.Size(&controlpb.DeclareScopesRequest{Scopes: []*controlpb.ScopeSpec{spec}})
-		if d == nil || d.bytes+size > maxRequestBytes {
+		if d == nil || d.bytes+size > maxPayloadBytes {
 			d = &declaration{done: make(chan error, 1)}
 			all = append(all, d)
 		}
@@ -159,7 +159,7 @@ func (c *Client) nextDeclarations() []*declaration {
 	n, scopes, bytes := 0, 0, 0
 	for _, d := range c.declarations {
 		scopes, bytes = scopes+len(d.scopes), bytes+d.bytes
-		if n > 0 && (scopes > core.MaxScopesPerCmd || bytes > maxRequestBytes) {
+		if n > 0 && (scopes > core.MaxScopesPerCmd || bytes > maxPayloadBytes) {
 			break
 		}
 		n++

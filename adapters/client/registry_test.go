@@ -79,7 +79,7 @@ func (r *registry) apply(c *logpb.Command) *core.Result {
 		r.t.Error(err)
 		return &core.Result{Code: string(core.CodeInvalid), Message: err.Error()}
 	}
-	payload, err := proto.Marshal(&logpb.Entry{WallNs: time.Now().UnixNano(), Commands: []*logpb.Command{c}})
+	payload, err := proto.Marshal(&logpb.Entry{WallNs: time.Now().UnixNano(), Commands: []*logpb.Command{r.g.Compatible(c)}})
 	if err != nil {
 		r.t.Error(err)
 	}
