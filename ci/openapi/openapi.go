@@ -112,7 +112,11 @@ func (d document) join(file string) error {
 		if err := d.message(schema.(object), protoreflect.FullName(name)); err != nil {
 			return err
 		}
-		schemas[strings.TrimPrefix(name, pkg)] = schema
+		name = strings.TrimPrefix(name, pkg)
+		if call, found := strings.CutSuffix(name, "Response"); found {
+			schema.(object)["x-go-name"] = call + "Result" // oapi-codegen has a type of its own named after the operation plus Response
+		}
+		schemas[name] = schema
 	}
 	d.whole["tags"] = append(d.whole["tags"].([]any), part["tags"].([]any)...)
 	return nil
@@ -140,7 +144,7 @@ func (d document) place(path, method string, operation object) error {
 		exact(p["schema"].(object), field)
 	}
 	if body, ok := operation["requestBody"].(object); ok {
-		delete(body, "required") // nothing is as good as {}
+		body["required"] = true // without a body, generated clients omit the Content-Type that the nodes demand
 		schema := body["content"].(object)["application/json"].(object)["schema"].(object)
 		if err := d.message(schema, input.FullName()); err != nil {
 			return err
