@@ -45,7 +45,8 @@ func issueCredentials(dir string) (*credentials, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c, errors.Join(pair.Save(c.member.Cert, c.member.Key), os.WriteFile(c.ca, authority.CertPEM(), 0o600))
+	return c, errors.Join(os.WriteFile(c.member.Cert, pair.Cert, 0o600), os.WriteFile(c.member.Key, pair.Key, 0o600),
+		os.WriteFile(c.ca, authority.CertPEM(), 0o600))
 }
 
 // writeClusterFile writes the file by which the member finds the nodes, and returns its path.

@@ -1,0 +1,83 @@
+// These tests start about a hundred processes, which costs too much under the race detector.
+//go:build !race
+
+package conform_test
+
+import (
+	"os"
+	"regexp"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/omnirelay/leadership/internal/tool/conform"
+)
+
+func TestTheHTTPMemberPassesWithoutItsBugs(t *testing.T) {
+	t.Parallel()
+	together(t, map[string][]string{
+		"correct": nil,
+		// It stalls for longer than the first TTL, as it would on an overloaded machine.
+		"stalls": {"keepalives", "failover", "send-time"},
+	}, mustPass)
+}
+
+// bugs names, for each bug of the HTTP member, the rule that it breaks.
+var bugs = map[string]conform.Rule{
+	"counts ticks":          conform.SteadyClock,
+	"counts from arrival":   conform.SendTime,
+	"uses the TTL":          conform.LeaseLength,
+	"trusts a timer":        conform.CheckFirst,
+	"keeps a taken scope":   conform.CheckFirst,
+	"revives its lease":     conform.FinalExpiry,
+	"omits replaces":        conform.FinalExpiry,
+	"applies old views":     conform.ViewOrder,
+	"ignores gaps":          conform.ViewOrder,
+	"resigns early":         conform.StopFirst,
+	"forgets resignations":  conform.StopFirst,
+	"retries keepalives":    conform.Keepalives,
+	"renews rarely":         conform.Keepalives,
+	"keeps its first fence": conform.FencingToken,
+	"truncates fences":      conform.FencingToken,
+	"ignores handovers":     conform.Handover,
+	"keeps to one node":     conform.Failover,
+	"ignores session-ended": conform.SessionEnd,
+	"changes request ids":   conform.RequestID,
+}
+
+func TestEachBugIsReportedUnderItsRule(t *testing.T) {
+	t.Parallel()
+	together(t, bugs, func(t *testing.T, bug string, rule conform.Rule) {
+		var results []conform.Result
+		for o := options(bug, string(rule)); o.TTL < 10*time.Second; o.TTL *= 2 { // a delay can hide a bug
+			results = run(t, o)
+			if slices.ContainsFunc(results, func(r conform.Result) bool {
+				return r.Rule == rule && (r.Verdict == conform.Broken || r.Verdict == conform.Skipped)
+			}) {
+				return
+			}
+		}
+		t.Errorf("the suite did not report %s: %+v", rule, results)
+	})
+}
+
+func TestEveryRuleHasABugAndIsInTheManual(t *testing.T) {
+	manual, err := os.ReadFile("../../../docs/build/members.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var documented []string
+	for _, found := range regexp.MustCompile("(?m)^\\d+\\. `([a-z-]+)`").FindAllSubmatch(manual, -1) {
+		documented = append(documented, string(found[1]))
+	}
+	if !slices.Equal(documented, conform.RuleNames()) {
+		t.Errorf("the manual has the rules %q, but the suite has %q", documented, conform.RuleNames())
+	}
+	broken := map[conform.Rule]bool{}
+	for _, rule := range bugs {
+		broken[rule] = true
+	}
+	if len(broken) != len(conform.RuleNames()) {
+		t.Errorf("the bugs break only %v", broken)
+	}
+}
