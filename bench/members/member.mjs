@@ -1,0 +1,9 @@
+// The Node.js member of the packages row. Arguments: the scope, the TTL in seconds, and the entry point of the package.
+const [scope, ttl, entry] = process.argv.slice(2)
+const { run } = await import(entry)
+
+await run(scope, async lease => {
+  console.log(`acts ${process.hrtime.bigint()}`)
+  await lease.sleep(3_600_000)
+  console.log(`stops ${process.hrtime.bigint()}`)
+}, { ttl: ttl * 1000 })

@@ -1,0 +1,15 @@
+"""The Python member of the packages row. Arguments: the scope, and the TTL in seconds."""
+
+import sys
+import time
+
+import leadership
+
+
+def work(lease):
+    print("acts", time.monotonic_ns(), flush=True)
+    lease.sleep(3600)
+    print("stops", time.monotonic_ns(), flush=True)
+
+
+leadership.run(sys.argv[1], work, ttl=int(sys.argv[2]))
