@@ -22,7 +22,10 @@ func flappingZones() Scenario {
 
 func mixProcesses(m *mix) {
 	m.Twins, m.Workload.ProcessEvery = m.rng.IntN(m.Members), m.between(500*ms, 5*sec)
-	m.some(30, fault("wall-leap", 10*sec, 0, 0)) // which ends the cordons of processes that are gone
+	if m.chance(50) { // the registrar removes the cordons of processes that have been gone for an hour
+		m.CollectInterval = m.between(500*ms, 3*sec)
+		m.always(fault("wall-leap", 5*sec, 0, 0), fault("member-crash", 5*sec, 0, 0))
+	}
 }
 
 func mixCoordinators(m *mix) {

@@ -52,7 +52,7 @@ func (s *Step) transfer(c *logpb.Transfer) {
 		return
 	}
 	impossible := had.Leader == 0 || c.Fence != 0 && c.Fence != had.Fence || c.ToMember != "" && !s.canReceive(c.ToMember, c.ToProcess, had)
-	if !impossible && addressed(b.leader(had), c.ToMember, c.ToProcess) {
+	if !impossible && addressed(b.leader(had), c.ToMember, c.ToProcess) && (c.ToProcess == "" || !b.excluded(b.leader(had))) {
 		s.transferToLeader(c, had, sc)
 		return
 	}
