@@ -48,7 +48,7 @@ func (m *member) addressedAs() string { return core.ProcessName(m.givenName(), m
 func (l *workload) addressProcess() {
 	m := pick(l.rng, l.w.members...)
 	if l.rng.IntN(3) == 0 {
-		l.cordonGroup(&logpb.Cordon{MemberId: m.member, Process: m.addressedAs()})
+		l.cordonGroup(&logpb.Cordon{MemberId: m.member, Process: m.addressedAs()}, 3)
 		return
 	}
 	t := &logpb.Transfer{Scope: l.anyScope(), ToMember: m.member, ToProcess: m.addressedAs(), Reason: core.AskTransfer}
@@ -58,8 +58,8 @@ func (l *workload) addressProcess() {
 	l.order(commandOf(t))
 }
 
-// cordonGroup cordons a process or a zone, and usually drains it. One cordon in eight is never lifted.
-func (l *workload) cordonGroup(lift *logpb.Cordon) {
+// cordonGroup cordons a process or a zone, and usually drains it. One cordon in keptOneIn is never lifted.
+func (l *workload) cordonGroup(lift *logpb.Cordon, keptOneIn int) {
 	c := &logpb.Cordon{MemberId: lift.MemberId, Process: lift.Process, Label: lift.Label, Cordoned: true, Drain: l.rng.IntN(4) > 0}
 	if c.Drain && l.rng.IntN(3) == 0 {
 		c.WithinNs = l.within()
@@ -67,7 +67,7 @@ func (l *workload) cordonGroup(lift *logpb.Cordon) {
 	if r := l.order(commandOf(c)); c.WithinNs != nil {
 		l.w.checks.linearizable.Hurries(r.command.CorrelationId)
 	}
-	if l.rng.IntN(8) > 0 {
+	if l.rng.IntN(keptOneIn) > 0 {
 		l.submit(commandOf(lift), min(spread(l.rng, 4*sec), l.w.nemesis.left()))
 	}
 }

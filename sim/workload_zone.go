@@ -50,7 +50,7 @@ func (l *workload) placeAll() {
 // placement draws an order of zones, or a set over which to spread. It may list a zone that has no member.
 func (l *workload) placement() *logpb.Placement {
 	zones := l.w.scenario.Zones
-	p := &logpb.Placement{Label: zoneLabel, Spread: l.rng.IntN(3) == 0, StableNs: stableFor(l.rng)}
+	p := &logpb.Placement{Label: zoneLabel, Spread: l.rng.IntN(2) == 0, StableNs: stableFor(l.rng)}
 	for _, i := range l.rng.Perm(zones + 1)[:1+l.rng.IntN(zones+1)] {
 		p.Values = append(p.Values, zoneName(i))
 	}
@@ -68,7 +68,7 @@ func stableFor(rng *rand.Rand) *int64 {
 func (l *workload) touchZone() {
 	s := &l.w.scenario
 	if l.rng.IntN(2) == 0 {
-		l.cordonGroup(&logpb.Cordon{Label: zoneLabel + "=" + zoneName(l.rng.IntN(s.Zones))})
+		l.cordonGroup(&logpb.Cordon{Label: zoneLabel + "=" + zoneName(l.rng.IntN(s.Zones))}, 6)
 		return
 	}
 	spec := l.spec(l.rng.IntN(s.Scopes))
