@@ -1,0 +1,37 @@
+// The messages of the HTTP API that several files use. The cluster keeps all integers below 2^53, so numbers are exact.
+
+export interface Token {
+  scope: string
+  scopeKind: string
+  leaderId: string
+  process?: string
+  term: number
+  fenceToken: number
+  labels: Record<string, string>
+  address: string
+}
+
+export interface Grant {
+  token: Token
+  handOver?: { reason: string, final: boolean, preparing: boolean }
+  prepare?: boolean
+}
+
+export interface View {
+  revision: number
+  live: boolean
+  grants: Grant[]
+  after: number
+  position: number
+  more: boolean
+}
+
+export interface Claim {
+  scope: string
+  fenceToken: number
+}
+
+export interface Opened {
+  session: number
+  revision: number
+}

@@ -1,0 +1,96 @@
+import { LeaseEnded, Unavailable } from './errors.js'
+import type { Leadership } from './leadership.js'
+import { leaseOf, type Work } from './lease.js'
+import { Member } from './member.js'
+import { Resignations } from './resignations.js'
+import type { Stand } from './scope.js'
+import type { Settings } from './settings.js'
+import { jitter, now, onAbort, settled, sleep } from './time.js'
+import { perform } from './work.js'
+
+const tooShort = 200 // work that returns sooner is backed off like work that failed
+const firstPause = 100, longestPause = 30_000
+const maxPauses = 16_384
+
+/** One call of run: it campaigns for scopes in one session after another, and calls the work for each election. */
+export class Campaign {
+  readonly #member: Member
+  readonly #stopping = new AbortController()
+  readonly #working = new Set<Promise<unknown>>()
+  readonly #busy = new Set<string>() // scopes whose work is running or backing off
+  readonly #resting = new Set<string>() // those for which the cluster was asked not to elect this session
+  readonly #pauses = new Map<string, number>()
+  #resignations: Resignations | undefined
+
+  constructor(private readonly settings: Settings, private readonly stands: Stand[], private readonly work: Work) {
+    this.#member = new Member(settings)
+  }
+
+  async run(signal: AbortSignal | undefined): Promise<void> {
+    const forget = onAbort(signal, () => { this.#stopping.abort() })
+    try {
+      while (!this.#stopping.signal.aborted) await this.#useSession()
+    } catch (error) {
+      if (!(error instanceof Unavailable)) throw error
+    } finally {
+      forget()
+      this.#stopping.abort()
+      await Promise.all(this.#working)
+      await this.#member.close()
+    }
+  }
+
+  async #useSession(): Promise<void> {
+    const session = await this.#member.open(this.stands, this.#stopping.signal, leadership => void this.#lead(leadership, resignations))
+    const resignations = this.#resignations = new Resignations(this.#member.nodes, session)
+    await sleep(Infinity, session.ended, this.#stopping.signal)
+    session.grants.stopAll('the campaign was stopped')
+    if (session.failure) throw session.failure
+    // Replacing the session releases its scopes, so the work gets the rest of the lease to stop (stop-first).
+    while (this.#working.size > 0 && now() < session.expiry && !this.#stopping.signal.aborted) {
+      await sleep(session.expiry - now(), settled(Promise.all(this.#working)), this.#stopping.signal)
+    }
+  }
+
+  async #lead(leadership: Leadership, resignations: Resignations): Promise<void> {
+    const { scope } = leadership.token, stopping = this.#stopping.signal
+    const resign = (rest: boolean): void => {
+      if (rest) this.#resting.add(scope)
+      resignations.resign(leadership, rest || stopping.aborted)
+    }
+    if (stopping.aborted || this.#busy.has(scope) || !leadership.held()) {
+      resign(this.#busy.has(scope))
+      return
+    }
+    this.#busy.add(scope)
+    const work = this.#work(leadership)
+    this.#working.add(work)
+    const inTime = await leadership.outlast(work, this.settings.grace)
+    if (!inTime) this.settings.log(`the work for ${scope} has not stopped in time; releasing the scope anyway`)
+    resign(!inTime || await work > 0)
+    const pause = await work
+    this.#working.delete(work)
+    if (pause > 0) await sleep(jitter(pause), stopping)
+    this.#busy.delete(scope)
+    if (this.#resting.delete(scope) && !stopping.aborted) this.#resignations?.ready(scope)
+  }
+
+  // Resolves to how long to back off before the next election.
+  async #work(leadership: Leadership): Promise<number> {
+    const { scope } = leadership.token, began = now()
+    let failed = false
+    try {
+      await perform(this.work, leaseOf(leadership).lease)
+    } catch (error) {
+      failed = leadership.held() || !(error instanceof LeaseEnded || (error as Error | undefined)?.name === 'AbortError')
+      if (failed) this.settings.log(`the work for ${scope} failed`, error)
+    }
+    const lasted = now() - began, previous = lasted > longestPause ? undefined : this.#pauses.get(scope)
+    this.#pauses.delete(scope)
+    if (!leadership.held() || !failed && lasted >= tooShort) return 0
+    const pause = previous ? Math.min(2 * previous, longestPause) : firstPause
+    if (this.#pauses.size >= maxPauses) this.#pauses.clear()
+    this.#pauses.set(scope, pause)
+    return pause
+  }
+}

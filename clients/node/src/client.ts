@@ -1,0 +1,93 @@
+import { Campaign } from './campaign.js'
+import { GaveUp, Unavailable } from './errors.js'
+import { Job, type JobResult } from './job.js'
+import { readLeader, type Leader } from './leaders.js'
+import { leaseOf, type JobLease, type Work } from './lease.js'
+import { Nodes } from './nodes.js'
+import type { ClientOptions, JobOptions, LeadOptions, PeriodOptions, ReadOptions, RunOptions } from './options.js'
+import { periodAt } from './period.js'
+import { checkScopeId, standFor, type OneScope, type Scope } from './scope.js'
+import { Settings } from './settings.js'
+import { Turn } from './turn.js'
+import { events, type LeadershipEvent } from './watch.js'
+import { checkWork, perform } from './work.js'
+
+export type Scopes = string | Scope | readonly (string | Scope)[]
+
+/** Holds the options for several calls. It needs no closing, because each call has its own session and connections. */
+export class Client {
+  readonly #settings: Settings
+
+  /** Reads the cluster file and the certificates, and throws if they are unusable. */
+  constructor(options: ClientOptions = {}) {
+    this.#settings = new Settings(options)
+  }
+
+  /** The name of this process in tokens and events. */
+  get process(): string {
+    return this.#settings.process
+  }
+
+  /**
+   * Campaigns for scopes, and calls the work for each scope whenever this process leads it.
+   *
+   * When the work settles, the scope is released and the campaign continues. An error from the work is logged. The call
+   * resolves once the signal is aborted and all work has settled, and rejects with {@link Refused} if the campaign is not allowed.
+   */
+  async run(scopes: Scopes, work: Work, options: RunOptions = {}): Promise<void> {
+    checkWork(work)
+    const stands = [scopes].flat().map(scope => standFor(scope, options.kind))
+    if (stands.length === 0) throw new TypeError('the list of scopes is empty; give at least one, such as billing/eu')
+    await new Campaign(this.#settings, stands, work).run(options.signal)
+  }
+
+  /** Uses a scope as a lock: waits to lead it, calls the work once, releases the scope, and settles as the work did. */
+  async lead<T>(scope: OneScope, work: Work<T>, options: LeadOptions = {}): Promise<T> {
+    checkWork(work)
+    const turn = new Turn(this.#settings, scope, options)
+    return turn.take(async () => {
+      const { leadership } = await turn.elect()
+      return turn.hold(leadership, perform(work, leaseOf(leadership).lease))
+    })
+  }
+
+  /**
+   * Runs the work to success once for a key, across all processes.
+   *
+   * If the work throws, or returns after it was told to stop, the run is recorded as failed and the call rejects. Another
+   * caller may then run the key. A process that dies after the work's effect and before the record causes a second run.
+   */
+  async once<T>(scope: OneScope, key: string, work: Work<T, JobLease>, options: JobOptions = {}): Promise<JobResult<T>> {
+    if (typeof key !== 'string' || !key) throw new TypeError('the key must be a string that names the piece of work, such as v42')
+    checkWork(work)
+    return new Job(this.#settings, scope, { key }, options).run(work)
+  }
+
+  /** Like {@link once}, with the start of the current period as the key. A period is milliseconds, or like `15m`, `1d`, `1w` or `1mo`. */
+  async oncePer<T>(scope: OneScope, period: number | string, work: Work<T, JobLease>, options: PeriodOptions = {}): Promise<JobResult<T>> {
+    checkWork(work)
+    return new Job(this.#settings, scope, periodAt(Date.now(), period, options.timeZone), options).run(work)
+  }
+
+  /** Resolves to the current leader of a scope, or to undefined if it has none. */
+  async leader(scope: string, { signal }: ReadOptions = {}): Promise<Leader | undefined> {
+    const nodes = new Nodes(this.#settings)
+    try {
+      return (await readLeader(nodes, checkScopeId(scope), signal)).leader
+    } catch (error) {
+      throw error instanceof Unavailable ? new GaveUp(`gave up reading the leader of ${scope}`, { cause: signal?.reason }) : error
+    } finally {
+      nodes.close()
+    }
+  }
+
+  /**
+   * Yields a `SNAPSHOT` event for each leader, an `OBSERVED` event with the reason `snapshot-end`, and then every change.
+   * If changes were missed, it yields an `OBSERVED` event with the reason `resync`, and a new snapshot.
+   *
+   * The pattern is a scope, a prefix such as `billing/*`, or empty for all scopes. The signal ends the iteration.
+   */
+  watch(pattern = '', { signal }: ReadOptions = {}): AsyncGenerator<LeadershipEvent, void> {
+    return events(this.#settings, pattern, signal)
+  }
+}

@@ -1,0 +1,55 @@
+import { existsSync, readFileSync, statSync } from 'node:fs'
+import { homedir } from 'node:os'
+import { dirname, join, resolve } from 'node:path'
+import { messageOf } from './errors.js'
+
+/** The content of a cluster file, with absolute paths. */
+export interface Cluster {
+  endpoints: readonly string[]
+  ca?: string | undefined
+  cert?: string | undefined
+  key?: string | undefined
+  witness?: string | undefined
+}
+
+interface ClusterFile {
+  nodes: { http?: string }[]
+  ca?: string
+  clients?: Partial<Record<string, { cert: string, key: string }>>
+  witness?: string
+}
+
+const maxBytes = 1 << 20
+
+/** Reads the cluster file at a path, or else from the places in which the Go SDK looks. */
+export function readCluster(path = process.env.OMNIRELAY_CLUSTER): Cluster {
+  let file = path || ['.dev/cluster.json', join(userConfig(), 'omnirelay/cluster.json'), '/etc/omnirelay/cluster.json'].find(existsSync)
+  if (!file) throw new Error('no cluster file found; start a cluster with `leaderd dev`, set OMNIRELAY_CLUSTER, or pass endpoints')
+  try {
+    file = resolve(file, statSync(file).isDirectory() ? 'cluster.json' : '')
+    const status = statSync(file)
+    if (!status.isFile() || status.size > maxBytes) throw new Error('it is not a regular file of at most 1 MiB')
+    return parse(new TextDecoder().decode(readFileSync(file)), dirname(file)) // the decoder drops a byte order mark
+  } catch (cause) {
+    throw new Error(`the cluster file ${file} must be JSON with nodes[].http, ca and clients.member: ${messageOf(cause)}`, { cause })
+  }
+}
+
+function parse(text: string, directory: string): Cluster {
+  const { nodes, ca, clients, witness } = JSON.parse(text) as ClusterFile
+  const beside = (name?: string): string | undefined => name ? resolve(directory, name) : undefined
+  const client = clients?.member ?? clients?.read // a program that only watches needs no member's certificate
+  return {
+    endpoints: nodes.flatMap(node => node.http ? [node.http] : []),
+    ca: beside(ca),
+    cert: beside(client?.cert),
+    key: beside(client?.key),
+    witness: witness === 'off' ? witness : beside(witness),
+  }
+}
+
+function userConfig(): string {
+  if (process.platform === 'win32') return process.env.APPDATA ?? ''
+  if (process.platform === 'darwin') return join(homedir(), 'Library/Application Support')
+  return process.env.XDG_CONFIG_HOME || join(process.env.HOME ?? '/', '.config') // homedir() throws for a user without a home
+}

@@ -1,0 +1,108 @@
+import type { IncomingMessage } from 'node:http'
+import { resolve } from 'node:path'
+import { GuardNotReady, messageOf } from '../errors.js'
+import { safeLog, type Log } from '../log.js'
+import { checkScopeId } from '../scope.js'
+import { checkDuration, settled, sleep } from '../time.js'
+import { Gate, type Action } from './gate.js'
+import { raiseMark } from './marks.js'
+import { middleware, type Middleware, type ScopeOf } from './middleware.js'
+import { Peers } from './peers.js'
+
+const maxGates = 16_384 // beyond that, idle scopes are read from disk again
+
+export interface GuardOptions {
+  /** How long a new leader waits for the requests of former leaders before it is told to retry. The default is 5 s. */
+  patience?: number | undefined
+  /** How long a request counts as running if its client has gone and its handler never ends the response. The default is 30 s. */
+  abandonAfter?: number | undefined
+  /** Receives warnings. The default writes them to standard error. */
+  log?: Log | undefined
+}
+
+/** Ensures that once something has run under one fencing token, nothing runs under a lower token of that scope. */
+export class Guard {
+  readonly #directory: string
+  readonly #patience: number
+  readonly #abandonAfter: number
+  readonly #log: Log
+  readonly #peers: Peers
+  readonly #gates = new Map<string, Gate>()
+  #closed = false
+
+  /** The directory keeps the high-water marks, and must be on a local disk. The processes that share it act as one guard. */
+  constructor(directory: string, options: GuardOptions = {}) {
+    if (process.platform === 'win32') throw new Error('this guard needs Unix sockets; on Windows, use the PostgreSQL guard')
+    if (!directory) throw new TypeError('the guard needs a directory for its high-water marks, such as /var/lib/ledger/marks')
+    this.#directory = resolve(directory)
+    this.#patience = checkDuration('patience', options.patience ?? 5000, 1)
+    this.#abandonAfter = checkDuration('abandonAfter', options.abandonAfter ?? 30_000, 0)
+    this.#log = safeLog(options.log)
+    this.#peers = new Peers(this.#directory, async (scope, fence) => {
+      const gate = this.#gates.get(scope)
+      gate?.raise(fence)
+      await gate?.drain(fence)
+    })
+  }
+
+  /** Returns Express or Connect middleware that admits only the current leader of a scope, until the handler ends the response. */
+  middleware<R extends IncomingMessage = IncomingMessage>(scope: string | ScopeOf<R>): Middleware<R> {
+    if (typeof scope !== 'function') checkScopeId(scope)
+    const scopeOf = typeof scope === 'function' ? scope : () => scope
+    return middleware(scopeOf, { enter: (id, fence) => this.#enter(id, fence), abandonAfter: this.#abandonAfter, log: this.#log })
+  }
+
+  /** Calls an action under a fence, or throws {@link StaleToken} or {@link GuardNotReady}. A higher fence aborts the signal and waits. */
+  async do<T>(scope: string, fence: number, action: (signal: AbortSignal) => T | PromiseLike<T>): Promise<T> {
+    if (!Number.isSafeInteger(fence) || fence < 1) throw new RangeError(`invalid fence ${fence}; use a whole number from 1 to 2^53-1`)
+    const { signal, end } = await this.#enter(checkScopeId(scope), fence)
+    try {
+      signal.throwIfAborted()
+      return await action(signal)
+    } finally {
+      end()
+    }
+  }
+
+  /** Refuses further actions, waits for the running ones, and leaves the directory. A process can also exit without this. */
+  async close(): Promise<void> {
+    this.#closed = true
+    await Promise.all([...this.#gates.values()].map(gate => gate.drain(Infinity)))
+    await this.#peers.close()
+  }
+
+  async #enter(scope: string, fence: number): Promise<Action> {
+    const gate = this.#gate(scope)
+    gate.check(fence)
+    gate.raise(fence)
+    if (!gate.open) {
+      gate.users++
+      await sleep(this.#patience, settled(gate.opening ??= this.#open(gate, scope, fence)))
+      gate.users--
+      gate.check(fence)
+    }
+    if (this.#closed) throw new GuardNotReady('the guard is closed')
+    if (gate.open) return gate.begin(fence)
+    throw new GuardNotReady(gate.opening ? `a former leader of ${scope} is still being served` : 'the guard cannot save its mark')
+  }
+
+  async #open(gate: Gate, scope: string, fence: number): Promise<void> {
+    try {
+      await this.#peers.listening
+      gate.raise(await raiseMark(this.#directory, scope, fence))
+      if (gate.mark === fence) await this.#peers.announce(scope, fence)
+      if (gate.mark === fence) gate.open = true
+    } catch (error) {
+      if (gate.mark === fence) gate.opening = undefined // the next request tries again
+      this.#log(`the guard cannot admit fence ${fence} of ${scope}: ${messageOf(error)}`)
+    }
+  }
+
+  #gate(scope: string): Gate {
+    let gate = this.#gates.get(scope)
+    if (gate) return gate
+    if (this.#gates.size >= maxGates) for (const [id, { users }] of this.#gates) if (users === 0) this.#gates.delete(id)
+    this.#gates.set(scope, gate = new Gate(scope))
+    return gate
+  }
+}

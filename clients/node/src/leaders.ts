@@ -1,0 +1,36 @@
+import type { Token } from './api.js'
+import { isRefused } from './errors.js'
+import type { Nodes } from './nodes.js'
+
+/** The leader of a scope, as others see it. */
+export interface Leader {
+  scope: string
+  kind: string
+  member: string
+  /** The name of the leader's process. It is empty if the node is older than 0.4. */
+  process: string
+  fence: number
+  term: number
+  /** The address that the leader published, or an empty string. */
+  address: string
+  /** The labels of the scope. */
+  labels: Record<string, string>
+}
+
+export function leaderOf({ scope, scopeKind, leaderId, process = '', fenceToken, term, address, labels }: Token): Leader {
+  return { scope, kind: scopeKind, member: leaderId, process, fence: fenceToken, term, address, labels }
+}
+
+/** Reads the leader of a scope, including every change that was acknowledged before the call. */
+export async function readLeader(
+  nodes: Nodes, scope: string, giveUp: AbortSignal | undefined,
+): Promise<{ leader: Leader | undefined, revision: number }> {
+  const path = `/control/leaders?linearizable=true&scope=${encodeURIComponent(scope)}`
+  try {
+    const { tokens: [token], revision } = await nodes.insist<{ tokens: Token[], revision: number }>({ path, cancel: [giveUp] }, giveUp)
+    return { leader: token && leaderOf(token), revision }
+  } catch (error) {
+    if (isRefused(error, 'not-found')) return { leader: undefined, revision: 0 }
+    throw error
+  }
+}

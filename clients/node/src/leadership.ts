@@ -1,0 +1,43 @@
+import type { Claim, Token } from './api.js'
+import { LeaseEnded } from './errors.js'
+import { settled, sleep } from './time.js'
+
+/** One election of this process for one scope. The work sees it through a Lease. */
+export class Leadership {
+  readonly claim: Claim
+  readonly #stopped = new AbortController()
+  readonly #revoked = new AbortController()
+
+  constructor(readonly token: Token, private readonly leaseIsValid: () => boolean) {
+    this.claim = { scope: token.scope, fenceToken: token.fenceToken }
+  }
+
+  /** Aborted when the work must stop. */
+  get stopped(): AbortSignal {
+    return this.#stopped.signal
+  }
+
+  /** Reads the clock, because a timer fires late after a pause or a blocked event loop (check-first). */
+  held(): boolean {
+    return this.leaseIsValid() && !this.stopped.aborted
+  }
+
+  stop(why: string): void {
+    if (!this.stopped.aborted) this.#stopped.abort(new LeaseEnded(`this process must stop leading ${this.token.scope}: ${why}`))
+  }
+
+  /** Stops the work, and has the scope released without waiting for it. */
+  revoke(why: string): void {
+    this.stop(why)
+    this.#revoked.abort()
+  }
+
+  /** Resolves when the scope must be released (stop-first): to true if the work has settled, and to false if it is overdue. */
+  async outlast(work: Promise<unknown>, grace: number): Promise<boolean> {
+    const done = settled(work)
+    await sleep(Infinity, done, this.stopped)
+    await sleep(grace, done, this.#revoked.signal)
+    this.stop('the scope was released')
+    return done.aborted
+  }
+}

@@ -1,0 +1,17 @@
+/** Receives a warning, and the error behind it if there is one. */
+export type Log = (message: string, error?: unknown) => void
+
+function toConsole(message: string, error?: unknown): void {
+  console.error('leadership: %s', message, ...error === undefined ? [] : [error])
+}
+
+/** Returns a log that never throws, because background tasks have no caller to take the error. */
+export function safeLog(log: Log = toConsole): Log {
+  return (message, error) => {
+    try {
+      log(message, error)
+    } catch {
+      toConsole(message, error)
+    }
+  }
+}

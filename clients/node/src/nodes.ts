@@ -1,0 +1,129 @@
+import { randomInt, randomUUID } from 'node:crypto'
+import type { IncomingMessage } from 'node:http'
+import { Connection, readJson, type Call } from './connection.js'
+import { isRefused, messageOf, Refused, Unavailable } from './errors.js'
+import type { Settings } from './settings.js'
+import { after, jitter, onAbort, sleep } from './time.js'
+
+/** How long a node may hold a call that waits for a change. */
+export const longPoll = { wait: '4s', timeout: 6000 }
+
+const temporary = ['unavailable', 'halted', 'internal', 'overloaded']
+
+interface Attempt extends Call {
+  timeout?: number
+  /** Cancels the call, which does not count against the node. */
+  cancel?: (AbortSignal | undefined)[]
+  /** An error code that is thrown as Refused, without leaving the node. */
+  expect?: string
+}
+
+/** Sends calls to one node at a time, and moves on to the next node after a failure (failover). */
+export class Nodes {
+  #connection: Connection
+  #index: number
+  #failures = 0
+  #denials = 0
+
+  constructor(private readonly settings: Settings) {
+    this.#index = randomInt(settings.urls.length)
+    this.#connection = this.#next()
+  }
+
+  get current(): Connection {
+    return this.#connection
+  }
+
+  /** Makes one attempt. It throws Refused or Unavailable. */
+  async call<T>(attempt: Attempt): Promise<T> {
+    const connection = this.#connection, controller = new AbortController()
+    const timeout = attempt.timeout ?? Math.min(Math.max(this.settings.ttl / 4, 250), longPoll.timeout)
+    const abort = (): void => { controller.abort() }
+    const cancels = [after(timeout, abort), ...attempt.cancel?.map(signal => onAbort(signal, abort)) ?? []]
+    try {
+      const answer = await readJson(await accepted(await connection.send(attempt, controller.signal)))
+      this.served()
+      return answer as T
+    } catch (error) {
+      if (attempt.cancel?.some(signal => signal?.aborted)) throw new Unavailable('the call was cancelled')
+      if (attempt.expect && isRefused(error, attempt.expect)) throw error
+      throw this.failed(connection, controller.signal.aborted ? new Error(`no answer within ${timeout} ms`) : error)
+    } finally {
+      for (const cancel of cancels) cancel()
+    }
+  }
+
+  /** Repeats a call until a node answers. It throws Unavailable if an attempt fails and `giveUp` is aborted. */
+  async insist<T>(attempt: Attempt, giveUp: AbortSignal | undefined): Promise<T> {
+    for (;;) {
+      try {
+        return await this.call<T>(attempt)
+      } catch (error) {
+        if (!(error instanceof Unavailable)) throw error
+        await this.pause(giveUp)
+        if (giveUp?.aborted) throw error
+      }
+    }
+  }
+
+  /**
+   * Repeats a write under one id (request-id). An attempt in flight is not cancelled, so that its outcome is known.
+   * Nodes before 0.4 refuse the fields that they do not know. The call is then repeated without those listed in `optional`.
+   */
+  async command<T>(path: string, body: object, giveUp: AbortSignal, optional: string[] = []): Promise<T> {
+    const fields: Record<string, unknown> = { ...body, requestId: randomUUID() }
+    for (;;) {
+      try {
+        return await this.insist<T>({ path, body: fields }, giveUp)
+      } catch (error) {
+        if (!isRefused(error, 'invalid') || !optional.includes(error.field) || fields[error.field] === undefined) throw error
+        fields[error.field] = undefined
+      }
+    }
+  }
+
+  /** Waits before a retry, longer after each failure. */
+  pause(signal: AbortSignal | undefined): Promise<void> {
+    return sleep(jitter(Math.min(10 * this.#failures, this.settings.ttl / 8, 1000)), signal)
+  }
+
+  served(): void {
+    this.#failures = this.#denials = 0
+  }
+
+  /** Returns the error to throw for a failed call, and leaves the node unless the refusal is final. */
+  failed(connection: Connection, error: unknown): Refused | Unavailable {
+    const { urls, log } = this.settings
+    // One node may have an outdated configuration, and a new connection may bring a renewed certificate.
+    const mayPass = isRefused(error, 'denied', 'unauthenticated') && this.#denials++ < urls.length
+    if (error instanceof Refused && !mayPass && !temporary.includes(error.code)) return error
+    const why = `${connection.url.origin}: ${messageOf(error)}`
+    if (++this.#failures === 2 * urls.length + 2) log(`no node serves this process; retrying: ${why}`)
+    this.leave(connection)
+    return new Unavailable(why)
+  }
+
+  /** Moves on, unless that has happened already. Behind a load balancer, only a new connection reaches another node. */
+  leave(connection: Connection): void {
+    if (connection !== this.#connection) return
+    this.#connection = this.#next()
+    connection.leave()
+  }
+
+  close(): void {
+    this.#connection.leave()
+  }
+
+  #next(): Connection {
+    this.#index = (this.#index + 1) % this.settings.urls.length
+    return new Connection(this.settings, this.settings.urls[this.#index] as URL)
+  }
+}
+
+/** Returns a response with status 200, and throws the problem that any other describes. */
+export async function accepted(response: IncomingMessage): Promise<IncomingMessage> {
+  if (response.statusCode === 200) return response
+  const { code, detail = '', field }: { code?: unknown, detail?: string, field?: string } = await readJson(response)
+  if (typeof code !== 'string' || response.statusCode === 408) throw new Error(`status ${response.statusCode ?? 0} ${detail}`)
+  throw new Refused(code, detail, field)
+}

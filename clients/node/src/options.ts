@@ -1,0 +1,66 @@
+import type { Log } from './log.js'
+
+/** Says how to reach the cluster and describes this process. All durations are in milliseconds. */
+export interface ClientOptions {
+  /** The cluster file or its directory. The default is `OMNIRELAY_CLUSTER`, or else the file that `leaderd dev` writes. */
+  cluster?: string | undefined
+  /** The nodes' URLs, such as `https://10.0.0.1:7411`. With these, no cluster file is read unless `cluster` names one. */
+  endpoints?: readonly string[] | undefined
+  /** The path of the CA certificates in PEM format. The default is the cluster file's, or else those of Node.js. */
+  ca?: string | undefined
+  /** The path of the member's certificate. It is read again after every failure, so a renewed one takes effect. */
+  cert?: string | undefined
+  /** The path of the certificate's private key. */
+  key?: string | undefined
+  /** A bearer token, or a function that returns the current one. The function is called for every request. */
+  bearer?: string | (() => string | Promise<string>) | undefined
+  /** The member id. The default is the one in the certificate or bearer token. */
+  member?: string | undefined
+  /** The name of this process in tokens and events. The default is `OMNIRELAY_PROCESS`, or else HOST-PID. */
+  process?: string | undefined
+  /** Up to 15 labels that describe this process, such as its `zone`. */
+  labels?: Readonly<Record<string, string>> | undefined
+  /** The host:port at which this process accepts calls. It is published in its tokens. */
+  address?: string | undefined
+  /** This process's relative share of scopes when they are balanced, from 1 to 1,000. */
+  weight?: number | undefined
+  /** How long a session lasts without a keepalive, from 100 ms to an hour. The default is 5 s. */
+  ttl?: number | undefined
+  /** How long work may take to settle after it was told to stop. The scope is then released anyway. The default is 30 s. */
+  grace?: number | undefined
+  /** The socket of the witness, or `off`. The default is `OMNIRELAY_WITNESS`, the cluster file's, or the machine's. */
+  witness?: string | undefined
+  /** Receives warnings. The default writes them to standard error. */
+  log?: Log | undefined
+}
+
+export interface RunOptions {
+  /** Ends the call. Work in progress is told to stop, and the call waits for it. */
+  signal?: AbortSignal | undefined
+  /** The kind of the scopes that name none. */
+  kind?: string | undefined
+}
+
+export interface LeadOptions extends RunOptions {
+  /** If false, the call throws {@link Busy} instead of waiting for another leader. It still waits for an unreachable cluster. */
+  wait?: boolean | undefined
+  /** The call throws {@link GaveUp} if it has waited this long. The timeout does not limit the work. */
+  timeout?: number | undefined
+}
+
+export interface JobOptions extends LeadOptions {
+  /** How many runs of the key may begin, among all processes. With 1, the key runs at most once. */
+  attempts?: number | undefined
+  /** The work is told to stop after this time. */
+  maxRunTime?: number | undefined
+}
+
+export interface PeriodOptions extends JobOptions {
+  /** The time zone whose clocks the periods follow, such as `Europe/Berlin`. The default is UTC. */
+  timeZone?: string | undefined
+}
+
+export interface ReadOptions {
+  /** Ends the call, which otherwise waits for an unreachable cluster. */
+  signal?: AbortSignal | undefined
+}

@@ -1,0 +1,61 @@
+import type { Claim } from './api.js'
+import { isRefused, Unavailable } from './errors.js'
+import type { Leadership } from './leadership.js'
+import type { Nodes } from './nodes.js'
+import type { Session } from './session.js'
+
+const maxBatch = 200
+
+/** Sends the resignations and back-offs of one session in batches, and in order. */
+export class Resignations {
+  readonly #givenUp: Claim[] = []
+  readonly #resting = new Map<string, boolean>()
+  #sending = false
+
+  constructor(private readonly nodes: Nodes, private readonly session: Session) {}
+
+  /** Releases a scope. With `rest`, the session is not elected for it again until {@link ready}. */
+  resign(leadership: Leadership, rest: boolean): void {
+    this.session.grants.release(leadership)
+    this.#givenUp.push(leadership.claim)
+    if (rest) this.#resting.set(leadership.token.scope, true)
+    void this.#flush()
+  }
+
+  ready(scope: string): void {
+    this.#resting.set(scope, false)
+    void this.#flush()
+  }
+
+  async #flush(): Promise<void> {
+    if (this.#sending) return
+    this.#sending = true
+    try {
+      while (this.session.valid() && this.#givenUp.length + this.#resting.size > 0) await this.#sendBatch()
+    } catch (error) {
+      if (!(error instanceof Unavailable)) this.session.fail(error)
+    } finally {
+      this.#sending = false
+    }
+  }
+
+  async #sendBatch(): Promise<void> {
+    const rests: string[] = [], ready: string[] = []
+    for (const [scope, rest] of this.#resting) {
+      if (rests.length + ready.length === maxBatch) break
+      (rest ? rests : ready).push(scope)
+      this.#resting.delete(scope)
+    }
+    try {
+      await this.#send({ givenUp: this.#givenUp.splice(0, maxBatch), rests, ready })
+    } catch (error) {
+      if (!isRefused(error, 'not-leader')) throw error
+      if (rests.length + ready.length > 0) await this.#send({ rests, ready }) // the scopes had been taken away already
+    }
+  }
+
+  async #send(body: object): Promise<void> {
+    const { path, ended, grants } = this.session
+    grants.saw((await this.nodes.command<{ revision: number }>(`${path}/resign`, body, ended)).revision)
+  }
+}

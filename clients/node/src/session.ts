@@ -1,0 +1,141 @@
+import type { Opened, View } from './api.js'
+import { isRefused, isUnsupported, messageOf, Refused, Unavailable } from './errors.js'
+import { Grants } from './grants.js'
+import { Leadership } from './leadership.js'
+import { longPoll, type Nodes } from './nodes.js'
+import type { Settings } from './settings.js'
+import { after, now, settled, sleep } from './time.js'
+
+/** Renews one session, keeps its lease, and reports its elections. */
+export class Session {
+  readonly path: string
+  readonly grants: Grants
+  /** When the lease ends, by {@link now}. It is 0 before the first acknowledgement, and once the cluster has ended the session. */
+  expiry = 0
+  /** Why the campaign cannot continue in another session. */
+  failure: Error | undefined
+  readonly #ended = new AbortController()
+  readonly #interval: number
+  #acknowledged = false
+  #number = 0
+  #cancelTimer: (() => void) | undefined
+
+  constructor(
+    private readonly settings: Settings,
+    private readonly nodes: Nodes,
+    opened: Opened,
+    private readonly elected: (leadership: Leadership, session: Session) => void,
+  ) {
+    this.path = `/control/sessions/${opened.session}`
+    this.grants = new Grants(opened.revision, token => new Leadership(token, () => this.valid()))
+    this.#interval = settings.ttl / 5
+    void this.#renew()
+  }
+
+  get ended(): AbortSignal {
+    return this.#ended.signal
+  }
+
+  /** The last fifth of the TTL is left for the work to stop, and for a clock that is being slewed. */
+  valid(): boolean {
+    if (this.#acknowledged && !this.ended.aborted && now() >= this.expiry - this.#interval) {
+      this.end('the lease has expired, because no node answered, the event loop was blocked, or the process was paused')
+    }
+    return !this.ended.aborted
+  }
+
+  /** Stops the keepalives and all work, for good (final-expiry). */
+  end(why: string): void {
+    this.#cancelTimer?.()
+    this.#ended.abort()
+    this.grants.stopAll(why)
+  }
+
+  /** Sends one keepalive and applies its view. Resolves to whether it was acknowledged. */
+  async keepalive(): Promise<boolean> {
+    const { witness, log, ttl } = this.settings
+    try {
+      witness?.connect(log)
+      const sent = now() // send-time
+      const { lease, view } = await this.nodes.call<{ lease: string, view?: View }>({
+        path: `${this.path}/keepalive`,
+        body: { number: ++this.#number, ...this.#viewRequest() },
+        timeout: Math.min(ttl / 2, longPoll.timeout),
+        cancel: [this.ended],
+      })
+      this.#extend(sent + parseFloat(lease) * 1000) // lease-length
+      this.#apply(view)
+      return !view?.more || await this.keepalive()
+    } catch (error) {
+      if (!(error instanceof Unavailable)) this.fail(error)
+      return false
+    }
+  }
+
+  /** Ends the session because of an error that a retry would not correct (session-end). */
+  fail(error: unknown): void {
+    if (this.ended.aborted) return
+    if (isRefused(error, 'session-ended', 'not-found')) this.expiry = 0
+    else this.failure = error as Error
+    this.end(messageOf(error))
+  }
+
+  // A slow keepalive does not delay the next one. That goes to another node, and either answer counts (keepalives).
+  async #renew(): Promise<void> {
+    while (this.valid()) {
+      const due = now() + this.#interval, connection = this.nodes.current
+      const acknowledged = this.keepalive(), answered = settled(acknowledged)
+      await sleep(this.#interval, answered, this.ended)
+      if (this.ended.aborted) return
+      if (!answered.aborted) this.nodes.leave(connection)
+      else await (await acknowledged ? sleep(due - now(), this.ended) : this.nodes.pause(this.ended))
+    }
+  }
+
+  #extend(expiry: number): void {
+    if (Number.isNaN(expiry)) throw new Unavailable('the answer to a keepalive has no lease')
+    if (!this.valid() || expiry <= this.expiry) return
+    this.expiry = expiry
+    this.#armTimer()
+    if (this.#acknowledged) return
+    this.#acknowledged = true
+    queueMicrotask(() => void this.#awaitViews()) // after the first view has been applied
+  }
+
+  #armTimer(): void {
+    this.#cancelTimer?.()
+    this.#cancelTimer = after(this.expiry - this.#interval - now(), () => { if (this.valid()) this.#armTimer() })
+  }
+
+  // Keepalives carry views too, so this only makes them arrive sooner, and its failures are harmless.
+  async #awaitViews(): Promise<void> {
+    for (let fruitless = 0; this.valid();) {
+      const { left } = this.nodes.current, { position } = this.grants, asked = now()
+      try {
+        const { view } = await this.nodes.call<{ view?: View }>({
+          path: `${this.path}/await`,
+          body: { ...this.#viewRequest(), wait: longPoll.wait },
+          timeout: longPoll.timeout,
+          cancel: [this.ended, left],
+          expect: 'overloaded',
+        })
+        this.#apply(view)
+      } catch (error) {
+        if (isRefused(error, 'session-ended')) this.fail(error)
+        else if (error instanceof Refused) await sleep(isUnsupported(error) ? 60_000 : this.#interval, this.ended, left)
+      }
+      fruitless = this.grants.position !== position || now() - asked > 1000 ? 0 : fruitless + 1
+      if (fruitless > 1) await sleep(Math.min(2 ** fruitless, this.#interval), this.ended)
+    }
+  }
+
+  #viewRequest(): object {
+    return { cursor: this.grants.cursor, viewPosition: this.grants.position, incrementalViews: true }
+  }
+
+  #apply(view: View | undefined): void {
+    if (!view || !this.valid()) return
+    if (!view.live && view.revision >= this.grants.cursor) this.fail(new Refused('session-ended', 'the cluster has ended the session'))
+    else for (const leadership of this.grants.apply(view)) this.elected(leadership, this)
+  }
+}

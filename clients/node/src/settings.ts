@@ -1,0 +1,98 @@
+import { X509Certificate } from 'node:crypto'
+import { readFileSync } from 'node:fs'
+import { hostname } from 'node:os'
+import { createSecureContext, type SecureContext } from 'node:tls'
+import { readCluster, type Cluster } from './cluster.js'
+import { messageOf } from './errors.js'
+import { safeLog, type Log } from './log.js'
+import { prefetch } from './lookup.js'
+import type { ClientOptions } from './options.js'
+import { checkDuration } from './time.js'
+import { Witness } from './witness.js'
+
+const maxEndpoints = 64
+
+/** A client's options, checked and with their defaults. */
+export class Settings {
+  readonly urls: URL[]
+  readonly ttl: number
+  readonly grace: number
+  readonly process: string
+  readonly log: Log
+  readonly witness: Witness | undefined
+  readonly #options: ClientOptions
+  readonly #files: Pick<Cluster, 'ca' | 'cert' | 'key'>
+
+  constructor(options: ClientOptions) {
+    this.#options = { ...options }
+    this.ttl = checkDuration('ttl', options.ttl ?? 5000, 100, 3_600_000)
+    this.grace = checkDuration('grace', options.grace ?? 30_000, 0)
+    this.process = processName(options.process)
+    this.log = safeLog(options.log)
+    const cluster: Cluster = options.endpoints && !options.cluster ? { endpoints: [] } : readCluster(options.cluster)
+    this.urls = parseEndpoints(options.endpoints ?? cluster.endpoints)
+    const { cert, key } = options.cert || options.key || options.bearer ? options : cluster
+    if (!cert !== !key) throw new TypeError('only one of cert and key is set; set both, or use a bearer token')
+    this.#files = { ca: options.ca ?? cluster.ca, cert, key }
+    this.tls() // reports unusable files now
+    this.witness = Witness.at(options.witness || process.env.OMNIRELAY_WITNESS || cluster.witness)
+    for (const url of this.urls) prefetch(url.hostname)
+  }
+
+  /** Reads the current certificates. */
+  tls(): SecureContext {
+    const read = (name: 'ca' | 'cert' | 'key'): Buffer | undefined => {
+      const path = this.#files[name]
+      if (path && (typeof path !== 'string' || path.includes('-----'))) throw new Error(`${name} is not a path`) // never print a key
+      return path ? readFileSync(path) : undefined
+    }
+    try {
+      return createSecureContext({ ca: read('ca'), cert: read('cert'), key: read('key') })
+    } catch (cause) {
+      throw new Error(`ca, cert and key must be the paths of PEM files: ${messageOf(cause)}`, { cause })
+    }
+  }
+
+  async bearer(): Promise<string | undefined> {
+    const { bearer } = this.#options
+    return (typeof bearer === 'function' ? await bearer() : bearer)?.trim() // a token from a file may end with a newline
+  }
+
+  /** Returns the fields that describe this process when it opens a session. */
+  async identity(): Promise<object> {
+    const { member, bearer, labels, address, weight } = this.#options
+    const memberId = member ?? (bearer ? memberOfToken(await this.bearer()) : memberOfCertificate(this.#files.cert))
+    if (!memberId) {
+      throw new Error('the credential names no member; set the option member, or issue one with `omnirelay cert issue member NAME`')
+    }
+    return { memberId, process: this.process, labels: { ...labels, ...this.witness?.labels }, address, weight }
+  }
+}
+
+function parseEndpoints(endpoints: readonly string[]): URL[] {
+  if (!Array.isArray(endpoints) || endpoints.length === 0 || endpoints.length > maxEndpoints) {
+    throw new TypeError(`the endpoints must be an array of 1 to ${maxEndpoints} URLs`)
+  }
+  return endpoints.map((endpoint: string) => {
+    if (URL.canParse(endpoint) && new URL(endpoint).protocol === 'https:') return new URL(endpoint)
+    throw new TypeError(`invalid endpoint "${endpoint}"; write it like https://10.0.0.1:7411`)
+  })
+}
+
+function processName(given?: string): string {
+  const name = given || process.env.OMNIRELAY_PROCESS || `${hostname().replace(/[^\w.-]/g, '_').slice(0, 100)}-${process.pid}`
+  if (/^[\w.-]{1,128}$/.test(name)) return name
+  throw new TypeError(`invalid process name "${name.slice(0, 80)}"; use up to 128 letters, digits, dots, underscores or hyphens`)
+}
+
+function memberOfCertificate(path?: string): string | undefined {
+  return path && /URI:spiffe:\/\/[^/]+\/member\/([^,]+)/.exec(new X509Certificate(readFileSync(path)).subjectAltName ?? '')?.[1]
+}
+
+function memberOfToken(token = ''): string | undefined {
+  try {
+    return (JSON.parse(Buffer.from(token.split('.')[1] ?? '', 'base64url').toString()) as { member?: string }).member
+  } catch {
+    return undefined // the caller reports this without quoting the token
+  }
+}

@@ -1,0 +1,86 @@
+import { uptime } from 'node:os'
+
+const longestTimer = 2 ** 31 - 1 // a longer timer would fire at once
+
+let offset = -Infinity
+
+/**
+ * Returns milliseconds on a monotonic clock that includes suspended time (steady-clock).
+ *
+ * On Linux, performance.now() stops while the machine sleeps. The uptime goes on, but has a resolution of 10 ms.
+ */
+export function now(): number {
+  if (process.platform !== 'linux') return performance.now()
+  const booted = uptime() * 1000, running = performance.now()
+  offset = Math.max(offset, booted - running)
+  return running + offset
+}
+
+/** Calls `expired` after a time of any length, and returns a function that cancels the timer. */
+export function after(ms: number, expired: () => void): () => void {
+  let timer: NodeJS.Timeout
+  const arm = (left: number): void => {
+    timer = left > longestTimer ? setTimeout(arm, longestTimer, left - longestTimer) : setTimeout(expired, Math.max(left, 0))
+  }
+  arm(ms)
+  return () => { clearTimeout(timer) }
+}
+
+// AbortSignal.any() leaks in Node.js 20, and an eleventh listener prints a warning, so all waits share one listener.
+const listeners = new WeakMap<AbortSignal, Set<() => void>>()
+
+/** Calls `listener` when a signal is aborted, or at once if it already is. Returns a function that removes the listener. */
+export function onAbort(signal: AbortSignal | undefined, listener: () => void): () => void {
+  if (signal?.aborted) listener()
+  if (!signal || signal.aborted) return () => undefined
+  const all = listeners.get(signal) ?? new Set()
+  if (!listeners.has(signal)) {
+    listeners.set(signal, all)
+    signal.addEventListener('abort', () => { for (const each of all) each() }, { once: true })
+  }
+  all.add(listener)
+  return () => all.delete(listener)
+}
+
+/** Resolves when the time has passed or any signal is aborted, and leaves no timer or listener behind. */
+export async function sleep(ms: number, ...signals: (AbortSignal | undefined)[]): Promise<void> {
+  let cancels: (() => void)[] = []
+  await new Promise<void>(resolve => {
+    cancels = [after(ms, resolve), ...signals.map(signal => onAbort(signal, resolve))]
+  })
+  for (const cancel of cancels) cancel()
+}
+
+/** Returns a signal that is aborted when a promise settles. The promise's rejection counts as handled. */
+export function settled(promise: Promise<unknown>): AbortSignal {
+  const controller = new AbortController()
+  const abort = (): void => { controller.abort('settled') }
+  promise.then(abort, abort)
+  return controller.signal
+}
+
+/** Calls `use` with a signal that is aborted after a time. */
+export async function within<T>(ms: number, use: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  const controller = new AbortController()
+  const cancel = after(ms, () => { controller.abort() })
+  try {
+    return await use(controller.signal)
+  } finally {
+    cancel()
+  }
+}
+
+export function jitter(ms: number): number {
+  return ms * (0.5 + Math.random() / 2)
+}
+
+/** Formats a duration for the API. */
+export function toDuration(ms: number): string {
+  return `${(ms / 1000).toFixed(3)}s`
+}
+
+export function checkDuration(name: string, ms: unknown, least: number, most = Infinity): number {
+  if (typeof ms === 'number' && ms >= least && ms <= most) return ms
+  const range = most === Infinity ? `at least ${least}` : `from ${least} to ${most}`
+  throw new RangeError(`invalid ${name} ${String(ms)}; use a number of milliseconds, ${range}`)
+}
