@@ -1,4 +1,5 @@
 // Leader election with fencing tokens. Copy this file into your project; it needs only Node.js 20 or later.
+// The package in clients/node accepts the same calls, has many more features, and learns of elections sooner.
 //
 //   await run('billing/eu', consume)           // one process at a time runs consume(lease)
 //   await once('db/migrate', 'v42', migrate)   // one process runs migrate(lease) to success
@@ -6,6 +7,7 @@
 // The cluster file named by OMNIRELAY_CLUSTER gives the nodes and the member's certificate. The numbered rules in the
 // comments are the timing rules of docs/build/members.md. All durations are in milliseconds.
 
+import { ChildProcess } from 'node:child_process'
 import { createHash, randomBytes, randomInt, randomUUID, X509Certificate } from 'node:crypto'
 import dns from 'node:dns/promises'
 import { existsSync, readFileSync, statSync } from 'node:fs'
@@ -13,14 +15,16 @@ import https from 'node:https'
 import net from 'node:net'
 import os from 'node:os'
 import path from 'node:path'
+import { Writable } from 'node:stream'
 import { setTimeout as delay } from 'node:timers/promises'
 import tls from 'node:tls'
-import { inspect } from 'node:util'
+import { inspect, types } from 'node:util'
 
 const maxAnswer = 1 << 20 // characters
 const maxError = 128 // bytes
 const recordWithin = 30_000
 const lookupWithin = 100
+const pollEvery = 1000, pollFor = 4000
 
 /** The cluster refused a request, and a retry would not help. code is one of those in docs/reference/errors.md. */
 export class Refused extends Error {
@@ -31,10 +35,16 @@ export class Refused extends Error {
 }
 
 /** The reason of a lease's signal, and what Lease.check throws, when the work must stop. */
-export class LeaseEnded extends Error {}
+export class LeaseEnded extends Error { name = 'LeaseEnded' }
 
 /** The work of once succeeded, but the cluster did not confirm the record. The work may run again. */
-export class NotRecorded extends Error {}
+export class NotRecorded extends Error { name = 'NotRecorded' }
+
+/** The signal of once ended the wait. The work was not called, and may not have been done elsewhere either. */
+export class GaveUp extends Error { name = 'GaveUp' }
+
+/** The work of oncePer was not called, because a later period is waiting or has begun. */
+export class Superseded extends Error { name = 'Superseded' }
 
 // The outcome of a request is unknown, or the request may succeed later.
 class Unavailable extends Error {}
@@ -48,13 +58,19 @@ class Lease {
     this.scope = session.scope
     this.fence = session.fence
     this.headers = { 'leadership-scope': this.scope, 'leadership-fence': String(this.fence) }
-    /** Aborted when the work must stop. Pass it to fetch and other calls that wait. */
-    this.signal = session.work.signal
+  }
+
+  /** Aborted when the work must stop. Pass it to fetch and other calls that wait. */
+  get signal() {
+    this.#session.informed = true
+    return this.#session.work.signal
   }
 
   /** Returns whether the work may go on. It reads the clock, so call it before every action (rule 4). */
   held() {
-    return this.#session.valid() && !this.signal.aborted
+    const held = this.#session.valid() && !this.#session.work.signal.aborted
+    this.#session.informed ||= !held
+    return held
   }
 
   /** Throws LeaseEnded unless the work may go on. */
@@ -64,7 +80,7 @@ class Lease {
 
   /** Sleeps, but wakes when the work must stop. Resolves to held(). */
   async sleep(ms) {
-    await sleep(ms, this.signal)
+    await sleep(ms, this.#session.work.signal)
     return this.held()
   }
 }
@@ -77,12 +93,13 @@ class Lease {
  * Refused if the cluster does not allow the campaign. The other options are ttl, and kind, the kind of the scope.
  */
 export async function run(scope, work, options) {
+  checkWork(work)
   const member = new Member(scope, options)
   for (let pause = 100; !member.signal.aborted;) {
     const backOff = await member.campaign(async lease => {
       const began = now()
       try {
-        await work(lease)
+        await perform(work, lease)
         return lease.held() && now() - began < 200
       } catch (error) {
         if (lease.held() || !(error instanceof LeaseEnded || error?.name === 'AbortError')) {
@@ -99,9 +116,9 @@ export async function run(scope, work, options) {
 /**
  * Runs work(lease) to success once for key, across all processes. Resolves to { ran, result }.
  *
- * If the key is completed, a later period has superseded it, or options.signal is aborted while waiting, ran is false.
- * Returning from work completes the key, so work that stops early must throw, as lease.check() does. That error is thrown
- * here, and a waiting process runs the work. A process that dies after its effect and before the record causes a second run.
+ * ran is false only if the key has succeeded. If options.signal is aborted during the wait, once throws GaveUp.
+ * If work throws, or returns after its lease told it to stop, once throws and a waiting process runs the work.
+ * A process that exits or dies after its effect and before the record causes a second run.
  */
 export async function once(scope, key, work, options) {
   return runJob(new Member(scope, options), { key }, work)
@@ -115,8 +132,9 @@ export async function oncePer(scope, period, work, options) {
 }
 
 async function runJob(member, job, work) {
+  checkWork(work)
   job = { ...job, scope: member.selector.id }
-  if (!await member.isDue(member.nodes, job).finally(() => member.nodes.close())) return { ran: false }
+  if (!await member.isDue(member.nodes, job).finally(() => member.nodes.close())) return skipped(job, member.verdict)
   member.watch(job)
   return runWhenElected(member, job, work).finally(() => member.released.abort())
 }
@@ -125,14 +143,14 @@ async function runWhenElected(member, job, work) {
   let outcome
   while (!outcome && !member.givesUp()) {
     if (member.crowded) {
-      await sleep(member.ttl / 20, member.released.signal)
+      await sleep(pollEvery, member.released.signal)
       continue
     }
-    outcome = await member.campaign(async lease => {
+    outcome = await member.campaign(async (lease, session) => {
       const claim = { scope: lease.scope, fenceToken: lease.fence }
       try {
-        const { completed } = await member.command(`/${member.session}/begin`, { ...claim, ...job }, () => !lease.held())
-        if (completed) return { ran: false }
+        const { completed, verdict } = await member.command(`/${member.session}/begin`, { ...claim, ...job }, () => !lease.held())
+        if (completed) return skipped(job, verdict || 'completed')
       } catch (error) {
         if (error instanceof Unavailable || ['not-leader', 'session-ended'].includes(error.code)) return
         throw error
@@ -141,7 +159,8 @@ async function runWhenElected(member, job, work) {
       member.released.abort()
       let result
       try {
-        result = await work(lease)
+        result = await perform(work, lease)
+        if (session.informed) session.work.signal.throwIfAborted() // `while (lease.held())` must not complete the key
       } catch (error) {
         await member.finish({ ...claim, succeeded: false, error: describe(error) }).catch(() => {}) // the run then counts as interrupted
         throw error
@@ -150,7 +169,32 @@ async function runWhenElected(member, job, work) {
       return { ran: true, result }
     })
   }
-  return outcome ?? { ran: false }
+  return outcome ?? skipped(job, member.verdict)
+}
+
+// Returns the outcome of a completed key, and throws for every other reason not to run.
+function skipped({ scope, key }, verdict) {
+  if (verdict === 'completed') return { ran: false }
+  if (verdict === 'superseded') throw new Superseded(`${key} of ${scope} was not run: a later period is waiting or has begun`)
+  if (verdict) throw new Refused('conflict', `${key} of ${scope} was not run: the cluster's verdict is ${verdict}`)
+  throw new GaveUp(`gave up waiting for ${key} of ${scope}: the signal was aborted`)
+}
+
+function checkWork(work) {
+  if (typeof work !== 'function' || types.isGeneratorFunction(work) || work.length > 1 && !types.isAsyncFunction(work)) {
+    throw new TypeError('the work must be a function of the lease that returns or resolves when it is done, without a callback or yield')
+  }
+}
+
+// Calls work, and settles when it has run to its end.
+async function perform(work, lease) {
+  const result = await work(lease)
+  if (Array.isArray(result) && result.some(types.isPromise)) await Promise.allSettled(result).then(() => Promise.all(result))
+  if (types.isGeneratorObject(result) || result instanceof Writable && !result.writableFinished ||
+    result instanceof ChildProcess && result.exitCode === null && result.signalCode === null) {
+    throw new TypeError('the work returned a generator, stream or child process that has not finished; await its end in the work')
+  }
+  return result
 }
 
 // Returns a thrown value as text that the cluster accepts: short, and without control characters.
@@ -164,11 +208,12 @@ class Member {
   session = 0
   released = new AbortController() // aborted when a job has nothing left to wait for
   crowded = false // a job must wait without a session
+  verdict // why a job's key must not run, once that is known
 
   constructor(scope, { ttl = 5000, kind = '', signal = new AbortController().signal } = {}) {
     if (!scope) throw new TypeError('the scope is empty; give a name such as billing/eu')
     Object.assign(this, { selector: { id: scope, kind }, ttl, signal, cluster: readCluster() })
-    this.nodes = new Nodes(this.cluster, ttl)
+    this.nodes = new Nodes(this.cluster, Math.ceil(ttl / 4))
     this.witness = Witness.at(this.cluster.witness)
   }
 
@@ -192,7 +237,10 @@ class Member {
     for (let tries = this.cluster.urls.length; tries > 0 && !this.givesUp(); tries--) {
       try {
         const { verdict, revision, crowded = false } = await nodes.request('POST', '/control/jobs/await', { ...job, wait })
-        if (verdict !== 'due') return false
+        if (verdict !== 'due') {
+          this.verdict = verdict
+          return false
+        }
         job.since = revision
         this.crowded = crowded
         break
@@ -205,9 +253,10 @@ class Member {
 
   // Ends the wait to be elected once the job's key must not run. That does not affect work that has begun.
   async watch(job) {
-    const nodes = new Nodes(this.cluster, this.ttl)
-    do await sleep(this.ttl / 20, this.released.signal)
-    while (!this.givesUp() && await this.isDue(nodes, job, `${(this.ttl / 8000).toFixed(3)}s`))
+    const nodes = new Nodes(this.cluster, pollFor + 2000, this.released.signal)
+    for (let asked = now(); !this.givesUp() && await this.isDue(nodes, job, `${pollFor / 1000}s`); asked = now()) {
+      await sleep(asked + pollEvery - now(), this.released.signal)
+    }
     this.released.abort()
     nodes.close()
   }
@@ -220,7 +269,7 @@ class Member {
     return opened
   }
 
-  // Returns the result of lead(lease) when elected, or undefined if the session ends first. Then releases the scope (rule 7).
+  // Returns the result of lead when elected, or undefined if the session ends first. Then releases the scope (rule 7).
   async campaign(lead) {
     let session
     try {
@@ -238,7 +287,7 @@ class Member {
       await session.decided
       if (session.error) throw session.error
       const lease = new Lease(session)
-      if (lease.held()) return await lead(lease)
+      if (lease.held()) return await lead(lease, session)
     } finally {
       this.signal.removeEventListener('abort', stop)
       this.released.signal.removeEventListener('abort', leave)
@@ -267,6 +316,7 @@ class Member {
 // Renews a session, and tracks its lease and its grant.
 class Session {
   work = new AbortController() // aborted when the work must stop
+  informed = false // the work has seen the lease end, or has its signal
   #ended = new AbortController()
   #until = Infinity // no view is applied before the first acknowledgement sets it
   #timer
@@ -355,8 +405,9 @@ class Nodes {
   #agent
   #failures = 0
 
-  constructor(cluster, ttl) {
-    Object.assign(this, { cluster, timeout: Math.ceil(ttl / 4), current: randomInt(cluster.urls.length) })
+  constructor(cluster, timeout, cancel) {
+    Object.assign(this, { cluster, timeout, current: randomInt(cluster.urls.length) })
+    cancel?.addEventListener('abort', () => this.#agent?.destroy()) // a call that waits must not keep the process alive
   }
 
   post(route, body) {

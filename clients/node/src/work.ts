@@ -7,7 +7,9 @@ import type { Lease, Work } from './lease.js'
 export function checkWork(work: unknown): void {
   if (typeof work !== 'function') throw new TypeError('the work is not a function; pass the function itself, not the result of calling it')
   if (types.isGeneratorFunction(work)) throw new TypeError('the work is a generator, which would never run; use an async function')
-  if (work.length > 1) throw new TypeError('the work takes a second parameter, but gets no callback; use an async function of the lease')
+  if (work.length > 1 && !types.isAsyncFunction(work)) {
+    throw new TypeError('the work takes a second parameter, but gets no callback; use an async function of the lease')
+  }
 }
 
 /** Calls the work, and settles when it has run to its end. */

@@ -1,0 +1,158 @@
+import assert from 'node:assert/strict'
+import { spawn } from 'node:child_process'
+import { join } from 'node:path'
+import { PassThrough } from 'node:stream'
+import { it } from 'node:test'
+import { pathToFileURL } from 'node:url'
+import * as leadership from '@omnirelay/leadership'
+import { api, candidates, lastRun, proxy } from './cluster.mjs'
+import { deferred, script, start, ttl, until } from './support.mjs'
+
+const { once, oncePer } = leadership
+const copied = await import(pathToFileURL(join(process.env.CHECKOUT, 'examples/node/leadership.mjs')))
+const never = () => assert.fail('the work must not run')
+
+// Begins a run that lasts until finish is called.
+async function begin(scope, key, options) {
+  const begun = deferred(), end = deferred()
+  const call = once(scope, key, () => {
+    begun.resolve()
+    return end.promise
+  }, { ttl, ...options })
+  await Promise.race([begun.promise, call])
+  return function finish() {
+    end.resolve('done')
+    return call
+  }
+}
+
+// Each of these stops before its end. `stop` aborts the signal of the call.
+const unfinished = {
+  'throws': [() => { throw new Error(`no\n\u202e${'€'.repeat(100)}`) }, /no/],
+  'rejects-with-undefined': [() => Promise.reject(), error => error === undefined],
+  'returns-a-generator': [() => (async function* () {})(), TypeError],
+  'returns-a-child': [() => spawn('true'), TypeError],
+  'returns-a-stream': [() => new PassThrough(), TypeError],
+  'returns-failing-promises': [() => [1, 2].map(async () => { throw new RangeError() }), RangeError],
+  'leaves-its-loop': [(lease, stop) => { while (lease.held()) stop() }, { name: 'LeaseEnded' }],
+  'wakes-early': [async (lease, stop) => { await Promise.all([lease.sleep(ttl), stop()]) }, { name: 'LeaseEnded' }],
+  'obeys-its-signal': [({ signal }, stop) => { while (!signal.aborted) stop() }, { name: 'LeaseEnded' }],
+}
+
+// What the package and the file in examples/node have in common.
+function commonTests(name, { once, oncePer }) {
+  for (const [how, [work, expected]] of Object.entries(unfinished)) {
+    it(`${name}: work that ${how} does not complete its key`, async () => {
+      const scope = `${name}/${how}`, stop = new AbortController()
+      const call = once(scope, 'k', async lease => work(lease, await Promise.resolve(() => stop.abort())), { ttl, signal: stop.signal })
+      await assert.rejects(call, expected)
+      assert.equal((await lastRun(scope)).result, 'failed')
+      assert.deepEqual(await once(scope, 'k', () => 42, { ttl }), { ran: true, result: 42 })
+      assert.deepEqual(await once(scope, 'k', never, { ttl }), { ran: false })
+    })
+  }
+
+  it(`${name}: work that cannot run to its end is refused before it uses an attempt`, async () => {
+    for (const work of [undefined, function* () {}, async function* () {}, (lease, done) => done()]) {
+      await assert.rejects(once(`${name}/refused`, 'k', work, { ttl }), TypeError)
+    }
+    assert.equal(await lastRun(`${name}/refused`), undefined)
+  })
+
+  it(`${name}: giving up differs from a completed key`, async () => {
+    const scope = `${name}/give-up`, finish = await begin(scope, 'k'), stop = new AbortController()
+    const waiter = assert.rejects(once(scope, 'k', never, { ttl, signal: stop.signal }), { name: 'GaveUp' })
+    await candidates(scope, 2)
+    stop.abort()
+    await waiter
+    await assert.rejects(once(scope, 'k', never, { ttl, signal: stop.signal }), { name: 'GaveUp' })
+    await candidates(scope, 1)
+    await finish()
+  })
+
+  it(`${name}: waiters leave together, without a keepalive or an election`, async () => {
+    const scope = `${name}/waiters`, finish = await begin(scope, 'other')
+    const waiters = Array.from({ length: 5 }, () => once(scope, 'k', never, { ttl }))
+    await candidates(scope, 6)
+    await api('jobs/complete', { scope, key: 'k' })
+    assert.deepEqual(await Promise.all(waiters), Array(5).fill({ ran: false }))
+    await finish()
+  })
+
+  it(`${name}: a superseded period differs from a completed one`, async () => {
+    const scope = `${name}/superseded`, finish = await begin(scope, 'other')
+    const early = assert.rejects(oncePer(scope, 1000, never, { ttl }), { name: 'Superseded' })
+    await until('the first period to wait', async () => (await api(`jobs?scope=${scope}`)).jobs[0].keys.length === 2)
+    const second = Math.floor(Date.now() / 1000)
+    await until('the next period', () => Math.floor(Date.now() / 1000) > second + 1)
+    const late = leadership.oncePer(scope, 1000, lease => lease.periodStart.toISOString().replace('.000', '') === lease.key, { ttl })
+    await early
+    await finish()
+    assert.deepEqual(await late, { ran: true, result: true })
+  })
+}
+
+export default function () {
+  commonTests('package', leadership)
+  commonTests('copied', copied)
+
+  it('a waiter repeats a failed run at once, until no attempts are left', async () => {
+    const attempts = [], options = { ttl, attempts: 2 }
+    const outcomes = await Promise.allSettled([1, 2, 3].map(() => once('attempts', 'k', lease => {
+      attempts.push(lease.attempt)
+      throw new RangeError()
+    }, options)))
+    assert.deepEqual(attempts, [1, 2])
+    assert.deepEqual(outcomes.map(({ reason }) => reason.name).sort(), ['NoAttemptsLeft', 'RangeError', 'RangeError'])
+  })
+
+  it('wait and timeout end the wait', async () => {
+    const finish = await begin('impatient', 'k')
+    await assert.rejects(once('impatient', 'k', never, { ttl, wait: false }), leadership.Busy)
+    await assert.rejects(once('impatient', 'k', never, { ttl, timeout: 50 }), leadership.GaveUp)
+    await finish()
+    assert.deepEqual(await once('impatient', 'k', never, { ttl, wait: false }), { ran: false })
+  })
+
+  it('maxRunTime fails a run', async () => {
+    await assert.rejects(once('slow', 'k', lease => lease.sleep(ttl), { ttl, maxRunTime: 10 }), /maxRunTime/)
+    assert.equal((await lastRun('slow')).result, 'failed')
+  })
+
+  it('a run that outlasts its grace is released, and its success still counts', async () => {
+    const finish = await begin('stuck', 'k', { maxRunTime: 10, grace: 10, log() {} })
+    await until('the release', async () => (await lastRun('stuck')).result === 'interrupted')
+    assert.deepEqual(await finish(), { ran: true, result: 'done' })
+    assert.equal((await lastRun('stuck')).result, 'succeeded')
+  })
+
+  it('a success that another run has overtaken is NotRecorded', async () => {
+    const finish = await begin('overtaken', 'k', { maxRunTime: 10, grace: 10, log() {} })
+    await once('overtaken', 'other', () => {}, { ttl })
+    await assert.rejects(finish(), leadership.NotRecorded)
+  })
+
+  it('a result is recorded after an outage', async t => {
+    const route = await proxy(t), warned = deferred()
+    const finish = await begin('outage', 'k', { ...route.options, log: warned.resolve })
+    route.refuses = true
+    route.reset()
+    const call = finish()
+    assert.match(await warned.promise, /no node serves this process/)
+    route.refuses = false
+    assert.equal((await call).ran, true)
+  })
+
+  it('process.exit interrupts a run, with a warning', async () => {
+    const child = script(`await leadership.once('exits', 'k', () => process.exit(0), { ttl: 2000 })`)
+    await child.line('leadership: the process exited before k of exits was recorded')
+    await until('the interruption', async () => (await lastRun('exits')).result === 'interrupted')
+  })
+
+  it('a period that `mesh run` has completed counts', async () => {
+    const args = ['--scope', 'shared', '--once-per', '1200mo', '--time-zone', 'Asia/Kolkata', '--ttl', '1m', '--', 'true']
+    const command = start('omnirelay', ['mesh', 'run', ...args])
+    assert.equal(await command.exited, 0, command.said)
+    assert.deepEqual(await oncePer('shared', '1200mo', never, { ttl, timeZone: 'Asia/Kolkata' }), { ran: false })
+  })
+}

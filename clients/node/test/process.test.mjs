@@ -1,0 +1,94 @@
+import assert from 'node:assert/strict'
+import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
+import { connect } from 'node:net'
+import { join } from 'node:path'
+import { it } from 'node:test'
+import * as leadership from '@omnirelay/leadership'
+import { candidates, cluster } from './cluster.mjs'
+import { printed, program, script, start, ttl } from './support.mjs'
+
+// The witness accepts connections in order, so once it has answered a new one, it knows the earlier ones.
+async function awaitWitness() {
+  const socket = connect(cluster.witness)
+  socket.write('hello\n')
+  await once(socket, 'data')
+  socket.destroy()
+}
+
+export default function () {
+  it('has the same exports as an ES module and as CommonJS, and the version of the release', () => {
+    const require = createRequire(import.meta.url), { version, dependencies } = require('@omnirelay/leadership/package.json')
+    assert.deepEqual(Object.keys(require('@omnirelay/leadership')).sort(), Object.keys(leadership))
+    assert.equal(dependencies, undefined)
+    assert.ok(readFileSync(join(process.env.CHECKOUT, 'internal/base/buildinfo/buildinfo.go'), 'utf8').includes(`Number = "${version}"`))
+    assert.doesNotMatch(readFileSync(join(process.env.CHECKOUT, 'clients/node/package-lock.json'), 'utf8'), /"resolved"/)
+  })
+
+  it('runs the first example as printed', async () => {
+    const source = printed('clients/node/README.md', 'import')
+    assert.equal(source.split('\n').length - 1, 10)
+    assert.equal(printed('docs/build/node.md', 'import'), source)
+    const first = start(process.execPath, ['--input-type=module', '-e', source])
+    await first.line('migrated here')
+    await first.line('leading billing/eu')
+    const second = start(process.execPath, ['--input-type=module', '-e', source])
+    await second.line('already migrated')
+    first.kill()
+    await second.line('leading billing/eu')
+    second.kill()
+  })
+
+  it('leaves nothing that keeps the process alive, and prints no warning', async () => {
+    const child = script(`
+      const client = new leadership.Client({ ttl: ${ttl} }), stop = new AbortController(), options = { signal: stop.signal }
+      await Promise.all(Array.from({ length: 12 }, (_, i) => client.once('quiet/' + i, 'k', () => {}, { ...options, timeout: 2 ** 40 })))
+      await client.lead('quiet/lock', () => client.leader('quiet/lock'), { wait: false })
+      for await (const event of client.watch()) break
+      await client.run('quiet/run', lease => Promise.all([lease.sleep(Infinity), stop.abort()]), options)`)
+    assert.equal(await child.exited, 0, child.said)
+    assert.equal(child.said, '')
+  })
+
+  it('ends the lease while the event loop is blocked, and campaigns again', async () => {
+    const child = script(`
+      await leadership.run('blocked', lease => {
+        console.log('leading', lease.fence)
+        if (globalThis.blocked) process.exit()
+        while (lease.held()) globalThis.blocked = true
+        console.log('ended', lease.signal.aborted)
+      }, { ttl: 2000 })`)
+    const first = Number(await child.line('leading'))
+    assert.equal(await child.line('ended'), 'true')
+    assert.ok(Number(await child.line('leading')) > first)
+  })
+
+  it('counts the time for which the machine was suspended', async () => {
+    const child = script(`
+      import os from 'node:os'
+      import { syncBuiltinESMExports } from 'node:module'
+      await leadership.lead('suspended', lease => {
+        const before = lease.held(), { uptime } = os
+        os.uptime = () => uptime() + 3600
+        syncBuiltinESMExports()
+        console.log('held', before, lease.held())
+      }, { ttl: ${ttl} })`)
+    assert.equal(await child.line('held'), 'true false')
+  })
+
+  it('in cluster mode, one worker migrates, and a sibling follows a killed or disconnected leader', async () => {
+    const primary = program('workers.mjs', 'workers')
+    const migrated = [await primary.line('migrated'), await primary.line('migrated'), await primary.line('migrated')]
+    assert.deepEqual(migrated.sort(), ['false', 'false', 'true'])
+    assert.equal(new Set((await candidates('workers', 3)).map(session => session.process)).size, 3)
+    const first = await primary.line('leading')
+    await awaitWitness()
+    process.kill(Number(first), 'SIGKILL')
+    const second = await primary.line('leading')
+    primary.stdin.write(`disconnect ${second}\n`)
+    assert.equal(await primary.line(`exited ${second}`), '0')
+    assert.equal(new Set([first, second, await primary.line('leading')]).size, 3)
+    primary.kill()
+  })
+}

@@ -1,0 +1,53 @@
+import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
+import { it } from 'node:test'
+
+const internal = name => import(new URL(name, import.meta.resolve('@omnirelay/leadership')))
+const [{ periodAt }, { Grants }, { Leadership }] = await Promise.all(['period.js', 'grants.js', 'leadership.js'].map(internal))
+
+// Days on which the clocks change: at night, at midnight, by half an hour, and by a whole day.
+const changes = {
+  'UTC': ['2024-02-29'], 'Etc/UTC': ['2026-01-01'], 'Asia/Kathmandu': ['2026-06-01'], 'Pacific/Apia': ['2011-12-30'],
+  'Europe/Berlin': ['2024-03-31', '2024-10-27'], 'Europe/London': ['2024-03-31'], 'America/St_Johns': ['2024-11-03'],
+  'America/Havana': ['2024-03-10', '2020-11-01'], 'Australia/Lord_Howe': ['2024-04-07', '2024-10-06'],
+}
+
+export default function () {
+  it('derives the keys and schedules that the Go SDK derives', () => {
+    const cases = []
+    for (const [zone, days] of Object.entries(changes)) {
+      for (const period of ['90s', '10m', '1h', '3630s', '1h30m', '2h', '1d', '7d', '1w', '2w', '1mo', '3mo']) {
+        for (const day of days) for (let i = -8; i < 8; i++) cases.push([Date.parse(day) + i * 110 * 60_000 + 1000, period, zone])
+      }
+    }
+    const theirs = execFileSync('gopeer', ['periods'], { input: cases.map(c => c.join(' ')).join('\n'), encoding: 'utf8' }).split('\n')
+    cases.forEach((c, i) => {
+      const { key, schedule } = periodAt(...c)
+      assert.equal(`${key} ${schedule}`, theirs[i], String(c))
+    })
+  })
+
+  it('counts a timer that fires slightly early for the next period', () => {
+    assert.equal(periodAt(Date.parse('2026-01-01T23:59:54Z'), 86_400_000).key, '2026-01-01T00:00:00Z')
+    assert.equal(periodAt(Date.parse('2026-01-01T23:59:55Z'), 86_400_000).key, '2026-01-02T00:00:00Z')
+  })
+
+  it('refuses invalid periods and zones', () => {
+    for (const period of [0, 60, 1500, NaN, Infinity, '', '60', '0d', '1201w', '1y', undefined]) {
+      assert.throws(() => periodAt(0, period), /invalid period/)
+    }
+    for (const zone of ['', 'Local', 'utc', 'Europe/berlin', '+01:00']) assert.throws(() => periodAt(0, '1d', zone), /invalid time zone/)
+  })
+
+  it('drops a scope only when the last part of a complete view lacks it, and ignores gaps', () => {
+    const grants = new Grants(1, token => new Leadership(token, () => true))
+    const grant = scope => ({ token: { scope, fenceToken: 1 } })
+    const apply = (scopes, view) => grants.apply({ revision: 1, grants: scopes.map(grant), ...view })
+    const held = apply(['a', 'b', 'c'], { after: 0, position: 3 })
+    assert.deepEqual(apply(['d'], { after: 4, position: 5 }), [])
+    apply(['a'], { after: 0, position: 6, more: true })
+    assert.deepEqual(held.map(each => each.held()), [true, true, true])
+    apply(['c'], { after: 6, position: 7 })
+    assert.deepEqual(held.map(each => each.held()), [true, false, true])
+  })
+}
