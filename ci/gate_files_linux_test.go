@@ -41,6 +41,8 @@ func testFiles(t *testing.T) (files []testFile) {
 			return err
 		case entry.IsDir() && name != "." && (entry.Name() == "testdata" || entry.Name()[0] == '.' || name == "bin"):
 			return fs.SkipDir
+		case entry.Name() == "node_modules" && entry.IsDir():
+			return fs.SkipDir
 		case strings.HasSuffix(name, "_test.go"):
 			source, err := fs.ReadFile(root, name)
 			noError(t, err)

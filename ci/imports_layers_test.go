@@ -63,6 +63,8 @@ func ownImports(t *testing.T, tree fs.FS) map[string][]string {
 			return err
 		case entry.IsDir() && name != "." && (entry.Name()[0] == '.' || entry.Name() == "testdata" || name == "bin" || name == "dist"):
 			return fs.SkipDir
+		case entry.Name() == "node_modules" && entry.IsDir():
+			return fs.SkipDir
 		case !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go"):
 			return nil
 		}

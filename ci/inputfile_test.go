@@ -41,7 +41,7 @@ func rawReads(t *testing.T, tree fs.FS) (problems []string) {
 		if err != nil {
 			return err
 		}
-		if entry.IsDir() && path != "." && (entry.Name()[0] == '.' || slices.Contains([]string{"bin", "dist"}, path)) {
+		if entry.IsDir() && path != "." && (entry.Name()[0] == '.' || slices.Contains([]string{"bin", "dist", "clients/node/node_modules"}, path)) {
 			return fs.SkipDir
 		}
 		if !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {

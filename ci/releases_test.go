@@ -99,6 +99,8 @@ func textFiles(t *testing.T, tree fs.FS) map[string]string {
 			return err
 		case entry.IsDir() && slices.Contains([]string{".git", ".tools", ".dev", "bin", "dist", "bench/out"}, name):
 			return fs.SkipDir
+		case entry.IsDir() && (entry.Name() == "node_modules" || name == "clients/node/dist"):
+			return fs.SkipDir
 		case !entry.Type().IsRegular():
 			return nil
 		}

@@ -72,7 +72,7 @@ export class Campaign {
     this.#working.delete(work)
     if (pause > 0) await sleep(jitter(pause), stopping)
     this.#busy.delete(scope)
-    if (this.#resting.delete(scope) && !stopping.aborted) this.#resignations?.ready(scope)
+    if (this.#resting.delete(scope) && !this.#stopping.signal.aborted) this.#resignations?.ready(scope)
   }
 
   // Resolves to how long to back off before the next election.
