@@ -24,11 +24,12 @@ class Admission:
     """Keeps higher fencing tokens waiting until it is closed."""
 
     def __init__(self, file: io.FileIO) -> None:
-        self._file = file
+        self._file, self._pid = file, os.getpid()
 
     def close(self) -> None:
-        if not self._file.closed:
+        if not self._file.closed and os.getpid() == self._pid:  # a forked child shares the lock, and must leave it alone
             _unlock(self._file)
+        self._file.close()
 
     __del__ = close  # a cancelled request may never receive its admission
 
