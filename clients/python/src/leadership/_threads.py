@@ -19,8 +19,8 @@ from ._watch import Event, Leader, Stream, read_leader
 T = TypeVar("T")
 
 
-def run(scopes: str | Scope | Iterable[str | Scope], work: Callable[[Lease], object], **options: Unpack[Options]) -> None:
-    """Campaign for scopes, and call work(lease) for each scope whenever this process leads it.
+def run(scope: str | Scope | Iterable[str | Scope], work: Callable[[Lease], object], **options: Unpack[Options]) -> None:
+    """Campaign for one scope or several, and call work(lease) for each whenever this process leads it.
 
     work must stop all activity and return soon after lease.held() turns false. The scope is then released, and the campaign
     continues. An exception from work is logged. For a single id, work runs in the calling thread, and otherwise in one thread
@@ -28,7 +28,7 @@ def run(scopes: str | Scope | Iterable[str | Scope], work: Callable[[Lease], obj
     """
     check_names(options, Options)
     check_function(work, awaited=False)
-    wanted = scope_list(scopes, options.get("kind", ""))
+    wanted = scope_list(scope, options.get("kind", ""))
     campaign, inline = Campaign(wanted, options), len(wanted) == 1 and bool(wanted[0].id)
 
     def serve(tenure: Tenure) -> None:

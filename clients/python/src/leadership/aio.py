@@ -30,12 +30,12 @@ class Lease(BaseLease):
 
 
 async def run(
-    scopes: str | Scope | Iterable[str | Scope], work: Callable[[Lease], Awaitable[object]], **options: Unpack[Options]
+    scope: str | Scope | Iterable[str | Scope], work: Callable[[Lease], Awaitable[object]], **options: Unpack[Options]
 ) -> None:
     """Like leadership.run, with one task per scope. Cancelling run cancels those tasks and waits for them."""
     check_names(options, Options)
     check_function(work, awaited=True)
-    campaign = Campaign(scope_list(scopes, options.get("kind", "")), options)
+    campaign = Campaign(scope_list(scope, options.get("kind", "")), options)
     tasks: set[asyncio.Task[None]] = set()  # the event loop keeps only weak references
 
     async def serve(tenure: Tenure) -> None:
