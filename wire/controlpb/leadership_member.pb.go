@@ -1612,7 +1612,7 @@ type HandOver struct {
 	Since *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`
 	// True while the successor is preparing and the leader has not been asked yet.
 	Preparing bool `protobuf:"varint,6,opt,name=preparing,proto3" json:"preparing,omitempty"`
-	// The process of the requested successor. Empty if any process of to_member may follow.
+	// The process of the requested successor. Empty if any process of to_member may follow, and in session views.
 	ToProcess     string `protobuf:"bytes,7,opt,name=to_process,json=toProcess,proto3" json:"to_process,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
