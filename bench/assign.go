@@ -25,10 +25,12 @@ const (
 	workerCommand  = "shard-worker"
 	assignedShards = 1000
 	// assignTTL keeps the leases alive while 20 processes start on a small machine. No handover waits for a lease.
-	assignTTL = 10 * time.Second
+	assignTTL = time.Minute
 
-	// coordinated are the settings of a cluster for a sharded service. Its limits are the defaults.
-	coordinated = `access: {grants: [{match: "spiffe://bench/member/*", scopes: [{id: "*", assigns: ["*"]}]}]}
+	// coordinated are the settings of a cluster for a sharded service. Its limits are the defaults. The rows assign
+	// every shard, so the rebalancer would only slow their start.
+	coordinated = `rebalanceInterval: "off"
+access: {grants: [{match: "spiffe://bench/member/*", scopes: [{id: "*", assigns: ["*"]}]}]}
 log: {level: warn}
 `
 )
@@ -47,6 +49,7 @@ func assign(b *bench) {
 		service.deal(coordinator, 0)
 		for round := range b.times(10, 3) {
 			time.Sleep(500 * time.Millisecond) // until the last round's work has ended
+			nodes, workers := useOf(service.nodes).cpu, useOf(service.workers).cpu
 			stop := service.call()
 			took := service.deal(coordinator, round+1)
 			calls := stop()
@@ -55,6 +58,8 @@ func assign(b *bench) {
 			b.report.add(s.name, figure{What: what + "routed calls", Unit: "calls", Higher: true}, float64(calls.made))
 			b.report.add(s.name, figure{What: what + "routed calls that failed", Unit: "calls"}, float64(calls.failed))
 			b.report.add(s.name, figure{What: what + "slowest routed call", Unit: "ms"}, ms(calls.slowest))
+			b.report.add(s.name, figure{What: what + "CPU time of the nodes", Unit: "ms"}, 1000*(useOf(service.nodes).cpu-nodes))
+			b.report.add(s.name, figure{What: what + "CPU time of the workers", Unit: "ms"}, 1000*(useOf(service.workers).cpu-workers))
 			if calls.lastError != nil {
 				b.report.remark("assign", "a routed call failed: "+calls.lastError.Error())
 			}
@@ -78,12 +83,12 @@ func workUntilKilled() {
 
 // sharded is a service named orders on a cluster of its own. All of its processes share one certificate.
 type sharded struct {
-	b       *bench
-	file    string // the cluster file
-	client  *client.Client
-	set     *shards.Set
-	count   int
-	workers []string
+	b              *bench
+	file           string // the cluster file
+	client         *client.Client
+	set            *shards.Set
+	count          int
+	nodes, workers []*process
 }
 
 func (b *bench) startSharded(s *system, count int) *sharded {
@@ -93,7 +98,8 @@ func (b *bench) startSharded(s *system, count int) *sharded {
 	c := value(client.New(client.Options{Endpoints: o.grpc, TLS: o.files("member"), TTL: assignTTL,
 		Witness: client.NoWitness, Logger: slog.New(slog.DiscardHandler)}))
 	b.cleanup = append(b.cleanup, func() { c.Close() })
-	return &sharded{b: b, file: o.Path(), client: c, set: value(shards.Open(context.Background(), c, "orders", count)), count: count}
+	return &sharded{b: b, file: o.Path(), client: c, set: value(shards.Open(context.Background(), c, "orders", count)), count: count,
+		nodes: o.servers()}
 }
 
 // start runs a process of the service in the cluster's directory.
@@ -107,9 +113,7 @@ func (s *sharded) start(name string, command ...string) *process {
 }
 
 func (s *sharded) startWorker(command ...string) {
-	name := fmt.Sprint("worker-", len(s.workers))
-	s.workers = append(s.workers, name)
-	s.start(name, command...)
+	s.workers = append(s.workers, s.start(fmt.Sprint("worker-", len(s.workers)), command...))
 }
 
 // coordinate waits for all workers and shards, and has this process lead global-control until resign is called.
@@ -117,7 +121,7 @@ func (s *sharded) coordinate() (_ *shards.Coordinator, resign func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	s.b.cleanup = append(s.b.cleanup, cancel)
 	await("all workers and shards", func() bool {
-		time.Sleep(50 * time.Millisecond)
+		time.Sleep(200 * time.Millisecond)
 		processes, err := s.client.Processes(ctx, "shard/orders/*")
 		owners, _ := s.set.Table().Leaders()
 		return err == nil && len(processes) == len(s.workers) && len(owners) == s.count
@@ -141,7 +145,7 @@ func (s *sharded) coordinate() (_ *shards.Coordinator, resign func()) {
 func (s *sharded) deal(c *shards.Coordinator, first int) time.Duration {
 	plan := map[int]string{}
 	for shard := range s.count {
-		plan[shard] = s.workers[(first+shard)%len(s.workers)]
+		plan[shard] = s.workers[(first+shard)%len(s.workers)].name
 	}
 	began := time.Now()
 	must(c.Assign(context.Background(), plan))

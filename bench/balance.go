@@ -83,7 +83,7 @@ func (s *sharded) busiest(customers *process, counts int) (ratio, failed float64
 	}
 	var most, all float64
 	for _, worker := range s.workers {
-		most, all = max(most, sums[worker]), all+sums[worker]
+		most, all = max(most, sums[worker.name]), all+sums[worker.name]
 	}
 	return most * float64(len(s.workers)) / max(all, 1), sums["failed"]
 }

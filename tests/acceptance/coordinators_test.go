@@ -249,6 +249,9 @@ func (s *orderService) awaitAssignedWrite() {
 		known = max(known, w.fence)
 	}
 	s.await("a write by a new assignee", func() bool {
+		if !slices.ContainsFunc(s.writes(), func(w write) bool { return w.fence > known }) {
+			return false // reading the trail costs much more
+		}
 		writes, trail := s.evidence()
 		elections := electionsOf(trail)
 		return slices.ContainsFunc(writes, func(w write) bool { return w.fence > known && elections[w.fence].GetCoordinatorFence() != 0 })
