@@ -53,14 +53,14 @@ func (s *Server) awaitChange(waiting context.Context, r *controlpb.AwaitViewRequ
 			view, _ := g.View(core.SessionID(r.GetSession()), r.GetViewPosition())
 			revision, changed = g.Revision(), view != nil
 		})
-		switch behind := revision < r.GetCursor(); {
+		switch behind, over := revision < r.GetCursor(), waiting.Err() != nil; {
 		case s.members.Err() != nil:
 			return false, errClosing
 		case err != nil:
 			return false, err
-		case !behind && (changed || waiting.Err() != nil):
+		case !behind && (changed || over):
 			return changed, nil
-		case waiting.Err() != nil:
+		case over:
 			return false, core.Refuse(core.CodeUnavailable, "this node is at revision %d, behind the cursor %d; use another node",
 				revision, r.GetCursor())
 		}
