@@ -76,7 +76,7 @@ type language struct {
 func (b *bench) languages() (all []language) {
 	if _, err := exec.LookPath("python3"); err == nil {
 		all = append(all, language{"Python", "python",
-			[]string{"PYTHONPATH=../clients/python/src", "PYTHONPYCACHEPREFIX=" + b.dir, "python3", "members/member.py", "python", packagesTTL}})
+			[]string{"PYTHONPATH=../clients/python/src", "python3", "-B", "members/member.py", "python", packagesTTL}})
 	} else {
 		b.report.remark("packages", "Python is skipped, because python3 is not installed")
 	}
