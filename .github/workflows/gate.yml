@@ -30,4 +30,7 @@ jobs:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
           generate-run-shell: false
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 20 # the oldest that the package supports; this Debian has 18
       - run: .ci/run

@@ -1,4 +1,4 @@
-# Builds the archives for a version tag, and attaches them to a draft release. See CONTRIBUTING.md.
+# Builds the archives and the Python and Node.js packages for a version tag, and attaches them to a draft release. See CONTRIBUTING.md.
 name: release
 
 on:
@@ -21,6 +21,15 @@ jobs:
           go-version: "1.26"
           check-latest: true
           cache: false
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 22
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: ${{ runner.temp }}/bin/micromamba
+          init-shell: none
+          generate-run-shell: false
+      - run: echo "$RUNNER_TEMP/bin" >>"$GITHUB_PATH"
       - run: ci/release --check-tag "$GITHUB_REF_NAME"
       - run: make release
       - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes "See CHANGELOG.md." dist/*

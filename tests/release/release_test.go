@@ -21,7 +21,12 @@ func TestTheArchiveIsComplete(t *testing.T) {
 	dist := t.TempDir()
 	t.Setenv("DIST", dist)
 	run(t, "../..", "ci/release", version, runtime.GOOS+"/"+runtime.GOARCH)
-	run(t, dist, "sha256sum", "--check", "SHA256SUMS")
+	checked := run(t, dist, "sha256sum", "--check", "SHA256SUMS")
+	for _, suffix := range []string{".tar.gz", "-py3-none-any.whl", ".tgz"} {
+		if !strings.Contains(checked, suffix+": OK") {
+			t.Errorf("the release has no file that ends in %s:\n%s", suffix, checked)
+		}
+	}
 	name := "leadership-" + version + "-" + runtime.GOOS + "-" + runtime.GOARCH
 	run(t, dist, "tar", "-xzf", name+".tar.gz")
 	root := filepath.Join(dist, name)
