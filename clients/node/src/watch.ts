@@ -68,6 +68,8 @@ async function* messages(connection: Connection, path: string, cursor: string, s
     const response = await accepted(await connection.send({ path, headers: cursor ? { 'Last-Event-ID': cursor } : {} }, controller.signal))
     const silence = 3 * (Number(response.headers['leadership-heartbeat-ms']) || oldHeartbeat)
     let rest = ''
+    cancel()
+    cancel = after(silence, abort)
     for await (const part of response.setEncoding('utf8') as AsyncIterable<string>) {
       cancel()
       const lines = (rest + part).split('\n')

@@ -13,9 +13,8 @@ export async function raiseMark(directory: string, scope: string, fence: number)
   await mkdir(own).catch((error: unknown) => { if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error })
   const fences = (await readdir(own)).map(Number).filter(Number.isSafeInteger), mark = Math.max(fence, ...fences)
   if (mark > fence) return mark
-  const file = join(own, String(fence))
-  await writeFile(file, '', { flag: 'a' })
-  await Promise.all([own, directory, dirname(directory)].map(flush))
+  await writeFile(join(own, String(fence)), '', { flag: 'a' })
+  await Promise.all([flush(own), flush(directory), flush(dirname(directory)).catch(() => undefined)]) // the parent may be unreadable
   await Promise.all(fences.filter(lower => lower < fence).map(lower => rm(join(own, String(lower)), { force: true })))
   return mark
 }
