@@ -66,23 +66,6 @@ class WSGITest(Case):
         self.call(under(7), during=lambda: statuses.extend(self.call(under(fence))[0] for fence in (7, 8, 7)))
         self.assertEqual([*statuses, self.call(under(8))[0]], [200, 503, 409, 200])
 
-    def test_a_forked_child_does_not_end_the_requests_of_other_threads(self) -> None:
-        source = """
-import os, threading
-from leadership._marks import Marks
-marks, admitted = Marks("."), threading.Event()
-def request():
-    admission = marks.admit("a", 7)
-    admitted.set()
-    threading.Event().wait()
-threading.Thread(target=request, daemon=True).start()
-admitted.wait()
-if os.fork():
-    os.wait()
-    print("successor:", marks.admit("a", 8))
-"""
-        self.assertEqual(self.python(source).expect("successor: (.*)")[1], "None")
-
     def test_a_request_that_fails_does_not_block_the_successor(self) -> None:
         self.assertRaises(ZeroDivisionError, self.call, under(7), during=lambda: 1 / 0)
         self.assertEqual(self.call(under(8))[0], 200)
@@ -92,6 +75,19 @@ if os.fork():
         next(self.dir.glob("*.mark")).write_text("7")
         with self.assertLogs("leadership", "ERROR"):
             self.assertEqual(self.call(under(7))[0], 503)
+
+
+class ForkTest(Case):
+    def test_a_child_that_exits_does_not_end_its_parents_request(self) -> None:
+        source = """
+import contextlib, os
+from leadership._marks import Marks
+with contextlib.closing(Marks(".").admit("a", 7)):
+    if os.fork():
+        os.wait()
+        print("successor:", Marks(".").admit("a", 8))
+"""
+        self.assertEqual(self.python(source).expect("successor: (.*)")[1], "None")
 
 
 class ASGITest(WSGITest):
