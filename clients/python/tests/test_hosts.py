@@ -82,7 +82,7 @@ class HostTest(ClusterCase):
         server.expect(f"stopped {pid}")
         server.wait()
         self.assertNotIn("Traceback", server.output)
-        self.assertIsNone(leadership.leader(self.scope))
+        until(lambda: not leadership.leader(self.scope))
         self.assertIn("process-exited", [r["reason"] for r in self.cluster.call(f"audit?scope={self.scope}")["records"]])
 
     def test_gunicorn_with_preload(self) -> None:

@@ -23,7 +23,7 @@ from ._witness import DEFAULT_SOCKET, witness_at
 LONG_POLL = 4  # seconds
 
 _TICK = 0.05  # seconds; bounds how late a stop event, or a lease that ended during a suspend, wakes the work
-_CLOSE_WITHIN, _RECORD_WITHIN, _EXIT_WITHIN = 5, 60, 2  # seconds
+_CLOSE_WITHIN, _RECORD_WITHIN, _EXIT_WITHIN = 5, 60, 5  # seconds
 _ASK_OLD_NODE_EVERY = 60  # seconds
 _SESSION_IS_OVER = ("session-ended", "not-found")
 
