@@ -95,7 +95,7 @@ Exit codes: 0 done, 1 refused or failed, 2 timed out. mesh run has its own exit 
 		newVerbs("nodes", "List, add, replace and remove nodes", nodeVerbs),
 		pageVerb.command(), newRunCommand())
 	root.AddCommand(healthVerb.command(), mesh, newInitCommand(), newKeysCommand(), newCertCommand(), newWitnessCommand())
-	root.AddCommand(newGuardCommand(), newSupportCommand(), manpages.Command("omnirelay"))
+	root.AddCommand(newGuardCommand(), newConformCommand(), newSupportCommand(), manpages.Command("omnirelay"))
 	commandline.Complete(root, "")
 	return root
 }
