@@ -75,6 +75,7 @@ func (a Advisor) vacancyTrouble(scopes []*controlpb.Scope) Trouble {
 	t := Trouble{What: subject(ids(scopes), "has", "have") + " no leader: " + WhyVacant(first)}
 	switch {
 	case first.GetVacancy().GetReason() != registry.VacantNobodyStands:
+		t.Todo = a.command("mesh", "leaders", "explain", "--scope", first.GetId()) + " says why each candidate is not elected"
 	case len(scopes) == 1:
 		t.Todo = "start a candidate, or run the job again (" + a.command("mesh", "jobs", "list") + " shows an interrupted run); " +
 			"if the scope is no longer needed, run " + a.command("mesh", "scopes", "retire", first.GetId())

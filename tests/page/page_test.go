@@ -209,7 +209,7 @@ func sameProblems(t *testing.T, dev *harness.Dev, dead string) string {
 func TestJobsAndVacancies(t *testing.T) {
 	dev := harness.StartDev(t)
 	t.Setenv(client.ClusterVariable, dev.Manifest)
-	member, err := client.New(client.Options{})
+	member, err := client.New(client.Options{Process: "web-1"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -231,7 +231,7 @@ func TestJobsAndVacancies(t *testing.T) {
 		t.Fatalf("%v: %s", err, out)
 	}
 	go func() { _ = member.Run(t.Context(), []client.Scope{{ID: "billing/eu"}}, waitForEnd) }() // until Close
-	b.await("the vacancy", leader("billing/eu")+`?.startsWith('nobody: member-1 is cordoned') && `+text("#troubles")+`.includes('billing/eu has no leader: candidate member-1 is cordoned')`)
+	b.await("the vacancy", leader("billing/eu")+`?.startsWith('nobody: member-1/web-1 is cordoned') && `+text("#troubles")+`.includes('billing/eu has no leader: candidate member-1/web-1 is cordoned')`)
 	b.accessible("jobs")
 	b.picture("jobs")
 	b.do(chromedp.EmulateViewport(360, 740, chromedp.EmulateMobile))
