@@ -311,13 +311,13 @@ function health(m) {
   if (m.ineligible === 'zone-drained') all[1] = `zone ${m.zone ?? ''} drained`
   else if (m.draining) all.push(m.leads ? 'draining' : 'drained')
   else if (m.cordoned) all.push('cordoned')
-  if (m.stuck) all.push(`${m.stuck} without another candidate`)
+  if (m.draining && m.stuck) all.push(`${m.stuck} without another candidate`)
   return [all.join(', '), all.length > 1 ? 'warn' : { alive: 'good', suspect: 'warn', dead: 'bad' }[m.status] ?? '']
 }
 
 function drawMembers() {
   const text = $('search').value.trim().toLowerCase()
-  const ill = m => m.status !== 'alive' || m.cordoned || m.stuck > 0
+  const ill = m => m.status !== 'alive' || m.cordoned
   const found = members.filter(m => m.id.toLowerCase().includes(text) || members.length <= most.members)
     .sort((a, b) => ill(b) - ill(a) || b.leads - a.leads || (a.id < b.id ? -1 : 1))
   fill($('members'), 'member', found.slice(0, most.members).map(m => {
