@@ -56,7 +56,9 @@ Exit codes: 0 the member passed, 1 it broke a rule or the arguments are invalid,
 }
 
 func printScenario(w io.Writer, r conform.Result, withLog bool) {
-	verdicts := map[conform.Verdict]string{conform.Passed: "ok", conform.Skipped: "skipped", conform.Undecided: "unknown", conform.Broken: "BROKEN"}
+	verdicts := map[conform.Verdict]string{
+		conform.Passed: "ok", conform.Skipped: "skipped", conform.Undecided: "unknown", conform.Broken: "BROKEN",
+	}
 	fmt.Fprintf(w, "%-8s %-14s %s\n", verdicts[r.Verdict], r.Rule, r.Scenario)
 	if r.Detail != "" {
 		fmt.Fprintf(w, "%8s %s\n", "", terminal.Clean(r.Detail))
@@ -83,7 +85,8 @@ func summarizeScenarios(w io.Writer, results []conform.Result) error {
 	case len(broken) > 0:
 		return fmt.Errorf("the member breaks these rules of docs/build/members.md: %s", strings.Join(broken, ", "))
 	case count[conform.Undecided] > 0:
-		return &exitCode{code: exitTimedOut, cause: fmt.Errorf("%d of %d scenarios had no verdict; see above", count[conform.Undecided], len(results))}
+		cause := fmt.Errorf("%d of %d scenarios had no verdict; see above", count[conform.Undecided], len(results))
+		return &exitCode{code: exitTimedOut, cause: cause}
 	}
 	_, err := fmt.Fprintf(w, "The member passed %d of %d scenarios, and broke no rule.\n", count[conform.Passed], len(results))
 	return err

@@ -30,7 +30,8 @@ func TestAGeneratedClientElectsALeader(t *testing.T) {
 		}
 		return string(out)
 	}
-	run(".", "../../.tools/bin/oapi-codegen", "-generate", "types,client", "-package", "main", "-o", filepath.Join(dir, "client.go"), description)
+	run(".", "../../.tools/bin/oapi-codegen", "-generate", "types,client", "-package", "main",
+		"-o", filepath.Join(dir, "client.go"), description)
 	run(".", "cp", "../../tools/openapi/go.mod", "../../tools/openapi/go.sum", "testdata/elect.go", dir)
 	run(dir, "go", "build", "-gcflags=-N -l", "-o", "elect", ".")
 

@@ -63,7 +63,8 @@ func runHTTPMember(bug string) {
 	}
 	file := must(client.FindCluster(""))
 	files := file.Member()
-	config := &tls.Config{RootCAs: must(transport.ReadRoots(files.CA)), Certificates: []tls.Certificate{must(tls.LoadX509KeyPair(files.Cert, files.Key))}}
+	pair := must(tls.LoadX509KeyPair(files.Cert, files.Key))
+	config := &tls.Config{RootCAs: must(transport.ReadRoots(files.CA)), Certificates: []tls.Certificate{pair}}
 	m := &httpMember{bug: bug, scope: os.Getenv(conform.ScopeVariable), ttl: givenTTL(), nodes: file.Nodes, ended: true, ticks: time.Now()}
 	m.http = &http.Client{Timeout: m.ttl / 4, Transport: &http.Transport{TLSClientConfig: config}}
 	go m.campaign()
@@ -191,7 +192,8 @@ func (m *httpMember) open() {
 func (m *httpMember) renew() (acknowledged bool) {
 	m.number++
 	sent := m.now()
-	answer, status := m.post(fmt.Sprint("/", m.session, "/keepalive"), object{"number": m.number, "cursor": m.cursor, "viewPosition": m.position})
+	answer, status := m.post(fmt.Sprint("/", m.session, "/keepalive"),
+		object{"number": m.number, "cursor": m.cursor, "viewPosition": m.position})
 	m.ended = m.ended || status == http.StatusGone && m.bug != "ignores session-ended"
 	if m.leased(); m.ended || status != http.StatusOK {
 		if m.bug == "retries keepalives" {

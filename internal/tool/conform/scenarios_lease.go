@@ -150,7 +150,8 @@ func failedKeepalive(t *trial) {
 		}
 		c.failKeepalive, before = true, len(c.keepalives)
 	})
-	t.expect(func(c *cluster) bool { return len(c.keepalives) >= before+3 }, t.suspicion("The member stopped sending keepalives after one failed."))
+	t.expect(func(c *cluster) bool { return len(c.keepalives) >= before+3 },
+		t.suspicion("The member stopped sending keepalives after one failed."))
 	t.script(func(c *cluster) {
 		if k := firstRepeated(c.keepalives); k != nil {
 			t.fail(t.proof("The member sent keepalive %d twice. After a failure it must send the next number.", k.Number))

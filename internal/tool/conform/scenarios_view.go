@@ -61,7 +61,8 @@ func oldViewGrants(t *trial) {
 func oldViewRevokes(t *trial) {
 	t.lead()
 	t.forgeOldView(firstPosition, 0)
-	t.forbid(roundsPerTTL*3/4, t.stopped, t.suspicion("The member stopped because of a view whose revision is below one that it had already seen."))
+	t.forbid(roundsPerTTL*3/4, t.stopped,
+		t.suspicion("The member stopped because of a view whose revision is below one that it had already seen."))
 }
 
 // viewAfterGap concerns only members that ask for incremental views.

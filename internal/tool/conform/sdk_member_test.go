@@ -27,8 +27,9 @@ func runSDKMember() {
 	c := must(client.New(client.Options{TTL: givenTTL(), Grace: time.Hour}))
 	var current atomic.Pointer[context.Context]
 	finish := make(chan struct{})
+	scopes := []client.Scope{{ID: os.Getenv(conform.ScopeVariable)}}
 	go func() {
-		panic(c.Run(context.Background(), []client.Scope{{ID: os.Getenv(conform.ScopeVariable)}}, func(ctx context.Context, t client.Token) error {
+		panic(c.Run(context.Background(), scopes, func(ctx context.Context, t client.Token) error {
 			current.Store(&ctx)
 			fmt.Println("start", t.Fence)
 			<-finish
