@@ -128,12 +128,13 @@ chaos: ## Run the long versions of the store and cluster tests, and power failur
 bench: ## Measure leaderd beside etcd (over half an hour; some rows need root); see bench/README.md
 	go build -o bin/ ./cmd/leaderd ./cmd/omnirelay ./examples/coordinator
 	ci/tools etcd
+	-ci/clients-node build bin
 	go -C bench run . $(QUICK) $(BENCH)
 bench-quick: QUICK = -quick
 bench-quick: bench ## The same with fewer repetitions
 
 .PHONY: release
-release: ## Build the archives for every platform in dist/; VERSION defaults to the number in the source
+release: ## Build the archives and the Python and Node.js packages in dist/; VERSION defaults to the number in the source
 	ci/release $(VERSION)
 
 .PHONY: clean

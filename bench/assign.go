@@ -72,8 +72,9 @@ func pathOf(r *http.Request) string { return r.URL.Path }
 
 // workUntilKilled owns shards, and answers every call at once.
 func workUntilKilled() {
+	slog.SetLogLoggerLevel(slog.LevelWarn)
 	listener := value(net.Listen("tcp", "127.0.0.1:0"))
-	c := value(client.New(client.Options{Address: listener.Addr().String(), TTL: assignTTL, Logger: slog.New(slog.DiscardHandler)}))
+	c := value(client.New(client.Options{Address: listener.Addr().String(), TTL: assignTTL}))
 	set := value(shards.Open(context.Background(), c, "orders", assignedShards))
 	go func() {
 		must(http.Serve(listener, set.Handler(pathOf, nil, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))))

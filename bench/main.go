@@ -27,6 +27,7 @@ var rows = []row{
 	{"registrar", "the server that orders the log is killed or its host gone, alone and with a leader", registrarFails},
 	{"failover", "a leader's process is killed or paused, its host is gone or cut off", failover},
 	{"witnessed", "a leader is killed and a witness reports it, beside a PostgreSQL advisory lock", witnessed},
+	{"packages", "a Python or Node.js leader hands over or is killed, with a TTL of 60 s", packages},
 	{"slow", "the registrar is lost while round trips take 50 to 200 ms", slowLinks},
 	{"crowd", "9,900 members connect at once (quick: 500)", crowd},
 	{"mass", "a member that leads 10,000 scopes dies among many others", mass},
