@@ -67,6 +67,7 @@ func (s *Set) Coordinate(t client.Token, loadURL string, base http.RoundTripper)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" {
 		return nil, fmt.Errorf("shards: invalid load URL %q; use one such as http://worker/load", loadURL)
 	}
+	s.table() // it fills before the first reading
 	web := &http.Client{Transport: base, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	return &Coordinator{set: s, token: t, url: *u, web: web, shards: make([]history, s.count)}, nil
 }
@@ -121,7 +122,7 @@ func (c *Coordinator) read(ctx context.Context, processes []client.Process) map[
 
 // record adds a reading to the averages. A shard keeps its load when it moves, because the load follows the keys.
 func (c *Coordinator) record(workers map[string]*worker) {
-	leaders, _ := c.set.table.Leaders()
+	leaders, _ := c.set.table().Leaders()
 	for shard := range c.shards {
 		h := &c.shards[shard]
 		leader, led := leaders[c.set.Scope(shard)]

@@ -118,7 +118,7 @@ func (s *loaded) balance(c *Coordinator, rounds int) (l Loads, moves int) {
 func (s *loaded) wantBalanced(c *Coordinator, workers ...string) {
 	s.t.Helper()
 	l, moves := s.balance(c, 5)
-	owners, _ := c.set.table.Leaders()
+	owners, _ := c.set.Table().Leaders()
 	for shard, got := range l.Shards {
 		want := Shard{owners[c.set.Scope(shard)].Process, float64(4 * (600 / (shard + 4))), true}
 		if got.Worker != want.Worker || !got.Assigned || got.Load < 0.8*want.Load || got.Load > 1.2*want.Load {

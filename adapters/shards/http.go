@@ -13,7 +13,7 @@ import (
 // [route.Table.Transport].
 func (s *Set) Transport(key func(*http.Request) string, base http.RoundTripper) http.RoundTripper {
 	return roundTripper(func(r *http.Request) (*http.Response, error) {
-		return s.table.Transport(s.Scope(s.Of(key(r))), base).RoundTrip(r)
+		return s.table().Transport(s.Scope(s.Of(key(r))), base).RoundTrip(r)
 	})
 }
 
@@ -32,7 +32,7 @@ func (s *Set) Handler(key func(*http.Request) string, base http.RoundTripper, ne
 			routed.ServeHTTP(w, r)
 		case "":
 			if s.gate.DoRequest(w, r, scope, 0, next) != nil {
-				forward(w, r, s.table.Transport(scope, base))
+				forward(w, r, s.table().Transport(scope, base))
 			}
 		default:
 			http.Error(w, fmt.Sprintf("%s: the key belongs to %s, one of %d shards", route.ScopeHeader, scope, s.count), http.StatusBadRequest)

@@ -15,7 +15,9 @@ import (
 	"fmt"
 	"math/bits"
 	"strconv"
+	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/route"
@@ -34,7 +36,8 @@ type Set struct {
 	client *client.Client
 	name   string
 	count  int
-	table  *route.Table
+	table  func() *route.Table // starts following at the first call
+	filled atomic.Bool         // Table has waited once
 	gate   route.Gate
 	totals []atomic.Uint64 // from AddLoad, by shard
 }
@@ -54,7 +57,7 @@ func Open(ctx context.Context, c *client.Client, name string, count int) (*Set, 
 		return nil, err
 	}
 	s.totals = make([]atomic.Uint64, count)
-	s.table = route.Follow(context.Background(), c, s.prefix()+"*")
+	s.table = sync.OnceValue(s.follow)
 	return s, nil
 }
 
@@ -75,15 +78,28 @@ func (s *Set) Of(key string) int {
 
 // Owner returns the last known owner of a key. If there is none, it waits as [route.Table.Leader] does.
 func (s *Set) Owner(ctx context.Context, key string) (route.Leader, error) {
-	owner, err := s.table.Leader(ctx, s.Scope(s.Of(key)))
+	owner, err := s.table().Leader(ctx, s.Scope(s.Of(key)))
 	if err != nil {
 		return route.Leader{}, err
 	}
 	return owner, s.agrees(owner.Scope, owner.Labels)
 }
 
-// Table returns the routing table that tracks the owners of all shards.
-func (s *Set) Table() *route.Table { return s.table }
+// Table returns the routing table that tracks the owners of all shards. The set starts the table when it first needs an
+// owner, because a process that only receives routed calls would otherwise pay for every move of every shard. The first
+// call of Table waits up to a second for the table to fill.
+func (s *Set) Table() *route.Table {
+	for end := time.Now().Add(time.Second); !s.filled.Load(); time.Sleep(5 * time.Millisecond) {
+		if _, cursor := s.table().Leaders(); cursor != (core.Cursor{}) || time.Now().After(end) {
+			s.filled.Store(true)
+		}
+	}
+	return s.table()
+}
+
+func (s *Set) follow() *route.Table {
+	return route.Follow(context.Background(), s.client, s.prefix()+"*")
+}
 
 // Callbacks tell a process which shards it owns. Callbacks for one shard never overlap, and callbacks for different
 // shards run concurrently. Either may be nil.
