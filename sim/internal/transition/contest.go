@@ -98,10 +98,20 @@ func (c *contest) check(r *core.Record, winner *logpb.Session) {
 		}
 		want, over = decisive.basis, core.ProcessID(x.MemberId, x.Process)
 	}
+	if c.incumbent != nil && want == core.BasisResponsive && c.unresponsive(d.RunnerUp) {
+		over = d.RunnerUp // the load of the incumbent, by which it ranks among these, changes during the entry
+	}
 	if c.Before.RulesVersion >= placementRules && (d.Basis != want || d.RunnerUp != over) {
 		c.Fail(check.TrueBasisProperty, r.Scope, "revision %d elects session %d for %s with %q, but the basis is %s over %q; it holds {%v}",
 			r.Revision, winner.Id, r.Scope, r.Subject, want, over, c.command)
 	}
+}
+
+// unresponsive reports whether a process is a candidate that is marked unresponsive.
+func (c *contest) unresponsive(process string) bool {
+	return slices.ContainsFunc(c.After.Sessions, func(x *logpb.Session) bool {
+		return x.Noted && core.ProcessID(x.MemberId, x.Process) == process && c.After.eligible(x, c.scope)
+	})
 }
 
 // canTake reports whether a session could be elected for a scope after the entry.

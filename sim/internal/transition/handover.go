@@ -209,7 +209,9 @@ func (s *Step) checkDrained(had, sc *logpb.Scope, within *int64) {
 		s.want(sc.GetAsk().GetReason() == had.Ask.Reason, id, "replaced the request for %s", id)
 	}
 	overdue := had.Ask.GetUntilNs() != 0 && had.Ask.UntilNs <= s.WallNs // the registrar is about to make it final
-	if had.Ask == nil || within != nil && !overdue {
+	if had.Ask == nil {
+		s.checkDeadline(had, sc, nil) // the shortest limit of all drains applies
+	} else if within != nil && !overdue {
 		s.checkDeadline(had, sc, within)
 	}
 }
