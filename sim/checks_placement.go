@@ -131,7 +131,9 @@ func (r *reference) mayCallOff(g *registry.Registry, t core.Token, ask core.Ask)
 
 // endedOnSuspicion reports whether a fast failover has ended a leadership.
 func endedOnSuspicion(g *registry.Registry, t core.Token) bool {
-	return slices.ContainsFunc(g.History().Records(), func(r *core.Record) bool { return r.Fence == t.Fence && r.Reason == core.ReasonSuspected })
+	return slices.ContainsFunc(g.History().Records(), func(r *core.Record) bool {
+		return r.Fence == t.Fence && r.Reason == core.ReasonSuspected
+	})
 }
 
 // probePlacement counts the records of assignments and zones.

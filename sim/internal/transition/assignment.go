@@ -57,7 +57,8 @@ func (s *Step) assign(c *logpb.Assign) {
 			unmet++
 		}
 	}
-	s.want(s.result.Changed == changed && s.result.Unmet == unmet, "", "should have counted %d changed and %d unmet assignments", changed, unmet)
+	s.want(s.result.Changed == changed && s.result.Unmet == unmet, "",
+		"should have counted %d changed and %d unmet assignments", changed, unmet)
 }
 
 // checkAssigned checks one scope of an accepted call, and reports whether its assignment had to change.
@@ -139,14 +140,17 @@ func (s *Step) checkAskServes(had, sc *logpb.Scope) {
 	}
 	to := a.session(ask.ToSession)
 	moves := ask.Reason == core.AskRebalance && sc.Assigned != nil
-	astray := ask.Reason == core.AskAssign && (!a.unmet(sc) || ask.ToMember != sc.Assigned.MemberId || to != nil && !IsAssignee(to, sc.Assigned))
+	astray := ask.Reason == core.AskAssign &&
+		(!a.unmet(sc) || ask.ToMember != sc.Assigned.MemberId || to != nil && !IsAssignee(to, sc.Assigned))
 	if (moves || astray) && len(s.Outcome.Commands) == 1 || moves && !ask.Final && !s.exitsFor(a, sc) {
-		s.Fail(check.KeptAssignmentProperty, id, "at revision %d, %s is assigned to %q, and its leader is asked {%v}", a.Revision, id, target(sc.Assigned), ask)
+		s.Fail(check.KeptAssignmentProperty, id, "at revision %d, %s is assigned to %q, and its leader is asked {%v}",
+			a.Revision, id, target(sc.Assigned), ask)
 	}
 	if fresh && ask.Reason == core.AskAssign && len(s.Outcome.Commands) == 1 {
 		s.sound(to != nil && a.eligible(to, sc) && !to.Noted, id, "%s is to go to a session that cannot lead it: {%v}", id, ask)
 		s.sound(ask.Final || (ask.Preparing != 0) == to.GetPrepares(), id, "%s must wait for its assignee if and only if that prepares", id)
-		s.sound(!a.runProtects(id) && !held(sc.Hold.GetRebalanceAfter(), s.WallNs), id, "an assignment disturbs a job or an operator's hold on %s", id)
+		s.sound(!a.runProtects(id) && !held(sc.Hold.GetRebalanceAfter(), s.WallNs), id,
+			"an assignment disturbs a job or an operator's hold on %s", id)
 	}
 }
 

@@ -152,7 +152,8 @@ func (s *Step) checkBasis(r *core.Record) {
 		by = sc.Assigned.Coordinator
 	}
 	if !holds || d.Process != winner.Process || d.Coordinator != by.GetMemberId() || d.CoordinatorFence != by.GetFence() {
-		s.Fail(check.TrueBasisProperty, r.Scope, "revision %d elects session %d for {%v} with %q; it holds {%v}", r.Revision, winner.Id, sc, r.Subject, s.command)
+		s.Fail(check.TrueBasisProperty, r.Scope, "revision %d elects session %d for {%v} with %q; it holds {%v}",
+			r.Revision, winner.Id, sc, r.Subject, s.command)
 	}
 	if had.GetAsk().GetReason() == core.AskRebalance && d.Basis == core.BasisSuccessor {
 		s.checkStable(sc, s.Before.leader(had), winner, "moves")

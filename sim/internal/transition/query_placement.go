@@ -44,7 +44,8 @@ func (q queries) explanation() {
 			want.Basis, want.Ahead = decisive.basis, decisive.order < 0
 		}
 		i := slices.IndexFunc(e.Candidates, func(c registry.Candidate) bool { return uint64(c.Session) == x.Id })
-		if i < 0 || e.Candidates[i].Basis != want.Basis || e.Candidates[i].Ahead != want.Ahead || (e.Candidates[i].Obstacle == "") == (want.Basis == "") {
+		if i < 0 || e.Candidates[i].Basis != want.Basis || e.Candidates[i].Ahead != want.Ahead ||
+			(e.Candidates[i].Obstacle == "") == (want.Basis == "") {
 			q.answer("Explain for "+sc.Spec.Id, e, []any{"session", x.Id, want.Basis, want.Ahead})
 		}
 	}

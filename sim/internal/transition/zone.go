@@ -73,7 +73,8 @@ func (s *Step) checkResponsiveSince() {
 func (s *Step) checkStable(sc *logpb.Scope, from, to *logpb.Session, what string) {
 	p := sc.Spec.Placement
 	if to != nil && Zone(to, p) != Zone(from, p) && !Stable(to, p, s.WallNs) {
-		s.Fail(check.StableZoneProperty, sc.Spec.Id, "at revision %d, rebalancing %s %s to zone %q, where session %d has been responsive for %v of %v",
+		s.Fail(check.StableZoneProperty, sc.Spec.Id,
+			"at revision %d, rebalancing %s %s to zone %q, where session %d has been responsive for %v of %v",
 			s.After.Revision, what, sc.Spec.Id, Zone(to, p), to.Id, time.Duration(s.WallNs-to.ResponsiveSinceNs), core.StableFor(p))
 	}
 }
