@@ -159,7 +159,7 @@ func drainPeers(o *operator) {
 	// Everybody else is cordoned: nobody can take anything, which is said.
 	o.types(0, "mesh", "peers", "cordon", "node-2")
 	o.types(0, "mesh", "peers", "cordon", "node-3")
-	if said := o.types(1, "mesh", "peers", "drain", "node-1", "--timeout", "2s"); !strings.Contains(said, "stuck: no other candidate can lead ") {
+	if said := o.types(1, "mesh", "peers", "drain", "node-1"); !strings.Contains(said, "stuck: no other candidate can lead ") {
 		o.t.Error(said)
 	}
 	o.types(0, "mesh", "peers", "uncordon", "node-2")
