@@ -37,6 +37,7 @@ type gossipView struct {
 	told    core.Health
 	lie     core.Health // reported in place of what is known; HealthUnknown: nothing
 	bad     bool        // another lie: that the member runs an unsupported version
+	badAt   int64       // since when the replica is told that; 0: it is not
 }
 
 func newGossip(w *World, rng *rand.Rand) *gossip { return &gossip{w: w, rng: rng} }
@@ -110,6 +111,14 @@ func (g *gossip) tell(r *replica, m *member, health core.Health) {
 	}
 	if health == core.HealthSuspect || health == core.HealthDead {
 		g.w.checks.causes.suspectedAt[m] = g.w.Now
+	}
+	switch {
+	case !v.bad || !r.Up || m.twin():
+		v.badAt = 0
+	case v.badAt == 0:
+		v.badAt = g.w.Now
+	default:
+		g.w.checkHeeded(r, m, v.badAt)
 	}
 	if r.Up && !m.twin() {
 		r.receive(log.Input{Gossip: &core.GossipNews{MemberID: m.member, Health: health, Unsupported: v.bad}})

@@ -139,10 +139,14 @@ func (r *replica) down() {
 	for _, c := range sortedConns(r.conns) {
 		c.client().replicaDied(c)
 	}
+	mishaps := r.w.network.Mishaps
 	for _, o := range r.w.replicas {
 		if o != r {
 			r.w.network.disconnect(r, o)
 		}
+	}
+	if r.w.network.Mishaps == mishaps && !r.w.Over {
+		r.w.expectTakeover(r)
 	}
 	r.inbox, r.conns = nil, nil
 	r.core, r.drive, r.status = nil, nil, corereplica.Status{}

@@ -35,6 +35,8 @@ type store struct {
 
 	// lossy says that a fail-over lost acknowledged entries.
 	lossy bool
+	// forked says that any fail-over of the run lost entries, or left the old server running.
+	forked bool
 	// wiped says that a replica lost its mark: if the server changes, only a jump helps.
 	wiped bool
 	// beginningLost says that the beginning of the log was lost: only a new registry helps.

@@ -60,6 +60,7 @@ func (s *store) failOver(missing int, outlives time.Duration) {
 	if s.rng.IntN(3) == 0 {
 		outlives = 0
 	}
+	s.forked = s.forked || missing > 0 || outlives > 0
 	if outlives == 0 {
 		old.end()
 	} else {

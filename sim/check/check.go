@@ -78,6 +78,8 @@ const (
 	FreshCopyProperty Property = "FreshCopy"
 	// CatchUpProperty is broken when a healthy replica stays behind, or does not take snapshots or publish audit records.
 	CatchUpProperty Property = "CatchUp"
+	// HeededHintProperty is broken when a healthy replica ignores a registrar's broken connection, or what gossip says.
+	HeededHintProperty Property = "HeededHint"
 	// VersionGateProperty is broken when the rules of a protocol version become active too early, or never.
 	VersionGateProperty Property = "VersionGate"
 	// RestorableProperty is broken when a backup differs from the registry, or a restore loses what it must keep.
@@ -112,7 +114,8 @@ const (
 // rather than that something never happens.
 func (p Property) Liveness() bool {
 	return p == BoundedExpiryProperty || p == ElectionSLAProperty || p == KeptSessionProperty || p == StableRegistrarProperty || p == SplitBrainReportedProperty ||
-		p == TimelyRequestProperty || p == CatchUpProperty || p == MetAssignmentProperty || p == MetPlacementProperty
+		p == TimelyRequestProperty || p == CatchUpProperty || p == HeededHintProperty ||
+		p == MetAssignmentProperty || p == MetPlacementProperty
 }
 
 // Violation is one broken property, with a short explanation.

@@ -35,6 +35,9 @@ func (s *Step) checkAudit() {
 		if kind := core.EventKind(r.Kind); kind == core.EventElected || kind == core.EventDrainRequested || kind.EndsLeadership() {
 			s.checkLeadershipRecord(r)
 		}
+		if ask := s.Before.scope(r.Scope).GetAsk(); core.EventKind(r.Kind) == core.EventDrainCancelled && ask != nil && i == 0 {
+			s.sound(r.Reason == ask.Reason, r.Scope, "{%v} differs from the request {%v}", r, ask)
+		}
 	}
 }
 
