@@ -25,6 +25,7 @@ var rawReaders = map[string]string{
 	"adapters/supervisor/":              "/proc and cgroups",
 	"bench/":                            "/proc and the output of child processes",
 	"ci/":                               "generated files",
+	"examples/coordinator/demo/":        "the output of child processes",
 	"internal/legacy/format2/":          "a node's data",
 	"internal/tool/backup/":             "backups, which are binary and have their own limits",
 	"internal/base/inputfile/":          "it is the reader",
