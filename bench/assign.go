@@ -169,7 +169,7 @@ type routedCalls struct {
 	lastError    error
 }
 
-// call starts a POST for a random key every millisecond, without waiting for earlier calls, until stop is called.
+// call starts a POST for a random key every millisecond until stop is called. It waits only if 256 calls are under way.
 func (s *sharded) call() (stop func() routedCalls) {
 	base := &http.Transport{MaxIdleConnsPerHost: 64}
 	web := &http.Client{Transport: s.set.Transport(pathOf, base)}
@@ -186,13 +186,14 @@ func (s *sharded) call() (stop func() routedCalls) {
 			results.failed, results.lastError = results.failed+1, err
 		}
 	}
-	stopped := make(chan struct{})
+	stopped, slots := make(chan struct{}), make(chan struct{}, 256)
 	var calls sync.WaitGroup
 	calls.Go(func() {
 		for tick := time.Tick(time.Millisecond); ; {
 			select {
 			case <-tick:
-				calls.Go(one)
+				slots <- struct{}{}
+				calls.Go(func() { one(); <-slots })
 			case <-stopped:
 				return
 			}
