@@ -335,7 +335,7 @@ const eventLine = (e, about) => element('li', {},
     e.reason !== e.kind.toLowerCase() && e.reason, e.why && `“${e.why}”`].filter(Boolean).join(' · '))
 
 // topic is the scope, the zone or the node that an event is about. Other details in its subject have fields of their own.
-const topic = e => e.scope || (e.subject?.includes('=') ? e.subject.split('label=')[1] : e.subject)
+const topic = e => e.scope || (whose(e) && e.subject?.includes('=') ? '' : e.subject?.replace(/^label=/, ''))
 
 function draw() {
   const why = trouble || listTrouble

@@ -16,8 +16,8 @@ function draw({ cluster, state, nodes, troubles, notes }) {
   $('problems').hidden = troubles.length + notes.length === 0
   $('problems').className = troubles.length ? $('verdict').className : ''
   $('problems-title').textContent = troubles.length ? 'Problems' : 'Notes'
-  redraw($('troubles'), [...troubles, ...notes.map(what => ({ what }))], all => all.map(({ what, todo }) =>
-    element('li', {}, element('b', {}, what), todo ? element('span', {}, ...withCode(todo)) : '')))
+  redraw($('troubles'), [...troubles, ...notes.map(note => ({ note }))], all => all.map(({ what, todo, note }) =>
+    element('li', {}, element('b', {}, ...note ? withCode(note) : [what]), todo ? element('span', {}, ...withCode(todo)) : '')))
   redraw($('nodes'), nodes.map(n => [n.name || n.address, n.address, n.stage, n.state]), all => all.map(([name, title, stage, state]) =>
     element('tr', {}, element('td', { title }, name), element('td', {}, stage), element('td', { className: styles[state] ?? 'bad' }, state))))
 }

@@ -208,7 +208,9 @@ func assign(a *asker, ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	request := &controlpb.AssignRequest{RequestId: a.requestID, CoordinatorScope: o.coordinator, FenceToken: o.fence, Why: a.why, Within: a.deadline}
+	request := &controlpb.AssignRequest{
+		RequestId: a.requestID, CoordinatorScope: o.coordinator, FenceToken: o.fence, Why: a.why, Within: a.deadline,
+	}
 	request.ScopePrefix, request.Placements = placements(o.pairs, peers.GetPeers())
 	answer, err := a.placement().Assign(ctx, request)
 	if isRefusal(err, core.CodeStale) {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -173,7 +174,7 @@ func (p *printer) eventCells(e client.Event) []terminal.Cell {
 	if e.Token != nil {
 		term, fence = e.Token.Term, e.Token.FenceToken
 	}
-	return row(p.when(e.OccurredAt, toTheMillisecond), state(e.Kind), e.Scope, health.Name(e.LeaderID, e.Process), fence,
+	return row(p.when(e.OccurredAt, toTheMillisecond), state(e.Kind), cmp.Or(e.Scope, e.Subject), health.Name(e.LeaderID, e.Process), fence,
 		p.reason(e.Kind, e.Reason), term, e.CorrelationID)
 }
 

@@ -80,7 +80,7 @@ func resolveTarget(ctx context.Context, a *asker, name string) (string, error) {
 		}
 		return name, nil
 	}
-	if name == "" || core.CheckProcess("", name) != nil {
+	if valid := name != "" && core.CheckProcess("", name) == nil; !valid { // it is refused later, as a member's id
 		return name, nil
 	}
 	processes, err := knownProcesses(ctx, a, &controlpb.ListProcessesRequest{Process: name})

@@ -122,7 +122,8 @@ func undrainZone(a *asker, ctx context.Context) error {
 	} else if unknown != nil {
 		return unknown
 	}
-	answer, err := a.placement().UndrainZone(ctx, &controlpb.UndrainZoneRequest{RequestId: a.requestID, Zone: a.name, Label: a.label, Why: a.why})
+	request := &controlpb.UndrainZoneRequest{RequestId: a.requestID, Zone: a.name, Label: a.label, Why: a.why}
+	answer, err := a.placement().UndrainZone(ctx, request)
 	return a.resultOr(err, answer, "%s is not drained; its processes can be elected", a.name)
 }
 

@@ -24,7 +24,8 @@ func (a Advisor) ledByNodeTroubles(status *controlpb.ReadStatusResponse) []Troub
 	them := first.GetScope()
 	if n := max(int(status.GetLedByNodeCount()), len(held)); n > 1 {
 		them = "these scopes or shards"
-		what = fmt.Sprintf("nodes lead %s and do no work for them, while applications such as %s wait for them", firstOf(n, "scopes", scopes), waiting)
+		what = fmt.Sprintf("nodes lead %s and do no work for them, while applications such as %s wait for them",
+			firstOf(n, "scopes", scopes), waiting)
 	}
 	todo := "set `ledBy: members` for " + them + " in every node's configuration"
 	if slices.Contains(scopes, "global-control") {
