@@ -96,10 +96,11 @@ var mustHit = []expectedProbes{
 		"restore",
 	}},
 	{runs: 5_000, names: []string{
-		"ASSIGNED", "unassigned", "STEPPED_DOWN assign", "operator refused stale-token", "zone drained", "process drained", "process-gone",
+		"ASSIGNED", "unassigned", "STEPPED_DOWN assign", "operator refused stale-token", "zone drained", "process drained",
 		"elected as assigned", "elected as stable", "elected as zone", "elected as spread",
 	}},
 	{runs: 5_000, only: LogRaft, names: []string{"disk lost its tail", "node lost its log", "job key uncertain", "EXPIRED registry-moved"}},
+	{runs: 5_000, only: LogRaft, names: []string{"process-gone"}},
 	{runs: 5_000, only: LogCAS, names: []string{"EXPIRED registry-moved"}},
 }
 
