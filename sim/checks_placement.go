@@ -47,8 +47,8 @@ func (w *World) startsWithin(move transition.Move) time.Duration {
 	if move.Property == check.MetAssignmentProperty {
 		return w.answerWithin() + sec
 	}
-	rounds := time.Duration(1 + w.scenario.Scopes/4)
-	return w.answerWithin() + rounds*max(w.scenario.RebalanceInterval.D(), core.DefaultRebalanceInterval)
+	rounds := 1 + w.scenario.Scopes/4
+	return w.answerWithin() + time.Duration(rounds)*max(w.scenario.RebalanceInterval.D(), core.DefaultRebalanceInterval)
 }
 
 // followCordons notes the cordons of members, processes and zones.
