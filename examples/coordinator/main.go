@@ -99,7 +99,7 @@ func worker(ctx context.Context) {
 // ledger is the guarded resource. It prints each write, and refuses those of a shard's former owners.
 func ledger(ctx context.Context) {
 	marks := must(fence.OpenFile("ledger.marks"))
-	defer marks.Close()
+	defer func() { check(marks.Close()) }()
 	guard := must(fence.New(ctx, fence.Options{Marks: marks}))
 	write := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		order, err := io.ReadAll(io.LimitReader(r.Body, 1024))

@@ -71,7 +71,8 @@ func TestNoStaleAssignmentTakesEffect(t *testing.T) {
 	if err := errors.Join(trail.Verify(), checkAssignments(trail), checkWrites(trail, writes)); err != nil {
 		t.Fatal(err)
 	}
-	t.Logf("%d assignments, %d writes", len(slices.DeleteFunc(slices.Clone(trail), func(r *record) bool { return !isAssignment(r) })), len(writes))
+	assignments := slices.DeleteFunc(slices.Clone(trail), func(r *record) bool { return !isAssignment(r) })
+	t.Logf("%d assignments, %d writes", len(assignments), len(writes))
 	checkTheChecks(s, trail, writes)
 }
 

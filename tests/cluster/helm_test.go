@@ -83,7 +83,8 @@ func testFormerReleaseToOnDelete(t *testing.T, api *kubeAPI) {
 	checkGlobalControl(d)
 }
 
-// checkGlobalControl checks that only the value globalControl changes who leads that scope. The release "chart" began with the chart of 0.3.
+// checkGlobalControl checks that only the value globalControl changes who leads that scope.
+// The release "chart" began with the chart of 0.3.
 func checkGlobalControl(d *deployment) {
 	d.t.Helper()
 	for _, step := range []struct {
