@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/inputfile"
 	"github.com/omnirelay/leadership/internal/health"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -157,9 +158,9 @@ func (o *assignOptions) readPairs(args []string, parse func(string) (pair, error
 	}
 	text, err := o.readFile()
 	if err != nil {
-		return fmt.Errorf("--file %s: %w", o.file, err)
+		return fmt.Errorf("--file: %w", err)
 	}
-	for i, line := range strings.Split(text, "\n") {
+	for i, line := range strings.Split(string(text), "\n") {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
 		}
@@ -170,24 +171,14 @@ func (o *assignOptions) readPairs(args []string, parse func(string) (pair, error
 	return nil
 }
 
-func (o *assignOptions) readFile() (string, error) {
-	if o.file == "" {
-		return "", nil
+func (o *assignOptions) readFile() ([]byte, error) {
+	switch o.file {
+	case "":
+		return nil, nil
+	case "-":
+		return inputfile.ReadFrom("standard input", o.stdin(), maxAssignmentFile)
 	}
-	in := o.stdin()
-	if o.file != "-" {
-		file, err := os.Open(o.file)
-		if err != nil {
-			return "", err
-		}
-		defer file.Close()
-		in = file
-	}
-	text, err := io.ReadAll(io.LimitReader(in, maxAssignmentFile+1))
-	if len(text) > maxAssignmentFile {
-		return "", fmt.Errorf("it is larger than %d MiB; split it over several commands", maxAssignmentFile>>20)
-	}
-	return string(text), err
+	return inputfile.Read(o.file, maxAssignmentFile)
 }
 
 func parsePair(text string) (pair, error) {

@@ -21,9 +21,12 @@ func TestAssignmentsHaveLimits(t *testing.T) {
 	if err := read(plan.String()); err != nil {
 		t.Errorf("the largest plan is refused: %v", err)
 	}
+	if err := read("\uFEFFa=web-1\r\nb=web-1\r\n"); err != nil {
+		t.Errorf("a plan with a byte order mark is refused: %v", err)
+	}
 	for want, text := range map[string]string{
 		"more than 4096 scopes": plan.String() + "one-more=web-1\n",
-		"larger than 4 MiB":     strings.Repeat("#", maxAssignmentFile+1),
+		"larger than the limit": strings.Repeat("#", maxAssignmentFile+1),
 	} {
 		if err := read(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
