@@ -33,6 +33,7 @@ type explanation struct {
 	status  registry.ScopeStatus // its Spec is nil if the scope is not declared
 	details scopeDetails
 	contest registry.Explanation
+	cordons map[core.SessionID]string // for each cordoned candidate, its SessionStatus.CordonedBy
 }
 
 // ExplainScope says who leads a scope, or led it at an earlier time, and why.
@@ -84,6 +85,13 @@ func (s *Server) readPresent(g *registry.Registry, e *explanation) {
 		g.ExplainVacancies(one)
 		e.status, e.details = one[0], detailsOf(g, one, s.newNodeLed(g))[0]
 		e.contest, _ = g.Explain(e.scope, e.atNs)
+		e.cordons = map[core.SessionID]string{}
+		for _, c := range e.contest.Candidates {
+			if c.Obstacle == registry.ObstacleCordoned {
+				session, _ := g.Session(c.Session)
+				e.cordons[c.Session] = session.CordonedBy
+			}
+		}
 	}
 }
 
@@ -121,6 +129,27 @@ func (e *explanation) vacancy() (began *core.Record, lasted time.Duration) {
 	return began, time.Duration(max(0, endNs-began.GetWallNs())) // the clocks of two registrars may disagree
 }
 
+// copiedTrails says, by the actor of its records, what happened to a trail that continues from a copy. These records
+// carry the time of the copy's last record, because every node must write the same bytes.
+var copiedTrails = map[string]string{
+	"leaderd restore": "restored from a backup",
+	"leaderd import":  "imported from older data",
+}
+
+// copied says how the trail was copied if that ended the previous leadership, at a time that is therefore unknown.
+// Otherwise it returns an empty string.
+func (e *explanation) copied() string {
+	if r, _ := e.vacancy(); r.GetReason() == core.ReasonMoved {
+		return copiedTrails[r.Actor]
+	}
+	return ""
+}
+
+// leaderUnknown reports whether the trail cannot say who led at the explained time.
+func (e *explanation) leaderUnknown() bool {
+	return !e.present && e.leader == nil && (e.copied() != "" || e.past.latest == nil && e.past.missing != "")
+}
+
 // others returns the present candidates other than the leader.
 func (e *explanation) others() []registry.Candidate {
 	all := e.contest.Candidates
@@ -132,7 +161,9 @@ func (e *explanation) others() []registry.Candidate {
 
 func (e *explanation) proto() *controlpb.ExplainScopeResponse {
 	others := e.others()
-	p := &controlpb.ExplainScopeResponse{Sentences: e.sentences(), CandidateCount: uint32(len(others)), Incomplete: e.past.missing != ""}
+	p := &controlpb.ExplainScopeResponse{
+		Sentences: e.sentences(), CandidateCount: uint32(len(others)), Incomplete: e.past.missing != "" || e.leaderUnknown(),
+	}
 	if e.leader != nil {
 		token := wire.TokenOf(*e.leader)
 		p.Leader = token.Proto()
@@ -141,7 +172,9 @@ func (e *explanation) proto() *controlpb.ExplainScopeResponse {
 		p.WonBy = string(core.DetailsOf(elected).Basis)
 	}
 	if began, lasted := e.vacancy(); began != nil {
-		p.VacantFor = durationpb.New(lasted)
+		if e.copied() == "" {
+			p.VacantFor = durationpb.New(lasted)
+		}
 		if core.EventKind(began.Kind).EndsLeadership() {
 			p.Previous = wire.AuditRecordProto(began)
 		}

@@ -47,11 +47,11 @@ func (st *site) explain(scope string, after time.Duration) (*controlpb.ExplainSc
 func TestThePastIsExplained(t *testing.T) {
 	st := newSite(t, withAPI)
 	threeLeaders(st)
-	const aLeft = "The previous leader, a/session-1, lost the scope at 2020-01-01 12:02:00 UTC because it closed its session. "
+	const aLeft = "The previous leader, a/session-1, lost the scope at 2020-01-01T12:02:00Z because it closed its session. "
 	for after, want := range map[time.Duration]string{
-		-time.Second:      "At 2020-01-01 11:59:59 UTC, job was not declared.",
-		150 * time.Second: "At 2020-01-01 12:02:30 UTC, job had no leader. " + aLeft + "The scope had been vacant for 30s.",
-		3 * time.Minute: "At 2020-01-01 12:03:00 UTC, b/session-2 led job, with fencing token 2. It was elected at 2020-01-01 12:03:00 UTC. " +
+		-time.Second:      "At 2020-01-01T11:59:59Z, job was not declared.",
+		150 * time.Second: "At 2020-01-01T12:02:30Z, job had no leader. " + aLeft + "The scope had been vacant for 30s.",
+		3 * time.Minute: "At 2020-01-01T12:03:00Z, b/session-2 led job, with fencing token 2. It was elected at 2020-01-01T12:03:00Z. " +
 			aLeft + "The scope was vacant for 1m0s. b/session-2 won because no other candidate could be elected.",
 	} {
 		if answer, got := st.explain("job", after); got != want || answer.Incomplete {
@@ -94,9 +94,9 @@ func TestAnExplanationSaysWhatTheTrailLacks(t *testing.T) {
 		want       string
 	}{
 		{all, 3 * time.Minute, "b", false, "vacant for 1m0s"},
-		{without(0, 4), time.Minute, "", true, "not known who led job at 2020-01-01 12:01:00 UTC. This node's audit trail no longer reaches that time"},
+		{without(0, 4), time.Minute, "", true, "not known who led job at 2020-01-01T12:01:00Z. This node's audit trail no longer reaches that time"},
 		{without(0, 4), 3 * time.Minute, "b", true, "no longer reaches that time"}, // from the record that ended the leadership
-		{without(0, 3), 3 * time.Minute, "b", true, "audit trail begins at 2020-01-01 12:03:00 UTC"},
+		{without(0, 3), 3 * time.Minute, "b", true, "audit trail begins at 2020-01-01T12:03:00Z"},
 		{without(0, 6), 5 * time.Minute, "c", true, "no longer reaches that time"}, // from the registry
 		{without(2, 4), 3 * time.Minute, "b", true, "records 3 to 4 are missing"},
 		{without(3, 4), 90 * time.Second, "a", false, "no previous leader"}, // the gap is later
@@ -122,7 +122,106 @@ func TestManyCandidatesAreExplainedInAFewSentences(t *testing.T) {
 	}
 	text := strings.Join(got.Sentences, "\n")
 	if len(got.Sentences) > 6 || len(got.Candidates) != maxCandidates || got.CandidateCount != 149 ||
-		!strings.Contains(text, "and 145 others") || !strings.Contains(text, "m001/session-2 does not lead because an operator has cordoned") {
+		!strings.Contains(text, "and 145 others do not lead because ") ||
+		!strings.Contains(text, "m001/session-2 does not lead because an operator has cordoned or drained its member, m001.") {
 		t.Errorf("%d of %d candidates:\n%s", len(got.Candidates), got.CandidateCount, text)
 	}
+}
+
+// joinAs opens a session of a named process in a zone, which campaigns for every scope.
+func (st *site) joinAs(member, process, zone string, priority int32) uint64 {
+	session := st.node.Apply(&logpb.Command{Kind: &logpb.Command_OpenSession{OpenSession: &logpb.OpenSession{
+		MemberId: member, Process: process, Labels: map[string]string{"zone": zone}, Weight: 1, TtlNs: int64(2 * time.Second),
+	}}})[0].Session
+	st.node.Apply(&logpb.Command{Kind: &logpb.Command_Stand{Stand: &logpb.Stand{Session: session, Selector: &logpb.Selector{}, Priority: priority}}})
+	return session
+}
+
+// explainsNow checks that the explanation of the present contains each text.
+func (st *site) explainsNow(scope string, texts ...string) *controlpb.ExplainScopeResponse {
+	st.t.Helper()
+	answer, err := st.server.ExplainScope(st.t.Context(), &controlpb.ExplainScopeRequest{Scope: scope})
+	if err != nil {
+		st.t.Fatal(err)
+	}
+	for _, text := range texts {
+		if said := strings.Join(answer.Sentences, "\n"); !strings.Contains(said, text) {
+			st.t.Errorf("the explanation lacks %q:\n%s", text, said)
+		}
+	}
+	return answer
+}
+
+func TestTheTimeAfterABackupIsNotCalledVacant(t *testing.T) {
+	st := newSite(t, withAPI)
+	threeLeaders(st)
+	st.node.View(func(g *registry.Registry, _ replica.Status) {
+		g.Relocate(registry.Relocation{Actor: "leaderd restore", WallNs: g.History().Last().GetWallNs()})
+	})
+	const restored = "The audit trail was restored from a backup, and knows nothing about the scope between 2020-01-01T12:04:00Z " +
+		"and the next election. The last leader that it recorded before then was c/session-3."
+	got, text := st.explain("job", time.Hour)
+	if text != "It is not known who led job at 2020-01-01T13:00:00Z. "+restored || got.VacantFor != nil || !got.Incomplete {
+		t.Errorf("got %v", got)
+	}
+	if got := st.explainsNow("job", "job has no leader.", restored); got.VacantFor != nil || strings.Contains(got.String(), "vacant") {
+		t.Errorf("got %v", got)
+	}
+}
+
+func TestAPrintedTimeFindsItsElection(t *testing.T) {
+	st := newSite(t, withAPI)
+	st.node.Wall = noon.UnixNano()
+	st.node.Declare("job")
+	a := st.node.Join("a")
+	st.node.Join("b")
+	st.node.Wall += 745_208_311
+	st.node.Leave(a)
+	_, since, _ := strings.Cut(st.explainsNow("job").Sentences[0], " since ")
+	since, _, _ = strings.Cut(since, ",")
+	if _, text := st.get("/control/explain?scope=job&at=" + since); !strings.Contains(text, "b/session-2 led job") {
+		t.Errorf("at %s: %s", since, text)
+	}
+}
+
+func TestTheLeadersAdvantageIsNamed(t *testing.T) {
+	st := newSite(t, withAPI)
+	st.node.Wall = noon.UnixNano() // long ago, so every session is stable
+	st.node.Apply(&logpb.Command{Kind: &logpb.Command_DeclareScopes{DeclareScopes: &logpb.DeclareScopes{Scopes: []*logpb.ScopeSpec{
+		{Id: "job", Placement: &logpb.Placement{Label: "zone", Values: []string{"near", "far"}}},
+	}}}})
+	st.joinAs("m", "best", "near", 7)
+	st.joinAs("m", "low", "near", -2)
+	st.joinAs("m", "lower", "near", -3)
+	st.joinAs("m", "away", "far", 9)
+	st.explainsNow("job", "m/best now ranks ahead of m/low because its priority, 7, is higher than -2.",
+		"m/best now ranks ahead of m/away because the scope prefers its zone, near, to far.",
+		"m/low and m/lower do not lead because each has a lower priority.")
+}
+
+func TestAnUnmetAssignmentAndEachCordonAreNamed(t *testing.T) {
+	st := newSite(t, withAPI)
+	st.node.Declare("job")
+	for _, p := range [][2]string{{"leader", "a"}, {"other", "a"}, {"single", "a"}, {"x", "b"}, {"y", "b"}} {
+		st.joinAs("m", p[0], p[1], 0)
+	}
+	for _, c := range []*logpb.Cordon{{MemberId: "m", Process: "single", Cordoned: true}, {Label: "zone=b", Cordoned: true, Drain: true}} {
+		st.node.Apply(&logpb.Command{Kind: &logpb.Command_Cordon{Cordon: c}})
+	}
+	st.node.Apply(&logpb.Command{Kind: &logpb.Command_Assign{Assign: &logpb.Assign{
+		Coordinator: &logpb.Coordinator{Scope: "job", Fence: 1}, Assignments: []*logpb.Assignment{{Scope: "job", MemberId: "m", Process: "x"}},
+	}}})
+	st.explainsNow("job", "m/single does not lead because an operator has cordoned or drained that process.",
+		"m/x and m/y do not lead because an operator has drained their zone, zone=b.",
+		"m/other does not lead because the scope is assigned to m/x, which does not lead yet because an operator has drained its zone, zone=b.")
+}
+
+func TestAResignationIsNotCalledATransfer(t *testing.T) {
+	st := newSite(t, withAPI)
+	st.node.Declare("job")
+	a := st.node.Join("a")
+	st.node.Join("b")
+	st.node.Apply(&logpb.Command{Kind: &logpb.Command_Transfer{Transfer: &logpb.Transfer{Scope: "job"}}})
+	st.node.Apply(&logpb.Command{Kind: &logpb.Command_Resign{Resign: &logpb.Resign{Session: a, GivenUp: []*logpb.Leadership{{Scope: "job", Fence: 1}}}}})
+	st.explainsNow("job", "because an operator asked it to hand over, with a transfer or a resign command.")
 }

@@ -22,6 +22,7 @@ const (
 func (e *explanation) sentences() []string {
 	all := []string{e.whoLed(), e.howItBecameVacant(), e.howLongVacant(), e.whyElected(), e.past.missing}
 	if e.present {
+		all = append(all, e.whyAhead()...)
 		all = append(all, e.whyVacant(), e.handover(), e.unmetAssignment(), e.nodeLeads())
 		all = append(all, e.whyNotOthers()...)
 	}
@@ -39,7 +40,7 @@ func (e *explanation) whoLed() string {
 		return e.scope + " is not declared."
 	case e.present:
 		return e.scope + " has no leader."
-	case e.past.latest == nil && e.past.missing != "":
+	case e.leaderUnknown():
 		return fmt.Sprintf("It is not known who led %s at %s.", e.scope, at)
 	case e.past.latest == nil, kind == core.EventScopeRetired:
 		return fmt.Sprintf("At %s, %s was not declared.", at, e.scope)
@@ -50,6 +51,9 @@ func (e *explanation) whoLed() string {
 func (e *explanation) howItBecameVacant() string {
 	r, _ := e.vacancy()
 	switch kind := core.EventKind(r.GetKind()); {
+	case e.copied() != "":
+		return fmt.Sprintf("The audit trail was %s, and knows nothing about the scope between %s and the next election. "+
+			"The last leader that it recorded before then was %s.", e.copied(), timeText(r.WallNs), leaderName(tokenIn(r)))
 	case kind.EndsLeadership():
 		return fmt.Sprintf("The previous leader, %s, lost the scope at %s because %s.", leaderName(tokenIn(r)), timeText(r.WallNs), lossText(r))
 	case kind == core.EventScopeDeclared:
@@ -72,7 +76,7 @@ var losses = map[string]string{
 	core.ReasonMoved:        "a restore or a fence jump ended every session",
 	core.ReasonScopeRetired: "the scope was retired",
 	core.AskRetire:          "the scope was retired",
-	core.AskTransfer:        "an operator transferred the scope",
+	core.AskTransfer:        "an operator asked it to hand over, with a transfer or a resign command",
 	core.AskDrain:           "it was drained",
 	core.AskRebalance:       "the scope was rebalanced",
 	core.AskAssign:          "a coordinator assigned the scope to another process",
@@ -92,7 +96,7 @@ func lossText(r *core.Record) string {
 
 func (e *explanation) howLongVacant() string {
 	switch began, lasted := e.vacancy(); {
-	case began == nil, core.EventKind(began.Kind) == core.EventScopeRetired:
+	case began == nil, e.copied() != "", core.EventKind(began.Kind) == core.EventScopeRetired:
 		return ""
 	case e.leader != nil && lasted == 0:
 		return "The election followed at once, so the scope was not vacant."
@@ -143,6 +147,48 @@ func (e *explanation) whyElected() string {
 	return fmt.Sprintf("%s because %s.", won, cmp.Or(bases[d.Basis].won, "of "+string(d.Basis)))
 }
 
+// whyAhead returns a sentence for each criterion that now ranks the leader ahead of another candidate. Zones and
+// priorities are always named. The load is named only after a handover, whose election record gives no criterion.
+func (e *explanation) whyAhead() (all []string) {
+	ranked := e.contest.Candidates
+	if len(ranked) == 0 || !ranked[0].Leader || ranked[0].Obstacle != "" {
+		return nil
+	}
+	handedOver := e.past.election() != nil && core.DetailsOf(e.past.election()).Basis == core.BasisSuccessor
+	told := map[core.Basis]bool{}
+	for _, c := range e.others() {
+		if c.Obstacle != "" || c.Ahead || told[c.Basis] {
+			continue
+		}
+		told[c.Basis] = true
+		why := advantage(ranked[0], c)
+		if why == "" && handedOver && c.Basis == core.BasisLoad {
+			why = "it leads fewer other scopes for its weight"
+		}
+		if why != "" {
+			all = append(all, fmt.Sprintf("%s now ranks ahead of %s because %s.", leaderName(e.leader), processName(c.MemberID, c.Process), why))
+		}
+	}
+	return all
+}
+
+// advantage says what puts the leader ahead of c, if that is its member, its zone or its priority.
+func advantage(leader, c registry.Candidate) string {
+	switch c.Basis {
+	case core.BasisPreferred:
+		return "the scope prefers its member, " + leader.MemberID
+	case core.BasisZone:
+		return fmt.Sprintf("the scope prefers its zone, %s, to %s", zoneText(leader), zoneText(c))
+	case core.BasisPriority:
+		return fmt.Sprintf("its priority, %d, is higher than %d", leader.Priority, c.Priority)
+	case core.BasisSpread:
+		return fmt.Sprintf("its zone, %s, leads fewer other scopes of this family than %s", zoneText(leader), zoneText(c))
+	}
+	return ""
+}
+
+func zoneText(c registry.Candidate) string { return cmp.Or(c.Zone, "the unnamed zone") }
+
 // whyVacant gives the reasons that concern no single candidate.
 func (e *explanation) whyVacant() string {
 	switch v := e.status.Vacancy; {
@@ -175,7 +221,35 @@ func (e *explanation) unmetAssignment() string {
 	if a.Assigned == nil || a.Unmet == "" {
 		return ""
 	}
-	return fmt.Sprintf("The scope is assigned to %s, but %s.", processName(a.Assigned.MemberId, a.Assigned.Process), describeObstacle(a.Unmet))
+	return fmt.Sprintf("The scope is assigned to %s, but %s.", processName(a.Assigned.MemberId, a.Assigned.Process), e.whyUnmet())
+}
+
+// whyUnmet returns a clause in which "it" is the assignee.
+func (e *explanation) whyUnmet() string {
+	unmet := e.details.assignment.Unmet
+	if i := slices.IndexFunc(e.contest.Candidates, func(c registry.Candidate) bool { return c.Obstacle == unmet && e.isAssignee(c) }); i >= 0 {
+		return e.obstacleText(e.contest.Candidates[i])
+	}
+	return describeObstacle(unmet)
+}
+
+func (e *explanation) isAssignee(c registry.Candidate) bool {
+	to := e.details.assignment.Assigned
+	return to.GetMemberId() == c.MemberID && (to.GetProcess() == "" || to.GetProcess() == c.Process)
+}
+
+// obstacleText says why a candidate cannot be elected.
+func (e *explanation) obstacleText(c registry.Candidate) string {
+	switch by := e.cordons[c.Session]; {
+	case by == "":
+		return describeObstacle(c.Obstacle)
+	case by == c.MemberID:
+		return "an operator has cordoned or drained its member, " + by
+	case by == core.ProcessID(c.MemberID, c.Process):
+		return "an operator has cordoned or drained that process"
+	default:
+		return "an operator has drained its zone, " + by
+	}
 }
 
 func (e *explanation) nodeLeads() string {
@@ -208,7 +282,7 @@ func (e *explanation) whyNotOthers() (all []string) {
 		if group := names[why]; len(group) == 1 {
 			all = append(all, fmt.Sprintf("%s does not lead because %s.", group[0], why))
 		} else {
-			all = append(all, fmt.Sprintf("None of %s leads, each because %s.", listText(group), why))
+			all = append(all, fmt.Sprintf("%s do not lead because %s.", listText(group), ofSeveral(why)))
 		}
 	}
 	if untold > 0 {
@@ -217,11 +291,33 @@ func (e *explanation) whyNotOthers() (all []string) {
 	return all
 }
 
+var plurals = strings.NewReplacer(
+	"its member id comes", "their member ids come", "its session is", "their sessions are",
+	"its member", "their member", "its zone", "their zone", "that process", "each of them", "this candidate", "each of them",
+)
+
+// ofSeveral turns a clause about one candidate into a clause about several.
+func ofSeveral(clause string) string {
+	if rest, ok := strings.CutPrefix(clause, "it "); ok {
+		return "each " + rest
+	}
+	if strings.HasPrefix(clause, "the scope ") { // its pronouns do not refer to the candidate
+		return clause
+	}
+	return plurals.Replace(clause)
+}
+
 // whyNot returns a fixed string and a clause that say why a candidate does not lead.
 func (e *explanation) whyNot(c registry.Candidate) (reason, clause string) {
-	switch {
+	a := e.details.assignment
+	switch unmet := e.leader != nil && a.Assigned != nil && a.Unmet != ""; {
 	case c.Obstacle != "":
-		return string(c.Obstacle), describeObstacle(c.Obstacle)
+		return string(c.Obstacle), e.obstacleText(c)
+	case unmet && e.isAssignee(c):
+		return string(a.Unmet), e.whyUnmet()
+	case unmet:
+		return string(registry.ObstacleAssigned), fmt.Sprintf("the scope is assigned to %s, which does not lead yet because %s",
+			processName(a.Assigned.MemberId, a.Assigned.Process), e.whyUnmet())
 	case e.leader == nil && (c.Ahead || c.Basis == ""):
 		return "next", "the election has not taken place yet"
 	case !c.Ahead:
@@ -244,7 +340,7 @@ var obstacles = map[registry.Obstacle]string{
 	"forming":         "elections have not started yet",
 	"handover":        "another handover of the scope is pending",
 	"running-job":     "the leader is running a job",
-	"held":            "an operator has placed the scope",
+	"held":            "the scope is held in place after an operator's transfer or resign command",
 	"unprepared":      "a recent handover failed in Prepare or took too long",
 	"settling":        "it lost the scope recently and must first stay responsive for a while",
 	"queued":          "the handover to it has not started yet",
@@ -256,9 +352,10 @@ func describeObstacle(o registry.Obstacle) string { return cmp.Or(obstacles[o], 
 
 func leaderName(t *core.Token) string { return processName(t.LeaderID, wire.TokenOf(*t).Process) }
 
-// processName returns MEMBER/PROCESS, or only the member if the process has the same name, as that of a node does.
+// processName returns MEMBER/PROCESS, or only the member if the process has the same name, as that of a node does,
+// or none.
 func processName(member, process string) string {
-	if process == member {
+	if process == member || process == "" {
 		return member
 	}
 	return core.ProcessID(member, process)
@@ -272,7 +369,8 @@ func listText(names []string) string {
 	return strings.Join(names[:len(names)-1], ", ") + " and " + names[len(names)-1]
 }
 
-func timeText(ns int64) string { return time.Unix(0, ns).UTC().Format("2006-01-02 15:04:05 UTC") }
+// timeText does not round, so that asking about a printed time finds the event that it belongs to.
+func timeText(ns int64) string { return time.Unix(0, ns).UTC().Format(time.RFC3339Nano) }
 
 func durationText(d time.Duration) string {
 	switch {
