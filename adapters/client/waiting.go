@@ -28,7 +28,7 @@ const (
 	Unreachable Obstacle = "unreachable"  // no node answers, or every node refuses this process
 	NoRegistrar Obstacle = "no-registrar" // the nodes have no leader of their own, usually for lack of a majority
 	Limited     Obstacle = "limited"      // a limit of the cluster is reached
-	Cordoned    Obstacle = "cordoned"     // an operator has excluded this member from elections
+	Cordoned    Obstacle = "cordoned"     // an operator has excluded this process, its member or its zone from elections
 	Undeclared  Obstacle = "undeclared"   // the scope was retired, or is being retired
 	Vacant      Obstacle = "vacant"       // an election is due, or this process has just released the scope
 	NoneFree    Obstacle = "none-free"    // every scope of the selected kind or labels has another leader, or none exists
@@ -200,11 +200,11 @@ func (c *Client) obstacleThere(ctx context.Context, l *link, request *controlpb.
 	case err != nil || len(answer.GetScopes()) != 1:
 		return Waiting{Scope: scope, Obstacle: Unreachable, Detail: fmt.Sprintf("the node at %s did not report the leader: %s", l.address, status.Convert(err).Message())}
 	}
-	return c.nameObstacle(ctx, registry, answer.GetScopes()[0], session)
+	return c.nameObstacle(ctx, l, answer.GetScopes()[0], session)
 }
 
 // nameObstacle says what is in the way by what the registry knows of the scope.
-func (c *Client) nameObstacle(ctx context.Context, registry controlpb.LeadershipRegistryServiceClient, s *controlpb.Scope, self core.SessionID) Waiting {
+func (c *Client) nameObstacle(ctx context.Context, l *link, s *controlpb.Scope, self core.SessionID) Waiting {
 	if s.GetRetiring() {
 		return Waiting{Scope: s.GetId(), Obstacle: Undeclared, Detail: "it is being retired"}
 	}
@@ -214,6 +214,7 @@ func (c *Client) nameObstacle(ctx context.Context, registry controlpb.Leadership
 	if w.Detail = w.Leader + since; leader != nil && w.Leader != c.o.MemberID {
 		return w
 	}
+	registry := controlpb.NewLeadershipRegistryServiceClient(l.conn)
 	own, _ := registry.ListSessions(ctx, &controlpb.ListSessionsRequest{MemberId: c.o.MemberID}) // without it less is told
 	if leader != nil {
 		w.Detail = "another process of " + w.Detail
@@ -224,8 +225,8 @@ func (c *Client) nameObstacle(ctx context.Context, registry controlpb.Leadership
 			if session.GetId() == uint64(self) && slices.Contains(session.GetLeads(), w.Scope) {
 				return Waiting{Scope: w.Scope, Obstacle: Vacant, Detail: "this process is just taking over or releasing it"}
 			}
-			if l := session.GetLabels(); slices.Contains(session.GetLeads(), w.Scope) && l[labelPID] != "" {
-				w.Detail = fmt.Sprintf("%s, as process %s on %s,%s", w.Leader, l[labelPID], l[labelHost], since)
+			if labels := session.GetLabels(); slices.Contains(session.GetLeads(), w.Scope) && labels[labelPID] != "" {
+				w.Detail = fmt.Sprintf("%s, as process %s on %s,%s", w.Leader, labels[labelPID], labels[labelHost], since)
 			}
 		}
 		return w
@@ -233,7 +234,27 @@ func (c *Client) nameObstacle(ctx context.Context, registry controlpb.Leadership
 	if slices.Contains(own.GetCordoned(), c.o.MemberID) {
 		return Waiting{Scope: s.GetId(), Obstacle: Cordoned, Detail: c.o.MemberID + " is cordoned, so it cannot be elected"}
 	}
+	if cordon := c.ownCordon(ctx, l, self); cordon != "" {
+		return Waiting{Scope: s.GetId(), Obstacle: Cordoned, Detail: cordon + ", so it cannot be elected"}
+	}
 	return Waiting{Scope: s.GetId(), Obstacle: Vacant, Detail: "no leader has been elected yet"}
+}
+
+// ownCordon describes the cordon of this process or of its zone. It returns an empty string if there is none, or if the
+// node does not say, as one of an older release cannot.
+func (c *Client) ownCordon(ctx context.Context, l *link, self core.SessionID) string {
+	request := &controlpb.ListProcessesRequest{MemberId: c.o.MemberID, Process: c.o.Process}
+	own, _ := controlpb.NewLeadershipPlacementServiceClient(l.conn).ListProcesses(ctx, request)
+	for _, p := range own.GetProcesses() {
+		switch {
+		case p.GetSession() != uint64(self):
+		case p.GetIneligible() == "zone-drained":
+			return "this process is cordoned because its zone is drained"
+		case p.GetCordoned():
+			return "this process is cordoned"
+		}
+	}
+	return ""
 }
 
 // isLimit reports whether a node refuses this process for how many there are.

@@ -459,3 +459,13 @@ func TestANodeThatLeadsWhileAMemberWaitsIsReported(t *testing.T) {
 	}
 	s.explains(&controlpb.ExplainScopeRequest{Scope: control.ID}, "a has led global-control", "ledBy: members", "ctl/first does not lead")
 }
+
+func TestAProcessInADrainedZoneIsToldThatItIsCordoned(t *testing.T) {
+	s, ctx := newService(t), patient(t)
+	must(s.placement.DrainZone(ctx, &controlpb.DrainZoneRequest{Zone: "near"}))
+	c := s.process("orders", "one", "near", orders)
+	poll.Until(t, "the process learns of its cordon", func() bool {
+		w := c.Explain(ctx, "shard/orders/0")
+		return w.Obstacle == client.Cordoned && strings.Contains(w.Detail, "cordoned because its zone is drained")
+	})
+}
