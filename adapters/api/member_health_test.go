@@ -26,3 +26,15 @@ func TestHealthFollowsSessions(t *testing.T) {
 		}
 	}
 }
+
+func TestSessionsWithOneNameCountAsOneProcess(t *testing.T) {
+	st := newSite(t, withAPI)
+	for _, process := range []string{"twin", "twin", "twin", "single"} {
+		st.joinAs("m", process, "a", 0)
+	}
+	st.node.Apply(&logpb.Command{Kind: &logpb.Command_Cordon{Cordon: &logpb.Cordon{Label: "zone=a", Cordoned: true, Drain: true}}})
+	got, err := st.server.ReadStatus(t.Context(), &controlpb.ReadStatusRequest{})
+	if err != nil || got.Processes != 2 || got.AilingProcessCount != 2 || len(got.AilingProcesses) != 2 || got.DrainedZones[0].Processes != 2 {
+		t.Errorf("got %v, %v", got, err)
+	}
+}

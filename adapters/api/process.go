@@ -92,7 +92,8 @@ func (s *Server) processes(ids []core.SessionID) (all []*controlpb.Process) {
 	return all
 }
 
-// processProto describes a process, without the ids of its scopes.
+// processProto describes a process, without the ids of its scopes. HandingOver and Stuck are totals over all
+// sessions with its name, so callers must not add them up across those sessions.
 func (s *Server) processProto(g *registry.Registry, session registry.SessionStatus) *controlpb.Process {
 	p := &controlpb.Process{
 		Name: session.Process, MemberId: session.MemberID, Session: uint64(session.ID), Health: sessionHealth(session).String(),

@@ -82,12 +82,16 @@ func addPeers(g *registry.Registry, gossip map[string]*controlpb.Peer, answer *c
 	}
 }
 
-// addProcesses adds the processes and the drained zones to a status.
+// addProcesses adds the processes and the drained zones to a status. Sessions with the same name count as one process.
 func (s *Server) addProcesses(g *registry.Registry, answer *controlpb.ReadStatusResponse) {
 	sessions := g.Sessions()
-	answer.Processes, answer.DrainedZones = uint32(len(sessions)), zonesOf(sessions, g.GroupCordons(), "")
+	ailing := map[[2]string]bool{} // by member and process
 	for _, session := range sessions {
-		if sessionHealth(session) == core.HealthAlive && ineligible(session) == "" {
+		id := [2]string{session.MemberID, session.Process}
+		if ailing[id] {
+			continue
+		}
+		if ailing[id] = sessionHealth(session) != core.HealthAlive || ineligible(session) != ""; !ailing[id] {
 			continue
 		}
 		answer.AilingProcessCount++
@@ -95,6 +99,7 @@ func (s *Server) addProcesses(g *registry.Registry, answer *controlpb.ReadStatus
 			answer.AilingProcesses = append(answer.AilingProcesses, s.processProto(g, session))
 		}
 	}
+	answer.Processes, answer.DrainedZones = uint32(len(ailing)), zonesOf(sessions, g.GroupCordons(), "")
 }
 
 // withReachability completes what only a Raft registrar knows at first hand. The registrar hears from a node as long

@@ -65,11 +65,15 @@ func zonesOf(sessions []registry.SessionStatus, cordons []*logpb.GroupCordon, ke
 		label, name, _ := strings.Cut(c.Label, "=")
 		add(label, name, true)
 	}
+	counted := map[[4]string]bool{} // sessions with the same name are one process
 	for _, session := range sessions {
 		add(key, session.Labels[key], false)
 		for label, name := range session.Labels {
 			if z := zones[[2]string{label, name}]; z != nil {
-				z.Processes++
+				if id := [4]string{label, name, session.MemberID, session.Process}; !counted[id] {
+					counted[id] = true
+					z.Processes++
+				}
 				z.Leads += uint32(session.Led)
 			}
 		}
