@@ -46,14 +46,14 @@ func (s *Server) AwaitView(ctx context.Context, r *controlpb.AwaitViewRequest) (
 // awaitChange reports whether the session's view changes, or the session ends, before waiting does. Only a node that is
 // up to date says that nothing has changed.
 func (s *Server) awaitChange(waiting context.Context, r *controlpb.AwaitViewRequest) (changed bool, err error) {
-	for {
+	for over := false; ; {
 		next := s.o.Source.Changed()
 		var revision uint64
 		err := s.read(func(g *registry.Registry, _ replica.Status) {
 			view, _ := g.View(core.SessionID(r.GetSession()), r.GetViewPosition())
 			revision, changed = g.Revision(), view != nil
 		})
-		switch behind, over := revision < r.GetCursor(), waiting.Err() != nil; {
+		switch behind := revision < r.GetCursor(); {
 		case s.members.Err() != nil:
 			return false, errClosing
 		case err != nil:
@@ -67,6 +67,7 @@ func (s *Server) awaitChange(waiting context.Context, r *controlpb.AwaitViewRequ
 		select {
 		case <-next:
 		case <-waiting.Done():
+			over = true
 		case <-s.members.Done():
 		}
 	}
