@@ -143,6 +143,7 @@ func (w *World) finish() {
 		s.finish()
 	}
 	w.checkUnsettled()
+	w.checkStarted()
 	w.checkActivated()
 	w.checkBackup()
 	if w.store != nil {

@@ -20,7 +20,7 @@ func (w *World) expectTakeover(r *replica) {
 	}
 	before := w.campaignsBesides(r)
 	w.After(within, func() {
-		if r.Up || w.healthySince(all&^bitOf(r.id)) > calm {
+		if r.Up || w.healthySince(all&^bitOf(r.id)) > ended {
 			return
 		}
 		w.probe("crash of an undisturbed registrar")

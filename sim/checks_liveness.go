@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/omnirelay/leadership/sim/check"
 )
 
 // checkLiveness checks for what should have happened by now.
@@ -113,4 +115,15 @@ func (w *World) owedSince(name string, s *declared, able []ableMember) (since in
 		since, within = max(since, well), max(within, w.scenario.unledFor(w.checks.reference.ttls[leader.Session]))
 	}
 	return max(since, s.since, w.health.failedOver[name], w.health.troubled), within
+}
+
+// checkStarted checks, at the end of a run, that the cluster has had a registrar. Without one no scope is declared, and no other
+// property has anything to check.
+func (w *World) checkStarted() {
+	long := w.Now - int64(w.scenario.electionWindow())
+	stable := slices.ContainsFunc(w.health.majorities, func(m majority) bool { return m.since <= long })
+	allUp := !slices.ContainsFunc(w.replicas[:w.scenario.Replicas], func(r *replica) bool { return !r.Up || r.upAt > long })
+	if w.checks.sla != nil && w.health.registrar == 0 && stable && allUp {
+		w.checks.failf(check.ElectionSLAProperty, "", "no replica has ever become registrar, although all are running and a majority is stable")
+	}
 }
