@@ -4,6 +4,7 @@ import { Job, type JobResult } from './job.js'
 import { readLeader, type Leader } from './leaders.js'
 import { leaseOf, type JobLease, type Work } from './lease.js'
 import { Nodes } from './nodes.js'
+import { checkNames, clientNames, jobNames, leadNames, periodNames, readNames, runNames } from './options.js'
 import type { ClientOptions, JobOptions, LeadOptions, PeriodOptions, ReadOptions, RunOptions } from './options.js'
 import { periodAt } from './period.js'
 import { checkScopeId, standFor, type OneScope, type Scope } from './scope.js'
@@ -20,6 +21,7 @@ export class Client {
 
   /** Reads the cluster file and the certificates, and throws if they are unusable. */
   constructor(options: ClientOptions = {}) {
+    checkNames('new Client', options, clientNames)
     this.#settings = new Settings(options)
   }
 
@@ -35,6 +37,7 @@ export class Client {
    * resolves once the signal is aborted and all work has settled, and rejects with {@link Refused} if the campaign is not allowed.
    */
   async run(scopes: Scopes, work: Work, options: RunOptions = {}): Promise<void> {
+    checkNames('client.run', options, runNames)
     checkWork(work)
     const stands = [scopes].flat().map(scope => standFor(scope, options.kind))
     if (stands.length === 0) throw new TypeError('the list of scopes is empty; give at least one, such as billing/eu')
@@ -43,6 +46,7 @@ export class Client {
 
   /** Uses a scope as a lock: waits to lead it, calls the work once, releases the scope, and settles as the work did. */
   async lead<T>(scope: OneScope, work: Work<T>, options: LeadOptions = {}): Promise<T> {
+    checkNames('client.lead', options, leadNames)
     checkWork(work)
     const turn = new Turn(this.#settings, scope, options)
     return turn.take(async () => {
@@ -58,6 +62,7 @@ export class Client {
    * caller may then run the key. A process that dies after the work's effect and before the record causes a second run.
    */
   async once<T>(scope: OneScope, key: string, work: Work<T, JobLease>, options: JobOptions = {}): Promise<JobResult<T>> {
+    checkNames('client.once', options, jobNames)
     if (typeof key !== 'string' || !key) throw new TypeError('the key must be a string that names the piece of work, such as v42')
     checkWork(work)
     return new Job(this.#settings, scope, { key }, options).run(work)
@@ -65,13 +70,15 @@ export class Client {
 
   /** Like {@link once}, with the start of the current period as the key. A period is milliseconds, or like `15m`, `1d`, `1w` or `1mo`. */
   async oncePer<T>(scope: OneScope, period: number | string, work: Work<T, JobLease>, options: PeriodOptions = {}): Promise<JobResult<T>> {
+    checkNames('client.oncePer', options, periodNames)
     checkWork(work)
     return new Job(this.#settings, scope, periodAt(Date.now(), period, options.timeZone), options).run(work)
   }
 
   /** Resolves to the current leader of a scope, or to undefined if it has none. */
-  async leader(scope: string, { signal }: ReadOptions = {}): Promise<Leader | undefined> {
-    const nodes = new Nodes(this.#settings)
+  async leader(scope: string, options: ReadOptions = {}): Promise<Leader | undefined> {
+    checkNames('client.leader', options, readNames)
+    const { signal } = options, nodes = new Nodes(this.#settings)
     try {
       return (await readLeader(nodes, checkScopeId(scope), signal)).leader
     } catch (error) {
@@ -87,7 +94,8 @@ export class Client {
    *
    * The pattern is a scope, a prefix such as `billing/*`, or empty for all scopes. The signal ends the iteration.
    */
-  watch(pattern = '', { signal }: ReadOptions = {}): AsyncGenerator<LeadershipEvent, void> {
-    return events(this.#settings, pattern, signal)
+  watch(pattern = '', options: ReadOptions = {}): AsyncGenerator<LeadershipEvent, void> {
+    checkNames('client.watch', options, readNames)
+    return events(this.#settings, pattern, options.signal)
   }
 }

@@ -28,7 +28,10 @@ export class Busy extends LeadershipError {
   override name = 'Busy'
 }
 
-/** The caller's signal or timeout ended the wait. The work was not called, and may not have been done elsewhere either. */
+/**
+ * The caller's signal or timeout ended the wait, or `wait` is false and this process is cordoned.
+ * The work was not called, and may not have been done elsewhere either.
+ */
 export class GaveUp extends LeadershipError {
   override name = 'GaveUp'
 }

@@ -16,8 +16,8 @@ export interface Lease {
   readonly held: () => boolean
   /** Throws {@link LeaseEnded} unless the work may go on. */
   readonly check: () => void
-  /** Sleeps, but wakes when the work must stop. Resolves to `held()`. */
-  readonly sleep: (ms: number) => Promise<boolean>
+  /** Sleeps, but wakes when the work must stop. Without `ms`, it sleeps until then. Resolves to `held()`. */
+  readonly sleep: (ms?: number) => Promise<boolean>
 }
 
 /** The lease of one run of a job. */
@@ -54,7 +54,7 @@ export function leaseOf(leadership: Leadership): { lease: Lease, told: () => boo
     check() {
       if (!held()) throw stopped.reason
     },
-    async sleep(ms) {
+    async sleep(ms = Infinity) {
       await sleep(ms, stopped)
       return held()
     },

@@ -1,4 +1,5 @@
 import type { Opened } from './api.js'
+import { readCordon } from './cordon.js'
 import { isRefused, Unavailable } from './errors.js'
 import type { Leadership } from './leadership.js'
 import { Nodes } from './nodes.js'
@@ -15,6 +16,7 @@ export class Member {
   readonly nodes: Nodes
   #session: Session | undefined
   #id = 0 // of the session that has not been closed
+  #memberId = ''
   #openedAt = -Infinity
 
   constructor(readonly settings: Settings) {
@@ -29,11 +31,18 @@ export class Member {
     this.#session?.end('the session was replaced')
     const early = this.#openedAt + openEvery - now()
     if (early > 0) await sleep(early, giveUp)
-    const opened = await this.#request({ ...await this.settings.identity(), stands, replaces: this.#id }, giveUp)
+    const identity = await this.settings.identity()
+    const opened = await this.#request({ ...identity, stands, replaces: this.#id }, giveUp)
+    this.#memberId = identity.memberId
     this.#id = opened.session
     this.#openedAt = now()
     this.#session = new Session(this.settings, this.nodes, opened, elected)
     return this.#session
+  }
+
+  /** Describes the cordon that keeps the current session from being elected, if one is known. */
+  async cordon(giveUp: AbortSignal): Promise<string | undefined> {
+    return this.#session?.valid() ? readCordon(this.nodes, this.#memberId, this.#id, giveUp) : undefined
   }
 
   /** Releases all scopes and connections. If no node confirms that, the session expires. */

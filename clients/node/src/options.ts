@@ -64,3 +64,25 @@ export interface ReadOptions {
   /** Ends the call, which otherwise waits for an unreachable cluster. */
   signal?: AbortSignal | undefined
 }
+
+/** The names of a type's options. The compiler checks that none is missing. */
+export type Names<T> = Record<keyof T, true>
+
+export const clientNames: Names<ClientOptions> = {
+  cluster: true, endpoints: true, ca: true, cert: true, key: true, bearer: true, member: true, process: true, labels: true,
+  address: true, weight: true, ttl: true, grace: true, witness: true, log: true,
+}
+export const runNames: Names<RunOptions> = { signal: true, kind: true }
+export const leadNames: Names<LeadOptions> = { ...runNames, wait: true, timeout: true }
+export const jobNames: Names<JobOptions> = { ...leadNames, attempts: true, maxRunTime: true }
+export const periodNames: Names<PeriodOptions> = { ...jobNames, timeZone: true }
+export const readNames: Names<ReadOptions> = { signal: true }
+
+/** Refuses unknown options, because a misspelled one could run a job twice. */
+export function checkNames(owner: string, options: unknown, names: object): void {
+  if (typeof options !== 'object' || options === null) throw new TypeError(`the options of ${owner} must be an object`)
+  const unknown = Object.keys(options).find(name => !Object.hasOwn(names, name))
+  if (unknown !== undefined) {
+    throw new TypeError(`unknown option "${unknown.slice(0, 80)}"; ${owner} takes ${Object.keys(names).join(', ')}`)
+  }
+}

@@ -1,3 +1,5 @@
+import { checkNames, type Names } from './options.js'
+
 /** Selects the existing and future scopes that match all given fields. At least one field besides `priority` is required. */
 export interface Scope {
   /** A single scope, such as `billing/eu`. The first campaign creates it. */
@@ -19,6 +21,8 @@ export interface Stand {
   priority: number | undefined
 }
 
+const scopeNames: Names<Scope> = { id: true, kind: true, namespace: true, labels: true, priority: true }
+
 export function isScopeId(id: unknown): id is string {
   return typeof id === 'string' && id.length <= 256 && /^[\w.-]+(\/[\w.-]+){0,7}$/.test(id)
 }
@@ -29,6 +33,7 @@ export function checkScopeId(id: unknown): string {
 }
 
 export function standFor(scope: string | Scope | undefined, defaultKind?: string): Stand {
+  if (scope && typeof scope === 'object') checkNames('a scope', scope, scopeNames)
   const { id, kind, namespace, labels, priority }: Scope = typeof scope === 'string' ? { id: scope } : scope ?? {}
   if (typeof scope === 'string' || Object.hasOwn(scope ?? {}, 'id')) checkScopeId(id) // an unset variable must not widen the campaign
   if (!id && !kind && !namespace && Object.keys(labels ?? {}).length === 0) {

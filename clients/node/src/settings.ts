@@ -59,7 +59,7 @@ export class Settings {
   }
 
   /** Returns the fields that describe this process when it opens a session. */
-  async identity(): Promise<object> {
+  async identity(): Promise<{ memberId: string, [field: string]: unknown }> {
     const { member, bearer, labels, address, weight } = this.#options
     const memberId = member ?? (bearer ? memberOfToken(await this.bearer()) : memberOfCertificate(this.#files.cert))
     if (!memberId) {

@@ -6,7 +6,9 @@ import type { LeadOptions } from './options.js'
 import { checkScopeId, standFor, type OneScope, type Stand } from './scope.js'
 import type { Session } from './session.js'
 import type { Settings } from './settings.js'
-import { after, checkDuration, onAbort, sleep } from './time.js'
+import { after, checkDuration, onAbort, sleep, within } from './time.js'
+
+const explainWithin = 1000
 
 export interface Elected {
   leadership: Leadership
@@ -39,15 +41,18 @@ export class Turn {
   /** Calls `steps` under the caller's signal and timeout, and then releases everything. */
   async take<T>(steps: () => Promise<T>): Promise<T> {
     const { signal, timeout = Infinity } = this.options
+    const timedOut = new GaveUp(`gave up on ${this.scope} after ${timeout} ms`)
     this.#cancels.push(
-      after(checkDuration('timeout', timeout, 0), () => { this.endWait(new GaveUp(`gave up on ${this.scope} after ${timeout} ms`)) }),
+      after(checkDuration('timeout', timeout, 0), () => { this.endWait(timedOut) }),
       onAbort(signal, () => { this.endWait(new GaveUp(`gave up on ${this.scope}: the signal was aborted`, { cause: signal?.reason })) }),
     )
     try {
       this.waiting.throwIfAborted()
       return await steps()
     } catch (error) {
-      throw error instanceof Unavailable && this.waiting.aborted ? this.waiting.reason : error
+      const reason: unknown = error instanceof Unavailable && this.waiting.aborted ? this.waiting.reason : error
+      const cordon = reason === timedOut && await within(explainWithin, giveUp => this.member.cordon(giveUp))
+      throw cordon ? new GaveUp(`${timedOut.message}: ${cordon}`) : reason
     } finally {
       for (const cancel of this.#cancels) cancel()
       await this.member.close()
@@ -79,7 +84,8 @@ export class Turn {
     return work
   }
 
-  // Throws Busy if another session leads the scope. Tokens do not name their session, so this session's view decides.
+  // Throws Busy if another session leads the scope, and GaveUp if this one is cordoned.
+  // Tokens do not name their session, so this session's view decides.
   async #refuseToWait(session: Session, won: AbortSignal): Promise<void> {
     const undecided = (): boolean => !won.aborted && !this.waiting.aborted && session.valid()
     for (let pause = 10; undecided(); pause = Math.min(2 * pause, 1000)) {
@@ -88,6 +94,8 @@ export class Turn {
       if (leader && undecided() && await session.keepalive() && undecided()) {
         throw new Busy(`${this.scope} is led by ${[leader.member, leader.process].filter(Boolean).join('/')} under fence ${leader.fence}`)
       }
+      const cordon = !leader && undecided() && await this.member.cordon(this.waiting)
+      if (cordon && undecided()) throw new GaveUp(`gave up on ${this.scope}: ${cordon}`)
       await sleep(pause, won, session.ended, this.waiting)
     }
   }

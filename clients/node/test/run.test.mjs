@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import os from 'node:os'
 import { join } from 'node:path'
 import { it } from 'node:test'
-import { Busy, Client, lead, leader, run, watch } from '@omnirelay/leadership'
+import { Busy, Client, Guard, lead, leader, once, oncePer, run, watch } from '@omnirelay/leadership'
 import { api, candidates, cluster, proxy } from './cluster.mjs'
 import { deferred, temporary, ttl, until } from './support.mjs'
 
@@ -148,6 +148,44 @@ export default function () {
     assert.equal(await lead('granted', lease => lease.headers['leadership-leader'], options), 'app')
     await assert.rejects(run('other', never, options), { name: 'Refused', code: 'denied' })
     await assert.rejects(run('granted', never, { ...options, bearer: token(-600) }), { code: 'unauthenticated' })
+  })
+
+  it('refuses unknown options in every call', async () => {
+    const calls = {
+      run: ['x', never], lead: ['x', never], once: ['x', 'k', never], oncePer: ['x', '1d', never], leader: ['x'], watch: ['x'],
+    }
+    const unknown = name => ({ name: 'TypeError', message: new RegExp(`unknown option "${name}"`) })
+    for (const [name, call] of Object.entries({ run, lead, once, oncePer, leader, watch })) {
+      await assert.rejects(async () => call(...calls[name], { attempt: 1 }), unknown('attempt'))
+      await assert.rejects(async () => new Client()[name](...calls[name], { ttl }), unknown('ttl'))
+    }
+    await assert.rejects(once('x', 'k', never, { timeZone: 'Asia/Tokyo' }), unknown('timeZone'))
+    await assert.rejects(run({ id: 'x', prio: 1 }, never), unknown('prio'))
+    assert.throws(() => new Client({ attempts: 1 }), unknown('attempts'))
+    assert.throws(() => new Guard(temporary(), { patient: 1 }), unknown('patient'))
+  })
+
+  it('sleeps until the lease ends if no time is given', async t => {
+    let woke
+    const a = campaign(t, 'sleeper', {}, async lease => { woke = await lease.sleep() })
+    await a.leads('sleeper')
+    await leader('sleeper')
+    await a.end()
+    assert.equal(woke, false)
+  })
+
+  it('names the cordon that keeps a free scope from a try-lock or a timed wait', async t => {
+    const options = { ttl, process: 'cordoned' }, named = { name: 'GaveUp', message: /process cordoned or its member \S+ is cordoned/ }
+    await campaign(t, 'cordon/held', options).leads('cordon/held')
+    await api('processes/cordoned/cordon', {})
+    await assert.rejects(lead('cordon/free', never, { ...options, wait: false }), named)
+    await assert.rejects(once('cordon/free', 'k', never, { ...options, wait: false }), named)
+    await until('a timeout that names the cordon', () =>
+      lead('cordon/free', never, { ...options, timeout: 300 }).catch(error => named.message.test(error.message)))
+    const zoned = { ttl, process: 'zoned', labels: { zone: 'drained' } }
+    await campaign(t, 'cordon/zone', zoned).leads('cordon/zone')
+    await api('zones/drain', { zone: 'drained' })
+    await assert.rejects(lead('cordon/free', never, { ...zoned, wait: false }), { name: 'GaveUp', message: /zone of the process zoned/ })
   })
 
   it('refuses bad input at once', async () => {

@@ -173,6 +173,10 @@ class OptionsTest(JobCase):
         self.assertRaisesRegex(leadership.LeaseEnded, "max_run_time", self.once, lambda lease: lease.sleep(), max_run_time=0.05)
         self.assert_failed("told to stop")
 
+    def test_work_that_overruns_without_checking_its_lease_succeeds(self) -> None:
+        self.assertEqual(self.once(lambda lease: until(lambda: bool(lease._tenure.reason)), max_run_time=0.05), (True, True))
+        self.assertEqual(self.last_run()["result"], "succeeded")
+
     def test_a_period_is_shared_with_the_command_line(self) -> None:
         options: Any = {"time_zone": "Europe/Berlin", "ttl": LONG_TTL}
         outcome = leadership.once_per(self.scope, "1200mo", lambda lease: (lease.key, str(lease.period_start)), **options)

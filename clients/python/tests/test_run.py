@@ -32,6 +32,25 @@ class RunTest(ClusterCase):
         member = self.candidates()[0]["memberId"]
         self.cluster.call("transfer", {"scope": self.scope, "toMember": member, "toProcess": process})
 
+    def test_an_undeclared_scope_has_no_leader(self) -> None:
+        self.assertIsNone(leadership.leader(self.scope))
+
+    def test_a_cordon_is_named_to_a_try_lock_and_a_timed_wait(self) -> None:
+        def outcome(**options: Any) -> str:
+            lock = leadership.lead(self.scope, process="barred", ttl=LONG_TTL, **options)
+            with self.assertRaises(leadership.GaveUp) as caught, lock:
+                pass
+            return str(caught.exception)
+
+        self.campaign(self.scope + "/held", process="barred").get(timeout=PATIENCE)
+        self.cluster.call("processes/barred/cordon", {})
+        self.assertRegex(outcome(wait=False), r"process barred or its member \S+ is cordoned")
+        until(lambda: "is cordoned" in outcome(timeout=0.3), "a timeout that names the cordon")
+        self.campaign(self.scope + "/zone", labels={"zone": "barred"}).get(timeout=PATIENCE)
+        self.cluster.call("zones/drain", {"zone": "barred"})
+        self.cluster.call("processes/barred/uncordon", {})
+        self.assertIn("the zone of the process barred", outcome(wait=False, labels={"zone": "barred"}))
+
     def test_a_handover_needs_no_keepalive_and_leaves_other_scopes_alone(self) -> None:
         first = self.campaign([self.scope, self.scope + "/other"], process="first")
         old, other = sorted((first.get(timeout=PATIENCE) for _ in range(2)), key=lambda lease: lease.scope)

@@ -2,6 +2,7 @@ import type { IncomingMessage } from 'node:http'
 import { resolve } from 'node:path'
 import { GuardNotReady, messageOf } from '../errors.js'
 import { safeLog, type Log } from '../log.js'
+import { checkNames, type Names } from '../options.js'
 import { checkScopeId } from '../scope.js'
 import { checkDuration, settled, sleep } from '../time.js'
 import { Gate, type Action } from './gate.js'
@@ -32,6 +33,7 @@ export class Guard {
 
   /** The directory keeps the high-water marks, and must be on a local disk. The processes that share it act as one guard. */
   constructor(directory: string, options: GuardOptions = {}) {
+    checkNames('new Guard', options, { patience: true, abandonAfter: true, log: true } satisfies Names<GuardOptions>)
     if (process.platform === 'win32') throw new Error('this guard needs Unix sockets; on Windows, use the PostgreSQL guard')
     if (!directory) throw new TypeError('the guard needs a directory for its high-water marks, such as /var/lib/ledger/marks')
     this.#directory = resolve(directory)

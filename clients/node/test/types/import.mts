@@ -1,7 +1,7 @@
 import express, { type Request } from 'express'
 import { authorityOf, Guard, once, run } from '@omnirelay/leadership'
 
-const outcome = await once('db/migrate', 'v42', async lease => lease.attempt)
+const outcome = await once('billing/migrate', 'v42', async lease => lease.attempt)
 export const attempt: number = outcome.ran ? outcome.result : 0
 // @ts-expect-error: there is a result only if the work ran here
 export const unchecked: number = outcome.result

@@ -1,7 +1,7 @@
 """Leader election with fencing tokens.
 
-    leadership.run("billing/eu", consume)             # one process at a time runs consume(lease)
-    leadership.once("db/migrate", "v42", migrate)     # one process runs migrate(lease) to success
+    leadership.run("billing/eu", consume)               # one process at a time runs consume(lease)
+    leadership.once("billing/migrate", "v42", migrate)  # one process runs migrate(lease) to success
 
 leadership.aio has the same calls for asyncio, and leadership.guard has middleware that rejects former leaders.
 """

@@ -51,7 +51,7 @@ def lead(scope: str | Scope, **options: Unpack[LeadOptions]) -> Iterator[Lease]:
     """Wait until this process leads scope, and release it at the end of the with block.
 
     The block must end soon after lease.held() turns false. With wait=False, raise Busy if another process leads. Raise GaveUp
-    if timeout or stop ends the wait.
+    if timeout or stop ends the wait, or if wait=False and this process is cordoned.
     """
     check_names(options, LeadOptions)
     turn = Turn(scope, options)

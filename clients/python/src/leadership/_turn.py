@@ -5,12 +5,13 @@ import math
 
 from . import _clock
 from ._campaign import Campaign
-from ._errors import Busy, GaveUp
+from ._errors import Busy, GaveUp, Refused
 from ._nodes import Nodes, Unavailable
 from ._options import LeadOptions, Scope, scope_list, seconds
 from ._state import Tenure
 
 _MIN_BUSY_PAUSE, _MAX_BUSY_PAUSE = 0.01, 1  # seconds
+_EXPLAIN_WITHIN = 1  # seconds after the timeout
 
 
 class Turn:
@@ -27,7 +28,9 @@ class Turn:
     def start(self) -> None:
         self.campaign.start()
         if not self.waits:
-            self.campaign.spawn(self._end_if_busy)
+            self.campaign.spawn(self._refuse_to_wait)
+        if self._deadline < math.inf:
+            self.campaign.spawn(self._explain_timeout)
 
     def poll(self) -> Tenure | None:
         """Return the leadership once its work can start, or raise the reason to stop waiting."""
@@ -36,9 +39,9 @@ class Turn:
             return tenure
         if error := self.campaign.error or self.verdict:
             raise error
-        if self.campaign.state.stopping or now >= self._deadline:
-            cause = "the timeout has passed" if now >= self._deadline else "the call was stopped"
-            raise GaveUp(f"gave up waiting for {self.scope}: {cause}")
+        state = self.campaign.state
+        if state.stopping or now >= self._deadline + (0 if state.session.ended else _EXPLAIN_WITHIN):
+            raise self._gave_up("the timeout has passed" if now >= self._deadline else "the call was stopped")
         return None
 
     def is_waiting(self) -> bool:
@@ -58,7 +61,17 @@ class Turn:
         self.tenure = self.campaign.state.take(now)
         return self.tenure
 
-    def _end_if_busy(self) -> None:
+    def _gave_up(self, cause: str) -> GaveUp:
+        return GaveUp(f"gave up waiting for {self.scope}: {cause}")
+
+    def _explain_timeout(self) -> None:
+        if self.pause(self._deadline - _clock.now()):
+            session = self.campaign.state.session
+            with contextlib.closing(self.campaign.connect()) as nodes:
+                cordon = None if session.ended else self._cordon(nodes, session.id)
+            self.decide(self._gave_up("the timeout has passed" + (f", and {cordon}" if cordon else "")))
+
+    def _refuse_to_wait(self) -> None:
         state, pause = self.campaign.state, _MIN_BUSY_PAUSE
         self.campaign.monitor.wait(lambda: not self.is_waiting() or state.session.until is not None)
         with contextlib.closing(self.campaign.connect()) as nodes:
@@ -68,6 +81,8 @@ class Turn:
                     leader = None if session.ended or session.grants else self._other_leader(nodes, session.id)
                     if leader and not session.ended:
                         self.decide(Busy(f"{leader} leads {self.scope}"))
+                    elif not (session.ended or session.grants) and (cordon := self._cordon(nodes, session.id)):
+                        self.decide(self._gave_up(cordon))
                 self.pause(pause)
                 pause = min(2 * pause, _MAX_BUSY_PAUSE)
 
@@ -79,4 +94,21 @@ class Turn:
             sessions = nodes.get("/control/sessions", memberId=member, linearizable="true")["sessions"]
             if any(session["id"] != own and self.scope in session["leads"] for session in sessions):
                 return f"another session of {member}"
+        return None
+
+    def _cordon(self, nodes: Nodes, own: int) -> str | None:
+        """Describe the cordon that keeps a session from being elected. Return None if there is none, or if no node says."""
+        member = self.campaign.request["memberId"]
+        with contextlib.suppress(Unavailable, Refused):
+            try:
+                processes = nodes.get("/control/processes", memberId=member, linearizable="true").get("processes", [])
+            except Refused:  # nodes before 0.4 list no processes, and cordon only members
+                cordoned = nodes.get("/control/sessions", memberId=member, linearizable="true").get("cordoned", [])
+                return f"the member {member} is cordoned" if member in cordoned else None
+            for process in processes:
+                if process["session"] == own:
+                    return {
+                        "cordoned": f"the process {process['name']} or its member {member} is cordoned",
+                        "zone-drained": f"the zone of the process {process['name']} is cordoned or drained",
+                    }.get(process["ineligible"])
         return None

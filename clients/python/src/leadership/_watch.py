@@ -11,7 +11,7 @@ import urllib.parse
 from collections.abc import Mapping
 
 from ._cluster import Cluster
-from ._errors import GaveUp, LeadershipError
+from ._errors import GaveUp, LeadershipError, Refused
 from ._monitor import Monitor
 from ._nodes import Nodes, Unavailable
 from ._options import ClusterOptions, Json, Options, check_names, seconds
@@ -64,6 +64,10 @@ def read_leader(scope: str, timeout: float, options: ClusterOptions) -> Leader |
             try:
                 tokens = nodes.get("/control/leaders", scope=scope, linearizable="true")["tokens"]
                 return _leader_of(tokens[0]) if tokens else None
+            except Refused as refusal:
+                if refusal.code != "not-found":
+                    raise
+                return None
             except Unavailable as error:
                 if time.monotonic() >= deadline:
                     raise GaveUp(f"no node has reported the leader of {scope} within {timeout:g} s: {error}") from None

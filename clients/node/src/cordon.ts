@@ -1,0 +1,26 @@
+import { isUnsupported, Refused, Unavailable } from './errors.js'
+import type { Nodes } from './nodes.js'
+
+interface Process {
+  session: number
+  name: string
+  ineligible: string
+}
+
+/** Describes the cordon that keeps a session from being elected. Resolves to undefined if there is none, or if no node says. */
+export async function readCordon(nodes: Nodes, member: string, session: number, giveUp: AbortSignal): Promise<string | undefined> {
+  const list = <T>(what: string): Promise<T> =>
+    nodes.call<T>({ path: `/control/${what}?linearizable=true&memberId=${encodeURIComponent(member)}`, cancel: [giveUp] })
+  try {
+    const { processes = [] } = await list<{ processes?: Process[] }>('processes')
+    const own = processes.find(each => each.session === session)
+    if (own?.ineligible === 'zone-drained') return `the zone of the process ${own.name} is cordoned or drained`
+    return own?.ineligible === 'cordoned' ? `the process ${own.name} or its member ${member} is cordoned` : undefined
+  } catch (error) {
+    if (!(error instanceof Refused || error instanceof Unavailable)) throw error
+    if (!isUnsupported(error)) return undefined
+  }
+  // Nodes before 0.4 list no processes, and cordon only members.
+  const answer = await list<{ cordoned?: string[] }>('sessions').catch(() => undefined)
+  return answer?.cordoned?.includes(member) ? `the member ${member} is cordoned` : undefined
+}
