@@ -6,13 +6,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/internal/base/inputfile"
 	"github.com/omnirelay/leadership/internal/health"
 	"github.com/omnirelay/leadership/wire/controlpb"
@@ -205,13 +208,44 @@ func assign(a *asker, ctx context.Context) error {
 	request.ScopePrefix, request.Placements = placements(o.pairs, peers.GetPeers())
 	answer, err := a.placement().Assign(ctx, request)
 	if isRefusal(err, core.CodeStale) {
-		return fmt.Errorf("%w; nothing was changed, and %s shows who leads", err, a.hint("mesh", "leaders", "explain", "--scope", o.coordinator))
+		return fmt.Errorf("%w; %s shows who leads", err, a.hint("mesh", "leaders", "explain", "--scope", o.coordinator))
 	}
 	said := fmt.Sprintf("%d of %s changed", answer.GetChanged(), plural(len(o.pairs), "assignment"))
 	if n := answer.GetUnmet(); n > 0 {
 		said += fmt.Sprintf(", %d not met yet; %s shows the progress", n, a.hint("mesh", "assignments", "list", "--unmet"))
 	}
+	if err == nil && slices.ContainsFunc(o.pairs, func(p pair) bool { return p.target != noTarget }) {
+		warnOfUnmet(ctx, a)
+	}
 	return a.resultOr(needsPlacement(err), answer, "%s", said)
+}
+
+// warnOfUnmet says once for each reason why the command's assignments are not met, unless they are only moving. The
+// assignments are already recorded, so a failure to read them is not an error.
+func warnOfUnmet(ctx context.Context, a *asker) {
+	unmet, err := a.placement().ListAssignments(ctx, &controlpb.ListAssignmentsRequest{Unmet: true, Linearizable: true})
+	if err != nil {
+		a.note("warning: cannot check whether the assignments are met: %v", err)
+		return
+	}
+	given := map[string]bool{}
+	for _, p := range a.assigning.pairs {
+		given[p.scope] = true
+	}
+	byReason := map[string][]string{}
+	for _, x := range unmet.GetAssignments() {
+		if given[x.GetScope()] && registry.Obstacle(x.GetReason()) != registry.ObstacleMoving {
+			why := x.GetReason() + ": " + x.GetDetail()
+			byReason[why] = append(byReason[why], x.GetScope()+"="+health.Name(x.GetMemberId(), x.GetProcess()))
+		}
+	}
+	for _, why := range slices.Sorted(maps.Keys(byReason)) {
+		verb := "is"
+		if len(byReason[why]) > 1 {
+			verb = "are"
+		}
+		a.note("warning: %s %s not met (%s)", some(byReason[why]), verb, why)
+	}
 }
 
 // placements groups pairs by target, and takes the common prefix off their scopes. A name without a slash is a member

@@ -33,15 +33,40 @@ forwarded port, is shown as up. The exit code is 1 if any problem is found. If n
 
 func (a *asker) health(ctx context.Context) error {
 	views := a.survey(ctx, a.timeout)
-	verdict := a.advisor().Judge(views, time.Now())
-	show := a.showHealth
-	if a.forPrograms() {
-		show = a.printHealth
+	judged := a.withIdleJobs(ctx, views)
+	verdict := a.advisor().Judge(judged, time.Now())
+	show := a.printHealth // the nodes' answers, unchanged
+	if !a.forPrograms() {
+		show, views = a.showHealth, judged
 	}
 	if err := show(views, verdict); err != nil || len(verdict.Troubles) == 0 {
 		return err
 	}
 	return &exitCode{code: exitFailed}
+}
+
+// withIdleJobs applies [health.WithIdleJobs] to the freshest view. If the jobs cannot be read, their vacancies remain problems.
+func (a *asker) withIdleJobs(ctx context.Context, views []health.View) []health.View {
+	best := health.Freshest(views)
+	if best.GetStale() != "" || best.GetVacantScopes()+best.GetUnmetAssignmentCount() == 0 {
+		return views
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), min(a.timeout, perNode)) // a silent node may have used up ctx
+	defer cancel()
+	i := slices.IndexFunc(views, func(v health.View) bool { return v.Status == best })
+	jobs, err := a.listJobs(ctx, &controlpb.ListJobsRequest{})
+	if err != nil || len(jobs.GetJobs()) == 0 {
+		return views
+	}
+	scopes := best.GetVacancies()
+	if int(best.GetVacantScopes()) > len(scopes) {
+		if all, err := a.ListScopes(ctx, &controlpb.ListScopesRequest{}); err == nil {
+			scopes = all.GetScopes()
+		}
+	}
+	views = slices.Clone(views)
+	views[i].Status = health.WithIdleJobs(best, jobs.GetJobs(), scopes)
+	return views
 }
 
 func (a *asker) advisor() health.Advisor {
@@ -129,7 +154,7 @@ func (a *asker) showHealth(views []health.View, verdict *health.Verdict) error {
 		led := best.GetScopes() - best.GetVacantScopes() - best.GetIdleScopes()
 		fmt.Fprintf(a.out, "\n%s, %d with a leader%s%s%s\n", plural(best.GetScopes(), "scope"), led, idle, members, old)
 		if n := best.GetProcesses(); n > 0 {
-			fmt.Fprintf(a.out, "%s, %d healthy\n", plural(n, "process"), n-best.GetAilingProcessCount())
+			fmt.Fprintf(a.out, "%s, %d healthy%s\n", plural(n, "process"), n-best.GetAilingProcessCount(), cordonedText(best))
 		}
 	}
 	for _, w := range verdict.Troubles {
@@ -142,6 +167,24 @@ func (a *asker) showHealth(views []health.View, verdict *health.Verdict) error {
 		fmt.Fprintf(a.out, "\nnote: %s\n", terminal.Clean(note))
 	}
 	return nil
+}
+
+// cordonedText names the cordoned processes, which do not count as healthy although they are not a problem.
+func cordonedText(status *controlpb.ReadStatusResponse) string {
+	var names []string
+	for _, p := range status.GetAilingProcesses() {
+		if p.GetCordoned() {
+			names = append(names, health.Name(p.GetMemberId(), p.GetName()))
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	text := "; cordoned: " + terminal.Clean(some(slices.Compact(slices.Sorted(slices.Values(names)))))
+	if listed := len(status.GetAilingProcesses()); int(status.GetAilingProcessCount()) > listed {
+		text += fmt.Sprintf(" (among the first %d that are not healthy)", listed)
+	}
+	return text
 }
 
 // printHealth prints what each node told that answers.

@@ -142,10 +142,11 @@ func asPeers(member *controlpb.Peer, processes []*controlpb.Process) (all []*con
 	return all
 }
 
-// addSession adds a session to the description of its process, or of its zone.
+// addSession adds a session to the description of its process. A session reports its own leaderships, but the handovers
+// and stuck scopes of the whole process.
 func addSession(to *controlpb.Peer, p *controlpb.Process) {
 	to.Sessions++
-	to.Leads, to.HandingOver, to.Stuck = to.Leads+p.GetLeads(), to.HandingOver+p.GetHandingOver(), to.Stuck+p.GetStuck()
+	to.Leads, to.HandingOver, to.Stuck = to.Leads+p.GetLeads(), max(to.HandingOver, p.GetHandingOver()), max(to.Stuck, p.GetStuck())
 	to.Cordoned, to.Draining = p.GetCordoned(), p.GetDraining()
 	if p.GetIneligible() != "cordoned" {
 		to.Ineligible = p.GetIneligible()

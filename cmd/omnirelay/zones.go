@@ -103,20 +103,30 @@ func drainZone(a *asker, ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		zone, scopes := &controlpb.Peer{}, []string(nil)
-		for _, p := range now.GetProcesses() {
-			if p.GetLabels()[a.label] == a.name {
-				addSession(zone, p)
-				scopes = append(scopes, p.GetScopes()...)
-			}
-		}
+		zone, scopes := asOnePeer(slices.DeleteFunc(now.GetProcesses(), func(p *controlpb.Process) bool {
+			return p.GetLabels()[a.label] != a.name
+		}))
 		most = max(most, zone.GetLeads())
 		return a.drained(asked, zone, most, func() ([]string, error) { return scopes, nil })
 	})
 }
 
+// asOnePeer adds up the processes of a zone, and names the scopes that they lead.
+func asOnePeer(sessions []*controlpb.Process) (zone *controlpb.Peer, scopes []string) {
+	zone = &controlpb.Peer{}
+	for _, p := range sessions {
+		zone.Draining, scopes = p.GetDraining(), append(scopes, p.GetScopes()...)
+	}
+	for _, ofMember := range byMember(sessions) {
+		for _, p := range asPeers(&controlpb.Peer{}, ofMember) {
+			zone.Leads, zone.HandingOver, zone.Stuck = zone.Leads+p.GetLeads(), zone.HandingOver+p.GetHandingOver(), zone.Stuck+p.GetStuck()
+		}
+	}
+	return zone, scopes
+}
+
 func undrainZone(a *asker, ctx context.Context) error {
-	_, unknown := findZone(ctx, a)
+	before, unknown := findZone(ctx, a)
 	if errors.Is(unknown, errNoZone) {
 		a.note("warning: %v", unknown) // its name may be mistyped, or the command repeated
 	} else if unknown != nil {
@@ -124,7 +134,10 @@ func undrainZone(a *asker, ctx context.Context) error {
 	}
 	request := &controlpb.UndrainZoneRequest{RequestId: a.requestID, Zone: a.name, Label: a.label, Why: a.why}
 	answer, err := a.placement().UndrainZone(ctx, request)
-	return a.resultOr(err, answer, "%s is not drained; its processes can be elected", a.name)
+	if !before.GetDrained() {
+		return a.resultOr(err, answer, "%s was not drained; nothing was changed", a.name)
+	}
+	return a.resultOr(err, answer, "the drain of %s has ended; its processes can be elected again", a.name)
 }
 
 // zoneOptions are the flags with which `mesh scopes declare` sets a zone preference.

@@ -42,8 +42,11 @@ func (a Advisor) judgePlacement(v *Verdict, status *controlpb.ReadStatusResponse
 		if z.GetLabel() != "zone" {
 			undo = append(undo, "--label", z.GetLabel())
 		}
-		v.Notes = append(v.Notes, fmt.Sprintf("%s %s is drained, and leads %s; %s ends the drain",
-			z.GetLabel(), z.GetName(), count(int(z.GetLeads()), "scope", "scopes"), a.command(undo...)))
+		state := "drained"
+		if z.GetLeads() > 0 {
+			state = "draining, and still leads " + count(int(z.GetLeads()), "scope", "scopes")
+		}
+		v.Notes = append(v.Notes, fmt.Sprintf("%s %s is %s; %s ends the drain", z.GetLabel(), z.GetName(), state, a.command(undo...)))
 	}
 	lasting := slices.DeleteFunc(slices.Clone(status.GetUnmetAssignments()), func(x *controlpb.Assignment) bool {
 		return x.GetLeaderId() == "" || v.At.Sub(x.GetUnmetSince().AsTime()) <= slowAssignment // a vacancy is reported as such

@@ -112,6 +112,8 @@ func TestPlacementCommands(t *testing.T) {
 	p.awaits(0, "mesh assignments list --unmet", `^orders/2 +member-1/web-2 +\d+ +absent +member-1/web-1\nabsent: `)
 	p.types(0, "mesh assignments clear orders/1 orders/2", "^1 of 2 assignments changed$")
 
+	assignAJob(p)
+
 	p.start("boss-1", "eu-a", "global-control")
 	p.awaits(1, "status", "the node node-. leads global-control .* member-1/boss-1 waits for it\n.*ledBy: members")
 }
@@ -127,6 +129,7 @@ func addressProcesses(p placer) {
 
 	p.types(0, "mesh peers drain web-1", "^member-1/web-1 is drained")
 	p.types(0, "mesh peers list", `^member-1/web-1 +alive +eu-a +drained +0\nmember-1/web-2 +alive +eu-b +- +2$`)
+	p.awaits(0, "status", "^5 processes, 4 healthy; cordoned: member-1/web-1$")
 	p.types(1, "mesh leaders transfer --scope orders/1 --to web-1", "uncordon member-1/web-1")
 	p.types(0, "mesh peers cordon member-1", "is cordoned")
 	p.types(0, "mesh peers uncordon member-1", "still excludes member-1/web-1$")
@@ -146,10 +149,20 @@ func assignScopes(p placer) {
 
 	// That coordinator has ended.
 	stale := " --coordinator boss --fence " + fence
-	p.types(1, "mesh assignments set orders/1=web-2"+stale, "stale.*nothing was changed")
-	p.types(1, "mesh assignments clear orders/1"+stale, "stale.*nothing was changed")
+	p.types(1, "mesh assignments set orders/1=web-2"+stale, "stale.*nothing was assigned[^;]*; `.*` shows who leads")
+	p.types(1, "mesh assignments clear orders/1"+stale, "stale.*nothing was assigned[^;]*; `.*` shows who leads")
 	p.types(0, "mesh assignments list", bothMet)
 	p.types(0, "mesh assignments clear orders/1 orders/2", "^2 of 2 assignments changed$")
+}
+
+// assignAJob makes the scope of a job permanent, which must not turn the time between its runs into a problem.
+func assignAJob(p placer) {
+	self := harness.Omnirelay().Path
+	p.types(0, "mesh run --name ja --scope billing/k --once-per 1h -- "+self+" mesh jobs list", "^billing/k ")
+	p.awaits(0, "mesh run --scope boss -- "+self+" mesh assignments set billing/k=member-1/ja", `billing/k=member-1/ja is not met \(absent: `)
+	p.awaits(0, "status", "with a leader, 2 idle;")
+	p.types(0, "mesh assignments clear billing/k", "^1 of 1 assignment changed$")
+	p.awaits(0, "status", "with a leader, 2 idle;")
 }
 
 func useZones(p placer) {
@@ -164,7 +177,8 @@ func useZones(p placer) {
 	p.awaits(0, "mesh zones list", `^eu-b +zone +1 +0 +drained$`)
 	p.awaits(0, "status", "^note: zone eu-b is drained.*zones undrain eu-b")
 	p.awaits(0, "mesh peers list", `^member-1/web-2 +alive +eu-b +its zone is drained +0$`)
-	p.types(0, "mesh zones undrain eu-b", "is not drained")
+	p.types(0, "mesh zones undrain eu-b", "^the drain of eu-b has ended")
+	p.types(0, "mesh zones undrain eu-b", "^eu-b was not drained")
 	p.types(0, "mesh leaders rebalance", "")
 	p.awaits(0, "mesh zones list", `^eu-b +zone +1 +2 +-$`)
 	p.types(0, "mesh scopes declare orders/* --no-zones", "preference none$")
