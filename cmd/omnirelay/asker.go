@@ -249,7 +249,9 @@ func (a *asker) call(ctx context.Context, method string, args, reply any, option
 		tired := attempt.Err() != nil
 		cancel()
 		if !noAnswer(err) {
-			a.heard = time.Now()
+			if status.Code(err) != codes.Unimplemented { // a node of an earlier release says that even while the cluster is down
+				a.heard = time.Now()
+			}
 			return err
 		}
 		if time.Since(a.heard) >= stuckFor {
