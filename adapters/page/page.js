@@ -158,11 +158,12 @@ function byProcess(peers, processes) {
   for (const p of processes) {
     const id = nameOf(p.memberId, p.name), member = ofMember.get(p.memberId), before = rows.get(id)
     const sum = field => (before?.[field] ?? 0) + p[field]
+    const total = field => Math.max(before?.[field] ?? 0, p[field]) // each session carries the total of its process
     const status = member && member.status !== 'alive' ? member.status : before?.status === 'alive' ? 'alive' : p.health
     rows.set(id, {
       ...member, id, status, member: p.memberId, process: id === p.memberId ? '' : p.name, zone: p.labels.zone,
       address: p.address || member?.address, cordoned: p.cordoned, draining: p.draining, ineligible: p.ineligible === 'cordoned' ? '' : p.ineligible,
-      sessions: 1, leads: sum('leads'), handingOver: sum('handingOver'), stuck: sum('stuck'),
+      sessions: 1, leads: sum('leads'), handingOver: total('handingOver'), stuck: total('stuck'),
     })
   }
   const split = new Set(processes.map(p => p.memberId))
