@@ -73,19 +73,26 @@ func printScenario(w io.Writer, r conform.Result, withLog bool) {
 
 // summarizeScenarios returns the error that sets the exit code.
 func summarizeScenarios(w io.Writer, results []conform.Result) error {
-	var broken []string
+	var broken, untested []string
 	count := map[conform.Verdict]int{}
 	for _, r := range results {
 		count[r.Verdict]++
 		if r.Verdict == conform.Broken && !slices.Contains(broken, string(r.Rule)) {
 			broken = append(broken, string(r.Rule))
 		}
+		if r.Verdict == conform.Undecided && !slices.Contains(untested, string(r.Rule)) {
+			untested = append(untested, string(r.Rule))
+		}
 	}
+	undecided := fmt.Sprintf("%d of %d scenarios had no verdict, so these rules were not fully tested: %s",
+		count[conform.Undecided], len(results), strings.Join(untested, ", "))
 	switch {
+	case len(broken) > 0 && len(untested) > 0:
+		return fmt.Errorf("%s; the member breaks these rules of docs/build/members.md: %s", undecided, strings.Join(broken, ", "))
 	case len(broken) > 0:
 		return fmt.Errorf("the member breaks these rules of docs/build/members.md: %s", strings.Join(broken, ", "))
 	case count[conform.Undecided] > 0:
-		cause := fmt.Errorf("%d of %d scenarios had no verdict; see above", count[conform.Undecided], len(results))
+		cause := fmt.Errorf("%s; see above", undecided)
 		return &exitCode{code: exitTimedOut, cause: cause}
 	}
 	_, err := fmt.Fprintf(w, "The member passed %d of %d scenarios, and broke no rule.\n", count[conform.Passed], len(results))

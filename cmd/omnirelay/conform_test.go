@@ -19,6 +19,12 @@ func TestConformNamesTheBrokenRules(t *testing.T) {
 	if err == nil || errors.As(err, new(*exitCode)) || !strings.HasSuffix(err.Error(), "members.md: failover") {
 		t.Errorf("a broken rule gives %v", err)
 	}
+	for _, other := range []conform.Result{passed, broken} {
+		err := summarizeScenarios(&out, []conform.Result{other, undecided})
+		if err == nil || !strings.Contains(err.Error(), "not fully tested: handover;") {
+			t.Errorf("a scenario without a verdict gives %v", err)
+		}
+	}
 }
 
 func TestConformHasNoVerdictOnAMissingProgram(t *testing.T) {
