@@ -420,12 +420,13 @@ func TestAServerThatCameBackSaysSo(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.life(socket)()
-	// A packet can be lost, and so can what the new process says to it: a caller says more.
+	// A packet can be lost, and so can what the new process says to it: a caller says more. QUIC answers no packet of
+	// 42 bytes or less with a reset, so the messages are larger.
 	ended := make(chan struct{})
 	defer func() { <-ended }()
 	go func() {
 		defer close(ended)
-		for stream.Send(duplexRequest(1)) == nil {
+		for stream.Send(duplexRequest(100)) == nil {
 			time.Sleep(20 * time.Millisecond)
 		}
 	}()
