@@ -54,7 +54,7 @@ func TestTheArchiveIsComplete(t *testing.T) {
 
 func TestADeadLinkIsFound(t *testing.T) {
 	root := t.TempDir()
-	page := "[here](README.md#top), [elsewhere](https://example.com/a.md), [gone](docs/gone.md)"
+	page := "[here](README.md#top), [elsewhere](https://example.com/a.md), \n```go\nroles[name](ctx)\n```\n[gone](docs/gone.md)"
 	if err := os.WriteFile(filepath.Join(root, "README.md"), []byte(page), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -66,6 +66,8 @@ func TestADeadLinkIsFound(t *testing.T) {
 // relativeLink captures the path of a Markdown link that has no URL scheme.
 var relativeLink = regexp.MustCompile(`\]\(([^):#\s]+)(?:#[^)]*)?\)`)
 
+var codeBlock = regexp.MustCompile("(?ms)^```.*?^```")
+
 // deadLinks lists the links in the manual under root whose target is missing.
 func deadLinks(t *testing.T, root string) (dead []string) {
 	t.Helper()
@@ -74,7 +76,7 @@ func deadLinks(t *testing.T, root string) (dead []string) {
 			return err
 		}
 		text, err := os.ReadFile(filepath.Join(root, page))
-		for _, link := range relativeLink.FindAllStringSubmatch(string(text), -1) {
+		for _, link := range relativeLink.FindAllStringSubmatch(codeBlock.ReplaceAllString(string(text), ""), -1) {
 			if _, missing := os.Stat(filepath.Join(root, filepath.Dir(page), link[1])); missing != nil {
 				dead = append(dead, page+": "+link[1])
 			}
