@@ -34,6 +34,7 @@ type health struct {
 	handedOver int64 // when a hand-over of the log was last requested
 	stoodStill int64 // until when all replicas last stood still
 	leaving    term  // the term that was to be handed over then
+	campaign   dueCampaign
 }
 
 // majority is one set of replicas that is large enough to decide: more than half of them, or,

@@ -18,16 +18,31 @@ func (w *World) expectTakeover(r *replica) {
 		w.health.term.replica != r.id || w.registrarSince() > calm || w.healthySince(all) > calm {
 		return
 	}
-	before := w.campaignsBesides(r)
-	w.After(within, func() {
-		if r.Up || w.healthySince(all&^bitOf(r.id)) > ended {
-			return
-		}
-		w.probe("crash of an undisturbed registrar")
-		if w.campaignsBesides(r) == before {
-			w.checks.failf(check.HeededHintProperty, "", "the process of %s ended %v ago, and no replica has campaigned", r.Name, within)
-		}
-	})
+	w.health.campaign = dueCampaign{from: r, ended: ended, due: ended + int64(within), campaigns: w.campaignsBesides(r)}
+}
+
+// dueCampaign is a campaign that is due because the registrar's process has ended.
+type dueCampaign struct {
+	from       *replica // nil: none is due
+	ended, due int64
+	campaigns  uint64 // of the other replicas, before the end
+}
+
+// checkCampaigned checks an expected campaign once it is due, unless another fault has happened since.
+func (w *World) checkCampaigned() {
+	t := w.health.campaign
+	if t.from == nil || w.Now < t.due {
+		return
+	}
+	w.health.campaign = dueCampaign{}
+	if others := (uint(1)<<len(w.replicas) - 1) &^ bitOf(t.from.id); t.from.Up || w.healthySince(others) > t.ended {
+		return
+	}
+	w.probe("crash of an undisturbed registrar")
+	if w.campaignsBesides(t.from) == t.campaigns {
+		w.checks.failf(check.HeededHintProperty, "", "the process of %s ended %v ago, and no replica has campaigned",
+			t.from.Name, time.Duration(w.Now-t.ended))
+	}
 }
 
 // healthySince returns since when a set of replicas is an untouched majority, or never.

@@ -11,6 +11,7 @@ import (
 
 // checkLiveness checks for what should have happened by now.
 func (w *World) checkLiveness() {
+	w.checkCampaigned()
 	if w.checks.bounded != nil {
 		w.checks.bounded.Check(w.Now)
 	}

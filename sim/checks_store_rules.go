@@ -153,7 +153,7 @@ func (c *checkedCall) rule() (allowed bool, change func(*corestore.Head)) {
 		p := call.Close
 		there := p.Guard == nil || p.Guard.Term == lead.GetTerm() && (p.Guard.Last == 0 || p.Guard.Last == lead.GetLast())
 		c.want(p.Guard != nil && p.Identity != "" && p.Reason != "", "could close a log other than the one that lost writes")
-		c.want(c.v.s.forked || lead.GetGeneration() > 0, "closes the log, although the store has lost nothing")
+		c.want(c.v.s.forked || c.v.s.skip > 0 || lead.GetGeneration() > 0, "closes the log, although the store has lost nothing")
 		return lead != nil && there && p.Identity == server && lead.Closed == "", func(h *corestore.Head) { h.Lead.Closed = p.Reason }
 	case call.Replace != nil:
 		return call.Replace.Guard == corestore.PositionOf(lead), c.replace
