@@ -51,7 +51,7 @@ wait for the handovers.
 ` + targetHelp + ` A TARGET of - removes the assignment.
 
 --file reads one SCOPE=TARGET or SCOPE TARGET from each line, and skips lines that are empty or begin with #.
-One command takes up to ` + strconv.Itoa(core.MaxAssignments) + ` scopes.`,
+One command accepts at most ` + strconv.Itoa(core.MaxAssignments) + ` scopes.`,
 	example: `  omnirelay mesh run --scope global-control -- omnirelay mesh assignments set shard/orders/07=worker-b
   ./plan | omnirelay mesh assignments set --file - --coordinator global-control --fence 42`,
 	roles: memberRoles, flags: "within", ownFlags: defineAssignFlags,
