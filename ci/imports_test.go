@@ -36,7 +36,10 @@ var importRules = []importRule{
 		why: "a log returns its results and calls nothing above it"},
 	{path: "core/log/external", may: []string{"core", "core/logpb", "core/registry", "core/log", "core/store"},
 		why: "a log returns its results and calls nothing above it"},
-	{path: "core/replica", may: []string{"core", "core/logpb", "core/registry", "core/lease", "core/store", "core/log", "core/log/raft", "core/log/external"},
+	{path: "core/internal/direct", may: []string{"core", "core/logpb", "core/registry", "core/lease", "core/log", "core/store"},
+		why: "a log returns its results and calls nothing above it"},
+	{path: "core/replica", may: []string{"core", "core/logpb", "core/registry", "core/lease", "core/store", "core/log", "core/log/raft", "core/log/external",
+		"core/internal/direct"},
 		tests: []string{"core/coretest"},
 		why:   "it joins the parts of core, and none of them imports it"},
 	{path: "core/coretest", may: []string{"core", "core/logpb", "core/store"},
@@ -245,7 +248,7 @@ var importRules = []importRule{
 }
 
 // corePackages are those that run in the simulator as well as in production.
-var corePackages = []string{"./core", "./core/registry", "./core/lease", "./core/store", "./core/log/...", "./core/replica"}
+var corePackages = []string{"./core", "./core/registry", "./core/lease", "./core/store", "./core/log/...", "./core/internal/...", "./core/replica"}
 
 // coreImports is everything core may import that is not ours, with what it is for.
 // A package is added with a reason why the simulator loses nothing by it.

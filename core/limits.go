@@ -82,6 +82,12 @@ const (
 
 	MinTTL = 100 * time.Millisecond
 	MaxTTL = time.Hour
+	// MinDirectTTL is the shortest TTL in direct mode. Every copy reads the store four times within the shortest TTL.
+	MinDirectTTL = time.Second
+	// MaxDirectTTL is the longest TTL in direct mode. After a restart of the store, all scopes wait for the longest TTL.
+	MaxDirectTTL = time.Minute
+	// MaxDirectSessions is the number of live sessions in direct mode from which further ones are refused.
+	MaxDirectSessions = 100
 	// MaxKeepaliveWait is how long a replica keeps a keepalive for the next registrar.
 	MaxKeepaliveWait = 110 * time.Millisecond
 	// MaxPrepare is how long a successor may prepare before another is asked.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/core/store"
 )
 
 // Config of a replica. The zero value of a duration means its default.
@@ -29,6 +30,10 @@ type Config struct {
 	Addresses NodeAddresses
 	// Store says that the log is in an external store, not with the replicas.
 	Store bool
+	// DirectTTL selects direct mode if it is not 0, and is the TTL of this replica's member. The replica then shares only
+	// the store with others, and has no disk. It needs Store, the ClusterID [store.DirectCluster], and a random ID as its
+	// only voter.
+	DirectTTL time.Duration
 	// Seed is the source of this replica's randomness: when it campaigns, the ids it mints.
 	// Two replicas, or two lives of one, must not share a seed.
 	Seed uint64
@@ -102,6 +107,11 @@ func (c *Config) Validate() error {
 	sorted := slices.Sorted(slices.Values(c.Voters))
 	check(len(slices.Compact(sorted)) == len(c.Voters), "voters", "%v names a replica twice", c.Voters)
 	check(!c.Join || !c.Store, "join", "nodes cannot join a registry in an external store; list every node under peers")
+	if c.DirectTTL != 0 || c.ClusterID == store.DirectCluster {
+		check(c.Store && c.ClusterID == store.DirectCluster, "clusterId", "direct mode needs a store and the id %q", store.DirectCluster)
+		check(c.DirectTTL >= core.MinDirectTTL && c.DirectTTL <= core.MaxDirectTTL, "ttl", "%v; want %v to %v in direct mode",
+			c.DirectTTL, core.MinDirectTTL, core.MaxDirectTTL)
+	}
 	check(c.ClusterID != "", "clusterId", "empty")
 	check(len(c.Name) <= core.MaxRequestID/2, "name", "%d bytes; at most %d are allowed", len(c.Name), core.MaxRequestID/2)
 	check(c.HeartbeatInterval > 0, "heartbeatInterval", "%v; want a positive duration", c.HeartbeatInterval)

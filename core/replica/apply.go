@@ -103,6 +103,10 @@ func (r *Replica) watchLead(o log.Lead) {
 
 func (r *Replica) beginTerm() {
 	r.termsLed++
+	if r.direct != nil {
+		r.beginStewardship()
+		return
+	}
 	r.env.TermOpen = false
 	r.keeper.Begin(r.env.Term, r.log.TermBegan())
 	r.duties.forget()
@@ -180,6 +184,9 @@ func (r *Replica) advance() error {
 	checkpoint, err := r.log.Settled()
 	if checkpoint != nil {
 		r.out.Checkpoint = checkpoint
+	}
+	if r.direct != nil { // the entries decide who is steward
+		r.watchLead(r.log.Lead())
 	}
 	return err
 }

@@ -21,7 +21,7 @@ func (r *Replica) connectionBroke(conn core.ConnID) {
 	for _, id := range r.attached.detach(conn) {
 		_, live := r.env.Registry.Session(id)
 		switch {
-		case !live:
+		case !live, r.direct != nil:
 		case r.env.Leading:
 			r.suspectSession(id)
 		case r.env.Lead != 0:

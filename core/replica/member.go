@@ -135,6 +135,8 @@ func (r *Replica) forwardAgain() {
 // forward passes a keepalive to the registrar, if one is known.
 func (r *Replica) forward(conn core.ConnID, k *core.Keepalive) {
 	switch {
+	case r.direct != nil:
+		r.direct.Renew(conn, k)
 	case r.env.Leading:
 		r.receiveForwarded(r.env.Config.ID, conn, k)
 	case r.env.Lead != 0:

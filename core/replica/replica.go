@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/internal/direct"
 	"github.com/omnirelay/leadership/core/lease"
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/log/external"
@@ -21,6 +22,7 @@ type Replica struct {
 	env    log.Env
 	log    log.Log
 	keeper *lease.Keeper
+	direct *direct.Log // the log in direct mode; otherwise nil
 	err    error
 	// verdict is what the disk must record next; nil: nothing.
 	verdict *log.Verdict
@@ -63,9 +65,13 @@ func New(cfg log.Config, boot log.Boot, now core.Time) (*Replica, error) {
 	}
 	r.env.Life = r.env.Rand.Uint64()
 	g, err := registry.New(cfg.MaxVersion), error(nil)
-	if cfg.Store {
+	switch {
+	case cfg.DirectTTL != 0:
+		r.direct = direct.New(&r.env)
+		r.log = r.direct
+	case cfg.Store:
 		r.log, err = external.New(&r.env, boot)
-	} else {
+	default:
 		r.log, g, err = raft.New(&r.env, boot)
 	}
 	if err != nil {
@@ -120,6 +126,8 @@ type Status struct {
 	// LeasesCountFrom is set on the registrar. It assumes that no former registrar acknowledged a keepalive that
 	// arrived after this time.
 	LeasesCountFrom core.Time
+	// Busy is true in direct mode while this replica has work in the store that it should finish before it exits.
+	Busy bool
 }
 
 // Doubt is the refusal to answer from a copy that may be behind without bound; nil if the replica is ready.
@@ -142,6 +150,7 @@ func (r *Replica) Status() Status {
 		Recovering: log.Recovering, LeasesCountFrom: r.keeper.Former(),
 	}
 	s.NotReadyReason = r.notReady(log.NotReady)
+	s.Busy = r.direct != nil && r.direct.Busy()
 	s.Ready = s.NotReadyReason == ""
 	return s
 }
@@ -252,6 +261,11 @@ func (r *Replica) Deadline() core.Time {
 
 // collectAcks sends out the keeper's acknowledgements.
 func (r *Replica) collectAcks() {
+	if r.direct != nil {
+		for _, a := range r.direct.TakeAcks() {
+			r.returnAck(a.Conn, a.Ack)
+		}
+	}
 	for _, a := range r.keeper.TakeAcks() {
 		if a.Cursor > r.env.Registry.Revision() {
 			continue // the member has seen entries that this log lost, or that are not applied here yet

@@ -125,7 +125,7 @@ func (r *Replica) prepare(c *logpb.Command) error {
 	if c.CorrelationId == "" {
 		c.CorrelationId = r.env.MintID()
 	}
-	return cmp.Or(registry.ValidateCommand(c), r.nodesFixed(c), r.env.Registry.Gate(r.env.Registry.Compatible(c)))
+	return cmp.Or(registry.ValidateCommand(c), r.refuseDirect(c), r.nodesFixed(c), r.env.Registry.Gate(r.env.Registry.Compatible(c)))
 }
 
 // refuse answers a request that does not reach the log.
@@ -176,6 +176,10 @@ func (r *Replica) tickRequests() {
 
 func (r *Replica) handToRegistrar(commands []*logpb.Command) {
 	commands = r.compatible(commands)
+	if r.direct != nil {
+		r.direct.Submit(commands)
+		return
+	}
 	if r.env.Leading {
 		for _, c := range commands {
 			r.requests.enqueue(r.stamped(c))
@@ -203,6 +207,11 @@ func batchLength(commands []*logpb.Command) int {
 
 // propose puts the queue into the log, one entry per batch.
 func (r *Replica) propose() {
+	if r.direct != nil {
+		r.direct.Submit(r.requests.queue)
+		r.requests.termEnded()
+		return
+	}
 	if !r.env.Leading {
 		r.requests.queue = nil
 		return

@@ -12,6 +12,10 @@ func (r *Replica) announce() {
 	if r.env.Now < r.duties.announceAt {
 		return
 	}
+	if r.direct != nil { // a copy leaves no trace of itself in the registry
+		r.duties.announceAt = core.Never
+		return
+	}
 	self := r.introduction()
 	versionKnown := r.env.Registry.AnnouncedVersion(r.env.Config.ID) == r.env.Config.MaxVersion
 	if r.env.Registry.Version() > r.env.Config.MaxVersion || self == nil && versionKnown {

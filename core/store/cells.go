@@ -59,6 +59,8 @@ type Change struct {
 	// TrimTrailTo is not 0 if the audit records up to this number are dropped. Drop already names their cells, so only
 	// a driver that keeps its own copy of the records needs this field.
 	TrimTrailTo uint64
+	// Notify asks the driver to tell the processes that watch the store. A driver may ignore it.
+	Notify bool
 }
 
 // TrailChange drops the audit records above After and adds others.

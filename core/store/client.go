@@ -51,6 +51,8 @@ func (client *Client) Do(s Server, c *Call) *Reply {
 	switch {
 	case c.Fetch != nil:
 		r, err = l.fetch(c.Fetch)
+	case c.Renew != nil:
+		r, err = l.renew(c.Renew)
 	case c.Trail != nil:
 		r, err = l.trail(c.Trail)
 	case c.Publish != nil:
@@ -83,7 +85,7 @@ func (l *link) look(r Range) (Sight, *Head, error) {
 	case h.Lead.GetSchema() > Schema:
 		return s, nil, Unfitf("the log has layout %d, newer than %d: use a newer leaderd", h.Lead.GetSchema(), Schema)
 	case h.Lead != nil && h.Lead.ClusterId != l.Cluster:
-		return s, nil, Unfitf("this is the log of cluster %q, not of %q: choose another place, or the right clusterId", h.Lead.ClusterId, l.Cluster)
+		return s, nil, l.otherCluster(h.Lead.ClusterId)
 	}
 	return s, h, nil
 }

@@ -1,6 +1,8 @@
 package store
 
 import (
+	"sort"
+
 	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/core"
@@ -11,7 +13,11 @@ import (
 // for others is made again.
 func (l *link) fetch(f *Fetch) (*Reply, error) {
 	for after := f.After; ; {
-		sight, h, err := l.look(Range{From: entryName(l.epoch, min(after, 1<<62)+1), To: entryName(l.epoch, 1<<63), Bytes: f.MaxBytes, Most: maxCells})
+		to := entryName(l.epoch, 1<<63)
+		if f.Renewals {
+			to = renewalsEnd
+		}
+		sight, h, err := l.look(Range{From: entryName(l.epoch, min(after, 1<<62)+1), To: to, Bytes: f.MaxBytes, Most: maxCells})
 		if err != nil {
 			return nil, err
 		}
@@ -32,6 +38,13 @@ func (l *link) fetch(f *Fetch) (*Reply, error) {
 			if r.Snapshot == nil {
 				continue
 			}
+		}
+		if f.Renewals {
+			n := sort.Search(len(sight.Cells), func(i int) bool { return sight.Cells[i].Name >= entriesEnd })
+			if err := l.takeRenewals(r, sight.Cells[n:]); err != nil {
+				return nil, err
+			}
+			sight.Cells = sight.Cells[:n]
 		}
 		return r, takeEntries(r, sight.Cells, l.epoch, after)
 	}

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 
 	"google.golang.org/protobuf/proto"
 
@@ -68,6 +69,9 @@ func appendTo(h *Head, server string, a *Append) (e Effect, refused string) {
 		return e, "the log is closed: " + l.GetClosed()
 	case a.Lead.Identity != server:
 		return e, "the server is not the one that the caller knows"
+	case l.GetClusterId() == DirectCluster && !a.continues(l):
+		return e, stoodElsewhere
+	case l.GetClusterId() == DirectCluster && a.Adopt: // the entry advances the fencing counter
 	case l != nil && l.Identity != server && (!a.Adopt || !attestedBy(h, server, a.Lead.Round, a.Voters)):
 		return e, "the log was accepted on another server"
 	}
@@ -89,7 +93,7 @@ func attestedBy(h *Head, server string, round uint64, voters []core.NodeID) bool
 func publish(h *Head, p *Publish) (e Effect, refused string) {
 	newest := uint64(0)
 	if n := len(p.Records); n > 0 {
-		newest = p.Records[n-1].Revision
+		newest = cmp.Or(p.Index, p.Records[n-1].Revision)
 	}
 	if h.Lead.GetTerm() != p.Term || h.Published != p.After || newest > h.Lead.GetLast() {
 		return e, "the term or the position in the audit trail has changed, or the records belong to missing entries"

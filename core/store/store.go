@@ -62,6 +62,8 @@ type Call struct {
 	Trail   *Trail
 	// Made by a node, outside its replica:
 	TrimTrail *TrimTrail
+	// Made only in direct mode:
+	Renew *Renew
 }
 
 // Position is where a writer believes the log to end: its latest term and the index of its
@@ -90,7 +92,7 @@ type Append struct {
 	Entries []*Entry
 	// Adopt allows Lead.Identity to differ from the one in the lead record. The append is
 	// then refused unless the latest attestation of Lead.Identity by each of Voters is of
-	// round Lead.Round.
+	// round Lead.Round. Direct mode needs no attestations.
 	Adopt  bool
 	Voters []core.NodeID
 }
@@ -113,6 +115,8 @@ type Confirm struct {
 type Fetch struct {
 	After    uint64
 	MaxBytes int
+	// Renewals asks for what [Renew] has written, as of that instant or later.
+	Renewals bool
 }
 
 // Publish adds audit records after the newest published one, if Lead.Term is Term, that
@@ -124,6 +128,8 @@ type Publish struct {
 	Term    uint64
 	After   uint64
 	Records []*core.Record // at most MaxPublishRecords
+	// Index, if not 0, is compared with Lead.Last instead of the revisions, for a log whose indexes differ from them.
+	Index uint64
 }
 
 // Checkpoint replaces the snapshot by a newer one, if Lead.Term is Term, and drops entries
@@ -232,6 +238,9 @@ type Reply struct {
 	First uint64
 	// Attested holds the round in which each replica last attested Identity.
 	Attested map[core.NodeID]uint64
+	// Renewals and Exits are complete if the fetch asked for them.
+	Renewals map[core.SessionID]Renewal
+	Exits    []string
 
 	// Of Fetch, Publish and Trail: the number of the newest published audit record, 0: none.
 	Published uint64

@@ -69,6 +69,9 @@ func (l *link) attempt(c *Call, up upload) (r *Reply, trim [][2]string, err erro
 	sight, remembered := l.seen, l.seen.Server != "" && up.at == nil && c.Replace == nil
 	var h *Head
 	switch {
+	case l.direct() && c.Replace == nil: // others change the head too, and no lease rests on this reply
+		remembered = false
+		sight, h, err = l.look(Range{})
 	case remembered:
 		h, err = decodeHead(sight.Head)
 	case c.Replace != nil: // with the cell in which the audit trail is cut
@@ -156,6 +159,9 @@ func (l *link) compose(s Sight, h *Head, c *Call, e Effect) (*Change, error) {
 		if !l.KeepWholeTrail && h.Published > keepRecords { // not from the beginning: a server may go through all that it has dropped before
 			change.Drop = append(change.Drop, [2]string{recordsName(max(c.Publish.After, keepRecords) - keepRecords + 1), recordsName(h.Published - keepRecords + 1)})
 		}
+	}
+	if l.direct() {
+		composeDirect(change, h, c)
 	}
 	if c.TrimTrail != nil {
 		change.TrimTrailTo = min(c.TrimTrail.To, h.Published-1)

@@ -1,0 +1,129 @@
+package direct
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/core/store"
+)
+
+// maxConflictPause bounds the random pause of a copy whose appends others keep overtaking.
+const maxConflictPause = 250 * time.Millisecond
+
+// Submit queues commands for the log. It may drop them, so callers must repeat a command until it is applied.
+func (l *Log) Submit(commands []*logpb.Command) {
+	if l.recovery != nil || l.trouble != "" {
+		return
+	}
+	for _, c := range commands {
+		if !l.queued[c.RequestId] && len(l.queue) < core.MaxPending {
+			l.queue, l.queued[c.RequestId] = append(l.queue, c), true
+		}
+	}
+}
+
+func (l *Log) dropQueue() {
+	l.queue = nil
+	clear(l.queued)
+}
+
+// dequeue removes commands that the registry has executed.
+func (l *Log) dequeue(executed []*logpb.Command) {
+	before := len(l.queued)
+	for _, c := range executed {
+		delete(l.queued, c.RequestId)
+	}
+	if len(l.queued) < before {
+		l.queue = slices.DeleteFunc(l.queue, func(c *logpb.Command) bool { return !l.queued[c.RequestId] })
+	}
+}
+
+// keeperCommands numbers the keeper's decisions for the next entry. The numbers rise with the entries, whoever appends them.
+func (l *Log) keeperCommands(decisions []*logpb.KeeperDecision) (commands []*logpb.Command) {
+	for i, d := range decisions {
+		d.Term, d.Number = l.term, (l.end.index+1)*core.MaxSessions+uint64(i)
+		commands = append(commands, &logpb.Command{
+			CorrelationId: l.env.MintID(), Actor: l.env.Config.Name, Kind: &logpb.Command_Keeper{Keeper: d},
+		})
+	}
+	return commands
+}
+
+// exitCommands ends the sessions whose processes a witness has seen exit.
+func (l *Log) exitCommands() (commands []*logpb.Command) {
+	g := l.env.Registry
+	for _, key := range l.latest.Exits {
+		for _, id := range g.WitnessedSessions(key) {
+			commands = append(commands, &logpb.Command{
+				RequestId: fmt.Sprintf("exit/%d", id), Base: g.Revision(), CorrelationId: l.env.MintID(), Actor: "witness",
+				Kind: &logpb.Command_CloseSession{CloseSession: &logpb.CloseSession{Session: uint64(id), Exited: true}},
+			})
+		}
+	}
+	return commands
+}
+
+func (l *Log) wantsAppend() bool {
+	if l.latest == nil || l.fetchedAt < l.appendFrom {
+		return false
+	}
+	return l.recovery != nil || len(l.decisions) > 0 || len(l.queue) > 0 && !l.trailLags()
+}
+
+// appendCall returns the next entry. The store accepts it only right after the entry from which it was decided.
+func (l *Log) appendCall() *store.Append {
+	commands, term := l.batch(), l.term
+	if l.recovery != nil {
+		commands, term = l.jump()
+	}
+	cfg, had := &l.env.Config, l.latest.Lead
+	data, err := proto.MarshalOptions{Deterministic: true}.Marshal(&logpb.Entry{Proposer: uint64(cfg.ID), WallNs: l.env.Wall, Commands: commands})
+	if err != nil {
+		panic(err) // only for text that is not UTF-8, and all text was validated
+	}
+	e := &store.Entry{Index: l.end.index + 1, Term: term, Data: data}
+	e.Chain = store.ChainEntry(l.end.chain, e.Index, e.Term, e.Data)
+	return &store.Append{
+		Guard: store.PositionOf(had), Entries: []*store.Entry{e}, Adopt: l.recovery != nil,
+		Lead: &store.Lead{
+			Schema: store.Schema, ClusterId: cfg.ClusterID, Term: term, Holder: uint64(cfg.ID), Last: e.Index, Chain: e.Chain,
+			AppendId: e.Chain[:16], Identity: l.latest.Identity, Generation: had.GetGeneration(),
+		},
+	}
+}
+
+// batch returns as many of the decisions and queued commands as fit into one entry.
+func (l *Log) batch() []*logpb.Command {
+	all, size := slices.Concat(l.decisions, l.queue), 0
+	for i, c := range all {
+		size += proto.Size(c)
+		if i > 0 && (i == core.MaxBatch || size > core.MaxBatchBytes) {
+			return all[:i]
+		}
+	}
+	return all
+}
+
+// appended schedules the fetch that shows the result of an append.
+func (l *Log) appended(s *slot, r *store.Reply) {
+	l.appendFrom = l.env.Now
+	switch r.Status {
+	case store.OK:
+		l.conflicts = 0
+	case store.Refused:
+		if l.conflicts > 0 { // the first refusal often means only that this copy had not fetched for a while
+			took := min(max(l.env.Now.Sub(s.began), time.Millisecond), maxConflictPause)
+			l.appendFrom = l.env.Now.Add(l.random(min(took<<min(l.conflicts, 8), maxConflictPause)))
+		}
+		l.conflicts++
+	default:
+		if s.failures > 1 {
+			l.dropQueue()
+		}
+	}
+}

@@ -1,0 +1,164 @@
+package direct
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/lease"
+	"github.com/omnirelay/leadership/core/log"
+	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/core/store"
+)
+
+// keeper makes the decisions of a registrar's [lease.Keeper] from the renewals in the store. It tracks no pending
+// decision: each is appended right after the entry that it was made from, or not at all.
+type keeper struct {
+	env       *log.Env
+	own       map[core.SessionID]*ownSession
+	watched   map[core.SessionID]*watchedSession
+	excusedAt core.Time // when the store last failed or was slow
+	acks      []lease.KeeperAck
+}
+
+// ownSession is a session whose member is attached to this copy. The numbers are those of the latest keepalive that has
+// reached each stage.
+type ownSession struct {
+	conn                                        core.ConnID
+	received, writing, written, checking, acked uint64
+}
+
+// watchedSession is what this copy has seen of a live session's renewals.
+type watchedSession struct {
+	number  uint64    // 0: none
+	heardAt core.Time // when this copy first saw that number, so the keepalive was sent earlier
+	noted   bool      // the session was marked unresponsive at the previous fetch
+}
+
+func newKeeper(env *log.Env) keeper {
+	return keeper{env: env, own: map[core.SessionID]*ownSession{}, watched: map[core.SessionID]*watchedSession{}, excusedAt: core.MinTime}
+}
+
+// Renew takes a keepalive of a member that is attached to this copy.
+func (l *Log) Renew(conn core.ConnID, k *core.Keepalive) {
+	if _, live := l.env.Registry.Session(k.Session); !live {
+		return
+	}
+	o := l.keeper.own[k.Session]
+	if o == nil {
+		o = &ownSession{}
+		l.keeper.own[k.Session] = o
+	}
+	if k.Number > o.received {
+		o.conn, o.received = conn, k.Number
+	}
+}
+
+// TakeAcks returns and clears the pending acknowledgements.
+func (l *Log) TakeAcks() []lease.KeeperAck {
+	acks := l.keeper.acks
+	l.keeper.acks = nil
+	return acks
+}
+
+// unwritten lists the sessions with a keepalive to write. A member that has not answered an eviction renews nothing,
+// so its session expires like that of a silent member.
+func (k *keeper) unwritten() []core.SessionID {
+	ids := core.SortedKeysWhere(k.own, func(o *ownSession) bool { return o.received > o.written })
+	return slices.DeleteFunc(ids, func(id core.SessionID) bool {
+		s, _ := k.env.Registry.Session(id)
+		return s.Insisted
+	})
+}
+
+func (k *keeper) wantsWrite() bool { return len(k.unwritten()) > 0 }
+
+func (k *keeper) beginWrite() (renewals []store.Renewal) {
+	ids := k.unwritten()
+	for _, id := range ids[:min(len(ids), maxCellsPerCall)] {
+		o := k.own[id]
+		o.writing = o.received
+		renewals = append(renewals, store.Renewal{Session: id, Number: o.writing, WallNs: k.env.Wall})
+	}
+	return renewals
+}
+
+func (k *keeper) endWrite(succeeded bool) {
+	for _, id := range core.SortedKeys(k.own) {
+		if o := k.own[id]; succeeded {
+			o.written = o.writing
+		} else {
+			o.writing = o.written
+		}
+	}
+}
+
+// beginFetch notes which keepalives the fetch can confirm: those that were written before it began.
+func (k *keeper) beginFetch() {
+	for _, id := range core.SortedKeys(k.own) {
+		k.own[id].checking = k.own[id].written
+	}
+}
+
+// excuse postpones marking sessions unresponsive, because the store may have kept their copies from renewing.
+func (k *keeper) excuse() { k.excusedAt = k.env.Now }
+
+// observe handles the renewals of a fetch, whose entries the registry must have applied. It returns the decisions for
+// the next entry, and when another fetch could lead to more.
+func (k *keeper) observe(began core.Time, renewals map[core.SessionID]store.Renewal) (decisions []*logpb.KeeperDecision, next core.Time) {
+	next = core.Never
+	watched := make(map[core.SessionID]*watchedSession, len(k.watched))
+	for _, s := range k.env.Registry.Sessions() {
+		w, number := k.watched[s.ID], renewals[s.ID].Number
+		revived := w != nil && w.noted && w.number != number
+		if w == nil || w.number != number {
+			w = &watchedSession{number: number, heardAt: k.env.Now}
+		}
+		watched[s.ID], w.noted = w, s.Noted
+		held := k.acknowledge(&s)
+		kind, at := k.nextDecision(&s, w)
+		if s.Noted && (revived || held) {
+			kind, at = logpb.KeeperDecision_KIND_CANCEL, began
+		}
+		if at > began {
+			next = min(next, at)
+			continue
+		}
+		silent := int64(max(began.Sub(w.heardAt), 0))
+		decisions = append(decisions, &logpb.KeeperDecision{Kind: kind, Session: uint64(s.ID), AgeNs: silent, SilentNs: silent})
+	}
+	k.watched = watched
+	maps.DeleteFunc(k.own, func(id core.SessionID, _ *ownSession) bool { return watched[id] == nil })
+	return decisions, next
+}
+
+// acknowledge answers the keepalive that the fetch has confirmed. It reports whether the answer must wait, because the
+// session is marked unresponsive: another copy may be expiring it without having seen this keepalive.
+func (k *keeper) acknowledge(s *registry.SessionStatus) (held bool) {
+	o := k.own[s.ID]
+	switch {
+	case o == nil || o.checking == o.acked:
+		return false
+	case s.Noted:
+		return true
+	}
+	o.acked = o.checking
+	k.acks = append(k.acks, lease.KeeperAck{Ack: &core.Ack{Session: s.ID, Number: o.acked}, Home: k.env.Config.ID, Conn: o.conn})
+	return false
+}
+
+// nextDecision returns what happens to a session that stays silent, and when.
+func (k *keeper) nextDecision(s *registry.SessionStatus, w *watchedSession) (logpb.KeeperDecision_Kind, core.Time) {
+	expiry := w.heardAt.Add(k.env.Config.Epsilon.Stretch(s.TTL))
+	if s.Noted {
+		return logpb.KeeperDecision_KIND_EXPIRE, expiry
+	}
+	return logpb.KeeperDecision_KIND_NOTE, min(expiry, max(w.heardAt, k.excusedAt).Add(core.NoteAfter(s.TTL)))
+}
+
+// ownsOldest reports whether no responsive session is older than this copy's.
+func (k *keeper) ownsOldest() bool {
+	responsive := core.SortedKeysWhere(k.watched, func(w *watchedSession) bool { return !w.noted })
+	return len(responsive) == 0 || k.own[responsive[0]] != nil
+}

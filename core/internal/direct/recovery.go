@@ -1,0 +1,75 @@
+package direct
+
+import (
+	"time"
+
+	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/core/store"
+)
+
+// protocol is the version whose rules a registry in direct mode follows. Copies must never activate a later one by
+// themselves: a copy of an earlier release may be absent now and start tomorrow.
+const protocol = 5
+
+// jumpMargin is the least distance of a jump. It covers the lost numbers if the wall clock is behind the counter. It
+// is only a second's worth of the clock, because two jumps from one state differ only while the clock is ahead.
+const jumpMargin = 1 << 20
+
+// recovery is a registry that is being read from the start or from a snapshot. The replica gets it only when it
+// contradicts nothing that the replica has shown.
+type recovery struct {
+	registry *registry.Registry
+	// What the replica's registry knew.
+	highest uint64 // fence, session id or revision
+	lease   time.Duration
+	term    uint64 // 0 if the log may have lost entries
+}
+
+// recoverFrom continues with g instead of the replica's registry.
+func (l *Log) recoverFrom(g *registry.Registry) {
+	if l.recovery == nil {
+		had := l.env.Registry
+		l.recovery = &recovery{highest: had.HighestGiven(), lease: had.LongestLease(), term: l.end.term}
+	}
+	l.recovery.registry, l.steward = g, false
+	l.dropQueue()
+}
+
+// startOver reads the log again, because the store may have lost writes.
+func (l *Log) startOver() {
+	l.recoverFrom(registry.New(l.env.Config.MaxVersion))
+	l.recovery.term, l.end, l.fetchAt = 0, place{}, l.env.Now
+}
+
+// complete reports whether the registry, which has every entry of the reply, can be used without a jump.
+func (c *recovery) complete(r *store.Reply) bool {
+	if r.Lead == nil || r.Lead.Identity != r.Identity {
+		return false
+	}
+	return c.registry.JumpedOver(c.highest) || r.Lead.Term == c.term && c.registry.HighestGiven() >= c.highest
+}
+
+// jump returns the commands that make the recovered registry usable, and the term that they begin. Like the counter,
+// the term must differ from every lost one, because it guards calls that arrive late.
+func (l *Log) jump() (commands []*logpb.Command, term uint64) {
+	c, cfg := l.recovery, &l.env.Config
+	above := max(c.highest, c.registry.HighestGiven())
+	jump := &logpb.JumpFence{Above: above, To: max(above+jumpMargin, registry.JumpTo(0, l.env.Wall))}
+	if above > 0 { // otherwise no registry is known to have existed
+		jump.LongestTtlNs = int64(max(c.lease, cfg.DirectTTL))
+	}
+	if l.latest.Lead == nil {
+		commands = []*logpb.Command{
+			{Kind: &logpb.Command_Bootstrap{Bootstrap: &logpb.Bootstrap{ClusterId: cfg.ClusterID}}},
+			{Kind: &logpb.Command_ActivateVersion{ActivateVersion: &logpb.ActivateVersion{Version: protocol}}},
+		}
+	}
+	commands = append(commands, &logpb.Command{
+		Why: "the store restarted, failed over or lost writes", Kind: &logpb.Command_JumpFence{JumpFence: jump},
+	})
+	for _, command := range commands {
+		l.env.Own(command).Base = c.registry.Revision()
+	}
+	return commands, jump.To
+}

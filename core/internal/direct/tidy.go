@@ -1,0 +1,123 @@
+package direct
+
+import (
+	"slices"
+	"time"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/core/store"
+)
+
+// This file publishes audit records, deletes the cells of ended sessions, and replaces old entries by a snapshot.
+
+const (
+	// tidyAfter is how long the copy that appended last waits before it tidies, so that it does not delay a handover.
+	tidyAfter = 20 * time.Millisecond
+	// stewardTidiesAfter is when the steward does it instead.
+	stewardTidiesAfter = time.Second
+	// maxCellsPerCall keeps a call within etcd's limit on the operations of a transaction.
+	maxCellsPerCall = 32
+
+	checkpointTimeout = 30 * time.Second
+	// checkpointPause follows each attempt, so that two stewards do not keep cancelling each other's uploads.
+	checkpointPause = 5 * time.Second
+	// Every start of a copy reads the snapshot and the entries after it, so both are kept small.
+	snapshotRecords = 1024
+	maxLogBytes     = 4 << 20
+)
+
+// Busy reports whether a copy that exits now would leave work for the next one.
+func (l *Log) Busy() bool {
+	if l.latest == nil || l.recovery != nil {
+		return false
+	}
+	calling := slices.ContainsFunc(l.slots[:], func(s slot) bool { return s.id != 0 })
+	return calling || l.tidyAt != core.Never
+}
+
+func (l *Log) scheduleTidying() {
+	leftovers := l.leftovers()
+	switch {
+	case len(l.unpublished())+len(leftovers.DropSessions)+len(leftovers.DropExits) == 0:
+		l.tidyAt = core.Never
+	case l.latest.Lead.Holder == uint64(l.env.Config.ID) || l.trailLags():
+		l.tidyAt = min(l.tidyAt, l.env.Now.Add(tidyAfter))
+	case l.steward:
+		l.tidyAt = min(l.tidyAt, l.env.Now.Add(stewardTidiesAfter))
+	}
+}
+
+// tidyCall does one step. The fetch after it schedules the next.
+func (l *Log) tidyCall() store.Call {
+	l.tidyAt = core.Never
+	if r := l.leftovers(); len(r.DropSessions)+len(r.DropExits) > 0 {
+		return store.Call{Renew: r}
+	}
+	records := l.unpublished()
+	records = slices.Clone(records[:min(len(records), core.MaxPublishRecords)])
+	return store.Call{Publish: &store.Publish{Term: l.term, After: l.latest.Published, Index: l.end.index, Records: records}}
+}
+
+// unpublished returns the audit records that the store's trail lacks.
+func (l *Log) unpublished() []*core.Record {
+	h := l.env.Registry.History()
+	if records, complete := h.AfterSeq(l.latest.Published, core.MaxHistory); complete {
+		return records
+	}
+	return h.Records()
+}
+
+// trailLags reports whether commands must wait, or the registry could forget records before they are published.
+func (l *Log) trailLags() bool { return len(l.unpublished()) > core.MaxHistory/4 }
+
+// leftovers returns the call that deletes the cells of ended sessions.
+func (l *Log) leftovers() *store.Renew {
+	g, r := l.env.Registry, &store.Renew{Identity: l.latest.Identity}
+	for _, id := range core.SortedKeys(l.latest.Renewals) {
+		// A renewal may have been read later than the entries, and belong to a session that is not known yet.
+		if l.keeper.watched[id] == nil && id < g.NextSession() && len(r.DropSessions) < maxCellsPerCall {
+			r.DropSessions = append(r.DropSessions, id)
+		}
+	}
+	for _, key := range l.latest.Exits {
+		if len(r.DropExits) < maxCellsPerCall && len(g.WitnessedSessions(key)) == 0 {
+			r.DropExits = append(r.DropExits, key)
+		}
+	}
+	return r
+}
+
+// keptEntries is how many entries a snapshot leaves in the log, for copies that are a little behind.
+func (l *Log) keptEntries() uint64 { return l.env.Config.SnapshotEntries / 2 }
+
+func (l *Log) wantsCheckpoint() bool {
+	return l.steward && (l.end.index >= l.first+l.env.Config.SnapshotEntries+l.keptEntries() || l.logBytes > maxLogBytes)
+}
+
+func (l *Log) checkpointCall() *store.Checkpoint {
+	state := l.env.Registry.Snapshot()
+	// No decision depends on old records, and the trail has them.
+	if old := len(state.History) - max(snapshotRecords, len(l.unpublished())); old > 0 {
+		floor := core.CursorOf(state.History[old-1])
+		if floor.Compare(core.Cursor{Revision: state.FloorRevision, Ordinal: state.FloorOrdinal}) > 0 {
+			state.FloorRevision, state.FloorOrdinal = floor.Revision, floor.Ordinal
+		}
+		state.History = state.History[old:]
+	}
+	c := &store.Checkpoint{
+		Term: l.term, TrimTo: l.end.index, Snapshot: &store.Snapshot{Index: l.end.index, Term: l.end.term, Chain: l.end.chain},
+		Data: func() ([]byte, error) { return registry.EncodeSnapshot(state) },
+	}
+	if l.logBytes <= maxLogBytes {
+		c.TrimTo -= l.keptEntries()
+	}
+	return c
+}
+
+func (l *Log) checkpointed(s *slot, r *store.Reply) {
+	s.notBefore = l.env.Now.Add(checkpointPause - l.random(checkpointPause/2))
+	if r.Status == store.OK {
+		l.checkpoints++
+	}
+}

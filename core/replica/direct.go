@@ -1,0 +1,42 @@
+package replica
+
+import (
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/logpb"
+)
+
+// In direct mode every replica appends for itself, and its log keeps the leases. Of a registrar's work only the planning
+// remains. A replica does that while the log calls it a steward, which counts as its term.
+
+// beginStewardship starts the duties that plan moves and end waits.
+func (r *Replica) beginStewardship() {
+	r.env.TermOpen = true
+	r.duties.forget()
+	r.duties.open(r.env.Now, r.env.Config.RebalanceInterval)
+	r.duties.activateAt = core.Never
+	r.duties.collectAt = r.env.Now // a steward may live for less than CollectInterval
+	r.beginAdvice()
+	r.scheduleDrains()
+}
+
+// refuseDirect refuses the commands that direct mode does not support, and sessions beyond its limits.
+func (r *Replica) refuseDirect(c *logpb.Command) error {
+	if r.direct == nil {
+		return nil
+	}
+	switch k := c.Kind.(type) {
+	case *logpb.Command_AddNode, *logpb.Command_RemoveNode, *logpb.Command_ReplaceNode, *logpb.Command_MoveRegistrar, *logpb.Command_WriteLease:
+		return core.Refuse(core.CodeUnsupported, "this needs a cluster of nodes, and the registry is in direct mode")
+	case *logpb.Command_OpenSession:
+		g := r.env.Registry
+		if ttl := r.env.Config.DirectTTL; k.OpenSession.TtlNs > int64(ttl) || k.OpenSession.TtlNs < int64(core.MinDirectTTL) {
+			return core.Invalid("ttl", "want %v to this copy's TTL of %v", core.MinDirectTTL, ttl)
+		}
+		_, replaces := g.Session(core.SessionID(k.OpenSession.Replaces))
+		if sessions, _, _ := g.Count(); sessions >= core.MaxDirectSessions && !replaces && g.Replied(c) == nil {
+			return core.OverLimit("sessions", "%d copies use this registry, which is the limit of direct mode; "+
+				"stop one, use another schema or prefix, or move to a cluster of nodes", sessions)
+		}
+	}
+	return nil
+}
