@@ -3,6 +3,7 @@ package direct
 import (
 	"time"
 
+	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/store"
@@ -12,9 +13,14 @@ import (
 // themselves: a copy of an earlier release may be absent now and start tomorrow.
 const protocol = 5
 
-// jumpMargin is the least distance of a jump. It covers the lost numbers if the wall clock is behind the counter. It
-// is only a second's worth of the clock, because two jumps from one state differ only while the clock is ahead.
-const jumpMargin = 1 << 20
+// A jump passes the highest known number by a margin, which covers the lost numbers if the wall clock is behind the counter.
+const (
+	// nearMargin is 34 ms of the clock. It must be small: only the clock can pass a lost jump, so jumps in quick
+	// succession must not take the counter ahead of it.
+	nearMargin = 1 << 15
+	// farMargin applies if the clock is too far behind to be of use.
+	farMargin = 1 << 20
+)
 
 // recovery is a registry that is being read from the start or from a snapshot. The replica gets it only when it
 // contradicts nothing that the replica has shown.
@@ -55,7 +61,7 @@ func (c *recovery) complete(r *store.Reply) bool {
 func (l *Log) jump() (commands []*logpb.Command, term uint64) {
 	c, cfg := l.recovery, &l.env.Config
 	above := max(c.highest, c.registry.HighestGiven())
-	jump := &logpb.JumpFence{Above: above, To: max(above+jumpMargin, registry.JumpTo(0, l.env.Wall))}
+	jump := &logpb.JumpFence{Above: above, To: l.jumpTarget(above)}
 	if above > 0 { // otherwise no registry is known to have existed
 		jump.LongestTtlNs = int64(max(c.lease, cfg.DirectTTL))
 	}
@@ -72,4 +78,14 @@ func (l *Log) jump() (commands []*logpb.Command, term uint64) {
 		l.env.Own(command).Base = c.registry.Revision()
 	}
 	return commands, jump.To
+}
+
+// jumpTarget returns the number at which the counter continues. The margin is random, so that two jumps from one state
+// begin different terms.
+func (l *Log) jumpTarget(above uint64) uint64 {
+	margin := uint64(nearMargin)
+	if above > registry.JumpTo(0, l.env.Wall+int64(core.MaxDirectTTL)) {
+		margin = farMargin
+	}
+	return max(above+margin+l.env.Rand.Uint64N(margin), registry.JumpTo(0, l.env.Wall))
 }
