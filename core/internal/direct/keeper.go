@@ -116,7 +116,7 @@ func (k *keeper) observe(began core.Time, renewals map[core.SessionID]store.Rene
 			w = &watchedSession{number: number, heardAt: k.env.Now}
 		}
 		watched[s.ID], w.noted = w, s.Noted
-		held := k.acknowledge(&s)
+		held := k.acknowledge(&s, number)
 		kind, at := k.nextDecision(&s, w)
 		if s.Noted && (revived || held) {
 			kind, at = logpb.KeeperDecision_KIND_CANCEL, began
@@ -135,10 +135,12 @@ func (k *keeper) observe(began core.Time, renewals map[core.SessionID]store.Rene
 
 // acknowledge answers the keepalive that the fetch has confirmed. It reports whether the answer must wait, because the
 // session is marked unresponsive: another copy may be expiring it without having seen this keepalive.
-func (k *keeper) acknowledge(s *registry.SessionStatus) (held bool) {
+func (k *keeper) acknowledge(s *registry.SessionStatus, stored uint64) (held bool) {
 	o := k.own[s.ID]
 	switch {
 	case o == nil || o.checking == o.acked:
+		return false
+	case stored < o.checking: // the read is stale, or the store has lost the renewal
 		return false
 	case s.Noted:
 		return true
