@@ -15,6 +15,11 @@ func (r *Replica) beginStewardship() {
 	r.duties.open(r.env.Now, r.env.Config.RebalanceInterval)
 	r.duties.activateAt = core.Never
 	r.duties.collectAt = r.env.Now // a steward may live for less than CollectInterval
+	if wait := r.env.Registry.Wait(); wait > 0 {
+		// Reading a snapshot interrupts the stewardship, and must not restart the wait.
+		_, r.duties.formation = r.env.Registry.Forming()
+		r.duties.formAt = r.direct.TermBegan().Add(r.env.Config.Epsilon.Stretch(wait))
+	}
 	r.beginAdvice()
 	r.scheduleDrains()
 }

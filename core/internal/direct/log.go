@@ -35,6 +35,7 @@ type Log struct {
 	unjudged bool // the keeper has not seen the latest fetch
 
 	applied, term uint64
+	termSeenAt    core.Time
 	steward       bool
 	keeper        keeper
 	// A read is answered by a fetch that begins after it was requested.
@@ -134,7 +135,10 @@ func (l *Log) Settled() (*log.Checkpoint, error) {
 	if !l.unjudged {
 		return nil, nil
 	}
-	l.unjudged, l.readsAsked, l.term = false, nil, l.latest.Lead.Term
+	l.unjudged, l.readsAsked = false, nil
+	if term := l.latest.Lead.Term; term != l.term {
+		l.term, l.termSeenAt = term, l.env.Now
+	}
 	decisions, next := l.keeper.observe(l.fetchedAt, l.latest.Renewals)
 	l.decisions = append(l.keeperCommands(decisions), l.exitCommands()...)
 	l.fetchAt = min(l.fetchAt, next)
@@ -165,8 +169,10 @@ func (l *Log) Propose([]byte) error { return errors.New("direct mode takes comma
 // Tick has nothing to do, because [Log.HasReady] makes the calls that are due.
 func (l *Log) Tick() log.Progress { return log.Progress{} }
 
-// TermBegan is part of [log.Log]. It and the methods below concern registrars and nodes, of which there are none.
-func (l *Log) TermBegan() core.Time      { return l.env.Now }
+// TermBegan is when this copy first saw the latest jump.
+func (l *Log) TermBegan() core.Time { return l.termSeenAt }
+
+// TermEnded is part of [log.Log]. It and the methods below concern registrars and nodes, of which there are none.
 func (l *Log) TermEnded()                {}
 func (l *Log) ConfirmLead(uint64)        {}
 func (l *Log) NextBeat() core.Time       { return core.Never }
