@@ -41,7 +41,8 @@ func (l *Log) scheduleTidying() {
 	switch {
 	case len(l.unpublished())+len(leftovers.DropSessions)+len(leftovers.DropExits) == 0:
 		l.tidyAt = core.Never
-	case l.latest.Lead.Holder == uint64(l.env.Config.ID) || l.trailLags():
+	case l.latest.Lead.Holder == uint64(l.env.Config.ID), l.trailLags(),
+		l.steward && len(l.keeper.own) == 0: // it may be waiting to exit
 		l.tidyAt = min(l.tidyAt, l.env.Now.Add(tidyAfter))
 	case l.steward:
 		l.tidyAt = min(l.tidyAt, l.env.Now.Add(stewardTidiesAfter))
