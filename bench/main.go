@@ -35,6 +35,7 @@ var rows = []row{
 	{"balance", "examples/coordinator balances a skewed load", balance},
 	{"steady", "CPU and memory while nothing happens, by scopes and by members", steady},
 	{"fanout", "an election is told to 1,000 and 10,000 subscribers (quick: 100 and 1,000)", fanout},
+	{"direct", "copies that share only PostgreSQL, beside an advisory lock", directMode},
 	{"start", "three servers start on nothing", start},
 	{"floors", "what the machine takes for a write to the disk and a round trip", floors},
 }

@@ -71,12 +71,12 @@ var importRules = []importRule{
 		why: "the calls on a store are made in one place, whatever server answers"},
 	{path: "internal/legacy/oldlayout", may: []string{"core/store"},
 		why: "every store driver imports it"},
-	{path: "adapters/stores/etcd", may: []string{"core/store", "adapters/stores", "internal/legacy/oldlayout"}, tests: []string{"core", "adapters/logtest", "adapters/storeserver"},
+	{path: "adapters/stores/etcd", may: []string{"core/store", "adapters/stores", "internal/base/storeurl", "internal/legacy/oldlayout"}, tests: []string{"core", "adapters/logtest", "adapters/storeserver"},
 		why: "a driver only compares and writes, and core applies the rules of the log"},
-	{path: "adapters/stores/postgres", may: []string{"core", "core/store", "adapters/stores", "internal/legacy/oldlayout", "internal/sqlguard"},
-		tests: []string{"adapters/spawn", "adapters/logtest", "adapters/storeserver"},
+	{path: "adapters/stores/postgres", may: []string{"core", "core/store", "adapters/stores", "internal/base/storeurl", "internal/legacy/oldlayout", "internal/sqlguard"},
+		tests: []string{"adapters/spawn", "adapters/logtest", "adapters/storeserver", "adapters/client", "adapters/direct"},
 		why:   "a driver only compares and writes, and core applies the rules of the log"},
-	{path: "adapters/stores/redis", may: []string{"core", "core/store", "adapters/stores", "internal/legacy/oldlayout"},
+	{path: "adapters/stores/redis", may: []string{"core", "core/store", "adapters/stores", "internal/base/storeurl", "internal/legacy/oldlayout"},
 		tests: []string{"core/logpb", "adapters/storeserver", "adapters/logtest"},
 		why:   "a driver only compares and writes, and core applies the rules of the log"},
 	{path: "adapters/stores/s3", may: []string{"core/logpb", "core/store", "adapters/stores"}, tests: []string{"core", "adapters/storeserver", "adapters/logtest"},
@@ -196,6 +196,18 @@ var importRules = []importRule{
 	{path: "adapters/node/allstores", may: []string{"core/store", "adapters/config", "adapters/node", "adapters/stores", "adapters/stores/*", "internal/node/nodeconfig"},
 		tests: []string{"adapters/storeserver", "adapters/transport"},
 		why:   "only this package links every store client"},
+	{path: "internal/inprocess", may: []string{"core", "adapters/access", "adapters/api", "adapters/client"},
+		why: "an embedded node and a copy in direct mode serve their own process in the same way"},
+	{path: "internal/direct", may: []string{"core", "core/log", "core/registry", "core/replica", "core/store", "adapters/*", "internal/audit/*",
+		"internal/inprocess", "internal/witness", "internal/base/backoff"},
+		why: "a copy is given its store, so that an application links only one driver"},
+	{path: "internal/direct/anystore", may: []string{"core/store", "adapters/stores", "adapters/stores/*", "internal/direct", "internal/witness",
+		"internal/base/storeurl"},
+		why: "only the commands choose a driver by its URL"},
+	{path: "adapters/direct", may: []string{"adapters/client", "adapters/stores", "adapters/stores/*", "internal/direct"},
+		why: "each package only joins one driver to a copy"},
+	{path: "internal/base/storeurl", may: []string{"internal/base/inputfile"},
+		why: "every driver keeps passwords out of its errors in the same way"},
 	{path: "internal/node/nodeenv", may: []string{"core", "core/log", "adapters/client", "adapters/clock", "adapters/config", "adapters/host", "adapters/peers", "adapters/transport", "internal/witness"},
 		why: "only leadershiptest may replace the disk, network and clock of a node"},
 	{path: "internal/node/nodecert", may: []string{"adapters/config", "adapters/transport"},
@@ -207,7 +219,7 @@ var importRules = []importRule{
 		tests: []string{"core/log/raft", "adapters/raftlog"},
 		why:   "only leaderd import reads the data of release 0.1"},
 	{path: "internal/tool/backup", may: []string{"core", "core/logpb", "core/registry", "core/store", "core/log", "core/log/*", "adapters/*", "adapters/node/allstores", "internal/node/*",
-		"core/coretest", "internal/audit/auditchain", "internal/legacy/oldlayout"},
+		"core/coretest", "internal/audit/auditchain", "internal/legacy/oldlayout", "internal/direct/anystore"},
 		tests: []string{"core/coretest"},
 		why:   "backup, restore and the fence jump work on stored data, without a replica"},
 	{path: "internal/legacy/migrate", may: []string{"core/registry", "core/store", "core/log/external", "adapters/config", "adapters/disk",
@@ -229,7 +241,8 @@ var importRules = []importRule{
 	{path: "cmd/leaderd", may: []string{"core/registry", "core/log", "core/log/raft", "core/replica", "adapters/*", "adapters/node/allstores", "adapters/stores/postgres", "internal/*", "internal/*/*"},
 		why: "the command only parses flags, handles signals and prints"},
 	{path: "cmd/omnirelay", may: []string{"core", "core/registry", "wire", "adapters/*", "internal/*", "internal/tool/manpages",
-		"internal/base/resolve", "internal/tool/conform", "internal/tool/support", "internal/tool/systemd"},
+		"internal/base/resolve", "internal/tool/conform", "internal/tool/support", "internal/tool/systemd",
+		"core/store", "adapters/stores/postgres", "internal/direct/anystore", "internal/base/storeurl", "internal/base/backoff"},
 		tests: []string{"core/replica", "adapters/api/apitest", "adapters/terminal/terminaltest"},
 		why:   "the shipped program cannot plant a bug or enter a simulation"},
 	{path: "cmd/simrun", may: []string{"core", "core/logpb", "wire", "sim", "sim/plants", "internal/base/*", "internal/tool/manpages", "adapters/config", "adapters/terminal"},
@@ -336,6 +349,21 @@ func report(t *testing.T, problems []string) {
 	t.Helper()
 	for _, problem := range problems {
 		t.Error(problem)
+	}
+}
+
+func TestAProgramLinksOnlyItsOwnStoreClient(t *testing.T) {
+	clients := []string{"github.com/jackc/pgx/", "go.etcd.io/etcd/", "github.com/redis/", "github.com/minio/"}
+	for path, own := range map[string]string{
+		".": "", "./adapters/direct/pgdirect": clients[0], "./adapters/direct/etcddirect": clients[1], "./adapters/direct/redisdirect": clients[2],
+	} {
+		for _, p := range listPackages(t, "-deps", path) {
+			for _, client := range clients {
+				if client != own && strings.HasPrefix(p.ImportPath, client) {
+					t.Errorf("%s links %s", path, p.ImportPath)
+				}
+			}
+		}
 	}
 }
 

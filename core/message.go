@@ -6,6 +6,10 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 )
 
+// DirectCluster is the cluster id of every registry in direct mode, in which the members' own processes write to the
+// store. It is not a valid id for a cluster of nodes, so the two modes refuse each other's registries.
+const DirectCluster = "direct mode"
+
 // ConnID identifies a member's connection to one replica. The host assigns it; core only passes it
 // back. 0 means no connection.
 type ConnID uint64

@@ -116,7 +116,7 @@ func (a *attached) run(ctx context.Context, send func([]*controlpb.AttachRespons
 	look := func() {
 		if changed = s.o.Source.NodesChanged(); stream.Doubt(s.o.Source) == nil {
 			lost = nil
-		} else if lost == nil {
+		} else if lost == nil && s.o.Cluster != core.DirectCluster { // a copy's member has nowhere else to go
 			lost = time.After(s.o.Window/4 + rand.N(s.o.Window/4)) // not all members leave at once
 		}
 	}

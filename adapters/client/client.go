@@ -202,6 +202,9 @@ func (c *Client) Close() error {
 		return nil
 	}
 	c.closing = true
+	if c.o.AfterClose != nil {
+		defer c.o.AfterClose()
+	}
 	close(c.stopping)
 	runs, started := slices.Clone(c.runs), c.started // each leaves c.runs when it is over
 	for _, r := range runs {

@@ -104,6 +104,8 @@ type Options struct {
 	// OnWaiting reports within two seconds why this process does not lead a scope, and again when the reason
 	// changes. It must not block. The default writes to Logger.
 	OnWaiting func(Waiting)
+	// AfterClose is called once, at the end of [Client.Close], to release what Dial has used.
+	AfterClose func()
 	// Clock measures leases. The default is the machine's clock.
 	Clock clock.Source
 }

@@ -17,7 +17,13 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-const noRegistrar = "the cluster has not opened a session yet; its nodes may lack a majority"
+// noSession explains a session that is not open although the client is attached.
+func (c *Client) noSession() string {
+	if c.o.Cluster == core.DirectCluster {
+		return "this process has no session yet; the store may be slow or read-only"
+	}
+	return "the cluster has not opened a session yet; its nodes may lack a majority"
+}
 
 // Obstacle is the reason why this process does not lead a scope.
 type Obstacle string
@@ -173,7 +179,7 @@ func (c *Client) obstacleHere(sel *logpb.Selector) (Waiting, *link) {
 	case l == nil:
 		return Waiting{Scope: scope, Obstacle: Unreachable, Detail: "no node has answered yet"}, nil
 	case session == 0 && sel.GetId() == "":
-		return Waiting{Scope: scope, Obstacle: NoRegistrar, Detail: noRegistrar}, nil
+		return Waiting{Scope: scope, Obstacle: NoRegistrar, Detail: c.noSession()}, nil
 	case sel.GetId() == "":
 		return Waiting{Scope: scope, Obstacle: NoneFree, Detail: "all matching scopes have other leaders, or none is declared"}, nil
 	}
@@ -192,7 +198,7 @@ func (c *Client) obstacleThere(ctx context.Context, l *link, request *controlpb.
 	case status.Code(err) == codes.NotFound && session != 0:
 		return Waiting{Scope: scope, Obstacle: Undeclared, Detail: "the scope is not declared; declare it, or restart the campaign to create it"}
 	case status.Code(err) == codes.Unavailable || err == nil && session == 0:
-		detail := noRegistrar
+		detail := c.noSession()
 		if err != nil {
 			detail = status.Convert(err).Message()
 		}

@@ -176,7 +176,7 @@ func (n *Node) start() {
 		n.running.Go(func() { n.gossip.Run(ctx) })
 	}
 	n.front.serve(ctx, n)
-	n.running.Go(n.local.serve)
+	n.running.Go(n.local.server.Serve)
 }
 
 // run runs f in a goroutine. An error from f stops the node.

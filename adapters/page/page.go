@@ -54,11 +54,16 @@ func Listen(address string, nodes []string, config *tls.Config) (*http.Server, e
 // ListenReloading is like [Listen], but calls config for each new connection to a node, so that renewed
 // certificates take effect.
 func ListenReloading(address string, nodes []string, config func() *tls.Config) (*http.Server, error) {
+	return ListenFor(address, proxy(nodes, config))
+}
+
+// ListenFor is like [Listen], but passes the requests of this machine's browsers to a handler.
+func ListenFor(address string, handler http.Handler) (*http.Server, error) {
 	listener, err := net.Listen("tcp", address)
 	if err != nil {
 		return nil, err
 	}
-	server := &http.Server{Addr: listener.Addr().String(), Handler: proxy(nodes, config), ReadHeaderTimeout: 5 * time.Second}
+	server := &http.Server{Addr: listener.Addr().String(), Handler: onlyLocal(handler), ReadHeaderTimeout: 5 * time.Second}
 	go func() { _ = server.Serve(listener) }() // until it is closed
 	return server, nil
 }
@@ -85,14 +90,21 @@ func proxy(nodes []string, config func() *tls.Config) http.Handler {
 		Transport: cluster,
 		ErrorLog:  slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug),
 	}
-	sameSite := http.NewCrossOriginProtection().Handler(toNodes)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodGet && r.URL.Path == VerdictPath {
+			cluster.serveVerdict(w, r)
+			return
+		}
+		toNodes.ServeHTTP(w, r)
+	})
+}
+
+// onlyLocal refuses the requests that other sites make a browser send.
+func onlyLocal(handler http.Handler) http.Handler {
+	sameSite := http.NewCrossOriginProtection().Handler(handler)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !local(r.Host) {
 			http.Error(w, "this page is served only to browsers on this machine; open it at http://localhost", http.StatusForbidden)
-			return
-		}
-		if r.Method == http.MethodGet && r.URL.Path == VerdictPath {
-			cluster.serveVerdict(w, r)
 			return
 		}
 		sameSite.ServeHTTP(w, r)

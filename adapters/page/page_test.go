@@ -41,7 +41,7 @@ func TestTheNextNodeIsAsked(t *testing.T) {
 
 // A page of another site has a browser send requests here, or has its own name resolve to this machine.
 func TestOtherSitesAreRefused(t *testing.T) {
-	handler := proxy([]string{"127.0.0.1:1"}, nil)
+	handler := onlyLocal(proxy([]string{"127.0.0.1:1"}, nil))
 	for name, change := range map[string]func(r *http.Request){
 		"a request of its page": func(r *http.Request) { r.Header.Set("Origin", "https://evil.example") },
 		"its name for us":       func(r *http.Request) { r.Host = "evil.example:7401" },

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"io"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -23,18 +24,42 @@ standard output and the report to standard error.
 
 FILE is a node's configuration. With registry.store raft, the log is read from that node's data directory,
 and may lack the newest entries. If several nodes' directories are on this machine, repeat --config for each,
-and the most complete log is used.`,
+and the most complete log is used.
+
+For a registry in direct mode, give --store URL instead. Any cluster of nodes can restore that backup.`,
 		Args: cobra.ExactArgs(1),
 	}
-	return withConfigs(cmd, func(ctx context.Context, configs []*config.Config, args []string) error {
-		switch {
-		case args[0] != "-":
-			return backup.Save(ctx, cmd.OutOrStdout(), configs, args[0])
-		case terminal.Is(cmd.OutOrStdout()):
-			return errors.New("standard output is a terminal, which would damage the backup; redirect it to a file, and run ssh, docker exec or kubectl exec without -t")
+	f := cmd.Flags()
+	paths := f.StringArray("config", nil, "configuration file of a node; may be repeated")
+	url := f.String("store", "", "URL of a registry in direct mode, instead of --config")
+	closing := f.Bool("close", false, "with --store, first close the registry for good, to move it to a cluster of nodes")
+	cmd.MarkFlagsMutuallyExclusive("config", "store")
+	cmd.MarkFlagsMutuallyExclusive("config", "close")
+	cmd.PreRunE = func(*cobra.Command, []string) error {
+		if f.Changed("store") {
+			return nil
 		}
-		return backup.SaveTo(ctx, cmd.ErrOrStderr(), configs, cmd.OutOrStdout())
-	})
+		return cmd.MarkFlagRequired("config")
+	}
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		out, stream := cmd.OutOrStdout(), io.Writer(nil)
+		if args[0] == "-" {
+			out, stream = cmd.ErrOrStderr(), out
+		}
+		configs, err := backup.LoadConfigs(*paths, os.Environ())
+		switch {
+		case err != nil:
+			return err
+		case stream != nil && terminal.Is(stream):
+			return errors.New("standard output is a terminal, which would damage the backup; redirect it to a file, and run ssh, docker exec or kubectl exec without -t")
+		case f.Changed("store"):
+			return backup.SaveDirect(cmd.Context(), out, *url, *closing, args[0], stream)
+		case stream != nil:
+			return backup.SaveTo(cmd.Context(), out, configs, stream)
+		}
+		return backup.Save(cmd.Context(), out, configs, args[0])
+	}
+	return cmd
 }
 
 // withConfigs completes a command that is given the configurations of nodes of one registry.

@@ -30,6 +30,9 @@ import (
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/internal/base/inputfile"
+	"github.com/omnirelay/leadership/internal/base/storeurl"
+	"github.com/omnirelay/leadership/internal/direct"
+	"github.com/omnirelay/leadership/internal/inprocess"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -62,6 +65,9 @@ type asker struct {
 	presented string            // the role of the certificate that is shown; empty: none is
 	heard     time.Time         // when a node answered last
 
+	direct    *direct.Copy // nil: a cluster of nodes is asked
+	storeName string
+
 	began time.Time // of a change
 	undo  string    // the command that takes the change back; empty: there is none
 }
@@ -72,6 +78,13 @@ func (a *asker) open(cmd *cobra.Command) (err error) {
 	a.heard = time.Now()
 	if a.timeout <= 0 {
 		return fmt.Errorf("--timeout %v: must be positive, such as 10s", a.timeout)
+	}
+	a.LeadershipRegistryServiceClient = controlpb.NewLeadershipRegistryServiceClient(a)
+	a.LeadershipMeshServiceClient = controlpb.NewLeadershipMeshServiceClient(a)
+	if url, err := chooseStore(cmd); err != nil {
+		return err
+	} else if url != "" {
+		return a.openStore(cmd, url)
 	}
 	if a.cluster, err = findCluster(a.clusterPath); err != nil {
 		return err
@@ -85,7 +98,7 @@ func (a *asker) open(cmd *cobra.Command) (err error) {
 	}
 	if len(nodes) == 0 {
 		return fmt.Errorf("no cluster file found: pass --cluster or set %s, or install a readable %s; "+
-			"`%s` writes %s, and docs/reference/cli.md describes the format",
+			"`%s` writes %s, and docs/reference/cli.md describes the format; without a cluster, pass --store URL",
 			client.ClusterVariable, client.SystemCluster, commandline.Here("leaderd", "dev"), client.LocalCluster)
 	}
 	if err := a.identify(); err != nil {
@@ -96,8 +109,6 @@ func (a *asker) open(cmd *cobra.Command) (err error) {
 	if err != nil {
 		return fmt.Errorf("--grpc-url, or grpc in the cluster file: %w", err)
 	}
-	a.LeadershipRegistryServiceClient = controlpb.NewLeadershipRegistryServiceClient(a)
-	a.LeadershipMeshServiceClient = controlpb.NewLeadershipMeshServiceClient(a)
 	return nil
 }
 
@@ -132,6 +143,9 @@ func (a *asker) resolveURLs() (err error) {
 }
 
 func (a *asker) dial(address string, config func() *tls.Config) (client.Conn, error) {
+	if a.direct != nil {
+		return a.direct.Dial(inprocess.Endpoint)
+	}
 	if base, ok := a.urls[address]; ok {
 		return newHTTPConn(base, config), nil
 	}
@@ -375,6 +389,9 @@ func (a *asker) howToIssue(role string) string {
 // hint is a command of ours for the same cluster.
 func (a *asker) hint(args ...string) string {
 	var where []string
+	if a.storeURL != "" {
+		where = append(where, "--store", storeurl.Redact(a.storeURL))
+	}
 	if a.clusterPath != "" {
 		where = append(where, "--cluster", a.clusterPath)
 	}

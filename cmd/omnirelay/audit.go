@@ -208,7 +208,11 @@ func (a *asker) noteTrail(answer *controlpb.ReadAuditResponse) {
 	if a.forPrograms() || trail.GetLastSeq() == 0 {
 		return
 	}
-	a.note("this node keeps records %d to %d, from %s", trail.GetFirstSeq(), trail.GetLastSeq(), clock(trail.GetFirstOccurredAt().AsTime()))
+	keeper := "this node"
+	if a.direct != nil {
+		keeper = "the store"
+	}
+	a.note("%s keeps records %d to %d, from %s", keeper, trail.GetFirstSeq(), trail.GetLastSeq(), clock(trail.GetFirstOccurredAt().AsTime()))
 	if trail.GetMissing() > 0 {
 		var gaps []string
 		for _, g := range trail.GetGaps() {

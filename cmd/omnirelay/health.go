@@ -90,7 +90,7 @@ func (a *asker) surveyWith(look func(*health.View)) (views []health.View) {
 		}
 	}
 	if len(views) == 0 {
-		views = []health.View{{Address: a.node}}
+		views = []health.View{{Address: cmp.Or(a.storeName, a.node)}}
 	}
 	return health.Survey(views, (*controlpb.Node).GetGrpcAddress, func(v *health.View) {
 		look(v)
@@ -134,6 +134,10 @@ func (a *asker) showHealth(views []health.View, verdict *health.Verdict) error {
 	t := a.newTable("NODE STATE STAGE REVISION CERTIFICATE ADDRESS")
 	for _, n := range verdict.Nodes {
 		t.Add(row(n.Name, state(n.State), n.Stage, n.Revision, a.when(n.Expires, toTheSecond), n.Address)...)
+	}
+	if a.direct != nil {
+		t = a.newTable("STORE MODE STATE REVISION")
+		t.Add(row(a.storeName, "direct", state(verdict.Nodes[0].State), verdict.Nodes[0].Revision)...)
 	}
 	if err := a.table(t); err != nil {
 		return err

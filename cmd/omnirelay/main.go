@@ -18,7 +18,9 @@ import (
 	"github.com/omnirelay/leadership/adapters/commandline"
 	"github.com/omnirelay/leadership/adapters/supervisor"
 	"github.com/omnirelay/leadership/adapters/terminal"
+	"github.com/omnirelay/leadership/internal/direct/anystore"
 	"github.com/omnirelay/leadership/internal/tool/manpages"
+	"github.com/omnirelay/leadership/internal/witness"
 )
 
 // Exit codes of every command.
@@ -32,6 +34,7 @@ const (
 var errTimedOut = errors.New("timed out")
 
 func main() {
+	witness.EnterWith(anystore.ReportExit)
 	supervisor.Enter() // a helper process of mesh run goes no further
 	os.Exit(run(os.Args[1:], os.Stdout, os.Stderr))
 }
@@ -77,6 +80,7 @@ During an outage, start with: omnirelay status
 The cluster file lists the nodes and your certificates. It is taken from --cluster, then from
 ` + client.ClusterVariable + `, then from ` + client.LocalCluster + `, then from the leaderd dev that you started last, and finally
 from ` + client.SystemCluster + `. Each command presents the least privileged certificate that is sufficient.
+In direct mode there is no cluster: give the URL of the database with --store or ` + storeVariable + `.
 
 Exit codes: 0 done, 1 refused or failed, 2 timed out. mesh run has its own exit codes.`,
 		SilenceErrors: true,
@@ -95,7 +99,7 @@ Exit codes: 0 done, 1 refused or failed, 2 timed out. mesh run has its own exit 
 		newVerbs("nodes", "List, add, replace and remove nodes", nodeVerbs),
 		pageVerb.command(), newRunCommand())
 	root.AddCommand(healthVerb.command(), mesh, newInitCommand(), newKeysCommand(), newCertCommand(), newWitnessCommand())
-	root.AddCommand(newGuardCommand(), newConformCommand(), newSupportCommand(), manpages.Command("omnirelay"))
+	root.AddCommand(newGuardCommand(), newStoreCommand(), newConformCommand(), newSupportCommand(), manpages.Command("omnirelay"))
 	commandline.Complete(root, "")
 	return root
 }

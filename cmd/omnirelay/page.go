@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"strings"
 
 	"github.com/omnirelay/leadership/adapters/page"
@@ -13,7 +14,7 @@ var pageVerb = verb{
 	long: `Serves the nodes' status page on 127.0.0.1 until it is interrupted, and forwards its requests with your
 certificate. Every user of this machine can open the page and act with that certificate. The command uses the
 first certificate that the cluster file has among operate (which can move scopes and drain members), read,
-admin and member.`,
+admin and member. With --store, the page has the role operate.`,
 	example: "  omnirelay mesh page --port 8080",
 	shows:   []string{"operate", "read", "admin", "member"}, flags: "port", run: (*asker).servePage,
 }
@@ -25,10 +26,14 @@ func (a *asker) servePage(ctx context.Context) error {
 			nodes = append(nodes, strings.TrimSuffix(strings.TrimPrefix(n.HTTP, "https://"), "/"))
 		}
 	}
-	if len(nodes) == 0 {
+	if len(nodes) == 0 && a.direct == nil {
 		return fmt.Errorf("no node URL is known: set http for the nodes in the cluster file")
 	}
-	server, err := page.ListenReloading(fmt.Sprintf("127.0.0.1:%d", a.port), nodes, a.currentTLS)
+	listen := func(address string) (*http.Server, error) { return page.ListenReloading(address, nodes, a.currentTLS) }
+	if a.direct != nil {
+		listen = func(address string) (*http.Server, error) { return page.ListenFor(address, a.direct.Handler()) }
+	}
+	server, err := listen(fmt.Sprintf("127.0.0.1:%d", a.port))
 	if err != nil {
 		return fmt.Errorf("--port: %w", err)
 	}

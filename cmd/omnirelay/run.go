@@ -62,6 +62,7 @@ type runCommand struct {
 	priority                 int32
 	isolation                commandline.Choice
 	grace, stopWithin, limit time.Duration
+	waited                   time.Duration // the part of limit that opening a store has taken
 	verbose, quiet, noWait   bool
 	noWitness                bool
 	witness                  *supervisor.Witness
@@ -97,7 +98,8 @@ Exit codes:
 		Example: `  omnirelay mesh run --scope billing/nightly --once-per 24h --quiet -- ./bill --all
   omnirelay mesh run --scope billing/monthly --once-per 1mo --time-zone Europe/Berlin --attempts 3 -- ./invoice
   omnirelay mesh run --scope db/migrate --once v42 -- ./migrate
-  omnirelay mesh run --scope billing/worker -- ./worker`,
+  omnirelay mesh run --scope billing/worker -- ./worker
+  omnirelay mesh run --store postgres://db/app --scope backup/nightly --once-per 24h -- ./backup`,
 		Args: cobra.ArbitraryArgs,
 		RunE: r.run,
 	}
@@ -116,11 +118,12 @@ Exit codes:
 	f.BoolVar(&r.noWitness, "no-witness", false, "if this process is killed, make the successor wait for the lease instead of only for CMD's death")
 	f.BoolVarP(&r.verbose, "verbose", "v", false, "log session events to standard error")
 	f.StringVar(&r.asker.clusterPath, "cluster", "", clusterUsage)
+	f.StringVar(&r.asker.storeURL, "store", "", storeUsage)
 	f.StringSliceVar(&r.member.Endpoints, "grpc-url", nil, "gRPC addresses of nodes, such as 127.0.0.1:7412, instead of those in the cluster file")
 	f.StringVar(&r.member.TLS.CA, "ca", "", "CA certificate file, instead of ca in the cluster file")
 	f.StringVar(&r.member.TLS.Cert, "cert", "", "member certificate file, instead of clients.member in the cluster file")
 	f.StringVar(&r.member.TLS.Key, "key", "", "private key file for --cert")
-	f.StringVar(&r.member.MemberID, "member-id", "", "member id to campaign as (default: the id in the certificate)")
+	f.StringVar(&r.member.MemberID, "member-id", "", "member id to campaign as (default: the id in the certificate, or with --store the name of CMD)")
 	f.StringVar(&r.member.Process, "name", "", "name of this process in lists and commands (default $"+client.ProcessVariable+", or HOST-PID)")
 	f.StringVar(&r.zone, "zone", "", "zone of this process, for zone preferences and drains; short for --label zone=ZONE")
 	f.StringToStringVar(&r.member.Labels, "label", nil, "label of this process as KEY=VALUE; may be repeated")
@@ -211,7 +214,7 @@ func (r *runCommand) supervise(cmd *cobra.Command, args []string, note func(text
 		Client: c, Scope: client.Scope{ID: r.scope, Priority: r.priority, NoWait: r.noWait},
 		Key: r.job.key, Schedule: r.job.period, Attempts: r.job.attempts, MaxRunTime: r.job.maxRunTime,
 		TTL: ttl, Margin: ttl / 10, Grace: cmp.Or(r.grace, ttl/5), StopWithin: r.stopWithin,
-		WaitFor: r.limit, Signals: signals, Note: note, Witness: r.witness,
+		WaitFor: r.limit - r.waited, Signals: signals, Note: note, Witness: r.witness,
 		Command: supervisor.Command{Args: args, Env: os.Environ(), Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Site: site},
 	}
 	code, err := job.Run(context.WithoutCancel(cmd.Context())) // signals are the command's
@@ -234,12 +237,16 @@ func withoutMethodName(err error) error {
 
 // stand makes this process a candidate, with what the flags leave out from the cluster file.
 func (r *runCommand) stand(cmd *cobra.Command, note func(text string)) (*client.Client, error) {
+	if url, err := chooseStore(cmd); err != nil {
+		return nil, err
+	} else if url != "" {
+		return r.standInStore(cmd, url, note)
+	}
 	cluster, err := findCluster(r.asker.clusterPath)
 	if err != nil {
 		return nil, err
 	}
 	o, own := r.member, cluster.Member()
-	o.Grace = r.stopWithin + o.TTL // the scope is held until CMD is dead
 	if len(o.Endpoints) == 0 {
 		o.Endpoints = cluster.Endpoints()
 	}
@@ -248,13 +255,24 @@ func (r *runCommand) stand(cmd *cobra.Command, note func(text string)) (*client.
 	}
 	switch {
 	case len(o.Endpoints) == 0:
-		return nil, fmt.Errorf("no cluster file found: pass --cluster, set %s, install a readable %s, or pass --grpc-url, --ca, --cert and --key",
-			client.ClusterVariable, client.SystemCluster)
+		return nil, fmt.Errorf("no cluster file found: pass --cluster, set %s, install a readable %s, or pass --grpc-url, --ca, --cert and --key; "+
+			"without a cluster, pass --store URL", client.ClusterVariable, client.SystemCluster)
 	case o.TLS.CA == "":
 		return nil, errors.New("no certificate authority is configured: pass --ca, or set ca in the cluster file")
 	case o.TLS.Cert == "" || o.TLS.Key == "":
 		return nil, errors.New("no member certificate: " + hint("cert", "issue", "member", "NAME") + " issues one; pass it as --cert and --key, or add it as clients.member to the cluster file")
 	}
+	r.completeMember(cmd, &o, cluster.Witness, note)
+	c, err := client.New(o)
+	if err == nil && c.MemberID() == "" {
+		return nil, fmt.Errorf("the certificate in %s has no member id: pass --member-id if a grant allows one, or issue a member certificate with %s", o.TLS.Cert, hint("cert", "issue", "member", "NAME"))
+	}
+	return c, err
+}
+
+// completeMember sets the options that do not depend on where the registry is, and starts the witness.
+func (r *runCommand) completeMember(cmd *cobra.Command, o *client.Options, sharedWitness string, note func(text string)) {
+	o.Grace = r.stopWithin + o.TTL // the scope is held until CMD is dead
 	o.UnsignedTokens = true
 	o.Labels = r.labels()
 	o.OnWaiting = func(w client.Waiting) { note(w.String()) }
@@ -262,18 +280,15 @@ func (r *runCommand) stand(cmd *cobra.Command, note func(text string)) (*client.
 	if r.verbose {
 		o.Logger = slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil))
 	}
-	o.Witness = cmp.Or(os.Getenv(witness.Variable), cluster.Witness)
+	o.Witness = cmp.Or(os.Getenv(witness.Variable), sharedWitness)
 	if r.noWitness {
 		o.Witness = client.NoWitness
 	}
-	if r.witness, err = supervisor.StartWitness(&o); err != nil {
+	var err error
+	r.witness, err = supervisor.StartWitness(o)
+	if err != nil {
 		note("if this process is killed, its successor waits for the lease, because no witness could be started: " + err.Error())
 	}
-	c, err := client.New(o)
-	if err == nil && c.MemberID() == "" {
-		return nil, fmt.Errorf("the certificate in %s has no member id: pass --member-id if a grant allows one, or issue a member certificate with %s", o.TLS.Cert, hint("cert", "issue", "member", "NAME"))
-	}
-	return c, err
 }
 
 // result is the exit code of how the job ended.

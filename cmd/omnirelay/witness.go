@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/internal/direct/anystore"
 	"github.com/omnirelay/leadership/internal/tool/systemd"
 	"github.com/omnirelay/leadership/internal/witness"
 )
@@ -36,12 +38,18 @@ certificate, but no certificate of its own. mesh run and leaderd start their own
 	f := cmd.Flags()
 	f.StringVar(&w.socket, "socket", "", "Unix socket to listen on (default: $"+witness.Variable+", then witness in the cluster file, then "+witness.DefaultSocket+")")
 	f.StringVar(&w.clusterPath, "cluster", "", clusterUsage)
+	f.String("store", "", storeUsage)
 	f.StringSliceVar(&w.flags.Endpoints, "grpc-url", nil, "gRPC addresses of nodes, such as 127.0.0.1:7412, instead of those in the cluster file")
 	f.StringVar(&w.flags.CA, "ca", "", "CA certificate file, instead of ca in the cluster file")
 	return cmd
 }
 
 func (w *witnessCommand) run(cmd *cobra.Command, _ []string) error {
+	if url, err := chooseStore(cmd); err != nil {
+		return err
+	} else if url != "" {
+		return w.runForStore(cmd, url)
+	}
 	cluster, socketInFile, err := w.cluster()
 	if err != nil {
 		return err
@@ -49,14 +57,10 @@ func (w *witnessCommand) run(cmd *cobra.Command, _ []string) error {
 	if _, err := transport.ReadRoots(cluster.CA); err != nil {
 		return err
 	}
-	socket := cmp.Or(witness.Find(w.socket, socketInFile), witness.DefaultSocket)
-	listener, err := witness.Listen(socket)
+	listener, logger, err := w.listen(cmd, socketInFile, slog.Any("nodes", cluster.Endpoints))
 	if err != nil {
-		return fmt.Errorf("cannot listen (see --socket): %w", err)
+		return err
 	}
-	logger := slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil))
-	logger.Info("listening", "socket", socket, "nodes", cluster.Endpoints)
-	systemd.Ready(logger)
 	standby := &witness.Standby{Cluster: func() witness.Cluster {
 		if edited, _, err := w.cluster(); err == nil { // otherwise the addresses from the start are used
 			return edited
@@ -68,6 +72,36 @@ func (w *witnessCommand) run(cmd *cobra.Command, _ []string) error {
 	connecting.Go(func() { standby.Run(cmd.Context()) })
 	(&witness.Server{Report: standby.Report, Logger: logger}).Serve(cmd.Context(), listener)
 	return nil
+}
+
+// runForStore reports to a registry in direct mode. It connects for each report.
+func (w *witnessCommand) runForStore(cmd *cobra.Command, url string) error {
+	s, err := anystore.Parse(url)
+	if err != nil {
+		return err
+	}
+	listener, logger, err := w.listen(cmd, "", slog.String("store", s.String()))
+	if err != nil {
+		return err
+	}
+	report := func(ctx context.Context, key witness.Key) ([]uint64, error) {
+		return nil, anystore.ReportExit(ctx, url, key)
+	}
+	(&witness.Server{Report: report, Logger: logger}).Serve(cmd.Context(), listener)
+	return nil
+}
+
+// listen opens the socket, and logs where the reports go.
+func (w *witnessCommand) listen(cmd *cobra.Command, socketInFile string, target slog.Attr) (*witness.Listener, *slog.Logger, error) {
+	socket := cmp.Or(witness.Find(w.socket, socketInFile), witness.DefaultSocket)
+	listener, err := witness.Listen(socket)
+	if err != nil {
+		return nil, nil, fmt.Errorf("cannot listen (see --socket): %w", err)
+	}
+	logger := slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil))
+	logger.Info("listening", slog.String("socket", socket), target)
+	systemd.Ready(logger)
+	return listener, logger, nil
 }
 
 // cluster completes the flags from the cluster file as it is now.

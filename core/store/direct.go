@@ -11,9 +11,8 @@ import (
 	"github.com/omnirelay/leadership/core"
 )
 
-// DirectCluster is the cluster id of every registry in direct mode, in which the members' own processes write to the
-// store. It is not a valid id for a cluster of nodes, so the two modes refuse each other's registries.
-const DirectCluster = "direct mode"
+// DirectCluster is [core.DirectCluster], for drivers.
+const DirectCluster = core.DirectCluster
 
 // Renewal is the latest keepalive of a session in direct mode.
 type Renewal struct {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/commandline"
+	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -16,7 +17,13 @@ const slowHandOver = 10 * time.Second
 
 // scopeTroubles explains the scopes that lack a leader, and the handovers that take too long.
 func (a Advisor) scopeTroubles(status *controlpb.ReadStatusResponse, now time.Time) (all []Trouble) {
-	if wait := status.GetElectionWait().AsDuration(); wait > 0 {
+	if wait := status.GetElectionWait().AsDuration(); wait > 0 && status.GetClusterId() == core.DirectCluster {
+		if status.GetProcesses() == 0 {
+			return nil // nobody is waiting, and the next copy will wait for itself
+		}
+		what := fmt.Sprintf("no scope has a leader: the store restarted or failed over, so elections wait %v for earlier leases to expire", wait)
+		return []Trouble{{what, "wait; elections resume automatically"}}
+	} else if wait > 0 {
 		return []Trouble{{"no scope has a leader: " + recovering(wait), "wait; elections resume automatically"}}
 	}
 	return append(a.vacancyTroubles(status), a.handOverTroubles(status, now)...)

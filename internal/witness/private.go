@@ -60,6 +60,7 @@ func (p *Private) SetCluster(c Cluster) (err error) {
 	if c.CA, err = filepath.Abs(c.CA); err != nil {
 		return err
 	}
+	c.Dir, _ = os.Getwd() // without it, no relative path works here either
 	settings, err := json.Marshal(c)
 	if err != nil {
 		return err
@@ -81,7 +82,10 @@ func Hold(socket *os.File) error { return send(socket, lineHold, nil) }
 func Release(socket *os.File) error { return send(socket, lineRelease, nil) }
 
 // Enter runs the private witness if this process was started as one, and then never returns.
-func Enter() {
+func Enter() { EnterWith(nil) }
+
+// EnterWith is [Enter] for a program that also supports direct mode.
+func EnterWith(toStore StoreReporter) {
 	if os.Args[0] != privateName {
 		return
 	}
@@ -98,9 +102,20 @@ func Enter() {
 	cluster.Store(&Cluster{})
 	standby := &Standby{Cluster: func() Cluster { return *cluster.Load() }}
 	connect := sync.OnceFunc(func() { go standby.Run(context.Background()) })
-	(&Server{Report: standby.Report, Logger: slog.New(slog.DiscardHandler)}).serve(context.Background(), socket, func(c Cluster) {
+	report := func(ctx context.Context, key Key) ([]uint64, error) {
+		if c := cluster.Load(); c.isStore() && toStore != nil {
+			_ = os.Chdir(c.Dir) // most URLs name no file
+			return nil, toStore(ctx, c.Endpoints[0], key)
+		}
+		return standby.Report(ctx, key)
+	}
+	(&Server{Report: report, Logger: slog.New(slog.DiscardHandler)}).serve(context.Background(), socket, func(c Cluster) {
+		cluster.Store(&c)
+		if c.isStore() { // a waiting connection would double those of the database
+			return
+		}
 		resolve.Prefetch(c.Endpoints...)
-		if cluster.Store(&c); c.KeepConnection {
+		if c.KeepConnection {
 			connect()
 		}
 	})

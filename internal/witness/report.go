@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"time"
 
@@ -27,10 +28,19 @@ var askAgain = backoff.Policy{First: 20 * time.Millisecond, Max: time.Second}
 
 // Cluster says where to report. A witness needs no certificate of its own.
 type Cluster struct {
-	Endpoints []string // gRPC addresses of nodes
+	Endpoints []string // gRPC addresses of nodes, or the URL of a store in direct mode
 	CA        string   // PEM file of the authorities that sign the nodes' certificates
 	// KeepConnection makes a private witness run a [Standby]. Nodes leave it unset, to keep their idle memory low.
 	KeepConnection bool
+	// Dir is where the relative paths in a store's URL start.
+	Dir string `json:",omitempty"`
+}
+
+// StoreReporter reveals a key to the registry in direct mode that a URL names.
+type StoreReporter func(ctx context.Context, url string, key Key) error
+
+func (c Cluster) isStore() bool {
+	return len(c.Endpoints) == 1 && strings.Contains(c.Endpoints[0], "://")
 }
 
 // Report reveals a key to the cluster, and returns the sessions that ended. It gives up when no node can be reached.

@@ -76,6 +76,9 @@ func (s *server) Change(ctx context.Context, c *store.Change) (version uint64, e
 	for _, d := range c.Drop {
 		then = append(then, clientv3.OpDelete(s.cellKey(d[0]), clientv3.WithRange(s.cellKey(d[1]))))
 	}
+	if c.Notify {
+		then = append(then, clientv3.OpPut(s.cellKey(noticeCell), ""))
+	}
 	var when []clientv3.Cmp
 	if c.Head != nil {
 		when = []clientv3.Cmp{clientv3.Compare(clientv3.ModRevision(s.headKey()), "=", int64(c.Version))} //nolint:gosec // it came from there

@@ -20,7 +20,7 @@ func (s *server) publish() {
 		var more bool
 		err := s.call(ctx, "log_publish", nil, "a.a", &more)
 		cancel()
-		if trimmed := s.trim(); more || trimmed {
+		if trimmed := s.trim(s.life); more || trimmed {
 			continue
 		}
 		var again <-chan time.Time
@@ -38,12 +38,12 @@ func (s *server) publish() {
 
 // trim deletes some of the rows of the table audit that the retention has dropped, and reports whether it found any.
 // After a failure, the next trimming of the log tries again.
-func (s *server) trim() (found bool) {
+func (s *server) trim(ctx context.Context) (found bool) {
 	to := s.trimTo.Load()
 	if to == 0 {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(s.life, publishWithin)
+	ctx, cancel := context.WithTimeout(ctx, publishWithin)
 	defer cancel()
 	if err := s.call(ctx, "log_trim_audit", []any{to}, "a.a", &found); err != nil && s.life.Err() == nil {
 		s.options.Logger.Warn("cannot delete old rows of the table audit; check that the schema is migrated and that this role may execute log_trim_audit",

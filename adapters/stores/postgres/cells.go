@@ -42,18 +42,21 @@ func (s *server) Change(ctx context.Context, c *store.Change) (version uint64, e
 		head = []byte{} // not NULL
 	}
 	var changed int64
-	err = s.call(ctx, "log_change", []any{c.Server, int64(c.Version), head, names, values, lows, highs, after, trail}, "a.a", &changed) //nolint:gosec // it came from there
+	columns, into := "a.a", []any{&changed}
+	if c.Notify { // checkSchema allows no quotes
+		columns, into = "a.a, CASE WHEN a.a > 0 THEN pg_notify('"+s.options.Schema+"', '')::text END", append(into, nil)
+	}
+	err = s.call(ctx, "log_change", []any{c.Server, int64(c.Version), head, names, values, lows, highs, after, trail}, columns, into...) //nolint:gosec // it came from there
 	if err != nil {
 		return 0, s.explain(err)
 	}
 	if c.TrimTrailTo > 0 && changed > 0 {
 		s.trimTo.Store(int64(min(c.TrimTrailTo, math.MaxInt64))) //nolint:gosec // bounded
 	}
-	if c.Trail != nil || c.TrimTrailTo > 0 {
-		select {
-		case s.trail <- struct{}{}:
-		default:
-		}
+	if c.Trail != nil && changed > 0 && s.direct() {
+		s.publishNow(ctx)
+	} else if c.Trail != nil || c.TrimTrailTo > 0 {
+		signal(s.trail)
 	}
 	return uint64(changed), nil //nolint:gosec // not negative
 }

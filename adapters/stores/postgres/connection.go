@@ -19,6 +19,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/internal/base/resolve"
+	"github.com/omnirelay/leadership/internal/base/storeurl"
 )
 
 const (
@@ -41,6 +42,9 @@ func newPool(ctx context.Context, o Options) (*pgxpool.Pool, error) {
 // behind a pooler the next transaction may be on another server connection.
 func parseURL(url string) (*pgxpool.Config, error) {
 	p, err := pgxpool.ParseConfig(url)
+	if invalid, ok := errors.AsType[*pgconn.ParseConfigError](err); ok {
+		invalid.ConnString = storeurl.Redact(url) // pgx does not hide every way to give a password
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -77,6 +81,9 @@ func lookupHost(ctx context.Context, host string) (addresses []string, err error
 
 // Addresses lets [stores.Open] resolve all hosts of the URL in parallel. pgx would resolve one after the other.
 func (s *server) Addresses() (addresses []string) {
+	if s.lend != nil {
+		return nil
+	}
 	c := s.pool.Config().ConnConfig
 	for _, f := range append([]*pgconn.FallbackConfig{{Host: c.Host, Port: c.Port}}, c.Fallbacks...) {
 		if network, address := pgconn.NetworkAddress(f.Host, f.Port); network == "tcp" {
@@ -144,31 +151,58 @@ func (s *server) call(ctx context.Context, function string, args []any, columns 
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.life, cancel)()
-	conn, err := s.pool.Acquire(ctx)
-	if err != nil {
-		return fmt.Errorf("no connection: %w", err)
-	}
-	defer conn.Release()
-	notes := conn.Conn().PgConn().CustomData()
-	delete(notes, warningKey)
-
 	places := make([]string, len(args))
 	for i := range args {
 		places[i] = fmt.Sprint("$", i+1)
 	}
-	batch := &pgx.Batch{}
-	batch.Queue(limits, timeouts(ctx)...)
+	batch, settings := &pgx.Batch{}, limits
+	if s.direct() {
+		settings = directLimits
+	}
+	batch.Queue(settings, timeouts(ctx)...)
 	query := fmt.Sprintf(`SELECT %s FROM "%s".%s(%s) AS a`, columns, s.options.Schema, function, strings.Join(places, ", "))
 	batch.Queue(query, args...).QueryRow(func(row pgx.Row) error { return row.Scan(into...) })
-	err = conn.SendBatch(ctx, batch).Close()
-	if code := refusal(err).Code; code == codeStandby || code == codeReadOnly || conn.Conn().IsClosed() {
-		// Most often it was the server or the network: the others would cost a call each.
-		s.pool.Reset()
+	return s.withConn(ctx, func(conn *pgx.Conn) error {
+		notes := conn.PgConn().CustomData()
+		delete(notes, warningKey)
+		err := conn.SendBatch(ctx, batch).Close()
+		if code := refusal(err).Code; code == codeStandby || code == codeReadOnly || conn.IsClosed() {
+			// Most often it was the server or the network: the others would cost a call each.
+			s.pool.Reset()
+			if s.lend != nil { // the application's pool must look for the primary too
+				_ = conn.Close(ctx)
+			}
+		}
+		if w, ok := notes[warningKey].(string); ok && err == nil {
+			err = fmt.Errorf("the server warned, so the commit may be on the primary alone: %s", w)
+		}
+		return err
+	})
+}
+
+// withConn holds a connection while use runs.
+func (s *server) withConn(ctx context.Context, use func(*pgx.Conn) error) error {
+	if s.lend != nil {
+		return s.lend(ctx, use)
 	}
-	if w, ok := notes[warningKey].(string); ok && err == nil {
-		err = fmt.Errorf("the server warned, so the commit may be on the primary alone: %s", w)
+	if s.direct() {
+		defer s.listener.yield()()
 	}
-	return err
+	conn, err := s.pool.Acquire(ctx)
+	if err != nil {
+		return noConnection{err}
+	}
+	defer conn.Release()
+	return use(conn.Conn())
+}
+
+// noConnection is a failure to connect. pgx gives a line for each attempt, with and without TLS.
+type noConnection struct{ error }
+
+func (e noConnection) Unwrap() error { return e.error }
+
+func (e noConnection) Error() string {
+	return "no connection: " + strings.Join(slices.Compact(strings.Split(e.error.Error(), "\n\t")), " ")
 }
 
 // SQLSTATEs. Those with LD are raised by our functions; applications meet the last

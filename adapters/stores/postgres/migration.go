@@ -25,7 +25,8 @@ var files embed.FS
 const minServer = 140000
 
 // migrations are the steps of the schema, in order. A step that was released is never changed.
-var migrations = []string{"0001_log", "0002_audit", "0003_fence", guardStep, "0005_retention", "0006_commit_slots", guardColumnsStep}
+var migrations = []string{"0001_log", "0002_audit", "0003_fence", guardStep, "0005_retention", "0006_commit_slots", guardColumnsStep,
+	"0008_direct"}
 
 // These steps install the guard that the store shares with package sqlfence.
 const (
@@ -168,16 +169,29 @@ func migrate(ctx context.Context, tx pgx.Tx, schema string, logger *slog.Logger)
 			"run the output of `leaderd postgres schema --schema %s --from %d` as a member of %[1]s_owner", schema, version), "schema", schema)
 		_, err = tx.Exec(ctx, "ROLLBACK TO SAVEPOINT migration")
 	case e.Code == codeForbidden:
-		return store.Unfitf("schema %s is at version %d of %d, and this process may not migrate (%s): run the output of `leaderd postgres roles` as an administrator; "+
-			"then start leaderd once as a member of %[1]s_owner, or run the output of `leaderd postgres schema` as that role", schema, version, len(migrations), e.Message)
+		return mayNotMigrate{store.Unfitf("schema %s is at version %d of %d, and this process may not migrate (%s): run the output of `leaderd postgres roles` as an administrator; "+
+			"then start leaderd once as a member of %[1]s_owner, or run the output of `leaderd postgres schema` as that role", schema, version, len(migrations), e.Message), e.Message}
 	case strings.HasPrefix(e.Code, "42"):
 		return store.Unfitf("cannot migrate schema %s from version %d: %s: it holds something else; use a separate schema", schema, version, e.Message)
 	}
 	return err
 }
 
+// mayNotMigrate is the refusal of a migration for lack of a privilege.
+type mayNotMigrate struct {
+	error
+	reason string // the server's
+}
+
+func (e mayNotMigrate) Unwrap() error { return e.error }
+
+// querier is a connection or a transaction.
+type querier interface {
+	QueryRow(ctx context.Context, sql string, args ...any) pgx.Row
+}
+
 // applied returns the version of the schema, or 0 if there is none. Its steps must be those of this program.
-func applied(ctx context.Context, tx pgx.Tx, schema string) (int, error) {
+func applied(ctx context.Context, tx querier, schema string) (int, error) {
 	sums, err := recorded(ctx, tx, schema, "migration", 0)
 	if err != nil {
 		return 0, err
@@ -202,12 +216,14 @@ func applied(ctx context.Context, tx pgx.Tx, schema string) (int, error) {
 
 // recorded returns the checksums in a table of migrations, whose versions must continue from after without a gap. A
 // table that does not exist has none.
-func recorded(ctx context.Context, tx pgx.Tx, schema, table string, after int) (sums []string, err error) {
-	table = fill("@schema@."+table, schema)
+func recorded(ctx context.Context, tx querier, schema, table string, after int) (sums []string, err error) {
+	// to_regclass would answer from a cache that predates the migration for which this transaction has waited.
+	const find = "SELECT EXISTS (SELECT FROM pg_catalog.pg_tables WHERE schemaname = $1 AND tablename = $2)"
 	var exists bool
-	if err := tx.QueryRow(ctx, "SELECT to_regclass($1) IS NOT NULL", table).Scan(&exists); err != nil || !exists {
+	if err := tx.QueryRow(ctx, find, schema, table).Scan(&exists); err != nil || !exists {
 		return nil, err
 	}
+	table = fill("@schema@."+table, schema)
 	var last int
 	err = tx.QueryRow(ctx, "SELECT coalesce(max(version), $1), array_agg(encode(checksum, 'hex') ORDER BY version) FROM "+table, after).Scan(&last, &sums)
 	if err == nil && last != after+len(sums) {

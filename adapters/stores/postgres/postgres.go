@@ -43,6 +43,10 @@ type server struct {
 	end     context.CancelFunc
 	trail   chan struct{} // there may be something to publish
 	trimTo  atomic.Int64  // the table audit should lose its rows up to this seq; 0: none
+
+	// Only direct mode has these.
+	listener *listener
+	lend     Lender // nil: calls use pool
 }
 
 // Open opens the log in a schema. It first migrates the schema, if the role has the privileges.

@@ -19,13 +19,23 @@ var (
 	//go:embed lua/change.lua
 	change string
 
-	lookScript   = redis.NewScript(prelude + look)
-	changeScript = redis.NewScript(prelude + change)
+	lookScript   = newScript(look)
+	changeScript = newScript(change)
 )
+
+// script has one form for direct mode (true), and one for nodes.
+type script map[bool]*redis.Script
+
+func newScript(body string) script {
+	return script{
+		true:  redis.NewScript("local DIRECT = true\n" + prelude + body),
+		false: redis.NewScript("local DIRECT = false\n" + prelude + body),
+	}
+}
 
 // Look is part of stores.Cells. It never shows what is not on disk: see wanted.
 func (s *server) Look(ctx context.Context, r store.Range) (store.Sight, error) {
-	return s.run(ctx, lookScript, r.From, r.To, r.Bytes, r.Most)
+	return s.run(ctx, lookScript[s.direct], r.From, r.To, r.Bytes, r.Most)
 }
 
 // Change is part of stores.Cells.
@@ -37,7 +47,10 @@ func (s *server) Change(ctx context.Context, c *store.Change) (version uint64, e
 	for _, w := range c.Write {
 		args = append(args, w.Name, w.Value)
 	}
-	after, err := s.run(ctx, changeScript, args...)
+	after, err := s.run(ctx, changeScript[s.direct], args...)
+	if c.Notify && after.Version > 0 {
+		s.client.Publish(ctx, s.channel(), "") // without it the others read a little later
+	}
 	return after.Version, err
 }
 

@@ -55,6 +55,9 @@ type examination struct {
 // server. A setting that comes and goes between two looks is harmless: what it lost shows after the
 // crash that lost it, in another identity and the marks.
 func (s *server) fit(ctx context.Context, identity string) error {
+	if s.direct {
+		return s.fitForDirect(ctx, identity)
+	}
 	if e := s.passed.Load(); e != nil && time.Since(e.at) < checkEvery && (identity == "" || identity == e.identity) {
 		return nil
 	}

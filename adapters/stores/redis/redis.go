@@ -46,6 +46,7 @@ type Options struct {
 type server struct {
 	client *redis.Client
 	keys   []string                    // the head (a hash), the names of all cells (a sorted set) and their values (a hash)
+	direct bool                        // the registry is in direct mode
 	passed atomic.Pointer[examination] // the latest one
 }
 
@@ -58,7 +59,7 @@ func Open(ctx context.Context, o Options) (*stores.Log, error) {
 	if o.Credentials == nil {
 		o.Credentials = stores.Secrets{Password: o.Password, TLS: o.TLS}
 	}
-	s := &server{keys: []string{o.Prefix + "head", o.Prefix + "names", o.Prefix + "cells"}}
+	s := &server{keys: []string{o.Prefix + "head", o.Prefix + "names", o.Prefix + "cells"}, direct: o.ClusterID == store.DirectCluster}
 	s.client = redis.NewClient(&redis.Options{
 		Addr: o.Address, DB: o.DB, DialTimeout: deadAfter,
 		Dialer: func(ctx context.Context, network, address string) (net.Conn, error) {

@@ -49,7 +49,8 @@ type File struct {
 	taken    time.Time
 	term     uint64 // see termField; 0: unknown
 	Registry *registry.Registry
-	staged   bool // see [Stage]
+	staged   bool   // see [Stage]
+	cluster  string // replaces the cluster id of the backup; empty: it stays
 }
 
 // Open opens a backup and reads its registry.
@@ -85,6 +86,9 @@ func (b *File) begin() error {
 	decoded, err := registry.DecodeSnapshot(state)
 	if err != nil {
 		return b.broken(err)
+	}
+	if b.cluster != "" {
+		decoded.ClusterId = b.cluster
 	}
 	if b.Registry, err = registry.Restore(decoded, 0); err != nil {
 		return fmt.Errorf("%s is intact, but this leaderd cannot restore it: %w", b.path, err)

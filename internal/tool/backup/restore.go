@@ -49,7 +49,9 @@ func restore(ctx context.Context, out io.Writer, configs []*config.Config, b *Fi
 	if err != nil {
 		return err
 	}
-	if b.Registry.ClusterID() != c.ClusterID {
+	if b.Registry.ClusterID() == corestore.DirectCluster {
+		b.cluster = c.ClusterID
+	} else if b.Registry.ClusterID() != c.ClusterID {
 		return fmt.Errorf("%s is a backup of cluster %s, but clusterId is %s; they must be the same", path, b.Registry.ClusterID(), c.ClusterID)
 	}
 	fmt.Fprintf(out, "%s, taken at %s: %s\n", path, b.taken.Format(time.RFC3339), told(b.Registry, s))

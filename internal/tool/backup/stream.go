@@ -14,16 +14,18 @@ import (
 
 // SaveTo is like [Save], but writes the backup to a stream. After an error, what was written cannot be restored.
 func SaveTo(ctx context.Context, out io.Writer, configs []*config.Config, stream io.Writer) error {
-	return readRegistry(ctx, configs, func(log *StoredLog) error {
-		if err := log.checkComplete(nodeconfig.Place(configs[0])); err != nil {
-			return err
-		}
-		s, err := encodeBackup(ctx, stream, log, auditchain.Salvage(log.Registry.History().Records(), log.Trails...))
-		if err == nil {
-			log.report(out, "standard output", s)
-		}
+	return readRegistry(ctx, configs, func(log *StoredLog) error { return writeTo(ctx, out, log, nodeconfig.Place(configs[0]), stream) })
+}
+
+func writeTo(ctx context.Context, out io.Writer, log *StoredLog, place string, stream io.Writer) error {
+	if err := log.checkComplete(place); err != nil {
 		return err
-	})
+	}
+	s, err := encodeBackup(ctx, stream, log, auditchain.Salvage(log.Registry.History().Records(), log.Trails...))
+	if err == nil {
+		log.report(out, "standard output", s)
+	}
+	return err
 }
 
 // RestoreFrom is like [Restore], but reads the backup from a stream.

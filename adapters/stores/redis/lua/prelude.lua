@@ -1,7 +1,7 @@
 -- What both scripts begin with: who the server is, and whether it may be used. A script's writes are
 -- one step for everybody, on the disk too, but nothing takes them back: so each script first
 -- decides and then writes. It answers with the reason why the server is unfit, or with identity,
--- version and head, and then cells by name and value.
+-- version and head, and then cells by name and value. DIRECT is defined in front of this file.
 local HEAD, NAMES, CELLS = unpack(KEYS)
 
 local info = redis.call('INFO', 'server', 'replication', 'persistence')
@@ -14,7 +14,7 @@ local identity = fact('run_id') .. '/' .. fact('master_replid')
 if fact('role') ~= 'master' then -- an error, not unfit: it passes when a failover has ended
 	return redis.error_reply('READONLY the server is a replica of ' .. fact('master_host') .. ':' .. fact('master_port'))
 end
-if fact('aof_enabled') ~= '1' then
+if not DIRECT and fact('aof_enabled') ~= '1' then
 	return {'appendonly is no: what is acknowledged would be lost in a crash; set appendonly yes'}
 end
 for i, want in ipairs({'hash', 'zset', 'hash'}) do

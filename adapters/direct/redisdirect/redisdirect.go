@@ -1,0 +1,17 @@
+// Package redisdirect elects leaders among the copies of an application that share a Redis server. It needs no cluster
+// of nodes. docs/build/direct.md describes this direct mode, with its guarantees and limits.
+package redisdirect
+
+import (
+	"context"
+
+	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/adapters/stores/redis"
+	"github.com/omnirelay/leadership/internal/direct"
+)
+
+// Open connects to a URL such as redis://cache/0, and returns the SDK's client. It treats ctx and o as
+// [github.com/omnirelay/leadership/adapters/direct/pgdirect.Open] does.
+func Open(ctx context.Context, url string, o client.Options) (*client.Client, error) {
+	return direct.Open(ctx, "redis", redis.OpenDirect, url, o)
+}

@@ -1,0 +1,121 @@
+package postgres
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/omnirelay/leadership/adapters/stores"
+	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/base/storeurl"
+)
+
+// schemaParameter is the parameter of a URL that names the schema in direct mode.
+const schemaParameter = "leadership_schema"
+
+// directLimits also makes the function server() answer for direct mode.
+const directLimits = limits + `, set_config('leadership.direct', 'on', true)`
+
+// Lender lends a connection of an application's pool while use runs.
+type Lender func(ctx context.Context, use func(*pgx.Conn) error) error
+
+// OpenDirect opens the log of a registry in direct mode, over a single connection.
+func OpenDirect(ctx context.Context, d stores.DirectOptions) (*stores.Log, error) {
+	u, err := storeurl.Parse(d.URL)
+	if err != nil {
+		return nil, store.Unfitf("%v", err)
+	}
+	if u.Scheme != "postgres" && u.Scheme != "postgresql" {
+		return nil, store.Unfitf("the store URL must begin with postgres://")
+	}
+	s := newDirectServer(u.Query.Get(schemaParameter), d.Logger)
+	s.options.URL = storeurl.Without(d.URL, schemaParameter)
+	config, err := parseURL(s.options.URL)
+	if err != nil {
+		return nil, store.Unfitf("invalid store URL: %v", err)
+	}
+	config.BeforeConnect = reloadCredentials(s.options, config.ConnConfig.Copy())
+	return s.openDirect(ctx, config, d.Existing)
+}
+
+// OpenDirectWith is like [OpenDirect], but makes its calls on the application's connections. [stores.Log.Watch] opens one
+// more connection with the same settings.
+func OpenDirectWith(ctx context.Context, lend Lender, schema string, logger *slog.Logger) (*stores.Log, error) {
+	s := newDirectServer(schema, logger)
+	s.lend = lend
+	config, err := parseURL("sslmode=disable") // only the pool's settings are used
+	if err != nil {
+		return nil, store.Unfitf("%v", err)
+	}
+	config.BeforeConnect = func(ctx context.Context, c *pgx.ConnConfig) error {
+		return lend(ctx, func(conn *pgx.Conn) error {
+			*c = *conn.Config()
+			c.ConnectTimeout, c.Tracer = connectTimeout, nil
+			return nil
+		})
+	}
+	return s.openDirect(ctx, config, false)
+}
+
+func newDirectServer(schema string, logger *slog.Logger) *server {
+	return &server{listener: newListener(), options: Options{
+		Schema: cmp.Or(schema, DefaultSchema), Logger: cmp.Or(logger, slog.New(slog.DiscardHandler)), Credentials: stores.Secrets{},
+	}}
+}
+
+func (s *server) direct() bool { return s.listener != nil }
+
+func (s *server) openDirect(ctx context.Context, config *pgxpool.Config, existing bool) (_ *stores.Log, err error) {
+	if err := checkSchema(s.options.Schema); err != nil {
+		return nil, err
+	}
+	if s.options.Schema == "public" {
+		return nil, store.Unfitf("the registry needs a schema of its own, whose privileges it restricts; choose another one than public")
+	}
+	config.MaxConns, config.MinConns, config.MinIdleConns = 1, 0, 0
+	s.listener.configure(config, s.options.Schema)
+	s.pool, err = pgxpool.NewWithConfig(ctx, config)
+	if err != nil {
+		return nil, err
+	}
+	s.life, s.end = context.WithCancel(context.Background())
+	return stores.Open(ctx, s, store.DirectCluster, func(ctx context.Context) error {
+		return s.explain(s.withConn(ctx, func(conn *pgx.Conn) error { return s.prepareSchema(ctx, conn, existing) }))
+	})
+}
+
+// prepareSchema takes the lock of migrations only if one is due. Copies start all the time, and one that is paused with
+// that lock would keep the others from starting.
+func (s *server) prepareSchema(ctx context.Context, conn *pgx.Conn, existing bool) error {
+	schema := s.options.Schema
+	version, err := applied(ctx, conn, schema)
+	switch {
+	case err == nil && version == len(migrations):
+		return nil
+	case err == nil && version == 0 && existing:
+		return stores.ErrNoRegistry
+	}
+	err = pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{IsoLevel: pgx.ReadCommitted}, func(tx pgx.Tx) error {
+		return migrate(ctx, tx, schema, s.options.Logger)
+	})
+	if denied, ok := errors.AsType[mayNotMigrate](err); ok {
+		return store.Unfitf("this user may not create the schema %s (%s): grant it CREATE on the database, have an administrator run "+
+			"`CREATE SCHEMA %[1]s AUTHORIZATION %[3]s`, or add the output of `omnirelay store sql` to your migrations",
+			schema, denied.reason, pgx.Identifier{conn.Config().User}.Sanitize())
+	}
+	return err
+}
+
+// publishNow updates the tables that people read before the copy can exit. What fails is left to the next publication.
+func (s *server) publishNow(ctx context.Context) {
+	for more := true; more; {
+		if s.call(ctx, "log_publish", nil, "a.a", &more) != nil {
+			return
+		}
+	}
+	s.trim(ctx)
+}

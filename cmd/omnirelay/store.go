@@ -1,0 +1,103 @@
+package main
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/adapters/stores/postgres"
+	"github.com/omnirelay/leadership/internal/direct"
+	"github.com/omnirelay/leadership/internal/direct/anystore"
+)
+
+const (
+	storeVariable = "OMNIRELAY_STORE"
+	storeUsage    = "URL of the PostgreSQL, etcd or Redis that holds a registry in direct mode, instead of a cluster (default $" + storeVariable + ")"
+)
+
+// chooseStore returns the URL for direct mode, or "" if the command is meant for a cluster. Flags take precedence over
+// variables. It never guesses, because the same scope in two registries would have two leaders.
+func chooseStore(cmd *cobra.Command) (string, error) {
+	f, forCluster := cmd.Flags(), []string{"cluster", "grpc-url", "url", "ca", "cert"}
+	url, err := f.GetString("store")
+	i := slices.IndexFunc(forCluster, f.Changed)
+	switch {
+	case err != nil: // the command has no such flag
+		return "", nil //nolint:nilerr // see above
+	case f.Changed("store") && i >= 0:
+		return "", fmt.Errorf("--store selects direct mode, and --%s a cluster of nodes; give only one of them", forCluster[i])
+	case f.Changed("store") && url == "":
+		return "", errors.New("--store is empty; give a URL such as postgres://USER@HOST/DATABASE")
+	case url != "" || i >= 0:
+		return url, nil
+	case os.Getenv(storeVariable) != "" && os.Getenv(client.ClusterVariable) != "":
+		return "", fmt.Errorf("both %s and %s are set; unset one, or choose with --store or --cluster", storeVariable, client.ClusterVariable)
+	}
+	return os.Getenv(storeVariable), nil
+}
+
+// openStore makes this process a copy without a member.
+func (a *asker) openStore(cmd *cobra.Command, url string) error {
+	if cmd.Parent().Name() == "nodes" {
+		return errors.New("a registry in direct mode has no nodes; " + a.hint("mesh", "peers", "list") + " lists its processes")
+	}
+	s, err := anystore.Parse(url)
+	if err != nil {
+		return err
+	}
+	// The default of --timeout is meant for one call, and a killed copy's lease may have to be waited out.
+	within := a.timeout
+	if !cmd.Flags().Changed("timeout") {
+		within = answerTimeout
+	}
+	ctx, cancel := context.WithTimeout(cmd.Context(), within)
+	defer cancel()
+	// Other commands create no registry, so that a mistyped URL is noticed.
+	a.direct, err = s.Start(ctx, direct.Options{Member: client.Options{Logger: slog.New(slog.DiscardHandler)}, Existing: cmd.Name() != "declare"})
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return fmt.Errorf("%w: %w", errTimedOut, err)
+	} else if err != nil {
+		return err
+	}
+	if !a.direct.Settle(ctx) {
+		fmt.Fprintln(cmd.ErrOrStderr(), "omnirelay: some of the processes shown may be dead; a --timeout above their TTL removes them")
+	}
+	a.Client, a.cluster, a.tls, a.storeName = a.direct.Client, &client.Cluster{}, &tls.Config{MinVersion: tls.VersionTLS13}, s.String()
+	return nil
+}
+
+func newStoreCommand() *cobra.Command {
+	var schema string
+	var from int
+	var roles bool
+	cmd := newLeaf("sql", "Print the SQL migration that creates the registry's schema in PostgreSQL",
+		`Prints the SQL that the first copy in direct mode would run, for teams whose schemas are created by a migration
+tool. Run it in one transaction. If another user than the application's runs it, add --roles, and grant the role
+SCHEMA_runtime to the application's user. This command needs no database. See docs/build/direct.md.`,
+		`  omnirelay store sql > migrations/0043_leadership.sql
+  omnirelay store sql --roles | psql --single-transaction -v ON_ERROR_STOP=1 "$ADMIN_URL"`,
+		func(cmd *cobra.Command, _ []string) error {
+			sql, err := postgres.SchemaSQL(schema, from)
+			if err == nil && roles {
+				var first string
+				first, err = postgres.RoleSQL(schema)
+				sql = first + sql
+			}
+			if err == nil { // a migration tool goes on to use its own tables in the same transaction
+				_, err = io.WriteString(cmd.OutOrStdout(), sql+"SET LOCAL search_path TO DEFAULT;\n")
+			}
+			return err
+		})
+	cmd.Flags().StringVar(&schema, "schema", postgres.DefaultSchema, "schema of the registry, as in the URL's parameter leadership_schema")
+	cmd.Flags().IntVar(&from, "from", 0, "schema version that is already installed (default: none)")
+	cmd.Flags().BoolVar(&roles, "roles", false, "first create the schema's roles, which needs an administrator")
+	return newGroup("store", "Prepare a database for direct mode, which needs no cluster", cmd)
+}

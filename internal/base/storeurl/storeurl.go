@@ -1,0 +1,150 @@
+// Package storeurl takes the URL of a store apart. No error and no printable form contains the URL's password.
+package storeurl
+
+import (
+	"cmp"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/omnirelay/leadership/internal/base/inputfile"
+)
+
+const maxBytes = 4096 // of a URL, and of a password file
+
+// URL is a URL that may name several hosts, which package net/url does not support.
+type URL struct {
+	Scheme, User, Password string
+	Hosts                  string // as written, separated by commas
+	Path                   string // without its first slash
+	Query                  url.Values
+}
+
+var (
+	syntax = regexp.MustCompile(`^([a-z]+)://(?:([^:/?#@]*)(?::([^/?#@]*))?@)?([^/?#@]*)(?:/([^?#@]*))?(?:\?([^#]*))?$`)
+	hosts  = regexp.MustCompile(`^(?:(?:\[[^\]]*\]|[^:,]*)(?::\d*)?(?:,|$))*$`)
+
+	errSyntax = errors.New("invalid store URL: use the form postgres://USER@HOST:PORT/DATABASE, and percent-encode " +
+		"characters such as @, /, ?, # and % in a password or parameter")
+)
+
+// Parse refuses a URL in which a part of the password could be taken for a host, a database or a parameter, because
+// errors quote those.
+func Parse(text string) (*URL, error) {
+	if len(text) > maxBytes {
+		return nil, fmt.Errorf("the store URL has %d bytes; at most %d are allowed", len(text), maxBytes)
+	}
+	m := syntax.FindStringSubmatch(text)
+	if m == nil || !hosts.MatchString(m[4]) || strings.Contains(m[6], "@") {
+		return nil, errSyntax
+	}
+	u := &URL{Scheme: m[1], Hosts: m[4]}
+	var errs [4]error
+	u.User, errs[0] = url.PathUnescape(m[2])
+	u.Password, errs[1] = url.PathUnescape(m[3])
+	u.Path, errs[2] = url.PathUnescape(m[5])
+	u.Query, errs[3] = url.ParseQuery(m[6])
+	if errors.Join(errs[:]...) != nil {
+		return nil, errSyntax
+	}
+	return u, nil
+}
+
+// String names the store, without the user, the password and the parameters.
+func (u *URL) String() string { return strings.TrimSuffix(u.Scheme+"://"+u.Hosts+"/"+u.Path, "/") }
+
+// Without returns the text of a URL without some of its parameters.
+func Without(text string, names ...string) string {
+	base, query, _ := strings.Cut(text, "?")
+	kept := slices.DeleteFunc(strings.Split(query, "&"), func(parameter string) bool {
+		name, _, _ := strings.Cut(parameter, "=")
+		name, _ = url.QueryUnescape(name)
+		return slices.Contains(names, name)
+	})
+	return strings.TrimSuffix(base+"?"+strings.Join(kept, "&"), "?")
+}
+
+// Redact returns the text of a URL without its passwords. It is empty if the URL is invalid.
+func Redact(text string) string {
+	if _, err := Parse(text); err != nil {
+		return ""
+	}
+	if at := syntax.FindStringSubmatchIndex(text); at[6] >= 0 {
+		text = text[:at[6]-1] + text[at[7]:]
+	}
+	return Without(text, "password", "sslpassword")
+}
+
+// Addresses returns each host as host:port.
+func (u *URL) Addresses(defaultPort int) (addresses []string, _ error) {
+	for address := range strings.SplitSeq(u.Hosts, ",") {
+		if _, _, err := net.SplitHostPort(address); err != nil {
+			address += ":" + strconv.Itoa(defaultPort)
+		}
+		host, port, err := net.SplitHostPort(address)
+		if _, bad := strconv.ParseUint(port, 10, 16); err != nil || bad != nil || host == "" {
+			return nil, fmt.Errorf("the store URL needs a host and a valid port, as in %s://HOST:%d", u.Scheme, defaultPort)
+		}
+		addresses = append(addresses, address)
+	}
+	return addresses, nil
+}
+
+// Login is a password and the settings of TLS, each given as a value or as files.
+type Login struct {
+	Password, PasswordFile string
+	Secure                 bool
+	CA, Cert, Key          string
+}
+
+// Login completes defaults from the URL, whose scheme must be plain or, for TLS, plain followed by "s". It refuses
+// parameters other than its own and "prefix".
+func (u *URL) Login(plain string, defaults Login) (Login, error) {
+	if u.Scheme != plain && u.Scheme != plain+"s" {
+		return Login{}, fmt.Errorf("the store URL must begin with %s:// or, for TLS, %[1]ss://", plain)
+	}
+	known, secure, q := []string{"prefix", "password_file"}, u.Scheme != plain, u.Query
+	if secure {
+		known = append(known, "ca", "cert", "key")
+	}
+	for _, name := range slices.Sorted(maps.Keys(q)) {
+		if !slices.Contains(known, name) {
+			return Login{}, fmt.Errorf("the store URL has the parameter %.40q; %s:// takes only %s", name, u.Scheme, strings.Join(known, ", "))
+		}
+	}
+	return Login{
+		Password: cmp.Or(u.Password, defaults.Password), PasswordFile: q.Get("password_file"), Secure: secure,
+		CA: cmp.Or(q.Get("ca"), defaults.CA), Cert: cmp.Or(q.Get("cert"), defaults.Cert), Key: cmp.Or(q.Get("key"), defaults.Key),
+	}, nil
+}
+
+// Read reads the files. The TLS settings are nil for plain TCP.
+func (l Login) Read() (password string, config *tls.Config, err error) {
+	password = l.Password
+	if l.PasswordFile != "" {
+		text, err := inputfile.Read(l.PasswordFile, maxBytes)
+		if err != nil {
+			return "", nil, fmt.Errorf("password_file: %w", err)
+		}
+		password = strings.TrimRight(string(text), "\r\n")
+	}
+	if !l.Secure {
+		return password, nil, nil
+	}
+	config = &tls.Config{MinVersion: tls.VersionTLS12}
+	if l.CA != "" {
+		config.RootCAs, err = inputfile.Roots(l.CA)
+	}
+	if err == nil && (l.Cert != "" || l.Key != "") {
+		config.Certificates = make([]tls.Certificate, 1)
+		config.Certificates[0], err = inputfile.KeyPair(l.Cert, l.Key)
+	}
+	return password, config, err
+}

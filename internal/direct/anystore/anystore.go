@@ -1,0 +1,82 @@
+// Package anystore opens a registry in direct mode in whichever store a URL names. It links the clients of all three
+// stores, so only the commands use it.
+package anystore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/omnirelay/leadership/adapters/stores"
+	"github.com/omnirelay/leadership/adapters/stores/etcd"
+	"github.com/omnirelay/leadership/adapters/stores/postgres"
+	"github.com/omnirelay/leadership/adapters/stores/redis"
+	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/base/storeurl"
+	"github.com/omnirelay/leadership/internal/direct"
+	"github.com/omnirelay/leadership/internal/witness"
+)
+
+// Store is a store that has not been contacted yet.
+type Store struct {
+	kind, name, url string
+	driver          direct.Driver
+}
+
+// Parse chooses the driver for a URL.
+func Parse(url string) (*Store, error) {
+	u, err := storeurl.Parse(url)
+	if err != nil {
+		return nil, err
+	}
+	s := &Store{name: u.String(), url: url}
+	switch u.Scheme {
+	case "postgres", "postgresql":
+		s.kind, s.driver = "postgres", postgres.OpenDirect
+	case "etcd", "etcds":
+		s.kind, s.driver = "etcd", etcd.OpenDirect
+	case "redis", "rediss":
+		s.kind, s.driver = "redis", redis.OpenDirect
+	default:
+		return nil, fmt.Errorf("unsupported store %s://; use postgres://, etcd://, etcds://, redis:// or rediss://", u.Scheme)
+	}
+	return s, nil
+}
+
+// String names the store without its credentials.
+func (s *Store) String() string { return s.name }
+
+// OpenExisting opens the log, and creates nothing.
+func (s *Store) OpenExisting(ctx context.Context) (*stores.Log, error) {
+	return s.driver(ctx, stores.DirectOptions{URL: s.url, Existing: true})
+}
+
+// Start starts a copy on the store. It sets o.Store and o.Open.
+func (s *Store) Start(ctx context.Context, o direct.Options) (*direct.Copy, error) {
+	o.Store, o.Open = s.kind, func(ctx context.Context) (*stores.Log, error) {
+		return s.driver(ctx, stores.DirectOptions{URL: s.url, Logger: cmp.Or(o.Logger, o.Member.Logger), Existing: o.Existing})
+	}
+	c, err := direct.Start(ctx, o)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", s, err)
+	}
+	return c, nil
+}
+
+// ReportExit leaves a witness's key in the store that a URL names. The next copy that reads it ends the key's sessions.
+func ReportExit(ctx context.Context, url string, key witness.Key) error {
+	s, err := Parse(url)
+	if err != nil {
+		return err
+	}
+	log, err := s.OpenExisting(ctx)
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	if r := log.Do(ctx, &store.Call{Renew: &store.Renew{Exit: string(key)}}); r.Status != store.OK {
+		return errors.New(r.Text)
+	}
+	return nil
+}

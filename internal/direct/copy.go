@@ -1,0 +1,167 @@
+// Package direct runs one copy in direct mode: a replica of the registry on a shared store, with the public API served
+// in memory to the SDK and the tools of the same process. It links no store driver.
+package direct
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/adapters/host"
+	"github.com/omnirelay/leadership/adapters/stores"
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/log"
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/base/backoff"
+)
+
+const (
+	// DefaultTTL is as long as the failover time of five seconds allows, because each renewal costs two transactions.
+	DefaultTTL = 4 * time.Second
+
+	snapshotEntries = 256 // few, because every start of a copy replays them
+	readyWithin     = 30 * time.Second
+	tidyWithin      = 2 * time.Second
+)
+
+// Options configure a [Copy].
+type Options struct {
+	// Store is the kind of store: postgres, etcd or redis.
+	Store string
+	// Open opens the log. It is called once the other options are known to be valid.
+	Open func(context.Context) (*stores.Log, error)
+	// Member configures the SDK. A tool leaves MemberID empty.
+	Member client.Options
+	// Logger receives messages about the store. The default is Member.Logger.
+	Logger *slog.Logger
+	// Existing refuses a store without a registry, with [stores.ErrNoRegistry].
+	Existing bool
+}
+
+// Copy is a running copy. Closing its client stops it.
+type Copy struct {
+	Client *client.Client
+
+	logger *slog.Logger
+	store  *watchedStore
+	host   *host.Host
+	front  *front
+
+	life    context.Context // its cause is why the replica halted
+	end     context.CancelCauseFunc
+	running sync.WaitGroup
+}
+
+// Start returns once the copy has read the registry. ctx bounds only the start.
+func Start(ctx context.Context, o Options) (_ *Copy, err error) {
+	m := &o.Member
+	m.TTL, m.Logger = cmp.Or(m.TTL, DefaultTTL), cmp.Or(m.Logger, slog.Default())
+	o.Logger = cmp.Or(o.Logger, m.Logger)
+	c := &Copy{logger: o.Logger, store: newWatchedStore(o.Logger)}
+	c.life, c.end = context.WithCancelCause(context.Background())
+	id := core.NodeID(rand.Uint64() | 1)
+	c.host, err = host.New(host.Options{
+		Core: log.Config{
+			ID: id, Voters: []core.NodeID{id}, Name: "registry", ClusterID: store.DirectCluster, Store: true, DirectTTL: m.TTL,
+			Epsilon: m.ClockDrift, FormationWindow: time.Millisecond, SnapshotEntries: snapshotEntries,
+		},
+		Log: noDisk{}, Store: c.store, Clock: m.Clock,
+	})
+	if err != nil {
+		return nil, store.Unfitf("%v", err)
+	}
+	c.Client, err = client.New(c.memberOptions(*m))
+	if err != nil {
+		return nil, store.Unfitf("%v", err)
+	}
+	if err := c.start(ctx, o, id); err != nil {
+		_ = c.Client.Close() // it has no session yet
+		return nil, err
+	}
+	return c, nil
+}
+
+func (c *Copy) start(ctx context.Context, o Options, id core.NodeID) (err error) {
+	c.store.log, err = o.Open(ctx)
+	if err != nil {
+		return err
+	}
+	if o.Existing {
+		if r := c.store.Do(ctx, &store.Call{Trail: &store.Trail{Limit: 1}}); r.Status != store.OK {
+			return errors.New(r.Text)
+		} else if r.Lead == nil {
+			return stores.ErrNoRegistry
+		}
+	}
+	c.running.Go(func() {
+		if err := c.host.Run(c.life); err != nil {
+			err = store.Unfitf("this release cannot use the registry: %v", errors.Unwrap(err))
+			c.logger.Error("this process no longer takes part in elections", "error", err)
+			c.end(err)
+		}
+	})
+	c.running.Go(func() {
+		c.store.log.Watch(c.life, func() { c.host.Deliver(log.Message{From: id, To: id, Written: &log.Written{}}) })
+	})
+	if err := c.awaitReady(ctx); err != nil {
+		return err
+	}
+	c.front, err = c.newFront(o)
+	return err
+}
+
+func (c *Copy) status() (s replica.Status) {
+	c.host.View(func(_ *registry.Registry, now replica.Status) { s = now })
+	return s
+}
+
+func (c *Copy) awaitReady(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, readyWithin)
+	defer cancel()
+	for changed := c.host.Changed(); !c.status().Ready; changed = c.host.Changed() {
+		select {
+		case <-changed:
+		case err := <-c.store.unusable:
+			return err
+		case <-c.life.Done():
+			return context.Cause(c.life)
+		case <-ctx.Done():
+			return fmt.Errorf("%s: %w", cmp.Or(c.store.trouble(), c.status().NotReadyReason), ctx.Err())
+		}
+	}
+	return nil
+}
+
+// stop leaves the store tidy, because no other copy may run for a long time.
+func (c *Copy) stop() error {
+	if c.front != nil {
+		c.front.close()
+		ctx, cancel := context.WithTimeout(c.life, tidyWithin)
+		defer cancel()
+		for busy := c.status().Busy; busy; {
+			busy = backoff.Sleep(ctx, 2*time.Millisecond) && c.status().Busy
+		}
+	}
+	c.end(nil)
+	c.running.Wait()
+	if c.store.log == nil {
+		return nil
+	}
+	return c.store.log.Close()
+}
+
+// noDisk is the disk of a copy, which keeps nothing.
+type noDisk struct{}
+
+func (noDisk) Persist(log.Batch) error        { return nil }
+func (noDisk) Prepare(*raftpb.Snapshot) error { return nil }

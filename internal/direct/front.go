@@ -1,0 +1,92 @@
+package direct
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"net/http"
+	"os"
+	"sync"
+
+	"github.com/omnirelay/leadership/adapters/access"
+	"github.com/omnirelay/leadership/adapters/api"
+	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/audit/auditquery"
+	"github.com/omnirelay/leadership/internal/audit/storetrail"
+	"github.com/omnirelay/leadership/internal/inprocess"
+)
+
+// limits only stop a runaway loop, because the process is its own only caller.
+var limits = access.Limits{RequestsPerSecond: 10_000, Burst: 10_000, StreamsPerCaller: 1024, SessionsPerMember: core.MaxDirectSessions}
+
+// front is the public API of a copy.
+type front struct {
+	api    *api.Server
+	server *inprocess.Server
+	caller access.Caller
+}
+
+func (c *Copy) newFront(o Options) (*front, error) {
+	limiter, err := access.NewLimiter(limits)
+	if err != nil {
+		return nil, err
+	}
+	trail := storetrail.New(storetrail.Options{Store: c.store, MaxBytes: math.MaxInt64})
+	f := &front{caller: inprocess.Caller(actor(o.Member.MemberID), o.Member.MemberID)}
+	f.api = api.New(api.Options{
+		Source: c.host, Attach: func(deliver func(core.ReplicaMessage)) (api.Attachment, error) { return c.host.Attach(deliver) },
+		Gate: access.Gate{Limiter: limiter}, Cluster: store.DirectCluster, NodeID: o.Store, Store: o.Store, Epsilon: o.Member.ClockDrift,
+		SessionsPerMember: core.MaxSessions, // the replica enforces the limit of direct mode
+		Audit:             lazyTrail{trail, sync.OnceFunc(func() { c.running.Go(func() { trail.Run(c.life) }) })},
+	})
+	f.server = inprocess.New(f.api, f.caller)
+	c.running.Go(f.server.Serve)
+	c.running.Go(func() { f.api.WatchHealth(c.life) })
+	return f, nil
+}
+
+// actor names this process in the audit trail. The name is its own claim, since the store is the only authority.
+func actor(member string) string {
+	if member != "" {
+		return "member/" + member
+	}
+	host, _ := os.Hostname() // the user's name will do without it
+	return MemberID(cmp.Or(os.Getenv("USER"), os.Getenv("USERNAME"), "operator")) + "@" + MemberID(host)
+}
+
+func (f *front) close() {
+	f.api.EndStreams()
+	f.server.Stop()
+}
+
+// Dial opens another connection to the copy's API.
+func (c *Copy) Dial(endpoint string) (client.Conn, error) { return c.front.server.Dial(endpoint) }
+
+// Handler serves the HTTP API and the live page. Every request gets the role of an operator.
+func (c *Copy) Handler() http.Handler {
+	handler, caller := c.front.api.Handler(), c.front.caller
+	caller.Role = access.RoleOperate
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		handler.ServeHTTP(w, r.WithContext(access.WithCaller(r.Context(), caller)))
+	})
+}
+
+// lazyTrail follows the stored audit trail from the first query on, which most copies never make.
+type lazyTrail struct {
+	*storetrail.Trail
+	start func()
+}
+
+// Extent is part of [auditquery.Source].
+func (t lazyTrail) Extent(ctx context.Context) (auditquery.Extent, error) {
+	t.start()
+	return t.Trail.Extent(ctx)
+}
+
+// Search is part of [auditquery.Source].
+func (t lazyTrail) Search(ctx context.Context, q auditquery.Query) (auditquery.Page, error) {
+	t.start()
+	return t.Trail.Search(ctx, q)
+}

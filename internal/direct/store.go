@@ -1,0 +1,101 @@
+package direct
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"sync"
+
+	"github.com/omnirelay/leadership/adapters/stores"
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/store"
+)
+
+// watchedStore passes calls to the store, and logs what their replies say about its health.
+type watchedStore struct {
+	log      *stores.Log
+	logger   *slog.Logger
+	unusable chan error // holds the first reason why waiting cannot help
+
+	mu            sync.Mutex
+	reads, writes failures
+	warned        bool
+	term          uint64
+	renewals      map[core.SessionID]store.Renewal
+}
+
+// failures are those of the latest calls of one sort.
+type failures struct {
+	inARow int
+	text   string // empty after only one, which is often just a connection that the server has closed
+}
+
+func (f *failures) count(text string) {
+	if text == "" {
+		*f = failures{}
+		return
+	}
+	f.inARow++
+	if f.inARow > 1 {
+		f.text = text
+	}
+}
+
+func newWatchedStore(logger *slog.Logger) *watchedStore {
+	return &watchedStore{logger: logger, unusable: make(chan error, 1)}
+}
+
+// Do is part of host.Store.
+func (s *watchedStore) Do(ctx context.Context, c *store.Call) *store.Reply {
+	r := s.log.Do(ctx, c)
+	if ctx.Err() == nil && (c.Fetch != nil || c.Append != nil || c.Renew != nil) {
+		s.note(c.Fetch != nil, r)
+	}
+	return r
+}
+
+func (s *watchedStore) note(fetch bool, r *store.Reply) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	problem, closed := "", r.Lead.GetClosed() != ""
+	if closed {
+		problem = "the registry is closed: " + r.Lead.Closed
+	} else if r.Status == store.Failed || r.Status == store.Unfit {
+		problem = r.Text
+	}
+	if (closed || r.Status == store.Unfit) && len(s.unusable) == 0 {
+		s.unusable <- store.Unfitf("%s", problem)
+	}
+	if fetch {
+		s.reads.count(problem)
+	} else {
+		s.writes.count(problem)
+	}
+	trouble := cmp.Or(s.reads.text, s.writes.text)
+	if trouble != "" && !s.warned {
+		s.logger.Warn("cannot use the store; retrying", "error", trouble)
+	} else if trouble == "" && s.warned {
+		s.logger.Info("the store works again")
+	}
+	s.warned = trouble != ""
+	if fetch && problem == "" && r.Lead != nil {
+		if s.term != 0 && s.term != r.Lead.Term {
+			s.logger.Warn("the store restarted, failed over or lost writes; elections resume with higher fencing tokens once all leases have ended")
+		}
+		s.term, s.renewals = r.Lead.Term, r.Renewals
+	}
+}
+
+// trouble returns why calls keep failing; it is empty if they do not.
+func (s *watchedStore) trouble() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return cmp.Or(s.reads.text, s.writes.text)
+}
+
+// renewal returns a session's renewal as of the latest fetch.
+func (s *watchedStore) renewal(id core.SessionID) store.Renewal {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.renewals[id]
+}

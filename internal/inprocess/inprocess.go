@@ -1,0 +1,69 @@
+// Package inprocess serves the public API to its own process over in-memory connections, without a socket or a
+// certificate.
+package inprocess
+
+import (
+	"context"
+	"net"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/test/bufconn"
+
+	"github.com/omnirelay/leadership/adapters/access"
+	"github.com/omnirelay/leadership/adapters/api"
+	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/core"
+)
+
+// Endpoint stands in for an address.
+const Endpoint = "in-process:0"
+
+const bufferBytes = 64 << 10
+
+// Caller returns an administrator that may also lead and assign every scope as the given member.
+func Caller(name, member string) access.Caller {
+	return access.Caller{
+		Name: name, Key: "in-process", InProcess: true, Role: access.RoleAdmin, Member: member,
+		Grants: []access.Grant{{ID: access.EveryScope, Assigns: []string{access.EveryScope}, MaxPriority: core.MaxPriority}},
+	}
+}
+
+// Server is the API as one caller sees it.
+type Server struct {
+	listener *bufconn.Listener
+	server   *grpc.Server
+}
+
+// New returns a server that takes every call to be the caller's.
+func New(a *api.Server, caller access.Caller) *Server {
+	// The API registers every method as a stream, so this covers unary calls too.
+	identify := grpc.StreamInterceptor(func(server any, s grpc.ServerStream, _ *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
+		return handle(server, &stream{s, access.WithCaller(s.Context(), caller)})
+	})
+	s := &Server{bufconn.Listen(bufferBytes), grpc.NewServer(append(a.ServerOptions(), identify, grpc.WaitForHandlers(true))...)}
+	a.Register(s.server)
+	return s
+}
+
+// Serve serves until [Server.Stop] is called.
+func (s *Server) Serve() {
+	_ = s.server.Serve(s.listener) // an in-memory listener fails only when the server is stopped
+}
+
+// Stop closes all connections, and waits until their calls have returned.
+func (s *Server) Stop() { s.server.Stop() }
+
+// Dial is a [client.Dialer].
+func (s *Server) Dial(endpoint string) (client.Conn, error) {
+	return grpc.NewClient("passthrough:///"+endpoint, grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return s.listener.DialContext(ctx) }))
+}
+
+// stream is a stream whose context names the caller.
+type stream struct {
+	grpc.ServerStream
+	ctx context.Context
+}
+
+func (s *stream) Context() context.Context { return s.ctx }
