@@ -1,0 +1,111 @@
+package copies
+
+import (
+	"time"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/sim/check"
+	"github.com/omnirelay/leadership/sim/internal/kernel"
+)
+
+type leaseChecks struct {
+	writtenAt map[core.Ack]int64 // when any server first had each renewal
+	overlapTo int64              // until then a broken assumption lets any leases overlap
+}
+
+// renewal holds the highest numbers of a session that a server has had.
+type renewal struct{ latest, beforeMark uint64 }
+
+func newLeaseChecks() leaseChecks { return leaseChecks{writtenAt: map[core.Ack]int64{}} }
+
+func (w *World) noteRenewal(v *server, id core.SessionID, number uint64) {
+	r := v.renewals[id]
+	r.latest = max(r.latest, number)
+	v.renewals[id] = r
+	if key := (core.Ack{Session: id, Number: number}); w.leases.writtenAt[key] == 0 {
+		w.leases.writtenAt[key] = w.Now
+	}
+}
+
+// noteLook notes which renewals a read confirms.
+func (w *World) noteLook(c *appCopy, v *server) {
+	for _, s := range v.end.sessions() {
+		if id := core.SessionID(s.Id); s.MemberId == c.Name && !s.Noted && v.usable() {
+			c.seen.confirmed[id] = max(c.seen.confirmed[id], v.renewals[id].latest)
+		}
+	}
+}
+
+// checkAck checks rule 1 of leases.
+func (w *World) checkAck(c *appCopy, a *core.Ack) {
+	if a == nil {
+		return
+	}
+	w.detailf("%s acknowledges keepalive %d of session %d", c.Name, a.Number, a.Session)
+	if a.Number > c.seen.confirmed[a.Session] && w.leases.overlapTo != kernel.Never {
+		w.failf(check.ConfirmedRenewalProperty, "", "%s acknowledged keepalive %d of session %d, but has not read a usable log "+
+			"in which the session was responsive after that renewal was written", c.Name, a.Number, a.Session)
+	}
+}
+
+// checkLeaseRules checks the ends of sessions and of waits in a server's newest entry.
+func (w *World) checkLeaseRules(v *server, out *registry.Outcome) {
+	e := v.end
+	for _, c := range out.Commands {
+		if s := e.parent.session(core.SessionID(c.GetKeeper().GetSession())); s != nil {
+			w.checkDecision(v, s, c.GetKeeper().Kind)
+		}
+		if s := e.parent.session(core.SessionID(c.GetCloseSession().GetSession())); s != nil && c.GetCloseSession().Exited {
+			w.probe("witnessed exit")
+			if w.progress.byName[s.MemberId].Up {
+				w.failf(check.CausedLossProperty, "", "entry %d says that %s has exited, but it is running", e.Index, s.MemberId)
+			}
+		}
+	}
+	if wait := time.Duration(e.parent.state.WaitNs); !e.state.Forming && w.since(e.jump.at) < wait {
+		w.failf(check.CountedSilenceProperty, "", "elections resume %v after a jump that must wait for %v", w.since(e.jump.at), wait)
+	}
+}
+
+// checkDecision checks rules 2 and 3 of leases.
+func (w *World) checkDecision(v *server, s *logpb.Session, kind logpb.KeeperDecision_Kind) {
+	id, ttl := core.SessionID(s.Id), time.Duration(s.TtlNs)
+	r := v.renewals[id]
+	switch kind {
+	case logpb.KeeperDecision_KIND_CANCEL:
+		w.probe("mark cancelled")
+	case logpb.KeeperDecision_KIND_NOTE:
+		v.renewals[id] = renewal{r.latest, r.latest}
+		c := w.progress.byName[s.MemberId]
+		if r.latest > 0 && !c.leaving && c.Up && c.member.Session() == id && w.calm() > ttl+slack {
+			w.failf(check.HonestSilenceProperty, "", "session %d of the healthy %s was marked unresponsive", id, c.Name)
+		}
+	case logpb.KeeperDecision_KIND_EXPIRE:
+		w.probe(ProbeExpiry)
+		if !s.Noted {
+			w.failf(check.CountedSilenceProperty, "", "session %d expired without being marked unresponsive", id)
+		} else if age := w.since(w.leases.writtenAt[core.Ack{Session: id, Number: r.beforeMark}]); age < ttl {
+			w.failf(check.CountedSilenceProperty, "", "session %d expired %v after renewal %d, and has a TTL of %v", id, age, r.beforeMark, ttl)
+		}
+	}
+}
+
+// checkExclusive is called when a copy gains a scope, which is the only way for an overlap to begin.
+func (w *World) checkExclusive(scope string) {
+	var beliefs []check.Belief
+	holders := 0
+	for _, c := range w.copies {
+		if t, ok := c.holds(scope); ok && t.Failover == core.FailoverLease {
+			holders++
+			if w.Now >= max(w.leases.overlapTo, c.seen.overlapTo) {
+				beliefs = append(beliefs, check.Belief{Process: c.Name, Token: t})
+			}
+		}
+	}
+	if holders > 1 && len(beliefs) < 2 {
+		w.probe("leases overlap outside the assumptions")
+	}
+	check.NewExclusiveLease(w.report).Observe(w.Now, scope, beliefs)
+}

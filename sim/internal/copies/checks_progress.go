@@ -1,0 +1,166 @@
+package copies
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/lease"
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/sim/check"
+	"github.com/omnirelay/leadership/sim/internal/transition"
+)
+
+const sampleEvery = 100 * ms
+
+type progressChecks struct {
+	byName                 map[string]*appCopy // including those that have ended
+	storeHurtTo, anyHurtTo int64
+	exitAt                 int64            // of the latest copy with a member
+	orphanedAt             map[string]int64 // by scope: when its leader died
+	debts                  map[debt]period
+	idleFrom               int64
+}
+
+// debt is something that the copies must bring about.
+type debt struct {
+	property    check.Property
+	scope, what string
+	number      uint64 // tells debts of one kind apart
+}
+
+// period spans the consecutive samples that found a debt.
+type period struct{ from, to int64 }
+
+func newProgressChecks() progressChecks {
+	return progressChecks{byName: map[string]*appCopy{}, orphanedAt: map[string]int64{}, debts: map[debt]period{}}
+}
+
+// owe reports a debt if it has lasted for longer than a limit, and the copies have been able to pay it for as long.
+func (w *World) owe(d debt, able, limit time.Duration) {
+	p, known := w.progress.debts[d]
+	if !known {
+		p.from = w.Now
+	}
+	w.progress.debts[d] = period{p.from, w.Now}
+	if min(w.since(p.from), able) > limit {
+		w.failf(d.property, d.scope, "%s for more than %v (%s %d)", d.what, limit, d.scope, d.number)
+	}
+}
+
+// sample checks the liveness properties, now and at every later sample.
+func (w *World) sample() {
+	switch v := w.primary; {
+	case v.head.Lead.GetClosed() != "":
+		w.hurtAll(w.Now + int64(sampleEvery))
+	case !v.usable():
+		w.owe(debt{property: check.ElectionSLAProperty, what: "no copy has jumped on " + v.Identity}, w.watched(), sec+slack)
+	default:
+		w.checkExpiries()
+		w.checkLeaders()
+		w.checkMoves()
+		w.checkTidying()
+		w.checkIdleCalls()
+	}
+	if len(w.services()) == 0 || w.primary.end == nil {
+		clear(w.progress.orphanedAt) // no failover is possible
+	}
+	maps.DeleteFunc(w.progress.debts, func(_ debt, p period) bool { return p.to != w.Now })
+	w.After(sampleEvery, w.sample)
+}
+
+// checkExpiries checks that one healthy copy is enough to end the session of a copy that is gone.
+func (w *World) checkExpiries() {
+	for _, s := range w.primary.end.sessions() {
+		c, ttl := w.progress.byName[s.MemberId], time.Duration(s.TtlNs)
+		if c.Up {
+			continue
+		}
+		able := min(w.watched(), w.since(c.seen.hurtTo))
+		w.owe(debt{check.BoundedExpiryProperty, "", "a session has outlived " + c.Name, s.Id}, able, outlasts(ttl)+sec+slack)
+		if c.seen.witnessedAt > max(w.progress.storeHurtTo, c.seen.hurtTo) && c.member.Session() == core.SessionID(s.Id) {
+			w.owe(debt{check.BoundedExpiryProperty, "", "the witness of " + c.Name + " is ignored", s.Id}, able, sec+slack)
+		}
+	}
+}
+
+// checkLeaders checks that every shard has a leader with a valid lease about one TTL after the latest fault.
+func (w *World) checkLeaders() {
+	state, ttl := w.primary.end.state, w.mix.longestTTL()
+	candidate := time.Duration(0)
+	for _, c := range w.services() {
+		if !state.Cordoned[c.Name] {
+			candidate = max(candidate, w.healthy(c))
+		}
+	}
+	for _, sc := range state.Scopes {
+		id := sc.Spec.Id
+		held := slices.ContainsFunc(w.copies, func(c *appCopy) bool {
+			t, ok := c.holds(id)
+			return ok && t.Fence == sc.Fence
+		})
+		if id != jobScope && !held && candidate > 0 {
+			w.owe(debt{check.ElectionSLAProperty, id, "a scope has had no leader", 0}, min(candidate, w.calm()), outlasts(ttl)+sec+slack)
+		}
+	}
+}
+
+// checkMoves checks that handovers end, and that a steward starts those that are due.
+func (w *World) checkMoves() {
+	e := w.primary.end
+	able := min(w.watched(), w.calm()-outlasts(w.mix.longestTTL()))
+	for _, sc := range e.state.Scopes {
+		// checkExpiries bounds the wait for a dead leader, which a new copy must watch for a whole TTL.
+		if sc.Ask != nil && w.progress.byName[e.session(core.SessionID(sc.Leader)).MemberId].Up {
+			w.owe(debt{check.TimelyRequestProperty, sc.Spec.Id, "a handover has been pending", sc.Fence}, able, workWithin+sec+slack)
+		}
+	}
+	if !w.mix.clocksAgree() || able < 0 {
+		return // holds and back-offs end by the steward's wall clock
+	}
+	able, limit := min(able, w.since(w.progress.exitAt)), core.DefaultRebalanceInterval+sec+slack+w.mix.skew
+	for _, m := range transition.OwedMoves(e.state, wallEpoch+w.Now, registry.Limits{}, true) {
+		w.owe(debt{m.Property, m.Scope, "a scope has not moved, although " + m.Why + ",", m.Fence}, able, limit)
+	}
+	if moves, _ := w.primary.registry().PlanMovesAt(0, wallEpoch+w.Now); len(moves) > 0 {
+		w.owe(debt{check.MetPlacementProperty, "", "no copy has rebalanced", e.state.NextFence}, able, limit+workWithin)
+	}
+}
+
+// checkSessionLoss checks that a member loses its session only after a fault.
+func (w *World) checkSessionLoss(c *appCopy, change *lease.MemberChange) {
+	if quiet := w.since(max(c.seen.excusedTo, w.progress.storeHurtTo)); !c.leaving && quiet > c.ttl+slack {
+		w.failf(check.KeptSessionProperty, "", "%s lost session %d (%s), %v after its last fault", c.Name, change.Session, change.Reason, quiet)
+	}
+}
+
+// checkAnswer checks that a healthy copy gets a valid command into the log.
+func (w *World) checkAnswer(c *appCopy, r *core.Result) {
+	if r.Revision == 0 && w.healthy(c) > core.DefaultMaxElectionWindow/2 {
+		w.failf(check.TimelyRequestProperty, "", "the healthy %s did not append a request: %s", c.Name, r.Message)
+	}
+}
+
+func (w *World) noteExit(c *appCopy) {
+	p := &w.progress
+	if c.member != nil {
+		p.exitAt = w.Now
+		for _, h := range c.member.Held(c.now()) {
+			if c.role == service && len(w.services()) > 0 {
+				p.orphanedAt[h.Scope] = w.Now
+			}
+		}
+	}
+	w.checkExit(c)
+	if !c.seen.orderly || c.seen.abandons {
+		w.hurt(c, w.Now)
+	}
+}
+
+func (w *World) noteLeader(scope string) {
+	if at, orphaned := w.progress.orphanedAt[scope]; orphaned {
+		w.result.Failovers = append(w.result.Failovers, w.since(at))
+		delete(w.progress.orphanedAt, scope)
+	}
+}

@@ -1,0 +1,194 @@
+package copies
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/lease"
+	"github.com/omnirelay/leadership/core/log"
+	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/sim/internal/kernel"
+)
+
+const (
+	// exitWithin is how long an orderly exit waits for the store.
+	exitWithin = 2 * sec
+	// wallEpoch is the true wall time at which a run begins.
+	wallEpoch = int64(1_800_000_000 * sec)
+	// maxDriftPPM is just within the assumed 1%.
+	maxDriftPPM = 9_990
+)
+
+// role says what a copy is for.
+type role string
+
+const (
+	service role = "service" // leads shards until it is stopped
+	job     role = "job"     // runs one key and exits
+	tool    role = "tool"    // has no member; makes one request and exits
+)
+
+// appCopy is one process of the application. It never restarts.
+type appCopy struct {
+	kernel.Process
+	w    *World
+	role role
+	id   core.NodeID
+	ttl  time.Duration
+	skew time.Duration
+
+	replica *replica.Replica
+	member  *lease.Member // nil for a tool
+	client  *store.Client
+	inbox   []log.Input
+	emitted []replica.Emission
+	acts    []func() // what the application does in the next turn
+	onReady func()
+	answers []func(*core.Result) // by tag, from 1
+	key     string               // that a job runs
+	leaving bool
+	gaveUp  bool // on an orderly exit
+
+	weather  weather
+	pausedTo int64
+	onFormer int // the percentage of its calls that reach a second primary
+
+	seen observed
+}
+
+func (w *World) startCopy(r role, begin func(*appCopy)) {
+	w.started++
+	name := fmt.Sprintf("%s-%d", r, w.started)
+	rng := w.Source(name)
+	clock := kernel.NewClock(w.Now, core.Time(between(rng, 0, 1000*time.Hour)), pick[int64](rng, -maxDriftPPM, 0, maxDriftPPM))
+	c := &appCopy{
+		Process: w.NewProcess(name, rng, clock), w: w, role: r, id: core.NodeID(1 + rng.Uint64N(1<<62)), ttl: pick(rng, w.mix.ttls...),
+		skew: pick(rng, 0, w.mix.skew, between(rng, 0, w.mix.skew)), client: &store.Client{Cluster: store.DirectCluster},
+		onFormer: pick(rng, 0, 0, 0, 100, 100, 100, 20), seen: observed{startedAt: w.Now, confirmed: map[core.SessionID]uint64{}},
+	}
+	c.OnEnd = c.ended
+	w.copies = append(w.copies, c)
+	w.progress.byName[name] = c
+	w.tracef("%s starts with a TTL of %v", name, c.ttl)
+	c.Start(func() { c.run(begin) })
+}
+
+func (c *appCopy) run(begin func(*appCopy)) {
+	cfg := log.Config{
+		ID: c.id, Voters: []core.NodeID{c.id}, Name: c.Name, ClusterID: store.DirectCluster, Store: true, DirectTTL: c.ttl,
+		FormationWindow: ms, SnapshotEntries: c.w.mix.snapshotEntries, Seed: c.Rand.Uint64(),
+	}
+	if chance(c.Rand, c.w.mix.newer) {
+		cfg.MaxVersion = registry.ProtocolVersion + 1
+	}
+	var err error
+	c.replica, err = replica.New(cfg, log.Boot{}, c.now())
+	must(err)
+	drive := replica.NewDrive(c.replica, noDisk{}, c)
+	begin(c)
+	for {
+		must(drive.Turn())
+		c.w.checkAgreement(c)
+		c.deliver()
+		c.runApplication()
+		if c.gaveUp || c.leaving && (c.member == nil || c.member.Closed()) && !c.replica.Status().Busy {
+			c.seen.orderly = !c.gaveUp
+			return
+		}
+		c.CountTurn()
+		c.Wait(kernel.Block{Until: c.nextTurn(), ForInputs: true})
+	}
+}
+
+func (c *appCopy) nextTurn() int64 {
+	soon, due := c.w.Now+int64(20*time.Microsecond), c.replica.Deadline()
+	if len(c.inbox)+len(c.acts) > 0 {
+		return soon
+	}
+	if c.member != nil {
+		due = min(due, c.member.Deadline())
+	}
+	return max(soon, c.Clock.When(due))
+}
+
+// deliver passes on what the replica's turn has emitted.
+func (c *appCopy) deliver() {
+	for _, e := range c.emitted {
+		for _, call := range e.Calls {
+			c.call(&call)
+		}
+		for _, m := range e.Members {
+			c.w.checkAck(c, m.Message.Ack)
+			c.member.Step(c.now(), m.Message)
+		}
+		for _, r := range e.Requests {
+			c.answers[r.Tag-1](r.Result)
+		}
+		for _, r := range e.Reads {
+			if r.Err == nil {
+				c.answers[r.Tag-1](nil)
+			}
+		}
+	}
+	c.emitted = c.emitted[:0]
+}
+
+func (c *appCopy) ended() {
+	w := c.w
+	w.copies = slices.DeleteFunc(w.copies, func(o *appCopy) bool { return o == c })
+	if !w.Over {
+		w.tracef("%s has ended; orderly: %v", c.Name, c.seen.orderly)
+		w.noteExit(c)
+	}
+}
+
+func (c *appCopy) receive(in log.Input) {
+	c.inbox = append(c.inbox, in)
+	c.Arrived()
+}
+
+// request sends a command of a local caller.
+func (c *appCopy) request(command *logpb.Command, then func(*core.Result)) {
+	c.answers = append(c.answers, then)
+	command.RequestId, command.Actor = fmt.Sprintf("%s/request-%d", c.Name, len(c.answers)), "operator"
+	command.Base = c.replica.Registry().Revision()
+	c.inbox = append(c.inbox, log.Input{Request: &log.RequestInput{Tag: uint64(len(c.answers)), Command: command}})
+}
+
+func (c *appCopy) now() core.Time { return c.Clock.At(c.w.Now) }
+
+// Drain is part of [replica.World].
+func (c *appCopy) Drain() []log.Input {
+	n := min(len(c.inbox), core.MaxMessagesPerTurn)
+	inputs := c.inbox[:n:n]
+	c.inbox = c.inbox[n:]
+	for i := range inputs {
+		c.w.noteReply(c, inputs[i].Store)
+	}
+	return inputs
+}
+
+// Now is part of [replica.World]. The process may stall before and after it reads the clock.
+func (c *appCopy) Now() core.Time {
+	c.Port()
+	now := c.now()
+	c.Port()
+	return now
+}
+
+// Wall is part of [replica.World].
+func (c *appCopy) Wall() int64 { return wallEpoch + c.w.Now + int64(c.skew) }
+
+// Emit is part of [replica.World].
+func (c *appCopy) Emit(e replica.Emission) { c.emitted = append(c.emitted, e) }
+
+// noDisk fails every write, because a copy must make none.
+type noDisk struct{ log.Disk }
+
+func (noDisk) Persist(log.Batch) error { return errors.New("a copy has no disk") }

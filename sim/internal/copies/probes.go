@@ -1,0 +1,43 @@
+package copies
+
+import "slices"
+
+// These probes also appear in the statistics of a run.
+const (
+	ProbeCall          = "call"
+	ProbeExpiry        = "session expired"
+	ProbeKill          = "copy killed"
+	ProbeJump          = "jump"
+	ProbeRestart       = "store restarted"
+	ProbeFailover      = "store failed over"
+	ProbeSnapshot      = "running copy read a snapshot"
+	ProbeEffect        = "effect applied"
+	ProbeRefusedEffect = "stale effect refused"
+	ProbeRead          = "read answered"
+)
+
+const probeRuns = "runs"
+
+// enoughRuns is the size from which a swarm must reach every feature and probe.
+const enoughRuns = 300
+
+func (w *World) probe(name string) { w.result.Probes[name]++ }
+
+// Missing names what a swarm with these probes should have reached and did not.
+func Missing(probes map[string]int) []string {
+	if probes[probeRuns] < enoughRuns {
+		return nil
+	}
+	wanted := []string{
+		ProbeExpiry, ProbeKill, ProbeJump, ProbeRestart, ProbeFailover, ProbeSnapshot, ProbeRefusedEffect, ProbeRead,
+		"50 sessions", "mark cancelled", "witnessed exit", "append overtaken", "late change", "repeated change", "call cut", "look cut short",
+		"entries lost", "jump lost", "jump on the same server", "jump over tokens that nobody remembers", "closed log read",
+		"leases overlap outside the assumptions", "job completed", "job skipped", "job ran again after a loss",
+		"asked for transfer", "asked for drain", "asked for rebalance", "assignment followed", "evicted",
+		"idle calls counted", "last copy left",
+	}
+	for _, f := range features() {
+		wanted = append(wanted, f.name)
+	}
+	return slices.DeleteFunc(wanted, func(name string) bool { return probes[name] > 0 })
+}

@@ -1,0 +1,175 @@
+// Package copies simulates direct mode, in which the copies of an application share only a store. Each copy runs the
+// real replica, member and store client. docs/internals/direct.md lists the faults and the properties.
+package copies
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/sim/check"
+	"github.com/omnirelay/leadership/sim/internal/kernel"
+)
+
+const ms, sec = time.Millisecond, time.Second
+
+// Options describe one run.
+type Options struct {
+	Seed uint64
+	// Faulty is how long faults are injected. A quiet part follows, whose length depends on the seed's TTLs.
+	Faulty time.Duration
+	// StopAt ends the run at the first violation of one of these properties; empty: of any.
+	StopAt []check.Property
+	// Trace receives a line for everything that happens. detail marks calls and acknowledgements. It may be nil.
+	Trace func(at int64, detail bool, text string)
+	// Record receives the records of every entry that a server accepts. It may be nil.
+	Record func(*core.Record)
+}
+
+// Result is what a run has found.
+type Result struct {
+	Violations []check.Violation // the first of each property
+	Probes     map[string]int
+	// Failovers are the times from the death of a leader until another copy gained its scope.
+	Failovers []time.Duration
+}
+
+// World is one run.
+type World struct {
+	*kernel.Loop
+	options Options
+	result  Result
+	mix     mix
+	rng     *rand.Rand // of the workload and the faults
+
+	copies  []*appCopy // that are running
+	started int
+	wanted  int // services
+	calls   []*call
+	weather weather
+
+	primary *server
+	former  *server // a second primary; nil: none
+	servers int
+
+	history   history
+	leases    leaseChecks
+	fences    fenceChecks
+	progress  progressChecks
+	successes map[string][]*success // by job key
+}
+
+// New returns the world that a seed draws.
+func New(o Options) *World {
+	w := &World{
+		options: o, result: Result{Probes: map[string]int{}}, successes: map[string][]*success{},
+		history: newHistory(), leases: newLeaseChecks(), fences: newFenceChecks(), progress: newProgressChecks(),
+	}
+	w.Loop = kernel.NewLoop(o.Seed, watcher{w})
+	w.rng = w.Source("world")
+	w.primary = emptyServer(w.newIdentity())
+	return w
+}
+
+// Play runs the world to its end: faults, then a quiet part with at least one service, and then every copy exits.
+func (w *World) Play() Result {
+	defer w.stop()
+	w.probe(probeRuns)
+	w.draw()
+	w.scaleTo(w.mix.services)
+	w.declareShards()
+	w.sample()
+	w.RunTo(int64(w.options.Faulty))
+
+	w.scaleTo(min(max(w.wanted, 1), 5))
+	w.declareShards()
+	w.RunTo(w.Now + int64(2*w.mix.longestTTL()+12*sec))
+
+	w.scaleTo(0)
+	w.RunTo(w.Now + int64(exitWithin+sec))
+	if !w.Over {
+		w.checkEnd()
+	}
+	return w.result
+}
+
+// stop ends every coroutine.
+func (w *World) stop() {
+	w.Over = true
+	for _, c := range slices.Clone(w.copies) {
+		c.Kill()
+	}
+	for _, k := range slices.Clone(w.calls) {
+		k.Kill()
+	}
+}
+
+// left is the time until the quiet part begins.
+func (w *World) left() time.Duration { return max(w.options.Faulty-time.Duration(w.Now), 0) }
+
+// every runs f at random moments, about once per interval, until the quiet part begins.
+func (w *World) every(interval time.Duration, f func()) {
+	w.After(between(w.rng, 0, 2*interval), func() {
+		if w.left() > 0 {
+			f()
+			w.every(interval, f)
+		}
+	})
+}
+
+func (w *World) since(t int64) time.Duration { return time.Duration(w.Now - t) }
+
+func (w *World) tracef(format string, args ...any) {
+	if w.options.Trace != nil {
+		w.options.Trace(w.Now, false, fmt.Sprintf(format, args...))
+	}
+}
+
+func (w *World) detailf(format string, args ...any) {
+	if w.options.Trace != nil {
+		w.options.Trace(w.Now, true, fmt.Sprintf(format, args...))
+	}
+}
+
+func (w *World) failf(p check.Property, scope, format string, args ...any) {
+	w.report(check.Violation{Property: p, At: w.Now, Scope: scope, Text: fmt.Sprintf(format, args...)})
+}
+
+func (w *World) report(v check.Violation) {
+	if w.Over || slices.ContainsFunc(w.result.Violations, func(o check.Violation) bool { return o.Property == v.Property }) {
+		return
+	}
+	w.result.Violations = append(w.result.Violations, v)
+	w.Over = len(w.options.StopAt) == 0 || slices.Contains(w.options.StopAt, v.Property)
+}
+
+// watcher reports the failures of processes.
+type watcher struct{ *World }
+
+func (watcher) CrashedAtPort(*kernel.Process) {}
+
+func (w watcher) Spun(p *kernel.Process) {
+	w.failf(check.NoSpinProperty, "", "%s took %d turns within %v", p.Name, kernel.MaxTurns, kernel.SpinWindow)
+	w.Over = true
+}
+
+func (w watcher) Panicked(p *kernel.Process, what, stack string) {
+	w.failf(check.NoPanicProperty, "", "%s panicked: %s\n%s", p.Name, what, stack)
+}
+
+func between(rng *rand.Rand, least, most time.Duration) time.Duration {
+	return least + time.Duration(rng.Int64N(int64(most-least)+1))
+}
+
+func pick[T any](rng *rand.Rand, from ...T) T { return from[rng.IntN(len(from))] }
+
+func chance(rng *rand.Rand, percent int) bool { return percent > 0 && rng.IntN(100) < percent }
+
+// must turns an error of the core into a violation of NoPanic.
+func must(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
