@@ -42,7 +42,7 @@ func balance(b *bench) {
 		await("the first assignment", func() bool { return strings.Contains(string(value(os.ReadFile(coordinator.log))), "assigned") })
 		_, failedInMoves := service.busiest(customers, 2) // the first count began before the assignment
 		owners, _ := service.set.Table().Leaders()
-		ratio, failed := service.busiest(customers, b.times(8, 4))
+		ratio, failed := service.busiest(customers, b.size(8, 4))
 		add("busiest worker with the example's coordinator", "x mean", ratio)
 		add("orders that failed during and after the moves", "calls", failedInMoves+failed)
 		moved := 0.0

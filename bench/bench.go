@@ -19,6 +19,8 @@ import (
 type bench struct {
 	systems []*system
 	quick   bool
+	percent int    // of the full repetitions
+	crowds  []int  // the sizes of the crowd row; nil: its own
 	dir     string // for the data of servers
 	report  report
 	started int // clusters so far
@@ -124,7 +126,7 @@ func (b *bench) measure(r row) (err error) {
 	b.report.row, b.early = r.name, 0
 	r.run(b)
 	if b.early > 0 {
-		b.report.remark(r.name, fmt.Sprintf("not counted: %d leaders that had lost their scope before anything was done to them", b.early))
+		b.report.remark(r.name, fmt.Sprintf("not counted: %d leaders that lost their lease before the fault", b.early))
 	}
 	return nil
 }
@@ -194,8 +196,11 @@ func (b *bench) alternate(times int, runs map[string]func()) {
 	}
 }
 
-// times is how often to repeat something.
-func (b *bench) times(full, quick int) int {
+// times returns how often to repeat something. It is never less than in a quick run.
+func (b *bench) times(full, quick int) int { return b.size(max(quick, full*b.percent/100), quick) }
+
+// size returns the size of a workload, which -percent does not change.
+func (b *bench) size(full, quick int) int {
 	if b.quick {
 		return quick
 	}

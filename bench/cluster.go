@@ -82,7 +82,7 @@ func (a acts) began(scope int) {
 	}
 }
 
-// standing is a member's wish to lead.
+// standing is a member's candidacy.
 type standing struct {
 	acts     acts
 	deposed  atomic.Int64    // leaderships that ended though this member lives and wanted them

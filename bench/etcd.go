@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -43,10 +44,24 @@ func startEtcd(program, dir string, at sites, args ...string) cluster {
 	return e
 }
 
-// newEtcdClient has the time-outs of etcdctl. Without them a watch at a host that is gone hangs for
+// newEtcdClient has the timeouts of etcdctl. Without them a watch at a host that is gone hangs for
 // many minutes; gRPC makes 10 s of the first.
 func newEtcdClient(endpoints ...string) *clientv3.Client {
-	return value(clientv3.New(clientv3.Config{Endpoints: endpoints, DialTimeout: 2 * time.Second, DialKeepAliveTime: 2 * time.Second, DialKeepAliveTimeout: 6 * time.Second, Logger: zap.NewNop()}))
+	return value(clientv3.New(clientv3.Config{
+		Endpoints: endpoints, Logger: zap.NewNop(),
+		DialTimeout: 2 * time.Second, DialKeepAliveTime: 2 * time.Second, DialKeepAliveTimeout: 6 * time.Second,
+	}))
+}
+
+// retried calls f until it succeeds, with growing and jittered pauses, as leaderd's SDK does by itself.
+func retried[T any](f func() (T, error)) T {
+	end := time.Now().Add(crowdPatience)
+	for pause := 50 * time.Millisecond; ; pause = min(2*pause, 5*time.Second) {
+		if v, err := f(); err == nil || time.Now().After(end) {
+			return value(v, err)
+		}
+		time.Sleep(pause/2 + rand.N(pause/2))
+	}
 }
 
 func (e *etcdCluster) servers() []*process { return e.processes }
@@ -107,7 +122,7 @@ type etcdMember struct {
 
 func joinEtcd(p pass) member {
 	m := &etcdMember{pass: p, client: newEtcdClient(p.Endpoints...)}
-	value(m.live())
+	retried(m.live)
 	return m
 }
 

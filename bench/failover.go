@@ -17,8 +17,8 @@ var faults = []fault{
 	{"process killed", func(h *process, _ *place) { h.Kill() }, false},
 	{"process paused", func(h *process, _ *place) { h.pause() }, false},
 	{"host gone", func(_ *process, at *place) { at.cut(outward, inward) }, true},
-	{"host cut off, heard no more", func(_ *process, at *place) { at.cut(outward) }, true},
-	{"host cut off, hears no more", func(_ *process, at *place) { at.cut(inward) }, true},
+	{"host cannot send", func(_ *process, at *place) { at.cut(outward) }, true},
+	{"host cannot receive", func(_ *process, at *place) { at.cut(inward) }, true},
 }
 
 // lane is one system with one fault and TTL. All lanes run at the same time: they wait for leases.

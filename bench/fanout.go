@@ -15,7 +15,7 @@ const mostClients = 1000
 // fanout is how long it takes until every subscriber knows who was elected. Systems do not take turns here: a thousand idle
 // connections of one would slow the other.
 func fanout(b *bench) {
-	for _, n := range []int{b.times(1000, 100), b.times(10_000, 1000)} {
+	for _, n := range []int{b.size(1000, 100), b.size(10_000, 1000)} {
 		for _, s := range b.recommended() {
 			c := b.start(s)
 			b.tellAll(s.name, c, n)
@@ -29,7 +29,7 @@ func fanout(b *bench) {
 }
 
 func (b *bench) tellAll(system string, c cluster, n int) {
-	f := figure{What: "fan-out: from a wish to lead until the last subscriber knows the leader", Unit: "ms", By: "subscribers", At: float64(n)}
+	f := figure{What: "fan-out: from a campaign until the last subscriber knows the leader", Unit: "ms", By: "subscribers", At: float64(n)}
 	told := make(chan string, 2*n)
 	ctx, cancel := context.WithCancel(context.Background())
 	b.cleanup = append(b.cleanup, cancel)

@@ -48,7 +48,7 @@ func floors(b *bench) {
 // write it to their disks, and the first answers when it and one more have. There is no TLS, no encoding and no state. The
 // function returned makes one request.
 func (b *bench) bareMajority() func() time.Duration {
-	b.report.Systems[theMachine] = "in a hand-over: three bare processes, four messages in a row, one write each"
+	b.report.Systems[theMachine] = "in a handover: three bare processes, four messages in a row, one write each"
 	var here *place
 	at := []string{here.address(), here.address(), here.address()}
 	for i, args := range [][]string{at, at[1:2], at[2:]} {

@@ -8,8 +8,8 @@ import (
 
 // handover resigns to a successor that stands already, to and fro between two members.
 func handover(b *bench) {
-	first := figure{What: "first election: ask to lead a new scope until it is led", Unit: "ms"}
-	over := figure{What: "hand-over: resign until the successor acts", Unit: "ms"}
+	first := figure{What: "first election: from a campaign for a new scope until its leader acts", Unit: "ms"}
+	over := figure{What: "handover: from a resignation until the successor acts", Unit: "ms"}
 	runs := map[string]func(){}
 	for _, s := range b.recommended() {
 		c := b.start(s)
@@ -48,8 +48,8 @@ func handover(b *bench) {
 	}
 }
 
-// rest waits until a successor's wish is known everywhere. Processors and disk go to sleep meanwhile, as they do
-// before most hand-overs.
+// rest waits until all servers know the successor. Processors and disk go to sleep meanwhile, as they do
+// before most handovers.
 func rest() { time.Sleep(150*time.Millisecond + rand.N(150*time.Millisecond)) }
 
 // loads are how many elections are asked for at the same time, and of how many in all.
@@ -64,7 +64,7 @@ func elections(b *bench) {
 		runs[s.name] = func() {
 			for _, t := range loads {
 				round++
-				n := b.times(t.n, t.quick)
+				n := b.size(t.n, t.quick)
 				b.elect(s.name, c, fmt.Sprintf("first-%d", round), n, t.at)
 				b.handOverMany(s.name, c, fmt.Sprintf("again-%d", round), n, t.at)
 			}
@@ -81,7 +81,7 @@ func (b *bench) elect(system string, c cluster, prefix string, n, at int) {
 	}
 	leads := newActs(n)
 	lead := c.newcomers(members, prefix, leads)
-	time.Sleep(500 * time.Millisecond) // until the wishes are known everywhere
+	time.Sleep(500 * time.Millisecond) // until all servers know the candidates
 	b.rate(system, c, "first elections", n, at, func(i int) {
 		lead(i)
 		next("an election", leads[i])
@@ -98,7 +98,7 @@ func (b *bench) handOverMany(system string, c cluster, prefix string, n, at int)
 	var stands [2]*standing
 	var pair [2]member
 	for i := range pair {
-		pair[i] = b.join(c, fmt.Sprintf("heir-%d", i), 30*time.Second)
+		pair[i] = b.join(c, fmt.Sprintf("candidate-%d", i), 30*time.Second)
 		stands[i] = pair[i].stand(prefix, newActs(n))
 		if i == 0 {
 			for j := range n {
@@ -108,8 +108,8 @@ func (b *bench) handOverMany(system string, c cluster, prefix string, n, at int)
 	}
 	for from := range 2 {
 		stands[1-from].again()
-		time.Sleep(500 * time.Millisecond) // until the wishes are known everywhere
-		b.rate(system, c, "hand-overs", n, at, func(i int) {
+		time.Sleep(500 * time.Millisecond) // until all servers know the candidates
+		b.rate(system, c, "handovers", n, at, func(i int) {
 			stands[from].resign(i)
 			next("the successor", stands[1-from].acts[i])
 		})
@@ -132,7 +132,7 @@ func (b *bench) rate(system string, c cluster, what string, n, at int, f func(i 
 	seconds, cpu := time.Since(began).Seconds(), useOf(c.servers()).cpu-before.cpu
 	point := figure{What: what, By: "in flight", At: float64(at)}
 	perSecond, latency, cost := point, point, point
-	perSecond.Unit, perSecond.Higher, latency.Unit, cost.Unit = "per second", true, "ms each", "us of the servers' CPU each"
+	perSecond.Unit, perSecond.Higher, latency.Unit, cost.Unit = "per second", true, "ms each", "us of server CPU each"
 	b.report.add(system, perSecond, float64(n)/seconds)
 	b.report.add(system, latency, took...)
 	b.report.add(system, cost, cpu/float64(n)*1e6)

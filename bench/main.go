@@ -22,22 +22,23 @@ type row struct {
 }
 
 var rows = []row{
-	{"handover", "a leader resigns until its successor acts", handover},
-	{"elections", "first elections and hand-overs with 1, 64 and 512 in flight", elections},
-	{"registrar", "the server that orders the log is killed or its host gone, alone and with a leader", registrarFails},
+	{"handover", "the time from a resignation until the successor acts", handover},
+	{"elections", "first elections and handovers with 1, 64 and 512 in flight", elections},
+	{"registrar", "the Raft leader is killed or its host vanishes, together with the leader of a scope", registrarFails},
 	{"failover", "a leader's process is killed or paused, its host is gone or cut off", failover},
 	{"witnessed", "a leader is killed and a witness reports it, beside a PostgreSQL advisory lock", witnessed},
 	{"packages", "a Python or Node.js leader hands over or is killed, with a TTL of 60 s", packages},
 	{"slow", "the registrar is lost while round trips take 50 to 200 ms", slowLinks},
-	{"crowd", "9,900 members connect at once (quick: 500)", crowd},
+	{"crowd", "1,000 and 9,900 members connect at once (quick: 500); see -crowd", crowd},
 	{"mass", "a member that leads 10,000 scopes dies among many others", mass},
 	{"assign", "a coordinator moves 1,000 shards among 20 processes while routed calls go on", assign},
 	{"balance", "examples/coordinator balances a skewed load", balance},
-	{"steady", "CPU and memory while nothing happens, by scopes and by members", steady},
-	{"fanout", "an election is told to 1,000 and 10,000 subscribers (quick: 100 and 1,000)", fanout},
+	{"steady", "CPU and memory without elections, by scopes and by members", steady},
+	{"capacity", "the cost of a member, a scope, a subscriber and an election, each at two sizes", capacity},
+	{"fanout", "an election reaches 1,000 and 10,000 subscribers (quick: 100 and 1,000)", fanout},
 	{"direct", "copies that share only PostgreSQL, beside an advisory lock", directMode},
-	{"start", "three servers start on nothing", start},
-	{"floors", "what the machine takes for a write to the disk and a round trip", floors},
+	{"start", "three servers start with empty disks", start},
+	{"floors", "this machine's time for a disk sync and for a round trip", floors},
 }
 
 func main() {
@@ -57,10 +58,12 @@ func main() {
 	}
 	b := &bench{}
 	only := flag.String("rows", "", "measure only these, separated by commas; empty: all")
-	flag.BoolVar(&b.quick, "quick", false, "fewer repetitions")
+	flag.BoolVar(&b.quick, "quick", false, "fewer repetitions and smaller sizes")
+	flag.IntVar(&b.percent, "percent", 100, "percentage of the repetitions and observation times, at the full sizes")
+	flag.Func("crowd", "numbers of members in the crowd row, separated by commas", b.setCrowds)
 	flag.Func("leaderd", "program to measure, PATH or NAME=PATH; several are compared (default ../bin/leaderd)", b.addLeaderd)
 	etcd := flag.String("etcd", "../.tools/bin/etcd", "etcd server; empty: none")
-	out := flag.String("out", "out", "folder for text, JSON and plots")
+	out := flag.String("out", "out", "directory for text, JSON and plots")
 	flag.Usage = usage
 	flag.Parse()
 	if err := measureAll(b, *only, *etcd, *out); err != nil {

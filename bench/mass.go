@@ -7,11 +7,11 @@ import (
 
 // mass kills a member that leads 10,000 scopes, while more and more others stand for them.
 func mass(b *bench) {
-	heirs := []int{10, 100, 950}
+	candidates := []int{10, 100, 950}
 	if b.quick {
-		heirs = []int{50}
+		candidates = []int{50}
 	}
-	for _, n := range heirs {
+	for _, n := range candidates {
 		runs := map[string]func(){}
 		for _, s := range b.recommended() {
 			runs[s.name] = func() { b.massDeath(s, n); b.cleanUp() }
@@ -20,17 +20,17 @@ func mass(b *bench) {
 	}
 }
 
-func (b *bench) massDeath(s *system, heirs int) {
+func (b *bench) massDeath(s *system, candidates int) {
 	const n = 10_000
 	c := b.start(s)
 	beside := newLeaders(b, c, 2*time.Second, 10)
 	c.declare("mass", n)
 	holder := hold(b, post{c.pass("holder", 2*time.Second), "mass", n}, nil)
-	members := make([]member, heirs)
-	each(heirs, 16, func(i int) { members[i] = b.join(c, fmt.Sprintf("heir-%d", i), 30*time.Second) })
+	members := make([]member, candidates)
+	each(candidates, 16, func(i int) { members[i] = b.join(c, fmt.Sprintf("candidate-%d", i), 30*time.Second) })
 	taken := newActs(n)
 	c.inherit(members, "mass", taken)
-	time.Sleep(time.Duration(b.times(10, 4)) * time.Second) // until all wishes are known
+	time.Sleep(time.Duration(b.size(10, 4)) * time.Second) // until all servers know the candidates
 	beside.refresh()
 	beside.look()
 
@@ -51,9 +51,10 @@ func (b *bench) massDeath(s *system, heirs int) {
 		return
 	}
 	add := func(what, unit string, v ...float64) {
-		b.report.add(s.name, figure{What: "death of a leader of 10,000 scopes, " + what, Unit: unit, By: "heirs", At: float64(heirs)}, v...)
+		f := figure{What: "leader of 10,000 scopes killed, " + what, Unit: unit, By: "candidates", At: float64(candidates)}
+		b.report.add(s.name, f, v...)
 	}
-	add("until the first is led again", "ms", ms(first.Sub(killed)))
-	add("from the first to the last that is led again", "ms", ms(last.Sub(first)))
-	add("bystanders deposed", "%", beside.deposed()...)
+	add("until the first re-election", "ms", ms(first.Sub(killed)))
+	add("from the first re-election to the last", "ms", ms(last.Sub(first)))
+	add("healthy leaders deposed", "%", beside.deposed()...)
 }

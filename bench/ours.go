@@ -182,15 +182,15 @@ func (m *oursMember) close() { m.client.Close() }
 func (m *oursMember) stand(prefix string, a acts) *standing {
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &standing{acts: a, again: func() {}} // Run goes on standing
-	wish := client.Scope{ID: prefix}
+	scope := client.Scope{ID: prefix}
 	if len(a) > 1 {
-		wish = client.Scope{Kind: kindOf(prefix)}
+		scope = client.Scope{Kind: kindOf(prefix)}
 	}
 	var leading sync.Map // by scope: what ends it when closed
 	over := make(chan struct{})
 	go func() {
 		defer close(over)
-		err := m.client.Run(ctx, []client.Scope{wish}, func(lead context.Context, t client.Token) error {
+		err := m.client.Run(ctx, []client.Scope{scope}, func(lead context.Context, t client.Token) error {
 			i := 0
 			if len(a) > 1 {
 				i = value(strconv.Atoi(t.Scope[len(prefix)+1:]))

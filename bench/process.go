@@ -12,6 +12,8 @@ import (
 	"sync"
 	"syscall"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/omnirelay/leadership/adapters/spawn"
 )
 
@@ -62,15 +64,18 @@ type use struct {
 	private float64
 }
 
-const ticksPerSecond = 100 // of /proc, on every Linux that Go runs on
+// cpuSeconds reads the CPU clock of a process. /proc counts in steps of 10 ms, which is too coarse for an idle server.
+func cpuSeconds(pid int) float64 {
+	var t unix.Timespec
+	must(unix.ClockGettime(int32(^pid<<3|2), &t)) //nolint:gosec // the id that clock_getcpuclockid(3) returns
+	return float64(t.Nano()) / 1e9
+}
 
 func useOf(servers []*process) (u use) {
 	for _, p := range servers {
 		stat := value(os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.PID())))
 		fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
-		for _, f := range []string{fields[11], fields[12]} { // user and system
-			u.cpu += value(strconv.ParseFloat(f, 64)) / ticksPerSecond
-		}
+		u.cpu += cpuSeconds(p.PID())
 		u.rss += value(strconv.ParseFloat(fields[21], 64)) * float64(os.Getpagesize()) / (1 << 20)
 		u.private += privateMemory(strconv.Itoa(p.PID()))
 	}

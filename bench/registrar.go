@@ -49,7 +49,7 @@ type outage struct {
 	doomed    *process // leads beside the registrar, on the same host
 	leader    *standing
 	successor *standing
-	heir      *standing // of the doomed
+	standby   *standing // of the doomed
 }
 
 func newOutage(b *bench, s *system, name string, at sites) *outage {
@@ -69,7 +69,7 @@ func (o *outage) prepare(b *bench, round int) {
 	o.leader = o.resigns.stand(scope, newActs(1))
 	next("the leader", o.leader.acts[0])
 	o.doomed = hold(b, post{o.cluster.pass(doomed, 2*time.Second), doomed, 1}, o.at[o.registrar])
-	o.successor, o.heir = o.takes.stand(scope, newActs(1)), o.takes.stand(doomed, newActs(1))
+	o.successor, o.standby = o.takes.stand(scope, newActs(1)), o.takes.stand(doomed, newActs(1))
 	for _, x := range o.bystanders {
 		x.refresh()
 	}
@@ -91,23 +91,24 @@ func (o *outage) strike(b *bench) {
 		func() { command = o.commandWorks() },
 		func() { o.leader.withdraw() },
 		func() { handedOver = next("a successor", o.successor.acts[0]) },
-		func() { replaced = next("an heir", o.heir.acts[0]) },
+		func() { replaced = next("a replacement", o.standby.acts[0]) },
 	)
 	add := func(what string, at time.Time) {
 		b.replaced(o.system.name, figure{What: o.name + ", " + what, Unit: "ms"}, began, at)
 	}
 	add("until a command works again", command)
-	add("until a hand-over asked for then is done", handedOver)
-	add("until who led beside it is replaced, TTL 2s", replaced)
+	add("until a pending handover completes", handedOver)
+	add("until a leader on the same host is replaced, TTL 2s", replaced)
 	time.Sleep(500 * time.Millisecond) // whoever loses a lease of 2 s by this has lost it
 	for _, x := range o.bystanders {
-		b.report.add(o.system.name, figure{What: fmt.Sprintf("%s, bystanders with TTL %v deposed", o.name, x.ttl), Unit: "%"}, x.deposed()...)
+		f := figure{What: fmt.Sprintf("%s, healthy leaders with TTL %v deposed", o.name, x.ttl), Unit: "%"}
+		b.report.add(o.system.name, f, x.deposed()...)
 	}
 }
 
 func (o *outage) mend() {
 	o.successor.withdraw()
-	o.heir.withdraw()
+	o.standby.withdraw()
 	server := o.cluster.servers()[o.registrar]
 	if site := o.at[o.registrar]; site != nil {
 		server.Kill()

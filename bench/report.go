@@ -56,23 +56,20 @@ type report struct {
 
 func (r *report) describe(b *bench) {
 	r.Began, r.Quick = time.Now().UTC().Truncate(time.Second), b.quick
-	r.Machine = fmt.Sprintf("%d processors, %s/%s, load %.1f", runtime.NumCPU(), runtime.GOOS, runtime.GOARCH, load())
-	if load() > float64(runtime.NumCPU()) {
-		r.remark("all rows", "this machine has other work to do: it decides about these figures more than what is measured")
+	busy := busyShare()
+	r.Machine = fmt.Sprintf("%d CPUs, %s/%s, %.0f%% busy at the start", runtime.NumCPU(), runtime.GOOS, runtime.GOARCH, 100*busy)
+	if busy > maxBusyShare {
+		r.remark("all rows", "this machine has other work, which distorts the results; stop that work and measure again")
 	}
 	r.Systems = map[string]string{}
 	for _, s := range b.systems {
 		r.Systems[s.name] = fmt.Sprintf("%s; smallest TTL %v", s.version, s.minTTL)
 		r.systems = append(r.systems, s.name)
 	}
-	r.Settings = "three servers each on this machine, with their defaults unless a line says else; leaderd speaks mutual TLS and lets one machine call as many members, etcd plain HTTP"
-}
-
-// load is how many processes wanted to run in the last minute; 0: unknown.
-func load() (l float64) {
-	data, _ := os.ReadFile("/proc/loadavg")
-	_, _ = fmt.Sscan(string(data), &l)
-	return l
+	r.Settings = "three servers each on this machine, with default timing unless stated; leaderd uses mutual TLS, etcd plain HTTP"
+	if !b.quick && b.percent != 100 {
+		r.Settings += fmt.Sprintf("; %d%% of the repetitions", b.percent)
+	}
 }
 
 // add notes what a system did. Without samples it shows that there should be some.

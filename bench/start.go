@@ -13,7 +13,7 @@ func start(b *bench) {
 			c := b.start(s)
 			m := b.join(c, "first", 2*time.Second)
 			acts := next("the first leader", m.stand("first", newActs(1)).acts[0])
-			b.report.add(s.name, figure{What: "start: from nothing until the first leader acts", Unit: "ms"}, ms(acts.Sub(began)))
+			b.report.add(s.name, figure{What: "cold start: until the first leader acts", Unit: "ms"}, ms(acts.Sub(began)))
 			b.cleanUp()
 		}
 	}
