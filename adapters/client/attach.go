@@ -95,6 +95,7 @@ func (c *Client) noteTrouble(address string, served bool, err error) {
 	defer c.mu.Unlock()
 	if c.link == nil || c.link.silent || !errors.Is(err, errLate) {
 		c.trouble = err
+		signal(c.wanting)
 	}
 	switch useless := c.endpoints.refused(address, err); {
 	case errors.As(err, new(revokedError)):
@@ -188,6 +189,7 @@ func (c *Client) welcomed(l *link, w *controlpb.Welcome) error {
 		return again
 	})
 	c.link = l
+	signal(c.wanting)
 	c.calls.prefer(l.address) // one connection will do
 	c.member.Attached(now)
 	c.flush(now)

@@ -83,7 +83,7 @@ type Client struct {
 	stopping chan struct{} // closed when Close begins
 
 	wake    chan struct{}
-	wanting chan struct{}   // holds a token when something may be stood for and not led
+	wanting chan struct{}   // holds a token when the result of Waiting may have changed
 	doubted chan struct{}   // holds a token when a node may have started or stopped serving
 	opened  chan struct{}   // holds a token when a request to open a session was answered
 	closed  chan struct{}   // holds a token when the session is closed

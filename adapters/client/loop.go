@@ -44,6 +44,9 @@ func (c *Client) turn(longestSleep time.Duration) time.Duration {
 	if c.member.Closed() {
 		signal(c.closed)
 	}
+	if c.member.Session() == 0 && c.link == nil && c.lapsed() {
+		return time.Hour // nothing can be sent or lost, and a welcome wakes the loop
+	}
 	if c.member.Session() == 0 { // a suspension can end no lease
 		longestSleep = max(longestSleep, answerWithin)
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"strings"
-	"sync"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/wire/controlpb"
@@ -13,9 +12,6 @@ import (
 
 // ProcessVariable is the environment variable that sets the default of [Options.Process].
 const ProcessVariable = "OMNIRELAY_PROCESS"
-
-// defaultNames holds the default process names of this program's open clients.
-var defaultNames sync.Map
 
 // nameProcess gives a member without a process name the first free default name. The caller must call free when the
 // client no longer uses that name.
@@ -28,14 +24,8 @@ func (o *Options) nameProcess() (free func()) {
 		host, _ := os.Hostname() // without it, the process id has to do
 		first = hostAndPID(host, os.Getpid())
 	}
-	name := first
-	for n := 2; ; n++ {
-		if _, taken := defaultNames.LoadOrStore(name, true); !taken {
-			o.Process = name
-			return func() { defaultNames.Delete(name) }
-		}
-		name = fmt.Sprintf("%s-%d", first, n)
-	}
+	o.Process, free = defaultNames.take(first)
+	return free
 }
 
 // hostAndPID returns a valid process name for any host name.

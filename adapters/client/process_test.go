@@ -35,3 +35,10 @@ func TestEveryHostNameGivesAValidProcessName(t *testing.T) {
 		}
 	}
 }
+
+func TestANameCostsTheSameAmongThousandsOfClients(t *testing.T) {
+	names := processNames{taken: map[string]bool{}, skip: map[string]int{}}
+	if allocations := testing.AllocsPerRun(2000, func() { names.take("web") }); allocations > 100 {
+		t.Errorf("a name takes %v allocations", allocations)
+	}
+}

@@ -131,6 +131,9 @@ func (r *run) withdraw() {
 		r.client.member.Withdraw(sel)
 	}
 	r.selectors = nil
+	if r.client.link == nil {
+		signal(r.client.wanting)
+	}
 }
 
 // end stops standing, gives up what f was not called for, and says why.

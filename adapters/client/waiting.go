@@ -25,6 +25,8 @@ func (c *Client) noSession() string {
 	return "the cluster has not opened a session yet; its nodes may lack a majority"
 }
 
+const noAnswer = "no node has answered yet"
+
 // Obstacle is the reason why this process does not lead a scope.
 type Obstacle string
 
@@ -56,6 +58,10 @@ func (w Waiting) String() string { return "waiting to lead " + w.Scope + ": " + 
 func (w Waiting) same(o Waiting) bool {
 	return w.Obstacle == o.Obstacle && w.Leader == o.Leader && w.Since.Equal(o.Since)
 }
+
+// needsPolling reports whether the obstacle can change without a signal on the client's wanting channel. Thousands of
+// members that queue for a handshake must not spend the CPU time that those handshakes need.
+func (w Waiting) needsPolling() bool { return w.Detail != noAnswer }
 
 // Waiting returns one entry for each [Scope] of a running [Client.Run] that matches nothing that this process
 // leads. The list is refreshed about once a second.
@@ -116,7 +122,8 @@ func (c *Client) explain() {
 				c.o.OnWaiting(w)
 			}
 		}
-		if len(now) == 0 {
+		if !slices.ContainsFunc(now, Waiting.needsPolling) {
+			tick.Stop()
 			select {
 			case <-c.ctx.Done():
 			case <-c.wanting:
@@ -177,7 +184,7 @@ func (c *Client) obstacleHere(sel *logpb.Selector) (Waiting, *link) {
 	case l == nil && trouble != nil:
 		return Waiting{Scope: scope, Obstacle: Unreachable, Detail: "no node serves this process: " + status.Convert(trouble).Message()}, nil
 	case l == nil:
-		return Waiting{Scope: scope, Obstacle: Unreachable, Detail: "no node has answered yet"}, nil
+		return Waiting{Scope: scope, Obstacle: Unreachable, Detail: noAnswer}, nil
 	case session == 0 && sel.GetId() == "":
 		return Waiting{Scope: scope, Obstacle: NoRegistrar, Detail: c.noSession()}, nil
 	case sel.GetId() == "":
