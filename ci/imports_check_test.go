@@ -68,7 +68,8 @@ func brokenImportRules(rules []importRule, pkgs []listed) []string {
 			if imported == module+"/internal/base/inputfile" || strings.HasPrefix(imported, module+"/internal/base/strict") {
 				return !strings.HasPrefix(r.path, "core") // all input files have one reader and one decoder
 			}
-			common := imported == module+"/internal/base/backoff" || imported == module+"/internal/base/resolve"
+			common := imported == module+"/internal/base/backoff" || imported == module+"/internal/base/resolve" ||
+				imported == module+"/internal/base/quietconn"
 			return common && strings.HasPrefix(r.path, "adapters/") // every adapter may retry, and connect to a name
 		}), r.may)...)
 		tests := slices.DeleteFunc(slices.Concat(p.TestImports, p.XTestImports), func(imported string) bool {

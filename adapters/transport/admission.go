@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc/peer"
+
+	"github.com/omnirelay/leadership/internal/base/quietconn"
 )
 
 // admission counts the connections of one listener, whatever carries them. Callers who
@@ -217,7 +219,7 @@ func (l *admitting) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &admitted{Conn: conn, visitor: l.admission.enter(conn.RemoteAddr(), func() { _ = conn.Close() })}, nil
+	return &admitted{Conn: quietconn.Wrap(conn), visitor: l.admission.enter(conn.RemoteAddr(), func() { _ = conn.Close() })}, nil
 }
 
 func (l *admitting) Close() error {

@@ -103,6 +103,7 @@ func (o *ChannelOptions) dialTCP() (*grpc.ClientConn, error) {
 		grpc.WithDisableServiceConfig(), grpc.WithDisableRetry(), grpc.WithUserAgent(o.UserAgent),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(o.MessageBytes)),
 		grpc.WithStaticStreamWindowSize(ReplyWindow), grpc.WithStaticConnWindowSize(ReplyWindow),
+		grpc.WithReadBufferSize(0), // TLS has a buffer already
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: MinReconnect, Multiplier: 1.6, Jitter: 0.2, MaxDelay: MaxReconnect},
 			MinConnectTimeout: longHandshake,

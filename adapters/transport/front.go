@@ -186,6 +186,7 @@ func NewGRPCFront(o FrontOptions, options ...grpc.ServerOption) *GRPCFront {
 		grpc.MaxRecvMsgSize(l.MessageBytes), grpc.MaxConcurrentStreams(uint32(l.Streams)), //nolint:gosec // validated
 		grpc.MaxHeaderListSize(uint32(headerReach * l.HeaderBytes)), //nolint:gosec // validated
 		grpc.StaticStreamWindowSize(streamWindow), grpc.StaticConnWindowSize(connectionWindow),
+		grpc.ReadBufferSize(0), // TLS has a buffer already
 		grpc.KeepaliveParams(keepalive.ServerParameters{MaxConnectionIdle: l.UnusedTimeout, Time: ServerPing, Timeout: ServerPing}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: PingInterval / 2, PermitWithoutStream: true}),
 		grpc.ChainUnaryInterceptor(l.enterUnary), grpc.ChainStreamInterceptor(l.enterStream),

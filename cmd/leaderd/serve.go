@@ -19,6 +19,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/node/allstores"
 	"github.com/omnirelay/leadership/adapters/telemetry"
 	"github.com/omnirelay/leadership/internal/base/logqueue"
+	"github.com/omnirelay/leadership/internal/node/heaptrim"
 	"github.com/omnirelay/leadership/internal/tool/systemd"
 )
 
@@ -56,6 +57,7 @@ other nodes.`,
 				dismissWitness()
 				return withConfigPath(err, path)
 			}
+			go heaptrim.Run(cmd.Context())
 			err = serve(cmd.Context(), n, logger, reload, func() {
 				if err := reloadFile(n, path, &level); err != nil {
 					logger.Error("cannot reload the configuration; the previous one stays active", "node", c.NodeID, "error", err)
