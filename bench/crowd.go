@@ -61,6 +61,9 @@ func (b *bench) fitOpenFiles(passes []pass) {
 
 func (b *bench) admitCrowd(s *system, n int) {
 	c := b.keep(s.crowded)
+	if o, ours := c.(*oursCluster); ours {
+		b.report.add(theMachine, figure{What: "floor: 1,000 handshakes with mutual TLS", Unit: "s"}, o.bareHandshakes(1000).Seconds())
+	}
 	bystanders := newLeaders(b, c, crowdTTL, 50)
 	passes := make([]pass, n)
 	each(n, 2, func(i int) { passes[i] = c.pass(fmt.Sprint("crowd-", i), crowdTTL) })
