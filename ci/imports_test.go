@@ -56,8 +56,8 @@ var importRules = []importRule{
 
 	{path: ".", may: []string{"adapters/client"},
 		why: "the first program of a newcomer needs one import and one call"},
-	{path: "adapters/config", may: []string{"core", "core/logpb", "core/registry", "adapters/access", "adapters/commandline", "adapters/gossip"},
-		why: "settings are read and checked before anything they configure exists; access and gossip declare their own"},
+	{path: "adapters/config", may: []string{"core", "core/log", "core/logpb", "core/registry", "adapters/access", "adapters/commandline", "adapters/gossip"},
+		why: "settings are read and checked before anything they configure exists; access and gossip declare their own, and the log its timing"},
 	{path: "adapters/raftlog", may: []string{"core", "core/logpb", "core/store", "core/log", "adapters/disk", "internal/audit/auditchain", "internal/audit/auditdb",
 		"internal/legacy/format2", "internal/logframe"}, tests: []string{"core/registry", "core/replica"},
 		why: "a log is opened and tested without the loop that drives it"},
@@ -296,6 +296,7 @@ var coreImports = map[string]string{
 	"go.etcd.io/raft/v3/confchange":                   "reading changes of the voters out of a log that no raft runs on",
 	"go.etcd.io/raft/v3/raftpb":                       "what raft persists and sends",
 	"go.etcd.io/raft/v3/tracker":                      "reading how far the followers are",
+	"go.etcd.io/raft/v3/quorum":                       "counts answers as raft does; the result does not depend on the order of the voters",
 	"google.golang.org/protobuf/encoding/protowire":   "finding fields this version does not know",
 	"google.golang.org/protobuf/proto":                "the encoding of log and snapshots",
 	"google.golang.org/protobuf/reflect/protoreflect": "refusing fields this version does not know",

@@ -104,6 +104,7 @@ const (
 	DefaultTTL               = 2 * time.Second
 	DefaultElectionTimeout   = 600 * time.Millisecond
 	DefaultHeartbeatInterval = 100 * time.Millisecond
+	DefaultMinHeartbeat      = 20 * time.Millisecond // how far short leases may shorten the interval
 	DefaultMaxElectionWindow = 5 * time.Second
 	DefaultFormationWindow   = 2 * time.Second
 	DefaultRebalanceInterval = time.Second

@@ -24,6 +24,7 @@ type monitor struct {
 	renewals   renewals
 	counting   counting
 	votes      votes
+	pacing     pacing
 	startup    startup
 	sightings  sightings
 	readiness  readiness
@@ -33,6 +34,7 @@ type monitor struct {
 // newDrive connects the replica's core to its ports. Large worlds run without a monitor.
 func (r *replica) newDrive(config log.Config, boot log.Boot) *corereplica.Drive {
 	if r.w.checks.light {
+		r.renew = func() { r.drive.Renew(r.takeOnly) }
 		return corereplica.NewDrive(r.core, r.disk, r)
 	}
 	config.EnsureDefaults()
@@ -43,6 +45,7 @@ func (r *replica) newDrive(config log.Config, boot log.Boot) *corereplica.Drive 
 		sightings: newSightings(), readiness: newReadiness(r.w.Now), compaction: compaction{index: r.disk.snapshot.GetMetadata().GetIndex()},
 	}
 	m.followRegistry()
+	r.renew = m.renewDuringWrite
 	return corereplica.NewDrive(r.core, m, m)
 }
 
@@ -56,6 +59,7 @@ func (m *monitor) Drain() []log.Input {
 		m.followTerm(&m.status)
 		m.checkReadiness()
 		m.checkProgress()
+		m.checkPace()
 	}
 	m.turn++
 	m.began = core.Never
@@ -99,6 +103,7 @@ func (m *monitor) took(in *log.Input) {
 		m.startup.tookFounding(in.Message.From, in.Message.Founding)
 	case in.Message.Raft != nil:
 		m.renewals.tookRaft(in.Message.From, in.Message.Raft)
+		m.tookPromise(in.Message)
 		m.tookVoteOrHeartbeat(in.Message.From, in.Message.Raft)
 		m.startup.tookRaft(in.Message.From, in.Message.Raft, &m.status)
 	}
@@ -156,6 +161,7 @@ func (m *monitor) checkMessage(sent *log.Message) {
 		m.checkFounding(sent.To, sent.Founding)
 	case sent.Raft != nil:
 		m.renewals.sentRaft(sent.Raft, m.turn)
+		m.checkPromise(sent)
 		m.checkVote(sent.Raft)
 		m.checkAdmitted(sent.To, sent.Raft)
 	}

@@ -100,7 +100,7 @@ var mustHit = []expectedProbes{
 		"elected as assigned", "elected as stable", "elected as zone", "elected as spread",
 	}},
 	{runs: 5_000, only: LogRaft, names: []string{"disk lost its tail", "node lost its log", "job key uncertain", "EXPIRED registry-moved"}},
-	{runs: 5_000, only: LogRaft, names: []string{"process-gone"}},
+	{runs: 5_000, only: LogRaft, names: []string{"process-gone", "renewal during a write"}},
 	{runs: 5_000, only: LogCAS, names: []string{"EXPIRED registry-moved"}},
 }
 

@@ -73,7 +73,7 @@ func (m *monitor) checkVote(sent *raftpb.Message) {
 	case isFromRegistrar(sent):
 		v.contact, v.contactTurn = m.now, m.turn
 	case sent.GetType() == raftpb.MsgHeartbeatResp:
-		v.confirmed = m.began
+		v.confirmed = max(v.confirmed, m.began)
 	case isVote(sent):
 		if said, least, most := statedSilence(sent), m.now.Sub(v.contact), m.now.Sub(v.confirmed); said < least || said > most {
 			m.broke(check.CountedSilenceProperty, "says with its vote that it last confirmed a registrar %v ago, but that was %v to %v ago",

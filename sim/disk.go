@@ -46,6 +46,7 @@ type disk struct {
 	checkpoint  log.Batch // one that is not durable yet, with its CompactTo
 
 	syncMin, syncMax time.Duration
+	stalledTo        int64 // no write ends earlier
 	failNext         bool
 	wiped            bool // it lost what it held
 	rolledBack       bool // it was restored from an older copy
@@ -86,13 +87,14 @@ func (d *disk) Persist(b log.Batch) error {
 		return nil
 	}
 	sync := d.syncMin + time.Duration(d.rng.Int64N(int64(d.syncMax-d.syncMin)+1))
-	d.process.Sleep(sync * 3 / 4)
+	r := d.w.replicas[d.replica-1]
+	r.awaitDisk(sync*3/4 + time.Duration(max(0, d.stalledTo-d.w.Now)))
 	if d.w.nemesis.crashAtVote(d, &b) {
 		d.w.tracef(d.process.Name, "crashes before its vote is durable")
 		kernel.Crash()
 	}
 	d.apply(&b)
-	d.process.Sleep(sync / 4)
+	r.awaitDisk(sync / 4)
 	return nil
 }
 

@@ -39,6 +39,7 @@ var faults = map[string]func(n *nemesis, d time.Duration){
 	"storm":                  (*nemesis).storm,
 	"slow-disk":              func(n *nemesis, d time.Duration) { n.slowDisk(n.anyReplica(), d) },
 	"slow-registrar-disk":    func(n *nemesis, d time.Duration) { n.slowDisk(n.registrar(), d) },
+	"disks-stall":            (*nemesis).stallDisks,
 	"disk-error":             func(n *nemesis, _ time.Duration) { n.anyReplica().disk.failNext = true },
 	"resource-restart":       func(n *nemesis, d time.Duration) { n.w.resources[n.rng.IntN(len(n.w.resources))].restart(d) },
 	"clock-rate":             (*nemesis).bendClock,

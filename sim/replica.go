@@ -31,6 +31,7 @@ type replica struct {
 	wall  int64 // wall clock minus true time
 	core  *corereplica.Replica
 	drive *corereplica.Drive
+	renew func() // calls Drive.Renew
 	inbox []log.Input
 	conns map[core.ConnID]*conn
 
@@ -177,6 +178,11 @@ func (r *replica) Drain() []log.Input {
 	}
 	r.noteEntries(inputs)
 	r.noteCallers(inputs)
+	r.noteMessages(inputs)
+	return inputs
+}
+
+func (r *replica) noteMessages(inputs []log.Input) {
 	for i := range inputs {
 		if m := inputs[i].Message; m != nil && m.Ack != nil {
 			r.noteRelay(m.Ack)
@@ -184,7 +190,6 @@ func (r *replica) Drain() []log.Input {
 			r.noteEvidence(m)
 		}
 	}
-	return inputs
 }
 
 // Now implements replica.World.

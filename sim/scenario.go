@@ -31,17 +31,18 @@ type Scenario struct {
 	TTLs []Duration
 	// Patience is how long a member with that TTL waits for any message before it tries
 	// another replica; with another TTL it waits in proportion.
-	Patience          Duration
-	Epsilon           core.Epsilon
-	FormationMembers  int
-	Deaf              int  // so many members never read what they are asked
-	Prepares          bool // half of the members prepare before they take a scope over
-	SnapshotEntries   uint64
-	RebalanceInterval Duration
-	ElectionTimeout   Duration // 0: core's
-	HeartbeatInterval Duration // 0: a sixth of the election timeout
-	ViewBytes         int
-	Limits            registry.Limits
+	Patience             Duration
+	Epsilon              core.Epsilon
+	FormationMembers     int
+	Deaf                 int  // so many members never read what they are asked
+	Prepares             bool // half of the members prepare before they take a scope over
+	SnapshotEntries      uint64
+	RebalanceInterval    Duration
+	ElectionTimeout      Duration // 0: core's
+	HeartbeatInterval    Duration // 0: a sixth of the election timeout
+	MinHeartbeatInterval Duration // 0: short leases do not shorten the interval
+	ViewBytes            int
+	Limits               registry.Limits
 	// AlikeNames gives scopes and members names that differ only by case, by a dot or a dash,
 	// or where one is a prefix of another. Members then also stand for single scopes and
 	// namespaces.

@@ -36,6 +36,8 @@ func features() []feature {
 		{name: "sizes", percent: 100, apply: mixSizes},
 		{name: "lossy network", percent: 35, apply: mixLossyNetwork},
 		{name: "distances and leases", percent: 35, apply: func(m *mix) { m.varyDistances(m.rng) }},
+		{name: "fast heartbeats", percent: 70, only: LogRaft, apply: func(m *mix) { m.MinHeartbeatInterval = Duration(20 * ms) }},
+		{name: "short lease", percent: 25, only: LogRaft, unless: []string{"distances and leases"}, apply: mixShortLease},
 		{name: "clocks at the bound", percent: 35, apply: func(m *mix) { m.Clocks.Edge = true }},
 		{name: "clocks beyond the bound", percent: 4, apply: func(m *mix) { m.Clocks = Clocks{MaxPPM: 400_000, Beyond: true} }},
 		{name: "alike names", percent: 20, apply: func(m *mix) { m.AlikeNames = true }},
@@ -170,6 +172,15 @@ func mixSizes(m *mix) {
 func mixLossyNetwork(m *mix) {
 	m.Network.Loss, m.Network.Duplicate = m.rng.IntN(10), m.rng.IntN(20)
 	m.Network.Late, m.Network.LateMax = m.rng.IntN(10), 3*m.TTL.D()
+}
+
+// mixShortLease gives one member a TTL that makes the nodes hurry.
+func mixShortLease(m *mix) {
+	m.MinHeartbeatInterval = Duration(pick(m.rng, 20*ms, 20*ms, 40*ms))
+	m.TTLs = slices.Repeat([]Duration{m.TTL}, m.Members)
+	m.TTLs[m.rng.IntN(m.Members)] = m.between(200*ms, 500*ms)
+	m.SafetyOnly = m.Network.Loss+m.Network.Late > 0 // such a lease does not outlast a few lost keepalives
+	m.some(80, fault("disks-stall", 3*sec, 50*ms, 400*ms), fault("isolate-registrar", 6*sec, 100*ms, sec))
 }
 
 func mixGossip(m *mix) {

@@ -94,6 +94,7 @@ func (s *Scenario) validateTimes(v *validator) {
 	v.duration("patience", s.Patience.D(), ms, maxLength)
 	v.interval("electionTimeout", s.ElectionTimeout)
 	v.interval("collectInterval", s.CollectInterval)
+	v.interval("minHeartbeatInterval", s.MinHeartbeatInterval)
 	v.interval("heartbeatInterval", s.HeartbeatInterval)
 }
 

@@ -30,6 +30,7 @@ type Deployment struct {
 	// The remaining fields are the leaderd settings of the same names.
 	LeaseDuration, RenewalLeadTime, ElectionBackoff       time.Duration
 	ElectionTimeout, HeartbeatInterval, MaxElectionWindow time.Duration
+	MinHeartbeatInterval                                  time.Duration
 	ClockDrift                                            core.Epsilon
 	SnapshotEntries                                       uint64
 }

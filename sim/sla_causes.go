@@ -92,7 +92,7 @@ func (r *slaRun) killRegistrar() func() {
 
 // cutOff cuts all links between some machines and the rest.
 func (r *slaRun) cutOff(machines ...endpoint) (repair func()) {
-	net := r.w.network
+	net, began := r.w.network, r.w.Now
 	var links [][2]endpoint
 	for other := range endpoint(net.Size) {
 		if !slices.Contains(machines, other) {
@@ -108,6 +108,8 @@ func (r *slaRun) cutOff(machines ...endpoint) (repair func()) {
 		net.Cut(l[0], l[1])
 	}
 	return func() {
+		// The nodes would take hosts that keep returning sooner for busy ones, and wait longer for them.
+		r.w.RunTo(max(r.w.Now, began+int64(r.ElectionTimeout+r.HeartbeatInterval)))
 		for _, l := range links {
 			net.Mend(l[0], l[1])
 		}

@@ -88,6 +88,7 @@ func (d *Deployment) scenario() Scenario {
 	s.TTL, s.Epsilon, s.Clocks = Duration(d.LeaseDuration), d.ClockDrift, Clocks{MaxPPM: slaClockPPM}
 	s.Patience = Duration(slaForever) // sdkClient decides when a member changes its node
 	s.ElectionTimeout, s.HeartbeatInterval = Duration(d.ElectionTimeout), Duration(d.HeartbeatInterval)
+	s.MinHeartbeatInterval = Duration(d.MinHeartbeatInterval)
 	s.FormationMembers, s.SnapshotEntries, s.ViewBytes, s.Gossip.FastScopes = d.Members, d.SnapshotEntries, 0, d.FastScopes
 	s.Network = Quality{DelayMin: d.nearRTT() * 45 / 100, DelayMax: d.nearRTT() * 55 / 100}
 	s.SyncMin, s.SyncMax = Duration(d.Sync/2), Duration(d.Sync*3/2)

@@ -85,7 +85,8 @@ func TestASlowElectionDeposesOtherLeaders(t *testing.T) {
 		t.Errorf("%d leaders were deposed with the default settings", m.Deposed)
 	}
 	d.ElectionTimeout, d.MaxElectionWindow = 6*sec, 30*sec
-	if m := measure(t, &d, "registrar-silent", 1); m.Deposed < d.Scopes-1 {
+	// An election is quick despite that timeout if both followers fail to send to the registrar.
+	if m := measure(t, &d, "registrar-silent", 10); slices.Max(m.DeposedByFault) < d.Scopes-1 {
 		t.Errorf("%+v, want every leader deposed that did not resign", m)
 	}
 }

@@ -177,6 +177,7 @@ func (c *Client) welcomed(l *link, w *controlpb.Welcome) error {
 	if err := c.member.Widen(now, core.Epsilon(w.GetClockDriftPermille())); err != nil {
 		return fmt.Errorf("the node's clock drift setting is not usable: %w", err)
 	}
+	c.warnOfShortTTL(w)
 	l.since = now
 	if c.link != nil {
 		c.former = append(c.former, c.link)

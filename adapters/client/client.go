@@ -90,6 +90,8 @@ type Client struct {
 	ctx     context.Context // of everything that runs for this client
 	stop    context.CancelFunc
 	tasks   sync.WaitGroup
+
+	warnedOfTTL bool // guarded by mu
 }
 
 // New returns a client. It does not connect until it is first used. The error lists every invalid option.

@@ -31,15 +31,16 @@ type Config struct {
 	Labels    map[string]string `yaml:"labels"`
 	Weight    uint32            `yaml:"weight"`
 
-	LeaseDuration      time.Duration `yaml:"leaseDuration"`
-	RenewalLeadTime    time.Duration `yaml:"renewalLeadTime"`
-	EvaluationInterval time.Duration `yaml:"evaluationInterval"`
-	MaxElectionWindow  time.Duration `yaml:"maxElectionWindow"`
-	ElectionBackoff    time.Duration `yaml:"electionBackoff"`
-	ElectionTimeout    time.Duration `yaml:"electionTimeout" in:"50ms to 1m"`
-	HeartbeatInterval  time.Duration `yaml:"heartbeatInterval" in:"5ms to 1m"`
-	ClockDrift         core.Epsilon  `yaml:"clockDrift"`
-	WitnessedExits     bool          `yaml:"witnessedExits"`
+	LeaseDuration        time.Duration `yaml:"leaseDuration"`
+	RenewalLeadTime      time.Duration `yaml:"renewalLeadTime"`
+	EvaluationInterval   time.Duration `yaml:"evaluationInterval"`
+	MaxElectionWindow    time.Duration `yaml:"maxElectionWindow"`
+	ElectionBackoff      time.Duration `yaml:"electionBackoff"`
+	ElectionTimeout      time.Duration `yaml:"electionTimeout" in:"50ms to 1m"`
+	HeartbeatInterval    time.Duration `yaml:"heartbeatInterval" in:"5ms to 1m"`
+	MinHeartbeatInterval time.Duration `yaml:"minHeartbeatInterval" in:"5ms to 1m"`
+	ClockDrift           core.Epsilon  `yaml:"clockDrift"`
+	WitnessedExits       bool          `yaml:"witnessedExits"`
 
 	FormationMembers  uint32        `yaml:"formationMembers"`
 	FormationWindow   time.Duration `yaml:"formationWindow"`
@@ -185,24 +186,25 @@ const Off Interval = -1
 // default: nodeId, clusterId, dataDir, the listeners' addresses and tls.
 func Default() Config {
 	return Config{
-		Enabled:            true,
-		Weight:             1,
-		LeaseDuration:      core.DefaultTTL,
-		RenewalLeadTime:    core.DefaultTTL - core.KeepaliveInterval(core.DefaultTTL),
-		EvaluationInterval: core.DefaultTTL / 20,
-		MaxElectionWindow:  core.DefaultMaxElectionWindow,
-		ElectionBackoff:    200 * time.Millisecond,
-		ElectionTimeout:    core.DefaultElectionTimeout,
-		HeartbeatInterval:  core.DefaultHeartbeatInterval,
-		ClockDrift:         core.DefaultEpsilon,
-		WitnessedExits:     true,
-		FormationMembers:   1,
-		FormationWindow:    core.DefaultFormationWindow,
-		RebalanceInterval:  Interval(core.DefaultRebalanceInterval),
-		SnapshotEntries:    core.DefaultSnapshotEntries,
-		Registry:           Registry{Store: StoreRaft},
-		Audit:              Audit{MaxSize: defaultAuditSize, MaxAge: Off},
-		Listeners:          Listeners{HTTP3: true},
+		Enabled:              true,
+		Weight:               1,
+		LeaseDuration:        core.DefaultTTL,
+		RenewalLeadTime:      core.DefaultTTL - core.KeepaliveInterval(core.DefaultTTL),
+		EvaluationInterval:   core.DefaultTTL / 20,
+		MaxElectionWindow:    core.DefaultMaxElectionWindow,
+		ElectionBackoff:      200 * time.Millisecond,
+		ElectionTimeout:      core.DefaultElectionTimeout,
+		HeartbeatInterval:    core.DefaultHeartbeatInterval,
+		MinHeartbeatInterval: core.DefaultMinHeartbeat,
+		ClockDrift:           core.DefaultEpsilon,
+		WitnessedExits:       true,
+		FormationMembers:     1,
+		FormationWindow:      core.DefaultFormationWindow,
+		RebalanceInterval:    Interval(core.DefaultRebalanceInterval),
+		SnapshotEntries:      core.DefaultSnapshotEntries,
+		Registry:             Registry{Store: StoreRaft},
+		Audit:                Audit{MaxSize: defaultAuditSize, MaxAge: Off},
+		Listeners:            Listeners{HTTP3: true},
 		Limits: Limits{Connections: 16384, ConnectionsPerAddress: 12288, StreamsPerCaller: 128, RequestsPerSecond: 200, Burst: 400,
 			SessionsPerMember: 64, HandshakeTimeout: 5 * time.Second, RequestBytes: 64 << 10, ScopesPerMember: core.DefaultScopesPerMember},
 		Tokens:  Tokens{Lifetime: time.Hour},
@@ -219,6 +221,9 @@ func (c *Config) written(key string) bool { return c.read != nil && c.read.writt
 // derive sets what follows from other settings and was not written itself.
 func (c *Config) derive() {
 	c.deriveStoreTiming()
+	if !c.written("minHeartbeatInterval") && (c.written("heartbeatInterval") || c.written("electionTimeout")) {
+		c.MinHeartbeatInterval = min(max(c.HeartbeatInterval, c.MinHeartbeatInterval), time.Minute) // an operator's timing stays fixed
+	}
 	if !c.written("renewalLeadTime") {
 		c.RenewalLeadTime = c.LeaseDuration - core.KeepaliveInterval(c.LeaseDuration)
 	}

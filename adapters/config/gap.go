@@ -186,6 +186,9 @@ func (c *Config) registrarSilent() []Term {
 
 // steadySilence is the shortest silence of the registrar after which a follower campaigns.
 func (c *Config) steadySilence() multiple {
+	if beat := c.logTiming().HeartbeatFor(c.LeaseDuration, c.rtt); beat < c.HeartbeatInterval {
+		return multiple{value: 3 * beat}
+	}
 	if lost := 3 * c.HeartbeatInterval; lost > c.ElectionTimeout/2 {
 		return c.ofHeartbeat(lost)
 	}
@@ -200,7 +203,7 @@ func (c *Config) registrarKilled() []Term {
 		waits[0] = c.wait("heartbeat timeout", c.steadySilence(), c.ofElection(2*c.ElectionTimeout))
 		return waits
 	}
-	return []Term{c.wait("failure detection", c.ofElection(c.ElectionTimeout/30), c.ofElection(3*c.ElectionTimeout))}
+	return []Term{c.wait("failure detection", c.ofElection(c.ElectionTimeout/600), c.ofElection(3*c.ElectionTimeout))}
 }
 
 // slow returns d/(1-ε): the true time that passes while a clock at its slowest counts d.

@@ -3,7 +3,7 @@ package config
 import (
 	"time"
 
-	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/log"
 )
 
 // Timing holds the settings that depend on the network's round-trip time.
@@ -13,12 +13,8 @@ type Timing struct{ ElectionTimeout, LeaseDuration, MaxElectionWindow time.Durat
 const (
 	// electionRoundTrips fit into an election timeout, so that a first campaign is not overtaken.
 	electionRoundTrips = 4
-	// outageRoundTrips are those of a keepalive that is lost with the registrar (2), of the election (3), of a new
-	// keepalive (3), and of cancelling a mark of unresponsiveness (2).
+	// outageRoundTrips are those from the loss of the registrar to the next renewal.
 	outageRoundTrips = 10
-	// moveRoundTrips are those of a member whose own node falls silent: the usual time of an answer (4), a new
-	// connection (4), a keepalive (3), and cancelling the mark (2).
-	moveRoundTrips = 13
 )
 
 // timingStep is the precision of advised settings.
@@ -41,16 +37,20 @@ func (c *Config) TimingFor(rtt time.Duration) Timing {
 
 // leaseOutlastsOutage reports whether a member renews its lease in time although the registrar falls silent.
 func (c *Config) leaseOutlastsOutage(rtt time.Duration) bool {
-	ttl, interval := c.LeaseDuration, core.KeepaliveInterval(c.LeaseDuration)
-	detection := c.steadySilence().value
-	if c.Registry.External() {
-		detection = 2 * c.ElectionTimeout
+	return c.logTiming().Outlasts(c.LeaseDuration, rtt)
+}
+
+// SafeTTL returns the shortest TTL with which a healthy member keeps its lease when any one node is lost, if every round
+// trip takes rtt. Round trips below 1 ms count as 1 ms.
+func (c *Config) SafeTTL(rtt time.Duration) time.Duration {
+	return c.logTiming().SafeTTL(max(rtt, assumedRoundTrip.Usual))
+}
+
+func (c *Config) logTiming() *log.Config {
+	return &log.Config{
+		Store: c.Registry.External(), Epsilon: c.ClockDrift, ElectionTimeout: c.ElectionTimeout,
+		HeartbeatInterval: c.HeartbeatInterval, MinHeartbeatInterval: c.MinHeartbeatInterval,
 	}
-	// A member sends its next keepalive after the election, or leaves a silent node as the SDK does.
-	stays := detection + outageRoundTrips*rtt + interval
-	moves := min(interval, time.Second) + ttl/10 + moveRoundTrips*rtt
-	margin := ttl / 10 // the SDK stops its leaders this long before the lease ends
-	return interval+c.HeartbeatInterval+max(stays, moves)+margin <= c.ClockDrift.Shrink(ttl)
 }
 
 // GapsAt is [Config.Gaps] for a network in which every round trip takes rtt.

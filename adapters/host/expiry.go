@@ -42,3 +42,7 @@ func (h *Host) Poll(sub *registry.Subscription, limit int) (items []registry.Str
 	}
 	return items, again
 }
+
+// SafeTTL returns the shortest TTL with which a healthy leader keeps its lease when any one node is lost. It follows from this
+// node's settings and, with Raft, from the round-trip time that the registrar has measured.
+func (h *Host) SafeTTL() time.Duration { return h.o.Core.SafeTTL(h.status().Pace.RoundTrip) }

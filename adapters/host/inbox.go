@@ -108,3 +108,19 @@ func (b *inbox) take(limit int) []log.Input {
 	b.urgent = len(b.inputs) > 0
 	return taken
 }
+
+// takeOnly removes the inputs that wanted accepts, and returns them.
+func (b *inbox) takeOnly(wanted func(*log.Input) bool) (taken []log.Input) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	rest := b.inputs[:0]
+	for i := range b.inputs {
+		if in := &b.inputs[i]; len(taken) < core.MaxMessagesPerTurn && wanted(in) {
+			taken = append(taken, *in)
+		} else {
+			rest = append(rest, *in)
+		}
+	}
+	b.inputs = rest
+	return taken
+}

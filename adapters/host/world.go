@@ -67,11 +67,13 @@ type lockedLog struct {
 }
 
 func (l *lockedLog) Persist(b log.Batch) error {
+	stopRenewing := l.h.renewDuringWrite()
 	l.h.mu.Unlock()
 	defer l.h.mu.Lock()
 	start := time.Now()
 	l.h.progress.writing.Store(int64(l.h.clock.Now()))
 	err := l.Disk.Persist(b)
+	stopRenewing()
 	l.h.progress.writing.Store(int64(core.Never))
 	if l.h.o.OnPersist != nil {
 		l.h.o.OnPersist(time.Since(start))

@@ -62,6 +62,7 @@ func writeNetwork(out io.Writer, c *config.Config, rtt time.Duration) {
 	} else {
 		fmt.Fprintln(out, "\nThe loss of the registrar can cost healthy leaders their scopes, even on a fast network.")
 	}
+	fmt.Fprintf(out, "With these settings and round trips of %v, the shortest safe TTL is %v.\n", max(rtt, time.Millisecond), c.SafeTTL(rtt))
 	needed := c.TimingFor(rtt)
 	switch {
 	case rtt == 0:

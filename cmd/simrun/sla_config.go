@@ -48,7 +48,8 @@ func deploymentOf(c *config.Config) sim.Deployment {
 		TCP: true, IgnoreExits: !c.WitnessedExits, // members of the SDK use HTTP/2
 		LeaseDuration: c.LeaseDuration, RenewalLeadTime: c.RenewalLeadTime, ElectionBackoff: c.ElectionBackoff,
 		ElectionTimeout: c.ElectionTimeout, HeartbeatInterval: c.HeartbeatInterval, MaxElectionWindow: c.MaxElectionWindow,
-		ClockDrift: c.ClockDrift, SnapshotEntries: c.SnapshotEntries,
+		MinHeartbeatInterval: c.MinHeartbeatInterval,
+		ClockDrift:           c.ClockDrift, SnapshotEntries: c.SnapshotEntries,
 	}
 	if c.Registry.External() {
 		d.Log = sim.LogCAS

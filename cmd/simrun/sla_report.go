@@ -27,6 +27,7 @@ type slaReport struct {
 	RTTMs           float64       `json:"rttMs"`
 	SyncMs          float64       `json:"syncMs"`
 	LeaseDurationMs float64       `json:"leaseDurationMs"`
+	SafeTTLMs       float64       `json:"safeTtlMs"`
 	Causes          []causeReport `json:"causes"`
 
 	// Warning is set if healthy leaders were deposed, and Advice if longer settings avoid that.
@@ -103,7 +104,7 @@ func (s *study) report(verdict *finding) *slaReport {
 	r := &slaReport{
 		Result: verdict.result(), ExitCode: verdict.code, SLA: []string{}, Nodes: d.Nodes, Members: d.Members, Scopes: d.Scopes, Zones: d.Zones,
 		RTTMs: milliseconds(d.RTT), SyncMs: milliseconds(d.Sync), LeaseDurationMs: milliseconds(d.LeaseDuration),
-		Warning: s.warning, Advice: s.advice,
+		Warning: s.warning, Advice: s.advice, SafeTTLMs: milliseconds(s.settings.SafeTTL(d.RTT)),
 	}
 	for _, b := range s.bounds {
 		r.SLA = append(r.SLA, b.text)
@@ -168,6 +169,7 @@ func (s *study) printTable(w io.Writer) error {
 		return err
 	}
 	fmt.Fprintln(w)
+	fmt.Fprintf(w, "The shortest safe TTL for these settings and this round trip is %v.\n", s.settings.SafeTTL(s.deployment.RTT))
 	s.printOtherPercentiles(w)
 	for _, row := range s.rows {
 		if row.verdict.code != exitPass {

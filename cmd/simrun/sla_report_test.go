@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/omnirelay/leadership/adapters/config"
 )
 
 func TestPercentilesCountFailoversThatNeverEnded(t *testing.T) {
@@ -20,7 +22,7 @@ func TestPercentilesCountFailoversThatNeverEnded(t *testing.T) {
 func TestABoundWithoutAColumnShowsItsSlowestCause(t *testing.T) {
 	quick, slow := &causeRow{gaps: []time.Duration{time.Second}}, &causeRow{gaps: []time.Duration{2 * time.Second}}
 	quick.Name, slow.Name = "quick", "slow"
-	s := &study{rows: []*causeRow{quick, slow}, bounds: []bound{{percentile: 99}, {percentile: 95}}}
+	s := &study{settings: new(config.Default()), rows: []*causeRow{quick, slow}, bounds: []bound{{percentile: 99}, {percentile: 95}}}
 	var out strings.Builder
 	s.printOtherPercentiles(&out)
 	if want := "highest p95: 2s (slow)\n"; out.String() != want {

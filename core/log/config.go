@@ -43,6 +43,9 @@ type Config struct {
 	// At least three HeartbeatIntervals, or one lost message deposes a registrar.
 	ElectionTimeout   time.Duration
 	HeartbeatInterval time.Duration
+	// MinHeartbeatInterval is how far Raft may shorten HeartbeatInterval for short leases; see [Config.HeartbeatFor].
+	// By default it does not.
+	MinHeartbeatInterval time.Duration
 	// MaxElectionWindow is the longest a request waits for a registrar.
 	MaxElectionWindow time.Duration
 	// FormationMembers is how many members must stand before the first elections,
@@ -115,6 +118,7 @@ func (c *Config) Validate() error {
 	check(c.ClusterID != "", "clusterId", "empty")
 	check(len(c.Name) <= core.MaxRequestID/2, "name", "%d bytes; at most %d are allowed", len(c.Name), core.MaxRequestID/2)
 	check(c.HeartbeatInterval > 0, "heartbeatInterval", "%v; want a positive duration", c.HeartbeatInterval)
+	check(c.MinHeartbeatInterval >= 0, "minHeartbeatInterval", "%v; want a positive duration", c.MinHeartbeatInterval)
 	check(c.ElectionTimeout >= 3*c.HeartbeatInterval, "electionTimeout", "%v; want at least three heartbeat intervals of %v", c.ElectionTimeout, c.HeartbeatInterval)
 	check(c.MaxElectionWindow > c.ElectionTimeout, "maxElectionWindow", "%v; want more than the election timeout of %v", c.MaxElectionWindow, c.ElectionTimeout)
 	check(c.Epsilon > 0 && c.Epsilon < 500, "epsilon", "%d parts per thousand; want 1 to 499", c.Epsilon)

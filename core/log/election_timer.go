@@ -51,20 +51,26 @@ func (e *ElectionTimer) Heard(now core.Time) {
 		e.silence[0] = max(e.silence[0], now.Sub(e.heardAt))
 	}
 	e.heardAt = now
-	wait := min(max(3*max(e.silence[0], e.silence[1]), e.Timeout/2), e.Timeout)
-	e.ForgetAt = now.Add(wait)
+	e.ForgetAt, e.CampaignAt = core.Never, core.Never
+	e.Hurry(now, min(max(3*max(e.silence[0], e.silence[1]), e.Timeout/2), e.Timeout))
+}
+
+// Hurry shortens the wait that [ElectionTimer.Heard] has just begun.
+func (e *ElectionTimer) Hurry(now core.Time, wait time.Duration) {
+	e.ForgetAt = min(e.ForgetAt, now.Add(wait))
 	// The first one has won before the second campaigns, unless a round trip takes a tenth of wait.
-	e.CampaignAt = e.ForgetAt.Add(time.Duration(2*e.Turn()+1) * wait / 10)
+	e.CampaignAt = min(e.CampaignAt, e.ForgetAt.Add(time.Duration(2*e.Turn()+1)*wait/10))
 }
 
 // Disconnected shortens the wait: the connection to the registrar ended, as it does when its
 // process dies. Messages that it sent before may still arrive for a moment. turn is this
 // replica's place among the followers: they campaign one after another, so that they do not
-// split the vote, and the first one when all have noticed the disconnection.
+// split the vote.
 func (e *ElectionTimer) Disconnected(now core.Time, turn int) {
 	e.IgnoreUntil = now.Add(e.Timeout / 60)
-	e.ForgetAt = min(e.ForgetAt, e.IgnoreUntil)
-	e.CampaignAt = min(e.CampaignAt, e.IgnoreUntil.Add(e.Timeout/60+time.Duration(turn)*e.Timeout/8))
+	soon := now.Add(e.Timeout / 600)
+	e.ForgetAt = min(e.ForgetAt, soon)
+	e.CampaignAt = min(e.CampaignAt, soon.Add(time.Duration(turn)*e.Timeout/8))
 }
 
 // ForgetDue reports, once, that the time has come to forget the registrar.

@@ -108,6 +108,7 @@ type Status struct {
 	NotReady               string // why this copy must not be relied on; empty: it may
 	Nodes                  []NodeProgress
 	Recovering             bool // see [Damage]
+	Pace                   Pace // the latest of the registrar
 }
 
 // Env is the state of the replica that its log reads and never changes.

@@ -46,6 +46,7 @@ type ReadInput struct {
 type Message struct {
 	From, To core.NodeID
 	Conn     core.ConnID // the member's, at its replica: a Keepalive came over it, and its Ack returns there
+	Pace     Pace        // of a registrar that sends a Raft message
 
 	// Exactly one of these is set.
 	Raft      *raftpb.Message

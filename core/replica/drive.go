@@ -129,7 +129,7 @@ func (d *Drive) settle() error {
 		d.world.Emit(Emission{Messages: ready.Early})
 	}
 	if !ready.Batch.Empty() {
-		if err := d.log.Persist(ready.Batch); err != nil {
+		if err := d.persist(ready.Batch); err != nil {
 			d.replica.Halt(err)
 			return err
 		}
@@ -137,6 +137,13 @@ func (d *Drive) settle() error {
 	d.world.Emit(Emission{Messages: ready.Messages, Calls: ready.Calls})
 	d.world.Emit(d.replica.Advance(d.world.Now()))
 	return d.replica.Err()
+}
+
+// persist writes the batch of the latest Ready. [Drive.Renew] may be called meanwhile.
+func (d *Drive) persist(b log.Batch) error {
+	d.replica.beginWrite()
+	defer func() { d.replica.writing = pendingWrite{} }()
+	return d.log.Persist(b)
 }
 
 // Deadline is when the next turn is due if nothing arrives before.

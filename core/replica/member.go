@@ -147,7 +147,8 @@ func (r *Replica) forward(conn core.ConnID, k *core.Keepalive) {
 // receiveForwarded handles a keepalive as the registrar. A deposed registrar that does not
 // know it yet does no harm: nothing confirms that it leads.
 func (r *Replica) receiveForwarded(from core.NodeID, conn core.ConnID, k *core.Keepalive) {
-	if overtaken := r.keeper.Receive(r.env.Now, from, conn, k); !overtaken {
+	// During a write, a member may rightly claim what this copy has yet to apply.
+	if overtaken := r.keeper.Receive(r.env.Now, from, conn, k); !overtaken && r.writing.log == nil {
 		r.receiveClaims(k)
 	}
 }

@@ -41,6 +41,7 @@ type Replica struct {
 	reads      readTable
 	duties     duties
 	twin       twin
+	writing    pendingWrite
 	jump       *logpb.Command // requested by an operator; nil: none
 
 	out                             Emission
@@ -128,6 +129,8 @@ type Status struct {
 	LeasesCountFrom core.Time
 	// Busy is true in direct mode while this replica has work in the store that it should finish before it exits.
 	Busy bool
+	// Pace is the latest timing that a Raft registrar has announced.
+	Pace log.Pace
 }
 
 // Doubt is the refusal to answer from a copy that may be behind without bound; nil if the replica is ready.
@@ -147,7 +150,7 @@ func (r *Replica) Status() Status {
 		Applied: r.log.AppliedTo(), Committed: log.Committed, Version: r.env.Registry.Version(), Forming: forming,
 		SnapshotInstalls: r.installs, Checkpoints: log.Checkpoints, Campaigns: log.Campaigns,
 		TermsLed: r.termsLed, NodeChanges: r.nodeChanges, PendingRequests: len(r.requests.byID), AttachedMembers: len(r.attached.bySession), Nodes: log.Nodes,
-		Recovering: log.Recovering, LeasesCountFrom: r.keeper.Former(),
+		Recovering: log.Recovering, LeasesCountFrom: r.keeper.Former(), Pace: log.Pace,
 	}
 	s.NotReadyReason = r.notReady(log.NotReady)
 	s.Busy = r.direct != nil && r.direct.Busy()

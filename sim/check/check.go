@@ -78,6 +78,8 @@ const (
 	FreshCopyProperty Property = "FreshCopy"
 	// CatchUpProperty is broken when a healthy replica stays behind, or does not take snapshots or publish audit records.
 	CatchUpProperty Property = "CatchUp"
+	// KeptPaceProperty is broken when a replica does not keep to the fast heartbeats that a registrar has promised.
+	KeptPaceProperty Property = "KeptPace"
 	// HeededHintProperty is broken when a healthy replica ignores a registrar's broken connection, or what gossip says.
 	HeededHintProperty Property = "HeededHint"
 	// VersionGateProperty is broken when the rules of a protocol version become active too early, or never.

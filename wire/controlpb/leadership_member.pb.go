@@ -2009,8 +2009,11 @@ type Welcome struct {
 	// The allowed clock drift in parts per thousand. The member must shorten its lease by at least this fraction of the
 	// TTL.
 	ClockDriftPermille uint32 `protobuf:"varint,5,opt,name=clock_drift_permille,json=clockDriftPermille,proto3" json:"clock_drift_permille,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// The shortest TTL, in milliseconds, with which a healthy leader keeps its lease when any one node is lost. It is an
+	// estimate from the node's settings and the round-trip time between the nodes. 0: unknown.
+	SafeTtlMs     uint32 `protobuf:"varint,6,opt,name=safe_ttl_ms,json=safeTtlMs,proto3" json:"safe_ttl_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Welcome) Reset() {
@@ -2074,6 +2077,13 @@ func (x *Welcome) GetTransport() string {
 func (x *Welcome) GetClockDriftPermille() uint32 {
 	if x != nil {
 		return x.ClockDriftPermille
+	}
+	return 0
+}
+
+func (x *Welcome) GetSafeTtlMs() uint32 {
+	if x != nil {
+		return x.SafeTtlMs
 	}
 	return 0
 }
@@ -2448,14 +2458,15 @@ const file_leadership_member_proto_rawDesc = "" +
 	"\x04view\x18\x03 \x01(\v2&.omnirelay.mesh.control.v1.SessionViewH\x00R\x04view\x128\n" +
 	"\x05reply\x18\x04 \x01(\v2 .omnirelay.mesh.control.v1.ReplyH\x00R\x05reply\x12A\n" +
 	"\bfarewell\x18\x05 \x01(\v2#.omnirelay.mesh.control.v1.FarewellH\x00R\bfarewellB\x06\n" +
-	"\x04kind\"\xad\x01\n" +
+	"\x04kind\"\xcd\x01\n" +
 	"\aWelcome\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x02 \x01(\tR\tclusterId\x12\x1a\n" +
 	"\brevision\x18\x03 \x01(\x04R\brevision\x12\x1c\n" +
 	"\ttransport\x18\x04 \x01(\tR\ttransport\x120\n" +
-	"\x14clock_drift_permille\x18\x05 \x01(\rR\x12clockDriftPermille\"C\n" +
+	"\x14clock_drift_permille\x18\x05 \x01(\rR\x12clockDriftPermille\x12\x1e\n" +
+	"\vsafe_ttl_ms\x18\x06 \x01(\rR\tsafeTtlMs\"C\n" +
 	"\x0fAcknowledgement\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\"\xdc\x01\n" +

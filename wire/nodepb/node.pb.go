@@ -220,7 +220,11 @@ type Message struct {
 	//	*Message_Suspicion
 	//	*Message_Founding
 	//	*Message_Written
-	Kind          isMessage_Kind `protobuf_oneof:"kind"`
+	Kind isMessage_Kind `protobuf_oneof:"kind"`
+	// From a Raft registrar: the time until its next heartbeat, in microseconds. 0: its configured interval.
+	HeartbeatUs uint32 `protobuf:"varint,10,opt,name=heartbeat_us,json=heartbeatUs,proto3" json:"heartbeat_us,omitempty"`
+	// From a Raft registrar: how long a majority usually takes to answer it, in microseconds. 0: unknown.
+	RoundTripUs   uint32 `protobuf:"varint,11,opt,name=round_trip_us,json=roundTripUs,proto3" json:"round_trip_us,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -337,6 +341,20 @@ func (x *Message) GetWritten() *Written {
 		}
 	}
 	return nil
+}
+
+func (x *Message) GetHeartbeatUs() uint32 {
+	if x != nil {
+		return x.HeartbeatUs
+	}
+	return 0
+}
+
+func (x *Message) GetRoundTripUs() uint32 {
+	if x != nil {
+		return x.RoundTripUs
+	}
+	return 0
 }
 
 type isMessage_Kind interface {
@@ -924,7 +942,7 @@ const file_node_proto_rawDesc = "" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x03 \x01(\x04R\x02to\x12\x18\n" +
-	"\aaddress\x18\x04 \x01(\tR\aaddress\"\xe3\x03\n" +
+	"\aaddress\x18\x04 \x01(\tR\aaddress\"\xaa\x04\n" +
 	"\aMessage\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x14\n" +
@@ -934,7 +952,10 @@ const file_node_proto_rawDesc = "" +
 	"\x03ack\x18\x06 \x01(\v2!.omnirelay.leadership.node.v1.AckH\x00R\x03ack\x12G\n" +
 	"\tsuspicion\x18\a \x01(\v2'.omnirelay.leadership.node.v1.SuspicionH\x00R\tsuspicion\x12D\n" +
 	"\bfounding\x18\b \x01(\v2&.omnirelay.leadership.node.v1.FoundingH\x00R\bfounding\x12A\n" +
-	"\awritten\x18\t \x01(\v2%.omnirelay.leadership.node.v1.WrittenH\x00R\awrittenB\x06\n" +
+	"\awritten\x18\t \x01(\v2%.omnirelay.leadership.node.v1.WrittenH\x00R\awritten\x12!\n" +
+	"\fheartbeat_us\x18\n" +
+	" \x01(\rR\vheartbeatUs\x12\"\n" +
+	"\rround_trip_us\x18\v \x01(\rR\vroundTripUsB\x06\n" +
 	"\x04kind\"&\n" +
 	"\bProposal\x12\x1a\n" +
 	"\bcommands\x18\x01 \x03(\fR\bcommands\"\x96\x02\n" +

@@ -7,6 +7,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"math"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
@@ -42,6 +44,7 @@ func EncodeMessage(m *log.Message) (*nodepb.Message, error) {
 	switch {
 	case m.Raft != nil:
 		out.Kind, err = encodeRaft(m.Raft)
+		out.HeartbeatUs, out.RoundTripUs = microseconds(m.Pace.Heartbeat), microseconds(m.Pace.RoundTrip)
 	case m.Proposal != nil:
 		out.Kind, err = encodeProposal(m.Proposal)
 	case m.Keepalive != nil:
@@ -60,6 +63,10 @@ func EncodeMessage(m *log.Message) (*nodepb.Message, error) {
 		out.Kind = &nodepb.Message_Ack{Ack: &nodepb.Ack{Session: uint64(m.Ack.Session), Number: m.Ack.Number, Conn: uint64(m.Conn)}}
 	}
 	return out, err
+}
+
+func microseconds(d time.Duration) uint32 {
+	return uint32(min(max(d.Microseconds(), 0), math.MaxUint32)) //nolint:gosec // bounded
 }
 
 func encodeRaft(m *raftpb.Message) (*nodepb.Message_Raft, error) {
@@ -123,6 +130,8 @@ func decodeMessage(m *nodepb.Message) (log.Message, error) {
 	switch k := m.GetKind().(type) {
 	case *nodepb.Message_Raft:
 		out.Raft, err = decodeRaft(k.Raft)
+		out.Pace.Heartbeat = time.Duration(m.GetHeartbeatUs()) * time.Microsecond
+		out.Pace.RoundTrip = time.Duration(m.GetRoundTripUs()) * time.Microsecond
 	case *nodepb.Message_Proposal:
 		out.Proposal, err = decodeProposal(k.Proposal)
 	case *nodepb.Message_Keepalive:

@@ -31,6 +31,12 @@ type Log struct {
 	storage *raftStorage
 	timer   log.ElectionTimer
 	yield   yielding
+	pace    pace
+	answers directAnswers
+	// earlyPreVote is the latest pre-vote that came while this replica still followed a registrar; nil: none.
+	earlyPreVote *raftpb.Message
+	awaitsTurn   bool   // it has neither campaigned nor voted since it last heard a registrar
+	lostTerm     uint64 // of the latest registrar whose connection ended
 
 	vote           uint64
 	appliedIndex   uint64    // of the newest applied entry
@@ -106,6 +112,7 @@ func New(r *log.Env, boot log.Boot) (*Log, *registry.Registry, error) {
 		replayCheck: boot.LastRecord, storage: &raftStorage{MemoryStorage: raft.NewMemoryStorage()}, witnessed: map[core.NodeID]extent{},
 	}
 	l.timer = log.ElectionTimer{Timeout: r.Config.ElectionTimeout, Turn: l.turn, Rng: r.Rand, IgnoreUntil: core.MinTime}
+	l.answers, l.pace.delays.until = directAnswers{}, r.Now
 	l.auditSeq = boot.LastRecord.GetSeq()
 	l.jump = boot.Jump.GetJumpFence()
 	l.witness(core.NodeID(boot.HardState.GetVote()), boot.HardState.GetTerm(), 0)
@@ -193,7 +200,10 @@ func (l *Log) fail(err error) { l.broken = cmp.Or(l.broken, err) }
 func (l *Log) Step(in *log.Input) (log.Progress, error) {
 	switch {
 	case in.Message != nil && in.Message.Founding != nil:
+		l.takePromise(in.Message.From) // a restart is no delay
 		l.receiveFounding(in.Message.From, in.Message.Founding)
+	case in.Message != nil && answeredCheck(in.Message.Raft) != 0:
+		return l.countAnswer(in.Message), l.broken
 	case in.Message != nil && in.Message.Raft != nil && l.admits(in.Message.From, in.Message.Raft):
 		l.receive(in.Message)
 	case in.Taken != nil:
@@ -231,14 +241,17 @@ func (l *Log) disconnected(n core.NodeID) {
 		return
 	}
 	if l.votes() {
+		l.lostTerm = l.env.Term
 		l.timer.Disconnected(l.env.Now, l.turn())
 	}
 }
 
 func (l *Log) receive(m *log.Message) {
-	if l.yields(m.Raft) {
+	if l.yields(m.Raft) || l.lastWords(m) {
+		l.witnessMessage(m.From, m.Raft)
 		return
 	}
+	l.promiseKept(m.From)
 	if l.env.Leading {
 		l.confirmedAt = l.env.Now
 	}
@@ -250,10 +263,10 @@ func (l *Log) receive(m *log.Message) {
 	switch m.Raft.GetType() {
 	case raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap:
 		if st := l.node.BasicStatus(); st.Lead == uint64(m.From) && st.GetTerm() == m.Raft.GetTerm() {
-			l.yield = yielding{}
-			l.timer.Heard(l.env.Now)
-			l.confirmedAt = l.env.Now
+			l.heardRegistrar(m)
 		}
+	case raftpb.MsgPreVote:
+		l.heardPreVote(m.Raft)
 	case raftpb.MsgVoteResp:
 		l.voted(m.Raft)
 	case raftpb.MsgAppResp, raftpb.MsgHeartbeatResp:
@@ -290,12 +303,8 @@ func (l *Log) Tick() log.Progress {
 	l.leap()
 	l.askWitnesses()
 	if l.env.Leading {
-		if now >= l.nextTick {
-			// One tick, however late it comes: messages that arrived while the process stood
-			// still have been stepped, but others are still on their way.
-			l.node.Tick()
-			l.repeatCheck()
-			l.tickedAt, l.nextTick = now, now.Add(l.env.Config.HeartbeatInterval)
+		if now >= l.nextTick || l.pace.Heartbeat == 0 && l.wantedBeat() < l.env.Config.HeartbeatInterval {
+			l.beat()
 		}
 	} else {
 		l.tickFollower()
@@ -311,8 +320,11 @@ func (l *Log) Tick() log.Progress {
 
 func (l *Log) tickFollower() {
 	now := l.env.Now
-	if l.timer.ForgetDue(now) {
-		_ = l.node.ForgetLeader() // raft refuses only proposals and messages of others
+	if due := l.timer.ForgetAt; l.timer.ForgetDue(now) {
+		if l.pace.promised.from != 0 { // whatever delayed this turn may have delayed the registrar too
+			l.timer.CampaignAt = l.timer.CampaignAt.Add(now.Sub(due))
+		}
+		l.forgetRegistrar()
 	}
 	if now >= l.timer.CampaignAt {
 		if l.recovery != nil {
@@ -322,6 +334,7 @@ func (l *Log) tickFollower() {
 			l.campaigns++
 			_ = l.node.Campaign()
 		}
+		l.awaitsTurn = false
 		l.timer.Reset(now)
 	}
 }
@@ -347,8 +360,9 @@ func (l *Log) Lead() log.Lead {
 
 func (l *Log) TermBegan() (former core.Time) {
 	l.endStart()
-	l.asked, l.askAgain = 0, 0
-	l.nextTick = l.env.Now.Add(l.env.Config.HeartbeatInterval)
+	l.asked, l.askAgain, l.pace.Heartbeat, l.pace.timed = 0, 0, 0, 0
+	clear(l.answers)
+	l.tickedAt, l.nextTick = l.env.Now, l.env.Now.Add(l.env.Config.HeartbeatInterval)
 	if l.formerTerm != l.env.Term {
 		return l.env.Now // it is the only voter
 	}
@@ -356,8 +370,11 @@ func (l *Log) TermBegan() (former core.Time) {
 }
 
 func (l *Log) TermEnded() {
+	if l.pace.Heartbeat > 0 {
+		l.noteDelay(l.tickedAt, l.nextTick)
+	}
 	l.confirmedAt = l.env.Now
-	l.nextTick = core.Never
+	l.nextTick, l.awaitsTurn = core.Never, false
 	l.timer.Reset(l.env.Now)
 }
 
@@ -366,7 +383,10 @@ func (l *Log) Propose(data []byte) error { return l.node.Propose(data) }
 func (l *Log) Doubtful() bool { return false }
 
 func (l *Log) Status() log.Status {
-	return log.Status{Committed: l.commit, Campaigns: l.campaigns, Checkpoints: l.checkpoints, NotReady: l.notReady(), Nodes: l.progress(), Recovering: l.recovery != nil}
+	return log.Status{
+		Committed: l.commit, Campaigns: l.campaigns, Checkpoints: l.checkpoints, NotReady: l.notReady(), Nodes: l.progress(),
+		Recovering: l.recovery != nil, Pace: l.pace.Pace,
+	}
 }
 
 func (l *Log) Members() registry.Members { return membersOf(l.confState) }
@@ -415,6 +435,7 @@ const (
 
 func (l *Log) ConfirmLead(check uint64) {
 	l.asked = check
+	l.timeCheck(check)
 	l.node.ReadIndex(readContext(readCheck, l.env.Term, check))
 }
 
@@ -454,6 +475,7 @@ func (l *Log) confirmed(p *log.Progress, rs raft.ReadState) {
 	switch {
 	case rs.RequestCtx[0] == readCheck && epoch == p.Lead.Term:
 		p.Check = max(p.Check, id)
+		l.checkTimed(id)
 	case rs.RequestCtx[0] == readLocal && epoch == l.env.Life:
 		p.Reads = append(p.Reads, log.ReadAnswer{ID: id, Index: rs.Index})
 	}
@@ -540,7 +562,11 @@ func (l *Log) envelope(m *raftpb.Message) log.Message {
 	if m.GetType() == raftpb.MsgPreVoteResp && !m.GetReject() {
 		l.grantedPreVote(to)
 	}
-	return log.Message{From: l.env.Config.ID, To: to, Raft: m}
+	sent := log.Message{From: l.env.Config.ID, To: to, Raft: m}
+	if l.env.Leading {
+		sent.Pace = l.pace.Pace
+	}
+	return sent
 }
 
 // prepareInstall decodes a received snapshot and adds the audit records that came
@@ -630,6 +656,7 @@ func (l *Log) store(rd raft.Ready) error {
 		if hs.GetVote() != l.vote || hs.GetTerm() != l.env.Term {
 			l.vote = hs.GetVote()
 			if l.vote != 0 && l.vote != uint64(l.env.Config.ID) {
+				l.awaitsTurn = false
 				l.timer.Reset(l.env.Now) // a vote was granted
 			}
 		}

@@ -1,0 +1,69 @@
+package host
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/lease"
+	"github.com/omnirelay/leadership/core/log"
+	"github.com/omnirelay/leadership/core/logpb"
+)
+
+// slowMachine is a disk and a clock in virtual time.
+type slowMachine struct {
+	began time.Time
+	write atomic.Int64 // how long a write of entries takes
+}
+
+func (m *slowMachine) Now() core.Time                 { return core.Time(time.Since(m.began)) + 1 }
+func (m *slowMachine) Prepare(*raftpb.Snapshot) error { return nil }
+
+func (m *slowMachine) Persist(b log.Batch) error {
+	if len(b.Entries) > 0 {
+		<-time.After(time.Duration(m.write.Load()))
+	}
+	return nil
+}
+
+func TestAShortLeaseOutlastsASlowWrite(t *testing.T) {
+	for floor, kept := range map[time.Duration]bool{core.DefaultMinHeartbeat: true, 0: false} {
+		synctest.Test(t, func(t *testing.T) {
+			machine, gained := &slowMachine{began: time.Now()}, make(chan struct{}, 16)
+			h, err := New(Options{
+				Core: log.Config{ID: 1, Voters: []core.NodeID{1}, ClusterID: "test", MinHeartbeatInterval: floor}, Log: machine, Clock: machine,
+				Member: &lease.MemberConfig{MemberID: "m", TTL: 200 * time.Millisecond}, Stands: []Stand{{Selector: &logpb.Selector{Id: "a"}}},
+				OnMember: func(c lease.MemberChange) {
+					if c.Kind == lease.ChangeGained {
+						gained <- struct{}{}
+					}
+				},
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			ctx, stop := context.WithCancel(t.Context())
+			defer func() { machine.write.Store(0); stop(); <-h.done }()
+			go func() { _ = h.Run(ctx) }() // a halt fails the commands below
+			declare := func(id string) {
+				kind := &logpb.Command_DeclareScopes{DeclareScopes: &logpb.DeclareScopes{Scopes: []*logpb.ScopeSpec{{Id: id, Kind: "custom"}}}}
+				if _, err := h.Do(ctx, &logpb.Command{RequestId: id, Actor: "test", Kind: kind}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			declare("a")
+			<-gained
+			before, _ := h.Holds("a")
+			machine.write.Store(int64(280 * time.Millisecond))
+			declare("b")
+			if after, holds := h.Holds("a"); (holds && after.Fence == before.Fence) != kept {
+				t.Errorf("with a floor of %v: holds=%v under fence %d, and fence %d before", floor, holds, after.Fence, before.Fence)
+			}
+		})
+	}
+}

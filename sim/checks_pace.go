@@ -1,0 +1,95 @@
+package sim
+
+import (
+	"cmp"
+	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/log"
+	"github.com/omnirelay/leadership/sim/check"
+)
+
+// pacing holds the promises of fast heartbeats that a replica has made and heard, for [check.KeptPaceProperty].
+type pacing struct {
+	promisedIn uint64 // the term in which its latest heartbeat made a promise; 0: it made none
+	promisedBy core.Time
+
+	// The first registrar that it has followed. After a change of registrar, it may have reasons to wait longer.
+	term, highest uint64
+	heardAt       core.Time
+	hurried       bool          // the latest message made a promise
+	longest       time.Duration // of the promises, and of the silences that followed them
+}
+
+// checkPromise checks the interval that a heartbeat promises.
+func (m *monitor) checkPromise(sent *log.Message) {
+	p, beat := &m.pacing, sent.Pace.Heartbeat
+	if sent.Raft.GetType() != raftpb.MsgHeartbeat {
+		return
+	}
+	p.promisedIn = 0
+	if beat == 0 {
+		return
+	}
+	p.promisedIn, p.promisedBy = sent.Raft.GetTerm(), m.now.Add(beat)
+	if floor := cmp.Or(m.config.MinHeartbeatInterval, m.config.HeartbeatInterval); beat < floor {
+		m.broke(check.KeptPaceProperty, "promises a heartbeat every %v, but its floor is %v", beat, floor)
+	}
+}
+
+func (m *monitor) tookPromise(got *log.Message) {
+	p := &m.pacing
+	if !isFromRegistrar(got.Raft) {
+		return
+	}
+	if p.term == 0 {
+		p.term, p.heardAt = got.Raft.GetTerm(), m.now
+	}
+	p.highest, p.longest = max(p.highest, got.Raft.GetTerm()), max(p.longest, got.Pace.Heartbeat)
+	if p.hurried {
+		p.longest = max(p.longest, m.now.Sub(p.heardAt))
+	}
+	p.heardAt, p.hurried = m.now, got.Pace.Heartbeat > 0
+}
+
+// checkPace checks, after a turn, that a registrar has kept its promise, and that a follower has not outwaited one.
+func (m *monitor) checkPace() {
+	p, s := &m.pacing, &m.status
+	m.checkHeartbeatSent(m.began)
+	if !p.hurried || p.highest != p.term || s.RaftTerm != p.term || s.TermsLed > 0 || p.longest >= m.config.HeartbeatInterval {
+		return
+	}
+	if silent := m.began.Sub(p.heardAt); s.Ready && silent > 3*p.longest {
+		m.broke(check.KeptPaceProperty, "still follows a registrar after %v of silence, although heartbeats came every %v", silent, p.longest)
+	}
+}
+
+func (m *monitor) checkHeartbeatSent(now core.Time) {
+	p := &m.pacing
+	if p.promisedIn == 0 || now <= p.promisedBy {
+		return
+	}
+	if s := m.core.Status(); s.IsRegistrar && s.RaftTerm == p.promisedIn && len(s.Nodes) > 1 && m.w.scenario.Spares == 0 {
+		m.broke(check.KeptPaceProperty, "has not sent the heartbeat that it promised for %v ago", now.Sub(p.promisedBy))
+	}
+}
+
+// renewDuringWrite is a turn of its own for the checks of acknowledgements, within the turn that writes.
+func (m *monitor) renewDuringWrite() {
+	began := m.began
+	m.drive.Renew(func(wanted func(*log.Input) bool) []log.Input {
+		if m.votes.contactTurn == m.turn {
+			m.votes.contactTurn++
+		}
+		m.turn++
+		m.began, m.inputs = core.Never, m.takeOnly(wanted)
+		return m.inputs
+	})
+	if len(m.inputs) > 0 {
+		m.w.probe("renewal during a write")
+	}
+	m.checkHeartbeatSent(m.began)
+	m.began = began
+}
