@@ -159,7 +159,7 @@ func TestDirectNotifications(t *testing.T) {
 		for i := range logs {
 			log, err := d.driver(d.Context(), stores.DirectOptions{URL: d.url})
 			must(d, err)
-			defer log.Close()
+			defer func() { _ = log.Close() }()
 			logs[i] = log
 		}
 		var notices atomic.Int64
@@ -229,7 +229,7 @@ func TestDirectNoticesARestoredDump(t *testing.T) {
 	}
 	conn, err := pgx.Connect(t.Context(), d.url)
 	must(t, err)
-	defer conn.Close(t.Context())
+	defer func() { _ = conn.Close(t.Context()) }()
 	var shown string
 	must(t, conn.QueryRow(t.Context(), "SELECT fence::text FROM leadership.leaders").Scan(&shown))
 	if shown+"\n" != next {

@@ -54,7 +54,7 @@ func OpenDB(ctx context.Context, db *sql.DB, schema string, o client.Options) (*
 		if err != nil {
 			return err
 		}
-		defer conn.Close()
+		defer func() { _ = conn.Close() }()
 		return conn.Raw(func(driver any) error {
 			if c, ok := driver.(interface{ Conn() *pgx.Conn }); ok {
 				return use(c.Conn())

@@ -74,7 +74,7 @@ func ReportExit(ctx context.Context, url string, key witness.Key) error {
 	if err != nil {
 		return err
 	}
-	defer log.Close()
+	defer func() { _ = log.Close() }()
 	if r := log.Do(ctx, &store.Call{Renew: &store.Renew{Exit: string(key)}}); r.Status != store.OK {
 		return errors.New(r.Text)
 	}

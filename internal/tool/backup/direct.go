@@ -26,7 +26,7 @@ func SaveDirect(ctx context.Context, out io.Writer, url string, closing bool, pa
 	if err != nil {
 		return fmt.Errorf("%s: %w", place, err)
 	}
-	defer s.Close()
+	defer func() { _ = s.Close() }()
 	before, err := Ask(ctx, s, &corestore.Call{Confirm: &corestore.Confirm{}})
 	if err != nil {
 		return err
