@@ -7,6 +7,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/sim/check"
+	"github.com/omnirelay/leadership/sim/internal/copies"
 )
 
 // Report is the result of one run.
@@ -145,6 +146,9 @@ var causesOfElections = []string{
 // Missing names what a swarm over every fault should have seen and did not: a simulator that
 // no longer reaches something must not look like a success.
 func (s *Stats) Missing(log Log) []string {
+	if log == LogDirect {
+		return copies.Missing(s.Probes)
+	}
 	var missing []string
 	for _, cause := range causesOfElections {
 		if s.Elections[cause] == 0 {

@@ -160,6 +160,9 @@ func (s *Scenario) On(log Log) error {
 	if log == "" {
 		log = LogRaft
 	}
+	if log == LogDirect && (s.Name != drawnScenario().Name || len(s.Faults) > 0) {
+		return fmt.Errorf("scenario %q describes nodes, and direct mode has none: use --log direct without --scenario", s.Name)
+	}
 	if s.only != "" && s.only != log {
 		return fmt.Errorf("scenario %q is about the log %q", s.Name, s.only)
 	}
@@ -173,7 +176,7 @@ func (s *Scenario) On(log Log) error {
 
 // forSeed returns the scenario as this seed plays it over a log.
 func (s Scenario) forSeed(seed uint64, log Log) Scenario {
-	if s.drawn {
+	if s.drawn && log != LogDirect {
 		return draw(seed, log, s.length)
 	}
 	if s.vary != nil {

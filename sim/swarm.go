@@ -57,7 +57,7 @@ func (s *Swarm) Run() Total {
 			for seed, ok := take(); ok; seed, ok = take() {
 				o := s.Options
 				o.Seed = seed
-				r := playWatched(newWorld(o), hangAfter)
+				r := runWatched(o)
 				mu.Lock()
 				total.add(&r)
 				if s.Done != nil {
@@ -77,12 +77,17 @@ const hangAfter = 3 * time.Minute
 
 // playWatched plays a world, and reports an event that does not end. Nothing can stop that event's goroutine.
 func playWatched(w *World, limit time.Duration) Report {
+	return watch(w.loop, w.play, Report{Seed: w.seed, Scenario: w.scenario.Name}, limit)
+}
+
+// watch returns the report of play, or else hung with a violation.
+func watch(w *loop, play func() Report, hung Report, limit time.Duration) Report {
 	done := make(chan Report, 1)
-	hung := Report{Seed: w.seed, Scenario: w.scenario.Name, Violations: []check.Violation{{
+	hung.Violations = []check.Violation{{
 		Property: check.NoSpinProperty,
 		Text:     fmt.Sprintf("one step has not ended after %v of real time; run this seed alone, and send it SIGQUIT to see where", limit),
-	}}}
-	go func() { done <- w.play() }()
+	}}
+	go func() { done <- play() }()
 	for seen := uint64(math.MaxUint64); seen != w.Steps.Load(); {
 		seen = w.Steps.Load()
 		select {

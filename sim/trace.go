@@ -140,6 +140,9 @@ func (o *Options) Replay(r *Report, history io.Writer) Replay {
 	}
 	again := *o
 	again.Seed = r.Seed
+	if o.Log == LogDirect {
+		return replayDirect(&again, r, replay.Violation, history)
+	}
 	w := newWorld(again)
 	w.trace = &trace{out: history, stopAt: v.At, renewals: map[core.SessionID][]line{}, leaders: map[string][]core.SessionID{},
 		leases: map[*member]tracedLease{}, leaseEnds: map[core.SessionID]time.Duration{},

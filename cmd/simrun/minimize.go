@@ -52,6 +52,9 @@ func (f *minimizeFlags) run(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+	if o.Log == sim.LogDirect {
+		return fmt.Errorf("--log %s: its runs cannot be minimized; use simrun run --trace", o.Log)
+	}
 	if err := makeOutDir(f.out); err != nil {
 		return err
 	}

@@ -69,6 +69,9 @@ func (f *scenariosFlags) print(w io.Writer) error {
 	if o.Log, err = logFor(&s, f.log); err != nil {
 		return err
 	}
+	if o.Log == sim.LogDirect {
+		return fmt.Errorf("--log %s: it has no scenario files; simrun run --trace shows what a seed draws", o.Log)
+	}
 	s = o.Played()
 	var data []byte
 	switch f.format {

@@ -32,7 +32,7 @@ func (f *worldFlags) register(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.scenario, "scenario", "", "scenario name (see simrun scenarios), or a YAML or JSON file; by default each seed chooses its own faults, and --plant uses the bug's scenario")
 	flags.DurationVar(&f.length, "for", 0, "simulated duration of a run; by default the scenario sets it")
-	flags.StringVar(&f.log, "log", "", "log to simulate: raft (embedded) or cas (external store); by default raft, unless the scenario or --plant needs cas")
+	flags.StringVar(&f.log, "log", "", "log to simulate: raft (embedded), cas (external store) or direct (no nodes); by default raft, unless the scenario or --plant needs cas")
 	flags.StringVar(&f.plant, "plant", "", "bug to inject (see simrun selftest --list)")
 }
 
@@ -127,7 +127,7 @@ func logFor(s *sim.Scenario, name string) (sim.Log, error) {
 	}
 	log, err := sim.ParseLog(name)
 	if err != nil {
-		return "", fmt.Errorf("--log %q: want raft or cas", name)
+		return "", fmt.Errorf("--log %q: want raft, cas or direct", name)
 	}
 	return log, s.On(log)
 }

@@ -106,7 +106,7 @@ func All() ([]Plant, error) {
 }
 
 var (
-	byProperty = regexp.MustCompile(`^Caught by (\w+(?: or \w+)*) on (raft|cas) in (\S+) within (\d+) seeds\.$`)
+	byProperty = regexp.MustCompile(`^Caught by (\w+(?: or \w+)*) on (raft|cas|direct) in (\S+) within (\d+) seeds\.$`)
 	byTest     = regexp.MustCompile(`^Caught by (Test\w+)\.$`)
 	byNothing  = regexp.MustCompile(`^Not caught by the simulator: (.+)$`)
 )
