@@ -96,6 +96,7 @@ sim: build ## Test the simulator: it catches its injected bugs, repeats exactly,
 	bin/simrun selftest
 	bin/simrun determinism --seeds 1..5
 	bin/simrun determinism --log cas --seeds 1..5
+	bin/simrun determinism --log direct --seeds 1..5
 	ci/swarm $(SIM_SEEDS) $(if $(filter command line,$(origin SIM_SEEDS)),report,check)
 	go test $(TEST_FLAGS) -timeout 30m -run TestDefaultReachesEverything ./sim
 	go test $(TEST_FLAGS) -timeout 30m -run 'TestOperators|TestAScopeThatDoesNotFit' ./leadershiptest
