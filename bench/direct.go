@@ -79,7 +79,7 @@ func (d *directBench) idleLoad() {
 		campaign(c)
 	}
 	conn := value(pgx.Connect(ctx, d.server.URL()))
-	defer conn.Close(ctx)
+	defer func() { _ = conn.Close(ctx) }()
 	count := func() (n float64) {
 		must(conn.QueryRow(ctx, "select xact_commit + xact_rollback from pg_stat_database where datname = current_database()").Scan(&n))
 		return n

@@ -210,6 +210,8 @@ func (c *Client) obstacleThere(ctx context.Context, l *link, request *controlpb.
 			detail = status.Convert(err).Message()
 		}
 		return Waiting{Scope: scope, Obstacle: NoRegistrar, Detail: detail}
+	case err != nil && c.o.Cluster == core.DirectCluster:
+		return Waiting{Scope: scope, Obstacle: Unreachable, Detail: "cannot read the leader from the store: " + status.Convert(err).Message()}
 	case err != nil || len(answer.GetScopes()) != 1:
 		return Waiting{Scope: scope, Obstacle: Unreachable, Detail: fmt.Sprintf("the node at %s did not report the leader: %s", l.address, status.Convert(err).Message())}
 	}

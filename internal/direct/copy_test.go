@@ -176,6 +176,23 @@ func TestIdleLoad(t *testing.T) {
 	})
 }
 
+func TestACopyBeyondTheLimitWaits(t *testing.T) {
+	withDatabase(t, func(d *database) {
+		first, _ := d.campaign()
+		for range core.MaxDirectSessions - 1 {
+			d.campaign()
+		}
+		poll.Until(d, "a full registry", func() bool {
+			all, _ := first.Processes(d.Context(), "")
+			return len(all) == core.MaxDirectSessions
+		})
+		extra, _ := d.campaign()
+		poll.Until(d, "the limit", func() bool { return extra.Explain(d.Context(), "work").Obstacle == client.Limited })
+		_ = first.Close()
+		poll.Until(d, "a free place", func() bool { return extra.Explain(d.Context(), "work").Obstacle == client.Led })
+	})
+}
+
 func TestShardsAreSpreadAndRouted(t *testing.T) {
 	withDatabase(t, func(d *database) {
 		copies := map[string]*client.Client{}
