@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -23,6 +24,7 @@ func (s *Server) Assign(ctx context.Context, r *controlpb.AssignRequest) (*contr
 	if err != nil {
 		return nil, err
 	}
+	ctx = s.asCoordinator(ctx, r.GetCoordinatorScope())
 	if err := s.prepareAssign(ctx, c.GetAssign()); err != nil {
 		return nil, err
 	}
@@ -60,6 +62,20 @@ func (s *Server) prepareAssign(ctx context.Context, a *logpb.Assign) error {
 		s.o.Source.View(func(g *registry.Registry, _ replica.Status) { err = addMembers(g, a) })
 		return err
 	})
+}
+
+// asCoordinator lets a tool in direct mode act for the leader of a scope. No credential names a member there, so only
+// the fencing token decides.
+func (s *Server) asCoordinator(ctx context.Context, scope string) context.Context {
+	caller := access.CallerFrom(ctx)
+	if s.o.Cluster != core.DirectCluster || scope == "" || caller.Member != "" || caller.Role != access.RoleAdmin {
+		return ctx
+	}
+	s.o.Source.View(func(g *registry.Registry, _ replica.Status) {
+		token, _ := g.Token(scope)
+		caller.Member = cmp.Or(token.LeaderID, "nobody")
+	})
+	return access.WithCaller(ctx, caller)
 }
 
 // checkCaughtUp calls check, and calls it again with an up-to-date copy of the registry if it fails.

@@ -20,7 +20,7 @@ import (
 // noSession explains a session that is not open although the client is attached.
 func (c *Client) noSession() string {
 	if c.o.Cluster == core.DirectCluster {
-		return "this process has no session yet; the store may be slow or read-only"
+		return "this process has no session yet; the store has not accepted its request"
 	}
 	return "the cluster has not opened a session yet; its nodes may lack a majority"
 }
@@ -181,6 +181,8 @@ func (c *Client) obstacleHere(sel *logpb.Selector) (Waiting, *link) {
 	switch {
 	case isLimit(trouble):
 		return Waiting{Scope: scope, Obstacle: Limited, Detail: status.Convert(trouble).Message()}, nil
+	case l == nil && c.o.Cluster == core.DirectCluster:
+		return Waiting{Scope: scope, Obstacle: Unreachable, Detail: "the store cannot be used now"}, nil
 	case l == nil && trouble != nil:
 		return Waiting{Scope: scope, Obstacle: Unreachable, Detail: "no node serves this process: " + status.Convert(trouble).Message()}, nil
 	case l == nil:
@@ -211,7 +213,7 @@ func (c *Client) obstacleThere(ctx context.Context, l *link, request *controlpb.
 		}
 		return Waiting{Scope: scope, Obstacle: NoRegistrar, Detail: detail}
 	case err != nil && c.o.Cluster == core.DirectCluster:
-		return Waiting{Scope: scope, Obstacle: Unreachable, Detail: "cannot read the leader from the store: " + status.Convert(err).Message()}
+		return Waiting{Scope: scope, Obstacle: Unreachable, Detail: "the store did not report the leader in time"}
 	case err != nil || len(answer.GetScopes()) != 1:
 		return Waiting{Scope: scope, Obstacle: Unreachable, Detail: fmt.Sprintf("the node at %s did not report the leader: %s", l.address, status.Convert(err).Message())}
 	}

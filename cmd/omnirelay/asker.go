@@ -98,7 +98,7 @@ func (a *asker) open(cmd *cobra.Command) (err error) {
 	}
 	if len(nodes) == 0 {
 		return fmt.Errorf("no cluster file found: pass --cluster or set %s, or install a readable %s; "+
-			"`%s` writes %s, and docs/reference/cli.md describes the format; without a cluster, pass --store URL",
+			"`%s` writes %s, and docs/reference/cli.md describes the format; status and the mesh commands also take --store URL",
 			client.ClusterVariable, client.SystemCluster, commandline.Here("leaderd", "dev"), client.LocalCluster)
 	}
 	if err := a.identify(); err != nil {

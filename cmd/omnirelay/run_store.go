@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"strings"
 	"syscall"
 	"time"
 
@@ -62,7 +63,7 @@ func awaitStore(ctx context.Context, s *anystore.Store, o direct.Options, note f
 	var cause error
 	for {
 		c, err := s.Start(ctx, o)
-		if err == nil || store.IsUnfit(err) {
+		if err == nil || store.IsUnfit(err) || strings.Contains(err.Error(), "x509: ") { // gRPC keeps only the text of a certificate's error
 			return c, err
 		}
 		if cause == nil && ctx.Err() == nil {

@@ -61,7 +61,7 @@ func (client *Client) otherCluster(found string) error {
 			"connect to those nodes, or choose another schema or prefix", found)
 	case found == DirectCluster:
 		return Unfitf("this registry is in direct mode, so nodes cannot use it: choose another schema or prefix, " +
-			"and move the registry there with leaderd backup --store and leaderd restore")
+			"and move the registry there with leaderd backup --store URL --close and leaderd restore")
 	}
 	return Unfitf("this is the log of cluster %q, not of %q: choose another place, or the right clusterId", found, client.Cluster)
 }

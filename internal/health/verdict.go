@@ -8,6 +8,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/commandline"
 	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -115,6 +116,9 @@ func (a Advisor) Judge(views []View, now time.Time) *Verdict {
 		v.Nodes = append(v.Nodes, n)
 	}
 	v.add(a.scopeTroubles(best, now)...)
+	if wait := best.GetElectionWait().AsDuration(); wait > 0 && v.Cluster == core.DirectCluster && best.GetProcesses() == 0 {
+		v.Notes = append(v.Notes, fmt.Sprintf("the store restarted or failed over; elections resume once a copy has waited %v", wait))
+	}
 	v.add(a.jobTroubles(best)...)
 	v.add(a.ledByNodeTroubles(best)...)
 	v.add(a.memberTroubles(best)...)

@@ -130,6 +130,11 @@ func TestDirectCommands(t *testing.T) {
 		killed.Kill()
 		fence = third(fence)
 		d.says(0, "sh/c", "mesh leaders status")
+		const assign = "mesh assignments set job=sh/c --coordinator work --fence "
+		d.says(1, "fenc", fmt.Sprint(assign, fence-1))
+		d.says(0, "", fmt.Sprint(assign, fence))
+		d.says(0, "sh/c", "mesh assignments list")
+		d.says(0, "", "mesh assignments clear job")
 		d.says(0, "process-exited", "mesh leaders audit --verify")
 
 		page, address := d.background(d.command("mesh", "page"))
@@ -223,6 +228,8 @@ func TestDirectNoticesARestoredDump(t *testing.T) {
 	must(t, exec.Command("pg_dump", "--clean", "-f", dump, d.url).Run())
 	lost := d.says(0, "", run)
 	must(t, exec.Command("psql", "-v", "ON_ERROR_STOP=1", "-f", dump, d.url).Run())
+	d.says(0, "elections resume once a copy has waited", "status")
+	d.says(1, "correct the parameters", "mesh run --scope work --timeout 1m --store "+d.url+"&leadership_shema=x -- true")
 	next := d.says(0, "", run)
 	if next <= lost {
 		t.Errorf("fence %s follows %s", next, lost)

@@ -150,6 +150,8 @@ func (s *server) explain(err error) error {
 			"or raise --quota-backend-bytes; then clear the alarm (etcdctl alarm disarm). Set --auto-compaction-retention to prevent this")
 	case is(err, rpctypes.ErrPermissionDenied):
 		return stores.Deniedf("etcd denies user %q: give its role readwrite on the prefix %s (etcdctl role grant-permission ROLE --prefix=true readwrite %[2]s)", o.Username, o.Prefix)
+	case o.ClusterID == store.DirectCluster && is(err, rpctypes.ErrAuthFailed, rpctypes.ErrUserEmpty):
+		return stores.Deniedf("etcd refuses the login of user %q: name the user in the URL, and set ETCDCTL_PASSWORD or password_file", o.Username)
 	case is(err, rpctypes.ErrAuthFailed):
 		return stores.Deniedf("etcd does not accept the password of user %q: correct Username and Password", o.Username)
 	case is(err, rpctypes.ErrUserEmpty):

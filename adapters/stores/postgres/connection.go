@@ -222,6 +222,9 @@ const (
 // explain says what an error means to the caller. It is *store.UnfitError if an operator must act.
 func (s *server) explain(err error) error {
 	e, schema := refusal(err), s.options.Schema
+	if known := explainDirect(e, schema); s.direct() && known != nil {
+		return known
+	}
 	switch e.Code {
 	case codeUnfit:
 		return store.Unfitf("schema %s: %s", schema, e.Message)

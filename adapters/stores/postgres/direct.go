@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"strings"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/omnirelay/leadership/adapters/stores"
@@ -108,6 +110,22 @@ func (s *server) prepareSchema(ctx context.Context, conn *pgx.Conn, existing boo
 			schema, denied.reason, pgx.Identifier{conn.Config().User}.Sanitize())
 	}
 	return err
+}
+
+// explainDirect returns the errors whose remedy differs in direct mode, and nil for all others.
+func explainDirect(e *pgconn.PgError, schema string) error {
+	switch code := e.Code; {
+	case e.SeverityUnlocalized == "FATAL" && (code == "42704" || code == "22023"), // an unknown setting, or an invalid value
+		strings.HasPrefix(e.Message, "unsupported startup parameter"): // the same from PgBouncer
+		return stores.Deniedf("%s: correct the parameters of the URL", e.Message)
+	case code == "28P01":
+		return stores.Deniedf("%s: check the URL, PGPASSWORD, and that this user can read ~/.pgpass or PGPASSFILE", e.Message)
+	case code == "3F000":
+		return store.Unfitf("the schema %s is missing: restore it, or start a copy, which creates an empty one", schema)
+	case code == codeReadOnly:
+		return errors.New("the database is read-only: connect to the primary, or turn default_transaction_read_only off")
+	}
+	return nil
 }
 
 // publishNow updates the tables that people read before the copy can exit. What fails is left to the next publication.
