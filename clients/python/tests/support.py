@@ -176,7 +176,7 @@ class Program:
 
 
 def _abort(*_: object) -> None:
-    faulthandler.dump_traceback()
+    faulthandler.dump_traceback(2)  # --buffer replaces sys.stderr
     raise AssertionError("the test hangs")
 
 

@@ -239,6 +239,24 @@ class ProcessTest(ClusterCase):
                 self.assertEqual(program.wait(), -signal.SIGINT, program.output)
                 self.assertIsNone(leadership.leader(self.scope))
 
+    def test_a_signal_that_does_not_interrupt_the_wait_is_handled(self) -> None:
+        # A signal for another thread has the same effect as one that arrives just before the main thread blocks.
+        interrupter = """
+import signal
+signal.signal(signal.SIGINT, signal.default_int_handler)
+def interrupt():
+    input()
+    signal.pthread_kill(threading.get_ident(), signal.SIGINT)
+threading.Thread(target=interrupt, daemon=True).start()
+"""
+        for scopes in ("scope", "[scope, leadership.Scope(kind='none')]"):
+            program = self.python(LEADER + interrupter + f"leadership.run({scopes}, work, **options)", self.scope)
+            program.expect("leading")
+            until(lambda: leadership.leader(self.scope))
+            print(file=program.process.stdin, flush=True)
+            program.expect("stopped")
+            self.assertEqual(program.wait(), -signal.SIGINT, program.output)
+
     def test_the_interpreter_stops_a_daemon_thread_when_it_exits(self) -> None:
         call = "threading.Thread(target=leadership.run, args=(scope, work), kwargs=options, daemon=True).start(); input()"
         program = self.python(LEADER + call, self.scope)

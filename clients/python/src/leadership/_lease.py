@@ -1,6 +1,8 @@
 """What the work gets to see of its leadership."""
 
+import math
 import threading
+import time
 from collections.abc import Mapping
 from datetime import datetime
 from typing import Generic, NamedTuple, TypeVar
@@ -8,6 +10,7 @@ from typing import Generic, NamedTuple, TypeVar
 from ._campaign import Campaign
 from ._errors import LeaseEnded
 from ._job import Job
+from ._monitor import longest_wait
 from ._state import Tenure
 
 T = TypeVar("T")
@@ -64,6 +67,8 @@ class Lease(BaseLease):
 
     def sleep(self, seconds: float | None = None) -> bool:
         """Sleep, but wake when the work must stop. Without seconds, sleep until then. Return held()."""
-        if self.held():
-            self._ended.wait(None if seconds is None else min(seconds, threading.TIMEOUT_MAX))
+        end = math.inf if seconds is None else time.monotonic() + seconds
+        while self.held() and (left := end - time.monotonic()) > 0:
+            if self._ended.wait(min(left, longest_wait())):
+                break
         return self.held()

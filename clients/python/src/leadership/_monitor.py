@@ -9,6 +9,15 @@ from typing import TypeVar
 T = TypeVar("T")
 
 
+def longest_wait() -> float:
+    """Return how many seconds this thread may block at a time.
+
+    Python runs signal handlers in the main thread. A signal does not wake that thread if it arrives just before the
+    thread blocks, or is delivered to another thread.
+    """
+    return 0.25 if threading.current_thread() is threading.main_thread() else threading.TIMEOUT_MAX
+
+
 class Monitor:
     def __init__(self) -> None:
         self.lock = threading.RLock()  # reentrant, because a signal handler may call Lease.held
@@ -25,7 +34,7 @@ class Monitor:
         """Call poll under the lock after every notification, and return its first true result."""
         with self.lock:
             while not (result := poll()):
-                self._changed.wait()
+                self._changed.wait(longest_wait())
             return result
 
     async def wait_async(self, poll: Callable[[], T | None]) -> T:
