@@ -8,7 +8,7 @@
  *
  * The code acts at a deadline. The model may act at any time after it, or never, which covers pauses, lost messages
  * and slow disks. Keepalives, acknowledgements and votes take no time, because their delay only shortens a lease or
- * lengthens a wait.
+ * lengthens a wait. The exception is the write of a vote, during which the voter could answer heartbeats.
  */
 
 /* The rules, with the logs that they apply to. lease_test.go shows that two members can lead without any one of them. */
@@ -33,6 +33,9 @@
 #define WINDOW_DRIFT        19 /* store: it lengthens the window by the drift of both clocks */
 #define UNSEEN_BEAT         20 /* store: it counts from the takeover if that reveals a heartbeat that it missed */
 #define GUARDED_TAKEOVER    21 /* store: the store refuses a takeover by a node that missed an entry */
+#define WRITING_CLOCK       22 /* raft: a registrar that waits for its disk reads the clock after each keepalive */
+#define WRITING_SILENCE     23 /* raft: a follower's answer during a write counts as confirming the registrar */
+#define WRITING_VOTE        24 /* raft: a follower answers no heartbeat while it writes a vote */
 
 #ifndef WITHOUT
 #define WITHOUT 0
@@ -71,7 +74,7 @@ mtype = { MISSED_BEAT, MISSED_ENTRY }; /* a copy of the lead record; 0: it is up
 /* The member (core/lease/member_step.go) may act while lease > 0. */
 byte lease;
 
-/* The registry (core/registry/session.go), and the decisions that are on their way into the log. */
+/* The registry (core/registry/session.go), and the decisions that are proposed or being written, but not applied. */
 bool expired;       /* the entry that expires the session also elects another member */
 bool noted;
 byte noted_silence; /* the note's age, plus the time since it was applied */
@@ -118,6 +121,10 @@ inline begin_term() {
 	end_term();
 	leads = true; silence = assumed; assumed = 0
 }
+
+/* Keeper.Receive. lag is the age of the clock reading that it is given. */
+#define may_receive (leads && !(expiring && rule(HOLD_FOR_EXPIRY)) && !(open && expired))
+inline receive(lag) { keepalive = FRESH; grants = SHRUNK; silence = lag; heard = !open }
 
 /* Keeper.BeginCheck */
 inline begin_check(how) { check = how; keepalive = (keepalive == FRESH -> CHECKED : keepalive) }
@@ -169,18 +176,22 @@ active proctype store() {
 
 /* The Raft log (core/log/raft/raft.go: confirmedAt, silent and voted). Node 0 runs the registrar, node 1 the deposed one. */
 byte quiet[3]; /* for how long a node has not confirmed any registrar */
+bool voting;   /* node 2 is writing a vote */
+byte ballot;   /* the silence that this vote reports, plus the time since the write began */
 byte voter_quiet, third_quiet; /* temporary */
 
 #define may_only_read true
-#define reports(n)    ((n == 0 && leads || n == 1 && former_leads) && !rule(STEP_DOWN) -> LONG : quiet[n])
+#define reports(n)    ((n == 0 && leads || n == 1 && former_leads) && !rule(STEP_DOWN) -> LONG : (n == 2 && voting -> ballot : quiet[n]))
 
 inline appended() { skip }
 inline answered() { skip }
+inline end_vote() { voting = false; ballot = 0 }
 
 inline tick_log() {
 	quiet[0] = (leads -> 0 : min(quiet[0] + FAST, LONG));
 	quiet[1] = (former_leads -> 0 : min(quiet[1] + FAST, LONG));
-	quiet[2] = min(quiet[2] + FAST, LONG)
+	quiet[2] = min(quiet[2] + FAST, LONG);
+	ballot = (voting -> min(ballot + FAST, LONG) : 0)
 }
 
 /* The candidate becomes node 0 and its voter node 2. The third node, which knows nothing of it, becomes node 1. */
@@ -193,21 +204,38 @@ inline elect(candidate, voter, third) {
 	:: else
 	fi;
 	quiet[0] = 0; quiet[1] = third_quiet; quiet[2] = voter_quiet; voter_quiet = 0; third_quiet = 0;
-	begin_term()
+	end_vote(); begin_term()
 }
 
 active proctype raft() {
 	do
 	/* One follower completes the majority of a check. Its answer may take any time. */
 	:: d_step { check == READ -> check = ANSWERED; quiet[1] = 0; end_former() }
-	:: d_step { check == READ -> check = ANSWERED; quiet[2] = 0 }
+	:: d_step { check == READ && !voting -> check = ANSWERED; quiet[2] = 0 }
 	:: d_step { elect(0, 1, 2) } :: d_step { elect(1, 0, 2) }
 	:: d_step { elect(0, 2, 1) } :: d_step { elect(2, 0, 1) }
 	:: d_step { elect(1, 2, 0) } :: d_step { elect(2, 1, 0) }
 	/* A node restarts. */
 	:: d_step { end_term(); quiet[0] = (rule(RESTART) -> 0 : LONG) }
 	:: d_step { end_former(); quiet[1] = (rule(RESTART) -> 0 : LONG) }
-	:: d_step { quiet[2] = (rule(RESTART) -> 0 : LONG) }
+	:: d_step { end_vote(); quiet[2] = (rule(RESTART) -> 0 : LONG) }
+	od
+}
+
+/*
+ * What a node does while it waits for its disk (writing.go in core/replica and core/log/raft). A write of entries needs no
+ * variable, because it may be pending at any moment. The registrar's checks and acknowledgements are those of renew.
+ */
+active proctype writing() {
+	do
+	/* Drive.Renew. The write may have begun as early as the previous keepalive. */
+	:: d_step { open && may_receive -> receive((rule(WRITING_CLOCK) -> 0 : silence)) }
+	/* Log.silent fills in a vote before it is written. elect delivers it. */
+	:: d_step { !voting -> voting = true; ballot = quiet[2] }
+	:: d_step { /* Log.ConfirmsWhileWriting and Log.StepWhileWriting */
+		check == READ && !(voting && rule(WRITING_VOTE)) ->
+		check = ANSWERED; quiet[2] = (rule(WRITING_SILENCE) -> 0 : quiet[2])
+	}
 	od
 }
 
@@ -215,10 +243,7 @@ active proctype raft() {
 
 active proctype renew() {
 	do
-	:: d_step { /* Keeper.Receive */
-		leads && !(expiring && rule(HOLD_FOR_EXPIRY)) && !(open && expired) ->
-		keepalive = FRESH; grants = SHRUNK; silence = 0; heard = !open
-	}
+	:: d_step { may_receive -> receive(0) }
 	:: d_step { leads && check == 0 && may_only_read -> begin_check(READ) }
 	:: d_step { /* Keeper.Confirmed */
 		check == ANSWERED ->
