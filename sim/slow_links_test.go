@@ -39,6 +39,21 @@ func TestSlowLinksDeposeLeadersWithTheDefaultTTL(t *testing.T) {
 	}
 }
 
+// docs/operate/stores.md advises a TTL of 5 s, and the Go SDK warns at its default of 2 s.
+func TestAStoreNeedsMoreThanTheDefaultTTL(t *testing.T) {
+	const faults = 100
+	for _, nodes := range []int{2, 3} {
+		d := slowDeployment(LogCAS, ms, nodes)
+		if m := measure(t, &d, "registrar-silent", faults); d.LeaseDuration > 5*sec || m.Deposed > 0 || len(m.Gaps) != faults {
+			t.Errorf("%d nodes with the advised TTL of %v: %d leaders deposed in %d of %d faults", nodes, d.LeaseDuration, m.Deposed, len(m.Gaps), faults)
+		}
+		d.LeaseDuration = 2 * sec
+		if m := measure(t, &d, "registrar-silent", faults); m.Deposed == 0 {
+			t.Errorf("%d nodes: no leader was deposed with a TTL of 2s, so the warning is needless or the count is broken", nodes)
+		}
+	}
+}
+
 func slowDeployment(log Log, rtt time.Duration, nodes int) Deployment {
 	c := config.Default()
 	c.Peers = make([]config.Peer, nodes)
