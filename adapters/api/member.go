@@ -23,8 +23,20 @@ func (s *Server) OpenSession(ctx context.Context, r *controlpb.OpenSessionReques
 	if err != nil {
 		return nil, err
 	}
-	return &controlpb.OpenSessionResponse{Session: result.Session, Revision: result.Revision, Ttl: durationpb.New(ttl),
-		Lease: durationpb.New(s.o.Epsilon.Shrink(ttl)), KeepaliveInterval: durationpb.New(core.KeepaliveInterval(ttl))}, nil
+	opened := &controlpb.OpenSessionResponse{Session: result.Session, Revision: result.Revision, Ttl: durationpb.New(ttl),
+		Lease: durationpb.New(s.o.Epsilon.Shrink(ttl)), KeepaliveInterval: durationpb.New(core.KeepaliveInterval(ttl))}
+	if safe := s.safeTTL(); safe > 0 {
+		opened.SafeTtl = durationpb.New(safe)
+	}
+	return opened, nil
+}
+
+// safeTTL returns the shortest TTL that outlasts the loss of a node, or 0 if that is unknown.
+func (s *Server) safeTTL() time.Duration {
+	if source, ok := s.o.Source.(interface{ SafeTTL() time.Duration }); ok && s.o.Cluster != core.DirectCluster { // it has no node to lose
+		return source.SafeTTL()
+	}
+	return 0
 }
 
 // CloseSession ends a session.

@@ -326,8 +326,11 @@ type OpenSessionResponse struct {
 	Lease *durationpb.Duration `protobuf:"bytes,4,opt,name=lease,proto3" json:"lease,omitempty"`
 	// How often the member should send a keepalive.
 	KeepaliveInterval *durationpb.Duration `protobuf:"bytes,5,opt,name=keepalive_interval,json=keepaliveInterval,proto3" json:"keepalive_interval,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// The shortest TTL with which a healthy leader keeps its lease when any one node is lost. It is an estimate from the
+	// node's settings and the round-trip time between the nodes. It is absent if unknown, and before release 0.4.
+	SafeTtl       *durationpb.Duration `protobuf:"bytes,6,opt,name=safe_ttl,json=safeTtl,proto3" json:"safe_ttl,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *OpenSessionResponse) Reset() {
@@ -391,6 +394,13 @@ func (x *OpenSessionResponse) GetLease() *durationpb.Duration {
 func (x *OpenSessionResponse) GetKeepaliveInterval() *durationpb.Duration {
 	if x != nil {
 		return x.KeepaliveInterval
+	}
+	return nil
+}
+
+func (x *OpenSessionResponse) GetSafeTtl() *durationpb.Duration {
+	if x != nil {
+		return x.SafeTtl
 	}
 	return nil
 }
@@ -2333,13 +2343,14 @@ const file_leadership_member_proto_rawDesc = "" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\t\n" +
-	"\a_weight\"\xf3\x01\n" +
+	"\a_weight\"\xa9\x02\n" +
 	"\x13OpenSessionResponse\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12+\n" +
 	"\x03ttl\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x03ttl\x12/\n" +
 	"\x05lease\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x05lease\x12H\n" +
-	"\x12keepalive_interval\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x11keepaliveInterval\"\xfb\x02\n" +
+	"\x12keepalive_interval\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x11keepaliveInterval\x124\n" +
+	"\bsafe_ttl\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\asafeTtl\"\xfb\x02\n" +
 	"\x10KeepAliveRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x16\n" +
@@ -2549,53 +2560,54 @@ var file_leadership_member_proto_depIdxs = []int32{
 	29, // 5: omnirelay.mesh.control.v1.OpenSessionResponse.ttl:type_name -> google.protobuf.Duration
 	29, // 6: omnirelay.mesh.control.v1.OpenSessionResponse.lease:type_name -> google.protobuf.Duration
 	29, // 7: omnirelay.mesh.control.v1.OpenSessionResponse.keepalive_interval:type_name -> google.protobuf.Duration
-	5,  // 8: omnirelay.mesh.control.v1.KeepAliveRequest.claims:type_name -> omnirelay.mesh.control.v1.Claim
-	5,  // 9: omnirelay.mesh.control.v1.KeepAliveRequest.seen:type_name -> omnirelay.mesh.control.v1.Claim
-	5,  // 10: omnirelay.mesh.control.v1.KeepAliveRequest.led:type_name -> omnirelay.mesh.control.v1.Claim
-	29, // 11: omnirelay.mesh.control.v1.KeepAliveResponse.lease:type_name -> google.protobuf.Duration
-	18, // 12: omnirelay.mesh.control.v1.KeepAliveResponse.view:type_name -> omnirelay.mesh.control.v1.SessionView
-	0,  // 13: omnirelay.mesh.control.v1.StandRequest.selector:type_name -> omnirelay.mesh.control.v1.Selector
-	0,  // 14: omnirelay.mesh.control.v1.WithdrawRequest.selector:type_name -> omnirelay.mesh.control.v1.Selector
-	5,  // 15: omnirelay.mesh.control.v1.ResignRequest.given_up:type_name -> omnirelay.mesh.control.v1.Claim
-	14, // 16: omnirelay.mesh.control.v1.ResignRequest.finished:type_name -> omnirelay.mesh.control.v1.RunOutcome
-	30, // 17: omnirelay.mesh.control.v1.SignTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
-	19, // 18: omnirelay.mesh.control.v1.SessionView.grants:type_name -> omnirelay.mesh.control.v1.Grant
-	31, // 19: omnirelay.mesh.control.v1.Grant.token:type_name -> omnirelay.mesh.control.v1.LeadershipToken
-	20, // 20: omnirelay.mesh.control.v1.Grant.hand_over:type_name -> omnirelay.mesh.control.v1.HandOver
-	30, // 21: omnirelay.mesh.control.v1.HandOver.since:type_name -> google.protobuf.Timestamp
-	4,  // 22: omnirelay.mesh.control.v1.AttachRequest.keep_alive:type_name -> omnirelay.mesh.control.v1.KeepAliveRequest
-	2,  // 23: omnirelay.mesh.control.v1.AttachRequest.open_session:type_name -> omnirelay.mesh.control.v1.OpenSessionRequest
-	7,  // 24: omnirelay.mesh.control.v1.AttachRequest.close_session:type_name -> omnirelay.mesh.control.v1.CloseSessionRequest
-	9,  // 25: omnirelay.mesh.control.v1.AttachRequest.stand:type_name -> omnirelay.mesh.control.v1.StandRequest
-	11, // 26: omnirelay.mesh.control.v1.AttachRequest.withdraw:type_name -> omnirelay.mesh.control.v1.WithdrawRequest
-	13, // 27: omnirelay.mesh.control.v1.AttachRequest.resign:type_name -> omnirelay.mesh.control.v1.ResignRequest
-	23, // 28: omnirelay.mesh.control.v1.AttachResponse.welcome:type_name -> omnirelay.mesh.control.v1.Welcome
-	24, // 29: omnirelay.mesh.control.v1.AttachResponse.acknowledgement:type_name -> omnirelay.mesh.control.v1.Acknowledgement
-	18, // 30: omnirelay.mesh.control.v1.AttachResponse.view:type_name -> omnirelay.mesh.control.v1.SessionView
-	25, // 31: omnirelay.mesh.control.v1.AttachResponse.reply:type_name -> omnirelay.mesh.control.v1.Reply
-	26, // 32: omnirelay.mesh.control.v1.AttachResponse.farewell:type_name -> omnirelay.mesh.control.v1.Farewell
-	29, // 33: omnirelay.mesh.control.v1.Reply.retry_after:type_name -> google.protobuf.Duration
-	21, // 34: omnirelay.mesh.control.v1.LeadershipMemberService.Attach:input_type -> omnirelay.mesh.control.v1.AttachRequest
-	2,  // 35: omnirelay.mesh.control.v1.LeadershipMemberService.OpenSession:input_type -> omnirelay.mesh.control.v1.OpenSessionRequest
-	4,  // 36: omnirelay.mesh.control.v1.LeadershipMemberService.KeepAlive:input_type -> omnirelay.mesh.control.v1.KeepAliveRequest
-	7,  // 37: omnirelay.mesh.control.v1.LeadershipMemberService.CloseSession:input_type -> omnirelay.mesh.control.v1.CloseSessionRequest
-	9,  // 38: omnirelay.mesh.control.v1.LeadershipMemberService.Stand:input_type -> omnirelay.mesh.control.v1.StandRequest
-	11, // 39: omnirelay.mesh.control.v1.LeadershipMemberService.Withdraw:input_type -> omnirelay.mesh.control.v1.WithdrawRequest
-	13, // 40: omnirelay.mesh.control.v1.LeadershipMemberService.Resign:input_type -> omnirelay.mesh.control.v1.ResignRequest
-	16, // 41: omnirelay.mesh.control.v1.LeadershipMemberService.SignToken:input_type -> omnirelay.mesh.control.v1.SignTokenRequest
-	22, // 42: omnirelay.mesh.control.v1.LeadershipMemberService.Attach:output_type -> omnirelay.mesh.control.v1.AttachResponse
-	3,  // 43: omnirelay.mesh.control.v1.LeadershipMemberService.OpenSession:output_type -> omnirelay.mesh.control.v1.OpenSessionResponse
-	6,  // 44: omnirelay.mesh.control.v1.LeadershipMemberService.KeepAlive:output_type -> omnirelay.mesh.control.v1.KeepAliveResponse
-	8,  // 45: omnirelay.mesh.control.v1.LeadershipMemberService.CloseSession:output_type -> omnirelay.mesh.control.v1.CloseSessionResponse
-	10, // 46: omnirelay.mesh.control.v1.LeadershipMemberService.Stand:output_type -> omnirelay.mesh.control.v1.StandResponse
-	12, // 47: omnirelay.mesh.control.v1.LeadershipMemberService.Withdraw:output_type -> omnirelay.mesh.control.v1.WithdrawResponse
-	15, // 48: omnirelay.mesh.control.v1.LeadershipMemberService.Resign:output_type -> omnirelay.mesh.control.v1.ResignResponse
-	17, // 49: omnirelay.mesh.control.v1.LeadershipMemberService.SignToken:output_type -> omnirelay.mesh.control.v1.SignTokenResponse
-	42, // [42:50] is the sub-list for method output_type
-	34, // [34:42] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	29, // 8: omnirelay.mesh.control.v1.OpenSessionResponse.safe_ttl:type_name -> google.protobuf.Duration
+	5,  // 9: omnirelay.mesh.control.v1.KeepAliveRequest.claims:type_name -> omnirelay.mesh.control.v1.Claim
+	5,  // 10: omnirelay.mesh.control.v1.KeepAliveRequest.seen:type_name -> omnirelay.mesh.control.v1.Claim
+	5,  // 11: omnirelay.mesh.control.v1.KeepAliveRequest.led:type_name -> omnirelay.mesh.control.v1.Claim
+	29, // 12: omnirelay.mesh.control.v1.KeepAliveResponse.lease:type_name -> google.protobuf.Duration
+	18, // 13: omnirelay.mesh.control.v1.KeepAliveResponse.view:type_name -> omnirelay.mesh.control.v1.SessionView
+	0,  // 14: omnirelay.mesh.control.v1.StandRequest.selector:type_name -> omnirelay.mesh.control.v1.Selector
+	0,  // 15: omnirelay.mesh.control.v1.WithdrawRequest.selector:type_name -> omnirelay.mesh.control.v1.Selector
+	5,  // 16: omnirelay.mesh.control.v1.ResignRequest.given_up:type_name -> omnirelay.mesh.control.v1.Claim
+	14, // 17: omnirelay.mesh.control.v1.ResignRequest.finished:type_name -> omnirelay.mesh.control.v1.RunOutcome
+	30, // 18: omnirelay.mesh.control.v1.SignTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
+	19, // 19: omnirelay.mesh.control.v1.SessionView.grants:type_name -> omnirelay.mesh.control.v1.Grant
+	31, // 20: omnirelay.mesh.control.v1.Grant.token:type_name -> omnirelay.mesh.control.v1.LeadershipToken
+	20, // 21: omnirelay.mesh.control.v1.Grant.hand_over:type_name -> omnirelay.mesh.control.v1.HandOver
+	30, // 22: omnirelay.mesh.control.v1.HandOver.since:type_name -> google.protobuf.Timestamp
+	4,  // 23: omnirelay.mesh.control.v1.AttachRequest.keep_alive:type_name -> omnirelay.mesh.control.v1.KeepAliveRequest
+	2,  // 24: omnirelay.mesh.control.v1.AttachRequest.open_session:type_name -> omnirelay.mesh.control.v1.OpenSessionRequest
+	7,  // 25: omnirelay.mesh.control.v1.AttachRequest.close_session:type_name -> omnirelay.mesh.control.v1.CloseSessionRequest
+	9,  // 26: omnirelay.mesh.control.v1.AttachRequest.stand:type_name -> omnirelay.mesh.control.v1.StandRequest
+	11, // 27: omnirelay.mesh.control.v1.AttachRequest.withdraw:type_name -> omnirelay.mesh.control.v1.WithdrawRequest
+	13, // 28: omnirelay.mesh.control.v1.AttachRequest.resign:type_name -> omnirelay.mesh.control.v1.ResignRequest
+	23, // 29: omnirelay.mesh.control.v1.AttachResponse.welcome:type_name -> omnirelay.mesh.control.v1.Welcome
+	24, // 30: omnirelay.mesh.control.v1.AttachResponse.acknowledgement:type_name -> omnirelay.mesh.control.v1.Acknowledgement
+	18, // 31: omnirelay.mesh.control.v1.AttachResponse.view:type_name -> omnirelay.mesh.control.v1.SessionView
+	25, // 32: omnirelay.mesh.control.v1.AttachResponse.reply:type_name -> omnirelay.mesh.control.v1.Reply
+	26, // 33: omnirelay.mesh.control.v1.AttachResponse.farewell:type_name -> omnirelay.mesh.control.v1.Farewell
+	29, // 34: omnirelay.mesh.control.v1.Reply.retry_after:type_name -> google.protobuf.Duration
+	21, // 35: omnirelay.mesh.control.v1.LeadershipMemberService.Attach:input_type -> omnirelay.mesh.control.v1.AttachRequest
+	2,  // 36: omnirelay.mesh.control.v1.LeadershipMemberService.OpenSession:input_type -> omnirelay.mesh.control.v1.OpenSessionRequest
+	4,  // 37: omnirelay.mesh.control.v1.LeadershipMemberService.KeepAlive:input_type -> omnirelay.mesh.control.v1.KeepAliveRequest
+	7,  // 38: omnirelay.mesh.control.v1.LeadershipMemberService.CloseSession:input_type -> omnirelay.mesh.control.v1.CloseSessionRequest
+	9,  // 39: omnirelay.mesh.control.v1.LeadershipMemberService.Stand:input_type -> omnirelay.mesh.control.v1.StandRequest
+	11, // 40: omnirelay.mesh.control.v1.LeadershipMemberService.Withdraw:input_type -> omnirelay.mesh.control.v1.WithdrawRequest
+	13, // 41: omnirelay.mesh.control.v1.LeadershipMemberService.Resign:input_type -> omnirelay.mesh.control.v1.ResignRequest
+	16, // 42: omnirelay.mesh.control.v1.LeadershipMemberService.SignToken:input_type -> omnirelay.mesh.control.v1.SignTokenRequest
+	22, // 43: omnirelay.mesh.control.v1.LeadershipMemberService.Attach:output_type -> omnirelay.mesh.control.v1.AttachResponse
+	3,  // 44: omnirelay.mesh.control.v1.LeadershipMemberService.OpenSession:output_type -> omnirelay.mesh.control.v1.OpenSessionResponse
+	6,  // 45: omnirelay.mesh.control.v1.LeadershipMemberService.KeepAlive:output_type -> omnirelay.mesh.control.v1.KeepAliveResponse
+	8,  // 46: omnirelay.mesh.control.v1.LeadershipMemberService.CloseSession:output_type -> omnirelay.mesh.control.v1.CloseSessionResponse
+	10, // 47: omnirelay.mesh.control.v1.LeadershipMemberService.Stand:output_type -> omnirelay.mesh.control.v1.StandResponse
+	12, // 48: omnirelay.mesh.control.v1.LeadershipMemberService.Withdraw:output_type -> omnirelay.mesh.control.v1.WithdrawResponse
+	15, // 49: omnirelay.mesh.control.v1.LeadershipMemberService.Resign:output_type -> omnirelay.mesh.control.v1.ResignResponse
+	17, // 50: omnirelay.mesh.control.v1.LeadershipMemberService.SignToken:output_type -> omnirelay.mesh.control.v1.SignTokenResponse
+	43, // [43:51] is the sub-list for method output_type
+	35, // [35:43] is the sub-list for method input_type
+	35, // [35:35] is the sub-list for extension type_name
+	35, // [35:35] is the sub-list for extension extendee
+	0,  // [0:35] is the sub-list for field type_name
 }
 
 func init() { file_leadership_member_proto_init() }
