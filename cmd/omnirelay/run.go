@@ -276,7 +276,7 @@ func (r *runCommand) completeMember(cmd *cobra.Command, o *client.Options, share
 	o.UnsignedTokens = true
 	o.Labels = r.labels()
 	o.OnWaiting = func(w client.Waiting) { note(w.String()) }
-	o.Logger = slog.New(slog.DiscardHandler)
+	o.Logger = slog.New(shortTTLHandler(note))
 	if r.verbose {
 		o.Logger = slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil))
 	}

@@ -1,0 +1,26 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+)
+
+// shortTTLHandler turns the SDK's warning about a short TTL into a note, and discards the rest of its log.
+type shortTTLHandler func(text string)
+
+func (shortTTLHandler) Enabled(_ context.Context, level slog.Level) bool {
+	return level == slog.LevelWarn
+}
+
+func (h shortTTLHandler) WithAttrs([]slog.Attr) slog.Handler { return h }
+func (h shortTTLHandler) WithGroup(string) slog.Handler      { return h }
+
+func (h shortTTLHandler) Handle(_ context.Context, r slog.Record) error {
+	for a := range r.Attrs {
+		if a.Key == "safeTTL" {
+			h(fmt.Sprintf("%s; use a --ttl of at least %v", r.Message, a.Value))
+		}
+	}
+	return nil
+}
