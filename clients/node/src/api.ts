@@ -34,4 +34,6 @@ export interface Claim {
 export interface Opened {
   session: number
   revision: number
+  /** The node's estimate of the shortest safe TTL, such as `0.200s`. Nodes before 0.4 give none. */
+  safeTtl?: string | null
 }

@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http'
 import { Agent, request } from 'node:https'
-import { lookup } from './lookup.js'
+import { lookupFor } from './lookup.js'
 import type { Settings } from './settings.js'
 import { onAbort } from './time.js'
 
@@ -32,6 +32,7 @@ export class Connection {
       this.settings.bearer().then(bearer => {
         forget()
         signal.throwIfAborted()
+        const lookup = lookupFor(this.settings.ttl)
         this.#agent ??= new Agent({ keepAlive: true, noDelay: true, lookup, secureContext: this.settings.tls() })
         request(new URL(path, this.url), {
           agent: this.#agent,

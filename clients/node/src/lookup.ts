@@ -27,10 +27,10 @@ export function prefetch(host: string): void {
   if (!host.startsWith('[') && !isIP(host)) void lookUp(host)
 }
 
-/** The lookup function of a connection. It uses the last known addresses if the name server is slow or fails. */
-export const lookup: LookupFunction = (host, { all }, done) => {
+/** Returns the lookup function of a connection. It uses the last known addresses if the name server is slow or fails. */
+export const lookupFor = (ttl: number): LookupFunction => (host, { all }, done) => {
   const pending = lookUp(host)
-  void (addresses.has(host) ? sleep(lookupWithin, settled(pending)) : pending).then(error => {
+  void (addresses.has(host) ? sleep(Math.min(lookupWithin, ttl / 20), settled(pending)) : pending).then(error => {
     const found = addresses.get(host)
     if (!found?.[0]) done(error ?? new Error(`${host} has no address`), [])
     else if (all) done(null, found)

@@ -11,6 +11,18 @@ import { jitter, now, sleep, toDuration, within } from './time.js'
 const closeWithin = 5000
 const openEvery = 100 // the shortest time between two sessions
 
+let warnedOfTtl = false
+
+/** Logs that the TTL is below what a node calls safe. It does so once per process, because each call may have its own client. */
+function warnOfShortTtl({ ttl, log }: Settings, { safeTtl }: Opened): void {
+  const safe = Math.round(parseFloat(safeTtl ?? '0s') * 1000)
+  if (ttl < safe && !warnedOfTtl) {
+    warnedOfTtl = true
+    log('the TTL is too short for this cluster: the loss of a node can cost this member its scopes; ' +
+      `raise ttl from ${ttl} to at least ${safe}`)
+  }
+}
+
 /** The successive sessions of one call. */
 export class Member {
   readonly nodes: Nodes
@@ -37,6 +49,7 @@ export class Member {
     this.#id = opened.session
     this.#openedAt = now()
     this.#session = new Session(this.settings, this.nodes, opened, elected)
+    warnOfShortTtl(this.settings, opened)
     return this.#session
   }
 

@@ -12,15 +12,18 @@ const temporary = ['unavailable', 'halted', 'internal', 'overloaded']
 
 interface Attempt extends Call {
   timeout?: number
+  /** The default is the current connection. */
+  via?: Connection | undefined
   /** Cancels the call, which does not count against the node. */
   cancel?: (AbortSignal | undefined)[]
-  /** An error code that is thrown as Refused, without leaving the node. */
-  expect?: string
+  /** Error codes that are thrown as Refused, without leaving the node. */
+  expect?: string[]
 }
 
 /** Sends calls to one node at a time, and moves on to the next node after a failure (failover). */
 export class Nodes {
   #connection: Connection
+  #spare: Connection | undefined
   #index: number
   #failures = 0
   #denials = 0
@@ -34,9 +37,21 @@ export class Nodes {
     return this.#connection
   }
 
+  /** Returns the connection that will follow the current one. The caller must then leave the current one, or stay. */
+  spare(): Connection {
+    return this.#spare ??= this.#next()
+  }
+
+  /** Closes the spare connection. Its node remains the next one to try. */
+  stay(): void {
+    this.#spare?.leave()
+    this.#spare = undefined
+    this.#index = this.settings.urls.indexOf(this.#connection.url)
+  }
+
   /** Makes one attempt. It throws Refused or Unavailable. */
   async call<T>(attempt: Attempt): Promise<T> {
-    const connection = this.#connection, controller = new AbortController()
+    const connection = attempt.via ?? this.#connection, controller = new AbortController()
     const timeout = attempt.timeout ?? Math.min(Math.max(this.settings.ttl / 4, 250), longPoll.timeout)
     const abort = (): void => { controller.abort() }
     const cancels = [after(timeout, abort), ...attempt.cancel?.map(signal => onAbort(signal, abort)) ?? []]
@@ -46,7 +61,7 @@ export class Nodes {
       return answer as T
     } catch (error) {
       if (attempt.cancel?.some(signal => signal?.aborted)) throw new Unavailable('the call was cancelled')
-      if (attempt.expect && isRefused(error, attempt.expect)) throw error
+      if (attempt.expect && isRefused(error, ...attempt.expect)) throw error
       throw this.failed(connection, controller.signal.aborted ? new Error(`no answer within ${timeout} ms`) : error)
     } finally {
       for (const cancel of cancels) cancel()
@@ -106,7 +121,8 @@ export class Nodes {
   /** Moves on, unless that has happened already. Behind a load balancer, only a new connection reaches another node. */
   leave(connection: Connection): void {
     if (connection !== this.#connection) return
-    this.#connection = this.#next()
+    this.#connection = this.spare()
+    this.#spare = undefined
     connection.leave()
   }
 

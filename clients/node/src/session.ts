@@ -1,10 +1,13 @@
 import type { Opened, View } from './api.js'
+import type { Connection } from './connection.js'
 import { isRefused, isUnsupported, messageOf, Refused, Unavailable } from './errors.js'
 import { Grants } from './grants.js'
 import { Leadership } from './leadership.js'
 import { longPoll, type Nodes } from './nodes.js'
 import type { Settings } from './settings.js'
 import { after, now, settled, sleep } from './time.js'
+
+const connectWithin = 100 // a TLS handshake on a busy machine can outlast the keepalive interval of a short TTL
 
 /** Renews one session, keeps its lease, and reports its elections. */
 export class Session {
@@ -52,7 +55,7 @@ export class Session {
   }
 
   /** Sends one keepalive and applies its view. Resolves to whether it was acknowledged. */
-  async keepalive(): Promise<boolean> {
+  async keepalive(via?: Connection): Promise<boolean> {
     const { witness, log, ttl } = this.settings
     try {
       witness?.connect(log)
@@ -62,10 +65,11 @@ export class Session {
         body: { number: ++this.#number, ...this.#viewRequest() },
         timeout: Math.min(ttl / 2, longPoll.timeout),
         cancel: [this.ended],
+        via,
       })
       this.#extend(sent + parseFloat(lease) * 1000) // lease-length
       this.#apply(view)
-      return !view?.more || await this.keepalive()
+      return !view?.more || await this.keepalive(via)
     } catch (error) {
       if (!(error instanceof Unavailable)) this.fail(error)
       return false
@@ -87,9 +91,24 @@ export class Session {
       const acknowledged = this.keepalive(), answered = settled(acknowledged)
       await sleep(this.#interval, answered, this.ended)
       if (this.ended.aborted) return
-      if (!answered.aborted) this.nodes.leave(connection)
+      if (!answered.aborted) await this.#tryNextNode(connection, acknowledged)
       else await (await acknowledged ? sleep(due - now(), this.ended) : this.nodes.pause(this.ended))
     }
+  }
+
+  // Continues with the node that answers first. While a registrar is elected all nodes are slow, and a short lease has no time
+  // to replace a working connection.
+  async #tryNextNode(slow: Connection, first: Promise<boolean>): Promise<void> {
+    const { nodes } = this, next = nodes.current === slow ? nodes.spare() : nodes.current, decided = new AbortController()
+    void first.then(acknowledged => { if (acknowledged) decided.abort(slow) })
+    void this.keepalive(next).then(acknowledged => { decided.abort(acknowledged && next) })
+    await sleep(Math.max(this.#interval, connectWithin), decided.signal, this.ended)
+    if (decided.signal.reason === slow) {
+      nodes.stay()
+      return
+    }
+    nodes.leave(slow)
+    if (decided.signal.reason !== next) nodes.leave(next)
   }
 
   #extend(expiry: number): void {
@@ -109,6 +128,8 @@ export class Session {
 
   // Keepalives carry views too, so this only makes them arrive sooner, and its failures are harmless.
   async #awaitViews(): Promise<void> {
+    // With a short TTL, this call must neither take the keepalives away from their node nor compete with their handshake.
+    const short = this.#interval < connectWithin
     for (let fruitless = 0; this.valid();) {
       const { left } = this.nodes.current, { position } = this.grants, asked = now()
       try {
@@ -117,12 +138,13 @@ export class Session {
           body: { ...this.#viewRequest(), wait: longPoll.wait },
           timeout: longPoll.timeout,
           cancel: [this.ended, left],
-          expect: 'overloaded',
+          expect: short ? ['overloaded', 'unavailable'] : ['overloaded'],
         })
         this.#apply(view)
       } catch (error) {
         if (isRefused(error, 'session-ended')) this.fail(error)
         else if (error instanceof Refused) await sleep(isUnsupported(error) ? 60_000 : this.#interval, this.ended, left)
+        if (short) await sleep(connectWithin, this.ended)
       }
       fruitless = this.grants.position !== position || now() - asked > 1000 ? 0 : fruitless + 1
       if (fruitless > 1) await sleep(Math.min(2 ** fruitless, this.#interval), this.ended)

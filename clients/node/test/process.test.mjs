@@ -51,6 +51,13 @@ export default function () {
     assert.equal(child.said, '')
   })
 
+  it('warns once of an unsafe TTL', async () => {
+    const child = script(`for (const ttl of [${ttl}, 3000, 3000]) await leadership.lead('unsafe', () => {}, { ttl })`)
+    assert.equal(await child.exited, 0, child.said)
+    assert.equal(child.said.match(/the TTL is too short/g)?.length, 1, child.said)
+    assert.match(child.said, /^leadership: the TTL is too short .* from 3000 to at least 4\d{3}$/m)
+  })
+
   it('ends the lease while the event loop is blocked, and campaigns again', async () => {
     const child = script(`
       await leadership.run('blocked', lease => {

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { generateKeyPairSync, sign } from 'node:crypto'
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { readFileSync, writeFileSync } from 'node:fs'
 import os from 'node:os'
 import { join } from 'node:path'
@@ -27,6 +28,19 @@ function campaign(t, scopes, options, work = lease => lease.sleep(ttl)) {
 }
 
 export default function () {
+  it('stays with a slow node that answers before the next one', async t => {
+    const route = await proxy(t), keepalives = [], { host } = new URL(route.options.endpoints[0])
+    const record = ({ request }) => request.getHeader('host') === host && request.path.endsWith('/keepalive') && keepalives.push(request)
+    subscribe('http.client.response.finish', record)
+    t.after(() => unsubscribe('http.client.response.finish', record))
+    const a = campaign(t, 'slow', { ...route.options, ttl: 5000 }), lease = await a.leads('slow')
+    await until('three keepalives, so that no handshake is in progress', () => keepalives.length >= 3)
+    await route.stall()
+    const before = keepalives.length
+    await until('further keepalives', () => keepalives.length >= before + 3 || !lease.held())
+    assert.ok(lease.held())
+  })
+
   it('hands one of several scopes over, only after its work has settled', async t => {
     const cleaned = deferred()
     const a = campaign(t, ['two/x', 'two/y'], { process: 'a' }, lease => lease.sleep(ttl).then(() => cleaned.promise))

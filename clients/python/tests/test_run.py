@@ -109,6 +109,19 @@ class RunTest(ClusterCase):
             self.assertTrue(lease.held())
         self.assertFalse(lease.held())
 
+    def test_an_unsafe_ttl_is_logged_once(self) -> None:
+        source = """
+import leadership, logging, sys
+logging.basicConfig()
+for ttl in 3000, 0.15, 0.15:
+    with leadership.lead(sys.argv[1], ttl=ttl):
+        pass
+"""
+        program = self.python(source, self.scope)
+        self.assertEqual(program.wait(), 0, program.output)
+        self.assertEqual(program.output.count("the TTL is too short"), 1, program.output)
+        self.assertRegex(program.output, r"WARNING:leadership:the TTL is too short .* from 0\.15 to at least 0\.\d+\n")
+
     def test_calls_leave_no_thread_or_socket_behind(self) -> None:
         source = """
 import leadership, os, sys, threading, time

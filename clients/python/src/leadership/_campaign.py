@@ -17,6 +17,7 @@ from ._identity import open_request
 from ._monitor import Monitor
 from ._nodes import Nodes, Overloaded, Unavailable, log
 from ._options import Json, Options, Scope, seconds
+from ._safe_ttl import warn_of_short_ttl
 from ._state import Session, State, Tenure
 from ._witness import DEFAULT_SOCKET, witness_at
 
@@ -203,6 +204,7 @@ class Campaign:
             views = self.connect()
             self.spawn(lambda: self._renew(session, views))
             self.spawn(lambda: self._await_views(session, views))
+        warn_of_short_ttl(self.ttl, answer.get("safeTtl"))
 
     def _resign(self, request: Json) -> None:
         for claim in request.get("givenUp", ()):
