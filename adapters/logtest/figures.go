@@ -85,10 +85,16 @@ func atRest(b *testing.B, f *Factory) {
 	if _, err := c.nodes[0].host.Do(b.Context(), &logpb.Command{RequestId: "rest", Kind: &logpb.Command_DeclareScopes{DeclareScopes: d}}); err != nil {
 		b.Fatal(err)
 	}
-	c.await("a leader for every scope", func(replica.Status) bool {
+	// The condition of c.await runs inside Host.View, where it must not call the host.
+	for end := time.Now().Add(settled); ; time.Sleep(5 * time.Millisecond) {
 		_, led := c.nodes[0].host.Snapshot()
-		return len(led) == len(d.Scopes)
-	})
+		if len(led) == len(d.Scopes) {
+			break
+		}
+		if time.Now().After(end) {
+			b.Fatalf("only %d of %d scopes have a leader", len(led), len(d.Scopes))
+		}
+	}
 	const rest = 10 * time.Second
 	pid := -1 // raft has no server
 	if c.server != nil {
