@@ -4,6 +4,7 @@ package cluster_test
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"net/http"
 	"slices"
@@ -25,6 +26,8 @@ const (
 	outage = harness.TTL + 2*time.Second
 )
 
+var storeRounds = flag.Int("store-rounds", 1, "how often TestStoriesOnEveryStore repeats its faults without LEADERSHIP_CHAOS")
+
 // TestStoriesOnEveryStore tells the stories of a cluster on each external store; raft
 // has tests of its own for them. LEADERSHIP_CHAOS=1 tells long versions.
 func TestStoriesOnEveryStore(t *testing.T) {
@@ -33,7 +36,7 @@ func TestStoriesOnEveryStore(t *testing.T) {
 		t.Run(store, func(t *testing.T) {
 			c := harness.New(t, harness.Options{Store: store, Settings: "snapshotEntries: 100\n"})
 			watch := c.WatchHeld()
-			s := &stories{c: c, watch: watch, kills: 2, rounds: 1}
+			s := &stories{c: c, watch: watch, kills: 2 * *storeRounds, rounds: *storeRounds}
 			if long() {
 				s.kills, s.rounds = 20, 5
 			}

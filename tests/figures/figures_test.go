@@ -6,6 +6,7 @@ package figures
 import (
 	"context"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"testing"
 
@@ -17,7 +18,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/storeserver"
 )
 
-// BenchmarkLogs is run as docs/reference/performance.md shows. The figures of one run may be compared with
+// BenchmarkLogs is run by bench/figures stores. The figures of one run may be compared with
 // each other, not with those of another machine.
 func BenchmarkLogs(b *testing.B) {
 	binary, err := filepath.Abs("../../.tools/bin/etcd")
@@ -26,6 +27,9 @@ func BenchmarkLogs(b *testing.B) {
 	}
 	b.Run("raft", func(b *testing.B) { logtest.Figures(b, nil) })
 	b.Run("etcd", func(b *testing.B) {
+		if _, err := os.Stat(binary); err != nil {
+			b.Fatalf("%v; build it with ci/tools etcd", err)
+		}
 		logtest.Figures(b, &logtest.Factory{
 			Server: storeserver.Options{Kind: storeserver.Etcd, Binary: binary},
 			Open: func(ctx context.Context, at logtest.Site) (logtest.LogStore, error) {

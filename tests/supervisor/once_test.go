@@ -4,6 +4,7 @@ package supervisor_test
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"net"
 	"os"
@@ -131,6 +132,8 @@ if mkdir first 2>/dev/null; then
 fi
 echo "$1" >>effects`
 
+var chaosPeriods = flag.Int("periods", 100, "how many periods TestRunsPerPeriod runs with LEADERSHIP_CHAOS")
+
 // Three hosts start the same job in each period. With LEADERSHIP_CHAOS there are 100 periods and three nodes.
 func TestRunsPerPeriod(t *testing.T) {
 	faults := []struct {
@@ -139,7 +142,7 @@ func TestRunsPerPeriod(t *testing.T) {
 	}{{"none", 1, 1}, {"fails", 2, 1}, {"dies-before-effect", 2, 1}, {"dies-after-effect", 2, 2}}
 	nodes, periods := 1, len(faults)
 	if os.Getenv("LEADERSHIP_CHAOS") != "" {
-		nodes, periods = 3, 100
+		nodes, periods = 3, *chaosPeriods
 	}
 	f, tally := newField(t, nodes), map[string]int{}
 	for period := range periods {
