@@ -19,6 +19,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	corelog "github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/internal/base/backoff"
+	"github.com/omnirelay/leadership/internal/base/quietconn"
 	"github.com/omnirelay/leadership/internal/base/resolve"
 	"github.com/omnirelay/leadership/wire/nodepb"
 	"github.com/omnirelay/leadership/wire/nodewire"
@@ -150,7 +151,7 @@ func (out *outbound) exchange(ctx context.Context, address string, send func(con
 	defer end(nil)
 	context.AfterFunc(ctx, func() { _ = raw.Close() })
 	o := &out.peers.o
-	conn := tls.Client(raw, o.Certificates.Client(out.name, Protocol))
+	conn := tls.Client(quietconn.Wrap(raw), o.Certificates.Client(out.name, Protocol))
 	in := bufio.NewReader(conn)
 	_ = conn.SetReadDeadline(time.Now().Add(deadAfter)) // the next read tells of a closed connection
 	if _, err := protodelim.MarshalTo(conn, &nodepb.Hello{ClusterId: o.ClusterID, From: uint64(o.Self), To: uint64(out.id), Address: out.peers.address}); err != nil {
