@@ -27,6 +27,7 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/base/alarm"
 )
 
 // Options configures a [Host].
@@ -225,14 +226,13 @@ func (h *Host) Run(ctx context.Context) error {
 	defer h.stopped() // what waits for the loop is not kept waiting by the store
 	defer end()
 	h.beside.Go(func() { h.watchLoop(h.running) })
-	timer := time.NewTimer(0)
-	defer timer.Stop()
+	h.inbox.useAlarm(alarm.New(h.inbox.poke))
+	defer h.inbox.useAlarm(nil)
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-h.inbox.wake:
-		case <-timer.C:
 		}
 		if err := h.turn(); err != nil {
 			level := slog.LevelError
@@ -243,7 +243,7 @@ func (h *Host) Run(ctx context.Context) error {
 			h.announce()
 			return fmt.Errorf("this node halted: %w", err)
 		}
-		timer.Reset(h.pause())
+		h.inbox.sleep(h.pause())
 	}
 }
 
@@ -268,9 +268,6 @@ func (h *Host) turn() error {
 
 // pause is how long the loop may sleep.
 func (h *Host) pause() time.Duration {
-	if h.inbox.waiting() {
-		return 0
-	}
 	h.mu.RLock()
 	next := h.drive.Deadline()
 	h.mu.RUnlock()

@@ -6,11 +6,12 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
+	"github.com/omnirelay/leadership/internal/base/alarm"
 )
 
 // bundleTime is how long a renewal waits for others to come, so that a turn of the loop, a
 // message between nodes and a confirmation of the lead serve many. It is an eighth of the
-// interval between two keepalives of the shortest TTL, and each passes at most two loops.
+// interval between two keepalives of the shortest TTL.
 func bundleTime(shortest time.Duration) time.Duration {
 	return min(core.KeepaliveInterval(shortest)/8, maxBundleTime)
 }
@@ -23,24 +24,50 @@ type inbox struct {
 	mu     sync.Mutex
 	inputs []log.Input
 	urgent bool          // not all of it can wait for more
-	bundle *time.Timer   // wakes the loop for what can
-	delay  time.Duration // how long that waits
-	wake   chan struct{} // holds one token when there is something to take
+	delay  time.Duration // how long the rest waits
+	wake   chan struct{} // holds one token when the loop has work
+
+	alarm alarm.Alarm // wakes the loop; nil while the loop does not run
+	due   time.Time   // when the alarm rings; zero: it has not been set since the loop took its inputs
 }
 
 func (b *inbox) init() {
 	b.wake = make(chan struct{}, 1)
-	b.bundle = time.AfterFunc(0, b.poke) // the first turn
+	b.poke() // the first turn
+}
+
+// useAlarm replaces the alarm, which must call poke.
+func (b *inbox) useAlarm(a alarm.Alarm) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.alarm != nil {
+		b.alarm.Close()
+	}
+	b.alarm = a
+}
+
+// sleep wakes the loop after d at the latest, and at once if an urgent input is waiting.
+func (b *inbox) sleep(d time.Duration) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.wakeWithin(d)
+}
+
+func (b *inbox) wakeWithin(d time.Duration) {
+	switch due := time.Now().Add(d); {
+	case b.urgent || d <= 0:
+		b.poke()
+	case b.alarm != nil && (b.due.IsZero() || due.Before(b.due)):
+		b.due = due
+		b.alarm.Set(d)
+	}
 }
 
 // mayWait reports whether an input announces another, or only renews a lease, which lasts for most of a TTL yet. The first
-// keepalive of a session is waited for.
+// keepalive of a session is waited for, and one that another node forwards has waited there.
 func mayWait(in *log.Input) bool {
-	switch {
-	case in.Member != nil && in.Member.Message.Keepalive != nil:
+	if in.Member != nil && in.Member.Message.Keepalive != nil {
 		return in.Member.Message.Keepalive.Number > 1
-	case in.Message != nil && in.Message.Keepalive != nil:
-		return in.Message.Keepalive.Number > 1
 	}
 	return in.Member != nil && in.Member.Message.More
 }
@@ -73,7 +100,7 @@ func (b *inbox) add(in log.Input) {
 		b.urgent = true
 		b.poke()
 	case len(b.inputs) == 1:
-		b.bundle.Reset(b.delay)
+		b.wakeWithin(b.delay)
 	}
 }
 
@@ -82,13 +109,6 @@ func (b *inbox) poke() {
 	case b.wake <- struct{}{}:
 	default:
 	}
-}
-
-// waiting reports whether there is something that does not wait for more.
-func (b *inbox) waiting() bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.urgent
 }
 
 // bundleFor sets how long a renewal waits.
@@ -101,7 +121,7 @@ func (b *inbox) bundleFor(shortest time.Duration) {
 func (b *inbox) take(limit int) []log.Input {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.bundle.Stop()
+	b.due = time.Time{}
 	n := min(len(b.inputs), limit)
 	taken := b.inputs[:n:n]
 	b.inputs = append([]log.Input(nil), b.inputs[n:]...)

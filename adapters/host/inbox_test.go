@@ -8,14 +8,12 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/internal/base/alarm"
 )
 
 func TestACommandWaitsForTheOneItAnnouncesButNotForEver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var b inbox
-		b.init()
-		<-b.wake
-		b.bundleFor(core.MaxTTL)
+		b := idleInbox()
 		for want, more := range map[time.Duration][]bool{0: {true, false}, maxBundleTime: {true}} {
 			began := time.Now()
 			for _, m := range more {
@@ -26,4 +24,31 @@ func TestACommandWaitsForTheOneItAnnouncesButNotForEver(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestTheLoopWakesForItsDeadlineOrARenewalWhicheverIsFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := idleInbox()
+		renewal := log.Input{Member: &log.MemberInput{Message: core.MemberMessage{Keepalive: &core.Keepalive{Number: 2}}}}
+		for _, deadline := range []time.Duration{0, maxBundleTime / 2, 2 * maxBundleTime} {
+			steps := []func(){func() { b.offer(renewal) }, func() { b.sleep(deadline) }}
+			for first := range steps {
+				began := time.Now()
+				steps[first]()
+				steps[1-first]()
+				if <-b.wake; time.Since(began) != min(deadline, maxBundleTime) || len(b.take(10)) != 1 {
+					t.Errorf("deadline %v, order %d: the loop woke after %v", deadline, first, time.Since(began))
+				}
+			}
+		}
+	})
+}
+
+func idleInbox() *inbox {
+	b := &inbox{}
+	b.init()
+	b.useAlarm(alarm.New(b.poke))
+	<-b.wake
+	b.bundleFor(core.MaxTTL)
+	return b
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/omnirelay/leadership/core/log/raft"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/base/alarm"
 	"github.com/omnirelay/leadership/internal/tool/manpages"
 	"github.com/omnirelay/leadership/internal/witness"
 )
@@ -32,6 +33,7 @@ const (
 
 func main() {
 	witness.Enter()
+	alarm.UseKernelTimers()
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
 	cmd, err := newCommand().ExecuteContextC(ctx)

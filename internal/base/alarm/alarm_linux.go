@@ -1,0 +1,55 @@
+package alarm
+
+import (
+	"os"
+	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// newKernel returns a kernel timer, or a Go timer if the kernel refuses one.
+func newKernel(ring func()) Alarm {
+	fd, err := unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC)
+	if err != nil {
+		return newPortable(ring)
+	}
+	k := &kernel{fd: uintptr(fd), file: os.NewFile(uintptr(fd), "timerfd")}
+	raw, err := k.file.SyscallConn()
+	// Only a file that the poller has accepted takes a deadline.
+	if err != nil || k.file.SetDeadline(time.Time{}) != nil || k.set(0) != 0 {
+		k.Close()
+		return newPortable(ring)
+	}
+	go func() {
+		_ = raw.Read(func(fd uintptr) (done bool) { // Read fails when the file is closed
+			if expired(fd) {
+				ring()
+			}
+			return false
+		})
+	}()
+	return k
+}
+
+// kernel uses raw system calls, because they never block, and announcing them would wake the monitor thread.
+type kernel struct {
+	fd   uintptr
+	file *os.File
+}
+
+func (k *kernel) Set(d time.Duration) { _ = k.set(max(d, 1)) } // newKernel has seen the call succeed
+func (k *kernel) Close()              { _ = k.file.Close() }
+
+// set starts the timer, or stops it if d is 0.
+func (k *kernel) set(d time.Duration) unix.Errno {
+	spec := unix.ItimerSpec{Value: unix.NsecToTimespec(int64(d))}
+	_, _, errno := unix.RawSyscall6(unix.SYS_TIMERFD_SETTIME, k.fd, 0, uintptr(unsafe.Pointer(&spec)), 0, 0, 0) //nolint:gosec // as package unix does
+	return errno
+}
+
+func expired(fd uintptr) bool {
+	var count uint64
+	_, _, errno := unix.RawSyscall(unix.SYS_READ, fd, uintptr(unsafe.Pointer(&count)), unsafe.Sizeof(count)) //nolint:gosec // as package unix does
+	return errno == 0
+}
