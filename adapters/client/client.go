@@ -67,6 +67,7 @@ type Client struct {
 	closing  bool
 	opening  string         // the id of the request to open a session, while it is unanswered
 	unacked  *sentKeepalive // the latest keepalive, until it is acknowledged
+	alignAt  core.Time      // when to send the next keepalive early
 
 	declarations []*declaration // to be sent
 	declaring    bool           // a task sends them

@@ -38,9 +38,10 @@ func (c *Client) turn(longestSleep time.Duration) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.clock.Now()
+	c.alignKeepalive(now)
 	c.member.Tick(now)
 	c.flush(now)
-	next := min(c.member.Deadline(), c.watchLease(now), c.watchLink(now))
+	next := min(c.member.Deadline(), c.alignAt, c.watchLease(now), c.watchLink(now))
 	if c.member.Closed() {
 		signal(c.closed)
 	}
@@ -78,6 +79,7 @@ func (c *Client) send(now core.Time, m core.MemberMessage) {
 	}
 	silentAt := now.Add(c.silentAfter(m))
 	if k := m.Keepalive; k != nil {
+		c.planKeepalive(now)
 		c.unacked = &sentKeepalive{session: k.Session, number: k.Number, at: now, silentAt: silentAt}
 	}
 	if m.Command.GetOpenSession() != nil {
