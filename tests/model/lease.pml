@@ -174,7 +174,7 @@ active proctype store() {
 
 #else
 
-/* The Raft log (core/log/raft/raft.go: confirmedAt, silent and voted). Node 0 runs the registrar, node 1 the deposed one. */
+/* The Raft log (core/log/raft/confirm.go: confirmedAt, silent and voted). Node 0 runs the registrar, node 1 the deposed one. */
 byte quiet[3]; /* for how long a node has not confirmed any registrar */
 bool voting;   /* node 2 is writing a vote */
 byte ballot;   /* the silence that this vote reports, plus the time since the write began */
