@@ -17,6 +17,7 @@ from ._identity import open_request
 from ._monitor import Monitor
 from ._nodes import Nodes, Overloaded, Unavailable, log
 from ._options import Json, Options, Scope, seconds
+from ._renewal import CONNECT_WITHIN, SHORT_TTL, Renewal
 from ._safe_ttl import warn_of_short_ttl
 from ._state import Session, State, Tenure
 from ._witness import DEFAULT_SOCKET, witness_at
@@ -42,6 +43,8 @@ class Campaign:
         self._witness = witness_at(os.fspath(path))
         self.request = open_request(scopes, options, self._cluster, self._witness, self.ttl)
         self._nodes = Nodes(self._cluster, min(max(self.ttl / 4, 1), 5))
+        self._tick_every = min(_TICK, self.ttl / 20)
+        self._renewal: Renewal | None = None
         self.standing = True  # false while a job must wait without a session
         self.error: BaseException | None = None  # what has ended the campaign
         self.result: Json | None = None  # of a job's run, until the cluster has answered
@@ -145,9 +148,11 @@ class Campaign:
     def _tick(self) -> None:
         closed = False
         while not closed:
-            time.sleep(min(_TICK, self.ttl / 20))
+            time.sleep(self._tick_every)
             with self.changing() as now:
                 self.state.advance(now)
+                if self._renewal:
+                    self._renewal.tick(now)
                 closed = self.is_closed()
         with self.changing():
             self.state.session.ended = True
@@ -202,7 +207,7 @@ class Campaign:
             session = self.state.opened(answer, rests)
         if not self._closing:
             views = self.connect()
-            self.spawn(lambda: self._renew(session, views))
+            self._renew(session, views)
             self.spawn(lambda: self._await_views(session, views))
         warn_of_short_ttl(self.ttl, answer.get("safeTtl"))
 
@@ -249,27 +254,23 @@ class Campaign:
         self.monitor.wait(lambda: session.ended or _clock.now() >= until)
 
     def _renew(self, session: Session, views: Nodes) -> None:
-        nodes, number = Nodes(self._cluster, min(self.ttl / 4, 5)), 0
-        try:
-            while not session.ended:
-                self._witness.connect()
-                number, sent = number + 1, _clock.now()  # rules 2 and 8
-                try:
-                    answer = nodes.post(f"/control/sessions/{session.id}/keepalive", {"number": number, "cursor": session.cursor})
-                except Unavailable:
-                    nodes.steer()
-                    views.interrupt()
-                    continue
-                with self.changing() as now:
-                    self.state.acknowledged(session, sent, float(answer["lease"].removesuffix("s")), now)
-                    if view := answer.get("view"):
-                        self.state.viewed(session, view, now)
-                self._pause(session, sent + self.ttl / 5 - min(_TICK, self.ttl / 20))  # a pause can last one tick longer
-        except Refused as refusal:
-            self._end_session(session, refusal)
-        finally:
-            nodes.close()
-            views.abort()
+        def failed(error: Exception) -> None:
+            if isinstance(error, Refused):
+                self._end_session(session, error)
+            else:
+                self.stop(error)
+
+        self._renewal = Renewal(
+            self._cluster,
+            self.monitor,
+            self.state,
+            self._witness,
+            ttl=self.ttl,
+            tick=self._tick_every,
+            views=views,
+            failed=failed,
+        )
+        self._renewal.start()
 
     def _await_views(self, session: Session, nodes: Nodes) -> None:
         """Learn of elections and handovers at once. Keepalives carry the same views, so no failure here is fatal."""
@@ -286,6 +287,8 @@ class Campaign:
                     pause = _TICK if session.position == position else 0
                 except Unavailable as error:
                     pause = max(self.ttl / 5, LONG_POLL) if isinstance(error, Overloaded) else 0
+                    if self.ttl < SHORT_TTL:  # a handshake must not compete with the keepalives during a failover
+                        self._pause(session, _clock.now() + CONNECT_WITHIN)
                 except Refused as refusal:
                     if refusal.code == "session-ended":
                         self._end_session(session, refusal)

@@ -34,11 +34,13 @@ class Overloaded(Unavailable):
 class Nodes:
     """A connection to one node at a time, for one thread. After a failure it moves on to the next node."""
 
-    def __init__(self, cluster: Cluster, timeout: float, *, warns: bool = True) -> None:
+    def __init__(self, cluster: Cluster, timeout: float, *, warns: bool = True, start_at: int | None = None) -> None:
+        """With start_at, the index of an address, the connection ignores where other connections steer."""
         self._cluster, self._timeout, self._warns = cluster, timeout, warns
         self._connection: http.client.HTTPConnection | None = None
         self._socket: socket.socket | None = None
-        self._index = self._followed = cluster.current
+        self._follows, self._followed = start_at is None, cluster.current
+        self.index = self._followed if start_at is None else start_at
         self._failures = 0
         self._used = 0.0
         self._aborted = False
@@ -80,11 +82,14 @@ class Nodes:
 
     def steer(self) -> None:
         """Make the call's other connections follow this one to its node."""
-        self._cluster.current = self._followed = self._index
+        self._cluster.current = self._followed = self.index
+
+    def is_connected(self) -> bool:
+        return self._connection is not None
 
     def is_cooling(self) -> bool:
         """Report whether the connection is open, but will soon have been idle for too long."""
-        return self._connection is not None and _clock.now() - self._used > _MAX_IDLE - 5
+        return self.is_connected() and _clock.now() - self._used > _MAX_IDLE - 5
 
     def keep_warm(self) -> None:
         with contextlib.suppress(Unavailable, Refused), self.response("/healthz", None, {}, 0) as response:
@@ -129,12 +134,12 @@ class Nodes:
         return connection.getresponse()
 
     def _connect(self) -> http.client.HTTPConnection:
-        if self._followed != self._cluster.current:
-            self._index = self._followed = self._cluster.current
+        if self._follows and self._followed != self._cluster.current:
+            self.index = self._followed = self._cluster.current
         elif self._connection and self._connection.sock and _clock.now() - self._used < _MAX_IDLE:
             return self._connection
         self.close()
-        host, port = self._cluster.addresses[self._index]
+        host, port = self._cluster.addresses[self.index]
         tls = self._cluster.tls()
         self._socket = tls.wrap_socket(_resolver.connect(host, port, self._timeout), server_hostname=host)
         self._connection = http.client.HTTPSConnection(host, port, context=tls)
@@ -145,10 +150,10 @@ class Nodes:
         self.close()  # behind a load balancer, only a new connection reaches another node
         addresses = self._cluster.addresses
         kind = Overloaded if isinstance(error, Overloaded) else Unavailable
-        failure = kind("{}:{}: {}".format(*addresses[self._index], error))
+        failure = kind("{}:{}: {}".format(*addresses[self.index], error))
         if self._aborted:
             return failure
-        self._index = (self._index + 1) % len(addresses)
+        self.index = (self.index + 1) % len(addresses)
         self._failures += 1
         if self._warns and self._failures % 100 == 2 * len(addresses) % 100:
             log.warning("no node serves this process; retrying: %s", failure)

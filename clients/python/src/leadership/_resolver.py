@@ -31,7 +31,7 @@ def look_up(host: str, wait: float = 0) -> None:
 
 
 def connect(host: str, port: int, timeout: float) -> socket.socket:
-    look_up(host, min(_LOOKUP_WITHIN, timeout / 5) if host in _addresses else timeout)
+    look_up(host, min(_LOOKUP_WITHIN, timeout / 10) if host in _addresses else timeout)
     failure = OSError(f"cannot resolve {host}: the name does not exist, or the name server has not answered")
     for address in _addresses.get(host, ()):
         try:

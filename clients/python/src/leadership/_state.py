@@ -77,7 +77,9 @@ class State:
     def acknowledged(self, session: Session, sent: float, lease: float, now: float) -> None:
         self.advance(now)  # rule 5: a late acknowledgement revives nothing
         if not session.ended:
-            session.until = sent + lease - self._margin  # rule 3
+            session.until = max(
+                session.until or -math.inf, sent + lease - self._margin
+            )  # rule 3; answers can overtake each other
             self.advance(now)
 
     def viewed(self, session: Session, view: Json, now: float) -> None:
