@@ -11,12 +11,14 @@ export interface Call {
   /** With a body the call is a POST, and otherwise a GET. */
   body?: object
   headers?: Record<string, string>
+  /** Uses a separate socket, so that other calls need no handshake while the node holds this one. */
+  apart?: boolean
 }
 
 /** The HTTPS connections to one node. */
 export class Connection {
   readonly #left = new AbortController()
-  #agent: Agent | undefined
+  #agents: Record<'shared' | 'apart', Agent> | undefined
 
   constructor(private readonly settings: Settings, readonly url: URL) {}
 
@@ -26,16 +28,18 @@ export class Connection {
   }
 
   /** Resolves when the response begins. Aborting the signal also ends the response's body. */
-  send({ path, body, headers }: Call, signal: AbortSignal): Promise<IncomingMessage> {
+  send({ path, body, headers, apart }: Call, signal: AbortSignal): Promise<IncomingMessage> {
     return new Promise((resolve, reject) => {
       const forget = onAbort(signal, () => { reject(signal.reason as Error) }) // the bearer function may hang
       this.settings.bearer().then(bearer => {
         forget()
         signal.throwIfAborted()
-        const lookup = lookupFor(this.settings.ttl)
-        this.#agent ??= new Agent({ keepAlive: true, noDelay: true, lookup, secureContext: this.settings.tls() })
+        if (!this.#agents) {
+          const options = { keepAlive: true, noDelay: true, lookup: lookupFor(this.settings.ttl), secureContext: this.settings.tls() }
+          this.#agents = { shared: new Agent(options), apart: new Agent(options) }
+        }
         request(new URL(path, this.url), {
-          agent: this.#agent,
+          agent: apart ? this.#agents.apart : this.#agents.shared,
           signal,
           method: body ? 'POST' : 'GET',
           headers: { ...headers, ...body && { 'Content-Type': 'application/json' }, ...bearer && { Authorization: `Bearer ${bearer}` } },
@@ -48,9 +52,10 @@ export class Connection {
   /** Closes the idle connections, and each of the others when its call is done. */
   leave(): void {
     this.#left.abort()
-    if (!this.#agent) return
-    this.#agent.keepSocketAlive = () => false
-    for (const socket of Object.values(this.#agent.freeSockets).flat()) socket?.destroy()
+    for (const agent of Object.values<Agent>(this.#agents ?? {})) {
+      agent.keepSocketAlive = () => false
+      for (const socket of Object.values(agent.freeSockets).flat()) socket?.destroy()
+    }
   }
 }
 

@@ -8,6 +8,7 @@ import { after, jitter, onAbort, sleep } from './time.js'
 /** How long a node may hold a call that waits for a change. */
 export const longPoll = { wait: '4s', timeout: 6000 }
 
+const warmWithin = 1000
 const temporary = ['unavailable', 'halted', 'internal', 'overloaded']
 
 interface Attempt extends Call {
@@ -37,9 +38,17 @@ export class Nodes {
     return this.#connection
   }
 
-  /** Returns the connection that will follow the current one. The caller must then leave the current one, or stay. */
+  /** Returns the connection that will follow the current one. The caller must in the end leave the current one, or stay. */
   spare(): Connection {
     return this.#spare ??= this.#next()
+  }
+
+  /** Connects to the next node in advance, or keeps that connection from being closed as idle. A failure is harmless. */
+  async warm(cancel: AbortSignal): Promise<void> {
+    const controller = new AbortController(), abort = (): void => { controller.abort() }
+    const cancels = [after(warmWithin, abort), onAbort(cancel, abort)]
+    await this.spare().send({ path: '/healthz' }, controller.signal).then(readJson).catch(() => undefined)
+    for (const each of cancels) each()
   }
 
   /** Closes the spare connection. Its node remains the next one to try. */

@@ -5,9 +5,10 @@ import { Grants } from './grants.js'
 import { Leadership } from './leadership.js'
 import { longPoll, type Nodes } from './nodes.js'
 import type { Settings } from './settings.js'
-import { after, now, settled, sleep } from './time.js'
+import { after, now, onAbort, settled, sleep } from './time.js'
 
 const connectWithin = 100 // a TLS handshake on a busy machine can outlast the keepalive interval of a short TTL
+const warmEvery = 5000
 
 /** Renews one session, keeps its lease, and reports its elections. */
 export class Session {
@@ -19,6 +20,7 @@ export class Session {
   failure: Error | undefined
   readonly #ended = new AbortController()
   readonly #interval: number
+  readonly #short: boolean
   #acknowledged = false
   #number = 0
   #cancelTimer: (() => void) | undefined
@@ -32,6 +34,7 @@ export class Session {
     this.path = `/control/sessions/${opened.session}`
     this.grants = new Grants(opened.revision, token => new Leadership(token, () => this.valid()))
     this.#interval = settings.ttl / 5
+    this.#short = this.#interval < connectWithin
     void this.#renew()
   }
 
@@ -104,7 +107,7 @@ export class Session {
     void this.keepalive(next).then(acknowledged => { decided.abort(acknowledged && next) })
     await sleep(Math.max(this.#interval, connectWithin), decided.signal, this.ended)
     if (decided.signal.reason === slow) {
-      nodes.stay()
+      if (!this.#short) nodes.stay()
       return
     }
     nodes.leave(slow)
@@ -119,6 +122,20 @@ export class Session {
     if (this.#acknowledged) return
     this.#acknowledged = true
     queueMicrotask(() => void this.#awaitViews()) // after the first view has been applied
+    if (this.#short) void this.#keepSpare()
+  }
+
+  // A short lease has no time for a handshake after its node has fallen silent.
+  async #keepSpare(): Promise<void> {
+    const { nodes, ended } = this
+    onAbort(ended, () => { nodes.stay() })
+    for (;;) {
+      await sleep(this.settings.ttl, ended) // the handshakes of a start or a failover go first
+      if (!this.valid()) return
+      const { left } = nodes.current
+      await nodes.warm(ended)
+      await sleep(warmEvery, ended, left)
+    }
   }
 
   #armTimer(): void {
@@ -129,7 +146,6 @@ export class Session {
   // Keepalives carry views too, so this only makes them arrive sooner, and its failures are harmless.
   async #awaitViews(): Promise<void> {
     // With a short TTL, this call must neither take the keepalives away from their node nor compete with their handshake.
-    const short = this.#interval < connectWithin
     for (let fruitless = 0; this.valid();) {
       const { left } = this.nodes.current, { position } = this.grants, asked = now()
       try {
@@ -138,13 +154,14 @@ export class Session {
           body: { ...this.#viewRequest(), wait: longPoll.wait },
           timeout: longPoll.timeout,
           cancel: [this.ended, left],
-          expect: short ? ['overloaded', 'unavailable'] : ['overloaded'],
+          apart: true,
+          expect: this.#short ? ['overloaded', 'unavailable'] : ['overloaded'],
         })
         this.#apply(view)
       } catch (error) {
         if (isRefused(error, 'session-ended')) this.fail(error)
         else if (error instanceof Refused) await sleep(isUnsupported(error) ? 60_000 : this.#interval, this.ended, left)
-        if (short) await sleep(connectWithin, this.ended)
+        if (this.#short) await sleep(connectWithin, this.ended)
       }
       fruitless = this.grants.position !== position || now() - asked > 1000 ? 0 : fruitless + 1
       if (fruitless > 1) await sleep(Math.min(2 ** fruitless, this.#interval), this.ended)

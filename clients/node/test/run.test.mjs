@@ -41,6 +41,16 @@ export default function () {
     assert.ok(lease.held())
   })
 
+  it('does not wait for views on the socket of its keepalives', async t => {
+    const route = await proxy(t), sockets = {}, { host } = new URL(route.options.endpoints[0])
+    const record = ({ request }) => { if (request.getHeader('host') === host) sockets[request.path.split('/').pop()] ??= request.socket }
+    subscribe('http.client.response.finish', record)
+    t.after(() => unsubscribe('http.client.response.finish', record))
+    campaign(t, 'apart', route.options)
+    await until('an answer to the wait', () => sockets.await)
+    assert.ok(sockets.keepalive && sockets.keepalive !== sockets.await)
+  })
+
   it('hands one of several scopes over, only after its work has settled', async t => {
     const cleaned = deferred()
     const a = campaign(t, ['two/x', 'two/y'], { process: 'a' }, lease => lease.sleep(ttl).then(() => cleaned.promise))

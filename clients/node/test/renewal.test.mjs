@@ -1,0 +1,14 @@
+import assert from 'node:assert/strict'
+import { it } from 'node:test'
+import { program } from './support.mjs'
+
+const passes = scenario => async () => {
+  const child = program('renewal.mjs', scenario)
+  assert.equal(await child.exited, 0, child.said)
+}
+
+export default function () {
+  it('keeps a connection to the next node until a short lease ends', passes('spare'))
+  it('stays with a node that refuses a wait for views during a short lease', passes('unavailable'))
+  it('waits less for a name server if the TTL is short', passes('lookup'))
+}
