@@ -19,6 +19,7 @@ func registrarFails(b *bench) {
 	if host != ownAddress {
 		b.report.remark("registrar", "its host gone: skipped: needs root, to make network namespaces")
 	}
+	b.watchPauses()
 	for round := range b.times(20, 1) {
 		for _, o := range outages {
 			o.prepare(b, round)
@@ -78,6 +79,8 @@ func (o *outage) prepare(b *bench, round int) {
 func (o *outage) strike(b *bench) {
 	for _, x := range o.bystanders {
 		x.look()
+		f := figure{What: fmt.Sprintf("no fault, healthy leaders with TTL %v deposed", x.ttl), Unit: "%"}
+		b.report.add(o.system.name, f, 100-100*float64(len(x.leading))/float64(len(x.stands)))
 	}
 	began := time.Now()
 	if site := o.at[o.registrar]; site != nil {

@@ -26,6 +26,7 @@ func shortLeases(b *bench) {
 		c := b.startAt(s, at)
 		t := &shortTrial{bench: b, system: s.name, cluster: c, at: at, healthy: newLeaders(b, c, shortTTL, 10)}
 		successor := b.join(c, "successor", shortTTL)
+		b.watchPauses()
 		for round := range b.times(30, 3) {
 			t.pauseLeader(round, successor)
 			t.loseNode("registrar killed", 0, false)
