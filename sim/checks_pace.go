@@ -54,6 +54,13 @@ func (m *monitor) tookPromise(got *log.Message) {
 	p.heardAt, p.hurried = m.now, got.Pace.Heartbeat > 0
 }
 
+// noteSlowTurn lets a replica with slow writes keep its configured timing.
+func (m *monitor) noteSlowTurn() {
+	if m.now.Sub(m.began) > m.config.ElectionTimeout/4 {
+		m.pacing.longest = m.config.HeartbeatInterval
+	}
+}
+
 // checkPace checks, after a turn, that a registrar has kept its promise, and that a follower has not outwaited one.
 func (m *monitor) checkPace() {
 	p, s := &m.pacing, &m.status

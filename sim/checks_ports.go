@@ -78,6 +78,7 @@ func (m *monitor) Now() core.Time {
 			m.took(&m.inputs[i])
 		}
 	}
+	m.noteSlowTurn()
 	if m.status.IsRegistrar || m.votes.contactTurn == m.turn {
 		m.votes.contact = m.now
 	}

@@ -180,7 +180,7 @@ func mixShortLease(m *mix) {
 	m.TTLs = slices.Repeat([]Duration{m.TTL}, m.Members)
 	m.TTLs[m.rng.IntN(m.Members)] = m.between(200*ms, 500*ms)
 	m.SafetyOnly = m.Network.Loss+m.Network.Late > 0 // such a lease does not outlast a few lost keepalives
-	m.some(80, fault("disks-stall", 3*sec, 50*ms, 400*ms), fault("isolate-registrar", 6*sec, 100*ms, sec))
+	m.some(80, fault("disks-stall", 3*sec, 50*ms, pick(m.rng, 400*ms, 400*ms, 1500*ms)), fault("isolate-registrar", 6*sec, 100*ms, sec))
 }
 
 func mixGossip(m *mix) {

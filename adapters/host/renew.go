@@ -7,7 +7,7 @@ import (
 	"github.com/omnirelay/leadership/core/replica"
 )
 
-// renewDuringWrite keeps short leases alive while the loop waits for its disk. The caller must hold mu, and must call stop
+// renewDuringWrite keeps leases alive while the loop waits for its disk. The caller must hold mu, and must call stop
 // without it. A quick write costs only a timer.
 func (h *Host) renewDuringWrite() (stop func()) {
 	if !h.drive.Renews() {

@@ -32,11 +32,11 @@ func (m *slowMachine) Persist(b log.Batch) error {
 }
 
 func TestAShortLeaseOutlastsASlowWrite(t *testing.T) {
-	for floor, kept := range map[time.Duration]bool{core.DefaultMinHeartbeat: true, 0: false} {
+	for write, kept := range map[time.Duration]bool{280 * time.Millisecond: true, time.Second: true, 1500 * time.Millisecond: false} {
 		synctest.Test(t, func(t *testing.T) {
 			machine, gained := &slowMachine{began: time.Now()}, make(chan struct{}, 16)
 			h, err := New(Options{
-				Core: log.Config{ID: 1, Voters: []core.NodeID{1}, ClusterID: "test", MinHeartbeatInterval: floor}, Log: machine, Clock: machine,
+				Core: log.Config{ID: 1, Voters: []core.NodeID{1}, ClusterID: "test", MinHeartbeatInterval: core.DefaultMinHeartbeat}, Log: machine, Clock: machine,
 				Member: &lease.MemberConfig{MemberID: "m", TTL: 200 * time.Millisecond}, Stands: []Stand{{Selector: &logpb.Selector{Id: "a"}}},
 				OnMember: func(c lease.MemberChange) {
 					if c.Kind == lease.ChangeGained {
@@ -59,10 +59,10 @@ func TestAShortLeaseOutlastsASlowWrite(t *testing.T) {
 			declare("a")
 			<-gained
 			before, _ := h.Holds("a")
-			machine.write.Store(int64(280 * time.Millisecond))
+			machine.write.Store(int64(write))
 			declare("b")
 			if after, holds := h.Holds("a"); (holds && after.Fence == before.Fence) != kept {
-				t.Errorf("with a floor of %v: holds=%v under fence %d, and fence %d before", floor, holds, after.Fence, before.Fence)
+				t.Errorf("after a write of %v: holds=%v under fence %d, and fence %d before", write, holds, after.Fence, before.Fence)
 			}
 		})
 	}

@@ -142,7 +142,7 @@ func (d *Drive) settle() error {
 // persist writes the batch of the latest Ready. [Drive.Renew] may be called meanwhile.
 func (d *Drive) persist(b log.Batch) error {
 	d.replica.beginWrite()
-	defer func() { d.replica.writing = pendingWrite{} }()
+	defer func() { d.replica.writing = nil }()
 	return d.log.Persist(b)
 }
 

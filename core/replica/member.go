@@ -148,7 +148,7 @@ func (r *Replica) forward(conn core.ConnID, k *core.Keepalive) {
 // know it yet does no harm: nothing confirms that it leads.
 func (r *Replica) receiveForwarded(from core.NodeID, conn core.ConnID, k *core.Keepalive) {
 	// During a write, a member may rightly claim what this copy has yet to apply.
-	if overtaken := r.keeper.Receive(r.env.Now, from, conn, k); !overtaken && r.writing.log == nil {
+	if overtaken := r.keeper.Receive(r.env.Now, from, conn, k); !overtaken && r.writing == nil {
 		r.receiveClaims(k)
 	}
 }

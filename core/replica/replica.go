@@ -41,7 +41,7 @@ type Replica struct {
 	reads      readTable
 	duties     duties
 	twin       twin
-	writing    pendingWrite
+	writing    *raft.Log      // the log, while leases are renewed during one of its writes
 	jump       *logpb.Command // requested by an operator; nil: none
 
 	out                             Emission

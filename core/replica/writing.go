@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/log/raft"
 )
@@ -12,30 +11,20 @@ import (
 // RenewEvery is how often to call [Drive.Renew] during a write.
 const RenewEvery = 4 * time.Millisecond
 
-// pendingWrite is a write during which the replica renews leases.
-type pendingWrite struct {
-	log *raft.Log // nil: there is no such write
-	// until limits that, because a registrar whose disk hangs must fall silent to be replaced.
-	until core.Time
-}
-
-// beginWrite must be called before the batch of the latest Ready is written. Leases that need no fast heartbeats outlast the
-// write, or the replacement of the registrar.
+// beginWrite must be called before the batch of the latest Ready is written.
 func (r *Replica) beginWrite() {
-	c := &r.env.Config
-	l, isRaft := r.log.(*raft.Log)
-	if isRaft && c.HeartbeatFor(r.env.Registry.ShortestTTL(), 0) < c.HeartbeatInterval && l.ConfirmsWhileWriting() {
-		r.writing = pendingWrite{log: l, until: r.env.Now.Add(c.ElectionTimeout / 2)}
+	if l, isRaft := r.log.(*raft.Log); isRaft && l.ConfirmsWhileWriting() {
+		r.writing = l
 	}
 }
 
 // Renews reports whether [Drive.Renew] has work to do during the running call of [log.Disk.Persist].
 func (d *Drive) Renews() bool {
 	r := d.replica
-	return r.writing.log != nil && r.env.Now < r.writing.until
+	return r.writing != nil && r.env.Now < r.writing.ConfirmsUntil()
 }
 
-// Renew keeps short leases alive while [Drive.Turn] waits for [log.Disk.Persist]. It passes on keepalives and acknowledgements and
+// Renew keeps leases alive while [Drive.Turn] waits for [log.Disk.Persist]. It passes on keepalives and acknowledgements and
 // confirms the registrar's lead, but neither writes nor applies anything. Persist must not return before Renew has. take must remove
 // the inputs that wanted accepts from the inbox and return them; the others stay for the next turn.
 func (d *Drive) Renew(take func(wanted func(*log.Input) bool) []log.Input) {
@@ -44,18 +33,23 @@ func (d *Drive) Renew(take func(wanted func(*log.Input) bool) []log.Input) {
 		return
 	}
 	d.world.Emit(r.takeRenewals()) // those of the turn that began the write
-	inputs := take(r.renewsLease)
+	inputs := take(func(in *log.Input) bool {
+		if in.Message != nil {
+			r.writing.CompareDisks(in.Message)
+		}
+		return r.renewsLease(in)
+	})
 	r.env.Now = d.world.Now() // after the inputs were taken, as in a turn
 	for i := range inputs {
 		if m := inputs[i].Message; m != nil && m.Raft != nil {
-			r.showWhileWriting(d.world, r.writing.log.StepWhileWriting(m))
+			r.showWhileWriting(d.world, r.writing.StepWhileWriting(m))
 		} else {
 			r.step(&inputs[i])
 		}
 	}
 	if beat := r.log.NextBeat(); r.env.Leading && (beat <= r.env.Now || r.keeper.WantsCheck(r.env.Now, beat)) {
 		r.duties.checkedAt = r.env.Now
-		r.showWhileWriting(d.world, r.writing.log.BeatWhileWriting(r.keeper.BeginCheck()))
+		r.showWhileWriting(d.world, r.writing.BeatWhileWriting(r.keeper.BeginCheck()))
 	}
 	r.collectAcks()
 	d.world.Emit(r.takeRenewals())
@@ -69,7 +63,7 @@ func (r *Replica) showWhileWriting(w World, p log.Progress) {
 // renewsLease reports whether an input can be handled during a write.
 func (r *Replica) renewsLease(in *log.Input) bool {
 	if m := in.Message; m != nil {
-		return m.To == r.env.Config.ID && r.listensTo(m.From) && (m.Keepalive != nil || m.Ack != nil || r.writing.log.TakesWhileWriting(m))
+		return m.To == r.env.Config.ID && r.listensTo(m.From) && (m.Keepalive != nil || m.Ack != nil || r.writing.TakesWhileWriting(m))
 	}
 	return in.Member != nil && in.Member.Message.Keepalive != nil
 }

@@ -45,11 +45,14 @@ const delayTimeouts = 10
 // noteDelay records a heartbeat that is clearly late. Its sender may have been paused since the previous one. A delay of an
 // election timeout shows a failure, not a busy machine.
 func (l *Log) noteDelay(previous, due core.Time) {
-	d, c := &l.pace.delays, &l.env.Config
+	c := &l.env.Config
 	if late := l.env.Now.Sub(due); late > c.MinHeartbeatInterval/2 && late < c.ElectionTimeout {
-		pause := l.env.Now.Sub(previous)
-		d.longest[0], d.longest[1] = max(d.longest[0], pause), max(d.longest[1], min(d.longest[0], pause))
+		l.pace.delays.add(l.env.Now.Sub(previous))
 	}
+}
+
+func (d *delays) add(pause time.Duration) {
+	d.longest[0], d.longest[1] = max(d.longest[0], pause), max(d.longest[1], min(d.longest[0], pause))
 }
 
 // steadyBeat returns the shortest interval at which recent delays would depose no registrar. It ignores the longest delay,

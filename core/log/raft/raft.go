@@ -30,6 +30,7 @@ type Log struct {
 	timer   log.ElectionTimer
 	yield   yielding
 	pace    pace
+	write   write
 	answers directAnswers
 	// earlyPreVote is the latest pre-vote that came while this replica still followed a registrar; nil: none.
 	earlyPreVote *raftpb.Message

@@ -24,7 +24,7 @@ func (l *Log) Ready(rd *log.Ready) error {
 		l.current = raft.Ready{}
 	}
 	rd.Batch.HardState, rd.Batch.Entries = cmp.Or(l.current.HardState, l.unsaved), l.current.Entries
-	l.unsaved = nil
+	l.unsaved, l.write = nil, write{began: l.env.Now}
 	if l.founding != nil && l.founding.marking {
 		rd.Batch.HardState = foundingMark()
 	}
@@ -92,6 +92,7 @@ func (l *Log) markAudit(b *log.Batch, records []*core.Record, to uint64) {
 
 // Advance updates the state in memory to what is now durable.
 func (l *Log) Advance() (p log.Progress, err error) {
+	l.noteWrite()
 	rd := l.current
 	l.current = raft.Ready{}
 	if l.founding != nil && l.founding.marking {
