@@ -77,7 +77,7 @@ func (c *Client) send(now core.Time, m core.MemberMessage) {
 	if m.Command != nil {
 		c.expect(m.Command)
 	}
-	silentAt := now.Add(c.silentAfter(m))
+	silentAt := now.Add(c.silentAfter(now, m))
 	if k := m.Keepalive; k != nil {
 		c.planKeepalive(now)
 		c.unacked = &sentKeepalive{session: k.Session, number: k.Number, at: now, silentAt: silentAt}

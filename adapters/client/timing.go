@@ -12,7 +12,7 @@ import (
 // How long a client waits for what. Times that follow from the TTL are the functions below.
 const (
 	callWithin   = 3 * time.Second // one call of one node
-	answerWithin = time.Second     // a node's answer to the member, while nothing is led
+	answerWithin = time.Second     // a node's answer to the member, while it has no lease
 	signWithin   = 2 * time.Second // one request for a signed token, where the lease lasts longer
 	closeWithin  = 5 * time.Second // the end of the session, where the lease lasts longer
 
@@ -60,12 +60,12 @@ func (c *Client) patience() time.Duration {
 }
 
 // silentAfter is how long the node that is attached to may take to answer a message. mu is held.
-func (c *Client) silentAfter(m core.MemberMessage) time.Duration {
+func (c *Client) silentAfter(now core.Time, m core.MemberMessage) time.Duration {
 	patience := c.patience()
 	if m.Keepalive != nil && m.Keepalive.Number > 1 && c.link.answered { // nobody waits for it, and a long lease has time
 		patience = max(patience, core.KeepaliveInterval(c.o.TTL))
 	}
-	if c.lapsed() { // nothing is led that could be lost
+	if c.lapsed() && c.member.Until(now) <= now { // there is no lease to lose
 		return max(patience+c.link.jitter, answerWithin)
 	}
 	return patience + c.link.jitter
