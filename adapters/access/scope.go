@@ -23,7 +23,10 @@ func (c Caller) MayStand(sel *logpb.Selector, priority int32) error {
 	}
 	reason := "no single grant of this member covers all of these scopes at that priority"
 	if id := sel.GetId(); id != "" {
-		reason = fmt.Sprintf("no grant of this member covers it; add %s or a pattern like %s to its scopes in access.grants, and check maxPriority", clip(id), clip(above(id)))
+		reason = fmt.Sprintf("no grant of this member covers it; add %s or a pattern like %s to its scopes in access.grants", clip(id), clip(above(id)))
+	}
+	if slices.ContainsFunc(c.Grants, func(g Grant) bool { return g.Covers(sel, -core.MaxPriority) }) {
+		reason = "this member's grants allow only a lower priority; use one, or raise maxPriority in access.grants"
 	}
 	return c.denied(fmt.Sprintf("a grant for %s at priority %d", describe(sel), priority), reason)
 }
