@@ -118,3 +118,18 @@ func TestHeartbeatsFollowLeaseAndRoundTrip(t *testing.T) {
 		}
 	}
 }
+
+func TestAShortLeaseDoesNotWaitForMembersThatAreGone(t *testing.T) {
+	r := settledRun(t, shortDeployment(ms, 3))
+	w := r.w
+	for _, m := range w.members[1:] {
+		m.Kill()
+	}
+	w.members[0].Pause(400 * ms)
+	if w.RunTo(w.Now + int64(390*ms)); !w.nemesis.registrar().status.Forming {
+		t.Fatal("the end of all sessions started no formation")
+	}
+	if w.RunTo(w.Now + int64(260*ms)); !r.allLed() {
+		t.Error("the last member does not lead a quarter of a second after its pause")
+	}
+}

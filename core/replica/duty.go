@@ -135,6 +135,11 @@ func (r *Replica) form() {
 	if d.formation != formation {
 		d.formation, d.formAt = formation, r.env.Now.Add(max(r.env.Config.FormationWindow, r.env.Config.Epsilon.Stretch(wait)))
 	}
+	// One pause can end all short leases. Their members return together, and must not wait for others much longer than a failover.
+	c, ttl := &r.env.Config, r.env.Registry.ShortestTTL()
+	if formation > 1 && wait == 0 && c.FormationWindow == core.DefaultFormationWindow && c.HeartbeatFor(ttl, 0) < c.HeartbeatInterval {
+		d.formAt = min(d.formAt, r.env.Now.Add(core.KeepaliveInterval(ttl)))
+	}
 	if r.env.Now < d.formAt {
 		return
 	}
