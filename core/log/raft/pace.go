@@ -22,6 +22,7 @@ type pace struct {
 	raftTickAt core.Time // raft counts its timeouts in ticks, so they keep the configured interval
 	timed      uint64    // the check whose round trip is being measured; 0: none
 	timedFrom  core.Time
+	firstTimes []time.Duration // the round trips that were measured before there was an average
 
 	promised, former promise // of the registrar, and of the one that it replaced
 	delays           delays
@@ -120,6 +121,9 @@ func (l *Log) timeCheck(check uint64) {
 	}
 }
 
+// firstChecks is how many round trips are measured before the shortest starts the average. Starting nodes answer slowly.
+const firstChecks = 3
+
 // checkTimed must be called when a check is confirmed. A single slow answer moves the average only a little.
 func (l *Log) checkTimed(check uint64) {
 	p := &l.pace
@@ -127,10 +131,12 @@ func (l *Log) checkTimed(check uint64) {
 		return
 	}
 	took := max(l.env.Now.Sub(p.timedFrom), time.Microsecond)
-	if p.RoundTrip == 0 {
-		p.RoundTrip = took
+	p.timed = 0
+	if p.RoundTrip > 0 {
+		p.RoundTrip += (min(took, 2*p.RoundTrip+time.Millisecond) - p.RoundTrip) / 8
+	} else if p.firstTimes = append(p.firstTimes, took); len(p.firstTimes) == firstChecks {
+		p.RoundTrip, p.firstTimes = slices.Min(p.firstTimes), nil
 	}
-	p.timed, p.RoundTrip = 0, p.RoundTrip+(min(took, 2*p.RoundTrip+time.Millisecond)-p.RoundTrip)/8
 }
 
 // promiseKept must be called for every message. One from a deposed registrar shows that it was only late.
