@@ -19,6 +19,9 @@ func pendingRequests() Scenario {
 	s.vary = func(s *Scenario, rng *rand.Rand) {
 		s.Faults = append(s.Faults[:1:1], chosen(s.Faults[1:], rng)...)
 		s.Prepares = rng.IntN(3) == 0
+		if rng.IntN(2) == 0 { // leaders and their deadlines outlast the restart of all replicas
+			s.TTL, s.Scopes, s.Workload.FinishMax = Duration(8*sec), 24, Duration(30*sec)
+		}
 	}
 	return s
 }
