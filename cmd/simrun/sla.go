@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/omnirelay/leadership/adapters/terminal"
+	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/sim"
 )
 
@@ -51,6 +52,7 @@ The files that the configuration names, such as certificates, are not needed.`,
 	flags.IntVar(&d.Scopes, "scopes", 0, "number of scopes; by default as many as the configuration declares")
 	flags.IntVar(&d.Zones, "zones", 3, "number of zones over which the nodes and members are spread")
 	flags.DurationVar(&d.RTT, "rtt", time.Millisecond, "round-trip time between zones")
+	flags.DurationVar(&d.LeaseDuration, "ttl", 0, "TTL of the members; by default the leaseDuration of the configuration")
 	flags.DurationVar(&d.Sync, "sync", time.Millisecond, "time of a durable write to a disk or to the external store")
 	flags.StringArrayVar(&f.sla, "sla", nil, "bound that every cause must keep, like 'failover.p99<5s' or 'deposed.max<1'; may be repeated")
 	flags.StringSliceVar(&f.causes, "cause", nil, "measure only these causes, like leader-killed,zone-lost")
@@ -125,6 +127,12 @@ func (f *slaFlags) study(cmd *cobra.Command) (*study, error) {
 	settings, err := loadSettings(f.config, os.Environ())
 	if err != nil {
 		return nil, ended(exitUsage, "--config: %v", err)
+	}
+	if ttl := f.deployment.LeaseDuration; cmd.Flags().Changed("ttl") {
+		if ttl < core.MinTTL || ttl > core.MaxTTL {
+			return nil, fmt.Errorf("--ttl %v: want %v to %v", ttl, core.MinTTL, core.MaxTTL)
+		}
+		settings.LeaseDuration, settings.RenewalLeadTime = ttl, ttl-core.KeepaliveInterval(ttl)
 	}
 	s := &study{settings: settings, deployment: deploymentOf(settings), bounds: bounds, seed: f.seed, jobs: f.jobs}
 	s.rounds = roundsOf(f.samples, f.maxSamples)
