@@ -47,6 +47,7 @@ type shortTrial struct {
 	cluster cluster
 	at      sites
 	healthy *leaders
+	doomed  int // leaders that were started on a host that vanishes
 }
 
 func (t *shortTrial) add(what, unit string, values ...float64) {
@@ -57,9 +58,13 @@ func (t *shortTrial) add(what, unit string, values ...float64) {
 func (t *shortTrial) loseNode(name string, offset int, withHost bool) {
 	t.healthy.refresh()
 	t.healthy.look()
+	victim := (t.cluster.registrar() + offset) % len(t.at)
+	var replaced func(fault string, began time.Time)
+	if withHost {
+		replaced = t.leadAt(t.at[victim])
+	}
 	time.Sleep(600*time.Millisecond + rand.N(100*time.Millisecond))
 	t.add("no fault, healthy leaders deposed", "%", t.healthy.deposed()...)
-	victim := (t.cluster.registrar() + offset) % len(t.at)
 	server := t.cluster.servers()[victim]
 	t.healthy.look()
 	began := time.Now()
@@ -77,11 +82,27 @@ func (t *shortTrial) loseNode(name string, offset int, withHost bool) {
 	time.Sleep(shortTTL * 3 / 2) // every lease from before the fault has been renewed or lost
 	t.add(name+", healthy leaders deposed", "%", t.healthy.deposed()...)
 	if withHost {
+		replaced(name, began)
 		server.Kill()
 		t.at[victim].mend()
 	}
 	server.start()
 	t.cluster.awaitReady()
+}
+
+// leadAt starts a leader on a host, and a standby elsewhere, which may choose that host's node. replaced reports the failover.
+func (t *shortTrial) leadAt(site *place) (replaced func(fault string, began time.Time)) {
+	t.doomed++
+	scope := fmt.Sprint("doomed-", t.doomed)
+	leader := hold(t.bench, post{t.cluster.pass(scope, shortTTL), scope, 1}, site)
+	standby := t.bench.join(t.cluster, scope+"-standby", shortTTL)
+	waiting := standby.stand(scope, newActs(1))
+	return func(fault string, began time.Time) {
+		what := figure{What: fmt.Sprintf("TTL %v, %s, until a leader on that host is replaced", shortTTL, fault), Unit: "ms"}
+		t.bench.replaced(t.system, what, began, next("a successor", waiting.acts[0]))
+		leader.Kill()
+		standby.close()
+	}
 }
 
 func (t *shortTrial) pauseLeader(round int, successor member) {
