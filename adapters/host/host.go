@@ -285,6 +285,9 @@ func (h *Host) announce() {
 	if h.seen = (watched{revision: s.Applied, nodes: s.NodeChanges, registrar: s.Registrar, ready: s.Ready, recovering: s.Recovering}); h.seen != before {
 		h.changed.wake()
 	}
+	if s.IsRegistrar && before.registrar != s.Registrar && h.o.Core.DirectTTL == 0 {
+		h.logger.Info("this node is now the registrar", "term", s.RaftTerm)
+	}
 	if before.recovering && !s.Recovering {
 		h.logger.Info("the damaged log is repaired; this node votes again")
 	}

@@ -52,6 +52,11 @@ func (r *reading) seconds(name, help string) func(d time.Duration, scope string)
 
 func (r *reading) one(name, help string, n uint64) { r.family(name, help)(n) }
 
+func (r *reading) duration(name, help string, d time.Duration) {
+	desc := prometheus.NewDesc(r.namespace+"_"+name, help, nil, nil)
+	r.metrics = append(r.metrics, prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, d.Seconds()))
+}
+
 // series has a number for each value of a label.
 type series map[string]uint64
 

@@ -43,6 +43,8 @@ func (r *reading) status(s replica.Status) {
 	r.one("checkpoints_total", "Snapshots that this node took of its own state.", s.Checkpoints)
 	r.one("campaigns_total", "Times this node campaigned to become the registrar.", s.Campaigns)
 	r.one("registrar_terms_total", "Times this node became registrar.", s.TermsLed)
+	r.duration("fast_heartbeat_interval_seconds", "Interval of the registrar's heartbeats while short leases speed them up, otherwise 0.", s.Pace.Heartbeat)
+	r.duration("raft_round_trip_seconds", "Average time in which a majority answers the registrar. 0 until measured, and with an external store.", s.Pace.RoundTrip)
 }
 
 func (r *reading) counts(g *registry.Registry) {

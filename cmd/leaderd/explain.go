@@ -63,6 +63,9 @@ func writeNetwork(out io.Writer, c *config.Config, rtt time.Duration) {
 		fmt.Fprintln(out, "\nThe loss of the registrar can cost healthy leaders their scopes, even on a fast network.")
 	}
 	fmt.Fprintf(out, "With these settings and round trips of %v, the shortest safe TTL is %v.\n", max(rtt, time.Millisecond), c.SafeTTL(rtt))
+	if !c.Registry.External() && c.MinHeartbeatInterval >= c.HeartbeatInterval {
+		fmt.Fprintln(out, "The timing is fixed. Set minHeartbeatInterval below heartbeatInterval to let it follow short leases.")
+	}
 	needed := c.TimingFor(rtt)
 	switch {
 	case rtt == 0:
