@@ -18,7 +18,7 @@ import (
 // it is asked, and soon by itself, although nothing is due for seconds.
 func TestANodeThatWakesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		clock, lost, held := &clock{}, make(chan time.Time, 1), make(chan bool, 1)
+		clock, lost, held := &clock{}, make(chan time.Time, 2), make(chan bool, 1) // in the end, both scopes are lost
 		var h *host.Host
 		h = must(host.New(host.Options{Log: &life{disk: &disk{}}, Clock: clock,
 			Core: log.Config{ID: 1, Voters: []core.NodeID{1}, ClusterID: clusterID, HeartbeatInterval: 2 * time.Second,
@@ -28,7 +28,7 @@ func TestANodeThatWakesUp(t *testing.T) {
 				switch {
 				case c.Kind == lease.ChangeLost:
 					lost <- time.Now()
-				case c.Kind == lease.ChangeGained && c.Token.Scope == "b":
+				case c.Kind == lease.ChangeGained && c.Token.Scope == "b" && c.Token.Term == 1:
 					// Somebody asks while the member is busy, and is answered after the machine slept.
 					go func() { _, holds := h.Holds("a"); held <- holds }()
 					for range 100 {

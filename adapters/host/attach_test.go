@@ -180,6 +180,11 @@ func TestFloodOfMembersLeavesRoom(t *testing.T) {
 		done <- err
 	}()
 	<-h.log.hung
+	poll.Until(t, "the end of the renewals during the write", func() bool {
+		h.mu.RLock()
+		defer h.mu.RUnlock()
+		return !h.drive.Renews()
+	})
 	d := &door{}
 	all := 0
 	for {
