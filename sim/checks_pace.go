@@ -41,7 +41,7 @@ func (m *monitor) checkPromise(sent *log.Message) {
 
 func (m *monitor) tookPromise(got *log.Message) {
 	p := &m.pacing
-	if !isFromRegistrar(got.Raft) {
+	if !isFromRegistrar(got.Raft) || got.Raft.GetTerm() < p.term { // the promise of a deposed registrar binds nobody
 		return
 	}
 	if p.term == 0 {
