@@ -201,9 +201,10 @@ func (l *Log) Step(in *log.Input) (log.Progress, error) {
 	case in.Message != nil && in.Message.Founding != nil:
 		l.takePromise(in.Message.From) // a restart is no delay
 		l.receiveFounding(in.Message.From, in.Message.Founding)
-	case in.Message != nil && answeredCheck(in.Message.Raft) != 0:
-		return l.countAnswer(in.Message), l.broken
 	case in.Message != nil && in.Message.Raft != nil && l.admits(in.Message.From, in.Message.Raft):
+		if answeredCheck(in.Message.Raft) != 0 {
+			return l.countAnswer(in.Message), l.broken
+		}
 		l.receive(in.Message)
 	case in.Taken != nil:
 		l.fail(l.taken(in.Taken))

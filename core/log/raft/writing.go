@@ -82,8 +82,8 @@ func answeredCheck(m *raftpb.Message) uint64 {
 }
 
 func (l *Log) countAnswer(m *log.Message) (p log.Progress) {
+	l.witnessMessage(m.From, m.Raft)
 	if lead := l.Lead(); lead.Own && l.env.TermOpen && m.Raft.GetTerm() == lead.Term {
-		l.witnessMessage(m.From, m.Raft)
 		l.heard[m.From] = l.env.Now
 		p.Check = l.confirmedBy(m.From, answeredCheck(m.Raft))
 	}
