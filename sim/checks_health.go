@@ -278,8 +278,8 @@ func (w *World) termOpened(r *replica) {
 		}
 	}
 	well := had != 0 && w.majoritySince(had) < w.Now-int64(w.scenario.electionWindow())
-	switch {
-	case !well || w.Now-h.handedOver < int64(w.scenario.electionWindow()) || w.nodes.leaves(had):
+	switch jumped := w.jump.opens(r.status.RaftTerm); {
+	case !well || jumped || w.Now-h.handedOver < int64(w.scenario.electionWindow()) || w.nodes.leaves(had):
 		h.troubled = w.Now
 	case w.checks.stable != nil && had != r.id: // over a store, a registrar may take the log over from itself
 		w.checks.stable.Taken(w.Now, had, r.id)

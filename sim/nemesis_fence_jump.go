@@ -12,6 +12,14 @@ import (
 type fenceJump struct {
 	to    uint64 // the revision of its entry; 0: none was requested
 	index uint64 // of its entry; 0: no replica has applied it yet
+	begun bool   // a term after the jump has been opened
+}
+
+// opens must be called when a term is opened. It reports whether that is the first after the jump, which deposes any registrar.
+func (j *fenceJump) opens(term uint64) bool {
+	first := j.to != 0 && term >= j.to && !j.begun
+	j.begun = j.begun || first
+	return first
 }
 
 // requestJump stops some nodes, and leaves the request for a jump in their data directories.

@@ -27,6 +27,9 @@ var regressions = []struct {
 	{LogRaft, "testdata/regressions/2000231.yaml", 2000231, "a member that had crashed was counted as repeating its false claim"},
 	{LogRaft, "testdata/regressions/2002180.yaml", 2002180, "a follower whose answer to a snapshot was lost was counted as part of a healthy majority"},
 	{LogRaft, "testdata/regressions/2004598.yaml", 2004598, "a fast failover passed over a successor that had been late to prepare"},
+	{LogRaft, "testdata/regressions/7152.yaml", 7152, "a follower was held to the promise of a deposed registrar"},
+	{LogRaft, "testdata/regressions/7391.yaml", 7391, "a late answer to a check during a write was not kept as evidence of its sender's term"},
+	{LogRaft, "testdata/regressions/9795.yaml", 9795, "a registrar was expected to outlast a fence jump on another node"},
 
 	{LogCAS, "no-gossip", 134, "an append meant for a server that is gone was repeated on its successor, for ever"},
 	{LogCAS, "store-lost-writes", 1, "a replica that had told of what was lost did not tell of what the jump ended"},
