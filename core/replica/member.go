@@ -128,6 +128,9 @@ func (r *Replica) forwardAgain() {
 	since := r.env.Now.Add(-core.MaxKeepaliveWait)
 	for _, id := range core.SortedKeysWhere(r.attached.bySession, func(at *attachment) bool { return at.unanswered != 0 && at.lastHeard >= since }) {
 		at := r.attached.bySession[id]
+		if s, live := r.env.Registry.Session(id); live && r.env.Now.Sub(at.lastHeard) > core.KeepaliveInterval(s.TTL) {
+			continue // if the member lives, its next keepalive is on its way
+		}
 		r.forward(at.conn, &core.Keepalive{Session: id, Number: at.unanswered, Cursor: at.cursor})
 	}
 }
