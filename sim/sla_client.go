@@ -30,6 +30,9 @@ const maxHeadStart = 3 * sec
 func (r *slaRun) clientOf(c *conn) client { return &r.clients[c.member.index] }
 
 func (s *sdkClient) patience() time.Duration {
+	if s.m.ttl < sec {
+		return min(max(s.m.ttl/5, s.slowest*3/2), s.m.ttl*2/5)
+	}
 	return min(min(s.m.ttl/5, sec)+s.slowest, s.m.ttl*2/5)
 }
 

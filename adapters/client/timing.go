@@ -56,7 +56,11 @@ func (o *Options) deadAfter() time.Duration {
 // more where answers take long, up to 2/5 of the TTL. Then nodes or this machine have too much to
 // do, and one more connection costs them more than many answers.
 func (c *Client) patience() time.Duration {
-	return min(min(c.o.TTL/5, time.Second)+time.Duration(c.slowest.Load()), c.o.TTL*2/5)
+	slowest := time.Duration(c.slowest.Load())
+	if c.o.TTL < time.Second { // answers usually wait for a heartbeat, and adding that time would leave too little for a handshake
+		return min(max(c.o.TTL/5, slowest*3/2), c.o.TTL*2/5)
+	}
+	return min(min(c.o.TTL/5, time.Second)+slowest, c.o.TTL*2/5)
 }
 
 // silentAfter is how long the node that is attached to may take to answer a message. mu is held.
