@@ -38,7 +38,7 @@ func TestShortLeasesOutlastTheLossOfANode(t *testing.T) {
 func TestShortLeasesFailOverWithinAQuarterOfASecond(t *testing.T) {
 	d := shortDeployment(ms, 3)
 	d.Zones = 3
-	for _, cause := range []string{"leader-killed", "leader-paused", "leader-isolated", "zone-lost"} {
+	for _, cause := range []string{"leader-killed", "leader-paused", "leader-isolated", "leader-and-registrar", "zone-lost"} {
 		if m := measure(t, &d, cause, 30); len(m.Gaps) != 30 || slices.Max(m.Gaps) > 250*ms {
 			t.Errorf("%s with a TTL of %v: the gaps are %v", cause, d.LeaseDuration, m.Gaps)
 		}
