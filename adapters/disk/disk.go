@@ -14,9 +14,8 @@ import (
 // ErrLocked means that another process has the lock.
 var ErrLocked = errors.New("another process has locked it")
 
-// Lock opens the file at path, makes it where there is none, and locks it until it is
-// closed. The kernel closes it when the process ends, however that does. Others can still
-// read it.
+// Lock opens or creates the file at path, and locks it until [Unlock] is called, the file is closed or the process
+// ends. Other processes can still read it.
 func Lock(path string) (*os.File, error) {
 	file, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
@@ -27,6 +26,15 @@ func Lock(path string) (*os.File, error) {
 		return nil, err
 	}
 	return file, nil
+}
+
+// Unlock releases and closes a file that [Lock] returned. Closing alone can release the lock late, because a child
+// process shares all open files between fork and exec.
+func Unlock(file *os.File) error {
+	if conn, err := file.SyscallConn(); err == nil {
+		_ = conn.Control(unlock) // Close reports a file that is nil or closed
+	}
+	return file.Close()
 }
 
 // SyncFolder makes durable what was made, renamed or removed in a folder. Windows has no

@@ -15,3 +15,7 @@ func lock(file *os.File) error {
 	}
 	return err
 }
+
+func unlock(fd uintptr) {
+	_ = syscall.Flock(int(fd), syscall.LOCK_UN) // on failure, closing the file releases the lock
+}

@@ -16,3 +16,7 @@ func lock(file *os.File) error {
 	}
 	return err
 }
+
+func unlock(fd uintptr) {
+	_ = windows.UnlockFileEx(windows.Handle(fd), 0, 1, 0, &windows.Overlapped{OffsetHigh: 1}) // on failure, closing the file releases the lock
+}

@@ -54,7 +54,7 @@ func OpenFile(path string) (*File, error) {
 		f.marks, err = parseFile(data)
 	}
 	if err != nil {
-		_ = lock.Close()
+		_ = disk.Unlock(lock)
 		remedy := "restore the file, or delete it and set Options.Registry"
 		if errors.Is(err, errUnknownFormat) {
 			remedy = "use a newer release, and do not delete the file"
@@ -79,7 +79,7 @@ func (f *File) Close() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.closed = true
-	return f.lock.Close()
+	return disk.Unlock(f.lock)
 }
 
 // Load returns the marks in the file.

@@ -102,7 +102,7 @@ func (l *lock) sign() error {
 	return unusable(l.path, err)
 }
 
-func (l *lock) release() error { return l.file.Close() }
+func (l *lock) release() error { return disk.Unlock(l.file) }
 
 // Exists reports whether a data directory holds a log. It fails if the directory holds data of release 0.1
 // that has not been imported.

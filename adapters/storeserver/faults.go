@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"syscall"
 	"time"
+
+	"github.com/omnirelay/leadership/adapters/disk"
 )
 
 // Pause stops all processes of the server where they are (SIGSTOP), as a machine that hangs does:
@@ -33,7 +35,7 @@ func (s *Server) Kill() {
 		<-s.process.Load().Done()
 		await(func() bool { return gone(stateOf(pid)) })
 	}
-	s.lock.Swap(nil).Close()
+	_ = disk.Unlock(s.lock.Swap(nil))
 }
 
 // signal sends a signal to all processes of the server, and returns them.

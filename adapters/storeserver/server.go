@@ -143,7 +143,7 @@ func (s *Server) Restart(ctx context.Context) error {
 	if !s.process.Load().Ended() {
 		return errRuns
 	}
-	s.lock.Swap(nil).Close() // of a process that ended by itself
+	_ = disk.Unlock(s.lock.Swap(nil)) // of a process that ended by itself
 	lock, err := disk.Lock(s.path("lock"))
 	if errors.Is(err, disk.ErrLocked) {
 		return fmt.Errorf("another server uses %s: stop it, or name another directory", s.Dir())

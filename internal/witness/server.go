@@ -60,7 +60,7 @@ func Listen(socket string) (*Listener, error) {
 	_ = os.Remove(socket) // if one remains, listening fails
 	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: socket, Net: "unix"})
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("%w; the path of a socket may have about 100 bytes", err), lock.Close())
+		return nil, errors.Join(fmt.Errorf("%w; the path of a socket may have about 100 bytes", err), disk.Unlock(lock))
 	}
 	listener := &Listener{l, lock}
 	if err := os.Chmod(socket, 0o666); err != nil {
@@ -70,7 +70,7 @@ func Listen(socket string) (*Listener, error) {
 }
 
 // Close removes the socket.
-func (l *Listener) Close() error { return errors.Join(l.UnixListener.Close(), l.lock.Close()) }
+func (l *Listener) Close() error { return errors.Join(l.UnixListener.Close(), disk.Unlock(l.lock)) }
 
 // Serve watches the processes that connect, until ctx ends. It then closes l.
 func (s *Server) Serve(ctx context.Context, l *Listener) {

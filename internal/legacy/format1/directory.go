@@ -65,7 +65,7 @@ func (d *directory) path(name string) string { return filepath.Join(d.config.Dat
 
 func (d *directory) unlock() {
 	if d.lock != nil {
-		_ = d.lock.Close() // what was written is synced
+		_ = disk.Unlock(d.lock) // what was written is synced
 		d.lock = nil
 	}
 }

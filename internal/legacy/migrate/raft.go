@@ -114,7 +114,7 @@ func withDirectory(c *config.Config, use func() error) error {
 	if err != nil {
 		return fmt.Errorf("%s: cannot lock %s: %w; stop the node first", c.NodeID, c.DataDir, err)
 	}
-	defer lock.Close()
+	defer func() { _ = disk.Unlock(lock) }()
 	return use()
 }
 

@@ -154,7 +154,7 @@ func restoreNode(ctx context.Context, c *config.Config, b *File, to, above uint6
 	if err != nil {
 		return fmt.Errorf("%s: %w", staged, err)
 	}
-	defer lock.Close()
+	defer func() { _ = disk.Unlock(lock) }()
 	if err := os.RemoveAll(staged); err != nil {
 		return err
 	}

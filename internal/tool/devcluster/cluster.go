@@ -39,7 +39,7 @@ type devStore struct {
 	stop     func()
 }
 
-// lockDevFolder takes the folder for this process, until the file is closed. A second
+// lockDevFolder takes the folder for this process, until the file is unlocked. A second
 // leaderd dev would write other ports into the configurations of a cluster that runs,
 // and remove its cluster.json.
 func lockDevFolder(dir string) (*os.File, error) {

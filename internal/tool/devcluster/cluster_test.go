@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/omnirelay/leadership/adapters/disk"
 )
 
 // A second leaderd dev in the folder of a running cluster leaves everything as it is.
@@ -41,7 +43,7 @@ func TestDevFolderIsFreedAgain(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := lock.Close(); err != nil {
+		if err := disk.Unlock(lock); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -67,7 +67,7 @@ func Run(ctx context.Context, o *Options, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	defer lock.Close()
+	defer func() { _ = disk.Unlock(lock) }()
 	if err := os.Remove(filepath.Join(o.Dir, client.ClusterFile)); err != nil && !os.IsNotExist(err) {
 		return err
 	}
