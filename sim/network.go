@@ -27,6 +27,8 @@ type network struct {
 	w *World
 	// unlucky is when that happened to a keepalive or an acknowledgement, by session.
 	unlucky map[core.SessionID][]int64
+	// silentCuts keeps a sender from learning that its link is cut, as when a host vanishes.
+	silentCuts bool
 }
 
 func newNetwork(w *World, size int) *network {

@@ -278,7 +278,7 @@ func (r *replica) sendMessage(m *log.Message) {
 		to.receive(log.Input{Message: r.w.carried(&msg)})
 	})
 	r.noteSnapshot(m, to, !open || !to.Up || r.w.network.Mishaps != mishaps)
-	if (!open || !to.Up) && r.Rand.IntN(4) == 0 {
+	if refused := open && !to.Up || !open && !r.w.network.silentCuts; refused && r.Rand.IntN(4) == 0 {
 		r.inbox = append(r.inbox, log.Input{Unreachable: m.To})
 	}
 }

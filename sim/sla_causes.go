@@ -93,6 +93,7 @@ func (r *slaRun) killRegistrar() func() {
 // cutOff cuts all links between some machines and the rest.
 func (r *slaRun) cutOff(machines ...endpoint) (repair func()) {
 	net, began := r.w.network, r.w.Now
+	net.silentCuts = true
 	var links [][2]endpoint
 	for other := range endpoint(net.Size) {
 		if !slices.Contains(machines, other) {
