@@ -97,6 +97,27 @@ func TestShortLeasesDoNotMakeABusyRegistrarFlap(t *testing.T) {
 	}
 }
 
+func TestAFollowersOwnPausesDoNotDelayTheNextRegistrar(t *testing.T) {
+	r := settledRun(t, shortDeployment(ms, 3))
+	w := r.w
+	for trial := range 20 {
+		registrar := w.nemesis.registrar()
+		follower := w.replicas[(slices.Index(w.replicas, registrar)+1+trial%2)%3]
+		for range 3 {
+			follower.Pause(time.Duration(100+20*trial) * ms)
+			w.RunTo(w.Now + int64(sec))
+		}
+		if w.nemesis.registrar() != registrar || registrar.status.Backoff != 0 || follower.status.Backoff < 50*ms {
+			t.Fatalf("trial %d: only the follower should back off, but it has %+v and the registrar %+v", trial, follower.status, registrar.status)
+		}
+		gap, ended := r.inject(&slaCause{inject: func(*slaRun) func() { return r.cutOff(registrar.at) }})
+		if !ended || gap > 125*ms || r.deposed > 0 || !r.settle() {
+			t.Fatalf("trial %d: a handover took %v, and %d leaders were deposed; %v", trial, gap, r.deposed, w.checks.violations)
+		}
+		w.RunTo(w.Now + int64(13*sec)) // until the pauses are forgotten
+	}
+}
+
 func TestHeartbeatsFollowLeaseAndRoundTrip(t *testing.T) {
 	for _, c := range []struct{ ttl, rtt, least, most time.Duration }{
 		{100 * ms, ms, 20 * ms, 20 * ms},

@@ -3,6 +3,7 @@ package log
 import (
 	"cmp"
 	"math/rand/v2"
+	"time"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
@@ -109,6 +110,8 @@ type Status struct {
 	Nodes                  []NodeProgress
 	Recovering             bool // see [Damage]
 	Pace                   Pace // the latest of the registrar
+	// Backoff is the shortest heartbeat interval that this replica's recent pauses and slow writes allow. It is 0 without any.
+	Backoff time.Duration
 }
 
 // Env is the state of the replica that its log reads and never changes.

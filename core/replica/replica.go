@@ -3,6 +3,7 @@ package replica
 import (
 	"fmt"
 	"math/rand/v2"
+	"time"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/internal/direct"
@@ -131,6 +132,8 @@ type Status struct {
 	Busy bool
 	// Pace is the latest timing that a Raft registrar has announced.
 	Pace log.Pace
+	// Backoff is [log.Status.Backoff].
+	Backoff time.Duration
 }
 
 // Doubt is the refusal to answer from a copy that may be behind without bound; nil if the replica is ready.
@@ -150,7 +153,7 @@ func (r *Replica) Status() Status {
 		Applied: r.log.AppliedTo(), Committed: log.Committed, Version: r.env.Registry.Version(), Forming: forming,
 		SnapshotInstalls: r.installs, Checkpoints: log.Checkpoints, Campaigns: log.Campaigns,
 		TermsLed: r.termsLed, NodeChanges: r.nodeChanges, PendingRequests: len(r.requests.byID), AttachedMembers: len(r.attached.bySession), Nodes: log.Nodes,
-		Recovering: log.Recovering, LeasesCountFrom: r.keeper.Former(), Pace: log.Pace,
+		Recovering: log.Recovering, LeasesCountFrom: r.keeper.Former(), Pace: log.Pace, Backoff: log.Backoff,
 	}
 	s.NotReadyReason = r.notReady(log.NotReady)
 	s.Busy = r.direct != nil && r.direct.Busy()

@@ -64,6 +64,10 @@ func (l *Log) steadyBeat() time.Duration {
 		*d = delays{longest: [4]time.Duration{2: d.longest[0], 3: d.longest[1]}}
 		d.until = l.env.Now.Add(delayTimeouts * l.env.Config.ElectionTimeout)
 	}
+	return d.floor()
+}
+
+func (d *delays) floor() time.Duration {
 	sorted := d.longest
 	slices.Sort(sorted[:])
 	return sorted[2] / 2 // a heartbeat may be late by two intervals
@@ -177,5 +181,14 @@ func (l *Log) heardRegistrar(m *log.Message) {
 	p.promised = promise{m.From, now, now.Add(m.Pace.Heartbeat)}
 	if beat < c.HeartbeatInterval {
 		l.timer.Hurry(now, 3*beat)
+	}
+}
+
+// holdToPromise must be called when another follower campaigns. This one then votes after three promised intervals, whatever
+// delays it has seen. Those may be its own pauses or its own link, since a late registrar would have slowed the rival too.
+func (l *Log) holdToPromise() {
+	c, p := &l.env.Config, &l.pace
+	if beat := max(p.Heartbeat, c.HeartbeatFor(0, 0)); p.promised.from == l.Lead().Leader && beat < c.HeartbeatInterval {
+		l.timer.ForgetAt = min(l.timer.ForgetAt, max(p.promised.at.Add(3*beat), l.env.Now))
 	}
 }

@@ -365,7 +365,7 @@ func (l *Log) Doubtful() bool { return false }
 func (l *Log) Status() log.Status {
 	return log.Status{
 		Committed: l.commit, Campaigns: l.campaigns, Checkpoints: l.checkpoints, NotReady: l.notReady(), Nodes: l.progress(),
-		Recovering: l.recovery != nil, Pace: l.pace.Pace,
+		Recovering: l.recovery != nil, Pace: l.pace.Pace, Backoff: min(l.pace.delays.floor(), l.env.Config.HeartbeatInterval),
 	}
 }
 

@@ -21,6 +21,7 @@ func (l *Log) lastWords(m *log.Message) bool {
 func (l *Log) heardPreVote(m *raftpb.Message) {
 	if l.Lead().Leader != 0 {
 		l.earlyPreVote = m
+		l.holdToPromise()
 		return
 	}
 	last, _ := l.storage.LastIndex()
