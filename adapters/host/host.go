@@ -119,6 +119,7 @@ type Host struct {
 
 	changed, nodesChanged broadcast
 	seen                  watched
+	backoff               backoffLog
 	progress              progress
 
 	done chan struct{}
@@ -240,7 +241,7 @@ func (h *Host) Run(ctx context.Context) error {
 				level = slog.LevelWarn
 			}
 			h.logger.Log(ctx, level, "this node halted", "error", err)
-			h.announce()
+			h.announce(h.status())
 			return fmt.Errorf("this node halted: %w", err)
 		}
 		h.inbox.sleep(h.pause())
@@ -258,11 +259,14 @@ func (h *Host) turn() error {
 	h.withMember(h.tickMember)
 	h.mu.Lock()
 	err := h.drive.Turn()
-	h.inbox.bundleFor(h.replica.Registry().ShortestTTL())
+	shortest := h.replica.Registry().ShortestTTL()
+	h.inbox.bundleFor(shortest)
 	h.mu.Unlock()
 	h.withMember(h.flushMember) // what the replica's answers made it say
 	h.finished(began)
-	h.announce()
+	s := h.status()
+	h.announce(s)
+	h.backoff.observe(h.logger, h.o.Core.HeartbeatFor(shortest, s.Pace.RoundTrip), s.Backoff)
 	return err
 }
 
@@ -280,8 +284,8 @@ func (h *Host) pause() time.Duration {
 }
 
 // announce wakes those who wait for a change.
-func (h *Host) announce() {
-	s, before := h.status(), h.seen
+func (h *Host) announce(s replica.Status) {
+	before := h.seen
 	if h.seen = (watched{revision: s.Applied, nodes: s.NodeChanges, registrar: s.Registrar, ready: s.Ready, recovering: s.Recovering}); h.seen != before {
 		h.changed.wake()
 	}
