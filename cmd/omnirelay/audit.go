@@ -176,7 +176,7 @@ func (a *asker) followAudit(ctx context.Context, r *auditReader) error {
 		return err
 	}
 	r.turnForward()
-	return a.again(ctx, pollEvery, func(context.Context) error { // a backlog may take longer than one attempt has
+	return a.again(ctx, pollEvery, pollEvery, func(context.Context) error { // a backlog may take longer than one attempt has
 		for {
 			records, more, err := r.next(ctx, auditBatch)
 			if err == nil {

@@ -38,8 +38,8 @@ func pause(ctx context.Context, d time.Duration) {
 }
 
 // again looks while that gives errPending, until ctx ends or nobody has answered for the timeout.
-// silent is told why nobody does.
-func (a *asker) again(ctx context.Context, every time.Duration, look func(context.Context) error, silent func(format string, args ...any)) error {
+// The pauses double from first to every. silent is told why nobody answers.
+func (a *asker) again(ctx context.Context, first, every time.Duration, look func(context.Context) error, silent func(format string, args ...any)) error {
 	for {
 		attempt, cancel := context.WithTimeout(ctx, min(a.timeout, perNode))
 		err := look(attempt)
@@ -55,14 +55,15 @@ func (a *asker) again(ctx context.Context, every time.Duration, look func(contex
 		case errors.As(err, &said):
 			silent("no answer (%s); retrying", said.why)
 		}
-		pause(ctx, every)
+		pause(ctx, first)
+		first = min(2*first, every)
 	}
 }
 
 // await waits for a change. That no node answers for a while is no end of it, nor is an errStuck that passes.
 func (a *asker) await(ctx context.Context, look func(context.Context) error) error {
 	moving := time.Now() // when it was last not stuck
-	err := a.again(ctx, pollEvery, func(ctx context.Context) error {
+	err := a.again(ctx, pollEvery/16, pollEvery, func(ctx context.Context) error {
 		err := look(ctx)
 		if !errors.Is(err, errStuck) {
 			moving = time.Now()
