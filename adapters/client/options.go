@@ -155,7 +155,9 @@ func (o *Options) validate() error {
 			all = append(all, fmt.Errorf("endpoints: %w", err))
 		}
 	}
-	if o.Margin < 0 || o.Margin >= o.TTL/2 {
+	if o.TTL < 0 {
+		all = append(all, fmt.Errorf("ttl: got %v, want a positive duration", o.TTL))
+	} else if o.Margin < 0 || o.Margin >= o.TTL/2 {
 		all = append(all, fmt.Errorf("margin: got %v, want a positive duration below half the TTL of %v", o.Margin, o.TTL))
 	}
 	if err := core.CheckProcess("process", o.Process); err != nil {

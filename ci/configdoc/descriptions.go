@@ -60,7 +60,7 @@ var descriptions = map[string]description{
 	"dataDir":            {meaning: "The directory for this node's log. With an external store, it records how far the node has read."},
 	"labels":             {meaning: "Labels of the node's own member."},
 	"weight":             {meaning: "The own member's share of the scopes, relative to other members: 1 to 1000."},
-	"leaseDuration":      {meaning: "The TTL of the own member's session, 100ms to 1h. A silent leader is replaced after this time, unless a witness reports its exit. Other members choose their own TTL.", preset: "`%v`; `15s` [with S3](../operate/s3.md#timing)"},
+	"leaseDuration":      {meaning: "The TTL of the own member's session, 100ms to 1h. It must leave time for a commit, so use at least 300ms with the default settings. A silent leader is replaced after this time, unless a witness reports its exit. Other members choose their own TTL.", preset: "`%v`; `15s` [with S3](../operate/s3.md#timing)"},
 	"renewalLeadTime":    {meaning: "How long before its lease expires the own member must have sent a keepalive.", preset: "4/5 of `leaseDuration`"},
 	"evaluationInterval": {meaning: "The longest delay between a deadline and the check for it.", preset: "1/20 of `leaseDuration`"},
 	"maxElectionWindow":  {meaning: "How long a scope may have no leader before the node reports it, and how long a request waits for a registrar. It must cover the slowest failover, and can be at most 1h.", preset: "`%v`; `30s` with S3"},

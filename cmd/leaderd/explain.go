@@ -58,7 +58,7 @@ func writeGaps(out io.Writer, gaps []config.Gap) {
 // writeNetwork says which network the settings suit, and what a round trip of rtt needs unless rtt is 0.
 func writeNetwork(out io.Writer, c *config.Config, rtt time.Duration) {
 	if tolerated := c.ToleratedRTT(); tolerated > 0 {
-		fmt.Fprintf(out, "\nHealthy leaders keep their scopes through the loss of the registrar if round trips take at most %v.\n", tolerated)
+		fmt.Fprintf(out, "\nWith a TTL of %v, healthy leaders keep their scopes through the loss of the registrar if round trips take at most %v.\n", c.LeaseDuration, tolerated)
 	} else {
 		fmt.Fprintln(out, "\nThe loss of the registrar can cost healthy leaders their scopes, even on a fast network.")
 	}

@@ -135,6 +135,7 @@ func (f *slaFlags) study(cmd *cobra.Command) (*study, error) {
 		settings.LeaseDuration, settings.RenewalLeadTime = ttl, ttl-core.KeepaliveInterval(ttl)
 	}
 	s := &study{settings: settings, deployment: deploymentOf(settings), bounds: bounds, seed: f.seed, jobs: f.jobs}
+	s.ownTTL = cmd.Flags().Changed("ttl")
 	s.rounds = roundsOf(f.samples, f.maxSamples)
 	d := &s.deployment
 	d.Zones, d.RTT, d.Sync = f.deployment.Zones, f.deployment.RTT, f.deployment.Sync

@@ -43,7 +43,7 @@ func (s *study) advise(progress progressFunc) error {
 			s.advice = &advice{milliseconds(t.LeaseDuration), milliseconds(t.ElectionTimeout), milliseconds(t.MaxElectionWindow)}
 			s.warning += fmt.Sprintf(" They lose none to the same faults with %s. "+
 				"Members need at least that TTL too, and failovers take longer.",
-				describeChange(s.settings.Timing(), t))
+				s.describeChange(t))
 			return nil
 		}
 	}
@@ -89,8 +89,11 @@ func (s *study) spares(t config.Timing, rows []*causeRow, progress progressFunc)
 	return true, nil
 }
 
-func describeChange(from, to config.Timing) string {
-	text := fmt.Sprintf("leaseDuration: %v", to.LeaseDuration)
+func (s *study) describeChange(to config.Timing) string {
+	from, text := s.settings.Timing(), fmt.Sprintf("leaseDuration: %v", to.LeaseDuration)
+	if s.ownTTL { // the nodes' own lease stays, and so does the window that must cover it
+		text, to.MaxElectionWindow = fmt.Sprintf("--ttl %v", to.LeaseDuration), from.MaxElectionWindow
+	}
 	if to.ElectionTimeout != from.ElectionTimeout {
 		text += fmt.Sprintf(", electionTimeout: %v", to.ElectionTimeout)
 	}

@@ -169,7 +169,7 @@ func (s *study) printTable(w io.Writer) error {
 		return err
 	}
 	fmt.Fprintln(w)
-	fmt.Fprintf(w, "The shortest safe TTL for these settings and this round trip is %v.\n", s.settings.SafeTTL(s.deployment.RTT))
+	fmt.Fprintf(w, "The shortest safe TTL for these settings and this round trip is %v. It covers the loss of one node, but not slow disks.\n", s.settings.SafeTTL(s.deployment.RTT))
 	s.printOtherPercentiles(w)
 	for _, row := range s.rows {
 		if row.verdict.code != exitPass {

@@ -20,6 +20,7 @@ const faultsPerSeed = 25
 type study struct {
 	settings   *config.Config
 	deployment sim.Deployment
+	ownTTL     bool // --ttl has replaced the leaseDuration in settings
 	bounds     []bound
 	rounds     []int // the numbers of samples at which a cause is judged
 	seed       uint64
