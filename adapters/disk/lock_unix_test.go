@@ -20,7 +20,7 @@ func TestUnlockReleasesALockThatAChildShares(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer syscall.Close(inherited)
+	defer os.NewFile(uintptr(inherited), path).Close()
 	if err := Unlock(first); err != nil {
 		t.Fatal(err)
 	}
