@@ -50,7 +50,7 @@ type replica struct {
 	// idle: it is not a node yet. joins: it was added after the founding. gone: it never
 	// starts again.
 	idle, joins, gone bool
-	downAt, upAt      int64 // when the process last ended and started
+	downAt, upAt      int64 // when the process last ended, or was last heard after that; and when it last started
 }
 
 func newReplica(w *World, id core.NodeID, rng *rand.Rand) *replica {
@@ -266,6 +266,9 @@ func (r *replica) sendMessage(m *log.Message) {
 			r.w.network.abandoned(msg.Ack.Session)
 		}
 		r.w.traceDelivery(&msg)
+		if !r.Up && to.Up && to.status.IsRegistrar { // which cannot tell a delayed message from a sign of life
+			r.downAt = r.w.Now
+		}
 		if r.w.rejectRemoved(r, to) {
 			return
 		}
