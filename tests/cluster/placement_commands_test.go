@@ -114,8 +114,10 @@ func TestPlacementCommands(t *testing.T) {
 
 	assignAJob(p)
 
+	// Rebalancing would soon give the scope to boss-1, but it skips a scope that an operator has placed.
+	p.types(0, "mesh leaders transfer --scope global-control --to node-2", "node-2")
 	p.start("boss-1", "eu-a", "global-control")
-	p.awaits(1, "status", "the node node-. leads global-control .* member-1/boss-1 waits for it\n.*ledBy: members")
+	p.awaits(1, "status", "the node node-2 leads global-control .* member-1/boss-1 waits for it\n.*ledBy: members")
 }
 
 func addressProcesses(p placer) {
