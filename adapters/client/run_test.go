@@ -114,7 +114,8 @@ func TestGainedWhenTheLeaseIsAlmostOver(t *testing.T) {
 	t.Parallel()
 	r := newRegistry(t, "a")
 	n := r.serve()
-	c := newClient(t, "alice", []*node{n}, func(o *Options) { o.Margin = testTTL * 2 / 5 })
+	const ttl = 4 * testTTL // the grant and the next renewal must both fit into the margin, also on a busy machine
+	c := newClient(t, "alice", []*node{n}, func(o *Options) { o.TTL, o.Margin = ttl, ttl*2/5 })
 	lead := stand(t, c, "a", "b")
 	next(t, "a call", lead.begun)
 	n.change(func() { n.lonely = true })

@@ -346,36 +346,45 @@ func TestHandshakesThatNeverEnd(t *testing.T) {
 			closedWithin(t, silent, timeout+soon)
 			closedWithin(t, slow, timeout+soon)
 
-			socket, err := net.ListenUDP("udp4", nil)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer func() { _ = socket.Close() }()
-			ctx, cancel := context.WithCancel(t.Context())
-			defer cancel()
-			mute := &quic.Transport{Conn: &muted{PacketConn: socket, left: 2}}
-			defer func() { _ = mute.Close() }()
-			target, err := net.ResolveUDPAddr("udp", s.address)
-			if err != nil {
-				t.Fatal(err)
-			}
-			config := s.tls()()
-			config.NextProtos = []string{http3.NextProtoH3}
-			dialed := make(chan struct{})
-			go func() {
-				defer close(dialed)
-				_, _ = mute.Dial(ctx, target, config, nil)
-			}()
-			began := time.Now()
-			poll.Within(t, patience, "the handshake begins", func() bool { return s.stats().Strangers == 1 })
-			poll.Within(t, patience, "it is given up", func() bool { return s.stats().Strangers == 0 })
-			if took := time.Since(began); took > timeout+soon {
-				t.Errorf("given up after %v", took)
-			}
-			cancel()
-			<-dialed
+			none := func() bool { return s.stats().Strangers == 0 }
+			poll.Within(t, patience, "the TCP connections are forgotten", none)
+			var began time.Time
+			poll.Within(t, patience, "the handshake begins", func() bool {
+				if !none() {
+					return true
+				}
+				if time.Since(began) > timeout { // an earlier one may have begun and ended between two checks
+					began = time.Now()
+					s.dialMuted(t)
+				}
+				return false
+			})
+			poll.Within(t, timeout+soon, "it is given up", none)
 		})
 	}
+}
+
+// dialMuted begins a QUIC handshake and never completes it.
+func (s *site) dialMuted(t *testing.T) {
+	t.Helper()
+	target, err := net.ResolveUDPAddr("udp", s.address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	socket, err := net.ListenUDP("udp4", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	mute := &quic.Transport{Conn: &muted{PacketConn: socket, left: 2}}
+	config := s.tls()()
+	config.NextProtos = []string{http3.NextProtoH3}
+	var dial sync.WaitGroup
+	dial.Go(func() { _, _ = mute.Dial(t.Context(), target, config, nil) })
+	t.Cleanup(func() {
+		dial.Wait()
+		_ = mute.Close()
+		_ = socket.Close()
+	})
 }
 
 func (s *site) stats() FrontStats {

@@ -252,7 +252,7 @@ type succession struct {
 	done      bool
 }
 
-// awaitSuccessors notes for each scope when the node tells of another leader.
+// awaitSuccessors notes for each scope when another leader was elected, however late the test sees it.
 func awaitSuccessors(t *testing.T, n *harness.Node, start time.Time, wait []*succession) {
 	t.Helper()
 	harness.Await(t, failoverWithin, "successors of the killed", func() error {
@@ -266,7 +266,7 @@ func awaitSuccessors(t *testing.T, n *harness.Node, start time.Time, wait []*suc
 			switch {
 			case s.done:
 			case now != "" && now != s.of:
-				*s.took, s.done = append(*s.took, time.Since(start)), true
+				*s.took, s.done = append(*s.took, all.ByScope[s.scope].IssuedAt.Sub(start)), true
 			default:
 				left = s.scope
 			}
