@@ -12,6 +12,15 @@ func coordinators() Scenario {
 	return s
 }
 
+func assignedTasks() Scenario {
+	s := baseline("assigned-tasks", "coordinators assign scopes that members create on demand, while idle scopes are removed")
+	s.Members, s.Duration, s.Quiet = 5, Duration(40*sec), Duration(20*sec)
+	s.Selective, s.ScopeQuota, s.CollectInterval = true, 2, Duration(sec)
+	s.Workload.AssignEvery, s.Workload.DemandEvery = Duration(sec), Duration(3*sec)
+	s.Faults = []FaultRate{fault("member-crash", 8*sec, 0, 0), fault("wall-leap", 5*sec, 0, 0)}
+	return s
+}
+
 func flappingZones() Scenario {
 	s := baseline("zones", "scopes prefer zones or spread over them, while zones flap and are drained")
 	s.Members, s.Zones, s.Duration, s.Quiet = 6, 3, Duration(50*sec), Duration(20*sec)

@@ -46,8 +46,21 @@ func (l *workload) assign(by *logpb.Coordinator, after time.Duration) {
 		call.Assignments = append(call.Assignments, l.assignment(taskSelector(l.rng.IntN(taskCount)).Id))
 	case 1, 2:
 		call.WithinNs = l.within()
+	default:
+		call.Assignments = append(call.Assignments, l.taskAssignments()...)
 	}
 	l.submit(commandOf(call), after).command.Actor = "coordinator " + by.MemberId
+}
+
+// taskAssignments assigns some of the tasks that have a leader. A task chosen at random rarely exists.
+func (l *workload) taskAssignments() (all []*logpb.Assignment) {
+	for i := range taskCount {
+		id := taskSelector(i).Id
+		if _, led := l.w.checks.reference.leaders[id]; led && l.rng.IntN(2) == 0 {
+			all = append(all, l.assignment(id))
+		}
+	}
+	return all
 }
 
 func (l *workload) assignment(scope string) *logpb.Assignment {

@@ -58,7 +58,7 @@ func (s *Server) addScopes(g *registry.Registry, answer *controlpb.ReadStatusRes
 	answer.LedByNodeCount, answer.LedByNode = uint32(len(led)), led[:min(len(led), maxAiling)]
 
 	for _, a := range g.Assignments(registry.AssignmentQuery{Unmet: true}, time.Now().UnixNano()) {
-		if a.Unmet == registry.ObstacleMoving {
+		if a.Unmet == registry.ObstacleMoving || g.Idle(a.Scope) {
 			continue
 		}
 		answer.UnmetAssignmentCount++

@@ -161,7 +161,6 @@ func assignedBytes(a *logpb.Assigned) int {
 
 // setAssigned stores and records a changed assignment. It is newer than the scope's holds, so it ends them.
 func (g *Registry) setAssigned(sc *scope, a *logpb.Assigned, by *logpb.Coordinator) {
-	g.makePermanent(sc)
 	g.edit(sc)
 	reason, named := core.ReasonAssigned, a
 	if a == nil {
@@ -173,6 +172,7 @@ func (g *Registry) setAssigned(sc *scope, a *logpb.Assigned, by *logpb.Coordinat
 	sc.Assigned = a
 	delete(g.unmet, sc.Spec.Id)
 	g.trackUnmet(sc)
+	g.demand.update(sc)
 	g.keep(&core.Record{
 		Kind: uint32(core.EventAssigned), Scope: sc.Spec.Id, ScopeKind: sc.Spec.Kind, Labels: sc.Spec.Labels, MemberId: named.MemberId,
 		Reason: reason, Subject: withCoordinator(core.Details{Process: named.Process}, by).String(),

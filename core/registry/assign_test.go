@@ -340,7 +340,7 @@ func TestAnAssignmentEndsOnlyWithItsScope(t *testing.T) {
 	s.ok("stand 2 scope=job declare=1", "assign job s to=w process=a"+by, "withdraw 2 scope=job")
 	s.g.Relocate(Relocation{JumpTo: 1000, WallNs: int64(s.wall)})
 	s.refused("assign s to=x"+by, core.CodeStale, "no leader")
-	if job := s.g.scopes["job"]; job.OnDemand || job.Assigned.Losses != 0 {
+	if job := s.g.scopes["job"]; job.Assigned == nil || job.Assigned.Losses != 0 {
 		t.Fatal(job)
 	}
 	s.ok("open a stands=custom", "open w process=a stands=custom", "end-formation 2", "retire job")

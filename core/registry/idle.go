@@ -11,7 +11,8 @@ import (
 // A scope that a candidacy declared is on demand: the next candidacy can declare it again. While it has no
 // leader and no session names it, it is idle if its last leader released it, and abandoned otherwise. Idle
 // scopes are removed after a while. Abandoned scopes show that something has failed, so they are removed
-// only when their room is needed. Removing a scope cannot repeat a fence, because one counter serves all.
+// only when their room is needed. Neither is removed while it has an assignment, which would be lost with it.
+// Removing a scope cannot repeat a fence, because one counter serves all.
 
 const (
 	// collectBatch is how many scopes are removed at once to make room.
@@ -22,29 +23,32 @@ const (
 
 // demand indexes which scopes nobody wants. It is derived from the sessions and scopes.
 type demand struct {
-	named           map[string]int // by scope id, the candidacies of live sessions that name it
-	idle, abandoned map[string]*scope
-	freeLeases      map[string]*scope // Kubernetes Leases without a holder; they are idle, but never removed
+	named           map[string]int    // by scope id, the candidacies of live sessions that name it
+	idle, abandoned map[string]*scope // those that may be removed
+	kept            map[string]*scope // idle, but not to be removed: assigned scopes, and Kubernetes Leases without a holder
 }
 
 func newDemand() demand {
-	return demand{named: map[string]int{}, idle: map[string]*scope{}, abandoned: map[string]*scope{}, freeLeases: map[string]*scope{}}
+	return demand{named: map[string]int{}, idle: map[string]*scope{}, abandoned: map[string]*scope{}, kept: map[string]*scope{}}
 }
 
 func (d *demand) remove(sc *scope) {
 	delete(d.idle, sc.Spec.Id)
 	delete(d.abandoned, sc.Spec.Id)
-	delete(d.freeLeases, sc.Spec.Id)
+	delete(d.kept, sc.Spec.Id)
 }
 
-// update files a scope after its leader, its candidacies or its flags have changed.
+// update files a scope after its leader, its candidacies, its assignment or its flags have changed.
 func (d *demand) update(sc *scope) {
 	d.remove(sc)
 	switch id := sc.Spec.Id; {
 	case sc.Leader != 0 || d.named[id] > 0:
 	case sc.isLeaseObject() && !sc.Lease.Expired:
-		d.freeLeases[id] = sc
+		d.kept[id] = sc
 	case !sc.OnDemand:
+	case sc.Assigned != nil && sc.Abandoned:
+	case sc.Assigned != nil:
+		d.kept[id] = sc
 	case sc.Abandoned:
 		d.abandoned[id] = sc
 	default:
@@ -184,11 +188,11 @@ func (g *Registry) CollectionDue(wallNs int64) (due bool) {
 }
 
 // IdleScopes returns the number of idle scopes. See [Registry.Idle].
-func (g *Registry) IdleScopes() int { return len(g.demand.idle) + len(g.demand.freeLeases) }
+func (g *Registry) IdleScopes() int { return len(g.demand.idle) + len(g.demand.kept) }
 
 // Idle reports whether a scope has no leader and needs none: a candidacy declared it, its last leader
 // released it, and no session campaigns for it by id. A Kubernetes Lease that was released, or never
 // held, is idle too.
 func (g *Registry) Idle(scope string) bool {
-	return g.demand.idle[scope] != nil || g.demand.freeLeases[scope] != nil
+	return g.demand.idle[scope] != nil || g.demand.kept[scope] != nil
 }

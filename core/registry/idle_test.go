@@ -71,6 +71,30 @@ func TestWhichScopesAreIdleAndCollected(t *testing.T) {
 	}
 }
 
+func TestAnAssignedScopeMayBeIdleButIsNotRemoved(t *testing.T) {
+	const assign, quota = "assign s to=a" + by, " declare=1 quota=a max-scopes=1"
+	for name, tc := range map[string]struct{ commands, state string }{
+		"assigned while led":       {assign + "; close 2", "idle"},
+		"assigned while idle":      {"close 2; " + assign, "idle"},
+		"its leader died":          {assign + "; expire 2 term=1 number=1", "vacant"},
+		"assigned while abandoned": {"expire 2 term=1 number=1; " + assign, "vacant"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newScript(t, "open ctl stands=global", "declare global-control", "open a", "stand 2 scope=s"+quota)
+			s.ok(strings.Split(tc.commands, "; ")...)
+			s.collectAfter(core.MaxIdle)
+			s.ok("open a")
+			s.refused("stand 3 scope=next"+quota, core.CodeLimit, "limits.scopesPerMember")
+			s.wantState("s", tc.state)
+
+			s.ok("assign s")
+			s.wantState("s", tc.state)
+			s.ok("stand 3 scope=next" + quota)
+			s.wantState("s", "undeclared")
+		})
+	}
+}
+
 func TestACollectedScopeGetsAHigherFence(t *testing.T) {
 	s := newScript(t, "open a", "stand 1 scope=s declare=1", "close 1")
 	s.collectAfter(core.MaxIdle)

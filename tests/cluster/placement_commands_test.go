@@ -157,12 +157,13 @@ func assignScopes(p placer) {
 	p.types(0, "mesh assignments clear orders/1 orders/2", "^2 of 2 assignments changed$")
 }
 
-// assignAJob makes the scope of a job permanent, which must not turn the time between its runs into a problem.
+// assignAJob checks that an assignment does not turn the time between the runs of a job into a problem.
 func assignAJob(p placer) {
 	self := harness.Omnirelay().Path
 	p.types(0, "mesh run --name ja --scope billing/k --once-per 1h -- "+self+" mesh jobs list", "^billing/k ")
 	p.awaits(0, "mesh run --scope boss -- "+self+" mesh assignments set billing/k=member-1/ja", `billing/k=member-1/ja is not met \(absent: `)
 	p.awaits(0, "status", "with a leader, 2 idle;")
+	p.awaits(0, "status -o json", `"idleScopes": *2\b`) // the nodes' own count, which their alerts use
 	p.types(0, "mesh assignments clear billing/k", "^1 of 1 assignment changed$")
 	p.awaits(0, "status", "with a leader, 2 idle;")
 }

@@ -394,7 +394,7 @@ type Scope struct {
 	// Why the scope has no leader. Absent if it has one.
 	Vacancy *Vacancy `protobuf:"bytes,9,opt,name=vacancy,proto3" json:"vacancy,omitempty"`
 	// True if having no leader is normal: a candidacy declared the scope, its last leader released it in order, and no
-	// session campaigns for it. An idle scope is removed after an hour at the latest.
+	// session campaigns for it. An idle scope is removed after an hour at the latest, unless it is assigned.
 	Idle bool `protobuf:"varint,10,opt,name=idle,proto3" json:"idle,omitempty"`
 	// The zones in which the scope should be led. Absent if it has no preference.
 	Zones *ZonePreference `protobuf:"bytes,11,opt,name=zones,proto3" json:"zones,omitempty"`

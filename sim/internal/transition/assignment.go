@@ -70,6 +70,7 @@ func (s *Step) checkAssigned(c *logpb.Assign, a *logpb.Assignment, had, sc *logp
 		return changes
 	}
 	s.want(had.Leader == 0 || sc.Leader == had.Leader, id, "took %s from its leader without a handover", id)
+	s.want(sc.OnDemand == had.OnDemand || sc.Term != had.Term, id, "made %s permanent, so it can no longer be idle", id)
 	if reason := had.Ask.GetReason(); had.Ask != nil && reason != core.AskAssign && reason != core.AskRebalance {
 		s.want(same(had.Ask, sc.Ask), id, "changed an operator's handover of %s", id)
 	}
@@ -77,7 +78,7 @@ func (s *Step) checkAssigned(c *logpb.Assign, a *logpb.Assignment, had, sc *logp
 	case !changes:
 		s.want(same(was, now), id, "changed an assignment that it only repeats")
 	case now != nil:
-		s.want(now.Coordinator.GetFence() == c.Coordinator.Fence && sameLimit(now.WithinNs, c.WithinNs) && !sc.OnDemand, id, "left {%v}", sc)
+		s.want(now.Coordinator.GetFence() == c.Coordinator.Fence && sameLimit(now.WithinNs, c.WithinNs), id, "left {%v}", sc)
 		s.want(!s.owesAssignee(sc), id, "did not start the handover of %s", id)
 	}
 	return changes

@@ -29,7 +29,7 @@ func CheckRestore(backup, restored *State, m registry.Relocation, fail Fail) {
 		now := restored.scope(had.Spec.Id)
 		kept := now != nil && same(now.Spec, had.Spec) && now.Term == had.Term && now.Fence == had.Fence && now.Leader == 0 && now.Ask == nil &&
 			target(now.Assigned) == target(had.Assigned)
-		want(kept || retiring(had) || had.OnDemand, "turns the scope {%v} into {%v}", had, now)
+		want(kept || retiring(had) || had.OnDemand && had.Assigned == nil, "turns the scope {%v} into {%v}", had, now)
 	}
 	for _, had := range backup.Jobs {
 		for _, k := range keysOf(had) {

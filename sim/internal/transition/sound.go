@@ -85,7 +85,7 @@ func (s *Step) checkRecords() {
 	for _, r := range s.Outcome.Records {
 		s.sound(r.WallNs == s.WallNs, r.Scope, "record %d does not have the time of its entry", r.Seq)
 		if r.Reason == core.ReasonScopeIdle && len(s.Outcome.Commands) == 1 {
-			s.sound(s.Before.unwanted(s.Before.scope(r.Scope)), r.Scope, "%s was removed as idle, but is permanent, led or wanted", r.Scope)
+			s.sound(s.Before.unwanted(s.Before.scope(r.Scope)), r.Scope, "%s was removed as idle, but is permanent, assigned, led or wanted", r.Scope)
 		}
 	}
 	for _, sc := range s.Before.Scopes {

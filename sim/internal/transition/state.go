@@ -55,9 +55,9 @@ func names(x *logpb.Session, id string) bool {
 	return slices.ContainsFunc(x.Stands, func(st *logpb.Stand) bool { return st.Selector.GetId() == id })
 }
 
-// unwanted reports whether a scope was declared on demand, and nobody leads or names it.
+// unwanted reports whether a scope was declared on demand, has no assignment, and nobody leads or names it.
 func (s *State) unwanted(sc *logpb.Scope) bool {
-	return sc.GetOnDemand() && sc.Leader == 0 && !s.named(sc.Spec.Id)
+	return sc.GetOnDemand() && sc.Assigned == nil && sc.Leader == 0 && !s.named(sc.Spec.Id)
 }
 
 // standing counts the members that campaign for something.
