@@ -40,6 +40,23 @@ func TestJobMetrics(t *testing.T) {
 		`mesh_leadership_scopes{state="idle"} 2`, `mesh_leadership_scopes{state="unled"} 0`)
 }
 
+func TestAShortIdleTimeDoesNotCountTowardsTheWindow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		m := NewMetrics(Options{Logger: slog.New(slog.DiscardHandler), View: w.View, MaxElectionWindow: 5 * time.Second})
+		w.observe = m.Observe
+		go m.WatchWindow(t.Context(), 100*time.Millisecond, w.Changed)
+		w.say("activate", "open a", "stand 1 scope=job declare=1", "close 1")
+		time.Sleep(4 * time.Second)
+		w.wall += int64(4 * time.Second)
+		w.say("cordon b", "open b", "stand 2 scope=job declare=1")
+		time.Sleep(4700 * time.Millisecond)
+		wantLines(t, scrape(t, m), "mesh_leadership_sla_breaches_total 0")
+		time.Sleep(600 * time.Millisecond)
+		wantLines(t, scrape(t, m), "mesh_leadership_sla_breaches_total 1")
+	})
+}
+
 func TestAnIdleScopeIsNoBreach(t *testing.T) {
 	const again = "open b; stand 2 scope=job declare=1"
 	for name, tc := range map[string]struct {

@@ -3,6 +3,7 @@ package telemetry
 import (
 	"context"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/omnirelay/leadership/core/registry"
@@ -59,6 +60,22 @@ func (h *history) wake(g *registry.Registry) {
 	}
 }
 
+// setIdleAside stops timing the vacancies of idle scopes. It cannot wait until they are due, because a scope may be
+// wanted again by then.
+func (h *history) setIdleAside(g *registry.Registry) {
+	if h.idle == nil {
+		h.idle = map[string]vacancy{}
+	}
+	setAside := func(v vacancy) bool {
+		idle := g.Idle(v.scope) && h.lasts(v)
+		if idle {
+			h.idle[v.scope] = v
+		}
+		return idle
+	}
+	h.vacancies, h.delayed = slices.DeleteFunc(h.vacancies, setAside), slices.DeleteFunc(h.delayed, setAside)
+}
+
 // overdue takes the vacancies that last for longer than allowed and were not told yet, except for those of
 // idle scopes. pending: others may become so.
 func (h *history) overdue(g *registry.Registry, allowed time.Duration) (found []vacancy, pending bool) {
@@ -69,6 +86,7 @@ func (h *history) overdue(g *registry.Registry, allowed time.Duration) (found []
 		return nil, true
 	}
 	h.wake(g)
+	h.setIdleAside(g)
 	due := h.delayed
 	h.delayed = nil
 	for len(h.vacancies) > 0 && time.Since(h.vacancies[0].since) > allowed {
@@ -79,11 +97,6 @@ func (h *history) overdue(g *registry.Registry, allowed time.Duration) (found []
 		// been idle, and the record of an election says whether it was late.
 		switch now, declared := g.Scope(v.scope); {
 		case !h.lasts(v):
-		case g.Idle(v.scope):
-			if h.idle == nil {
-				h.idle = map[string]vacancy{}
-			}
-			h.idle[v.scope] = v
 		case time.Since(v.since) <= allowed+v.of.delay:
 			h.delayed = append(h.delayed, v)
 		case declared && !now.Led:
