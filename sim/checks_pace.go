@@ -21,6 +21,17 @@ type pacing struct {
 	heardAt       core.Time
 	hurried       bool          // the latest message made a promise
 	longest       time.Duration // of the promises, and of the silences that followed them
+
+	open openPromise
+}
+
+// openPromise is a registrar's promise after which nothing else has come from that node.
+type openPromise struct {
+	from      core.NodeID // 0: there is none
+	term      uint64
+	beat      time.Duration
+	at        core.Time
+	contested bool // another follower has campaigned since
 }
 
 // checkPromise checks the interval that a heartbeat promises.
@@ -54,6 +65,28 @@ func (m *monitor) tookPromise(got *log.Message) {
 	p.heardAt, p.hurried = m.now, got.Pace.Heartbeat > 0
 }
 
+// trackOpenPromise must be called for every message of raft or of the founding protocol.
+func (m *monitor) trackOpenPromise(got *log.Message) {
+	switch o, term := &m.pacing.open, got.Raft.GetTerm(); {
+	case m.status.IsRegistrar, m.status.Recovering: // one restarts its timer when it steps down, and the other must not vote
+		*o = openPromise{}
+	case isFromRegistrar(got.Raft) && got.Pace.Heartbeat > 0 && term >= o.term:
+		*o = openPromise{from: got.From, term: term, beat: got.Pace.Heartbeat, at: m.now}
+	case got.From == o.from:
+		*o = openPromise{}
+	case got.Raft.GetType() == raftpb.MsgPreVote && term == o.term+1 && o.from != 0:
+		o.contested = true
+	}
+}
+
+// checkFreeToVote checks that a follower's backoff does not delay the campaign of another follower.
+func (m *monitor) checkFreeToVote() {
+	o, s := &m.pacing.open, &m.status
+	if silent := m.began.Sub(o.at); o.contested && s.Ready && s.RaftTerm == o.term && silent > 3*o.beat {
+		m.broke(check.KeptPaceProperty, "withholds its vote after %v of silence, although heartbeats were promised every %v", silent, o.beat)
+	}
+}
+
 // noteSlowTurn lets a replica with slow writes keep its configured timing.
 func (m *monitor) noteSlowTurn() {
 	if m.now.Sub(m.began) > m.config.ElectionTimeout/4 {
@@ -65,6 +98,7 @@ func (m *monitor) noteSlowTurn() {
 func (m *monitor) checkPace() {
 	p, s := &m.pacing, &m.status
 	m.checkHeartbeatSent(m.began)
+	m.checkFreeToVote()
 	if !p.hurried || p.highest != p.term || s.RaftTerm != p.term || s.TermsLed > 0 || p.longest >= m.config.HeartbeatInterval {
 		return
 	}

@@ -101,10 +101,12 @@ func (m *monitor) took(in *log.Input) {
 	case in.Message.Ack != nil:
 		m.renewals.relayed[*in.Message.Ack] = true
 	case in.Message.Founding != nil:
+		m.trackOpenPromise(in.Message)
 		m.startup.tookFounding(in.Message.From, in.Message.Founding)
 	case in.Message.Raft != nil:
 		m.renewals.tookRaft(in.Message.From, in.Message.Raft)
 		m.tookPromise(in.Message)
+		m.trackOpenPromise(in.Message)
 		m.tookVoteOrHeartbeat(in.Message.From, in.Message.Raft)
 		m.startup.tookRaft(in.Message.From, in.Message.Raft, &m.status)
 	}
