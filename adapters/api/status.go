@@ -58,7 +58,7 @@ func (s *Server) addScopes(g *registry.Registry, answer *controlpb.ReadStatusRes
 	answer.LedByNodeCount, answer.LedByNode = uint32(len(led)), led[:min(len(led), maxAiling)]
 
 	for _, a := range g.Assignments(registry.AssignmentQuery{Unmet: true}, time.Now().UnixNano()) {
-		if a.Unmet == registry.ObstacleMoving || g.Idle(a.Scope) {
+		if unmetIsNormal(g, a) {
 			continue
 		}
 		answer.UnmetAssignmentCount++
@@ -66,6 +66,15 @@ func (s *Server) addScopes(g *registry.Registry, answer *controlpb.ReadStatusRes
 			answer.UnmetAssignments = append(answer.UnmetAssignments, assignmentProto(a))
 		}
 	}
+}
+
+// unmetIsNormal reports whether an unmet assignment needs no attention. The callers of a job exist only when it is due.
+func unmetIsNormal(g *registry.Registry, a registry.AssignmentStatus) bool {
+	if a.Unmet == registry.ObstacleMoving || g.Idle(a.Scope) {
+		return true
+	}
+	_, isJob := g.Job(a.Scope)
+	return isJob && a.Unmet == registry.ObstacleAbsent
 }
 
 func addPeers(g *registry.Registry, gossip map[string]*controlpb.Peer, answer *controlpb.ReadStatusResponse) {

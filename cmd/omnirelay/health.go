@@ -33,40 +33,15 @@ forwarded port, is shown as up. The exit code is 1 if any problem is found. If n
 
 func (a *asker) health(ctx context.Context) error {
 	views := a.survey(ctx, a.timeout)
-	judged := a.withIdleJobs(ctx, views)
-	verdict := a.advisor().Judge(judged, time.Now())
-	show := a.printHealth // the nodes' answers, unchanged
+	verdict := a.advisor().Judge(views, time.Now())
+	show := a.printHealth
 	if !a.forPrograms() {
-		show, views = a.showHealth, judged
+		show = a.showHealth
 	}
 	if err := show(views, verdict); err != nil || len(verdict.Troubles) == 0 {
 		return err
 	}
 	return &exitCode{code: exitFailed}
-}
-
-// withIdleJobs applies [health.WithIdleJobs] to the freshest view. If the jobs cannot be read, their vacancies remain problems.
-func (a *asker) withIdleJobs(ctx context.Context, views []health.View) []health.View {
-	best := health.Freshest(views)
-	if best.GetStale() != "" || best.GetVacantScopes()+best.GetUnmetAssignmentCount() == 0 {
-		return views
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), min(a.timeout, perNode)) // a silent node may have used up ctx
-	defer cancel()
-	i := slices.IndexFunc(views, func(v health.View) bool { return v.Status == best })
-	jobs, err := a.listJobs(ctx, &controlpb.ListJobsRequest{})
-	if err != nil || len(jobs.GetJobs()) == 0 {
-		return views
-	}
-	scopes := best.GetVacancies()
-	if int(best.GetVacantScopes()) > len(scopes) {
-		if all, err := a.ListScopes(ctx, &controlpb.ListScopesRequest{}); err == nil {
-			scopes = all.GetScopes()
-		}
-	}
-	views = slices.Clone(views)
-	views[i].Status = health.WithIdleJobs(best, jobs.GetJobs(), scopes)
-	return views
 }
 
 func (a *asker) advisor() health.Advisor {

@@ -144,7 +144,7 @@ func (s *supportCommand) addCluster(ctx context.Context, b *support.Bundle) {
 		defer slow.Stop()
 		a.look(ctx, v, a.timeout)
 	})
-	s.addVerdict(b, a.withIdleJobs(ctx, views))
+	s.addVerdict(b, views)
 	for _, v := range views {
 		read(v, s.httpURL(v, views))
 	}

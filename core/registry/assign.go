@@ -121,7 +121,8 @@ func (g *Registry) assignmentChanges(c *logpb.Assign, by *logpb.Coordinator) (ch
 		switch {
 		case a.MemberId == "":
 		case sc == nil:
-			return nil, core.Refuse(core.CodeNotFound, "scope %q is not declared, so nothing was assigned; declare it first", a.Scope)
+			return nil, core.Refuse(core.CodeNotFound,
+				"scope %q is not declared, so nothing was assigned; declare it first or, if it is a job, run it once", a.Scope)
 		case sc.retiring():
 			return nil, core.Refuse(core.CodeRetiring, "scope %q is being retired, so nothing was assigned; leave it out", a.Scope)
 		default:

@@ -125,22 +125,6 @@ func TestARemovedNodeNeedsNoRepair(t *testing.T) {
 	}
 }
 
-func TestAJobBetweenRunsIsIdle(t *testing.T) {
-	scopes := shards(30, func(s *controlpb.Scope) { s.Vacancy = &controlpb.Vacancy{Reason: "nobody-stands"} })
-	var jobs []*controlpb.Job
-	for _, s := range scopes {
-		jobs = append(jobs, &controlpb.Job{Scope: s.GetId()})
-	}
-	status := &controlpb.ReadStatusResponse{VacantScopes: 30, Vacancies: scopes[:20], UnmetAssignments: []*controlpb.Assignment{
-		{Scope: "shard/a/01", MemberId: "app", Reason: "absent", LeaderId: "other", UnmetSince: timestamppb.New(noon.Add(-time.Hour))},
-	}}
-	wantTroubles(t, WithIdleJobs(status, jobs, scopes))
-	wantTroubles(t, WithIdleJobs(status, jobs[1:], scopes), "shard/a/00 has no leader")
-	wantTroubles(t, status, "have no leader", "is assigned to app")
-	scopes[0].Vacancy = &controlpb.Vacancy{Reason: "cordoned", MemberId: "w"}
-	wantTroubles(t, WithIdleJobs(status, jobs, scopes), "candidate w is cordoned")
-}
-
 func TestAZoneThatStillLeadsIsDraining(t *testing.T) {
 	for leads, want := range map[uint32]string{0: "zone eu-c is drained; ", 2: "zone eu-c is draining, and still leads 2 scopes; "} {
 		v := wantTroubles(t, &controlpb.ReadStatusResponse{DrainedZones: []*controlpb.Zone{{Name: "eu-c", Label: "zone", Leads: leads}}})

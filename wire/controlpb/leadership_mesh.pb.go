@@ -109,7 +109,8 @@ type ReadStatusResponse struct {
 	LedByNodeCount uint32 `protobuf:"varint,21,opt,name=led_by_node_count,json=ledByNodeCount,proto3" json:"led_by_node_count,omitempty"`
 	// The first 20 of those scopes, sorted.
 	LedByNode []*NodeLeadership `protobuf:"bytes,22,rep,name=led_by_node,json=ledByNode,proto3" json:"led_by_node,omitempty"`
-	// The number of assignments that are not met, not counting those whose handover is under way or whose scope is idle.
+	// The number of assignments that are not met, not counting those whose handover is under way, those of idle
+	// scopes, and those of jobs whose assigned process is not running.
 	UnmetAssignmentCount uint32 `protobuf:"varint,23,opt,name=unmet_assignment_count,json=unmetAssignmentCount,proto3" json:"unmet_assignment_count,omitempty"`
 	// The first 20 of those assignments, sorted by scope.
 	UnmetAssignments []*Assignment `protobuf:"bytes,24,rep,name=unmet_assignments,json=unmetAssignments,proto3" json:"unmet_assignments,omitempty"`
