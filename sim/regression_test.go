@@ -31,6 +31,7 @@ var regressions = []struct {
 	{LogRaft, "testdata/regressions/7391.yaml", 7391, "a late answer to a check during a write was not kept as evidence of its sender's term"},
 	{LogRaft, "testdata/regressions/9795.yaml", 9795, "a registrar was expected to outlast a fence jump on another node"},
 	{LogRaft, "testdata/regressions/7700249.yaml", 7700249, "a node counted as long down while its delayed messages still reached the registrar"},
+	{LogRaft, "testdata/regressions/8801210.yaml", 8801210, "a late vote discarded the fast timing that the winner had promised"},
 
 	{LogCAS, "no-gossip", 134, "an append meant for a server that is gone was repeated on its successor, for ever"},
 	{LogCAS, "store-lost-writes", 1, "a replica that had told of what was lost did not tell of what the jump ended"},

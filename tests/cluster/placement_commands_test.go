@@ -163,7 +163,7 @@ func assignAJob(p placer) {
 	p.types(0, "mesh run --name ja --scope billing/k --once-per 1h -- "+self+" mesh jobs list", "^billing/k ")
 	p.awaits(0, "mesh run --scope boss -- "+self+" mesh assignments set billing/k=member-1/ja", `billing/k=member-1/ja is not met \(absent: `)
 	p.awaits(0, "status", "with a leader, 2 idle;")
-	p.types(0, "mesh run --name jb --scope billing/k --once later -- "+self+" status -o json", `(?s)("unmetAssignmentCount": *0\b.*){3}`)
+	p.awaits(0, "mesh run --name jb --scope billing/k --once later -- "+self+" status -o json", `(?s)("unmetAssignmentCount": *0\b.*){3}`)
 	p.types(0, "mesh assignments clear billing/k", "^1 of 1 assignment changed$")
 	p.awaits(0, "status", "with a leader, 2 idle;")
 }

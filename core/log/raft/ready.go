@@ -140,7 +140,8 @@ func (l *Log) store(rd raft.Ready) error {
 		l.commit = hs.GetCommit()
 		if hs.GetVote() != l.vote || hs.GetTerm() != l.env.Term {
 			l.vote = hs.GetVote()
-			if l.vote != 0 && l.vote != uint64(l.env.Config.ID) {
+			// If the winner has already been heard, its message has set the timer.
+			if l.vote != 0 && l.vote != uint64(l.env.Config.ID) && l.Lead().Leader == 0 {
 				l.awaitsTurn = false
 				l.timer.Reset(l.env.Now) // a vote was granted
 			}
