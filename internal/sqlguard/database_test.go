@@ -107,14 +107,20 @@ func (db *database) await(query string) {
 type session struct {
 	t    *testing.T
 	conn *pgx.Conn
+
+	warnings []string
 }
 
 func connect(t *testing.T, user, database string) *session {
 	t.Helper()
-	conn, err := pgx.Connect(t.Context(), "postgres://"+user+"@"+server.Address()+"/"+database+"?sslmode=disable")
+	config, err := pgx.ParseConfig("postgres://" + user + "@" + server.Address() + "/" + database + "?sslmode=disable&client_min_messages=warning")
 	ok(t, err)
-	t.Cleanup(func() { _ = conn.Close(context.Background()) })
-	return &session{t, conn}
+	s := &session{t: t}
+	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { s.warnings = append(s.warnings, n.Message) }
+	s.conn, err = pgx.ConnectConfig(t.Context(), config)
+	ok(t, err)
+	t.Cleanup(func() { _ = s.conn.Close(context.Background()) })
+	return s
 }
 
 // try runs statements, which are one transaction unless they say otherwise.

@@ -2,7 +2,10 @@
 // of its own, and the PostgreSQL store installs it beside the log.
 package sqlguard
 
-import _ "embed"
+import (
+	_ "embed"
+	"strings"
+)
 
 // Source creates the guard, or upgrades that of an earlier release without changing a high-water mark. It is part of a
 // migration of the store, so it never changes after a release: put a later change into a new file.
@@ -19,3 +22,15 @@ var Source string
 //
 //go:embed 0007_guard_columns.sql
 var Columns string
+
+//go:embed 0009_require_fence.sql
+var requireFence string
+
+// RequireFence returns the SQL that must run after [Columns], with the same placeholders. It makes admit enough for a
+// transaction, and creates a function guard that takes require_fence. It is a migration of the store too.
+//
+// The installer declares that function's parameters target, scope, scope_column, fence_column and require_fence. It must
+// then drop or replace the earlier guard, which lacks the last one.
+func RequireFence(parameters string) string {
+	return strings.Replace(requireFence, "@parameters@", parameters, 1)
+}

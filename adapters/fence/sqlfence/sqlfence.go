@@ -32,13 +32,18 @@ var schemaSQL string
 // of this package; it keeps all high-water marks. Other roles need USAGE on the schema and EXECUTE on admit.
 var Migration = migration("leadership_fence")
 
+// The SQL of earlier releases creates guard(target, scope, scope_column, fence_column) again whenever it runs. Calls stay
+// unambiguous beside it because require_fence has no default, and because the next two types are the same in both.
+const guardParameters = "target regclass, require_fence boolean, " +
+	"scope_column name DEFAULT NULL, fence_column name DEFAULT NULL, scope text DEFAULT NULL"
+
 func migration(schema string) string {
-	text := strings.Replace(schemaSQL, "@guard@", sqlguard.Source+sqlguard.Columns, 1)
+	text := strings.Replace(schemaSQL, "@guard@", sqlguard.Source+sqlguard.Columns+sqlguard.RequireFence(guardParameters), 1)
 	return strings.NewReplacer("@schema@", `"`+schema+`"`, "@name@", schema, "@settings@", "leadership").Replace(text)
 }
 
 // Statement is the query that admits a transaction. Its two arguments are the scope and the fencing token. It also
-// stores them in the settings leadership.scope and leadership.fence, where the triggers of guarded tables read them.
+// stores them in the settings leadership.scope and leadership.fence, so it works with the triggers of every release.
 const Statement = `SELECT leadership_fence.admit($1::text, $2::bigint), set_config('leadership.scope', $1::text, true), set_config('leadership.fence', $2::bigint::text, true)`
 
 // Admit checks the fencing token n of the scope's leader in a transaction that you manage. Call it first in the

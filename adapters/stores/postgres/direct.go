@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"strings"
 
@@ -90,8 +91,8 @@ func (s *server) openDirect(ctx context.Context, config *pgxpool.Config, existin
 	})
 }
 
-// prepareSchema takes the lock of migrations only if one is due. Copies start all the time, and one that is paused with
-// that lock would keep the others from starting.
+// prepareSchema takes the lock of migrations only if one is due and allowed. Copies start all the time, and one that is
+// paused with that lock would keep the others from starting.
 func (s *server) prepareSchema(ctx context.Context, conn *pgx.Conn, existing bool) error {
 	schema := s.options.Schema
 	version, err := applied(ctx, conn, schema)
@@ -100,6 +101,10 @@ func (s *server) prepareSchema(ctx context.Context, conn *pgx.Conn, existing boo
 		return nil
 	case err == nil && version == 0 && existing:
 		return stores.ErrNoRegistry
+	case err == nil && version >= required && !mayMigrate(ctx, conn, schema):
+		s.options.Logger.Warn(fmt.Sprintf("the schema is outdated and this role may not upgrade it; "+
+			"run the output of `omnirelay store sql --schema %s --from %d` as the schema's owner", schema, version), "schema", schema)
+		return nil
 	}
 	err = pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{IsoLevel: pgx.ReadCommitted}, func(tx pgx.Tx) error {
 		return migrate(ctx, tx, schema, s.options.Logger)
@@ -110,6 +115,14 @@ func (s *server) prepareSchema(ctx context.Context, conn *pgx.Conn, existing boo
 			schema, denied.reason, pgx.Identifier{conn.Config().User}.Sanitize())
 	}
 	return err
+}
+
+// mayMigrate is false only if a migration is sure to be refused.
+func mayMigrate(ctx context.Context, conn querier, schema string) bool {
+	var may bool
+	err := conn.QueryRow(ctx, `SELECT has_schema_privilege($1::text, 'CREATE')
+		OR EXISTS (SELECT FROM pg_roles WHERE rolname = $1::text || '_owner' AND pg_has_role(oid, 'MEMBER'))`, schema).Scan(&may)
+	return may || err != nil
 }
 
 // explainDirect returns the errors whose remedy differs in direct mode, and nil for all others.

@@ -14,6 +14,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/stores/postgres"
 	"github.com/omnirelay/leadership/adapters/storeserver"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
 // fenced starts a server with a log that has a registrar and a guarded table of an application.
@@ -52,6 +53,21 @@ const (
 	insert = "INSERT INTO app.assignments VALUES ($1, $2, $3, 'x')"
 	update = "UPDATE app.assignments SET fence = $2, owner = 'y' WHERE id = $1"
 )
+
+// The pooler gives the connection of the successor to the former leader.
+func TestAnAdmissionDoesNotLeakThroughAPooler(t *testing.T) {
+	t.Parallel()
+	server, _, app := fenced(t)
+	query(t, app, "SELECT leadership.guard('app.assignments', scope_column => 'scope', require_fence => true)")
+	url := pooler(t, server) + "&default_query_exec_mode=simple_protocol"
+	former, successor := session(t, url), session(t, url)
+	query(t, successor, "BEGIN; SELECT leadership.admit('s', 8)")
+	query(t, successor, insert, "a", "s", 8)
+	backend := value[int](t, successor, "SELECT pg_backend_pid()")
+	query(t, successor, "COMMIT")
+	poll.Until(t, "the same backend", func() bool { return value[int](t, former, "SELECT pg_backend_pid()") == backend })
+	rejected(t, former, postgres.CodeNoFence, "without a fence", update, "a", 8)
+}
 
 // The suite in internal/sqlguard covers the rest of the guard. In the store, the fence of a leader that never
 // wrote counts as soon as it is published, also after the scope was vacated and retired.

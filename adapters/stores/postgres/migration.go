@@ -26,12 +26,13 @@ const minServer = 140000
 
 // migrations are the steps of the schema, in order. A step that was released is never changed.
 var migrations = []string{"0001_log", "0002_audit", "0003_fence", guardStep, "0005_retention", "0006_commit_slots", guardColumnsStep,
-	"0008_direct"}
+	"0008_direct", requireFenceStep}
 
 // These steps install the guard that the store shares with package sqlfence.
 const (
 	guardStep        = "0004_guard"
 	guardColumnsStep = "0007_guard_columns"
+	requireFenceStep = "0009_require_fence"
 )
 
 // required is the version that the log needs. The later steps are recorded in the table compatible_migration, which
@@ -48,6 +49,9 @@ func step(name string) string {
 		return file(name) + sqlguard.Source
 	case guardColumnsStep:
 		return sqlguard.Columns
+	case requireFenceStep:
+		return sqlguard.RequireFence("target regclass, scope text DEFAULT NULL, scope_column name DEFAULT NULL, "+
+			"fence_column name DEFAULT NULL, require_fence boolean DEFAULT NULL") + file(name)
 	}
 	return file(name)
 }

@@ -47,7 +47,7 @@ func withRoles(t *testing.T) (*storeserver.Server, *pgx.Conn) {
 func TestRuntimeRoleSuffices(t *testing.T) {
 	server, admin := withRoles(t)
 	o := postgres.Options{URL: as(t, server, "the_runtime"), ClusterID: cluster}
-	refusedOpen(t, o, "version 0 of 8, and this process may not migrate")
+	refusedOpen(t, o, "version 0 of 9, and this process may not migrate")
 	refusedOpen(t, o, "as an administrator; then start leaderd once as a member of leadership_owner")
 	owner := opened(t, postgres.Options{URL: as(t, server, "the_owner"), ClusterID: cluster})
 	ok(t, owner.Close())
@@ -115,7 +115,8 @@ func TestRolesMayNothingElse(t *testing.T) {
 			return privilege == "SELECT" && slices.Contains([]string{"leadership.leaders", "leadership.audit"}, name)
 		},
 		"the_app": func(name, _ string) bool {
-			return strings.HasPrefix(name, "leadership.admit(") || strings.HasPrefix(name, "leadership.fenced(") || strings.HasPrefix(name, "leadership.guard(")
+			function, _, _ := strings.Cut(name, "(")
+			return slices.Contains([]string{"leadership.admit", "leadership.fenced", "leadership.fence_required", "leadership.guard"}, function)
 		},
 		"stranger": func(string, string) bool { return false },
 	}
@@ -150,7 +151,7 @@ func TestAppRoleGuardsItsTable(t *testing.T) {
 	query(t, admin, "CREATE SCHEMA app AUTHORIZATION the_app")
 	app := session(t, as(t, server, "the_app"))
 	query(t, app, "CREATE TABLE app.assignments (id text PRIMARY KEY, scope text, fence bigint, owner text)")
-	query(t, app, "SELECT leadership.guard('app.assignments', scope_column => 'scope', fence_column => 'fence')")
+	query(t, app, "SELECT leadership.guard('app.assignments', scope_column => 'scope', fence_column => 'fence', require_fence => true)")
 	query(t, app, insert, "a", "s", 10)
 	rejected(t, app, postgres.CodeStale, "at least 10", insert, "b", "s", 9)
 	rejected(t, app, "42501", "permission denied", "DELETE FROM leadership.mark")

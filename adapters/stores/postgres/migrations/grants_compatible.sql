@@ -5,4 +5,7 @@ BEGIN
     GRANT SELECT ON @schema@.compatible_migration TO @name@_runtime;
     GRANT EXECUTE ON FUNCTION @schema@.log_trim_audit TO @name@_runtime;
   END IF;
+  IF EXISTS (SELECT FROM pg_roles WHERE rolname = '@name@_app') THEN
+    GRANT EXECUTE ON FUNCTION @schema@.fence_required TO @name@_app;
+  END IF;
 END $do$;
