@@ -28,7 +28,7 @@ func alignedInterval(sent time.Time, interval time.Duration) time.Duration {
 // planKeepalive must be called when a keepalive leaves. mu is held.
 func (c *Client) planKeepalive(now core.Time) {
 	if _, machine := c.clock.(*clock.Clock); machine { // another clock need not run like the wall clock
-		c.alignAt = now.Add(alignedInterval(time.Now(), core.KeepaliveInterval(c.o.TTL)))
+		c.alignAt = now.Add(alignedInterval(time.Now(), core.KeepaliveInterval(c.ttl())))
 	}
 }
 

@@ -125,7 +125,7 @@ func (c *Client) attachTo(ctx context.Context, a *attempt, welcomed func()) (ser
 	c.reached(a.conn)
 	l := &link{
 		address: a.conn.address, node: first.GetWelcome().GetNodeId(), conn: a.conn, out: make(chan *controlpb.AttachRequest, maxUnsent),
-		leave: a.leave, silentAt: core.Never, jitter: backoff.Jitter(c.o.TTL / 10),
+		leave: a.leave, silentAt: core.Never, jitter: backoff.Jitter(c.ttl() / 10),
 	}
 	if err := c.welcomed(l, first.GetWelcome()); err != nil {
 		return false, err
@@ -142,7 +142,7 @@ func (c *Client) attachTo(ctx context.Context, a *attempt, welcomed func()) (ser
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	// One that answers and then always fails is to be called no more often than others.
-	return l.answered && c.clock.Now().Sub(l.since) > c.o.TTL/2, err
+	return l.answered && c.clock.Now().Sub(l.since) > c.ttl()/2, err
 }
 
 // because is why a call failed: when it was ended from here, for that reason.
@@ -177,6 +177,7 @@ func (c *Client) welcomed(l *link, w *controlpb.Welcome) error {
 	if err := c.member.Widen(now, core.Epsilon(w.GetClockDriftPermille())); err != nil {
 		return fmt.Errorf("the node's clock drift setting is not usable: %w", err)
 	}
+	c.raiseTTL(now, w)
 	c.warnOfShortTTL(w)
 	l.since = now
 	if c.link != nil {
@@ -228,7 +229,7 @@ func (c *Client) heard(now core.Time, l *link) {
 	if l.silent {
 		signal(c.doubted)
 	}
-	if now.Sub(l.since) > c.o.TTL/2 {
+	if now.Sub(l.since) > c.ttl()/2 {
 		c.endpoints.served()
 	}
 	l.silentAt, l.answered, l.silent = core.Never, true, false

@@ -77,6 +77,8 @@ type Client struct {
 	until atomic.Int64
 	// slowest is the longest that a node took to answer of late, in nanoseconds.
 	slowest atomic.Int64
+	// raisedTTL is the result of Options.RaiseTTL in nanoseconds, or 0 before the first welcome.
+	raisedTTL atomic.Int64
 
 	signing chan struct{} // one for each request for a signed token
 
@@ -231,7 +233,7 @@ func (c *Client) Close() error {
 // closeSession ends the session while that is of use to anybody.
 func (c *Client) closeSession() error {
 	// A session can only be closed by its id. One that is being opened would win scopes and hold them until it expires.
-	ctx, cancel := context.WithTimeout(c.ctx, min(c.o.TTL, answerWithin))
+	ctx, cancel := context.WithTimeout(c.ctx, min(c.ttl(), answerWithin))
 	defer cancel()
 	c.mu.Lock()
 	for c.opening != "" && ctx.Err() == nil {
@@ -248,7 +250,7 @@ func (c *Client) closeSession() error {
 	select {
 	case <-c.closed:
 		return nil
-	case <-time.After(min(c.o.TTL, closeWithin)):
+	case <-time.After(min(c.ttl(), closeWithin)):
 		return errors.New("client: no node confirmed the end of the session in time; its scopes get new leaders when it expires")
 	}
 }

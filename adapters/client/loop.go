@@ -18,9 +18,9 @@ func (c *Client) loop() {
 	defer timer.Stop()
 	longestSleep := turnEvery
 	// A client with its own clock or network may run in virtual time, so it checks for a suspension itself.
-	if _, machine := c.clock.(*clock.Clock); machine && c.o.Dial == nil && c.o.TTL/10 > turnEvery {
+	if _, machine := c.clock.(*clock.Clock); machine && c.o.Dial == nil && c.ttl()/10 > turnEvery {
 		defer machineResumes.notify(c.wake)()
-		longestSleep = c.o.TTL / 10
+		longestSleep = c.ttl() / 10
 	}
 	for {
 		select {

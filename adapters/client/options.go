@@ -68,6 +68,9 @@ type Options struct {
 	// TTL is the length of the session's lease, from [core.MinTTL] to [core.MaxTTL]. It bounds how long the scopes
 	// of a dead leader wait for a successor. The default is [core.DefaultTTL].
 	TTL time.Duration
+	// RaiseTTL makes TTL a minimum. If the first node that answers needs a longer TTL for a healthy leader to outlast
+	// the loss of a node, the client uses that one. Margin does not change.
+	RaiseTTL bool
 	// Margin is how long before the end of the lease the contexts of [Client.Run] end, so that work in progress
 	// can stop in time. It must be less than half the TTL. The default is TTL/10.
 	Margin time.Duration

@@ -35,7 +35,7 @@ func (l *leaseContext) signed() string {
 	}
 	s.begun.Do(func() {
 		ctx, cancel := context.WithCancel(c.ctx) // not l: who was asked to hand over still makes calls
-		waiting, over := context.WithTimeout(ctx, c.o.TTL/4)
+		waiting, over := context.WithTimeout(ctx, c.ttl()/4)
 		done := make(chan struct{})
 		s.awaited, s.stop = waiting.Done(), func() { cancel(); <-done }
 		go func() {
@@ -95,7 +95,7 @@ func (c *Client) signOnce(ctx context.Context, l *leaseContext) (time.Duration, 
 	if attached == nil {
 		return 0, status.Error(codes.Unavailable, "not attached to a node")
 	}
-	ctx, cancel := context.WithTimeout(ctx, min(signWithin, c.o.TTL))
+	ctx, cancel := context.WithTimeout(ctx, min(signWithin, c.ttl()))
 	defer cancel()
 	reply, err := controlpb.NewLeadershipMemberServiceClient(attached.conn).SignToken(ctx, &controlpb.SignTokenRequest{
 		Session: uint64(l.token.Session), Scope: l.token.Scope, FenceToken: l.token.Fence,

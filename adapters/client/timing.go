@@ -57,17 +57,17 @@ func (o *Options) deadAfter() time.Duration {
 // do, and one more connection costs them more than many answers.
 func (c *Client) patience() time.Duration {
 	slowest := time.Duration(c.slowest.Load())
-	if c.o.TTL < time.Second { // answers usually wait for a heartbeat, and adding that time would leave too little for a handshake
-		return min(max(c.o.TTL/5, slowest*3/2), c.o.TTL*2/5)
+	if c.ttl() < time.Second { // answers usually wait for a heartbeat, and adding that time would leave too little for a handshake
+		return min(max(c.ttl()/5, slowest*3/2), c.ttl()*2/5)
 	}
-	return min(min(c.o.TTL/5, time.Second)+slowest, c.o.TTL*2/5)
+	return min(min(c.ttl()/5, time.Second)+slowest, c.ttl()*2/5)
 }
 
 // silentAfter is how long the node that is attached to may take to answer a message. mu is held.
 func (c *Client) silentAfter(now core.Time, m core.MemberMessage) time.Duration {
 	patience := c.patience()
 	if m.Keepalive != nil && m.Keepalive.Number > 1 && c.link.answered { // nobody waits for it, and a long lease has time
-		patience = max(patience, core.KeepaliveInterval(c.o.TTL))
+		patience = max(patience, core.KeepaliveInterval(c.ttl()))
 	}
 	if c.lapsed() && c.member.Until(now) <= now { // there is no lease to lose
 		return max(patience+c.link.jitter, answerWithin)
@@ -78,7 +78,7 @@ func (c *Client) silentAfter(now core.Time, m core.MemberMessage) time.Duration 
 // headStart is how long a node has to welcome the member before the next is called. It doubles with each of the
 // slow attempts before it. An address that may be firewalled gets the shortest time.
 func (c *Client) headStart(hurry, mayBeFirewalled bool, slow int) time.Duration {
-	first := min(max(c.patience()/2, c.o.TTL/10), callWithin)
+	first := min(max(c.patience()/2, c.ttl()/10), callWithin)
 	switch {
 	case hurry && mayBeFirewalled:
 		return first / 4

@@ -104,7 +104,7 @@ func (c *Client) explain() {
 			if l != nil {
 				last := led[w.Scope]
 				if !time.Now().Before(last.until) {
-					last = answer{c.obstacleThere(ctx, l, &controlpb.ListScopesRequest{Scope: w.Scope}), time.Now().Add(max(2*c.o.TTL, time.Duration(len(unled))*askEach))}
+					last = answer{c.obstacleThere(ctx, l, &controlpb.ListScopesRequest{Scope: w.Scope}), time.Now().Add(max(2*c.ttl(), time.Duration(len(unled))*askEach))}
 				}
 				if w = last.Waiting; w.Obstacle == Led {
 					still[w.Scope] = last

@@ -44,6 +44,7 @@ func (e *exitCode) Unwrap() error { return e.cause }
 
 const (
 	// runTTL is as long as the default maxElectionWindow allows, so that a command survives short network outages.
+	// The client raises it for a cluster that needs more.
 	runTTL = 4 * time.Second
 	// longGraceTTL is the default for a --grace that does not fit into runTTL.
 	longGraceTTL = 5 * time.Second
@@ -111,7 +112,7 @@ Exit codes:
 	f.StringVar(&r.member.Address, "address", "", "host:port at which CMD accepts requests, published to clients that look up the leader")
 	f.Int32Var(&r.priority, "priority", 0, "election priority; the candidate with the highest priority wins")
 	f.DurationVar(&r.limit, "timeout", 0, "how long to wait to be elected (default: no limit, or 10s with --no-wait)")
-	f.DurationVar(&r.member.TTL, "ttl", runTTL, "lease duration, at least 1s: another member can be elected this long after the last renewal")
+	f.DurationVar(&r.member.TTL, "ttl", runTTL, "lease duration, at least 1s: another member can be elected this long after the last renewal; without this flag, at least the cluster's safe TTL")
 	f.DurationVar(&r.grace, "grace", 0, "time between SIGTERM and SIGKILL when the lease cannot be renewed (default a fifth of the TTL)")
 	f.DurationVar(&r.stopWithin, "stop-within", 10*time.Second, "time between SIGTERM and SIGKILL in a handover, unless the operator's --within ends sooner, and for processes that CMD leaves behind")
 	f.Var(&r.isolation, "isolation", "how to track CMD's descendants; auto is cgroup or none, and pidns hides other processes from CMD; see docs/build/mesh-run.md")
@@ -167,7 +168,8 @@ func (r *runCommand) run(cmd *cobra.Command, args []string) error {
 	if err := r.check(cmd, args); err != nil {
 		return err
 	}
-	if !cmd.Flags().Changed("ttl") && r.grace > runTTL/2-runTTL/10 {
+	r.member.RaiseTTL = !cmd.Flags().Changed("ttl")
+	if r.member.RaiseTTL && r.grace > runTTL/2-runTTL/10 {
 		r.member.TTL = longGraceTTL
 	}
 	if r.noWait {

@@ -1,0 +1,45 @@
+package leadershiptest_test
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/leadershiptest"
+	"github.com/omnirelay/leadership/wire/controlpb"
+)
+
+func TestRaiseTTLMakesTheTTLAMinimum(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := scenario{leadershiptest.Start(t, leadershiptest.Options{Latency: 10 * time.Millisecond}), t}
+		time.Sleep(5 * time.Second) // the nodes measure their round trips
+		for _, c := range []struct {
+			o      client.Options
+			raised bool
+		}{
+			{client.Options{MemberID: "raised", TTL: core.MinTTL, RaiseTTL: true}, true},
+			{client.Options{MemberID: "fixed", TTL: core.MinTTL}, false},
+			{client.Options{MemberID: "long", TTL: time.Minute, RaiseTTL: true}, false},
+		} {
+			member := s.join(c.o, func(ctx context.Context, _ client.Token) error { <-ctx.Done(); return nil }, client.Scope{ID: c.o.MemberID})
+			s.AwaitLeader(c.o.MemberID, member)
+			answer, err := s.Registry().ListSessions(t.Context(), &controlpb.ListSessionsRequest{Linearizable: true})
+			s.must(nil, err)
+			own := slices.DeleteFunc(answer.GetSessions(), func(s *controlpb.Session) bool { return s.GetMemberId() != c.o.MemberID })
+			if len(own) != 1 {
+				t.Fatalf("%s has the sessions %v, want one", c.o.MemberID, own)
+			}
+			ttl := time.Duration(own[0].GetTtlMs()) * time.Millisecond
+			if ttl < c.o.TTL || (ttl > c.o.TTL) != c.raised {
+				t.Errorf("%s asked for %v and has %v", c.o.MemberID, c.o.TTL, ttl)
+			}
+			if held := member.Held(); len(held) != 1 || held[0].Remaining > ttl || c.raised && held[0].Remaining <= c.o.TTL {
+				t.Errorf("%s holds %v under a TTL of %v", c.o.MemberID, held, ttl)
+			}
+		}
+	})
+}
