@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/spf13/cobra"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
@@ -26,8 +27,13 @@ var healthVerb = verb{
 	long: `Queries all nodes in parallel, including nodes that the cluster file omits but another node knows. With
 --grpc-url or --url, it starts from that node. A node that is cut off from the others still answers, and is
 marked as stale. A node that is not in the cluster file and that only the other nodes can reach, as behind a
-forwarded port, is shown as up. The exit code is 1 if any problem is found. If no node answers, use leaderd status.`,
-	example: "  omnirelay status\n  omnirelay status -o json",
+forwarded port, is shown as up. The exit code is 1 if any problem is found. If no node answers, use leaderd status.
+
+Between the restarts of nodes, use --nodes, so that a failed job or a scope without a leader does not count.`,
+	example: "  omnirelay status\n  omnirelay status -o json\n  until omnirelay status --nodes; do sleep 1; done",
+	ownFlags: func(a *asker, cmd *cobra.Command) {
+		cmd.Flags().BoolVar(&a.onlyNodes, "nodes", false, "check only the nodes and their store, not scopes, jobs or members")
+	},
 	timeout: perNode, run: (*asker).health,
 }
 
@@ -45,7 +51,7 @@ func (a *asker) health(ctx context.Context) error {
 }
 
 func (a *asker) advisor() health.Advisor {
-	advisor := health.Advisor{Command: a.hint, Renew: a.howToRenew, OneNode: a.node != ""}
+	advisor := health.Advisor{Command: a.hint, Renew: a.howToRenew, OneNode: a.node != "", OnlyNodes: a.onlyNodes}
 	for _, n := range a.cluster.Nodes {
 		advisor.Configs = append(advisor.Configs, cmp.Or(n.Config, "CONFIG-OF-"+n.ID))
 	}
@@ -117,7 +123,7 @@ func (a *asker) showHealth(views []health.View, verdict *health.Verdict) error {
 	if err := a.table(t); err != nil {
 		return err
 	}
-	if best != nil {
+	if best != nil && !a.onlyNodes {
 		old := ""
 		if best.GetStale() != "" {
 			old = fmt.Sprintf(" (possibly stale: from %s at revision %d)", best.GetNode(), best.GetRevision())

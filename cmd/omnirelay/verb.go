@@ -54,6 +54,7 @@ type options struct {
 
 	label, at string // of zones; of explain
 	unmet     bool
+	onlyNodes bool // of status
 
 	trail     auditOptions
 	assigning assignOptions

@@ -62,6 +62,8 @@ type Advisor struct {
 	Configs []string
 	// OneNode is true if the survey began at one chosen node, whose silence says nothing about the others.
 	OneNode bool
+	// OnlyNodes leaves out the troubles of scopes, jobs and members, so that they do not hold up a rolling restart.
+	OnlyNodes bool
 }
 
 func (a Advisor) command(args ...string) string {
@@ -115,14 +117,9 @@ func (a Advisor) Judge(views []View, now time.Time) *Verdict {
 		}
 		v.Nodes = append(v.Nodes, n)
 	}
-	v.add(a.scopeTroubles(best, now)...)
-	if wait := best.GetElectionWait().AsDuration(); wait > 0 && v.Cluster == core.DirectCluster && best.GetProcesses() == 0 {
-		v.Notes = append(v.Notes, fmt.Sprintf("the store restarted or failed over; elections resume once a copy has waited %v", wait))
+	if !a.OnlyNodes {
+		a.judgeRegistry(v, best)
 	}
-	v.add(a.jobTroubles(best)...)
-	v.add(a.ledByNodeTroubles(best)...)
-	v.add(a.memberTroubles(best)...)
-	a.judgePlacement(v, best)
 	switch {
 	case best == nil || best.GetStale() != "":
 		v.State = Unavailable
@@ -132,6 +129,18 @@ func (a Advisor) Judge(views []View, now time.Time) *Verdict {
 		v.State = Healthy
 	}
 	return v
+}
+
+// judgeRegistry adds the troubles of scopes, jobs and members.
+func (a Advisor) judgeRegistry(v *Verdict, best *controlpb.ReadStatusResponse) {
+	v.add(a.scopeTroubles(best, v.At)...)
+	if wait := best.GetElectionWait().AsDuration(); wait > 0 && v.Cluster == core.DirectCluster && best.GetProcesses() == 0 {
+		v.Notes = append(v.Notes, fmt.Sprintf("the store restarted or failed over; elections resume once a copy has waited %v", wait))
+	}
+	v.add(a.jobTroubles(best)...)
+	v.add(a.ledByNodeTroubles(best)...)
+	v.add(a.memberTroubles(best)...)
+	a.judgePlacement(v, best)
 }
 
 // withoutRemoved leaves out the nodes that were removed but are still in the cluster file, and notes them. A silent

@@ -98,3 +98,18 @@ func TestTheVerdictNamesTheCause(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyNodesIgnoresTheTroublesOfUsers(t *testing.T) {
+	for reach, want := range map[string]int{"yyy": 0, "yyn": 1} {
+		status := answer("a", "raft", "", reach)
+		status.JobProblems = []*controlpb.JobProblem{{Scope: "backup", Kind: "failed", Key: "v1"}}
+		status.Ailing = []*controlpb.Peer{{Id: "worker", Status: "suspect"}}
+		views := []View{{Name: "a", Status: status}}
+		if got := (Advisor{}).Judge(views, time.Time{}).Troubles; len(got) != want+2 {
+			t.Errorf("%s: all troubles are %q", reach, got)
+		}
+		if got := (Advisor{OnlyNodes: true}).Judge(views, time.Time{}).Troubles; len(got) != want {
+			t.Errorf("%s: the troubles of the nodes are %q", reach, got)
+		}
+	}
+}

@@ -198,6 +198,7 @@ func TestJobOptionsAndTheOperatorsCommands(t *testing.T) {
 	if code == 0 || !strings.Contains(text, "(every 1200mo Asia/Tokyo) failed") || !strings.Contains(text, "mesh jobs done") {
 		t.Errorf("status exits with %d: %s", code, text)
 	}
+	f.cli("status", "--nodes")
 	f.cli("mesh", "jobs", "done", "--scope", scope, century)
 	f.cli("status")
 	f.runCommand(job(), "", "false").expect(0, "already succeeded")
