@@ -18,6 +18,10 @@ const listedKeys = 1000
 // BeginRun records that the caller begins a run of a job, unless its key is completed.
 func (s *Server) BeginRun(ctx context.Context, r *controlpb.BeginRunRequest) (*controlpb.BeginRunResponse, error) {
 	result, err := ofMember(ctx, s, wire.BeginRunCommand, r)
+	if result.GetVerdict() == core.KeySuperseded && !knowsVerdicts(r) {
+		// Of the codes that fit, only this one keeps the SDK of 0.3 from campaigning again.
+		return nil, core.Invalid("key", "the period %s was not run, because a later period is waiting or has begun; to make up for it, run the key without a period", r.GetKey())
+	}
 	verdict := core.KeyDue // the rules of protocol 4 give none
 	if result.GetCompleted() {
 		verdict = core.KeyCompleted
@@ -25,6 +29,12 @@ func (s *Server) BeginRun(ctx context.Context, r *controlpb.BeginRunRequest) (*c
 	return &controlpb.BeginRunResponse{
 		Revision: result.GetRevision(), Completed: result.GetCompleted(), Verdict: cmp.Or(result.GetVerdict(), verdict), Attempts: result.GetAttempts(),
 	}, err
+}
+
+// knowsVerdicts reports whether a request has a field that came with verdicts. Any other caller may read only
+// completed in the response, and would take a superseded period for one that has succeeded.
+func knowsVerdicts(r *controlpb.BeginRunRequest) bool {
+	return r.GetSince() != 0 || r.GetSchedule() != "" || r.GetMaxAttempts() != 0 || r.GetMaxRunTime() != nil
 }
 
 // ListJobs returns the histories of jobs.
