@@ -176,7 +176,9 @@ type BeginRunResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The registry revision at which the request was applied.
 	Revision uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
-	// True if the member must not do the work, and should release the scope. The verdict says why.
+	// True if the member must not do the work, and should release the scope. The verdict says why. If the request has none of
+	// schedule, max_attempts, max_run_time and since, true means that the key has succeeded, and a superseded period is
+	// refused with the error invalid.
 	Completed bool `protobuf:"varint,2,opt,name=completed,proto3" json:"completed,omitempty"`
 	// One of due, completed, superseded, exhausted or uncertain; see AwaitKeyResponse.verdict.
 	Verdict string `protobuf:"bytes,3,opt,name=verdict,proto3" json:"verdict,omitempty"`
