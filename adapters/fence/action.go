@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"sync/atomic"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
@@ -17,16 +16,33 @@ type action struct {
 	scope  string
 	ctx    context.Context // ends when it is overtaken, with a *core.StaleError as its cause
 	cancel context.CancelCauseFunc
-	stale  atomic.Pointer[core.StaleError] // set when it is overtaken
+	// cut ends only when it is overtaken. ctx may have ended earlier for another reason, such as a timeout.
+	cut    context.Context
+	cutOff context.CancelCauseFunc
 }
 
 // overtaken is nil, or the *core.StaleError by which the action was overtaken, also when its
 // caller had gone by then.
-func (a *action) overtaken() error {
-	if stale := a.stale.Load(); stale != nil {
-		return stale
+func (a *action) overtaken() error { return context.Cause(a.cut) }
+
+// unlessCut makes a transfer, but stops waiting for it when the action is overtaken: a former leader that neither sends
+// nor reads must not keep its successor waiting. The transfer then goes on in the background until its connection ends.
+func (a *action) unlessCut(transfer func() error) error {
+	var err error
+	done := make(chan any, 1)
+	go func() {
+		defer func() { done <- recover() }()
+		err = transfer()
+	}()
+	select {
+	case panicked := <-done:
+		if panicked != nil {
+			panic(panicked) // in the handler's goroutine, where the server can recover from it
+		}
+		return cmp.Or(a.overtaken(), err)
+	case <-a.cut.Done():
+		return a.overtaken()
 	}
-	return nil
 }
 
 // outcome is what an effect's error means: what failed after the action was
@@ -65,7 +81,7 @@ func (gt *gate) overtake(scope string, fence uint64) {
 	}
 	for a := range gt.actions {
 		stale := &core.StaleError{Scope: scope, Fence: gt.fence, Required: fence}
-		a.stale.CompareAndSwap(nil, stale)
+		a.cutOff(stale)
 		a.cancel(stale)
 	}
 }
@@ -79,6 +95,7 @@ func (g *Guard) begin(ctx context.Context, scope string, fence uint64) (*action,
 		}
 		g.gates[scope].actions[a] = struct{}{}
 		a.ctx, a.cancel = context.WithCancelCause(ctx)
+		a.cut, a.cutOff = context.WithCancelCause(context.Background())
 	})
 	return a, err
 }

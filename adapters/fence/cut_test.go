@@ -2,6 +2,8 @@ package fence
 
 import (
 	"context"
+	"errors"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"testing"
@@ -60,4 +62,73 @@ func TestARefusalHasItsOwnLength(t *testing.T) {
 	if _, found := StaleResponse(answer); !found {
 		t.Errorf("%s, and no refusal can be read", answer.Status)
 	}
+}
+
+// silentStream is a stream whose client stays connected but sends nothing. An outer interceptor has replaced its context.
+type silentStream struct {
+	grpc.ServerStream
+	ctx    context.Context
+	closed chan struct{}
+}
+
+func (s silentStream) Context() context.Context { return s.ctx }
+
+func (s silentStream) RecvMsg(any) error {
+	<-s.closed
+	return io.EOF
+}
+
+func TestAStreamIsCutAfterItsContextHasEnded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGuard(t, Options{})
+		ctx, timeOut := context.WithCancel(countingStream{}.Context())
+		stream := silentStream{ctx: ctx, closed: make(chan struct{})}
+		defer close(stream.closed)
+		go func() {
+			_ = g.StreamServerInterceptor(Rules{})(nil, stream, &grpc.StreamServerInfo{}, func(_ any, s grpc.ServerStream) error {
+				return s.RecvMsg(nil)
+			})
+		}()
+		synctest.Wait()
+		timeOut()
+		synctest.Wait()
+		ok(t, g.Admit(t.Context(), "a", 2))
+	})
+}
+
+func TestACallStaysAdmittedAfterItsClientHasGone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, written := newGuard(t, Options{}), make(chan struct{})
+		ctx, leave := context.WithCancel(countingStream{}.Context())
+		go func() {
+			_, _ = g.UnaryServerInterceptor(Rules{})(ctx, nil, &grpc.UnaryServerInfo{}, func(context.Context, any) (any, error) {
+				leave()
+				return <-written, nil
+			})
+		}()
+		synctest.Wait()
+		if err := g.Admit(t.Context(), "a", 2); !errors.As(err, new(*NotReadyError)) {
+			t.Errorf("the successor got %v while the handler was running", err)
+		}
+		close(written)
+		ok(t, g.Admit(t.Context(), "a", 2))
+	})
+}
+
+type panickingWriter struct{ http.ResponseWriter }
+
+func (panickingWriter) Write([]byte) (int, error) { panic(http.ErrAbortHandler) }
+
+// The guard writes to a writer without deadlines from another goroutine, where a panic would end the process.
+func TestAPanicOfTheWriterReachesTheServer(t *testing.T) {
+	g, r := newGuard(t, Options{}), httptest.NewRequest(http.MethodPost, "/", nil)
+	r.Header.Set(ScopeHeader, "a")
+	r.Header.Set(FenceHeader, "1")
+	defer func() {
+		if recover() == nil {
+			t.Error("the panic was lost")
+		}
+		ok(t, g.Admit(t.Context(), "a", 2))
+	}()
+	g.Handler(http.NotFoundHandler(), nil).ServeHTTP(panickingWriter{httptest.NewRecorder()}, r)
 }

@@ -1,10 +1,13 @@
 package fence
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
+	"io"
 	"net/http"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
@@ -15,6 +18,9 @@ import (
 // leader was overtaken.
 const cutGrace = time.Second
 
+// maxTransfer limits the buffer of one read of an abandonedBody, in bytes.
+const maxTransfer = 64 << 10
+
 // Handler returns a handler that runs each request to next as one action, as [Guard.Do] does. Inside next, [From]
 // returns the admitted authority.
 //
@@ -22,8 +28,11 @@ const cutGrace = time.Second
 // it results in status 400. If scope is nil, the leader of any scope is admitted.
 //
 // A refusal is sent as a [Problem]. When a higher fencing token arrives, the request's context is cancelled and further
-// writes fail. If the connection supports deadlines, blocked reads and writes fail too. The client receives what next
-// wrote before that, or the refusal if next wrote nothing.
+// writes fail, as do blocked reads and writes. The client receives what next wrote before that, or the refusal if next
+// wrote nothing.
+//
+// The action ends when next returns. Put middleware that returns before its handler does, such as
+// [http.TimeoutHandler], around the guard and not inside it.
 func (g *Guard) Handler(next http.Handler, scope func(r *http.Request) (string, error)) http.Handler {
 	var rule Rule
 	if scope != nil {
@@ -41,43 +50,92 @@ func (g *Guard) Handler(next http.Handler, scope func(r *http.Request) (string, 
 			writeProblem(w, r, err)
 			return
 		}
-		defer a.end()
-		a.serve(w, r.WithContext(With(a.ctx, authority)), next)
+		guarded := &guardedWriter{ResponseWriter: w, action: a, abandons: !hasDeadlines(w)}
+		defer guarded.writes.Wait() // an abandoned write still uses w, but does not hold the action
+		a.serve(guarded, r.WithContext(With(a.ctx, authority)), next)
+		if stale := a.overtaken(); stale != nil && !guarded.wrote {
+			if r.ProtoMajor == 1 { // later versions know no such header
+				w.Header().Set("Connection", "close") // deadlines of the connection have passed
+			}
+			writeProblem(w, r, g.counters.refusal(stale))
+		}
 	})
 }
 
-// serve runs next, and cuts what the client lets it wait for once it is overtaken.
-func (a *action) serve(w http.ResponseWriter, r *http.Request, next http.Handler) {
-	guarded, ended := &guardedWriter{ResponseWriter: w, action: a}, make(chan struct{})
-	stop := context.AfterFunc(a.ctx, func() {
+// serve runs next and ends the action. Once the action is overtaken, next no longer waits for the client.
+func (a *action) serve(w *guardedWriter, r *http.Request, next http.Handler) {
+	defer a.end()
+	if w.abandons && r.Body != nil && r.Body != http.NoBody {
+		r.Body = &abandonedBody{body: r.Body, action: a}
+	}
+	ended := make(chan struct{})
+	stop := context.AfterFunc(a.cut, func() {
 		defer close(ended)
-		if a.overtaken() != nil { // where a writer has no deadlines only the context ends
-			c := http.NewResponseController(w)
-			_ = c.SetReadDeadline(time.Now())
-			_ = c.SetWriteDeadline(time.Now().Add(cutGrace))
-		}
+		c := http.NewResponseController(w)
+		_ = c.SetReadDeadline(time.Now())
+		_ = c.SetWriteDeadline(time.Now().Add(cutGrace))
 	})
-	next.ServeHTTP(guarded, r)
-	if !stop() {
-		<-ended // w is not to be touched after we return
-	}
-	if stale := a.overtaken(); stale != nil && !guarded.wrote {
-		if r.ProtoMajor == 1 { // later versions know no such header
-			w.Header().Set("Connection", "close") // deadlines of the connection have passed
+	defer func() {
+		if !stop() {
+			<-ended // w is not to be touched after we return
 		}
-		writeProblem(w, r, a.guard.counters.refusal(stale))
-	}
+	}()
+	next.ServeHTTP(w, r)
 }
+
+// hasDeadlines is false behind middleware that hides the connection, such as [http.TimeoutHandler].
+func hasDeadlines(w http.ResponseWriter) bool {
+	switch w := w.(type) {
+	case interface{ SetReadDeadline(time.Time) error }:
+		return true
+	case interface{ Unwrap() http.ResponseWriter }:
+		return hasDeadlines(w.Unwrap())
+	}
+	return false
+}
+
+// abandonedBody is a request body whose reads no deadline can interrupt, so they are abandoned instead.
+type abandonedBody struct {
+	body   io.ReadCloser
+	action *action
+}
+
+func (b *abandonedBody) Read(p []byte) (int, error) {
+	if stale := b.action.overtaken(); stale != nil {
+		return 0, stale
+	}
+	var n int
+	own := make([]byte, min(len(p), maxTransfer)) // an abandoned read must not write to p
+	err := b.action.unlessCut(func() (err error) {
+		n, err = b.body.Read(own)
+		return err
+	})
+	if stale := b.action.overtaken(); stale != nil {
+		return 0, stale
+	}
+	return copy(p, own[:n]), err
+}
+
+func (b *abandonedBody) Close() error { return b.action.unlessCut(b.body.Close) }
 
 // guardedWriter refuses to write once the leader was overtaken.
 type guardedWriter struct {
 	http.ResponseWriter
-	action *action
-	wrote  bool
+	action   *action
+	abandons bool // no deadline can interrupt a write
+	writes   sync.WaitGroup
+	wrote    bool
 }
 
 // Unwrap is for http.ResponseController.
 func (w *guardedWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+func (w *guardedWriter) Header() http.Header {
+	if w.abandons && w.wrote && w.action.overtaken() != nil {
+		return http.Header{} // an abandoned write may be reading the real one
+	}
+	return w.ResponseWriter.Header()
+}
 
 func (w *guardedWriter) WriteHeader(status int) {
 	if w.action.overtaken() == nil {
@@ -91,15 +149,33 @@ func (w *guardedWriter) Write(p []byte) (int, error) {
 		return 0, stale
 	}
 	w.wrote = true
-	return w.ResponseWriter.Write(p)
+	if !w.abandons {
+		return w.ResponseWriter.Write(p)
+	}
+	own := bytes.Clone(p) // an abandoned write must not read from p
+	if err := w.unlessCut(func() error { _, err := w.ResponseWriter.Write(own); return err }); err != nil {
+		return 0, err
+	}
+	return len(p), nil
 }
 
 // Flush is for who asks for a Flusher.
 func (w *guardedWriter) Flush() {
 	if w.action.overtaken() == nil {
 		w.wrote = true
-		_ = http.NewResponseController(w.ResponseWriter).Flush() // there is nobody to tell
+		_ = w.unlessCut(http.NewResponseController(w.ResponseWriter).Flush) // the next write reports the error
 	}
+}
+
+func (w *guardedWriter) unlessCut(write func() error) error {
+	if !w.abandons {
+		return write()
+	}
+	w.writes.Add(1)
+	return w.action.unlessCut(func() error {
+		defer w.writes.Done()
+		return write()
+	})
 }
 
 func writeProblem(w http.ResponseWriter, r *http.Request, err error) {

@@ -102,27 +102,12 @@ func (s *guardedStream) SendMsg(m any) error {
 	return s.unlessCut(func() error { return s.ServerStream.SendMsg(m) })
 }
 
-// unlessCut makes a transfer, and waits for it no longer than the action may go on: a
-// former leader that neither sends nor reads must not keep its successor waiting.
-// What is left behind ends with the stream, when the handler returns.
+// unlessCut is [action.unlessCut] with a gRPC status. An abandoned transfer ends with the stream, when the handler returns.
 func (s *guardedStream) unlessCut(transfer func() error) error {
 	if stale := s.action.overtaken(); stale != nil {
 		return &refusal{stale}
 	}
-	done := make(chan error, 1)
-	go func() { done <- transfer() }()
-	var err error
-	select {
-	case err = <-done:
-	case <-s.action.ctx.Done():
-		if s.action.overtaken() == nil {
-			err = <-done // its caller is gone: it fails by itself
-		}
-	}
-	if stale := s.action.overtaken(); stale != nil {
-		return &refusal{stale}
-	}
-	return err
+	return handled(s.action.unlessCut(transfer))
 }
 
 // enter begins the action of a call, which must be ended. values gives all values of a header.
