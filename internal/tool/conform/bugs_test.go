@@ -43,6 +43,10 @@ var bugs = map[string]conform.Rule{
 	"keeps to one node":     conform.Failover,
 	"ignores session-ended": conform.SessionEnd,
 	"changes request ids":   conform.RequestID,
+	"reads its files once":  conform.Renewal,
+	"reads its CA once":     conform.Renewal,
+	"exits when rejected":   conform.Renewal,
+	"needs whole files":     conform.Renewal,
 }
 
 func TestEachBugIsReportedUnderItsRule(t *testing.T) {

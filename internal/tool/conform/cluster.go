@@ -30,6 +30,8 @@ type setting struct {
 	failKeepalive  bool // the next keepalive fails
 	failReleases   bool // Resign and CloseSession fail without taking effect
 	loseReply      bool // the next OpenSession takes effect, but fails
+	expired        bool // the member's first certificate is refused
+	ca             int  // the CA of the certificates that the nodes show
 }
 
 // cluster is the state that the scripted nodes share: a registry with one scope, and a record of what the member has

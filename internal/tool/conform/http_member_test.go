@@ -23,6 +23,8 @@ type httpMember struct {
 	ttl        time.Duration
 	nodes      []client.ClusterNode
 	node       int
+	files      transport.Files
+	tls        *tls.Config
 	http       *http.Client
 
 	mu                        sync.Mutex
@@ -62,11 +64,9 @@ func runHTTPMember(bug string) {
 		time.Sleep(time.Hour)
 	}
 	file := must(client.FindCluster(""))
-	files := file.Member()
-	pair := must(tls.LoadX509KeyPair(files.Cert, files.Key))
-	config := &tls.Config{RootCAs: must(transport.ReadRoots(files.CA)), Certificates: []tls.Certificate{pair}}
 	m := &httpMember{bug: bug, scope: os.Getenv(conform.ScopeVariable), ttl: givenTTL(), nodes: file.Nodes, ended: true, ticks: time.Now()}
-	m.http = &http.Client{Timeout: m.ttl / 4, Transport: &http.Transport{TLSClientConfig: config}}
+	m.files = file.Member()
+	m.reconnect()
 	go m.campaign()
 	go m.tick()
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
@@ -78,6 +78,22 @@ func runHTTPMember(bug string) {
 		}
 		m.mu.Unlock()
 	}
+}
+
+// reconnect reads the certificates for the next connection.
+func (m *httpMember) reconnect() {
+	pair, pairErr := tls.LoadX509KeyPair(m.files.Cert, m.files.Key)
+	roots, rootsErr := transport.ReadRoots(m.files.CA)
+	if m.tls != nil {
+		m.http.CloseIdleConnections()
+		if m.bug == "reads its CA once" {
+			roots = m.tls.RootCAs
+		}
+	}
+	if m.tls == nil || m.bug == "needs whole files" || pairErr == nil && rootsErr == nil && m.bug != "reads its files once" {
+		m.tls = &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{pair}}
+	}
+	m.http = &http.Client{Timeout: m.ttl / 4, Transport: &http.Transport{TLSClientConfig: m.tls}}
 }
 
 // tick drives the bugs that depend on a timer.
@@ -140,8 +156,12 @@ func (m *httpMember) post(path string, body object) (answer reply, status int) {
 			status = response.StatusCode
 		}
 	}
+	if status == http.StatusUnauthorized && m.bug == "exits when rejected" {
+		os.Exit(1)
+	}
 	if status != http.StatusOK {
 		time.Sleep(m.ttl / 50)
+		m.reconnect()
 		if m.bug != "keeps to one node" {
 			m.node = (m.node + 1) % len(m.nodes)
 		}

@@ -41,6 +41,7 @@ type node struct {
 	controlpb.UnimplementedLeadershipViewServiceServer
 	controlpb.UnimplementedLeadershipRegistryServiceServer
 	cluster                  *cluster
+	keys                     *credentials
 	index                    int
 	httpAddress, grpcAddress string
 	http                     *http.Server
@@ -48,9 +49,9 @@ type node struct {
 }
 
 func startNodes(c *cluster, keys *credentials) (nodes []*node, err error) {
-	for i, config := range keys.nodes {
-		n := &node{cluster: c, index: i}
-		if err := n.start(config); err != nil {
+	for i := range nodeCount {
+		n := &node{cluster: c, keys: keys, index: i}
+		if err := n.start(n.tlsConfig()); err != nil {
 			stopNodes(nodes)
 			return nil, err
 		}
@@ -90,17 +91,16 @@ func (n *node) stop() {
 	n.grpc.Stop()
 }
 
-// admit lets a call pass, unless the node has failed.
+// admit lets a call pass, unless the node has failed or the caller's certificate has expired.
 func (n *node) admit(ctx context.Context) error {
-	c, passes := n.cluster, false
+	c, err := n.cluster, error(errUnavailable)
 	c.await(ctx, func() bool {
-		passes = c.faults[n.index] == healthy
+		if c.faults[n.index] == healthy {
+			err = n.authenticate(connectionOf(ctx))
+		}
 		return c.faults[n.index] != silent
 	})
-	if !passes {
-		return errUnavailable
-	}
-	return nil
+	return err
 }
 
 // execute applies a command, unless its conversion from a request has failed.

@@ -53,8 +53,8 @@ func (n *node) Attach(stream controlpb.LeadershipMemberService_AttachServer) err
 	a := &attachment{node: n, ctx: ctx, out: make(chan core.ReplicaMessage), followed: map[uint64]bool{}}
 	go func() { end(a.receive(stream)) }()
 	go func() {
-		if c.await(ctx, func() bool { return c.faults[n.index] == unavailable }) {
-			end(errUnavailable)
+		if c.await(ctx, func() bool { return c.faults[n.index] == unavailable || n.authenticate(connectionOf(ctx)) != nil }) {
+			end(n.admit(ctx))
 		}
 	}()
 	err := stream.Send(&controlpb.AttachResponse{Kind: &controlpb.AttachResponse_Welcome{Welcome: welcome}})

@@ -35,15 +35,16 @@ func (n *node) routes() http.Handler {
 // route serves a call as JSON.
 func route[Request, Response proto.Message](n *node, call func(context.Context, Request) (Response, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
+		ctx := withConnection(r.Context(), r.TLS)
 		var none Request
 		request := none.ProtoReflect().Type().New()
 		err := decode(w, r, request)
 		if err == nil {
-			err = n.admit(r.Context())
+			err = n.admit(ctx)
 		}
 		var response Response
 		if err == nil {
-			response, err = call(r.Context(), request.Interface().(Request))
+			response, err = call(ctx, request.Interface().(Request))
 		}
 		if err != nil {
 			refuse(w, r, err)

@@ -20,6 +20,7 @@ const (
 	Failover     Rule = "failover"
 	SessionEnd   Rule = "session-end"
 	RequestID    Rule = "request-id"
+	Renewal      Rule = "renewal"
 )
 
 // scenario is one test of a rule.
@@ -54,6 +55,9 @@ var scenarios = []scenario{
 	{rule: Failover, name: "a node goes silent", play: nodeFails(silent)},
 	{rule: SessionEnd, name: "the cluster ends the session", play: sessionEnds},
 	{rule: RequestID, name: "the reply to OpenSession is lost", play: lostReply, setting: setting{loseReply: true}},
+	{rule: Renewal, name: "the old certificate expires", play: certificateExpires(oldCA)},
+	{rule: Renewal, name: "the CA is replaced", play: certificateExpires(newCA)},
+	{rule: Renewal, name: "a node crashes while the files are being replaced", play: halfRenewed},
 }
 
 // RuleNames lists the rules in the order of the manual.

@@ -4,16 +4,20 @@ package conform
 func nodeFails(how fault) func(*trial) {
 	return func(t *trial) {
 		t.lead()
-		var used *node
-		t.script(func(c *cluster) {
-			used = t.nodes[c.keepalives[len(c.keepalives)-1].node]
-			c.faults[used.index] = how
-		})
-		if used != nil && how == crashed {
-			used.stop()
-		}
+		t.failUsedNode(how)
 		t.forbid(roundsPerTTL*5/4, t.stopped,
 			t.suspicion("The member lost its leadership although two nodes were healthy. It must renew its session through another node in time."))
+	}
+}
+
+func (t *trial) failUsedNode(how fault) {
+	var used *node
+	t.script(func(c *cluster) {
+		used = t.nodes[c.keepalives[len(c.keepalives)-1].node]
+		c.faults[used.index] = how
+	})
+	if used != nil && how == crashed {
+		used.stop()
 	}
 }
 

@@ -69,7 +69,7 @@ func Run(ctx context.Context, o Options, report func(Result)) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	keys, err := issueCredentials(dir)
+	keys, err := issueCredentials()
 	if err != nil {
 		return err
 	}
@@ -177,7 +177,8 @@ func (s *suite) play(t *trial, sc scenario) error {
 		return err
 	}
 	defer stopNodes(t.nodes)
-	file, err := s.keys.writeClusterFile(dir, t.nodes)
+	t.files = memberFiles{credentials: s.keys, dir: dir}
+	file, err := t.files.install(t.nodes)
 	if err != nil {
 		return err
 	}

@@ -18,6 +18,8 @@ const (
 	patience     = 3 * roundsPerTTL // rounds for something that must happen eventually
 )
 
+var errExited = errors.New("the member exited, or closed its standard output")
+
 // failure is why an attempt has failed.
 type failure struct {
 	rule    Rule
@@ -34,10 +36,12 @@ type trial struct {
 	cluster      *cluster
 	nodes        []*node
 	member       *member
+	files        memberFiles
 
 	working uint64             // the fence of the work that has started and was not told to finish, or 0
 	acting  uint64             // the fence in the latest answer, or 0 for "no"
 	over    map[uint64]failure // by fence: what it proves if the member acts under it from now on
+	ifExits *failure           // what it proves if the member exits from now on
 
 	failure *failure
 	delayed bool // the suite or the member lost more than a tenth of the TTL at once
@@ -195,6 +199,9 @@ func (t *trial) checkThen(sent func()) {
 	sent()
 	answer, err := t.readAnswer()
 	if err != nil {
+		if errors.Is(err, errExited) && t.ifExits != nil {
+			t.fail(*t.ifExits)
+		}
 		t.abort(err)
 		return
 	}
@@ -217,7 +224,7 @@ func (t *trial) readAnswer() ([]string, error) {
 			words := strings.Fields(line)
 			switch {
 			case !open:
-				return nil, errors.New("the member exited, or closed its standard output")
+				return nil, errExited
 			case len(words) == 1 && words[0] == "no", len(words) == 3 && words[0] == "yes":
 				return words, nil
 			case len(words) == 2 && words[0] == "start":
