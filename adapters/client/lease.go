@@ -25,6 +25,7 @@ type leaseContext struct {
 	held     bool                // to be given up when the function returns
 	grace    *time.Timer         // runs since the context ended
 	progress *time.Timer         // runs since Progress was called last
+	reported bool                // its loss was logged
 	withheld bool                // see Withhold
 	unsent   *core.MemberMessage // the resignation that is withheld
 }
@@ -63,6 +64,14 @@ func (l *leaseContext) lose() {
 	if l.held {
 		l.held = false
 		close(l.lost)
+	}
+}
+
+// reportLoss logs, once, that the leadership has ended before its function returned. The client's mu is held.
+func (l *leaseContext) reportLoss(cause error) {
+	if l.held && !l.reported {
+		l.reported = true
+		l.client.logger.Warn("lost the lease", "scope", l.token.Scope, "fence", l.token.Fence, "cause", cause)
 	}
 }
 

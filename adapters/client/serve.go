@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/omnirelay/leadership/adapters/fence"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/lease"
@@ -68,6 +71,9 @@ func (r *run) release(l *leaseContext, began core.Time, err error) time.Duration
 		c.member.Saw(core.Claim{Scope: stale.Scope, Fence: min(stale.Required, fence.MaxFence)}) // the registry may never have given it
 	}
 	rest := r.restAfter(l, c.clock.Now().Sub(began), err)
+	if c.lapsed() || errors.Is(context.Cause(l.Context), ErrLeaseLapsed) { // after a pause, f may return before the loop runs
+		l.reportLoss(ErrLeaseLapsed)
+	}
 	l.end(ErrReturned)
 	stopTimer(l.progress)
 	stopTimer(l.grace)
@@ -93,7 +99,7 @@ func (r *run) release(l *leaseContext, began core.Time, err error) time.Duration
 // awaitResignation delays a panic until the registry has confirmed the resignation of a scope, so
 // that the successor need not wait for the lease to expire. It waits no longer than Close would.
 func (c *Client) awaitResignation(scope string) {
-	ctx, cancel := context.WithTimeout(c.ctx, min(c.o.TTL, closeWithin))
+	ctx, cancel := context.WithTimeout(c.ctx, min(c.ttl(), closeWithin))
 	defer cancel()
 	pending := func() bool {
 		c.mu.Lock()
@@ -121,6 +127,9 @@ func (c *Client) readyAfter(scope string, d time.Duration) {
 // f was not told to return.
 func (r *run) restAfter(l *leaseContext, lasted time.Duration, err error) time.Duration {
 	scope := l.token.Scope
+	if l.Context.Err() != nil && err != nil && r.job == nil && !onlySaysStop(l, err) {
+		r.client.logger.Warn("the leader's function failed while it was stopping", "scope", scope, "fence", l.token.Fence, "error", err)
+	}
 	if l.Context.Err() != nil || err == nil && lasted >= minRest {
 		delete(r.failures, scope)
 		return 0
@@ -137,6 +146,12 @@ func (r *run) restAfter(l *leaseContext, lasted time.Duration, err error) time.D
 		r.client.logger.Warn("the leader's function failed; releasing the scope", "scope", scope, "fence", l.token.Fence, "error", err, "pause", rest)
 	}
 	return rest
+}
+
+// onlySaysStop reports whether err says no more than that the function's context has ended.
+func onlySaysStop(l *leaseContext, err error) bool {
+	return errors.Is(err, l.Context.Err()) || errors.Is(err, context.Cause(l.Context)) || errors.Is(err, ErrNotLeading) ||
+		status.Code(err) == codes.Canceled
 }
 
 // allow gives f its time to return once its context has ended.
@@ -187,16 +202,19 @@ func (c *Client) lost(change lease.MemberChange) {
 	if l == nil {
 		return
 	}
-	l.lose()
-	c.member.Rest(l.token.Scope) // until f has returned
+	var cause error
 	switch change.Reason {
 	case lease.ReasonLeaseLapsed:
-		l.end(ErrLeaseLapsed)
+		cause = ErrLeaseLapsed
 	case lease.ReasonInsisted:
-		l.end(fmt.Errorf("%w: it was evicted, or the deadline of its handover passed (%s)", ErrTaken, change.Reason))
+		cause = fmt.Errorf("%w: it was evicted, or the deadline of its handover passed (%s)", ErrTaken, change.Reason)
 	default:
-		l.end(fmt.Errorf("%w: %s", ErrTaken, change.Reason))
+		cause = fmt.Errorf("%w: %s", ErrTaken, change.Reason)
 	}
+	l.end(cause)
+	l.reportLoss(cause)
+	l.lose()
+	c.member.Rest(l.token.Scope) // until f has returned
 }
 
 // handOver asks f to return; where none runs, the scope is given up at once.
@@ -225,6 +243,7 @@ func (c *Client) watchLease(now core.Time) core.Time {
 		}
 		for _, l := range r.calls {
 			l.end(ErrLeaseLapsed)
+			l.reportLoss(ErrLeaseLapsed)
 		}
 	}
 	return core.Never
