@@ -105,11 +105,10 @@ def run(scope, work, *, ttl=5, kind="", stop=None):
             began, failed = _now(), False
             try:
                 _call(work, lease)
-            except LeaseEnded:
-                pass
-            except Exception:
-                _log.exception("the work for %s failed", scope)
-                failed = True
+            except Exception as error:
+                failed = not isinstance(error, LeaseEnded) or bool(error.__cause__ or error.__context__) or lease.held()
+                if failed:
+                    _log.exception("the work for %s failed", scope)
             back_off = lease.held() and (failed or _now() - began < 0.2)
         if back_off:
             member.stop.wait(pause * random.uniform(0.5, 1))
@@ -175,6 +174,7 @@ def _run_when_elected(member: "_Member", job: "dict[str, object]", work: "Callab
             member.released.set()
             try:
                 result = _call(work, lease)
+                _refuse_unfinished(result)
                 if lease._told:
                     raise LeaseEnded(f"the work for {lease.scope} was told to stop, so its key is not completed")
             except BaseException as error:
@@ -203,6 +203,26 @@ def _call(work, lease):
     if inspect.isgenerator(result) or inspect.isasyncgen(result) or isinstance(result, concurrent.futures.Future):
         raise TypeError(f"the work returned a {type(result).__name__}; finish the work before you return")
     return result
+
+
+def _refuse_unfinished(result):
+    """Raise TypeError if the result of a job has work that is still to do, in collections at any depth."""
+    pending, seen = [result], set()
+    while pending:
+        part = pending.pop()
+        if isinstance(part, (dict, list, tuple, set, frozenset)):
+            if id(part) not in seen:
+                seen.add(id(part))
+                pending += [*part, *part.values()] if isinstance(part, dict) else part
+            continue
+        if asyncio.isfuture(part) or isinstance(part, concurrent.futures.Future):
+            unfinished = not part.done()
+        elif inspect.iscoroutine(part) or inspect.isgenerator(part) or inspect.isasyncgen(part):
+            unfinished = any(getattr(part, name, None) for name in ("cr_frame", "gi_frame", "ag_frame"))
+        else:
+            unfinished = inspect.isawaitable(part) or isinstance(part, map)
+        if unfinished:
+            raise TypeError(f"the result of the work has an unfinished {type(part).__name__}; finish the work before you return")
 
 
 def _is_clean_exit(error):
@@ -246,11 +266,15 @@ class _Member:
         self.selector, self.ttl, self.stop = {"id": scope, "kind": kind}, ttl, stop or threading.Event()
         if not scope:
             raise ValueError("the scope is empty; give a name such as billing/eu")
+        if not inspect.isbuiltin(time.sleep) and {"gevent.monkey", "eventlet.patcher"} & sys.modules.keys():
+            _log.warning("under gevent or eventlet, a call that blocks for the TTL loses the lease of %s; "
+                         "install the package omnirelay-leadership instead of this file", scope)
         self.cluster, self.pid, self.session = _Cluster(), os.getpid(), 0
         self.nodes = _Nodes(self.cluster, ttl)
         self.released = threading.Event()  # a job has nothing left to wait for
         self.crowded = False  # a job must wait without a session
         self.verdict = "due"  # on a job's key
+        self.current = None  # the latest _Session
 
     def gives_up(self) -> bool:
         return self.stop.is_set() or self.released.is_set()
@@ -266,6 +290,10 @@ class _Member:
             except _Unavailable:
                 if give_up():
                     raise
+            except Refused as refusal:
+                if refusal.code != "too-old":
+                    raise
+                body.update(base=int(str(refusal).rpartition(" ")[2]), requestId=secrets.token_hex(16))  # rule 13
 
     def ask(self, nodes: "_Nodes", job: "dict[str, object]", wait: "dict[str, str]") -> None:
         """End the wait if the job's key must not run. If no node says so, the campaign decides."""
@@ -292,7 +320,7 @@ class _Member:
 
     def open(self, stands, give_up):
         opened = self.command("", {"memberId": self.cluster.member, "ttl": f"{self.ttl:.3f}s", "stands": stands,
-                                   "replaces": self.session, "labels": _Witness.of(self.cluster).labels}, give_up)
+                                   "base": 1, "replaces": self.session, "labels": _Witness.of(self.cluster).labels}, give_up)
         self.session = opened["session"]
         return opened
 
@@ -300,7 +328,7 @@ class _Member:
     def campaign(self):
         """Yield a Lease when elected, or None if the session ends first. Release the scope on exit (rule 7)."""
         try:
-            session = _Session(self, self.open([{"selector": self.selector}], self.gives_up))
+            session = self.current = _Session(self, self.open([{"selector": self.selector}], self.gives_up))
         except _Unavailable:
             if os.getpid() != self.pid:
                 raise
@@ -315,6 +343,7 @@ class _Member:
             if session.refusal and not lease.fence:
                 raise session.refusal
         finally:
+            session.valid()  # reports a lease that has just expired
             session.ended.set()
             with contextlib.suppress(_Unavailable, Refused):  # the session then expires
                 self.command(f"/{self.session}/close", {}, _after(self.ttl))
@@ -322,6 +351,8 @@ class _Member:
 
     def finish(self, result):
         """Record the result of a run and release the scope, in one step."""
+        self.current.valid()  # reports a lease that has just expired
+        self.current.lost.acquire(blocking=False)  # what follows is no loss
         give_up = _after(_RECORD_WITHIN)
         try:
             try:
@@ -341,12 +372,22 @@ class _Session:
         self.member, self.scope = member, member.selector["id"]
         self.until = self.fence = self.refusal = None
         self.asked, self.ended = False, threading.Event()
+        self.lost = threading.Lock()  # taken for good once no loss is left to log
         threading.Thread(target=self._renew, args=(opened,), name="leadership", daemon=True).start()
 
     def valid(self):
-        if self.until is not None and _now() >= self.until or os.getpid() != self.member.pid:
-            self.ended.set()  # rule 5
+        if os.getpid() != self.member.pid:
+            self.ended.set()
+        elif self.until is not None and _now() >= self.until:
+            self._lose("the lease is over")  # rule 5
         return not self.ended.is_set()
+
+    def _lose(self, why, *, ends=True):
+        led = self.fence and not self.ended.is_set()
+        if ends:
+            self.ended.set()
+        if led and self.lost.acquire(blocking=False):
+            _log.warning("lost the lease of %s under fencing token %d: %s", self.scope, self.fence, why)
 
     def must_stop(self):
         return self.asked or self.member.stop.is_set()
@@ -374,6 +415,7 @@ class _Session:
         except Refused as refusal:
             if refusal.code not in ("session-ended", "not-found"):
                 self.refusal = refusal
+            self._lose(refusal)
         finally:
             self.ended.set()
             nodes.close()
@@ -382,9 +424,11 @@ class _Session:
         grant = next((g for g in view["grants"] if g["token"]["scope"] == self.scope), None)
         fence = grant["token"]["fenceToken"] if grant else None
         if not view["live"] or self.fence not in (None, fence):
-            self.ended.set()
+            self._lose("the cluster has ended the leadership")
         elif grant:
             self.asked = self.asked or ("handOver" in grant and not grant["handOver"].get("preparing"))
+            if grant.get("handOver", {}).get("final"):
+                self._lose("the cluster demands it at once", ends=False)
             self.fence = fence
 
 
@@ -436,6 +480,7 @@ class _Nodes:
 
     def __init__(self, cluster, ttl):
         self.cluster, self.timeout, self.connection, self.failures = cluster, ttl / 4, None, 0
+        self.rejected = False
 
     def post(self, path, body):
         return self.request("POST", "/control/sessions" + path, json.dumps(body).encode())
@@ -451,10 +496,12 @@ class _Nodes:
             response = self.connection.getresponse()
             answer = json.loads(response.read(_MAX_ANSWER))
             if response.status == 200:
-                self.failures = 0
+                self.failures, self.rejected = 0, False
                 return answer
             why = ": ".join(filter(None, (answer.get("field"), answer.get("detail"))))
-            if answer.get("code") not in (None, "unavailable", "halted", "internal", "overloaded", "limit"):
+            if answer.get("code") == "unauthenticated" and not self.rejected:
+                self.rejected = True  # rule 14: a new connection may bring a renewed certificate
+            elif answer.get("code") not in (None, "unavailable", "halted", "internal", "overloaded", "limit"):
                 raise Refused(answer["code"], why)
         except (OSError, http.client.HTTPException, ValueError) as error:
             why = str(error)
@@ -497,6 +544,7 @@ class _Cluster:
             raise ValueError(f"{path} must be JSON with nodes[].http, ca and clients.member: {error!r}") from None
         witness = content.get("witness") or "/run/omnirelay/witness.sock"
         self.witness = os.environ.get("OMNIRELAY_WITNESS") or (witness if witness == "off" else beside(witness))
+        self.context = None
         self.tls()  # report unusable files now
         self.member = _member_of(self.cert)
         for url in self.urls:  # a failover has no time for a slow name server
@@ -509,7 +557,10 @@ class _Cluster:
             context.load_verify_locations(self.ca)
             context.load_cert_chain(self.cert, self.key)
         except OSError as error:
+            if self.context:  # the last good ones stay in use while the files are being replaced
+                return self.context
             raise OSError(f"cannot load {self.ca}, {self.cert} or {self.key}: {error}") from None
+        self.context = context
         return context
 
 

@@ -3,13 +3,12 @@
 import atexit
 import contextlib
 import functools
+import logging
 import math
 import os
-import threading
-import time
 from collections.abc import Callable, Iterator
 
-from . import _clock
+from . import _clock, _native
 from ._cluster import Cluster
 from ._completion import UnfinishedWork
 from ._errors import LeadershipError, LeaseEnded, Refused
@@ -19,7 +18,7 @@ from ._nodes import Nodes, Overloaded, Unavailable, log
 from ._options import Json, Options, Scope, seconds
 from ._renewal import CONNECT_WITHIN, SHORT_TTL, Renewal
 from ._safe_ttl import warn_of_short_ttl
-from ._state import Session, State, Tenure
+from ._state import OVERDUE, Session, State, Tenure
 from ._witness import DEFAULT_SOCKET, witness_at
 
 LONG_POLL = 4  # seconds
@@ -73,7 +72,7 @@ class Campaign:
             except Exception as error:
                 self.stop(error)
 
-        threading.Thread(target=run, name="leadership", daemon=True).start()
+        _native.start(run)
 
     def connect(self, *, warns: bool = False) -> Nodes:
         """Return a connection for a further thread."""
@@ -104,13 +103,11 @@ class Campaign:
         failed = False
         try:
             yield
-        except LeaseEnded:
-            pass
         except UnfinishedWork:
             raise
-        except Exception:
-            failed = True
-            log.exception("the work for %s failed", tenure.scope)
+        except Exception as error:
+            if failed := not (_only_says_stop(error) and (tenure.reason or self.forked)):
+                log.exception("the work for %s failed", tenure.scope)
         finally:
             self.give_back(tenure, failed)
         if self.forked:
@@ -120,6 +117,14 @@ class Campaign:
         if not self.forked:
             with self.changing() as now:
                 self.state.give_back(tenure, failed, now)
+
+    def log_losses(self) -> None:
+        """Log the leaderships that were lost since the last call. The caller must not hold the lock."""
+        with self.monitor.lock:
+            lost, self.state.lost = self.state.lost, []
+        for tenure, reason in lost:
+            level = logging.ERROR if reason.startswith(OVERDUE) else logging.WARNING
+            log.log(level, "lost the lease of %s under fencing token %d: %s", tenure.scope, tenure.fence, reason)
 
     def stop(self, error: BaseException | None = None) -> None:
         """Tell all work to stop, and start no more. The first error is raised to the caller."""
@@ -148,12 +153,15 @@ class Campaign:
     def _tick(self) -> None:
         closed = False
         while not closed:
-            time.sleep(self._tick_every)
+            _native.sleep(self._tick_every)
             with self.changing() as now:
                 self.state.advance(now)
                 if self._renewal:
                     self._renewal.tick(now)
                 closed = self.is_closed()
+            if self.state.lost and not closed:
+                with contextlib.suppress(RuntimeError):  # in a thread, because a slow log handler must not delay keepalives
+                    _native.start(lambda: _native.deliver(self.log_losses))
         with self.changing():
             self.state.session.ended = True
         _open_campaigns.discard(self)
@@ -194,7 +202,7 @@ class Campaign:
         self._witness.connect()
         with self.changing() as now:
             rests = self.state.resting(now)
-            request = {**self.request, "replaces": self.state.session.id, "rests": rests}
+            request = {**self.request, "replaces": self.state.session.id, "rests": rests, "base": self.state.session.cursor or 1}
             if self.result:
                 request["stands"] = []
 
@@ -212,11 +220,8 @@ class Campaign:
         warn_of_short_ttl(self.ttl, answer.get("safeTtl"))
 
     def _resign(self, request: Json) -> None:
-        for claim in request.get("givenUp", ()):
-            if (tenure := self.state.working.get(claim["scope"])) and tenure.fence == claim["fenceToken"]:
-                log.error("releasing %s although its work has not returned: %s", tenure.scope, tenure.reason)
         try:
-            self._command("resign", request)
+            self._command("resign", {**request, "base": self.state.session.cursor})
         except Refused as refusal:
             if refusal.code != "not-leader":
                 self._end_session(self.state.session, refusal)
@@ -294,6 +299,12 @@ class Campaign:
                         self._end_session(session, refusal)
                     pause = _ASK_OLD_NODE_EVERY if refusal.field == "path" else self.ttl / 5
                 self._pause(session, asked + pause)
+
+
+def _only_says_stop(error: Exception) -> bool:
+    """Report whether an error is a LeaseEnded with no other error behind it."""
+    behind = error.__cause__ if error.__suppress_context__ else error.__context__
+    return isinstance(error, LeaseEnded) and (not isinstance(behind, Exception) or _only_says_stop(behind))
 
 
 @atexit.register

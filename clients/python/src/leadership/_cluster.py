@@ -1,6 +1,7 @@
 """The nodes' addresses and the caller's credentials, from the options or the cluster file."""
 
 import base64
+import contextlib
 import json
 import os
 import random
@@ -31,12 +32,17 @@ class Cluster:
             raise ValueError(f"invalid endpoints {urls!r:.200}; give a list of 1 to {_MAX_ENDPOINTS} https URLs")
         self.addresses = [_address(url) for url in urls]
         self.current = random.randrange(len(self.addresses))  # the node that all connections follow
-        self.tls()  # report unusable files now
+        self._tls = self._load_certificates()
         for host, _ in self.addresses:  # a failover has no time for a slow name server
             look_up(host)
 
     def tls(self) -> ssl.SSLContext:
-        """Read the certificates. Each connection does this, so that renewed ones take effect."""
+        """Read the certificates. Each connection does this, so that renewed ones take effect (rule 14)."""
+        with contextlib.suppress(OSError):  # the last good ones stay in use while the files are being replaced
+            self._tls = self._load_certificates()
+        return self._tls
+
+    def _load_certificates(self) -> ssl.SSLContext:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         try:
             if self._ca:

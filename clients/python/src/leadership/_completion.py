@@ -1,17 +1,22 @@
 """Decides whether a piece of work ran to its end."""
 
+import asyncio
+import collections
 import concurrent.futures
 import inspect
 import re
 import signal
+import sys
 import traceback
-from collections.abc import Callable
-from typing import TypeVar
+from collections.abc import Awaitable, Callable, Iterator, ValuesView
+from typing import TypeVar, cast
 
 T = TypeVar("T")
 
 _MAX_ERROR = 128  # bytes
 _CONTROLS = re.compile(r"[\x00-\x1f\x7f-\x9f\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069]")
+_SCALARS = {str, bytes, int, float, bool, type(None)}
+_COLLECTIONS = (list, tuple, set, frozenset, collections.deque, ValuesView)
 
 
 class UnfinishedWork(TypeError):
@@ -39,6 +44,64 @@ def finished(result: T) -> T:
     if inspect.isgenerator(result) or inspect.isasyncgen(result) or isinstance(result, concurrent.futures.Future):
         raise UnfinishedWork(f"the work returned a {type(result).__name__}; finish the work before you return")
     return result
+
+
+def completed(result: T) -> T:
+    """Return the result of a job, unless it is or contains work that is still to do."""
+    unfinished = [part for part in _parts(result) if _is_unfinished(part)]
+    for part in unfinished:
+        if inspect.iscoroutine(part) and inspect.getcoroutinestate(part) == inspect.CORO_CREATED:
+            part.close()
+    if unfinished:
+        remedy = "await it with leadership.aio" if inspect.isawaitable(unfinished[0]) else "finish the work before you return"
+        raise UnfinishedWork(f"the result of the work has an unfinished {type(unfinished[0]).__name__}; {remedy}")
+    return result
+
+
+async def completed_async(result: T) -> T:
+    """Like completed, but first await all that the result contains. In a list or tuple, a task replaces what it has run."""
+    tasks: dict[int, tuple[object, asyncio.Future[object]]] = {}  # by id; the awaitable is kept so that its id stays unique
+    found: list[object] = [result]
+    while parts := [p for p in _parts(found) if isinstance(p, Awaitable) and id(p) not in tasks and _is_unfinished(p)]:
+        tasks |= {id(part): (part, asyncio.ensure_future(part)) for part in parts}
+        await asyncio.gather(*(tasks[id(part)][1] for part in parts), return_exceptions=True)  # none may outlive the lease
+        found.append([tasks[id(part)][1].result() for part in parts])
+    completed([part for part in _parts(found) if _is_unfinished(part) and id(part) not in tasks])
+    if tasks and isinstance(result, list | tuple) and type(result) in (list, tuple):  # a coroutine cannot be awaited twice
+        return cast(
+            T, type(result)(tasks[id(part)][1] if inspect.iscoroutine(part) and id(part) in tasks else part for part in result)
+        )
+    return result
+
+
+def _parts(result: object) -> Iterator[object]:
+    """Yield each object in nested collections once, without the collections themselves."""
+    pending = [result]
+    seen: dict[int, object] = {}  # a view may create its values, and an id is unique only while its object exists
+    while pending:
+        if type(part := pending.pop()) in _SCALARS or id(part) in seen:
+            continue
+        seen[id(part)] = part
+        if isinstance(part, dict):
+            pending += [*dict.keys(part), *dict.values(part)][::-1]
+        elif isinstance(part, _COLLECTIONS):
+            pending += [*part][::-1]
+        else:
+            yield part
+
+
+def _is_unfinished(part: object) -> bool:
+    if asyncio.isfuture(part) or isinstance(part, concurrent.futures.Future):
+        return not part.done()
+    if inspect.iscoroutine(part):
+        return part.cr_frame is not None
+    if inspect.isgenerator(part):
+        return part.gi_frame is not None
+    if inspect.isasyncgen(part):
+        return part.ag_frame is not None
+    if (module := sys.modules.get("greenlet")) and isinstance(part, module.greenlet):
+        return not part.dead
+    return isinstance(part, Awaitable | map)
 
 
 def is_clean_exit(error: BaseException) -> bool:

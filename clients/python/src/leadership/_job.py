@@ -9,6 +9,7 @@ from datetime import datetime
 from ._campaign import LONG_POLL
 from ._completion import describe, is_clean_exit
 from ._errors import Busy, HistoryLost, LeaseEnded, NoAttemptsLeft, NotRecorded, Refused, Superseded
+from ._native import deliver
 from ._nodes import Nodes, Overloaded, Unavailable, log
 from ._options import JobOptions, Json, Scope, check_names, seconds
 from ._period import Period, key_of
@@ -161,7 +162,8 @@ class Job(Turn):
                 tenure.deadline, self.attempt = now + (self._limit or math.inf), answer.get("attempts", 0)
                 self.tenure = tenure
         if self.tenure and self._forgotten and self.attempt == 1 and not self.period_start:
-            log.warning("the cluster has forgotten old keys of %s; if %s is one of them, it runs again", self.scope, self.key)
+            message = "the cluster has forgotten old keys of %s; if %s is one of them, it runs again"
+            deliver(log.warning, message, self.scope, self.key)
         return self.tenure is not None
 
     def _error_of(self, verdict: str) -> Exception:

@@ -1,5 +1,6 @@
 """What the work gets to see of its leadership."""
 
+import functools
 import math
 import threading
 import time
@@ -11,6 +12,7 @@ from ._campaign import Campaign
 from ._errors import LeaseEnded
 from ._job import Job
 from ._monitor import longest_wait
+from ._native import deliver
 from ._state import Tenure
 
 T = TypeVar("T")
@@ -63,7 +65,7 @@ class Lease(BaseLease):
         super().__init__(campaign, tenure, job)
         self._ended = threading.Event()
         with campaign.monitor.lock:
-            tenure.on_end.append(self._ended.set)
+            tenure.on_end.append(functools.partial(deliver, self._ended.set))
 
     def sleep(self, seconds: float | None = None) -> bool:
         """Sleep, but wake when the work must stop. Without seconds, sleep until then. Return held()."""

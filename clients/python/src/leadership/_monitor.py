@@ -1,10 +1,13 @@
-"""A lock and a condition for which both threads and coroutines can wait."""
+"""A lock and a condition for which threads, greenlets and coroutines can wait."""
 
 import asyncio
 import contextlib
+import os
 import threading
 from collections.abc import Callable
 from typing import TypeVar
+
+from . import _native
 
 T = TypeVar("T")
 
@@ -20,22 +23,42 @@ def longest_wait() -> float:
 
 class Monitor:
     def __init__(self) -> None:
-        self.lock = threading.RLock()  # reentrant, because a signal handler may call Lease.held
-        self._changed = threading.Condition(self.lock)
+        self.lock = _native.new_reentrant_lock()  # a signal handler may call Lease.held
+        self._pid = os.getpid()
         self._wakers: set[Callable[[], None]] = set()
 
     def notify(self) -> None:
         with self.lock:
-            self._changed.notify_all()
             for wake in self._wakers:
                 wake()
 
     def wait(self, poll: Callable[[], T | None]) -> T:
-        """Call poll under the lock after every notification, and return its first true result."""
-        with self.lock:
-            while not (result := poll()):
-                self._changed.wait(longest_wait())
-            return result
+        """Call poll under the lock after every notification, and return its first true result.
+
+        The caller must not hold the lock.
+        """
+        changed = _native.new_lock()
+
+        def wake() -> None:
+            if changed.locked():
+                changed.release()
+
+        try:
+            while True:
+                with self.lock:
+                    if result := poll():
+                        return result
+                    changed.acquire(blocking=False)
+                    self._wakers.add(wake)
+                if _native.in_greenlet():
+                    while changed.locked() or os.getpid() != self._pid:  # unlike a thread, a greenlet survives a fork
+                        _native.nap()
+                else:
+                    changed.acquire(timeout=-1 if _native.in_background() else longest_wait())
+        finally:
+            if os.getpid() == self._pid:
+                with self.lock:
+                    self._wakers.discard(wake)
 
     async def wait_async(self, poll: Callable[[], T | None]) -> T:
         """Like wait. There is no await between the last poll and the return, so a cancellation cannot lose a result."""

@@ -1,17 +1,19 @@
 """HTTP calls to whichever node answers."""
 
+import _socket
 import contextlib
 import http.client
 import json
 import logging
+import math
 import random
+import re
 import secrets
 import socket
-import time
 import urllib.parse
 from collections.abc import Callable, Iterator
 
-from . import _clock, _resolver
+from . import _clock, _native, _tls
 from ._cluster import Cluster
 from ._errors import Refused
 from ._options import Json
@@ -38,12 +40,12 @@ class Nodes:
         """With start_at, the index of an address, the connection ignores where other connections steer."""
         self._cluster, self._timeout, self._warns = cluster, timeout, warns
         self._connection: http.client.HTTPConnection | None = None
-        self._socket: socket.socket | None = None
+        self._socket: _socket.socket | None = None
         self._follows, self._followed = start_at is None, cluster.current
         self.index = self._followed if start_at is None else start_at
         self._failures = 0
         self._used = 0.0
-        self._aborted = False
+        self._aborted = self._rejected = False
 
     def get(self, path: str, **query: str) -> Json:
         return self._call(f"{path}?{urllib.parse.urlencode(query)}", None, 0)
@@ -53,7 +55,10 @@ class Nodes:
         return self._call(path, json.dumps(body).encode(), wait)
 
     def command(self, path: str, body: Json, give_up: Callable[[], bool], optional: tuple[str, ...] = ()) -> Json:
-        """Repeat a request under one id until a node answers or give_up() is true. An older node may refuse optional fields."""
+        """Repeat a request under one id until a node answers or give_up() is true. An older node may refuse optional fields.
+
+        If body has a base, a revision from before the call, the cluster never executes a delayed copy of the request.
+        """
         body = {**body, "requestId": secrets.token_hex(16)}
         while True:
             try:
@@ -63,7 +68,10 @@ class Nodes:
                     raise
             except Refused as refusal:
                 unknown = refusal.code == "invalid" and "unknown" in refusal.detail
-                if not (unknown and refusal.field in optional and body.pop(refusal.field, None) is not None):
+                revision = re.search(r": (\d+)$", refusal.detail) if refusal.code == "too-old" else None
+                if revision and int(revision[1]) > body.get("base", math.inf):  # normal for a member that has been idle
+                    body |= {"base": int(revision[1]), "requestId": secrets.token_hex(16)}
+                elif not (unknown and refusal.field in optional and body.pop(refusal.field, None) is not None):
                     raise
 
     @contextlib.contextmanager
@@ -72,8 +80,8 @@ class Nodes:
         try:
             response = self._send(path, body, headers, wait)
             if response.status != 200:
-                raise _error_of(response)
-            self._failures = 0
+                raise self._error_of(response)
+            self._failures, self._rejected = 0, False
             yield response
         except (OSError, http.client.HTTPException, ValueError, Unavailable) as error:
             raise self._move_on(error) from None
@@ -108,11 +116,13 @@ class Nodes:
         """End the current call. Any thread may call this."""
         if connected := self._socket:
             with contextlib.suppress(OSError):
-                socket.socket.shutdown(connected, socket.SHUT_RDWR)  # SSLSocket.shutdown is not safe during a read
+                _socket.socket.shutdown(connected, socket.SHUT_RDWR)  # SSLSocket.shutdown is not safe during a read
 
     def close(self) -> None:
         if self._connection:
             self._connection.close()
+        if self._socket:
+            self._socket.close()
         self._connection = self._socket = None
 
     def _call(self, path: str, body: bytes | None, wait: float) -> Json:
@@ -141,10 +151,24 @@ class Nodes:
         self.close()
         host, port = self._cluster.addresses[self.index]
         tls = self._cluster.tls()
-        self._socket = tls.wrap_socket(_resolver.connect(host, port, self._timeout), server_hostname=host)
+        self._socket, stream = _tls.connect(host, port, self._timeout, tls)
         self._connection = http.client.HTTPSConnection(host, port, context=tls)
-        self._connection.sock = self._socket
+        self._connection.sock = stream
         return self._connection
+
+    def _error_of(self, response: http.client.HTTPResponse) -> Exception:
+        try:
+            problem = _read_object(response)
+        except ValueError:  # a proxy's error page
+            problem = {}
+        if problem.get("code") == "overloaded":
+            return Overloaded(problem.get("detail"))
+        if problem.get("code") == "unauthenticated" and not self._rejected:  # rule 14: a new connection may bring a renewal
+            self._rejected = True
+            return Unavailable(problem.get("detail"))
+        if problem.get("code") in _TEMPORARY or response.status == 408:
+            return Unavailable(problem.get("detail") or f"status {response.status}")
+        return Refused(problem["code"], problem.get("detail", ""), problem.get("field", ""))
 
     def _move_on(self, error: Exception) -> Unavailable:
         self.close()  # behind a load balancer, only a new connection reaches another node
@@ -156,8 +180,8 @@ class Nodes:
         self.index = (self.index + 1) % len(addresses)
         self._failures += 1
         if self._warns and self._failures % 100 == 2 * len(addresses) % 100:
-            log.warning("no node serves this process; retrying: %s", failure)
-        time.sleep(min(0.01 * (self._failures - 1), self._timeout / 2) * random.uniform(0.5, 1))
+            _native.deliver(log.warning, "no node serves this process; retrying: %s", failure)
+        _native.sleep(min(0.01 * (self._failures - 1), self._timeout / 2) * random.uniform(0.5, 1))
         return failure
 
 
@@ -166,15 +190,3 @@ def _read_object(response: http.client.HTTPResponse) -> Json:
     if not isinstance(answer, dict):
         raise ValueError("the answer is not a JSON object")
     return answer
-
-
-def _error_of(response: http.client.HTTPResponse) -> Exception:
-    try:
-        problem = _read_object(response)
-    except ValueError:  # a proxy's error page
-        problem = {}
-    if problem.get("code") == "overloaded":
-        return Overloaded(problem.get("detail"))
-    if problem.get("code") in _TEMPORARY or response.status == 408:
-        return Unavailable(problem.get("detail") or f"status {response.status}")
-    return Refused(problem["code"], problem.get("detail", ""), problem.get("field", ""))

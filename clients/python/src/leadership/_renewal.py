@@ -2,10 +2,9 @@
 
 import contextlib
 import math
-import threading
 from collections.abc import Callable
 
-from . import _clock
+from . import _clock, _native
 from ._cluster import Cluster
 from ._monitor import Monitor
 from ._nodes import Nodes, Unavailable
@@ -92,7 +91,7 @@ class Renewal:
             finally:
                 self._release(nodes)
 
-        threading.Thread(target=run, name="leadership", daemon=True).start()
+        _native.start(run)
         self._open.append(nodes)
 
     def _release(self, nodes: Nodes) -> None:

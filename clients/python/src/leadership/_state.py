@@ -10,6 +10,8 @@ from collections.abc import Callable
 
 from ._options import Json
 
+OVERDUE = "it was released although its work has not returned"
+
 _MAX_BATCH = 200  # scopes in one request
 _MAX_SPENT = 1 << 16
 _SHORT_RUN = 0.2  # seconds
@@ -38,6 +40,7 @@ class Tenure:
     reason: str = ""  # why the work must stop
     ended_at: float = math.inf
     told: bool = False  # the work has learned that it must stop
+    is_over: bool = False  # another process may lead; during a handover, that is later than the order to stop
     on_end: list[Callable[[], None]] = dataclasses.field(default_factory=list)
 
     @property
@@ -60,6 +63,7 @@ class State:
         self._margin, self._grace = ttl / 5, grace  # the margin is the end of the lease, which is left for the work to stop
         self.session = Session(0, 0, ended=True)
         self.working: dict[str, Tenure] = {}
+        self.lost: list[tuple[Tenure, str]] = []  # leaderships that ended before their work returned, until they are logged
         self.stopping = False
         self._spent: dict[str, int] = {}  # by scope: no work may start under this fencing token or a lower one
         self._backoff: dict[str, tuple[float, float]] = {}  # by scope: until when, and the next pause
@@ -101,11 +105,13 @@ class State:
         self._expire(now)
         grant = tenure.session.grants.get(tenure.scope)
         if tenure.session.ended:
-            tenure.end("the lease is over", now)
+            self._lose(tenure, "the lease is over", now)
         elif not grant or grant["token"]["fenceToken"] != tenure.fence:
-            tenure.end("the cluster has ended the leadership", now)
+            self._lose(tenure, "the cluster has ended the leadership", now)
         elif _is_asked(grant):
             tenure.end(f"the cluster asks for a handover ({grant['handOver'].get('reason')})", now)
+            if grant["handOver"].get("final"):
+                self._lose(tenure, f"the cluster demands it at once ({grant['handOver'].get('reason')})", now)
         elif self.stopping:
             tenure.end("the call is stopping", now)
         elif now >= tenure.deadline:
@@ -131,6 +137,7 @@ class State:
         if self.holds(tenure, now) and (failed or now - tenure.began < _SHORT_RUN):
             self._backoff[tenure.scope] = now + pause * random.uniform(0.5, 1), min(2 * pause, _MAX_PAUSE)
         tenure.end("the work has returned", now)
+        tenure.is_over = True
         del self.working[tenure.scope]
 
     def resting(self, now: float) -> list[str]:
@@ -144,6 +151,8 @@ class State:
             claims = [{"scope": scope, "fenceToken": session.grants.pop(scope)["token"]["fenceToken"]} for scope in released]
             for claim in claims:
                 self._spend(claim["scope"], claim["fenceToken"])
+                if (tenure := self.working.get(claim["scope"])) and tenure.fence == claim["fenceToken"]:
+                    self._lose(tenure, f"{OVERDUE}: {tenure.reason}", now)
             rests = [scope for scope in released if self._must_rest(scope, now)]
             session.rests.update(rests)
             return {"givenUp": claims, "rests": rests}
@@ -151,6 +160,12 @@ class State:
             session.rests.difference_update(ready)
             return {"ready": ready}
         return None
+
+    def _lose(self, tenure: Tenure, reason: str, now: float) -> None:
+        if not tenure.is_over:
+            tenure.is_over = True
+            self.lost.append((tenure, reason))
+        tenure.end(reason, now)
 
     def _expire(self, now: float) -> None:
         self.session.ended |= self.session.until is not None and now >= self.session.until

@@ -7,7 +7,7 @@ from datetime import timedelta
 from typing import TypeVar, Unpack
 
 from ._campaign import Campaign
-from ._completion import check_function, finished
+from ._completion import check_function, completed, finished
 from ._job import AlreadyDone, Job
 from ._lease import Lease, Outcome
 from ._options import ClusterOptions, JobOptions, LeadOptions, Options, Scope, check_names, scope_list
@@ -101,7 +101,7 @@ def _run_job(job: Job, work: Callable[[Lease], T]) -> Outcome[T]:
         job.start()
         tenure = job.campaign.monitor.wait(job.poll)
         with job.recording(tenure):
-            return Outcome(True, finished(work(Lease(job.campaign, tenure, job))))
+            return Outcome(True, completed(finished(work(Lease(job.campaign, tenure, job)))))
     return Outcome(False, None)
 
 
@@ -126,4 +126,6 @@ def _closing(campaign: Campaign, *, idle: bool) -> Iterator[None]:
     finally:
         if not campaign.forked:
             campaign.close(idle=idle)
+            campaign.log_losses()
             campaign.monitor.wait(campaign.is_closed)
+            campaign.log_losses()

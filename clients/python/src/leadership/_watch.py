@@ -5,11 +5,11 @@ import contextlib
 import dataclasses
 import json
 import os
-import threading
 import time
 import urllib.parse
 from collections.abc import Mapping
 
+from . import _native
 from ._cluster import Cluster
 from ._errors import GaveUp, LeadershipError, Refused
 from ._monitor import Monitor
@@ -81,7 +81,7 @@ class Stream:
         self._path = "/control/events/leadership" + ("?" + urllib.parse.urlencode({"scope": pattern}) if pattern else "")
         self._events: collections.deque[Event | Exception] = collections.deque()
         self._cursor, self._in_snapshot, self._closed = "", False, False
-        threading.Thread(target=self._run, name="leadership-watch", daemon=True).start()
+        _native.start(self._run)
 
     def check_process(self) -> None:
         if os.getpid() != self._pid:
@@ -102,8 +102,8 @@ class Stream:
             self.monitor.notify()
 
     def _put(self, event: Event | Exception) -> None:
+        self.monitor.wait(lambda: self._closed or len(self._events) < _MAX_QUEUED)
         with self.monitor.lock:
-            self.monitor.wait(lambda: self._closed or len(self._events) < _MAX_QUEUED)
             self._events.append(event)
             self.monitor.notify()
 
@@ -112,7 +112,7 @@ class Stream:
             while not self._closed:
                 with contextlib.suppress(Unavailable):
                     self._read()
-                time.sleep(0.05)
+                _native.sleep(0.05)
         except Exception as error:
             self._put(error)
         finally:

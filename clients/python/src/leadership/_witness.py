@@ -1,12 +1,13 @@
 """Lets the host's witness report the exit of this process, so that a successor need not wait (docs/build/witness.md)."""
 
+import _socket
 import contextlib
 import hashlib
 import os
 import secrets
 import socket
-import threading
 
+from . import _native
 from ._nodes import log
 
 DEFAULT_SOCKET = "/run/omnirelay/witness.sock"
@@ -14,7 +15,7 @@ DEFAULT_SOCKET = "/run/omnirelay/witness.sock"
 
 class Witness:
     def __init__(self, path: str) -> None:
-        self._path, self._key, self._lock = path, secrets.token_hex(32), threading.Lock()
+        self._path, self._key, self._lock = path, secrets.token_hex(32), _native.new_lock()
         self._descriptor: int | None = None  # not a socket object, which Python would close before the process has ended
         self._warned = False
         used = path != "off" and hasattr(socket, "AF_UNIX")
@@ -24,28 +25,24 @@ class Witness:
         """Connect, or connect again if the witness has restarted. It never blocks."""
         if not self.labels:
             return
-        with self._lock:
-            try:
-                self._greet()
-            except OSError:
-                if self._descriptor is not None:
-                    os.close(self._descriptor)
-                self._descriptor = None
-
-    def _greet(self) -> None:
-        if self._descriptor is None:
-            with socket.socket(socket.AF_UNIX) as connection:
+        with self._lock, contextlib.suppress(OSError):
+            descriptor, self._descriptor = self._descriptor, None
+            with contextlib.closing(_socket.socket(socket.AF_UNIX, fileno=descriptor)) as connection:  # never a patched one
                 connection.setblocking(False)
-                connection.connect(self._path)
-                connection.sendall(f"watch {self._key} {os.getpid()}\n".encode())
+                if descriptor is None:
+                    connection.connect(self._path)
+                    connection.sendall(f"watch {self._key} {os.getpid()}\n".encode())
+                self._read(connection)
                 self._descriptor = connection.detach()
+
+    def _read(self, connection: _socket.socket) -> None:
         with contextlib.suppress(BlockingIOError):
-            answer = os.read(self._descriptor, 1024)
+            answer = connection.recv(1024)
             if not answer:
                 raise ConnectionResetError
             if answer.startswith(b"error") and not self._warned:
                 self._warned = True
-                log.warning("the witness refused this process: %s", answer.decode(errors="replace").strip())
+                _native.deliver(log.warning, "the witness refused this process: %s", answer.decode(errors="replace").strip())
 
 
 # A forked child gets its own key. It keeps its parent's socket open, because it may be doing a part of the parent's work,

@@ -6,10 +6,10 @@ import functools
 import inspect
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterable
 from datetime import timedelta
-from typing import Any, TypeVar, Unpack
+from typing import Any, TypeVar, Unpack, cast
 
 from ._campaign import Campaign
-from ._completion import check_function, finished
+from ._completion import check_function, completed_async, finished
 from ._errors import LeaseEnded
 from ._job import AlreadyDone, Job
 from ._lease import BaseLease, Outcome
@@ -40,8 +40,13 @@ async def run(
 
     async def serve(tenure: Tenure) -> None:
         with campaign.serving(tenure):
-            async with _cancelling(campaign, tenure):
-                await _call(work, Lease(campaign, tenure))
+            try:
+                async with _cancelling(campaign, tenure):
+                    await _call(work, Lease(campaign, tenure))
+            except asyncio.CancelledError as error:
+                if (task := asyncio.current_task()) and task.cancelling():
+                    raise
+                raise RuntimeError("the work awaited something that was cancelled") from error
 
     def forget(tenure: Tenure, task: asyncio.Task[None]) -> None:
         tasks.discard(task)
@@ -110,14 +115,16 @@ async def _run_job(job: Job, work: Callable[[Lease], Awaitable[T]]) -> Outcome[T
             tenure = await job.campaign.monitor.wait_async(job.poll)
             with job.recording(tenure):
                 async with _cancelling(job.campaign, tenure):
-                    return Outcome(True, await _call(work, Lease(job.campaign, tenure, job)))
+                    return Outcome(True, await completed_async(await _call(work, Lease(job.campaign, tenure, job))))
     return Outcome(False, None)
 
 
 async def _call(work: Callable[[Lease], Awaitable[T]], lease: Lease) -> T:
     pending: Any = work(lease)
     while inspect.isawaitable(pending):  # a function may return a coroutine or a task that it has not awaited
-        pending = await pending
+        awaited, pending = pending, await pending
+        if pending is awaited:  # as a connection pool or a row of some ORMs does
+            return cast(T, pending)
     result: T = finished(pending)
     return result
 
@@ -127,7 +134,7 @@ async def _cancelling(campaign: Campaign, tenure: Tenure) -> AsyncIterator[None]
     """Cancel the block when the leadership ends, and turn that cancellation into LeaseEnded."""
     task, timeout, active = asyncio.current_task(), asyncio.timeout(None), True
     assert task
-    earlier = task.cancelling()
+    earlier, cause = task.cancelling(), None
 
     def cancel() -> None:
         if active and task.cancelling() == earlier:  # a second cancellation would interrupt the block's cleanup
@@ -139,11 +146,15 @@ async def _cancelling(campaign: Campaign, tenure: Tenure) -> AsyncIterator[None]
                 tenure.on_end.append(in_this_loop(cancel))
                 if tenure.reason:
                     cancel()
-            yield
+            try:
+                yield
+            except TimeoutError as error:  # the block's own, as from its cleanup
+                cause = error
+                raise
     except TimeoutError:
         if not timeout.expired():
             raise
-        raise LeaseEnded(f"the lease of {tenure.scope} under fencing token {tenure.fence} has ended: {tenure.reason}") from None
+        raise LeaseEnded(f"the lease of {tenure.scope} under fencing token {tenure.fence} has ended: {tenure.reason}") from cause
     finally:
         active = False
         if timeout.expired() or task.cancelling() > earlier:
@@ -158,4 +169,6 @@ async def _closing(campaign: Campaign, *, idle: bool) -> AsyncIterator[None]:
     finally:
         if not campaign.forked:
             campaign.close(idle=idle)
+            campaign.log_losses()
             await campaign.monitor.wait_async(campaign.is_closed)
+            campaign.log_losses()

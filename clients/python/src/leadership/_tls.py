@@ -1,0 +1,78 @@
+"""TLS connections. Those of background threads bypass the patches of gevent and eventlet."""
+
+import _socket
+import io
+import socket
+import ssl
+from collections.abc import Callable
+from typing import Any, TypeVar, cast
+
+from . import _native, _resolver
+
+T = TypeVar("T")
+
+_CHUNK = 1 << 16  # bytes
+
+
+def connect(host: str, port: int, timeout: float, context: ssl.SSLContext) -> tuple[_socket.socket, socket.socket]:
+    """Return the socket that the caller must close, and the encrypted stream for http.client."""
+    if _native.in_background() and not issubclass(socket.socket, _socket.socket):
+        plain = _resolver.connect(host, port, timeout, _socket.socket)
+        try:
+            return plain, cast(socket.socket, _Stream(plain, context, host))
+        except BaseException:
+            plain.close()
+            raise
+    secure = context.wrap_socket(_resolver.connect(host, port, timeout, socket.socket), server_hostname=host)
+    return secure, secure
+
+
+class _Stream:
+    """As much of an SSLSocket as http.client uses. The original class does not work once its module is patched."""
+
+    def __init__(self, plain: _socket.socket, context: ssl.SSLContext, host: str) -> None:
+        self._plain, self._incoming, self._outgoing = plain, ssl.MemoryBIO(), ssl.MemoryBIO()
+        self._tls = context.wrap_bio(self._incoming, self._outgoing, server_hostname=host)
+        self._exchange(self._tls.do_handshake)
+
+    def sendall(self, data: bytes) -> None:
+        self._exchange(lambda: self._tls.write(data))
+
+    def recv(self, size: int) -> bytes:
+        try:
+            return self._exchange(lambda: self._tls.read(size))
+        except ssl.SSLEOFError:
+            return b""
+
+    def makefile(self, mode: str) -> io.BufferedReader:
+        return io.BufferedReader(_Reader(self))
+
+    def close(self) -> None:
+        """Leave the socket open, because http.client calls this before it reads the last response."""
+
+    def _exchange(self, step: Callable[[], T]) -> T:
+        while True:
+            try:
+                return step()
+            except ssl.SSLWantReadError:
+                pass
+            finally:
+                if self._outgoing.pending:
+                    self._plain.sendall(self._outgoing.read())
+            if data := self._plain.recv(_CHUNK):
+                self._incoming.write(data)
+            else:
+                self._incoming.write_eof()
+
+
+class _Reader(io.RawIOBase):
+    def __init__(self, stream: _Stream) -> None:
+        self._stream = stream
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: Any) -> int:
+        data = self._stream.recv(min(len(buffer), _CHUNK))
+        buffer[: len(data)] = data
+        return len(data)
