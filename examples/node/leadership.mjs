@@ -102,7 +102,7 @@ export async function run(scope, work, options) {
         await perform(work, lease)
         return lease.held() && now() - began < 200
       } catch (error) {
-        if (lease.held() || !(error instanceof LeaseEnded || error?.name === 'AbortError')) {
+        if (lease.held() || !(error instanceof LeaseEnded && !error.cause || error?.name === 'AbortError')) {
           console.error('leadership: the work for %s failed:', scope, error)
         }
         return lease.held()
@@ -159,7 +159,7 @@ async function runWhenElected(member, job, work) {
       member.released.abort()
       let result
       try {
-        result = await perform(work, lease)
+        result = await perform(work, lease).then(complete).finally(() => session.settle())
         if (session.informed) session.work.signal.throwIfAborted() // `while (lease.held())` must not complete the key
       } catch (error) {
         await member.finish({ ...claim, succeeded: false, error: describe(error) }).catch(() => {}) // the run then counts as interrupted
@@ -188,13 +188,46 @@ function checkWork(work) {
 
 // Calls work, and settles when it has run to its end.
 async function perform(work, lease) {
-  const result = await work(lease)
-  if (Array.isArray(result) && result.some(types.isPromise)) await Promise.allSettled(result).then(() => Promise.all(result))
-  if (types.isGeneratorObject(result) || result instanceof Writable && !result.writableFinished ||
-    result instanceof ChildProcess && result.exitCode === null && result.signalCode === null) {
-    throw new TypeError('the work returned a generator, stream or child process that has not finished; await its end in the work')
+  let result = await work(lease)
+  if (Array.isArray(result) && result.some(isThenable)) {
+    result = result.map(part => isThenable(part) ? Promise.resolve(part) : part) // a query builder runs each time that it is awaited
+    await settle(result)
+  }
+  if (isUnfinished(result) || result instanceof Writable && !result.writableFinished) throw new TypeError(unfinished)
+  return result
+}
+
+// Awaits or refuses the unfinished work in the result of a job, within arrays, sets, maps and plain objects at any depth.
+async function complete(result) {
+  for (let seen = new Set(), found = [result]; found.length > 0;) {
+    const pending = []
+    for (const part of found) { // which grows meanwhile
+      if (typeof part !== 'object' || !part || seen.has(part)) continue
+      seen.add(part)
+      if (isUnfinished(part)) pending.push(Promise.reject(new TypeError(unfinished)))
+      else if (!isThenable(part)) for (const inner of partsOf(part)) found.push(inner)
+      else if (!/^Promise \{\s*<rejected>/.test(inspect(part, { depth: 0 }))) pending.push(part) // the work may have handled that
+    }
+    found = await settle(pending)
   }
   return result
+}
+
+const unfinished = 'the work returned a generator, stream or child process that has not finished; await its end in the work'
+const isThenable = value => typeof value === 'object' && typeof value?.then === 'function'
+const isUnfinished = value =>
+  types.isGeneratorObject(value) || value instanceof ChildProcess && value.exitCode === null && value.signalCode === null
+
+function partsOf(value) {
+  if (Array.isArray(value) || value instanceof Set || value instanceof Map) return value
+  const isPlain = [null, Object.prototype].includes(Object.getPrototypeOf(value))
+  return isPlain ? Object.keys(value).map(key => Object.getOwnPropertyDescriptor(value, key).value) : []
+}
+
+// Waits for all, and then throws the first error.
+function settle(parts) {
+  const promises = parts.map(part => Promise.resolve(part))
+  return Promise.allSettled(promises).then(() => Promise.all(promises))
 }
 
 // Returns a thrown value as text that the cluster accepts: short, and without control characters.
@@ -219,11 +252,12 @@ class Member {
 
   // Repeats a request under one id until a node answers it, or until giveUp() is true.
   async command(route, body, giveUp) {
-    for (const requestId = randomUUID(); ;) {
+    for (body = { ...body, requestId: randomUUID() }; ;) {
       try {
-        return await this.nodes.post(route, { ...body, requestId })
+        return await this.nodes.post(route, body)
       } catch (error) {
-        if (!(error instanceof Unavailable) || giveUp()) throw error
+        if (error.code === 'too-old') body = { ...body, requestId: randomUUID(), base: Number(error.message.split(' ').pop()) } // rule 13
+        else if (!(error instanceof Unavailable) || giveUp()) throw error
       }
     }
   }
@@ -264,6 +298,7 @@ class Member {
   async open(stands, giveUp) {
     const opened = await this.command('', {
       memberId: this.cluster.member, ttl: `${(this.ttl / 1000).toFixed(3)}s`, stands, replaces: this.session, labels: this.witness.labels,
+      base: 1,
     }, giveUp)
     this.session = opened.session
     return opened
@@ -291,6 +326,7 @@ class Member {
     } finally {
       this.signal.removeEventListener('abort', stop)
       this.released.signal.removeEventListener('abort', leave)
+      session.settle()
       session.end('the scope was released')
       await this.command(`/${this.session}/close`, {}, after(this.ttl)).catch(() => {}) // the session then expires
       this.nodes.close()
@@ -319,6 +355,7 @@ class Session {
   informed = false // the work has seen the lease end, or has its signal
   #ended = new AbortController()
   #until = Infinity // no view is applied before the first acknowledgement sets it
+  #over = false // no loss is left to log
   #timer
   #decide
 
@@ -327,13 +364,29 @@ class Session {
     this.decided = new Promise(resolve => { this.#decide = resolve }) // elected, or stopped before that
     this.#renew(member, opened).catch(error => {
       if (!['session-ended', 'not-found'].includes(error.code)) this.error = error
-      this.end(error.message)
+      this.#lose(error.message)
     })
   }
 
   valid() {
-    if (now() >= this.#until) this.end('the lease has expired') // rule 5
+    if (now() >= this.#until) this.#lose('the lease has expired') // rule 5
     return !this.#ended.signal.aborted
+  }
+
+  // Notes that the work has settled, so that what follows is no loss.
+  settle() {
+    this.valid()
+    this.#over = true
+  }
+
+  #lose(why) {
+    this.end(why)
+    this.#report(why)
+  }
+
+  #report(why) {
+    if (this.fence && !this.#over) console.error('leadership: lost the lease of %s under fencing token %d: %s', this.scope, this.fence, why)
+    this.#over = true
   }
 
   stopWork(why) {
@@ -358,7 +411,7 @@ class Session {
       // Rule 3. The last fifth of the TTL is left for the work to stop, and for a clock that is being slewed.
       this.#until = sent + parseFloat(answer.lease) * 1000 - ttl / 5
       clearTimeout(this.#timer)
-      this.#timer = setTimeout(() => this.end('the lease has expired'), this.#until - now())
+      this.#timer = setTimeout(() => this.#lose('the lease has expired'), this.#until - now())
       if (answer.view?.revision >= cursor) { // rule 6
         cursor = answer.view.revision
         this.#apply(answer.view)
@@ -369,8 +422,9 @@ class Session {
 
   #apply({ live, grants }) {
     const grant = grants.find(g => g.token.scope === this.scope)
-    if (!live || this.fence && this.fence !== grant?.token.fenceToken) return this.end('the scope was taken away')
+    if (!live || this.fence && this.fence !== grant?.token.fenceToken) return this.#lose('the scope was taken away')
     if (!grant) return
+    if (grant.handOver?.final) this.#report('the cluster demands it at once')
     this.fence = grant.token.fenceToken
     if (grant.handOver && !grant.handOver.preparing) this.stopWork(`a handover was requested (${grant.handOver.reason})`)
     this.#decide()
@@ -404,6 +458,7 @@ function lookup(host, { all }, done) {
 class Nodes {
   #agent
   #failures = 0
+  #rejected = false
 
   constructor(cluster, timeout, cancel) {
     Object.assign(this, { cluster, timeout, current: randomInt(cluster.urls.length) })
@@ -421,10 +476,12 @@ class Nodes {
       const { status, answer } = await this.#exchange(method, new URL(route, urls[index]), body)
       if (status === 200) {
         this.#failures = 0
+        this.#rejected = false
         return answer
       }
       why = [answer.field, answer.detail].filter(Boolean).join(': ')
-      if (answer.code && !['unavailable', 'halted', 'internal', 'overloaded', 'limit'].includes(answer.code)) throw new Refused(answer.code, why)
+      if (answer.code === 'unauthenticated' && !this.#rejected) this.#rejected = true // rule 14: a new connection may bring a renewal
+      else if (answer.code && !['unavailable', 'halted', 'internal', 'overloaded', 'limit'].includes(answer.code)) throw new Refused(answer.code, why)
     } catch (error) {
       if (error instanceof Refused) throw error
       why = error.name === 'AbortError' ? 'timed out' : error.message || error.code
@@ -476,10 +533,20 @@ function readCluster() {
   const member = /URI:spiffe:\/\/[^/]+\/member\/([^,]+)/.exec(new X509Certificate(readFileSync(cert)).subjectAltName)?.[1]
   if (!member) throw new Error(`${cert} is not a member's certificate; issue one with \`omnirelay cert issue member NAME\``)
   const witness = content.witness || '/run/omnirelay/witness.sock'
+  let context
   const cluster = {
     urls, member, witness: process.env.OMNIRELAY_WITNESS || (witness === 'off' ? witness : beside(witness)),
     // The certificates are read again after every failure, so that renewed ones take effect.
-    tls: () => tls.createSecureContext({ ca: readFileSync(ca), cert: readFileSync(cert), key: readFileSync(key) }),
+    tls() {
+      try {
+        const files = { ca: readFileSync(ca), cert: readFileSync(cert), key: readFileSync(key) }
+        new X509Certificate(files.ca) // createSecureContext accepts any text
+        context = tls.createSecureContext(files)
+      } catch (error) {
+        if (!context) throw error // the last good ones stay in use while the files are being replaced
+      }
+      return context
+    },
   }
   cluster.tls() // report unusable files now
   for (const { hostname } of urls.map(url => new URL(url))) {

@@ -12,6 +12,11 @@ const tooShort = 200 // work that returns sooner is backed off like work that fa
 const firstPause = 100, longestPause = 30_000
 const maxPauses = 16_384
 
+// A LeaseEnded with a cause stands for another error, such as that of a database.
+function onlySaysStop(error: unknown): boolean {
+  return error instanceof LeaseEnded ? error.cause === undefined : (error as Error | undefined)?.name === 'AbortError'
+}
+
 /** One call of run: it campaigns for scopes in one session after another, and calls the work for each election. */
 export class Campaign {
   readonly #member: Member
@@ -66,7 +71,6 @@ export class Campaign {
     const work = this.#work(leadership)
     this.#working.add(work)
     const inTime = await leadership.outlast(work, this.settings.grace)
-    if (!inTime) this.settings.log(`the work for ${scope} has not stopped in time; releasing the scope anyway`)
     resign(!inTime || await work > 0)
     const pause = await work
     this.#working.delete(work)
@@ -82,7 +86,7 @@ export class Campaign {
     try {
       await perform(this.work, leaseOf(leadership).lease)
     } catch (error) {
-      failed = leadership.held() || !(error instanceof LeaseEnded || (error as Error | undefined)?.name === 'AbortError')
+      failed = leadership.held() || !onlySaysStop(error)
       if (failed) this.settings.log(`the work for ${scope} failed`, error)
     }
     const lasted = now() - began, previous = lasted > longestPause ? undefined : this.#pauses.get(scope)

@@ -39,6 +39,10 @@ export class Grants {
     for (const leadership of this.#held.values()) leadership.stop(why)
   }
 
+  loseAll(why: string): void {
+    for (const leadership of this.#held.values()) leadership.lose(why)
+  }
+
   #take({ token, handOver }: Grant): Leadership | undefined {
     const { scope, fenceToken } = token
     let gained
@@ -55,7 +59,7 @@ export class Grants {
   }
 
   #drop(scope: string): void {
-    this.#held.get(scope)?.stop('the cluster took the scope away')
+    this.#held.get(scope)?.lose('the cluster took the scope away')
     this.#held.delete(scope)
     this.#unseen.delete(scope)
   }

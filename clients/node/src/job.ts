@@ -9,7 +9,7 @@ import type { OneScope } from './scope.js'
 import type { Settings } from './settings.js'
 import { after, checkDuration, onAbort, sleep, toDuration } from './time.js'
 import { Turn, type Elected } from './turn.js'
-import { perform } from './work.js'
+import { complete, perform } from './work.js'
 
 /** `ran` is false only if the key has succeeded before or elsewhere. Every other reason not to run is an error. */
 export type JobResult<T> = { ran: true, result: T } | { ran: false, result?: undefined }
@@ -118,6 +118,7 @@ export class Job {
     const cancel = after(maxRunTime, () => { leadership.stop(`the run exceeded its maxRunTime of ${maxRunTime} ms`) })
     try {
       const result = await perform(work, Object.assign(lease, { key: this.#key.fields.key, periodStart: this.#periodStart, attempt }))
+        .then(complete)
       if (told()) throw leadership.stopped.reason // `while (lease.held())` returns early, and must not complete the key
       return result
     } finally {

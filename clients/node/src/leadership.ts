@@ -1,5 +1,6 @@
 import type { Claim, Token } from './api.js'
 import { LeaseEnded } from './errors.js'
+import type { Log } from './log.js'
 import { settled, sleep } from './time.js'
 
 /** One election of this process for one scope. The work sees it through a Lease. */
@@ -7,8 +8,9 @@ export class Leadership {
   readonly claim: Claim
   readonly #stopped = new AbortController()
   readonly #revoked = new AbortController()
+  #over = false // another process may lead; during a handover, that is later than the order to stop
 
-  constructor(readonly token: Token, private readonly leaseIsValid: () => boolean) {
+  constructor(readonly token: Token, private readonly leaseIsValid: () => boolean, private readonly log: Log) {
     this.claim = { scope: token.scope, fenceToken: token.fenceToken }
   }
 
@@ -26,9 +28,17 @@ export class Leadership {
     if (!this.stopped.aborted) this.#stopped.abort(new LeaseEnded(`this process must stop leading ${this.token.scope}: ${why}`))
   }
 
+  /** Stops the work because another process may lead now. It logs that once, unless the work has settled. */
+  lose(why: string): void {
+    const known = this.#over
+    this.#over = true
+    this.stop(why)
+    if (!known) this.log(`lost the lease of ${this.token.scope} under fencing token ${this.token.fenceToken}: ${why}`)
+  }
+
   /** Stops the work, and has the scope released without waiting for it. */
   revoke(why: string): void {
-    this.stop(why)
+    this.lose(why)
     this.#revoked.abort()
   }
 
@@ -37,6 +47,9 @@ export class Leadership {
     const done = settled(work)
     await sleep(Infinity, done, this.stopped)
     await sleep(grace, done, this.#revoked.signal)
+    this.leaseIsValid() // after a pause, the work may settle before the lease's timer fires
+    if (!done.aborted) this.lose('the work has not stopped in time; releasing the scope anyway')
+    this.#over = true
     this.stop('the scope was released')
     return done.aborted
   }

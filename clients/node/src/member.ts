@@ -44,7 +44,7 @@ export class Member {
     const early = this.#openedAt + openEvery - now()
     if (early > 0) await sleep(early, giveUp)
     const identity = await this.settings.identity()
-    const opened = await this.#request({ ...identity, stands, replaces: this.#id }, giveUp)
+    const opened = await this.#request({ ...identity, stands, replaces: this.#id, base: this.#session?.grants.cursor ?? 1 }, giveUp)
     this.#memberId = identity.memberId
     this.#id = opened.session
     this.#openedAt = now()

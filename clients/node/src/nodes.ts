@@ -93,6 +93,7 @@ export class Nodes {
   /**
    * Repeats a write under one id (request-id). An attempt in flight is not cancelled, so that its outcome is known.
    * Nodes before 0.4 refuse the fields that they do not know. The call is then repeated without those listed in `optional`.
+   * If the body has a `base`, a revision from before the call, the cluster never executes a delayed copy of the request.
    */
   async command<T>(path: string, body: object, giveUp: AbortSignal, optional: string[] = []): Promise<T> {
     const fields: Record<string, unknown> = { ...body, requestId: randomUUID() }
@@ -100,8 +101,10 @@ export class Nodes {
       try {
         return await this.insist<T>({ path, body: fields }, giveUp)
       } catch (error) {
-        if (!isRefused(error, 'invalid') || !optional.includes(error.field) || fields[error.field] === undefined) throw error
-        fields[error.field] = undefined
+        const base = Number(isRefused(error, 'too-old') && /: (\d+)$/.exec(error.message)?.[1]) // normal after an idle time
+        if (base > Number(fields.base)) Object.assign(fields, { base, requestId: randomUUID() })
+        else if (isRefused(error, 'invalid') && optional.includes(error.field) && fields[error.field] !== undefined) fields[error.field] = undefined
+        else throw error
       }
     }
   }
@@ -118,8 +121,9 @@ export class Nodes {
   /** Returns the error to throw for a failed call, and leaves the node unless the refusal is final. */
   failed(connection: Connection, error: unknown): Refused | Unavailable {
     const { urls, log } = this.settings
-    // One node may have an outdated configuration, and a new connection may bring a renewed certificate.
-    const mayPass = isRefused(error, 'denied', 'unauthenticated') && this.#denials++ < urls.length
+    // One node may have an outdated configuration, and a new connection may bring a renewed certificate (renewal).
+    // All calls in flight on a connection are refused together, and the spare one may have the same certificate.
+    const mayPass = isRefused(error, 'denied', 'unauthenticated') && (connection.left.aborted || this.#denials++ <= urls.length)
     if (error instanceof Refused && !mayPass && !temporary.includes(error.code)) return error
     const why = `${connection.url.origin}: ${messageOf(error)}`
     if (++this.#failures === 2 * urls.length + 2) log(`no node serves this process; retrying: ${why}`)

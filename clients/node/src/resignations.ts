@@ -56,6 +56,6 @@ export class Resignations {
 
   async #send(body: object): Promise<void> {
     const { path, ended, grants } = this.session
-    grants.saw((await this.nodes.command<{ revision: number }>(`${path}/resign`, body, ended)).revision)
+    grants.saw((await this.nodes.command<{ revision: number }>(`${path}/resign`, { ...body, base: grants.cursor }, ended)).revision)
   }
 }

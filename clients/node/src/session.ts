@@ -32,7 +32,7 @@ export class Session {
     private readonly elected: (leadership: Leadership, session: Session) => void,
   ) {
     this.path = `/control/sessions/${opened.session}`
-    this.grants = new Grants(opened.revision, token => new Leadership(token, () => this.valid()))
+    this.grants = new Grants(opened.revision, token => new Leadership(token, () => this.valid(), settings.log))
     this.#interval = settings.ttl / 5
     this.#short = this.#interval < connectWithin
     void this.#renew()
@@ -45,7 +45,7 @@ export class Session {
   /** The last fifth of the TTL is left for the work to stop, and for a clock that is being slewed. */
   valid(): boolean {
     if (this.#acknowledged && !this.ended.aborted && now() >= this.expiry - this.#interval) {
-      this.end('the lease has expired, because no node answered, the event loop was blocked, or the process was paused')
+      this.#lose('the lease has expired, because no node answered, the event loop was blocked, or the process was paused')
     }
     return !this.ended.aborted
   }
@@ -84,7 +84,12 @@ export class Session {
     if (this.ended.aborted) return
     if (isRefused(error, 'session-ended', 'not-found')) this.expiry = 0
     else this.failure = error as Error
-    this.end(messageOf(error))
+    this.#lose(messageOf(error))
+  }
+
+  #lose(why: string): void {
+    this.end(why)
+    this.grants.loseAll(why)
   }
 
   // A slow keepalive does not delay the next one. That goes to another node, and either answer counts (keepalives).

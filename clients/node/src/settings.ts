@@ -12,6 +12,11 @@ import { Witness } from './witness.js'
 
 const maxEndpoints = 64
 
+interface Credentials {
+  context: SecureContext
+  member: string | undefined
+}
+
 /** A client's options, checked and with their defaults. */
 export class Settings {
   readonly urls: URL[]
@@ -22,6 +27,7 @@ export class Settings {
   readonly witness: Witness | undefined
   readonly #options: ClientOptions
   readonly #files: Pick<Cluster, 'ca' | 'cert' | 'key'>
+  #credentials: Credentials
 
   constructor(options: ClientOptions) {
     this.#options = { ...options }
@@ -34,20 +40,31 @@ export class Settings {
     const { cert, key } = options.cert || options.key || options.bearer ? options : cluster
     if (!cert !== !key) throw new TypeError('only one of cert and key is set; set both, or use a bearer token')
     this.#files = { ca: options.ca ?? cluster.ca, cert, key }
-    this.tls() // reports unusable files now
+    this.#credentials = this.#readCredentials()
     this.witness = Witness.at(options.witness || process.env.OMNIRELAY_WITNESS || cluster.witness)
     for (const url of this.urls) prefetch(url.hostname)
   }
 
-  /** Reads the current certificates. */
+  /** Reads the current certificates (renewal). */
   tls(): SecureContext {
+    try {
+      this.#credentials = this.#readCredentials()
+    } catch {
+      // The last good ones stay in use while the files are being replaced.
+    }
+    return this.#credentials.context
+  }
+
+  #readCredentials(): Credentials {
     const read = (name: 'ca' | 'cert' | 'key'): Buffer | undefined => {
       const path = this.#files[name]
       if (path && (typeof path !== 'string' || path.includes('-----'))) throw new Error(`${name} is not a path`) // never print a key
       return path ? readFileSync(path) : undefined
     }
     try {
-      return createSecureContext({ ca: read('ca'), cert: read('cert'), key: read('key') })
+      const ca = read('ca'), cert = read('cert'), key = read('key')
+      if (ca) new X509Certificate(ca) // createSecureContext accepts any text, and then trusts nobody
+      return { context: createSecureContext({ ca, cert, key }), member: cert && memberOfCertificate(cert) }
     } catch (cause) {
       throw new Error(`ca, cert and key must be the paths of PEM files: ${messageOf(cause)}`, { cause })
     }
@@ -61,7 +78,7 @@ export class Settings {
   /** Returns the fields that describe this process when it opens a session. */
   async identity(): Promise<{ memberId: string, [field: string]: unknown }> {
     const { member, bearer, labels, address, weight } = this.#options
-    const memberId = member ?? (bearer ? memberOfToken(await this.bearer()) : memberOfCertificate(this.#files.cert))
+    const memberId = member ?? (bearer ? memberOfToken(await this.bearer()) : this.#credentials.member)
     if (!memberId) {
       throw new Error('the credential names no member; set the option member, or issue one with `omnirelay cert issue member NAME`')
     }
@@ -85,8 +102,8 @@ function processName(given?: string): string {
   throw new TypeError(`invalid process name "${name.slice(0, 80)}"; use up to 128 letters, digits, dots, underscores or hyphens`)
 }
 
-function memberOfCertificate(path?: string): string | undefined {
-  return path && /URI:spiffe:\/\/[^/]+\/member\/([^,]+)/.exec(new X509Certificate(readFileSync(path)).subjectAltName ?? '')?.[1]
+function memberOfCertificate(pem: Buffer): string | undefined {
+  return /URI:spiffe:\/\/[^/]+\/member\/([^,]+)/.exec(new X509Certificate(pem).subjectAltName ?? '')?.[1]
 }
 
 function memberOfToken(token = ''): string | undefined {

@@ -77,10 +77,7 @@ export class Turn {
   /** Waits for the work. If the work does not stop in time, the scope is released meanwhile. */
   async hold<T>(leadership: Leadership, work: Promise<T>): Promise<T> {
     this.#cancels.push(onAbort(this.options.signal, () => { leadership.stop('the signal was aborted') }))
-    if (!await leadership.outlast(work, this.settings.grace)) {
-      this.settings.log(`the work for ${this.scope} has not stopped in time; releasing the scope anyway`)
-      await this.member.close()
-    }
+    if (!await leadership.outlast(work, this.settings.grace)) await this.member.close()
     return work
   }
 

@@ -1,6 +1,6 @@
 import { ChildProcess } from 'node:child_process'
 import { Writable } from 'node:stream'
-import { types } from 'node:util'
+import { inspect, types } from 'node:util'
 import type { Lease, Work } from './lease.js'
 
 /** Refuses a function whose return would not mean that its work has ended. */
@@ -14,17 +14,71 @@ export function checkWork(work: unknown): void {
 
 /** Calls the work, and settles when it has run to its end. */
 export async function perform<T, L extends Lease>(work: Work<T, L>, lease: L): Promise<T> {
-  const result = await work(lease)
-  if (Array.isArray(result) && result.some(types.isPromise)) { // as from items.map(async ...)
-    await Promise.allSettled(result)
-    await Promise.all(result)
+  let result = await work(lease)
+  if (Array.isArray(result) && result.some(isThenable)) { // as from items.map(async ...)
+    // A query builder runs each time that it is awaited, so the caller gets its promise instead.
+    const started = result.map((part: unknown) => isThenable(part) ? Promise.resolve(part) : part)
+    await settle(started)
+    if (result.some((part, i) => part !== started[i])) result = started as Awaited<T>
   }
-  if (types.isGeneratorObject(result)) throw new TypeError('the work returned a generator, which has not run; iterate over it in the work')
-  if (result instanceof ChildProcess && result.exitCode === null && result.signalCode === null) {
-    throw new TypeError('the work returned a child process that has not exited; await its exit, and throw if it failed')
-  }
+  refuseUnfinished(result)
   if (result instanceof Writable && !result.writableFinished) {
     throw new TypeError('the work returned a stream that has not finished; await pipeline() from node:stream/promises')
   }
   return result
+}
+
+/** Awaits or refuses the unfinished work in the result of a job, within arrays, sets, maps and plain objects at any depth. */
+export async function complete<T>(result: T): Promise<T> {
+  const seen = new Set<unknown>()
+  for (let found: unknown[] = [result]; found.length > 0;) {
+    const parts = [...partsOf(found, seen)]
+    found = await settle(parts.filter(part => isThenable(part) && !isRejected(part)))
+    parts.forEach(refuseUnfinished)
+  }
+  return result
+}
+
+// Waits for all, so that none outlives the lease, and then throws the first error.
+async function settle(parts: unknown[]): Promise<unknown[]> {
+  return (await Promise.allSettled(parts)).map(outcome => {
+    if (outcome.status === 'rejected') throw outcome.reason
+    return outcome.value
+  })
+}
+
+// Yields each object once. It calls no getter of a plain object.
+function* partsOf(values: unknown[], seen: Set<unknown>): Generator<object> {
+  for (const queue: Iterable<unknown>[] = [values]; queue.length > 0;) {
+    for (const part of queue.pop() ?? []) {
+      if (typeof part !== 'object' || part === null || seen.has(part)) continue
+      seen.add(part)
+      if (Array.isArray(part) || part instanceof Set || part instanceof Map) queue.push(part)
+      else if (isThenable(part) || !isPlain(part)) yield part
+      else queue.push(Object.keys(part).map((key): unknown => Object.getOwnPropertyDescriptor(part, key)?.value))
+    }
+  }
+}
+
+function isPlain(value: object): boolean {
+  const prototype: unknown = Object.getPrototypeOf(value)
+  return prototype === null || Object.getPrototypeOf(prototype) === null
+}
+
+function isThenable(value: unknown): value is PromiseLike<unknown> {
+  return typeof value === 'object' && value !== null && typeof Reflect.get(value, 'then') === 'function'
+}
+
+// The work may have handled the rejection. If it has not, Node.js reports that, unless a handler is added here.
+function isRejected(value: unknown): boolean {
+  return types.isPromise(value) && /^[^{]*\{\s*<rejected>/.test(inspect(value, { depth: 0, colors: false, customInspect: false }))
+}
+
+function refuseUnfinished(part: unknown): void {
+  if (types.isGeneratorObject(part) || Object.prototype.toString.call(part) === '[object Iterator Helper]') {
+    throw new TypeError('the work returned a generator, which has not run; iterate over it in the work')
+  }
+  if (part instanceof ChildProcess && part.exitCode === null && part.signalCode === null) {
+    throw new TypeError('the work returned a child process that has not exited; await its exit, and throw if it failed')
+  }
 }

@@ -10,5 +10,7 @@ const passes = scenario => async () => {
 export default function () {
   it('keeps a connection to the next node until a short lease ends', passes('spare'))
   it('stays with a node that refuses a wait for views during a short lease', passes('unavailable'))
+  it('reconnects to a single node that refuses several calls for an expired certificate', passes('expired'))
+  it('keeps the base of an opening or a back-off until it is too old', passes('base'))
   it('waits less for a name server if the TTL is short', passes('lookup'))
 }

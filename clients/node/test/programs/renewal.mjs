@@ -9,8 +9,8 @@ import { mock } from 'node:test'
 import { setImmediate as turn } from 'node:timers/promises'
 
 const internal = name => import(new URL(`${name}.js`, import.meta.resolve('@omnirelay/leadership')))
-const [{ Connection }, { lookupFor }, { Nodes }, { Session }] =
-  await Promise.all(['connection', 'lookup', 'nodes', 'session'].map(internal))
+const [{ Connection }, { lookupFor }, { Member }, { Nodes }, { Resignations }, { Session }] =
+  await Promise.all(['connection', 'lookup', 'member', 'nodes', 'resignations', 'session'].map(internal))
 
 let time = 0
 performance.now = () => time
@@ -26,19 +26,23 @@ async function pass(ms) {
 }
 
 const calls = [], last = verb => calls.findLast(call => call.path.endsWith(verb))
-Connection.prototype.send = function ({ path }) {
+Connection.prototype.send = function ({ path, body: request }) {
   return new Promise(resolve => {
     const answer = (body, statusCode = 200) => resolve(Object.assign(Readable.from([JSON.stringify(body)]), { statusCode }))
-    calls.push({ path, via: this, answer })
+    calls.push({ path, request: { ...request }, via: this, answer })
   })
 }
 
-async function open() {
-  const settings = { ttl: 200, urls: [1, 2, 3].map(port => new URL(`https://127.0.0.1:${port}`)), log() {} }
-  const session = new Session(settings, new Nodes(settings), { session: 1, revision: 1 }, () => {})
+function settingsFor(ports) {
+  return { ttl: 200, urls: ports.map(port => new URL(`https://127.0.0.1:${port}`)), log() {}, identity: () => ({}) }
+}
+
+async function open(ports = [1, 2, 3]) {
+  const settings = settingsFor(ports), nodes = new Nodes(settings)
+  const session = new Session(settings, nodes, { session: 1, revision: 1 }, () => {})
   last('keepalive').answer({ lease: '10s' })
   await pass(5)
-  return { session, first: last('keepalive').via }
+  return { session, nodes, first: last('keepalive').via }
 }
 
 const scenarios = {
@@ -67,6 +71,34 @@ const scenarios = {
     last('await').answer({ code: 'unavailable' }, 503)
     await pass(45)
     assert.equal(last('keepalive').via, first)
+  },
+
+  async expired() {
+    const { session, first } = await open([1])
+    await pass(40)
+    for (const verb of ['await', 'keepalive']) last(verb).answer({ code: 'unauthenticated' }, 401)
+    await pass(30)
+    assert.ok(session.valid())
+    assert.notEqual(last('keepalive').via, first)
+  },
+
+  async base() {
+    const { session, nodes } = await open()
+    void new Member(settingsFor([1])).open([], new AbortController().signal, () => {})
+    new Resignations(nodes, session).resign({ token: { scope: 'a' }, claim: {} }, true)
+    await pass(1)
+    const both = () => [last('sessions'), last('resign')], first = both()
+    session.grants.saw(5)
+    for (const call of first) call.answer({ code: 'unavailable' }, 503)
+    await pass(30)
+    for (const [i, retry] of both().entries()) {
+      assert.notEqual(retry, first[i])
+      assert.deepEqual(retry.request, { ...first[i].request, base: 1 })
+      retry.answer({ code: 'too-old', field: 'base', detail: 'send it again with this revision: 90000' }, 409)
+    }
+    await pass(5)
+    assert.deepEqual(both().map(({ request }, i) => [request.base, request.requestId === first[i].request.requestId]), [[90000, false], [90000, false]])
+    assert.ok(session.valid())
   },
 
   async lookup() {
