@@ -6,9 +6,21 @@
 leadership.aio has the same calls for asyncio, and leadership.guard has middleware that rejects former leaders.
 """
 
-from ._errors import Busy, GaveUp, HistoryLost, LeadershipError, LeaseEnded, NoAttemptsLeft, NotRecorded, Refused, Superseded
+from ._errors import (
+    Busy,
+    GaveUp,
+    HistoryLost,
+    LeadershipError,
+    LeaseEnded,
+    NoAttemptsLeft,
+    NotRecorded,
+    Refused,
+    StaleToken,
+    Superseded,
+)
 from ._lease import Lease, Outcome
 from ._options import ClusterOptions, JobOptions, LeadOptions, Options, Scope
+from ._postgres import fenced
 from ._threads import lead, leader, once, once_per, run, watch
 from ._watch import Event, Leader
 
@@ -30,7 +42,9 @@ __all__ = [
     "Outcome",
     "Refused",
     "Scope",
+    "StaleToken",
     "Superseded",
+    "fenced",
     "lead",
     "leader",
     "once",

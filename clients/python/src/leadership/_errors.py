@@ -20,6 +20,17 @@ class LeaseEnded(LeadershipError):
     """The work must stop, or has stopped early, because its leadership ended."""
 
 
+class StaleToken(LeadershipError):
+    """A guard refused a fencing token, because the scope has a newer leader. The work must stop."""
+
+    def __init__(self, scope: str, fence: int, required: int) -> None:
+        super().__init__(scope, fence, required)
+        self.scope, self.fence, self.required = scope, fence, required
+
+    def __str__(self) -> str:
+        return f'stale leader of "{self.scope}": fence {self.fence}, at least {self.required} is required'
+
+
 class Busy(LeadershipError):
     """Another process leads the scope, and the caller passed wait=False."""
 
