@@ -5,7 +5,8 @@
 //
 // Install the guard with [Migration], then write through [Run]. No admitted transaction commits after one with a higher
 // fencing token of the same scope. This holds at every isolation level, for any number of processes and across
-// restarts, because the high-water mark is a row in the same database.
+// restarts, because the high-water mark is a row in the same database. To refuse writes that skip Run, also call
+// leadership_fence.guard on each table, with require_fence => true.
 //
 // A paused leader cannot block its successor for long. The server ends an admitted transaction that stays idle for 10
 // seconds. A successor that has waited that long also terminates the sessions of former leaders, if the owner of the
