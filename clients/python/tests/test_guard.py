@@ -1,12 +1,16 @@
-"""The middleware, called directly. test_hosts.py runs it in real servers."""
+"""The middleware, called directly. tests/guards, in the root of the repository, runs it in real servers."""
 
 import asyncio
+import io
 import json
+import threading
 import wsgiref.util
 import wsgiref.validate
 from collections.abc import Callable, Iterator
 from typing import Any
+from unittest import mock
 
+from leadership._marks import Admission, Marks
 from leadership.guard import ASGIGuard, Authority, WSGIGuard
 
 from .support import Case
@@ -110,3 +114,122 @@ class ASGITest(WSGITest):
 
     def test_a_websocket_does_not_bypass_the_guard(self) -> None:
         self.assertEqual(self.serve(self.fail, {"type": "websocket", "path": "/a"}), [{"type": "websocket.close", "code": 1008}])
+
+
+class WSGIRequestTest(Case):
+    def serve(self, app: Callable[[dict[str, Any]], Any], stream: object = None, length: int = 0) -> Any:
+        environ = {
+            "HTTP_LEADERSHIP_SCOPE": "a",
+            "HTTP_LEADERSHIP_FENCE": "7",
+            "wsgi.input": stream,
+            "CONTENT_LENGTH": str(length),
+        }
+        return WSGIGuard(lambda environ, _: app(environ), scope="a", marks=self.dir)(environ, mock.Mock())
+
+    def test_every_way_to_read_reports_a_truncated_body(self) -> None:
+        def into(body: Any) -> bytes:
+            buffer = bytearray(9)
+            return bytes(buffer[: body.readinto(buffer)])
+
+        def read(way: Callable[[Any], bytes], length: int) -> bytes:
+            return b"".join(self.serve(lambda environ: [way(environ["wsgi.input"])], io.BytesIO(b"a\nbc"), length))
+
+        ways: list[Callable[[Any], bytes]] = [into, b"".join, lambda body: b"".join(body.readlines())]
+        ways += [lambda body: body.read(), lambda body: body.read(-1), lambda body: body.read(0) + body.read(5)]
+        ways += [lambda body: body.readline(1) + body.readline() + body.readline(9)]
+        for way in ways:
+            self.assertEqual(read(way, 4), b"a\nbc")
+            self.assertRaisesRegex(OSError, "1 bytes early", read, way, 5)
+
+    def test_a_response_that_is_dropped_unclosed_does_not_block_the_successor(self) -> None:
+        response = self.serve(lambda _: [b""])
+        self.assertIsNone(Marks(self.dir).admit("a", 8))
+        del response
+        self.assertIsNotNone(Marks(self.dir).admit("a", 8))
+
+
+class ASGIRequestTest(Case):
+    """The client has fence 7, sends its body and disconnects."""
+
+    def request(self, app: Any, abandon_after: float = 3600) -> "asyncio.Task[None]":
+        messages = [{"type": "http.request"}]
+
+        async def receive() -> dict[str, str]:
+            return messages.pop() if messages else {"type": "http.disconnect"}
+
+        guard = ASGIGuard(app, scope="a", marks=self.dir, abandon_after=abandon_after)
+        headers = [(name.encode(), value.encode()) for name, value in under(7)]
+        return asyncio.create_task(guard({"type": "http", "headers": headers}, receive, mock.AsyncMock()))
+
+    async def successor(self) -> None:
+        async with asyncio.timeout(60):
+            while not Marks(self.dir).admit("a", 8):  # noqa: ASYNC110
+                await asyncio.sleep(0.01)
+
+    def test_a_request_that_is_cancelled_while_it_enters_leaves_no_admission(self) -> None:
+        admit, entered, cancelled = Marks.admit, threading.Event(), threading.Event()
+        kept: list[Admission | None] = []  # so that the garbage collector cannot help
+
+        def slowly(marks: Marks, scope: str, fence: int) -> Admission | None:
+            kept.append(admit(marks, scope, fence))
+            entered.set()
+            cancelled.wait()
+            return kept[0]
+
+        async def main() -> None:
+            with mock.patch.object(Marks, "admit", slowly):
+                request = self.request(self.fail)
+                await asyncio.to_thread(entered.wait)
+            request.cancel()
+            await asyncio.wait([request])
+            cancelled.set()
+            await self.successor()
+
+        asyncio.run(main())
+
+    def test_cancellation_reaches_an_application_that_does_not_listen(self) -> None:
+        async def main() -> None:
+            async def app(*_: object) -> None:
+                request.cancel()
+                await asyncio.Future()
+
+            request = self.request(app)
+            await asyncio.wait([request])
+            self.assertTrue(request.cancelled())
+            await self.successor()
+
+        asyncio.run(main())
+
+    def test_a_disconnect_is_reported_after_abandon_after_or_to_a_view_that_polls(self) -> None:
+        seen: list[str] = []
+
+        async def listens(_: object, receive: Any, send: object) -> None:
+            await receive()
+            seen.append((await receive())["type"])
+
+        async def polls(_: object, receive: Any, send: object) -> None:
+            await receive()
+            with self.assertRaises(TimeoutError):
+                await asyncio.wait_for(receive(), 0.01)
+            seen.append((await receive())["type"])
+
+        async def main() -> None:
+            await asyncio.wait_for(asyncio.gather(self.request(listens, 0.01), self.request(polls)), 60)
+
+        asyncio.run(main())
+        self.assertEqual(seen, ["http.disconnect"] * 2)
+
+    def test_a_thread_that_the_application_detaches_does_not_block_the_successor(self) -> None:
+        stop = threading.Event()
+
+        async def app(*_: object) -> None:
+            asyncio.get_running_loop().run_in_executor(None, stop.wait)
+
+        async def main() -> None:
+            try:
+                await self.request(app)
+                await self.successor()
+            finally:
+                stop.set()
+
+        asyncio.run(main())

@@ -10,7 +10,10 @@ from ._marks import Admission, Marks, Stale
 from ._nodes import log
 from ._options import Path, seconds
 
-RETRY_EVERY = 0.01  # seconds
+RETRY_EVERY = 0.01  # seconds between a successor's attempts to enter
+CHECK_EVERY = 0.1  # seconds between a running request's checks for a successor
+
+_RESPONSE_GRACE = 1  # seconds that a response may take after a successor has arrived
 
 _MAX_FENCE = 2**53 - 1
 _NUMBER = "[1-9][0-9]{0,15}", f"a number from 1 to {_MAX_FENCE}"
@@ -67,6 +70,24 @@ def read_authority(header: Callable[[str], str], scope: str) -> Authority:
     return Authority(scope, int(header("leadership-fence")))
 
 
+def stale_token(authority: Authority, required: int) -> Rejection:
+    detail = f"fencing token {authority.fence} of {authority.scope} is stale; at least {required} is required"
+    return Rejection("stale-token", detail, scope=authority.scope, fence=authority.fence, required=required)
+
+
+class Stall:
+    """Decides when to end a request that keeps a successor waiting for its client. Ask it every CHECK_EVERY seconds."""
+
+    def __init__(self, admission: Admission) -> None:
+        self._admission, self._waited = admission, 0.0
+
+    def too_long(self, *, reading: bool, responding: bool) -> bool:
+        if not (reading or responding) or not self._admission.overtaken():
+            return False
+        self._waited += CHECK_EVERY
+        return reading or self._waited >= _RESPONSE_GRACE
+
+
 class Gate:
     def __init__(self, marks: Path, patience: float) -> None:
         self.patience = seconds("patience", patience)
@@ -78,8 +99,7 @@ class Gate:
         try:
             admission = self._marks.admit(scope, fence)
         except Stale as stale:
-            detail = f"fencing token {fence} of {scope} is stale; at least {stale.required} is required"
-            raise Rejection("stale-token", detail, scope=scope, fence=fence, required=stale.required) from None
+            raise stale_token(authority, stale.required) from None
         except OSError as error:
             log.error("cannot read or save the high-water mark of %s: %s", scope, error)
             raise Rejection("guard-not-ready", "the high-water mark cannot be read or saved; see the server's log") from None

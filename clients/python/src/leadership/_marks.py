@@ -23,15 +23,27 @@ class Stale(Exception):
 class Admission:
     """Keeps higher fencing tokens waiting until it is closed."""
 
-    def __init__(self, file: io.FileIO) -> None:
+    def __init__(self, file: io.FileIO, mark_path: str, fence: int) -> None:
         self._file, self._pid = file, os.getpid()
+        self._mark_path, self.fence = mark_path, fence
+
+    def mark(self) -> int:
+        """Return the scope's high-water mark, which a successor in any process raises before it waits."""
+        try:
+            with io.FileIO(self._mark_path) as file:
+                return _read(file)
+        except OSError:  # the next admission reports it
+            return self.fence
+
+    def overtaken(self) -> bool:
+        return self.mark() > self.fence
 
     def close(self) -> None:
         if not self._file.closed and os.getpid() == self._pid:  # a forked child shares the lock, and must leave it alone
             _unlock(self._file)
         self._file.close()
 
-    __del__ = close  # a cancelled request may never receive its admission
+    __del__ = close  # for a request whose event loop has stopped
 
 
 class Marks:
@@ -53,7 +65,7 @@ class Marks:
             if fence > highest:
                 _write(mark, fence)
             run = _open(path + ".run")
-            admission = Admission(run)
+            admission = Admission(run, path + ".mark", fence)
             if _read(run) != fence:
                 try:
                     fcntl.flock(run, fcntl.LOCK_EX | fcntl.LOCK_NB)

@@ -2,28 +2,28 @@
 
 Once a request has run under one token, none runs under a lower token of that scope. That holds across restarts, and among
 all processes that share the directory of marks. An admitted request has its Authority under the key "leadership.authority".
+Under "leadership.overtaken" it has a function that reports whether a newer leader has arrived.
+docs/reference/http-guards.md has the rules.
 """
 
 import asyncio
-import contextlib
+import concurrent.futures
 import http
 import time
-from collections.abc import Awaitable, Callable, Iterable, Iterator, MutableMapping
-from typing import Any
+from collections.abc import Callable, Iterable
 from wsgiref.types import StartResponse, WSGIApplication, WSGIEnvironment
 
-from . import _clock
-from ._gate import RETRY_EVERY, Authority, Gate, Rejection, read_authority
+from . import _clock, _wsgi
+from ._asgi import App, Exchange, Message, Receive, Send
+from ._gate import RETRY_EVERY, Authority, Gate, Rejection, read_authority, stale_token
 from ._marks import Admission
-from ._options import Path
+from ._options import Path, seconds
 
 __all__ = ["ASGIGuard", "Authority", "WSGIGuard"]
 
-_KEY = "leadership.authority"
 
-_Message = MutableMapping[str, Any]
-_Receive = Callable[[], Awaitable[_Message]]
-_Send = Callable[[_Message], Awaitable[None]]
+def _entries(authority: Authority, admission: Admission) -> dict[str, object]:
+    return {"leadership.authority": authority, "leadership.overtaken": admission.overtaken}
 
 
 class WSGIGuard:
@@ -50,46 +50,32 @@ class WSGIGuard:
         except Rejection as rejection:
             start_response(f"{rejection.status} {http.HTTPStatus(rejection.status).phrase}", rejection.headers)
             return [rejection.body]
-        try:
-            environ[_KEY] = authority
-            return _GuardedBody(self._app(environ, start_response), admission)
-        except BaseException:
-            admission.close()
-            raise
-
-
-class _GuardedBody:
-    """Keeps the admission until the server closes the body, because an application can still act while it is iterated."""
-
-    def __init__(self, body: Iterable[bytes], admission: Admission) -> None:
-        self._body, self._admission = body, admission
-
-    def __iter__(self) -> Iterator[bytes]:
-        return iter(self._body)
-
-    def close(self) -> None:
-        with contextlib.closing(self._admission):
-            if hasattr(self._body, "close"):
-                self._body.close()
+        environ.update(_entries(authority, admission))
+        return _wsgi.serve(self._app, environ, start_response, admission)
 
 
 class ASGIGuard:
     """Like WSGIGuard, for an ASGI application under asyncio. A scope function gets the ASGI connection scope.
 
-    A WebSocket on a guarded path is refused, because it would keep the next leader waiting for as long as it is open.
+    If the client disconnects after its upload, the framework learns of it when the response begins, or after abandon_after
+    seconds. A WebSocket on a guarded path is refused, because it would keep the next leader waiting for as long as it is open.
     """
 
     def __init__(
         self,
-        app: Callable[[Any, Any, Any], Awaitable[None]],
+        app: App,
         *,
-        scope: str | Callable[[_Message], str | None],
+        scope: str | Callable[[Message], str | None],
         marks: Path,
         patience: float = 5,
+        abandon_after: float = 30,
     ) -> None:
         self._app, self._scope, self._gate = app, scope, Gate(marks, patience)
+        self._abandon_after = seconds("abandon_after", abandon_after)
+        # The views of a former leader can occupy every thread of the loop's own pool.
+        self._threads = concurrent.futures.ThreadPoolExecutor(thread_name_prefix="leadership guard")
 
-    async def __call__(self, scope: _Message, receive: _Receive, send: _Send) -> None:
+    async def __call__(self, scope: Message, receive: Receive, send: Send) -> None:
         wanted = None if scope["type"] == "lifespan" else self._scope(scope) if callable(self._scope) else self._scope
         if wanted is None:
             await self._app(scope, receive, send)
@@ -98,19 +84,37 @@ class ASGIGuard:
         else:
             await self._guard(wanted, scope, receive, send)
 
-    async def _guard(self, wanted: str, request: _Message, receive: _Receive, send: _Send) -> None:
+    async def _guard(self, wanted: str, request: Message, receive: Receive, send: Send) -> None:
         def header(name: str) -> str:
             return b",".join(value for key, value in request["headers"] if key.lower() == name.encode()).decode("latin-1")
 
         try:
             authority = read_authority(header, wanted)
             arrived = _clock.now()
-            while not (admission := await asyncio.to_thread(self._gate.try_enter, authority, arrived)):  # noqa: ASYNC110
+            while not (admission := await self._try_enter(authority, arrived)):  # noqa: ASYNC110
                 await asyncio.sleep(RETRY_EVERY)  # the earlier request may be in another process
         except Rejection as rejection:
-            headers = [(name.encode(), value.encode()) for name, value in rejection.headers]
-            await send({"type": "http.response.start", "status": rejection.status, "headers": headers})
-            await send({"type": "http.response.body", "body": rejection.body})
+            await _reject(rejection, send)
             return
-        with contextlib.closing(admission):
-            await self._app({**request, _KEY: authority}, receive, send)
+        exchange = Exchange(admission, receive, send, self._abandon_after)
+        if not await exchange.run(self._app, {**request, **_entries(authority, admission)}):
+            await _reject(stale_token(authority, admission.mark()), send)
+
+    async def _try_enter(self, authority: Authority, arrived: float) -> Admission | None:
+        attempt = self._threads.submit(self._gate.try_enter, authority, arrived)
+        try:
+            return await asyncio.wrap_future(attempt)
+        except asyncio.CancelledError:
+            attempt.add_done_callback(_discard)
+            raise
+
+
+def _discard(attempt: concurrent.futures.Future[Admission | None]) -> None:
+    if not attempt.cancelled() and not attempt.exception() and (admission := attempt.result()):
+        admission.close()
+
+
+async def _reject(rejection: Rejection, send: Send) -> None:
+    headers = [(name.encode(), value.encode()) for name, value in rejection.headers]
+    await send({"type": "http.response.start", "status": rejection.status, "headers": headers})
+    await send({"type": "http.response.body", "body": rejection.body})
