@@ -5,6 +5,7 @@ import { request } from 'node:http'
 import { join } from 'node:path'
 import { it } from 'node:test'
 import express from 'express'
+import fastify from 'fastify'
 import { authorityOf, Guard, lead, StaleToken } from '@omnirelay/leadership'
 import { deferred, printed, program, start, temporary, ttl, until } from './support.mjs'
 
@@ -90,6 +91,50 @@ export default function () {
     await assert.rejects(status(`${url}/abandon`, 's', 3, { signal: leave.signal }), { name: 'AbortError' })
     assert.equal(await status(url, 's', 4), 200)
     assert.equal((await fetch(`${url}/health`)).status, 200)
+  })
+
+  it('refuses a former leader\'s handler whose turn comes after a timeout has answered', async t => {
+    const resume = deferred(), outcome = deferred()
+    const url = await serve(t, express().use(new Guard(temporary()).middleware('s'))
+      .post('/', (request, response) => response.end())
+      .post('/late', (request, response, next) => {
+        response.status(504).end()
+        resume.promise.then(next)
+      }, () => outcome.resolve('written'))
+      .use((error, request, response, next) => next(outcome.resolve(error.name))))
+    assert.equal(await status(`${url}/late`, 's', 1), 504)
+    assert.equal(await status(url, 's', 2), 200)
+    resume.resolve()
+    assert.equal(await outcome.promise, 'StaleToken')
+  })
+
+  it('waits for an async handler beyond the default of abandonAfter', async () => {
+    const service = program('abandoned.mjs', temporary())
+    assert.deepEqual([await service.line('after a minute'), await service.line('after the write')], ['GuardNotReady', 'admitted'])
+  })
+
+  it('waits for a Fastify handler that replies from a callback after its client has gone', async t => {
+    const guard = new Guard(temporary(), { patience: 50, abandonAfter: Infinity }), app = fastify({ forceCloseConnections: true })
+    let entered, fence = 0
+    const later = reply => reply.raw.on('close', () => entered.resolve({ reply })) && entered.leave.abort()
+    app.post('/', guard.fastify('s', function (request) { return { same: this === app, fence: authorityOf(request.raw).fence } }))
+    app.post('/plain', guard.fastify('s', (request, reply) => { later(reply) }))
+    app.post('/async', guard.fastify('s', async (request, reply) => later(reply) ?? reply))
+    app.post('/open', guard.fastify(() => null, async () => 'open'))
+    const url = await app.listen({ host: '127.0.0.1', port: 0 })
+    t.after(() => app.close())
+    for (const path of ['/plain', '/async']) {
+      assert.equal(await status(url, 's', ++fence), 200)
+      entered = { ...deferred(), leave: new AbortController() }
+      await assert.rejects(post(url + path, 's', fence, { signal: entered.leave.signal }))
+      const { reply } = await entered.promise
+      assert.equal((await post(url, 's', ++fence)).status, 503)
+      reply.send('written')
+      assert.equal(await status(url, 's', fence), 200)
+    }
+    assert.deepEqual((await app.inject({ method: 'POST', url: '/', headers: headers('s', fence) })).json(), { same: true, fence })
+    assert.equal(await status(url, 's', fence + 1), 200)
+    assert.equal((await app.inject({ method: 'POST', url: '/open' })).body, 'open')
   })
 
   it('keeps its marks across a restart, and admits nothing that it cannot save', async () => {

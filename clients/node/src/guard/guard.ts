@@ -5,9 +5,10 @@ import { safeLog, type Log } from '../log.js'
 import { checkNames, type Names } from '../options.js'
 import { checkScopeId } from '../scope.js'
 import { checkDuration, settled, sleep } from '../time.js'
+import { fastifyHandler, type RawReply, type RawRequest } from './fastify.js'
 import { Gate, type Action } from './gate.js'
 import { raiseMark } from './marks.js'
-import { middleware, type Middleware, type ScopeOf } from './middleware.js'
+import { middleware, type Context, type Middleware, type ScopeOf } from './middleware.js'
 import { Peers } from './peers.js'
 
 const maxGates = 16_384 // beyond that, idle scopes are read from disk again
@@ -15,7 +16,10 @@ const maxGates = 16_384 // beyond that, idle scopes are read from disk again
 export interface GuardOptions {
   /** How long a new leader waits for the requests of former leaders before it is told to retry. The default is 5 s. */
   patience?: number | undefined
-  /** How long a request counts as running if its client has gone and its handler never ends the response. The default is 30 s. */
+  /**
+   * How long a request counts as running if its client has gone and its handler never ends the response. The default is 30 s, and
+   * no limit while an async handler has its whole request and has not begun the response.
+   */
   abandonAfter?: number | undefined
   /** Receives warnings. The default writes them to standard error. */
   log?: Log | undefined
@@ -25,7 +29,7 @@ export interface GuardOptions {
 export class Guard {
   readonly #directory: string
   readonly #patience: number
-  readonly #abandonAfter: number
+  readonly #context: Context
   readonly #log: Log
   readonly #peers: Peers
   readonly #gates = new Map<string, Gate>()
@@ -38,8 +42,10 @@ export class Guard {
     if (!directory) throw new TypeError('the guard needs a directory for its high-water marks, such as /var/lib/ledger/marks')
     this.#directory = resolve(directory)
     this.#patience = checkDuration('patience', options.patience ?? 5000, 1)
-    this.#abandonAfter = checkDuration('abandonAfter', options.abandonAfter ?? 30_000, 0)
     this.#log = safeLog(options.log)
+    const abandonAfter = options.abandonAfter ?? undefined
+    if (abandonAfter !== undefined) checkDuration('abandonAfter', abandonAfter, 0)
+    this.#context = { enter: (scope, fence) => this.#enter(scope, fence), abandonAfter, log: this.#log }
     this.#peers = new Peers(this.#directory, async (scope, fence) => {
       const gate = this.#gates.get(scope)
       gate?.raise(fence)
@@ -47,11 +53,19 @@ export class Guard {
     })
   }
 
-  /** Returns Express or Connect middleware that admits only the current leader of a scope, until the handler ends the response. */
+  /** Returns Express or Connect middleware that admits only the current leader of a scope, until the request's work has ended. */
   middleware<R extends IncomingMessage = IncomingMessage>(scope: string | ScopeOf<R>): Middleware<R> {
-    if (typeof scope !== 'function') checkScopeId(scope)
-    const scopeOf = typeof scope === 'function' ? scope : () => scope
-    return middleware(scopeOf, { enter: (id, fence) => this.#enter(id, fence), abandonAfter: this.#abandonAfter, log: this.#log })
+    return middleware(toScopeOf(scope), this.#context)
+  }
+
+  /** Wraps the handler of a Fastify route, so that it runs only for the current leader of a scope. */
+  fastify<H extends (request: never, reply: never) => unknown>(scope: string, handler: H): H
+  /** With a scope function, TypeScript needs the route's type argument, as in `app.post<{ Params: P }>`. */
+  fastify<Q extends RawRequest, P extends RawReply, T>(
+    scope: string | ScopeOf<Q>, handler: (request: Q, reply: P) => T,
+  ): (request: Q, reply: P) => Promise<Awaited<T>>
+  fastify(scope: string | ScopeOf<RawRequest>, handler: (request: RawRequest, reply: RawReply) => unknown): unknown {
+    return fastifyHandler(toScopeOf(scope), handler, this.#context)
   }
 
   /** Calls an action under a fence, or throws {@link StaleToken} or {@link GuardNotReady}. A higher fence aborts the signal and waits. */
@@ -107,4 +121,10 @@ export class Guard {
     this.#gates.set(scope, gate = new Gate(scope))
     return gate
   }
+}
+
+function toScopeOf<R>(scope: string | ScopeOf<R>): ScopeOf<R> {
+  if (typeof scope === 'function') return scope
+  checkScopeId(scope)
+  return () => scope
 }

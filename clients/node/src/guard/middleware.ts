@@ -1,10 +1,10 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { messageOf } from '../errors.js'
-import type { Log } from '../log.js'
 import { checkScopeId } from '../scope.js'
-import { onAbort } from '../time.js'
+import { aroundHandlers } from './express.js'
 import type { Action } from './gate.js'
-import { claimOf, pathOf, Problem, sendProblem } from './protocol.js'
+import { Hold, type HoldOptions } from './hold.js'
+import { claimOf, Problem, problemOf } from './protocol.js'
 
 /** Returns the scope that a request acts on, or null for a request that needs no leader. An error results in status 400. */
 export type ScopeOf<R> = (request: R) => string | null
@@ -19,10 +19,8 @@ export interface Authority {
   signal: AbortSignal
 }
 
-interface Context {
+export interface Context extends HoldOptions {
   enter: (scope: string, fence: number) => Promise<Action>
-  abandonAfter: number
-  log: Log
 }
 
 // The ES module and the CommonJS module can both be loaded in one program, and share this key.
@@ -35,23 +33,31 @@ export function authorityOf(request: IncomingMessage): Authority {
   return found
 }
 
-export function middleware<R extends IncomingMessage>(scopeOf: ScopeOf<R>, context: Context): Middleware<R> {
-  const admit = async (request: R, response: ServerResponse): Promise<boolean> => {
-    const scope = wantedScope(scopeOf, request)
-    if (scope === null) return true
-    const fence = claimOf(request, scope), action = await context.enter(scope, fence)
-    if (response.closed || response.writableEnded || action.signal.aborted) {
-      action.end()
-      action.signal.throwIfAborted()
-      return false
-    }
-    Reflect.set(request, authority, { scope, fence, signal: action.signal })
-    holdUntilEnd(action, request, response, context)
-    return true
+/** Resolves to the hold of an admitted request, to true if it needs no leader, and to false if it was answered or closed meanwhile. */
+export async function admit(
+  scopeOf: () => string | null, request: IncomingMessage, response: ServerResponse, context: Context,
+): Promise<Hold | boolean> {
+  const scope = wantedScope(scopeOf)
+  if (scope === null) return true
+  const fence = claimOf(request, scope), action = await context.enter(scope, fence)
+  if (response.closed || response.writableEnded || action.signal.aborted) {
+    action.end()
+    action.signal.throwIfAborted()
+    return false
   }
+  Reflect.set(request, authority, { scope, fence, signal: action.signal })
+  return new Hold(action, request, response, context)
+}
+
+export function middleware<R extends IncomingMessage>(scopeOf: ScopeOf<R>, context: Context): Middleware<R> {
   return (request, response, next) => {
-    admit(request, response).then(admitted => { if (admitted) next() }, (error: unknown) => {
-      if (!sendProblem(request, response, error)) next(error)
+    admit(() => scopeOf(request), request, response, context).then(hold => {
+      if (hold instanceof Hold) holdHandlers(hold, request, context)
+      if (hold) next()
+    }, (error: unknown) => {
+      const problem = problemOf(request, error)
+      if (!problem) next(error)
+      else if (!response.headersSent) response.writeHead(problem.status, problem.headers).end(problem.body)
     }).catch((error: unknown) => { // Express catches the errors of handlers, but a plain server does not
       context.log('a guarded handler failed', error)
       response.destroy()
@@ -59,34 +65,26 @@ export function middleware<R extends IncomingMessage>(scopeOf: ScopeOf<R>, conte
   }
 }
 
-function wantedScope<R>(scopeOf: ScopeOf<R>, request: R): string | null {
+function holdHandlers(hold: Hold, request: IncomingMessage, context: Context): void {
+  const { scope, fence } = authorityOf(request)
+  aroundHandlers(request, (handler, next) => {
+    if (!hold.released) return hold.run(handler)
+    // A timeout has answered before this handler's turn, so the handler needs an admission of its own.
+    return context.enter(scope, fence).then(async ({ end }) => {
+      try {
+        await handler()
+      } finally {
+        end()
+      }
+    }).catch(next)
+  })
+}
+
+function wantedScope(scopeOf: () => string | null): string | null {
   try {
-    const scope = scopeOf(request)
+    const scope = scopeOf()
     return scope === null ? null : checkScopeId(scope) // undefined is usually a mistake, and must not open the route
   } catch (error) {
     throw new Problem('authority-invalid', 'scope', messageOf(error))
   }
-}
-
-// A handler goes on when its client disconnects, so the response's events do not say that it is done. Its call of end does.
-function holdUntilEnd(action: Action, request: IncomingMessage, response: ServerResponse, { abandonAfter, log }: Context): void {
-  let ended = false, timer: NodeJS.Timeout | undefined
-  for (const name of ['end', 'destroy'] as const) {
-    const original = response[name].bind(response) as (...args: unknown[]) => ServerResponse
-    response[name] = (...args: unknown[]) => {
-      ended = true
-      clearTimeout(timer)
-      queueMicrotask(action.end)
-      return original(...args)
-    }
-  }
-  response.once('close', () => {
-    if (ended || abandonAfter >= 2 ** 31) return
-    timer = setTimeout(() => {
-      log(`the handler of ${pathOf(request)} never ended its response; the guard no longer waits for it`)
-      action.end()
-    }, abandonAfter).unref()
-  })
-  // A former leader that was paused in the middle of its upload must not block its successor.
-  onAbort(action.signal, () => { if (!request.complete) request.destroy() })
 }

@@ -1,4 +1,4 @@
-import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { IncomingMessage } from 'node:http'
 import { GuardNotReady, StaleToken } from '../errors.js'
 import { isScopeId } from '../scope.js'
 
@@ -23,12 +23,16 @@ export class Problem extends Error {
 export function claimOf(request: IncomingMessage, wanted: string): number {
   const read = (name: string, valid: (text: string) => boolean, remedy: string): string => {
     const text = String(request.headers[name] ?? '')
-    if (!text) throw new Problem('authority-missing', name, 'is missing; send the headers of the leader\'s lease')
-    if (!valid(text)) throw new Problem('authority-invalid', name, `invalid value "${text.slice(0, 40)}"; send ${remedy}, once`)
+    if (text && !valid(text)) throw new Problem('authority-invalid', name, `invalid value "${text.slice(0, 40)}"; send ${remedy}, once`)
     return text
   }
-  const scope = read('leadership-scope', isScopeId, 'an id such as billing/eu')
-  const fence = read('leadership-fence', text => /^[1-9]\d*$/.test(text) && Number.isSafeInteger(Number(text)), 'a number from 1 to 2^53-1')
+  const number = (name: string): string =>
+    read(name, text => /^[1-9]\d*$/.test(text) && Number.isSafeInteger(Number(text)), 'a number from 1 to 2^53-1')
+  const scope = read('leadership-scope', isScopeId, 'an id such as billing/eu'), fence = number('leadership-fence')
+  number('leadership-term')
+  read('leadership-leader', text => /^[\w.-]{1,128}$/.test(text), 'a member id')
+  const missing = scope ? 'leadership-fence' : 'leadership-scope'
+  if (!scope || !fence) throw new Problem('authority-missing', missing, 'is missing; send the headers of the leader\'s lease')
   if (scope !== wanted) throw new Problem('scope-mismatch', 'leadership-scope', `the caller leads "${scope}", not "${wanted}"`)
   return Number(fence)
 }
@@ -37,21 +41,26 @@ export function pathOf(request: IncomingMessage & { originalUrl?: string }): str
   return (request.originalUrl ?? request.url ?? '').replace(/\?.*/s, '')
 }
 
-/** Answers with the RFC 9457 document of a refusal. It returns false for any other error. */
-export function sendProblem(request: IncomingMessage, response: ServerResponse, error: unknown): boolean {
+interface Answer {
+  status: number
+  headers: Record<string, string>
+  body: string
+}
+
+/** Returns the response to a refusal, with its RFC 9457 document, or undefined for any other error. */
+export function problemOf(request: IncomingMessage, error: unknown): Answer | undefined {
   let problem: { code: keyof typeof problems } & Record<string, unknown>
   if (error instanceof StaleToken) problem = { code: 'stale-token', scope: error.scope, fence: error.fence, required: error.required }
   else if (error instanceof GuardNotReady) problem = { code: 'guard-not-ready' }
   else if (error instanceof Problem) problem = { code: error.code, field: error.field }
-  else return false
+  else return undefined
   const { status, title } = problems[problem.code]
-  response.writeHead(status, {
+  const headers = {
     'Content-Type': 'application/problem+json',
     'Cache-Control': 'no-store',
     'X-Content-Type-Options': 'nosniff',
     ...status === 503 && { 'Retry-After': '1' },
-  })
+  }
   const type = `urn:omnirelay:problem:${problem.code}`
-  response.end(JSON.stringify({ type, title, status, detail: error.message, instance: pathOf(request), ...problem }))
-  return true
+  return { status, headers, body: JSON.stringify({ type, title, status, detail: error.message, instance: pathOf(request), ...problem }) }
 }

@@ -1,0 +1,57 @@
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { Hold } from './hold.js'
+import { admit, type Context, type ScopeOf } from './middleware.js'
+import { problemOf } from './protocol.js'
+
+/** The part of Fastify's request that the guard uses. */
+export interface RawRequest {
+  raw: IncomingMessage
+}
+
+/** The part of Fastify's reply that the guard uses. */
+export interface RawReply {
+  raw: ServerResponse
+}
+
+interface Reply extends RawReply {
+  code: (status: number) => Reply
+  headers: (values: Record<string, string>) => Reply
+  send: (body: Buffer) => Reply
+  then: (fulfilled: () => void) => void
+}
+
+/** Wraps the handler itself, because no hook of Fastify is called when a handler returns after a timeout or a disconnect. */
+export function fastifyHandler(
+  scopeOf: ScopeOf<RawRequest>, handler: (request: RawRequest, reply: RawReply) => unknown, context: Context,
+): (request: RawRequest, reply: Reply) => Promise<unknown> {
+  return async function (this: unknown, request, reply) {
+    let hold: Hold | boolean
+    try {
+      hold = await admit(() => scopeOf(request), request.raw, reply.raw, context)
+    } catch (error) {
+      const problem = problemOf(request.raw, error)
+      if (!problem) throw error
+      return reply.code(problem.status).headers(problem.headers).send(Buffer.from(problem.body))
+    }
+    if (hold === false) return undefined
+    const call = (): Promise<unknown> | undefined => {
+      const result = handler.call(this, request, reply)
+      return result === undefined ? undefined : Promise.resolve(result)
+    }
+    return (hold === true ? call() : run(hold, call, reply)) ?? reply // a handler that returns nothing sends its reply itself
+  }
+}
+
+function run(hold: Hold, call: () => unknown, reply: Reply): unknown {
+  // After a disconnect, Fastify's own `await reply` ends too early or never, depending on its version.
+  reply.then = fulfilled => {
+    hold.awaitsResponse()
+    void hold.responded.then(fulfilled)
+  }
+  const result = hold.run(call)
+  if (!(result instanceof Promise)) return result
+  return result.then((payload: unknown) => {
+    if (payload === undefined) hold.returned()
+    return payload
+  })
+}

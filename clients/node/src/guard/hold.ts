@@ -1,0 +1,137 @@
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { Readable } from 'node:stream'
+import type { Log } from '../log.js'
+import { after, onAbort } from '../time.js'
+import type { Action } from './gate.js'
+import { pathOf } from './protocol.js'
+
+const responseGrace = 1000 // how long a response may take after a successor has arrived
+const defaultAbandonAfter = 30_000
+
+export interface HoldOptions {
+  abandonAfter: number | undefined
+  log: Log
+}
+
+/**
+ * Keeps a request's admission until its work has ended: the response has been ended, and the promises of its handlers have settled.
+ *
+ * A handler goes on when its client disconnects, so the response's events do not say that it is done. Its call of `end` does.
+ */
+export class Hold {
+  released = false
+  /** Resolves when the response has been ended and is closed. */
+  readonly responded: Promise<void>
+  #resolve!: () => void
+  #ended = false
+  #closed = false
+  #awaitsResponse = false
+  #pending = 0
+  #source: Partial<Readable> | undefined // streams of older libraries lack some properties
+  #timer: NodeJS.Timeout | undefined
+
+  constructor(
+    private readonly action: Action, private readonly request: IncomingMessage, private readonly response: ServerResponse,
+    private readonly options: HoldOptions,
+  ) {
+    this.responded = new Promise(resolve => { this.#resolve = resolve })
+    for (const name of ['end', 'destroy'] as const) {
+      const original = response[name].bind(response) as (...args: unknown[]) => ServerResponse
+      response[name] = (...args: unknown[]) => {
+        this.#end()
+        return original(...args)
+      }
+    }
+    response.once('close', () => { this.#close() }).on('pipe', source => {
+      this.#source = source.once('close', () => { this.#checkSoon() })
+      this.#checkSoon()
+    })
+    onAbort(action.signal, () => { this.#overtaken() })
+  }
+
+  /** Calls a handler, and keeps the admission until the promise that it returns has settled. */
+  run(handler: () => unknown): unknown {
+    const result = handler()
+    if (!(result instanceof Promise)) return result
+    this.#pending++
+    return result.catch((error: unknown) => {
+      if (this.response.headersSent) this.#end() // frameworks then close the connection without ending the response
+      throw error
+    }).finally(() => {
+      this.#pending--
+      this.#checkSoon()
+    })
+  }
+
+  /** Records that a handler's promise depends on the response, and so does not show that the handler is working. */
+  awaitsResponse(): void {
+    this.#awaitsResponse = true
+  }
+
+  /** Records that a handler is done, although its framework will not end the response if the client has gone. */
+  returned(): void {
+    if (this.request.socket.destroyed) this.#end()
+  }
+
+  #end(): void {
+    this.#ended = true
+    queueMicrotask(() => { this.#check() })
+  }
+
+  #checkSoon(): void {
+    setImmediate(() => { this.#check() }) // after the framework has reacted
+  }
+
+  #check(): void {
+    const source = this.#source
+    if (source?.destroyed && source.closed === false) return // a generator is finishing its step
+    if (!this.#ended && !(source && !source.readableEnded && this.#closed)) return // a pipe does not end a closed response
+    if (this.#closed) this.#resolve()
+    if (this.#pending === 0) this.#release()
+  }
+
+  #release(): void {
+    this.released = true
+    clearTimeout(this.#timer)
+    this.action.end()
+  }
+
+  #close(): void {
+    if (this.#closed) return
+    this.#closed = true
+    this.#checkSoon()
+    this.#abandonLater()
+  }
+
+  #abandonLater(): void {
+    const { abandonAfter, log } = this.options, ms = abandonAfter ?? defaultAbandonAfter
+    if (this.released || ms >= 2 ** 31) return
+    this.#timer = setTimeout(() => {
+      const mayAwaitClient = !this.request.complete || this.#awaitsResponse || (this.response.headersSent && !this.#ended)
+      if (this.#pending > 0 && abandonAfter === undefined && !mayAwaitClient) {
+        this.#timer?.refresh()
+        return
+      }
+      log(`the handler of ${pathOf(this.request)} never ended its response; the guard no longer waits for it`)
+      this.#release()
+    }, ms).unref()
+  }
+
+  // A former leader that stops in the middle of its upload, or does not let its response end, must not block its successor.
+  #overtaken(): void {
+    if (!this.request.complete) this.request.destroy()
+    after(responseGrace, () => {
+      if (this.released || this.response.writableFinished) return
+      if (this.response.headersSent) this.#cut()
+      else if (!this.#closed) this.#overtaken()
+    })
+  }
+
+  #cut(): void {
+    const { response } = this
+    this.request.socket.destroy()
+    // `once(response, 'drain')` would wait for ever. A pipe would throw the error, and stops by itself.
+    if (!this.#source && response.listenerCount('error') > 0) response.emit('error', this.action.signal.reason)
+    this.#close() // a pipelined response has no socket yet, and gets no event
+  }
+}
