@@ -151,7 +151,7 @@ class WSGIRequestTest(Case):
 class ASGIRequestTest(Case):
     """The client has fence 7, sends its body and disconnects."""
 
-    def request(self, app: Any, abandon_after: float = 3600) -> "asyncio.Task[None]":
+    def request(self, app: Any, abandon_after: float = 3600, method: str = "POST") -> "asyncio.Task[None]":
         messages = [{"type": "http.request"}]
 
         async def receive() -> dict[str, str]:
@@ -159,7 +159,7 @@ class ASGIRequestTest(Case):
 
         guard = ASGIGuard(app, scope="a", marks=self.dir, abandon_after=abandon_after)
         headers = [(name.encode(), value.encode()) for name, value in under(7)]
-        return asyncio.create_task(guard({"type": "http", "headers": headers}, receive, mock.AsyncMock()))
+        return asyncio.create_task(guard({"type": "http", "method": method, "headers": headers}, receive, mock.AsyncMock()))
 
     async def successor(self) -> None:
         async with asyncio.timeout(60):
@@ -200,7 +200,7 @@ class ASGIRequestTest(Case):
 
         asyncio.run(main())
 
-    def test_a_disconnect_is_reported_after_abandon_after_or_to_a_view_that_polls(self) -> None:
+    def test_a_disconnect_is_reported_after_abandon_after_or_to_a_view_that_polls_or_reads(self) -> None:
         seen: list[str] = []
 
         async def listens(_: object, receive: Any, send: object) -> None:
@@ -214,10 +214,11 @@ class ASGIRequestTest(Case):
             seen.append((await receive())["type"])
 
         async def main() -> None:
-            await asyncio.wait_for(asyncio.gather(self.request(listens, 0.01), self.request(polls)), 60)
+            requests = self.request(listens, 0.01), self.request(polls), self.request(listens, method="GET")
+            await asyncio.wait_for(asyncio.gather(*requests), 60)
 
         asyncio.run(main())
-        self.assertEqual(seen, ["http.disconnect"] * 2)
+        self.assertEqual(seen, ["http.disconnect"] * 3)
 
     def test_a_thread_that_the_application_detaches_does_not_block_the_successor(self) -> None:
         stop = threading.Event()

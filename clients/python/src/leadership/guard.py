@@ -58,7 +58,8 @@ class ASGIGuard:
     """Like WSGIGuard, for an ASGI application under asyncio. A scope function gets the ASGI connection scope.
 
     If the client disconnects after its upload, the framework learns of it when the response begins, or after abandon_after
-    seconds. A WebSocket on a guarded path is refused, because it would keep the next leader waiting for as long as it is open.
+    seconds; for GET and HEAD, at once. A WebSocket on a guarded path is refused, because it would keep the next leader waiting
+    for as long as it is open.
     """
 
     def __init__(
@@ -96,7 +97,8 @@ class ASGIGuard:
         except Rejection as rejection:
             await _reject(rejection, send)
             return
-        exchange = Exchange(admission, receive, send, self._abandon_after)
+        reads = request.get("method") in ("GET", "HEAD")  # such as a long poll, which must end with its client
+        exchange = Exchange(admission, receive, send, 0 if reads else self._abandon_after)
         if not await exchange.run(self._app, {**request, **_entries(authority, admission)}):
             await _reject(stale_token(authority, admission.mark()), send)
 
