@@ -102,9 +102,12 @@ export class Nodes {
         return await this.insist<T>({ path, body: fields }, giveUp)
       } catch (error) {
         const base = Number(isRefused(error, 'too-old') && /: (\d+)$/.exec(error.message)?.[1]) // normal after an idle time
-        if (base > Number(fields.base)) Object.assign(fields, { base, requestId: randomUUID() })
-        else if (isRefused(error, 'invalid') && optional.includes(error.field) && fields[error.field] !== undefined) fields[error.field] = undefined
-        else throw error
+        if (base > Number(fields.base)) {
+          Object.assign(fields, { base, requestId: randomUUID() })
+          continue
+        }
+        if (!isRefused(error, 'invalid') || !optional.includes(error.field) || fields[error.field] === undefined) throw error
+        fields[error.field] = undefined
       }
     }
   }

@@ -47,17 +47,28 @@ async function settle(parts: unknown[]): Promise<unknown[]> {
   })
 }
 
-// Yields each object once. It calls no getter of a plain object.
+// Yields the objects other than collections, each once. It calls no getter of a plain object. A result can have millions of rows.
 function* partsOf(values: unknown[], seen: Set<unknown>): Generator<object> {
   for (const queue: Iterable<unknown>[] = [values]; queue.length > 0;) {
     for (const part of queue.pop() ?? []) {
-      if (typeof part !== 'object' || part === null || seen.has(part)) continue
+      if (!mayHoldWork(part) || seen.has(part)) continue
+      const inner = contentOf(part)
+      if (inner?.length === 0) continue
       seen.add(part)
-      if (Array.isArray(part) || part instanceof Set || part instanceof Map) queue.push(part)
-      else if (isThenable(part) || !isPlain(part)) yield part
-      else queue.push(Object.keys(part).map((key): unknown => Object.getOwnPropertyDescriptor(part, key)?.value))
+      if (inner) queue.push(inner)
+      else yield part
     }
   }
+}
+
+function mayHoldWork(value: unknown): value is object {
+  return typeof value === 'object' && value !== null && !(value instanceof Date)
+}
+
+function contentOf(value: object): object[] | undefined {
+  if (Array.isArray(value) || value instanceof Set || value instanceof Map) return [...value as Iterable<unknown>].filter(mayHoldWork)
+  if (isThenable(value) || !isPlain(value)) return undefined
+  return Object.keys(value).map((key): unknown => Object.getOwnPropertyDescriptor(value, key)?.value).filter(mayHoldWork)
 }
 
 function isPlain(value: object): boolean {

@@ -17,7 +17,8 @@ function recorder() {
 export default function () {
   it('logs a lease that a blocked event loop has lost once, in every call', async () => {
     const calls = [
-      'leadership.lead(scope,', 'leadership.run(scope,', 'leadership.once(scope, "k",', `${copied}.run(scope,`, `${copied}.once(scope, "k",`,
+      'leadership.lead(scope,', 'leadership.run(scope,', 'leadership.once(scope, "k",',
+      `${copied}.run(scope,`, `${copied}.once(scope, "k",`,
     ]
     await Promise.all(calls.map(async (call, i) => {
       const scope = `lost/${i}`, child = script(`

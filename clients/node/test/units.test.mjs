@@ -40,7 +40,7 @@ export default function () {
   })
 
   it('drops a scope only when the last part of a complete view lacks it, and ignores gaps', () => {
-    const grants = new Grants(1, token => new Leadership(token, () => true))
+    const grants = new Grants(1, token => new Leadership(token, () => true, () => {}))
     const grant = scope => ({ token: { scope, fenceToken: 1 } })
     const apply = (scopes, view) => grants.apply({ revision: 1, grants: scopes.map(grant), ...view })
     const held = apply(['a', 'b', 'c'], { after: 0, position: 3 })

@@ -149,6 +149,16 @@ class GreenletTest(ClusterCase):
         server.expect("leading")
         self.assertIn("process-exited", [r["reason"] for r in self.cluster.call(f"audit?scope={self.scope}")["records"]])
 
+    def test_a_job_that_returns_greenlets_must_have_joined_them(self) -> None:
+        source = """
+import gevent, leadership, sys
+print(leadership.once(sys.argv[1], "joined", lambda _: gevent.joinall([gevent.spawn(int)])).ran)
+leadership.once(sys.argv[1], "spawned", lambda _: [gevent.spawn(int)])
+"""
+        program = self.python(PATCHES["gevent"] + source, self.scope)
+        program.expect("True")
+        program.expect("UnfinishedWork: .* unfinished Greenlet")
+
     def test_the_copied_file_warns_that_it_is_not_safe(self) -> None:
         source = "import leadership, sys; leadership.once(sys.argv[1], 'k', print)"
         for patch in PATCHES.values():

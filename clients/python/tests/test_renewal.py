@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import queue
+import socket
 from typing import NamedTuple
 from unittest import mock
 
@@ -101,5 +102,5 @@ class ResolverTest(Case):
         self.enterContext(mock.patch.dict(_resolver._addresses, {"node.test": []}))
         look_up = self.enterContext(mock.patch.object(_resolver, "look_up"))
         for timeout, wait in (0.1, 0.01), (5, 0.1):
-            self.assertRaises(OSError, _resolver.connect, "node.test", 1, timeout)
+            self.assertRaises(OSError, _resolver.connect, "node.test", 1, timeout, socket.socket)
             look_up.assert_called_with("node.test", wait)

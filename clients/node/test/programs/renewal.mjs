@@ -97,7 +97,10 @@ const scenarios = {
       retry.answer({ code: 'too-old', field: 'base', detail: 'send it again with this revision: 90000' }, 409)
     }
     await pass(5)
-    assert.deepEqual(both().map(({ request }, i) => [request.base, request.requestId === first[i].request.requestId]), [[90000, false], [90000, false]])
+    for (const [i, { request }] of both().entries()) {
+      assert.equal(request.base, 90000)
+      assert.notEqual(request.requestId, first[i].request.requestId)
+    }
     assert.ok(session.valid())
   },
 

@@ -8,15 +8,16 @@ import re
 import signal
 import sys
 import traceback
-from collections.abc import Awaitable, Callable, Iterator, ValuesView
-from typing import TypeVar, cast
+from collections.abc import Awaitable, Callable, Iterable, Iterator
+from types import AsyncGeneratorType, GeneratorType
+from typing import Any, TypeVar, cast
 
 T = TypeVar("T")
 
 _MAX_ERROR = 128  # bytes
 _CONTROLS = re.compile(r"[\x00-\x1f\x7f-\x9f\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069]")
-_SCALARS = {str, bytes, int, float, bool, type(None)}
-_COLLECTIONS = (list, tuple, set, frozenset, collections.deque, ValuesView)
+_COLLECTIONS: tuple[type, ...] = (dict, list, tuple, set, frozenset, collections.deque, type({}.values()))
+_LAZY = (Awaitable, GeneratorType, AsyncGeneratorType, map, concurrent.futures.Future)
 
 
 class UnfinishedWork(TypeError):
@@ -48,7 +49,7 @@ def finished(result: T) -> T:
 
 def completed(result: T) -> T:
     """Return the result of a job, unless it is or contains work that is still to do."""
-    unfinished = [part for part in _parts(result) if _is_unfinished(part)]
+    unfinished = list(_unfinished_parts(result))
     for part in unfinished:
         if inspect.iscoroutine(part) and inspect.getcoroutinestate(part) == inspect.CORO_CREATED:
             part.close()
@@ -61,12 +62,13 @@ def completed(result: T) -> T:
 async def completed_async(result: T) -> T:
     """Like completed, but first await all that the result contains. In a list or tuple, a task replaces what it has run."""
     tasks: dict[int, tuple[object, asyncio.Future[object]]] = {}  # by id; the awaitable is kept so that its id stays unique
-    found: list[object] = [result]
-    while parts := [p for p in _parts(found) if isinstance(p, Awaitable) and id(p) not in tasks and _is_unfinished(p)]:
+    rest = list(_unfinished_parts(result))
+    while parts := [part for part in rest if isinstance(part, Awaitable)]:
         tasks |= {id(part): (part, asyncio.ensure_future(part)) for part in parts}
         await asyncio.gather(*(tasks[id(part)][1] for part in parts), return_exceptions=True)  # none may outlive the lease
-        found.append([tasks[id(part)][1].result() for part in parts])
-    completed([part for part in _parts(found) if _is_unfinished(part) and id(part) not in tasks])
+        found = [rest, [tasks[id(part)][1].result() for part in parts]]
+        rest = [part for part in _unfinished_parts(found) if id(part) not in tasks]
+    completed(rest)
     if tasks and isinstance(result, list | tuple) and type(result) in (list, tuple):  # a coroutine cannot be awaited twice
         return cast(
             T, type(result)(tasks[id(part)][1] if inspect.iscoroutine(part) and id(part) in tasks else part for part in result)
@@ -74,34 +76,30 @@ async def completed_async(result: T) -> T:
     return result
 
 
-def _parts(result: object) -> Iterator[object]:
-    """Yield each object in nested collections once, without the collections themselves."""
-    pending = [result]
-    seen: dict[int, object] = {}  # a view may create its values, and an id is unique only while its object exists
+def _unfinished_parts(result: object) -> Iterator[object]:
+    """Yield the unfinished work in nested collections, in order. A result can have millions of rows."""
+    greenlet = getattr(sys.modules.get("greenlet"), "greenlet", map)
+    pending, seen, data = [result], set(), set()  # data has the types that cannot stand for work
     while pending:
-        if type(part := pending.pop()) in _SCALARS or id(part) in seen:
+        if (kind := type(part := pending.pop())) in data or id(part) in seen:
             continue
-        seen[id(part)] = part
-        if isinstance(part, dict):
-            pending += [*dict.keys(part), *dict.values(part)][::-1]
-        elif isinstance(part, _COLLECTIONS):
-            pending += [*part][::-1]
-        else:
+        seen.add(id(part))
+        if issubclass(kind, _COLLECTIONS):
+            inner = [*part, *part.values()] if isinstance(part, dict) else cast(Iterable[object], part)
+            pending += [value for value in inner if type(value) not in data][::-1]
+        elif not issubclass(kind, (*_LAZY, greenlet)):
+            data.add(kind)
+        elif not _has_ended(part):
             yield part
 
 
-def _is_unfinished(part: object) -> bool:
-    if asyncio.isfuture(part) or isinstance(part, concurrent.futures.Future):
-        return not part.done()
-    if inspect.iscoroutine(part):
-        return part.cr_frame is not None
-    if inspect.isgenerator(part):
-        return part.gi_frame is not None
-    if inspect.isasyncgen(part):
-        return part.ag_frame is not None
-    if (module := sys.modules.get("greenlet")) and isinstance(part, module.greenlet):
-        return not part.dead
-    return isinstance(part, Awaitable | map)
+def _has_ended(part: Any) -> bool:
+    if hasattr(type(part), "done"):  # a future of any library
+        return bool(part.done() if callable(part.done) else part.done)
+    for name in "cr_frame", "gi_frame", "ag_frame":
+        if hasattr(type(part), name):
+            return getattr(part, name) is None
+    return hasattr(type(part), "dead") and bool(part.dead)
 
 
 def is_clean_exit(error: BaseException) -> bool:
