@@ -3,12 +3,17 @@
 package compat_test
 
 import (
+	"cmp"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/tests/cluster/harness"
@@ -26,17 +31,45 @@ func eachReleaseWithJobs(t *testing.T, check func(t *testing.T, r *source)) {
 	eachWhere(t, (*source).hasJobs, check)
 }
 
+// placementProtocol is the protocol of the first release with assignments, zones, process names, schedules, direct
+// mode, and the Python and Node.js packages.
+const placementProtocol = 5
+
+func (s *source) hasPlacement() bool {
+	protocol, _ := strconv.Atoi(s.protocol) // TestReleasesHaveTheirListedProtocol checks it.
+	return s == today || protocol >= placementProtocol
+}
+
+// eachReleaseWithPlacement runs check in parallel for the releases from [placementProtocol] on.
+func eachReleaseWithPlacement(t *testing.T, check func(t *testing.T, r *source)) {
+	t.Helper()
+	eachWhere(t, (*source).hasPlacement, check)
+}
+
 // A language is a way to lead a scope or to run a job.
 type language string
 
 const (
-	goSDK   language = "go"
-	meshRun language = "cli"
-	python  language = "python"
-	nodeJS  language = "node"
+	goSDK         language = "go"
+	meshRun       language = "cli"
+	python        language = "python" // the file that users copy
+	nodeJS        language = "node"   // the file that users copy
+	pythonPackage language = "python-package"
+	nodePackage   language = "node-package"
 )
 
-var languages = []language{goSDK, meshRun, python, nodeJS}
+var languages = []language{goSDK, meshRun, python, nodeJS, pythonPackage, nodePackage}
+
+func (s *source) speaks(l language) bool {
+	switch l {
+	case python, nodeJS:
+		return s.hasJobs()
+	case pythonPackage, nodePackage:
+		return s.hasPlacement()
+	default:
+		return true
+	}
+}
 
 // A caller is the client of one language, exactly as a source has it.
 type caller struct {
@@ -45,9 +78,12 @@ type caller struct {
 	env      []string // further environment variables
 }
 
+// callers returns a caller for each of the languages that s has.
 func (s *source) callers(of ...language) (all []caller) {
 	for _, l := range of {
-		all = append(all, caller{source: s, language: l})
+		if s.speaks(l) {
+			all = append(all, caller{source: s, language: l})
+		}
 	}
 	return all
 }
@@ -60,42 +96,69 @@ func (p caller) command(c *cluster, args ...string) *exec.Cmd {
 	c.t.Helper()
 	worker := filepath.Join(today.dir, "tests/compat/testdata/programs/0.3/worker")
 	var cmd *exec.Cmd
-	var library string
 	switch p.language {
 	case goSDK:
 		cmd = exec.Command(p.source.program(c.t, "app"), args...)
 	case meshRun:
-		cmd = exec.Command(p.source.program(c.t, "omnirelay"), meshRunArguments(args)...)
-	case python:
-		cmd, library = exec.Command("python3", append([]string{worker + ".py"}, args...)...), "examples/python/leadership.py"
-	case nodeJS:
-		cmd, library = exec.Command("node", append([]string{worker + ".mjs"}, args...)...), "examples/node/leadership.mjs"
+		cmd = exec.Command(p.source.program(c.t, "omnirelay"), c.meshRunArguments(args)...)
+	case python, pythonPackage:
+		cmd = exec.Command("python3", append([]string{worker + ".py"}, args...)...)
+	case nodeJS, nodePackage:
+		cmd = exec.Command("node", append([]string{worker + ".mjs"}, args...)...)
 	}
-	cmd.Dir = c.dir
-	cmd.Env = append(os.Environ(), client.ClusterVariable+"="+c.local.Path(), "OMNIRELAY_WITNESS="+client.NoWitness,
-		"COMPAT_MEMBER="+filepath.Join(p.source.dir, library))
-	cmd.Env = append(cmd.Env, p.env...)
+	cmd.Dir, cmd.Env = c.dir, slices.Concat(c.environment(), []string{"COMPAT_MEMBER=" + p.library(c.t)}, p.env)
 	return cmd
 }
 
+// library returns the path of what a Python or Node.js program imports.
+func (p caller) library(t *testing.T) string {
+	t.Helper()
+	switch p.language {
+	case python:
+		return filepath.Join(p.source.dir, "examples/python/leadership.py")
+	case nodeJS:
+		return filepath.Join(p.source.dir, "examples/node/leadership.mjs")
+	case pythonPackage:
+		return filepath.Join(p.source.dir, "clients/python/src/leadership")
+	case nodePackage:
+		return filepath.Join(p.source.nodePackage(t), "dist/esm/index.js")
+	default:
+		return ""
+	}
+}
+
+// environment returns the variables with which a program finds the cluster, or the registry in direct mode.
+func (c *cluster) environment() []string {
+	env := append(os.Environ(), "OMNIRELAY_WITNESS="+client.NoWitness)
+	if c.store != "" {
+		return append(env, "OMNIRELAY_STORE="+c.store, "COMPAT_TTL="+c.directTTL.String())
+	}
+	return append(env, client.ClusterVariable+"="+c.local.Path())
+}
+
 // meshRunArguments translates a command of app.go for omnirelay.
-func meshRunArguments(args []string) []string {
+func (c *cluster) meshRunArguments(args []string) []string {
+	leaderTTL, jobTTL := cmp.Or(c.directTTL, 50*time.Minute).String(), cmp.Or(c.directTTL, time.Minute).String()
 	line := []string{"mesh", "run", "--scope", args[1]}
 	switch args[0] {
 	case "run": // The command ends with its input, so it cannot outlive the test.
-		return append(line, "--ttl", "50m", "--", "sh", "-c", `echo leading "$LEADERSHIP_FENCE"; exec cat`)
+		return append(line, "--ttl", leaderTTL, "--", "sh", "-c", `echo leading "$LEADERSHIP_FENCE"; exec cat`)
+	case "defaults":
+		return append(line, "--", "sh", "-c", `echo gained "$LEADERSHIP_SCOPE"; cat; exit 7`)
 	case "once":
 		line = append(line, "--once", args[2])
 	case "once-per":
 		line = append(line, "--once-per", args[2]+"s")
 	}
-	return append(line, "--ttl", "1m", "--", "sh", "-c", `echo ran; test "$0" = succeed`, args[3])
+	const work = `echo ran; result=$0; if [ "$0" = input ]; then read -r result; fi; test "$result" = succeed || exit 7`
+	return append(line, "--ttl", jobTTL, "--", "sh", "-c", work, args[3])
 }
 
 // A call is a running process of a caller.
 type call struct {
 	*harness.Process
 	t      *testing.T
+	input  io.WriteCloser
 	output string // the path of its standard output and error
 }
 
@@ -105,12 +168,18 @@ func (c *cluster) startCall(cmd *exec.Cmd) *call {
 	must(c.t, err)
 	defer output.Close()
 	cmd.Stdout, cmd.Stderr = output, output
-	_, err = cmd.StdinPipe() // It stays open until the process ends.
+	input, err := cmd.StdinPipe()
 	must(c.t, err)
-	return &call{Process: harness.Start(c.t, cmd), t: c.t, output: output.Name()}
+	return &call{Process: harness.Start(c.t, cmd), t: c.t, input: input, output: output.Name()}
 }
 
 func (p *call) said() string { return string(readFile(p.t, p.output)) }
+
+// tell writes a line to the input of the process and closes it. The process may have exited.
+func (p *call) tell(line string) {
+	_, _ = fmt.Fprintln(p.input, line)
+	_ = p.input.Close()
+}
 
 // awaitExit returns the exit code.
 func (p *call) awaitExit() int {

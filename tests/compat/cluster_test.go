@@ -36,11 +36,16 @@ const longLeases = "leaseDuration: 30s\nmaxElectionWindow: 1m\n"
 // A cluster is a set of nodes, each of which can run the leaderd of any source.
 type cluster struct {
 	*harness.Cluster
-	t      *testing.T
-	dir    string
-	local  *localcluster.Cluster
-	admin  *http.Client
-	member *http.Client // has the certificate that the cluster file gives to members
+	t        *testing.T
+	dir      string
+	local    *localcluster.Cluster
+	admin    *http.Client
+	member   *http.Client // has the certificate that the cluster file gives to members
+	settings localcluster.Settings
+
+	// A registry in direct mode has no nodes. It has only t, dir and these fields.
+	store     string        // its URL
+	directTTL time.Duration // of all copies
 }
 
 // newCluster writes the certificates and configurations of nodes on free ports. It does not start the nodes.
@@ -61,7 +66,7 @@ func newClusterAt(t *testing.T, listeners []localcluster.Listeners, settings loc
 	settings.Leadership = commonSettings + settings.Leadership
 	must(t, local.Configure(settings))
 	must(t, os.WriteFile(local.Path(), localcluster.Encode(local.File()), 0o600))
-	c := &cluster{Cluster: harness.Open(t, local.File()), t: t, dir: dir, local: local}
+	c := &cluster{Cluster: harness.Open(t, local.File()), t: t, dir: dir, local: local, settings: settings}
 	c.Authority = local.Authority
 	for i, n := range c.Nodes {
 		n.Node = local.Nodes[i]
@@ -74,6 +79,14 @@ func newClusterAt(t *testing.T, listeners []localcluster.Listeners, settings loc
 	c.member = c.ClientOf(pair)
 	t.Cleanup(c.kill)
 	return c
+}
+
+// in returns the same cluster for use in a subtest.
+func (c *cluster) in(t *testing.T) *cluster {
+	t.Helper()
+	same := *c
+	same.t = t
+	return &same
 }
 
 // startServer starts a private store server, which ends with the test.
@@ -152,6 +165,9 @@ func (c *cluster) configFlags() (flags []string) {
 // omnirelay runs the CLI of s against the cluster and returns its standard output.
 func (c *cluster) omnirelay(s *source, args ...string) string {
 	c.t.Helper()
+	if c.store != "" {
+		return mustRun(c.t, c.dir, s.program(c.t, "omnirelay"), append(args, "--store", c.store)...)
+	}
 	return mustRun(c.t, c.dir, s.program(c.t, "omnirelay"), append(args, "--cluster", c.local.Path())...)
 }
 

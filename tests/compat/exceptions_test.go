@@ -12,7 +12,7 @@ import (
 
 // reviewedExceptions identifies the entries of exceptions.txt. Each entry breaks a promise to users, so a change to
 // that file needs a second, deliberate change here, and an explanation in docs/operate/upgrades.md.
-const reviewedExceptions = "225 entries, 55e36601d42c2cd2"
+const reviewedExceptions = "228 entries, 492956e2bb8bd6b0"
 
 // A check is a kind of comparison, as named in exceptions.txt.
 type check string
@@ -28,6 +28,9 @@ const (
 	checkMetrics      check = "metric"
 	checkMigrations   check = "migration"
 	checkExamples     check = "example"
+	checkPython       check = "python"
+	checkNode         check = "node"
+	checkOutcomes     check = "outcome"
 )
 
 func exceptions(t *testing.T) []string {

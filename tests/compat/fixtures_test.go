@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -21,7 +22,8 @@ import (
 
 var writeFixtures = flag.Bool("write-fixtures", false, "write the fixtures of each release that has none")
 
-// The files in a fixture archive, beside the data directories node-1 to node-3 and [marksFiles]. An archive holds no keys.
+// The files in a fixture archive, beside the data directories node-1 to node-3, the files of guards and the
+// registries in direct mode. An archive holds no keys.
 const (
 	contentsFile = "contents.json"
 	backupFile   = "registry.backup"
@@ -58,43 +60,53 @@ func TestWriteFixtures(t *testing.T) {
 		t.Skip("run ci/compat --write-fixtures after adding a release")
 	}
 	eachRelease(t, func(t *testing.T, r *source) {
-		if _, err := os.Stat(fixturePath(r)); err == nil {
-			t.Skipf("%s exists", fixturePath(r))
-		}
-		c := fixtureCluster(t)
-		c.start(r)
-		leader, done := c.fillWithWork(r, shortTTL) // A restore may wait for the longest TTL in the backup.
-		// The logs differ in length.
-		c.Nodes[2].Kill()
-		c.post("/control/members/late/cordon", object{})
-		c.declare("billing/late")
-		all := c.Nodes
-		c.Nodes = all[:2]
-		written := c.contents(r)
-		written.work = done
-		c.Nodes = all
-		stored, err := json.Marshal(written)
-		must(t, err)
-		must(t, os.WriteFile(filepath.Join(c.dir, contentsFile), stored, 0o600))
-		if r.format >= jobsFormat {
-			for _, n := range all[:2] {
-				harness.Await(t, patience, n.ID+" has written audit.db", func() error { return c.recordsOnDisk(n, written.Records) })
-			}
-		}
-		// The nodes are killed, so that the next release has to replay their log and end a session.
-		c.kill()
-		leader.Kill()
-		files := []string{contentsFile, "node-1", "node-2", "node-3"}
-		if r.format > importedFormat { // that format had no backups
-			mustRun(t, c.dir, r.program(t, "leaderd"), append([]string{"backup", backupFile}, c.configFlags()...)...)
-			files = append(files, backupFile)
-		}
-		for file, marks := range marksFiles(r) {
-			writeMarks(t, r, filepath.Join(c.dir, file), marks)
-			files = append(files, file)
-		}
-		mustRun(t, c.dir, "tar", append([]string{"-czf", fixturePath(r)}, files...)...)
+		t.Run("outcomes", func(t *testing.T) { writeOutcomes(t, r) })
+		t.Run("data", func(t *testing.T) { writeData(t, r) })
 	})
+}
+
+func writeData(t *testing.T, r *source) {
+	t.Helper()
+	if _, err := os.Stat(fixturePath(r)); err == nil {
+		t.Skipf("%s exists", fixturePath(r))
+	}
+	c := fixtureCluster(t)
+	c.grantAssignments(r)
+	c.start(r)
+	leader, done := c.fillWithWork(r, shortTTL) // A restore may wait for the longest TTL in the backup.
+	// The logs differ in length.
+	c.Nodes[2].Kill()
+	c.post("/control/members/late/cordon", object{})
+	c.declare("billing/late")
+	all := c.Nodes
+	c.Nodes = all[:2]
+	written := c.contents(r)
+	written.work = done
+	c.Nodes = all
+	stored, err := json.Marshal(written)
+	must(t, err)
+	must(t, os.WriteFile(filepath.Join(c.dir, contentsFile), stored, 0o600))
+	if r.format >= jobsFormat {
+		for _, n := range all[:2] {
+			harness.Await(t, patience, n.ID+" has written audit.db", func() error { return c.recordsOnDisk(n, written.Records) })
+		}
+	}
+	// The nodes are killed, so that the next release has to replay their log and end a session.
+	c.kill()
+	leader.Kill()
+	files := []string{contentsFile, "node-1", "node-2", "node-3"}
+	if r.format > importedFormat { // that format had no backups
+		mustRun(t, c.dir, r.program(t, "leaderd"), append([]string{"backup", backupFile}, c.configFlags()...)...)
+		files = append(files, backupFile)
+	}
+	for file, marks := range marksFiles(r) {
+		writeMarks(t, r, filepath.Join(c.dir, file), marks)
+		files = append(files, file)
+	}
+	if r.hasPlacement() {
+		files = slices.Concat(files, writePackageMarks(t, r, c.dir), writeGuardedDatabase(t, r, c.dir), writeDirectRegistries(t, r, c.dir))
+	}
+	mustRun(t, c.dir, "tar", append([]string{"-czf", fixturePath(r)}, files...)...)
 }
 
 // unpackFixture writes the files of a release's fixture to dir, and returns what its registry holds.

@@ -113,13 +113,22 @@ func jobsCountAcross(t *testing.T, first, second *source) {
 	c.awaitProtocol(c.Nodes[0], protocolOf(t, today))
 	readers := map[language][]language{
 		goSDK: languages, meshRun: {goSDK, meshRun}, python: {goSDK, meshRun, python}, nodeJS: {goSDK, meshRun, nodeJS},
+		pythonPackage: {goSDK, meshRun, pythonPackage}, nodePackage: {goSDK, meshRun, nodePackage},
 	}
 	for _, p := range first.callers(languages...) {
 		c.wantDone(c.completeJobs("done", []caller{p}), second.callers(readers[p.language]...))
 		failed := c.wantRun(p, job{Scope: "failed/" + p.String(), Key: "v42"}, "fail")
-		c.wantRun(caller{source: second, language: p.language}, failed, "succeed")
+		c.wantRun(second.nearest(p.language), failed, "succeed")
 	}
 	wantValidTrail(t, c.AwaitTrail(patience))
+}
+
+// nearest returns the caller of a language. If s has no package yet, that is the file that users copied.
+func (s *source) nearest(l language) caller {
+	if !s.speaks(l) {
+		l = map[language]language{pythonPackage: python, nodePackage: nodeJS}[l]
+	}
+	return caller{source: s, language: l}
 }
 
 // TestJobCheckFindsRepeats erases the history of a job by retiring its scope.
@@ -150,5 +159,13 @@ func (c *cluster) jobs() (all []object) {
 	for _, listed := range read("") {
 		all = append(all, read(fmt.Sprint("&scope=", listed["scope"]))...)
 	}
-	return all
+	return withoutProblems(all)
+}
+
+// withoutProblems removes the field of each job that depends on the time of the request.
+func withoutProblems(jobs []object) []object {
+	for _, j := range jobs {
+		delete(j, "problems")
+	}
+	return jobs
 }

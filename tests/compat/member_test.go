@@ -3,7 +3,6 @@
 package compat_test
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -104,17 +103,8 @@ func (m *member) awaitLeads(above uint64, scopes ...string) (fence uint64) {
 func (m *member) awaitCandidacy() {
 	m.c.t.Helper()
 	harness.Await(m.c.t, patience, m.id+" campaigns", func() error {
-		var answer struct {
-			Sessions []struct {
-				MemberID string
-				Stands   []object
-			}
-		}
-		must(m.c.t, json.Unmarshal(m.c.get("/control/sessions"), &answer))
-		for _, s := range answer.Sessions {
-			if s.MemberID == m.id && len(s.Stands) > 0 {
-				return nil
-			}
+		if m.c.candidateTTL(m.id) > 0 {
+			return nil
 		}
 		return errors.New("it is not a candidate")
 	})

@@ -40,7 +40,7 @@ func (c *cluster) fillRegistry(s *source, ttl time.Duration) *member {
 }
 
 // fillWithWork is [cluster.fillRegistry] for nodes of release r. If r has jobs, it also stores jobs, idle scopes and
-// Leases, both before and after the entries that cause a snapshot.
+// Leases, and its assignments and zones if it has those, both before and after the entries that cause a snapshot.
 func (c *cluster) fillWithWork(r *source, ttl time.Duration) (leader *member, done work) {
 	c.t.Helper()
 	if !r.hasJobs() {
@@ -48,8 +48,10 @@ func (c *cluster) fillWithWork(r *source, ttl time.Duration) (leader *member, do
 	}
 	c.awaitProtocol(c.Nodes[0], r.protocol)
 	c.storeWork(r, "early", &done)
+	c.storePlacement(r, "early")
 	leader = c.fillRegistry(r, ttl)
 	c.storeWork(r, "late", &done)
+	c.storePlacement(r, "late")
 	return leader, done
 }
 
@@ -84,6 +86,7 @@ type contents struct {
 	Records   []object // the audit trail
 	Jobs      []object `json:",omitempty"`
 	Leases    []object `json:",omitempty"`
+	placement
 	work
 }
 
@@ -91,6 +94,7 @@ type scope struct {
 	ID, Kind, PreferredMember, Failover string
 	Labels                              map[string]string
 	Idle                                bool
+	Zones                               object `json:",omitempty"`
 }
 
 // contents reads the registry from the first node, as far as release r could have written it.
@@ -122,6 +126,9 @@ func (c *cluster) contents(r *source) (all contents) {
 			c.t.Fatalf("the registry lacks jobs, Leases or idle scopes: %d jobs, %d Leases, scopes %v", len(all.Jobs), len(all.Leases), all.Scopes)
 		}
 	}
+	if r.hasPlacement() {
+		all.placement = c.placement(today)
+	}
 	return all
 }
 
@@ -149,7 +156,7 @@ func lostContents(stored, opened contents) string {
 	opened.Scopes = slices.DeleteFunc(slices.Clone(opened.Scopes), collected)
 	opened.Records = opened.Records[:len(opened.Records)-len(later)]
 	opened.LastFence = min(opened.LastFence, stored.LastFence)
-	return cmp.Diff(stored, opened, cmpopts.EquateEmpty(), cmpopts.IgnoreUnexported(contents{}), ignoreNewFields)
+	return cmp.Diff(stored, opened, cmpopts.EquateEmpty(), cmp.AllowUnexported(contents{}), cmpopts.IgnoreTypes(work{}), ignoreNewFields)
 }
 
 // ignoreNewFields ignores the fields that only the second of two JSON objects has.
@@ -173,9 +180,10 @@ func TestContentsCheckFindsLosses(t *testing.T) {
 	sample := func() contents {
 		return contents{
 			LastFence: 7, Cordoned: []string{"a"}, Records: []object{{"hash": "1"}, {"hash": "2"}},
-			Scopes: []scope{{ID: "declared"}, {ID: "job", Idle: true}},
-			Jobs:   []object{{"completedKeys": []any{"v1", "v2"}, "lastRun": object{"result": "failed"}}},
-			Leases: []object{{"metadata": object{"uid": "1"}}},
+			Scopes:    []scope{{ID: "declared"}, {ID: "job", Idle: true}},
+			Jobs:      []object{{"completedKeys": []any{"v1", "v2"}, "lastRun": object{"result": "failed"}}},
+			Leases:    []object{{"metadata": object{"uid": "1"}}},
+			placement: placement{Assignments: []assignment{{Scope: "declared", Process: "web-1"}}, DrainedZones: []string{"eu-c"}},
 		}
 	}
 	collect := func(c *contents, i int) {
@@ -200,6 +208,8 @@ func TestContentsCheckFindsLosses(t *testing.T) {
 		"lost job":                 {func(c *contents) { c.Jobs = nil }, false},
 		"lost key":                 {func(c *contents) { c.Jobs[0]["completedKeys"] = []any{"v2"} }, false},
 		"lost result":              {func(c *contents) { c.Jobs[0]["lastRun"] = object{} }, false},
+		"changed assignment":       {func(c *contents) { c.Assignments[0].Process = "" }, false},
+		"lost drain of a zone":     {func(c *contents) { c.DrainedZones = nil }, false},
 		"lost Lease":               {func(c *contents) { c.Leases = nil }, false},
 		"changed Lease":            {func(c *contents) { c.Leases[0]["metadata"] = object{"uid": "2"} }, false},
 	} {

@@ -5,6 +5,7 @@ package compat_test
 import (
 	"fmt"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/omnirelay/leadership/adapters/localcluster"
@@ -31,6 +32,7 @@ func TestRollingUpgrade(t *testing.T) {
 func upgradeAndRollBack(t *testing.T, r *source, store string) {
 	const kept = "shard/kept/0"
 	c := newCluster(t, 3, localcluster.Settings{Leadership: frequentSnapshots + store})
+	c.grantAssignments(r)
 	c.start(r)
 	c.declare(kept)
 	keeper := c.startMember(r, "keeper", "kept", longTTL)
@@ -107,6 +109,8 @@ func (c *cluster) startWork(r *source) (continueWork func(stage string)) {
 	old, current := r.callers(goSDK, meshRun), today.callers(goSDK, meshRun)
 	byOld, byCurrent := c.completeJobs("before", old), []job(nil)
 	lease, fence := c.holdLease(c.createLease("kept"), "elector")
+	c.storeSchedules(r, "before")
+	c.storePlacement(r, "before")
 	return func(stage string) {
 		c.t.Helper()
 		var renewed uint64
@@ -118,6 +122,10 @@ func (c *cluster) startWork(r *source) (continueWork func(stage string)) {
 		c.wantDone(byCurrent, old)
 		c.wantDone(byOld, old[:1])
 		c.wantDone(byCurrent, current[:1])
+		if r.hasPlacement() {
+			c.wantSchedulesContinue("before")
+			c.wantPlacementContinues("before")
+		}
 	}
 }
 
@@ -142,6 +150,11 @@ func TestReleasesHaveTheirListedProtocol(t *testing.T) {
 	eachRelease(t, func(t *testing.T, r *source) {
 		if got := protocolOf(t, r); got != r.protocol {
 			t.Errorf("leaderd has protocol %s, but releases.txt says %s", got, r.protocol)
+		}
+		if r.hasPlacement() { // Earlier releases print no number.
+			if version := mustRun(t, r.out, r.program(t, "omnirelay"), "--version"); !strings.Contains(version, " "+r.name+".") {
+				t.Errorf("omnirelay of release %s prints the version %q", r.name, version)
+			}
 		}
 	})
 }

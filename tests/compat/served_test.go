@@ -70,13 +70,15 @@ func (c *cluster) serves(route string) bool {
 	return slices.Contains(strings.Split(answer.Header.Get("Allow"), ", "), method)
 }
 
+var requiredQuery = map[string]string{"/control/explain": "?scope=global-control"}
+
 // jsonPaths returns the paths that answer a GET request with JSON about the cluster.
 func jsonPaths(api openAPI) (paths []string) {
 	for route, operation := range api.routes() {
 		path, get := strings.CutPrefix(route, "GET ")
 		// The keys are served only by nodes that sign tokens. TestOpenAPI compares their fields.
 		if get && operation.Responses["200"].Content["application/json"] != nil && path != "/control/openapi.json" && path != "/control/keys" {
-			paths = append(paths, path)
+			paths = append(paths, path+requiredQuery[path])
 		}
 	}
 	return paths

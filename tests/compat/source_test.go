@@ -4,6 +4,7 @@ package compat_test
 
 import (
 	"encoding/json"
+	"errors"
 	"os"
 	"path/filepath"
 	"sync"
@@ -64,6 +65,9 @@ func (s *source) buildPrograms(overlay string) error {
 	if s.hasJobs() {
 		added["cmd/app/main.go"], programs = "programs/0.3/app.go", append(programs, "./cmd/app")
 	}
+	if s.hasPlacement() {
+		added["cmd/app/app04.go"] = "programs/0.4/app.go"
+	}
 	files := map[string]string{}
 	for path, file := range added {
 		files[filepath.Join(s.dir, path)] = filepath.Join(today.dir, "tests/compat/testdata", file)
@@ -73,6 +77,21 @@ func (s *source) buildPrograms(overlay string) error {
 	}
 	_, err := run(s.dir, "go", append([]string{"build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-overlay", overlay, "-o", s.bin() + "/"}, programs...)...)
 	return err
+}
+
+// nodePackage returns the directory of the built Node.js package, as the source's own script and tools build it.
+func (s *source) nodePackage(t *testing.T) string {
+	t.Helper()
+	return s.once(t, "package", func(string) error {
+		if s != today { // The script keeps its tools and its tarball in .tools, which must outlive the run.
+			kept := filepath.Join(s.bin(), "tools")
+			if err := errors.Join(os.MkdirAll(kept, 0o700), os.Symlink(kept, filepath.Join(s.dir, ".tools"))); err != nil {
+				return err
+			}
+		}
+		_, err := run(s.dir, "sh", "-c", `ci/clients-node build "$0" && tar -C "$0" -xzf "$0"/*.tgz`, s.out)
+		return err
+	})
 }
 
 // writeOverlay writes a file for go build -overlay. The keys of files are the paths at which the values appear.

@@ -18,6 +18,7 @@ func TestExternalStoresOpenWhole(t *testing.T) {
 			t.Run(kind, func(t *testing.T) {
 				t.Parallel()
 				c := newCluster(t, 1, localcluster.Settings{Leadership: frequentSnapshots + startStore(t, storeserver.Kind(kind))})
+				c.grantAssignments(r)
 				c.start(r)
 				leader, done := c.fillWithWork(r, longTTL)
 				stored := c.contents(r)

@@ -3,7 +3,9 @@
 package compat_test
 
 import (
+	"cmp"
 	"fmt"
+	"os/exec"
 	"slices"
 	"strings"
 	"time"
@@ -31,6 +33,10 @@ func (c *cluster) storeWork(r *source, prefix string, w *work) {
 			c.wantRun(p, job{Scope: scope + "centennial", Period: century}, "succeed"))
 		w.Failed = append(w.Failed, c.wantRun(p, job{Scope: scope + "named", Key: "v44"}, "fail"))
 	}
+	c.storeSchedules(r, prefix)
+	if c.store != "" {
+		return // Leases need nodes.
+	}
 	c.createLease(prefix + "-with-a-name-that-is-too-long-for-a-scope-" + strings.Repeat("x", 30))
 	held, _ := c.holdLease(c.createLease(prefix+"-released"), "elector-1")
 	c.releaseLease(held, "elector-1")
@@ -44,7 +50,6 @@ func (c *cluster) wantWorkContinues(r *source, stored contents) {
 		return
 	}
 	c.awaitProtocol(c.Nodes[0], protocolOf(c.t, today))
-	current := slices.DeleteFunc(slices.Clone(stored.Done), func(j job) bool { return j.ended(time.Now()) })
 	for _, j := range stored.Done {
 		// Only the Python member's clock can be turned back to a period that has ended.
 		if j.Period > 0 && j.Period < century && strings.Contains(j.Scope, string(meshRun)) {
@@ -54,14 +59,66 @@ func (c *cluster) wantWorkContinues(r *source, stored contents) {
 			}
 		}
 	}
-	callers := today.callers(goSDK, meshRun)
-	c.wantDone(current, callers)
-	for i, j := range stored.Failed {
-		c.wantRun(callers[i%len(callers)], j, "succeed")
-	}
+	c.wantJobsContinue(r, stored.work)
 	for _, lease := range stored.Leases {
 		if _, fence := c.holdLease(lease, "elector-2"); fence <= stored.LastFence {
 			c.t.Errorf("a stored Lease was taken under fencing token %d, want one above %d", fence, stored.LastFence)
 		}
+	}
+}
+
+// wantJobsContinue is the part of [cluster.wantWorkContinues] that also applies to direct mode.
+func (c *cluster) wantJobsContinue(r *source, stored work) {
+	c.t.Helper()
+	callers := today.callers(goSDK, meshRun)
+	c.wantDone(slices.DeleteFunc(slices.Clone(stored.Done), func(j job) bool { return j.ended(time.Now()) }), callers)
+	for i, j := range stored.Failed {
+		c.wantRun(callers[i%len(callers)], j, "succeed")
+	}
+	if r.hasPlacement() {
+		for _, prefix := range []string{"early", "late"} {
+			c.wantSchedulesContinue(prefix)
+			c.wantPlacementContinues(prefix)
+		}
+	}
+}
+
+// The flags of jobs that need [placementProtocol].
+var (
+	zonedJob   = []string{"--once-per", "1200mo", "--time-zone", "Asia/Tokyo"}
+	limitedJob = []string{"--once", "v1", "--attempts", "1"}
+)
+
+// storeSchedules stores a period of a time zone, a key without attempts left, and a key that an operator completed.
+func (c *cluster) storeSchedules(r *source, prefix string) {
+	c.t.Helper()
+	if r.hasPlacement() {
+		c.wantCode(0, c.meshRun(r, prefix+"/zoned", zonedJob, "true"))
+		c.wantCode(7, c.meshRun(r, prefix+"/limited", limitedJob, "sh", "-c", "exit 7"))
+		c.omnirelay(r, "mesh", "jobs", "done", "--scope", prefix+"/limited", "by-hand")
+	}
+}
+
+func (c *cluster) wantSchedulesContinue(prefix string) {
+	c.t.Helper()
+	const noAttemptsLeft = 80
+	c.wantCode(0, c.meshRun(today, prefix+"/zoned", zonedJob, "false"))
+	c.wantCode(noAttemptsLeft, c.meshRun(today, prefix+"/limited", limitedJob, "true"))
+	c.wantCode(0, c.meshRun(today, prefix+"/limited", []string{"--once", "by-hand"}, "false"))
+}
+
+// meshRun starts mesh run of s with further flags.
+func (c *cluster) meshRun(s *source, scope string, flags []string, command ...string) *call {
+	c.t.Helper()
+	line := []string{"mesh", "run", "--scope", scope, "--ttl", cmp.Or(c.directTTL, longTTL).String()}
+	cmd := exec.Command(s.program(c.t, "omnirelay"), slices.Concat(line, flags, []string{"--"}, command)...)
+	cmd.Dir, cmd.Env = c.dir, c.environment()
+	return c.startCall(cmd)
+}
+
+func (c *cluster) wantCode(want int, p *call) {
+	c.t.Helper()
+	if code := p.awaitExit(); code != want {
+		c.t.Fatalf("the exit code is %d, want %d:\n%s", code, want, p.said())
 	}
 }

@@ -1,17 +1,24 @@
-// Uses today's Node.js package, whose entry point is the argument, on a cluster that lacks the calls of 0.4.
+// Uses today's Node.js package, on nodes of a release. The arguments are its entry point and the nodes' protocol.
 import assert from 'node:assert/strict'
 
 const { Client } = await import(process.argv[2])
 const client = new Client({ ttl: 10_000 }), never = () => assert.fail('the work must not run')
 
-// An old node refuses the process name, the schedule and the longest run time, and cannot wait for a view or a key.
+// A node before 0.4 refuses the process name, the schedule and the longest run time, and cannot wait for a view or a key.
 assert.deepEqual(await client.oncePer('js/job', '1200mo', () => 42, { maxRunTime: 60_000 }), { ran: true, result: 42 })
 await client.lead('js/job', async ({ fence }) => {
   assert.equal((await client.leader('js/job')).fence, fence)
   assert.deepEqual(await client.oncePer('js/job', '1200mo', never), { ran: false })
   await assert.rejects(client.lead('js/job', never, { wait: false }), { name: 'Busy' })
-  await assert.rejects(client.once('js/job', 'k', never, { attempts: 1 }), { name: 'Refused', code: 'unsupported' })
 })
+
+const limited = () => client.once('js/limited', 'k', () => { throw new RangeError('told to fail') }, { attempts: 1 })
+if (Number(process.argv[3]) < 5) {
+  await assert.rejects(limited(), { name: 'Refused', code: 'unsupported' })
+} else {
+  await assert.rejects(limited(), RangeError)
+  await assert.rejects(limited(), { name: 'NoAttemptsLeft' })
+}
 
 const stop = new AbortController()
 let successor

@@ -2,7 +2,8 @@
 // against the working tree. Never adapt it to the working tree.
 //
 // It prints "leading FENCE" when it is elected, and "ran" when it runs a job. A job fails unless RESULT is "succeed".
-// worker.py and worker.mjs accept the first three commands too.
+// If RESULT is "input", the job waits for its result on the standard input. If a job's call ends with an error that the
+// release has a name for, the program prints "error NAME". worker.py and worker.mjs accept the first three commands too.
 //
 //	app run SCOPE
 //	app once SCOPE KEY RESULT
@@ -32,17 +33,29 @@ import (
 // This must compile, although the field and the result have internal types.
 var _ = func(l *raftlog.Log) api.Options { return api.Options{Audit: l.Trail()} }
 
+// These change in releases that also compile ../0.4/app.go.
+var (
+	newClient   = client.New
+	direct      bool
+	namedErrors map[string]error
+)
+
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
 	commands := map[string]func(context.Context, []string) error{"run": run, "once": once, "once-per": oncePer, "serve": serve}
 	if err := commands[os.Args[1]](ctx, os.Args[2:]); err != nil {
+		for name, named := range namedErrors {
+			if errors.Is(err, named) {
+				fmt.Println("error", name)
+			}
+		}
 		log.Fatal(err)
 	}
 }
 
 func run(ctx context.Context, args []string) error {
-	c, err := client.New(client.Options{TTL: 50 * time.Minute})
+	c, err := newClient(client.Options{TTL: 50 * time.Minute})
 	if err != nil {
 		return err
 	}
@@ -50,6 +63,11 @@ func run(ctx context.Context, args []string) error {
 }
 
 func once(ctx context.Context, args []string) error {
+	if needsClient(args[2]) {
+		return withClient(func(c *client.Client) (bool, error) {
+			return c.Once(ctx, client.Scope{ID: args[0]}, args[1], job(args[2]))
+		})
+	}
 	_, err := leadership.Once(ctx, args[0], args[1], job(args[2]))
 	return err
 }
@@ -59,8 +77,25 @@ func oncePer(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+	if needsClient(args[2]) {
+		return withClient(func(c *client.Client) (bool, error) {
+			return c.OncePer(ctx, client.Scope{ID: args[0]}, period, job(args[2]))
+		})
+	}
 	_, err = leadership.OncePer(ctx, args[0], period, job(args[2]))
 	return err
+}
+
+// needsClient reports whether the root package's client will not do. Its TTL is too short for a job that waits.
+func needsClient(result string) bool { return direct || result == "input" }
+
+func withClient(call func(*client.Client) (bool, error)) error {
+	c, err := newClient(client.Options{TTL: time.Minute})
+	if err != nil {
+		return err
+	}
+	_, err = call(c)
+	return errors.Join(err, c.Close())
 }
 
 func serve(ctx context.Context, args []string) error {
@@ -92,6 +127,9 @@ func lead(ctx context.Context, t leadership.Token) error {
 func job(result string) func(context.Context, leadership.Token) error {
 	return func(context.Context, leadership.Token) error {
 		fmt.Println("ran")
+		if result == "input" {
+			fmt.Scanln(&result)
+		}
 		if result != "succeed" {
 			return errors.New("told to fail")
 		}

@@ -1,6 +1,7 @@
 """Uses the Python member of release 0.3 or later; see app.go for the commands. Never adapt it to the working tree.
 
-COMPAT_MEMBER names the member's file. COMPAT_NOW, in Unix seconds, replaces the wall clock.
+The command "defaults SCOPE" leads with default settings, prints "gained SCOPE", and stops when its input ends.
+COMPAT_MEMBER names the member's file or package. COMPAT_NOW, in Unix seconds, replaces the wall clock.
 """
 import os
 import signal
@@ -26,15 +27,27 @@ def lead(lease):
         pass
 
 
+def lead_until_input_ends(lease):
+    print("gained", scope, flush=True)
+    sys.stdin.read()
+    stop.set()
+
+
 def job(lease):
     print("ran", flush=True)
-    if args[1] != "succeed":
+    if (input() if args[1] == "input" else args[1]) != "succeed":
         raise RuntimeError("told to fail")
 
 
-if command == "run":
-    leadership.run(scope, lead, ttl=3000, stop=stop)
-elif command == "once":
-    leadership.once(scope, args[0], job, ttl=60)
-else:
-    leadership.once_per(scope, int(args[0]), job, ttl=60)
+try:
+    if command == "run":
+        leadership.run(scope, lead, ttl=3000, stop=stop)
+    elif command == "defaults":
+        leadership.run(scope, lead_until_input_ends, stop=stop)
+    elif command == "once":
+        leadership.once(scope, args[0], job, ttl=60)
+    else:
+        leadership.once_per(scope, int(args[0]), job, ttl=60)
+except Exception as error:
+    print("error", type(error).__name__, flush=True)
+    raise

@@ -1,0 +1,126 @@
+//go:build compat
+
+package compat_test
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"testing"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	_ "github.com/jackc/pgx/v5/stdlib"
+
+	"github.com/omnirelay/leadership/adapters/fence/sqlfence"
+	"github.com/omnirelay/leadership/adapters/storeserver"
+	"github.com/omnirelay/leadership/core"
+)
+
+// guardedDump is the file of a fixture that holds a database with the release's SQL guard and [guardedTables].
+const (
+	guardedDump   = "guarded.sql"
+	guardedTables = "testdata/programs/0.4/guard.sql"
+)
+
+// asLeader returns a transaction that names its scope and fence in settings.
+func asLeader(scope string, fence int, statement string) string {
+	return fmt.Sprintf("SET LOCAL leadership.scope = '%s'; SET LOCAL leadership.fence = '%d'; %s", scope, fence, statement)
+}
+
+// guardedWrites are transactions on the fixture, whose mark for billing/eu is 8, with the SQLSTATE that refuses each.
+// None of them raises the mark.
+var guardedWrites = map[string]string{
+	"UPDATE by_columns SET balance = 1, fence = 8":                "",
+	"UPDATE by_columns SET balance = 1, fence = 7":                "LD003",
+	"UPDATE by_columns SET balance = 1":                           "", // The row's own fence counts.
+	"UPDATE by_position SET balance = 1, fence = 7":               "LD003",
+	"UPDATE by_position SET balance = 1":                          "",
+	"INSERT INTO by_columns VALUES (2, 'billing/eu', 7, 0)":       "LD003",
+	"INSERT INTO by_columns VALUES (2, 'billing/eu', NULL, 0)":    "LD004",
+	"DELETE FROM by_columns":                                      "LD004",
+	"TRUNCATE by_columns":                                         "LD004",
+	"UPDATE one_scope SET balance = 1":                            "LD004",
+	"SELECT leadership_fence.admit('billing/eu', 8)":              "",
+	"SELECT leadership_fence.admit('billing/eu', 7)":              "LD003",
+	asLeader("billing/eu", 8, "UPDATE one_scope SET balance = 1"): "",
+	asLeader("billing/eu", 7, "UPDATE one_scope SET balance = 1"): "LD003",
+	asLeader("billing/us", 9, "UPDATE one_scope SET balance = 1"): "LD004",
+	asLeader("billing/eu", 8, "UPDATE any_scope SET balance = 1"): "",
+	asLeader("billing/eu", 7, "DELETE FROM any_scope"):            "LD003",
+}
+
+func openDatabase(t *testing.T, server *storeserver.Server) *sql.DB {
+	t.Helper()
+	db, err := sql.Open("pgx", server.URL())
+	must(t, err)
+	t.Cleanup(func() { db.Close() })
+	return db
+}
+
+// mustExec runs statements as one transaction.
+func mustExec(t *testing.T, db *sql.DB, statements string) {
+	t.Helper()
+	_, err := db.ExecContext(t.Context(), statements)
+	must(t, err)
+}
+
+// installGuard does what a program of s does when it starts: it runs its migration, and guards its tables.
+func installGuard(t *testing.T, s *source, db *sql.DB) {
+	t.Helper()
+	mustExec(t, db, mustRun(t, ".", s.program(t, "omnirelay"), "guard", "sql"))
+	mustExec(t, db, string(readFile(t, guardedTables)))
+}
+
+// writeGuardedDatabase writes [guardedDump] to dir, and returns its name.
+func writeGuardedDatabase(t *testing.T, r *source, dir string) []string {
+	t.Helper()
+	server := startServer(t, storeserver.Postgres)
+	db := openDatabase(t, server)
+	installGuard(t, r, db)
+	mustExec(t, db, asLeader("billing/eu", 7, "INSERT INTO one_scope VALUES (1, 0); INSERT INTO any_scope VALUES (1, 0)"))
+	mustExec(t, db, "INSERT INTO by_columns VALUES (1, 'billing/eu', 8, 0); INSERT INTO by_position VALUES (1, 'billing/eu', 8, 0)")
+	wantGuarded(t, db, "in the release")
+	dumpStore(t, server, filepath.Join(dir, guardedDump))
+	return []string{guardedDump}
+}
+
+// TestSQLGuardOpensWhole upgrades a database with the release's guard. It then runs the release's migration again, as a
+// process of that release does when it restarts during a rolling deployment.
+func TestSQLGuardOpensWhole(t *testing.T) {
+	eachReleaseWithPlacement(t, func(t *testing.T, r *source) {
+		dir := t.TempDir()
+		unpackFixture(t, r, dir)
+		server := startServer(t, storeserver.Postgres)
+		restoreStore(t, server, filepath.Join(dir, guardedDump))
+		db := openDatabase(t, server)
+		wantGuarded(t, db, "before the upgrade")
+		mustExec(t, db, sqlfence.Migration)
+		wantGuarded(t, db, "after the upgrade")
+		for _, s := range []*source{today, r, today} {
+			installGuard(t, s, db)
+			wantGuarded(t, db, "after a start of "+s.name)
+		}
+	})
+}
+
+// wantGuarded checks [guardedWrites], and today's sqlfence.Run.
+func wantGuarded(t *testing.T, db *sql.DB, when string) {
+	t.Helper()
+	for write, want := range guardedWrites {
+		var refusal *pgconn.PgError
+		_, err := db.ExecContext(t.Context(), write)
+		if (err == nil) != (want == "") || err != nil && (!errors.As(err, &refusal) || refusal.Code != want) {
+			t.Errorf("%s: %s returned %v, want SQLSTATE %q", when, write, err, want)
+		}
+	}
+	update := func(ctx context.Context, tx *sql.Tx) error {
+		_, err := tx.ExecContext(ctx, "UPDATE any_scope SET balance = 2")
+		return err
+	}
+	if err := sqlfence.Run(t.Context(), db, nil, "billing/eu", 7, update); !errors.As(err, new(*core.StaleError)) {
+		t.Errorf("%s: a stale fencing token got %v, want a StaleError", when, err)
+	}
+	must(t, sqlfence.Run(t.Context(), db, nil, "billing/eu", 8, update))
+}
