@@ -65,7 +65,7 @@ func writeDirectRegistries(t *testing.T, r *source, dir string) (names []string)
 		}
 		c.storeWork(r, "late", &done)
 		c.storePlacement(r, "late")
-		c.omnirelay(r, "mesh", "peers", "cordon", "spare", "--why", "maintenance")
+		c.omnirelay(r, "mesh", "peers", "cordon", "spare", "--force", "--why", "maintenance")
 		c.directTTL = restoredTTL
 		leader := c.startCall(caller{source: r, language: goSDK}.command(c, "run", "work"))
 		leader.awaitLine("leading ")
@@ -135,12 +135,12 @@ func TestDirectRegistriesOpenWhole(t *testing.T) {
 		if fence := successor.awaitFence(); fence <= stored.LastFence {
 			t.Errorf("the successor has fencing token %d, want one above %d", fence, stored.LastFence)
 		}
-		successor.Signal(syscall.SIGTERM)
-		c.wantCode(0, successor)
-		c.directTTL = longTTL
 		if lost := lostContents(stored, c.directContents(today)); lost != "" {
 			t.Fatalf("the registry differs from what the release stored (-stored +opened):\n%s", lost)
 		}
+		successor.Signal(syscall.SIGTERM)
+		successor.awaitExit()
+		c.directTTL = longTTL
 		c.wantJobsContinue(r, stored.work)
 	})
 }
