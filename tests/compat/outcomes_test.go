@@ -135,14 +135,21 @@ func writeOutcomes(t *testing.T, r *source) {
 	var mu sync.Mutex
 	byStore := map[string]observation{}
 	eachStore(t, func(t *testing.T, store string) {
+		if !r.hasStore(store) {
+			return
+		}
 		seen := observe(t, store, r, r)
 		mu.Lock()
 		defer mu.Unlock()
 		byStore[store] = seen[r]
 	})
-	if len(byStore) == len(harness.Stores) {
+	if !t.Failed() {
 		writeJSON(t, outcomesPath(r), byStore)
 	}
+}
+
+func (s *source) hasStore(store string) bool {
+	return store != string(storeserver.S3) || s.format != importedFormat
 }
 
 // eachStore runs check for all stores side by side. Together they take one place among the parallel tests.
@@ -172,6 +179,9 @@ func TestOutcomes(t *testing.T) {
 	eachStore(t, func(t *testing.T, store string) {
 		seen := observe(t, store, today, append([]*source{today}, releases...)...)
 		for _, r := range releases {
+			if !r.hasStore(store) {
+				continue
+			}
 			recorded := recordedOutcomes(t, r, store)
 			report(t, r, checkOutcomes, append(
 				changedOutcomes(recorded, seen[r], "old program"), changedOutcomes(recorded, seen[today], "rebuilt program")...))

@@ -195,7 +195,8 @@ func (c *cluster) jobScenarios(p caller) outcomes {
 }
 
 // leadWithDefaults leads a scope without any setting, and then stops in order. It returns the TTL of its session.
-// A loaded machine can cost a member with a default TTL its lease, and the scenario then starts again.
+// A loaded machine can cost a member with a default TTL its lease, or make the SDK's Close time out. The scenario then
+// starts again.
 func (c *cluster) leadWithDefaults(p caller) (ttl time.Duration, process *call) {
 	c.t.Helper()
 	const lostLease = 3 // the exit code of mesh run
@@ -212,11 +213,12 @@ func (c *cluster) leadWithDefaults(p caller) (ttl time.Duration, process *call) 
 		process.awaitLine("gained ")
 		ttl = c.candidateTTL(a.id)
 		process.tell("")
-		if code := process.awaitExit(); ttl > 0 && code != lostLease {
+		code := process.awaitExit()
+		if disturbed := ttl == 0 || code == lostLease || p.language == goSDK && code != 0; !disturbed {
 			return ttl, process
 		}
 	}
-	c.t.Fatalf("%s always loses its lease:\n%s", p, process.said())
+	c.t.Fatalf("%s never leads and stops in order:\n%s", p, process.said())
 	return 0, nil
 }
 
