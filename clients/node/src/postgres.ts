@@ -74,7 +74,7 @@ export async function fenced(
   let outcome: { result: unknown } | undefined
   const attempt = (condition: string): Promise<unknown> => transact(async (selects, transaction) => {
     if (!await admit(selects, condition)) return
-    const result = await complete(await effect(transaction as never))
+    const result = await complete(await effect(transaction as never), { final: true })
     // This also fails after an error that the effect has swallowed, where the drivers would report a successful commit.
     if (!await selects(`SELECT 1 WHERE current_setting('${prefix}.fence', true) = $1`, fence)) throw endedEarly()
     outcome = { result }
@@ -90,7 +90,7 @@ export async function fenced(
       await attempt('')
     }
   } catch (error) {
-    throw staleOf(error) ?? error
+    throw translated(error, schema)
   }
   return outcome?.result
 }
@@ -149,9 +149,12 @@ function endedEarly(): Error {
   return new LeadershipError('the fenced transaction ended before its effect: do not commit or roll back in the effect')
 }
 
-function staleOf(error: unknown): StaleToken | undefined {
+function translated(error: unknown, schema: string): unknown {
   const { original = error } = Object(error) as { original?: unknown } // Sequelize wraps the driver's error
   const { code, message = '' } = Object(original) as { code?: string, message?: string }
+  if (code === '3F000' && message.includes(`"${schema}"`)) {
+    return new LeadershipError(`this database has no schema ${schema}; install the guard with \`omnirelay guard sql\``, { cause: error })
+  }
   const [, scope, fence, required] = code === 'LD003' && staleText.exec(message) || []
-  return scope === undefined ? undefined : Object.assign(new StaleToken(scope, Number(fence), Number(required)), { cause: error })
+  return scope === undefined ? error : Object.assign(new StaleToken(scope, Number(fence), Number(required)), { cause: error })
 }

@@ -3,6 +3,8 @@ import { Writable } from 'node:stream'
 import { inspect, types } from 'node:util'
 import type { Lease, Work } from './lease.js'
 
+const finished = new WeakSet<object>()
+
 /** Refuses a function whose return would not mean that its work has ended. */
 export function checkWork(work: unknown): void {
   if (typeof work !== 'function') throw new TypeError('the work is not a function; pass the function itself, not the result of calling it')
@@ -15,9 +17,9 @@ export function checkWork(work: unknown): void {
 /** Calls the work, and settles when it has run to its end. */
 export async function perform<T, L extends Lease>(work: Work<T, L>, lease: L): Promise<T> {
   let result = await work(lease)
-  if (Array.isArray(result) && result.some(isThenable)) { // as from items.map(async ...)
+  if (Array.isArray(result) && result.some(isPending)) { // as from items.map(async ...)
     // A query builder runs each time that it is awaited, so the caller gets its promise instead.
-    const started = result.map((part: unknown) => isThenable(part) ? Promise.resolve(part) : part)
+    const started = result.map((part: unknown) => isPending(part) ? Promise.resolve(part) : part)
     await settle(started)
     if (result.some((part, i) => part !== started[i])) result = started as Awaited<T>
   }
@@ -28,13 +30,17 @@ export async function perform<T, L extends Lease>(work: Work<T, L>, lease: L): P
   return result
 }
 
-/** Awaits or refuses the unfinished work in the result of a job, within arrays, sets, maps and plain objects at any depth. */
-export async function complete<T>(result: T): Promise<T> {
+/**
+ * Awaits or refuses the unfinished work in the result of a job, within arrays, sets, maps and plain objects at any depth.
+ * With `final`, no later call runs the queries again, although they stay in the result.
+ */
+export async function complete<T>(result: T, { final = false } = {}): Promise<T> {
   const seen = new Set<unknown>()
   for (let found: unknown[] = [result]; found.length > 0;) {
     const parts = [...partsOf(found, seen)]
-    found = await settle(parts.filter(part => isThenable(part) && !isRejected(part)))
+    found = await settle(parts.filter(part => isPending(part) && !isRejected(part)))
     parts.forEach(refuseUnfinished)
+    if (final) parts.forEach(part => finished.add(part))
   }
   return result
 }
@@ -67,7 +73,7 @@ function mayHoldWork(value: unknown): value is object {
 
 function contentOf(value: object): object[] | undefined {
   if (Array.isArray(value) || value instanceof Set || value instanceof Map) return [...value as Iterable<unknown>].filter(mayHoldWork)
-  if (isThenable(value) || !isPlain(value)) return undefined
+  if (isPending(value) || !isPlain(value)) return undefined
   return Object.keys(value).map((key): unknown => Object.getOwnPropertyDescriptor(value, key)?.value).filter(mayHoldWork)
 }
 
@@ -76,8 +82,8 @@ function isPlain(value: object): boolean {
   return prototype === null || Object.getPrototypeOf(prototype) === null
 }
 
-function isThenable(value: unknown): value is PromiseLike<unknown> {
-  return typeof value === 'object' && value !== null && typeof Reflect.get(value, 'then') === 'function'
+function isPending(value: unknown): value is PromiseLike<unknown> {
+  return typeof value === 'object' && value !== null && !finished.has(value) && typeof Reflect.get(value, 'then') === 'function'
 }
 
 // The work may have handled the rejection. If it has not, Node.js reports that, unless a handler is added here.

@@ -4,7 +4,7 @@ import { after, before, describe, it } from 'node:test'
 import knex from 'knex'
 import pg from 'pg'
 import { DataTypes, Sequelize } from 'sequelize'
-import { fenced, run } from '@omnirelay/leadership'
+import { fenced, lead, once, run } from '@omnirelay/leadership'
 import { cluster } from './cluster.mjs'
 import { deferred, printed, ttl, until } from './support.mjs'
 
@@ -61,7 +61,17 @@ export default function () {
         await assert.rejects(thenDo(transaction => query(transaction, 'ROLLBACK')), /ended before its effect/)
         await assert.rejects(thenDo(() => pool.query(`INSERT INTO ${former.scope} VALUES (2)`)), /without a fence/)
         await assert.rejects(fenced(db, { scope: 'a\'; ? $1', fence: 1 }, assert.fail), /no scope or an invalid one/)
+        await assert.rejects(fenced(db, former, assert.fail, { schema: 'absent' }), /no schema absent; install the guard/)
         assert.equal(await balance(), 100)
+      })
+
+      it('runs the returned queries once, also if the work returns them', async () => {
+        const scope = `${name}_returns`, { withdraw, balance } = await account(scope)
+        const work = wrap => lease => fenced(db, lease, transaction => wrap(query(transaction, withdraw)))
+        await once(scope, 'list', work(pending => [pending]), { ttl: 60_000 })
+        await once(scope, 'object', work(pending => ({ pending })), { ttl: 60_000 })
+        await lead(scope, work(pending => [pending]), { ttl: 60_000 })
+        assert.equal(await balance(), 70)
       })
 
       it('refuses a paused leader that sets only the column', async () => {

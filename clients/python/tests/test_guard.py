@@ -220,6 +220,21 @@ class ASGIRequestTest(Case):
         asyncio.run(main())
         self.assertEqual(seen, ["http.disconnect"] * 3)
 
+    def test_a_refusal_ends_on_a_server_that_waits_for_the_body_to_be_read(self) -> None:
+        async def main() -> None:
+            unread: asyncio.Queue[dict[str, object]] = asyncio.Queue(1)
+            unread.put_nowait({"type": "http.request", "more_body": True})
+
+            async def send(message: Any) -> None:
+                if message["type"] == "http.response.body":
+                    await unread.put({"type": "http.disconnect"})
+
+            guard = ASGIGuard(mock.AsyncMock(), scope="a", marks=self.dir)
+            await asyncio.wait_for(guard({"type": "http", "headers": []}, unread.get, send), 60)
+            self.assertNotIn("more_body", {} if unread.empty() else unread.get_nowait())
+
+        asyncio.run(main())
+
     def test_a_thread_that_the_application_detaches_does_not_block_the_successor(self) -> None:
         stop = threading.Event()
 

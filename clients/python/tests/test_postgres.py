@@ -155,6 +155,11 @@ class PostgresTest(ClusterCase):
                     execute("COMMIT")
                 with self.assertRaisesRegex(RuntimeError, "one is open|durable"), fenced(db, Token(7)), fenced(db, Token(7)):
                     self.fail("a nested block would not commit")
+                with (
+                    self.assertRaisesRegex(leadership.LeadershipError, "install the guard"),
+                    fenced(db, Token(7), schema="absent"),
+                ):
+                    self.fail("nothing has admitted the leader")
                 self.assertEqual(self.balance(), 100)
 
     def test_what_cannot_be_fenced_is_refused(self) -> None:

@@ -35,6 +35,7 @@ class fenced:
     def __init__(self, db: object, lease: _Authority, *, schema: str = "leadership_fence") -> None:
         if not re.fullmatch(r"[a-z_][a-z0-9_]{0,39}", schema):
             raise ValueError(f"invalid schema {schema!r}: want at most 40 of a-z, 0-9 and _, not starting with a digit")
+        self._schema = schema
         self._driver = _Driver(db, {"scope": lease.scope, "fence": str(lease.fence)})
         # The triggers of releases before 0.5 read only these settings.
         prefix = "leadership" if schema == "leadership_fence" else schema
@@ -66,7 +67,7 @@ class fenced:
     @contextlib.contextmanager
     def _transaction(self) -> Iterator[None]:
         begin, selects = self._driver.begin, self._driver.selects
-        with _translated():
+        with _translated(self._schema):
             for condition in (_IF_READ_COMMITTED, ""):
                 with begin():
                     if admitted := selects(self._admit + condition):
@@ -82,7 +83,7 @@ class fenced:
     @contextlib.asynccontextmanager
     async def _async_transaction(self) -> AsyncIterator[None]:
         begin, selects = self._driver.begin, self._driver.selects_async
-        with _translated():
+        with _translated(self._schema):
             for condition in (_IF_READ_COMMITTED, ""):
                 async with begin():
                     if admitted := await selects(self._admit + condition):
@@ -160,7 +161,7 @@ def _check_admitted(admitted: bool) -> None:
 
 
 @contextlib.contextmanager
-def _translated() -> Iterator[None]:
+def _translated(schema: str) -> Iterator[None]:
     try:
         yield
     except Exception as error:
@@ -168,4 +169,8 @@ def _translated() -> Iterator[None]:
             state = getattr(cause, "sqlstate", None) or getattr(cause, "pgcode", None)
             if state == "LD003" and (stale := _STALE.search(str(cause))):
                 raise StaleToken(stale[1], int(stale[2]), int(stale[3])) from error
+            if state == "3F000" and f'"{schema}"' in str(cause):
+                raise LeadershipError(
+                    f"this database has no schema {schema}; install the guard with `omnirelay guard sql`"
+                ) from error
         raise

@@ -95,12 +95,12 @@ class ASGIGuard:
             while not (admission := await self._try_enter(authority, arrived)):  # noqa: ASYNC110
                 await asyncio.sleep(RETRY_EVERY)  # the earlier request may be in another process
         except Rejection as rejection:
-            await _reject(rejection, send)
+            await _reject(rejection, receive, send)
             return
         reads = request.get("method") in ("GET", "HEAD")  # such as a long poll, which must end with its client
         exchange = Exchange(admission, receive, send, 0 if reads else self._abandon_after)
         if not await exchange.run(self._app, {**request, **_entries(authority, admission)}):
-            await _reject(stale_token(authority, admission.mark()), send)
+            await _reject(stale_token(authority, admission.mark()), receive, send)
 
     async def _try_enter(self, authority: Authority, arrived: float) -> Admission | None:
         attempt = self._threads.submit(self._gate.try_enter, authority, arrived)
@@ -116,7 +116,15 @@ def _discard(attempt: concurrent.futures.Future[Admission | None]) -> None:
         admission.close()
 
 
-async def _reject(rejection: Rejection, send: Send) -> None:
+async def _reject(rejection: Rejection, receive: Receive, send: Send) -> None:
+    async def discard_body() -> None:  # Hypercorn cannot end a response while its queue of unread messages is full
+        while (await receive()).get("more_body"):
+            pass
+
     headers = [(name.encode(), value.encode()) for name, value in rejection.headers]
     await send({"type": "http.response.start", "status": rejection.status, "headers": headers})
-    await send({"type": "http.response.body", "body": rejection.body})
+    discarding = asyncio.create_task(discard_body())
+    try:
+        await send({"type": "http.response.body", "body": rejection.body})
+    finally:
+        discarding.cancel()
