@@ -208,7 +208,12 @@ func (c *certCommand) rotate(cmd *cobra.Command, args []string) error {
 	}
 	r := transport.Request{Hosts: hostsOf(old)}
 	if !cmd.Flags().Changed("valid") {
-		r.Until = time.Now().Add(min(old.NotAfter.Sub(old.NotBefore), time.Until(a.Certificate().NotAfter)))
+		const backdated = 5 * time.Minute // as by Issue; otherwise each renewal would add that much
+		valid := old.NotAfter.Sub(old.NotBefore)
+		if valid > backdated {
+			valid -= backdated
+		}
+		r.Until = time.Now().Add(min(valid, time.Until(a.Certificate().NotAfter)))
 	}
 	if r.Identity, err = transport.IdentityOf(old); err != nil {
 		return err

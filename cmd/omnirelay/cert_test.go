@@ -95,6 +95,24 @@ func TestIssuedCertificatesConnect(t *testing.T) {
 	}
 }
 
+func TestARenewalKeepsTheLifetime(t *testing.T) {
+	dir := t.TempDir()
+	cert(t, "ca", "mesh-demo", "--dir", dir)
+	cert(t, "issue", "member", "worker-1", "--valid", "1h", "--dir", dir)
+	lifetime := func() time.Duration {
+		certs, err := readCertificates(filepath.Join(dir, "member-worker-1.pem"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return certs[0].NotAfter.Sub(certs[0].NotBefore)
+	}
+	before := lifetime()
+	cert(t, "key", "rotate", "member-worker-1.pem", "--dir", dir)
+	if after := lifetime(); (after - before).Abs() > time.Minute {
+		t.Errorf("the lifetime went from %v to %v", before, after)
+	}
+}
+
 // A node that is away is not blamed on a certificate that an intermediate authority issued.
 func TestACertificateOfAnIntermediateIsTrusted(t *testing.T) {
 	public, key, err := ed25519.GenerateKey(nil)
