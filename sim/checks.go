@@ -20,13 +20,14 @@ type checks struct {
 
 	violations []check.Violation // the first of each property
 
-	chronicle *check.Chronicle
-	reference reference
-	mirrors   []mirror                   // by replica
-	holders   map[string][]*member       // by scope: the members that held it after their latest step
-	owners    map[core.SessionID]*member // the members that have sent a keepalive for a session
-	heardAt   map[core.SessionID]int64   // when a keepalive last reached a replica
-	suspected map[uint64]int64           // by fence: when its leadership ended on suspicion
+	chronicle   *check.Chronicle
+	reference   reference
+	mirrors     []mirror                   // by replica
+	holders     map[string][]*member       // by scope: the members that held it after their latest step
+	owners      map[core.SessionID]*member // the members that have sent a keepalive for a session
+	heardAt     map[core.SessionID]int64   // when a keepalive last reached a replica
+	restChanges map[string]bool            // by request id
+	suspected   map[uint64]int64           // by fence: when its leadership ended on suspicion
 
 	shadow   shadow
 	silence  silence
@@ -77,7 +78,8 @@ func (w *World) expirySlack() time.Duration {
 
 func newChecks(w *World, stopAt []check.Property) *checks {
 	c := &checks{w: w, stopAt: stopAt, chronicle: check.NewChronicle(), reference: newReference(), heardAt: map[core.SessionID]int64{},
-		suspected: map[uint64]int64{}, holders: map[string][]*member{}, owners: map[core.SessionID]*member{},
+		restChanges: map[string]bool{},
+		suspected:   map[uint64]int64{}, holders: map[string][]*member{}, owners: map[core.SessionID]*member{},
 		mirrors: make([]mirror, w.scenario.Replicas+w.scenario.Spares)}
 	c.ahead, c.causes, c.silence = newWriteAhead(), newLossCauses(), newSilence()
 	c.renewals = newLeaseRenewals()

@@ -127,7 +127,16 @@ func (c *checks) answered(at int64, requestID string, r *core.Result) {
 	c.acknowledgedCommand(at, requestID, r)
 }
 
-// answeredMember handles the reply to a member. Only the opening of a session must always get
+// noteRestChanges remembers which of a member's requests begin or end a rest.
+func (c *checks) noteRestChanges(messages []core.MemberMessage) {
+	for _, m := range messages {
+		if r := m.Command.GetResign(); len(r.GetRests())+len(r.GetReady()) > 0 {
+			c.restChanges[m.Command.RequestId] = true
+		}
+	}
+}
+
+// answeredMember handles the reply to a member. The opening of a session and a change of rests must always get
 // the same reply. Other commands of members have a number or a fence, and do nothing when
 // they are repeated after their reply was forgotten.
 func (c *checks) answeredMember(at int64, requestID string, r *core.Result) {
@@ -137,7 +146,7 @@ func (c *checks) answeredMember(at int64, requestID string, r *core.Result) {
 	if strings.HasPrefix(requestID, overstepping) && r.Revision != 0 {
 		c.failf(check.RefusalProperty, "", "an operator's command reached the log through a member's connection")
 	}
-	if r.Session != 0 {
+	if r.Session != 0 || c.restChanges[requestID] {
 		c.exactlyOnce.Answered(at, requestID, r)
 	}
 	c.acknowledgedCommand(at, requestID, r)

@@ -157,6 +157,7 @@ func (m *member) turn() {
 	m.noteKeepalives(now, out.Messages)
 	m.entitled.sent(out.Messages, now, m.w.scenario.Epsilon.Shrink(m.ttl))
 	m.w.checks.causes.requested(out.Messages)
+	m.w.checks.noteRestChanges(out.Messages)
 	m.w.checkLease(m, now)
 	m.w.checkLeaseEarned(m, now)
 	m.w.checkLosses(m, out.Changes, acted, promised)

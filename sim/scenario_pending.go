@@ -25,3 +25,12 @@ func pendingRequests() Scenario {
 	}
 	return s
 }
+
+func lateRequests() Scenario {
+	s := baseline("late-requests", "members back off and prepare, and copies of their requests arrive after the replies were discarded")
+	s.only = LogRaft
+	s.Duration, s.Prepares, s.Limits.Replies = Duration(40*sec), true, 20
+	s.Network.Duplicate, s.Network.Late, s.Network.LateMax = 20, 10, 6*sec
+	s.Workload.TransferEvery, s.Workload.StuckOneIn = Duration(200*ms), 3
+	return s
+}

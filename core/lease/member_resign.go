@@ -18,6 +18,7 @@ type resignation struct {
 	id           string
 	givenUp      []*logpb.Leadership
 	rests, ready []string
+	base         uint64 // the same for every retry; 0 if the request changes no rest
 	sendAt       core.Time
 }
 
@@ -55,7 +56,7 @@ func (m *Member) sendResignations() {
 	for _, r := range m.resigning {
 		if m.now >= r.sendAt {
 			r.sendAt = m.now.Add(m.retryAfter())
-			m.command(r.id, &logpb.Command{Kind: &logpb.Command_Resign{
+			m.command(r.id, &logpb.Command{Base: r.base, Kind: &logpb.Command_Resign{
 				Resign: &logpb.Resign{Session: uint64(m.session), GivenUp: r.givenUp, Rests: r.rests, Ready: r.ready},
 			}})
 		}
@@ -63,13 +64,14 @@ func (m *Member) sendResignations() {
 }
 
 // bundleResignations makes the next requests. A request that changes rests is sent alone, because
-// requests may overtake each other.
+// requests may overtake each other. It has a base, because a late copy would undo the next change.
 func (m *Member) bundleResignations() {
 	if rests, ready := m.restChanges(); m.restsChanged {
 		r, left := m.newResignation()
 		m.addPrepared(r, &left)
 		rests = slices.DeleteFunc(rests, func(scope string) bool { return slices.Contains(r.rests, scope) })
 		r.rests, r.ready = left.fill(r.rests, rests), left.fill(r.ready, ready)
+		r.base = m.cursor
 		return
 	}
 	for len(m.unsentResigns) > 0 && len(m.resigning) < maxResigning {
@@ -80,8 +82,7 @@ func (m *Member) bundleResignations() {
 // newResignation queues a request with as many given-up scopes as fit, and returns the room that is
 // left. A scope's rest goes into the same request, or the registry might elect the member again.
 func (m *Member) newResignation() (*resignation, room) {
-	m.resignations++
-	r, left := &resignation{id: m.requestID(fmt.Sprintf("resign-%d", m.resignations)), sendAt: m.now}, room(requestRoom)
+	r, left := &resignation{id: m.nextResignationID(), sendAt: m.now}, room(requestRoom)
 	for _, l := range m.unsentResigns[:min(len(m.unsentResigns), core.MaxResigns)] {
 		rests, lists := m.rests[l.Scope] && !m.told[l.Scope] && !slices.Contains(r.rests, l.Scope), 1
 		if rests {
@@ -97,6 +98,11 @@ func (m *Member) newResignation() (*resignation, room) {
 	m.unsentResigns = m.unsentResigns[len(r.givenUp):]
 	m.resigning = append(m.resigning, r)
 	return r, left
+}
+
+func (m *Member) nextResignationID() string {
+	m.resignations++
+	return m.requestID(fmt.Sprintf("resign-%d", m.resignations))
 }
 
 // addPrepared adds the answers to requests to prepare. A failure is a rest that ends in the same
@@ -132,6 +138,12 @@ func (m *Member) resignDue() core.Time {
 // answer raised m.cursor, so the member ignores older views that still show them.
 func (m *Member) resigned(id string, code core.Code) {
 	i := slices.IndexFunc(m.resigning, func(r *resignation) bool { return r.id == id })
+	if i >= 0 && code == core.CodeTooOld && m.resigning[i].base != 0 {
+		// No copy of the request can take effect any more. If one has, repeating it undoes nothing, because no later
+		// change was sent. The refusal has raised m.cursor to a valid base.
+		r := m.resigning[i]
+		r.id, r.base, r.sendAt = m.nextResignationID(), m.cursor, m.now
+	}
 	if i < 0 || code != core.CodeOK && code != core.CodeNotLeader {
 		return // it will be sent again
 	}

@@ -144,8 +144,8 @@ func (m *Member) requestID(what string) string {
 	return fmt.Sprintf("%s/%d/%s", m.cfg.Instance, m.attempt, what)
 }
 
-// command sends a request. Only an opening needs a base from the member: the other requests name a
-// session and a fence or wish number, so that a late retry has no second effect.
+// command sends a request. An opening and a change of rests need a base from the member. The other
+// requests name a session and a fence or wish number, so that a late copy has no second effect.
 func (m *Member) command(id string, c *logpb.Command) {
 	c.RequestId, c.Actor = id, m.cfg.MemberID
 	if n := len(m.out); n > 0 && m.out[n-1].Command != nil {
