@@ -72,11 +72,12 @@ func (c *contest) familyIn(zone string) (n int) {
 	return n
 }
 
-// runnerUp returns the best candidate other than the winner, or nil. named is the runner-up in the record.
-func (c *contest) runnerUp(winner *logpb.Session, named string) (best *logpb.Session) {
+// runnerUp returns the best candidate other than the winner, or nil. recorded is what the record says about it.
+func (c *contest) runnerUp(winner *logpb.Session, recorded core.Details) (best *logpb.Session) {
 	for _, x := range c.After.Sessions {
 		led := c.led[x.Id]
-		if x.Id == c.incumbent.GetId() && named != core.ProcessID(x.MemberId, x.Process) { // the scope may count against its limit
+		// The scope may count against the incumbent's limit, unless the record names it. Sessions can share a name.
+		if x.Id == c.incumbent.GetId() && (recorded.RunnerUp != core.ProcessID(x.MemberId, x.Process) || recorded.Basis != c.compare(winner, x).basis) {
 			led++
 		}
 		if x != winner && c.After.eligible(x, c.scope) && !c.full(led) && (best == nil || c.compare(x, best).order < 0) {
@@ -89,7 +90,7 @@ func (c *contest) runnerUp(winner *logpb.Session, named string) (best *logpb.Ses
 // check checks that the winner ranks first, and that the record names the runner-up and what separates the two.
 func (c *contest) check(r *core.Record, winner *logpb.Session) {
 	d, want, over := core.DetailsOf(r), core.BasisOnlyCandidate, ""
-	if x := c.runnerUp(winner, d.RunnerUp); x != nil {
+	if x := c.runnerUp(winner, d); x != nil {
 		decisive := c.compare(winner, x)
 		if decisive.order > 0 {
 			c.Fail(check.ElectionRuleProperty, r.Scope, "revision %d elects session %d for %s, although session %d ranks higher (%s); it holds {%v}",
