@@ -21,6 +21,7 @@ type conn struct {
 
 	// What a client may note: the replica has answered, or has closed the connection.
 	answered, closed bool
+	acknowledged     core.Ack // the latest
 }
 
 // attach connects a member to a replica.
@@ -96,9 +97,7 @@ func (c *conn) toMember(m core.ReplicaMessage) {
 		if m.Ack != nil {
 			d.Words(uint64(m.Ack.Session), m.Ack.Number)
 		}
-		if m.Ack != nil || m.Reply != nil { // a replica that cannot reach the registrar may still send views
-			c.member.heardAt, c.member.tried = c.w.Now, 0
-		}
+		c.noteAnswer(m)
 		if m.View != nil && c.member.deaf() {
 			v := *m.View
 			v.Grants = slices.Clone(v.Grants)
@@ -109,6 +108,18 @@ func (c *conn) toMember(m core.ReplicaMessage) {
 		}
 		c.member.receive(memberInput{message: &m})
 	})
+}
+
+// noteAnswer restarts the member's patience if a message shows that the replica serves. A view does not, because a
+// replica that cannot reach the registrar may still send views. Nor does an acknowledgement that a later one has overtaken.
+func (c *conn) noteAnswer(m core.ReplicaMessage) {
+	switch a := m.Ack; {
+	case a != nil && (a.Session != c.acknowledged.Session || a.Number >= c.acknowledged.Number):
+		c.acknowledged = *a
+	case m.Reply == nil:
+		return
+	}
+	c.member.heardAt, c.member.tried = c.w.Now, 0
 }
 
 // detach tells the replica that the connection ended. The notice may be lost.

@@ -32,6 +32,9 @@ var regressions = []struct {
 	{LogRaft, "testdata/regressions/9795.yaml", 9795, "a registrar was expected to outlast a fence jump on another node"},
 	{LogRaft, "testdata/regressions/7700249.yaml", 7700249, "a node counted as long down while its delayed messages still reached the registrar"},
 	{LogRaft, "testdata/regressions/8801210.yaml", 8801210, "a late vote discarded the fast timing that the winner had promised"},
+	{LogRaft, "testdata/regressions/9900156.yaml", 9900156, "an overtaken acknowledgement kept a simulated member at a silent node"},
+	{LogRaft, "testdata/regressions/9900318.yaml", 9900318, "the runner-up was mistaken for the silent leader, which had the same name"},
+	{LogRaft, "testdata/regressions/9901501.yaml", 9901501, "a late copy of a resignation brought back a rest that had ended"},
 
 	{LogCAS, "no-gossip", 134, "an append meant for a server that is gone was repeated on its successor, for ever"},
 	{LogCAS, "store-lost-writes", 1, "a replica that had told of what was lost did not tell of what the jump ended"},

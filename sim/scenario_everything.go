@@ -38,6 +38,7 @@ func everything() Scenario {
 		varySizes(s, rng)
 		s.Network.Loss, s.Network.Duplicate = rng.IntN(10), rng.IntN(20)
 		s.Network.Late, s.Network.LateMax = rng.IntN(10), 3*s.TTL.D()
+		s.fitPatience()
 		s.Clocks.Edge = rng.IntN(3) == 0
 		s.Workload.CloseEvery = Duration(30 * sec)
 		s.Prepares = rng.IntN(2) == 0
@@ -49,6 +50,14 @@ func everything() Scenario {
 		s.Store.KeepsIdentity = rng.IntN(2) == 0
 	}
 	return s
+}
+
+// fitPatience shortens the members' patience if messages may be late. A late answer restarts the wait for a silent
+// replica, so a lease must outlast two such waits.
+func (s *Scenario) fitPatience() {
+	if s.Network.Late > 0 {
+		s.Patience = min(s.Patience, s.TTL*2/5)
+	}
 }
 
 // chosen returns about half of the faults, each at half, once or twice its interval.

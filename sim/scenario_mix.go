@@ -38,6 +38,7 @@ func features() []feature {
 		{name: "distances and leases", percent: 35, apply: func(m *mix) { m.varyDistances(m.rng) }},
 		{name: "fast heartbeats", percent: 70, only: LogRaft, apply: func(m *mix) { m.MinHeartbeatInterval = Duration(20 * ms) }},
 		{name: "short lease", percent: 25, only: LogRaft, unless: []string{"distances and leases"}, apply: mixShortLease},
+		{name: "patience", percent: 100, unless: []string{"distances and leases", "short lease"}, apply: func(m *mix) { m.fitPatience() }},
 		{name: "clocks at the bound", percent: 35, apply: func(m *mix) { m.Clocks.Edge = true }},
 		{name: "clocks beyond the bound", percent: 4, apply: func(m *mix) { m.Clocks = Clocks{MaxPPM: 400_000, Beyond: true} }},
 		{name: "alike names", percent: 20, apply: func(m *mix) { m.AlikeNames = true }},
