@@ -5,7 +5,10 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
+
+	"google.golang.org/grpc/status"
 
 	"github.com/omnirelay/leadership/adapters/fence"
 	"github.com/omnirelay/leadership/core"
@@ -37,12 +40,36 @@ type Assignment struct {
 // is safe.
 func (c *Client) Assign(ctx context.Context, t Token, assignments ...Assignment) error {
 	for _, r := range assignRequests(assignments) {
-		r.RequestId, r.CoordinatorScope, r.FenceToken = rand.Text(), t.Scope, t.Fence
-		if _, err := c.placement().Assign(ctx, r); err != nil {
+		r.CoordinatorScope, r.FenceToken = t.Scope, t.Fence
+		if err := c.assign(ctx, r); err != nil {
 			return placementError("Assign", err)
 		}
 	}
 	return nil
+}
+
+// assign sends a request with a base, so that a late copy cannot undo a later assignment.
+func (c *Client) assign(ctx context.Context, r *controlpb.AssignRequest) error {
+	for base := max(c.assignedAt.Load(), 1); ; {
+		r.RequestId, r.Base = rand.Text(), base
+		answer, err := c.placement().Assign(ctx, r)
+		if err == nil {
+			c.assignedAt.Store(answer.GetRevision())
+		}
+		if base = nextBase(err); base <= r.Base {
+			return err
+		}
+	}
+}
+
+// nextBase returns the revision at the end of a too-old error, and 0 for any other.
+func nextBase(err error) uint64 {
+	if core.Code(Reason(err)) != core.CodeTooOld {
+		return 0
+	}
+	text := status.Convert(err).Message()
+	base, _ := strconv.ParseUint(text[strings.LastIndexByte(text, ' ')+1:], 10, 64) // 0 if there is no number
+	return base
 }
 
 // assignRequests groups assignments by process, in as few requests as a node's limits allow.

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -179,6 +180,7 @@ func (c *Client) welcomed(l *link, w *controlpb.Welcome) error {
 	}
 	c.raiseTTL(now, w)
 	c.warnOfShortTTL(w)
+	c.firstRevision = cmp.Or(c.firstRevision, w.GetRevision())
 	l.since = now
 	if c.link != nil {
 		c.former = append(c.former, c.link)

@@ -69,6 +69,8 @@ type Client struct {
 	unacked  *sentKeepalive // the latest keepalive, until it is acknowledged
 	alignAt  core.Time      // when to send the next keepalive early
 
+	firstRevision uint64 // of the first welcome
+
 	declarations []*declaration // to be sent
 	declaring    bool           // a task sends them
 
@@ -79,6 +81,8 @@ type Client struct {
 	slowest atomic.Int64
 	// raisedTTL is the result of Options.RaiseTTL in nanoseconds, or 0 before the first welcome.
 	raisedTTL atomic.Int64
+	// assignedAt is the revision of the latest answer to Assign.
+	assignedAt atomic.Uint64
 
 	signing chan struct{} // one for each request for a signed token
 

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"log/slog"
 	"slices"
 	"time"
@@ -84,6 +85,8 @@ func (c *Client) send(now core.Time, m core.MemberMessage) {
 	}
 	if m.Command.GetOpenSession() != nil {
 		c.opening = m.Command.GetRequestId()
+		// A node would replace 0 with its current revision, and a late copy could then open a second session.
+		m.Command.Base = cmp.Or(m.Command.Base, c.firstRevision)
 	}
 	p, err := wire.AttachRequestOf(m)
 	if err != nil {
@@ -147,6 +150,9 @@ func (c *Client) replied(now core.Time, l *link, r *core.Reply) {
 		return // the member repeats the request, and tries another node if this one stays silent
 	}
 	c.heard(now, l)
+	if answer.Code == core.CodeTooOld && c.asked[r.RequestID] == nil {
+		delete(c.asked, r.RequestID) // only a stand is certain to be repeated under this id
+	}
 	if answer.Code == core.CodeUnsupported || answer.Code == core.CodeTooOld {
 		return // the member says it again
 	}
