@@ -39,7 +39,7 @@ func (c *Cluster) balancer() {
 
 func (c *Cluster) forward(caller net.Conn, address string) {
 	defer func() { _ = caller.Close() }()
-	node, err := c.Dial(c.life, "balancer", address)
+	node, err := c.Dial(c.t.Context(), "balancer", address)
 	if err != nil {
 		return
 	}
