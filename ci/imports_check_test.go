@@ -74,7 +74,7 @@ func brokenImportRules(rules []importRule, pkgs []listed) []string {
 		}), r.may)...)
 		tests := slices.DeleteFunc(slices.Concat(p.TestImports, p.XTestImports), func(imported string) bool {
 			return strings.HasPrefix(imported, module+"/internal/base/testseed") || // every test may be seeded
-				imported == module+"/internal/base/resolve/resolvetest" ||
+				imported == module+"/internal/base/resolve/resolvetest" || imported == module+"/internal/base/virtual" ||
 				imported == module+"/internal/base/poll" || imported == module+"/internal/base/inputfile"
 		})
 		problems = append(problems, forbiddenImports(rules, r, p.ImportPath+" (its tests)", tests, slices.Concat(r.may, r.tests))...)
