@@ -70,9 +70,10 @@ test-short: ## Test the core and the simulator (one minute)
 	go test -vet=off -short ./core/... ./sim
 
 # internal/ starts first, because its backup and audit tests compute longest under the race detector.
+# With more than one CPU, the detector crashes at random in virtual time: https://go.dev/issue/78156.
 .PHONY: test-race
 test-race: ## Test adapters/ and internal/ under the race detector; needs a C compiler
-	@go test $(TEST_FLAGS) -race -short -p $(call cpus_plus,1) -timeout 15m ./internal/... $(call except,$(NO_RACE))
+	@go test $(TEST_FLAGS) -race -short -cpu 1 -p $(call cpus_plus,1) -timeout 15m ./internal/... $(call except,$(NO_RACE))
 
 .PHONY: test-stores
 test-stores: ## Run the tests that need real stores, network namespaces or a browser; as root, after ci/setup
