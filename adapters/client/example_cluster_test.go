@@ -3,14 +3,15 @@ package client
 import (
 	"log"
 	"testing"
+	"time"
 )
 
 // ClusterForExamples serves the scopes from a node of its own, for the examples. It returns
 // what an application would read from its configuration.
 func ClusterForExamples(scopes ...string) (o Options, stop func()) {
 	tb := &exampleTB{}
-	n := newRegistry(tb, scopes...).serve()
-	return Options{Endpoints: []string{n.address}, Dial: dialPlainly}, tb.end
+	n := newRegistry(tb, scopes...).serveOnLoopback()
+	return Options{Endpoints: []string{n.address}, Dial: dialPlainly, TTL: time.Minute}, tb.end
 }
 
 // exampleTB is what the registry of the tests needs of a test, in an example.

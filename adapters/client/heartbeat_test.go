@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/omnirelay/leadership/internal/base/virtual"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -79,7 +79,7 @@ func TestASilentEventStreamIsReplaced(t *testing.T) {
 		"old node":    {node: fadingNode{old: true}, want: []string{"event 1 at 0s", "1 connections"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtual.Test(t, func(t *testing.T) {
 				if have := watchFading(t, test.node, test.probe, test.busy); !slices.Equal(have, test.want) {
 					t.Errorf("have %q\nwant %q", have, test.want)
 				}

@@ -24,10 +24,10 @@ func TestAllEndpointsAreResolvedInAdvance(t *testing.T) {
 	}
 	r, names := newRegistry(t), []*resolvetest.Name{resolvetest.New(t), resolvetest.New(t), resolvetest.New(t)}
 	c := newClient(t, "alice", nil, func(o *Options) {
-		o.Dial, o.TLS, o.OnlyEndpoints = nil, transport.Files{CA: ca}, true
+		o.Clock, o.TLS, o.OnlyEndpoints = nil, transport.Files{CA: ca}, true
 		o.Bearer = func(context.Context) (string, error) { return "token", nil }
 		for _, name := range names {
-			o.Endpoints = append(o.Endpoints, name.In(r.serve().address))
+			o.Endpoints = append(o.Endpoints, name.In(r.serveOnLoopback().address))
 		}
 	})
 	c.keepUp()

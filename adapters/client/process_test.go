@@ -5,25 +5,28 @@ import (
 	"testing"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/virtual"
 )
 
 func TestEachOpenClientHasItsOwnProcessName(t *testing.T) {
-	t.Setenv(ProcessVariable, "web")
-	nodes := []*node{newRegistry(t).serve()}
-	first, watcher, second := newClient(t, "m", nodes), newClient(t, "", nodes), newClient(t, "m", nodes)
-	named := newClient(t, "m", nodes, func(o *Options) { o.Process = "mine" })
-	if err := first.Close(); err != nil {
-		t.Fatal(err)
-	}
-	got := [...]string{first.Process(), watcher.Process(), second.Process(), named.Process(), newClient(t, "m", nodes).Process()}
-	if got != [...]string{"web", "", "web-2", "mine", "web"} {
-		t.Errorf("the names are %q", got)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		t.Setenv(ProcessVariable, "web")
+		nodes := []*node{newRegistry(t).serve()}
+		first, watcher, second := newClient(t, "m", nodes), newClient(t, "", nodes), newClient(t, "m", nodes)
+		named := newClient(t, "m", nodes, func(o *Options) { o.Process = "mine" })
+		if err := first.Close(); err != nil {
+			t.Fatal(err)
+		}
+		got := [...]string{first.Process(), watcher.Process(), second.Process(), named.Process(), newClient(t, "m", nodes).Process()}
+		if got != [...]string{"web", "", "web-2", "mine", "web"} {
+			t.Errorf("the names are %q", got)
+		}
 
-	t.Setenv(ProcessVariable, "not valid")
-	if _, err := New(Options{Endpoints: []string{"127.0.0.1:1"}, MemberID: "m", Dial: dialPlainly}); err == nil || !strings.Contains(err.Error(), ProcessVariable) {
-		t.Errorf("an invalid name gave %v", err)
-	}
+		t.Setenv(ProcessVariable, "not valid")
+		if _, err := New(Options{Endpoints: []string{"127.0.0.1:1"}, MemberID: "m", Dial: dialPlainly}); err == nil || !strings.Contains(err.Error(), ProcessVariable) {
+			t.Errorf("an invalid name gave %v", err)
+		}
+	})
 }
 
 func TestEveryHostNameGivesAValidProcessName(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/internal/base/poll"
+	"github.com/omnirelay/leadership/internal/base/virtual"
 )
 
 // refuseScope makes a node refuse every request that campaigns for a scope.
@@ -47,8 +48,7 @@ func TestARefusedOpeningEndsOnlyTheRunThatCausedIt(t *testing.T) {
 		"a limit":            {Code: string(core.CodeLimit), Field: "scopes"},
 		"the member's quota": {Code: string(core.CodeLimit), Field: "memberId"},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, name, func(t *testing.T) {
 			r := newRegistry(t, "a", "b")
 			n := r.serve()
 			n.refuseScope("b", refusal)
@@ -69,46 +69,52 @@ func TestARefusedOpeningEndsOnlyTheRunThatCausedIt(t *testing.T) {
 // A node ends the stream when a reload takes a grant away.
 func TestARevokedGrantEndsOnlyItsRun(t *testing.T) {
 	t.Parallel()
-	r := newRegistry(t, "a", "b")
-	n := r.serve()
-	c := newClient(t, "alice", []*node{n}, longLease)
-	kept, revoked := stand(t, c, "a"), stand(t, c, "b")
-	begun := next(t, "a call for a", kept.begun)
-	next(t, "a call for b", revoked.begun)
-	n.refuseScope("b", &core.Result{Code: "denied"})
-	n.endStreams(status.Error(codes.PermissionDenied, "a grant was removed"))
-	wantRefusal(t, revoked, "denied")
-	poll.Within(t, within, "b released", func() bool { _, led := r.leader("b"); return !led })
-	unbroken(t, r, begun)
+	virtual.Test(t, func(t *testing.T) {
+		r := newRegistry(t, "a", "b")
+		n := r.serve()
+		c := newClient(t, "alice", []*node{n}, longLease)
+		kept, revoked := stand(t, c, "a"), stand(t, c, "b")
+		begun := next(t, "a call for a", kept.begun)
+		next(t, "a call for b", revoked.begun)
+		n.refuseScope("b", &core.Result{Code: "denied"})
+		n.endStreams(status.Error(codes.PermissionDenied, "a grant was removed"))
+		wantRefusal(t, revoked, "denied")
+		poll.Within(t, within, "b released", func() bool { _, led := r.leader("b"); return !led })
+		unbroken(t, r, begun)
+	})
 }
 
 // A halted node has decided nothing about the request.
 func TestAStandThatMeetsAHaltedNodeIsRepeated(t *testing.T) {
 	t.Parallel()
-	n := newRegistry(t, "a", "b").serve()
-	c := newClient(t, "alice", []*node{n}, longLease)
-	next(t, "a call for a", stand(t, c, "a").begun)
-	n.refuseScope("b", &core.Result{Code: string(core.CodeHalted)})
-	second := stand(t, c, "b")
-	poll.Within(t, within, "another attachment", func() bool { return n.calls() > 1 })
-	n.change(func() { n.refuses = nil })
-	next(t, "a call for b", second.begun)
+	virtual.Test(t, func(t *testing.T) {
+		n := newRegistry(t, "a", "b").serve()
+		c := newClient(t, "alice", []*node{n}, longLease)
+		next(t, "a call for a", stand(t, c, "a").begun)
+		n.refuseScope("b", &core.Result{Code: string(core.CodeHalted)})
+		second := stand(t, c, "b")
+		poll.Within(t, within, "another attachment", func() bool { return n.calls() > 1 })
+		n.change(func() { n.refuses = nil })
+		next(t, "a call for b", second.begun)
+	})
 }
 
 func TestSelectorsThatExceedTheirLimitEndOnlyTheirRun(t *testing.T) {
 	t.Parallel()
-	r := newRegistry(t, "a")
-	c := newClient(t, "alice", []*node{r.serve()}, longLease)
-	var large []Scope
-	for i := range 20 {
-		large = append(large, Scope{Kind: fmt.Sprint("kind-", i), Labels: largestLabels()})
-	}
-	var refusal *core.Error
-	err := c.Run(t.Context(), large, func(context.Context, Token) error { return nil })
-	if !errors.As(err, &refusal) || refusal.Code != core.CodeLimit {
-		t.Errorf("Run returned %v, want a limit", err)
-	}
-	next(t, "a call of another run", stand(t, c, "a").begun)
+	virtual.Test(t, func(t *testing.T) {
+		r := newRegistry(t, "a")
+		c := newClient(t, "alice", []*node{r.serve()}, longLease)
+		var large []Scope
+		for i := range 20 {
+			large = append(large, Scope{Kind: fmt.Sprint("kind-", i), Labels: largestLabels()})
+		}
+		var refusal *core.Error
+		err := c.Run(t.Context(), large, func(context.Context, Token) error { return nil })
+		if !errors.As(err, &refusal) || refusal.Code != core.CodeLimit {
+			t.Errorf("Run returned %v, want a limit", err)
+		}
+		next(t, "a call of another run", stand(t, c, "a").begun)
+	})
 }
 
 // The test runs itself as the process that panics. Its lease would last an hour.
@@ -116,12 +122,14 @@ func TestAPanicReleasesTheScopeAndEndsTheProcess(t *testing.T) {
 	t.Parallel()
 	const variable = "LEADERSHIP_TEST_PANIC_AT"
 	if address := os.Getenv(variable); address != "" {
-		c := newClient(t, "alice", []*node{{address: address}}, func(o *Options) { o.TTL = core.MaxTTL })
+		c := newClient(t, "alice", nil, func(o *Options) {
+			o.Endpoints, o.Dial, o.Clock, o.TTL = []string{address}, dialPlainly, nil, core.MaxTTL
+		})
 		t.Fatal(c.Run(t.Context(), []Scope{{ID: "a"}}, func(context.Context, Token) error { panic("a bug in the function") }))
 	}
 	r := newRegistry(t, "a")
 	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
-	n := r.serve()
+	n := r.serveOnLoopback()
 	n.change(func() {
 		n.refuses = func(c *logpb.Command) *core.Result {
 			if len(c.GetResign().GetGivenUp()) > 0 {

@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"log/slog"
 	"net"
@@ -23,25 +22,20 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 	coreregistry "github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/internal/base/virtual"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// TestMain lets tests run side by side whatever the machine: they wait for leases to
-// end and need no processor for it.
-func TestMain(m *testing.M) {
-	flag.Parse()
-	if err := flag.Set("test.parallel", "16"); err != nil {
-		panic(err)
-	}
-	goleak.VerifyTestMain(m)
-}
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // registry is the real one of core, without the log, the keeper of time and the disk:
 // every command is applied at once, every keepalive acknowledged, and sessions expire
 // when the test says so.
 type registry struct {
-	t testing.TB
+	t       testing.TB
+	network *virtual.Network
+	served  int // how many nodes were started
 
 	mu      sync.Mutex
 	g       *coreregistry.Registry
@@ -50,15 +44,18 @@ type registry struct {
 	nodes   []string // addresses that ListNodes tells of
 }
 
+// latency is the one-way delay between a client and a node.
+const latency = time.Millisecond
+
+const clusterID = "test"
+
 func newRegistry(t testing.TB, scopes ...string) *registry {
-	r := &registry{t: t, g: coreregistry.New(0), changed: make(chan struct{})}
-	r.apply(&logpb.Command{Kind: &logpb.Command_Bootstrap{Bootstrap: &logpb.Bootstrap{ClusterId: "test", Voters: []uint64{1}}}})
+	r := &registry{t: t, network: virtual.NewNetwork(latency), g: coreregistry.New(0), changed: make(chan struct{})}
+	t.Cleanup(r.network.Close)
+	r.apply(&logpb.Command{Kind: &logpb.Command_Bootstrap{Bootstrap: &logpb.Bootstrap{ClusterId: clusterID, Voters: []uint64{1}}}})
 	r.declare(scopes...)
 	return r
 }
-
-// clusterID differs between registries, because the port of a stopped node may go to a node of a parallel test.
-func (r *registry) clusterID() string { return fmt.Sprintf("test-%p", r) }
 
 func (r *registry) declare(scopes ...string) {
 	d := &logpb.DeclareScopes{}
@@ -154,6 +151,7 @@ type node struct {
 	refusal error // of every call
 	mute    bool  // it takes everything and says nothing
 	lonely  bool  // it has no registrar that would acknowledge a keepalive
+	stalled bool  // ListScopes and DeclareScopes get no answer
 	code    core.Code
 	field   string                            // that code is about
 	called  int                               // calls of Attach, Subscribe and DeclareScopes
@@ -166,34 +164,30 @@ type node struct {
 // attachment is one stream of a member.
 type attachment struct {
 	node     *node
-	mu       sync.Mutex // of Send
+	sending  chan struct{} // locks Send; a goroutine that waits for a mutex would stop virtual time
 	stream   controlpb.LeadershipMemberService_AttachServer
 	sessions map[core.SessionID]bool
 }
 
-// usedAddresses has the address of every node that a test has started.
-var usedAddresses sync.Map
-
-// listen returns a listener at an address that no node has had. The kernel reuses the port of a stopped node, whose
-// clients would then reach the registry of another test.
-func listen(t testing.TB) net.Listener {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, used := usedAddresses.LoadOrStore(l.Addr().String(), true); used {
-		defer l.Close() // held until then, so that the kernel picks another port
-		return listen(t)
-	}
-	return l
+// serve starts a node on the registry's network.
+func (r *registry) serve() *node {
+	r.served++
+	return r.serveOn(r.network.Listen(fmt.Sprintf("node-%d:7412", r.served)))
 }
 
-func (r *registry) serve() *node {
+// serveOnLoopback starts a node for a test in real time. Its clients must not use the default dialer of newClient.
+func (r *registry) serveOnLoopback() *node {
 	r.t.Helper()
-	l := listen(r.t)
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	return r.serveOn(l)
+}
+
+func (r *registry) serveOn(l net.Listener) *node {
 	n := &node{registry: r, address: l.Addr().String(), server: grpc.NewServer(grpc.MaxRecvMsgSize(maxRequestBytes)), streams: map[*attachment]context.CancelCauseFunc{}}
-	n.welcome = &controlpb.Welcome{NodeId: "node-" + n.address, ClusterId: r.clusterID(), Transport: "HTTP/2.0", ClockDriftPermille: 10}
+	n.welcome = &controlpb.Welcome{NodeId: "node-" + n.address, ClusterId: clusterID, Transport: "HTTP/2.0", ClockDriftPermille: 10}
 	controlpb.RegisterLeadershipMemberServiceServer(n.server, n)
 	controlpb.RegisterLeadershipControlServiceServer(n.server, n)
 	controlpb.RegisterLeadershipRegistryServiceServer(n.server, n)
@@ -225,6 +219,14 @@ func (n *node) muted() bool {
 	return n.mute
 }
 
+// stall holds a call of a stalled node until its caller has given up.
+func (n *node) stall(ctx context.Context) {
+	var stalled bool
+	if n.change(func() { stalled = n.stalled }); stalled {
+		<-ctx.Done()
+	}
+}
+
 // calls is how many there have been of Attach, Subscribe and DeclareScopes.
 func (n *node) calls() int {
 	n.mu.Lock()
@@ -251,7 +253,7 @@ func (n *node) endStreams(err error) {
 }
 
 func (n *node) Attach(stream controlpb.LeadershipMemberService_AttachServer) error {
-	a := &attachment{node: n, stream: stream, sessions: map[core.SessionID]bool{}}
+	a := &attachment{node: n, sending: make(chan struct{}, 1), stream: stream, sessions: map[core.SessionID]bool{}}
 	ctx, end := context.WithCancelCause(stream.Context())
 	cancel := func() { end(nil) }
 	defer cancel()
@@ -366,8 +368,8 @@ func (a *attachment) send(p *controlpb.AttachResponse) {
 	if n := proto.Size(p); n > 1<<20 {
 		a.node.registry.t.Errorf("a message of %d bytes; clients of other languages must be able to take it", n)
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
+	a.sending <- struct{}{}
+	defer func() { <-a.sending }()
 	_ = a.stream.Send(p) // a member that has gone misses nothing
 }
 
@@ -383,7 +385,8 @@ func (n *node) SignToken(_ context.Context, r *controlpb.SignTokenRequest) (*con
 	}, nil
 }
 
-func (n *node) DeclareScopes(_ context.Context, r *controlpb.DeclareScopesRequest) (*controlpb.DeclareScopesResponse, error) {
+func (n *node) DeclareScopes(ctx context.Context, r *controlpb.DeclareScopesRequest) (*controlpb.DeclareScopesResponse, error) {
+	n.stall(ctx)
 	n.mu.Lock()
 	refusal := n.refusal
 	n.called++
@@ -448,19 +451,17 @@ func (n *node) Subscribe(r *controlpb.LeadershipSubscribeRequest, out grpc.Serve
 	}
 }
 
-// testTTL is short enough for a test to wait for its end, and long enough for a machine
-// that is busy with other tests.
 const testTTL = 3 * time.Second
 
 // longLease is for those who are not to lose it.
 func longLease(o *Options) { o.TTL = 4 * testTTL }
 
-// newClient returns a client of the nodes; it is closed with the test.
+// newClient returns a client of the nodes, which must belong to one registry. It is closed with the test.
 func newClient(t testing.TB, member string, nodes []*node, change ...func(*Options)) *Client {
 	t.Helper()
-	o := Options{MemberID: member, TTL: testTTL, Dial: dialPlainly, Logger: loggerOf(t)}
+	o := Options{MemberID: member, TTL: testTTL, Clock: virtual.Clock[core.Time]{}, Logger: loggerOf(t)}
 	for _, n := range nodes {
-		o.Endpoints = append(o.Endpoints, n.address)
+		o.Endpoints, o.Dial = append(o.Endpoints, n.address), n.registry.dial
 	}
 	for _, f := range change {
 		f(&o)
@@ -473,6 +474,15 @@ func newClient(t testing.TB, member string, nodes []*node, change ...func(*Optio
 	return c
 }
 
+// nowhere returns a node that refuses every connection.
+func nowhere(t testing.TB) []*node { return []*node{{registry: newRegistry(t), address: "nowhere:1"}} }
+
+// dial connects over the registry's network.
+func (r *registry) dial(endpoint string) (Conn, error) {
+	return grpc.NewClient("passthrough:///"+endpoint, grpc.WithTransportCredentials(insecure.NewCredentials()), r.network.DialOption("client"))
+}
+
+// dialPlainly connects over the machine's network.
 func dialPlainly(endpoint string) (Conn, error) {
 	return grpc.NewClient("passthrough:///"+endpoint, grpc.WithTransportCredentials(insecure.NewCredentials()))
 }

@@ -4,12 +4,13 @@ import (
 	"context"
 	"log/slog"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/omnirelay/leadership/internal/base/virtual"
 )
 
 // expiredConn refuses calls as a node does after the certificate has expired. Its streams wait for their context.
@@ -33,7 +34,7 @@ type idleStream struct {
 func (s idleStream) RecvMsg(any) error { <-s.ctx.Done(); return s.ctx.Err() }
 
 func TestConnectionsAreReplacedBeforeTheirCertificateExpires(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		const day = 24 * time.Hour
 		from, until := time.Now(), time.Now().Add(90*day)
 		var dialled []*expiredConn

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/virtual"
 )
 
 // suspendableClock runs like the timers, plus the suspensions that a test adds.
@@ -20,7 +21,7 @@ func (c *suspendableClock) Now() core.Time {
 }
 
 func TestOnlyAResumptionWakesIdleClients(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		machine := &suspendableClock{start: time.Now()}
 		w := &resumeWatcher{clock: machine}
 		w.notify(make(chan struct{}, 1))() // the watcher must start again after its last client has left

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/virtual"
 )
 
 // overloaded is a cluster that accepts connections and never answers.
@@ -54,11 +55,6 @@ func (o *overloaded) NewStream(ctx context.Context, _ *grpc.StreamDesc, method s
 	return nil, o.Invoke(ctx, method, nil, nil)
 }
 
-// virtualClock is a lease clock that follows the virtual time of synctest.
-type virtualClock struct{ start time.Time }
-
-func (c virtualClock) Now() core.Time { return core.Time(time.Since(c.start) + 1) }
-
 func TestAClientHasOneConnectionToAnOverloadedCluster(t *testing.T) {
 	for name, use := range map[string]func(context.Context, *Client){
 		"member": func(ctx context.Context, c *Client) { _ = c.Run(ctx, []Scope{{ID: "a"}}, nil) },
@@ -68,11 +64,11 @@ func TestAClientHasOneConnectionToAnOverloadedCluster(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			virtual.Test(t, func(t *testing.T) {
 				cluster := &overloaded{}
 				c, err := New(Options{
 					Endpoints: []string{"a:1", "b:1", "c:1"}, OnlyEndpoints: name != "member", MemberID: "alice",
-					Dial: cluster.dial, Clock: virtualClock{time.Now()}, Logger: slog.New(slog.DiscardHandler),
+					Dial: cluster.dial, Clock: virtual.Clock[core.Time]{}, Logger: slog.New(slog.DiscardHandler),
 				})
 				if err != nil {
 					t.Fatal(err)
@@ -137,7 +133,7 @@ func TestABalancerComesBeforeAddressesThatNeverAnswered(t *testing.T) {
 		true:  {lb, "b:1", lb, "b:1", lb},
 		false: {lb, lb, lb, "b:1", lb},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		virtual.Test(t, func(t *testing.T) {
 			e := behindABalancer()
 			e.hurry.Store(hurry)
 			start := time.Now()

@@ -11,6 +11,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/lease"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/internal/base/virtual"
 	"github.com/omnirelay/leadership/wire"
 )
 
@@ -88,31 +89,33 @@ func TestEveryMessageOfAMemberFits(t *testing.T) {
 
 func TestEveryDeclarationFits(t *testing.T) {
 	t.Parallel()
-	r := newRegistry(t, "known")
-	c := newClient(t, "m", []*node{r.serve()})
-	var scopes []Scope
-	for i := range 2 * core.MaxScopesPerCmd {
-		scopes = append(scopes, Scope{ID: longestScope(i)})
-	}
-	scopes[0].Labels = largestLabels()
-	var callers sync.WaitGroup
-	declare := func(scopes ...Scope) {
-		callers.Go(func() {
-			if err := c.Declare(t.Context(), scopes...); err != nil {
-				t.Error(err)
-			}
-		})
-	}
-	declare(scopes[:core.MaxScopesPerCmd]...)
-	for _, s := range scopes[core.MaxScopesPerCmd:] {
-		declare(s)
-	}
-	callers.Wait()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, s := range scopes {
-		if _, declared := r.g.Scope(s.ID); !declared {
-			t.Fatalf("%s is not declared", s.ID)
+	virtual.Test(t, func(t *testing.T) {
+		r := newRegistry(t, "known")
+		c := newClient(t, "m", []*node{r.serve()})
+		var scopes []Scope
+		for i := range 2 * core.MaxScopesPerCmd {
+			scopes = append(scopes, Scope{ID: longestScope(i)})
 		}
-	}
+		scopes[0].Labels = largestLabels()
+		var callers sync.WaitGroup
+		declare := func(scopes ...Scope) {
+			callers.Go(func() {
+				if err := c.Declare(t.Context(), scopes...); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		declare(scopes[:core.MaxScopesPerCmd]...)
+		for _, s := range scopes[core.MaxScopesPerCmd:] {
+			declare(s)
+		}
+		callers.Wait()
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		for _, s := range scopes {
+			if _, declared := r.g.Scope(s.ID); !declared {
+				t.Fatalf("%s is not declared", s.ID)
+			}
+		}
+	})
 }

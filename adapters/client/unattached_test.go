@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/omnirelay/leadership/internal/base/poll"
+	"github.com/omnirelay/leadership/internal/base/virtual"
 )
 
 // queuedConn holds streams back, as a node's handshake queue does.
@@ -28,13 +29,12 @@ func (c queuedConn) NewStream(ctx context.Context, d *grpc.StreamDesc, method st
 // A member that waits for its first node has no timer, so each change must wake it.
 func TestAQueuedMemberSleepsUntilSomethingChanges(t *testing.T) {
 	for _, change := range []string{"welcome", "failure", "end of the run"} {
-		t.Run(change, func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, change, func(t *testing.T) {
 			n, admit := newRegistry(t, "job").serve(), make(chan struct{})
 			c := newClient(t, "a", []*node{n}, func(o *Options) {
 				o.TTL = time.Minute
 				o.Dial = func(address string) (Conn, error) {
-					conn, err := dialPlainly(address)
+					conn, err := n.registry.dial(address)
 					return queuedConn{conn, admit}, err
 				}
 			})

@@ -11,11 +11,13 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/internal/base/poll"
+	"github.com/omnirelay/leadership/internal/base/virtual"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-func (n *node) ListScopes(_ context.Context, r *controlpb.ListScopesRequest) (*controlpb.ListScopesResponse, error) {
+func (n *node) ListScopes(ctx context.Context, r *controlpb.ListScopesRequest) (*controlpb.ListScopesResponse, error) {
+	n.stall(ctx)
 	n.mu.Lock()
 	lonely := n.lonely
 	n.mu.Unlock()
@@ -47,52 +49,54 @@ func told(o *Options) <-chan Waiting {
 // Whoever waits is told who leads, once, and again when that changes.
 func TestWaitingNamesTheLeader(t *testing.T) {
 	t.Parallel()
-	r := newRegistry(t, "job")
-	n := r.serve()
-	first := newClient(t, "a", []*node{n})
-	leads := stand(t, first, "job")
-	token := next(t, "a leader", leads.begun).token
+	virtual.Test(t, func(t *testing.T) {
+		r := newRegistry(t, "job")
+		n := r.serve()
+		first := newClient(t, "a", []*node{n})
+		leads := stand(t, first, "job")
+		token := next(t, "a leader", leads.begun).token
 
-	var waits <-chan Waiting
-	second := newClient(t, "b", []*node{n}, func(o *Options) { waits = told(o) })
-	ctx, stop := context.WithCancel(t.Context())
-	result := make(chan error, 1)
-	go func() {
-		result <- second.Run(ctx, []Scope{{ID: "job", Priority: -1}}, func(ctx context.Context, _ Token) error {
-			<-ctx.Done()
-			return nil
-		})
-	}()
-	w := next(t, "who leads", waits)
-	for w.Obstacle != Led { // nobody has answered yet
-		w = next(t, "who leads", waits)
-	}
-	if w.Obstacle != Led || w.Leader != "a" || w.Scope != "job" || w.Since.UnixNano() != token.IssuedAtWall || !strings.Contains(w.String(), "a has led it since") {
-		t.Errorf("told %+v, %q, of %+v", w, w, token)
-	}
-	if now := second.Waiting(); len(now) != 1 || now[0] != w {
-		t.Errorf("it waits for %+v, and was told %+v", now, w)
-	}
-
-	third := newClient(t, "c", []*node{n})
-	stand(t, third, "job")
-	r.transferAs(t, "job", "c")
-	poll.Within(t, 3*within, "the next leader", func() bool { // who leads is not asked all the time
-		select {
-		case w = <-waits:
-			return true
-		default:
-			return false
+		var waits <-chan Waiting
+		second := newClient(t, "b", []*node{n}, func(o *Options) { waits = told(o) })
+		ctx, stop := context.WithCancel(t.Context())
+		result := make(chan error, 1)
+		go func() {
+			result <- second.Run(ctx, []Scope{{ID: "job", Priority: -1}}, func(ctx context.Context, _ Token) error {
+				<-ctx.Done()
+				return nil
+			})
+		}()
+		w := next(t, "who leads", waits)
+		for w.Obstacle != Led { // nobody has answered yet
+			w = next(t, "who leads", waits)
 		}
+		if w.Obstacle != Led || w.Leader != "a" || w.Scope != "job" || w.Since.UnixNano() != token.IssuedAtWall || !strings.Contains(w.String(), "a has led it since") {
+			t.Errorf("told %+v, %q, of %+v", w, w, token)
+		}
+		if now := second.Waiting(); len(now) != 1 || now[0] != w {
+			t.Errorf("it waits for %+v, and was told %+v", now, w)
+		}
+
+		third := newClient(t, "c", []*node{n})
+		stand(t, third, "job")
+		r.transferAs(t, "job", "c")
+		poll.Within(t, 3*within, "the next leader", func() bool { // who leads is not asked all the time
+			select {
+			case w = <-waits:
+				return true
+			default:
+				return false
+			}
+		})
+		if w.Obstacle != Led || w.Leader != "c" {
+			t.Errorf("then told %+v", w) // also that nothing was told twice
+		}
+		stop()
+		if err := next(t, "the end", result); err != nil {
+			t.Error(err)
+		}
+		poll.Within(t, within, "nothing is waited for", func() bool { return len(second.Waiting()) == 0 })
 	})
-	if w.Obstacle != Led || w.Leader != "c" {
-		t.Errorf("then told %+v", w) // also that nothing was told twice
-	}
-	stop()
-	if err := next(t, "the end", result); err != nil {
-		t.Error(err)
-	}
-	poll.Within(t, within, "nothing is waited for", func() bool { return len(second.Waiting()) == 0 })
 }
 
 // transferAs hands a scope over as soon as somebody can take it.
@@ -116,10 +120,13 @@ func TestWaitingNamesWhatIsInTheWay(t *testing.T) {
 		"a limit":        {job, func(_ *registry, n *node) { n.change(func() { n.code = core.CodeLimit; n.field = "memberId" }) }, Limited, "as the test wants it"},
 		"a cordon":       {job, func(r *registry, _ *node) { r.cordon("a") }, Cordoned, "a is cordoned"},
 		"never declared": {job, func(r *registry, _ *node) { r.retire("job") }, Undeclared, "is not declared"},
-		"no such scope":  {Scope{Kind: "other"}, func(*registry, *node) {}, NoneFree, "none is declared"},
+		"a stalled node": {job, func(r *registry, n *node) { r.cordon("a"); n.stalled = true }, Unreachable, "did not report the leader"},
+		"another process": {job, func(r *registry, n *node) {
+			next(r.t, "a leader", stand(r.t, newClient(r.t, "a", []*node{n}), "job").begun)
+		}, Led, "a, as process"},
+		"no such scope": {Scope{Kind: "other"}, func(*registry, *node) {}, NoneFree, "none is declared"},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, name, func(t *testing.T) {
 			r := newRegistry(t, "job")
 			n := r.serve()
 			tc.prepare(r, n)

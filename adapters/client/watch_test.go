@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/virtual"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -37,83 +38,89 @@ func watching(t *testing.T, c *Client, w Watch) <-chan Event {
 // A stream goes on from another node where it stopped: no event is missed or repeated.
 func TestEventsGoOnFromAnotherNode(t *testing.T) {
 	t.Parallel()
-	r := newRegistry(t, "a")
-	nodes := []*node{r.serve(), r.serve(), r.serve()}
-	c := newClient(t, "alice", nodes)
-	events := watching(t, c, Watch{})
-	if e := next(t, "the end of the snapshot", events); e.Kind != core.EventObserved.String() || e.Reason != core.ReasonSnapshotEnd {
-		t.Fatalf("the stream began with %+v", e)
-	}
-	var last core.Cursor
-	for i, n := range nodes {
-		scope := string(rune('b' + i))
-		r.declare(scope)
-		e := next(t, "an event", events)
-		if e.Kind != core.EventScopeDeclared.String() || e.Scope != scope {
-			t.Fatalf("of %s it told %+v", scope, e)
+	virtual.Test(t, func(t *testing.T) {
+		r := newRegistry(t, "a")
+		nodes := []*node{r.serve(), r.serve(), r.serve()}
+		c := newClient(t, "alice", nodes)
+		events := watching(t, c, Watch{})
+		if e := next(t, "the end of the snapshot", events); e.Kind != core.EventObserved.String() || e.Reason != core.ReasonSnapshotEnd {
+			t.Fatalf("the stream began with %+v", e)
 		}
-		at := core.Cursor{Revision: e.Revision, Ordinal: e.Ordinal}
-		if at.Compare(last) <= 0 {
-			t.Errorf("%v came after %v", at, last)
-		}
-		last = at
-		if i < len(nodes)-1 {
-			n.stop()
-			r.declare(scope + "-while-it-is-lost")
-			if e := next(t, "an event", events); e.Scope != scope+"-while-it-is-lost" {
-				t.Fatalf("it told %+v", e)
+		var last core.Cursor
+		for i, n := range nodes {
+			scope := string(rune('b' + i))
+			r.declare(scope)
+			e := next(t, "an event", events)
+			if e.Kind != core.EventScopeDeclared.String() || e.Scope != scope {
+				t.Fatalf("of %s it told %+v", scope, e)
+			}
+			at := core.Cursor{Revision: e.Revision, Ordinal: e.Ordinal}
+			if at.Compare(last) <= 0 {
+				t.Errorf("%v came after %v", at, last)
+			}
+			last = at
+			if i < len(nodes)-1 {
+				n.stop()
+				r.declare(scope + "-while-it-is-lost")
+				if e := next(t, "an event", events); e.Scope != scope+"-while-it-is-lost" {
+					t.Fatalf("it told %+v", e)
+				}
 			}
 		}
-	}
+	})
 }
 
 // A snapshot that breaks off is announced to begin anew.
 func TestASnapshotThatBreaksOffBeginsAnew(t *testing.T) {
 	t.Parallel()
-	r := newRegistry(t, "a", "b")
-	n := r.serve()
-	c := newClient(t, "alice", []*node{n})
-	lead := stand(t, c, "a", "b")
-	next(t, "a call", lead.begun)
-	next(t, "a call", lead.begun)
-	f := &follower{client: c, endpoints: &endpoints{}}
-	var told []string
-	f.yield = func(e Event, _ error) bool {
-		told = append(told, e.Kind+" "+e.Reason)
-		return len(told) != 1 && e.Reason != core.ReasonSnapshotEnd
-	}
-	for len(told) < 5 {
-		if err := f.follow(t.Context(), n.address); err == nil {
-			t.Fatal("a reader that has enough is served on")
+	virtual.Test(t, func(t *testing.T) {
+		r := newRegistry(t, "a", "b")
+		n := r.serve()
+		c := newClient(t, "alice", []*node{n})
+		lead := stand(t, c, "a", "b")
+		next(t, "a call", lead.begun)
+		next(t, "a call", lead.begun)
+		f := &follower{client: c, endpoints: &endpoints{}}
+		var told []string
+		f.yield = func(e Event, _ error) bool {
+			told = append(told, e.Kind+" "+e.Reason)
+			return len(told) != 1 && e.Reason != core.ReasonSnapshotEnd
 		}
-	}
-	want := []string{"SNAPSHOT ", "OBSERVED resync", "SNAPSHOT ", "SNAPSHOT ", "OBSERVED snapshot-end"}
-	for i := range want {
-		if told[i] != want[i] {
-			t.Fatalf("it told %q, want %q", told, want)
+		for len(told) < 5 {
+			if err := f.follow(t.Context(), n.address); err == nil {
+				t.Fatal("a reader that has enough is served on")
+			}
 		}
-	}
-	if f.watch.From == nil {
-		t.Error("it has no place to go on from")
-	}
+		want := []string{"SNAPSHOT ", "OBSERVED resync", "SNAPSHOT ", "SNAPSHOT ", "OBSERVED snapshot-end"}
+		for i := range want {
+			if told[i] != want[i] {
+				t.Fatalf("it told %q, want %q", told, want)
+			}
+		}
+		if f.watch.From == nil {
+			t.Error("it has no place to go on from")
+		}
+	})
 }
 
 func TestAStreamOfEventsThatIsRefusedEndsWithTheReason(t *testing.T) {
 	t.Parallel()
-	r := newRegistry(t, "a")
-	n := r.serve()
-	n.change(func() { n.refusal = status.Error(codes.PermissionDenied, "no") })
-	c := newClient(t, "alice", []*node{n, r.refusing(codes.NotFound)})
-	var last error
-	for e, err := range c.Events(t.Context(), Watch{Scope: "a"}) {
-		if err == nil {
-			t.Errorf("it told %+v", e)
+	virtual.Test(t, func(t *testing.T) {
+		r := newRegistry(t, "a")
+		n := r.serve()
+		n.change(func() { n.refusal = status.Error(codes.PermissionDenied, "no") })
+		c := newClient(t, "alice", []*node{n, r.refusing(codes.NotFound)})
+		var last error
+		for e, err := range c.Events(t.Context(), Watch{Scope: "a"}) {
+			if err == nil {
+				t.Errorf("it told %+v", e)
+			}
+			last = err
 		}
-		last = err
-	}
-	if last == nil {
-		t.Error("it ended without a reason")
-	}
+		if last == nil {
+			t.Error("it ended without a reason")
+		}
+	})
 }
 
 // refusing is a node that refuses every call.
@@ -125,23 +132,25 @@ func (r *registry) refusing(code codes.Code) *node {
 
 func TestCloseEndsEvents(t *testing.T) {
 	t.Parallel()
-	r := newRegistry(t, "a")
-	c := newClient(t, "alice", []*node{r.serve()})
-	first, ended := make(chan struct{}), make(chan struct{})
-	go func() {
-		defer close(ended)
-		for _, err := range c.Events(t.Context(), Watch{}) {
-			if err != nil {
-				t.Error(err)
+	virtual.Test(t, func(t *testing.T) {
+		r := newRegistry(t, "a")
+		c := newClient(t, "alice", []*node{r.serve()})
+		first, ended := make(chan struct{}), make(chan struct{})
+		go func() {
+			defer close(ended)
+			for _, err := range c.Events(t.Context(), Watch{}) {
+				if err != nil {
+					t.Error(err)
+				}
+				close(first)
 			}
-			close(first)
+		}()
+		next(t, "an event", first)
+		if err := c.Close(); err != nil {
+			t.Error(err)
 		}
-	}()
-	next(t, "an event", first)
-	if err := c.Close(); err != nil {
-		t.Error(err)
-	}
-	next(t, "the end", ended)
+		next(t, "the end", ended)
+	})
 }
 
 // What only a later version knows is passed over, and not asked for again.
