@@ -18,6 +18,7 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/internal/audit/auditquery"
+	"github.com/omnirelay/leadership/internal/base/virtual"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -78,10 +79,9 @@ func longTrail(t *testing.T) (st *site, stored *storedTrail, all []*core.Record)
 }
 
 func TestAuditFromStorage(t *testing.T) {
-	st, stored, all := longTrail(t)
-	firstInMemory := stored.records[len(stored.records)-50].Seq
-
-	t.Run("paging finds exactly the matching records", func(t *testing.T) {
+	virtual.Run(t, "paging finds exactly the matching records", func(t *testing.T) {
+		st, stored, all := longTrail(t)
+		firstInMemory := stored.records[len(stored.records)-50].Seq
 		rng := rand.New(rand.NewPCG(1, 1))
 		for range 60 {
 			r := &controlpb.ReadAuditRequest{SkipMissing: true, Limit: new(1 + rng.Uint32N(400)), Before: new(firstInMemory + rng.Uint64N(300))}
@@ -124,7 +124,8 @@ func TestAuditFromStorage(t *testing.T) {
 		}
 	})
 
-	t.Run("over HTTP", func(t *testing.T) {
+	virtual.Run(t, "over HTTP", func(t *testing.T) {
+		st, _, all := longTrail(t)
 		for query, want := range map[string]string{
 			"correlationId=c50&before=300":                                     "200 [50]",
 			"memberId=m1&after=10&limit=2":                                     "200 [13 16] next 16",
@@ -170,13 +171,15 @@ func TestAuditFromStorage(t *testing.T) {
 		}
 	})
 
-	t.Run("a correlation header is not a filter", func(t *testing.T) {
+	virtual.Run(t, "a correlation header is not a filter", func(t *testing.T) {
+		st, _, _ := longTrail(t)
 		if _, text := st.do(st.reader(), http.MethodGet, "/control/audit?limit=3", map[string]string{"X-Correlation-Id": "of-this-request"}, nil); len(recordsIn(t, text)) != 3 {
 			t.Error(text)
 		}
 	})
 
-	t.Run("unreadable storage", func(t *testing.T) {
+	virtual.Run(t, "unreadable storage", func(t *testing.T) {
+		st, stored, _ := longTrail(t)
 		stored.err = errors.New("secret path")
 		if resp, text := st.get("/control/audit?scope=other"); resp.StatusCode != http.StatusServiceUnavailable || strings.Contains(text, "secret") {
 			t.Errorf("%d %s", resp.StatusCode, text)

@@ -8,6 +8,7 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/internal/base/poll"
+	"github.com/omnirelay/leadership/internal/base/virtual"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -71,8 +72,7 @@ func TestHowAStreamEnds(t *testing.T) {
 		"the node says farewell":      {func(w *world, _ *raw) { w.nodes[0].service.EndStreams() }, false},
 		"the member breaks the rules": {func(_ *world, r *raw) { _ = r.stream.Send(&controlpb.AttachRequest{}) }, false},
 	} {
-		t.Run(label, func(t *testing.T) {
-			t.Parallel()
+		virtual.Run(t, label, func(t *testing.T) {
 			var e endings
 			w := newWorld(t, 1, e.watch)
 			r := w.nodes[0].member("worker-1").attach()
@@ -89,27 +89,29 @@ func TestHowAStreamEnds(t *testing.T) {
 // heard of by then is not.
 func TestABrokenStreamIsNoted(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, 1)
-	c := w.nodes[0].member("worker-1")
-	session := c.open("worker-1", "job")
-	r := c.attach()
-	if err := r.keepalive(session, 1); err != nil {
-		t.Fatal(err)
-	}
-	r.ack(session, 1)
-	r.stop()
-	if err := r.end(); err == nil {
-		t.Fatal("the stream goes on")
-	}
-	poll.Until(w.t, "the session is noted", func() bool { return w.noted(session) })
-	again := c.attach()
-	if err := again.keepalive(session, 2); err != nil {
-		t.Fatal(err)
-	}
-	again.ack(session, 2)
-	if w.noted(session) {
-		t.Error("the note stands although the member is heard of")
-	}
+	virtual.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		c := w.nodes[0].member("worker-1")
+		session := c.open("worker-1", "job")
+		r := c.attach()
+		if err := r.keepalive(session, 1); err != nil {
+			t.Fatal(err)
+		}
+		r.ack(session, 1)
+		r.stop()
+		if err := r.end(); err == nil {
+			t.Fatal("the stream goes on")
+		}
+		poll.Until(w.t, "the session is noted", func() bool { return w.noted(session) })
+		again := c.attach()
+		if err := again.keepalive(session, 2); err != nil {
+			t.Fatal(err)
+		}
+		again.ack(session, 2)
+		if w.noted(session) {
+			t.Error("the note stands although the member is heard of")
+		}
+	})
 }
 
 func (w *world) noted(session uint64) (noted bool) {

@@ -15,32 +15,35 @@ import (
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/internal/base/poll"
+	"github.com/omnirelay/leadership/internal/base/virtual"
 )
 
 func TestOnlyAdministratorsMayDebug(t *testing.T) {
-	st := newSite(t, func(o *Options) {
-		o.Gate, o.Open = newGate(t, access.Options{AnonymousRead: true}, plenty), []string{"metrics", "audit", "debug"}
-	})
-	callers := map[*http.Client]int{
-		st.client(http2): http.StatusUnauthorized,
-		st.reader():      http.StatusForbidden,
-		st.client(http2, st.pair(st.authority.IssueClient(transport.RoleOperate))): http.StatusForbidden,
-		st.client(http2, st.pair(st.authority.IssueMember("worker"))):              http.StatusForbidden,
-	}
-	page := readFile(t, "docs/operate/diagnosis.md")
-	for _, rt := range st.server.debugRoutes() {
-		for caller, want := range callers {
-			if resp, text := st.do(caller, http.MethodGet, rt.path, nil, nil); resp.StatusCode != want {
-				t.Errorf("%s: got %d, want %d: %.200s", rt.path, resp.StatusCode, want, text)
+	virtual.Test(t, func(t *testing.T) {
+		st := newSite(t, func(o *Options) {
+			o.Gate, o.Open = newGate(t, access.Options{AnonymousRead: true}, plenty), []string{"metrics", "audit", "debug"}
+		})
+		callers := map[*http.Client]int{
+			st.client(http2): http.StatusUnauthorized,
+			st.reader():      http.StatusForbidden,
+			st.client(http2, st.pair(st.authority.IssueClient(transport.RoleOperate))): http.StatusForbidden,
+			st.client(http2, st.pair(st.authority.IssueMember("worker"))):              http.StatusForbidden,
+		}
+		page := readFile(t, "docs/operate/diagnosis.md")
+		for _, rt := range st.server.debugRoutes() {
+			for caller, want := range callers {
+				if resp, text := st.do(caller, http.MethodGet, rt.path, nil, nil); resp.StatusCode != want {
+					t.Errorf("%s: got %d, want %d: %.200s", rt.path, resp.StatusCode, want, text)
+				}
+			}
+			if !strings.Contains(page, "`"+rt.path+"`") {
+				t.Errorf("the manual lacks %s", rt.path)
 			}
 		}
-		if !strings.Contains(page, "`"+rt.path+"`") {
-			t.Errorf("the manual lacks %s", rt.path)
+		if _, pattern := http.DefaultServeMux.Handler(httptest.NewRequest(http.MethodGet, profilePath, nil)); pattern != "" {
+			t.Errorf("a program that embeds a node gets %s on its default mux, without authentication", pattern)
 		}
-	}
-	if _, pattern := http.DefaultServeMux.Handler(httptest.NewRequest(http.MethodGet, profilePath, nil)); pattern != "" {
-		t.Errorf("a program that embeds a node gets %s on its default mux, without authentication", pattern)
-	}
+	})
 }
 
 func TestANodeThatIsNotReadyCanBeDebugged(t *testing.T) {

@@ -19,6 +19,7 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/internal/base/poll"
+	"github.com/omnirelay/leadership/internal/base/virtual"
 	"github.com/omnirelay/leadership/internal/legacy/views"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -71,54 +72,56 @@ func scopesOf(v *controlpb.SessionView) []string {
 // A member of 0.1 gets every scope in every view, sorted, and a view after its resignation.
 func TestOldMemberGetsCompleteViews(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, 1)
-	c := w.nodes[0].member("all")
-	session := c.open("all", "m")
-	r := c.attach()
-	var last *controlpb.SessionView
-	var number uint64
-	keepalive := func() {
-		number++
-		k := &controlpb.KeepAliveRequest{Session: session, Number: number, Cursor: last.GetRevision(), ViewPosition: last.GetRevision()}
-		if err := r.stream.Send(&controlpb.AttachRequest{Kind: &controlpb.AttachRequest_KeepAlive{KeepAlive: k}}); err != nil {
-			t.Fatal(err)
+	virtual.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		c := w.nodes[0].member("all")
+		session := c.open("all", "m")
+		r := c.attach()
+		var last *controlpb.SessionView
+		var number uint64
+		keepalive := func() {
+			number++
+			k := &controlpb.KeepAliveRequest{Session: session, Number: number, Cursor: last.GetRevision(), ViewPosition: last.GetRevision()}
+			if err := r.stream.Send(&controlpb.AttachRequest{Kind: &controlpb.AttachRequest_KeepAlive{KeepAlive: k}}); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	// expect reads up to the first view whose scopes differ from those of the last one.
-	expect := func(want ...string) {
-		t.Helper()
-		last = r.next(func(m *controlpb.AttachResponse) bool {
-			return m.GetView() != nil && !slices.Equal(scopesOf(m.GetView()), scopesOf(last))
-		}).GetView()
-		if !slices.Equal(scopesOf(last), want) || last.After != 0 || last.More {
-			t.Fatalf("got view %v, want a complete one of %v", last, want)
+		// expect reads up to the first view whose scopes differ from those of the last one.
+		expect := func(want ...string) {
+			t.Helper()
+			last = r.next(func(m *controlpb.AttachResponse) bool {
+				return m.GetView() != nil && !slices.Equal(scopesOf(m.GetView()), scopesOf(last))
+			}).GetView()
+			if !slices.Equal(scopesOf(last), want) || last.After != 0 || last.More {
+				t.Fatalf("got view %v, want a complete one of %v", last, want)
+			}
+			keepalive()
+		}
+		stand := func(scope string) {
+			if err := r.stream.Send(standing(scope, session, scope, 1)); err != nil {
+				t.Fatal(err)
+			}
 		}
 		keepalive()
-	}
-	stand := func(scope string) {
-		if err := r.stream.Send(standing(scope, session, scope, 1)); err != nil {
+		expect("m")
+		stand("z")
+		expect("m", "z")
+		stand("a")
+		expect("a", "m", "z")
+
+		if _, err := c.Withdraw(w.ctx(), &controlpb.WithdrawRequest{Session: session, Selector: &controlpb.Selector{Id: "m"}}); err != nil {
 			t.Fatal(err)
 		}
-	}
-	keepalive()
-	expect("m")
-	stand("z")
-	expect("m", "z")
-	stand("a")
-	expect("a", "m", "z")
+		if err := r.stream.SendMsg(encoded(onAttach(oldResign("resign", session, "m", uint64(last.Grants[1].Token.FenceToken))))); err != nil {
+			t.Fatal(err)
+		}
+		expect("a", "z")
 
-	if _, err := c.Withdraw(w.ctx(), &controlpb.WithdrawRequest{Session: session, Selector: &controlpb.Selector{Id: "m"}}); err != nil {
-		t.Fatal(err)
-	}
-	if err := r.stream.SendMsg(encoded(onAttach(oldResign("resign", session, "m", uint64(last.Grants[1].Token.FenceToken))))); err != nil {
-		t.Fatal(err)
-	}
-	expect("a", "z")
-
-	answer, err := c.KeepAlive(w.ctx(), &controlpb.KeepAliveRequest{Session: session, Number: 100, Cursor: last.Revision, ViewPosition: last.Revision - 1})
-	if err != nil || !slices.Equal(scopesOf(answer.GetView()), []string{"a", "z"}) {
-		t.Errorf("KeepAlive with a revision returned %v (%v), want a complete view", answer, err)
-	}
+		answer, err := c.KeepAlive(w.ctx(), &controlpb.KeepAliveRequest{Session: session, Number: 100, Cursor: last.Revision, ViewPosition: last.Revision - 1})
+		if err != nil || !slices.Equal(scopesOf(answer.GetView()), []string{"a", "z"}) {
+			t.Errorf("KeepAlive with a revision returned %v (%v), want a complete view", answer, err)
+		}
+	})
 }
 
 // leading returns a registry in which session 1 leads n scopes with these labels.
@@ -211,60 +214,64 @@ func TestViewsAboveTheDefaultMessageLimit(t *testing.T) {
 // JSON members of 0.1 renew with viewRevision, and resign with scope and fenceToken.
 func TestOldJSONBodies(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, 1)
-	c := w.nodes[0].member("all")
-	session := c.open("all", "job")
-	ctx := access.WithCaller(w.ctx(), access.Caller{Name: "all", Member: "all", Grants: []access.Grant{{ID: access.EveryScope, MaxPriority: 1}}})
-	var number uint64
-	renew := func(revision uint64) *controlpb.SessionView {
-		number++
-		k := &controlpb.KeepAliveRequest{}
-		if err := decode(fmt.Appendf(nil, `{"session": %d, "number": %d, "viewRevision": %d}`, session, number, revision), k); err != nil {
+	virtual.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		c := w.nodes[0].member("all")
+		session := c.open("all", "job")
+		ctx := access.WithCaller(w.ctx(), access.Caller{Name: "all", Member: "all", Grants: []access.Grant{{ID: access.EveryScope, MaxPriority: 1}}})
+		var number uint64
+		renew := func(revision uint64) *controlpb.SessionView {
+			number++
+			k := &controlpb.KeepAliveRequest{}
+			if err := decode(fmt.Appendf(nil, `{"session": %d, "number": %d, "viewRevision": %d}`, session, number, revision), k); err != nil {
+				t.Fatal(err)
+			}
+			answer, err := w.nodes[0].service.KeepAlive(ctx, k)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return answer.GetView()
+		}
+		var first *controlpb.SessionView
+		poll.Until(w.t, "it leads", func() bool { first = renew(0); return len(first.GetGrants()) == 1 })
+		resign := &controlpb.ResignRequest{}
+		if err := decode(fmt.Appendf(nil, `{"session": %d, "scope": "job", "fenceToken": %d}`, session, first.Grants[0].Token.FenceToken), resign); err != nil {
 			t.Fatal(err)
 		}
-		answer, err := w.nodes[0].service.KeepAlive(ctx, k)
-		if err != nil {
+		if _, err := c.Withdraw(w.ctx(), &controlpb.WithdrawRequest{Session: session, Selector: &controlpb.Selector{Id: "job"}}); err != nil {
 			t.Fatal(err)
 		}
-		return answer.GetView()
-	}
-	var first *controlpb.SessionView
-	poll.Until(w.t, "it leads", func() bool { first = renew(0); return len(first.GetGrants()) == 1 })
-	resign := &controlpb.ResignRequest{}
-	if err := decode(fmt.Appendf(nil, `{"session": %d, "scope": "job", "fenceToken": %d}`, session, first.Grants[0].Token.FenceToken), resign); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.Withdraw(w.ctx(), &controlpb.WithdrawRequest{Session: session, Selector: &controlpb.Selector{Id: "job"}}); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := w.nodes[0].service.Resign(ctx, resign); err != nil {
-		t.Fatal(err)
-	}
-	after := renew(first.Revision)
-	if after == nil || len(after.Grants) != 0 {
-		t.Fatalf("after the resignation the view is %v, want an empty one", after)
-	}
-	if again := renew(after.Revision); again != nil && again.Revision == after.Revision {
-		t.Errorf("the view of revision %d was sent again", after.Revision)
-	}
+		if _, err := w.nodes[0].service.Resign(ctx, resign); err != nil {
+			t.Fatal(err)
+		}
+		after := renew(first.Revision)
+		if after == nil || len(after.Grants) != 0 {
+			t.Fatalf("after the resignation the view is %v, want an empty one", after)
+		}
+		if again := renew(after.Revision); again != nil && again.Revision == after.Revision {
+			t.Errorf("the view of revision %d was sent again", after.Revision)
+		}
+	})
 }
 
 func TestGrpcTimeoutHeaderSetsADeadline(t *testing.T) {
-	st := newSite(t)
-	st.service.answer(func(ctx context.Context, _ proto.Message) (proto.Message, error) {
-		if deadline, set := ctx.Deadline(); !set || time.Until(deadline) > 20*time.Millisecond {
-			return &controlpb.TransferResponse{}, nil
+	virtual.Test(t, func(t *testing.T) {
+		st := newSite(t)
+		st.service.answer(func(ctx context.Context, _ proto.Message) (proto.Message, error) {
+			if deadline, set := ctx.Deadline(); !set || time.Until(deadline) > 20*time.Millisecond {
+				return &controlpb.TransferResponse{}, nil
+			}
+			<-ctx.Done()
+			return nil, ctx.Err()
+		})
+		st.problem(http.StatusServiceUnavailable, "/control/transfer", `{}`, timeoutHeader, "20m")
+		for _, invalid := range []string{"soon", "5", "S", "-1S"} {
+			if p, _ := st.problem(http.StatusBadRequest, "/control/transfer", `{}`, timeoutHeader, invalid); p.Field != timeoutHeader {
+				t.Errorf("%q: the error is in field %q", invalid, p.Field)
+			}
 		}
-		<-ctx.Done()
-		return nil, ctx.Err()
+		if resp, text := st.post("/control/transfer", `{}`, timeoutHeader, "99999999H"); resp.StatusCode != http.StatusOK {
+			t.Errorf("a very long timeout: %d %s", resp.StatusCode, text)
+		}
 	})
-	st.problem(http.StatusServiceUnavailable, "/control/transfer", `{}`, timeoutHeader, "20m")
-	for _, invalid := range []string{"soon", "5", "S", "-1S"} {
-		if p, _ := st.problem(http.StatusBadRequest, "/control/transfer", `{}`, timeoutHeader, invalid); p.Field != timeoutHeader {
-			t.Errorf("%q: the error is in field %q", invalid, p.Field)
-		}
-	}
-	if resp, text := st.post("/control/transfer", `{}`, timeoutHeader, "99999999H"); resp.StatusCode != http.StatusOK {
-		t.Errorf("a very long timeout: %d %s", resp.StatusCode, text)
-	}
 }

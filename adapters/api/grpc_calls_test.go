@@ -22,6 +22,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/virtual"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -72,9 +73,7 @@ func sayingOf(err error) (s saying) {
 }
 
 func TestErrorsBecomeStatuses(t *testing.T) {
-	a := &answering{}
 	hint := map[string]string{"node": "node-2", "grpc": "127.0.0.1:1", "http": "127.0.0.1:2"}
-	st := newSite(t, func(o *Options) { o.operations, o.Hint = a, func() map[string]string { return maps.Clone(hint) } })
 	for label, tc := range map[string]struct {
 		err  error
 		want saying
@@ -94,8 +93,9 @@ func TestErrorsBecomeStatuses(t *testing.T) {
 		"foreign": {errors.New("open /secret/path"), saying{code: codes.Internal, reason: "internal"}},
 		"status":  {status.Error(codes.DataLoss, "m"), saying{code: codes.DataLoss}},
 	} {
-		t.Run(label, func(t *testing.T) {
-			a.answer = func(context.Context) error { return tc.err }
+		virtual.Run(t, label, func(t *testing.T) {
+			a := &answering{answer: func(context.Context) error { return tc.err }}
+			st := newSite(t, func(o *Options) { o.operations, o.Hint = a, func() map[string]string { return maps.Clone(hint) } })
 			err := st.transfer(t.Context(), st.readerCert())
 			if got := sayingOf(err); fmt.Sprint(got) != fmt.Sprint(tc.want) {
 				t.Errorf("have %+v\nwant %+v", got, tc.want)
@@ -117,63 +117,66 @@ func TestErrorsBecomeStatuses(t *testing.T) {
 
 // Who is turned away is counted, by why; what is wrong with a request is not.
 func TestRefusalsAreCounted(t *testing.T) {
-	a := &answering{}
-	st := newSite(t, func(o *Options) { o.operations = a })
-	for _, err := range []error{&access.Denied{Unauthenticated: true}, &access.Denied{}, &access.Exceeded{}, fmt.Errorf("x: %w", &core.Error{Code: core.CodeOverloaded}),
-		&core.Error{Code: core.CodeInvalid}, errors.New("other"), nil} {
-		a.answer = func(context.Context) error { return err }
-		_ = st.transfer(t.Context(), st.readerCert())
-	}
-	w := httptest.NewRecorder()
-	st.metrics.Handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/metrics", nil))
-	for _, reason := range []string{"unauthenticated", "forbidden", "rate", "busy"} {
-		if line := `mesh_leadership_requests_refused_total{api="grpc",reason="` + reason + `"} 1`; !strings.Contains(w.Body.String(), line+"\n") {
-			t.Errorf("no line %s", line)
+	virtual.Test(t, func(t *testing.T) {
+		a := &answering{}
+		st := newSite(t, func(o *Options) { o.operations = a })
+		for _, err := range []error{&access.Denied{Unauthenticated: true}, &access.Denied{}, &access.Exceeded{}, fmt.Errorf("x: %w", &core.Error{Code: core.CodeOverloaded}),
+			&core.Error{Code: core.CodeInvalid}, errors.New("other"), nil} {
+			a.answer = func(context.Context) error { return err }
+			_ = st.transfer(t.Context(), st.readerCert())
 		}
-	}
+		w := httptest.NewRecorder()
+		st.metrics.Handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+		for _, reason := range []string{"unauthenticated", "forbidden", "rate", "busy"} {
+			if line := `mesh_leadership_requests_refused_total{api="grpc",reason="` + reason + `"} 1`; !strings.Contains(w.Body.String(), line+"\n") {
+				t.Errorf("no line %s", line)
+			}
+		}
+	})
 }
 
 func TestOnePanicEndsOneCall(t *testing.T) {
-	a := &answering{answer: func(context.Context) error { panic("at the disco") }}
-	st := newSite(t, func(o *Options) { o.operations = a })
-	if err := st.transfer(t.Context(), st.readerCert()); status.Code(err) != codes.Internal || strings.Contains(err.Error(), "disco") {
-		t.Errorf("got %v", err)
-	}
-	a.answer = func(context.Context) error { return nil }
-	if err := st.transfer(t.Context(), st.readerCert()); err != nil {
-		t.Errorf("the next call: %v", err)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		a := &answering{answer: func(context.Context) error { panic("at the disco") }}
+		st := newSite(t, func(o *Options) { o.operations = a })
+		if err := st.transfer(t.Context(), st.readerCert()); status.Code(err) != codes.Internal || strings.Contains(err.Error(), "disco") {
+			t.Errorf("got %v", err)
+		}
+		a.answer = func(context.Context) error { return nil }
+		if err := st.transfer(t.Context(), st.readerCert()); err != nil {
+			t.Errorf("the next call: %v", err)
+		}
+	})
 }
 
 func TestWhoMayComeIn(t *testing.T) {
-	var seen access.Caller
-	a := &answering{answer: func(ctx context.Context) error { seen = access.CallerFrom(ctx); return nil }}
-	st := newSite(t, func(o *Options) { o.operations = a })
-	other, err := transport.NewAuthority("other")
-	if err != nil {
-		t.Fatal(err)
-	}
 	for label, tc := range map[string]struct {
-		certs  []tls.Certificate
+		cert   func(st *site) tls.Certificate
 		code   codes.Code
 		reason string
 	}{
 		"nobody":             {nil, codes.Unauthenticated, "unauthenticated"},
-		"node":               {[]tls.Certificate{st.pair(st.authority.IssueNode("node-2"))}, codes.PermissionDenied, "denied"},
-		"of another cluster": {[]tls.Certificate{st.pair(other.IssueClient(transport.RoleRead))}, codes.Unauthenticated, "unauthenticated"},
-		"reader":             {[]tls.Certificate{st.readerCert()}, codes.OK, ""},
-		"member":             {[]tls.Certificate{st.pair(st.authority.IssueMember("m"))}, codes.OK, ""},
+		"node":               {func(st *site) tls.Certificate { return st.pair(st.authority.IssueNode("node-2")) }, codes.PermissionDenied, "denied"},
+		"of another cluster": {(*site).foreignCert, codes.Unauthenticated, "unauthenticated"},
+		"reader":             {(*site).readerCert, codes.OK, ""},
+		"member":             {func(st *site) tls.Certificate { return st.pair(st.authority.IssueMember("m")) }, codes.OK, ""},
 	} {
-		t.Run(label, func(t *testing.T) {
-			seen = access.Caller{}
-			err := st.transfer(t.Context(), tc.certs...)
+		virtual.Run(t, label, func(t *testing.T) {
+			var seen access.Caller
+			a := &answering{answer: func(ctx context.Context) error { seen = access.CallerFrom(ctx); return nil }}
+			st := newSite(t, func(o *Options) { o.operations = a })
+			certs := []tls.Certificate{}
+			if tc.cert != nil {
+				certs = append(certs, tc.cert(st))
+			}
+			err := st.transfer(t.Context(), certs...)
 			if got := sayingOf(err); got.code != tc.code || got.reason != tc.reason {
 				t.Errorf("transfer: %v", err)
 			}
 			if (seen.Name != "") != (tc.code == codes.OK) {
 				t.Errorf("the operation was called by %+v", seen)
 			}
-			e := st.subscribe(&controlpb.LeadershipSubscribeRequest{}, append([]tls.Certificate{}, tc.certs...)...)
+			e := st.subscribe(&controlpb.LeadershipSubscribeRequest{}, certs...)
 			_, err = e.stream.Recv()
 			if got := sayingOf(err); got.code != tc.code || got.reason != tc.reason {
 				t.Errorf("subscribe: %v", err)
@@ -182,69 +185,86 @@ func TestWhoMayComeIn(t *testing.T) {
 	}
 }
 
+// foreignCert returns a reader's certificate of another cluster.
+func (st *site) foreignCert() tls.Certificate {
+	other, err := transport.NewAuthority("other")
+	if err != nil {
+		st.t.Fatal(err)
+	}
+	return st.pair(other.IssueClient(transport.RoleRead))
+}
+
 func TestAnonymousReadIsASetting(t *testing.T) {
-	st := newSite(t, func(o *Options) { o.Gate = newGate(t, access.Options{AnonymousRead: true}, plenty) })
-	st.node.Declare("a")
-	st.subscribe(&controlpb.LeadershipSubscribeRequest{}, []tls.Certificate{}...).want("OBSERVED ")
+	virtual.Test(t, func(t *testing.T) {
+		st := newSite(t, func(o *Options) { o.Gate = newGate(t, access.Options{AnonymousRead: true}, plenty) })
+		st.node.Declare("a")
+		st.subscribe(&controlpb.LeadershipSubscribeRequest{}, []tls.Certificate{}...).want("OBSERVED ")
+	})
 }
 
 func TestABadTokenIsRefusedAlsoWithACertificate(t *testing.T) {
-	st := newSite(t, func(o *Options) { o.operations = &answering{answer: func(context.Context) error { return nil }} })
-	for _, values := range [][]string{{"Bearer nonsense"}, {"Basic eA=="}, {"Bearer a", "Bearer b"}} {
-		md := metadata.MD{"authorization": values}
-		if err := st.transfer(metadata.NewOutgoingContext(t.Context(), md), st.readerCert()); status.Code(err) != codes.Unauthenticated {
-			t.Errorf("%v: %v", values, err)
+	virtual.Test(t, func(t *testing.T) {
+		st := newSite(t, func(o *Options) { o.operations = &answering{answer: func(context.Context) error { return nil }} })
+		for _, values := range [][]string{{"Bearer nonsense"}, {"Basic eA=="}, {"Bearer a", "Bearer b"}} {
+			md := metadata.MD{"authorization": values}
+			if err := st.transfer(metadata.NewOutgoingContext(t.Context(), md), st.readerCert()); status.Code(err) != codes.Unauthenticated {
+				t.Errorf("%v: %v", values, err)
+			}
 		}
-	}
+	})
 }
 
 func TestWhatOneCallerTakesIsBounded(t *testing.T) {
-	limiter, err := access.NewLimiter(access.Limits{RequestsPerSecond: 1, Burst: 3, StreamsPerCaller: 1, SessionsPerMember: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
-	st := newSite(t, func(o *Options) { o.Gate.Limiter, o.operations = limiter, &unimplemented{} })
-	member := st.pair(st.authority.IssueMember("m"))
-	st.subscribe(&controlpb.LeadershipSubscribeRequest{}, member).want("OBSERVED ")
-	_, err = st.subscribe(&controlpb.LeadershipSubscribeRequest{}, member).stream.Recv()
-	if got := sayingOf(err); got.code != codes.ResourceExhausted || got.reason != "overloaded" {
-		t.Errorf("a second stream: %v", err)
-	}
-	registry := controlpb.NewLeadershipRegistryServiceClient(st.dial(member))
-	var last saying
-	for i := 0; last.code != codes.ResourceExhausted && i < 100; i++ { // as long as a slow machine earns a new one
-		_, err := registry.Transfer(t.Context(), &controlpb.TransferRequest{})
-		last = sayingOf(err)
-	}
-	if last.code != codes.ResourceExhausted || last.retry <= 0 {
-		t.Errorf("one request after the other: %+v", last)
-	}
-	// Others have not taken anything.
-	if err := st.transfer(t.Context(), st.readerCert()); status.Code(err) != codes.Unimplemented {
-		t.Errorf("another caller: %v", err)
-	}
-	// Probes ask for nobody and are counted all the same.
-	probe := healthpb.NewHealthClient(st.dial())
-	for i := 0; status.Code(err) != codes.ResourceExhausted || i == 0; i++ {
-		if _, err = probe.Check(t.Context(), &healthpb.HealthCheckRequest{}); i == 100 {
-			break
+	virtual.Test(t, func(t *testing.T) {
+		limiter, err := access.NewLimiter(access.Limits{RequestsPerSecond: 1, Burst: 3, StreamsPerCaller: 1, SessionsPerMember: 1})
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	if status.Code(err) != codes.ResourceExhausted {
-		t.Errorf("probes without end: %v", err)
-	}
+		st := newSite(t, func(o *Options) { o.Gate.Limiter, o.operations = limiter, &unimplemented{} })
+		member := st.pair(st.authority.IssueMember("m"))
+		st.subscribe(&controlpb.LeadershipSubscribeRequest{}, member).want("OBSERVED ")
+		_, err = st.subscribe(&controlpb.LeadershipSubscribeRequest{}, member).stream.Recv()
+		if got := sayingOf(err); got.code != codes.ResourceExhausted || got.reason != "overloaded" {
+			t.Errorf("a second stream: %v", err)
+		}
+		registry := controlpb.NewLeadershipRegistryServiceClient(st.dial(member))
+		var last saying
+		for i := 0; last.code != codes.ResourceExhausted && i < 100; i++ {
+			_, err := registry.Transfer(t.Context(), &controlpb.TransferRequest{})
+			last = sayingOf(err)
+		}
+		if last.code != codes.ResourceExhausted || last.retry <= 0 {
+			t.Errorf("one request after the other: %+v", last)
+		}
+		// Others have not taken anything.
+		if err := st.transfer(t.Context(), st.readerCert()); status.Code(err) != codes.Unimplemented {
+			t.Errorf("another caller: %v", err)
+		}
+		// Probes ask for nobody and are counted all the same.
+		probe := healthpb.NewHealthClient(st.dial())
+		for i := 0; status.Code(err) != codes.ResourceExhausted || i == 0; i++ {
+			if _, err = probe.Check(t.Context(), &healthpb.HealthCheckRequest{}); i == 100 {
+				break
+			}
+		}
+		if status.Code(err) != codes.ResourceExhausted {
+			t.Errorf("probes without end: %v", err)
+		}
+	})
 }
 
 // An event stream ends with the credential that it rests on.
 func TestSubscriptionEndsWithItsCredential(t *testing.T) {
-	st := newSite(t)
-	ctx := access.WithCaller(t.Context(), access.Caller{Name: "n", Role: access.RoleRead, Expires: time.Now().Add(50 * time.Millisecond)})
-	out := &sink{ctx: ctx}
-	err := st.server.Subscribe(&controlpb.LeadershipSubscribeRequest{}, out)
-	var denied *access.Denied
-	if !errors.As(err, &denied) || !denied.Unauthenticated {
-		t.Errorf("ended with %v", err)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		st := newSite(t)
+		ctx := access.WithCaller(t.Context(), access.Caller{Name: "n", Role: access.RoleRead, Expires: time.Now().Add(50 * time.Millisecond)})
+		out := &sink{ctx: ctx}
+		err := st.server.Subscribe(&controlpb.LeadershipSubscribeRequest{}, out)
+		var denied *access.Denied
+		if !errors.As(err, &denied) || !denied.Unauthenticated {
+			t.Errorf("ended with %v", err)
+		}
+	})
 }
 
 // sink is a reader that takes everything.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/internal/base/virtual"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -33,47 +34,53 @@ func (st *site) begin(method string, conn *grpc.ClientConn) error {
 // A request that nobody may make is not waited for: what is kept of those that do not end
 // must not be anybody's to take.
 func TestStrangersAreRefusedBeforeTheirRequest(t *testing.T) {
-	st := newSite(t)
-	for _, method := range []string{controlpb.LeadershipRegistryService_ListLeaders_FullMethodName, controlpb.LeadershipRegistryService_DeclareScopes_FullMethodName,
-		controlpb.LeadershipMemberService_OpenSession_FullMethodName, controlpb.LeadershipMemberService_Attach_FullMethodName, controlpb.LeadershipControlService_Subscribe_FullMethodName} {
-		if err := st.begin(method, st.dial()); status.Code(err) != codes.Unauthenticated {
-			t.Errorf("%s: %v, want UNAUTHENTICATED", method, err)
+	virtual.Test(t, func(t *testing.T) {
+		st := newSite(t)
+		for _, method := range []string{controlpb.LeadershipRegistryService_ListLeaders_FullMethodName, controlpb.LeadershipRegistryService_DeclareScopes_FullMethodName,
+			controlpb.LeadershipMemberService_OpenSession_FullMethodName, controlpb.LeadershipMemberService_Attach_FullMethodName, controlpb.LeadershipControlService_Subscribe_FullMethodName} {
+			if err := st.begin(method, st.dial()); status.Code(err) != codes.Unauthenticated {
+				t.Errorf("%s: %v, want UNAUTHENTICATED", method, err)
+			}
 		}
-	}
+	})
 }
 
 func TestASlowRequestIsCut(t *testing.T) {
-	st := newSite(t)
-	st.server.o.requestWithin = 50 * time.Millisecond
-	err := st.begin(controlpb.LeadershipRegistryService_ListLeaders_FullMethodName, st.dial(st.readerCert()))
-	if status.Code(err) != codes.DeadlineExceeded || !strings.Contains(err.Error(), "within 50ms") {
-		t.Errorf("%v, want DEADLINE_EXCEEDED", err)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		st := newSite(t)
+		st.server.o.requestWithin = 50 * time.Millisecond
+		err := st.begin(controlpb.LeadershipRegistryService_ListLeaders_FullMethodName, st.dial(st.readerCert()))
+		if status.Code(err) != codes.DeadlineExceeded || !strings.Contains(err.Error(), "within 50ms") {
+			t.Errorf("%v, want DEADLINE_EXCEEDED", err)
+		}
+	})
 }
 
 // The schema is told without a credential, and not any number of times on one stream.
 func TestQuestionsAboutTheSchemaAreCounted(t *testing.T) {
-	limiter, err := access.NewLimiter(access.Limits{RequestsPerSecond: 1, Burst: 5, StreamsPerCaller: 100, SessionsPerMember: 4})
-	if err != nil {
-		t.Fatal(err)
-	}
-	st := newSite(t, func(o *Options) { o.Gate.Limiter = limiter })
-	stream, err := grpc_reflection_v1.NewServerReflectionClient(st.dial()).ServerReflectionInfo(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	list := &grpc_reflection_v1.ServerReflectionRequest{MessageRequest: &grpc_reflection_v1.ServerReflectionRequest_ListServices{}}
-	for range 10 {
-		if err = stream.Send(list); err == nil {
-			_, err = stream.Recv()
-		}
+	virtual.Test(t, func(t *testing.T) {
+		limiter, err := access.NewLimiter(access.Limits{RequestsPerSecond: 1, Burst: 5, StreamsPerCaller: 100, SessionsPerMember: 4})
 		if err != nil {
-			break
+			t.Fatal(err)
 		}
-	}
-	if status.Code(err) != codes.ResourceExhausted {
-		t.Errorf("%v, want RESOURCE_EXHAUSTED", err)
-	}
+		st := newSite(t, func(o *Options) { o.Gate.Limiter = limiter })
+		stream, err := grpc_reflection_v1.NewServerReflectionClient(st.dial()).ServerReflectionInfo(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		list := &grpc_reflection_v1.ServerReflectionRequest{MessageRequest: &grpc_reflection_v1.ServerReflectionRequest_ListServices{}}
+		for range 10 {
+			if err = stream.Send(list); err == nil {
+				_, err = stream.Recv()
+			}
+			if err != nil {
+				break
+			}
+		}
+		if status.Code(err) != codes.ResourceExhausted {
+			t.Errorf("%v, want RESOURCE_EXHAUSTED", err)
+		}
+	})
 }
 
 // bulky answers with half of what may wait for one caller.
@@ -86,50 +93,52 @@ func (bulky) ListSessions(context.Context, *controlpb.ListSessionsRequest) (*con
 // Whoever asks on and reads nothing is refused in time, and served again when it reads, or
 // its connection has ended.
 func TestUnreadAnswersAreBoundedOverGRPC(t *testing.T) {
-	st := newSite(t, func(o *Options) { o.operations = bulky{} })
-	reader := st.readerCert()
-	ask := func(conn *grpc.ClientConn) grpc.ClientStream {
-		stream, err := conn.NewStream(t.Context(), &grpc.StreamDesc{ServerStreams: true, ClientStreams: true}, controlpb.LeadershipRegistryService_ListSessions_FullMethodName,
-			grpc.MaxCallRecvMsgSize(access.MaxUnread))
-		if err == nil {
-			err = stream.SendMsg(&controlpb.ListSessionsRequest{})
+	virtual.Test(t, func(t *testing.T) {
+		st := newSite(t, func(o *Options) { o.operations = bulky{} })
+		reader := st.readerCert()
+		ask := func(conn *grpc.ClientConn) grpc.ClientStream {
+			stream, err := conn.NewStream(t.Context(), &grpc.StreamDesc{ServerStreams: true, ClientStreams: true}, controlpb.LeadershipRegistryService_ListSessions_FullMethodName,
+				grpc.MaxCallRecvMsgSize(access.MaxUnread))
+			if err == nil {
+				err = stream.SendMsg(&controlpb.ListSessionsRequest{})
+			}
+			if err == nil {
+				err = stream.CloseSend()
+			}
+			if err == nil {
+				_, err = stream.Header() // it is answered, and the answer not read
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			return stream
 		}
-		if err == nil {
-			err = stream.CloseSend()
+		lazy := st.dial(reader)
+		first := ask(lazy)
+		ask(lazy)
+		if err := ask(lazy).RecvMsg(&controlpb.ListSessionsResponse{}); status.Code(err) != codes.ResourceExhausted {
+			t.Fatalf("%v, want RESOURCE_EXHAUSTED", err)
 		}
-		if err == nil {
-			_, err = stream.Header() // it is answered, and the answer not read
+		if err := ask(st.dial(st.pair(st.authority.IssueClient(transport.RoleOperate)))).RecvMsg(&controlpb.ListSessionsResponse{}); err != nil {
+			t.Errorf("another caller: %v", err)
 		}
-		if err != nil {
+		if err := first.RecvMsg(&controlpb.ListSessionsResponse{}); err != nil {
 			t.Fatal(err)
 		}
-		return stream
-	}
-	lazy := st.dial(reader)
-	first := ask(lazy)
-	ask(lazy)
-	if err := ask(lazy).RecvMsg(&controlpb.ListSessionsResponse{}); status.Code(err) != codes.ResourceExhausted {
-		t.Fatalf("%v, want RESOURCE_EXHAUSTED", err)
-	}
-	if err := ask(st.dial(st.pair(st.authority.IssueClient(transport.RoleOperate)))).RecvMsg(&controlpb.ListSessionsResponse{}); err != nil {
-		t.Errorf("another caller: %v", err)
-	}
-	if err := first.RecvMsg(&controlpb.ListSessionsResponse{}); err != nil {
-		t.Fatal(err)
-	}
-	third := ask(lazy)
-	if err := third.RecvMsg(&controlpb.ListSessionsResponse{}); err != nil {
-		t.Errorf("after one was read: %v", err)
-	}
-	ask(lazy)
-	_ = lazy.Close()
-	for deadline := time.Now().Add(10 * time.Second); ; runtime.GC() {
-		err := ask(st.dial(reader)).RecvMsg(&controlpb.ListSessionsResponse{})
-		if err == nil {
-			break
+		third := ask(lazy)
+		if err := third.RecvMsg(&controlpb.ListSessionsResponse{}); err != nil {
+			t.Errorf("after one was read: %v", err)
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("after the connection has ended: %v", err)
+		ask(lazy)
+		_ = lazy.Close()
+		for deadline := time.Now().Add(10 * time.Second); ; runtime.GC() {
+			err := ask(st.dial(reader)).RecvMsg(&controlpb.ListSessionsResponse{})
+			if err == nil {
+				break
+			}
+			if time.Now().After(deadline) {
+				t.Fatalf("after the connection has ended: %v", err)
+			}
 		}
-	}
+	})
 }

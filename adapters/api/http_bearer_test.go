@@ -18,6 +18,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/internal/base/virtual"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -60,7 +61,7 @@ func (i issuer) token(t *testing.T, subject string, ends time.Time, roles ...str
 
 func TestBearerTokens(t *testing.T) {
 	i := newIssuer(t)
-	st := newSite(t, func(o *Options) {
+	st := newSiteFor(t, http3, func(o *Options) {
 		o.Gate = newGate(t, access.Options{Bearer: access.Bearer{JWKS: i.file}}, plenty)
 	})
 	for protocol, c := range map[string]*http.Client{http1: st.client(http1), http2: st.client(http2), http3: st.client(http3)} {
@@ -80,36 +81,38 @@ func TestBearerTokens(t *testing.T) {
 
 // No operation asks whether its caller may read: admit has, on either protocol.
 func TestATokenWithoutRolesGetsNowhere(t *testing.T) {
-	i := newIssuer(t)
-	st := newSite(t, withAPI, func(o *Options) {
-		o.Gate = newGate(t, access.Options{Bearer: access.Bearer{JWKS: i.file}}, plenty)
+	virtual.Test(t, func(t *testing.T) {
+		i := newIssuer(t)
+		st := newSite(t, withAPI, func(o *Options) {
+			o.Gate = newGate(t, access.Options{Bearer: access.Bearer{JWKS: i.file}}, plenty)
+		})
+		token := i.token(t, "bob", time.Now().Add(time.Minute))
+		for _, rt := range st.server.routes() {
+			header := map[string]string{"Authorization": token, "Content-Type": "application/json"}
+			if resp, text := st.do(st.client(http2), rt.method, variable.ReplaceAllString(rt.path, "1"), header, nil); !rt.always && resp.StatusCode != http.StatusForbidden {
+				t.Errorf("%s %s: %d %s", rt.method, rt.path, resp.StatusCode, text)
+			}
+		}
+		conn, ctx := st.dial(), metadata.AppendToOutgoingContext(t.Context(), "authorization", token)
+		methods := []string{controlpb.LeadershipControlService_Subscribe_FullMethodName, controlpb.LeadershipMemberService_Attach_FullMethodName}
+		for _, service := range schema {
+			for _, m := range service.Methods {
+				methods = append(methods, "/"+service.ServiceName+"/"+m.MethodName)
+			}
+		}
+		for _, method := range methods {
+			if err := conn.Invoke(ctx, method, &emptypb.Empty{}, &emptypb.Empty{}); status.Code(err) != codes.PermissionDenied {
+				t.Errorf("%s: %v", method, err)
+			}
+		}
 	})
-	token := i.token(t, "bob", time.Now().Add(time.Minute))
-	for _, rt := range st.server.routes() {
-		header := map[string]string{"Authorization": token, "Content-Type": "application/json"}
-		if resp, text := st.do(st.client(http2), rt.method, variable.ReplaceAllString(rt.path, "1"), header, nil); !rt.always && resp.StatusCode != http.StatusForbidden {
-			t.Errorf("%s %s: %d %s", rt.method, rt.path, resp.StatusCode, text)
-		}
-	}
-	conn, ctx := st.dial(), metadata.AppendToOutgoingContext(t.Context(), "authorization", token)
-	methods := []string{controlpb.LeadershipControlService_Subscribe_FullMethodName, controlpb.LeadershipMemberService_Attach_FullMethodName}
-	for _, service := range schema {
-		for _, m := range service.Methods {
-			methods = append(methods, "/"+service.ServiceName+"/"+m.MethodName)
-		}
-	}
-	for _, method := range methods {
-		if err := conn.Invoke(ctx, method, &emptypb.Empty{}, &emptypb.Empty{}); status.Code(err) != codes.PermissionDenied {
-			t.Errorf("%s: %v", method, err)
-		}
-	}
 }
 
 // Whom the gate admits under a name is no stranger any more, and cannot lose its connection
 // to whoever comes.
 func TestWhoIsAStranger(t *testing.T) {
 	i := newIssuer(t)
-	st := newSite(t, func(o *Options) {
+	st := newSiteFor(t, http3, func(o *Options) {
 		o.Gate = newGate(t, access.Options{Bearer: access.Bearer{JWKS: i.file}}, plenty)
 	})
 	good := map[string]string{"Authorization": i.token(t, "alice", time.Now().Add(time.Minute), "mesh.read")}
@@ -127,20 +130,22 @@ func TestWhoIsAStranger(t *testing.T) {
 
 // A stream does not outlast what let its reader in.
 func TestAStreamEndsWithItsCredential(t *testing.T) {
-	i := newIssuer(t)
-	st := newSite(t, func(o *Options) {
-		o.Gate = newGate(t, access.Options{Bearer: access.Bearer{JWKS: i.file}}, plenty)
+	virtual.Test(t, func(t *testing.T) {
+		i := newIssuer(t)
+		st := newSite(t, func(o *Options) {
+			o.Gate = newGate(t, access.Options{Bearer: access.Bearer{JWKS: i.file}}, plenty)
+		})
+		ends := time.Now().Add(2 * time.Second)
+		r := &reader{site: st, authorization: i.token(t, "alice", ends.Add(-access.Leeway), "mesh.read")}
+		r.open(st.client(http2), "")
+		r.want(t, "OBSERVED snapshot-end")
+		for r.lines.Scan() {
+		}
+		if err := r.lines.Err(); err != nil {
+			t.Errorf("ended by %v, want a clean end", err)
+		}
+		if time.Now().Before(ends.Truncate(time.Second)) {
+			t.Error("it ended before the credential")
+		}
 	})
-	ends := time.Now().Add(2 * time.Second)
-	r := &reader{site: st, authorization: i.token(t, "alice", ends.Add(-access.Leeway), "mesh.read")}
-	r.open(st.client(http2), "")
-	r.want(t, "OBSERVED snapshot-end")
-	for r.lines.Scan() {
-	}
-	if err := r.lines.Err(); err != nil {
-		t.Errorf("ended by %v, want a clean end", err)
-	}
-	if time.Now().Before(ends.Truncate(time.Second)) {
-		t.Error("it ended before the credential")
-	}
 }

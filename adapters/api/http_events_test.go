@@ -20,6 +20,7 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/internal/base/poll"
+	"github.com/omnirelay/leadership/internal/base/virtual"
 	"github.com/omnirelay/leadership/wire"
 )
 
@@ -109,8 +110,8 @@ func (r *reader) want(t *testing.T, want ...string) {
 }
 
 func TestStreamIsSnapshotMarkEvents(t *testing.T) {
-	for _, protocol := range protocols {
-		st := newSite(t)
+	overEach(t, func(t *testing.T, protocol string) {
+		st := newSiteFor(t, protocol)
 		st.node.Declare("a", "b")
 		st.node.SetExpires(42)
 		session := st.node.Join("node-1")
@@ -134,23 +135,25 @@ func TestStreamIsSnapshotMarkEvents(t *testing.T) {
 		if text := st.scrape(); !strings.Contains(text, fmt.Sprintf("mesh_leadership_streams{api=\"sse\",protocol=%q} 1", protocol)) {
 			t.Errorf("the stream is not counted:\n%s", text)
 		}
-	}
+	})
 }
 
 // RENEWED comes to those who ask, again and again, and leaves the place to resume from.
 func TestRenewalsAreToldWhenAsked(t *testing.T) {
-	st := newSite(t)
-	st.node.Declare("a", "b")
-	st.node.SetExpires(42)
-	st.node.Join("node-1")
-	r := st.connect("HTTP/2.0", "?scope=a&includeRenewals=true", "")
-	r.want(t, "SNAPSHOT a", "OBSERVED snapshot-end")
-	at := r.lastID
-	for range 3 {
-		if e := r.next(); e.Kind != "RENEWED" || e.Scope != "a" || e.Token.ExpiresAt.UnixNano() != 42 || e.OccurredAt.IsZero() || r.lastID != at {
-			t.Fatalf("%+v at %q, want a renewal of a at %q", e, r.lastID, at)
+	virtual.Test(t, func(t *testing.T) {
+		st := newSite(t)
+		st.node.Declare("a", "b")
+		st.node.SetExpires(42)
+		st.node.Join("node-1")
+		r := st.connect("HTTP/2.0", "?scope=a&includeRenewals=true", "")
+		r.want(t, "SNAPSHOT a", "OBSERVED snapshot-end")
+		at := r.lastID
+		for range 3 {
+			if e := r.next(); e.Kind != "RENEWED" || e.Scope != "a" || e.Token.ExpiresAt.UnixNano() != 42 || e.OccurredAt.IsZero() || r.lastID != at {
+				t.Fatalf("%+v at %q, want a renewal of a at %q", e, r.lastID, at)
+			}
 		}
-	}
+	})
 }
 
 // mesh writes one of each kind that is about no scope's leadership.
@@ -168,29 +171,31 @@ func (st *site) mesh() {
 // A stream of all scopes tells of members and nodes, with who and why; a stream of one scope
 // tells what may be wrong with that scope, and nothing of members and nodes.
 func TestStreamsTellOfMembersAndNodes(t *testing.T) {
-	st := newSite(t)
-	st.node.Declare("a")
-	all, one := st.connect(http2, "", ""), st.connect(http2, "?scope=a", "")
-	all.want(t, "OBSERVED snapshot-end")
-	one.want(t, "OBSERVED snapshot-end")
-	st.mesh()
-	if e := all.next(); e.Kind != "MEMBER_CORDONED" || e.LeaderID != "m" || e.Scope != "" || e.Why != "kernel update" || e.Reason != "cordon" || e.Token != nil {
-		t.Errorf("cordoned: %+v", e)
-	}
-	for _, r := range []*reader{all, one} {
-		if e := r.next(); e.Kind != "SPLIT_BRAIN" || e.Scope != "a" || e.LeaderID != "m" || e.Reason != "two-claimants" || e.Token != nil || e.CorrelationID == "" {
-			t.Errorf("two claimants: %+v", e)
+	virtual.Test(t, func(t *testing.T) {
+		st := newSite(t)
+		st.node.Declare("a")
+		all, one := st.connect(http2, "", ""), st.connect(http2, "?scope=a", "")
+		all.want(t, "OBSERVED snapshot-end")
+		one.want(t, "OBSERVED snapshot-end")
+		st.mesh()
+		if e := all.next(); e.Kind != "MEMBER_CORDONED" || e.LeaderID != "m" || e.Scope != "" || e.Why != "kernel update" || e.Reason != "cordon" || e.Token != nil {
+			t.Errorf("cordoned: %+v", e)
 		}
-	}
-	if e := all.next(); e.Kind != "SPLIT_BRAIN" || e.Scope != "" || e.LeaderID != "gone" || e.Reason != "leader-gone" {
-		t.Errorf("a leader gone: %+v", e)
-	}
-	if e := all.next(); e.Kind != "REGISTRAR_MOVED" || e.Subject != "node-2" || e.Why != "more room" {
-		t.Errorf("moved: %+v", e)
-	}
-	all.want(t, "SCOPE_DECLARED last")
-	st.node.Retire("a")
-	one.want(t, "SCOPE_RETIRED a")
+		for _, r := range []*reader{all, one} {
+			if e := r.next(); e.Kind != "SPLIT_BRAIN" || e.Scope != "a" || e.LeaderID != "m" || e.Reason != "two-claimants" || e.Token != nil || e.CorrelationID == "" {
+				t.Errorf("two claimants: %+v", e)
+			}
+		}
+		if e := all.next(); e.Kind != "SPLIT_BRAIN" || e.Scope != "" || e.LeaderID != "gone" || e.Reason != "leader-gone" {
+			t.Errorf("a leader gone: %+v", e)
+		}
+		if e := all.next(); e.Kind != "REGISTRAR_MOVED" || e.Subject != "node-2" || e.Why != "more room" {
+			t.Errorf("moved: %+v", e)
+		}
+		all.want(t, "SCOPE_DECLARED last")
+		st.node.Retire("a")
+		one.want(t, "SCOPE_RETIRED a")
+	})
 }
 
 func (st *site) scrape() string {
@@ -199,33 +204,37 @@ func (st *site) scrape() string {
 }
 
 func TestStreamOfOneScope(t *testing.T) {
-	st := newSite(t)
-	st.node.Declare("a", "b")
-	session := st.node.Join("node-1")
-	r := st.connect(http2, "?scope=b", "")
-	r.want(t, "SNAPSHOT b", "OBSERVED snapshot-end")
-	st.node.Leave(session)
-	st.node.Retire("a", "b")
-	r.want(t, "STEPPED_DOWN b", "SCOPE_RETIRED b")
-	// A retired scope is unknown, but its last events are still owed.
-	r.close()
-	late := st.connect(http2, "?scope=b", "5.2")
-	late.want(t, "SCOPE_RETIRED b")
+	virtual.Test(t, func(t *testing.T) {
+		st := newSite(t)
+		st.node.Declare("a", "b")
+		session := st.node.Join("node-1")
+		r := st.connect(http2, "?scope=b", "")
+		r.want(t, "SNAPSHOT b", "OBSERVED snapshot-end")
+		st.node.Leave(session)
+		st.node.Retire("a", "b")
+		r.want(t, "STEPPED_DOWN b", "SCOPE_RETIRED b")
+		// A retired scope is unknown, but its last events are still owed.
+		r.close()
+		late := st.connect(http2, "?scope=b", "5.2")
+		late.want(t, "SCOPE_RETIRED b")
+	})
 }
 
 func TestAStreamWaitsForItsScope(t *testing.T) {
-	st := newSite(t)
-	r := st.connect(http2, "?scope=later", "")
-	r.want(t, "OBSERVED snapshot-end")
-	st.node.Declare("other", "later")
-	st.node.Join("node-1")
-	r.want(t, "SCOPE_DECLARED later", "ELECTED later")
+	virtual.Test(t, func(t *testing.T) {
+		st := newSite(t)
+		r := st.connect(http2, "?scope=later", "")
+		r.want(t, "OBSERVED snapshot-end")
+		st.node.Declare("other", "later")
+		st.node.Join("node-1")
+		r.want(t, "SCOPE_DECLARED later", "ELECTED later")
+	})
 }
 
 // A client that is cut again and again, at any place, and always comes back with
 // the last id it saw, sees what one that never was cut sees.
 func TestReconnectingMissesNothingAndSeesNothingTwice(t *testing.T) {
-	st := newSite(t)
+	st := newSiteFor(t, http3)
 	st.node.Declare("a", "b", "c")
 	steady := st.connect(http2, "", "")
 	steady.want(t, "OBSERVED snapshot-end")
@@ -260,38 +269,42 @@ func line(e wire.Event) string {
 }
 
 func TestGoneHistoryIsAResync(t *testing.T) {
-	st := newSite(t)
-	st.node.Declare("job")
-	overrun(st.node)
-	st.node.Join("node-1")
-	r := st.connect(http2, "?scope=job", "2.1")
-	if e := r.next(); e.Kind != "OBSERVED" || e.Reason != core.ReasonResync || e.Transport != "HTTP/2.0" {
-		t.Errorf("first event %+v", e)
-	}
-	r.want(t, "SNAPSHOT job", "OBSERVED snapshot-end")
-	if !strings.Contains(st.scrape(), `mesh_leadership_stream_resyncs_total{api="sse"} 1`) {
-		t.Error("the resync is not counted")
-	}
+	virtual.Test(t, func(t *testing.T) {
+		st := newSite(t)
+		st.node.Declare("job")
+		overrun(st.node)
+		st.node.Join("node-1")
+		r := st.connect(http2, "?scope=job", "2.1")
+		if e := r.next(); e.Kind != "OBSERVED" || e.Reason != core.ReasonResync || e.Transport != "HTTP/2.0" {
+			t.Errorf("first event %+v", e)
+		}
+		r.want(t, "SNAPSHOT job", "OBSERVED snapshot-end")
+		if !strings.Contains(st.scrape(), `mesh_leadership_stream_resyncs_total{api="sse"} 1`) {
+			t.Error("the resync is not counted")
+		}
+	})
 }
 
 func TestSilentStreamGetsComments(t *testing.T) {
-	st := newSite(t, func(o *Options) { o.Heartbeat = 5 * time.Millisecond })
-	r := st.connect(http2, "", "")
-	r.want(t, "OBSERVED snapshot-end")
-	for alive := 0; alive < 3; {
-		if !r.lines.Scan() {
-			t.Fatal("the stream ended")
+	virtual.Test(t, func(t *testing.T) {
+		st := newSite(t, func(o *Options) { o.Heartbeat = 5 * time.Millisecond })
+		r := st.connect(http2, "", "")
+		r.want(t, "OBSERVED snapshot-end")
+		for alive := 0; alive < 3; {
+			if !r.lines.Scan() {
+				t.Fatal("the stream ended")
+			}
+			if r.lines.Text() == ": alive" {
+				alive++
+			}
 		}
-		if r.lines.Text() == ": alive" {
-			alive++
-		}
-	}
+	})
 }
 
 // The deadline of one write must not end a stream that is silent after it.
 func TestSilenceOutlastsTheWriteDeadline(t *testing.T) {
 	overEach(t, func(t *testing.T, protocol string) {
-		st := newSite(t, func(o *Options) { o.WriteTimeout, o.Heartbeat = 200*time.Millisecond, 500*time.Millisecond })
+		st := newSiteFor(t, protocol, func(o *Options) { o.WriteTimeout, o.Heartbeat = 200*time.Millisecond, 500*time.Millisecond })
 		r := st.connect(protocol, "", "")
 		r.want(t, "OBSERVED snapshot-end")
 		for alive := 0; alive < 2; { // each heartbeat lies behind the deadline of the write before
@@ -307,28 +320,20 @@ func TestSilenceOutlastsTheWriteDeadline(t *testing.T) {
 	})
 }
 
-// overEach runs f over every protocol, at the same time as it is mostly waiting.
-func overEach(t *testing.T, f func(t *testing.T, protocol string)) {
-	for _, protocol := range protocols {
-		t.Run(protocol, func(t *testing.T) {
-			t.Parallel()
-			f(t, protocol)
-		})
-	}
-}
-
 func TestStreamsAreBounded(t *testing.T) {
-	st := newSite(t, func(o *Options) { o.MaxStreams = 2 })
-	one := st.connect(http2, "", "")
-	st.connect(http1, "", "")
-	resp, text := st.get("/control/events/leadership")
-	if p := read[wire.Problem](t, text); resp.StatusCode != http.StatusServiceUnavailable || p.Code != "overloaded" || resp.Header.Get("Retry-After") != "5" {
-		t.Fatalf("%d %s", resp.StatusCode, text)
-	}
-	one.close()
-	// The server learns of the end by itself.
-	poll.Until(t, "the slot of a reader that left is free", func() bool { return len(st.server.readers[telemetry.APISSE]) < 2 })
-	st.connect(http2, "", "")
+	virtual.Test(t, func(t *testing.T) {
+		st := newSite(t, func(o *Options) { o.MaxStreams = 2 })
+		one := st.connect(http2, "", "")
+		st.connect(http1, "", "")
+		resp, text := st.get("/control/events/leadership")
+		if p := read[wire.Problem](t, text); resp.StatusCode != http.StatusServiceUnavailable || p.Code != "overloaded" || resp.Header.Get("Retry-After") != "5" {
+			t.Fatalf("%d %s", resp.StatusCode, text)
+		}
+		one.close()
+		// The server learns of the end by itself.
+		poll.Until(t, "the slot of a reader that left is free", func() bool { return len(st.server.readers[telemetry.APISSE]) < 2 })
+		st.connect(http2, "", "")
+	})
 }
 
 // A reader that keeps its connection and stops reading is cut, and costs no other
@@ -336,7 +341,7 @@ func TestStreamsAreBounded(t *testing.T) {
 func TestStoppedReaderIsCutOverSSE(t *testing.T) {
 	overEach(t, func(t *testing.T, protocol string) {
 		log := &lines{}
-		st := newSite(t, func(o *Options) { o.WriteTimeout, o.Logger = 3*time.Second, log.logger() })
+		st := newSiteFor(t, protocol, func(o *Options) { o.WriteTimeout, o.Logger = 6*time.Second, log.logger() })
 		stopped := st.connect(protocol, "", "")
 		live := st.connect(http2, "", "")
 		live.want(t, "OBSERVED snapshot-end")
@@ -351,6 +356,7 @@ func TestStoppedReaderIsCutOverSSE(t *testing.T) {
 				st.node.Declare(ids...)
 				st.node.Retire(ids...)
 				written += int64(2 * len(ids))
+				time.Sleep(500 * time.Millisecond)
 			}
 			return len(st.server.readers[telemetry.APISSE]) == 1
 		})
@@ -358,7 +364,7 @@ func TestStoppedReaderIsCutOverSSE(t *testing.T) {
 		if !strings.Contains(st.scrape(), `mesh_leadership_streams_cut_total{api="sse"} 1`) {
 			t.Error("the cut is not counted")
 		}
-		if said := log.String(); !strings.Contains(said, "client read nothing for 3s") {
+		if said := log.String(); !strings.Contains(said, "client read nothing for 6s") {
 			t.Errorf("the log says %s", said)
 		}
 		stopped.close()
@@ -369,7 +375,7 @@ func TestStoppedReaderIsCutOverSSE(t *testing.T) {
 func TestAReaderThatLeavesIsNotCut(t *testing.T) {
 	overEach(t, func(t *testing.T, protocol string) {
 		log := &lines{}
-		st := newSite(t, func(o *Options) { o.WriteTimeout, o.Logger = time.Minute, log.logger() })
+		st := newSiteFor(t, protocol, func(o *Options) { o.WriteTimeout, o.Logger = time.Minute, log.logger() })
 		ids := make([]string, 500)
 		for i := range ids {
 			ids[i] = fmt.Sprintf("filler/%d/%s", i, strings.Repeat("x", 60))
@@ -426,79 +432,91 @@ func (r *reader) drain() *atomic.Int64 {
 }
 
 func TestStreamOfANodeWithoutTheClusterEnds(t *testing.T) {
-	st := newSite(t, func(o *Options) { o.Heartbeat = 5 * time.Millisecond })
-	r := st.connect(http2, "", "")
-	r.want(t, "OBSERVED snapshot-end")
-	st.node.SetReady("no registrar")
-	for r.lines.Scan() {
-	}
-	if err := r.lines.Err(); err != nil {
-		t.Errorf("ended by %v, want a clean end", err)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		st := newSite(t, func(o *Options) { o.Heartbeat = 5 * time.Millisecond })
+		r := st.connect(http2, "", "")
+		r.want(t, "OBSERVED snapshot-end")
+		st.node.SetReady("no registrar")
+		for r.lines.Scan() {
+		}
+		if err := r.lines.Err(); err != nil {
+			t.Errorf("ended by %v, want a clean end", err)
+		}
+	})
 }
 
 func TestEndStreamsEndsThem(t *testing.T) {
-	st := newSite(t)
-	r := st.connect(http2, "", "")
-	r.want(t, "OBSERVED snapshot-end")
-	st.server.EndStreams()
-	for r.lines.Scan() {
-	}
-	if err := r.lines.Err(); err != nil {
-		t.Errorf("ended by %v, want a clean end", err)
-	}
-	if resp, _ := st.get("/control/events/leadership"); resp.StatusCode != http.StatusServiceUnavailable {
-		t.Errorf("%d after the end, want 503", resp.StatusCode)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		st := newSite(t)
+		r := st.connect(http2, "", "")
+		r.want(t, "OBSERVED snapshot-end")
+		st.server.EndStreams()
+		for r.lines.Scan() {
+		}
+		if err := r.lines.Err(); err != nil {
+			t.Errorf("ended by %v, want a clean end", err)
+		}
+		if resp, _ := st.get("/control/events/leadership"); resp.StatusCode != http.StatusServiceUnavailable {
+			t.Errorf("%d after the end, want 503", resp.StatusCode)
+		}
+	})
 }
 
 // A browser never comes back to a stream that was answered with an error.
 func TestAStreamOpenedTooEarlyWaits(t *testing.T) {
-	st := newSite(t)
-	st.node.Declare("job")
-	st.node.SetReady("no registrar")
-	r := st.connect(http2, "", "")
-	st.node.Join("node-1")
-	st.node.SetReady("")
-	if e := r.next(); e.Kind != "SNAPSHOT" || e.LeaderID != "node-1" {
-		t.Errorf("first event %+v", e)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		st := newSite(t)
+		st.node.Declare("job")
+		st.node.SetReady("no registrar")
+		r := st.connect(http2, "", "")
+		st.node.Join("node-1")
+		st.node.SetReady("")
+		if e := r.next(); e.Kind != "SNAPSHOT" || e.LeaderID != "node-1" {
+			t.Errorf("first event %+v", e)
+		}
+	})
 }
 
 // By the letter of the HTML standard a reader forgets its place at every new
 // connection, so a resumed stream names it before the first event.
 func TestAResumedStreamNamesItsPlace(t *testing.T) {
-	st := newSite(t)
-	r := st.connect(http1, "", "7.2")
-	r.lastID = ""
-	if r.lines.Scan(); r.lines.Text() != "id: 7.2" {
-		t.Errorf("first line %q", r.lines.Text())
-	}
+	virtual.Test(t, func(t *testing.T) {
+		st := newSite(t)
+		r := st.connect(http1, "", "7.2")
+		r.lastID = ""
+		if r.lines.Scan(); r.lines.Text() != "id: 7.2" {
+			t.Errorf("first line %q", r.lines.Text())
+		}
+	})
 }
 
 // A cursor of another history is answered by starting over, not by silence.
 func TestACursorFromNowhereIsResynced(t *testing.T) {
-	st := newSite(t)
-	st.node.Declare("job")
-	st.node.Join("node-1")
-	r := st.connect(http1, "", "9999999.1")
-	var kinds []string
-	for range 3 {
-		e := r.next()
-		kinds = append(kinds, e.Kind+" "+e.Reason)
-	}
-	if got := fmt.Sprint(kinds); got != "[OBSERVED resync SNAPSHOT  OBSERVED snapshot-end]" {
-		t.Error(got)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		st := newSite(t)
+		st.node.Declare("job")
+		st.node.Join("node-1")
+		r := st.connect(http1, "", "9999999.1")
+		var kinds []string
+		for range 3 {
+			e := r.next()
+			kinds = append(kinds, e.Kind+" "+e.Reason)
+		}
+		if got := fmt.Sprint(kinds); got != "[OBSERVED resync SNAPSHOT  OBSERVED snapshot-end]" {
+			t.Error(got)
+		}
+	})
 }
 
 func TestHeadOfAStreamLeavesItsConnectionFree(t *testing.T) {
-	st := newSite(t)
-	c := st.client(http1, st.readerCert())
-	c.Timeout = 20 * time.Second
-	for range 2 {
-		if resp, _ := st.do(c, http.MethodHead, "/control/events/leadership", nil, nil); resp.StatusCode != http.StatusOK {
-			t.Fatalf("status %d", resp.StatusCode)
+	virtual.Test(t, func(t *testing.T) {
+		st := newSite(t)
+		c := st.client(http1, st.readerCert())
+		c.Timeout = 20 * time.Second
+		for range 2 {
+			if resp, _ := st.do(c, http.MethodHead, "/control/events/leadership", nil, nil); resp.StatusCode != http.StatusOK {
+				t.Fatalf("status %d", resp.StatusCode)
+			}
 		}
-	}
+	})
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/docs"
+	"github.com/omnirelay/leadership/internal/base/virtual"
 	"github.com/omnirelay/leadership/wire"
 )
 
@@ -45,73 +46,77 @@ var variable = regexp.MustCompile(`\{[^}]+\}`)
 // What is described is what is served: the same methods on the same paths, with the same
 // parameters, open to the same callers.
 func TestTheDescriptionIsComplete(t *testing.T) {
-	st := newSite(t)
-	served, said := map[string]route{}, map[string]describedOperation{}
-	for _, rt := range st.server.routes() {
-		served[rt.method+" "+variable.ReplaceAllString(rt.path, "{}")] = rt
-	}
-	for path, item := range openAPIDocument(t).Paths {
-		for method, o := range item {
-			said[strings.ToUpper(method)+" "+variable.ReplaceAllString(path, "{}")] = o
+	virtual.Test(t, func(t *testing.T) {
+		st := newSite(t)
+		served, said := map[string]route{}, map[string]describedOperation{}
+		for _, rt := range st.server.routes() {
+			served[rt.method+" "+variable.ReplaceAllString(rt.path, "{}")] = rt
 		}
-	}
-	for name, rt := range served {
-		o, ok := said[name]
-		if !ok {
-			t.Errorf("%s is served and not described", name)
-			continue
-		}
-		var query []string
-		for _, p := range o.Parameters {
-			if p.In == "query" {
-				query = append(query, p.Name)
+		for path, item := range openAPIDocument(t).Paths {
+			for method, o := range item {
+				said[strings.ToUpper(method)+" "+variable.ReplaceAllString(path, "{}")] = o
 			}
 		}
-		slices.Sort(query)
-		if !slices.Equal(query, slices.Sorted(slices.Values(rt.params()))) {
-			t.Errorf("%s takes %v, described are %v", name, rt.params(), query)
+		for name, rt := range served {
+			o, ok := said[name]
+			if !ok {
+				t.Errorf("%s is served and not described", name)
+				continue
+			}
+			var query []string
+			for _, p := range o.Parameters {
+				if p.In == "query" {
+					query = append(query, p.Name)
+				}
+			}
+			slices.Sort(query)
+			if !slices.Equal(query, slices.Sorted(slices.Values(rt.params()))) {
+				t.Errorf("%s takes %v, described are %v", name, rt.params(), query)
+			}
+			if (o.Security != nil) != rt.always {
+				t.Errorf("%s: open is %v, described otherwise", name, rt.always)
+			}
+			if (o.RequestBody != nil) != (rt.method == http.MethodPost) {
+				t.Errorf("%s: its body is not as described", name)
+			}
 		}
-		if (o.Security != nil) != rt.always {
-			t.Errorf("%s: open is %v, described otherwise", name, rt.always)
+		for name := range said {
+			if _, ok := served[name]; !ok {
+				t.Errorf("%s is described and not served", name)
+			}
 		}
-		if (o.RequestBody != nil) != (rt.method == http.MethodPost) {
-			t.Errorf("%s: its body is not as described", name)
+		if len(said) < 20 {
+			t.Errorf("%d operations: the document is not what it was", len(said))
 		}
-	}
-	for name := range said {
-		if _, ok := served[name]; !ok {
-			t.Errorf("%s is described and not served", name)
-		}
-	}
-	if len(said) < 20 {
-		t.Errorf("%d operations: the document is not what it was", len(said))
-	}
+	})
 }
 
 // Every described path is answered by what is described, through the whole stack.
 func TestWhatIsDescribedIsServed(t *testing.T) {
-	st := newSite(t, func(o *Options) { o.Keys = func() []byte { return []byte(`{"keys":[]}`) } })
-	for path, item := range openAPIDocument(t).Paths {
-		path = variable.ReplaceAllString(path, "7")
-		for method := range item {
-			if strings.HasSuffix(path, "/events/leadership") {
-				st.connect(http2, "", "") // it fails by itself
-				continue
-			}
-			var resp answer
-			var text string
-			if path == "/control/exits" { // the only operation that the fake service does not answer
-				resp, text = st.post(path, `{"key":"`+strings.Repeat("0", 64)+`"}`)
-			} else if method == "post" {
-				resp, text = st.post(path, `{}`)
-			} else {
-				resp, text = st.get(path)
-			}
-			if resp.StatusCode != http.StatusOK {
-				t.Errorf("%s %s: %d %s", method, path, resp.StatusCode, text)
+	virtual.Test(t, func(t *testing.T) {
+		st := newSite(t, func(o *Options) { o.Keys = func() []byte { return []byte(`{"keys":[]}`) } })
+		for path, item := range openAPIDocument(t).Paths {
+			path = variable.ReplaceAllString(path, "7")
+			for method := range item {
+				if strings.HasSuffix(path, "/events/leadership") {
+					st.connect(http2, "", "") // it fails by itself
+					continue
+				}
+				var resp answer
+				var text string
+				if path == "/control/exits" { // the only operation that the fake service does not answer
+					resp, text = st.post(path, `{"key":"`+strings.Repeat("0", 64)+`"}`)
+				} else if method == "post" {
+					resp, text = st.post(path, `{}`)
+				} else {
+					resp, text = st.get(path)
+				}
+				if resp.StatusCode != http.StatusOK {
+					t.Errorf("%s %s: %d %s", method, path, resp.StatusCode, text)
+				}
 			}
 		}
-	}
+	})
 }
 
 // Every reference leads somewhere, and every field of every answer is described.
@@ -169,9 +174,11 @@ func TestEventsAreDescribed(t *testing.T) {
 }
 
 func TestTheDescriptionIsHandedOut(t *testing.T) {
-	st := newSite(t)
-	resp, text := st.get("/control/openapi.json")
-	if resp.StatusCode != http.StatusOK || text != string(docs.OpenAPI) || resp.Header.Get("Content-Type") != "application/json" {
-		t.Errorf("%d %s %.100s", resp.StatusCode, resp.Header, text)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		st := newSite(t)
+		resp, text := st.get("/control/openapi.json")
+		if resp.StatusCode != http.StatusOK || text != string(docs.OpenAPI) || resp.Header.Get("Content-Type") != "application/json" {
+			t.Errorf("%d %s %.100s", resp.StatusCode, resp.Header, text)
+		}
+	})
 }

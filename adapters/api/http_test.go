@@ -24,10 +24,11 @@ import (
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/lease"
+	"github.com/omnirelay/leadership/internal/base/virtual"
 	"github.com/omnirelay/leadership/wire"
 )
 
-// site is a node whose API is served over TLS on loopback ports.
+// site is a node whose API is served over TLS.
 type site struct {
 	pki
 	node    *apitest.Node
@@ -37,22 +38,29 @@ type site struct {
 	address string // of gRPC
 	server  *Server
 	front   *transport.WebFront
+	dialTCP func(ctx context.Context, network, address string) (net.Conn, error) // reaches url
 }
 
-// newSite serves a node; change may adjust the options before.
+// newSite serves a node on a network in memory, without HTTP/3. change may adjust the options before.
 func newSite(t *testing.T, change ...func(*Options)) *site {
+	t.Helper()
+	return newSiteFor(t, http2, change...)
+}
+
+// newSiteFor is like newSite, but serves HTTP on a loopback port if the protocol is HTTP/3. That needs real time.
+func newSiteFor(t *testing.T, protocol string, change ...func(*Options)) *site {
 	t.Helper()
 	st := &site{pki: newPKI(t), node: apitest.New(t), service: &service{}}
 	logger := slog.New(slog.DiscardHandler)
 	st.metrics = telemetry.NewMetrics(telemetry.Options{Logger: logger, LeaderSeries: 10, View: st.node.View})
 	o := Options{Source: st.node, operations: st.service, Gate: newGate(t, access.Options{}, plenty),
 		Metrics: st.metrics, Logger: logger, boottime: func() int64 { return 1_000_000 }, MaxBody: 64 << 10,
-		MaxStreams: 8, WriteTimeout: 5 * time.Second, Heartbeat: time.Minute, Window: time.Second}
+		MaxStreams: 8, WriteTimeout: time.Minute, Heartbeat: time.Minute, Window: time.Second}
 	for _, f := range change {
 		f(&o)
 	}
 	st.server = New(o)
-	st.listen()
+	st.listen(st.port(protocol))
 	st.address = st.serveGRPC(st.server, "node-1")
 	var watching sync.WaitGroup
 	watching.Go(func() { st.server.WatchHealth(t.Context()) })
@@ -81,14 +89,26 @@ func newGate(t *testing.T, o access.Options, l access.Limits) access.Gate {
 	return access.Gate{Authenticator: authenticator, Limiter: limiter}
 }
 
-func (st *site) listen() {
+func (st *site) port(protocol string) *transport.Dual {
 	st.t.Helper()
+	if protocol != http3 {
+		st.dialTCP = st.network.Transport("caller").DialContext
+		return &transport.Dual{TCP: st.network.Listen("node-1:7411")}
+	}
 	port, err := transport.ListenDual("127.0.0.1:0")
 	if err != nil {
 		st.t.Fatal(err)
 	}
-	port.TCP = narrow{port.TCP}
-	front := transport.NewWebFront(st.server.HTTPServer(), transport.FrontOptions{TLS: st.serverTLS("node-1", "h2", "http/1.1")})
+	st.dialTCP = (&net.Dialer{}).DialContext
+	return port
+}
+
+// patient keeps connections in real time alive while the machine is busy or paused.
+var patient = transport.Limits{HandshakeTimeout: time.Minute, IdleTimeout: time.Minute, WriteTimeout: time.Minute}
+
+func (st *site) listen(port *transport.Dual) {
+	st.t.Helper()
+	front := transport.NewWebFront(st.server.HTTPServer(), transport.FrontOptions{TLS: st.serverTLS("node-1", "h2", "http/1.1"), Limits: patient})
 	st.front = front
 	done := make(chan error, 1)
 	go func() { done <- front.Serve(port) }()
@@ -104,17 +124,6 @@ func (st *site) listen() {
 	})
 }
 
-// narrow keeps the kernel from taking megabytes for a reader that stopped.
-type narrow struct{ net.Listener }
-
-func (l narrow) Accept() (net.Conn, error) {
-	c, err := l.Listener.Accept()
-	if err == nil {
-		err = c.(*net.TCPConn).SetWriteBuffer(16 << 10)
-	}
-	return c, err
-}
-
 // The protocols that are served.
 const (
 	http1 = "HTTP/1.1"
@@ -124,12 +133,21 @@ const (
 
 var protocols = []string{http1, http2, http3}
 
+// overEach runs f once for every protocol. Only HTTP/3 runs in real time, because QUIC is served on a real socket.
+func overEach(t *testing.T, f func(t *testing.T, protocol string)) {
+	t.Parallel()
+	for _, protocol := range []string{http1, http2} {
+		virtual.Run(t, protocol, func(t *testing.T) { f(t, protocol) })
+	}
+	t.Run(http3, func(t *testing.T) { f(t, http3) })
+}
+
 // client calls by one protocol, with the certificates given.
 func (st *site) client(proto string, certs ...tls.Certificate) *http.Client {
 	config := &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: st.roots(), Certificates: certs}
 	// Small windows are soon full when a reader stops.
 	if proto == http3 {
-		tr := &quic3.Transport{TLSClientConfig: config, QUICConfig: &quic.Config{KeepAlivePeriod: 200 * time.Millisecond,
+		tr := &quic3.Transport{TLSClientConfig: config, QUICConfig: &quic.Config{HandshakeIdleTimeout: time.Minute, MaxIdleTimeout: time.Minute,
 			InitialStreamReceiveWindow: 64 << 10, MaxStreamReceiveWindow: 64 << 10, InitialConnectionReceiveWindow: 128 << 10, MaxConnectionReceiveWindow: 128 << 10}}
 		st.t.Cleanup(func() { _ = tr.Close() })
 		return &http.Client{Transport: tr}
@@ -137,14 +155,7 @@ func (st *site) client(proto string, certs ...tls.Certificate) *http.Client {
 	var only http.Protocols
 	only.SetHTTP1(proto == http1)
 	only.SetHTTP2(proto == http2)
-	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
-		c, err := (&net.Dialer{}).DialContext(ctx, network, address)
-		if err == nil {
-			err = c.(*net.TCPConn).SetReadBuffer(16 << 10)
-		}
-		return c, err
-	}
-	tr := &http.Transport{TLSClientConfig: config, Protocols: &only, DialContext: dial,
+	tr := &http.Transport{TLSClientConfig: config, Protocols: &only, DialContext: st.dialTCP,
 		HTTP2: &http.HTTP2Config{MaxReceiveBufferPerStream: 64 << 10, MaxReceiveBufferPerConnection: 128 << 10}}
 	st.t.Cleanup(tr.CloseIdleConnections)
 	return &http.Client{Transport: tr}
@@ -198,21 +209,21 @@ func read[T any](t *testing.T, text string) T {
 }
 
 func TestHeldIsToldWithoutTheCluster(t *testing.T) {
-	st := newSite(t)
-	st.node.SetReady("no registrar")
-	st.node.Now = 5_000
-	st.node.Holds = []lease.Holding{{Token: core.Token{Scope: "job", Term: 2, Fence: 7}, Until: 5_300}}
-	resp, text := st.get("/control/held")
-	held := read[wire.HeldResponse](t, text)
-	if resp.StatusCode != http.StatusOK || held.MemberID != "node-1" || held.NowBoottimeNs != 1_000_000 || len(held.Held) != 1 ||
-		held.Held[0] != (wire.Held{Scope: "job", Term: 2, FenceToken: 7, UntilBoottimeNs: 1_000_300}) {
-		t.Errorf("%d %s", resp.StatusCode, text)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		st := newSite(t)
+		st.node.SetReady("no registrar")
+		st.node.Now = 5_000
+		st.node.Holds = []lease.Holding{{Token: core.Token{Scope: "job", Term: 2, Fence: 7}, Until: 5_300}}
+		resp, text := st.get("/control/held")
+		held := read[wire.HeldResponse](t, text)
+		if resp.StatusCode != http.StatusOK || held.MemberID != "node-1" || held.NowBoottimeNs != 1_000_000 || len(held.Held) != 1 ||
+			held.Held[0] != (wire.Held{Scope: "job", Term: 2, FenceToken: 7, UntilBoottimeNs: 1_000_300}) {
+			t.Errorf("%d %s", resp.StatusCode, text)
+		}
+	})
 }
 
 func TestProblems(t *testing.T) {
-	st := newSite(t)
-	st.node.Declare("job")
 	for name, tc := range map[string]struct {
 		method, path string
 		header       map[string]string
@@ -237,7 +248,9 @@ func TestProblems(t *testing.T) {
 		"long query":        {path: "/control/leaders?scope=" + strings.Repeat("a", 4000), status: 414, field: "query"},
 		"negative after":    {path: "/control/audit?after=-1", status: 400, field: "after"},
 	} {
-		t.Run(name, func(t *testing.T) {
+		virtual.Run(t, name, func(t *testing.T) {
+			st := newSite(t)
+			st.node.Declare("job")
 			if tc.method == "" {
 				tc.method = "GET"
 			}
@@ -253,91 +266,102 @@ func TestProblems(t *testing.T) {
 			}
 		})
 	}
-	resp, _ := st.do(st.reader(), "DELETE", "/control/leaders", nil, nil)
-	if resp.Header.Get("Allow") != "GET, HEAD" {
-		t.Error("405 without Allow")
-	}
+	virtual.Test(t, func(t *testing.T) {
+		st := newSite(t)
+		resp, _ := st.do(st.reader(), "DELETE", "/control/leaders", nil, nil)
+		if resp.Header.Get("Allow") != "GET, HEAD" {
+			t.Error("405 without Allow")
+		}
+	})
 }
 
 // TestAnswersAreCompressed for callers that accept it. That streams are not, reader.open sees.
 func TestAnswersAreCompressed(t *testing.T) {
-	st := newSite(t)
-	for _, path := range []string{"/control/openapi.json", "/metrics"} {
-		_, plain := st.do(st.reader(), "GET", path, map[string]string{"Accept-Encoding": "identity"}, nil)
-		resp, text := st.do(st.reader(), "GET", path, map[string]string{"Accept-Encoding": "gzip"}, nil)
-		unpacked, err := gzip.NewReader(strings.NewReader(text))
-		if err != nil || resp.Header.Get("Content-Encoding") != "gzip" || len(text) > len(plain)/4 {
-			t.Fatalf("%s: %v, %s, %d bytes of %d", path, err, resp.Header, len(text), len(plain))
+	virtual.Test(t, func(t *testing.T) {
+		st := newSite(t)
+		for _, path := range []string{"/control/openapi.json", "/metrics"} {
+			_, plain := st.do(st.reader(), "GET", path, map[string]string{"Accept-Encoding": "identity"}, nil)
+			resp, text := st.do(st.reader(), "GET", path, map[string]string{"Accept-Encoding": "gzip"}, nil)
+			unpacked, err := gzip.NewReader(strings.NewReader(text))
+			if err != nil || resp.Header.Get("Content-Encoding") != "gzip" || len(text) > len(plain)/4 {
+				t.Fatalf("%s: %v, %s, %d bytes of %d", path, err, resp.Header, len(text), len(plain))
+			}
+			first := make([]byte, 100)
+			if _, err := io.ReadFull(unpacked, first); err != nil || string(first) != plain[:100] {
+				t.Errorf("%s: %v, %q", path, err, first)
+			}
 		}
-		first := make([]byte, 100)
-		if _, err := io.ReadFull(unpacked, first); err != nil || string(first) != plain[:100] {
-			t.Errorf("%s: %v, %q", path, err, first)
-		}
-	}
+	})
 }
 
 func TestANodeThatCannotVouchSaysSo(t *testing.T) {
-	st := newSite(t)
-	st.node.Declare("job")
-	const why = "no registrar: fewer than 2 of the 3 registry nodes can reach each other"
-	st.node.SetReady(why)
-	resp, text := st.get("/readyz")
-	if p := read[wire.Problem](t, text); resp.StatusCode != http.StatusServiceUnavailable || p.Detail != why || resp.Header.Get("Retry-After") == "" {
-		t.Errorf("%d %s", resp.StatusCode, text)
-	}
-	if resp, _ := st.get("/healthz"); resp.StatusCode != http.StatusOK {
-		t.Errorf("healthz: %d; a node without the cluster is alive", resp.StatusCode)
-	}
-	st.node.SetReady("")
-	if resp, text := st.get("/readyz"); resp.StatusCode != http.StatusOK {
-		t.Errorf("readyz: %d %s", resp.StatusCode, text)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		st := newSite(t)
+		st.node.Declare("job")
+		const why = "no registrar: fewer than 2 of the 3 registry nodes can reach each other"
+		st.node.SetReady(why)
+		resp, text := st.get("/readyz")
+		if p := read[wire.Problem](t, text); resp.StatusCode != http.StatusServiceUnavailable || p.Detail != why || resp.Header.Get("Retry-After") == "" {
+			t.Errorf("%d %s", resp.StatusCode, text)
+		}
+		if resp, _ := st.get("/healthz"); resp.StatusCode != http.StatusOK {
+			t.Errorf("healthz: %d; a node without the cluster is alive", resp.StatusCode)
+		}
+		st.node.SetReady("")
+		if resp, text := st.get("/readyz"); resp.StatusCode != http.StatusOK {
+			t.Errorf("readyz: %d %s", resp.StatusCode, text)
+		}
+	})
 }
 
 func TestRoles(t *testing.T) {
-	st := newSite(t, func(o *Options) { o.Open = []string{"metrics"} })
-	foreign, err := transport.NewAuthority("other")
-	if err != nil {
-		t.Fatal(err)
-	}
-	st.node.Declare("job")
-	nobody := st.client(http2)
-	for path, want := range map[string]int{"/control/leaders": 401, "/control/held": 401, "/control/audit": 401, "/control/events/leadership": 401,
-		"/control/scopes": 401, "/control/sessions": 401, "/control/openapi.json": 401, "/control/keys": 404, "/healthz": 200, "/readyz": 200, "/metrics": 200, "/nope": 404} {
-		if resp, text := st.do(nobody, "GET", path, nil, nil); resp.StatusCode != want {
-			t.Errorf("without certificate, %s: %d %s, want %d", path, resp.StatusCode, text, want)
+	virtual.Test(t, func(t *testing.T) {
+		st := newSite(t, func(o *Options) { o.Open = []string{"metrics"} })
+		foreign, err := transport.NewAuthority("other")
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	for _, role := range []transport.Role{transport.RoleRead, transport.RoleOperate, transport.RoleAdmin} {
-		c := st.client(http2, st.pair(st.authority.IssueClient(role)))
-		if resp, text := st.do(c, "GET", "/control/leaders", nil, nil); resp.StatusCode != http.StatusOK {
-			t.Errorf("%s: %d %s", role, resp.StatusCode, text)
+		st.node.Declare("job")
+		nobody := st.client(http2)
+		for path, want := range map[string]int{"/control/leaders": 401, "/control/held": 401, "/control/audit": 401, "/control/events/leadership": 401,
+			"/control/scopes": 401, "/control/sessions": 401, "/control/openapi.json": 401, "/control/keys": 404, "/healthz": 200, "/readyz": 200, "/metrics": 200, "/nope": 404} {
+			if resp, text := st.do(nobody, "GET", path, nil, nil); resp.StatusCode != want {
+				t.Errorf("without certificate, %s: %d %s, want %d", path, resp.StatusCode, text, want)
+			}
 		}
-	}
-	if resp, _ := st.do(st.client(http2, st.pair(st.authority.IssueNode("node-2"))), "GET", "/control/leaders", nil, nil); resp.StatusCode != http.StatusForbidden {
-		t.Errorf("a node: %d", resp.StatusCode)
-	}
-	wrong := st.client(http2)
-	pair := st.pair(foreign.IssueClient(transport.RoleAdmin))
-	wrong.Transport.(*http.Transport).TLSClientConfig.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
-	if resp, err := wrong.Get(st.url + "/control/leaders"); err == nil {
-		_ = resp.Body.Close()
-		t.Errorf("a certificate of another authority: %d, want no connection", resp.StatusCode)
-	}
+		for _, role := range []transport.Role{transport.RoleRead, transport.RoleOperate, transport.RoleAdmin} {
+			c := st.client(http2, st.pair(st.authority.IssueClient(role)))
+			if resp, text := st.do(c, "GET", "/control/leaders", nil, nil); resp.StatusCode != http.StatusOK {
+				t.Errorf("%s: %d %s", role, resp.StatusCode, text)
+			}
+		}
+		if resp, _ := st.do(st.client(http2, st.pair(st.authority.IssueNode("node-2"))), "GET", "/control/leaders", nil, nil); resp.StatusCode != http.StatusForbidden {
+			t.Errorf("a node: %d", resp.StatusCode)
+		}
+		wrong := st.client(http2)
+		pair := st.pair(foreign.IssueClient(transport.RoleAdmin))
+		wrong.Transport.(*http.Transport).TLSClientConfig.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
+		if resp, err := wrong.Get(st.url + "/control/leaders"); err == nil {
+			_ = resp.Body.Close()
+			t.Errorf("a certificate of another authority: %d, want no connection", resp.StatusCode)
+		}
+	})
 }
 
 func TestMetricsCountRequests(t *testing.T) {
-	st := newSite(t)
-	st.get("/control/held")
-	st.get("/control/held?x=1")
-	st.do(st.client(http2), "GET", "/control/scopes", nil, nil)
-	_, text := st.get("/metrics")
-	for _, want := range []string{`mesh_leadership_http_requests_total{route="held",status="200"} 1`, `mesh_leadership_http_requests_total{route="held",status="400"} 1`,
-		`mesh_leadership_requests_refused_total{api="http",reason="unauthenticated"} 1`, `mesh_leadership_requests_refused_total{api="http",reason="forbidden"} 0`} {
-		if !strings.Contains(text, want) {
-			t.Errorf("no %s", want)
+	virtual.Test(t, func(t *testing.T) {
+		st := newSite(t)
+		st.get("/control/held")
+		st.get("/control/held?x=1")
+		st.do(st.client(http2), "GET", "/control/scopes", nil, nil)
+		_, text := st.get("/metrics")
+		for _, want := range []string{`mesh_leadership_http_requests_total{route="held",status="200"} 1`, `mesh_leadership_http_requests_total{route="held",status="400"} 1`,
+			`mesh_leadership_requests_refused_total{api="http",reason="unauthenticated"} 1`, `mesh_leadership_requests_refused_total{api="http",reason="forbidden"} 0`} {
+			if !strings.Contains(text, want) {
+				t.Errorf("no %s", want)
+			}
 		}
-	}
+	})
 }
 
 // overrun writes more records than are kept.

@@ -8,11 +8,11 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/omnirelay/leadership/adapters/clock"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/lease"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/internal/base/poll"
+	"github.com/omnirelay/leadership/internal/base/virtual"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -20,7 +20,7 @@ import (
 // driven is core's member on the other end of Attach streams.
 type driven struct {
 	t     *testing.T
-	clock clock.Clock
+	clock virtual.Clock[core.Time]
 
 	mu      sync.Mutex
 	member  *lease.Member
@@ -158,46 +158,48 @@ func (d *driven) run(c *caller) (cut func() error) {
 
 func TestMemberLeadsOverAStream(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, 3)
-	w.declare("job", "other")
-	d := newDriven(t, "worker-1", "life-1", 2*time.Second, "job")
-	cut := d.run(w.nodes[0].member("worker-1"))
-	poll.Until(w.t, "the member leads", func() bool { _, held := d.holds("job"); return held })
-	if _, held := d.holds("other"); held {
-		t.Error("it leads what it does not stand for")
-	}
-	if d.welcome.GetNodeId() != "node-1" || d.welcome.GetClusterId() != cluster || d.welcome.GetTransport() != "HTTP/2.0" || d.welcome.GetClockDriftPermille() != 10 {
-		t.Errorf("welcome %v", d.welcome)
-	}
-	token, session := mustHold(t, d, "job"), d.session()
-	// Cut, and on to each of the others: the session and what it leads stay.
-	for _, n := range []*node{w.nodes[1], w.nodes[2], w.nodes[0]} {
-		_ = cut()
-		before := d.acked()
-		cut = d.run(n.member("worker-1"))
-		poll.Until(w.t, "it is acknowledged by way of another node", func() bool { return d.acked() > before+2 })
-		if now, held := d.holds("job"); !held || now.Fence != token.Fence || now.Term != token.Term || d.session() != session {
-			t.Errorf("after moving to node %d: session %d, %+v, held %v", n.id, d.session(), now, held)
+	virtual.Test(t, func(t *testing.T) {
+		w := newWorld(t, 3)
+		w.declare("job", "other")
+		d := newDriven(t, "worker-1", "life-1", 2*time.Second, "job")
+		cut := d.run(w.nodes[0].member("worker-1"))
+		poll.Until(w.t, "the member leads", func() bool { _, held := d.holds("job"); return held })
+		if _, held := d.holds("other"); held {
+			t.Error("it leads what it does not stand for")
 		}
-	}
-	// Given up, it comes back under a higher fence, alone as the member is.
-	d.mu.Lock()
-	d.member.GiveUp("job", token.Fence)
-	d.mu.Unlock()
-	poll.Until(w.t, "it leads again", func() bool { now, held := d.holds("job"); return held && now.Fence > token.Fence })
-	// Closed in order, nothing is led.
-	d.mu.Lock()
-	d.member.Close()
-	d.mu.Unlock()
-	poll.Until(w.t, "the session is closed", func() bool { d.mu.Lock(); defer d.mu.Unlock(); return d.member.Closed() })
-	poll.Until(w.t, "nobody leads", func() bool { _, led := w.nodes[2].Token("job"); return !led })
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for _, c := range d.changes {
-		if c.Kind == lease.ChangeRefused || c.Kind == lease.ChangeSessionLost {
-			t.Errorf("change %+v", c)
+		if d.welcome.GetNodeId() != "node-1" || d.welcome.GetClusterId() != cluster || d.welcome.GetTransport() != "HTTP/2.0" || d.welcome.GetClockDriftPermille() != 10 {
+			t.Errorf("welcome %v", d.welcome)
 		}
-	}
+		token, session := mustHold(t, d, "job"), d.session()
+		// Cut, and on to each of the others: the session and what it leads stay.
+		for _, n := range []*node{w.nodes[1], w.nodes[2], w.nodes[0]} {
+			_ = cut()
+			before := d.acked()
+			cut = d.run(n.member("worker-1"))
+			poll.Until(w.t, "it is acknowledged by way of another node", func() bool { return d.acked() > before+2 })
+			if now, held := d.holds("job"); !held || now.Fence != token.Fence || now.Term != token.Term || d.session() != session {
+				t.Errorf("after moving to node %d: session %d, %+v, held %v", n.id, d.session(), now, held)
+			}
+		}
+		// Given up, it comes back under a higher fence, alone as the member is.
+		d.mu.Lock()
+		d.member.GiveUp("job", token.Fence)
+		d.mu.Unlock()
+		poll.Until(w.t, "it leads again", func() bool { now, held := d.holds("job"); return held && now.Fence > token.Fence })
+		// Closed in order, nothing is led.
+		d.mu.Lock()
+		d.member.Close()
+		d.mu.Unlock()
+		poll.Until(w.t, "the session is closed", func() bool { d.mu.Lock(); defer d.mu.Unlock(); return d.member.Closed() })
+		poll.Until(w.t, "nobody leads", func() bool { _, led := w.nodes[2].Token("job"); return !led })
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		for _, c := range d.changes {
+			if c.Kind == lease.ChangeRefused || c.Kind == lease.ChangeSessionLost {
+				t.Errorf("change %+v", c)
+			}
+		}
+	})
 }
 
 func mustHold(t *testing.T, d *driven, scope string) core.Token {

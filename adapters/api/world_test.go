@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"fmt"
 	"log/slog"
-	"net"
 	"sync"
 	"testing"
 	"time"
@@ -29,6 +28,7 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/internal/base/poll"
+	"github.com/omnirelay/leadership/internal/base/virtual"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -121,7 +121,7 @@ func (w *world) heal(id core.NodeID) {
 func (w *world) start(id core.NodeID, voters []core.NodeID, edit []func(settings)) {
 	t := w.t
 	t.Helper()
-	h, err := host.New(host.Options{Log: forgetful{}, Send: w.send, Core: log.Config{ID: id, Voters: voters, ClusterID: cluster,
+	h, err := host.New(host.Options{Log: forgetful{}, Clock: virtual.Clock[core.Time]{}, Send: w.send, Core: log.Config{ID: id, Voters: voters, ClusterID: cluster,
 		ElectionTimeout: 300 * time.Millisecond, HeartbeatInterval: 50 * time.Millisecond, RebalanceInterval: -1, MaxElectionWindow: 3 * time.Second}})
 	if err != nil {
 		t.Fatal(err)
@@ -158,10 +158,11 @@ func (w *world) start(id core.NodeID, voters []core.NodeID, edit []func(settings
 	w.nodes = append(w.nodes, n)
 }
 
-// pki is the authority of one test.
+// pki is the certificate authority and the network of one test.
 type pki struct {
 	t         *testing.T
 	authority *transport.Authority
+	network   *virtual.Network
 }
 
 func newPKI(t *testing.T) pki {
@@ -170,23 +171,24 @@ func newPKI(t *testing.T) pki {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return pki{t, authority}
+	// Without latency, no writer holds a lock while it waits for time to pass. The buffer is soon full when a reader stops.
+	network := virtual.NewNetwork(0)
+	network.Buffer = 4
+	t.Cleanup(network.Close)
+	return pki{t, authority, network}
 }
 
 func (k pki) serverTLS(node string, protocols ...string) *tls.Config {
-	return &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{k.pair(k.authority.IssueNode(node))},
+	return &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{k.pair(k.authority.IssueNode(node, node, "localhost", "127.0.0.1"))},
 		ClientAuth: tls.VerifyClientCertIfGiven, ClientCAs: k.roots(), NextProtos: protocols}
 }
 
-// serveGRPC serves on a loopback port until the test ends.
+// serveGRPC serves until the test ends.
 func (k pki) serveGRPC(s *Server, node string) (address string) {
 	k.t.Helper()
 	g := grpc.NewServer(append(s.ServerOptions(), grpc.Creds(credentials.NewTLS(k.serverTLS(node))))...)
 	s.Register(g)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		k.t.Fatal(err)
-	}
+	l := k.network.Listen(node + ":7412")
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = g.Serve(l) })
 	k.t.Cleanup(func() {
@@ -198,7 +200,8 @@ func (k pki) serveGRPC(s *Server, node string) (address string) {
 
 func (k pki) dialGRPC(address string, certs []tls.Certificate) *grpc.ClientConn {
 	k.t.Helper()
-	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(credentials.NewTLS(&tls.Config{RootCAs: k.roots(), Certificates: certs})))
+	conn, err := grpc.NewClient("passthrough:///"+address, k.network.DialOption("caller"),
+		grpc.WithTransportCredentials(credentials.NewTLS(&tls.Config{RootCAs: k.roots(), Certificates: certs})))
 	if err != nil {
 		k.t.Fatal(err)
 	}
