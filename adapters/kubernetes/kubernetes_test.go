@@ -13,6 +13,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/base/virtual"
 )
 
 // expect compares a status, and who holds the Lease.
@@ -26,153 +27,167 @@ func expect(t *testing.T, what string, l *lease, code int, holder string) {
 // One process after the other leads, each under a higher fence, and nobody beside another.
 func TestALeaseGoesFromHandToHand(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
-	a, b := w.member("app"), w.member("app") // as the replicas of one Deployment: one credential
-	expect(t, "before", a.get(), http.StatusNotFound, "")
-	held := a.write(http.MethodPost, "a", "", 60)
-	expect(t, "a creates", held, http.StatusOK, "a")
-	expect(t, "b creates", b.write(http.MethodPost, "b", "", 60), http.StatusConflict, "")
-	expect(t, "b takes what is held", b.write(http.MethodPut, "b", b.get().Metadata.ResourceVersion, 60), http.StatusConflict, "")
-	for range 3 {
-		expect(t, "a renews", a.write(http.MethodPut, "a", held.Metadata.ResourceVersion, 60), http.StatusOK, "a")
-	}
-	seen := b.get()
-	if age := time.Since(*seen.Spec.RenewTime); age < 0 || age > 5*time.Second || *seen.Spec.LeaseDurationSeconds != 60 || *seen.Spec.LeaseTransitions != 1 {
-		t.Errorf("renewed %v ago, for %d s, in term %d", age, *seen.Spec.LeaseDurationSeconds, *seen.Spec.LeaseTransitions)
-	}
-	expect(t, "a releases", a.write(http.MethodPut, "", a.get().Metadata.ResourceVersion, 1), http.StatusOK, "")
-	free := b.get()
-	expect(t, "after that", free, http.StatusOK, "")
-	if free.Spec.LeaseDurationSeconds == nil || free.Spec.RenewTime == nil || free.Spec.AcquireTime == nil {
-		t.Fatalf("a free Lease lacks fields: %+v", free.Spec)
-	}
-	if seconds := *free.Spec.LeaseDurationSeconds; seconds != 15 || time.Since(*free.Spec.RenewTime) < 15*time.Second {
-		t.Errorf("a free Lease shows %d s from %v; electors may inherit the duration, or wait for its end", seconds, free.Spec.RenewTime)
-	}
-	expect(t, "a renewal that was under way all the time", a.write(http.MethodPut, "a", held.Metadata.ResourceVersion, 60), http.StatusConflict, "")
-	next := b.write(http.MethodPut, "b", free.Metadata.ResourceVersion, 60)
-	expect(t, "b takes it", next, http.StatusOK, "b")
-	if first, second := held.Metadata.Annotations["leadership/fence"], next.Metadata.Annotations["leadership/fence"]; first != "1" || second != "2" {
-		t.Errorf("fences %q and %q", first, second)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		a, b := w.member("app"), w.member("app") // as the replicas of one Deployment: one credential
+		expect(t, "before", a.get(), http.StatusNotFound, "")
+		held := a.write(http.MethodPost, "a", "", 60)
+		expect(t, "a creates", held, http.StatusOK, "a")
+		expect(t, "b creates", b.write(http.MethodPost, "b", "", 60), http.StatusConflict, "")
+		expect(t, "b takes what is held", b.write(http.MethodPut, "b", b.get().Metadata.ResourceVersion, 60), http.StatusConflict, "")
+		for range 3 {
+			expect(t, "a renews", a.write(http.MethodPut, "a", held.Metadata.ResourceVersion, 60), http.StatusOK, "a")
+		}
+		seen := b.get()
+		if age := time.Since(*seen.Spec.RenewTime); age < 0 || age > 5*time.Second || *seen.Spec.LeaseDurationSeconds != 60 || *seen.Spec.LeaseTransitions != 1 {
+			t.Errorf("renewed %v ago, for %d s, in term %d", age, *seen.Spec.LeaseDurationSeconds, *seen.Spec.LeaseTransitions)
+		}
+		expect(t, "a releases", a.write(http.MethodPut, "", a.get().Metadata.ResourceVersion, 1), http.StatusOK, "")
+		free := b.get()
+		expect(t, "after that", free, http.StatusOK, "")
+		if free.Spec.LeaseDurationSeconds == nil || free.Spec.RenewTime == nil || free.Spec.AcquireTime == nil {
+			t.Fatalf("a free Lease lacks fields: %+v", free.Spec)
+		}
+		if seconds := *free.Spec.LeaseDurationSeconds; seconds != 15 || time.Since(*free.Spec.RenewTime) < 15*time.Second {
+			t.Errorf("a free Lease shows %d s from %v; electors may inherit the duration, or wait for its end", seconds, free.Spec.RenewTime)
+		}
+		expect(t, "a renewal that was under way all the time", a.write(http.MethodPut, "a", held.Metadata.ResourceVersion, 60), http.StatusConflict, "")
+		next := b.write(http.MethodPut, "b", free.Metadata.ResourceVersion, 60)
+		expect(t, "b takes it", next, http.StatusOK, "b")
+		if first, second := held.Metadata.Annotations["leadership/fence"], next.Metadata.Annotations["leadership/fence"]; first != "1" || second != "2" {
+			t.Errorf("fences %q and %q", first, second)
+		}
+	})
 }
 
 // client-go releases what it has lost long ago: it reads the Lease anew, and writes it back without a
 // holder, by the very credential of who leads now.
 func TestALateReleaseDoesNotEndTheNextLeadership(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
-	a, b := w.member("app"), w.member("app")
-	expect(t, "a", a.write(http.MethodPost, "a", "", 1), http.StatusOK, "a")
-	w.until("the lease of a ends", func(g *registry.Registry, _ replica.Status) bool { _, led := g.Token("lease/apps/job"); return !led })
-	expect(t, "b", b.write(http.MethodPut, "b", b.get().Metadata.ResourceVersion, 60), http.StatusOK, "b")
-	expect(t, "a releases", a.write(http.MethodPut, "", a.get().Metadata.ResourceVersion, 1), http.StatusForbidden, "")
-	expect(t, "b goes on", b.write(http.MethodPut, "b", "", 60), http.StatusOK, "b")
-	expect(t, "another member renews", w.member("other").write(http.MethodPut, "b", "", 60), http.StatusForbidden, "")
-	expect(t, "b releases", b.write(http.MethodPut, "", b.get().Metadata.ResourceVersion, 1), http.StatusOK, "")
+	virtual.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		a, b := w.member("app"), w.member("app")
+		expect(t, "a", a.write(http.MethodPost, "a", "", 1), http.StatusOK, "a")
+		w.until("the lease of a ends", func(g *registry.Registry, _ replica.Status) bool { _, led := g.Token("lease/apps/job"); return !led })
+		expect(t, "b", b.write(http.MethodPut, "b", b.get().Metadata.ResourceVersion, 60), http.StatusOK, "b")
+		expect(t, "a releases", a.write(http.MethodPut, "", a.get().Metadata.ResourceVersion, 1), http.StatusForbidden, "")
+		expect(t, "b goes on", b.write(http.MethodPut, "b", "", 60), http.StatusOK, "b")
+		expect(t, "another member renews", w.member("other").write(http.MethodPut, "b", "", 60), http.StatusForbidden, "")
+		expect(t, "b releases", b.write(http.MethodPut, "", b.get().Metadata.ResourceVersion, 1), http.StatusOK, "")
+	})
 }
 
 // Whoever looks while a leader has long been silent is answered when its lease ends.
 func TestWhoWaitsLearnsOfAnExpiryAtOnce(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
-	began := time.Now()
-	expect(t, "a", w.member("app").write(http.MethodPost, "a", "", 2), http.StatusOK, "a")
-	w.until("silence is noted twice", func(g *registry.Registry, _ replica.Status) bool {
-		token, _ := g.Token("lease/apps/job")
-		s, _ := g.Session(token.Session)
-		return s.NotedAge >= 1500*time.Millisecond
+	virtual.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		began := time.Now()
+		expect(t, "a", w.member("app").write(http.MethodPost, "a", "", 2), http.StatusOK, "a")
+		w.until("silence is noted twice", func(g *registry.Registry, _ replica.Status) bool {
+			token, _ := g.Token("lease/apps/job")
+			s, _ := g.Session(token.Session)
+			return s.NotedAge >= 1500*time.Millisecond
+		})
+		expect(t, "the answer", w.member("app").get(), http.StatusOK, "")
+		if took := time.Since(began); took < 2*time.Second {
+			t.Errorf("a lease of 2 s ended after %v", took)
+		}
 	})
-	expect(t, "the answer", w.member("app").get(), http.StatusOK, "")
-	if took := time.Since(began); took < 2*time.Second {
-		t.Errorf("a lease of 2 s ended after %v", took)
-	}
 }
 
 // client-go writes protobuf by default. These are its bytes for Lease ns/job, held by host_1 for 15 s.
 func TestProtobuf(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
-	body, err := base64.StdEncoding.DecodeString("azhzAAofChZjb29yZGluYXRpb24uazhzLmlvL3YxEgVMZWFzZRJuCkIKA2pvYhIAGgJucyIAKgAyFjEyMDAwMDAwMDAwMDAwMDAwMDAwMTQ4AEIAYhUKEGxlYWRlcnNoaXAvZmVuY2USATcSKAoGaG9zdF8xEA8aDAil69zKBhCI6tzDAiIMCKXr3MoGEIjq3MMCKAMaACIA")
-	must(t, err)
-	const kind = "application/vnd.kubernetes.protobuf"
-	p := w.member("other")
-	expect(t, "in another namespace", p.call(http.MethodPost, leases, kind, string(body)), http.StatusBadRequest, "")
-	leases := strings.Replace(leases, "apps", "ns", 1)
-	expect(t, "a version of elsewhere", p.call(http.MethodPost, leases, kind, string(body)), http.StatusConflict, "")
-	body = []byte(strings.Replace(string(body), "1200000000000000000014", "1200000000000000000001", 1))
-	held := p.call(http.MethodPost, leases, kind, string(body))
-	expect(t, "created", held, http.StatusOK, "host_1")
-	if held.Metadata.Name != "job" || *held.Spec.LeaseDurationSeconds != 15 {
-		t.Errorf("%+v", held)
-	}
-	for _, broken := range []string{"", "k8s\x00\x12", string(body[:len(body)-10]), string(body[1:])} {
-		expect(t, "cut", p.call(http.MethodPut, leases+"/job", kind, broken), http.StatusBadRequest, "")
-	}
+	virtual.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		body, err := base64.StdEncoding.DecodeString("azhzAAofChZjb29yZGluYXRpb24uazhzLmlvL3YxEgVMZWFzZRJuCkIKA2pvYhIAGgJucyIAKgAyFjEyMDAwMDAwMDAwMDAwMDAwMDAwMTQ4AEIAYhUKEGxlYWRlcnNoaXAvZmVuY2USATcSKAoGaG9zdF8xEA8aDAil69zKBhCI6tzDAiIMCKXr3MoGEIjq3MMCKAMaACIA")
+		must(t, err)
+		const kind = "application/vnd.kubernetes.protobuf"
+		p := w.member("other")
+		expect(t, "in another namespace", p.call(http.MethodPost, leases, kind, string(body)), http.StatusBadRequest, "")
+		leases := strings.Replace(leases, "apps", "ns", 1)
+		expect(t, "a version of elsewhere", p.call(http.MethodPost, leases, kind, string(body)), http.StatusConflict, "")
+		body = []byte(strings.Replace(string(body), "1200000000000000000014", "1200000000000000000001", 1))
+		held := p.call(http.MethodPost, leases, kind, string(body))
+		expect(t, "created", held, http.StatusOK, "host_1")
+		if held.Metadata.Name != "job" || *held.Spec.LeaseDurationSeconds != 15 {
+			t.Errorf("%+v", held)
+		}
+		for _, broken := range []string{"", "k8s\x00\x12", string(body[:len(body)-10]), string(body[1:])} {
+			expect(t, "cut", p.call(http.MethodPut, leases+"/job", kind, broken), http.StatusBadRequest, "")
+		}
+	})
 }
 
 // Refusals are those that every caller gets here, in the form of Kubernetes.
 func TestCallersAreAdmittedAsEverywhere(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
-	expect(t, "nobody", w.process().get(), http.StatusUnauthorized, "")
-	expect(t, "a reader writes", w.client(transport.RoleRead).write(http.MethodPost, "a", "", 15), http.StatusForbidden, "")
-	other := strings.Replace(leases, "apps", "billing", 1)
-	body := `{"metadata":{"name":"job"},"spec":{"holderIdentity":"a"}}`
-	expect(t, "no grant for the namespace", w.member("app").call(http.MethodPost, other, "application/json", body), http.StatusForbidden, "")
-	expect(t, "a grant by kind", w.member("other").call(http.MethodPost, other, "application/json", body), http.StatusOK, "a")
-	expect(t, "no spec", w.member("app").call(http.MethodPatch, other+"/job", "application/merge-patch+json", `{"metadata":{"labels":{"a":"b"}}}`), http.StatusBadRequest, "")
-	expect(t, "another form", w.member("app").call(http.MethodPatch, other+"/job", "application/json-patch+json", `[]`), http.StatusBadRequest, "")
-	expect(t, "another method", w.member("app").call(http.MethodDelete, other+"/job", "", ""), http.StatusNotImplemented, "")
-	expect(t, "a name that no scope has", w.member("app").call(http.MethodPost, leases, "application/json", strings.Replace(body, "job", strings.Repeat("a", 64), 1)), http.StatusBadRequest, "")
+	virtual.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		expect(t, "nobody", w.process().get(), http.StatusUnauthorized, "")
+		expect(t, "a reader writes", w.client(transport.RoleRead).write(http.MethodPost, "a", "", 15), http.StatusForbidden, "")
+		other := strings.Replace(leases, "apps", "billing", 1)
+		body := `{"metadata":{"name":"job"},"spec":{"holderIdentity":"a"}}`
+		expect(t, "no grant for the namespace", w.member("app").call(http.MethodPost, other, "application/json", body), http.StatusForbidden, "")
+		expect(t, "a grant by kind", w.member("other").call(http.MethodPost, other, "application/json", body), http.StatusOK, "a")
+		expect(t, "no spec", w.member("app").call(http.MethodPatch, other+"/job", "application/merge-patch+json", `{"metadata":{"labels":{"a":"b"}}}`), http.StatusBadRequest, "")
+		expect(t, "another form", w.member("app").call(http.MethodPatch, other+"/job", "application/json-patch+json", `[]`), http.StatusBadRequest, "")
+		expect(t, "another method", w.member("app").call(http.MethodDelete, other+"/job", "", ""), http.StatusNotImplemented, "")
+		expect(t, "a name that no scope has", w.member("app").call(http.MethodPost, leases, "application/json", strings.Replace(body, "job", strings.Repeat("a", 64), 1)), http.StatusBadRequest, "")
+	})
 }
 
 // An elector cannot be asked for anything. What an operator moves is not renewed.
 func TestAHandOverEndsTheRenewals(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
-	a := w.member("app")
-	expect(t, "a", a.write(http.MethodPost, "a", "", 60), http.StatusOK, "a")
-	w.client(transport.RoleAdmin).open(http.MethodPost, "/control/scopes/retire", "application/json", `{"scopes":["lease/apps/job"]}`).Body.Close()
-	expect(t, "a renews", a.write(http.MethodPut, "a", "", 60), http.StatusConflict, "")
-	expect(t, "a releases", a.write(http.MethodPut, "", "", 60), http.StatusOK, "")
-	expect(t, "it is retired", a.get(), http.StatusNotFound, "")
+	virtual.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		a := w.member("app")
+		expect(t, "a", a.write(http.MethodPost, "a", "", 60), http.StatusOK, "a")
+		w.client(transport.RoleAdmin).open(http.MethodPost, "/control/scopes/retire", "application/json", `{"scopes":["lease/apps/job"]}`).Body.Close()
+		expect(t, "a renews", a.write(http.MethodPut, "a", "", 60), http.StatusConflict, "")
+		expect(t, "a releases", a.write(http.MethodPut, "", "", 60), http.StatusOK, "")
+		expect(t, "it is retired", a.get(), http.StatusNotFound, "")
+	})
 }
 
 // kubectl lists tables, and watches from where its list ended.
 func TestListAndWatch(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
-	a, reader := w.member("app"), w.client(transport.RoleRead)
-	expect(t, "a", a.write(http.MethodPost, "a", "", 60), http.StatusOK, "a")
-	const everywhere = "/apis/coordination.k8s.io/v1/leases"
-	var table struct {
-		Metadata struct{ ResourceVersion string }
-		Rows     []struct{ Cells []string }
-	}
-	answer := reader.open(http.MethodGet, everywhere+"?limit=500", "", "", "Accept", "application/json;as=Table;v=v1;g=meta.k8s.io,application/json")
-	must(t, json.NewDecoder(answer.Body).Decode(&table))
-	answer.Body.Close()
-	if len(table.Rows) != 1 || strings.Join(table.Rows[0].Cells[:3], " ") != "job a 1" {
-		t.Fatalf("%+v", table)
-	}
-	expect(t, "a releases", a.write(http.MethodPut, "", "", 60), http.StatusOK, "")
-	fromList := reader.watch(everywhere + "?watch=true&resourceVersion=" + table.Metadata.ResourceVersion)
-	fromNothing := reader.watch(leases + "?watch=true&sendInitialEvents=true&fieldSelector=metadata.name%3Djob")
-	for _, c := range []struct {
-		stream     *bufio.Scanner
-		kind, held string
-	}{{fromList, "MODIFIED", ""}, {fromNothing, "ADDED", ""}, {fromNothing, "BOOKMARK", "(null)"}} {
-		if kind, l := next(t, c.stream); kind != c.kind || l.holder() != c.held {
-			t.Errorf("%s, held by %q; want %+v", kind, l.holder(), c)
+	virtual.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		a, reader := w.member("app"), w.client(transport.RoleRead)
+		expect(t, "a", a.write(http.MethodPost, "a", "", 60), http.StatusOK, "a")
+		const everywhere = "/apis/coordination.k8s.io/v1/leases"
+		var table struct {
+			Metadata struct{ ResourceVersion string }
+			Rows     []struct{ Cells []string }
 		}
-	}
-	expect(t, "b", a.write(http.MethodPut, "b", "", 60), http.StatusOK, "b")
-	for _, stream := range []*bufio.Scanner{fromList, fromNothing} {
-		if kind, l := next(t, stream); kind != "MODIFIED" || l.holder() != "b" || l.Metadata.Annotations["leadership/fence"] != "2" {
-			t.Errorf("%s: %+v", kind, l)
+		answer := reader.open(http.MethodGet, everywhere+"?limit=500", "", "", "Accept", "application/json;as=Table;v=v1;g=meta.k8s.io,application/json")
+		must(t, json.NewDecoder(answer.Body).Decode(&table))
+		answer.Body.Close()
+		if len(table.Rows) != 1 || strings.Join(table.Rows[0].Cells[:3], " ") != "job a 1" {
+			t.Fatalf("%+v", table)
 		}
-	}
+		expect(t, "a releases", a.write(http.MethodPut, "", "", 60), http.StatusOK, "")
+		fromList := reader.watch(everywhere + "?watch=true&resourceVersion=" + table.Metadata.ResourceVersion)
+		fromNothing := reader.watch(leases + "?watch=true&sendInitialEvents=true&fieldSelector=metadata.name%3Djob")
+		for _, c := range []struct {
+			stream     *bufio.Scanner
+			kind, held string
+		}{{fromList, "MODIFIED", ""}, {fromNothing, "ADDED", ""}, {fromNothing, "BOOKMARK", "(null)"}} {
+			if kind, l := next(t, c.stream); kind != c.kind || l.holder() != c.held {
+				t.Errorf("%s, held by %q; want %+v", kind, l.holder(), c)
+			}
+		}
+		expect(t, "b", a.write(http.MethodPut, "b", "", 60), http.StatusOK, "b")
+		for _, stream := range []*bufio.Scanner{fromList, fromNothing} {
+			if kind, l := next(t, stream); kind != "MODIFIED" || l.holder() != "b" || l.Metadata.Annotations["leadership/fence"] != "2" {
+				t.Errorf("%s: %+v", kind, l)
+			}
+		}
+	})
 }
 
 func (p *process) watch(path string) *bufio.Scanner {
@@ -203,22 +218,26 @@ func next(t *testing.T, stream *bufio.Scanner) (kind string, l *lease) {
 // HEAD is admitted as a read, so it must be one, whatever it brings.
 func TestHeadOnlyReads(t *testing.T) {
 	t.Parallel()
-	a := newWorld(t).member("app")
-	expect(t, "a creates", a.write(http.MethodPost, "a", "", 60), http.StatusOK, "a")
-	for _, sent := range [][3]string{{job, "", ""}, {leases, "", ""}, {job, "application/json", `{"spec":{}}`}} {
-		answer := a.open(http.MethodHead, sent[0], sent[1], sent[2])
-		must(t, answer.Body.Close())
-		if answer.StatusCode != http.StatusOK {
-			t.Errorf("%q: %d", sent, answer.StatusCode)
+	virtual.Test(t, func(t *testing.T) {
+		a := newWorld(t).member("app")
+		expect(t, "a creates", a.write(http.MethodPost, "a", "", 60), http.StatusOK, "a")
+		for _, sent := range [][3]string{{job, "", ""}, {leases, "", ""}, {job, "application/json", `{"spec":{}}`}} {
+			answer := a.open(http.MethodHead, sent[0], sent[1], sent[2])
+			must(t, answer.Body.Close())
+			if answer.StatusCode != http.StatusOK {
+				t.Errorf("%q: %d", sent, answer.StatusCode)
+			}
 		}
-	}
-	expect(t, "after that", a.get(), http.StatusOK, "a")
+		expect(t, "after that", a.get(), http.StatusOK, "a")
+	})
 }
 
 func TestADryRunTakesNoLease(t *testing.T) {
 	t.Parallel()
-	a := newWorld(t).member("app")
-	const sent = `{"metadata":{"name":"job"},"spec":{"holderIdentity":"a"}}`
-	expect(t, "a tries", a.call(http.MethodPost, leases+"?dryRun=All", "application/json", sent), http.StatusBadRequest, "")
-	expect(t, "after that", a.get(), http.StatusNotFound, "")
+	virtual.Test(t, func(t *testing.T) {
+		a := newWorld(t).member("app")
+		const sent = `{"metadata":{"name":"job"},"spec":{"holderIdentity":"a"}}`
+		expect(t, "a tries", a.call(http.MethodPost, leases+"?dryRun=All", "application/json", sent), http.StatusBadRequest, "")
+		expect(t, "after that", a.get(), http.StatusNotFound, "")
+	})
 }

@@ -6,9 +6,9 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -24,6 +24,7 @@ import (
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/base/virtual"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -38,6 +39,7 @@ func (forgetful) Prepare(*raftpb.Snapshot) error { return nil }
 type world struct {
 	t         *testing.T
 	authority *transport.Authority
+	network   *virtual.Network
 	url       string
 	node      *host.Host
 	access    *access.Authenticator
@@ -53,7 +55,7 @@ func newWorldAt(t *testing.T, protocol uint32) *world {
 	t.Helper()
 	authority, err := transport.NewAuthority("demo")
 	must(t, err)
-	node, err := host.New(host.Options{Log: forgetful{}, Send: func([]log.Message) {}, Core: log.Config{ID: 1, Voters: []core.NodeID{1}, ClusterID: "demo", MaxVersion: protocol,
+	node, err := host.New(host.Options{Log: forgetful{}, Clock: virtual.Clock[core.Time]{}, Send: func([]log.Message) {}, Core: log.Config{ID: 1, Voters: []core.NodeID{1}, ClusterID: "demo", MaxVersion: protocol,
 		ElectionTimeout: 100 * time.Millisecond, HeartbeatInterval: 20 * time.Millisecond, RebalanceInterval: -1, MaxElectionWindow: 3 * time.Second}})
 	must(t, err)
 	ctx, stop := context.WithCancel(context.Background())
@@ -71,16 +73,19 @@ func newWorldAt(t *testing.T, protocol uint32) *world {
 	server := api.New(api.Options{Source: node, Attach: func(d func(core.ReplicaMessage)) (api.Attachment, error) { return node.Attach(d) },
 		Gate: access.Gate{Authenticator: authenticator, Limiter: limiter}, Cluster: "demo", NodeID: "node-1",
 		Window: 3 * time.Second, WriteTimeout: time.Second, Heartbeat: time.Second})
-	w := &world{t: t, authority: authority, node: node, access: authenticator}
-	front := httptest.NewUnstartedServer(server.Handler())
-	front.EnableHTTP2 = true
-	front.TLS = &tls.Config{Certificates: []tls.Certificate{w.pair(authority.IssueNode("node-1"))}, ClientAuth: tls.VerifyClientCertIfGiven,
-		ClientCAs: w.roots(), MinVersion: tls.VersionTLS13}
-	front.StartTLS()
-	w.url = front.URL
+	w := &world{t: t, authority: authority, node: node, access: authenticator, network: virtual.NewNetwork(0), url: "https://node-1:7411"}
+	front := &http.Server{Handler: server.Handler(), TLSConfig: &tls.Config{
+		Certificates: []tls.Certificate{w.pair(authority.IssueNode("node-1", "node-1"))}, ClientAuth: tls.VerifyClientCertIfGiven,
+		ClientCAs: w.roots(), MinVersion: tls.VersionTLS13}}
+	listener, served := w.network.Listen("node-1:7411"), make(chan error, 1)
+	go func() { served <- front.ServeTLS(listener, "", "") }()
 	t.Cleanup(func() {
 		server.EndStreams()
-		front.Close()
+		_ = front.Close() // it only reports a listener that was closed twice
+		if err := <-served; !errors.Is(err, http.ErrServerClosed) {
+			t.Error(err)
+		}
+		w.network.Close()
 		stop()
 		<-ran
 		authenticator.Close()
@@ -135,7 +140,8 @@ type process struct {
 }
 
 func (w *world) process(certs ...tls.Certificate) *process {
-	transport := &http.Transport{ForceAttemptHTTP2: true, TLSClientConfig: &tls.Config{RootCAs: w.roots(), Certificates: certs}}
+	transport := w.network.Transport("elector")
+	transport.ForceAttemptHTTP2, transport.TLSClientConfig = true, &tls.Config{RootCAs: w.roots(), Certificates: certs}
 	w.t.Cleanup(transport.CloseIdleConnections)
 	return &process{w, &http.Client{Transport: transport, Timeout: 20 * time.Second}}
 }
