@@ -5,19 +5,14 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/lease"
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/internal/base/virtual"
 )
-
-// virtual is the clock of a test in virtual time.
-type virtual struct{}
-
-func (virtual) Now() core.Time { return core.Time(time.Now().UnixNano()) }
 
 // crowd are members of other processes.
 type crowd struct {
@@ -26,7 +21,7 @@ type crowd struct {
 
 // join lets a member live at a host until stop is closed.
 func (c *crowd) join(t *testing.T, h *Host, cfg lease.MemberConfig, scopes []string, stop <-chan struct{}) {
-	m, err := lease.NewMember(cfg, virtual{}.Now())
+	m, err := lease.NewMember(cfg, virtual.Clock[core.Time]{}.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +37,7 @@ func (c *crowd) join(t *testing.T, h *Host, cfg lease.MemberConfig, scopes []str
 	}
 	go func() {
 		for {
-			m.Tick(virtual{}.Now())
+			m.Tick(virtual.Clock[core.Time]{}.Now())
 			out := m.TakeOutput()
 			for _, msg := range out.Messages {
 				if msg.Keepalive != nil {
@@ -60,8 +55,8 @@ func (c *crowd) join(t *testing.T, h *Host, cfg lease.MemberConfig, scopes []str
 			}
 			select {
 			case msg := <-told:
-				m.Step(virtual{}.Now(), msg)
-			case <-time.After(m.Deadline().Sub(virtual{}.Now())):
+				m.Step(virtual.Clock[core.Time]{}.Now(), msg)
+			case <-time.After(m.Deadline().Sub(virtual.Clock[core.Time]{}.Now())):
 			case <-stop:
 				return
 			}
@@ -74,10 +69,10 @@ func (c *crowd) join(t *testing.T, h *Host, cfg lease.MemberConfig, scopes []str
 // machine's speed decides nothing.
 func TestACrowdComesUpAndLosesNothing(t *testing.T) {
 	const members, each = 1000, 10
-	synctest.Test(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		var sent atomic.Int64
 		hosts := cluster(t, 3, func(o *Options) {
-			o.Member, o.Stands, o.Clock = nil, nil, virtual{}
+			o.Member, o.Stands = nil, nil
 			o.Core.ElectionTimeout, o.Core.HeartbeatInterval, o.Core.FormationMembers = 0, 0, 0
 			send := o.Send
 			o.Send = func(m []log.Message) { sent.Add(1); send(m) }

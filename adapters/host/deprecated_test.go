@@ -3,16 +3,16 @@ package host
 import (
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/internal/base/virtual"
 )
 
 func TestClaimsListsAllScopesInTurn(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		h := cluster(t, 1, nil)[0]
 		if claims, remaining := h.Claims(); claims != nil || remaining != 0 {
 			t.Errorf("before any election: %v for %v", claims, remaining)
@@ -24,7 +24,7 @@ func TestClaimsListsAllScopesInTurn(t *testing.T) {
 		if _, err := h.Do(t.Context(), &logpb.Command{RequestId: "d", Kind: &logpb.Command_DeclareScopes{DeclareScopes: declare}}); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(time.Second) // virtual
+		time.Sleep(time.Second)
 		first, remaining := h.Claims()
 		second, _ := h.Claims()
 		if len(first) != core.MaxClaims || len(second) != 1 || second[0].Scope <= first[len(first)-1].Scope || remaining <= 0 {

@@ -2,17 +2,17 @@ package host
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/internal/base/alarm"
+	"github.com/omnirelay/leadership/internal/base/virtual"
 )
 
 func TestACommandWaitsForTheOneItAnnouncesButNotForEver(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		b := idleInbox()
 		for want, more := range map[time.Duration][]bool{0: {true, false}, maxBundleTime: {true}} {
 			began := time.Now()
@@ -27,7 +27,7 @@ func TestACommandWaitsForTheOneItAnnouncesButNotForEver(t *testing.T) {
 }
 
 func TestTheLoopWakesForItsDeadlineOrARenewalWhicheverIsFirst(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		b := idleInbox()
 		renewal := log.Input{Member: &log.MemberInput{Message: core.MemberMessage{Keepalive: &core.Keepalive{Number: 2}}}}
 		for _, deadline := range []time.Duration{0, maxBundleTime / 2, 2 * maxBundleTime} {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -13,6 +12,7 @@ import (
 	"github.com/omnirelay/leadership/core/lease"
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/internal/base/virtual"
 )
 
 // slowMachine is a disk and a clock in virtual time.
@@ -33,7 +33,7 @@ func (m *slowMachine) Persist(b log.Batch) error {
 
 func TestAShortLeaseOutlastsASlowWrite(t *testing.T) {
 	for write, kept := range map[time.Duration]bool{280 * time.Millisecond: true, time.Second: true, 1500 * time.Millisecond: false} {
-		synctest.Test(t, func(t *testing.T) {
+		virtual.Test(t, func(t *testing.T) {
 			machine, gained := &slowMachine{began: time.Now()}, make(chan struct{}, 16)
 			h, err := New(Options{
 				Core: log.Config{ID: 1, Voters: []core.NodeID{1}, ClusterID: "test", MinHeartbeatInterval: core.DefaultMinHeartbeat}, Log: machine, Clock: machine,

@@ -13,6 +13,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/internal/base/poll"
+	"github.com/omnirelay/leadership/internal/base/virtual"
 )
 
 // bubbleClock follows virtual time, and can also jump as after a suspension.
@@ -51,7 +52,7 @@ func readyCluster(t *testing.T, registrar bool, edit func(*Options)) (chosen, ot
 
 func TestAHungDiskEndsReadiness(t *testing.T) {
 	for name, registrar := range map[string]bool{"registrar": true, "follower": false} {
-		t.Run(name, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { hangDisk(t, registrar) }) })
+		t.Run(name, func(t *testing.T) { virtual.Test(t, func(t *testing.T) { hangDisk(t, registrar) }) })
 	}
 }
 
@@ -91,7 +92,7 @@ func hangDisk(t *testing.T, registrar bool) {
 
 // Callbacks run while the loop holds the registry, so View does not return.
 func TestABlockedCallbackEndsReadiness(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		var blocked atomic.Uint64
 		release := make(chan struct{})
 		defer close(release)
@@ -114,7 +115,7 @@ func TestABlockedCallbackEndsReadiness(t *testing.T) {
 
 // A reader may run before the loop when a paused process continues.
 func TestReadinessLapsesByTheReadersClock(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		h, _ := readyCluster(t, true, func(*Options) {})
 		synctest.Wait()
 		h.clock.(*bubbleClock).skipped.Add(int64(time.Minute))
