@@ -14,7 +14,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/internal/base/resolve"
 	"github.com/omnirelay/leadership/wire/nodepb"
 )
 
@@ -53,7 +52,7 @@ func (p *Peers) Nodes() (nodes []Node) {
 func (p *Peers) FetchAudit(ctx context.Context, from Node, before uint64) ([]*core.Record, error) {
 	ctx, cancel := context.WithTimeout(ctx, auditTimeout)
 	defer cancel()
-	raw, err := resolve.Dialer(&net.Dialer{Timeout: connectTimeout})(ctx, "tcp", from.Address)
+	raw, err := p.dialer(&net.Dialer{Timeout: connectTimeout})(ctx, "tcp", from.Address)
 	if err != nil {
 		return nil, err
 	}

@@ -8,63 +8,70 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/virtual"
 )
 
 func TestFetchAudit(t *testing.T) {
-	a := authority(t, testCluster)
-	server := openNode(t, a, "server")
-	client := openNode(t, a, "client", server)
-	nodes := client.peers.Nodes()
-	if len(nodes) != 1 || nodes[0].Name != "server" {
-		t.Fatalf("the other nodes are %v", nodes)
-	}
-	fetch := func(before uint64) ([]*core.Record, error) {
-		return client.peers.FetchAudit(t.Context(), nodes[0], before)
-	}
-	if records, err := fetch(7); len(records) != 0 || err != nil {
-		t.Errorf("a node without a trail returned %v, %v", records, err)
-	}
-	server.peers.ServeAudit(func(before uint64) ([]*core.Record, error) {
-		switch before {
-		case 1:
-			return nil, errors.New("unreadable")
-		case 2:
-			return make([]*core.Record, maxAuditRecords+1), nil
-		case 3:
-			return []*core.Record{{Why: strings.Repeat("x", maxAuditBytes)}}, nil
+	virtual.Test(t, func(t *testing.T) {
+		w := inMemory(t)
+		a := authority(t, testCluster)
+		server := w.openNode(a, "server")
+		client := w.openNode(a, "client", server)
+		nodes := client.peers.Nodes()
+		if len(nodes) != 1 || nodes[0].Name != "server" {
+			t.Fatalf("the other nodes are %v", nodes)
 		}
-		return []*core.Record{{Seq: before - 2}, {Seq: before - 1, Scope: "job"}}, nil
+		fetch := func(before uint64) ([]*core.Record, error) {
+			return client.peers.FetchAudit(t.Context(), nodes[0], before)
+		}
+		if records, err := fetch(7); len(records) != 0 || err != nil {
+			t.Errorf("a node without a trail returned %v, %v", records, err)
+		}
+		server.peers.ServeAudit(func(before uint64) ([]*core.Record, error) {
+			switch before {
+			case 1:
+				return nil, errors.New("unreadable")
+			case 2:
+				return make([]*core.Record, maxAuditRecords+1), nil
+			case 3:
+				return []*core.Record{{Why: strings.Repeat("x", maxAuditBytes)}}, nil
+			}
+			return []*core.Record{{Seq: before - 2}, {Seq: before - 1, Scope: "job"}}, nil
+		})
+		if records, err := fetch(7); err != nil || len(records) != 2 || records[0].Seq != 5 || records[1].Scope != "job" {
+			t.Errorf("got %v, %v", records, err)
+		}
+		for before, want := range map[uint64]string{1: "unreadable", 2: "the limit is", 3: "exceeded"} {
+			if _, err := fetch(before); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("request %d: got %v, want %q", before, err, want)
+			}
+		}
+		server.peers.SetNodes(nil, []core.NodeID{client.id})
+		if records, err := fetch(7); len(records) != 0 || err == nil {
+			t.Errorf("a removed node got %v, %v", records, err)
+		}
 	})
-	if records, err := fetch(7); err != nil || len(records) != 2 || records[0].Seq != 5 || records[1].Scope != "job" {
-		t.Errorf("got %v, %v", records, err)
-	}
-	for before, want := range map[uint64]string{1: "unreadable", 2: "the limit is", 3: "exceeded"} {
-		if _, err := fetch(before); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("request %d: got %v, want %q", before, err, want)
-		}
-	}
-	server.peers.SetNodes(nil, []core.NodeID{client.id})
-	if records, err := fetch(7); len(records) != 0 || err == nil {
-		t.Errorf("a removed node got %v, %v", records, err)
-	}
 }
 
 // Release 0.2 offers only Protocol. It must never get a request that it would take for a message.
 func TestFetchAuditFromAnOlderNode(t *testing.T) {
-	a := authority(t, testCluster)
-	l := listen(t, "127.0.0.1:0")
-	defer l.Close()
-	config, handshake := load(t, nodeFiles(t, a, "old")).Server(transport.Required, Protocol), make(chan error, 1)
-	go func() {
-		conn, err := l.Accept()
-		if err == nil {
-			err = tls.Server(conn, config).Handshake()
-			_ = conn.Close()
+	virtual.Test(t, func(t *testing.T) {
+		w := inMemory(t)
+		a := authority(t, testCluster)
+		l := w.listen("127.0.0.1:0")
+		defer l.Close()
+		config, handshake := load(t, nodeFiles(t, a, "old")).Server(transport.Required, Protocol), make(chan error, 1)
+		go func() {
+			conn, err := l.Accept()
+			if err == nil {
+				err = tls.Server(conn, config).Handshake()
+				_ = conn.Close()
+			}
+			handshake <- err
+		}()
+		_, err := w.openNode(a, "new").peers.FetchAudit(t.Context(), Node{1, "old", l.Addr().String()}, 7)
+		if refused := receive(t, handshake); err == nil || refused == nil || !strings.Contains(refused.Error(), "application protocol") {
+			t.Errorf("the caller got %v, and the old node %v", err, refused)
 		}
-		handshake <- err
-	}()
-	_, err := openNode(t, a, "new").peers.FetchAudit(t.Context(), Node{1, "old", l.Addr().String()}, 7)
-	if refused := receive(t, handshake); err == nil || refused == nil || !strings.Contains(refused.Error(), "application protocol") {
-		t.Errorf("the caller got %v, and the old node %v", err, refused)
-	}
+	})
 }

@@ -25,7 +25,7 @@ import (
 	"github.com/omnirelay/leadership/wire/nodepb"
 )
 
-// testNode is one node: a server on loopback and its peers.
+// testNode is one node: a server and its peers.
 type testNode struct {
 	t           *testing.T
 	id          core.NodeID
@@ -71,7 +71,8 @@ func (n *testNode) logs(text string) {
 }
 
 // cluster starts n nodes that know each other.
-func cluster(t *testing.T, n int) []*testNode {
+func (w *network) cluster(n int) []*testNode {
+	t := w.t
 	t.Helper()
 	a := authority(t, testCluster)
 	addrs, names := map[core.NodeID]string{}, map[core.NodeID]string{}
@@ -79,18 +80,19 @@ func cluster(t *testing.T, n int) []*testNode {
 	listeners := make([]net.Listener, n)
 	for i := range nodes {
 		id := core.NodeID(i + 1)
-		listeners[i] = listen(t, "127.0.0.1:0")
+		listeners[i] = w.listen("127.0.0.1:0")
 		addrs[id], names[id] = listeners[i].Addr().String(), nameOf(id)
 	}
 	for i := range nodes {
 		id := core.NodeID(i + 1)
-		nodes[i] = newTestNode(t, id, nodeFiles(t, a, nameOf(id)), addrs, names)
+		nodes[i] = w.newTestNode(id, nodeFiles(t, a, nameOf(id)), addrs, names)
 		nodes[i].serve(listeners[i])
 	}
 	return nodes
 }
 
-func newTestNode(t *testing.T, id core.NodeID, files transport.Files, addrs, names map[core.NodeID]string) *testNode {
+func (w *network) newTestNode(id core.NodeID, files transport.Files, addrs, names map[core.NodeID]string) *testNode {
+	t := w.t
 	t.Helper()
 	n := &testNode{t: t, id: id, files: files, addr: addrs[id],
 		inbox: make(chan corelog.Message, 100_000), unreachable: make(chan core.NodeID, 100_000)}
@@ -99,7 +101,7 @@ func newTestNode(t *testing.T, id core.NodeID, files transport.Files, addrs, nam
 		nodes = append(nodes, Node{id, names[id], addr})
 	}
 	var err error
-	n.peers, err = New(Options{
+	n.peers, err = w.newPeers(Options{
 		ClusterID: testCluster, Self: id, Nodes: nodes, Certificates: load(t, files),
 		Deliver:     n.deliver,
 		Unreachable: func(id core.NodeID) { n.unreachable <- id },
@@ -186,9 +188,10 @@ func appMessage(from, to core.NodeID, index uint64, data []byte) corelog.Message
 
 // stranger connects to a node with the given settings, nil: without TLS. It says something, and returns how
 // the node ended the connection.
-func stranger(t *testing.T, addr string, config *tls.Config, says ...proto.Message) error {
+func (w *network) stranger(addr string, config *tls.Config, says ...proto.Message) error {
+	t := w.t
 	t.Helper()
-	conn := dial(t, addr, config)
+	conn := w.dial(addr, config)
 	for _, m := range says {
 		if _, err := protodelim.MarshalTo(conn, m); err != nil {
 			return err
@@ -197,9 +200,10 @@ func stranger(t *testing.T, addr string, config *tls.Config, says ...proto.Messa
 	return end(t, conn)
 }
 
-func dial(t *testing.T, addr string, config *tls.Config) net.Conn {
+func (w *network) dial(addr string, config *tls.Config) net.Conn {
+	t := w.t
 	t.Helper()
-	conn, err := net.Dial("tcp", addr)
+	conn, err := w.dialer(&net.Dialer{})(t.Context(), "tcp", addr)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,11 +9,12 @@ import (
 
 func TestPeersConnectWhileTheNameServerIsSlowOrSilent(t *testing.T) {
 	t.Parallel()
+	w := onLoopback(t)
 	a, name := authority(t, testCluster), resolvetest.New(t)
-	first, second := listen(t, "127.0.0.1:0"), listen(t, "127.0.0.1:0")
+	first, second := w.listen("127.0.0.1:0"), w.listen("127.0.0.1:0")
 	addrs := map[core.NodeID]string{1: first.Addr().String(), 2: name.In(second.Addr().String())}
 	start := func(id core.NodeID) *testNode {
-		return newTestNode(t, id, nodeFiles(t, a, nameOf(id)), addrs, map[core.NodeID]string{1: nameOf(1), 2: nameOf(2)})
+		return w.newTestNode(id, nodeFiles(t, a, nameOf(id)), addrs, map[core.NodeID]string{1: nameOf(1), 2: nameOf(2)})
 	}
 	name.Hold()
 	sender, receiver := start(1), start(2)

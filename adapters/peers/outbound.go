@@ -20,7 +20,6 @@ import (
 	corelog "github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/internal/base/backoff"
 	"github.com/omnirelay/leadership/internal/base/quietconn"
-	"github.com/omnirelay/leadership/internal/base/resolve"
 	"github.com/omnirelay/leadership/wire/nodepb"
 	"github.com/omnirelay/leadership/wire/nodewire"
 )
@@ -143,7 +142,7 @@ func pause(failures int) time.Duration {
 
 // exchange connects, has send use the connection once the peer has admitted it, and returns why it ended.
 func (out *outbound) exchange(ctx context.Context, address string, send func(context.Context, *tls.Conn) error) error {
-	raw, err := resolve.Dialer(&net.Dialer{Timeout: connectTimeout, Control: watchByKernel})(ctx, "tcp", address)
+	raw, err := out.peers.dialer(&net.Dialer{Timeout: connectTimeout, Control: watchByKernel})(ctx, "tcp", address)
 	if err != nil {
 		return err
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
 	corelog "github.com/omnirelay/leadership/core/log"
+	"github.com/omnirelay/leadership/internal/base/resolve"
 	"github.com/omnirelay/leadership/wire/nodewire"
 )
 
@@ -66,6 +67,7 @@ type Options struct {
 // Peers exchanges messages with the other nodes.
 type Peers struct {
 	o        Options
+	dialer   func(*net.Dialer) resolve.DialFunc
 	address  string        // of this node; empty: unknown
 	warnings *rate.Limiter // of log lines that others can cause without end
 
@@ -82,12 +84,14 @@ type Peers struct {
 }
 
 // New starts connecting to the other nodes.
-func New(o Options) (*Peers, error) {
+func New(o Options) (*Peers, error) { return newPeers(o, resolve.Dialer) }
+
+func newPeers(o Options, dialer func(*net.Dialer) resolve.DialFunc) (*Peers, error) {
 	if id := o.Certificates.Identity(); id.Kind != transport.KindNode || id.Cluster != o.ClusterID {
 		return nil, fmt.Errorf("certificates: the certificate identifies %s of cluster %q; use a node certificate of cluster %q", id, id.Cluster, o.ClusterID)
 	}
 	p := &Peers{
-		o: o, warnings: rate.NewLimiter(1, 10),
+		o: o, dialer: dialer, warnings: rate.NewLimiter(1, 10),
 		outbound: map[core.NodeID]*outbound{}, inbound: map[core.NodeID][]net.Conn{}, known: map[core.NodeID]Node{}, removed: map[core.NodeID]bool{},
 	}
 	p.ctx, p.cancel = context.WithCancel(context.Background())

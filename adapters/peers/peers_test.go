@@ -22,138 +22,164 @@ import (
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
 	corelog "github.com/omnirelay/leadership/core/log"
+	"github.com/omnirelay/leadership/internal/base/virtual"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/nodepb"
 )
 
 func TestThreeNodesExchange(t *testing.T) {
-	nodes := cluster(t, 3)
-	for _, from := range nodes {
-		for _, to := range nodes {
-			if from != to {
-				from.sendUntilReceived(to, uint64(10*from.id)+uint64(to.id))
+	virtual.Test(t, func(t *testing.T) {
+		w := inMemory(t)
+		nodes := w.cluster(3)
+		for _, from := range nodes {
+			for _, to := range nodes {
+				if from != to {
+					from.sendUntilReceived(to, uint64(10*from.id)+uint64(to.id))
+				}
 			}
 		}
-	}
+	})
 }
 
 func TestMessagesOfAStreamKeepTheirOrder(t *testing.T) {
-	nodes := cluster(t, 2)
-	nodes[0].sendUntilReceived(nodes[1], 1_000_000)
-	const count = 2_000
-	batch := make([]corelog.Message, 0, count)
-	for i := range uint64(count) {
-		batch = append(batch, nodes[0].ack(2, i+1))
-	}
-	nodes[0].peers.Send(batch)
-	for want := uint64(1); want <= count; {
-		m := receive(t, nodes[1].inbox)
-		if m.Ack.Number == 1_000_000 {
-			continue // left over from the first step, which repeats
+	virtual.Test(t, func(t *testing.T) {
+		w := inMemory(t)
+		nodes := w.cluster(2)
+		nodes[0].sendUntilReceived(nodes[1], 1_000_000)
+		const count = 2_000
+		batch := make([]corelog.Message, 0, count)
+		for i := range uint64(count) {
+			batch = append(batch, nodes[0].ack(2, i+1))
 		}
-		if m.Ack.Number != want {
-			t.Fatalf("have message %d, want %d", m.Ack.Number, want)
+		nodes[0].peers.Send(batch)
+		for want := uint64(1); want <= count; {
+			m := receive(t, nodes[1].inbox)
+			if m.Ack.Number == 1_000_000 {
+				continue // left over from the first step, which repeats
+			}
+			if m.Ack.Number != want {
+				t.Fatalf("have message %d, want %d", m.Ack.Number, want)
+			}
+			want++
 		}
-		want++
-	}
+	})
 }
 
 func TestReconnectsWhenThePeerIsBack(t *testing.T) {
-	nodes := cluster(t, 2)
-	nodes[0].sendUntilReceived(nodes[1], 1)
-	nodes[1].stop()
-	for id := range nodes[0].unreachable {
-		if id == 2 {
-			break
+	virtual.Test(t, func(t *testing.T) {
+		w := inMemory(t)
+		nodes := w.cluster(2)
+		nodes[0].sendUntilReceived(nodes[1], 1)
+		nodes[1].stop()
+		for id := range nodes[0].unreachable {
+			if id == 2 {
+				break
+			}
 		}
-	}
-	nodes[1].serve(listen(t, nodes[1].addr))
-	took := nodes[0].sendUntilReceived(nodes[1], 2)
-	t.Logf("reconnected after %v", took)
-	if took > core.DefaultMaxElectionWindow {
-		t.Errorf("took %v; a failover waits for this", took)
-	}
+		nodes[1].serve(w.listen(nodes[1].addr))
+		took := nodes[0].sendUntilReceived(nodes[1], 2)
+		t.Logf("reconnected after %v", took)
+		if took > core.DefaultMaxElectionWindow {
+			t.Errorf("took %v; a failover waits for this", took)
+		}
+	})
 }
 
 func TestASilentPeerIsReportedUnreachable(t *testing.T) {
-	nodes := cluster(t, 2)
-	nodes[1].stop()
-	nodes[0].peers.Send([]corelog.Message{nodes[0].ack(2, 1)})
-	if id := receive(t, nodes[0].unreachable); id != 2 {
-		t.Fatalf("node %d was reported", id)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		w := inMemory(t)
+		nodes := w.cluster(2)
+		nodes[1].stop()
+		nodes[0].peers.Send([]corelog.Message{nodes[0].ack(2, 1)})
+		if id := receive(t, nodes[0].unreachable); id != 2 {
+			t.Fatalf("node %d was reported", id)
+		}
+	})
 }
 
 func TestSnapshotsOfAllSizesArrive(t *testing.T) {
-	nodes := cluster(t, 2)
-	for _, size := range []int{0, 1, batchBytes, 3*batchBytes + 17, core.MaxSnapshotBytes} {
-		want := snapMessage(1, 2, bytes.Repeat([]byte{0xa5}, size))
-		nodes[0].peers.Send([]corelog.Message{want})
-		got := receive(t, nodes[1].inbox)
-		if !proto.Equal(got.Raft, want.Raft) {
-			t.Fatalf("a snapshot of %d bytes arrived changed", size)
+	virtual.Test(t, func(t *testing.T) {
+		w := inMemory(t)
+		nodes := w.cluster(2)
+		for _, size := range []int{0, 1, batchBytes, 3*batchBytes + 17, core.MaxSnapshotBytes} {
+			want := snapMessage(1, 2, bytes.Repeat([]byte{0xa5}, size))
+			nodes[0].peers.Send([]corelog.Message{want})
+			got := receive(t, nodes[1].inbox)
+			if !proto.Equal(got.Raft, want.Raft) {
+				t.Fatalf("a snapshot of %d bytes arrived changed", size)
+			}
 		}
-	}
+	})
 }
 
 func TestLargeEntriesArrive(t *testing.T) {
-	nodes := cluster(t, 2)
-	nodes[0].sendUntilReceived(nodes[1], 1)
-	want := appMessage(1, 2, 4, bytes.Repeat([]byte{7}, 3<<20))
-	nodes[0].peers.Send([]corelog.Message{want, nodes[0].ack(2, 99)})
-	for {
-		m := receive(t, nodes[1].inbox)
-		if m.Raft != nil {
-			if !proto.Equal(m.Raft, want.Raft) {
-				t.Fatal("it arrived changed")
+	virtual.Test(t, func(t *testing.T) {
+		w := inMemory(t)
+		nodes := w.cluster(2)
+		nodes[0].sendUntilReceived(nodes[1], 1)
+		want := appMessage(1, 2, 4, bytes.Repeat([]byte{7}, 3<<20))
+		nodes[0].peers.Send([]corelog.Message{want, nodes[0].ack(2, 99)})
+		for {
+			m := receive(t, nodes[1].inbox)
+			if m.Raft != nil {
+				if !proto.Equal(m.Raft, want.Raft) {
+					t.Fatal("it arrived changed")
+				}
+				break
 			}
-			break
 		}
-	}
-	if m := receive(t, nodes[1].inbox); m.Ack == nil || m.Ack.Number != 99 {
-		t.Fatalf("after it: have %+v", m)
-	}
+		if m := receive(t, nodes[1].inbox); m.Ack == nil || m.Ack.Number != 99 {
+			t.Fatalf("after it: have %+v", m)
+		}
+	})
 }
 
 func TestASnapshotThatIsStuckHoldsNoMessageUp(t *testing.T) {
-	n, admitted := nodeBeside(t)
-	messages := receive(t, admitted)
-	// This is more than the socket buffers hold. Copying the largest snapshot can stall a race build for so
-	// long that a queued message expires.
-	n.peers.Send([]corelog.Message{snapMessage(1, 2, make([]byte, 12<<20))})
-	receive(t, admitted) // and never read
-	for number := range uint64(20) {
-		n.peers.Send([]corelog.Message{n.ack(2, number+1)})
-		m := &nodepb.Message{}
-		if err := protodelim.UnmarshalFrom(messages, m); m.GetAck().GetNumber() != number+1 {
-			t.Fatalf("have %v, %v", m, err)
+	virtual.Test(t, func(t *testing.T) {
+		w := inMemory(t)
+		n, admitted := w.nodeBeside()
+		messages := receive(t, admitted)
+		// This is more than the socket buffers hold. Copying the largest snapshot can stall a race build for so
+		// long that a queued message expires.
+		n.peers.Send([]corelog.Message{snapMessage(1, 2, make([]byte, 12<<20))})
+		receive(t, admitted) // and never read
+		for number := range uint64(20) {
+			n.peers.Send([]corelog.Message{n.ack(2, number+1)})
+			m := &nodepb.Message{}
+			if err := protodelim.UnmarshalFrom(messages, m); m.GetAck().GetNumber() != number+1 {
+				t.Fatalf("have %v, %v", m, err)
+			}
 		}
-	}
+	})
 }
 
 func TestOversizeMessagesAreNotSent(t *testing.T) {
-	nodes := cluster(t, 2)
-	nodes[0].peers.Send([]corelog.Message{
-		appMessage(1, 2, 4, make([]byte, wire.MaxRaftMessageBytes)),
-		{From: 1, To: 2},
-		{From: 1, To: 9, Ack: &core.Ack{Session: 1, Number: 1}},
-		{From: 3, To: 2, Ack: &core.Ack{Session: 1, Number: 1}},
-	})
-	nodes[0].sendUntilReceived(nodes[1], 1)
-	select {
-	case m := <-nodes[1].inbox:
-		if m.Ack.Number != 1 {
-			t.Fatalf("arrived: %+v", m)
+	virtual.Test(t, func(t *testing.T) {
+		w := inMemory(t)
+		nodes := w.cluster(2)
+		nodes[0].peers.Send([]corelog.Message{
+			appMessage(1, 2, 4, make([]byte, wire.MaxRaftMessageBytes)),
+			{From: 1, To: 2},
+			{From: 1, To: 9, Ack: &core.Ack{Session: 1, Number: 1}},
+			{From: 3, To: 2, Ack: &core.Ack{Session: 1, Number: 1}},
+		})
+		nodes[0].sendUntilReceived(nodes[1], 1)
+		select {
+		case m := <-nodes[1].inbox:
+			if m.Ack.Number != 1 {
+				t.Fatalf("arrived: %+v", m)
+			}
+		default:
 		}
-	default:
-	}
+	})
 }
 
 // nodeBeside starts node 1 beside a node 2 that admits connections and leaves them to the test.
-func nodeBeside(t *testing.T) (*testNode, chan *bufio.Reader) {
+func (w *network) nodeBeside() (*testNode, chan *bufio.Reader) {
+	t := w.t
 	t.Helper()
 	a := authority(t, testCluster)
-	l := tls.NewListener(listen(t, "127.0.0.1:0"), load(t, nodeFiles(t, a, nameOf(2))).Server(transport.Required, Protocol))
+	l := tls.NewListener(w.listen("127.0.0.1:0"), load(t, nodeFiles(t, a, nameOf(2))).Server(transport.Required, Protocol))
 	t.Cleanup(func() { _ = l.Close() })
 	admitted := make(chan *bufio.Reader, 100)
 	go func() {
@@ -166,48 +192,54 @@ func nodeBeside(t *testing.T) (*testNode, chan *bufio.Reader) {
 			}
 		}
 	}()
-	return newTestNode(t, 1, nodeFiles(t, a, nameOf(1)), map[core.NodeID]string{2: l.Addr().String()}, map[core.NodeID]string{2: nameOf(2)}), admitted
+	return w.newTestNode(1, nodeFiles(t, a, nameOf(1)), map[core.NodeID]string{2: l.Addr().String()}, map[core.NodeID]string{2: nameOf(2)}), admitted
 }
 
 // A proxy or a stopped process keeps a connection up on which nothing is answered.
 func TestAConnectionWithoutAnswersIsReplacedAndAnIdleOneIsNot(t *testing.T) {
 	t.Parallel()
-	idle := cluster(t, 2)
-	idle[0].sendUntilReceived(idle[1], 1)
-	reports := len(idle[0].unreachable)
-	_, admitted := nodeBeside(t)
-	receive(t, admitted)
-	select {
-	case <-admitted:
-	case <-time.After(2*answerEvery + patience):
-		t.Error("no other connection was made")
-	}
-	if len(idle[0].unreachable) != reports {
-		t.Error("the idle connection ended")
-	}
+	virtual.Test(t, func(t *testing.T) {
+		w := inMemory(t)
+		idle := w.cluster(2)
+		idle[0].sendUntilReceived(idle[1], 1)
+		reports := len(idle[0].unreachable)
+		_, admitted := w.nodeBeside()
+		receive(t, admitted)
+		select {
+		case <-admitted:
+		case <-time.After(2*answerEvery + patience):
+			t.Error("no other connection was made")
+		}
+		if len(idle[0].unreachable) != reports {
+			t.Error("the idle connection ended")
+		}
+	})
 }
 
 func TestAStuckReaderNeverBlocksSend(t *testing.T) {
-	n, admitted := nodeBeside(t)
-	receive(t, admitted)
+	virtual.Test(t, func(t *testing.T) {
+		w := inMemory(t)
+		n, admitted := w.nodeBeside()
+		receive(t, admitted)
 
-	big := make([]byte, 512<<10)
-	var worst time.Duration
-	for i := range uint64(400) { // 200 MiB: far beyond what may wait
-		began := time.Now()
-		n.peers.Send([]corelog.Message{appMessage(1, 2, i, big)})
-		worst = max(worst, time.Since(began))
-		if q := n.peers.outbound[2].messages; q.size() > maxQueuedBytes {
-			t.Fatalf("%d bytes wait, at most %d are allowed", q.size(), maxQueuedBytes)
+		big := make([]byte, 512<<10)
+		var worst time.Duration
+		for i := range uint64(400) { // 200 MiB: far beyond what may wait
+			began := time.Now()
+			n.peers.Send([]corelog.Message{appMessage(1, 2, i, big)})
+			worst = max(worst, time.Since(began))
+			if q := n.peers.outbound[2].messages; q.size() > maxQueuedBytes {
+				t.Fatalf("%d bytes wait, at most %d are allowed", q.size(), maxQueuedBytes)
+			}
 		}
-	}
-	t.Logf("worst Send %v", worst)
-	if worst > core.DefaultMaxElectionWindow { // a Send that waits for the reader never ends
-		t.Errorf("Send took %v", worst)
-	}
-	if id := receive(t, n.unreachable); id != 2 {
-		t.Errorf("node %d was reported", id)
-	}
+		t.Logf("worst Send %v", worst)
+		if worst > core.DefaultMaxElectionWindow { // a Send that waits for the reader never ends
+			t.Errorf("Send took %v", worst)
+		}
+		if id := receive(t, n.unreachable); id != 2 {
+			t.Errorf("node %d was reported", id)
+		}
+	})
 }
 
 func (q *queue) size() int {
@@ -217,35 +249,38 @@ func (q *queue) size() int {
 }
 
 func TestRefusals(t *testing.T) {
-	nodes := cluster(t, 3)
-	good := load(t, nodes[1].files).Client("")
-	for want, h := range map[string]*nodepb.Hello{
-		`expects cluster "other", but this is "` + testCluster:    hello("other", 2, 1),
-		"hello.to: the caller expects node 3, but this is node 1": hello(testCluster, 2, 3),
-		"node/node-2 may not identify itself as node 3":           hello(testCluster, 3, 1),
-		"node 8 is not a peer":                                    hello(testCluster, 8, 1),
-		"node 1 is not a peer":                                    hello(testCluster, 1, 1),
-		"hello.cluster_id":                                        {},
-	} {
-		checkRefusal(t, stranger(t, nodes[0].addr, good, h), want)
-	}
-	checkRefusal(t, stranger(t, nodes[0].addr, good, hello(strings.Repeat("x", maxGreeting), 2, 1)))
-	nodes[0].logs("exceeded unmarshaler")
-	ack := &nodepb.Message_Ack{Ack: &nodepb.Ack{Session: 1, Number: 1}}
-	for want, m := range map[string]proto.Message{
-		"from: is 0":                            hello(testCluster, 2, 1),
-		"from: node 2 sent a message as node 3": &nodepb.Message{From: 3, To: 1, Kind: ack},
-		"to: the message is for node 3":         &nodepb.Message{From: 2, To: 3, Kind: ack},
-		"kind: is unset":                        &nodepb.Message{From: 2, To: 1},
-	} {
-		checkRefusal(t, stranger(t, nodes[0].addr, good, hello(testCluster, 2, 1), m))
-		nodes[0].logs(want)
-	}
-	select {
-	case m := <-nodes[0].inbox:
-		t.Errorf("delivered: %+v", m)
-	default:
-	}
+	virtual.Test(t, func(t *testing.T) {
+		w := inMemory(t)
+		nodes := w.cluster(3)
+		good := load(t, nodes[1].files).Client("")
+		for want, h := range map[string]*nodepb.Hello{
+			`expects cluster "other", but this is "` + testCluster:    hello("other", 2, 1),
+			"hello.to: the caller expects node 3, but this is node 1": hello(testCluster, 2, 3),
+			"node/node-2 may not identify itself as node 3":           hello(testCluster, 3, 1),
+			"node 8 is not a peer":                                    hello(testCluster, 8, 1),
+			"node 1 is not a peer":                                    hello(testCluster, 1, 1),
+			"hello.cluster_id":                                        {},
+		} {
+			checkRefusal(t, w.stranger(nodes[0].addr, good, h), want)
+		}
+		checkRefusal(t, w.stranger(nodes[0].addr, good, hello(strings.Repeat("x", maxGreeting), 2, 1)))
+		nodes[0].logs("exceeded unmarshaler")
+		ack := &nodepb.Message_Ack{Ack: &nodepb.Ack{Session: 1, Number: 1}}
+		for want, m := range map[string]proto.Message{
+			"from: is 0":                            hello(testCluster, 2, 1),
+			"from: node 2 sent a message as node 3": &nodepb.Message{From: 3, To: 1, Kind: ack},
+			"to: the message is for node 3":         &nodepb.Message{From: 2, To: 3, Kind: ack},
+			"kind: is unset":                        &nodepb.Message{From: 2, To: 1},
+		} {
+			checkRefusal(t, w.stranger(nodes[0].addr, good, hello(testCluster, 2, 1), m))
+			nodes[0].logs(want)
+		}
+		select {
+		case m := <-nodes[0].inbox:
+			t.Errorf("delivered: %+v", m)
+		default:
+		}
+	})
 }
 
 func checkRefusal(t *testing.T, err error, want ...string) {
@@ -265,57 +300,73 @@ func issued(t *testing.T, a *transport.Authority, r transport.Request) *tls.Conf
 }
 
 func TestOnlyNodesOfTheClusterMayExchange(t *testing.T) {
-	a := authority(t, testCluster)
-	l := listen(t, "127.0.0.1:0")
-	addrs := map[core.NodeID]string{1: l.Addr().String(), 2: "127.0.0.1:1"}
-	n := newTestNode(t, 1, nodeFiles(t, a, nameOf(1)), addrs, map[core.NodeID]string{2: nameOf(2)})
-	n.serve(l)
-
 	node2 := transport.Identity{Kind: transport.KindNode, Name: nameOf(2)}
-	trust := load(t, nodeFiles(t, a, nameOf(2))).Client("").RootCAs
-	foreign := nodeFiles(t, authority(t, testCluster), nameOf(2)) // of another authority with the same name
-	foreign.CA = n.files.CA
-	past, future := time.Now().Add(-time.Hour), time.Now().Add(time.Hour)
-	cases := []struct {
+	validFor := func(from, until time.Duration) credentials {
+		return func(t *testing.T, a *transport.Authority) *tls.Config {
+			return issued(t, a, transport.Request{Identity: node2, From: time.Now().Add(from), Until: time.Now().Add(until)})
+		}
+	}
+	anonymous := func(version uint16) credentials {
+		return func(t *testing.T, a *transport.Authority) *tls.Config {
+			return &tls.Config{MaxVersion: version, RootCAs: load(t, nodeFiles(t, a, nameOf(2))).Client("").RootCAs}
+		}
+	}
+	for _, c := range []struct {
 		name  string
-		creds *tls.Config
+		creds credentials
 		log   string
 	}{
-		{"a client's certificate", issued(t, a, transport.Request{Identity: transport.Identity{Kind: transport.KindClient, Role: transport.RoleAdmin}}), "only nodes may do this"},
-		{"another authority", load(t, foreign).Client(""), "signed by unknown authority"},
-		{"expired", issued(t, a, transport.Request{Identity: node2, From: past.Add(-time.Hour), Until: past}), "is after"},
-		{"not yet valid", issued(t, a, transport.Request{Identity: node2, From: future}), "is before"},
-		{"no certificate", &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: trust}, "didn't provide a certificate"},
-		{"TLS 1.2", &tls.Config{MaxVersion: tls.VersionTLS12, RootCAs: trust}, "unsupported versions"},
-		{"no TLS", nil, "does not look like a TLS handshake"},
-	}
-	for _, c := range cases {
-		t.Run(c.name, func(t *testing.T) {
-			checkRefusal(t, stranger(t, n.addr, c.creds, hello(testCluster, 2, 1)))
+		{"a client's certificate", func(t *testing.T, a *transport.Authority) *tls.Config {
+			return issued(t, a, transport.Request{Identity: transport.Identity{Kind: transport.KindClient, Role: transport.RoleAdmin}})
+		}, "only nodes may do this"},
+		{"another authority", func(t *testing.T, a *transport.Authority) *tls.Config {
+			pair, err := authority(t, testCluster).IssueNode(nameOf(2)) // it has the same name
+			return load(t, save(t, a, pair, err)).Client("")
+		}, "signed by unknown authority"},
+		{"expired", validFor(-2*time.Hour, -time.Hour), "is after"},
+		{"not yet valid", validFor(time.Hour, 2*time.Hour), "is before"},
+		{"no certificate", anonymous(tls.VersionTLS13), "didn't provide a certificate"},
+		{"TLS 1.2", anonymous(tls.VersionTLS12), "unsupported versions"},
+		{"no TLS", func(*testing.T, *transport.Authority) *tls.Config { return nil }, "does not look like a TLS handshake"},
+	} {
+		virtual.Run(t, c.name, func(t *testing.T) {
+			w := inMemory(t)
+			a := authority(t, testCluster)
+			l := w.listen("127.0.0.1:0")
+			addrs := map[core.NodeID]string{1: l.Addr().String(), 2: "127.0.0.1:1"}
+			n := w.newTestNode(1, nodeFiles(t, a, nameOf(1)), addrs, map[core.NodeID]string{2: nameOf(2)})
+			n.serve(l)
+			checkRefusal(t, w.stranger(n.addr, c.creds(t, a), hello(testCluster, 2, 1)))
 			n.logs(c.log)
 		})
 	}
 }
 
+// credentials returns a caller's TLS settings for a cluster with the given authority.
+type credentials func(*testing.T, *transport.Authority) *tls.Config
+
 // TestCertificatesOfAnotherCluster: two clusters that share an authority's key keep
 // apart.
 func TestCertificatesOfAnotherCluster(t *testing.T) {
-	a := authority(t, testCluster)
-	l := listen(t, "127.0.0.1:0")
-	addrs := map[core.NodeID]string{1: l.Addr().String(), 2: "127.0.0.1:1"}
-	n := newTestNode(t, 1, nodeFiles(t, a, nameOf(1)), addrs, map[core.NodeID]string{2: nameOf(2)})
-	n.serve(l)
+	virtual.Test(t, func(t *testing.T) {
+		w := inMemory(t)
+		a := authority(t, testCluster)
+		l := w.listen("127.0.0.1:0")
+		addrs := map[core.NodeID]string{1: l.Addr().String(), 2: "127.0.0.1:1"}
+		n := w.newTestNode(1, nodeFiles(t, a, nameOf(1)), addrs, map[core.NodeID]string{2: nameOf(2)})
+		n.serve(l)
 
-	sister := renamed(t, a, "sister.cluster")
-	files := nodeFiles(t, sister, nameOf(2))
-	pool := load(t, files).Client("").RootCAs
-	pair, err := tls.LoadX509KeyPair(files.Cert, files.Key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	careless := &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: pool, Certificates: []tls.Certificate{pair}}
-	checkRefusal(t, stranger(t, n.addr, careless, hello(testCluster, 2, 1)), "sister.cluster", testCluster)
-	checkRefusal(t, stranger(t, n.addr, load(t, files).Client("")), "sister.cluster", testCluster)
+		sister := renamed(t, a, "sister.cluster")
+		files := nodeFiles(t, sister, nameOf(2))
+		pool := load(t, files).Client("").RootCAs
+		pair, err := tls.LoadX509KeyPair(files.Cert, files.Key)
+		if err != nil {
+			t.Fatal(err)
+		}
+		careless := &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: pool, Certificates: []tls.Certificate{pair}}
+		checkRefusal(t, w.stranger(n.addr, careless, hello(testCluster, 2, 1)), "sister.cluster", testCluster)
+		checkRefusal(t, w.stranger(n.addr, load(t, files).Client("")), "sister.cluster", testCluster)
+	})
 }
 
 // renamed is an authority with the same key that signs for another cluster.
@@ -342,70 +393,82 @@ func renamed(t *testing.T, a *transport.Authority, cluster string) *transport.Au
 
 // TestANodeAtAnothersAddress: addresses mixed up in a configuration.
 func TestANodeAtAnothersAddress(t *testing.T) {
-	nodes := cluster(t, 2)
-	err := stranger(t, nodes[0].addr, load(t, nodes[1].files).Client("localhost"))
-	checkRefusal(t, err, "node/node-1 is here, node/localhost was meant")
+	virtual.Test(t, func(t *testing.T) {
+		w := inMemory(t)
+		nodes := w.cluster(2)
+		err := w.stranger(nodes[0].addr, load(t, nodes[1].files).Client("localhost"))
+		checkRefusal(t, err, "node/node-1 is here, node/localhost was meant")
+	})
 }
 
 func TestConnectionsOfOnePeerAreBounded(t *testing.T) {
-	nodes := cluster(t, 2)
-	nodes[1].peers.Close()
-	var all []net.Conn
-	for range maxInbound + 1 {
-		conn := dial(t, nodes[0].addr, load(t, nodes[1].files).Client(""))
-		_, err := protodelim.MarshalTo(conn, hello(testCluster, 2, 1))
-		if err = errors.Join(err, readAnswer(bufio.NewReader(conn))); err != nil {
-			t.Fatal(err)
+	virtual.Test(t, func(t *testing.T) {
+		w := inMemory(t)
+		nodes := w.cluster(2)
+		nodes[1].peers.Close()
+		var all []net.Conn
+		for range maxInbound + 1 {
+			conn := w.dial(nodes[0].addr, load(t, nodes[1].files).Client(""))
+			_, err := protodelim.MarshalTo(conn, hello(testCluster, 2, 1))
+			if err = errors.Join(err, readAnswer(bufio.NewReader(conn))); err != nil {
+				t.Fatal(err)
+			}
+			all = append(all, conn)
 		}
-		all = append(all, conn)
-	}
-	_ = end(t, all[0])
+		_ = end(t, all[0])
+	})
 }
 
 func TestCloseEndsConnectionsAndServe(t *testing.T) {
-	nodes := cluster(t, 2)
-	nodes[0].sendUntilReceived(nodes[1], 1)
-	nodes[1].sendUntilReceived(nodes[0], 1)
-	nodes[1].peers.Close()
-	receive(t, nodes[1].served)
-	if id := receive(t, nodes[0].unreachable); id != 2 {
-		t.Fatalf("node %d was reported", id)
-	}
+	virtual.Test(t, func(t *testing.T) {
+		w := inMemory(t)
+		nodes := w.cluster(2)
+		nodes[0].sendUntilReceived(nodes[1], 1)
+		nodes[1].sendUntilReceived(nodes[0], 1)
+		nodes[1].peers.Close()
+		receive(t, nodes[1].served)
+		if id := receive(t, nodes[0].unreachable); id != 2 {
+			t.Fatalf("node %d was reported", id)
+		}
+	})
 }
 
 func TestRotationWhileStreamsStand(t *testing.T) {
-	a := authority(t, testCluster)
-	l := listen(t, "127.0.0.1:0")
-	counted := &countingListener{Listener: l}
-	addrs := map[core.NodeID]string{1: "127.0.0.1:1", 2: l.Addr().String()}
-	names := map[core.NodeID]string{1: nameOf(1), 2: nameOf(2)}
-	from := newTestNode(t, 1, nodeFiles(t, a, nameOf(1)), addrs, names)
-	to := newTestNode(t, 2, nodeFiles(t, a, nameOf(2)), addrs, names)
-	to.serve(counted)
-	from.sendUntilReceived(to, 1)
-	before := counted.accepted.Load()
+	virtual.Test(t, func(t *testing.T) {
+		w := inMemory(t)
+		a := authority(t, testCluster)
+		l := w.listen("127.0.0.1:0")
+		counted := &countingListener{Listener: l}
+		addrs := map[core.NodeID]string{1: "127.0.0.1:1", 2: l.Addr().String()}
+		names := map[core.NodeID]string{1: nameOf(1), 2: nameOf(2)}
+		from := w.newTestNode(1, nodeFiles(t, a, nameOf(1)), addrs, names)
+		to := w.newTestNode(2, nodeFiles(t, a, nameOf(2)), addrs, names)
+		to.serve(counted)
+		from.sendUntilReceived(to, 1)
+		before := counted.accepted.Load()
 
-	// A new authority, and nothing of the old one any more.
-	b := authority(t, testCluster)
-	for _, n := range []*testNode{from, to} {
-		pair, err := b.IssueNode(nameOf(n.id))
-		if err != nil {
-			t.Fatal(err)
+		// A new authority, and nothing of the old one any more.
+		b := authority(t, testCluster)
+		for _, n := range []*testNode{from, to} {
+			pair, err := b.IssueNode(nameOf(n.id))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := pair.Save(n.files.Cert, n.files.Key); err != nil {
+				t.Fatal(err)
+			}
+			if err := os.WriteFile(n.files.CA, b.CertPEM(), 0o644); err != nil {
+				t.Fatal(err)
+			}
 		}
-		if err := pair.Save(n.files.Cert, n.files.Key); err != nil {
-			t.Fatal(err)
+		from.sendUntilReceived(to, 2)
+		if now := counted.accepted.Load(); now != before {
+			t.Errorf("the rotation cost %d new connections", now-before)
 		}
-		if err := os.WriteFile(n.files.CA, b.CertPEM(), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	from.sendUntilReceived(to, 2)
-	if now := counted.accepted.Load(); now != before {
-		t.Errorf("the rotation cost %d new connections", now-before)
-	}
-	to.stop()
-	to.serve(listen(t, to.addr))
-	from.sendUntilReceived(to, 3)
+		to.stop()
+		to.serve(w.listen(to.addr))
+		from.sendUntilReceived(to, 3)
+	})
 }
 
 type countingListener struct {

@@ -3,7 +3,6 @@ package peers
 import (
 	"fmt"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
 	"testing"
@@ -59,15 +58,6 @@ func load(t *testing.T, f transport.Files) *transport.Certificates {
 		t.Fatal(err)
 	}
 	return c
-}
-
-func listen(t *testing.T, addr string) net.Listener {
-	t.Helper()
-	l, err := net.Listen("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return l
 }
 
 func receive[T any](t *testing.T, from <-chan T) T {

@@ -7,22 +7,24 @@ import (
 	"testing"
 
 	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/internal/base/virtual"
 )
 
 // Neither the configuration nor the registry may hide the other's address, because either can be the stale one.
 func TestAPeerIsFoundAtWhicheverAddressIsRight(t *testing.T) {
 	for _, stale := range []string{"registry", "configuration"} {
-		t.Run(stale, func(t *testing.T) {
+		virtual.Run(t, stale, func(t *testing.T) {
+			w := inMemory(t)
 			a := authority(t, testCluster)
-			two, other := openNode(t, a, "two"), openNode(t, a, "other") // another node has taken the old address
+			two, other := w.openNode(a, "two"), w.openNode(a, "other") // another node has taken the old address
 			two.stop()
 			configured, recorded := two.addr, other.addr
 			if stale == "configuration" {
 				configured, recorded = recorded, configured
 			}
-			one := openNode(t, a, "one", &testNode{id: two.id, name: "two", addr: configured})
+			one := w.openNode(a, "one", &testNode{id: two.id, name: "two", addr: configured})
 			one.peers.SetNodes([]Node{{ID: two.id, Name: "two", Address: recorded}}, nil)
-			two.serve(listen(t, two.addr))
+			two.serve(w.listen(two.addr))
 			one.sendUntilReceived(two, 1)
 			if got := one.peers.Nodes(); !slices.Contains(got, Node{registry.NodeIDOf("two"), "two", two.addr}) {
 				t.Errorf("audit records would be fetched from %v", got)
@@ -56,8 +58,9 @@ func TestWhenAnAddressEndsTheCurrentAttempt(t *testing.T) {
 }
 
 func TestAHealthCheckLogsNothing(t *testing.T) {
-	n := openNode(t, authority(t, testCluster), "node")
-	conn := dial(t, n.addr, nil).(*net.TCPConn)
+	w := onLoopback(t)
+	n := w.openNode(authority(t, testCluster), "node")
+	conn := w.dial(n.addr, nil).(*net.TCPConn)
 	_ = conn.CloseWrite()
 	_ = end(t, conn)
 	if text := n.log.String(); strings.Contains(text, "WARN") {

@@ -13,7 +13,8 @@ import (
 // TestTheKernelWatchesConnections: a peer whose machine vanished acknowledges
 // nothing. The option is what bounds how long that goes unnoticed.
 func TestTheKernelWatchesConnections(t *testing.T) {
-	nodes := cluster(t, 2)
+	w := onLoopback(t)
+	nodes := w.cluster(2)
 	nodes[0].sendUntilReceived(nodes[1], 1)
 	if got := userTimeouts(t, nodes[1].addr); len(got) == 0 || got[0] != int(deadAfter/time.Millisecond) {
 		t.Errorf("TCP_USER_TIMEOUT of the connections to %s: %v, want %v", nodes[1].addr, got, deadAfter)
