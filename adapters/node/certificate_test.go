@@ -12,6 +12,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/internal/base/virtual"
 	"github.com/omnirelay/leadership/internal/node/nodecert"
 )
 
@@ -36,7 +37,7 @@ func (l *lines) String() string {
 // A certificate is complained of every day of its last week, and when it has expired, until it is replaced.
 func TestACertificateThatEnds(t *testing.T) {
 	dir := t.TempDir()
-	synctest.Test(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		ca, err := transport.NewAuthorityUntil("demo", time.Now().Add(59*24*time.Hour))
 		if err != nil {
 			t.Fatal(err)

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	corestore "github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/base/virtual"
 )
 
 // answering is a store that answers everything.
@@ -23,7 +23,7 @@ func (a *answering) Close() error { a.closed = true; return nil }
 // A store that comes up later is used then; until then each call is answered in its
 // time, with the reason.
 func TestStoreMayComeUpLater(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		start, s := time.Now(), &answering{}
 		l := &lateStore{there: make(chan struct{}), open: func(context.Context) (Store, error) {
 			if time.Since(start) < 10*time.Second {
@@ -55,7 +55,7 @@ func TestStoreMayComeUpLater(t *testing.T) {
 
 // A store that turns out unfit ends the node, with the reason.
 func TestUnfitStoreIsRefusedLater(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
 		tries := 0
 		l := &lateStore{there: make(chan struct{}), open: func(context.Context) (Store, error) {
 			if tries++; tries < 3 {

@@ -27,6 +27,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core/coretest"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/base/virtual"
 )
 
 var (
@@ -232,28 +233,29 @@ func (s *memoryStore) Do(_ context.Context, c *store.Call) *store.Reply {
 func (s *memoryStore) Close() error { s.closed = true; return nil }
 
 func TestAFailureEndsRunAndIsReported(t *testing.T) {
-	noLeaks(t)
-	c, s, elected := configs(t, "a")[0], &memoryStore{model: coretest.NewStore()}, make(chan client.Token, 100)
-	useRedis(c)
-	n := start(t, c, node.WithStore(func(context.Context, *config.Config, *slog.Logger) (node.Store, error) { return s, nil }))
-	if err := errors.Join(n.WaitReady(patient(t)), n.Err()); err != nil {
-		t.Fatal(err)
-	}
-	result := campaign(t, n, elected)
-	receive(t, elected)
-
-	s.mu.Lock()
-	s.unfit = true
-	s.mu.Unlock()
-	receive(t, n.Done())
-	for call, err := range map[string]error{"Err": n.Err(), "Close": n.Close(), "Run": receive(t, result), "WaitReady": n.WaitReady(t.Context()), "Reload": n.Reload(c)} {
-		if err == nil || !strings.Contains(err.Error(), "fsync is off") {
-			t.Errorf("%s returned %v", call, err)
+	virtual.Test(t, func(t *testing.T) {
+		c, s, elected := configs(t, "a")[0], &memoryStore{model: coretest.NewStore()}, make(chan client.Token, 100)
+		useRedis(c)
+		n := start(t, c, on(newNetwork(t)), node.WithStore(func(context.Context, *config.Config, *slog.Logger) (node.Store, error) { return s, nil }))
+		if err := errors.Join(n.WaitReady(patient(t)), n.Err()); err != nil {
+			t.Fatal(err)
 		}
-	}
-	if !s.closed {
-		t.Error("the store is still open")
-	}
+		result := campaign(t, n, elected)
+		receive(t, elected)
+
+		s.mu.Lock()
+		s.unfit = true
+		s.mu.Unlock()
+		receive(t, n.Done())
+		for call, err := range map[string]error{"Err": n.Err(), "Close": n.Close(), "Run": receive(t, result), "WaitReady": n.WaitReady(t.Context()), "Reload": n.Reload(c)} {
+			if err == nil || !strings.Contains(err.Error(), "fsync is off") {
+				t.Errorf("%s returned %v", call, err)
+			}
+		}
+		if !s.closed {
+			t.Error("the store is still open")
+		}
+	})
 }
 
 func TestWaitReadySaysWhatIsMissing(t *testing.T) {
@@ -266,28 +268,32 @@ func TestWaitReadySaysWhatIsMissing(t *testing.T) {
 }
 
 func TestReloadChangesAccess(t *testing.T) {
-	c := configs(t, "a")[0]
-	n := start(t, c)
-	if err := n.WaitReady(patient(t)); err != nil {
-		t.Fatal(err)
-	}
-	web := &http.Client{Transport: &http.Transport{TLSClientConfig: must(transport.TrustOnly(c.TLS.CA, "test")), DisableKeepAlives: true}}
-	anonymousMayRead := func() bool {
-		response, err := web.Do(must(http.NewRequestWithContext(patient(t), http.MethodGet, "https://"+n.Listeners().HTTP+"/control/leaders", nil)))
-		if err != nil {
+	virtual.Test(t, func(t *testing.T) {
+		c := configs(t, "a")[0]
+		network := newNetwork(t)
+		n := start(t, c, on(network))
+		if err := n.WaitReady(patient(t)); err != nil {
 			t.Fatal(err)
 		}
-		defer response.Body.Close()
-		return response.StatusCode != http.StatusUnauthorized
-	}
-	c.Access.AnonymousRead, c.Limits.Burst = true, -1
-	if err := n.Reload(c); !errors.As(err, new(config.Problems)) || anonymousMayRead() {
-		t.Errorf("an invalid configuration was applied: %v", err)
-	}
-	c.Limits.Burst = 100
-	if err := n.Reload(c); err != nil || !anonymousMayRead() {
-		t.Errorf("the configuration was not applied: %v", err)
-	}
+		web := &http.Client{Transport: &http.Transport{TLSClientConfig: must(transport.TrustOnly(c.TLS.CA, "test")), DisableKeepAlives: true,
+			DialContext: network.Transport("caller").DialContext}}
+		anonymousMayRead := func() bool {
+			response, err := web.Do(must(http.NewRequestWithContext(patient(t), http.MethodGet, "https://"+n.Listeners().HTTP+"/control/leaders", nil)))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer response.Body.Close()
+			return response.StatusCode != http.StatusUnauthorized
+		}
+		c.Access.AnonymousRead, c.Limits.Burst = true, -1
+		if err := n.Reload(c); !errors.As(err, new(config.Problems)) || anonymousMayRead() {
+			t.Errorf("an invalid configuration was applied: %v", err)
+		}
+		c.Limits.Burst = 100
+		if err := n.Reload(c); err != nil || !anonymousMayRead() {
+			t.Errorf("the configuration was not applied: %v", err)
+		}
+	})
 }
 
 func TestOnlyAllstoresLinksStoreClients(t *testing.T) {

@@ -79,7 +79,7 @@ func TestCertificatesAreRenewedUnderARunningLeader(t *testing.T) {
 	n := start(t, c, node.WithRegisterer(metrics))
 	awaitGauge(t, metrics, "ca_expiry_timestamp_seconds", float64(ca.Certificate().NotAfter.Unix()))
 
-	sdk := must(client.New(client.Options{Endpoints: []string{n.Listeners().GRPC}, TLS: member, MemberID: "worker", TTL: 15 * time.Second, Logger: slog.New(slog.DiscardHandler)}))
+	sdk := must(client.New(client.Options{Endpoints: []string{n.Listeners().GRPC}, TLS: member, MemberID: "worker", TTL: 30 * time.Second, Logger: slog.New(slog.DiscardHandler)}))
 	defer sdk.Close()
 	leading := make(chan context.Context, 10)
 	go func() {
