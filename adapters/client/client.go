@@ -13,6 +13,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/clock"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/lease"
+	"github.com/omnirelay/leadership/internal/base/wallclock"
 )
 
 // Token identifies one leadership. Its Fence field is the fencing token.
@@ -164,7 +165,7 @@ func (c *Client) Holds(scope string) (Token, bool) {
 
 // dated adds when a leadership ends unless the lease is renewed before. mu is held.
 func (c *Client) dated(t Token, now core.Time) Token {
-	t.ExpiresAtWall = time.Now().Add(c.member.Until(now).Sub(now)).UnixNano()
+	t.ExpiresAtWall = wallclock.Now(c.clock).Add(c.member.Until(now).Sub(now)).UnixNano()
 	return t
 }
 

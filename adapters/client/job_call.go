@@ -17,6 +17,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/lease"
 	"github.com/omnirelay/leadership/internal/base/backoff"
+	"github.com/omnirelay/leadership/internal/base/wallclock"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -89,10 +90,11 @@ func (j *jobCall) do(ctx context.Context) error {
 
 // awaitPeriod derives the key from the clock, and waits if the period has not quite begun. It returns false if ctx ends first.
 func (j *jobCall) awaitPeriod(ctx context.Context) bool {
-	start := j.Period.current(time.Now())
+	now := wallclock.Now(j.client.clock)
+	start := j.Period.current(now)
 	j.run = JobRun{Key: start.Format(time.RFC3339Nano), PeriodStart: start}
 	j.period, j.schedule = durationpb.New(j.Period.length()), j.Period.String()
-	return backoff.Sleep(ctx, max(time.Until(start), 0))
+	return backoff.Sleep(ctx, max(start.Sub(now), 0))
 }
 
 // campaign returns when the key has run or ctx has ended.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/internal/base/wallclock"
 )
 
 // ExpiresAt estimates when a session expires unless it is renewed, in Unix nanoseconds. The estimate is
@@ -19,7 +20,7 @@ func (h *Host) ExpiresAt(id core.SessionID) (wall int64) {
 // expiresAt is ExpiresAt for who holds mu.
 func (h *Host) expiresAt(id core.SessionID) (wall int64) {
 	now := h.clock.Now()
-	return time.Now().Add(h.replica.ExpiresAt(now, id).Sub(now)).UnixNano()
+	return wallclock.Now(h.clock).Add(h.replica.ExpiresAt(now, id).Sub(now)).UnixNano()
 }
 
 // Poll returns up to limit further items of a subscription. Call it again when [Host.Changed] fires, or at

@@ -3,11 +3,11 @@ package host
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/lease"
 	"github.com/omnirelay/leadership/core/log"
+	"github.com/omnirelay/leadership/internal/base/wallclock"
 )
 
 // withMember calls f with the own member, under its lock, unless there is none or the loop has ended.
@@ -112,7 +112,7 @@ func (h *Host) Holds(scope string) (core.Token, bool) {
 	now := h.clock.Now()
 	t, holds := h.member.Holds(scope, now)
 	if holds {
-		t.ExpiresAtWall = time.Now().Add(h.member.Until(now).Sub(now)).UnixNano()
+		t.ExpiresAtWall = wallclock.Now(h.clock).Add(h.member.Until(now).Sub(now)).UnixNano()
 	}
 	return t, holds
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/base/wallclock"
 )
 
 // world is what core's drive sees of the host.
@@ -20,7 +21,7 @@ func (w *world) Drain() []log.Input {
 }
 
 func (w *world) Now() core.Time { return w.h.clock.Now() }
-func (w *world) Wall() int64    { return time.Now().UnixNano() }
+func (w *world) Wall() int64    { return wallclock.Now(w.h.clock).UnixNano() }
 
 // Emit hands out what a step of the replica made true. Nothing here blocks.
 func (w *world) Emit(e replica.Emission) {

@@ -15,6 +15,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/adapters/clock"
 	"github.com/omnirelay/leadership/adapters/host"
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/core"
@@ -53,6 +54,7 @@ type Copy struct {
 	Client *client.Client
 
 	logger *slog.Logger
+	clock  clock.Source // nil: the machine's
 	store  *watchedStore
 	host   *host.Host
 	front  *front
@@ -67,7 +69,7 @@ func Start(ctx context.Context, o Options) (_ *Copy, err error) {
 	m := &o.Member
 	m.TTL, m.Logger = cmp.Or(m.TTL, DefaultTTL), cmp.Or(m.Logger, slog.Default())
 	o.Logger = cmp.Or(o.Logger, m.Logger)
-	c := &Copy{logger: o.Logger, store: newWatchedStore(o.Logger)}
+	c := &Copy{logger: o.Logger, clock: m.Clock, store: newWatchedStore(o.Logger)}
 	c.life, c.end = context.WithCancelCause(context.Background())
 	id := core.NodeID(rand.Uint64() | 1)
 	c.host, err = host.New(host.Options{

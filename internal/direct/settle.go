@@ -9,6 +9,7 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/internal/base/backoff"
+	"github.com/omnirelay/leadership/internal/base/wallclock"
 )
 
 // Settle waits out the leases that no running copy has ended, and reports whether it did so before ctx ended. Only a
@@ -41,7 +42,7 @@ func (c *Copy) overdue() (numbers map[core.SessionID]uint64, longest time.Durati
 	c.host.View(func(g *registry.Registry, _ replica.Status) {
 		longest = g.LongestLease()
 		for _, s := range g.Sessions() {
-			if r := c.store.renewal(s.ID); time.Since(time.Unix(0, r.WallNs)) > s.TTL {
+			if r := c.store.renewal(s.ID); wallclock.Now(c.clock).Sub(time.Unix(0, r.WallNs)) > s.TTL {
 				numbers[s.ID] = r.Number
 			}
 		}
