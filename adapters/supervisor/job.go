@@ -11,6 +11,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/clock"
+	"github.com/omnirelay/leadership/internal/base/runenv"
 )
 
 var (
@@ -93,7 +94,8 @@ type Job struct {
 	// Note receives progress messages for the user. It must not be nil.
 	Note func(text string)
 
-	start func(Command, schedule) (*child, error) // replaced by tests; nil means start
+	start    func(Command, schedule) (*child, error) // replaced by tests; nil means start
+	boottime func() int64                            // replaced by tests; nil means the kernel's
 }
 
 // Validate returns an error if the job's durations are negative or do not fit into the TTL.
@@ -127,6 +129,9 @@ func (j *Job) Validate() error {
 func (j *Job) Run(ctx context.Context) (code int, err error) {
 	if err := j.Validate(); err != nil {
 		return 0, err
+	}
+	if m := runenv.From(ctx); m != nil {
+		j = j.on(m)
 	}
 	c := j.campaign(ctx)
 	e, err := j.awaitElection(c)
@@ -225,9 +230,17 @@ func (j *Job) awaitElection(c *campaign) (election, error) {
 // tick is how often the fuse is told how long the lease is by now.
 func (j *Job) tick() time.Duration { return max(j.TTL/20, 5*time.Millisecond) }
 
+// now reads the clock of the schedules.
+func (j *Job) now() int64 {
+	if j.boottime != nil {
+		return j.boottime()
+	}
+	return clock.Boottime()
+}
+
 // left is the schedule of what is left of a leadership; false: nothing is.
 func (j *Job) left(t client.Token) (schedule, bool) {
-	now := clock.Boottime() // before the lease is asked for
+	now := j.now() // before the lease is asked for
 	for _, h := range j.Client.Held() {
 		if h.Scope == t.Scope && h.Fence == t.Fence {
 			return scheduleOf(now, h.Remaining, j.Margin, j.Grace), true

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/adapters/clock"
 )
 
 // leading is the time from the start of a command to the death of all its descendants.
@@ -184,7 +183,7 @@ func (l *leading) verdict() (int, error) {
 		return 0, fmt.Errorf("%w: %w", ErrLost, l.lost)
 	case l.ended:
 		return l.code, nil
-	case clock.Boottime() >= l.last.KillAt:
+	case l.job.now() >= l.last.KillAt:
 		return 0, fmt.Errorf("%w: %w", ErrLost, client.ErrLeaseLapsed)
 	}
 	return 0, fmt.Errorf("the command was killed because a helper process died; do not kill %s", helpers)

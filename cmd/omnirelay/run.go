@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -10,7 +9,6 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
-	"strings"
 	"syscall"
 	"time"
 
@@ -20,17 +18,8 @@ import (
 	"github.com/omnirelay/leadership/adapters/commandline"
 	"github.com/omnirelay/leadership/adapters/supervisor"
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/internal/meshrun"
 	"github.com/omnirelay/leadership/internal/witness"
-)
-
-// Exit codes of mesh run, besides those of every command. Those from 64 on follow sysexits(3).
-const (
-	exitLost        = 3  // leadership was lost before CMD had ended
-	exitUnavailable = 69 // not elected, and no other leader is known
-	exitLimited     = 71 // not elected because of a limit of the cluster
-	exitNotRecorded = 74 // CMD succeeded, but the cluster has not confirmed the record
-	exitBusy        = 75 // another process leads, and --no-wait was given
 )
 
 // exitCode is an error that settles the exit code. Without a cause nothing is printed.
@@ -42,31 +31,19 @@ type exitCode struct {
 func (e *exitCode) Error() string { return fmt.Sprint(e.cause) }
 func (e *exitCode) Unwrap() error { return e.cause }
 
-const (
-	// runTTL is as long as the default maxElectionWindow allows, so that a command survives short network outages.
-	// The client raises it for a cluster that needs more.
-	runTTL = 4 * time.Second
-	// longGraceTTL is the default for a --grace that does not fit into runTTL.
-	longGraceTTL = 5 * time.Second
-	// minRunTTL leaves a tenth of a second for the killing.
-	minRunTTL = time.Second
-	// noWaitTimeout is how long --no-wait waits for the cluster. It outlasts the election of a registrar.
-	noWaitTimeout = 10 * time.Second
-)
+// minRunTTL leaves a tenth of a second for the killing.
+const minRunTTL = time.Second
 
 // runCommand is `mesh run`.
 type runCommand struct {
-	asker                    asker // for completion and hints
-	member                   client.Options
-	job                      jobFlags
-	scope, zone              string
-	priority                 int32
-	isolation                commandline.Choice
-	grace, stopWithin, limit time.Duration
-	waited                   time.Duration // the part of limit that opening a store has taken
-	verbose, quiet, noWait   bool
-	noWitness                bool
-	witness                  *supervisor.Witness
+	asker              asker // for completion and hints
+	member             client.Options
+	job                jobFlags
+	plan               meshrun.Run
+	zone               string
+	isolation          commandline.Choice
+	verbose, noWitness bool
+	witness            *supervisor.Witness
 }
 
 func newRunCommand() *cobra.Command {
@@ -106,15 +83,15 @@ Exit codes:
 	}
 	cmd.Flags().SetInterspersed(false) // what follows CMD is CMD's
 	f := cmd.Flags()
-	f.StringVar(&r.scope, "scope", "", "scope to lead; it is declared if it does not exist")
-	f.BoolVar(&r.noWait, "no-wait", false, "exit with 75 at once if another process leads")
-	f.BoolVarP(&r.quiet, "quiet", "q", false, "print progress and warnings only if the run fails; CMD's output is not affected")
+	f.StringVar(&r.plan.Job.Scope.ID, "scope", "", "scope to lead; it is declared if it does not exist")
+	f.BoolVar(&r.plan.Job.Scope.NoWait, "no-wait", false, "exit with 75 at once if another process leads")
+	f.BoolVarP(&r.plan.Quiet, "quiet", "q", false, "print progress and warnings only if the run fails; CMD's output is not affected")
 	f.StringVar(&r.member.Address, "address", "", "host:port at which CMD accepts requests, published to clients that look up the leader")
-	f.Int32Var(&r.priority, "priority", 0, "election priority; the candidate with the highest priority wins")
-	f.DurationVar(&r.limit, "timeout", 0, "how long to wait to be elected (default: no limit, or 10s with --no-wait)")
-	f.DurationVar(&r.member.TTL, "ttl", runTTL, "lease duration, at least 1s: another member can be elected this long after the last renewal; without this flag, at least the cluster's safe TTL")
-	f.DurationVar(&r.grace, "grace", 0, "time between SIGTERM and SIGKILL when the lease cannot be renewed (default a fifth of the TTL)")
-	f.DurationVar(&r.stopWithin, "stop-within", 10*time.Second, "time between SIGTERM and SIGKILL in a handover, unless the operator's --within ends sooner, and for processes that CMD leaves behind")
+	f.Int32Var(&r.plan.Job.Scope.Priority, "priority", 0, "election priority; the candidate with the highest priority wins")
+	f.DurationVar(&r.plan.Timeout, "timeout", 0, "how long to wait to be elected (default: no limit, or 10s with --no-wait)")
+	f.DurationVar(&r.member.TTL, "ttl", meshrun.DefaultTTL, "lease duration, at least 1s: another member can be elected this long after the last renewal; without this flag, at least the cluster's safe TTL")
+	f.DurationVar(&r.plan.Grace, "grace", 0, "time between SIGTERM and SIGKILL when the lease cannot be renewed (default a fifth of the TTL)")
+	f.DurationVar(&r.plan.StopWithin, "stop-within", 10*time.Second, "time between SIGTERM and SIGKILL in a handover, unless the operator's --within ends sooner, and for processes that CMD leaves behind")
 	f.Var(&r.isolation, "isolation", "how to track CMD's descendants; auto is cgroup or none, and pidns hides other processes from CMD; see docs/build/mesh-run.md")
 	f.BoolVar(&r.noWitness, "no-witness", false, "if this process is killed, make the successor wait for the lease instead of only for CMD's death")
 	f.BoolVarP(&r.verbose, "verbose", "v", false, "log session events to standard error")
@@ -144,7 +121,7 @@ func (r *runCommand) check(cmd *cobra.Command, args []string) error {
 	if ttl := r.member.TTL; ttl < minRunTTL || ttl > core.MaxTTL {
 		return fmt.Errorf("--ttl %v: must be %v to %v", ttl, minRunTTL, core.MaxTTL)
 	}
-	if r.limit < 0 || r.grace < 0 || r.stopWithin < 0 {
+	if r.plan.Timeout < 0 || r.plan.Grace < 0 || r.plan.StopWithin < 0 {
 		return errors.New("--timeout, --grace and --stop-within must not be negative")
 	}
 	if zone, given := r.member.Labels[zoneLabel]; given && r.zone != "" && zone != r.zone {
@@ -160,7 +137,6 @@ func (r *runCommand) labels() map[string]string {
 	if r.zone != "" {
 		labels[zoneLabel] = r.zone
 	}
-	labels[registry.ExitsOnHandoverLabel] = "true"
 	return labels
 }
 
@@ -168,18 +144,22 @@ func (r *runCommand) run(cmd *cobra.Command, args []string) error {
 	if err := r.check(cmd, args); err != nil {
 		return err
 	}
-	r.member.RaiseTTL = !cmd.Flags().Changed("ttl")
-	if r.member.RaiseTTL && r.grace > runTTL/2-runTTL/10 {
-		r.member.TTL = longGraceTTL
+	if cmd.Flags().Changed("ttl") {
+		r.plan.TTL = r.member.TTL
 	}
-	if r.noWait {
-		r.limit = cmp.Or(r.limit, noWaitTimeout)
+	job := &r.plan.Job
+	if job.Scope.NoWait && cmd.Flags().Changed("timeout") {
+		r.plan.Timeout = cmp.Or(r.plan.Timeout, meshrun.NoWaitTimeout)
 	}
-	notes := &runNotes{out: cmd.ErrOrStderr(), quiet: r.quiet}
+	job.Key, job.Period, job.Attempts, job.MaxRunTime = r.job.key, r.job.period, r.job.attempts, r.job.maxRunTime
+	notes := &runNotes{out: cmd.ErrOrStderr(), quiet: r.plan.Quiet}
+	r.plan.Note, r.plan.Hint = notes.add, r.asker.hint
 	err := r.supervise(cmd, args, notes.add)
-	var exit *exitCode
-	if r.quiet && errors.As(err, &exit) && exit.code == exitBusy && exit.cause != nil {
-		return &exitCode{code: exitBusy} // this is routine on all hosts but one, and cron would send mail
+	if exit, settled := errors.AsType[*meshrun.Exit](err); settled {
+		if r.plan.Quiet && exit.Code == meshrun.ExitBusy && exit.Cause != nil {
+			return &exitCode{code: exit.Code} // this is routine on all hosts but one, and cron would send mail
+		}
+		err = &exitCode{code: exit.Code, cause: exit.Cause}
 	}
 	if err != nil {
 		notes.flush()
@@ -203,7 +183,7 @@ func (r *runCommand) supervise(cmd *cobra.Command, args []string, note func(text
 		note(site.Warning)
 	}
 	if cmd.Context().Err() != nil && len(signals) == 0 { // the signal came before it could be forwarded
-		return &exitCode{code: 128 + int(syscall.SIGTERM)}
+		return meshrun.Signalled(syscall.SIGTERM)
 	}
 	c, err := r.stand(cmd, note)
 	defer r.witness.Close()
@@ -211,30 +191,8 @@ func (r *runCommand) supervise(cmd *cobra.Command, args []string, note func(text
 		return err
 	}
 	defer c.Close() // its session would expire all the same
-	ttl := r.member.TTL
-	job := &supervisor.Job{
-		Client: c, Scope: client.Scope{ID: r.scope, Priority: r.priority, NoWait: r.noWait},
-		Key: r.job.key, Schedule: r.job.period, Attempts: r.job.attempts, MaxRunTime: r.job.maxRunTime,
-		TTL: ttl, Margin: ttl / 10, Grace: cmp.Or(r.grace, ttl/5), StopWithin: r.stopWithin,
-		WaitFor: r.limit - r.waited, Signals: signals, Note: note, Witness: r.witness,
-		Command: supervisor.Command{Args: args, Env: os.Environ(), Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Site: site},
-	}
-	code, err := job.Run(context.WithoutCancel(cmd.Context())) // signals are the command's
-	if err == nil && code != 0 && (r.quiet || r.job.recorded()) {
-		note(fmt.Sprintf("the command failed with exit code %d", code)) // cron's mail does not show the code
-	}
-	return r.result(code, withoutMethodName(err))
-}
-
-// withoutMethodName removes the name of the SDK's method from an error, because the user of a command did not call it.
-func withoutMethodName(err error) error {
-	if cause := errors.Unwrap(err); cause != nil {
-		switch strings.TrimSuffix(err.Error(), cause.Error()) {
-		case "client: RunJob: ", "client: Run: ":
-			return cause
-		}
-	}
-	return err
+	command := supervisor.Command{Args: args, Env: os.Environ(), Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Site: site}
+	return r.plan.Supervise(cmd.Context(), c, command, signals, r.witness)
 }
 
 // stand makes this process a candidate, with what the flags leave out from the cluster file.
@@ -274,10 +232,8 @@ func (r *runCommand) stand(cmd *cobra.Command, note func(text string)) (*client.
 
 // completeMember sets the options that do not depend on where the registry is, and starts the witness.
 func (r *runCommand) completeMember(cmd *cobra.Command, o *client.Options, sharedWitness string, note func(text string)) {
-	o.Grace = r.stopWithin + o.TTL // the scope is held until CMD is dead
-	o.UnsignedTokens = true
 	o.Labels = r.labels()
-	o.OnWaiting = func(w client.Waiting) { note(w.String()) }
+	*o = r.plan.Member(*o)
 	o.Logger = slog.New(shortTTLHandler(note))
 	if r.verbose {
 		o.Logger = slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil))
@@ -291,45 +247,4 @@ func (r *runCommand) completeMember(cmd *cobra.Command, o *client.Options, share
 	if err != nil {
 		note("if this process is killed, its successor waits for the lease, because no witness could be started: " + err.Error())
 	}
-}
-
-// result is the exit code of how the job ended.
-func (r *runCommand) result(code int, err error) error {
-	var late *supervisor.NotElected
-	var interrupted *supervisor.Interrupted
-	switch {
-	case err == nil && code == 0:
-		return nil
-	case err == nil:
-		return &exitCode{code: code}
-	case errors.Is(err, supervisor.ErrLost):
-		return &exitCode{code: exitLost, cause: err}
-	case errors.Is(err, client.ErrBusy):
-		return &exitCode{code: exitBusy, cause: err}
-	case errors.Is(err, client.ErrNotRecorded):
-		return &exitCode{code: exitNotRecorded, cause: err}
-	case r.jobResult(err) != nil:
-		return r.jobResult(err)
-	case errors.As(err, &late):
-		return r.notElected(late.Why)
-	case errors.As(err, &interrupted):
-		if s, ok := interrupted.Signal.(syscall.Signal); ok {
-			return &exitCode{code: 128 + int(s)}
-		}
-	}
-	return err
-}
-
-// notElected returns the exit code for what kept this process from being elected within --timeout.
-func (r *runCommand) notElected(why client.Waiting) error {
-	code, advice := exitUnavailable, "; "+r.asker.hint("status")+" checks the cluster"
-	switch {
-	case why.Obstacle == client.Led && r.noWait:
-		code, advice = exitBusy, ""
-	case why.Obstacle == client.Led:
-		code, advice = exitTimedOut, ""
-	case why.Obstacle == client.Limited:
-		code, advice = exitLimited, ""
-	}
-	return &exitCode{code: code, cause: fmt.Errorf("%w: not elected to lead %s within %v: %s%s", errTimedOut, r.scope, r.limit, why.Detail, advice)}
 }

@@ -12,13 +12,6 @@ import (
 	"github.com/omnirelay/leadership/core"
 )
 
-// Exit codes of mesh run for jobs. The first two follow those of sysexits(3), and the last is that of timeout(1).
-const (
-	exitSuperseded = 79
-	exitNoAttempts = 80
-	exitRunTooLong = 124
-)
-
 // jobFlags are the flags of `mesh run` that make its command a job.
 type jobFlags struct {
 	key, every, zone string
@@ -68,22 +61,5 @@ func (j *jobFlags) parsePeriod() error {
 		return fmt.Errorf("--time-zone %.64q: unknown time zone; use a name such as Europe/Berlin or UTC, and the same on every host", j.zone)
 	}
 	j.period = period
-	return nil
-}
-
-// recorded reports whether the command is a job.
-func (j *jobFlags) recorded() bool { return j.key != "" || j.every != "" }
-
-// jobResult returns the exit code and the remedy for an error that only a job can have, and else nil.
-func (r *runCommand) jobResult(err error) *exitCode {
-	switch {
-	case errors.Is(err, client.ErrSuperseded):
-		return &exitCode{code: exitSuperseded, cause: err}
-	case errors.Is(err, client.ErrNoAttemptsLeft):
-		forget := r.asker.hint("mesh", "jobs", "forget", "--scope", r.scope, "KEY")
-		return &exitCode{code: exitNoAttempts, cause: fmt.Errorf("%w; raise --attempts, or reset the count with %s", err, forget)}
-	case errors.Is(err, client.ErrRunTooLong):
-		return &exitCode{code: exitRunTooLong, cause: fmt.Errorf("%w (--max-run-time)", err)}
-	}
 	return nil
 }

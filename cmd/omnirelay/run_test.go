@@ -4,12 +4,13 @@ import (
 	"testing"
 
 	"github.com/omnirelay/leadership/adapters/config"
+	"github.com/omnirelay/leadership/internal/meshrun"
 )
 
 // With default settings, no failure of a mesh run may count as a breach of the SLA.
 func TestTheDefaultTTLFitsTheDefaultElectionWindow(t *testing.T) {
 	c := config.Default()
-	c.Join, c.LeaseDuration = true, runTTL // Join includes the failures of the registrar
+	c.Join, c.LeaseDuration = true, meshrun.DefaultTTL // Join includes the failures of the registrar
 	for _, gap := range c.Gaps() {
 		t.Logf("%s: at most %v", gap.Cause, gap.Sum.Worst)
 		if gap.Sum.Worst > c.MaxElectionWindow {

@@ -1,0 +1,83 @@
+// Package meshrun makes the decisions of omnirelay mesh run: its defaults, how long it waits for a store and for an
+// election, and its exit code. The command adds the flags, the credentials, the signals and the witness.
+package meshrun
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"time"
+
+	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/adapters/supervisor"
+	"github.com/omnirelay/leadership/core/registry"
+)
+
+const (
+	// DefaultTTL is as long as the default maxElectionWindow allows, so that a command survives short network outages.
+	// The client raises it for a cluster that needs more.
+	DefaultTTL = 4 * time.Second
+	// longGraceTTL is the default for a --grace that does not fit into DefaultTTL.
+	longGraceTTL = 5 * time.Second
+	// NoWaitTimeout is how long --no-wait waits for the cluster. It outlasts the election of a registrar.
+	NoWaitTimeout = 10 * time.Second
+)
+
+// Run is one start of mesh run. A zero duration means that its flag was not given.
+type Run struct {
+	Job                             client.Job // without a key or a period, the command is a service
+	TTL, Grace, StopWithin, Timeout time.Duration
+	Quiet                           bool
+	// Note receives progress messages.
+	Note func(text string)
+	// Hint returns the command line of another omnirelay command on the same registry.
+	Hint func(words ...string) string
+
+	waited time.Duration // the part of the timeout that opening a store has taken
+}
+
+func (r *Run) ttl() time.Duration {
+	if r.Grace > DefaultTTL/2-DefaultTTL/10 {
+		return cmp.Or(r.TTL, longGraceTTL)
+	}
+	return cmp.Or(r.TTL, DefaultTTL)
+}
+
+// limit is how long to wait for the election, or 0 for no limit.
+func (r *Run) limit() time.Duration {
+	if r.Job.Scope.NoWait {
+		return cmp.Or(r.Timeout, NoWaitTimeout)
+	}
+	return r.Timeout
+}
+
+// Member returns o with the settings that the run's client needs.
+func (r *Run) Member(o client.Options) client.Options {
+	o.TTL, o.RaiseTTL = r.ttl(), r.TTL == 0
+	o.Grace = r.StopWithin + o.TTL // the scope is held until the command is dead
+	o.UnsignedTokens = true
+	labels := map[string]string{}
+	maps.Copy(labels, o.Labels)
+	labels[registry.ExitsOnHandoverLabel] = "true"
+	o.Labels = labels
+	o.OnWaiting = func(w client.Waiting) { r.Note(w.String()) }
+	return o
+}
+
+// Supervise campaigns with c, and runs the command once it is elected. It returns nil for exit code 0, an *[Exit], or
+// another error for exit code 1. The end of ctx does not stop it, because signals are for the command.
+func (r *Run) Supervise(ctx context.Context, c *client.Client, command supervisor.Command, signals <-chan os.Signal, w *supervisor.Witness) error {
+	ttl := r.ttl()
+	job := &supervisor.Job{
+		Client: c, Scope: r.Job.Scope, Key: r.Job.Key, Schedule: r.Job.Period, Attempts: r.Job.Attempts, MaxRunTime: r.Job.MaxRunTime,
+		TTL: ttl, Margin: ttl / 10, Grace: cmp.Or(r.Grace, ttl/5), StopWithin: r.StopWithin,
+		WaitFor: r.limit() - r.waited, Signals: signals, Note: r.Note, Witness: w, Command: command,
+	}
+	code, err := job.Run(context.WithoutCancel(ctx))
+	if err == nil && code != 0 && (r.Quiet || r.Job.Key != "" || r.Job.Period != client.Period{}) {
+		r.Note(fmt.Sprintf("the command failed with exit code %d", code)) // cron's mail does not show the code
+	}
+	return r.result(code, withoutMethodName(err))
+}

@@ -1,0 +1,58 @@
+package meshrun
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/base/backoff"
+	"github.com/omnirelay/leadership/internal/direct"
+)
+
+// OpenStore makes this process a copy in direct mode. It waits for an unreachable store as it would for a cluster. The end
+// of ctx counts as SIGTERM.
+func (r *Run) OpenStore(ctx context.Context, start func(context.Context) (*direct.Copy, error)) (*client.Client, error) {
+	limited, began := ctx, time.Now()
+	if r.limit() > 0 {
+		var cancel context.CancelFunc
+		limited, cancel = context.WithTimeout(ctx, r.limit())
+		defer cancel()
+	}
+	c, err := r.awaitStore(limited, start)
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return nil, Signalled(syscall.SIGTERM)
+	case err != nil:
+		return nil, err
+	case r.Timeout > 0:
+		c.Settle(limited)
+		r.waited = min(time.Since(began), r.Timeout-r.Timeout/10) // the rest is enough for an election, or to say what prevents it
+	default:
+		c.Settle(ctx) // --no-wait must not take a dead leader for a live one, however long its TTL is
+	}
+	return c.Client, nil
+}
+
+// awaitStore starts a copy, and tries again until ctx ends unless the settings are wrong.
+func (r *Run) awaitStore(ctx context.Context, start func(context.Context) (*direct.Copy, error)) (*direct.Copy, error) {
+	var cause error
+	for {
+		c, err := start(ctx)
+		if err == nil || store.IsUnfit(err) || strings.Contains(err.Error(), "x509: ") { // gRPC keeps only the text of a certificate's error
+			return c, err
+		}
+		if cause == nil && ctx.Err() == nil {
+			r.Note("waiting for the store " + err.Error())
+		}
+		if cause == nil || ctx.Err() == nil {
+			cause = err
+		}
+		if !backoff.Sleep(ctx, backoff.Jitter(time.Second/2)) {
+			return nil, &Exit{ExitUnavailable, fmt.Errorf("timed out: %w", cause)}
+		}
+	}
+}
