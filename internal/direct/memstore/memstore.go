@@ -1,0 +1,175 @@
+// Package memstore is a store in memory that the copies of a test share in virtual time. It can be away, restart, lose
+// writes and come back empty. Only tests use it.
+package memstore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/omnirelay/leadership/adapters/stores"
+	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/base/backoff"
+)
+
+// Reach says what happens to requests and replies.
+type Reach int
+
+// The values of [Reach].
+const (
+	Up       Reach = iota
+	Refusing       // they fail at once
+	Silent         // they wait
+)
+
+// Store is the server. It is safe for concurrent use.
+type Store struct {
+	notifies bool
+
+	mu       sync.Mutex
+	cells    *store.Memory
+	starts   int
+	reach    Reach
+	changed  chan struct{} // closed when a reach changes
+	watchers map[chan struct{}]struct{}
+}
+
+// New returns an empty store. Without notifications, it is like a database behind a pooler.
+func New(notifies bool) *Store {
+	s := &Store{notifies: notifies, changed: make(chan struct{}), watchers: map[chan struct{}]struct{}{}}
+	s.Restart(&store.Memory{})
+	return s
+}
+
+// Backup returns a copy of the data.
+func (s *Store) Backup() *store.Memory {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.cells.Clone()
+}
+
+// Restart gives the server a new identity, and replaces its data unless data is nil.
+func (s *Store) Restart(data *store.Memory) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if data != nil {
+		s.cells = data
+	}
+	s.starts++
+	s.cells.Identity = fmt.Sprint("server-", s.starts)
+}
+
+// Set changes the reach of the store for all links.
+func (s *Store) Set(r Reach) { s.set(&s.reach, r) }
+
+func (s *Store) set(reach *Reach, to Reach) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	*reach = to
+	close(s.changed)
+	s.changed = make(chan struct{})
+}
+
+// Link is the connection of one process, and its driver.
+type Link struct {
+	store     *Store
+	roundTrip time.Duration
+	reach     Reach // guarded by the store's mu
+}
+
+// Link returns a connection on which each call takes roundTrip.
+func (s *Store) Link(roundTrip time.Duration) *Link { return &Link{store: s, roundTrip: roundTrip} }
+
+// Set changes the reach of this link alone.
+func (l *Link) Set(r Reach) { l.store.set(&l.reach, r) }
+
+// Open opens the log of a registry in direct mode.
+func (l *Link) Open(ctx context.Context) (*stores.Log, error) {
+	return stores.Open(ctx, l, store.DirectCluster)
+}
+
+// travel carries one message, and calls arrive with the store locked.
+func (l *Link) travel(ctx context.Context, arrive func()) error {
+	s := l.store
+	for live := backoff.Sleep(ctx, l.roundTrip/2); live; live = ctx.Err() == nil {
+		s.mu.Lock()
+		reach, changed := max(s.reach, l.reach), s.changed
+		if reach == Up {
+			arrive()
+		}
+		s.mu.Unlock()
+		switch reach {
+		case Up:
+			return nil
+		case Refusing:
+			return errors.New("connection refused")
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err()
+}
+
+func (l *Link) call(ctx context.Context, serve func()) error {
+	if err := l.travel(ctx, serve); err != nil {
+		return err
+	}
+	return l.travel(ctx, func() {})
+}
+
+// Look is part of [stores.Cells].
+func (l *Link) Look(ctx context.Context, r store.Range) (sight store.Sight, err error) {
+	if lost := l.call(ctx, func() { sight, err = l.store.cells.Look(r) }); lost != nil {
+		return store.Sight{}, lost
+	}
+	return sight, err
+}
+
+// Change is part of [stores.Cells].
+func (l *Link) Change(ctx context.Context, c *store.Change) (version uint64, err error) {
+	lost := l.call(ctx, func() {
+		if version, err = l.store.cells.Change(c); version > 0 && c.Notify && l.store.notifies {
+			l.store.notify()
+		}
+	})
+	if lost != nil {
+		return 0, lost
+	}
+	return version, err
+}
+
+func (s *Store) notify() {
+	for w := range s.watchers {
+		select {
+		case w <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// Watch calls changed for the store's notifications until ctx ends.
+func (l *Link) Watch(ctx context.Context, changed func()) {
+	s, notified := l.store, make(chan struct{}, 1)
+	s.mu.Lock()
+	s.watchers[notified] = struct{}{}
+	s.mu.Unlock()
+	for ctx.Err() == nil {
+		select {
+		case <-notified:
+			if l.travel(ctx, func() {}) == nil {
+				changed()
+			}
+		case <-ctx.Done():
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.watchers, notified)
+}
+
+// Close is part of [stores.Cells]. The link can be opened again.
+func (*Link) Close() error { return nil }
