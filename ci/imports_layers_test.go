@@ -30,7 +30,7 @@ var layers = []layer{
 	{"private parts", []string{"internal/audit", "internal/health", "internal/leaseapi", "internal/logframe", "internal/sqlguard",
 		"internal/witness", "internal/legacy/format2", "internal/legacy/leases", "internal/legacy/oldlayout", "internal/legacy/views"}},
 	{"adapters", []string{"adapters"}},
-	{"node", []string{"adapters/node", "internal/node", "adapters/direct", "internal/direct", "internal/inprocess"}},
+	{"node", []string{"adapters/node", "internal/node", "adapters/direct", "internal/direct", "internal/inprocess", "internal/meshrun"}},
 	{"tools", []string{"internal/tool", "internal/legacy/format1", "internal/legacy/migrate"}},
 }
 
