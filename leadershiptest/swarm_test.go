@@ -1,98 +1,158 @@
 package leadershiptest
 
 import (
+	"context"
+	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"os"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// TestSwarm troubles one machine of six after another, often the registrar's: it is cut off,
-// wholly or in one direction; a member sleeps; one node loses power, or all do. A leader loses
-// its scope only when it was its own machine, or no registrar is found for too long.
+const (
+	// storm is the time in which faults, deployments and operators' commands begin.
+	storm = 40 * time.Second
+	// calmTail is how long the workload goes on after everything has had the time to recover.
+	calmTail = 25 * time.Second
+)
+
+// TestSwarm runs services, jobs and shards on a cluster or in direct mode, under faults, and judges what their users see.
+// Each seed draws its own mix of features.
 func TestSwarm(t *testing.T) {
 	seeds := uint64(10)
 	if os.Getenv("LEADERSHIP_CHAOS") != "" {
-		seeds = 100
+		seeds = 200
 	}
-	forSeeds(t, seeds, func(t *testing.T, seed uint64) { swarm(t, rand.New(rand.NewPCG(seed, 0))) })
+	wanted, err := wantedFault(os.Getenv(faultVariable))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer slog.SetDefault(slog.Default())
+	slog.SetDefault(slog.New(slog.DiscardHandler)) // the coordinator logs there
+	forSeeds(t, seeds, func(t *testing.T, seed uint64) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		m := drawMix(r).without(wanted)
+		if wanted != nil && !wanted.in(m) {
+			return // this seed is the same as without the variable
+		}
+		w := newWorld(t, m, r)
+		w.play(r)
+		if testing.Verbose() {
+			t.Logf("%v\n%s", m, strings.Join(w.lines, "\n"))
+		}
+		for _, b := range w.breaches {
+			t.Errorf("broken rule: %s\n%s\nmix: %v\n%s", b.rule, b.how, m, w.leadingTo(b))
+		}
+	})
 }
 
-func swarm(t *testing.T, r *rand.Rand) {
-	o := Options{Latency: time.Duration(1+r.Int64N(20)) * time.Millisecond}
-	if testing.Verbose() {
-		o.Logger = slog.New(slog.NewTextHandler(t.Output(), nil))
+// A world is one seed of the swarm.
+type world struct {
+	*history
+	t        *testing.T
+	registry backend
+	ledger   *ledger
+	shards   *shardedService // nil without that feature
+
+	ctx        context.Context // of all processes
+	running    sync.WaitGroup  // all processes
+	disturbing sync.WaitGroup  // what the storm waits for
+	closing    atomic.Bool     // timers start no more jobs
+	procs      []*proc         // that have started and not exited; guarded by mu
+}
+
+// A backend is where the registry is: in a cluster or in a store.
+type backend interface {
+	// attach gives a process its way to the registry.
+	attach(p *proc)
+	// disturb causes one fault of the registry, and returns when it is over.
+	disturb(r *rand.Rand, kind feature)
+}
+
+func newWorld(t *testing.T, m mix, r *rand.Rand) *world {
+	w := &world{t: t, history: newHistory(m)}
+	if m.has(inDirectMode) {
+		w.registry = newStoreBackend(w)
+	} else {
+		w.registry = newClusterBackend(w, fork(r))
 	}
-	c := Start(t, o)
-	w := &watch{t: t}
-	defer w.over()
-	machines := []string{"node-1", "node-2", "node-3"}
-	ttls := map[string]time.Duration{}
-	for _, id := range []string{"alice", "bob", "carol"} {
-		machines = append(machines, id)
-		// To 3 minutes. A member whose answers take longer than its lease could not lead.
-		ttls[id] = max(core.MinTTL<<r.IntN(12), 20*c.latency)
-		w.ttl = max(w.ttl, ttls[id])
-		w.stand(c.Member(client.Options{MemberID: id, TTL: ttls[id]}))
-	}
-	for range 15 {
-		before, who := w.leader(0), c.Registrar()
-		if r.IntN(2) == 0 {
-			who = machines[r.IntN(len(machines))]
-		}
-		var without time.Duration
-		switch began := time.Now(); {
-		case r.IntN(5) == 0:
-			c.logger.Info("power fails everywhere", "leader", before.who)
-			c.Restart(machines[:3]...)
-			without = time.Since(began)
-		case r.IntN(4) == 0:
-			n := c.nodes[r.IntN(len(c.nodes))]
-			c.logger.Info("power fails", "node", n.Name, "leader", before.who)
-			who = n.Name
-			c.Restart(n.Name)
-			without = time.Since(began)
-		case ttls[who] != 0 && r.IntN(3) == 0:
-			d := time.Duration(r.Int64N(int64(2 * ttls[who])))
-			c.logger.Info("sleeps", "machine", who, "for", d, "leader", before.who)
-			c.Suspend(who, d)
-		default:
-			interrupt := c.Cut
-			if r.IntN(3) == 0 {
-				interrupt = c.Mute
-			}
-			c.logger.Info("cut", "machine", who, "leader", before.who)
-			interrupt(who)
-			without += c.pass(time.Duration(r.Int64N(int64(5 * time.Second))))
-			c.Heal(who)
-		}
-		without += c.pass(5 * time.Second)
-		if after := w.leader(0); who != before.who && after.fence != before.fence && without <= c.bearable(ttls[before.who]) {
-			w.breach("%s lost the scope though only %s was cut, and there was no registrar for only %v", before.who, who, without)
-		}
+	w.ledger = newLedger(t, w.history)
+	return w
+}
+
+func (w *world) play(r *rand.Rand) {
+	ctx, stop := context.WithCancel(w.t.Context())
+	w.ctx = ctx
+	w.startServices(fork(r))
+	w.startShards(fork(r))
+	w.startJobs(fork(r))
+	w.startFaults(fork(r))
+	time.Sleep(storm)
+	w.disturbing.Wait()
+	time.Sleep(w.recovery() + calmTail)
+	w.closing.Store(true)
+	time.Sleep(w.recovery())
+	w.with(func() { w.ended = w.now() })
+	w.shards.judge()
+	stop()
+	w.awaitExits()
+	w.judgeTrail(w.readTrail(fork(r)))
+	w.with(func() { w.judgeLeaders(); w.judgeJobs() })
+}
+
+func (w *world) awaitExits() {
+	exited := make(chan struct{})
+	go func() { w.running.Wait(); close(exited) }()
+	select {
+	case <-exited:
+	case <-time.After(time.Minute + longestWork):
+		w.with(func() { w.breach(ruleExits, "", "%v have not exited", w.procs) })
 	}
 }
 
-// bearable is how long a leader must do without a registrar. Its context ends 9/10 TTL after the
-// latest acknowledged keepalive was sent, up to 1/5 before the cut, and up to 3/10 pass until
-// another node is looked for. The rest also has to do for some 20 messages, one after another:
-// those that a usual answer takes, a handshake, and an answer.
-// A usual answer also waits for the registrar's next heartbeat, for at most TTL/10.
-func (c *Cluster) bearable(ttl time.Duration) time.Duration {
-	return ttl*2/5 - 20*c.latency - min(ttl/10, core.DefaultHeartbeatInterval)
+// readTrail returns the audit trail as an operator reads it.
+func (w *world) readTrail(r *rand.Rand) (records []*controlpb.AuditRecord) {
+	ctx, cancel := context.WithTimeout(w.t.Context(), time.Minute)
+	defer cancel()
+	p := w.newProc(ctx, r, operatorID, "auditor")
+	c := p.open()
+	if c == nil {
+		w.t.Error("the audit trail cannot be read, because the registry does not open")
+		return nil
+	}
+	defer c.Close()
+	for after := new(uint64); after != nil; {
+		page, err := controlpb.NewLeadershipRegistryServiceClient(c).ReadAudit(ctx, &controlpb.ReadAuditRequest{After: after, Limit: new(uint32(1000)), SkipMissing: true})
+		if err != nil {
+			w.t.Errorf("reading the audit trail: %v", err)
+			return nil
+		}
+		records, after = append(records, page.GetRecords()...), page.NextAfter
+	}
+	return records
 }
 
-// pass lets time pass, and returns how much of it there was no registrar.
-func (c *Cluster) pass(d time.Duration) (without time.Duration) {
-	const step = 10 * time.Millisecond
-	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(step) {
-		if c.Registrar() == "" {
-			without += step
-		}
-	}
-	return without
+// live returns the processes that run now and match, by name.
+func (w *world) live(match func(*proc) bool) (found []*proc) {
+	w.with(func() {
+		found = slices.DeleteFunc(slices.Clone(w.procs), func(p *proc) bool { return p.ctx.Err() != nil || !match(p) })
+	})
+	slices.SortFunc(found, func(a, b *proc) int { return strings.Compare(a.name, b.name) })
+	return found
 }
+
+// fork returns a generator for another goroutine.
+func fork(r *rand.Rand) *rand.Rand { return rand.New(rand.NewPCG(r.Uint64(), 0)) }
+
+func within(r *rand.Rand, least, most time.Duration) time.Duration {
+	return least + upTo(r, most-least)
+}
+
+func numbered(name string, n int) string { return fmt.Sprint(name, "-", n) }
