@@ -38,7 +38,7 @@ func (p *proc) runCommand(k task) {
 		Job: k.Job, TTL: w.ttl, StopWithin: 3 * time.Second, Timeout: k.timeout,
 		Note: func(string) {}, Hint: func(words ...string) string { return strings.Join(words, " ") },
 	}
-	if w.has(withDefaultTTL) && w.ttl == meshrun.DefaultTTL { // all copies must have the same TTL
+	if w.has(withDefaultTTL) {
 		run.TTL = 0
 	}
 	if k.Scope.NoWait && k.timeout == 0 {

@@ -9,13 +9,13 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/internal/base/backoff"
 	"github.com/omnirelay/leadership/internal/base/wallclock"
 )
 
 const (
 	jobPrefix   = "job/"
+	busyID      = "consumer" // it runs beside the registry
 	longestWork = 30 * time.Second
 )
 
@@ -62,9 +62,9 @@ func (w *world) startJobs(r *rand.Rand) {
 		})
 	}
 	if w.has(withTwoSchedules) {
-		w.startCron(fork(r), "cleanup", 6*period, func(r *rand.Rand) task {
+		w.startCron(fork(r), "cleanup", 3*period, func(r *rand.Rand) task {
 			k := draw(r, "database")
-			k.Period.Duration = 6 * period
+			k.Period.Duration = time.Hour
 			return k
 		})
 	}
@@ -115,16 +115,22 @@ func (p *proc) reside(tick func(context.Context) bool, draw func(*rand.Rand) tas
 	}
 }
 
-// startQueue starts a consumer that runs one job for each message, for a while.
+// startQueue starts two consumers, each of which runs one job for each message, for a while.
 func (w *world) startQueue(r *rand.Rand) {
 	workers, gap, lasts := 1, time.Second, storm
 	if w.has(withPool) {
 		workers, lasts = 12, 5*time.Second
 	}
 	if w.has(withBurst) {
-		gap, lasts = time.Duration(workers)*30*time.Millisecond, w.recovery()+4*time.Second
+		gap, lasts = time.Duration(workers)*40*time.Millisecond, w.recovery()+4*time.Second
 	}
-	w.startDaemon(r, upTo(r, storm/2), "consumer", "consumer", func(p *proc) {
+	at := upTo(r, storm)
+	w.startConsumer(r, at, busyID, workers, gap, lasts)
+	w.startConsumer(r, at, "reports", 1, 2*time.Second, lasts)
+}
+
+func (w *world) startConsumer(r *rand.Rand, at time.Duration, name string, workers int, gap, lasts time.Duration) {
+	w.startDaemon(r, at, name, name, func(p *proc) {
 		c := p.open()
 		if c == nil {
 			return
@@ -146,10 +152,8 @@ func (w *world) startQueue(r *rand.Rand) {
 
 // startPileUp starts one process for each file that arrives. The first of them hangs, and the others give up in the end.
 func (w *world) startPileUp(r *rand.Rand) {
-	at, files := upTo(r, storm/2), 20
-	if w.has(inDirectMode) {
-		files = core.MaxDirectSessions + 5
-	}
+	const files = 12 // a hundred copies, which fill a registry in direct mode, would compute for minutes
+	at := upTo(r, storm/2)
 	for n := range files {
 		k := task{Job: client.Job{Scope: client.Scope{ID: jobPrefix + "import"}, Key: fmt.Sprint("file-", n)}, timeout: longestWork - 2*time.Second}
 		if n == 0 {

@@ -20,7 +20,6 @@ var knownFaults = []knownFault{
 	{"quick-restart-ends-leases", withQuickRestarts, [][]feature{{inDirectMode}}},
 	{"outage-kills-default-job", withDefaultTTL, [][]feature{{inDirectMode, withOutages}, {inDirectMode, withRestarts}}},
 	{"short-timeout-never-runs", withShortWaits, [][]feature{{inDirectMode, withMeshRun}}},
-	{"waiters-take-all-sessions", withPileUp, [][]feature{{inDirectMode}}},
 	{"distant-copy-starves", withBurst, [][]feature{{inDirectMode, withDistance}}},
 	{"late-start-takes-next-period", withOncePer, [][]feature{{inDirectMode, withPeriods}}},
 	{"wrong-date-stops-job", withWrongDate, [][]feature{{inDirectMode}}},

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"github.com/omnirelay/leadership/internal/meshrun"
 )
 
 // A feature is something that a seed may draw.
@@ -17,10 +19,10 @@ const (
 	withShards   feature = "shards"   // workers, and a caller that routes to them
 	withPeriods  feature = "periods"  // a periodic job on several hosts
 	withKeys     feature = "keys"     // a job with named keys on several hosts
-	withQueue    feature = "queue"    // one client that runs short jobs one after another
+	withQueue    feature = "queue"    // two clients that run short jobs one after another
 
-	withPool         feature = "pool"           // the queue runs many jobs at a time
-	withBurst        feature = "burst"          // the queue runs dozens of jobs a second
+	withPool         feature = "pool"           // one of them runs many jobs at a time
+	withBurst        feature = "burst"          // one of them runs dozens of jobs a second
 	withPileUp       feature = "pile-up"        // many starts, each with its own key, wait behind a hung run
 	withTwoSchedules feature = "two-schedules"  // share the periodic job's scope
 	withOverruns     feature = "overruns"       // periodic runs take longer than their period
@@ -99,6 +101,9 @@ func drawMix(r *rand.Rand) mix {
 		if r.IntN(100) < o.percent && (o.needs == "" || m.has(o.needs)) {
 			m.features = append(m.features, o.feature)
 		}
+	}
+	if m.has(withDefaultTTL) {
+		m.ttl = meshrun.DefaultTTL // all copies must have the same TTL
 	}
 	if m.has(withLostWrites) || m.has(withEmptyStore) {
 		m = m.drop(withWrongDate) // after a loss, fencing tokens rise only if the wall clocks agree

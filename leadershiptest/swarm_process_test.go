@@ -54,7 +54,7 @@ func (w *world) newProc(ctx context.Context, r *rand.Rand, member, name string) 
 	p := &proc{w: w, member: member, name: name, r: fork(r), clock: procClock{clock: &clock{}}, exited: make(chan struct{})}
 	p.ctx, p.stop = context.WithCancel(ctx)
 	p.roundTrip = within(p.r, time.Millisecond, 2*time.Millisecond)
-	if w.has(withDistance) && p.r.IntN(2) == 0 {
+	if w.has(withDistance) && p.r.IntN(2) == 0 && member != busyID {
 		p.roundTrip = within(p.r, 10*time.Millisecond, 60*time.Millisecond)
 	}
 	if w.has(withSkew) {

@@ -200,7 +200,7 @@ func (h *history) starves(j *jobCall, others counter) bool {
 func (h *history) overtaken(j *jobCall, others counter) bool {
 	const tolerated = 2
 	return others(func(o *jobCall) bool {
-		return o.from > j.from+h.recovery() && o.runs > 0 && o.work.from < j.waiting().to && h.calm(o.waiting())
+		return o.from > j.from+j.by.needs()+time.Second && o.runs > 0 && o.work.from < j.waiting().to && h.calm(o.waiting())
 	}) > tolerated
 }
 

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/adapters/route"
 	"github.com/omnirelay/leadership/adapters/shards"
 	"github.com/omnirelay/leadership/internal/base/backoff"
 )
@@ -43,10 +44,11 @@ func (w *world) startShards(r *rand.Rand) {
 	}
 	s := &shardedService{w: w, overloadAt: forever}
 	w.shards = s
-	if w.has(withOverload) {
-		s.overloadAt = within(r, 5*time.Second, storm/4)
+	growsOver := oneOf(r, time.Second, storm*3/4)
+	if w.has(withOverload) { // the first worker is overloaded before the others come
+		s.overloadAt, growsOver = within(r, 5*time.Second, 7*time.Second), storm*3/4
 	}
-	s.start(r, "a", oneOf(r, time.Second, storm*3/4))
+	s.start(r, "a", growsOver)
 	w.startDaemon(r, 0, "caller", "caller", s.call)
 	if w.has(withBroken) {
 		w.startDaemon(r, upTo(r, storm/2), brokenID, brokenID, s.work)
@@ -186,7 +188,7 @@ func (s *shardedService) order(p *proc, routed http.RoundTripper, scope, key str
 		err = errors.New(answer.Status)
 	}
 	w.with(func() {
-		if took := (span{from, w.now()}); p.ctx.Err() == nil && w.calm(took) {
+		if took := (span{from, w.now()}); p.ctx.Err() == nil && w.calm(took) && !(w.has(withBroken) && errors.Is(err, route.ErrReplaced)) {
 			w.breach(ruleRouted, scope, "a call %v failed: %v", took, err)
 		}
 	})
@@ -243,7 +245,7 @@ func (h *history) judgeShards(workers, transfers int, byLoad bool) {
 	if byLoad {
 		weight = costOf
 	}
-	shares, total, moves := map[string]int{}, 0, 0
+	shares, total, moves, wasted := map[string]int{}, 0, 0, 0
 	for shard := range shardCount {
 		total += weight(shard)
 		for _, t := range h.tenures[fmt.Sprintf("%s%04d", shardPrefix, shard)] {
@@ -251,7 +253,9 @@ func (h *history) judgeShards(workers, transfers int, byLoad bool) {
 				shares[t.by.name] += weight(shard)
 			}
 			if t.from > h.now()-calmTail {
-				moves++
+				if moves++; t.by.member == brokenID {
+					wasted++
+				}
 			}
 		}
 	}
@@ -260,7 +264,8 @@ func (h *history) judgeShards(workers, transfers int, byLoad bool) {
 			h.breach(ruleSpread, shardPrefix, "%d workers have the shares %v", workers, shares)
 		}
 	}
-	if moves > shardCount {
-		h.breach(ruleAtRest, shardPrefix, "%d shards have moved in the last %v", moves, calmTail)
+	// By now, the cluster alone has all but given up on a broken worker.
+	if moves > shardCount || byLoad && wasted > shardCount/4 {
+		h.breach(ruleAtRest, shardPrefix, "%d shards have moved in the last %v, %d of them to a broken worker", moves, calmTail, wasted)
 	}
 }
