@@ -265,7 +265,7 @@ func (h *history) judgeShards(workers, transfers int, byLoad bool) {
 		}
 	}
 	// By now, the cluster alone has all but given up on a broken worker.
-	if moves > shardCount || byLoad && wasted > shardCount/4 {
+	if moves > shardCount || byLoad && wasted > 1 {
 		h.breach(ruleAtRest, shardPrefix, "%d shards have moved in the last %v, %d of them to a broken worker", moves, calmTail, wasted)
 	}
 }
