@@ -58,7 +58,7 @@ func (p *proc) runCommand(k task) {
 		}
 	}
 	if exit, settled := errors.AsType[*meshrun.Exit](err); settled && meanings[exit.Code] != nil {
-		err = fmt.Errorf("exit code %d, %w: %v", exit.Code, meanings[exit.Code], exit)
+		err = fmt.Errorf("exit code %d, %w: %w", exit.Code, meanings[exit.Code], exit)
 	}
 	w.answers(m.call, m.ran.Load(), err)
 }

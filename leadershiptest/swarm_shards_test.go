@@ -58,7 +58,11 @@ func (w *world) startShards(r *rand.Rand) {
 // start starts the coordinators and the first worker now, and the other workers within the given time.
 func (s *shardedService) start(r *rand.Rand, generation string, over time.Duration) {
 	for n := range 2 + r.IntN(3) {
-		s.w.startDaemon(r, min(time.Duration(n), 1)*within(r, over/4, over), workerID, numbered(workerID+"-"+generation, n), s.work)
+		after := within(r, over/4, over)
+		if n == 0 {
+			after = 0
+		}
+		s.w.startDaemon(r, after, workerID, numbered(workerID+"-"+generation, n), s.work)
 	}
 	for n := range 1 + r.IntN(2) {
 		if s.w.has(withCoordinator) {
