@@ -121,7 +121,8 @@ func (g target) test(t *testing.T) {
 func TestPythonGuardsOfTwoReleasesShareTheirMarks(t *testing.T) {
 	t.Parallel()
 	tree, dir := t.TempDir(), t.TempDir()
-	run(t, "git", "archive", "-o", tree+"/0.4.tar", "789d378", "clients/python/src")
+	commit := run(t, "awk", `$1 == "0.4" { print $2 }`, "tests/compat/releases.txt")
+	run(t, "git", "archive", "-o", tree+"/0.4.tar", commit, "clients/python/src")
 	run(t, "tar", "-xf", tree+"/0.4.tar", "-C", tree)
 	const words = gunicorn + " --threads 4"
 	old, current := start(t, pythonCommand(t, tree, words), dir), start(t, pythonCommand(t, root, words), dir)
