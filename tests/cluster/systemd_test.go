@@ -98,7 +98,11 @@ func TestSystemdRunsTheUnitsOfEarlierReleases(t *testing.T) {
 			t.Fatalf("the unit of %s: %v", release[0], err)
 		}
 		m.write("/etc/systemd/system/leaderd.service", string(unit))
-		m.run("deploy/install leaderd-0 2>&1 | grep 'kept /etc/systemd/system/leaderd.service'; systemctl restart leaderd")
+		install := "deploy/install leaderd-0"
+		if string(unit) != contents(t, "deploy/leaderd.service") {
+			install += " 2>&1 | grep 'kept /etc/systemd/system/leaderd.service'"
+		}
+		m.run(install + "; systemctl restart leaderd")
 		m.run(electOnce)
 		m.reloadWith(500 + i)
 	}
