@@ -55,7 +55,7 @@ func openDatabase(t *testing.T, server *storeserver.Server) *sql.DB {
 	t.Helper()
 	db, err := sql.Open("pgx", server.URL())
 	must(t, err)
-	t.Cleanup(func() { db.Close() })
+	t.Cleanup(func() { _ = db.Close() })
 	return db
 }
 
