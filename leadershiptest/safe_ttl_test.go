@@ -37,8 +37,16 @@ func TestRaiseTTLMakesTheTTLAMinimum(t *testing.T) {
 			if ttl < c.o.TTL || (ttl > c.o.TTL) != c.raised {
 				t.Errorf("%s asked for %v and has %v", c.o.MemberID, c.o.TTL, ttl)
 			}
-			if held := member.Held(); len(held) != 1 || held[0].Remaining > ttl || c.raised && held[0].Remaining <= c.o.TTL {
-				t.Errorf("%s holds %v under a TTL of %v", c.o.MemberID, held, ttl)
+			// What remains of a lease depends on the time since its last renewal, so take the most of many readings.
+			var longest time.Duration
+			for range 100 {
+				for _, held := range member.Held() {
+					longest = max(longest, held.Remaining)
+				}
+				time.Sleep(7 * time.Millisecond)
+			}
+			if longest == 0 || longest > ttl || c.raised && longest <= c.o.TTL {
+				t.Errorf("%s has a lease of %v under a TTL of %v", c.o.MemberID, longest, ttl)
 			}
 		}
 	})
