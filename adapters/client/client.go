@@ -103,7 +103,14 @@ type Client struct {
 }
 
 // New returns a client. It does not connect until it is first used. The error lists every invalid option.
-func New(o Options) (*Client, error) {
+func New(o Options) (*Client, error) { return newClient(o, newDialer) }
+
+// NewWithDial is like [New], but requires o.Dial. A program that does not call New links no HTTP/3 client.
+func NewWithDial(o Options) (*Client, error) {
+	return newClient(o, func(*Options, func() bool) (Dialer, error) { return nil, errors.New("NewWithDial needs Options.Dial") })
+}
+
+func newClient(o Options, defaultDialer func(o *Options, holdsLease func() bool) (Dialer, error)) (*Client, error) {
 	if err := o.locate(); err != nil {
 		return nil, fmt.Errorf("client: %w", err)
 	}
@@ -119,7 +126,7 @@ func New(o Options) (*Client, error) {
 	c.member, memberErr = o.newMember(c.clock.Now())
 	dial := o.Dial
 	if dial == nil {
-		dial, dialErr = newDialer(&o, c.holdsLease)
+		dial, dialErr = defaultDialer(&o, c.holdsLease)
 	}
 	if err := errors.Join(o.validate(), memberErr, dialErr); err != nil {
 		freeName()

@@ -161,7 +161,12 @@ func (b *broadcast) wake() {
 
 // New returns a host that resumes from o.Boot. Start it with [Host.Run]. If o.Boot records that
 // the node halted and needs an operator, New returns an error that wraps [log.ErrNeedsOperator].
-func New(o Options) (*Host, error) {
+func New(o Options) (*Host, error) { return newHost(o, replica.New) }
+
+// NewDirect is like [New], but only for direct mode; see [replica.NewDirect].
+func NewDirect(o Options) (*Host, error) { return newHost(o, replica.NewDirect) }
+
+func newHost(o Options, newReplica func(log.Config, log.Boot, core.Time) (*replica.Replica, error)) (*Host, error) {
 	if o.Evaluation <= 0 {
 		o.Evaluation = DefaultEvaluation
 	}
@@ -184,7 +189,7 @@ func New(o Options) (*Host, error) {
 	h.progress.current.Store(int64(now))
 	h.progress.writing.Store(int64(core.Never))
 	var err error
-	if h.replica, err = replica.New(h.o.Core, o.Boot, now); err != nil {
+	if h.replica, err = newReplica(h.o.Core, o.Boot, now); err != nil {
 		return nil, err
 	}
 	if h.seen.recovering = h.replica.Status().Recovering; h.seen.recovering {

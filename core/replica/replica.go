@@ -42,7 +42,7 @@ type Replica struct {
 	reads      readTable
 	duties     duties
 	twin       twin
-	writing    *raft.Log      // the log, while leases are renewed during one of its writes
+	writing    busyLog        // the log, while leases are renewed during one of its writes
 	jump       *logpb.Command // requested by an operator; nil: none
 
 	out                             Emission
@@ -52,6 +52,19 @@ type Replica struct {
 // New returns a replica that continues from what its disk holds. now is the clock's present
 // reading; it need not follow those of an earlier life.
 func New(cfg log.Config, boot log.Boot, now core.Time) (*Replica, error) {
+	return newReplica(cfg, boot, now, (*Replica).openLog)
+}
+
+// NewDirect is like [New], but only for direct mode. A program that does not call New links neither Raft nor the log
+// of nodes on a store.
+func NewDirect(cfg log.Config, boot log.Boot, now core.Time) (*Replica, error) {
+	if cfg.DirectTTL == 0 {
+		return nil, core.Invalid("ttl", "must be set in direct mode")
+	}
+	return newReplica(cfg, boot, now, (*Replica).openDirect)
+}
+
+func newReplica(cfg log.Config, boot log.Boot, now core.Time, open func(*Replica, log.Boot) (*registry.Registry, error)) (*Replica, error) {
 	cfg.EnsureDefaults()
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -66,22 +79,32 @@ func New(cfg log.Config, boot log.Boot, now core.Time) (*Replica, error) {
 		return nil, err
 	}
 	r.env.Life = r.env.Rand.Uint64()
-	g, err := registry.New(cfg.MaxVersion), error(nil)
-	switch {
-	case cfg.DirectTTL != 0:
-		r.direct = direct.New(&r.env)
-		r.log = r.direct
-	case cfg.Store:
-		r.log, err = external.New(&r.env, boot)
-	default:
-		r.log, g, err = raft.New(&r.env, boot)
-	}
+	g, err := open(r, boot)
 	if err != nil {
 		return nil, err
 	}
 	r.adopt(g)
 	r.requestJump(boot.Jump)
 	return r, nil
+}
+
+// openLog opens the log that the configuration selects, and returns the registry to start from.
+func (r *Replica) openLog(boot log.Boot) (g *registry.Registry, err error) {
+	switch cfg := &r.env.Config; {
+	case cfg.DirectTTL != 0:
+		return r.openDirect(boot)
+	case cfg.Store:
+		r.log, err = external.New(&r.env, boot)
+		return registry.New(cfg.MaxVersion), err
+	}
+	r.log, g, err = raft.New(&r.env, boot)
+	return g, err
+}
+
+func (r *Replica) openDirect(log.Boot) (*registry.Registry, error) {
+	r.direct = direct.New(&r.env)
+	r.log = r.direct
+	return registry.New(r.env.Config.MaxVersion), nil
 }
 
 // Registry is this replica's copy, to be read between turns and not modified.

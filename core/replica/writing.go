@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/log/raft"
 )
@@ -11,9 +12,22 @@ import (
 // RenewEvery is how often to call [Drive.Renew] during a write.
 const RenewEvery = 4 * time.Millisecond
 
+// busyLog is a log that can confirm the registrar's lead during a write. Only Raft does, but a field of Raft's own type
+// would link Raft into every program.
+type busyLog interface {
+	ConfirmsWhileWriting() bool
+	ConfirmsUntil() core.Time
+	CompareDisks(m *log.Message)
+	TakesWhileWriting(m *log.Message) bool
+	StepWhileWriting(m *log.Message) log.Progress
+	BeatWhileWriting(check uint64) log.Progress
+}
+
+var _ busyLog = (*raft.Log)(nil)
+
 // beginWrite must be called before the batch of the latest Ready is written.
 func (r *Replica) beginWrite() {
-	if l, isRaft := r.log.(*raft.Log); isRaft && l.ConfirmsWhileWriting() {
+	if l, can := r.log.(busyLog); can && l.ConfirmsWhileWriting() {
 		r.writing = l
 	}
 }

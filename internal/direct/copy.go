@@ -72,7 +72,7 @@ func Start(ctx context.Context, o Options) (_ *Copy, err error) {
 	c := &Copy{logger: o.Logger, clock: m.Clock, store: newWatchedStore(o.Logger)}
 	c.life, c.end = context.WithCancelCause(context.Background())
 	id := core.NodeID(rand.Uint64() | 1)
-	c.host, err = host.New(host.Options{
+	c.host, err = host.NewDirect(host.Options{
 		Core: log.Config{
 			ID: id, Voters: []core.NodeID{id}, Name: "registry", ClusterID: store.DirectCluster, Store: true, DirectTTL: m.TTL,
 			Epsilon: m.ClockDrift, FormationWindow: time.Millisecond, SnapshotEntries: snapshotEntries,
@@ -82,7 +82,7 @@ func Start(ctx context.Context, o Options) (_ *Copy, err error) {
 	if err != nil {
 		return nil, store.Unfitf("%v", err)
 	}
-	c.Client, err = client.New(c.memberOptions(*m))
+	c.Client, err = client.NewWithDial(c.memberOptions(*m))
 	if err != nil {
 		return nil, store.Unfitf("%v", err)
 	}
