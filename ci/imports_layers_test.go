@@ -29,7 +29,7 @@ var layers = []layer{
 		"adapters/transport", "adapters/watched"}},
 	{"private parts", []string{"internal/audit", "internal/health", "internal/leaseapi", "internal/logframe", "internal/sqlguard",
 		"internal/witness", "internal/legacy/format2", "internal/legacy/leases", "internal/legacy/oldlayout", "internal/legacy/views"}},
-	{"adapters", []string{"adapters"}},
+	{"adapters", []string{"adapters", "internal/service"}},
 	{"node", []string{"adapters/node", "internal/node", "adapters/direct", "internal/direct", "internal/inprocess", "internal/meshrun"}},
 	{"tools", []string{"internal/tool", "internal/legacy/format1", "internal/legacy/migrate"}},
 }
@@ -45,7 +45,7 @@ var legacyUsers = map[string][]string{
 	"migrate": {"cmd/leaderd/deprecated.go"},
 	"oldlayout": {"adapters/stores/etcd/etcd.go", "adapters/stores/postgres/migration.go", "adapters/stores/redis/redis.go",
 		"internal/tool/backup/backup.go", "internal/tool/backup/fence.go", "internal/tool/backup/restore.go"},
-	"views": {"adapters/api/attach.go", "adapters/api/grpc_codec.go", "adapters/api/keepalive.go"},
+	"views": {"internal/service/attach.go", "internal/service/grpc_codec.go", "internal/service/keepalive.go"},
 }
 
 func TestLayers(t *testing.T) {
@@ -167,10 +167,10 @@ func TestABrokenLayerRuleIsFound(t *testing.T) {
 		{"sim/a.go", "/internal/tool/manpages", "may import internal/tool"},
 		{"internal/legacy/views/a.go", "/internal/tool/backup", "may import internal/tool"},
 
-		{"adapters/api/attach.go", "/internal/legacy/views", ""},
+		{"internal/service/attach.go", "/internal/legacy/views", ""},
 		{"adapters/api/a_test.go", "/internal/legacy/views", ""},
 		{"adapters/api/a.go", "/internal/legacy/views", "only the files in legacyUsers"},
-		{"adapters/api/attach.go", "/internal/legacy/leases", "only the files in legacyUsers"},
+		{"internal/service/attach.go", "/internal/legacy/leases", "only the files in legacyUsers"},
 
 		{"adapters/internal/a/a.go", "/core", "no internal directory"},
 		{"adapters/api/internal/a.go", "/core", "no internal directory"},

@@ -1,5 +1,5 @@
-// Package api serves the public API of a node. Each operation is one method of [Server], and is served as both gRPC
-// and JSON. The routes come from the protobuf schema.
+// Package api serves the public API of a node. Each operation of the protobuf schema is one method of [Server], and is
+// served as both gRPC and JSON. The routes come from the schema.
 //
 // Every call is authenticated and rate-limited before its request is read. A call that changes the registry is then
 // checked against the caller's role and grants, and sent to the log. Reads and event streams use this node's copy
@@ -10,60 +10,53 @@ import (
 	"context"
 	"crypto/tls"
 	"log/slog"
-	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/health"
 
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/clock"
-	"github.com/omnirelay/leadership/adapters/signing"
-	"github.com/omnirelay/leadership/adapters/stream"
 	"github.com/omnirelay/leadership/adapters/telemetry"
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/core/lease"
-	"github.com/omnirelay/leadership/core/logpb"
-	"github.com/omnirelay/leadership/core/registry"
-	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/internal/audit/auditquery"
 	"github.com/omnirelay/leadership/internal/leaseapi"
 	"github.com/omnirelay/leadership/internal/legacy/leases"
+	"github.com/omnirelay/leadership/internal/service"
 	"github.com/omnirelay/leadership/wire/controlpb"
+	"google.golang.org/grpc/reflection"
 )
 
-// Source is the node that is asked.
-type Source interface {
-	stream.Source
-	// Do executes a command through the log; a refusal is a *core.Error.
-	Do(ctx context.Context, c *logpb.Command) (*core.Result, error)
-	// ReadBarrier returns nil once the copy holds all that was acknowledged before the call.
-	ReadBarrier(ctx context.Context) error
-	// ExpiresAt is when a session ends unless it is renewed before, in Unix nanoseconds.
-	ExpiresAt(session core.SessionID) (wall int64)
-	// NodesChanged is Changed for whether the node is ready; elections need not close it.
-	NodesChanged() <-chan struct{}
-	// MemberID names this process's own member, and Held is what it believes at this moment.
-	MemberID() string
-	Held() (now core.Time, held []lease.Holding)
-}
+// Limits of one Attach stream.
+const (
+	// MaxStreamSessions limits its live sessions.
+	MaxStreamSessions = service.MaxStreamSessions
+	// MaxStreamCommands limits its requests that have no reply yet.
+	MaxStreamCommands = service.MaxStreamCommands
+	// MaxStreamMessages limits its keepalives, and its repeated or refused requests, in a second.
+	MaxStreamMessages = service.MaxStreamMessages
+)
 
-// Attachment is a member's connection to the node's replica.
-type Attachment interface {
-	// Send hands a message of the member on, or drops it and returns false.
-	Send(m core.MemberMessage) bool
-	// Break ends the attachment of a connection that broke off.
-	Break()
-	// Detach ends the attachment.
-	Detach()
-}
+// The default and the maximum number of records that ReadAudit returns.
+const (
+	DefaultAuditRecords = service.DefaultAuditRecords
+	MaxAuditRecords     = service.MaxAuditRecords
+)
 
-// Signer signs what a session leads.
-type Signer interface {
-	Sign(c signing.Claims) (token string, err error)
-	// Life is how long a signed token is good for.
-	Life() time.Duration
-}
+// StatusUnknown is the status of a member that has no session and that gossip does not know.
+const StatusUnknown = service.StatusUnknown
+
+type (
+	// Source is the node that is asked, such as a host.Host.
+	Source = service.Source
+	// Attachment is a member's connection to the node's replica.
+	Attachment = service.Attachment
+	// Signer signs what a session leads.
+	Signer = service.Signer
+
+	// operations has the methods of every gRPC service in the schema, and ServerOptions, WatchHealth, DismissMembers
+	// and EndStreams.
+	operations = service.Server
+)
 
 // Options settle one Server. The first five are required.
 type Options struct {
@@ -125,67 +118,25 @@ type Options struct {
 	Logger  *slog.Logger
 
 	// Tests change these.
-	operations    services
+	operations    service.Operations
 	requestWithin time.Duration // how long a request may take to arrive
+	maxWeighed    int
 	boottime      func() int64
-}
-
-// services are the operations. They find the caller in the context, and answer with a *core.Error, or with the error
-// of the context.
-type services interface {
-	controlpb.LeadershipMemberServiceServer
-	controlpb.LeadershipRegistryServiceServer
-	controlpb.LeadershipMeshServiceServer
-	controlpb.LeadershipJobServiceServer
-	controlpb.LeadershipJobKeyServiceServer
-	controlpb.LeadershipPlacementServiceServer
-	controlpb.LeadershipViewServiceServer
-}
-
-// schema is the table of the operations.
-var schema = []*grpc.ServiceDesc{
-	&controlpb.LeadershipMemberService_ServiceDesc, &controlpb.LeadershipRegistryService_ServiceDesc, &controlpb.LeadershipMeshService_ServiceDesc,
-	&controlpb.LeadershipJobService_ServiceDesc, &controlpb.LeadershipJobKeyService_ServiceDesc,
-	&controlpb.LeadershipPlacementService_ServiceDesc, &controlpb.LeadershipViewService_ServiceDesc,
 }
 
 // Server answers the public API. It is safe for concurrent use.
 type Server struct {
-	controlpb.UnimplementedLeadershipControlServiceServer
-	controlpb.UnimplementedLeadershipMemberServiceServer
-	controlpb.UnimplementedLeadershipRegistryServiceServer
-	controlpb.UnimplementedLeadershipMeshServiceServer
-	controlpb.UnimplementedLeadershipJobServiceServer
-	controlpb.UnimplementedLeadershipJobKeyServiceServer
-	controlpb.UnimplementedLeadershipPlacementServiceServer
-	controlpb.UnimplementedLeadershipViewServiceServer
-	controlpb.UnimplementedLeadershipWitnessServiceServer
-	o             Options
-	life, members context.Context // of all streams, and of those of members
-	end, dismiss  context.CancelFunc
+	*operations
+	front service.Front
+	o     Options
 
-	health     *health.Server
-	leases     *leases.Leases // serves until protocol 4 is active
-	leaseAPI   *leaseapi.Server
-	readers    map[string]chan struct{}                    // by API: holds one for each event stream
-	encoded    [stream.Batch]atomic.Pointer[encodedRecord] // the latest events, by their number
-	weighing   chan struct{}                               // holds one while a copy of the registry is looked at
-	maxWeighed int
-	searching  chan struct{} // holds one for each search of the stored audit trail
+	leases   *leases.Leases // serves until protocol 4 is active
+	leaseAPI *leaseapi.Server
 }
 
-// New returns the API. HTTPServer and Register serve it.
+// New returns the API. [Server.HTTPServer] and [Server.Register] serve it.
 func New(o Options) *Server {
-	core.DefaultTo(&o.Store, storeRaft)
-	core.DefaultTo(&o.Epsilon, core.DefaultEpsilon)
-	core.DefaultTo(&o.SessionsPerMember, core.DefaultSessionsPerMember)
-	core.DefaultTo(&o.ScopesPerMember, core.DefaultScopesPerMember)
-	core.DefaultTo(&o.MaxStreams, 256)
 	core.DefaultTo(&o.MaxBody, 64<<10)
-	core.DefaultTo(&o.Window, core.DefaultMaxElectionWindow)
-	core.DefaultTo(&o.WriteTimeout, 5*time.Second)
-	core.DefaultTo(&o.Heartbeat, stream.DefaultHeartbeat)
-	core.DefaultTo(&o.requestWithin, 5*time.Second)
 	core.DefaultTo(&o.Logger, slog.New(slog.DiscardHandler))
 	if o.Metrics == nil {
 		o.Metrics = telemetry.NewMetrics(telemetry.Options{Logger: o.Logger, View: o.Source.View})
@@ -193,41 +144,24 @@ func New(o Options) *Server {
 	if o.boottime == nil {
 		o.boottime = clock.Boottime
 	}
-	s := &Server{
-		o: o, health: health.NewServer(), weighing: make(chan struct{}, 1), maxWeighed: maxWeighed, searching: make(chan struct{}, maxSearches),
-		readers: map[string]chan struct{}{telemetry.APISSE: make(chan struct{}, o.MaxStreams), telemetry.APIGRPC: make(chan struct{}, o.MaxStreams)},
-	}
-	core.DefaultTo[services](&s.o.operations, s)
-	s.life, s.end = context.WithCancel(context.Background())
-	s.members, s.dismiss = context.WithCancel(s.life)
-	s.leases, s.leaseAPI = leases.New(s.o.operations, o.Source), leaseapi.New(leaseNode{o.Source, s})
-	s.setHealth()
+	s := &Server{operations: service.New(service.Options{
+		Source: o.Source, Attach: o.Attach, Gate: o.Gate, Cluster: o.Cluster, NodeID: o.NodeID, Reserved: o.Reserved,
+		Signer: o.Signer, Others: o.Others, Hint: o.Hint, Peers: o.Peers, OnMemberCall: o.OnMemberCall, Audit: o.Audit,
+		Store: o.Store, Epsilon: o.Epsilon, IgnoreExits: o.IgnoreExits, Logger: o.Logger, Metrics: o.Metrics,
+		SessionsPerMember: o.SessionsPerMember, ScopesPerMember: o.ScopesPerMember, MaxStreams: o.MaxStreams,
+		Window: o.Window, WriteTimeout: o.WriteTimeout, Heartbeat: o.Heartbeat,
+		Operations: o.operations, RequestWithin: o.requestWithin, MaxWeighed: o.maxWeighed,
+	})}
+	s.front = service.FrontOf(s.operations)
+	with := s.front.Options()
+	o.Window, o.WriteTimeout, o.Heartbeat = with.Window, with.WriteTimeout, with.Heartbeat
+	o.operations, o.requestWithin = with.Operations, with.RequestWithin
+	s.o, s.leases, s.leaseAPI = o, leases.New(o.operations, o.Source), leaseapi.New(service.LeasesOf(s.operations))
 	return s
 }
 
-// ifSet calls an optional function.
-func ifSet[T any](f func() T) (none T) {
-	if f == nil {
-		return none
-	}
-	return f()
-}
-
-// DismissMembers sends members to other nodes. Call it before the node hands over, which readers should still see.
-func (s *Server) DismissMembers() { s.dismiss() }
-
-// EndStreams ends all streams, refuses new ones and reports NOT_SERVING: a graceful stop of the listeners would wait for them.
-func (s *Server) EndStreams() {
-	s.end()
-	s.health.Shutdown()
-}
-
-// read calls f with this node's copy, or refuses because that may be behind without bound.
-func (s *Server) read(f func(g *registry.Registry, st replica.Status)) (err error) {
-	s.o.Source.View(func(g *registry.Registry, st replica.Status) {
-		if err = st.Doubt(); err == nil {
-			f(g, st)
-		}
-	})
-	return err
+// Register adds the API, health and reflection to server.
+func (s *Server) Register(server *grpc.Server) {
+	s.operations.Register(server)
+	reflection.Register(s.front.WithoutCredentials(server))
 }

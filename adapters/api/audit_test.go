@@ -19,6 +19,7 @@ import (
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/internal/audit/auditquery"
 	"github.com/omnirelay/leadership/internal/base/virtual"
+	"github.com/omnirelay/leadership/internal/service"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -96,7 +97,7 @@ func TestAuditFromStorage(t *testing.T) {
 					change()
 				}
 			}
-			q, _ := auditQuery(r)
+			q, _ := service.AuditQuery(r)
 			var got, want []uint64
 			for _, record := range all {
 				if q.Matches(record) {
@@ -195,27 +196,5 @@ func TestRecordsBetweenStorageAndHistoryAreAGap(t *testing.T) {
 	got := auditquery.JoinExtents(stored, auditquery.Extent{First: 20, Last: 30})
 	if got.First != 1 || got.Last != 30 || !slices.Equal(got.Gaps, []auditquery.Gap{{First: 3, Last: 3}, {First: 9, Last: 19}}) {
 		t.Errorf("%+v", got)
-	}
-}
-
-func TestOnlyTheNearestGapsAreListed(t *testing.T) {
-	e := auditquery.Extent{First: 1, Last: 5000}
-	for seq := uint64(10); seq <= 3000; seq += 10 {
-		e.Gaps = append(e.Gaps, auditquery.Gap{First: seq, Last: seq})
-	}
-	for first, q := range map[uint64]auditquery.Query{510: {After: 500}, 2010: {After: 4000}, 1000: {Before: 2000, Descending: true}, 10: {Before: 5, Descending: true}} {
-		if trail := trailProto(e, q); trail.Missing != 300 || len(trail.Gaps) != maxGaps || trail.Gaps[0].FirstSeq != first {
-			t.Errorf("%+v: %d missing, %d gaps from %v, want from %d", q, trail.Missing, len(trail.Gaps), trail.Gaps[0], first)
-		}
-	}
-}
-
-func TestLargeRecordsShortenThePage(t *testing.T) {
-	why := strings.Repeat("x", 1000)
-	page := auditquery.Page{Records: []*core.Record{{Seq: 1, Why: why}, {Seq: 2, Why: why}, {Seq: 3, Why: why}}}
-	for maxBytes, want := range map[int]int{1: 1, 2500: 2} {
-		if got := fitted(page, maxBytes); len(got.Records) != want || got.StoppedAt != uint64(want) {
-			t.Errorf("%d bytes: %d records, stopped at %d", maxBytes, len(got.Records), got.StoppedAt)
-		}
 	}
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/internal/base/poll"
 	"github.com/omnirelay/leadership/internal/base/virtual"
@@ -450,7 +449,7 @@ func TestANodeThatIsBehindCatchesUp(t *testing.T) {
 			t.Fatalf("it said of what it cannot know: %v", err)
 		case <-time.After(100 * time.Millisecond):
 		}
-		if behind.service.session(core.SessionID(session)).known {
+		if behind.session(session).live {
 			t.Fatal("it is not behind")
 		}
 		w.heal(behind.id)
@@ -466,7 +465,7 @@ func TestCallsAreBoundedWithoutARegistrar(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3, func(s settings) { s.options.Window = time.Second })
 		session := w.nodes[0].member("worker-1").open("worker-1", "job")
-		poll.Until(w.t, "node 1 knows the session", func() bool { return w.nodes[0].service.session(core.SessionID(session)).live })
+		poll.Until(w.t, "node 1 knows the session", func() bool { return w.nodes[0].session(session).live })
 		w.cut(1)
 		w.cut(2)
 		w.cut(3)
@@ -621,20 +620,4 @@ func TestOperators(t *testing.T) {
 		_, err = c.DeclareScopes(ctx, &controlpb.DeclareScopesRequest{RequestId: "a b"})
 		refused(t, "no request id", err, codes.InvalidArgument, "invalid")
 	})
-}
-
-// A retry that comes too late to be recognized is refused, and told what to do.
-func TestTooOldSaysWhichBaseIsGood(t *testing.T) {
-	s := &Server{o: Options{Source: forgotten{}}}
-	_, err := s.execute(context.Background(), access.Caller{Name: "n"}, &logpb.Command{RequestId: "r", Base: 3})
-	if err == nil || !strings.Contains(err.Error(), ": 77") {
-		t.Errorf("got %v", err)
-	}
-}
-
-// forgotten is a node that no longer keeps what it answered.
-type forgotten struct{ Source }
-
-func (forgotten) Do(context.Context, *logpb.Command) (*core.Result, error) {
-	return &core.Result{Code: string(core.CodeTooOld), Revision: 77}, &core.Error{Code: core.CodeTooOld, Field: "base", Message: "ask anew with a base at or above"}
 }

@@ -63,7 +63,7 @@ func crowd(t *testing.T, members int) *registry.Registry {
 func TestSessionsOfOneMemberCostNothingForOthers(t *testing.T) {
 	ctx := access.WithCaller(t.Context(), access.Caller{Name: "reader", Role: access.RoleRead})
 	cost := func(members int) float64 {
-		s := &Server{o: Options{Source: still{g: crowd(t, members)}}}
+		s := New(Options{Source: still{g: crowd(t, members)}})
 		return testing.AllocsPerRun(100, func() {
 			answer, err := s.ListSessions(ctx, &controlpb.ListSessionsRequest{MemberId: "m1"})
 			if err != nil || len(answer.Sessions) != 1 || len(answer.Sessions[0].Leads) != 10 {

@@ -34,7 +34,11 @@ func forAdmins(answer func(http.ResponseWriter, *request) error) func(http.Respo
 }
 
 func (s *Server) settings(w http.ResponseWriter, _ *request) error {
-	writeJSON(w, http.StatusOK, ifSet(s.o.Settings))
+	var settings any
+	if s.o.Settings != nil {
+		settings = s.o.Settings()
+	}
+	writeJSON(w, http.StatusOK, settings)
 	return nil
 }
 

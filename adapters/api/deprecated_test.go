@@ -21,6 +21,7 @@ import (
 	"github.com/omnirelay/leadership/internal/base/poll"
 	"github.com/omnirelay/leadership/internal/base/virtual"
 	"github.com/omnirelay/leadership/internal/legacy/views"
+	"github.com/omnirelay/leadership/internal/service"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -55,11 +56,11 @@ func TestResignationsOfEveryReleaseAreDecoded(t *testing.T) {
 	}
 	for data, want := range cases {
 		unary, streamed := &controlpb.ResignRequest{}, &controlpb.AttachRequest{}
-		if err := newCodec().Unmarshal(mem.BufferSlice{mem.SliceBuffer(data)}, unary); err != nil || !proto.Equal(unary, want) {
+		if err := service.NewCodec().Unmarshal(mem.BufferSlice{mem.SliceBuffer(data)}, unary); err != nil || !proto.Equal(unary, want) {
 			t.Errorf("got %v (%v), want %v", unary, err, want)
 		}
 		split := onAttach([]byte(data))
-		if err := newCodec().Unmarshal(mem.BufferSlice{mem.SliceBuffer(split[:5]), mem.SliceBuffer(split[5:])}, streamed); err != nil || !proto.Equal(streamed.GetResign(), want) {
+		if err := service.NewCodec().Unmarshal(mem.BufferSlice{mem.SliceBuffer(split[:5]), mem.SliceBuffer(split[5:])}, streamed); err != nil || !proto.Equal(streamed.GetResign(), want) {
 			t.Errorf("on a stream: got %v (%v), want %v", streamed, err, want)
 		}
 	}

@@ -127,7 +127,7 @@ func TestManyCandidatesAreExplainedInAFewSentences(t *testing.T) {
 			t.Fatal(err)
 		}
 		text := strings.Join(got.Sentences, "\n")
-		if len(got.Sentences) > 6 || len(got.Candidates) != maxCandidates || got.CandidateCount != 149 ||
+		if len(got.Sentences) > 6 || len(got.Candidates) != 100 || got.CandidateCount != 149 ||
 			!strings.Contains(text, "and 145 others do not lead because ") ||
 			!strings.Contains(text, "m001/session-2 does not lead because an operator has cordoned or drained its member, m001.") {
 			t.Errorf("%d of %d candidates:\n%s", len(got.Candidates), got.CandidateCount, text)

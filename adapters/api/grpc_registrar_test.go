@@ -47,8 +47,7 @@ func TestStrangersAreRefusedBeforeTheirRequest(t *testing.T) {
 
 func TestASlowRequestIsCut(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
-		st := newSite(t)
-		st.server.o.requestWithin = 50 * time.Millisecond
+		st := newSite(t, hurried)
 		err := st.begin(controlpb.LeadershipRegistryService_ListLeaders_FullMethodName, st.dial(st.readerCert()))
 		if status.Code(err) != codes.DeadlineExceeded || !strings.Contains(err.Error(), "within 50ms") {
 			t.Errorf("%v, want DEADLINE_EXCEEDED", err)

@@ -23,6 +23,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/signing"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/internal/leaseapi"
+	"github.com/omnirelay/leadership/internal/service"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -87,9 +88,9 @@ func (s *Server) routes() []route {
 	for i := range all {
 		all[i].method = http.MethodGet
 	}
-	for _, service := range schema {
-		for _, call := range service.Methods {
-			all = append(all, s.routeOf(service.ServiceName, call))
+	for _, desc := range service.Schema {
+		for _, call := range desc.Methods {
+			all = append(all, s.routeOf(desc.ServiceName, call))
 		}
 	}
 	witnesses := &controlpb.LeadershipWitnessService_ServiceDesc
@@ -187,7 +188,7 @@ func notAllowed(routes []route, method string) error {
 	}
 	slices.Sort(allow)
 	e := refuse(http.StatusMethodNotAllowed, core.CodeInvalid, "method", "method %s is not allowed; want %s", clip(method), strings.Join(allow, ", "))
-	e.header.Set("Allow", strings.Join(allow, ", "))
+	e.Header.Set("Allow", strings.Join(allow, ", "))
 	return e
 }
 
@@ -197,7 +198,7 @@ func (s *Server) accept(rt route, r *http.Request) (_ *request, err error) {
 	if !rt.free {
 		shown := access.Evidence{TLS: r.TLS, Authorization: r.Header.Values("Authorization"), Remote: r.RemoteAddr}
 		nothing := len(shown.Authorization) == 0 && (r.TLS == nil || len(r.TLS.PeerCertificates) == 0)
-		if ctx, err = s.admit(ctx, shown, rt.always || nothing && slices.Contains(s.o.Open, rt.name)); err != nil {
+		if ctx, err = s.front.Admit(ctx, shown, rt.always || nothing && slices.Contains(s.o.Open, rt.name)); err != nil {
 			return nil, err
 		}
 	}
@@ -253,7 +254,7 @@ func (s *Server) sameSite(r *request) error {
 
 func tooLarge(message string) error {
 	e := refuse(http.StatusRequestEntityTooLarge, core.CodeInvalid, "body", "%s", message)
-	e.header.Set("Connection", "close")
+	e.Header.Set("Connection", "close")
 	return e
 }
 

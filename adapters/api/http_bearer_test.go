@@ -19,6 +19,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/internal/base/virtual"
+	"github.com/omnirelay/leadership/internal/service"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -95,9 +96,9 @@ func TestATokenWithoutRolesGetsNowhere(t *testing.T) {
 		}
 		conn, ctx := st.dial(), metadata.AppendToOutgoingContext(t.Context(), "authorization", token)
 		methods := []string{controlpb.LeadershipControlService_Subscribe_FullMethodName, controlpb.LeadershipMemberService_Attach_FullMethodName}
-		for _, service := range schema {
-			for _, m := range service.Methods {
-				methods = append(methods, "/"+service.ServiceName+"/"+m.MethodName)
+		for _, desc := range service.Schema {
+			for _, m := range desc.Methods {
+				methods = append(methods, "/"+desc.ServiceName+"/"+m.MethodName)
 			}
 		}
 		for _, method := range methods {

@@ -10,8 +10,8 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// service answers every operation with what reply says, and keeps what it was asked.
-type service struct {
+// fakeService answers every operation with what reply says, and keeps what it was asked.
+type fakeService struct {
 	unimplemented
 
 	mu      sync.Mutex
@@ -24,13 +24,13 @@ type reply func(ctx context.Context, request proto.Message) (proto.Message, erro
 
 // answer sets the reply to every request. It takes the lock because nothing else orders this with a request over HTTP/3:
 // the race detector sees no order in datagrams.
-func (s *service) answer(r reply) {
+func (s *fakeService) answer(r reply) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.reply = r
 }
 
-func ask[R proto.Message](s *service, ctx context.Context, request proto.Message) (answer R, err error) {
+func ask[R proto.Message](s *fakeService, ctx context.Context, request proto.Message) (answer R, err error) {
 	s.mu.Lock()
 	s.request = proto.Clone(request)
 	s.caller = access.CallerFrom(ctx)
@@ -47,168 +47,168 @@ func ask[R proto.Message](s *service, ctx context.Context, request proto.Message
 }
 
 // last is the last request and who made it.
-func (s *service) last() (proto.Message, access.Caller) {
+func (s *fakeService) last() (proto.Message, access.Caller) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.request, s.caller
 }
 
-func (s *service) OpenSession(ctx context.Context, r *controlpb.OpenSessionRequest) (*controlpb.OpenSessionResponse, error) {
+func (s *fakeService) OpenSession(ctx context.Context, r *controlpb.OpenSessionRequest) (*controlpb.OpenSessionResponse, error) {
 	return ask[*controlpb.OpenSessionResponse](s, ctx, r)
 }
 
-func (s *service) KeepAlive(ctx context.Context, r *controlpb.KeepAliveRequest) (*controlpb.KeepAliveResponse, error) {
+func (s *fakeService) KeepAlive(ctx context.Context, r *controlpb.KeepAliveRequest) (*controlpb.KeepAliveResponse, error) {
 	return ask[*controlpb.KeepAliveResponse](s, ctx, r)
 }
 
-func (s *service) CloseSession(ctx context.Context, r *controlpb.CloseSessionRequest) (*controlpb.CloseSessionResponse, error) {
+func (s *fakeService) CloseSession(ctx context.Context, r *controlpb.CloseSessionRequest) (*controlpb.CloseSessionResponse, error) {
 	return ask[*controlpb.CloseSessionResponse](s, ctx, r)
 }
 
-func (s *service) Stand(ctx context.Context, r *controlpb.StandRequest) (*controlpb.StandResponse, error) {
+func (s *fakeService) Stand(ctx context.Context, r *controlpb.StandRequest) (*controlpb.StandResponse, error) {
 	return ask[*controlpb.StandResponse](s, ctx, r)
 }
 
-func (s *service) Withdraw(ctx context.Context, r *controlpb.WithdrawRequest) (*controlpb.WithdrawResponse, error) {
+func (s *fakeService) Withdraw(ctx context.Context, r *controlpb.WithdrawRequest) (*controlpb.WithdrawResponse, error) {
 	return ask[*controlpb.WithdrawResponse](s, ctx, r)
 }
 
-func (s *service) Resign(ctx context.Context, r *controlpb.ResignRequest) (*controlpb.ResignResponse, error) {
+func (s *fakeService) Resign(ctx context.Context, r *controlpb.ResignRequest) (*controlpb.ResignResponse, error) {
 	return ask[*controlpb.ResignResponse](s, ctx, r)
 }
 
-func (s *service) SignToken(ctx context.Context, r *controlpb.SignTokenRequest) (*controlpb.SignTokenResponse, error) {
+func (s *fakeService) SignToken(ctx context.Context, r *controlpb.SignTokenRequest) (*controlpb.SignTokenResponse, error) {
 	return ask[*controlpb.SignTokenResponse](s, ctx, r)
 }
 
-func (s *service) ListLeaders(ctx context.Context, r *controlpb.ListLeadersRequest) (*controlpb.ListLeadersResponse, error) {
+func (s *fakeService) ListLeaders(ctx context.Context, r *controlpb.ListLeadersRequest) (*controlpb.ListLeadersResponse, error) {
 	return ask[*controlpb.ListLeadersResponse](s, ctx, r)
 }
 
-func (s *service) ListScopes(ctx context.Context, r *controlpb.ListScopesRequest) (*controlpb.ListScopesResponse, error) {
+func (s *fakeService) ListScopes(ctx context.Context, r *controlpb.ListScopesRequest) (*controlpb.ListScopesResponse, error) {
 	return ask[*controlpb.ListScopesResponse](s, ctx, r)
 }
 
-func (s *service) ListSessions(ctx context.Context, r *controlpb.ListSessionsRequest) (*controlpb.ListSessionsResponse, error) {
+func (s *fakeService) ListSessions(ctx context.Context, r *controlpb.ListSessionsRequest) (*controlpb.ListSessionsResponse, error) {
 	return ask[*controlpb.ListSessionsResponse](s, ctx, r)
 }
 
-func (s *service) ReadAudit(ctx context.Context, r *controlpb.ReadAuditRequest) (*controlpb.ReadAuditResponse, error) {
+func (s *fakeService) ReadAudit(ctx context.Context, r *controlpb.ReadAuditRequest) (*controlpb.ReadAuditResponse, error) {
 	return ask[*controlpb.ReadAuditResponse](s, ctx, r)
 }
 
-func (s *service) DeclareScopes(ctx context.Context, r *controlpb.DeclareScopesRequest) (*controlpb.DeclareScopesResponse, error) {
+func (s *fakeService) DeclareScopes(ctx context.Context, r *controlpb.DeclareScopesRequest) (*controlpb.DeclareScopesResponse, error) {
 	return ask[*controlpb.DeclareScopesResponse](s, ctx, r)
 }
 
-func (s *service) RetireScopes(ctx context.Context, r *controlpb.RetireScopesRequest) (*controlpb.RetireScopesResponse, error) {
+func (s *fakeService) RetireScopes(ctx context.Context, r *controlpb.RetireScopesRequest) (*controlpb.RetireScopesResponse, error) {
 	return ask[*controlpb.RetireScopesResponse](s, ctx, r)
 }
 
-func (s *service) Transfer(ctx context.Context, r *controlpb.TransferRequest) (*controlpb.TransferResponse, error) {
+func (s *fakeService) Transfer(ctx context.Context, r *controlpb.TransferRequest) (*controlpb.TransferResponse, error) {
 	return ask[*controlpb.TransferResponse](s, ctx, r)
 }
 
-func (s *service) CancelTransfer(ctx context.Context, r *controlpb.CancelTransferRequest) (*controlpb.CancelTransferResponse, error) {
+func (s *fakeService) CancelTransfer(ctx context.Context, r *controlpb.CancelTransferRequest) (*controlpb.CancelTransferResponse, error) {
 	return ask[*controlpb.CancelTransferResponse](s, ctx, r)
 }
 
-func (s *service) Cordon(ctx context.Context, r *controlpb.CordonRequest) (*controlpb.CordonResponse, error) {
+func (s *fakeService) Cordon(ctx context.Context, r *controlpb.CordonRequest) (*controlpb.CordonResponse, error) {
 	return ask[*controlpb.CordonResponse](s, ctx, r)
 }
 
-func (s *service) Uncordon(ctx context.Context, r *controlpb.UncordonRequest) (*controlpb.UncordonResponse, error) {
+func (s *fakeService) Uncordon(ctx context.Context, r *controlpb.UncordonRequest) (*controlpb.UncordonResponse, error) {
 	return ask[*controlpb.UncordonResponse](s, ctx, r)
 }
 
-func (s *service) Rebalance(ctx context.Context, r *controlpb.RebalanceRequest) (*controlpb.RebalanceResponse, error) {
+func (s *fakeService) Rebalance(ctx context.Context, r *controlpb.RebalanceRequest) (*controlpb.RebalanceResponse, error) {
 	return ask[*controlpb.RebalanceResponse](s, ctx, r)
 }
 
-func (s *service) ListPeers(ctx context.Context, r *controlpb.ListPeersRequest) (*controlpb.ListPeersResponse, error) {
+func (s *fakeService) ListPeers(ctx context.Context, r *controlpb.ListPeersRequest) (*controlpb.ListPeersResponse, error) {
 	return ask[*controlpb.ListPeersResponse](s, ctx, r)
 }
 
-func (s *service) ReadStatus(ctx context.Context, r *controlpb.ReadStatusRequest) (*controlpb.ReadStatusResponse, error) {
+func (s *fakeService) ReadStatus(ctx context.Context, r *controlpb.ReadStatusRequest) (*controlpb.ReadStatusResponse, error) {
 	return ask[*controlpb.ReadStatusResponse](s, ctx, r)
 }
 
-func (s *service) ListNodes(ctx context.Context, r *controlpb.ListNodesRequest) (*controlpb.ListNodesResponse, error) {
+func (s *fakeService) ListNodes(ctx context.Context, r *controlpb.ListNodesRequest) (*controlpb.ListNodesResponse, error) {
 	return ask[*controlpb.ListNodesResponse](s, ctx, r)
 }
 
-func (s *service) AddNode(ctx context.Context, r *controlpb.AddNodeRequest) (*controlpb.AddNodeResponse, error) {
+func (s *fakeService) AddNode(ctx context.Context, r *controlpb.AddNodeRequest) (*controlpb.AddNodeResponse, error) {
 	return ask[*controlpb.AddNodeResponse](s, ctx, r)
 }
 
-func (s *service) RemoveNode(ctx context.Context, r *controlpb.RemoveNodeRequest) (*controlpb.RemoveNodeResponse, error) {
+func (s *fakeService) RemoveNode(ctx context.Context, r *controlpb.RemoveNodeRequest) (*controlpb.RemoveNodeResponse, error) {
 	return ask[*controlpb.RemoveNodeResponse](s, ctx, r)
 }
 
-func (s *service) ReplaceNode(ctx context.Context, r *controlpb.ReplaceNodeRequest) (*controlpb.ReplaceNodeResponse, error) {
+func (s *fakeService) ReplaceNode(ctx context.Context, r *controlpb.ReplaceNodeRequest) (*controlpb.ReplaceNodeResponse, error) {
 	return ask[*controlpb.ReplaceNodeResponse](s, ctx, r)
 }
 
-func (s *service) MoveRegistrar(ctx context.Context, r *controlpb.MoveRegistrarRequest) (*controlpb.MoveRegistrarResponse, error) {
+func (s *fakeService) MoveRegistrar(ctx context.Context, r *controlpb.MoveRegistrarRequest) (*controlpb.MoveRegistrarResponse, error) {
 	return ask[*controlpb.MoveRegistrarResponse](s, ctx, r)
 }
 
-func (s *service) BeginRun(ctx context.Context, r *controlpb.BeginRunRequest) (*controlpb.BeginRunResponse, error) {
+func (s *fakeService) BeginRun(ctx context.Context, r *controlpb.BeginRunRequest) (*controlpb.BeginRunResponse, error) {
 	return ask[*controlpb.BeginRunResponse](s, ctx, r)
 }
 
-func (s *service) ListJobs(ctx context.Context, r *controlpb.ListJobsRequest) (*controlpb.ListJobsResponse, error) {
+func (s *fakeService) ListJobs(ctx context.Context, r *controlpb.ListJobsRequest) (*controlpb.ListJobsResponse, error) {
 	return ask[*controlpb.ListJobsResponse](s, ctx, r)
 }
 
-func (s *service) AwaitKey(ctx context.Context, r *controlpb.AwaitKeyRequest) (*controlpb.AwaitKeyResponse, error) {
+func (s *fakeService) AwaitKey(ctx context.Context, r *controlpb.AwaitKeyRequest) (*controlpb.AwaitKeyResponse, error) {
 	return ask[*controlpb.AwaitKeyResponse](s, ctx, r)
 }
 
-func (s *service) CompleteKey(ctx context.Context, r *controlpb.CompleteKeyRequest) (*controlpb.CompleteKeyResponse, error) {
+func (s *fakeService) CompleteKey(ctx context.Context, r *controlpb.CompleteKeyRequest) (*controlpb.CompleteKeyResponse, error) {
 	return ask[*controlpb.CompleteKeyResponse](s, ctx, r)
 }
 
-func (s *service) ForgetKey(ctx context.Context, r *controlpb.ForgetKeyRequest) (*controlpb.ForgetKeyResponse, error) {
+func (s *fakeService) ForgetKey(ctx context.Context, r *controlpb.ForgetKeyRequest) (*controlpb.ForgetKeyResponse, error) {
 	return ask[*controlpb.ForgetKeyResponse](s, ctx, r)
 }
 
-func (s *service) Assign(ctx context.Context, r *controlpb.AssignRequest) (*controlpb.AssignResponse, error) {
+func (s *fakeService) Assign(ctx context.Context, r *controlpb.AssignRequest) (*controlpb.AssignResponse, error) {
 	return ask[*controlpb.AssignResponse](s, ctx, r)
 }
 
-func (s *service) ListAssignments(ctx context.Context, r *controlpb.ListAssignmentsRequest) (*controlpb.ListAssignmentsResponse, error) {
+func (s *fakeService) ListAssignments(ctx context.Context, r *controlpb.ListAssignmentsRequest) (*controlpb.ListAssignmentsResponse, error) {
 	return ask[*controlpb.ListAssignmentsResponse](s, ctx, r)
 }
 
-func (s *service) ListProcesses(ctx context.Context, r *controlpb.ListProcessesRequest) (*controlpb.ListProcessesResponse, error) {
+func (s *fakeService) ListProcesses(ctx context.Context, r *controlpb.ListProcessesRequest) (*controlpb.ListProcessesResponse, error) {
 	return ask[*controlpb.ListProcessesResponse](s, ctx, r)
 }
 
-func (s *service) CordonProcess(ctx context.Context, r *controlpb.CordonProcessRequest) (*controlpb.CordonProcessResponse, error) {
+func (s *fakeService) CordonProcess(ctx context.Context, r *controlpb.CordonProcessRequest) (*controlpb.CordonProcessResponse, error) {
 	return ask[*controlpb.CordonProcessResponse](s, ctx, r)
 }
 
-func (s *service) UncordonProcess(ctx context.Context, r *controlpb.UncordonProcessRequest) (*controlpb.UncordonProcessResponse, error) {
+func (s *fakeService) UncordonProcess(ctx context.Context, r *controlpb.UncordonProcessRequest) (*controlpb.UncordonProcessResponse, error) {
 	return ask[*controlpb.UncordonProcessResponse](s, ctx, r)
 }
 
-func (s *service) DrainZone(ctx context.Context, r *controlpb.DrainZoneRequest) (*controlpb.DrainZoneResponse, error) {
+func (s *fakeService) DrainZone(ctx context.Context, r *controlpb.DrainZoneRequest) (*controlpb.DrainZoneResponse, error) {
 	return ask[*controlpb.DrainZoneResponse](s, ctx, r)
 }
 
-func (s *service) UndrainZone(ctx context.Context, r *controlpb.UndrainZoneRequest) (*controlpb.UndrainZoneResponse, error) {
+func (s *fakeService) UndrainZone(ctx context.Context, r *controlpb.UndrainZoneRequest) (*controlpb.UndrainZoneResponse, error) {
 	return ask[*controlpb.UndrainZoneResponse](s, ctx, r)
 }
 
-func (s *service) ListZones(ctx context.Context, r *controlpb.ListZonesRequest) (*controlpb.ListZonesResponse, error) {
+func (s *fakeService) ListZones(ctx context.Context, r *controlpb.ListZonesRequest) (*controlpb.ListZonesResponse, error) {
 	return ask[*controlpb.ListZonesResponse](s, ctx, r)
 }
 
-func (s *service) ExplainScope(ctx context.Context, r *controlpb.ExplainScopeRequest) (*controlpb.ExplainScopeResponse, error) {
+func (s *fakeService) ExplainScope(ctx context.Context, r *controlpb.ExplainScopeRequest) (*controlpb.ExplainScopeResponse, error) {
 	return ask[*controlpb.ExplainScopeResponse](s, ctx, r)
 }
 
-func (s *service) AwaitView(ctx context.Context, r *controlpb.AwaitViewRequest) (*controlpb.AwaitViewResponse, error) {
+func (s *fakeService) AwaitView(ctx context.Context, r *controlpb.AwaitViewRequest) (*controlpb.AwaitViewResponse, error) {
 	return ask[*controlpb.AwaitViewResponse](s, ctx, r)
 }

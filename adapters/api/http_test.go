@@ -33,7 +33,7 @@ type site struct {
 	pki
 	node    *apitest.Node
 	metrics *telemetry.Metrics
-	service *service
+	service *fakeService
 	url     string // of HTTP
 	address string // of gRPC
 	server  *Server
@@ -50,7 +50,7 @@ func newSite(t *testing.T, change ...func(*Options)) *site {
 // newSiteFor is like newSite, but serves HTTP on a loopback port if the protocol is HTTP/3. That needs real time.
 func newSiteFor(t *testing.T, protocol string, change ...func(*Options)) *site {
 	t.Helper()
-	st := &site{pki: newPKI(t), node: apitest.New(t), service: &service{}}
+	st := &site{pki: newPKI(t), node: apitest.New(t), service: &fakeService{}}
 	logger := slog.New(slog.DiscardHandler)
 	st.metrics = telemetry.NewMetrics(telemetry.Options{Logger: logger, LeaderSeries: 10, View: st.node.View})
 	o := Options{Source: st.node, operations: st.service, Gate: newGate(t, access.Options{}, plenty),

@@ -7,15 +7,12 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/access"
-	"github.com/omnirelay/leadership/adapters/telemetry"
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/internal/leaseapi"
 	"github.com/omnirelay/leadership/internal/legacy/leases"
-	"github.com/omnirelay/leadership/wire/controlpb"
+	"github.com/omnirelay/leadership/internal/service"
 )
 
 const (
@@ -71,7 +68,7 @@ func (s *Server) answerLease(w http.ResponseWriter, r *request) error {
 }
 
 func (s *Server) watchLeases(w http.ResponseWriter, r *request) error {
-	release, err := s.admitStream(r.Context(), telemetry.APISSE) // first: a watch begins with a list of all Leases
+	release, err := s.front.AdmitStream(r.Context(), service.APISSE) // first: a watch begins with a list of all Leases
 	if err != nil {
 		return err
 	}
@@ -84,7 +81,7 @@ func (s *Server) watchLeases(w http.ResponseWriter, r *request) error {
 		return err
 	}
 	w.Header().Set("X-Accel-Buffering", "no")
-	return s.subscribe(r.Context(), &subscriber{api: telemetry.APISSE, protocol: r.Proto}, func(ctx context.Context) error {
+	return s.front.Subscribe(r.Context(), &service.Subscriber{API: service.APISSE, Protocol: r.Proto}, func(ctx context.Context) error {
 		send := func(lines []byte) error { return s.write(w, lines) }
 		if err := send(nil); err != nil { // clients wait for the headers
 			return err
@@ -92,7 +89,7 @@ func (s *Server) watchLeases(w http.ResponseWriter, r *request) error {
 		if err := watch.Run(ctx, s.o.Heartbeat, send); err != nil || ctx.Err() == nil {
 			return err
 		}
-		return ended(ctx)
+		return service.Ended(ctx)
 	})
 }
 
@@ -106,7 +103,7 @@ func (s *Server) watchLeaseScopes(w http.ResponseWriter, r *request) error {
 	if err != nil {
 		return err
 	}
-	return s.follow(w, r, &subscriber{resume: &watch.After}, watch.First, func(items []registry.StreamItem) ([]byte, error) {
+	return s.follow(w, r, &service.Subscriber{Resume: &watch.After}, watch.First, func(items []registry.StreamItem) ([]byte, error) {
 		if s.hasLeaseObjects(r.Context()) {
 			return nil, core.Refuse(core.CodeTooOld, "protocol 4 has become active; list the Leases again")
 		}
@@ -133,38 +130,4 @@ func (s *Server) hasLeaseObjects(ctx context.Context) (active bool) {
 			return false
 		}
 	}
-}
-
-// leaseNode gives the Lease API access to this node. That API checks the caller's grants.
-type leaseNode struct {
-	Source
-	server *Server
-}
-
-func (n leaseNode) ReadBarrier(ctx context.Context) error {
-	ctx, cancel := n.server.bounded(ctx)
-	defer cancel()
-	return n.server.barrier(ctx)
-}
-
-func (n leaseNode) WriteLease(ctx context.Context, w *logpb.WriteLease) (*core.Result, error) {
-	s, caller := n.server, access.CallerFrom(ctx)
-	ctx, cancel := s.bounded(ctx)
-	defer cancel()
-	if w.MemberId != "" {
-		if err := s.actAs(caller, w.MemberId); err != nil {
-			return nil, err
-		}
-	}
-	c := &logpb.Command{Kind: &logpb.Command_WriteLease{WriteLease: w}}
-	if w.MemberId != "" || caller.MayAdmin() != nil {
-		c.Quota = &logpb.Quota{MemberId: caller.Member,
-			Sessions: uint32(min(s.o.SessionsPerMember, core.MaxSessions)), Scopes: uint32(min(s.o.ScopesPerMember, core.MaxScopes))}
-	}
-	return s.execute(ctx, caller, c)
-}
-
-func (n leaseNode) KeepAlive(ctx context.Context, session core.SessionID, number uint64) error {
-	_, err := n.server.o.operations.KeepAlive(ctx, &controlpb.KeepAliveRequest{Session: uint64(session), Number: number})
-	return err
 }

@@ -123,10 +123,9 @@ func (w *world) asked(actor, why string) (n int) {
 // A rebalance moves what it says, once however often it is told.
 func TestRebalance(t *testing.T) {
 	t.Parallel()
-	for name, most := range map[string]int{"as it is": maxWeighed, "as a copy": 0} {
+	for name, most := range map[string]int{"as it is": 0, "as a copy": 1} {
 		virtual.Run(t, name, func(t *testing.T) {
-			w := crowded(t, 1)
-			w.nodes[0].service.maxWeighed = most
+			w := crowded(t, 1, func(s settings) { s.options.maxWeighed = most })
 			c := w.nodes[0].client(transport.RoleOperate).registry
 			ctx := w.ctx()
 			plan, err := c.Rebalance(ctx, &controlpb.RebalanceRequest{DryRun: true, Limit: ptr(uint32(2))})

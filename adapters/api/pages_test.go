@@ -12,7 +12,14 @@ import (
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/internal/service"
 	"github.com/omnirelay/leadership/wire/controlpb"
+)
+
+// The limits of a list.
+const (
+	maxPage, maxLeads           = 1000, 1000
+	pageBytes, grpcMessageBytes = 2 << 20, 4 << 20
 )
 
 // Pages tell everything once and in order, in messages that clients take by default.
@@ -32,7 +39,7 @@ func TestPages(t *testing.T) {
 	for i := range gossip {
 		gossip[i] = &controlpb.Peer{Id: fmt.Sprint("m", i), Status: "alive", Labels: large}
 	}
-	s := &Server{o: Options{Source: still{g: g}, Peers: func() []*controlpb.Peer { return gossip }}}
+	s := New(Options{Source: still{g: g}, Peers: func() []*controlpb.Peer { return gossip }})
 	ctx := access.WithCaller(t.Context(), access.Caller{Name: "reader", Role: access.RoleRead})
 	for name, list := range map[string]struct {
 		want int
@@ -94,9 +101,9 @@ func (grpcCall) Method() string { return "/test" }
 // A list that is too long for one read of the registry is still complete, and so are the scopes of a session.
 func TestLongListsAreComplete(t *testing.T) {
 	t.Parallel()
-	const scopes = maxPart + 50
+	const scopes = service.MaxPart + 50
 	g := leading(t, scopes, nil)
-	s := &Server{o: Options{Source: still{g: g}}}
+	s := New(Options{Source: still{g: g}})
 	answer, err := s.ListScopes(t.Context(), &controlpb.ListScopesRequest{})
 	if ids := idsOf(answer.GetScopes(), (*controlpb.Scope).GetId); err != nil || answer.Next != nil || !slices.IsSorted(ids) || len(slices.Compact(ids)) != scopes {
 		t.Errorf("got %d scopes (%v), want %d", len(ids), err, scopes)

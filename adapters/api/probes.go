@@ -9,7 +9,10 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/docs"
+	"github.com/omnirelay/leadership/internal/health"
+	"github.com/omnirelay/leadership/internal/service"
 	"github.com/omnirelay/leadership/wire"
+	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
 // held tells what this process's member believes, whether or not this node can
@@ -30,21 +33,21 @@ func (s *Server) alive(w http.ResponseWriter, _ *request) error {
 
 // ready tells that this node can vouch for its copy, or why not.
 func (s *Server) ready(w http.ResponseWriter, _ *request) error {
-	if s.members.Err() != nil {
-		return errClosing
+	if s.front.Dismissed() {
+		return service.ErrClosing
 	}
 	if err := stream.Doubt(s.o.Source); err != nil { // unlike read, it answers while the loop holds the registry
 		return err
 	}
 	var st replica.Status
-	if err := s.read(func(_ *registry.Registry, now replica.Status) { st = now }); err != nil {
+	if err := s.front.Read(func(_ *registry.Registry, now replica.Status) { st = now }); err != nil {
 		return err
 	}
 	answer := map[string]any{"status": "ready", "revision": st.Applied, "registrar": st.IsRegistrar}
 	if s.o.CertificateEnds != nil {
 		ends := s.o.CertificateEnds()
 		if !time.Now().Before(ends) {
-			return later(core.CodeUnavailable, time.Minute, "the certificate of this node expired at %s, so new connections fail; replace it", ends.Format(time.RFC3339))
+			return service.Later(core.CodeUnavailable, time.Minute, "the certificate of this node expired at %s, so new connections fail; replace it", ends.Format(time.RFC3339))
 		}
 		answer["certificateExpires"] = ends
 	}
@@ -78,5 +81,16 @@ func (s *Server) keys(w http.ResponseWriter, _ *request) error {
 func (s *Server) openAPI(w http.ResponseWriter, _ *request) error {
 	w.Header().Set("Content-Type", "application/json")
 	_, _ = w.Write(docs.OpenAPI) // the caller left: nobody to tell
+	return nil
+}
+
+// verdict gives the page the cluster's health as far as this node knows it. A node has no credential with which to
+// ask the others.
+func (s *Server) verdict(w http.ResponseWriter, r *request) error {
+	status, err := s.ReadStatus(r.Context(), &controlpb.ReadStatusRequest{})
+	if err != nil {
+		return err
+	}
+	writeJSON(w, http.StatusOK, health.Advisor{}.Judge([]health.View{{Name: s.o.NodeID, Status: status}}, time.Now()))
 	return nil
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/service"
 )
 
 const (
@@ -52,7 +53,7 @@ func (s *Server) recorded(slot *sync.Mutex, record func(context.Context, io.Writ
 		duration := time.Duration(seconds) * time.Second
 		ctx, cancel := context.WithTimeout(r.Context(), duration)
 		defer cancel()
-		defer context.AfterFunc(s.life, cancel)() // a node that stops sends what it has recorded
+		defer context.AfterFunc(s.front.Life(), cancel)() // a node that stops sends what it has recorded
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(duration + s.o.Window + s.o.WriteTimeout))
 		return s.sendProfile(w, r, slot, func(out io.Writer) error { return record(ctx, out) })
 	}
@@ -73,7 +74,7 @@ func (s *Server) snapshot(slot *sync.Mutex, name string) func(http.ResponseWrite
 // sendProfile holds the slot until the profile is sent, so that slow readers cannot pile up profiles in memory.
 func (s *Server) sendProfile(w http.ResponseWriter, r *request, slot *sync.Mutex, write func(io.Writer) error) error {
 	if !slot.TryLock() {
-		return later(core.CodeOverloaded, time.Second, "this node is taking another profile; try again when it has finished")
+		return service.Later(core.CodeOverloaded, time.Second, "this node is taking another profile; try again when it has finished")
 	}
 	defer slot.Unlock()
 	s.o.Logger.Info("taking a profile", "path", r.URL.Path, "caller", access.CallerFrom(r.Context()).Name)
@@ -88,7 +89,7 @@ func (s *Server) sendProfile(w http.ResponseWriter, r *request, slot *sync.Mutex
 
 func recordCPU(ctx context.Context, out io.Writer) error {
 	if err := pprof.StartCPUProfile(out); err != nil {
-		return later(core.CodeOverloaded, time.Second, "this process is already taking a CPU profile; try again when it has finished")
+		return service.Later(core.CodeOverloaded, time.Second, "this process is already taking a CPU profile; try again when it has finished")
 	}
 	<-ctx.Done()
 	pprof.StopCPUProfile()

@@ -111,7 +111,7 @@ func TestElectionWaitIsReported(t *testing.T) {
 			t.Fatalf("before the jump: %v, %v", before, err)
 		}
 		applyTo(t, g, &logpb.Command{Kind: &logpb.Command_JumpFence{JumpFence: &logpb.JumpFence{To: 1 << 32, Above: 1 << 20, LongestTtlNs: int64(time.Minute)}}})
-		after, err := (&Server{o: Options{Source: still{g: g}}}).ReadStatus(t.Context(), &controlpb.ReadStatusRequest{})
+		after, err := New(Options{Source: still{g: g}}).ReadStatus(t.Context(), &controlpb.ReadStatusRequest{})
 		if err != nil || after.ElectionWait.AsDuration() < time.Minute || after.Vacancies[0].Vacancy.Wait.AsDuration() != after.ElectionWait.AsDuration() {
 			t.Errorf("after the jump: %v, %v", after, err)
 		}

@@ -8,9 +8,9 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/omnirelay/leadership/adapters/telemetry"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/internal/service"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -31,7 +31,7 @@ func (s *Server) events(w http.ResponseWriter, r *request) error {
 	if err != nil {
 		return err
 	}
-	release, err := s.admitStream(r.Context(), telemetry.APISSE)
+	release, err := s.front.AdmitStream(r.Context(), service.APISSE)
 	if err != nil {
 		return err
 	}
@@ -43,10 +43,10 @@ func (s *Server) events(w http.ResponseWriter, r *request) error {
 		first = append(fmt.Appendf(nil, "id: %s\n", resume), first...)
 	}
 	w.Header().Set("Content-Type", "text/event-stream")
-	w.Header().Set(wire.HeartbeatHeader, milliseconds(s.o.Heartbeat))
+	w.Header().Set(wire.HeartbeatHeader, service.Milliseconds(s.o.Heartbeat))
 	// It is patient since a browser's EventSource never comes back after an answer other than 200 (HTML standard, 9.2.3).
-	who := &subscriber{scope: asked.Scope, resume: resume, renewals: asked.IncludeRenewals, patient: true}
-	return s.follow(w, r, who, first, who.sse)
+	who := &service.Subscriber{Scope: asked.Scope, Resume: resume, Renewals: asked.IncludeRenewals, Patient: true}
+	return s.follow(w, r, who, first, func(items []registry.StreamItem) ([]byte, error) { return sse(who, items) })
 }
 
 func resumeFrom(r *request) (*core.Cursor, error) {
@@ -62,7 +62,7 @@ func resumeFrom(r *request) (*core.Cursor, error) {
 }
 
 // sse encodes events. Those within a snapshot have no id: a reader that leaves there resumes from before it.
-func (r *subscriber) sse(items []registry.StreamItem) (text []byte, err error) {
+func sse(r *service.Subscriber, items []registry.StreamItem) (text []byte, err error) {
 	if len(items) == 0 {
 		return []byte(": alive\n\n"), nil
 	}
@@ -70,7 +70,7 @@ func (r *subscriber) sse(items []registry.StreamItem) (text []byte, err error) {
 		if item.Cursor != (core.Cursor{}) {
 			text = fmt.Appendf(text, "id: %s\n", item.Cursor)
 		}
-		data, err := json.Marshal(r.event(item))
+		data, err := json.Marshal(r.Event(item))
 		if err != nil {
 			return nil, err
 		}
@@ -80,15 +80,15 @@ func (r *subscriber) sse(items []registry.StreamItem) (text []byte, err error) {
 }
 
 // follow carries an admitted stream of events over HTTP. It ends at an error of encode, after the text that came with it.
-func (s *Server) follow(w http.ResponseWriter, r *request, who *subscriber, first []byte, encode func([]registry.StreamItem) ([]byte, error)) error {
-	who.api, who.protocol = telemetry.APISSE, r.Proto
+func (s *Server) follow(w http.ResponseWriter, r *request, who *service.Subscriber, first []byte, encode func([]registry.StreamItem) ([]byte, error)) error {
+	who.API, who.Protocol = service.APISSE, r.Proto
 	w.Header().Set("X-Accel-Buffering", "no") // nginx would hold events back until its buffer is full
-	return s.subscribe(r.Context(), who, func(ctx context.Context) error {
+	return s.front.Subscribe(r.Context(), who, func(ctx context.Context) error {
 		// Who asked by HEAD takes the headers for the whole answer, and sends its next request on this connection.
 		if err := s.write(w, first); err != nil || r.Method == http.MethodHead {
 			return err
 		}
-		return s.tell(ctx, who, func(items []registry.StreamItem) error {
+		return s.front.Tell(ctx, who, func(items []registry.StreamItem) error {
 			text, err := encode(items)
 			return cmp.Or(s.write(w, text), err)
 		})
@@ -108,9 +108,9 @@ func (s *Server) write(w http.ResponseWriter, text []byte) error {
 	}
 	switch {
 	case err != nil && time.Now().Before(deadline):
-		return errLeft
+		return service.ErrLeft
 	case err != nil:
-		return errCut
+		return service.ErrCut
 	}
 	return conn.SetWriteDeadline(time.Time{})
 }

@@ -94,6 +94,17 @@ func (n *node) ready() (ready bool) {
 	return ready
 }
 
+// sessionState is a session in a node's registry.
+type sessionState struct {
+	status registry.SessionStatus
+	live   bool
+}
+
+func (n *node) session(id uint64) (s sessionState) {
+	n.View(func(g *registry.Registry, _ replica.Status) { s.status, s.live = g.Session(core.SessionID(id)) })
+	return s
+}
+
 func (w *world) send(messages []log.Message) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

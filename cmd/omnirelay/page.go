@@ -6,7 +6,10 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/omnirelay/leadership/adapters/access"
+	"github.com/omnirelay/leadership/adapters/api"
 	"github.com/omnirelay/leadership/adapters/page"
+	"github.com/omnirelay/leadership/internal/direct"
 )
 
 var pageVerb = verb{
@@ -31,7 +34,7 @@ func (a *asker) servePage(ctx context.Context) error {
 	}
 	listen := func(address string) (*http.Server, error) { return page.ListenReloading(address, nodes, a.currentTLS) }
 	if a.direct != nil {
-		listen = func(address string) (*http.Server, error) { return page.ListenFor(address, a.direct.Handler()) }
+		listen = func(address string) (*http.Server, error) { return page.ListenFor(address, handlerOf(a.direct)) }
 	}
 	server, err := listen(fmt.Sprintf("127.0.0.1:%d", a.port))
 	if err != nil {
@@ -40,4 +43,17 @@ func (a *asker) servePage(ctx context.Context) error {
 	fmt.Fprintf(a.out, "http://%s\n", server.Addr)
 	<-ctx.Done()
 	return server.Close()
+}
+
+// handlerOf serves the HTTP API and the live page of a copy. Every request gets the role of an operator.
+func handlerOf(c *direct.Copy) http.Handler {
+	o, caller := c.API()
+	caller.Role = access.RoleOperate
+	handler := api.New(api.Options{
+		Source: o.Source, Attach: o.Attach, Gate: o.Gate, Cluster: o.Cluster, NodeID: o.NodeID, Store: o.Store,
+		Epsilon: o.Epsilon, SessionsPerMember: o.SessionsPerMember, Audit: o.Audit,
+	}).Handler()
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		handler.ServeHTTP(w, r.WithContext(access.WithCaller(r.Context(), caller)))
+	})
 }

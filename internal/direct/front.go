@@ -4,18 +4,17 @@ import (
 	"cmp"
 	"context"
 	"math"
-	"net/http"
 	"os"
 	"sync"
 
 	"github.com/omnirelay/leadership/adapters/access"
-	"github.com/omnirelay/leadership/adapters/api"
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/internal/audit/auditquery"
 	"github.com/omnirelay/leadership/internal/audit/storetrail"
 	"github.com/omnirelay/leadership/internal/inprocess"
+	"github.com/omnirelay/leadership/internal/service"
 )
 
 // limits only stop a runaway loop, because the process is its own only caller.
@@ -23,7 +22,7 @@ var limits = access.Limits{RequestsPerSecond: 10_000, Burst: 10_000, StreamsPerC
 
 // front is the public API of a copy.
 type front struct {
-	api    *api.Server
+	api    *service.Server
 	server *inprocess.Server
 	caller access.Caller
 }
@@ -35,8 +34,8 @@ func (c *Copy) newFront(o Options) (*front, error) {
 	}
 	trail := storetrail.New(storetrail.Options{Store: c.store, MaxBytes: math.MaxInt64})
 	f := &front{caller: inprocess.Caller(actor(o.Member.MemberID), o.Member.MemberID)}
-	f.api = api.New(api.Options{
-		Source: c.host, Attach: func(deliver func(core.ReplicaMessage)) (api.Attachment, error) { return c.host.Attach(deliver) },
+	f.api = service.New(service.Options{
+		Source: c.host, Attach: func(deliver func(core.ReplicaMessage)) (service.Attachment, error) { return c.host.Attach(deliver) },
 		Gate: access.Gate{Limiter: limiter}, Cluster: store.DirectCluster, NodeID: o.Store, Store: o.Store, Epsilon: o.Member.ClockDrift,
 		SessionsPerMember: core.MaxSessions, // the replica enforces the limit of direct mode
 		Audit:             lazyTrail{trail, sync.OnceFunc(func() { c.running.Go(func() { trail.Run(c.life) }) })},
@@ -64,13 +63,9 @@ func (f *front) close() {
 // Dial opens another connection to the copy's API.
 func (c *Copy) Dial(endpoint string) (client.Conn, error) { return c.front.server.Dial(endpoint) }
 
-// Handler serves the HTTP API and the live page. Every request gets the role of an operator.
-func (c *Copy) Handler() http.Handler {
-	handler, caller := c.front.api.Handler(), c.front.caller
-	caller.Role = access.RoleOperate
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		handler.ServeHTTP(w, r.WithContext(access.WithCaller(r.Context(), caller)))
-	})
+// API returns the options of the copy's API and its caller, for a program that also serves them over HTTP.
+func (c *Copy) API() (service.Options, access.Caller) {
+	return service.FrontOf(c.front.api).Options(), c.front.caller
 }
 
 // lazyTrail follows the stored audit trail from the first query on, which most copies never make.

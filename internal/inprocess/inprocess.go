@@ -11,7 +11,6 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/omnirelay/leadership/adapters/access"
-	"github.com/omnirelay/leadership/adapters/api"
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/core"
 )
@@ -35,8 +34,14 @@ type Server struct {
 	server   *grpc.Server
 }
 
+// API is the public API: a service.Server, or an api.Server.
+type API interface {
+	ServerOptions() []grpc.ServerOption
+	Register(server *grpc.Server)
+}
+
 // New returns a server that takes every call to be the caller's.
-func New(a *api.Server, caller access.Caller) *Server {
+func New(a API, caller access.Caller) *Server {
 	// The API registers every method as a stream, so this covers unary calls too.
 	identify := grpc.StreamInterceptor(func(server any, s grpc.ServerStream, _ *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
 		return handle(server, &stream{s, access.WithCaller(s.Context(), caller)})

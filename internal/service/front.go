@@ -1,0 +1,65 @@
+package service
+
+import (
+	"context"
+
+	"google.golang.org/grpc"
+
+	"github.com/omnirelay/leadership/adapters/access"
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/core/replica"
+)
+
+// Front is what adapters/api needs, beside the operations, to serve a [Server] over HTTP. As methods of the server,
+// these would become public.
+type Front struct{ s *Server }
+
+// FrontOf returns the front of a server.
+func FrontOf(s *Server) Front { return Front{s} }
+
+// Options returns the server's options, with their defaults.
+func (f Front) Options() Options { return f.s.o }
+
+// Life ends with [Server.EndStreams].
+func (f Front) Life() context.Context { return f.s.life }
+
+// Dismissed reports whether the server sends members to other nodes.
+func (f Front) Dismissed() bool { return f.s.members.Err() != nil }
+
+// Streams returns the number of open event streams of one API.
+func (f Front) Streams(api string) int { return len(f.s.readers[api]) }
+
+// Admit authenticates and counts a call, and returns a context that names the caller.
+func (f Front) Admit(ctx context.Context, shown access.Evidence, open bool) (context.Context, error) {
+	return f.s.admit(ctx, shown, open)
+}
+
+// AdmitStream counts a stream as its caller's, until release.
+func (f Front) AdmitStream(ctx context.Context, api string) (release func(), err error) {
+	return f.s.admitStream(ctx, api)
+}
+
+// Subscribe reserves a slot for a subscriber while carry runs.
+func (f Front) Subscribe(ctx context.Context, r *Subscriber, carry func(context.Context) error) error {
+	return f.s.subscribe(ctx, r, carry)
+}
+
+// Tell sends a subscriber its events, and returns why that ended.
+func (f Front) Tell(ctx context.Context, r *Subscriber, send func([]registry.StreamItem) error) error {
+	return f.s.tell(ctx, r, send)
+}
+
+// Read calls use with the registry, or refuses because the node may be stale.
+func (f Front) Read(use func(*registry.Registry, replica.Status)) error { return f.s.read(use) }
+
+// RefusalOf counts the error of an HTTP request, and returns what its caller is told.
+func (f Front) RefusalOf(path string, err error) Refusal { return f.s.refusalOf(APIHTTP, path, err) }
+
+// Registrar registers gRPC services, and lists them.
+type Registrar interface {
+	grpc.ServiceRegistrar
+	GetServiceInfo() map[string]grpc.ServiceInfo
+}
+
+// WithoutCredentials returns a registrar for services that anyone may call, within the rate limit.
+func (f Front) WithoutCredentials(server *grpc.Server) Registrar { return &door{server, f.s, true} }

@@ -1,0 +1,105 @@
+package service
+
+import (
+	"context"
+
+	"github.com/omnirelay/leadership/adapters/access"
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/wire"
+	"github.com/omnirelay/leadership/wire/controlpb"
+)
+
+// CompleteKey marks a key of a job as completed. For operators.
+func (s *Server) CompleteKey(ctx context.Context, r *controlpb.CompleteKeyRequest) (*controlpb.CompleteKeyResponse, error) {
+	result, err := ofOperator(ctx, s, access.Caller.MayOperate, wire.CompleteKeyCommand, r)
+	return &controlpb.CompleteKeyResponse{Revision: result.GetRevision()}, err
+}
+
+// ForgetKey removes a key or a schedule from the history of a job. For operators.
+func (s *Server) ForgetKey(ctx context.Context, r *controlpb.ForgetKeyRequest) (*controlpb.ForgetKeyResponse, error) {
+	result, err := ofOperator(ctx, s, access.Caller.MayOperate, wire.ForgetKeyCommand, r)
+	return &controlpb.ForgetKeyResponse{Revision: result.GetRevision()}, err
+}
+
+// AwaitKey returns the verdict on a key of a job, once the key is not due or the caller's time to wait is over.
+func (s *Server) AwaitKey(ctx context.Context, r *controlpb.AwaitKeyRequest) (*controlpb.AwaitKeyResponse, error) {
+	work, err := wire.WorkOf(r)
+	if err != nil {
+		return nil, err
+	}
+	if r.GetWait().AsDuration() < 0 {
+		return nil, core.Invalid("wait", "is %v, and must not be negative", r.GetWait().AsDuration())
+	}
+	waiting, stop := context.WithTimeout(s.members, min(r.GetWait().AsDuration(), s.o.Window))
+	defer stop()
+	if err := s.prepareWait(ctx, work, r.GetWait().AsDuration() > 0); err != nil {
+		return nil, err
+	}
+	var due *registry.JobHistory // the latest history by which the key was due
+	for {
+		changed := s.o.Source.Changed()
+		answer, history, err := s.readJob(work, access.CallerFrom(ctx).Member)
+		if err != nil {
+			return nil, err
+		}
+		if answer.Verdict == core.KeyDue && (due == nil || history != *due) {
+			answer.Verdict, due = history.Verdict(work), &history
+		}
+		if answer.Verdict != core.KeyDue {
+			return answer, nil
+		}
+		work.Since = answer.Revision
+		select {
+		case <-changed:
+		case <-waiting.Done():
+			return answer, nil
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// readJob returns the history of a job, and an answer to a member that does not consider the key yet.
+func (s *Server) readJob(work *logpb.BeginRun, member string) (answer *controlpb.AwaitKeyResponse, h registry.JobHistory, err error) {
+	var supported bool
+	err = s.read(func(g *registry.Registry, _ replica.Status) {
+		h, supported = g.JobHistory(work.Scope), g.KeepsJobKeys()
+		answer = &controlpb.AwaitKeyResponse{
+			Revision: g.Revision(), Verdict: core.KeyDue, Running: wire.JobRunProto(h.Running()), ForgottenKeys: h.Forgotten(),
+			Crowded: h.Running() != nil && 2*g.LiveSessions(member) >= s.o.SessionsPerMember,
+		}
+		if work.Since > 0 && g.RetiredSince(work.Scope, work.Since) {
+			answer.Verdict = core.KeyRetired
+		}
+	})
+	if err == nil && !supported {
+		err = core.Refuse(core.CodeUnsupported, "this request needs protocol 5; finish upgrading all nodes")
+	}
+	return answer, h, err
+}
+
+// prepareWait brings this node's copy up to date. If a member waits for a new period of a job that it may run, it also
+// announces that period.
+func (s *Server) prepareWait(ctx context.Context, work *logpb.BeginRun, waits bool) error {
+	ctx, cancel := s.bounded(ctx)
+	defer cancel()
+	if err := s.barrier(ctx); err != nil || !waits || work.Period == nil {
+		return err
+	}
+	caller, announces := access.CallerFrom(ctx), false
+	s.o.Source.View(func(g *registry.Registry, _ replica.Status) {
+		sc, declared := g.Scope(work.Scope)
+		may := declared && caller.MayLead(sc.Spec) == nil || !declared && caller.MayDeclare(&logpb.Selector{Id: work.Scope}) == nil
+		h := g.JobHistory(work.Scope)
+		announces = may && g.KeepsJobKeys() && !h.Knows(work.Key, work.Period) && h.Verdict(work) == core.KeyDue
+	})
+	if !announces {
+		return nil
+	}
+	announce := &logpb.AnnouncePeriod{Scope: work.Scope, Key: work.Key, Period: work.Period}
+	_, err := s.execute(ctx, caller, &logpb.Command{Kind: &logpb.Command_AnnouncePeriod{AnnouncePeriod: announce}})
+	return err
+}

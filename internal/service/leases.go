@@ -1,0 +1,50 @@
+package service
+
+import (
+	"context"
+
+	"github.com/omnirelay/leadership/adapters/access"
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/wire/controlpb"
+)
+
+// Leases gives the Lease API access to this node. That API checks the caller's grants.
+type Leases struct {
+	Source
+	server *Server
+}
+
+// LeasesOf returns the node of a server, as the Lease API uses it.
+func LeasesOf(s *Server) Leases { return Leases{s.o.Source, s} }
+
+// ReadBarrier is part of leaseapi.Node.
+func (n Leases) ReadBarrier(ctx context.Context) error {
+	ctx, cancel := n.server.bounded(ctx)
+	defer cancel()
+	return n.server.barrier(ctx)
+}
+
+// WriteLease is part of leaseapi.Node.
+func (n Leases) WriteLease(ctx context.Context, w *logpb.WriteLease) (*core.Result, error) {
+	s, caller := n.server, access.CallerFrom(ctx)
+	ctx, cancel := s.bounded(ctx)
+	defer cancel()
+	if w.MemberId != "" {
+		if err := s.actAs(caller, w.MemberId); err != nil {
+			return nil, err
+		}
+	}
+	c := &logpb.Command{Kind: &logpb.Command_WriteLease{WriteLease: w}}
+	if w.MemberId != "" || caller.MayAdmin() != nil {
+		c.Quota = &logpb.Quota{MemberId: caller.Member,
+			Sessions: uint32(min(s.o.SessionsPerMember, core.MaxSessions)), Scopes: uint32(min(s.o.ScopesPerMember, core.MaxScopes))}
+	}
+	return s.execute(ctx, caller, c)
+}
+
+// KeepAlive is part of leaseapi.Node.
+func (n Leases) KeepAlive(ctx context.Context, session core.SessionID, number uint64) error {
+	_, err := n.server.o.Operations.KeepAlive(ctx, &controlpb.KeepAliveRequest{Session: uint64(session), Number: number})
+	return err
+}

@@ -1,0 +1,32 @@
+package service
+
+import (
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/registry"
+)
+
+// sessionHealth returns the health of a process. Every health that the API reports starts from this function.
+func sessionHealth(session registry.SessionStatus) core.Health {
+	if session.Noted {
+		return core.HealthSuspect
+	}
+	return core.HealthAlive
+}
+
+// memberHealth returns the health of a member's healthiest process. gossip is this node's report on the member, or
+// empty. It decides if the member has no session, or if it is bad news, which gossip learns sooner than the registry.
+func memberHealth(g *registry.Registry, member, gossip string) string {
+	sessions := g.SessionsOf(member)
+	switch {
+	case gossip != "" && (len(sessions) == 0 || gossip != core.HealthAlive.String()):
+		return gossip
+	case len(sessions) == 0:
+		return StatusUnknown
+	}
+	for _, id := range sessions {
+		if session, _ := g.Session(id); sessionHealth(session) == core.HealthAlive {
+			return core.HealthAlive.String()
+		}
+	}
+	return core.HealthSuspect.String()
+}

@@ -1,0 +1,102 @@
+package service
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+)
+
+const (
+	// A page has at most maxPage items and about pageBytes, encoded.
+	maxPage   = 1000
+	pageBytes = 2 << 20
+	// MaxPart is how many items of a complete list are read at once. The node cannot apply log
+	// entries during a read, so a longer list is read in several parts.
+	MaxPart = 16_384
+	// grpcMessageBytes is the largest message that gRPC clients accept by default.
+	grpcMessageBytes = 4 << 20
+)
+
+// overGRPC reports whether a call arrived over gRPC.
+func overGRPC(ctx context.Context) bool {
+	_, is := grpc.Method(ctx)
+	return is
+}
+
+// maxResponse returns the size of the largest response that the caller is known to accept.
+func maxResponse(ctx context.Context) int {
+	if overGRPC(ctx) {
+		return grpcMessageBytes
+	}
+	return math.MaxInt
+}
+
+// listRequest is a request for a list.
+type listRequest interface {
+	GetAfter() string
+	GetPageSize() uint32
+}
+
+// part selects the items of a list that are read at once.
+type part struct {
+	after string // the id that precedes the first item; empty at the start of the list
+	size  int    // the maximum number of items
+	first bool   // the part starts the response
+	paged bool   // the part is the whole response
+}
+
+// readPart reads a part of a list. next is the id of its last item, or nil if no more items follow.
+type readPart[M any] func(part) (items []M, next *string, err error)
+
+// list returns the items for a list response: one page if r asks for paging, and otherwise all of them.
+// If all items would be too large for the caller, it returns the first page. answer is the response
+// without its items.
+func list[M proto.Message](ctx context.Context, r listRequest, answer proto.Message, id func(M) string, read readPart[M]) ([]M, *string, error) {
+	if r.GetAfter() == "" && r.GetPageSize() == 0 {
+		if all, fits, err := readAll(answer, maxResponse(ctx), read); fits || err != nil {
+			return all, nil, err
+		}
+	}
+	page, next, err := read(part{after: r.GetAfter(), size: int(min(cmp.Or(r.GetPageSize(), maxPage), maxPage)), first: true, paged: true})
+	size := 0
+	for i, m := range page {
+		if size += proto.Size(m); size > pageBytes && i > 0 {
+			return page[:i], new(id(page[i-1])), err
+		}
+	}
+	return page, next, err
+}
+
+// readAll reads a complete list. It stops, and fits is false, if the response would exceed maxBytes.
+func readAll[M proto.Message](answer proto.Message, maxBytes int, read readPart[M]) (all []M, fits bool, err error) {
+	size := 0
+	for p := (part{size: MaxPart, first: true}); ; p.first = false {
+		items, next, err := read(p)
+		if err != nil {
+			return nil, false, err
+		}
+		for _, m := range items {
+			size += 1 + protowire.SizeBytes(proto.Size(m)) // with its tag and length
+		}
+		if size+proto.Size(answer) > maxBytes {
+			return nil, false, nil
+		}
+		if all = append(all, items...); next == nil {
+			return all, true, nil
+		}
+		p.after = *next
+	}
+}
+
+// pageOf returns the first size ids. next is the last of them, or nil if no more ids follow.
+func pageOf[ID any](ids []ID, size int) (page []ID, next *string) {
+	if len(ids) <= size {
+		return ids, nil
+	}
+	return ids[:size], new(fmt.Sprint(ids[size-1]))
+}

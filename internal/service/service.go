@@ -1,0 +1,187 @@
+// Package service implements the operations of the public API, and serves them over gRPC. Each operation is one method
+// of [Server]. A copy in direct mode needs no more; adapters/api adds HTTP, the Lease API and metrics for a node.
+//
+// Every call is authenticated and rate-limited before its request is read. A call that changes the registry is then
+// checked against the caller's role and grants, and sent to the log. Reads and event streams use this node's copy
+// of the registry.
+package service
+
+import (
+	"context"
+	"crypto/tls"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/health"
+
+	"github.com/omnirelay/leadership/adapters/access"
+	"github.com/omnirelay/leadership/adapters/signing"
+	"github.com/omnirelay/leadership/adapters/stream"
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/lease"
+	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/audit/auditquery"
+	"github.com/omnirelay/leadership/wire/controlpb"
+)
+
+// Source is the node that is asked.
+type Source interface {
+	stream.Source
+	// Do executes a command through the log; a refusal is a *core.Error.
+	Do(ctx context.Context, c *logpb.Command) (*core.Result, error)
+	// ReadBarrier returns nil once the copy holds all that was acknowledged before the call.
+	ReadBarrier(ctx context.Context) error
+	// ExpiresAt is when a session ends unless it is renewed before, in Unix nanoseconds.
+	ExpiresAt(session core.SessionID) (wall int64)
+	// NodesChanged is Changed for whether the node is ready; elections need not close it.
+	NodesChanged() <-chan struct{}
+	// MemberID names this process's own member, and Held is what it believes at this moment.
+	MemberID() string
+	Held() (now core.Time, held []lease.Holding)
+}
+
+// Attachment is a member's connection to the node's replica.
+type Attachment interface {
+	// Send hands a message of the member on, or drops it and returns false.
+	Send(m core.MemberMessage) bool
+	// Break ends the attachment of a connection that broke off.
+	Break()
+	// Detach ends the attachment.
+	Detach()
+}
+
+// Signer signs what a session leads.
+type Signer interface {
+	Sign(c signing.Claims) (token string, err error)
+	// Life is how long a signed token is good for.
+	Life() time.Duration
+}
+
+// Options configure a [Server]. The fields that api.Options also has are described there.
+type Options struct {
+	Source          Source
+	Attach          func(deliver func(core.ReplicaMessage)) (Attachment, error)
+	Gate            access.Gate
+	Cluster, NodeID string
+
+	Reserved     []string
+	Signer       Signer
+	Others       func() []string
+	Hint         func() map[string]string
+	Peers        func() []*controlpb.Peer
+	OnMemberCall func(ctx context.Context, member string, conn *tls.ConnectionState)
+	Audit        auditquery.Source
+	Store        string
+	Epsilon      core.Epsilon
+	IgnoreExits  bool
+	Logger       *slog.Logger
+
+	SessionsPerMember, ScopesPerMember, MaxStreams int
+	Window, WriteTimeout, Heartbeat                time.Duration
+
+	// Metrics counts streams and refusals. If it is nil, nothing is counted.
+	Metrics Metrics
+
+	// Tests change these.
+	Operations    Operations
+	RequestWithin time.Duration // how long a request may take to arrive
+	MaxWeighed    int
+}
+
+// Operations are the methods of the API. They find the caller in the context, and answer with a *core.Error, or with the error
+// of the context.
+type Operations interface {
+	controlpb.LeadershipMemberServiceServer
+	controlpb.LeadershipRegistryServiceServer
+	controlpb.LeadershipMeshServiceServer
+	controlpb.LeadershipJobServiceServer
+	controlpb.LeadershipJobKeyServiceServer
+	controlpb.LeadershipPlacementServiceServer
+	controlpb.LeadershipViewServiceServer
+}
+
+// Schema is the table of the operations.
+var Schema = []*grpc.ServiceDesc{
+	&controlpb.LeadershipMemberService_ServiceDesc, &controlpb.LeadershipRegistryService_ServiceDesc, &controlpb.LeadershipMeshService_ServiceDesc,
+	&controlpb.LeadershipJobService_ServiceDesc, &controlpb.LeadershipJobKeyService_ServiceDesc,
+	&controlpb.LeadershipPlacementService_ServiceDesc, &controlpb.LeadershipViewService_ServiceDesc,
+}
+
+// Server answers the public API. It is safe for concurrent use. Its exported methods are public, because api.Server
+// embeds it.
+type Server struct {
+	controlpb.UnimplementedLeadershipControlServiceServer
+	controlpb.UnimplementedLeadershipMemberServiceServer
+	controlpb.UnimplementedLeadershipRegistryServiceServer
+	controlpb.UnimplementedLeadershipMeshServiceServer
+	controlpb.UnimplementedLeadershipJobServiceServer
+	controlpb.UnimplementedLeadershipJobKeyServiceServer
+	controlpb.UnimplementedLeadershipPlacementServiceServer
+	controlpb.UnimplementedLeadershipViewServiceServer
+	controlpb.UnimplementedLeadershipWitnessServiceServer
+	o             Options
+	life, members context.Context // of all streams, and of those of members
+	end, dismiss  context.CancelFunc
+
+	health    *health.Server
+	readers   map[string]chan struct{}                    // by API: holds one for each event stream
+	encoded   [stream.Batch]atomic.Pointer[encodedRecord] // the latest events, by their number
+	weighing  chan struct{}                               // holds one while a copy of the registry is looked at
+	searching chan struct{}                               // holds one for each search of the stored audit trail
+}
+
+// New returns the API. [Server.Register] serves it.
+func New(o Options) *Server {
+	core.DefaultTo(&o.Store, storeRaft)
+	core.DefaultTo(&o.Epsilon, core.DefaultEpsilon)
+	core.DefaultTo(&o.SessionsPerMember, core.DefaultSessionsPerMember)
+	core.DefaultTo(&o.ScopesPerMember, core.DefaultScopesPerMember)
+	core.DefaultTo(&o.MaxStreams, 256)
+	core.DefaultTo(&o.Window, core.DefaultMaxElectionWindow)
+	core.DefaultTo(&o.WriteTimeout, 5*time.Second)
+	core.DefaultTo(&o.Heartbeat, stream.DefaultHeartbeat)
+	core.DefaultTo(&o.RequestWithin, 5*time.Second)
+	core.DefaultTo(&o.Logger, slog.New(slog.DiscardHandler))
+	core.DefaultTo(&o.MaxWeighed, maxWeighed)
+	core.DefaultTo[Metrics](&o.Metrics, uncounted{})
+	s := &Server{
+		o: o, health: health.NewServer(), weighing: make(chan struct{}, 1), searching: make(chan struct{}, maxSearches),
+		readers: map[string]chan struct{}{APISSE: make(chan struct{}, o.MaxStreams), APIGRPC: make(chan struct{}, o.MaxStreams)},
+	}
+	core.DefaultTo[Operations](&s.o.Operations, s)
+	s.life, s.end = context.WithCancel(context.Background())
+	s.members, s.dismiss = context.WithCancel(s.life)
+	s.setHealth()
+	return s
+}
+
+// ifSet calls an optional function.
+func ifSet[T any](f func() T) (none T) {
+	if f == nil {
+		return none
+	}
+	return f()
+}
+
+// DismissMembers sends members to other nodes. Call it before the node hands over, which readers should still see.
+func (s *Server) DismissMembers() { s.dismiss() }
+
+// EndStreams ends all streams, refuses new ones and reports NOT_SERVING: a graceful stop of the listeners would wait for them.
+func (s *Server) EndStreams() {
+	s.end()
+	s.health.Shutdown()
+}
+
+// read calls f with this node's copy, or refuses because that may be behind without bound.
+func (s *Server) read(f func(g *registry.Registry, st replica.Status)) (err error) {
+	s.o.Source.View(func(g *registry.Registry, st replica.Status) {
+		if err = st.Doubt(); err == nil {
+			f(g, st)
+		}
+	})
+	return err
+}

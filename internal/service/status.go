@@ -1,0 +1,122 @@
+package service
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/wire"
+	"github.com/omnirelay/leadership/wire/controlpb"
+)
+
+// maxAiling is how many items each list of a status has.
+const maxAiling = 20
+
+// ReadStatus tells what this node knows, whether or not it can vouch for that.
+func (s *Server) ReadStatus(context.Context, *controlpb.ReadStatusRequest) (*controlpb.ReadStatusResponse, error) {
+	answer := &controlpb.ReadStatusResponse{Node: s.o.NodeID, ClusterId: s.o.Cluster, Store: s.o.Store}
+	gossip := s.gossiped()
+	var jobs *registry.JobListing
+	s.o.Source.View(func(g *registry.Registry, st replica.Status) {
+		jobs = g.ListJobs()
+		_, scopes, vacant := g.Count()
+		answer.Stale, answer.Revision, answer.Scopes, answer.VacantScopes = st.NotReadyReason, g.Revision(), uint32(scopes), uint32(vacant-g.IdleScopes())
+		answer.IdleScopes = uint32(g.IdleScopes())
+		if g.Wait() > 0 {
+			answer.ElectionWait = durationpb.New(g.Wait())
+		}
+		for _, n := range g.Nodes() {
+			answer.Nodes = append(answer.Nodes, withReachability(nodeProto(n, &st), g))
+		}
+		answer.Removed = g.RemovedNodes()
+		s.addScopes(g, answer)
+		addPeers(g, gossip, answer)
+		s.addProcesses(g, answer)
+	})
+	problems := jobs.Problems(time.Now().UnixNano())
+	answer.JobProblemCount, answer.JobProblems = uint32(len(problems)), wire.JobProblemsProto(problems[:min(len(problems), maxAiling)])
+	return answer, nil
+}
+
+// addScopes adds the scopes that need attention to a status.
+func (s *Server) addScopes(g *registry.Registry, answer *controlpb.ReadStatusResponse) {
+	vacancies, handovers, byNodes := g.Vacancies(maxAiling), g.HandOvers(maxAiling), s.newNodeLed(g)
+	g.ExplainVacancies(vacancies)
+	answer.Vacancies = scopeProtos(vacancies, detailsOf(g, vacancies, byNodes))
+	answer.HandOvers = scopeProtos(handovers, detailsOf(g, handovers, byNodes))
+
+	led := byNodes.all(g)
+	slices.SortFunc(led, func(a, b *controlpb.NodeLeadership) int { return cmp.Compare(a.Scope, b.Scope) })
+	answer.LedByNodeCount, answer.LedByNode = uint32(len(led)), led[:min(len(led), maxAiling)]
+
+	for _, a := range g.Assignments(registry.AssignmentQuery{Unmet: true}, time.Now().UnixNano()) {
+		if unmetIsNormal(g, a) {
+			continue
+		}
+		answer.UnmetAssignmentCount++
+		if len(answer.UnmetAssignments) < maxAiling {
+			answer.UnmetAssignments = append(answer.UnmetAssignments, assignmentProto(a))
+		}
+	}
+}
+
+// unmetIsNormal reports whether an unmet assignment needs no attention. The callers of a job exist only when it is due.
+func unmetIsNormal(g *registry.Registry, a registry.AssignmentStatus) bool {
+	if a.Unmet == registry.ObstacleMoving || g.Idle(a.Scope) {
+		return true
+	}
+	_, isJob := g.Job(a.Scope)
+	return isJob && a.Unmet == registry.ObstacleAbsent
+}
+
+func addPeers(g *registry.Registry, gossip map[string]*controlpb.Peer, answer *controlpb.ReadStatusResponse) {
+	cordoned := g.Cordoned()
+	for _, id := range knownMembers(g, gossip) {
+		answer.Members++
+		if _, out := slices.BinarySearch(cordoned, id); !out && memberHealth(g, id, gossip[id].GetStatus()) == core.HealthAlive.String() {
+			continue
+		}
+		answer.AilingMembers++
+		if len(answer.Ailing) < maxAiling {
+			answer.Ailing = append(answer.Ailing, peerOf(g, id, gossip[id]))
+		}
+	}
+}
+
+// addProcesses adds the processes and the drained zones to a status. Sessions with the same name count as one process.
+func (s *Server) addProcesses(g *registry.Registry, answer *controlpb.ReadStatusResponse) {
+	sessions := g.Sessions()
+	ailing := map[[2]string]bool{} // by member and process
+	for _, session := range sessions {
+		id := [2]string{session.MemberID, session.Process}
+		if ailing[id] {
+			continue
+		}
+		if ailing[id] = sessionHealth(session) != core.HealthAlive || ineligible(session) != ""; !ailing[id] {
+			continue
+		}
+		answer.AilingProcessCount++
+		if len(answer.AilingProcesses) < maxAiling {
+			answer.AilingProcesses = append(answer.AilingProcesses, s.processProto(g, session))
+		}
+	}
+	answer.Processes, answer.DrainedZones = uint32(len(ailing)), zonesOf(sessions, g.GroupCordons(), "")
+}
+
+// withReachability completes what only a Raft registrar knows at first hand. The registrar hears from a node as long
+// as the node's own member renews its session, and every node knows the sessions.
+func withReachability(n *controlpb.Node, g *registry.Registry) *controlpb.Node {
+	if sessions := g.SessionsOf(n.GetName()); n.Reachable == nil && len(sessions) > 0 {
+		n.Reachable = new(slices.ContainsFunc(sessions, func(id core.SessionID) bool {
+			session, live := g.Session(id)
+			return live && sessionHealth(session) == core.HealthAlive
+		}))
+	}
+	return n
+}

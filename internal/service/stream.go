@@ -1,0 +1,122 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/omnirelay/leadership/adapters/access"
+	"github.com/omnirelay/leadership/adapters/stream"
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/wire"
+)
+
+// Why a stream ends.
+var (
+	ErrLeft    = fmt.Errorf("the client disconnected: %w", context.Canceled)
+	ErrCut     = errors.New("cut")
+	ErrClosing = &core.Error{Code: core.CodeUnavailable, Message: "this node is shutting down; use another node"}
+	errExpired = &access.Denied{Unauthenticated: true, Want: "a valid credential", Have: "an expired credential",
+		Message: "the credential of this stream has expired; reconnect with a new one"}
+)
+
+// Subscriber is who reads a stream of events.
+type Subscriber struct {
+	API      string // as metrics name it
+	Protocol string
+	Scope    string       // an id or a pattern; empty: all
+	Resume   *core.Cursor // nil: from the beginning, with a snapshot
+	Renewals bool
+	// keepalive is the heartbeat interval that a gRPC caller has asked for, or 0.
+	keepalive time.Duration
+	// A patient one is admitted by a node that cannot vouch for its copy yet, and hears nothing until it can.
+	Patient bool
+	begun   bool // it was told an event
+}
+
+// subscribe gives a subscriber a place for as long as carry runs. The context of carry also ends with the
+// credential, and with EndStreams.
+func (s *Server) subscribe(ctx context.Context, r *Subscriber, carry func(context.Context) error) error {
+	if err := s.takePlace(r); err != nil {
+		return err
+	}
+	defer func() { <-s.readers[r.API] }()
+	defer s.o.Metrics.StreamOpened(r.API, r.Protocol)()
+	logger := s.o.Logger.With("api", r.API, "protocol", r.Protocol, "caller", access.CallerFrom(ctx).Name, "scope", r.Scope)
+	logger.Info("stream opened", "resume", r.Resume)
+	ctx, cancel := whileValid(ctx, nil)
+	defer cancel()
+	ctx, end := context.WithCancelCause(ctx)
+	defer context.AfterFunc(s.life, func() { end(ErrClosing) })()
+	err := carry(ctx)
+	if errors.Is(err, ErrCut) {
+		s.o.Metrics.StreamCut(r.API)
+		err = fmt.Errorf("stream closed: client read nothing for %v; reconnect with the last cursor: %w", s.o.WriteTimeout, context.DeadlineExceeded)
+	}
+	logger.Info("stream closed", slog.Any("cause", err))
+	return err
+}
+
+// takePlace admits a subscriber. Its scope need not exist: the stream then begins with an empty snapshot.
+func (s *Server) takePlace(r *Subscriber) error {
+	switch err := stream.Doubt(s.o.Source); {
+	case err != nil && !r.Patient:
+		return err
+	case s.life.Err() != nil:
+		return ErrClosing
+	}
+	select {
+	case s.readers[r.API] <- struct{}{}:
+		return nil
+	default:
+		s.o.Metrics.StreamRefused(r.API)
+		return Later(core.CodeOverloaded, 5*time.Second, "this node already has %d open streams; connect to another node, or retry", s.o.MaxStreams)
+	}
+}
+
+// tell sends a subscriber its events, and says why that ended.
+func (s *Server) tell(ctx context.Context, r *Subscriber, send func([]registry.StreamItem) error) error {
+	sub := registry.NewSubscription(registry.Filter{Scope: r.Scope}, r.Resume)
+	if r.Renewals {
+		sub.WithRenewals()
+	}
+	err := stream.TellWithKeepalive(ctx, s.o.Source, nil, sub, s.o.Heartbeat, r.keepalive, func(items []registry.StreamItem) error {
+		if slices.ContainsFunc(items, func(i registry.StreamItem) bool { return i.Reason == core.ReasonResync }) {
+			s.o.Metrics.StreamResynced(r.API)
+		}
+		return send(items)
+	})
+	if err != nil {
+		return err
+	}
+	return Ended(ctx)
+}
+
+// Milliseconds formats the value of [wire.HeartbeatHeader].
+func Milliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
+
+// Event converts an item. The first one says what the stream came by.
+func (r *Subscriber) Event(item registry.StreamItem) wire.Event {
+	e := wire.EventOf(item, time.Now())
+	if !r.begun {
+		e.Transport, r.begun = r.Protocol, true
+	}
+	return e
+}
+
+// Ended says why a stream's context is over.
+func Ended(ctx context.Context) error {
+	switch cause := context.Cause(ctx); {
+	case errors.Is(cause, context.Canceled):
+		return ErrLeft
+	case errors.Is(cause, context.DeadlineExceeded), errors.As(cause, new(*core.Error)):
+		return cause
+	default: // of its connection
+		return fmt.Errorf("%w: %w", ErrLeft, cause)
+	}
+}

@@ -1,0 +1,112 @@
+package service
+
+import (
+	"context"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/mem"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/omnirelay/leadership/adapters/stream"
+	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/wire"
+	"github.com/omnirelay/leadership/wire/controlpb"
+)
+
+// Subscribe streams events until the reader leaves or stops reading, or the server ends.
+func (s *Server) Subscribe(r *controlpb.LeadershipSubscribeRequest, out grpc.ServerStreamingServer[controlpb.LeadershipEvent]) error {
+	who := &Subscriber{API: APIGRPC, Protocol: transport.Protocol(out.Context()), Scope: r.GetScope(), Renewals: r.GetIncludeRenewals()}
+	if who.Scope != "" {
+		if err := core.CheckScopePattern(who.Scope); err != nil {
+			return err
+		}
+	}
+	switch {
+	case r.GetFromRevision() > 0:
+		who.Resume = &core.Cursor{Revision: r.GetFromRevision(), Ordinal: r.GetFromOrdinal()}
+	case r.GetFromOrdinal() > 0:
+		return core.Invalid("from_ordinal", "requires from_revision; send the revision and ordinal of an event, or neither")
+	}
+	var header metadata.MD
+	if ms := r.GetHeartbeatMs(); ms > 0 {
+		who.keepalive = time.Duration(ms) * time.Millisecond
+		if who.keepalive < wire.MinHeartbeat || who.keepalive > wire.MaxHeartbeat {
+			return core.Invalid("heartbeat_ms", "is %d; send %d to %d, or 0 for no heartbeats",
+				ms, wire.MinHeartbeat.Milliseconds(), wire.MaxHeartbeat.Milliseconds())
+		}
+		header = metadata.Pairs(wire.HeartbeatHeader, Milliseconds(who.keepalive))
+	}
+	return s.subscribe(out.Context(), who, func(ctx context.Context) error {
+		if err := out.SendHeader(header); err != nil { // the first event may be long in coming
+			return err
+		}
+		return sending(ctx, out, s.o.WriteTimeout, func(ctx context.Context, send func([]any) error) error {
+			return s.tell(ctx, who, func(items []registry.StreamItem) error {
+				if len(items) == 0 && who.keepalive > 0 {
+					return send([]any{wire.Heartbeat()})
+				}
+				batch := make([]any, len(items))
+				for i, item := range items {
+					batch[i] = s.encodeEvent(who, item)
+				}
+				return send(batch)
+			})
+		})
+	})
+}
+
+// encodedRecord is the event of a record, as gRPC sends it.
+type encodedRecord struct {
+	record *core.Record
+	data   mem.SliceBuffer
+}
+
+// encodeEvent returns what is sent for an item. A record is encoded once for all who read it at about the same time.
+func (s *Server) encodeEvent(to *Subscriber, item registry.StreamItem) any {
+	if item.Record == nil || !to.begun {
+		return to.Event(item).Proto()
+	}
+	kept := &s.encoded[item.Record.Seq%stream.Batch]
+	if e := kept.Load(); e != nil && e.record == item.Record {
+		return e.data
+	}
+	event := to.Event(item).Proto()
+	data, err := proto.Marshal(event)
+	if err != nil {
+		return event // grpc reports it
+	}
+	kept.Store(&encodedRecord{item.Record, data})
+	return mem.SliceBuffer(data)
+}
+
+// sending runs f, which sends on a stream, and returns errCut when a batch takes too long. A send of grpc has no
+// deadline: it waits for a reader that stopped until the handler returns. The caller must end ctx then.
+func sending[M any](ctx context.Context, out grpc.ServerStream, within time.Duration, f func(ctx context.Context, send func([]M) error) error) error {
+	late := time.NewTimer(within)
+	late.Stop()
+	send := func(batch []M) error {
+		late.Reset(within)
+		defer late.Stop()
+		for _, m := range batch {
+			if ctx.Err() != nil {
+				return Ended(ctx)
+			}
+			if err := out.SendMsg(m); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	select {
+	case err := <-beside(func() error { return f(ctx, send) }):
+		return err
+	case <-late.C:
+		return ErrCut
+	case <-ctx.Done():
+		return Ended(ctx)
+	}
+}
