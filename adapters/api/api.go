@@ -16,8 +16,12 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/clock"
+	"github.com/omnirelay/leadership/adapters/signing"
+	"github.com/omnirelay/leadership/adapters/stream"
 	"github.com/omnirelay/leadership/adapters/telemetry"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/lease"
+	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/internal/audit/auditquery"
 	"github.com/omnirelay/leadership/internal/leaseapi"
 	"github.com/omnirelay/leadership/internal/legacy/leases"
@@ -45,18 +49,38 @@ const (
 // StatusUnknown is the status of a member that has no session and that gossip does not know.
 const StatusUnknown = service.StatusUnknown
 
-type (
-	// Source is the node that is asked, such as a host.Host.
-	Source = service.Source
-	// Attachment is a member's connection to the node's replica.
-	Attachment = service.Attachment
-	// Signer signs what a session leads.
-	Signer = service.Signer
+// Source is the node that is asked.
+type Source interface {
+	stream.Source
+	// Do executes a command through the log; a refusal is a *core.Error.
+	Do(ctx context.Context, c *logpb.Command) (*core.Result, error)
+	// ReadBarrier returns nil once the copy holds all that was acknowledged before the call.
+	ReadBarrier(ctx context.Context) error
+	// ExpiresAt is when a session ends unless it is renewed before, in Unix nanoseconds.
+	ExpiresAt(session core.SessionID) (wall int64)
+	// NodesChanged is Changed for whether the node is ready; elections need not close it.
+	NodesChanged() <-chan struct{}
+	// MemberID names this process's own member, and Held is what it believes at this moment.
+	MemberID() string
+	Held() (now core.Time, held []lease.Holding)
+}
 
-	// operations has the methods of every gRPC service in the schema, and ServerOptions, WatchHealth, DismissMembers
-	// and EndStreams.
-	operations = service.Server
-)
+// Attachment is a member's connection to the node's replica.
+type Attachment interface {
+	// Send hands a message of the member on, or drops it and returns false.
+	Send(m core.MemberMessage) bool
+	// Break ends the attachment of a connection that broke off.
+	Break()
+	// Detach ends the attachment.
+	Detach()
+}
+
+// Signer signs what a session leads.
+type Signer interface {
+	Sign(c signing.Claims) (token string, err error)
+	// Life is how long a signed token is good for.
+	Life() time.Duration
+}
 
 // Options settle one Server. The first five are required.
 type Options struct {
@@ -124,6 +148,10 @@ type Options struct {
 	boottime      func() int64
 }
 
+// operations has the methods of every gRPC service in the schema, and ServerOptions, WatchHealth, DismissMembers and
+// EndStreams.
+type operations = service.Server
+
 // Server answers the public API. It is safe for concurrent use.
 type Server struct {
 	*operations
@@ -132,6 +160,17 @@ type Server struct {
 
 	leases   *leases.Leases // serves until protocol 4 is active
 	leaseAPI *leaseapi.Server
+
+	// These fields are empty and unused. Released code may name them.
+	UnimplementedLeadershipControlServiceServer   controlpb.UnimplementedLeadershipControlServiceServer
+	UnimplementedLeadershipMemberServiceServer    controlpb.UnimplementedLeadershipMemberServiceServer
+	UnimplementedLeadershipRegistryServiceServer  controlpb.UnimplementedLeadershipRegistryServiceServer
+	UnimplementedLeadershipMeshServiceServer      controlpb.UnimplementedLeadershipMeshServiceServer
+	UnimplementedLeadershipJobServiceServer       controlpb.UnimplementedLeadershipJobServiceServer
+	UnimplementedLeadershipJobKeyServiceServer    controlpb.UnimplementedLeadershipJobKeyServiceServer
+	UnimplementedLeadershipPlacementServiceServer controlpb.UnimplementedLeadershipPlacementServiceServer
+	UnimplementedLeadershipViewServiceServer      controlpb.UnimplementedLeadershipViewServiceServer
+	UnimplementedLeadershipWitnessServiceServer   controlpb.UnimplementedLeadershipWitnessServiceServer
 }
 
 // New returns the API. [Server.HTTPServer] and [Server.Register] serve it.
@@ -144,8 +183,9 @@ func New(o Options) *Server {
 	if o.boottime == nil {
 		o.boottime = clock.Boottime
 	}
+	attach := func(deliver func(core.ReplicaMessage)) (service.Attachment, error) { return o.Attach(deliver) }
 	s := &Server{operations: service.New(service.Options{
-		Source: o.Source, Attach: o.Attach, Gate: o.Gate, Cluster: o.Cluster, NodeID: o.NodeID, Reserved: o.Reserved,
+		Source: o.Source, Attach: attach, Gate: o.Gate, Cluster: o.Cluster, NodeID: o.NodeID, Reserved: o.Reserved,
 		Signer: o.Signer, Others: o.Others, Hint: o.Hint, Peers: o.Peers, OnMemberCall: o.OnMemberCall, Audit: o.Audit,
 		Store: o.Store, Epsilon: o.Epsilon, IgnoreExits: o.IgnoreExits, Logger: o.Logger, Metrics: o.Metrics,
 		SessionsPerMember: o.SessionsPerMember, ScopesPerMember: o.ScopesPerMember, MaxStreams: o.MaxStreams,

@@ -9,6 +9,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/api"
 	"github.com/omnirelay/leadership/adapters/page"
+	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/internal/direct"
 )
 
@@ -50,8 +51,9 @@ func handlerOf(c *direct.Copy) http.Handler {
 	o, caller := c.API()
 	caller.Role = access.RoleOperate
 	handler := api.New(api.Options{
-		Source: o.Source, Attach: o.Attach, Gate: o.Gate, Cluster: o.Cluster, NodeID: o.NodeID, Store: o.Store,
+		Source: o.Source, Gate: o.Gate, Cluster: o.Cluster, NodeID: o.NodeID, Store: o.Store,
 		Epsilon: o.Epsilon, SessionsPerMember: o.SessionsPerMember, Audit: o.Audit,
+		Attach: func(deliver func(core.ReplicaMessage)) (api.Attachment, error) { return o.Attach(deliver) },
 	}).Handler()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		handler.ServeHTTP(w, r.WithContext(access.WithCaller(r.Context(), caller)))
