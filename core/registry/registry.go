@@ -325,6 +325,12 @@ func (g *Registry) Token(scope string) (core.Token, bool) {
 // Tokens returns the tokens of all leaders, sorted by scope.
 func (g *Registry) Tokens() []core.Token { return g.List().Tokens() }
 
+// Leads reports whether a session leads a scope under a fence. It is cheaper than [Registry.Token].
+func (g *Registry) Leads(id core.SessionID, scope string, fence uint64) bool {
+	s := g.scopes[scope]
+	return s != nil && s.leader != nil && s.leader.id() == id && s.Fence == fence
+}
+
 func (s *scope) token() core.Token { return tokenOf(s.Scope, s.leader.Session) }
 
 func tokenOf(s *logpb.Scope, leader *logpb.Session) core.Token {

@@ -172,6 +172,9 @@ func (g *Registry) startFormation() {
 
 // Standing reports whether at least n members stand for something.
 func (g *Registry) Standing(n uint32) bool {
+	if uint32(len(g.state.Sessions)) < n {
+		return false
+	}
 	seen := map[string]bool{}
 	for _, s := range g.state.Sessions {
 		if len(s.Stands) > 0 {

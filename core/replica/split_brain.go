@@ -77,8 +77,7 @@ func (r *Replica) receiveClaims(k *core.Keepalive) {
 // contradicts reports whether the log gives a claimed scope to nobody, or to another session or
 // under another fence.
 func (r *Replica) contradicts(id core.SessionID, c core.Claim) bool {
-	leader, led := r.env.Registry.Token(c.Scope)
-	return (!led || leader.Session != id || leader.Fence != c.Fence) && c.Fence != 0 && core.ParseScopeID(c.Scope) == nil
+	return !r.env.Registry.Leads(id, c.Scope, c.Fence) && c.Fence != 0 && core.ParseScopeID(c.Scope) == nil
 }
 
 // reportClaimant reports a member that claims what it does not lead. member is empty if its session

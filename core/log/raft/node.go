@@ -120,6 +120,7 @@ func (l *Log) progress() (all []log.NodeProgress) {
 	if !l.env.Leading {
 		return nil
 	}
+	all = make([]log.NodeProgress, 0, 5) // enough for most clusters
 	l.node.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 		all = append(all, log.NodeProgress{ID: core.NodeID(id), Match: pr.Match, Active: l.heardLately(core.NodeID(id)), Waits: l.waits[core.NodeID(id)]})
 	})
