@@ -16,7 +16,8 @@ type checks struct {
 	stopAt []check.Property
 	// light compares only the entries and records of the replicas, not their states, and searches for no linearization.
 	// It is for large worlds without readers.
-	light bool
+	light   bool
+	outline outline // replaces the mirrors if light is set
 
 	violations []check.Violation // the first of each property
 

@@ -33,9 +33,9 @@ type difference struct {
 	ended    bool     // a session ended
 }
 
-// follow makes the mirror show g, and returns the difference. If h is nil, it hashes nothing.
-func (m *mirror) follow(g *registry.Registry, h *hasher) difference {
-	s, d := g.State(), difference{from: m.revision}
+// follow makes the mirror show g, and returns the difference.
+func (m *mirror) follow(g *registry.Registry) difference {
+	s, d, h := g.State(), difference{from: m.revision}, &m.hasher
 	m.revision = s.Revision
 	m.scopes.update(s.Scopes, h, func(sc *logpb.Scope) { d.scopes = append(d.scopes, sc.Spec.Id) })
 	slices.Sort(d.scopes)
@@ -51,7 +51,7 @@ func (m *mirror) follow(g *registry.Registry, h *hasher) difference {
 
 // update is like follow, and also returns a hash of the whole state.
 func (m *mirror) update(g *registry.Registry) (difference, [32]byte) {
-	d := m.follow(g, &m.hasher)
+	d := m.follow(g)
 	var hash [32]byte
 	rest := m.hasher.hash(withoutLists(g.State()))
 	all := kernel.Digest{}
@@ -91,9 +91,6 @@ type hasher struct {
 }
 
 func (h *hasher) hash(m proto.Message) uint64 {
-	if h == nil {
-		return 0
-	}
 	sc, ok := m.(*logpb.Scope)
 	if !ok {
 		return h.encoded(m, 0)

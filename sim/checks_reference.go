@@ -103,7 +103,7 @@ func (w *World) observe(r *replica) {
 	if !w.checks.light {
 		w.checkState(r, g)
 	} else if revision > w.checks.reference.revision {
-		diff := w.checks.mirrors[r.id-1].follow(g, nil)
+		diff := w.checks.outline.follow(g)
 		w.advance(r, g, &diff)
 	}
 	r.client.forget(revision)

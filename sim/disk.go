@@ -225,7 +225,11 @@ func (d *disk) append(entries []*raftpb.Entry) {
 	for keep > 0 && d.entries[keep-1].GetIndex() >= first {
 		keep--
 	}
-	d.entries = append(d.entries[:keep:keep], entries...)
+	kept := d.entries[:keep]
+	if keep < cap(kept) && kept[:keep+1][keep] != nil { // an earlier image of the disk may still show that entry
+		kept = slices.Clip(kept)
+	}
+	d.entries = append(kept, entries...)
 }
 
 func (d *disk) compact(to uint64) {

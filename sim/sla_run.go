@@ -20,7 +20,7 @@ type slaRun struct {
 	clients []sdkClient // by member
 
 	leaders  map[string]slaLeader // by scope: the member that last gained it
-	accepted map[string]uint64    // by scope: the highest fence under which an effect was accepted
+	unproven map[string]uint64    // by scope: the fence of that member, until an effect is accepted under it
 	injected int
 	deposed  int
 	// changedAt is when the latest fault began, or ended by itself. Every member must renew its lease after that.
@@ -56,7 +56,7 @@ func newSLARun(d *Deployment, seed uint64, out io.Writer) *slaRun {
 		w.traceClocks()
 	}
 	r := &slaRun{Deployment: d, w: w, rng: w.Source("sla"), clients: make([]sdkClient, d.Members),
-		leaders: map[string]slaLeader{}, accepted: map[string]uint64{}}
+		leaders: map[string]slaLeader{}, unproven: map[string]uint64{}}
 	w.driver, w.checks.light = r, true
 	for i, m := range w.members {
 		m.standing = stands{}
@@ -127,7 +127,7 @@ func (r *slaRun) configureMember(c *lease.MemberConfig) {
 func (r *slaRun) gained(m *member, t core.Token) {
 	if had := r.leaders[t.Scope]; t.Fence > had.fence {
 		r.lost(had.member, core.Token{Scope: t.Scope, Fence: had.fence}, "") // if it has not noticed that yet
-		r.leaders[t.Scope] = slaLeader{m, t.Fence}
+		r.leaders[t.Scope], r.unproven[t.Scope] = slaLeader{m, t.Fence}, t.Fence
 	}
 	m.app.send(effect{scope: t.Scope, fence: t.Fence})
 }
@@ -141,7 +141,9 @@ func (r *slaRun) lost(m *member, t core.Token, _ string) {
 }
 
 func (r *slaRun) effectAccepted(e effect) {
-	r.accepted[e.scope] = e.fence
+	if r.unproven[e.scope] == e.fence {
+		delete(r.unproven, e.scope)
+	}
 	if lost, known := r.waiting[e.scope]; known && e.fence > lost {
 		delete(r.waiting, e.scope)
 		r.endedAt = r.w.Now
@@ -190,13 +192,16 @@ func (r *slaRun) nodesReady() bool {
 	})
 }
 
+// allLed reports whether every scope has a leader that has had an effect accepted. Counting is enough, because
+// the checks end the run if two members hold one scope.
 func (r *slaRun) allLed() bool {
-	for scope, l := range r.leaders {
-		if t, ok := l.member.believes(scope); !ok || t.Fence != r.accepted[scope] {
-			return false
+	held := 0
+	for _, m := range r.w.members {
+		if !m.believed.lapsed(m) {
+			held += len(m.believed.grants)
 		}
 	}
-	return len(r.leaders) == r.Scopes
+	return held == r.Scopes && len(r.unproven) == 0
 }
 
 // inject injects one fault and returns its gap. The fault lasts until every scope has a working leader again and all
