@@ -1,6 +1,9 @@
 package main
 
-import "math"
+import (
+	"math"
+	"slices"
+)
 
 // risk is the highest probability with which a deployment that breaks a bound may pass it.
 const risk = 0.05
@@ -25,6 +28,18 @@ func roundsOf(first, last int) []int {
 		all = append(all, n)
 	}
 	return append(all, last)
+}
+
+// trimRounds ends a round early if fewer whole seeds are enough for all bounds to pass in it. The last round keeps its size.
+func trimRounds(rounds []int, bounds []bound) []int {
+	needed := 0
+	for _, b := range bounds {
+		needed = max(needed, (b.samplesNeeded(risk/2)+faultsPerSeed-1)/faultsPerSeed*faultsPerSeed)
+	}
+	if i, _ := slices.BinarySearch(rounds, needed); i > 0 && i < len(rounds)-1 {
+		rounds[i] = needed
+	}
+	return rounds
 }
 
 // riskAt returns the part of [risk] that the bound may spend in one round. Every round is another chance to pass by luck,

@@ -3,6 +3,7 @@ package main
 import (
 	"math"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -23,7 +24,8 @@ func TestChanceOfAtMost(t *testing.T) {
 // passes returns how many of 400 studies pass p99 if a share of the faults reaches the limit.
 func passes(share float64) (n int) {
 	rng := rand.New(rand.NewPCG(1, 1))
-	s := &study{bounds: []bound{{percentile: 99, limit: time.Second}}, rounds: roundsOf(100, defaultMaxSamples)}
+	s := &study{bounds: []bound{{percentile: 99, limit: time.Second}}}
+	s.rounds = trimRounds(roundsOf(100, defaultMaxSamples), s.bounds)
 	for range 400 {
 		row := &causeRow{}
 		for round, samples := range s.rounds {
@@ -58,10 +60,21 @@ func TestAPassIsRarelyLuck(t *testing.T) {
 	}
 }
 
+func TestARoundEndsWhenItsSamplesAreEnough(t *testing.T) {
+	for _, tt := range []struct {
+		percentile, last int
+		want             []int
+	}{{99, 1600, []int{100, 200, 375, 800, 1600}}, {99, 400, []int{100, 200, 400}}, {50, 400, []int{100, 200, 400}}} {
+		if got := trimRounds(roundsOf(100, tt.last), []bound{{percentile: tt.percentile}}); !slices.Equal(got, tt.want) {
+			t.Errorf("%+v: got %v", tt, got)
+		}
+	}
+}
+
 func TestTheRoundsTogetherRiskNoMoreThanOne(t *testing.T) {
-	all := roundsOf(100, defaultMaxSamples)
 	for _, p := range []int{50, 90, 99, 100} {
 		b, sum := bound{percentile: p}, 0.0
+		all := trimRounds(roundsOf(100, defaultMaxSamples), []bound{b})
 		for round, samples := range all {
 			if spent := b.riskAt(all, round); samples >= b.samplesNeeded(spent) {
 				sum += spent

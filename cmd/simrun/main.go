@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"runtime"
 	"runtime/debug"
 
 	"github.com/spf13/cobra"
@@ -30,9 +31,15 @@ const (
 // gcPercent trades memory for speed: runs make much garbage and keep little.
 const gcPercent = 400
 
+// ballastBytes counts as live heap, so that small runs are not collected every few milliseconds. Nothing touches it.
+const ballastBytes = 16 << 20
+
 func main() {
 	debug.SetGCPercent(gcPercent)
-	os.Exit(run(os.Args[1:]))
+	ballast := make([]byte, ballastBytes)
+	code := run(os.Args[1:])
+	runtime.KeepAlive(ballast)
+	os.Exit(code)
 }
 
 func run(args []string) int {

@@ -136,7 +136,7 @@ func (f *slaFlags) study(cmd *cobra.Command) (*study, error) {
 	}
 	s := &study{settings: settings, deployment: deploymentOf(settings), bounds: bounds, seed: f.seed, jobs: f.jobs}
 	s.ownTTL = cmd.Flags().Changed("ttl")
-	s.rounds = roundsOf(f.samples, f.maxSamples)
+	s.rounds = trimRounds(roundsOf(f.samples, f.maxSamples), bounds)
 	d := &s.deployment
 	d.Zones, d.RTT, d.Sync = f.deployment.Zones, f.deployment.RTT, f.deployment.Sync
 	if cmd.Flags().Changed("members") {
