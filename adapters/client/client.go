@@ -103,14 +103,14 @@ type Client struct {
 }
 
 // New returns a client. It does not connect until it is first used. The error lists every invalid option.
-func New(o Options) (*Client, error) { return newClient(o, newDialer) }
+func New(o Options) (*Client, error) { return newWithDialer(o, newDialer) }
 
 // NewWithDial is like [New], but requires o.Dial. A program that does not call New links no HTTP/3 client.
 func NewWithDial(o Options) (*Client, error) {
-	return newClient(o, func(*Options, func() bool) (Dialer, error) { return nil, errors.New("NewWithDial needs Options.Dial") })
+	return newWithDialer(o, func(*Options, func() bool) (Dialer, error) { return nil, errors.New("NewWithDial needs Options.Dial") })
 }
 
-func newClient(o Options, defaultDialer func(o *Options, holdsLease func() bool) (Dialer, error)) (*Client, error) {
+func newWithDialer(o Options, defaultDialer func(o *Options, holdsLease func() bool) (Dialer, error)) (*Client, error) {
 	if err := o.locate(); err != nil {
 		return nil, fmt.Errorf("client: %w", err)
 	}
