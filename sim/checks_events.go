@@ -51,11 +51,7 @@ func (c *checks) told(at int64, replica core.NodeID, r *core.Record) {
 		c.exactlyOnce.Record(at, r)
 		c.checkCause(r)
 		c.noStaleAssignment.Record(at, c.chronicle.Records())
-		if core.EventKind(r.Kind) == core.EventScopeRetired {
-			c.w.workload.retirements[r.Scope]++
-		}
-		c.w.probeRecord(r)
-		c.w.probePlacement(r)
+		c.w.count(r)
 		c.liveOnly.Record(at, r)
 		if c.reference.rules >= modernRules {
 			c.handOver.Record(at, r)
@@ -69,7 +65,6 @@ func (c *checks) told(at int64, replica core.NodeID, r *core.Record) {
 		if !c.light {
 			c.linearizable.Told(at, r, c.chronicle.Term(r.Revision))
 		}
-		c.w.stats.record(r)
 		if r.Reason == core.ReasonSuspected {
 			c.suspected[r.Fence] = at
 			c.w.leaderSuspected(r)
@@ -81,6 +76,16 @@ func (c *checks) told(at int64, replica core.NodeID, r *core.Record) {
 			c.w.tracef(r.Scope, "%s %s session %d fence %d at %d.%d (%s)", core.EventKind(r.Kind), r.Scope, r.Session, r.Fence, r.Revision, r.Ordinal, r.Reason)
 		}
 	}
+}
+
+// count adds a new record to the statistics and the probes.
+func (w *World) count(r *core.Record) {
+	if core.EventKind(r.Kind) == core.EventScopeRetired {
+		w.workload.retirements[r.Scope]++
+	}
+	w.probeRecord(r)
+	w.probePlacement(r)
+	w.stats.record(r)
 }
 
 func (c *checks) stored(at int64, replica core.NodeID, last, r *core.Record) {

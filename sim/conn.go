@@ -98,15 +98,7 @@ func (c *conn) toMember(m core.ReplicaMessage) {
 			d.Words(uint64(m.Ack.Session), m.Ack.Number)
 		}
 		c.noteAnswer(m)
-		if m.View != nil && c.member.deaf() {
-			v := *m.View
-			v.Grants = slices.Clone(v.Grants)
-			for i := range v.Grants {
-				v.Grants[i].Ask = nil
-			}
-			m.View = &v
-		}
-		c.member.receive(memberInput{message: &m})
+		c.member.receive(memberInput{message: new(c.member.hears(m))})
 	})
 }
 

@@ -108,8 +108,8 @@ func (m *member) boot() {
 	m.w.healthChanged()
 }
 
-func (m *member) run() {
-	m.named = m.host() + "#" + strconv.Itoa(m.Incarnation)
+// campaign creates the core's member.
+func (m *member) campaign() {
 	var err error
 	m.core, err = lease.NewMember(m.w.memberConfig(m), m.now())
 	for _, sel := range m.standing.selectors() {
@@ -120,6 +120,11 @@ func (m *member) run() {
 	if err != nil {
 		panic(err) // the scenario is invalid
 	}
+}
+
+func (m *member) run() {
+	m.named = m.host() + "#" + strconv.Itoa(m.Incarnation)
+	m.campaign()
 	m.replaces = 0
 	for !m.done() {
 		m.turn()
@@ -133,6 +138,19 @@ func (m *member) done() bool { return m.closing && m.core.Closed() }
 
 // deaf reports whether the member never reads what it is asked.
 func (m *member) deaf() bool { return m.index < m.w.scenario.Deaf }
+
+// hears returns a message as the member reads it.
+func (m *member) hears(in core.ReplicaMessage) core.ReplicaMessage {
+	if in.View != nil && m.deaf() {
+		v := *in.View
+		v.Grants = slices.Clone(v.Grants)
+		for i := range v.Grants {
+			v.Grants[i].Ask = nil
+		}
+		in.View = &v
+	}
+	return in
+}
 
 // learnsDrift reports whether the member assumes too little clock drift until its first lease begins.
 func (m *member) learnsDrift() bool { return m.w.scenario.Workload.AllOptions && m.index == 1 }

@@ -176,7 +176,7 @@ func (s *Scenario) On(log Log) error {
 
 // forSeed returns the scenario as this seed plays it over a log.
 func (s Scenario) forSeed(seed uint64, log Log) Scenario {
-	if s.drawn && log != LogDirect {
+	if s.drawn {
 		return draw(seed, log, s.length)
 	}
 	if s.vary != nil {

@@ -18,6 +18,8 @@ type feature struct {
 	name    string
 	percent int // of the seeds
 	only    Log // empty: any
+	// direct means that direct mode has it too. Its faults are those of package copies.
+	direct bool
 	// unless names earlier features with which the checks could not tell a bug from an injected fault.
 	unless []string
 	apply  func(m *mix)
@@ -33,7 +35,7 @@ type mix struct {
 // features are applied in this order.
 func features() []feature {
 	return slices.Concat([]feature{
-		{name: "sizes", percent: 100, apply: mixSizes},
+		{name: "sizes", percent: 100, direct: true, apply: mixSizes},
 		{name: "lossy network", percent: 35, apply: mixLossyNetwork},
 		{name: "distances and leases", percent: 35, apply: func(m *mix) { m.varyDistances(m.rng) }},
 		{name: "fast heartbeats", percent: 70, only: LogRaft, apply: func(m *mix) { m.MinHeartbeatInterval = Duration(20 * ms) }},
@@ -41,26 +43,26 @@ func features() []feature {
 		{name: "patience", percent: 100, unless: []string{"distances and leases", "short lease"}, apply: func(m *mix) { m.fitPatience() }},
 		{name: "clocks at the bound", percent: 35, apply: func(m *mix) { m.Clocks.Edge = true }},
 		{name: "clocks beyond the bound", percent: 4, apply: func(m *mix) { m.Clocks = Clocks{MaxPPM: 400_000, Beyond: true} }},
-		{name: "alike names", percent: 20, apply: func(m *mix) { m.AlikeNames = true }},
-		{name: "selectors", percent: 40, unless: []string{"alike names"}, apply: func(m *mix) { m.Selective = true }},
+		{name: "alike names", percent: 20, direct: true, apply: func(m *mix) { m.AlikeNames = true }},
+		{name: "selectors", percent: 40, direct: true, unless: []string{"alike names"}, apply: func(m *mix) { m.Selective = true }},
 		{name: "gossip", percent: 60, apply: mixGossip},
 
-		{name: "operators", percent: 100, apply: mixOperators},
-		{name: "options", percent: 60, apply: func(m *mix) { m.Workload.AllOptions = true }},
-		{name: "preparing", percent: 50, apply: func(m *mix) { m.Prepares = true }},
-		{name: "slow leaders", percent: 50, apply: mixSlowLeaders},
-		{name: "evictions", percent: 25, apply: func(m *mix) { m.Workload.EvictEvery = m.between(150*ms, 5*sec) }},
+		{name: "operators", percent: 100, direct: true, apply: mixOperators},
+		{name: "options", percent: 60, direct: true, apply: func(m *mix) { m.Workload.AllOptions = true }},
+		{name: "preparing", percent: 50, direct: true, apply: func(m *mix) { m.Prepares = true }},
+		{name: "slow leaders", percent: 50, direct: true, apply: mixSlowLeaders},
+		{name: "evictions", percent: 25, direct: true, apply: func(m *mix) { m.Workload.EvictEvery = m.between(150*ms, 5*sec) }},
 		{name: "greedy member", percent: 15, apply: func(m *mix) { m.Workload.GreedEvery = m.between(2*sec, 10*sec) }},
-		{name: "refused commands", percent: 40, apply: func(m *mix) { m.Workload.RefusedEvery = m.between(100*ms, sec) }},
-		{name: "jobs", percent: 40, apply: mixJobs},
+		{name: "refused commands", percent: 40, direct: true, apply: func(m *mix) { m.Workload.RefusedEvery = m.between(100*ms, sec) }},
+		{name: "jobs", percent: 40, direct: true, apply: mixJobs},
 		{name: "Kubernetes Leases", percent: 30, apply: func(m *mix) { m.Electors = 2 + m.rng.IntN(3) }},
-		{name: "scopes on demand", percent: 35, apply: mixDemand},
+		{name: "scopes on demand", percent: 35, direct: true, apply: mixDemand},
 		{name: "witnesses", percent: 30, apply: func(m *mix) { m.always(fault("member-witnessed", 4*sec, 100*ms, 5*sec)) }},
 		{name: "upgrades", percent: 30, apply: mixUpgrades},
 		{name: "node changes", percent: 20, only: LogRaft, apply: mixNodeChanges},
-		{name: "named processes", percent: 20, apply: mixProcesses},
-		{name: "coordinators", percent: 20, apply: mixCoordinators},
-		{name: "zones", percent: 20, apply: mixZones},
+		{name: "named processes", percent: 20, direct: true, apply: mixProcesses},
+		{name: "coordinators", percent: 20, direct: true, apply: mixCoordinators},
+		{name: "zones", percent: 20, direct: true, apply: mixZones},
 		{name: "small guards", percent: 30, apply: func(m *mix) { m.GuardMarks = 1 + m.rng.IntN(4) }},
 		{name: "small limits", percent: 45, only: LogRaft, apply: mixLimits},
 		{name: "small job limits", percent: 50, only: LogRaft, apply: mixJobLimits},
@@ -121,11 +123,15 @@ func draw(seed uint64, log Log, length Duration) Scenario {
 		name := fnv.New64a()
 		_, _ = name.Write([]byte(f.name + string(log))) // it cannot fail
 		m := mix{&s, log, rand.New(rand.NewPCG(seed, name.Sum64()))}
-		excluded := f.only != "" && f.only != log || slices.ContainsFunc(f.unless, func(other string) bool { return on[other] })
+		excluded := f.only != "" && f.only != log || log == LogDirect && !f.direct ||
+			slices.ContainsFunc(f.unless, func(other string) bool { return on[other] })
 		if !excluded && m.chance(f.percent) {
 			on[f.name] = true
 			f.apply(&m)
 		}
+	}
+	if log == LogDirect {
+		s.Faults = nil
 	}
 	if length > 0 {
 		s.Duration, s.Quiet = length, min(s.Quiet, length/2)

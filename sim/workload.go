@@ -60,8 +60,13 @@ func newWorkload(w *World, rng *rand.Rand) *workload {
 }
 
 func (l *workload) begin() {
-	s := &l.w.scenario.Workload
 	l.declareAll()
+	l.operate()
+}
+
+// operate starts the operators' timers.
+func (l *workload) operate() {
+	s := &l.w.scenario.Workload
 	l.every(s.TransferEvery.D(), l.transfer)
 	l.every(s.CancelEvery.D(), l.cancel)
 	l.every(s.CordonEvery.D(), l.cordon)
@@ -254,6 +259,10 @@ func (l *workload) try(r *request) {
 
 // send sends the command to a random replica, if that is up.
 func (l *workload) send(r *request) {
+	if d := l.w.direct; d != nil {
+		d.Request(proto.CloneOf(r.command), func(result *core.Result) { l.conclude(r, result) })
+		return
+	}
 	running := l.w.running()
 	to := running[l.rng.IntN(len(running))]
 	if !to.Up {
@@ -274,30 +283,33 @@ func (l *workload) answered(from *replica, d *corereplica.RequestDone) {
 	l.w.Digest.Words(uint64(l.w.Now), d.Tag, d.Result.Revision)
 	l.w.checks.answered(l.w.Now, r.command.RequestId, d.Result)
 	l.w.tracef(aboutRequests, "%s answers %s: %q %s", from.Name, r.command.RequestId, d.Result.Code, d.Result.Message)
-	if d.Result.Code != "" {
-		l.w.probe("operator refused " + d.Result.Code)
-	}
-	switch core.Code(d.Result.Code) {
-	case core.CodeUnavailable:
+	if core.Code(d.Result.Code) == core.CodeUnavailable {
 		l.w.checkUnavailable(from, "request "+r.command.RequestId)
-		fallthrough
-	case core.CodeOverloaded, core.CodeHalted:
-		return // the outcome is unknown, or nothing was done: it is sent again
 	}
-	if !r.done {
-		r.done = true
-		if !r.invalid {
-			l.w.checkValid(r.command, d.Result)
-		}
-		if !r.unordered {
-			l.w.checks.linearizable.Answered(r.sentAt, l.w.Now, r.command, d.Result)
-		}
-		if r.then != nil {
-			r.then(d.Result)
-		}
-		if r.setUp && core.Code(d.Result.Code) != core.CodeOK {
-			l.setUpRefused(r.command, d.Result)
-		}
+	l.conclude(r, d.Result)
+}
+
+// conclude ends a request at its first definite answer. After any other answer it is sent again.
+func (l *workload) conclude(r *request, result *core.Result) {
+	code := core.Code(result.Code)
+	if code != core.CodeOK {
+		l.w.probe("operator refused " + result.Code)
+	}
+	if r.done || code == core.CodeUnavailable || code == core.CodeOverloaded || code == core.CodeHalted {
+		return
+	}
+	r.done = true
+	if !r.invalid {
+		l.w.checkValid(r.command, result)
+	}
+	if !r.unordered {
+		l.w.checks.linearizable.Answered(r.sentAt, l.w.Now, r.command, result)
+	}
+	if r.then != nil {
+		r.then(result)
+	}
+	if r.setUp && code != core.CodeOK {
+		l.setUpRefused(r.command, result)
 	}
 }
 

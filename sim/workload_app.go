@@ -59,7 +59,7 @@ func (a *app) every(interval time.Duration, act func(now core.Time)) {
 	var again func()
 	again = func() {
 		m.w.After(spread(m.w.workload.rng, interval), func() {
-			if m.Up && m.Incarnation == life && !m.closing {
+			if m.Up && m.Incarnation == life && !m.closing && (m.w.direct == nil || !m.w.nemesis.over) { // copies are checked when idle
 				m.act(act)
 				again()
 			}

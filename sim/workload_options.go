@@ -34,6 +34,9 @@ func (l *workload) order(c *logpb.Command) *request {
 
 // anyRegistry returns the registry of a random replica, which may be behind; nil: that replica is down.
 func (l *workload) anyRegistry() *registry.Registry {
+	if l.w.direct != nil {
+		return l.w.direct.Registry()
+	}
 	if r := pick(l.rng, l.w.running()...); r.core != nil {
 		return r.core.Registry()
 	}
@@ -65,7 +68,9 @@ func (l *workload) transferExactly() {
 func (l *workload) rebalance() {
 	if g := l.anyRegistry(); g != nil {
 		wall := int64(math.MaxInt64)
-		if l.w.scenario.Zones > 0 { // whether a zone is stable depends on the time
+		if l.w.direct != nil {
+			wall = l.w.direct.Wall()
+		} else if l.w.scenario.Zones > 0 { // whether a zone is stable depends on the time
 			wall = l.w.running()[0].Wall()
 		}
 		for _, move := range g.PlanRebalanceAt(wall) {

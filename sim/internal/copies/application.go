@@ -1,7 +1,6 @@
 package copies
 
 import (
-	"errors"
 	"slices"
 	"time"
 
@@ -9,26 +8,36 @@ import (
 	"github.com/omnirelay/leadership/core/lease"
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/logpb"
-	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/sim/internal/kernel"
 )
 
-const (
-	jobScope = "backup/nightly"
-	// workWithin bounds the run of a job, and the time that a service needs to release a scope.
-	workWithin = 400 * ms
-)
+// Workload decides what members and operators do. Package sim provides the one that it also runs against a cluster.
+type Workload interface {
+	// Launch returns the application of a new copy, and the process that runs it, which is a copy of p. The name of the
+	// process must be its member id and its exit key.
+	Launch(p kernel.Process, ttl time.Duration) (Application, *kernel.Process)
+	// Declare makes an operator declare the scopes.
+	Declare()
+	// Follow is called with the records of every entry that a server accepts, and at every sample without any.
+	Follow(records []*core.Record)
+}
 
-// campaign attaches the copy's member. The name of the copy is its member id and its exit key.
-func (c *appCopy) campaign(sel *logpb.Selector) {
-	attach := func() {
-		var err error
-		c.member, err = lease.NewMember(lease.MemberConfig{
-			MemberID: c.Name, Instance: c.Name, TTL: c.ttl, Seed: c.Rand.Uint64(), Manual: true,
-			Labels: map[string]string{registry.ExitDigestLabel: registry.ExitDigest(c.Name)},
-		}, c.now())
-		must(err)
-		must(c.member.Stand(sel, 0))
-	}
+// Application is a member with the code that uses it. Only the copy's own process calls the methods that change it.
+type Application interface {
+	Attach() *lease.Member
+	Step(m core.ReplicaMessage)
+	// Turn lets the application act, and returns the member's output, whose changes it has handled.
+	Turn() lease.MemberEmission
+	Close()
+	// Wants reports whether the member campaigns for a scope, and does not back off from it.
+	Wants(spec *logpb.ScopeSpec) bool
+	// Deaf reports whether the member ignores requests to hand a scope over.
+	Deaf() bool
+}
+
+// campaign attaches the copy's member, at once or when the replica is ready.
+func (c *appCopy) campaign() {
+	attach := func() { c.member = c.app.Attach() }
 	if chance(c.Rand, 50) {
 		c.onReady = attach
 		return
@@ -36,7 +45,7 @@ func (c *appCopy) campaign(sel *logpb.Selector) {
 	attach()
 }
 
-// after makes the application act in its first turn after a delay.
+// after makes the copy act in its first turn after a delay.
 func (c *appCopy) after(d time.Duration, act func()) {
 	c.w.After(d, func() {
 		c.acts = append(c.acts, act)
@@ -54,7 +63,7 @@ func (c *appCopy) leave() {
 	c.after(0, func() {
 		if c.member != nil {
 			c.seen.abandons = c.member.Session() == 0
-			c.member.Close()
+			c.app.Close()
 		}
 	})
 }
@@ -72,12 +81,8 @@ func (c *appCopy) runApplication() {
 	if c.member == nil {
 		return
 	}
-	c.member.Tick(c.now())
-	out := c.member.TakeOutput()
+	out := c.app.Turn()
 	for _, m := range out.Messages {
-		for _, stand := range m.Command.GetOpenSession().GetStands() {
-			stand.Declare = c.role == job // as the host allows it
-		}
 		c.inbox = append(c.inbox, log.Input{Member: &log.MemberInput{Conn: 1, Message: m}})
 	}
 	for i := range out.Changes {
@@ -89,49 +94,13 @@ func (c *appCopy) changed(change *lease.MemberChange) {
 	w, t := c.w, change.Token
 	switch change.Kind {
 	case lease.ChangeGained:
-		w.tracef("%s gains %s under fence %d", c.Name, t.Scope, t.Fence)
 		w.checkExclusive(t.Scope)
 		w.noteLeader(t.Scope)
 		w.After(pick(c.Rand, 0, between(c.Rand, 0, 8*c.ttl)), func() { w.checkEffect(t) })
-		if c.role == job {
-			c.runJob(t)
-		}
-	case lease.ChangeLost:
-		w.tracef("%s loses %s under fence %d: %s", c.Name, t.Scope, t.Fence, change.Reason)
-		if change.Reason == lease.ReasonInsisted {
-			w.probe("evicted")
-		}
-	case lease.ChangeAsked:
-		w.probe("asked for " + change.Ask.Reason)
-		c.after(between(c.Rand, 0, workWithin), func() { c.member.GiveUp(t.Scope, t.Fence) })
 	case lease.ChangeSessionLost:
 		w.tracef("%s loses session %d: %s", c.Name, change.Session, change.Reason)
 		w.checkSessionLoss(c, change)
-	case lease.ChangeFinished:
-		if change.Reason == "" {
-			w.noteRecorded(c, t.Fence)
-		}
-		c.leave()
 	}
-}
-
-// runJob runs the copy's key, unless it is completed. One run in four fails.
-func (c *appCopy) runJob(t core.Token) {
-	begin := &logpb.BeginRun{Session: uint64(t.Session), Scope: t.Scope, Fence: t.Fence, Key: c.key}
-	c.request(&logpb.Command{Kind: &logpb.Command_BeginRun{BeginRun: begin}}, func(r *core.Result) {
-		c.w.checkRun(c, t.Fence, r)
-		if r.Code != "" || r.Completed {
-			c.leave()
-			return
-		}
-		c.after(between(c.Rand, 0, workWithin), func() {
-			failure := pick(c.Rand, nil, nil, nil, errors.New("the work failed"))
-			if failure == nil {
-				c.w.noteSuccess(c, t.Fence)
-			}
-			c.member.Finish(t.Scope, t.Fence, failure)
-		})
-	})
 }
 
 // holds reports whether the copy has a valid lease on a scope at this instant, even while it is paused.

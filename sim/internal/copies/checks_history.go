@@ -125,10 +125,8 @@ func (w *World) follow(v *server, stored *store.Entry) {
 	}
 	for _, r := range out.Records {
 		w.checkFence(v, r)
-		if w.options.Record != nil {
-			w.options.Record(r)
-		}
 	}
+	w.options.Workload.Follow(out.Records)
 	if slices.ContainsFunc(out.Commands, func(c *logpb.Command) bool { return c.GetFollowAssignments() != nil }) {
 		w.probe("assignment followed")
 	}

@@ -79,7 +79,7 @@ func (w *World) checkDecision(v *server, s *logpb.Session, kind logpb.KeeperDeci
 	case logpb.KeeperDecision_KIND_NOTE:
 		v.renewals[id] = renewal{r.latest, r.latest}
 		c := w.progress.byName[s.MemberId]
-		if r.latest > 0 && !c.leaving && c.Up && c.member.Session() == id && w.calm() > ttl+slack {
+		if r.latest > 0 && !c.leaving && c.Up && !c.app.Deaf() && c.member.Session() == id && w.calm() > ttl+slack {
 			w.failf(check.HonestSilenceProperty, "", "session %d of the healthy %s was marked unresponsive", id, c.Name)
 		}
 	case logpb.KeeperDecision_KIND_EXPIRE:

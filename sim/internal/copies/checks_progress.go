@@ -7,6 +7,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/lease"
+	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/sim/check"
 	"github.com/omnirelay/leadership/sim/internal/transition"
@@ -51,6 +52,7 @@ func (w *World) owe(d debt, able, limit time.Duration) {
 
 // sample checks the liveness properties, now and at every later sample.
 func (w *World) sample() {
+	w.options.Workload.Follow(nil) // another server may have become the primary
 	switch v := w.primary; {
 	case v.head.Lead.GetClosed() != "":
 		w.hurtAll(w.Now + int64(sampleEvery))
@@ -85,59 +87,76 @@ func (w *World) checkExpiries() {
 	}
 }
 
-// checkLeaders checks that every shard has a leader with a valid lease about one TTL after the latest fault.
+// checkLeaders checks that a scope has a leader with a valid lease about one TTL after the latest fault, if a service wants it.
 func (w *World) checkLeaders() {
-	state, ttl := w.primary.end.state, w.mix.longestTTL()
-	candidate := time.Duration(0)
-	for _, c := range w.services() {
-		if !state.Cordoned[c.Name] {
-			candidate = max(candidate, w.healthy(c))
-		}
-	}
-	for _, sc := range state.Scopes {
-		id := sc.Spec.Id
+	services := w.services()
+	for _, sc := range w.primary.end.state.Scopes {
+		id, candidate := sc.Spec.Id, time.Duration(0)
 		held := slices.ContainsFunc(w.copies, func(c *appCopy) bool {
 			t, ok := c.holds(id)
 			return ok && t.Fence == sc.Fence
 		})
-		if id != jobScope && !held && candidate > 0 {
-			w.owe(debt{check.ElectionSLAProperty, id, "a scope has had no leader", 0}, min(candidate, w.calm()), outlasts(ttl)+sec+slack)
+		for _, c := range services {
+			if !held && c.app.Wants(sc.Spec) {
+				candidate = max(candidate, w.healthy(c))
+			}
+		}
+		if candidate > 0 {
+			w.owe(debt{check.ElectionSLAProperty, id, "a scope has had no leader", 0}, min(candidate, w.calm()), outlasts(w.mix.longestTTL())+sec+slack)
 		}
 	}
 }
 
-// checkMoves checks that handovers end, and that a steward starts those that are due.
+// checkHandover checks that a leader does what it is asked, or else loses its session once the request is final.
+func (w *World) checkHandover(sc *logpb.Scope, able time.Duration) {
+	c := w.progress.byName[w.primary.end.session(core.SessionID(sc.Leader)).MemberId]
+	switch {
+	case !c.Up: // checkExpiries bounds the wait for a dead leader, which a new copy must watch for a whole TTL
+	case sc.Ask.Final && c.app.Deaf():
+		w.probe("deaf leader evicted")
+		w.owe(debt{check.TimelyRequestProperty, sc.Spec.Id, "an evicted leader has stayed", sc.Fence}, able, 2*c.ttl+sec+slack)
+	case sc.Ask.Preparing == 0 && !c.app.Deaf():
+		w.owe(debt{check.TimelyRequestProperty, sc.Spec.Id, "a handover has been pending", sc.Fence}, able, w.options.FinishMax+sec+slack)
+	}
+}
+
+// checkMoves checks that handovers end, and that a steward starts those that are due and enforces their deadlines.
 func (w *World) checkMoves() {
 	e := w.primary.end
 	able := min(w.watched(), w.calm()-outlasts(w.mix.longestTTL()))
+	planning := min(able, w.since(w.progress.exitAt))
 	for _, sc := range e.state.Scopes {
-		// checkExpiries bounds the wait for a dead leader, which a new copy must watch for a whole TTL.
-		if sc.Ask != nil && w.progress.byName[e.session(core.SessionID(sc.Leader)).MemberId].Up {
-			w.owe(debt{check.TimelyRequestProperty, sc.Spec.Id, "a handover has been pending", sc.Fence}, able, workWithin+sec+slack)
+		if sc.Ask != nil {
+			w.checkHandover(sc, able)
+		}
+		if due := sc.Ask.GetUntilNs(); due != 0 && due < w.Wall() && !sc.Ask.Final {
+			w.owe(debt{check.TimelyRequestProperty, sc.Spec.Id, "a deadline has been ignored", uint64(due)}, planning, sec+slack)
 		}
 	}
 	if !w.mix.clocksAgree() || able < 0 {
 		return // holds and back-offs end by the steward's wall clock
 	}
-	able, limit := min(able, w.since(w.progress.exitAt)), core.DefaultRebalanceInterval+sec+slack+w.mix.skew
-	for _, m := range transition.OwedMoves(e.state, wallEpoch+w.Now, registry.Limits{}, true) {
-		w.owe(debt{m.Property, m.Scope, "a scope has not moved, although " + m.Why + ",", m.Fence}, able, limit)
+	// A steward rebalances at least four scopes at a time.
+	rebalances := w.options.Rebalance >= 0
+	limit := time.Duration(1+len(e.state.Scopes)/4)*core.DefaultRebalanceInterval + sec + slack + w.mix.skew
+	for _, m := range transition.OwedMoves(e.state, w.Wall(), registry.Limits{}, rebalances) {
+		w.owe(debt{m.Property, m.Scope, "a scope has not moved, although " + m.Why + ",", m.Fence}, planning, limit)
 	}
-	if moves, _ := w.primary.registry().PlanMovesAt(0, wallEpoch+w.Now); len(moves) > 0 {
-		w.owe(debt{check.MetPlacementProperty, "", "no copy has rebalanced", e.state.NextFence}, able, limit+workWithin)
+	if moves, _ := w.primary.registry().PlanMovesAt(0, w.Wall()); len(moves) > 0 && rebalances {
+		w.owe(debt{check.MetPlacementProperty, "", "no copy has rebalanced", e.Index}, planning, limit)
 	}
 }
 
 // checkSessionLoss checks that a member loses its session only after a fault.
 func (w *World) checkSessionLoss(c *appCopy, change *lease.MemberChange) {
-	if quiet := w.since(max(c.seen.excusedTo, w.progress.storeHurtTo)); !c.leaving && quiet > c.ttl+slack {
+	if quiet := w.since(max(c.seen.excusedTo, w.progress.storeHurtTo)); !c.leaving && !c.app.Deaf() && quiet > c.ttl+slack {
 		w.failf(check.KeptSessionProperty, "", "%s lost session %d (%s), %v after its last fault", c.Name, change.Session, change.Reason, quiet)
 	}
 }
 
-// checkAnswer checks that a healthy copy gets a valid command into the log.
+// checkAnswer checks that a healthy copy does not give up on a command.
 func (w *World) checkAnswer(c *appCopy, r *core.Result) {
-	if r.Revision == 0 && w.healthy(c) > core.DefaultMaxElectionWindow/2 {
+	if core.Code(r.Code) == core.CodeUnavailable && w.healthy(c) > core.DefaultMaxElectionWindow/2 {
 		w.failf(check.TimelyRequestProperty, "", "the healthy %s did not append a request: %s", c.Name, r.Message)
 	}
 }

@@ -29,14 +29,14 @@ const (
 type role string
 
 const (
-	service role = "service" // leads shards until it is stopped
-	job     role = "job"     // runs one key and exits
+	service role = "service" // campaigns until it is stopped
+	job     role = "job"     // campaigns for a few seconds
 	tool    role = "tool"    // has no member; makes one request and exits
 )
 
 // appCopy is one process of the application. It never restarts.
 type appCopy struct {
-	kernel.Process
+	*kernel.Process
 	w    *World
 	role role
 	id   core.NodeID
@@ -44,14 +44,14 @@ type appCopy struct {
 	skew time.Duration
 
 	replica *replica.Replica
-	member  *lease.Member // nil for a tool
+	app     Application   // nil for a tool
+	member  *lease.Member // nil until it is attached
 	client  *store.Client
 	inbox   []log.Input
 	emitted []replica.Emission
 	acts    []func() // what the application does in the next turn
 	onReady func()
 	answers []func(*core.Result) // by tag, from 1
-	key     string               // that a job runs
 	leaving bool
 	gaveUp  bool // on an orderly exit
 
@@ -68,9 +68,12 @@ func (w *World) startCopy(r role, begin func(*appCopy)) {
 	rng := w.Source(name)
 	clock := kernel.NewClock(w.Now, core.Time(between(rng, 0, 1000*time.Hour)), pick[int64](rng, -maxDriftPPM, 0, maxDriftPPM))
 	c := &appCopy{
-		Process: w.NewProcess(name, rng, clock), w: w, role: r, id: core.NodeID(1 + rng.Uint64N(1<<62)), ttl: pick(rng, w.mix.ttls...),
+		Process: new(w.NewProcess(name, rng, clock)), w: w, role: r, id: core.NodeID(1 + rng.Uint64N(1<<62)), ttl: pick(rng, w.mix.ttls...),
 		skew: pick(rng, 0, w.mix.skew, between(rng, 0, w.mix.skew)), client: &store.Client{Cluster: store.DirectCluster},
 		onFormer: pick(rng, 0, 0, 0, 100, 100, 100, 20), seen: observed{startedAt: w.Now, confirmed: map[core.SessionID]uint64{}},
+	}
+	if r != tool {
+		c.app, c.Process = w.options.Workload.Launch(*c.Process, c.ttl)
 	}
 	c.OnEnd = c.ended
 	w.copies = append(w.copies, c)
@@ -82,7 +85,7 @@ func (w *World) startCopy(r role, begin func(*appCopy)) {
 func (c *appCopy) run(begin func(*appCopy)) {
 	cfg := log.Config{
 		ID: c.id, Voters: []core.NodeID{c.id}, Name: c.Name, ClusterID: store.DirectCluster, Store: true, DirectTTL: c.ttl,
-		FormationWindow: ms, SnapshotEntries: c.w.mix.snapshotEntries, Seed: c.Rand.Uint64(),
+		FormationWindow: ms, SnapshotEntries: c.w.mix.snapshotEntries, Seed: c.Rand.Uint64(), RebalanceInterval: c.w.options.Rebalance,
 	}
 	if chance(c.Rand, c.w.mix.newer) {
 		cfg.MaxVersion = registry.ProtocolVersion + 1
@@ -125,7 +128,7 @@ func (c *appCopy) deliver() {
 		}
 		for _, m := range e.Members {
 			c.w.checkAck(c, m.Message.Ack)
-			c.member.Step(c.now(), m.Message)
+			c.app.Step(m.Message)
 		}
 		for _, r := range e.Requests {
 			c.answers[r.Tag-1](r.Result)
@@ -156,8 +159,6 @@ func (c *appCopy) receive(in log.Input) {
 // request sends a command of a local caller.
 func (c *appCopy) request(command *logpb.Command, then func(*core.Result)) {
 	c.answers = append(c.answers, then)
-	command.RequestId, command.Actor = fmt.Sprintf("%s/request-%d", c.Name, len(c.answers)), "operator"
-	command.Base = c.replica.Registry().Revision()
 	c.inbox = append(c.inbox, log.Input{Request: &log.RequestInput{Tag: uint64(len(c.answers)), Command: command}})
 }
 

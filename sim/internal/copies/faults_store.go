@@ -22,7 +22,7 @@ func (w *World) promote(v *server, down time.Duration) {
 	w.primary, v.downTo = v, w.Now+int64(down)
 	w.hurtAll(v.downTo)
 	if v.end == nil {
-		w.After(w.lasting(sec), w.declareShards)
+		w.After(w.lasting(sec), w.options.Workload.Declare)
 	}
 	if v.head.Lead.GetClosed() != "" {
 		w.After(w.lasting(sec), w.reopenStore)

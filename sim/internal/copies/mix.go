@@ -7,11 +7,11 @@ import (
 
 // mix holds the settings that a seed has drawn.
 type mix struct {
-	services, shards int
-	ttls             []time.Duration
-	snapshotEntries  uint64
-	latency          time.Duration // the longest one-way delay to a healthy store
-	skew             time.Duration // the most by which two wall clocks differ
+	services        int
+	ttls            []time.Duration
+	snapshotEntries uint64
+	latency         time.Duration // the longest one-way delay to a healthy store
+	skew            time.Duration // the most by which two wall clocks differ
 	// Percentages:
 	notified  int // of the notifications, which arrive
 	cutShort  int // of the looks
@@ -24,7 +24,7 @@ func (m *mix) longestTTL() time.Duration { return slices.Max(m.ttls) }
 // clocksAgree reports whether the assumption about wall clocks holds.
 func (m *mix) clocksAgree() bool { return m.skew <= slices.Min(m.ttls)/2 }
 
-// feature is a workload or a fault. A seed that draws it repeats it at an interval of its own.
+// feature is a change of the copies, a call that only direct mode has, or a fault. A seed that draws it repeats it at an interval of its own.
 type feature struct {
 	name        string
 	percent     int
@@ -38,10 +38,6 @@ func features() []feature {
 		{"crowd", 4, 10 * sec, 15 * sec, (*World).crowd},
 		{"deployment", 30, sec, 5 * sec, (*World).replaceService},
 		{"cron", 50, sec, 4 * sec, (*World).startJobs},
-		{"priorities", 25, sec, 5 * sec, (*World).changePriority},
-		{"transfers", 40, 500 * ms, 4 * sec, (*World).transfer},
-		{"cordons", 30, 3 * sec, 8 * sec, (*World).cordon},
-		{"assignments", 30, sec, 6 * sec, (*World).assign},
 		{"reads", 30, 300 * ms, 2 * sec, (*World).read},
 		{"unsupported commands", 10, 5 * sec, 10 * sec, (*World).sendUnsupported},
 
@@ -67,7 +63,7 @@ func (w *World) draw() {
 	rng := w.Source("mix")
 	ttls := pick(rng, [][]time.Duration{{sec}, {sec}, {2 * sec}, {2 * sec}, {5 * sec}, {sec, 3 * sec}, {sec, 2 * sec, 6 * sec}}...)
 	w.mix = mix{
-		services: pick(rng, 0, 1, 2, 3, 3, 5), shards: pick(rng, 1, 4, 8), ttls: ttls,
+		services: pick(rng, 0, 1, 2, 3, 3, 5), ttls: ttls,
 		snapshotEntries: pick[uint64](rng, 4, 16, 16, 256), latency: pick(rng, 300*time.Microsecond, ms, 4*ms),
 		skew:     pick(rng, 0, 0, 20*ms, 20*ms, ttls[0]/2, ttls[0]/2, ttls[0]/2, 10*time.Minute),
 		notified: pick(rng, 0, 70, 100, 100), cutShort: pick(rng, 0, 0, 30), newer: pick(rng, 0, 50, 100), witnessed: pick(rng, 0, 50, 100),

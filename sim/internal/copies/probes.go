@@ -32,8 +32,10 @@ func Missing(probes map[string]int) []string {
 		ProbeExpiry, ProbeKill, ProbeJump, ProbeRestart, ProbeFailover, ProbeSnapshot, ProbeRefusedEffect, ProbeRead,
 		"50 sessions", "mark cancelled", "witnessed exit", "append overtaken", "late change", "repeated change", "call cut", "look cut short",
 		"entries lost", "jump lost", "jump on the same server", "jump over tokens that nobody remembers", "closed log read",
-		"leases overlap outside the assumptions", "job completed", "job skipped", "job ran again after a loss",
-		"asked for transfer", "asked for drain", "asked for rebalance", "assignment followed", "evicted",
+		"leases overlap outside the assumptions", "assignment followed", "deaf leader evicted",
+		// The workload counts these.
+		"job completed", "job skipped", "STEPPED_DOWN transfer", "STEPPED_DOWN drain", "STEPPED_DOWN rebalance", "STEPPED_DOWN resigned",
+		"eviction", "zone drained", "elected as zone", "elected as spread", "invalid command",
 		"idle calls counted", "last copy left",
 	}
 	for _, f := range features() {

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/sim/check"
 	"github.com/omnirelay/leadership/sim/internal/kernel"
 )
@@ -23,9 +23,12 @@ type Options struct {
 	// StopAt ends the run at the first violation of one of these properties; empty: of any.
 	StopAt []check.Property
 	// Trace receives a line for everything that happens. detail marks calls and acknowledgements. It may be nil.
-	Trace func(at int64, detail bool, text string)
-	// Record receives the records of every entry that a server accepts. It may be nil.
-	Record func(*core.Record)
+	Trace    func(at int64, detail bool, text string)
+	Workload Workload
+	// FinishMax bounds the time that a member needs to release a scope on request.
+	FinishMax time.Duration
+	// Rebalance is the interval of rebalancing: 0 for core's default, and negative for none.
+	Rebalance time.Duration
 }
 
 // Result is what a run has found.
@@ -44,27 +47,27 @@ type World struct {
 	mix     mix
 	rng     *rand.Rand // of the workload and the faults
 
-	copies  []*appCopy // that are running
-	started int
-	wanted  int // services
-	calls   []*call
-	weather weather
+	copies     []*appCopy // that are running
+	started    int
+	wanted     int // services
+	nextToolAt int64
+	calls      []*call
+	weather    weather
 
 	primary *server
 	former  *server // a second primary; nil: none
 	servers int
 
-	history   history
-	leases    leaseChecks
-	fences    fenceChecks
-	progress  progressChecks
-	successes map[string][]*success // by job key
+	history  history
+	leases   leaseChecks
+	fences   fenceChecks
+	progress progressChecks
 }
 
 // New returns the world that a seed draws.
 func New(o Options) *World {
 	w := &World{
-		options: o, result: Result{Probes: map[string]int{}}, successes: map[string][]*success{},
+		options: o, result: Result{Probes: map[string]int{}},
 		history: newHistory(), leases: newLeaseChecks(), fences: newFenceChecks(), progress: newProgressChecks(),
 	}
 	w.Loop = kernel.NewLoop(o.Seed, watcher{w})
@@ -79,13 +82,13 @@ func (w *World) Play() Result {
 	w.probe(probeRuns)
 	w.draw()
 	w.scaleTo(w.mix.services)
-	w.declareShards()
+	w.options.Workload.Declare()
 	w.sample()
 	w.RunTo(int64(w.options.Faulty))
 
 	w.scaleTo(min(max(w.wanted, 1), 5))
-	w.declareShards()
-	w.RunTo(w.Now + int64(2*w.mix.longestTTL()+12*sec))
+	w.options.Workload.Declare()
+	w.RunTo(w.Now + int64(2*w.mix.longestTTL()+w.options.FinishMax+12*sec))
 
 	w.scaleTo(0)
 	w.RunTo(w.Now + int64(exitWithin+sec))
@@ -94,6 +97,15 @@ func (w *World) Play() Result {
 	}
 	return w.result
 }
+
+// Registry returns the registry on the primary server.
+func (w *World) Registry() *registry.Registry { return w.primary.registry() }
+
+// Wall returns the true wall time.
+func (w *World) Wall() int64 { return wallEpoch + w.Now }
+
+// LostAt returns when the store last lost writes, or 0. It is the present while two servers accept writes.
+func (w *World) LostAt() int64 { return min(w.history.lostAt, w.Now) }
 
 // stop ends every coroutine.
 func (w *World) stop() {
