@@ -38,7 +38,7 @@ func features() []feature {
 		{"crowd", 4, 10 * sec, 15 * sec, (*World).crowd},
 		{"deployment", 30, sec, 5 * sec, (*World).replaceService},
 		{"cron", 50, sec, 4 * sec, (*World).startJobs},
-		{"reads", 30, 300 * ms, 2 * sec, (*World).read},
+		{"reads", 40, 100 * ms, sec, (*World).read},
 		{"unsupported commands", 10, 5 * sec, 10 * sec, (*World).sendUnsupported},
 
 		{"kills", 50, 2 * sec, 10 * sec, (*World).killCopy},
