@@ -29,7 +29,7 @@ type directRun struct {
 // newDirectRun prepares a run. t may be nil.
 func newDirectRun(o *Options, t *trace) *directRun {
 	d, s := &directRun{}, o.Played()
-	s.Gossip.FastScopes = s.Scopes / 4
+	s.Gossip.FastScopes, s.Deaf = s.Scopes/4, s.Workload.StuckOneIn/2 // an eviction needs another mechanism here, so more members are deaf
 	// The fleet does these things itself, or they need nodes.
 	s.Twins, s.SafetyOnly = 0, true
 	s.Workload.EffectEvery, s.Workload.CloseEvery, s.Workload.ReadEvery, s.Workload.GreedEvery, s.Workload.UpgradeEvery = 0, 0, 0, 0, 0
