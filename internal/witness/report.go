@@ -40,7 +40,7 @@ type Cluster struct {
 type StoreReporter func(ctx context.Context, url string, key Key) error
 
 func (c Cluster) isStore() bool {
-	return len(c.Endpoints) == 1 && strings.Contains(c.Endpoints[0], "://")
+	return len(c.Endpoints) == 1 && (strings.Contains(c.Endpoints[0], "://") || strings.Contains(c.Endpoints[0], "=")) // a URL, or libpq's keywords
 }
 
 // Report reveals a key to the cluster, and returns the sessions that ended. It gives up when no node can be reached.

@@ -27,6 +27,7 @@ import (
 
 // Open connects to the database, creates the schema if it is missing, and returns the SDK's client. The schema is
 // "leadership", unless the URL has the parameter leadership_schema. The client keeps one connection until it is closed.
+// url may be anything that psql accepts, or the URL of SQLAlchemy, Prisma or Rails.
 //
 // Open fails if the database is unreachable; the client survives later outages. After a restart of the database, or if
 // the last copy was killed, Open waits for up to one TTL. ctx bounds only this call.

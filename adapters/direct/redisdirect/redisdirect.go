@@ -10,8 +10,10 @@ import (
 	"github.com/omnirelay/leadership/internal/direct"
 )
 
-// Open connects to a URL such as redis://cache/0, and returns the SDK's client. It treats ctx and o as
+// Open connects to a URL such as redis://elections/0, and returns the SDK's client. It treats ctx and o as
 // [github.com/omnirelay/leadership/adapters/direct/pgdirect.Open] does.
+//
+// Do not use a database that serves as a cache: clearing it erases the history of every job.
 func Open(ctx context.Context, url string, o client.Options) (*client.Client, error) {
 	return direct.Open(ctx, "redis", redis.OpenDirect, url, o)
 }

@@ -38,6 +38,8 @@ const (
 	deadAfter = 2 * time.Second
 	pingEvery = 10 * time.Second
 
+	othersWithin = 250 * time.Millisecond // after one member has reported its status to a copy
+
 	minAttempts = 3
 	attemptWait = 30 * time.Millisecond // before another attempt
 	maxAnswer   = 32 << 20              // bytes, above those of the largest page asked for

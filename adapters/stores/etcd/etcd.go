@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -102,7 +103,10 @@ func (s *server) checkMembers(ctx context.Context) error {
 			if err == nil {
 				found[i], err = pb.NewMaintenanceClient(c.ClientConn).Status(ctx, &pb.StatusRequest{})
 			}
-			if err != nil {
+			if err == nil && s.options.ClusterID == store.DirectCluster { // every cron job and exit report would wait for a silent member
+				time.AfterFunc(othersWithin, cancel)
+			}
+			if err != nil && !errors.Is(ctx.Err(), context.Canceled) {
 				s.options.Logger.Warn("an etcd member did not answer the status request", "endpoint", endpoint, "error", err)
 			}
 		})

@@ -10,7 +10,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
-	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/core/store"
@@ -32,17 +31,23 @@ func OpenDirect(ctx context.Context, d stores.DirectOptions) (*stores.Log, error
 	if err != nil {
 		return nil, store.Unfitf("%v", err)
 	}
-	if u.Scheme != "postgres" && u.Scheme != "postgresql" {
+	if u.Scheme != "postgres" {
 		return nil, store.Unfitf("the store URL must begin with postgres://")
 	}
-	s := newDirectServer(u.Query.Get(schemaParameter), d.Logger)
-	s.options.URL = storeurl.Without(d.URL, schemaParameter)
-	config, err := parseURL(s.options.URL)
+	t, err := parseURL(d.URL)
 	if err != nil {
 		return nil, store.Unfitf("invalid store URL: %v", err)
 	}
-	config.BeforeConnect = reloadCredentials(s.options, config.ConnConfig.Copy())
-	return s.openDirect(ctx, config, d.Existing)
+	schema := u.Query.Get(schemaParameter)
+	s := newDirectServer(schema, d.Logger)
+	s.options.URL, s.addresses = d.URL, t.addresses()
+	if schema == "" {
+		s.tenant = t.tenant
+	}
+	hosts := reloadCredentials(s.options, t)
+	return s.openDirect(ctx, func(context.Context) ([]*pgx.ConnConfig, error) { return hosts(), nil }, func(ctx context.Context) error {
+		return s.pool.hold(ctx, func(conn *pgx.Conn) error { return s.prepareSchema(ctx, conn, d.Existing) })
+	})
 }
 
 // OpenDirectWith is like [OpenDirect], but makes its calls on the application's connections. [stores.Log.Watch] opens one
@@ -50,18 +55,22 @@ func OpenDirect(ctx context.Context, d stores.DirectOptions) (*stores.Log, error
 func OpenDirectWith(ctx context.Context, lend Lender, schema string, logger *slog.Logger) (*stores.Log, error) {
 	s := newDirectServer(schema, logger)
 	s.lend = lend
-	config, err := parseURL("sslmode=disable") // only the pool's settings are used
-	if err != nil {
-		return nil, store.Unfitf("%v", err)
-	}
-	config.BeforeConnect = func(ctx context.Context, c *pgx.ConnConfig) error {
-		return lend(ctx, func(conn *pgx.Conn) error {
-			*c = *conn.Config()
+	return s.openDirect(ctx, func(ctx context.Context) (hosts []*pgx.ConnConfig, err error) {
+		err = lend(ctx, func(conn *pgx.Conn) error {
+			c := conn.Config()
 			c.ConnectTimeout, c.Tracer = connectTimeout, nil
+			hosts = byHost(c)
 			return nil
 		})
-	}
-	return s.openDirect(ctx, config, false)
+		return hosts, err
+	}, func(ctx context.Context) error {
+		return lend(ctx, func(conn *pgx.Conn) error {
+			if schema == "" {
+				s.tenant = tenantOf(conn.Config().RuntimeParams)
+			}
+			return s.prepareSchema(ctx, conn, false)
+		})
+	})
 }
 
 func newDirectServer(schema string, logger *slog.Logger) *server {
@@ -72,28 +81,37 @@ func newDirectServer(schema string, logger *slog.Logger) *server {
 
 func (s *server) direct() bool { return s.listener != nil }
 
-func (s *server) openDirect(ctx context.Context, config *pgxpool.Config, existing bool) (_ *stores.Log, err error) {
+func (s *server) openDirect(ctx context.Context, hosts func(context.Context) ([]*pgx.ConnConfig, error), prepare func(context.Context) error) (*stores.Log, error) {
 	if err := checkSchema(s.options.Schema); err != nil {
 		return nil, err
 	}
 	if s.options.Schema == "public" {
-		return nil, store.Unfitf("the registry needs a schema of its own, whose privileges it restricts; choose another one than public")
-	}
-	config.MaxConns, config.MinConns, config.MinIdleConns = 1, 0, 0
-	s.listener.configure(config, s.options.Schema)
-	s.pool, err = pgxpool.NewWithConfig(ctx, config)
-	if err != nil {
-		return nil, err
+		return nil, store.Unfitf("the registry needs a schema of its own, because migration tools drop unknown tables from public; choose another one")
 	}
 	s.life, s.end = context.WithCancel(context.Background())
-	return stores.Open(ctx, s, store.DirectCluster, func(ctx context.Context) error {
-		return s.explain(s.withConn(ctx, func(conn *pgx.Conn) error { return s.prepareSchema(ctx, conn, existing) }))
+	s.pool = newPool(s.life, 1, func(ctx context.Context) (*pgx.Conn, error) {
+		settings, err := hosts(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return s.listener.connect(ctx, settings, s.options.Schema)
 	})
+	return stores.Open(ctx, s, store.DirectCluster, func(ctx context.Context) error { return s.explain(prepare(ctx)) })
 }
 
-// prepareSchema takes the lock of migrations only if one is due and allowed. Copies start all the time, and one that is
-// paused with that lock would keep the others from starting.
 func (s *server) prepareSchema(ctx context.Context, conn *pgx.Conn, existing bool) error {
+	if err := s.learnRoles(ctx, conn); err != nil {
+		return err
+	}
+	if err := s.migrateIfDue(ctx, conn, existing); err != nil {
+		return err
+	}
+	return s.checkTenant(ctx, conn)
+}
+
+// migrateIfDue takes the lock of migrations only if one is due and allowed. Copies start all the time, and one that is
+// paused with that lock would keep the others from starting.
+func (s *server) migrateIfDue(ctx context.Context, conn *pgx.Conn, existing bool) error {
 	schema := s.options.Schema
 	version, err := applied(ctx, conn, schema)
 	switch {
@@ -106,9 +124,7 @@ func (s *server) prepareSchema(ctx context.Context, conn *pgx.Conn, existing boo
 			"run the output of `omnirelay store sql --schema %s --from %d` as the schema's owner", schema, version), "schema", schema)
 		return nil
 	}
-	err = pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{IsoLevel: pgx.ReadCommitted}, func(tx pgx.Tx) error {
-		return migrate(ctx, tx, schema, s.options.Logger)
-	})
+	err = s.migrate(ctx, conn)
 	if denied, ok := errors.AsType[mayNotMigrate](err); ok {
 		return store.Unfitf("this user may not create the schema %s (%s): grant it CREATE on the database, have an administrator run "+
 			"`CREATE SCHEMA %[1]s AUTHORIZATION %[3]s`, or add the output of `omnirelay store sql` to your migrations",

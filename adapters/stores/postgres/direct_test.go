@@ -125,7 +125,8 @@ func TestDirectFailsOverToAnAsynchronousStandby(t *testing.T) {
 
 func TestDirectThroughATransactionPooler(t *testing.T) {
 	t.Parallel()
-	url := pooler(t, start(t))
+	server := start(t, "default_transaction_isolation=serializable")
+	url := pooler(t, server) + "&pgbouncer=true&search_path=shop&tcp_user_timeout=9000"
 	first, second := openCopy(t, url), openCopy(t, url)
 	runsOnce(t, "key", first, second)
 	x := &contest{T: t}
@@ -136,8 +137,12 @@ func TestDirectThroughATransactionPooler(t *testing.T) {
 	x.awaitAbove(fence)
 	ok(t, second.Close())
 	for range 3 { // each of the pooler's connections
-		conn := session(t, url+"&default_query_exec_mode=exec")
+		plain, _, _ := strings.Cut(url, "&pgbouncer")
+		conn := session(t, plain+"&default_query_exec_mode=exec")
 		query(t, conn, "BEGIN")
+		if level := value[string](t, conn, "SHOW transaction_isolation"); level != "serializable" {
+			t.Errorf("the application's next transaction is %s", level)
+		}
 		if value[int](t, conn, "SELECT count(*) FROM pg_listening_channels()") > 0 {
 			t.Error("a shared connection listens, so other clients get the notifications")
 		}
@@ -172,7 +177,7 @@ func TestDirectWithTheRestrictionsOfManagedServices(t *testing.T) {
 
 func TestDirectWithTheApplicationsPool(t *testing.T) {
 	t.Parallel()
-	server := start(t)
+	server := start(t, "default_transaction_isolation=repeatable read")
 	for _, mode := range []string{"cache_statement", "describe_exec", "exec", "simple_protocol"} {
 		pool, err := pgxpool.New(t.Context(), server.URL()+"&pool_max_conns=1&default_query_exec_mode="+mode)
 		ok(t, err)
@@ -189,7 +194,11 @@ func TestDirectWithTheApplicationsPool(t *testing.T) {
 		})
 		ok(t, first.Close())
 		ok(t, second.Close())
-		ok(t, pool.Ping(t.Context()))
+		var level string
+		ok(t, pool.QueryRow(t.Context(), "SHOW transaction_isolation").Scan(&level))
+		if level != "repeatable read" {
+			t.Errorf("the application's next transaction is %s", level)
+		}
 		ok(t, db.Close())
 		pool.Close()
 	}

@@ -68,5 +68,5 @@ func TestDefaultsDoNotMatter(t *testing.T) {
 
 	synchronous(t, server, "")
 	query(t, admin, "ALTER ROLE postgres SET default_transaction_isolation = 'serializable'")
-	refusedOpen(t, postgres.Options{URL: server.URL(), ClusterID: cluster}, "set default_transaction_isolation")
+	write(t, open(t, server), 1)
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
-	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/omnirelay/leadership/internal/base/backoff"
 )
@@ -34,32 +33,34 @@ func signal(c chan<- struct{}) {
 	}
 }
 
-// configure makes each new connection of a pool listen on a channel.
-func (l *listener) configure(config *pgxpool.Config, channel string) {
-	complete := config.BeforeConnect
-	config.BeforeConnect = func(ctx context.Context, c *pgx.ConnConfig) error {
-		err := complete(ctx, c)
+// connect returns a new connection that listens on a channel.
+func (l *listener) connect(ctx context.Context, hosts []*pgx.ConnConfig, channel string) (*pgx.Conn, error) {
+	for _, c := range hosts {
 		c.OnNotification = func(conn *pgconn.PgConn, n *pgconn.Notification) {
 			if n.PID != conn.PID() {
 				signal(l.notified)
 			}
 		}
-		return err
 	}
-	config.AfterConnect = func(ctx context.Context, conn *pgx.Conn) error {
-		ctx, cancel := context.WithTimeout(ctx, connectTimeout)
-		defer cancel()
-		// A pooler invents the process id. There, LISTEN would send the notifications to the pooler's other clients.
-		var backend int64
-		var standby bool
-		err := conn.QueryRow(ctx, "SELECT pg_backend_pid(), pg_is_in_recovery()", pgx.QueryExecModeExec).Scan(&backend, &standby)
-		if err != nil || standby || backend != int64(conn.PgConn().PID()) {
-			return err
-		}
+	conn, err := connect(ctx, hosts)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	// A pooler invents the process id. There, LISTEN would send the notifications to the pooler's other clients.
+	var backend int64
+	var standby bool
+	err = conn.QueryRow(ctx, "SELECT pg_backend_pid(), pg_is_in_recovery()", pgx.QueryExecModeExec).Scan(&backend, &standby)
+	if err == nil && !standby && backend == int64(conn.PgConn().PID()) {
 		_, err = conn.Exec(ctx, "LISTEN "+pgx.Identifier{channel}.Sanitize())
 		signal(l.notified) // for the changes that were missed
-		return err
 	}
+	if err != nil {
+		discard(conn)
+		return nil, err
+	}
+	return conn, nil
 }
 
 // yield keeps the listener away from the connection until resume is called.
@@ -77,7 +78,7 @@ func (l *listener) yield() (resume func()) {
 }
 
 // read receives notifications until a call needs the connection. It returns false if the connection failed.
-func (l *listener) read(ctx context.Context, pool *pgxpool.Pool) bool {
+func (l *listener) read(ctx context.Context, pool *pool) bool {
 	turn, cancel := context.WithCancel(ctx)
 	defer cancel()
 	l.mu.Lock()
@@ -91,7 +92,7 @@ func (l *listener) read(ctx context.Context, pool *pgxpool.Pool) bool {
 		}
 		return true
 	}
-	err := pool.AcquireFunc(turn, func(conn *pgxpool.Conn) error { return conn.Conn().PgConn().WaitForNotification(turn) })
+	err := pool.hold(turn, func(conn *pgx.Conn) error { return conn.PgConn().WaitForNotification(turn) })
 	return err == nil || turn.Err() != nil
 }
 

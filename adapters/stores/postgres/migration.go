@@ -6,7 +6,6 @@ import (
 	"embed"
 	"errors"
 	"fmt"
-	"log/slog"
 	"regexp"
 	"slices"
 	"strings"
@@ -26,7 +25,7 @@ const minServer = 140000
 
 // migrations are the steps of the schema, in order. A step that was released is never changed.
 var migrations = []string{"0001_log", "0002_audit", "0003_fence", guardStep, "0005_retention", "0006_commit_slots", guardColumnsStep,
-	"0008_direct", requireFenceStep}
+	"0008_direct", requireFenceStep, "0010_renewals"}
 
 // These steps install the guard that the store shares with package sqlfence.
 const (
@@ -116,56 +115,91 @@ func SchemaSQL(schema string, version int) (string, error) {
 		b.WriteString(schemaMade)
 	}
 	for i, name := range migrations[version:] {
-		table := "migration"
-		if version+i >= required {
-			table = "compatible_migration"
-		}
-		b.WriteString(step(name))
-		fmt.Fprintf(&b, "INSERT INTO %s (version, name, checksum) VALUES (%d, '%s', '\\x%s');\n", table, version+i+1, name, checksum(name))
+		b.WriteString(step(name) + record(version+i+1))
 	}
 	b.WriteString(file("grants"))
 	b.WriteString(file("grants_compatible"))
 	return fill(b.String(), schema), nil
 }
 
+// record returns the statement that records the step to a version.
+func record(version int) string {
+	table, name := "migration", migrations[version-1]
+	if version > required {
+		table = "compatible_migration"
+	}
+	return fmt.Sprintf("INSERT INTO %s (version, name, checksum) VALUES (%d, '%s', '\\x%s');\n", table, version, name, checksum(name))
+}
+
 // migrate checks server and schema, and brings the schema up to date. One at a time does: the others wait
 // for the lock of the transaction, and find it done. Settings that can change are checked by every call.
-func migrate(ctx context.Context, tx pgx.Tx, schema string, logger *slog.Logger) error {
-	// Without timeouts, each attempt would leave a backend behind while another migration waits for a standby.
-	if _, err := tx.Exec(ctx, limits, timeouts(ctx)...); err != nil {
-		return err
+func (s *server) migrate(ctx context.Context, conn *pgx.Conn) error {
+	return pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{IsoLevel: pgx.ReadCommitted}, func(tx pgx.Tx) error {
+		release, owner, err := lockForMigration(ctx, tx, s.options.Schema)
+		if err != nil {
+			return err
+		}
+		version, err := applied(ctx, tx, s.options.Schema)
+		if err != nil || version == len(migrations) {
+			return err
+		}
+		var role string
+		if owner { // all belongs to the role of owners, whoever migrates
+			role = "SET LOCAL ROLE " + s.options.Schema + "_owner;\n"
+		}
+		if version == 0 {
+			version, err = refill(ctx, tx, s.options.Schema, role)
+		}
+		if err != nil {
+			return err
+		}
+		return s.upgrade(ctx, tx, role, version, release)
+	})
+}
+
+// lockForMigration returns the server's version, and whether the user is a member of the role that owns the schema.
+func lockForMigration(ctx context.Context, tx pgx.Tx, schema string) (release int, owner bool, _ error) {
+	// Without timeouts, each attempt would leave a backend behind while another migration waits for a standby, and a
+	// paused process would keep the whole database from being vacuumed.
+	if _, err := tx.Exec(ctx, limits+`, set_config('idle_in_transaction_session_timeout', $1, true)`, timeouts(ctx)...); err != nil {
+		return 0, false, err
 	}
-	var release int
 	var encoding string
-	var standby, owner bool
+	var standby bool
 	err := tx.QueryRow(ctx, `SELECT current_setting('server_version_num')::int, current_setting('server_encoding'), pg_is_in_recovery(),
 		EXISTS (SELECT FROM pg_roles WHERE rolname = $1 AND pg_has_role(oid, 'MEMBER')) FROM pg_advisory_xact_lock(hashtextextended($2, 0))`,
 		schema+"_owner", "leadership schema "+schema).Scan(&release, &encoding, &standby, &owner)
 	switch {
 	case err != nil:
-		return err
 	case release < minServer:
-		return store.Unfitf("the server is PostgreSQL %d.%d: want 14 or newer", release/10000, release%10000)
+		err = store.Unfitf("the server is PostgreSQL %d.%d: want 14 or newer", release/10000, release%10000)
 	case encoding != "UTF8":
-		return store.Unfitf("the database is encoded in %s: create one with ENCODING UTF8", encoding)
+		err = store.Unfitf("the database is encoded in %s: create one with ENCODING UTF8", encoding)
 	case standby:
-		return errors.New("the server is a standby, not the primary: put the primary, or all servers, in the URL")
+		err = errors.New("the server is a standby, not the primary: put the primary, or all servers, in the URL")
 	}
-	version, err := applied(ctx, tx, schema)
-	if err != nil || version == len(migrations) {
+	return release, owner, err
+}
+
+// upgrade runs the steps after a version. role is empty, or a statement that changes the role.
+func (s *server) upgrade(ctx context.Context, tx pgx.Tx, role string, version, release int) error {
+	schema, logger := s.options.Schema, s.options.Logger
+	if err := s.checkNeighbours(ctx, tx, version, release); store.IsUnfit(err) && version >= required {
+		logger.Warn("the schema is outdated and was not upgraded", "schema", schema, "error", err)
+		return nil
+	} else if err != nil {
 		return err
 	}
 	sql, err := SchemaSQL(schema, version)
 	if err != nil {
 		return err
 	}
-	if owner { // all belongs to the role of owners, whoever migrates
-		sql = fmt.Sprintf("SET LOCAL ROLE %s_owner;\n%s", schema, sql)
-	}
 	notes := tx.Conn().PgConn().CustomData()
 	delete(notes, warningKey)
-	_, err = tx.Conn().PgConn().Exec(ctx, "SAVEPOINT migration;\n"+sql).ReadAll() // several statements need the simple protocol
+	_, err = tx.Conn().PgConn().Exec(ctx, "SAVEPOINT migration;\n"+role+sql).ReadAll() // several statements need the simple protocol
 	switch e := refusal(err); {
+	case err == nil && version == 0:
+		err = s.noteTenant(ctx, tx)
 	case err == nil && notes[warningKey] != nil:
 		logger.Warn("the schema was migrated with a warning; call guard again on each guarded partitioned table", "schema", schema, "error", notes[warningKey])
 	case e.Code == codeForbidden && version >= required:
@@ -230,6 +264,9 @@ func recorded(ctx context.Context, tx querier, schema, table string, after int) 
 	table = fill("@schema@."+table, schema)
 	var last int
 	err = tx.QueryRow(ctx, "SELECT coalesce(max(version), $1), array_agg(encode(checksum, 'hex') ORDER BY version) FROM "+table, after).Scan(&last, &sums)
+	if refusal(err).Code == "42703" { // no such column
+		return nil, store.Unfitf("the table %s belongs to another program: use a separate schema", table)
+	}
 	if err == nil && last != after+len(sums) {
 		return nil, store.Unfitf("schema %s is at version %d, but has no record of some earlier migrations: use a newer leaderd, or a separate schema", schema, last)
 	}

@@ -13,7 +13,6 @@ import (
 	"sync/atomic"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/core/store"
@@ -21,6 +20,9 @@ import (
 
 // DefaultSchema holds the log unless Options name another.
 const DefaultSchema = "leadership"
+
+// poolSize is how many calls a node makes at once.
+const poolSize = 6
 
 // Options say where the log is stored and how to connect.
 type Options struct {
@@ -37,16 +39,22 @@ type Options struct {
 
 // server is a schema of a database as stores.Cells.
 type server struct {
-	options Options
-	pool    *pgxpool.Pool
-	life    context.Context // ends with Close
-	end     context.CancelFunc
-	trail   chan struct{} // there may be something to publish
-	trimTo  atomic.Int64  // the table audit should lose its rows up to this seq; 0: none
+	options   Options
+	addresses []string
+	pool      *pool
+	life      context.Context // ends with Close
+	end       context.CancelFunc
+	trail     chan struct{} // there may be something to publish
+	trimTo    atomic.Int64  // the table audit should lose its rows up to this seq; 0: none
+
+	// These are for advice about privileges.
+	user           string // as an identifier
+	hasRuntimeRole bool
 
 	// Only direct mode has these.
 	listener *listener
 	lend     Lender // nil: calls use pool
+	tenant   string // empty: there is none, or the registry's schema was chosen
 }
 
 // Open opens the log in a schema. It first migrates the schema, if the role has the privileges.
@@ -58,14 +66,20 @@ func Open(ctx context.Context, o Options) (*stores.Log, error) {
 	if err := checkSchema(o.Schema); err != nil {
 		return nil, err
 	}
-	pool, err := newPool(ctx, o)
+	t, err := parseURL(o.URL)
 	if err != nil {
 		return nil, store.Unfitf("URL: %v", err)
 	}
-	s := &server{options: o, pool: pool, trail: make(chan struct{}, 1)}
+	s, hosts := &server{options: o, addresses: t.addresses(), trail: make(chan struct{}, 1)}, reloadCredentials(o, t)
 	s.life, s.end = context.WithCancel(context.Background())
+	s.pool = newPool(s.life, poolSize, func(ctx context.Context) (*pgx.Conn, error) { return connect(ctx, hosts()) })
 	log, err := stores.Open(ctx, s, o.ClusterID, func(ctx context.Context) error {
-		return s.explain(pgx.BeginFunc(ctx, pool, func(tx pgx.Tx) error { return migrate(ctx, tx, o.Schema, o.Logger) }))
+		return s.explain(s.pool.hold(ctx, func(conn *pgx.Conn) error {
+			if err := s.learnRoles(ctx, conn); err != nil {
+				return err
+			}
+			return s.migrate(ctx, conn)
+		}))
 	})
 	if err == nil {
 		go s.publish()
@@ -73,9 +87,18 @@ func Open(ctx context.Context, o Options) (*stores.Log, error) {
 	return log, err
 }
 
+// learnRoles prepares the advice about privileges, which must be given without a query.
+func (s *server) learnRoles(ctx context.Context, conn querier) error {
+	return conn.QueryRow(ctx, `SELECT quote_ident(current_user), coalesce(bool_or(has_function_privilege(to_regrole($1 || '_runtime'), oid, 'EXECUTE')), false)
+		FROM pg_proc WHERE proname = 'log_look' AND pronamespace = to_regnamespace(quote_ident($1))`, s.options.Schema).Scan(&s.user, &s.hasRuntimeRole)
+}
+
+// Addresses lets [stores.Open] resolve the hosts of the URL.
+func (s *server) Addresses() []string { return s.addresses }
+
 // Close is part of stores.Cells.
 func (s *server) Close() error {
 	s.end()
-	s.pool.Close()
+	s.pool.close()
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	_ "embed"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -54,6 +55,15 @@ func (s *server) Change(ctx context.Context, c *store.Change) (version uint64, e
 	return after.Version, err
 }
 
+// patient ends with its call, but shows the library a later deadline. The library closes a connection whose answer is
+// late, and a new login may fail.
+type patient struct{ context.Context }
+
+func (p patient) Deadline() (time.Time, bool) {
+	end, ok := p.Context.Deadline()
+	return end.Add(lateWithin), ok
+}
+
 // run runs a script on a server that was found fit. The library looks at deadlines alone: a call
 // whose context is cancelled goes on until then, and what it says is dropped.
 func (s *server) run(ctx context.Context, script *redis.Script, args ...any) (found store.Sight, err error) {
@@ -61,7 +71,7 @@ func (s *server) run(ctx context.Context, script *redis.Script, args ...any) (fo
 		return found, err
 	}
 	done := make(chan *redis.Cmd, 1)
-	go func() { done <- script.Run(ctx, s.client, s.keys, args...) }()
+	go func() { done <- script.Run(patient{ctx}, s.client, s.keys, args...) }()
 	var answer []string
 	select {
 	case cmd := <-done:

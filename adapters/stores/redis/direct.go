@@ -4,39 +4,27 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"os"
-	"strconv"
 	"strings"
 
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/core/store"
-	"github.com/omnirelay/leadership/internal/base/storeurl"
 )
 
 // OpenDirect opens the log of a registry in direct mode. That mode survives lost writes, so the server needs no
-// append-only file. A password that the URL leaves out comes from REDISCLI_AUTH.
+// append-only file.
 func OpenDirect(ctx context.Context, d stores.DirectOptions) (*stores.Log, error) {
-	u, err := storeurl.Parse(d.URL)
+	o, err := parseURL(d.URL)
 	if err != nil {
 		return nil, store.Unfitf("%v", err)
 	}
-	login, loginErr := u.Login("redis", storeurl.Login{Password: os.Getenv("REDISCLI_AUTH")})
-	addresses, err := u.Addresses(6379)
-	if err := cmp.Or(loginErr, err); err != nil {
-		return nil, store.Unfitf("%v", err)
+	log, err := Open(ctx, o)
+	if err != nil && o.Username != "" && strings.Contains(err.Error(), "NOAUTH") { // redis-cli reads redis://WORD@HOST as a password
+		o.Username, o.Credentials = "", stores.Secrets{Password: o.Username, TLS: o.Credentials.Current().TLS}
+		if log, err := Open(ctx, o); err == nil {
+			return log, nil
+		}
 	}
-	db, err := strconv.ParseUint(cmp.Or(u.Path, "0"), 10, 16)
-	if err != nil || len(addresses) > 1 {
-		return nil, store.Unfitf("a Redis URL names one primary and the number of a database, as in redis://HOST:6379/0")
-	}
-	credentials, err := stores.Reread(login.Read)
-	if err != nil {
-		return nil, err
-	}
-	return Open(ctx, Options{
-		Address: addresses[0], Username: u.User, Credentials: credentials, DB: int(db),
-		Prefix: cmp.Or(u.Query.Get("prefix"), "/leadership-direct/"), ClusterID: store.DirectCluster,
-	})
+	return log, err
 }
 
 // fitForDirect examines each server once. It needs only INFO, because managed services withhold CONFIG.

@@ -176,6 +176,10 @@ func (s *server) explain(err error) error {
 	if !ok {
 		return fmt.Errorf("no answer from %s: %w", s.client.Options().Addr, err)
 	}
+	if strings.Contains(answered.Error(), "command is not allowed from script") {
+		return store.Unfitf("the server forbids INFO in scripts, as Redis Cloud and Redis Enterprise do, so a failover that loses writes "+
+			"would go unnoticed: use another Redis or Valkey, PostgreSQL or etcd (server reply: %.200s)", answered.Error())
+	}
 	for words, cure := range cures {
 		if strings.HasPrefix(answered.Error(), words) {
 			return fmt.Errorf("%w (server reply: %.200s)", cure, answered.Error())

@@ -12,6 +12,7 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -27,11 +28,12 @@ import (
 const (
 	connections = 8 // calls under way at once; more wait for one to end
 	deadAfter   = 2 * time.Second
+	lateWithin  = 5 * time.Second // how long a connection waits for an answer after its call has ended
 )
 
 // Options say where the log lies and how it is reached. adapters/config checks them.
 type Options struct {
-	Address            string // host:port of the primary
+	Address            string // host:port of the primary, or the absolute path of its socket
 	Username, Password string // a password alone is that of the user named default
 	DB                 int
 	Prefix             string      // of every key; no other program may use it
@@ -55,7 +57,9 @@ var silence = sync.OnceFunc(logging.Disable)
 
 // Open is stores.Open for a single primary with AOF always, without Sentinel or Cluster.
 func Open(ctx context.Context, o Options) (*stores.Log, error) {
-	silence()
+	if o.ClusterID != store.DirectCluster { // an application may have set the library's one logger
+		silence()
+	}
 	if o.Credentials == nil {
 		o.Credentials = stores.Secrets{Password: o.Password, TLS: o.TLS}
 	}
@@ -63,7 +67,11 @@ func Open(ctx context.Context, o Options) (*stores.Log, error) {
 	s.client = redis.NewClient(&redis.Options{
 		Addr: o.Address, DB: o.DB, DialTimeout: deadAfter,
 		Dialer: func(ctx context.Context, network, address string) (net.Conn, error) {
-			return dialer(o.Credentials.Current().TLS)(ctx, network, address)
+			conn, err := dialer(o.Credentials.Current().TLS)(ctx, network, address)
+			if err != nil {
+				return newFailedDial(err), nil
+			}
+			return conn, nil
 		},
 		CredentialsProvider: func() (string, string) { return o.Username, o.Credentials.Current().Password },
 		// Everything is tried once: only the caller can find out what an unanswered call did.
@@ -71,6 +79,8 @@ func Open(ctx context.Context, o Options) (*stores.Log, error) {
 		// The deadline is that of the call.
 		ReadTimeout: -1, WriteTimeout: -1, PoolTimeout: time.Hour, ContextTimeoutEnabled: true,
 		PoolSize: connections, MaxActiveConns: connections, PipelinePoolSize: -1,
+		// A new login may fail, as with a token that has expired.
+		ConnMaxIdleTime: -1,
 		// Flat replies, and nothing pushed.
 		Protocol: 2, DisableIdentity: true, MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 	})
@@ -99,13 +109,33 @@ func (s *server) checkPrefix(ctx context.Context, prefix string) error {
 func dialer(config *tls.Config) func(context.Context, string, string) (net.Conn, error) {
 	plain := &net.Dialer{
 		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: deadAfter / 2, Interval: deadAfter / 2, Count: 1},
-		Control:         boundSilence,
+		Control: func(network, address string, c syscall.RawConn) error {
+			if network == "unix" {
+				return nil
+			}
+			return boundSilence(network, address, c)
+		},
 	}
 	if config == nil {
 		return resolve.Dialer(plain)
 	}
 	return resolve.TLSDialer(plain, config)
 }
+
+// failedDial reports a dial's error when the connection is first used. After a few failed dials the library would try
+// only once a second, and so miss the return of the server.
+type failedDial struct {
+	net.Conn
+	err error
+}
+
+func newFailedDial(err error) failedDial {
+	unused, _ := net.Pipe()
+	return failedDial{unused, err}
+}
+
+func (f failedDial) Read([]byte) (int, error)  { return 0, f.err }
+func (f failedDial) Write([]byte) (int, error) { return 0, f.err }
 
 // Addresses lets [stores.Open] resolve the server's name.
 func (s *server) Addresses() []string { return []string{s.client.Options().Addr} }

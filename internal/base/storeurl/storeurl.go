@@ -9,6 +9,7 @@ import (
 	"maps"
 	"net"
 	"net/url"
+	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -17,69 +18,99 @@ import (
 	"github.com/omnirelay/leadership/internal/base/inputfile"
 )
 
-const maxBytes = 4096 // of a URL, and of a password file
+const maxBytes = 16 << 10 // of a URL, and of a password file
 
 // URL is a URL that may name several hosts, which package net/url does not support.
 type URL struct {
-	Scheme, User, Password string
-	Hosts                  string // as written, separated by commas
-	Path                   string // without its first slash
-	Query                  url.Values
+	Scheme         string // postgres, redis, rediss or unix for the other spellings of those
+	User, Password string
+	Hosts          string // as written, separated by commas
+	Path           string // without its first slash
+	Query          url.Values
 }
 
 var (
-	syntax = regexp.MustCompile(`^([a-z]+)://(?:([^:/?#@]*)(?::([^/?#@]*))?@)?([^/?#@]*)(?:/([^?#@]*))?(?:\?([^#]*))?$`)
-	hosts  = regexp.MustCompile(`^(?:(?:\[[^\]]*\]|[^:,]*)(?::\d*)?(?:,|$))*$`)
+	syntax   = regexp.MustCompile(`^((?:jdbc:)?[a-z][a-z0-9_+-]*)://(?:([^:/?]*?)(?::([^/@]*|[^/?]*))?@)?([^/?#@]*)(?:/([^?]*))?(?:\?(.*))?$`)
+	hosts    = regexp.MustCompile(`^(?:(?:\[[^\]]*\]|[^:,]*)(?::\d*)?(?:,|$))*$`)
+	postgres = regexp.MustCompile(`^(?:jdbc:)?(?:postgres|postgresql|postgis)(?:\+\w+)?$`)
+	// userAtHost matches the end of a password that was not encoded, with the host that follows it.
+	userAtHost = regexp.MustCompile(`@[^&]*/`)
+
+	schemes = map[string]string{
+		"valkey": "redis", "valkeys": "rediss", "redis+tls": "rediss", "redis+ssl": "rediss",
+		"redis+unix": "unix", "redis+socket": "unix", "redis-socket": "unix", "valkey+unix": "unix",
+	}
 
 	errSyntax = errors.New("invalid store URL: use the form postgres://USER@HOST:PORT/DATABASE, and percent-encode " +
 		"characters such as @, /, ?, # and % in a password or parameter")
 )
 
-// Parse refuses a URL in which a part of the password could be taken for a host, a database or a parameter, because
-// errors quote those.
+// Parse also accepts PostgreSQL's keyword strings. It refuses a URL in which a part of the password could be taken for a
+// host, a database or a parameter, because errors quote those.
 func Parse(text string) (*URL, error) {
 	if len(text) > maxBytes {
 		return nil, fmt.Errorf("the store URL has %d bytes; at most %d are allowed", len(text), maxBytes)
 	}
+	if keyword.MatchString(text) {
+		return parseKeywords(text)
+	}
 	m := syntax.FindStringSubmatch(text)
-	if m == nil || !hosts.MatchString(m[4]) || strings.Contains(m[6], "@") {
+	if m == nil || !hosts.MatchString(m[4]) {
 		return nil, errSyntax
 	}
-	u := &URL{Scheme: m[1], Hosts: m[4]}
+	u, path, query := &URL{Scheme: cmp.Or(schemes[m[1]], m[1]), Hosts: m[4]}, m[5], m[6]
 	var errs [4]error
 	u.User, errs[0] = url.PathUnescape(m[2])
 	u.Password, errs[1] = url.PathUnescape(m[3])
-	u.Path, errs[2] = url.PathUnescape(m[5])
-	u.Query, errs[3] = url.ParseQuery(m[6])
-	if errors.Join(errs[:]...) != nil {
+	u.Path, errs[2] = url.PathUnescape(path)
+	ambiguous := strings.ContainsAny(path+query, "@#")
+	if postgres.MatchString(u.Scheme) {
+		mayHavePassword := m[3] != "" || strings.Contains(text, ":@") || strings.Contains(u.Hosts, ":")
+		ambiguous = mayHavePassword && (strings.Contains(path, "@") || userAtHost.MatchString(query))
+		errs[3] = u.takePostgresQuery(query, strings.Contains(u.Scheme, "+"))
+	} else {
+		u.Query, errs[3] = url.ParseQuery(query)
+	}
+	if ambiguous || errors.Join(errs[:]...) != nil {
 		return nil, errSyntax
 	}
 	return u, nil
 }
 
-// String names the store, without the user, the password and the parameters.
-func (u *URL) String() string { return strings.TrimSuffix(u.Scheme+"://"+u.Hosts+"/"+u.Path, "/") }
+// String names the store, without the user, the password and the other parameters.
+func (u *URL) String() string {
+	where, database := cmp.Or(u.Hosts, strings.ReplaceAll(u.Query.Get("host"), "/", "%2F")), cmp.Or(u.Path, u.Query.Get("dbname"))
+	return strings.TrimSuffix(u.Scheme+"://"+where+"/"+database, "/")
+}
 
-// Without returns the text of a URL without some of its parameters.
-func Without(text string, names ...string) string {
-	base, query, _ := strings.Cut(text, "?")
-	kept := slices.DeleteFunc(strings.Split(query, "&"), func(parameter string) bool {
-		name, _, _ := strings.Cut(parameter, "=")
-		name, _ = url.QueryUnescape(name)
-		return slices.Contains(names, name)
-	})
-	return strings.TrimSuffix(base+"?"+strings.Join(kept, "&"), "?")
+func isSecret(parameter string) bool {
+	return strings.HasSuffix(parameter, "password") || strings.HasSuffix(parameter, "_secret") || strings.HasPrefix(parameter, "scram_")
 }
 
 // Redact returns the text of a URL without its passwords. It is empty if the URL is invalid.
 func Redact(text string) string {
-	if _, err := Parse(text); err != nil {
+	u, err := Parse(text)
+	if err != nil {
 		return ""
 	}
-	if at := syntax.FindStringSubmatchIndex(text); at[6] >= 0 {
-		text = text[:at[6]-1] + text[at[7]:]
+	if keyword.MatchString(text) {
+		settings := u.Settings()
+		maps.DeleteFunc(settings, func(name, _ string) bool { return isSecret(name) })
+		return Keywords(settings)
 	}
-	return Without(text, "password", "sslpassword")
+	at := syntax.FindStringSubmatchIndex(text)
+	if at[6] >= 0 {
+		text = text[:at[6]-1] + text[at[7]:]
+	} else if at[4] >= 0 && strings.HasPrefix(u.Scheme, "redis") && os.Getenv("REDISCLI_AUTH") == "" && !u.Query.Has("password_file") {
+		text = text[:at[4]] + text[at[5]+1:] // a user without a password is either unused, or the password
+	}
+	base, query, _ := strings.Cut(text, "?")
+	kept := slices.DeleteFunc(strings.Split(query, "&"), func(parameter string) bool {
+		name, _, _ := strings.Cut(parameter, "=")
+		name, _ = url.QueryUnescape(name)
+		return isSecret(strings.TrimSpace(name))
+	})
+	return strings.TrimSuffix(base+"?"+strings.Join(kept, "&"), "?")
 }
 
 // Addresses returns each host as host:port.
@@ -100,7 +131,7 @@ func (u *URL) Addresses(defaultPort int) (addresses []string, _ error) {
 // Login is a password and the settings of TLS, each given as a value or as files.
 type Login struct {
 	Password, PasswordFile string
-	Secure                 bool
+	Secure, Unverified     bool // Unverified accepts any certificate
 	CA, Cert, Key          string
 }
 
@@ -138,7 +169,7 @@ func (l Login) Read() (password string, config *tls.Config, err error) {
 	if !l.Secure {
 		return password, nil, nil
 	}
-	config = &tls.Config{MinVersion: tls.VersionTLS12}
+	config = &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: l.Unverified} //nolint:gosec // the URL asks for it
 	if l.CA != "" {
 		config.RootCAs, err = inputfile.Roots(l.CA)
 	}

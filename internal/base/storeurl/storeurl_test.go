@@ -15,16 +15,65 @@ func TestRedact(t *testing.T) {
 		"postgres://db/app": "postgres://db/app",
 		"postgres://u:p%40ss@a:1,[::1]:2/app?sslmode=disable":     "postgres://u@a:1,[::1]:2/app?sslmode=disable",
 		"postgres:///app?host=/run/pg&pass%77ord=x&sslpassword=y": "postgres:///app?host=/run/pg",
-		"redis://:secret@cache/0":                                 "redis://@cache/0",
+		"redis://:secret@h/0":                                     "redis://@h/0",
+		"valkey://secret@h/0?password=x":                          "valkey://h/0",
+		"postgresql+psycopg://u:a?b@db/app?oauth_client_secret=x": "postgresql+psycopg://u@db/app",
+		"host=db password=two words":                              "",
 		"postgres://u:12/34@db/app":                               "",
 		"postgres://u:secret/app":                                 "",
-		"host=db password=secret":                                 "",
+		"host=db password='se cret' options='-c a=b'":             "host=db options='-c a=b'",
 		"postgres://db/" + strings.Repeat("x", maxBytes):          "",
 	} {
 		if got := Redact(text); got != want {
 			t.Errorf("%.60s: got %q, want %q", text, got, want)
 		}
 	}
+}
+
+func TestSettings(t *testing.T) {
+	for text, want := range map[string]string{
+		"postgresql://":                                      "",
+		"postgres://u:p%40+@a:1,[::1],b:2/app":               "dbname=app host=a,::1,b password=p@+ port=1,,2 user=u",
+		"postgres://u:a#b?c:d@db?user=me@corp":               "host=db password=a#b?c:d user=me@corp",
+		"postgres://me@azure:p@ss@db/app":                    "dbname=app host=db password=p@ss user=me@azure",
+		"postgres://%2Frun%2Fpg:6432/a@b":                    "invalid",
+		"postgres://%2Frun%2Fpg/a@b":                         "dbname=a@b host=/run/pg",
+		"postgres://db/a?database=b&x=1&x=c+d;e#f&":          "dbname=b host=db x=c+d;e#f",
+		"postgres://db?ssl=true&sslmode=verify-ca":           "host=db sslmode=verify-ca",
+		"postgres://db?sslmode=disable&ssl=true":             "host=db sslmode=require",
+		"postgres://u@localhost?host=/cloudsql/a:b:1":        "host=/cloudsql/a:b:1 user=u",
+		"postgres://?host=a&host=b":                          "host=b",
+		"postgresql+psycopg2://?host=a&host=b":               "host=a,b",
+		"postgresql://u@/app?host=a:1&host=b:2":              "dbname=app host=a,b port=1,2 user=u",
+		"postgis://db?options=-c+search_path%3Da":            "host=db options='-c search_path=a'",
+		"jdbc:postgresql://db/app?user=u":                    "dbname=app host=db user=u",
+		"postgres://db?a%20host%3Db=c":                       "invalid",
+		"postgres://d%zz":                                    "invalid",
+		` host = db password='a \'b\\' user=c\ d sslmode=''`: `host=db password='a \'b\\' sslmode='' user='c d'`,
+		"host=db password='open":                             "invalid",
+	} {
+		got := "invalid"
+		if u, err := Parse(text); err == nil && u.Scheme == "postgres" {
+			got = Keywords(u.Settings())
+		}
+		if got != want {
+			t.Errorf("%s: got %s, want %s", text, got, want)
+		}
+	}
+}
+
+// A value stays one value, and a password is never shown.
+func FuzzKeywords(f *testing.F) {
+	for _, value := range []string{"", "a b", `a\`, "' host='x", "a\vb", "a\nb=c"} {
+		f.Add(value)
+	}
+	f.Fuzz(func(t *testing.T, value string) {
+		text := Keywords(map[string]string{"host": "db", "password": value, "user": "u"})
+		u, err := Parse(text)
+		if len(text) <= maxBytes && (err != nil || u.Settings()["password"] != value || Redact(text) != "host=db user=u") {
+			t.Errorf("%q: got %+v, %v", text, u, err)
+		}
+	})
 }
 
 func TestAddresses(t *testing.T) {
@@ -64,7 +113,7 @@ func TestLogin(t *testing.T) {
 
 // However a password is written, none of it ends up in a part of the URL that messages show.
 func FuzzPassword(f *testing.F) {
-	for _, password := range []string{"", "plain", "a:b", "a@b", "12/34", "12?a=b", "12#3", "%zz", "a@b/c?d=", "1,x"} {
+	for _, password := range []string{"", "plain", "a:b", "a@b", "12/34", "12?a=b", "12#3", "%zz", "a@b/c?d=", "1,x", "@b?c=&d", "1/?a=@"} {
 		f.Add(password)
 	}
 	f.Fuzz(func(t *testing.T, password string) {

@@ -7,6 +7,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
+
+	"github.com/redis/go-redis/v9/logging"
 
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/adapters/stores/etcd"
@@ -17,6 +20,9 @@ import (
 	"github.com/omnirelay/leadership/internal/direct"
 	"github.com/omnirelay/leadership/internal/witness"
 )
+
+// silenceRedis keeps the library from printing what its calls return as errors as well.
+var silenceRedis = sync.OnceFunc(logging.Disable)
 
 // Store is a store that has not been contacted yet.
 type Store struct {
@@ -32,12 +38,13 @@ func Parse(url string) (*Store, error) {
 	}
 	s := &Store{name: u.String(), url: url}
 	switch u.Scheme {
-	case "postgres", "postgresql":
+	case "postgres":
 		s.kind, s.driver = "postgres", postgres.OpenDirect
 	case "etcd", "etcds":
 		s.kind, s.driver = "etcd", etcd.OpenDirect
-	case "redis", "rediss":
+	case "redis", "rediss", "unix":
 		s.kind, s.driver = "redis", redis.OpenDirect
+		silenceRedis()
 	default:
 		return nil, fmt.Errorf("unsupported store %s://; use postgres://, etcd://, etcds://, redis:// or rediss://", u.Scheme)
 	}

@@ -1,8 +1,10 @@
 -- What each role may do; run after every migration. A role that does not exist is
 -- passed over: roles.sql makes them.
-REVOKE ALL ON SCHEMA @schema@ FROM PUBLIC;
-REVOKE ALL ON ALL FUNCTIONS IN SCHEMA @schema@ FROM PUBLIC;
-REVOKE ALL ON ALL TABLES IN SCHEMA @schema@ FROM PUBLIC;
+-- The schema may also hold an application's objects, whose privileges must stay.
+REVOKE ALL ON FUNCTION @schema@.server(), @schema@.durable(), @schema@.log_look, @schema@.log_change, @schema@.log_publish,
+  @schema@.moment(bigint), @schema@.lead_by(bigint, text[]), @schema@.publish(bigint, jsonb), @schema@.admit(text, bigint),
+  @schema@.fenced(), @schema@.guard FROM PUBLIC;
+REVOKE ALL ON @schema@.migration, @schema@.head, @schema@.cell, @schema@.audit, @schema@.leaders, @schema@.pending, @schema@.mark FROM PUBLIC;
 DO $do$
 BEGIN
   IF EXISTS (SELECT FROM pg_roles WHERE rolname = '@name@_runtime') THEN

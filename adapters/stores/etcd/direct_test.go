@@ -1,0 +1,37 @@
+//go:build setup
+
+package etcd
+
+import (
+	"testing"
+
+	"github.com/omnirelay/leadership/adapters/stores"
+	"github.com/omnirelay/leadership/adapters/storeserver"
+	"github.com/omnirelay/leadership/core/store"
+)
+
+// After a lost connection, one renewal finds its way past a silent member.
+func TestRenewalPassesASilentMember(t *testing.T) {
+	t.Parallel()
+	server := startEtcd(t, storeserver.Options{Binary: binaries["3.4"]})
+	var paths [2]*storeserver.Proxy
+	for i := range paths {
+		path, err := storeserver.NewProxy(server.Address())
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(path.Close)
+		paths[i] = path
+	}
+	paths[0].Hold(true)
+	s, err := OpenDirect(t.Context(), stores.DirectOptions{URL: "etcd://" + paths[0].Address() + "," + paths[1].Address()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	renew := &store.Renew{Identity: do(t, s, store.OK, &store.Call{Confirm: &store.Confirm{}}).Identity, Renewals: []store.Renewal{{Session: 1, Number: 1}}}
+	paths[1].Cut()
+	if s.Do(t.Context(), &store.Call{Timeout: patience, Renew: renew}).Status != store.OK { // it may have been sent on the lost connection
+		do(t, s, store.OK, &store.Call{Renew: renew})
+	}
+}

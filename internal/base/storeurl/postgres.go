@@ -1,0 +1,110 @@
+package storeurl
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+var (
+	keyword      = regexp.MustCompile(`(?s)^\s*([\w.]+)\s*=\s*(?:'((?:[^'\\]|\\.)*)'|((?:[^\s\\]|\\.)*))\s*`)
+	escaped      = regexp.MustCompile(`(?s)\\(.)`)
+	hostWithPort = regexp.MustCompile(`^(\[[^\]]*\]|[^:/]*):(\d*)$`)
+
+	// The parameter ssl is sslmode in JDBC, node-postgres and asyncpg.
+	sslModes = map[string]string{"true": "require", "1": "require", "false": "disable", "0": "disable"}
+)
+
+// parseKeywords reads a string such as "host=db dbname=app", as libpq does.
+func parseKeywords(text string) (*URL, error) {
+	u := &URL{Scheme: "postgres", Query: url.Values{}}
+	for text != "" {
+		m := keyword.FindStringSubmatch(text)
+		if m == nil || strings.HasPrefix(m[3], "'") {
+			return nil, errors.New("invalid connection string: use the form host=HOST dbname=DATABASE, and put a value with spaces in single quotes")
+		}
+		u.set(m[1], escaped.ReplaceAllString(m[2]+m[3], "$1"))
+		text = text[len(m[0]):]
+	}
+	return u, nil
+}
+
+// takePostgresQuery reads parameters as libpq does: a plus sign is no space, and the last value counts. SQLAlchemy
+// instead repeats host to name several servers.
+func (u *URL) takePostgresQuery(query string, sqlalchemy bool) error {
+	u.Scheme, u.Query = "postgres", url.Values{}
+	var servers []string
+	for parameter := range strings.SplitSeq(query, "&") {
+		rawName, rawValue, _ := strings.Cut(parameter, "=")
+		name, nameErr := url.PathUnescape(strings.TrimSpace(rawName))
+		if name == "options" && strings.HasPrefix(rawValue, "-c+") { // encoded as a form
+			rawValue = strings.ReplaceAll(rawValue, "+", " ")
+		}
+		value, err := url.PathUnescape(strings.TrimSpace(rawValue))
+		if nameErr != nil || err != nil || strings.ContainsFunc(name, func(r rune) bool { return r <= ' ' || r == '=' }) {
+			return errSyntax
+		}
+		if name == "host" {
+			servers = append(servers, value)
+		}
+		if name != "" {
+			u.set(name, value)
+		}
+	}
+	if slices.ContainsFunc(servers, hostWithPort.MatchString) {
+		u.Hosts = strings.Join(servers, ",")
+		u.Query.Del("host")
+	} else if sqlalchemy && len(servers) > 1 {
+		u.set("host", strings.Join(servers, ","))
+	}
+	_, err := url.PathUnescape(u.Hosts)
+	return err
+}
+
+func (u *URL) set(name, value string) {
+	switch name {
+	case "database":
+		name = "dbname"
+	case "username":
+		name = "user"
+	case "ssl":
+		name, value = "sslmode", cmp.Or(sslModes[strings.ToLower(value)], value)
+	}
+	u.Query.Set(name, value)
+}
+
+// Settings returns all parts of a PostgreSQL URL under libpq's keywords.
+func (u *URL) Settings() map[string]string {
+	var names, ports []string
+	for server := range strings.SplitSeq(u.Hosts, ",") {
+		port := ""
+		if m := hostWithPort.FindStringSubmatch(server); m != nil {
+			server, port = m[1], m[2]
+		}
+		name, _ := url.PathUnescape(strings.Trim(server, "[] ")) // Parse has checked it
+		names, ports = append(names, name), append(ports, port)
+	}
+	settings := map[string]string{"user": u.User, "password": u.Password, "dbname": u.Path, "host": strings.Join(names, ","), "port": strings.Join(ports, ",")}
+	maps.DeleteFunc(settings, func(_, value string) bool { return value == "" })
+	for name := range u.Query {
+		settings[name] = u.Query.Get(name)
+	}
+	return settings
+}
+
+// Keywords writes settings as a connection string of libpq.
+func Keywords(settings map[string]string) string {
+	var pairs []string
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
+		value := settings[name]
+		if value == "" || strings.ContainsAny(value, " \t\n\r\v\f'\\") {
+			value = "'" + strings.NewReplacer(`\`, `\\`, `'`, `\'`).Replace(value) + "'"
+		}
+		pairs = append(pairs, name+"="+value)
+	}
+	return strings.Join(pairs, " ")
+}
