@@ -43,22 +43,10 @@ export function candidates(scope, count) {
   })
 }
 
-/**
- * Returns a route to the node. While `refuses` is set, it closes new connections. `reset` closes the existing ones.
- * `stall` delays the existing ones until a new one arrives, and never answers a new one. It resolves when the client closes that.
- */
+/** Returns a route to the node. While `refuses` is set, it closes new connections. `reset` closes the existing ones. */
 export async function proxy(t) {
   const sockets = new Set(), route = { refuses: false, reset: () => sockets.forEach(socket => socket.destroy()) }
-  let stalled
-  route.stall = () => new Promise(resolve => {
-    sockets.forEach(socket => socket.cork())
-    stalled = near => {
-      sockets.forEach(socket => socket.uncork())
-      sockets.add(near.on('error', () => {}).on('close', resolve).resume())
-    }
-  })
   const server = createServer(near => {
-    if (stalled) return stalled(near)
     if (route.refuses) return near.destroy()
     const far = connect(new URL(cluster.nodes[0].http).port, '127.0.0.1')
     for (const [from, to] of [[near, far], [far, near]]) {

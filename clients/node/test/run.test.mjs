@@ -28,19 +28,6 @@ function campaign(t, scopes, options, work = lease => lease.sleep(ttl)) {
 }
 
 export default function () {
-  it('stays with a slow node that answers before the next one', async t => {
-    const route = await proxy(t), keepalives = [], { host } = new URL(route.options.endpoints[0])
-    const record = ({ request }) => request.getHeader('host') === host && request.path.endsWith('/keepalive') && keepalives.push(request)
-    subscribe('http.client.response.finish', record)
-    t.after(() => unsubscribe('http.client.response.finish', record))
-    const a = campaign(t, 'slow', { ...route.options, ttl: 5000 }), lease = await a.leads('slow')
-    await until('three keepalives, so that no handshake is in progress', () => keepalives.length >= 3)
-    await route.stall()
-    const before = keepalives.length
-    await until('further keepalives', () => keepalives.length >= before + 3 || !lease.held())
-    assert.ok(lease.held())
-  })
-
   it('does not wait for views on the socket of its keepalives', async t => {
     const route = await proxy(t), sockets = {}, { host } = new URL(route.options.endpoints[0])
     const record = ({ request }) => { if (request.getHeader('host') === host) sockets[request.path.split('/').pop()] ??= request.socket }

@@ -1,9 +1,11 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { it } from 'node:test'
+import { deferred, until } from './support.mjs'
 
 const internal = name => import(new URL(name, import.meta.resolve('@omnirelay/leadership')))
-const [{ periodAt }, { Grants }, { Leadership }] = await Promise.all(['period.js', 'grants.js', 'leadership.js'].map(internal))
+const [{ periodAt }, { Grants }, { Leadership }, { Nodes }, { Session }] =
+  await Promise.all(['period.js', 'grants.js', 'leadership.js', 'nodes.js', 'session.js'].map(internal))
 
 // Days on which the clocks change: at night, at midnight, by half an hour, and by a whole day.
 const changes = {
@@ -13,6 +15,25 @@ const changes = {
 }
 
 export default function () {
+  // Every answer comes without I/O, so no timer can fire between a call and its answer, however slow the machine is.
+  it('stays with a slow node that answers before the next one', async t => {
+    const settings = { ttl: 500, urls: [new URL('https://a.invalid'), new URL('https://b.invalid')], log() {} }
+    const nodes = new Nodes(settings), slow = nodes.current, next = nodes.spare(), late = deferred(), asked = []
+    const acknowledgement = { statusCode: 200, setEncoding: () => ['{"lease": "3600s"}'] }, silence = new Promise(() => {})
+    slow.send = next.send = async function ({ path }) {
+      if (!path.endsWith('/keepalive')) return silence
+      asked.push(this === slow ? 'slow' : 'next')
+      if (this === slow) return asked.length === 2 ? late.promise : acknowledgement
+      late.resolve(acknowledgement)
+      return silence
+    }
+    const session = new Session(settings, nodes, { session: 1, revision: 1 }, () => {})
+    t.after(() => session.end('the test is over'))
+    await until('a keepalive after the slow one', () => asked.length > 3 || slow.left.aborted)
+    assert.deepEqual(asked.slice(0, 4), ['slow', 'slow', 'next', 'slow'])
+    assert.deepEqual([slow.left.aborted, next.left.aborted], [false, true])
+  })
+
   it('derives the keys and schedules that the Go SDK derives', () => {
     const cases = []
     for (const [zone, days] of Object.entries(changes)) {
