@@ -15,6 +15,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/internal/base/virtual"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -39,39 +40,42 @@ func (n *node) discardReplies() {
 
 // Clients take the next base from the end of the error's text, because a single call has no other place for it.
 func TestALateCopyIsRefusedOnEveryTransport(t *testing.T) {
-	w := newWorld(t, 1)
-	n := w.nodes[0]
-	c := n.member("all")
-	opened, err := c.OpenSession(w.ctx(), openRequest("all", "job"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	rest := &controlpb.ResignRequest{RequestId: "rest", Base: opened.Revision, Session: opened.Session, Rests: []string{"job"}}
-	if _, err := c.Resign(w.ctx(), rest); err != nil {
-		t.Fatal(err)
-	}
-	n.discardReplies()
-
-	streamed := c.attach().ask(&controlpb.AttachRequest{Kind: &controlpb.AttachRequest_Resign{Resign: rest}}, "rest")
-	if core.Code(streamed.Code) != core.CodeTooOld {
-		t.Errorf("on a stream: have %v", streamed)
-	}
-	_, err = c.Resign(w.ctx(), rest)
-	refused(t, "as a call", err, codes.FailedPrecondition, "too-old")
-	st := newSite(t, func(o *Options) { o.Source, o.operations, o.Gate = n.Host, nil, n.service.o.Gate })
-	resp, text := st.do(st.client(http2, st.pair(st.authority.IssueMember("all"))), http.MethodPost, fmt.Sprintf("/control/sessions/%d/resign", opened.Session),
-		map[string]string{"Content-Type": "application/json"}, strings.NewReader(fmt.Sprintf(`{"requestId":"rest","base":%d,"rests":["job"]}`, rest.Base)))
-	if resp.StatusCode != http.StatusConflict {
-		t.Fatalf("over HTTP: have %d, %s", resp.StatusCode, text)
-	}
-
-	for i, said := range []string{fmt.Sprint(": ", streamed.Revision), status.Convert(err).Message(), read[wire.Problem](t, text).Detail} {
-		rest.RequestId = fmt.Sprint("again-", i)
-		if rest.Base, err = strconv.ParseUint(strings.TrimPrefix(regexp.MustCompile(`: \d+$`).FindString(said), ": "), 10, 64); err == nil {
-			_, err = c.Resign(w.ctx(), rest)
-		}
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		n := w.nodes[0]
+		c := n.member("all")
+		opened, err := c.OpenSession(w.ctx(), openRequest("all", "job"))
 		if err != nil {
-			t.Errorf("with the base from %q: %v", said, err)
+			t.Fatal(err)
 		}
-	}
+		rest := &controlpb.ResignRequest{RequestId: "rest", Base: opened.Revision, Session: opened.Session, Rests: []string{"job"}}
+		if _, err := c.Resign(w.ctx(), rest); err != nil {
+			t.Fatal(err)
+		}
+		n.discardReplies()
+
+		streamed := c.attach().ask(&controlpb.AttachRequest{Kind: &controlpb.AttachRequest_Resign{Resign: rest}}, "rest")
+		if core.Code(streamed.Code) != core.CodeTooOld {
+			t.Errorf("on a stream: have %v", streamed)
+		}
+		_, err = c.Resign(w.ctx(), rest)
+		refused(t, "as a call", err, codes.FailedPrecondition, "too-old")
+		st := newSite(t, func(o *Options) { o.Source, o.operations, o.Gate = n.Host, nil, n.service.o.Gate })
+		resp, text := st.do(st.client(http2, st.pair(st.authority.IssueMember("all"))), http.MethodPost, fmt.Sprintf("/control/sessions/%d/resign", opened.Session),
+			map[string]string{"Content-Type": "application/json"}, strings.NewReader(fmt.Sprintf(`{"requestId":"rest","base":%d,"rests":["job"]}`, rest.Base)))
+		if resp.StatusCode != http.StatusConflict {
+			t.Fatalf("over HTTP: have %d, %s", resp.StatusCode, text)
+		}
+
+		for i, said := range []string{fmt.Sprint(": ", streamed.Revision), status.Convert(err).Message(), read[wire.Problem](t, text).Detail} {
+			rest.RequestId = fmt.Sprint("again-", i)
+			if rest.Base, err = strconv.ParseUint(strings.TrimPrefix(regexp.MustCompile(`: \d+$`).FindString(said), ": "), 10, 64); err == nil {
+				_, err = c.Resign(w.ctx(), rest)
+			}
+			if err != nil {
+				t.Errorf("with the base from %q: %v", said, err)
+			}
+		}
+	})
 }
