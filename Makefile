@@ -15,6 +15,7 @@ FUZZ_TIME ?= 30s
 CHAOS_RUNS ?= 10
 BENCH ?=
 FROM =
+SKIP_RACED =
 
 # Many tests wait for timers, so more packages run at once than there are CPUs.
 cpus_plus = $(shell expr $$(getconf _NPROCESSORS_ONLN) + $(1))
@@ -31,6 +32,11 @@ SIMULATOR = sim cmd/simrun
 
 # These run on one goroutine, or test the other packages from outside.
 NO_RACE = ci cmd core examples fuzz leadershiptest sim tests wire
+
+# make test SKIP_RACED=1 leaves out what make test-race tests. It keeps the packages with files that the race detector
+# does not build, and adapters/fence, whose tests need goroutines that run at the same time.
+UNRACED = ./adapters/fence $(patsubst %/,./%,$(dir $(shell grep -rlx --include='*.go' '//go:build !race' adapters internal)))
+SKIPPED = $(if $(SKIP_RACED),$(filter-out $(UNRACED),$(call except,$(NO_RACE))))
 
 # Packages with tests that need what ci/setup installs, apart from those of tests/.
 SETUP = $(shell ci/test-stores --packages)
@@ -63,7 +69,7 @@ generate: ## Regenerate the protobuf code, the reference pages and the man pages
 .PHONY: test
 test: ## Run the tests that need only Go, including real clusters; make sim tests the simulator
 	@echo "Testing. The first result comes when the real clusters have finished, which takes a few minutes."
-	@go test $(TEST_FLAGS) -short -p $(call cpus_plus,1) -parallel 6 -timeout 15m ./tests/cluster $(call except,$(SIMULATOR))
+	@go test $(TEST_FLAGS) -short -p $(call cpus_plus,1) -parallel 6 -timeout 15m ./tests/cluster $(filter-out $(SKIPPED),$(call except,$(SIMULATOR)))
 
 .PHONY: test-short
 test-short: ## Test the core and the simulator (one minute)

@@ -34,6 +34,20 @@ func TestTheGateRunsEveryTest(t *testing.T) {
 	}
 }
 
+// Users run make test without the rest of the gate.
+func TestMakeTestLeavesOutOnlyTheSimulatorAndLongTests(t *testing.T) {
+	runs := goTestsOf(t, "make test")
+	for _, file := range testFiles(t) {
+		simulator := strings.HasPrefix(file.path, "sim/") || strings.HasPrefix(file.path, "cmd/simrun/")
+		for _, test := range file.tests {
+			wanted := file.module == "." && file.matches() && !simulator && !test.long
+			if wanted && !slices.ContainsFunc(runs, func(run goTest) bool { return run.runs(file, test) }) {
+				t.Errorf("make test does not run %s of %s", test.name, file.path)
+			}
+		}
+	}
+}
+
 // notRun reports the parts of a test file that none of the commands runs.
 func notRun(file testFile, runs []goTest) (problems []string) {
 	if !slices.ContainsFunc(runs, func(run goTest) bool { return run.builds(file) }) {

@@ -64,7 +64,7 @@ func record(t *testing.T, command string) (runs []goTest) {
 	root := strings.TrimSpace(shell(t, "pwd -P"))
 	stubs, records := t.TempDir(), t.TempDir()
 	noError(t, os.WriteFile(filepath.Join(stubs, "go"), []byte(recordingGo), 0o700))
-	noError(t, os.WriteFile(filepath.Join(stubs, "functions"), []byte("ci/tools() { :; }"), 0o600))
+	noError(t, os.WriteFile(filepath.Join(stubs, "functions"), []byte("ci/tools() { :; }; ci/clients-python() { :; }; ci/clients-node() { :; }"), 0o600))
 	shell(t, command, "REAL_GO="+realGo, "RECORDS="+records, "PATH="+stubs+":"+os.Getenv("PATH"), "BASH_ENV="+stubs+"/functions")
 	files, err := os.ReadDir(records)
 	noError(t, err)
