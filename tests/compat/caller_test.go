@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -102,12 +103,31 @@ func (p caller) command(c *cluster, args ...string) *exec.Cmd {
 	case meshRun:
 		cmd = exec.Command(p.source.program(c.t, "omnirelay"), c.meshRunArguments(args)...)
 	case python, pythonPackage:
-		cmd = exec.Command("python3", append([]string{worker + ".py"}, args...)...)
+		cmd = exec.Command(interpreter(), append([]string{worker + ".py"}, args...)...)
 	case nodeJS, nodePackage:
 		cmd = exec.Command("node", append([]string{worker + ".mjs"}, args...)...)
 	}
-	cmd.Dir, cmd.Env = c.dir, slices.Concat(c.environment(), []string{"COMPAT_MEMBER=" + p.library(c.t)}, p.env)
+	cmd.Dir, cmd.Env = c.dir, slices.Concat(c.environment(), []string{"COMPAT_MEMBER=" + p.compiled(c.t)}, p.env)
 	return cmd
+}
+
+// interpreter returns the path of Python itself. The python3 of a version manager is a script that takes longer than Python.
+var interpreter = sync.OnceValue(func() string {
+	path, _ := run(".", "python3", "-c", "import sys; print(sys.executable)") // The test that starts it reports the error.
+	return cmp.Or(strings.TrimSpace(path), "python3")
+})
+
+// compiled is like [caller.library], but for Python it returns a copy with bytecode, because hundreds of processes import it.
+func (p caller) compiled(t *testing.T) string {
+	t.Helper()
+	library := p.library(t)
+	if p.language != python && p.language != pythonPackage {
+		return library
+	}
+	return filepath.Join(p.source.once(t, string(p.language), func(dir string) error {
+		_, err := run(".", "sh", "-c", `mkdir "$0" && cp -R "$1" "$0" && "$2" -m compileall -q "$0"`, dir, library, interpreter())
+		return err
+	}), filepath.Base(library))
 }
 
 // library returns the path of what a Python or Node.js program imports.
@@ -129,7 +149,8 @@ func (p caller) library(t *testing.T) string {
 
 // environment returns the variables with which a program finds the cluster, or the registry in direct mode.
 func (c *cluster) environment() []string {
-	env := append(os.Environ(), "OMNIRELAY_WITNESS="+client.NoWitness)
+	// Programs trust only the cluster's CA. Node.js would spend most of its start on parsing further ones.
+	env := append(os.Environ(), "OMNIRELAY_WITNESS="+client.NoWitness, "NODE_EXTRA_CA_CERTS=")
 	if c.store != "" {
 		return append(env, "OMNIRELAY_STORE="+c.store, "COMPAT_TTL="+c.directTTL.String())
 	}

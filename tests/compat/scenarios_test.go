@@ -54,7 +54,7 @@ func (c *cluster) candidateTTL(member string) time.Duration {
 			Stands   []object
 		}
 	}
-	must(c.t, json.Unmarshal(c.get("/control/sessions"), &answer))
+	must(c.t, json.Unmarshal(c.get("/control/sessions?memberId="+member), &answer))
 	for _, s := range answer.Sessions {
 		if s.MemberID == member && len(s.Stands) > 0 {
 			return time.Duration(s.TTLMs) * time.Millisecond
