@@ -28,7 +28,7 @@ func TestRenewalPassesASilentMember(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer s.Close()
+	defer func() { _ = s.Close() }()
 	renew := &store.Renew{Identity: do(t, s, store.OK, &store.Call{Confirm: &store.Confirm{}}).Identity, Renewals: []store.Renewal{{Session: 1, Number: 1}}}
 	paths[1].Cut()
 	if s.Do(t.Context(), &store.Call{Timeout: patience, Renew: renew}).Status != store.OK { // it may have been sent on the lost connection
