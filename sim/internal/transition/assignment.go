@@ -118,7 +118,7 @@ func (s *Step) checkAssignmentsKept() {
 	for _, sc := range s.After.Scopes {
 		id, had := sc.Spec.Id, s.Before.scope(sc.Spec.Id)
 		want, named := called[id]
-		if had == sc && !named || retiring(sc) || s.recorded(id, core.EventScopeRetired) > 0 {
+		if same(had, sc) && !named || retiring(sc) || s.recorded(id, core.EventScopeRetired) > 0 {
 			continue
 		}
 		if !named {

@@ -126,7 +126,7 @@ func (s *Step) checkJobs() {
 		if s.Before.runProtects(had.Scope) {
 			s.checkUndisturbed(had)
 		}
-		if had != s.After.job(had.Scope) && s.Before.RulesVersion >= jobRules && s.recordFor(had.Scope, core.ReasonScopeRetired) == nil {
+		if !same(had, s.After.job(had.Scope)) && s.Before.RulesVersion >= jobRules && s.recordFor(had.Scope, core.ReasonScopeRetired) == nil {
 			s.checkKeysKept(had)
 		}
 	}
@@ -190,7 +190,7 @@ func (s *Step) beginRun(c *logpb.BeginRun) {
 		refusal{repeated && had.LastRun.Key != c.Key, core.CodeConflict},
 		refusal{detailed && !repeated && verdict == core.KeyDue && sc.GetAsk() != nil, core.CodeNotLeader},
 	) {
-		s.want(had == now, id, "was refused, but changed the job")
+		s.want(same(had, now), id, "was refused, but changed the job")
 		return
 	}
 	if repeated {
@@ -199,7 +199,7 @@ func (s *Step) beginRun(c *logpb.BeginRun) {
 	s.promise(s.result.Completed == (verdict != core.KeyDue) && (!detailed || s.result.Verdict == verdict),
 		check.RunOnceProperty, id, "answered {%v} for a key that is %s", s.result, verdict)
 	if repeated || verdict != core.KeyDue {
-		s.want(had == now, id, "began no run, but changed the job")
+		s.want(same(had, now), id, "began no run, but changed the job")
 		return
 	}
 	begun := &logpb.Run{
@@ -252,7 +252,7 @@ func (s *Step) announcePeriod(c *logpb.AnnouncePeriod) {
 		return
 	}
 	if keyOf(had, c.Key, c.Period) != nil || s.Before.verdict(&logpb.BeginRun{Scope: c.Scope, Key: c.Key, Period: c.Period}) != core.KeyDue {
-		s.want(had == now, c.Scope, "has nothing to announce, but changed the job")
+		s.want(same(had, now), c.Scope, "has nothing to announce, but changed the job")
 		return
 	}
 	k := keyOf(now, c.Key, c.Period)

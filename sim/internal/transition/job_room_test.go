@@ -15,32 +15,14 @@ import (
 )
 
 // crowdedSteps returns the steps of a registry in which a few jobs get more keys than its limits allow.
-func crowdedSteps(t *testing.T, limits registry.Limits) (steps []Step) {
+func crowdedSteps(t *testing.T, limits registry.Limits) []Step {
 	t.Helper()
-	commands := []*logpb.Command{
-		{Kind: &logpb.Command_Bootstrap{Bootstrap: &logpb.Bootstrap{ClusterId: "c", Voters: []uint64{1}}}},
-		{Kind: &logpb.Command_ActivateVersion{ActivateVersion: &logpb.ActivateVersion{Version: registry.ProtocolVersion}}},
-	}
+	var commands []*logpb.Command
 	for i := range 300 {
 		done := &logpb.EditJob{Scope: fmt.Sprint("job/", i/25+i%2), Key: fmt.Sprint("key-", i), Complete: true}
 		commands = append(commands, &logpb.Command{Kind: &logpb.Command_EditJob{EditJob: done}})
 	}
-	g := registry.New(0)
-	g.Limit(0, limits)
-	for i, c := range commands {
-		c.RequestId, c.Base = fmt.Sprint("request-", i), g.Revision()
-		data, err := proto.Marshal(&logpb.Entry{Commands: []*logpb.Command{c}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		before := StateOf(g)
-		out, err := g.Apply(uint64(i+1), 1, data)
-		if err != nil {
-			t.Fatal(err)
-		}
-		steps = append(steps, Step{Before: before, After: StateOf(g), Outcome: out, Limits: limits})
-	}
-	return steps
+	return stepsOf(t, limits, commands...)
 }
 
 func roomViolations(s Step) (texts []string) {

@@ -65,7 +65,7 @@ func (s *Step) checkChanges() {
 	s.checkRecords()
 	s.checkAudit()
 	for _, sc := range s.After.Scopes {
-		if had := s.Before.scope(sc.Spec.Id); had != sc {
+		if had := s.Before.scope(sc.Spec.Id); !same(had, sc) {
 			s.checkChanged(had, sc)
 		}
 	}

@@ -59,7 +59,7 @@ func (s *Step) checkResponsiveSince() {
 	for _, x := range s.After.Sessions {
 		had := s.Before.session(x.Id)
 		restarts := had == nil || had.Noted && !x.Noted
-		if had == x || len(x.Stands) == 0 || restarts && x.ResponsiveSinceNs == s.WallNs {
+		if same(had, x) || len(x.Stands) == 0 || restarts && x.ResponsiveSinceNs == s.WallNs {
 			continue
 		}
 		if restarts || x.ResponsiveSinceNs != had.ResponsiveSinceNs && len(s.Outcome.Commands) == 1 {
