@@ -24,15 +24,15 @@ func (r *runCommand) standInStore(cmd *cobra.Command, url string, note func(text
 	r.completeMember(cmd, &o, "", note)
 	options := direct.Options{Member: o}
 	if !r.verbose {
-		options.Logger = slog.New(noteHandler{slog.DiscardHandler, note})
+		options.Logger = slog.New(noteHandler{slog.DiscardHandler, note, (&runNotes{out: cmd.ErrOrStderr()}).print})
 	}
 	return r.plan.OpenStore(cmd.Context(), func(ctx context.Context) (*direct.Copy, error) { return s.Start(ctx, options) })
 }
 
-// noteHandler turns what a copy logs about its store into notes.
+// noteHandler turns what a copy logs about its store into notes. Errors are printed even with --quiet.
 type noteHandler struct {
 	slog.Handler
-	note func(text string)
+	note, alert func(text string)
 }
 
 func (noteHandler) Enabled(_ context.Context, level slog.Level) bool { return level >= slog.LevelInfo }
@@ -44,6 +44,10 @@ func (h noteHandler) Handle(_ context.Context, r slog.Record) error {
 			text += ": " + a.Value.String()
 		}
 	}
-	h.note(text)
+	if r.Level >= slog.LevelError {
+		h.alert(text)
+	} else {
+		h.note(text)
+	}
 	return nil
 }

@@ -41,8 +41,8 @@ func OpenDirect(ctx context.Context, d stores.DirectOptions) (*stores.Log, error
 	schema := u.Query.Get(schemaParameter)
 	s := newDirectServer(schema, d.Logger)
 	s.options.URL, s.addresses = d.URL, t.addresses()
-	if schema == "" {
-		s.tenant = t.tenant
+	if schema == "" && (t.tenant.name != "" || !d.Existing) { // an operator's tools need not name the tenant
+		s.tenant = &t.tenant
 	}
 	hosts := reloadCredentials(s.options, t)
 	return s.openDirect(ctx, func(context.Context) ([]*pgx.ConnConfig, error) { return hosts(), nil }, func(ctx context.Context) error {
@@ -66,7 +66,7 @@ func OpenDirectWith(ctx context.Context, lend Lender, schema string, logger *slo
 	}, func(ctx context.Context) error {
 		return lend(ctx, func(conn *pgx.Conn) error {
 			if schema == "" {
-				s.tenant = tenantOf(conn.Config().RuntimeParams)
+				s.tenant = new(tenantOf(conn.Config().RuntimeParams))
 			}
 			return s.prepareSchema(ctx, conn, false)
 		})

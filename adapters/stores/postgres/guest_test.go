@@ -121,10 +121,10 @@ func sharedSchema(t *testing.T, _ *storeserver.Server, url string) {
 
 func tenants(t *testing.T, _ *storeserver.Server, url string) {
 	wantVisit(t, url+"&schema=a", "")
-	for _, same := range []string{"", "&search_path=a,public", "&schema=b&leadership_schema=leadership"} {
+	for _, same := range []string{"&search_path=a,public", "&schema=b&leadership_schema=leadership"} {
 		wantVisit(t, url+same, "")
 	}
-	for _, other := range []string{"&schema=b", "&schema=public", "&search_path=b", "&options=-c%20search_path%3Db"} {
+	for _, other := range []string{"", "&schema=b", "&schema=public", "&search_path=b", "&options=-c%20search_path%3Db"} {
 		wantVisit(t, url+other, `^refused: .*was created for "a".*leadership_schema=NAME`)
 	}
 	pool, err := pgxpool.New(t.Context(), url+"&search_path=b")
@@ -134,10 +134,22 @@ func tenants(t *testing.T, _ *storeserver.Server, url string) {
 		t.Errorf("the application's pool: %v", err)
 	}
 
-	// Release 0.4 ignored the search path, so its copies and jobs are in the default schema.
+	tool, err := postgres.OpenDirect(t.Context(), stores.DirectOptions{URL: url, Existing: true})
+	ok(t, err)
+	ok(t, tool.Close())
+
 	admin := session(t, url)
+	query(t, admin, "DROP SCHEMA leadership CASCADE")
+	wantVisit(t, url, "")
+	wantVisit(t, url+"&schema=public", "")
+	for _, other := range []string{"&schema=b", "&search_path=b"} {
+		wantVisit(t, url+other, `^refused: .*was created for "public".*leadership_schema=NAME`)
+	}
+
+	// Release 0.4 ignored the search path, so its copies and jobs are in the default schema. It refused schema=.
 	query(t, admin, "DROP SCHEMA leadership CASCADE;"+released(t, "leadership", afterVersion8))
-	wantVisit(t, url+"&search_path=b", "^time=.*WARN.*share one registry.*leadership_schema=NAME")
+	wantVisit(t, url+"&search_path=b", "^time=.*ERROR.*share one registry.*leadership_schema=NAME")
+	wantVisit(t, url+"&schema=b", "^refused: .*leadership_schema=NAME")
 	wantVisit(t, url+"&schema=public", "")
 	runsOnce(t, "key", openCopy(t, url), openCopy(t, url+"&search_path=b"))
 	runJob(t, openCopy(t, url+"&search_path=b&leadership_schema=of_b"), "key", true)

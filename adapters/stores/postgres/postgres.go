@@ -53,8 +53,8 @@ type server struct {
 
 	// Only direct mode has these.
 	listener *listener
-	lend     Lender // nil: calls use pool
-	tenant   string // empty: there is none, or the registry's schema was chosen
+	lend     Lender  // nil: calls use pool
+	tenant   *tenant // nil: any tenant may use the registry
 }
 
 // Open opens the log in a schema. It first migrates the schema, if the role has the privileges.

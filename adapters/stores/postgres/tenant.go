@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -13,53 +14,72 @@ import (
 	"github.com/omnirelay/leadership/core/store"
 )
 
-// A URL's tenant is the schema that it selects for the application. It never selects the registry: earlier releases
-// ignore it, and would elect second leaders in the default schema. Instead, a new registry in the default schema notes
-// its tenant in a comment, and refuses the others.
 const (
 	defaultTenant = "public"
 	tenantComment = "created for the application schema "
 )
 
+// tenant is the schema that a connection selects for the application. It never selects the registry: release 0.4 ignores
+// a search path, and would elect second leaders in the default schema. Instead, a new registry in the default schema notes
+// its tenant in a comment, and refuses the others.
+type tenant struct {
+	name       string // empty: the connection selects none, which counts as defaultTenant
+	searchPath bool   // it is selected in a way that release 0.4 accepted
+}
+
 var (
-	tenantParameters = []string{"schema", "currentSchema", "schema_search_path", "schema_order", "variables[search_path]", "search_path"}
+	// tenantParameters are those of Prisma, JDBC and Rails.
+	tenantParameters = []string{"schema", "currentSchema", "schema_search_path", "schema_order", "variables[search_path]"}
 	pathInOptions    = regexp.MustCompile(`(?i)(?:-c\s*|--)search[_-]path=((?:\\.|\S)*)`)
 )
 
-// tenantOf returns the tenant that a connection's parameters select, or "" if they select none.
-func tenantOf(parameters map[string]string) string {
-	var path string
+// isSearchPath ignores case, as the server does.
+func isSearchPath(parameter string) bool { return strings.EqualFold(parameter, "search_path") }
+
+// tenantOf returns the tenant that a connection's parameters select.
+func tenantOf(parameters map[string]string) tenant {
+	var path, framework string
 	for _, m := range pathInOptions.FindAllStringSubmatch(parameters["options"], -1) {
 		path = m[1]
 	}
-	for _, name := range tenantParameters {
-		path = cmp.Or(parameters[name], path)
+	for _, name := range slices.Sorted(maps.Keys(parameters)) {
+		if isSearchPath(name) {
+			path = cmp.Or(parameters[name], path)
+		} else if slices.Contains(tenantParameters, name) {
+			framework = cmp.Or(parameters[name], framework)
+		}
 	}
-	if path == "" {
-		return ""
+	if path+framework == "" {
+		return tenant{}
 	}
-	schemas := strings.FieldsFunc(path, func(r rune) bool { return strings.ContainsRune(`, "'\`, r) })
-	schemas = slices.DeleteFunc(schemas, func(s string) bool { return s == "$user" || s == defaultTenant || strings.HasPrefix(s, "pg_") })
-	return cmp.Or(strings.Join(schemas, ","), defaultTenant)
+	var schemas []string
+	for _, s := range strings.FieldsFunc(framework+","+path, func(r rune) bool { return strings.ContainsRune(`, "'\`, r) }) {
+		if s != "$user" && s != defaultTenant && !strings.HasPrefix(s, "pg_") && !slices.Contains(schemas, s) {
+			schemas = append(schemas, s)
+		}
+	}
+	return tenant{name: cmp.Or(strings.Join(schemas, ","), defaultTenant), searchPath: framework == ""}
 }
+
+func (t *tenant) String() string { return cmp.Or(t.name, defaultTenant) }
 
 // noteTenant is part of the transaction that creates a registry.
 func (s *server) noteTenant(ctx context.Context, tx pgx.Tx) error {
-	if s.tenant == "" {
+	if s.tenant == nil {
 		return nil
 	}
 	var comment string
-	err := tx.QueryRow(ctx, "SELECT format('COMMENT ON TABLE %I.head IS %L', $1::text, $2::text)", s.options.Schema, tenantComment+s.tenant).Scan(&comment)
+	err := tx.QueryRow(ctx, "SELECT format('COMMENT ON TABLE %I.head IS %L', $1::text, $2::text)", s.options.Schema, tenantComment+s.tenant.String()).Scan(&comment)
 	if err == nil {
 		_, err = tx.Exec(ctx, comment)
 	}
 	return err
 }
 
-// checkTenant refuses the registry of another tenant. It only warns about one that has noted none, which may have been
-// in use with this URL for long.
+// checkTenant refuses the registry of another tenant. A registry that has noted none was made by release 0.4 or by a
+// migration tool, and belongs to defaultTenant. A search path may have been in use with it for long, so that is only logged.
 func (s *server) checkTenant(ctx context.Context, conn querier) error {
-	if s.tenant == "" {
+	if s.tenant == nil {
 		return nil
 	}
 	var comment string
@@ -67,17 +87,22 @@ func (s *server) checkTenant(ctx context.Context, conn querier) error {
 	if err != nil {
 		return err
 	}
+	owner, noted := strings.CutPrefix(comment, tenantComment)
+	if !noted {
+		owner = defaultTenant
+	}
 	remedy := fmt.Sprintf("add %s=%s to the URL to share that registry, or %[1]s=NAME for a separate one, which starts empty", schemaParameter, DefaultSchema)
 	if s.lend != nil {
 		remedy = fmt.Sprintf("pass the schema %q to share that registry, or another one for a separate registry, which starts empty", DefaultSchema)
 	}
-	switch owner, noted := strings.CutPrefix(comment, tenantComment); {
-	case noted && owner != s.tenant:
+	switch {
+	case owner == s.tenant.String():
+	case !noted && s.tenant.searchPath:
+		s.options.Logger.Error(fmt.Sprintf("the connection selects the schema %q, but all schemas of this database share one registry, "+
+			"so a job that has run for one is skipped for the others: %s", s.tenant, remedy))
+	default:
 		return store.Unfitf("the connection selects the schema %q, but this database's registry was created for %q, "+
 			"whose jobs would count as yours: %s", s.tenant, owner, remedy)
-	case !noted && s.tenant != defaultTenant:
-		s.options.Logger.Warn(fmt.Sprintf("the connection selects the schema %q, but all schemas of this database share one registry, "+
-			"so a job that has run for one is skipped for the others: %s", s.tenant, remedy))
 	}
 	return nil
 }

@@ -38,13 +38,14 @@ var (
 )
 
 func isNotForServer(name, _ string) bool {
-	return slices.Contains(notForServer, name) || slices.ContainsFunc(notForServerPrefixes, func(p string) bool { return strings.HasPrefix(name, p) })
+	return isSearchPath(name) || slices.Contains(notForServer, name) ||
+		slices.ContainsFunc(notForServerPrefixes, func(p string) bool { return strings.HasPrefix(name, p) })
 }
 
 // target is what a URL says.
 type target struct {
 	hosts  []*pgx.ConnConfig // one for each host, in order
-	tenant string            // see tenantOf
+	tenant tenant
 }
 
 // parseURL reads a URL or keyword string, the files that it names, and libpq's environment variables.

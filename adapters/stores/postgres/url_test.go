@@ -38,13 +38,16 @@ func TestTenantOfAURL(t *testing.T) {
 		"options=-c%20work_mem%3D1MB":                 "",
 		"schema=public":                               "public",
 		"search_path=%22$user%22,%20public":           "public",
+		"Search_Path=a":                               "a",
+		"schema=a&options=-csearch_path%3Da":          "a",
+		"schema=public&search_path=b":                 "b",
 		"schema=a":                                    "a",
 		"currentSchema=a,public":                      "a",
 		"schema_search_path=shared,a":                 "shared,a",
 		"options=-csearch_path%3Da":                   "a",
 		"options=--search-path%3Da,%5C%20b%20-cx%3Dy": "a,b",
 	} {
-		if got := must(parseURL("postgres://db/app?" + parameters)).tenant; got != want {
+		if got := must(parseURL("postgres://db/app?" + parameters)).tenant.name; got != want {
 			t.Errorf("%s: got %q, want %q", parameters, got, want)
 		}
 	}
