@@ -84,9 +84,14 @@ const (
 	MaxTTL = time.Hour
 	// MinDirectTTL is the shortest TTL in direct mode. Every copy reads the store four times within the shortest TTL.
 	MinDirectTTL = time.Second
-	// MaxDirectTTL is the longest TTL in direct mode. After a restart of the store, all scopes wait for the longest TTL.
+	// MaxDirectTTL is the longest TTL that can be set in direct mode. After a restart of the store, elections wait for the
+	// longest such TTL in use.
 	MaxDirectTTL = time.Minute
-	// MaxDirectSessions is the number of live sessions in direct mode from which further ones are refused.
+	// DirectJobTTL is the default TTL of a job in direct mode. It outlasts two minutes without the store, even if they begin
+	// just before a renewal is due.
+	DirectJobTTL = 200 * time.Second
+	// MaxDirectSessions is the number of live sessions in direct mode from which further ones are refused. Sessions with
+	// [DirectJobTTL] are counted separately.
 	MaxDirectSessions = 100
 	// MaxKeepaliveWait is how long a replica keeps a keepalive for the next registrar.
 	MaxKeepaliveWait = 110 * time.Millisecond
@@ -113,6 +118,9 @@ const (
 	DefaultSessionsPerMember = 64     // live sessions of one member
 	DefaultScopesPerMember   = 25_000 // existing scopes that one member has declared
 )
+
+// IsJobLease reports whether a TTL in direct mode is the long one of a job, for which other scopes never wait.
+func IsJobLease(ttl time.Duration) bool { return ttl > MaxDirectTTL }
 
 // KeepaliveInterval returns how often a member renews its session: TTL/5.
 func KeepaliveInterval(ttl time.Duration) time.Duration { return ttl / 5 }

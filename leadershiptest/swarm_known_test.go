@@ -17,10 +17,6 @@ type knownFault struct {
 
 // knownFaults is the only place that keeps the swarm from a fault. Delete a row with the fix.
 var knownFaults = []knownFault{
-	{"quick-restart-ends-leases", withQuickRestarts, [][]feature{{inDirectMode}}},
-	{"outage-kills-default-job", withDefaultTTL, [][]feature{{inDirectMode, withOutages}, {inDirectMode, withRestarts}}},
-	{"short-timeout-never-runs", withShortWaits, [][]feature{{inDirectMode, withMeshRun}}},
-	{"distant-copy-starves", withBurst, [][]feature{{inDirectMode, withDistance}}},
 	{"late-start-takes-next-period", withOncePer, [][]feature{{inDirectMode, withPeriods}}},
 	{"wrong-date-stops-job", withWrongDate, [][]feature{{inDirectMode}}},
 	{"pool-repeats-elections", withPool, [][]feature{{}}},

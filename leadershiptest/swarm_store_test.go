@@ -24,12 +24,12 @@ func newStoreBackend(w *world) backend { return &storeBackend{w, memstore.New(!w
 func (b *storeBackend) attach(p *proc) {
 	link := b.store.Link(p.roundTrip)
 	p.connect = func(o client.Options) (*client.Client, error) {
-		return direct.Open(p.ctx, "memory", func(ctx context.Context, _ stores.DirectOptions) (*stores.Log, error) { return link.Open(ctx) }, "", o)
+		return direct.Open(p.ctx, "memory", func(ctx context.Context, d stores.DirectOptions) (*stores.Log, error) {
+			return link.Open(ctx, d.Logger)
+		}, "", o)
 	}
 	p.meshRun = func(run *meshrun.Run, o client.Options) (*client.Client, error) {
-		return run.OpenStore(p.ctx, func(ctx context.Context) (*direct.Copy, error) {
-			return direct.Start(ctx, direct.Options{Store: "memory", Open: link.Open, Member: o})
-		})
+		return run.OpenStore(p.ctx, direct.Options{Store: "memory", Open: link.Open, Member: o}, direct.Start)
 	}
 	p.sever = func(cut bool) {
 		if cut {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -90,6 +91,9 @@ type Client struct {
 	turns    sync.Map      // by scope: a channel that is closed when the call of Once that uses the scope returns
 	stopping chan struct{} // closed when Close begins
 
+	jobs          jobSessions
+	outerStopping <-chan struct{} // nil unless this is the client of a job session
+
 	wake    chan struct{}
 	wanting chan struct{}   // holds a token when the result of Waiting may have changed
 	doubted chan struct{}   // holds a token when a node may have started or stopped serving
@@ -121,6 +125,7 @@ func newWithDialer(o Options, defaultDialer func(o *Options, holdsLease func() b
 		asked: map[string]*run{}, manual: manual{led: map[string]uint64{}}, signing: make(chan struct{}, maxSigning),
 		wake: make(chan struct{}, 1), wanting: make(chan struct{}, 1), doubted: make(chan struct{}, 1),
 		opened: make(chan struct{}, 1), closed: make(chan struct{}, 1), stopping: make(chan struct{}),
+		jobs: jobSessions{byTTL: map[time.Duration]*jobSession{}, standingBy: map[string]Waiting{}},
 	}
 	var memberErr, dialErr error
 	c.member, memberErr = o.newMember(c.clock.Now())
@@ -149,6 +154,7 @@ func (c *Client) start() {
 		c.tasks.Go(c.attach)
 		c.tasks.Go(c.explain)
 		c.linkWitness()
+		c.tellCopy()
 	}
 	signal(c.wanting)
 	c.poke()
@@ -160,6 +166,11 @@ func (c *Client) MemberID() string { return c.o.MemberID }
 // Holds returns the token under which this process leads the scope right now, and false if it does not lead it. It
 // reads the clock, so call it immediately before each action.
 func (c *Client) Holds(scope string) (Token, bool) {
+	for _, inner := range c.inners() {
+		if t, holds := inner.Holds(scope); holds {
+			return t, true
+		}
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.clock.Now()
@@ -184,13 +195,18 @@ type Holding struct {
 }
 
 // Held lists what this process leads right now, sorted by scope.
-func (c *Client) Held() []Holding {
+func (c *Client) Held() (all []Holding) {
+	for _, inner := range c.inners() {
+		all = append(all, inner.Held()...)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	now := c.clock.Now()
-	var all []Holding
+	now, sorted := c.clock.Now(), len(all) == 0
 	for _, h := range c.member.Held(now) {
 		all = append(all, Holding{Token: c.dated(h.Token, now), Remaining: h.Until.Sub(now)})
+	}
+	if !sorted {
+		slices.SortFunc(all, func(a, b Holding) int { return strings.Compare(a.Scope, b.Scope) })
 	}
 	return all
 }
@@ -228,12 +244,12 @@ func (c *Client) Close() error {
 		r.fail(ErrClosed)
 	}
 	c.mu.Unlock()
+	err := c.closeJobSessions()
 	for _, r := range runs {
 		<-r.over
 	}
-	var err error
 	if started {
-		err = c.closeSession()
+		err = errors.Join(err, c.closeSession())
 	}
 	c.stop()
 	c.tasks.Wait()
@@ -245,9 +261,14 @@ func (c *Client) Close() error {
 // closeSession ends the session while that is of use to anybody.
 func (c *Client) closeSession() error {
 	// A session can only be closed by its id. One that is being opened would win scopes and hold them until it expires.
+	c.mu.Lock()
+	if c.opening != "" {
+		c.mu.Unlock()
+		c.outlastOutage(c.opened)
+		c.mu.Lock()
+	}
 	ctx, cancel := context.WithTimeout(c.ctx, min(c.ttl(), answerWithin))
 	defer cancel()
-	c.mu.Lock()
 	for c.opening != "" && ctx.Err() == nil {
 		c.mu.Unlock()
 		select {
@@ -259,6 +280,7 @@ func (c *Client) closeSession() error {
 	c.member.Close()
 	c.mu.Unlock()
 	c.poke()
+	c.outlastOutage(c.closed)
 	select {
 	case <-c.closed:
 		return nil

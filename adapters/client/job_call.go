@@ -27,7 +27,7 @@ const recordWithin = time.Minute
 // jobCall is one call of RunJob.
 type jobCall struct {
 	Job
-	client   *Client
+	client   *Client // changes only between two calls of whileDue
 	f        func(ctx context.Context, t Token) error
 	run      JobRun               // without its attempt
 	period   *durationpb.Duration // nil for a named key
@@ -36,6 +36,7 @@ type jobCall struct {
 	since, forgotten atomic.Uint64 // from the latest answer that the key is due
 	crowded          atomic.Bool   // from the latest answer
 	stopWaiting      context.CancelCauseFunc
+	watching         context.Context // ends when the run has begun
 	stopWatching     context.CancelFunc
 
 	// Guarded by the client's mu.
@@ -75,17 +76,32 @@ func (j *jobCall) do(ctx context.Context) error {
 	if err := j.lookUp(ctx); err != nil {
 		return err
 	}
+	if c.o.Copy != nil {
+		return j.campaignInDirectMode(ctx)
+	}
+	return j.whileDue(ctx, func(ctx context.Context) error {
+		if j.awaitRoom(ctx); ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		leave, err := c.takeTurn(ctx, j.Scope)
+		if err != nil {
+			return err
+		}
+		defer leave()
+		return j.campaign(ctx)
+	})
+}
+
+// whileDue calls wait with a context that ends when the key must no longer run.
+func (j *jobCall) whileDue(ctx context.Context, wait func(context.Context) error) error {
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
 	waiting, stopWaiting := context.WithCancelCause(ctx)
 	defer stopWaiting(nil)
-	watching, stopWatching := context.WithCancel(waiting)
-	j.stopWaiting, j.stopWatching = stopWaiting, stopWatching
-	watcher.Go(func() { j.watch(watching) })
-	if j.awaitRoom(waiting); waiting.Err() != nil {
-		return context.Cause(waiting)
-	}
-	return j.campaign(waiting)
+	j.watching, j.stopWatching = context.WithCancel(waiting)
+	j.stopWaiting = stopWaiting
+	watcher.Go(func() { j.watch(j.watching) })
+	return wait(waiting)
 }
 
 // awaitPeriod derives the key from the clock, and waits if the period has not quite begun. It returns false if ctx ends first.
@@ -100,11 +116,6 @@ func (j *jobCall) awaitPeriod(ctx context.Context) bool {
 // campaign returns when the key has run or ctx has ended.
 func (j *jobCall) campaign(ctx context.Context) error {
 	c := j.client
-	leave, err := c.takeTurn(ctx, j.Scope)
-	if err != nil {
-		return err
-	}
-	defer leave()
 	r := c.newRun(ctx, nil)
 	r.job, r.f = j, func(ctx context.Context, t Token) error { return j.lead(ctx, r, t) }
 	defer r.cancel(nil)

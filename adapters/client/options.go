@@ -19,6 +19,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/lease"
+	"github.com/omnirelay/leadership/internal/direct/copylink"
 )
 
 // MaxEndpoints is the maximum length of [Options.Endpoints].
@@ -66,10 +67,11 @@ type Options struct {
 	// Weight is this member's relative share when scopes are balanced. The default is 1.
 	Weight uint32
 	// TTL is the length of the session's lease, from [core.MinTTL] to [core.MaxTTL]. It bounds how long the scopes
-	// of a dead leader wait for a successor. The default is [core.DefaultTTL].
+	// of a dead leader wait for a successor. The default is [core.DefaultTTL]. In direct mode it is 4 s, and
+	// [core.DirectJobTTL] for jobs.
 	TTL time.Duration
 	// RaiseTTL makes TTL a minimum. If the first node that answers needs a longer TTL for a healthy leader to outlast
-	// the loss of a node, the client uses that one. Margin does not change.
+	// the loss of a node, the client uses that one. In direct mode, jobs use their default. Margin does not change.
 	RaiseTTL bool
 	// Margin is how long before the end of the lease the contexts of [Client.Run] end, so that work in progress
 	// can stop in time. It must be less than half the TTL. The default is TTL/10.
@@ -111,6 +113,8 @@ type Options struct {
 	AfterClose func()
 	// Clock measures leases. The default is the machine's clock.
 	Clock clock.Source
+	// Copy is set by the Open functions of direct mode. Leave it nil.
+	Copy copylink.Copy
 }
 
 // What Options.Labels are when they are left out.

@@ -25,7 +25,11 @@ func (c *Client) noSession() string {
 	return "the cluster has not opened a session yet; its nodes may lack a majority"
 }
 
-const noAnswer = "no node has answered yet"
+const (
+	noAnswer      = "no node has answered yet"
+	storeUnusable = "the store cannot be used now"
+	noLeaderYet   = "no leader has been elected yet"
+)
 
 // Obstacle is the reason why this process does not lead a scope.
 type Obstacle string
@@ -65,16 +69,31 @@ func (w Waiting) needsPolling() bool { return w.Detail != noAnswer }
 
 // Waiting returns one entry for each [Scope] of a running [Client.Run] that matches nothing that this process
 // leads. The list is refreshed about once a second.
-func (c *Client) Waiting() []Waiting {
+func (c *Client) Waiting() (all []Waiting) {
+	for _, inner := range c.inners() {
+		all = append(all, inner.Waiting()...)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return slices.Clone(c.waiting)
+	return slices.AppendSeq(slices.Concat(c.waiting, all), maps.Values(c.jobs.standingBy))
 }
 
 // Explain asks the cluster why this process does not lead the scope with the given id. Unlike [Client.Waiting], it
 // returns a current answer, and reports [Led] only if a majority of the nodes confirms it before ctx ends.
 func (c *Client) Explain(ctx context.Context, scope string) Waiting {
-	w, l := c.obstacleHere(&logpb.Selector{Id: scope})
+	sel := &logpb.Selector{Id: scope}
+	for _, inner := range c.inners() {
+		if slices.ContainsFunc(inner.unled(), func(s *logpb.Selector) bool { return s.GetId() == scope }) {
+			return inner.Explain(ctx, scope)
+		}
+	}
+	c.mu.Lock()
+	sessionless := c.o.Copy != nil && !c.started
+	c.mu.Unlock()
+	if sessionless {
+		return c.obstacleWithoutSession(ctx, scope, true)
+	}
+	w, l := c.obstacleHere(sel)
 	if l == nil {
 		return w
 	}
@@ -96,7 +115,7 @@ func (c *Client) explain() {
 			return
 		case <-tick.C:
 		}
-		before, now := c.Waiting(), []Waiting(nil)
+		var now []Waiting
 		unled, still := c.unled(), map[string]answer{}
 		ctx, cancel := context.WithTimeout(c.ctx, explainEvery)
 		for _, sel := range unled {
@@ -115,6 +134,7 @@ func (c *Client) explain() {
 		led = still
 		cancel()
 		c.mu.Lock()
+		before := c.waiting
 		c.waiting = now
 		c.mu.Unlock()
 		for _, w := range now {
@@ -182,7 +202,7 @@ func (c *Client) obstacleHere(sel *logpb.Selector) (Waiting, *link) {
 	case isLimit(trouble):
 		return Waiting{Scope: scope, Obstacle: Limited, Detail: status.Convert(trouble).Message()}, nil
 	case l == nil && c.o.Cluster == core.DirectCluster:
-		return Waiting{Scope: scope, Obstacle: Unreachable, Detail: "the store cannot be used now"}, nil
+		return Waiting{Scope: scope, Obstacle: Unreachable, Detail: storeUnusable}, nil
 	case l == nil && trouble != nil:
 		return Waiting{Scope: scope, Obstacle: Unreachable, Detail: "no node serves this process: " + status.Convert(trouble).Message()}, nil
 	case l == nil:
@@ -254,7 +274,7 @@ func (c *Client) nameObstacle(ctx context.Context, l *link, s *controlpb.Scope, 
 	if cordon := c.ownCordon(ctx, l, self); cordon != "" {
 		return Waiting{Scope: s.GetId(), Obstacle: Cordoned, Detail: cordon + ", so it cannot be elected"}
 	}
-	return Waiting{Scope: s.GetId(), Obstacle: Vacant, Detail: "no leader has been elected yet"}
+	return Waiting{Scope: s.GetId(), Obstacle: Vacant, Detail: noLeaderYet}
 }
 
 // ownCordon describes the cordon of this process or of its zone. It returns an empty string if there is none, or if the

@@ -35,7 +35,7 @@ func (o *Options) newExitKey() witness.Key {
 // linkWitness entrusts the client's sessions to the witness. mu is held.
 func (c *Client) linkWitness() {
 	key := c.witness.key
-	if key == "" {
+	if key == "" || c.witness.end != nil {
 		return
 	}
 	ctx, cancel := context.WithCancel(c.ctx)

@@ -40,6 +40,7 @@ Between the restarts of nodes, use --nodes, so that a failed job or a scope with
 func (a *asker) health(ctx context.Context) error {
 	views := a.survey(ctx, a.timeout)
 	verdict := a.advisor().Judge(views, time.Now())
+	verdict.Notes = append(verdict.Notes, a.upgradeNote()...)
 	show := a.printHealth
 	if !a.forPrograms() {
 		show = a.showHealth

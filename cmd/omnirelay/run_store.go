@@ -26,7 +26,7 @@ func (r *runCommand) standInStore(cmd *cobra.Command, url string, note func(text
 	if !r.verbose {
 		options.Logger = slog.New(noteHandler{slog.DiscardHandler, note, (&runNotes{out: cmd.ErrOrStderr()}).print})
 	}
-	return r.plan.OpenStore(cmd.Context(), func(ctx context.Context) (*direct.Copy, error) { return s.Start(ctx, options) })
+	return r.plan.OpenStore(cmd.Context(), options, s.Start)
 }
 
 // noteHandler turns what a copy logs about its store into notes. Errors are printed even with --quiet.

@@ -99,5 +99,5 @@ SCHEMA_runtime to the application's user. This command needs no database. See do
 	cmd.Flags().StringVar(&schema, "schema", postgres.DefaultSchema, "schema of the registry, as in the URL's parameter leadership_schema")
 	cmd.Flags().IntVar(&from, "from", 0, "schema version that is already installed (default: none)")
 	cmd.Flags().BoolVar(&roles, "roles", false, "first create the schema's roles, which needs an administrator")
-	return newGroup("store", "Prepare a database for direct mode, which needs no cluster", cmd)
+	return newGroup("store", "Prepare or upgrade a registry in direct mode, which needs no cluster", cmd, upgradeStoreVerb.command())
 }

@@ -53,6 +53,8 @@ type Member struct {
 	cfg MemberConfig
 	rng *rand.Rand
 	now core.Time
+	// pace is the TTL before RaiseTTL. The pauses between sessions follow it.
+	pace time.Duration
 
 	state      sessionState
 	session    core.SessionID
@@ -186,7 +188,7 @@ func NewMember(cfg MemberConfig, now core.Time) (*Member, error) {
 		return nil, core.Invalid("renewalLead", "%v; want less than the lease of %v", cfg.RenewalLead, cfg.Epsilon.Shrink(cfg.TTL))
 	}
 	return &Member{
-		cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 0x6d656d626572)), now: now, dueAt: now,
+		cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 0x6d656d626572)), now: now, pace: cfg.TTL, dueAt: now,
 		keepaliveAt: core.Never, givenUp: map[string]uint64{}, rests: map[string]bool{}, told: map[string]bool{}, preparing: map[string]uint64{},
 		prepared: map[string]bool{},
 	}, nil

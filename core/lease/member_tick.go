@@ -177,8 +177,8 @@ func (m *Member) noticeLapse() {
 // backoff returns the pause after a lost session; see MemberConfig.Backoff.
 func (m *Member) backoff() time.Duration {
 	pause := m.cfg.Backoff
-	if m.lostBefore && m.now.Sub(m.openedAt) < 10*m.cfg.TTL {
-		pause = max(pause, m.cfg.TTL-time.Duration(m.rng.Int64N(int64(m.cfg.TTL/2))))
+	if m.lostBefore && m.now.Sub(m.openedAt) < 10*m.pace {
+		pause = max(pause, m.pace-time.Duration(m.rng.Int64N(int64(m.pace/2))))
 	}
 	m.lostBefore = true
 	return pause

@@ -34,6 +34,9 @@ type Config struct {
 	// the store with others, and has no disk. It needs Store, the ClusterID [store.DirectCluster], and a random ID as its
 	// only voter.
 	DirectTTL time.Duration
+	// BootID is the same for replicas in direct mode only if they read the same clock, as the processes of one host do
+	// until it restarts. It has at most 16 letters and digits, and may be empty.
+	BootID string
 	// Seed is the source of this replica's randomness: when it campaigns, the ids it mints.
 	// Two replicas, or two lives of one, must not share a seed.
 	Seed uint64

@@ -3876,7 +3876,9 @@ type JumpFence struct {
 	// it, the command has no effect, since several nodes may ask for the same jump.
 	Above uint64 `protobuf:"varint,2,opt,name=above,proto3" json:"above,omitempty"`
 	// The longest TTL of any session that may have been lost from the log.
-	LongestTtlNs  int64 `protobuf:"varint,3,opt,name=longest_ttl_ns,json=longestTtlNs,proto3" json:"longest_ttl_ns,omitempty"`
+	LongestTtlNs int64 `protobuf:"varint,3,opt,name=longest_ttl_ns,json=longestTtlNs,proto3" json:"longest_ttl_ns,omitempty"`
+	// Suspends the sessions instead of ending them. Only direct mode sets it. Since version 6.
+	Suspend       bool `protobuf:"varint,4,opt,name=suspend,proto3" json:"suspend,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3930,6 +3932,13 @@ func (x *JumpFence) GetLongestTtlNs() int64 {
 		return x.LongestTtlNs
 	}
 	return 0
+}
+
+func (x *JumpFence) GetSuspend() bool {
+	if x != nil {
+		return x.Suspend
+	}
+	return false
 }
 
 // Read has no effect except to use up a place in the log.
@@ -5087,8 +5096,10 @@ type Session struct {
 	// When the session was opened, or last responded again after it was noted silent, in Unix nanoseconds by the wall clock
 	// of the registrar. Without it scopes would follow a flapping zone. Since version 5.
 	ResponsiveSinceNs int64 `protobuf:"varint,17,opt,name=responsive_since_ns,json=responsiveSinceNs,proto3" json:"responsive_since_ns,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// The last revision before the jump that suspended the session; 0: it is not suspended. Since version 6.
+	SuspendedAt   uint64 `protobuf:"varint,18,opt,name=suspended_at,json=suspendedAt,proto3" json:"suspended_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Session) Reset() {
@@ -5236,6 +5247,13 @@ func (x *Session) GetProcess() string {
 func (x *Session) GetResponsiveSinceNs() int64 {
 	if x != nil {
 		return x.ResponsiveSinceNs
+	}
+	return 0
+}
+
+func (x *Session) GetSuspendedAt() uint64 {
+	if x != nil {
+		return x.SuspendedAt
 	}
 	return 0
 }
@@ -7485,11 +7503,12 @@ const file_log_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
 	"\x02by\x18\x02 \x01(\v2!.omnirelay.leadership.log.v1.NodeR\x02by\"\x1f\n" +
 	"\rMoveRegistrar\x12\x0e\n" +
-	"\x02to\x18\x01 \x01(\tR\x02to\"W\n" +
+	"\x02to\x18\x01 \x01(\tR\x02to\"q\n" +
 	"\tJumpFence\x12\x0e\n" +
 	"\x02to\x18\x01 \x01(\x04R\x02to\x12\x14\n" +
 	"\x05above\x18\x02 \x01(\x04R\x05above\x12$\n" +
-	"\x0elongest_ttl_ns\x18\x03 \x01(\x03R\flongestTtlNs\"\x06\n" +
+	"\x0elongest_ttl_ns\x18\x03 \x01(\x03R\flongestTtlNs\x12\x18\n" +
+	"\asuspend\x18\x04 \x01(\bR\asuspend\"\x06\n" +
 	"\x04Read\"\xc1\x02\n" +
 	"\x06Result\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
@@ -7641,7 +7660,7 @@ const file_log_proto_rawDesc = "" +
 	"\x0eRESULT_RUNNING\x10\x01\x12\x14\n" +
 	"\x10RESULT_SUCCEEDED\x10\x02\x12\x11\n" +
 	"\rRESULT_FAILED\x10\x03\x12\x16\n" +
-	"\x12RESULT_INTERRUPTED\x10\x04\"\xda\x04\n" +
+	"\x12RESULT_INTERRUPTED\x10\x04\"\xfd\x04\n" +
 	"\aSession\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\tmember_id\x18\x02 \x01(\tR\bmemberId\x12H\n" +
@@ -7661,7 +7680,8 @@ const file_log_proto_rawDesc = "" +
 	"\aaddress\x18\x0e \x01(\tR\aaddress\x12\x1a\n" +
 	"\brenewals\x18\x0f \x01(\x04R\brenewals\x12\x18\n" +
 	"\aprocess\x18\x10 \x01(\tR\aprocess\x12.\n" +
-	"\x13responsive_since_ns\x18\x11 \x01(\x03R\x11responsiveSinceNs\x1a9\n" +
+	"\x13responsive_since_ns\x18\x11 \x01(\x03R\x11responsiveSinceNs\x12!\n" +
+	"\fsuspended_at\x18\x12 \x01(\x04R\vsuspendedAt\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb5\x05\n" +

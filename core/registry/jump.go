@@ -45,10 +45,14 @@ func (g *Registry) jumpFence(c *logpb.JumpFence) {
 	if g.JumpedOver(c.Above) {
 		return // another node asked for the same jump
 	}
+	kept := g.state.Revision - 1
 	g.jump(max(c.To, c.Above+1, g.HighestGiven()+1))
-	if g.follows(jumpWaitsForLiveLeases) {
+	switch {
+	case c.Suspend:
+		g.suspendAll(kept, c.LongestTtlNs)
+	case g.follows(jumpWaitsForLiveLeases):
 		g.endAll(c.LongestTtlNs)
-	} else {
+	default:
 		g.endAll(max(c.LongestTtlNs, g.state.LongestTtlNs))
 	}
 }

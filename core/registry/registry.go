@@ -10,7 +10,7 @@ import (
 )
 
 // ProtocolVersion is the newest command schema this build understands.
-const ProtocolVersion uint32 = 5
+const ProtocolVersion uint32 = 6
 
 // Registry is the state machine that the log feeds: sessions, scopes, their leaders, and all
 // numbers that must be unique. Registries that applied the same entries are equal in every field.
@@ -457,6 +457,8 @@ type SessionStatus struct {
 	Address  string // see [core.Token]
 	// CordonedBy is the member, MEMBER/PROCESS or KEY=VALUE whose cordon applies to the session; empty if none does.
 	CordonedBy string
+	// SuspendedAt is the last revision before the jump that suspended the session; 0 if it is not suspended.
+	SuspendedAt uint64
 }
 
 // Session describes a live session.
@@ -470,7 +472,7 @@ func (g *Registry) Session(id core.SessionID) (SessionStatus, bool) {
 		ID: s.id(), MemberID: s.MemberId, Labels: s.Labels, Weight: s.Weight, TTL: time.Duration(s.TtlNs), Noted: s.Noted, NotedAge: time.Duration(s.NotedAgeNs),
 		Stands: s.Stands, Led: len(s.leads), Insisted: s.insisted > 0, Cordoned: cordon != "",
 		Draining: g.draining(s), Ineligible: g.Observation(s.MemberId).Ineligible(), OpenedAt: s.OpenedAt,
-		Renewals: s.Renewals, Process: s.name, Address: s.Address, CordonedBy: cordon,
+		Renewals: s.Renewals, Process: s.name, Address: s.Address, CordonedBy: cordon, SuspendedAt: s.SuspendedAt,
 	}, true
 }
 

@@ -77,5 +77,14 @@ const (
 	explainedElections rule = version5
 )
 
+// version6 is the protocol of release 0.5.
+const version6 = 6
+
+// The rules of protocol 6.
+const (
+	// suspendingJumps lets a jump suspend the sessions instead of ending them.
+	suspendingJumps rule = version6
+)
+
 // follows reports whether a rule is active.
 func (g *Registry) follows(r rule) bool { return g.state.RulesVersion >= uint32(r) }

@@ -351,7 +351,7 @@ func (g *Registry) decide(s *session, k *logpb.KeeperDecision) {
 		if s.Noted {
 			g.restartStability(s)
 		}
-		s.Noted, s.NotedAgeNs, s.NotedAt = false, 0, 0
+		s.Noted, s.NotedAgeNs, s.NotedAt, s.SuspendedAt = false, 0, 0, 0
 		g.outcome.Sessions = append(g.outcome.Sessions, s.id())
 	case logpb.KeeperDecision_KIND_EXPIRE:
 		g.endSession(s, core.EventExpired, core.ReasonExpired)

@@ -29,6 +29,8 @@ var CommandVersion = func(c *logpb.Command) uint32 {
 	switch {
 	case c.GetActivateVersion() != nil:
 		return max(c.GetActivateVersion().Version, version4)
+	case c.GetJumpFence().GetSuspend():
+		return version6
 	case c.GetAnnouncePeriod() != nil, c.GetEditJob() != nil, c.GetBeginRun().GetMaxAttempts() > 0, hasKeyDetails(c.GetBeginRun()):
 		return version5
 	case c.GetKeeper().GetRenewals() != 0, namesProcess(c), places(c):

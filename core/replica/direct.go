@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"time"
+
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 )
@@ -33,15 +35,26 @@ func (r *Replica) refuseDirect(c *logpb.Command) error {
 	case *logpb.Command_AddNode, *logpb.Command_RemoveNode, *logpb.Command_ReplaceNode, *logpb.Command_MoveRegistrar, *logpb.Command_WriteLease:
 		return core.Refuse(core.CodeUnsupported, "this needs a cluster of nodes, and the registry is in direct mode")
 	case *logpb.Command_OpenSession:
-		g := r.env.Registry
-		if ttl := r.env.Config.DirectTTL; k.OpenSession.TtlNs > int64(ttl) || k.OpenSession.TtlNs < int64(core.MinDirectTTL) {
-			return core.Invalid("ttl", "want %v to this copy's TTL of %v", core.MinDirectTTL, ttl)
+		return r.refuseSession(c, time.Duration(k.OpenSession.TtlNs))
+	}
+	return nil
+}
+
+func (r *Replica) refuseSession(c *logpb.Command, ttl time.Duration) error {
+	g, own := r.env.Registry, r.env.Config.DirectTTL
+	job := ttl == core.DirectJobTTL && g.KeepsLeases()
+	if !job && (ttl > own || ttl < core.MinDirectTTL) {
+		return core.Invalid("ttl", "want %v to this copy's TTL of %v", core.MinDirectTTL, own)
+	}
+	sessions := 0
+	for _, s := range g.State().Sessions {
+		if core.IsJobLease(time.Duration(s.TtlNs)) == job {
+			sessions++
 		}
-		_, replaces := g.Session(core.SessionID(k.OpenSession.Replaces))
-		if sessions, _, _ := g.Count(); sessions >= core.MaxDirectSessions && !replaces && g.Replied(c) == nil {
-			return core.OverLimit("sessions", "%d copies use this registry, which is the limit of direct mode; "+
-				"stop one, use another schema or prefix, or move to a cluster of nodes", sessions)
-		}
+	}
+	if _, replaces := g.Session(core.SessionID(c.GetOpenSession().Replaces)); sessions >= core.MaxDirectSessions && !replaces && g.Replied(c) == nil {
+		return core.OverLimit("sessions", "%d copies use this registry, which is the limit of direct mode; "+
+			"stop one, use another schema or prefix, or move to a cluster of nodes", sessions)
 	}
 	return nil
 }

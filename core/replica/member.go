@@ -203,6 +203,9 @@ func (a *attachments) caughtUp() {
 
 func (r *Replica) sendView(id core.SessionID, at *attachment) {
 	v, known := r.env.Registry.View(id, at.position)
+	if r.direct != nil && r.direct.Forfeited(id) {
+		v = &core.View{Session: id, Revision: r.env.Registry.Revision()}
+	}
 	if !known || v == nil || at.awaits && v.Live || at.ended && !v.Live {
 		return
 	}

@@ -125,6 +125,9 @@ func (r *Replica) prepare(c *logpb.Command) error {
 	if c.CorrelationId == "" {
 		c.CorrelationId = r.env.MintID()
 	}
+	if a := c.GetActivateVersion(); a != nil && r.direct != nil && a.Version <= r.env.Config.MaxVersion {
+		return nil // an operator's upgrade: copies never activate a version by themselves
+	}
 	return cmp.Or(registry.ValidateCommand(c), r.refuseDirect(c), r.nodesFixed(c), r.env.Registry.Gate(r.env.Registry.Compatible(c)))
 }
 

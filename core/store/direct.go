@@ -33,6 +33,9 @@ type Renew struct {
 	// DropSessions and DropExits name the renewals and the exit keys to delete.
 	DropSessions []core.SessionID
 	DropExits    []string
+	// Hints replace those with the same names, and DropHints names others to delete.
+	Hints     []Cell
+	DropHints []string
 }
 
 // These cells sort right after the entries, so that one look reads both.
@@ -107,6 +110,7 @@ func (l *link) renew(r *Renew) (*Reply, error) {
 	for _, key := range r.DropExits {
 		change.Drop = append(change.Drop, [2]string{exitName(key), exitName(key) + "!"})
 	}
+	r.composeHints(change)
 	version, err := l.Change(change)
 	if version == 0 {
 		return &Reply{Status: Refused, Text: "another server answers"}, err
@@ -119,8 +123,9 @@ func (l *link) renew(r *Renew) (*Reply, error) {
 func (l *link) takeRenewals(r *Reply, cells []Cell) error {
 	r.Renewals = map[core.SessionID]Renewal{}
 	for from := renewalsBegin; ; {
-		for _, c := range cells {
-			if c.Name == renewalsLast {
+		for i, c := range cells {
+			if c.Name >= renewalsLast {
+				r.takeHints(cells[i:])
 				return nil
 			}
 			if err := r.takeRenewal(c); err != nil {

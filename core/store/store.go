@@ -241,6 +241,10 @@ type Reply struct {
 	// Renewals and Exits are complete if the fetch asked for them.
 	Renewals map[core.SessionID]Renewal
 	Exits    []string
+	// Hints come with the renewals, but may be incomplete.
+	Hints []Cell
+	// PollAfter is set by a caller that has no connection between its calls. It lengthens the pause until the next fetch.
+	PollAfter time.Duration
 
 	// Of Fetch, Publish and Trail: the number of the newest published audit record, 0: none.
 	Published uint64

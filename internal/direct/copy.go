@@ -39,8 +39,9 @@ const (
 type Options struct {
 	// Store is the kind of store: postgres, etcd or redis.
 	Store string
-	// Open opens the log. It is called once the other options are known to be valid.
-	Open func(context.Context) (*stores.Log, error)
+	// Open opens the log. It is called once the other options are known to be valid, and again for each call while the
+	// copy stands by.
+	Open func(context.Context, *slog.Logger) (*stores.Log, error)
 	// Member configures the SDK. A tool leaves MemberID empty.
 	Member client.Options
 	// Logger receives messages about the store. The default is Member.Logger.
@@ -67,15 +68,18 @@ type Copy struct {
 // Start returns once the copy has read the registry. ctx bounds only the start.
 func Start(ctx context.Context, o Options) (_ *Copy, err error) {
 	m := &o.Member
+	longJobs := m.TTL == 0 || m.RaiseTTL
 	m.TTL, m.Logger = cmp.Or(m.TTL, DefaultTTL), cmp.Or(m.Logger, slog.Default())
 	o.Logger = cmp.Or(o.Logger, m.Logger)
-	c := &Copy{logger: o.Logger, clock: m.Clock, store: newWatchedStore(o.Logger)}
+	c := &Copy{logger: o.Logger, clock: m.Clock}
 	c.life, c.end = context.WithCancelCause(context.Background())
 	id := core.NodeID(rand.Uint64() | 1)
+	c.store = newWatchedStore(newConnection(o.Open, func() { c.host.Deliver(log.Message{From: id, To: id, Written: &log.Written{}}) }), o.Logger)
+	m.Copy = link{c, longJobs}
 	c.host, err = host.NewDirect(host.Options{
 		Core: log.Config{
 			ID: id, Voters: []core.NodeID{id}, Name: "registry", ClusterID: store.DirectCluster, Store: true, DirectTTL: m.TTL,
-			Epsilon: m.ClockDrift, FormationWindow: time.Millisecond, SnapshotEntries: snapshotEntries,
+			Epsilon: m.ClockDrift, FormationWindow: time.Millisecond, SnapshotEntries: snapshotEntries, BootID: bootID(m.Clock),
 		},
 		Log: noDisk{}, Store: c.store, Clock: m.Clock,
 	})
@@ -86,18 +90,18 @@ func Start(ctx context.Context, o Options) (_ *Copy, err error) {
 	if err != nil {
 		return nil, store.Unfitf("%v", err)
 	}
-	if err := c.start(ctx, o, id); err != nil {
+	if err := c.start(ctx, o); err != nil {
 		_ = c.Client.Close() // it has no session yet
 		return nil, err
 	}
 	return c, nil
 }
 
-func (c *Copy) start(ctx context.Context, o Options, id core.NodeID) (err error) {
-	c.store.log, err = o.Open(ctx)
-	if err != nil {
+func (c *Copy) start(ctx context.Context, o Options) (err error) {
+	if _, err := c.store.conn.acquire(ctx, o.Logger); err != nil {
 		return err
 	}
+	c.store.conn.release()
 	if o.Existing {
 		if r := c.store.Do(ctx, &store.Call{Trail: &store.Trail{Limit: 1}}); r.Status != store.OK {
 			return errors.New(r.Text)
@@ -111,9 +115,6 @@ func (c *Copy) start(ctx context.Context, o Options, id core.NodeID) (err error)
 			c.logger.Error("this process no longer takes part in elections", "error", err)
 			c.end(err)
 		}
-	})
-	c.running.Go(func() {
-		c.store.log.Watch(c.life, func() { c.host.Deliver(log.Message{From: id, To: id, Written: &log.Written{}}) })
 	})
 	if err := c.awaitReady(ctx); err != nil {
 		return err
@@ -156,10 +157,7 @@ func (c *Copy) stop() error {
 	}
 	c.end(nil)
 	c.running.Wait()
-	if c.store.log == nil {
-		return nil
-	}
-	return c.store.log.Close()
+	return c.store.conn.close()
 }
 
 // noDisk is the disk of a copy, which keeps nothing.

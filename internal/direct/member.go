@@ -24,8 +24,8 @@ type Driver func(context.Context, stores.DirectOptions) (*stores.Log, error)
 // Open starts a copy for an application, and returns its client.
 func Open(ctx context.Context, kind string, driver Driver, url string, o client.Options) (*client.Client, error) {
 	o.MemberID, o.Logger = cmp.Or(o.MemberID, MemberID(os.Args[0])), cmp.Or(o.Logger, slog.Default())
-	c, err := Start(ctx, Options{Store: kind, Member: o, Open: func(ctx context.Context) (*stores.Log, error) {
-		return driver(ctx, stores.DirectOptions{URL: url, Logger: o.Logger})
+	c, err := Start(ctx, Options{Store: kind, Member: o, Open: func(ctx context.Context, logger *slog.Logger) (*stores.Log, error) {
+		return driver(ctx, stores.DirectOptions{URL: url, Logger: logger})
 	}})
 	if err != nil {
 		return nil, fmt.Errorf("cannot open the registry in %s: %w", kind, err)

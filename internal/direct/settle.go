@@ -14,7 +14,8 @@ import (
 
 // Settle waits out the leases that no running copy has ended, and reports whether it did so before ctx ended. Only a
 // copy that watches a session for a whole TTL can expire it. Without this wait, short-lived processes would take a
-// dead leader for alive forever. A member also waits for the elections after a jump, for the same reason.
+// dead leader for alive forever. A member also waits for the elections after a jump, for the same reason. The long
+// lease of a job is not waited out: it ends now if an earlier copy on this host saw it long enough ago.
 func (c *Copy) Settle(ctx context.Context) bool {
 	overdue, longest := c.overdue()
 	ctx, cancel := context.WithTimeout(ctx, longest+longest/2+time.Second)
@@ -40,7 +41,7 @@ func (c *Copy) Settle(ctx context.Context) bool {
 func (c *Copy) overdue() (numbers map[core.SessionID]uint64, longest time.Duration) {
 	numbers = map[core.SessionID]uint64{}
 	c.host.View(func(g *registry.Registry, _ replica.Status) {
-		longest = g.LongestLease()
+		longest = g.LongestServiceLease()
 		for _, s := range g.Sessions() {
 			if r := c.store.renewal(s.ID); wallclock.Now(c.clock).Sub(time.Unix(0, r.WallNs)) > s.TTL {
 				numbers[s.ID] = r.Number
@@ -52,10 +53,10 @@ func (c *Copy) overdue() (numbers map[core.SessionID]uint64, longest time.Durati
 
 // settled removes the sessions that have ended or were renewed, and reports whether nothing is left to wait for.
 func (c *Copy) settled(overdue map[core.SessionID]uint64) (is bool) {
-	c.host.View(func(g *registry.Registry, _ replica.Status) {
+	c.host.View(func(g *registry.Registry, status replica.Status) {
 		maps.DeleteFunc(overdue, func(id core.SessionID, number uint64) bool {
-			_, live := g.Session(id)
-			return !live || c.store.renewal(id).Number > number
+			s, live := g.Session(id)
+			return !live || core.IsJobLease(s.TTL) && !status.Busy || c.store.renewal(id).Number > number
 		})
 		is = len(overdue) == 0 && (g.Wait() == 0 || c.Client.MemberID() == "")
 	})

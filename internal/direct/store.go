@@ -6,14 +6,13 @@ import (
 	"log/slog"
 	"sync"
 
-	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/store"
 )
 
 // watchedStore passes calls to the store, and logs what their replies say about its health.
 type watchedStore struct {
-	log      *stores.Log
+	conn     *connection
 	logger   *slog.Logger
 	unusable chan error // holds the first reason why waiting cannot help
 
@@ -41,13 +40,13 @@ func (f *failures) count(text string) {
 	}
 }
 
-func newWatchedStore(logger *slog.Logger) *watchedStore {
-	return &watchedStore{logger: logger, unusable: make(chan error, 1)}
+func newWatchedStore(conn *connection, logger *slog.Logger) *watchedStore {
+	return &watchedStore{conn: conn, logger: logger, unusable: make(chan error, 1)}
 }
 
 // Do is part of host.Store.
 func (s *watchedStore) Do(ctx context.Context, c *store.Call) *store.Reply {
-	r := s.log.Do(ctx, c)
+	r := s.conn.Do(ctx, c)
 	if ctx.Err() == nil && (c.Fetch != nil || c.Append != nil || c.Renew != nil) {
 		s.note(c.Fetch != nil, r)
 	}
@@ -80,7 +79,7 @@ func (s *watchedStore) note(fetch bool, r *store.Reply) {
 	s.warned = trouble != ""
 	if fetch && problem == "" && r.Lead != nil {
 		if s.term != 0 && s.term != r.Lead.Term {
-			s.logger.Warn("the store restarted, failed over or lost writes; elections resume with higher fencing tokens once all leases have ended")
+			s.logger.Warn("the store restarted, failed over or lost writes; new elections wait until the leases that it may have lost have ended")
 		}
 		s.term, s.renewals = r.Lead.Term, r.Renewals
 	}

@@ -8,21 +8,29 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/internal/base/backoff"
 	"github.com/omnirelay/leadership/internal/direct"
 )
 
+// patientTimeout is the shortest --timeout with which a job takes a long lease. With a shorter one, the crash of one run
+// would keep the next starts of the same command line out.
+const patientTimeout = core.DirectJobTTL + core.DirectJobTTL/5
+
 // OpenStore makes this process a copy in direct mode. It waits for an unreachable store as it would for a cluster. The end
 // of ctx counts as SIGTERM.
-func (r *Run) OpenStore(ctx context.Context, start func(context.Context) (*direct.Copy, error)) (*client.Client, error) {
+func (r *Run) OpenStore(ctx context.Context, o direct.Options, start func(context.Context, direct.Options) (*direct.Copy, error)) (*client.Client, error) {
+	if r.limit() > 0 && r.limit() < patientTimeout {
+		o.Member.RaiseTTL = false
+	}
 	limited, began := ctx, time.Now()
 	if r.limit() > 0 {
 		var cancel context.CancelFunc
 		limited, cancel = context.WithTimeout(ctx, r.limit())
 		defer cancel()
 	}
-	c, err := r.awaitStore(limited, start)
+	c, err := r.awaitStore(limited, func(ctx context.Context) (*direct.Copy, error) { return start(ctx, o) })
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return nil, Signalled(syscall.SIGTERM)

@@ -72,7 +72,7 @@ func (l *Log) wantsAppend() bool {
 	if l.latest == nil || l.fetchedAt < l.appendFrom {
 		return false
 	}
-	return l.recovery != nil || len(l.decisions) > 0 || len(l.queue) > 0 && !l.trailLags()
+	return l.recovery != nil || l.turns.heldUntil == core.MinTime && (len(l.decisions) > 0 || len(l.queue) > 0 && !l.trailLags())
 }
 
 // appendCall returns the next entry. The store accepts it only right after the entry from which it was decided.
@@ -114,13 +114,13 @@ func (l *Log) appended(s *slot, r *store.Reply) {
 	l.appendFrom = l.env.Now
 	switch r.Status {
 	case store.OK:
-		l.conflicts = 0
+		l.conflicts, l.turns.own, l.turns.unsent = 0, turn{}, false
 	case store.Refused:
-		if l.conflicts > 0 { // the first refusal often means only that this copy had not fetched for a while
-			took := min(max(l.env.Now.Sub(s.began), time.Millisecond), maxConflictPause)
-			l.appendFrom = l.env.Now.Add(l.random(min(took<<min(l.conflicts, 8), maxConflictPause)))
-		}
 		l.conflicts++
+		took := min(max(l.env.Now.Sub(s.began), time.Millisecond), maxConflictPause)
+		if !l.askForTurn(took) && l.conflicts > 1 { // the first refusal often means only that this copy had not fetched for a while
+			l.appendFrom = l.env.Now.Add(l.random(min(took<<min(l.conflicts-1, 8), maxConflictPause)))
+		}
 	default:
 		if s.failures > 1 {
 			l.dropQueue()

@@ -38,9 +38,10 @@ func (l *Log) due(kind callKind) core.Time {
 	case l.slots[kind].id != 0:
 	case kind == callFetch:
 		at = l.nextFetch()
-	case kind == callTidy && usable:
+	case kind == callTidy && usable && !l.turns.unsent:
 		at = l.tidyAt
 	case kind == callAppend && l.wantsAppend(),
+		kind == callTidy && usable,
 		kind == callRenew && usable && l.keeper.wantsWrite(),
 		kind == callCheckpoint && usable && l.wantsCheckpoint():
 		at = l.env.Now

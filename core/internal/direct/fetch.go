@@ -23,7 +23,7 @@ type place struct {
 func (l *Log) pollInterval() time.Duration { return min(l.env.Registry.ShortestTTL()/4, time.Second) }
 
 func (l *Log) nextFetch() core.Time {
-	at := min(l.fetchAt, l.fetchedAt.Add(l.pollInterval()))
+	at := min(l.fetchAt, l.fetchedAt.Add(max(l.pollInterval(), l.pollAfter)))
 	if l.fetchedAt < l.appendFrom {
 		return min(at, l.appendFrom)
 	}
@@ -47,7 +47,7 @@ func (l *Log) fetched(s *slot, r *store.Reply) error {
 		}
 		return nil
 	}
-	l.fetchedAt, l.trouble = s.began, ""
+	l.fetchedAt, l.pollAfter, l.trouble = s.began, r.PollAfter, ""
 	if r.Lead.GetClosed() != "" {
 		l.suspend("the registry is closed: " + r.Lead.Closed)
 		return nil
@@ -68,8 +68,9 @@ func (l *Log) fetched(s *slot, r *store.Reply) error {
 		l.fetchAt = l.env.Now
 		return nil
 	}
-	l.latest = &store.Reply{Identity: r.Identity, Lead: r.Lead, Published: r.Published, Renewals: r.Renewals, Exits: r.Exits}
+	l.latest = &store.Reply{Identity: r.Identity, Lead: r.Lead, Published: r.Published, Renewals: r.Renewals, Exits: r.Exits, Hints: r.Hints}
 	if l.recovery != nil && l.recovery.complete(r) {
+		l.keeper.compareWith(l.recovery)
 		l.restored, l.recovery = l.recovery.registry, nil
 	}
 	l.unjudged = l.recovery == nil
@@ -111,14 +112,18 @@ func (l *Log) take(r *store.Reply) error {
 			return fmt.Errorf("the snapshot at entry %d of the store: %w", s.Index, err)
 		}
 		l.recoverFrom(g)
+		l.recovery.passed(s.Index, s.Chain)
 	}
 	for _, e := range r.Entries {
 		l.logBytes += len(e.Data)
 		if l.recovery == nil {
 			l.staged = append(l.staged, log.Entry{Index: e.Index, Term: e.Term, Data: e.Data})
-		} else if _, err := l.recovery.registry.Apply(e.Index, e.Term, e.Data); err != nil {
+			continue
+		}
+		if _, err := l.recovery.registry.Apply(e.Index, e.Term, e.Data); err != nil {
 			return fmt.Errorf("entry %d: %w", e.Index, err)
 		}
+		l.recovery.passed(e.Index, e.Chain)
 	}
 	return nil
 }

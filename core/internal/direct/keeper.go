@@ -22,11 +22,20 @@ type keeper struct {
 	acks      []lease.KeeperAck
 }
 
-// ownSession is a session whose member is attached to this copy. The numbers are those of the latest keepalive that has
-// reached each stage.
+// ownSession is a session whose member is attached to this copy.
 type ownSession struct {
-	conn                                        core.ConnID
-	received, writing, written, checking, acked uint64
+	conn core.ConnID
+	// The latest keepalive that has reached each stage.
+	received, writing, written, checking, acked keepalive
+	// See resume.go.
+	changedAt uint64 // the latest revision that may have changed the session
+	fate      fate
+}
+
+// keepalive is the number of a keepalive, and when this copy received it.
+type keepalive struct {
+	number uint64
+	at     core.Time
 }
 
 // watchedSession is what this copy has seen of a live session's renewals.
@@ -34,6 +43,8 @@ type watchedSession struct {
 	number  uint64    // 0: none
 	heardAt core.Time // when this copy first saw that number, so the keepalive was sent earlier
 	noted   bool      // the session was marked unresponsive at the previous fetch
+	renewed bool      // this copy has seen the number change
+	job     bool      // it has the long lease of a job
 }
 
 func newKeeper(env *log.Env) keeper {
@@ -47,11 +58,12 @@ func (l *Log) Renew(conn core.ConnID, k *core.Keepalive) {
 	}
 	o := l.keeper.own[k.Session]
 	if o == nil {
-		o = &ownSession{}
+		o = &ownSession{changedAt: l.env.Registry.Revision()}
 		l.keeper.own[k.Session] = o
+		l.keeper.noteSuccessor(conn, k.Session)
 	}
-	if k.Number > o.received {
-		o.conn, o.received = conn, k.Number
+	if k.Number > o.received.number {
+		o.conn, o.received = conn, keepalive{k.Number, l.env.Now}
 	}
 }
 
@@ -65,7 +77,7 @@ func (l *Log) TakeAcks() []lease.KeeperAck {
 // unwritten lists the sessions with a keepalive to write. A member that has not answered an eviction renews nothing,
 // so its session expires like that of a silent member.
 func (k *keeper) unwritten() []core.SessionID {
-	ids := core.SortedKeysWhere(k.own, func(o *ownSession) bool { return o.received > o.written })
+	ids := core.SortedKeysWhere(k.own, func(o *ownSession) bool { return o.received.number > o.written.number && o.fate == kept })
 	return slices.DeleteFunc(ids, func(id core.SessionID) bool {
 		s, _ := k.env.Registry.Session(id)
 		return s.Insisted
@@ -79,7 +91,7 @@ func (k *keeper) beginWrite() (renewals []store.Renewal) {
 	for _, id := range ids[:min(len(ids), maxCellsPerCall)] {
 		o := k.own[id]
 		o.writing = o.received
-		renewals = append(renewals, store.Renewal{Session: id, Number: o.writing, WallNs: k.env.Wall})
+		renewals = append(renewals, store.Renewal{Session: id, Number: o.writing.number, WallNs: k.env.Wall})
 	}
 	return renewals
 }
@@ -105,20 +117,27 @@ func (k *keeper) beginFetch() {
 func (k *keeper) excuse() { k.excusedAt = k.env.Now }
 
 // observe handles the renewals of a fetch, whose entries the registry must have applied. It returns the decisions for
-// the next entry, and when another fetch could lead to more.
-func (k *keeper) observe(began core.Time, renewals map[core.SessionID]store.Renewal) (decisions []*logpb.KeeperDecision, next core.Time) {
+// the next entry, and when another fetch could lead to more. jumpedAt and sightedAt say when this host first saw the
+// latest jump and a session's renewal.
+func (k *keeper) observe(
+	began, jumpedAt core.Time, renewals map[core.SessionID]store.Renewal, sightedAt func(core.SessionID) core.Time,
+) (decisions []*logpb.KeeperDecision, next core.Time) {
 	next = core.Never
 	watched := make(map[core.SessionID]*watchedSession, len(k.watched))
 	for _, s := range k.env.Registry.Sessions() {
 		w, number := k.watched[s.ID], renewals[s.ID].Number
 		revived := w != nil && w.noted && w.number != number
 		if w == nil || w.number != number {
-			w = &watchedSession{number: number, heardAt: k.env.Now}
+			w = &watchedSession{number: number, heardAt: k.env.Now, renewed: w != nil, job: core.IsJobLease(s.TTL)}
 		}
-		watched[s.ID], w.noted = w, s.Noted
+		watched[s.ID], w.noted, w.heardAt = w, s.Noted, min(w.heardAt, sightedAt(s.ID))
 		held := k.acknowledge(&s, number)
 		kind, at := k.nextDecision(&s, w)
-		if s.Noted && (revived || held) {
+		cancels := s.Noted && (revived || held)
+		if s.SuspendedAt != 0 { // every acknowledged renewal came before the jump, whatever the store holds now
+			cancels, at = k.resumes(&s), jumpedAt.Add(k.env.Config.Epsilon.Stretch(s.TTL))
+		}
+		if cancels {
 			kind, at = logpb.KeeperDecision_KIND_CANCEL, began
 		}
 		if at > began {
@@ -138,15 +157,15 @@ func (k *keeper) observe(began core.Time, renewals map[core.SessionID]store.Rene
 func (k *keeper) acknowledge(s *registry.SessionStatus, stored uint64) (held bool) {
 	o := k.own[s.ID]
 	switch {
-	case o == nil || o.checking == o.acked:
+	case o == nil || o.checking == o.acked || o.fate != kept:
 		return false
-	case stored < o.checking: // the read is stale, or the store has lost the renewal
+	case stored < o.checking.number: // the read is stale, or the store has lost the renewal
 		return false
 	case s.Noted:
 		return true
 	}
 	o.acked = o.checking
-	k.acks = append(k.acks, lease.KeeperAck{Ack: &core.Ack{Session: s.ID, Number: o.acked}, Home: k.env.Config.ID, Conn: o.conn})
+	k.acks = append(k.acks, lease.KeeperAck{Ack: &core.Ack{Session: s.ID, Number: o.acked.number}, Home: k.env.Config.ID, Conn: o.conn})
 	return false
 }
 
@@ -159,8 +178,9 @@ func (k *keeper) nextDecision(s *registry.SessionStatus, w *watchedSession) (log
 	return logpb.KeeperDecision_KIND_NOTE, min(expiry, max(w.heardAt, k.excusedAt).Add(core.NoteAfter(s.TTL)))
 }
 
-// ownsOldest reports whether no responsive session is older than this copy's.
+// ownsOldest reports whether no responsive session is older than this copy's. Jobs do not count, because it takes
+// too long to notice that one has died.
 func (k *keeper) ownsOldest() bool {
-	responsive := core.SortedKeysWhere(k.watched, func(w *watchedSession) bool { return !w.noted })
+	responsive := core.SortedKeysWhere(k.watched, func(w *watchedSession) bool { return !w.noted && !w.job })
 	return len(responsive) == 0 || k.own[responsive[0]] != nil
 }

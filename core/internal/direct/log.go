@@ -5,6 +5,8 @@ package direct
 
 import (
 	"errors"
+	"slices"
+	"time"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
@@ -22,12 +24,13 @@ type Log struct {
 	lastID uint64
 
 	// The result of the fetches; see fetch.go.
-	end       place        // the newest entry that was fetched
-	latest    *store.Reply // of the latest fetch, without entries and snapshot; nil unless it reached the end of the log
-	fetchedAt core.Time    // when the latest successful fetch began
-	fetchAt   core.Time    // when to fetch next
-	trouble   string       // why the log cannot be used; empty: it can
-	recovery  *recovery    // nil while the replica's registry follows the store
+	end       place         // the newest entry that was fetched
+	latest    *store.Reply  // of the latest fetch, without entries and snapshot; nil unless it reached the end of the log
+	fetchedAt core.Time     // when the latest successful fetch began
+	fetchAt   core.Time     // when to fetch next
+	pollAfter time.Duration // see [store.Reply]
+	trouble   string        // why the log cannot be used; empty: it can
+	recovery  *recovery     // nil while the replica's registry follows the store
 
 	// What the replica has yet to take.
 	restored *registry.Registry
@@ -38,6 +41,7 @@ type Log struct {
 	termSeenAt    core.Time
 	steward       bool
 	keeper        keeper
+	sighted       map[core.SessionID]bool // in this term, by this copy; see sighting.go
 	// A read is answered by a fetch that begins after it was requested.
 	readsWanted, readsAsked []uint64
 
@@ -47,6 +51,7 @@ type Log struct {
 	queued     map[string]bool // by request id
 	appendFrom core.Time       // the next append needs a fetch that began at or after this time
 	conflicts  int             // appends in a row that another copy overtook
+	turns      turns
 
 	tidyAt      core.Time // see tidy.go
 	logBytes    int       // of the entries fetched since the store last dropped any
@@ -58,7 +63,7 @@ type Log struct {
 func New(env *log.Env) *Log {
 	l := &Log{
 		env: env, recovery: &recovery{registry: registry.New(env.Config.MaxVersion)}, keeper: newKeeper(env), queued: map[string]bool{},
-		fetchAt: env.Now, fetchedAt: env.Now, appendFrom: env.Now, tidyAt: core.Never,
+		fetchAt: env.Now, fetchedAt: env.Now, appendFrom: env.Now, tidyAt: core.Never, turns: turns{heldUntil: core.MinTime},
 	}
 	for kind := range l.slots {
 		l.slots[kind].notBefore = env.Now
@@ -127,6 +132,7 @@ func (l *Log) Advance() (log.Progress, error) {
 func (l *Log) Applied(index uint64, out *registry.Outcome) ([]*core.Record, error) {
 	l.applied = index
 	l.dequeue(out.Commands)
+	l.keeper.noteChanges(out)
 	return out.Records, nil
 }
 
@@ -137,11 +143,14 @@ func (l *Log) Settled() (*log.Checkpoint, error) {
 	}
 	l.unjudged, l.readsAsked = false, nil
 	if term := l.latest.Lead.Term; term != l.term {
-		l.term, l.termSeenAt = term, l.env.Now
+		l.term, l.termSeenAt, l.sighted = term, l.env.Now, map[core.SessionID]bool{}
+		clear(l.keeper.watched) // the store may have lost later renewals than those that this copy has seen
 	}
-	decisions, next := l.keeper.observe(l.fetchedAt, l.latest.Renewals)
-	l.decisions = append(l.keeperCommands(decisions), l.exitCommands()...)
+	l.termSeenAt = min(l.termSeenAt, l.sightedAt(theJump))
+	decisions, next := l.keeper.observe(l.fetchedAt, l.termSeenAt, l.latest.Renewals, l.sightedAt)
+	l.decisions = slices.Concat(l.keeperCommands(decisions), l.exitCommands(), l.releaseCommands())
 	l.fetchAt = min(l.fetchAt, next)
+	l.yieldTurns()
 	// Every copy times the wait after a jump, so that a change of steward does not restart it.
 	l.steward = l.keeper.ownsOldest() || l.env.Registry.Wait() > 0
 	l.scheduleTidying()

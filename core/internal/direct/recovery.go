@@ -1,6 +1,8 @@
 package direct
 
 import (
+	"bytes"
+	"cmp"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
@@ -9,9 +11,11 @@ import (
 	"github.com/omnirelay/leadership/core/store"
 )
 
-// protocol is the version whose rules a registry in direct mode follows. Copies must never activate a later one by
+// protocol is the version at which a new registry starts. Copies must never raise the version of an existing one by
 // themselves: a copy of an earlier release may be absent now and start tomorrow.
-const protocol = 5
+const protocol = 6
+
+const jumpReason = "the store restarted, failed over or lost writes"
 
 // A jump passes the highest known number by a margin, which covers the lost numbers if the wall clock is behind the counter.
 const (
@@ -30,13 +34,16 @@ type recovery struct {
 	highest uint64 // fence, session id or revision
 	lease   time.Duration
 	term    uint64 // 0 if the log may have lost entries
+	version uint32 // 0 if there was no registry
+	end     place
+	whole   bool // the entries that were read again include end
 }
 
 // recoverFrom continues with g instead of the replica's registry.
 func (l *Log) recoverFrom(g *registry.Registry) {
 	if l.recovery == nil {
 		had := l.env.Registry
-		l.recovery = &recovery{highest: had.HighestGiven(), lease: had.LongestLease(), term: l.end.term}
+		l.recovery = &recovery{highest: had.HighestGiven(), lease: had.LongestServiceLease(), term: l.end.term, version: had.State().RulesVersion, end: l.end}
 	}
 	l.recovery.registry, l.steward = g, false
 	l.dropQueue()
@@ -45,7 +52,12 @@ func (l *Log) recoverFrom(g *registry.Registry) {
 // startOver reads the log again, because the store may have lost writes.
 func (l *Log) startOver() {
 	l.recoverFrom(registry.New(l.env.Config.MaxVersion))
-	l.recovery.term, l.end, l.fetchAt = 0, place{}, l.env.Now
+	l.recovery.term, l.recovery.whole, l.end, l.fetchAt = 0, false, place{}, l.env.Now
+}
+
+// passed notes an entry, or the last one of a snapshot, that was read again.
+func (c *recovery) passed(index uint64, chain []byte) {
+	c.whole = c.whole || index == c.end.index && bytes.Equal(chain, c.end.chain)
 }
 
 // complete reports whether the registry, which has every entry of the reply, can be used without a jump.
@@ -65,15 +77,17 @@ func (l *Log) jump() (commands []*logpb.Command, term uint64) {
 	if above > 0 { // otherwise no registry is known to have existed
 		jump.LongestTtlNs = int64(max(c.lease, cfg.DirectTTL))
 	}
-	if l.latest.Lead == nil {
+	if had := l.latest.Lead; had != nil {
+		// Only a new identity proves that the server which held the lost entries accepts no more.
+		jump.Suspend = had.Identity != l.latest.Identity && c.registry.KeepsLeases()
+	} else {
+		version := cmp.Or(c.version, min(protocol, cfg.MaxVersion))
 		commands = []*logpb.Command{
 			{Kind: &logpb.Command_Bootstrap{Bootstrap: &logpb.Bootstrap{ClusterId: cfg.ClusterID}}},
-			{Kind: &logpb.Command_ActivateVersion{ActivateVersion: &logpb.ActivateVersion{Version: protocol}}},
+			{Kind: &logpb.Command_ActivateVersion{ActivateVersion: &logpb.ActivateVersion{Version: version}}},
 		}
 	}
-	commands = append(commands, &logpb.Command{
-		Why: "the store restarted, failed over or lost writes", Kind: &logpb.Command_JumpFence{JumpFence: jump},
-	})
+	commands = append(commands, &logpb.Command{Why: jumpReason, Kind: &logpb.Command_JumpFence{JumpFence: jump}})
 	for _, command := range commands {
 		l.env.Own(command).Base = c.registry.Revision()
 	}

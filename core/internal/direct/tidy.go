@@ -9,7 +9,7 @@ import (
 	"github.com/omnirelay/leadership/core/store"
 )
 
-// This file publishes audit records, deletes the cells of ended sessions, and replaces old entries by a snapshot.
+// This file publishes audit records, writes and deletes hints, deletes the cells of ended sessions, and replaces old entries by a snapshot.
 
 const (
 	// tidyAfter is how long the copy that appended last waits before it tidies, so that it does not delay a handover.
@@ -33,13 +33,14 @@ func (l *Log) Busy() bool {
 		return false
 	}
 	calling := slices.ContainsFunc(l.slots[:], func(s slot) bool { return s.id != 0 })
-	return calling || l.tidyAt != core.Never
+	return calling || len(l.decisions) > 0 || l.tidyAt != core.Never
 }
 
 func (l *Log) scheduleTidying() {
-	leftovers := l.leftovers()
 	switch {
-	case len(l.unpublished())+len(leftovers.DropSessions)+len(leftovers.DropExits) == 0:
+	case len(l.newSightings()) > 0:
+		l.tidyAt = min(l.tidyAt, l.env.Now.Add(tidyAfter))
+	case len(l.unpublished()) == 0 && l.leftovers() == nil:
 		l.tidyAt = core.Never
 	case l.latest.Lead.Holder == uint64(l.env.Config.ID), l.trailLags(),
 		l.steward && len(l.keeper.own) == 0: // it may be waiting to exit
@@ -52,7 +53,15 @@ func (l *Log) scheduleTidying() {
 // tidyCall does one step. The fetch after it schedules the next.
 func (l *Log) tidyCall() store.Call {
 	l.tidyAt = core.Never
-	if r := l.leftovers(); len(r.DropSessions)+len(r.DropExits) > 0 {
+	hints := l.newSightings()
+	if l.turns.unsent {
+		hints, l.turns.unsent = append(hints, l.turns.own.hint()), false
+	}
+	if len(hints) > 0 {
+		l.noteWritten(hints)
+		return store.Call{Renew: &store.Renew{Identity: l.latest.Identity, Hints: hints}}
+	}
+	if r := l.leftovers(); r != nil {
 		return store.Call{Renew: r}
 	}
 	records := l.unpublished()
@@ -72,7 +81,7 @@ func (l *Log) unpublished() []*core.Record {
 // trailLags reports whether commands must wait, or the registry could forget records before they are published.
 func (l *Log) trailLags() bool { return len(l.unpublished()) > core.MaxHistory/4 }
 
-// leftovers returns the call that deletes the cells of ended sessions.
+// leftovers returns the call that deletes the cells of ended sessions and outdated hints, or nil if there are none.
 func (l *Log) leftovers() *store.Renew {
 	g, r := l.env.Registry, &store.Renew{Identity: l.latest.Identity}
 	for _, id := range core.SortedKeys(l.latest.Renewals) {
@@ -86,7 +95,24 @@ func (l *Log) leftovers() *store.Renew {
 			r.DropExits = append(r.DropExits, key)
 		}
 	}
+	for _, h := range l.latest.Hints {
+		if len(r.DropHints) < maxCellsPerCall && l.outdated(h) {
+			r.DropHints = append(r.DropHints, h.Name)
+		}
+	}
+	if len(r.DropSessions)+len(r.DropExits)+len(r.DropHints) == 0 {
+		return nil
+	}
 	return r
+}
+
+// outdated reports whether a hint is of no more use. One that this release does not know is kept.
+func (l *Log) outdated(h store.Cell) bool {
+	if s, ok := parseSighting(h); ok {
+		return !l.current(s)
+	}
+	t, ok := parseTurn(h)
+	return ok && l.served(t)
 }
 
 // keptEntries is how many entries a snapshot leaves in the log, for copies that are a little behind.

@@ -3,10 +3,10 @@
 package anystore
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync"
 
 	"github.com/redis/go-redis/v9/logging"
@@ -61,8 +61,8 @@ func (s *Store) OpenExisting(ctx context.Context) (*stores.Log, error) {
 
 // Start starts a copy on the store. It sets o.Store and o.Open.
 func (s *Store) Start(ctx context.Context, o direct.Options) (*direct.Copy, error) {
-	o.Store, o.Open = s.kind, func(ctx context.Context) (*stores.Log, error) {
-		return s.driver(ctx, stores.DirectOptions{URL: s.url, Logger: cmp.Or(o.Logger, o.Member.Logger), Existing: o.Existing})
+	o.Store, o.Open = s.kind, func(ctx context.Context, logger *slog.Logger) (*stores.Log, error) {
+		return s.driver(ctx, stores.DirectOptions{URL: s.url, Logger: logger, Existing: o.Existing})
 	}
 	c, err := direct.Start(ctx, o)
 	if err != nil {

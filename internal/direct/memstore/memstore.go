@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -31,6 +32,7 @@ type Store struct {
 	mu       sync.Mutex
 	cells    *store.Memory
 	starts   int
+	open     int // links
 	reach    Reach
 	changed  chan struct{} // closed when a reach changes
 	watchers map[chan struct{}]struct{}
@@ -86,7 +88,8 @@ func (s *Store) Link(roundTrip time.Duration) *Link { return &Link{store: s, rou
 func (l *Link) Set(r Reach) { l.store.set(&l.reach, r) }
 
 // Open opens the log of a registry in direct mode.
-func (l *Link) Open(ctx context.Context) (*stores.Log, error) {
+func (l *Link) Open(ctx context.Context, _ *slog.Logger) (*stores.Log, error) {
+	l.store.connect(1)
 	return stores.Open(ctx, l, store.DirectCluster)
 }
 
@@ -172,4 +175,17 @@ func (l *Link) Watch(ctx context.Context, changed func()) {
 }
 
 // Close is part of [stores.Cells]. The link can be opened again.
-func (*Link) Close() error { return nil }
+func (l *Link) Close() error {
+	l.store.connect(-1)
+	return nil
+}
+
+func (s *Store) connect(links int) (open int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.open += links
+	return s.open
+}
+
+// Connections returns how many links are open.
+func (s *Store) Connections() int { return s.connect(0) }

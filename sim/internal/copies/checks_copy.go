@@ -16,12 +16,14 @@ import (
 // observed is what the checks know about a copy. Times are in true time.
 type observed struct {
 	startedAt, witnessedAt int64
+	ackedAt                int64 // when the renewal was written that it acknowledged last
 
 	orderly  bool // it exited with its work done
 	abandons bool // it closed a member that had no session, so one may still be opened or await its expiry
 
 	fetched, applied *entry
-	bySnapshot       bool                      // it has read a snapshot since it last applied an entry
+	bySnapshot       bool // it has read a snapshot since it last applied an entry
+	snapshots        int
 	confirmed        map[core.SessionID]uint64 // the highest renewal that it may acknowledge
 	calls            int                       // in the current idle period
 
@@ -74,6 +76,7 @@ func (w *World) noteReply(c *appCopy, r *store.Reply) {
 		return
 	}
 	if r.Snapshot != nil {
+		c.seen.snapshots++
 		c.seen.fetched, c.seen.bySnapshot = w.history.entries[string(r.Snapshot.Chain)], true
 	}
 	if n := len(r.Entries); n > 0 {
@@ -109,7 +112,9 @@ func (w *World) checkAgreement(c *appCopy) {
 func sameState(a, b *logpb.State) bool {
 	newest := func(s *logpb.State) []*core.Record { return s.History[max(len(s.History)-1, 0):] }
 	return a.Revision == b.Revision && a.NextFence == b.NextFence && a.WaitNs == b.WaitNs && len(a.Jobs) == len(b.Jobs) &&
-		slices.EqualFunc(a.Sessions, b.Sessions, func(x, y *logpb.Session) bool { return x.Id == y.Id && x.Noted == y.Noted }) &&
+		slices.EqualFunc(a.Sessions, b.Sessions, func(x, y *logpb.Session) bool {
+			return x.Id == y.Id && x.Noted == y.Noted && x.SuspendedAt == y.SuspendedAt
+		}) &&
 		slices.EqualFunc(newest(a), newest(b), sameRecord)
 }
 

@@ -41,6 +41,9 @@ func (w *World) checkJump(v *server, p proposal, composedAt int64) {
 		}
 	}
 	w.hurtAll(w.Now)
+	if e.parent == nil || v.usable() || e.state.ActiveVersion == oldProtocol {
+		w.history.endedAt = w.Now
+	}
 
 	var wait time.Duration
 	if e.parent != nil || p.knew != nil {

@@ -2,6 +2,7 @@ package copies
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -14,8 +15,8 @@ import (
 	"github.com/omnirelay/leadership/sim/internal/transition"
 )
 
-// directProtocol is the version at which a registry in direct mode stays.
-const directProtocol = 5
+// A registry starts at directProtocol, unless a copy of the release with oldProtocol creates it.
+const oldProtocol, directProtocol = 5, 6
 
 // history holds every entry that any server has accepted. Lost writes make it a tree.
 type history struct {
@@ -23,6 +24,7 @@ type history struct {
 	proposals map[string]proposal // by chain
 	lostAt    int64               // until when writes were last lost; 0: never
 	forkedAt  int64               // the same, for losses that no new identity revealed
+	endedAt   int64               // when a jump last had the right to end all sessions
 }
 
 // entry is an accepted entry, with the registry after it.
@@ -115,9 +117,7 @@ func (w *World) follow(v *server, stored *store.Entry) {
 			w.failf(check.StoreRulesProperty, "", "entry %d is the first on %s, and is not a jump", e.Index, v.Identity)
 		}
 	}
-	if e.state.ActiveVersion != directProtocol {
-		w.failf(check.VersionGateProperty, "", "protocol %d is active after entry %d", e.state.ActiveVersion, e.Index)
-	}
+	w.checkProtocol(e, p, out)
 	if e.parent != nil {
 		step := transition.Step{Before: e.parent.state, After: e.state, Term: e.Term, WallNs: content.WallNs, Outcome: out, Fail: w.failf}
 		step.Check()
@@ -132,6 +132,21 @@ func (w *World) follow(v *server, stored *store.Entry) {
 	}
 	if len(e.sessions()) >= crowdSize {
 		w.probe("50 sessions")
+	}
+}
+
+// checkProtocol checks that only an operator changes the protocol, even if the store has lost the whole registry.
+func (w *World) checkProtocol(e *entry, p proposal, out *registry.Outcome) {
+	want := min(p.by.version, directProtocol)
+	if had := cmp.Or(e.parent, p.knew); had != nil {
+		want = had.state.ActiveVersion
+	}
+	if slices.ContainsFunc(out.Commands, func(c *logpb.Command) bool { return c.Actor == upgrader }) {
+		w.probe("upgraded")
+		want = directProtocol
+	}
+	if e.state.ActiveVersion != want {
+		w.failf(check.VersionGateProperty, "", "protocol %d is active after entry %d", e.state.ActiveVersion, e.Index)
 	}
 }
 

@@ -43,10 +43,24 @@ func (w *World) checkAck(c *appCopy, a *core.Ack) {
 	if a == nil {
 		return
 	}
+	c.seen.ackedAt = w.leases.writtenAt[*a]
 	w.detailf("%s acknowledges keepalive %d of session %d", c.Name, a.Number, a.Session)
 	if a.Number > c.seen.confirmed[a.Session] && w.leases.overlapTo != kernel.Never {
 		w.failf(check.ConfirmedRenewalProperty, "", "%s acknowledged keepalive %d of session %d, but has not read a usable log "+
 			"in which the session was responsive after that renewal was written", c.Name, a.Number, a.Session)
+	}
+}
+
+// checkView checks that a valid lease outlasts a restart of the store. A snapshot can hide that nothing was lost.
+func (w *World) checkView(c *appCopy, v *core.View) {
+	if v == nil || v.Live || v.Session != c.member.Session() || c.member.Until(c.now()) <= c.now() {
+		return
+	}
+	if c.seen.applied.session(v.Session) != nil {
+		w.probe("session forfeited")
+	}
+	if max(w.history.lostAt, w.history.endedAt) < c.seen.ackedAt && c.seen.snapshots == 0 {
+		w.failf(check.KeptSessionProperty, "", "%s lost session %d while its lease was valid, although the store has lost nothing", c.Name, v.Session)
 	}
 }
 
@@ -76,6 +90,9 @@ func (w *World) checkDecision(v *server, s *logpb.Session, kind logpb.KeeperDeci
 	switch kind {
 	case logpb.KeeperDecision_KIND_CANCEL:
 		w.probe("mark cancelled")
+		if s.SuspendedAt != 0 {
+			w.probe("session resumed")
+		}
 	case logpb.KeeperDecision_KIND_NOTE:
 		v.renewals[id] = renewal{r.latest, r.latest}
 		c := w.progress.byName[s.MemberId]
@@ -84,7 +101,11 @@ func (w *World) checkDecision(v *server, s *logpb.Session, kind logpb.KeeperDeci
 		}
 	case logpb.KeeperDecision_KIND_EXPIRE:
 		w.probe(ProbeExpiry)
-		if !s.Noted {
+		if age := w.since(v.end.jump.at); age < ttl {
+			w.failf(check.CountedSilenceProperty, "", "session %d expired %v after a jump, and has a TTL of %v", id, age, ttl)
+		} else if s.SuspendedAt != 0 {
+			w.probe("suspended session expired")
+		} else if !s.Noted {
 			w.failf(check.CountedSilenceProperty, "", "session %d expired without being marked unresponsive", id)
 		} else if age := w.since(w.leases.writtenAt[core.Ack{Session: id, Number: r.beforeMark}]); age < ttl {
 			w.failf(check.CountedSilenceProperty, "", "session %d expired %v after renewal %d, and has a TTL of %v", id, age, r.beforeMark, ttl)

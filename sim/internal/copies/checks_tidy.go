@@ -24,6 +24,9 @@ func (w *World) leftovers() (found []debt) {
 			found = append(found, debt{property: check.CatchUpProperty, what: "the cell " + cell.Name + " is left over"})
 		}
 	}
+	if len(v.end.sessions()) == 0 && v.end.state.WaitNs == 0 && w.mix.cutShort == 0 && len(v.cells("r/z/s-", "r/z/s.")) > 0 {
+		found = append(found, debt{property: check.CatchUpProperty, what: "a sighting is left over"})
+	}
 	if v.head.Published+1 < v.end.state.NextAuditSeq {
 		found = append(found, debt{property: check.CatchUpProperty, what: "audit records are unpublished", number: v.head.Published})
 	}

@@ -1,6 +1,7 @@
 package copies
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -43,6 +44,9 @@ type appCopy struct {
 	ttl  time.Duration
 	skew time.Duration
 
+	bootID  string
+	version uint32 // the newest protocol that it supports
+
 	replica *replica.Replica
 	app     Application   // nil for a tool
 	member  *lease.Member // nil until it is attached
@@ -67,10 +71,22 @@ func (w *World) startCopy(r role, begin func(*appCopy)) {
 	name := fmt.Sprintf("%s-%d", r, w.started)
 	rng := w.Source(name)
 	clock := kernel.NewClock(w.Now, core.Time(between(rng, 0, 1000*time.Hour)), pick[int64](rng, -maxDriftPPM, 0, maxDriftPPM))
+	bootID := ""
+	if chance(rng, w.mix.sharing) {
+		bootID = pick(rng, "east", "west")
+		clock = cmp.Or(w.hosts[bootID], clock)
+		w.hosts[bootID] = clock
+	}
 	c := &appCopy{
+		bootID: bootID, version: registry.ProtocolVersion,
 		Process: new(w.NewProcess(name, rng, clock)), w: w, role: r, id: core.NodeID(1 + rng.Uint64N(1<<62)), ttl: pick(rng, w.mix.ttls...),
 		skew: pick(rng, 0, w.mix.skew, between(rng, 0, w.mix.skew)), client: &store.Client{Cluster: store.DirectCluster},
 		onFormer: pick(rng, 0, 0, 0, 100, 100, 100, 20), seen: observed{startedAt: w.Now, confirmed: map[core.SessionID]uint64{}},
+	}
+	if chance(rng, w.mix.old) {
+		c.version = oldProtocol
+	} else if chance(rng, w.mix.newer) {
+		c.version++
 	}
 	if r != tool {
 		c.app, c.Process = w.options.Workload.Launch(*c.Process, c.ttl)
@@ -86,9 +102,7 @@ func (c *appCopy) run(begin func(*appCopy)) {
 	cfg := log.Config{
 		ID: c.id, Voters: []core.NodeID{c.id}, Name: c.Name, ClusterID: store.DirectCluster, Store: true, DirectTTL: c.ttl,
 		FormationWindow: ms, SnapshotEntries: c.w.mix.snapshotEntries, Seed: c.Rand.Uint64(), RebalanceInterval: c.w.options.Rebalance,
-	}
-	if chance(c.Rand, c.w.mix.newer) {
-		cfg.MaxVersion = registry.ProtocolVersion + 1
+		MaxVersion: c.version, BootID: c.bootID,
 	}
 	var err error
 	c.replica, err = replica.New(cfg, log.Boot{}, c.now())
@@ -96,7 +110,14 @@ func (c *appCopy) run(begin func(*appCopy)) {
 	drive := replica.NewDrive(c.replica, noDisk{}, c)
 	begin(c)
 	for {
-		must(drive.Turn())
+		err := drive.Turn()
+		if err != nil && c.version == oldProtocol && c.seen.fetched.state.ActiveVersion > oldProtocol {
+			c.w.probe("old copy refused")
+			c.w.mix.old = 0
+			c.w.After(0, c.w.rescale)
+			return
+		}
+		must(err)
 		c.w.checkAgreement(c)
 		c.deliver()
 		c.runApplication()
@@ -128,6 +149,7 @@ func (c *appCopy) deliver() {
 		}
 		for _, m := range e.Members {
 			c.w.checkAck(c, m.Message.Ack)
+			c.w.checkView(c, m.Message.View)
 			c.app.Step(m.Message)
 		}
 		for _, r := range e.Requests {

@@ -90,6 +90,25 @@ func (w *World) read() {
 	})
 }
 
+// upgrader is the actor of an upgrade.
+const upgrader = "upgrader"
+
+// upgrade first makes new copies run the current release, and then raises the protocol, which stops the old ones.
+func (w *World) upgrade() {
+	if w.mix.old > 0 {
+		w.mix.old = pick(w.rng, 0, 0, 50)
+		return
+	}
+	w.withAny(slices.DeleteFunc(w.services(), func(c *appCopy) bool { return c.version < directProtocol }), func(c *appCopy) {
+		c.after(0, func() {
+			c.request(&logpb.Command{
+				RequestId: fmt.Sprint("upgrade-", w.Now), Actor: upgrader, Base: c.replica.Registry().Revision(),
+				Kind: &logpb.Command_ActivateVersion{ActivateVersion: &logpb.ActivateVersion{Version: directProtocol}},
+			}, func(*core.Result) {})
+		})
+	})
+}
+
 // sendUnsupported sends a command that needs nodes, or opens a session that the copy's own jump would not wait for.
 func (w *World) sendUnsupported() {
 	w.withAny(w.copies, func(c *appCopy) {

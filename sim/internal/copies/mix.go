@@ -16,7 +16,9 @@ type mix struct {
 	notified  int // of the notifications, which arrive
 	cutShort  int // of the looks
 	newer     int // of the copies, which support a later protocol
+	old       int // of the copies, which support only oldProtocol
 	witnessed int // of the copies
+	sharing   int // of the copies, which run on one of two hosts and share its clock
 }
 
 func (m *mix) longestTTL() time.Duration { return slices.Max(m.ttls) }
@@ -39,6 +41,7 @@ func features() []feature {
 		{"deployment", 30, sec, 5 * sec, (*World).replaceService},
 		{"cron", 50, sec, 4 * sec, (*World).startJobs},
 		{"reads", 40, 100 * ms, sec, (*World).read},
+		{"upgrades", 30, 2 * sec, 6 * sec, (*World).upgrade},
 		{"unsupported commands", 10, 5 * sec, 10 * sec, (*World).sendUnsupported},
 
 		{"kills", 50, 2 * sec, 10 * sec, (*World).killCopy},
@@ -67,6 +70,7 @@ func (w *World) draw() {
 		snapshotEntries: pick[uint64](rng, 4, 16, 16, 256), latency: pick(rng, 300*time.Microsecond, ms, 4*ms),
 		skew:     pick(rng, 0, 0, 20*ms, 20*ms, ttls[0]/2, ttls[0]/2, ttls[0]/2, 10*time.Minute),
 		notified: pick(rng, 0, 70, 100, 100), cutShort: pick(rng, 0, 0, 30), newer: pick(rng, 0, 50, 100), witnessed: pick(rng, 0, 50, 100),
+		old: pick(rng, 0, 0, 0, 100), sharing: pick(rng, 0, 80, 100),
 	}
 	w.tracef("the seed draws %d services, TTLs %v, latency %v, wall skew %v, %d%% of notifications and a snapshot every %d entries",
 		w.mix.services, ttls, w.mix.latency, w.mix.skew, w.mix.notified, w.mix.snapshotEntries)

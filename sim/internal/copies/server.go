@@ -70,6 +70,8 @@ func (w *World) change(v *server, c *store.Change) uint64 {
 		w.Digest.Text(cell.Name)
 		if id, number, ok := parseRenewal(cell.Name); ok {
 			w.noteRenewal(v, id, number)
+		} else if strings.HasPrefix(cell.Name, "r/z/") {
+			w.probe("hint written")
 		} else if strings.HasPrefix(cell.Name, "e/") {
 			e := &store.Entry{}
 			must(proto.Unmarshal(cell.Value, e))

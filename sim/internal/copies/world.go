@@ -47,7 +47,8 @@ type World struct {
 	mix     mix
 	rng     *rand.Rand // of the workload and the faults
 
-	copies     []*appCopy // that are running
+	copies     []*appCopy               // that are running
+	hosts      map[string]*kernel.Clock // by boot id
 	started    int
 	wanted     int // services
 	nextToolAt int64
@@ -67,7 +68,7 @@ type World struct {
 // New returns the world that a seed draws.
 func New(o Options) *World {
 	w := &World{
-		options: o, result: Result{Probes: map[string]int{}},
+		options: o, result: Result{Probes: map[string]int{}}, hosts: map[string]*kernel.Clock{},
 		history: newHistory(), leases: newLeaseChecks(), fences: newFenceChecks(), progress: newProgressChecks(),
 	}
 	w.Loop = kernel.NewLoop(o.Seed, watcher{w})

@@ -1,0 +1,107 @@
+package direct
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/store"
+)
+
+// A copy that is far from the store loses every race for the end of the log while a near one is busy. It then asks for a
+// turn, and the others hold their appends back until it has appended, or for the time that it has asked for.
+
+const (
+	turnPrefix = "t-"
+	turnFormat = "%d %d %d %d %d"
+	// A copy asks after so many refusals in a row, if the first is at least askAfter ago.
+	askEvery = 3
+	askAfter = 250 * time.Millisecond
+	maxTurn  = 2 * time.Second
+	// A request that is older by the wall clocks was left by a copy that has died.
+	turnKeptFor = time.Minute
+)
+
+// turn is one copy's request.
+type turn struct {
+	copy   core.NodeID
+	since  uint64 // the index of its first request, which orders the requests
+	index  uint64 // of this request
+	lasts  time.Duration
+	wallNs int64
+}
+
+// turns is what a copy knows of the requests.
+type turns struct {
+	refusedAt core.Time // when the first of the latest refusals came
+	own       turn      // zero: this copy has not asked
+	unsent    bool
+	others    map[turn]core.Time // when each one ends
+	heldUntil core.Time          // this copy does not append before
+}
+
+func parseTurn(h store.Cell) (t turn, ok bool) {
+	_, err := fmt.Sscanf(string(h.Value), turnFormat, &t.copy, &t.since, &t.index, &t.lasts, &t.wallNs)
+	return t, err == nil && strings.HasPrefix(h.Name, turnPrefix)
+}
+
+func (t turn) hint() store.Cell {
+	return store.Cell{Name: fmt.Sprintf("%s%x", turnPrefix, uint64(t.copy)), Value: fmt.Appendf(nil, turnFormat, t.copy, t.since, t.index, t.lasts, t.wallNs)}
+}
+
+func (t turn) before(o turn) bool {
+	return cmp.Or(cmp.Compare(t.since, o.since), cmp.Compare(t.copy, o.copy)) < 0
+}
+
+// askForTurn follows a refused append that took some time. It reports whether this copy has asked, now or before.
+func (l *Log) askForTurn(took time.Duration) bool {
+	t := &l.turns
+	if l.conflicts == 1 {
+		t.refusedAt = l.env.Now
+	}
+	if l.recovery == nil && l.conflicts%askEvery == 0 && l.env.Now.Sub(t.refusedAt) >= askAfter {
+		// The others may see the request just after another doomed fetch has begun. Two rounds follow, of up to four trips.
+		t.own, t.unsent = turn{l.env.Config.ID, cmp.Or(t.own.since, l.end.index), l.end.index, min(8*took, maxTurn), l.env.Wall}, true
+	}
+	return t.own != turn{}
+}
+
+// served reports whether a request is of no more use.
+func (l *Log) served(t turn) bool {
+	if t.copy == l.env.Config.ID {
+		return l.turns.own == turn{}
+	}
+	return l.latest.Lead.Holder == uint64(t.copy) && l.end.index > t.index || time.Duration(l.env.Wall-t.wallNs) > turnKeptFor
+}
+
+// yieldTurns works out from a fetch how long this copy must let others append.
+func (l *Log) yieldTurns() {
+	t := &l.turns
+	if len(l.decisions)+len(l.queue) == 0 {
+		t.own, t.unsent, l.conflicts = turn{}, false, 0
+	}
+	had := t.others
+	t.others, t.heldUntil = nil, core.MinTime
+	for _, h := range l.latest.Hints {
+		o, ok := parseTurn(h)
+		if !ok || o.copy == l.env.Config.ID {
+			continue
+		}
+		ends, known := had[o]
+		switch {
+		case l.served(o):
+			ends = core.MinTime
+		case !known:
+			ends = l.env.Now.Add(min(o.lasts, maxTurn))
+		}
+		if t.others == nil {
+			t.others = map[turn]core.Time{}
+		}
+		if t.others[o] = ends; ends > l.env.Now && (t.own == turn{} || o.before(t.own)) {
+			t.heldUntil = max(t.heldUntil, ends)
+			l.fetchAt = min(l.fetchAt, ends, l.env.Now.Add(max(o.lasts/4, time.Millisecond))) // the store may send no notifications
+		}
+	}
+}

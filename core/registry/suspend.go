@@ -1,0 +1,60 @@
+package registry
+
+import (
+	"time"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/logpb"
+)
+
+// In direct mode a jump may suspend the sessions instead of ending them. A suspended session keeps its scopes and is
+// marked unresponsive, until its own copy cancels the mark or another copy expires it. docs/internals/direct.md says
+// when each is safe.
+
+// KeepsLeases reports whether a jump may suspend the sessions, and whether jobs may therefore have long leases.
+func (g *Registry) KeepsLeases() bool { return g.follows(suspendingJumps) }
+
+// LongestServiceLease is like [Registry.LongestLease], but leaves out the long leases of jobs in direct mode.
+func (g *Registry) LongestServiceLease() time.Duration {
+	longest := g.state.WaitNs
+	for _, s := range g.state.Sessions {
+		if !core.IsJobLease(time.Duration(s.TtlNs)) {
+			longest = max(longest, s.TtlNs)
+		}
+	}
+	return time.Duration(longest)
+}
+
+// suspendAll follows a jump from the revision kept. Elections wait for the leases that lost entries may have granted.
+func (g *Registry) suspendAll(kept uint64, longestTTL int64) {
+	g.state.WaitNs = max(int64(g.LongestServiceLease()), longestTTL)
+	g.state.Forming = true
+	g.state.Formation++
+	g.state.Changes = max(g.state.Changes, g.state.JumpedTo) // members may have seen views of lost entries
+	for _, id := range core.SortedKeys(g.sessions) {
+		g.suspend(g.sessions[id], kept)
+	}
+	g.fillVacancies()
+}
+
+func (g *Registry) suspend(s *session, kept uint64) {
+	g.editSession(s)
+	if s.SuspendedAt == 0 { // otherwise its copy may not have seen the earlier jump yet
+		s.SuspendedAt = kept
+	}
+	s.Noted, s.NotedAgeNs, s.NotedAt = true, 0, g.state.Revision
+	g.outcome.Notes = append(g.outcome.Notes, s.id())
+	g.touch(s)
+	// A lost entry may have replaced the leader of a fast scope while its lease was valid.
+	fast := core.SortedKeysWhere(s.leads, func(sc *scope) bool { return sc.Failover == logpb.ScopeSpec_FAILOVER_FAST })
+	for _, id := range fast {
+		sc := s.leads[id]
+		retiring := sc.retiring()
+		if g.vacate(sc, core.EventExpired, core.ReasonMoved); retiring {
+			g.remove(sc)
+		}
+	}
+	if len(fast) > 0 {
+		g.resetView(s)
+	}
+}
