@@ -183,5 +183,10 @@ func (s *Step) jump(c *logpb.JumpFence) {
 	for _, x := range b.Sessions {
 		longest = max(longest, x.TtlNs)
 	}
-	s.want(len(a.Sessions) == 0 && a.Forming && a.Formation != b.Formation && a.WaitNs >= longest, "", "does not wait for all leases to end")
+	left := 0
+	if c.Suspend {
+		left = len(b.Sessions)
+		s.want(!slices.ContainsFunc(a.Sessions, func(x *logpb.Session) bool { return !x.Noted || x.SuspendedAt == 0 }), "", "did not suspend every session")
+	}
+	s.want(len(a.Sessions) == left && a.Forming && a.Formation != b.Formation && a.WaitNs >= longest, "", "does not wait for all leases to end")
 }
