@@ -1,6 +1,6 @@
 //go:build setup
 
-// Package model_test checks the Promela model of the lease protocol with spin.
+// Package model_test checks the Promela models of the lease protocol with spin.
 package model_test
 
 import (
@@ -19,7 +19,7 @@ var logFlags = map[string]string{"raft": "-DRAFT", "store": "-DSTORE"}
 func TestInvariantsHoldOnBothLogs(t *testing.T) {
 	for log, flag := range logFlags {
 		t.Run(log, func(t *testing.T) {
-			if violated, report := verify(t, "-O1", flag); violated {
+			if violated, report := verify(t, model, "-O1", flag); violated {
 				t.Errorf("an invariant is violated; replay it with spin %s -run -bfs %s and spin %[1]s -t -p -g %[2]s\n%s", flag, model, report)
 			}
 		})
@@ -51,13 +51,13 @@ func TestHonestSilenceCanFail(t *testing.T) {
 
 func wantViolation(t *testing.T, log, rule, invariant string) {
 	t.Helper()
-	if violated, report := verify(t, "-O0", logFlags[log], "-DWITHOUT="+rule, "-DONLY="+invariant); !violated {
+	if violated, report := verify(t, model, "-O0", logFlags[log], "-DWITHOUT="+rule, "-DONLY="+invariant); !violated {
 		t.Errorf("%s holds on %s without %s, so the model does not show why that rule is needed\n%s", invariant, log, rule, report)
 	}
 }
 
 // verify searches the model until an assertion fails or every state was visited. Any other end fails the test.
-func verify(t *testing.T, optimize string, defines ...string) (violated bool, report string) {
+func verify(t *testing.T, model, optimize string, defines ...string) (violated bool, report string) {
 	t.Helper()
 	file, err := filepath.Abs(model)
 	if err != nil {

@@ -9,7 +9,8 @@ import (
 	"github.com/omnirelay/leadership/core/store"
 )
 
-// This file publishes audit records, writes and deletes hints, deletes the cells of ended sessions, and replaces old entries by a snapshot.
+// This file publishes audit records, writes and deletes hints, deletes the cells of ended sessions, and replaces old
+// entries by a snapshot.
 
 const (
 	// tidyAfter is how long the copy that appended last waits before it tidies, so that it does not delay a handover.
