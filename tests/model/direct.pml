@@ -16,14 +16,15 @@
 #define WITHIN_LEASE       4 /* and only within a lease of the latest keepalive that it has acknowledged */
 #define FAST_VACATED       5 /* a jump takes scopes with fast failover from their leaders */
 #define SILENCE_FROM_JUMP  6 /* the silence of a suspended session counts from the jump */
-#define JUMP_WAITS         7 /* elections wait for one lease after a jump */
+#define JUMP_WAITS         7 /* elections wait for the other copies' leases after a jump */
 
 #ifndef WITHOUT
 #define WITHOUT 0
 #endif
 #define rule(r) (WITHOUT != r)
 
-#define TTL 2
+#define TTL 2       /* of A, which may be a job */
+#define OTHER_TTL 1
 #define NOBODY 0
 #define A 1
 #define OTHER 2
@@ -54,7 +55,7 @@ inline down(t) { t = (t > 0 -> t - 1 : 0) }
 inline vacate() { log.leader = (log.leader == A -> NOBODY : log.leader) }
 inline elect() {
 	assert(fast || !(holds && leaseA > 0) && leaseOther == 0); /* ExclusiveLease */
-	log.leader = OTHER; leaseOther = TTL; superseded = 1
+	log.leader = OTHER; leaseOther = OTHER_TTL; superseded = 1
 }
 
 init {
@@ -69,7 +70,7 @@ init {
 	:: d_step { copy(standby, log) }
 	:: d_step { copy(log, standby); adopted = 0 }
 	:: d_step { !adopted -> /* Registry.suspendAll */
-		adopted = 1; sinceJump = TTL; log.waits = rule(JUMP_WAITS);
+		adopted = 1; sinceJump = OTHER_TTL; log.waits = rule(JUMP_WAITS);
 		if :: rule(SILENCE_FROM_JUMP) -> silence = TTL :: else fi;
 		if :: log.live && rule(JUMP_MARKS) -> log.marked = 1; log.suspended = 1 :: else fi;
 		if :: fast && rule(FAST_VACATED) -> log.leader = NOBODY :: else fi;
