@@ -26,6 +26,7 @@ var rawReaders = map[string]string{
 	"bench/":                            "/proc and the output of child processes",
 	"ci/":                               "generated files",
 	"examples/coordinator/demo/":        "the output of child processes",
+	"internal/direct/boot.go":           "/proc",
 	"internal/legacy/format2/":          "a node's data",
 	"internal/tool/backup/":             "backups, which are binary and have their own limits",
 	"internal/base/inputfile/":          "it is the reader",

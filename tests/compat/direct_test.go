@@ -145,19 +145,31 @@ func TestDirectRegistriesOpenWhole(t *testing.T) {
 	})
 }
 
-// TestCopiesShareARegistry runs copies of a release and of the working tree together, whichever created the registry.
+// TestCopiesShareARegistry runs copies of a release and of the working tree together in the release's registry, until an
+// operator upgrades it.
 func TestCopiesShareARegistry(t *testing.T) {
 	eachDirectStore(t, func(t *testing.T, r *source, server *storeserver.Server) {
-		for i, sides := range [][2]*source{{r, today}, {today, r}} {
-			t.Run("created by "+sides[0].name, func(t *testing.T) {
-				c := directRegistry(t, server)
-				if server.Kind() == storeserver.Postgres {
-					c.store += fmt.Sprint("&leadership_schema=shared", i)
-				} else {
-					c.store += fmt.Sprintf("?prefix=/shared%d/", i)
-				}
-				c.shareRegistry(sides[0], sides[1])
-			})
+		c := directRegistry(t, server)
+		c.shareRegistry(r, today)
+
+		current := c.startCall(caller{source: today, language: goSDK}.command(c, "run", "current"))
+		current.awaitFence()
+		if status := c.omnirelay(today, "status"); !strings.Contains(status, "store upgrade") {
+			t.Errorf("status does not offer the upgrade:\n%s", status)
+		}
+		c.omnirelay(today, "store", "upgrade")
+		if status := c.omnirelay(today, "status", "--nodes"); strings.Contains(status, "store upgrade") {
+			t.Errorf("status still offers the upgrade:\n%s", status)
+		}
+		for _, p := range []caller{{source: r, language: goSDK}, {source: r, language: meshRun}} {
+			old := c.startCall(p.command(c, "run", "old"))
+			if old.awaitExit(); !strings.Contains(old.said(), "needs protocol version 6") {
+				t.Errorf("%s is not refused by name:\n%s", p, old.said())
+			}
+		}
+		c.wantRun(caller{source: today, language: meshRun}, job{Scope: "upgraded", Key: "v1"}, "succeed")
+		if current.Ended() || strings.Count("\n"+current.said(), "\nleading ") != 1 {
+			t.Errorf("the upgrade interrupted a leader:\n%s", current.said())
 		}
 	})
 }
