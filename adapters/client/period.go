@@ -152,6 +152,9 @@ func wallClock(t time.Time) time.Time {
 func firstShowing(reading time.Time, zone *time.Location) time.Time {
 	for t := reading.Add(-2 * day).In(zone); ; {
 		_, change := t.ZoneBounds()
+		if !change.IsZero() && !change.After(t) { // where a rule gives the changes, ZoneBounds ends a leap year a day early
+			change = t.Truncate(day).Add(day)
+		}
 		t = t.Add(max(reading.Sub(wallClock(t)), 0))
 		if change.IsZero() || t.Before(change) {
 			return t

@@ -80,6 +80,21 @@ func TestPeriodsSurviveDaylightSavingTime(t *testing.T) {
 	}
 }
 
+// Zone files list the changes of the clocks up to 2037 at most, and give a rule for later years.
+func TestPeriodsAtTheEndOfALeapYear(t *testing.T) {
+	for _, zone := range []string{"Europe/Berlin", "America/New_York", "Pacific/Auckland"} {
+		for _, text := range []string{"1d", "1mo"} {
+			p := periodIn(t, text, zone)
+			for _, year := range []int{2029, 2041} {
+				want := time.Date(year, time.January, 1, 0, 0, 0, 0, p.Location)
+				if got := p.Start(want.Add(3 * time.Hour)); !got.Equal(want) {
+					t.Errorf("%s: the period starts at %v, want %v", p, got, want)
+				}
+			}
+		}
+	}
+}
+
 func TestInvalidPeriods(t *testing.T) {
 	for _, text := range []string{"", "d", "0d", "-1d", "1.5d", "1y", "1201mo", "99999999999999999999w", "10ms", "-1h", "1d "} {
 		if p, err := ParsePeriod(text); err == nil {
