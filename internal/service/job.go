@@ -17,7 +17,7 @@ const listedKeys = 1000
 
 // BeginRun records that the caller begins a run of a job, unless its key is completed.
 func (s *Server) BeginRun(ctx context.Context, r *controlpb.BeginRunRequest) (*controlpb.BeginRunResponse, error) {
-	result, err := ofMember(ctx, s, wire.BeginRunCommand, r)
+	result, err := s.beginRecordedPeriod(ctx, r)
 	if result.GetVerdict() == core.KeySuperseded && !knowsVerdicts(r) {
 		// Of the codes that fit, only this one keeps the SDK of 0.3 from campaigning again.
 		return nil, core.Invalid("key", "the period %s was not run, because a later period is waiting or has begun; to make up for it, run the key without a period", r.GetKey())

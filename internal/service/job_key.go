@@ -46,6 +46,7 @@ func (s *Server) AwaitKey(ctx context.Context, r *controlpb.AwaitKeyRequest) (*c
 			return nil, err
 		}
 		if answer.Verdict == core.KeyDue && (due == nil || history != *due) {
+			work.Key, work.Period = recordedPeriod(history, work)
 			answer.Verdict, due = history.Verdict(work), &history
 		}
 		if answer.Verdict != core.KeyDue {
@@ -94,6 +95,7 @@ func (s *Server) prepareWait(ctx context.Context, work *logpb.BeginRun, waits bo
 		sc, declared := g.Scope(work.Scope)
 		may := declared && caller.MayLead(sc.Spec) == nil || !declared && caller.MayDeclare(&logpb.Selector{Id: work.Scope}) == nil
 		h := g.JobHistory(work.Scope)
+		work.Key, work.Period = recordedPeriod(h, work)
 		announces = may && g.KeepsJobKeys() && !h.Knows(work.Key, work.Period) && h.Verdict(work) == core.KeyDue
 	})
 	if !announces {

@@ -153,6 +153,14 @@ func TestSystemdRunsTheWitnessAndTheJob(t *testing.T) {
 	if runs := m.run("cat /var/lib/backups"); runs != "ran" {
 		t.Errorf("the job wrote %q", runs)
 	}
+
+	// A persistent timer makes up for a start that it missed.
+	m.run("systemctl stop omnirelay-job.timer; mkdir -p /etc/systemd/system/omnirelay-job.timer.d /var/lib/systemd/timers")
+	m.write("/etc/systemd/system/omnirelay-job.timer.d/override.conf", block(t, contents(t, "docs/build/jobs.md"), "[Timer]"))
+	m.run(`omnirelay mesh jobs forget --scope backup/nightly --schedule 24h
+		touch -d '3 days ago' /var/lib/systemd/timers/stamp-omnirelay-job.timer
+		systemctl daemon-reload; systemctl start omnirelay-job.timer`)
+	m.await("[ $(wc -l </var/lib/backups) = 2 ]")
 }
 
 // A certificate from omnirelay cert issue is installed, whichever of its two names the configuration uses.

@@ -1,0 +1,165 @@
+package service
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/omnirelay/leadership/adapters/access"
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/coretest"
+	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/wire"
+	"github.com/omnirelay/leadership/wire/controlpb"
+)
+
+func TestWhichKeysNameOnePeriod(t *testing.T) {
+	const day = 24 * time.Hour
+	for _, c := range []struct {
+		schedule string
+		length   time.Duration
+		a, b     string
+		same     bool
+	}{
+		{"24h America/Vancouver", day, "2026-12-01T00:00:00-08:00", "2026-12-01T00:00:00-07:00", true},
+		{"24h America/Vancouver", day, "2026-12-01T00:00:00-08:00", "2026-12-02T00:00:00-07:00", false},
+		{"24h Europe/London", day, "2026-12-01T00:00:00Z", "2026-12-01T00:00:00+01:00", true},
+		{"24h America/Santiago", day, "2026-09-06T01:00:00-03:00", "2026-09-06T00:00:00-03:00", true}, // one skips midnight
+		{"2h Europe/Berlin", 2 * time.Hour, "2026-03-29T03:00:00+02:00", "2026-03-29T02:00:00+01:00", true},
+		{"2h Europe/Berlin", 2 * time.Hour, "2026-03-29T03:00:00+02:00", "2026-03-29T04:00:00+02:00", false},
+		{"1h Europe/Berlin", time.Hour, "2026-10-25T02:00:00+02:00", "2026-10-25T02:00:00+01:00", false}, // a repeated hour
+		{"1h Europe/Berlin", time.Hour, "2026-10-25T03:00:00+02:00", "2026-10-25T02:00:00+01:00", true},
+		{"1w Europe/Berlin", 7 * day, "2026-12-21T00:00:00+01:00", "2026-12-21T00:00:00+02:00", true},
+		{"1mo Europe/Berlin", 0, "2026-12-01T00:00:00+01:00", "2026-12-01T00:00:00+02:00", true},
+		{"1mo Europe/Berlin", 31 * day, "2027-02-01T00:00:00+01:00", "2027-03-01T00:00:00+01:00", false},
+		{"twice daily", day, "2026-12-01T03:00:00Z", "2026-12-01T15:00:00Z", false},
+		{"24h", day, "2026-12-01T03:00:00Z", "2026-12-01T15:00:00Z", false},
+	} {
+		identity := periodIdentity(&logpb.BeginRun{PeriodNs: int64(c.length), Period: &logpb.Period{Schedule: c.schedule}})
+		if same := identity != nil && identity(c.a) == identity(c.b); same != c.same {
+			t.Errorf("%+v: got %t", c, same)
+		}
+	}
+}
+
+// Two keys of one day. The later one starts an hour after the earlier one, and would supersede it.
+const earlierKey, laterKey = "2026-12-01T00:00:00-07:00", "2026-12-01T00:00:00-08:00"
+
+// jobSource is a registry in which the only member leads the scope "job", and is elected again after each run.
+type jobSource struct {
+	Source
+	t        *testing.T
+	g        *registry.Registry
+	beforeDo func()
+}
+
+func newJobSource(t *testing.T) *jobSource {
+	s := &jobSource{t: t, g: registry.New(0), beforeDo: func() {}}
+	s.apply(&logpb.Command{Kind: &logpb.Command_Bootstrap{Bootstrap: &logpb.Bootstrap{ClusterId: "demo", Voters: []uint64{1}}}})
+	s.say("activate", "activate")
+	s.say("open", "open a")
+	s.say("stand", "stand 1 scope=job declare=1")
+	return s
+}
+
+func (s *jobSource) say(verb, line string) {
+	s.apply(coretest.Commands[verb](coretest.Parse(s.t, line)))
+}
+
+func (s *jobSource) apply(c *logpb.Command) *core.Result {
+	s.t.Helper()
+	c.RequestId = fmt.Sprint("r", s.g.Revision())
+	if err := registry.CompleteCommand(c); err != nil {
+		s.t.Fatal(err)
+	}
+	noon := time.Date(2026, 12, 1, 19, 0, 0, 0, time.UTC)
+	entry, err := proto.Marshal(&logpb.Entry{Proposer: 1, WallNs: noon.UnixNano(), Commands: []*logpb.Command{c}})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	out, err := s.g.Apply(s.g.Revision()+1, 1, entry)
+	if err != nil || out.Results[0].Code != "" {
+		s.t.Fatal(out, err)
+	}
+	return out.Results[0]
+}
+
+func (s *jobSource) View(f func(*registry.Registry, replica.Status)) {
+	f(s.g, replica.Status{Ready: true})
+}
+func (s *jobSource) ReadBarrier(context.Context) error { return nil }
+
+func (s *jobSource) Do(_ context.Context, c *logpb.Command) (*core.Result, error) {
+	s.beforeDo()
+	return s.apply(c), nil
+}
+
+func (s *jobSource) request(key string) *controlpb.BeginRunRequest {
+	scope, _ := s.g.Scope("job")
+	return &controlpb.BeginRunRequest{
+		Session: 1, Scope: "job", FenceToken: scope.Leader.Fence,
+		Key: key, Period: durationpb.New(24 * time.Hour), Schedule: "24h America/Vancouver", MaxAttempts: 2,
+	}
+}
+
+// announce and beginAsRelease04 record a key as it is.
+func (s *jobSource) announce(key string) {
+	work, _ := wire.WorkOf(s.request(key))
+	s.apply(&logpb.Command{Kind: &logpb.Command_AnnouncePeriod{AnnouncePeriod: &logpb.AnnouncePeriod{Scope: "job", Key: key, Period: work.Period}}})
+}
+
+func (s *jobSource) beginAsRelease04(key string) {
+	c, _ := wire.BeginRunCommand(s.request(key))
+	s.apply(c)
+}
+
+func (s *jobSource) finish(options string) {
+	s.say("finish", fmt.Sprint("finish 1 job ", s.request("").FenceToken, options))
+}
+
+func (s *jobSource) wantBegin(key, verdict string, attempts uint32) {
+	s.t.Helper()
+	ctx := access.WithCaller(s.t.Context(), access.Caller{Name: "a", Member: "a", Role: access.RoleMember})
+	got, err := New(Options{Source: s}).BeginRun(ctx, s.request(key))
+	if err != nil || got.Verdict != verdict || verdict == core.KeyDue && got.Attempts != attempts {
+		s.t.Fatalf("%s: got %v, %v; want %s with %d attempts", key, got, err, verdict, attempts)
+	}
+}
+
+func TestAnotherKeyOfThePeriodSupersedesNothing(t *testing.T) {
+	s := newJobSource(t)
+	s.beforeDo = func() { s.announce(laterKey) } // after the server has read the history
+	s.wantBegin(earlierKey, core.KeyDue, 1)
+	s.wantBegin(earlierKey, core.KeyDue, 1) // the answer was lost
+}
+
+func TestAttemptsCountUnderOneKeyOfThePeriod(t *testing.T) {
+	s := newJobSource(t)
+	s.beginAsRelease04(earlierKey)
+	s.announce(laterKey)
+	s.finish(" error=full")
+	s.wantBegin(laterKey, core.KeyDue, 2)
+	s.finish(" error=full")
+	s.wantBegin(earlierKey, core.KeyExhausted, 0)
+	s.wantBegin(laterKey, core.KeyExhausted, 0)
+}
+
+func TestASuccessUnderAnyKeyOfThePeriodCounts(t *testing.T) {
+	s := newJobSource(t)
+	s.beginAsRelease04(earlierKey)
+	s.finish(" error=full")
+	s.beginAsRelease04(laterKey)
+	s.finish("")
+	s.wantBegin(earlierKey, core.KeyCompleted, 0)
+
+	s = newJobSource(t)
+	s.announce(laterKey)
+	s.apply(&logpb.Command{Kind: &logpb.Command_EditJob{EditJob: &logpb.EditJob{Scope: "job", Key: earlierKey, Complete: true}}})
+	s.wantBegin(earlierKey, core.KeyCompleted, 0) // as a named key
+}
