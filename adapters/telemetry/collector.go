@@ -29,11 +29,18 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 type reading struct {
 	namespace string
 	metrics   []prometheus.Metric
+	names     []string // of all metrics that were defined, with or without series
+}
+
+func (r *reading) describe(name, help string, labels ...string) *prometheus.Desc {
+	name = r.namespace + "_" + name
+	r.names = append(r.names, name)
+	return prometheus.NewDesc(name, help, labels, nil)
 }
 
 // family returns a function that adds a series of that name.
 func (r *reading) family(name, help string, labels ...string) func(n uint64, values ...string) {
-	desc, kind := prometheus.NewDesc(r.namespace+"_"+name, help, labels, nil), prometheus.GaugeValue
+	desc, kind := r.describe(name, help, labels...), prometheus.GaugeValue
 	if strings.HasSuffix(name, "_total") {
 		kind = prometheus.CounterValue
 	}
@@ -44,7 +51,7 @@ func (r *reading) family(name, help string, labels ...string) func(n uint64, val
 
 // seconds returns a function that adds a gauge of that name for a scope.
 func (r *reading) seconds(name, help string) func(d time.Duration, scope string) {
-	desc := prometheus.NewDesc(r.namespace+"_"+name, help, []string{"scope"}, nil)
+	desc := r.describe(name, help, "scope")
 	return func(d time.Duration, scope string) {
 		r.metrics = append(r.metrics, prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, d.Seconds(), scope))
 	}
@@ -53,7 +60,7 @@ func (r *reading) seconds(name, help string) func(d time.Duration, scope string)
 func (r *reading) one(name, help string, n uint64) { r.family(name, help)(n) }
 
 func (r *reading) duration(name, help string, d time.Duration) {
-	desc := prometheus.NewDesc(r.namespace+"_"+name, help, nil, nil)
+	desc := r.describe(name, help)
 	r.metrics = append(r.metrics, prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, d.Seconds()))
 }
 

@@ -55,6 +55,8 @@ type Options struct {
 	Started time.Time
 	// Store adds the metrics of an external store.
 	Store bool
+	// Direct leaves out the state of the node and its log. Direct mode has no registrar, so that would raise alerts.
+	Direct bool
 	// View calls f with the registry and the status of now, under a lock; f is quick.
 	View func(f func(g *registry.Registry, s replica.Status))
 	// CertificateEnds is when this node's certificate expires; nil: that is not told.

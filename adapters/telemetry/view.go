@@ -12,9 +12,13 @@ func (m *Metrics) readView(r *reading) {
 	var jobs *registry.JobListing
 	m.o.View(func(g *registry.Registry, s replica.Status) {
 		listing, jobs = g.List(), g.ListJobs()
-		r.status(s)
-		r.oldStatus(s)
+		r.one("ready", "1 while this node is ready to serve, 0 while its copy of the registry may be stale.", truth(s.Ready))
 		r.counts(g)
+		if !m.o.Direct {
+			r.status(s)
+			r.oldStatus(s)
+			r.log(g)
+		}
 	})
 	tokens := listing.Tokens()
 	shown := min(len(tokens), m.o.LeaderSeries)
@@ -30,7 +34,6 @@ func (m *Metrics) readView(r *reading) {
 }
 
 func (r *reading) status(s replica.Status) {
-	r.one("ready", "1 while this node is ready to serve, 0 while its copy of the registry may be stale.", truth(s.Ready))
 	r.one("registrar", "1 while this node is the registrar, the node that leads the log.", truth(s.IsRegistrar))
 	r.one("forming", "1 while elections wait for the first members, or for old leases to expire after a restore or fence jump.", truth(s.Forming))
 	r.one("raft_term", "Current term of the log. It rises with each election of a registrar.", s.RaftTerm)
@@ -51,7 +54,6 @@ func (r *reading) status(s replica.Status) {
 func (r *reading) counts(g *registry.Registry) {
 	sessions, scopes, vacant := g.Count()
 	r.one("sessions", "Live sessions.", uint64(sessions))
-	r.one("history_records", "Recent audit records that are kept in memory, from which event streams can resume.", uint64(g.History().Len()))
 	r.by("state", "scopes", "Declared scopes. idle: nobody wants the scope, so it needs no leader. unled: any other scope without a leader.",
 		series{"led": uint64(scopes - vacant), "unled": uint64(vacant - g.IdleScopes()), "idle": uint64(g.IdleScopes())})
 	r.by("state", "members", "Members excluded from elections: cordoned by an operator (which includes the draining ones), or ineligible according to gossip.",
@@ -61,6 +63,10 @@ func (r *reading) counts(g *registry.Registry) {
 		handovers["stuck"] += uint64(g.Member(id).Stuck)
 	}
 	r.by("state", "handovers", "Pending handovers. asked: the leader was asked to hand over. stuck: the leader is draining, but no other member can lead the scope.", handovers)
+}
+
+func (r *reading) log(g *registry.Registry) {
+	r.one("history_records", "Recent audit records that are kept in memory, from which event streams can resume.", uint64(g.History().Len()))
 	nodes := series{}
 	for _, n := range g.Nodes() {
 		nodes[n.Stage.String()]++

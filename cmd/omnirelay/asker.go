@@ -27,6 +27,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/commandline"
+	"github.com/omnirelay/leadership/adapters/telemetry"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/internal/base/inputfile"
@@ -67,6 +68,7 @@ type asker struct {
 
 	direct    *direct.Copy // nil: a cluster of nodes is asked
 	storeName string
+	metrics   *telemetry.Metrics // of direct, while it serves the page
 
 	began time.Time // of a change
 	undo  string    // the command that takes the change back; empty: there is none

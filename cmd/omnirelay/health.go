@@ -29,15 +29,23 @@ var healthVerb = verb{
 marked as stale. A node that is not in the cluster file and that only the other nodes can reach, as behind a
 forwarded port, is shown as up. The exit code is 1 if any problem is found. If no node answers, use leaderd status.
 
-Between the restarts of nodes, use --nodes, so that a failed job or a scope without a leader does not count.`,
+Between the restarts of nodes, use --nodes, so that a failed job or a scope without a leader does not count.
+
+-o prometheus prints the metrics of jobs, scopes and leaders instead, as for node_exporter's textfile collector.
+The exit code is then 1 only if they cannot be read.`,
 	example: "  omnirelay status\n  omnirelay status -o json\n  until omnirelay status --nodes; do sleep 1; done",
 	ownFlags: func(a *asker, cmd *cobra.Command) {
 		cmd.Flags().BoolVar(&a.onlyNodes, "nodes", false, "check only the nodes and their store, not scopes, jobs or members")
+		a.format.Of = append(a.format.Of, prometheusFormat)
+		a.defineSeriesFlag(cmd)
 	},
 	timeout: perNode, run: (*asker).health,
 }
 
 func (a *asker) health(ctx context.Context) error {
+	if a.format.String() == prometheusFormat {
+		return a.printMetrics(ctx)
+	}
 	views := a.survey(ctx, a.timeout)
 	verdict := a.advisor().Judge(views, time.Now())
 	verdict.Notes = append(verdict.Notes, a.upgradeNote()...)

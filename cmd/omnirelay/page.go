@@ -9,6 +9,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/api"
 	"github.com/omnirelay/leadership/adapters/page"
+	"github.com/omnirelay/leadership/adapters/telemetry"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/internal/direct"
 )
@@ -18,9 +19,12 @@ var pageVerb = verb{
 	long: `Serves the nodes' status page on 127.0.0.1 until it is interrupted, and forwards its requests with your
 certificate. Every user of this machine can open the page and act with that certificate. The command uses the
 first certificate that the cluster file has among operate (which can move scopes and drain members), read,
-admin and member. With --store, the page has the role operate.`,
+admin and member. With --store, the page has the role operate.
+
+Prometheus can scrape /metrics at the same address, which is how direct mode is monitored. See
+docs/operate/monitoring.md.`,
 	example: "  omnirelay mesh page --port 8080",
-	shows:   []string{"operate", "read", "admin", "member"}, flags: "port", run: (*asker).servePage,
+	shows:   []string{"operate", "read", "admin", "member"}, flags: "port", ownFlags: (*asker).defineSeriesFlag, run: (*asker).servePage,
 }
 
 func (a *asker) servePage(ctx context.Context) error {
@@ -35,7 +39,10 @@ func (a *asker) servePage(ctx context.Context) error {
 	}
 	listen := func(address string) (*http.Server, error) { return page.ListenReloading(address, nodes, a.currentTLS) }
 	if a.direct != nil {
-		listen = func(address string) (*http.Server, error) { return page.ListenFor(address, handlerOf(a.direct)) }
+		listen = func(address string) (*http.Server, error) {
+			return page.ListenFor(address, handlerOf(a.direct, a.metrics))
+		}
+		defer a.watchVacancies(ctx)()
 	}
 	server, err := listen(fmt.Sprintf("127.0.0.1:%d", a.port))
 	if err != nil {
@@ -46,13 +53,13 @@ func (a *asker) servePage(ctx context.Context) error {
 	return server.Close()
 }
 
-// handlerOf serves the HTTP API and the live page of a copy. Every request gets the role of an operator.
-func handlerOf(c *direct.Copy) http.Handler {
+// handlerOf serves the HTTP API, the live page and the metrics of a copy. Every request gets the role of an operator.
+func handlerOf(c *direct.Copy, metrics *telemetry.Metrics) http.Handler {
 	o, caller := c.API()
 	caller.Role = access.RoleOperate
 	handler := api.New(api.Options{
 		Source: o.Source, Gate: o.Gate, Cluster: o.Cluster, NodeID: o.NodeID, Store: o.Store,
-		Epsilon: o.Epsilon, SessionsPerMember: o.SessionsPerMember, Audit: o.Audit,
+		Epsilon: o.Epsilon, SessionsPerMember: o.SessionsPerMember, Audit: o.Audit, Metrics: metrics,
 		Attach: func(deliver func(core.ReplicaMessage)) (api.Attachment, error) { return o.Attach(deliver) },
 	}).Handler()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -61,7 +61,11 @@ func (a *asker) openStore(cmd *cobra.Command, url string) error {
 	ctx, cancel := context.WithTimeout(cmd.Context(), within)
 	defer cancel()
 	// Other commands create no registry, so that a mistyped URL is noticed.
-	a.direct, err = s.Start(ctx, direct.Options{Member: client.Options{Logger: slog.New(slog.DiscardHandler)}, Existing: cmd.Name() != "declare"})
+	o := direct.Options{Member: client.Options{Logger: slog.New(slog.DiscardHandler)}, Existing: cmd.Name() != "declare"}
+	if cmd.Name() == "page" {
+		a.measure(&o)
+	}
+	a.direct, err = s.Start(ctx, o)
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return fmt.Errorf("%w: %w", errTimedOut, err)
 	} else if err != nil {

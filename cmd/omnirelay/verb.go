@@ -56,6 +56,8 @@ type options struct {
 	unmet     bool
 	onlyNodes bool // of status
 
+	leaderSeries uint // of status and page
+
 	trail     auditOptions
 	assigning assignOptions
 	zones     zoneOptions

@@ -48,6 +48,9 @@ type Options struct {
 	Logger *slog.Logger
 	// Existing refuses a store without a registry, with [stores.ErrNoRegistry].
 	Existing bool
+	// OnRecords and OnStoreCall are those of [host.Options], for a tool that serves metrics. They may be nil.
+	OnRecords   func([]*core.Record)
+	OnStoreCall func(c *store.Call, reply *store.Reply, took time.Duration)
 }
 
 // Copy is a running copy. Closing its client stops it.
@@ -81,7 +84,7 @@ func Start(ctx context.Context, o Options) (_ *Copy, err error) {
 			ID: id, Voters: []core.NodeID{id}, Name: "registry", ClusterID: store.DirectCluster, Store: true, DirectTTL: m.TTL,
 			Epsilon: m.ClockDrift, FormationWindow: time.Millisecond, SnapshotEntries: snapshotEntries, BootID: bootID(m.Clock),
 		},
-		Log: noDisk{}, Store: c.store, Clock: m.Clock,
+		Log: noDisk{}, Store: c.store, Clock: m.Clock, OnRecords: o.OnRecords, OnStoreCall: o.OnStoreCall,
 	})
 	if err != nil {
 		return nil, store.Unfitf("%v", err)

@@ -39,6 +39,12 @@ func scrape(t *testing.T, c *harness.Cluster) *prometheus {
 	t.Helper()
 	dir := t.TempDir()
 	layOut(t, dir, c)
+	return startPrometheus(t, dir, len(c.Nodes))
+}
+
+// startPrometheus starts a server on the configuration in dir, and waits until it has scraped its targets.
+func startPrometheus(t *testing.T, dir string, targets int) *prometheus {
+	t.Helper()
 	promtool(t, "check", "config", filepath.Join(dir, "prometheus.yml"))
 	logFile := filepath.Join(dir, "log")
 	log, err := os.Create(logFile)
@@ -65,7 +71,7 @@ func scrape(t *testing.T, c *harness.Cluster) *prometheus {
 		if err != nil {
 			return err
 		}
-		if len(up) != 1 || up[0].last() != float64(len(c.Nodes)) {
+		if len(up) != 1 || up[0].last() != float64(targets) {
 			return fmt.Errorf("up: %v", up)
 		}
 		return nil

@@ -1,0 +1,104 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/omnirelay/leadership/adapters/config"
+	"github.com/omnirelay/leadership/adapters/telemetry"
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/direct"
+)
+
+const prometheusFormat = "prometheus"
+
+func (a *asker) defineSeriesFlag(cmd *cobra.Command) {
+	cmd.Flags().UintVar(&a.leaderSeries, "leader-series", uint(config.Default().Metrics.LeaderSeries),
+		"most leaders, and most jobs, that have metrics in direct mode; nodes use their setting metrics.leaderSeries")
+}
+
+func (a *asker) seriesLimit() int { return int(min(a.leaderSeries, core.MaxScopes)) }
+
+func (a *asker) viewCopy(f func(*registry.Registry, replica.Status)) {
+	o, _ := a.direct.API()
+	o.Source.View(f)
+}
+
+// measure creates the metrics of a copy that is about to start. They log the incidents to which the alerts refer.
+func (a *asker) measure(o *direct.Options) {
+	a.metrics = telemetry.NewMetrics(telemetry.Options{
+		Direct: true, Store: true, View: a.viewCopy, LeaderSeries: a.seriesLimit(), Started: time.Now(),
+		Logger: slog.New(slog.NewTextHandler(a.notes, &slog.HandlerOptions{Level: slog.LevelWarn})),
+	})
+	o.OnRecords, o.OnStoreCall = a.metrics.Observe, a.metrics.StoreCall
+}
+
+// watchVacancies counts the scopes that stay without a leader for too long, until stop is called.
+func (a *asker) watchVacancies(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	o, _ := a.direct.API()
+	var watching sync.WaitGroup
+	watching.Go(func() { a.metrics.WatchWindow(ctx, config.Default().EvaluationInterval, o.Source.Changed) })
+	return func() { cancel(); watching.Wait() }
+}
+
+// printMetrics prints nothing unless it has current metrics.
+func (a *asker) printMetrics(ctx context.Context) error {
+	if a.onlyNodes {
+		return errors.New("-o prometheus prints the metrics of jobs and scopes, which --nodes excludes; give only one of them")
+	}
+	snapshot, err := a.readMetrics(ctx)
+	if err != nil {
+		return err
+	}
+	return snapshot.Write(a.out)
+}
+
+// readMetrics reads the copy, or the first node that is ready.
+func (a *asker) readMetrics(ctx context.Context) (telemetry.Snapshot, error) {
+	if a.direct != nil {
+		return telemetry.TakeSnapshot(a.viewCopy, a.seriesLimit())
+	}
+	var urls []string
+	for _, n := range a.cluster.Nodes {
+		if n.HTTP != "" && (a.node == "" || a.node == n.GRPC) {
+			urls = append(urls, n.HTTP)
+		}
+	}
+	if len(urls) == 0 && a.url != "" {
+		urls = []string{a.url}
+	} else if len(urls) == 0 {
+		return telemetry.Snapshot{}, errors.New("metrics are served only over HTTP: pass --url, or set http for the nodes in the cluster file")
+	}
+	var failures string
+	for _, url := range urls {
+		snapshot, err := a.scrape(ctx, url)
+		if err == nil {
+			return snapshot, nil
+		}
+		failures += fmt.Sprintf("%s: %s; ", url, plain(err))
+	}
+	return telemetry.Snapshot{}, fmt.Errorf("no node has current metrics: %s%s checks each node", failures, a.hint("status"))
+}
+
+func (a *asker) scrape(ctx context.Context, url string) (telemetry.Snapshot, error) {
+	ctx, cancel := context.WithTimeout(ctx, a.timeout)
+	defer cancel()
+	conn := newHTTPConn(url, a.currentTLS)
+	defer conn.Close()
+	response, err := conn.send(ctx, http.MethodGet, "/metrics", nil, nil)
+	if err != nil {
+		return telemetry.Snapshot{}, err
+	}
+	defer response.Body.Close()
+	return telemetry.ParseSnapshot(http.MaxBytesReader(nil, response.Body, maxHTTPAnswer))
+}
