@@ -94,7 +94,7 @@ func (a *asker) scrape(ctx context.Context, url string) (telemetry.Snapshot, err
 	ctx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
 	conn := newHTTPConn(url, a.currentTLS)
-	defer conn.Close()
+	defer func() { _ = conn.Close() }()
 	response, err := conn.send(ctx, http.MethodGet, "/metrics", nil, nil)
 	if err != nil {
 		return telemetry.Snapshot{}, err

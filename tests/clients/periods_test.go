@@ -173,7 +173,7 @@ func goZoneData(t *testing.T) string {
 	root := strings.TrimSpace(outputOf(t, exec.Command("go", "env", "GOROOT")))
 	archive, err := zip.OpenReader(filepath.Join(root, "lib/time/zoneinfo.zip"))
 	must(t, err)
-	defer archive.Close()
+	defer func() { _ = archive.Close() }()
 	dir := t.TempDir()
 	must(t, os.CopyFS(dir, archive))
 	return dir

@@ -39,11 +39,12 @@ func TestAlertsAndBoardWorkInDirectMode(t *testing.T) {
 	run(1, "--scope broken --once v1 -- false")
 	s.await("a missed job", `ALERTS{alertname="LeadershipJobMissed",scope="frequent"}`, 1)
 	s.await("a failed job", `ALERTS{alertname="LeadershipJobFailed",scope="broken"}`, 1)
-	s.wantOnlyAlerts("LeadershipJobMissed", "LeadershipJobFailed")
 
 	harness.Start(t, harness.Omnirelay(strings.Fields("mesh run --ttl 1m --scope steady -- sleep 3600")...))
 	s.await("a leader", `mesh_leadership_leader{scope="steady"}`, 1)
 	s.checkPrinted(printedMetrics(t))
+	s.wantOnlyAlerts("LeadershipJobMissed", "LeadershipJobFailed")
+	s.await("no metric of a registrar", `absent(mesh_leadership_registrar)`, 1)
 	doomed := harness.Start(t, harness.Omnirelay(strings.Fields("mesh run --scope doomed -- sleep 3600")...))
 	s.await("another leader", `mesh_leadership_leader{scope="doomed"}`, 1)
 	doomed.Kill()
