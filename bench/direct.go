@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -36,6 +37,7 @@ func directMode(b *bench) {
 	d.handovers()
 	d.failures()
 	d.restarts()
+	d.starts()
 }
 
 // newURL returns the URL of a registry that does not exist yet.
@@ -48,14 +50,20 @@ func openCopy(url string) *client.Client {
 	return value(pgdirect.Open(context.Background(), url, client.Options{Logger: slog.New(slog.DiscardHandler)}))
 }
 
-// campaign reports each time at which a copy starts to lead, until it resigns or is closed.
-func campaign(c *client.Client) (acts <-chan time.Time, resign func()) {
+// tenure is one leadership of a copy.
+type tenure struct {
+	began time.Time
+	ended <-chan struct{}
+}
+
+// campaign reports each time that a copy starts to lead, until it resigns or is closed.
+func campaign(c *client.Client) (acts <-chan tenure, resign func()) {
 	ctx, cancel := context.WithCancel(context.Background())
-	began, ended := make(chan time.Time, 16), make(chan struct{})
+	began, ended := make(chan tenure, 16), make(chan struct{})
 	go func() {
 		defer close(ended)
 		_ = c.Run(ctx, []client.Scope{{ID: "work"}}, func(ctx context.Context, _ client.Token) error { // a failure shows as a missing act
-			began <- time.Now()
+			began <- tenure{time.Now(), ctx.Done()}
 			<-ctx.Done()
 			return nil
 		})
@@ -70,42 +78,79 @@ func (d *directBench) meshRun(url string, args ...string) []string {
 	return append([]string{d.system.omnirelay, "mesh", "run", "--quiet", "--store", url, "--scope", "work"}, args...)
 }
 
-// idleLoad reads the server's own count of transactions, which includes the first of its two queries.
+// idleLoad measures three processes that want one scope, first with the lock and then in direct mode.
 func (d *directBench) idleLoad() {
-	ctx, url := context.Background(), d.newURL()
+	var holders []*process
+	for i := range 3 {
+		holders = append(holders, &process{name: advisory, command: d.lockHolder(), log: filepath.Join(d.dir, fmt.Sprint("idle", i))})
+		holders[i].start()
+	}
+	d.observeIdle(advisory)
+	for _, h := range holders {
+		h.mustRun()
+		h.Kill()
+	}
+	url := d.newURL()
 	for range 3 {
 		c := openCopy(url)
 		defer c.Close()
 		campaign(c)
 	}
+	d.observeIdle(d.system.name)
+}
+
+// observeIdle reads the server's own counters. The transactions include the first of its two queries.
+func (d *directBench) observeIdle(system string) {
+	ctx := context.Background()
 	conn := value(pgx.Connect(ctx, d.server.URL()))
 	defer func() { _ = conn.Close(ctx) }()
-	count := func() (n float64) {
-		must(conn.QueryRow(ctx, "select xact_commit + xact_rollback from pg_stat_database where datname = current_database()").Scan(&n))
-		return n
+	count := func() (transactions, wal float64) {
+		must(conn.QueryRow(ctx, "select xact_commit + xact_rollback, pg_current_wal_insert_lsn() - '0/0' from pg_stat_database "+
+			"where datname = current_database()").Scan(&transactions, &wal))
+		return transactions, wal
 	}
-	time.Sleep(3 * time.Second) // the server reports its statistics late
-	before, began := count(), time.Now()
-	time.Sleep(time.Duration(d.times(32, 8)) * time.Second)
-	d.report.add(d.system.name, figure{What: "idle load with three copies", Unit: "transactions/s"}, (count()-before)/time.Since(began).Seconds())
+	value(conn.Exec(ctx, "vacuum analyze")) // or autovacuum would clean up after the server's creation while we count
+	count()
+	time.Sleep(11 * time.Second) // the server reports the statistics of an idle connection up to 10 s late
+	transactions, wal := count()
+	began := time.Now()
+	time.Sleep(time.Duration(d.times(60, 15)) * time.Second)
+	moreTransactions, moreWAL := count()
+	took := time.Since(began)
+	d.report.add(system, figure{What: "idle load with three copies", Unit: "transactions/s"}, (moreTransactions-transactions)/took.Seconds())
+	d.report.add(system, figure{What: "WAL of three idle copies", Unit: "MB/day"}, (moreWAL-wal)/1e6*24/took.Hours())
+}
+
+func (d *directBench) lockHolder() []string {
+	return []string{value(os.Executable()), lockHolderCommand, d.server.URL()}
+}
+
+// copyCommand makes this program lead in the registry that its argument names.
+const copyCommand = "hold-copy"
+
+func leadUntilKilled(url string) {
+	acts, _ := campaign(openCopy(url))
+	<-acts
+	stayHeld()
 }
 
 func (d *directBench) jobs() {
-	first := figure{What: "start of a process until it leads, on an empty database", Unit: "ms"}
+	timeStart := func(system, what string, command []string) *process {
+		began := time.Now()
+		holder := d.startHolder(system, command)
+		d.report.add(system, figure{What: what, Unit: "ms"}, ms(time.Since(began)))
+		return holder
+	}
 	for range d.times(20, 3) {
+		const first = "start of a process until it leads, on an empty database"
 		url := d.newURL()
-		for name, command := range map[string][]string{
-			d.system.name: d.meshRun(url, "--once", "key", "--", "sh", "-c", "echo held; sleep 0.1"),
-			advisory:      {value(os.Executable()), lockHolderCommand, d.server.URL()},
-		} {
-			began := time.Now()
-			holder := d.startHolder(name, command)
-			d.report.add(name, first, ms(time.Since(began)))
-			if name == advisory {
-				holder.Kill()
-			}
-			await("the end of the first leader", holder.Ended)
+		run := func(key string) []string {
+			return d.meshRun(url, "--once", key, "--", "sh", "-c", "echo held; sleep 0.1")
 		}
+		await("the end of the first job", timeStart(d.system.name, first, run("key")).Ended)
+		timeStart(advisory, first, d.lockHolder()).Kill()
+		timeStart(d.system.name+", Go program", first, []string{value(os.Executable()), copyCommand, d.newURL()}).Kill()
+		await("the end of the next job", timeStart(d.system.name, "start of mesh run until it leads, in an existing registry", run("next")).Ended)
 		began, skip := time.Now(), d.meshRun(url, "--once", "key", "--", "false")
 		must(exec.Command(skip[0], skip[1:]...).Run())
 		d.report.add(d.system.name, figure{What: "mesh run skips a finished job", Unit: "ms"}, ms(time.Since(began)))
@@ -129,7 +174,7 @@ func (d *directBench) handovers() {
 		directRest()
 		began := time.Now()
 		former()
-		d.replaced(d.system.name, f, began, next("the successor", acts))
+		d.replaced(d.system.name, f, began, next("the successor", acts).began)
 		directRest()
 		d.report.add(advisory, f, ms(passOn()))
 	}
@@ -165,16 +210,20 @@ func (d *directBench) prepareFailure(f figure, fault func(*process), flags ...st
 		time.Sleep(keepaliveInterval + rand.N(keepaliveInterval))
 		began := time.Now()
 		fault(holder)
-		d.replaced(d.system.name, f, began, next("the successor", acts))
+		d.replaced(d.system.name, f, began, next("the successor", acts).began)
 	}
 }
 
-// restarts counts from when the server answers. The advisory lock is taken by a client that connects at that moment.
+// restarts counts from when the server answers. The advisory lock is taken by a client that connects at that moment. A
+// leader that still acts a whole TTL later has renewed its lease, and counts as 0.
 func (d *directBench) restarts() {
-	f, c := figure{What: "the database is back until a copy leads", Unit: "ms"}, openCopy(d.newURL())
+	const ttl = 10 * time.Second // longer than a restart
+	f := figure{What: "the database is back until a copy leads", Unit: "ms"}
+	stops := figure{What: "a restart of the database stops the leader", Unit: "1 if so"}
+	c := value(pgdirect.Open(context.Background(), d.newURL(), client.Options{TTL: ttl, Logger: slog.New(slog.DiscardHandler)}))
 	defer c.Close()
 	acts, _ := campaign(c)
-	next("the first leader", acts)
+	leader := next("the first leader", acts)
 	for range d.times(5, 2) {
 		d.server.Kill()
 		time.Sleep(time.Second)
@@ -182,6 +231,14 @@ func (d *directBench) restarts() {
 		back := time.Now()
 		d.advisoryLock(d.server).take()
 		d.report.add(advisory, f, ms(time.Since(back)))
-		d.replaced(d.system.name, f, back, next("a leader after the restart", acts))
+		select {
+		case <-time.After(ttl):
+			d.report.add(d.system.name, f, 0)
+			d.report.add(d.system.name, stops, 0)
+		case <-leader.ended:
+			leader = next("a leader after the restart", acts)
+			d.replaced(d.system.name, f, back, leader.began)
+			d.report.add(d.system.name, stops, 1)
+		}
 	}
 }

@@ -50,6 +50,9 @@ func main() {
 	if len(os.Args) == 3 && os.Args[1] == lockHolderCommand {
 		holdLockUntilKilled(os.Args[2])
 	}
+	if len(os.Args) == 3 && os.Args[1] == copyCommand {
+		leadUntilKilled(os.Args[2])
+	}
 	if len(os.Args) > 3 && os.Args[1] == bareCommand {
 		serveBare(os.Args[2], os.Args[3], os.Args[4:])
 	}

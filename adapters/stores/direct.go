@@ -17,6 +17,9 @@ type DirectOptions struct {
 	Logger *slog.Logger // nil: nothing is logged
 	// Existing makes a driver return [ErrNoRegistry] instead of creating a schema.
 	Existing bool
+	// Unchecked lets a driver skip the checks of the server and the schema, for a caller that makes one urgent call. That
+	// call then reports what is wrong. It needs Existing, and [Log.Watch] reports nothing.
+	Unchecked bool
 }
 
 // ErrNoRegistry means that a store has never been used in direct mode.

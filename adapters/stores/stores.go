@@ -45,6 +45,11 @@ type Log struct {
 	changing, fetching *semaphore.Weighted
 }
 
+// New returns the log of a cluster without contacting the server. Unlike [Open], it checks nothing.
+func New(c Cells, cluster string) *Log {
+	return &Log{cells: c, client: store.Client{Cluster: cluster}, changing: semaphore.NewWeighted(1), fetching: semaphore.NewWeighted(1)}
+}
+
 // Open returns the log of a cluster, if the server passes the driver's checks and what lies there is
 // that log or nothing. After an error c is closed; it is a *store.UnfitError if trying again cannot help.
 func Open(ctx context.Context, c Cells, cluster string, checks ...func(context.Context) error) (*Log, error) {
@@ -55,7 +60,7 @@ func Open(ctx context.Context, c Cells, cluster string, checks ...func(context.C
 	}
 	ctx, cancel := context.WithTimeout(ctx, defaultTimeout)
 	defer cancel()
-	l := &Log{cells: c, client: store.Client{Cluster: cluster}, changing: semaphore.NewWeighted(1), fetching: semaphore.NewWeighted(1)}
+	l := New(c, cluster)
 	for _, check := range append(checks, func(ctx context.Context) error { return l.client.Check(&server{ctx, l}) }) {
 		err := check(ctx)
 		if errors.As(err, new(denied)) {

@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -103,10 +104,12 @@ type initNode struct{ id, host string }
 
 func (n initNode) at(port string) string { return net.JoinHostPort(n.host, port) }
 
-var initHostName = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9.-]{0,251}[A-Za-z0-9])?$`)
+var initHostName = sync.OnceValue(func() *regexp.Regexp { // too large to compile at every start
+	return regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9.-]{0,251}[A-Za-z0-9])?$`)
+})
 
 func checkInitHost(host string) error {
-	if net.ParseIP(host) == nil && !initHostName.MatchString(host) {
+	if net.ParseIP(host) == nil && !initHostName().MatchString(host) {
 		return fmt.Errorf("invalid host %q; use a host name or an IP address, without a port", host)
 	}
 	return nil
@@ -127,7 +130,7 @@ func parseInitNodes(args []string) (nodes []initNode, _ error) {
 			return nil, err
 		case !named && net.ParseIP(host) != nil:
 			return nil, fmt.Errorf("the node at %s needs an id, as in node-%d=%[1]s", host, len(nodes)+1)
-		case len(id) > core.MaxNodeName || !initHostName.MatchString(id):
+		case len(id) > core.MaxNodeName || !initHostName().MatchString(id):
 			return nil, fmt.Errorf("invalid node id %q; use 1 to %d letters, digits, dots and dashes", id, core.MaxNodeName)
 		case slices.ContainsFunc(nodes, func(n initNode) bool { return strings.EqualFold(n.host, host) }):
 			return nil, fmt.Errorf("the host %s is listed twice; give each node its own host, or use leaderd dev for a cluster on one machine", host)

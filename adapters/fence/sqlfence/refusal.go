@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"regexp"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
@@ -30,14 +31,16 @@ func stateOf(err error) string {
 }
 
 // staleText is how the function admit refuses; a scope id has no quotes.
-var staleText = regexp.MustCompile(`stale leader of "([^"]{1,256})": fence ([0-9]{1,16}), at least ([0-9]{1,16}) is required`)
+var staleText = sync.OnceValue(func() *regexp.Regexp { // too large to compile at every start
+	return regexp.MustCompile(`stale leader of "([^"]{1,256})": fence ([0-9]{1,16}), at least ([0-9]{1,16}) is required`)
+})
 
 // Translate converts [CodeStale] to a *[core.StaleError] and [CodeNoFence] to a *[core.Error]. Use it on the errors of
 // your own statements on guarded tables. It returns other errors, and nil, unchanged.
 func Translate(err error) error {
 	switch stateOf(err) {
 	case CodeStale:
-		if m := staleText.FindStringSubmatch(err.Error()); m != nil {
+		if m := staleText().FindStringSubmatch(err.Error()); m != nil {
 			return &core.StaleError{Scope: m[1], Fence: number(m[2]), Required: number(m[3])}
 		}
 	case CodeNoFence:

@@ -41,6 +41,9 @@ func OpenDirect(ctx context.Context, d stores.DirectOptions) (*stores.Log, error
 	schema := u.Query.Get(schemaParameter)
 	s := newDirectServer(schema, d.Logger)
 	s.options.URL, s.addresses = d.URL, t.addresses()
+	if d.Unchecked {
+		return s.openUnchecked(t.hosts)
+	}
 	if schema == "" && (t.tenant.name != "" || !d.Existing) { // an operator's tools need not name the tenant
 		s.tenant = &t.tenant
 	}
@@ -97,6 +100,17 @@ func (s *server) openDirect(ctx context.Context, hosts func(context.Context) ([]
 		return s.listener.connect(ctx, settings, s.options.Schema)
 	})
 	return stores.Open(ctx, s, store.DirectCluster, func(ctx context.Context) error { return s.explain(prepare(ctx)) })
+}
+
+// openUnchecked saves an exit report the dozen queries of prepareSchema, each of which is slow on a new connection.
+func (s *server) openUnchecked(hosts []*pgx.ConnConfig) (*stores.Log, error) {
+	if err := checkSchema(s.options.Schema); err != nil {
+		return nil, err
+	}
+	s.user = pgx.Identifier{hosts[0].User}.Sanitize()
+	s.life, s.end = context.WithCancel(context.Background())
+	s.pool = newPool(s.life, 1, func(ctx context.Context) (*pgx.Conn, error) { return connect(ctx, hosts) })
+	return stores.New(s, store.DirectCluster), nil
 }
 
 func (s *server) prepareSchema(ctx context.Context, conn *pgx.Conn, existing bool) error {

@@ -77,7 +77,7 @@ func ReportExit(ctx context.Context, url string, key witness.Key) error {
 	if err != nil {
 		return err
 	}
-	log, err := s.OpenExisting(ctx)
+	log, err := s.driver(ctx, stores.DirectOptions{URL: url, Existing: true, Unchecked: true})
 	if err != nil {
 		return err
 	}
