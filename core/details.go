@@ -18,6 +18,7 @@ const (
 	BasisZone         Basis = "zone"             // the placement prefers its zone
 	BasisPriority     Basis = "priority"         // it campaigned with a higher priority
 	BasisSpread       Basis = "spread"           // its zone led fewer scopes of the family
+	BasisWaited       Basis = "waited-longer"    // it had waited longer for the job
 	BasisLoad         Basis = "load"             // it led fewer scopes per weight
 	BasisMemberID     Basis = "member-id"        // all else was equal, and its member id comes first
 	BasisNewerSession Basis = "newer-session"    // all else was equal, and it is the newer session of the same member
@@ -42,6 +43,7 @@ type Details struct {
 	CoordinatorScope string
 	CoordinatorFence uint64
 	Label            string // MEMBER_CORDONED, MEMBER_UNCORDONED: the KEY=VALUE of a cordon by label
+	Run              RunDetails
 }
 
 // String returns the subject of a record with these details.
@@ -55,6 +57,7 @@ func (d Details) String() string {
 	if d.CoordinatorFence != 0 {
 		b = appendDetail(b, "fence=", strconv.FormatUint(d.CoordinatorFence, 10))
 	}
+	b = d.Run.appendTo(b)
 	return string(appendDetail(b, "label=", d.Label)) // last, because only a label may contain spaces
 }
 
@@ -69,7 +72,12 @@ func appendDetail(b []byte, key, value string) []byte {
 }
 
 // DetailsOf returns the details of a record. Records from before protocol 5 have none.
-func DetailsOf(r *Record) Details { return ParseDetails(EventKind(r.Kind), r.Subject) }
+func DetailsOf(r *Record) Details {
+	if r.Reason == ReasonLateResult { // the only JOB_CHANGED that has details
+		return ParseDetails(EventSteppedDown, r.Subject)
+	}
+	return ParseDetails(EventKind(r.Kind), r.Subject)
+}
 
 // ParseDetails returns the details in the subject of an event of the given kind. It skips unknown keys.
 func ParseDetails(kind EventKind, subject string) (d Details) {
@@ -102,5 +110,7 @@ func (d *Details) set(pair string) {
 		d.CoordinatorScope = value
 	case "fence":
 		d.CoordinatorFence, _ = strconv.ParseUint(value, 10, 64) // an invalid number reads as none
+	default:
+		d.Run.set(key, value)
 	}
 }

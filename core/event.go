@@ -90,6 +90,7 @@ const (
 	ReasonKeyForgotten     = "key-forgotten"     // an operator removed keys of a job
 	ReasonHistoryShortened = "history-shortened" // the registry forgot the oldest keys of a job to make room
 	ReasonHistoryForgotten = "history-forgotten" // the registry forgot a whole job to make room
+	ReasonLateResult       = "late-result"       // the result of a run arrived after its leadership had ended
 )
 
 // Record is one change of the registry. It serves both as an event in a stream and as an entry in the

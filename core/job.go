@@ -27,7 +27,7 @@ const (
 // The problems of a job, besides [RunFailed] and [RunInterrupted].
 const (
 	JobHung    = "hung"    // a run takes longer than its limit or its period
-	JobOverdue = "overdue" // there has been no success for one and a half periods
+	JobOverdue = "overdue" // there has been no success for one and a half periods, or for as long as the job allows
 )
 
 // CheckRunKey checks the key of a run: 1 to [MaxRunKey] bytes of printable UTF-8. The error names field.

@@ -17,10 +17,6 @@ type knownFault struct {
 
 // knownFaults is the only place that keeps the swarm from a fault. Delete a row with the fix.
 var knownFaults = []knownFault{
-	{"late-start-takes-next-period", withOncePer, [][]feature{{inDirectMode, withPeriods}}},
-	{"wrong-date-stops-job", withWrongDate, [][]feature{{inDirectMode}}},
-	{"pool-repeats-elections", withPool, [][]feature{{}}},
-	{"overrun-starves-other-schedule", withTwoSchedules, [][]feature{{withOverruns}, {withHangs}}},
 	{"overloaded-worker-keeps-shards", withOverload, [][]feature{{}}},
 	{"balance-feeds-broken-worker", withBroken, [][]feature{{withCoordinator}}},
 	{"old-assignments-stop-rebalancing", withColdStart, [][]feature{{withCoordinator}}},

@@ -76,6 +76,7 @@ func (l *workload) anyWork(id string) (work *logpb.BeginRun, followed bool) {
 		work.PeriodNs = int64(length)
 	}
 	work.MaxAttempts, work.MaxRunNs = pick[uint32](l.rng, 0, 0, 1, 2), int64(pick(l.rng, 0, sec))
+	work.OverdueAfterNs = work.MaxRunNs * 3
 	work.Since = pick(l.rng, 0, w.checks.reference.revision, 1+l.rng.Uint64N(w.checks.reference.revision+1))
 	return work, false
 }
@@ -198,6 +199,7 @@ func invalidOfJobs() []invalidCommand {
 	return []invalidCommand{
 		{"key", &logpb.BeginRun{Session: 1, Scope: "a", Fence: 1}},
 		{"period", &logpb.BeginRun{Session: 1, Scope: "a", Fence: 1, Key: "a", PeriodNs: 1}},
+		{"overdueAfter", &logpb.BeginRun{Session: 1, Scope: "a", Fence: 1, Key: "a", OverdueAfterNs: 1}},
 		{"maxRunTime", &logpb.BeginRun{Session: 1, Scope: "a", Fence: 1, Key: "a", MaxRunNs: -1}},
 		{"schedule", &logpb.BeginRun{Session: 1, Scope: "a", Fence: 1, Key: "a", Period: &logpb.Period{}}},
 		{"period", &logpb.AnnouncePeriod{Scope: "a", Key: "a"}},

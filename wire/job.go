@@ -18,9 +18,10 @@ func BeginRunCommand(r *controlpb.BeginRunRequest) (*logpb.Command, error) {
 	c, err := ofSession(r)
 	b, workErr := WorkOf(r)
 	maxRun, maxRunErr := durationOf("maxRunTime", r.GetMaxRunTime(), 0)
-	b.Session, b.Fence, b.MaxRunNs = r.GetSession(), r.GetFenceToken(), int64(maxRun)
+	overdueAfter, overdueErr := durationOf("overdueAfter", r.GetOverdueAfter(), 0)
+	b.Session, b.Fence, b.MaxRunNs, b.OverdueAfterNs = r.GetSession(), r.GetFenceToken(), int64(maxRun), int64(overdueAfter)
 	c.Kind = &logpb.Command_BeginRun{BeginRun: b}
-	return c, cmp.Or(err, checkPositive("fenceToken", r.GetFenceToken()), workErr, maxRunErr)
+	return c, cmp.Or(err, checkPositive("fenceToken", r.GetFenceToken()), workErr, maxRunErr, overdueErr)
 }
 
 // addOutcomes adds the results of runs to a resignation, and their leaderships to those that it releases.
@@ -54,6 +55,9 @@ func JobProto(j registry.JobStatus) *controlpb.Job {
 	if j.Period > 0 {
 		p.Period = durationpb.New(j.Period)
 	}
+	if j.OverdueAfter > 0 {
+		p.OverdueAfter = durationpb.New(j.OverdueAfter)
+	}
 	return p
 }
 
@@ -64,11 +68,23 @@ func JobRunProto(r *logpb.Run) *controlpb.JobRun {
 	}
 	result := registry.ResultName(r.Result)
 	p := &controlpb.JobRun{Key: r.Key, MemberId: r.MemberId, FenceToken: r.Fence, Result: result, StartedAt: timestamp(wallTime(r.StartedNs)), Error: r.Error}
-	p.Schedule = r.Period.GetSchedule()
+	p.Schedule, p.Process, p.Attempt = r.Period.GetSchedule(), r.Process, r.Attempt
 	if result != core.RunRunning {
 		p.Duration = durationpb.New(time.Duration(r.DurationNs))
 	}
 	return p
+}
+
+// endedRun returns the run that a record with these details ends, or nil.
+func endedRun(r *core.Record, d core.Details) *controlpb.JobRun {
+	run := d.Run
+	if run.Result == "" {
+		return nil
+	}
+	return &controlpb.JobRun{
+		Key: run.Key, Schedule: run.Schedule, Attempt: run.Attempt, MemberId: r.MemberId, Process: d.Process, FenceToken: r.Fence, Result: run.Result,
+		StartedAt: timestamp(wallTime(run.StartedNs)), Duration: durationpb.New(time.Duration(max(0, r.WallNs-run.StartedNs))), Error: run.Error,
+	}
 }
 
 // JobProblemsProto converts the problems of jobs for the public API.

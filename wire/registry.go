@@ -24,6 +24,7 @@ func AuditRecordProto(r *core.Record) *controlpb.AuditRecord {
 		PreviousHash: hex.EncodeToString(r.PrevHash), Hash: hex.EncodeToString(r.Hash),
 		Why: r.Why, Subject: r.Subject, Address: r.Address,
 		Process: ProcessOf(r), CoordinatorScope: d.CoordinatorScope, CoordinatorFence: d.CoordinatorFence, WonBy: string(d.Basis),
+		Run: endedRun(r, d),
 	}
 	if r.IssuedWallNs != 0 {
 		a.IssuedAt = timestamp(wallTime(r.IssuedWallNs))

@@ -42,6 +42,9 @@ type Job struct {
 	// MaxRunTime ends the function's context with [ErrRunTooLong]. 0 means no limit. As after every end of that context, the
 	// scope is released if the function has not returned within [Options.Grace].
 	MaxRunTime time.Duration
+	// OverdueAfter is how long the job may go without a success before the cluster reports it as overdue. It is at least a
+	// second, and 0 means one and a half periods. It needs protocol 6, and is ignored with a warning before that.
+	OverdueAfter time.Duration
 }
 
 func (j Job) check() error {
@@ -52,6 +55,8 @@ func (j Job) check() error {
 		return fmt.Errorf("attempts: %d is out of range; use a limit from 1 to %d", j.Attempts, math.MaxInt32)
 	case j.MaxRunTime < 0:
 		return fmt.Errorf("the longest run time is %v; use a positive duration, or 0 for no limit", j.MaxRunTime)
+	case j.OverdueAfter != 0 && j.OverdueAfter < core.MinJobPeriod:
+		return core.CheckJobPeriod("overdueAfter", j.OverdueAfter)
 	case j.Key != "" && j.Period != Period{}:
 		return errors.New("both a key and a period are set; use one of them")
 	}

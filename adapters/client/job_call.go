@@ -107,7 +107,7 @@ func (j *jobCall) whileDue(ctx context.Context, wait func(context.Context) error
 // awaitPeriod derives the key from the clock, and waits if the period has not quite begun. It returns false if ctx ends first.
 func (j *jobCall) awaitPeriod(ctx context.Context) bool {
 	now := wallclock.Now(j.client.clock)
-	start := j.Period.current(now)
+	start := j.Period.current(now.Add(-wallclock.Delay(ctx)))
 	j.run = JobRun{Key: start.Format(time.RFC3339Nano), PeriodStart: start}
 	j.period, j.schedule = durationpb.New(j.Period.length()), j.Period.String()
 	return backoff.Sleep(ctx, max(start.Sub(now), 0))
@@ -193,8 +193,15 @@ func (j *jobCall) begin(ctx context.Context, r *run, t Token) (*JobRun, error) {
 	if j.MaxRunTime > 0 {
 		request.MaxRunTime = durationpb.New(j.MaxRunTime)
 	}
+	if j.OverdueAfter > 0 {
+		request.OverdueAfter = durationpb.New(j.OverdueAfter)
+	}
 	answer, err := controlpb.NewLeadershipJobServiceClient(c).BeginRun(ctx, request)
 	if err == nil && !answer.GetCompleted() && ctx.Err() == nil {
+		if j.OverdueAfter > 0 && !answer.GetTraced() {
+			c.logger.Warn("the time after which the job is overdue is ignored; upgrade all nodes, or run omnirelay store upgrade in direct mode",
+				"scope", t.Scope, "overdueAfter", j.OverdueAfter)
+		}
 		run := j.run
 		run.Attempt = int(answer.GetAttempts())
 		run.MayRepeat = j.forgotten.Load() > 0 && j.period == nil && run.Attempt == 1

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -14,10 +15,13 @@ import (
 )
 
 // In direct mode, a job that waits behind another leader soon stands by: it stops campaigning until the scope is vacant.
-// It then needs neither a session nor a lasting connection, of which a database has few.
+// It then needs neither a session nor a lasting connection, of which a database has few. If the scope goes to another
+// caller meanwhile, the job campaigns again, and keeps its place if it is among the first in line. So no caller starves.
 
 const (
 	standByAfter = 2 * time.Second
+	// keptPlaces is how many callers of one scope keep their places in line.
+	keptPlaces = 4
 	// vacancyPoll is how often a job that stands by looks at the registry in this process's memory.
 	vacancyPoll = 100 * time.Millisecond
 )
@@ -38,13 +42,13 @@ func (j *jobCall) campaignInDirectMode(ctx context.Context) error {
 		return err
 	}
 	defer leaveTurn()
-	for err == nil {
+	for returned := false; err == nil; returned = true {
 		inner, leave, refused := outer.joinJobSession(outer.jobTTL(ctx, j.Scope), j.Scope)
 		if refused != nil {
 			return refused
 		}
 		j.client = inner
-		err = j.whileDue(ctx, func(ctx context.Context) error { return j.campaignBriefly(ctx, inner != outer) })
+		err = j.whileDue(ctx, func(ctx context.Context) error { return j.campaignBriefly(ctx, inner != outer, returned) })
 		j.client = outer
 		behind, standsBy := errors.AsType[standBy](err)
 		if leave(!standsBy); !standsBy {
@@ -56,7 +60,7 @@ func (j *jobCall) campaignInDirectMode(ctx context.Context) error {
 }
 
 // campaignBriefly campaigns, and ends with [standBy] if that is of use and another process goes on leading.
-func (j *jobCall) campaignBriefly(ctx context.Context, mayStandBy bool) error {
+func (j *jobCall) campaignBriefly(ctx context.Context, mayStandBy, returned bool) error {
 	c := j.client
 	var timer sync.WaitGroup
 	defer timer.Wait()
@@ -65,6 +69,9 @@ func (j *jobCall) campaignBriefly(ctx context.Context, mayStandBy bool) error {
 	timer.Go(func() {
 		for pause := standByAfter; mayStandBy && j.pause(unelected, pause); pause = pollEvery {
 			if w := c.Explain(unelected, j.Scope.ID); w.Obstacle == Led {
+				if returned && j.nextInLine(unelected) {
+					return
+				}
 				c.mu.Lock()
 				if !j.leading {
 					j.stopWaiting(standBy{w})
@@ -76,19 +83,24 @@ func (j *jobCall) campaignBriefly(ctx context.Context, mayStandBy bool) error {
 	return j.campaign(ctx)
 }
 
-// awaitVacancy returns nil when the scope has no leader.
+// nextInLine reports whether this process is among the first that the scope would go to.
+func (j *jobCall) nextInLine(ctx context.Context) bool {
+	c := j.client
+	e, _ := controlpb.NewLeadershipPlacementServiceClient(c).ExplainScope(ctx, &controlpb.ExplainScopeRequest{Scope: j.Scope.ID}) // without an answer it stands by
+	first := e.GetCandidates()[:min(len(e.GetCandidates()), keptPlaces)]
+	return slices.ContainsFunc(first, func(x *controlpb.Candidate) bool {
+		return x.GetMemberId() == c.o.MemberID && x.GetProcess() == c.o.Process
+	})
+}
+
+// awaitVacancy returns nil when the leadership behind which the job waits has ended.
 func (j *jobCall) awaitVacancy(ctx context.Context, w Waiting) error {
 	c := j.client
 	c.noteStandby(w.Scope, &w)
 	defer c.noteStandby(w.Scope, nil)
 	for j.pause(ctx, vacancyPoll) {
-		switch now := c.obstacleWithoutSession(ctx, w.Scope, false); {
-		case now.Obstacle == Vacant:
+		if now := c.obstacleWithoutSession(ctx, w.Scope, false); now.Obstacle == Vacant || now.Obstacle == Led && !now.Since.Equal(w.Since) {
 			return nil
-		case now.Obstacle == Led && !now.same(w):
-			w = now
-			c.noteStandby(w.Scope, &w)
-			c.o.OnWaiting(w)
 		}
 	}
 	if ctx.Err() == nil {

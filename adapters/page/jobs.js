@@ -1,10 +1,13 @@
-// The last run of each job.
+// The latest runs of each job.
 
-import { $, age, element, redraw, span } from './dom.js'
+import { $, age, clock, element, redraw, serverNow, span, whose } from './dom.js'
 
 const most = 200
 const styles = { succeeded: 'good', running: '' } // all others are bad
+const marks = { succeeded: '✓', failed: '✗', interrupted: '!' }
+const recentRuns = 8, searchesPerLoad = 20
 let jobs = []
+let recent = new Map() // by scope: its ended runs, oldest first, and the last run at the time when they were read
 
 function duration({ duration, startedAt }) {
   const seconds = parseFloat(duration)
@@ -23,21 +26,49 @@ const style = job => styles[job.lastRun.result] === undefined ? 'bad' : others(j
 // lastRun describes the last run of a scope's job, if it has one.
 export function lastRun(scope) {
   const job = jobs.find(job => job.scope === scope), run = job?.lastRun
-  return job && `${run.key}: ${result(job)}; started ${age(run.startedAt)} ago on ${run.memberId}; took ${duration(run)}`
+  return job && `${run.key}: ${result(job)}; started ${age(run.startedAt)} ago on ${whose(run)}; took ${duration(run)}`
 }
+
+function nextPeriod({ nextPeriod }) {
+  if (!nextPeriod) return ''
+  const seconds = (new Date(nextPeriod) - serverNow()) / 1000
+  return seconds > 0 ? 'in ' + span(seconds) : `began ${span(-seconds)} ago`
+}
+
+// loadRecent reads the runs of some jobs whose last run has changed. The others follow in later calls.
+async function loadRecent(call) {
+  recent = new Map(jobs.map(({ scope }) => [scope, recent.get(scope)]))
+  const version = ({ lastRun }) => lastRun.fenceToken + lastRun.result
+  const stale = jobs.filter(job => recent.get(job.scope)?.version !== version(job))
+  stale.sort((a, b) => (recent.get(a.scope)?.readAt ?? 0) - (recent.get(b.scope)?.readAt ?? 0))
+  for (const job of stale.slice(0, searchesPerLoad)) {
+    const query = new URLSearchParams([['scope', job.scope], ['limit', recentRuns], ...Object.keys(marks).map(result => ['runResults', result])])
+    const { records } = await call('control/audit?' + query)
+    const runs = new Map(records.map(({ run }) => [run.fenceToken, run])) // a late result replaces the interruption
+    recent.set(job.scope, { version: version(job), readAt: performance.now(), runs: [...runs.values()] })
+  }
+}
+
+const mark = run => element('span', {
+  className: run.result === 'succeeded' ? 'good' : 'bad',
+  title: `${run.key}, attempt ${run.attempt}: ${[run.result, run.error].filter(Boolean).join(': ')}; started ${clock(run.startedAt)} on ${whose(run)}; took ${duration(run)}`,
+}, marks[run.result])
 
 // loadJobs shows the jobs, those with a problem first. call asks the API.
 export async function loadJobs(call) {
   const answer = await call('control/jobs?pageSize=' + most)
   const troubled = job => ['bad', 'warn'].includes(style(job))
   jobs = answer.jobs.filter(job => job.lastRun).sort((a, b) => troubled(b) - troubled(a))
+  await loadRecent(call).catch(() => {}) // an older node cannot search for runs
   $('jobs').hidden = jobs.length === 0
   $('more-jobs').hidden = !answer.next
-  redraw($('job-rows'), jobs.map(job => [job.scope, age(job.lastRun.startedAt) + ' ago', result(job), style(job), duration(job.lastRun), job.lastRun.memberId]),
-    rows => rows.map(([scope, started, text, className, took, member]) => {
+  redraw($('job-rows'), jobs.map(job => [job.scope, age(job.lastRun.startedAt) + ' ago', result(job), style(job), duration(job.lastRun), whose(job.lastRun),
+    recent.get(job.scope)?.runs ?? [], nextPeriod(job)]),
+    rows => rows.map(([scope, started, text, className, took, member, runs, next]) => {
       const link = element('button', { type: 'button', title: scope }, scope)
       link.dataset.job = scope
       return element('tr', {}, element('td', {}, link), element('td', {}, started), element('td', { className }, text),
-        element('td', { className: 'number' }, took), element('td', { className: 'wide' }, member))
+        element('td', { className: 'number' }, took), element('td', { className: 'wide' }, member),
+        element('td', { className: 'runs' }, ...runs.map(mark)), element('td', { className: 'wide' }, next))
     }))
 }

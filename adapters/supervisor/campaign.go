@@ -33,7 +33,7 @@ func (j *Job) campaign(ctx context.Context) *campaign {
 		defer close(c.done)
 		ran := true
 		if c.recorded {
-			work := client.Job{Scope: j.Scope, Key: j.Key, Period: j.period(), Attempts: j.Attempts, MaxRunTime: j.MaxRunTime}
+			work := client.Job{Scope: j.Scope, Key: j.Key, Period: j.period(), Attempts: j.Attempts, MaxRunTime: j.MaxRunTime, OverdueAfter: j.OverdueAfter}
 			ran, c.err = j.Client.RunJob(c.ctx, work, c.hold)
 		} else {
 			c.err = j.Client.Run(c.ctx, []client.Scope{j.Scope}, c.hold)

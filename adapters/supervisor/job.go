@@ -72,6 +72,8 @@ type Job struct {
 	// handover. Both need a key or a period, and 0 means no limit. See [client.Job].
 	Attempts   int
 	MaxRunTime time.Duration
+	// OverdueAfter is [client.Job.OverdueAfter]. It has no effect without a key or a period.
+	OverdueAfter time.Duration
 	// TTL is the TTL of the client's session.
 	TTL time.Duration
 	// Margin is how long before the end of an unrenewed lease the command is killed. Grace is how long before that it

@@ -13,6 +13,7 @@ func (r *reading) jobs(all *registry.JobListing, limit int) {
 	lastSuccess := r.seconds("job_last_success_timestamp_seconds", "When the job's latest successful run ended, in Unix time, or 0 if no run has succeeded.")
 	duration := r.seconds("job_last_run_duration_seconds", "How long the job's latest run took. Absent while it is running.")
 	period := r.seconds("job_period_seconds", "How often the job is meant to run. Absent if its latest run named no period.")
+	overdueAfter := r.seconds("job_overdue_after_seconds", "How long the job may go without a success. Absent if its latest run did not say.")
 	result := r.family("job_last_run_result", "1 for the result of the job's latest run: running, succeeded, failed or interrupted.", "scope", "result")
 	shown := all.Steadiest(limit)
 	for _, job := range shown {
@@ -24,6 +25,9 @@ func (r *reading) jobs(all *registry.JobListing, limit int) {
 		}
 		if job.Period > 0 {
 			period(job.Period, job.Scope)
+		}
+		if job.OverdueAfter > 0 {
+			overdueAfter(job.OverdueAfter, job.Scope)
 		}
 	}
 	r.one("job_series_omitted", "Jobs that have no series, because of metrics.leaderSeries. Recurring jobs get series first.", uint64(all.Len()-len(shown)))

@@ -28,7 +28,7 @@ func TestJobMetrics(t *testing.T) {
 	wantLines(t, scrape(t, m), `mesh_leadership_job_last_run_result{result="running",scope="nightly"} 1`,
 		`mesh_leadership_job_last_success_timestamp_seconds{scope="nightly"} 0`, "mesh_leadership_job_series_omitted 1")
 	w.wall += int64(30 * time.Second)
-	w.say("finish 1 nightly 2", "begin 1 nightly 3 tuesday period=24h")
+	w.say("finish 1 nightly 2", "begin 1 nightly 3 tuesday period=24h overdue=80h")
 	w.wall += int64(1500 * time.Millisecond)
 	w.say("finish 1 nightly 3 error=full", "close 1")
 	wantLines(t, scrape(t, m),
@@ -36,7 +36,7 @@ func TestJobMetrics(t *testing.T) {
 		`mesh_leadership_job_last_run_timestamp_seconds{scope="nightly"} 1030`,
 		`mesh_leadership_job_last_run_duration_seconds{scope="nightly"} 1.5`,
 		`mesh_leadership_job_last_success_timestamp_seconds{scope="nightly"} 1030`,
-		`mesh_leadership_job_period_seconds{scope="nightly"} 86400`,
+		`mesh_leadership_job_period_seconds{scope="nightly"} 86400`, `mesh_leadership_job_overdue_after_seconds{scope="nightly"} 288000`,
 		`mesh_leadership_scopes{state="idle"} 2`, `mesh_leadership_scopes{state="unled"} 0`)
 }
 

@@ -52,6 +52,9 @@ func (l line) entry() slog.Record {
 	if d.Process != "" {
 		attrs = append(attrs, slog.String("process", d.Process))
 	}
+	if run := d.Run; run.Result != "" {
+		attrs = append(attrs, slog.String("key", run.Key), slog.String("result", run.Result), slog.String("error", run.Error))
+	}
 	if d.CoordinatorScope != "" {
 		attrs = append(attrs, slog.String("coordinatorScope", d.CoordinatorScope), slog.Uint64("coordinatorFence", d.CoordinatorFence))
 	}

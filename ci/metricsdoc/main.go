@@ -60,6 +60,7 @@ var openLabels = map[string][]string{
 	"mesh_leadership_job_last_success_timestamp_seconds": {"scope"},
 	"mesh_leadership_job_last_run_duration_seconds":      {"scope"},
 	"mesh_leadership_job_last_run_result":                {"scope", "result"},
+	"mesh_leadership_job_overdue_after_seconds":          {"scope"},
 	"mesh_leadership_job_period_seconds":                 {"scope"},
 }
 

@@ -37,6 +37,7 @@ records unless --after is given.`,
 // auditOptions are the flags of the command audit.
 type auditOptions struct {
 	member, correlationID, since, until string
+	results                             []string // of jobs runs
 	after                               int64
 	before                              uint64
 	limit                               uint32
@@ -229,6 +230,9 @@ func (a *asker) noteTrail(answer *controlpb.ReadAuditResponse) {
 
 // auditSubject names what a record is about: a scope, the keys of its job, or a node.
 func auditSubject(r *controlpb.AuditRecord) string {
+	if run := r.GetRun(); run != nil {
+		return r.GetScope() + ": " + run.GetKey() + " " + run.GetResult()
+	}
 	if r.GetKind() == core.EventJobChanged.String() {
 		return r.GetScope() + ": " + r.GetSubject()
 	}

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/health"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -23,11 +24,11 @@ interrupted if its leadership ended without a result. SUCCEEDED is when the last
 also says if a run is hung, if the job is overdue, or if another schedule of the scope has a problem. A job that
 has only keys that were marked as done never ran.
 
-mesh jobs keys shows the keys of one job. mesh scopes retire deletes a job's history, so that all of its keys can
-run again.`,
+mesh jobs runs shows earlier runs, and mesh jobs keys the keys of one job. mesh scopes retire deletes a job's
+history, so that all of its keys can run again.`,
 	example: "  omnirelay mesh jobs list\n  omnirelay mesh jobs list --scope billing/nightly -o json",
 	flags:   "scope watch", run: lists((*asker).jobs),
-}, keysVerb, doneVerb, forgetVerb}
+}, runsVerb, keysVerb, doneVerb, forgetVerb}
 
 func (a *asker) listJobs(ctx context.Context, request *controlpb.ListJobsRequest) (*controlpb.ListJobsResponse, error) {
 	answer, err := controlpb.NewLeadershipJobServiceClient(a).ListJobs(ctx, request)
@@ -39,7 +40,7 @@ func (a *asker) listJobs(ctx context.Context, request *controlpb.ListJobsRequest
 
 func (a *asker) jobs(ctx context.Context) (*list, error) {
 	answer, err := a.listJobs(ctx, &controlpb.ListJobsRequest{Scope: a.scope})
-	l := &list{answer: answer, heads: "SCOPE KEY RESULT STARTED DURATION MEMBER SUCCEEDED ERROR | FORGOTTEN PERIOD FENCE"}
+	l := &list{answer: answer, heads: "SCOPE KEY RESULT STARTED DURATION MEMBER SUCCEEDED ERROR | FORGOTTEN PERIOD FENCE NEXT"}
 	for _, job := range answer.GetJobs() {
 		run := job.GetLastRun()
 		var took, period any
@@ -49,8 +50,8 @@ func (a *asker) jobs(ctx context.Context) (*list, error) {
 		if job.GetPeriod() != nil {
 			period = job.GetPeriod().AsDuration()
 		}
-		l.add(job.GetScope(), run.GetKey(), jobResult(job), a.stamp(run.GetStartedAt()), took, run.GetMemberId(),
-			a.stamp(job.GetLastSuccess().GetStartedAt()), run.GetError(), job.GetForgottenKeys(), period, run.GetFenceToken())
+		l.add(job.GetScope(), run.GetKey(), jobResult(job), a.stamp(run.GetStartedAt()), took, health.Name(run.GetMemberId(), run.GetProcess()),
+			a.stamp(job.GetLastSuccess().GetStartedAt()), run.GetError(), job.GetForgottenKeys(), period, run.GetFenceToken(), a.stamp(job.GetNextPeriod()))
 	}
 	switch l.volatile = noColumn; {
 	case len(l.rows) > 0:

@@ -59,7 +59,7 @@ LEADERSHIP_FENCE (the fencing token) in its environment.
 
 With --once or --once-per, CMD runs to success once among all hosts, and the others exit with 0 without
 running it. If CMD fails or its host dies, a host that is waiting runs it. CMD also gets LEADERSHIP_KEY,
-LEADERSHIP_PERIOD_START (in Unix seconds) and LEADERSHIP_ATTEMPT. omnirelay mesh jobs list shows the last run.
+LEADERSHIP_PERIOD_START (in Unix seconds) and LEADERSHIP_ATTEMPT. omnirelay mesh jobs runs shows past runs.
 
 Exit codes:
   CMD's  CMD ended (128+n if signal n killed it)
@@ -152,6 +152,7 @@ func (r *runCommand) run(cmd *cobra.Command, args []string) error {
 		r.plan.Timeout = cmp.Or(r.plan.Timeout, meshrun.NoWaitTimeout)
 	}
 	job.Key, job.Period, job.Attempts, job.MaxRunTime = r.job.key, r.job.period, r.job.attempts, r.job.maxRunTime
+	job.OverdueAfter = r.job.overdueAfter
 	notes := &runNotes{out: cmd.ErrOrStderr(), quiet: r.plan.Quiet}
 	r.plan.Note, r.plan.Hint = notes.add, r.asker.hint
 	err := r.supervise(cmd, args, notes.add)

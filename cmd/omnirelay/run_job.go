@@ -14,11 +14,13 @@ import (
 
 // jobFlags are the flags of `mesh run` that make its command a job.
 type jobFlags struct {
-	key, every, zone string
-	attempts         int
-	maxRunTime       time.Duration
+	key, every, zone, overdue string
+	attempts                  int
+	maxRunTime                time.Duration
 
-	period client.Period // set by check
+	// Set by check.
+	period       client.Period
+	overdueAfter time.Duration
 }
 
 func (j *jobFlags) define(cmd *cobra.Command) {
@@ -28,6 +30,7 @@ func (j *jobFlags) define(cmd *cobra.Command) {
 	f.StringVar(&j.zone, "time-zone", "UTC", "time zone in which --once-per counts its periods, such as Europe/Berlin")
 	f.IntVar(&j.attempts, "attempts", 0, "how many runs of one key may begin among all hosts; 1 means at most once (default: no limit)")
 	f.DurationVar(&j.maxRunTime, "max-run-time", 0, "stop CMD after this long, and record the run as failed (default: no limit)")
+	f.StringVar(&j.overdue, "overdue-after", "", "report the job as overdue after this `duration` without a success, such as 80h or 32d (default: one and a half periods)")
 	cmd.MarkFlagsMutuallyExclusive("once", "once-per")
 }
 
@@ -35,6 +38,10 @@ func (j *jobFlags) define(cmd *cobra.Command) {
 func (j *jobFlags) check(cmd *cobra.Command) error {
 	given := cmd.Flags().Changed
 	switch {
+	case given("overdue-after") && !given("once") && !given("once-per"):
+		return errors.New("--overdue-after needs --once or --once-per")
+	case given("overdue-after") && !j.parseOverdue():
+		return fmt.Errorf("--overdue-after %.40q: use a duration of at least 1s, such as 80h, or 1 to 1200 days, such as 32d", j.overdue)
 	case given("time-zone") && !given("once-per"):
 		return errors.New("--time-zone needs --once-per")
 	case (given("attempts") || given("max-run-time")) && !given("once") && !given("once-per"):
@@ -49,6 +56,12 @@ func (j *jobFlags) check(cmd *cobra.Command) error {
 		return j.parsePeriod()
 	}
 	return nil
+}
+
+func (j *jobFlags) parseOverdue() (valid bool) {
+	length, _ := client.ParsePeriod(j.overdue) // weeks and months have no Duration either
+	j.overdueAfter = length.Duration
+	return j.overdueAfter > 0
 }
 
 func (j *jobFlags) parsePeriod() error {

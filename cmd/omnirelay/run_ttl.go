@@ -6,7 +6,7 @@ import (
 	"log/slog"
 )
 
-// shortTTLHandler turns the SDK's warning about a short TTL into a note, and discards the rest of its log.
+// shortTTLHandler turns the SDK's warnings about a short TTL and an ignored --overdue-after into notes, and discards the rest of its log.
 type shortTTLHandler func(text string)
 
 func (shortTTLHandler) Enabled(_ context.Context, level slog.Level) bool {
@@ -18,8 +18,11 @@ func (h shortTTLHandler) WithGroup(string) slog.Handler      { return h }
 
 func (h shortTTLHandler) Handle(_ context.Context, r slog.Record) error {
 	for a := range r.Attrs {
-		if a.Key == "safeTTL" {
+		switch a.Key {
+		case "safeTTL":
 			h(fmt.Sprintf("%s; use a --ttl of at least %v", r.Message, a.Value))
+		case "overdueAfter":
+			h(r.Message)
 		}
 	}
 	return nil

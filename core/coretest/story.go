@@ -215,6 +215,7 @@ var Commands = map[string]func(l Line) *logpb.Command{
 		return &logpb.Command{Kind: &logpb.Command_BeginRun{BeginRun: &logpb.BeginRun{
 			Session: l.NumAt(0), Scope: l.At(1), Fence: l.NumAt(2), Key: l.At(3), PeriodNs: int64(l.Dur("period", 0)), Period: l.period(),
 			MaxAttempts: uint32(l.Num("attempts", 0)), MaxRunNs: int64(l.Dur("limit", 0)), Since: uint64(l.Num("since", 0)),
+			OverdueAfterNs: int64(l.Dur("overdue", 0)),
 		}}}
 	},
 	"await": func(l Line) *logpb.Command {

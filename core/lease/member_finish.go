@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -26,13 +27,33 @@ func (m *Member) Finish(scope string, fence uint64, failure error) {
 		o.Error = core.RunError(failure.Error())
 	}
 	m.finishing = append(m.finishing, &finishing{outcome: o, sendAt: m.now})
+	if m.withdrawalQueued(scope) {
+		m.postponeStands()
+	}
+}
+
+// withdrawalQueued reports whether the withdrawal from a scope waits behind another wish. The result of its run must wait
+// too, or the registry would elect the member again and again.
+func (m *Member) withdrawalQueued(scope string) bool {
+	i := slices.IndexFunc(m.stands, func(s *standing) bool { return s.withdraw && !s.done && s.selector.GetId() == scope })
+	return i >= 0 && m.stands[i] != m.nextWish()
+}
+
+// postponeStands moves the stands that have not been sent behind all withdrawals, so that a result is recorded soon.
+func (m *Member) postponeStands() {
+	sent := m.nextWish()
+	unsent := slices.DeleteFunc(slices.Clone(m.stands), func(s *standing) bool { return s.done || s.withdraw || s == sent })
+	slices.SortFunc(unsent, func(a, b *standing) int { return cmp.Compare(a.number, b.number) })
+	for _, s := range unsent {
+		m.wish(s)
+	}
 }
 
 func (f *finishing) name() string { return fmt.Sprintf("finish-%d", f.outcome.Fence) }
 
 func (m *Member) sendFinishes() {
 	for _, f := range m.finishing {
-		if m.now >= f.sendAt {
+		if m.now >= f.sendAt && !m.withdrawalQueued(f.outcome.Scope) {
 			f.sendAt = m.now.Add(m.retryAfter())
 			m.command(m.requestID(f.name()), &logpb.Command{Kind: &logpb.Command_Resign{Resign: &logpb.Resign{
 				Session: uint64(m.session), GivenUp: []*logpb.Leadership{{Scope: f.outcome.Scope, Fence: f.outcome.Fence}}, Finished: []*logpb.RunOutcome{f.outcome},
@@ -45,7 +66,9 @@ func (m *Member) sendFinishes() {
 func (m *Member) finishDue() core.Time {
 	due := core.Never
 	for _, f := range m.finishing {
-		due = min(due, f.sendAt)
+		if !m.withdrawalQueued(f.outcome.Scope) {
+			due = min(due, f.sendAt)
+		}
 	}
 	return due
 }

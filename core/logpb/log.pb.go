@@ -1652,7 +1652,9 @@ type Stand struct {
 	Number uint64 `protobuf:"varint,4,opt,name=number,proto3" json:"number,omitempty"`
 	// If the selector names an undeclared scope, declare it with the selector's kind and labels. Not
 	// stored in the state.
-	Declare       bool `protobuf:"varint,5,opt,name=declare,proto3" json:"declare,omitempty"`
+	Declare bool `protobuf:"varint,5,opt,name=declare,proto3" json:"declare,omitempty"`
+	// Only in the state: the revision at which the session began to wait, if the selector named a job then. Since version 6.
+	Since         uint64 `protobuf:"varint,6,opt,name=since,proto3" json:"since,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1720,6 +1722,13 @@ func (x *Stand) GetDeclare() bool {
 		return x.Declare
 	}
 	return false
+}
+
+func (x *Stand) GetSince() uint64 {
+	if x != nil {
+		return x.Since
+	}
+	return 0
 }
 
 // Withdraw ends every stand of the session with this selector. The session keeps leading its scopes
@@ -1885,9 +1894,11 @@ type BeginRun struct {
 	// How long the member lets the run take; 0: no limit. Informational.
 	MaxRunNs int64 `protobuf:"varint,8,opt,name=max_run_ns,json=maxRunNs,proto3" json:"max_run_ns,omitempty"`
 	// A revision at which the caller saw that the key had to run; 0: none.
-	Since         uint64 `protobuf:"varint,9,opt,name=since,proto3" json:"since,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Since uint64 `protobuf:"varint,9,opt,name=since,proto3" json:"since,omitempty"`
+	// How long the job may go without a success; 0: one and a half periods. Since version 6.
+	OverdueAfterNs int64 `protobuf:"varint,10,opt,name=overdue_after_ns,json=overdueAfterNs,proto3" json:"overdue_after_ns,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *BeginRun) Reset() {
@@ -1979,6 +1990,13 @@ func (x *BeginRun) GetMaxRunNs() int64 {
 func (x *BeginRun) GetSince() uint64 {
 	if x != nil {
 		return x.Since
+	}
+	return 0
+}
+
+func (x *BeginRun) GetOverdueAfterNs() int64 {
+	if x != nil {
+		return x.OverdueAfterNs
 	}
 	return 0
 }
@@ -4768,7 +4786,11 @@ type Job struct {
 	// waited since before then could run a key that succeeded meanwhile.
 	Horizon uint64 `protobuf:"varint,7,opt,name=horizon,proto3" json:"horizon,omitempty"`
 	// How many keys have been forgotten to make room. Informational.
-	Forgotten     uint64 `protobuf:"varint,8,opt,name=forgotten,proto3" json:"forgotten,omitempty"`
+	Forgotten uint64 `protobuf:"varint,8,opt,name=forgotten,proto3" json:"forgotten,omitempty"`
+	// See BeginRun. This field and the next one are since version 6.
+	OverdueAfterNs int64 `protobuf:"varint,9,opt,name=overdue_after_ns,json=overdueAfterNs,proto3" json:"overdue_after_ns,omitempty"`
+	// The revision at which its superseded periods were last dropped to make room; 0: never.
+	ThinnedAt     uint64 `protobuf:"varint,10,opt,name=thinned_at,json=thinnedAt,proto3" json:"thinned_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4859,6 +4881,20 @@ func (x *Job) GetForgotten() uint64 {
 	return 0
 }
 
+func (x *Job) GetOverdueAfterNs() int64 {
+	if x != nil {
+		return x.OverdueAfterNs
+	}
+	return 0
+}
+
+func (x *Job) GetThinnedAt() uint64 {
+	if x != nil {
+		return x.ThinnedAt
+	}
+	return 0
+}
+
 // JobKey is the state of one piece of work. Since version 5.
 type JobKey struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4873,9 +4909,11 @@ type JobKey struct {
 	Revision uint64 `protobuf:"varint,5,opt,name=revision,proto3" json:"revision,omitempty"`
 	WallS    int64  `protobuf:"varint,6,opt,name=wall_s,json=wallS,proto3" json:"wall_s,omitempty"`
 	// See BeginRun.
-	PeriodNs      int64 `protobuf:"varint,7,opt,name=period_ns,json=periodNs,proto3" json:"period_ns,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	PeriodNs int64 `protobuf:"varint,7,opt,name=period_ns,json=periodNs,proto3" json:"period_ns,omitempty"`
+	// See BeginRun. Since version 6.
+	OverdueAfterNs int64 `protobuf:"varint,8,opt,name=overdue_after_ns,json=overdueAfterNs,proto3" json:"overdue_after_ns,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *JobKey) Reset() {
@@ -4957,6 +4995,13 @@ func (x *JobKey) GetPeriodNs() int64 {
 	return 0
 }
 
+func (x *JobKey) GetOverdueAfterNs() int64 {
+	if x != nil {
+		return x.OverdueAfterNs
+	}
+	return 0
+}
+
 // Run is one attempt to do the work that a key names. Its times are informational.
 type Run struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -4969,8 +5014,12 @@ type Run struct {
 	DurationNs int64  `protobuf:"varint,6,opt,name=duration_ns,json=durationNs,proto3" json:"duration_ns,omitempty"`
 	Error      string `protobuf:"bytes,7,opt,name=error,proto3" json:"error,omitempty"`
 	// See BeginRun. Since version 5.
-	Period        *Period `protobuf:"bytes,8,opt,name=period,proto3" json:"period,omitempty"`
-	MaxRunNs      int64   `protobuf:"varint,9,opt,name=max_run_ns,json=maxRunNs,proto3" json:"max_run_ns,omitempty"`
+	Period   *Period `protobuf:"bytes,8,opt,name=period,proto3" json:"period,omitempty"`
+	MaxRunNs int64   `protobuf:"varint,9,opt,name=max_run_ns,json=maxRunNs,proto3" json:"max_run_ns,omitempty"`
+	// The name of the session's process. This field and the next one are since version 6.
+	Process string `protobuf:"bytes,10,opt,name=process,proto3" json:"process,omitempty"`
+	// Counts the runs of the key, including this one.
+	Attempt       uint32 `protobuf:"varint,11,opt,name=attempt,proto3" json:"attempt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5064,6 +5113,20 @@ func (x *Run) GetPeriod() *Period {
 func (x *Run) GetMaxRunNs() int64 {
 	if x != nil {
 		return x.MaxRunNs
+	}
+	return 0
+}
+
+func (x *Run) GetProcess() string {
+	if x != nil {
+		return x.Process
+	}
+	return ""
+}
+
+func (x *Run) GetAttempt() uint32 {
+	if x != nil {
+		return x.Attempt
 	}
 	return 0
 }
@@ -7316,13 +7379,14 @@ const file_log_proto_rawDesc = "" +
 	"\x06labels\x18\x04 \x03(\v21.omnirelay.leadership.log.v1.Selector.LabelsEntryR\x06labels\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb2\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc8\x01\n" +
 	"\x05Stand\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12A\n" +
 	"\bselector\x18\x02 \x01(\v2%.omnirelay.leadership.log.v1.SelectorR\bselector\x12\x1a\n" +
 	"\bpriority\x18\x03 \x01(\x05R\bpriority\x12\x16\n" +
 	"\x06number\x18\x04 \x01(\x04R\x06number\x12\x18\n" +
-	"\adeclare\x18\x05 \x01(\bR\adeclare\"\x7f\n" +
+	"\adeclare\x18\x05 \x01(\bR\adeclare\x12\x14\n" +
+	"\x05since\x18\x06 \x01(\x04R\x05since\"\x7f\n" +
 	"\bWithdraw\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12A\n" +
 	"\bselector\x18\x02 \x01(\v2%.omnirelay.leadership.log.v1.SelectorR\bselector\x12\x16\n" +
@@ -7332,7 +7396,7 @@ const file_log_proto_rawDesc = "" +
 	"\bgiven_up\x18\x02 \x03(\v2'.omnirelay.leadership.log.v1.LeadershipR\agivenUp\x12\x14\n" +
 	"\x05rests\x18\x03 \x03(\tR\x05rests\x12\x14\n" +
 	"\x05ready\x18\x04 \x03(\tR\x05ready\x12C\n" +
-	"\bfinished\x18\x05 \x03(\v2'.omnirelay.leadership.log.v1.RunOutcomeR\bfinished\"\x93\x02\n" +
+	"\bfinished\x18\x05 \x03(\v2'.omnirelay.leadership.log.v1.RunOutcomeR\bfinished\"\xbd\x02\n" +
 	"\bBeginRun\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x14\n" +
 	"\x05scope\x18\x02 \x01(\tR\x05scope\x12\x14\n" +
@@ -7343,7 +7407,9 @@ const file_log_proto_rawDesc = "" +
 	"\fmax_attempts\x18\a \x01(\rR\vmaxAttempts\x12\x1c\n" +
 	"\n" +
 	"max_run_ns\x18\b \x01(\x03R\bmaxRunNs\x12\x14\n" +
-	"\x05since\x18\t \x01(\x04R\x05since\"X\n" +
+	"\x05since\x18\t \x01(\x04R\x05since\x12(\n" +
+	"\x10overdue_after_ns\x18\n" +
+	" \x01(\x03R\x0eoverdueAfterNs\"X\n" +
 	"\x06Period\x12\x1a\n" +
 	"\bschedule\x18\x01 \x01(\tR\bschedule\x12\x17\n" +
 	"\astart_s\x18\x02 \x01(\x03R\x06startS\x12\x19\n" +
@@ -7624,7 +7690,7 @@ const file_log_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1ai\n" +
 	"\x11GroupCordonsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12>\n" +
-	"\x05value\x18\x02 \x01(\v2(.omnirelay.leadership.log.v1.GroupCordonR\x05value:\x028\x01\"\xcf\x02\n" +
+	"\x05value\x18\x02 \x01(\v2(.omnirelay.leadership.log.v1.GroupCordonR\x05value:\x028\x01\"\x98\x03\n" +
 	"\x03Job\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x1b\n" +
 	"\tperiod_ns\x18\x02 \x01(\x03R\bperiodNs\x12;\n" +
@@ -7633,7 +7699,11 @@ const file_log_proto_rawDesc = "" +
 	"\tcompleted\x18\x05 \x03(\tR\tcompleted\x127\n" +
 	"\x04keys\x18\x06 \x03(\v2#.omnirelay.leadership.log.v1.JobKeyR\x04keys\x12\x18\n" +
 	"\ahorizon\x18\a \x01(\x04R\ahorizon\x12\x1c\n" +
-	"\tforgotten\x18\b \x01(\x04R\tforgotten\"\x84\x02\n" +
+	"\tforgotten\x18\b \x01(\x04R\tforgotten\x12(\n" +
+	"\x10overdue_after_ns\x18\t \x01(\x03R\x0eoverdueAfterNs\x12\x1d\n" +
+	"\n" +
+	"thinned_at\x18\n" +
+	" \x01(\x04R\tthinnedAt\"\xae\x02\n" +
 	"\x06JobKey\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12;\n" +
 	"\x06period\x18\x02 \x01(\v2#.omnirelay.leadership.log.v1.PeriodR\x06period\x12?\n" +
@@ -7641,7 +7711,8 @@ const file_log_proto_rawDesc = "" +
 	"\battempts\x18\x04 \x01(\rR\battempts\x12\x1a\n" +
 	"\brevision\x18\x05 \x01(\x04R\brevision\x12\x15\n" +
 	"\x06wall_s\x18\x06 \x01(\x03R\x05wallS\x12\x1b\n" +
-	"\tperiod_ns\x18\a \x01(\x03R\bperiodNs\"\xb3\x03\n" +
+	"\tperiod_ns\x18\a \x01(\x03R\bperiodNs\x12(\n" +
+	"\x10overdue_after_ns\x18\b \x01(\x03R\x0eoverdueAfterNs\"\xe7\x03\n" +
 	"\x03Run\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1b\n" +
 	"\tmember_id\x18\x02 \x01(\tR\bmemberId\x12\x14\n" +
@@ -7654,7 +7725,10 @@ const file_log_proto_rawDesc = "" +
 	"\x05error\x18\a \x01(\tR\x05error\x12;\n" +
 	"\x06period\x18\b \x01(\v2#.omnirelay.leadership.log.v1.PeriodR\x06period\x12\x1c\n" +
 	"\n" +
-	"max_run_ns\x18\t \x01(\x03R\bmaxRunNs\"u\n" +
+	"max_run_ns\x18\t \x01(\x03R\bmaxRunNs\x12\x18\n" +
+	"\aprocess\x18\n" +
+	" \x01(\tR\aprocess\x12\x18\n" +
+	"\aattempt\x18\v \x01(\rR\aattempt\"u\n" +
 	"\x06Result\x12\x16\n" +
 	"\x12RESULT_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eRESULT_RUNNING\x10\x01\x12\x14\n" +

@@ -19,9 +19,10 @@ import (
 //  4. with a placement: a stable session, then the better zone;
 //  5. the higher priority;
 //  6. with a placement that spreads: the zone that leads fewer scopes of the family;
-//  7. fewer scopes led per weight, counting this one;
-//  8. the member whose id comes first;
-//  9. the newer session, if both belong to the same member.
+//  7. for a job: the session that has waited longer;
+//  8. fewer scopes led per weight, counting this one;
+//  9. the member whose id comes first;
+//  10. the newer session, if both belong to the same member.
 //
 // A session that resigned on request comes before those noted silent, and one whose handover was
 // cancelled is re-elected; see staysWith.
@@ -36,6 +37,7 @@ import (
 type candidate struct {
 	session *session
 	merit   uint64 // see meritOf
+	since   uint64 // see logpb.Stand
 	load    uint64 // scopes led, counting the one to be elected for
 	weight  uint64
 	crowd   int // other scopes of the family that its zone leads, if the scope spreads
@@ -107,10 +109,18 @@ func (g *Registry) candidacy(s *session, sc *scope) (c candidate, ok bool) {
 	c = candidate{session: s, load: uint64(len(s.leads)) + 1, weight: s.weight()}
 	for _, l := range g.slates.selecting(sc) {
 		for _, x := range l.of(s) {
-			c.merit, ok = max(c.merit, meritOf(s, x.stand.Priority, sc)), true
+			c.consider(x.stand, sc)
+			ok = true
 		}
 	}
 	return c, ok
+}
+
+// consider makes a stand count for the candidate if it is its best so far.
+func (c *candidate) consider(st *logpb.Stand, sc *scope) {
+	if merit := meritOf(c.session, st.Priority, sc); merit > c.merit || merit == c.merit && st.Since < c.since {
+		c.merit, c.since = merit, st.Since
+	}
 }
 
 // full reports whether s leads as many scopes as one session may.
@@ -136,6 +146,9 @@ func (c *candidate) compare(b *candidate) (order int, basis core.Basis) {
 	}
 	if c.crowd != b.crowd {
 		return cmp.Compare(b.crowd, c.crowd), core.BasisSpread
+	}
+	if c.since != b.since {
+		return cmp.Compare(b.since, c.since), core.BasisWaited
 	}
 	if n := b.compareLoad(c); n != 0 {
 		return n, core.BasisLoad
@@ -301,7 +314,7 @@ func (b *ballot) rankingOf(l *slate) ranking {
 
 func (b *ballot) candidateOf(x stander) candidate {
 	s := x.session
-	return candidate{session: s, merit: s.merit(x.stand.Priority), load: b.loads.of(s) + 1, weight: s.weight()}
+	return candidate{session: s, merit: s.merit(x.stand.Priority), since: x.stand.Since, load: b.loads.of(s) + 1, weight: s.weight()}
 }
 
 // order makes a heap of the candidates.

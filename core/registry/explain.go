@@ -121,7 +121,8 @@ func (g *Registry) anyCandidacy(s *session, sc *scope) (c candidate, ok bool) {
 	}
 	for _, st := range s.Stands {
 		if hasAll(sc.Spec, traitsAsked(st.Selector)) {
-			c.merit, ok = max(c.merit, meritOf(s, st.Priority, sc)), true
+			c.consider(st, sc)
+			ok = true
 		}
 	}
 	return c, ok

@@ -19,7 +19,7 @@ func (g *Registry) beginRun(c *logpb.BeginRun, result *core.Result) *core.Error 
 	if sc == nil || sc.Fence != c.Fence {
 		return core.Refuse(core.CodeNotLeader, "session %d does not lead scope %q under fence %d", c.Session, c.Scope, c.Fence)
 	}
-	history := g.JobHistory(c.Scope)
+	history := g.JobHistoryAt(c.Scope, g.entry.WallNs)
 	repeated := history.job.GetLastRun().GetFence() == c.Fence
 	if repeated && history.job.LastRun.Key != c.Key {
 		return core.Refuse(core.CodeConflict, "a run with another key has begun under fence %d; resign, and campaign again for the next run", c.Fence)
@@ -50,9 +50,25 @@ func (g *Registry) beginRun(c *logpb.BeginRun, result *core.Result) *core.Error 
 		return err
 	}
 	result.Attempts++
-	job.PeriodNs, job.EarlierSuccess, job.LastRun = c.PeriodNs, lastSuccess(job), run
-	g.putKey(job, &logpb.JobKey{Key: c.Key, Period: c.Period, Result: run.Result, Attempts: result.Attempts, PeriodNs: c.PeriodNs})
+	if g.follows(tracedRuns) {
+		run.Process, run.Attempt = s.Process, result.Attempts
+	}
+	job.PeriodNs, job.OverdueAfterNs, job.EarlierSuccess, job.LastRun = c.PeriodNs, c.OverdueAfterNs, lastSuccess(job), run
+	g.putKey(job, keyOfLastRun(job, result.Attempts))
 	return nil
+}
+
+func keyOfLastRun(job *logpb.Job, attempts uint32) *logpb.JobKey {
+	run := job.LastRun
+	return &logpb.JobKey{Key: run.Key, Period: run.Period, Result: run.Result, Attempts: attempts, PeriodNs: job.PeriodNs, OverdueAfterNs: job.OverdueAfterNs}
+}
+
+// waitingSince returns [logpb.Stand.Since] for a stand that is made now.
+func (g *Registry) waitingSince(sel *logpb.Selector) uint64 {
+	if g.jobs.get(sel.GetId()) == nil || !g.follows(jobsInTurn) {
+		return 0
+	}
+	return g.state.Revision
 }
 
 // mustNotDisturb reports whether only an operator or a lost lease may end the leadership of a scope.
@@ -105,6 +121,7 @@ func (g *Registry) finishRun(s *session, o *logpb.RunOutcome) bool {
 		return last.Result == result
 	}
 	g.endRun(job, result, o.Error)
+	g.recordLateResult(s, o.Scope)
 	return true
 }
 
@@ -131,5 +148,5 @@ func (g *Registry) endRun(job *logpb.Job, result logpb.Run_Result, failure strin
 		g.jobs.put(job)
 		return
 	}
-	g.putKey(job, &logpb.JobKey{Key: run.Key, Period: run.Period, Result: result, Attempts: max(key.GetAttempts(), 1), PeriodNs: job.PeriodNs})
+	g.putKey(job, keyOfLastRun(job, max(key.GetAttempts(), 1)))
 }

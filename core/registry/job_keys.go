@@ -25,14 +25,33 @@ const clockSlack = time.Minute
 type JobHistory struct {
 	job     *logpb.Job // nil if there is none
 	horizon uint64
+	// reachedS is the latest start, in Unix seconds, of a period that has begun by the reader's clock. 0: all have.
+	reachedS int64
 }
 
 // JobHistory returns the history of a scope's job, which may be empty.
 func (g *Registry) JobHistory(scope string) JobHistory {
 	if job := g.jobs.get(scope); job != nil {
-		return JobHistory{job, job.Horizon}
+		return JobHistory{job: job, horizon: job.Horizon}
 	}
 	return JobHistory{horizon: g.state.JobHorizon}
+}
+
+// JobHistoryAt is like [Registry.JobHistory], but gives the verdicts that an entry with this wall time would get.
+//
+// In direct mode, each entry carries the clock of its own copy, so a period from a host with a wrong date looks timely. It
+// therefore supersedes others only for the copies whose clocks have reached it.
+func (g *Registry) JobHistoryAt(scope string, wallNs int64) JobHistory {
+	h := g.JobHistory(scope)
+	h.reachedS = g.reachedAt(wallNs)
+	return h
+}
+
+func (g *Registry) reachedAt(wallNs int64) int64 {
+	if g.state.ClusterId != core.DirectCluster || !g.follows(ownDates) {
+		return 0
+	}
+	return int64(unixSeconds(wallNs)) + int64(clockSlack/time.Second)
 }
 
 // RetiredSince reports whether the kept records show that a scope was retired, with its job, after a revision.
@@ -58,7 +77,7 @@ func (h JobHistory) Verdict(b *logpb.BeginRun) string {
 	switch {
 	case h.completed(b.Key, b.Period):
 		return core.KeyCompleted
-	case b.Period != nil && before(b.Period, h.currentPeriod(b.Period.Schedule)):
+	case b.Period != nil && (before(b.Period, h.currentPeriod(b.Period.Schedule)) || h.mayHaveDropped(b.Period)):
 		return core.KeySuperseded
 	case b.MaxAttempts > 0 && own.GetAttempts() >= b.MaxAttempts && own.Result != logpb.Run_RESULT_RUNNING:
 		return core.KeyExhausted
@@ -109,11 +128,30 @@ func (h JobHistory) completed(key string, period *logpb.Period) bool {
 // currentPeriod returns the period that supersedes the earlier ones of a schedule, or nil.
 func (h JobHistory) currentPeriod(schedule string) (current *logpb.Period) {
 	for _, k := range h.job.GetKeys() {
-		if k.Period.GetSchedule() == schedule && timely(k) && (current == nil || before(current, k.Period)) {
+		if k.Period.GetSchedule() != schedule || !timely(k) || h.reachedS != 0 && k.Period.StartS > h.reachedS {
+			continue
+		}
+		if current == nil || before(current, k.Period) {
 			current = k.Period
 		}
 	}
 	return current
+}
+
+// mayHaveDropped reports whether a period is older than all that are left of a schedule whose earlier keys may be gone. This
+// stops a host whose date is behind, for which the later periods have not begun.
+func (h JobHistory) mayHaveDropped(p *logpb.Period) bool {
+	later := 0
+	for _, k := range h.job.GetKeys() {
+		if k.Period.GetSchedule() != p.Schedule || !timely(k) {
+			continue
+		}
+		if !before(p, k.Period) {
+			return false
+		}
+		later++
+	}
+	return later >= keptKeys-1 || later > 0 && h.job.ThinnedAt != 0
 }
 
 // schedules lists the schedules that have keys, in the order of their oldest keys.
@@ -147,7 +185,7 @@ func (g *Registry) putKey(job *logpb.Job, k *logpb.JobKey) {
 	k.Revision, k.WallS = g.state.Revision, int64(unixSeconds(g.entry.WallNs))
 	job.Keys = append(without(job.Keys, func(old *logpb.JobKey) bool { return isKey(old, k.Key, k.Period) }), k)
 	if k.Period != nil {
-		dropPastPeriods(job, k.Period.Schedule, keptKeys-1)
+		g.dropPastPeriods(job, k.Period.Schedule, keptKeys-1)
 	}
 	if len(job.Completed)+len(job.Keys) > g.jobs.keys {
 		g.shorten(job, g.jobs.keys/8*7)
@@ -162,7 +200,7 @@ func without[T any](all []T, drop func(T) bool) []T {
 }
 
 func (g *Registry) announcePeriod(c *logpb.AnnouncePeriod) *core.Error {
-	h := g.JobHistory(c.Scope)
+	h := g.JobHistoryAt(c.Scope, g.entry.WallNs)
 	if h.Knows(c.Key, c.Period) || h.Verdict(&logpb.BeginRun{Key: c.Key, Period: c.Period}) != core.KeyDue {
 		return nil
 	}

@@ -263,61 +263,65 @@ func TestNoNamedKeyIsForgottenSilently(t *testing.T) {
 }
 
 func TestAForgottenJobLeavesARecordAndAHorizon(t *testing.T) {
-	s := newScript(t)
-	s.g.jobs.limit = 16 << 10
-	since := fmt.Sprint(" since=", s.g.Revision())
-	s.runOnce("a", "job", "k", 0)
-	for i := 0; s.g.jobs.get("job") != nil; i++ {
-		s.runOnce("a", fmt.Sprint("job/", i), "k", 0)
-	}
-	if got := s.jobRecords("job"); !slices.Equal(got, []string{"history-forgotten: k"}) {
-		t.Errorf("the records are %q", got)
-	}
-	s.wantVerdict("k"+since, core.KeyUncertain)
-	s.runOnce("a", "job", "other", 0)
-	s.wantVerdict("k"+since, core.KeyUncertain)
+	underBothEvictions(t, func(t *testing.T, version int) {
+		s := scriptAt(t, version)
+		s.g.jobs.limit = 16 << 10
+		since := fmt.Sprint(" since=", s.g.Revision())
+		s.runOnce("a", "job", "k", 0)
+		for i := 0; s.g.jobs.get("job") != nil; i++ {
+			s.runOnce("a", fmt.Sprint("job/", i), "k", 0)
+		}
+		if got := s.jobRecords("job"); !slices.Equal(got, []string{"history-forgotten: k"}) {
+			t.Errorf("the records are %q", got)
+		}
+		s.wantVerdict("k"+since, core.KeyUncertain)
+		s.runOnce("a", "job", "other", 0)
+		s.wantVerdict("k"+since, core.KeyUncertain)
+	})
 }
 
 // One team's hourly jobs all run at the same time, with periods or with named keys. Another team has a monthly job and many
 // migrations.
 func TestACrowdOfJobsLeavesOtherTeamsAlone(t *testing.T) {
-	for name, key := range map[string]func(int) string{"periods": hour, "named keys": func(n int) string { return fmt.Sprintf("%020d", n) }} {
-		t.Run(name, func(t *testing.T) {
-			s := newScript(t, "open billing", "open sync", "stand 1 scope=job declare=1", "stand 1 scope=monthly declare=1", "stand 2 kind=sync")
-			s.g.jobs.limit = 44 << 10
-			s.begin("monthly", "december")
-			s.finish("monthly", "")
-			for n := range 129 {
-				s.run(fmt.Sprint("v", n))
-			}
-			var crowd []string
-			for n := range 56 {
-				crowd = append(crowd, fmt.Sprint("sync/", n))
-			}
-			s.ok("declare kind=sync " + strings.Join(crowd, " "))
-			for n := range 40 {
+	underBothEvictions(t, func(t *testing.T, version int) {
+		for name, key := range map[string]func(int) string{"periods": hour, "named keys": func(n int) string { return fmt.Sprintf("%020d", n) }} {
+			t.Run(name, func(t *testing.T) {
+				s := scriptAt(t, version, "open billing", "open sync", "stand 1 scope=job declare=1", "stand 1 scope=monthly declare=1", "stand 2 kind=sync")
+				s.g.jobs.limit = 44 << 10
+				s.begin("monthly", "december")
+				s.finish("monthly", "")
+				for n := range 129 {
+					s.run(fmt.Sprint("v", n))
+				}
+				var crowd []string
+				for n := range 56 {
+					crowd = append(crowd, fmt.Sprint("sync/", n))
+				}
+				s.ok("declare kind=sync " + strings.Join(crowd, " "))
+				for n := range 40 {
+					for _, scope := range crowd {
+						s.begin(scope, key(n))
+					}
+					for _, scope := range crowd {
+						s.finish(scope, "")
+					}
+				}
+				if got := slices.Concat(s.jobRecords("job"), s.jobRecords("monthly")); got != nil || !s.begin("monthly", "december").Completed {
+					t.Errorf("the other team lost keys: %q", got)
+				}
+				s.wantVerdict("v0", core.KeyCompleted)
+				shortened := 0
 				for _, scope := range crowd {
-					s.begin(scope, key(n))
+					if shortened += len(s.jobRecords(scope)); !s.begin(scope, key(39)).Completed {
+						t.Errorf("%s was forgotten", scope)
+					}
 				}
-				for _, scope := range crowd {
-					s.finish(scope, "")
+				if (shortened > 0) != (name == "named keys") || s.g.jobs.bytes > s.g.jobs.limit {
+					t.Errorf("%d histories lost keys, and all take %d bytes", shortened, s.g.jobs.bytes)
 				}
-			}
-			if got := slices.Concat(s.jobRecords("job"), s.jobRecords("monthly")); got != nil || !s.begin("monthly", "december").Completed {
-				t.Errorf("the other team lost keys: %q", got)
-			}
-			s.wantVerdict("v0", core.KeyCompleted)
-			shortened := 0
-			for _, scope := range crowd {
-				if shortened += len(s.jobRecords(scope)); !s.begin(scope, key(39)).Completed {
-					t.Errorf("%s was forgotten", scope)
-				}
-			}
-			if (shortened > 0) != (name == "named keys") || s.g.jobs.bytes > s.g.jobs.limit {
-				t.Errorf("%d histories lost keys, and all take %d bytes", shortened, s.g.jobs.bytes)
-			}
-		})
-	}
+			})
+		}
+	})
 }
 
 func TestOneCommandFitsIntoJobGrowth(t *testing.T) {
@@ -325,7 +329,7 @@ func TestOneCommandFitsIntoJobGrowth(t *testing.T) {
 	period := &logpb.Period{Schedule: long(core.MaxSchedule), StartS: -1, StartNs: 1e9}
 	run := &logpb.Run{
 		Key: long(core.MaxRunKey), MemberId: long(core.MaxMemberID), Fence: 1 << 63, Result: logpb.Run_RESULT_RUNNING,
-		StartedNs: -1, Period: period, MaxRunNs: -1,
+		StartedNs: -1, Period: period, MaxRunNs: -1, Process: long(core.MaxProcess), Attempt: 1 << 31,
 	}
 	key := &logpb.JobKey{Key: run.Key, Period: period, Result: run.Result, Attempts: 1 << 31, Revision: 1 << 63, WallS: -1, PeriodNs: -1}
 	job := &logpb.Job{Scope: long(core.MaxScopeID), PeriodNs: -1, LastRun: run, Keys: []*logpb.JobKey{key}, Horizon: 1 << 63, Forgotten: 1 << 63}

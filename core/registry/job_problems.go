@@ -84,21 +84,22 @@ func (h JobHistory) failed(schedule string, wallNs int64) *JobProblem {
 
 // overdue follows the alert LeadershipJobMissed, for one schedule.
 func (h JobHistory) overdue(schedule string, wallNs int64) *JobProblem {
-	p, period := &JobProblem{Kind: core.JobOverdue}, int64(0)
+	p, period, allowed := &JobProblem{Kind: core.JobOverdue}, int64(0), int64(0)
 	if k := h.newest(schedule, succeeded); k != nil {
 		p.Key, p.SinceWall = k.Key, (k.WallS+1)*int64(time.Second)
-		period = h.newest(schedule, func(k *logpb.JobKey) bool { return k.PeriodNs > 0 }).GetPeriodNs()
+		k = h.newest(schedule, func(k *logpb.JobKey) bool { return k.PeriodNs > 0 || k.OverdueAfterNs > 0 })
+		period, allowed = k.GetPeriodNs(), k.GetOverdueAfterNs()
 	} else if run := lastSuccess(h.job); run != nil && schedule == "" && len(h.job.Keys) == 0 { // it last ran under protocol 4
 		p.Key, p.SinceWall, period = run.Key, run.StartedNs+run.DurationNs, h.job.PeriodNs
 	}
-	// Named keys have a period only as long as the job's runs say so.
-	if schedule == "" && (h.job.GetPeriodNs() == 0 || h.job.LastRun.GetPeriod() != nil) {
+	// Named keys are expected only as long as the job's runs say so.
+	if schedule == "" && (h.job.GetPeriodNs() == 0 && h.job.GetOverdueAfterNs() == 0 || h.job.LastRun.GetPeriod() != nil) {
 		return nil
 	}
-	if period == 0 || (wallNs-p.SinceWall)/3*2 <= period {
-		return nil
+	if age := wallNs - p.SinceWall; allowed > 0 && age > allowed || allowed == 0 && period > 0 && age/3*2 > period {
+		return p
 	}
-	return p
+	return nil
 }
 
 // newest returns the key of a schedule that changed last among those that wanted accepts, or nil.

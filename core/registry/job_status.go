@@ -19,6 +19,8 @@ type JobStatus struct {
 	Recurring bool
 	// Forgotten counts the keys that were forgotten to make room.
 	Forgotten uint64
+	// OverdueAfter is how long the job may go without a success, if its latest run said so.
+	OverdueAfter time.Duration
 }
 
 // LastResult returns the result of the latest run, such as [core.RunSucceeded].
@@ -48,7 +50,7 @@ func jobStatus(job *logpb.Job) JobStatus {
 	}
 	return JobStatus{
 		Scope: job.Scope, Period: time.Duration(job.PeriodNs), LastRun: job.LastRun, LastSuccess: lastSuccess(job),
-		Completed: completed, Recurring: recurring(job), Forgotten: job.Forgotten,
+		Completed: completed, Recurring: recurring(job), Forgotten: job.Forgotten, OverdueAfter: time.Duration(job.OverdueAfterNs),
 	}
 }
 

@@ -13,15 +13,19 @@ import (
 // jobTable holds the histories of jobs within a limit on their total size. Their messages are shared
 // with snapshots and listings, so they are replaced and never modified.
 type jobTable struct {
-	state *logpb.State   // holds the jobs, in no order
-	at    map[string]int // by scope, the index in that list
-	bytes int            // sum of jobBytes
-	limit int            // of bytes
-	keys  int            // the limit on the keys of one job
+	state  *logpb.State   // holds the jobs, in no order
+	at     map[string]int // by scope, the index in that list
+	bytes  int            // sum of jobBytes
+	limit  int            // of bytes
+	groups jobGroups
+	keys   int // the limit on the keys of one job
 }
 
 func newJobTable(state *logpb.State) jobTable {
-	return jobTable{state: state, at: map[string]int{}, limit: core.MaxJobBytes, keys: core.MaxJobKeys}
+	return jobTable{
+		state: state, at: map[string]int{}, limit: core.MaxJobBytes, keys: core.MaxJobKeys,
+		groups: jobGroups{byMember: map[string]int{}, byPrefix: map[string]int{}},
+	}
 }
 
 // restore indexes the jobs of a snapshot.
@@ -31,7 +35,7 @@ func (t *jobTable) restore() error {
 			return fmt.Errorf("the snapshot holds the job of scope %q twice, or without a run", job.Scope)
 		}
 		t.at[job.Scope] = i
-		t.bytes += jobBytes(job)
+		t.count(job, 1)
 	}
 	return nil
 }
@@ -52,6 +56,13 @@ func jobBytes(job *logpb.Job) int {
 	return n
 }
 
+// count adds the size of a job to the totals, or subtracts it if sign is -1.
+func (t *jobTable) count(job *logpb.Job, sign int) {
+	bytes := sign * jobBytes(job)
+	t.bytes += bytes
+	t.groups.count(job, bytes)
+}
+
 // get returns the job of a scope, or nil.
 func (t *jobTable) get(scope string) *logpb.Job {
 	if i, known := t.at[scope]; known {
@@ -61,8 +72,9 @@ func (t *jobTable) get(scope string) *logpb.Job {
 }
 
 func (t *jobTable) put(job *logpb.Job) {
-	t.bytes += jobBytes(job) - jobBytes(t.get(job.Scope))
+	t.count(job, 1)
 	if i, known := t.at[job.Scope]; known {
+		t.count(t.state.Jobs[i], -1)
 		t.state.Jobs[i] = job
 		return
 	}
@@ -77,7 +89,7 @@ func (t *jobTable) forget(scope string) {
 		return
 	}
 	all, last := t.state.Jobs, len(t.state.Jobs)-1
-	t.bytes -= jobBytes(all[i])
+	t.count(all[i], -1)
 	t.at[all[last].Scope] = i
 	all[i], all[last] = all[last], nil
 	t.state.Jobs = all[:last]

@@ -143,53 +143,57 @@ func TestAHistoryOutlivesCollectionButNotRetirement(t *testing.T) {
 }
 
 func TestAFloodOfJobsDisplacesOnlyItsOwnHistories(t *testing.T) {
-	s := newScript(t)
-	s.g.jobs.limit = 16 << 10
-	s.runOnce("flood", "job/twice", "old", 0)
-	kept := []struct {
-		member, scope string
-		period        time.Duration
-	}{{"other", "job/other-member", 0}, {"flood", "backup/other-prefix", 0}, {"flood", "job/periodic", time.Hour}, {"flood", "job/twice", 0}}
-	for _, job := range kept {
-		s.runOnce(job.member, job.scope, "k", job.period)
-	}
-	for i := range 2000 {
-		s.runOnce("flood", fmt.Sprint("job/", i), "k", 0)
-		if s.g.jobs.bytes > s.g.jobs.limit {
-			t.Fatalf("the histories take %d bytes", s.g.jobs.bytes)
+	underBothEvictions(t, func(t *testing.T, version int) {
+		s := scriptAt(t, version)
+		s.g.jobs.limit = 16 << 10
+		s.runOnce("flood", "job/twice", "old", 0)
+		kept := []struct {
+			member, scope string
+			period        time.Duration
+		}{{"other", "job/other-member", 0}, {"flood", "backup/other-prefix", 0}, {"flood", "job/periodic", time.Hour}, {"flood", "job/twice", 0}}
+		for _, job := range kept {
+			s.runOnce(job.member, job.scope, "k", job.period)
 		}
-	}
-	for _, job := range kept {
-		if s.runOnce(job.member, job.scope, "k", 0) {
-			t.Errorf("%s ran again", job.scope)
+		for i := range 2000 {
+			s.runOnce("flood", fmt.Sprint("job/", i), "k", 0)
+			if s.g.jobs.bytes > s.g.jobs.limit {
+				t.Fatalf("the histories take %d bytes", s.g.jobs.bytes)
+			}
 		}
-	}
-	if s.runOnce("flood", "job/1900", "k", 0) || !s.runOnce("flood", "job/0", "k", 0) {
-		t.Error("want the flood's recent jobs to be remembered, and its oldest forgotten")
-	}
-	if restored := restoreCopy(t, s.g); restored.jobs.bytes != s.g.jobs.bytes {
-		t.Errorf("%d bytes after a restart, %d before", restored.jobs.bytes, s.g.jobs.bytes)
-	}
+		for _, job := range kept {
+			if s.runOnce(job.member, job.scope, "k", 0) {
+				t.Errorf("%s ran again", job.scope)
+			}
+		}
+		if s.runOnce("flood", "job/1900", "k", 0) || !s.runOnce("flood", "job/0", "k", 0) {
+			t.Error("want the flood's recent jobs to be remembered, and its oldest forgotten")
+		}
+		if restored := restoreCopy(t, s.g); restored.jobs.bytes != s.g.jobs.bytes {
+			t.Errorf("%d bytes after a restart, %d before", restored.jobs.bytes, s.g.jobs.bytes)
+		}
+	})
 }
 
 func TestLongHistoriesAreShortenedBeforeAnyIsForgotten(t *testing.T) {
-	s := newScript(t)
-	s.g.jobs.limit = 16 << 10
-	key := func(day int) string { return fmt.Sprintf("%020d", day) }
-	for day := range 60 {
-		for tenant := range 20 {
-			s.runOnce("a", fmt.Sprint("tenant/", tenant), key(day), 0)
-		}
-		for tenant := range 20 {
-			if s.runOnce("b", fmt.Sprint("tenant/", tenant), key(day), 0) {
-				t.Fatalf("day %d of tenant %d ran again", day, tenant)
+	underBothEvictions(t, func(t *testing.T, version int) {
+		s := scriptAt(t, version)
+		s.g.jobs.limit = 16 << 10
+		key := func(day int) string { return fmt.Sprintf("%020d", day) }
+		for day := range 60 {
+			for tenant := range 20 {
+				s.runOnce("a", fmt.Sprint("tenant/", tenant), key(day), 0)
+			}
+			for tenant := range 20 {
+				if s.runOnce("b", fmt.Sprint("tenant/", tenant), key(day), 0) {
+					t.Fatalf("day %d of tenant %d ran again", day, tenant)
+				}
 			}
 		}
-	}
+	})
 }
 
 func TestRunningJobsAreNeverForgotten(t *testing.T) {
-	for version, spare := range map[int]int{4: 100, 5: jobGrowth - 1} {
+	for version, spare := range map[int]int{4: 100, 5: jobGrowth - 1, 6: jobGrowth - 1} {
 		s := scriptAt(t, version, "open a", "open b", "stand 1 scope=job declare=1", "stand 2 scope=job declare=1", "begin 1 job 1 k")
 		s.g.jobs.limit = s.g.jobs.bytes + spare
 		s.ok("stand 1 scope=second declare=1")

@@ -14,6 +14,11 @@ func validateBeginRun(b *logpb.BeginRun) error {
 			return err
 		}
 	}
+	if b.OverdueAfterNs != 0 {
+		if err := core.CheckJobPeriod("overdueAfter", time.Duration(b.OverdueAfterNs)); err != nil {
+			return err
+		}
+	}
 	if b.MaxRunNs < 0 {
 		return core.Invalid("maxRunTime", "is %v, and must not be negative", time.Duration(b.MaxRunNs))
 	}

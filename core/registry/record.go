@@ -13,6 +13,9 @@ func (g *Registry) record(kind core.EventKind, sc *scope, s *session, reason str
 	if reason == core.AskAssign {
 		d = withCoordinator(d, sc.Assigned.GetCoordinator())
 	}
+	if kind.EndsLeadership() {
+		d.Run = g.endingRun(sc)
+	}
 	g.recordWith(kind, sc, s, reason, d)
 }
 

@@ -84,6 +84,14 @@ const version6 = 6
 const (
 	// suspendingJumps lets a jump suspend the sessions instead of ending them.
 	suspendingJumps rule = version6
+	// tracedRuns puts a run and its result into the record that ends it, and lets a job say when it is overdue.
+	tracedRuns rule = version6
+	// jobsInTurn elects the callers of a job in the order in which they came.
+	jobsInTurn rule = version6
+	// gradualEviction makes room for a job's key by changing a few other histories, instead of an eighth of them.
+	gradualEviction rule = version6
+	// ownDates lets a period in direct mode supersede others only for the copies whose clocks have reached it.
+	ownDates rule = version6
 )
 
 // follows reports whether a rule is active.

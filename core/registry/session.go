@@ -35,7 +35,7 @@ func (g *Registry) openSession(c *logpb.OpenSession, result *core.Result) *core.
 	g.restartStability(s)
 	s.made = g.state.Revision
 	for _, st := range c.Stands {
-		s.Stands = append(s.Stands, &logpb.Stand{Session: s.Id, Selector: st.Selector, Priority: st.Priority})
+		s.Stands = append(s.Stands, &logpb.Stand{Session: s.Id, Selector: st.Selector, Priority: st.Priority, Since: g.waitingSince(st.Selector)})
 	}
 	more := held(s.Session)
 	if replaced {
@@ -203,10 +203,10 @@ func (g *Registry) stand(c *logpb.Stand) *core.Error {
 	if !s.acceptWish(c.Number) {
 		return nil
 	}
-	st := &logpb.Stand{Session: c.Session, Selector: c.Selector, Priority: c.Priority}
+	st := &logpb.Stand{Session: c.Session, Selector: c.Selector, Priority: c.Priority, Since: g.waitingSince(c.Selector)}
 	for i, old := range s.Stands {
 		if core.SameSelector(old.Selector, c.Selector) {
-			s.Stands = slices.Clone(s.Stands)
+			s.Stands, st.Since = slices.Clone(s.Stands), old.Since
 			if s.Stands[i] = st; !s.barred {
 				g.removeStands(s, old)
 				g.slates.enter(s, st)

@@ -29,7 +29,7 @@ var CommandVersion = func(c *logpb.Command) uint32 {
 	switch {
 	case c.GetActivateVersion() != nil:
 		return max(c.GetActivateVersion().Version, version4)
-	case c.GetJumpFence().GetSuspend():
+	case c.GetJumpFence().GetSuspend(), c.GetBeginRun().GetOverdueAfterNs() != 0:
 		return version6
 	case c.GetAnnouncePeriod() != nil, c.GetEditJob() != nil, c.GetBeginRun().GetMaxAttempts() > 0, hasKeyDetails(c.GetBeginRun()):
 		return version5
@@ -56,6 +56,11 @@ func places(c *logpb.Command) bool {
 // Compatible returns c without the optional fields that some replica may not understand yet. It
 // does not modify c.
 func (g *Registry) Compatible(c *logpb.Command) *logpb.Command {
+	if b := c.GetBeginRun(); b.GetOverdueAfterNs() != 0 && !g.follows(tracedRuns) {
+		b, c = shallowClone(b), shallowClone(c)
+		b.OverdueAfterNs = 0
+		c.Kind = &logpb.Command_BeginRun{BeginRun: b}
+	}
 	if b := c.GetBeginRun(); hasKeyDetails(b) && !g.follows(jobKeys) {
 		b, c = shallowClone(b), shallowClone(c)
 		b.Period, b.MaxRunNs, b.Since = nil, 0, 0

@@ -37,6 +37,7 @@ func (c *Copy) newFront(o Options) (*front, error) {
 	f.api = service.New(service.Options{
 		Source: c.host, Attach: func(deliver func(core.ReplicaMessage)) (service.Attachment, error) { return c.host.Attach(deliver) },
 		Gate: access.Gate{Limiter: limiter}, Cluster: store.DirectCluster, NodeID: o.Store, Store: o.Store, Epsilon: o.Member.ClockDrift,
+		Clock:             c.clock,
 		SessionsPerMember: core.MaxSessions, // the replica enforces the limit of direct mode
 		Audit:             lazyTrail{trail, sync.OnceFunc(func() { c.running.Go(func() { trail.Run(c.life) }) })},
 	})

@@ -13,6 +13,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/supervisor"
 	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/internal/base/wallclock"
 )
 
 const (
@@ -35,6 +36,7 @@ type Run struct {
 	// Hint returns the command line of another omnirelay command on the same registry.
 	Hint func(words ...string) string
 
+	began  time.Time     // when it began to open a store
 	waited time.Duration // the part of the timeout that opening a store has taken
 }
 
@@ -72,8 +74,11 @@ func (r *Run) Supervise(ctx context.Context, c *client.Client, command superviso
 	ttl := r.ttl()
 	job := &supervisor.Job{
 		Client: c, Scope: r.Job.Scope, Key: r.Job.Key, Schedule: r.Job.Period, Attempts: r.Job.Attempts, MaxRunTime: r.Job.MaxRunTime,
-		TTL: ttl, Margin: ttl / 10, Grace: cmp.Or(r.Grace, ttl/5), StopWithin: r.StopWithin,
+		OverdueAfter: r.Job.OverdueAfter, TTL: ttl, Margin: ttl / 10, Grace: cmp.Or(r.Grace, ttl/5), StopWithin: r.StopWithin,
 		WaitFor: r.limit() - r.waited, Signals: signals, Note: r.Note, Witness: w, Command: command,
+	}
+	if !r.began.IsZero() {
+		ctx = wallclock.WithStart(ctx, r.began)
 	}
 	code, err := job.Run(context.WithoutCancel(ctx))
 	if err == nil && code != 0 && (r.Quiet || r.Job.Key != "" || r.Job.Period != client.Period{}) {

@@ -24,7 +24,8 @@ func (r *Run) OpenStore(ctx context.Context, o direct.Options, start func(contex
 	if r.limit() > 0 && r.limit() < patientTimeout {
 		o.Member.RaiseTTL = false
 	}
-	limited, began := ctx, time.Now()
+	limited := ctx
+	r.began = time.Now()
 	if r.limit() > 0 {
 		var cancel context.CancelFunc
 		limited, cancel = context.WithTimeout(ctx, r.limit())
@@ -38,7 +39,7 @@ func (r *Run) OpenStore(ctx context.Context, o direct.Options, start func(contex
 		return nil, err
 	case r.Timeout > 0:
 		c.Settle(limited)
-		r.waited = min(time.Since(began), r.Timeout-r.Timeout/10) // the rest is enough for an election, or to say what prevents it
+		r.waited = min(time.Since(r.began), r.Timeout-r.Timeout/10) // the rest is enough for an election, or to say what prevents it
 	default:
 		c.Settle(ctx) // --no-wait must not take a dead leader for a live one, however long its TTL is
 	}

@@ -69,6 +69,12 @@ func AuditQuery(r *controlpb.ReadAuditRequest) (q auditquery.Query, err error) {
 	q = auditquery.Query{
 		After: r.GetAfter(), Before: math.MaxUint64, Descending: r.After == nil, Limit: DefaultAuditRecords,
 		Scope: r.GetScope(), Member: r.GetMemberId(), CorrelationID: r.GetCorrelationId(),
+		RunResults: slices.Compact(slices.Sorted(slices.Values(r.GetRunResults()))),
+	}
+	for _, result := range q.RunResults {
+		if result != core.RunSucceeded && result != core.RunFailed && result != core.RunInterrupted {
+			return q, core.Invalid("runResults", "unknown result %.40q; use succeeded, failed or interrupted", result)
+		}
 	}
 	if r.Before != nil {
 		q.Before = r.GetBefore()

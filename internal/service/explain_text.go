@@ -119,6 +119,7 @@ var bases = map[core.Basis]struct{ won, lost string }{
 	core.BasisZone:          {"the scope preferred its zone", "the scope prefers another zone"},
 	core.BasisPriority:      {"it had a higher priority", "it has a lower priority"},
 	core.BasisSpread:        {"its zone led fewer scopes of this family", "its zone leads more scopes of this family"},
+	core.BasisWaited:        {"it had waited longer for the job", "it came later to the job"},
 	core.BasisLoad:          {"it led fewer scopes for its weight", "it leads more scopes for its weight"},
 	core.BasisMemberID:      {"all else was equal and its member id came first", "all else is equal and its member id comes later"},
 	core.BasisNewerSession:  {"all else was equal and its session was newer", "all else is equal and its session is older"},

@@ -26,8 +26,11 @@ func (s *Server) BeginRun(ctx context.Context, r *controlpb.BeginRunRequest) (*c
 	if result.GetCompleted() {
 		verdict = core.KeyCompleted
 	}
+	var traced bool
+	s.o.Source.View(func(g *registry.Registry, _ replica.Status) { traced = g.TracesRuns() })
 	return &controlpb.BeginRunResponse{
 		Revision: result.GetRevision(), Completed: result.GetCompleted(), Verdict: cmp.Or(result.GetVerdict(), verdict), Attempts: result.GetAttempts(),
+		Traced: traced,
 	}, err
 }
 
@@ -76,6 +79,7 @@ func (s *Server) jobs(scope string, p part, answer *controlpb.ListJobsResponse) 
 	})
 	for i, status := range found {
 		job := wire.JobProto(status)
+		job.NextPeriod = nextPeriod(status)
 		job.Problems = wire.JobProblemsProto(histories[i].Problems(time.Now().UnixNano()))
 		if scope == "" {
 			job.CompletedKeys = nil

@@ -8,6 +8,7 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/base/wallclock"
 	"github.com/omnirelay/leadership/wire"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -67,7 +68,7 @@ func (s *Server) AwaitKey(ctx context.Context, r *controlpb.AwaitKeyRequest) (*c
 func (s *Server) readJob(work *logpb.BeginRun, member string) (answer *controlpb.AwaitKeyResponse, h registry.JobHistory, err error) {
 	var supported bool
 	err = s.read(func(g *registry.Registry, _ replica.Status) {
-		h, supported = g.JobHistory(work.Scope), g.KeepsJobKeys()
+		h, supported = g.JobHistoryAt(work.Scope, wallclock.Now(s.o.Clock).UnixNano()), g.KeepsJobKeys()
 		answer = &controlpb.AwaitKeyResponse{
 			Revision: g.Revision(), Verdict: core.KeyDue, Running: wire.JobRunProto(h.Running()), ForgottenKeys: h.Forgotten(),
 			Crowded: h.Running() != nil && 2*g.LiveSessions(member) >= s.o.SessionsPerMember,
@@ -94,7 +95,7 @@ func (s *Server) prepareWait(ctx context.Context, work *logpb.BeginRun, waits bo
 	s.o.Source.View(func(g *registry.Registry, _ replica.Status) {
 		sc, declared := g.Scope(work.Scope)
 		may := declared && caller.MayLead(sc.Spec) == nil || !declared && caller.MayDeclare(&logpb.Selector{Id: work.Scope}) == nil
-		h := g.JobHistory(work.Scope)
+		h := g.JobHistoryAt(work.Scope, wallclock.Now(s.o.Clock).UnixNano())
 		work.Key, work.Period = recordedPeriod(h, work)
 		announces = may && g.KeepsJobKeys() && !h.Knows(work.Key, work.Period) && h.Verdict(work) == core.KeyDue
 	})

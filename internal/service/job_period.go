@@ -5,8 +5,11 @@ import (
 	"context"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
@@ -71,6 +74,29 @@ func recordedPeriod(h registry.JobHistory, b *logpb.BeginRun) (string, *logpb.Pe
 	mostTried := slices.MaxFunc(same, func(a, b *logpb.JobKey) int { return cmp.Compare(a.Attempts, b.Attempts) })
 	latest := slices.MaxFunc(same, func(a, b *logpb.JobKey) int { return cmp.Compare(a.Period.StartS, b.Period.StartS) })
 	return mostTried.Key, latest.Period
+}
+
+// nextPeriod returns when the period after that of a job's last run begins, or nil if that is not known.
+func nextPeriod(job registry.JobStatus) *timestamppb.Timestamp {
+	const day = 24 * time.Hour
+	start, err := time.Parse(time.RFC3339Nano, job.LastRun.GetKey())
+	if job.LastRun.GetPeriod() == nil || job.Period == 0 || err != nil {
+		return nil
+	}
+	name, zone, _ := strings.Cut(job.LastRun.Period.Schedule, " ")
+	if location, err := time.LoadLocation(zone); err == nil { // without the zone's rules, the offset of the key will do
+		start = start.In(location)
+	}
+	next := start.Add(job.Period)
+	if months, err := strconv.Atoi(strings.TrimSuffix(name, "mo")); err == nil && calendarUnit.MatchString(name) {
+		next = start.AddDate(0, months, 0)
+	} else if job.Period%day == 0 {
+		next = start.AddDate(0, 0, int(job.Period/day))
+	}
+	if t := timestamppb.New(next); t.IsValid() {
+		return t
+	}
+	return nil
 }
 
 // beginRecordedPeriod executes a request to begin a run, under the key that the history has for its period.

@@ -90,6 +90,7 @@ type Options struct {
 	Operations    Operations
 	RequestWithin time.Duration // how long a request may take to arrive
 	MaxWeighed    int
+	Clock         any // the process's lease clock; see [wallclock.Now]
 }
 
 // Operations are the methods of the API. They find the caller in the context, and answer with a *core.Error, or with the error

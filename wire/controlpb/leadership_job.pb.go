@@ -53,7 +53,10 @@ type BeginRunRequest struct {
 	// How long the member lets the run take. The cluster does not enforce it, but reports a longer run as hung.
 	MaxRunTime *durationpb.Duration `protobuf:"bytes,11,opt,name=max_run_time,json=maxRunTime,proto3" json:"max_run_time,omitempty"`
 	// The revision of the caller's latest AwaitKey response, or 0.
-	Since         uint64 `protobuf:"varint,12,opt,name=since,proto3" json:"since,omitempty"`
+	Since uint64 `protobuf:"varint,12,opt,name=since,proto3" json:"since,omitempty"`
+	// How long the job may go without a success before it is overdue, at least 1 s. If absent, that is one and a half
+	// periods. It is ignored before protocol 6.
+	OverdueAfter  *durationpb.Duration `protobuf:"bytes,13,opt,name=overdue_after,json=overdueAfter,proto3" json:"overdue_after,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -172,6 +175,13 @@ func (x *BeginRunRequest) GetSince() uint64 {
 	return 0
 }
 
+func (x *BeginRunRequest) GetOverdueAfter() *durationpb.Duration {
+	if x != nil {
+		return x.OverdueAfter
+	}
+	return nil
+}
+
 type BeginRunResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The registry revision at which the request was applied.
@@ -183,7 +193,9 @@ type BeginRunResponse struct {
 	// One of due, completed, superseded, exhausted or uncertain; see AwaitKeyResponse.verdict.
 	Verdict string `protobuf:"bytes,3,opt,name=verdict,proto3" json:"verdict,omitempty"`
 	// How many runs of the key have begun, counting this one. It is 0 before protocol 5.
-	Attempts      uint32 `protobuf:"varint,4,opt,name=attempts,proto3" json:"attempts,omitempty"`
+	Attempts uint32 `protobuf:"varint,4,opt,name=attempts,proto3" json:"attempts,omitempty"`
+	// True if the registry runs protocol 6, and so records overdue_after and the trace of each run.
+	Traced        bool `protobuf:"varint,5,opt,name=traced,proto3" json:"traced,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -244,6 +256,13 @@ func (x *BeginRunResponse) GetAttempts() uint32 {
 		return x.Attempts
 	}
 	return 0
+}
+
+func (x *BeginRunResponse) GetTraced() bool {
+	if x != nil {
+		return x.Traced
+	}
+	return false
 }
 
 type AwaitKeyRequest struct {
@@ -874,7 +893,11 @@ type Job struct {
 	// How many keys the registry has forgotten to make room. Such a key runs again if a caller asks for it.
 	ForgottenKeys uint64 `protobuf:"varint,7,opt,name=forgotten_keys,json=forgottenKeys,proto3" json:"forgotten_keys,omitempty"`
 	// The latest 1,000 keys in any state, oldest first. Present only if the request names a scope.
-	Keys          []*JobKey `protobuf:"bytes,8,rep,name=keys,proto3" json:"keys,omitempty"`
+	Keys []*JobKey `protobuf:"bytes,8,rep,name=keys,proto3" json:"keys,omitempty"`
+	// The value of BeginRunRequest.overdue_after for the latest run, if it had one.
+	OverdueAfter *durationpb.Duration `protobuf:"bytes,9,opt,name=overdue_after,json=overdueAfter,proto3" json:"overdue_after,omitempty"`
+	// When the period after that of the latest run begins. Absent if that run had no schedule.
+	NextPeriod    *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=next_period,json=nextPeriod,proto3" json:"next_period,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -961,6 +984,20 @@ func (x *Job) GetForgottenKeys() uint64 {
 func (x *Job) GetKeys() []*JobKey {
 	if x != nil {
 		return x.Keys
+	}
+	return nil
+}
+
+func (x *Job) GetOverdueAfter() *durationpb.Duration {
+	if x != nil {
+		return x.OverdueAfter
+	}
+	return nil
+}
+
+func (x *Job) GetNextPeriod() *timestamppb.Timestamp {
+	if x != nil {
+		return x.NextPeriod
 	}
 	return nil
 }
@@ -1053,7 +1090,7 @@ type JobProblem struct {
 	// The id of the job's scope.
 	Scope string `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
 	// failed or interrupted: the latest run ended in that way. hung: a run takes too long. overdue: there has been no
-	// success for one and a half periods.
+	// success for overdue_after, or else for one and a half periods.
 	Kind string `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
 	// The key of the run; for overdue, of the latest success.
 	Key string `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`
@@ -1157,7 +1194,11 @@ type JobRun struct {
 	// The member's description of a failure, if any.
 	Error string `protobuf:"bytes,7,opt,name=error,proto3" json:"error,omitempty"`
 	// The schedule whose period the key names. Empty for a named key.
-	Schedule      string `protobuf:"bytes,8,opt,name=schedule,proto3" json:"schedule,omitempty"`
+	Schedule string `protobuf:"bytes,8,opt,name=schedule,proto3" json:"schedule,omitempty"`
+	// The name of the process that ran it. Empty before protocol 6.
+	Process string `protobuf:"bytes,9,opt,name=process,proto3" json:"process,omitempty"`
+	// 1 for the first run of the key, then 2, and so on. It is 0 before protocol 6.
+	Attempt       uint32 `protobuf:"varint,10,opt,name=attempt,proto3" json:"attempt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1248,11 +1289,25 @@ func (x *JobRun) GetSchedule() string {
 	return ""
 }
 
+func (x *JobRun) GetProcess() string {
+	if x != nil {
+		return x.Process
+	}
+	return ""
+}
+
+func (x *JobRun) GetAttempt() uint32 {
+	if x != nil {
+		return x.Attempt
+	}
+	return 0
+}
+
 var File_leadership_job_proto protoreflect.FileDescriptor
 
 const file_leadership_job_proto_rawDesc = "" +
 	"\n" +
-	"\x14leadership_job.proto\x12\x19omnirelay.mesh.control.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x93\x03\n" +
+	"\x14leadership_job.proto\x12\x19omnirelay.mesh.control.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xd3\x03\n" +
 	"\x0fBeginRunRequest\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12%\n" +
@@ -1269,12 +1324,14 @@ const file_leadership_job_proto_rawDesc = "" +
 	" \x01(\rR\vmaxAttempts\x12;\n" +
 	"\fmax_run_time\x18\v \x01(\v2\x19.google.protobuf.DurationR\n" +
 	"maxRunTime\x12\x14\n" +
-	"\x05since\x18\f \x01(\x04R\x05since\"\x82\x01\n" +
+	"\x05since\x18\f \x01(\x04R\x05since\x12>\n" +
+	"\roverdue_after\x18\r \x01(\v2\x19.google.protobuf.DurationR\foverdueAfter\"\x9a\x01\n" +
 	"\x10BeginRunResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x1c\n" +
 	"\tcompleted\x18\x02 \x01(\bR\tcompleted\x12\x18\n" +
 	"\averdict\x18\x03 \x01(\tR\averdict\x12\x1a\n" +
-	"\battempts\x18\x04 \x01(\rR\battempts\"\xf0\x01\n" +
+	"\battempts\x18\x04 \x01(\rR\battempts\x12\x16\n" +
+	"\x06traced\x18\x05 \x01(\bR\x06traced\"\xf0\x01\n" +
 	"\x0fAwaitKeyRequest\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x121\n" +
@@ -1320,7 +1377,7 @@ const file_leadership_job_proto_rawDesc = "" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x122\n" +
 	"\x04jobs\x18\x02 \x03(\v2\x1e.omnirelay.mesh.control.v1.JobR\x04jobs\x12\x17\n" +
 	"\x04next\x18\x03 \x01(\tH\x00R\x04next\x88\x01\x01B\a\n" +
-	"\x05_next\"\x9a\x03\n" +
+	"\x05_next\"\x97\x04\n" +
 	"\x03Job\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x121\n" +
 	"\x06period\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x06period\x12<\n" +
@@ -1329,7 +1386,11 @@ const file_leadership_job_proto_rawDesc = "" +
 	"\x0ecompleted_keys\x18\x05 \x03(\tR\rcompletedKeys\x12A\n" +
 	"\bproblems\x18\x06 \x03(\v2%.omnirelay.mesh.control.v1.JobProblemR\bproblems\x12%\n" +
 	"\x0eforgotten_keys\x18\a \x01(\x04R\rforgottenKeys\x125\n" +
-	"\x04keys\x18\b \x03(\v2!.omnirelay.mesh.control.v1.JobKeyR\x04keys\"\xa3\x01\n" +
+	"\x04keys\x18\b \x03(\v2!.omnirelay.mesh.control.v1.JobKeyR\x04keys\x12>\n" +
+	"\roverdue_after\x18\t \x01(\v2\x19.google.protobuf.DurationR\foverdueAfter\x12;\n" +
+	"\vnext_period\x18\n" +
+	" \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"nextPeriod\"\xa3\x01\n" +
 	"\x06JobKey\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1a\n" +
 	"\bschedule\x18\x02 \x01(\tR\bschedule\x12\x14\n" +
@@ -1344,7 +1405,7 @@ const file_leadership_job_proto_rawDesc = "" +
 	"\x03key\x18\x03 \x01(\tR\x03key\x12\x1a\n" +
 	"\bschedule\x18\x04 \x01(\tR\bschedule\x120\n" +
 	"\x05since\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x14\n" +
-	"\x05error\x18\x06 \x01(\tR\x05error\"\x94\x02\n" +
+	"\x05error\x18\x06 \x01(\tR\x05error\"\xc8\x02\n" +
 	"\x06JobRun\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1b\n" +
 	"\tmember_id\x18\x02 \x01(\tR\bmemberId\x12\x1f\n" +
@@ -1355,7 +1416,10 @@ const file_leadership_job_proto_rawDesc = "" +
 	"started_at\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\tstartedAt\x125\n" +
 	"\bduration\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\bduration\x12\x14\n" +
 	"\x05error\x18\a \x01(\tR\x05error\x12\x1a\n" +
-	"\bschedule\x18\b \x01(\tR\bschedule2\xa6\x02\n" +
+	"\bschedule\x18\b \x01(\tR\bschedule\x12\x18\n" +
+	"\aprocess\x18\t \x01(\tR\aprocess\x12\x18\n" +
+	"\aattempt\x18\n" +
+	" \x01(\rR\aattempt2\xa6\x02\n" +
 	"\x14LeadershipJobService\x12\x91\x01\n" +
 	"\bBeginRun\x12*.omnirelay.mesh.control.v1.BeginRunRequest\x1a+.omnirelay.mesh.control.v1.BeginRunResponse\",\x82\xd3\xe4\x93\x02&:\x01*\"!/control/sessions/{session}/begin\x12z\n" +
 	"\bListJobs\x12*.omnirelay.mesh.control.v1.ListJobsRequest\x1a+.omnirelay.mesh.control.v1.ListJobsResponse\"\x15\x82\xd3\xe4\x93\x02\x0f\x12\r/control/jobs2\xbb\x03\n" +
@@ -1398,34 +1462,37 @@ var file_leadership_job_proto_goTypes = []any{
 var file_leadership_job_proto_depIdxs = []int32{
 	14, // 0: omnirelay.mesh.control.v1.BeginRunRequest.period:type_name -> google.protobuf.Duration
 	14, // 1: omnirelay.mesh.control.v1.BeginRunRequest.max_run_time:type_name -> google.protobuf.Duration
-	14, // 2: omnirelay.mesh.control.v1.AwaitKeyRequest.period:type_name -> google.protobuf.Duration
-	14, // 3: omnirelay.mesh.control.v1.AwaitKeyRequest.wait:type_name -> google.protobuf.Duration
-	13, // 4: omnirelay.mesh.control.v1.AwaitKeyResponse.running:type_name -> omnirelay.mesh.control.v1.JobRun
-	10, // 5: omnirelay.mesh.control.v1.ListJobsResponse.jobs:type_name -> omnirelay.mesh.control.v1.Job
-	14, // 6: omnirelay.mesh.control.v1.Job.period:type_name -> google.protobuf.Duration
-	13, // 7: omnirelay.mesh.control.v1.Job.last_run:type_name -> omnirelay.mesh.control.v1.JobRun
-	13, // 8: omnirelay.mesh.control.v1.Job.last_success:type_name -> omnirelay.mesh.control.v1.JobRun
-	12, // 9: omnirelay.mesh.control.v1.Job.problems:type_name -> omnirelay.mesh.control.v1.JobProblem
-	11, // 10: omnirelay.mesh.control.v1.Job.keys:type_name -> omnirelay.mesh.control.v1.JobKey
-	15, // 11: omnirelay.mesh.control.v1.JobKey.changed_at:type_name -> google.protobuf.Timestamp
-	15, // 12: omnirelay.mesh.control.v1.JobProblem.since:type_name -> google.protobuf.Timestamp
-	15, // 13: omnirelay.mesh.control.v1.JobRun.started_at:type_name -> google.protobuf.Timestamp
-	14, // 14: omnirelay.mesh.control.v1.JobRun.duration:type_name -> google.protobuf.Duration
-	0,  // 15: omnirelay.mesh.control.v1.LeadershipJobService.BeginRun:input_type -> omnirelay.mesh.control.v1.BeginRunRequest
-	8,  // 16: omnirelay.mesh.control.v1.LeadershipJobService.ListJobs:input_type -> omnirelay.mesh.control.v1.ListJobsRequest
-	2,  // 17: omnirelay.mesh.control.v1.LeadershipJobKeyService.AwaitKey:input_type -> omnirelay.mesh.control.v1.AwaitKeyRequest
-	4,  // 18: omnirelay.mesh.control.v1.LeadershipJobKeyService.CompleteKey:input_type -> omnirelay.mesh.control.v1.CompleteKeyRequest
-	6,  // 19: omnirelay.mesh.control.v1.LeadershipJobKeyService.ForgetKey:input_type -> omnirelay.mesh.control.v1.ForgetKeyRequest
-	1,  // 20: omnirelay.mesh.control.v1.LeadershipJobService.BeginRun:output_type -> omnirelay.mesh.control.v1.BeginRunResponse
-	9,  // 21: omnirelay.mesh.control.v1.LeadershipJobService.ListJobs:output_type -> omnirelay.mesh.control.v1.ListJobsResponse
-	3,  // 22: omnirelay.mesh.control.v1.LeadershipJobKeyService.AwaitKey:output_type -> omnirelay.mesh.control.v1.AwaitKeyResponse
-	5,  // 23: omnirelay.mesh.control.v1.LeadershipJobKeyService.CompleteKey:output_type -> omnirelay.mesh.control.v1.CompleteKeyResponse
-	7,  // 24: omnirelay.mesh.control.v1.LeadershipJobKeyService.ForgetKey:output_type -> omnirelay.mesh.control.v1.ForgetKeyResponse
-	20, // [20:25] is the sub-list for method output_type
-	15, // [15:20] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	14, // 2: omnirelay.mesh.control.v1.BeginRunRequest.overdue_after:type_name -> google.protobuf.Duration
+	14, // 3: omnirelay.mesh.control.v1.AwaitKeyRequest.period:type_name -> google.protobuf.Duration
+	14, // 4: omnirelay.mesh.control.v1.AwaitKeyRequest.wait:type_name -> google.protobuf.Duration
+	13, // 5: omnirelay.mesh.control.v1.AwaitKeyResponse.running:type_name -> omnirelay.mesh.control.v1.JobRun
+	10, // 6: omnirelay.mesh.control.v1.ListJobsResponse.jobs:type_name -> omnirelay.mesh.control.v1.Job
+	14, // 7: omnirelay.mesh.control.v1.Job.period:type_name -> google.protobuf.Duration
+	13, // 8: omnirelay.mesh.control.v1.Job.last_run:type_name -> omnirelay.mesh.control.v1.JobRun
+	13, // 9: omnirelay.mesh.control.v1.Job.last_success:type_name -> omnirelay.mesh.control.v1.JobRun
+	12, // 10: omnirelay.mesh.control.v1.Job.problems:type_name -> omnirelay.mesh.control.v1.JobProblem
+	11, // 11: omnirelay.mesh.control.v1.Job.keys:type_name -> omnirelay.mesh.control.v1.JobKey
+	14, // 12: omnirelay.mesh.control.v1.Job.overdue_after:type_name -> google.protobuf.Duration
+	15, // 13: omnirelay.mesh.control.v1.Job.next_period:type_name -> google.protobuf.Timestamp
+	15, // 14: omnirelay.mesh.control.v1.JobKey.changed_at:type_name -> google.protobuf.Timestamp
+	15, // 15: omnirelay.mesh.control.v1.JobProblem.since:type_name -> google.protobuf.Timestamp
+	15, // 16: omnirelay.mesh.control.v1.JobRun.started_at:type_name -> google.protobuf.Timestamp
+	14, // 17: omnirelay.mesh.control.v1.JobRun.duration:type_name -> google.protobuf.Duration
+	0,  // 18: omnirelay.mesh.control.v1.LeadershipJobService.BeginRun:input_type -> omnirelay.mesh.control.v1.BeginRunRequest
+	8,  // 19: omnirelay.mesh.control.v1.LeadershipJobService.ListJobs:input_type -> omnirelay.mesh.control.v1.ListJobsRequest
+	2,  // 20: omnirelay.mesh.control.v1.LeadershipJobKeyService.AwaitKey:input_type -> omnirelay.mesh.control.v1.AwaitKeyRequest
+	4,  // 21: omnirelay.mesh.control.v1.LeadershipJobKeyService.CompleteKey:input_type -> omnirelay.mesh.control.v1.CompleteKeyRequest
+	6,  // 22: omnirelay.mesh.control.v1.LeadershipJobKeyService.ForgetKey:input_type -> omnirelay.mesh.control.v1.ForgetKeyRequest
+	1,  // 23: omnirelay.mesh.control.v1.LeadershipJobService.BeginRun:output_type -> omnirelay.mesh.control.v1.BeginRunResponse
+	9,  // 24: omnirelay.mesh.control.v1.LeadershipJobService.ListJobs:output_type -> omnirelay.mesh.control.v1.ListJobsResponse
+	3,  // 25: omnirelay.mesh.control.v1.LeadershipJobKeyService.AwaitKey:output_type -> omnirelay.mesh.control.v1.AwaitKeyResponse
+	5,  // 26: omnirelay.mesh.control.v1.LeadershipJobKeyService.CompleteKey:output_type -> omnirelay.mesh.control.v1.CompleteKeyResponse
+	7,  // 27: omnirelay.mesh.control.v1.LeadershipJobKeyService.ForgetKey:output_type -> omnirelay.mesh.control.v1.ForgetKeyResponse
+	23, // [23:28] is the sub-list for method output_type
+	18, // [18:23] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_leadership_job_proto_init() }

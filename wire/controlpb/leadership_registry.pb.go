@@ -1208,7 +1208,10 @@ type ReadAuditRequest struct {
 	// Returns only records before this time.
 	Until *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=until,proto3" json:"until,omitempty"`
 	// With after, continues past records that were dropped or lost. A search without after always does.
-	SkipMissing   bool `protobuf:"varint,9,opt,name=skip_missing,json=skipMissing,proto3" json:"skip_missing,omitempty"`
+	SkipMissing bool `protobuf:"varint,9,opt,name=skip_missing,json=skipMissing,proto3" json:"skip_missing,omitempty"`
+	// Returns only the records that end a run of a job with one of these results: succeeded, failed or interrupted.
+	// Empty means all records.
+	RunResults    []string `protobuf:"bytes,15,rep,name=run_results,json=runResults,proto3" json:"run_results,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1304,6 +1307,13 @@ func (x *ReadAuditRequest) GetSkipMissing() bool {
 		return x.SkipMissing
 	}
 	return false
+}
+
+func (x *ReadAuditRequest) GetRunResults() []string {
+	if x != nil {
+		return x.RunResults
+	}
+	return nil
 }
 
 type ReadAuditResponse struct {
@@ -1571,7 +1581,9 @@ type AuditRecord struct {
 	// The fencing token under which that coordinator made the assignment, or 0.
 	CoordinatorFence uint64 `protobuf:"varint,24,opt,name=coordinator_fence,json=coordinatorFence,proto3" json:"coordinator_fence,omitempty"`
 	// For ELECTED, a fixed string that says why the candidate won. Empty before protocol 5.
-	WonBy         string `protobuf:"bytes,25,opt,name=won_by,json=wonBy,proto3" json:"won_by,omitempty"`
+	WonBy string `protobuf:"bytes,25,opt,name=won_by,json=wonBy,proto3" json:"won_by,omitempty"`
+	// The run of a job that the record ends, if any. It is read from the subject. Absent before protocol 6.
+	Run           *JobRun `protobuf:"bytes,31,opt,name=run,proto3" json:"run,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1779,6 +1791,13 @@ func (x *AuditRecord) GetWonBy() string {
 		return x.WonBy
 	}
 	return ""
+}
+
+func (x *AuditRecord) GetRun() *JobRun {
+	if x != nil {
+		return x.Run
+	}
+	return nil
 }
 
 // ScopeSpec describes a scope to declare.
@@ -2964,7 +2983,7 @@ var File_leadership_registry_proto protoreflect.FileDescriptor
 
 const file_leadership_registry_proto_rawDesc = "" +
 	"\n" +
-	"\x19leadership_registry.proto\x12\x19omnirelay.mesh.control.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18leadership_control.proto\x1a\x17leadership_member.proto\"\x81\x01\n" +
+	"\x19leadership_registry.proto\x12\x19omnirelay.mesh.control.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18leadership_control.proto\x1a\x14leadership_job.proto\x1a\x17leadership_member.proto\"\x81\x01\n" +
 	"\x12ListLeadersRequest\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\"\n" +
 	"\flinearizable\x18\x02 \x01(\bR\flinearizable\x12\x14\n" +
@@ -3069,7 +3088,7 @@ const file_leadership_registry_proto_rawDesc = "" +
 	" \x01(\tR\aaddress\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe5\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x86\x03\n" +
 	"\x10ReadAuditRequest\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x19\n" +
 	"\x05after\x18\x02 \x01(\x04H\x00R\x05after\x88\x01\x01\x12\x19\n" +
@@ -3079,7 +3098,9 @@ const file_leadership_registry_proto_rawDesc = "" +
 	"\x0ecorrelation_id\x18\x06 \x01(\tR\rcorrelationId\x120\n" +
 	"\x05since\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x120\n" +
 	"\x05until\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12!\n" +
-	"\fskip_missing\x18\t \x01(\bR\vskipMissingB\b\n" +
+	"\fskip_missing\x18\t \x01(\bR\vskipMissing\x12\x1f\n" +
+	"\vrun_results\x18\x0f \x03(\tR\n" +
+	"runResultsB\b\n" +
 	"\x06_afterB\b\n" +
 	"\x06_limitB\t\n" +
 	"\a_before\"\xfb\x01\n" +
@@ -3101,7 +3122,7 @@ const file_leadership_registry_proto_rawDesc = "" +
 	"\x04gaps\x18\x05 \x03(\v2#.omnirelay.mesh.control.v1.AuditGapR\x04gaps\"B\n" +
 	"\bAuditGap\x12\x1b\n" +
 	"\tfirst_seq\x18\x01 \x01(\x04R\bfirstSeq\x12\x19\n" +
-	"\blast_seq\x18\x02 \x01(\x04R\alastSeq\"\xe6\x06\n" +
+	"\blast_seq\x18\x02 \x01(\x04R\alastSeq\"\x9b\a\n" +
 	"\vAuditRecord\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x18\n" +
@@ -3131,7 +3152,8 @@ const file_leadership_registry_proto_rawDesc = "" +
 	"\aprocess\x18\x16 \x01(\tR\aprocess\x12+\n" +
 	"\x11coordinator_scope\x18\x17 \x01(\tR\x10coordinatorScope\x12+\n" +
 	"\x11coordinator_fence\x18\x18 \x01(\x04R\x10coordinatorFence\x12\x15\n" +
-	"\x06won_by\x18\x19 \x01(\tR\x05wonBy\x1a9\n" +
+	"\x06won_by\x18\x19 \x01(\tR\x05wonBy\x123\n" +
+	"\x03run\x18\x1f \x01(\v2!.omnirelay.mesh.control.v1.JobRunR\x03run\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe1\x02\n" +
@@ -3309,6 +3331,7 @@ var file_leadership_registry_proto_goTypes = []any{
 	(*HandOver)(nil),               // 40: omnirelay.mesh.control.v1.HandOver
 	(*durationpb.Duration)(nil),    // 41: google.protobuf.Duration
 	(*Wish)(nil),                   // 42: omnirelay.mesh.control.v1.Wish
+	(*JobRun)(nil),                 // 43: omnirelay.mesh.control.v1.JobRun
 }
 var file_leadership_registry_proto_depIdxs = []int32{
 	38, // 0: omnirelay.mesh.control.v1.ListLeadersResponse.generated_at:type_name -> google.protobuf.Timestamp
@@ -3339,41 +3362,42 @@ var file_leadership_registry_proto_depIdxs = []int32{
 	36, // 25: omnirelay.mesh.control.v1.AuditRecord.labels:type_name -> omnirelay.mesh.control.v1.AuditRecord.LabelsEntry
 	38, // 26: omnirelay.mesh.control.v1.AuditRecord.occurred_at:type_name -> google.protobuf.Timestamp
 	38, // 27: omnirelay.mesh.control.v1.AuditRecord.issued_at:type_name -> google.protobuf.Timestamp
-	37, // 28: omnirelay.mesh.control.v1.ScopeSpec.labels:type_name -> omnirelay.mesh.control.v1.ScopeSpec.LabelsEntry
-	0,  // 29: omnirelay.mesh.control.v1.ScopeSpec.failover:type_name -> omnirelay.mesh.control.v1.Failover
-	6,  // 30: omnirelay.mesh.control.v1.ScopeSpec.zones:type_name -> omnirelay.mesh.control.v1.ZonePreference
-	18, // 31: omnirelay.mesh.control.v1.DeclareScopesRequest.scopes:type_name -> omnirelay.mesh.control.v1.ScopeSpec
-	41, // 32: omnirelay.mesh.control.v1.RetireScopesRequest.within:type_name -> google.protobuf.Duration
-	41, // 33: omnirelay.mesh.control.v1.TransferRequest.within:type_name -> google.protobuf.Duration
-	29, // 34: omnirelay.mesh.control.v1.RebalanceResponse.moves:type_name -> omnirelay.mesh.control.v1.Move
-	41, // 35: omnirelay.mesh.control.v1.CordonRequest.within:type_name -> google.protobuf.Duration
-	1,  // 36: omnirelay.mesh.control.v1.LeadershipRegistryService.ListLeaders:input_type -> omnirelay.mesh.control.v1.ListLeadersRequest
-	3,  // 37: omnirelay.mesh.control.v1.LeadershipRegistryService.ListScopes:input_type -> omnirelay.mesh.control.v1.ListScopesRequest
-	10, // 38: omnirelay.mesh.control.v1.LeadershipRegistryService.ListSessions:input_type -> omnirelay.mesh.control.v1.ListSessionsRequest
-	13, // 39: omnirelay.mesh.control.v1.LeadershipRegistryService.ReadAudit:input_type -> omnirelay.mesh.control.v1.ReadAuditRequest
-	19, // 40: omnirelay.mesh.control.v1.LeadershipRegistryService.DeclareScopes:input_type -> omnirelay.mesh.control.v1.DeclareScopesRequest
-	21, // 41: omnirelay.mesh.control.v1.LeadershipRegistryService.RetireScopes:input_type -> omnirelay.mesh.control.v1.RetireScopesRequest
-	23, // 42: omnirelay.mesh.control.v1.LeadershipRegistryService.Transfer:input_type -> omnirelay.mesh.control.v1.TransferRequest
-	25, // 43: omnirelay.mesh.control.v1.LeadershipRegistryService.CancelTransfer:input_type -> omnirelay.mesh.control.v1.CancelTransferRequest
-	27, // 44: omnirelay.mesh.control.v1.LeadershipRegistryService.Rebalance:input_type -> omnirelay.mesh.control.v1.RebalanceRequest
-	30, // 45: omnirelay.mesh.control.v1.LeadershipRegistryService.Cordon:input_type -> omnirelay.mesh.control.v1.CordonRequest
-	32, // 46: omnirelay.mesh.control.v1.LeadershipRegistryService.Uncordon:input_type -> omnirelay.mesh.control.v1.UncordonRequest
-	2,  // 47: omnirelay.mesh.control.v1.LeadershipRegistryService.ListLeaders:output_type -> omnirelay.mesh.control.v1.ListLeadersResponse
-	4,  // 48: omnirelay.mesh.control.v1.LeadershipRegistryService.ListScopes:output_type -> omnirelay.mesh.control.v1.ListScopesResponse
-	11, // 49: omnirelay.mesh.control.v1.LeadershipRegistryService.ListSessions:output_type -> omnirelay.mesh.control.v1.ListSessionsResponse
-	14, // 50: omnirelay.mesh.control.v1.LeadershipRegistryService.ReadAudit:output_type -> omnirelay.mesh.control.v1.ReadAuditResponse
-	20, // 51: omnirelay.mesh.control.v1.LeadershipRegistryService.DeclareScopes:output_type -> omnirelay.mesh.control.v1.DeclareScopesResponse
-	22, // 52: omnirelay.mesh.control.v1.LeadershipRegistryService.RetireScopes:output_type -> omnirelay.mesh.control.v1.RetireScopesResponse
-	24, // 53: omnirelay.mesh.control.v1.LeadershipRegistryService.Transfer:output_type -> omnirelay.mesh.control.v1.TransferResponse
-	26, // 54: omnirelay.mesh.control.v1.LeadershipRegistryService.CancelTransfer:output_type -> omnirelay.mesh.control.v1.CancelTransferResponse
-	28, // 55: omnirelay.mesh.control.v1.LeadershipRegistryService.Rebalance:output_type -> omnirelay.mesh.control.v1.RebalanceResponse
-	31, // 56: omnirelay.mesh.control.v1.LeadershipRegistryService.Cordon:output_type -> omnirelay.mesh.control.v1.CordonResponse
-	33, // 57: omnirelay.mesh.control.v1.LeadershipRegistryService.Uncordon:output_type -> omnirelay.mesh.control.v1.UncordonResponse
-	47, // [47:58] is the sub-list for method output_type
-	36, // [36:47] is the sub-list for method input_type
-	36, // [36:36] is the sub-list for extension type_name
-	36, // [36:36] is the sub-list for extension extendee
-	0,  // [0:36] is the sub-list for field type_name
+	43, // 28: omnirelay.mesh.control.v1.AuditRecord.run:type_name -> omnirelay.mesh.control.v1.JobRun
+	37, // 29: omnirelay.mesh.control.v1.ScopeSpec.labels:type_name -> omnirelay.mesh.control.v1.ScopeSpec.LabelsEntry
+	0,  // 30: omnirelay.mesh.control.v1.ScopeSpec.failover:type_name -> omnirelay.mesh.control.v1.Failover
+	6,  // 31: omnirelay.mesh.control.v1.ScopeSpec.zones:type_name -> omnirelay.mesh.control.v1.ZonePreference
+	18, // 32: omnirelay.mesh.control.v1.DeclareScopesRequest.scopes:type_name -> omnirelay.mesh.control.v1.ScopeSpec
+	41, // 33: omnirelay.mesh.control.v1.RetireScopesRequest.within:type_name -> google.protobuf.Duration
+	41, // 34: omnirelay.mesh.control.v1.TransferRequest.within:type_name -> google.protobuf.Duration
+	29, // 35: omnirelay.mesh.control.v1.RebalanceResponse.moves:type_name -> omnirelay.mesh.control.v1.Move
+	41, // 36: omnirelay.mesh.control.v1.CordonRequest.within:type_name -> google.protobuf.Duration
+	1,  // 37: omnirelay.mesh.control.v1.LeadershipRegistryService.ListLeaders:input_type -> omnirelay.mesh.control.v1.ListLeadersRequest
+	3,  // 38: omnirelay.mesh.control.v1.LeadershipRegistryService.ListScopes:input_type -> omnirelay.mesh.control.v1.ListScopesRequest
+	10, // 39: omnirelay.mesh.control.v1.LeadershipRegistryService.ListSessions:input_type -> omnirelay.mesh.control.v1.ListSessionsRequest
+	13, // 40: omnirelay.mesh.control.v1.LeadershipRegistryService.ReadAudit:input_type -> omnirelay.mesh.control.v1.ReadAuditRequest
+	19, // 41: omnirelay.mesh.control.v1.LeadershipRegistryService.DeclareScopes:input_type -> omnirelay.mesh.control.v1.DeclareScopesRequest
+	21, // 42: omnirelay.mesh.control.v1.LeadershipRegistryService.RetireScopes:input_type -> omnirelay.mesh.control.v1.RetireScopesRequest
+	23, // 43: omnirelay.mesh.control.v1.LeadershipRegistryService.Transfer:input_type -> omnirelay.mesh.control.v1.TransferRequest
+	25, // 44: omnirelay.mesh.control.v1.LeadershipRegistryService.CancelTransfer:input_type -> omnirelay.mesh.control.v1.CancelTransferRequest
+	27, // 45: omnirelay.mesh.control.v1.LeadershipRegistryService.Rebalance:input_type -> omnirelay.mesh.control.v1.RebalanceRequest
+	30, // 46: omnirelay.mesh.control.v1.LeadershipRegistryService.Cordon:input_type -> omnirelay.mesh.control.v1.CordonRequest
+	32, // 47: omnirelay.mesh.control.v1.LeadershipRegistryService.Uncordon:input_type -> omnirelay.mesh.control.v1.UncordonRequest
+	2,  // 48: omnirelay.mesh.control.v1.LeadershipRegistryService.ListLeaders:output_type -> omnirelay.mesh.control.v1.ListLeadersResponse
+	4,  // 49: omnirelay.mesh.control.v1.LeadershipRegistryService.ListScopes:output_type -> omnirelay.mesh.control.v1.ListScopesResponse
+	11, // 50: omnirelay.mesh.control.v1.LeadershipRegistryService.ListSessions:output_type -> omnirelay.mesh.control.v1.ListSessionsResponse
+	14, // 51: omnirelay.mesh.control.v1.LeadershipRegistryService.ReadAudit:output_type -> omnirelay.mesh.control.v1.ReadAuditResponse
+	20, // 52: omnirelay.mesh.control.v1.LeadershipRegistryService.DeclareScopes:output_type -> omnirelay.mesh.control.v1.DeclareScopesResponse
+	22, // 53: omnirelay.mesh.control.v1.LeadershipRegistryService.RetireScopes:output_type -> omnirelay.mesh.control.v1.RetireScopesResponse
+	24, // 54: omnirelay.mesh.control.v1.LeadershipRegistryService.Transfer:output_type -> omnirelay.mesh.control.v1.TransferResponse
+	26, // 55: omnirelay.mesh.control.v1.LeadershipRegistryService.CancelTransfer:output_type -> omnirelay.mesh.control.v1.CancelTransferResponse
+	28, // 56: omnirelay.mesh.control.v1.LeadershipRegistryService.Rebalance:output_type -> omnirelay.mesh.control.v1.RebalanceResponse
+	31, // 57: omnirelay.mesh.control.v1.LeadershipRegistryService.Cordon:output_type -> omnirelay.mesh.control.v1.CordonResponse
+	33, // 58: omnirelay.mesh.control.v1.LeadershipRegistryService.Uncordon:output_type -> omnirelay.mesh.control.v1.UncordonResponse
+	48, // [48:59] is the sub-list for method output_type
+	37, // [37:48] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_leadership_registry_proto_init() }
@@ -3382,6 +3406,7 @@ func file_leadership_registry_proto_init() {
 		return
 	}
 	file_leadership_control_proto_init()
+	file_leadership_job_proto_init()
 	file_leadership_member_proto_init()
 	file_leadership_registry_proto_msgTypes[1].OneofWrappers = []any{}
 	file_leadership_registry_proto_msgTypes[3].OneofWrappers = []any{}

@@ -18,6 +18,7 @@ interface BeginAnswer {
   completed: boolean
   verdict?: string
   attempts?: number
+  traced?: boolean
 }
 
 const longestRun = 100 * 365 * 86_400_000
@@ -29,11 +30,12 @@ export class Job {
   readonly #periodStart: Date | undefined
 
   constructor(private readonly settings: Settings, scope: OneScope, piece: { key: string } | Period, private readonly options: JobOptions) {
-    const { attempts, maxRunTime } = options
+    const { attempts, maxRunTime, overdueAfter } = options
     if (attempts !== undefined && !(Number.isInteger(attempts) && attempts >= 1 && attempts < 2 ** 31)) {
       throw new RangeError(`invalid attempts ${attempts}; use a whole number of at least 1, or leave it out for no limit`)
     }
     if (maxRunTime !== undefined) checkDuration('maxRunTime', maxRunTime, 1, longestRun)
+    if (overdueAfter !== undefined) checkDuration('overdueAfter', overdueAfter, 1000, longestRun)
     this.#turn = new Turn(settings, scope, options)
     const period = 'start' in piece ? { period: toDuration(piece.length), schedule: piece.schedule } : {}
     this.#key = new Key(settings, { scope: this.#turn.scope, key: piece.key, ...period, maxAttempts: attempts })
@@ -79,13 +81,15 @@ export class Job {
 
   // Resolves to the number of the attempt, or to undefined if the leadership has ended.
   async #begin({ leadership, session }: Elected): Promise<number | undefined> {
-    const { maxRunTime } = this.options, key = this.#key
-    const body = { ...leadership.claim, ...key.fields, since: key.due.revision, maxRunTime: maxRunTime && toDuration(maxRunTime) }
+    const { maxRunTime, overdueAfter } = this.options, key = this.#key
+    const times = { maxRunTime: maxRunTime && toDuration(maxRunTime), overdueAfter: overdueAfter && toDuration(overdueAfter) }
+    const body = { ...leadership.claim, ...key.fields, since: key.due.revision, ...times }
     const forget = onAbort(this.#turn.waiting, () => { leadership.stop('the wait has ended') })
     try {
-      const { completed, verdict, attempts = 0 } = await this.#turn.member.nodes
-        .command<BeginAnswer>(`${session.path}/begin`, body, leadership.stopped, ['schedule', 'since', 'maxRunTime'])
+      const { completed, verdict, traced, attempts = 0 } = await this.#turn.member.nodes
+        .command<BeginAnswer>(`${session.path}/begin`, body, leadership.stopped, ['schedule', 'since', 'maxRunTime', 'overdueAfter'])
       if (completed) throw key.errorOf(verdict || 'completed')
+      if (overdueAfter && !traced) this.settings.log(`overdueAfter of ${body.scope} is ignored; upgrade all nodes to release 0.5`)
       if (key.due.forgottenKeys && attempts === 1 && !this.#periodStart) {
         this.settings.log(`the cluster has forgotten old keys of ${body.scope}; if ${body.key} is one of them, it is running again`)
       }

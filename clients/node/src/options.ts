@@ -53,6 +53,8 @@ export interface JobOptions extends LeadOptions {
   attempts?: number | undefined
   /** The work is told to stop after this time. */
   maxRunTime?: number | undefined
+  /** The job is reported as overdue after this time without a success. The default is one and a half periods. */
+  overdueAfter?: number | undefined
 }
 
 export interface PeriodOptions extends JobOptions {
@@ -74,7 +76,7 @@ export const clientNames: Names<ClientOptions> = {
 }
 export const runNames: Names<RunOptions> = { signal: true, kind: true }
 export const leadNames: Names<LeadOptions> = { ...runNames, wait: true, timeout: true }
-export const jobNames: Names<JobOptions> = { ...leadNames, attempts: true, maxRunTime: true }
+export const jobNames: Names<JobOptions> = { ...leadNames, attempts: true, maxRunTime: true, overdueAfter: true }
 export const periodNames: Names<PeriodOptions> = { ...jobNames, timeZone: true }
 export const readNames: Names<ReadOptions> = { signal: true }
 

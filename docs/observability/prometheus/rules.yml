@@ -97,6 +97,13 @@ groups:
           min by (job, scope) (
           (time() - (mesh_leadership_job_last_success_timestamp_seconds > 0 or mesh_leadership_job_last_run_timestamp_seconds))
           / mesh_leadership_job_period_seconds and on (job, instance) mesh_leadership_ready == 1)
+      # The same time, as a share of what the job allows: its --overdue-after, or else one and a half periods.
+      - record: leadership:job_lateness:min
+        expr: >-
+          min by (job, scope) (
+          (time() - (mesh_leadership_job_last_success_timestamp_seconds > 0 or mesh_leadership_job_last_run_timestamp_seconds))
+          / (mesh_leadership_job_overdue_after_seconds or 1.5 * mesh_leadership_job_period_seconds)
+          and on (job, instance) mesh_leadership_ready == 1)
       # 1 if the last run of a job did not succeed. A job that nobody has started for a day is left out.
       - record: leadership:job_failed:max
         expr: >-
@@ -163,11 +170,11 @@ groups:
           description: "Search a node's log for maxElectionWindow to find the scope."
           runbook: docs/runbooks/alerts.md#leadershipelectionwindowmissed
       - alert: LeadershipJobMissed
-        expr: leadership:job_periods_since_success:min > 1.5
+        expr: leadership:job_lateness:min > 1
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "The job {{ $labels.scope }} has not succeeded for {{ $value | printf \"%.1f\" }} periods"
+          summary: "The job {{ $labels.scope }} is overdue"
           description: "No host started the job, or its runs fail or do not end."
           runbook: docs/runbooks/alerts.md#leadershipjobmissed
       - alert: LeadershipJobFailed

@@ -172,6 +172,25 @@ tests:
         expr: ALERTS{alertname="LeadershipJobMissed"}
         exp_samples: [{labels: 'ALERTS{alertname="LeadershipJobMissed", alertstate="firing", job="leadership", scope="backup", severity="warning"}', value: 1}]
 
+  - name: a job that says when it is overdue
+    interval: 15s
+    input_series:
+      - series: 'mesh_leadership_ready{job="leadership", instance="a"}'
+        values: '1x80'
+      - series: 'mesh_leadership_job_period_seconds{job="leadership", instance="a", scope="backup"}'
+        values: '60x80'
+      - series: 'mesh_leadership_job_overdue_after_seconds{job="leadership", instance="a", scope="backup"}'
+        values: '900x80'
+      - series: 'mesh_leadership_job_last_success_timestamp_seconds{job="leadership", instance="a", scope="backup"}'
+        values: '60x80'
+    promql_expr_test:
+      - eval_time: 15m
+        expr: ALERTS{alertname="LeadershipJobMissed"}
+        exp_samples: []
+      - eval_time: 19m
+        expr: ALERTS{alertname="LeadershipJobMissed"}
+        exp_samples: [{labels: 'ALERTS{alertname="LeadershipJobMissed", alertstate="firing", job="leadership", scope="backup", severity="warning"}', value: 1}]
+
   - name: a job that has never succeeded
     interval: 15s
     input_series:

@@ -3,6 +3,7 @@ package auditquery
 
 import (
 	"context"
+	"slices"
 
 	"github.com/omnirelay/leadership/core"
 )
@@ -38,6 +39,8 @@ type Query struct {
 	SinceNs, UntilNs int64
 	// Scope, Member and CorrelationID must equal the record's field, unless they are empty.
 	Scope, Member, CorrelationID string
+	// RunResults, unless empty, selects the records that end a run of a job with one of these results.
+	RunResults []string
 	// Descending searches from the newest record to the oldest.
 	Descending bool
 	// Limit is the maximum number of records, at least 1.
@@ -49,7 +52,8 @@ func (q *Query) Matches(r *core.Record) bool {
 	return q.After < r.Seq && r.Seq < q.Before && q.SinceNs <= r.WallNs && r.WallNs < q.UntilNs &&
 		(q.Scope == "" || q.Scope == r.Scope) &&
 		(q.Member == "" || q.Member == r.MemberId) &&
-		(q.CorrelationID == "" || q.CorrelationID == r.CorrelationId)
+		(q.CorrelationID == "" || q.CorrelationID == r.CorrelationId) &&
+		(len(q.RunResults) == 0 || slices.Contains(q.RunResults, core.DetailsOf(r).Run.Result))
 }
 
 // Page is the result of one search.

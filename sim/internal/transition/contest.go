@@ -2,6 +2,7 @@ package transition
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/omnirelay/leadership/core"
@@ -47,11 +48,23 @@ func (c *contest) compare(x, y *logpb.Session) criterion {
 		{core.BasisZone, cmp.Compare(ZoneRank(x, p), ZoneRank(y, p))},
 		{core.BasisPriority, cmp.Compare(py, px)},
 		{core.BasisSpread, cmp.Compare(c.familyIn(Zone(x, p)), c.familyIn(Zone(y, p)))},
+		{core.BasisWaited, cmp.Compare(waitingSince(x, px, sc), waitingSince(y, py, sc))},
 		{core.BasisLoad, cmp.Compare((c.led[x.Id]+1)*int(y.Weight), (c.led[y.Id]+1)*int(x.Weight))},
 		{core.BasisMemberID, cmp.Compare(x.MemberId, y.MemberId)},
 		{core.BasisNewerSession, cmp.Compare(y.Id, x.Id)},
 	}
 	return all[max(slices.IndexFunc(all, func(c criterion) bool { return c.order != 0 }), 0)]
+}
+
+// waitingSince returns since when a session has waited for a job with its highest priority.
+func waitingSince(x *logpb.Session, priority int32, sc *logpb.Scope) uint64 {
+	since := uint64(math.MaxUint64)
+	for _, st := range x.Stands {
+		if st.Priority == priority && Selects(st.Selector, sc.Spec) {
+			since = min(since, st.Since)
+		}
+	}
+	return since
 }
 
 // familyIn counts the scopes that are spread together with this one and are led in a zone.

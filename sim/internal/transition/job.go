@@ -17,6 +17,8 @@ import (
 const (
 	// jobRules is the first protocol version that keeps the state of each key.
 	jobRules = 5
+	// traceRules is the first that traces runs, elects a job's callers in turn, and lets each copy judge by its own date.
+	traceRules = 6
 	// aheadSeconds is how long before its start a period may be recorded and still supersede others.
 	aheadSeconds = 60
 
@@ -63,10 +65,21 @@ func keyOf(j *logpb.Job, key string, p *logpb.Period) *logpb.JobKey {
 
 func startOf(p *logpb.Period) int64 { return p.StartS*int64(time.Second) + int64(p.StartNs) }
 
-func superseded(j *logpb.Job, p *logpb.Period) bool {
-	return p != nil && slices.ContainsFunc(j.GetKeys(), func(k *logpb.JobKey) bool {
-		return k.Period.GetSchedule() == p.Schedule && startOf(k.Period) > startOf(p) && k.Period.StartS-k.WallS <= aheadSeconds
-	})
+func (s *Step) superseded(j *logpb.Job, p *logpb.Period) bool {
+	ownDates := s.Before.RulesVersion >= traceRules && s.Before.ClusterId == core.DirectCluster
+	later, earlier := 0, 0
+	for _, k := range j.GetKeys() {
+		switch {
+		case p == nil || k.Period.GetSchedule() != p.Schedule || k.Period.StartS-k.WallS > aheadSeconds:
+		case startOf(k.Period) <= startOf(p):
+			earlier++
+		case !ownDates || k.Period.StartS-max(s.WallNs, 0)/int64(time.Second) <= aheadSeconds:
+			return true
+		default:
+			later++
+		}
+	}
+	return earlier == 0 && (later >= shortHistory-1 || later > 0 && j.ThinnedAt != 0)
 }
 
 func completed(j *logpb.Job, key string, p *logpb.Period) bool {
@@ -76,17 +89,17 @@ func completed(j *logpb.Job, key string, p *logpb.Period) bool {
 	})
 }
 
-func (s *State) verdict(c *logpb.BeginRun) string {
-	j := s.job(c.Scope)
+func (s *Step) verdict(c *logpb.BeginRun) string {
+	j := s.Before.job(c.Scope)
 	own := keyOf(j, c.Key, c.Period)
 	switch {
 	case completed(j, c.Key, c.Period):
 		return core.KeyCompleted
-	case superseded(j, c.Period):
+	case s.superseded(j, c.Period):
 		return core.KeySuperseded
 	case own != nil && own.Result != running && c.MaxAttempts != 0 && own.Attempts >= c.MaxAttempts:
 		return core.KeyExhausted
-	case own == nil && c.Since != 0 && c.Since < s.horizon(c.Scope):
+	case own == nil && c.Since != 0 && c.Since < s.Before.horizon(c.Scope):
 		return core.KeyUncertain
 	}
 	return core.KeyDue
@@ -129,7 +142,21 @@ func (s *Step) checkJobs() {
 		if !same(had, s.After.job(had.Scope)) && s.Before.RulesVersion >= jobRules && s.recordFor(had.Scope, core.ReasonScopeRetired) == nil {
 			s.checkKeysKept(had)
 		}
+		s.checkTraced(had.Scope, had.LastRun, s.After.job(had.Scope).GetLastRun())
 	}
+}
+
+// checkTraced checks that the entry that gives a run a result also has a record that says so.
+func (s *Step) checkTraced(scope string, had, run *logpb.Run) {
+	if had == nil || run == nil || had.Fence != run.Fence || had.Result == run.Result || s.Before.RulesVersion < traceRules {
+		return
+	}
+	want := core.RunDetails{
+		Key: run.Key, Schedule: run.Period.GetSchedule(), Attempt: run.Attempt, StartedNs: run.StartedNs, Result: resultNames[run.Result], Error: run.Error,
+	}
+	s.promise(slices.ContainsFunc(s.Outcome.Records, func(r *core.Record) bool {
+		return r.Scope == scope && r.Fence == run.Fence && core.DetailsOf(r).Run == want
+	}), check.CommandEffectProperty, scope, "has no record of its run %+v", want)
 }
 
 // checkUndisturbed checks that neither rebalancing, fast failover nor a lack of room has ended a run.
@@ -159,10 +186,10 @@ func (s *Step) checkKeysKept(had *logpb.Job) {
 	for _, k := range keysOf(had) {
 		switch is := keyOf(now, k.Key, k.Period); {
 		case is == nil && forRoom:
-			told := s.After.horizon(id) >= k.Revision || superseded(had, k.Period) || superseded(now, k.Period)
+			told := s.After.horizon(id) >= k.Revision || s.superseded(had, k.Period) || s.superseded(now, k.Period)
 			s.promise(told, kept, id, "forgot %s, and a caller that waits for it cannot tell", k.Key)
 		case is == nil:
-			s.promise(superseded(now, k.Period), kept, id, "forgot %s without a record", k.Key)
+			s.promise(s.superseded(now, k.Period), kept, id, "forgot %s without a record", k.Key)
 			s.promise(k.Result != succeeded || slices.ContainsFunc(now.GetKeys(), func(o *logpb.JobKey) bool {
 				return o.Result == succeeded && o.Period.GetSchedule() == k.Period.GetSchedule()
 			}), kept, id, "forgot %s, the latest success of its schedule", k.Key)
@@ -184,7 +211,7 @@ func (s *Step) beginRun(c *logpb.BeginRun) {
 		s.want(s.code() != core.CodeOK && same(had.GetLastRun(), now.GetLastRun()), id, "should have begun no run")
 		return
 	}
-	repeated, verdict, detailed := had.GetLastRun().GetFence() == c.Fence, b.verdict(c), b.RulesVersion >= jobRules
+	repeated, verdict, detailed := had.GetLastRun().GetFence() == c.Fence, s.verdict(c), b.RulesVersion >= jobRules
 	if !s.accepted(id,
 		refusal{sc.GetLeader() != c.Session || sc.Fence != c.Fence, core.CodeNotLeader},
 		refusal{repeated && had.LastRun.Key != c.Key, core.CodeConflict},
@@ -205,7 +232,10 @@ func (s *Step) beginRun(c *logpb.BeginRun) {
 	begun := &logpb.Run{
 		Key: c.Key, MemberId: b.session(c.Session).MemberId, Fence: c.Fence, Result: running, StartedNs: s.WallNs, Period: c.Period, MaxRunNs: c.MaxRunNs,
 	}
-	s.want(proto.Equal(now.GetLastRun(), begun) && now.PeriodNs == c.PeriodNs, id, "left the run {%v}", now.GetLastRun())
+	if b.RulesVersion >= traceRules {
+		begun.Process, begun.Attempt = b.session(c.Session).Process, s.result.Attempts
+	}
+	s.want(proto.Equal(now.GetLastRun(), begun) && now.PeriodNs == c.PeriodNs && now.OverdueAfterNs == c.OverdueAfterNs, id, "left the run {%v}", now.GetLastRun())
 	s.want(same(now.GetEarlierSuccess(), lastSuccess(had)), id, "lost the job's last success")
 	if k, attempts := keyOf(now, c.Key, c.Period), keyOf(had, c.Key, c.Period).GetAttempts()+1; detailed {
 		s.want(k.GetResult() == running && k.Attempts == attempts && s.result.Attempts == attempts && k.Revision == s.After.Revision,
@@ -251,7 +281,7 @@ func (s *Step) announcePeriod(c *logpb.AnnouncePeriod) {
 	if s.jobLimited() || !s.accepted(c.Scope) {
 		return
 	}
-	if keyOf(had, c.Key, c.Period) != nil || s.Before.verdict(&logpb.BeginRun{Scope: c.Scope, Key: c.Key, Period: c.Period}) != core.KeyDue {
+	if keyOf(had, c.Key, c.Period) != nil || s.verdict(&logpb.BeginRun{Scope: c.Scope, Key: c.Key, Period: c.Period}) != core.KeyDue {
 		s.want(same(had, now), c.Scope, "has nothing to announce, but changed the job")
 		return
 	}
@@ -287,7 +317,7 @@ func (s *Step) editJob(c *logpb.EditJob) {
 	}
 	s.want(!s.After.scope(id).GetAbandoned(), id, "left the scope abandoned")
 	if c.Complete {
-		done := completed(now, c.Key, c.Period) || superseded(now, c.Period)
+		done := completed(now, c.Key, c.Period) || s.superseded(now, c.Period)
 		s.want(done && s.recordFor(id, core.ReasonKeyCompleted) != nil, id, "did not complete the key, or left no record")
 		return
 	}

@@ -64,7 +64,7 @@ func (s *Step) checkSchedules(j *logpb.Job) {
 			continue
 		}
 		n := past[k.Period.Schedule]
-		if superseded(j, k.Period) {
+		if s.superseded(j, k.Period) {
 			n++
 		}
 		past[k.Period.Schedule] = n

@@ -134,17 +134,24 @@ func failed(j *logpb.Job, keys []*logpb.JobKey, wall int64) (p registry.JobProbl
 }
 
 func overdue(j *logpb.Job, schedule string, keys []*logpb.JobKey, wall int64) (p registry.JobProblem) {
-	var period int64
+	var period, allowed int64
 	for _, k := range keys {
-		if period = cmp.Or(k.PeriodNs, period); k.Result == succeeded {
+		if k.PeriodNs+k.OverdueAfterNs > 0 {
+			period, allowed = k.PeriodNs, k.OverdueAfterNs
+		}
+		if k.Result == succeeded {
 			p = registry.JobProblem{Kind: core.JobOverdue, Key: k.Key, SinceWall: (k.WallS + 1) * int64(time.Second)}
 		}
 	}
 	if run := lastSuccess(j); run != nil && len(j.Keys) == 0 {
 		p, period = registry.JobProblem{Kind: core.JobOverdue, Key: run.Key, SinceWall: run.StartedNs + run.DurationNs}, j.PeriodNs
 	}
-	unscheduled := schedule == "" && (j.PeriodNs == 0 || j.LastRun.GetPeriod() != nil)
-	if unscheduled || period == 0 || (wall-p.SinceWall)/3*2 <= period {
+	unscheduled := schedule == "" && (j.PeriodNs+j.OverdueAfterNs == 0 || j.LastRun.GetPeriod() != nil)
+	inTime := period == 0 || (wall-p.SinceWall)/3*2 <= period
+	if allowed > 0 {
+		inTime = wall-p.SinceWall <= allowed
+	}
+	if unscheduled || inTime {
 		return registry.JobProblem{}
 	}
 	return p

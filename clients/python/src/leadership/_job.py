@@ -17,7 +17,7 @@ from ._state import Tenure
 from ._turn import Turn
 
 _POLL_EVERY = 0.25  # seconds
-_NEW_FIELDS = ("schedule", "since", "maxRunTime")  # release 0.3 runs a job correctly without them
+_NEW_FIELDS = ("schedule", "since", "maxRunTime", "overdueAfter")  # an older node runs a job correctly without them
 
 
 class AlreadyDone(Exception):
@@ -31,6 +31,8 @@ class Job(Turn):
         if attempts is not None and (type(attempts) is not int or not 0 < attempts < 2**31):
             raise ValueError(f"invalid attempts {attempts!r}; use a positive whole number, or None for no limit")
         self._limit = None if limit is None else seconds("max_run_time", limit, 0.001, 1e9)
+        overdue = options.get("overdue_after")
+        self._overdue = None if overdue is None else seconds("overdue_after", overdue, 1, 1e9)
         super().__init__(scope, options)
         self.campaign.standing = False
         self.period_start: datetime | None = None
@@ -145,7 +147,8 @@ class Job(Turn):
 
     def _begin(self, nodes: Nodes, tenure: Tenure) -> bool:
         """Hand the leadership to the caller if the cluster lets the key run."""
-        request = {**self._fields, "fenceToken": tenure.fence, **({"maxRunTime": f"{self._limit:.3f}s"} if self._limit else {})}
+        times = {"maxRunTime": self._limit, "overdueAfter": self._overdue}
+        request = {**self._fields, "fenceToken": tenure.fence, **{name: f"{value:.3f}s" for name, value in times.items() if value}}
         try:
             path = f"/control/sessions/{tenure.session.id}/begin"
             answer = nodes.command(path, request, lambda: bool(tenure.reason), optional=_NEW_FIELDS)
@@ -164,6 +167,8 @@ class Job(Turn):
         if self.tenure and self._forgotten and self.attempt == 1 and not self.period_start:
             message = "the cluster has forgotten old keys of %s; if %s is one of them, it runs again"
             deliver(log.warning, message, self.scope, self.key)
+        if self.tenure and self._overdue and not answer.get("traced"):
+            deliver(log.warning, "overdue_after of %s is ignored; upgrade all nodes to release 0.5", self.scope)
         return self.tenure is not None
 
     def _error_of(self, verdict: str) -> Exception:

@@ -67,6 +67,7 @@ class JobOptions(LeadOptions, total=False):
 
     attempts: int | None
     max_run_time: float | None
+    overdue_after: float | None
 
 
 def check_names(options: Mapping[str, object], known: type) -> None:

@@ -1,0 +1,79 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/health"
+	"github.com/omnirelay/leadership/wire/controlpb"
+)
+
+var runsVerb = verb{
+	use: "runs", short: "Show the past runs of jobs",
+	long: `Shows the runs that have ended, newest last. They are read from the audit trail, so they are kept as long as
+its records are. --since and --until refer to the end of a run. A run whose result arrived after its
+leadership had ended is listed twice under one fence: as interrupted, and with that result.`,
+	example: `  omnirelay mesh jobs runs --scope billing/nightly
+  omnirelay mesh jobs runs --result failed,interrupted --since 2026-12-22 --until 2026-12-23`,
+	flags: "scope", ownFlags: (*asker).defineRunsFlags, run: (*asker).jobRuns,
+}
+
+var runResults = []string{core.RunSucceeded, core.RunFailed, core.RunInterrupted}
+
+func (a *asker) defineRunsFlags(cmd *cobra.Command) {
+	f, o := cmd.Flags(), &a.trail
+	o.given, o.after = f.Changed, -1
+	f.StringSliceVar(&o.results, "result", runResults, "show only runs with these results")
+	f.StringVar(&o.since, "since", "", "show only runs from this time on: RFC 3339, a date in UTC, or an age such as 90m")
+	f.StringVar(&o.until, "until", "", "show only runs before this time, written like --since")
+	f.Uint32Var(&o.limit, "limit", 100, "most runs to show, 1 to 100000")
+	complete(cmd, "result", fixed(runResults))
+}
+
+func (a *asker) jobRuns(ctx context.Context) error {
+	filter, err := a.trail.request(a.scope, time.Now())
+	if err != nil {
+		return err
+	}
+	filter.RunResults = a.trail.results
+	if len(filter.RunResults) == 0 || slices.ContainsFunc(filter.RunResults, func(r string) bool { return !slices.Contains(runResults, r) }) {
+		return fmt.Errorf("--result %.80q: use succeeded, failed or interrupted", filter.RunResults)
+	}
+	reader, err := newAuditReader(ctx, a, filter, &a.trail)
+	if err != nil {
+		return err
+	}
+	answer, err := reader.read(ctx)
+	if err != nil {
+		return err
+	}
+	// A node of release 0.4 ignores the filter.
+	answer.Records = slices.DeleteFunc(answer.Records, func(r *controlpb.AuditRecord) bool { return r.GetRun() == nil })
+	l := &list{answer: answer, heads: "SCOPE KEY ATTEMPT RESULT STARTED DURATION PROCESS ERROR | SCHEDULE FENCE REASON", foot: runsFoot(answer)}
+	for _, r := range answer.GetRecords() {
+		run := r.GetRun()
+		l.add(r.GetScope(), run.GetKey(), run.GetAttempt(), runState(run.GetResult(), false), a.stamp(run.GetStartedAt()),
+			run.GetDuration().AsDuration().Round(time.Millisecond), health.Name(run.GetMemberId(), run.GetProcess()), run.GetError(),
+			run.GetSchedule(), run.GetFenceToken(), r.GetReason())
+	}
+	return a.showList(l)
+}
+
+// runsFoot says which runs the list may lack.
+func runsFoot(answer *controlpb.ReadAuditResponse) string {
+	trail := answer.GetTrail()
+	switch {
+	case answer.NextBefore != nil && len(answer.GetRecords()) > 0:
+		return "older runs may match; raise --limit, or use --until"
+	case trail.GetFirstSeq() > 1:
+		return "runs that ended before " + clock(trail.GetFirstOccurredAt().AsTime()) + " are no longer kept"
+	case len(answer.GetRecords()) == 0:
+		return "no run matches; runs are recorded from protocol 6 on"
+	}
+	return ""
+}
