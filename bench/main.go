@@ -38,6 +38,7 @@ var rows = []row{
 	{"capacity", "the cost of a member, a scope, a subscriber and an election, each at two sizes", capacity},
 	{"fanout", "an election reaches 1,000 and 10,000 subscribers (quick: 100 and 1,000)", fanout},
 	{"direct", "copies that share only PostgreSQL, beside an advisory lock", directMode},
+	{"jobs", "jobs a second at 1, 10 and 100 at a time, in a cluster and in direct mode, beside an advisory lock", jobRates},
 	{"start", "three servers start with empty disks", start},
 	{"floors", "this machine's time for a disk sync and for a round trip", floors},
 }

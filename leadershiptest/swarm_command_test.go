@@ -44,7 +44,8 @@ func (p *proc) runCommand(k task) {
 	if k.Scope.NoWait && k.timeout == 0 {
 		k.timeout = meshrun.NoWaitTimeout
 	}
-	m := &commandHost{p: p, task: k, call: p.call(k), durable: run.TTL == 0 && w.has(inDirectMode)}
+	m := &commandHost{p: p, task: k, call: p.call(k), durable: run.TTL == 0 && k.timeout == 0 && w.has(inDirectMode)}
+	w.with(func() { m.call.durable = m.durable })
 	c, err := p.meshRun(run, run.Member(p.options()))
 	if err == nil {
 		result := make(chan error, 1)

@@ -73,11 +73,12 @@ type campaign struct {
 // A jobCall is one call of RunJob or one start of mesh run.
 type jobCall struct {
 	span
-	by     *proc
-	job    client.Job
-	key    string        // with the schedule
-	period time.Time     // in which it started, by its own clock
-	limit  time.Duration // of its wait; 0: none
+	durable bool // it takes the long lease of a job in direct mode
+	by      *proc
+	job     client.Job
+	key     string        // with the schedule
+	period  time.Time     // in which it started, by its own clock
+	limit   time.Duration // of its wait; 0: none
 
 	runs      int  // of its work
 	work      span // of the last

@@ -91,6 +91,7 @@ func (w *world) startCron(r *rand.Rand, member string, every time.Duration, draw
 		w.running.Go(func() {
 			for n := 0; tick(w.ctx); n++ {
 				p, k := w.newProc(w.ctx, r, member, numbered(name, n)), draw(r)
+				p.clock.host = name
 				if host == 1 && w.has(withWrongDate) && k.Period.Duration > 0 && n%4 == 1 {
 					p.clock.Offset += wallclock.Offset(365 * 24 * time.Hour)
 				}

@@ -41,7 +41,10 @@ type proc struct {
 type procClock struct {
 	*clock
 	wallclock.Offset
+	host string // of the starts of one timer; empty: a machine of its own
 }
+
+func (c procClock) BootID() string { return c.host }
 
 func (p *proc) String() string { return p.name }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -80,13 +81,21 @@ func (h *history) needlesslyFree(scope string, s span) (span, bool) {
 	for _, t := range append(slices.Clip(h.tenures[scope]), &tenure{span: span{forever, forever}}) {
 		free := span{from, min(t.from, s.to, h.ended)}
 		for at := free.from + h.recovery(); at < free.to; at += time.Second {
-			if h.calm(span{at, at}) {
+			if h.calm(span{at, at}) && !slices.ContainsFunc(h.calls, func(j *jobCall) bool { return j.job.Scope.ID == scope && h.leftBehind(j).meets(span{at, at}) }) {
 				return free, true
 			}
 		}
 		from = max(from, t.to)
 	}
 	return span{}, false
+}
+
+// leftBehind returns the time for which a fault may leave the long lease of a call in the registry. There is no witness.
+func (h *history) leftBehind(j *jobCall) span {
+	if j.durable && j.to != forever && (h.lost(j.span) || h.troubled(span{j.to, j.to}, func(f *trouble) bool { return f.of == nil || f.of == j.by })) {
+		return span{j.from, j.to + core.DirectJobTTL + storm + h.recovery()}
+	}
+	return span{forever, forever}
 }
 
 // judgeJobs compares every call of a job with the other calls of its scope. mu is held.
@@ -181,7 +190,7 @@ func (h *history) isTrue(j *jobCall, others counter) bool {
 
 // competes reports whether o may have held the scope while j waited.
 func (h *history) competes(o, j *jobCall) bool {
-	return span{o.from, o.to + time.Second}.meets(j.span) && (o.runs > 0 || !errors.Is(o.answer, errGaveUp))
+	return span{o.from, o.to + time.Second}.meets(j.span) && (o.runs > 0 || !errors.Is(o.answer, errGaveUp)) || h.leftBehind(o).meets(j.span)
 }
 
 func (h *history) starves(j *jobCall, others counter) bool {

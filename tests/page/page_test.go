@@ -220,11 +220,15 @@ func TestJobsAndVacancies(t *testing.T) {
 		}
 	}
 	b := open(t, dev)
-	b.await("the failed job first", `/^report\/weekly\s.* ago\s+failed: <b>disk full<\/b>\s+[\d.]+ s\s+member-1\s+backup\/nightly\s.* ago\s+succeeded\s+[\d.]+ s/.test(`+text("#job-rows")+`)`)
+	b.await("the failed job first", `/^report\/weekly\s.* ago\s+failed: <b>disk full<\/b>\s+[\d.]+ s\s+member-1\/web-1\s+✗\s+backup\/nightly\s.* ago\s+succeeded\s+[\d.]+ s\s+member-1\/web-1\s+✓/.test(`+text("#job-rows")+`)`)
 	b.await("the failure in the verdict", text("#troubles")+`.includes('job report/weekly failed')`)
 	if out, err := harness.Omnirelay("mesh", "jobs", "done", "--scope", "report/weekly", "k").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
+	for _, result := range []error{errors.New("no route"), nil} {
+		_, _ = member.OncePer(t.Context(), client.Scope{ID: "backup/nightly"}, 876000*time.Hour, func(context.Context, client.Token) error { return result })
+	}
+	b.await("the recent results, and the next period", `/✓✗✓\s+in \d+ d/.test(`+text("#job-rows")+`)`)
 	b.await("an idle scope", leader("backup/nightly")+`?.startsWith('idle') && `+text("#verdict")+` === 'healthy' && `+text("#vacant")+` === '0'`)
 
 	if out, err := harness.Omnirelay("mesh", "peers", "cordon", "member-1", "--force").CombinedOutput(); err != nil {

@@ -76,10 +76,17 @@ func TestOnceRunsAKeyToSuccessOnce(t *testing.T) {
 
 	f.runCommand(with(quiet...), "", "true").expect(0, "")
 	lastRun("succeeded")
+	runs, failures := f.cli("mesh", "jobs", "runs", "--scope", scope), f.cli("mesh", "jobs", "runs", "--result", "failed", "--since", "1h")
+	if strings.Count(runs, "exit code 7") != 2 || !strings.Contains(runs, "succeeded") || strings.Count(failures, "exit code 7") != 2 || strings.Contains(failures, "succeeded") {
+		t.Errorf("want two failures and a success, and then only the failures:\n%s\n%s", runs, failures)
+	}
 	f.runCommand(with(quiet...), "", "false").expect(0, "")
 	f.runCommand(with("--once", "v1", "--no-wait"), "", "false").expect(0, "already succeeded")
 
-	f.runCommand(with("--once-per", "876000h"), "", "echo", "billed").expect(0, "billed")
+	f.runCommand(with("--once-per", "876000h", "--overdue-after", "32d"), "", "echo", "billed").expect(0, "billed")
+	if list := f.cli("mesh", "jobs", "list", "-o", "json"); !strings.Contains(list, `"2764800s"`) || !strings.Contains(list, `"2069-12-07T00:00:00Z"`) {
+		t.Errorf("want the time after which the job is overdue, and its next period:\n%s", list)
+	}
 	f.runCommand(with("--once-per", "876000h"), "", "false").expect(0, "already succeeded")
 	lastRun("1970-01-01T00:00:00Z", "876000h")
 	f.cli("status")

@@ -75,6 +75,7 @@ const (
 	LeadershipEventKind_LEADERSHIP_EVENT_KIND_REGISTRAR_MOVED LeadershipEventKind = 19
 	// The history of a job changed other than by a run. The reason is key-completed or key-forgotten if an operator did
 	// that, and history-shortened or history-forgotten if the registry needed the room. The subject names the keys.
+	// With late-result, the result of a run arrived after its leadership had ended; see AuditRecord.run.
 	LeadershipEventKind_LEADERSHIP_EVENT_KIND_JOB_CHANGED LeadershipEventKind = 20
 	// A coordinator placed a scope on the member and process that the event names, or that assignment was removed. The
 	// reason is assigned or unassigned. The leader changes in later events.

@@ -119,6 +119,20 @@ export default function () {
     assert.equal((await lastRun('slow')).result, 'failed')
   })
 
+  it('overdueAfter is recorded', async () => {
+    await assert.rejects(async () => once('weekdays', 'k', never, { overdueAfter: 500 }), /overdueAfter/)
+    await once('weekdays', 'k', () => {}, { ttl, overdueAfter: 7_200_000 })
+    assert.equal((await api('jobs?linearizable=true&scope=weekdays')).jobs[0].overdueAfter, '7200s')
+  })
+
+  it('a job in a pool takes one election', async () => {
+    await Promise.all(Array.from({ length: 10 }, async (_, n) => {
+      await once(`pool/${n}`, 'k', () => {}, { ttl })
+      assert.equal((await lastRun(`pool/${n}`)).result, 'succeeded')
+      assert.equal((await api(`audit?scope=pool/${n}`)).records.filter(record => record.kind === 'ELECTED').length, 1)
+    }))
+  })
+
   it('a run that outlasts its grace is released, and its success still counts', async () => {
     const finish = await begin('stuck', 'k', { maxRunTime: 10, grace: 10, log() {} })
     await until('the release', async () => (await lastRun('stuck')).result === 'interrupted')

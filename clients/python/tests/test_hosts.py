@@ -103,7 +103,9 @@ class HostTest(ClusterCase):
 
     def test_uvicorn(self) -> None:
         self.write("app.py", printed(PAGE, "def lifespan") + ASGI_APP)
-        self.check_two_workers(self.serve("uvicorn --workers 2 --timeout-worker-healthcheck 60 --lifespan on --fd {fd} app:app"))
+        # If a worker is killed during a health check, uvicorn replaces it only after that check has timed out.
+        check = f"--timeout-worker-healthcheck {PATIENCE // 3}"
+        self.check_two_workers(self.serve(f"uvicorn --workers 2 {check} --lifespan on --fd {{fd}} app:app"))
 
     def test_apscheduler(self) -> None:
         recipe = printed(PAGE, "BlockingScheduler").replace('minute="*/15"', 'second="*"').replace('"15m"', '"1s"')

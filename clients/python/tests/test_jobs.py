@@ -173,6 +173,19 @@ class OptionsTest(JobCase):
         self.assertRaisesRegex(leadership.LeaseEnded, "max_run_time", self.once, lambda lease: lease.sleep(), max_run_time=0.05)
         self.assert_failed("told to stop")
 
+    def test_overdue_after(self) -> None:
+        self.assertRaisesRegex(ValueError, "overdue_after", self.once, self.fail, overdue_after=0.5)
+        self.once(lambda lease: None, overdue_after=7200)
+        self.assertEqual(self.cluster.call(f"jobs?scope={self.scope}&linearizable=true")["jobs"][0]["overdueAfter"], "7200s")
+
+    def test_a_job_in_a_pool_takes_one_election(self) -> None:
+        scopes = [f"{self.scope}/{n}" for n in range(10)]
+        for call in [background(functools.partial(leadership.once, scope, "k", lambda lease: None, ttl=LONG_TTL)) for scope in scopes]:
+            call.result(PATIENCE)
+        self.assertEqual([self.last_run(scope)["result"] for scope in scopes], ["succeeded"] * 10)
+        kinds = [record["kind"] for scope in scopes for record in self.cluster.call(f"audit?scope={scope}")["records"]]
+        self.assertEqual(kinds.count("ELECTED"), 10)
+
     def test_work_that_overruns_without_checking_its_lease_succeeds(self) -> None:
         self.assertEqual(self.once(lambda lease: until(lambda: bool(lease._tenure.reason)), max_run_time=0.05), (True, True))
         self.assertEqual(self.last_run()["result"], "succeeded")
