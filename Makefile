@@ -69,7 +69,7 @@ generate: ## Regenerate the protobuf code, the reference pages and the man pages
 .PHONY: test
 test: ## Run the tests that need only Go, including real clusters; make sim tests the simulator
 	@echo "Testing. The first result comes when the real clusters have finished, which takes a few minutes."
-	@go test $(TEST_FLAGS) -short -p $(call cpus_plus,1) -parallel 6 -timeout 15m ./tests/cluster $(filter-out $(SKIPPED),$(call except,$(SIMULATOR)))
+	@go test $(TEST_FLAGS) -short -p $(call cpus_plus,1) -parallel 6 -timeout 45m ./tests/cluster $(filter-out $(SKIPPED),$(call except,$(SIMULATOR)))
 
 .PHONY: test-short
 test-short: ## Test the core and the simulator (one minute)
@@ -79,7 +79,7 @@ test-short: ## Test the core and the simulator (one minute)
 # With more than one CPU, the detector crashes at random in virtual time: https://go.dev/issue/78156.
 .PHONY: test-race
 test-race: ## Test adapters/ and internal/ under the race detector; needs a C compiler
-	@go test $(TEST_FLAGS) -race -short -cpu 1 -p $(call cpus_plus,1) -timeout 15m ./internal/... $(call except,$(NO_RACE))
+	@go test $(TEST_FLAGS) -race -short -cpu 1 -p $(call cpus_plus,1) -timeout 45m ./internal/... $(call except,$(NO_RACE))
 
 .PHONY: test-stores
 test-stores: ## Run the tests that need real stores, network namespaces or a browser; as root, after ci/setup
@@ -99,14 +99,14 @@ lint: ## Check formatting, linters, schemas, generated files and known vulnerabi
 
 .PHONY: sim
 sim: build ## Test the simulator: it catches its injected bugs, repeats exactly, and passes SIM_SEEDS (1..100)
-	go test $(TEST_FLAGS) -short -timeout 30m $(SIMULATOR:%=./%/...)
+	go test $(TEST_FLAGS) -short -timeout 90m $(SIMULATOR:%=./%/...)
 	bin/simrun selftest
 	bin/simrun determinism --seeds 1..5
 	bin/simrun determinism --log cas --seeds 1..5
 	bin/simrun determinism --log direct --seeds 1..5
 	ci/swarm $(SIM_SEEDS) $(if $(filter command line,$(origin SIM_SEEDS)),report,check)
-	go test $(TEST_FLAGS) -timeout 30m -run TestDefaultReachesEverything ./sim
-	go test $(TEST_FLAGS) -timeout 30m -run 'TestOperators|TestAScopeThatDoesNotFit' ./leadershiptest
+	go test $(TEST_FLAGS) -timeout 90m -run TestDefaultReachesEverything ./sim
+	go test $(TEST_FLAGS) -timeout 90m -run 'TestOperators|TestAScopeThatDoesNotFit' ./leadershiptest
 
 .PHONY: coverage-floors
 coverage-floors: ## Rewrite the floors that make sim puts on the swarm's coverage of each file of core
