@@ -24,7 +24,7 @@ func TestJobMetrics(t *testing.T) {
 	w := newWorld(t)
 	m := NewMetrics(Options{Logger: slog.New(slog.DiscardHandler), View: w.View, LeaderSeries: 1})
 	w.wall = int64(1000 * time.Second)
-	w.say("activate", "open a", "stand 1 scope=adhoc declare=1", "begin 1 adhoc 1 k", "stand 1 scope=nightly declare=1", "begin 1 nightly 2 monday period=24h")
+	w.say("activate version=6", "open a", "stand 1 scope=adhoc declare=1", "begin 1 adhoc 1 k", "stand 1 scope=nightly declare=1", "begin 1 nightly 2 monday period=24h")
 	wantLines(t, scrape(t, m), `mesh_leadership_job_last_run_result{result="running",scope="nightly"} 1`,
 		`mesh_leadership_job_last_success_timestamp_seconds{scope="nightly"} 0`, "mesh_leadership_job_series_omitted 1")
 	w.wall += int64(30 * time.Second)

@@ -84,7 +84,7 @@ func reference() (string, error) {
 		{Kind: &logpb.Command_EndFormation{EndFormation: &logpb.EndFormation{Formation: 1}}},
 		{Kind: &logpb.Command_DeclareScopes{DeclareScopes: &logpb.DeclareScopes{Scopes: []*logpb.ScopeSpec{{Id: "job"}}}}},
 		{Kind: &logpb.Command_OpenSession{OpenSession: &logpb.OpenSession{MemberId: "member", Weight: 1, TtlNs: 2e9, Stands: []*logpb.Stand{{Selector: &logpb.Selector{}}}}}},
-		{Kind: &logpb.Command_BeginRun{BeginRun: &logpb.BeginRun{Session: 1, Scope: "job", Fence: 1, Key: "example", PeriodNs: int64(time.Hour)}}},
+		{Kind: &logpb.Command_BeginRun{BeginRun: &logpb.BeginRun{Session: 1, Scope: "job", Fence: 1, Key: "example", PeriodNs: int64(time.Hour), OverdueAfterNs: int64(time.Hour)}}},
 		{Kind: &logpb.Command_Resign{Resign: &logpb.Resign{Session: 1, Finished: []*logpb.RunOutcome{{Scope: "job", Fence: 1, Succeeded: true}}}}},
 	}
 	for i, c := range commands {
