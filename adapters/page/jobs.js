@@ -42,7 +42,7 @@ async function loadRecent(call) {
   const stale = jobs.filter(job => recent.get(job.scope)?.version !== version(job))
   stale.sort((a, b) => (recent.get(a.scope)?.readAt ?? 0) - (recent.get(b.scope)?.readAt ?? 0))
   for (const job of stale.slice(0, searchesPerLoad)) {
-    const query = new URLSearchParams([['scope', job.scope], ['limit', recentRuns], ...Object.keys(marks).map(result => ['runResults', result])])
+    const query = new URLSearchParams({ scope: job.scope, limit: recentRuns, runResults: Object.keys(marks).join() })
     const { records } = await call('control/audit?' + query)
     const runs = new Map(records.map(({ run }) => [run.fenceToken, run])) // a late result replaces the interruption
     recent.set(job.scope, { version: version(job), readAt: performance.now(), runs: [...runs.values()] })

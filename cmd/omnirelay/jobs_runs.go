@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -40,8 +41,9 @@ func (a *asker) jobRuns(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	filter.RunResults = a.trail.results
-	if len(filter.RunResults) == 0 || slices.ContainsFunc(filter.RunResults, func(r string) bool { return !slices.Contains(runResults, r) }) {
+	results := slices.Compact(slices.Sorted(slices.Values(a.trail.results)))
+	filter.RunResults = strings.Join(results, ",")
+	if len(results) == 0 || slices.ContainsFunc(results, func(r string) bool { return !slices.Contains(runResults, r) }) {
 		return fmt.Errorf("--result %.80q: use succeeded, failed or interrupted", filter.RunResults)
 	}
 	reader, err := newAuditReader(ctx, a, filter, &a.trail)

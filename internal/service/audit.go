@@ -5,6 +5,7 @@ import (
 	"context"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -69,11 +70,13 @@ func AuditQuery(r *controlpb.ReadAuditRequest) (q auditquery.Query, err error) {
 	q = auditquery.Query{
 		After: r.GetAfter(), Before: math.MaxUint64, Descending: r.After == nil, Limit: DefaultAuditRecords,
 		Scope: r.GetScope(), Member: r.GetMemberId(), CorrelationID: r.GetCorrelationId(),
-		RunResults: slices.Compact(slices.Sorted(slices.Values(r.GetRunResults()))),
+	}
+	if results := r.GetRunResults(); results != "" {
+		q.RunResults = strings.SplitN(results, ",", 3)
 	}
 	for _, result := range q.RunResults {
 		if result != core.RunSucceeded && result != core.RunFailed && result != core.RunInterrupted {
-			return q, core.Invalid("runResults", "unknown result %.40q; use succeeded, failed or interrupted", result)
+			return q, core.Invalid("runResults", "unknown result %.40q; use succeeded, failed or interrupted, each at most once", result)
 		}
 	}
 	if r.Before != nil {

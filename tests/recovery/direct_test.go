@@ -117,6 +117,7 @@ func TestDirectCommands(t *testing.T) {
 		d.says(0, "leading job", "mesh run --scope job --once key -- true")
 		d.says(0, "already succeeded", "mesh run --scope job --once key -- false")
 		d.says(0, "succeeded", "mesh jobs list")
+		d.says(0, "succeeded", "mesh jobs runs --scope job")
 		d.says(0, "direct", "status")
 		d.says(1, "has no nodes", "mesh nodes list")
 
@@ -183,7 +184,7 @@ func TestDirectWithFiftyCopies(t *testing.T) {
 	for _, kind := range []storeserver.Kind{storeserver.Postgres, storeserver.Etcd, storeserver.Redis} {
 		d := newDirectStore(t, kind)
 		ctx, cancel := context.WithTimeout(t.Context(), harness.Within(commandWithin))
-		var fence atomic.Uint64
+		var fence, joined atomic.Uint64
 		var all sync.WaitGroup
 		for i := range copies {
 			all.Go(func() {
@@ -193,6 +194,7 @@ func TestDirectWithFiftyCopies(t *testing.T) {
 					return
 				}
 				defer c.Close()
+				joined.Add(1)
 				_, err = c.Once(ctx, client.Scope{ID: "work"}, fmt.Sprint(i), func(ctx context.Context, token client.Token) error {
 					if before := fence.Swap(token.Fence); before >= token.Fence {
 						return fmt.Errorf("fence %d follows %d", token.Fence, before)
@@ -200,8 +202,8 @@ func TestDirectWithFiftyCopies(t *testing.T) {
 						return nil
 					}
 					return poll.For(poll.Limit, func() error {
-						if joined, _ := c.Processes(ctx, "work"); len(joined) < copies {
-							return fmt.Errorf("%d copies have joined", len(joined))
+						if n := joined.Load(); n < copies { // those that stand by are not candidates
+							return fmt.Errorf("%d copies have joined", n)
 						}
 						return nil
 					})

@@ -1209,9 +1209,9 @@ type ReadAuditRequest struct {
 	Until *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=until,proto3" json:"until,omitempty"`
 	// With after, continues past records that were dropped or lost. A search without after always does.
 	SkipMissing bool `protobuf:"varint,9,opt,name=skip_missing,json=skipMissing,proto3" json:"skip_missing,omitempty"`
-	// Returns only the records that end a run of a job with one of these results: succeeded, failed or interrupted.
-	// Empty means all records.
-	RunResults    []string `protobuf:"bytes,15,rep,name=run_results,json=runResults,proto3" json:"run_results,omitempty"`
+	// Returns only the records that end a run of a job with one of these results: succeeded, failed or interrupted,
+	// separated by commas. Empty means all records.
+	RunResults    string `protobuf:"bytes,15,opt,name=run_results,json=runResults,proto3" json:"run_results,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1309,11 +1309,11 @@ func (x *ReadAuditRequest) GetSkipMissing() bool {
 	return false
 }
 
-func (x *ReadAuditRequest) GetRunResults() []string {
+func (x *ReadAuditRequest) GetRunResults() string {
 	if x != nil {
 		return x.RunResults
 	}
-	return nil
+	return ""
 }
 
 type ReadAuditResponse struct {
@@ -3099,7 +3099,7 @@ const file_leadership_registry_proto_rawDesc = "" +
 	"\x05since\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x120\n" +
 	"\x05until\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12!\n" +
 	"\fskip_missing\x18\t \x01(\bR\vskipMissing\x12\x1f\n" +
-	"\vrun_results\x18\x0f \x03(\tR\n" +
+	"\vrun_results\x18\x0f \x01(\tR\n" +
 	"runResultsB\b\n" +
 	"\x06_afterB\b\n" +
 	"\x06_limitB\t\n" +

@@ -103,7 +103,8 @@ func TestDirectFailsOverToAnAsynchronousStandby(t *testing.T) {
 	ok(t, err)
 	t.Cleanup(path.Close)
 	x := &contest{T: t}
-	x.join(openCopy(t, storeserver.PostgresURL(path.Address())))
+	former := openCopy(t, storeserver.PostgresURL(path.Address()))
+	x.join(former)
 	fence := x.awaitAbove(0)
 	primary.Kill()
 	ok(t, standby.Restart(t.Context()))
@@ -120,6 +121,8 @@ func TestDirectFailsOverToAnAsynchronousStandby(t *testing.T) {
 
 	standby.Kill()
 	ok(t, standby.Restart(t.Context()))
+	x.join(openCopy(t, standby.URL()))
+	_ = former.Close() // it may have kept its lease, and may not have a connection yet
 	x.awaitAbove(fence)
 }
 
