@@ -39,6 +39,9 @@ const (
 
 	EventJobChanged EventKind = 20 // the history of a scope's job changed other than by a run
 	EventAssigned   EventKind = 21 // a scope's assignment was set or cleared; the record names the assignee, and no leadership
+
+	EventScopeCordoned   EventKind = 22 // an operator keeps the scope without a leader; the scope need not be declared
+	EventScopeUncordoned EventKind = 23
 )
 
 var eventKindNames = [...]string{
@@ -49,6 +52,7 @@ var eventKindNames = [...]string{
 	EventMemberCordoned: "MEMBER_CORDONED", EventMemberUncordoned: "MEMBER_UNCORDONED", EventMemberObserved: "MEMBER_OBSERVED",
 	EventNodeAdded: "NODE_ADDED", EventNodePromoted: "NODE_PROMOTED", EventNodeRemoved: "NODE_REMOVED",
 	EventRegistrarMoved: "REGISTRAR_MOVED", EventJobChanged: "JOB_CHANGED", EventAssigned: "ASSIGNED",
+	EventScopeCordoned: "SCOPE_CORDONED", EventScopeUncordoned: "SCOPE_UNCORDONED",
 }
 
 // String returns the name that the API uses for the kind, such as "ELECTED".

@@ -20,6 +20,11 @@ func (c *Cluster) Registry() controlpb.LeadershipRegistryServiceClient {
 	return controlpb.NewLeadershipRegistryServiceClient(c.operator)
 }
 
+// Placement returns an administrator's client of the calls that cordon scopes and processes, and that drain zones.
+func (c *Cluster) Placement() controlpb.LeadershipPlacementServiceClient {
+	return controlpb.NewLeadershipPlacementServiceClient(c.operator)
+}
+
 // Transfer waits until a member campaigns for a scope, asks the leader to hand the scope over to it, and then
 // waits like [Cluster.AwaitLeader]. A transfer names a member id, so give each client its own.
 func (c *Cluster) Transfer(scope string, to *client.Client) client.Token {

@@ -138,7 +138,7 @@ func TestEventRoundTripThroughProto(t *testing.T) {
 }
 
 func drawEvent(t *rapid.T) Event {
-	kind := core.EventKind(rapid.IntRange(int(core.EventSnapshot), int(core.EventAssigned)).Draw(t, "kind"))
+	kind := core.EventKind(rapid.IntRange(int(core.EventSnapshot), int(core.EventScopeUncordoned)).Draw(t, "kind"))
 	e := Event{
 		Kind: kind.String(), Scope: rapid.String().Draw(t, "scope"), LeaderID: rapid.String().Draw(t, "leader"),
 		Reason: rapid.String().Draw(t, "reason"), CorrelationID: rapid.String().Draw(t, "correlation"),
@@ -204,7 +204,7 @@ func TestEventsOfLaterVersions(t *testing.T) {
 	if err != nil || e.Known() || e.Kind != "EVENT_KIND_999" || e.Revision != 7 || e.Ordinal != 2 {
 		t.Errorf("have %+v, %v", e, err)
 	}
-	for kind := core.EventSnapshot; kind <= core.EventAssigned; kind++ {
+	for kind := core.EventSnapshot; kind <= core.EventScopeUncordoned; kind++ {
 		if !(Event{Kind: kind.String()}).Known() {
 			t.Errorf("%s is not known", kind)
 		}

@@ -115,6 +115,21 @@ func UndrainZoneCommand(r *controlpb.UndrainZoneRequest) (*logpb.Command, error)
 	return c, cmp.Or(err, labelErr)
 }
 
+// CordonScopesCommand converts a request to keep scopes without a leader into a log command.
+func CordonScopesCommand(r *controlpb.CordonScopesRequest) (*logpb.Command, error) {
+	c, err := commandOf(r)
+	within, withinErr := withinOf(r.GetWithin())
+	c.Kind = &logpb.Command_CordonScopes{CordonScopes: &logpb.CordonScopes{Scopes: r.GetScopes(), Cordoned: true, WithinNs: within}}
+	return c, cmp.Or(err, withinErr)
+}
+
+// UncordonScopesCommand converts a request to lift the cordons of scopes into a log command.
+func UncordonScopesCommand(r *controlpb.UncordonScopesRequest) (*logpb.Command, error) {
+	c, err := commandOf(r)
+	c.Kind = &logpb.Command_CordonScopes{CordonScopes: &logpb.CordonScopes{Scopes: r.GetScopes()}}
+	return c, err
+}
+
 // zoneLabel returns a zone as KEY=VALUE.
 func zoneLabel(key, zone string) (string, error) {
 	if zone == "" {

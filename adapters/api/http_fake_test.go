@@ -205,6 +205,18 @@ func (s *fakeService) ListZones(ctx context.Context, r *controlpb.ListZonesReque
 	return ask[*controlpb.ListZonesResponse](s, ctx, r)
 }
 
+func (s *fakeService) CordonScopes(ctx context.Context, r *controlpb.CordonScopesRequest) (*controlpb.CordonScopesResponse, error) {
+	return ask[*controlpb.CordonScopesResponse](s, ctx, r)
+}
+
+func (s *fakeService) UncordonScopes(ctx context.Context, r *controlpb.UncordonScopesRequest) (*controlpb.UncordonScopesResponse, error) {
+	return ask[*controlpb.UncordonScopesResponse](s, ctx, r)
+}
+
+func (s *fakeService) ListScopeCordons(ctx context.Context, r *controlpb.ListScopeCordonsRequest) (*controlpb.ListScopeCordonsResponse, error) {
+	return ask[*controlpb.ListScopeCordonsResponse](s, ctx, r)
+}
+
 func (s *fakeService) ExplainScope(ctx context.Context, r *controlpb.ExplainScopeRequest) (*controlpb.ExplainScopeResponse, error) {
 	return ask[*controlpb.ExplainScopeResponse](s, ctx, r)
 }

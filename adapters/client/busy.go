@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,7 +12,7 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// ErrBusy means that another process leads a scope that has [Scope.NoWait] set.
+// ErrBusy means that another process leads a scope that has [Scope.NoWait] set, or that an operator has cordoned the scope.
 var ErrBusy = errors.New("another process leads the scope")
 
 // The pause between two checks for another leader doubles from the first to the second value.
@@ -30,13 +31,36 @@ func (r *run) endIfBusy(scope string) {
 		if session == 0 { // a session that is being opened may lead already
 			continue
 		}
-		leader := r.otherLeader(scope, session)
+		busy := r.whyBusy(scope, session)
 		c.mu.Lock()
-		if leader != nil && r.impatient[scope] && c.member.Session() == session {
-			r.fail(fmt.Errorf("%w: %s has led %s since %s", ErrBusy, leader.GetLeaderId(), scope, leader.GetIssuedAt().AsTime().Local().Format(time.DateTime)))
+		if busy != nil && r.impatient[scope] && c.member.Session() == session {
+			r.fail(busy)
 		}
 		c.mu.Unlock()
 	}
+}
+
+// cordonedError is the [ErrBusy] of a cordoned scope.
+type cordonedError struct{ scope string }
+
+func (e cordonedError) Error() string { return scopeCordoned + " " + e.scope }
+func (cordonedError) Unwrap() error   { return ErrBusy }
+
+// whyBusy returns an error that wraps ErrBusy, or nil if the scope may be free.
+func (r *run) whyBusy(scope string, own core.SessionID) error {
+	if leader := r.otherLeader(scope, own); leader != nil {
+		return fmt.Errorf("%w: %s has led %s since %s", ErrBusy, leader.GetLeaderId(), scope, leader.GetIssuedAt().AsTime().Local().Format(time.DateTime))
+	}
+	if r.client.isCordoned(r.ctx, scope, true) {
+		return cordonedError{scope}
+	}
+	return nil
+}
+
+// isCordoned is false if the cluster does not answer, or is too old to cordon scopes.
+func (c *Client) isCordoned(ctx context.Context, scope string, linearizable bool) bool {
+	list, _ := c.placement().ListScopeCordons(ctx, &controlpb.ListScopeCordonsRequest{Scope: scope, Linearizable: linearizable})
+	return len(list.GetCordons()) > 0
 }
 
 // otherLeader returns the leadership of a scope if a session other than own has it. It returns nil if there is

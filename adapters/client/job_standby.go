@@ -68,7 +68,7 @@ func (j *jobCall) campaignBriefly(ctx context.Context, mayStandBy, returned bool
 	defer stop()
 	timer.Go(func() {
 		for pause := standByAfter; mayStandBy && j.pause(unelected, pause); pause = pollEvery {
-			if w := c.Explain(unelected, j.Scope.ID); w.Obstacle == Led {
+			if w := c.Explain(unelected, j.Scope.ID); w.Obstacle == Led || w.Detail == scopeCordoned {
 				if returned && j.nextInLine(unelected) {
 					return
 				}
@@ -125,6 +125,8 @@ func (c *Client) obstacleWithoutSession(ctx context.Context, scope string, linea
 	switch {
 	case err != nil && status.Code(err) != codes.NotFound:
 		return Waiting{Scope: scope, Obstacle: Unreachable, Detail: storeUnusable}
+	case len(leaders.GetTokens()) == 0 && c.isCordoned(ctx, scope, linearizable):
+		return Waiting{Scope: scope, Obstacle: Cordoned, Detail: scopeCordoned}
 	case len(leaders.GetTokens()) == 0:
 		return Waiting{Scope: scope, Obstacle: Vacant, Detail: noLeaderYet}
 	}

@@ -28,6 +28,7 @@ func (c *Client) noSession() string {
 const (
 	noAnswer      = "no node has answered yet"
 	storeUnusable = "the store cannot be used now"
+	scopeCordoned = "an operator has cordoned the scope"
 	noLeaderYet   = "no leader has been elected yet"
 )
 
@@ -40,7 +41,7 @@ const (
 	Unreachable Obstacle = "unreachable"  // no node answers, or every node refuses this process
 	NoRegistrar Obstacle = "no-registrar" // the nodes have no leader of their own, usually for lack of a majority
 	Limited     Obstacle = "limited"      // a limit of the cluster is reached
-	Cordoned    Obstacle = "cordoned"     // an operator has excluded this process, its member or its zone from elections
+	Cordoned    Obstacle = "cordoned"     // an operator has excluded this process, its member or its zone from elections, or cordoned the scope
 	Undeclared  Obstacle = "undeclared"   // the scope was retired, or is being retired
 	Vacant      Obstacle = "vacant"       // an election is due, or this process has just released the scope
 	NoneFree    Obstacle = "none-free"    // every scope of the selected kind or labels has another leader, or none exists
@@ -244,6 +245,9 @@ func (c *Client) obstacleThere(ctx context.Context, l *link, request *controlpb.
 func (c *Client) nameObstacle(ctx context.Context, l *link, s *controlpb.Scope, self core.SessionID) Waiting {
 	if s.GetRetiring() {
 		return Waiting{Scope: s.GetId(), Obstacle: Undeclared, Detail: "it is being retired"}
+	}
+	if s.GetCordon() != nil {
+		return Waiting{Scope: s.GetId(), Obstacle: Cordoned, Detail: scopeCordoned}
 	}
 	leader := s.GetLeader()
 	w := Waiting{Scope: s.GetId(), Obstacle: Led, Leader: leader.GetLeaderId(), Since: leader.GetIssuedAt().AsTime()}

@@ -35,7 +35,7 @@ const byNumber = new Intl.Collator('en', { numeric: true }).compare
 
 // drawShards draws one cell for each shard, grouped by namespace.
 export function drawShards(scopes) {
-  const shards = [...scopes.values()].filter(s => s.kind === 'shard' && !s.idle).sort((a, b) => byNumber(a.id, b.id))
+  const shards = [...scopes.values()].filter(s => s.kind === 'shard' && (!s.idle || s.cordon)).sort((a, b) => byNumber(a.id, b.id))
   $('shards').hidden = shards.length === 0
   const counts = [...countLeaders(shards)], leaders = counts.slice(0, most.bands)
   redraw($('shard-legend'), leaders.map(([leader, n]) => [leader, `${leader || 'no leader'}: ${n}`]), legend)

@@ -91,7 +91,7 @@ const reload = later(1000, loadScopes)
 
 const kinds = ['ELECTED', 'LOST', 'EXPIRED', 'STEPPED_DOWN', 'DRAIN_REQUESTED', 'DRAIN_CANCELLED', 'SCOPE_DECLARED', 'SCOPE_RETIRED', 'SPLIT_BRAIN',
   'MEMBER_CORDONED', 'MEMBER_UNCORDONED', 'MEMBER_OBSERVED', 'NODE_ADDED', 'NODE_PROMOTED', 'NODE_REMOVED', 'REGISTRAR_MOVED', 'JOB_CHANGED',
-  'ASSIGNED']
+  'ASSIGNED', 'SCOPE_CORDONED', 'SCOPE_UNCORDONED']
 
 // An EventSource hides the node's heartbeats, so a stream that has stopped looks like a quiet one. Both are replaced.
 const quietFor = 60_000 // milliseconds
@@ -122,11 +122,11 @@ function change(e) {
   const known = scopes.get(e.scope)
   const put = news => scopes.set(e.scope, { ...known, id: e.scope, at: e.revision, changed: performance.now(), ...news })
   switch (e.kind) {
-    case 'ELECTED': put({ leader: e.token, kind: e.token.scopeKind, idle: false, vacancy: undefined, handOver: undefined }); break
+    case 'ELECTED': put({ leader: e.token, kind: e.token.scopeKind, idle: false, cordon: undefined, vacancy: undefined, handOver: undefined }); break
     case 'SCOPE_RETIRED': scopes.delete(e.scope); retired.set(e.scope, e.revision); break
     case 'DRAIN_REQUESTED': put({ handOver: {} }); break
     case 'DRAIN_CANCELLED': put({ handOver: undefined }); break
-    case 'ASSIGNED': reload(); return
+    case 'ASSIGNED': case 'SCOPE_CORDONED': case 'SCOPE_UNCORDONED': reload(); return
     case 'SPLIT_BRAIN': case 'JOB_CHANGED': return
     default: put({ leader: undefined, handOver: undefined, vacancy: { since: e.occurredAt } }); reload() // to learn why, if it lasts
   }
@@ -239,6 +239,7 @@ function whyVacant({ vacancy }) {
 }
 
 function whoLeads(s) {
+  if (s.cordon) return [s.leader ? whose(s.leader) + ', stopping: the scope is cordoned' : 'nobody: the scope is cordoned', 'warn']
   if (!s.leader && s.idle) return ['idle', 'faint']
   if (!s.leader) return [whyVacant(s), 'bad']
   const leader = whose(s.leader), successor = nameOf(s.handOver?.toMember, s.handOver?.toProcess)

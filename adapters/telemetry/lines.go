@@ -41,6 +41,8 @@ func (l line) entry() slog.Record {
 	switch kind := core.EventKind(r.Kind); {
 	case kind == core.EventAssigned:
 		attrs = append(attrs, slog.String("scope", r.Scope), slog.String("member", r.MemberId))
+	case kind == core.EventScopeCordoned, kind == core.EventScopeUncordoned:
+		attrs = append(attrs, slog.String("scope", r.Scope))
 	case kind > core.EventSplitBrain: // of a member or a node
 		attrs = append(attrs, slog.String("member", r.MemberId), slog.String("subject", r.Subject))
 	default:

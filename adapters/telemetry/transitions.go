@@ -28,7 +28,7 @@ func (m *Metrics) countRecords() {
 	transitions := m.counters("transitions_total", "Leaderships that began or ended. User-defined scope kinds count as custom.", label{name: "scope_kind"}, label{name: "transition"})
 	records := m.counters("records_total", "Audit records that this node saw committed.", label{name: "kind"})
 	m.records = map[core.EventKind]*recordKind{0: {message: "record of an unknown kind", count: records.WithLabelValues("other")}}
-	for kind := core.EventElected; kind <= core.EventAssigned; kind++ {
+	for kind := core.EventElected; kind <= core.EventScopeUncordoned; kind++ {
 		if kind == core.EventRenewed { // never in the log
 			continue
 		}

@@ -133,7 +133,7 @@ var descriptions = map[string]description{
 	"shards":                             {meaning: "Sets of scopes named `shard/<namespace>/<id>`."},
 	"scopes[].zones.label":               {meaning: "The label of a process that names its zone.", preset: "`zone`"},
 	"scopes[].zones.order":               {meaning: "Up to 16 preferred zones, best first. Like `preferred` and `failover`, the `zones` settings apply only when the scope is first declared. See [Placement](../operate/placement.md)."},
-	"scopes[].zones.spread":              {meaning: "Spreads the scopes of one kind and namespace evenly over the zones in `order`, or over all zones without it."},
+	"scopes[].zones.spread":              {meaning: "Spreads each family of scopes evenly over the zones in `order`, or over all zones without it."},
 	"scopes[].zones.stableFor":           {meaning: "How long a process in a recovered zone must be responsive before leaders return to it, up to 24h.", preset: "`30s`"},
 	"shards[].zones.label":               {meaning: "As for `scopes`.", preset: "`zone`"},
 	"shards[].zones.order":               {meaning: "As for `scopes`."},

@@ -145,6 +145,9 @@ func (a *asker) showHealth(views []health.View, verdict *health.Verdict) error {
 		if best.GetIdleScopes() > 0 {
 			idle = fmt.Sprintf(", %d idle", best.GetIdleScopes())
 		}
+		if best.GetScopeCordonCount() > 0 && idle != "" {
+			idle += " or cordoned"
+		}
 		led := best.GetScopes() - best.GetVacantScopes() - best.GetIdleScopes()
 		fmt.Fprintf(a.out, "\n%s, %d with a leader%s%s%s\n", plural(best.GetScopes(), "scope"), led, idle, members, old)
 		if n := best.GetProcesses(); n > 0 {

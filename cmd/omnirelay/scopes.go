@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/internal/health"
@@ -26,14 +28,27 @@ is not met. -o wide also shows each scope's zone preference and assignment.`,
 it: services campaign through the SDK or API, and other programs through omnirelay mesh run. Scopes that
 already exist are not changed, except for their zone preference if you give one.
 
-With --zones, processes in the first zone are preferred, then those in the second, and so on. With --spread, the
-scopes of one kind and namespace are spread evenly over zones. With a zone flag, SCOPE may also be a pattern
-such as 'shard/orders/*', which selects the declared scopes below that prefix.`,
+With --zones, processes in the first zone are preferred, then those in the second, and so on. With --spread,
+scopes whose ids agree up to the last slash are spread evenly over zones. With a zone flag, SCOPE may also be a
+pattern such as 'shard/orders/*', which selects the declared scopes below that prefix.`,
 	example: `  omnirelay mesh scopes declare billing/nightly
   omnirelay mesh scopes declare billing/primary --zones eu-a,eu-b --stable-for 2m
   omnirelay mesh scopes declare 'shard/orders/*' --spread`,
 	roles: adminRoles, timeout: handOverTimeout, run: (*asker).declare,
 	ownFlags: func(a *asker, cmd *cobra.Command) { a.zones.define(cmd) },
+}, {
+	use: "cordon SCOPE...", short: "Keep scopes without a leader",
+	long: `Asks each scope's leader to finish its work and release the scope, and waits until it has. Nobody is elected
+until you uncordon the scope, even if it is retired and declared again. Use it to park a shard whose data
+crashes its owners, or to pause a job. Routed calls to the scope fail at once.`,
+	example: "  omnirelay mesh scopes cordon shard/orders/0007 --why 'corrupt index'",
+	roles:   operateRoles, timeout: handOverTimeout, until: "the scopes have no leader",
+	flags: "within no-wait", names: (*asker).scopes, run: (*asker).cordonScopes,
+}, {
+	use: "uncordon SCOPE...", short: "Allow cordoned scopes to have a leader again",
+	long:    `Lifts the cordons of scopes. Each scope that has a candidate gets a leader at once.`,
+	example: "  omnirelay mesh scopes uncordon shard/orders/0007",
+	roles:   operateRoles, names: (*asker).scopes, run: (*asker).uncordonScopes,
 }, {
 	use: "retire SCOPE...", short: "Stop the leaders of scopes, and delete the scopes",
 	long: `Asks each scope's leader to finish its work and release the scope, and waits until the scopes are deleted.
@@ -75,6 +90,8 @@ func scopeState(s *controlpb.Scope) string {
 		return health.WhyVacant(s)
 	case s.GetRetiring():
 		return "is being retired"
+	case s.GetCordon() != nil:
+		return "is cordoned, and its leader is stopping"
 	case s.GetHandOver().GetPreparing():
 		return "is waiting for the successor to prepare since " + since
 	case s.GetHandOver().GetToMember() != "":
@@ -139,6 +156,41 @@ func (a *asker) declare(ctx context.Context) error {
 func (a *asker) declared(ctx context.Context) ([]*controlpb.Scope, error) {
 	answer, err := a.current(ctx, "")
 	return slices.DeleteFunc(answer.GetScopes(), func(s *controlpb.Scope) bool { return !slices.Contains(a.args, s.GetId()) }), err
+}
+
+func (a *asker) cordonScopes(ctx context.Context) error {
+	asked, err := a.placement().CordonScopes(ctx, &controlpb.CordonScopesRequest{RequestId: a.requestID, Scopes: a.args, Why: a.why, Within: a.deadline})
+	if err != nil || a.noWait {
+		return a.resultOr(needsScopeCordons(err), asked, "cordoning %s; %s shows the progress", some(a.args), a.hint("mesh", "scopes", "list"))
+	}
+	return a.await(ctx, func(ctx context.Context) error {
+		there, err := a.declared(ctx)
+		if err != nil {
+			return err
+		}
+		for _, s := range there {
+			if s.GetCordon() == nil {
+				return fmt.Errorf("%s was cordoned, but another caller has uncordoned it", s.GetId())
+			}
+			if s.GetLeader() != nil {
+				return a.pending("%s is finishing its work on %s", health.Leader(s.GetLeader()), s.GetId())
+			}
+		}
+		return a.result(asked, "%s: cordoned, and without a leader; %s ends the cordon", some(a.args), a.hint("mesh", "scopes", "uncordon", a.args[0]))
+	})
+}
+
+func (a *asker) uncordonScopes(ctx context.Context) error {
+	answer, err := a.placement().UncordonScopes(ctx, &controlpb.UncordonScopesRequest{RequestId: a.requestID, Scopes: a.args, Why: a.why})
+	return a.resultOr(needsScopeCordons(err), answer, "%s: not cordoned any more", some(a.args))
+}
+
+// needsScopeCordons explains the error of a registry that is too old to cordon scopes.
+func needsScopeCordons(err error) error {
+	if status.Code(err) == codes.Unimplemented {
+		return fmt.Errorf("cordoning a scope needs protocol 6; upgrade all nodes to release 0.5 or later, or in direct mode run %s", hint("store", "upgrade"))
+	}
+	return err
 }
 
 func (a *asker) retire(ctx context.Context) error {

@@ -33,6 +33,11 @@ func (l Line) cordon(cordoned bool) *logpb.Command {
 	return &logpb.Command{Kind: &logpb.Command_Cordon{Cordon: c}}
 }
 
+func (l Line) cordonScopes(cordoned bool) *logpb.Command {
+	c := &logpb.CordonScopes{Scopes: l.Pos, Cordoned: cordoned, WithinNs: l.within()}
+	return &logpb.Command{Kind: &logpb.Command_CordonScopes{CordonScopes: c}}
+}
+
 func (l Line) assign() *logpb.Command {
 	c := &logpb.Assign{WithinNs: l.within()}
 	if l.Key["leading"] != "" {

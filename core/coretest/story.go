@@ -257,6 +257,12 @@ var Commands = map[string]func(l Line) *logpb.Command{
 	"retire": func(l Line) *logpb.Command {
 		return &logpb.Command{Kind: &logpb.Command_RetireScopes{RetireScopes: &logpb.RetireScopes{Scopes: l.Pos, WithinNs: l.within()}}}
 	},
+	"cordon-scopes": func(l Line) *logpb.Command {
+		return l.cordonScopes(true)
+	},
+	"uncordon-scopes": func(l Line) *logpb.Command {
+		return l.cordonScopes(false)
+	},
 	"cordon": func(l Line) *logpb.Command {
 		return l.cordon(true)
 	},

@@ -480,6 +480,7 @@ type Command struct {
 	//	*Command_EditJob
 	//	*Command_Assign
 	//	*Command_FollowAssignments
+	//	*Command_CordonScopes
 	//	*Command_WriteLease
 	Kind          isCommand_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
@@ -844,6 +845,15 @@ func (x *Command) GetFollowAssignments() *FollowAssignments {
 	return nil
 }
 
+func (x *Command) GetCordonScopes() *CordonScopes {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_CordonScopes); ok {
+			return x.CordonScopes
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetWriteLease() *WriteLease {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_WriteLease); ok {
@@ -981,6 +991,10 @@ type Command_FollowAssignments struct {
 	FollowAssignments *FollowAssignments `protobuf:"bytes,40,opt,name=follow_assignments,json=followAssignments,proto3,oneof"`
 }
 
+type Command_CordonScopes struct {
+	CordonScopes *CordonScopes `protobuf:"bytes,41,opt,name=cordon_scopes,json=cordonScopes,proto3,oneof"`
+}
+
 type Command_WriteLease struct {
 	WriteLease *WriteLease `protobuf:"bytes,50,opt,name=write_lease,json=writeLease,proto3,oneof"`
 }
@@ -1046,6 +1060,8 @@ func (*Command_EditJob) isCommand_Kind() {}
 func (*Command_Assign) isCommand_Kind() {}
 
 func (*Command_FollowAssignments) isCommand_Kind() {}
+
+func (*Command_CordonScopes) isCommand_Kind() {}
 
 func (*Command_WriteLease) isCommand_Kind() {}
 
@@ -2877,7 +2893,7 @@ type Placement struct {
 	Label string `protobuf:"bytes,1,opt,name=label,proto3" json:"label,omitempty"`
 	// The preferred zones, the best first. All other zones come after them.
 	Values []string `protobuf:"bytes,2,rep,name=values,proto3" json:"values,omitempty"`
-	// Spreads the scopes of the same kind and namespace evenly over the zones in values, or over all zones if it is empty.
+	// Spreads the scopes of one family evenly over the zones in values, or over all zones if it is empty.
 	Spread bool `protobuf:"varint,3,opt,name=spread,proto3" json:"spread,omitempty"`
 	// How long a session must have been responsive before a scope moves to it from another zone; absent: 30 seconds.
 	StableNs      *int64 `protobuf:"varint,4,opt,name=stable_ns,json=stableNs,proto3,oneof" json:"stable_ns,omitempty"`
@@ -4457,6 +4473,8 @@ type State struct {
 	JobHorizon uint64 `protobuf:"varint,36,opt,name=job_horizon,json=jobHorizon,proto3" json:"job_horizon,omitempty"`
 	// The cordons of processes and labels, by MEMBER/PROCESS or KEY=VALUE. Since version 5.
 	GroupCordons map[string]*GroupCordon `protobuf:"bytes,37,rep,name=group_cordons,json=groupCordons,proto3" json:"group_cordons,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The cordons of scopes, by scope id. They are separate from the scopes, because they outlive them. Since version 6.
+	ScopeCordons map[string]*ScopeCordon `protobuf:"bytes,38,rep,name=scope_cordons,json=scopeCordons,proto3" json:"scope_cordons,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The number of the latest change of any Lease. Since version 4.
 	LeaseVersion uint64 `protobuf:"varint,50,opt,name=lease_version,json=leaseVersion,proto3" json:"lease_version,omitempty"`
 	// The latest deleted Leases that had holders, oldest first. Since version 4.
@@ -4750,6 +4768,13 @@ func (x *State) GetJobHorizon() uint64 {
 func (x *State) GetGroupCordons() map[string]*GroupCordon {
 	if x != nil {
 		return x.GroupCordons
+	}
+	return nil
+}
+
+func (x *State) GetScopeCordons() map[string]*ScopeCordon {
+	if x != nil {
+		return x.ScopeCordons
 	}
 	return nil
 }
@@ -7101,6 +7126,130 @@ func (x *StoredBatch) GetTo() string {
 	return ""
 }
 
+// CordonScopes keeps scopes without a leader, or allows elections for them again. Since version 6.
+type CordonScopes struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Scopes []string               `protobuf:"bytes,1,rep,name=scopes,proto3" json:"scopes,omitempty"`
+	// false lifts the cordons.
+	Cordoned bool `protobuf:"varint,2,opt,name=cordoned,proto3" json:"cordoned,omitempty"`
+	// See Transfer.
+	WithinNs      *int64 `protobuf:"varint,3,opt,name=within_ns,json=withinNs,proto3,oneof" json:"within_ns,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CordonScopes) Reset() {
+	*x = CordonScopes{}
+	mi := &file_log_proto_msgTypes[72]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CordonScopes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CordonScopes) ProtoMessage() {}
+
+func (x *CordonScopes) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[72]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CordonScopes.ProtoReflect.Descriptor instead.
+func (*CordonScopes) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{72}
+}
+
+func (x *CordonScopes) GetScopes() []string {
+	if x != nil {
+		return x.Scopes
+	}
+	return nil
+}
+
+func (x *CordonScopes) GetCordoned() bool {
+	if x != nil {
+		return x.Cordoned
+	}
+	return false
+}
+
+func (x *CordonScopes) GetWithinNs() int64 {
+	if x != nil && x.WithinNs != nil {
+		return *x.WithinNs
+	}
+	return 0
+}
+
+// ScopeCordon says who cordoned a scope, why and when.
+type ScopeCordon struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Actor         string                 `protobuf:"bytes,1,opt,name=actor,proto3" json:"actor,omitempty"`
+	Why           string                 `protobuf:"bytes,2,opt,name=why,proto3" json:"why,omitempty"`
+	SinceNs       int64                  `protobuf:"varint,3,opt,name=since_ns,json=sinceNs,proto3" json:"since_ns,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ScopeCordon) Reset() {
+	*x = ScopeCordon{}
+	mi := &file_log_proto_msgTypes[73]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ScopeCordon) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ScopeCordon) ProtoMessage() {}
+
+func (x *ScopeCordon) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[73]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ScopeCordon.ProtoReflect.Descriptor instead.
+func (*ScopeCordon) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{73}
+}
+
+func (x *ScopeCordon) GetActor() string {
+	if x != nil {
+		return x.Actor
+	}
+	return ""
+}
+
+func (x *ScopeCordon) GetWhy() string {
+	if x != nil {
+		return x.Why
+	}
+	return ""
+}
+
+func (x *ScopeCordon) GetSinceNs() int64 {
+	if x != nil {
+		return x.SinceNs
+	}
+	return 0
+}
+
 // Holder is a process that holds or held the Lease.
 type Lease_Holder struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -7113,7 +7262,7 @@ type Lease_Holder struct {
 
 func (x *Lease_Holder) Reset() {
 	*x = Lease_Holder{}
-	mi := &file_log_proto_msgTypes[85]
+	mi := &file_log_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7125,7 +7274,7 @@ func (x *Lease_Holder) String() string {
 func (*Lease_Holder) ProtoMessage() {}
 
 func (x *Lease_Holder) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[85]
+	mi := &file_log_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7166,7 +7315,7 @@ type Lease_Candidate struct {
 
 func (x *Lease_Candidate) Reset() {
 	*x = Lease_Candidate{}
-	mi := &file_log_proto_msgTypes[86]
+	mi := &file_log_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7178,7 +7327,7 @@ func (x *Lease_Candidate) String() string {
 func (*Lease_Candidate) ProtoMessage() {}
 
 func (x *Lease_Candidate) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[86]
+	mi := &file_log_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7221,7 +7370,7 @@ type Lease_Reservation struct {
 
 func (x *Lease_Reservation) Reset() {
 	*x = Lease_Reservation{}
-	mi := &file_log_proto_msgTypes[87]
+	mi := &file_log_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7233,7 +7382,7 @@ func (x *Lease_Reservation) String() string {
 func (*Lease_Reservation) ProtoMessage() {}
 
 func (x *Lease_Reservation) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[87]
+	mi := &file_log_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7278,7 +7427,7 @@ const file_log_proto_rawDesc = "" +
 	"\x05Entry\x12\x1a\n" +
 	"\bproposer\x18\x01 \x01(\x04R\bproposer\x12\x17\n" +
 	"\awall_ns\x18\x02 \x01(\x03R\x06wallNs\x12@\n" +
-	"\bcommands\x18\x03 \x03(\v2$.omnirelay.leadership.log.v1.CommandR\bcommands\"\xd1\x14\n" +
+	"\bcommands\x18\x03 \x03(\v2$.omnirelay.leadership.log.v1.CommandR\bcommands\"\xa3\x15\n" +
 	"\aCommand\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12\x12\n" +
@@ -7320,7 +7469,8 @@ const file_log_proto_rawDesc = "" +
 	"\x0fannounce_period\x18% \x01(\v2+.omnirelay.leadership.log.v1.AnnouncePeriodH\x00R\x0eannouncePeriod\x12A\n" +
 	"\bedit_job\x18& \x01(\v2$.omnirelay.leadership.log.v1.EditJobH\x00R\aeditJob\x12=\n" +
 	"\x06assign\x18' \x01(\v2#.omnirelay.leadership.log.v1.AssignH\x00R\x06assign\x12_\n" +
-	"\x12follow_assignments\x18( \x01(\v2..omnirelay.leadership.log.v1.FollowAssignmentsH\x00R\x11followAssignments\x12J\n" +
+	"\x12follow_assignments\x18( \x01(\v2..omnirelay.leadership.log.v1.FollowAssignmentsH\x00R\x11followAssignments\x12P\n" +
+	"\rcordon_scopes\x18) \x01(\v2).omnirelay.leadership.log.v1.CordonScopesH\x00R\fcordonScopes\x12J\n" +
 	"\vwrite_lease\x182 \x01(\v2'.omnirelay.leadership.log.v1.WriteLeaseH\x00R\n" +
 	"writeLeaseB\x06\n" +
 	"\x04kind\"X\n" +
@@ -7619,7 +7769,7 @@ const file_log_proto_rawDesc = "" +
 	"\twanted_ns\x18\x18 \x01(\x03R\bwantedNs\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc4\x13\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8a\x15\n" +
 	"\x05State\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x1d\n" +
 	"\n" +
@@ -7663,7 +7813,8 @@ const file_log_proto_rawDesc = "" +
 	"\x04jobs\x18# \x03(\v2 .omnirelay.leadership.log.v1.JobR\x04jobs\x12\x1f\n" +
 	"\vjob_horizon\x18$ \x01(\x04R\n" +
 	"jobHorizon\x12Y\n" +
-	"\rgroup_cordons\x18% \x03(\v24.omnirelay.leadership.log.v1.State.GroupCordonsEntryR\fgroupCordons\x12#\n" +
+	"\rgroup_cordons\x18% \x03(\v24.omnirelay.leadership.log.v1.State.GroupCordonsEntryR\fgroupCordons\x12Y\n" +
+	"\rscope_cordons\x18& \x03(\v24.omnirelay.leadership.log.v1.State.ScopeCordonsEntryR\fscopeCordons\x12#\n" +
 	"\rlease_version\x182 \x01(\x04R\fleaseVersion\x12P\n" +
 	"\x0edeleted_leases\x183 \x03(\v2).omnirelay.leadership.log.v1.DeletedLeaseR\rdeletedLeases\x1a;\n" +
 	"\rCordonedEntry\x12\x10\n" +
@@ -7690,7 +7841,10 @@ const file_log_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1ai\n" +
 	"\x11GroupCordonsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12>\n" +
-	"\x05value\x18\x02 \x01(\v2(.omnirelay.leadership.log.v1.GroupCordonR\x05value:\x028\x01\"\x98\x03\n" +
+	"\x05value\x18\x02 \x01(\v2(.omnirelay.leadership.log.v1.GroupCordonR\x05value:\x028\x01\x1ai\n" +
+	"\x11ScopeCordonsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12>\n" +
+	"\x05value\x18\x02 \x01(\v2(.omnirelay.leadership.log.v1.ScopeCordonR\x05value:\x028\x01\"\x98\x03\n" +
 	"\x03Job\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x1b\n" +
 	"\tperiod_ns\x18\x02 \x01(\x03R\bperiodNs\x12;\n" +
@@ -7949,7 +8103,17 @@ const file_log_proto_rawDesc = "" +
 	"\vStoredBatch\x12\x16\n" +
 	"\x06object\x18\x01 \x01(\tR\x06object\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
-	"\x02to\x18\x03 \x01(\tR\x02toB,Z*github.com/omnirelay/leadership/core/logpbb\x06proto3"
+	"\x02to\x18\x03 \x01(\tR\x02to\"r\n" +
+	"\fCordonScopes\x12\x16\n" +
+	"\x06scopes\x18\x01 \x03(\tR\x06scopes\x12\x1a\n" +
+	"\bcordoned\x18\x02 \x01(\bR\bcordoned\x12 \n" +
+	"\twithin_ns\x18\x03 \x01(\x03H\x00R\bwithinNs\x88\x01\x01B\f\n" +
+	"\n" +
+	"_within_ns\"P\n" +
+	"\vScopeCordon\x12\x14\n" +
+	"\x05actor\x18\x01 \x01(\tR\x05actor\x12\x10\n" +
+	"\x03why\x18\x02 \x01(\tR\x03why\x12\x19\n" +
+	"\bsince_ns\x18\x03 \x01(\x03R\asinceNsB,Z*github.com/omnirelay/leadership/core/logpbb\x06proto3"
 
 var (
 	file_log_proto_rawDescOnce sync.Once
@@ -7964,7 +8128,7 @@ func file_log_proto_rawDescGZIP() []byte {
 }
 
 var file_log_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 89)
+var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 92)
 var file_log_proto_goTypes = []any{
 	(KeeperDecision_Kind)(0),    // 0: omnirelay.leadership.log.v1.KeeperDecision.Kind
 	(ScopeSpec_Failover)(0),     // 1: omnirelay.leadership.log.v1.ScopeSpec.Failover
@@ -8044,23 +8208,26 @@ var file_log_proto_goTypes = []any{
 	(*StoredCell)(nil),          // 75: omnirelay.leadership.log.v1.StoredCell
 	(*StoredCells)(nil),         // 76: omnirelay.leadership.log.v1.StoredCells
 	(*StoredBatch)(nil),         // 77: omnirelay.leadership.log.v1.StoredBatch
-	nil,                         // 78: omnirelay.leadership.log.v1.OpenSession.LabelsEntry
-	nil,                         // 79: omnirelay.leadership.log.v1.Selector.LabelsEntry
-	nil,                         // 80: omnirelay.leadership.log.v1.ScopeSpec.LabelsEntry
-	nil,                         // 81: omnirelay.leadership.log.v1.Record.LabelsEntry
-	nil,                         // 82: omnirelay.leadership.log.v1.State.CordonedEntry
-	nil,                         // 83: omnirelay.leadership.log.v1.State.DrainingEntry
-	nil,                         // 84: omnirelay.leadership.log.v1.State.DrainWithinNsEntry
-	nil,                         // 85: omnirelay.leadership.log.v1.State.ObservedEntry
-	nil,                         // 86: omnirelay.leadership.log.v1.State.NodesEntry
-	nil,                         // 87: omnirelay.leadership.log.v1.State.RemovedNodesEntry
-	nil,                         // 88: omnirelay.leadership.log.v1.State.VersionsEntry
-	nil,                         // 89: omnirelay.leadership.log.v1.State.GroupCordonsEntry
-	nil,                         // 90: omnirelay.leadership.log.v1.Session.LabelsEntry
-	(*Lease_Holder)(nil),        // 91: omnirelay.leadership.log.v1.Lease.Holder
-	(*Lease_Candidate)(nil),     // 92: omnirelay.leadership.log.v1.Lease.Candidate
-	(*Lease_Reservation)(nil),   // 93: omnirelay.leadership.log.v1.Lease.Reservation
-	nil,                         // 94: omnirelay.leadership.log.v1.StoredHead.AttestedEntry
+	(*CordonScopes)(nil),        // 78: omnirelay.leadership.log.v1.CordonScopes
+	(*ScopeCordon)(nil),         // 79: omnirelay.leadership.log.v1.ScopeCordon
+	nil,                         // 80: omnirelay.leadership.log.v1.OpenSession.LabelsEntry
+	nil,                         // 81: omnirelay.leadership.log.v1.Selector.LabelsEntry
+	nil,                         // 82: omnirelay.leadership.log.v1.ScopeSpec.LabelsEntry
+	nil,                         // 83: omnirelay.leadership.log.v1.Record.LabelsEntry
+	nil,                         // 84: omnirelay.leadership.log.v1.State.CordonedEntry
+	nil,                         // 85: omnirelay.leadership.log.v1.State.DrainingEntry
+	nil,                         // 86: omnirelay.leadership.log.v1.State.DrainWithinNsEntry
+	nil,                         // 87: omnirelay.leadership.log.v1.State.ObservedEntry
+	nil,                         // 88: omnirelay.leadership.log.v1.State.NodesEntry
+	nil,                         // 89: omnirelay.leadership.log.v1.State.RemovedNodesEntry
+	nil,                         // 90: omnirelay.leadership.log.v1.State.VersionsEntry
+	nil,                         // 91: omnirelay.leadership.log.v1.State.GroupCordonsEntry
+	nil,                         // 92: omnirelay.leadership.log.v1.State.ScopeCordonsEntry
+	nil,                         // 93: omnirelay.leadership.log.v1.Session.LabelsEntry
+	(*Lease_Holder)(nil),        // 94: omnirelay.leadership.log.v1.Lease.Holder
+	(*Lease_Candidate)(nil),     // 95: omnirelay.leadership.log.v1.Lease.Candidate
+	(*Lease_Reservation)(nil),   // 96: omnirelay.leadership.log.v1.Lease.Reservation
+	nil,                         // 97: omnirelay.leadership.log.v1.StoredHead.AttestedEntry
 }
 var file_log_proto_depIdxs = []int32{
 	7,   // 0: omnirelay.leadership.log.v1.Entry.commands:type_name -> omnirelay.leadership.log.v1.Command
@@ -8096,84 +8263,87 @@ var file_log_proto_depIdxs = []int32{
 	22,  // 30: omnirelay.leadership.log.v1.Command.edit_job:type_name -> omnirelay.leadership.log.v1.EditJob
 	27,  // 31: omnirelay.leadership.log.v1.Command.assign:type_name -> omnirelay.leadership.log.v1.Assign
 	30,  // 32: omnirelay.leadership.log.v1.Command.follow_assignments:type_name -> omnirelay.leadership.log.v1.FollowAssignments
-	61,  // 33: omnirelay.leadership.log.v1.Command.write_lease:type_name -> omnirelay.leadership.log.v1.WriteLease
-	45,  // 34: omnirelay.leadership.log.v1.AnnounceVersion.node:type_name -> omnirelay.leadership.log.v1.Node
-	78,  // 35: omnirelay.leadership.log.v1.OpenSession.labels:type_name -> omnirelay.leadership.log.v1.OpenSession.LabelsEntry
-	16,  // 36: omnirelay.leadership.log.v1.OpenSession.stands:type_name -> omnirelay.leadership.log.v1.Stand
-	0,   // 37: omnirelay.leadership.log.v1.KeeperDecision.kind:type_name -> omnirelay.leadership.log.v1.KeeperDecision.Kind
-	79,  // 38: omnirelay.leadership.log.v1.Selector.labels:type_name -> omnirelay.leadership.log.v1.Selector.LabelsEntry
-	15,  // 39: omnirelay.leadership.log.v1.Stand.selector:type_name -> omnirelay.leadership.log.v1.Selector
-	15,  // 40: omnirelay.leadership.log.v1.Withdraw.selector:type_name -> omnirelay.leadership.log.v1.Selector
-	25,  // 41: omnirelay.leadership.log.v1.Resign.given_up:type_name -> omnirelay.leadership.log.v1.Leadership
-	23,  // 42: omnirelay.leadership.log.v1.Resign.finished:type_name -> omnirelay.leadership.log.v1.RunOutcome
-	20,  // 43: omnirelay.leadership.log.v1.BeginRun.period:type_name -> omnirelay.leadership.log.v1.Period
-	20,  // 44: omnirelay.leadership.log.v1.AnnouncePeriod.period:type_name -> omnirelay.leadership.log.v1.Period
-	20,  // 45: omnirelay.leadership.log.v1.EditJob.period:type_name -> omnirelay.leadership.log.v1.Period
-	28,  // 46: omnirelay.leadership.log.v1.Assign.coordinator:type_name -> omnirelay.leadership.log.v1.Coordinator
-	29,  // 47: omnirelay.leadership.log.v1.Assign.assignments:type_name -> omnirelay.leadership.log.v1.Assignment
-	25,  // 48: omnirelay.leadership.log.v1.Insist.leaderships:type_name -> omnirelay.leadership.log.v1.Leadership
-	80,  // 49: omnirelay.leadership.log.v1.ScopeSpec.labels:type_name -> omnirelay.leadership.log.v1.ScopeSpec.LabelsEntry
-	1,   // 50: omnirelay.leadership.log.v1.ScopeSpec.failover:type_name -> omnirelay.leadership.log.v1.ScopeSpec.Failover
-	34,  // 51: omnirelay.leadership.log.v1.ScopeSpec.placement:type_name -> omnirelay.leadership.log.v1.Placement
-	33,  // 52: omnirelay.leadership.log.v1.DeclareScopes.scopes:type_name -> omnirelay.leadership.log.v1.ScopeSpec
-	42,  // 53: omnirelay.leadership.log.v1.ObserveMembers.members:type_name -> omnirelay.leadership.log.v1.Observation
-	2,   // 54: omnirelay.leadership.log.v1.Observation.health:type_name -> omnirelay.leadership.log.v1.Observation.Health
-	44,  // 55: omnirelay.leadership.log.v1.ReportSplitBrain.reports:type_name -> omnirelay.leadership.log.v1.SplitBrain
-	3,   // 56: omnirelay.leadership.log.v1.Node.stage:type_name -> omnirelay.leadership.log.v1.Node.Stage
-	45,  // 57: omnirelay.leadership.log.v1.AddNode.node:type_name -> omnirelay.leadership.log.v1.Node
-	45,  // 58: omnirelay.leadership.log.v1.ReplaceNode.by:type_name -> omnirelay.leadership.log.v1.Node
-	81,  // 59: omnirelay.leadership.log.v1.Record.labels:type_name -> omnirelay.leadership.log.v1.Record.LabelsEntry
-	58,  // 60: omnirelay.leadership.log.v1.State.sessions:type_name -> omnirelay.leadership.log.v1.Session
-	59,  // 61: omnirelay.leadership.log.v1.State.scopes:type_name -> omnirelay.leadership.log.v1.Scope
-	82,  // 62: omnirelay.leadership.log.v1.State.cordoned:type_name -> omnirelay.leadership.log.v1.State.CordonedEntry
-	83,  // 63: omnirelay.leadership.log.v1.State.draining:type_name -> omnirelay.leadership.log.v1.State.DrainingEntry
-	84,  // 64: omnirelay.leadership.log.v1.State.drain_within_ns:type_name -> omnirelay.leadership.log.v1.State.DrainWithinNsEntry
-	85,  // 65: omnirelay.leadership.log.v1.State.observed:type_name -> omnirelay.leadership.log.v1.State.ObservedEntry
-	66,  // 66: omnirelay.leadership.log.v1.State.replies:type_name -> omnirelay.leadership.log.v1.Reply
-	53,  // 67: omnirelay.leadership.log.v1.State.history:type_name -> omnirelay.leadership.log.v1.Record
-	86,  // 68: omnirelay.leadership.log.v1.State.nodes:type_name -> omnirelay.leadership.log.v1.State.NodesEntry
-	87,  // 69: omnirelay.leadership.log.v1.State.removed_nodes:type_name -> omnirelay.leadership.log.v1.State.RemovedNodesEntry
-	88,  // 70: omnirelay.leadership.log.v1.State.versions:type_name -> omnirelay.leadership.log.v1.State.VersionsEntry
-	55,  // 71: omnirelay.leadership.log.v1.State.jobs:type_name -> omnirelay.leadership.log.v1.Job
-	89,  // 72: omnirelay.leadership.log.v1.State.group_cordons:type_name -> omnirelay.leadership.log.v1.State.GroupCordonsEntry
-	63,  // 73: omnirelay.leadership.log.v1.State.deleted_leases:type_name -> omnirelay.leadership.log.v1.DeletedLease
-	57,  // 74: omnirelay.leadership.log.v1.Job.last_run:type_name -> omnirelay.leadership.log.v1.Run
-	57,  // 75: omnirelay.leadership.log.v1.Job.earlier_success:type_name -> omnirelay.leadership.log.v1.Run
-	56,  // 76: omnirelay.leadership.log.v1.Job.keys:type_name -> omnirelay.leadership.log.v1.JobKey
-	20,  // 77: omnirelay.leadership.log.v1.JobKey.period:type_name -> omnirelay.leadership.log.v1.Period
-	4,   // 78: omnirelay.leadership.log.v1.JobKey.result:type_name -> omnirelay.leadership.log.v1.Run.Result
-	4,   // 79: omnirelay.leadership.log.v1.Run.result:type_name -> omnirelay.leadership.log.v1.Run.Result
-	20,  // 80: omnirelay.leadership.log.v1.Run.period:type_name -> omnirelay.leadership.log.v1.Period
-	90,  // 81: omnirelay.leadership.log.v1.Session.labels:type_name -> omnirelay.leadership.log.v1.Session.LabelsEntry
-	16,  // 82: omnirelay.leadership.log.v1.Session.stands:type_name -> omnirelay.leadership.log.v1.Stand
-	33,  // 83: omnirelay.leadership.log.v1.Scope.spec:type_name -> omnirelay.leadership.log.v1.ScopeSpec
-	65,  // 84: omnirelay.leadership.log.v1.Scope.ask:type_name -> omnirelay.leadership.log.v1.Ask
-	1,   // 85: omnirelay.leadership.log.v1.Scope.failover:type_name -> omnirelay.leadership.log.v1.ScopeSpec.Failover
-	64,  // 86: omnirelay.leadership.log.v1.Scope.hold:type_name -> omnirelay.leadership.log.v1.Hold
-	60,  // 87: omnirelay.leadership.log.v1.Scope.assigned:type_name -> omnirelay.leadership.log.v1.Assigned
-	62,  // 88: omnirelay.leadership.log.v1.Scope.lease:type_name -> omnirelay.leadership.log.v1.Lease
-	28,  // 89: omnirelay.leadership.log.v1.Assigned.coordinator:type_name -> omnirelay.leadership.log.v1.Coordinator
-	5,   // 90: omnirelay.leadership.log.v1.WriteLease.action:type_name -> omnirelay.leadership.log.v1.WriteLease.Action
-	91,  // 91: omnirelay.leadership.log.v1.Lease.holder:type_name -> omnirelay.leadership.log.v1.Lease.Holder
-	91,  // 92: omnirelay.leadership.log.v1.Lease.holders:type_name -> omnirelay.leadership.log.v1.Lease.Holder
-	92,  // 93: omnirelay.leadership.log.v1.Lease.candidates:type_name -> omnirelay.leadership.log.v1.Lease.Candidate
-	93,  // 94: omnirelay.leadership.log.v1.Lease.reservation:type_name -> omnirelay.leadership.log.v1.Lease.Reservation
-	91,  // 95: omnirelay.leadership.log.v1.DeletedLease.holders:type_name -> omnirelay.leadership.log.v1.Lease.Holder
-	52,  // 96: omnirelay.leadership.log.v1.Reply.result:type_name -> omnirelay.leadership.log.v1.Result
-	68,  // 97: omnirelay.leadership.log.v1.StoredHead.lead:type_name -> omnirelay.leadership.log.v1.Lead
-	70,  // 98: omnirelay.leadership.log.v1.StoredHead.snapshot:type_name -> omnirelay.leadership.log.v1.StoredSnapshotPlace
-	94,  // 99: omnirelay.leadership.log.v1.StoredHead.attested:type_name -> omnirelay.leadership.log.v1.StoredHead.AttestedEntry
-	75,  // 100: omnirelay.leadership.log.v1.StoredIndex.cells:type_name -> omnirelay.leadership.log.v1.StoredCell
-	77,  // 101: omnirelay.leadership.log.v1.StoredIndex.batches:type_name -> omnirelay.leadership.log.v1.StoredBatch
-	75,  // 102: omnirelay.leadership.log.v1.StoredCells.cells:type_name -> omnirelay.leadership.log.v1.StoredCell
-	42,  // 103: omnirelay.leadership.log.v1.State.ObservedEntry.value:type_name -> omnirelay.leadership.log.v1.Observation
-	45,  // 104: omnirelay.leadership.log.v1.State.NodesEntry.value:type_name -> omnirelay.leadership.log.v1.Node
-	38,  // 105: omnirelay.leadership.log.v1.State.GroupCordonsEntry.value:type_name -> omnirelay.leadership.log.v1.GroupCordon
-	106, // [106:106] is the sub-list for method output_type
-	106, // [106:106] is the sub-list for method input_type
-	106, // [106:106] is the sub-list for extension type_name
-	106, // [106:106] is the sub-list for extension extendee
-	0,   // [0:106] is the sub-list for field type_name
+	78,  // 33: omnirelay.leadership.log.v1.Command.cordon_scopes:type_name -> omnirelay.leadership.log.v1.CordonScopes
+	61,  // 34: omnirelay.leadership.log.v1.Command.write_lease:type_name -> omnirelay.leadership.log.v1.WriteLease
+	45,  // 35: omnirelay.leadership.log.v1.AnnounceVersion.node:type_name -> omnirelay.leadership.log.v1.Node
+	80,  // 36: omnirelay.leadership.log.v1.OpenSession.labels:type_name -> omnirelay.leadership.log.v1.OpenSession.LabelsEntry
+	16,  // 37: omnirelay.leadership.log.v1.OpenSession.stands:type_name -> omnirelay.leadership.log.v1.Stand
+	0,   // 38: omnirelay.leadership.log.v1.KeeperDecision.kind:type_name -> omnirelay.leadership.log.v1.KeeperDecision.Kind
+	81,  // 39: omnirelay.leadership.log.v1.Selector.labels:type_name -> omnirelay.leadership.log.v1.Selector.LabelsEntry
+	15,  // 40: omnirelay.leadership.log.v1.Stand.selector:type_name -> omnirelay.leadership.log.v1.Selector
+	15,  // 41: omnirelay.leadership.log.v1.Withdraw.selector:type_name -> omnirelay.leadership.log.v1.Selector
+	25,  // 42: omnirelay.leadership.log.v1.Resign.given_up:type_name -> omnirelay.leadership.log.v1.Leadership
+	23,  // 43: omnirelay.leadership.log.v1.Resign.finished:type_name -> omnirelay.leadership.log.v1.RunOutcome
+	20,  // 44: omnirelay.leadership.log.v1.BeginRun.period:type_name -> omnirelay.leadership.log.v1.Period
+	20,  // 45: omnirelay.leadership.log.v1.AnnouncePeriod.period:type_name -> omnirelay.leadership.log.v1.Period
+	20,  // 46: omnirelay.leadership.log.v1.EditJob.period:type_name -> omnirelay.leadership.log.v1.Period
+	28,  // 47: omnirelay.leadership.log.v1.Assign.coordinator:type_name -> omnirelay.leadership.log.v1.Coordinator
+	29,  // 48: omnirelay.leadership.log.v1.Assign.assignments:type_name -> omnirelay.leadership.log.v1.Assignment
+	25,  // 49: omnirelay.leadership.log.v1.Insist.leaderships:type_name -> omnirelay.leadership.log.v1.Leadership
+	82,  // 50: omnirelay.leadership.log.v1.ScopeSpec.labels:type_name -> omnirelay.leadership.log.v1.ScopeSpec.LabelsEntry
+	1,   // 51: omnirelay.leadership.log.v1.ScopeSpec.failover:type_name -> omnirelay.leadership.log.v1.ScopeSpec.Failover
+	34,  // 52: omnirelay.leadership.log.v1.ScopeSpec.placement:type_name -> omnirelay.leadership.log.v1.Placement
+	33,  // 53: omnirelay.leadership.log.v1.DeclareScopes.scopes:type_name -> omnirelay.leadership.log.v1.ScopeSpec
+	42,  // 54: omnirelay.leadership.log.v1.ObserveMembers.members:type_name -> omnirelay.leadership.log.v1.Observation
+	2,   // 55: omnirelay.leadership.log.v1.Observation.health:type_name -> omnirelay.leadership.log.v1.Observation.Health
+	44,  // 56: omnirelay.leadership.log.v1.ReportSplitBrain.reports:type_name -> omnirelay.leadership.log.v1.SplitBrain
+	3,   // 57: omnirelay.leadership.log.v1.Node.stage:type_name -> omnirelay.leadership.log.v1.Node.Stage
+	45,  // 58: omnirelay.leadership.log.v1.AddNode.node:type_name -> omnirelay.leadership.log.v1.Node
+	45,  // 59: omnirelay.leadership.log.v1.ReplaceNode.by:type_name -> omnirelay.leadership.log.v1.Node
+	83,  // 60: omnirelay.leadership.log.v1.Record.labels:type_name -> omnirelay.leadership.log.v1.Record.LabelsEntry
+	58,  // 61: omnirelay.leadership.log.v1.State.sessions:type_name -> omnirelay.leadership.log.v1.Session
+	59,  // 62: omnirelay.leadership.log.v1.State.scopes:type_name -> omnirelay.leadership.log.v1.Scope
+	84,  // 63: omnirelay.leadership.log.v1.State.cordoned:type_name -> omnirelay.leadership.log.v1.State.CordonedEntry
+	85,  // 64: omnirelay.leadership.log.v1.State.draining:type_name -> omnirelay.leadership.log.v1.State.DrainingEntry
+	86,  // 65: omnirelay.leadership.log.v1.State.drain_within_ns:type_name -> omnirelay.leadership.log.v1.State.DrainWithinNsEntry
+	87,  // 66: omnirelay.leadership.log.v1.State.observed:type_name -> omnirelay.leadership.log.v1.State.ObservedEntry
+	66,  // 67: omnirelay.leadership.log.v1.State.replies:type_name -> omnirelay.leadership.log.v1.Reply
+	53,  // 68: omnirelay.leadership.log.v1.State.history:type_name -> omnirelay.leadership.log.v1.Record
+	88,  // 69: omnirelay.leadership.log.v1.State.nodes:type_name -> omnirelay.leadership.log.v1.State.NodesEntry
+	89,  // 70: omnirelay.leadership.log.v1.State.removed_nodes:type_name -> omnirelay.leadership.log.v1.State.RemovedNodesEntry
+	90,  // 71: omnirelay.leadership.log.v1.State.versions:type_name -> omnirelay.leadership.log.v1.State.VersionsEntry
+	55,  // 72: omnirelay.leadership.log.v1.State.jobs:type_name -> omnirelay.leadership.log.v1.Job
+	91,  // 73: omnirelay.leadership.log.v1.State.group_cordons:type_name -> omnirelay.leadership.log.v1.State.GroupCordonsEntry
+	92,  // 74: omnirelay.leadership.log.v1.State.scope_cordons:type_name -> omnirelay.leadership.log.v1.State.ScopeCordonsEntry
+	63,  // 75: omnirelay.leadership.log.v1.State.deleted_leases:type_name -> omnirelay.leadership.log.v1.DeletedLease
+	57,  // 76: omnirelay.leadership.log.v1.Job.last_run:type_name -> omnirelay.leadership.log.v1.Run
+	57,  // 77: omnirelay.leadership.log.v1.Job.earlier_success:type_name -> omnirelay.leadership.log.v1.Run
+	56,  // 78: omnirelay.leadership.log.v1.Job.keys:type_name -> omnirelay.leadership.log.v1.JobKey
+	20,  // 79: omnirelay.leadership.log.v1.JobKey.period:type_name -> omnirelay.leadership.log.v1.Period
+	4,   // 80: omnirelay.leadership.log.v1.JobKey.result:type_name -> omnirelay.leadership.log.v1.Run.Result
+	4,   // 81: omnirelay.leadership.log.v1.Run.result:type_name -> omnirelay.leadership.log.v1.Run.Result
+	20,  // 82: omnirelay.leadership.log.v1.Run.period:type_name -> omnirelay.leadership.log.v1.Period
+	93,  // 83: omnirelay.leadership.log.v1.Session.labels:type_name -> omnirelay.leadership.log.v1.Session.LabelsEntry
+	16,  // 84: omnirelay.leadership.log.v1.Session.stands:type_name -> omnirelay.leadership.log.v1.Stand
+	33,  // 85: omnirelay.leadership.log.v1.Scope.spec:type_name -> omnirelay.leadership.log.v1.ScopeSpec
+	65,  // 86: omnirelay.leadership.log.v1.Scope.ask:type_name -> omnirelay.leadership.log.v1.Ask
+	1,   // 87: omnirelay.leadership.log.v1.Scope.failover:type_name -> omnirelay.leadership.log.v1.ScopeSpec.Failover
+	64,  // 88: omnirelay.leadership.log.v1.Scope.hold:type_name -> omnirelay.leadership.log.v1.Hold
+	60,  // 89: omnirelay.leadership.log.v1.Scope.assigned:type_name -> omnirelay.leadership.log.v1.Assigned
+	62,  // 90: omnirelay.leadership.log.v1.Scope.lease:type_name -> omnirelay.leadership.log.v1.Lease
+	28,  // 91: omnirelay.leadership.log.v1.Assigned.coordinator:type_name -> omnirelay.leadership.log.v1.Coordinator
+	5,   // 92: omnirelay.leadership.log.v1.WriteLease.action:type_name -> omnirelay.leadership.log.v1.WriteLease.Action
+	94,  // 93: omnirelay.leadership.log.v1.Lease.holder:type_name -> omnirelay.leadership.log.v1.Lease.Holder
+	94,  // 94: omnirelay.leadership.log.v1.Lease.holders:type_name -> omnirelay.leadership.log.v1.Lease.Holder
+	95,  // 95: omnirelay.leadership.log.v1.Lease.candidates:type_name -> omnirelay.leadership.log.v1.Lease.Candidate
+	96,  // 96: omnirelay.leadership.log.v1.Lease.reservation:type_name -> omnirelay.leadership.log.v1.Lease.Reservation
+	94,  // 97: omnirelay.leadership.log.v1.DeletedLease.holders:type_name -> omnirelay.leadership.log.v1.Lease.Holder
+	52,  // 98: omnirelay.leadership.log.v1.Reply.result:type_name -> omnirelay.leadership.log.v1.Result
+	68,  // 99: omnirelay.leadership.log.v1.StoredHead.lead:type_name -> omnirelay.leadership.log.v1.Lead
+	70,  // 100: omnirelay.leadership.log.v1.StoredHead.snapshot:type_name -> omnirelay.leadership.log.v1.StoredSnapshotPlace
+	97,  // 101: omnirelay.leadership.log.v1.StoredHead.attested:type_name -> omnirelay.leadership.log.v1.StoredHead.AttestedEntry
+	75,  // 102: omnirelay.leadership.log.v1.StoredIndex.cells:type_name -> omnirelay.leadership.log.v1.StoredCell
+	77,  // 103: omnirelay.leadership.log.v1.StoredIndex.batches:type_name -> omnirelay.leadership.log.v1.StoredBatch
+	75,  // 104: omnirelay.leadership.log.v1.StoredCells.cells:type_name -> omnirelay.leadership.log.v1.StoredCell
+	42,  // 105: omnirelay.leadership.log.v1.State.ObservedEntry.value:type_name -> omnirelay.leadership.log.v1.Observation
+	45,  // 106: omnirelay.leadership.log.v1.State.NodesEntry.value:type_name -> omnirelay.leadership.log.v1.Node
+	38,  // 107: omnirelay.leadership.log.v1.State.GroupCordonsEntry.value:type_name -> omnirelay.leadership.log.v1.GroupCordon
+	79,  // 108: omnirelay.leadership.log.v1.State.ScopeCordonsEntry.value:type_name -> omnirelay.leadership.log.v1.ScopeCordon
+	109, // [109:109] is the sub-list for method output_type
+	109, // [109:109] is the sub-list for method input_type
+	109, // [109:109] is the sub-list for extension type_name
+	109, // [109:109] is the sub-list for extension extendee
+	0,   // [0:109] is the sub-list for field type_name
 }
 
 func init() { file_log_proto_init() }
@@ -8213,6 +8383,7 @@ func file_log_proto_init() {
 		(*Command_EditJob)(nil),
 		(*Command_Assign)(nil),
 		(*Command_FollowAssignments)(nil),
+		(*Command_CordonScopes)(nil),
 		(*Command_WriteLease)(nil),
 	}
 	file_log_proto_msgTypes[20].OneofWrappers = []any{}
@@ -8223,13 +8394,14 @@ func file_log_proto_init() {
 	file_log_proto_msgTypes[32].OneofWrappers = []any{}
 	file_log_proto_msgTypes[54].OneofWrappers = []any{}
 	file_log_proto_msgTypes[59].OneofWrappers = []any{}
+	file_log_proto_msgTypes[72].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_log_proto_rawDesc), len(file_log_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   89,
+			NumMessages:   92,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -16,7 +16,7 @@ func (g *Registry) amendAsk(sc *scope, reason string, to successor, within *int6
 	}
 	fresh, ask := g.newAsk(sc, reason, to, within), proto.CloneOf(sc.Ask)
 	ask.Reason, ask.Named = reason, ask.Named || fresh.Named
-	redirected := reason == core.AskRetire || to.member != "" && (to.member != ask.ToMember || to.session != 0 && to.session != ask.ToSession)
+	redirected := reason == core.AskRetire || reason == core.AskCordon || to.member != "" && (to.member != ask.ToMember || to.session != 0 && to.session != ask.ToSession)
 	if redirected {
 		ask.ToMember, ask.ToSession, ask.Named, ask.Late = to.member, to.session, fresh.Named, nil
 	}

@@ -2,6 +2,7 @@ package registry
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -186,6 +187,12 @@ func (s *scope) assignedTo(x *session) bool {
 	return a != nil && x != nil && a.MemberId == x.MemberId && x.answersTo(a.Process)
 }
 
+// reserved reports whether an assignment keeps the rebalancer away from a scope.
+func (g *Registry) reserved(sc *scope) bool {
+	meets := func(id core.SessionID) bool { return sc.assignedTo(g.sessions[id]) }
+	return sc.Assigned != nil && (!g.follows(absentAssigneesReserveNothing) || sc.assignedTo(sc.leader) || slices.ContainsFunc(g.members[sc.Assigned.MemberId], meets))
+}
+
 // trackUnmet updates the index of unmet assignments after the leader of a scope has changed.
 func (g *Registry) trackUnmet(sc *scope) {
 	switch {
@@ -258,7 +265,14 @@ func (f *forecast) readyAssignee(sc *scope) *session {
 	if sc.leader == nil || f.g.keptInPlace(sc, f.wallNs) != "" {
 		return nil
 	}
-	return f.bestAssignee(sc, func(s *session) bool { return s.Noted || !settled(sc.Assigned, s, f.wallNs) }).session
+	return f.bestAssignee(sc, func(s *session) bool {
+		return s.Noted || !settled(sc.Assigned, s, f.wallNs) || f.g.preparesEnough(s, sc)
+	}).session
+}
+
+// preparesEnough reports whether an assigned scope must wait until a session has prepared for others.
+func (g *Registry) preparesEnough(s *session, sc *scope) bool {
+	return g.follows(boundedPrepares) && len(s.preparing) >= core.MaxAssignedPrepares && sc.Ask.GetPreparing() != s.Id
 }
 
 // settled reports whether a scope may return to a session of its assignee.

@@ -64,6 +64,9 @@ func (g *Registry) Assignments(q AssignmentQuery, wallNs int64) (found []Assignm
 }
 
 func (g *Registry) whyUnmet(sc *scope, wallNs int64) (why Obstacle, retryWall int64) {
+	if sc.cordoned {
+		return ObstacleScopeCordoned, 0
+	}
 	if sc.Ask.GetReason() == core.AskAssign && sc.assignedTo(g.sessions[core.SessionID(sc.Ask.ToSession)]) {
 		return ObstacleMoving, 0
 	}
@@ -79,7 +82,7 @@ func (g *Registry) whyUnmet(sc *scope, wallNs int64) (why Obstacle, retryWall in
 		return kept, int64(sc.Hold.RetryAfter) * int64(time.Second)
 	case kept != "":
 		return kept, 0
-	case sc.leader != nil && f.readyAssignee(sc) == nil:
+	case sc.leader != nil && f.readyAssignee(sc) == nil && !settled(sc.Assigned, best, wallNs):
 		return ObstacleSettling, max(sc.Assigned.LostNs, best.ResponsiveSinceNs) + int64(returnDelay(sc.Assigned))
 	}
 	return ObstacleQueued, 0

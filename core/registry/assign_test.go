@@ -412,3 +412,36 @@ func BenchmarkReassign1000Shards(b *testing.B) {
 		}
 	}
 }
+
+func TestAPlanMakesAWorkerPrepareForFewScopesAtATime(t *testing.T) {
+	for version, want := range map[uint32]int{version5: 20, version6: core.MaxAssignedPrepares} {
+		s, scopes := coordinated(t, "prepares=1"), ""
+		s.g.state.RulesVersion = version
+		for n := range 20 {
+			scopes += fmt.Sprintf(" t%02d", n)
+		}
+		s.ok("declare"+scopes, "open y stands=custom prepares=1", "assign"+scopes+" to=y"+by)
+		preparing := s.g.sessions[5].preparing
+		if len(preparing) != want || s.follow() > 0 {
+			t.Fatalf("protocol %d: the worker prepares for %d scopes, want %d", version, len(preparing), want)
+		}
+		if version == version6 {
+			s.wantUnmet("t19", ObstacleQueued)
+			s.ok("resign 5 ready=t00")
+			if s.follow(); len(preparing) != want || preparing["t08"] == nil {
+				t.Errorf("the worker then prepares for %v", core.SortedKeys(preparing))
+			}
+		}
+	}
+}
+
+func TestScopesOfAnAbsentAssigneeAreRebalanced(t *testing.T) {
+	for version, want := range map[uint32]int{version5: 0, version6: 2} {
+		s := newScript(t, "open ctl stands=global", "declare global-control", "open w stands=custom", "declare a b c d e f")
+		s.g.state.RulesVersion = version
+		s.ok("assign a b c d e f to=w"+by, "close 2", "open x stands=custom", "open y stands=custom")
+		if moved := s.rebalance(); moved != want {
+			t.Errorf("protocol %d: %d scopes moved, want %d", version, moved, want)
+		}
+	}
+}

@@ -137,6 +137,8 @@ func validateKind(c *logpb.Command) error {
 		return validateRetire(k.RetireScopes)
 	case *logpb.Command_Cordon:
 		return validateCordon(k.Cordon)
+	case *logpb.Command_CordonScopes:
+		return validateCordonScopes(k.CordonScopes)
 	case *logpb.Command_Assign:
 		return validateAssign(k.Assign)
 	case *logpb.Command_WriteLease:

@@ -31,7 +31,7 @@ func (g *Registry) editSession(s *session) {
 }
 
 func (g *Registry) addScope(sc *scope) {
-	sc.at = len(g.state.Scopes)
+	sc.at, sc.cordoned = len(g.state.Scopes), g.state.ScopeCordons[sc.Spec.Id] != nil
 	g.state.Scopes = append(g.state.Scopes, sc.Scope)
 	g.scopes[sc.Spec.Id] = sc
 	g.trackFast(sc)

@@ -28,7 +28,8 @@ import (
 // cancelled is re-elected; see staysWith.
 //
 // Cordoned sessions are not candidates, nor are those that the log holds to be dead, left or of an
-// unsupported version according to gossip, nor sessions that rest from the scope.
+// unsupported version according to gossip, nor sessions that rest from the scope. A cordoned scope has no
+// candidates.
 //
 // The rule depends only on the registry's state and uses integers only, so that every replica
 // elects the same leader.
@@ -282,6 +283,9 @@ type choice struct {
 
 // choose holds the election for a scope that is vacant, or whose leader is being replaced.
 func (b *ballot) choose(sc *scope) choice {
+	if sc.cordoned {
+		return choice{}
+	}
 	slates := b.g.slates.selecting(sc)
 	best := b.bestForFailover(slates, sc, nobody)
 	if best.session == nil || !b.g.follows(explainedElections) {

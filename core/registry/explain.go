@@ -32,6 +32,8 @@ const (
 	ObstacleAssigned   Obstacle = "assigned"    // the scope has an assignment, so the rebalancer leaves it alone
 	ObstacleSettling   Obstacle = "settling"    // the assignee has lost the scope, and has not been stable for long enough since
 	ObstacleQueued     Obstacle = "queued"      // the move is about to start, or waits for room among the pending handovers
+
+	ObstacleScopeCordoned Obstacle = "scope-cordoned" // an operator keeps the scope without a leader
 )
 
 // Explanation says how the election rule ranks the candidates of a scope now.
@@ -64,7 +66,7 @@ func (g *Registry) Explain(scope string, wallNs int64) (e Explanation, ok bool) 
 	if sc == nil {
 		return e, false
 	}
-	if e.Stays = g.whyStays(sc, wallNs); e.Stays == "" && sc.Assigned != nil {
+	if e.Stays = g.whyStays(sc, wallNs); e.Stays == "" && g.reserved(sc) {
 		e.Stays = ObstacleAssigned
 	}
 	ranked, excluded := g.rankAll(sc, wallNs)
@@ -137,6 +139,8 @@ func (g *Registry) obstacleOf(s *session, sc *scope) Obstacle {
 		return ObstacleIneligible
 	case s == sc.leader:
 		return ""
+	case sc.cordoned:
+		return ObstacleScopeCordoned
 	case sc.rests(s):
 		return ObstacleBackingOff
 	case g.full(s):

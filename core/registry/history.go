@@ -63,7 +63,7 @@ func (h *History) append(r *core.Record) {
 }
 
 // shareWith forgets old records until other state of that size fits into MaxHistoryBytes too. The histories
-// of jobs and the group cordons take their room from here, so that they do not make the largest snapshot larger.
+// of jobs and the cordons of groups and scopes take their room from here, so that they do not make the largest snapshot larger.
 func (h *History) shareWith(bytes int) {
 	for h.bytes+bytes > core.MaxHistoryBytes {
 		h.forget()

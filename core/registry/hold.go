@@ -68,6 +68,13 @@ func (s *scope) awaitsRetry(wallNs int64) bool { return unixSeconds(wallNs) < s.
 // placed reports whether an operator's placement of the scope still holds at wallNs.
 func (s *scope) placed(wallNs int64) bool { return unixSeconds(wallNs) < s.Hold.GetRebalanceAfter() }
 
+// Held reports whether an operator has placed a scope, or is moving it, at wallNs, a time in Unix nanoseconds. The
+// registrar then does not move the scope on its own.
+func (g *Registry) Held(scope string, wallNs int64) bool {
+	sc := g.scopes[scope]
+	return sc != nil && (sc.placed(wallNs) || sc.Ask.GetReason() == core.AskTransfer)
+}
+
 // AnyHoldEnds reports whether a scope is held back from drains or rebalancing at wallNs, and will be
 // released by the passing of time alone.
 func (g *Registry) AnyHoldEnds(wallNs int64) bool {

@@ -25,7 +25,7 @@ const (
 type demand struct {
 	named           map[string]int    // by scope id, the candidacies of live sessions that name it
 	idle, abandoned map[string]*scope // those that may be removed
-	kept            map[string]*scope // idle, but not to be removed: assigned scopes, and Kubernetes Leases without a holder
+	kept            map[string]*scope // idle, but not to be removed: assigned or cordoned scopes, and Kubernetes Leases without a holder
 }
 
 func newDemand() demand {
@@ -42,6 +42,8 @@ func (d *demand) remove(sc *scope) {
 func (d *demand) update(sc *scope) {
 	d.remove(sc)
 	switch id := sc.Spec.Id; {
+	case sc.Leader == 0 && sc.cordoned:
+		d.kept[id] = sc
 	case sc.Leader != 0 || d.named[id] > 0:
 	case sc.isLeaseObject() && !sc.Lease.Expired:
 		d.kept[id] = sc
@@ -75,7 +77,7 @@ func (g *Registry) countNamed(sign int, stands ...*logpb.Stand) {
 
 // wake starts the vacancy of an idle scope again, because only now is a leader missing.
 func (g *Registry) wake(sc *scope) {
-	if g.Idle(sc.Spec.Id) {
+	if g.Idle(sc.Spec.Id) && !sc.cordoned {
 		g.edit(sc)
 		sc.VacantSinceNs = g.entry.WallNs
 	}
@@ -192,7 +194,7 @@ func (g *Registry) IdleScopes() int { return len(g.demand.idle) + len(g.demand.k
 
 // Idle reports whether a scope has no leader and needs none: a candidacy declared it, its last leader
 // released it, and no session campaigns for it by id. A Kubernetes Lease that was released, or never
-// held, is idle too.
+// held, is idle too, and so is a cordoned scope.
 func (g *Registry) Idle(scope string) bool {
 	return g.demand.idle[scope] != nil || g.demand.kept[scope] != nil
 }

@@ -28,9 +28,10 @@ var placementLines = []string{
 	"begin $L $S $F key", "insist $S $F",
 	"cordon $M drain=1", "cordon $M process=$P drain=1", "cordon label=zone:$Z drain=1 within=5s", "cordon label=zone:$Z",
 	"uncordon $M", "uncordon $M process=$P", "uncordon label=zone:$Z", "uncordon label=zone:$Z",
+	"cordon-scopes $S", "cordon-scopes $S within=0s", "uncordon-scopes s1 s2 s3 s4 s5",
 }
 
-// placementMachine applies random commands of protocol 5 to a registry, and to a copy that is restored now and then.
+// placementMachine applies random commands of protocols 5 and 6 to a registry, and to a copy that is restored now and then.
 type placementMachine struct {
 	registryStory
 	t        *testing.T // for the parser of lines, which fails only if a line above is wrong
@@ -42,7 +43,7 @@ type placementMachine struct {
 func TestPlacementUnderRandomCommands(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		m := &placementMachine{registryStory: registryStory{g: New(0), term: 1}, t: t, r: r, restored: New(0), wall: time.Hour}
-		for _, line := range []string{"bootstrap", "activate", "open ctl stands=global", "declare global-control"} {
+		for _, line := range []string{"bootstrap", "activate version=6", "open ctl stands=global", "declare global-control"} {
 			m.do(line)
 		}
 		for _, line := range []string{placementLines[0], placementLines[0], placementLines[1], "declare s1 s2 s3 s4 s5 $R"} {
@@ -106,6 +107,11 @@ func (m *placementMachine) apply(c *logpb.Command) {
 		if stale := out.Results[0].Code == string(core.CodeStale); c.GetAssign() != nil && (stale == current || stale && len(out.Records) > 0) {
 			m.r.Fatalf("%v under the token %+v: %v", c, token, out)
 		}
+		for _, id := range g.CordonedScopes() {
+			if sc := g.scopes[id]; sc != nil && sc.leader != nil && !sc.retiring() && sc.Ask.GetReason() != core.AskCordon {
+				m.r.Fatalf("after %v, the cordoned scope %s has a leader that is asked for %v", c, id, sc.Ask)
+			}
+		}
 	}
 }
 
@@ -165,7 +171,7 @@ func (m *placementMachine) settle() {
 func (m *placementMachine) checkSettled() {
 	lasting := []Obstacle{
 		"", ObstacleAbsent, ObstacleNotCampaigning, ObstacleCordoned, ObstacleBackingOff,
-		ObstacleUnresponsive, ObstacleRunningJob, ObstacleHeld,
+		ObstacleUnresponsive, ObstacleRunningJob, ObstacleHeld, ObstacleScopeCordoned,
 	}
 	for _, a := range m.g.Assignments(AssignmentQuery{}, int64(m.wall)) {
 		if !slices.Contains(lasting, a.Unmet) {

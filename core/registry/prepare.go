@@ -17,7 +17,7 @@ import (
 // passesOver reports whether a session is no candidate for the scope now. One that was late is not made to
 // rest: only its member ends a rest, and that may never have heard that it was to prepare.
 func (s *scope) passesOver(x *session) bool {
-	return s.rests(x) || slices.Contains(s.Ask.GetLate(), x.Id)
+	return s.cordoned || s.rests(x) || slices.Contains(s.Ask.GetLate(), x.Id)
 }
 
 // heir returns the session that a scope would go to; nil: nobody can take it over.
@@ -44,7 +44,7 @@ func (g *Registry) heirsBallot() *ballot {
 
 // prepare has the successor prepare, if it wants to, before the leader is asked.
 func (g *Registry) prepare(sc *scope, ask *logpb.Ask) {
-	if g.preparers == 0 || ask.Final || ask.Reason == core.AskRetire {
+	if g.preparers == 0 || ask.Final || sc.cordoned || ask.Reason == core.AskRetire {
 		return
 	}
 	if s := g.heir(sc, successorIn(ask)); s != nil && s.Prepares {

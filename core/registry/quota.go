@@ -162,5 +162,5 @@ func (g *Registry) askFits(sc *scope, ask *logpb.Ask) bool {
 	if g.follows(amendedHandovers) && sc.Ask != nil {
 		return total-proto.Size(sc.Ask) <= core.MaxAskBytes
 	}
-	return total <= g.bulkAskBytes() || total <= core.MaxAskBytes && (ask.Final || ask.Reason == core.AskTransfer)
+	return total <= g.bulkAskBytes() || total <= core.MaxAskBytes && (ask.Final || ask.Reason == core.AskTransfer || ask.Reason == core.AskCordon)
 }

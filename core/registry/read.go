@@ -87,6 +87,8 @@ const (
 	VacantCordoned     = "cordoned"      // those who stand for it are cordoned
 	VacantRests        = "rests"         // those who stand for it gave it up, and are not ready again
 	VacantFull         = "full"          // those who stand for it lead as many scopes as one may
+
+	VacantScopeCordoned = "scope-cordoned" // an operator has cordoned the scope itself
 )
 
 // Vacancy says why a scope has no leader.
@@ -127,6 +129,9 @@ func (g *Registry) barredSlates() slates {
 }
 
 func (g *Registry) whyVacant(sc *scope, barred slates) Vacancy {
+	if sc.cordoned {
+		return Vacancy{Reason: VacantScopeCordoned}
+	}
 	if among := g.slates.selecting(sc); len(among) > 0 {
 		if g.state.Forming {
 			return Vacancy{Reason: VacantForming}

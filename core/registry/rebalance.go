@@ -16,7 +16,8 @@ import (
 //   - that is equal too, and with the scope it would lead fewer per weight than the leader without it.
 //
 // So no scope moves back and forth. A scope stays if its leader was asked to hand it over already,
-// is its preferred member, is running a job, no longer stands for it or is cordoned. An assigned scope stays too.
+// is its preferred member, is running a job, no longer stands for it or is cordoned. An assigned scope stays too,
+// as long as its assignee has a session.
 // A scope with a placement enters another zone only by a stable session. Nothing moves to a session that backs
 // off from a scope that another session leads: a process that fails at one shard would be given the next.
 
@@ -54,7 +55,7 @@ func movable(sc *scope) bool { return sc.leader != nil && sc.Ask == nil }
 
 // rebalances reports whether rebalancing may move a scope. A move would end the run of a job.
 func (g *Registry) rebalances(sc *scope) bool {
-	return movable(sc) && sc.Assigned == nil && !running(g.jobs.get(sc.Spec.Id))
+	return movable(sc) && !g.reserved(sc) && !running(g.jobs.get(sc.Spec.Id))
 }
 
 // examine returns those of the next n scopes that wanted accepts, sorted by id.
@@ -155,7 +156,7 @@ func (g *Registry) plan(scopes []*scope, wallNs int64) (moves []*logpb.Transfer)
 			return moves
 		}
 		sortByLoad(leave)
-		sortByCrowd(leave)
+		g.sortByCrowd(leave)
 		for _, l := range leave {
 			if l.unbalanced(&ballot, failed) {
 				loads[l.leader.session]--
@@ -216,11 +217,11 @@ func sortByLoad(all []leadership) {
 
 // sortByCrowd puts the scopes first whose zones lead most of their families, counting each scope as given up before the
 // next one. Otherwise one zone would give up too many, and get some back.
-func sortByCrowd(all []leadership) {
+func (g *Registry) sortByCrowd(all []leadership) {
 	given := map[familyZone]int{}
 	for i := range all {
 		if l := &all[i]; l.scope.spreads() {
-			zone := l.scope.familyZoneOf(l.leader.session)
+			zone := g.familyZoneOf(l.scope, l.leader.session)
 			l.leader.crowd -= given[zone]
 			given[zone]++
 		}

@@ -77,6 +77,6 @@ func (g *Registry) keep(r *core.Record) {
 	r.Revision, r.Ordinal, r.WallNs = g.state.Revision, g.ordinal, g.entry.WallNs
 	r.CorrelationId, r.Actor, r.Why = g.command.CorrelationId, g.command.Actor, g.command.Why
 	g.history.append(r)
-	g.history.shareWith(g.jobs.bytes + len(g.state.GroupCordons)*groupCordonBytes)
+	g.history.shareWith(g.jobs.bytes + len(g.state.GroupCordons)*groupCordonBytes + len(g.state.ScopeCordons)*scopeCordonBytes)
 	g.outcome.Records = append(g.outcome.Records, r)
 }

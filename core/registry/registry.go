@@ -101,6 +101,8 @@ type scope struct {
 	at     int      // its index in the state's list, which is in no order
 	traits []trait  // from its specification; they never change
 	leader *session // nil: vacant
+	// cordoned means that nobody may be elected. If there is a leader, it has been asked to release the scope.
+	cordoned bool
 }
 
 // Outcome is the result of applying one entry.
@@ -251,6 +253,8 @@ func (g *Registry) dispatch(c *logpb.Command, result *core.Result) *core.Error {
 		return g.retireScopes(k.RetireScopes)
 	case *logpb.Command_Cordon:
 		return g.cordon(k.Cordon)
+	case *logpb.Command_CordonScopes:
+		return g.cordonScopes(k.CordonScopes)
 	case *logpb.Command_ObserveMembers:
 		g.observe(k.ObserveMembers)
 	case *logpb.Command_ReportSplitBrain:

@@ -92,6 +92,12 @@ const (
 	gradualEviction rule = version6
 	// ownDates lets a period in direct mode supersede others only for the copies whose clocks have reached it.
 	ownDates rule = version6
+	// familiesByPath spreads scopes without a namespace separately for each parent path of their ids.
+	familiesByPath rule = version6
+	// boundedPrepares limits the scopes for which assignments make one session prepare at a time.
+	boundedPrepares rule = version6
+	// absentAssigneesReserveNothing lets the rebalancer move a scope whose assignee has no session.
+	absentAssigneesReserveNothing rule = version6
 )
 
 // follows reports whether a rule is active.

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -19,7 +20,7 @@ type script struct {
 
 func newScript(t *testing.T, lines ...string) *script {
 	s := &script{t: t, registryStory: registryStory{g: New(0), term: 1}, wall: 1000 * time.Hour}
-	s.ok("bootstrap", "activate")
+	s.ok("bootstrap", fmt.Sprint("activate version=", ProtocolVersion))
 	s.ok(lines...)
 	return s
 }

@@ -220,8 +220,12 @@ func (g *Registry) restoreScope(p *logpb.Scope) error {
 // can be recovered, since a scope's labels do not change between its declaration and its
 // retirement.
 func carriesLabels(r *core.Record) bool {
-	kind := core.EventKind(r.Kind)
-	return kind == core.EventScopeRetired || kind == core.EventSplitBrain || kind == core.EventJobChanged // its scope may not be declared
+	switch core.EventKind(r.Kind) {
+	case core.EventScopeRetired, core.EventSplitBrain, core.EventJobChanged, core.EventScopeCordoned, core.EventScopeUncordoned:
+		return true // its scope may not be declared
+	default:
+		return false
+	}
 }
 
 // withoutLabels names every field, because copying by reflection took half the time of encoding a snapshot.

@@ -17,10 +17,13 @@ func (g *Registry) transfer(c *logpb.Transfer, result *core.Result) *core.Error 
 	if sc == nil {
 		return core.Refuse(core.CodeNotFound, "scope %q is not declared", c.Scope)
 	}
-	if sc.retiring() && c.WithinNs != nil {
-		c = &logpb.Transfer{Scope: c.Scope, Fence: c.Fence, Reason: core.AskRetire, WithinNs: c.WithinNs} // it bounds the retirement
-	} else if sc.retiring() {
+	switch {
+	case c.WithinNs != nil && (sc.retiring() || sc.cordoned && sc.leader != nil): // it only bounds the pending request
+		c = &logpb.Transfer{Scope: c.Scope, Fence: c.Fence, Reason: sc.Ask.GetReason(), WithinNs: c.WithinNs}
+	case sc.retiring():
 		return core.Refuse(core.CodeRetiring, "scope %q is being retired", c.Scope)
+	case sc.cordoned:
+		return errCordoned(c.Scope)
 	}
 	if c.Fence != 0 && sc.Fence != c.Fence {
 		return core.Refuse(core.CodeConflict, "scope %q is led under fence %d, not %d", c.Scope, sc.Fence, c.Fence)
@@ -49,7 +52,7 @@ func (g *Registry) transfer(c *logpb.Transfer, result *core.Result) *core.Error 
 	if c.Reason == core.AskRebalance && g.mustNotDisturb(sc) {
 		return core.Refuse(core.CodeConflict, "the leader of scope %q began to run a job after this move was planned", c.Scope)
 	}
-	if c.Reason == core.AskRebalance && sc.Assigned != nil {
+	if c.Reason == core.AskRebalance && g.reserved(sc) {
 		return core.Refuse(core.CodeConflict, "scope %q is assigned by a coordinator, so it is not rebalanced", c.Scope)
 	}
 	if !g.askLeader(sc, c.Reason, to, c.WithinNs) {
@@ -87,6 +90,9 @@ func (g *Registry) cancelTransfer(c *logpb.CancelTransfer) *core.Error {
 	}
 	if sc.retiring() {
 		return core.Refuse(core.CodeRetiring, g.worded("scope %q is being retired, which cannot be cancelled"), c.Scope)
+	}
+	if sc.cordoned {
+		return errCordoned(c.Scope)
 	}
 	if sc.Ask == nil {
 		return core.Refuse(core.CodeConflict, g.worded("no handover of scope %q is pending"), c.Scope)

@@ -29,7 +29,7 @@ var CommandVersion = func(c *logpb.Command) uint32 {
 	switch {
 	case c.GetActivateVersion() != nil:
 		return max(c.GetActivateVersion().Version, version4)
-	case c.GetJumpFence().GetSuspend(), c.GetBeginRun().GetOverdueAfterNs() != 0:
+	case c.GetJumpFence().GetSuspend(), c.GetBeginRun().GetOverdueAfterNs() != 0, c.GetCordonScopes() != nil:
 		return version6
 	case c.GetAnnouncePeriod() != nil, c.GetEditJob() != nil, c.GetBeginRun().GetMaxAttempts() > 0, hasKeyDetails(c.GetBeginRun()):
 		return version5
@@ -105,6 +105,7 @@ func (g *Registry) activateVersion(a *logpb.ActivateVersion) {
 	if g.follows(leaseObjects) {
 		g.adoptLeases()
 	}
+	g.recountSpread()
 }
 
 // Gate refuses a command that some replica may not understand: in the log it would stop that

@@ -2,6 +2,7 @@ package registry
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
@@ -12,16 +13,29 @@ import (
 // to the election rule: whether the session is stable, the rank of its zone, and how many scopes of the family the zone
 // leads. Elections and the rebalancer apply them; a placement moves nothing by itself.
 
-// familyZone is one zone of a family of scopes that are spread together.
-type familyZone struct{ kind, namespace, label, zone string }
+// familyZone is one zone of a family of scopes that are spread together. They have the same kind and the same namespace.
+// Scopes without a namespace must have the same path, which is their id up to the last slash.
+type familyZone struct{ kind, namespace, path, label, zone string }
 
 // zoneOf returns the zone of a session for this scope. It is empty if the scope has no placement.
 func (s *scope) zoneOf(x *session) string { return x.Labels[s.Spec.Placement.GetLabel()] }
 
 func (s *scope) spreads() bool { return s.Spec.Placement.GetSpread() }
 
-func (s *scope) familyZoneOf(x *session) familyZone {
-	return familyZone{s.Spec.Kind, s.Spec.Labels[core.LabelNamespace], s.Spec.Placement.Label, s.zoneOf(x)}
+func (g *Registry) familyZoneOf(sc *scope, x *session) familyZone {
+	z := familyZone{kind: sc.Spec.Kind, namespace: sc.Spec.Labels[core.LabelNamespace], label: sc.Spec.Placement.Label, zone: sc.zoneOf(x)}
+	if id := sc.Spec.Id; z.namespace == "" && g.follows(familiesByPath) {
+		z.path = id[:strings.LastIndexByte(id, '/')+1]
+	}
+	return z
+}
+
+// recountSpread counts the families again, because a new protocol version may define them differently.
+func (g *Registry) recountSpread() {
+	clear(g.spread)
+	for _, p := range g.state.Scopes {
+		g.countSpread(g.scopes[p.Spec.Id], 1)
+	}
 }
 
 // countSpread adds a led scope to the count of its zone (sign 1), or subtracts it (sign -1).
@@ -29,7 +43,7 @@ func (g *Registry) countSpread(sc *scope, sign int) {
 	if sc.leader == nil || !sc.spreads() {
 		return
 	}
-	z := sc.familyZoneOf(sc.leader)
+	z := g.familyZoneOf(sc, sc.leader)
 	g.spread[z] += sign
 	if g.spread[z] == 0 {
 		delete(g.spread, z)
@@ -95,7 +109,7 @@ func (f *forecast) rate(c candidate, sc *scope) candidate {
 		c.merit |= meritStable
 	}
 	if p.Spread {
-		z := sc.familyZoneOf(c.session)
+		z := f.g.familyZoneOf(sc, c.session)
 		c.crowd = f.g.spread[z] + f.shifts[z]
 		if there {
 			c.crowd--
@@ -109,8 +123,8 @@ func (f *forecast) shift(sc *scope, to *session) {
 	if !sc.spreads() {
 		return
 	}
-	f.shifts[sc.familyZoneOf(sc.leader)]--
-	f.shifts[sc.familyZoneOf(to)]++
+	f.shifts[f.g.familyZoneOf(sc, sc.leader)]--
+	f.shifts[f.g.familyZoneOf(sc, to)]++
 }
 
 const (

@@ -233,3 +233,31 @@ func TestAZoneDrainCoversLaterProcessesAndCanBeUndone(t *testing.T) {
 		t.Error(d, s.g.GroupCordons())
 	}
 }
+
+func TestOneTeamsSpreadMovesNoScopeOfAnother(t *testing.T) {
+	s := atProtocol5(t)
+	start := func(team string, scopes int, zones ...string) {
+		first := s.g.NextSession()
+		for _, zone := range zones {
+			s.ok("open " + team + " labels=zone:" + zone)
+		}
+		s.wall += time.Hour
+		for n := range scopes {
+			s.ok(fmt.Sprintf("declare %s/%d by=zone spread=1", team, n))
+			for session := first; session < s.g.NextSession(); session++ {
+				s.ok(fmt.Sprintf("stand %d scope=%s/%d", session, team, n))
+			}
+		}
+		s.rebalance()
+	}
+	inZoneC := func() int { return len(s.g.LedBy(3, 100)) }
+	start("billing", 6, "a", "b", "c")
+	if start("search", 12, "a", "b"); inZoneC() != 6 {
+		t.Errorf("under protocol 5, zone c leads %d of billing's 6 scopes; its rules must not change", inZoneC())
+	}
+	s.ok("activate version=6")
+	s.rebalance()
+	if start("mail", 12, "a", "b"); inZoneC() != 2 {
+		t.Errorf("zone c leads %d of billing's 6 scopes", inZoneC())
+	}
+}

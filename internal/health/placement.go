@@ -34,9 +34,17 @@ func (a Advisor) ledByNodeTroubles(status *controlpb.ReadStatusResponse) []Troub
 	return []Trouble{{what, todo + ", and restart the nodes one at a time"}}
 }
 
-// judgePlacement reports drained zones, and each cause of lasting unmet assignments once. What an operator asked for is
+// judgePlacement reports cordoned scopes, drained zones, and each cause of lasting unmet assignments once. What an operator asked for is
 // only a note.
 func (a Advisor) judgePlacement(v *Verdict, status *controlpb.ReadStatusResponse) {
+	if n := int(status.GetScopeCordonCount()); len(status.GetScopeCordons()) > 0 {
+		first := status.GetScopeCordons()[0]
+		what := first.GetScope() + " is cordoned" + cordonReason(first)
+		if n > 1 {
+			what = firstOf(n, "scopes", each(status.GetScopeCordons(), (*controlpb.ScopeCordon).GetScope)) + " are cordoned"
+		}
+		v.Notes = append(v.Notes, what+"; "+a.command("mesh", "scopes", "uncordon", first.GetScope())+" allows a leader again")
+	}
 	for _, z := range status.GetDrainedZones() {
 		undo := []string{"mesh", "zones", "undrain", z.GetName()}
 		if z.GetLabel() != "zone" {
@@ -65,6 +73,14 @@ func (a Advisor) judgePlacement(v *Verdict, status *controlpb.ReadStatusResponse
 				group[0].GetCoordinatorScope(), lists), "%s", what)
 		}
 	}
+}
+
+// cordonReason returns the operator's reason in parentheses, if there is one.
+func cordonReason(c *controlpb.ScopeCordon) string {
+	if c.GetWhy() == "" {
+		return ""
+	}
+	return fmt.Sprintf(" (%q)", c.GetWhy())
 }
 
 // unmet describes assignments that are not met for the same reason.

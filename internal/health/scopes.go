@@ -115,6 +115,9 @@ func (a Advisor) handOverTroubles(status *controlpb.ReadStatusResponse, now time
 
 // WhyVacant explains why a scope has no leader.
 func WhyVacant(s *controlpb.Scope) string {
+	if s.GetCordon() != nil {
+		return "it is cordoned" + cordonReason(s.GetCordon())
+	}
 	if s.GetIdle() {
 		return "it is idle"
 	}

@@ -64,7 +64,7 @@ func (s *Server) ExplainScope(ctx context.Context, r *controlpb.ExplainScopeRequ
 	if e.past, err = trail.read(ctx); err != nil {
 		return nil, err
 	}
-	if e.status.Spec == nil && e.past.latest == nil && (e.present || e.past.missing == "" && !e.past.later) {
+	if e.status.Spec == nil && e.details.cordon == nil && e.past.latest == nil && (e.present || e.past.missing == "" && !e.past.later) {
 		return nil, errUnknownScope(e.scope)
 	}
 	e.findLeader()
@@ -77,6 +77,7 @@ func (s *Server) ExplainScope(ctx context.Context, r *controlpb.ExplainScopeRequ
 func (s *Server) readPresent(g *registry.Registry, e *explanation) {
 	status, declared := g.Scope(e.scope)
 	if !declared {
+		e.details.cordon = scopeCordonOf(g, e.scope)
 		return
 	}
 	e.status = status

@@ -23,7 +23,7 @@ func (e *explanation) sentences() []string {
 	all := []string{e.whoLed(), e.howItBecameVacant(), e.howLongVacant(), e.whyElected(), e.past.missing}
 	if e.present {
 		all = append(all, e.whyAhead()...)
-		all = append(all, e.whyVacant(), e.handover(), e.unmetAssignment(), e.nodeLeads())
+		all = append(all, e.cordoned(), e.whyVacant(), e.handover(), e.unmetAssignment(), e.nodeLeads())
 		all = append(all, e.whyNotOthers()...)
 	}
 	return slices.DeleteFunc(all, func(s string) bool { return s == "" })
@@ -79,6 +79,7 @@ var losses = map[string]string{
 	core.AskTransfer:        "an operator asked it to hand over, with a transfer or a resign command",
 	core.AskDrain:           "it was drained",
 	core.AskRebalance:       "the scope was rebalanced",
+	core.AskCordon:          "an operator cordoned the scope",
 	core.AskAssign:          "a coordinator assigned the scope to another process",
 }
 
@@ -189,6 +190,21 @@ func advantage(leader, c registry.Candidate) string {
 }
 
 func zoneText(c registry.Candidate) string { return cmp.Or(c.Zone, "the unnamed zone") }
+
+func (e *explanation) cordoned() string {
+	c := e.details.cordon
+	if c == nil {
+		return ""
+	}
+	text := "The scope has been cordoned since " + timeText(c.Since.AsTime().UnixNano())
+	if c.Actor != "" {
+		text += " by " + c.Actor
+	}
+	if c.Why != "" {
+		text += fmt.Sprintf(" (reason given: %q)", c.Why)
+	}
+	return text + ", so nobody is elected until it is uncordoned."
+}
 
 // whyVacant gives the reasons that concern no single candidate.
 func (e *explanation) whyVacant() string {
@@ -334,6 +350,7 @@ var obstacles = map[registry.Obstacle]string{
 	"absent":          "it has no live session",
 	"not-campaigning": "it does not campaign for the scope",
 	"cordoned":        "an operator has cordoned or drained it, its member or its zone",
+	"scope-cordoned":  "the scope is cordoned",
 	"ineligible":      "gossip reports its member as dead, gone or of an unsupported version",
 	"backing-off":     "it is backing off from the scope",
 	"full":            "it leads as many scopes as one process may",

@@ -19,6 +19,8 @@ type scopeDetails struct {
 	successor  string // the process that the pending handover is for
 	blocked    string // the process that a vacancy's reason is about
 	lastHolder string
+	cordon     *controlpb.ScopeCordon
+	held       bool
 }
 
 // detailsOf reads the details of scopes whose vacancies are explained.
@@ -26,6 +28,7 @@ func detailsOf(g *registry.Registry, scopes []registry.ScopeStatus, byNodes *nod
 	all, now := make([]scopeDetails, len(scopes)), time.Now().UnixNano()
 	for i, scope := range scopes {
 		d := &all[i]
+		d.cordon, d.held = scopeCordonOf(g, scope.Spec.Id), g.Held(scope.Spec.Id, now)
 		if scope.Assigned != nil {
 			d.assignment, _ = g.Assignment(scope.Spec.Id, now)
 		}
@@ -62,7 +65,7 @@ func lastHolder(l *logpb.Lease) string {
 func scopeProtos(scopes []registry.ScopeStatus, details []scopeDetails) (all []*controlpb.Scope) {
 	for i, scope := range scopes {
 		p, d := wire.ScopeProto(scope), details[i]
-		p.LedByNode = d.ledByNode
+		p.LedByNode, p.Cordon, p.Held = d.ledByNode, d.cordon, d.held
 		if d.assignment.Assigned != nil {
 			p.Assignment = assignmentProto(d.assignment)
 		}

@@ -51,6 +51,12 @@ func (s *Server) addScopes(g *registry.Registry, answer *controlpb.ReadStatusRes
 	answer.Vacancies = scopeProtos(vacancies, detailsOf(g, vacancies, byNodes))
 	answer.HandOvers = scopeProtos(handovers, detailsOf(g, handovers, byNodes))
 
+	cordoned := g.CordonedScopes()
+	answer.ScopeCordonCount = uint32(len(cordoned))
+	for _, id := range cordoned[:min(len(cordoned), maxAiling)] {
+		answer.ScopeCordons = append(answer.ScopeCordons, scopeCordonOf(g, id))
+	}
+
 	led := byNodes.all(g)
 	slices.SortFunc(led, func(a, b *controlpb.NodeLeadership) int { return cmp.Compare(a.Scope, b.Scope) })
 	answer.LedByNodeCount, answer.LedByNode = uint32(len(led)), led[:min(len(led), maxAiling)]
@@ -68,7 +74,7 @@ func (s *Server) addScopes(g *registry.Registry, answer *controlpb.ReadStatusRes
 
 // unmetIsNormal reports whether an unmet assignment needs no attention. The callers of a job exist only when it is due.
 func unmetIsNormal(g *registry.Registry, a registry.AssignmentStatus) bool {
-	if a.Unmet == registry.ObstacleMoving || g.Idle(a.Scope) {
+	if a.Unmet == registry.ObstacleMoving || a.Unmet == registry.ObstacleScopeCordoned || g.Idle(a.Scope) {
 		return true
 	}
 	_, isJob := g.Job(a.Scope)

@@ -47,7 +47,7 @@ const (
 	LeadershipEventKind_LEADERSHIP_EVENT_KIND_EXPIRED LeadershipEventKind = 6
 	// The leader resigned or closed its session.
 	LeadershipEventKind_LEADERSHIP_EVENT_KIND_STEPPED_DOWN LeadershipEventKind = 7
-	// The leader was asked to hand over the scope, by a transfer, drain, rebalance, assignment or retirement.
+	// The leader was asked to hand over the scope, by a transfer, drain, rebalance, assignment, cordon or retirement.
 	LeadershipEventKind_LEADERSHIP_EVENT_KIND_DRAIN_REQUESTED LeadershipEventKind = 8
 	// The handover request was cancelled.
 	LeadershipEventKind_LEADERSHIP_EVENT_KIND_DRAIN_CANCELLED LeadershipEventKind = 9
@@ -80,6 +80,10 @@ const (
 	// A coordinator placed a scope on the member and process that the event names, or that assignment was removed. The
 	// reason is assigned or unassigned. The leader changes in later events.
 	LeadershipEventKind_LEADERSHIP_EVENT_KIND_ASSIGNED LeadershipEventKind = 21
+	// An operator cordoned the scope, so nobody is elected for it. Its leadership ends in a later event.
+	LeadershipEventKind_LEADERSHIP_EVENT_KIND_SCOPE_CORDONED LeadershipEventKind = 22
+	// An operator lifted the cordon of the scope.
+	LeadershipEventKind_LEADERSHIP_EVENT_KIND_SCOPE_UNCORDONED LeadershipEventKind = 23
 )
 
 // Enum value maps for LeadershipEventKind.
@@ -107,6 +111,8 @@ var (
 		19: "LEADERSHIP_EVENT_KIND_REGISTRAR_MOVED",
 		20: "LEADERSHIP_EVENT_KIND_JOB_CHANGED",
 		21: "LEADERSHIP_EVENT_KIND_ASSIGNED",
+		22: "LEADERSHIP_EVENT_KIND_SCOPE_CORDONED",
+		23: "LEADERSHIP_EVENT_KIND_SCOPE_UNCORDONED",
 	}
 	LeadershipEventKind_value = map[string]int32{
 		"LEADERSHIP_EVENT_KIND_UNSPECIFIED":       0,
@@ -131,6 +137,8 @@ var (
 		"LEADERSHIP_EVENT_KIND_REGISTRAR_MOVED":   19,
 		"LEADERSHIP_EVENT_KIND_JOB_CHANGED":       20,
 		"LEADERSHIP_EVENT_KIND_ASSIGNED":          21,
+		"LEADERSHIP_EVENT_KIND_SCOPE_CORDONED":    22,
+		"LEADERSHIP_EVENT_KIND_SCOPE_UNCORDONED":  23,
 	}
 )
 
@@ -593,7 +601,7 @@ const file_leadership_control_proto_rawDesc = "" +
 	"\x03why\x18\f \x01(\tR\x03why\x12\x18\n" +
 	"\aprocess\x18\r \x01(\tR\aprocess\x12+\n" +
 	"\x11coordinator_scope\x18\x0e \x01(\tR\x10coordinatorScope\x12+\n" +
-	"\x11coordinator_fence\x18\x0f \x01(\x04R\x10coordinatorFence*\xf5\x06\n" +
+	"\x11coordinator_fence\x18\x0f \x01(\x04R\x10coordinatorFence*\xcb\a\n" +
 	"\x13LeadershipEventKind\x12%\n" +
 	"!LEADERSHIP_EVENT_KIND_UNSPECIFIED\x10\x00\x12\"\n" +
 	"\x1eLEADERSHIP_EVENT_KIND_SNAPSHOT\x10\x01\x12\"\n" +
@@ -617,7 +625,9 @@ const file_leadership_control_proto_rawDesc = "" +
 	"\"LEADERSHIP_EVENT_KIND_NODE_REMOVED\x10\x12\x12)\n" +
 	"%LEADERSHIP_EVENT_KIND_REGISTRAR_MOVED\x10\x13\x12%\n" +
 	"!LEADERSHIP_EVENT_KIND_JOB_CHANGED\x10\x14\x12\"\n" +
-	"\x1eLEADERSHIP_EVENT_KIND_ASSIGNED\x10\x152\x8c\x01\n" +
+	"\x1eLEADERSHIP_EVENT_KIND_ASSIGNED\x10\x15\x12(\n" +
+	"$LEADERSHIP_EVENT_KIND_SCOPE_CORDONED\x10\x16\x12*\n" +
+	"&LEADERSHIP_EVENT_KIND_SCOPE_UNCORDONED\x10\x172\x8c\x01\n" +
 	"\x18LeadershipControlService\x12p\n" +
 	"\tSubscribe\x125.omnirelay.mesh.control.v1.LeadershipSubscribeRequest\x1a*.omnirelay.mesh.control.v1.LeadershipEvent0\x01B0Z.github.com/omnirelay/leadership/wire/controlpbb\x06proto3"
 

@@ -117,7 +117,11 @@ type ReadStatusResponse struct {
 	// The zones that an operator has drained.
 	DrainedZones []*Zone `protobuf:"bytes,25,rep,name=drained_zones,json=drainedZones,proto3" json:"drained_zones,omitempty"`
 	// The names of removed nodes, which cannot be used again.
-	Removed       []string `protobuf:"bytes,26,rep,name=removed,proto3" json:"removed,omitempty"`
+	Removed []string `protobuf:"bytes,26,rep,name=removed,proto3" json:"removed,omitempty"`
+	// The number of cordoned scopes.
+	ScopeCordonCount uint32 `protobuf:"varint,27,opt,name=scope_cordon_count,json=scopeCordonCount,proto3" json:"scope_cordon_count,omitempty"`
+	// The first 20 of their cordons, sorted by scope.
+	ScopeCordons  []*ScopeCordon `protobuf:"bytes,28,rep,name=scope_cordons,json=scopeCordons,proto3" json:"scope_cordons,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -330,6 +334,20 @@ func (x *ReadStatusResponse) GetDrainedZones() []*Zone {
 func (x *ReadStatusResponse) GetRemoved() []string {
 	if x != nil {
 		return x.Removed
+	}
+	return nil
+}
+
+func (x *ReadStatusResponse) GetScopeCordonCount() uint32 {
+	if x != nil {
+		return x.ScopeCordonCount
+	}
+	return 0
+}
+
+func (x *ReadStatusResponse) GetScopeCordons() []*ScopeCordon {
+	if x != nil {
+		return x.ScopeCordons
 	}
 	return nil
 }
@@ -1479,7 +1497,8 @@ var File_leadership_mesh_proto protoreflect.FileDescriptor
 const file_leadership_mesh_proto_rawDesc = "" +
 	"\n" +
 	"\x15leadership_mesh.proto\x12\x19omnirelay.mesh.control.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x14leadership_job.proto\x1a\x1aleadership_placement.proto\x1a\x19leadership_registry.proto\"\x13\n" +
-	"\x11ReadStatusRequest\"\xd4\t\n" +
+	"\x11ReadStatusRequest\"\xcf\n" +
+	"\n" +
 	"\x12ReadStatusResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1d\n" +
 	"\n" +
@@ -1510,7 +1529,9 @@ const file_leadership_mesh_proto_rawDesc = "" +
 	"\x16unmet_assignment_count\x18\x17 \x01(\rR\x14unmetAssignmentCount\x12R\n" +
 	"\x11unmet_assignments\x18\x18 \x03(\v2%.omnirelay.mesh.control.v1.AssignmentR\x10unmetAssignments\x12D\n" +
 	"\rdrained_zones\x18\x19 \x03(\v2\x1f.omnirelay.mesh.control.v1.ZoneR\fdrainedZones\x12\x18\n" +
-	"\aremoved\x18\x1a \x03(\tR\aremoved\"b\n" +
+	"\aremoved\x18\x1a \x03(\tR\aremoved\x12,\n" +
+	"\x12scope_cordon_count\x18\x1b \x01(\rR\x10scopeCordonCount\x12K\n" +
+	"\rscope_cordons\x18\x1c \x03(\v2&.omnirelay.mesh.control.v1.ScopeCordonR\fscopeCordons\"b\n" +
 	"\x10ListPeersRequest\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\tR\bmemberId\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\tR\x05after\x12\x1b\n" +
@@ -1657,7 +1678,8 @@ var file_leadership_mesh_proto_goTypes = []any{
 	(*NodeLeadership)(nil),        // 22: omnirelay.mesh.control.v1.NodeLeadership
 	(*Assignment)(nil),            // 23: omnirelay.mesh.control.v1.Assignment
 	(*Zone)(nil),                  // 24: omnirelay.mesh.control.v1.Zone
-	(*timestamppb.Timestamp)(nil), // 25: google.protobuf.Timestamp
+	(*ScopeCordon)(nil),           // 25: omnirelay.mesh.control.v1.ScopeCordon
+	(*timestamppb.Timestamp)(nil), // 26: google.protobuf.Timestamp
 }
 var file_leadership_mesh_proto_depIdxs = []int32{
 	7,  // 0: omnirelay.mesh.control.v1.ReadStatusResponse.nodes:type_name -> omnirelay.mesh.control.v1.Node
@@ -1670,31 +1692,32 @@ var file_leadership_mesh_proto_depIdxs = []int32{
 	22, // 7: omnirelay.mesh.control.v1.ReadStatusResponse.led_by_node:type_name -> omnirelay.mesh.control.v1.NodeLeadership
 	23, // 8: omnirelay.mesh.control.v1.ReadStatusResponse.unmet_assignments:type_name -> omnirelay.mesh.control.v1.Assignment
 	24, // 9: omnirelay.mesh.control.v1.ReadStatusResponse.drained_zones:type_name -> omnirelay.mesh.control.v1.Zone
-	4,  // 10: omnirelay.mesh.control.v1.ListPeersResponse.peers:type_name -> omnirelay.mesh.control.v1.Peer
-	17, // 11: omnirelay.mesh.control.v1.Peer.labels:type_name -> omnirelay.mesh.control.v1.Peer.LabelsEntry
-	25, // 12: omnirelay.mesh.control.v1.Peer.last_seen:type_name -> google.protobuf.Timestamp
-	7,  // 13: omnirelay.mesh.control.v1.ListNodesResponse.nodes:type_name -> omnirelay.mesh.control.v1.Node
-	8,  // 14: omnirelay.mesh.control.v1.AddNodeRequest.node:type_name -> omnirelay.mesh.control.v1.NewNode
-	8,  // 15: omnirelay.mesh.control.v1.ReplaceNodeRequest.by:type_name -> omnirelay.mesh.control.v1.NewNode
-	0,  // 16: omnirelay.mesh.control.v1.LeadershipMeshService.ReadStatus:input_type -> omnirelay.mesh.control.v1.ReadStatusRequest
-	2,  // 17: omnirelay.mesh.control.v1.LeadershipMeshService.ListPeers:input_type -> omnirelay.mesh.control.v1.ListPeersRequest
-	5,  // 18: omnirelay.mesh.control.v1.LeadershipMeshService.ListNodes:input_type -> omnirelay.mesh.control.v1.ListNodesRequest
-	9,  // 19: omnirelay.mesh.control.v1.LeadershipMeshService.AddNode:input_type -> omnirelay.mesh.control.v1.AddNodeRequest
-	11, // 20: omnirelay.mesh.control.v1.LeadershipMeshService.RemoveNode:input_type -> omnirelay.mesh.control.v1.RemoveNodeRequest
-	13, // 21: omnirelay.mesh.control.v1.LeadershipMeshService.ReplaceNode:input_type -> omnirelay.mesh.control.v1.ReplaceNodeRequest
-	15, // 22: omnirelay.mesh.control.v1.LeadershipMeshService.MoveRegistrar:input_type -> omnirelay.mesh.control.v1.MoveRegistrarRequest
-	1,  // 23: omnirelay.mesh.control.v1.LeadershipMeshService.ReadStatus:output_type -> omnirelay.mesh.control.v1.ReadStatusResponse
-	3,  // 24: omnirelay.mesh.control.v1.LeadershipMeshService.ListPeers:output_type -> omnirelay.mesh.control.v1.ListPeersResponse
-	6,  // 25: omnirelay.mesh.control.v1.LeadershipMeshService.ListNodes:output_type -> omnirelay.mesh.control.v1.ListNodesResponse
-	10, // 26: omnirelay.mesh.control.v1.LeadershipMeshService.AddNode:output_type -> omnirelay.mesh.control.v1.AddNodeResponse
-	12, // 27: omnirelay.mesh.control.v1.LeadershipMeshService.RemoveNode:output_type -> omnirelay.mesh.control.v1.RemoveNodeResponse
-	14, // 28: omnirelay.mesh.control.v1.LeadershipMeshService.ReplaceNode:output_type -> omnirelay.mesh.control.v1.ReplaceNodeResponse
-	16, // 29: omnirelay.mesh.control.v1.LeadershipMeshService.MoveRegistrar:output_type -> omnirelay.mesh.control.v1.MoveRegistrarResponse
-	23, // [23:30] is the sub-list for method output_type
-	16, // [16:23] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	25, // 10: omnirelay.mesh.control.v1.ReadStatusResponse.scope_cordons:type_name -> omnirelay.mesh.control.v1.ScopeCordon
+	4,  // 11: omnirelay.mesh.control.v1.ListPeersResponse.peers:type_name -> omnirelay.mesh.control.v1.Peer
+	17, // 12: omnirelay.mesh.control.v1.Peer.labels:type_name -> omnirelay.mesh.control.v1.Peer.LabelsEntry
+	26, // 13: omnirelay.mesh.control.v1.Peer.last_seen:type_name -> google.protobuf.Timestamp
+	7,  // 14: omnirelay.mesh.control.v1.ListNodesResponse.nodes:type_name -> omnirelay.mesh.control.v1.Node
+	8,  // 15: omnirelay.mesh.control.v1.AddNodeRequest.node:type_name -> omnirelay.mesh.control.v1.NewNode
+	8,  // 16: omnirelay.mesh.control.v1.ReplaceNodeRequest.by:type_name -> omnirelay.mesh.control.v1.NewNode
+	0,  // 17: omnirelay.mesh.control.v1.LeadershipMeshService.ReadStatus:input_type -> omnirelay.mesh.control.v1.ReadStatusRequest
+	2,  // 18: omnirelay.mesh.control.v1.LeadershipMeshService.ListPeers:input_type -> omnirelay.mesh.control.v1.ListPeersRequest
+	5,  // 19: omnirelay.mesh.control.v1.LeadershipMeshService.ListNodes:input_type -> omnirelay.mesh.control.v1.ListNodesRequest
+	9,  // 20: omnirelay.mesh.control.v1.LeadershipMeshService.AddNode:input_type -> omnirelay.mesh.control.v1.AddNodeRequest
+	11, // 21: omnirelay.mesh.control.v1.LeadershipMeshService.RemoveNode:input_type -> omnirelay.mesh.control.v1.RemoveNodeRequest
+	13, // 22: omnirelay.mesh.control.v1.LeadershipMeshService.ReplaceNode:input_type -> omnirelay.mesh.control.v1.ReplaceNodeRequest
+	15, // 23: omnirelay.mesh.control.v1.LeadershipMeshService.MoveRegistrar:input_type -> omnirelay.mesh.control.v1.MoveRegistrarRequest
+	1,  // 24: omnirelay.mesh.control.v1.LeadershipMeshService.ReadStatus:output_type -> omnirelay.mesh.control.v1.ReadStatusResponse
+	3,  // 25: omnirelay.mesh.control.v1.LeadershipMeshService.ListPeers:output_type -> omnirelay.mesh.control.v1.ListPeersResponse
+	6,  // 26: omnirelay.mesh.control.v1.LeadershipMeshService.ListNodes:output_type -> omnirelay.mesh.control.v1.ListNodesResponse
+	10, // 27: omnirelay.mesh.control.v1.LeadershipMeshService.AddNode:output_type -> omnirelay.mesh.control.v1.AddNodeResponse
+	12, // 28: omnirelay.mesh.control.v1.LeadershipMeshService.RemoveNode:output_type -> omnirelay.mesh.control.v1.RemoveNodeResponse
+	14, // 29: omnirelay.mesh.control.v1.LeadershipMeshService.ReplaceNode:output_type -> omnirelay.mesh.control.v1.ReplaceNodeResponse
+	16, // 30: omnirelay.mesh.control.v1.LeadershipMeshService.MoveRegistrar:output_type -> omnirelay.mesh.control.v1.MoveRegistrarResponse
+	24, // [24:31] is the sub-list for method output_type
+	17, // [17:24] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_leadership_mesh_proto_init() }

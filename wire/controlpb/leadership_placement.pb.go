@@ -1499,6 +1499,375 @@ func (x *Zone) GetLeads() uint32 {
 	return 0
 }
 
+type CordonScopesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The idempotency key: up to 100 printable ASCII characters. Send the same value with each retry.
+	RequestId string `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Identifies the request in logs, events and the audit trail. If empty, the node generates a UUID.
+	CorrelationId string `protobuf:"bytes,2,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
+	// A revision that the caller saw before the first attempt, or 0. See OpenSessionRequest.base.
+	Base uint64 `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
+	// From 1 to 1,024 scope ids.
+	Scopes []string `protobuf:"bytes,4,rep,name=scopes,proto3" json:"scopes,omitempty"`
+	// The reason for the change, at most 256 bytes. It is stored in the audit trail.
+	Why string `protobuf:"bytes,5,opt,name=why,proto3" json:"why,omitempty"`
+	// The deadline for each leader to release its scope. See TransferRequest.within.
+	Within        *durationpb.Duration `protobuf:"bytes,6,opt,name=within,proto3" json:"within,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CordonScopesRequest) Reset() {
+	*x = CordonScopesRequest{}
+	mi := &file_leadership_placement_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CordonScopesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CordonScopesRequest) ProtoMessage() {}
+
+func (x *CordonScopesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_leadership_placement_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CordonScopesRequest.ProtoReflect.Descriptor instead.
+func (*CordonScopesRequest) Descriptor() ([]byte, []int) {
+	return file_leadership_placement_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *CordonScopesRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+func (x *CordonScopesRequest) GetCorrelationId() string {
+	if x != nil {
+		return x.CorrelationId
+	}
+	return ""
+}
+
+func (x *CordonScopesRequest) GetBase() uint64 {
+	if x != nil {
+		return x.Base
+	}
+	return 0
+}
+
+func (x *CordonScopesRequest) GetScopes() []string {
+	if x != nil {
+		return x.Scopes
+	}
+	return nil
+}
+
+func (x *CordonScopesRequest) GetWhy() string {
+	if x != nil {
+		return x.Why
+	}
+	return ""
+}
+
+func (x *CordonScopesRequest) GetWithin() *durationpb.Duration {
+	if x != nil {
+		return x.Within
+	}
+	return nil
+}
+
+type CordonScopesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The registry revision at which the request was applied.
+	Revision      uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CordonScopesResponse) Reset() {
+	*x = CordonScopesResponse{}
+	mi := &file_leadership_placement_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CordonScopesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CordonScopesResponse) ProtoMessage() {}
+
+func (x *CordonScopesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_leadership_placement_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CordonScopesResponse.ProtoReflect.Descriptor instead.
+func (*CordonScopesResponse) Descriptor() ([]byte, []int) {
+	return file_leadership_placement_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *CordonScopesResponse) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+type UncordonScopesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The idempotency key: up to 100 printable ASCII characters. Send the same value with each retry.
+	RequestId string `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Identifies the request in logs, events and the audit trail. If empty, the node generates a UUID.
+	CorrelationId string `protobuf:"bytes,2,opt,name=correlation_id,json=correlationId,proto3" json:"correlation_id,omitempty"`
+	// A revision that the caller saw before the first attempt, or 0. See OpenSessionRequest.base.
+	Base uint64 `protobuf:"varint,3,opt,name=base,proto3" json:"base,omitempty"`
+	// From 1 to 1,024 scope ids.
+	Scopes []string `protobuf:"bytes,4,rep,name=scopes,proto3" json:"scopes,omitempty"`
+	// The reason for the change, at most 256 bytes. It is stored in the audit trail.
+	Why           string `protobuf:"bytes,5,opt,name=why,proto3" json:"why,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UncordonScopesRequest) Reset() {
+	*x = UncordonScopesRequest{}
+	mi := &file_leadership_placement_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UncordonScopesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UncordonScopesRequest) ProtoMessage() {}
+
+func (x *UncordonScopesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_leadership_placement_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UncordonScopesRequest.ProtoReflect.Descriptor instead.
+func (*UncordonScopesRequest) Descriptor() ([]byte, []int) {
+	return file_leadership_placement_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *UncordonScopesRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+func (x *UncordonScopesRequest) GetCorrelationId() string {
+	if x != nil {
+		return x.CorrelationId
+	}
+	return ""
+}
+
+func (x *UncordonScopesRequest) GetBase() uint64 {
+	if x != nil {
+		return x.Base
+	}
+	return 0
+}
+
+func (x *UncordonScopesRequest) GetScopes() []string {
+	if x != nil {
+		return x.Scopes
+	}
+	return nil
+}
+
+func (x *UncordonScopesRequest) GetWhy() string {
+	if x != nil {
+		return x.Why
+	}
+	return ""
+}
+
+type UncordonScopesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The registry revision at which the request was applied.
+	Revision      uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UncordonScopesResponse) Reset() {
+	*x = UncordonScopesResponse{}
+	mi := &file_leadership_placement_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UncordonScopesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UncordonScopesResponse) ProtoMessage() {}
+
+func (x *UncordonScopesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_leadership_placement_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UncordonScopesResponse.ProtoReflect.Descriptor instead.
+func (*UncordonScopesResponse) Descriptor() ([]byte, []int) {
+	return file_leadership_placement_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *UncordonScopesResponse) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+type ListScopeCordonsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Returns only this scope, or the scopes that match a pattern such as shard/orders/*. Empty means all scopes.
+	Scope string `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
+	// If true, the response includes every change that any node acknowledged before the call.
+	Linearizable  bool `protobuf:"varint,2,opt,name=linearizable,proto3" json:"linearizable,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListScopeCordonsRequest) Reset() {
+	*x = ListScopeCordonsRequest{}
+	mi := &file_leadership_placement_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListScopeCordonsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListScopeCordonsRequest) ProtoMessage() {}
+
+func (x *ListScopeCordonsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_leadership_placement_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListScopeCordonsRequest.ProtoReflect.Descriptor instead.
+func (*ListScopeCordonsRequest) Descriptor() ([]byte, []int) {
+	return file_leadership_placement_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *ListScopeCordonsRequest) GetScope() string {
+	if x != nil {
+		return x.Scope
+	}
+	return ""
+}
+
+func (x *ListScopeCordonsRequest) GetLinearizable() bool {
+	if x != nil {
+		return x.Linearizable
+	}
+	return false
+}
+
+type ListScopeCordonsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The registry revision at which the list was read.
+	Revision uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	// The cordons, sorted by scope.
+	Cordons       []*ScopeCordon `protobuf:"bytes,2,rep,name=cordons,proto3" json:"cordons,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListScopeCordonsResponse) Reset() {
+	*x = ListScopeCordonsResponse{}
+	mi := &file_leadership_placement_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListScopeCordonsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListScopeCordonsResponse) ProtoMessage() {}
+
+func (x *ListScopeCordonsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_leadership_placement_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListScopeCordonsResponse.ProtoReflect.Descriptor instead.
+func (*ListScopeCordonsResponse) Descriptor() ([]byte, []int) {
+	return file_leadership_placement_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *ListScopeCordonsResponse) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *ListScopeCordonsResponse) GetCordons() []*ScopeCordon {
+	if x != nil {
+		return x.Cordons
+	}
+	return nil
+}
+
 type ExplainScopeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The id of the scope. Required.
@@ -1511,7 +1880,7 @@ type ExplainScopeRequest struct {
 
 func (x *ExplainScopeRequest) Reset() {
 	*x = ExplainScopeRequest{}
-	mi := &file_leadership_placement_proto_msgTypes[19]
+	mi := &file_leadership_placement_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1523,7 +1892,7 @@ func (x *ExplainScopeRequest) String() string {
 func (*ExplainScopeRequest) ProtoMessage() {}
 
 func (x *ExplainScopeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_placement_proto_msgTypes[19]
+	mi := &file_leadership_placement_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1536,7 +1905,7 @@ func (x *ExplainScopeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainScopeRequest.ProtoReflect.Descriptor instead.
 func (*ExplainScopeRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_placement_proto_rawDescGZIP(), []int{19}
+	return file_leadership_placement_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ExplainScopeRequest) GetScope() string {
@@ -1577,7 +1946,7 @@ type ExplainScopeResponse struct {
 
 func (x *ExplainScopeResponse) Reset() {
 	*x = ExplainScopeResponse{}
-	mi := &file_leadership_placement_proto_msgTypes[20]
+	mi := &file_leadership_placement_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1589,7 +1958,7 @@ func (x *ExplainScopeResponse) String() string {
 func (*ExplainScopeResponse) ProtoMessage() {}
 
 func (x *ExplainScopeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_placement_proto_msgTypes[20]
+	mi := &file_leadership_placement_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1602,7 +1971,7 @@ func (x *ExplainScopeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainScopeResponse.ProtoReflect.Descriptor instead.
 func (*ExplainScopeResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_placement_proto_rawDescGZIP(), []int{20}
+	return file_leadership_placement_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ExplainScopeResponse) GetSentences() []string {
@@ -1678,7 +2047,7 @@ type Candidate struct {
 
 func (x *Candidate) Reset() {
 	*x = Candidate{}
-	mi := &file_leadership_placement_proto_msgTypes[21]
+	mi := &file_leadership_placement_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1690,7 +2059,7 @@ func (x *Candidate) String() string {
 func (*Candidate) ProtoMessage() {}
 
 func (x *Candidate) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_placement_proto_msgTypes[21]
+	mi := &file_leadership_placement_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1703,7 +2072,7 @@ func (x *Candidate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Candidate.ProtoReflect.Descriptor instead.
 func (*Candidate) Descriptor() ([]byte, []int) {
-	return file_leadership_placement_proto_rawDescGZIP(), []int{21}
+	return file_leadership_placement_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Candidate) GetProcess() string {
@@ -1860,7 +2229,32 @@ const file_leadership_placement_proto_rawDesc = "" +
 	"\x05label\x18\x02 \x01(\tR\x05label\x12\x18\n" +
 	"\adrained\x18\x03 \x01(\bR\adrained\x12\x1c\n" +
 	"\tprocesses\x18\x04 \x01(\rR\tprocesses\x12\x14\n" +
-	"\x05leads\x18\x05 \x01(\rR\x05leads\"W\n" +
+	"\x05leads\x18\x05 \x01(\rR\x05leads\"\xcc\x01\n" +
+	"\x13CordonScopesRequest\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\x01 \x01(\tR\trequestId\x12%\n" +
+	"\x0ecorrelation_id\x18\x02 \x01(\tR\rcorrelationId\x12\x12\n" +
+	"\x04base\x18\x03 \x01(\x04R\x04base\x12\x16\n" +
+	"\x06scopes\x18\x04 \x03(\tR\x06scopes\x12\x10\n" +
+	"\x03why\x18\x05 \x01(\tR\x03why\x121\n" +
+	"\x06within\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\x06within\"2\n" +
+	"\x14CordonScopesResponse\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\"\x9b\x01\n" +
+	"\x15UncordonScopesRequest\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\x01 \x01(\tR\trequestId\x12%\n" +
+	"\x0ecorrelation_id\x18\x02 \x01(\tR\rcorrelationId\x12\x12\n" +
+	"\x04base\x18\x03 \x01(\x04R\x04base\x12\x16\n" +
+	"\x06scopes\x18\x04 \x03(\tR\x06scopes\x12\x10\n" +
+	"\x03why\x18\x05 \x01(\tR\x03why\"4\n" +
+	"\x16UncordonScopesResponse\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\"S\n" +
+	"\x17ListScopeCordonsRequest\x12\x14\n" +
+	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\"\n" +
+	"\flinearizable\x18\x02 \x01(\bR\flinearizable\"x\n" +
+	"\x18ListScopeCordonsResponse\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\x12@\n" +
+	"\acordons\x18\x02 \x03(\v2&.omnirelay.mesh.control.v1.ScopeCordonR\acordons\"W\n" +
 	"\x13ExplainScopeRequest\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12*\n" +
 	"\x02at\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\"\x9c\x03\n" +
@@ -1882,8 +2276,7 @@ const file_leadership_placement_proto_rawDesc = "" +
 	"\aprocess\x18\x01 \x01(\tR\aprocess\x12\x1b\n" +
 	"\tmember_id\x18\x02 \x01(\tR\bmemberId\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x16\n" +
-	"\x06detail\x18\x04 \x01(\tR\x06detail2\xc0\n" +
-	"\n" +
+	"\x06detail\x18\x04 \x01(\tR\x06detail2\x91\x0e\n" +
 	"\x1aLeadershipPlacementService\x12~\n" +
 	"\x06Assign\x12(.omnirelay.mesh.control.v1.AssignRequest\x1a).omnirelay.mesh.control.v1.AssignResponse\"\x1f\x82\xd3\xe4\x93\x02\x19:\x01*\"\x14/control/assignments\x12\x96\x01\n" +
 	"\x0fListAssignments\x121.omnirelay.mesh.control.v1.ListAssignmentsRequest\x1a2.omnirelay.mesh.control.v1.ListAssignmentsResponse\"\x1c\x82\xd3\xe4\x93\x02\x16\x12\x14/control/assignments\x12\x8e\x01\n" +
@@ -1892,7 +2285,10 @@ const file_leadership_placement_proto_rawDesc = "" +
 	"\x0fUncordonProcess\x121.omnirelay.mesh.control.v1.UncordonProcessRequest\x1a2.omnirelay.mesh.control.v1.UncordonProcessResponse\"0\x82\xd3\xe4\x93\x02*:\x01*\"%/control/processes/{process}/uncordon\x12\x87\x01\n" +
 	"\tDrainZone\x12+.omnirelay.mesh.control.v1.DrainZoneRequest\x1a,.omnirelay.mesh.control.v1.DrainZoneResponse\"\x1f\x82\xd3\xe4\x93\x02\x19:\x01*\"\x14/control/zones/drain\x12\x8f\x01\n" +
 	"\vUndrainZone\x12-.omnirelay.mesh.control.v1.UndrainZoneRequest\x1a..omnirelay.mesh.control.v1.UndrainZoneResponse\"!\x82\xd3\xe4\x93\x02\x1b:\x01*\"\x16/control/zones/undrain\x12~\n" +
-	"\tListZones\x12+.omnirelay.mesh.control.v1.ListZonesRequest\x1a,.omnirelay.mesh.control.v1.ListZonesResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/control/zones\x12\x89\x01\n" +
+	"\tListZones\x12+.omnirelay.mesh.control.v1.ListZonesRequest\x1a,.omnirelay.mesh.control.v1.ListZonesResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/control/zones\x12\x92\x01\n" +
+	"\fCordonScopes\x12..omnirelay.mesh.control.v1.CordonScopesRequest\x1a/.omnirelay.mesh.control.v1.CordonScopesResponse\"!\x82\xd3\xe4\x93\x02\x1b:\x01*\"\x16/control/scopes/cordon\x12\x9a\x01\n" +
+	"\x0eUncordonScopes\x120.omnirelay.mesh.control.v1.UncordonScopesRequest\x1a1.omnirelay.mesh.control.v1.UncordonScopesResponse\"#\x82\xd3\xe4\x93\x02\x1d:\x01*\"\x18/control/scopes/uncordon\x12\x9c\x01\n" +
+	"\x10ListScopeCordons\x122.omnirelay.mesh.control.v1.ListScopeCordonsRequest\x1a3.omnirelay.mesh.control.v1.ListScopeCordonsResponse\"\x1f\x82\xd3\xe4\x93\x02\x19\x12\x17/control/scopes/cordons\x12\x89\x01\n" +
 	"\fExplainScope\x12..omnirelay.mesh.control.v1.ExplainScopeRequest\x1a/.omnirelay.mesh.control.v1.ExplainScopeResponse\"\x18\x82\xd3\xe4\x93\x02\x12\x12\x10/control/explainB0Z.github.com/omnirelay/leadership/wire/controlpbb\x06proto3"
 
 var (
@@ -1907,74 +2303,89 @@ func file_leadership_placement_proto_rawDescGZIP() []byte {
 	return file_leadership_placement_proto_rawDescData
 }
 
-var file_leadership_placement_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_leadership_placement_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
 var file_leadership_placement_proto_goTypes = []any{
-	(*AssignRequest)(nil),           // 0: omnirelay.mesh.control.v1.AssignRequest
-	(*Placement)(nil),               // 1: omnirelay.mesh.control.v1.Placement
-	(*AssignResponse)(nil),          // 2: omnirelay.mesh.control.v1.AssignResponse
-	(*ListAssignmentsRequest)(nil),  // 3: omnirelay.mesh.control.v1.ListAssignmentsRequest
-	(*ListAssignmentsResponse)(nil), // 4: omnirelay.mesh.control.v1.ListAssignmentsResponse
-	(*ListProcessesRequest)(nil),    // 5: omnirelay.mesh.control.v1.ListProcessesRequest
-	(*ListProcessesResponse)(nil),   // 6: omnirelay.mesh.control.v1.ListProcessesResponse
-	(*Process)(nil),                 // 7: omnirelay.mesh.control.v1.Process
-	(*CordonProcessRequest)(nil),    // 8: omnirelay.mesh.control.v1.CordonProcessRequest
-	(*CordonProcessResponse)(nil),   // 9: omnirelay.mesh.control.v1.CordonProcessResponse
-	(*UncordonProcessRequest)(nil),  // 10: omnirelay.mesh.control.v1.UncordonProcessRequest
-	(*UncordonProcessResponse)(nil), // 11: omnirelay.mesh.control.v1.UncordonProcessResponse
-	(*DrainZoneRequest)(nil),        // 12: omnirelay.mesh.control.v1.DrainZoneRequest
-	(*DrainZoneResponse)(nil),       // 13: omnirelay.mesh.control.v1.DrainZoneResponse
-	(*UndrainZoneRequest)(nil),      // 14: omnirelay.mesh.control.v1.UndrainZoneRequest
-	(*UndrainZoneResponse)(nil),     // 15: omnirelay.mesh.control.v1.UndrainZoneResponse
-	(*ListZonesRequest)(nil),        // 16: omnirelay.mesh.control.v1.ListZonesRequest
-	(*ListZonesResponse)(nil),       // 17: omnirelay.mesh.control.v1.ListZonesResponse
-	(*Zone)(nil),                    // 18: omnirelay.mesh.control.v1.Zone
-	(*ExplainScopeRequest)(nil),     // 19: omnirelay.mesh.control.v1.ExplainScopeRequest
-	(*ExplainScopeResponse)(nil),    // 20: omnirelay.mesh.control.v1.ExplainScopeResponse
-	(*Candidate)(nil),               // 21: omnirelay.mesh.control.v1.Candidate
-	nil,                             // 22: omnirelay.mesh.control.v1.Process.LabelsEntry
-	(*durationpb.Duration)(nil),     // 23: google.protobuf.Duration
-	(*Assignment)(nil),              // 24: omnirelay.mesh.control.v1.Assignment
-	(*timestamppb.Timestamp)(nil),   // 25: google.protobuf.Timestamp
-	(*LeadershipToken)(nil),         // 26: omnirelay.mesh.control.v1.LeadershipToken
-	(*AuditRecord)(nil),             // 27: omnirelay.mesh.control.v1.AuditRecord
+	(*AssignRequest)(nil),            // 0: omnirelay.mesh.control.v1.AssignRequest
+	(*Placement)(nil),                // 1: omnirelay.mesh.control.v1.Placement
+	(*AssignResponse)(nil),           // 2: omnirelay.mesh.control.v1.AssignResponse
+	(*ListAssignmentsRequest)(nil),   // 3: omnirelay.mesh.control.v1.ListAssignmentsRequest
+	(*ListAssignmentsResponse)(nil),  // 4: omnirelay.mesh.control.v1.ListAssignmentsResponse
+	(*ListProcessesRequest)(nil),     // 5: omnirelay.mesh.control.v1.ListProcessesRequest
+	(*ListProcessesResponse)(nil),    // 6: omnirelay.mesh.control.v1.ListProcessesResponse
+	(*Process)(nil),                  // 7: omnirelay.mesh.control.v1.Process
+	(*CordonProcessRequest)(nil),     // 8: omnirelay.mesh.control.v1.CordonProcessRequest
+	(*CordonProcessResponse)(nil),    // 9: omnirelay.mesh.control.v1.CordonProcessResponse
+	(*UncordonProcessRequest)(nil),   // 10: omnirelay.mesh.control.v1.UncordonProcessRequest
+	(*UncordonProcessResponse)(nil),  // 11: omnirelay.mesh.control.v1.UncordonProcessResponse
+	(*DrainZoneRequest)(nil),         // 12: omnirelay.mesh.control.v1.DrainZoneRequest
+	(*DrainZoneResponse)(nil),        // 13: omnirelay.mesh.control.v1.DrainZoneResponse
+	(*UndrainZoneRequest)(nil),       // 14: omnirelay.mesh.control.v1.UndrainZoneRequest
+	(*UndrainZoneResponse)(nil),      // 15: omnirelay.mesh.control.v1.UndrainZoneResponse
+	(*ListZonesRequest)(nil),         // 16: omnirelay.mesh.control.v1.ListZonesRequest
+	(*ListZonesResponse)(nil),        // 17: omnirelay.mesh.control.v1.ListZonesResponse
+	(*Zone)(nil),                     // 18: omnirelay.mesh.control.v1.Zone
+	(*CordonScopesRequest)(nil),      // 19: omnirelay.mesh.control.v1.CordonScopesRequest
+	(*CordonScopesResponse)(nil),     // 20: omnirelay.mesh.control.v1.CordonScopesResponse
+	(*UncordonScopesRequest)(nil),    // 21: omnirelay.mesh.control.v1.UncordonScopesRequest
+	(*UncordonScopesResponse)(nil),   // 22: omnirelay.mesh.control.v1.UncordonScopesResponse
+	(*ListScopeCordonsRequest)(nil),  // 23: omnirelay.mesh.control.v1.ListScopeCordonsRequest
+	(*ListScopeCordonsResponse)(nil), // 24: omnirelay.mesh.control.v1.ListScopeCordonsResponse
+	(*ExplainScopeRequest)(nil),      // 25: omnirelay.mesh.control.v1.ExplainScopeRequest
+	(*ExplainScopeResponse)(nil),     // 26: omnirelay.mesh.control.v1.ExplainScopeResponse
+	(*Candidate)(nil),                // 27: omnirelay.mesh.control.v1.Candidate
+	nil,                              // 28: omnirelay.mesh.control.v1.Process.LabelsEntry
+	(*durationpb.Duration)(nil),      // 29: google.protobuf.Duration
+	(*Assignment)(nil),               // 30: omnirelay.mesh.control.v1.Assignment
+	(*ScopeCordon)(nil),              // 31: omnirelay.mesh.control.v1.ScopeCordon
+	(*timestamppb.Timestamp)(nil),    // 32: google.protobuf.Timestamp
+	(*LeadershipToken)(nil),          // 33: omnirelay.mesh.control.v1.LeadershipToken
+	(*AuditRecord)(nil),              // 34: omnirelay.mesh.control.v1.AuditRecord
 }
 var file_leadership_placement_proto_depIdxs = []int32{
 	1,  // 0: omnirelay.mesh.control.v1.AssignRequest.placements:type_name -> omnirelay.mesh.control.v1.Placement
-	23, // 1: omnirelay.mesh.control.v1.AssignRequest.within:type_name -> google.protobuf.Duration
-	24, // 2: omnirelay.mesh.control.v1.ListAssignmentsResponse.assignments:type_name -> omnirelay.mesh.control.v1.Assignment
+	29, // 1: omnirelay.mesh.control.v1.AssignRequest.within:type_name -> google.protobuf.Duration
+	30, // 2: omnirelay.mesh.control.v1.ListAssignmentsResponse.assignments:type_name -> omnirelay.mesh.control.v1.Assignment
 	7,  // 3: omnirelay.mesh.control.v1.ListProcessesResponse.processes:type_name -> omnirelay.mesh.control.v1.Process
-	22, // 4: omnirelay.mesh.control.v1.Process.labels:type_name -> omnirelay.mesh.control.v1.Process.LabelsEntry
-	23, // 5: omnirelay.mesh.control.v1.CordonProcessRequest.within:type_name -> google.protobuf.Duration
-	23, // 6: omnirelay.mesh.control.v1.DrainZoneRequest.within:type_name -> google.protobuf.Duration
+	28, // 4: omnirelay.mesh.control.v1.Process.labels:type_name -> omnirelay.mesh.control.v1.Process.LabelsEntry
+	29, // 5: omnirelay.mesh.control.v1.CordonProcessRequest.within:type_name -> google.protobuf.Duration
+	29, // 6: omnirelay.mesh.control.v1.DrainZoneRequest.within:type_name -> google.protobuf.Duration
 	18, // 7: omnirelay.mesh.control.v1.ListZonesResponse.zones:type_name -> omnirelay.mesh.control.v1.Zone
-	25, // 8: omnirelay.mesh.control.v1.ExplainScopeRequest.at:type_name -> google.protobuf.Timestamp
-	26, // 9: omnirelay.mesh.control.v1.ExplainScopeResponse.leader:type_name -> omnirelay.mesh.control.v1.LeadershipToken
-	27, // 10: omnirelay.mesh.control.v1.ExplainScopeResponse.previous:type_name -> omnirelay.mesh.control.v1.AuditRecord
-	23, // 11: omnirelay.mesh.control.v1.ExplainScopeResponse.vacant_for:type_name -> google.protobuf.Duration
-	21, // 12: omnirelay.mesh.control.v1.ExplainScopeResponse.candidates:type_name -> omnirelay.mesh.control.v1.Candidate
-	0,  // 13: omnirelay.mesh.control.v1.LeadershipPlacementService.Assign:input_type -> omnirelay.mesh.control.v1.AssignRequest
-	3,  // 14: omnirelay.mesh.control.v1.LeadershipPlacementService.ListAssignments:input_type -> omnirelay.mesh.control.v1.ListAssignmentsRequest
-	5,  // 15: omnirelay.mesh.control.v1.LeadershipPlacementService.ListProcesses:input_type -> omnirelay.mesh.control.v1.ListProcessesRequest
-	8,  // 16: omnirelay.mesh.control.v1.LeadershipPlacementService.CordonProcess:input_type -> omnirelay.mesh.control.v1.CordonProcessRequest
-	10, // 17: omnirelay.mesh.control.v1.LeadershipPlacementService.UncordonProcess:input_type -> omnirelay.mesh.control.v1.UncordonProcessRequest
-	12, // 18: omnirelay.mesh.control.v1.LeadershipPlacementService.DrainZone:input_type -> omnirelay.mesh.control.v1.DrainZoneRequest
-	14, // 19: omnirelay.mesh.control.v1.LeadershipPlacementService.UndrainZone:input_type -> omnirelay.mesh.control.v1.UndrainZoneRequest
-	16, // 20: omnirelay.mesh.control.v1.LeadershipPlacementService.ListZones:input_type -> omnirelay.mesh.control.v1.ListZonesRequest
-	19, // 21: omnirelay.mesh.control.v1.LeadershipPlacementService.ExplainScope:input_type -> omnirelay.mesh.control.v1.ExplainScopeRequest
-	2,  // 22: omnirelay.mesh.control.v1.LeadershipPlacementService.Assign:output_type -> omnirelay.mesh.control.v1.AssignResponse
-	4,  // 23: omnirelay.mesh.control.v1.LeadershipPlacementService.ListAssignments:output_type -> omnirelay.mesh.control.v1.ListAssignmentsResponse
-	6,  // 24: omnirelay.mesh.control.v1.LeadershipPlacementService.ListProcesses:output_type -> omnirelay.mesh.control.v1.ListProcessesResponse
-	9,  // 25: omnirelay.mesh.control.v1.LeadershipPlacementService.CordonProcess:output_type -> omnirelay.mesh.control.v1.CordonProcessResponse
-	11, // 26: omnirelay.mesh.control.v1.LeadershipPlacementService.UncordonProcess:output_type -> omnirelay.mesh.control.v1.UncordonProcessResponse
-	13, // 27: omnirelay.mesh.control.v1.LeadershipPlacementService.DrainZone:output_type -> omnirelay.mesh.control.v1.DrainZoneResponse
-	15, // 28: omnirelay.mesh.control.v1.LeadershipPlacementService.UndrainZone:output_type -> omnirelay.mesh.control.v1.UndrainZoneResponse
-	17, // 29: omnirelay.mesh.control.v1.LeadershipPlacementService.ListZones:output_type -> omnirelay.mesh.control.v1.ListZonesResponse
-	20, // 30: omnirelay.mesh.control.v1.LeadershipPlacementService.ExplainScope:output_type -> omnirelay.mesh.control.v1.ExplainScopeResponse
-	22, // [22:31] is the sub-list for method output_type
-	13, // [13:22] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	29, // 8: omnirelay.mesh.control.v1.CordonScopesRequest.within:type_name -> google.protobuf.Duration
+	31, // 9: omnirelay.mesh.control.v1.ListScopeCordonsResponse.cordons:type_name -> omnirelay.mesh.control.v1.ScopeCordon
+	32, // 10: omnirelay.mesh.control.v1.ExplainScopeRequest.at:type_name -> google.protobuf.Timestamp
+	33, // 11: omnirelay.mesh.control.v1.ExplainScopeResponse.leader:type_name -> omnirelay.mesh.control.v1.LeadershipToken
+	34, // 12: omnirelay.mesh.control.v1.ExplainScopeResponse.previous:type_name -> omnirelay.mesh.control.v1.AuditRecord
+	29, // 13: omnirelay.mesh.control.v1.ExplainScopeResponse.vacant_for:type_name -> google.protobuf.Duration
+	27, // 14: omnirelay.mesh.control.v1.ExplainScopeResponse.candidates:type_name -> omnirelay.mesh.control.v1.Candidate
+	0,  // 15: omnirelay.mesh.control.v1.LeadershipPlacementService.Assign:input_type -> omnirelay.mesh.control.v1.AssignRequest
+	3,  // 16: omnirelay.mesh.control.v1.LeadershipPlacementService.ListAssignments:input_type -> omnirelay.mesh.control.v1.ListAssignmentsRequest
+	5,  // 17: omnirelay.mesh.control.v1.LeadershipPlacementService.ListProcesses:input_type -> omnirelay.mesh.control.v1.ListProcessesRequest
+	8,  // 18: omnirelay.mesh.control.v1.LeadershipPlacementService.CordonProcess:input_type -> omnirelay.mesh.control.v1.CordonProcessRequest
+	10, // 19: omnirelay.mesh.control.v1.LeadershipPlacementService.UncordonProcess:input_type -> omnirelay.mesh.control.v1.UncordonProcessRequest
+	12, // 20: omnirelay.mesh.control.v1.LeadershipPlacementService.DrainZone:input_type -> omnirelay.mesh.control.v1.DrainZoneRequest
+	14, // 21: omnirelay.mesh.control.v1.LeadershipPlacementService.UndrainZone:input_type -> omnirelay.mesh.control.v1.UndrainZoneRequest
+	16, // 22: omnirelay.mesh.control.v1.LeadershipPlacementService.ListZones:input_type -> omnirelay.mesh.control.v1.ListZonesRequest
+	19, // 23: omnirelay.mesh.control.v1.LeadershipPlacementService.CordonScopes:input_type -> omnirelay.mesh.control.v1.CordonScopesRequest
+	21, // 24: omnirelay.mesh.control.v1.LeadershipPlacementService.UncordonScopes:input_type -> omnirelay.mesh.control.v1.UncordonScopesRequest
+	23, // 25: omnirelay.mesh.control.v1.LeadershipPlacementService.ListScopeCordons:input_type -> omnirelay.mesh.control.v1.ListScopeCordonsRequest
+	25, // 26: omnirelay.mesh.control.v1.LeadershipPlacementService.ExplainScope:input_type -> omnirelay.mesh.control.v1.ExplainScopeRequest
+	2,  // 27: omnirelay.mesh.control.v1.LeadershipPlacementService.Assign:output_type -> omnirelay.mesh.control.v1.AssignResponse
+	4,  // 28: omnirelay.mesh.control.v1.LeadershipPlacementService.ListAssignments:output_type -> omnirelay.mesh.control.v1.ListAssignmentsResponse
+	6,  // 29: omnirelay.mesh.control.v1.LeadershipPlacementService.ListProcesses:output_type -> omnirelay.mesh.control.v1.ListProcessesResponse
+	9,  // 30: omnirelay.mesh.control.v1.LeadershipPlacementService.CordonProcess:output_type -> omnirelay.mesh.control.v1.CordonProcessResponse
+	11, // 31: omnirelay.mesh.control.v1.LeadershipPlacementService.UncordonProcess:output_type -> omnirelay.mesh.control.v1.UncordonProcessResponse
+	13, // 32: omnirelay.mesh.control.v1.LeadershipPlacementService.DrainZone:output_type -> omnirelay.mesh.control.v1.DrainZoneResponse
+	15, // 33: omnirelay.mesh.control.v1.LeadershipPlacementService.UndrainZone:output_type -> omnirelay.mesh.control.v1.UndrainZoneResponse
+	17, // 34: omnirelay.mesh.control.v1.LeadershipPlacementService.ListZones:output_type -> omnirelay.mesh.control.v1.ListZonesResponse
+	20, // 35: omnirelay.mesh.control.v1.LeadershipPlacementService.CordonScopes:output_type -> omnirelay.mesh.control.v1.CordonScopesResponse
+	22, // 36: omnirelay.mesh.control.v1.LeadershipPlacementService.UncordonScopes:output_type -> omnirelay.mesh.control.v1.UncordonScopesResponse
+	24, // 37: omnirelay.mesh.control.v1.LeadershipPlacementService.ListScopeCordons:output_type -> omnirelay.mesh.control.v1.ListScopeCordonsResponse
+	26, // 38: omnirelay.mesh.control.v1.LeadershipPlacementService.ExplainScope:output_type -> omnirelay.mesh.control.v1.ExplainScopeResponse
+	27, // [27:39] is the sub-list for method output_type
+	15, // [15:27] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_leadership_placement_proto_init() }
@@ -1992,7 +2403,7 @@ func file_leadership_placement_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_leadership_placement_proto_rawDesc), len(file_leadership_placement_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   23,
+			NumMessages:   29,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

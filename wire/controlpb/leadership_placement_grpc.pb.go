@@ -21,15 +21,18 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	LeadershipPlacementService_Assign_FullMethodName          = "/omnirelay.mesh.control.v1.LeadershipPlacementService/Assign"
-	LeadershipPlacementService_ListAssignments_FullMethodName = "/omnirelay.mesh.control.v1.LeadershipPlacementService/ListAssignments"
-	LeadershipPlacementService_ListProcesses_FullMethodName   = "/omnirelay.mesh.control.v1.LeadershipPlacementService/ListProcesses"
-	LeadershipPlacementService_CordonProcess_FullMethodName   = "/omnirelay.mesh.control.v1.LeadershipPlacementService/CordonProcess"
-	LeadershipPlacementService_UncordonProcess_FullMethodName = "/omnirelay.mesh.control.v1.LeadershipPlacementService/UncordonProcess"
-	LeadershipPlacementService_DrainZone_FullMethodName       = "/omnirelay.mesh.control.v1.LeadershipPlacementService/DrainZone"
-	LeadershipPlacementService_UndrainZone_FullMethodName     = "/omnirelay.mesh.control.v1.LeadershipPlacementService/UndrainZone"
-	LeadershipPlacementService_ListZones_FullMethodName       = "/omnirelay.mesh.control.v1.LeadershipPlacementService/ListZones"
-	LeadershipPlacementService_ExplainScope_FullMethodName    = "/omnirelay.mesh.control.v1.LeadershipPlacementService/ExplainScope"
+	LeadershipPlacementService_Assign_FullMethodName           = "/omnirelay.mesh.control.v1.LeadershipPlacementService/Assign"
+	LeadershipPlacementService_ListAssignments_FullMethodName  = "/omnirelay.mesh.control.v1.LeadershipPlacementService/ListAssignments"
+	LeadershipPlacementService_ListProcesses_FullMethodName    = "/omnirelay.mesh.control.v1.LeadershipPlacementService/ListProcesses"
+	LeadershipPlacementService_CordonProcess_FullMethodName    = "/omnirelay.mesh.control.v1.LeadershipPlacementService/CordonProcess"
+	LeadershipPlacementService_UncordonProcess_FullMethodName  = "/omnirelay.mesh.control.v1.LeadershipPlacementService/UncordonProcess"
+	LeadershipPlacementService_DrainZone_FullMethodName        = "/omnirelay.mesh.control.v1.LeadershipPlacementService/DrainZone"
+	LeadershipPlacementService_UndrainZone_FullMethodName      = "/omnirelay.mesh.control.v1.LeadershipPlacementService/UndrainZone"
+	LeadershipPlacementService_ListZones_FullMethodName        = "/omnirelay.mesh.control.v1.LeadershipPlacementService/ListZones"
+	LeadershipPlacementService_CordonScopes_FullMethodName     = "/omnirelay.mesh.control.v1.LeadershipPlacementService/CordonScopes"
+	LeadershipPlacementService_UncordonScopes_FullMethodName   = "/omnirelay.mesh.control.v1.LeadershipPlacementService/UncordonScopes"
+	LeadershipPlacementService_ListScopeCordons_FullMethodName = "/omnirelay.mesh.control.v1.LeadershipPlacementService/ListScopeCordons"
+	LeadershipPlacementService_ExplainScope_FullMethodName     = "/omnirelay.mesh.control.v1.LeadershipPlacementService/ExplainScope"
 )
 
 // LeadershipPlacementServiceClient is the client API for LeadershipPlacementService service.
@@ -61,6 +64,14 @@ type LeadershipPlacementServiceClient interface {
 	UndrainZone(ctx context.Context, in *UndrainZoneRequest, opts ...grpc.CallOption) (*UndrainZoneResponse, error)
 	// ListZones lists the zones that have a live process or are drained. It is not paged.
 	ListZones(ctx context.Context, in *ListZonesRequest, opts ...grpc.CallOption) (*ListZonesResponse, error)
+	// CordonScopes keeps scopes without a leader. It asks their leaders to release them, and does not wait for that. Each
+	// scope must be declared or have a job history. A cordon lasts until it is lifted, even if its scope is retired. The
+	// call needs protocol 6.
+	CordonScopes(ctx context.Context, in *CordonScopesRequest, opts ...grpc.CallOption) (*CordonScopesResponse, error)
+	// UncordonScopes allows elections for cordoned scopes again.
+	UncordonScopes(ctx context.Context, in *UncordonScopesRequest, opts ...grpc.CallOption) (*UncordonScopesResponse, error)
+	// ListScopeCordons lists the cordons of scopes. It is not paged.
+	ListScopeCordons(ctx context.Context, in *ListScopeCordonsRequest, opts ...grpc.CallOption) (*ListScopeCordonsResponse, error)
 	// ExplainScope says who leads a scope, or led it at an earlier time, and why.
 	ExplainScope(ctx context.Context, in *ExplainScopeRequest, opts ...grpc.CallOption) (*ExplainScopeResponse, error)
 }
@@ -153,6 +164,36 @@ func (c *leadershipPlacementServiceClient) ListZones(ctx context.Context, in *Li
 	return out, nil
 }
 
+func (c *leadershipPlacementServiceClient) CordonScopes(ctx context.Context, in *CordonScopesRequest, opts ...grpc.CallOption) (*CordonScopesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CordonScopesResponse)
+	err := c.cc.Invoke(ctx, LeadershipPlacementService_CordonScopes_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *leadershipPlacementServiceClient) UncordonScopes(ctx context.Context, in *UncordonScopesRequest, opts ...grpc.CallOption) (*UncordonScopesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(UncordonScopesResponse)
+	err := c.cc.Invoke(ctx, LeadershipPlacementService_UncordonScopes_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *leadershipPlacementServiceClient) ListScopeCordons(ctx context.Context, in *ListScopeCordonsRequest, opts ...grpc.CallOption) (*ListScopeCordonsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListScopeCordonsResponse)
+	err := c.cc.Invoke(ctx, LeadershipPlacementService_ListScopeCordons_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *leadershipPlacementServiceClient) ExplainScope(ctx context.Context, in *ExplainScopeRequest, opts ...grpc.CallOption) (*ExplainScopeResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ExplainScopeResponse)
@@ -192,6 +233,14 @@ type LeadershipPlacementServiceServer interface {
 	UndrainZone(context.Context, *UndrainZoneRequest) (*UndrainZoneResponse, error)
 	// ListZones lists the zones that have a live process or are drained. It is not paged.
 	ListZones(context.Context, *ListZonesRequest) (*ListZonesResponse, error)
+	// CordonScopes keeps scopes without a leader. It asks their leaders to release them, and does not wait for that. Each
+	// scope must be declared or have a job history. A cordon lasts until it is lifted, even if its scope is retired. The
+	// call needs protocol 6.
+	CordonScopes(context.Context, *CordonScopesRequest) (*CordonScopesResponse, error)
+	// UncordonScopes allows elections for cordoned scopes again.
+	UncordonScopes(context.Context, *UncordonScopesRequest) (*UncordonScopesResponse, error)
+	// ListScopeCordons lists the cordons of scopes. It is not paged.
+	ListScopeCordons(context.Context, *ListScopeCordonsRequest) (*ListScopeCordonsResponse, error)
 	// ExplainScope says who leads a scope, or led it at an earlier time, and why.
 	ExplainScope(context.Context, *ExplainScopeRequest) (*ExplainScopeResponse, error)
 	mustEmbedUnimplementedLeadershipPlacementServiceServer()
@@ -227,6 +276,15 @@ func (UnimplementedLeadershipPlacementServiceServer) UndrainZone(context.Context
 }
 func (UnimplementedLeadershipPlacementServiceServer) ListZones(context.Context, *ListZonesRequest) (*ListZonesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListZones not implemented")
+}
+func (UnimplementedLeadershipPlacementServiceServer) CordonScopes(context.Context, *CordonScopesRequest) (*CordonScopesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CordonScopes not implemented")
+}
+func (UnimplementedLeadershipPlacementServiceServer) UncordonScopes(context.Context, *UncordonScopesRequest) (*UncordonScopesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method UncordonScopes not implemented")
+}
+func (UnimplementedLeadershipPlacementServiceServer) ListScopeCordons(context.Context, *ListScopeCordonsRequest) (*ListScopeCordonsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListScopeCordons not implemented")
 }
 func (UnimplementedLeadershipPlacementServiceServer) ExplainScope(context.Context, *ExplainScopeRequest) (*ExplainScopeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ExplainScope not implemented")
@@ -397,6 +455,60 @@ func _LeadershipPlacementService_ListZones_Handler(srv interface{}, ctx context.
 	return interceptor(ctx, in, info, handler)
 }
 
+func _LeadershipPlacementService_CordonScopes_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CordonScopesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LeadershipPlacementServiceServer).CordonScopes(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: LeadershipPlacementService_CordonScopes_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LeadershipPlacementServiceServer).CordonScopes(ctx, req.(*CordonScopesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _LeadershipPlacementService_UncordonScopes_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(UncordonScopesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LeadershipPlacementServiceServer).UncordonScopes(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: LeadershipPlacementService_UncordonScopes_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LeadershipPlacementServiceServer).UncordonScopes(ctx, req.(*UncordonScopesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _LeadershipPlacementService_ListScopeCordons_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListScopeCordonsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LeadershipPlacementServiceServer).ListScopeCordons(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: LeadershipPlacementService_ListScopeCordons_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LeadershipPlacementServiceServer).ListScopeCordons(ctx, req.(*ListScopeCordonsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _LeadershipPlacementService_ExplainScope_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ExplainScopeRequest)
 	if err := dec(in); err != nil {
@@ -453,6 +565,18 @@ var LeadershipPlacementService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ListZones",
 			Handler:    _LeadershipPlacementService_ListZones_Handler,
+		},
+		{
+			MethodName: "CordonScopes",
+			Handler:    _LeadershipPlacementService_CordonScopes_Handler,
+		},
+		{
+			MethodName: "UncordonScopes",
+			Handler:    _LeadershipPlacementService_UncordonScopes_Handler,
+		},
+		{
+			MethodName: "ListScopeCordons",
+			Handler:    _LeadershipPlacementService_ListScopeCordons_Handler,
 		},
 		{
 			MethodName: "ExplainScope",

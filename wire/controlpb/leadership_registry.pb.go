@@ -394,14 +394,20 @@ type Scope struct {
 	// Why the scope has no leader. Absent if it has one.
 	Vacancy *Vacancy `protobuf:"bytes,9,opt,name=vacancy,proto3" json:"vacancy,omitempty"`
 	// True if having no leader is normal: a candidacy declared the scope, its last leader released it in order, and no
-	// session campaigns for it. An idle scope is removed after an hour at the latest, unless it is assigned.
+	// session campaigns for it. An idle scope is removed after an hour at the latest, unless it is assigned. A
+	// cordoned scope without a leader counts as idle, and is not removed.
 	Idle bool `protobuf:"varint,10,opt,name=idle,proto3" json:"idle,omitempty"`
 	// The zones in which the scope should be led. Absent if it has no preference.
 	Zones *ZonePreference `protobuf:"bytes,11,opt,name=zones,proto3" json:"zones,omitempty"`
 	// Where a coordinator has placed the scope. Absent if none has.
 	Assignment *Assignment `protobuf:"bytes,12,opt,name=assignment,proto3" json:"assignment,omitempty"`
 	// Present if a node's own member leads the scope while an application campaigns for it.
-	LedByNode     *NodeLeadership `protobuf:"bytes,13,opt,name=led_by_node,json=ledByNode,proto3" json:"led_by_node,omitempty"`
+	LedByNode *NodeLeadership `protobuf:"bytes,13,opt,name=led_by_node,json=ledByNode,proto3" json:"led_by_node,omitempty"`
+	// Present if an operator has cordoned the scope.
+	Cordon *ScopeCordon `protobuf:"bytes,14,opt,name=cordon,proto3" json:"cordon,omitempty"`
+	// True if an operator has transferred the scope, or is doing so. The rebalancer then leaves the scope alone, and a
+	// coordinator should too.
+	Held          bool `protobuf:"varint,15,opt,name=held,proto3" json:"held,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -527,6 +533,93 @@ func (x *Scope) GetLedByNode() *NodeLeadership {
 	return nil
 }
 
+func (x *Scope) GetCordon() *ScopeCordon {
+	if x != nil {
+		return x.Cordon
+	}
+	return nil
+}
+
+func (x *Scope) GetHeld() bool {
+	if x != nil {
+		return x.Held
+	}
+	return false
+}
+
+// ScopeCordon keeps a scope without a leader.
+type ScopeCordon struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id of the scope, which may not be declared at present.
+	Scope string `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
+	// The identity of the operator who cordoned it.
+	Actor string `protobuf:"bytes,2,opt,name=actor,proto3" json:"actor,omitempty"`
+	// The reason that the operator gave, if any.
+	Why string `protobuf:"bytes,3,opt,name=why,proto3" json:"why,omitempty"`
+	// The time at which it was cordoned.
+	Since         *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=since,proto3" json:"since,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ScopeCordon) Reset() {
+	*x = ScopeCordon{}
+	mi := &file_leadership_registry_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ScopeCordon) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ScopeCordon) ProtoMessage() {}
+
+func (x *ScopeCordon) ProtoReflect() protoreflect.Message {
+	mi := &file_leadership_registry_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ScopeCordon.ProtoReflect.Descriptor instead.
+func (*ScopeCordon) Descriptor() ([]byte, []int) {
+	return file_leadership_registry_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ScopeCordon) GetScope() string {
+	if x != nil {
+		return x.Scope
+	}
+	return ""
+}
+
+func (x *ScopeCordon) GetActor() string {
+	if x != nil {
+		return x.Actor
+	}
+	return ""
+}
+
+func (x *ScopeCordon) GetWhy() string {
+	if x != nil {
+		return x.Why
+	}
+	return ""
+}
+
+func (x *ScopeCordon) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
 // ZonePreference says in which zones a scope should be led. A process is in the zone that a label of its session names.
 type ZonePreference struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -534,8 +627,8 @@ type ZonePreference struct {
 	Label string `protobuf:"bytes,1,opt,name=label,proto3" json:"label,omitempty"`
 	// The preferred zones, best first. Processes in other zones come after all of them.
 	Order []string `protobuf:"bytes,2,rep,name=order,proto3" json:"order,omitempty"`
-	// If true, the scopes of one kind and namespace are spread evenly over the zones in order, or over all zones if order
-	// is empty.
+	// If true, the scopes of one family are spread evenly over the zones in order, or over all zones if order is empty. A
+	// family has one kind and one namespace label or, without that label, the same id up to the last slash.
 	Spread bool `protobuf:"varint,3,opt,name=spread,proto3" json:"spread,omitempty"`
 	// How long a recovered zone must be stable before leaders return to it. The default is 30 s.
 	StableFor     *durationpb.Duration `protobuf:"bytes,4,opt,name=stable_for,json=stableFor,proto3" json:"stable_for,omitempty"`
@@ -545,7 +638,7 @@ type ZonePreference struct {
 
 func (x *ZonePreference) Reset() {
 	*x = ZonePreference{}
-	mi := &file_leadership_registry_proto_msgTypes[5]
+	mi := &file_leadership_registry_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -557,7 +650,7 @@ func (x *ZonePreference) String() string {
 func (*ZonePreference) ProtoMessage() {}
 
 func (x *ZonePreference) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[5]
+	mi := &file_leadership_registry_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -570,7 +663,7 @@ func (x *ZonePreference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ZonePreference.ProtoReflect.Descriptor instead.
 func (*ZonePreference) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{5}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ZonePreference) GetLabel() string {
@@ -635,7 +728,7 @@ type Assignment struct {
 
 func (x *Assignment) Reset() {
 	*x = Assignment{}
-	mi := &file_leadership_registry_proto_msgTypes[6]
+	mi := &file_leadership_registry_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -647,7 +740,7 @@ func (x *Assignment) String() string {
 func (*Assignment) ProtoMessage() {}
 
 func (x *Assignment) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[6]
+	mi := &file_leadership_registry_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -660,7 +753,7 @@ func (x *Assignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignment.ProtoReflect.Descriptor instead.
 func (*Assignment) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{6}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Assignment) GetScope() string {
@@ -765,7 +858,7 @@ type NodeLeadership struct {
 
 func (x *NodeLeadership) Reset() {
 	*x = NodeLeadership{}
-	mi := &file_leadership_registry_proto_msgTypes[7]
+	mi := &file_leadership_registry_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -777,7 +870,7 @@ func (x *NodeLeadership) String() string {
 func (*NodeLeadership) ProtoMessage() {}
 
 func (x *NodeLeadership) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[7]
+	mi := &file_leadership_registry_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -790,7 +883,7 @@ func (x *NodeLeadership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeLeadership.ProtoReflect.Descriptor instead.
 func (*NodeLeadership) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{7}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *NodeLeadership) GetScope() string {
@@ -826,9 +919,9 @@ type Vacancy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The time since which the scope has had no leader.
 	Since *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=since,proto3" json:"since,omitempty"`
-	// Either nobody-stands (there is no candidate), forming (elections are waiting for the first members), or the reason
-	// why member_id cannot be elected: full (it leads the maximum number of scopes), rests (it is backing off),
-	// cordoned, dead, left or unsupported.
+	// Either nobody-stands (there is no candidate), forming (elections are waiting for the first members), scope-cordoned,
+	// or the reason why member_id cannot be elected: full (it leads the maximum number of scopes), rests (it is backing
+	// off), cordoned, dead, left or unsupported.
 	Reason string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
 	// A candidate that cannot be elected, if there is one.
 	MemberId string `protobuf:"bytes,3,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
@@ -845,7 +938,7 @@ type Vacancy struct {
 
 func (x *Vacancy) Reset() {
 	*x = Vacancy{}
-	mi := &file_leadership_registry_proto_msgTypes[8]
+	mi := &file_leadership_registry_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -857,7 +950,7 @@ func (x *Vacancy) String() string {
 func (*Vacancy) ProtoMessage() {}
 
 func (x *Vacancy) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[8]
+	mi := &file_leadership_registry_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -870,7 +963,7 @@ func (x *Vacancy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Vacancy.ProtoReflect.Descriptor instead.
 func (*Vacancy) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{8}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Vacancy) GetSince() *timestamppb.Timestamp {
@@ -932,7 +1025,7 @@ type ListSessionsRequest struct {
 
 func (x *ListSessionsRequest) Reset() {
 	*x = ListSessionsRequest{}
-	mi := &file_leadership_registry_proto_msgTypes[9]
+	mi := &file_leadership_registry_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -944,7 +1037,7 @@ func (x *ListSessionsRequest) String() string {
 func (*ListSessionsRequest) ProtoMessage() {}
 
 func (x *ListSessionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[9]
+	mi := &file_leadership_registry_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -957,7 +1050,7 @@ func (x *ListSessionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSessionsRequest.ProtoReflect.Descriptor instead.
 func (*ListSessionsRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{9}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ListSessionsRequest) GetMemberId() string {
@@ -1004,7 +1097,7 @@ type ListSessionsResponse struct {
 
 func (x *ListSessionsResponse) Reset() {
 	*x = ListSessionsResponse{}
-	mi := &file_leadership_registry_proto_msgTypes[10]
+	mi := &file_leadership_registry_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1016,7 +1109,7 @@ func (x *ListSessionsResponse) String() string {
 func (*ListSessionsResponse) ProtoMessage() {}
 
 func (x *ListSessionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[10]
+	mi := &file_leadership_registry_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1029,7 +1122,7 @@ func (x *ListSessionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSessionsResponse.ProtoReflect.Descriptor instead.
 func (*ListSessionsResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{10}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ListSessionsResponse) GetRevision() uint64 {
@@ -1089,7 +1182,7 @@ type Session struct {
 
 func (x *Session) Reset() {
 	*x = Session{}
-	mi := &file_leadership_registry_proto_msgTypes[11]
+	mi := &file_leadership_registry_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1101,7 +1194,7 @@ func (x *Session) String() string {
 func (*Session) ProtoMessage() {}
 
 func (x *Session) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[11]
+	mi := &file_leadership_registry_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1114,7 +1207,7 @@ func (x *Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Session.ProtoReflect.Descriptor instead.
 func (*Session) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{11}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Session) GetId() uint64 {
@@ -1218,7 +1311,7 @@ type ReadAuditRequest struct {
 
 func (x *ReadAuditRequest) Reset() {
 	*x = ReadAuditRequest{}
-	mi := &file_leadership_registry_proto_msgTypes[12]
+	mi := &file_leadership_registry_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1230,7 +1323,7 @@ func (x *ReadAuditRequest) String() string {
 func (*ReadAuditRequest) ProtoMessage() {}
 
 func (x *ReadAuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[12]
+	mi := &file_leadership_registry_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1243,7 +1336,7 @@ func (x *ReadAuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadAuditRequest.ProtoReflect.Descriptor instead.
 func (*ReadAuditRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{12}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ReadAuditRequest) GetScope() string {
@@ -1334,7 +1427,7 @@ type ReadAuditResponse struct {
 
 func (x *ReadAuditResponse) Reset() {
 	*x = ReadAuditResponse{}
-	mi := &file_leadership_registry_proto_msgTypes[13]
+	mi := &file_leadership_registry_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1346,7 +1439,7 @@ func (x *ReadAuditResponse) String() string {
 func (*ReadAuditResponse) ProtoMessage() {}
 
 func (x *ReadAuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[13]
+	mi := &file_leadership_registry_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1359,7 +1452,7 @@ func (x *ReadAuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadAuditResponse.ProtoReflect.Descriptor instead.
 func (*ReadAuditResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{13}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ReadAuditResponse) GetRecords() []*AuditRecord {
@@ -1409,7 +1502,7 @@ type AuditTrail struct {
 
 func (x *AuditTrail) Reset() {
 	*x = AuditTrail{}
-	mi := &file_leadership_registry_proto_msgTypes[14]
+	mi := &file_leadership_registry_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1421,7 +1514,7 @@ func (x *AuditTrail) String() string {
 func (*AuditTrail) ProtoMessage() {}
 
 func (x *AuditTrail) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[14]
+	mi := &file_leadership_registry_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1434,7 +1527,7 @@ func (x *AuditTrail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditTrail.ProtoReflect.Descriptor instead.
 func (*AuditTrail) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{14}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *AuditTrail) GetFirstSeq() uint64 {
@@ -1485,7 +1578,7 @@ type AuditGap struct {
 
 func (x *AuditGap) Reset() {
 	*x = AuditGap{}
-	mi := &file_leadership_registry_proto_msgTypes[15]
+	mi := &file_leadership_registry_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1497,7 +1590,7 @@ func (x *AuditGap) String() string {
 func (*AuditGap) ProtoMessage() {}
 
 func (x *AuditGap) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[15]
+	mi := &file_leadership_registry_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1510,7 +1603,7 @@ func (x *AuditGap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditGap.ProtoReflect.Descriptor instead.
 func (*AuditGap) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{15}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *AuditGap) GetFirstSeq() uint64 {
@@ -1590,7 +1683,7 @@ type AuditRecord struct {
 
 func (x *AuditRecord) Reset() {
 	*x = AuditRecord{}
-	mi := &file_leadership_registry_proto_msgTypes[16]
+	mi := &file_leadership_registry_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1602,7 +1695,7 @@ func (x *AuditRecord) String() string {
 func (*AuditRecord) ProtoMessage() {}
 
 func (x *AuditRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[16]
+	mi := &file_leadership_registry_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1615,7 +1708,7 @@ func (x *AuditRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRecord.ProtoReflect.Descriptor instead.
 func (*AuditRecord) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{16}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *AuditRecord) GetSeq() uint64 {
@@ -1824,7 +1917,7 @@ type ScopeSpec struct {
 
 func (x *ScopeSpec) Reset() {
 	*x = ScopeSpec{}
-	mi := &file_leadership_registry_proto_msgTypes[17]
+	mi := &file_leadership_registry_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1836,7 +1929,7 @@ func (x *ScopeSpec) String() string {
 func (*ScopeSpec) ProtoMessage() {}
 
 func (x *ScopeSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[17]
+	mi := &file_leadership_registry_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1849,7 +1942,7 @@ func (x *ScopeSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScopeSpec.ProtoReflect.Descriptor instead.
 func (*ScopeSpec) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{17}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ScopeSpec) GetId() string {
@@ -1914,7 +2007,7 @@ type DeclareScopesRequest struct {
 
 func (x *DeclareScopesRequest) Reset() {
 	*x = DeclareScopesRequest{}
-	mi := &file_leadership_registry_proto_msgTypes[18]
+	mi := &file_leadership_registry_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1926,7 +2019,7 @@ func (x *DeclareScopesRequest) String() string {
 func (*DeclareScopesRequest) ProtoMessage() {}
 
 func (x *DeclareScopesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[18]
+	mi := &file_leadership_registry_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1939,7 +2032,7 @@ func (x *DeclareScopesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeclareScopesRequest.ProtoReflect.Descriptor instead.
 func (*DeclareScopesRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{18}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *DeclareScopesRequest) GetRequestId() string {
@@ -1994,7 +2087,7 @@ type DeclareScopesResponse struct {
 
 func (x *DeclareScopesResponse) Reset() {
 	*x = DeclareScopesResponse{}
-	mi := &file_leadership_registry_proto_msgTypes[19]
+	mi := &file_leadership_registry_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2006,7 +2099,7 @@ func (x *DeclareScopesResponse) String() string {
 func (*DeclareScopesResponse) ProtoMessage() {}
 
 func (x *DeclareScopesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[19]
+	mi := &file_leadership_registry_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2019,7 +2112,7 @@ func (x *DeclareScopesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeclareScopesResponse.ProtoReflect.Descriptor instead.
 func (*DeclareScopesResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{19}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *DeclareScopesResponse) GetRevision() uint64 {
@@ -2049,7 +2142,7 @@ type RetireScopesRequest struct {
 
 func (x *RetireScopesRequest) Reset() {
 	*x = RetireScopesRequest{}
-	mi := &file_leadership_registry_proto_msgTypes[20]
+	mi := &file_leadership_registry_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2061,7 +2154,7 @@ func (x *RetireScopesRequest) String() string {
 func (*RetireScopesRequest) ProtoMessage() {}
 
 func (x *RetireScopesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[20]
+	mi := &file_leadership_registry_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2074,7 +2167,7 @@ func (x *RetireScopesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireScopesRequest.ProtoReflect.Descriptor instead.
 func (*RetireScopesRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{20}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RetireScopesRequest) GetRequestId() string {
@@ -2129,7 +2222,7 @@ type RetireScopesResponse struct {
 
 func (x *RetireScopesResponse) Reset() {
 	*x = RetireScopesResponse{}
-	mi := &file_leadership_registry_proto_msgTypes[21]
+	mi := &file_leadership_registry_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2141,7 +2234,7 @@ func (x *RetireScopesResponse) String() string {
 func (*RetireScopesResponse) ProtoMessage() {}
 
 func (x *RetireScopesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[21]
+	mi := &file_leadership_registry_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2154,7 +2247,7 @@ func (x *RetireScopesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetireScopesResponse.ProtoReflect.Descriptor instead.
 func (*RetireScopesResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{21}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RetireScopesResponse) GetRevision() uint64 {
@@ -2192,7 +2285,7 @@ type TransferRequest struct {
 
 func (x *TransferRequest) Reset() {
 	*x = TransferRequest{}
-	mi := &file_leadership_registry_proto_msgTypes[22]
+	mi := &file_leadership_registry_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2204,7 +2297,7 @@ func (x *TransferRequest) String() string {
 func (*TransferRequest) ProtoMessage() {}
 
 func (x *TransferRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[22]
+	mi := &file_leadership_registry_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2217,7 +2310,7 @@ func (x *TransferRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferRequest.ProtoReflect.Descriptor instead.
 func (*TransferRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{22}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *TransferRequest) GetRequestId() string {
@@ -2293,7 +2386,7 @@ type TransferResponse struct {
 
 func (x *TransferResponse) Reset() {
 	*x = TransferResponse{}
-	mi := &file_leadership_registry_proto_msgTypes[23]
+	mi := &file_leadership_registry_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2305,7 +2398,7 @@ func (x *TransferResponse) String() string {
 func (*TransferResponse) ProtoMessage() {}
 
 func (x *TransferResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[23]
+	mi := &file_leadership_registry_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2318,7 +2411,7 @@ func (x *TransferResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferResponse.ProtoReflect.Descriptor instead.
 func (*TransferResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{23}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *TransferResponse) GetRevision() uint64 {
@@ -2346,7 +2439,7 @@ type CancelTransferRequest struct {
 
 func (x *CancelTransferRequest) Reset() {
 	*x = CancelTransferRequest{}
-	mi := &file_leadership_registry_proto_msgTypes[24]
+	mi := &file_leadership_registry_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2358,7 +2451,7 @@ func (x *CancelTransferRequest) String() string {
 func (*CancelTransferRequest) ProtoMessage() {}
 
 func (x *CancelTransferRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[24]
+	mi := &file_leadership_registry_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2371,7 +2464,7 @@ func (x *CancelTransferRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelTransferRequest.ProtoReflect.Descriptor instead.
 func (*CancelTransferRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{24}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CancelTransferRequest) GetRequestId() string {
@@ -2419,7 +2512,7 @@ type CancelTransferResponse struct {
 
 func (x *CancelTransferResponse) Reset() {
 	*x = CancelTransferResponse{}
-	mi := &file_leadership_registry_proto_msgTypes[25]
+	mi := &file_leadership_registry_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2431,7 +2524,7 @@ func (x *CancelTransferResponse) String() string {
 func (*CancelTransferResponse) ProtoMessage() {}
 
 func (x *CancelTransferResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[25]
+	mi := &file_leadership_registry_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2444,7 +2537,7 @@ func (x *CancelTransferResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelTransferResponse.ProtoReflect.Descriptor instead.
 func (*CancelTransferResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{25}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CancelTransferResponse) GetRevision() uint64 {
@@ -2475,7 +2568,7 @@ type RebalanceRequest struct {
 
 func (x *RebalanceRequest) Reset() {
 	*x = RebalanceRequest{}
-	mi := &file_leadership_registry_proto_msgTypes[26]
+	mi := &file_leadership_registry_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2487,7 +2580,7 @@ func (x *RebalanceRequest) String() string {
 func (*RebalanceRequest) ProtoMessage() {}
 
 func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[26]
+	mi := &file_leadership_registry_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2500,7 +2593,7 @@ func (x *RebalanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceRequest.ProtoReflect.Descriptor instead.
 func (*RebalanceRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{26}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RebalanceRequest) GetRequestId() string {
@@ -2559,7 +2652,7 @@ type RebalanceResponse struct {
 
 func (x *RebalanceResponse) Reset() {
 	*x = RebalanceResponse{}
-	mi := &file_leadership_registry_proto_msgTypes[27]
+	mi := &file_leadership_registry_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2571,7 +2664,7 @@ func (x *RebalanceResponse) String() string {
 func (*RebalanceResponse) ProtoMessage() {}
 
 func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[27]
+	mi := &file_leadership_registry_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2584,7 +2677,7 @@ func (x *RebalanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceResponse.ProtoReflect.Descriptor instead.
 func (*RebalanceResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{27}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *RebalanceResponse) GetRevision() uint64 {
@@ -2632,7 +2725,7 @@ type Move struct {
 
 func (x *Move) Reset() {
 	*x = Move{}
-	mi := &file_leadership_registry_proto_msgTypes[28]
+	mi := &file_leadership_registry_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2644,7 +2737,7 @@ func (x *Move) String() string {
 func (*Move) ProtoMessage() {}
 
 func (x *Move) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[28]
+	mi := &file_leadership_registry_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2657,7 +2750,7 @@ func (x *Move) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Move.ProtoReflect.Descriptor instead.
 func (*Move) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{28}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Move) GetScope() string {
@@ -2731,7 +2824,7 @@ type CordonRequest struct {
 
 func (x *CordonRequest) Reset() {
 	*x = CordonRequest{}
-	mi := &file_leadership_registry_proto_msgTypes[29]
+	mi := &file_leadership_registry_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2743,7 +2836,7 @@ func (x *CordonRequest) String() string {
 func (*CordonRequest) ProtoMessage() {}
 
 func (x *CordonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[29]
+	mi := &file_leadership_registry_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2756,7 +2849,7 @@ func (x *CordonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CordonRequest.ProtoReflect.Descriptor instead.
 func (*CordonRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{29}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CordonRequest) GetRequestId() string {
@@ -2818,7 +2911,7 @@ type CordonResponse struct {
 
 func (x *CordonResponse) Reset() {
 	*x = CordonResponse{}
-	mi := &file_leadership_registry_proto_msgTypes[30]
+	mi := &file_leadership_registry_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2830,7 +2923,7 @@ func (x *CordonResponse) String() string {
 func (*CordonResponse) ProtoMessage() {}
 
 func (x *CordonResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[30]
+	mi := &file_leadership_registry_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2843,7 +2936,7 @@ func (x *CordonResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CordonResponse.ProtoReflect.Descriptor instead.
 func (*CordonResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{30}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CordonResponse) GetRevision() uint64 {
@@ -2871,7 +2964,7 @@ type UncordonRequest struct {
 
 func (x *UncordonRequest) Reset() {
 	*x = UncordonRequest{}
-	mi := &file_leadership_registry_proto_msgTypes[31]
+	mi := &file_leadership_registry_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2883,7 +2976,7 @@ func (x *UncordonRequest) String() string {
 func (*UncordonRequest) ProtoMessage() {}
 
 func (x *UncordonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[31]
+	mi := &file_leadership_registry_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2896,7 +2989,7 @@ func (x *UncordonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UncordonRequest.ProtoReflect.Descriptor instead.
 func (*UncordonRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{31}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *UncordonRequest) GetRequestId() string {
@@ -2944,7 +3037,7 @@ type UncordonResponse struct {
 
 func (x *UncordonResponse) Reset() {
 	*x = UncordonResponse{}
-	mi := &file_leadership_registry_proto_msgTypes[32]
+	mi := &file_leadership_registry_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2956,7 +3049,7 @@ func (x *UncordonResponse) String() string {
 func (*UncordonResponse) ProtoMessage() {}
 
 func (x *UncordonResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_registry_proto_msgTypes[32]
+	mi := &file_leadership_registry_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2969,7 +3062,7 @@ func (x *UncordonResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UncordonResponse.ProtoReflect.Descriptor instead.
 func (*UncordonResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_registry_proto_rawDescGZIP(), []int{32}
+	return file_leadership_registry_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *UncordonResponse) GetRevision() uint64 {
@@ -3006,7 +3099,7 @@ const file_leadership_registry_proto_rawDesc = "" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x128\n" +
 	"\x06scopes\x18\x02 \x03(\v2 .omnirelay.mesh.control.v1.ScopeR\x06scopes\x12\x17\n" +
 	"\x04next\x18\x03 \x01(\tH\x00R\x04next\x88\x01\x01B\a\n" +
-	"\x05_next\"\xdf\x05\n" +
+	"\x05_next\"\xb3\x06\n" +
 	"\x05Scope\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12D\n" +
@@ -3023,10 +3116,17 @@ const file_leadership_registry_proto_rawDesc = "" +
 	"\n" +
 	"assignment\x18\f \x01(\v2%.omnirelay.mesh.control.v1.AssignmentR\n" +
 	"assignment\x12I\n" +
-	"\vled_by_node\x18\r \x01(\v2).omnirelay.mesh.control.v1.NodeLeadershipR\tledByNode\x1a9\n" +
+	"\vled_by_node\x18\r \x01(\v2).omnirelay.mesh.control.v1.NodeLeadershipR\tledByNode\x12>\n" +
+	"\x06cordon\x18\x0e \x01(\v2&.omnirelay.mesh.control.v1.ScopeCordonR\x06cordon\x12\x12\n" +
+	"\x04held\x18\x0f \x01(\bR\x04held\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8e\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"}\n" +
+	"\vScopeCordon\x12\x14\n" +
+	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x14\n" +
+	"\x05actor\x18\x02 \x01(\tR\x05actor\x12\x10\n" +
+	"\x03why\x18\x03 \x01(\tR\x03why\x120\n" +
+	"\x05since\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"\x8e\x01\n" +
 	"\x0eZonePreference\x12\x14\n" +
 	"\x05label\x18\x01 \x01(\tR\x05label\x12\x14\n" +
 	"\x05order\x18\x02 \x03(\tR\x05order\x12\x16\n" +
@@ -3286,7 +3386,7 @@ func file_leadership_registry_proto_rawDescGZIP() []byte {
 }
 
 var file_leadership_registry_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_leadership_registry_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
+var file_leadership_registry_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_leadership_registry_proto_goTypes = []any{
 	(Failover)(0),                  // 0: omnirelay.mesh.control.v1.Failover
 	(*ListLeadersRequest)(nil),     // 1: omnirelay.mesh.control.v1.ListLeadersRequest
@@ -3294,110 +3394,113 @@ var file_leadership_registry_proto_goTypes = []any{
 	(*ListScopesRequest)(nil),      // 3: omnirelay.mesh.control.v1.ListScopesRequest
 	(*ListScopesResponse)(nil),     // 4: omnirelay.mesh.control.v1.ListScopesResponse
 	(*Scope)(nil),                  // 5: omnirelay.mesh.control.v1.Scope
-	(*ZonePreference)(nil),         // 6: omnirelay.mesh.control.v1.ZonePreference
-	(*Assignment)(nil),             // 7: omnirelay.mesh.control.v1.Assignment
-	(*NodeLeadership)(nil),         // 8: omnirelay.mesh.control.v1.NodeLeadership
-	(*Vacancy)(nil),                // 9: omnirelay.mesh.control.v1.Vacancy
-	(*ListSessionsRequest)(nil),    // 10: omnirelay.mesh.control.v1.ListSessionsRequest
-	(*ListSessionsResponse)(nil),   // 11: omnirelay.mesh.control.v1.ListSessionsResponse
-	(*Session)(nil),                // 12: omnirelay.mesh.control.v1.Session
-	(*ReadAuditRequest)(nil),       // 13: omnirelay.mesh.control.v1.ReadAuditRequest
-	(*ReadAuditResponse)(nil),      // 14: omnirelay.mesh.control.v1.ReadAuditResponse
-	(*AuditTrail)(nil),             // 15: omnirelay.mesh.control.v1.AuditTrail
-	(*AuditGap)(nil),               // 16: omnirelay.mesh.control.v1.AuditGap
-	(*AuditRecord)(nil),            // 17: omnirelay.mesh.control.v1.AuditRecord
-	(*ScopeSpec)(nil),              // 18: omnirelay.mesh.control.v1.ScopeSpec
-	(*DeclareScopesRequest)(nil),   // 19: omnirelay.mesh.control.v1.DeclareScopesRequest
-	(*DeclareScopesResponse)(nil),  // 20: omnirelay.mesh.control.v1.DeclareScopesResponse
-	(*RetireScopesRequest)(nil),    // 21: omnirelay.mesh.control.v1.RetireScopesRequest
-	(*RetireScopesResponse)(nil),   // 22: omnirelay.mesh.control.v1.RetireScopesResponse
-	(*TransferRequest)(nil),        // 23: omnirelay.mesh.control.v1.TransferRequest
-	(*TransferResponse)(nil),       // 24: omnirelay.mesh.control.v1.TransferResponse
-	(*CancelTransferRequest)(nil),  // 25: omnirelay.mesh.control.v1.CancelTransferRequest
-	(*CancelTransferResponse)(nil), // 26: omnirelay.mesh.control.v1.CancelTransferResponse
-	(*RebalanceRequest)(nil),       // 27: omnirelay.mesh.control.v1.RebalanceRequest
-	(*RebalanceResponse)(nil),      // 28: omnirelay.mesh.control.v1.RebalanceResponse
-	(*Move)(nil),                   // 29: omnirelay.mesh.control.v1.Move
-	(*CordonRequest)(nil),          // 30: omnirelay.mesh.control.v1.CordonRequest
-	(*CordonResponse)(nil),         // 31: omnirelay.mesh.control.v1.CordonResponse
-	(*UncordonRequest)(nil),        // 32: omnirelay.mesh.control.v1.UncordonRequest
-	(*UncordonResponse)(nil),       // 33: omnirelay.mesh.control.v1.UncordonResponse
-	nil,                            // 34: omnirelay.mesh.control.v1.Scope.LabelsEntry
-	nil,                            // 35: omnirelay.mesh.control.v1.Session.LabelsEntry
-	nil,                            // 36: omnirelay.mesh.control.v1.AuditRecord.LabelsEntry
-	nil,                            // 37: omnirelay.mesh.control.v1.ScopeSpec.LabelsEntry
-	(*timestamppb.Timestamp)(nil),  // 38: google.protobuf.Timestamp
-	(*LeadershipToken)(nil),        // 39: omnirelay.mesh.control.v1.LeadershipToken
-	(*HandOver)(nil),               // 40: omnirelay.mesh.control.v1.HandOver
-	(*durationpb.Duration)(nil),    // 41: google.protobuf.Duration
-	(*Wish)(nil),                   // 42: omnirelay.mesh.control.v1.Wish
-	(*JobRun)(nil),                 // 43: omnirelay.mesh.control.v1.JobRun
+	(*ScopeCordon)(nil),            // 6: omnirelay.mesh.control.v1.ScopeCordon
+	(*ZonePreference)(nil),         // 7: omnirelay.mesh.control.v1.ZonePreference
+	(*Assignment)(nil),             // 8: omnirelay.mesh.control.v1.Assignment
+	(*NodeLeadership)(nil),         // 9: omnirelay.mesh.control.v1.NodeLeadership
+	(*Vacancy)(nil),                // 10: omnirelay.mesh.control.v1.Vacancy
+	(*ListSessionsRequest)(nil),    // 11: omnirelay.mesh.control.v1.ListSessionsRequest
+	(*ListSessionsResponse)(nil),   // 12: omnirelay.mesh.control.v1.ListSessionsResponse
+	(*Session)(nil),                // 13: omnirelay.mesh.control.v1.Session
+	(*ReadAuditRequest)(nil),       // 14: omnirelay.mesh.control.v1.ReadAuditRequest
+	(*ReadAuditResponse)(nil),      // 15: omnirelay.mesh.control.v1.ReadAuditResponse
+	(*AuditTrail)(nil),             // 16: omnirelay.mesh.control.v1.AuditTrail
+	(*AuditGap)(nil),               // 17: omnirelay.mesh.control.v1.AuditGap
+	(*AuditRecord)(nil),            // 18: omnirelay.mesh.control.v1.AuditRecord
+	(*ScopeSpec)(nil),              // 19: omnirelay.mesh.control.v1.ScopeSpec
+	(*DeclareScopesRequest)(nil),   // 20: omnirelay.mesh.control.v1.DeclareScopesRequest
+	(*DeclareScopesResponse)(nil),  // 21: omnirelay.mesh.control.v1.DeclareScopesResponse
+	(*RetireScopesRequest)(nil),    // 22: omnirelay.mesh.control.v1.RetireScopesRequest
+	(*RetireScopesResponse)(nil),   // 23: omnirelay.mesh.control.v1.RetireScopesResponse
+	(*TransferRequest)(nil),        // 24: omnirelay.mesh.control.v1.TransferRequest
+	(*TransferResponse)(nil),       // 25: omnirelay.mesh.control.v1.TransferResponse
+	(*CancelTransferRequest)(nil),  // 26: omnirelay.mesh.control.v1.CancelTransferRequest
+	(*CancelTransferResponse)(nil), // 27: omnirelay.mesh.control.v1.CancelTransferResponse
+	(*RebalanceRequest)(nil),       // 28: omnirelay.mesh.control.v1.RebalanceRequest
+	(*RebalanceResponse)(nil),      // 29: omnirelay.mesh.control.v1.RebalanceResponse
+	(*Move)(nil),                   // 30: omnirelay.mesh.control.v1.Move
+	(*CordonRequest)(nil),          // 31: omnirelay.mesh.control.v1.CordonRequest
+	(*CordonResponse)(nil),         // 32: omnirelay.mesh.control.v1.CordonResponse
+	(*UncordonRequest)(nil),        // 33: omnirelay.mesh.control.v1.UncordonRequest
+	(*UncordonResponse)(nil),       // 34: omnirelay.mesh.control.v1.UncordonResponse
+	nil,                            // 35: omnirelay.mesh.control.v1.Scope.LabelsEntry
+	nil,                            // 36: omnirelay.mesh.control.v1.Session.LabelsEntry
+	nil,                            // 37: omnirelay.mesh.control.v1.AuditRecord.LabelsEntry
+	nil,                            // 38: omnirelay.mesh.control.v1.ScopeSpec.LabelsEntry
+	(*timestamppb.Timestamp)(nil),  // 39: google.protobuf.Timestamp
+	(*LeadershipToken)(nil),        // 40: omnirelay.mesh.control.v1.LeadershipToken
+	(*HandOver)(nil),               // 41: omnirelay.mesh.control.v1.HandOver
+	(*durationpb.Duration)(nil),    // 42: google.protobuf.Duration
+	(*Wish)(nil),                   // 43: omnirelay.mesh.control.v1.Wish
+	(*JobRun)(nil),                 // 44: omnirelay.mesh.control.v1.JobRun
 }
 var file_leadership_registry_proto_depIdxs = []int32{
-	38, // 0: omnirelay.mesh.control.v1.ListLeadersResponse.generated_at:type_name -> google.protobuf.Timestamp
-	39, // 1: omnirelay.mesh.control.v1.ListLeadersResponse.tokens:type_name -> omnirelay.mesh.control.v1.LeadershipToken
+	39, // 0: omnirelay.mesh.control.v1.ListLeadersResponse.generated_at:type_name -> google.protobuf.Timestamp
+	40, // 1: omnirelay.mesh.control.v1.ListLeadersResponse.tokens:type_name -> omnirelay.mesh.control.v1.LeadershipToken
 	5,  // 2: omnirelay.mesh.control.v1.ListScopesResponse.scopes:type_name -> omnirelay.mesh.control.v1.Scope
-	34, // 3: omnirelay.mesh.control.v1.Scope.labels:type_name -> omnirelay.mesh.control.v1.Scope.LabelsEntry
+	35, // 3: omnirelay.mesh.control.v1.Scope.labels:type_name -> omnirelay.mesh.control.v1.Scope.LabelsEntry
 	0,  // 4: omnirelay.mesh.control.v1.Scope.failover:type_name -> omnirelay.mesh.control.v1.Failover
-	39, // 5: omnirelay.mesh.control.v1.Scope.leader:type_name -> omnirelay.mesh.control.v1.LeadershipToken
-	40, // 6: omnirelay.mesh.control.v1.Scope.hand_over:type_name -> omnirelay.mesh.control.v1.HandOver
-	9,  // 7: omnirelay.mesh.control.v1.Scope.vacancy:type_name -> omnirelay.mesh.control.v1.Vacancy
-	6,  // 8: omnirelay.mesh.control.v1.Scope.zones:type_name -> omnirelay.mesh.control.v1.ZonePreference
-	7,  // 9: omnirelay.mesh.control.v1.Scope.assignment:type_name -> omnirelay.mesh.control.v1.Assignment
-	8,  // 10: omnirelay.mesh.control.v1.Scope.led_by_node:type_name -> omnirelay.mesh.control.v1.NodeLeadership
-	41, // 11: omnirelay.mesh.control.v1.ZonePreference.stable_for:type_name -> google.protobuf.Duration
-	38, // 12: omnirelay.mesh.control.v1.Assignment.assigned_at:type_name -> google.protobuf.Timestamp
-	38, // 13: omnirelay.mesh.control.v1.Assignment.unmet_since:type_name -> google.protobuf.Timestamp
-	38, // 14: omnirelay.mesh.control.v1.Vacancy.since:type_name -> google.protobuf.Timestamp
-	41, // 15: omnirelay.mesh.control.v1.Vacancy.wait:type_name -> google.protobuf.Duration
-	12, // 16: omnirelay.mesh.control.v1.ListSessionsResponse.sessions:type_name -> omnirelay.mesh.control.v1.Session
-	35, // 17: omnirelay.mesh.control.v1.Session.labels:type_name -> omnirelay.mesh.control.v1.Session.LabelsEntry
-	42, // 18: omnirelay.mesh.control.v1.Session.stands:type_name -> omnirelay.mesh.control.v1.Wish
-	38, // 19: omnirelay.mesh.control.v1.ReadAuditRequest.since:type_name -> google.protobuf.Timestamp
-	38, // 20: omnirelay.mesh.control.v1.ReadAuditRequest.until:type_name -> google.protobuf.Timestamp
-	17, // 21: omnirelay.mesh.control.v1.ReadAuditResponse.records:type_name -> omnirelay.mesh.control.v1.AuditRecord
-	15, // 22: omnirelay.mesh.control.v1.ReadAuditResponse.trail:type_name -> omnirelay.mesh.control.v1.AuditTrail
-	38, // 23: omnirelay.mesh.control.v1.AuditTrail.first_occurred_at:type_name -> google.protobuf.Timestamp
-	16, // 24: omnirelay.mesh.control.v1.AuditTrail.gaps:type_name -> omnirelay.mesh.control.v1.AuditGap
-	36, // 25: omnirelay.mesh.control.v1.AuditRecord.labels:type_name -> omnirelay.mesh.control.v1.AuditRecord.LabelsEntry
-	38, // 26: omnirelay.mesh.control.v1.AuditRecord.occurred_at:type_name -> google.protobuf.Timestamp
-	38, // 27: omnirelay.mesh.control.v1.AuditRecord.issued_at:type_name -> google.protobuf.Timestamp
-	43, // 28: omnirelay.mesh.control.v1.AuditRecord.run:type_name -> omnirelay.mesh.control.v1.JobRun
-	37, // 29: omnirelay.mesh.control.v1.ScopeSpec.labels:type_name -> omnirelay.mesh.control.v1.ScopeSpec.LabelsEntry
-	0,  // 30: omnirelay.mesh.control.v1.ScopeSpec.failover:type_name -> omnirelay.mesh.control.v1.Failover
-	6,  // 31: omnirelay.mesh.control.v1.ScopeSpec.zones:type_name -> omnirelay.mesh.control.v1.ZonePreference
-	18, // 32: omnirelay.mesh.control.v1.DeclareScopesRequest.scopes:type_name -> omnirelay.mesh.control.v1.ScopeSpec
-	41, // 33: omnirelay.mesh.control.v1.RetireScopesRequest.within:type_name -> google.protobuf.Duration
-	41, // 34: omnirelay.mesh.control.v1.TransferRequest.within:type_name -> google.protobuf.Duration
-	29, // 35: omnirelay.mesh.control.v1.RebalanceResponse.moves:type_name -> omnirelay.mesh.control.v1.Move
-	41, // 36: omnirelay.mesh.control.v1.CordonRequest.within:type_name -> google.protobuf.Duration
-	1,  // 37: omnirelay.mesh.control.v1.LeadershipRegistryService.ListLeaders:input_type -> omnirelay.mesh.control.v1.ListLeadersRequest
-	3,  // 38: omnirelay.mesh.control.v1.LeadershipRegistryService.ListScopes:input_type -> omnirelay.mesh.control.v1.ListScopesRequest
-	10, // 39: omnirelay.mesh.control.v1.LeadershipRegistryService.ListSessions:input_type -> omnirelay.mesh.control.v1.ListSessionsRequest
-	13, // 40: omnirelay.mesh.control.v1.LeadershipRegistryService.ReadAudit:input_type -> omnirelay.mesh.control.v1.ReadAuditRequest
-	19, // 41: omnirelay.mesh.control.v1.LeadershipRegistryService.DeclareScopes:input_type -> omnirelay.mesh.control.v1.DeclareScopesRequest
-	21, // 42: omnirelay.mesh.control.v1.LeadershipRegistryService.RetireScopes:input_type -> omnirelay.mesh.control.v1.RetireScopesRequest
-	23, // 43: omnirelay.mesh.control.v1.LeadershipRegistryService.Transfer:input_type -> omnirelay.mesh.control.v1.TransferRequest
-	25, // 44: omnirelay.mesh.control.v1.LeadershipRegistryService.CancelTransfer:input_type -> omnirelay.mesh.control.v1.CancelTransferRequest
-	27, // 45: omnirelay.mesh.control.v1.LeadershipRegistryService.Rebalance:input_type -> omnirelay.mesh.control.v1.RebalanceRequest
-	30, // 46: omnirelay.mesh.control.v1.LeadershipRegistryService.Cordon:input_type -> omnirelay.mesh.control.v1.CordonRequest
-	32, // 47: omnirelay.mesh.control.v1.LeadershipRegistryService.Uncordon:input_type -> omnirelay.mesh.control.v1.UncordonRequest
-	2,  // 48: omnirelay.mesh.control.v1.LeadershipRegistryService.ListLeaders:output_type -> omnirelay.mesh.control.v1.ListLeadersResponse
-	4,  // 49: omnirelay.mesh.control.v1.LeadershipRegistryService.ListScopes:output_type -> omnirelay.mesh.control.v1.ListScopesResponse
-	11, // 50: omnirelay.mesh.control.v1.LeadershipRegistryService.ListSessions:output_type -> omnirelay.mesh.control.v1.ListSessionsResponse
-	14, // 51: omnirelay.mesh.control.v1.LeadershipRegistryService.ReadAudit:output_type -> omnirelay.mesh.control.v1.ReadAuditResponse
-	20, // 52: omnirelay.mesh.control.v1.LeadershipRegistryService.DeclareScopes:output_type -> omnirelay.mesh.control.v1.DeclareScopesResponse
-	22, // 53: omnirelay.mesh.control.v1.LeadershipRegistryService.RetireScopes:output_type -> omnirelay.mesh.control.v1.RetireScopesResponse
-	24, // 54: omnirelay.mesh.control.v1.LeadershipRegistryService.Transfer:output_type -> omnirelay.mesh.control.v1.TransferResponse
-	26, // 55: omnirelay.mesh.control.v1.LeadershipRegistryService.CancelTransfer:output_type -> omnirelay.mesh.control.v1.CancelTransferResponse
-	28, // 56: omnirelay.mesh.control.v1.LeadershipRegistryService.Rebalance:output_type -> omnirelay.mesh.control.v1.RebalanceResponse
-	31, // 57: omnirelay.mesh.control.v1.LeadershipRegistryService.Cordon:output_type -> omnirelay.mesh.control.v1.CordonResponse
-	33, // 58: omnirelay.mesh.control.v1.LeadershipRegistryService.Uncordon:output_type -> omnirelay.mesh.control.v1.UncordonResponse
-	48, // [48:59] is the sub-list for method output_type
-	37, // [37:48] is the sub-list for method input_type
-	37, // [37:37] is the sub-list for extension type_name
-	37, // [37:37] is the sub-list for extension extendee
-	0,  // [0:37] is the sub-list for field type_name
+	40, // 5: omnirelay.mesh.control.v1.Scope.leader:type_name -> omnirelay.mesh.control.v1.LeadershipToken
+	41, // 6: omnirelay.mesh.control.v1.Scope.hand_over:type_name -> omnirelay.mesh.control.v1.HandOver
+	10, // 7: omnirelay.mesh.control.v1.Scope.vacancy:type_name -> omnirelay.mesh.control.v1.Vacancy
+	7,  // 8: omnirelay.mesh.control.v1.Scope.zones:type_name -> omnirelay.mesh.control.v1.ZonePreference
+	8,  // 9: omnirelay.mesh.control.v1.Scope.assignment:type_name -> omnirelay.mesh.control.v1.Assignment
+	9,  // 10: omnirelay.mesh.control.v1.Scope.led_by_node:type_name -> omnirelay.mesh.control.v1.NodeLeadership
+	6,  // 11: omnirelay.mesh.control.v1.Scope.cordon:type_name -> omnirelay.mesh.control.v1.ScopeCordon
+	39, // 12: omnirelay.mesh.control.v1.ScopeCordon.since:type_name -> google.protobuf.Timestamp
+	42, // 13: omnirelay.mesh.control.v1.ZonePreference.stable_for:type_name -> google.protobuf.Duration
+	39, // 14: omnirelay.mesh.control.v1.Assignment.assigned_at:type_name -> google.protobuf.Timestamp
+	39, // 15: omnirelay.mesh.control.v1.Assignment.unmet_since:type_name -> google.protobuf.Timestamp
+	39, // 16: omnirelay.mesh.control.v1.Vacancy.since:type_name -> google.protobuf.Timestamp
+	42, // 17: omnirelay.mesh.control.v1.Vacancy.wait:type_name -> google.protobuf.Duration
+	13, // 18: omnirelay.mesh.control.v1.ListSessionsResponse.sessions:type_name -> omnirelay.mesh.control.v1.Session
+	36, // 19: omnirelay.mesh.control.v1.Session.labels:type_name -> omnirelay.mesh.control.v1.Session.LabelsEntry
+	43, // 20: omnirelay.mesh.control.v1.Session.stands:type_name -> omnirelay.mesh.control.v1.Wish
+	39, // 21: omnirelay.mesh.control.v1.ReadAuditRequest.since:type_name -> google.protobuf.Timestamp
+	39, // 22: omnirelay.mesh.control.v1.ReadAuditRequest.until:type_name -> google.protobuf.Timestamp
+	18, // 23: omnirelay.mesh.control.v1.ReadAuditResponse.records:type_name -> omnirelay.mesh.control.v1.AuditRecord
+	16, // 24: omnirelay.mesh.control.v1.ReadAuditResponse.trail:type_name -> omnirelay.mesh.control.v1.AuditTrail
+	39, // 25: omnirelay.mesh.control.v1.AuditTrail.first_occurred_at:type_name -> google.protobuf.Timestamp
+	17, // 26: omnirelay.mesh.control.v1.AuditTrail.gaps:type_name -> omnirelay.mesh.control.v1.AuditGap
+	37, // 27: omnirelay.mesh.control.v1.AuditRecord.labels:type_name -> omnirelay.mesh.control.v1.AuditRecord.LabelsEntry
+	39, // 28: omnirelay.mesh.control.v1.AuditRecord.occurred_at:type_name -> google.protobuf.Timestamp
+	39, // 29: omnirelay.mesh.control.v1.AuditRecord.issued_at:type_name -> google.protobuf.Timestamp
+	44, // 30: omnirelay.mesh.control.v1.AuditRecord.run:type_name -> omnirelay.mesh.control.v1.JobRun
+	38, // 31: omnirelay.mesh.control.v1.ScopeSpec.labels:type_name -> omnirelay.mesh.control.v1.ScopeSpec.LabelsEntry
+	0,  // 32: omnirelay.mesh.control.v1.ScopeSpec.failover:type_name -> omnirelay.mesh.control.v1.Failover
+	7,  // 33: omnirelay.mesh.control.v1.ScopeSpec.zones:type_name -> omnirelay.mesh.control.v1.ZonePreference
+	19, // 34: omnirelay.mesh.control.v1.DeclareScopesRequest.scopes:type_name -> omnirelay.mesh.control.v1.ScopeSpec
+	42, // 35: omnirelay.mesh.control.v1.RetireScopesRequest.within:type_name -> google.protobuf.Duration
+	42, // 36: omnirelay.mesh.control.v1.TransferRequest.within:type_name -> google.protobuf.Duration
+	30, // 37: omnirelay.mesh.control.v1.RebalanceResponse.moves:type_name -> omnirelay.mesh.control.v1.Move
+	42, // 38: omnirelay.mesh.control.v1.CordonRequest.within:type_name -> google.protobuf.Duration
+	1,  // 39: omnirelay.mesh.control.v1.LeadershipRegistryService.ListLeaders:input_type -> omnirelay.mesh.control.v1.ListLeadersRequest
+	3,  // 40: omnirelay.mesh.control.v1.LeadershipRegistryService.ListScopes:input_type -> omnirelay.mesh.control.v1.ListScopesRequest
+	11, // 41: omnirelay.mesh.control.v1.LeadershipRegistryService.ListSessions:input_type -> omnirelay.mesh.control.v1.ListSessionsRequest
+	14, // 42: omnirelay.mesh.control.v1.LeadershipRegistryService.ReadAudit:input_type -> omnirelay.mesh.control.v1.ReadAuditRequest
+	20, // 43: omnirelay.mesh.control.v1.LeadershipRegistryService.DeclareScopes:input_type -> omnirelay.mesh.control.v1.DeclareScopesRequest
+	22, // 44: omnirelay.mesh.control.v1.LeadershipRegistryService.RetireScopes:input_type -> omnirelay.mesh.control.v1.RetireScopesRequest
+	24, // 45: omnirelay.mesh.control.v1.LeadershipRegistryService.Transfer:input_type -> omnirelay.mesh.control.v1.TransferRequest
+	26, // 46: omnirelay.mesh.control.v1.LeadershipRegistryService.CancelTransfer:input_type -> omnirelay.mesh.control.v1.CancelTransferRequest
+	28, // 47: omnirelay.mesh.control.v1.LeadershipRegistryService.Rebalance:input_type -> omnirelay.mesh.control.v1.RebalanceRequest
+	31, // 48: omnirelay.mesh.control.v1.LeadershipRegistryService.Cordon:input_type -> omnirelay.mesh.control.v1.CordonRequest
+	33, // 49: omnirelay.mesh.control.v1.LeadershipRegistryService.Uncordon:input_type -> omnirelay.mesh.control.v1.UncordonRequest
+	2,  // 50: omnirelay.mesh.control.v1.LeadershipRegistryService.ListLeaders:output_type -> omnirelay.mesh.control.v1.ListLeadersResponse
+	4,  // 51: omnirelay.mesh.control.v1.LeadershipRegistryService.ListScopes:output_type -> omnirelay.mesh.control.v1.ListScopesResponse
+	12, // 52: omnirelay.mesh.control.v1.LeadershipRegistryService.ListSessions:output_type -> omnirelay.mesh.control.v1.ListSessionsResponse
+	15, // 53: omnirelay.mesh.control.v1.LeadershipRegistryService.ReadAudit:output_type -> omnirelay.mesh.control.v1.ReadAuditResponse
+	21, // 54: omnirelay.mesh.control.v1.LeadershipRegistryService.DeclareScopes:output_type -> omnirelay.mesh.control.v1.DeclareScopesResponse
+	23, // 55: omnirelay.mesh.control.v1.LeadershipRegistryService.RetireScopes:output_type -> omnirelay.mesh.control.v1.RetireScopesResponse
+	25, // 56: omnirelay.mesh.control.v1.LeadershipRegistryService.Transfer:output_type -> omnirelay.mesh.control.v1.TransferResponse
+	27, // 57: omnirelay.mesh.control.v1.LeadershipRegistryService.CancelTransfer:output_type -> omnirelay.mesh.control.v1.CancelTransferResponse
+	29, // 58: omnirelay.mesh.control.v1.LeadershipRegistryService.Rebalance:output_type -> omnirelay.mesh.control.v1.RebalanceResponse
+	32, // 59: omnirelay.mesh.control.v1.LeadershipRegistryService.Cordon:output_type -> omnirelay.mesh.control.v1.CordonResponse
+	34, // 60: omnirelay.mesh.control.v1.LeadershipRegistryService.Uncordon:output_type -> omnirelay.mesh.control.v1.UncordonResponse
+	50, // [50:61] is the sub-list for method output_type
+	39, // [39:50] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_leadership_registry_proto_init() }
@@ -3410,17 +3513,17 @@ func file_leadership_registry_proto_init() {
 	file_leadership_member_proto_init()
 	file_leadership_registry_proto_msgTypes[1].OneofWrappers = []any{}
 	file_leadership_registry_proto_msgTypes[3].OneofWrappers = []any{}
-	file_leadership_registry_proto_msgTypes[10].OneofWrappers = []any{}
-	file_leadership_registry_proto_msgTypes[12].OneofWrappers = []any{}
+	file_leadership_registry_proto_msgTypes[11].OneofWrappers = []any{}
 	file_leadership_registry_proto_msgTypes[13].OneofWrappers = []any{}
-	file_leadership_registry_proto_msgTypes[26].OneofWrappers = []any{}
+	file_leadership_registry_proto_msgTypes[14].OneofWrappers = []any{}
+	file_leadership_registry_proto_msgTypes[27].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_leadership_registry_proto_rawDesc), len(file_leadership_registry_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   37,
+			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

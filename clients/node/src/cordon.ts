@@ -7,6 +7,18 @@ interface Process {
   ineligible: string
 }
 
+/** Describes the cordon of a scope. Resolves to undefined if there is none, or if no node says, as one before 0.5 cannot. */
+export async function readScopeCordon(nodes: Nodes, scope: string, giveUp: AbortSignal): Promise<string | undefined> {
+  try {
+    const path = `/control/scopes/cordons?linearizable=true&scope=${encodeURIComponent(scope)}`
+    const { cordons = [] } = await nodes.call<{ cordons?: unknown[] }>({ path, cancel: [giveUp] })
+    return cordons.length > 0 ? `the scope ${scope} is cordoned` : undefined
+  } catch (error) {
+    if (error instanceof Refused || error instanceof Unavailable) return undefined
+    throw error
+  }
+}
+
 /** Describes the cordon that keeps a session from being elected. Resolves to undefined if there is none, or if no node says. */
 export async function readCordon(nodes: Nodes, member: string, session: number, giveUp: AbortSignal): Promise<string | undefined> {
   const list = <T>(what: string): Promise<T> =>

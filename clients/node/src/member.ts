@@ -1,5 +1,5 @@
 import type { Opened } from './api.js'
-import { readCordon } from './cordon.js'
+import { readCordon, readScopeCordon } from './cordon.js'
 import { isRefused, Unavailable } from './errors.js'
 import type { Leadership } from './leadership.js'
 import { Nodes } from './nodes.js'
@@ -53,9 +53,10 @@ export class Member {
     return this.#session
   }
 
-  /** Describes the cordon that keeps the current session from being elected, if one is known. */
-  async cordon(giveUp: AbortSignal): Promise<string | undefined> {
-    return this.#session?.valid() ? readCordon(this.nodes, this.#memberId, this.#id, giveUp) : undefined
+  /** Describes the cordon that keeps the current session from being elected for a scope, if one is known. */
+  async cordon(scope: string, giveUp: AbortSignal): Promise<string | undefined> {
+    if (!this.#session?.valid()) return undefined
+    return await readScopeCordon(this.nodes, scope, giveUp) ?? readCordon(this.nodes, this.#memberId, this.#id, giveUp)
   }
 
   /** Releases all scopes and connections. If no node confirms that, the session expires. */

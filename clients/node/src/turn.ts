@@ -51,7 +51,7 @@ export class Turn {
       return await steps()
     } catch (error) {
       const reason: unknown = error instanceof Unavailable && this.waiting.aborted ? this.waiting.reason : error
-      const cordon = reason === timedOut && await within(explainWithin, giveUp => this.member.cordon(giveUp))
+      const cordon = reason === timedOut && await within(explainWithin, giveUp => this.member.cordon(this.scope, giveUp))
       throw cordon ? new GaveUp(`${timedOut.message}: ${cordon}`) : reason
     } finally {
       for (const cancel of this.#cancels) cancel()
@@ -81,7 +81,7 @@ export class Turn {
     return work
   }
 
-  // Throws Busy if another session leads the scope, and GaveUp if this one is cordoned.
+  // Throws Busy if another session leads the scope, and GaveUp if this one or the scope is cordoned.
   // Tokens do not name their session, so this session's view decides.
   async #refuseToWait(session: Session, won: AbortSignal): Promise<void> {
     const undecided = (): boolean => !won.aborted && !this.waiting.aborted && session.valid()
@@ -91,7 +91,7 @@ export class Turn {
       if (leader && undecided() && await session.keepalive() && undecided()) {
         throw new Busy(`${this.scope} is led by ${[leader.member, leader.process].filter(Boolean).join('/')} under fence ${leader.fence}`)
       }
-      const cordon = !leader && undecided() && await this.member.cordon(this.waiting)
+      const cordon = !leader && undecided() && await this.member.cordon(this.scope, this.waiting)
       if (cordon && undecided()) throw new GaveUp(`gave up on ${this.scope}: ${cordon}`)
       await sleep(pause, won, session.ended, this.waiting)
     }

@@ -197,6 +197,8 @@ export default function () {
     await campaign(t, 'cordon/zone', zoned).leads('cordon/zone')
     await api('zones/drain', { zone: 'drained' })
     await assert.rejects(lead('cordon/free', never, { ...zoned, wait: false }), { name: 'GaveUp', message: /zone of the process zoned/ })
+    await api('scopes/cordon', { scopes: ['cordon/free'] })
+    await assert.rejects(lead('cordon/free', never, { ttl, wait: false }), { name: 'GaveUp', message: /the scope cordon\/free is cordoned/ })
   })
 
   it('refuses bad input at once', async () => {

@@ -50,6 +50,8 @@ class RunTest(ClusterCase):
         self.cluster.call("zones/drain", {"zone": "barred"})
         self.cluster.call("processes/barred/uncordon", {})
         self.assertIn("the zone of the process barred", outcome(wait=False, labels={"zone": "barred"}))
+        self.cluster.call("scopes/cordon", {"scopes": [self.scope]})
+        self.assertIn(f"the scope {self.scope} is cordoned", outcome(wait=False))
 
     def test_a_handover_needs_no_keepalive_and_leaves_other_scopes_alone(self) -> None:
         first = self.campaign([self.scope, self.scope + "/other"], process="first")

@@ -57,7 +57,7 @@ func (s *Step) transfer(c *logpb.Transfer) {
 		return
 	}
 	outdated := c.Reason == core.AskDrain && (had.Ask != nil || !b.drained(b.leader(had))) ||
-		c.Reason == core.AskRebalance && (had.Ask != nil && had.Ask.Reason != core.AskRebalance || b.runProtects(id) || had.Assigned != nil)
+		c.Reason == core.AskRebalance && (had.Ask != nil && had.Ask.Reason != core.AskRebalance || b.runProtects(id) || b.reserved(had))
 	if s.accepted(id, refusal{impossible || outdated, core.CodeConflict}) {
 		s.checkAsked(c, had, sc)
 	}

@@ -72,7 +72,9 @@ func (s *State) expected(x *logpb.Session) (n int) {
 
 func (s *Step) owesAssignee(sc *logpb.Scope) bool {
 	return s.After.unmet(sc) && s.mayOptimize(sc) && !s.After.drained(s.After.leader(sc)) &&
-		s.anyTaker(sc, func(x *logpb.Session) bool { return IsAssignee(x, sc.Assigned) && s.settled(x, sc.Assigned) })
+		s.anyTaker(sc, func(x *logpb.Session) bool {
+			return IsAssignee(x, sc.Assigned) && s.settled(x, sc.Assigned) && !s.After.busy(x)
+		})
 }
 
 // settled reports whether an assignee that has lost its scope has waited long enough to get it back.
@@ -100,7 +102,7 @@ func (s *Step) owesZone(sc *logpb.Scope) bool {
 // spreadsBetter reports whether moving a scope to a session would spread its family more evenly, and none of them is moving.
 func (s *Step) spreadsBetter(x *logpb.Session, sc *logpb.Scope) bool {
 	p, leader := sc.Spec.Placement, s.After.leader(sc)
-	if !p.Spread || slices.ContainsFunc(s.After.Scopes, func(o *logpb.Scope) bool { return o.Ask != nil && sameFamily(o.Spec, sc.Spec) }) {
+	if !p.Spread || slices.ContainsFunc(s.After.Scopes, func(o *logpb.Scope) bool { return o.Ask != nil && s.After.sameFamily(o.Spec, sc.Spec) }) {
 		return false
 	}
 	c := s.contestAgainst(leader, sc)

@@ -149,7 +149,7 @@ func (q queries) plans() {
 			continue
 		}
 		allowed := sc.Ask == nil && a.eligible(to, sc) && !to.Noted && to != from && to.Id != sc.ResignedBy &&
-			sc.Assigned == nil && noWorse(to, from, sc)
+			!a.reserved(sc) && noWorse(to, from, sc)
 		if i < len(moves) {
 			q.checkStable(sc, from, to, "plans to move")
 		}

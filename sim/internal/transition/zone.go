@@ -2,6 +2,7 @@ package transition
 
 import (
 	"cmp"
+	"path"
 	"slices"
 	"time"
 
@@ -14,6 +15,10 @@ import (
 
 // placementRules is the first protocol version with process names, assignments, zones and the reasons of elections.
 const placementRules = 5
+
+// coordinatorRules is the first protocol version with families by path, bounded preparations and absent assignees that
+// reserve nothing.
+const coordinatorRules = 6
 
 // Zone returns the zone of a session under a placement. It is empty if the session has none.
 func Zone(x *logpb.Session, p *logpb.Placement) string { return x.GetLabels()[p.GetLabel()] }
@@ -46,9 +51,10 @@ func noWorse(x, leader *logpb.Session, sc *logpb.Scope) bool {
 }
 
 // sameFamily reports whether two scopes are spread together.
-func sameFamily(a, b *logpb.ScopeSpec) bool {
+func (s *State) sameFamily(a, b *logpb.ScopeSpec) bool {
 	return a.Placement.GetSpread() && b.Placement.GetSpread() && a.Placement.Label == b.Placement.Label &&
-		a.Kind == b.Kind && a.Labels[core.LabelNamespace] == b.Labels[core.LabelNamespace]
+		a.Kind == b.Kind && a.Labels[core.LabelNamespace] == b.Labels[core.LabelNamespace] &&
+		(s.RulesVersion < coordinatorRules || a.Labels[core.LabelNamespace] != "" || path.Dir(a.Id) == path.Dir(b.Id))
 }
 
 // checkResponsiveSince checks the time from which a session's stability counts: its opening, or the end of a silence.

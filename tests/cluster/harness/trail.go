@@ -116,7 +116,7 @@ func EndsLeadership(kind string) bool {
 // kinds are the event kinds by name.
 var kinds = func() map[string]core.EventKind {
 	byName := map[string]core.EventKind{}
-	for k := core.EventSnapshot; k <= core.EventAssigned; k++ {
+	for k := core.EventSnapshot; k <= core.EventScopeUncordoned; k++ {
 		byName[k.String()] = k
 	}
 	return byName

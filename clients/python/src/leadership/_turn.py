@@ -99,6 +99,9 @@ class Turn:
     def _cordon(self, nodes: Nodes, own: int) -> str | None:
         """Describe the cordon that keeps a session from being elected. Return None if there is none, or if no node says."""
         member = self.campaign.request["memberId"]
+        with contextlib.suppress(Unavailable, Refused):  # nodes before 0.5 cordon no scopes
+            if nodes.get("/control/scopes/cordons", scope=self.scope, linearizable="true").get("cordons"):
+                return f"the scope {self.scope} is cordoned"
         with contextlib.suppress(Unavailable, Refused):
             try:
                 processes = nodes.get("/control/processes", memberId=member, linearizable="true").get("processes", [])
