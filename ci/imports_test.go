@@ -161,7 +161,7 @@ var importRules = []importRule{
 		why: "a member links its own side of the protocol, and not the registry's"},
 	{path: "adapters/route", may: []string{"core", "wire", "adapters/client"}, tests: []string{"leadershiptest", "adapters/fence"},
 		why: "routing needs only the event stream"},
-	{path: "adapters/shards", may: []string{"core", "wire", "adapters/client", "adapters/route"}, tests: []string{"leadershiptest"},
+	{path: "adapters/shards", may: []string{"core", "wire", "adapters/client", "adapters/route", "internal/base/backoff"}, tests: []string{"leadershiptest"},
 		why: "shards are ordinary scopes"},
 	{path: "leadershiptest", may: []string{"core", "core/logpb", "core/registry", "core/log", "core/replica", "wire", "adapters/*", "internal/node/nodeenv", "internal/base/virtual"},
 		tests: []string{"core/lease", "core/store", "internal/direct", "internal/direct/memstore", "internal/meshrun", "internal/base/backoff", "internal/base/runenv", "internal/base/wallclock"},

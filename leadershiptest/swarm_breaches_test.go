@@ -90,6 +90,10 @@ func TestEachRuleOfTheSwarmCanBreak(t *testing.T) {
 			}
 		}},
 		"failed call": {ruleRouted, func(s staged) { (&shardedService{w: s.world}).order(s.a, web{s.a}, "x", "k") }},
+		"leader of a cordoned scope": {ruleCordoned, func(s staged) {
+			s.cordons = []cordon{{span{0, time.Minute}, "x", s.b}}
+			s.lead(s.a, "x", 1)
+		}},
 		"one worker has all": {ruleSpread, func(s staged) {
 			for shard := range shardCount {
 				s.lead(s.a, fmt.Sprintf("%s%04d", shardPrefix, shard), 1)

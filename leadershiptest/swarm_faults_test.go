@@ -100,7 +100,7 @@ func (w *world) operate(r *rand.Rand, _ feature) {
 	c := tool.open()
 	defer c.Close()
 	registry, placement := controlpb.NewLeadershipRegistryServiceClient(c), controlpb.NewLeadershipPlacementServiceClient(c)
-	switch r.IntN(4) {
+	switch r.IntN(6) {
 	case 0:
 		w.command("rebalance", func(ctx context.Context, id string) error {
 			_, err := registry.Rebalance(ctx, &controlpb.RebalanceRequest{RequestId: id})
@@ -120,6 +120,8 @@ func (w *world) operate(r *rand.Rand, _ feature) {
 			_, err := placement.UncordonProcess(ctx, &controlpb.UncordonProcessRequest{RequestId: id, MemberId: p.member, Process: p.name})
 			return err
 		})
+	case 2, 3:
+		w.cordon(r, tool, placement, scope)
 	default:
 		if strings.HasPrefix(scope, shardPrefix) {
 			w.shards.transfers.Add(1)
@@ -129,6 +131,28 @@ func (w *world) operate(r *rand.Rand, _ feature) {
 			return err
 		})
 	}
+}
+
+// cordon keeps a scope without a leader for a while.
+func (w *world) cordon(r *rand.Rand, tool *proc, placement controlpb.LeadershipPlacementServiceClient, scope string) {
+	defer w.disturbs(trouble{of: tool}, "%s is cordoned", scope)()
+	var err error
+	w.command("cordon "+scope, func(ctx context.Context, id string) error {
+		_, err = placement.CordonScopes(ctx, &controlpb.CordonScopesRequest{RequestId: id, Scopes: []string{scope}})
+		return err
+	})
+	lasts := upTo(r, w.ttl+8*time.Second)
+	if w.has(withLostWrites) {
+		lasts = max(lasts, storm+6*time.Second-w.now()) // a loss would bring the cordon back
+	}
+	if err == nil {
+		w.with(func() { w.cordons = append(w.cordons, cordon{span{w.now(), w.now() + lasts}, scope, tool}) })
+	}
+	time.Sleep(lasts)
+	w.command("uncordon "+scope, func(ctx context.Context, id string) error {
+		_, err := placement.UncordonScopes(ctx, &controlpb.UncordonScopesRequest{RequestId: id, Scopes: []string{scope}})
+		return err
+	})
 }
 
 // command repeats a call until it is answered. A refusal is a valid answer to a random command.

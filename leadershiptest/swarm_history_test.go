@@ -23,6 +23,7 @@ type history struct {
 	troubles  []*trouble
 	tenures   map[string][]*tenure // by scope, in the order of their starts
 	campaigns []*campaign
+	cordons   []cordon
 	calls     []*jobCall
 	commands  int // of operators
 }
@@ -68,6 +69,13 @@ type tenure struct {
 type campaign struct {
 	span
 	scopes []string
+}
+
+// A cordon is the time from the answer to an operator's cordon of a scope until the request to lift it.
+type cordon struct {
+	span
+	scope string
+	by    *proc
 }
 
 // A jobCall is one call of RunJob or one start of mesh run.
@@ -132,6 +140,14 @@ func (h *history) troubled(s span, matters func(*trouble) bool) bool {
 }
 
 func (h *history) calm(s span) bool { return !h.troubled(s, func(*trouble) bool { return true }) }
+
+// parked reports whether every process must know at a time that a scope is cordoned.
+func (h *history) parked(scope string, at time.Duration) bool {
+	return slices.ContainsFunc(h.cordons, func(c cordon) bool {
+		return c.scope == scope && at > c.from+h.ttl+time.Second && at < c.to-time.Second &&
+			!h.troubled(span{c.from, at + time.Second}, func(t *trouble) bool { return t.of != c.by })
+	})
+}
 
 // lost reports whether the store may have lost a write that was made during s.
 func (h *history) lost(s span) bool {

@@ -16,12 +16,7 @@ type knownFault struct {
 }
 
 // knownFaults is the only place that keeps the swarm from a fault. Delete a row with the fix.
-var knownFaults = []knownFault{
-	{"overloaded-worker-keeps-shards", withOverload, [][]feature{{}}},
-	{"balance-feeds-broken-worker", withBroken, [][]feature{{withCoordinator}}},
-	{"old-assignments-stop-rebalancing", withColdStart, [][]feature{{withCoordinator}}},
-	{"empty-store-leaves-shards-unled", withEmptyStore, [][]feature{{withShards}}},
-}
+var knownFaults = []knownFault{}
 
 func (k *knownFault) in(m mix) bool {
 	return m.has(k.off) && slices.ContainsFunc(k.with, func(all []feature) bool { return m.has(all...) })

@@ -42,7 +42,7 @@ const (
 	withColdStart   feature = "cold-start"    // the sharded service stops, and starts under new names without traffic
 
 	withDeployments feature = "deployments" // replace processes in turn
-	withOperator    feature = "operator"    // transfers, drains and rebalances
+	withOperator    feature = "operator"    // transfers, drains, cordons scopes and rebalances
 	withKills       feature = "kills"
 	withPauses      feature = "pauses"
 	withCuts        feature = "cuts"

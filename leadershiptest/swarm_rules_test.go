@@ -22,6 +22,7 @@ const (
 	ruleRouted    rule = "without a fault, every routed call reaches the owner"
 	ruleSpread    rule = "shards end up spread over the healthy workers"
 	ruleAtRest    rule = "shards come to rest"
+	ruleCordoned  rule = "a cordoned scope has no leader, and calls to it fail at once"
 	ruleElections rule = "a job costs about one election"
 	ruleRecords   rule = "jobs and faults cost a bounded number of audit records"
 	ruleExits     rule = "a process runs until it is told to stop, and then exits"
@@ -63,6 +64,14 @@ func (h *history) judgeLeaders() {
 			excuses := func(f *trouble) bool { return f.of == t.by || f.of == nil && !f.brief && (f.lost != nil || !t.durable) }
 			if t.lapsed && t.to < h.ended && !h.troubled(span{t.to, t.to}, excuses) {
 				h.breach(ruleNoLapse, scope, "%s lost its lease at %.3f", t.by, t.to.Seconds())
+			}
+		}
+	}
+	for _, c := range h.cordons {
+		last := c.to - 2*time.Second
+		for _, t := range h.tenures[c.scope] {
+			if t.meets(span{last, last}) && h.parked(c.scope, last) {
+				h.breach(ruleCordoned, c.scope, "%s leads %v", t.by, t.span)
 			}
 		}
 	}

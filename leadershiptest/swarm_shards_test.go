@@ -185,6 +185,11 @@ func (s *shardedService) order(p *proc, routed http.RoundTripper, scope, key str
 	ctx, cancel := context.WithTimeout(p.ctx, w.recovery())
 	defer cancel()
 	answer, err := routed.RoundTrip(must(http.NewRequestWithContext(ctx, http.MethodPost, "http://orders/order?key="+key, nil)))
+	w.with(func() {
+		if p.ctx.Err() == nil && w.parked(scope, from) && (!errors.Is(err, route.ErrCordoned) || w.now() > from+time.Second) {
+			w.breach(ruleCordoned, scope, "a call %v got: %v", span{from, w.now()}, err)
+		}
+	})
 	if err == nil {
 		if answer.Body.Close(); answer.StatusCode == http.StatusNoContent {
 			return

@@ -15,6 +15,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/lease"
 	"github.com/omnirelay/leadership/internal/base/wallclock"
+	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
 // Token identifies one leadership. Its Fence field is the fencing token.
@@ -73,8 +74,11 @@ type Client struct {
 
 	firstRevision uint64 // of the first welcome
 
-	declarations []*declaration // to be sent
-	declaring    bool           // a task sends them
+	declarations []*declaration                  // to be sent
+	declaring    bool                            // a task sends them
+	declared     map[string]*controlpb.ScopeSpec // accepted declarations, by scope
+	lastSession  core.SessionID
+	nextSession  chan struct{} // nil: nobody waits for it
 
 	// until is when contexts of Run end, on the clock: the end of the lease less the
 	// margin.

@@ -31,6 +31,8 @@ type declaration struct {
 //
 // After an error, some or all of the scopes may exist; declaring them again is safe. Concurrent calls share
 // requests, and a call that does not fit into one request is split.
+//
+// If a restore or an emptied store ends its session, the client declares those scopes again that a Run campaigns for.
 func (c *Client) Declare(ctx context.Context, scopes ...Scope) error {
 	return c.declareAll(ctx, nil, scopes)
 }
@@ -62,21 +64,25 @@ func (c *Client) declareAll(ctx context.Context, zones *controlpb.ZonePreference
 	if n := len(scopes); n == 0 || n > core.MaxScopesPerCmd {
 		return fmt.Errorf("client: Declare: got %d scopes, want 1 to %d", n, core.MaxScopesPerCmd)
 	}
-	for _, d := range split(scopes, zones) {
+	var specs []*controlpb.ScopeSpec
+	for _, s := range scopes {
+		specs = append(specs, &controlpb.ScopeSpec{Id: s.ID, Kind: s.Kind, Labels: maps.Clone(s.Labels), Zones: zones})
+	}
+	for _, d := range split(specs) {
 		if err := c.awaitDeclaration(ctx, d); err != nil {
 			return err
 		}
+		c.remember(d.scopes)
 	}
 	return nil
 }
 
 // split divides scopes into declarations that each fit into a request.
-func split(scopes []Scope, zones *controlpb.ZonePreference) (all []*declaration) {
+func split(specs []*controlpb.ScopeSpec) (all []*declaration) {
 	var d *declaration
-	for _, s := range scopes {
-		spec := &controlpb.ScopeSpec{Id: s.ID, Kind: s.Kind, Labels: maps.Clone(s.Labels), Zones: zones}
+	for _, spec := range specs {
 		size := proto.Size(&controlpb.DeclareScopesRequest{Scopes: []*controlpb.ScopeSpec{spec}})
-		if d == nil || d.bytes+size > maxPayloadBytes {
+		if d == nil || d.bytes+size > maxPayloadBytes || len(d.scopes) == core.MaxScopesPerCmd {
 			d = &declaration{done: make(chan error, 1)}
 			all = append(all, d)
 		}

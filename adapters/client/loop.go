@@ -181,6 +181,8 @@ func (c *Client) changed(now core.Time, change lease.MemberChange) {
 	c.log(change)
 	c.manual.tell(change)
 	switch change.Kind {
+	case lease.ChangeSessionOpened:
+		c.sessionOpened(change.Session)
 	case lease.ChangeSessionLost:
 		clear(c.asked)
 	case lease.ChangeGained:

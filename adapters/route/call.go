@@ -45,6 +45,9 @@ func (t *Table) call(ctx context.Context, scope string, try func(*row) (again bo
 				return err
 			}
 		}
+		if t.isCordoned(scope) {
+			return fmt.Errorf("route: %s: %w", scope, ErrCordoned)
+		}
 		if t.await(ctx, scope, r, backoff.Policy{First: minPause, Max: maxPause}.Delay(failures)) {
 			failures = 1
 		}

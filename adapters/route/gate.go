@@ -1,6 +1,7 @@
 package route
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,7 +13,7 @@ import (
 )
 
 const (
-	// linger is how long calls under way may take to finish before a hand-over ends their contexts.
+	// linger is the default of Gate.Linger, and the time that a last answer has to reach its caller.
 	linger = time.Second
 	// early is how long a call waits at a leader that has not begun to serve: its caller may hear of
 	// an election first.
@@ -41,6 +42,10 @@ func (e *MisroutedError) Error() string {
 // If a handler also has a fencing guard, put the guard in front of the gate. The inner one decides which fencing token
 // the handler's outgoing calls carry.
 type Gate struct {
+	// Linger is how long a handover lets running calls finish before it cancels their contexts. The default is one second.
+	// New calls wait meanwhile, so keep it well below their deadlines and below [client.Options.Grace]. Set it before Serve.
+	Linger time.Duration
+
 	mu     sync.Mutex
 	served map[string]*service // by scope
 	ended  uint64              // the highest fence that was served and is no more
@@ -59,7 +64,7 @@ type service struct {
 // after loading the state that the handlers need.
 //
 // Serve returns nil after ctx has ended and all admitted calls have returned, so a handover waits for them. It cancels
-// their contexts at once if the leadership was lost, and otherwise after one second.
+// their contexts at once if the leadership was lost, and otherwise after [Gate.Linger].
 func (g *Gate) Serve(ctx context.Context, t client.Token) error {
 	open, cut := context.WithCancelCause(context.Background())
 	defer cut(nil)
@@ -70,7 +75,7 @@ func (g *Gate) Serve(ctx context.Context, t client.Token) error {
 	if cause := context.Cause(ctx); errors.Is(cause, client.ErrLeaseLapsed) || errors.Is(cause, client.ErrTaken) {
 		cut(cause)
 	} else {
-		go func() { s.linger(); cut(cause) }()
+		go func() { s.linger(cmp.Or(g.Linger, linger)); cut(cause) }()
 	}
 	s.calls.Wait()
 	return nil
@@ -78,8 +83,8 @@ func (g *Gate) Serve(ctx context.Context, t client.Token) error {
 
 // linger returns when the calls under way have returned or had their time, or the lease is over. Only the clock
 // tells that: the context of Run has ended already.
-func (s *service) linger() {
-	ctx, cancel := context.WithTimeout(s.open, linger)
+func (s *service) linger(limit time.Duration) {
+	ctx, cancel := context.WithTimeout(s.open, limit)
 	defer cancel()
 	for ctx.Err() == nil && client.Leading(s.led) == nil {
 		select {

@@ -35,6 +35,7 @@ type world struct {
 	conn    *grpc.ClientConn
 	web     *http.Client
 	load    time.Duration // how long a leader takes before it serves
+	linger  time.Duration
 	handled atomic.Int64
 }
 
@@ -88,7 +89,7 @@ func (w *world) handle(ctx context.Context, asked string) string {
 
 func (w *world) join(name string) *member {
 	m, l := &member{Client: w.Member(client.Options{MemberID: name, Address: name + ":80"})}, w.Listen(name+":80")
-	if w.grpc {
+	if m.gate.Linger = w.linger; w.grpc {
 		s := grpc.NewServer(m.gate.ServerOptions("/open")...)
 		s.RegisterService(w.service("test"), nil)
 		s.RegisterService(w.service("open"), nil)
@@ -235,6 +236,43 @@ func TestAHandOverWaitsForCallsUnderWay(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestALeaderSetsHowLongAHandOverWaitsForCalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, false)
+		w.linger = 5 * time.Second
+		w.AwaitLeader(scope, w.join("alice").Client)
+		bob := w.join("bob")
+		time.AfterFunc(time.Second, func() { w.Transfer(scope, bob.Client) })
+		if got, err := w.call("4s"); got != "alice" {
+			t.Errorf("got %q, %v", got, err)
+		}
+		w.AwaitLeader(scope, bob.Client)
+		time.Sleep(time.Second)
+	})
+}
+
+// The call waits at the gate of a leader that is asked to hand over before it has begun to serve.
+func TestACallOutlastsALeaderThatNeverServed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, false)
+		alice := w.Member(client.Options{MemberID: "alice", Address: "alice:80"})
+		server := &http.Server{Handler: http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+			time.Sleep(300 * time.Millisecond) // the way there
+			new(route.Gate).Handler(nil).ServeHTTP(out, r)
+		})}
+		defer func() { _ = server.Close() }()
+		l := w.Listen("alice:80")
+		go func() { _ = server.Serve(l) }()
+		go func() {
+			_ = alice.Run(t.Context(), []client.Scope{{ID: scope}}, func(ctx context.Context, _ client.Token) error { <-ctx.Done(); return nil })
+		}()
+		w.AwaitLeader(scope, alice)
+		bob := w.join("bob")
+		time.AfterFunc(100*time.Millisecond, func() { w.Transfer(scope, bob.Client) })
+		w.answers("bob", 2*time.Second)
+	})
 }
 
 func TestACallEndsWhoseLeaderHandedOverAndVanished(t *testing.T) {

@@ -30,12 +30,15 @@ type Leader = wire.Token
 type Table struct {
 	pattern string
 	life    context.Context
+	// cordonsChanged holds a token when the cordons must be read again.
+	cordonsChanged chan struct{}
 
-	mu      sync.Mutex
-	rows    map[string]*row // by scope; only those with a leader
-	cursor  core.Cursor
-	trouble error         // why no node serves the table; nil: one does
-	changed chan struct{} // closed at the next change
+	mu       sync.Mutex
+	rows     map[string]*row // by scope; only those with a leader
+	cordoned map[string]bool // by scope
+	cursor   core.Cursor
+	trouble  error         // why no node serves the table; nil: one does
+	changed  chan struct{} // closed at the next change
 }
 
 // row is one leadership.
@@ -61,6 +64,8 @@ func Follow(ctx context.Context, c *client.Client, pattern string) *Table {
 		end(err)
 		return t
 	}
+	t.cordoned, t.cordonsChanged = map[string]bool{}, make(chan struct{}, 1)
+	go t.followCordons(c)
 	go func() {
 		defer end(client.ErrClosed)
 		for t.follow(c) != nil { // the scope may be declared later, a credential renewed
@@ -113,6 +118,7 @@ func (t *Table) replace(snapshot map[string]*row, end client.Event) {
 		}
 	}
 	t.rows, t.cursor = snapshot, core.Cursor{Revision: end.Revision, Ordinal: end.Ordinal}
+	t.rereadCordons()
 }
 
 func (t *Table) apply(e client.Event) {
@@ -120,12 +126,15 @@ func (t *Table) apply(e client.Event) {
 	switch old := t.rows[e.Scope]; {
 	case e.Kind == core.EventElected.String():
 		t.rows[e.Scope] = newRow(*e.Token)
+	case e.Kind == core.EventScopeCordoned.String(), e.Kind == core.EventScopeUncordoned.String():
+		t.cordoned[e.Scope] = e.Kind == core.EventScopeCordoned.String()
+		t.rereadCordons() // an older list may be on its way
 	case old == nil:
 	case e.Kind == core.EventExpired.String():
 		old.depose()
 		delete(t.rows, e.Scope)
 	case e.Kind == core.EventSteppedDown.String(), e.Kind == core.EventLost.String():
-		time.AfterFunc(linger, old.depose) // its last answers may be on their way
+		time.AfterFunc(early+linger, old.depose) // its last answers may be on their way, and calls may still wait at its gate
 		delete(t.rows, e.Scope)
 	}
 }
@@ -143,7 +152,7 @@ func (t *Table) Leaders() (map[string]Leader, core.Cursor) {
 }
 
 // Leader returns the leader of a scope. If there is none, it waits until ctx ends, or for 10 seconds if ctx has no
-// deadline.
+// deadline. It fails at once with [ErrCordoned] if the scope is cordoned.
 func (t *Table) Leader(ctx context.Context, scope string) (l Leader, err error) {
 	err = t.call(ctx, scope, func(r *row) (bool, error) {
 		l = r.Leader

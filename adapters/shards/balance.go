@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"time"
 )
 
 const (
@@ -11,58 +12,82 @@ const (
 	tolerance = 0.25
 	// noise is that difference at low loads, in square roots of the mean. Random arrivals alone seldom exceed it.
 	noise = 2.5
+	// Balance takes shards over from the cluster at a mean load of busy, and returns them below quiet. At such loads, chance
+	// would explain even an idle worker.
+	busy, quiet = 4, 2
+	// longestSilence is how long a worker may fail to report before all shards return to the cluster.
+	longestSilence = 30 * time.Second
 )
 
-// Loads is what a coordinator knows about the service at one moment.
-type Loads struct {
-	// Workers names the processes that report their load and can take shards, in sorted order.
-	Workers []string
-	// Shards is indexed by shard.
-	Shards []Shard
-}
-
-// Shard is the place and the load of one shard.
-type Shard struct {
-	// Worker is the process that owns the shard, or that it is being handed to. It is empty if there is none.
-	Worker string
-	// Load is the recent average of what the owners passed to [Set.AddLoad], per second.
-	Load float64
-	// Assigned is true if this coordinator has assigned the shard to Worker.
-	Assigned bool
-}
-
-// Balance returns the assignments that even out the workers' loads, as process names by shard.
+// Balance returns the assignments that even out the workers' loads in proportion to their weights, as process names by
+// shard. An empty name returns a shard to the cluster, which balances by number.
 //
 // It moves shards only if two workers differ by more than a quarter of the mean load, or at low loads by more than
-// chance explains. It then halves that difference with few moves, as far as the sizes of the shards allow. Applying the
-// result and calling Balance again with the same loads gives an empty result.
+// chance explains. It then halves that difference with few moves, as far as the sizes of the shards allow. The result
+// also assigns every other shard that has load to its present worker, because the cluster would otherwise move it. Once
+// the moves are done, the same loads give an empty result.
 //
-// The result also assigns every other shard that has load to its present worker, unless it is assigned already. The
-// cluster would otherwise move such shards to even out their number. Shards of processes that are not in l.Workers are
-// left alone.
+// Balance keeps an assignment only while it knows better than the cluster. It returns the shards that are [Shard.Held]
+// or whose owners are not in l.Workers. It returns all shards if the service is nearly idle, or if a worker has not
+// reported for 30 s.
+//
+// A worker gets more shards only after it has opened the previous ones, and at first only one. If it fails to take
+// shards, it keeps one assignment, which the cluster retries less and less often, and gets no others meanwhile.
 func Balance(l Loads) map[int]string {
-	workers, mean := group(l)
-	band := max(tolerance*mean, noise*math.Sqrt(mean))
-	for limit := band; improve(workers, limit, band/2); {
-		limit = band / 2
-	}
+	wanted := place(l)
 	plan := map[int]string{}
-	for _, w := range workers {
-		for _, s := range w.shards {
-			if was := l.Shards[s.number]; !was.Assigned || was.Worker != w.name {
-				plan[s.number] = w.name
-			}
+	for number, s := range l.Shards {
+		if wanted[number] != s.assignee() {
+			plan[number] = wanted[number]
 		}
 	}
 	return plan
 }
 
+// place returns the assignee of each shard that is to have one.
+func place(l Loads) map[int]string {
+	wanted := map[int]string{}
+	workers, mean := group(l, wanted)
+	if !informed(l, mean) {
+		return nil
+	}
+	band := max(tolerance*mean, noise*math.Sqrt(mean))
+	for limit := band; improve(workers, limit, band/2); {
+		limit = band / 2
+	}
+	for _, w := range workers {
+		for _, s := range w.shards {
+			if wanted[s.number] = l.Shards[s.number].Worker; wanted[s.number] != w.name && w.room > 0 {
+				wanted[s.number] = w.name
+				w.room-- // the other moves wait for a later plan
+			}
+		}
+	}
+	return wanted
+}
+
+// informed reports whether the loads say more about the service than the numbers of shards do.
+func informed(l Loads, mean float64) bool {
+	if slices.ContainsFunc(l.Processes, func(p Process) bool { return p.Eligible && p.Silent > longestSilence }) {
+		return false
+	}
+	return mean >= busy || mean >= quiet && slices.ContainsFunc(l.Shards, func(s Shard) bool { return s.assignee() != "" })
+}
+
 // bin is a worker in a plan.
 type bin struct {
-	name   string
-	load   float64
-	shards []item // by rising load
+	name    string
+	weight  float64 // the mean is 1
+	load    float64
+	shards  []item // those that may move, by rising load
+	room    int    // how many shards it can be given now
+	failing bool
 }
+
+func (b *bin) level() float64 { return b.load / b.weight }
+
+// gap is twice the load that must move to another worker to bring both to the same level.
+func (b *bin) gap(to *bin) float64 { return 2 * (b.level() - to.level()) / (1/b.weight + 1/to.weight) }
 
 // item is a shard that has load.
 type item struct {
@@ -74,49 +99,86 @@ func compareItems(a, b item) int {
 	return cmp.Or(cmp.Compare(a.load, b.load), cmp.Compare(a.number, b.number))
 }
 
-// group returns the workers with their shards, and their mean load.
-func group(l Loads) (workers []*bin, mean float64) {
-	byName := map[string]*bin{}
+// emptyBins returns the workers in order and by name.
+func emptyBins(l Loads) (workers []*bin, byName map[string]*bin) {
+	byName = map[string]*bin{}
 	for _, name := range l.Workers {
 		if byName[name] == nil {
-			byName[name] = &bin{name: name}
+			byName[name] = &bin{name: name, weight: 1, room: math.MaxInt}
 			workers = append(workers, byName[name])
 		}
 	}
-	for number, s := range l.Shards {
-		if w := byName[s.Worker]; w != nil && s.Load > 0 {
-			w.shards, w.load = append(w.shards, item{number, s.Load}), w.load+s.Load
+	for _, p := range l.Processes {
+		if w := byName[p.Name]; w != nil {
+			w.weight, w.room = float64(max(p.Weight, 1)), 1 // until it is seen to serve a shard
 		}
 	}
+	sum := 0.0
 	for _, w := range workers {
-		slices.SortFunc(w.shards, compareItems)
-		mean += w.load / float64(len(workers))
+		sum += w.weight
+	}
+	for _, w := range workers {
+		w.weight *= float64(len(workers)) / sum
+	}
+	return workers, byName
+}
+
+// group returns the workers with their shards, and their mean load. It adds the assignments that stay as they are to kept.
+func group(l Loads, kept map[int]string) (workers []*bin, mean float64) {
+	workers, byName := emptyBins(l)
+	items := make([]item, len(l.Shards))
+	for number, s := range l.Shards {
+		items[number] = item{number, s.Load}
+	}
+	slices.SortFunc(items, compareItems)
+	for _, it := range items {
+		s := l.Shards[it.number]
+		w, failed := byName[s.Worker], byName[s.Assignee]
+		if w != nil {
+			if w.load += s.Load; s.Opening {
+				w.room = 0
+			} else if w.room > 0 {
+				w.room = math.MaxInt
+			}
+			mean += s.Load / float64(len(workers))
+		}
+		switch {
+		case s.Held:
+		case s.Failed && failed != nil && !failed.failing: // its smallest shard shows when the worker has recovered
+			kept[it.number], failed.failing, failed.room = s.Assignee, true, 0
+		case w == nil:
+		case s.Load > 0:
+			w.shards = append(w.shards, it)
+		case s.assignee() == s.Worker: // a new coordinator may not know the load yet
+			kept[it.number] = s.Worker
+		}
 	}
 	return workers, mean
 }
 
 // improve relieves the busiest worker that can be relieved and is more than limit above the idlest. It reports whether
-// there was one. Every step lowers the sum of the squared loads, so steps cannot go round in circles, and it does so by
-// a margin, so noise does not undo them.
+// there was one. Every step lowers the sum of the squared loads per weight, so steps cannot go round in circles, and it
+// does so by a margin, so noise does not undo them.
 func improve(workers []*bin, limit, margin float64) bool {
-	slices.SortStableFunc(workers, func(a, b *bin) int { return cmp.Compare(a.load, b.load) })
+	slices.SortStableFunc(workers, func(a, b *bin) int { return cmp.Compare(a.level(), b.level()) })
+	idlest := slices.IndexFunc(workers, func(w *bin) bool { return !w.failing })
 	for i, from := range slices.Backward(workers) {
-		if from.load-workers[0].load <= limit {
+		if idlest < 0 || from.level()-workers[idlest].level() <= limit {
 			break
 		}
-		if len(from.shards) < 2 {
+		if len(from.shards) == 0 {
 			continue
 		}
-		if from.shed(workers[0], margin) || slices.ContainsFunc(workers[:i], func(to *bin) bool { return from.exchange(to, margin) }) {
+		if from.shed(workers[idlest], margin) || slices.ContainsFunc(workers[:i], func(to *bin) bool { return from.exchange(to, margin) }) {
 			return true
 		}
 	}
 	return false
 }
 
-// shed moves the one shard that brings two workers closest together, if that leaves the receiver below the giver's former load.
+// shed moves the one shard that brings two workers closest together, if that leaves them closer by a margin.
 func (b *bin) shed(to *bin, margin float64) bool {
-	gap := b.load - to.load
+	gap := b.gap(to)
 	fitting, _ := slices.BinarySearchFunc(b.shards, item{load: gap - margin}, compareItems)
 	if fitting == 0 {
 		return false
@@ -127,7 +189,10 @@ func (b *bin) shed(to *bin, margin float64) bool {
 
 // exchange trades a worker's smallest shard, which is too large to shed, for smaller shards of another worker.
 func (b *bin) exchange(with *bin, margin float64) bool {
-	gap, given := b.load-with.load, b.shards[0]
+	if b.room <= 1 || with.room <= 1 { // half of an exchange would do harm
+		return false
+	}
+	gap, given := b.gap(with), b.shards[0]
 	net := given.load
 	var taken []item
 	for _, s := range slices.Backward(with.shards) {

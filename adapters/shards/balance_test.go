@@ -2,10 +2,14 @@ package shards
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
+
+	"github.com/omnirelay/leadership/adapters/client"
 )
 
 // dealt returns shards with these loads, dealt out to the workers in turn.
@@ -104,9 +108,37 @@ func TestBalanceMovesFewShards(t *testing.T) {
 }
 
 func TestBalanceAssignsOnlyLoadedShardsOfKnownWorkers(t *testing.T) {
-	plan := Balance(Loads{Workers: []string{"a"}, Shards: []Shard{{"a", 1, false}, {"a", 1, true}, {"a", 0, false}, {"gone", 9, false}, {}}})
+	plan := Balance(Loads{Workers: []string{"a"}, Shards: []Shard{
+		{Worker: "a", Load: 9}, {Worker: "a", Load: 9, Assigned: true}, {Worker: "a"}, {Worker: "gone", Load: 9}, {},
+	}})
 	if len(plan) != 1 || plan[0] != "a" {
 		t.Errorf("got %v, want only shard 0 on a", plan)
+	}
+}
+
+func TestBalanceRespectsWhatTheClusterKnows(t *testing.T) {
+	on := func(worker string, load float64) Shard { return Shard{Worker: worker, Load: load, Assignee: worker} }
+	four := slices.Clip(slices.Repeat([]Shard{on("a", 100)}, 4))
+	for name, tt := range map[string]struct {
+		shards []Shard
+		b      Process
+		want   map[int]string
+	}{
+		"a worker that serves":  {append(four, on("b", 1)), Process{}, map[int]string{0: "b", 1: "b"}},
+		"a new worker":          {four, Process{}, map[int]string{0: "b"}},
+		"a worker that opens":   {append(four, Shard{Worker: "b", Load: 1, Assignee: "b", Opening: true}), Process{}, nil},
+		"a larger worker":       {append(four, on("b", 1)), Process{Process: client.Process{Weight: 3}}, map[int]string{0: "b", 1: "b", 2: "b"}},
+		"a long silent worker":  {four[:2], Process{Process: client.Process{Eligible: true}, Silent: time.Minute}, map[int]string{0: "", 1: ""}},
+		"a nearly idle service": {[]Shard{on("a", 1), {Worker: "a", Load: 1}}, Process{}, map[int]string{0: ""}},
+		"a held shard":          {[]Shard{{Worker: "a", Load: 99, Assignee: "b", Held: true}, on("a", 99)}, Process{}, map[int]string{0: "", 1: "b"}},
+		"an assignee that left": {[]Shard{on("a", 99), {Worker: "b", Assignee: "gone"}, on("mute", 9)}, Process{}, map[int]string{1: "", 2: ""}},
+		"a worker that failed": {append(four, Shard{Worker: "a", Load: 9, Assignee: "b", Failed: true}, Shard{Worker: "a", Load: 1, Assignee: "b", Failed: true}),
+			Process{}, map[int]string{4: "a"}},
+	} {
+		tt.b.Name = "b"
+		if got := Balance(Loads{Workers: []string{"a", "b"}, Shards: tt.shards, Processes: []Process{tt.b}}); !maps.Equal(got, tt.want) {
+			t.Errorf("%s: got %v, want %v", name, got, tt.want)
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package shards
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
 const (
@@ -21,9 +23,54 @@ const (
 	averaged = 4
 	// warmUp is how many readings a new coordinator takes before it returns loads. Two readings give one rate.
 	warmUp = 3
-	// handoverLimit is how long a shard counts as being on its way to a worker. Prepare may take 30 s.
-	handoverLimit = 35 * time.Second
+	// overlooked is how long a worker counts as reporting after its last report.
+	overlooked = 5 * time.Second
 )
+
+// Loads is what a coordinator knows about the service at one moment.
+type Loads struct {
+	// Workers names the processes that report their load and can take shards, in sorted order.
+	Workers []string
+	// Shards is indexed by shard.
+	Shards []Shard
+	// Processes describes every healthy process that campaigns for the shards, sorted by name.
+	Processes []Process
+}
+
+// Process is a worker, whether or not it reports its load.
+type Process struct {
+	client.Process
+	// Silent is how long it has failed to report. It is 0 if its last report arrived.
+	Silent time.Duration
+}
+
+// Shard is the place and the load of one shard.
+type Shard struct {
+	// Worker is the process that owns the shard, or that it is being handed to. It is empty if there is none.
+	Worker string
+	// Load is the recent average of what the owners passed to [Set.AddLoad], per second.
+	Load float64
+	// Assigned is true if this coordinator has assigned the shard to Worker.
+	Assigned bool
+	// Assignee is the process that the shard is assigned to, by any coordinator. It may be gone. It is empty if there is
+	// none, and the member id if the assignment names no process.
+	Assignee string
+	// Failed is true if Assignee has lost the shard or could not prepare for it. The cluster tries again after a pause.
+	Failed bool
+	// Opening is true if Worker is not known to serve the shard yet.
+	Opening bool
+	// Held is true if an operator decides where the shard is, by a transfer, a cordon, a preferred member or zones.
+	// Assigning the shard would override a transfer or a preference.
+	Held bool
+}
+
+// assignee also accepts a Shard in which only Assigned is set.
+func (s Shard) assignee() string {
+	if s.Assigned {
+		return s.Worker
+	}
+	return s.Assignee
+}
 
 // Coordinator reads the workers' loads and assigns shards to them. It belongs to one leadership, and is not safe for
 // concurrent use. Workers are identified by [client.Options.Process], so those names must be unique.
@@ -42,20 +89,17 @@ type Coordinator struct {
 type worker struct {
 	client.Process
 	at     time.Time
-	totals map[int]uint64
-	err    error
+	report *loadReport // nil: it did not report
+	heard  time.Time   // when it last reported, or else when it was first asked
+	known  bool        // it has reported before
 }
 
 // history is what a coordinator remembers about a shard.
 type history struct {
-	owner string // at the last reading; empty: none
-	fence uint64 // of the last owner
-	load  float64
-	rates int // how many went into load, up to averaged
-
-	assignee   string
-	assignedAt time.Time
-	replaces   uint64 // the fence at the time of the assignment
+	fence    uint64 // of the owner at the last reading
+	load     float64
+	rates    int    // how many went into load, up to averaged
+	assigned string // by this coordinator
 }
 
 // Coordinate returns a coordinator that acts under t, the token of a scope whose grant allows it to assign these shards.
@@ -67,7 +111,6 @@ func (s *Set) Coordinate(t client.Token, loadURL string, base http.RoundTripper)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" {
 		return nil, fmt.Errorf("shards: invalid load URL %q; use one such as http://worker/load", loadURL)
 	}
-	s.table() // it fills before the first reading
 	web := &http.Client{Transport: base, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	return &Coordinator{set: s, token: t, url: *u, web: web, shards: make([]history, s.count)}, nil
 }
@@ -75,9 +118,9 @@ func (s *Set) Coordinate(t client.Token, loadURL string, base http.RoundTripper)
 // Loads waits a second, asks every worker for its load, and returns the averages of the last few seconds. The first call
 // takes three seconds.
 //
-// A worker is left out of [Loads.Workers] if it is drained, unresponsive, or does not report. A failed report is logged with
-// [slog.Default]. Loads fails only if ctx ends or the cluster cannot list the workers.
-func (c *Coordinator) Loads(ctx context.Context) (Loads, error) {
+// A worker is left out of [Loads.Workers] if it is drained or unresponsive, or has not reported for five seconds. A failed
+// report is logged with [slog.Default]. Loads fails only if ctx ends or the cluster cannot list the workers or the shards.
+func (c *Coordinator) Loads(ctx context.Context) (l Loads, _ error) {
 	for first := true; first || c.readings < warmUp; first = false {
 		select {
 		case <-ctx.Done():
@@ -88,9 +131,14 @@ func (c *Coordinator) Loads(ctx context.Context) (Loads, error) {
 		if err != nil {
 			return Loads{}, fmt.Errorf("shards: cannot list the workers of %s: %w", c.set.name, err)
 		}
-		c.record(c.read(ctx, processes))
+		workers := c.read(ctx, processes)
+		scopes, err := c.set.list(ctx) // last, so that a plan knows what an operator has just done
+		if err != nil {
+			return Loads{}, err
+		}
+		l = c.record(workers, scopes)
 	}
-	return c.view(), ctx.Err()
+	return l, ctx.Err()
 }
 
 // read asks all workers at once.
@@ -103,16 +151,19 @@ func (c *Coordinator) read(ctx context.Context, processes []client.Process) map[
 		if !p.Healthy {
 			continue
 		}
-		w, before, u := &worker{Process: p}, c.workers[p.Name], c.url
-		workers[p.Name], u.Host = w, p.Address
+		w, before, u := &worker{Process: p, heard: time.Now()}, c.workers[p.Name], c.url
+		if workers[p.Name], u.Host = w, p.Address; before != nil {
+			w.heard, w.known = before.heard, before.known
+		}
 		reading.Go(func() {
-			if p.Address == "" {
-				w.err = fmt.Errorf("%s has published no address; set Address in its client's options", p.Name)
-			} else {
-				w.totals, w.err = c.set.readTotals(limited, c.web, u.String())
+			err := fmt.Errorf("%s has published no address; set Address in its client's options", p.Name)
+			if p.Address != "" {
+				w.report, err = c.set.readReport(limited, c.web, u.String())
 			}
-			if w.at = time.Now(); w.err != nil && ctx.Err() == nil && (before == nil || before.err == nil) {
-				slog.Warn("cannot read a worker's load, so its shards are not balanced", "process", p.Name, "error", w.err)
+			if w.at = time.Now(); err == nil {
+				w.heard, w.known = w.at, true
+			} else if ctx.Err() == nil && (before == nil || before.reported()) {
+				slog.Warn("cannot read a worker's load, so its shards are not balanced by load", "process", p.Name, "error", err)
 			}
 		})
 	}
@@ -120,46 +171,54 @@ func (c *Coordinator) read(ctx context.Context, processes []client.Process) map[
 	return workers
 }
 
-// record adds a reading to the averages. A shard keeps its load when it moves, because the load follows the keys.
-func (c *Coordinator) record(workers map[string]*worker) {
-	leaders, _ := c.set.table().Leaders()
-	for shard := range c.shards {
-		h := &c.shards[shard]
-		leader, led := leaders[c.set.Scope(shard)]
-		if h.owner = leader.Process; !led {
-			continue
-		}
-		before, now := c.workers[h.owner], workers[h.owner]
-		if h.fence == leader.FenceToken && before.reported() && now.reported() && now.totals[shard] >= before.totals[shard] {
-			rate := float64(now.totals[shard]-before.totals[shard]) / now.at.Sub(before.at).Seconds()
-			h.rates = min(h.rates+1, averaged)
-			h.load += (rate - h.load) / float64(h.rates)
-		}
-		h.fence = leader.FenceToken
-	}
-	c.workers = workers
-	c.readings++
+func (w *worker) reported() bool { return w != nil && w.report != nil }
+
+func (w *worker) available() bool {
+	return w != nil && w.Eligible && w.known && w.at.Sub(w.heard) < overlooked
 }
 
-func (w *worker) reported() bool { return w != nil && w.err == nil }
-
-func (w *worker) available() bool { return w.reported() && w.Eligible }
-
-// view counts a shard that is being handed over as its assignee's, so that a slow handover causes no further moves.
-func (c *Coordinator) view() Loads {
+// record adds a reading to the averages, and returns them with what the cluster knows.
+func (c *Coordinator) record(workers map[string]*worker, scopes map[string]*controlpb.Scope) Loads {
 	l := Loads{Shards: make([]Shard, len(c.shards))}
-	for _, name := range slices.Sorted(maps.Keys(c.workers)) {
-		if c.workers[name].available() {
+	for _, name := range slices.Sorted(maps.Keys(workers)) {
+		w := workers[name]
+		if l.Processes = append(l.Processes, Process{w.Process, w.at.Sub(w.heard)}); w.available() {
 			l.Workers = append(l.Workers, name)
 		}
 	}
-	for shard, h := range c.shards {
-		if c.workers[h.assignee].available() && h.fence == h.replaces && time.Since(h.assignedAt) < handoverLimit {
-			h.owner = h.assignee
+	for shard := range c.shards {
+		h, scope := &c.shards[shard], scopes[c.set.Scope(shard)]
+		s, fence := describe(scope), uint64(scope.GetLeader().GetFenceToken())
+		before, now := c.workers[scope.GetLeader().GetProcess()], workers[scope.GetLeader().GetProcess()]
+		if h.fence == fence && before.reported() && now.reported() && now.report.Totals[shard] >= before.report.Totals[shard] {
+			rate := float64(now.report.Totals[shard]-before.report.Totals[shard]) / now.at.Sub(before.at).Seconds()
+			h.rates = min(h.rates+1, averaged)
+			h.load += (rate - h.load) / float64(h.rates) // a shard keeps its load when it moves, because the load follows the keys
 		}
-		l.Shards[shard] = Shard{Worker: h.owner, Load: h.load, Assigned: h.owner != "" && h.owner == h.assignee}
+		s.Load, s.Assigned = h.load, s.Worker != "" && s.Worker == s.Assignee && s.Worker == h.assigned
+		s.Opening = s.Opening || h.fence != fence || !now.reported() || slices.Contains(now.report.Opening, shard)
+		l.Shards[shard], h.fence = s, fence
 	}
+	c.workers = workers
+	c.readings++
 	return l
+}
+
+// describe returns what the cluster knows about a shard. A shard that is being handed over counts as its assignee's, so
+// that a slow handover causes no further moves.
+func describe(scope *controlpb.Scope) Shard {
+	a := scope.GetAssignment()
+	s := Shard{
+		Worker: scope.GetLeader().GetProcess(), Assignee: cmp.Or(a.GetProcess(), a.GetMemberId()),
+		Held: scope.GetHeld() || scope.GetCordon() != nil || scope.GetZones() != nil || scope.GetPreferredMember() != "",
+	}
+	switch a.GetReason() {
+	case "moving", "queued":
+		s.Worker, s.Opening = cmp.Or(a.GetProcess(), s.Worker), true
+	case "backing-off", "settling", "unprepared":
+		s.Failed = true
+	}
+	return s
 }
 
 // Assign asks the cluster to hand each shard of the plan to the named process, as [client.Client.Assign] does. An empty name
@@ -183,8 +242,7 @@ func (c *Coordinator) Assign(ctx context.Context, plan map[int]string) error {
 		return fmt.Errorf("shards: %w", err)
 	}
 	for shard, process := range plan {
-		h := &c.shards[shard]
-		h.assignee, h.assignedAt, h.replaces = process, time.Now(), h.fence
+		c.shards[shard].assigned = process
 	}
 	return nil
 }

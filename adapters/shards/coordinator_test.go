@@ -14,17 +14,21 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/backoff"
 	"github.com/omnirelay/leadership/leadershiptest"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// loaded is a service of 24 shards under a constant load. Shard n gets 2400/(n+4) requests a second.
+// loaded is a service under a constant load. Shard n gets 2400/(n+4) requests a second.
 type loaded struct {
 	*leadershiptest.Cluster
 	t        *testing.T
-	keys     [24]string // one for each shard
+	keys []string // one for each shard
 	prepare  time.Duration
 	prepared atomic.Int64
+	gained   atomic.Int64 // by healthy workers
+	wasted   atomic.Int64 // shards that a broken worker was given
+	idle     atomic.Bool  // there is no load
 }
 
 func (s *loaded) open(o client.Options) *Set {
@@ -36,16 +40,26 @@ func (s *loaded) open(o client.Options) *Set {
 	return set
 }
 
-func startLoaded(t *testing.T, prepare time.Duration) *loaded {
-	s := &loaded{Cluster: leadershiptest.Start(t, leadershiptest.Options{}), t: t, prepare: prepare}
-	for i := 0; slices.Contains(s.keys[:], ""); i++ {
+func startLoaded(t *testing.T, prepare time.Duration, count int) *loaded {
+	s := &loaded{keys: make([]string, count), Cluster: leadershiptest.Start(t, leadershiptest.Options{}), t: t, prepare: prepare}
+	for i := 0; slices.Contains(s.keys, ""); i++ {
 		s.keys[(&Set{count: len(s.keys)}).Of(fmt.Sprint(i))] = fmt.Sprint(i)
 	}
 	return s
 }
 
-// work starts a worker, which reports its load unless it is mute.
-func (s *loaded) work(name string, mute bool) {
+// A flaw is what is wrong with a worker.
+type flaw int
+
+const (
+	sound      flaw = iota
+	mute            // it never reports its load
+	overloaded      // it does not report in time while it owns more than half of the shards
+	broken          // it cannot open any shard
+)
+
+// work starts a worker, and returns its client.
+func (s *loaded) work(name string, flaw flaw) *client.Client {
 	ctx := s.t.Context()
 	set := s.open(client.Options{MemberID: name, Process: name, Address: name + ":80", Prepare: func(ctx context.Context, _ client.Token) error {
 		s.prepared.Add(1)
@@ -55,16 +69,32 @@ func (s *loaded) work(name string, mute bool) {
 		}
 		return ctx.Err()
 	}})
-	handler, listener := set.LoadHandler(), s.Listen(name+":80")
-	if mute {
-		handler = http.NotFoundHandler()
-	}
-	go func() { _ = http.Serve(listener, handler) }()
-	go func() { _ = set.Run(ctx, Callbacks{}) }()
+	listener := s.Listen(name + ":80")
+	go func() {
+		_ = http.Serve(listener, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if flaw == overloaded && len(set.client.Held()) > len(s.keys)/2 {
+				backoff.Sleep(r.Context(), 2*time.Second)
+			}
+			if flaw != mute {
+				set.LoadHandler().ServeHTTP(w, r)
+			}
+		}))
+	}()
+	go func() {
+		_ = set.Run(ctx, Callbacks{Gained: func(ctx context.Context, _ int, _ client.Token) error {
+			if flaw != broken {
+				s.gained.Add(1)
+				return nil
+			}
+			s.wasted.Add(1)
+			backoff.Sleep(ctx, 2*time.Second)
+			return errors.New("cannot open the shard")
+		}})
+	}()
 	go func() {
 		for tick := time.Tick(250 * time.Millisecond); ctx.Err() == nil; {
 			for shard, key := range s.keys {
-				if _, owns := set.client.Holds(set.Scope(shard)); owns {
+				if _, owns := set.client.Holds(set.Scope(shard)); owns && flaw != broken && !s.idle.Load() {
 					set.AddLoad(key, uint32(600/(shard+4)))
 				}
 			}
@@ -74,6 +104,7 @@ func (s *loaded) work(name string, mute bool) {
 			}
 		}
 	}()
+	return set.client
 }
 
 // coordinate returns the coordinator of a new member, once that member leads.
@@ -120,8 +151,8 @@ func (s *loaded) wantBalanced(c *Coordinator, workers ...string) {
 	l, moves := s.balance(c, 5)
 	owners, _ := c.set.Table().Leaders()
 	for shard, got := range l.Shards {
-		want := Shard{owners[c.set.Scope(shard)].Process, float64(4 * (600 / (shard + 4))), true}
-		if got.Worker != want.Worker || !got.Assigned || got.Load < 0.8*want.Load || got.Load > 1.2*want.Load {
+		want := Shard{Worker: owners[c.set.Scope(shard)].Process, Load: float64(4 * (600 / (shard + 4)))}
+		if got.Worker != want.Worker || got.Assignee != want.Worker || got.Load < 0.8*want.Load || got.Load > 1.2*want.Load {
 			s.t.Errorf("shard %d is %+v, want about %+v", shard, got, want)
 		}
 	}
@@ -132,17 +163,17 @@ func (s *loaded) wantBalanced(c *Coordinator, workers ...string) {
 
 func TestACoordinatorFollowsTheWorkers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := startLoaded(t, 0)
-		s.work("a", false)
+		s := startLoaded(t, 0, 24)
+		s.work("a", sound)
 		c := s.coordinate("first")
 		s.balance(c, 3)
 		s.wantBalanced(c, "a")
 
 		for _, name := range []string{"b", "c", "d"} {
-			s.work(name, false)
+			s.work(name, sound)
 		}
-		s.work("mute", true)
-		s.balance(c, 5)
+		s.work("mute", mute)
+		s.balance(c, 10)
 		s.wantBalanced(c, "a", "b", "c", "d")
 
 		s.Pause("mute")
@@ -169,12 +200,12 @@ func TestACoordinatorFollowsTheWorkers(t *testing.T) {
 
 func TestSlowHandoversAreAskedForOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := startLoaded(t, 10*time.Second)
-		s.work("a", false)
+		s := startLoaded(t, 10*time.Second, 24)
+		s.work("a", sound)
 		c := s.coordinate("first")
 		s.balance(c, 3)
-		s.work("b", false)
-		_, moves := s.balance(c, 15)
+		s.work("b", sound)
+		_, moves := s.balance(c, 35)
 		s.wantBalanced(c, "a", "b")
 		if prepared := int(s.prepared.Load()); moves == 0 || moves != prepared {
 			t.Errorf("%d moves were asked for, and %d prepared", moves, prepared)

@@ -7,8 +7,14 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/backoff"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -32,27 +38,63 @@ func (s *Set) declare(ctx context.Context) error {
 	return nil
 }
 
-// undeclared lists the shards that are missing, in order, if all others agree with this set.
-func (s *Set) undeclared(ctx context.Context) (missing []client.Scope, err error) {
-	declared := map[string]bool{}
+// keepDeclared declares the missing shards after each new session, until ctx ends or the cluster refuses.
+func (s *Set) keepDeclared(ctx context.Context, session <-chan struct{}) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-session:
+		}
+		session = s.client.NextSession()
+		err := s.declare(ctx)
+		for mayPass(err) && backoff.Sleep(ctx, time.Second) {
+			err = s.declare(ctx)
+		}
+		if err != nil && ctx.Err() == nil {
+			return err
+		}
+	}
+}
+
+// mayPass reports whether a call may succeed later. That includes the declaration of a shard that is being retired.
+func mayPass(err error) bool {
+	code := status.Code(err)
+	return code == codes.Unavailable || code == codes.DeadlineExceeded || code == codes.ResourceExhausted || core.Code(client.Reason(err)) == core.CodeRetiring
+}
+
+// list returns the declared scopes below the set's prefix, by id.
+func (s *Set) list(ctx context.Context) (map[string]*controlpb.Scope, error) {
+	declared := map[string]*controlpb.Scope{}
 	for after := s.prefix(); strings.HasPrefix(after, s.prefix()); {
-		page, err := controlpb.NewLeadershipRegistryServiceClient(s.client).ListScopes(ctx, &controlpb.ListScopesRequest{After: after, Linearizable: true})
+		page, err := controlpb.NewLeadershipRegistryServiceClient(s.client).ListScopes(ctx,
+			&controlpb.ListScopesRequest{After: after, PageSize: uint32(s.count + 1), Linearizable: true})
 		if err != nil {
 			return nil, fmt.Errorf("shards: cannot list the shards of %s: %w", s.name, err)
 		}
 		for _, scope := range page.GetScopes() {
-			if !strings.HasPrefix(scope.GetId(), s.prefix()) {
-				break
+			if strings.HasPrefix(scope.GetId(), s.prefix()) {
+				declared[scope.GetId()] = scope
 			}
-			if err := s.agrees(scope.GetId(), scope.GetLabels()); err != nil {
-				return nil, err
-			}
-			declared[scope.GetId()] = true
 		}
 		after = page.GetNext()
 	}
+	return declared, nil
+}
+
+// undeclared lists the shards that are missing, in order, if all others agree with this set.
+func (s *Set) undeclared(ctx context.Context) (missing []client.Scope, err error) {
+	declared, err := s.list(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, id := range core.SortedKeys(declared) {
+		if err := s.agrees(id, declared[id].GetLabels()); err != nil {
+			return nil, err
+		}
+	}
 	for shard := range s.count {
-		if id := s.Scope(shard); !declared[id] {
+		if id := s.Scope(shard); declared[id] == nil {
 			missing = append(missing, client.Scope{ID: id, Labels: s.labels()})
 		}
 	}

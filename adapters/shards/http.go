@@ -1,6 +1,7 @@
 package shards
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httputil"
@@ -23,7 +24,7 @@ func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { retur
 
 // Handler runs next in the process that owns the request's key, as [Set.Do] does, so callers can send a request to any
 // process. Other processes forward it once through base, or through [http.DefaultTransport] if base is nil. They use
-// TLS if the request arrived over TLS, and answer 502 if forwarding fails.
+// TLS if the request arrived over TLS, and answer 502 if forwarding fails, or 503 if the shard is cordoned.
 func (s *Set) Handler(key func(*http.Request) string, base http.RoundTripper, next http.Handler) http.Handler {
 	routed := s.gate.Handler(next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -54,7 +55,11 @@ func forward(w http.ResponseWriter, r *http.Request, to http.RoundTripper) {
 			p.SetXForwarded()
 		},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
-			http.Error(w, err.Error(), http.StatusBadGateway)
+			code := http.StatusBadGateway
+			if errors.Is(err, route.ErrCordoned) {
+				code = http.StatusServiceUnavailable
+			}
+			http.Error(w, err.Error(), code)
 		},
 	}
 	proxy.ServeHTTP(w, r)

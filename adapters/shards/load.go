@@ -13,8 +13,9 @@ const maxReport = 1 << 20
 
 // loadReport is the answer of [Set.LoadHandler]. The totals only rise, so reading them changes nothing.
 type loadReport struct {
-	Name   string         `json:"name"`
-	Totals map[int]uint64 `json:"totals"` // by shard, since the process started; zeros are left out
+	Name    string         `json:"name"`
+	Totals  map[int]uint64 `json:"totals"`            // by shard, since the process started; zeros are left out
+	Opening []int          `json:"opening,omitempty"` // the shards whose latest Gained is running or has failed
 }
 
 // AddLoad records that this process has done work for a key. Choose the unit so that a typical request costs about 1.
@@ -29,14 +30,17 @@ func (s *Set) LoadHandler() http.Handler {
 			if total := s.totals[shard].Load(); total > 0 {
 				report.Totals[shard] = total
 			}
+			if s.opening[shard].Load() {
+				report.Opening = append(report.Opening, shard)
+			}
 		}
 		w.Header().Set("Content-Type", "application/json")
 		_ = json.NewEncoder(w).Encode(report) // the coordinator notices an incomplete answer
 	})
 }
 
-// readTotals fetches the totals of a worker.
-func (s *Set) readTotals(ctx context.Context, web *http.Client, url string) (map[int]uint64, error) {
+// readReport fetches the report of a worker.
+func (s *Set) readReport(ctx context.Context, web *http.Client, url string) (*loadReport, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return nil, err
@@ -50,5 +54,5 @@ func (s *Set) readTotals(ctx context.Context, web *http.Client, url string) (map
 	if err := json.NewDecoder(io.LimitReader(answer.Body, maxReport)).Decode(&report); err != nil || report.Name != s.name {
 		return nil, fmt.Errorf("%s answers %s without a load report of %s; serve Set.LoadHandler there", url, answer.Status, s.name)
 	}
-	return report.Totals, nil
+	return &report, nil
 }

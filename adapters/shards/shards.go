@@ -9,6 +9,7 @@
 package shards
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -33,13 +34,14 @@ const (
 
 // Set represents the shards of one service. It is safe for concurrent use.
 type Set struct {
-	client *client.Client
-	name   string
-	count  int
-	table  func() *route.Table // starts following at the first call
-	filled atomic.Bool         // Table has waited once
-	gate   route.Gate
-	totals []atomic.Uint64 // from AddLoad, by shard
+	client  *client.Client
+	name    string
+	count   int
+	table   func() *route.Table // starts following at the first call
+	filled  atomic.Bool         // Table has waited once
+	gate    route.Gate
+	totals  []atomic.Uint64 // from AddLoad, by shard
+	opening []atomic.Bool   // by shard: Gained is running or has failed
 }
 
 // Open returns the set of count shards whose scopes are shard/NAME/0000, shard/NAME/0001 and so on. The count must be
@@ -56,7 +58,7 @@ func Open(ctx context.Context, c *client.Client, name string, count int) (*Set, 
 	if _, err := s.undeclared(ctx); err != nil {
 		return nil, err
 	}
-	s.totals = make([]atomic.Uint64, count)
+	s.totals, s.opening = make([]atomic.Uint64, count), make([]atomic.Bool, count)
 	s.table = sync.OnceValue(s.follow)
 	return s, nil
 }
@@ -112,12 +114,27 @@ type Callbacks struct {
 	Lost func(ctx context.Context, shard int, t client.Token)
 }
 
+// SetLinger sets how long a handover lets running calls finish; see [route.Gate.Linger]. Call it before [Set.Run].
+func (s *Set) SetLinger(d time.Duration) { s.gate.Linger = d }
+
 // Run declares any missing shards and owns this process's share of them until ctx ends. Shards move gradually: a second
 // process has its half of 1,024 shards after about 30 seconds. Run returns the same errors as [client.Client.Run].
+//
+// With each new session, Run declares the shards again that the registry has lost. It returns an error if that is refused.
 func (s *Set) Run(ctx context.Context, on Callbacks) error {
 	if err := s.declare(ctx); err != nil && ctx.Err() == nil {
 		return err
 	}
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	refused, session := make(chan error, 1), s.client.NextSession()
+	go func() { refused <- s.keepDeclared(ctx, session); stop() }()
+	err := s.own(ctx, on)
+	stop()
+	return cmp.Or(err, <-refused)
+}
+
+func (s *Set) own(ctx context.Context, on Callbacks) error {
 	all := []client.Scope{{Kind: core.KindShard, Namespace: s.name, Labels: s.labels()}}
 	return s.client.Run(ctx, all, func(ctx context.Context, t client.Token) error {
 		shard, _ := strconv.Atoi(t.Labels[core.LabelShardID])
@@ -125,9 +142,11 @@ func (s *Set) Run(ctx context.Context, on Callbacks) error {
 			return fmt.Errorf("%s is not one of the %d shards of %s; retire it", t.Scope, s.count, s.name)
 		}
 		if on.Gained != nil {
+			s.opening[shard].Store(true)
 			if err := on.Gained(ctx, shard, t); err != nil {
 				return err
 			}
+			s.opening[shard].Store(false)
 		}
 		if on.Lost != nil {
 			defer on.Lost(context.WithoutCancel(ctx), shard, t)
