@@ -27,12 +27,12 @@ const (
 	// assignTTL keeps the leases alive while 20 processes start on a small machine. No handover waits for a lease.
 	assignTTL = time.Minute
 
-	// coordinated are the settings of a cluster for a sharded service. Its limits are the defaults. The rows assign
-	// every shard, so the rebalancer would only slow their start.
-	coordinated = `rebalanceInterval: "off"
-access: {grants: [{match: "spiffe://bench/member/*", scopes: [{id: "*", assigns: ["*"]}]}]}
+	// rebalanced are the settings of a cluster for a sharded service. Its limits are the defaults.
+	rebalanced = `access: {grants: [{match: "spiffe://bench/member/*", scopes: [{id: "*", assigns: ["*"]}]}]}
 log: {level: warn}
 `
+	// coordinated is for the rows that assign every shard, whose start the rebalancer would only slow.
+	coordinated = rebalanced + "rebalanceInterval: \"off\"\n"
 )
 
 // assign moves every one of 1,000 shards to another of 20 processes, while routed calls go on.
@@ -41,7 +41,7 @@ func assign(b *bench) {
 		if s.coordinated == nil {
 			continue
 		}
-		service := b.startSharded(s, assignedShards)
+		service := b.startSharded(s.coordinated, assignedShards)
 		for range 20 {
 			service.startWorker(value(os.Executable()), workerCommand)
 		}
@@ -92,8 +92,8 @@ type sharded struct {
 	nodes, workers []*process
 }
 
-func (b *bench) startSharded(s *system, count int) *sharded {
-	o := b.keep(s.coordinated).(*oursCluster)
+func (b *bench) startSharded(start func(dir string) cluster, count int) *sharded {
+	o := b.keep(start).(*oursCluster)
 	must(o.Admit("member", transport.Identity{Kind: transport.KindMember, Name: "orders"}))
 	must(os.WriteFile(o.Path(), localcluster.Encode(o.File()), 0o600))
 	c := value(client.New(client.Options{Endpoints: o.grpc, TLS: o.files("member"), TTL: assignTTL,

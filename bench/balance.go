@@ -1,8 +1,6 @@
 package main
 
 import (
-	"encoding/json"
-	"fmt"
 	"os"
 	"strings"
 	"time"
@@ -18,13 +16,8 @@ func balance(b *bench) {
 			b.report.remark("balance", s.name+" is skipped: build examples/coordinator beside its leaderd")
 			continue
 		}
-		service := b.startSharded(s, 64)
-		ledger := service.start("ledger", s.example, "-ledger", "127.0.0.1:0", "ledger")
-		var address string
-		await("the ledger's address", func() bool {
-			_, err := fmt.Sscanf(string(value(os.ReadFile(ledger.log))), "listening on %s", &address)
-			return err == nil
-		})
+		service := b.startSharded(s.coordinated, 64)
+		address := service.startLedger(s.example)
 		for range 4 {
 			service.startWorker(s.example, "-ledger", address, "worker")
 		}
@@ -60,23 +53,13 @@ func balance(b *bench) {
 // busiest adds up the client's next counts, which it prints every two seconds. It returns the busiest worker's orders in
 // multiples of the mean, and the number of orders that failed.
 func (s *sharded) busiest(customers *process, counts int) (ratio, failed float64) {
-	printed := func() (lines []string) {
-		for line := range strings.Lines(string(value(os.ReadFile(customers.log)))) {
-			if text, is := strings.CutPrefix(line, "orders "); is && strings.HasSuffix(text, "\n") {
-				lines = append(lines, text)
-			}
-		}
-		return lines
-	}
-	first := len(printed())
+	first := len(printedOrders(customers))
 	await("the client's counts", func() bool {
 		time.Sleep(100 * time.Millisecond)
-		return len(printed()) >= first+counts
+		return len(printedOrders(customers)) >= first+counts
 	})
 	sums := map[string]float64{}
-	for _, line := range printed()[first : first+counts] {
-		var orders map[string]float64
-		must(json.Unmarshal([]byte(line), &orders))
+	for _, orders := range printedOrders(customers)[first : first+counts] {
 		for worker, n := range orders {
 			sums[worker] += n
 		}

@@ -44,8 +44,8 @@ type system struct {
 	far     func(dir string, at sites, t config.Timing) cluster // for slow links
 	// omnirelay is the program beside leaderd. It is empty for other systems, and if it is not there.
 	omnirelay string
-	// coordinated starts a cluster for a sharded service. It is nil for other systems.
-	coordinated func(dir string) cluster
+	// coordinated and rebalanced start a cluster for a sharded service. They are nil for other systems.
+	coordinated, rebalanced func(dir string) cluster
 	// example is the program of examples/coordinator beside leaderd, if it is there.
 	example string
 }
@@ -66,6 +66,7 @@ func (b *bench) addLeaderd(program string) error {
 	example, _ := exec.LookPath(filepath.Join(filepath.Dir(path), "coordinator"))
 	b.systems = append(b.systems, &system{name: name, version: version, minTTL: core.MinTTL, omnirelay: omnirelay, example: example,
 		coordinated: func(dir string) cluster { return startOurs(path, dir, sites{}, coordinated) },
+		rebalanced:  func(dir string) cluster { return startOurs(path, dir, sites{}, rebalanced) },
 		crowded:     func(dir string) cluster { return startOurs(path, dir, sites{}, defaultLimits) },
 		far: func(dir string, at sites, t config.Timing) cluster {
 			return startOurs(path, dir, at, manyCallers+fmt.Sprintf("electionTimeout: %v\nmaxElectionWindow: %v\n", t.ElectionTimeout, t.MaxElectionWindow))

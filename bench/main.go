@@ -34,6 +34,7 @@ var rows = []row{
 	{"mass", "a member that leads 10,000 scopes dies among many others", mass},
 	{"assign", "a coordinator moves 1,000 shards among 20 processes while routed calls go on", assign},
 	{"balance", "examples/coordinator balances a skewed load", balance},
+	{"deploy", "the workers of examples/coordinator are replaced in turn, without and with its coordinator", deploy},
 	{"steady", "CPU and memory without elections, by scopes and by members", steady},
 	{"capacity", "the cost of a member, a scope, a subscriber and an election, each at two sizes", capacity},
 	{"fanout", "an election reaches 1,000 and 10,000 subscribers (quick: 100 and 1,000)", fanout},
