@@ -57,7 +57,6 @@ type checks struct {
 	splitBrain    *check.SplitBrainReported // likewise, and without gossip
 	linearizable  *check.Linearizable
 	orderly       *check.OrderlyNodes
-	rule          *check.ElectionRule
 	handOver      *check.OrderlyHandOver
 	lost          *check.LostForGood
 	runOnce       *check.RunOnce
@@ -95,7 +94,6 @@ func newChecks(w *World, stopAt []check.Property) *checks {
 	c.eligible = check.NewEligibleOnly(report)
 	c.linearizable = check.NewLinearizable(report, 0)
 	c.orderly = check.NewOrderlyNodes(report)
-	c.rule = check.NewElectionRule(report)
 	c.handOver = check.NewOrderlyHandOver(report)
 	c.lost = check.NewLostForGood(report)
 	c.runOnce = check.NewRunOnce(report)

@@ -9,6 +9,9 @@ import (
 	"github.com/omnirelay/leadership/sim/internal/kernel"
 )
 
+// modernRules is the first protocol version in which the audit trail names who asked for a handover.
+const modernRules = 4
+
 // turned is called after each turn of a replica.
 func (w *World) turned(r *replica) {
 	w.observe(r)

@@ -30,14 +30,9 @@ func (w *World) checkEligible(g *registry.Registry, tokens []core.Token) {
 	if g.Revision() != ref.revision+1 || slices.ContainsFunc(commands, changesEligibility) {
 		return
 	}
-	changed := slices.ContainsFunc(commands, changesCandidates)
 	for _, t := range tokens {
-		if t.Fence != ref.leaders[t.Scope].Fence {
-			stands := true
-			if s := ref.scopes[t.Scope]; s != nil && !changed && ref.stands[t.Session] != nil && w.relocatedAt == 0 {
-				_, stands = ref.standsFor(t.Session, s.spec)
-			}
-			w.checks.eligible.Elected(w.Now, t, before[t.LeaderID] && ref.barred[t.LeaderID], stands)
+		if t.Fence != ref.leaders[t.Scope].Fence { // package transition checks the candidacy
+			w.checks.eligible.Elected(w.Now, t, before[t.LeaderID] && ref.barred[t.LeaderID], true)
 		}
 	}
 }

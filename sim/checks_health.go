@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"math/bits"
 	"slices"
 	"time"
@@ -318,3 +319,6 @@ func (w *World) memberWith(id core.SessionID) *member {
 	}
 	return nil
 }
+
+// leadsMost reports whether a session that leads so many scopes may not be elected for another.
+func (w *World) leadsMost(led int) bool { return led >= cmp.Or(w.scenario.Limits.Leads, core.MaxLeads) }

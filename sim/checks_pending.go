@@ -6,34 +6,72 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/sim/check"
 )
 
-// checkRequestKept checks that a request to a leader is made, made final or withdrawn only by a command that may
-// do that. commands are those of the one entry that led from the reference to s, and wall is its time.
-func (w *World) checkRequestKept(s *registry.ScopeStatus, commands []*logpb.Command, wall int64) {
-	t := s.Leader
-	had, wasAsked := w.checks.reference.asked[t.Scope]
-	wasAsked = wasAsked && had.fence == t.Fence
-	some := func(such func(*logpb.Command) bool) bool { return slices.ContainsFunc(commands, such) }
-	requests := func(c *logpb.Command) bool {
-		return c.GetTransfer().GetScope() == t.Scope || slices.Contains(c.GetRetireScopes().GetScopes(), t.Scope) ||
-			w.checks.reference.addresses(c.GetCordon(), t) || assigns(c, t.Scope)
+// asked is the request to a holder, and since when it stands.
+type asked struct {
+	core.Ask
+	fence   uint64
+	since   int64
+	dueWall int64
+}
+
+// followAsks notes what holders are asked for.
+func (w *World) followAsks(scopes []registry.ScopeStatus) {
+	ref := &w.checks.reference
+	before := ref.asked
+	ref.asked = map[string]asked{}
+	for i := range scopes {
+		s := &scopes[i]
+		had := before[s.Spec.Id]
+		switch timed := s.Led && had.fence == s.Leader.Fence && had.dueWall != 0 && !had.Final; {
+		case timed && s.Ask == nil:
+			w.probe("deadline cancelled")
+		case timed && s.Ask.Final && s.DueWall == had.dueWall:
+			w.probe("deadline enforced")
+		}
+		if s.Ask == nil || !s.Led {
+			continue
+		}
+		now := asked{*s.Ask, s.Leader.Fence, w.Now, s.DueWall}
+		if had.Ask == now.Ask && had.fence == now.fence {
+			now.since = had.since
+		}
+		ref.asked[s.Spec.Id] = now
+		if now.Preparing {
+			w.probe("successor prepares")
+		} else {
+			w.checkAnswered(s.Leader, now)
+		}
+		// Lifting a cordon does not withdraw a request that is final, or that makes the leader exit.
+		if !now.Final && !w.exitsOnHandover(s.Leader.Session) {
+			w.checks.handOver.Asked(w.Now, s.Leader, *s.Ask, ref.cordonsSession(s.Leader.Session))
+		}
 	}
-	switch {
-	case !wasAsked && s.Ask != nil && s.Ask.Reason != core.AskDrain && !some(requests):
-		w.checks.failf(check.KeptRequestProperty, t.Scope, "%s is asked for %s (%s), and nobody requested that", t.LeaderID, t.Scope, s.Ask.Reason)
-	case !wasAsked || had.Preparing: // a successor that fails to prepare may end the request
-	case had.Final && (s.Ask == nil || !s.Ask.Final):
-		w.checks.failf(check.KeptRequestProperty, t.Scope, "%s was told to release %s at once, and that was taken back", t.LeaderID, t.Scope)
-	case s.Ask == nil && !some(func(c *logpb.Command) bool { return w.checks.reference.mayCancel(c, t) }):
-		w.checks.failf(check.KeptRequestProperty, t.Scope, "the request to %s for %s is gone, and nobody cancelled it", t.LeaderID, t.Scope)
-	case s.Ask != nil && s.Ask.Final && !had.Final && !some(requests) && (had.dueWall == 0 || wall < had.dueWall):
-		w.checks.failf(check.KeptRequestProperty, t.Scope, "%s is told to release %s at once at wall time %d, and its deadline is %d (0: none)",
-			t.LeaderID, t.Scope, wall, had.dueWall)
+}
+
+// checkAnswered checks whether an undisturbed holder still has a scope that it was asked for
+// long ago.
+func (w *World) checkAnswered(t core.Token, a asked) {
+	m := w.memberWith(t.Session)
+	if m == nil || m.deaf() && !a.Final {
+		return
 	}
+	patience := 2*w.scenario.unledFor(m.ttl) + w.scenario.Workload.FinishMax.D()
+	if a.Final {
+		patience = w.scenario.unledFor(m.ttl)
+	}
+	if a.since <= w.Now-int64(patience) && w.undisturbed(m) {
+		w.checks.handOver.Unanswered(w.Now, t, patience)
+	}
+}
+
+func (w *World) exitsOnHandover(id core.SessionID) bool {
+	return slices.ContainsFunc(w.checks.reference.statuses, func(s registry.SessionStatus) bool {
+		return s.ID == id && s.Labels[registry.ExitsOnHandoverLabel] != ""
+	})
 }
 
 // deadline identifies the time limit of one request to a leader, or to a successor that prepares.

@@ -1,11 +1,9 @@
 package sim
 
 import (
-	"slices"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/sim/check"
 	"github.com/omnirelay/leadership/sim/internal/transition"
@@ -85,55 +83,6 @@ func (r *reference) status(id core.SessionID) *registry.SessionStatus {
 		}
 	}
 	return nil
-}
-
-// addresses reports whether a cordon is about a leader's member, process or zone.
-func (r *reference) addresses(c *logpb.Cordon, t core.Token) bool {
-	if c.GetLabel() == "" {
-		return c.GetMemberId() == t.LeaderID && (c.Process == "" || c.Process == core.ProcessName(t.Process, t.Session))
-	}
-	s := r.status(t.Session)
-	return s == nil || c.Label == zoneLabel+"="+s.Labels[zoneLabel] // a session that has just opened may be in any zone
-}
-
-// assigns reports whether a command sets, clears or follows the assignment of a scope.
-func assigns(c *logpb.Command, scope string) bool {
-	return slices.Contains(c.GetFollowAssignments().GetScopes(), scope) ||
-		slices.ContainsFunc(c.GetAssign().GetAssignments(), func(a *logpb.Assignment) bool { return a.Scope == scope })
-}
-
-// place adds what a scope's assignment and placement say about a candidate for the election that gave t. In a fast
-// failover, the zone of the suspected leader counts as stable.
-func (r *reference) place(c *check.Candidate, g *registry.Registry, t core.Token) {
-	d, sessions := r.scopes[t.Scope], g.State().Sessions
-	p := d.spec.Placement
-	if d.assigned == nil && p == nil {
-		return
-	}
-	x := sessions[slices.IndexFunc(sessions, func(x *logpb.Session) bool { return x.Id == uint64(c.Session) })]
-	c.Assigned, c.Unstable = transition.IsAssignee(x, d.assigned), !transition.Stable(x, p, t.IssuedAtWall)
-	if former := r.status(r.leaders[t.Scope].Session); former != nil && c.Unstable && endedOnSuspicion(g, r.leaders[t.Scope]) {
-		c.Unstable = transition.Zone(x, p) != former.Labels[p.GetLabel()]
-	}
-	if c.ZoneRank = transition.ZoneRank(x, p); p.GetSpread() {
-		c.SpreadZone = transition.Zone(x, p)
-	}
-}
-
-// mayCallOff reports whether a request is a rebalance to a member that has a session which is not stable, at the election
-// that gave t. Package transition checks these elections.
-func (r *reference) mayCallOff(g *registry.Registry, t core.Token, ask core.Ask) bool {
-	p := r.scopes[t.Scope].spec.Placement
-	return p != nil && ask.Reason == core.AskRebalance && slices.ContainsFunc(g.State().Sessions, func(x *logpb.Session) bool {
-		return x.MemberId == ask.To && !transition.Stable(x, p, t.IssuedAtWall)
-	})
-}
-
-// endedOnSuspicion reports whether a fast failover has ended a leadership.
-func endedOnSuspicion(g *registry.Registry, t core.Token) bool {
-	return slices.ContainsFunc(g.History().Records(), func(r *core.Record) bool {
-		return r.Fence == t.Fence && r.Reason == core.ReasonSuspected
-	})
 }
 
 // probePlacement counts the records of assignments and zones.

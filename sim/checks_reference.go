@@ -33,36 +33,15 @@ type reference struct {
 	wait           time.Duration // for the leases from before a jump
 	clusterID      string
 	statuses       []registry.SessionStatus
-	stands         map[core.SessionID]*sessionStands
 	asked          map[string]asked    // by scope
-	intents        map[uint64]intent   // by fence
 	led            map[leadership]bool // all there ever were
 	fence          uint64              // the highest of any leader
-	cancelledAt    map[string]uint64   // by scope: the revision at which a handover was last cancelled
-	tooOld         map[logged]bool     // commands that the registry refused unread
 }
 
-// logged names one occurrence of a command in the log.
-type logged struct {
-	revision  uint64
-	requestID string
-}
-
-// followOutcome notes what the reference would miss of an entry, because it moves by many entries at once.
-func (r *reference) followOutcome(out *registry.Outcome) {
-	for _, rec := range out.Records {
-		switch kind := core.EventKind(rec.Kind); {
-		case kind.EndsLeadership():
-			r.led[leadership{rec.Scope, core.SessionID(rec.Session)}] = true
-		case kind == core.EventDrainCancelled:
-			r.cancelledAt[rec.Scope] = rec.Revision
-		}
-	}
-	for i, c := range out.Commands {
-		if core.Code(out.Results[i].GetCode()) == core.CodeTooOld {
-			r.tooOld[logged{out.Revision, c.RequestId}] = true
-		}
-	}
+// leadership names a scope with a session that led it.
+type leadership struct {
+	scope   string
+	session core.SessionID
 }
 
 // declared is a scope that the registry knows.
@@ -70,14 +49,11 @@ type declared struct {
 	spec     *logpb.ScopeSpec
 	since    int64 // true time at which it was first seen
 	retiring bool
-	rests    []uint64
-	assigned *logpb.Assigned
 }
 
 func newReference() reference {
 	return reference{leaders: map[string]core.Token{}, scopes: map[string]*declared{}, sessions: map[core.SessionID]bool{}, ttls: map[core.SessionID]time.Duration{}, cordoned: map[string]bool{},
-		barred: map[string]bool{}, unsupported: map[string]bool{}, stands: map[core.SessionID]*sessionStands{}, asked: map[string]asked{}, intents: map[uint64]intent{}, led: map[leadership]bool{},
-		cancelledAt: map[string]uint64{}, tooOld: map[logged]bool{}}
+		barred: map[string]bool{}, unsupported: map[string]bool{}, asked: map[string]asked{}, led: map[leadership]bool{}}
 }
 
 // observe compares what a replica has applied since the last call with the other replicas.
@@ -188,8 +164,7 @@ func (w *World) checkLive(r *replica, g *registry.Registry, diff *difference) {
 // advance moves the reference to a revision that r is the first to reach.
 func (w *World) advance(r *replica, g *registry.Registry, diff *difference) {
 	ref := &w.checks.reference
-	sessions, commands := g.Sessions(), w.commandsSince(g)
-	names := ref.affected(g, diff, commands)
+	sessions, names := g.Sessions(), ref.affected(g, diff)
 	scopes, tokens := make([]registry.ScopeStatus, 0, len(names)), make([]core.Token, 0, len(names))
 	var removed []string
 	for _, name := range names {
@@ -205,10 +180,7 @@ func (w *World) advance(r *replica, g *registry.Registry, diff *difference) {
 	w.endSessions(ref.revision, g, sessions)
 	w.followRenewals(sessions)
 	w.checkLimits(g, len(sessions))
-	w.followStands(g, sessions)
 	w.checkEligible(g, tokens)
-	w.checkElections(g, tokens, sessions)
-	w.checkOperators(g, scopes, commands)
 	ref.revision, ref.version, ref.statuses = g.Revision(), g.Version(), sessions
 	if g.Wait() != ref.wait {
 		ref.wait = g.Wait()
@@ -227,17 +199,10 @@ func (w *World) advance(r *replica, g *registry.Registry, diff *difference) {
 }
 
 // affected lists the scopes that the checkers must look at when the reference moves to g: those that
-// changed, those whose leaders are asked for them, and those that the commands concern. It is sorted.
-func (r *reference) affected(g *registry.Registry, diff *difference, commands []*logpb.Command) []string {
+// changed, and those whose leaders are asked for them. It is sorted.
+func (r *reference) affected(g *registry.Registry, diff *difference) []string {
 	names := slices.AppendSeq(slices.Clone(diff.scopes), maps.Keys(r.asked))
-	all := diff.from != r.revision // then the difference is not one from the reference
-	for _, c := range commands {
-		all = all || c.GetCordon() != nil && !c.GetCordon().Cordoned
-		if scope := c.GetTransfer().GetScope() + c.GetCancelTransfer().GetScope(); scope != "" {
-			names = append(names, scope)
-		}
-	}
-	if all {
+	if diff.from != r.revision { // the difference is not one from the reference
 		names = append(names, r.names...)
 		for _, sc := range g.State().Scopes {
 			names = append(names, sc.Spec.Id)
@@ -339,7 +304,7 @@ func (w *World) declareScopes(scopes []registry.ScopeStatus, removed []string) {
 		if d == nil || d.retiring && !s.Retiring {
 			d = &declared{since: w.Now}
 		}
-		d.spec, d.retiring, d.rests, d.assigned = s.Spec, s.Retiring, s.Rests, s.Assigned
+		d.spec, d.retiring = s.Spec, s.Retiring
 		ref.scopes[s.Spec.Id] = d
 	}
 }
@@ -362,9 +327,6 @@ func (w *World) changeLeaders(names []string, tokens []core.Token) {
 		}
 		if !wasLed || now.Fence == had.Fence && now.Session == had.Session {
 			continue
-		}
-		if now.Fence != had.Fence {
-			delete(ref.intents, had.Fence)
 		}
 		ref.led[leadership{scope, had.Session}] = true
 		if since := w.wellSince(had.Session); since == never || w.Now-since < int64(w.scenario.unledFor(ref.ttls[had.Session])) {

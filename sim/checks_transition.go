@@ -4,6 +4,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/sim/check"
@@ -50,7 +51,11 @@ func (w *World) followEntry(e *raftpb.Entry) {
 	}
 	s.state, s.index, s.steps = step.After, e.GetIndex(), s.steps+1
 	w.checkRenewals(out, step.Before.RulesVersion, w.checks.linearizable.ProposedAt(e.GetIndex(), e.GetTerm()))
-	w.checks.reference.followOutcome(out)
+	for _, r := range out.Records { // the reference moves by many entries at once, and would miss a short leadership
+		if core.EventKind(r.Kind).EndsLeadership() {
+			w.checks.reference.led[leadership{r.Scope, core.SessionID(r.Session)}] = true
+		}
+	}
 	step.Check()
 	step.CheckLeaseWatch(s.registry)
 	if s.index%queryEvery == 0 {

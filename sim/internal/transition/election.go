@@ -50,7 +50,8 @@ func (s *Step) checkElection(r *core.Record, led map[uint64]int, leaders map[str
 	if !a.eligible(winner, sc) || s.full(led[winner.Id]) {
 		s.Fail(check.EligibleOnlyProperty, r.Scope, "revision %d elects session %d for %s, which it may not lead", r.Revision, r.Session, r.Scope)
 	}
-	if resigned != 0 && (winner.Id == resigned || had.GetAsk().GetToMember() == winner.MemberId || had.GetAsk().GetPreparing() != 0) {
+	stays := winner.Id == resigned && (had.GetAsk() != nil || held(had.GetHold().GetReelectBefore(), s.WallNs))
+	if resigned != 0 && (stays || had.GetAsk().GetToMember() == winner.MemberId || had.GetAsk().GetPreparing() != 0) {
 		return // a handover has its own rules
 	}
 	c := contest{Step: s, scope: sc, last: cmp.Or(resigned, had.GetResignedBy()), led: led, leaders: leaders}
@@ -60,6 +61,19 @@ func (s *Step) checkElection(r *core.Record, led map[uint64]int, leaders map[str
 		}
 	}
 	c.check(r, winner)
+}
+
+// checkCandidacy checks the winner of a scope in an entry whose commands, however many, end no candidacy.
+func (s *Step) checkCandidacy(sc *logpb.Scope) {
+	x := s.After.leader(sc)
+	if x == nil { // LiveSessionOnly reports it
+		return
+	}
+	if _, stands := priority(x, sc); sc.Lease == nil && (!stands || slices.Contains(sc.Rests, x.Id)) && !s.any(func(c *logpb.Command) bool {
+		return c.GetWithdraw() != nil || c.GetDeclareScopes() != nil || len(c.GetResign().GetRests()) > 0
+	}) {
+		s.Fail(check.EligibleOnlyProperty, sc.Spec.Id, "revision %d elects session %d for {%v}, which it may not lead", s.After.Revision, x.Id, sc)
+	}
 }
 
 func falseFirst(a, b bool) int {

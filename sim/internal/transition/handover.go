@@ -262,6 +262,7 @@ func (s *Step) checkSuccessor(had, sc *logpb.Scope) {
 		return
 	}
 	s.checkAssigneeFollows(had, sc)
+	s.checkHandedOver(had, sc)
 	if had.Ask.GetReason() == core.AskTransfer {
 		s.want(held(sc.Hold.GetRebalanceAfter(), s.WallNs), id, "lets rebalancing undo the transfer of %s at once", id)
 	}

@@ -1,11 +1,20 @@
 package check
 
-import "github.com/omnirelay/leadership/core"
+import (
+	"slices"
+
+	"github.com/omnirelay/leadership/core"
+)
+
+// This file keeps released names that the simulator no longer uses. It now checks elections and handovers by comparing
+// the registry before and after each entry.
 
 // ElectionRule: of the members that can lead a scope, the rule of the registry elects one
 // that was heard before a silent one, then the assignee, the preferred one, a stable one, one in
 // a better zone, the one with the highest priority, then the one that leads least for its weight. The one that gave the scope up
 // comes last, or before the silent ones if it was asked to, and one that rests is not elected.
+//
+// Deprecated: Run the simulator, which checks [ElectionRuleProperty] itself.
 type ElectionRule struct{ report Report }
 
 func NewElectionRule(report Report) *ElectionRule { return &ElectionRule{report: report} }
@@ -67,4 +76,48 @@ func (c *Candidate) before(b *Candidate) bool {
 		return c.Priority > b.Priority
 	}
 	return c.SpreadZone == b.SpreadZone && c.Led >= 0 && b.Led >= 0 && (c.Led+1)*b.Weight < (b.Led+1)*c.Weight
+}
+
+// HandedOver checks who follows a holder that was asked to hand over to a member that can
+// lead.
+func (c *OrderlyHandOver) HandedOver(at int64, to string, t core.Token) {
+	if t.LeaderID != to {
+		c.report.scope(OrderlyHandOverProperty, at, t.Scope, "%s was asked for on behalf of %s, and %s got it", t.Scope, to, t.LeaderID)
+	}
+}
+
+// PendingRequest is a request to a holder at one revision.
+type PendingRequest struct {
+	core.Ask
+	// DueWall is when the holder's time ends; 0: it has no limit.
+	DueWall int64
+}
+
+// Amended checks that a further command has neither extended the deadline of a pending request nor
+// dropped its successor.
+func (c *OrderlyHandOver) Amended(at int64, t core.Token, before, after PendingRequest) {
+	if before.DueWall != 0 && !after.Final && (after.DueWall == 0 || after.DueWall > before.DueWall) {
+		c.report.scope(OrderlyHandOverProperty, at, t.Scope, "the deadline of %s for %s moved from %d to %d", t.LeaderID, t.Scope, before.DueWall, after.DueWall)
+	}
+	if before.To != "" && after.To == "" && after.Reason != core.AskRetire {
+		c.report.scope(OrderlyHandOverProperty, at, t.Scope, "%s was to go to %s, and the request no longer says so", t.Scope, before.To)
+	}
+}
+
+// Successor checks that a handover elects no silent session while a responsive one could lead.
+func (c *OrderlyHandOver) Successor(at int64, t core.Token, all []Candidate) {
+	silent := slices.ContainsFunc(all, func(x Candidate) bool { return x.Session == t.Session && x.Silent })
+	if silent && slices.ContainsFunc(all, func(x Candidate) bool { return !x.Silent }) {
+		c.report.scope(OrderlyHandOverProperty, at, t.Scope, "%s is handed over to %s, which is silent, although others are heard", t.Scope, t.LeaderID)
+	}
+}
+
+// MovedAnyway reports a scope that left its holder although the handover was cancelled.
+func (c *OrderlyHandOver) MovedAnyway(at int64, t core.Token) {
+	c.report.scope(OrderlyHandOverProperty, at, t.Scope, "the handover of %s was cancelled, and %s got it", t.Scope, t.LeaderID)
+}
+
+// Undone reports that rebalancing asks for a scope which an operator has just moved.
+func (c *OrderlyHandOver) Undone(at int64, t core.Token) {
+	c.report.scope(OrderlyHandOverProperty, at, t.Scope, "an operator has just moved %s to %s, and rebalancing asks for it", t.Scope, t.LeaderID)
 }
