@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"slices"
+
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/omnirelay/leadership/core"
@@ -95,6 +97,8 @@ func (m *monitor) checkRenewed(a *core.Ack) {
 		early = "after it has proposed the session's expiry"
 	case s.markedIn < m.turn && (s.state.GetNoted() || m.counting.revision < s.markedUntil):
 		early = "although the session is marked unresponsive, or the registrar has proposed that"
+	case slices.ContainsFunc(m.counting.registry.Insisted(a.Session), func(c core.Claim) bool { return m.counting.evicted[c.Fence] < got.at }):
+		early = "although it arrived after an eviction that the member has not answered"
 	default:
 		s.earliest = max(s.earliest, got.at)
 		m.votes.confirmed = max(m.votes.confirmed, got.at)

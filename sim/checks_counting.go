@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"math"
 	"time"
 
@@ -20,6 +21,7 @@ type counting struct {
 	revision uint64
 	sessions map[core.SessionID]*countedSession
 	heard    map[core.SessionID]core.Time // when the latest keepalive was taken
+	evicted  map[uint64]core.Time         // by fence: when the replica applied the request to release the scope at once
 	term     ownTerm
 }
 
@@ -43,7 +45,7 @@ type countedSession struct {
 }
 
 func newCounting() counting {
-	return counting{sessions: map[core.SessionID]*countedSession{}, heard: map[core.SessionID]core.Time{}}
+	return counting{sessions: map[core.SessionID]*countedSession{}, heard: map[core.SessionID]core.Time{}, evicted: map[uint64]core.Time{}}
 }
 
 // followRegistry dates what the replica has applied since the last call, and reports whether there is anything.
@@ -54,6 +56,9 @@ func (m *monitor) followRegistry() bool {
 	}
 	restored := g != c.registry
 	c.registry, c.revision = g, g.Revision()
+	if restored { // after lost writes, a fence may be given again
+		clear(c.evicted)
+	}
 	for _, x := range g.State().Sessions {
 		s := c.sessions[core.SessionID(x.Id)]
 		if s == nil || s.state.Renewals != x.Renewals { // a renewal in the log counts like an opening
@@ -64,6 +69,9 @@ func (m *monitor) followRegistry() bool {
 			s.notedAt = m.now
 		}
 		s.state = x
+		for _, claim := range g.Insisted(core.SessionID(x.Id)) {
+			c.evicted[claim.Fence] = cmp.Or(c.evicted[claim.Fence], m.now)
+		}
 	}
 	if !c.term.open {
 		status := m.core.Status()

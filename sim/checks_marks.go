@@ -14,6 +14,7 @@ import (
 // [check.HighWaterMarkProperty].
 type sightings struct {
 	calls     map[uint64]pendingCall
+	failed    []failedCall
 	newest    map[string]sighting // by server
 	trustedTo uint64              // the newest entry on any server that the replica could trust at the time
 
@@ -79,6 +80,9 @@ func (m *monitor) tookReply(reply *corestore.Reply) {
 	}
 	if known {
 		m.noteWatched(&c, reply)
+	}
+	if known && reply.Status == corestore.Failed && c.Fetch == nil {
+		s.failed = append(s.failed, failedCall{c, m.now})
 	}
 	if !known || reply.Status != corestore.OK && reply.Status != corestore.Refused {
 		return

@@ -15,6 +15,7 @@ import (
 type pacing struct {
 	promisedIn uint64 // the term in which its latest heartbeat made a promise; 0: it made none
 	promisedBy core.Time
+	promised   time.Duration
 
 	// The first registrar that it has followed. After a change of registrar, it may have reasons to wait longer.
 	term, highest uint64
@@ -40,11 +41,15 @@ func (m *monitor) checkPromise(sent *log.Message) {
 	if sent.Raft.GetType() != raftpb.MsgHeartbeat {
 		return
 	}
+	next := cmp.Or(beat, m.config.HeartbeatInterval)
+	if p.promisedIn == sent.Raft.GetTerm() && next > p.promised*5/4 && m.w.scenario.Spares == 0 {
+		m.broke(check.KeptPaceProperty, "slows its heartbeats from %v to %v at once, so a follower that misses this one campaigns", p.promised, next)
+	}
 	p.promisedIn = 0
 	if beat == 0 {
 		return
 	}
-	p.promisedIn, p.promisedBy = sent.Raft.GetTerm(), m.now.Add(beat)
+	p.promisedIn, p.promisedBy, p.promised = sent.Raft.GetTerm(), m.now.Add(beat), beat
 	if floor := cmp.Or(m.config.MinHeartbeatInterval, m.config.HeartbeatInterval); beat < floor {
 		m.broke(check.KeptPaceProperty, "promises a heartbeat every %v, but its floor is %v", beat, floor)
 	}

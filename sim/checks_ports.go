@@ -144,6 +144,7 @@ func (m *monitor) Emit(e corereplica.Emission) {
 	}
 	for i := range e.Calls {
 		m.checkStoreCall(&e.Calls[i])
+		m.checkRetryPause(&e.Calls[i])
 	}
 	for i := range e.Members {
 		if a := e.Members[i].Message.Ack; a != nil {

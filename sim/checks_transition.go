@@ -26,7 +26,7 @@ const (
 	// queryEvery is after how many entries the shadow's queries are checked.
 	queryEvery = 8
 	// restoreEvery is after how many entries the shadow is compared with a replica, and then replaced by a snapshot.
-	restoreEvery = 100
+	restoreEvery = 40
 )
 
 // followEntry makes the shadow apply a committed entry, if that is its next one.
@@ -86,6 +86,7 @@ func (w *World) alignShadow(g *registry.Registry, index uint64) {
 		return
 	}
 	restored.Limit(w.scenario.ViewBytes, w.scenario.Limits)
+	transition.CheckSnapshot(g, restored, w.checks.failf)
 	*s = shadow{registry: restored, state: transition.StateOf(restored), index: index}
 }
 

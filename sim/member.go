@@ -37,6 +37,7 @@ type member struct {
 	standsChangedAt int64 // when that changed last
 	believed        beliefs
 	entitled        entitlement
+	pauses          pauses
 	named           string     // see processName
 	falsely         core.Claim // what its keepalives claim besides; zero: nothing
 }
@@ -111,7 +112,8 @@ func (m *member) boot() {
 // campaign creates the core's member.
 func (m *member) campaign() {
 	var err error
-	m.core, err = lease.NewMember(m.w.memberConfig(m), m.now())
+	m.pauses = pauses{config: m.w.memberConfig(m), sentAt: map[string]core.Time{}}
+	m.core, err = lease.NewMember(m.pauses.config, m.now())
 	for _, sel := range m.standing.selectors() {
 		if err == nil {
 			err = m.core.Stand(sel, m.standing.priority)
@@ -178,6 +180,7 @@ func (m *member) turn() {
 	m.w.checks.noteRestChanges(out.Messages)
 	m.w.checkLease(m, now)
 	m.w.checkLeaseEarned(m, now)
+	m.w.checkPauses(m, now, &out)
 	m.w.checkLosses(m, out.Changes, acted, promised)
 	m.w.believed(m)
 	for i := range out.Changes {
@@ -206,6 +209,7 @@ func (m *member) take(now core.Time, in *memberInput) {
 		}
 	case in.attached:
 		m.core.Attached(now)
+		clear(m.pauses.sentAt)
 	case in.act != nil:
 		in.act(now)
 	}

@@ -80,6 +80,8 @@ const (
 	CatchUpProperty Property = "CatchUp"
 	// KeptPaceProperty is broken when a replica does not keep to the fast heartbeats that a registrar has promised.
 	KeptPaceProperty Property = "KeptPace"
+	// KeptBackoffProperty is broken when a member or a replica tries again without the pause that protects the other side.
+	KeptBackoffProperty Property = "KeptBackoff"
 	// HeededHintProperty is broken when a healthy replica ignores a registrar's broken connection, or what gossip says.
 	HeededHintProperty Property = "HeededHint"
 	// VersionGateProperty is broken when the rules of a protocol version become active too early, or never.
