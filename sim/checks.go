@@ -52,7 +52,6 @@ type checks struct {
 	durable       *check.Durable
 	exactlyOnce   *check.ExactlyOnce
 	liveOnly      *check.LiveSessionOnly
-	eligible      *check.EligibleOnly
 	kept          *check.KeptSession        // nil as bounded is
 	splitBrain    *check.SplitBrainReported // likewise, and without gossip
 	linearizable  *check.Linearizable
@@ -91,7 +90,6 @@ func newChecks(w *World, stopAt []check.Property) *checks {
 	c.durable = check.NewDurable(report, c.chronicle)
 	c.exactlyOnce = check.NewExactlyOnce(report)
 	c.liveOnly = check.NewLiveSessionOnly(report)
-	c.eligible = check.NewEligibleOnly(report)
 	c.linearizable = check.NewLinearizable(report, 0)
 	c.orderly = check.NewOrderlyNodes(report)
 	c.handOver = check.NewOrderlyHandOver(report)

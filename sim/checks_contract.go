@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"go.etcd.io/raft/v3/raftpb"
-
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/log/raft"
@@ -73,7 +71,7 @@ func (d *disk) lastIndex() uint64 {
 	return max(d.snapshot.GetMetadata().GetIndex(), 1) // every log begins after the snapshot with its first voters
 }
 
-// checkSent checks a message against the disk: what it says must be durable.
+// checkSent checks that the replica may send a message at all. [replica.checkPromised] checks that what it says is durable.
 func (r *replica) checkSent(m *log.Message) {
 	r.demand(!r.disk.failed, "sends after a write has failed")
 	r.demand(m.From == r.id && m.To != r.id && m.To != 0, "sends from %d to %d", m.From, m.To)
@@ -85,21 +83,6 @@ func (r *replica) checkSent(m *log.Message) {
 	r.demand(said.GetFrom() == uint64(r.id), "sends %v in the name of replica %d, which other nodes refuse", said.GetType(), said.GetFrom())
 	r.checkAbstains(said)
 	r.checkStaysOut(said)
-	has := r.disk.hardState
-	later := has.GetTerm() > said.GetTerm() // it will not vote in the older term again
-	switch said.GetType() {
-	case raftpb.MsgPreVote, raftpb.MsgPreVoteResp: // of a term that nobody is in yet
-		return
-	case raftpb.MsgVote:
-		r.demand(later || has.GetVote() == uint64(r.id), "campaigns in term %d, and its vote for itself is not durable", said.GetTerm())
-	case raftpb.MsgVoteResp:
-		r.demand(said.GetReject() || later || has.GetVote() == uint64(m.To), "votes for %d in term %d, which is not durable", m.To, said.GetTerm())
-	case raftpb.MsgAppResp:
-		// The registrar of a later term may have replaced the entries in the same write. Then they can never be committed.
-		r.demand(said.GetReject() || later || said.GetIndex() <= r.disk.lastIndex(),
-			"acknowledges entries up to %d, and those up to %d are durable", said.GetIndex(), r.disk.lastIndex())
-	}
-	r.demand(said.GetTerm() <= has.GetTerm(), "speaks in term %d, and %d is durable", said.GetTerm(), has.GetTerm())
 }
 
 // checkVerdict checks that a halt is recorded if its proof came from another node, and that it is not recorded if a

@@ -1,45 +1,14 @@
 package sim
 
 import (
-	"slices"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/lease"
-	"github.com/omnirelay/leadership/core/logpb"
-	"github.com/omnirelay/leadership/core/registry"
 )
 
 // reportWithin is how long a registrar may take to report a split-brain that it hears of.
 const reportWithin = 3 * time.Second
-
-// checkEligible checks who was elected by the entry that g applied, if that entry directly
-// follows the reference.
-func (w *World) checkEligible(g *registry.Registry, tokens []core.Token) {
-	ref := &w.checks.reference
-	before := ref.barred
-	ref.barred, ref.unsupported = map[string]bool{}, map[string]bool{}
-	for _, id := range g.Cordoned() {
-		ref.barred[id] = true
-	}
-	for _, o := range g.Observed() {
-		ref.barred[o.MemberID] = true
-		ref.unsupported[o.MemberID] = o.Unsupported
-	}
-	commands := w.checks.chronicle.Commands(g.Revision())
-	if g.Revision() != ref.revision+1 || slices.ContainsFunc(commands, changesEligibility) {
-		return
-	}
-	for _, t := range tokens {
-		if t.Fence != ref.leaders[t.Scope].Fence { // package transition checks the candidacy
-			w.checks.eligible.Elected(w.Now, t, before[t.LeaderID] && ref.barred[t.LeaderID], true)
-		}
-	}
-}
-
-func changesEligibility(c *logpb.Command) bool {
-	return c.GetCordon() != nil || c.GetObserveMembers() != nil || c.GetOpenSession() != nil
-}
 
 // sessionLost checks whether anything explains that a member lost its session. It tries one replica
 // after another, and a lease has time for one that does not answer.

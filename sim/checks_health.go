@@ -86,11 +86,7 @@ func majoritiesOf(replicas, members, least int) []majority {
 	var all []majority
 	for set := uint(1); set < 1<<replicas; set++ {
 		if bits.OnesCount(set) >= least {
-			m := majority{set: set, since: never}
-			for range members {
-				m.members = append(m.members, never)
-			}
-			all = append(all, m)
+			all = append(all, majority{set: set, since: never, members: slices.Repeat([]int64{never}, members)})
 		}
 	}
 	return all

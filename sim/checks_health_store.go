@@ -1,5 +1,7 @@
 package sim
 
+import corestore "github.com/omnirelay/leadership/core/store"
+
 // storeHealthy reports whether the store is untouched and serves a set of replicas, and no
 // replica outside the set can lead the log.
 func (w *World) storeHealthy(set uint) bool {
@@ -34,9 +36,5 @@ func (w *World) storeHealthy(set uint) bool {
 // another server in the same round. That can happen during two failovers. The replica must then distrust v until the
 // log is accepted on a later server, or an operator advances the fencing counter.
 func (r *replica) attestedPast(v *storeServer) bool {
-	lead, mark := v.lead(), r.disk.mark
-	if lead.GetIdentity() != v.Identity || mark.GetIdentity() == "" || mark.Generation != lead.Generation {
-		return false
-	}
-	return mark.Round > lead.Round || mark.Round == lead.Round && mark.Identity != v.Identity
+	return distrusts(r.disk.mark, &corestore.Reply{Lead: v.lead(), Identity: v.Identity})
 }

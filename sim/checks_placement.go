@@ -49,9 +49,13 @@ func (w *World) startsWithin(move transition.Move) time.Duration {
 	return w.answerWithin() + time.Duration(rounds)*max(w.scenario.RebalanceInterval.D(), core.DefaultRebalanceInterval)
 }
 
-// followCordons notes the cordons of members, processes and zones.
+// followCordons notes the cordons of members, processes and zones, and whose version gossip calls unsupported.
 func (r *reference) followCordons(g *registry.Registry) {
 	clear(r.cordoned)
+	clear(r.unsupported)
+	for _, o := range g.Observed() {
+		r.unsupported[o.MemberID] = o.Unsupported
+	}
 	for _, m := range g.Cordoned() {
 		r.cordoned[m] = true
 	}

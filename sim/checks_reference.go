@@ -17,16 +17,14 @@ import (
 
 // reference is the registry at the highest revision that any replica has applied.
 type reference struct {
-	revision uint64
-	leaders  map[string]core.Token
-	names    []string // of the declared scopes, sorted
-	scopes   map[string]*declared
-	sessions map[core.SessionID]bool
-	ttls     map[core.SessionID]time.Duration // also of sessions that ended
-	cordoned map[string]bool                  // by MEMBER, MEMBER/PROCESS or KEY=VALUE
-	// barred are the members that may not be elected. unsupported are those of them that stay
-	// barred until gossip says otherwise, even if they are heard.
-	barred, unsupported map[string]bool
+	revision    uint64
+	leaders     map[string]core.Token
+	names       []string // of the declared scopes, sorted
+	scopes      map[string]*declared
+	sessions    map[core.SessionID]bool
+	ttls        map[core.SessionID]time.Duration // also of sessions that ended
+	cordoned    map[string]bool                  // by MEMBER, MEMBER/PROCESS or KEY=VALUE
+	unsupported map[string]bool                  // members that may not be elected until gossip says otherwise, even if they are heard
 
 	takenTo        uint64 // the revision up to which removals of nodes were checked
 	version, rules uint32
@@ -53,7 +51,7 @@ type declared struct {
 
 func newReference() reference {
 	return reference{leaders: map[string]core.Token{}, scopes: map[string]*declared{}, sessions: map[core.SessionID]bool{}, ttls: map[core.SessionID]time.Duration{}, cordoned: map[string]bool{},
-		barred: map[string]bool{}, unsupported: map[string]bool{}, asked: map[string]asked{}, led: map[leadership]bool{}}
+		unsupported: map[string]bool{}, asked: map[string]asked{}, led: map[leadership]bool{}}
 }
 
 // observe compares what a replica has applied since the last call with the other replicas.
@@ -180,7 +178,6 @@ func (w *World) advance(r *replica, g *registry.Registry, diff *difference) {
 	w.endSessions(ref.revision, g, sessions)
 	w.followRenewals(sessions)
 	w.checkLimits(g, len(sessions))
-	w.checkEligible(g, tokens)
 	ref.revision, ref.version, ref.statuses = g.Revision(), g.Version(), sessions
 	if g.Wait() != ref.wait {
 		ref.wait = g.Wait()

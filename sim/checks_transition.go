@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"cmp"
+
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
@@ -85,7 +87,7 @@ func (w *World) alignShadow(g *registry.Registry, index uint64) {
 		w.checks.failf(check.DurableProperty, "", "the snapshot of revision %d cannot be restored: %v", g.Revision(), err)
 		return
 	}
-	restored.Limit(w.scenario.ViewBytes, w.scenario.Limits)
+	restored.Limit(cmp.Or(w.scenario.ViewBytes, core.MaxViewBytes), w.scenario.Limits)
 	transition.CheckSnapshot(g, restored, w.checks.failf)
 	*s = shadow{registry: restored, state: transition.StateOf(restored), index: index}
 }

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
@@ -72,20 +73,9 @@ func (g *gossip) round(m *member) {
 // reaches reports whether a member's gossip can reach a replica, directly or through one
 // other machine.
 func (g *gossip) reaches(m *member, r *replica) bool {
-	if g.w.network.Open(m.at, r.at) {
-		return true
-	}
-	for _, o := range g.w.replicas {
-		if o.Up && g.w.network.Open(m.at, o.at) && g.w.network.Open(o.at, r.at) {
-			return true
-		}
-	}
-	for _, o := range g.w.members {
-		if o != m && o.Up && g.w.network.Open(m.at, o.at) && g.w.network.Open(o.at, r.at) {
-			return true
-		}
-	}
-	return false
+	through := func(at endpoint) bool { return g.w.network.Open(m.at, at) && g.w.network.Open(at, r.at) }
+	return through(m.at) || slices.ContainsFunc(g.w.replicas, func(o *replica) bool { return o.Up && through(o.at) }) ||
+		slices.ContainsFunc(g.w.members, func(o *member) bool { return o.Up && through(o.at) })
 }
 
 func (g *gossip) delay() time.Duration {
@@ -161,22 +151,13 @@ func (g *gossip) left(m *member) {
 // untouched reports whether neither a replica's gossip nor the log calls a member's version
 // unsupported. Such a member is not elected until gossip says otherwise.
 func (g *gossip) untouched(m *member) bool {
-	for _, views := range g.views {
-		if views[m.gossiper().index].bad {
-			return false
-		}
-	}
-	return !g.w.checks.reference.unsupported[m.member]
+	told := slices.ContainsFunc(g.views, func(of []gossipView) bool { return of[m.gossiper().index].bad })
+	return !told && !g.w.checks.reference.unsupported[m.member]
 }
 
 // liesAbout reports whether gossip tells any replica a false health of the member.
 func (g *gossip) liesAbout(m *member) bool {
-	for _, views := range g.views {
-		if views[m.gossiper().index].lie != core.HealthUnknown {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(g.views, func(of []gossipView) bool { return of[m.gossiper().index].lie != core.HealthUnknown })
 }
 
 // lie makes gossip say something false about a member to some replicas, or all, for d.
@@ -234,18 +215,4 @@ func (n *nemesis) falseClaim(d time.Duration) {
 	m.falsely = core.Claim{Scope: n.w.scenario.scopeName(n.rng.IntN(n.w.scenario.Scopes + 2)), Fence: 1 + uint64(n.rng.IntN(400))}
 	n.w.tracef(m.member, "%s claims %s under fence %d for %v", m.member, m.falsely.Scope, m.falsely.Fence, d)
 	n.lasting(d, func() { m.falsely = core.Claim{} })
-}
-
-func init() {
-	for name, f := range map[string]func(n *nemesis, d time.Duration){
-		"gossip-suspects":    func(n *nemesis, d time.Duration) { n.lie(d, core.HealthSuspect, false) },
-		"gossip-buries":      func(n *nemesis, d time.Duration) { n.lie(d, core.HealthDead, false) },
-		"gossip-waves":       func(n *nemesis, d time.Duration) { n.lie(d, core.HealthLeft, false) },
-		"gossip-unsupported": func(n *nemesis, d time.Duration) { n.lie(d, core.HealthAlive, true) },
-		"gossip-splits":      (*nemesis).splitViews,
-		"gossip-late":        (*nemesis).lateGossip,
-		"false-claim":        (*nemesis).falseClaim,
-	} {
-		faults[name] = f
-	}
 }

@@ -88,10 +88,7 @@ func (n *nemesis) downtime() time.Duration {
 	return time.Duration(20+n.rng.IntN(800)) * ms
 }
 
-func (n *nemesis) anyReplica() *replica {
-	running := n.w.running()
-	return running[n.rng.IntN(len(running))]
-}
+func (n *nemesis) anyReplica() *replica { return pick(n.rng, n.w.running()...) }
 
 func (n *nemesis) anyMember() *member { return n.w.members[n.rng.IntN(len(n.w.members))] }
 

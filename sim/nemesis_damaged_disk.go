@@ -12,10 +12,6 @@ import (
 	"github.com/omnirelay/leadership/sim/check"
 )
 
-func init() {
-	faults["disk-damaged"] = (*nemesis).damageDisk
-}
-
 // maxLostWrites is how many synced writes one damage can take, unless it takes the snapshot too.
 const maxLostWrites = 32
 

@@ -1,9 +1,12 @@
 package sim
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/omnirelay/leadership/core"
 )
 
 // faults are all faults by name. Each lasts at most d.
@@ -60,6 +63,19 @@ var faults = map[string]func(n *nemesis, d time.Duration){
 	"wall-leap":             (*nemesis).leapWalls,
 	"fence-jump":            (*nemesis).requestJump,
 	"voter-wiped":           (*nemesis).wipeVoter,
+	"disk-damaged":          (*nemesis).damageDisk,
+	"disk-rolled-back":      (*nemesis).rollBackDisk,
+	"disk-loses-tail":       (*nemesis).loseTail,
+	"restore":               (*nemesis).restore,
+
+	// Faults of gossip:
+	"gossip-suspects":    func(n *nemesis, d time.Duration) { n.lie(d, core.HealthSuspect, false) },
+	"gossip-buries":      func(n *nemesis, d time.Duration) { n.lie(d, core.HealthDead, false) },
+	"gossip-waves":       func(n *nemesis, d time.Duration) { n.lie(d, core.HealthLeft, false) },
+	"gossip-unsupported": func(n *nemesis, d time.Duration) { n.lie(d, core.HealthAlive, true) },
+	"gossip-splits":      (*nemesis).splitViews,
+	"gossip-late":        (*nemesis).lateGossip,
+	"false-claim":        (*nemesis).falseClaim,
 
 	// Faults of the external store:
 	"store-restart":   func(n *nemesis, d time.Duration) { n.w.store.crash(d) },
@@ -87,11 +103,4 @@ var faults = map[string]func(n *nemesis, d time.Duration){
 func ofStore(fault string) bool { return strings.HasPrefix(fault, "store-") || fault == "late-append" }
 
 // Faults lists the names of all faults.
-func Faults() []string {
-	names := make([]string, 0, len(faults))
-	for name := range faults {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return names
-}
+func Faults() []string { return slices.Sorted(maps.Keys(faults)) }

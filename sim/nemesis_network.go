@@ -20,7 +20,52 @@ func (n *nemesis) cutLinks(links [][2]endpoint, d time.Duration) {
 	})
 }
 
-func bothWays(a, b endpoint) [][2]endpoint { return [][2]endpoint{{a, b}, {b, a}} }
+// linksAt lists the links that lead out of a machine to others, into it from them, or both.
+func linksAt(at endpoint, others []endpoint, out, in bool) (links [][2]endpoint) {
+	for _, other := range others {
+		if out {
+			links = append(links, [2]endpoint{at, other})
+		}
+		if in {
+			links = append(links, [2]endpoint{other, at})
+		}
+	}
+	return links
+}
+
+func bothWays(at endpoint, others ...endpoint) [][2]endpoint { return linksAt(at, others, true, true) }
+
+// replicasBut lists the endpoints of all replicas except some.
+func (n *nemesis) replicasBut(except ...*replica) (all []endpoint) {
+	for _, r := range n.w.replicas {
+		if !slices.Contains(except, r) {
+			all = append(all, r.at)
+		}
+	}
+	return all
+}
+
+// cutApart cuts, for d, the links between those of the first so many machines that are on different sides.
+func (n *nemesis) cutApart(machines int, side func(endpoint) bool, d time.Duration) {
+	var links [][2]endpoint
+	for a := range endpoint(machines) {
+		for b := range a {
+			if side(a) != side(b) {
+				links = append(links, bothWays(a, b)...)
+			}
+		}
+	}
+	n.cutLinks(links, d)
+}
+
+// directions draws which directions of a link a fault affects. One fault in oneIn affects only one of them.
+func (n *nemesis) directions(oneIn int) (first, second bool) {
+	if n.rng.IntN(oneIn) > 0 {
+		return true, true
+	}
+	first = n.rng.IntN(2) == 0
+	return first, !first
+}
 
 // isolate cuts a replica off from the other replicas, and sometimes from the members, too.
 func (n *nemesis) isolate(r *replica, d time.Duration) {
@@ -38,23 +83,11 @@ func (n *nemesis) isolateAmongReplicas(r *replica, d time.Duration) {
 	n.cutLinks(n.linksAmongReplicas(r), d)
 }
 
-func (n *nemesis) linksAmongReplicas(r *replica) (links [][2]endpoint) {
-	for _, at := range n.peers(r) {
-		links = append(links, bothWays(r.at, at)...)
-	}
-	return links
-}
+func (n *nemesis) linksAmongReplicas(r *replica) [][2]endpoint { return bothWays(r.at, n.peers(r)...) }
 
 // peers are the endpoints that the registry itself exchanges messages with: the other
 // replicas, and the store if there is one.
-func (n *nemesis) peers(r *replica) (all []endpoint) {
-	for _, o := range n.w.replicas {
-		if o != r {
-			all = append(all, o.at)
-		}
-	}
-	return append(all, n.w.storePlaces()...)
-}
+func (n *nemesis) peers(r *replica) []endpoint { return append(n.replicasBut(r), n.w.storePlaces()...) }
 
 func (n *nemesis) linksToMembers(r *replica) (links [][2]endpoint) {
 	for _, m := range n.w.members {
@@ -66,15 +99,7 @@ func (n *nemesis) linksToMembers(r *replica) (links [][2]endpoint) {
 // oneWay cuts all messages to a replica (deaf), or all from it, among replicas.
 func (n *nemesis) oneWay(r *replica, d time.Duration, deaf bool) {
 	n.w.tracef(r.Name, "is cut off one way for %v (deaf: %v)", d, deaf)
-	var links [][2]endpoint
-	for _, at := range n.peers(r) {
-		if deaf {
-			links = append(links, [2]endpoint{at, r.at})
-		} else {
-			links = append(links, [2]endpoint{r.at, at})
-		}
-	}
-	n.cutLinks(links, d)
+	n.cutLinks(linksAt(r.at, n.peers(r), !deaf, deaf), d)
 }
 
 func (n *nemesis) oneWayLink(d time.Duration) {
@@ -115,49 +140,21 @@ func (n *nemesis) split(d time.Duration) {
 		side[i] = n.rng.IntN(2) == 0
 	}
 	n.w.tracef("", "split for %v: %v", d, side)
-	var links [][2]endpoint
-	for a := range side {
-		for b := range side {
-			if side[a] != side[b] {
-				links = append(links, [2]endpoint{endpoint(a), endpoint(b)})
-			}
-		}
-	}
-	n.cutLinks(links, d)
+	n.cutApart(len(side), func(at endpoint) bool { return side[at] }, d)
 }
 
 // lag cuts a replica off from what the others send it, but not from the members.
 func (n *nemesis) lag(d time.Duration) {
 	r := n.anyReplica()
 	n.w.tracef(r.Name, "lags for %v", d)
-	var links [][2]endpoint
-	for _, at := range n.peers(r) {
-		links = append(links, [2]endpoint{at, r.at})
-	}
-	n.cutLinks(links, d)
+	n.cutLinks(linksAt(r.at, n.peers(r), false, true), d)
 }
 
 func (n *nemesis) isolateMember(d time.Duration) {
 	m := n.anyMember()
 	n.w.tracef(m.member, "%s is cut off for %v", m.processName(), d)
-	heard, said := true, true
-	if n.rng.IntN(3) == 0 {
-		heard = n.rng.IntN(2) == 0
-		said = !heard
-	}
-	var links [][2]endpoint
-	for _, r := range n.w.replicas {
-		if !heard {
-			links = append(links, [2]endpoint{r.at, m.at})
-		}
-		if !said {
-			links = append(links, [2]endpoint{m.at, r.at})
-		}
-		if heard && said {
-			links = append(links, bothWays(r.at, m.at)...)
-		}
-	}
-	n.cutLinks(links, d)
+	out, in := n.directions(3)
+	n.cutLinks(linksAt(m.at, n.replicasBut(), out, in), d)
 }
 
 // delayMember delays a member's messages until its session is about to expire, and then cuts
@@ -178,24 +175,13 @@ func (n *nemesis) delayMember(d time.Duration) {
 }
 
 // linksOf are a member's links to the replicas, in both directions.
-func (n *nemesis) linksOf(m *member) (links [][2]endpoint) {
-	for _, r := range n.w.replicas {
-		links = append(links, bothWays(r.at, m.at)...)
-	}
-	return links
-}
+func (n *nemesis) linksOf(m *member) [][2]endpoint { return bothWays(m.at, n.replicasBut()...) }
 
 // leaveOneReplica cuts a member off from all replicas but one.
 func (n *nemesis) leaveOneReplica(d time.Duration) {
 	m, left := n.anyMember(), n.anyReplica()
 	n.w.tracef(m.member, "%s can reach only %s for %v", m.processName(), left.Name, d)
-	var links [][2]endpoint
-	for _, r := range n.w.replicas {
-		if r != left {
-			links = append(links, bothWays(r.at, m.at)...)
-		}
-	}
-	n.cutLinks(links, d)
+	n.cutLinks(bothWays(m.at, n.replicasBut(left)...), d)
 }
 
 // storm makes the whole network bad for a while.
@@ -217,13 +203,8 @@ func (n *nemesis) storm(d time.Duration) {
 func (n *nemesis) strandRegistrar(d time.Duration) {
 	registrar, follower := n.registrar(), n.anyReplica()
 	n.w.tracef(registrar.Name, "can reach only %s for %v", follower.Name, d)
-	var links [][2]endpoint
-	for _, r := range n.w.replicas {
-		if r != registrar && r != follower {
-			links = slices.Concat(links, bothWays(r.at, registrar.at), bothWays(r.at, follower.at))
-		}
-	}
-	n.cutLinks(links, d)
+	others := n.replicasBut(registrar, follower)
+	n.cutLinks(append(bothWays(registrar.at, others...), bothWays(follower.at, others...)...), d)
 	n.w.After(d/2, func() {
 		if !n.over && follower.Up {
 			n.hasty = true

@@ -13,10 +13,6 @@ import (
 	"github.com/omnirelay/leadership/sim/check"
 )
 
-func init() {
-	faults["restore"] = (*nemesis).restore
-}
-
 // restore stops all replicas, and restores a majority from a backup that lacks nothing committed. The others start
 // again with their old disks, either together with the restored ones or after d. A run has at most one restore.
 func (n *nemesis) restore(d time.Duration) {

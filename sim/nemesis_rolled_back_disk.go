@@ -11,11 +11,6 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 )
 
-func init() {
-	faults["disk-rolled-back"] = (*nemesis).rollBackDisk
-	faults["disk-loses-tail"] = (*nemesis).loseTail
-}
-
 // rollBackDisk copies every disk, and later restores one of the copies. It chooses a replica whose
 // rollback all others can prove, because only then is the cluster guaranteed to be safe.
 func (n *nemesis) rollBackDisk(d time.Duration) {

@@ -75,22 +75,9 @@ func (n *nemesis) wipeMark(time.Duration) {
 
 // cutStore cuts a replica off from the store only, in one direction or in both.
 func (n *nemesis) cutStore(r *replica, d time.Duration) {
-	said, heard := true, true
-	if n.rng.IntN(2) == 0 {
-		heard = n.rng.IntN(2) == 0
-		said = !heard
-	}
+	heard, said := n.directions(2)
 	n.w.tracef(r.Name, "is cut from the store for %v (its calls: %v, the answers: %v)", d, said, heard)
-	var links [][2]endpoint
-	for _, at := range n.w.storePlaces() {
-		if said {
-			links = append(links, [2]endpoint{r.at, at})
-		}
-		if heard {
-			links = append(links, [2]endpoint{at, r.at})
-		}
-	}
-	n.cutLinks(links, d)
+	n.cutLinks(linksAt(r.at, n.w.storePlaces(), said, heard), d)
 }
 
 // interceptCall sees every call on the store, and reports whether to drop it; deliver sends
@@ -98,27 +85,19 @@ func (n *nemesis) cutStore(r *replica, d time.Duration) {
 func (n *nemesis) interceptCall(r *replica, c *corestore.Call, deliver func()) bool {
 	switch {
 	case c.Confirm != nil && c.Confirm.Beat && n.atCheck > 0:
-		d := n.atCheck
-		n.atCheck = 0
+		d := fire(&n.atCheck)
 		n.w.After(0, func() { n.pauseAtCheck(r, d) })
 	case c.Attest != nil && n.atAttest > 0:
-		d := n.atAttest
-		n.atAttest = 0
+		d := fire(&n.atAttest)
 		n.w.After(0, func() { n.w.store.failOver(0, d) })
 	case c.Append == nil:
 	case n.atExpiry > 0 && appends(c.Append, isExpiry):
-		d := n.atExpiry
-		n.atExpiry = 0
-		n.blackHole(r, d)
+		n.blackHole(r, fire(&n.atExpiry))
 	case n.atDecision > 0 && appends(c.Append, isDecision):
-		d := n.atDecision
-		n.atDecision = 0
-		n.blackHole(r, d)
+		n.blackHole(r, fire(&n.atDecision))
 		return n.rng.IntN(2) == 0
 	case n.atAppend > 0:
-		d := n.atAppend
-		n.atAppend = 0
-		n.holdUp(r, d, deliver)
+		n.holdUp(r, fire(&n.atAppend), deliver)
 		return true
 	}
 	return n.holes[r.id] > 0 && c.Append != nil

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/log"
@@ -117,18 +116,12 @@ func (t *trap) end() {
 // decisionFor finds a keeper's decision about a session in an append, and returns the index
 // of its entry.
 func decisionFor(m *raftpb.Message, kind logpb.KeeperDecision_Kind, id core.SessionID) (index uint64, ok bool) {
-	if m.GetType() != raftpb.MsgApp {
-		return 0, false
+	decides := func(c *logpb.Command) bool {
+		return c.GetKeeper().GetKind() == kind && c.GetKeeper().GetSession() == uint64(id)
 	}
 	for _, e := range m.GetEntries() {
-		d := new(logpb.Entry)
-		if e.GetType() != raftpb.EntryNormal || proto.Unmarshal(e.GetData(), d) != nil {
-			continue
-		}
-		for _, c := range d.Commands {
-			if k := c.GetKeeper(); k.GetKind() == kind && core.SessionID(k.GetSession()) == id {
-				return e.GetIndex(), true
-			}
+		if m.GetType() == raftpb.MsgApp && e.GetType() == raftpb.EntryNormal && dataCarries(e.GetData(), decides) {
+			return e.GetIndex(), true
 		}
 	}
 	return 0, false

@@ -29,6 +29,12 @@ type triggers struct {
 	holes        map[core.NodeID]int
 }
 
+// fire switches a trigger off, and returns the duration of its fault.
+func fire(trigger *time.Duration) (d time.Duration) {
+	d, *trigger = *trigger, 0
+	return d
+}
+
 // intercept sees every message that a replica sends, and reports whether to drop it.
 func (n *nemesis) intercept(r *replica, m *log.Message) bool {
 	if m.Raft == nil {
@@ -42,17 +48,12 @@ func (n *nemesis) intercept(r *replica, m *log.Message) bool {
 		n.loseHandOver = false
 		return true
 	case n.atExpiry > 0 && carries(m.Raft, isExpiry):
-		d := n.atExpiry
-		n.atExpiry = 0
-		n.blackHole(r, d)
+		n.blackHole(r, fire(&n.atExpiry))
 	case n.atDecision > 0 && carries(m.Raft, isDecision):
-		d := n.atDecision
-		n.atDecision = 0
-		n.blackHole(r, d)
+		n.blackHole(r, fire(&n.atDecision))
 		return n.rng.IntN(2) == 0
 	case n.atCheck > 0 && m.Raft.GetType() == raftpb.MsgHeartbeat && len(m.Raft.GetContext()) > 0:
-		d := n.atCheck
-		n.atCheck = 0
+		d := fire(&n.atCheck)
 		n.w.After(0, func() { n.pauseAtCheck(r, d) })
 	}
 	return n.holes[r.id] > 0 && len(m.Raft.GetEntries()) > 0

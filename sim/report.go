@@ -2,6 +2,7 @@ package sim
 
 import (
 	"maps"
+	"reflect"
 	"slices"
 	"time"
 
@@ -86,52 +87,30 @@ func (s *Stats) record(r *core.Record) {
 	case k == core.EventMemberObserved:
 		s.Observations++
 	case k == core.EventSplitBrain:
-		if s.SplitBrains == nil {
-			s.SplitBrains = map[string]int{}
-		}
-		s.SplitBrains[r.Reason]++
+		s.SplitBrains = sum(s.SplitBrains, map[string]int{r.Reason: 1})
 	}
 }
 
 // Add adds another run's counts.
 func (s *Stats) Add(o *Stats) {
-	if s.Elections == nil {
-		s.Elections = map[string]int{}
-	}
-	for cause, n := range o.Elections {
-		s.Elections[cause] += n
-	}
-	s.Expiries += o.Expiries
-	s.Crashes += o.Crashes
-	s.MemberCrashes += o.MemberCrashes
-	s.Cuts += o.Cuts
-	s.Terms += o.Terms
-	s.SnapshotInstalls += o.SnapshotInstalls
-	s.StaleEffectsRefused += o.StaleEffectsRefused
-	s.EffectsApplied += o.EffectsApplied
-	s.Resignations += o.Resignations
-	s.Closes += o.Closes
-	s.DiskErrors += o.DiskErrors
-	s.Reads += o.Reads
-	s.StoreCalls += o.StoreCalls
-	s.StoreRestarts += o.StoreRestarts
-	s.StoreFailOvers += o.StoreFailOvers
-	s.Jumps += o.Jumps
-	if s.SplitBrains == nil {
-		s.SplitBrains = map[string]int{}
-	}
-	for reason, n := range o.SplitBrains {
-		s.SplitBrains[reason] += n
-	}
-	s.Observations += o.Observations
+	s.Elections, s.SplitBrains, s.Probes = sum(s.Elections, o.Elections), sum(s.SplitBrains, o.SplitBrains), sum(s.Probes, o.Probes)
 	s.Failovers = append(s.Failovers, o.Failovers...)
-	s.Unended += o.Unended
-	if s.Probes == nil {
-		s.Probes = map[string]int{}
+	for field, count := range reflect.ValueOf(s).Elem().Fields() {
+		if count.Kind() == reflect.Int {
+			count.SetInt(count.Int() + reflect.ValueOf(o).Elem().FieldByIndex(field.Index).Int())
+		}
 	}
-	for probe, n := range o.Probes {
-		s.Probes[probe] += n
+}
+
+// sum adds counts to total, which may be nil, and returns it.
+func sum(total, counts map[string]int) map[string]int {
+	if total == nil {
+		total = map[string]int{}
 	}
+	for name, n := range counts {
+		total[name] += n
+	}
+	return total
 }
 
 // Causes lists the causes of elections, sorted.

@@ -65,32 +65,16 @@ func (t Trial) Hunt() (Catch, error) {
 // another process call Hunt. done, if not nil, gets each result as it comes.
 func Selftest(trials []Trial, jobs int, hunt func(Trial) (Catch, error), done func(TrialResult)) []TrialResult {
 	results := make([]TrialResult, len(trials))
-	clean := &cleanRuns{runs: map[cleanKey]*cleanRun{}}
-	var (
-		mu   sync.Mutex
-		wait sync.WaitGroup
-		next int
-	)
-	for range max(jobs, 1) {
-		wait.Go(func() {
-			for {
-				mu.Lock()
-				i := next
-				next++
-				mu.Unlock()
-				if i >= len(trials) {
-					return
-				}
-				results[i] = trials[i].run(hunt, clean)
-				mu.Lock()
-				if done != nil {
-					done(results[i])
-				}
-				mu.Unlock()
-			}
-		})
-	}
-	wait.Wait()
+	var mu sync.Mutex
+	clean := &cleanRuns{}
+	inParallel(jobs, uint64(len(trials)), func(i uint64) {
+		results[i] = trials[i].run(hunt, clean)
+		mu.Lock()
+		defer mu.Unlock()
+		if done != nil {
+			done(results[i])
+		}
+	})
 	return results
 }
 
@@ -107,38 +91,17 @@ func (t Trial) run(hunt func(Trial) (Catch, error), clean *cleanRuns) TrialResul
 }
 
 // cleanRuns runs each seed without a plant once, however many trials need it.
-type cleanRuns struct {
-	mu   sync.Mutex
-	runs map[cleanKey]*cleanRun
-}
-
-type cleanKey struct {
-	scenario string
-	log      Log
-	seed     uint64
-}
-
-type cleanRun struct {
-	once      sync.Once
-	violation *check.Violation
-}
+type cleanRuns struct{ runs sync.Map }
 
 func (c *cleanRuns) violation(t Trial, seed uint64) *check.Violation {
-	c.mu.Lock()
-	k := cleanKey{t.Scenario, t.Log, seed}
-	run := c.runs[k]
-	if run == nil {
-		run = &cleanRun{}
-		c.runs[k] = run
-	}
-	c.mu.Unlock()
-	run.once.Do(func() {
+	run, _ := c.runs.LoadOrStore([3]any{t.Scenario, t.Log, seed}, sync.OnceValue(func() *check.Violation {
 		s, _ := ScenarioByName(t.Scenario) // the hunt has found it, too
 		if r := Run(Options{Seed: seed, Scenario: s, Log: t.Log}); len(r.Violations) > 0 {
-			run.violation = &r.Violations[0]
+			return &r.Violations[0]
 		}
-	})
-	return run.violation
+		return nil
+	}))
+	return run.(func() *check.Violation)()
 }
 
 // String returns a result in one line.

@@ -25,8 +25,8 @@ type slaCause struct {
 }
 
 var slaCauses = []slaCause{
-	{Cause{"leader-killed", "A leader's process is killed, and no witness reports it."}, (*slaRun).killLeader},
-	{Cause{"leader-exit-witnessed", "A leader's process is killed, and its witness reports it."}, (*slaRun).killWitnessedLeader},
+	{Cause{"leader-killed", "A leader's process is killed, and no witness reports it."}, func(r *slaRun) func() { return r.killLeader(false) }},
+	{Cause{"leader-exit-witnessed", "A leader's process is killed, and its witness reports it."}, func(r *slaRun) func() { return r.killLeader(true) }},
 	{Cause{"leader-paused", "A leader's process is paused."}, (*slaRun).pauseLeader},
 	{Cause{"leader-isolated", "A leader is cut off from the network."}, func(r *slaRun) func() { return r.cutOff(r.hitLeader().at) }},
 	{Cause{"registrar-killed", "The registrar is killed as a leader resigns."}, (*slaRun).killRegistrar},
@@ -60,18 +60,10 @@ func (r *slaRun) hitLeader() *member {
 	return m
 }
 
-func (r *slaRun) killLeader() func() {
+func (r *slaRun) killLeader(witnessed bool) func() {
 	m := r.hitLeader()
 	r.w.tracef(m.member, "%s is killed", m.processName())
-	m.Kill()
-	return m.boot
-}
-
-func (r *slaRun) killWitnessedLeader() func() {
-	m := r.hitLeader()
-	r.w.tracef(m.member, "%s is killed", m.processName())
-	m.Kill()
-	if !r.IgnoreExits {
+	if m.Kill(); witnessed && !r.IgnoreExits {
 		r.w.witness(m, r.w.replicas[r.rng.IntN(r.Nodes)], 0)
 	}
 	return m.boot
@@ -97,9 +89,7 @@ func (r *slaRun) cutOff(machines ...endpoint) (repair func()) {
 	var links [][2]endpoint
 	for other := range endpoint(net.Size) {
 		if !slices.Contains(machines, other) {
-			for _, at := range machines {
-				links = append(links, bothWays(at, other)...)
-			}
+			links = append(links, bothWays(other, machines...)...)
 		}
 	}
 	for _, at := range machines {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/omnirelay/leadership/sim/check"
@@ -70,6 +71,20 @@ func (s *Swarm) Run() Total {
 	wait.Wait()
 	total.Wall = time.Since(started)
 	return total
+}
+
+// inParallel calls do with each number below n, in order, and with so many calls at once.
+func inParallel(jobs int, n uint64, do func(i uint64)) {
+	var next atomic.Uint64
+	var wait sync.WaitGroup
+	for range max(jobs, 1) {
+		wait.Go(func() {
+			for i := next.Add(1); i <= n; i = next.Add(1) {
+				do(i - 1)
+			}
+		})
+	}
+	wait.Wait()
 }
 
 // hangAfter is the real time after which one event counts as an endless loop. The slowest take seconds.

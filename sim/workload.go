@@ -158,8 +158,7 @@ func (l *workload) setUpRefused(c *logpb.Command, r *core.Result) {
 		}
 		return
 	}
-	l.w.checks.violated(check.Violation{Property: check.HarnessProperty, At: l.w.Now,
-		Text: fmt.Sprintf("the registry refused to declare the scenario's scopes (%s): %s", r.Code, r.Message)})
+	l.w.checks.failf(check.HarnessProperty, "", "the registry refused to declare the scenario's scopes (%s): %s", r.Code, r.Message)
 	l.w.Over = true
 }
 
@@ -263,8 +262,7 @@ func (l *workload) send(r *request) {
 		d.Request(proto.CloneOf(r.command), func(result *core.Result) { l.conclude(r, result) })
 		return
 	}
-	running := l.w.running()
-	to := running[l.rng.IntN(len(running))]
+	to := pick(l.rng, l.w.running()...)
 	if !to.Up {
 		return
 	}
@@ -314,8 +312,7 @@ func (l *workload) conclude(r *request, result *core.Result) {
 }
 
 func (l *workload) read() {
-	running := l.w.running()
-	to := running[l.rng.IntN(len(running))]
+	to := pick(l.rng, l.w.running()...)
 	if !to.Up {
 		return
 	}

@@ -412,19 +412,10 @@ func (n *nemesis) splitAtMembers(r *replica, m *log.Message) bool {
 	if gained == nil {
 		return false
 	}
-	d := n.atMembers
-	n.atMembers = 0
+	d := fire(&n.atMembers)
 	n.w.tracef(r.Name, "is cut off with %v, which it gains as voters, for %v", gained, d)
 	side := func(id core.NodeID) bool { return id == r.id || slices.Contains(gained, id) }
-	var links [][2]endpoint
-	for _, a := range n.w.replicas {
-		for _, b := range n.w.replicas {
-			if side(a.id) != side(b.id) {
-				links = append(links, [2]endpoint{a.at, b.at})
-			}
-		}
-	}
-	n.cutLinks(links, d)
+	n.cutApart(len(n.w.replicas), func(at endpoint) bool { return side(n.w.replicas[at].id) }, d)
 	return !side(m.To)
 }
 

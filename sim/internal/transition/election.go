@@ -63,14 +63,16 @@ func (s *Step) checkElection(r *core.Record, led map[uint64]int, leaders map[str
 	c.check(r, winner)
 }
 
-// checkCandidacy checks the winner of a scope in an entry whose commands, however many, end no candidacy.
+// checkCandidacy checks the winner of a scope in an entry with any number of commands. It must be eligible afterwards, unless
+// one of the commands may have changed that.
 func (s *Step) checkCandidacy(sc *logpb.Scope) {
-	x := s.After.leader(sc)
-	if x == nil { // LiveSessionOnly reports it
+	x := s.After.leader(sc) // LiveSessionOnly reports a leader without a session
+	if x == nil || s.After.eligible(x, sc) || sc.Lease != nil && !s.After.barred(x.MemberId) {
 		return
 	}
-	if _, stands := priority(x, sc); sc.Lease == nil && (!stands || slices.Contains(sc.Rests, x.Id)) && !s.any(func(c *logpb.Command) bool {
-		return c.GetWithdraw() != nil || c.GetDeclareScopes() != nil || len(c.GetResign().GetRests()) > 0
+	if !s.any(func(c *logpb.Command) bool {
+		return c.GetWithdraw() != nil || c.GetDeclareScopes() != nil || len(c.GetResign().GetRests()) > 0 ||
+			c.GetCordon() != nil || c.GetObserveMembers() != nil
 	}) {
 		s.Fail(check.EligibleOnlyProperty, sc.Spec.Id, "revision %d elects session %d for {%v}, which it may not lead", s.After.Revision, x.Id, sc)
 	}
