@@ -10,6 +10,7 @@ SIM_BUDGET ?= 10m
 SIM_SEEDS ?= 1..100
 MUTANTS ?= 200
 MUTANT_SAMPLE ?= 1
+MUTANT_NAMED ?= 1
 EXPLORE_SEED ?=
 FUZZ_TIME ?= 30s
 CHAOS_RUNS ?= 10
@@ -114,7 +115,7 @@ coverage-floors: ## Rewrite the floors that make sim puts on the swarm's coverag
 
 .PHONY: mutants
 mutants: ## Count how many of MUTANTS (200) mechanical changes to core the swarm catches; takes hours, and resumes
-	go run ./ci/mutants -mutants $(MUTANTS) -sample $(MUTANT_SAMPLE) -seeds $(SIM_SEEDS)
+	go run ./ci/mutants -mutants $(MUTANTS) -sample $(MUTANT_SAMPLE) -seeds $(SIM_SEEDS) -named $(MUTANT_NAMED)
 
 .PHONY: explore
 explore: build ## Look for new bugs: long tests with a new seed, SIM_BUDGET (10m) of simulation per log, and fuzzing

@@ -1,5 +1,6 @@
 // Command mutants measures the simulator with bugs that nobody chose. It draws a seeded sample of mechanical changes to
-// core, builds one program that holds them all, and reports which of them the default swarm catches. Run it with make mutants.
+// core, builds one program that holds them all, and reports which of them the default swarm catches, and which others
+// the named scenarios catch. Run it with make mutants.
 package main
 
 import (
@@ -20,28 +21,35 @@ import (
 	"time"
 
 	"github.com/omnirelay/leadership/ci/mutants/active"
+	"github.com/omnirelay/leadership/sim"
 )
 
-// maxSeeds is the size limit of a swarm.
-const maxSeeds = 100_000
+const (
+	// maxSeeds is the size limit of a swarm.
+	maxSeeds = 100_000
+	// directPerSeed is how many seeds direct mode gets for each seed of the other logs, as in ci/swarm.
+	directPerSeed   = 3
+	defaultScenario = "default"
+)
 
 func main() {
 	size := flag.Int("mutants", 200, "size of the sample")
 	seed := flag.Uint64("sample", 1, "seed of the sample")
-	seeds := flag.String("seeds", "1..100", "seeds of the swarm, on each log")
+	seeds := flag.String("seeds", "1..100", "seeds of the swarm, on each log; direct mode gets three times as many")
+	named := flag.Uint64("named", 1, "seeds of each named scenario, for the mutants that the swarm misses")
 	jobs := flag.Int("jobs", runtime.GOMAXPROCS(0), "number of runs in parallel")
 	dir := flag.String("dir", "bin/mutants", "directory for the build and the results")
 	flag.Parse()
 	runs, err := parseRuns(*seeds)
-	if err == nil && (*size < 1 || *size > active.MaxMutants || *jobs < 1 || flag.NArg() > 0) {
-		err = fmt.Errorf("want 1 to %d -mutants, at least one job, and no arguments", active.MaxMutants)
+	if err == nil && (*size < 1 || *size > active.MaxMutants || *jobs < 1 || *named > maxSeeds || flag.NArg() > 0) {
+		err = fmt.Errorf("want 1 to %d -mutants, at least one job, up to %d -named, and no arguments", active.MaxMutants, maxSeeds)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "mutants:", err)
 		os.Exit(64)
 	}
-	s := &study{runs: runs, jobs: *jobs, progress: os.Stderr}
-	if err := s.execute(*dir, *size, *seed, *seeds); err != nil {
+	s := &study{runs: append(runs, namedRuns(*named)...), jobs: *jobs, progress: os.Stderr}
+	if err := s.execute(*dir, *size, *seed, fmt.Sprint(*seeds, "+", *named)); err != nil {
 		fmt.Fprintln(os.Stderr, "mutants:", err)
 		os.Exit(1)
 	}
@@ -54,9 +62,28 @@ func parseRuns(seeds string) (runs []run, err error) {
 		return nil, fmt.Errorf("invalid seeds %q: want A..B with up to %d seeds, like 1..100", seeds, maxSeeds)
 	}
 	for i := range to - from + 1 {
-		runs = append(runs, run{"raft", from + i}, run{"cas", from + i})
+		runs = append(runs, run{Log: "raft", Seed: from + i}, run{Log: "cas", Seed: from + i})
+		for j := range uint64(directPerSeed) {
+			runs = append(runs, run{Log: "direct", Seed: from + directPerSeed*i + j})
+		}
 	}
 	return runs, nil
+}
+
+// namedRuns returns the first seeds of each named scenario, on Raft unless it needs an external store.
+func namedRuns(seeds uint64) (runs []run) {
+	for seed := range seeds {
+		for _, s := range sim.Scenarios() {
+			r := run{Log: "raft", Seed: seed + 1, Scenario: s.Name}
+			if s.On(sim.LogRaft) != nil {
+				r.Log = "cas"
+			}
+			if s.Name != defaultScenario {
+				runs = append(runs, r)
+			}
+		}
+	}
+	return runs
 }
 
 func (s *study) execute(dir string, size int, seed uint64, seeds string) error {
@@ -121,7 +148,7 @@ const exitPanic = 2
 
 func (w worker) simulate(ctx context.Context, r run, mutant int, limit time.Duration) (out outcome, err error) {
 	var stderr strings.Builder
-	cmd := exec.CommandContext(ctx, string(w), "-log", r.Log, "-seed", fmt.Sprint(r.Seed), "-cpu", limit.String())
+	cmd := exec.CommandContext(ctx, string(w), "-log", r.Log, "-scenario", r.scenario(), "-seed", fmt.Sprint(r.Seed), "-cpu", limit.String())
 	cmd.Env, cmd.Stderr = append(os.Environ(), fmt.Sprint(active.Variable, "=", mutant)), &stderr
 	printed, err := cmd.Output()
 	switch {

@@ -116,8 +116,33 @@ func TestAStudySkipsStopsEarlyAndResumes(t *testing.T) {
 	if err := s.report(&report); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{s.sample[1].diff(), "changed 1 of the 4 runs",
-		"caught 1 of 3 mutants (33%); 1 survived, and 1 were never"} {
+	for _, want := range []string{s.sample[1].diff(), "changed 1 of the 10 runs",
+		"caught 1 of 3 mutants (33%), and the named scenarios 0 more; 1 survived, and 1 were never"} {
+		if !strings.Contains(report.String(), want) {
+			t.Errorf("the report lacks %q:\n%s", want, &report)
+		}
+	}
+}
+
+func TestNamedScenariosAreCountedSeparately(t *testing.T) {
+	runs, err := parseRuns("1..1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &study{sample: sampleOf(t, "./testdata/sample", 2, 1), runs: append(runs, namedRuns(1)...), jobs: 1, dir: t.TempDir(), progress: io.Discard}
+	// Direct mode catches mutant 1. A scenario that needs a store catches both.
+	s.simulate = func(_ context.Context, r run, mutant int, _ time.Duration) (out outcome, err error) {
+		out.Reached, out.Different = []int{1, 2}, []int{1, 2}
+		if mutant == 1 && r.Log == "direct" || mutant > 0 && r == (run{"cas", 1, "store-faults"}) {
+			out.Failure = "Durable"
+		}
+		return out, nil
+	}
+	var report strings.Builder
+	if err := errors.Join(s.measure(t.Context()), s.report(&report)); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{s.sample[1].diff(), "caught 1 of 2 mutants (50%), and the named scenarios 1 more; 0 survived"} {
 		if !strings.Contains(report.String(), want) {
 			t.Errorf("the report lacks %q:\n%s", want, &report)
 		}
@@ -125,7 +150,7 @@ func TestAStudySkipsStopsEarlyAndResumes(t *testing.T) {
 }
 
 func TestASwarmThatFailsWithoutAMutantIsRefused(t *testing.T) {
-	s := &study{runs: []run{{"raft", 1}}, jobs: 1, dir: t.TempDir(), progress: io.Discard}
+	s := &study{runs: []run{{Log: "raft", Seed: 1}}, jobs: 1, dir: t.TempDir(), progress: io.Discard}
 	s.simulate = func(context.Context, run, int, time.Duration) (out outcome, err error) {
 		out.Failure = "Durable"
 		return out, nil
@@ -141,7 +166,7 @@ func TestAPanicCatchesAMutantButASignalDoesNot(t *testing.T) {
 		if err := os.WriteFile(program, []byte("#!/bin/sh\n"+script), 0o700); err != nil {
 			t.Fatal(err)
 		}
-		out, err := worker(program).simulate(t.Context(), run{"raft", 1}, 1, time.Second)
+		out, err := worker(program).simulate(t.Context(), run{Log: "raft", Seed: 1}, 1, time.Second)
 		if out.Failure != want || (err != nil) != (want == "") {
 			t.Errorf("%s: failure %q, %v", script, out.Failure, err)
 		}

@@ -9,10 +9,13 @@ import (
 	"text/tabwriter"
 )
 
-type tally struct{ caught, survived, unreached int }
+// tally counts verdicts. named counts the mutants that only a named scenario has caught.
+type tally struct{ caught, named, survived, unreached int }
 
 func (t tally) with(v verdict) tally {
 	switch {
+	case v.By.Scenario != "":
+		t.named++
 	case v.Failure != "":
 		t.caught++
 	case v.Runs > 0:
@@ -23,11 +26,11 @@ func (t tally) with(v verdict) tally {
 	return t
 }
 
-// report prints the mutants that were not caught, and then the counts.
+// report prints the mutants that the default swarm has not caught, and then the counts.
 func (s *study) report(w io.Writer) error {
 	var total tally
 	for i, m := range s.sample {
-		if v := s.verdicts[i]; v.Failure == "" {
+		if v := s.verdicts[i]; v.Failure == "" || v.By.Scenario != "" {
 			fmt.Fprintf(w, "mutant %d, %s: %v\n--- %s\n%s\n", m.number, m.kind, v, m.place(), m.diff())
 		}
 		total = total.with(s.verdicts[i])
@@ -36,8 +39,8 @@ func (s *study) report(w io.Writer) error {
 	s.printCounts(table, "FILE", func(m *mutant) string { return m.source.name })
 	s.printCounts(table, "PACKAGE", func(m *mutant) string { return path.Dir(m.source.name) })
 	s.printCounts(table, "KIND", func(m *mutant) string { return m.kind })
-	fmt.Fprintf(table, "%d runs caught %d of %d mutants (%d%%); %d survived, and %d were never reached\n",
-		len(s.runs), total.caught, len(s.sample), 100*total.caught/len(s.sample), total.survived, total.unreached)
+	fmt.Fprintf(table, "the default swarm caught %d of %d mutants (%d%%), and the named scenarios %d more; %d survived, and %d were never reached\n",
+		total.caught, len(s.sample), 100*total.caught/len(s.sample), total.named, total.survived, total.unreached)
 	return table.Flush()
 }
 
@@ -46,10 +49,10 @@ func (s *study) printCounts(w io.Writer, heading string, groupOf func(*mutant) s
 	for i, m := range s.sample {
 		groups[groupOf(m)] = groups[groupOf(m)].with(s.verdicts[i])
 	}
-	fmt.Fprintf(w, "%s\tCAUGHT\tSURVIVED\tNEVER REACHED\n", heading)
+	fmt.Fprintf(w, "%s\tCAUGHT\tBY NAMED SCENARIOS\tSURVIVED\tNEVER REACHED\n", heading)
 	for _, name := range slices.Sorted(maps.Keys(groups)) {
 		t := groups[name]
-		fmt.Fprintf(w, "%s\t%d\t%d\t%d\n", name, t.caught, t.survived, t.unreached)
+		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\n", name, t.caught, t.named, t.survived, t.unreached)
 	}
 	fmt.Fprintln(w)
 }

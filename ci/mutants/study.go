@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -10,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -17,13 +19,18 @@ import (
 	"github.com/omnirelay/leadership/ci/mutants/active"
 )
 
-// run is one run of the swarm.
+// run is one run of the default swarm or of a named scenario.
 type run struct {
-	Log  string
-	Seed uint64
+	Log      string
+	Seed     uint64
+	Scenario string // empty: the default
 }
 
-func (r run) String() string { return fmt.Sprintf("%s seed %d", r.Log, r.Seed) }
+func (r run) String() string {
+	return strings.TrimSpace(fmt.Sprintf("%s %s seed %d", r.Scenario, r.Log, r.Seed))
+}
+
+func (r run) scenario() string { return cmp.Or(r.Scenario, defaultScenario) }
 
 // outcome is the result of a run.
 type outcome struct {
@@ -52,7 +59,7 @@ func (v verdict) String() string {
 // study runs the swarm against each mutant of a sample.
 type study struct {
 	sample []*mutant
-	runs   []run
+	runs   []run // those of the default swarm come first
 	jobs   int
 	dir    string // keeps the results, so that an interrupted study resumes
 	// simulate makes a run with a mutant, 0: none. The run counts as a hang after limit of CPU time.
@@ -104,10 +111,11 @@ func (s *study) each(ctx context.Context, n int, do func(ctx context.Context, i 
 
 func (s *study) measureBaseline(ctx context.Context, i int) (err error) {
 	r := s.runs[i]
-	s.baseline[i], err = remembered(filepath.Join(s.dir, fmt.Sprint(r.Log, "-", r.Seed)), func() (outcome, error) {
+	s.baseline[i], err = remembered(filepath.Join(s.dir, fmt.Sprint(r.scenario(), "-", r.Log, "-", r.Seed)), func() (outcome, error) {
 		out, err := s.simulate(ctx, r, 0, baselineLimit)
 		if err == nil && out.Failure != "" {
-			err = fmt.Errorf("%v fails without a mutant (%s); fix that first: simrun run --log %s --seed %d", r, out.Failure, r.Log, r.Seed)
+			err = fmt.Errorf("%v fails without a mutant (%s); fix that first: simrun run --scenario %s --log %s --seed %d",
+				r, out.Failure, r.scenario(), r.Log, r.Seed)
 		}
 		return out, err
 	})

@@ -1,6 +1,6 @@
 //go:build unix
 
-// Command worker runs one seed of the default swarm for the command mutants, and prints the outcome as JSON.
+// Command worker runs one seed of the simulator for the command mutants, and prints the outcome as JSON.
 package main
 
 import (
@@ -22,14 +22,15 @@ const maxHeapBytes = 2 << 30
 
 func main() {
 	seed := flag.Uint64("seed", 1, "seed of the run")
-	logName := flag.String("log", "raft", "raft or cas")
+	logName := flag.String("log", "raft", "raft, cas or direct")
+	name := flag.String("scenario", "default", "name of the scenario")
 	limit := flag.Duration("cpu", time.Minute, "CPU time after which the run counts as a hang")
 	flag.Parse()
 	kind, err := sim.ParseLog(*logName)
 	if err != nil {
 		log.Fatal(err)
 	}
-	scenario, err := sim.ScenarioByName("default")
+	scenario, err := sim.ScenarioByName(*name)
 	if err != nil {
 		log.Fatal(err)
 	}
