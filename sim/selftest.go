@@ -16,19 +16,21 @@ type Trial struct {
 	Log        Log
 	Scenario   string
 	Seeds      int // within which it must be caught
+	Likely     int // the seed to try first, because it has caught the bug before; 0: none
 }
 
 // Catch is the result of running the seeds of a trial with its plant.
 type Catch struct {
 	Needed    int              // seeds that were run
 	Violation *check.Violation // nil: it was not caught
+	CaughtIn  uint64           // the seed of that violation
 }
 
 // TrialResult is the result of a trial.
 type TrialResult struct {
 	Trial Trial
 	Catch
-	// Unclean is the first violation without the plant in one of the same seeds, and Seed is
+	// Unclean is the first violation without the plant in the seed that caught it, and Seed is
 	// that seed; nil: there is none.
 	Unclean *check.Violation
 	Seed    uint64
@@ -36,8 +38,8 @@ type TrialResult struct {
 	Wall    time.Duration
 }
 
-// Passed reports whether a named property was violated within the budget, and the same seeds
-// are clean without the plant.
+// Passed reports whether a named property was violated within the budget, and the same seed
+// is clean without the plant.
 func (r *TrialResult) Passed() bool { return r.Violation != nil && r.Unclean == nil && r.Err == nil }
 
 // Hunt runs the seeds of a trial until one catches its plant, which must be turned on.
@@ -49,11 +51,17 @@ func (t Trial) Hunt() (Catch, error) {
 	if err != nil {
 		return Catch{}, err
 	}
+	var seeds []int
 	for seed := 1; seed <= t.Seeds; seed++ {
+		if seeds = append(seeds, seed); seed == t.Likely {
+			seeds = slices.Insert(seeds[:seed-1], 0, seed)
+		}
+	}
+	for tried, seed := range seeds {
 		r := Run(Options{Seed: uint64(seed), Scenario: s, Log: t.Log, StopAt: t.Properties})
 		for i := range r.Violations {
 			if len(t.Properties) == 0 || slices.Contains(t.Properties, r.Violations[i].Property) {
-				return Catch{Needed: seed, Violation: &r.Violations[i]}, nil
+				return Catch{Needed: tried + 1, Violation: &r.Violations[i], CaughtIn: uint64(seed)}, nil
 			}
 		}
 	}
@@ -81,10 +89,8 @@ func Selftest(trials []Trial, jobs int, hunt func(Trial) (Catch, error), done fu
 func (t Trial) run(hunt func(Trial) (Catch, error), clean *cleanRuns) TrialResult {
 	started := time.Now()
 	result := TrialResult{Trial: t}
-	if result.Catch, result.Err = hunt(t); result.Err == nil {
-		for seed := uint64(1); seed <= uint64(result.Needed) && result.Unclean == nil; seed++ {
-			result.Seed, result.Unclean = seed, clean.violation(t, seed)
-		}
+	if result.Catch, result.Err = hunt(t); result.Err == nil && result.Violation != nil {
+		result.Seed, result.Unclean = result.CaughtIn, clean.violation(t, result.CaughtIn)
 	}
 	result.Wall = time.Since(started)
 	return result
@@ -115,7 +121,8 @@ func (r TrialResult) String() string {
 	case r.Violation == nil:
 		return fmt.Sprintf("%s MISSED   in %d seeds", what, r.Needed)
 	}
-	return fmt.Sprintf("%s caught   by %s after %d of %d seeds (%v)", what, r.Violation.Property, r.Needed, r.Trial.Seeds, r.Wall.Round(time.Millisecond))
+	return fmt.Sprintf("%s caught   by %s after %d of %d seeds (seed %d, %v)",
+		what, r.Violation.Property, r.Needed, r.Trial.Seeds, r.CaughtIn, r.Wall.Round(time.Millisecond))
 }
 
 // Wanted names the properties of which one must be violated.

@@ -12,7 +12,7 @@ func Trials() ([]Trial, error) {
 	var trials []Trial
 	for i := range all {
 		for _, t := range all[i].Trials {
-			trial := Trial{Plant: all[i].Name, Log: Log(t.Log), Scenario: t.Scenario, Seeds: t.Seeds}
+			trial := Trial{Plant: all[i].Name, Log: Log(t.Log), Scenario: t.Scenario, Seeds: t.Seeds, Likely: t.Likely}
 			for _, p := range t.Properties {
 				trial.Properties = append(trial.Properties, check.Property(p))
 			}

@@ -44,6 +44,7 @@ type Trial struct {
 	Log        string
 	Scenario   string
 	Seeds      int // how many may be needed
+	Likely     int // the seed to try first; 0: none
 }
 
 // Hunk changes adjacent lines of a file.
@@ -106,7 +107,7 @@ func All() ([]Plant, error) {
 }
 
 var (
-	byProperty = regexp.MustCompile(`^Caught by (\w+(?: or \w+)*) on (raft|cas|direct) in (\S+) within (\d+) seeds\.$`)
+	byProperty = regexp.MustCompile(`^Caught by (\w+(?: or \w+)*) on (raft|cas|direct) in (\S+) within (\d+) seeds(?:, such as seed (\d{1,9}))?\.$`)
 	byTest     = regexp.MustCompile(`^Caught by (Test\w+)\.$`)
 	byNothing  = regexp.MustCompile(`^Not caught by the simulator: (.+)$`)
 )
@@ -144,7 +145,8 @@ func (p *Plant) say(line string) error {
 	switch m := byProperty.FindStringSubmatch(line); {
 	case m != nil:
 		seeds, err := strconv.Atoi(m[4])
-		p.Trials = append(p.Trials, Trial{Properties: strings.Split(m[1], " or "), Log: m[2], Scenario: m[3], Seeds: seeds})
+		likely, _ := strconv.Atoi(m[5]) // it is optional
+		p.Trials = append(p.Trials, Trial{Properties: strings.Split(m[1], " or "), Log: m[2], Scenario: m[3], Seeds: seeds, Likely: likely})
 		return err
 	case byTest.MatchString(line):
 		p.Test = byTest.FindStringSubmatch(line)[1]
