@@ -80,6 +80,18 @@ func (w *World) emptyStore() {
 	w.mayForget(30)
 }
 
+// emptyBeforeUpgrade replaces the services of an old release, and empties the store before the protocol is raised.
+func (w *World) emptyBeforeUpgrade() {
+	if w.mix.old == 0 || w.left() < 2*sec {
+		return
+	}
+	services := w.wanted
+	w.mix.old = 0
+	w.scaleTo(0)
+	w.scaleTo(services)
+	w.After(sec, w.emptyStore)
+}
+
 // closeStore closes the log as a move to a cluster does. The move is then called off.
 func (w *World) closeStore() {
 	w.setClosed("it moves to a cluster")

@@ -54,6 +54,7 @@ func features() []feature {
 		{"failovers", 35, 5 * sec, 15 * sec, (*World).failOver},
 		{"lost jumps", 20, 8 * sec, 20 * sec, (*World).loseJump},
 		{"emptied store", 12, 8 * sec, 20 * sec, (*World).emptyStore},
+		{"emptied before an upgrade", 35, 4 * sec, 8 * sec, (*World).emptyBeforeUpgrade},
 		{"closed store", 12, 8 * sec, 20 * sec, (*World).closeStore},
 		{"two primaries", 10, 8 * sec, 20 * sec, (*World).splitStore},
 		{"rollbacks", 12, 5 * sec, 15 * sec, (*World).rollBack},
