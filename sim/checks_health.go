@@ -34,6 +34,7 @@ type health struct {
 	troubled   int64
 	handedOver int64 // when a hand-over of the log was last requested
 	stoodStill int64 // until when all replicas last stood still
+	overslept  int64 // when the registrar last woke from that clearly later than a follower
 	leaving    term  // the term that was to be handed over then
 	campaign   dueCampaign
 }
@@ -276,7 +277,7 @@ func (w *World) termOpened(r *replica) {
 	}
 	well := had != 0 && w.majoritySince(had) < w.Now-int64(w.scenario.electionWindow())
 	switch jumped := w.jump.opens(r.status.RaftTerm); {
-	case !well || jumped || w.Now-h.handedOver < int64(w.scenario.electionWindow()) || w.nodes.leaves(had):
+	case !well || jumped || w.Now-max(h.handedOver, h.overslept) < int64(w.scenario.electionWindow()) || w.nodes.leaves(had):
 		h.troubled = w.Now
 	case w.checks.stable != nil && had != r.id: // over a store, a registrar may take the log over from itself
 		w.checks.stable.Taken(w.Now, had, r.id)

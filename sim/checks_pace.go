@@ -41,8 +41,9 @@ func (m *monitor) checkPromise(sent *log.Message) {
 	if sent.Raft.GetType() != raftpb.MsgHeartbeat {
 		return
 	}
+	// A heartbeat promises nothing if its sender was deposed in the same turn.
 	next := cmp.Or(beat, m.config.HeartbeatInterval)
-	if p.promisedIn == sent.Raft.GetTerm() && next > p.promised*5/4 && m.w.scenario.Spares == 0 {
+	if p.promisedIn == sent.Raft.GetTerm() && next > p.promised*5/4 && m.w.scenario.Spares == 0 && m.core.Status().IsRegistrar {
 		m.broke(check.KeptPaceProperty, "slows its heartbeats from %v to %v at once, so a follower that misses this one campaigns", p.promised, next)
 	}
 	p.promisedIn = 0

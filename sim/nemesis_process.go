@@ -39,10 +39,18 @@ func (n *nemesis) pauseReplica(d time.Duration) {
 // migrated. They wake one after another. It is too short to excuse a violation of liveness.
 func (n *nemesis) standStill(d time.Duration) {
 	n.w.health.stoodStill = n.w.Now + int64(d)
+	first, registrar, beat := never, int64(0), time.Duration(0)
 	for _, r := range n.w.replicas {
 		if r.Up && !r.Paused {
-			r.HoldUntil(n.w.Now + int64(d) + n.rng.Int64N(int64(10*ms)))
+			wakes := n.w.health.stoodStill + n.rng.Int64N(int64(10*ms))
+			r.HoldUntil(wakes)
+			if first = min(first, wakes); r.id == n.w.health.registrar {
+				registrar, beat = wakes, r.status.Pace.Heartbeat
+			}
 		}
+	}
+	if beat > 0 && registrar-first > int64(beat/5) { // a follower that wakes waits for only 0.3 of a promised interval
+		n.w.health.overslept = registrar
 	}
 }
 

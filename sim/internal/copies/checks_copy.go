@@ -17,6 +17,7 @@ import (
 type observed struct {
 	startedAt, witnessedAt int64
 	ackedAt                int64 // when the renewal was written that it acknowledged last
+	evictedAt              int64 // of the latest entry that found an eviction unanswered, which stops its renewals
 
 	orderly  bool // it exited with its work done
 	abandons bool // it closed a member that had no session, so one may still be opened or await its expiry

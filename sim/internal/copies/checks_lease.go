@@ -67,6 +67,11 @@ func (w *World) checkView(c *appCopy, v *core.View) {
 // checkLeaseRules checks the ends of sessions and of waits in a server's newest entry.
 func (w *World) checkLeaseRules(v *server, out *registry.Outcome) {
 	e := v.end
+	for _, sc := range e.parent.state.Scopes {
+		if sc.Ask.GetFinal() {
+			w.progress.byName[e.parent.session(core.SessionID(sc.Leader)).MemberId].seen.evictedAt = w.Now
+		}
+	}
 	for _, c := range out.Commands {
 		if s := e.parent.session(core.SessionID(c.GetKeeper().GetSession())); s != nil {
 			w.checkDecision(v, s, c.GetKeeper().Kind)
@@ -96,7 +101,7 @@ func (w *World) checkDecision(v *server, s *logpb.Session, kind logpb.KeeperDeci
 	case logpb.KeeperDecision_KIND_NOTE:
 		v.renewals[id] = renewal{r.latest, r.latest}
 		c := w.progress.byName[s.MemberId]
-		if r.latest > 0 && !c.leaving && c.Up && !c.app.Deaf() && c.member.Session() == id && w.calm() > ttl+slack {
+		if r.latest > 0 && !c.leaving && c.Up && !c.app.Deaf() && c.member.Session() == id && w.calm() > ttl+slack && w.since(c.seen.evictedAt) > slack {
 			w.failf(check.HonestSilenceProperty, "", "session %d of the healthy %s was marked unresponsive", id, c.Name)
 		}
 	case logpb.KeeperDecision_KIND_EXPIRE:

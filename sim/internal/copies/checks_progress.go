@@ -101,8 +101,12 @@ func (w *World) checkLeaders() {
 				candidate = max(candidate, w.healthy(c))
 			}
 		}
+		d := debt{check.ElectionSLAProperty, id, "a scope has had no leader", 0}
+		if x := w.primary.end.session(core.SessionID(sc.Leader)); x != nil && w.progress.byName[x.MemberId].member.Resigning(id) {
+			d.number = sc.Fence // it has been elected, and may resign before a sample sees it lead
+		}
 		if candidate > 0 {
-			w.owe(debt{check.ElectionSLAProperty, id, "a scope has had no leader", 0}, min(candidate, w.calm()), outlasts(w.mix.longestTTL())+sec+slack)
+			w.owe(d, min(candidate, w.calm()), outlasts(w.mix.longestTTL())+sec+slack)
 		}
 	}
 }

@@ -170,8 +170,14 @@ func (s *Step) checkUndisturbed(had *logpb.Job) {
 			s.promise(!moved && r.Reason != core.ReasonSuspected, check.UndisturbedRunProperty, had.Scope, "is running, but got %s for %s", kind, r.Reason)
 		}
 	}
-	stillLeads := s.After.scope(had.Scope).GetLeader() != 0 && s.After.scope(had.Scope).Fence == had.LastRun.Fence
-	s.promise(!stillLeads || s.After.runProtects(had.Scope), check.UndisturbedRunProperty, had.Scope, "has lost its run, whose leader still leads")
+	sc := s.After.scope(had.Scope)
+	stillLeads := sc.GetLeader() != 0 && sc.Fence == had.LastRun.Fence
+	// A member that has forfeited its session reports the result through the next one, maybe before the old one is closed.
+	reported := slices.ContainsFunc(s.Outcome.Commands, func(c *logpb.Command) bool {
+		return c.GetResign().GetSession() != sc.GetLeader() &&
+			slices.ContainsFunc(c.GetResign().GetFinished(), func(o *logpb.RunOutcome) bool { return o.Fence == had.LastRun.Fence })
+	})
+	s.promise(!stillLeads || reported || s.After.runProtects(had.Scope), check.UndisturbedRunProperty, had.Scope, "has lost its run, whose leader still leads")
 }
 
 // checkKeysKept checks that no key that could run again is lost without a record, and that the others never go back.
