@@ -11,8 +11,8 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 )
 
-// unusedInCommands are parts of the schema that only the registry's state uses.
-var unusedInCommands = []string{"Node.stage", "Node.replaces", "Node.correlation_id", "Node.actor", "Node.why"}
+// unusedInCommands are parts of the schema that only the registry's state or direct mode uses.
+var unusedInCommands = []string{"Node.stage", "Node.replaces", "Node.correlation_id", "Node.actor", "Node.why", "Stand.since", "JumpFence.suspend"}
 
 // unsent holds the fields and enum values that commands can have, and that no command in a log has had yet.
 type unsent map[protoreflect.FullName]bool
