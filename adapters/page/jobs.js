@@ -68,7 +68,7 @@ export async function loadJobs(call) {
       const link = element('button', { type: 'button', title: scope }, scope)
       link.dataset.job = scope
       return element('tr', {}, element('td', {}, link), element('td', {}, started), element('td', { className }, text),
-        element('td', { className: 'number' }, took), element('td', { className: 'wide' }, member),
+        element('td', { className: 'number wide' }, took), element('td', { className: 'wide' }, member),
         element('td', { className: 'runs' }, ...runs.map(mark)), element('td', { className: 'wide' }, next))
     }))
 }
