@@ -98,7 +98,8 @@ func JobRunOf(ctx context.Context) (JobRun, bool) {
 //   - If the key was completed before or meanwhile, RunJob returns false and nil.
 //   - If f was called, RunJob returns true and the error of f. After an error, a process that is waiting or
 //     comes later runs the key under a higher fencing token. One call never calls f twice.
-//   - If f succeeded and the cluster did not confirm that within a minute, RunJob returns true and [ErrNotRecorded].
+//   - If f succeeded and the cluster did not confirm that within a minute, or within the TTL if that is longer, RunJob
+//     returns true and [ErrNotRecorded].
 //   - Otherwise it returns false and the cause of ctx, a refusal, [ErrSuperseded], [ErrNoAttemptsLeft], [ErrHistoryLost],
 //     [ErrBusy] or [ErrClosed].
 //

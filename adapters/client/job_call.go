@@ -21,7 +21,7 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// recordWithin is how long a job waits for the cluster to confirm a success.
+// recordWithin is how long a job waits for the cluster to confirm a success, unless its lease is longer.
 const recordWithin = time.Minute
 
 // jobCall is one call of RunJob.
@@ -55,7 +55,7 @@ func (c *Client) runJob(ctx context.Context, method string, job Job, f func(ctx 
 	case j.result != nil:
 		return ran, j.result
 	case errors.Is(err, ErrSuperseded), errors.Is(err, ErrNoAttemptsLeft), errors.Is(err, ErrHistoryLost):
-		return ran, fmt.Errorf("client: %s: %s of %s was not run: %w", method, j.run.Key, j.Scope.ID, err)
+		return ran, fmt.Errorf("client: %s: %w", method, fmt.Errorf("%s of %s was not run: %w", j.run.Key, j.Scope.ID, err))
 	case err != nil && !errors.Is(err, errCompleted):
 		return ran, fmt.Errorf("client: %s: %w", method, err)
 	}
@@ -257,7 +257,7 @@ func (j *jobCall) awaitRecord(ctx context.Context) error {
 		select {
 		case objection := <-j.answer:
 			return notRecorded(objection)
-		case <-time.After(recordWithin - closeWithin):
+		case <-time.After(max(recordWithin, j.client.ttl()) - closeWithin):
 		case <-ctx.Done():
 		case <-j.client.stopping:
 		}
@@ -266,7 +266,7 @@ func (j *jobCall) awaitRecord(ctx context.Context) error {
 	case objection := <-j.answer:
 		return notRecorded(objection)
 	case <-time.After(closeWithin):
-		return notRecorded("no node answered in time")
+		return notRecorded("no answer came in time")
 	}
 }
 

@@ -19,7 +19,9 @@ import (
 // caller meanwhile, the job campaigns again, and keeps its place if it is among the first in line. So no caller starves.
 
 const (
-	standByAfter = 2 * time.Second
+	// A job stands by after one leadership has lasted for its patience. That doubles with each return, or a crowd that comes
+	// and goes would keep the store too busy for its leaders to finish.
+	standByAfter, mostPatience = 2 * time.Second, 32 * time.Second
 	// keptPlaces is how many callers of one scope keep their places in line.
 	keptPlaces = 4
 	// vacancyPoll is how often a job that stands by looks at the registry in this process's memory.
@@ -42,13 +44,13 @@ func (j *jobCall) campaignInDirectMode(ctx context.Context) error {
 		return err
 	}
 	defer leaveTurn()
-	for returned := false; err == nil; returned = true {
+	for patience := standByAfter; err == nil; patience = min(2*patience, mostPatience) {
 		inner, leave, refused := outer.joinJobSession(outer.jobTTL(ctx, j.Scope), j.Scope)
 		if refused != nil {
 			return refused
 		}
 		j.client = inner
-		err = j.whileDue(ctx, func(ctx context.Context) error { return j.campaignBriefly(ctx, inner != outer, returned) })
+		err = j.whileDue(ctx, func(ctx context.Context) error { return j.campaignBriefly(ctx, inner != outer, patience) })
 		j.client = outer
 		behind, standsBy := errors.AsType[standBy](err)
 		if leave(!standsBy); !standsBy {
@@ -60,24 +62,33 @@ func (j *jobCall) campaignInDirectMode(ctx context.Context) error {
 }
 
 // campaignBriefly campaigns, and ends with [standBy] if that is of use and another process goes on leading.
-func (j *jobCall) campaignBriefly(ctx context.Context, mayStandBy, returned bool) error {
+func (j *jobCall) campaignBriefly(ctx context.Context, mayStandBy bool, patience time.Duration) error {
 	c := j.client
 	var timer sync.WaitGroup
 	defer timer.Wait()
 	unelected, stop := context.WithCancel(j.watching)
 	defer stop()
 	timer.Go(func() {
-		for pause := standByAfter; mayStandBy && j.pause(unelected, pause); pause = pollEvery {
-			if w := c.Explain(unelected, j.Scope.ID); w.Obstacle == Led || w.Detail == scopeCordoned {
-				if returned && j.nextInLine(unelected) {
-					return
-				}
-				c.mu.Lock()
-				if !j.leading {
-					j.stopWaiting(standBy{w})
-				}
-				c.mu.Unlock()
+		var leader time.Time // when the leadership began that was seen last
+		for seen := time.Now(); mayStandBy && j.pause(unelected, pollEvery); {
+			w := c.Explain(unelected, j.Scope.ID)
+			if w.Obstacle != Led && w.Detail != scopeCordoned {
+				continue
 			}
+			if !leader.IsZero() && !w.Since.Equal(leader) {
+				seen = time.Now()
+			}
+			if leader = w.Since; time.Since(seen) < patience {
+				continue
+			}
+			if patience > standByAfter && j.nextInLine(unelected) {
+				return
+			}
+			c.mu.Lock()
+			if !j.leading {
+				j.stopWaiting(standBy{w})
+			}
+			c.mu.Unlock()
 		}
 	})
 	return j.campaign(ctx)

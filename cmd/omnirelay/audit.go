@@ -96,6 +96,9 @@ func parseTime(flag, text string, now time.Time) (*timestamppb.Timestamp, error)
 	if age, err := time.ParseDuration(text); err == nil && age >= 0 {
 		return timestamppb.New(now.Add(-age)), nil
 	}
+	if age := lengthOf(text); age > 0 {
+		return timestamppb.New(now.Add(-age)), nil
+	}
 	for _, layout := range []string{time.RFC3339, time.DateOnly} {
 		if at, err := time.Parse(layout, text); err == nil {
 			return timestamppb.New(at), nil

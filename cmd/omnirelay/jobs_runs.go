@@ -17,8 +17,10 @@ import (
 var runsVerb = verb{
 	use: "runs", short: "Show the past runs of jobs",
 	long: `Shows the runs that have ended, newest last. They are read from the audit trail, so they are kept as long as
-its records are. --since and --until refer to the end of a run. A run whose result arrived after its
-leadership had ended is listed twice under one fence: as interrupted, and with that result.`,
+its records are. Runs are recorded from protocol 6 on.
+
+--since and --until refer to the end of a run. A run whose result arrived after its leadership had ended
+is listed twice under one fence: as interrupted, and with that result.`,
 	example: `  omnirelay mesh jobs runs --scope billing/nightly
   omnirelay mesh jobs runs --result failed,interrupted --since 2026-12-22 --until 2026-12-23`,
 	flags: "scope", ownFlags: (*asker).defineRunsFlags, run: (*asker).jobRuns,
@@ -56,14 +58,22 @@ func (a *asker) jobRuns(ctx context.Context) error {
 	}
 	// A node of release 0.4 ignores the filter.
 	answer.Records = slices.DeleteFunc(answer.Records, func(r *controlpb.AuditRecord) bool { return r.GetRun() == nil })
-	l := &list{answer: answer, heads: "SCOPE KEY ATTEMPT RESULT STARTED DURATION PROCESS ERROR | SCHEDULE FENCE REASON", foot: runsFoot(answer)}
+	l := &list{answer: answer, heads: "SCOPE KEY ATTEMPT RESULT STARTED DURATION PROCESS ERROR | SCHEDULE FENCE", foot: runsFoot(answer)}
 	for _, r := range answer.GetRecords() {
 		run := r.GetRun()
 		l.add(r.GetScope(), run.GetKey(), run.GetAttempt(), runState(run.GetResult(), false), a.stamp(run.GetStartedAt()),
-			run.GetDuration().AsDuration().Round(time.Millisecond), health.Name(run.GetMemberId(), run.GetProcess()), run.GetError(),
-			run.GetSchedule(), run.GetFenceToken(), r.GetReason())
+			run.GetDuration().AsDuration().Round(time.Millisecond), health.Name(run.GetMemberId(), run.GetProcess()), whyEnded(r),
+			run.GetSchedule(), run.GetFenceToken())
 	}
 	return a.showList(l)
+}
+
+// whyEnded returns the error of a run, or what interrupted it.
+func whyEnded(r *controlpb.AuditRecord) string {
+	if r.GetRun().GetResult() == core.RunInterrupted {
+		return r.GetReason()
+	}
+	return r.GetRun().GetError()
 }
 
 // runsFoot says which runs the list may lack.
@@ -75,7 +85,7 @@ func runsFoot(answer *controlpb.ReadAuditResponse) string {
 	case trail.GetFirstSeq() > 1:
 		return "runs that ended before " + clock(trail.GetFirstOccurredAt().AsTime()) + " are no longer kept"
 	case len(answer.GetRecords()) == 0:
-		return "no run matches; runs are recorded from protocol 6 on"
+		return "no recorded run matches"
 	}
 	return ""
 }

@@ -41,7 +41,7 @@ func (j *jobFlags) check(cmd *cobra.Command) error {
 	case given("overdue-after") && !given("once") && !given("once-per"):
 		return errors.New("--overdue-after needs --once or --once-per")
 	case given("overdue-after") && !j.parseOverdue():
-		return fmt.Errorf("--overdue-after %.40q: use a duration of at least 1s, such as 80h, or 1 to 1200 days, such as 32d", j.overdue)
+		return fmt.Errorf("--overdue-after %.40q: use a duration of at least 1s, such as 80h, or a number of days or weeks, such as 32d", j.overdue)
 	case given("time-zone") && !given("once-per"):
 		return errors.New("--time-zone needs --once-per")
 	case (given("attempts") || given("max-run-time")) && !given("once") && !given("once-per"):
@@ -59,9 +59,14 @@ func (j *jobFlags) check(cmd *cobra.Command) error {
 }
 
 func (j *jobFlags) parseOverdue() (valid bool) {
-	length, _ := client.ParsePeriod(j.overdue) // weeks and months have no Duration either
-	j.overdueAfter = length.Duration
+	j.overdueAfter = lengthOf(j.overdue)
 	return j.overdueAfter > 0
+}
+
+// lengthOf reads a duration of at least a second, or a number of days or weeks. It returns 0 for anything else.
+func lengthOf(text string) time.Duration {
+	p, _ := client.ParsePeriod(text)
+	return p.Duration + time.Duration(p.Weeks)*7*24*time.Hour
 }
 
 func (j *jobFlags) parsePeriod() error {

@@ -3,6 +3,7 @@ package direct_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"sync/atomic"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/internal/base/wallclock"
 	"github.com/omnirelay/leadership/internal/direct"
+	"github.com/omnirelay/leadership/internal/direct/memstore"
 )
 
 // datedClock is the clock of a host whose date is wrong.
@@ -80,4 +82,44 @@ func TestAnOverrunningScheduleStarvesNoOther(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestASuccessEarlyInAnOutageIsRecorded(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		elected, result := f.job(f.near(client.Options{}), "k")
+		run := within(f, time.Second, elected)
+		f.Set(memstore.Refusing)
+		close(run.finish)
+		<-time.After(2 * time.Minute)
+		f.Restart(nil)
+		f.Set(memstore.Up)
+		if err := within(f, time.Minute, result); err != nil {
+			f.Error(err)
+		}
+	})
+}
+
+// A crowd that stood by again and again would fill the log, and keep its own leaders from recording their runs.
+func TestACrowdOfDistantJobsDrains(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		const crowd = 25
+		first := f.near(client.Options{})
+		elected, _ := f.job(first, "long")
+		long := within(f, time.Second, elected)
+		for n := range crowd {
+			p := f.start(client.Options{}, "", 100*time.Millisecond, 0)
+			f.tasks.Go(func() {
+				if _, err := p.Once(f.Context(), client.Scope{ID: "job"}, fmt.Sprint(n), nothing); err != nil {
+					f.Error(err)
+				}
+			})
+		}
+		<-time.After(20 * time.Second)
+		began := time.Now()
+		close(long.finish)
+		f.tasks.Wait()
+		if took := time.Since(began); took > crowd*4*time.Second {
+			f.Errorf("%d empty jobs took %v", crowd, took)
+		}
+	})
 }

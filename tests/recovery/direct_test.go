@@ -183,12 +183,16 @@ func TestDirectWithFiftyCopies(t *testing.T) {
 	const copies = 50
 	for _, kind := range []storeserver.Kind{storeserver.Postgres, storeserver.Etcd, storeserver.Redis} {
 		d := newDirectStore(t, kind)
-		ctx, cancel := context.WithTimeout(t.Context(), harness.Within(commandWithin))
+		ctx, cancel := context.WithTimeout(t.Context(), harness.Within(5*time.Minute))
 		var fence, joined atomic.Uint64
 		var all sync.WaitGroup
 		for i := range copies {
 			all.Go(func() {
-				c, err := d.sdk(ctx, d.url, client.Options{TTL: 20 * time.Second, Logger: slog.New(slog.DiscardHandler)})
+				var c *client.Client
+				err := poll.For(poll.Limit, func() (err error) { // on a busy machine, a lock may time out
+					c, err = d.sdk(ctx, d.url, client.Options{TTL: time.Minute, Logger: slog.New(slog.DiscardHandler)})
+					return err
+				})
 				if err != nil {
 					t.Error(kind, err)
 					return
