@@ -30,18 +30,11 @@ func TestSwarm(t *testing.T) {
 	if os.Getenv("LEADERSHIP_CHAOS") != "" {
 		seeds = 200
 	}
-	wanted, err := wantedFault(os.Getenv(faultVariable))
-	if err != nil {
-		t.Fatal(err)
-	}
 	defer slog.SetDefault(slog.Default())
 	slog.SetDefault(slog.New(slog.DiscardHandler)) // the coordinator logs there
 	forSeeds(t, seeds, func(t *testing.T, seed uint64) {
 		r := rand.New(rand.NewPCG(seed, 0))
-		m := drawMix(r).without(wanted)
-		if wanted != nil && !wanted.in(m) {
-			return // this seed is the same as without the variable
-		}
+		m := drawMix(r)
 		w := newWorld(t, m, r)
 		w.play(r)
 		if testing.Verbose() {
