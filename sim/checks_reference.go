@@ -46,7 +46,7 @@ type leadership struct {
 type declared struct {
 	spec     *logpb.ScopeSpec
 	since    int64 // true time at which it was first seen
-	retiring bool
+	retiring bool  // or cordoned: it is owed no leader
 }
 
 func newReference() reference {
@@ -187,7 +187,7 @@ func (w *World) advance(r *replica, g *registry.Registry, diff *difference) {
 	w.checks.versions.rules = max(w.checks.versions.rules, ref.rules)
 	ref.followCordons(g)
 	w.followAsks(scopes)
-	w.declareScopes(scopes, removed)
+	w.declareScopes(g, scopes, removed)
 	w.changeLeaders(names, tokens)
 	for i := range tokens {
 		ref.fence = max(ref.fence, tokens[i].Fence)
@@ -196,9 +196,9 @@ func (w *World) advance(r *replica, g *registry.Registry, diff *difference) {
 }
 
 // affected lists the scopes that the checkers must look at when the reference moves to g: those that
-// changed, and those whose leaders are asked for them. It is sorted.
+// changed or are cordoned, and those whose leaders are asked for them. It is sorted.
 func (r *reference) affected(g *registry.Registry, diff *difference) []string {
-	names := slices.AppendSeq(slices.Clone(diff.scopes), maps.Keys(r.asked))
+	names := slices.AppendSeq(slices.Concat(diff.scopes, g.CordonedScopes()), maps.Keys(r.asked))
 	if diff.from != r.revision { // the difference is not one from the reference
 		names = append(names, r.names...)
 		for _, sc := range g.State().Scopes {
@@ -282,7 +282,7 @@ func (w *World) sessionEnded(id core.SessionID, revision uint64, given bool) {
 	}
 }
 
-func (w *World) declareScopes(scopes []registry.ScopeStatus, removed []string) {
+func (w *World) declareScopes(g *registry.Registry, scopes []registry.ScopeStatus, removed []string) {
 	ref := &w.checks.reference
 	for _, name := range removed {
 		if i, found := slices.BinarySearch(ref.names, name); found {
@@ -298,10 +298,11 @@ func (w *World) declareScopes(scopes []registry.ScopeStatus, removed []string) {
 			ref.names = slices.Insert(ref.names, at, s.Spec.Id)
 			w.health.suspect(s.Spec.Id)
 		}
-		if d == nil || d.retiring && !s.Retiring {
+		unwanted := s.Retiring || g.ScopeCordon(s.Spec.Id) != nil
+		if d == nil || d.retiring && !unwanted {
 			d = &declared{since: w.Now}
 		}
-		d.spec, d.retiring = s.Spec, s.Retiring
+		d.spec, d.retiring = s.Spec, unwanted
 		ref.scopes[s.Spec.Id] = d
 	}
 }

@@ -139,6 +139,7 @@ type Workload struct {
 	UpgradeEvery  Duration // a node restarts with a newer or older protocol; needs FirstProtocol
 	ProcessEvery  Duration // processes have names, and an operator transfers to one or drains one
 	AssignEvery   Duration // per member: it assigns scopes if it is the coordinator, and sometimes if it no longer is
+	ParkEvery     Duration // an operator cordons a scope for a while
 	ZoneEvery     Duration // an operator drains a zone or changes a placement; needs Zones
 
 	// AllOptions makes operators, members and readers use the optional fields of their requests, too.

@@ -21,6 +21,13 @@ func assignedTasks() Scenario {
 	return s
 }
 
+func parkedScopes() Scenario {
+	s := coordinators()
+	s.Name, s.About = "parked-scopes", "operators cordon scopes, while coordinators assign them and workers crash"
+	s.Workload.ParkEvery, s.Workload.WithinMax = Duration(sec), Duration(2*sec)
+	return s
+}
+
 func flappingZones() Scenario {
 	s := baseline("zones", "scopes prefer zones or spread over them, while zones flap and are drained")
 	s.Members, s.Zones, s.Duration, s.Quiet = 6, 3, Duration(50*sec), Duration(20*sec)
@@ -39,6 +46,9 @@ func mixProcesses(m *mix) {
 
 func mixCoordinators(m *mix) {
 	m.Workload.AssignEvery = m.between(400*ms, 4*sec)
+	if m.Workload.AssignEvery < Duration(1500*ms) {
+		m.Workload.ParkEvery = 3 * m.Workload.AssignEvery
+	}
 	m.some(60, fault("depose-coordinator", 8*sec, sec, 5*sec))
 }
 

@@ -128,7 +128,7 @@ func (s *Scenario) validateWorkload(v *validator) {
 		{"cancel", w.CancelEvery}, {"cordon", w.CordonEvery}, {"retire", w.RetireEvery}, {"read", w.ReadEvery},
 		{"evict", w.EvictEvery}, {"greed", w.GreedEvery}, {"nodes", w.NodesEvery}, {"run", w.RunEvery},
 		{"demand", w.DemandEvery}, {"refused", w.RefusedEvery}, {"upgrade", w.UpgradeEvery},
-		{"process", w.ProcessEvery}, {"assign", w.AssignEvery}, {"zone", w.ZoneEvery},
+		{"process", w.ProcessEvery}, {"assign", w.AssignEvery}, {"zone", w.ZoneEvery}, {"park", w.ParkEvery},
 	} {
 		v.interval("workload."+f.name+"Every", f.every)
 	}

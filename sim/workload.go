@@ -84,6 +84,7 @@ func (l *workload) operate() {
 	l.every(s.ProcessEvery.D(), l.addressProcess)
 	l.every(4*s.AssignEvery.D(), l.meddle)
 	l.beginZones()
+	l.every(s.ParkEvery.D(), l.park)
 }
 
 func (l *workload) every(interval time.Duration, act func()) {

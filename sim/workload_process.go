@@ -71,3 +71,13 @@ func (l *workload) cordonGroup(lift *logpb.Cordon, keptOneIn int) {
 		l.submit(commandOf(lift), min(spread(l.rng, 4*sec), l.w.nemesis.left()))
 	}
 }
+
+// park cordons a scope for a while.
+func (l *workload) park() {
+	c := &logpb.CordonScopes{Scopes: []string{l.anyScope()}, Cordoned: true}
+	if l.rng.IntN(3) == 0 {
+		c.WithinNs = l.within()
+	}
+	l.order(commandOf(c))
+	l.submit(commandOf(&logpb.CordonScopes{Scopes: c.Scopes}), min(spread(l.rng, 3*sec), l.w.nemesis.left())).unordered = true
+}

@@ -80,6 +80,9 @@ func cancelSaw(r *core.Result) func(ScopeView) bool {
 	case core.CodeRetiring:
 		return func(v ScopeView) bool { return v.Retiring }
 	case core.CodeConflict:
+		if strings.Contains(r.Message, "is cordoned") {
+			return func(v ScopeView) bool { return v.Declared && !v.Retiring }
+		}
 		if strings.Contains(r.Message, "is being drained") || strings.Contains(r.Message, "is already stopping") {
 			return func(v ScopeView) bool { return v.Ask != "" && !v.Final && !v.Retiring }
 		}

@@ -105,7 +105,7 @@ func (w *World) checkLeaders() {
 		if x := w.primary.end.session(core.SessionID(sc.Leader)); x != nil && w.progress.byName[x.MemberId].member.Resigning(id) {
 			d.number = sc.Fence // it has been elected, and may resign before a sample sees it lead
 		}
-		if candidate > 0 {
+		if candidate > 0 && w.primary.end.state.ScopeCordons[id] == nil {
 			w.owe(d, min(candidate, w.calm()), outlasts(w.mix.longestTTL())+sec+slack)
 		}
 	}

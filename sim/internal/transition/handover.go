@@ -51,6 +51,12 @@ func (s *Step) transfer(c *logpb.Transfer) {
 		}
 		return
 	}
+	if b.parked(had) {
+		if s.accepted(id, refusal{c.WithinNs == nil || had.Leader == 0 || c.Fence != 0 && c.Fence != had.Fence, core.CodeConflict}) {
+			s.checkDeadline(had, sc, c.WithinNs)
+		}
+		return
+	}
 	impossible := had.Leader == 0 || c.Fence != 0 && c.Fence != had.Fence || c.ToMember != "" && !s.canReceive(c.ToMember, c.ToProcess, had)
 	if !impossible && addressed(b.leader(had), c.ToMember, c.ToProcess) && (c.ToProcess == "" || !b.excluded(b.leader(had))) {
 		s.transferToLeader(c, had, sc)
@@ -158,7 +164,7 @@ func (s *Step) checkDeadline(had, sc *logpb.Scope, within *int64) {
 func (s *Step) cancel(c *logpb.CancelTransfer) {
 	had, sc := s.Before.scope(c.Scope), s.After.scope(c.Scope)
 	if !s.accepted(c.Scope, refusal{had == nil, core.CodeNotFound}, refusal{retiring(had), core.CodeRetiring},
-		refusal{had.GetAsk() == nil || s.uncancellable(had), core.CodeConflict}) {
+		refusal{had.GetAsk() == nil || s.Before.parked(had) || s.uncancellable(had), core.CodeConflict}) {
 		return
 	}
 	s.want(sc.GetAsk() == nil && sc.GetFence() == had.Fence, c.Scope, "did not cancel the handover")

@@ -68,7 +68,7 @@ func (q queries) scopes() {
 func (s *State) idle(sc *logpb.Scope) bool {
 	l := sc.Lease
 	free := l != nil && !sc.OnDemand && !l.Expired && (sc.Spec.Kind == "lease" || len(l.Object) > 0)
-	return sc.Leader == 0 && !s.named(sc.Spec.Id) && (free || sc.OnDemand && !sc.Abandoned)
+	return sc.Leader == 0 && (s.parked(sc) || !s.named(sc.Spec.Id) && (free || sc.OnDemand && !sc.Abandoned))
 }
 
 func (q queries) vacancies() {
@@ -82,7 +82,7 @@ func (q queries) vacancies() {
 		if st := &scopes[i]; !st.Led {
 			sc := a.scope(st.Spec.Id)
 			wanted := slices.ContainsFunc(a.Sessions, func(x *logpb.Session) bool { _, stands := priority(x, sc); return stands })
-			q.answer("ExplainVacancies for "+st.Spec.Id, []bool{st.Idle, st.Vacancy.Reason != registry.VacantNobodyStands}, []bool{a.idle(sc), wanted})
+			q.answer("ExplainVacancies for "+st.Spec.Id, []bool{st.Idle, st.Vacancy.Reason != registry.VacantNobodyStands}, []bool{a.idle(sc), wanted || a.parked(sc)})
 		}
 	}
 }

@@ -16,9 +16,10 @@ func (s *Step) checkRequestKept(had, sc *logpb.Scope) {
 	for _, c := range s.Outcome.Commands {
 		transfers, cordons := c.GetTransfer().GetScope() == id, c.GetCordon() != nil && inGroup(leader, c.GetCordon())
 		assigns := slices.ContainsFunc(c.GetAssign().GetAssignments(), func(a *logpb.Assignment) bool { return a.Scope == id })
-		requests = requests || transfers || cordons || assigns ||
+		parks := slices.Contains(c.GetCordonScopes().GetScopes(), id)
+		requests = requests || parks || transfers || cordons || assigns ||
 			slices.Contains(c.GetRetireScopes().GetScopes(), id) || slices.Contains(c.GetFollowAssignments().GetScopes(), id)
-		cancels = cancels || assigns || c.GetCancelTransfer().GetScope() == id ||
+		cancels = cancels || parks || assigns || c.GetCancelTransfer().GetScope() == id ||
 			transfers && c.GetTransfer().ToMember == leader.GetMemberId() || cordons && !c.GetCordon().Cordoned
 	}
 	want := func(holds bool, p check.Property, what string) {

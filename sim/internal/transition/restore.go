@@ -31,6 +31,7 @@ func CheckRestore(backup, restored *State, m registry.Relocation, fail Fail) {
 			target(now.Assigned) == target(had.Assigned)
 		want(kept || retiring(had) || had.OnDemand && had.Assigned == nil, "turns the scope {%v} into {%v}", had, now)
 	}
+	want(slices.Equal(core.SortedKeys(restored.ScopeCordons), core.SortedKeys(backup.ScopeCordons)), "changes the cordons of scopes")
 	for _, had := range backup.Jobs {
 		for _, k := range keysOf(had) {
 			want(k.Result != succeeded || completed(restored.job(had.Scope), k.Key, k.Period) || retiring(backup.scope(had.Scope)),

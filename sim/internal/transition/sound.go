@@ -18,6 +18,9 @@ func (s *Step) checkState() {
 		} else if sc != s.Before.scope(sc.Spec.Id) || a.anyDrain() {
 			s.checkLed(sc)
 		}
+		if sc.Leader != 0 {
+			s.checkParked(sc)
+		}
 	}
 	for _, x := range a.Sessions {
 		s.sound(!s.full(a.led[x.Id]-1), "", "session %d leads more scopes than the limit", x.Id)

@@ -55,9 +55,9 @@ func names(x *logpb.Session, id string) bool {
 	return slices.ContainsFunc(x.Stands, func(st *logpb.Stand) bool { return st.Selector.GetId() == id })
 }
 
-// unwanted reports whether a scope was declared on demand, has no assignment, and nobody leads or names it.
+// unwanted reports whether a scope was declared on demand, has no assignment or cordon, and nobody leads or names it.
 func (s *State) unwanted(sc *logpb.Scope) bool {
-	return sc.GetOnDemand() && sc.Assigned == nil && sc.Leader == 0 && !s.named(sc.Spec.Id)
+	return sc.GetOnDemand() && sc.Assigned == nil && !s.parked(sc) && sc.Leader == 0 && !s.named(sc.Spec.Id)
 }
 
 // standing counts the members that campaign for something.
@@ -110,7 +110,7 @@ func priority(x *logpb.Session, sc *logpb.Scope) (highest int32, stands bool) {
 // eligible reports whether a session may be elected for a scope, if it has room for another.
 func (s *State) eligible(x *logpb.Session, sc *logpb.Scope) bool {
 	_, stands := priority(x, sc)
-	return stands && !s.excluded(x) && !slices.Contains(sc.Rests, x.Id)
+	return stands && !s.parked(sc) && !s.excluded(x) && !slices.Contains(sc.Rests, x.Id)
 }
 
 func retiring(sc *logpb.Scope) bool { return sc.GetAsk().GetReason() == core.AskRetire }

@@ -91,6 +91,8 @@ func (s *Step) checkCommand() {
 		s.cancel(k.CancelTransfer)
 	case *logpb.Command_Cordon:
 		s.cordon(k.Cordon)
+	case *logpb.Command_CordonScopes:
+		s.cordonScopes(k.CordonScopes)
 	case *logpb.Command_Assign:
 		s.assign(k.Assign)
 	case *logpb.Command_Insist:
