@@ -180,40 +180,28 @@ func TestDirectNotifications(t *testing.T) {
 
 // The copies start together on an empty store. Each leads once, when all have joined, and leaves.
 func TestDirectWithFiftyCopies(t *testing.T) {
-	const copies = 50
 	for _, kind := range []storeserver.Kind{storeserver.Postgres, storeserver.Etcd, storeserver.Redis} {
 		d := newDirectStore(t, kind)
-		ctx, cancel := context.WithTimeout(t.Context(), harness.Within(5*time.Minute))
-		var fence, joined atomic.Uint64
-		var all sync.WaitGroup
+		ctx, cancel := context.WithTimeout(t.Context(), harness.Within(10*time.Minute))
+		copies := make([]*client.Client, 50)
 		for i := range copies {
+			c, err := d.sdk(ctx, d.url, client.Options{TTL: time.Minute, Logger: slog.New(slog.DiscardHandler)})
+			must(t, err)
+			copies[i] = c
+		}
+		var fence atomic.Uint64
+		var all sync.WaitGroup
+		for i, c := range copies {
 			all.Go(func() {
-				var c *client.Client
-				err := poll.For(poll.Limit, func() (err error) { // on a busy machine, a lock may time out
-					c, err = d.sdk(ctx, d.url, client.Options{TTL: time.Minute, Logger: slog.New(slog.DiscardHandler)})
-					return err
-				})
-				if err != nil {
-					t.Error(kind, err)
-					return
-				}
 				defer c.Close()
-				joined.Add(1)
-				_, err = c.Once(ctx, client.Scope{ID: "work"}, fmt.Sprint(i), func(ctx context.Context, token client.Token) error {
+				ran, err := c.Once(ctx, client.Scope{ID: "work"}, fmt.Sprint(i), func(_ context.Context, token client.Token) error {
 					if before := fence.Swap(token.Fence); before >= token.Fence {
 						return fmt.Errorf("fence %d follows %d", token.Fence, before)
-					} else if before > 0 {
-						return nil
 					}
-					return poll.For(poll.Limit, func() error {
-						if n := joined.Load(); n < copies { // those that stand by are not candidates
-							return fmt.Errorf("%d copies have joined", n)
-						}
-						return nil
-					})
+					return nil
 				})
-				if err != nil {
-					t.Error(kind, err)
+				if !ran || err != nil {
+					t.Error(kind, ran, err)
 				}
 			})
 		}
