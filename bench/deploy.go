@@ -56,6 +56,9 @@ func (b *bench) deployOnce(s *system, how string, coordinated bool) {
 		}
 		failed += counts["failed"]
 	}
+	if failed > 0 {
+		b.report.remark("deploy", "orders failed "+how+": "+firstComplaint(customers))
+	}
 	what := "all workers replaced in turn " + how + ", "
 	b.report.add(s.name, figure{What: what + "moves for each shard", Unit: "moves"}, float64(moves)/float64(service.count))
 	b.report.add(s.name, figure{What: what + "orders", Unit: "calls", Higher: true}, orders)
@@ -101,4 +104,14 @@ func printedOrders(customers *process) (all []map[string]float64) {
 		}
 	}
 	return all
+}
+
+// firstComplaint returns the first line of the example's client that is no count.
+func firstComplaint(customers *process) string {
+	for line := range strings.Lines(string(value(os.ReadFile(customers.log)))) {
+		if !strings.HasPrefix(line, "orders ") {
+			return strings.TrimSpace(line)
+		}
+	}
+	return ""
 }

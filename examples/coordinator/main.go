@@ -94,6 +94,8 @@ func worker(ctx context.Context) {
 	})))
 	go func() { check(http.Serve(listener, mux)) }()
 	check(orders.Run(ctx, shards.Callbacks{}))
+	check(c.Close())
+	time.Sleep(time.Second) // callers that do not know the new owners yet need an answer, so that they can retry
 }
 
 // ledger is the guarded resource. It prints each write, and refuses those of a shard's former owners.
@@ -132,6 +134,7 @@ func customers(ctx context.Context) {
 				by, err := post(ctx, routed, url, "")
 				if err != nil {
 					by = "failed"
+					log.Print(err)
 				}
 				answers <- by
 			}()
