@@ -113,6 +113,7 @@ func invalidOfOperators() []invalidCommand {
 		{"memberId", &logpb.Cordon{Cordoned: true}},
 		{"drain", &logpb.Cordon{MemberId: "a", Drain: true}},
 		{"within", &logpb.Cordon{MemberId: "a", Cordoned: true, WithinNs: new(int64(1))}},
+		{"within", &logpb.CordonScopes{Scopes: []string{"a"}, WithinNs: new(int64(1))}},
 		{"node", &logpb.AddNode{}},
 		{"node.name", &logpb.AddNode{Node: &logpb.Node{Name: "-a", PeerAddress: "a:1"}}},
 		{"node.peerAddress", &logpb.AddNode{Node: &logpb.Node{Name: "a"}}},
