@@ -29,6 +29,7 @@ var rows = []row{
 	{"failover", "a leader's process is killed or paused, its host is gone or cut off", failover},
 	{"witnessed", "a leader is killed and a witness reports it, beside a PostgreSQL advisory lock", witnessed},
 	{"packages", "a Python or Node.js leader hands over or is killed, with a TTL of 60 s", packages},
+	{"packages-direct", "the same in direct mode, with the first call and the memory of the child", directPackages},
 	{"slow", "the registrar is lost while round trips take 50 to 200 ms", slowLinks},
 	{"crowd", "1,000 and 9,900 members connect at once (quick: 500); see -crowd", crowd},
 	{"mass", "a member that leads 10,000 scopes dies among many others", mass},

@@ -68,14 +68,14 @@ func packages(b *bench) {
 
 // language is how to run the member of a package.
 type language struct {
-	name, scope string
-	command     []string // arguments of env
+	name, scope, extension string
+	command                []string // arguments of env
 }
 
 // languages returns those whose interpreter and package are there.
 func (b *bench) languages() (all []language) {
 	if _, err := exec.LookPath("python3"); err == nil {
-		all = append(all, language{"Python", "python",
+		all = append(all, language{"Python", "python", "py",
 			[]string{"PYTHONPATH=../clients/python/src", "python3", "-B", "members/member.py", "python", packagesTTL}})
 	} else {
 		b.report.remark("packages", "Python is skipped, because python3 is not installed")
@@ -87,7 +87,7 @@ func (b *bench) languages() (all []language) {
 	}
 	must(exec.Command("tar", "-C", b.dir, "-xzf", tarballs[len(tarballs)-1]).Run())
 	entry := filepath.Join(b.dir, "package/dist/esm/index.js")
-	return append(all, language{"Node.js", "node", []string{"node", "members/member.mjs", "node", packagesTTL, entry}})
+	return append(all, language{"Node.js", "node", "mjs", []string{"node", "members/member.mjs", "node", packagesTTL, entry}})
 }
 
 // packaged is a member that uses a package.

@@ -2,8 +2,9 @@
 const [scope, ttl, entry] = process.argv.slice(2)
 const { run } = await import(entry)
 
+console.log(`calls ${process.hrtime.bigint()}`)
 await run(scope, async lease => {
   console.log(`acts ${process.hrtime.bigint()}`)
   await lease.sleep(3_600_000)
   console.log(`stops ${process.hrtime.bigint()}`)
-}, { ttl: ttl * 1000 })
+}, { store: process.env.BENCH_STORE, ttl: ttl * 1000 })

@@ -1,5 +1,6 @@
 """The Python member of the packages row. Arguments: the scope, and the TTL in seconds."""
 
+import os
 import sys
 import time
 
@@ -12,4 +13,6 @@ def work(lease):
     print("stops", time.monotonic_ns(), flush=True)
 
 
-leadership.run(sys.argv[1], work, ttl=int(sys.argv[2]))
+store = {"store": os.environ["BENCH_STORE"]} if "BENCH_STORE" in os.environ else {}
+print("calls", time.monotonic_ns(), flush=True)
+leadership.run(sys.argv[1], work, ttl=int(sys.argv[2]), **store)

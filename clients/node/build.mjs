@@ -11,9 +11,10 @@ if (problems.length > 0) {
 }
 
 const compilerOptions = { module: ts.ModuleKind.CommonJS, target: config.options.target }
+const toCommonJs = text => ts.transpile(text.replace('import.meta.url', '__filename'), compilerOptions)
 rmSync('dist', { recursive: true, force: true })
 program.emit(undefined, (name, text) => {
   ts.sys.writeFile(name, text)
-  ts.sys.writeFile(name.replace('dist/esm', 'dist/cjs'), name.endsWith('.js') ? ts.transpile(text, compilerOptions) : text)
+  ts.sys.writeFile(name.replace('dist/esm', 'dist/cjs'), name.endsWith('.js') ? toCommonJs(text) : text)
 })
 ts.sys.writeFile('dist/cjs/package.json', '{"type": "commonjs"}\n')

@@ -19,6 +19,8 @@ import (
 	"github.com/omnirelay/leadership/adapters/supervisor"
 	"github.com/omnirelay/leadership/adapters/terminal"
 	"github.com/omnirelay/leadership/internal/direct/anystore"
+	"github.com/omnirelay/leadership/internal/direct/child"
+	"github.com/omnirelay/leadership/internal/tool/conform"
 	"github.com/omnirelay/leadership/internal/tool/manpages"
 	"github.com/omnirelay/leadership/internal/witness"
 )
@@ -36,6 +38,9 @@ var errTimedOut = errors.New("timed out")
 func main() {
 	witness.EnterWith(anystore.ReportExit)
 	supervisor.Enter() // a helper process of mesh run goes no further
+	if len(os.Args) > 1 && os.Args[1] == child.Command {
+		os.Exit(child.Main(os.Args[1:], conform.Relay()))
+	}
 	os.Exit(run(os.Args[1:], os.Stdout, os.Stderr))
 }
 

@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -40,10 +41,14 @@ func (s *Server) KeepAlive(ctx context.Context, r *controlpb.KeepAliveRequest) (
 		return nil, err
 	}
 	ttl := st.TTL
+	cause := "the registrar is unreachable, this node is behind,"
+	if s.o.Cluster == core.DirectCluster {
+		cause = "the store is unreachable or slow,"
+	}
 	// Half the TTL: whoever waited in vain has time for another try. And less than the
 	// window, so that this is the reason that is told.
 	ctx, stop := context.WithTimeoutCause(ctx, min(ttl/2, s.o.Window*9/10), &core.Error{Code: core.CodeUnavailable, Message: fmt.Sprintf(
-		"keepalive %d was not acknowledged in time: the registrar is unreachable, this node is behind, or the number was already used; retry with a higher number", k.Number)})
+		"keepalive %d was not acknowledged in time: %s or the number was already used; retry with a higher number", k.Number, cause)})
 	defer stop()
 	if err := s.renew(ctx, k, ttl); err != nil {
 		return nil, outcome(ctx, err)
@@ -58,8 +63,12 @@ func (s *Server) KeepAlive(ctx context.Context, r *controlpb.KeepAliveRequest) (
 // renew tells the keepalive until it is acknowledged. To tell it again does no harm: it
 // counts once, and the member counts its lease from before it called.
 func (s *Server) renew(ctx context.Context, k *core.Keepalive, ttl time.Duration) error {
-	acked := make(chan struct{}, 1)
+	acked, ended := make(chan struct{}, 1), make(chan struct{})
+	end := sync.OnceFunc(func() { close(ended) })
 	at, err := s.o.Attach(func(m core.ReplicaMessage) {
+		if m.View != nil && m.View.Session == k.Session && !m.View.Live { // in direct mode, also while the registry still has it
+			end()
+		}
 		if m.Ack != nil && m.Ack.Session == k.Session && m.Ack.Number == k.Number {
 			select {
 			case acked <- struct{}{}:
@@ -82,6 +91,8 @@ func (s *Server) renew(ctx context.Context, k *core.Keepalive, ttl time.Duration
 		select {
 		case <-acked:
 			return nil
+		case <-ended:
+			return sessionEnded(k.Session)
 		case <-changed:
 		case <-again.C:
 			at.Send(core.MemberMessage{Keepalive: k})

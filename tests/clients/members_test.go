@@ -3,11 +3,7 @@
 package clients_test
 
 import (
-	"bufio"
 	"fmt"
-	"net"
-	"os"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -146,60 +142,7 @@ func TestOnceRunsToSuccessOnce(t *testing.T) {
 		awaitBody(t, node, "/control/scopes?scope=report", `"idle":true`)
 
 		refused := startWorker(t, c, language, "refused", "run", "not a scope", ttl)
-		refused.awaitText("invalid: ")
+		refused.awaitText("invalid")
 		refused.awaitExit(1)
 	})
-}
-
-// Programs that use the copied files run on the cluster of `make run`, and exclude each other.
-func TestProgramsWithTheCopiedFiles(t *testing.T) {
-	t.Parallel()
-	dev, dir := harness.StartDev(t), t.TempDir()
-	library, err := os.ReadFile("../../examples/node/leadership.mjs")
-	must(t, err)
-	must(t, os.WriteFile(filepath.Join(dir, "leadership.mjs"), library, 0o600))
-	start := func(language, name string) *worker {
-		source, err := os.ReadFile("testdata/" + name)
-		must(t, err)
-		must(t, os.WriteFile(filepath.Join(dir, name), source, 0o600))
-		w := &worker{t: t, id: name}
-		w.start(language, []string{filepath.Join(dir, name)}, "OMNIRELAY_CLUSTER="+dev.Manifest)
-		return w
-	}
-	python := start("python3", "app.py")
-	python.awaitText("migrated here")
-	python.awaitText("leading billing/eu under fence")
-	node := start("node", "app.mjs")
-	node.awaitText("already migrated")
-	python.Kill()
-	node.awaitText("leading billing/eu under fence")
-}
-
-// With this TTL, only the witness can end a killed worker's leadership before the test gives up.
-func TestTheWitnessReportsAKilledMember(t *testing.T) {
-	t.Parallel()
-	dev := harness.StartDev(t, "--nodes", "1")
-	for language, program := range languages {
-		w := &worker{t: t, id: language}
-		w.start(language, []string{program, "run", language, "3000"}, "OMNIRELAY_CLUSTER="+dev.Manifest)
-		w.awaitStep("act", 1)
-		awaitWitness(t, dev)
-		w.Kill()
-		awaitBody(t, dev.Cluster.Nodes[0], "/control/audit?scope="+language, `"reason":"process-exited"`)
-	}
-}
-
-// awaitWitness waits for the witness to answer a new connection. By then it has accepted all earlier ones.
-func awaitWitness(t *testing.T, dev *harness.Dev) {
-	t.Helper()
-	file, err := client.ReadCluster(dev.Manifest)
-	must(t, err)
-	conn, err := net.Dial("unix", file.Witness)
-	must(t, err)
-	defer func() { _ = conn.Close() }()
-	must(t, conn.SetDeadline(time.Now().Add(harness.Within(within))))
-	_, err = fmt.Fprintln(conn, "hello")
-	must(t, err)
-	_, err = bufio.NewReader(conn).ReadString('\n')
-	must(t, err)
 }

@@ -38,7 +38,7 @@ func TestMembersLeadWhileLookupsAreSlow(t *testing.T) {
 		w := &worker{t: t, id: "a"}
 		cluster := w.writeCluster(c, func(address string) string { return strings.Replace(address, "127.0.0.1", "localhost", 1) })
 		w.start(language, []string{languages[language], "run", "billing", ttl}, "OMNIRELAY_CLUSTER="+cluster, "OMNIRELAY_WITNESS=off",
-			"PYTHONPATH=../../examples/python:"+dir, "NODE_OPTIONS=--require="+filepath.Join(dir, "slow.cjs"))
+			"PYTHONPATH=../../clients/python/src:"+dir, "NODE_OPTIONS=--require="+filepath.Join(dir, "slow.cjs"))
 		w.awaitStep("act", 1)
 	})
 }

@@ -179,10 +179,16 @@ func goZoneData(t *testing.T) string {
 	return dir
 }
 
-// nodePackageProgram returns a command that runs a module in a directory with the unpacked Node.js package.
-func nodePackageProgram(t *testing.T, source string) *exec.Cmd {
+// unpackNodePackage returns a directory that has the Node.js package in package/.
+func unpackNodePackage(t *testing.T) string {
 	dir := t.TempDir()
 	outputOf(t, exec.Command("sh", "-c", `../../ci/clients-node build "$0" && tar -C "$0" -xzf "$0"/*.tgz`, dir))
+	return dir
+}
+
+// nodePackageProgram returns a command that runs a module in a directory with the unpacked Node.js package.
+func nodePackageProgram(t *testing.T, source string) *exec.Cmd {
+	dir := unpackNodePackage(t)
 	cmd := exec.CommandContext(t.Context(), "node", "--input-type=module", "--eval", source)
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), "OMNIRELAY_WITNESS=off")
 	return cmd

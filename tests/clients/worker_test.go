@@ -18,7 +18,7 @@ import (
 	"github.com/omnirelay/leadership/tests/cluster/harness"
 )
 
-// languages maps each interpreter to the program that drives its reference member.
+// languages maps each interpreter to the program that drives its package.
 var languages = map[string]string{"python3": "testdata/worker.py", "node": "testdata/worker.mjs"}
 
 func inEachLanguage(t *testing.T, test func(t *testing.T, language string)) {
@@ -30,7 +30,7 @@ func inEachLanguage(t *testing.T, test func(t *testing.T, language string)) {
 	}
 }
 
-// worker is a process that uses a reference member.
+// worker is a process that uses a package.
 type worker struct {
 	*harness.Process
 	t      *testing.T
@@ -73,7 +73,10 @@ func (w *worker) start(language string, args []string, env ...string) {
 	must(w.t, err)
 	defer out.Close()
 	cmd := exec.Command(language, args...)
-	cmd.Env = append(append(os.Environ(), "PYTHONPATH=../../examples/python", "PYTHONDONTWRITEBYTECODE=1", "OMNIRELAY_WITNESS="), env...)
+	cmd.Env = append(append(os.Environ(), "PYTHONPATH=../../clients/python/src", "PYTHONDONTWRITEBYTECODE=1", "OMNIRELAY_WITNESS="), env...)
+	if language == "node" {
+		cmd.Env = append(cmd.Env, "NODE_PACKAGE="+filepath.Join(unpackNodePackage(w.t), "package/dist/esm/index.js"))
+	}
 	cmd.Stdout, cmd.Stderr = out, out
 	w.input, err = cmd.StdinPipe()
 	must(w.t, err)

@@ -63,8 +63,8 @@ var languages = []language{goSDK, meshRun, python, nodeJS, pythonPackage, nodePa
 
 func (s *source) speaks(l language) bool {
 	switch l {
-	case python, nodeJS:
-		return s.hasJobs()
+	case python, nodeJS: // releases 0.3 and 0.4 had them
+		return s != today && s.hasJobs() && (!s.hasPlacement() || s.protocol == strconv.Itoa(placementProtocol))
 	case pythonPackage, nodePackage:
 		return s.hasPlacement()
 	default:

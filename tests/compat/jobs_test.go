@@ -112,7 +112,7 @@ func jobsCountAcross(t *testing.T, first, second *source) {
 	c.start(today)
 	c.awaitProtocol(c.Nodes[0], protocolOf(t, today))
 	readers := map[language][]language{
-		goSDK: languages, meshRun: {goSDK, meshRun}, python: {goSDK, meshRun, python}, nodeJS: {goSDK, meshRun, nodeJS},
+		goSDK: languages, meshRun: {goSDK, meshRun}, python: {goSDK, meshRun, pythonPackage}, nodeJS: {goSDK, meshRun, nodePackage},
 		pythonPackage: {goSDK, meshRun, pythonPackage}, nodePackage: {goSDK, meshRun, nodePackage},
 	}
 	for _, p := range first.callers(languages...) {
@@ -123,10 +123,11 @@ func jobsCountAcross(t *testing.T, first, second *source) {
 	wantValidTrail(t, c.AwaitTrail(patience))
 }
 
-// nearest returns the caller of a language. If s has no package yet, that is the file that users copied.
+// nearest returns the caller of a language. If s has no package yet, that is the file that users copied. If it no
+// longer has that file, it is the package.
 func (s *source) nearest(l language) caller {
 	if !s.speaks(l) {
-		l = map[language]language{pythonPackage: python, nodePackage: nodeJS}[l]
+		l = map[language]language{pythonPackage: python, nodePackage: nodeJS, python: pythonPackage, nodeJS: nodePackage}[l]
 	}
 	return caller{source: s, language: l}
 }

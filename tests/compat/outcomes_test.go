@@ -183,8 +183,10 @@ func TestOutcomes(t *testing.T) {
 				continue
 			}
 			recorded := recordedOutcomes(t, r, store)
-			report(t, r, checkOutcomes, append(
-				changedOutcomes(recorded, seen[r], "old program"), changedOutcomes(recorded, seen[today], "rebuilt program")...))
+			changes := changedOutcomes(recorded, seen[r], "old program")
+			// A file that a user has copied is never rebuilt.
+			maps.DeleteFunc(recorded.Programs, func(l language, _ *behaviour) bool { return !today.speaks(l) })
+			report(t, r, checkOutcomes, append(changes, changedOutcomes(recorded, seen[today], "rebuilt program")...))
 		}
 	})
 }

@@ -24,7 +24,7 @@ func TestPythonPackageWithReleasedNodes(t *testing.T) {
 		c.startLeader(released, "led")
 
 		c.wantDone(c.completeJobs("new", []caller{current}), []caller{released})
-		c.wantDone(c.completeJobs("old", []caller{released}), []caller{current, {source: today, language: python}})
+		c.wantDone(c.completeJobs("old", []caller{released}), []caller{current})
 		c.wantRun(current, c.wantRun(current, job{Scope: "failed", Key: "v42"}, "fail"), "succeed")
 
 		cmd := exec.Command("python3", "-B", "-c", pythonBeyondTheCopiedFile, r.protocol)

@@ -15,7 +15,10 @@ import (
 	"testing"
 )
 
-const version = "v0.0.0-test"
+const (
+	version     = "v0.0.0-test"
+	maxDownload = 15_000_000 // bytes
+)
 
 func TestTheArchiveIsComplete(t *testing.T) {
 	dist := t.TempDir()
@@ -25,6 +28,17 @@ func TestTheArchiveIsComplete(t *testing.T) {
 	for _, suffix := range []string{".tar.gz", "-py3-none-any.whl", ".tgz"} {
 		if !strings.Contains(checked, suffix+": OK") {
 			t.Errorf("the release has no file that ends in %s:\n%s", suffix, checked)
+		}
+	}
+	for _, pattern := range []string{"omnirelay_leadership-*-py3-none-m*.whl", "omnirelay-leadership-" + runtime.GOOS + "-*.tgz"} {
+		found, _ := filepath.Glob(filepath.Join(dist, pattern)) // the patterns are valid
+		if len(found) != 1 || !strings.Contains(checked, filepath.Base(found[0])+": OK") {
+			t.Fatalf("want one package with the program that matches %s:\n%s", pattern, checked)
+		}
+		if info, err := os.Stat(found[0]); err != nil {
+			t.Error(err)
+		} else if info.Size() > maxDownload {
+			t.Errorf("%s has %d bytes, want at most %d", info.Name(), info.Size(), maxDownload)
 		}
 	}
 	name := "leadership-" + version + "-" + runtime.GOOS + "-" + runtime.GOARCH

@@ -19,7 +19,7 @@ export type Scopes = string | Scope | readonly (string | Scope)[]
 export class Client {
   readonly #settings: Settings
 
-  /** Reads the cluster file and the certificates, and throws if they are unusable. */
+  /** Finds the program of direct mode, or reads the cluster file and the certificates. It throws if that fails. */
   constructor(options: ClientOptions = {}) {
     checkNames('new Client', options, clientNames)
     this.#settings = new Settings(options)

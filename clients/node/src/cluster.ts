@@ -21,10 +21,17 @@ interface ClusterFile {
 
 const maxBytes = 1 << 20
 
-/** Reads the cluster file at a path, or else from the places in which the Go SDK looks. */
-export function readCluster(path = process.env.OMNIRELAY_CLUSTER): Cluster {
-  let file = path || ['.dev/cluster.json', join(userConfig(), 'omnirelay/cluster.json'), '/etc/omnirelay/cluster.json'].find(existsSync)
-  if (!file) throw new Error('no cluster file found; start a cluster with `leaderd dev`, set OMNIRELAY_CLUSTER, or pass endpoints')
+/** Returns the path, or else the first cluster file in the places in which the Go SDK looks. */
+export function findCluster(path = process.env.OMNIRELAY_CLUSTER): string | undefined {
+  return path || ['.dev/cluster.json', join(userConfig(), 'omnirelay/cluster.json'), '/etc/omnirelay/cluster.json'].find(existsSync)
+}
+
+export function readCluster(path?: string): Cluster {
+  let file = findCluster(path)
+  if (!file) {
+    throw new Error('no cluster file found; pass a database URL as store, start a cluster with `leaderd dev`, set OMNIRELAY_CLUSTER, ' +
+      'or pass endpoints')
+  }
   try {
     file = resolve(file, statSync(file).isDirectory() ? 'cluster.json' : '')
     const status = statSync(file)

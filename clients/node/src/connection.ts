@@ -1,7 +1,10 @@
-import type { IncomingMessage } from 'node:http'
+import type { IncomingHttpHeaders } from 'node:http'
 import { Agent, request } from 'node:https'
+import type { Readable } from 'node:stream'
+import { ask, child } from './child.js'
 import { lookupFor } from './lookup.js'
 import type { Settings } from './settings.js'
+import type { Store } from './store.js'
 import { onAbort } from './time.js'
 
 const maxAnswer = 4 << 20 // characters
@@ -15,7 +18,13 @@ export interface Call {
   apart?: boolean
 }
 
-/** The HTTPS connections to one node. */
+export interface Answer {
+  status: number
+  headers: IncomingHttpHeaders
+  body: Readable
+}
+
+/** The HTTPS connections to one node, or in direct mode the way to the child process. */
 export class Connection {
   readonly #left = new AbortController()
   #agents: Record<'shared' | 'apart', Agent> | undefined
@@ -28,7 +37,12 @@ export class Connection {
   }
 
   /** Resolves when the response begins. Aborting the signal also ends the response's body. */
-  send({ path, body, headers, apart }: Call, signal: AbortSignal): Promise<IncomingMessage> {
+  send(call: Call, signal: AbortSignal): Promise<Answer> {
+    const { store } = this.settings
+    return store ? sendToChild(store, call, signal) : this.#sendToNode(call, signal)
+  }
+
+  #sendToNode({ path, body, headers, apart }: Call, signal: AbortSignal): Promise<Answer> {
     return new Promise((resolve, reject) => {
       const forget = onAbort(signal, () => { reject(signal.reason as Error) }) // the bearer function may hang
       this.settings.bearer().then(bearer => {
@@ -43,7 +57,9 @@ export class Connection {
           signal,
           method: body ? 'POST' : 'GET',
           headers: { ...headers, ...body && { 'Content-Type': 'application/json' }, ...bearer && { Authorization: `Bearer ${bearer}` } },
-        }, resolve).on('error', reject).end(body && JSON.stringify(body))
+        }, response => {
+          resolve({ status: response.statusCode ?? 0, headers: response.headers, body: response })
+        }).on('error', reject).end(body && JSON.stringify(body))
         if (this.left.aborted) this.leave()
       }).catch(reject)
     })
@@ -59,12 +75,23 @@ export class Connection {
   }
 }
 
-export async function readJson(response: IncomingMessage): Promise<object> {
+function sendToChild(store: Store, { path, body, headers }: Call, signal: AbortSignal): Promise<Answer> {
+  const request = { ':path': path, ':method': body ? 'POST' : 'GET', ...body && { 'Content-Type': 'application/json' } }
+  return new Promise((resolve, reject) => {
+    const forget = onAbort(signal, () => { reject(signal.reason as Error) }) // the child may be slow to start
+    child(store.program).finally(forget).then(session => {
+      signal.throwIfAborted()
+      return ask(session, { ...request, ...headers, ...store.headers }, body && JSON.stringify(body), signal)
+    }).then(resolve, reject)
+  })
+}
+
+export async function readJson(response: Answer): Promise<object> {
   let text = ''
-  for await (const part of response.setEncoding('utf8') as AsyncIterable<string>) {
+  for await (const part of response.body.setEncoding('utf8') as AsyncIterable<string>) {
     text += part
     if (text.length > maxAnswer) throw new Error('the answer is larger than 4 MiB')
   }
-  if (!text.trimStart().startsWith('{')) throw new Error(`the answer has status ${response.statusCode ?? 0} and is not JSON`)
+  if (!text.trimStart().startsWith('{')) throw new Error(`the answer has status ${response.status} and is not JSON`)
   return JSON.parse(text) as object
 }

@@ -36,7 +36,7 @@ export class Job {
     }
     if (maxRunTime !== undefined) checkDuration('maxRunTime', maxRunTime, 1, longestRun)
     if (overdueAfter !== undefined) checkDuration('overdueAfter', overdueAfter, 1000, longestRun)
-    this.#turn = new Turn(settings, scope, options)
+    this.#turn = new Turn(settings, scope, options, true)
     const period = 'start' in piece ? { period: toDuration(piece.length), schedule: piece.schedule } : {}
     this.#key = new Key(settings, { scope: this.#turn.scope, key: piece.key, ...period, maxAttempts: attempts })
     this.#periodStart = 'start' in piece ? new Date(piece.start) : undefined

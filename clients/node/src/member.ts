@@ -31,7 +31,8 @@ export class Member {
   #memberId = ''
   #openedAt = -Infinity
 
-  constructor(readonly settings: Settings) {
+  /** A job's long `sessionTtl` changes only its lease. Keepalives and margins still follow the TTL of the settings. */
+  constructor(readonly settings: Settings, readonly sessionTtl = settings.ttl) {
     this.nodes = new Nodes(settings)
   }
 
@@ -75,7 +76,7 @@ export class Member {
   async #request(body: object, giveUp: AbortSignal): Promise<Opened> {
     for (let warned = false; ; warned = true) {
       try {
-        return await this.nodes.command<Opened>('/control/sessions', { ...body, ttl: toDuration(this.settings.ttl) }, giveUp, ['process'])
+        return await this.nodes.command<Opened>('/control/sessions', { ...body, ttl: toDuration(this.sessionTtl) }, giveUp, ['process'])
       } catch (error) {
         if (!isRefused(error, 'limit')) throw error
         if (!warned) this.settings.log(`cannot open a session yet; retrying: ${error.message}`)

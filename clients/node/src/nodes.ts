@@ -1,6 +1,5 @@
 import { randomInt, randomUUID } from 'node:crypto'
-import type { IncomingMessage } from 'node:http'
-import { Connection, readJson, type Call } from './connection.js'
+import { Connection, readJson, type Answer, type Call } from './connection.js'
 import { isRefused, messageOf, Refused, Unavailable } from './errors.js'
 import type { Settings } from './settings.js'
 import { after, jitter, onAbort, sleep } from './time.js'
@@ -61,7 +60,8 @@ export class Nodes {
   /** Makes one attempt. It throws Refused or Unavailable. */
   async call<T>(attempt: Attempt): Promise<T> {
     const connection = attempt.via ?? this.#connection, controller = new AbortController()
-    const timeout = attempt.timeout ?? Math.min(Math.max(this.settings.ttl / 4, 250), longPoll.timeout)
+    const { store, ttl } = this.settings // direct mode has no other node to try
+    const timeout = store ? longPoll.timeout : attempt.timeout ?? Math.min(Math.max(ttl / 4, 250), longPoll.timeout)
     const abort = (): void => { controller.abort() }
     const cancels = [after(timeout, abort), ...attempt.cancel?.map(signal => onAbort(signal, abort)) ?? []]
     try {
@@ -123,13 +123,13 @@ export class Nodes {
 
   /** Returns the error to throw for a failed call, and leaves the node unless the refusal is final. */
   failed(connection: Connection, error: unknown): Refused | Unavailable {
-    const { urls, log } = this.settings
+    const { urls, log, store } = this.settings
     // One node may have an outdated configuration, and a new connection may bring a renewed certificate (renewal).
     // All calls in flight on a connection are refused together, and the spare one may have the same certificate.
     const mayPass = isRefused(error, 'denied', 'unauthenticated') && (connection.left.aborted || this.#denials++ <= urls.length)
     if (error instanceof Refused && !mayPass && !temporary.includes(error.code)) return error
-    const why = `${connection.url.origin}: ${messageOf(error)}`
-    if (++this.#failures === 2 * urls.length + 2) log(`no node serves this process; retrying: ${why}`)
+    const why = store ? messageOf(error) : `${connection.url.origin}: ${messageOf(error)}`
+    if (++this.#failures === 2 * urls.length + 2) log(`${store ? 'the store is not ready' : 'no node serves this process'}; retrying: ${why}`)
     this.leave(connection)
     return new Unavailable(why)
   }
@@ -153,9 +153,9 @@ export class Nodes {
 }
 
 /** Returns a response with status 200, and throws the problem that any other describes. */
-export async function accepted(response: IncomingMessage): Promise<IncomingMessage> {
-  if (response.statusCode === 200) return response
+export async function accepted(response: Answer): Promise<Answer> {
+  if (response.status === 200) return response
   const { code, detail = '', field }: { code?: unknown, detail?: string, field?: string } = await readJson(response)
-  if (typeof code !== 'string' || response.statusCode === 408) throw new Error(`status ${response.statusCode ?? 0} ${detail}`)
+  if (typeof code !== 'string' || response.status === 408) throw new Error(`status ${response.status} ${detail}`)
   throw new Refused(code, detail, field)
 }

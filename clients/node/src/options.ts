@@ -1,7 +1,9 @@
 import type { Log } from './log.js'
 
-/** Says how to reach the cluster and describes this process. All durations are in milliseconds. */
+/** Says how to reach the store or the cluster, and describes this process. All durations are in milliseconds. */
 export interface ClientOptions {
+  /** The URL of a PostgreSQL, etcd or Redis, for direct mode. The default is `OMNIRELAY_STORE`, if no cluster is configured. */
+  store?: string | undefined
   /** The cluster file or its directory. The default is `OMNIRELAY_CLUSTER`, or else the file that `leaderd dev` writes. */
   cluster?: string | undefined
   /** The nodes' URLs, such as `https://10.0.0.1:7411`. With these, no cluster file is read unless `cluster` names one. */
@@ -14,7 +16,7 @@ export interface ClientOptions {
   key?: string | undefined
   /** A bearer token, or a function that returns the current one. The function is called for every request. */
   bearer?: string | (() => string | Promise<string>) | undefined
-  /** The member id. The default is the one in the certificate or bearer token. */
+  /** The member id. The default is the one in the certificate or bearer token, and in direct mode the name of the script. */
   member?: string | undefined
   /** The name of this process in tokens and events. The default is `OMNIRELAY_PROCESS`, or else HOST-PID. */
   process?: string | undefined
@@ -24,7 +26,10 @@ export interface ClientOptions {
   address?: string | undefined
   /** This process's relative share of scopes when they are balanced, from 1 to 1,000. */
   weight?: number | undefined
-  /** How long a session lasts without a keepalive, from 100 ms to an hour. The default is 5 s. */
+  /**
+   * How long a session lasts without a keepalive: from 100 ms to an hour, and 5 s by default.
+   * In direct mode it is 1 s to a minute, and by default 4 s, or 200 s for a job.
+   */
   ttl?: number | undefined
   /** How long work may take to settle after it was told to stop. The scope is then released anyway. The default is 30 s. */
   grace?: number | undefined
@@ -71,8 +76,8 @@ export interface ReadOptions {
 export type Names<T> = Record<keyof T, true>
 
 export const clientNames: Names<ClientOptions> = {
-  cluster: true, endpoints: true, ca: true, cert: true, key: true, bearer: true, member: true, process: true, labels: true,
-  address: true, weight: true, ttl: true, grace: true, witness: true, log: true,
+  store: true, cluster: true, endpoints: true, ca: true, cert: true, key: true, bearer: true, member: true, process: true,
+  labels: true, address: true, weight: true, ttl: true, grace: true, witness: true, log: true,
 }
 export const runNames: Names<RunOptions> = { signal: true, kind: true }
 export const leadNames: Names<LeadOptions> = { ...runNames, wait: true, timeout: true }

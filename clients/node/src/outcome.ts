@@ -7,8 +7,9 @@ const successWithin = 60_000, failureWithin = 5000
 const maxError = 128 // bytes
 
 export async function recordSuccess(turn: Turn, elected: Elected): Promise<void> {
+  const { sessionTtl, settings } = turn.member
   try {
-    await within(successWithin, giveUp => record(turn, elected, { succeeded: true }, giveUp))
+    await within(sessionTtl > settings.ttl ? sessionTtl : successWithin, giveUp => record(turn, elected, { succeeded: true }, giveUp))
   } catch (cause) {
     throw new NotRecorded(`the work of ${turn.scope} succeeded, but was not recorded and may run again: ${messageOf(cause)}`, { cause })
   }

@@ -82,8 +82,8 @@ export class Session {
   /** Ends the session because of an error that a retry would not correct (session-end). */
   fail(error: unknown): void {
     if (this.ended.aborted) return
-    if (isRefused(error, 'session-ended', 'not-found')) this.expiry = 0
-    else this.failure = error as Error
+    if (!isRefused(error, 'session-ended', 'not-found')) this.failure = error as Error
+    else if (!this.settings.store) this.expiry = 0 // a new child only refuses to renew, so the work has the rest of the lease to stop
     this.#lose(messageOf(error))
   }
 

@@ -7,8 +7,9 @@ import { messageOf } from './errors.js'
 import { safeLog, type Log } from './log.js'
 import { prefetch } from './lookup.js'
 import type { ClientOptions } from './options.js'
+import { chooseStore, type Store } from './store.js'
 import { checkDuration } from './time.js'
-import { Witness } from './witness.js'
+import { exitLabel, Witness } from './witness.js'
 
 const maxEndpoints = 64
 
@@ -19,6 +20,8 @@ interface Credentials {
 
 /** A client's options, checked and with their defaults. */
 export class Settings {
+  /** It is undefined for a cluster. */
+  readonly store: Store | undefined
   readonly urls: URL[]
   readonly ttl: number
   readonly grace: number
@@ -27,32 +30,37 @@ export class Settings {
   readonly witness: Witness | undefined
   readonly #options: ClientOptions
   readonly #files: Pick<Cluster, 'ca' | 'cert' | 'key'>
-  #credentials: Credentials
+  readonly #witnessed: boolean
+  #credentials: Credentials | undefined
 
   constructor(options: ClientOptions) {
     this.#options = { ...options }
-    this.ttl = checkDuration('ttl', options.ttl ?? 5000, 100, 3_600_000)
+    this.log = safeLog(options.log)
+    this.store = chooseStore(options, this.log)
+    this.ttl = this.store?.ttl ?? checkDuration('ttl', options.ttl ?? 5000, 100, 3_600_000)
     this.grace = checkDuration('grace', options.grace ?? 30_000, 0)
     this.process = processName(options.process)
-    this.log = safeLog(options.log)
-    const cluster: Cluster = options.endpoints && !options.cluster ? { endpoints: [] } : readCluster(options.cluster)
-    this.urls = parseEndpoints(options.endpoints ?? cluster.endpoints)
+    const cluster: Cluster = this.store || options.endpoints && !options.cluster ? { endpoints: [] } : readCluster(options.cluster)
+    this.urls = this.store ? [new URL('http://child')] : parseEndpoints(options.endpoints ?? cluster.endpoints)
     const { cert, key } = options.cert || options.key || options.bearer ? options : cluster
     if (!cert !== !key) throw new TypeError('only one of cert and key is set; set both, or use a bearer token')
     this.#files = { ca: options.ca ?? cluster.ca, cert, key }
+    const witness = options.witness || process.env.OMNIRELAY_WITNESS || cluster.witness
+    this.witness = Witness.at(witness)
+    this.#witnessed = this.store ? witness !== 'off' : this.witness !== undefined
+    if (this.store) return
     this.#credentials = this.#readCredentials()
-    this.witness = Witness.at(options.witness || process.env.OMNIRELAY_WITNESS || cluster.witness)
     for (const url of this.urls) prefetch(url.hostname)
   }
 
   /** Reads the current certificates (renewal). */
-  tls(): SecureContext {
+  tls(): SecureContext | undefined {
     try {
       this.#credentials = this.#readCredentials()
     } catch {
       // The last good ones stay in use while the files are being replaced.
     }
-    return this.#credentials.context
+    return this.#credentials?.context
   }
 
   #readCredentials(): Credentials {
@@ -78,11 +86,11 @@ export class Settings {
   /** Returns the fields that describe this process when it opens a session. */
   async identity(): Promise<{ memberId: string, [field: string]: unknown }> {
     const { member, bearer, labels, address, weight } = this.#options
-    const memberId = member ?? (bearer ? memberOfToken(await this.bearer()) : this.#credentials.member)
+    const memberId = this.store?.member ?? member ?? (bearer ? memberOfToken(await this.bearer()) : this.#credentials?.member)
     if (!memberId) {
       throw new Error('the credential names no member; set the option member, or issue one with `omnirelay cert issue member NAME`')
     }
-    return { memberId, process: this.process, labels: { ...labels, ...this.witness?.labels }, address, weight }
+    return { memberId, process: this.process, labels: { ...labels, ...this.#witnessed && exitLabel }, address, weight }
   }
 }
 

@@ -6,6 +6,7 @@ import type { LeadOptions } from './options.js'
 import { checkScopeId, standFor, type OneScope, type Stand } from './scope.js'
 import type { Session } from './session.js'
 import type { Settings } from './settings.js'
+import { jobTtl } from './store.js'
 import { after, checkDuration, onAbort, sleep, within } from './time.js'
 
 const explainWithin = 1000
@@ -23,10 +24,12 @@ export class Turn {
   readonly #waiting = new AbortController()
   readonly #cancels: (() => void)[] = []
 
-  constructor(private readonly settings: Settings, scope: OneScope, private readonly options: LeadOptions) {
+  constructor(private readonly settings: Settings, scope: OneScope, private readonly options: LeadOptions, isJob = false) {
     this.stand = standFor(scope, options.kind)
     this.scope = checkScopeId(this.stand.selector.id)
-    this.member = new Member(settings)
+    // A job that cannot wait for a long lease must not take one, or its own crash would keep its next calls out.
+    const isPatient = options.wait !== false && (options.timeout ?? Infinity) >= 1.2 * jobTtl
+    this.member = new Member(settings, isJob && isPatient && settings.store?.longJobs ? jobTtl : settings.ttl)
   }
 
   /** Aborted when the wait must end, with the error to throw. */

@@ -70,7 +70,7 @@ async function* messages(connection: Connection, path: string, cursor: string, s
     let rest = ''
     cancel()
     cancel = after(silence, abort)
-    for await (const part of response.setEncoding('utf8') as AsyncIterable<string>) {
+    for await (const part of response.body.setEncoding('utf8') as AsyncIterable<string>) {
       cancel()
       const lines = (rest + part).split('\n')
       rest = lines.pop() ?? ''

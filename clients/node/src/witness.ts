@@ -6,13 +6,16 @@ import type { Log } from './log.js'
 
 const machineSocket = '/run/omnirelay/witness.sock'
 
+/** The secret with which a witness, or the child of direct mode, ends the sessions of this process. */
+export const exitKey = randomBytes(32).toString('hex')
+
+/** The label that entrusts a session to them. */
+export const exitLabel = { 'exit-digest': createHash('sha256').update(exitKey).digest('hex') }
+
 /** Lets the host's witness report the exit of this process, so that a successor need not wait (docs/build/witness.md). */
 export class Witness {
   static readonly #byPath = new Map<string, Witness>()
 
-  /** The label that entrusts a session to the witness. */
-  readonly labels: Record<string, string>
-  readonly #secret = randomBytes(32).toString('hex')
   #socket: Socket | undefined
   #warned = false
 
@@ -22,9 +25,7 @@ export class Witness {
     return Witness.#byPath.get(path)
   }
 
-  private constructor(private readonly path: string) {
-    this.labels = { 'exit-digest': createHash('sha256').update(this.#secret).digest('hex') }
-  }
+  private constructor(private readonly path: string) {}
 
   /** Connects, or connects again if the witness has restarted. The socket does not keep the process alive. */
   connect(log: Log): void {
@@ -37,6 +38,6 @@ export class Witness {
       .on('data', (answer: string) => { if (answer.startsWith('error')) warn(answer.trim()) })
       .on('error', error => { warn(error.message) })
       .on('close', () => { this.#socket = undefined })
-    this.#socket.write(`watch ${this.#secret} ${process.pid}\n`)
+    this.#socket.write(`watch ${exitKey} ${process.pid}\n`)
   }
 }

@@ -5,7 +5,8 @@ import { request } from 'node:https'
 import { connect, createServer } from 'node:net'
 import { join } from 'node:path'
 import { json } from 'node:stream/consumers'
-import { start, temporary, until } from './support.mjs'
+import { startPostgres } from './store.mjs'
+import { direct, start, temporary, until } from './support.mjs'
 
 /** The content of the cluster file. */
 export const cluster = {}
@@ -21,8 +22,21 @@ export async function startCluster() {
   delete process.env.OMNIRELAY_PROCESS
 }
 
+/** Starts the PostgreSQL of direct mode. */
+export async function startStore() {
+  Object.assign(process.env, { OMNIRELAY_STORE: (await startPostgres()).url, XDG_CONFIG_HOME: temporary() })
+  for (const name of ['CLUSTER', 'WITNESS', 'PROCESS']) delete process.env[`OMNIRELAY_${name}`]
+}
+
+async function askChild(path, body) {
+  const internal = name => import(new URL(name, import.meta.resolve('@omnirelay/leadership')))
+  const [{ Nodes }, { Settings }] = await Promise.all(['nodes.js', 'settings.js'].map(internal))
+  return new Nodes(new Settings({})).insist({ path: `/control/${path}`, body }, AbortSignal.timeout(90_000))
+}
+
 /** Calls the API as an administrator. */
 export async function api(path, body) {
+  if (direct) return askChild(path, body)
   const [ca, cert, key] = [cluster.ca, cluster.clients.admin.cert, cluster.clients.admin.key].map(file => readFileSync(file))
   const options = { ca, cert, key, agent: false, method: body ? 'POST' : 'GET', headers: { 'Content-Type': 'application/json' } }
   const [response] = await once(request(`${cluster.nodes[0].http}/control/${path}`, options).end(JSON.stringify(body)), 'response')

@@ -17,4 +17,4 @@ await run(process.env.CONFORM_SCOPE, lease => new Promise(resolve => {
   current = lease
   finish = resolve
   console.log(`start ${lease.fence}`)
-}), { ttl: Number(process.env.CONFORM_TTL_MS), grace: 3_600_000 })
+}), { store: process.env.CONFORM_STORE, ttl: Number(process.env.CONFORM_TTL_MS), grace: 3_600_000 })

@@ -1,15 +1,12 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
-import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
 import { it } from 'node:test'
-import { pathToFileURL } from 'node:url'
 import * as leadership from '@omnirelay/leadership'
 import { api, candidates, lastRun, proxy } from './cluster.mjs'
-import { deferred, script, start, ttl, until } from './support.mjs'
+import { deferred, needsNodes, script, start, ttl, until } from './support.mjs'
 
 const { once, oncePer } = leadership
-const copied = await import(pathToFileURL(join(process.env.CHECKOUT, 'examples/node/leadership.mjs')))
 const never = () => assert.fail('the work must not run')
 
 // Begins a run that lasts until finish is called.
@@ -39,11 +36,10 @@ const unfinished = {
   'obeys-its-signal': [({ signal }, stop) => { while (!signal.aborted) stop() }, { name: 'LeaseEnded' }],
 }
 
-// What the package and the file in examples/node have in common.
-function commonTests(name, { once, oncePer }) {
+export default function () {
   for (const [how, [work, expected]] of Object.entries(unfinished)) {
-    it(`${name}: work that ${how} does not complete its key`, async () => {
-      const scope = `${name}/${how}`, stop = new AbortController()
+    it(`work that ${how} does not complete its key`, async () => {
+      const scope = `job/${how}`, stop = new AbortController()
       const call = once(scope, 'k', async lease => work(lease, await Promise.resolve(() => stop.abort())), { ttl, signal: stop.signal })
       await assert.rejects(call, expected)
       assert.equal((await lastRun(scope)).result, 'failed')
@@ -52,15 +48,15 @@ function commonTests(name, { once, oncePer }) {
     })
   }
 
-  it(`${name}: work that cannot run to its end is refused before it uses an attempt`, async () => {
+  it('work that cannot run to its end is refused before it uses an attempt', async () => {
     for (const work of [undefined, function* () {}, async function* () {}, (lease, done) => done()]) {
-      await assert.rejects(once(`${name}/refused`, 'k', work, { ttl }), TypeError)
+      await assert.rejects(once('job/refused', 'k', work, { ttl }), TypeError)
     }
-    assert.equal(await lastRun(`${name}/refused`), undefined)
+    assert.equal(await lastRun('job/refused'), undefined)
   })
 
-  it(`${name}: giving up differs from a completed key`, async () => {
-    const scope = `${name}/give-up`, finish = await begin(scope, 'k'), stop = new AbortController()
+  it('giving up differs from a completed key', async () => {
+    const scope = 'job/give-up', finish = await begin(scope, 'k'), stop = new AbortController()
     const waiter = assert.rejects(once(scope, 'k', never, { ttl, signal: stop.signal }), { name: 'GaveUp' })
     await candidates(scope, 2)
     stop.abort()
@@ -70,8 +66,8 @@ function commonTests(name, { once, oncePer }) {
     await finish()
   })
 
-  it(`${name}: waiters leave together, without a keepalive or an election`, async () => {
-    const scope = `${name}/waiters`, finish = await begin(scope, 'other')
+  it('waiters leave together, without a keepalive or an election', async () => {
+    const scope = 'job/waiters', finish = await begin(scope, 'other')
     const waiters = Array.from({ length: 5 }, () => once(scope, 'k', never, { ttl }))
     await candidates(scope, 6)
     await api('jobs/complete', { scope, key: 'k' })
@@ -79,8 +75,8 @@ function commonTests(name, { once, oncePer }) {
     await finish()
   })
 
-  it(`${name}: a superseded period differs from a completed one`, async () => {
-    const scope = `${name}/superseded`, finish = await begin(scope, 'other')
+  it('a superseded period differs from a completed one', async () => {
+    const scope = 'job/superseded', finish = await begin(scope, 'other')
     const early = assert.rejects(oncePer(scope, 1000, never, { ttl }), { name: 'Superseded' })
     await until('the first period to wait', async () => (await api(`jobs?scope=${scope}`)).jobs[0].keys.length === 2)
     const second = Math.floor(Date.now() / 1000)
@@ -90,11 +86,6 @@ function commonTests(name, { once, oncePer }) {
     await finish()
     assert.deepEqual(await late, { ran: true, result: true })
   })
-}
-
-export default function () {
-  commonTests('package', leadership)
-  commonTests('copied', copied)
 
   it('a waiter repeats a failed run at once, until no attempts are left', async () => {
     const attempts = [], options = { ttl, attempts: 2 }
@@ -146,7 +137,7 @@ export default function () {
     await assert.rejects(finish(), leadership.NotRecorded)
   })
 
-  it('a result is recorded after an outage', async t => {
+  it('a result is recorded after an outage', needsNodes, async t => {
     const route = await proxy(t), warned = deferred()
     const finish = await begin('outage', 'k', { ...route.options, log: warned.resolve })
     route.refuses = true

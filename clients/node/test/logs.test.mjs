@@ -1,13 +1,9 @@
 // What is logged about lost leases and failed work.
 import assert from 'node:assert/strict'
-import { join } from 'node:path'
 import { it } from 'node:test'
-import { pathToFileURL } from 'node:url'
 import { lead, leader, LeaseEnded, once, run } from '@omnirelay/leadership'
 import { api } from './cluster.mjs'
 import { script, ttl, until } from './support.mjs'
-
-const copied = `(await import('${pathToFileURL(join(process.env.CHECKOUT, 'examples/node/leadership.mjs'))}'))`
 
 function recorder() {
   const lines = []
@@ -18,7 +14,6 @@ export default function () {
   it('logs a lease that a blocked event loop has lost once, in every call', async () => {
     const calls = [
       'leadership.lead(scope,', 'leadership.run(scope,', 'leadership.once(scope, "k",',
-      `${copied}.run(scope,`, `${copied}.once(scope, "k",`,
     ]
     await Promise.all(calls.map(async (call, i) => {
       const scope = `lost/${i}`, child = script(`

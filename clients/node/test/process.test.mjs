@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { it } from 'node:test'
 import * as leadership from '@omnirelay/leadership'
 import { candidates, cluster } from './cluster.mjs'
-import { printed, program, script, start, ttl } from './support.mjs'
+import { program, script, start, ttl } from './support.mjs'
 
 // The witness accepts connections in order, so once it has answered a new one, it knows the earlier ones.
 async function awaitWitness() {
@@ -24,20 +24,6 @@ export default function () {
     assert.equal(dependencies, undefined)
     assert.ok(readFileSync(join(process.env.CHECKOUT, 'internal/base/buildinfo/buildinfo.go'), 'utf8').includes(`Number = "${version}"`))
     assert.doesNotMatch(readFileSync(join(process.env.CHECKOUT, 'clients/node/package-lock.json'), 'utf8'), /"resolved"/)
-  })
-
-  it('runs the first example as printed', async () => {
-    const source = printed('clients/node/README.md', 'import')
-    assert.equal(source.split('\n').length - 1, 10)
-    assert.equal(printed('docs/build/node.md', 'import'), source)
-    const first = start(process.execPath, ['--input-type=module', '-e', source])
-    await first.line('migrated here')
-    await first.line('leading billing/eu')
-    const second = start(process.execPath, ['--input-type=module', '-e', source])
-    await second.line('already migrated')
-    first.kill()
-    await second.line('leading billing/eu')
-    second.kill()
   })
 
   it('leaves nothing that keeps the process alive, and prints no warning', async () => {

@@ -1,16 +1,12 @@
-// Jobs whose results hold work that has not run, in the package and in the file that users copy.
+// Jobs whose results hold work that has not run.
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
-import { join } from 'node:path'
 import { it } from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'
-import { pathToFileURL } from 'node:url'
-import * as leadership from '@omnirelay/leadership'
+import { once } from '@omnirelay/leadership'
 import knex from 'knex'
 import { cluster, lastRun } from './cluster.mjs'
 import { ttl } from './support.mjs'
-
-const copied = await import(pathToFileURL(join(process.env.CHECKOUT, 'examples/node/leadership.mjs')))
 
 const shapes = {
   array: part => [1, part],
@@ -28,47 +24,42 @@ function prismaQuery(send) {
   return { then: forward('then'), catch: forward('catch'), finally: forward('finally'), [Symbol.toStringTag]: 'PrismaPromise' }
 }
 
-function commonTests(name, { once }) {
-  it(`${name}: the queries of knex in a result run once, before the key is completed`, async t => {
-    const db = knex({ client: 'pg', connection: `postgres://postgres@${cluster.store.address}/postgres` }), table = `lazy_${name}`
+export default function () {
+  it('the queries of knex in a result run once, before the key is completed', async t => {
+    const db = knex({ client: 'pg', connection: `postgres://postgres@${cluster.store.address}/postgres` }), table = 'lazy'
     t.after(() => db.destroy())
     await db.schema.createTable(table, columns => columns.text('shape'))
     for (const [shape, wrap] of Object.entries(shapes)) {
-      const { result } = await once(`${name}/knex`, shape, () => wrap(db(table).insert({ shape })), { ttl })
+      const { result } = await once('results/knex', shape, () => wrap(db(table).insert({ shape })), { ttl })
       assert.equal((await db(table).where({ shape })).length, 1, shape)
       if (shape === 'array') await Promise.all(result)
     }
     assert.equal((await db(table)).length, Object.keys(shapes).length)
-    await assert.rejects(once(`${name}/knex`, 'fails', () => ({ query: db('missing').del() }), { ttl }), /does not exist/)
-    assert.equal((await lastRun(`${name}/knex`)).result, 'failed')
+    await assert.rejects(once('results/knex', 'fails', () => ({ query: db('missing').del() }), { ttl }), /does not exist/)
+    assert.equal((await lastRun('results/knex')).result, 'failed')
   })
 
-  it(`${name}: queries like Prisma's run once, whether or not the work has awaited them`, async () => {
+  it(`queries like Prisma's run once, whether or not the work has awaited them`, async () => {
     let sent = 0
     const query = () => prismaQuery(() => delay(1).then(() => sent++)), awaited = query()
     await awaited
-    await once(`${name}/prisma`, 'k', () => ({ awaited, rest: [query(), query()] }), { ttl })
+    await once('results/prisma', 'k', () => ({ awaited, rest: [query(), query()] }), { ttl })
     assert.equal(sent, 3)
   })
 
-  it(`${name}: generators and child processes in a result fail the run`, async () => {
+  it('generators and child processes in a result fail the run', async () => {
     for (const work of [() => shapes.object((function* () {})()), () => [spawn('true')]]) {
-      await assert.rejects(once(`${name}/lazy`, 'k', work, { ttl }), TypeError)
-      assert.equal((await lastRun(`${name}/lazy`)).result, 'failed')
+      await assert.rejects(once('results/lazy', 'k', work, { ttl }), TypeError)
+      assert.equal((await lastRun('results/lazy')).result, 'failed')
     }
   })
 
-  it(`${name}: data and settled promises are returned as they are`, async () => {
+  it('data and settled promises are returned as they are', async () => {
     const handled = Promise.reject(new Error('handled'))
     await handled.catch(() => {})
     let data = { then: 'later', handled, done: Promise.resolve(), out: process.stdout, get lazy() { return assert.fail() } }
     for (let depth = 0; depth < 20_000; depth++) data = [data]
     data.push(data, null, new Date())
-    assert.ok((await once(`${name}/data`, 'k', () => data, { ttl })).result === data)
+    assert.ok((await once('results/data', 'k', () => data, { ttl })).result === data)
   })
-}
-
-export default function () {
-  commonTests('package', leadership)
-  commonTests('copied', copied)
 }

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { it } from 'node:test'
 import { Busy, Client, Guard, lead, leader, once, oncePer, run, watch } from '@omnirelay/leadership'
 import { api, candidates, cluster, proxy } from './cluster.mjs'
-import { deferred, temporary, ttl, until } from './support.mjs'
+import { deferred, needsNodes, temporary, ttl, until } from './support.mjs'
 
 const never = () => assert.fail('the work must not run')
 
@@ -28,7 +28,7 @@ function campaign(t, scopes, options, work = lease => lease.sleep(ttl)) {
 }
 
 export default function () {
-  it('does not wait for views on the socket of its keepalives', async t => {
+  it('does not wait for views on the socket of its keepalives', needsNodes, async t => {
     const route = await proxy(t), sockets = {}, { host } = new URL(route.options.endpoints[0])
     const record = ({ request }) => { if (request.getHeader('host') === host) sockets[request.path.split('/').pop()] ??= request.socket }
     subscribe('http.client.response.finish', record)
@@ -119,7 +119,7 @@ export default function () {
     assert.deepEqual(steps, [1, 1, 2, 2, 3, 3, 4, 4])
   })
 
-  it('resumes a watch without a gap', async t => {
+  it('resumes a watch without a gap', needsNodes, async t => {
     const route = await proxy(t), events = watch('watched/*', route.options)
     const next = async () => {
       for (;;) {
@@ -143,7 +143,7 @@ export default function () {
     await assert.rejects(watch('not a pattern').next(), { name: 'Refused', code: 'invalid' })
   })
 
-  it('authenticates with bearer tokens, and reports refusals', async () => {
+  it('authenticates with bearer tokens, and reports refusals', needsNodes, async () => {
     const { publicKey, privateKey } = generateKeyPairSync('ed25519'), jwks = join(temporary(), 'jwks.json'), [node] = cluster.nodes
     writeFileSync(jwks, JSON.stringify({ keys: [{ ...publicKey.export({ format: 'jwk' }), kid: 'k', alg: 'EdDSA' }] }))
     writeFileSync(node.config, readFileSync(node.config, 'utf8').replace('    access:\n', `$&      bearer: {jwks: "${jwks}"}\n`))
@@ -201,7 +201,7 @@ export default function () {
     await assert.rejects(lead('cordon/free', never, { ttl, wait: false }), { name: 'GaveUp', message: /the scope cordon\/free is cordoned/ })
   })
 
-  it('refuses bad input at once', async () => {
+  it('refuses bad input at once', needsNodes, async () => {
     for (const scopes of ['', 'not a scope', [], {}, undefined, { id: undefined, kind: 'tenant' }]) {
       await assert.rejects(run(scopes, never), TypeError)
     }

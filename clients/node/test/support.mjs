@@ -7,8 +7,13 @@ import { createInterface } from 'node:readline'
 import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 
-/** With this TTL, a test that had to wait for a keepalive or an expiry would time out. */
-export const ttl = 3_600_000
+export const direct = process.env.LEADERSHIP_TEST_MODE === 'direct'
+
+/** The options of a test that concerns nodes. */
+export const needsNodes = { skip: direct }
+
+/** With this TTL, a test that had to wait for a keepalive or an expiry would time out. Direct mode allows only a minute. */
+export const ttl = direct ? 60_000 : 3_600_000
 
 const children = new Set(), directories = []
 

@@ -19,7 +19,7 @@ export default function () {
   it('stays with a slow node that answers before the next one', async t => {
     const settings = { ttl: 500, urls: [new URL('https://a.invalid'), new URL('https://b.invalid')], log() {} }
     const nodes = new Nodes(settings), slow = nodes.current, next = nodes.spare(), late = deferred(), asked = []
-    const acknowledgement = { statusCode: 200, setEncoding: () => ['{"lease": "3600s"}'] }, silence = new Promise(() => {})
+    const acknowledgement = { status: 200, body: { setEncoding: () => ['{"lease": "3600s"}'] } }, silence = new Promise(() => {})
     slow.send = next.send = async function ({ path }) {
       if (!path.endsWith('/keepalive')) return silence
       asked.push(this === slow ? 'slow' : 'next')

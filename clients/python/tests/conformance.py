@@ -10,6 +10,8 @@ from leadership import aio
 
 scope = os.environ["CONFORM_SCOPE"]
 options: leadership.Options = {"ttl": int(os.environ["CONFORM_TTL_MS"]) / 1000, "grace": 3600}
+if store := os.environ.get("CONFORM_STORE"):
+    options["store"] = store
 current: leadership.Lease | aio.Lease | None = None
 finish = threading.Semaphore(0)
 

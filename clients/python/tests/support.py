@@ -1,4 +1,7 @@
-"""A real cluster for the tests. leaderd and omnirelay must be on the PATH, as ci/clients-python arranges."""
+"""A real cluster for the tests, or a real PostgreSQL with LEADERSHIP_TEST_MODE=direct.
+
+leaderd, omnirelay and PostgreSQL's programs must be on the PATH, as ci/clients-python arranges.
+"""
 
 import atexit
 import concurrent.futures
@@ -26,12 +29,19 @@ import urllib.request
 from collections.abc import Callable
 from typing import Any, TypeVar
 
+from leadership._nodes import Nodes, Unavailable
+from leadership._store import Store
+
 T = TypeVar("T")
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 PATIENCE = 60  # seconds for any one step
 # With this TTL, the second keepalive comes after the test has given up. A test that passes has not waited for one.
-LONG_TTL = 3000
+# Direct mode allows only a minute.
+DIRECT = os.environ.get("LEADERSHIP_TEST_MODE") == "direct"
+LONG_TTL = 60 if DIRECT else 3000
+
+needs_nodes = unittest.skipIf(DIRECT, "it concerns nodes")
 
 
 def until(condition: Callable[[], T | None], what: str = "the condition") -> T:
@@ -91,7 +101,58 @@ class Cluster:
             return json.load(response)
 
 
-cluster = functools.cache(Cluster)
+class Postgres:
+    """A server that listens only on a Unix socket."""
+
+    def __init__(self) -> None:
+        self.dir = pathlib.Path(tempfile.mkdtemp())
+        self.url = f"postgres://test@/postgres?host={self.dir}"
+        user = "postgres" if os.geteuid() == 0 else None  # PostgreSQL refuses to run as root
+        if user:
+            shutil.chown(self.dir, user)
+        self._how: Any = {"cwd": self.dir, "user": user, "stdout": subprocess.DEVNULL}
+        subprocess.run(["initdb", "--no-sync", "--auth=trust", "--username=test", "-E", "UTF8", "data"], check=True, **self._how)
+        self._start()
+
+    def _start(self) -> None:
+        options = ["-c", "listen_addresses=", "-c", "log_min_messages=panic"]
+        self.process = subprocess.Popen(["postgres", "-F", "-D", "data", "-k", str(self.dir), *options], **self._how)
+        until(lambda: subprocess.run(["pg_isready", "-q", "-h", self.dir]).returncode == 0, "PostgreSQL")
+
+    def _halt(self) -> None:
+        self.process.send_signal(signal.SIGINT)
+        self.process.wait()
+
+    def restart(self) -> None:
+        self._halt()
+        self._start()
+
+    def stop(self) -> None:
+        self._halt()
+        shutil.rmtree(self.dir)
+
+
+class Registry(Cluster):
+    """Takes the place of the cluster in direct mode."""
+
+    def __init__(self) -> None:
+        postgres = Postgres()
+        atexit.register(postgres.stop)
+        self.dir, self.url, self.process = postgres.dir, postgres.url, postgres.process
+        os.environ.update(OMNIRELAY_STORE=self.url, XDG_CONFIG_HOME=str(self.dir), OMNIRELAY_WITNESS="", OMNIRELAY_PROCESS="")
+        os.environ.pop("OMNIRELAY_CLUSTER", None)
+
+    def call(self, path: str, body: Any = None) -> Any:
+        with contextlib.closing(Nodes(Store(self.url, {}), PATIENCE, warns=False)) as child:
+            return until(lambda: self._attempt(child, f"/control/{path}", body), path)[0]
+
+    def _attempt(self, child: Nodes, path: str, body: Any) -> tuple[Any] | None:
+        with contextlib.suppress(Unavailable):
+            return (child._call(path, None if body is None else json.dumps(body).encode(), 0),)
+        return None
+
+
+cluster = functools.cache(Registry if DIRECT else Cluster)
 
 
 class Relay:

@@ -7,7 +7,7 @@ import sys
 
 import leadership
 
-from .support import ROOT, ClusterCase, Program, printed, until
+from .support import ClusterCase, Program, printed, until
 
 PATCHES = {
     "gevent": "import gevent.monkey; gevent.monkey.patch_all()\n",
@@ -158,10 +158,3 @@ leadership.once(sys.argv[1], "spawned", lambda _: [gevent.spawn(int)])
         program = self.python(PATCHES["gevent"] + source, self.scope)
         program.expect("True")
         program.expect("UnfinishedWork: .* unfinished Greenlet")
-
-    def test_the_copied_file_warns_that_it_is_not_safe(self) -> None:
-        source = "import leadership, sys; leadership.once(sys.argv[1], 'k', print)"
-        for patch in PATCHES.values():
-            program = self.python(patch + source, self.scope, PYTHONPATH=str(ROOT / "examples/python"))
-            program.expect("under gevent or eventlet, a call that blocks")
-            self.assertEqual(program.wait(), 0, program.output)

@@ -1,9 +1,8 @@
-"""once and once_per against a real cluster, in the package and in the file that users copy."""
+"""once and once_per against a real cluster or store."""
 
 import asyncio
 import contextlib
 import functools
-import importlib.util
 import signal
 import sys
 import threading
@@ -14,22 +13,12 @@ from typing import Any
 import leadership
 from leadership import aio
 
-from .support import LONG_TTL, PATIENCE, ROOT, ClusterCase, background, until
-
-
-def load_copied_file() -> Any:
-    spec = importlib.util.spec_from_file_location("copied", ROOT / "examples/python/leadership.py")
-    assert spec and spec.loader
-    module = importlib.util.module_from_spec(spec)
-    spec.loader.exec_module(module)
-    return module
+from .support import LONG_TTL, PATIENCE, ClusterCase, background, needs_nodes, until
 
 
 class JobCase(ClusterCase):
-    member: Any = leadership
-
     def once(self, work: Callable[[Any], object], key: str = "k", **options: Any) -> Any:
-        return self.member.once(self.scope, key, work, **{"ttl": LONG_TTL, **options})
+        return leadership.once(self.scope, key, work, **{"ttl": LONG_TTL, **options})
 
     @contextlib.contextmanager
     def running(self, fails: bool = False) -> Iterator[None]:
@@ -55,7 +44,7 @@ class JobCase(ClusterCase):
         self.assertIn(error, run["error"])
 
 
-class PackageEndingsTest(JobCase):
+class EndingsTest(JobCase):
     def test_a_key_runs_once(self) -> None:
         self.assertEqual(self.once(lambda lease: 42), (True, 42))
         self.assertEqual(self.once(self.fail), (False, None))
@@ -123,7 +112,7 @@ class PackageEndingsTest(JobCase):
             while lease.held():
                 self.stop.set()
 
-        self.assertRaises(self.member.LeaseEnded, self.once, work, stop=self.stop)
+        self.assertRaises(leadership.LeaseEnded, self.once, work, stop=self.stop)
         self.assert_failed("told to stop")
 
     def test_giving_up_is_not_the_answer_for_a_completed_key(self) -> None:
@@ -131,23 +120,13 @@ class PackageEndingsTest(JobCase):
             waiter = background(lambda: self.once(self.fail, stop=self.stop))
             self.await_candidates(2)
             self.stop.set()
-            self.assertRaises(self.member.GaveUp, waiter.result, PATIENCE)
+            self.assertRaises(leadership.GaveUp, waiter.result, PATIENCE)
 
     def test_waiters_leave_together_without_a_keepalive(self) -> None:
         with self.running():
             waiters = [background(lambda: self.once(self.fail)) for _ in range(5)]
             self.await_candidates(6)
         self.assertEqual([waiter.result(PATIENCE) for waiter in waiters], [(False, None)] * 5)
-
-
-class CopiedFileEndingsTest(PackageEndingsTest):
-    member = load_copied_file()
-
-    def test_an_async_function_is_not_recorded_without_running(self) -> None:
-        async def work(lease: object) -> int:
-            return await asyncio.sleep(0, 42)
-
-        self.assertEqual(self.once(work), (True, 42))
 
 
 class OptionsTest(JobCase):
@@ -180,7 +159,9 @@ class OptionsTest(JobCase):
 
     def test_a_job_in_a_pool_takes_one_election(self) -> None:
         scopes = [f"{self.scope}/{n}" for n in range(10)]
-        for call in [background(functools.partial(leadership.once, scope, "k", lambda lease: None, ttl=LONG_TTL)) for scope in scopes]:
+        for call in [
+            background(functools.partial(leadership.once, scope, "k", lambda lease: None, ttl=LONG_TTL)) for scope in scopes
+        ]:
             call.result(PATIENCE)
         self.assertEqual([self.last_run(scope)["result"] for scope in scopes], ["succeeded"] * 10)
         kinds = [record["kind"] for scope in scopes for record in self.cluster.call(f"audit?scope={scope}")["records"]]
@@ -207,6 +188,7 @@ class OptionsTest(JobCase):
             self.assertRaises(leadership.Superseded, waiter.result, PATIENCE)
         self.assertEqual(later.result(PATIENCE), (True, 42))
 
+    @needs_nodes
     def test_a_success_is_recorded_after_the_session_has_expired(self) -> None:
         relay, path = self.relay()
 
@@ -218,6 +200,7 @@ class OptionsTest(JobCase):
         self.assertEqual(self.once(work, cluster=path, ttl=1), (True, None))
         self.assertEqual(self.last_run()["result"], "succeeded")
 
+    @needs_nodes
     def test_a_success_that_comes_too_late_is_not_recorded(self) -> None:
         relay, path = self.relay()
 

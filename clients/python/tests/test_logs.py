@@ -12,8 +12,7 @@ from typing import Any
 import leadership
 from leadership import aio
 
-from .support import LONG_TTL, PATIENCE, ROOT, ClusterCase, background, until
-from .test_jobs import load_copied_file
+from .support import LONG_TTL, PATIENCE, ClusterCase, background, until
 
 # The work never looks at its lease, and the program does not set up logging.
 UNAWARE = """
@@ -40,14 +39,13 @@ class LogTest(ClusterCase):
         self.cluster.call("transfer", {"scope": self.scope, "within": "0s"})
 
     def test_a_pause_that_outlasts_the_lease_is_logged_once_in_every_call(self) -> None:
-        copied = {"PYTHONPATH": str(ROOT / "examples/python")}
-        calls: list[tuple[str, dict[str, str]]] = [
-            ("with leadership.lead(scope, ttl=3): work()", {}),
-            *(("leadership.run(scope, work, ttl=3, stop=stop)", env) for env in ({}, copied)),
-            *(("leadership.once(scope, 'k', work, ttl=3)", env) for env in ({}, copied)),
-            ("import leadership.aio as aio; asyncio.run(aio.run(scope, work, ttl=3, stop=stop))", {}),
+        calls = [
+            "with leadership.lead(scope, ttl=3): work()",
+            "leadership.run(scope, work, ttl=3, stop=stop)",
+            "leadership.once(scope, 'k', work, ttl=3)",
+            "import leadership.aio as aio; asyncio.run(aio.run(scope, work, ttl=3, stop=stop))",
         ]
-        programs = {f"{self.scope}/{n}": self.python(UNAWARE + c, f"{self.scope}/{n}", **env) for n, (c, env) in enumerate(calls)}
+        programs = {f"{self.scope}/{n}": self.python(UNAWARE + c, f"{self.scope}/{n}") for n, c in enumerate(calls)}
         for program in programs.values():
             program.expect("inside")
             program.process.send_signal(signal.SIGSTOP)
@@ -89,22 +87,20 @@ class LogTest(ClusterCase):
         return len(self.records("the work for"))
 
     def test_run_hides_only_the_order_to_stop(self) -> None:
-        for member in leadership, load_copied_file():
+        def obeys(lease: leadership.Lease) -> None:
+            self.stop.set()
+            lease.check()
 
-            def obeys(lease: leadership.Lease) -> None:
-                self.stop.set()
-                lease.check()
+        def is_refused(lease: object) -> None:
+            raise leadership.LeaseEnded("the database says so")
 
-            def is_refused(lease: object, ended: type[Exception] = member.LeaseEnded) -> None:
-                raise ended("the database says so")
+        def is_refused_while_stopping(lease: leadership.Lease) -> None:
+            try:
+                raise OSError("the database is down")
+            finally:
+                obeys(lease)
 
-            def is_refused_while_stopping(lease: leadership.Lease) -> None:
-                try:
-                    raise OSError("the database is down")
-                finally:
-                    obeys(lease)
-
-            self.assertEqual([self.failures(member.run, w) for w in (obeys, is_refused, is_refused_while_stopping)], [0, 1, 1])
+        self.assertEqual([self.failures(leadership.run, w) for w in (obeys, is_refused, is_refused_while_stopping)], [0, 1, 1])
 
     def test_asyncio_hides_only_its_own_cancellation(self) -> None:
         def run(*arguments: Any, **options: Any) -> None:

@@ -8,7 +8,7 @@ from typing import Any
 from leadership import aio
 
 from .support import LONG_TTL
-from .test_jobs import JobCase, load_copied_file
+from .test_jobs import JobCase
 
 SHAPES: list[Callable[[Any], object]] = [
     lambda part: [1, part],
@@ -30,7 +30,7 @@ class Row:
         return self
 
 
-class PackageResultsTest(JobCase):
+class ResultsTest(JobCase):
     def test_work_that_has_not_run_does_not_complete_the_key(self) -> None:
         coroutine = asyncio.sleep(0)
         self.addCleanup(coroutine.close)
@@ -50,10 +50,6 @@ class PackageResultsTest(JobCase):
             result = [result]
         result.append(result)
         self.assertIs(self.once(lambda lease: result)[1], result)
-
-
-class CopiedResultsTest(PackageResultsTest):
-    member = load_copied_file()
 
 
 class AsyncioResultsTest(JobCase):

@@ -1,4 +1,4 @@
-"""run, lead, leader and watch against a real cluster."""
+"""run, lead, leader and watch against a real cluster or store."""
 
 import asyncio
 import contextlib
@@ -11,7 +11,7 @@ from typing import Any
 import leadership
 from leadership import Scope, aio
 
-from .support import LONG_TTL, PATIENCE, ClusterCase, background, printed, until
+from .support import LONG_TTL, PATIENCE, ClusterCase, background, needs_nodes, until
 
 
 class RunTest(ClusterCase):
@@ -111,6 +111,7 @@ class RunTest(ClusterCase):
             self.assertTrue(lease.held())
         self.assertFalse(lease.held())
 
+    @needs_nodes
     def test_an_unsafe_ttl_is_logged_once(self) -> None:
         source = """
 import leadership, logging, sys
@@ -125,11 +126,11 @@ for ttl in 3000, 0.15, 0.15:
         self.assertRegex(program.output, r"WARNING:leadership:the TTL is too short .* from 0\.15 to at least 0\.\d+\n")
 
     def test_calls_leave_no_thread_or_socket_behind(self) -> None:
-        source = """
+        source = f"""
 import leadership, os, sys, threading, time
 def use():
-    leadership.once(sys.argv[1], str(time.time()), print, ttl=3000)
-    with leadership.lead(sys.argv[1], ttl=3000, wait=False):
+    leadership.once(sys.argv[1], str(time.time()), print, ttl={LONG_TTL})
+    with leadership.lead(sys.argv[1], ttl={LONG_TTL}, wait=False):
         next(leadership.watch(sys.argv[1]))
     while threading.active_count() > 1:
         time.sleep(0.01)
@@ -140,6 +141,7 @@ assert use() == use()
         self.assertEqual(program.wait(), 0, program.output)
         self.assertNotIn("Warning", program.output)
 
+    @needs_nodes
     def test_watch_resumes_without_losing_events(self) -> None:
         relay, path = self.relay()
         with contextlib.closing(leadership.watch(self.scope, cluster=path)) as events:
@@ -151,6 +153,7 @@ assert use() == use()
             elected = background(lambda: next(event for event in events if event.kind == "ELECTED")).result(PATIENCE)
         self.assertEqual(elected.leader and elected.leader.fence, lease.fence)
 
+    @needs_nodes
     def test_bad_input_is_refused_with_its_name(self) -> None:
         cases: list[tuple[Any, Any, type[Exception], str]] = [
             ("", {}, ValueError, "empty"),
@@ -219,9 +222,9 @@ class AsyncioTest(ClusterCase):
         asyncio.run(main())
 
 
-LEADER = """
+LEADER = f"""
 import asyncio, leadership, leadership.aio, os, sys, threading
-scope, options = sys.argv[1], {"ttl": 3000, "witness": "off"}
+scope, options = sys.argv[1], {{"ttl": {LONG_TTL}, "witness": "off"}}
 def work(lease):
     try:
         print("leading")
@@ -295,20 +298,9 @@ with leadership.lead(scope, **options) as lease:
         program.expect("parent 0 True True")
 
     def test_the_witness_reports_a_crash(self) -> None:
-        program = self.python(LEADER + "leadership.run(scope, work, ttl=3000)", self.scope)
+        program = self.python(LEADER + f"leadership.run(scope, work, ttl={LONG_TTL})", self.scope)
         program.expect("leading")
-        successor = self.python(LEADER + "leadership.run(scope, work, ttl=3000)", self.scope)
+        successor = self.python(LEADER + f"leadership.run(scope, work, ttl={LONG_TTL})", self.scope)
         self.await_candidates(2)
         program.kill()
         successor.expect("leading")
-
-    def test_the_first_examples(self) -> None:
-        source = printed("clients/python/README.md", "def consume")
-        self.assertEqual(source.count("\n"), 10)
-        first = self.python(source)
-        first.expect("migrated here")
-        first.expect("leading billing/eu under fence")
-        second = self.python(printed("docs/build/python.md", "async def consume"))
-        second.expect("already migrated")
-        first.kill()
-        second.expect("leading billing/eu under fence")

@@ -17,6 +17,7 @@ import (
 const (
 	ScopeVariable = "CONFORM_SCOPE"
 	TTLVariable   = "CONFORM_TTL_MS"
+	StoreVariable = "CONFORM_STORE" // only in direct mode
 )
 
 const (
@@ -33,7 +34,7 @@ type member struct {
 	log     string      // the path of the file that holds stderr
 }
 
-func startMember(command []string, clusterFile string, ttl time.Duration) (*member, error) {
+func startMember(command []string, clusterFile string, ttl time.Duration, env []string) (*member, error) {
 	m := &member{lines: make(chan string), log: filepath.Join(filepath.Dir(clusterFile), "stderr")}
 	stderr, err := os.Create(m.log)
 	if err != nil {
@@ -48,6 +49,7 @@ func startMember(command []string, clusterFile string, ttl time.Duration) (*memb
 	cmd := exec.Command(command[0], command[1:]...)
 	cmd.Env = append(os.Environ(), client.ClusterVariable+"="+clusterFile, "OMNIRELAY_WITNESS="+client.NoWitness,
 		ScopeVariable+"="+scope, fmt.Sprint(TTLVariable, "=", ttl.Milliseconds()))
+	cmd.Env = append(cmd.Env, env...)
 	m.stdout, cmd.Stdout, cmd.Stderr = reader, stdout, stderr
 	m.stdin, err = cmd.StdinPipe()
 	if err == nil {

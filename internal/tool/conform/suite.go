@@ -29,13 +29,14 @@ const (
 	confirmations = 3 // attempts without delays that must fail, if the failure is not proved
 )
 
-// Options configure [Run]. All but Rules are required.
+// Options configure [Run]. All but Rules and Direct are required.
 type Options struct {
 	Command  []string      // starts the member
 	Rules    []string      // the names of the rules to test; empty means all
 	TTL      time.Duration // of the first attempt of each scenario
 	Timeout  time.Duration // for the member to open its first session, or to answer a line
 	Parallel int           // how many scenarios run at a time
+	Direct   bool          // the member is a package in direct mode
 }
 
 // Verdict is the outcome of a scenario.
@@ -106,6 +107,8 @@ func (o *Options) scenarios() ([]scenario, error) {
 		return nil, errors.New("no command was given; name the program that runs the member")
 	case o.TTL < core.MinTTL || o.TTL > MaxTTL:
 		return nil, fmt.Errorf("invalid TTL %v; use %v to %v", o.TTL, core.MinTTL, MaxTTL)
+	case o.Direct && o.TTL < core.MinDirectTTL:
+		return nil, fmt.Errorf("invalid TTL %v; direct mode needs at least %v", o.TTL, core.MinDirectTTL)
 	case o.Timeout <= 0:
 		return nil, fmt.Errorf("invalid timeout %v; use a positive duration", o.Timeout)
 	case o.Parallel < 1 || o.Parallel > MaxParallel:
@@ -115,9 +118,12 @@ func (o *Options) scenarios() ([]scenario, error) {
 		if !slices.Contains(RuleNames(), name) {
 			return nil, fmt.Errorf("unknown rule %q; the rules are %s", name, strings.Join(RuleNames(), ", "))
 		}
+		if o.Direct && needsNodes(Rule(name)) {
+			return nil, fmt.Errorf("the rule %s does not apply in direct mode; test it without --direct", name)
+		}
 	}
 	return slices.DeleteFunc(slices.Clone(scenarios), func(s scenario) bool {
-		return len(o.Rules) > 0 && !slices.Contains(o.Rules, string(s.rule))
+		return o.Direct && needsNodes(s.rule) || len(o.Rules) > 0 && !slices.Contains(o.Rules, string(s.rule))
 	}), nil
 }
 
@@ -136,6 +142,9 @@ func (s *suite) judge(ctx context.Context, sc scenario) Result {
 	failures := map[Verdict]int{}
 	for n := 0; ; n++ {
 		ttl := min(s.TTL<<n, core.MaxTTL)
+		if s.Direct {
+			ttl = min(ttl, core.MaxDirectTTL)
+		}
 		t := s.attempt(ctx, sc, ttl)
 		if t.failure == nil {
 			return Result{Scenario: sc.name, Rule: sc.rule}
@@ -182,7 +191,13 @@ func (s *suite) play(t *trial, sc scenario) error {
 	if err != nil {
 		return err
 	}
-	if t.member, err = startMember(s.Command, file, t.ttl); err != nil {
+	var env []string
+	if s.Direct {
+		if env, err = directEnvironment(file); err != nil {
+			return err
+		}
+	}
+	if t.member, err = startMember(s.Command, file, t.ttl, env); err != nil {
 		return err
 	}
 	t.awaitSession()

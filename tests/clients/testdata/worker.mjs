@@ -1,7 +1,7 @@
 // The Node.js member under test: worker.mjs MODE SCOPE TTL-SECONDS [KEY]. worker.py does the same in Python.
 import { createInterface } from 'node:readline'
-import { once, oncePer, run } from '../../../examples/node/leadership.mjs'
 
+const { once, oncePer, run } = await import(process.env.NODE_PACKAGE)
 const [mode, scope, seconds, key = 'k'] = process.argv.slice(2)
 const stop = new AbortController(), options = { ttl: seconds * 1000, signal: stop.signal }
 process.on('SIGTERM', () => stop.abort())

@@ -28,7 +28,7 @@ async function pass(ms) {
 const calls = [], last = verb => calls.findLast(call => call.path.endsWith(verb))
 Connection.prototype.send = function ({ path, body: request }) {
   return new Promise(resolve => {
-    const answer = (body, statusCode = 200) => resolve(Object.assign(Readable.from([JSON.stringify(body)]), { statusCode }))
+    const answer = (body, status = 200) => resolve({ status, body: Readable.from([JSON.stringify(body)]) })
     calls.push({ path, request: { ...request }, via: this, answer })
   })
 }

@@ -3,6 +3,7 @@
     leadership.run("billing/eu", consume)               # one process at a time runs consume(lease)
     leadership.once("billing/migrate", "v42", migrate)  # one process runs migrate(lease) to success
 
+Give every call store=DATABASE_URL, or let it find a cluster.
 leadership.aio has the same calls for asyncio, and leadership.guard has middleware that rejects former leaders.
 """
 

@@ -9,7 +9,6 @@ import os
 from collections.abc import Callable, Iterator
 
 from . import _clock, _native
-from ._cluster import Cluster
 from ._completion import UnfinishedWork
 from ._errors import LeadershipError, LeaseEnded, Refused
 from ._identity import open_request
@@ -19,6 +18,7 @@ from ._options import Json, Options, Scope, seconds
 from ._renewal import CONNECT_WITHIN, SHORT_TTL, Renewal
 from ._safe_ttl import warn_of_short_ttl
 from ._state import OVERDUE, Session, State, Tenure
+from ._store import DEFAULT_TTL, JOB_TTL, Store, route
 from ._witness import DEFAULT_SOCKET, witness_at
 
 LONG_POLL = 4  # seconds
@@ -34,13 +34,17 @@ _open_campaigns: set["Campaign"] = set()
 class Campaign:
     """The sessions of one call, one after another. The monitor's lock protects all fields."""
 
-    def __init__(self, scopes: list[Scope], options: Options) -> None:
-        self.ttl = seconds("ttl", options.get("ttl", 5), 0.1, 3600)
+    def __init__(self, scopes: list[Scope], options: Options, *, is_patient_job: bool = False) -> None:
+        self._cluster, self._stop, self._pid = route(options), options.get("stop"), os.getpid()
+        is_direct = isinstance(self._cluster, Store)
+        self.ttl = seconds("ttl", options.get("ttl", DEFAULT_TTL if is_direct else 5), 0.1, 3600)
+        # A job's long lease changes only the session. Keepalives and margins still follow the ordinary TTL.
+        session_ttl = JOB_TTL if is_direct and is_patient_job and "ttl" not in options else self.ttl
+        self._record_within = JOB_TTL if session_ttl > self.ttl else _RECORD_WITHIN
         self.monitor, self.state = Monitor(), State(self.ttl, seconds("grace", options.get("grace", 30)))
-        self._cluster, self._stop, self._pid = Cluster(options), options.get("stop"), os.getpid()
         path = options.get("witness") or os.environ.get("OMNIRELAY_WITNESS") or self._cluster.witness or DEFAULT_SOCKET
         self._witness = witness_at(os.fspath(path))
-        self.request = open_request(scopes, options, self._cluster, self._witness, self.ttl)
+        self.request = open_request(scopes, options, self._cluster, self._witness, session_ttl)
         self._nodes = Nodes(self._cluster, min(max(self.ttl / 4, 1), 5))
         self._tick_every = min(_TICK, self.ttl / 20)
         self._renewal: Renewal | None = None
@@ -147,7 +151,7 @@ class Campaign:
             return False
         if self._close_by == math.inf:
             is_success = self.result and self.result["succeeded"]
-            self._close_by = _clock.now() + (_RECORD_WITHIN if is_success else min(max(self.ttl, 1), _CLOSE_WITHIN))
+            self._close_by = _clock.now() + (self._record_within if is_success else min(max(self.ttl, 1), _CLOSE_WITHIN))
         return self._done or _clock.now() >= self._close_by
 
     def _tick(self) -> None:

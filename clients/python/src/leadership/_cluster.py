@@ -1,7 +1,9 @@
 """The nodes' addresses and the caller's credentials, from the options or the cluster file."""
 
+import _socket
 import base64
 import contextlib
+import http.client
 import json
 import os
 import random
@@ -10,6 +12,7 @@ import ssl
 import sys
 import urllib.parse
 
+from . import _tls
 from ._options import ClusterOptions, Json, Path
 from ._resolver import look_up
 
@@ -35,6 +38,16 @@ class Cluster:
         self._tls = self._load_certificates()
         for host, _ in self.addresses:  # a failover has no time for a slow name server
             look_up(host)
+
+    def connect(self, index: int, timeout: float) -> tuple[_socket.socket, http.client.HTTPConnection]:
+        """Return a connection to a node, and the socket that the caller must close."""
+        (host, port), tls = self.addresses[index], self.tls()
+        connection = http.client.HTTPSConnection(host, port, context=tls)
+        plain, connection.sock = _tls.connect(host, port, timeout, tls)
+        return plain, connection
+
+    def headers(self) -> dict[str, str]:
+        return {"Authorization": f"Bearer {token}"} if (token := self.token()) else {}
 
     def tls(self) -> ssl.SSLContext:
         """Read the certificates. Each connection does this, so that renewed ones take effect (rule 14)."""
@@ -77,17 +90,24 @@ def _address(url: str) -> tuple[str, int]:
     return parts.hostname, parts.port or 443
 
 
-def _find_file() -> str:
+def find_file() -> str | None:
+    """Return the cluster file that applies if the caller names none."""
+    if path := os.environ.get("OMNIRELAY_CLUSTER"):
+        return path
     by_system = {"darwin": os.path.expanduser("~/Library/Application Support"), "win32": os.environ.get("APPDATA")}
     user = by_system.get(sys.platform) or os.environ.get("XDG_CONFIG_HOME") or os.path.expanduser("~/.config")
     for path in ".dev/cluster.json", os.path.join(user, "omnirelay", "cluster.json"), "/etc/omnirelay/cluster.json":
         if os.access(path, os.R_OK):
             return path
-    raise FileNotFoundError("no cluster file found; start a cluster with `leaderd dev`, or set OMNIRELAY_CLUSTER")
+    return None
 
 
 def _read_file(given: Path | None) -> Json:
-    path = os.path.abspath(given or os.environ.get("OMNIRELAY_CLUSTER") or _find_file())
+    if not (given := given or find_file()):
+        raise FileNotFoundError(
+            "no cluster file found; pass a database URL as store=, start a cluster with `leaderd dev`, or set OMNIRELAY_CLUSTER"
+        )
+    path = os.path.abspath(given)
     if os.path.isdir(path):
         path = os.path.join(path, "cluster.json")
     with open(path, "rb") as file:

@@ -4,12 +4,12 @@ import os
 import re
 import socket
 
-from ._cluster import Cluster
 from ._options import Json, Options, Scope
+from ._store import Route
 from ._witness import Witness
 
 
-def open_request(scopes: list[Scope], options: Options, cluster: Cluster, witness: Witness, ttl: float) -> Json:
+def open_request(scopes: list[Scope], options: Options, cluster: Route, witness: Witness, ttl: float) -> Json:
     host = socket.gethostname()
     stands = [
         {"selector": {"id": s.id, "kind": s.kind, "namespace": s.namespace, "labels": dict(s.labels)}, "priority": s.priority}

@@ -33,7 +33,7 @@ class Job(Turn):
         self._limit = None if limit is None else seconds("max_run_time", limit, 0.001, 1e9)
         overdue = options.get("overdue_after")
         self._overdue = None if overdue is None else seconds("overdue_after", overdue, 1, 1e9)
-        super().__init__(scope, options)
+        super().__init__(scope, options, is_job=True)
         self.campaign.standing = False
         self.period_start: datetime | None = None
         self._fields: Json = {"scope": self.scope, **({"maxAttempts": attempts} if attempts else {})}
@@ -148,7 +148,11 @@ class Job(Turn):
     def _begin(self, nodes: Nodes, tenure: Tenure) -> bool:
         """Hand the leadership to the caller if the cluster lets the key run."""
         times = {"maxRunTime": self._limit, "overdueAfter": self._overdue}
-        request = {**self._fields, "fenceToken": tenure.fence, **{name: f"{value:.3f}s" for name, value in times.items() if value}}
+        request = {
+            **self._fields,
+            "fenceToken": tenure.fence,
+            **{name: f"{value:.3f}s" for name, value in times.items() if value},
+        }
         try:
             path = f"/control/sessions/{tenure.session.id}/begin"
             answer = nodes.command(path, request, lambda: bool(tenure.reason), optional=_NEW_FIELDS)

@@ -13,15 +13,16 @@ import socket
 import urllib.parse
 from collections.abc import Callable, Iterator
 
-from . import _clock, _native, _tls
-from ._cluster import Cluster
+from . import _clock, _native
 from ._errors import Refused
 from ._options import Json
+from ._store import Route, Store
 
 log = logging.getLogger("leadership")
 
 _MAX_ANSWER = 16 << 20  # bytes
 _MAX_IDLE = 50  # seconds; a node closes a connection that is idle for a minute
+_CHILD_TIMEOUT = 5  # seconds; direct mode has no other node to try
 _TEMPORARY = (None, "unavailable", "halted", "internal", "limit")
 
 
@@ -36,9 +37,11 @@ class Overloaded(Unavailable):
 class Nodes:
     """A connection to one node at a time, for one thread. After a failure it moves on to the next node."""
 
-    def __init__(self, cluster: Cluster, timeout: float, *, warns: bool = True, start_at: int | None = None) -> None:
+    def __init__(self, cluster: Route, timeout: float, *, warns: bool = True, start_at: int | None = None) -> None:
         """With start_at, the index of an address, the connection ignores where other connections steer."""
         self._cluster, self._timeout, self._warns = cluster, timeout, warns
+        if isinstance(cluster, Store):
+            self._timeout = max(timeout, _CHILD_TIMEOUT)
         self._connection: http.client.HTTPConnection | None = None
         self._socket: _socket.socket | None = None
         self._follows, self._followed = start_at is None, cluster.current
@@ -131,15 +134,13 @@ class Nodes:
 
     def _send(self, path: str, body: bytes | None, headers: dict[str, str], wait: float) -> http.client.HTTPResponse:
         try:
-            token = self._cluster.token()
+            headers = {**headers, **self._cluster.headers()}
         except Exception as error:
             raise Unavailable(f"cannot get a bearer token: {error!r}") from error
         connection = self._connect()
         if self._aborted:
             raise Unavailable("the call was aborted")
         self.set_timeout(self._timeout + wait)
-        if token:
-            headers = {**headers, "Authorization": f"Bearer {token}"}
         connection.request("POST" if body else "GET", path, body, headers)
         return connection.getresponse()
 
@@ -149,11 +150,7 @@ class Nodes:
         elif self._connection and self._connection.sock and _clock.now() - self._used < _MAX_IDLE:
             return self._connection
         self.close()
-        host, port = self._cluster.addresses[self.index]
-        tls = self._cluster.tls()
-        self._socket, stream = _tls.connect(host, port, self._timeout, tls)
-        self._connection = http.client.HTTPSConnection(host, port, context=tls)
-        self._connection.sock = stream
+        self._socket, self._connection = self._cluster.connect(self.index, self._timeout)
         return self._connection
 
     def _error_of(self, response: http.client.HTTPResponse) -> Exception:
@@ -172,15 +169,16 @@ class Nodes:
 
     def _move_on(self, error: Exception) -> Unavailable:
         self.close()  # behind a load balancer, only a new connection reaches another node
-        addresses = self._cluster.addresses
+        addresses, is_direct = self._cluster.addresses, isinstance(self._cluster, Store)
         kind = Overloaded if isinstance(error, Overloaded) else Unavailable
-        failure = kind("{}:{}: {}".format(*addresses[self.index], error))
+        failure = kind(str(error) if is_direct else "{}:{}: {}".format(*addresses[self.index], error))
         if self._aborted:
             return failure
         self.index = (self.index + 1) % len(addresses)
         self._failures += 1
         if self._warns and self._failures % 100 == 2 * len(addresses) % 100:
-            _native.deliver(log.warning, "no node serves this process; retrying: %s", failure)
+            problem = "the store is not ready" if is_direct else "no node serves this process"
+            _native.deliver(log.warning, "%s; retrying: %s", problem, failure)
         _native.sleep(min(0.01 * (self._failures - 1), self._timeout / 2) * random.uniform(0.5, 1))
         return failure
 

@@ -30,8 +30,9 @@ class Scope:
 
 
 class ClusterOptions(TypedDict, total=False):
-    """How to reach the cluster. docs/build/python.md describes each option."""
+    """How to reach the store or the cluster. docs/build/python.md describes each option."""
 
+    store: str
     cluster: Path
     endpoints: Sequence[str]
     ca: Path

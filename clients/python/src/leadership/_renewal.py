@@ -5,10 +5,10 @@ import math
 from collections.abc import Callable
 
 from . import _clock, _native
-from ._cluster import Cluster
 from ._monitor import Monitor
 from ._nodes import Nodes, Unavailable
 from ._state import State
+from ._store import Route
 from ._witness import Witness
 
 CONNECT_WITHIN = 0.1  # seconds that a TLS handshake can take on a busy machine
@@ -27,7 +27,7 @@ class Renewal:
 
     def __init__(
         self,
-        cluster: Cluster,
+        cluster: Route,
         monitor: Monitor,
         state: State,
         witness: Witness,

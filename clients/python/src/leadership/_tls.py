@@ -45,7 +45,7 @@ class _Stream:
             return b""
 
     def makefile(self, mode: str) -> io.BufferedReader:
-        return io.BufferedReader(_Reader(self))
+        return io.BufferedReader(Reader(self.recv))
 
     def close(self) -> None:
         """Leave the socket open, because http.client calls this before it reads the last response."""
@@ -65,14 +65,14 @@ class _Stream:
                 self._incoming.write_eof()
 
 
-class _Reader(io.RawIOBase):
-    def __init__(self, stream: _Stream) -> None:
-        self._stream = stream
+class Reader(io.RawIOBase):
+    def __init__(self, receive: Callable[[int], bytes]) -> None:
+        self._receive = receive
 
     def readable(self) -> bool:
         return True
 
     def readinto(self, buffer: Any) -> int:
-        data = self._stream.recv(min(len(buffer), _CHUNK))
+        data = self._receive(min(len(buffer), _CHUNK))
         buffer[: len(data)] = data
         return len(data)

@@ -9,19 +9,22 @@ from ._errors import Busy, GaveUp, Refused
 from ._nodes import Nodes, Unavailable
 from ._options import LeadOptions, Scope, scope_list, seconds
 from ._state import Tenure
+from ._store import JOB_TTL
 
 _MIN_BUSY_PAUSE, _MAX_BUSY_PAUSE = 0.01, 1  # seconds
 _EXPLAIN_WITHIN = 1  # seconds after the timeout
 
 
 class Turn:
-    def __init__(self, scope: str | Scope, options: LeadOptions) -> None:
+    def __init__(self, scope: str | Scope, options: LeadOptions, *, is_job: bool = False) -> None:
         if not isinstance(scope, str | Scope) or not (scope.id if isinstance(scope, Scope) else scope):
             raise ValueError(f"invalid scope {scope!r:.100}; this call needs one scope with an id, such as billing/eu")
         scopes, timeout = scope_list(scope, options.get("kind", "")), options.get("timeout")
         self.scope, self.waits = scopes[0].id, options.get("wait", True)
         self._deadline = math.inf if timeout is None else _clock.now() + seconds("timeout", timeout)
-        self.campaign = Campaign(scopes, options)
+        # A job that cannot wait for a long lease must not take one, or its own crash would keep its next calls out.
+        is_patient = self.waits and (timeout is None or timeout >= 1.2 * JOB_TTL)
+        self.campaign = Campaign(scopes, options, is_patient_job=is_job and is_patient)
         self.tenure: Tenure | None = None
         self.verdict: Exception | None = None  # why the wait is pointless
 

@@ -10,11 +10,11 @@ import urllib.parse
 from collections.abc import Mapping
 
 from . import _native
-from ._cluster import Cluster
 from ._errors import GaveUp, LeadershipError, Refused
 from ._monitor import Monitor
 from ._nodes import Nodes, Unavailable
 from ._options import ClusterOptions, Json, Options, check_names, seconds
+from ._store import route
 
 _TIMEOUT = 2  # seconds for which one node may be silent before it has answered
 _DEFAULT_HEARTBEAT = 10_000  # milliseconds; nodes before 0.4 do not announce theirs
@@ -52,7 +52,7 @@ def _leader_of(token: Json) -> Leader:
 
 def _connect(options: ClusterOptions) -> Nodes:
     check_names(options, Options)  # a program may pass the same options to every call
-    return Nodes(Cluster(options), _TIMEOUT)
+    return Nodes(route(options), _TIMEOUT)
 
 
 def read_leader(scope: str, timeout: float, options: ClusterOptions) -> Leader | None:

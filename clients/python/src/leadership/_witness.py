@@ -3,19 +3,27 @@
 import _socket
 import contextlib
 import hashlib
+import logging
 import os
 import secrets
 import socket
 
 from . import _native
-from ._nodes import log
 
 DEFAULT_SOCKET = "/run/omnirelay/witness.sock"
+
+log = logging.getLogger("leadership")
+_keys: dict[int, str] = {}
+
+
+def exit_key() -> str:
+    """Return the secret with which a witness, or the child of direct mode, ends the sessions of this process."""
+    return _keys.setdefault(os.getpid(), secrets.token_hex(32))
 
 
 class Witness:
     def __init__(self, path: str) -> None:
-        self._path, self._key, self._lock = path, secrets.token_hex(32), _native.new_lock()
+        self._path, self._key, self._lock = path, exit_key(), _native.new_lock()
         self._descriptor: int | None = None  # not a socket object, which Python would close before the process has ended
         self._warned = False
         used = path != "off" and hasattr(socket, "AF_UNIX")

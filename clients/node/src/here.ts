@@ -1,0 +1,2 @@
+/** The location of this file. For CommonJS, build.mjs replaces the expression. */
+export const here: string = import.meta.url

@@ -1,0 +1,57 @@
+import { basename, isAbsolute } from 'node:path'
+import { findCluster } from './cluster.js'
+import type { Log } from './log.js'
+import type { ClientOptions } from './options.js'
+import { findProgram } from './program.js'
+import { checkDuration } from './time.js'
+
+/** The TTL of a job's session in direct mode, as in core/limits.go. */
+export const jobTtl = 200_000
+
+const defaultTtl = 4000, minTtl = 1000, maxTtl = 60_000
+const maxUrl = 8192
+
+let warned = false
+
+/** The settings of direct mode, in which the child process takes the place of a node. */
+export interface Store {
+  program: string
+  member: string
+  ttl: number
+  /** Whether jobs may take a long lease, because the caller has set no TTL. */
+  longJobs: boolean
+  headers: Record<string, string>
+}
+
+/** Returns the store, or undefined for a cluster. OMNIRELAY_STORE applies only if no cluster is configured. */
+export function chooseStore(options: ClientOptions, log: Log): Store | undefined {
+  const named = options.cluster || options.endpoints && 'the given endpoints'
+  if (options.store !== undefined) {
+    if (named) throw new TypeError('store selects direct mode, and cluster or endpoints a cluster of nodes; give only one of them')
+    return storeAt(options.store, options)
+  }
+  if (!process.env.OMNIRELAY_STORE) return undefined
+  const cluster = named ?? findCluster()
+  if (!cluster) return storeAt(process.env.OMNIRELAY_STORE, options)
+  if (!warned) log(`using the cluster of ${cluster}, and ignoring OMNIRELAY_STORE; pass the option store for direct mode`)
+  warned = true
+  return undefined
+}
+
+// After --eval, the first argument is not a script, and could be a URL with a password.
+function script(): string {
+  const path = process.argv[1] ?? ''
+  return isAbsolute(path) ? path : ''
+}
+
+function storeAt(url: unknown, options: ClientOptions): Store {
+  if (typeof url !== 'string' || !url || url.length > maxUrl) { // never print it, because it may hold a password
+    throw new TypeError('the store is empty or not a string; give a URL such as postgres://USER@HOST/DATABASE')
+  }
+  const ttl = checkDuration('ttl', options.ttl ?? defaultTtl, minTtl, maxTtl)
+  const member = options.member ?? (basename(script()).replace(/[^\w.-]/g, '_').slice(0, 128) || 'node')
+  const headers = {
+    'Leadership-Store': encodeURIComponent(url), 'Leadership-Member': encodeURIComponent(member), 'Leadership-Ttl-Ms': ttl.toFixed(0),
+  }
+  return { program: findProgram(), member, ttl, longJobs: options.ttl === undefined, headers }
+}

@@ -1,0 +1,144 @@
+// The child process of direct mode.
+import assert from 'node:assert/strict'
+import { readdirSync, readFileSync } from 'node:fs'
+import { it } from 'node:test'
+import { lead, leader, once, Refused, run } from '@omnirelay/leadership'
+import { api, candidates } from './cluster.mjs'
+import { startPostgres } from './store.mjs'
+import { printed, start, ttl, until } from './support.mjs'
+
+// Returns the state, the parent and the further fields of a process, or nothing if it has ended.
+function statusOf(pid) {
+  try {
+    const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').replace(/.*\) /s, '').split(' ')
+    return fields[0] === 'Z' ? undefined : fields
+  } catch {
+    return undefined
+  }
+}
+
+const childrenOf = ({ pid }) => readdirSync('/proc').map(Number).filter(other => other && Number(statusOf(other)?.[1]) === pid)
+
+function application(t, source, env = {}, type = 'module') {
+  const app = start(process.execPath, [`--input-type=${type}`, '-e', source], { env: { ...process.env, ...env } })
+  t.after(() => app.kill('SIGKILL'))
+  return app
+}
+
+const leading = (scope, options = `ttl: ${ttl}`) => `
+  import { leader, run } from '@omnirelay/leadership'
+  const stop = new AbortController()
+  for (const name of ['SIGINT', 'SIGTERM']) process.on(name, () => stop.abort())
+  await leader('${scope}')
+  await run('${scope}', async lease => {
+    console.log('leading', String(lease.fence))
+    await lease.sleep()
+    console.log('stopped')
+  }, { signal: stop.signal, ${options} })`
+
+const reported = scope => until('the report', async () =>
+  (await api(`audit?scope=${scope}`)).records.some(record => record.reason === 'process-exited'))
+
+export default function () {
+  it('runs the first example as printed', async t => {
+    const source = printed('clients/node/README.md', 'import'), env = { DATABASE_URL: process.env.OMNIRELAY_STORE, OMNIRELAY_STORE: '' }
+    assert.equal(printed('docs/build/node.md', 'import'), source)
+    const first = application(t, source, env)
+    await first.line('migrated here')
+    await first.line('leading billing/eu')
+    const second = application(t, source, env)
+    await second.line('already migrated')
+    first.kill()
+    await second.line('leading billing/eu')
+  })
+
+  it('has one bundled child, which reports a crash and exits', async t => {
+    const app = application(t, leading('child/crash'), { PATH: '', TMPDIR: '/nonexistent' })
+    await app.line('leading')
+    const [child, ...others] = childrenOf(app)
+    assert.deepEqual(others, [])
+    assert.match(readFileSync(`/proc/${child}/cmdline`, 'utf8').replaceAll('\0', ' '), /\/omnirelay-direct serve-package stream-1 $/)
+    app.kill('SIGKILL')
+    await reported('child/crash')
+    await until('the end of the child', () => !statusOf(child))
+  })
+
+  it('replaces a killed child, and stops the work before it starts again', async t => {
+    const app = application(t, leading('child/killed', 'ttl: 10_000')), old = Number(await app.line('leading'))
+    process.kill(childrenOf(app)[0], 'SIGKILL')
+    assert.ok(Number(await app.line('leading')) > old)
+    assert.match(app.said, /^stopped$.*^leading/ms)
+  })
+
+  for (const signal of ['SIGINT', 'SIGTERM']) {
+    it(`releases in order after ${signal} to both processes, and keeps nothing alive`, async t => {
+      const app = application(t, leading(`child/${signal}`, `ttl: ${ttl}, witness: 'off'`))
+      await app.line('leading')
+      process.kill(childrenOf(app)[0], signal)
+      app.kill(signal)
+      assert.equal(await app.exited, 0, app.said)
+      assert.match(app.said, /^stopped$/m)
+      assert.equal(await leader(`child/${signal}`), undefined)
+    })
+  }
+
+  it('works as CommonJS, and in a worker thread', async t => {
+    const call = key => `require('@omnirelay/leadership').once('child/worker', '${key}', () => console.log('ran ${key}'))`
+    const worker = `new (require('node:worker_threads').Worker)(${JSON.stringify(call('worker'))}, { eval: true })`
+    const app = application(t, `${call('main')}.then(() => ${worker})`, { PATH: '' }, 'commonjs')
+    assert.equal(await app.exited, 0, app.said)
+    assert.match(app.said, /^ran main$.*^ran worker$/ms)
+  })
+
+  it('gives a job a long lease', async () => {
+    const ttlOf = async ({ scope }) => (await candidates(scope, 1))[0].ttl
+    assert.equal((await once('child/long', 'k', ttlOf)).result, '200s')
+    assert.equal((await once('child/short', 'k', ttlOf, { ttl })).result, '60s')
+  })
+
+  it('prefers a configured cluster to OMNIRELAY_STORE', async t => {
+    const app = application(t, leading('child/cluster'), { OMNIRELAY_CLUSTER: 'missing.json' })
+    await app.line('leadership: using the cluster of missing.json, and ignoring OMNIRELAY_STORE')
+    assert.equal(await app.exited, 1)
+  })
+
+  it('refuses a program that does not fit, by its name', async t => {
+    for (const [program, text] of [['/bin/false', /false cannot serve this package/], ['/nonexistent', /cannot start \/nonexistent/]]) {
+      const app = application(t, leading('child/unfit'), { OMNIRELAY_PROGRAM: program })
+      assert.equal(await app.exited, 1)
+      assert.match(app.said, text)
+    }
+  })
+
+  it('refuses bad input without the password', async () => {
+    const store = 'mysql://app:secret@127.0.0.1/app'
+    for (const [options, text] of [[{ store: '' }, /empty/], [{ store, cluster: 'x' }, /only one/], [{ ttl: 61_000 }, /1000 to 60000/]]) {
+      await assert.rejects(run('child/bad', assert.fail, options), text)
+    }
+    await assert.rejects(lead('child/bad', () => {}, { store }), error =>
+      error instanceof Refused && error.message.includes('unsupported store mysql') && !error.message.includes('secret'))
+  })
+
+  it('keeps three copies of Express going through a restart of PostgreSQL and kill -9', async t => {
+    const postgres = await startPostgres()
+    const copies = [1, 2, 3].map(() => application(t, `
+      import express from 'express'
+      import { run } from '@omnirelay/leadership'
+      const server = express().get('/', (_, response) => response.send('ok'))
+        .listen(0, '127.0.0.1', () => console.log('port', String(server.address().port)))
+      await run('billing/eu', async lease => { while (await lease.sleep(100)) console.log('acts', String(lease.fence)) })`,
+    { OMNIRELAY_STORE: postgres.url }))
+    const ports = await Promise.all(copies.map(copy => copy.line('port')))
+    const acts = () => copies.flatMap(copy => [...copy.said.matchAll(/^acts (\d+)$/gm)].map(match => ({ copy, fence: Number(match[1]) })))
+    await until('the first leader', () => acts().length > 0)
+    await postgres.restart()
+    const before = acts().length
+    await until('work after the restart', () => acts().length > before + 1)
+    const killed = acts().reduce((a, b) => b.fence > a.fence ? b : a)
+    killed.copy.kill('SIGKILL')
+    const next = await until('a successor', () => acts().find(({ copy, fence }) => copy !== killed.copy && fence > killed.fence))
+    assert.equal(await (await fetch(`http://127.0.0.1:${ports[copies.indexOf(next.copy)]}`)).text(), 'ok')
+    const owners = new Map(acts().map(({ copy, fence }) => [fence, copy]))
+    assert.ok(acts().every(({ copy, fence }) => owners.get(fence) === copy), 'two copies have acted under one fencing token')
+  })
+}

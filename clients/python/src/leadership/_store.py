@@ -1,0 +1,95 @@
+"""Direct mode, in which the child process takes the place of a node, and the choice between it and a cluster."""
+
+import _socket
+import http.client
+import io
+import logging
+import os
+import re
+import socket
+import sys
+import urllib.parse
+from collections.abc import Mapping
+from typing import cast
+
+from . import _child, _native
+from ._cluster import Cluster, find_file
+from ._options import ClusterOptions, seconds
+from ._tls import Reader
+
+DEFAULT_TTL, JOB_TTL = 4, 200  # seconds, as in core/limits.go
+
+_MIN_TTL, _MAX_TTL = 1, 60  # seconds
+_MAX_URL = 8192  # characters
+
+log = logging.getLogger("leadership")
+_warned = _native.new_lock()  # the first warning takes it for good
+
+
+class Store:
+    """Has the attributes of a Cluster with one node."""
+
+    def __init__(self, url: object, options: Mapping[str, object]) -> None:
+        if not isinstance(url, str) or not 0 < len(url) <= _MAX_URL:  # never print it, because it may hold a password
+            raise ValueError("the store is empty or not text; give a URL such as postgres://USER@HOST/DATABASE")
+        ttl = seconds("ttl", options.get("ttl", DEFAULT_TTL), _MIN_TTL, _MAX_TTL)
+        self.addresses, self.current, self.witness = [("child", 0)], 0, None
+        self._program, self._member = _child.find_program(), str(options.get("member") or _program_name())
+        self._headers = {
+            "Leadership-Store": urllib.parse.quote(url, safe=""),
+            "Leadership-Member": urllib.parse.quote(self._member, safe=""),
+            "Leadership-Ttl-Ms": f"{ttl * 1000:.0f}",
+        }
+
+    def connect(self, index: int, timeout: float) -> tuple[_socket.socket, http.client.HTTPConnection]:
+        plain, connection = _child.connect(self._program, timeout), http.client.HTTPConnection("child")
+        if _native.in_background():
+            connection.sock = cast(socket.socket, _Stream(plain))
+        else:  # a greenlet must let the others run while it waits
+            connection.sock = plain = socket.socket(fileno=plain.detach())
+        return plain, connection
+
+    def headers(self) -> dict[str, str]:
+        return self._headers
+
+    def member(self) -> str:
+        return self._member
+
+
+Route = Cluster | Store
+
+
+def route(options: ClusterOptions) -> Route:
+    """Return the store or the cluster of a call. OMNIRELAY_STORE applies only if no cluster is configured."""
+    names_cluster = options.get("cluster") or "endpoints" in options
+    if "store" in options:
+        if names_cluster:
+            raise ValueError("store selects direct mode, and cluster or endpoints a cluster of nodes; give only one of them")
+        return Store(options["store"], options)
+    if url := os.environ.get("OMNIRELAY_STORE"):
+        if not (names_cluster or find_file()):
+            return Store(url, options)
+        if _warned.acquire(blocking=False):
+            used = "the given endpoints" if "endpoints" in options else options.get("cluster") or find_file()
+            log.warning("using the cluster of %s, and ignoring OMNIRELAY_STORE; pass store= for direct mode", used)
+    return Cluster(options)
+
+
+def _program_name() -> str:
+    """Return the default member id, which all copies of a program share."""
+    path = sys.argv[0] if sys.argv and not sys.argv[0].startswith("-") else ""
+    name = os.path.basename(os.path.dirname(path) if os.path.basename(path) == "__main__.py" else path)
+    return re.sub("[^A-Za-z0-9._-]", "_", name)[:128] or "python"
+
+
+class _Stream:
+    """As much of a socket as http.client uses, on one that gevent and eventlet have not patched."""
+
+    def __init__(self, plain: _socket.socket) -> None:
+        self._plain, self.sendall = plain, plain.sendall
+
+    def makefile(self, mode: str) -> io.BufferedReader:
+        return io.BufferedReader(Reader(self._plain.recv))
+
+    def close(self) -> None:
+        """Leave the socket open, because http.client calls this before it reads the last response."""

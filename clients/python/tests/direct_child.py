@@ -1,0 +1,206 @@
+"""The child process of direct mode. ci/clients-python runs this file only in that mode."""
+
+import os
+import pathlib
+import secrets
+import signal
+import sys
+from typing import Any
+from unittest import mock
+
+import leadership
+from leadership import _child
+from leadership._job import Job
+
+from .support import LONG_TTL, ClusterCase, Program, printed, until
+from .test_greenlets import PATCHES
+from .test_run import LEADER
+
+RUN = LEADER + "leadership.run(scope, work, ttl=60)"
+
+
+def children_of(pid: int) -> list[int]:
+    found = []
+    for stat in pathlib.Path("/proc").glob("[0-9]*/stat"):
+        if (fields := status_of(int(stat.parent.name))) and int(fields[1]) == pid:
+            found.append(int(stat.parent.name))
+    return found
+
+
+def status_of(pid: int) -> list[str]:
+    """Return the state, the parent and the further fields of a process, or nothing if it has ended."""
+    try:
+        fields = pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
+    except OSError:
+        return []
+    return [] if fields[:1] == ["Z"] else fields
+
+
+class ChildTest(ClusterCase):
+    def leading(self, source: str = RUN, **env: str) -> tuple[Program, int]:
+        """Return a program that leads, and its only child."""
+        program = self.python(source, self.scope, **env)
+        program.expect("leading")
+        (child,) = children_of(program.process.pid)
+        return program, child
+
+    def reasons(self) -> list[str]:
+        return [record["reason"] for record in self.cluster.call(f"audit?scope={self.scope}")["records"]]
+
+    def test_the_first_examples(self) -> None:
+        first = self.python(printed("clients/python/README.md", "def consume"), DATABASE_URL=self.cluster.url, OMNIRELAY_STORE="")
+        first.expect("leading billing/eu under fence")
+        second = self.python(printed("docs/build/python.md", "async def consume"), DATABASE_URL=self.cluster.url)
+        second.expect("already migrated")
+        first.kill()
+        second.expect("leading billing/eu under fence")
+        self.assertIn("migrated here", first.output)
+
+    def test_one_private_child_serves_all_calls_and_reports_a_crash(self) -> None:
+        password = secrets.token_hex(8)
+        source = f"""
+store = "{self.cluster.url}&password=" + input()
+leadership.once(scope, "k", print, store=store, member="other", ttl=50)
+leadership.leader(scope, store=store)
+leadership.run(scope, work, store=store, ttl=60)
+"""
+        program = self.python(LEADER + source, self.scope, PATH="/nonexistent", TMPDIR="/nonexistent")
+        print(password, file=program.process.stdin, flush=True)
+        program.expect("leading")
+        (child,) = children_of(program.process.pid)
+        for name in "cmdline", "environ":
+            self.assertNotIn(password.encode(), pathlib.Path(f"/proc/{child}/{name}").read_bytes())
+        self.assertEqual(listening_sockets(child), [])
+        self.assertNotEqual(listening_sockets(self.cluster.process.pid), [])
+        program.kill()
+        until(lambda: "process-exited" in self.reasons(), "the report")
+        until(lambda: not status_of(child), "the end of the child")
+
+    def test_a_killed_child_is_replaced_and_the_work_stops_before_it_starts_again(self) -> None:
+        program, child = self.leading(LEADER + "leadership.run(scope, work, ttl=10)")
+        old = until(lambda: leadership.leader(self.scope))
+        os.kill(child, signal.SIGKILL)
+        program.expect("stopped")
+        program.expect("leading")
+        self.assertGreater(until(lambda: leadership.leader(self.scope)).fence, old.fence)
+        self.assertNotIn(child, children_of(program.process.pid))
+
+    def test_a_pause_of_either_process_ends_the_lease(self) -> None:
+        program, child = self.leading(LEADER + "leadership.run(scope, work, ttl=4)")
+        os.kill(child, signal.SIGSTOP)
+        try:
+            program.expect("stopped")
+        finally:
+            os.kill(child, signal.SIGCONT)
+        program.expect("leading")
+        program.process.send_signal(signal.SIGSTOP)
+        with leadership.lead(self.scope, ttl=LONG_TTL):
+            program.process.send_signal(signal.SIGCONT)
+            program.expect("stopped")
+
+    def test_signals_to_both_processes_release_in_order(self) -> None:
+        source = """
+import signal
+stop = threading.Event()
+for number in signal.SIGINT, signal.SIGTERM:
+    signal.signal(number, lambda *_: stop.set())
+leadership.run(scope, work, stop=stop, **options)
+"""
+        for number in signal.SIGINT, signal.SIGTERM:
+            program, child = self.leading(LEADER + source)
+            os.kill(child, number)
+            os.killpg(program.process.pid, number)
+            self.assertEqual((program.wait(), program.output), (0, "leading\nstopped\n"))
+            self.assertIsNone(leadership.leader(self.scope))
+
+    def test_a_fork_delays_the_report_and_has_its_own_child(self) -> None:
+        source = """
+with leadership.lead(scope, ttl=60):
+    if not os.fork():
+        leadership.leader(scope)
+        print("fork", os.getpid())
+        threading.Event().wait()
+    threading.Event().wait()
+"""
+        program = self.python(LEADER + source, self.scope)
+        fork = int(program.expect(r"fork (\d+)")[1])
+        self.assertEqual(len(children_of(fork)), 1)
+        program.process.kill()
+        program.process.wait()
+        self.assertRaises(leadership.Busy, leadership.lead(self.scope, wait=False, ttl=LONG_TTL).__enter__)
+        os.kill(fork, signal.SIGKILL)
+        until(lambda: "process-exited" in self.reasons(), "the report")
+
+    def test_multiprocessing(self) -> None:
+        source = f"""
+import leadership, multiprocessing
+def task(key):
+    return leadership.once("{self.scope}", key, id, ttl=60).ran
+if __name__ == "__main__":
+    task("parent")
+    for method in "fork", "spawn":
+        with multiprocessing.get_context(method).Pool(2) as pool:
+            print(method, sum(pool.map(task, [method, method, "parent"])))
+"""
+        (self.dir / "app.py").write_text(source)
+        program = self.start(sys.executable, "app.py")
+        program.expect("fork 1")
+        program.expect("spawn 1")
+
+    def test_greenlets(self) -> None:
+        source = "import leadership, sys\nprint(leadership.once(sys.argv[1], sys.argv[2], lambda l: leadership.leader(l.scope)))"
+        for name, patch in PATCHES.items():
+            self.python(patch + source, self.scope, name).expect(r"ran=True, result=Leader\(")
+
+    def test_a_job_takes_a_long_lease_only_if_it_can_wait_for_one(self) -> None:
+        self.assertEqual(leadership.once(self.scope, "k", lambda _: self.candidates()[0]["ttl"]), (True, "200s"))
+        cases: list[tuple[Any, float]] = [({"timeout": 240}, 200), ({"timeout": 239}, 4), ({"wait": False}, 4), ({"ttl": 9}, 9)]
+        for options, ttl in cases:
+            self.assertEqual(Job(self.scope, "k", options).campaign.request["ttl"], f"{ttl:.3f}s")
+
+    def test_a_configured_cluster_takes_precedence_over_the_variable(self) -> None:
+        program = self.python(RUN, self.scope, OMNIRELAY_CLUSTER="missing.json")
+        program.expect("using the cluster of missing.json, and ignoring OMNIRELAY_STORE")
+        program.expect("FileNotFoundError")
+        self.leading(LEADER + f"leadership.run(scope, work, store={self.cluster.url!r})", OMNIRELAY_CLUSTER="missing.json")
+
+    def test_the_program_is_found_on_the_path_or_refused_by_name(self) -> None:
+        pure = "import leadership._child as c; c.__file__ = '/nonexistent/_child.py'"
+        self.leading(pure + RUN)
+        self.python(pure + RUN, self.scope, PATH="").expect("FileNotFoundError: .* install omnirelay-leadership from a wheel")
+        self.python(RUN, self.scope, OMNIRELAY_PROGRAM="/bin/false").expect("Refused: .*/bin/false .* another release")
+        self.python(RUN, self.scope, OMNIRELAY_PROGRAM="/nonexistent").expect("Refused: .*cannot start /nonexistent")
+        with mock.patch.dict(os.environ, PATH=""):
+            self.assertTrue(_child.find_program().endswith("leadership/omnirelay-direct"))
+
+    def test_bad_input_is_refused_without_the_password(self) -> None:
+        cases: list[tuple[Any, type[Exception], str]] = [
+            ({"store": ""}, ValueError, "store is empty"),
+            ({"store": None}, ValueError, "store is empty"),
+            ({"store": self.cluster.url, "cluster": "cluster.json"}, ValueError, "only one of them"),
+            ({"store": "mysql://app:secret@127.0.0.1/app"}, leadership.Refused, "unsupported store mysql"),
+            ({"store": self.cluster.url + "&password=secret&leadership_schema=a%20b"}, leadership.Refused, "schema"),
+            ({"ttl": 61}, ValueError, "from 1 to 60"),
+            ({"member": "a b\n"}, leadership.Refused, "member"),
+        ]
+        for options, kind, text in cases:
+            with self.subTest(text), self.assertRaisesRegex(kind, text) as raised:
+                leadership.run(self.scope, print, **options)
+            self.assertNotIn("secret", str(raised.exception))
+
+    def test_an_unreachable_store_is_logged_and_retried(self) -> None:
+        program = self.python(RUN, self.scope, OMNIRELAY_STORE=f"postgres://test@/postgres?host={self.dir}/later")
+        program.expect("the store is not ready; retrying")
+        (self.dir / "later").symlink_to(self.cluster.dir)
+        program.expect("leading")
+
+
+def listening_sockets(pid: int) -> list[str]:
+    """Return the TCP and Unix sockets on which a process accepts connections."""
+    own = {os.path.realpath(link).rpartition("[")[2].rstrip("]") for link in pathlib.Path(f"/proc/{pid}/fd").iterdir()}
+    found = []
+    for table, column, listening, inode in ("tcp", 3, "0A", 9), ("tcp6", 3, "0A", 9), ("unix", 3, "00010000", 6):
+        path = pathlib.Path(f"/proc/{pid}/net/{table}")
+        rows = [line.split() for line in path.read_text().splitlines()[1:]] if path.exists() else []
+        found += [row[inode] for row in rows if len(row) > inode and row[column] == listening and row[inode] in own]
+    return found

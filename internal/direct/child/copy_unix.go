@@ -1,0 +1,120 @@
+//go:build unix
+
+package child
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/omnirelay/leadership/adapters/api"
+	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/base/backoff"
+	"github.com/omnirelay/leadership/internal/direct"
+	"github.com/omnirelay/leadership/internal/direct/anystore"
+	"github.com/omnirelay/leadership/internal/witness"
+	"github.com/omnirelay/leadership/wire/controlpb"
+)
+
+const (
+	holdFor      = time.Second // how long a request waits for the start, before it is told the reason for the delay
+	retryAfter   = time.Second / 2
+	reportWithin = 10 * time.Second
+)
+
+// servedCopy is one copy with its HTTP API. It keeps trying to open a store that is unreachable.
+type servedCopy struct {
+	logger  *slog.Logger
+	cancel  context.CancelFunc
+	trouble atomic.Pointer[core.Error] // why it does not serve yet, or never will
+	started chan struct{}              // closed once the fields below are final; they are nil if the start has failed
+
+	copy    *direct.Copy
+	api     *api.Server
+	handler http.Handler
+}
+
+func startCopy(id copyID, logger *slog.Logger) (*servedCopy, error) {
+	s, err := anystore.Parse(id.url)
+	if err != nil {
+		return nil, core.Invalid("store", "%v", err)
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	c := &servedCopy{logger: logger, cancel: cancel, started: make(chan struct{})}
+	c.trouble.Store(unavailable(s.String() + " has not answered yet"))
+	go func() {
+		defer close(c.started)
+		if c.copy = c.open(ctx, s, id.ttl); c.copy != nil {
+			c.trouble.Store(unavailable("waiting for old leases to end, because a copy was killed or the store restarted"))
+			c.copy.Settle(ctx)
+			c.api, c.handler = serveAPI(c.copy, id.ttl)
+		}
+	}()
+	return c, nil
+}
+
+func unavailable(why string) *core.Error {
+	return &core.Error{Code: core.CodeUnavailable, Message: why}
+}
+
+// open returns nil if the settings are wrong, or ctx has ended.
+func (c *servedCopy) open(ctx context.Context, s *anystore.Store, ttl time.Duration) *direct.Copy {
+	for {
+		opened, err := s.Start(ctx, direct.Options{Member: client.Options{TTL: ttl, Logger: c.logger, Witness: client.NoWitness}})
+		if err == nil {
+			return opened
+		}
+		if store.IsUnfit(err) || strings.Contains(err.Error(), "x509: ") { // gRPC keeps only the text of a certificate's error
+			c.trouble.Store(&core.Error{Code: core.CodeInvalid, Field: "store", Message: err.Error()})
+			return nil
+		}
+		c.trouble.Store(unavailable(err.Error()))
+		if !backoff.Sleep(ctx, backoff.Jitter(retryAfter)) {
+			return nil
+		}
+	}
+}
+
+// refused reports whether the start has failed for good.
+func (c *servedCopy) refused() bool { return c.trouble.Load().Code == core.CodeInvalid }
+
+func (c *servedCopy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	select {
+	case <-c.started:
+		if c.handler != nil {
+			c.handler.ServeHTTP(w, r)
+			return
+		}
+	case <-time.After(holdFor):
+	}
+	refuse(w, r, c.trouble.Load())
+}
+
+func (c *servedCopy) reportExit(ctx context.Context, key witness.Key) {
+	c.cancel()
+	if <-c.started; c.api == nil {
+		return
+	}
+	for {
+		_, err := c.api.ReportExit(ctx, &controlpb.ReportExitRequest{Key: string(key)})
+		if err == nil {
+			return
+		}
+		if !backoff.Sleep(ctx, backoff.Jitter(retryAfter)) {
+			c.logger.Warn("cannot report that the application has exited; scopes that it still led wait for their leases", "error", err)
+			return
+		}
+	}
+}
+
+func (c *servedCopy) close() {
+	c.cancel()
+	if <-c.started; c.copy != nil {
+		_ = c.copy.Client.Close() // it has no session
+	}
+}

@@ -1,0 +1,82 @@
+//go:build unix
+
+package child
+
+import (
+	"context"
+	"maps"
+	"net/http"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/omnirelay/leadership/adapters/api"
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/direct"
+)
+
+// serveAPI returns the HTTP API of a copy, which renews only the sessions that this copy has opened. After a restart of the
+// store, a copy closes a session for which it has acknowledged nothing. That would end a lease from an earlier copy too soon.
+func serveAPI(c *direct.Copy, ttl time.Duration) (*api.Server, http.Handler) {
+	o, _ := c.API()
+	own := &ownSessions{Source: o.Source, ttl: ttl, ids: map[core.SessionID]bool{}}
+	server := api.New(api.Options{
+		Source: own, Gate: o.Gate, Cluster: o.Cluster, NodeID: o.NodeID, Store: o.Store,
+		Epsilon: o.Epsilon, SessionsPerMember: o.SessionsPerMember, Audit: o.Audit,
+		Attach: func(deliver func(core.ReplicaMessage)) (api.Attachment, error) { return o.Attach(deliver) },
+	})
+	all, mux := server.Handler(), http.NewServeMux()
+	mux.Handle("/", all)
+	mux.HandleFunc("POST /control/sessions/{id}/keepalive", func(w http.ResponseWriter, r *http.Request) {
+		if id, err := strconv.ParseUint(r.PathValue("id"), 10, 64); err == nil && !own.has(core.SessionID(id)) {
+			refuse(w, r, core.Refuse(core.CodeSessionEnded, "session %d has ended, or the child process has restarted; open a new session", id))
+			return
+		}
+		all.ServeHTTP(w, r)
+	})
+	return server, mux
+}
+
+// ownSessions notes the sessions that are opened through a copy.
+type ownSessions struct {
+	api.Source
+	ttl time.Duration
+
+	mu  sync.Mutex
+	ids map[core.SessionID]bool
+}
+
+// Do is part of [api.Source]. Before protocol 6, it gives a job the copy's TTL instead of a long lease.
+func (s *ownSessions) Do(ctx context.Context, c *logpb.Command) (*core.Result, error) {
+	open := c.GetOpenSession()
+	if open == nil {
+		return s.Source.Do(ctx, c)
+	}
+	s.mu.Lock()
+	s.View(func(g *registry.Registry, _ replica.Status) {
+		if time.Duration(open.TtlNs) == core.DirectJobTTL && !g.KeepsLeases() {
+			open.TtlNs = int64(s.ttl)
+		}
+		maps.DeleteFunc(s.ids, func(id core.SessionID, _ bool) bool {
+			_, live := g.Session(id)
+			return !live
+		})
+	})
+	s.mu.Unlock()
+	result, err := s.Source.Do(ctx, c)
+	if err == nil {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.ids[core.SessionID(result.GetSession())] = true
+	}
+	return result, err
+}
+
+func (s *ownSessions) has(id core.SessionID) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.ids[id]
+}
