@@ -284,7 +284,7 @@ var importRules = []importRule{
 		why: "the metrics page is generated from a scrape, without a running node"},
 	{path: "fuzz", tests: []string{"wire/nodewire", "core", "core/logpb", "core/registry", "core/lease", "core/log", "core/replica", "wire", "adapters/*"},
 		why: "fuzz targets reach the decoders through exported names, as outside input does"},
-	{path: "tests/direct", tests: []string{"core", "core/store", "adapters/*", "internal/direct", "internal/direct/memstore", "internal/base/wallclock"},
+	{path: "tests/direct", tests: []string{"core", "core/store", "wire", "adapters/*", "internal/direct", "internal/direct/memstore", "internal/base/wallclock"},
 		why: "copies run in virtual time on a store in memory"},
 	{path: "tests", may: []string{"core", "core/logpb", "core/registry", "core/log", "core/replica", "wire", "adapters/*", "internal/base/poll"}, tests: []string{".", "core/lease", "core/store", "wire", "adapters/*", "adapters/stores/*"},
 		why: "tests with real processes see what a user sees, and no simulation"},

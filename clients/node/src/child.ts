@@ -55,7 +55,9 @@ function start(program: string, ended: () => void): Promise<ClientHttp2Session> 
 }
 
 /** Resolves when the response begins. Aborting the signal also ends the response's body. */
-export function ask(session: ClientHttp2Session, headers: OutgoingHttpHeaders, body: string | undefined, signal: AbortSignal): Promise<Answer> {
+export function ask(
+  session: ClientHttp2Session, headers: OutgoingHttpHeaders, body: string | undefined, signal: AbortSignal,
+): Promise<Answer> {
   return new Promise((resolve, reject) => {
     const stream = session.request(headers, { signal, endStream: body === undefined })
     stream.on('error', reject).on('close', () => { reject(new Error('the child process has ended')) })

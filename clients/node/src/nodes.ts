@@ -129,7 +129,8 @@ export class Nodes {
     const mayPass = isRefused(error, 'denied', 'unauthenticated') && (connection.left.aborted || this.#denials++ <= urls.length)
     if (error instanceof Refused && !mayPass && !temporary.includes(error.code)) return error
     const why = store ? messageOf(error) : `${connection.url.origin}: ${messageOf(error)}`
-    if (++this.#failures === 2 * urls.length + 2) log(`${store ? 'the store is not ready' : 'no node serves this process'}; retrying: ${why}`)
+    const problem = store ? 'the store is not ready' : 'no node serves this process'
+    if (++this.#failures === 2 * urls.length + 2) log(`${problem}; retrying: ${why}`)
     this.leave(connection)
     return new Unavailable(why)
   }

@@ -91,9 +91,9 @@ export default function () {
   })
 
   it('gives a job a long lease', async () => {
-    const ttlOf = async ({ scope }) => (await candidates(scope, 1))[0].ttl
-    assert.equal((await once('child/long', 'k', ttlOf)).result, '200s')
-    assert.equal((await once('child/short', 'k', ttlOf, { ttl })).result, '60s')
+    const ttlOf = async ({ scope }) => (await candidates(scope, 1))[0].ttlMs
+    assert.equal((await once('child/long', 'k', ttlOf)).result, 200_000)
+    assert.equal((await once('child/short', 'k', ttlOf, { ttl })).result, ttl)
   })
 
   it('prefers a configured cluster to OMNIRELAY_STORE', async t => {

@@ -6,7 +6,7 @@ import { connect, createServer } from 'node:net'
 import { join } from 'node:path'
 import { json } from 'node:stream/consumers'
 import { startPostgres } from './store.mjs'
-import { direct, start, temporary, until } from './support.mjs'
+import { direct, start, temporary, ttl, until } from './support.mjs'
 
 /** The content of the cluster file. */
 export const cluster = {}
@@ -28,10 +28,11 @@ export async function startStore() {
   for (const name of ['CLUSTER', 'WITNESS', 'PROCESS']) delete process.env[`OMNIRELAY_${name}`]
 }
 
+// It asks the copy that also serves the calls with this TTL, because another one may lag.
 async function askChild(path, body) {
   const internal = name => import(new URL(name, import.meta.resolve('@omnirelay/leadership')))
   const [{ Nodes }, { Settings }] = await Promise.all(['nodes.js', 'settings.js'].map(internal))
-  return new Nodes(new Settings({})).insist({ path: `/control/${path}`, body }, AbortSignal.timeout(90_000))
+  return new Nodes(new Settings({ ttl })).insist({ path: `/control/${path}`, body }, AbortSignal.timeout(90_000))
 }
 
 /** Calls the API as an administrator. */

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { it } from 'node:test'
 import * as leadership from '@omnirelay/leadership'
 import { candidates, cluster } from './cluster.mjs'
-import { program, script, start, ttl } from './support.mjs'
+import { program, script, ttl } from './support.mjs'
 
 // The witness accepts connections in order, so once it has answered a new one, it knows the earlier ones.
 async function awaitWitness() {

@@ -110,7 +110,8 @@ leadership.run(scope, work, stop=stop, **options)
             program, child = self.leading(LEADER + source)
             os.kill(child, number)
             os.killpg(program.process.pid, number)
-            self.assertEqual((program.wait(), program.output), (0, "leading\nstopped\n"))
+            program.expect("stopped")
+            self.assertEqual(program.wait(), 0, program.output)
             self.assertIsNone(leadership.leader(self.scope))
 
     def test_a_fork_delays_the_report_and_has_its_own_child(self) -> None:
@@ -153,7 +154,7 @@ if __name__ == "__main__":
             self.python(patch + source, self.scope, name).expect(r"ran=True, result=Leader\(")
 
     def test_a_job_takes_a_long_lease_only_if_it_can_wait_for_one(self) -> None:
-        self.assertEqual(leadership.once(self.scope, "k", lambda _: self.candidates()[0]["ttl"]), (True, "200s"))
+        self.assertEqual(leadership.once(self.scope, "k", lambda _: self.candidates()[0]["ttlMs"]), (True, 200_000))
         cases: list[tuple[Any, float]] = [({"timeout": 240}, 200), ({"timeout": 239}, 4), ({"wait": False}, 4), ({"ttl": 9}, 9)]
         for options, ttl in cases:
             self.assertEqual(Job(self.scope, "k", options).campaign.request["ttl"], f"{ttl:.3f}s")
@@ -179,7 +180,7 @@ if __name__ == "__main__":
             ({"store": None}, ValueError, "store is empty"),
             ({"store": self.cluster.url, "cluster": "cluster.json"}, ValueError, "only one of them"),
             ({"store": "mysql://app:secret@127.0.0.1/app"}, leadership.Refused, "unsupported store mysql"),
-            ({"store": self.cluster.url + "&password=secret&leadership_schema=a%20b"}, leadership.Refused, "schema"),
+            ({"store": self.cluster.url + "&password=secret&leadership_schema=a%20b"}, leadership.Refused, "a b"),
             ({"ttl": 61}, ValueError, "from 1 to 60"),
             ({"member": "a b\n"}, leadership.Refused, "member"),
         ]

@@ -143,7 +143,8 @@ class Registry(Cluster):
         os.environ.pop("OMNIRELAY_CLUSTER", None)
 
     def call(self, path: str, body: Any = None) -> Any:
-        with contextlib.closing(Nodes(Store(self.url, {}), PATIENCE, warns=False)) as child:
+        """Ask the copy that also serves the calls with LONG_TTL, because another one may lag."""
+        with contextlib.closing(Nodes(Store(self.url, {"ttl": LONG_TTL}), PATIENCE, warns=False)) as child:
             return until(lambda: self._attempt(child, f"/control/{path}", body), path)[0]
 
     def _attempt(self, child: Nodes, path: str, body: Any) -> tuple[Any] | None:

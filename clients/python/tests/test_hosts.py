@@ -83,7 +83,7 @@ class HostTest(ClusterCase):
         server.wait()
         self.assertNotIn("Traceback", server.output)
         until(lambda: not leadership.leader(self.scope))
-        self.assertIn("process-exited", [r["reason"] for r in self.cluster.call(f"audit?scope={self.scope}")["records"]])
+        until(lambda: "process-exited" in [r["reason"] for r in self.cluster.call(f"audit?scope={self.scope}")["records"]])
 
     def test_gunicorn_with_preload(self) -> None:
         self.write("app.py", WSGI_APP + printed(PAGE, "WSGIGuard("))

@@ -13,6 +13,8 @@ import (
 	"github.com/omnirelay/leadership/adapters/api"
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/internal/base/backoff"
 	"github.com/omnirelay/leadership/internal/direct"
@@ -100,9 +102,17 @@ func (c *servedCopy) reportExit(ctx context.Context, key witness.Key) {
 	if <-c.started; c.api == nil {
 		return
 	}
+	var known bool
+	o, _ := c.copy.API()
+	o.Source.View(func(g *registry.Registry, _ replica.Status) { known = len(g.WitnessedSessions(string(key))) > 0 })
+	if !known { // a session may have been opening, but an orderly exit must not wait long for a store that is down
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, holdFor)
+		defer cancel()
+	}
 	for {
 		_, err := c.api.ReportExit(ctx, &controlpb.ReportExitRequest{Key: string(key)})
-		if err == nil {
+		if err == nil || !known {
 			return
 		}
 		if !backoff.Sleep(ctx, backoff.Jitter(retryAfter)) {

@@ -93,6 +93,8 @@ func TestInvalidOptionsAndInterruptsAreErrors(t *testing.T) {
 		"invalid timeout":  func(o *conform.Options) { o.Timeout = 0 },
 		"0 scenarios":      func(o *conform.Options) { o.Parallel = 0 },
 		"unknown rule":     func(o *conform.Options) { o.Rules = []string{"speed"} },
+		"needs at least":   func(o *conform.Options) { o.Direct, o.TTL = true, time.Second/2 },
+		"does not apply":   func(o *conform.Options) { o.Direct, o.TTL, o.Rules = true, time.Second, []string{"renewal"} },
 		"was interrupted:": func(*conform.Options) {},
 	} {
 		ctx, cancel := context.WithCancel(t.Context())
