@@ -24,6 +24,7 @@ var rawReaders = map[string]string{
 	"adapters/storeserver/":             "the logs of servers for tests",
 	"adapters/supervisor/":              "/proc and cgroups",
 	"bench/":                            "/proc and the output of child processes",
+	"internal/tool/conform/direct.go":   "the certificates that the suite wrote",
 	"ci/":                               "generated files",
 	"examples/coordinator/demo/":        "the output of child processes",
 	"internal/direct/boot.go":           "/proc",

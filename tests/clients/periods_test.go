@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -179,8 +180,13 @@ func goZoneData(t *testing.T) string {
 	return dir
 }
 
+// building lets the first test compile the package, and the others find it in the cache.
+var building sync.Mutex
+
 // unpackNodePackage returns a directory that has the Node.js package in package/.
 func unpackNodePackage(t *testing.T) string {
+	building.Lock()
+	defer building.Unlock()
 	dir := t.TempDir()
 	outputOf(t, exec.Command("sh", "-c", `../../ci/clients-node build "$0" && tar -C "$0" -xzf "$0"/*.tgz`, dir))
 	return dir
