@@ -246,7 +246,7 @@ func TestLaterStartsOnAHostCountFromTheFirst(t *testing.T) {
 					f.restart(0, nil)
 				}
 				<-time.After(time.Hour)
-				if f.tryJob(c.ttl, "east") || f.tryJob(c.ttl, "east") {
+				if first, second := f.tryJob(c.ttl, "east"), f.tryJob(c.ttl, "east"); first || second {
 					f.Fatal("a job ran before any copy had waited for the lease")
 				}
 				<-time.After(c.lease)

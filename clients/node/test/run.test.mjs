@@ -198,7 +198,8 @@ export default function () {
     await api('zones/drain', { zone: 'drained' })
     await assert.rejects(lead('cordon/free', never, { ...zoned, wait: false }), { name: 'GaveUp', message: /zone of the process zoned/ })
     await api('scopes/cordon', { scopes: ['cordon/free'] })
-    await assert.rejects(lead('cordon/free', never, { ttl, wait: false }), { name: 'GaveUp', message: /the scope cordon\/free is cordoned/ })
+    await assert.rejects(lead('cordon/free', never, { ttl, wait: false }),
+      { name: 'GaveUp', message: /the scope cordon\/free is cordoned/ })
   })
 
   it('refuses bad input at once', needsNodes, async () => {
