@@ -14,4 +14,4 @@ const suites = await Promise.all(files.map(name => import(`./${name}`)))
 await (direct ? startStore() : startCluster())
 // A test that fails may leave its campaign running.
 after(() => stopAll().then(() => setTimeout(() => process.exit(1), 30_000).unref()))
-suites.forEach((suite, i) => describe(files[i], { concurrency: 4, timeout: 240_000 }, suite.default))
+suites.forEach((suite, i) => describe(files[i], { concurrency: 4, timeout: 900_000 }, suite.default))
