@@ -23,7 +23,7 @@ import (
 type loaded struct {
 	*leadershiptest.Cluster
 	t        *testing.T
-	keys []string // one for each shard
+	keys     []string // one for each shard
 	prepare  time.Duration
 	prepared atomic.Int64
 	gained   atomic.Int64 // by healthy workers
