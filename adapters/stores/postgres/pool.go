@@ -150,7 +150,7 @@ func (p *pool) setAside(conn *pgx.Conn, done <-chan error, abort context.CancelF
 	p.open--
 	p.late[conn] = abort
 	go func() {
-		_ = <-done // its caller has already been told that it was late
+		<-done //nolint:errcheck // its caller has already been told that it was late
 		abort()
 		p.mu.Lock()
 		defer p.mu.Unlock()
