@@ -118,6 +118,8 @@ func (a *asker) move(ctx context.Context) error {
 		return err
 	case done:
 		return a.result(answer, "request %s was already executed; %s is led by %s", a.requestID, a.scope, cmp.Or(health.Leader(leader), "nobody"))
+	case leader == nil && scope.GetCordon() != nil:
+		return fmt.Errorf("%s is cordoned, so it stays without a leader; run %s first", a.scope, a.hint("mesh", "scopes", "uncordon", a.scope))
 	case leader == nil:
 		return fmt.Errorf("%s has no leader to hand it over; its first eligible candidate will be elected", a.scope)
 	case leads(a.to, leader):

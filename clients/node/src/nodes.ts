@@ -26,6 +26,7 @@ export class Nodes {
   #spare: Connection | undefined
   #index: number
   #failures = 0
+  #lastFailure = ''
   #denials = 0
 
   constructor(private readonly settings: Settings) {
@@ -121,6 +122,11 @@ export class Nodes {
     this.#failures = this.#denials = 0
   }
 
+  /** Why the latest call failed. It is empty if a call has succeeded since. */
+  get trouble(): string {
+    return this.#failures > 0 ? this.#lastFailure : ''
+  }
+
   /** Returns the error to throw for a failed call, and leaves the node unless the refusal is final. */
   failed(connection: Connection, error: unknown): Refused | Unavailable {
     const { urls, log, store } = this.settings
@@ -130,6 +136,7 @@ export class Nodes {
     if (error instanceof Refused && !mayPass && !temporary.includes(error.code)) return error
     const why = store ? messageOf(error) : `${connection.url.origin}: ${messageOf(error)}`
     const problem = store ? 'the store is not ready' : 'no node serves this process'
+    this.#lastFailure = `${problem}: ${why}`
     if (++this.#failures === 2 * urls.length + 2) log(`${problem}; retrying: ${why}`)
     this.leave(connection)
     return new Unavailable(why)

@@ -54,8 +54,9 @@ export class Turn {
       return await steps()
     } catch (error) {
       const reason: unknown = error instanceof Unavailable && this.waiting.aborted ? this.waiting.reason : error
-      const cordon = reason === timedOut && await within(explainWithin, giveUp => this.member.cordon(this.scope, giveUp))
-      throw cordon ? new GaveUp(`${timedOut.message}: ${cordon}`) : reason
+      const { trouble } = this.member.nodes
+      const why = reason === timedOut && (await within(explainWithin, giveUp => this.member.cordon(this.scope, giveUp)) || trouble)
+      throw why ? new GaveUp(`${timedOut.message}: ${why}`) : reason
     } finally {
       for (const cancel of this.#cancels) cancel()
       await this.member.close()
