@@ -20,9 +20,9 @@ func (c *Cluster) Registry() controlpb.LeadershipRegistryServiceClient {
 	return controlpb.NewLeadershipRegistryServiceClient(c.operator)
 }
 
-// Placement returns an administrator's client of the calls that cordon scopes and processes, and that drain zones.
-func (c *Cluster) Placement() controlpb.LeadershipPlacementServiceClient {
-	return controlpb.NewLeadershipPlacementServiceClient(c.operator)
+// ScopeCordons returns an administrator's client of the calls that cordon scopes.
+func (c *Cluster) ScopeCordons() controlpb.LeadershipScopeCordonServiceClient {
+	return controlpb.NewLeadershipScopeCordonServiceClient(c.operator)
 }
 
 // Transfer waits until a member campaigns for a scope, asks the leader to hand the scope over to it, and then

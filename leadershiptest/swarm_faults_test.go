@@ -121,7 +121,7 @@ func (w *world) operate(r *rand.Rand, _ feature) {
 			return err
 		})
 	case 2, 3:
-		w.cordon(r, tool, placement, scope)
+		w.cordon(r, tool, controlpb.NewLeadershipScopeCordonServiceClient(c), scope)
 	default:
 		if strings.HasPrefix(scope, shardPrefix) {
 			w.shards.transfers.Add(1)
@@ -134,11 +134,11 @@ func (w *world) operate(r *rand.Rand, _ feature) {
 }
 
 // cordon keeps a scope without a leader for a while.
-func (w *world) cordon(r *rand.Rand, tool *proc, placement controlpb.LeadershipPlacementServiceClient, scope string) {
+func (w *world) cordon(r *rand.Rand, tool *proc, cordons controlpb.LeadershipScopeCordonServiceClient, scope string) {
 	defer w.disturbs(trouble{of: tool}, "%s is cordoned", scope)()
 	var err error
 	w.command("cordon "+scope, func(ctx context.Context, id string) error {
-		_, err = placement.CordonScopes(ctx, &controlpb.CordonScopesRequest{RequestId: id, Scopes: []string{scope}})
+		_, err = cordons.CordonScopes(ctx, &controlpb.CordonScopesRequest{RequestId: id, Scopes: []string{scope}})
 		return err
 	})
 	lasts := upTo(r, w.ttl+8*time.Second)
@@ -150,7 +150,7 @@ func (w *world) cordon(r *rand.Rand, tool *proc, placement controlpb.LeadershipP
 	}
 	time.Sleep(lasts)
 	w.command("uncordon "+scope, func(ctx context.Context, id string) error {
-		_, err := placement.UncordonScopes(ctx, &controlpb.UncordonScopesRequest{RequestId: id, Scopes: []string{scope}})
+		_, err := cordons.UncordonScopes(ctx, &controlpb.UncordonScopesRequest{RequestId: id, Scopes: []string{scope}})
 		return err
 	})
 }

@@ -35,6 +35,7 @@ type unimplemented struct {
 	controlpb.UnimplementedLeadershipJobServiceServer
 	controlpb.UnimplementedLeadershipJobKeyServiceServer
 	controlpb.UnimplementedLeadershipPlacementServiceServer
+	controlpb.UnimplementedLeadershipScopeCordonServiceServer
 	controlpb.UnimplementedLeadershipViewServiceServer
 }
 

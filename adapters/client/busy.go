@@ -59,7 +59,7 @@ func (r *run) whyBusy(scope string, own core.SessionID) error {
 
 // isCordoned is false if the cluster does not answer, or is too old to cordon scopes.
 func (c *Client) isCordoned(ctx context.Context, scope string, linearizable bool) bool {
-	list, _ := c.placement().ListScopeCordons(ctx, &controlpb.ListScopeCordonsRequest{Scope: scope, Linearizable: linearizable})
+	list, _ := controlpb.NewLeadershipScopeCordonServiceClient(c).ListScopeCordons(ctx, &controlpb.ListScopeCordonsRequest{Scope: scope, Linearizable: linearizable})
 	return len(list.GetCordons()) > 0
 }
 

@@ -32,7 +32,7 @@ func (t *Table) followCordons(c *client.Client) {
 func (t *Table) readCordons(c *client.Client) bool {
 	ctx, cancel := context.WithTimeout(t.life, patience)
 	defer cancel()
-	answer, err := controlpb.NewLeadershipPlacementServiceClient(c).ListScopeCordons(ctx, &controlpb.ListScopeCordonsRequest{Scope: t.pattern, Linearizable: true})
+	answer, err := controlpb.NewLeadershipScopeCordonServiceClient(c).ListScopeCordons(ctx, &controlpb.ListScopeCordonsRequest{Scope: t.pattern, Linearizable: true})
 	if err != nil {
 		return status.Code(err) == codes.Unimplemented
 	}

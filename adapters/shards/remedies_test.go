@@ -144,7 +144,7 @@ func TestCallsToACordonedShardFailAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newService(t, 4)
 		worker, early := s.join("a:1"), s.open("early:1", 4)
-		scope, operator := worker.Scope(worker.Of("/k")), s.Placement()
+		scope, operator := worker.Scope(worker.Of("/k")), s.ScopeCordons()
 		s.order(early.Transport(key, s.Transport("early")), time.Second/10)
 		if _, err := operator.CordonScopes(t.Context(), &controlpb.CordonScopesRequest{Scopes: []string{scope}}); err != nil {
 			t.Fatal(err)

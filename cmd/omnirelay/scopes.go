@@ -159,7 +159,7 @@ func (a *asker) declared(ctx context.Context) ([]*controlpb.Scope, error) {
 }
 
 func (a *asker) cordonScopes(ctx context.Context) error {
-	asked, err := a.placement().CordonScopes(ctx, &controlpb.CordonScopesRequest{RequestId: a.requestID, Scopes: a.args, Why: a.why, Within: a.deadline})
+	asked, err := controlpb.NewLeadershipScopeCordonServiceClient(a).CordonScopes(ctx, &controlpb.CordonScopesRequest{RequestId: a.requestID, Scopes: a.args, Why: a.why, Within: a.deadline})
 	if err != nil || a.noWait {
 		return a.resultOr(needsScopeCordons(err), asked, "cordoning %s; %s shows the progress", some(a.args), a.hint("mesh", "scopes", "list"))
 	}
@@ -181,7 +181,7 @@ func (a *asker) cordonScopes(ctx context.Context) error {
 }
 
 func (a *asker) uncordonScopes(ctx context.Context) error {
-	answer, err := a.placement().UncordonScopes(ctx, &controlpb.UncordonScopesRequest{RequestId: a.requestID, Scopes: a.args, Why: a.why})
+	answer, err := controlpb.NewLeadershipScopeCordonServiceClient(a).UncordonScopes(ctx, &controlpb.UncordonScopesRequest{RequestId: a.requestID, Scopes: a.args, Why: a.why})
 	return a.resultOr(needsScopeCordons(err), answer, "%s: not cordoned any more", some(a.args))
 }
 

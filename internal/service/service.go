@@ -102,6 +102,7 @@ type Operations interface {
 	controlpb.LeadershipJobServiceServer
 	controlpb.LeadershipJobKeyServiceServer
 	controlpb.LeadershipPlacementServiceServer
+	controlpb.LeadershipScopeCordonServiceServer
 	controlpb.LeadershipViewServiceServer
 }
 
@@ -109,7 +110,7 @@ type Operations interface {
 var Schema = []*grpc.ServiceDesc{
 	&controlpb.LeadershipMemberService_ServiceDesc, &controlpb.LeadershipRegistryService_ServiceDesc, &controlpb.LeadershipMeshService_ServiceDesc,
 	&controlpb.LeadershipJobService_ServiceDesc, &controlpb.LeadershipJobKeyService_ServiceDesc,
-	&controlpb.LeadershipPlacementService_ServiceDesc, &controlpb.LeadershipViewService_ServiceDesc,
+	&controlpb.LeadershipPlacementService_ServiceDesc, &controlpb.LeadershipScopeCordonService_ServiceDesc, &controlpb.LeadershipViewService_ServiceDesc,
 }
 
 // Server answers the public API. It is safe for concurrent use. Its exported methods are public, because api.Server
@@ -122,6 +123,7 @@ type Server struct {
 	controlpb.UnimplementedLeadershipJobServiceServer
 	controlpb.UnimplementedLeadershipJobKeyServiceServer
 	controlpb.UnimplementedLeadershipPlacementServiceServer
+	controlpb.UnimplementedLeadershipScopeCordonServiceServer
 	controlpb.UnimplementedLeadershipViewServiceServer
 	controlpb.UnimplementedLeadershipWitnessServiceServer
 	o             Options

@@ -2276,7 +2276,8 @@ const file_leadership_placement_proto_rawDesc = "" +
 	"\aprocess\x18\x01 \x01(\tR\aprocess\x12\x1b\n" +
 	"\tmember_id\x18\x02 \x01(\tR\bmemberId\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x16\n" +
-	"\x06detail\x18\x04 \x01(\tR\x06detail2\x91\x0e\n" +
+	"\x06detail\x18\x04 \x01(\tR\x06detail2\xc0\n" +
+	"\n" +
 	"\x1aLeadershipPlacementService\x12~\n" +
 	"\x06Assign\x12(.omnirelay.mesh.control.v1.AssignRequest\x1a).omnirelay.mesh.control.v1.AssignResponse\"\x1f\x82\xd3\xe4\x93\x02\x19:\x01*\"\x14/control/assignments\x12\x96\x01\n" +
 	"\x0fListAssignments\x121.omnirelay.mesh.control.v1.ListAssignmentsRequest\x1a2.omnirelay.mesh.control.v1.ListAssignmentsResponse\"\x1c\x82\xd3\xe4\x93\x02\x16\x12\x14/control/assignments\x12\x8e\x01\n" +
@@ -2285,11 +2286,12 @@ const file_leadership_placement_proto_rawDesc = "" +
 	"\x0fUncordonProcess\x121.omnirelay.mesh.control.v1.UncordonProcessRequest\x1a2.omnirelay.mesh.control.v1.UncordonProcessResponse\"0\x82\xd3\xe4\x93\x02*:\x01*\"%/control/processes/{process}/uncordon\x12\x87\x01\n" +
 	"\tDrainZone\x12+.omnirelay.mesh.control.v1.DrainZoneRequest\x1a,.omnirelay.mesh.control.v1.DrainZoneResponse\"\x1f\x82\xd3\xe4\x93\x02\x19:\x01*\"\x14/control/zones/drain\x12\x8f\x01\n" +
 	"\vUndrainZone\x12-.omnirelay.mesh.control.v1.UndrainZoneRequest\x1a..omnirelay.mesh.control.v1.UndrainZoneResponse\"!\x82\xd3\xe4\x93\x02\x1b:\x01*\"\x16/control/zones/undrain\x12~\n" +
-	"\tListZones\x12+.omnirelay.mesh.control.v1.ListZonesRequest\x1a,.omnirelay.mesh.control.v1.ListZonesResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/control/zones\x12\x92\x01\n" +
+	"\tListZones\x12+.omnirelay.mesh.control.v1.ListZonesRequest\x1a,.omnirelay.mesh.control.v1.ListZonesResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/control/zones\x12\x89\x01\n" +
+	"\fExplainScope\x12..omnirelay.mesh.control.v1.ExplainScopeRequest\x1a/.omnirelay.mesh.control.v1.ExplainScopeResponse\"\x18\x82\xd3\xe4\x93\x02\x12\x12\x10/control/explain2\xef\x03\n" +
+	"\x1cLeadershipScopeCordonService\x12\x92\x01\n" +
 	"\fCordonScopes\x12..omnirelay.mesh.control.v1.CordonScopesRequest\x1a/.omnirelay.mesh.control.v1.CordonScopesResponse\"!\x82\xd3\xe4\x93\x02\x1b:\x01*\"\x16/control/scopes/cordon\x12\x9a\x01\n" +
 	"\x0eUncordonScopes\x120.omnirelay.mesh.control.v1.UncordonScopesRequest\x1a1.omnirelay.mesh.control.v1.UncordonScopesResponse\"#\x82\xd3\xe4\x93\x02\x1d:\x01*\"\x18/control/scopes/uncordon\x12\x9c\x01\n" +
-	"\x10ListScopeCordons\x122.omnirelay.mesh.control.v1.ListScopeCordonsRequest\x1a3.omnirelay.mesh.control.v1.ListScopeCordonsResponse\"\x1f\x82\xd3\xe4\x93\x02\x19\x12\x17/control/scopes/cordons\x12\x89\x01\n" +
-	"\fExplainScope\x12..omnirelay.mesh.control.v1.ExplainScopeRequest\x1a/.omnirelay.mesh.control.v1.ExplainScopeResponse\"\x18\x82\xd3\xe4\x93\x02\x12\x12\x10/control/explainB0Z.github.com/omnirelay/leadership/wire/controlpbb\x06proto3"
+	"\x10ListScopeCordons\x122.omnirelay.mesh.control.v1.ListScopeCordonsRequest\x1a3.omnirelay.mesh.control.v1.ListScopeCordonsResponse\"\x1f\x82\xd3\xe4\x93\x02\x19\x12\x17/control/scopes/cordonsB0Z.github.com/omnirelay/leadership/wire/controlpbb\x06proto3"
 
 var (
 	file_leadership_placement_proto_rawDescOnce sync.Once
@@ -2365,10 +2367,10 @@ var file_leadership_placement_proto_depIdxs = []int32{
 	12, // 20: omnirelay.mesh.control.v1.LeadershipPlacementService.DrainZone:input_type -> omnirelay.mesh.control.v1.DrainZoneRequest
 	14, // 21: omnirelay.mesh.control.v1.LeadershipPlacementService.UndrainZone:input_type -> omnirelay.mesh.control.v1.UndrainZoneRequest
 	16, // 22: omnirelay.mesh.control.v1.LeadershipPlacementService.ListZones:input_type -> omnirelay.mesh.control.v1.ListZonesRequest
-	19, // 23: omnirelay.mesh.control.v1.LeadershipPlacementService.CordonScopes:input_type -> omnirelay.mesh.control.v1.CordonScopesRequest
-	21, // 24: omnirelay.mesh.control.v1.LeadershipPlacementService.UncordonScopes:input_type -> omnirelay.mesh.control.v1.UncordonScopesRequest
-	23, // 25: omnirelay.mesh.control.v1.LeadershipPlacementService.ListScopeCordons:input_type -> omnirelay.mesh.control.v1.ListScopeCordonsRequest
-	25, // 26: omnirelay.mesh.control.v1.LeadershipPlacementService.ExplainScope:input_type -> omnirelay.mesh.control.v1.ExplainScopeRequest
+	25, // 23: omnirelay.mesh.control.v1.LeadershipPlacementService.ExplainScope:input_type -> omnirelay.mesh.control.v1.ExplainScopeRequest
+	19, // 24: omnirelay.mesh.control.v1.LeadershipScopeCordonService.CordonScopes:input_type -> omnirelay.mesh.control.v1.CordonScopesRequest
+	21, // 25: omnirelay.mesh.control.v1.LeadershipScopeCordonService.UncordonScopes:input_type -> omnirelay.mesh.control.v1.UncordonScopesRequest
+	23, // 26: omnirelay.mesh.control.v1.LeadershipScopeCordonService.ListScopeCordons:input_type -> omnirelay.mesh.control.v1.ListScopeCordonsRequest
 	2,  // 27: omnirelay.mesh.control.v1.LeadershipPlacementService.Assign:output_type -> omnirelay.mesh.control.v1.AssignResponse
 	4,  // 28: omnirelay.mesh.control.v1.LeadershipPlacementService.ListAssignments:output_type -> omnirelay.mesh.control.v1.ListAssignmentsResponse
 	6,  // 29: omnirelay.mesh.control.v1.LeadershipPlacementService.ListProcesses:output_type -> omnirelay.mesh.control.v1.ListProcessesResponse
@@ -2377,10 +2379,10 @@ var file_leadership_placement_proto_depIdxs = []int32{
 	13, // 32: omnirelay.mesh.control.v1.LeadershipPlacementService.DrainZone:output_type -> omnirelay.mesh.control.v1.DrainZoneResponse
 	15, // 33: omnirelay.mesh.control.v1.LeadershipPlacementService.UndrainZone:output_type -> omnirelay.mesh.control.v1.UndrainZoneResponse
 	17, // 34: omnirelay.mesh.control.v1.LeadershipPlacementService.ListZones:output_type -> omnirelay.mesh.control.v1.ListZonesResponse
-	20, // 35: omnirelay.mesh.control.v1.LeadershipPlacementService.CordonScopes:output_type -> omnirelay.mesh.control.v1.CordonScopesResponse
-	22, // 36: omnirelay.mesh.control.v1.LeadershipPlacementService.UncordonScopes:output_type -> omnirelay.mesh.control.v1.UncordonScopesResponse
-	24, // 37: omnirelay.mesh.control.v1.LeadershipPlacementService.ListScopeCordons:output_type -> omnirelay.mesh.control.v1.ListScopeCordonsResponse
-	26, // 38: omnirelay.mesh.control.v1.LeadershipPlacementService.ExplainScope:output_type -> omnirelay.mesh.control.v1.ExplainScopeResponse
+	26, // 35: omnirelay.mesh.control.v1.LeadershipPlacementService.ExplainScope:output_type -> omnirelay.mesh.control.v1.ExplainScopeResponse
+	20, // 36: omnirelay.mesh.control.v1.LeadershipScopeCordonService.CordonScopes:output_type -> omnirelay.mesh.control.v1.CordonScopesResponse
+	22, // 37: omnirelay.mesh.control.v1.LeadershipScopeCordonService.UncordonScopes:output_type -> omnirelay.mesh.control.v1.UncordonScopesResponse
+	24, // 38: omnirelay.mesh.control.v1.LeadershipScopeCordonService.ListScopeCordons:output_type -> omnirelay.mesh.control.v1.ListScopeCordonsResponse
 	27, // [27:39] is the sub-list for method output_type
 	15, // [15:27] is the sub-list for method input_type
 	15, // [15:15] is the sub-list for extension type_name
@@ -2405,7 +2407,7 @@ func file_leadership_placement_proto_init() {
 			NumEnums:      0,
 			NumMessages:   29,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_leadership_placement_proto_goTypes,
 		DependencyIndexes: file_leadership_placement_proto_depIdxs,

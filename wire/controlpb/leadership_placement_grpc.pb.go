@@ -21,18 +21,15 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	LeadershipPlacementService_Assign_FullMethodName           = "/omnirelay.mesh.control.v1.LeadershipPlacementService/Assign"
-	LeadershipPlacementService_ListAssignments_FullMethodName  = "/omnirelay.mesh.control.v1.LeadershipPlacementService/ListAssignments"
-	LeadershipPlacementService_ListProcesses_FullMethodName    = "/omnirelay.mesh.control.v1.LeadershipPlacementService/ListProcesses"
-	LeadershipPlacementService_CordonProcess_FullMethodName    = "/omnirelay.mesh.control.v1.LeadershipPlacementService/CordonProcess"
-	LeadershipPlacementService_UncordonProcess_FullMethodName  = "/omnirelay.mesh.control.v1.LeadershipPlacementService/UncordonProcess"
-	LeadershipPlacementService_DrainZone_FullMethodName        = "/omnirelay.mesh.control.v1.LeadershipPlacementService/DrainZone"
-	LeadershipPlacementService_UndrainZone_FullMethodName      = "/omnirelay.mesh.control.v1.LeadershipPlacementService/UndrainZone"
-	LeadershipPlacementService_ListZones_FullMethodName        = "/omnirelay.mesh.control.v1.LeadershipPlacementService/ListZones"
-	LeadershipPlacementService_CordonScopes_FullMethodName     = "/omnirelay.mesh.control.v1.LeadershipPlacementService/CordonScopes"
-	LeadershipPlacementService_UncordonScopes_FullMethodName   = "/omnirelay.mesh.control.v1.LeadershipPlacementService/UncordonScopes"
-	LeadershipPlacementService_ListScopeCordons_FullMethodName = "/omnirelay.mesh.control.v1.LeadershipPlacementService/ListScopeCordons"
-	LeadershipPlacementService_ExplainScope_FullMethodName     = "/omnirelay.mesh.control.v1.LeadershipPlacementService/ExplainScope"
+	LeadershipPlacementService_Assign_FullMethodName          = "/omnirelay.mesh.control.v1.LeadershipPlacementService/Assign"
+	LeadershipPlacementService_ListAssignments_FullMethodName = "/omnirelay.mesh.control.v1.LeadershipPlacementService/ListAssignments"
+	LeadershipPlacementService_ListProcesses_FullMethodName   = "/omnirelay.mesh.control.v1.LeadershipPlacementService/ListProcesses"
+	LeadershipPlacementService_CordonProcess_FullMethodName   = "/omnirelay.mesh.control.v1.LeadershipPlacementService/CordonProcess"
+	LeadershipPlacementService_UncordonProcess_FullMethodName = "/omnirelay.mesh.control.v1.LeadershipPlacementService/UncordonProcess"
+	LeadershipPlacementService_DrainZone_FullMethodName       = "/omnirelay.mesh.control.v1.LeadershipPlacementService/DrainZone"
+	LeadershipPlacementService_UndrainZone_FullMethodName     = "/omnirelay.mesh.control.v1.LeadershipPlacementService/UndrainZone"
+	LeadershipPlacementService_ListZones_FullMethodName       = "/omnirelay.mesh.control.v1.LeadershipPlacementService/ListZones"
+	LeadershipPlacementService_ExplainScope_FullMethodName    = "/omnirelay.mesh.control.v1.LeadershipPlacementService/ExplainScope"
 )
 
 // LeadershipPlacementServiceClient is the client API for LeadershipPlacementService service.
@@ -64,14 +61,6 @@ type LeadershipPlacementServiceClient interface {
 	UndrainZone(ctx context.Context, in *UndrainZoneRequest, opts ...grpc.CallOption) (*UndrainZoneResponse, error)
 	// ListZones lists the zones that have a live process or are drained. It is not paged.
 	ListZones(ctx context.Context, in *ListZonesRequest, opts ...grpc.CallOption) (*ListZonesResponse, error)
-	// CordonScopes keeps scopes without a leader. It asks their leaders to release them, and does not wait for that. Each
-	// scope must be declared or have a job history. A cordon lasts until it is lifted, even if its scope is retired. The
-	// call needs protocol 6.
-	CordonScopes(ctx context.Context, in *CordonScopesRequest, opts ...grpc.CallOption) (*CordonScopesResponse, error)
-	// UncordonScopes allows elections for cordoned scopes again.
-	UncordonScopes(ctx context.Context, in *UncordonScopesRequest, opts ...grpc.CallOption) (*UncordonScopesResponse, error)
-	// ListScopeCordons lists the cordons of scopes. It is not paged.
-	ListScopeCordons(ctx context.Context, in *ListScopeCordonsRequest, opts ...grpc.CallOption) (*ListScopeCordonsResponse, error)
 	// ExplainScope says who leads a scope, or led it at an earlier time, and why.
 	ExplainScope(ctx context.Context, in *ExplainScopeRequest, opts ...grpc.CallOption) (*ExplainScopeResponse, error)
 }
@@ -164,36 +153,6 @@ func (c *leadershipPlacementServiceClient) ListZones(ctx context.Context, in *Li
 	return out, nil
 }
 
-func (c *leadershipPlacementServiceClient) CordonScopes(ctx context.Context, in *CordonScopesRequest, opts ...grpc.CallOption) (*CordonScopesResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(CordonScopesResponse)
-	err := c.cc.Invoke(ctx, LeadershipPlacementService_CordonScopes_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *leadershipPlacementServiceClient) UncordonScopes(ctx context.Context, in *UncordonScopesRequest, opts ...grpc.CallOption) (*UncordonScopesResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(UncordonScopesResponse)
-	err := c.cc.Invoke(ctx, LeadershipPlacementService_UncordonScopes_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *leadershipPlacementServiceClient) ListScopeCordons(ctx context.Context, in *ListScopeCordonsRequest, opts ...grpc.CallOption) (*ListScopeCordonsResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ListScopeCordonsResponse)
-	err := c.cc.Invoke(ctx, LeadershipPlacementService_ListScopeCordons_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
 func (c *leadershipPlacementServiceClient) ExplainScope(ctx context.Context, in *ExplainScopeRequest, opts ...grpc.CallOption) (*ExplainScopeResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ExplainScopeResponse)
@@ -233,14 +192,6 @@ type LeadershipPlacementServiceServer interface {
 	UndrainZone(context.Context, *UndrainZoneRequest) (*UndrainZoneResponse, error)
 	// ListZones lists the zones that have a live process or are drained. It is not paged.
 	ListZones(context.Context, *ListZonesRequest) (*ListZonesResponse, error)
-	// CordonScopes keeps scopes without a leader. It asks their leaders to release them, and does not wait for that. Each
-	// scope must be declared or have a job history. A cordon lasts until it is lifted, even if its scope is retired. The
-	// call needs protocol 6.
-	CordonScopes(context.Context, *CordonScopesRequest) (*CordonScopesResponse, error)
-	// UncordonScopes allows elections for cordoned scopes again.
-	UncordonScopes(context.Context, *UncordonScopesRequest) (*UncordonScopesResponse, error)
-	// ListScopeCordons lists the cordons of scopes. It is not paged.
-	ListScopeCordons(context.Context, *ListScopeCordonsRequest) (*ListScopeCordonsResponse, error)
 	// ExplainScope says who leads a scope, or led it at an earlier time, and why.
 	ExplainScope(context.Context, *ExplainScopeRequest) (*ExplainScopeResponse, error)
 	mustEmbedUnimplementedLeadershipPlacementServiceServer()
@@ -276,15 +227,6 @@ func (UnimplementedLeadershipPlacementServiceServer) UndrainZone(context.Context
 }
 func (UnimplementedLeadershipPlacementServiceServer) ListZones(context.Context, *ListZonesRequest) (*ListZonesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListZones not implemented")
-}
-func (UnimplementedLeadershipPlacementServiceServer) CordonScopes(context.Context, *CordonScopesRequest) (*CordonScopesResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method CordonScopes not implemented")
-}
-func (UnimplementedLeadershipPlacementServiceServer) UncordonScopes(context.Context, *UncordonScopesRequest) (*UncordonScopesResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method UncordonScopes not implemented")
-}
-func (UnimplementedLeadershipPlacementServiceServer) ListScopeCordons(context.Context, *ListScopeCordonsRequest) (*ListScopeCordonsResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ListScopeCordons not implemented")
 }
 func (UnimplementedLeadershipPlacementServiceServer) ExplainScope(context.Context, *ExplainScopeRequest) (*ExplainScopeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ExplainScope not implemented")
@@ -455,60 +397,6 @@ func _LeadershipPlacementService_ListZones_Handler(srv interface{}, ctx context.
 	return interceptor(ctx, in, info, handler)
 }
 
-func _LeadershipPlacementService_CordonScopes_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(CordonScopesRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(LeadershipPlacementServiceServer).CordonScopes(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: LeadershipPlacementService_CordonScopes_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(LeadershipPlacementServiceServer).CordonScopes(ctx, req.(*CordonScopesRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _LeadershipPlacementService_UncordonScopes_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(UncordonScopesRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(LeadershipPlacementServiceServer).UncordonScopes(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: LeadershipPlacementService_UncordonScopes_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(LeadershipPlacementServiceServer).UncordonScopes(ctx, req.(*UncordonScopesRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _LeadershipPlacementService_ListScopeCordons_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ListScopeCordonsRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(LeadershipPlacementServiceServer).ListScopeCordons(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: LeadershipPlacementService_ListScopeCordons_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(LeadershipPlacementServiceServer).ListScopeCordons(ctx, req.(*ListScopeCordonsRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
 func _LeadershipPlacementService_ExplainScope_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ExplainScopeRequest)
 	if err := dec(in); err != nil {
@@ -567,20 +455,201 @@ var LeadershipPlacementService_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _LeadershipPlacementService_ListZones_Handler,
 		},
 		{
+			MethodName: "ExplainScope",
+			Handler:    _LeadershipPlacementService_ExplainScope_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "leadership_placement.proto",
+}
+
+const (
+	LeadershipScopeCordonService_CordonScopes_FullMethodName     = "/omnirelay.mesh.control.v1.LeadershipScopeCordonService/CordonScopes"
+	LeadershipScopeCordonService_UncordonScopes_FullMethodName   = "/omnirelay.mesh.control.v1.LeadershipScopeCordonService/UncordonScopes"
+	LeadershipScopeCordonService_ListScopeCordons_FullMethodName = "/omnirelay.mesh.control.v1.LeadershipScopeCordonService/ListScopeCordons"
+)
+
+// LeadershipScopeCordonServiceClient is the client API for LeadershipScopeCordonService service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// LeadershipScopeCordonService keeps single scopes without a leader. Listing requires the role mesh.read. Changes require
+// mesh.operate, and need protocol 6.
+type LeadershipScopeCordonServiceClient interface {
+	// CordonScopes keeps scopes without a leader. It asks their leaders to release them, and does not wait for that. Each
+	// scope must be declared or have a job history. A cordon lasts until it is lifted, even if its scope is retired.
+	CordonScopes(ctx context.Context, in *CordonScopesRequest, opts ...grpc.CallOption) (*CordonScopesResponse, error)
+	// UncordonScopes allows elections for cordoned scopes again.
+	UncordonScopes(ctx context.Context, in *UncordonScopesRequest, opts ...grpc.CallOption) (*UncordonScopesResponse, error)
+	// ListScopeCordons lists the cordons of scopes. It is not paged.
+	ListScopeCordons(ctx context.Context, in *ListScopeCordonsRequest, opts ...grpc.CallOption) (*ListScopeCordonsResponse, error)
+}
+
+type leadershipScopeCordonServiceClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewLeadershipScopeCordonServiceClient(cc grpc.ClientConnInterface) LeadershipScopeCordonServiceClient {
+	return &leadershipScopeCordonServiceClient{cc}
+}
+
+func (c *leadershipScopeCordonServiceClient) CordonScopes(ctx context.Context, in *CordonScopesRequest, opts ...grpc.CallOption) (*CordonScopesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CordonScopesResponse)
+	err := c.cc.Invoke(ctx, LeadershipScopeCordonService_CordonScopes_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *leadershipScopeCordonServiceClient) UncordonScopes(ctx context.Context, in *UncordonScopesRequest, opts ...grpc.CallOption) (*UncordonScopesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(UncordonScopesResponse)
+	err := c.cc.Invoke(ctx, LeadershipScopeCordonService_UncordonScopes_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *leadershipScopeCordonServiceClient) ListScopeCordons(ctx context.Context, in *ListScopeCordonsRequest, opts ...grpc.CallOption) (*ListScopeCordonsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListScopeCordonsResponse)
+	err := c.cc.Invoke(ctx, LeadershipScopeCordonService_ListScopeCordons_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// LeadershipScopeCordonServiceServer is the server API for LeadershipScopeCordonService service.
+// All implementations must embed UnimplementedLeadershipScopeCordonServiceServer
+// for forward compatibility.
+//
+// LeadershipScopeCordonService keeps single scopes without a leader. Listing requires the role mesh.read. Changes require
+// mesh.operate, and need protocol 6.
+type LeadershipScopeCordonServiceServer interface {
+	// CordonScopes keeps scopes without a leader. It asks their leaders to release them, and does not wait for that. Each
+	// scope must be declared or have a job history. A cordon lasts until it is lifted, even if its scope is retired.
+	CordonScopes(context.Context, *CordonScopesRequest) (*CordonScopesResponse, error)
+	// UncordonScopes allows elections for cordoned scopes again.
+	UncordonScopes(context.Context, *UncordonScopesRequest) (*UncordonScopesResponse, error)
+	// ListScopeCordons lists the cordons of scopes. It is not paged.
+	ListScopeCordons(context.Context, *ListScopeCordonsRequest) (*ListScopeCordonsResponse, error)
+	mustEmbedUnimplementedLeadershipScopeCordonServiceServer()
+}
+
+// UnimplementedLeadershipScopeCordonServiceServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedLeadershipScopeCordonServiceServer struct{}
+
+func (UnimplementedLeadershipScopeCordonServiceServer) CordonScopes(context.Context, *CordonScopesRequest) (*CordonScopesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CordonScopes not implemented")
+}
+func (UnimplementedLeadershipScopeCordonServiceServer) UncordonScopes(context.Context, *UncordonScopesRequest) (*UncordonScopesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method UncordonScopes not implemented")
+}
+func (UnimplementedLeadershipScopeCordonServiceServer) ListScopeCordons(context.Context, *ListScopeCordonsRequest) (*ListScopeCordonsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListScopeCordons not implemented")
+}
+func (UnimplementedLeadershipScopeCordonServiceServer) mustEmbedUnimplementedLeadershipScopeCordonServiceServer() {
+}
+func (UnimplementedLeadershipScopeCordonServiceServer) testEmbeddedByValue() {}
+
+// UnsafeLeadershipScopeCordonServiceServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to LeadershipScopeCordonServiceServer will
+// result in compilation errors.
+type UnsafeLeadershipScopeCordonServiceServer interface {
+	mustEmbedUnimplementedLeadershipScopeCordonServiceServer()
+}
+
+func RegisterLeadershipScopeCordonServiceServer(s grpc.ServiceRegistrar, srv LeadershipScopeCordonServiceServer) {
+	// If the following call panics, it indicates UnimplementedLeadershipScopeCordonServiceServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&LeadershipScopeCordonService_ServiceDesc, srv)
+}
+
+func _LeadershipScopeCordonService_CordonScopes_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CordonScopesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LeadershipScopeCordonServiceServer).CordonScopes(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: LeadershipScopeCordonService_CordonScopes_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LeadershipScopeCordonServiceServer).CordonScopes(ctx, req.(*CordonScopesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _LeadershipScopeCordonService_UncordonScopes_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(UncordonScopesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LeadershipScopeCordonServiceServer).UncordonScopes(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: LeadershipScopeCordonService_UncordonScopes_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LeadershipScopeCordonServiceServer).UncordonScopes(ctx, req.(*UncordonScopesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _LeadershipScopeCordonService_ListScopeCordons_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListScopeCordonsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LeadershipScopeCordonServiceServer).ListScopeCordons(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: LeadershipScopeCordonService_ListScopeCordons_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LeadershipScopeCordonServiceServer).ListScopeCordons(ctx, req.(*ListScopeCordonsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// LeadershipScopeCordonService_ServiceDesc is the grpc.ServiceDesc for LeadershipScopeCordonService service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var LeadershipScopeCordonService_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "omnirelay.mesh.control.v1.LeadershipScopeCordonService",
+	HandlerType: (*LeadershipScopeCordonServiceServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
 			MethodName: "CordonScopes",
-			Handler:    _LeadershipPlacementService_CordonScopes_Handler,
+			Handler:    _LeadershipScopeCordonService_CordonScopes_Handler,
 		},
 		{
 			MethodName: "UncordonScopes",
-			Handler:    _LeadershipPlacementService_UncordonScopes_Handler,
+			Handler:    _LeadershipScopeCordonService_UncordonScopes_Handler,
 		},
 		{
 			MethodName: "ListScopeCordons",
-			Handler:    _LeadershipPlacementService_ListScopeCordons_Handler,
-		},
-		{
-			MethodName: "ExplainScope",
-			Handler:    _LeadershipPlacementService_ExplainScope_Handler,
+			Handler:    _LeadershipScopeCordonService_ListScopeCordons_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},
