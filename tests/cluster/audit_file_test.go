@@ -61,11 +61,27 @@ func TestTheAuditFileIsRefilled(t *testing.T) {
 		n.AwaitLogged(0, "refilled the audit trail")
 	}
 
+	opened, err := os.OpenFile(path, os.O_WRONLY, 0) // stays the damaged file after the node has replaced it
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer opened.Close()
 	zeroPages(t, path)
 	backup := harness.Leaderd("backup", "--config", n.Config, filepath.Join(t.TempDir(), "backup"))
 	if out, err := backup.CombinedOutput(); err != nil {
 		t.Errorf("the backup of the running node failed: %v\n%s", err, out)
 	}
+	// A commit that was in progress writes one of the first two pages again, and the other zeroed pages may be unused.
+	harness.Await(t, 30*time.Second, "the node to notice the damage", func() error {
+		if metricOf(t, n, auditMetric+"damage_total") > 0 {
+			return nil
+		}
+		if _, err := opened.WriteAt(make([]byte, 2*4096), 0); err != nil {
+			t.Fatal(err)
+		}
+		declareAndRetire(t, first, ids[:1])
+		return fmt.Errorf("%s still counts as whole", path)
+	})
 	awaitWhole("damage to the open file", 1)
 	if _, err := os.Stat(path + ".damaged"); err != nil {
 		t.Error(err)
