@@ -62,7 +62,7 @@ func (i issuer) token(t *testing.T, subject string, ends time.Time, roles ...str
 
 func TestBearerTokens(t *testing.T) {
 	i := newIssuer(t)
-	st := newSiteFor(t, http3, func(o *Options) {
+	st := newLoopbackSite(t, func(o *Options) {
 		o.Gate = newGate(t, access.Options{Bearer: access.Bearer{JWKS: i.file}}, plenty)
 	})
 	for protocol, c := range map[string]*http.Client{http1: st.client(http1), http2: st.client(http2), http3: st.client(http3)} {
@@ -113,7 +113,7 @@ func TestATokenWithoutRolesGetsNowhere(t *testing.T) {
 // to whoever comes.
 func TestWhoIsAStranger(t *testing.T) {
 	i := newIssuer(t)
-	st := newSiteFor(t, http3, func(o *Options) {
+	st := newLoopbackSite(t, func(o *Options) {
 		o.Gate = newGate(t, access.Options{Bearer: access.Bearer{JWKS: i.file}}, plenty)
 	})
 	good := map[string]string{"Authorization": i.token(t, "alice", time.Now().Add(time.Minute), "mesh.read")}

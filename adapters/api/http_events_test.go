@@ -235,7 +235,7 @@ func TestAStreamWaitsForItsScope(t *testing.T) {
 // A client that is cut again and again, at any place, and always comes back with
 // the last id it saw, sees what one that never was cut sees.
 func TestReconnectingMissesNothingAndSeesNothingTwice(t *testing.T) {
-	st := newSiteFor(t, http3)
+	st := newLoopbackSite(t)
 	st.node.Declare("a", "b", "c")
 	steady := st.connect(http2, "", "")
 	steady.want(t, "OBSERVED snapshot-end")

@@ -17,6 +17,7 @@ import (
 
 	"github.com/quic-go/quic-go"
 	quic3 "github.com/quic-go/quic-go/http3"
+	"github.com/quic-go/quic-go/testutils/simnet"
 
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/api/apitest"
@@ -39,6 +40,8 @@ type site struct {
 	server  *Server
 	front   *transport.WebFront
 	dialTCP func(ctx context.Context, network, address string) (net.Conn, error) // reaches url
+
+	dialQUIC func(context.Context, string, *tls.Config, *quic.Config) (*quic.Conn, error) // nil uses a real socket
 }
 
 // newSite serves a node on a network in memory, without HTTP/3. change may adjust the options before.
@@ -47,8 +50,32 @@ func newSite(t *testing.T, change ...func(*Options)) *site {
 	return newSiteFor(t, http2, change...)
 }
 
-// newSiteFor is like newSite, but serves HTTP on a loopback port if the protocol is HTTP/3. That needs real time.
+// newSiteFor is like newSite, but also serves HTTP/3 if that is the protocol.
 func newSiteFor(t *testing.T, protocol string, change ...func(*Options)) *site {
+	t.Helper()
+	st := newSiteWithoutHTTP(t, change...)
+	st.dialTCP = st.network.Transport("caller").DialContext
+	handler := st.listen(&transport.Dual{TCP: st.network.Listen("node-1:7411")})
+	if protocol == http3 {
+		st.serveQUIC(handler)
+	}
+	return st
+}
+
+// newLoopbackSite lets the front serve every protocol on a real port. Its tests run in real time, so they must not set
+// short deadlines.
+func newLoopbackSite(t *testing.T, change ...func(*Options)) *site {
+	t.Helper()
+	st := newSiteWithoutHTTP(t, change...)
+	port, err := transport.ListenDual("127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	st.listen(port)
+	return st
+}
+
+func newSiteWithoutHTTP(t *testing.T, change ...func(*Options)) *site {
 	t.Helper()
 	st := &site{pki: newPKI(t), node: apitest.New(t), service: &fakeService{}}
 	logger := slog.New(slog.DiscardHandler)
@@ -60,7 +87,6 @@ func newSiteFor(t *testing.T, protocol string, change ...func(*Options)) *site {
 		f(&o)
 	}
 	st.server = New(o)
-	st.listen(st.port(protocol))
 	st.address = st.serveGRPC(st.server, "node-1")
 	var watching sync.WaitGroup
 	watching.Go(func() { st.server.WatchHealth(t.Context()) })
@@ -89,27 +115,39 @@ func newGate(t *testing.T, o access.Options, l access.Limits) access.Gate {
 	return access.Gate{Authenticator: authenticator, Limiter: limiter}
 }
 
-func (st *site) port(protocol string) *transport.Dual {
-	st.t.Helper()
-	if protocol != http3 {
-		st.dialTCP = st.network.Transport("caller").DialContext
-		return &transport.Dual{TCP: st.network.Listen("node-1:7411")}
+// serveQUIC serves HTTP/3 on a network in memory. The front cannot do that, because it needs a real UDP socket.
+func (st *site) serveQUIC(handler http.Handler) {
+	network := &simnet.Simnet{Router: &simnet.PerfectRouter{}}
+	endpoint := func(port int) *quic.Transport {
+		return &quic.Transport{Conn: network.NewEndpoint(&net.UDPAddr{IP: net.IPv6loopback, Port: port}, simnet.NodeBiDiLinkSettings{Latency: time.Millisecond})}
 	}
-	port, err := transport.ListenDual("127.0.0.1:0")
+	node, caller := endpoint(7411), endpoint(1)
+	listener, err := node.ListenEarly(st.serverTLS("node-1", quic3.NextProtoH3), nil)
 	if err != nil {
 		st.t.Fatal(err)
 	}
-	st.dialTCP = (&net.Dialer{}).DialContext
-	return port
+	server := &quic3.Server{Handler: handler}
+	go func() { _ = server.ServeListener(listener) }()
+	st.dialQUIC = func(ctx context.Context, _ string, config *tls.Config, options *quic.Config) (*quic.Conn, error) {
+		return caller.Dial(ctx, listener.Addr(), config, options)
+	}
+	st.t.Cleanup(func() {
+		for _, part := range []io.Closer{server, node, caller, node.Conn, caller.Conn, network} {
+			_ = part.Close()
+		}
+	})
 }
 
 // patient keeps connections in real time alive while the machine is busy or paused.
 var patient = transport.Limits{HandshakeTimeout: time.Minute, IdleTimeout: time.Minute, WriteTimeout: time.Minute}
 
-func (st *site) listen(port *transport.Dual) {
+// listen starts the front, and returns the handler that it serves.
+func (st *site) listen(port *transport.Dual) http.Handler {
 	st.t.Helper()
-	front := transport.NewWebFront(st.server.HTTPServer(), transport.FrontOptions{TLS: st.serverTLS("node-1", "h2", "http/1.1"), Limits: patient})
+	server := st.server.HTTPServer()
+	front := transport.NewWebFront(server, transport.FrontOptions{TLS: st.serverTLS("node-1", "h2", "http/1.1"), Limits: patient})
 	st.front = front
+	handler := server.Handler
 	done := make(chan error, 1)
 	go func() { done <- front.Serve(port) }()
 	st.url = "https://" + port.Addr()
@@ -122,6 +160,7 @@ func (st *site) listen(port *transport.Dual) {
 			st.t.Error(err)
 		}
 	})
+	return handler
 }
 
 // The protocols that are served.
@@ -133,13 +172,12 @@ const (
 
 var protocols = []string{http1, http2, http3}
 
-// overEach runs f once for every protocol. Only HTTP/3 runs in real time, because QUIC is served on a real socket.
+// overEach runs f once for every protocol, in virtual time.
 func overEach(t *testing.T, f func(t *testing.T, protocol string)) {
 	t.Parallel()
-	for _, protocol := range []string{http1, http2} {
+	for _, protocol := range protocols {
 		virtual.Run(t, protocol, func(t *testing.T) { f(t, protocol) })
 	}
-	t.Run(http3, func(t *testing.T) { f(t, http3) })
 }
 
 // client calls by one protocol, with the certificates given.
@@ -147,7 +185,7 @@ func (st *site) client(proto string, certs ...tls.Certificate) *http.Client {
 	config := &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: st.roots(), Certificates: certs}
 	// Small windows are soon full when a reader stops.
 	if proto == http3 {
-		tr := &quic3.Transport{TLSClientConfig: config, QUICConfig: &quic.Config{HandshakeIdleTimeout: time.Minute, MaxIdleTimeout: time.Minute,
+		tr := &quic3.Transport{TLSClientConfig: config, Dial: st.dialQUIC, QUICConfig: &quic.Config{HandshakeIdleTimeout: time.Minute, MaxIdleTimeout: time.Minute,
 			InitialStreamReceiveWindow: 64 << 10, MaxStreamReceiveWindow: 64 << 10, InitialConnectionReceiveWindow: 128 << 10, MaxConnectionReceiveWindow: 128 << 10}}
 		st.t.Cleanup(func() { _ = tr.Close() })
 		return &http.Client{Transport: tr}
