@@ -34,14 +34,24 @@ func decodeEntry(payload []byte, maxVersion uint32) (*logpb.Entry, error) {
 }
 
 // hasUnknown reports whether a message, or any message within it, has a field or an enum value
-// that this build's schema does not define.
+// that this build's schema does not define. It reads only the fields that can hold one, because reading by reflection is slow.
 func hasUnknown(m protoreflect.Message) bool {
-	found := len(m.GetUnknown()) > 0
-	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
-		found = found || unknownWithin(f, v)
-		return !found
-	})
+	found, fields := len(m.GetUnknown()) > 0, m.Descriptor().Fields()
+	for i := 0; i < fields.Len() && !found; i++ {
+		f := fields.Get(i)
+		if oneof := f.ContainingOneof(); oneof != nil { // its fields are consecutive
+			f, i = m.WhichOneof(oneof), i+oneof.Fields().Len()-1
+		}
+		found = f != nil && mayHoldUnknown(f) && m.Has(f) && unknownWithin(f, m.Get(f))
+	}
 	return found
+}
+
+func mayHoldUnknown(f protoreflect.FieldDescriptor) bool {
+	if f.IsMap() {
+		return f.MapValue().Message() != nil
+	}
+	return f.Message() != nil || f.Enum() != nil
 }
 
 func unknownWithin(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
@@ -51,7 +61,7 @@ func unknownWithin(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 	case f.IsMap():
 		found := false
 		v.Map().Range(func(_ protoreflect.MapKey, v protoreflect.Value) bool {
-			found = found || f.MapValue().Message() != nil && hasUnknown(v.Message())
+			found = found || hasUnknown(v.Message())
 			return !found
 		})
 		return found

@@ -25,8 +25,17 @@ func cloneScope(s *logpb.Scope) *logpb.Scope {
 
 func (g *Registry) editSession(s *session) {
 	if s.made != g.state.Revision {
-		s.Session, s.made = shallowClone(s.Session), g.state.Revision
+		s.Session, s.made = cloneSession(s.Session), g.state.Revision
 		g.state.Sessions[findSession(g.state.Sessions, s.Id)] = s.Session
+	}
+}
+
+// cloneSession is like cloneScope. It shares the labels, which never change.
+func cloneSession(s *logpb.Session) *logpb.Session {
+	return &logpb.Session{
+		Id: s.Id, MemberId: s.MemberId, Labels: s.Labels, Weight: s.Weight, TtlNs: s.TtlNs, OpenedAt: s.OpenedAt, Anew: s.Anew,
+		Stands: s.Stands, Noted: s.Noted, NotedAgeNs: s.NotedAgeNs, NotedAt: s.NotedAt, Wish: s.Wish, Prepares: s.Prepares, Address: s.Address,
+		Renewals: s.Renewals, Process: s.Process, ResponsiveSinceNs: s.ResponsiveSinceNs, SuspendedAt: s.SuspendedAt,
 	}
 }
 

@@ -11,12 +11,24 @@ import (
 
 // A field that is new to scopes must not be lost with the next change of one.
 func TestCloneScopeCopiesEveryField(t *testing.T) {
-	s := &logpb.Scope{}
+	copiesEveryField(t, &logpb.Scope{}, cloneScope)
+}
+
+func TestCloneSessionCopiesEveryField(t *testing.T) {
+	copiesEveryField(t, &logpb.Session{}, cloneSession)
+}
+
+func copiesEveryField[M proto.Message](t *testing.T, s M, clone func(M) M) {
+	t.Helper()
 	m := s.ProtoReflect()
 	for i := range m.Descriptor().Fields().Len() {
 		f := m.Descriptor().Fields().Get(i)
 		if f.IsList() {
-			m.Mutable(f).List().Append(protoreflect.ValueOfUint64(1))
+			m.Mutable(f).List().Append(m.Mutable(f).List().NewElement())
+			continue
+		}
+		if f.IsMap() {
+			m.Mutable(f).Map().Set(f.MapKey().Default().MapKey(), m.Mutable(f).Map().NewValue())
 			continue
 		}
 		switch f.Kind() {
@@ -30,11 +42,13 @@ func TestCloneScopeCopiesEveryField(t *testing.T) {
 			m.Set(f, protoreflect.ValueOfString("x"))
 		case protoreflect.Int64Kind:
 			m.Set(f, protoreflect.ValueOfInt64(1))
+		case protoreflect.Uint32Kind:
+			m.Set(f, protoreflect.ValueOfUint32(1))
 		default:
 			m.Set(f, protoreflect.ValueOfUint64(1))
 		}
 	}
-	if c := cloneScope(s); !proto.Equal(c, s) {
+	if c := clone(s); !proto.Equal(c, s) {
 		t.Errorf("%v, want %v", c, s)
 	}
 }

@@ -32,8 +32,11 @@ type sighting struct {
 }
 
 func parseSighting(h store.Cell) (s sighting, ok bool) {
+	if !strings.HasPrefix(h.Name, sightingPrefix) {
+		return s, false
+	}
 	_, err := fmt.Sscanf(string(h.Value), sightingFormat, &s.session, &s.term, &s.number, &s.at, &s.wallNs)
-	return s, err == nil && strings.HasPrefix(h.Name, sightingPrefix)
+	return s, err == nil
 }
 
 func (l *Log) sightingName(id core.SessionID) string {

@@ -43,8 +43,11 @@ type turns struct {
 }
 
 func parseTurn(h store.Cell) (t turn, ok bool) {
+	if !strings.HasPrefix(h.Name, turnPrefix) {
+		return t, false
+	}
 	_, err := fmt.Sscanf(string(h.Value), turnFormat, &t.copy, &t.since, &t.index, &t.lasts, &t.wallNs)
-	return t, err == nil && strings.HasPrefix(h.Name, turnPrefix)
+	return t, err == nil
 }
 
 func (t turn) hint() store.Cell {
