@@ -28,7 +28,6 @@ type checks struct {
 	owners      map[core.SessionID]*member // the members that have sent a keepalive for a session
 	heardAt     map[core.SessionID]int64   // when a keepalive last reached a replica
 	restChanges map[string]bool            // by request id
-	suspected   map[uint64]int64           // by fence: when its leadership ended on suspicion
 
 	shadow   shadow
 	silence  silence
@@ -78,7 +77,7 @@ func (w *World) expirySlack() time.Duration {
 func newChecks(w *World, stopAt []check.Property) *checks {
 	c := &checks{w: w, stopAt: stopAt, chronicle: check.NewChronicle(), reference: newReference(), heardAt: map[core.SessionID]int64{},
 		restChanges: map[string]bool{},
-		suspected:   map[uint64]int64{}, holders: map[string][]*member{}, owners: map[core.SessionID]*member{},
+		holders:     map[string][]*member{}, owners: map[core.SessionID]*member{},
 		mirrors: make([]mirror, w.scenario.Replicas+w.scenario.Spares)}
 	c.ahead, c.causes, c.silence = newWriteAhead(), newLossCauses(), newSilence()
 	c.renewals = newLeaseRenewals()

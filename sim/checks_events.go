@@ -69,7 +69,6 @@ func (c *checks) told(at int64, replica core.NodeID, r *core.Record) {
 			c.linearizable.Told(at, r, c.chronicle.Term(r.Revision))
 		}
 		if r.Reason == core.ReasonSuspected {
-			c.suspected[r.Fence] = at
 			c.w.leaderSuspected(r)
 		}
 		if core.EventKind(r.Kind) == core.EventSplitBrain && c.splitBrain != nil {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/lease"
+	"github.com/omnirelay/leadership/sim/internal/lists"
 )
 
 // reportWithin is how long a registrar may take to report a split-brain that it hears of.
@@ -13,12 +14,7 @@ const reportWithin = 3 * time.Second
 // sessionLost checks whether anything explains that a member lost its session. It tries one replica
 // after another, and a lease has time for one that does not answer.
 func (w *World) sessionLost(m *member, c *lease.MemberChange) {
-	silent := 0
-	for _, r := range w.replicas {
-		if !r.Up || r.Paused || r.slow > 0 || !w.network.Open(m.at, r.at) {
-			silent++
-		}
-	}
+	silent := lists.Count(w.replicas, func(r *replica) bool { return !r.Up || r.Paused || r.slow > 0 || !w.network.Open(m.at, r.at) })
 	if m.ttl < 250*ms+w.scenario.roundTrip() && w.health.stoodStill > max(w.Now-int64(m.ttl), 0) {
 		return // only a longer lease outlasts a moment in which all replicas stand still
 	}

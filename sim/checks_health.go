@@ -64,11 +64,7 @@ func (w *World) healthChanged() {
 func (w *World) measure() {
 	h := &w.health
 	if h.majorities == nil {
-		least := len(w.replicas)/2 + 1
-		if w.store != nil {
-			least = 1
-		}
-		h.majorities = majoritiesOf(len(w.replicas), len(w.members), least)
+		h.majorities = majoritiesOf(len(w.replicas), len(w.members))
 		if w.store == nil {
 			h.majorities = majoritiesAmong(len(w.replicas), &w.nodes.log, len(w.members))
 		}
@@ -83,12 +79,10 @@ func (w *World) measure() {
 	w.measureTerm()
 }
 
-func majoritiesOf(replicas, members, least int) []majority {
+func majoritiesOf(replicas, members int) []majority {
 	var all []majority
 	for set := uint(1); set < 1<<replicas; set++ {
-		if bits.OnesCount(set) >= least {
-			all = append(all, majority{set: set, since: never, members: slices.Repeat([]int64{never}, members)})
-		}
+		all = append(all, majority{set: set, since: never, members: slices.Repeat([]int64{never}, members)})
 	}
 	return all
 }
@@ -97,7 +91,7 @@ func majoritiesOf(replicas, members, least int) []majority {
 // and, in a joint configuration, more than half of the outgoing ones, too.
 func majoritiesAmong(replicas int, log *registry.Members, members int) []majority {
 	all := setOf(log.Voters) | setOf(log.Outgoing)
-	return slices.DeleteFunc(majoritiesOf(replicas, members, 1), func(m majority) bool {
+	return slices.DeleteFunc(majoritiesOf(replicas, members), func(m majority) bool {
 		return m.set&^all != 0 || !decides(m.set, log)
 	})
 }
@@ -250,14 +244,12 @@ func (w *World) healthyTerm() term {
 	if w.Now-w.health.handedOver < 2*int64(w.scenario.electionTimeout()) {
 		return best
 	}
-	for i, r := range w.replicas {
+	for _, r := range w.replicas {
 		if !r.Up || !r.status.IsRegistrar || !r.status.TermOpen || r.status.RaftTerm <= best.term || w.nodes.leaves(r.id) {
 			continue
 		}
-		for _, m := range w.health.majorities {
-			if m.since != never && m.set&(1<<i) != 0 {
-				best = term{r.id, r.Incarnation, r.status.RaftTerm}
-			}
+		if w.majoritySince(r.id) != never {
+			best = termOf(r)
 		}
 	}
 	return best

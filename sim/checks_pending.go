@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -69,9 +70,8 @@ func (w *World) checkAnswered(t core.Token, a asked) {
 }
 
 func (w *World) exitsOnHandover(id core.SessionID) bool {
-	return slices.ContainsFunc(w.checks.reference.statuses, func(s registry.SessionStatus) bool {
-		return s.ID == id && s.Labels[registry.ExitsOnHandoverLabel] != ""
-	})
+	s := w.checks.reference.status(id)
+	return s != nil && s.Labels[registry.ExitsOnHandoverLabel] != ""
 }
 
 // deadline identifies the time limit of one request to a leader, or to a successor that prepares.
@@ -104,12 +104,8 @@ func (w *World) checkDeadlines() {
 		if d.wall == 0 || sc.Ask.Final || d.wall > r.Wall() {
 			continue
 		}
-		since, known := before[d]
-		if !known {
-			since = w.Now
-		}
-		c.overdue[d] = since
-		if late := time.Duration(w.Now - max(since, h.registrarSince)); late > w.answerWithin() {
+		c.overdue[d] = cmp.Or(before[d], w.Now)
+		if late := time.Duration(w.Now - max(c.overdue[d], h.registrarSince)); late > w.answerWithin() {
 			c.failf(check.TimelyRequestProperty, sc.Spec.Id, "the deadline for handing %s over passed more than %v ago, and %s has not acted on it", sc.Spec.Id, late, r.Name)
 		}
 	}
@@ -118,16 +114,8 @@ func (w *World) checkDeadlines() {
 // checkUnavailable checks that a replica which gives up on a caller had no healthy registrar for long enough. A request
 // that is pending while the registrar changes must reach the new one.
 func (w *World) checkUnavailable(r *replica, what string) {
-	h, within := &w.health, w.answerWithin()
-	if w.checks.sla == nil || !w.reliable() || within > w.scenario.electionWindow()*9/10 {
-		return
-	}
-	from := w.Now - int64(within)
-	if w.registrarSince() > from {
-		return
-	}
-	both := setOf([]core.NodeID{r.id, h.term.replica})
-	if slices.ContainsFunc(h.majorities, func(m majority) bool { return m.set&both == both && m.since <= from }) {
+	within := w.answerWithin()
+	if w.checks.sla != nil && within <= w.scenario.electionWindow()*9/10 && r.servedSince(w.Now-int64(within)+1) {
 		w.checks.failf(check.TimelyRequestProperty, "", "%s gave up on %s although it has reached a healthy registrar for %v", r.Name, what, within)
 	}
 }

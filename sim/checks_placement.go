@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
@@ -29,12 +30,8 @@ func (w *World) checkOwedMoves() {
 	r := w.replicas[h.term.replica-1]
 	c.owed = map[transition.Move]int64{}
 	for _, move := range transition.OwedMoves(c.shadow.state, r.Wall(), s.Limits, s.RebalanceInterval >= 0) {
-		since, known := before[move]
-		if !known {
-			since = w.Now
-		}
-		c.owed[move] = since
-		if late := time.Duration(w.Now - max(since, h.registrarSince)); late > w.startsWithin(move) {
+		c.owed[move] = cmp.Or(before[move], w.Now)
+		if late := time.Duration(w.Now - max(c.owed[move], h.registrarSince)); late > w.startsWithin(move) {
 			c.failf(move.Property, move.Scope, "%s has not asked for %s for %v, although %s", r.Name, move.Scope, late, move.Why)
 		}
 	}

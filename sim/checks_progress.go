@@ -106,12 +106,12 @@ func (m *monitor) checkProgress() {
 }
 
 // servedSince reports whether the replica has been in one untouched majority with a healthy registrar since a true time.
-func (m *monitor) servedSince(from int64) bool {
-	h := &m.w.health
-	if !m.w.reliable() || m.w.registrarSince() >= from {
+func (r *replica) servedSince(from int64) bool {
+	h := &r.w.health
+	if !r.w.reliable() || r.w.registrarSince() >= from {
 		return false
 	}
-	both := bitOf(m.id) | bitOf(h.term.replica)
+	both := bitOf(r.id) | bitOf(h.term.replica)
 	return slices.ContainsFunc(h.majorities, func(maj majority) bool { return maj.set&both == both && maj.since < from })
 }
 

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -212,12 +211,12 @@ func (r *reference) affected(g *registry.Registry, diff *difference) []string {
 // checkLimits checks that the registry keeps its configured limits.
 func (w *World) checkLimits(g *registry.Registry, sessions int) {
 	if n := g.LiveSessions(greedyID); n > greedySessions && w.scenario.FirstProtocol != oldestProtocol { // which has no quotas
-		w.checks.violated(check.Violation{Property: check.LimitsProperty, At: w.Now, Text: fmt.Sprintf("member %s has %d sessions; its quota is %d", greedyID, n, greedySessions)})
+		w.checks.failf(check.LimitsProperty, "", "member %s has %d sessions; its quota is %d", greedyID, n, greedySessions)
 	}
 	l := w.scenario.Limits
 	if sessions > cmp.Or(l.Sessions, core.MaxSessions) || len(w.checks.reference.names) > cmp.Or(l.Scopes, core.MaxScopes) || g.History().Len() > cmp.Or(l.History, core.MaxHistory) {
-		w.checks.violated(check.Violation{Property: check.LimitsProperty, At: w.Now,
-			Text: fmt.Sprintf("the registry holds %d sessions, %d scopes and %d records; its limits are %+v", sessions, len(w.checks.reference.names), g.History().Len(), l)})
+		w.checks.failf(check.LimitsProperty, "", "the registry holds %d sessions, %d scopes and %d records; its limits are %+v",
+			sessions, len(w.checks.reference.names), g.History().Len(), l)
 	}
 }
 

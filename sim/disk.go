@@ -114,7 +114,7 @@ func (d *disk) setMark(m *corestore.Mark) {
 	}
 	within := m.Generation > had.Generation || m.Generation == had.Generation && m.Index >= had.Index && m.Term >= had.Term && m.Round >= had.Round
 	if !within || m.NextFence < had.NextFence || m.NextSession < had.NextSession || had.Witness && !m.Witness {
-		d.w.checks.violated(check.Violation{Property: check.DurableProperty, At: d.w.Now, Text: fmt.Sprintf("the mark of replica %d goes back from %v to %v", d.replica, had, m)})
+		d.w.checks.failf(check.DurableProperty, "", "the mark of replica %d goes back from %v to %v", d.replica, had, m)
 	}
 }
 

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/sim/check"
+	"github.com/omnirelay/leadership/sim/internal/lists"
 )
 
 // maxLostWrites is how many synced writes one damage can take, unless it takes the snapshot too.
@@ -78,13 +78,8 @@ func (d *disk) loseWrites(rng *rand.Rand) {
 // whole reports whether a replica can vote with this disk.
 func (d *disk) whole() bool { return d.damage == nil && d.verdict == nil && !d.wiped }
 
-func (w *World) countDisks(matches func(*disk) bool) (n int) {
-	for _, r := range w.replicas {
-		if matches(r.disk) {
-			n++
-		}
-	}
-	return n
+func (w *World) countDisks(matches func(*disk) bool) int {
+	return lists.Count(w.replicas, func(r *replica) bool { return matches(r.disk) })
 }
 
 // checkRepaired checks, well after the last fault, that a damaged replica has recovered if the
@@ -95,7 +90,7 @@ func (r *replica) checkRepaired() {
 		return
 	}
 	if whole := w.countDisks((*disk).whole); r.disk.damage != nil && r.disk.verdict == nil && 2*whole > len(w.replicas) {
-		w.checks.violated(check.Violation{Property: check.DurableProperty, At: w.Now, Text: fmt.Sprintf("%s is still damaged, although %d replicas could refill its log", r.Name, whole)})
+		w.checks.failf(check.DurableProperty, "", "%s is still damaged, although %d replicas could refill its log", r.Name, whole)
 	}
 }
 
@@ -123,10 +118,13 @@ func damagedDisks() Scenario {
 		fault("isolate-registrar", 6*sec, 300*ms, 2*sec),
 		fault("one-way-link", 6*sec, 300*ms, 2*sec),
 	}
-	s.vary = func(s *Scenario, rng *rand.Rand) {
-		s.Replicas = []int{3, 3, 5}[rng.IntN(3)]
-		s.SnapshotEntries = []uint64{8, 10_000}[rng.IntN(2)]
-		s.Network.Late, s.Network.LateMax = rng.IntN(50), 2*sec
-	}
+	s.vary = varyRecovery
 	return s
+}
+
+// varyRecovery varies from how many replicas a log is refilled, and whether by entries or by a snapshot.
+func varyRecovery(s *Scenario, rng *rand.Rand) {
+	s.Replicas = []int{3, 3, 5}[rng.IntN(3)]
+	s.SnapshotEntries = []uint64{8, 10_000}[rng.IntN(2)]
+	s.Network.Late, s.Network.LateMax = rng.IntN(50), 2*sec
 }

@@ -114,8 +114,9 @@ func (n *nemesis) recover(slow *int, longest time.Duration) {
 	})
 }
 
-func (n *nemesis) crashMember(time.Duration) {
-	m := n.anyMember()
+func (n *nemesis) crashMember(time.Duration) { n.kill(n.anyMember()) }
+
+func (n *nemesis) kill(m *member) {
 	if m.Up {
 		n.w.stats.MemberCrashes++
 		n.w.tracef(m.member, "%s crashes", m.processName())

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"errors"
-	"math/rand/v2"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -107,10 +106,6 @@ func restores() Scenario {
 		fault("isolate-replica", 4*sec, 300*ms, 2*sec),
 		fault("isolate-registrar", 2*sec, 700*ms, 2*sec),
 	}
-	s.vary = func(s *Scenario, rng *rand.Rand) {
-		s.Replicas = []int{3, 3, 5}[rng.IntN(3)]
-		s.SnapshotEntries = []uint64{8, 10_000}[rng.IntN(2)]
-		s.Network.Late, s.Network.LateMax = rng.IntN(50), 2*sec
-	}
+	s.vary = varyRecovery
 	return s
 }

@@ -128,31 +128,17 @@ func (s *Stats) Missing(log Log) []string {
 	if log == LogDirect {
 		return copies.Missing(s.Probes)
 	}
-	var missing []string
-	for _, cause := range causesOfElections {
-		if s.Elections[cause] == 0 {
-			missing = append(missing, "elections after "+cause)
-		}
+	counts := map[string]int{
+		"expiries": s.Expiries, "crashes": s.Crashes, "cuts": s.Cuts,
+		"snapshot installs": s.SnapshotInstalls, "refused stale effects": s.StaleEffectsRefused,
 	}
-	for _, c := range []struct {
-		name  string
-		count int
-	}{
-		{"expiries", s.Expiries}, {"crashes", s.Crashes}, {"cuts", s.Cuts},
-		{"snapshot installs", s.SnapshotInstalls}, {"refused stale effects", s.StaleEffectsRefused},
-	} {
-		if c.count == 0 {
-			missing = append(missing, c.name)
-		}
+	for _, cause := range causesOfElections {
+		counts["elections after "+cause] = s.Elections[cause]
 	}
 	if log == LogCAS {
-		for name, count := range map[string]int{"store restarts": s.StoreRestarts, "store fail-overs": s.StoreFailOvers} {
-			if count == 0 {
-				missing = append(missing, name)
-			}
-		}
+		counts["store restarts"], counts["store fail-overs"] = s.StoreRestarts, s.StoreFailOvers
 	}
-	missing = append(missing, missingProbes(s, log)...)
+	missing := slices.Concat(core.SortedKeysWhere(counts, func(n int) bool { return n == 0 }), missingProbes(s, log))
 	slices.Sort(missing)
 	return missing
 }

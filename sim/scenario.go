@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -158,9 +159,7 @@ type FaultRate struct {
 
 // On reports whether the scenario can be run over a log; an error says why not.
 func (s *Scenario) On(log Log) error {
-	if log == "" {
-		log = LogRaft
-	}
+	log = cmp.Or(log, LogRaft)
 	if log == LogDirect && (s.Name != drawnScenario().Name || len(s.Faults) > 0) {
 		return fmt.Errorf("scenario %q describes nodes, and direct mode has none: use --log direct without --scenario", s.Name)
 	}

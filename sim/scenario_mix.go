@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"hash/fnv"
 	"math/rand/v2"
 	"slices"
@@ -115,9 +116,7 @@ func drawnScenario() Scenario {
 func draw(seed uint64, log Log, length Duration) Scenario {
 	s := drawnScenario()
 	s.drawn = false
-	if log == "" {
-		log = LogRaft
-	}
+	log = cmp.Or(log, LogRaft)
 	on := map[string]bool{}
 	for _, f := range features() {
 		name := fnv.New64a()

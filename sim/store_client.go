@@ -12,6 +12,7 @@ import (
 	"github.com/omnirelay/leadership/core/log"
 	corestore "github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/sim/internal/kernel"
+	"github.com/omnirelay/leadership/sim/internal/lists"
 )
 
 // storeClient is a replica's side of its calls on the external store. In reality a host and
@@ -129,10 +130,10 @@ func (t tail) at(index uint64, mark *corestore.Mark) *corestore.Entry {
 	if len(all) < 2 {
 		return last(all)
 	}
-	on := t.find(mark.GetIndex(), func(e *corestore.Entry) bool { return bytes.Equal(e.Chain, mark.GetChain()) })
+	on := lists.First(t[mark.GetIndex()], func(e *corestore.Entry) bool { return bytes.Equal(e.Chain, mark.GetChain()) })
 	for on != nil && on.Index > index {
 		next := on
-		on = t.find(next.Index-1, func(e *corestore.Entry) bool {
+		on = lists.First(t[next.Index-1], func(e *corestore.Entry) bool {
 			return bytes.Equal(next.Chain, corestore.ChainEntry(e.Chain, next.Index, next.Term, next.Data))
 		})
 	}
@@ -140,13 +141,6 @@ func (t tail) at(index uint64, mark *corestore.Mark) *corestore.Entry {
 		return last(all)
 	}
 	return on
-}
-
-func (t tail) find(index uint64, is func(*corestore.Entry) bool) *corestore.Entry {
-	if i := slices.IndexFunc(t[index], is); i >= 0 {
-		return t[index][i]
-	}
-	return nil
 }
 
 func last(all []*corestore.Entry) *corestore.Entry {

@@ -41,7 +41,6 @@ func (s *Swarm) Run() Total {
 		mu    sync.Mutex
 		total Total
 		next  = s.From
-		wait  sync.WaitGroup
 	)
 	take := func() (uint64, bool) {
 		mu.Lock()
@@ -53,22 +52,19 @@ func (s *Swarm) Run() Total {
 		next++
 		return next - 1, true
 	}
-	for range max(s.Jobs, 1) {
-		wait.Go(func() {
-			for seed, ok := take(); ok; seed, ok = take() {
-				o := s.Options
-				o.Seed = seed
-				r := runWatched(o)
-				mu.Lock()
-				total.add(&r)
-				if s.Done != nil {
-					s.Done(r)
-				}
-				mu.Unlock()
+	inParallel(s.Jobs, uint64(max(s.Jobs, 1)), func(uint64) {
+		for seed, ok := take(); ok; seed, ok = take() {
+			o := s.Options
+			o.Seed = seed
+			r := runWatched(o)
+			mu.Lock()
+			total.add(&r)
+			if s.Done != nil {
+				s.Done(r)
 			}
-		})
-	}
-	wait.Wait()
+			mu.Unlock()
+		}
+	})
 	total.Wall = time.Since(started)
 	return total
 }

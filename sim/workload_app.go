@@ -171,12 +171,7 @@ func (a *app) effect(now core.Time) {
 		return
 	}
 	// The member checked that it leads, but the effect may come late.
-	life := m.Incarnation
-	m.w.After(time.Duration(rng.Int64N(int64(2*m.ttl))), func() {
-		if m.Up && m.Incarnation == life {
-			m.act(func(core.Time) { a.send(e) })
-		}
-	})
+	a.after(2*m.ttl-1, func() { a.send(e) })
 }
 
 // choose picks a scope to act on. One act in sixteen is careless: it uses a grant that may

@@ -16,6 +16,7 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 	corereplica "github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/sim/check"
+	"github.com/omnirelay/leadership/sim/internal/lists"
 )
 
 // nodeOperators add, remove and replace nodes of the registry and move its registrar, through
@@ -292,12 +293,7 @@ func (w *World) running() []*replica {
 	if w.scenario.Spares == 0 {
 		return w.replicas
 	}
-	var all []*replica
-	for _, r := range w.replicas {
-		if !r.idle && !r.gone {
-			all = append(all, r)
-		}
-	}
+	all := lists.Where(w.replicas, func(r *replica) bool { return !r.idle && !r.gone })
 	if len(all) == 0 {
 		return w.replicas[:1] // it is down
 	}

@@ -55,9 +55,6 @@ func (s *subscriber) turned(r *replica) {
 	if r != s.w.replicas[s.from] || s.rng.IntN(4) == 0 || s.w.lost(r.core.Registry().Revision()) {
 		return
 	}
-	if s.stream == nil || s.life != r.Incarnation {
-		s.attach(r)
-	}
 	s.read(r, 1+s.rng.IntN(16))
 }
 
@@ -80,6 +77,9 @@ func (s *subscriber) attach(r *replica) {
 }
 
 func (s *subscriber) read(r *replica, limit int) {
+	if s.stream == nil || s.life != r.Incarnation {
+		s.attach(r)
+	}
 	g := r.core.Registry()
 	now := r.Clock.At(s.w.Now)
 	items, _ := s.stream.PollAt(now, r.core.Heard(now), g, limit)
@@ -147,9 +147,6 @@ func (s *subscriber) finish() {
 	r := s.w.replicas[s.from]
 	if r.core == nil || s.w.lost(r.core.Registry().Revision()) {
 		return
-	}
-	if s.stream == nil || s.life != r.Incarnation {
-		s.attach(r)
 	}
 	s.seen = 0
 	s.read(r, core.MaxHistory)

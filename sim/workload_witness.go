@@ -39,9 +39,7 @@ func (n *nemesis) strikeWitnessed(d time.Duration) {
 		n.w.tracef(m.member, "%s is paused for %v", m.processName(), d)
 		n.pause(&m.process, d)
 	} else {
-		n.w.stats.MemberCrashes++
-		n.w.tracef(m.member, "%s crashes", m.processName())
-		m.Kill()
+		n.kill(m)
 	}
 	lag := time.Duration(0)
 	if n.rng.IntN(3) == 0 {

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"math"
+	"runtime"
 	"runtime/debug"
 	"slices"
 	"testing"
@@ -15,7 +16,8 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	debug.SetGCPercent(400) // as simrun does: runs make much garbage and keep little
+	debug.SetGCPercent(400)                       // as simrun does: runs make much garbage and keep little
+	defer runtime.KeepAlive(make([]byte, 16<<20)) // simrun's ballast
 	goleak.VerifyTestMain(m)
 }
 
@@ -99,10 +101,11 @@ func TestDefaultReachesEverything(t *testing.T) {
 	}
 }
 
+// make sim checks the default scenario with simrun determinism.
 func TestSameSeedSameHash(t *testing.T) {
 	for _, o := range []Options{
-		{Scenario: named(t, "default")}, {Scenario: named(t, "registrar-churn")}, {Scenario: named(t, "contested-elections")},
-		{Scenario: named(t, "default"), Log: LogCAS}, {Scenario: named(t, "store-lost-writes"), Log: LogCAS},
+		{Scenario: named(t, "registrar-churn")}, {Scenario: named(t, "contested-elections")},
+		{Scenario: named(t, "store-lost-writes"), Log: LogCAS},
 	} {
 		hashes, err := Determinism(o, 1, 3, 2, 6)
 		if err != nil {

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -72,31 +73,20 @@ func transferSaw(r *core.Result, bounded bool) func(ScopeView) bool {
 }
 
 func cancelSaw(r *core.Result) func(ScopeView) bool {
-	switch core.Code(r.Code) {
-	case core.CodeOK: // a request that was cancelled is a step of its own
+	switch code := core.Code(r.Code); {
+	case code == core.CodeOK: // a request that was cancelled is a step of its own
 		return func(ScopeView) bool { return false }
-	case core.CodeNotFound:
-		return func(v ScopeView) bool { return !v.Declared }
-	case core.CodeRetiring:
-		return func(v ScopeView) bool { return v.Retiring }
-	case core.CodeConflict:
-		if strings.Contains(r.Message, "is cordoned") {
-			return func(v ScopeView) bool { return v.Declared && !v.Retiring }
-		}
+	case code == core.CodeConflict && !strings.Contains(r.Message, "is cordoned"):
 		if strings.Contains(r.Message, "is being drained") || strings.Contains(r.Message, "is already stopping") {
 			return func(v ScopeView) bool { return v.Ask != "" && !v.Final && !v.Retiring }
 		}
 		return func(v ScopeView) bool { return v.Declared && (v.Ask == "" || v.Final) }
 	}
-	return anything
+	return transferSaw(r, false) // the other refusals mean the same for both
 }
 
 func anything(ScopeView) bool { return true }
 
 func describeAnswer(c *logpb.Command, r *core.Result) string {
-	code := r.Code
-	if code == "" {
-		code = "ok"
-	}
-	return fmt.Sprintf("command %s (%T) answered %s, fence %d, revision %d", c.RequestId, c.Kind, code, r.Fence, r.Revision)
+	return fmt.Sprintf("command %s (%T) answered %s, fence %d, revision %d", c.RequestId, c.Kind, cmp.Or(r.Code, "ok"), r.Fence, r.Revision)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/sim/check"
+	"github.com/omnirelay/leadership/sim/internal/lists"
 	"github.com/omnirelay/leadership/sim/internal/transition"
 )
 
@@ -62,10 +63,7 @@ func (e *entry) sessions() []*logpb.Session {
 }
 
 func (e *entry) session(id core.SessionID) *logpb.Session {
-	if i := slices.IndexFunc(e.sessions(), func(s *logpb.Session) bool { return s.Id == uint64(id) }); i >= 0 {
-		return e.state.Sessions[i]
-	}
-	return nil
+	return lists.First(e.sessions(), func(s *logpb.Session) bool { return s.Id == uint64(id) })
 }
 
 // highest is the highest fence, session id or revision up to e.

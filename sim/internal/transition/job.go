@@ -12,6 +12,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/sim/check"
+	"github.com/omnirelay/leadership/sim/internal/lists"
 )
 
 const (
@@ -26,12 +27,7 @@ const (
 )
 
 func (s *State) job(scope string) *logpb.Job {
-	for _, j := range s.Jobs {
-		if j.Scope == scope {
-			return j
-		}
-	}
-	return nil
+	return lists.First(s.Jobs, func(j *logpb.Job) bool { return j.Scope == scope })
 }
 
 // runProtects reports whether only an operator or a lost lease may end the leadership of a scope.
@@ -55,12 +51,7 @@ func keysOf(j *logpb.Job) (all []*logpb.JobKey) {
 }
 
 func keyOf(j *logpb.Job, key string, p *logpb.Period) *logpb.JobKey {
-	for _, k := range keysOf(j) {
-		if k.Key == key && k.Period.GetSchedule() == p.GetSchedule() {
-			return k
-		}
-	}
-	return nil
+	return lists.First(keysOf(j), func(k *logpb.JobKey) bool { return k.Key == key && k.Period.GetSchedule() == p.GetSchedule() })
 }
 
 func startOf(p *logpb.Period) int64 { return p.StartS*int64(time.Second) + int64(p.StartNs) }
@@ -114,12 +105,7 @@ func (s *Step) promise(holds bool, p check.Property, scope, format string, args 
 
 // recordFor returns the first record of the entry about a scope that has one of the reasons, or nil.
 func (s *Step) recordFor(scope string, reasons ...string) *core.Record {
-	for _, r := range s.Outcome.Records {
-		if r.Scope == scope && slices.Contains(reasons, r.Reason) {
-			return r
-		}
-	}
-	return nil
+	return lists.First(s.Outcome.Records, func(r *core.Record) bool { return r.Scope == scope && slices.Contains(reasons, r.Reason) })
 }
 
 // checkJobs checks what holds for the jobs after every entry.

@@ -7,6 +7,7 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/sim/check"
+	"github.com/omnirelay/leadership/sim/internal/lists"
 )
 
 // Move is a handover that the registrar must start.
@@ -61,13 +62,10 @@ func (s *Step) anyTaker(sc *logpb.Scope, such func(*logpb.Session) bool) bool {
 }
 
 // expected counts the pending handovers to a session.
-func (s *State) expected(x *logpb.Session) (n int) {
-	for _, sc := range s.Scopes {
-		if ask := sc.Ask; ask != nil && (ask.ToMember == x.MemberId || ask.Preparing == x.Id) {
-			n++
-		}
-	}
-	return n
+func (s *State) expected(x *logpb.Session) int {
+	return lists.Count(s.Scopes, func(sc *logpb.Scope) bool {
+		return sc.Ask != nil && (sc.Ask.ToMember == x.MemberId || sc.Ask.Preparing == x.Id)
+	})
 }
 
 func (s *Step) owesAssignee(sc *logpb.Scope) bool {

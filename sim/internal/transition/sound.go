@@ -7,6 +7,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/sim/check"
+	"github.com/omnirelay/leadership/sim/internal/lists"
 )
 
 // checkState checks what must hold after every entry.
@@ -99,13 +100,8 @@ func (s *Step) checkRecords() {
 }
 
 // recorded counts the entry's records of one kind about a scope.
-func (s *Step) recorded(scope string, kind core.EventKind) (n int) {
-	for _, r := range s.Outcome.Records {
-		if r.Scope == scope && core.EventKind(r.Kind) == kind {
-			n++
-		}
-	}
-	return n
+func (s *Step) recorded(scope string, kind core.EventKind) int {
+	return lists.Count(s.Outcome.Records, func(r *core.Record) bool { return r.Scope == scope && core.EventKind(r.Kind) == kind })
 }
 
 // checkChanged checks a scope that the entry has declared or changed.

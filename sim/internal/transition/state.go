@@ -9,6 +9,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
+	"github.com/omnirelay/leadership/sim/internal/lists"
 )
 
 // State is the replicated state at one revision.
@@ -33,12 +34,7 @@ func (s *State) scope(id string) *logpb.Scope { return s.scopes[id] }
 
 // session returns a session, or nil if it is not live.
 func (s *State) session(id uint64) *logpb.Session {
-	for _, x := range s.Sessions {
-		if x.Id == id {
-			return x
-		}
-	}
-	return nil
+	return lists.First(s.Sessions, func(x *logpb.Session) bool { return x.Id == id })
 }
 
 // leader returns the session that leads a scope, or nil.

@@ -13,6 +13,7 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/sim/check"
+	"github.com/omnirelay/leadership/sim/internal/lists"
 )
 
 // modernRules is the first protocol version whose rules for handovers and Leases are checked in detail.
@@ -152,10 +153,7 @@ type refusal struct {
 
 // accepted checks that the command was refused for the first reason that applies, and was accepted if none does.
 func (s *Step) accepted(scope string, reasons ...refusal) bool {
-	want := core.CodeOK
-	if i := slices.IndexFunc(reasons, func(r refusal) bool { return r.applies }); i >= 0 {
-		want = reasons[i].code
-	}
+	want := lists.First(reasons, func(r refusal) bool { return r.applies }).code
 	s.want(s.code() == want, scope, "should have been answered %q", want)
 	if s.code() != core.CodeOK {
 		s.unchanged("was refused")
