@@ -13,7 +13,7 @@ spec:
     metadata:
       labels: {app: worker}
     spec:
-      shareProcessNamespace: true # needed before Linux 6.5; remove it if the application is omnirelay mesh run
+      shareProcessNamespace: true # needed before Linux 6.5; remove it if the application is omnirelay run
       initContainers:
         - name: witness
           restartPolicy: Always # a sidecar: it starts before the application and stops after it

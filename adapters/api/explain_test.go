@@ -202,6 +202,9 @@ func TestAPrintedTimeFindsItsElection(t *testing.T) {
 		st.node.Leave(a)
 		_, since, _ := strings.Cut(st.explainsNow("job").Sentences[0], " since ")
 		since, _, _ = strings.Cut(since, ",")
+		if want := "1990-01-01T12:00:00.746Z"; since != want {
+			t.Errorf("the time is printed as %s, want %s", since, want)
+		}
 		if _, text := st.get("/control/explain?scope=job&at=" + since); !strings.Contains(text, "b/session-2 led job") {
 			t.Errorf("at %s: %s", since, text)
 		}

@@ -150,7 +150,7 @@ type Zones struct {
 	Label     string        `yaml:"label"` // empty: zone
 	Order     []string      `yaml:"order"` // the best first
 	Spread    bool          `yaml:"spread"`
-	StableFor time.Duration `yaml:"stableFor"` // 0: core.DefaultStableFor
+	StableFor time.Duration `yaml:"stableFor"` // 0: core.DefaultStableFor, unless a file or the environment says 0
 }
 
 // Control settles what may be read over HTTP without a certificate.

@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -58,6 +59,9 @@ func (r *reader) file(data []byte, into reflect.Value) (ok bool) {
 func (r *reader) value(n *strict.Node, v reflect.Value, key string) {
 	d := dialect()
 	d.Visit = func(key string, line int) {
+		if r.variable != "" && r.written(key+"[0]") { // the variable replaces the whole list
+			maps.DeleteFunc(r.writers, func(inner, _ string) bool { return strings.HasPrefix(inner, key+"[") })
+		}
 		r.note(key)
 		if r.variable == "" {
 			r.lines[key] = line

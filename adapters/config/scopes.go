@@ -30,7 +30,11 @@ func (c *Config) declare(j judge) (declared []*logpb.ScopeSpec) {
 		if parts := strings.Split(s.ID, "/"); parts[0] == core.KindShard && len(parts) == 3 && ours[parts[1]] && !s.Stands() {
 			j.check(key+".ledBy", fmt.Errorf("%s is led by members, but its namespace %s is led by nodes; use the same ledBy for the whole namespace", clip(s.ID), clip(parts[1])))
 		}
-		first[s.ID], declared = key, append(declared, s.spec(j.below(key)))
+		spec := s.spec(j.below(key))
+		if spec.Placement != nil && c.written(key+".zones.stableFor") { // a written 0 is not the default
+			spec.Placement.StableNs = new(int64(s.Zones.StableFor))
+		}
+		first[s.ID], declared = key, append(declared, spec)
 	}
 	count := len(c.Scopes)
 	for i, s := range c.Scopes[:min(count, core.MaxScopes)] {

@@ -41,3 +41,25 @@ func TestInvalidZonesAndAssignsNameTheirKey(t *testing.T) {
 		}
 	}
 }
+
+func TestStableForMayBeZero(t *testing.T) {
+	c, problems := load(least + `    scopes: [{id: a, zones: {spread: true, stableFor: 0}}]
+    shards: [{namespace: orders, ids: [a], zones: {order: [eu-a], stableFor: 0s}}]
+`)
+	if c == nil {
+		t.Fatal(problems)
+	}
+	if all := c.DeclaredScopes(); core.StableFor(all[0].Placement) != 0 || core.StableFor(all[1].Placement) != 0 {
+		t.Errorf("the scopes are %v", all)
+	}
+}
+
+func TestAListFromTheEnvironmentDoesNotInheritStableFor(t *testing.T) {
+	c, problems := load(least+"    scopes: [{id: a, zones: {spread: true, stableFor: 0}}]\n", "MESH_LEADERSHIP__SCOPES=[{id: b, zones: {spread: true}}]")
+	if c == nil {
+		t.Fatal(problems)
+	}
+	if got := core.StableFor(c.DeclaredScopes()[0].Placement); got != core.DefaultStableFor {
+		t.Errorf("stableFor is %v, want the default", got)
+	}
+}

@@ -194,7 +194,7 @@ func Enter() {
 }
 
 func refuseDirectRun() {
-	fmt.Fprintln(os.Stderr, os.Args[0]+": this helper is started by mesh run and cannot be run directly")
+	fmt.Fprintln(os.Stderr, os.Args[0]+": this helper is started by omnirelay run and cannot be run directly")
 	os.Exit(1)
 }
 

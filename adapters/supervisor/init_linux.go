@@ -34,7 +34,7 @@ func (h *helper) warnOfSecondSIGTERM() {
 	signal.Notify(terminated, unix.SIGTERM)
 	go func() {
 		<-terminated
-		h.report(report{Note: "the command may get SIGTERM twice, from systemd and from mesh run; set KillMode=mixed in the unit"})
+		h.report(report{Note: "the command may get SIGTERM twice, from systemd and from omnirelay run; set KillMode=mixed in the unit"})
 	}()
 }
 

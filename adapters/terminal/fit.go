@@ -3,6 +3,7 @@ package terminal
 import (
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -52,6 +53,9 @@ func (t *Table) measure(rows [][]Cell) (kept []int) {
 			}
 		}
 		start += t.widths[column] + columnGap
+	}
+	if t.limit > 0 && !t.stream && len(rows) > 1 { // a heading must have a value below it
+		kept[0] = slices.Max(kept[1:])
 	}
 	return kept
 }

@@ -55,3 +55,15 @@ func TestAFittedTableKeepsItsWidthAndEveryName(t *testing.T) {
 		}
 	}
 }
+
+func TestAHeadingIsLeftOutIfNoValueFitsBelowIt(t *testing.T) {
+	for want, table := range map[string]*Table{
+		"JOB":        NewTable("JOB", "ERROR"),
+		"JOB  ERROR": NewTable("JOB", "ERROR").AtLeast(3), // a later row may fit
+	} {
+		table.Fit(12).Add(Text("a", "disk full")...)
+		if got := table.Lines(false)[0]; got != want {
+			t.Errorf("the headings are %q, want %q", got, want)
+		}
+	}
+}

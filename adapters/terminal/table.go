@@ -31,6 +31,7 @@ type Table struct {
 	rows   [][]Cell
 	widths []int
 	limit  int  // the width of a line; 0 means no limit
+	stream bool // rows come one by one, so a column that is empty now may be needed later
 	begun  bool // the headings are written
 }
 
@@ -46,6 +47,7 @@ func NewTable(heads ...string) *Table {
 // AtLeast sets the least widths of columns, for a table whose rows come one by one.
 func (t *Table) AtLeast(widths ...int) *Table {
 	copy(t.widths, widths)
+	t.stream = true
 	return t
 }
 

@@ -100,7 +100,7 @@ func (a *asker) open(cmd *cobra.Command) (err error) {
 	}
 	if len(nodes) == 0 {
 		return fmt.Errorf("no cluster file found: pass --cluster or set %s, or install a readable %s; "+
-			"`%s` writes %s, and docs/reference/cli.md describes the format; status and the mesh commands also take --store URL",
+			"`%s` writes %s, and docs/reference/cli.md describes the format; status, jobs and the mesh commands also take --store URL",
 			client.ClusterVariable, client.SystemCluster, commandline.Here("leaderd", "dev"), client.LocalCluster)
 	}
 	if err := a.identify(); err != nil {
@@ -233,7 +233,7 @@ func (a *asker) Invoke(ctx context.Context, method string, args, reply any, opti
 // meant adds to the refusal of an unknown name in a request which ones come close, or how to see all.
 func (a *asker) meant(ctx context.Context, err error, request protoreflect.Message) error {
 	if request.Descriptor().Fields().ByName("schedule") != nil && isRefusal(err, core.CodeNotFound) { // the name of a job or its key
-		return fmt.Errorf("%w; %s lists the jobs, and %s the keys", err, a.hint("mesh", "jobs", "list"), a.hint("mesh", "jobs", "keys", "--scope", a.scope))
+		return fmt.Errorf("%w; %s lists the jobs, and %s the keys", err, a.hint("jobs", "list"), a.hint("jobs", "keys", "--scope", a.scope))
 	}
 	if request.Descriptor().Name() == "ListProcessesRequest" && !request.Has(request.Descriptor().Fields().ByName("scope")) {
 		return err // only a node without the route refuses this, and the suggestions would ask it again

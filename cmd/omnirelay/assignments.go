@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	// The variables in which mesh run passes its leadership to the command.
+	// The variables in which omnirelay run passes its leadership to the command.
 	scopeVariable = "LEADERSHIP_SCOPE"
 	fenceVariable = "LEADERSHIP_FENCE"
 	// noTarget removes a scope's assignment. An empty target is an error, because it may be an empty shell variable.
@@ -44,22 +44,22 @@ then shows who leads instead. --scope takes an id, or a pattern such as 'shard/o
 }, {
 	use: "set [SCOPE=TARGET]...", short: "Place scopes on processes, as the leader of a coordinating scope",
 	long: `Assigns scopes to processes. The cluster records all of the assignments or none, and only if the member of the
-cluster file's member certificate still leads --coordinator under --fence. Under mesh run, both flags default
+cluster file's member certificate still leads --coordinator under --fence. Under omnirelay run, both flags default
 to the leadership that it holds. The member's grant must list the scopes under assigns. The command does not
 wait for the handovers.
 
 ` + targetHelp + ` A TARGET of - removes the assignment.
 
 --file reads one SCOPE=TARGET or SCOPE TARGET from each line, and skips lines that are empty or begin with #.
-One command accepts at most ` + strconv.Itoa(core.MaxAssignments) + ` scopes.`,
-	example: `  omnirelay mesh run --scope global-control -- omnirelay mesh assignments set shard/orders/07=worker-b
+An empty file is an error. One command accepts at most ` + strconv.Itoa(core.MaxAssignments) + ` scopes.`,
+	example: `  omnirelay run --scope global-control -- omnirelay mesh assignments set shard/orders/07=worker-b
   ./plan | omnirelay mesh assignments set --file - --coordinator global-control --fence 42`,
 	roles: memberRoles, flags: "within", ownFlags: defineAssignFlags,
 	prepare: func(a *asker) error { return a.assigning.read(a.args, parsePair) }, run: assign,
 }, {
 	use: "clear [SCOPE]...", short: "Remove the assignments of scopes",
 	long: `Removes assignments. The scopes keep their leaders, and rebalancing may move them again. With --coordinator and
---fence, or under mesh run, the command acts as that coordinator, like set. Otherwise it needs an operate
+--fence, or under omnirelay run, the command acts as that coordinator, like set. Otherwise it needs an operate
 certificate, which lets an operator clean up after a coordinator that is gone. --file reads one scope from each line.`,
 	example: "  omnirelay mesh assignments clear shard/orders/07 --why 'the coordinator is retired'",
 	roles:   memberRoles, ownFlags: defineAssignFlags, names: listAssignments, prepare: prepareClear, run: assign,
@@ -127,7 +127,7 @@ func (o *assignOptions) read(args []string, parse func(string) (pair, error)) (e
 	o.coordinator, o.fenceText = cmp.Or(o.coordinator, os.Getenv(scopeVariable)), cmp.Or(o.fenceText, os.Getenv(fenceVariable))
 	if o.coordinator == "" || o.fenceText == "" {
 		return errors.New("the coordinator's scope or fencing token is missing; " +
-			"pass --coordinator and --fence, or run this command under omnirelay mesh run, which sets both")
+			"pass --coordinator and --fence, or run this command under omnirelay run, which sets both")
 	}
 	if o.fence, err = strconv.ParseUint(o.fenceText, 10, 63); err != nil || o.fence == 0 {
 		return fmt.Errorf("invalid fencing token %q in --fence or %s; want a positive number", o.fenceText, fenceVariable)
@@ -162,6 +162,9 @@ func (o *assignOptions) readPairs(args []string, parse func(string) (pair, error
 	text, err := o.readFile()
 	if err != nil {
 		return fmt.Errorf("--file: %w", err)
+	}
+	if o.file != "" && strings.TrimSpace(string(text)) == "" {
+		return fmt.Errorf("--file %s is empty; check the program that wrote it, or add a line that begins with # if there is nothing to change", o.file)
 	}
 	for i, line := range strings.Split(string(text), "\n") {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {

@@ -151,7 +151,7 @@ func (a *asker) audit(ctx context.Context) error {
 
 // followAudit prints the requested records and then every new one.
 func (a *asker) followAudit(ctx context.Context, r *auditReader) error {
-	table := a.newTable(auditHeads)
+	table := a.newTable(auditHeads).AtLeast(len("SEQ"))
 	show := func(records []*controlpb.AuditRecord) error {
 		l := a.auditList(&controlpb.ReadAuditResponse{Records: records})
 		switch {

@@ -37,7 +37,8 @@ is the first part of that name; write ID=HOST to choose another id, or to use an
 
   ID.yaml       the configuration of each node, to be installed as /etc/leaderd/leaderd.yaml
   tls/          a new CA, and certificates for the nodes, an administrator and each --member
-  cluster.json  the cluster file for omnirelay and the SDK, with the first --member
+  cluster.json  the cluster file for omnirelay and the SDK, with the administrator and the first --member
+  MEMBER.json   the cluster file of each --member, with only that member's certificate
 
 With --sharded NAME, it also creates a certificate and a cluster file for each role of a sharded service:
 

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/transport"
@@ -12,8 +13,7 @@ import (
 // initCaller is a program that init issues a certificate for.
 type initCaller struct {
 	transport.Identity
-	grant   string // in YAML; empty: it leads nothing
-	ownFile bool   // it gets a cluster file that names no other certificate
+	grant string // in YAML; empty: it leads nothing
 }
 
 // initClients are the certificates of a cluster file, by purpose.
@@ -37,9 +37,9 @@ func (c *initCommand) callers() (all []initCaller, _ error) {
 	}
 	shards := fmt.Sprintf("%q", "shard/"+name+"/*")
 	return append(all,
-		initCaller{member(name + "-coordinator"), fmt.Sprintf("{id: %s, assigns: [%s]}", core.GlobalControl, shards), true},
-		initCaller{member(name + "-worker"), shards, true},
-		initCaller{transport.Identity{Kind: transport.KindClient, Name: name + "-client", Role: transport.RoleRead}, "", true},
+		initCaller{member(name + "-coordinator"), fmt.Sprintf("{id: %s, assigns: [%s]}", core.GlobalControl, shards)},
+		initCaller{member(name + "-worker"), shards},
+		initCaller{transport.Identity{Kind: transport.KindClient, Name: name + "-client", Role: transport.RoleRead}, ""},
 	), nil
 }
 
@@ -50,9 +50,12 @@ func (c *initCommand) clusterFiles(callers []initCaller) map[string]initClients 
 		files[client.ClusterFile]["member"] = initPair(c.members[0])
 	}
 	for _, caller := range callers {
-		if caller.ownFile { // the SDK presents the certificate "member", also to watch, and omnirelay reads with "read"
-			files[caller.Name+".json"] = initClients{"member": initPair(caller.Name), "read": initPair(caller.Name)}
+		name := caller.Name + ".json"
+		if strings.EqualFold(name, client.ClusterFile) {
+			name = "member@" + name // no member id contains @
 		}
+		// The SDK presents the certificate "member", also to watch, and omnirelay reads with "read".
+		files[name] = initClients{"member": initPair(caller.Name), "read": initPair(caller.Name)}
 	}
 	return files
 }

@@ -47,6 +47,23 @@ func TestInitCreatesFilesThatFitTogether(t *testing.T) {
 	}
 }
 
+func TestInitWritesAClusterFileForEachMember(t *testing.T) {
+	dir := t.TempDir()
+	if err := runInit(dir, "demo a --member billing --member backup --member cluster"); err != nil {
+		t.Fatal(err)
+	}
+	for file, want := range map[string]string{"cluster": "billing", "billing": "billing", "backup": "backup", "member@cluster": "cluster"} {
+		cluster, err := client.ReadCluster(filepath.Join(dir, file+".json"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		own, err := transport.LoadCertificates(cluster.Member(), nil)
+		if err != nil || own.Identity().Name != want || (cluster.Clients["admin"] != nil) != (file == "cluster") {
+			t.Errorf("%s.json has %v, want the member %s: %v", file, cluster.Clients, want, err)
+		}
+	}
+}
+
 func TestInitGivesEachRoleOfAShardedServiceItsOwnRights(t *testing.T) {
 	dir := t.TempDir()
 	if err := runInit(dir, "demo a --sharded orders"); err != nil {

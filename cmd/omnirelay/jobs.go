@@ -15,18 +15,18 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// jobVerbs are those of `mesh jobs`.
+// jobVerbs are those of `omnirelay jobs`.
 var jobVerbs = []verb{{
 	use: "list", short: "Show the last run of each job",
 	long: `Shows the last run of each job, its result and its duration. A job is a scope that was used with --once or
---once-per of mesh run, or with Once of the SDK. RESULT is running, succeeded, failed or interrupted; a run is
+--once-per of omnirelay run, or with Once of the SDK. RESULT is running, succeeded, failed or interrupted; a run is
 interrupted if its leadership ended without a result. SUCCEEDED is when the last successful run started. RESULT
 also says if a run is hung, if the job is overdue, or if another schedule of the scope has a problem. A job that
 has only keys that were marked as done never ran.
 
-mesh jobs runs shows earlier runs, and mesh jobs keys the keys of one job. mesh scopes retire deletes a job's
-history, so that all of its keys can run again.`,
-	example: "  omnirelay mesh jobs list\n  omnirelay mesh jobs list --scope billing/nightly -o json",
+omnirelay jobs runs shows earlier runs, and omnirelay jobs keys the keys of one job. omnirelay mesh scopes retire
+deletes a job's history, so that all of its keys can run again.`,
+	example: "  omnirelay jobs list\n  omnirelay jobs list --scope billing/nightly -o json",
 	flags:   "scope watch", run: lists((*asker).jobs),
 }, runsVerb, keysVerb, doneVerb, forgetVerb}
 
@@ -56,9 +56,9 @@ func (a *asker) jobs(ctx context.Context) (*list, error) {
 	switch l.volatile = noColumn; {
 	case len(l.rows) > 0:
 	case a.scope != "":
-		l.foot = "no run of " + a.scope + " is recorded; " + a.hint("mesh", "jobs", "list") + " lists all jobs"
+		l.foot = "no run of " + a.scope + " is recorded; " + a.hint("jobs", "list") + " lists all jobs"
 	default:
-		l.foot = "no job has run; " + a.hint("mesh", "run", "--scope", "SCOPE", "--once-per", "24h", "--", "COMMAND") + " runs one"
+		l.foot = "no job has run; " + a.hint("run", "--scope", "SCOPE", "--once-per", "24h", "--", "COMMAND") + " runs one"
 	}
 	return l, err
 }

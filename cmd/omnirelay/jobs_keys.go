@@ -14,14 +14,14 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// The verbs of `mesh jobs` for single keys.
+// The verbs of `omnirelay jobs` for single keys.
 var (
 	keysVerb = verb{
 		use: "keys", short: "Show the keys of one job",
 		long: `Shows the latest 1,000 keys that a job remembers, oldest first. SCHEDULE is the period of --once-per with its
 time zone, and is empty for a key that was named with --once. STATE is waiting, running, succeeded, failed or
 interrupted.`,
-		example: "  omnirelay mesh jobs keys --scope billing/nightly",
+		example: "  omnirelay jobs keys --scope billing/nightly",
 		flags:   "scope! watch", run: lists((*asker).jobKeys),
 	}
 	doneVerb = verb{
@@ -29,7 +29,7 @@ interrupted.`,
 		long: `Marks a key as succeeded without running it, for example after you did the work by hand. Callers that wait for
 the key exit with 0. A run that is in progress is not stopped. The job need not have run before. For a
 period that no caller has started yet, write the key exactly as LEADERSHIP_KEY would show it, without --schedule.`,
-		example: "  omnirelay mesh jobs done --scope db/migrate v42",
+		example: "  omnirelay jobs done --scope db/migrate v42",
 		roles:   operateRoles, flags: "scope! schedule", run: (*asker).completeKey,
 	}
 	forgetVerb = verb{
@@ -37,7 +37,7 @@ period that no caller has started yet, write the key exactly as LEADERSHIP_KEY w
 		long: `Forgets a key and its attempts, so that the next caller runs it. This does not start a run, and a period that a
 later one has superseded stays superseded. With --schedule and no key, it forgets all keys of that schedule,
 which then no longer counts as overdue.`,
-		example: "  omnirelay mesh jobs forget --scope db/migrate v42\n  omnirelay mesh jobs forget --scope billing/nightly --schedule 24h",
+		example: "  omnirelay jobs forget --scope db/migrate v42\n  omnirelay jobs forget --scope billing/nightly --schedule 24h",
 		roles:   operateRoles, flags: "scope! schedule", run: (*asker).forgetKey,
 	}
 )
@@ -45,7 +45,7 @@ which then no longer counts as overdue.`,
 func (a *asker) jobKeys(ctx context.Context) (*list, error) {
 	answer, err := a.listJobs(ctx, &controlpb.ListJobsRequest{Scope: a.scope})
 	l := &list{answer: answer, heads: "KEY SCHEDULE STATE ATTEMPTS CHANGED", volatile: noColumn}
-	l.foot = "no key of " + a.scope + " is recorded; " + a.hint("mesh", "jobs", "list") + " lists all jobs"
+	l.foot = "no key of " + a.scope + " is recorded; " + a.hint("jobs", "list") + " lists all jobs"
 	for _, job := range answer.GetJobs() {
 		for _, k := range job.GetKeys() {
 			l.add(k.GetKey(), k.GetSchedule(), runState(k.GetState(), false), k.GetAttempts(), a.stamp(k.GetChangedAt()))

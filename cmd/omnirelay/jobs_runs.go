@@ -21,8 +21,8 @@ its records are. Runs are recorded from protocol 6 on.
 
 --since and --until refer to the end of a run. A run whose result arrived after its leadership had ended
 is listed twice under one fence: as interrupted, and with that result.`,
-	example: `  omnirelay mesh jobs runs --scope billing/nightly
-  omnirelay mesh jobs runs --result failed,interrupted --since 2026-12-22 --until 2026-12-23`,
+	example: `  omnirelay jobs runs --scope billing/nightly
+  omnirelay jobs runs --result failed,interrupted --since 2026-12-22 --until 2026-12-23`,
 	flags: "scope", ownFlags: (*asker).defineRunsFlags, run: (*asker).jobRuns,
 }
 
@@ -83,7 +83,7 @@ func runsFoot(answer *controlpb.ReadAuditResponse) string {
 	case answer.NextBefore != nil && len(answer.GetRecords()) > 0:
 		return "older runs may match; raise --limit, or use --until"
 	case trail.GetFirstSeq() > 1:
-		return "runs that ended before " + clock(trail.GetFirstOccurredAt().AsTime()) + " are no longer kept"
+		return "runs that ended before " + stamp(trail.GetFirstOccurredAt().AsTime()) + " are no longer kept"
 	case len(answer.GetRecords()) == 0:
 		return "no recorded run matches"
 	}

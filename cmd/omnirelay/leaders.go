@@ -34,7 +34,7 @@ expires, the request stays pending. Automatic rebalancing does not move the scop
 ` + targetHelp + `
 
 --cancel cancels a pending handover. A leader that has already begun to stop is then elected again, with a new
-fencing token, if it is still a candidate. --cancel fails if the leader is a mesh run whose command is already
+fencing token, if it is still a candidate. --cancel fails if the leader is an omnirelay run whose command is already
 stopping. An eviction, a retirement or a drain's handover cannot be cancelled this way.`,
 	example: "  omnirelay mesh leaders transfer --scope global-control --to node-2 --why 'kernel update'\n  omnirelay mesh leaders transfer --scope global-control --cancel",
 	roles:   operateRoles, timeout: handOverTimeout, until: "the scope has been handed over",

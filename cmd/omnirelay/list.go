@@ -128,7 +128,7 @@ func (a *asker) screen(ctx context.Context, look look, above func() []string) er
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			title, stale = fmt.Sprintf("%s at %s; press q to quit", plural(len(l.rows), "row"), clock(time.Now())), ""
+			title, stale = fmt.Sprintf("%s at %s; press q to quit", plural(len(l.rows), "row"), time.Now().UTC().Format(toTheSecond)), ""
 			lines = append(a.tableOf(l).Lines(a.colours), "", terminal.Clean(l.foot))
 			return errPending
 		}, func(format string, args ...any) {

@@ -37,7 +37,7 @@ var errTimedOut = errors.New("timed out")
 
 func main() {
 	witness.EnterWith(anystore.ReportExit)
-	supervisor.Enter() // a helper process of mesh run goes no further
+	supervisor.Enter() // a helper process of omnirelay run goes no further
 	if len(os.Args) > 1 && os.Args[1] == child.Command {
 		os.Exit(child.Main(os.Args[1:], conform.Relay()))
 	}
@@ -52,7 +52,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	root.SetArgs(args)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
-	err := root.ExecuteContext(ctx)
+	cmd, err := root.ExecuteContextC(ctx)
 	if err == nil {
 		return exitDone
 	}
@@ -60,7 +60,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	if errors.As(err, &settled) && settled.cause == nil {
 		return settled.code
 	}
-	for line := range strings.SplitSeq("omnirelay: "+err.Error(), "\n") {
+	for line := range strings.SplitSeq("omnirelay: "+withFlagNames(cmd, err.Error()), "\n") {
 		fmt.Fprintln(stderr, terminal.Clean(line)) // nodes may say anything
 	}
 	if settled != nil {
@@ -75,38 +75,56 @@ func run(args []string, stdout, stderr io.Writer) int {
 func newCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "omnirelay",
-		Short: "Inspect and operate a leader election cluster",
-		Long: `omnirelay shows and changes which member leads each scope. A scope is anything that needs one leader, and
-a member is a process that can be elected. Nodes (leaderd) store the registry, which records every election.
-omnirelay also manages certificates and keys, and can run a command only while it holds a leadership.
+		Short: "Run commands on one host at a time, and operate leader elections",
+		Long: `omnirelay run runs a command on one host at a time, or once per period among all hosts.
+omnirelay jobs shows what ran, where, and with what result.
+omnirelay status shows what is wrong and what to do. Start there during an outage.
 
-During an outage, start with: omnirelay status
+A scope is anything that needs one leader, and a member is a program that can be elected. Elections are recorded
+in your database (direct mode: pass its URL with --store or ` + storeVariable + `), or by a cluster of leaderd nodes.
 
 The cluster file lists the nodes and your certificates. It is taken from --cluster, then from
 ` + client.ClusterVariable + `, then from ` + client.LocalCluster + `, then from the leaderd dev that you started last, and finally
 from ` + client.SystemCluster + `. Each command presents the least privileged certificate that is sufficient.
-In direct mode there is no cluster: give the URL of the database with --store or ` + storeVariable + `.
 
-Exit codes: 0 done, 1 refused or failed, 2 timed out. mesh run has its own exit codes.`,
+Exit codes: 0 done, 1 refused or failed, 2 timed out. omnirelay run has its own exit codes.`,
+		Example: `  export ` + storeVariable + `=postgres://app@db/app
+  omnirelay run --scope backup/nightly --once-per 24h -- ./backup   # once a day, on one host
+  omnirelay run --scope billing/worker -- ./worker                  # other hosts stand by
+  omnirelay jobs list                                               # the last run of each job
+  omnirelay mesh leaders explain --scope billing/worker             # who leads, and why`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}
 	colour := &commandline.Choice{Of: []string{"auto", "always", "never"}}
 	root.PersistentFlags().Var(colour, "color", "when to use colours; auto uses them on a terminal unless NO_COLOR is set")
 	complete(root, "color", fixed(colour.Of))
+	meshRun := newRunCommand()
+	meshRun.Short = "The same as omnirelay run"
 	mesh := newGroup("mesh", "Work with leaders, scopes, members and nodes",
 		newVerbs("leaders", "Show and move leaders", leaderVerbs),
 		newVerbs("scopes", "List, declare and retire scopes", scopeVerbs),
-		newVerbs("jobs", "Show the runs of jobs", jobVerbs),
+		newVerbs("jobs", "The same as omnirelay jobs", jobVerbs),
 		newVerbs("peers", "List, cordon and drain members and their processes", peerVerbs),
 		newVerbs("assignments", "Place scopes on processes, as a coordinator", assignmentVerbs),
 		newVerbs("zones", "List and drain zones", zoneVerbs),
 		newVerbs("nodes", "List, add, replace and remove nodes", nodeVerbs),
-		pageVerb.command(), newRunCommand())
-	root.AddCommand(healthVerb.command(), mesh, newInitCommand(), newKeysCommand(), newCertCommand(), newWitnessCommand())
+		pageVerb.command(), meshRun)
+	addSection(root, "Commands and Jobs:", newRunCommand(), newVerbs("jobs", "Show the runs of jobs, and correct their records", jobVerbs))
+	addSection(root, "Health and Leaders:", healthVerb.command(), mesh)
+	root.AddCommand(newInitCommand(), newKeysCommand(), newCertCommand(), newWitnessCommand())
 	root.AddCommand(newGuardCommand(), newStoreCommand(), newConformCommand(), newSupportCommand(), manpages.Command("omnirelay"))
 	commandline.Complete(root, "")
 	return root
+}
+
+// addSection adds commands that the help lists under a title, before those that have none.
+func addSection(root *cobra.Command, title string, commands ...*cobra.Command) {
+	root.AddGroup(&cobra.Group{ID: title, Title: title})
+	for _, cmd := range commands {
+		cmd.GroupID = title
+	}
+	root.AddCommand(commands...)
 }
 
 // newGroup returns a command that only holds others.

@@ -66,13 +66,17 @@ func (p *printer) result(answer proto.Message, format string, args ...any) error
 }
 
 // newTable returns a table with the words of heads as headings; those after a | are for -o wide. Only that format may be
-// wider than the terminal, or than 80 columns elsewhere.
+// wider than the terminal. In a pipe or a file, each row is one line.
 func (p *printer) newTable(heads string) *terminal.Table {
 	always, wide, _ := strings.Cut(heads, "|")
 	if p.wide() {
 		return terminal.NewTable(strings.Fields(always + wide)...)
 	}
-	return terminal.NewTable(strings.Fields(always)...).Fit(terminal.Width(p.out))
+	t := terminal.NewTable(strings.Fields(always)...)
+	if terminal.Is(p.out) {
+		t.Fit(terminal.Width(p.out))
+	}
+	return t
 }
 
 func (p *printer) table(t *terminal.Table) error { return t.Write(p.out, p.colours) }

@@ -34,7 +34,7 @@ func (e *exitCode) Unwrap() error { return e.cause }
 // minRunTTL leaves a tenth of a second for the killing.
 const minRunTTL = time.Second
 
-// runCommand is `mesh run`.
+// runCommand is `omnirelay run`.
 type runCommand struct {
 	asker              asker // for completion and hints
 	member             client.Options
@@ -59,7 +59,7 @@ LEADERSHIP_FENCE (the fencing token) in its environment.
 
 With --once or --once-per, CMD runs to success once among all hosts, and the others exit with 0 without
 running it. If CMD fails or its host dies, a host that is waiting runs it. CMD also gets LEADERSHIP_KEY,
-LEADERSHIP_PERIOD_START (in Unix seconds) and LEADERSHIP_ATTEMPT. omnirelay mesh jobs runs shows past runs.
+LEADERSHIP_PERIOD_START (in Unix seconds) and LEADERSHIP_ATTEMPT. omnirelay jobs runs shows past runs.
 
 Exit codes:
   CMD's  CMD ended (128+n if signal n killed it)
@@ -73,11 +73,11 @@ Exit codes:
   79     not run, because a later period is waiting or has begun
   80     not run, because the key has used all of its --attempts
   124    CMD was stopped after --max-run-time`,
-		Example: `  omnirelay mesh run --scope billing/nightly --once-per 24h --quiet -- ./bill --all
-  omnirelay mesh run --scope billing/monthly --once-per 1mo --time-zone Europe/Berlin --attempts 3 -- ./invoice
-  omnirelay mesh run --scope db/migrate --once v42 -- ./migrate
-  omnirelay mesh run --scope billing/worker -- ./worker
-  omnirelay mesh run --store postgres://db/app --scope backup/nightly --once-per 24h -- ./backup`,
+		Example: `  omnirelay run --scope billing/nightly --once-per 24h --quiet -- ./bill --all
+  omnirelay run --scope billing/monthly --once-per 1mo --time-zone Europe/Berlin --attempts 3 -- ./invoice
+  omnirelay run --scope db/migrate --once v42 -- ./migrate
+  omnirelay run --scope billing/worker -- ./worker
+  omnirelay run --store postgres://db/app --scope backup/nightly --once-per 24h -- ./backup`,
 		Args: cobra.ArbitraryArgs,
 		RunE: r.run,
 	}
@@ -88,7 +88,7 @@ Exit codes:
 	f.BoolVarP(&r.plan.Quiet, "quiet", "q", false, "print progress and warnings only if the run fails; CMD's output is not affected")
 	f.StringVar(&r.member.Address, "address", "", "host:port at which CMD accepts requests, published to clients that look up the leader")
 	f.Int32Var(&r.plan.Job.Scope.Priority, "priority", 0, "election priority; the candidate with the highest priority wins")
-	f.DurationVar(&r.plan.Timeout, "timeout", 0, "how long to wait to be elected (default: no limit, or 10s with --no-wait)")
+	f.DurationVar(&r.plan.Timeout, "timeout", 0, "how long to wait to be elected; 0, the default, means no limit, or 10s with --no-wait")
 	f.DurationVar(&r.member.TTL, "ttl", meshrun.DefaultTTL, "lease duration, at least 1s: another member can be elected this long after the last renewal; without this flag, at least the cluster's safe TTL, and 200s for a job in direct mode")
 	f.DurationVar(&r.plan.Grace, "grace", 0, "time between SIGTERM and SIGKILL when the lease cannot be renewed (default a fifth of the TTL)")
 	f.DurationVar(&r.plan.StopWithin, "stop-within", 10*time.Second, "time between SIGTERM and SIGKILL in a handover, unless the operator's --within ends sooner, and for processes that CMD leaves behind")
@@ -127,7 +127,7 @@ func (r *runCommand) check(cmd *cobra.Command, args []string) error {
 	if zone, given := r.member.Labels[zoneLabel]; given && r.zone != "" && zone != r.zone {
 		return fmt.Errorf("--zone %s contradicts --label %s=%s; give only one of them", r.zone, zoneLabel, zone)
 	}
-	return cmp.Or(core.CheckProcess("--name", r.member.Process), r.job.check(cmd))
+	return cmp.Or(core.CheckProcess("name", r.member.Process), core.CheckText("zone", r.zone, core.MaxLabelValue), r.job.check(cmd))
 }
 
 // labels returns the labels of the session.
@@ -147,6 +147,7 @@ func (r *runCommand) run(cmd *cobra.Command, args []string) error {
 	if cmd.Flags().Changed("ttl") {
 		r.plan.TTL = r.member.TTL
 	}
+	r.plan.NoGrace = cmd.Flags().Changed("grace") && r.plan.Grace == 0
 	job := &r.plan.Job
 	if job.Scope.NoWait && cmd.Flags().Changed("timeout") {
 		r.plan.Timeout = cmp.Or(r.plan.Timeout, meshrun.NoWaitTimeout)

@@ -12,7 +12,7 @@ import (
 	"github.com/omnirelay/leadership/core"
 )
 
-// jobFlags are the flags of `mesh run` that make its command a job.
+// jobFlags are the flags of `omnirelay run` that make its command a job.
 type jobFlags struct {
 	key, every, zone, overdue string
 	attempts                  int

@@ -11,7 +11,7 @@ import (
 // maxHeldNotes is how many of the latest messages --quiet keeps for the case that the run fails.
 const maxHeldNotes = 20
 
-// runNotes prints the progress messages of mesh run, or holds them back. It is safe for concurrent use.
+// runNotes prints the progress messages of omnirelay run, or holds them back. It is safe for concurrent use.
 type runNotes struct {
 	out   io.Writer
 	quiet bool

@@ -25,7 +25,7 @@ is not met. -o wide also shows each scope's zone preference and assignment.`,
 }, {
 	use: "declare SCOPE...", short: "Declare scopes, so that each gets a leader",
 	long: `Declares scopes, so that each gets a leader from among its candidates. Declaring a scope does not campaign for
-it: services campaign through the SDK or API, and other programs through omnirelay mesh run. Scopes that
+it: services campaign through the SDK or API, and other programs through omnirelay run. Scopes that
 already exist are not changed, except for their zone preference if you give one.
 
 With --zones, processes in the first zone are preferred, then those in the second, and so on. With --spread,
@@ -74,7 +74,7 @@ func (a *asker) scopesNamed(ctx context.Context, id string) (*list, error) {
 		}
 		l.add(s.GetId(), state(cmp.Or(health.Leader(t), "nobody")), t.GetTerm(), t.GetFenceToken(),
 			a.stamp(cmp.Or(t.GetIssuedAt(), s.GetVacancy().GetSince())),
-			warning(scopeState(s)), t.GetExpiresAt(), t.GetAddress(), s.GetKind(), s.GetPreferredMember(), failover, labelsText(s.GetLabels()),
+			warning(a.scopeState(s)), t.GetExpiresAt(), t.GetAddress(), s.GetKind(), s.GetPreferredMember(), failover, labelsText(s.GetLabels()),
 			zonesText(s.GetZones()), assignee(s))
 	}
 	if len(l.rows) == 0 {
@@ -84,8 +84,8 @@ func (a *asker) scopesNamed(ctx context.Context, id string) (*list, error) {
 }
 
 // scopeState is why nobody leads a scope, or what its leader is asked for.
-func scopeState(s *controlpb.Scope) string {
-	switch since := clock(s.GetHandOver().GetSince().AsTime()); {
+func (p *printer) scopeState(s *controlpb.Scope) string {
+	switch since := p.stamp(s.GetHandOver().GetSince()); {
 	case s.GetLeader() == nil:
 		return health.WhyVacant(s)
 	case s.GetRetiring():
@@ -143,7 +143,7 @@ func (a *asker) declare(ctx context.Context) error {
 		if s.GetLeader() != nil {
 			said = fmt.Sprintf("%s is declared, and %s leads it", s.GetId(), health.Leader(s.GetLeader()))
 		} else if s.GetVacancy().GetReason() == registry.VacantNobodyStands {
-			said = fmt.Sprintf("%s is declared; its first candidate will lead it, for example %s", s.GetId(), a.hint("mesh", "run", "--scope", s.GetId(), "--", "COMMAND"))
+			said = fmt.Sprintf("%s is declared; its first candidate will lead it, for example %s", s.GetId(), a.hint("run", "--scope", s.GetId(), "--", "COMMAND"))
 		}
 		if err := a.result(answer, "%s", said); err != nil {
 			return err

@@ -155,7 +155,9 @@ func (s *supportCommand) addVerdict(b *support.Bundle, views []health.View) {
 	var text bytes.Buffer
 	a := s.asker
 	a.out, a.colours = &text, false
-	err := a.showHealth(views, a.advisor().Judge(views, time.Now()))
+	advisor := a.advisor()
+	advisor.ForPrograms = true // a bundle is read later, when ages would be wrong
+	err := a.showHealth(views, advisor.Judge(views, time.Now()))
 	b.Add("status.txt", text.Bytes(), err)
 
 	text = bytes.Buffer{}

@@ -80,7 +80,7 @@ func (a *asker) defineFlags(cmd *cobra.Command, v verb) {
 
 	f = new(cobra.Command).Flags() // v chooses among these
 	f.StringVar(&a.scope, "scope", "", "scope id")
-	f.StringVar(&a.schedule, "schedule", "", "schedule of the key, as mesh jobs keys shows it, such as 24h or '1mo Europe/Berlin'")
+	f.StringVar(&a.schedule, "schedule", "", "schedule of the key, as omnirelay jobs keys shows it, such as 24h or '1mo Europe/Berlin'")
 	f.StringVar(&a.member, "member", "", "evict this member or process from all of its scopes")
 	f.StringVar(&a.to, "to", "", "name of the successor")
 	f.StringVar(&a.rate, "rate", "16/s", "most handovers to request per second or minute, such as 16/s or 30/m")

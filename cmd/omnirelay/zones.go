@@ -24,7 +24,7 @@ const zoneLabel = "zone"
 var zoneVerbs = []verb{{
 	use: "list", short: "List the zones with their processes and leaderships",
 	long: `Lists the zones that have a live process or are drained. A process is in the zone that the label zone of its
-session names; mesh run sets it with --zone.`,
+session names; omnirelay run sets it with --zone.`,
 	example: "  omnirelay mesh zones list\n  omnirelay mesh zones list --label rack",
 	flags:   "label watch", run: lists(listZones),
 }, {
@@ -53,7 +53,7 @@ func listZones(a *asker, ctx context.Context) (*list, error) {
 		l.add(z.GetName(), z.GetLabel(), z.GetProcesses(), z.GetLeads(), peerState(&controlpb.Peer{Draining: z.GetDrained(), Leads: z.GetLeads()}))
 	}
 	if len(l.rows) == 0 {
-		l.foot = "no process has the label " + a.label + "; mesh run sets labels with --zone and --label, and the SDK with Options.Labels"
+		l.foot = "no process has the label " + a.label + "; omnirelay run sets labels with --zone and --label, and the SDK with Options.Labels"
 	}
 	return l, needsPlacement(err)
 }
@@ -170,8 +170,11 @@ func (o *zoneOptions) preference() (*controlpb.ZonePreference, error) {
 		return nil, nil
 	case len(o.order) == 0 && !o.spread:
 		return nil, errors.New("no zone preference is given; pass --zones with at least one zone, or --spread")
+	case o.stableFor < 0 || o.stableFor > core.MaxStableFor:
+		return nil, fmt.Errorf("--stable-for %v: must be 0 to %v", o.stableFor, core.MaxStableFor)
 	}
-	return &controlpb.ZonePreference{Label: o.label, Order: o.order, Spread: o.spread, StableFor: durationpb.New(o.stableFor)}, nil
+	err := core.CheckLabels("zone-label", map[string]string{cmp.Or(o.label, zoneLabel): ""}) // a node would blame the zones
+	return &controlpb.ZonePreference{Label: o.label, Order: o.order, Spread: o.spread, StableFor: durationpb.New(o.stableFor)}, err
 }
 
 // zonesText writes a preference as eu-a>eu-b or spread:eu-a,eu-b, after its label if that is not the usual one.

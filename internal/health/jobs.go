@@ -4,36 +4,44 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
 // jobTroubles explains the jobs that have failed, hang or are overdue.
-func (a Advisor) jobTroubles(status *controlpb.ReadStatusResponse) (all []Trouble) {
+func (a Advisor) jobTroubles(status *controlpb.ReadStatusResponse, now time.Time) (all []Trouble) {
 	for _, p := range status.GetJobProblems() {
-		all = append(all, Trouble{jobProblem(p), a.jobRemedy(p)})
+		all = append(all, Trouble{a.jobProblem(p, now), a.jobRemedy(p)})
 	}
 	if more := int(status.GetJobProblemCount()) - len(all); more > 0 {
-		all = append(all, Trouble{fmt.Sprintf("jobs have %d more problems", more), a.command("mesh", "jobs", "list")})
+		all = append(all, Trouble{fmt.Sprintf("jobs have %d more problems", more), a.command("jobs", "list")})
 	}
 	return all
 }
 
-func jobProblem(p *controlpb.JobProblem) string {
-	job, since := "job "+p.GetScope(), clock(p.GetSince().AsTime())
+func (a Advisor) jobProblem(p *controlpb.JobProblem, now time.Time) string {
+	job, when := "job "+p.GetScope(), a.when(p.GetSince().AsTime(), now)
 	if p.GetSchedule() != "" {
 		job += " (every " + p.GetSchedule() + ")"
 	}
+	during := ""
+	if p.GetSchedule() == "" || a.ForPrograms { // the key of a period is another timestamp
+		during = " while it ran " + p.GetKey()
+	}
 	switch p.GetKind() {
 	case core.JobHung:
-		return fmt.Sprintf("%s may be hung: %s has been running since %s", job, p.GetKey(), since)
+		if a.ForPrograms {
+			return fmt.Sprintf("%s may be hung: %s has been running since %s", job, p.GetKey(), clock(p.GetSince().AsTime()))
+		}
+		return job + " may be hung: its run began " + when
 	case core.JobOverdue:
-		return fmt.Sprintf("%s is overdue: it last succeeded at %s", job, since)
+		return job + " is overdue: it last succeeded " + when
 	case core.RunInterrupted:
-		return fmt.Sprintf("%s was interrupted at %s while it ran %s", job, since, p.GetKey())
+		return job + " was interrupted " + when + during
 	}
-	what := fmt.Sprintf("%s %s at %s while it ran %s", job, p.GetKind(), since, p.GetKey())
+	what := job + " " + p.GetKind() + " " + when + during
 	if p.GetError() != "" {
 		what += ": " + p.GetError()
 	}
@@ -49,15 +57,13 @@ func (a Advisor) jobRemedy(p *controlpb.JobProblem) string {
 	case p.GetKind() == core.JobHung:
 		return "check its host; " + a.command("mesh", "leaders", "evict", "--scope", p.GetScope()) + " ends the run"
 	case p.GetKind() == core.JobOverdue && p.GetSchedule() != "":
-		return "check the timers that start it; if it was stopped for good, run " + a.command(append([]string{"mesh", "jobs", "forget"}, of...)...)
+		return "check the timers that start it; if it was stopped for good, run " + a.command(append([]string{"jobs", "forget"}, of...)...)
 	case p.GetKind() == core.JobOverdue:
 		return "check the timers that start it; if it was stopped for good, run " + a.command("mesh", "scopes", "retire", p.GetScope())
 	}
 	if strings.HasPrefix(p.GetKey(), "-") { // it must not be read as a flag
 		of = append(of, "--")
 	}
-	edit := func(verb string) string {
-		return a.command(slices.Concat([]string{"mesh", "jobs", verb}, of, []string{p.GetKey()})...)
-	}
-	return "run the job again, after " + edit("forget") + " if it has no attempts left; or accept the result with " + edit("done")
+	// If the key has no attempts left, the next run says how to reset them.
+	return "run the job again, or accept the result with " + a.command(slices.Concat([]string{"jobs", "done"}, of, []string{p.GetKey()})...)
 }

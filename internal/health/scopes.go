@@ -84,7 +84,7 @@ func (a Advisor) vacancyTrouble(scopes []*controlpb.Scope) Trouble {
 	case first.GetVacancy().GetReason() != registry.VacantNobodyStands:
 		t.Todo = a.command("mesh", "leaders", "explain", "--scope", first.GetId()) + " says why each candidate is not elected"
 	case len(scopes) == 1:
-		t.Todo = "start a candidate, or run the job again (" + a.command("mesh", "jobs", "list") + " shows an interrupted run); " +
+		t.Todo = "start a candidate, or run the job again (" + a.command("jobs", "list") + " shows an interrupted run); " +
 			"if the scope is no longer needed, run " + a.command("mesh", "scopes", "retire", first.GetId())
 	default:
 		t.What = subject(ids(scopes), "has", "have") + " no leader: they have no candidates"
@@ -107,8 +107,8 @@ func (a Advisor) handOverTroubles(status *controlpb.ReadStatusResponse, now time
 			them = "them"
 			todo += " takes one scope from it, and " + a.command("mesh", "leaders", "evict", "--member", leader(oldest)) + " all that it leads"
 		}
-		all = append(all, Trouble{fmt.Sprintf("%s was asked at %s to hand over %s, but has not released %s",
-			leader(oldest), clock(oldest.GetHandOver().GetSince().AsTime()), someOf("scopes", ids(scopes)), them), todo})
+		all = append(all, Trouble{fmt.Sprintf("%s was asked %s to hand over %s, but has not released %s",
+			leader(oldest), a.when(oldest.GetHandOver().GetSince().AsTime(), now), someOf("scopes", ids(scopes)), them), todo})
 	}
 	return all
 }

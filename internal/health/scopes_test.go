@@ -52,7 +52,7 @@ func TestOneCauseIsReportedOnce(t *testing.T) {
 	slow := shards(19, func(s *controlpb.Scope) {
 		s.Leader, s.HandOver = &controlpb.LeadershipToken{LeaderId: "w"}, &controlpb.HandOver{Since: timestamppb.New(noon.Add(-time.Minute))}
 	})
-	wantTroubles(t, &controlpb.ReadStatusResponse{HandOvers: slow}, "w was asked at 2026-01-01T11:59:00.000Z to hand over 19 scopes (")
+	wantTroubles(t, &controlpb.ReadStatusResponse{HandOvers: slow}, "w was asked 1 minute ago to hand over 19 scopes (")
 }
 
 func TestAnExpiredLeaseGetsItsOwnAdvice(t *testing.T) {

@@ -64,6 +64,8 @@ type Advisor struct {
 	OneNode bool
 	// OnlyNodes leaves out the troubles of scopes, jobs and members, so that they do not hold up a rolling restart.
 	OnlyNodes bool
+	// ForPrograms gives exact times instead of ages, so that the text of a trouble stays the same while it lasts.
+	ForPrograms bool
 }
 
 func (a Advisor) command(args ...string) string {
@@ -112,7 +114,7 @@ func (a Advisor) Judge(views []View, now time.Time) *Verdict {
 		if c := view.Certificate; c != nil {
 			if n.Expires = c.NotAfter; now.After(transport.RenewBy(c.NotBefore, c.NotAfter)) {
 				name := cmp.Or(view.Name, "NODE")
-				v.addf(a.renew(name+".pem")+"; copy it and its key to the node", "the certificate of %s expires at %s", name, clock(c.NotAfter))
+				v.addf(a.renew(name+".pem")+"; copy it and its key to the node", "the certificate of %s expires %s", name, a.when(c.NotAfter, now))
 			}
 		}
 		v.Nodes = append(v.Nodes, n)
@@ -137,7 +139,7 @@ func (a Advisor) judgeRegistry(v *Verdict, best *controlpb.ReadStatusResponse) {
 	if wait := best.GetElectionWait().AsDuration(); wait > 0 && v.Cluster == core.DirectCluster && best.GetProcesses() == 0 {
 		v.Notes = append(v.Notes, fmt.Sprintf("the store restarted or failed over; elections resume once a copy has waited %v", wait))
 	}
-	v.add(a.jobTroubles(best)...)
+	v.add(a.jobTroubles(best, v.At)...)
 	v.add(a.ledByNodeTroubles(best)...)
 	v.add(a.memberTroubles(best)...)
 	a.judgePlacement(v, best)
@@ -231,6 +233,27 @@ func (v *Verdict) add(troubles ...Trouble) {
 
 func (v *Verdict) addf(todo, format string, args ...any) {
 	v.add(Trouble{fmt.Sprintf(format, args...), todo})
+}
+
+// when is "5 minutes ago" or "in 3 days".
+func (a Advisor) when(t, now time.Time) string {
+	var span string
+	switch d := now.Sub(t).Abs(); {
+	case a.ForPrograms:
+		return "at " + clock(t)
+	case d < time.Minute:
+		span = "less than a minute"
+	case d < 2*time.Hour:
+		span = count(int(d.Minutes()), "minute", "minutes")
+	case d < 48*time.Hour:
+		span = fmt.Sprint(int(d.Hours()), " hours")
+	default:
+		span = fmt.Sprint(int(d.Hours()/24), " days")
+	}
+	if t.After(now) {
+		return "in " + span
+	}
+	return span + " ago"
 }
 
 func clock(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }

@@ -10,7 +10,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/supervisor"
 )
 
-// The exit codes of mesh run, besides the command's own. Those from 64 on follow sysexits(3), and the last is that of
+// The exit codes of omnirelay run, besides the command's own. Those from 64 on follow sysexits(3), and the last is that of
 // timeout(1).
 const (
 	ExitTimedOut    = 2  // another process still leads
@@ -65,7 +65,7 @@ func (r *Run) result(code int, err error) error {
 	case errors.Is(err, client.ErrSuperseded):
 		return &Exit{ExitSuperseded, err}
 	case errors.Is(err, client.ErrNoAttemptsLeft):
-		forget := r.Hint("mesh", "jobs", "forget", "--scope", r.Job.Scope.ID, "KEY")
+		forget := r.Hint("jobs", "forget", "--scope", r.Job.Scope.ID, "KEY")
 		return &Exit{ExitNoAttempts, fmt.Errorf("%w; raise --attempts, or reset the count with %s", err, forget)}
 	case errors.Is(err, client.ErrRunTooLong):
 		return &Exit{ExitRunTooLong, fmt.Errorf("%w (--max-run-time)", err)}

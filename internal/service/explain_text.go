@@ -387,8 +387,10 @@ func listText(names []string) string {
 	return strings.Join(names[:len(names)-1], ", ") + " and " + names[len(names)-1]
 }
 
-// timeText does not round, so that asking about a printed time finds the event that it belongs to.
-func timeText(ns int64) string { return time.Unix(0, ns).UTC().Format(time.RFC3339Nano) }
+// timeText rounds up to the millisecond, so that asking about a printed time finds the event that it belongs to.
+func timeText(ns int64) string {
+	return time.Unix(0, ns).Add(time.Millisecond - 1).Truncate(time.Millisecond).UTC().Format(time.RFC3339Nano)
+}
 
 func durationText(d time.Duration) string {
 	switch {

@@ -98,8 +98,8 @@ func TestPlacementCommands(t *testing.T) {
 	p.types(0, "mesh run --scope boss --name cron-1 --zone eu-c -- "+harness.Omnirelay().Path+" mesh peers list", `^member-1/cron-1 +alive +eu-c `)
 	for _, line := range []string{"peers list", "scopes list", "nodes list", "leaders audit", "assignments list", "zones list"} {
 		for row := range strings.Lines(p.types(0, "mesh "+line, "^[A-Z]+  ")) {
-			if len(row) > 81 {
-				t.Errorf("mesh %s is wider than 80 columns: %s", line, row)
+			if strings.HasPrefix(row, " ") {
+				t.Errorf("mesh %s continues a row on a second line in a pipe: %s", line, row)
 			}
 		}
 	}
@@ -147,7 +147,7 @@ func assignScopes(p placer) {
 	p.types(0, "mesh run --scope boss -- "+harness.Omnirelay().Path+" mesh assignments set --file "+plan, "^2 of 2 assignments changed")
 	const bothMet = `^orders/1 +member-1/web-1 +(\d+) +met +-\norders/2 +member-1/web-1 +\d+ +met +-$`
 	fence := regexp.MustCompile("(?m)" + bothMet).FindStringSubmatch(p.awaits(0, "mesh assignments list", bothMet))[1]
-	p.types(0, "mesh leaders audit --scope orders/1", `(?s)ASSIGNED.*coordinator: boss@`+fence)
+	p.types(0, "mesh leaders audit --scope orders/1", `ASSIGNED .* boss@`+fence)
 
 	// That coordinator has ended.
 	stale := " --coordinator boss --fence " + fence

@@ -202,7 +202,7 @@ func TestJobOptionsAndTheOperatorsCommands(t *testing.T) {
 	f.runCommand(job("--max-run-time", "100ms"), "", "sleep", "600").expect(124, "longest run time of 100ms")
 	f.runCommand(job(), "", "true").expect(80, "all of its attempts")
 	text, code := harness.Output(t, patience, "omnirelay", "status", "--cluster", f.cluster.ManifestPath())
-	if code == 0 || !strings.Contains(text, "(every 1200mo Asia/Tokyo) failed") || !strings.Contains(text, "mesh jobs done") {
+	if code == 0 || !strings.Contains(text, "(every 1200mo Asia/Tokyo) failed") || !strings.Contains(text, " jobs done --scope") {
 		t.Errorf("status exits with %d: %s", code, text)
 	}
 	f.cli("status", "--nodes")

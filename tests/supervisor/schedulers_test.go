@@ -107,7 +107,7 @@ func TestSystemdAcceptsTheShippedUnits(t *testing.T) {
 	verify := exec.Command("systemd-analyze", "verify", "--man=no")
 	for _, name := range []string{"omnirelay-job.service", "omnirelay-job.timer", "omnirelay-witness.service", "leaderd.service"} {
 		unit := strings.ReplaceAll(projectFile(t, "deploy/"+name), "=/usr/local/bin", "="+programs)
-		if strings.Contains(unit, " mesh run --") && !strings.Contains(unit, "\nKillMode=mixed\n") {
+		if strings.Contains(unit, " run --") && !strings.Contains(unit, "\nKillMode=mixed\n") {
 			t.Errorf("%s lets systemd signal the command, which then gets SIGTERM twice", name)
 		}
 		must(t, os.WriteFile(filepath.Join(directory, name), []byte(unit), 0o644)) //nolint:gosec // systemd warns of other modes

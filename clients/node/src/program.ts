@@ -9,7 +9,7 @@ export const remedy = `install ${platformPackage} of this package's version, or 
 
 /** Returns the path of the program that serves direct mode. */
 export function findProgram(): string {
-  if (process.platform === 'win32') throw new Error('direct mode needs a Unix system; use a cluster, or `omnirelay mesh run`')
+  if (process.platform === 'win32') throw new Error('direct mode needs a Unix system; use a cluster, or `omnirelay run`')
   const onPath = (): string | undefined => process.env.PATH?.split(delimiter).map(directory => join(directory, 'omnirelay')).find(isProgram)
   const program = process.env.OMNIRELAY_PROGRAM || (bundled() ?? onPath())
   if (program) return resolve(program)

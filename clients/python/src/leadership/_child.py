@@ -23,7 +23,7 @@ _REMEDY = "install omnirelay-leadership from a wheel for this platform, or put o
 
 def find_program() -> str:
     if os.name != "posix":
-        raise OSError("direct mode needs a Unix system; use a cluster, or `omnirelay mesh run`")
+        raise OSError("direct mode needs a Unix system; use a cluster, or `omnirelay run`")
     bundled = os.path.join(os.path.dirname(__file__), "omnirelay-direct")
     if program := os.environ.get("OMNIRELAY_PROGRAM") or (bundled if os.path.exists(bundled) else shutil.which("omnirelay")):
         return os.path.abspath(program)

@@ -180,7 +180,7 @@ class Job(Turn):
         return {
             "completed": AlreadyDone(),
             "superseded": Superseded(f"{not_run}: a later period is waiting or has begun"),
-            "exhausted": NoAttemptsLeft(f"{not_run}: it has used all of its attempts; see `omnirelay mesh jobs forget`"),
+            "exhausted": NoAttemptsLeft(f"{not_run}: it has used all of its attempts; see `omnirelay jobs forget`"),
             "uncertain": HistoryLost(f"{not_run}: the cluster forgot keys during the wait; check whether it has succeeded"),
             "retired": Refused("retiring", f"{not_run}: an administrator retired the scope during the wait"),
         }.get(verdict) or Refused("unsupported", f"{not_run}: unknown verdict {verdict[:40]!r}; upgrade this package")
