@@ -19,7 +19,7 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
-// loaded is a service under a constant load. Shard n gets 2400/(n+4) requests a second.
+// loaded is a service under a constant load. Shard n gets requestRate(n) requests a second.
 type loaded struct {
 	*leadershiptest.Cluster
 	t        *testing.T
@@ -48,6 +48,25 @@ func startLoaded(t *testing.T, prepare time.Duration, count int) *loaded {
 	return s
 }
 
+// requestRate is so high that rounding a count of requests does not change a plan.
+func requestRate(shard int) float64 { return 2.4e6 / float64(shard+4) }
+
+// steadyLoad returns a function that adds the load of a worker's shards since its previous call. A ticker would make
+// the readings vary, and a difference just within the tolerance would then start a move at any time.
+func (s *loaded) steadyLoad(set *Set) func() {
+	var last atomic.Int64
+	last.Store(time.Now().UnixNano())
+	return func() {
+		now := time.Now().UnixNano()
+		elapsed := time.Duration(now - last.Swap(now))
+		for shard, key := range s.keys {
+			if _, owns := set.client.Holds(set.Scope(shard)); owns && !s.idle.Load() {
+				set.AddLoad(key, uint32(requestRate(shard)*elapsed.Seconds()))
+			}
+		}
+	}
+}
+
 // A flaw is what is wrong with a worker.
 type flaw int
 
@@ -69,11 +88,14 @@ func (s *loaded) work(name string, flaw flaw) *client.Client {
 		}
 		return ctx.Err()
 	}})
-	listener := s.Listen(name + ":80")
+	listener, addLoad := s.Listen(name+":80"), s.steadyLoad(set)
 	go func() {
 		_ = http.Serve(listener, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if flaw == overloaded && len(set.client.Held()) > len(s.keys)/2 {
 				backoff.Sleep(r.Context(), 2*time.Second)
+			}
+			if flaw != broken {
+				addLoad()
 			}
 			if flaw != mute {
 				set.LoadHandler().ServeHTTP(w, r)
@@ -90,19 +112,6 @@ func (s *loaded) work(name string, flaw flaw) *client.Client {
 			backoff.Sleep(ctx, 2*time.Second)
 			return errors.New("cannot open the shard")
 		}})
-	}()
-	go func() {
-		for tick := time.Tick(250 * time.Millisecond); ctx.Err() == nil; {
-			for shard, key := range s.keys {
-				if _, owns := set.client.Holds(set.Scope(shard)); owns && flaw != broken && !s.idle.Load() {
-					set.AddLoad(key, uint32(600/(shard+4)))
-				}
-			}
-			select {
-			case <-ctx.Done():
-			case <-tick:
-			}
-		}
 	}()
 	return set.client
 }
@@ -151,7 +160,7 @@ func (s *loaded) wantBalanced(c *Coordinator, workers ...string) {
 	l, moves := s.balance(c, 5)
 	owners, _ := c.set.Table().Leaders()
 	for shard, got := range l.Shards {
-		want := Shard{Worker: owners[c.set.Scope(shard)].Process, Load: float64(4 * (600 / (shard + 4)))}
+		want := Shard{Worker: owners[c.set.Scope(shard)].Process, Load: requestRate(shard)}
 		if got.Worker != want.Worker || got.Assignee != want.Worker || got.Load < 0.8*want.Load || got.Load > 1.2*want.Load {
 			s.t.Errorf("shard %d is %+v, want about %+v", shard, got, want)
 		}
