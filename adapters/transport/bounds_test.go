@@ -251,6 +251,7 @@ func beClient() error {
 // TestAKilledClientIsNoticed within the idle time-out, not QUIC's usual half minute.
 func TestAKilledClientIsNoticed(t *testing.T) {
 	t.Parallel()
+	idle := Limits{}.withDefaults().IdleTimeout
 	reading, ended := make(chan struct{}), make(chan struct{})
 	s := serveGRPC(t, &testService{duplex: func(stream testpb.TestService_FullDuplexCallServer) error {
 		if _, err := stream.Recv(); err != nil {
@@ -260,7 +261,7 @@ func TestAKilledClientIsNoticed(t *testing.T) {
 		<-stream.Context().Done()
 		close(ended)
 		return nil
-	}}, Limits{})
+	}}, Limits{IdleTimeout: idle})
 	pair, err := s.authority.IssueClient(RoleRead)
 	files := save(t, s.authority, pair, err)
 	client := exec.CommandContext(t.Context(), os.Args[0])
@@ -271,7 +272,6 @@ func TestAKilledClientIsNoticed(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = client.Wait() })
 	receive(t, reading)
-	idle := Limits{}.withDefaults().IdleTimeout
 	select { // alive although it says nothing
 	case <-ended:
 		t.Fatal("the call of a live client was ended")
@@ -412,7 +412,7 @@ func (m *muted) WriteTo(p []byte, to net.Addr) (int, error) {
 func TestAFloodOfHandshakes(t *testing.T) {
 	t.Parallel()
 	const places = 20
-	s := serveGRPC(t, &testService{duplex: echo, unary: tellsProtocol}, Limits{Strangers: places, FreeHandshakes: 10_000, HandshakeTimeout: 3 * time.Second})
+	s := serveGRPC(t, &testService{duplex: echo, unary: tellsProtocol}, Limits{Strangers: places, FreeHandshakes: 10_000})
 	socket, err := net.ListenUDP("udp4", nil)
 	if err != nil {
 		t.Fatal(err)

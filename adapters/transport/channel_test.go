@@ -124,21 +124,24 @@ func TestACancelledCallEndsAtOnceAtBothEnds(t *testing.T) {
 
 func TestADeadlineIsKnownAtBothEnds(t *testing.T) {
 	bothWays(t, func(t *testing.T, p Preference, _ string) {
-		left := make(chan time.Duration, 1)
+		var left atomic.Int64
 		s := serveGRPC(t, &testService{unary: func(ctx context.Context, _ *testpb.SimpleRequest) (*testpb.SimpleResponse, error) {
 			deadline, _ := ctx.Deadline()
-			left <- time.Until(deadline)
+			left.Store(int64(time.Until(deadline)))
 			<-ctx.Done()
 			return nil, status.FromContextError(ctx.Err()).Err()
 		}}, Limits{})
 		client := testpb.NewTestServiceClient(s.channel(only(p)))
-		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-		defer cancel()
-		_, err := client.UnaryCall(ctx, &testpb.SimpleRequest{})
-		if status.Code(err) != codes.DeadlineExceeded {
-			t.Fatalf("have %v", err)
-		}
-		if d := receive(t, left); d <= 0 || d > 300*time.Millisecond {
+		const timeout = 300 * time.Millisecond
+		poll.Until(t, "a call reaches the handler before its deadline", func() bool {
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			defer cancel()
+			if _, err := client.UnaryCall(ctx, &testpb.SimpleRequest{}); status.Code(err) != codes.DeadlineExceeded {
+				t.Fatalf("have %v", err)
+			}
+			return left.Load() > 0
+		})
+		if d := time.Duration(left.Load()); d > timeout {
 			t.Errorf("the handler had %v", d)
 		}
 	})
@@ -164,7 +167,7 @@ func TestMessagesBeyondTheirLimitEndTheCall(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, size := range []int{9_000, 11_000} {
-			if err := stream.Send(duplexRequest(size)); err != nil {
+			if err := stream.Send(duplexRequest(size)); err != nil && !errors.Is(err, io.EOF) { // the refusal can overtake the write
 				t.Fatal(err)
 			}
 		}

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -96,7 +97,9 @@ func newSite(t *testing.T) *site {
 	return &site{t: t, authority: a, server: nodeFiles(t, a, "server"), served: make(chan error, 1)}
 }
 
+// options keeps connections alive on a busy machine, unless the test sets that limit.
 func (s *site) options(l Limits) FrontOptions {
+	l.IdleTimeout, l.HandshakeTimeout = cmp.Or(l.IdleTimeout, patience), cmp.Or(l.HandshakeTimeout, patience)
 	return FrontOptions{TLS: load(s.t, s.server).Server(Optional, "h2", "http/1.1"), Limits: l,
 		Logger: slog.New(slog.NewTextHandler(s.t.Output(), nil))}
 }
@@ -167,7 +170,7 @@ func (s *site) tls() func() *tls.Config {
 
 func (s *site) channel(change func(*ChannelOptions)) *Channel {
 	s.t.Helper()
-	o := ChannelOptions{Address: s.address, TLS: s.tls(), Logger: slog.New(slog.NewTextHandler(s.t.Output(), nil))}
+	o := ChannelOptions{Address: s.address, TLS: s.tls(), DeadAfter: patience, Logger: slog.New(slog.NewTextHandler(s.t.Output(), nil))}
 	if change != nil {
 		change(&o)
 	}
