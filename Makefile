@@ -63,7 +63,7 @@ demo: ## Run a sharded service while its coordinator and workers are paused and 
 	bin/demo $(if $(FROM),-from '$(FROM)')
 
 .PHONY: generate
-generate: ## Regenerate the protobuf code, the reference pages and the man pages
+generate: ## Regenerate the protobuf code and the reference pages
 	ci/generate
 
 # tests/cluster waits longest, so it starts first and the other packages use the CPUs meanwhile.

@@ -1,5 +1,8 @@
-// Package leadership provides leader election with fencing tokens. Processes call [Run] for the same
-// scope, which is a name for the thing to be led, and one of them at a time runs its function:
+// Package leadership provides leader election with fencing tokens, either in direct mode on a database
+// that you already run, or on a cluster of leaderd nodes.
+//
+// The functions of this package use a cluster. Processes call [Run] for the same scope, which is a name for
+// the thing to be led, and one of them at a time runs its function:
 //
 //	err := leadership.Run(ctx, "billing/eu", func(ctx context.Context, t leadership.Token) error {
 //		return consumeInvoices(ctx, t.Fence) // runs until ctx ends
@@ -11,6 +14,13 @@
 //	ran, err := leadership.Once(ctx, "billing/monthly", "2026-12", func(ctx context.Context, t leadership.Token) error {
 //		return bill(ctx, t.Fence)
 //	})
+//
+// Direct mode needs no nodes. Open the database with one of these packages, and call Run, Once or OncePer on
+// the [client.Client] that it returns:
+//
+//   - PostgreSQL: [github.com/omnirelay/leadership/adapters/direct/pgdirect]
+//   - etcd: [github.com/omnirelay/leadership/adapters/direct/etcddirect]
+//   - Redis: [github.com/omnirelay/leadership/adapters/direct/redisdirect]
 //
 // Use package [client] to set options or to lead several scopes, and package
 // [github.com/omnirelay/leadership/leadershiptest] to test your code.

@@ -35,7 +35,8 @@ log: {level: warn}
 	coordinated = rebalanced + "rebalanceInterval: \"off\"\n"
 )
 
-// assign moves every one of 1,000 shards to another of 20 processes, while routed calls go on.
+// assign moves every one of 1,000 shards to another of 20 processes, while routed calls go on. Its workers do not
+// forward calls for shards that they have lost.
 func assign(b *bench) {
 	for _, s := range b.systems {
 		if s.coordinated == nil {

@@ -7,6 +7,7 @@ import (
 )
 
 // balance runs examples/coordinator with four workers, first with 16 shards on each and then with its coordinator.
+// Three of the client's 1,000 customers send a third of the orders.
 func balance(b *bench) {
 	for _, s := range b.systems {
 		if s.coordinated == nil {

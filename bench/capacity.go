@@ -11,7 +11,23 @@ import (
 
 const capacityTTL = 10 * time.Second
 
-// capacity measures the coefficients of docs/operate/capacity.md. A cost is linear if both sizes give the same one.
+// capacity measures the coefficients of docs/operate/deploy.md. A cost is linear if both sizes give the same one.
+//
+// Those coefficients give this estimate for 100,000 members with one scope each, on three nodes that each complete
+// 1,000 TLS handshakes a second:
+//   - The TTL must be 60 s, because the 33,333 members of a lost node need 17 s to reconnect.
+//   - The 8,333 renewals a second take three quarters of a core, and the nodes need about 13 GiB in total.
+//   - Each node holds 50,000 connections while another is down.
+//   - Labels and candidacies may take about 250 bytes per session, to fit into 24 MiB.
+//   - MaxSessions, MaxAttached and MaxStoodScopes in core/limits.go must be 100,000. All nodes must apply the same
+//     limits, so a release would need a new protocol version.
+//
+// To check the estimate in virtual time, raise those constants in a copy of the source, and run:
+//
+//	go test -v -timeout 1h -run 'TestCapacity$' ./sim -sessions 100000
+//
+// That simulation assumes the handshake rate, and that members notice the lost node at once. It does not model CPU
+// time, TLS or disks, and runs without the simulator's safety checkers.
 func capacity(b *bench) {
 	workloads := []struct {
 		unit  string

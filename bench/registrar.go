@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// registrarFails takes away the server that orders the log, while members live on.
+// registrarFails takes away the server that orders the log, while members live on. It runs six clusters at once.
+// Some of leaderd's members have a TTL of 500 ms, which halves the nodes' heartbeat interval.
 func registrarFails(b *bench) {
 	var outages []*outage
 	for _, s := range b.systems {

@@ -15,6 +15,8 @@ import (
 var killedFigure = figure{What: "kill -9 of a leader until its successor acts", Unit: "ms"}
 
 // witnessed kills leaders whose exit is reported: by a witness, or to PostgreSQL by the end of a connection.
+// The successor is an SDK member; a mesh run would also have to start its helpers and its command. For a killed node, the
+// time ends when a subscriber learns of the successor.
 func witnessed(b *bench) {
 	var kills []func(round int)
 	for _, s := range b.recommended() {

@@ -22,9 +22,13 @@ type layer struct {
 	directories []string
 }
 
-// layers orders internal/ and adapters/ from the bottom up. A package may import its own layer and those below it.
+// layers orders the libraries from the bottom up. A package may import its own layer and those below it.
 var layers = []layer{
 	{"base", []string{"internal/base"}},
+	{"core", []string{"core"}},
+	{"logs", []string{"core/log", "core/internal"}},
+	{"replica", []string{"core/replica"}},
+	{"schemas", []string{"wire", "docs"}},
 	{"basic adapters", []string{"adapters/access", "adapters/clock", "adapters/commandline", "adapters/disk", "adapters/signing",
 		"adapters/transport", "adapters/watched"}},
 	{"private parts", []string{"internal/audit", "internal/health", "internal/leaseapi", "internal/logframe", "internal/sqlguard",
@@ -33,6 +37,17 @@ var layers = []layer{
 	{"node", []string{"adapters/node", "internal/node", "adapters/direct", "internal/direct", "internal/inprocess", "internal/meshrun"}},
 	{"tools", []string{"internal/tool", "internal/legacy/format1", "internal/legacy/migrate"}},
 }
+
+// confined lists the directories that may import less than their layer, with all that they may import of this module.
+var confined = map[string][]string{
+	"core":           {"core"},                                                                                  // it is pure
+	"sim":            {"sim", "core", "wire", "internal/base"},                                                  // a run with real I/O would not repeat
+	"adapters/host":  {"core", "adapters/clock", "adapters/stream", "internal/base"},                            // it is given its disk and network
+	"adapters/fence": {"adapters/fence", "core", "wire", "adapters/disk", "internal/base", "internal/sqlguard"}, // a resource needs no SDK
+}
+
+// simUsers are the only directories that may import sim, so that no other program can contain an injected bug.
+var simUsers = []string{"sim", "cmd/simrun", "ci/mutants"}
 
 // toolUsers are the only directories outside internal/tool that may import it.
 var toolUsers = []string{"cmd", "internal/legacy/format1", "internal/legacy/migrate"}
@@ -113,6 +128,11 @@ func layerProblems(files map[string][]string) (problems []string) {
 
 // ruleAgainst returns the rule that forbids an import, or "".
 func ruleAgainst(file, imported string) string {
+	for directory, allowed := range confined {
+		if isUnder(file, directory) && !isUnder(imported, allowed...) {
+			return directory + " may import only " + strings.Join(allowed, ", ")
+		}
+	}
 	from, to := layerOf(file), layerOf(imported)
 	legacy, isLegacy := strings.CutPrefix(imported, "internal/legacy/")
 	switch {
@@ -122,6 +142,12 @@ func ruleAgainst(file, imported string) string {
 		return "only " + strings.Join(toolUsers, ", ") + " may import internal/tool"
 	case isLegacy && !isUnder(file, "internal/legacy") && !slices.Contains(legacyUsers[legacy], file):
 		return "only the files in legacyUsers (ci/imports_layers_test.go) may import internal/legacy"
+	case isUnder(imported, "sim") && !isUnder(file, simUsers...):
+		return "only " + strings.Join(simUsers, ", ") + " may import sim"
+	case isUnder(file, "examples") && isUnder(imported, "internal"):
+		return "an example must compile outside this module"
+	case from >= 0 && to < 0:
+		return "a library must not import a package that is in no layer"
 	case from >= 0 && to > from:
 		return fmt.Sprintf("the layer %q must not import the higher layer %q", layers[from].name, layers[to].name)
 	}
@@ -162,9 +188,23 @@ func TestABrokenLayerRuleIsFound(t *testing.T) {
 		{"internal/base/a/a.go", "/core", "internal/base must import nothing else"},
 		{"internal/base/a/a_windows.go", "", "internal/base must import nothing else"},
 
+		{"core/replica/a.go", "/core/log/raft", ""},
+		{"core/lease/a.go", "/core/log", `the higher layer "logs"`},
+		{"core/a.go", "/internal/base/backoff", "core may import only core"},
+		{"core/a.go", "/wire", "core may import only core"},
+		{"wire/a.go", "/adapters/clock", `"schemas" must not import`},
+		{"sim/a.go", "/adapters/clock", "sim may import only"},
+		{"adapters/host/a.go", "/adapters/raftlog", "adapters/host may import only"},
+		{"adapters/fence/sqlfence/a.go", "/adapters/client", "adapters/fence may import only"},
+
+		{"cmd/simrun/a.go", "/sim/plants", ""},
+		{"cmd/leaderd/a.go", "/sim/plants", "may import sim"},
+		{"examples/orders/a.go", "/internal/direct", "outside this module"},
+		{"adapters/client/a.go", "/tests/cluster/harness", "a package that is in no layer"},
+
 		{"cmd/leaderd/a.go", "/internal/tool/backup", ""},
 		{"internal/legacy/format1/a.go", "/internal/tool/backup", ""},
-		{"sim/a.go", "/internal/tool/manpages", "may import internal/tool"},
+		{"tests/a.go", "/internal/tool/manpages", "may import internal/tool"},
 		{"internal/legacy/views/a.go", "/internal/tool/backup", "may import internal/tool"},
 
 		{"internal/service/attach.go", "/internal/legacy/views", ""},

@@ -23,6 +23,7 @@ var (
 	externalLink = regexp.MustCompile(`^[a-z]+:`)
 	headingLine  = regexp.MustCompile(`(?m)^#+ +(.*\S)`)
 	pagePath     = regexp.MustCompile(`\bdocs/[\w/-]+\.md(#[\w-]+)?`)
+	movedPage    = regexp.MustCompile(`^Moved to \[.*\)\.\n$`) // keeps a released address working
 	notInAnchor  = regexp.MustCompile(`[^\pL\pN _-]`)
 )
 
@@ -38,6 +39,7 @@ func TestManualLinksAreChecked(t *testing.T) {
 			"[f](gone.md) [g](a.md#comment) [h](#gone) `[i](code.md)`\n")},
 		"docs/a.md":          {Data: []byte("## The `Run` call?\n## Notes\n## Notes\n```\n# comment\n[j](code.md)\n```\n")},
 		"docs/sub/README.md": {Data: []byte("[k](../a.md)\n")},
+		"docs/old.md":        {Data: []byte("Moved to [a](a.md).\n")},
 		"docs/orphan.md":     {Data: []byte("[l](orphan.md)\n")},
 	}
 	want := []string{
@@ -93,13 +95,18 @@ func pathProblems(t *testing.T, tree fs.FS) (problems []string) {
 			return
 		}
 		for _, address := range pagePath.FindAllString(text, -1) {
-			page, anchor, _ := strings.Cut(address, "#")
-			if pages[page] == "" || anchor != "" && !slices.Contains(headingAnchors(pages[page]), anchor) {
+			if !exists(pages, address) {
 				problems = append(problems, fmt.Sprintf("%s names %s, which does not exist", name, address))
 			}
 		}
 	})
 	return problems
+}
+
+// exists reports whether an address such as docs/a.md#notes leads to a page, and to a heading if it names one.
+func exists(pages map[string]string, address string) bool {
+	page, anchor, _ := strings.Cut(address, "#")
+	return pages[page] != "" && (anchor == "" || slices.Contains(headingAnchors(pages[page]), anchor))
 }
 
 // linkProblems lists the relative links that lead nowhere, and the pages that the index does not lead to.
@@ -142,7 +149,7 @@ func linkProblems(t *testing.T, tree fs.FS) (problems []string) {
 		}
 	}
 	for _, name := range names {
-		if !slices.Contains(reached, name) {
+		if !slices.Contains(reached, name) && !movedPage.MatchString(pages[name]) {
 			problems = append(problems, fmt.Sprintf("%s cannot be reached from %s", name, manualIndex))
 		}
 	}

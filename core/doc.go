@@ -15,5 +15,5 @@
 //	store      the contract of an external store
 //	replica    applies the log, and serves members and other callers
 //
-// Applications normally use package client. To embed a node in a program, use package host.
+// Applications normally use package client. To embed a node in a program, use package node.
 package core

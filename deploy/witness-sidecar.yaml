@@ -1,5 +1,5 @@
 # An application with a witness, which reports its crash so that the successor need not wait for the lease.
-# See docs/build/witness.md. Replace the images, the node addresses and the name of the secret.
+# See docs/build/failover.md. Replace the images, the node addresses and the name of the secret.
 # It needs Kubernetes 1.29 or later, where an init container can be a sidecar.
 apiVersion: apps/v1
 kind: Deployment

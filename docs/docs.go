@@ -1,4 +1,5 @@
-// Package docs carries the description of the HTTP API into the programs that serve it.
+// Package docs is not for use outside this module. It embeds the description of the HTTP API in the programs that serve
+// it.
 package docs
 
 import _ "embed"

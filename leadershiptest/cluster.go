@@ -49,6 +49,8 @@ type Options struct {
 }
 
 // Start starts three nodes and returns when they are ready. It must be called within [synctest.Test].
+//
+// The nodes use no gossip or HTTP/3, run no members of their own, and sign no tokens.
 func Start(t testing.TB, o Options) *Cluster {
 	t.Helper()
 	synctest.Wait() // panics outside a bubble, and says so

@@ -198,6 +198,7 @@ func TestTwoPeriodsShareAScopeAndAnEarlyTimerSkipsNone(t *testing.T) {
 	})
 }
 
+// Each run uses an attempt, and the longest run time stops a run.
 func TestLimitsOnAttemptsAndRunTime(t *testing.T) {
 	play(t, func(t *testing.T, s scenario) {
 		job := client.Job{Scope: billingScope, Key: "k", Attempts: 2, MaxRunTime: 5 * time.Second}

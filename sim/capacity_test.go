@@ -11,7 +11,7 @@ import (
 
 var fleetSessions = flag.Int("sessions", 300, "number of members in TestCapacity")
 
-// TestCapacity checks the calculations in docs/operate/capacity.md. Each node accepts a hundredth of the members per
+// TestCapacity checks the calculations in docs/operate/deploy.md. Each node accepts a hundredth of the members per
 // second, so the times are the same at every size: the members of a lost node need 17 s to reconnect.
 func TestCapacity(t *testing.T) {
 	n := *fleetSessions

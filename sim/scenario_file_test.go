@@ -118,7 +118,7 @@ func TestTheManualDescribesEveryFieldAndCause(t *testing.T) {
 			t.Errorf("docs/reference/simrun.md does not describe %s", name)
 		}
 	}
-	guide, err := os.ReadFile("../docs/operate/simulation.md")
+	guide, err := os.ReadFile("../docs/reference/simrun.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -59,6 +59,7 @@ func entries() []Entry {
 	}
 }
 
+// A certificate for another cluster is refused, and a second common name cannot imitate a subject.
 func TestCertificates(t *testing.T) {
 	a := newAuthority(t, testCluster)
 	auth := newAuthenticator(t, Options{Entries: entries(), AnonymousRead: true})

@@ -92,6 +92,7 @@ func TestClaimsAreJudged(t *testing.T) {
 	}
 }
 
+// A bearer token with malformed or excessive roles or grants is refused.
 func TestRolesAndGrantsOfTokens(t *testing.T) {
 	s := newSigner(t, "k1", jose.EdDSA)
 	a := newAuthenticator(t, withKeys(t, s))
@@ -267,6 +268,7 @@ func signRaw(t *testing.T, s signer, payload string) string {
 	return text
 }
 
+// Two authorization headers, another scheme, and a token without TLS are refused.
 func TestTheHeaderIsReadStrictly(t *testing.T) {
 	s := newSigner(t, "k1", jose.EdDSA)
 	a := newAuthenticator(t, withKeys(t, s))
@@ -305,6 +307,7 @@ func TestTheHeaderIsReadStrictly(t *testing.T) {
 	wantDenied(t, err, true, "bearer tokens are not accepted here")
 }
 
+// A key set is refused if it is invalid, exceeds a limit or contains a private key.
 func TestKeySets(t *testing.T) {
 	ed, es := newSigner(t, "ed", jose.EdDSA), newSigner(t, "es", jose.ES256)
 	p384, err := ecdsa.GenerateKey(elliptic.P384(), rand.Reader)

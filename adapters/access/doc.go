@@ -1,8 +1,7 @@
-// Package access says who calls the public API and what they may do. A caller shows
-// one credential: a client certificate, or a bearer token. From it follow a role, the
-// member it may act as, the scopes that member may stand for, and what it is counted
-// by when limits are held.
+// Package access is not for use outside this module. It authenticates and authorises the callers of the public API. A
+// caller presents one credential: a client certificate or a bearer token. The credential determines the caller's role,
+// the member that it may act as, the scopes that it may campaign for, and the key under which limits count it.
 //
-// Everything that is not given is refused: the zero Caller may do nothing, the zero
-// Grant covers nothing, and a setting that is not understood stops the start.
+// Access is denied by default. The zero [Caller] may do nothing, the zero [Grant] covers nothing, and an unknown
+// setting keeps the node from starting.
 package access

@@ -12,6 +12,7 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 )
 
+// A member cannot campaign beyond its grants.
 func TestGrantsCover(t *testing.T) {
 	shard := Grant{Kind: "shard", Namespace: "ns", MaxPriority: 5}
 	team := Grant{Labels: map[string]string{"team": "a"}}

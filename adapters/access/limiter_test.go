@@ -38,6 +38,7 @@ func TestLimitsAreAtLeastOne(t *testing.T) {
 	}
 }
 
+// The request rate of each caller is limited.
 func TestRequestsOfOneCaller(t *testing.T) {
 	c := newClock()
 	l := newLimiter(t, Limits{RequestsPerSecond: 10, Burst: 3, StreamsPerCaller: 1, SessionsPerMember: 1}, c)
@@ -68,6 +69,7 @@ func TestRequestsOfOneCaller(t *testing.T) {
 	wantExceeded(t, l.Request(a), "requests per second from one caller (limits.requestsPerSecond)", 10)
 }
 
+// The streams of each caller are limited, and one that has ended no longer counts.
 func TestStreamsAndSessionsAreGivenBack(t *testing.T) {
 	l := newLimiter(t, Limits{RequestsPerSecond: 1, Burst: 1, StreamsPerCaller: 2, SessionsPerMember: 2}, newClock())
 	a := Caller{Key: "a"}

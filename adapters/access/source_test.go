@@ -23,6 +23,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/watched"
 )
 
+// A token is refused once its signing key has been removed.
 func TestARotatedFileCountsAtOnce(t *testing.T) {
 	before, after := newSigner(t, "k1", jose.EdDSA), newSigner(t, "k2", jose.ES256)
 	path := filepath.Join(t.TempDir(), "keys.json")

@@ -1,9 +1,9 @@
-// Package api serves the public API of a node. Each operation of the protobuf schema is one method of [Server], and is
-// served as both gRPC and JSON. The routes come from the schema.
+// Package api is not for use outside this module. It serves the public API of a node. Each operation of the protobuf
+// schema is one method of [Server], and is served as both gRPC and JSON. The routes come from the schema.
 //
 // Every call is authenticated and rate-limited before its request is read. A call that changes the registry is then
-// checked against the caller's role and grants, and sent to the log. Reads and event streams use this node's copy
-// of the registry.
+// checked against the caller's role and grants, and sent to the log. Reads and event streams use this node's copy of
+// the registry.
 package api
 
 import (

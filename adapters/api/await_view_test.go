@@ -141,6 +141,7 @@ func TestAWaitingCallEndsWhenItsNodeCannotServe(t *testing.T) {
 	})
 }
 
+// A member cannot wait for the view of another member's session.
 func TestWhoMayWaitForAView(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

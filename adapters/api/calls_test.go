@@ -204,6 +204,7 @@ func TestStreamAndCallsRenewOneSession(t *testing.T) {
 	})
 }
 
+// A call beyond the caller's role is refused.
 func TestDoors(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

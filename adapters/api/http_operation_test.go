@@ -114,6 +114,7 @@ func TestPathQueryAndHeadersFillTheRequest(t *testing.T) {
 	})
 }
 
+// Invalid and cross-site requests do not reach the registry.
 func TestWrongOperationsNeverArrive(t *testing.T) {
 	for name, tc := range map[string]struct {
 		path, body  string

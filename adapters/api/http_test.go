@@ -352,6 +352,7 @@ func TestANodeThatCannotVouchSaysSo(t *testing.T) {
 	})
 }
 
+// A caller may do only what its role allows.
 func TestRoles(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		st := newSite(t, func(o *Options) { o.Open = []string{"metrics"} })

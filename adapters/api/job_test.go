@@ -14,6 +14,7 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
+// The HTTP API reports the documented results of a job.
 func TestJobsByUnaryCalls(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

@@ -32,18 +32,13 @@ func (n *node) web() string {
 	return server.URL
 }
 
-// documented is the script of docs/build/members.md.
+// documented returns the path of a copy of examples/shell/lead.sh that has a shorter TTL.
 func documented(t *testing.T) string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/build/members.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, rest, found := strings.Cut(string(page), "\n```sh\n#!/bin/sh\n")
-	script, _, closed := strings.Cut(rest, "\n```\n")
+	script := readFile(t, "examples/shell/lead.sh")
 	quick := strings.Replace(script, "ttl=30 ", "ttl=5 ", 1) // renews every second
-	if !found || !closed || quick == script {
-		t.Fatal("docs/build/members.md has no shell script with a TTL of 30 seconds any more")
+	if quick == script {
+		t.Fatal("examples/shell/lead.sh no longer has a TTL of 30 seconds")
 	}
 	path := filepath.Join(t.TempDir(), "lead.sh")
 	if err := os.WriteFile(path, []byte(quick), 0o600); err != nil {

@@ -169,6 +169,8 @@ func (c *Client) MemberID() string { return c.o.MemberID }
 
 // Holds returns the token under which this process leads the scope right now, and false if it does not lead it. It
 // reads the clock, so call it immediately before each action.
+//
+// To display the end of the lease, read the token's ExpiresAtWall. Renewals move it, so call Holds again each time.
 func (c *Client) Holds(scope string) (Token, bool) {
 	for _, inner := range c.inners() {
 		if t, holds := inner.Holds(scope); holds {

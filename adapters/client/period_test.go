@@ -19,6 +19,7 @@ func periodIn(t *testing.T, text, zone string) Period {
 	return p
 }
 
+// The keys of periods follow the calendar and the time zone.
 func TestPeriodKey(t *testing.T) {
 	at := time.Date(2026, 12, 27, 0, 30, 10, 0, time.FixedZone("east", 3600))
 	for period, want := range map[time.Duration]string{
@@ -31,6 +32,7 @@ func TestPeriodKey(t *testing.T) {
 	}
 }
 
+// A timer that fires early skips no period.
 func TestTheKeyForATimer(t *testing.T) {
 	for _, c := range []struct{ period, zone, now, key, name string }{
 		{"1d", "UTC", "2026-12-26T23:59:00Z", "2026-12-26T00:00:00Z", "24h"},

@@ -33,6 +33,10 @@ import (
 // Run returns after every call of f has returned. The result is nil if ctx has ended, [ErrClosed] after
 // [Client.Close], [ErrBusy] with [Scope.NoWait], and otherwise a refusal that a retry would not change, such as a
 // missing grant. A refused scope ends only the Run that named it.
+//
+// A refusal of the member itself ends every Run. After a grant is removed, the client does not renew its lease until the
+// functions for the refused scopes have returned. A panic waits up to the TTL, and at most 5 s, for the release before it
+// crashes the process.
 func (c *Client) Run(ctx context.Context, scopes []Scope, f func(ctx context.Context, t Token) error) error {
 	if len(scopes) == 0 {
 		return errors.New("client: Run: the list of scopes is empty; name at least one")

@@ -1,6 +1,6 @@
-// Package clock reads the clock that leases are measured with: it never goes back, counts
-// the time that the machine sleeps, and no time daemon slews it. Weakness says what of that
-// this platform lacks.
+// Package clock is not for use outside this module. It reads the clock that measures leases. That clock never goes
+// backwards, keeps counting while the machine is suspended, and is not slewed by a time daemon. [Weakness] reports
+// which of these properties the platform lacks.
 package clock
 
 import (

@@ -1,6 +1,6 @@
-// Package commandline has what our programs share as commands that people type: what they
-// print can be pasted, they know their version, and say what was meant by a command that
-// there is not.
+// Package commandline is not for use outside this module. It holds the command-line behaviour that the programs share:
+// printing commands that can be pasted into a shell, reporting the version, and suggesting a command in place of a
+// mistyped one.
 package commandline
 
 import (

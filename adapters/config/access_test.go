@@ -68,6 +68,7 @@ func TestAccessIsReadWhole(t *testing.T) {
 	}
 }
 
+// An access setting that is misspelled, empty or beyond a limit is reported.
 func TestAccessProblems(t *testing.T) {
 	grant := func(text string) string { return "    access: {grants: [" + text + "]}\n" }
 	bearer := func(text string) string { return "    access: {bearer: {" + text + "}}\n" }

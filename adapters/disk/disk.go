@@ -1,5 +1,5 @@
-// Package disk does what every system does in its own way with files: it keeps a folder for
-// one process, and makes a rename durable.
+// Package disk is not for use outside this module. It hides how each platform locks a directory for one process and
+// makes a rename durable.
 package disk
 
 import (

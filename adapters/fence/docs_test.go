@@ -15,7 +15,7 @@ func TestDocsShowWhatRuns(t *testing.T) {
 	files, err := filepath.Glob("*/example_test.go")
 	ok(t, err)
 	var code strings.Builder
-	for _, name := range append(files, "example_test.go") {
+	for _, name := range append(files, "example_test.go", "example_signed_test.go") {
 		source, err := os.ReadFile(name)
 		ok(t, err)
 		code.Write(source)

@@ -34,6 +34,9 @@ type Forgetter interface {
 
 // Verifier checks a signed token and returns the authority that it proves. It returns a *[NotReadyError] if it cannot
 // check the token now; any other error refuses the token. It must be safe for concurrent use.
+//
+// A limit on how far a fencing token may rise could not replace a Verifier. An attacker could raise the token in small
+// steps, and real tokens rise sharply after "leaderd fence jump".
 type Verifier func(ctx context.Context, token string) (Authority, error)
 
 // Options configure a [Guard]. Set Marks, Registry or both, so that the guard still refuses stale leaders after a

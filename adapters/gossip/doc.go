@@ -1,8 +1,9 @@
-// Package gossip tells which members are there and how they fare, by hashicorp/memberlist. All of
-// it is advice: it may be wrong, late, and different on every node, and nothing here decides anything.
+// Package gossip is not for use outside this module. It reports the presence and health of members, using
+// hashicorp/memberlist. Its reports are only advice: they may be wrong, late, or different on every node, and this
+// package makes no decisions.
 //
-// memberlist knows who joined and who is gone. What it does not tell is added here: whether one who
-// is gone said farewell, and who does not answer at this moment (a prober with a stated period).
-// Whoever holds a key of the keyring is trusted to be a member; what he sends is bounded and
-// validated all the same, so that a wrong or newer peer neither stops a node nor fills its memory.
+// memberlist tracks which members have joined and which are gone. This package adds whether a departed member sent a
+// shutdown notice, and probes at a fixed interval for members that do not answer. Any process with a key of the keyring
+// is trusted to be a member. Its messages are still bounded and validated, so that a faulty or newer peer can neither
+// stop a node nor fill its memory.
 package gossip

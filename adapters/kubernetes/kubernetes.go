@@ -1,8 +1,8 @@
-// Package kubernetes keeps the names that releases 0.2 and 0.3 exported. It is not the Kubernetes Lease API of a node:
-// every node serves that API by itself, and electors need only their usual Kubernetes library.
+// Package kubernetes is not for use outside this module. It keeps the names that releases 0.2 and 0.3 exported. Every
+// node serves the Kubernetes Lease API by itself, and electors need only their usual Kubernetes library. They find
+// their fencing token in the annotation that [FenceAnnotation] names.
 //
-// [Leases] is the reduced form of the API that a node serves during a rolling upgrade, until protocol 4 is active. New
-// programs need nothing from this package except [FenceAnnotation].
+// [Leases] is the reduced form of the API that a node serves during a rolling upgrade, until protocol 4 is active.
 package kubernetes
 
 import (

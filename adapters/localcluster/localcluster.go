@@ -1,5 +1,5 @@
-// Package localcluster lays out and starts clusters of leaderd on one machine: for `leaderd dev`,
-// tests and measurements.
+// Package localcluster is not for use outside this module. It configures and starts clusters of leaderd on one machine,
+// for `leaderd dev`, tests and benchmarks.
 package localcluster
 
 import (

@@ -1,9 +1,14 @@
 //go:build unix
 
-// Package logtest is the conformance suite of the logs that a registry can lie in. It holds every
-// external store to the contract in core/store/store.go, on real servers that are killed, paused,
-// filled and set back behind a network that misbehaves; and it holds replicas over any of them to
-// what replicas over raft's log do.
+// Package logtest is the conformance suite for the drivers of external stores.
+//
+// [Store] checks a driver against the contract of package core/store. It calls a real server through a proxy that
+// delays, drops and cuts connections, while the server is killed, paused, filled and rolled back. [Replicas] checks
+// that replicas on the store give the same answers and events as replicas on Raft, that a restarted replica reaches the
+// same state, and that all replicas stop when the store is rolled back.
+//
+// The suite is itself tested against deliberately broken stores. Set LEADERSHIP_CHAOS=1 to make its loops ten times
+// longer.
 package logtest
 
 import (

@@ -248,6 +248,7 @@ func TestACoordinatorAssignsUnderItsToken(t *testing.T) {
 	})
 }
 
+// A coordinator cannot assign beyond its grants.
 func TestAssignmentsThatAreRefused(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		s, ctx := newService(t), patient(t)

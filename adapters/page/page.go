@@ -1,5 +1,5 @@
-// Package page is the cluster in a browser: the files that every node serves at /, and a proxy for browsers on this
-// machine, which have no certificate to show.
+// Package page is not for use outside this module. It holds the live page that every node serves at /, and a proxy for
+// local browsers, which have no client certificate.
 package page
 
 import (

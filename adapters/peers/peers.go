@@ -1,9 +1,9 @@
 // Package peers carries messages between the nodes of a cluster.
 //
-// Each node keeps one connection to each other one, by mutual TLS, and only sends on it; node.proto has the
-// protocol. A snapshot gets a connection of its own, so that heartbeats do not wait behind it. Any
-// message may be lost: the protocols above repeat what matters. Missing audit records are fetched on separate
-// connections; audit.proto has that protocol.
+// Each node opens one TCP connection with mutual TLS to every other node, and sends length-prefixed messages on it
+// (node.proto). This uses less CPU than gRPC or QUIC. A snapshot gets its own connection, so that heartbeats do not
+// wait behind it. Any message may be lost, and the layers above retry. Missing audit records are fetched on separate
+// connections (audit.proto).
 package peers
 
 import (

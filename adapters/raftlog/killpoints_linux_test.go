@@ -33,6 +33,7 @@ func atEveryWrite(t *testing.T, all map[string][]byte, check func(t *testing.T, 
 	}
 }
 
+// The migration from format 2 survives a crash.
 func TestKilledDuringTheMigration(t *testing.T) {
 	atEveryWrite(t, format2Files(t), func(t *testing.T, c *child, dir string) {
 		if s, _, err := readState(filepath.Join(dir, folderName)); err == nil && s.isFormat2() {

@@ -26,6 +26,8 @@ func CreateKeyFile(path string, s *KeySet) error {
 
 // ChangeKeyFile reads a private key file, calls change, and replaces the file atomically. If change fails, the file
 // stays as it was.
+//
+// A change is refused while a file with the same path and the suffix ".new" exists.
 func ChangeKeyFile(path string, change func(*KeySet) error) error {
 	return disk.Change(path, keyFileMode, func() ([]byte, error) {
 		s, err := ReadKeyFile(path)

@@ -50,6 +50,9 @@ func ParseKeys(jwks []byte) (*Keys, error) {
 }
 
 // OpenKeys loads a registry's JWK Set and keeps it up to date, as [Publisher.Open] describes.
+//
+// By default, fetches are at least 10 seconds apart and take at most 5 seconds. They require HTTPS, follow no redirects,
+// and read at most [MaxKeySetBytes].
 func OpenKeys(s Source) (*Keys, error) { return ours.Open(s) }
 
 // Open loads a JWK Set and keeps it up to date. A file must be valid now, and is reloaded when it changes. A URL is

@@ -55,6 +55,8 @@ func NewVerifier(o VerifierOptions) (*Verifier, error) {
 
 // Verify returns the claims of a token that the cluster signed and that is valid now. Otherwise it returns a
 // *[TokenError]. It waits only if it must fetch keys, and ctx limits that wait.
+//
+// It also refuses duplicate names, extra header fields and non-canonical base64.
 func (v *Verifier) Verify(ctx context.Context, token string) (Claims, error) {
 	signed, err := parseToken(token)
 	if err != nil {

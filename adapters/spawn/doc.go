@@ -1,2 +1,2 @@
-// Package spawn starts and ends the processes of programs that run others, and finds them ports.
+// Package spawn is not for use outside this module. It starts and stops child processes, and finds free ports for them.
 package spawn

@@ -1,5 +1,5 @@
-// Package stores makes the calls of core/store on a real server, side by side and within their time.
-// Each folder below is the driver of one kind of server.
+// Package stores runs the calls of package core/store on a real server, concurrently and with timeouts. Each subpackage
+// is the driver for one kind of server. To write another driver, implement [Cells] and pass it to [Open].
 package stores
 
 import (

@@ -1,12 +1,11 @@
 //go:build unix
 
-// Package storeserver starts private servers of the stores that a registry can lie
-// in: etcd, PostgreSQL, Redis and MinIO, as they are installed, on loopback, with
-// their data in a given directory. It is for trying leaderd out and for tests: the
-// servers ask nobody for a password. What they acknowledge they keep on disk, as a
-// server in earnest must.
+// Package storeserver is not for use outside this module. It starts private servers of etcd, PostgreSQL, Redis and
+// MinIO from the installed programs, on loopback and with their data in a given directory. The servers are for trying
+// leaderd out and for tests, and require no password. Like production servers, they keep every acknowledged write on
+// disk.
 //
-// A server is a child of this process. On Linux it dies with it, however it ends.
+// A server is a child of this process. On Linux it dies with this process, even if this process is killed.
 package storeserver
 
 import (

@@ -1,5 +1,6 @@
-// Package stream is the one loop that tells a reader the events of a node, be it a caller of the API or a program
-// that embeds the node.
+// Package stream is not for use outside this module. It delivers the events of a node to one subscriber, which is a
+// caller of the API or a program that embeds the node. Each stream reads the events after its cursor from the
+// registry's history, so a slow subscriber needs no buffer.
 package stream
 
 import (

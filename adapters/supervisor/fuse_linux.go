@@ -123,6 +123,8 @@ func showName() { _ = os.WriteFile("/proc/self/comm", []byte(os.Args[0]), 0) }
 // started, so that no child inherits it. Realtime scheduling would do more than that: Go's
 // threads wait for each other by yielding, which lets nobody of lower priority run, and two
 // such processes can keep both cores from those that they supervise.
+//
+// It sets nice -20, which needs root or CAP_SYS_NICE and no system call filter. The command keeps its normal priority.
 func hasten() {
 	// With autogroup scheduling, a thread's priority counts only within its session. The helpers
 	// have a session of their own, and the command starts another.

@@ -20,6 +20,7 @@ func (w *world) say(lines ...string) {
 	}
 }
 
+// Failed, hung and overdue jobs are reported.
 func TestJobMetrics(t *testing.T) {
 	w := newWorld(t)
 	m := NewMetrics(Options{Logger: slog.New(slog.DiscardHandler), View: w.View, LeaderSeries: 1})

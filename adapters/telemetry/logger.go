@@ -1,4 +1,5 @@
-// Package telemetry provides a node's Prometheus metrics, and logs one line for each change in the registry.
+// Package telemetry is not for use outside this module. It provides a node's Prometheus metrics, and logs one line for
+// each change in the registry.
 package telemetry
 
 import (

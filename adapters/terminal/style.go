@@ -1,5 +1,5 @@
-// Package terminal shows data to people: aligned tables, colours where they help,
-// progress, and screens that are drawn anew in place. It knows nothing of what it shows.
+// Package terminal is not for use outside this module. It renders aligned tables, colours, progress indicators, and
+// screens that are redrawn in place. It does not interpret the data that it shows.
 package terminal
 
 import (

@@ -30,6 +30,7 @@ func (g *guests) enter(name, ip string) *visitor {
 	return v
 }
 
+// At the limit on unauthenticated connections, the source that has the most loses its oldest one.
 func TestWhoMakesRoom(t *testing.T) {
 	g := newGuests(t, Limits{Strangers: 4, HandshakeTimeout: time.Minute})
 	g.enter("honest", "10.0.0.1")
@@ -53,6 +54,7 @@ func TestWhoMakesRoom(t *testing.T) {
 	}
 }
 
+// Authenticated connections have a limit of their own.
 func TestKnownCallersHavePlacesOfTheirOwn(t *testing.T) {
 	g := newGuests(t, Limits{Connections: 3, ConnectionsPerSource: 2, Strangers: 2, HandshakeTimeout: time.Minute})
 	var known []*visitor

@@ -1,5 +1,5 @@
-// Package watched keeps what others change: the content of files, and of an https URL. While that
-// cannot be had or is no good, the last good content stays in force.
+// Package watched is not for use outside this module. It reloads the content of files and of https URLs. While the
+// content is unavailable or invalid, the last valid content stays active.
 package watched
 
 import (

@@ -1,5 +1,5 @@
-// Grpcdoc generates docs/reference/grpc.md from the comments in the public schemas. It fails if a service,
-// method, field or enum value has no comment.
+// Grpcdoc generates the gRPC reference of a release from the comments in the public schemas. It fails if a
+// service, method, field or enum value has no comment.
 //
 // usage: grpcdoc IMAGE, with the schemas as buf builds them; writes to standard output
 package main
@@ -26,7 +26,7 @@ This page describes every service and message of the package ` + "`%s`" + `. Nod
 their gRPC listener, together with the standard health and reflection services. The [HTTP API](api.md) accepts the same
 messages as JSON, and [Errors](errors.md) explains the status codes.
 
-The page is generated from ` + "`wire/controlpb/*.proto` by `make generate`."
+The page is generated from ` + "`wire/controlpb/*.proto`."
 
 func main() {
 	if len(os.Args) != 2 {

@@ -1,6 +1,16 @@
 // Command mutants measures the simulator with bugs that nobody chose. It draws a seeded sample of mechanical changes to
 // core, builds one program that holds them all, and reports which of them the default swarm catches, and which others
 // the named scenarios catch. Run it with make mutants.
+//
+// A mutant flips a comparison, drops a condition, drops a statement, or swaps a field for another of the same type.
+// Generated code, constants and the text of messages are left out. Any change to core gives another sample.
+//
+// The swarm first runs without a mutant, and records the runs in which each mutant would have had another value. Each
+// mutant then gets only those runs, so a survivor costs up to one whole swarm. A mutant is caught if a run violates a
+// property, panics, uses over 2 GiB or hangs. The named scenarios run only for the others, and are counted separately.
+//
+// The score counts equivalent and unreached mutants as misses, and also those that only keep the swarm from reaching a
+// required event. Results are kept in bin/mutants. Any change to the code, the sample or the seeds starts a new study.
 package main
 
 import (

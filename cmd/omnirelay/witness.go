@@ -30,7 +30,7 @@ func newWitnessCommand() *cobra.Command {
 		Short: "Report the exits of this machine's members, so that successors need not wait for a lease",
 		Long: `Runs the witness of a machine or pod. Members find it through a Unix socket. When the kernel says that a member's
 process has exited, the witness ends that member's session, and a successor is elected at once. It needs the CA
-certificate, but no certificate of its own. omnirelay run and leaderd start their own witnesses. See docs/build/witness.md.`,
+certificate, but no certificate of its own. omnirelay run and leaderd start their own witnesses. See docs/build/failover.md#witnesses.`,
 		Example: "  omnirelay witness --cluster /etc/omnirelay/cluster.json",
 		Args:    cobra.NoArgs,
 		RunE:    w.run,

@@ -1,8 +1,6 @@
-// Package log is the interface to the ordered log under a replica. Package raft keeps the
-// log on the replicas' own disks, package external in a store. The replica that leads the
-// log is the registrar.
+// Package log is the interface to the ordered log that feeds a replica. Package raft stores the log on the replicas'
+// own disks, and package external in an external store. The replica that leads the log is the registrar.
 //
-// A log never applies an entry and calls nobody: Step, Tick and Advance return a Progress,
-// which says what became true. Ready returns what must be durable before anything based on
-// it is shown.
+// A log never applies an entry and makes no callbacks. Step, Tick and Advance return a [Progress], which reports what
+// has changed. Ready returns the data that must be durable before anything that depends on it is sent.
 package log

@@ -1,3 +1,3 @@
-// Package logpb is the schema of what is durable: entries of the log, the state, and audit records.
-// It is generated from log.proto.
+// Package logpb is the schema of stored data: log entries, the registry's state, and audit records. It is generated
+// from log.proto.
 package logpb

@@ -135,6 +135,7 @@ func TestTheFenceIsCheckedWhereTheAssignmentIsInItsEntry(t *testing.T) {
 	}
 }
 
+// The invalid commands include one with too many assignments.
 func TestInvalidPlacementCommands(t *testing.T) {
 	many := strings.Repeat("s ", core.MaxAssignments+1)
 	for line, field := range map[string]string{

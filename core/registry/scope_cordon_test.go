@@ -60,6 +60,7 @@ func TestAScopeCordonOutlastsItsScopeAndARestore(t *testing.T) {
 	s.wantLeader("shard/a/1", "w")
 }
 
+// The refused commands include one that would cordon too many scopes.
 func TestBadScopeCordonsChangeNothing(t *testing.T) {
 	s := newScript(t, "declare a")
 	s.refused("cordon-scopes a typo", core.CodeNotFound, `"typo" is not declared`)

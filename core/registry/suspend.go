@@ -8,7 +8,7 @@ import (
 )
 
 // In direct mode a jump may suspend the sessions instead of ending them. A suspended session keeps its scopes and is
-// marked unresponsive, until its own copy cancels the mark or another copy expires it. docs/internals/direct.md says
+// marked unresponsive, until its own copy cancels the mark or another copy expires it. docs/internals/safety.md says
 // when each is safe.
 
 // KeepsLeases reports whether a jump may suspend the sessions, and whether jobs may therefore have long leases.

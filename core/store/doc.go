@@ -1,7 +1,11 @@
-// Package store keeps a log on an external server (etcd, PostgreSQL, Redis, object storage) that can do
-// one thing: change some named cells together, if one of them, the head, is what the caller saw.
+// Package store keeps a log on an external server, such as etcd, PostgreSQL, Redis or object storage. The server holds
+// named values, called cells. It must be able to change several cells atomically, on condition that one of them, the
+// head, has not changed since the caller read it.
 //
-// store.go has the calls on a log, and rules.go when they take effect. A Client makes them of
-// looks (read.go) and changes (write.go) on a Server (cells.go). leaderd and the simulator run the
-// same Client; a driver only compares and writes.
+// store.go defines the calls on a log, and rules.go decides when they take effect. A [Client] turns them into reads
+// (read.go) and changes (write.go) on a [Server] (cells.go). leaderd and the simulator run the same Client, and a
+// driver only reads, compares and writes.
+//
+// A driver needs no code for audit queries or retention, because both read and drop ordinary cells. A driver that keeps
+// its own copy of the records must delete them up to [Change.TrimTrailTo].
 package store

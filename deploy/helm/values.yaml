@@ -55,7 +55,7 @@ certManager:
   issuerRef: {}
 
 # Adds a sidecar that reports a crash of leaderd, so that the scopes that the node itself leads move at once; see
-# docs/build/witness.md. The chart refuses it before Kubernetes 1.29.
+# docs/build/failover.md. The chart refuses it before Kubernetes 1.29.
 witness: false
 
 storage: {size: 1Gi, className: ""}

@@ -1,4 +1,11 @@
 // Command coordinator is a sharded order service. Its argument selects the role: coordinator, worker, ledger or client.
+//
+// Start `make run`, and then one ledger, one client, and several workers and coordinators, each in its own terminal. The
+// ledger keeps its high-water marks in ledger.marks; delete that file if you switch clusters.
+//
+// On several machines, give each worker a reachable -listen address, and give the ledger and the workers the same -ledger.
+// The example uses plain HTTP, and its ledger trusts any caller. docs/build/fencing.md shows how to refuse forged fencing
+// tokens, and how to guard PostgreSQL instead.
 package main
 
 import (

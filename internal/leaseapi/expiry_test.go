@@ -56,6 +56,7 @@ func TestAnExpiryLeavesTheLeaseAsItWasWritten(t *testing.T) {
 }
 
 // The Lease was held by z under fence 1, and then by a under fence 2 until it expired. Both are of one member.
+// A former holder cannot renew its successor's Lease.
 func TestWritesToAnExpiredLease(t *testing.T) {
 	for name, c := range map[string]struct {
 		connection, query, patch string

@@ -56,6 +56,26 @@ type Node interface {
 }
 
 // Server answers the Lease API for one node. It is safe for concurrent use.
+//
+// docs/build/kubernetes.md lists the main differences from kube-apiserver. These are the others:
+//   - The server reads JSON, YAML and protobuf, but answers in JSON. A node that cannot serve closes the connection.
+//   - Only members can hold a Lease. Administrators can also create, label and delete Leases.
+//   - An identity must not contain control characters. A patch that grows a Lease beyond 64 KiB gets 422.
+//   - A renewal counts as soon as it is stored, even if its reply is lost.
+//   - After an expiry, a patch without holderIdentity may also renew the Lease if it sets metadata.resourceVersion.
+//   - A patch that sets a duration of 1 s and omits holderIdentity releases the Lease, as fabric8 expects, unless it renews
+//     a Lease of 1 s.
+//   - The holder may delete its Lease, but not by a write that also renews it.
+//   - To attribute releases, the registry remembers 8 holders of each Lease, and assumes that earlier ones were of the same
+//     member. It also remembers the holders of the last 512 deleted Leases.
+//   - The scope of a name above 63 characters has the first 30, an underscore, and the first 32 hexadecimal digits of its
+//     SHA-256.
+//   - A scope that an SDK member leads is shown as a Lease that it has just renewed. A free scope whose Lease nobody has
+//     written is shown as an expired Lease of 15 s without a holder.
+//   - [FenceAnnotation] is empty if the Lease names no holder. kubectl prints FENCE and SINCE in place of AGE, and the
+//     items of a list include kind and apiVersion.
+//   - propagationPolicy, generation and the managedFields that a client sends are ignored. preferredHolder and strategy are
+//     dropped.
 type Server struct {
 	node        Node
 	connections connections

@@ -1,5 +1,5 @@
 // Package witness reports the exit of a member's process to the cluster, so that its successor need not wait for the
-// lease. docs/build/witness.md describes the protocol.
+// lease. docs/build/failover.md describes the protocol.
 //
 // A member creates a secret [Key], labels its sessions with the key's digest, and gives the key to a witness over a
 // Unix socket ([Link]). The witness ([Server]) reveals the key to a node when the kernel says that the process has

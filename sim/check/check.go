@@ -1,6 +1,5 @@
-// Package check holds one checker for each property that the simulator checks. Each gets what an outside
-// observer who knows true time would see, and knows nothing else of the simulated world: its
-// tests are histories written by hand.
+// Package check is not for use outside this module. It has one checker for each property of the simulator. A checker
+// sees only what an outside observer who knows true time would see, so its tests are written histories.
 package check
 
 import (

@@ -1,7 +1,7 @@
-// Package plants holds bugs that are planted on purpose, to show that the checks find them.
-// Each is a small file: what breaks, what must catch it, and the change itself, as a diff
-// without line numbers. leaderd, omnirelay and the libraries never contain them: the program in
-// weave adds them to builds of simrun and of tests, and On turns one of them on.
+// Package plants is not for use outside this module. It holds injected bugs, which prove that the checks work. Each is
+// a small file that says what breaks and what must catch it, with a diff without line numbers. leaderd, omnirelay and
+// the libraries never contain these bugs. The program in weave adds them to builds of simrun and of tests, and [On]
+// turns one of them on.
 package plants
 
 import (

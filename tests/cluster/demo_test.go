@@ -17,7 +17,7 @@ func TestTheDemoRunsOnAClusterFromInit(t *testing.T) {
 	if out, err := exec.Command("go", "build", "-ldflags=-s", "-o", d.dir, "../../examples/coordinator/...").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	d.run(command(t, contents(t, "docs/build/coordinator.md"), "./omnirelay init "))
+	d.run(command(t, contents(t, "docs/build/shards.md"), "./omnirelay init "))
 	for _, name := range []string{"cluster.json", "orders-coordinator.json", "orders-worker.json", "orders-client.json"} {
 		write(t, filepath.Join(d.dir, name), d.local(0, d.read(name)))
 	}
@@ -28,6 +28,6 @@ func TestTheDemoRunsOnAClusterFromInit(t *testing.T) {
 	if out := d.run("./demo -from ."); !strings.Contains(out, "stale leader") {
 		t.Errorf("the demo shows no refusal:\n%s", out)
 	}
-	d.run("export OMNIRELAY_CLUSTER=cluster.json\n" + command(t, contents(t, "docs/build/coordinator.md"), "./omnirelay mesh scopes retire "))
+	d.run("export OMNIRELAY_CLUSTER=cluster.json\n" + command(t, contents(t, "docs/build/shards.md"), "./omnirelay mesh scopes retire "))
 	d.awaitHealth()
 }

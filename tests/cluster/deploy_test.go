@@ -174,7 +174,7 @@ func (d *deployment) elect(page, clusterFile string) {
 	}
 	d.awaitHealth()
 	export := command(d.t, page, "export OMNIRELAY_CLUSTER="+clusterFile)
-	if out := d.run(export + command(d.t, page, "./omnirelay mesh run")); !strings.Contains(out, "elected\n") {
+	if out := d.run(export + command(d.t, page, "./omnirelay run")); !strings.Contains(out, "elected\n") {
 		d.t.Errorf("the command did not run: %s", out)
 	}
 	d.run(export + regexp.MustCompile("`(./omnirelay mesh scopes retire .*?)`").FindStringSubmatch(page)[1])

@@ -38,7 +38,7 @@ func TestInstallScript(t *testing.T) {
 		./omnirelay init production leaderd-0=localhost --member billing
 		deploy/install --no-start leaderd-0
 		[ ! -e /var/lib/started ]
-		`+install+command(t, page, "export OMNIRELAY_CLUSTER=cluster.json")+"timeout 300 "+command(t, page, "./omnirelay mesh run")+
+		`+install+command(t, page, "export OMNIRELAY_CLUSTER=cluster.json")+"timeout 300 "+command(t, page, "./omnirelay run")+
 		strings.ReplaceAll(block(t, page, "sudo -u leaderd"), "sudo -u leaderd", "runuser -u leaderd --")+`
 		gzip -t registry.backup
 		echo '# edited' >> /etc/leaderd/leaderd.yaml

@@ -13,29 +13,31 @@ import (
 	"github.com/omnirelay/leadership/tests/cluster/harness"
 )
 
-// TestPagesWorkWhenPasted runs what pages begin with, exactly as it is printed, on the cluster of `make run`.
+// TestPagesWorkWhenPasted runs the programs of the manual, exactly as they are printed, on the cluster of `make run`.
 // members.md needs curl and kubernetes.md client-go: see TestTheStoryOfTheManual, and tests/kubernetes.
 func TestPagesWorkWhenPasted(t *testing.T) {
-	printed := func(page, language string) string { return harness.Printed(t, "../../"+page, language) }
-	for page, source := range map[string]string{
-		"docs/build/sdk.md":     printed("README.md", "go"),
-		"docs/build/shards.md":  contents(t, "examples/orders/main.go"),
-		"docs/build/testing.md": contents(t, "leadershiptest/billing_test.go"),
+	printed := func(page, language string, texts ...string) string {
+		return harness.Printed(t, "../../"+page, language, texts...)
+	}
+	for file, shown := range map[string]string{
+		"examples/orders/main.go":        printed("docs/build/shards.md", "go"),
+		"leadershiptest/billing_test.go": printed("docs/build/sdk.md", "go", "func TestBilling"),
 	} {
-		if printed(page, "go") != source {
-			t.Errorf("%s does not show what runs:\n%s", page, source)
+		if shown != contents(t, file) {
+			t.Errorf("the manual's copy of %s differs from the file:\n%s", file, shown)
 		}
 	}
 	programs, home := map[string]string{}, t.TempDir()
-	for _, page := range []string{"sdk", "routing", "shards", "fencing"} {
+	for _, page := range []string{"sdk", "shards", "fencing"} {
 		programs[page] = harness.Compile(t, printed("docs/build/"+page+".md", "go"))
 	}
+	programs["routing"] = harness.Compile(t, printed("docs/build/shards.md", "go", "hello from process"))
 	if err := os.Symlink(filepath.Dir(harness.Omnirelay().Path), filepath.Join(home, "bin")); err != nil {
 		t.Fatal(err)
 	}
 	harness.StartDevOf(t, home)
 
-	t.Run("the README's program leads, and a second takes over", func(t *testing.T) {
+	t.Run("the SDK's program leads, and a second takes over", func(t *testing.T) {
 		first := harness.StartOfUser(t, home, programs["sdk"])
 		first.Awaits("leading billing/eu under fence")
 		second := harness.StartOfUser(t, home, programs["sdk"])
@@ -74,7 +76,8 @@ func TestPagesWorkWhenPasted(t *testing.T) {
 		})
 	})
 	harness.StartOfUser(t, home, programs["fencing"]).Awaits("refused: stale leader", "fence 7")
-	for _, page := range []string{"docs/build/mesh-run.md", "docs/start/moving.md"} {
-		harness.StartOfUser(t, home, "sh", "-c", printed(page, "sh")).Awaits(" under fence ")
+	for _, page := range []string{"README.md", "docs/build/mesh-run.md", "docs/start/install.md"} {
+		line, _, _ := strings.Cut(printed(page, "sh", " under fence "), " &\n") // in the foreground, it ends with the test
+		harness.StartOfUser(t, home, "sh", "-c", "exec "+line).Awaits(" under fence ")
 	}
 }

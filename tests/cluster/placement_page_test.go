@@ -13,7 +13,7 @@ import (
 func TestAScriptCoordinatesAClusterFromInit(t *testing.T) {
 	t.Parallel()
 	d := newDeployment(t)
-	d.run(command(t, contents(t, "docs/build/coordinator.md"), "./omnirelay init "))
+	d.run(command(t, contents(t, "docs/build/shards.md"), "./omnirelay init "))
 	for _, name := range []string{"cluster.json", "orders-coordinator.json"} {
 		write(t, filepath.Join(d.dir, name), d.local(0, d.read(name)))
 	}
@@ -22,7 +22,7 @@ func TestAScriptCoordinatesAClusterFromInit(t *testing.T) {
 	}
 	d.awaitHealth()
 	d.run("./omnirelay mesh scopes declare shard/orders/0007 --cluster cluster.json")
-	script := block(t, contents(t, "docs/operate/placement.md"), "export OMNIRELAY_CLUSTER=")
+	script := block(t, contents(t, "docs/build/shards.md"), "export OMNIRELAY_CLUSTER=")
 	out := d.run("PATH=$PWD:$PATH; exec 2>&1\n" + script)
 	if !strings.Contains(out, "1 of 1 assignment changed") || !strings.Contains(out, "is not met (absent: ") {
 		t.Errorf("the script printed:\n%s", out)

@@ -70,6 +70,7 @@ func secretsIn(t *testing.T, dir string) (secrets []string) {
 	return secrets
 }
 
+// A support bundle holds no secret.
 func TestSupportBundle(t *testing.T) {
 	t.Parallel()
 	const querySecret = "hunter2"

@@ -31,6 +31,7 @@ func fullPipe(t *testing.T) (reader, writer *os.File) {
 	return reader, writer
 }
 
+// Among other things, callers cannot use up the file descriptors that the node needs.
 func TestANodeOutlivesItsSurroundings(t *testing.T) {
 	t.Parallel()
 	n := harness.New(t, harness.Options{Nodes: 1}).Nodes[0]

@@ -2,6 +2,18 @@
 
 // Package compat_test checks that programs and stored data of every release work with the working tree.
 // Run it with ci/compat, which provides its tools. The promises are in docs/reference/compatibility.md.
+//
+// The tests build each release from git history, and compare these subjects as far as the release has them:
+//
+//   - Names: the Go API, protobuf schemas and field numbers, commands, flags, settings, HTTP routes, JSON fields, metrics,
+//     and the exports, arguments and options of the Python and Node.js packages.
+//   - SQL migrations: released files must never change. New files are allowed.
+//   - Stored data: data directories, backups, a registry in each store and in direct mode, and the marks of the guards.
+//   - Upgrades: a rolling upgrade and a rollback, or for 0.1 the import; an upgrade of a program that embeds a node; and
+//     copies of both versions in one direct-mode registry.
+//   - Programs: the release's SDK, CLI, members and witness against current nodes, its examples against current packages,
+//     and jobs that one version completes and the other skips.
+//   - Outcomes: a name can stay while its meaning changes, so TestOutcomes repeats the scenarios in testdata/outcomes.
 package compat_test
 
 import (

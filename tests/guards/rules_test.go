@@ -1,6 +1,6 @@
 //go:build setup
 
-// Package guards_test holds every HTTP guard to the rules of docs/reference/http-guards.md, behind real servers.
+// Package guards_test holds every HTTP guard to the rules of docs/build/fencing.md, behind real servers.
 //
 // The applications are app_test.go, clients/python/tests/guarded and clients/node/test/programs/guarded.mjs. Each serves
 // POST /STYLE/ACTION/SCOPE, where STYLE is the kind of handler, and appends its effects to the file SCOPE.log. It records

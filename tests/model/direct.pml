@@ -1,7 +1,7 @@
 /*
  * A model of how a session in direct mode outlasts failovers of the store. Copy A leads a scope at first, and other copies
  * may replace it. A standby may stop replicating at any moment, and be promoted at any later one, again and again.
- * docs/internals/model.md explains how to run it.
+ * docs/internals/safety.md explains how to run it.
  *
  *   -DWITHOUT=RULE  leave out one of the rules below
  *

@@ -1,6 +1,6 @@
 /*
  * A model of the lease protocol: one member that leads a scope, the registrar that renews and expires its session, and
- * any number of takeovers. docs/internals/model.md explains how to run it and what it leaves out.
+ * any number of takeovers. docs/internals/safety.md explains how to run it and what it leaves out.
  *
  *   -DSTORE         the log is in an external store; by default it is a Raft log of three nodes
  *   -DWITHOUT=RULE  leave out one of the rules below
@@ -9,6 +9,19 @@
  * The code acts at a deadline. The model may act at any time after it, or never, which covers pauses, lost messages
  * and slow disks. Keepalives, acknowledgements and votes take no time, because their delay only shortens a lease or
  * lengthens a wait. The exception is the write of a vote, during which the voter could answer heartbeats.
+ *
+ * A check or a takeover may happen at any moment, which covers the fast heartbeats of short leases. A deposed registrar
+ * keeps running, nodes may restart, and the store's answers take any time. At most two decisions are uncommitted at once.
+ * Clocks drift by one third, each timer at the rate that is most dangerous for it, and the TTL is four ticks.
+ *
+ * With Raft, a disk write takes any time, and renewals continue meanwhile. The rules HOLD_FOR_EXPIRY, HOLD_FOR_NOTE and
+ * WRITING_* make that safe. Only one follower writes in this way, since a check or an election needs only one.
+ *
+ * To read a counterexample, copy this file to an empty directory, because spin writes its files there. The first command
+ * finds a shortest trail, and the second replays it with every step and variable. Both need the same -D flags.
+ *
+ *   spin -DSTORE -DWITHOUT=WINDOW_FROM_CALL -DONLY=ExclusiveLease -run -bfs lease.pml
+ *   spin -DSTORE -DWITHOUT=WINDOW_FROM_CALL -DONLY=ExclusiveLease -t -p -g lease.pml
  */
 
 /* The rules, with the logs that they apply to. lease_test.go shows that two members can lead without any one of them. */

@@ -54,7 +54,8 @@ func TestTheArchiveIsComplete(t *testing.T) {
 		t.Errorf("simrun selftest did not catch the injected bug:\n%s", out)
 	}
 	for _, file := range []string{
-		"docs/man/leaderd.1", "docs/man/omnirelay.1", "docs/man/simrun.1", "deploy/leaderd.service", "sbom.json",
+		"docs/man/leaderd.1", "docs/man/omnirelay.1", "docs/man/simrun.1", "docs/man/omnirelay-mesh-run.1",
+		"docs/reference/grpc.md", "deploy/leaderd.service", "sbom.json",
 		"wire/controlpb/leadership_control.proto", "wire/googleapis/google/api/annotations.proto",
 	} {
 		if _, err := os.Stat(filepath.Join(root, file)); err != nil {

@@ -191,6 +191,7 @@ func TestRunsPerPeriod(t *testing.T) {
 	t.Logf("FIGURE periods by fault and result: %v", tally)
 }
 
+// The longest run time stops a run, and the command is told its key.
 func TestJobOptionsAndTheOperatorsCommands(t *testing.T) {
 	f := newField(t, 1)
 	const century = "1970-01-01T00:00:00+09:00"

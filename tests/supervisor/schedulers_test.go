@@ -54,7 +54,7 @@ var crontabLine = regexp.MustCompile(`(?m)^(?:[0-9*/,-]+ +){5}\S*omnirelay .*$`)
 
 func TestTheDocumentedLinesRunUnderCron(t *testing.T) {
 	lines := map[string][]string{}
-	for _, page := range []string{"README.md", "docs/build/mesh-run.md", "docs/build/jobs.md"} {
+	for _, page := range []string{"docs/build/mesh-run.md", "docs/build/jobs.md"} {
 		lines[page] = crontabLine.FindAllString(projectFile(t, page), -1)
 	}
 	const unit = "deploy/omnirelay-job.service" // its command must work without an environment too

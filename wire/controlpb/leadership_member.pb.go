@@ -1375,7 +1375,7 @@ func (x *SignTokenRequest) GetFenceToken() uint64 {
 
 type SignTokenResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A JSON Web Token signed with Ed25519. docs/build/tokens.md lists its claims.
+	// A JSON Web Token signed with Ed25519. docs/build/fencing.md lists its claims.
 	Token string `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
 	// The time at which the signed token expires.
 	ExpiresAt     *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`

@@ -4,7 +4,7 @@
 // - protoc             (unknown)
 // source: leadership_placement.proto
 
-// The calls that decide and explain where scopes are led. docs/operate/placement.md describes them.
+// The calls that decide and explain where scopes are led. docs/build/shards.md describes them.
 
 package controlpb
 

@@ -4,7 +4,7 @@
 // 	protoc        (unknown)
 // source: leadership_witness.proto
 
-// The call with which a witness reports that a member's process has exited. See docs/build/witness.md.
+// The call with which a witness reports that a member's process has exited. See docs/build/failover.md.
 
 package controlpb
 

@@ -1,4 +1,5 @@
-// Package nodewire converts the messages between nodes (nodepb), and refuses those that raft would panic on.
+// Package nodewire is not for use outside this module. It converts the messages between nodes (nodepb), and refuses
+// those that raft would panic on.
 package nodewire
 
 import (

@@ -1,5 +1,5 @@
-// Package apitest has a node for tests: a real registry that a test writes
-// entries to, without log, clock or network.
+// Package apitest is not for use outside this module. It provides a node for tests: a real registry to which a test
+// writes entries, without a log, clock or network.
 package apitest
 
 import (

@@ -55,7 +55,7 @@ mesh:
       #   accessKey: mesh # or accessKeyFile, which is reloaded
       #   secretKeyFile: s3-secret
 
-    # The oldest audit records are dropped at either limit. See docs/operate/audit.md.
+    # The oldest audit records are dropped at either limit. See docs/operate/monitoring.md.
     audit:
       maxSize: 384MiB
       maxAge: off
@@ -131,7 +131,7 @@ mesh:
       level: info
       format: auto
 
-  # Optional membership and failure detection. See docs/operate/gossip.md.
+  # Optional membership and failure detection. See docs/operate/monitoring.md.
   gossip:
     enabled: true
     listen: 127.0.0.1:7414       # required

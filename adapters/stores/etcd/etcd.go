@@ -1,9 +1,8 @@
-// Package etcd keeps the log in an etcd cluster, version 3.4 or later. Time is core's alone: no etcd
-// lease is used.
+// Package etcd stores the log in an etcd cluster, version 3.4 or later. It uses no etcd leases. A read sees one
+// revision, and a write is a transaction on the revision of the head.
 //
-// What etcd must be set to: compaction has to come from somewhere, by --auto-compaction-retention or
-// by an operator, since every write leaves an older revision behind; and --unsafe-no-fsync must not
-// be set.
+// Every write leaves an older revision behind, so etcd must be compacted, by --auto-compaction-retention or by an
+// operator. Do not set --unsafe-no-fsync.
 package etcd
 
 import (

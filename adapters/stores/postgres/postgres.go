@@ -1,9 +1,10 @@
-// Package postgres keeps the log in a schema of a PostgreSQL database (version 14 or newer). Each
-// call is one transaction. Nothing rests on the state of a session, so a pooler in transaction mode
-// may stand in between.
+// Package postgres stores the log in a schema of a PostgreSQL database, version 14 or later. Each call is one
+// transaction, and a conditional write locks the row of the head. No call depends on session state, so the driver works
+// through a connection pooler in transaction mode.
 //
-// Whatever is acknowledged was committed synchronously. A commit whose answer did not come is
-// reported as unknown, and never repeated here.
+// Every acknowledged write was committed synchronously, and the settings for that are checked on every call. To prove
+// that a read is durable, the driver makes a WAL write that waits for the synchronous standbys. If the answer to a
+// commit is lost, the driver reports an unknown outcome and does not retry.
 package postgres
 
 import (

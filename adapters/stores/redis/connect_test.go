@@ -13,9 +13,9 @@ import (
 	"github.com/omnirelay/leadership/core/store"
 )
 
-// The access list in docs/operate/redis.md is enough for every call.
+// The access list in docs/operate/stores.md is enough for every call.
 func TestDocumentedAccessListIsEnough(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/operate/redis.md")
+	page, err := os.ReadFile("../../../docs/operate/stores.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,7 +57,7 @@ func TestDocumentedAccessListIsEnough(t *testing.T) {
 	mustRefuse(t, o, "whether a Sentinel watches it cannot be verified: allow PUBSUB NUMSUB")
 	command(t, operator, "ACL", "SETUSER", "leadership", "+pubsub|numsub", "-zadd")
 	r := do(s, triple(store.Position{Term: at.Term + 1, Last: at.Last + 3}, identity))
-	if r.Status != store.Failed || !strings.Contains(r.Text, "see the ACL in docs/operate/redis.md") {
+	if r.Status != store.Failed || !strings.Contains(r.Text, "see the ACL in docs/operate/stores.md") {
 		t.Errorf("status %d %s", r.Status, r.Text)
 	}
 }

@@ -141,14 +141,14 @@ func factsOf(info string) map[string]string {
 	return facts
 }
 
-var errPermission = stores.Deniedf("the user lacks a permission that the log needs: see the ACL in docs/operate/redis.md")
+var errPermission = stores.Deniedf("the user lacks a permission that the log needs: see the ACL in docs/operate/stores.md")
 
 // errReplica passes when a failover has ended, so a running node waits for that.
 var errReplica = stores.Deniedf("the server is a replica: set the address to the primary")
 
 // cures say what the errors of a server mean for us, by their first words.
 var cures = map[string]error{
-	"OOM":                               errors.New("the server's memory is full: raise maxmemory (docs/operate/redis.md says what a log needs), or move other data elsewhere"),
+	"OOM":                               errors.New("the server's memory is full: raise maxmemory (docs/operate/stores.md says what a log needs), or move other data elsewhere"),
 	"MISCONF":                           errors.New("the server refuses writes because its last RDB snapshot failed: free space on its disk, or set stop-writes-on-bgsave-error no"),
 	"NOREPLICAS":                        errors.New("the server refuses writes because fewer than min-replicas-to-write replicas are connected: start them, or set it to 0"),
 	"LOADING":                           errors.New("the server is still loading its data: wait"),

@@ -28,7 +28,7 @@ func TestMissingPermissionIsWaitedOut(t *testing.T) {
 	for _, missing := range []string{"zadd", "hset", "hdel", "zrem", "zrangebylex", "hget", "type", "info", "evalsha"} {
 		next := appendOf(at, 1, identity, nil)
 		command(t, operator, "ACL", "SETUSER", "node", "-"+missing)
-		if r := do(s, next); r.Status != store.Failed || !strings.Contains(r.Text, "see the ACL in docs/operate/redis.md") {
+		if r := do(s, next); r.Status != store.Failed || !strings.Contains(r.Text, "see the ACL in docs/operate/stores.md") {
 			t.Errorf("without %s: status %d: %s", missing, r.Status, r.Text)
 		}
 		wantEntries(missing, 0)

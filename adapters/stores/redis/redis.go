@@ -1,8 +1,10 @@
-// Package redis keeps the log on a single Redis primary that keeps everything it acknowledges
-// (docs/operate/redis.md). Each call is one Lua script, which Redis runs by itself from its begin to its end
-// and writes to its append-only file as one transaction. Each script first finds out which server
-// runs it (run_id and master_replid: a restart changes the first, a promotion the second) and
-// whether that is a primary with an append-only file.
+// Package redis stores the log on a single Redis primary, which must keep every write that it acknowledges
+// (docs/operate/stores.md). Each call is one Lua script, which Redis runs atomically and writes to its append-only file
+// as one transaction.
+//
+// Each script first checks that the server is a primary with an append-only file, and reads the server's identity:
+// run_id, which a restart changes, and master_replid, which a promotion changes. The setting appendfsync always is
+// checked every second. With it Redis shows only synced data, so a read needs no further proof of durability.
 package redis
 
 import (

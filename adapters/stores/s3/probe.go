@@ -35,7 +35,7 @@ func (b *bucket) probe(ctx context.Context) error {
 		_, err = b.put(ctx, name, content, tag)
 	}
 	if errors.Is(err, errOther) {
-		return store.Unfitf("the storage refuses a conditional write (If-Match) with the correct ETag, with and without quotes: use storage that supports it; see docs/operate/s3.md")
+		return store.Unfitf("the storage refuses a conditional write (If-Match) with the correct ETag, with and without quotes: use storage that supports it; see docs/operate/stores.md")
 	}
 	if err != nil {
 		return unsupported(err)
@@ -51,7 +51,7 @@ func (b *bucket) probe(ctx context.Context) error {
 // unsupported explains the unexpected result of a conditional write.
 func unsupported(err error) error {
 	if err == nil || minio.ToErrorResponse(err).Code == minio.NotImplemented {
-		return store.Unfitf("the storage ignores conditional writes (If-Match, If-None-Match): use storage that supports them; see docs/operate/s3.md")
+		return store.Unfitf("the storage ignores conditional writes (If-Match, If-None-Match): use storage that supports them; see docs/operate/stores.md")
 	}
 	return err
 }

@@ -1,7 +1,7 @@
-// Package s3 keeps the log in object storage: Amazon S3, or another one that speaks its protocol and
-// writes on conditions (docs/operate/s3.md). One object, the index, holds the head and the newest cells, and
-// is only replaced as long as it is the one that was read. Older cells lie in objects that never
-// change, and that nobody sees before the index names them.
+// Package s3 stores the log in Amazon S3, or in a compatible object store that supports conditional writes
+// (docs/operate/stores.md). One object, the index, holds the head and the newest cells. It is replaced only if its ETag
+// has not changed since it was read. Older cells are stored in immutable objects, which no reader sees until the index
+// names them. Reads rely on the provider's read-after-write consistency.
 package s3
 
 import (

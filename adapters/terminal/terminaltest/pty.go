@@ -1,5 +1,5 @@
-// Package terminaltest has a terminal for tests: the kernel's own, with a test at the
-// other end of the line.
+// Package terminaltest is not for use outside this module. It provides a pseudo-terminal whose other end is controlled
+// by a test.
 package terminaltest
 
 import (

@@ -1,5 +1,5 @@
-// Package active selects one of the mutants that are compiled into a program, and records which of them a run reaches.
-// Only the mutated copies of core and the worker import it.
+// Package active is not for use outside this module. It selects one of the mutants that are compiled into a program,
+// and records which of them a run reaches. Only the mutated copies of core and the worker import it.
 package active
 
 import (

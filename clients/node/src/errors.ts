@@ -36,7 +36,7 @@ export class GaveUp extends LeadershipError {
   override name = 'GaveUp'
 }
 
-/** The work succeeded, but the cluster did not confirm the record, so the key may run again. */
+/** The work succeeded, but the cluster did not confirm the record in time, or a later run had begun. The key may run again. */
 export class NotRecorded extends LeadershipError {
   override name = 'NotRecorded'
 }

@@ -4,7 +4,7 @@ import type { Log } from './log.js'
 export interface ClientOptions {
   /** The URL of a PostgreSQL, etcd or Redis, for direct mode. The default is `OMNIRELAY_STORE`, if no cluster is configured. */
   store?: string | undefined
-  /** The cluster file or its directory. The default is `OMNIRELAY_CLUSTER`, or else the file that `leaderd dev` writes. */
+  /** The cluster file or its directory. The default is `OMNIRELAY_CLUSTER`, else that of `leaderd dev`, else `/etc/omnirelay`. */
   cluster?: string | undefined
   /** The nodes' URLs, such as `https://10.0.0.1:7411`. With these, no cluster file is read unless `cluster` names one. */
   endpoints?: readonly string[] | undefined
@@ -49,7 +49,7 @@ export interface RunOptions {
 export interface LeadOptions extends RunOptions {
   /** If false, the call throws {@link Busy} instead of waiting for another leader. It still waits for an unreachable cluster. */
   wait?: boolean | undefined
-  /** The call throws {@link GaveUp} if it has waited this long. The timeout does not limit the work. */
+  /** The call throws {@link GaveUp} if it has waited this long, and up to 1 s more to look for a cordon. It does not limit the work. */
   timeout?: number | undefined
 }
 

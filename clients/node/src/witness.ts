@@ -12,7 +12,7 @@ export const exitKey = randomBytes(32).toString('hex')
 /** The label that entrusts a session to them. */
 export const exitLabel = { 'exit-digest': createHash('sha256').update(exitKey).digest('hex') }
 
-/** Lets the host's witness report the exit of this process, so that a successor need not wait (docs/build/witness.md). */
+/** Lets the host's witness report the exit of this process, so that a successor need not wait (docs/build/failover.md). */
 export class Witness {
   static readonly #byPath = new Map<string, Witness>()
 

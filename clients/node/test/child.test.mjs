@@ -52,6 +52,11 @@ export default function () {
     await second.line('leading billing/eu')
   })
 
+  it('runs the job of the README', async t => {
+    const source = `${printed('README.md', 'oncePer')}function backup() { console.log('backed up') }`
+    await application(t, source, { DATABASE_URL: process.env.OMNIRELAY_STORE, OMNIRELAY_STORE: '' }).line('backed up')
+  })
+
   it('has one bundled child, which reports a crash and exits', async t => {
     const app = application(t, leading('child/crash'), { PATH: '', TMPDIR: '/nonexistent' })
     await app.line('leading')

@@ -56,6 +56,11 @@ class ChildTest(ClusterCase):
         second.expect("leading billing/eu under fence")
         self.assertIn("migrated here", first.output)
 
+    def test_the_job_of_the_readme(self) -> None:
+        job = printed("README.md", "once_per").replace("backup/nightly", self.scope)
+        source = "def backup(lease): print('backed up', flush=True)\n" + job
+        self.python(source, DATABASE_URL=self.cluster.url, OMNIRELAY_STORE="").expect("backed up")
+
     def test_one_private_child_serves_all_calls_and_reports_a_crash(self) -> None:
         password = secrets.token_hex(8)
         source = f"""

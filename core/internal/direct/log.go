@@ -1,5 +1,5 @@
 // Package direct is the log of direct mode, in which the copies of an application share only a store. There is no
-// registrar: each copy appends its own commands, and watches the leases of all. docs/internals/direct.md gives the
+// registrar: each copy appends its own commands, and watches the leases of all. docs/internals/safety.md gives the
 // safety argument.
 package direct
 

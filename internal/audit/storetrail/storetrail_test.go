@@ -179,6 +179,7 @@ func TestLongTrail(t *testing.T) {
 	}
 }
 
+// The audit trail is trimmed to its limits.
 func TestRetention(t *testing.T) {
 	m := newMemory(t)
 	const maxBytes = 40_000

@@ -6,6 +6,10 @@
 // The speed of the machine does not decide a verdict. A failure is either proved by the order of events, such as a
 // "yes" to a question that was asked after the lease had ended, or it is the absence of something. An absence counts
 // only if it recurs with longer TTLs, in attempts during which neither the suite nor the member was delayed.
+//
+// A safety margin in a member can hide a wrong calculation of its lease, so one scenario allows a clock drift of 30%.
+// The nodes treat a replaced certificate as expired before its date, so a member that only reconnects by that date
+// breaks the rule renewal. On Windows, the two scenarios that pause the process are skipped.
 package conform
 
 import (

@@ -1,5 +1,5 @@
 // Package copies simulates direct mode, in which the copies of an application share only a store. Each copy runs the
-// real replica, member and store client. docs/internals/direct.md lists the faults and the properties.
+// real replica, member and store client. mix.go has the faults, and docs/internals/simulator.md the gaps.
 package copies
 
 import (

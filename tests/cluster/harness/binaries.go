@@ -1,6 +1,6 @@
-// Package harness runs clusters of real leaderd processes for tests: it builds the
-// programs, lays out configurations and certificates, starts, kills, pauses and
-// restarts nodes, and reads what they say as a client would.
+// Package harness is not for use outside this module. It runs clusters of real leaderd processes for tests. It builds
+// the programs, writes configurations and certificates, starts, kills, pauses and restarts nodes, and queries them as a
+// client would.
 package harness
 
 import (

@@ -11,17 +11,22 @@ import (
 	"time"
 )
 
-// Printed returns the first block of code in a language that a page has.
-func Printed(t testing.TB, page, language string) string {
+// Printed returns a page's first block of code in a language that contains all of texts.
+func Printed(t testing.TB, page, language string, texts ...string) string {
 	t.Helper()
-	text, err := os.ReadFile(page)
+	data, err := os.ReadFile(page)
 	must(t, err)
-	_, rest, _ := strings.Cut(string(text), "```"+language+"\n")
-	code, _, found := strings.Cut(rest, "```")
-	if !found {
-		t.Fatalf("%s shows no %s", page, language)
+	for _, rest := range strings.Split(string(data), "```"+language+"\n")[1:] {
+		if code, _, closed := strings.Cut(rest, "```"); closed && containsAll(code, texts) {
+			return code
+		}
 	}
-	return code
+	t.Fatalf("%s has no %s block that contains %q", page, language, texts)
+	return ""
+}
+
+func containsAll(s string, texts []string) bool {
+	return !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(s, text) })
 }
 
 // Compile builds a program of one file, in the module of the test.
@@ -62,7 +67,7 @@ func (p *UserProgram) Awaits(texts ...string) (words []string) {
 			return err
 		}
 		for line := range strings.Lines(string(data)) {
-			if !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(line, text) }) {
+			if containsAll(line, texts) {
 				words = strings.Fields(line)
 				return nil
 			}

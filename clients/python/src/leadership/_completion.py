@@ -60,7 +60,10 @@ def completed(result: T) -> T:
 
 
 async def completed_async(result: T) -> T:
-    """Like completed, but first await all that the result contains. In a list or tuple, a task replaces what it has run."""
+    """Like completed, but first await all that the result contains. In a list or tuple, a task replaces what it has run.
+
+    Tasks and futures that were already done are left alone, even if they failed.
+    """
     tasks: dict[int, tuple[object, asyncio.Future[object]]] = {}  # by id; the awaitable is kept so that its id stays unique
     rest = list(_unfinished_parts(result))
     while parts := [part for part in rest if isinstance(part, Awaitable)]:

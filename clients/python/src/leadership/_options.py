@@ -30,7 +30,15 @@ class Scope:
 
 
 class ClusterOptions(TypedDict, total=False):
-    """How to reach the store or the cluster. docs/build/python.md describes each option."""
+    """How to reach the store or the cluster.
+
+    store: The URL of a PostgreSQL, etcd or Redis. The default is OMNIRELAY_STORE, if no cluster is configured.
+    cluster: The cluster file. The default is OMNIRELAY_CLUSTER, else that of leaderd dev, else /etc/omnirelay/cluster.json.
+    endpoints: The nodes' https://host:port addresses. The default is the cluster file's.
+    ca, cert, cert_key: PEM files, by default the cluster file's. They are read again for each connection, so a renewal keeps
+        the leases. While they are unusable, the last good ones stay in use. An expired certificate is logged and retried.
+    bearer: A bearer token, or a function that returns one. Background threads call it for each request, so it should cache.
+    """
 
     store: str
     cluster: Path
@@ -42,7 +50,22 @@ class ClusterOptions(TypedDict, total=False):
 
 
 class Options(ClusterOptions, total=False):
-    """The options of every call that campaigns."""
+    """The options of every call that campaigns. Durations are in seconds.
+
+    ttl: How long the session lasts without a keepalive. The default is 5; in direct mode it is 4, or 200 for a job.
+    grace: How long work may take to return after it was told to stop, by default 30. The scope is then released anyway.
+    stop: Ends the call and tells its work to stop. A signal handler may set it.
+    kind: The kind of a scope that is given as an id, if the access grant names one.
+    member: The member id. The default is the credential's, and in direct mode the program's name.
+    process: The name by which operators address this process. The default is OMNIRELAY_PROCESS, or else HOST-PID.
+    labels: Describe the process, by default with its host and process id. The label zone names its zone.
+    address: The address that is published in this process's tokens.
+    weight: This process's relative share of balanced scopes, by default 1.
+    witness: The socket of the witness, by default the host's, or "off".
+
+    Each call uses four background threads, and a waiting job two more. A slow keepalive takes up to two more threads and
+    connections. With a TTL below 0.5 s, one of those connections is kept open in advance.
+    """
 
     ttl: float
     grace: float
@@ -57,14 +80,24 @@ class Options(ClusterOptions, total=False):
 
 
 class LeadOptions(Options, total=False):
-    """The options of a call that waits for one leadership."""
+    """The options of a call that waits for one leadership.
+
+    wait: If false, raise Busy while another process leads, and GaveUp if the scope, this process, its member or its zone is
+        cordoned. The call still waits for an unreachable cluster.
+    timeout: Raise GaveUp if the work has not begun by then. The call spends up to 1 s more looking for a cordon to name.
+    """
 
     wait: bool
     timeout: float | None
 
 
 class JobOptions(LeadOptions, total=False):
-    """The options of once and once_per."""
+    """The options of once and once_per.
+
+    attempts: How many runs of the key may begin, among all processes. With 1, the key runs at most once.
+    max_run_time: The work is told to stop after this time. Work that never sees that and returns still succeeds.
+    overdue_after: The job is reported as overdue after this time without a success.
+    """
 
     attempts: int | None
     max_run_time: float | None

@@ -1,4 +1,4 @@
-"""Lets the host's witness report the exit of this process, so that a successor need not wait (docs/build/witness.md)."""
+"""Lets the host's witness report the exit of this process, so that a successor need not wait (docs/build/failover.md)."""
 
 import _socket
 import contextlib

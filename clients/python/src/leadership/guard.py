@@ -3,7 +3,7 @@
 Once a request has run under one token, none runs under a lower token of that scope. That holds across restarts, and among
 all processes that share the directory of marks. An admitted request has its Authority under the key "leadership.authority".
 Under "leadership.overtaken" it has a function that reports whether a newer leader has arrived.
-docs/reference/http-guards.md has the rules.
+docs/build/fencing.md has the rules.
 """
 
 import asyncio
