@@ -115,6 +115,14 @@ function moves(recent) {
   })
 }
 
+// mergeFormer gives one name to the processes of a member that no longer lead, if there are several. Each run of a cron
+// job is a new process, and would otherwise get a band of its own.
+function mergeFormer(recent, present) {
+  const memberOf = name => name.split('/')[0]
+  const former = Map.groupBy(new Set(recent.map(c => c.member).filter(name => !present.has(name))), memberOf)
+  return recent.map(c => present.has(c.member) || former.get(memberOf(c.member)).length === 1 ? c : { ...c, member: memberOf(c.member) + ' (earlier)' })
+}
+
 // drawTimeline stacks the number of scopes that each process led, and marks where leaderships ended.
 export function drawTimeline(scopes) {
   const start = serverNow() - timelineMs, width = timelineMs / 1000
@@ -122,7 +130,7 @@ export function drawTimeline(scopes) {
   const recent = [...changes.values()].sort((a, b) => b.at - a.at)
   const present = countLeaders(scopes.values())
   present.delete('')
-  const all = steps(present, recent, start), left = Math.min(width, Math.max(0, (completeSince - start) / 1000))
+  const all = steps(present, mergeFormer(recent, present), start), left = Math.min(width, Math.max(0, (completeSince - start) / 1000))
   const peaks = new Map()
   for (const [, counts] of all) for (const [member, n] of counts) if (n > (peaks.get(member) ?? 0)) peaks.set(member, n)
   const ranked = [...peaks.keys()].sort((a, b) => peaks.get(b) - peaks.get(a))

@@ -200,14 +200,17 @@ function arrange() {
   const wanted = document.querySelector('[name=show]:checked').value
   const text = $('search').value.trim().toLowerCase()
   const count = { vacant: 0, moving: 0 }
+  let digits = 5 // of the longest fencing token, or as many as the heading needs
   shown = []
   for (const [id, s] of scopes) {
+    digits = Math.max(digits, String(s.leader?.fenceToken ?? '').length)
     if (vacant(s)) count.vacant++
     if (moving(s)) count.moving++
     if (wanted === 'vacant' && !vacant(s) || wanted === 'moving' && !moving(s)) continue
     if (!text || id.toLowerCase().includes(text) || whose(s.leader).toLowerCase().includes(text)) shown.push(id)
   }
   shown.sort()
+  $('fence').style.setProperty('--digits', digits)
   $('all').textContent = scopes.size
   $('vacant').textContent = count.vacant
   $('moving').textContent = count.moving

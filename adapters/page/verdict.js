@@ -9,6 +9,9 @@ const withCode = text => text.split('`').map((part, i) => i % 2 ? element('code'
 
 function draw({ cluster, state, nodes, troubles, notes }) {
   if (cluster) $('cluster').textContent = cluster
+  const direct = $('cluster').textContent === 'direct mode' // its only entry under nodes is the store
+  $('nodes-title').textContent = direct ? 'Store' : 'Nodes'
+  $('node-list').classList.toggle('store', direct)
   const text = state + (troubles.length ? ': ' + plural(troubles.length, 'problem') : '')
   if ($('verdict').textContent !== text) $('verdict').textContent = text
   $('verdict').className = styles[state] ?? 'bad'

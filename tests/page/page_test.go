@@ -45,6 +45,12 @@ func open(t *testing.T, dev *harness.Dev) *browser {
 		}
 		return nil
 	})
+	return visit(t, address.FindString(dev.Output()))
+}
+
+// visit shows a URL in a browser of its own.
+func visit(t *testing.T, url string) *browser {
+	t.Helper()
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.WindowSize(1280, 1040),
 		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true))
 	if os.Geteuid() == 0 {
@@ -55,7 +61,7 @@ func open(t *testing.T, dev *harness.Dev) *browser {
 	ctx, cancel = chromedp.NewContext(ctx)
 	t.Cleanup(cancel)
 	b := &browser{t, ctx}
-	b.do(chromedp.Navigate(address.FindString(dev.Output())))
+	b.do(chromedp.Navigate(url))
 	return b
 }
 
