@@ -106,7 +106,6 @@ sim: build ## Test the simulator: it catches its injected bugs, repeats exactly,
 	bin/simrun determinism --log cas --seeds 1..5
 	bin/simrun determinism --log direct --seeds 1..5
 	ci/swarm $(SIM_SEEDS) $(if $(filter command line,$(origin SIM_SEEDS)),report,check)
-	go test $(TEST_FLAGS) -timeout 90m -run TestDefaultReachesEverything ./sim
 	go test $(TEST_FLAGS) -timeout 90m -run 'TestOperators|TestAScopeThatDoesNotFit' ./leadershiptest
 
 .PHONY: coverage-floors

@@ -65,11 +65,15 @@ func TestEveryScenarioIsClean(t *testing.T) {
 	}
 }
 
+// farReaching are seeds that together have reached everything. If they no longer do, the test goes on with other seeds, and
+// logs those that are worth adding.
+var farReaching = map[Log][]uint64{
+	LogCAS:  {102, 104, 111, 114, 115, 129, 131, 137},
+	LogRaft: {101, 128, 129, 146, 174, 210, 222, 245, 257},
+}
+
 // The default scenario must hit every probe on each log, and commit every kind of command with each of its fields.
 func TestDefaultReachesEverything(t *testing.T) {
-	if testing.Short() {
-		t.Skip("hundreds of seeds")
-	}
 	const first, most = 101, 2_000
 	fields := everythingUnsent()
 	for _, log := range []Log{LogCAS, LogRaft} {
@@ -81,8 +85,15 @@ func TestDefaultReachesEverything(t *testing.T) {
 			}
 			return names
 		}
-		seed := uint64(first)
-		for ; seed < first+most && len(missing()) > 0; seed++ {
+		seeds := slices.Clone(farReaching[log])
+		for i := range uint64(most) {
+			seeds = append(seeds, first+i)
+		}
+		for i, seed := range seeds {
+			before := len(missing())
+			if before == 0 && i >= len(farReaching[log]) {
+				break
+			}
 			o := Options{Seed: seed, Scenario: named(t, "default"), Log: log}
 			w := newWorld(o)
 			r := w.play()
@@ -91,8 +102,8 @@ func TestDefaultReachesEverything(t *testing.T) {
 			}
 			all.Add(&r.Stats)
 			fields.sentIn(w)
-			if seed%50 == 0 {
-				t.Logf("%s: up to seed %d, still missing: %q", log, seed, missing())
+			if i >= len(farReaching[log]) && len(missing()) < before {
+				t.Logf("%s: seed %d reaches more; still missing: %q", log, seed, missing())
 			}
 		}
 		if len(missing()) > 0 {

@@ -1,7 +1,6 @@
 package supervisor
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -123,7 +122,7 @@ func (l *leading) windDown() {
 	case l.terminated:
 		l.patience = time.After(l.job.StopWithin)
 	default:
-		l.settled = time.After(min(cmp.Or(l.job.Grace, maxSettle), maxSettle))
+		l.settled = time.After(min(l.job.Grace, maxSettle))
 	}
 }
 

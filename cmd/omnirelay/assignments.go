@@ -51,7 +51,8 @@ wait for the handovers.
 ` + targetHelp + ` A TARGET of - removes the assignment.
 
 --file reads one SCOPE=TARGET or SCOPE TARGET from each line, and skips lines that are empty or begin with #.
-An empty file is an error. One command accepts at most ` + strconv.Itoa(core.MaxAssignments) + ` scopes.`,
+An empty file without arguments is an error, but empty standard input is a plan that changes nothing.
+One command accepts at most ` + strconv.Itoa(core.MaxAssignments) + ` scopes.`,
 	example: `  omnirelay run --scope global-control -- omnirelay mesh assignments set shard/orders/07=worker-b
   ./plan | omnirelay mesh assignments set --file - --coordinator global-control --fence 42`,
 	roles: memberRoles, flags: "within", ownFlags: defineAssignFlags,
@@ -163,7 +164,8 @@ func (o *assignOptions) readPairs(args []string, parse func(string) (pair, error
 	if err != nil {
 		return fmt.Errorf("--file: %w", err)
 	}
-	if o.file != "" && strings.TrimSpace(string(text)) == "" {
+	// A planner in a pipe prints nothing when nothing must move.
+	if len(args) == 0 && o.file != "-" && strings.TrimSpace(string(text)) == "" {
 		return fmt.Errorf("--file %s is empty; check the program that wrote it, or add a line that begins with # if there is nothing to change", o.file)
 	}
 	for i, line := range strings.Split(string(text), "\n") {

@@ -30,7 +30,6 @@ const (
 type Run struct {
 	Job                             client.Job // without a key or a period, the command is a service
 	TTL, Grace, StopWithin, Timeout time.Duration
-	NoGrace                         bool // --grace 0 was given
 	Quiet                           bool
 	// Note receives progress messages.
 	Note func(text string)
@@ -46,13 +45,6 @@ func (r *Run) ttl() time.Duration {
 		return cmp.Or(r.TTL, longGraceTTL)
 	}
 	return cmp.Or(r.TTL, DefaultTTL)
-}
-
-func (r *Run) grace() time.Duration {
-	if r.NoGrace {
-		return 0
-	}
-	return cmp.Or(r.Grace, r.ttl()/5)
 }
 
 // limit is how long to wait for the election, or 0 for no limit.
@@ -82,7 +74,7 @@ func (r *Run) Supervise(ctx context.Context, c *client.Client, command superviso
 	ttl := r.ttl()
 	job := &supervisor.Job{
 		Client: c, Scope: r.Job.Scope, Key: r.Job.Key, Schedule: r.Job.Period, Attempts: r.Job.Attempts, MaxRunTime: r.Job.MaxRunTime,
-		OverdueAfter: r.Job.OverdueAfter, TTL: ttl, Margin: ttl / 10, Grace: r.grace(), StopWithin: r.StopWithin,
+		OverdueAfter: r.Job.OverdueAfter, TTL: ttl, Margin: ttl / 10, Grace: cmp.Or(r.Grace, ttl/5), StopWithin: r.StopWithin,
 		WaitFor: r.limit() - r.waited, Signals: signals, Note: r.Note, Witness: w, Command: command,
 	}
 	if !r.began.IsZero() {
