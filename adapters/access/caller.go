@@ -60,7 +60,11 @@ func (c Caller) MayActAs(member string) error {
 
 func (c Caller) denied(want, reason string) *Denied {
 	d := &Denied{Unauthenticated: c.Anonymous || c.Name == "", Want: want, Have: c.have()}
-	d.Message = fmt.Sprintf("%s has %s, but this call needs %s", cmp.Or(c.Name, "nobody"), d.Have, want)
+	name := cmp.Or(c.Name, "nobody")
+	d.Message = fmt.Sprintf("%s has %s, but this call needs %s", name, d.Have, want)
+	if purpose, ok := strings.CutPrefix(want, "a grant "); ok && c.Member != "" { // the caller's roles are not the problem
+		d.Message = name + " has no grant " + purpose
+	}
 	if reason != "" {
 		d.Message += ": " + reason
 	}

@@ -309,3 +309,11 @@ func labelled(name, value string) map[string]string {
 	}
 	return map[string]string{name: value}
 }
+
+func TestAMissingGrantSuggestsAnotherMember(t *testing.T) {
+	c, sel := Caller{Name: "member/backup", Member: "backup"}, &logpb.Selector{Id: "billing/eu"}
+	for _, err := range []error{c.MayStand(sel, 0), c.MayDeclare(sel)} {
+		wantDenied(t, err, false, "member/backup has no grant ")
+		wantDenied(t, err, false, "another member's cluster file")
+	}
+}

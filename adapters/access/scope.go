@@ -23,7 +23,8 @@ func (c Caller) MayStand(sel *logpb.Selector, priority int32) error {
 	}
 	reason := "no single grant of this member covers all of these scopes at that priority"
 	if id := sel.GetId(); id != "" {
-		reason = fmt.Sprintf("no grant of this member covers it; add %s or a pattern like %s to its scopes in access.grants", clip(id), clip(above(id)))
+		reason = fmt.Sprintf("no grant of this member covers it; use another member's cluster file (MEMBER.json), or "+
+			"add %s or a pattern like %s to its scopes in access.grants", clip(id), clip(above(id)))
 	}
 	if slices.ContainsFunc(c.Grants, func(g Grant) bool { return g.Covers(sel, -core.MaxPriority) }) {
 		reason = "this member's grants allow only a lower priority; use one, or raise maxPriority in access.grants"
@@ -42,7 +43,8 @@ func (c Caller) MayDeclare(sel *logpb.Selector) error {
 		return nil
 	}
 	id := sel.GetId()
-	reason := fmt.Sprintf("no grant of this member covers this id; add %s or a pattern like %s to its scopes in access.grants, or have an administrator declare the scope", clip(id), clip(above(id)))
+	reason := fmt.Sprintf("no grant of this member covers this id; use another member's cluster file (MEMBER.json), "+
+		"add %s or a pattern like %s to its scopes in access.grants, or have an administrator declare the scope", clip(id), clip(above(id)))
 	if kind := sel.GetKind(); (kind == core.KindShard || kind == core.KindGlobal) && kind != impliedBy(id).kind {
 		reason = fmt.Sprintf("the kind shard is reserved for ids under shard/, and the kind global for %s; choose another kind", core.GlobalControl)
 	}

@@ -73,7 +73,7 @@ func TestAMemberMayLeadWhateverItMayBeElectedFor(t *testing.T) {
 		}
 	})
 	for _, g := range []Grant{{}, {ID: "job/*"}, {Kind: "shard"}} {
-		wantDenied(t, granted(g).MayLead(&logpb.ScopeSpec{Id: "job", Kind: "custom"}), false, "a grant for scope job")
+		wantDenied(t, granted(g).MayLead(&logpb.ScopeSpec{Id: "job", Kind: "custom"}), false, "has no grant for scope job")
 	}
 }
 

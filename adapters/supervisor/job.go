@@ -12,6 +12,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/clock"
 	"github.com/omnirelay/leadership/internal/base/runenv"
+	"github.com/omnirelay/leadership/internal/base/wallclock"
 )
 
 var (
@@ -135,12 +136,13 @@ func (j *Job) Run(ctx context.Context) (code int, err error) {
 	if m := runenv.From(ctx); m != nil {
 		j = j.on(m)
 	}
+	began := time.Now().Add(-wallclock.Delay(ctx))
 	c := j.campaign(ctx)
 	e, err := j.awaitElection(c)
 	if err != nil {
 		c.abandon(err)
 		if errors.Is(err, errCompleted) {
-			j.Note("not running the command: " + cmp.Or(j.Key, "the current period") + " of " + j.Scope.ID + " has already succeeded")
+			j.Note("not running the command: " + j.keyBetween(began, time.Now()) + " of " + j.Scope.ID + " has already succeeded")
 			return 0, nil
 		}
 		return 0, err
@@ -169,6 +171,17 @@ const explainWithin = 2 * time.Second
 func (j *Job) once() bool { return j.Key != "" || j.period() != client.Period{} }
 
 func (j *Job) period() client.Period { return cmp.Or(j.Schedule, client.Period{Duration: j.Period}) }
+
+// keyBetween names the key of a call for a message. If a period began during the call, only the client knows which it chose.
+func (j *Job) keyBetween(began, ended time.Time) string {
+	if j.Key != "" {
+		return j.Key
+	}
+	if start := j.period().Start(began); start.Equal(j.period().Start(ended)) {
+		return start.Format(time.RFC3339Nano)
+	}
+	return "this run's period"
+}
 
 // describe returns the environment variables that tell the command which work to do, and warns if that may be a repetition.
 func (j *Job) describe(run client.JobRun) []string {

@@ -61,6 +61,9 @@ func (a *asker) health(ctx context.Context) error {
 
 func (a *asker) advisor() health.Advisor {
 	advisor := health.Advisor{Command: a.hint, Renew: a.howToRenew, OneNode: a.node != "", OnlyNodes: a.onlyNodes, ForPrograms: a.forPrograms()}
+	if !a.forPrograms() {
+		advisor.ClusterFile = a.cluster.Path
+	}
 	for _, n := range a.cluster.Nodes {
 		advisor.Configs = append(advisor.Configs, cmp.Or(n.Config, "CONFIG-OF-"+n.ID))
 	}

@@ -21,8 +21,8 @@ var jobVerbs = []verb{{
 	long: `Shows the last run of each job, its result and its duration. A job is a scope that was used with --once or
 --once-per of omnirelay run, or with Once of the SDK. RESULT is running, succeeded, failed or interrupted; a run is
 interrupted if its leadership ended without a result. SUCCEEDED is when the last successful run started. RESULT
-also says if a run is hung, if the job is overdue, or if another schedule of the scope has a problem. A job that
-has only keys that were marked as done never ran.
+also says if a run is hung, if the job is overdue or cordoned, or if another schedule of the scope has a problem.
+A job that has only keys that were marked as done never ran.
 
 omnirelay jobs runs shows earlier runs, and omnirelay jobs keys the keys of one job. omnirelay mesh scopes retire
 deletes a job's history, so that all of its keys can run again.`,
@@ -41,6 +41,10 @@ func (a *asker) listJobs(ctx context.Context, request *controlpb.ListJobsRequest
 func (a *asker) jobs(ctx context.Context) (*list, error) {
 	answer, err := a.listJobs(ctx, &controlpb.ListJobsRequest{Scope: a.scope})
 	l := &list{answer: answer, heads: "SCOPE KEY RESULT STARTED DURATION MEMBER SUCCEEDED ERROR | FORGOTTEN PERIOD FENCE NEXT"}
+	var cordoned map[string]bool
+	if len(answer.GetJobs()) > 0 && !a.forPrograms() {
+		cordoned = a.cordonedScopes(ctx)
+	}
 	for _, job := range answer.GetJobs() {
 		run := job.GetLastRun()
 		var took, period any
@@ -50,7 +54,7 @@ func (a *asker) jobs(ctx context.Context) (*list, error) {
 		if job.GetPeriod() != nil {
 			period = job.GetPeriod().AsDuration()
 		}
-		l.add(job.GetScope(), run.GetKey(), jobResult(job), a.stamp(run.GetStartedAt()), took, health.Name(run.GetMemberId(), run.GetProcess()),
+		l.add(job.GetScope(), run.GetKey(), jobResult(job, cordoned[job.GetScope()]), a.stamp(run.GetStartedAt()), took, health.Name(run.GetMemberId(), run.GetProcess()),
 			a.stamp(job.GetLastSuccess().GetStartedAt()), run.GetError(), job.GetForgottenKeys(), period, run.GetFenceToken(), a.stamp(job.GetNextPeriod()))
 	}
 	switch l.volatile = noColumn; {
@@ -63,8 +67,18 @@ func (a *asker) jobs(ctx context.Context) (*list, error) {
 	return l, err
 }
 
+// cordonedScopes returns the cordoned scopes, or none if the call fails, as it does with a node before release 0.5.
+func (a *asker) cordonedScopes(ctx context.Context) map[string]bool {
+	answer, _ := controlpb.NewLeadershipScopeCordonServiceClient(a).ListScopeCordons(ctx, &controlpb.ListScopeCordonsRequest{})
+	cordoned := map[string]bool{}
+	for _, c := range answer.GetCordons() {
+		cordoned[c.GetScope()] = true
+	}
+	return cordoned
+}
+
 // jobResult returns the result of a job's last run, followed by the problems that this result does not show.
-func jobResult(job *controlpb.Job) any {
+func jobResult(job *controlpb.Job, cordoned bool) any {
 	run := job.GetLastRun()
 	said := []string{cmp.Or(run.GetResult(), "never ran")}
 	for _, p := range job.GetProblems() {
@@ -73,6 +87,9 @@ func jobResult(job *controlpb.Job) any {
 		} else if p.GetKind() != run.GetResult() {
 			said = append(said, p.GetKind())
 		}
+	}
+	if cordoned {
+		said = append(said, "cordoned")
 	}
 	return runState(strings.Join(said, ", "), len(said) > 1)
 }

@@ -19,8 +19,13 @@ var (
 	keysVerb = verb{
 		use: "keys", short: "Show the keys of one job",
 		long: `Shows the latest 1,000 keys that a job remembers, oldest first. SCHEDULE is the period of --once-per with its
-time zone, and is empty for a key that was named with --once. STATE is waiting, running, succeeded, failed or
-interrupted.`,
+time zone, and is empty for a key that was named with --once. STATE is one of:
+
+  waiting      a caller has waited for the key, and no run has begun; the caller may have left since
+  running      a run is in progress
+  succeeded    a run succeeded, or the key was marked as done
+  failed       the latest run reported an error
+  interrupted  the latest run's leadership ended without a result`,
 		example: "  omnirelay jobs keys --scope billing/nightly",
 		flags:   "scope! watch", run: lists((*asker).jobKeys),
 	}

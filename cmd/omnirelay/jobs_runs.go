@@ -20,7 +20,8 @@ var runsVerb = verb{
 its records are. Runs are recorded from protocol 6 on.
 
 --since and --until refer to the end of a run. A run whose result arrived after its leadership had ended
-is listed twice under one fence: as interrupted, and with that result.`,
+has two records under one fence: as interrupted, and with that result. The table shows the last one that matches
+the flags; JSON and YAML have both.`,
 	example: `  omnirelay jobs runs --scope billing/nightly
   omnirelay jobs runs --result failed,interrupted --since 2026-12-22 --until 2026-12-23`,
 	flags: "scope", ownFlags: (*asker).defineRunsFlags, run: (*asker).jobRuns,
@@ -59,13 +60,22 @@ func (a *asker) jobRuns(ctx context.Context) error {
 	// A node of release 0.4 ignores the filter.
 	answer.Records = slices.DeleteFunc(answer.Records, func(r *controlpb.AuditRecord) bool { return r.GetRun() == nil })
 	l := &list{answer: answer, heads: "SCOPE KEY ATTEMPT RESULT STARTED DURATION PROCESS ERROR | SCHEDULE FENCE", foot: runsFoot(answer)}
-	for _, r := range answer.GetRecords() {
+	for _, r := range lastOfEachRun(answer.GetRecords()) {
 		run := r.GetRun()
 		l.add(r.GetScope(), run.GetKey(), run.GetAttempt(), runState(run.GetResult(), false), a.stamp(run.GetStartedAt()),
 			run.GetDuration().AsDuration().Round(time.Millisecond), health.Name(run.GetMemberId(), run.GetProcess()), whyEnded(r),
 			run.GetSchedule(), run.GetFenceToken())
 	}
 	return a.showList(l)
+}
+
+// lastOfEachRun leaves out the records that a later record of the same run corrects. A fencing token identifies a run.
+func lastOfEachRun(records []*controlpb.AuditRecord) []*controlpb.AuditRecord {
+	last := map[uint64]*controlpb.AuditRecord{}
+	for _, r := range records {
+		last[r.GetRun().GetFenceToken()] = r
+	}
+	return slices.DeleteFunc(slices.Clone(records), func(r *controlpb.AuditRecord) bool { return last[r.GetRun().GetFenceToken()] != r })
 }
 
 // whyEnded returns the error of a run, or what interrupted it.

@@ -13,7 +13,14 @@ import (
 // jobTroubles explains the jobs that have failed, hang or are overdue.
 func (a Advisor) jobTroubles(status *controlpb.ReadStatusResponse, now time.Time) (all []Trouble) {
 	for _, p := range status.GetJobProblems() {
-		all = append(all, Trouble{a.jobProblem(p, now), a.jobRemedy(p)})
+		t := Trouble{a.jobProblem(p, now), a.jobRemedy(p)}
+		for _, c := range status.GetScopeCordons() {
+			if c.GetScope() == p.GetScope() && p.GetKind() == core.JobOverdue && !a.ForPrograms {
+				t.What += ", and cannot run because it is cordoned" + cordonReason(c)
+				t.Todo = a.command("mesh", "scopes", "uncordon", c.GetScope()) + " lets it run again"
+			}
+		}
+		all = append(all, t)
 	}
 	if more := int(status.GetJobProblemCount()) - len(all); more > 0 {
 		all = append(all, Trouble{fmt.Sprintf("jobs have %d more problems", more), a.command("jobs", "list")})

@@ -33,3 +33,15 @@ func TestPeopleGetAnAgeAndOneCommandAndProgramsExactTimes(t *testing.T) {
 		}
 	}
 }
+
+func TestACordonExplainsAnOverdueJob(t *testing.T) {
+	got := Advisor{}.jobTroubles(&controlpb.ReadStatusResponse{
+		JobProblems:  []*controlpb.JobProblem{{Scope: "backup", Kind: "overdue"}, {Scope: "backup", Kind: "failed"}, {Scope: "other", Kind: "overdue"}},
+		ScopeCordons: []*controlpb.ScopeCordon{{Scope: "backup", Why: "new disk"}},
+	}, noon)
+	for i, want := range []bool{true, false, false} {
+		if strings.Contains(got[i].What, `cordoned ("new disk")`) != want || strings.Contains(got[i].Todo, "scopes uncordon backup") != want {
+			t.Errorf("got %q; want the cordon as cause and remedy: %t", got[i], want)
+		}
+	}
+}

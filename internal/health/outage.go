@@ -85,7 +85,11 @@ func (a Advisor) noAnswer(views []View) *Trouble {
 	if len(a.Configs) == 0 {
 		args = append(args, "--config", "FILE")
 	}
-	return &Trouble{"no node answers", "start the nodes; `" + commandline.Here("leaderd", args...) + "` shows the last state on their disks"}
+	todo := "start the nodes; `" + commandline.Here("leaderd", args...) + "` shows the last state on their disks"
+	if a.ClusterFile != "" {
+		todo = "if " + a.ClusterFile + " is the wrong cluster file, pass --cluster; otherwise " + todo
+	}
+	return &Trouble{"no node answers", todo}
 }
 
 // storeTroubles lists what the nodes report about their external store, once for each distinct reason.

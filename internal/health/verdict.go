@@ -66,6 +66,8 @@ type Advisor struct {
 	OnlyNodes bool
 	// ForPrograms gives exact times instead of ages, so that the text of a trouble stays the same while it lasts.
 	ForPrograms bool
+	// ClusterFile is the file that lists the nodes. If it is set, the advice names it when no node answers.
+	ClusterFile string
 }
 
 func (a Advisor) command(args ...string) string {

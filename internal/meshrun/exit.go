@@ -18,7 +18,7 @@ const (
 	ExitUnavailable = 69 // not elected, and no other leader is known
 	ExitLimited     = 71 // not elected because of a limit of the cluster
 	ExitNotRecorded = 74 // the command succeeded, but the cluster has not confirmed the record
-	ExitBusy        = 75 // another process leads, and --no-wait was given
+	ExitBusy        = 75 // another process leads or the scope is cordoned, and --no-wait was given
 	ExitSuperseded  = 79
 	ExitNoAttempts  = 80
 	ExitRunTooLong  = 124
@@ -65,8 +65,7 @@ func (r *Run) result(code int, err error) error {
 	case errors.Is(err, client.ErrSuperseded):
 		return &Exit{ExitSuperseded, err}
 	case errors.Is(err, client.ErrNoAttemptsLeft):
-		forget := r.Hint("jobs", "forget", "--scope", r.Job.Scope.ID, "KEY")
-		return &Exit{ExitNoAttempts, fmt.Errorf("%w; raise --attempts, or reset the count with %s", err, forget)}
+		return &Exit{ExitNoAttempts, fmt.Errorf("%w; raise --attempts, or reset the count with %s", err, r.howToForget(err))}
 	case errors.Is(err, client.ErrRunTooLong):
 		return &Exit{ExitRunTooLong, fmt.Errorf("%w (--max-run-time)", err)}
 	case errors.As(err, &late):
@@ -77,6 +76,19 @@ func (r *Run) result(code int, err error) error {
 		}
 	}
 	return err
+}
+
+// howToForget returns the command that forgets the key which the client's error says was not run.
+func (r *Run) howToForget(err error) string {
+	words, key := []string{"jobs", "forget", "--scope", r.Job.Scope.ID}, r.Job.Key
+	if key == "" {
+		key, _, _ = strings.Cut(err.Error(), " ") // the error begins with the period's key
+		words = append(words, "--schedule", r.Job.Period.String())
+	}
+	if strings.HasPrefix(key, "-") { // it must not be read as a flag
+		words = append(words, "--")
+	}
+	return r.Hint(append(words, key)...)
 }
 
 // notElected returns the exit code for what kept this process from being elected within --timeout.

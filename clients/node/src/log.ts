@@ -1,7 +1,10 @@
+import { StaleToken } from './errors.js'
+
 /** Receives a warning, and the error behind it if there is one. */
 export type Log = (message: string, error?: unknown) => void
 
 function toConsole(message: string, error?: unknown): void {
+  if (error instanceof StaleToken) error = `(${String(error)})` // expected of a former leader, so it needs no stack
   console.error('leadership: %s', message, ...error === undefined ? [] : [error])
 }
 

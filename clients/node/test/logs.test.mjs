@@ -45,6 +45,15 @@ export default function () {
     assert.deepEqual(lines, [])
   })
 
+  it('logs a stale token in one line', async () => {
+    const child = script(`
+      const stop = new AbortController()
+      await leadership.run('stale', () => { stop.abort(); throw new leadership.StaleToken('stale', 1, 2) }, { ttl: ${ttl}, signal: stop.signal })`)
+    assert.equal(await child.exited, 0, child.said)
+    assert.match(child.said, /^leadership: the work for stale failed \(StaleToken: .* is required\)$/m)
+    assert.doesNotMatch(child.said, /^ +at /m)
+  })
+
   it('hides only the order to stop', async () => {
     const refuse = () => { throw new LeaseEnded('a newer leader has written', { cause: new Error('LD003') }) }
     for (const [end, count] of [[lease => lease.check(), 0], [refuse, 1]]) {

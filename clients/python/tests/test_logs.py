@@ -102,6 +102,16 @@ class LogTest(ClusterCase):
 
         self.assertEqual([self.failures(leadership.run, w) for w in (obeys, is_refused, is_refused_while_stopping)], [0, 1, 1])
 
+    def test_a_stale_token_takes_one_line(self) -> None:
+        def work(lease: object) -> None:
+            raise leadership.StaleToken("s", 1, 2)
+
+        self.assertEqual(self.failures(leadership.run, work), 1)
+        text = self.handler.format(self.records("the work for")[0])
+        self.assertEqual(
+            text, f'the work for {self.scope} failed: StaleToken: stale leader of "s": fence 1, at least 2 is required'
+        )
+
     def test_asyncio_hides_only_its_own_cancellation(self) -> None:
         def run(*arguments: Any, **options: Any) -> None:
             asyncio.run(aio.run(*arguments, **options))

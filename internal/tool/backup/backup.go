@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/omnirelay/leadership/adapters/config"
+	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/internal/audit/auditchain"
 	"github.com/omnirelay/leadership/internal/legacy/oldlayout"
@@ -71,5 +72,9 @@ func (l *StoredLog) report(out io.Writer, path string, s auditchain.Summary) {
 
 // told says what a backup holds.
 func told(g *registry.Registry, s auditchain.Summary) string {
-	return fmt.Sprintf("cluster %s at revision %d, %d scopes, next fence %d, audit trail of %s", g.ClusterID(), g.Revision(), len(g.Scopes()), nextFence(g), s)
+	name := "cluster " + g.ClusterID()
+	if g.ClusterID() == core.DirectCluster {
+		name = "a direct-mode registry"
+	}
+	return fmt.Sprintf("%s at revision %d, %d scopes, next fence %d, audit trail of %s", name, g.Revision(), len(g.Scopes()), nextFence(g), s)
 }

@@ -571,6 +571,26 @@ func TestRestorationRefuses(t *testing.T) {
 }
 
 // Of restorations that run at once one is made, whole.
+func TestRestorationOfTheLastNodeSaysToStart(t *testing.T) {
+	var out bytes.Buffer
+	err := Restore(t.Context(), &out, backuptest.RaftConfigs(t.TempDir())[2:], backedUp(t, backuptest.NewHistory(t, 3), false), 0)
+	if text := out.String(); err != nil || !strings.Contains(text, "If you have not yet done so") || !strings.Contains(text, "node-1, node-2. Only then start") {
+		t.Errorf("%v:\n%s", err, text)
+	}
+}
+
+func TestDirectModeIsNotCalledACluster(t *testing.T) {
+	state := proto.CloneOf(registry.New(0).State())
+	state.ClusterId = core.DirectCluster
+	g, err := registry.Restore(state, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := told(g, auditchain.Summary{}); !strings.HasPrefix(got, "a direct-mode registry at revision ") {
+		t.Error(got)
+	}
+}
+
 func TestRestorationsAtOnce(t *testing.T) {
 	path := backedUp(t, backuptest.NewHistory(t, 3), false)
 	for range 10 {

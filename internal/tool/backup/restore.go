@@ -137,7 +137,7 @@ func RestoreNodes(ctx context.Context, out io.Writer, configs []*config.Config, 
 	}
 	fmt.Fprintf(out, "The registry continues with fence %d, or with the fence printed on the machine whose node becomes registrar first.\n", to)
 	if names := OthersThan(configs...); len(names) > 0 {
-		fmt.Fprintf(out, "Before you start any node, restore the same file with the same flags for %s.\n"+
+		fmt.Fprintf(out, "If you have not yet done so, restore the same file with the same flags for %s. Only then start the nodes.\n"+
 			"You can leave out a node that is out of reach, as long as a majority is restored.\n", strings.Join(names, ", "))
 	}
 	return nil

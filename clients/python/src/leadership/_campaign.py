@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 
 from . import _clock, _native
 from ._completion import UnfinishedWork
-from ._errors import LeadershipError, LeaseEnded, Refused
+from ._errors import LeadershipError, LeaseEnded, Refused, StaleToken
 from ._identity import open_request
 from ._monitor import Monitor
 from ._nodes import Nodes, Overloaded, Unavailable, log
@@ -109,6 +109,9 @@ class Campaign:
             yield
         except UnfinishedWork:
             raise
+        except StaleToken as error:  # expected of a former leader, so it needs no traceback
+            failed = True
+            log.error("the work for %s failed: StaleToken: %s", tenure.scope, error)
         except Exception as error:
             if failed := not (_only_says_stop(error) and (tenure.reason or self.forked)):
                 log.exception("the work for %s failed", tenure.scope)
