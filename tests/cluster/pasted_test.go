@@ -17,7 +17,7 @@ import (
 // members.md needs curl and kubernetes.md client-go: see TestTheStoryOfTheManual, and tests/kubernetes.
 func TestPagesWorkWhenPasted(t *testing.T) {
 	printed := func(page, language string, texts ...string) string {
-		return harness.Printed(t, "../../"+page, language, texts...)
+		return harness.PrintedWith(t, "../../"+page, language, texts...)
 	}
 	for file, shown := range map[string]string{
 		"examples/orders/main.go":        printed("docs/build/shards.md", "go"),

@@ -36,7 +36,7 @@ func TestTheJobsOfTheReadme(t *testing.T) {
 	d, home := newDirectStore(t, storeserver.Postgres), t.TempDir()
 	must(t, os.WriteFile(filepath.Join(home, "backup"), []byte("#!/bin/sh\necho backed up\n"), 0o700))
 	printed := func(language string) string {
-		return strings.ReplaceAll(harness.Printed(t, "../../README.md", language, "DATABASE_URL"), "nightly", language)
+		return strings.ReplaceAll(harness.PrintedWith(t, "../../README.md", language, "DATABASE_URL"), "nightly", language)
 	}
 	for _, line := range []string{printed("sh"), harness.Compile(t, fmt.Sprintf(readmeProgram, printed("go")))} {
 		cmd := exec.CommandContext(t.Context(), "sh", "-c", line)

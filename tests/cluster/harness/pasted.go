@@ -11,8 +11,14 @@ import (
 	"time"
 )
 
-// Printed returns a page's first block of code in a language that contains all of texts.
-func Printed(t testing.TB, page, language string, texts ...string) string {
+// Printed returns the first code block of a page in a language.
+func Printed(t testing.TB, page, language string) string {
+	t.Helper()
+	return PrintedWith(t, page, language)
+}
+
+// PrintedWith is like [Printed], but returns the first block that contains all of the texts.
+func PrintedWith(t testing.TB, page, language string, texts ...string) string {
 	t.Helper()
 	data, err := os.ReadFile(page)
 	must(t, err)
