@@ -335,13 +335,16 @@ func (a *attachment) keepalive(ctx context.Context, views *sync.WaitGroup, k *co
 func (a *attachment) follow(ctx context.Context, session core.SessionID) {
 	position := uint64(0)
 	for {
+		muted, more := a.node.muted(), false
+		a.sending <- struct{}{} // if a reply overtook this view, the member would drop it, and only a real node sends it again
 		v, known, changed := a.node.registry.view(session, position)
-		if known && v != nil && !a.node.muted() {
-			a.send(wire.AttachResponseOf(core.ReplicaMessage{View: v}))
-			position = v.Position
-			if v.More {
-				continue
-			}
+		if known && v != nil && !muted {
+			a.sendLocked(wire.AttachResponseOf(core.ReplicaMessage{View: v}))
+			position, more = v.Position, v.More
+		}
+		<-a.sending
+		if more {
+			continue
 		}
 		select {
 		case <-changed:
@@ -365,11 +368,15 @@ func (a *attachment) command(c *logpb.Command) {
 }
 
 func (a *attachment) send(p *controlpb.AttachResponse) {
+	a.sending <- struct{}{}
+	defer func() { <-a.sending }()
+	a.sendLocked(p)
+}
+
+func (a *attachment) sendLocked(p *controlpb.AttachResponse) {
 	if n := proto.Size(p); n > 1<<20 {
 		a.node.registry.t.Errorf("a message of %d bytes; clients of other languages must be able to take it", n)
 	}
-	a.sending <- struct{}{}
-	defer func() { <-a.sending }()
 	_ = a.stream.Send(p) // a member that has gone misses nothing
 }
 
