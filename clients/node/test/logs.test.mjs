@@ -48,7 +48,8 @@ export default function () {
   it('logs a stale token in one line', async () => {
     const child = script(`
       const stop = new AbortController()
-      await leadership.run('stale', () => { stop.abort(); throw new leadership.StaleToken('stale', 1, 2) }, { ttl: ${ttl}, signal: stop.signal })`)
+      const work = () => { stop.abort(); throw new leadership.StaleToken('stale', 1, 2) }
+      await leadership.run('stale', work, { ttl: ${ttl}, signal: stop.signal })`)
     assert.equal(await child.exited, 0, child.said)
     assert.match(child.said, /^leadership: the work for stale failed \(StaleToken: .* is required\)$/m)
     assert.doesNotMatch(child.said, /^ +at /m)
