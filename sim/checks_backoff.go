@@ -16,6 +16,7 @@ type pauses struct {
 	openedAt   core.Time
 	lostBefore bool
 	sentAt     map[string]core.Time // by request id, on the current connection
+	attached   bool                 // in this step, whose output may hold a request for the old connection and for the new
 }
 
 // checkPauses checks, after a member's step, the pause before it repeats a request or replaces a lost session.
@@ -23,12 +24,13 @@ func (w *World) checkPauses(m *member, now core.Time, out *lease.MemberEmission)
 	p, ttl := &m.pauses, m.pauses.config.TTL
 	for _, sent := range out.Messages {
 		if id := sent.Command.GetRequestId(); id != "" {
-			if at, repeated := p.sentAt[id]; repeated && now.Sub(at) < min(ttl/5, sec) {
+			if at, repeated := p.sentAt[id]; repeated && !p.attached && now.Sub(at) < min(ttl/5, sec) {
 				w.checks.failf(check.KeptBackoffProperty, "", "%s repeats request %s after only %v", m.processName(), id, now.Sub(at))
 			}
 			p.sentAt[id] = now
 		}
 	}
+	p.attached = false
 	for i := range out.Changes {
 		switch kind := out.Changes[i].Kind; {
 		case kind == lease.ChangeSessionOpened:

@@ -210,6 +210,7 @@ func (m *member) take(now core.Time, in *memberInput) {
 	case in.attached:
 		m.core.Attached(now)
 		clear(m.pauses.sentAt)
+		m.pauses.attached = true
 	case in.act != nil:
 		in.act(now)
 	}

@@ -36,6 +36,8 @@ var regressions = []struct {
 	{LogRaft, "testdata/regressions/9900318.yaml", 9900318, "the runner-up was mistaken for the silent leader, which had the same name"},
 	{LogRaft, "testdata/regressions/9901501.yaml", 9901501, "a late copy of a resignation brought back a rest that had ended"},
 	{LogRaft, "testdata/regressions/12000452.yaml", 12000452, "a restarted follower was expected to vote for a node that had not answered its rollback check"},
+	{LogRaft, "default", 53000981, "a request for the old connection and its copy for the new one counted as a repetition without a pause"},
+	{LogRaft, "default", 53001003, "the same"},
 
 	{LogCAS, "no-gossip", 134, "an append meant for a server that is gone was repeated on its successor, for ever"},
 	{LogCAS, "store-lost-writes", 1, "a replica that had told of what was lost did not tell of what the jump ended"},
