@@ -120,16 +120,15 @@ func (m *machine) NewPeers(o peers.Options) (nodeenv.Peers, error) {
 	return m.peers, nil
 }
 
-// deliver passes a message from another node to this machine's node.
-func (m *machine) deliver(message log.Message) {
+// receiver returns the peers of the node that was started last, or nil before the first start.
+func (m *machine) receiver() *virtualPeers {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.peers != nil {
-		m.peers.options.Deliver(message)
-	}
+	return m.peers
 }
 
-// virtualPeers carries messages between nodes without connections. A message that meets a cut is lost.
+// virtualPeers carries messages between nodes without connections. As on a connection, a message is lost if it meets a cut,
+// or if its receiver restarts meanwhile.
 type virtualPeers struct {
 	from    *machine
 	options peers.Options
@@ -137,12 +136,19 @@ type virtualPeers struct {
 
 func (p *virtualPeers) Send(messages []log.Message) {
 	c := p.from.cluster
+	receivers := make([]*virtualPeers, len(c.nodes))
+	for i, n := range c.nodes {
+		receivers[i] = n.receiver()
+	}
 	time.AfterFunc(c.latency, func() {
 		for _, m := range messages {
 			// The configuration lists the peers in the order of c.nodes.
 			to := slices.IndexFunc(p.options.Nodes, func(n peers.Node) bool { return n.ID == m.To })
-			if to >= 0 && c.between(p.from.Name, c.nodes[to].Name) == nil {
-				c.nodes[to].deliver(m)
+			if to < 0 || c.between(p.from.Name, c.nodes[to].Name) != nil {
+				continue
+			}
+			if r := receivers[to]; r != nil && r == c.nodes[to].receiver() {
+				r.options.Deliver(m)
 			}
 		}
 	})
