@@ -63,7 +63,8 @@ type Log struct {
 func New(env *log.Env) *Log {
 	l := &Log{
 		env: env, recovery: &recovery{registry: registry.New(env.Config.MaxVersion)}, keeper: newKeeper(env), queued: map[string]bool{},
-		fetchAt: env.Now, fetchedAt: env.Now, appendFrom: env.Now, tidyAt: core.Never, turns: turns{heldUntil: core.MinTime},
+		fetchAt: env.Now, fetchedAt: env.Now, appendFrom: env.Now, tidyAt: core.Never,
+		turns: turns{others: map[core.NodeID]granted{}, heldUntil: core.MinTime},
 	}
 	for kind := range l.slots {
 		l.slots[kind].notBefore = env.Now

@@ -3,6 +3,7 @@ package direct
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"strings"
 	"time"
 
@@ -33,13 +34,19 @@ type turn struct {
 	wallNs int64
 }
 
+// granted is another copy's request, and when this copy stops honouring it.
+type granted struct {
+	turn turn
+	ends core.Time
+}
+
 // turns is what a copy knows of the requests.
 type turns struct {
 	refusedAt core.Time // when the first of the latest refusals came
 	own       turn      // zero: this copy has not asked
 	unsent    bool
-	others    map[turn]core.Time // when each one ends
-	heldUntil core.Time          // this copy does not append before
+	others    map[core.NodeID]granted // the latest request of each
+	heldUntil core.Time               // this copy does not append before
 }
 
 func parseTurn(h store.Cell) (t turn, ok bool) {
@@ -85,24 +92,23 @@ func (l *Log) yieldTurns() {
 	if len(l.decisions)+len(l.queue) == 0 {
 		t.own, t.unsent, l.conflicts = turn{}, false, 0
 	}
-	had := t.others
-	t.others, t.heldUntil = nil, core.MinTime
+	// A fetch can miss a hint, so a request is remembered until it is too old to count.
+	maps.DeleteFunc(t.others, func(_ core.NodeID, g granted) bool { return l.env.Now.Sub(g.ends) > turnKeptFor })
+	t.heldUntil = core.MinTime
 	for _, h := range l.latest.Hints {
 		o, ok := parseTurn(h)
 		if !ok || o.copy == l.env.Config.ID {
 			continue
 		}
-		ends, known := had[o]
+		ends := t.others[o.copy].ends
 		switch {
 		case l.served(o):
-			ends = core.MinTime
-		case !known:
-			ends = l.env.Now.Add(min(o.lasts, maxTurn))
+			ends = l.env.Now
+		case t.others[o.copy].turn != o:
+			// An evicted leader keeps its session only if it resigns within its lease.
+			ends = l.env.Now.Add(min(o.lasts, maxTurn, l.env.Config.DirectTTL/2))
 		}
-		if t.others == nil {
-			t.others = map[turn]core.Time{}
-		}
-		if t.others[o] = ends; ends > l.env.Now && (t.own == turn{} || o.before(t.own)) {
+		if t.others[o.copy] = (granted{o, ends}); ends > l.env.Now && (t.own == turn{} || o.before(t.own)) {
 			t.heldUntil = max(t.heldUntil, ends)
 			l.fetchAt = min(l.fetchAt, ends, l.env.Now.Add(max(o.lasts/4, time.Millisecond))) // the store may send no notifications
 		}

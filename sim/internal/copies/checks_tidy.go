@@ -83,9 +83,6 @@ func (w *World) checkEnd() {
 func (w *World) checkIdleCalls() {
 	p := &w.progress
 	idle := min(w.calm()-w.mix.longestTTL(), w.since(w.primary.end.at)) > 2*sec && w.left() == 0
-	if w.mix.cutShort > 0 && len(w.primary.cells("r/z/t-", "r/z/t.")) > 0 {
-		idle = false // a look that is cut short can miss a request for a turn, which then counts as new
-	}
 	if idle && w.since(p.idleFrom) < idleWindow {
 		return
 	}
