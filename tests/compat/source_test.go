@@ -40,9 +40,8 @@ func (s *source) program(t *testing.T, name string) string {
 	return filepath.Join(s.bin(), name)
 }
 
-// bin is the directory of the programs. It outlives the run, so that go build need not link them again if it finds
-// them up to date.
-func (s *source) bin() string { return filepath.Join(today.dir, ".tools/compat", s.name) }
+// bin is the directory of the programs.
+func (s *source) bin() string { return filepath.Join(s.out, "bin") }
 
 // buildPrograms writes an overlay file and builds all programs with it. The files in testdata/probe do nothing unless
 // [source.probe] sets their environment variable.
@@ -72,11 +71,17 @@ func (s *source) buildPrograms(overlay string) error {
 	for path, file := range added {
 		files[filepath.Join(s.dir, path)] = filepath.Join(today.dir, "tests/compat/testdata", file)
 	}
-	if err := writeOverlay(overlay, files); err != nil {
+	if err := errors.Join(writeOverlay(overlay, files), os.MkdirAll(s.bin(), 0o700)); err != nil {
 		return err
 	}
-	_, err := run(s.dir, "go", append([]string{"build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-overlay", overlay, "-o", s.bin() + "/"}, programs...)...)
-	return err
+	for _, program := range programs {
+		// Unlike go build, go run keeps the linked program in the build cache, so a release is linked only once.
+		target := filepath.Join(s.bin(), filepath.Base(program))
+		if _, err := run(s.dir, "go", "run", "-trimpath", "-buildvcs=false", "-overlay", overlay, "-exec", "cp", program, target); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // nodePackage returns the directory of the built Node.js package, as the source's own script and tools build it.
@@ -84,7 +89,7 @@ func (s *source) nodePackage(t *testing.T) string {
 	t.Helper()
 	return s.once(t, "package", func(string) error {
 		if s != today { // The script keeps its tools and its tarball in .tools, which must outlive the run.
-			kept := filepath.Join(s.bin(), "tools")
+			kept := filepath.Join(today.dir, ".tools/compat", s.name, "tools")
 			if err := errors.Join(os.MkdirAll(kept, 0o700), os.Symlink(kept, filepath.Join(s.dir, ".tools"))); err != nil {
 				return err
 			}
