@@ -56,6 +56,7 @@ var regressions = []struct {
 	{LogCAS, "store-restarts", 4, "a lost fetch was waited for so long that a server that was back was not asked"},
 	{LogCAS, "store-lost-writes", 8, "a stream went on across a jump and kept a leader whose election was lost"},
 	{LogCAS, "testdata/regressions/3003734.yaml", 3003734, "a replica that had attested a former server last was expected to use the current one"},
+	{LogCAS, "default", 54101120, "a late answer from before the log was accepted on a new server was taken for lost writes"},
 
 	{LogDirect, "default", 53200380, "an evicted leader waited for other copies' turns until its session ended"},
 }

@@ -128,6 +128,9 @@ func (l *Log) believes(kind int, s *storeSlot, reply *store.Reply) bool {
 		return kind == callFetch && s.end == 0
 	case kind == callClose:
 		return true
+	case end > s.end && l.lead.GetIdentity() == reply.Identity:
+		// The log was accepted on this server after the answer. If it has lost that instead, the next call shows it.
+		return false
 	case lead.GetGeneration() < l.mark.Generation || lead.GetLast() < max(end, l.floor.index) || lead.GetTerm() < s.term:
 		l.lost(fmt.Sprintf("the store lost writes: it ends at entry %d of term %d and generation %d, but this node has seen entry %d of term %d and generation %d",
 			lead.GetLast(), lead.GetTerm(), lead.GetGeneration(), max(end, l.floor.index), max(s.term, l.mark.Term), l.mark.Generation), reply)
