@@ -113,9 +113,9 @@ func TestCoresTestsCatchTheirPlants(t *testing.T) {
 	if err := weave(dir, nil); err != nil {
 		t.Fatal(err)
 	}
-	program := filepath.Join(dir, "core.test")
-	build := exec.Command("go", "test", "-c", "-vet=off", "-overlay", filepath.Join(dir, "overlay.json"), "-o", program, "../../../core/replica")
-	if out, err := build.CombinedOutput(); err != nil {
+	packages := []string{"../../../core/replica", "../../../core/log/external"}
+	args := []string{"test", "-c", "-vet=off", "-overlay", filepath.Join(dir, "overlay.json"), "-o", dir + "/"}
+	if out, err := exec.Command("go", append(args, packages...)...).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	all, err := plants.All()
@@ -127,9 +127,13 @@ func TestCoresTestsCatchTheirPlants(t *testing.T) {
 			continue
 		}
 		for _, on := range []string{"", p.Name} {
-			run := exec.Command(program, "-test.v", "-test.run", "^"+p.Test+"$")
-			run.Dir, run.Env = "../../../core/replica", append(os.Environ(), "LEADERSHIP_PLANT="+on)
-			out, _ := run.CombinedOutput()
+			var out []byte
+			for _, pkg := range packages {
+				run := exec.Command(filepath.Join(dir, filepath.Base(pkg)+".test"), "-test.v", "-test.run", "^"+p.Test+"$")
+				run.Dir, run.Env = pkg, append(os.Environ(), "LEADERSHIP_PLANT="+on)
+				printed, _ := run.CombinedOutput()
+				out = append(out, printed...)
+			}
 			want := "--- PASS: " + p.Test
 			if on != "" {
 				want = "--- FAIL: " + p.Test
