@@ -481,7 +481,11 @@ $('search').addEventListener('input', arrange)
 $('show').addEventListener('change', arrange)
 $('act').addEventListener('submit', act)
 $('act').addEventListener('input', drawDetails)
-$('details').addEventListener('close', () => { opened = {}; history.replaceState(null, '', location.pathname) })
+$('details').addEventListener('close', () => {
+  if ($('details').open) return // it was opened again before this event arrived
+  opened = {}
+  history.replaceState(null, '', location.pathname)
+})
 document.addEventListener('click', ({ target }) => {
   const { shard, job, scope = shard ?? job, member } = target.dataset ?? {}
   if (scope || member) open(scope ? { scope } : { member })
