@@ -98,6 +98,9 @@ func (s *subscriber) read(r *replica, limit int) {
 		}
 		s.checks.Item(s.w.Now, items[i])
 	}
+	if len(items) < limit && !s.checks.Whole() {
+		s.w.checks.failf(check.FaithfulStreamProperty, "", "a stream of %s has no more items, but its snapshot is incomplete", r.Name)
+	}
 	if len(items) < limit && (len(items) > 0 || s.seen != g.Revision()) {
 		s.compare(g)
 		s.checkRenewed(r, now)
