@@ -84,9 +84,11 @@ func hasDiverged(err error) bool {
 
 // checkRestored checks, well after the last fault, that a majority serves the restored log.
 func (w *World) checkRestored() {
+	// A registrar hands over when answers take 2/3 of the election timeout. With such links, an election may be under way at any time.
+	unsteady := 2*(w.scenario.Network.DelayMax+w.scenario.SyncMax.D()) >= w.scenario.electionTimeout()*2/3
 	var ready []core.NodeID
 	for _, r := range w.replicas {
-		if r.Up && r.status.Ready && r.core.Registry().Revision() >= w.jump.to {
+		if r.Up && (r.status.Ready || unsteady) && r.core.Registry().Revision() >= w.jump.to {
 			ready = append(ready, r.id)
 		}
 	}

@@ -38,6 +38,7 @@ var regressions = []struct {
 	{LogRaft, "testdata/regressions/12000452.yaml", 12000452, "a restarted follower was expected to vote for a node that had not answered its rollback check"},
 	{LogRaft, "default", 53000981, "a request for the old connection and its copy for the new one counted as a repetition without a pause"},
 	{LogRaft, "default", 53001003, "the same"},
+	{LogRaft, "default", 55000137, "a restored cluster was expected to keep its registrar over links too slow for its election timeout"},
 
 	{LogCAS, "no-gossip", 134, "an append meant for a server that is gone was repeated on its successor, for ever"},
 	{LogCAS, "store-lost-writes", 1, "a replica that had told of what was lost did not tell of what the jump ended"},
