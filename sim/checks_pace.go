@@ -24,6 +24,11 @@ type pacing struct {
 	longest       time.Duration // of the promises, and of the silences that followed them
 
 	open openPromise
+
+	// cutFrom is the registrar of the term cutIn, whose link has broken and which has sent nothing since; 0: there is none.
+	cutFrom core.NodeID
+	cutIn   uint64
+	cutAt   core.Time // the latest break of any link
 }
 
 // openPromise is a registrar's promise after which nothing else has come from that node.
@@ -73,6 +78,9 @@ func (m *monitor) tookPromise(got *log.Message) {
 
 // trackOpenPromise must be called for every message of raft or of the founding protocol.
 func (m *monitor) trackOpenPromise(got *log.Message) {
+	if got.From == m.pacing.cutFrom {
+		m.pacing.cutFrom = 0
+	}
 	switch o, term := &m.pacing.open, got.Raft.GetTerm(); {
 	case m.status.IsRegistrar, m.status.Recovering: // one restarts its timer when it steps down, and the other must not vote
 		*o = openPromise{}
@@ -93,6 +101,15 @@ func (m *monitor) checkFreeToVote() {
 	}
 }
 
+// tookBrokenLink notes that a voter must give up its registrar at once. It may ignore a link that keeps breaking.
+func (m *monitor) tookBrokenLink(to core.NodeID) {
+	p, s := &m.pacing, &m.status
+	if to == s.Registrar && !s.Recovering && !m.config.Store && m.w.scenario.Spares == 0 && m.now.Sub(p.cutAt) > m.config.ElectionTimeout {
+		p.cutFrom, p.cutIn = to, s.RaftTerm
+	}
+	p.cutAt = m.now
+}
+
 // noteSlowTurn lets a replica with slow writes keep its configured timing.
 func (m *monitor) noteSlowTurn() {
 	if m.now.Sub(m.began) > m.config.ElectionTimeout/4 {
@@ -105,6 +122,9 @@ func (m *monitor) checkPace() {
 	p, s := &m.pacing, &m.status
 	m.checkHeartbeatSent(m.began)
 	m.checkFreeToVote()
+	if since := m.began.Sub(p.cutAt); p.cutFrom != 0 && s.Ready && s.RaftTerm == p.cutIn && since > m.config.ElectionTimeout/60 {
+		m.broke(check.KeptPaceProperty, "still follows a registrar %v after the link to it broke", since)
+	}
 	if !p.hurried || p.highest != p.term || s.RaftTerm != p.term || s.TermsLed > 0 || p.longest >= m.config.HeartbeatInterval {
 		return
 	}

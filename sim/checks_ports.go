@@ -41,7 +41,7 @@ func (r *replica) newDrive(config log.Config, boot log.Boot) *corereplica.Drive 
 	now := r.Clock.At(r.w.Now)
 	m := &monitor{
 		replica: r, config: config, began: now, now: now,
-		renewals: newRenewals(), counting: newCounting(), votes: newVotes(now), startup: newStartup(&config, &boot),
+		renewals: newRenewals(), counting: newCounting(), votes: newVotes(now), pacing: pacing{cutAt: now}, startup: newStartup(&config, &boot),
 		sightings: newSightings(), readiness: newReadiness(r.w.Now), compaction: compaction{index: r.disk.snapshot.GetMetadata().GetIndex()},
 	}
 	m.followRegistry()
@@ -95,6 +95,8 @@ func (m *monitor) took(in *log.Input) {
 		m.readiness.reads[in.Read.Tag] = m.w.checks.reference.revision
 	case in.Taken != nil:
 		m.compaction.taking = false
+	case in.Unreachable != 0:
+		m.tookBrokenLink(in.Unreachable)
 	case in.Message == nil:
 	case in.Message.Keepalive != nil:
 		m.tookKeepalive(in.Message.Keepalive)

@@ -77,7 +77,8 @@ const (
 	FreshCopyProperty Property = "FreshCopy"
 	// CatchUpProperty is broken when a healthy replica stays behind, or does not take snapshots or publish audit records.
 	CatchUpProperty Property = "CatchUp"
-	// KeptPaceProperty is broken when a replica does not keep to the fast heartbeats that a registrar has promised.
+	// KeptPaceProperty is broken when a replica does not keep to the fast heartbeats that a registrar has promised,
+	// or waits for a registrar whose link has broken.
 	KeptPaceProperty Property = "KeptPace"
 	// KeptBackoffProperty is broken when a member or a replica tries again without the pause that protects the other side.
 	KeptBackoffProperty Property = "KeptBackoff"

@@ -127,7 +127,7 @@ func (s *Step) checkPrepared(c *logpb.Resign) {
 		}
 		x, ask := s.Before.session(c.Session), s.After.scope(id).GetAsk()
 		if slices.Contains(c.Rests, id) {
-			s.want(ask.GetPreparing() != x.Id, id, "still waits for a successor that could not prepare")
+			s.checkPassedOver(had)
 		} else if s.calledOff(had, x) {
 			s.want(ask == nil, id, "goes on with a move to a zone that is not stable: {%v}", ask)
 		} else if s.canFollow(x, had) && !s.full(s.After.led[x.Id]) {
@@ -135,6 +135,14 @@ func (s *Step) checkPrepared(c *logpb.Resign) {
 				(ask.WithinNs == nil || ask.Final || ask.UntilNs == s.WallNs+*ask.WithinNs), id, "did not ask the leader from now on: {%v}", ask)
 		}
 	}
+}
+
+// checkPassedOver checks a handover whose successor failed to prepare, or took too long.
+func (s *Step) checkPassedOver(had *logpb.Scope) {
+	id, sc := had.Spec.Id, s.After.scope(had.Spec.Id)
+	s.want(sc.GetAsk().GetPreparing() != had.Ask.Preparing, id, "still waits for a successor that did not prepare for %s", id)
+	s.want(sc.GetAsk().GetReason() != core.AskRebalance, id, "rebalances %s to another successor than was planned", id)
+	s.want(sc.GetAsk() != nil || held(sc.GetHold().GetRetryAfter(), s.WallNs), id, "lets the failed handover of %s be retried at once", id)
 }
 
 // checkDeadline checks that a leader has at most the time that a command allows, and at least the time that it had
@@ -232,7 +240,7 @@ func (s *Step) insist(c *logpb.Insist) {
 		case had.Ask.Preparing == 0:
 			s.want(ask.GetFinal(), id, "did not enforce the deadline for %s", id)
 		default:
-			s.want(ask.GetPreparing() != had.Ask.Preparing, id, "still waits for the late successor for %s", id)
+			s.checkPassedOver(had)
 		}
 	}
 }

@@ -56,6 +56,7 @@ func (q queries) scopes() {
 	sessions, scopes, vacant := q.g.Count()
 	q.answer("Count", []int{sessions, scopes, vacant}, []int{len(a.Sessions), len(all), len(all) - len(led)})
 	q.answer("Scopes", idsOf(q.g.Scopes()), all)
+	q.answer("IDs", q.g.List().IDs("", 3, false), first(3, all))
 	if len(led) > 0 {
 		q.answer("IDs", q.g.List().IDs(led[0], 2, true), first(2, led[1:]))
 	}

@@ -19,6 +19,7 @@ func (q queries) assignments() {
 	}
 	unmet := q.After.scopesWhere(q.After.unmet)
 	q.answer("Assignments", []any{q.g.UnmetAssignments(), listed}, []any{len(unmet), unmet})
+	q.answer("Assignments of no scope", len(q.g.Assignments(registry.AssignmentQuery{Pattern: "no-such/*"}, q.WallNs)), 0)
 }
 
 // explanation checks how the candidates of one scope are said to compare with its leader.
