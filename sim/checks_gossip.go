@@ -25,13 +25,14 @@ func (w *World) sessionLost(m *member, c *lease.MemberChange) {
 
 // leaderSuspected does the same for a leader that was replaced on suspicion right after all
 // replicas stood still. At other times a suspicion may have a cause: a lost message, or false
-// gossip.
+// or late gossip.
 func (w *World) leaderSuspected(r *core.Record) {
 	if w.checks.kept == nil || w.Now > w.health.stoodStill+int64(500*ms) {
 		return
 	}
 	for _, m := range w.members {
-		if m.Up && m.session == core.SessionID(r.Session) && w.undisturbed(m) && !w.gossip.liesAbout(m) {
+		gossiped := w.Now-w.checks.causes.suspectedAt[m.gossiper()] < int64(m.ttl+500*ms)
+		if m.Up && m.session == core.SessionID(r.Session) && w.undisturbed(m) && !gossiped {
 			w.checks.kept.Replaced(w.Now, m.processName(), r.Scope)
 		}
 	}

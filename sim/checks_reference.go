@@ -30,15 +30,8 @@ type reference struct {
 	wait           time.Duration // for the leases from before a jump
 	clusterID      string
 	statuses       []registry.SessionStatus
-	asked          map[string]asked    // by scope
-	led            map[leadership]bool // all there ever were
-	fence          uint64              // the highest of any leader
-}
-
-// leadership names a scope with a session that led it.
-type leadership struct {
-	scope   string
-	session core.SessionID
+	asked          map[string]asked // by scope
+	fence          uint64           // the highest of any leader
 }
 
 // declared is a scope that the registry knows.
@@ -50,7 +43,7 @@ type declared struct {
 
 func newReference() reference {
 	return reference{leaders: map[string]core.Token{}, scopes: map[string]*declared{}, sessions: map[core.SessionID]bool{}, ttls: map[core.SessionID]time.Duration{}, cordoned: map[string]bool{},
-		unsupported: map[string]bool{}, asked: map[string]asked{}, led: map[leadership]bool{}}
+		unsupported: map[string]bool{}, asked: map[string]asked{}}
 }
 
 // observe compares what a replica has applied since the last call with the other replicas.
@@ -325,7 +318,6 @@ func (w *World) changeLeaders(names []string, tokens []core.Token) {
 		if !wasLed || now.Fence == had.Fence && now.Session == had.Session {
 			continue
 		}
-		ref.led[leadership{scope, had.Session}] = true
 		if since := w.wellSince(had.Session); since == never || w.Now-since < int64(w.scenario.unledFor(ref.ttls[had.Session])) {
 			w.health.failedOver[scope] = w.Now
 		}

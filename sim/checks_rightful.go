@@ -128,10 +128,9 @@ func (w *World) checkRenewal(r *replica, t *core.Token) {
 	ref, now := &w.checks.reference, r.Clock.At(w.Now)
 	_, live := r.core.Registry().Session(t.Session)
 	left := r.core.ExpiresAt(now, t.Session).Sub(now)
-	led := ref.leaders[t.Scope].Session == t.Session || ref.led[leadership{t.Scope, t.Session}] || w.relocatedAt > 0
-	if own, _ := r.core.Registry().Token(t.Scope); own.Session == t.Session { // the reference may have skipped this replica's revision
-		led = true
-	}
+	led := ref.leaders[t.Scope].Session == t.Session || w.relocatedAt > 0 || slices.ContainsFunc(w.checks.chronicle.Records(), func(e *core.Record) bool {
+		return core.EventKind(e.Kind) == core.EventElected && e.Fence == t.Fence && e.Scope == t.Scope && core.SessionID(e.Session) == t.Session
+	})
 	if !led || live != (left > 0) || live && left > w.scenario.Epsilon.Stretch(ref.ttls[t.Session]) {
 		w.checks.failf(check.FaithfulStreamProperty, t.Scope, "%s reports that session %d has renewed %s for %v", r.Name, t.Session, t.Scope, left)
 	}

@@ -53,11 +53,6 @@ func (w *World) followEntry(e *raftpb.Entry) {
 	}
 	s.state, s.index, s.steps = step.After, e.GetIndex(), s.steps+1
 	w.checkRenewals(out, step.Before.RulesVersion, w.checks.linearizable.ProposedAt(e.GetIndex(), e.GetTerm()))
-	for _, r := range out.Records { // the reference moves by many entries at once, and would miss a short leadership
-		if core.EventKind(r.Kind).EndsLeadership() {
-			w.checks.reference.led[leadership{r.Scope, core.SessionID(r.Session)}] = true
-		}
-	}
 	step.Check()
 	step.CheckLeaseWatch(s.registry)
 	if s.index%queryEvery == 0 {

@@ -155,11 +155,6 @@ func (g *gossip) untouched(m *member) bool {
 	return !told && !g.w.checks.reference.unsupported[m.member]
 }
 
-// liesAbout reports whether gossip tells any replica a false health of the member.
-func (g *gossip) liesAbout(m *member) bool {
-	return slices.ContainsFunc(g.views, func(of []gossipView) bool { return of[m.gossiper().index].lie != core.HealthUnknown })
-}
-
 // lie makes gossip say something false about a member to some replicas, or all, for d.
 func (n *nemesis) lie(d time.Duration, health core.Health, bad bool) {
 	g := n.w.gossip

@@ -39,6 +39,9 @@ var regressions = []struct {
 	{LogRaft, "default", 53000981, "a request for the old connection and its copy for the new one counted as a repetition without a pause"},
 	{LogRaft, "default", 53001003, "the same"},
 	{LogRaft, "default", 55000137, "a restored cluster was expected to keep its registrar over links too slow for its election timeout"},
+	{LogRaft, "default", 55000337, "protocol 3, which has no holds, was expected to delay the retry of a failed handover"},
+	{LogRaft, "default", 55000424, "a suspicion that late gossip caused was blamed on a pause of all replicas"},
+	{LogRaft, "default", 55001241, "a renewal was refused because its leadership began and ended within one turn of the registrar"},
 
 	{LogCAS, "no-gossip", 134, "an append meant for a server that is gone was repeated on its successor, for ever"},
 	{LogCAS, "store-lost-writes", 1, "a replica that had told of what was lost did not tell of what the jump ended"},

@@ -142,7 +142,7 @@ func (s *Step) checkPassedOver(had *logpb.Scope) {
 	id, sc := had.Spec.Id, s.After.scope(had.Spec.Id)
 	s.want(sc.GetAsk().GetPreparing() != had.Ask.Preparing, id, "still waits for a successor that did not prepare for %s", id)
 	s.want(sc.GetAsk().GetReason() != core.AskRebalance, id, "rebalances %s to another successor than was planned", id)
-	s.want(sc.GetAsk() != nil || held(sc.GetHold().GetRetryAfter(), s.WallNs), id, "lets the failed handover of %s be retried at once", id)
+	s.want(!s.modern() || sc.GetAsk() != nil || held(sc.GetHold().GetRetryAfter(), s.WallNs), id, "lets the failed handover of %s be retried at once", id)
 }
 
 // checkDeadline checks that a leader has at most the time that a command allows, and at least the time that it had
