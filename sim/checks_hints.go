@@ -12,6 +12,9 @@ func (w *World) expectTakeover(r *replica) {
 	s, ended := &w.scenario, w.Now
 	timeout := s.electionTimeout()
 	within := timeout/2 + s.roundTrip()
+	if w.store != nil {
+		within += timeout / 6 // its last write may land after its end, and is then seen one heartbeat later
+	}
 	calm := ended - 2*int64(timeout) // a link that has failed lately is no sign of a crash
 	all := uint(1)<<len(w.replicas) - 1
 	if w.checks.stable == nil || s.Spares > 0 || s.HeartbeatInterval != 0 || within >= timeout ||

@@ -93,6 +93,14 @@ func (r *replica) checkAck(a *core.Ack) {
 // tookOver is called when a replica has become the registrar.
 func (w *World) tookOver(r *replica) {
 	s, t := &w.checks.silence, takeover{r.Name, r.status.RaftTerm, r.Clock, r.status.LeasesCountFrom}
+	if r.core.Registry().Revision() < w.relocatedAt { // its term may belong to a log that a fence jump has replaced
+		return
+	}
+	if w.store == nil {
+		// A voter has measured the silence so far, on a clock that may run faster. The stretched TTL covers that.
+		silent, drift := r.Clock.At(w.Now).Sub(t.former), w.scenario.Epsilon
+		t.former = t.former.Add(drift.Stretch(silent) - drift.Shrink(silent))
+	}
 	s.takeovers = append(s.takeovers, t)
 	for _, term := range core.SortedKeys(s.lastAcked) {
 		if term < t.term {

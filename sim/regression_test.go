@@ -42,6 +42,7 @@ var regressions = []struct {
 	{LogRaft, "default", 55000337, "protocol 3, which has no holds, was expected to delay the retry of a failed handover"},
 	{LogRaft, "default", 55000424, "a suspicion that late gossip caused was blamed on a pause of all replicas"},
 	{LogRaft, "default", 55001241, "a renewal was refused because its leadership began and ended within one turn of the registrar"},
+	{LogRaft, "default", 55300740, "a silence that a voter had measured was judged by the slower clock of the new registrar"},
 
 	{LogCAS, "no-gossip", 134, "an append meant for a server that is gone was repeated on its successor, for ever"},
 	{LogCAS, "store-lost-writes", 1, "a replica that had told of what was lost did not tell of what the jump ended"},
@@ -61,6 +62,8 @@ var regressions = []struct {
 	{LogCAS, "store-lost-writes", 8, "a stream went on across a jump and kept a leader whose election was lost"},
 	{LogCAS, "testdata/regressions/3003734.yaml", 3003734, "a replica that had attested a former server last was expected to use the current one"},
 	{LogCAS, "default", 54101120, "a late answer from before the log was accepted on a new server was taken for lost writes"},
+	{LogCAS, "default", 55400574, "no time was allowed to see a write that landed after its registrar had crashed"},
+	{LogCAS, "default", 55401183, "a term on a superseded server was compared with the terms after a fence jump"},
 
 	{LogDirect, "default", 53200380, "an evicted leader waited for other copies' turns until its session ended"},
 }
