@@ -66,6 +66,7 @@ var regressions = []struct {
 	{LogCAS, "default", 55401183, "a term on a superseded server was compared with the terms after a fence jump"},
 
 	{LogDirect, "default", 53200380, "an evicted leader waited for other copies' turns until its session ended"},
+	{LogDirect, "default", 55500206, "the same, with many short turns in a row"},
 }
 
 func TestSeedsThatOnceFailed(t *testing.T) {

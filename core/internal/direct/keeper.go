@@ -84,6 +84,15 @@ func (k *keeper) unwritten() []core.SessionID {
 	})
 }
 
+// leaseAwaitsAppend reports whether a lease of this copy cannot be renewed until an entry is appended: a resignation after
+// an eviction, or the end of a mark as unresponsive.
+func (k *keeper) leaseAwaitsAppend() bool {
+	return slices.ContainsFunc(core.SortedKeys(k.own), func(id core.SessionID) bool {
+		s, _ := k.env.Registry.Session(id)
+		return s.Insisted || s.Noted
+	})
+}
+
 func (k *keeper) wantsWrite() bool { return len(k.unwritten()) > 0 }
 
 func (k *keeper) beginWrite() (renewals []store.Renewal) {

@@ -13,6 +13,7 @@ import (
 
 // A copy that is far from the store loses every race for the end of the log while a near one is busy. It then asks for a
 // turn, and the others hold their appends back until it has appended, or for the time that it has asked for.
+// A copy whose lease depends on its append does not wait.
 
 const (
 	turnPrefix = "t-"
@@ -105,10 +106,10 @@ func (l *Log) yieldTurns() {
 		case l.served(o):
 			ends = l.env.Now
 		case t.others[o.copy].turn != o:
-			// An evicted leader keeps its session only if it resigns within its lease.
+			// The wait also delays failovers, which a short TTL is meant to hurry.
 			ends = l.env.Now.Add(min(o.lasts, maxTurn, l.env.Config.DirectTTL/2))
 		}
-		if t.others[o.copy] = (granted{o, ends}); ends > l.env.Now && (t.own == turn{} || o.before(t.own)) {
+		if t.others[o.copy] = (granted{o, ends}); ends > l.env.Now && (t.own == turn{} || o.before(t.own)) && !l.keeper.leaseAwaitsAppend() {
 			t.heldUntil = max(t.heldUntil, ends)
 			l.fetchAt = min(l.fetchAt, ends, l.env.Now.Add(max(o.lasts/4, time.Millisecond))) // the store may send no notifications
 		}
