@@ -177,9 +177,11 @@ func TestJoinLeaveRejoin(t *testing.T) {
 	b.stop()
 	a.sees("b", core.HealthLeft)
 	c.sees("b", core.HealthLeft)
-	poll.Within(t, within, "a is told that b left", func() bool { return slices.Contains(a.healths("b"), core.HealthLeft) })
-	if slices.Contains(a.healths("b"), core.HealthDead) || slices.Contains(c.healths("b"), core.HealthDead) {
-		t.Error("one who said farewell was called dead")
+	for _, x := range []*member{a, c} {
+		poll.Within(t, within, x.options.Name+" is told that b left", func() bool { return slices.Contains(x.healths("b"), core.HealthLeft) })
+		if told := x.healths("b"); told[len(told)-1] != core.HealthLeft {
+			t.Errorf("%s was told %v of b, which said farewell", x.options.Name, told)
+		}
 	}
 
 	again := m.options("b", a.Address())
