@@ -476,3 +476,23 @@ func TestALeadRecordOfAnotherServerIsNotWaitedFor(t *testing.T) {
 		}
 	}
 }
+
+// After a store loses its data, the nodes' marks keep fences and session ids from being used again.
+func TestTheMarkCoversFencesAndSessions(t *testing.T) {
+	b := newBench(t, 3, onStore)
+	b.run(2 * time.Second)
+	b.do(coretest.Declare("d1", core.GlobalControl))
+	if err := b.join("alice", 1, 2*time.Second).member.Stand(&logpb.Selector{Id: core.GlobalControl}, 0); err != nil {
+		t.Fatal(err)
+	}
+	b.run(3 * time.Second)
+	g := b.registrar().replica.Registry()
+	fence, session := g.NextFence(), uint64(g.NextSession())
+	b.do(coretest.Declare("d2", "other")) // the counters in a mark are one batch of entries behind
+	b.run(time.Second)
+	for id, n := range b.nodes {
+		if m := n.log.boot.Mark; m.GetNextFence() < fence || m.GetNextSession() < session {
+			t.Errorf("node %d has the mark %v; want at least fence %d and session %d", id, m, fence, session)
+		}
+	}
+}
