@@ -22,7 +22,7 @@ func newNetwork(latency time.Duration) *Network {
 }
 
 // Cut blocks all traffic to and from a machine until [Network.Heal]. Connections stay open and their data arrives
-// later, as when TCP retransmits lost packets.
+// later, as when TCP retransmits lost packets. Any name is accepted, because the machine may start later.
 func (n *Network) Cut(machine string) { n.links.Cut(machine) }
 
 // Mute is like [Network.Cut], but blocks only what the machine sends.

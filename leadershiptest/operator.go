@@ -65,6 +65,9 @@ func (c *Cluster) await(what string, met func() bool) {
 	c.t.Helper()
 	for began := time.Now(); !met(); time.Sleep(time.Millisecond + time.Since(began)/100) {
 		if time.Since(began) > patience {
+			if machines := c.links.Interrupted(); len(machines) > 0 {
+				what += fmt.Sprintf(", with %q cut off or muted", machines)
+			}
 			c.t.Fatalf("leadershiptest: waited %v for %s; set Options.Logger to see what happened", patience, what)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"net"
 	"net/http"
@@ -67,6 +68,13 @@ func (n *Network) Heal(machine string) {
 		close(c.healed)
 		delete(n.cut, machine)
 	}
+}
+
+// Interrupted returns the machines that are cut off or muted, sorted by name.
+func (n *Network) Interrupted() []string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return slices.Sorted(maps.Keys(n.cut))
 }
 
 // Close closes every listener and connection, and waits until no data is in flight.
