@@ -118,7 +118,7 @@ func (h *history) disturbs(t trouble, format string, a ...any) (over func()) {
 		h.troubles = append(h.troubles, &t)
 		h.note("! %s", what)
 	})
-	return func() { h.with(func() { t.to = h.now(); h.note("! over: %s", what) }) }
+	return func() { h.with(func() { t.to = h.now(); h.note("! end of the fault (%s)", what) }) }
 }
 
 // The remaining methods need mu.

@@ -207,7 +207,7 @@ func (h *history) answers(j *jobCall, ran bool, answer error) {
 	}
 	h.with(func() {
 		j.to, j.saysRan, j.answer = h.now(), ran, answer
-		h.note("%s is told of %s for %s: %t, %v", j.by, j.job.Scope.ID, j.key, ran, answer)
+		h.note("%s returns from %s for %s (ran: %t, error: %v)", j.by, j.job.Scope.ID, j.key, ran, answer)
 	})
 }
 
