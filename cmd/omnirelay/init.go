@@ -94,7 +94,8 @@ func (c *initCommand) run(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	_, err = fmt.Fprintf(cmd.OutOrStdout(), "Created in %s: %s, tls/ and the configurations of %s.\n"+
-		"The certificates expire at %s; renew them with %s.\n",
+		"The certificates expire at %s; renew them with %s.\n"+
+		"To start a node by hand, check dataDir and listeners in its ID.yaml, and run: leaderd serve --config ID.yaml\n",
 		filepath.Clean(c.dir)+string(filepath.Separator), strings.Join(slices.Sorted(maps.Keys(clusterFiles)), ", "),
 		plural(len(nodes), "node"), stamp(until), hint("cert", "key", "rotate"))
 	return err
