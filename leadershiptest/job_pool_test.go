@@ -33,7 +33,7 @@ func TestAJobInAPoolTakesOneElection(t *testing.T) {
 				})
 			}
 			pool.Wait()
-			if elections := int(fenceOf("after") - before - 1); elections > 2*workers+workers/5 {
+			if elections := int(fenceOf("after") - before - 1); elections != 2*workers {
 				t.Errorf("%d jobs in a pool of %d took %d elections", 2*workers, workers, elections)
 			}
 		})

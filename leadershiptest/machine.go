@@ -127,11 +127,14 @@ func (m *machine) receiver() *virtualPeers {
 	return m.peers
 }
 
-// virtualPeers carries messages between nodes without connections. As on a connection, a message is lost if it meets a cut,
-// or if its receiver restarts meanwhile.
+// virtualPeers carries messages between nodes without connections. As on a connection, messages arrive in order, and one is
+// lost if it meets a cut, or if its receiver restarts meanwhile.
 type virtualPeers struct {
 	from    *machine
 	options peers.Options
+
+	mu        sync.Mutex
+	delivered chan struct{} // closed when the latest batch has been delivered; nil before the first
 }
 
 func (p *virtualPeers) Send(messages []log.Message) {
@@ -140,7 +143,15 @@ func (p *virtualPeers) Send(messages []log.Message) {
 	for i, n := range c.nodes {
 		receivers[i] = n.receiver()
 	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	previous, delivered := p.delivered, make(chan struct{})
+	p.delivered = delivered
 	time.AfterFunc(c.latency, func() {
+		defer close(delivered)
+		if previous != nil {
+			<-previous // timers that are due at the same time run in any order
+		}
 		for _, m := range messages {
 			// The configuration lists the peers in the order of c.nodes.
 			to := slices.IndexFunc(p.options.Nodes, func(n peers.Node) bool { return n.ID == m.To })
