@@ -213,20 +213,30 @@ func (p *call) awaitExit() int {
 }
 
 // awaitLine waits for a complete line of output that starts with prefix, and returns the rest of the line.
-func (p *call) awaitLine(prefix string) (rest string) {
+func (p *call) awaitLine(prefix string) string {
+	p.t.Helper()
+	rest, found := p.awaitLineOrExit(prefix)
+	if !found {
+		p.t.Fatalf("the process exited without the line %q: %v\n%s", prefix, p.State(), p.said())
+	}
+	return rest
+}
+
+// awaitLineOrExit is like [call.awaitLine], but returns false if the process exits without the line.
+func (p *call) awaitLineOrExit(prefix string) (rest string, found bool) {
 	p.t.Helper()
 	harness.Await(p.t, patience, "the line "+prefix, func() error {
 		ended, said := p.Ended(), p.said()
 		for line := range strings.Lines(said) {
 			if after, ok := strings.CutPrefix(line, prefix); ok && strings.HasSuffix(line, "\n") {
-				rest = strings.TrimSpace(after)
+				rest, found = strings.TrimSpace(after), true
 				return nil
 			}
 		}
 		if ended {
-			p.t.Fatalf("the process exited without the line %q: %v\n%s", prefix, p.State(), said)
+			return nil
 		}
 		return fmt.Errorf("the output is %q", said)
 	})
-	return rest
+	return rest, found
 }

@@ -28,6 +28,8 @@ type behaviour struct {
 	Outcomes   outcomes
 	DefaultTTL int64 `json:"DefaultTTLMs"`
 	WarnsOfTTL bool  `json:",omitempty"` // with default settings
+
+	output string // with default settings; it is shown on failure, and not recorded
 }
 
 // An observation is what the programs of one source did on one store.
@@ -114,7 +116,8 @@ func (c *cluster) observeStatus(nodes *source, seen map[*source]observation) {
 func (c *cluster) observeProgram(p caller, b *behaviour) {
 	c.t.Helper()
 	ttl, process := c.leadWithDefaults(p)
-	b.DefaultTTL, b.WarnsOfTTL = ttl.Milliseconds(), strings.Contains(process.said(), "TTL is too short")
+	b.output = process.said()
+	b.DefaultTTL, b.WarnsOfTTL = ttl.Milliseconds(), strings.Contains(b.output, "TTL is too short")
 	b.Outcomes["defaults/stop"] = fmt.Sprint("exit code ", process.awaitExit())
 	if p.source.hasJobs() {
 		maps.Copy(b.Outcomes, c.jobScenarios(p))
@@ -187,6 +190,13 @@ func TestOutcomes(t *testing.T) {
 			// A file that a user has copied is never rebuilt.
 			maps.DeleteFunc(recorded.Programs, func(l language, _ *behaviour) bool { return !today.speaks(l) })
 			report(t, r, checkOutcomes, append(changes, changedOutcomes(recorded, seen[today], "rebuilt program")...))
+		}
+		if t.Failed() {
+			for s, o := range seen {
+				for l, b := range o.Programs {
+					t.Logf("with default settings, %s printed %q", caller{source: s, language: l}, b.output)
+				}
+			}
 		}
 	})
 }

@@ -194,34 +194,6 @@ func (c *cluster) jobScenarios(p caller) outcomes {
 	return all
 }
 
-// leadWithDefaults leads a scope without any setting, and then stops in order. It returns the TTL of its session.
-// A loaded machine can cost a member with a default TTL its lease, or make the SDK's Close time out. The scenario then
-// starts again.
-func (c *cluster) leadWithDefaults(p caller) (ttl time.Duration, process *call) {
-	c.t.Helper()
-	const lostLease = 3 // the exit code of mesh run
-	for attempt := range 10 {
-		a := c.newActor(p, fmt.Sprint("defaults", attempt))
-		scope := "defaults/" + a.id
-		cmd := a.command(c, "defaults", scope)
-		if p.language == goSDK { // Releases without jobs have no other Go program.
-			scope = "shard/" + a.id + "/0"
-			cmd = exec.Command(p.source.program(c.t, "member"), a.id, a.id, "0s", c.local.TLS("ca.pem"), a.files.Cert, a.files.Key, c.Nodes[0].GRPC)
-		}
-		c.declare(scope)
-		process = c.startCall(cmd)
-		process.awaitLine("gained ")
-		ttl = c.candidateTTL(a.id)
-		process.tell("")
-		code := process.awaitExit()
-		if disturbed := ttl == 0 || code == lostLease || p.language == goSDK && code != 0; !disturbed {
-			return ttl, process
-		}
-	}
-	c.t.Fatalf("%s never leads and stops in order:\n%s", p, process.said())
-	return 0, nil
-}
-
 // safeTTL returns the shortest TTL that the node calls safe, or 0 if its release has no estimate.
 func (c *cluster) safeTTL() time.Duration {
 	c.t.Helper()
