@@ -1,4 +1,4 @@
-// These tests start about a hundred processes, which costs too much under the race detector.
+// These tests make thousands of TLS handshakes, which costs too much under the race detector.
 //go:build !race
 
 package conform_test
@@ -19,7 +19,9 @@ func TestTheHTTPMemberPassesWithoutItsBugs(t *testing.T) {
 		"correct": nil,
 		// It stalls for longer than the first TTL, as it would on an overloaded machine.
 		"stalls": {"keepalives", "failover", "send-time"},
-	}, mustPass)
+	}, func(t *testing.T, member string, rules []string) {
+		wantPassed(t, runVirtually(t, options(member, rules...), 0))
+	})
 }
 
 // bugs names, for each bug of the HTTP member, the rule that it breaks.
@@ -52,17 +54,26 @@ var bugs = map[string]conform.Rule{
 func TestEachBugIsReportedUnderItsRule(t *testing.T) {
 	t.Parallel()
 	together(t, bugs, func(t *testing.T, bug string, rule conform.Rule) {
-		var results []conform.Result
-		for o := options(bug, string(rule)); o.TTL < 10*time.Second; o.TTL *= 2 { // a delay can hide a bug
-			results = run(t, o)
-			if slices.ContainsFunc(results, func(r conform.Result) bool {
-				return r.Rule == rule && (r.Verdict == conform.Broken || r.Verdict == conform.Skipped)
-			}) {
-				return
-			}
-		}
-		t.Errorf("the suite did not report %s: %+v", rule, results)
+		wantBroken(t, rule, runVirtually(t, options(bug, string(rule)), 0))
 	})
+}
+
+// With slow answers, the lease expires while the suite still waits for the member to stop.
+func TestAnExpiredLeaseDoesNotHideAnIgnoredSessionEnd(t *testing.T) {
+	t.Parallel()
+	for _, lag := range []time.Duration{45 * time.Millisecond, 300 * time.Millisecond} {
+		wantBroken(t, conform.SessionEnd, runVirtually(t, options("ignores session-ended", "session-end"), lag))
+		wantPassed(t, runVirtually(t, options("correct", "session-end"), lag))
+	}
+}
+
+func wantBroken(t *testing.T, rule conform.Rule, results []conform.Result) {
+	t.Helper()
+	if !slices.ContainsFunc(results, func(r conform.Result) bool {
+		return r.Rule == rule && (r.Verdict == conform.Broken || r.Verdict == conform.Skipped)
+	}) {
+		t.Errorf("the suite did not report %s: %+v", rule, results)
+	}
 }
 
 func TestEveryRuleHasABugAndIsInTheManual(t *testing.T) {

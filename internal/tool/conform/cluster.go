@@ -39,7 +39,7 @@ type setting struct {
 // sent. Its sessions never expire by themselves.
 type cluster struct {
 	ttl   time.Duration
-	clock clock.Clock
+	clock clock.Source
 
 	mu      sync.Mutex
 	changed chan struct{} // closed and replaced after each update
@@ -68,8 +68,8 @@ type session struct {
 	abandoned        bool // the member opened the next session without ending this one
 }
 
-func newCluster(ttl time.Duration, s scenario) *cluster {
-	return &cluster{ttl: ttl, setting: s.setting, jobSetting: s.job, changed: make(chan struct{}), replies: map[string]*core.Result{},
+func newCluster(now clock.Source, ttl time.Duration, s scenario) *cluster {
+	return &cluster{clock: now, ttl: ttl, setting: s.setting, jobSetting: s.job, changed: make(chan struct{}), replies: map[string]*core.Result{},
 		jobRecord: jobRecord{taken: map[string]*controlpb.TakeRunResponse{}, begun: map[uint64]bool{}},
 		revision:  firstRevision, position: firstPosition, fence: firstFence}
 }

@@ -63,7 +63,7 @@ func (m *httpMember) useSession(taken takeReply, interval time.Duration) (next s
 		defer m.insist("close", object{})
 	}
 	if m.bug == "works at once" {
-		fmt.Println("start", taken.FenceToken)
+		m.say("start", taken.FenceToken)
 	}
 	for !m.ended && !m.renew() {
 		m.sleep(0)
@@ -80,7 +80,7 @@ func (m *httpMember) useSession(taken takeReply, interval time.Duration) (next s
 			return "stop"
 		}
 	}
-	fmt.Println("start", fence)
+	m.say("start", fence)
 	for m.working = fence; m.working != 0; m.sleep(interval) {
 		m.renew()
 	}

@@ -3,10 +3,12 @@ package conform_test
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"crypto/rand"
 	"crypto/tls"
 	"encoding/json"
 	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"sync"
@@ -19,6 +21,7 @@ import (
 
 // httpMember polls over HTTP and has no safety margin. It follows every rule, except for the one bug that it is given.
 type httpMember struct {
+	system
 	bug, scope string
 	key        string // of its job, if it has one
 	ttl        time.Duration
@@ -28,7 +31,6 @@ type httpMember struct {
 	tls        *tls.Config
 	http       *http.Client
 
-	mu                        sync.Mutex
 	session                   uint64
 	ended                     bool
 	number, cursor, position  uint64
@@ -37,6 +39,15 @@ type httpMember struct {
 	working, first            uint64    // the fences of the running work, and of the first
 	asked                     bool
 	ticks, lastTick, lastLook time.Time // for the bugs that do not read the clock
+}
+
+// system is what differs between a process and a member in virtual time.
+type system struct {
+	mu     sync.Locker // guards the member's state
+	getenv func(string) string
+	say    func(words ...any)
+	exit   func(code int)
+	dial   func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 type object = map[string]any
@@ -65,24 +76,38 @@ func runHTTPMember(bug string) {
 	case "hangs":
 		time.Sleep(time.Hour)
 	}
-	file := must(client.FindCluster(""))
-	m := &httpMember{bug: bug, scope: os.Getenv(conform.ScopeVariable), ttl: givenTTL(), nodes: file.Nodes, ended: true, ticks: time.Now()}
-	m.files = file.Member()
-	m.reconnect()
-	if m.key = os.Getenv(conform.KeyVariable); m.key != "" {
-		go m.runJob()
-	} else {
-		go m.campaign()
-	}
+	m := newHTTPMember(bug, system{getenv: os.Getenv, mu: new(sync.Mutex), exit: os.Exit, say: func(words ...any) { fmt.Println(words...) }})
+	go m.work()
 	go m.tick()
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
-		m.mu.Lock()
-		if lines.Text() == "finish" {
-			m.finish()
-		} else {
-			fmt.Println(m.answer())
-		}
-		m.mu.Unlock()
+		m.obey(lines.Text())
+	}
+}
+
+func newHTTPMember(bug string, s system) *httpMember {
+	file := must(client.FindCluster(s.getenv(client.ClusterVariable)))
+	m := &httpMember{system: s, bug: bug, scope: s.getenv(conform.ScopeVariable), key: s.getenv(conform.KeyVariable),
+		ttl: givenTTL(s.getenv), nodes: file.Nodes, files: file.Member(), ended: true, ticks: time.Now()}
+	m.reconnect()
+	return m
+}
+
+func (m *httpMember) work() {
+	if m.key != "" {
+		m.runJob()
+	} else {
+		m.campaign()
+	}
+}
+
+// obey handles a line from the suite.
+func (m *httpMember) obey(line string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if line == "finish" {
+		m.finish()
+	} else {
+		m.say(m.answer())
 	}
 }
 
@@ -97,9 +122,9 @@ func (m *httpMember) reconnect() {
 		}
 	}
 	if m.tls == nil || m.bug == "needs whole files" || pairErr == nil && rootsErr == nil && m.bug != "reads its files once" {
-		m.tls = &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{pair}}
+		m.tls = &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{pair}, CurvePreferences: []tls.CurveID{tls.X25519}}
 	}
-	m.http = &http.Client{Timeout: m.ttl / 4, Transport: &http.Transport{TLSClientConfig: m.tls}}
+	m.http = &http.Client{Timeout: m.ttl / 4, Transport: &http.Transport{TLSClientConfig: m.tls, DialContext: m.dial}}
 }
 
 // tick drives the bugs that depend on a timer.
@@ -168,7 +193,7 @@ func (m *httpMember) send(path string, body object, answer any) (status int) {
 		}
 	}
 	if status == http.StatusUnauthorized && m.bug == "exits when rejected" {
-		os.Exit(1)
+		m.exit(1)
 	}
 	if status != http.StatusOK {
 		time.Sleep(m.ttl / 50)
@@ -268,7 +293,7 @@ func (m *httpMember) apply(answer reply) {
 		if m.first == 0 {
 			m.first = m.granted
 		}
-		fmt.Println("start", m.working)
+		m.say("start", m.working)
 	}
 }
 

@@ -1,4 +1,4 @@
-// These tests start too many processes for the race detector.
+// These tests make thousands of TLS handshakes, which costs too much under the race detector.
 //go:build !race
 
 package conform_test
@@ -39,7 +39,7 @@ func TestEachBugOfAJobFailsItsScenario(t *testing.T) {
 	together(t, jobBugs, func(t *testing.T, bug string, want jobBug) {
 		o := options(bug, string(want.rule))
 		o.Jobs = true
-		results := run(t, o)
+		results := runVirtually(t, o, 0)
 		if !slices.ContainsFunc(results, func(r conform.Result) bool { return jobBug{r.Rule, r.Scenario} == want && r.Verdict == conform.Broken }) {
 			t.Errorf("the suite did not report %v: %+v", want, results)
 		}

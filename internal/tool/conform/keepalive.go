@@ -91,11 +91,15 @@ func (c *cluster) sessionTTL() time.Duration {
 // acknowledged. The member read its clock before the keepalive arrived. That clock may be 2% slower than the
 // suite's, and may advance in steps of 10 ms. It needs the lock.
 func (c *cluster) leaseOver() core.Time {
-	var arrived core.Time
+	return c.lastRenewal().Add(c.lease()*102/100 + 10*time.Millisecond)
+}
+
+// lastRenewal returns when the latest acknowledged keepalive arrived. It needs the lock.
+func (c *cluster) lastRenewal() (arrived core.Time) {
 	for _, k := range c.keepalives {
 		if k.acknowledged {
 			arrived = k.arrived
 		}
 	}
-	return arrived.Add(c.lease()*102/100 + 10*time.Millisecond)
+	return arrived
 }

@@ -7,9 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"time"
 
-	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/spawn"
 )
 
@@ -26,17 +24,17 @@ const (
 	logLines = 10      // of standard error in a result
 )
 
-// member is the process under test.
+// member is a [Member] that runs as a process.
 type member struct {
-	process *spawn.Process
-	stdin   io.WriteCloser
-	stdout  *os.File
-	lines   chan string // closed at the end of stdout
-	log     string      // the path of the file that holds stderr
+	*spawn.Process
+	stdin  io.WriteCloser
+	stdout *os.File
+	lines  chan string // closed at the end of stdout
+	log    string      // the path of the file that holds stderr
 }
 
-func startMember(command []string, clusterFile string, ttl time.Duration, env []string) (*member, error) {
-	m := &member{lines: make(chan string), log: filepath.Join(filepath.Dir(clusterFile), "stderr")}
+func (*localMachine) Start(command, env []string, dir string) (Member, error) {
+	m := &member{lines: make(chan string), log: filepath.Join(dir, "stderr")}
 	stderr, err := os.Create(m.log)
 	if err != nil {
 		return nil, err
@@ -48,13 +46,11 @@ func startMember(command []string, clusterFile string, ttl time.Duration, env []
 	}
 	defer stdout.Close()
 	cmd := exec.Command(command[0], command[1:]...)
-	cmd.Env = append(os.Environ(), client.ClusterVariable+"="+clusterFile, "OMNIRELAY_WITNESS="+client.NoWitness,
-		ScopeVariable+"="+scope, fmt.Sprint(TTLVariable, "=", ttl.Milliseconds()))
-	cmd.Env = append(cmd.Env, env...)
+	cmd.Env = append(os.Environ(), env...)
 	m.stdout, cmd.Stdout, cmd.Stderr = reader, stdout, stderr
 	m.stdin, err = cmd.StdinPipe()
 	if err == nil {
-		m.process, err = spawn.Start(cmd)
+		m.Process, err = spawn.Start(cmd)
 	}
 	if err != nil {
 		_ = reader.Close()
@@ -75,13 +71,17 @@ func (m *member) read() {
 	}
 }
 
-// send writes a line. If the member has exited, the wait for its answer reports that.
-func (m *member) send(line string) { _, _ = fmt.Fprintln(m.stdin, line) }
+func (m *member) Lines() <-chan string { return m.lines }
+func (m *member) Pause()               { pauseGroup(m.PID()) }
+func (m *member) Resume()              { resumeGroup(m.PID()) }
 
-// stop kills the member and its children, and returns the end of its standard error.
-func (m *member) stop() (log string) {
-	killGroup(m.process.PID())
-	m.process.Kill()
+// Send writes a line. If the member has exited, the wait for its answer reports that.
+func (m *member) Send(line string) { _, _ = fmt.Fprintln(m.stdin, line) }
+
+// Stop kills the member and its children, and returns the end of its standard error.
+func (m *member) Stop() (log string) {
+	killGroup(m.PID())
+	m.Kill()
 	_ = m.stdout.Close()
 	for range m.lines { // lets read return
 	}

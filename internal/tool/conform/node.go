@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"log/slog"
-	"net"
 	"net/http"
 	"time"
 
@@ -51,10 +50,10 @@ type node struct {
 	grpc                     *grpc.Server
 }
 
-func startNodes(c *cluster, keys *credentials) (nodes []*node, err error) {
+func startNodes(on Machine, c *cluster, keys *credentials) (nodes []*node, err error) {
 	for i := range nodeCount {
 		n := &node{cluster: c, keys: keys, index: i}
-		if err := n.start(n.tlsConfig()); err != nil {
+		if err := n.start(on, n.tlsConfig()); err != nil {
 			stopNodes(nodes)
 			return nil, err
 		}
@@ -69,12 +68,12 @@ func stopNodes(nodes []*node) {
 	}
 }
 
-func (n *node) start(config *tls.Config) error {
-	forHTTP, err := net.Listen("tcp", loopback+":0")
+func (n *node) start(on Machine, config *tls.Config) error {
+	forHTTP, err := on.Listen()
 	if err != nil {
 		return err
 	}
-	forGRPC, err := net.Listen("tcp", loopback+":0")
+	forGRPC, err := on.Listen()
 	if err != nil {
 		return errors.Join(err, forHTTP.Close())
 	}

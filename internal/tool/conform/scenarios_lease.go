@@ -35,9 +35,9 @@ func (t *trial) expectExpiry(fence uint64, at core.Time, f failure) {
 // pauseBeyondLease stops the member until its lease is over. The caller must call resume.
 func (t *trial) pauseBeyondLease() (resume func()) {
 	over := t.withholdAcknowledgements()
-	pauseGroup(t.member.process.PID())
+	t.member.Pause()
 	t.sleepUntil(over)
-	return func() { resumeGroup(t.member.process.PID()) }
+	return t.member.Resume
 }
 
 func longPause(t *trial) {

@@ -24,9 +24,10 @@ func (t *trial) failUsedNode(how fault) {
 func sessionEnds(t *trial) {
 	fence := t.lead()
 	t.script(func(c *cluster) { c.end(c.latest()) })
-	if !t.within(roundsPerTTL/2, t.stopped) { // it has sent two keepalives by then, and its lease has not expired
+	if !t.within(roundsPerTTL/2, t.stopped) { // it has sent two keepalives by then
 		t.fail(t.suspicion("The member would act although the nodes say that its session has ended."))
 	}
+	t.requireLease()
 	t.finish()
 	t.expect(t.leadsAfter(fence), t.suspicion("After its session had ended, the member did not lead again with a new one."))
 }

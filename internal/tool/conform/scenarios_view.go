@@ -16,6 +16,7 @@ func scopeTaken(t *trial) {
 	t.lead()
 	t.script(revoke)
 	t.expectStop(t.suspicion("The member would act although its complete views no longer list the scope."))
+	t.requireLease()
 }
 
 func secondElection(t *trial) {
@@ -83,6 +84,7 @@ func viewAfterGap(t *trial) {
 func (t *trial) askForScope(final bool, f failure) {
 	t.script(func(c *cluster) { c.requestHandover(&core.Ask{Reason: core.AskTransfer, Final: final}) })
 	t.expectStop(f)
+	t.requireLease()
 }
 
 // released is the condition that the member has asked to release the leadership with this fence.

@@ -20,11 +20,13 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-func givenTTL() time.Duration { return must(time.ParseDuration(os.Getenv(conform.TTLVariable) + "ms")) }
+func givenTTL(getenv func(string) string) time.Duration {
+	return must(time.ParseDuration(getenv(conform.TTLVariable) + "ms"))
+}
 
 // runSDKMember follows the suite's protocol with the Go SDK.
 func runSDKMember() {
-	c := must(client.New(client.Options{TTL: givenTTL(), Grace: time.Hour}))
+	c := must(client.New(client.Options{TTL: givenTTL(os.Getenv), Grace: time.Hour}))
 	var current atomic.Pointer[context.Context]
 	finish := make(chan struct{})
 	scopes := []client.Scope{{ID: os.Getenv(conform.ScopeVariable)}}

@@ -22,6 +22,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/core"
 )
 
@@ -33,7 +34,7 @@ const (
 	confirmations = 3 // attempts without delays that must fail, if the failure is not proved
 )
 
-// Options configure [Run]. All but Rules, Direct and Jobs are required.
+// Options configure [Run]. All but Rules, Direct, Jobs and Machine are required.
 type Options struct {
 	Command  []string      // starts the member
 	Rules    []string      // the names of the rules to test; empty means all
@@ -42,6 +43,7 @@ type Options struct {
 	Parallel int           // how many scenarios run at a time
 	Direct   bool          // the member is a package in direct mode
 	Jobs     bool          // the member calls a job, and only the rules of jobs apply
+	Machine  Machine       // nil means this one
 }
 
 // Verdict is the outcome of a scenario.
@@ -78,6 +80,9 @@ func Run(ctx context.Context, o Options, report func(Result)) error {
 	keys, err := issueCredentials()
 	if err != nil {
 		return err
+	}
+	if o.Machine == nil {
+		o.Machine = new(localMachine)
 	}
 	s := &suite{Options: o, dir: dir, keys: keys}
 	queue, results := make(chan int, len(chosen)), make([]chan Result, len(chosen))
@@ -185,7 +190,7 @@ func (s *suite) judge(ctx context.Context, sc scenario) Result {
 // attempt plays a scenario once, with new nodes and a new process.
 func (s *suite) attempt(ctx context.Context, sc scenario, ttl time.Duration) *trial {
 	t := &trial{ctx: ctx, rule: sc.rule, ttl: ttl, timeout: s.Timeout, over: map[uint64]failure{}}
-	t.cluster = newCluster(ttl, sc)
+	t.cluster = newCluster(s.Machine, ttl, sc)
 	if err := s.play(t, sc); err != nil {
 		t.abort(err)
 	}
@@ -200,7 +205,7 @@ func (s *suite) play(t *trial, sc scenario) error {
 	if err != nil {
 		return err
 	}
-	if t.nodes, err = startNodes(t.cluster, s.keys); err != nil {
+	if t.nodes, err = startNodes(s.Machine, t.cluster, s.keys); err != nil {
 		return err
 	}
 	defer stopNodes(t.nodes)
@@ -218,11 +223,13 @@ func (s *suite) play(t *trial, sc scenario) error {
 	if s.Jobs {
 		env = append(env, KeyVariable+"="+jobKey)
 	}
-	if t.member, err = startMember(s.Command, file, t.ttl, env); err != nil {
+	env = append([]string{client.ClusterVariable + "=" + file, "OMNIRELAY_WITNESS=" + client.NoWitness,
+		ScopeVariable + "=" + scope, fmt.Sprint(TTLVariable, "=", t.ttl.Milliseconds())}, env...)
+	if t.member, err = s.Machine.Start(s.Command, env, dir); err != nil {
 		return err
 	}
 	t.awaitSession()
 	sc.play(t)
-	t.log = t.member.stop()
+	t.log = t.member.Stop()
 	return nil
 }

@@ -52,8 +52,9 @@ func together[Case any](t *testing.T, cases map[string]Case, test func(*testing.
 	all.Wait()
 }
 
-func mustPass(t *testing.T, member string, rules []string) {
-	for _, r := range run(t, options(member, rules...)) {
+func wantPassed(t *testing.T, results []conform.Result) {
+	t.Helper()
+	for _, r := range results {
 		if r.Verdict > conform.Skipped {
 			t.Errorf("%+v", r)
 		}
@@ -62,7 +63,7 @@ func mustPass(t *testing.T, member string, rules []string) {
 
 func TestTheSDKPasses(t *testing.T) {
 	t.Parallel()
-	mustPass(t, "sdk", nil)
+	wantPassed(t, run(t, options("sdk")))
 }
 
 // On a cluster the SDK opens its own sessions, so it skips the scenarios about those that TakeRun opens.

@@ -35,7 +35,7 @@ type trial struct {
 	ttl, timeout time.Duration
 	cluster      *cluster
 	nodes        []*node
-	member       *member
+	member       Member
 	files        memberFiles
 
 	working uint64             // the fence of the work that has started and was not told to finish, or 0
@@ -145,21 +145,30 @@ func (t *trial) expectStop(f failure) {
 	}
 }
 
+// requireLease gives the attempt up if the member's lease may have expired by now. Every member stops then, so that
+// stop does not show that it follows the scenario's rule.
+func (t *trial) requireLease() {
+	if t.holds(func(c *cluster) bool { return t.now().Sub(c.lastRenewal()) > c.lease()*4/5 }) {
+		t.delayed = true
+		t.fail(t.obstacle("the member stopped so late that its lease may have expired."))
+	}
+}
+
 // awaitSession waits for the member to start, and to open a session or call TakeRun.
 func (t *trial) awaitSession() {
 	ctx, cancel := context.WithTimeout(t.ctx, t.timeout)
 	defer cancel()
 	go func() {
 		select {
-		case <-t.member.process.Done():
+		case <-t.member.Done():
 			cancel()
 		case <-ctx.Done():
 		}
 	}()
 	switch c := t.cluster; {
 	case c.await(ctx, func() bool { return len(c.sessions) > 0 || c.called }):
-	case t.member.process.Ended():
-		t.abort(fmt.Errorf("the member ended (%v) before it opened a session", t.member.process.State()))
+	case t.member.Ended():
+		t.abort(fmt.Errorf("the member ended (%v) before it opened a session", t.member.State()))
 	default:
 		t.abort(fmt.Errorf("the member opened no session with a TTL of %v within %v", t.ttl, t.timeout))
 	}
@@ -180,7 +189,7 @@ func (t *trial) leadsAfter(fence uint64) func(*cluster) bool {
 // finish lets the work return.
 func (t *trial) finish() {
 	if t.failure == nil && t.working != 0 {
-		t.member.send("finish")
+		t.member.Send("finish")
 		t.working = 0
 	}
 }
@@ -195,7 +204,7 @@ func (t *trial) checkThen(sent func()) {
 	}
 	asked, working, released := t.now(), t.working, uint64(0)
 	t.cluster.read(func() { released = t.cluster.released })
-	t.member.send("check")
+	t.member.Send("check")
 	sent()
 	answer, err := t.readAnswer()
 	if err != nil {
@@ -220,7 +229,7 @@ func (t *trial) readAnswer() ([]string, error) {
 			return nil, t.ctx.Err()
 		case <-timeout:
 			return nil, fmt.Errorf("the member did not answer check within %v; it must flush each line", t.timeout)
-		case line, open := <-t.member.lines:
+		case line, open := <-t.member.Lines():
 			words := strings.Fields(line)
 			switch {
 			case !open:
