@@ -70,14 +70,9 @@ func TestCallsWaitForNodesThatAreThere(t *testing.T) {
 			t.Fatal(err)
 		}
 		n.change(func() { n.refusal = busy.Err() })
-		for asked, end := 0, 200*time.Millisecond; asked < 2 && end < within; end *= 2 { // once its words were heard, it is asked again
-			before := n.calls()
-			short, cancel := context.WithTimeout(t.Context(), end)
-			err = declare(short, c, "a")
-			cancel()
-			asked = n.calls() - before
-		}
-		if err == nil || !strings.Contains(err.Error(), "no registrar") {
+		first, stop := context.WithTimeout(t.Context(), 2*time.Second)
+		defer stop()
+		if err := declare(first, c, "a"); err == nil || !strings.Contains(err.Error(), "no registrar") {
 			t.Errorf("after the time was up: %v", err)
 		}
 		time.AfterFunc(time.Second, func() { n.change(func() { n.stalled = true }) })
