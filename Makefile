@@ -22,7 +22,8 @@ SKIP_RACED =
 cpus_plus = $(shell expr $$(getconf _NPROCESSORS_ONLN) + $(1))
 
 # make lint does the vetting. The compiler and the linker yield to the tests, some of which hold real leases.
-TEST_FLAGS = -count=1 -vet=off -toolexec nice
+TOOLEXEC ?= nice
+TEST_FLAGS = -count=1 -vet=off -toolexec "$(TOOLEXEC)"
 
 # Lists of packages name what they leave out, so that a new directory is tested without a change here.
 PACKAGES = $(subst github.com/omnirelay/leadership,.,$(shell go list -e ./...))
@@ -78,6 +79,10 @@ test: ## Run the tests that need only Go, including real clusters; make sim test
 	@echo "Testing. The first result comes when the real clusters have finished, which takes a few minutes."
 	@go test $(TEST_FLAGS) -short -p $(call cpus_plus,1) -parallel 6 -timeout 45m ./tests/cluster $(filter-out $(SKIPPED),$(call except,$(SIMULATOR)))
 
+.PHONY: test-large
+test-large: ## Run the tests of the largest registries, which make test skips
+	go test $(TEST_FLAGS) -run '^Test(AFullRegistryFitsASnapshot|ManyLeadersAreRestoredAndJumped)$$' ./core/registry ./internal/tool/backup
+
 .PHONY: test-short
 test-short: ## Test the core and the simulator (one minute)
 	go test -vet=off -short ./core/... ./sim
@@ -106,9 +111,8 @@ lint: ## Check formatting, linters, schemas, generated files and known vulnerabi
 	ci/lint
 
 .PHONY: lint-all
-lint-all: lint ## Also check the Python and Node.js packages and the workflows; after ci/setup
-	ci/clients-python lint
-	ci/clients-node lint
+lint-all: ## Run make lint, and check the Python and Node.js packages and the workflows; after ci/setup
+	printf '%s\n' ci/lint 'ci/clients-node lint' 'ci/clients-python lint' | xargs -P 2 -L 1 env
 	actionlint -shellcheck= -pyflakes= .github/workflows/*
 
 .PHONY: sim

@@ -48,6 +48,28 @@ func TestStepsReportEveryFailure(t *testing.T) {
 	}
 }
 
+// Each end of the named pipe waits for the other, so the steps b and d end only if they run at the same time.
+func TestLanesRunSideBySide(t *testing.T) {
+	const script = `source ci/steps.bash; step a "mkfifo $PIPE"
+		lane; step b "timeout 300 cat $PIPE" "exit 3"; step c true
+		lane 19; step d "nice | timeout 300 tee $PIPE"; run_steps`
+	const want = `(?s)-- b: timeout[^\n]*\n19\n.*== summary\na +ok +\d+ s.*\nb +FAILED +\d+ s.*\nc +ok .*\nd +ok .*steps: script b\n.*exit 3\n$`
+	got := shell(t, "set +e; bash -euo pipefail -c '"+script+"' script 2>&1; echo exit $?", "PIPE="+filepath.Join(t.TempDir(), "pipe"))
+	if !regexp.MustCompile(want).MatchString(got) {
+		t.Errorf("the steps print:\n%s\nwant %s", got, want)
+	}
+}
+
+func TestOnlyAProgramWithTheSameBuildIDIsNotLinkedAgain(t *testing.T) {
+	dir := t.TempDir()
+	got := shell(t, `printf '#!/bin/sh\necho "$4" >"$2"' >$DIR/link; chmod +x $DIR/link
+		for id in a a b a; do ci/toolexec $DIR/link -o $DIR/out -buildid=$id/x $((++call)); cat $DIR/out; done`,
+		"DIR="+dir, "XDG_CACHE_HOME="+dir, "TOOLEXEC_IMPORTPATH=p.test", "call=0")
+	if want := "1\n1\n3\n1\n"; got != want {
+		t.Errorf("the programs come from the calls %q, want %q", got, want)
+	}
+}
+
 // goTestsOf returns the calls of go test that the steps make.
 func goTestsOf(t *testing.T, steps ...string) (runs []goTest) {
 	t.Helper()

@@ -29,32 +29,81 @@ kill_left_behind() {
   done
 }
 
-names=() failed=() status=0
+names=() status=0 lanes=0
 declare -A commands # of each step, one on a line
+declare -A lane_of  # each step; 0 is before the first lane
+niceness=(0)        # of each lane
 
 # step NAME COMMAND... declares a step.
 step() {
   names+=("$1")
   commands[$1]=$(printf '%s\n' "${@:2}")
+  lane_of[$1]=$lanes
 }
+
+# lane [NICENESS] begins a sequence of steps. The steps before the first lane run alone, and then all lanes run side by side.
+# A lane that only computes gets a niceness, so that it yields to the tests that hold real leases.
+lane() { niceness[++lanes]=${1:-0}; }
 
 # Later commands run even after a failure, so that one run shows every failure.
 run_step() {
-  local lines command TIMEFORMAT="== $1: %0R s, CPU %0U s user and %0S s system"
+  local lines command code=0 TIMEFORMAT='%0R s, CPU %0U s user and %0S s system'
   mapfile -t lines <<<"${commands[$1]}"
-  time for command in "${lines[@]}"; do
-    echo "-- $1: $command"
-    ci/session bash -euo pipefail -c "$command" || {
-      status=$?
-      echo "== $1: FAILED with exit code $status: $command"
-      [[ " ${failed[*]} " == *" $1 "* ]] || failed+=("$1")
-    }
+  {
+    time for command in "${lines[@]}"; do
+      echo "-- $1: $command"
+      ci/session -n "$2" bash -euo pipefail -c "$command" 2>&1 || {
+        code=$?
+        echo "== $1: FAILED with exit code $code: $command"
+      }
+      [ ! -e "$work/interrupted" ] || exit 130
+    done
+  } 2>"$work/$1.time"
+  echo "$code $(tail -1 "$work/$1.time")" >"$work/$1.result"
+  echo "== $1: $(<"$work/$1.time")"
+}
+
+# run_lane LANE STEP... runs those of the steps that are in the lane, and prints the output of each in one piece.
+run_lane() {
+  local name
+  for name in "${@:2}"; do
+    [ "${lane_of[$name]}" = "$1" ] || continue
+    echo "-- $name: started; until it ends, its output is in $work/$name.log"
+    run_step "$name" "${niceness[$1]}" >"$work/$name.log"
+    flock "$work" cat "$work/$name.log"
   done
 }
 
-# One step runs at a time, so that the linters and the simulator take no CPU time from tests that hold real leases.
+# Temporary files go to memory if it has room. On a disk that the linker keeps busy, one fsync can outlast a lease.
+choose_tmpdir() {
+  local options free
+  [ -z "${TMPDIR:-}" ] || return 0
+  read -r options free < <(findmnt -nbo OPTIONS,AVAIL /dev/shm | tail -1) || return 0
+  if [[ $options != *noexec* && $free -ge $((12 << 30)) ]]; then export TMPDIR=/dev/shm; fi
+}
+
+interrupt() {
+  touch "$work/interrupted"
+  kill -TERM $(left_behind) 2>/dev/null || true
+  wait
+  exit 130
+}
+
+summarize() {
+  local name code took result failed=()
+  echo "== summary"
+  for name; do
+    code=1 took='did not finish' result=ok
+    [ ! -e "$work/$name.result" ] || read -r code took <"$work/$name.result"
+    [ "$code" -eq 0 ] || status=$code result=FAILED failed+=("$name")
+    printf '%-10s %-6s %s\n' "$name" $result "$took"
+  done
+  [ ${#failed[@]} -eq 0 ] || echo "== to repeat the failed steps: $0 ${failed[*]}"
+  echo "== $0: exit code $status after $SECONDS s"
+}
+
 run_steps() {
-  local name
+  local name number used=()
   if [ "$*" = --list ]; then
     for name in "${names[@]}"; do sed "s/^/$(printf '%-10s ' "$name")/" <<<"${commands[$name]}"; done
     return
@@ -68,11 +117,18 @@ run_steps() {
   [ $# -gt 0 ] || set -- "${names[@]}"
   # Without paths in compiled packages, all clones and the release builds share one build cache.
   GOFLAGS="$(go env GOFLAGS) -trimpath"
-  export GOFLAGS
-  trap 'exit 130' INT
-  for name; do run_step "$name"; done
+  export GOFLAGS TOOLEXEC="'$PWD/ci/toolexec'"
+  choose_tmpdir
+  work=$(mktemp -d)
+  trap 'rm -rf "$work"' EXIT
+  trap interrupt INT TERM
+
+  for name; do [ "${lane_of[$name]}" = 0 ] || used[${lane_of[$name]}]=1; done
+  [ ${#used[@]} -gt 1 ] || used=() # a single lane prints its output as it comes
+  for name; do [ -n "${used[${lane_of[$name]}]:-}" ] || run_step "$name" 0; done
+  for number in "${!used[@]}"; do run_lane "$number" "$@" & done
+  wait
   kill_left_behind
-  [ ${#failed[@]} -eq 0 ] || echo "== to repeat the failed steps: $0 ${failed[*]}"
-  echo "== $0: exit code $status after $SECONDS s"
+  summarize "$@"
   exit $status
 }

@@ -83,6 +83,9 @@ func full(t *testing.T) *logpb.State {
 
 // A registry at all limits fits into a snapshot, with 5 % to spare, and goes on from it.
 func TestAFullRegistryFitsASnapshot(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make test-large runs it")
+	}
 	data := coretest.Must(EncodeSnapshot(full(t)))
 	t.Logf("%d of %d MiB", len(data)>>20, core.MaxSnapshotBytes>>20)
 	if len(data) > core.MaxSnapshotBytes*95/100 {

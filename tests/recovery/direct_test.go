@@ -180,8 +180,11 @@ func TestDirectNotifications(t *testing.T) {
 
 // The copies start together on an empty store. Each leads once, when all have joined, and leaves.
 func TestDirectWithFiftyCopies(t *testing.T) {
-	for _, kind := range []storeserver.Kind{storeserver.Postgres, storeserver.Etcd, storeserver.Redis} {
-		d := newDirectStore(t, kind)
+	var alone sync.Mutex // fifty copies keep the machine busy
+	forEachDirectStore(t, func(d *directStore) {
+		alone.Lock()
+		defer alone.Unlock()
+		t := d.T
 		ctx, cancel := context.WithTimeout(t.Context(), harness.Within(10*time.Minute))
 		copies := make([]*client.Client, 50)
 		for i := range copies {
@@ -201,14 +204,14 @@ func TestDirectWithFiftyCopies(t *testing.T) {
 					return nil
 				})
 				if !ran || err != nil {
-					t.Error(kind, ran, err)
+					t.Error(ran, err)
 				}
 			})
 		}
 		all.Wait()
 		cancel()
 		d.server.Kill()
-	}
+	})
 }
 
 func TestDirectNoticesARestoredDump(t *testing.T) {
