@@ -34,7 +34,7 @@ const (
 	traitDeaf    = "deaf"    // ignores SIGTERM
 	traitDaemons = "daemons" // starts a daemon by double fork, and a child in a new session
 	traitBusy    = "busy"    // never rests
-	traitQuick   = "quick"   // ends with code 7 after a moment
+	traitEnds    = "ends"    // ends with code 7, without a signal; see endSuffix
 	traitPolite  = "polite"  // ends with code 0 on SIGTERM
 	traitHidden  = "hidden"  // is not dumpable, like ssh-agent, so hidepid hides it from its own user
 )
@@ -64,11 +64,21 @@ func act() {
 			os.Exit(0)
 		}()
 	}
-	var ends time.Time
-	if has(traitQuick) {
-		ends = time.Now().Add(200 * time.Millisecond)
+	if kind == actorMain && has(traitEnds) {
+		go endOnRequest()
 	}
-	write(kind, has(traitBusy), ends)
+	write(kind, has(traitBusy))
+}
+
+// endSuffix, appended to the path of the ledger, names the file that ends an actor with traitEnds.
+const endSuffix = ".end"
+
+func endOnRequest() {
+	for range time.Tick(10 * time.Millisecond) {
+		if _, err := os.Stat(os.Getenv(logEnv) + endSuffix); err == nil {
+			os.Exit(7)
+		}
+	}
 }
 
 // spawn starts this program as another kind of actor, in a session of its own.
@@ -86,7 +96,7 @@ func spawn(as string) {
 }
 
 // write is the effect: lines of one shared log, whose order is that of the effects.
-func write(kind string, busy bool, ends time.Time) {
+func write(kind string, busy bool) {
 	runtime.GOMAXPROCS(1)
 	log, err := os.OpenFile(os.Getenv(logEnv), os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {
@@ -98,9 +108,6 @@ func write(kind string, busy bool, ends time.Time) {
 		// SIGKILL can cut a write at a page boundary. Lines of 64 bytes never cross one.
 		if _, err := fmt.Fprintf(log, "%20d %20s %21s\n", clock.Boottime(), fence, kind); err != nil {
 			os.Exit(98)
-		}
-		if !ends.IsZero() && time.Now().After(ends) {
-			os.Exit(7)
 		}
 		if !busy {
 			time.Sleep(500 * time.Microsecond)

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/omnirelay/leadership/tests/cluster/harness"
 )
@@ -33,8 +32,9 @@ func TestExitCodes(t *testing.T) {
 		"not a command":      {s: settings{flags: []string{"--isolation", "pidns"}}, command: []string{"/dev/null"}, code: 1, says: "permission denied"},
 		"not granted":        {s: settings{scope: "global-control"}, command: []string{"true"}, code: 1, says: "grant"},
 		"a wrong isolation":  {s: settings{flags: []string{"--isolation", "jail"}}, command: []string{"true"}, code: 1, says: "must be auto"},
-		"too long a grace":   {s: settings{flags: []string{"--grace", "1s"}}, command: []string{"true"}, code: 1, says: "half the TTL"},
+		"too long a grace":   {s: settings{flags: []string{"--ttl", "1s", "--grace", "1s"}}, command: []string{"true"}, code: 1, says: "half the TTL"},
 	} {
+		c.s.flags = with(c.s.flags...).flags
 		r := f.runCommand(c.s, "", c.command...)
 		if code := r.awaitExit(patience); code != c.code {
 			t.Errorf("%s: exit code %d, want %d", name, code, c.code)
@@ -59,19 +59,26 @@ func numbered(t *testing.T, from, to int) (files []*os.File) {
 	return files
 }
 
+// lasting returns settings with a lease that outlasts every wait, so its expiry can neither fail a test nor pass it.
+func lasting(member string, flags ...string) settings {
+	return settings{member: member, flags: append([]string{"--ttl", "10m"}, flags...)}
+}
+
 // TestSuccessorsStartWhenTheCommandEnds: no lease has to run out.
 func TestSuccessorsStartWhenTheCommandEnds(t *testing.T) {
 	f := newField(t, 1)
-	first := f.run(settings{flags: []string{"--ttl", "20s", "--stop-within", "100ms"}}, traitQuick, traitDaemons)
+	first := f.run(lasting("", "--stop-within", "100ms"), traitEnds, traitDaemons)
 	reign := f.ledger.awaitReign(0, patience, actorMain, actorDaemon)
-	second := f.run(settings{}, traitPolite)
+	second := f.run(lasting(""), traitPolite)
+	second.awaitOutput("it since")
+	must(t, os.WriteFile(f.ledger.path+endSuffix, nil, 0o600))
 	if code := first.awaitExit(patience); code != 7 {
 		t.Errorf("exit code %d, want the command's 7", code)
 	}
-	next := f.ledger.awaitReign(reign.fence, 5*time.Second, actorMain)
+	next := f.ledger.awaitReign(reign.fence, patience, actorMain)
 	t.Logf("the successor acted %v after the command", f.gap(reign.fence, next.fence))
 
-	third := f.run(settings{flags: []string{"--timeout", "3s"}})
+	third := f.run(lasting("", "--timeout", "10s"))
 	if code := third.awaitExit(patience); code != 2 || !third.said("not elected") || !third.said("waiting to lead "+scope+": ") || !third.said("it since") {
 		t.Errorf("waiting in vain: exit code %d, want 2, and to be told who leads", code)
 	}
@@ -92,9 +99,9 @@ func TestHandOver(t *testing.T) {
 		{stubborn, []string{"--stop-within", "300ms"}},
 	} {
 		before := f.ledger.current().fence
-		first := f.run(settings{flags: c.flags}, c.traits...)
+		first := f.run(lasting("", c.flags...), c.traits...)
 		reign := f.ledger.awaitReign(before, patience, actorMain, actorDaemon)
-		second := f.run(settings{member: "heir"}, traitPolite)
+		second := f.run(lasting("heir"), traitPolite)
 		second.awaitStanding()
 		harness.Await(t, patience, "the registry knowing what the heir stands for", func() error {
 			if text, _ := harness.Output(t, patience, "omnirelay", "mesh", "peers", "status", "heir", "--cluster", f.cluster.ManifestPath()); !strings.Contains(text, scope) {
@@ -123,9 +130,9 @@ func TestCancellingFailsOnceTheCommandIsStopping(t *testing.T) {
 	transfer := func(args ...string) (string, int) {
 		return harness.Output(t, patience, "omnirelay", append([]string{"mesh", "leaders", "transfer", "--cluster", f.cluster.ManifestPath(), "--scope", scope}, args...)...)
 	}
-	f.run(settings{flags: []string{"--stop-within", "10m"}}, traitDeaf)
+	f.run(lasting("", "--stop-within", "10m"), traitDeaf)
 	f.ledger.awaitReign(0, patience, actorMain)
-	f.run(settings{member: "heir"}, traitPolite)
+	f.run(lasting("heir"), traitPolite)
 	harness.Await(t, patience, "the handover to be accepted", func() error {
 		if text, code := transfer("--to", "heir", "--no-wait"); code != 0 {
 			return fmt.Errorf("exit code %d: %s", code, text)
