@@ -159,7 +159,7 @@ func databaseURL(text string) error {
 	}
 	options, err := url.ParseQuery(u.RawQuery)
 	switch _, written := u.User.Password(); {
-	case written || options.Has("password") || options.Has("sslpassword"):
+	case written || options.Has("password") || options.Has("sslpassword") || strings.Contains(strings.ToLower(u.Host+u.Path), "password="):
 		return errors.New("contains a password; move it to a file and set passwordFile")
 	case err != nil || (u.Host == "" && options.Get("host") == "") || len(u.Path) < 2:
 		return errors.New("has no host, no database or invalid options" + want)

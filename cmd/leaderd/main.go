@@ -19,6 +19,7 @@ import (
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
 	"github.com/omnirelay/leadership/internal/base/alarm"
+	"github.com/omnirelay/leadership/internal/base/secret"
 	"github.com/omnirelay/leadership/internal/tool/manpages"
 	"github.com/omnirelay/leadership/internal/witness"
 )
@@ -45,9 +46,9 @@ func main() {
 		time.AfterFunc(lastLinesWithin, func() { os.Exit(code) })
 	}
 	if problems, ok := errors.AsType[config.Problems](err); ok {
-		fmt.Fprintln(os.Stderr, problems) // each line names its place
+		fmt.Fprintln(os.Stderr, secret.Message(problems.Error())) // each line names its place
 	} else {
-		fmt.Fprintln(os.Stderr, "leaderd:", err)
+		fmt.Fprintln(os.Stderr, "leaderd:", secret.Message(err.Error()))
 	}
 	os.Exit(code)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/commandline"
 	"github.com/omnirelay/leadership/adapters/supervisor"
 	"github.com/omnirelay/leadership/adapters/terminal"
+	"github.com/omnirelay/leadership/internal/base/secret"
 	"github.com/omnirelay/leadership/internal/direct/anystore"
 	"github.com/omnirelay/leadership/internal/direct/child"
 	"github.com/omnirelay/leadership/internal/tool/conform"
@@ -60,7 +61,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	if errors.As(err, &settled) && settled.cause == nil {
 		return settled.code
 	}
-	for line := range strings.SplitSeq("omnirelay: "+withFlagNames(cmd, err.Error()), "\n") {
+	for line := range strings.SplitSeq("omnirelay: "+secret.Message(withFlagNames(cmd, err.Error())), "\n") {
 		fmt.Fprintln(stderr, terminal.Clean(line)) // nodes may say anything
 	}
 	if settled != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"github.com/omnirelay/leadership/internal/base/secret"
 )
 
 // Run is the run of a job that an operator may end.
@@ -39,7 +40,7 @@ func (c *Copy) RunOf(scope string) (run Run, err error) {
 // has exited. End returns the revision of the change.
 func (c *Copy) End(ctx context.Context, run Run, requestID, why string) (uint64, error) {
 	command := &logpb.Command{
-		RequestId: fmt.Sprintf("end/%d/%s", run.session, requestID), Actor: actor(""), Why: why,
+		RequestId: fmt.Sprintf("end/%d/%s", run.session, requestID), Actor: actor(""), Why: secret.Field(why, core.MaxWhy),
 		Kind: &logpb.Command_CloseSession{CloseSession: &logpb.CloseSession{Session: uint64(run.session), Exited: true}},
 	}
 	c.host.View(func(g *registry.Registry, _ replica.Status) { command.Base = g.Revision() })

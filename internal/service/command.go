@@ -65,6 +65,7 @@ func (s *Server) complete(c *logpb.Command, caller access.Caller) {
 	if c.RequestId == "" {
 		c.RequestId = rand.Text()
 	}
+	maskSecrets(c) // first, because the id has a digest of the text
 	c.RequestId = logID(caller, c)
 	s.attribute(c, caller)
 	s.labelRelease(c.GetOpenSession())
