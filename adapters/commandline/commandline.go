@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/omnirelay/leadership/internal/base/buildinfo"
+	"github.com/omnirelay/leadership/internal/base/duration"
 )
 
 // UsageError is a command line that makes no sense.
@@ -36,6 +37,7 @@ func Complete(root *cobra.Command, more string) {
 	})
 	root.InitDefaultCompletionCmd() // to be explained like the others
 	explain(root)
+	duration.ExtendFlags(root)
 }
 
 // explain makes cmd, and all below it, answer arguments that it does not take with what it

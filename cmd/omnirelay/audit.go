@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/duration"
 	"github.com/omnirelay/leadership/internal/health"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -93,10 +94,7 @@ func parseTime(flag, text string, now time.Time) (*timestamppb.Timestamp, error)
 	if text == "" {
 		return nil, nil
 	}
-	if age, err := time.ParseDuration(text); err == nil && age >= 0 {
-		return timestamppb.New(now.Add(-age)), nil
-	}
-	if age := lengthOf(text); age > 0 {
+	if age, err := duration.Parse(text); err == nil && age >= 0 {
 		return timestamppb.New(now.Add(-age)), nil
 	}
 	for _, layout := range []string{time.RFC3339, time.DateOnly} {

@@ -10,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -18,6 +17,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/internal/base/duration"
 	"github.com/omnirelay/leadership/internal/base/inputfile"
 )
 
@@ -169,12 +169,7 @@ func (c *certCommand) save(cmd *cobra.Command, base string, pair transport.Pair,
 // verifiers do not keep.
 func validUntil(cmd *cobra.Command, end time.Time) (time.Time, error) {
 	text := cmd.Flag("valid").Value.String()
-	valid, err := time.ParseDuration(text)
-	if days, written := strings.CutSuffix(text, "d"); written {
-		var n uint64
-		n, err = strconv.ParseUint(days, 10, 16)
-		valid = time.Duration(n) * day //nolint:gosec // 16 bits
-	}
+	valid, err := duration.Parse(text)
 	until := time.Now().Add(valid)
 	switch {
 	case err != nil || valid < time.Minute:

@@ -10,6 +10,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/duration"
 )
 
 // jobFlags are the flags of `omnirelay run` that make its command a job.
@@ -59,14 +60,8 @@ func (j *jobFlags) check(cmd *cobra.Command) error {
 }
 
 func (j *jobFlags) parseOverdue() (valid bool) {
-	j.overdueAfter = lengthOf(j.overdue)
-	return j.overdueAfter > 0
-}
-
-// lengthOf reads a duration of at least a second, or a number of days or weeks. It returns 0 for anything else.
-func lengthOf(text string) time.Duration {
-	p, _ := client.ParsePeriod(text)
-	return p.Duration + time.Duration(p.Weeks)*7*24*time.Hour
+	j.overdueAfter, _ = duration.Parse(j.overdue) // 0 after an error
+	return j.overdueAfter >= time.Second
 }
 
 func (j *jobFlags) parsePeriod() error {

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/omnirelay/leadership/internal/base/duration"
 )
 
 // bound is a limit on a percentile of the samples, like failover.p99<3s or deposed.max<1.
@@ -60,7 +62,7 @@ func parseBound(text string) (bound, error) {
 	var err error
 	switch measure {
 	case "failover":
-		b.limit, err = time.ParseDuration(limit)
+		b.limit, err = duration.Parse(limit)
 	case "deposed":
 		b.scopes, err = strconv.Atoi(limit)
 	}

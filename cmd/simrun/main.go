@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/omnirelay/leadership/internal/base/buildinfo"
+	"github.com/omnirelay/leadership/internal/base/duration"
 	"github.com/omnirelay/leadership/internal/tool/manpages"
 )
 
@@ -89,5 +90,6 @@ func newCommand() *cobra.Command {
 		Use: "version", Short: "Print the version of this build", Args: cobra.NoArgs,
 		Run: func(cmd *cobra.Command, _ []string) { fmt.Fprintln(cmd.OutOrStdout(), root.Name(), root.Version) },
 	})
+	duration.ExtendFlags(root)
 	return root
 }

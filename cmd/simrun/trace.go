@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/omnirelay/leadership/internal/base/duration"
 )
 
 // traceFlags select lines of a history. Each of them implies --trace.
@@ -89,7 +91,7 @@ func (h *history) Write(text []byte) (int, error) {
 
 func (h *history) selects(line string) bool {
 	when, text, _ := strings.Cut(strings.TrimSpace(line), "  ")
-	at, err := time.ParseDuration(when)
+	at, err := duration.Parse(when)
 	if err != nil {
 		return true // a heading
 	}
