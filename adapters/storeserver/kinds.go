@@ -38,8 +38,12 @@ var programs = map[Kind]program{
 	S3:       {"minio", "micromamba create -p DIR -c conda-forge minio-server, and put DIR/bin on the PATH", (*Server).prepareS3, healthy("/minio/health/cluster")},
 }
 
-// find returns the path of a program. Debian keeps PostgreSQL's off PATH: the newest is taken.
+// find returns the path of a program. Debian keeps PostgreSQL's off PATH: the newest is taken, unless
+// LEADERSHIP_TEST_POSTGRES names the server's program.
 func (p program) find() (string, error) {
+	if path := os.Getenv("LEADERSHIP_TEST_POSTGRES"); path != "" && p.name == "postgres" {
+		return path, nil
+	}
 	if found, _ := filepath.Glob("/usr/lib/postgresql/[1-9][0-9]/bin/" + p.name); len(found) > 0 {
 		return slices.Max(found), nil
 	}

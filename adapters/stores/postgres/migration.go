@@ -157,6 +157,9 @@ func (s *server) migrate(ctx context.Context, conn *pgx.Conn) error {
 	})
 }
 
+// maySetRole is the privilege that SET ROLE needs. From PostgreSQL 16, a member may lack it.
+const maySetRole = `CASE WHEN current_setting('server_version_num')::int < 160000 THEN 'MEMBER' ELSE 'SET' END`
+
 // lockForMigration returns the server's version, and whether the user is a member of the role that owns the schema.
 func lockForMigration(ctx context.Context, tx pgx.Tx, schema string) (release int, owner bool, _ error) {
 	// Without timeouts, each attempt would leave a backend behind while another migration waits for a standby, and a
@@ -167,7 +170,7 @@ func lockForMigration(ctx context.Context, tx pgx.Tx, schema string) (release in
 	var encoding string
 	var standby bool
 	err := tx.QueryRow(ctx, `SELECT current_setting('server_version_num')::int, current_setting('server_encoding'), pg_is_in_recovery(),
-		EXISTS (SELECT FROM pg_roles WHERE rolname = $1 AND pg_has_role(oid, 'MEMBER')) FROM pg_advisory_xact_lock(hashtextextended($2, 0))`,
+		EXISTS (SELECT FROM pg_roles WHERE rolname = $1 AND pg_has_role(oid, `+maySetRole+`)) FROM pg_advisory_xact_lock(hashtextextended($2, 0))`,
 		schema+"_owner", "leadership schema "+schema).Scan(&release, &encoding, &standby, &owner)
 	switch {
 	case err != nil:

@@ -156,3 +156,20 @@ func TestAppRoleGuardsItsTable(t *testing.T) {
 	rejected(t, app, postgres.CodeStale, "at least 10", insert, "b", "s", 9)
 	rejected(t, app, "42501", "permission denied", "DELETE FROM leadership.mark")
 }
+
+// The administrator of a managed database is no superuser.
+func TestManagedAdministratorCreatesRoles(t *testing.T) {
+	server := start(t)
+	query(t, session(t, server.URL()), "CREATE USER admin CREATEROLE; GRANT CREATE ON DATABASE postgres TO admin")
+	url := as(t, server, "admin")
+	admin := session(t, url)
+	roles, err := postgres.RoleSQL(postgres.DefaultSchema)
+	ok(t, err)
+	schema, err := postgres.SchemaSQL(postgres.DefaultSchema, 0)
+	ok(t, err)
+	query(t, admin, roles+schema+roles+"CREATE USER app IN ROLE leadership_runtime")
+	runJob(t, openCopy(t, as(t, server, "app")), "key", true)
+
+	query(t, admin, "CREATE ROLE other_owner") // from PostgreSQL 16, its creator is a member who may not SET ROLE
+	wantVisit(t, url+"&leadership_schema=other", "")
+}

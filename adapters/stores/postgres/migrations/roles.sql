@@ -13,6 +13,15 @@ BEGIN
       EXECUTE format('CREATE ROLE %I NOLOGIN', '@name@_' || r);
     END IF;
   END LOOP;
+  -- An administrator who is no superuser must be a member of the role to give it the schema.
+  -- From PostgreSQL 16, the creator of a role is a member, but may only administer it.
+  IF current_setting('server_version_num')::int < 160000 THEN
+    IF NOT pg_has_role('@name@_owner', 'MEMBER') THEN
+      EXECUTE format('GRANT @name@_owner TO %I', current_user);
+    END IF;
+  ELSIF NOT (pg_has_role('@name@_owner', 'SET') AND pg_has_role('@name@_owner', 'USAGE')) THEN
+    EXECUTE format('GRANT @name@_owner TO %I WITH SET TRUE, INHERIT TRUE', current_user);
+  END IF;
 END $do$;
 CREATE SCHEMA IF NOT EXISTS @schema@ AUTHORIZATION @name@_owner;
 GRANT USAGE ON SCHEMA @schema@ TO @name@_runtime, @name@_reader, @name@_app;
