@@ -58,6 +58,8 @@ func (h *Host) stall() string {
 	switch limit := h.stallAfter(); {
 	case h.behind() <= limit:
 		return ""
+	case h.o.Core.DirectTTL > 0:
+		return fmt.Sprintf("this process has made no progress for %v; check whether it is short of CPU time, or was paused", limit)
 	case h.PendingWrite() >= h.o.Core.ElectionTimeout:
 		return fmt.Sprintf("this node has made no progress for %v, because a write to its disk has not finished; check the disk", limit)
 	default:
