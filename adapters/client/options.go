@@ -37,6 +37,9 @@ type Options struct {
 	// Cluster is the id of the cluster. Nodes of any other cluster are refused. The default is the cluster of the
 	// first node that answers.
 	Cluster string
+	// Registry names the registry in direct mode: a schema in PostgreSQL, or a key prefix in etcd and Redis. The default
+	// is the environment variable LEADERSHIP_REGISTRY. A URL that names another registry is refused.
+	Registry string
 	// TLS names the PEM files of the certificate authorities and of this member's certificate and key. They are
 	// reloaded when they change. Without Cert and Key, the client authenticates with TokenFile or Bearer.
 	TLS transport.Files
@@ -181,6 +184,9 @@ func (o *Options) validate() error {
 	}
 	if err := core.CheckProcess("process", o.Process); err != nil {
 		all = append(all, fmt.Errorf("%w; correct Options.Process or %s", err, ProcessVariable))
+	}
+	if o.Registry != "" && o.Copy == nil {
+		all = append(all, errors.New("registry: a cluster has only one registry; remove the option, or use direct mode"))
 	}
 	if o.Grace < 0 {
 		all = append(all, fmt.Errorf("grace: got %v, want a positive duration", o.Grace))

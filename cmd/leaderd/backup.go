@@ -5,11 +5,13 @@ import (
 	"errors"
 	"io"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/omnirelay/leadership/adapters/config"
 	"github.com/omnirelay/leadership/adapters/terminal"
+	"github.com/omnirelay/leadership/internal/base/storeurl"
 	"github.com/omnirelay/leadership/internal/tool/backup"
 )
 
@@ -32,8 +34,10 @@ For a registry in direct mode, give --store URL instead. Any cluster of nodes ca
 	f := cmd.Flags()
 	paths := f.StringArray("config", nil, "configuration file of a node; may be repeated")
 	url := f.String("store", "", "URL of a registry in direct mode, instead of --config")
+	registry := f.String("registry", "", "with --store, the registry's schema or key prefix (default $"+storeurl.RegistryVariable+")")
 	closing := f.Bool("close", false, "with --store, first close the registry for good, to move it to a cluster of nodes")
 	cmd.MarkFlagsMutuallyExclusive("config", "store")
+	cmd.MarkFlagsMutuallyExclusive("config", "registry")
 	cmd.MarkFlagsMutuallyExclusive("config", "close")
 	cmd.PreRunE = func(*cobra.Command, []string) error {
 		if f.Changed("store") {
@@ -52,8 +56,10 @@ For a registry in direct mode, give --store URL instead. Any cluster of nodes ca
 			return err
 		case stream != nil && terminal.Is(stream):
 			return errors.New("standard output is a terminal, which would damage the backup; redirect it to a file, and run ssh, docker exec or kubectl exec without -t")
+		case f.Changed("registry") && strings.TrimSpace(*registry) == "":
+			return storeurl.ErrEmptyFlag
 		case f.Changed("store"):
-			return backup.SaveDirect(cmd.Context(), out, *url, *closing, args[0], stream)
+			return backup.SaveDirect(cmd.Context(), out, *url, *registry, *closing, args[0], stream)
 		case stream != nil:
 			return backup.SaveTo(cmd.Context(), out, configs, stream)
 		}

@@ -424,6 +424,9 @@ func (a *asker) hint(args ...string) string {
 	if a.storeURL != "" {
 		where = append(where, "--store", storeurl.Redact(a.storeURL))
 	}
+	if a.registry != "" {
+		where = append(where, "--registry", a.registry)
+	}
 	if a.clusterPath != "" {
 		where = append(where, "--cluster", a.clusterPath)
 	}

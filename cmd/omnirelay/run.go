@@ -98,6 +98,7 @@ Exit codes:
 	f.BoolVarP(&r.verbose, "verbose", "v", false, "log session events to standard error")
 	f.StringVar(&r.asker.clusterPath, "cluster", "", clusterUsage)
 	f.StringVar(&r.asker.storeURL, "store", "", storeUsage)
+	f.StringVar(&r.asker.registry, "registry", "", registryUsage)
 	f.StringSliceVar(&r.member.Endpoints, "grpc-url", nil, "gRPC addresses of nodes, such as 127.0.0.1:7412, instead of those in the cluster file")
 	f.StringVar(&r.member.TLS.CA, "ca", "", "CA certificate file, instead of ca in the cluster file")
 	f.StringVar(&r.member.TLS.Cert, "cert", "", "member certificate file, instead of clients.member in the cluster file")

@@ -9,18 +9,17 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/internal/direct"
-	"github.com/omnirelay/leadership/internal/direct/anystore"
 )
 
 // standInStore makes this process a copy in direct mode.
 func (r *runCommand) standInStore(cmd *cobra.Command, url string, note func(text string)) (*client.Client, error) {
-	s, err := anystore.Parse(url)
+	s, err := parseStore(cmd, url)
 	if err != nil {
 		return nil, err
 	}
 	o := r.member
 	o.MemberID = cmp.Or(o.MemberID, direct.MemberID(cmd.Flags().Arg(0)))
-	o.Endpoints = []string{url} // where the witness reports
+	o.Endpoints = []string{s.URL()} // where the witness reports
 	r.completeMember(cmd, &o, "", note)
 	options := direct.Options{Member: o}
 	if !r.verbose {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -9,11 +10,13 @@ import (
 	"log/slog"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/stores/postgres"
+	"github.com/omnirelay/leadership/internal/base/storeurl"
 	"github.com/omnirelay/leadership/internal/direct"
 	"github.com/omnirelay/leadership/internal/direct/anystore"
 )
@@ -21,6 +24,7 @@ import (
 const (
 	storeVariable = "OMNIRELAY_STORE"
 	storeUsage    = "URL of the PostgreSQL, etcd or Redis that holds a registry in direct mode, instead of a cluster (default $" + storeVariable + ")"
+	registryUsage = "in direct mode, the registry's schema in PostgreSQL, or its key prefix in etcd or Redis (default $" + storeurl.RegistryVariable + ")"
 )
 
 // chooseStore returns the URL for direct mode, or "" if the command is meant for a cluster. Flags take precedence over
@@ -36,6 +40,8 @@ func chooseStore(cmd *cobra.Command) (string, error) {
 		return "", fmt.Errorf("--store selects direct mode, and --%s a cluster of nodes; give only one of them", forCluster[i])
 	case f.Changed("store") && url == "":
 		return "", errors.New("--store is empty; give a URL such as postgres://USER@HOST/DATABASE")
+	case f.Changed("registry") && (i >= 0 || url+os.Getenv(storeVariable) == ""):
+		return "", errors.New("--registry needs direct mode; give --store or " + storeVariable + ", and no flag for a cluster")
 	case url != "" || i >= 0:
 		return url, nil
 	case os.Getenv(storeVariable) != "" && os.Getenv(client.ClusterVariable) != "":
@@ -44,12 +50,21 @@ func chooseStore(cmd *cobra.Command) (string, error) {
 	return os.Getenv(storeVariable), nil
 }
 
+// parseStore applies --registry to the URL that [chooseStore] has returned.
+func parseStore(cmd *cobra.Command, url string) (*anystore.Store, error) {
+	name, _ := cmd.Flags().GetString("registry") // every command with --store has it
+	if strings.TrimSpace(name) == "" && cmd.Flags().Changed("registry") {
+		return nil, storeurl.ErrEmptyFlag
+	}
+	return anystore.ParseNamed(url, name)
+}
+
 // openStore makes this process a copy without a member.
 func (a *asker) openStore(cmd *cobra.Command, url string) error {
 	if cmd.Parent().Name() == "nodes" {
 		return errors.New("a registry in direct mode has no nodes; " + a.hint("mesh", "peers", "list") + " lists its processes")
 	}
-	s, err := anystore.Parse(url)
+	s, err := parseStore(cmd, url)
 	if err != nil {
 		return err
 	}
@@ -89,6 +104,9 @@ SCHEMA_runtime to the application's user. This command needs no database. See do
 		`  omnirelay store sql > migrations/0043_leadership.sql
   omnirelay store sql --roles | psql --single-transaction -v ON_ERROR_STOP=1 "$ADMIN_URL"`,
 		func(cmd *cobra.Command, _ []string) error {
+			if !cmd.Flags().Changed("schema") {
+				schema = cmp.Or(storeurl.RegistryName(""), schema)
+			}
 			sql, err := postgres.SchemaSQL(schema, from)
 			if err == nil && roles {
 				var first string
@@ -100,8 +118,8 @@ SCHEMA_runtime to the application's user. This command needs no database. See do
 			}
 			return err
 		})
-	cmd.Flags().StringVar(&schema, "schema", postgres.DefaultSchema, "schema of the registry, as in the URL's parameter leadership_schema")
+	cmd.Flags().StringVar(&schema, "schema", postgres.DefaultSchema, "schema of the registry; $"+storeurl.RegistryVariable+" replaces the default")
 	cmd.Flags().IntVar(&from, "from", 0, "schema version that is already installed (default: none)")
-	cmd.Flags().BoolVar(&roles, "roles", false, "first create the schema's roles, which needs an administrator")
+	cmd.Flags().BoolVar(&roles, "roles", false, "first create the schema's roles, which needs an administrator with CREATEROLE")
 	return newGroup("store", "Prepare or upgrade a registry in direct mode, which needs no cluster", cmd, upgradeStoreVerb.command())
 }

@@ -39,6 +39,7 @@ type options struct {
 
 	clusterPath string
 	storeURL    string // of --store
+	registry    string // of --registry
 	node, url   string // the only node to ask, by its grpc or http listener; empty: all
 	timeout     time.Duration
 
@@ -73,6 +74,7 @@ func (a *asker) defineFlags(cmd *cobra.Command, v verb) {
 	f.StringVar(&a.url, "url", "", "contact the node at this URL, such as https://127.0.0.1:7411, instead of those in the cluster file")
 	f.StringVar(&a.clusterPath, "cluster", "", clusterUsage)
 	f.StringVar(&a.storeURL, "store", "", storeUsage)
+	f.StringVar(&a.registry, "registry", "", registryUsage)
 	f.DurationVar(&a.timeout, "timeout", cmp.Or(v.timeout, answerTimeout), "how long to wait until "+cmp.Or(v.until, "a node answers"))
 	a.format.Of = []string{"table", "wide", "json", "yaml"}
 	f.VarP(&a.format, "output", "o", "output format; wide has more columns and one line per row, and json and yaml have the same data as the HTTP API")

@@ -39,6 +39,7 @@ certificate, but no certificate of its own. omnirelay run and leaderd start thei
 	f.StringVar(&w.socket, "socket", "", "Unix socket to listen on (default: $"+witness.Variable+", then witness in the cluster file, then "+witness.DefaultSocket+")")
 	f.StringVar(&w.clusterPath, "cluster", "", clusterUsage)
 	f.String("store", "", storeUsage)
+	f.String("registry", "", registryUsage)
 	f.StringSliceVar(&w.flags.Endpoints, "grpc-url", nil, "gRPC addresses of nodes, such as 127.0.0.1:7412, instead of those in the cluster file")
 	f.StringVar(&w.flags.CA, "ca", "", "CA certificate file, instead of ca in the cluster file")
 	return cmd
@@ -76,7 +77,7 @@ func (w *witnessCommand) run(cmd *cobra.Command, _ []string) error {
 
 // runForStore reports to a registry in direct mode. It connects for each report.
 func (w *witnessCommand) runForStore(cmd *cobra.Command, url string) error {
-	s, err := anystore.Parse(url)
+	s, err := parseStore(cmd, url)
 	if err != nil {
 		return err
 	}
@@ -85,7 +86,7 @@ func (w *witnessCommand) runForStore(cmd *cobra.Command, url string) error {
 		return err
 	}
 	report := func(ctx context.Context, key witness.Key) ([]uint64, error) {
-		return nil, anystore.ReportExit(ctx, url, key)
+		return nil, anystore.ReportExit(ctx, s.URL(), key)
 	}
 	(&witness.Server{Report: report, Logger: logger}).Serve(cmd.Context(), listener)
 	return nil

@@ -13,5 +13,5 @@ import (
 // Open connects to a URL such as etcd://a,b,c, and returns the SDK's client. It treats ctx and o as
 // [github.com/omnirelay/leadership/adapters/direct/pgdirect.Open] does.
 func Open(ctx context.Context, url string, o client.Options) (*client.Client, error) {
-	return direct.Open(ctx, "etcd", etcd.OpenDirect, url, o)
+	return direct.OpenURL(ctx, "etcd", etcd.OpenDirect, url, o)
 }

@@ -12,6 +12,7 @@
 package pgdirect
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"fmt"
@@ -22,12 +23,14 @@ import (
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/adapters/stores/postgres"
+	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/base/storeurl"
 	"github.com/omnirelay/leadership/internal/direct"
 )
 
 // Open connects to the database, creates the schema if it is missing, and returns the SDK's client. The schema is
-// "leadership", unless the URL has the parameter leadership_schema. The client keeps one connection until it is closed.
-// url may be anything that psql accepts, or the URL of SQLAlchemy, Prisma or Rails.
+// "leadership", unless [client.Options.Registry] or the URL's parameter leadership_schema names another. The client keeps
+// one connection until it is closed. url may be anything that psql accepts, or the URL of SQLAlchemy, Prisma or Rails.
 //
 // Open fails if the database is unreachable; the client survives later outages. After a restart of the database, or if
 // the last copy was killed, Open waits for up to one TTL. ctx bounds only this call.
@@ -35,11 +38,11 @@ import (
 // The default of o.MemberID is the program's name. o.TTL may be 1 s to 1 min, and its default is 4 s. The options that
 // concern nodes and certificates are ignored.
 func Open(ctx context.Context, url string, o client.Options) (*client.Client, error) {
-	return direct.Open(ctx, "postgres", postgres.OpenDirect, url, o)
+	return direct.OpenURL(ctx, "postgres", postgres.OpenDirect, url, o)
 }
 
 // OpenPool is like [Open], but borrows a connection from the application's pool for each transaction. It opens one more
-// with the same settings, for notifications. An empty schema means "leadership".
+// with the same settings, for notifications. An empty schema means [client.Options.Registry], or else "leadership".
 //
 // A pool that stays exhausted for most of a TTL costs this process its leases. Close the client before the pool.
 func OpenPool(ctx context.Context, pool *pgxpool.Pool, schema string, o client.Options) (*client.Client, error) {
@@ -66,6 +69,10 @@ func OpenDB(ctx context.Context, db *sql.DB, schema string, o client.Options) (*
 }
 
 func openWith(ctx context.Context, schema string, o client.Options, lend postgres.Lender) (*client.Client, error) {
+	if schema != "" && o.Registry != "" && schema != o.Registry {
+		return nil, store.Unfitf("the schema is %.60q, but Options.Registry is %.60q; remove one of them", schema, o.Registry)
+	}
+	schema = cmp.Or(schema, storeurl.RegistryName(o.Registry))
 	return direct.Open(ctx, "postgres", func(ctx context.Context, d stores.DirectOptions) (*stores.Log, error) {
 		return postgres.OpenDirectWith(ctx, lend, schema, d.Logger)
 	}, "", o)

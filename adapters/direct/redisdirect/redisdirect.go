@@ -15,5 +15,5 @@ import (
 //
 // Do not use a database that serves as a cache: clearing it erases the history of every job.
 func Open(ctx context.Context, url string, o client.Options) (*client.Client, error) {
-	return direct.Open(ctx, "redis", redis.OpenDirect, url, o)
+	return direct.OpenURL(ctx, "redis", redis.OpenDirect, url, o)
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // schemaParameter is the parameter of a URL that names the schema in direct mode.
-const schemaParameter = "leadership_schema"
+const schemaParameter = storeurl.SchemaParameter
 
 // directLimits also makes the function server() answer for direct mode.
 const directLimits = limits + `, set_config('leadership.direct', 'on', true)`
@@ -39,7 +39,7 @@ func OpenDirect(ctx context.Context, d stores.DirectOptions) (*stores.Log, error
 		return nil, store.Unfitf("invalid store URL: %v", err)
 	}
 	monotonic, err := u.TakeClocks()
-	if err != nil {
+	if err := cmp.Or(err, t.ignored); err != nil {
 		return nil, store.Unfitf("%v", err)
 	}
 	schema := u.Query.Get(schemaParameter)

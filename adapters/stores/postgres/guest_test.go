@@ -121,10 +121,10 @@ func sharedSchema(t *testing.T, _ *storeserver.Server, url string) {
 
 func tenants(t *testing.T, _ *storeserver.Server, url string) {
 	wantVisit(t, url+"&schema=a", "")
-	for _, same := range []string{"&search_path=a,public", "&schema=b&leadership_schema=leadership"} {
+	for _, same := range []string{"&search_path=a,public", "&search_path=a,extensions", "&schema=b&leadership_schema=leadership"} {
 		wantVisit(t, url+same, "")
 	}
-	for _, other := range []string{"", "&schema=b", "&schema=public", "&search_path=b", "&options=-c%20search_path%3Db"} {
+	for _, other := range []string{"", "&schema=b", "&schema=public", "&search_path=b", "&search_path=b,a", "&options=-c%20search_path%3Db"} {
 		wantVisit(t, url+other, `^refused: .*was created for "a".*leadership_schema=NAME`)
 	}
 	pool, err := pgxpool.New(t.Context(), url+"&search_path=b")
@@ -140,9 +140,19 @@ func tenants(t *testing.T, _ *storeserver.Server, url string) {
 
 	admin := session(t, url)
 	query(t, admin, "DROP SCHEMA leadership CASCADE")
+	wantVisit(t, url+"&search_path=shared,a", "")
+	if got := value[string](t, admin, "SELECT obj_description('leadership.head'::regclass)"); got != "created for the application schema shared,a" {
+		t.Errorf("release 0.5 notes the tenant differently from %q", got)
+	}
+	wantVisit(t, url+"&search_path=shared", "")
+	wantVisit(t, url+"&search_path=shared,extensions,a", "")
+	wantVisit(t, url+"&search_path=shared,b", "^refused: ")
+
+	query(t, admin, "DROP SCHEMA leadership CASCADE")
 	wantVisit(t, url, "")
 	wantVisit(t, url+"&schema=public", "")
-	for _, other := range []string{"&schema=b", "&search_path=b"} {
+	wantVisit(t, url+"&search_path=public,extensions", "^time=.*WARN.*shares the registry of public")
+	for _, other := range []string{"&search_path=b,public", "&schema=public&search_path=b", "&schema=b", "&search_path=b"} {
 		wantVisit(t, url+other, `^refused: .*was created for "public".*leadership_schema=NAME`)
 	}
 

@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/base/storeurl"
 )
 
 const (
@@ -23,8 +24,9 @@ const (
 // a search path, and would elect second leaders in the default schema. Instead, a new registry in the default schema notes
 // its tenant in a comment, and refuses the others.
 type tenant struct {
-	name       string // empty: the connection selects none, which counts as defaultTenant
-	searchPath bool   // it is selected in a way that release 0.4 accepted
+	name        string // empty: the connection selects none, which counts as defaultTenant
+	searchPath  bool   // it is selected in a way that release 0.4 accepted
+	afterPublic bool   // defaultTenant, which name leaves out, comes first
 }
 
 var (
@@ -52,13 +54,27 @@ func tenantOf(parameters map[string]string) tenant {
 	if path+framework == "" {
 		return tenant{}
 	}
+	t := tenant{searchPath: framework == "", afterPublic: true}
 	var schemas []string
-	for _, s := range strings.FieldsFunc(framework+","+path, func(r rune) bool { return strings.ContainsRune(`, "'\`, r) }) {
-		if s != "$user" && s != defaultTenant && !strings.HasPrefix(s, "pg_") && !slices.Contains(schemas, s) {
-			schemas = append(schemas, s)
+	for _, list := range []string{framework, path} {
+		names := strings.FieldsFunc(list, func(r rune) bool { return strings.ContainsRune(`, "'\`, r) })
+		names = slices.DeleteFunc(names, func(s string) bool { return s == "$user" || strings.HasPrefix(s, "pg_") })
+		for _, s := range names {
+			t.afterPublic = t.afterPublic && names[0] == defaultTenant
+			if s != defaultTenant && !slices.Contains(schemas, s) {
+				schemas = append(schemas, s)
+			}
 		}
 	}
-	return tenant{name: cmp.Or(strings.Join(schemas, ","), defaultTenant), searchPath: framework == ""}
+	t.name = cmp.Or(strings.Join(schemas, ","), defaultTenant)
+	return t
+}
+
+// extends reports whether a list of schemas begins like another, and has all its schemas. The first alone does not identify
+// a tenant: shared,a and shared,b are two.
+func extends(longer, shorter string) bool {
+	long, short := strings.Split(longer, ","), strings.Split(shorter, ",")
+	return long[0] == short[0] && !slices.ContainsFunc(short, func(s string) bool { return !slices.Contains(long, s) })
 }
 
 func (t *tenant) String() string { return cmp.Or(t.name, defaultTenant) }
@@ -91,12 +107,15 @@ func (s *server) checkTenant(ctx context.Context, conn querier) error {
 	if !noted {
 		owner = defaultTenant
 	}
-	remedy := fmt.Sprintf("add %s=%s to the URL to share that registry, or %[1]s=NAME for a separate one, which starts empty", schemaParameter, DefaultSchema)
+	remedy := fmt.Sprintf("set %s=%s to share that registry; for a separate one, which starts empty, set another name, or the URL parameter %s=NAME",
+		storeurl.RegistryVariable, DefaultSchema, schemaParameter)
 	if s.lend != nil {
 		remedy = fmt.Sprintf("pass the schema %q to share that registry, or another one for a separate registry, which starts empty", DefaultSchema)
 	}
 	switch {
-	case owner == s.tenant.String():
+	case extends(s.tenant.String(), owner), extends(owner, s.tenant.String()):
+	case owner == defaultTenant && s.tenant.afterPublic: // usually public,extensions, but some put the tenant second
+		s.options.Logger.Warn(fmt.Sprintf("the connection selects %q after public, and shares the registry of public: %s", s.tenant, remedy))
 	case !noted && s.tenant.searchPath:
 		s.options.Logger.Error(fmt.Sprintf("the connection selects the schema %q, but all schemas of this database share one registry, "+
 			"so a job that has run for one is skipped for the others: %s", s.tenant, remedy))

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/omnirelay/leadership/internal/base/inputfile"
+	"github.com/omnirelay/leadership/internal/base/storeurl"
 )
 
 var tlsVersions = map[string]uint16{"": 0, "tlsv1": tls.VersionTLS10, "tlsv1.1": tls.VersionTLS11, "tlsv1.2": tls.VersionTLS12, "tlsv1.3": tls.VersionTLS13}
@@ -41,6 +43,14 @@ func secure(c *pgx.ConnConfig) error {
 		}
 	}
 	return err
+}
+
+// verifiesByDefault reports whether PGSSLMODE or a service file has the server's certificate checked.
+func verifiesByDefault(settings map[string]string) bool {
+	settings = maps.Clone(settings)
+	delete(settings, "sslmode")
+	c, err := pgx.ParseConfig(storeurl.Keywords(settings))
+	return err == nil && c.TLSConfig != nil && (!c.TLSConfig.InsecureSkipVerify || c.TLSConfig.VerifyPeerCertificate != nil)
 }
 
 // revocationLists reads the lists in a file, and in a directory prepared by `openssl rehash`. Like libpq, it skips a

@@ -44,16 +44,22 @@ func isNotForServer(name, _ string) bool {
 
 // target is what a URL says.
 type target struct {
-	hosts  []*pgx.ConnConfig // one for each host, in order
-	tenant tenant
+	hosts   []*pgx.ConnConfig // one for each host, in order
+	tenant  tenant
+	ignored error // reports a parameter of direct mode that would have no effect
 }
 
 // parseURL reads a URL or keyword string, the files that it names, and libpq's environment variables.
 func parseURL(text string) (*target, error) {
 	parse := func(...string) (*pgx.ConnConfig, error) { return pgx.ParseConfig(text) } // nodes also take what storeurl refuses
+	var settings map[string]string
 	if u, err := storeurl.Parse(text); err == nil && u.Scheme == "postgres" {
-		settings := u.Settings()
+		settings = u.Settings()
+		anyTLS := u.AnyTLS || settings["sslmode"] == ""
 		translate(settings)
+		if anyTLS && settings["sslmode"] == "require" && verifiesByDefault(settings) {
+			delete(settings, "sslmode")
+		}
 		parse = func(hostAndPort ...string) (*pgx.ConnConfig, error) {
 			s := maps.Clone(settings)
 			for i, value := range hostAndPort {
@@ -72,7 +78,7 @@ func parseURL(text string) (*target, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &target{hosts: byHost(c), tenant: tenantOf(c.RuntimeParams)}
+	t := &target{hosts: byHost(c), tenant: tenantOf(c.RuntimeParams), ignored: checkService(settings, c.RuntimeParams)}
 	for i, host := range t.hosts {
 		if i > 0 { // pgx searches the password file only for the first host
 			if own, err := parse(host.Host, strconv.Itoa(int(host.Port))); err == nil {
@@ -84,6 +90,19 @@ func parseURL(text string) (*target, error) {
 		}
 	}
 	return t, nil
+}
+
+// checkService refuses our parameters in a service file. Obeying them would move the users of earlier releases, which
+// ignored them, to an empty registry.
+func checkService(inURL, all map[string]string) error {
+	if schema := all[schemaParameter]; schema != inURL[schemaParameter] && schema != DefaultSchema {
+		return fmt.Errorf("%s has no effect in a service file; set %s to %.40q for a separate registry, or to %q for the one "+
+			"that earlier releases used with this file", schemaParameter, storeurl.RegistryVariable, schema, DefaultSchema)
+	}
+	if all[storeurl.ClocksParameter] != inURL[storeurl.ClocksParameter] {
+		return fmt.Errorf("%s has no effect in a service file; move it to the URL", storeurl.ClocksParameter)
+	}
+	return nil
 }
 
 // translate rewrites what libpq and the frameworks spell differently from pgx.

@@ -104,6 +104,8 @@ func TestSecurityParameters(t *testing.T) {
 		"db?sslaccept=strict&sslcert=" + ca:                  "<nil>",
 		"other?sslaccept=strict&sslcert=" + ca:               "x509: certificate is valid for db",
 		"db?sslaccept=strict":                                "x509: ",
+		"db?sslmode=verify-full&ssl=true":                    "x509: ",
+		"db?sslmode=verify-ca&ssl":                           "x509: ",
 		verified + "&sslcrl=missing":                         "<nil>",
 		verified + "&sslcrl=" + revoking(8):                  "<nil>",
 		verified + "&sslcrl=" + revoking(7):                  "is revoked",
@@ -123,6 +125,18 @@ func TestSecurityParameters(t *testing.T) {
 		}
 		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: got %v, want %s", text, err, want)
+		}
+	}
+}
+
+func TestAServiceFileIsNotOverriddenInSilence(t *testing.T) {
+	service := "service=a servicefile=" + fileWith(t, "services", []byte("[a]\nhost=db\nsslmode=verify-full\nleadership_schema=a\n"))
+	if must(parseURL(service)).ignored == nil || must(parseURL(service+" leadership_schema=leadership")).ignored != nil {
+		t.Error("a schema in the service file must be refused, unless the URL names one")
+	}
+	for parameter, verifies := range map[string]bool{" ssl=true": true, " requiressl=1": true, " ssl=true sslmode=require": false} {
+		if must(parseURL(service + parameter)).hosts[0].TLSConfig.InsecureSkipVerify == verifies {
+			t.Errorf("%s: the certificate is checked: %v", parameter, !verifies)
 		}
 	}
 }

@@ -17,6 +17,8 @@ var (
 
 	// The parameter ssl is sslmode in JDBC, node-postgres and asyncpg.
 	sslModes = map[string]string{"true": "require", "1": "require", "false": "disable", "0": "disable"}
+
+	errTLSOff = errors.New("ssl=false contradicts the sslmode in the store URL, and would turn TLS off; remove one of them")
 )
 
 // parseKeywords reads a string such as "host=db dbname=app", as libpq does.
@@ -27,7 +29,9 @@ func parseKeywords(text string) (*URL, error) {
 		if m == nil || strings.HasPrefix(m[3], "'") {
 			return nil, errors.New("invalid connection string: use the form host=HOST dbname=DATABASE, and put a value with spaces in single quotes")
 		}
-		u.set(m[1], escaped.ReplaceAllString(m[2]+m[3], "$1"))
+		if err := u.set(m[1], escaped.ReplaceAllString(m[2]+m[3], "$1")); err != nil {
+			return nil, err
+		}
 		text = text[len(m[0]):]
 	}
 	return u, nil
@@ -51,30 +55,44 @@ func (u *URL) takePostgresQuery(query string, sqlalchemy bool) error {
 		if name == "host" {
 			servers = append(servers, value)
 		}
-		if name != "" {
-			u.set(name, value)
+		if err := u.set(name, value); err != nil {
+			return err
 		}
 	}
 	if slices.ContainsFunc(servers, hostWithPort.MatchString) {
 		u.Hosts = strings.Join(servers, ",")
 		u.Query.Del("host")
 	} else if sqlalchemy && len(servers) > 1 {
-		u.set("host", strings.Join(servers, ","))
+		u.Query.Set("host", strings.Join(servers, ","))
 	}
 	_, err := url.PathUnescape(u.Hosts)
 	return err
 }
 
-func (u *URL) set(name, value string) {
+func (u *URL) set(name, value string) error {
 	switch name {
+	case "":
+		return nil
 	case "database":
 		name = "dbname"
 	case "username":
 		name = "user"
+	case "sslmode":
+		u.AnyTLS = false
 	case "ssl":
 		name, value = "sslmode", cmp.Or(sslModes[strings.ToLower(value)], value)
+		if mode := u.Query.Get(name); mode == "require" || strings.HasPrefix(mode, "verify-") {
+			switch value {
+			case "disable":
+				return errTLSOff
+			case "require", "": // JDBC also takes ssl without a value
+				return nil
+			}
+		}
+		u.AnyTLS = value == "require"
 	}
 	u.Query.Set(name, value)
+	return nil
 }
 
 // Settings returns all parts of a PostgreSQL URL under libpq's keywords.

@@ -27,6 +27,9 @@ type URL struct {
 	Hosts          string // as written, separated by commas
 	Path           string // without its first slash
 	Query          url.Values
+
+	// AnyTLS means that sslmode=require only stands for ssl=true, so a stricter mode from elsewhere applies.
+	AnyTLS bool
 }
 
 var (
@@ -42,15 +45,26 @@ var (
 	}
 
 	errSyntax = errors.New("invalid store URL: use the form postgres://USER@HOST:PORT/DATABASE, and percent-encode " +
-		"characters such as @, /, ?, # and % in a password or parameter")
+		"characters such as @, /, ?, #, & and % in a password or parameter")
 )
 
 // Parse also accepts PostgreSQL's keyword strings. It refuses a URL in which a part of the password could be taken for a
-// host, a database or a parameter, because errors quote those.
+// host, a database or a parameter, because errors quote those. It ignores white space and quotes around the URL, and NAME= before it.
 func Parse(text string) (*URL, error) {
 	if len(text) > maxBytes {
 		return nil, fmt.Errorf("the store URL has %d bytes; at most %d are allowed", len(text), maxBytes)
 	}
+	u, err := split(clean(text))
+	if err == nil {
+		err = u.checkParts()
+	}
+	if err != nil {
+		return nil, err
+	}
+	return u, nil
+}
+
+func split(text string) (*URL, error) {
 	if keyword.MatchString(text) {
 		return parseKeywords(text)
 	}
@@ -71,10 +85,12 @@ func Parse(text string) (*URL, error) {
 	} else {
 		u.Query, errs[3] = url.ParseQuery(query)
 	}
-	if ambiguous || errors.Join(errs[:]...) != nil {
+	if errors.Is(errs[3], errTLSOff) {
+		return nil, errTLSOff
+	} else if ambiguous || errors.Join(errs[:]...) != nil {
 		return nil, errSyntax
 	}
-	return u, nil
+	return u, checkQuery(path, query)
 }
 
 // String names the store, without the user, the password and the other parameters.
@@ -84,7 +100,8 @@ func (u *URL) String() string {
 }
 
 func isSecret(parameter string) bool {
-	return strings.HasSuffix(parameter, "password") || strings.HasSuffix(parameter, "_secret") || strings.HasPrefix(parameter, "scram_")
+	parameter = strings.ToLower(parameter)
+	return parameter == "pwd" || strings.HasSuffix(parameter, "password") || strings.HasSuffix(parameter, "_secret") || strings.HasPrefix(parameter, "scram_")
 }
 
 // Redact returns the text of a URL without its passwords. It is empty if the URL is invalid.
@@ -92,6 +109,9 @@ func Redact(text string) string {
 	u, err := Parse(text)
 	if err != nil {
 		return ""
+	}
+	if untrimmed, _ := Untrimmed(text); untrimmed == "" { // otherwise the white space may choose the registry
+		text = clean(text)
 	}
 	if keyword.MatchString(text) {
 		settings := u.Settings()

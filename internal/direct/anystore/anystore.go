@@ -30,8 +30,19 @@ type Store struct {
 	driver          direct.Driver
 }
 
-// Parse chooses the driver for a URL.
-func Parse(url string) (*Store, error) {
+// Parse chooses the driver for a URL. [storeurl.RegistryVariable] may name the registry.
+func Parse(url string) (*Store, error) { return ParseNamed(url, "") }
+
+// ParseNamed is like [Parse], but a registry that is not empty replaces the variable.
+func ParseNamed(url, registry string) (*Store, error) {
+	url, err := storeurl.WithRegistry(url, registry)
+	if err != nil {
+		return nil, err
+	}
+	return choose(url)
+}
+
+func choose(url string) (*Store, error) {
 	u, err := storeurl.Parse(url)
 	if err != nil {
 		return nil, err
@@ -48,11 +59,15 @@ func Parse(url string) (*Store, error) {
 	default:
 		return nil, fmt.Errorf("unsupported store %s://; use postgres://, etcd://, etcds://, redis:// or rediss://", u.Scheme)
 	}
+	s.driver = direct.KeepUntrimmed(s.driver)
 	return s, nil
 }
 
 // String names the store without its credentials.
 func (s *Store) String() string { return s.name }
+
+// URL returns the URL with its credentials and the name of the registry.
+func (s *Store) URL() string { return s.url }
 
 // OpenExisting opens the log, and creates nothing.
 func (s *Store) OpenExisting(ctx context.Context) (*stores.Log, error) {
@@ -71,9 +86,9 @@ func (s *Store) Start(ctx context.Context, o direct.Options) (*direct.Copy, erro
 	return c, nil
 }
 
-// ReportExit leaves a witness's key in the store that a URL names. The next copy that reads it ends the key's sessions.
+// ReportExit leaves a witness's key in the registry at a [Store.URL]. The next copy that reads it ends the key's sessions.
 func ReportExit(ctx context.Context, url string, key witness.Key) error {
-	s, err := Parse(url)
+	s, err := choose(url)
 	if err != nil {
 		return err
 	}

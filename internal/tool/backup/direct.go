@@ -17,8 +17,8 @@ const movedToNodes = "it has moved to a cluster of nodes (leaderd backup --close
 // SaveDirect writes the registry in direct mode that a URL names to the file at path, or to stream if that is not nil.
 // With closing, it first closes the registry for good, so that the backup has every job and no copy leads beside the
 // cluster that restores it.
-func SaveDirect(ctx context.Context, out io.Writer, url string, closing bool, path string, stream io.Writer) error {
-	place, err := anystore.Parse(url)
+func SaveDirect(ctx context.Context, out io.Writer, url, registry string, closing bool, path string, stream io.Writer) error {
+	place, err := anystore.ParseNamed(url, registry)
 	if err != nil {
 		return err
 	}
