@@ -30,7 +30,9 @@ type Limits struct {
 
 	// MemberFactor multiplies the first three for a member, because all its processes are one caller. 0 counts as 1.
 	MemberFactor int
-	Quotas       Quotas
+	// MemberRequestsPerSecond is the rate of a member instead, unless it is 0.
+	MemberRequestsPerSecond int
+	Quotas                  Quotas
 }
 
 // Quotas are limits that the service enforces itself. A [Limiter] holds them so that a reload changes all limits in one
@@ -62,7 +64,7 @@ type Limiter struct {
 type account struct {
 	key     [sha256.Size]byte
 	bucket  *rate.Limiter
-	factor  int // by which its limits are multiplied
+	member  bool
 	streams int
 	place   *list.Element // in idle; nil while there are streams
 }
@@ -85,14 +87,30 @@ func (l *Limiter) Set(limits Limits) {
 	}
 	l.limits = limits
 	for _, a := range l.accounts {
-		l.scale(a, a.factor)
+		l.scale(a)
 	}
 }
 
-func (l *Limiter) scale(a *account, factor int) {
-	a.factor = factor
-	a.bucket.SetLimitAt(l.now(), rate.Limit(l.limits.RequestsPerSecond*factor))
-	a.bucket.SetBurstAt(l.now(), l.limits.Burst*factor)
+func (l *Limiter) scale(a *account) {
+	perSecond, _ := l.rate(a)
+	a.bucket.SetLimitAt(l.now(), rate.Limit(perSecond))
+	a.bucket.SetBurstAt(l.now(), l.limits.Burst*l.factor(a))
+}
+
+// factor multiplies the limits of an account.
+func (l *Limiter) factor(a *account) int {
+	if a.member {
+		return max(l.limits.MemberFactor, 1)
+	}
+	return 1
+}
+
+// rate returns the sustained rate of an account, and the setting that decides it.
+func (l *Limiter) rate(a *account) (perSecond int, setting string) {
+	if a.member && l.limits.MemberRequestsPerSecond > 0 {
+		return l.limits.MemberRequestsPerSecond, memberRateSetting
+	}
+	return l.limits.RequestsPerSecond * l.factor(a), rateSetting
 }
 
 // Quotas returns the active quotas. A nil Limiter has none.
@@ -117,7 +135,8 @@ func (l *Limiter) Request(c Caller) error {
 	if a.bucket.AllowN(now, 1) {
 		return nil
 	}
-	l.refuse(rateSetting, c)
+	_, setting := l.rate(a)
+	l.refuse(setting, c)
 	return l.tooMany(a, now)
 }
 
@@ -136,7 +155,8 @@ func (l *Limiter) spent(key string) error {
 func (l *Limiter) tooMany(a *account, now time.Time) error {
 	missing := 1 - a.bucket.TokensAt(now)
 	wait := time.Duration(missing / float64(a.bucket.Limit()) * float64(time.Second))
-	return &Exceeded{What: "requests per second from one caller (limits.requestsPerSecond)", Limit: l.limits.RequestsPerSecond * a.factor, RetryAfter: max(wait, time.Millisecond)}
+	perSecond, setting := l.rate(a)
+	return &Exceeded{What: "requests per second from one caller (" + setting + ")", Limit: perSecond, RetryAfter: max(wait, time.Millisecond)}
 }
 
 // Stream counts a stream of the caller until release is called; again does nothing.
@@ -147,7 +167,7 @@ func (l *Limiter) Stream(c Caller) (release func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	if most := l.limits.StreamsPerCaller * a.factor; a.streams >= most {
+	if most := l.limits.StreamsPerCaller * l.factor(a); a.streams >= most {
 		l.refuse("limits.streamsPerCaller", c)
 		return nil, &Exceeded{What: "streams from one caller (limits.streamsPerCaller)", Limit: most, RetryAfter: time.Second}
 	}
@@ -216,10 +236,7 @@ func (l *Limiter) once(give func()) func() {
 
 // account finds or makes the caller's account and marks it used. l.mu is held.
 func (l *Limiter) account(c Caller) (*account, error) {
-	id, factor := digest(c.Key), 1
-	if c.Member != "" {
-		factor = max(l.limits.MemberFactor, 1)
-	}
+	id, member := digest(c.Key), c.Member != ""
 	a, known := l.accounts[id]
 	switch {
 	case known && a.place != nil:
@@ -232,12 +249,15 @@ func (l *Limiter) account(c Caller) (*account, error) {
 			oldest := l.idle.Remove(l.idle.Back()).(*account)
 			delete(l.accounts, oldest.key)
 		}
-		a = &account{key: id, factor: factor, bucket: rate.NewLimiter(rate.Limit(l.limits.RequestsPerSecond*factor), l.limits.Burst*factor)}
+		a = &account{key: id, member: member}
+		perSecond, _ := l.rate(a)
+		a.bucket = rate.NewLimiter(rate.Limit(perSecond), l.limits.Burst*l.factor(a))
 		a.place = l.idle.PushFront(a)
 		l.accounts[id] = a
 	}
-	if a.factor != factor {
-		l.scale(a, factor)
+	if a.member != member {
+		a.member = member
+		l.scale(a)
 	}
 	return a, nil
 }

@@ -3,7 +3,8 @@ package access
 import "time"
 
 const (
-	rateSetting = "limits.requestsPerSecond"
+	rateSetting       = "limits.requestsPerSecond"
+	memberRateSetting = "limits.memberRequestsPerSecond"
 	// reportFor is how long a limit counts as reached after its last refusal.
 	reportFor = time.Minute
 	// throttledFor is how long refusals for the rate must go on to be reported. Clients retry through a shorter burst.
@@ -40,7 +41,7 @@ func (l *Limiter) refuse(setting string, c Caller) {
 	if now.Sub(r.last) >= throttledFor {
 		r.first = now
 	}
-	if r.last = now; setting != rateSetting || now.Sub(r.first) >= throttledFor {
+	if r.last = now; setting != rateSetting && setting != memberRateSetting || now.Sub(r.first) >= throttledFor {
 		r.caller, r.reportUntil = c.Name, now.Add(reportFor)
 	}
 }

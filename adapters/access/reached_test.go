@@ -35,3 +35,17 @@ func TestOnlyLastingRefusalsOfKnownCallersAreReported(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyMembersGetTheirOwnRate(t *testing.T) {
+	clock := newClock()
+	l := newLimiter(t, Limits{RequestsPerSecond: 1, Burst: 1, StreamsPerCaller: 1, SessionsPerMember: 1, MemberRequestsPerSecond: 100}, clock)
+	member, reader := Caller{Key: "m", Member: "m"}, Caller{Key: "r"}
+	if l.Request(member) != nil || l.Request(reader) != nil {
+		t.Fatal("a first request was refused")
+	}
+	wantExceeded(t, l.Request(reader), "requests per second from one caller (limits.requestsPerSecond)", 1)
+	wait := wantExceeded(t, l.Request(member), "requests per second from one caller (limits.memberRequestsPerSecond)", 100)
+	if wait != 10*time.Millisecond || len(l.Reached()) > 0 {
+		t.Errorf("the member must wait for %v, and %v is reported", wait, l.Reached())
+	}
+}

@@ -28,6 +28,21 @@ type Limits struct {
 	RequestBytes          int           `yaml:"requestBytes" in:"1024 to 1048576"`                // of one request or message
 	ScopesPerMember       int           `yaml:"scopesPerMember" in:"1 to 75000" reload:"yes"`     // that one member has declared and that still exist
 	MemberFactor          int           `yaml:"memberFactor" in:"0 to 1000" reload:"yes"`         // multiplies a member's limits per caller; 0 counts as 1
+
+	// MemberRequestsPerSecond is the sustained rate of one member; 0 means RequestsPerSecond times MemberFactor. [Default]
+	// leaves it at 0, so that a program which sets RequestsPerSecond still limits its members.
+	MemberRequestsPerSecond int `yaml:"memberRequestsPerSecond" in:"0 to 1000000" reload:"yes"`
+}
+
+// defaultMemberRate allows 4,000 jobs a second, of five requests each.
+const defaultMemberRate = 20_000
+
+// deriveMemberRate gives members a rate of their own, unless the operator has chosen their rate in any way.
+func (c *Config) deriveMemberRate() {
+	if !c.written("limits.memberRequestsPerSecond") && !c.written("limits.requestsPerSecond") && !c.written("limits.burst") &&
+		!c.written("limits.memberFactor") {
+		c.Limits.MemberRequestsPerSecond = defaultMemberRate
+	}
 }
 
 // sessionsPerFactor is how many of a member's processes fit into the default limits of one caller.

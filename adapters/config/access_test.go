@@ -17,7 +17,7 @@ func TestAccessDefaults(t *testing.T) {
 		t.Fatal(problems)
 	}
 	want := Limits{Connections: 16384, ConnectionsPerAddress: 12288, StreamsPerCaller: 128, RequestsPerSecond: 200, Burst: 400,
-		SessionsPerMember: 1024, MemberFactor: 16, HandshakeTimeout: 5 * time.Second, RequestBytes: 65536, ScopesPerMember: 25_000}
+		SessionsPerMember: 1024, MemberFactor: 16, MemberRequestsPerSecond: 20_000, HandshakeTimeout: 5 * time.Second, RequestBytes: 65536, ScopesPerMember: 25_000}
 	if c.Limits != want || c.Access.AnonymousRead || len(c.Access.Grants) != 0 || c.Access.Bearer != (access.Bearer{}) ||
 		c.Tokens != (Tokens{Lifetime: time.Hour}) || !c.Listeners.HTTP3 {
 		t.Errorf("defaults %+v %+v %+v %+v", c.Access, c.Limits, c.Tokens, c.Listeners)
@@ -28,6 +28,17 @@ func TestAccessDefaults(t *testing.T) {
 	}
 	if example.Limits != want || example.Tokens.Lifetime != time.Hour || example.Listeners.HTTP3 != c.Listeners.HTTP3 {
 		t.Errorf("the example shows other defaults: %+v %+v", example.Limits, example.Tokens)
+	}
+}
+
+func TestAChosenRateStillLimitsMembers(t *testing.T) {
+	for limits, want := range map[string]int{
+		"requestsPerSecond: 200": 0, "burst: 9": 0, "memberFactor: 2": 0, "memberRequestsPerSecond: 0": 0,
+		"requestsPerSecond: 9, memberRequestsPerSecond: 7": 7, "sessionsPerMember: 9": 20_000,
+	} {
+		if c, problems := load(least + "    limits: {" + limits + "}\n"); problems != "" || c.Limits.MemberRequestsPerSecond != want {
+			t.Errorf("%s: got %+v, want %d; %s", limits, c.Limits, want, problems)
+		}
 	}
 }
 
@@ -61,7 +72,7 @@ func TestAccessIsReadWhole(t *testing.T) {
 	if !reflect.DeepEqual(c.Access, want) {
 		t.Errorf("access %+v, want %+v", c.Access, want)
 	}
-	if (c.Limits != Limits{1, 2, 3, 4, 5, 6, 7 * time.Second, 8192, 25_000, 1}) || c.Tokens != (Tokens{"/k/tokens.json", 2 * time.Hour}) || c.Listeners.HTTP3 ||
+	if (c.Limits != Limits{1, 2, 3, 4, 5, 6, 7 * time.Second, 8192, 25_000, 1, 0}) || c.Tokens != (Tokens{"/k/tokens.json", 2 * time.Hour}) || c.Listeners.HTTP3 ||
 		c.Peers[0] != (Peer{ID: "node-1", Address: "a:1", HTTP: "b:2", GRPC: "c:3"}) {
 		t.Errorf("read %+v %+v %+v", c.Limits, c.Tokens, c.Peers)
 	}

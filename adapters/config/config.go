@@ -222,6 +222,7 @@ func (c *Config) written(key string) bool { return c.read != nil && c.read.writt
 func (c *Config) derive() {
 	c.deriveStoreTiming()
 	c.deriveMemberFactor()
+	c.deriveMemberRate()
 	if !c.written("minHeartbeatInterval") && (c.written("heartbeatInterval") || c.written("electionTimeout")) {
 		c.MinHeartbeatInterval = min(max(c.HeartbeatInterval, c.MinHeartbeatInterval), time.Minute) // an operator's timing stays fixed
 	}

@@ -50,7 +50,8 @@ func (n *Node) publicTLS(a *access.Authenticator, protocols ...string) *tls.Conf
 func accessLimits(c *config.Config) access.Limits {
 	l := c.Limits
 	return access.Limits{RequestsPerSecond: l.RequestsPerSecond, Burst: l.Burst, StreamsPerCaller: l.StreamsPerCaller, SessionsPerMember: l.SessionsPerMember,
-		MemberFactor: l.MemberFactor, Quotas: access.Quotas{Sessions: l.SessionsPerMember, Scopes: l.ScopesPerMember, EventStreams: c.Streams.Max}}
+		MemberFactor: l.MemberFactor, MemberRequestsPerSecond: l.MemberRequestsPerSecond,
+		Quotas: access.Quotas{Sessions: l.SessionsPerMember, Scopes: l.ScopesPerMember, EventStreams: c.Streams.Max}}
 }
 
 // newSigner signs tokens when the configuration names keys; nil otherwise.

@@ -184,6 +184,7 @@ var descriptions = map[string]description{
 	"limits.burst":                       {meaning: "How many requests one caller may send at once."},
 	"limits.sessionsPerMember":           {meaning: "Concurrent sessions per member. Each `omnirelay run`, SDK client and held Kubernetes Lease uses one."},
 	"limits.memberFactor":                {meaning: "Multiplies `streamsPerCaller`, `requestsPerSecond` and `burst` for members, because all processes with one identity are one caller. 0 counts as 1.", preset: "`sessionsPerMember` / 64, or 1 if you set any of those three"},
+	"limits.memberRequestsPerSecond":     {meaning: "The sustained request rate per member. 0 means `requestsPerSecond` × `memberFactor`.", preset: "20000, or 0 if you set `requestsPerSecond`, `burst` or `memberFactor`"},
 	"limits.scopesPerMember":             {meaning: "How many existing scopes one member may have declared. Retiring a scope frees its share."},
 	"limits.handshakeTimeout":            {meaning: "How long a new connection may take to make its first request, not counting time in the handshake queue."},
 	"limits.requestBytes":                {meaning: "The largest request. gRPC messages may always have 64 KiB, because members need that much."},

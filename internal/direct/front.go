@@ -18,7 +18,7 @@ import (
 )
 
 // limits only stop a runaway loop, because the process is its own only caller.
-var limits = access.Limits{RequestsPerSecond: 10_000, Burst: 10_000, StreamsPerCaller: 1024, SessionsPerMember: core.MaxDirectSessions}
+var limits = access.Limits{RequestsPerSecond: 100_000, Burst: 10_000, StreamsPerCaller: 1024, SessionsPerMember: core.MaxDirectSessions}
 
 // front is the public API of a copy.
 type front struct {

@@ -113,6 +113,7 @@ mesh:
       requestsPerSecond: 200
       burst: 400
       memberFactor: 16
+      memberRequestsPerSecond: 20000
       sessionsPerMember: 1024
       handshakeTimeout: 5s
       requestBytes: 65536

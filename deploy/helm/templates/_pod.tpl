@@ -8,7 +8,7 @@
     (print .Capabilities.KubeVersion.Version ";") "pass --set witness=false, or give helm template your cluster's --kube-version") }}
 {{- end }}
 {{- $fixed := omit .Values.settings "access" "limits" "streams" }}
-{{- with omit (.Values.settings.limits | default dict) "sessionsPerMember" "scopesPerMember" "memberFactor" "streamsPerCaller" "requestsPerSecond" "burst" }}
+{{- with omit (.Values.settings.limits | default dict) "sessionsPerMember" "scopesPerMember" "memberFactor" "memberRequestsPerSecond" "streamsPerCaller" "requestsPerSecond" "burst" }}
   {{- $_ := set $fixed "limits" . }}
 {{- end }}
 {{- with omit (.Values.settings.streams | default dict) "max" }}
