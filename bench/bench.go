@@ -17,14 +17,15 @@ import (
 
 // bench is one run.
 type bench struct {
-	systems []*system
-	quick   bool
-	percent int    // of the full repetitions
-	crowds  []int  // the sizes of the crowd row; nil: its own
-	dir     string // for the data of servers
-	report  report
-	started int // clusters so far
-	places  int // and hosts
+	systems  []*system
+	quick    bool
+	percent  int    // of the full repetitions
+	crowds   []int  // the sizes of the crowd row; nil: its own
+	dir      string // for the data of servers
+	baseline string // another build of omnirelay
+	report   report
+	started  int // clusters so far
+	places   int // and hosts
 
 	mu      sync.Mutex
 	members []member // of the row
@@ -106,6 +107,9 @@ func (b *bench) keep(start func(dir string) cluster) cluster {
 	dir := filepath.Join(b.dir, fmt.Sprint(b.started))
 	must(os.MkdirAll(dir, 0o700))
 	c := start(dir)
+	if ours, ok := c.(*oursCluster); ok {
+		b.report.noteSettings(ours.settings)
+	}
 	b.cleanup = append(b.cleanup, func() {
 		for _, p := range c.servers() {
 			p.Kill()
@@ -126,6 +130,7 @@ func (b *bench) measure(r row) (err error) {
 	defer recoverFailure(&err)
 	b.report.row, b.early = r.name, 0
 	r.run(b)
+	b.report.Finished = append(b.report.Finished, r.name)
 	if b.early > 0 {
 		b.report.remark(r.name, fmt.Sprintf("not counted: %d leaders that lost their lease before the fault", b.early))
 	}

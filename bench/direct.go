@@ -6,8 +6,8 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -17,7 +17,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/storeserver"
 )
 
-const advisory = "postgres, one server"
+const advisory = "advisory lock"
 
 // directBench measures direct mode with its default TTL of 4 s, beside an advisory lock on the same server.
 type directBench struct {
@@ -27,11 +27,27 @@ type directBench struct {
 	schemas int
 }
 
-func directMode(b *bench) {
-	d := &directBench{bench: b, system: b.systems[0], server: b.startStore(storeserver.Postgres)}
-	if d.server == nil || d.system.omnirelay == "" {
-		return
+// onPostgres gives a row a server of its own.
+func onPostgres(row func(*directBench)) func(*bench) {
+	return func(b *bench) {
+		d := &directBench{bench: b, system: b.systems[0]}
+		if d.system.omnirelay == "" {
+			b.report.remark(b.report.row, "skipped, because omnirelay is not beside leaderd")
+			return
+		}
+		if d.server = b.startStore(storeserver.Postgres); d.server == nil {
+			return
+		}
+		ctx := context.Background()
+		conn := value(pgx.Connect(ctx, d.server.URL()))
+		value(conn.Exec(ctx, "create table done (name text primary key)"))
+		b.report.Systems[advisory] = "PostgreSQL " + strings.Fields(conn.PgConn().ParameterStatus("server_version"))[0]
+		must(conn.Close(ctx))
+		row(d)
 	}
+}
+
+func directMode(d *directBench) {
 	d.idleLoad()
 	d.jobs()
 	d.handovers()
@@ -150,10 +166,7 @@ func (d *directBench) jobs() {
 		await("the end of the first job", timeStart(d.system.name, first, run("key")).Ended)
 		timeStart(advisory, first, d.lockHolder()).Kill()
 		timeStart(d.system.name+", Go program", first, []string{value(os.Executable()), copyCommand, d.newURL()}).Kill()
-		await("the end of the next job", timeStart(d.system.name, "start of mesh run until it leads, in an existing registry", run("next")).Ended)
-		began, skip := time.Now(), d.meshRun(url, "--once", "key", "--", "false")
-		must(exec.Command(skip[0], skip[1:]...).Run())
-		d.report.add(d.system.name, figure{What: "mesh run skips a finished job", Unit: "ms"}, ms(time.Since(began)))
+		await("the end of the next job", timeStart(d.system.name, "start of omnirelay run until it leads, in an existing registry", run("next")).Ended)
 	}
 }
 
@@ -182,11 +195,6 @@ func (d *directBench) handovers() {
 
 // failures leaves out a paused holder of an advisory lock, because it is never replaced.
 func (d *directBench) failures() {
-	killLock := d.killLockHolder(d.server)
-	for round := range d.times(20, 3) {
-		d.prepareFailure(killedFigure, (*process).Kill)()
-		killLock(round)
-	}
 	var slow []func()
 	for range d.times(10, 3) {
 		slow = append(slow,

@@ -1,73 +1,52 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"time"
-
-	"github.com/jackc/pgx/v5/pgxpool"
-
-	"github.com/omnirelay/leadership/adapters/client"
-	"github.com/omnirelay/leadership/adapters/storeserver"
 )
 
-// jobRates runs empty jobs, each in a scope of its own, from a pool of goroutines that share one client.
-func jobRates(b *bench) {
-	s := b.systems[0]
-	if m, ours := b.join(b.start(s), "jobs", 4*time.Second).(*oursMember); ours {
-		b.measureJobs(s.name, once(m.client))
+// jobRates compares direct mode with an advisory lock, at three distances from the database.
+func jobRates(d *directBench) {
+	for _, delay := range []time.Duration{0, time.Millisecond, 20 * time.Millisecond} {
+		d.jobRatesAt(delay)
 	}
-	d := &directBench{bench: b, system: s, server: b.startStore(storeserver.Postgres)}
-	if d.server == nil {
-		return
+}
+
+func (d *directBench) jobRatesAt(delay time.Duration) {
+	const largePool = 64
+	what, ours, theirs := "jobs, local database", d.newURL(), d.server.URL()
+	if delay > 0 {
+		p := d.startProxy(d.server.Address(), delay)
+		what, ours, theirs = fmt.Sprintf("jobs, database %v ms away", ms(delay)), p.route(ours), p.route(theirs)
 	}
-	c := openCopy(d.newURL())
+	c, single, pool, large := openCopy(ours), openPool(theirs, 1), openPool(theirs, lockPool), openPool(theirs, largePool)
 	defer c.Close()
-	b.measureJobs(s.name+", direct mode", once(c))
-	pool := value(pgxpool.New(context.Background(), d.server.URL()+"&pool_max_conns=20"))
-	defer pool.Close()
-	b.measureJobs(advisory, onceByLock(pool))
+	defer single.close()
+	defer pool.close()
+	defer large.close()
+	direct := jobCaller{d.system.name, once(c).batch}
+	d.compareRates(what, 1, direct, jobCaller{advisory, single.runner().batch})
+	d.compareRates(what, 100, direct, jobCaller{advisory, pool.runner().batch},
+		jobCaller{fmt.Sprintf("%s, %d connections", advisory, largePool), large.runner().batch})
 }
 
-// A jobRunner runs a job, and returns its fencing token, or 0 if it has none.
-type jobRunner func(name string) uint64
-
-func once(c *client.Client) jobRunner {
-	return func(name string) (fence uint64) {
-		value(c.Once(context.Background(), client.Scope{ID: name}, "key", func(_ context.Context, t client.Token) error {
-			fence = t.Fence
-			return nil
-		}))
-		return fence
-	}
+type jobCaller struct {
+	system string
+	run    jobBatch
 }
 
-// onceByLock takes an advisory lock, looks for the job's row, and writes it.
-func onceByLock(pool *pgxpool.Pool) jobRunner {
-	ctx := context.Background()
-	value(pool.Exec(ctx, "create table done (name text primary key)"))
-	return func(name string) uint64 {
-		conn := value(pool.Acquire(ctx))
-		defer conn.Release()
-		value(conn.Exec(ctx, "select pg_advisory_lock(hashtext($1))", name))
-		if value(conn.Exec(ctx, "select from done where name = $1", name)).RowsAffected() == 0 {
-			value(conn.Exec(ctx, "insert into done values ($1)", name))
-		}
-		value(conn.Exec(ctx, "select pg_advisory_unlock(hashtext($1))", name))
-		return 0
-	}
-}
-
-// measureJobs counts elections by the fencing tokens, of which each takes the next.
-func (b *bench) measureJobs(system string, run jobRunner) {
-	n := b.size(1000, 200)
-	for _, at := range []int{1, 10, 100} {
-		first, began := run(fmt.Sprint("before/", at)), time.Now()
-		each(n, at, func(i int) { run(fmt.Sprintf("job/%d-%d", at, i)) })
-		f := figure{What: "jobs", Unit: "per second", Higher: true, By: "in flight", At: float64(at)}
-		b.report.add(system, f, float64(n)/time.Since(began).Seconds())
-		if last := run(fmt.Sprint("after/", at)); last != 0 {
-			b.report.add(system, figure{What: "elections", Unit: "per job", By: f.By, At: f.At}, float64(last-first-1)/float64(n))
+// compareRates lets the callers take turns. A first batch warms each up, and the others are sized to take about a second.
+func (b *bench) compareRates(what string, atOnce int, callers ...jobCaller) {
+	const mostJobs = 2000 // so that a member stays within limits.scopesPerMember
+	f, rates := figure{What: what, Unit: "per second", Higher: true, By: "at once", At: float64(atOnce)}, make([]float64, len(callers))
+	for round := range 1 + b.size(5, 3) {
+		for j := range callers {
+			i := (round + j) % len(callers)
+			n, began := max(min(int(rates[i]), mostJobs)/atOnce*atOnce, atOnce, 4), time.Now()
+			callers[i].run(n, atOnce)
+			if rates[i] = float64(n) / time.Since(began).Seconds(); round > 0 {
+				b.report.add(callers[i].system, f, rates[i])
+			}
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -29,7 +30,7 @@ var rows = []row{
 	{"failover", "a leader's process is killed or paused, its host is gone or cut off", failover},
 	{"witnessed", "a leader is killed and a witness reports it, beside a PostgreSQL advisory lock", witnessed},
 	{"packages", "a Python or Node.js leader hands over or is killed, with a TTL of 60 s", packages},
-	{"packages-direct", "the same in direct mode, with the first call and the memory of the child", directPackages},
+	{"packages-direct", "the same in direct mode, with the first call and the memory of the child", onPostgres(directPackages)},
 	{"slow", "the registrar is lost while round trips take 50 to 200 ms", slowLinks},
 	{"crowd", "1,000 and 9,900 members connect at once (quick: 500); see -crowd", crowd},
 	{"mass", "a member that leads 10,000 scopes dies among many others", mass},
@@ -39,8 +40,14 @@ var rows = []row{
 	{"steady", "CPU and memory without elections, by scopes and by members", steady},
 	{"capacity", "the cost of a member, a scope, a subscriber and an election, each at two sizes", capacity},
 	{"fanout", "an election reaches 1,000 and 10,000 subscribers (quick: 100 and 1,000)", fanout},
-	{"direct", "copies that share only PostgreSQL, beside an advisory lock", directMode},
-	{"jobs", "jobs a second at 1, 10 and 100 at a time, in a cluster and in direct mode, beside an advisory lock", jobRates},
+	{"direct", "copies that share only PostgreSQL, beside an advisory lock", onPostgres(directMode)},
+	{"trips", "round trips of jobs in direct mode, in each language and of omnirelay run, beside an advisory lock", onPostgres(jobTrips)},
+	{"jobs", "jobs a second in direct mode, with the database local, 1 ms and 20 ms away, beside an advisory lock", onPostgres(jobRates)},
+	{"cron", "3 and 30 copies start the same job at once, beside an advisory lock", onPostgres(cronMinute)},
+	{"run", "omnirelay run is killed, or skips a finished job, in direct mode; see -baseline", onPostgres(directRun)},
+	{"mutex", "jobs a second on a cluster, beside etcd's Mutex", clusterJobs},
+	{"packages-jobs", "the same from Python and Node.js", packageJobs},
+	{"busy", "the leases that others lose while one member sends as many commands as it can", busyMember},
 	{"start", "three servers start with empty disks", start},
 	{"floors", "this machine's time for a disk sync and for a round trip", floors},
 }
@@ -63,6 +70,10 @@ func main() {
 		workUntilKilled()
 		return
 	}
+	if len(os.Args) == 4 && os.Args[1] == lockJobCommand {
+		runLockJob(os.Args[2], os.Args[3])
+		return
+	}
 	b := &bench{}
 	only := flag.String("rows", "", "measure only these, separated by commas; empty: all")
 	flag.BoolVar(&b.quick, "quick", false, "fewer repetitions and smaller sizes")
@@ -71,9 +82,21 @@ func main() {
 	flag.Func("leaderd", "program to measure, PATH or NAME=PATH; several are compared (default ../bin/leaderd)", b.addLeaderd)
 	etcd := flag.String("etcd", "../.tools/bin/etcd", "etcd server; empty: none")
 	out := flag.String("out", "out", "directory for text, JSON and plots")
+	flag.StringVar(&b.baseline, "baseline", "", "another build of omnirelay, for the run row")
+	page := flag.String("page", "", "Markdown page whose tables to replace, such as ../docs/reference/performance.md")
+	saved := flag.Bool("saved", false, "measure nothing, and fill -page with the results in -out")
 	flag.Usage = usage
 	flag.Parse()
-	if err := measureAll(b, *only, *etcd, *out); err != nil {
+	var err error
+	switch {
+	case !*saved:
+		err = measureAll(b, *only, *etcd, *out, *page)
+	case *page == "":
+		err = errors.New("-saved needs -page")
+	default:
+		err = publish(filepath.Join(*out, "bench.json"), *page)
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		os.Exit(1)
 	}
@@ -88,10 +111,15 @@ func usage() {
 	flag.PrintDefaults()
 }
 
-func measureAll(b *bench, only, etcd, out string) error {
+func measureAll(b *bench, only, etcd, out, page string) error {
 	chosen, err := choose(only)
 	if err != nil {
 		return err
+	}
+	if page != "" { // a bad page must not show only after a long run
+		if _, err := b.report.fillFile(page); err != nil {
+			return err
+		}
 	}
 	if err := enterOwnNetwork(); err != nil {
 		return err
@@ -130,6 +158,11 @@ func measureAll(b *bench, only, etcd, out string) error {
 	}
 	if err := b.report.write(out); err != nil {
 		return err
+	}
+	if page != "" {
+		if err := publish(filepath.Join(out, "bench.json"), page); err != nil {
+			return err
+		}
 	}
 	if failed {
 		return errors.New("not everything could be measured")

@@ -34,6 +34,7 @@ log: {level: warn}
 
 type oursCluster struct {
 	*localcluster.Cluster
+	settings  string
 	processes []*process
 	grpc      []string
 	channels  []*transport.Channel // of an administrator, one for each node
@@ -58,7 +59,7 @@ func startOurs(program, dir string, at sites, settings string) cluster {
 	for _, site := range at {
 		listeners = append(listeners, localcluster.Listeners{HTTP: site.address(), GRPC: site.address(), Peer: site.address(), Gossip: site.address()})
 	}
-	o := &oursCluster{Cluster: value(localcluster.Lay(dir, "bench", listeners))}
+	o := &oursCluster{Cluster: value(localcluster.Lay(dir, "bench", listeners)), settings: settings}
 	must(o.Configure(localcluster.Settings{Leadership: settings, Gossip: true}))
 	admin := value(transport.LoadCertificates(o.files("admin"), nil))
 	for i, n := range o.Nodes {

@@ -30,7 +30,7 @@ var (
 func packages(b *bench) {
 	s := b.systems[0]
 	if s.omnirelay == "" {
-		b.report.remark("packages", "skipped, because omnirelay is not beside leaderd")
+		b.report.remark(b.report.row, "skipped, because omnirelay is not beside leaderd")
 		return
 	}
 	c := b.start(s).(*oursCluster)
@@ -69,25 +69,27 @@ func packages(b *bench) {
 // language is how to run the member of a package.
 type language struct {
 	name, scope, extension string
-	command                []string // arguments of env
+	command, jobs          []string // arguments of env, for a leader and for a caller of jobs
 }
 
 // languages returns those whose interpreter and package are there.
 func (b *bench) languages() (all []language) {
 	if _, err := exec.LookPath("python3"); err == nil {
 		all = append(all, language{"Python", "python", "py",
-			[]string{"PYTHONPATH=../clients/python/src", "python3", "-B", "members/member.py", "python", packagesTTL}})
+			[]string{"PYTHONPATH=../clients/python/src", "python3", "-B", "members/member.py", "python", packagesTTL},
+			[]string{"PYTHONPATH=../clients/python/src", "python3", "-B", "members/jobs.py"}})
 	} else {
-		b.report.remark("packages", "Python is skipped, because python3 is not installed")
+		b.report.remark(b.report.row, "Python is skipped, because python3 is not installed")
 	}
 	tarballs := value(filepath.Glob("../bin/omnirelay-leadership-*.tgz"))
 	if _, err := exec.LookPath("node"); err != nil || len(tarballs) == 0 {
-		b.report.remark("packages", "Node.js is skipped; it needs node, and the result of `ci/clients-node build bin`")
+		b.report.remark(b.report.row, "Node.js is skipped; it needs node, and the result of `ci/clients-node build bin`")
 		return all
 	}
 	must(exec.Command("tar", "-C", b.dir, "-xzf", tarballs[len(tarballs)-1]).Run())
 	entry := filepath.Join(b.dir, "package/dist/esm/index.js")
-	return append(all, language{"Node.js", "node", "mjs", []string{"node", "members/member.mjs", "node", packagesTTL, entry}})
+	return append(all, language{"Node.js", "node", "mjs",
+		[]string{"node", "members/member.mjs", "node", packagesTTL, entry}, []string{"node", "members/jobs.mjs", entry}})
 }
 
 // packaged is a member that uses a package.
@@ -96,11 +98,17 @@ type packaged struct {
 	read int // lines of its log
 }
 
-// startPackaged starts a member, and returns once it has a session.
-func (b *bench) startPackaged(c *oursCluster, l language, id, witness string) *packaged {
+// clusterDirectory returns a new directory with the cluster file of a member.
+func (b *bench) clusterDirectory(c *oursCluster, id, witness string) string {
 	dir, p, file := value(os.MkdirTemp(b.dir, id)), c.pass(id, 0), c.File()
 	file.Clients, file.Witness = map[string]*client.ClusterClient{"member": {Cert: p.Cert, Key: p.Key}}, witness
 	must(os.WriteFile(filepath.Join(dir, client.ClusterFile), localcluster.Encode(file), 0o600))
+	return dir
+}
+
+// startPackaged starts a member, and returns once it has a session.
+func (b *bench) startPackaged(c *oursCluster, l language, id, witness string) *packaged {
+	dir := b.clusterDirectory(c, id, witness)
 	m := &packaged{process: &process{name: id, log: filepath.Join(dir, "member.log"),
 		command: append([]string{"env", "-u", "OMNIRELAY_WITNESS", client.ClusterVariable + "=" + dir}, l.command...)}}
 	m.start()

@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/omnirelay/leadership/adapters/storeserver"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -20,11 +19,8 @@ var (
 )
 
 // directPackages times the Python and Node.js packages in direct mode, on a registry that exists.
-func directPackages(b *bench) {
-	d := &directBench{bench: b, system: b.systems[0], server: b.startStore(storeserver.Postgres)}
-	if d.server == nil || d.system.omnirelay == "" {
-		return
-	}
+func directPackages(d *directBench) {
+	b := d.bench
 	for _, l := range b.languages() {
 		url := d.newURL()
 		operator := openCopy(url)
@@ -68,12 +64,17 @@ func directPackages(b *bench) {
 	}
 }
 
+// child returns the program that the packages start.
+func (d *directBench) child() string {
+	return filepath.Join(filepath.Dir(d.system.omnirelay), "omnirelay-direct")
+}
+
 func (d *directBench) startDirect(l language, url string) *packaged {
 	dir := value(os.MkdirTemp(d.dir, l.scope))
 	name := filepath.Base(dir)
 	m := &packaged{process: &process{name: name, log: filepath.Join(dir, "member.log"), command: append([]string{
 		"env", "-u", "OMNIRELAY_WITNESS", "BENCH_STORE=" + url, "OMNIRELAY_PROCESS=" + name,
-		"OMNIRELAY_PROGRAM=" + filepath.Join(filepath.Dir(d.system.omnirelay), "omnirelay-direct"),
+		"OMNIRELAY_PROGRAM=" + d.child(),
 	}, l.command...)}}
 	m.start()
 	d.cleanup = append(d.cleanup, m.Kill)

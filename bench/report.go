@@ -8,7 +8,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -23,6 +22,13 @@ type figure struct {
 	Higher bool    `json:"higherIsBetter,omitempty"`
 	By     string  `json:"by,omitempty"` // the figure is a point of a curve over this
 	At     float64 `json:"at,omitempty"`
+}
+
+func (f figure) title() string {
+	if f.By == "" {
+		return f.What + ", " + f.Unit
+	}
+	return fmt.Sprintf("%s, %v %s, %s", f.What, f.At, f.By, f.Unit)
 }
 
 // result is what one system did.
@@ -41,30 +47,38 @@ type result struct {
 
 // report collects the results of a run.
 type report struct {
-	Began    time.Time         `json:"began"`
-	Machine  string            `json:"machine"`
-	Quick    bool              `json:"quick,omitempty"`
-	Systems  map[string]string `json:"systems"` // their versions and settings
-	Settings string            `json:"settings"`
-	Results  []*result         `json:"results"`
-	Remarks  []string          `json:"remarks,omitempty"` // what was skipped or failed
+	Began    time.Time           `json:"began"`
+	Machine  string              `json:"machine"`
+	Quick    bool                `json:"quick,omitempty"`
+	Systems  map[string]string   `json:"systems"` // their versions and settings
+	Settings string              `json:"settings"`
+	Commit   string              `json:"commit"`
+	Flags    string              `json:"flags"`
+	Order    []string            `json:"order"`    // of the systems; others are compared with the first
+	Changed  map[string][]string `json:"changed"`  // by row: the settings of each kind of cluster
+	Finished []string            `json:"finished"` // the rows that did not fail
+	Results  []*result           `json:"results"`
+	Remarks  []string            `json:"remarks,omitempty"` // what was skipped or failed
 
-	mu      sync.Mutex
-	row     string   // the one that is measured
-	systems []string // in the order of the table; others are compared with the first
+	mu  sync.Mutex
+	row string // the one that is measured
 }
+
+// allRows takes the place of a row in a remark on the whole run.
+const allRows = "all rows"
 
 func (r *report) describe(b *bench) {
 	r.Began, r.Quick = time.Now().UTC().Truncate(time.Second), b.quick
+	r.Commit, r.Flags, r.Changed = commit(), b.flags(), map[string][]string{}
 	busy := busyShare()
-	r.Machine = fmt.Sprintf("%d CPUs, %s/%s, %.0f%% busy at the start", runtime.NumCPU(), runtime.GOOS, runtime.GOARCH, 100*busy)
+	r.Machine = fmt.Sprintf("%s, %.0f%% busy at the start", hardware(), 100*busy)
 	if busy > maxBusyShare {
-		r.remark("all rows", "this machine has other work, which distorts the results; stop that work and measure again")
+		r.remark(allRows, "this machine has other work, which distorts the results; stop that work and measure again")
 	}
 	r.Systems = map[string]string{}
 	for _, s := range b.systems {
 		r.Systems[s.name] = fmt.Sprintf("%s; smallest TTL %v", s.version, s.minTTL)
-		r.systems = append(r.systems, s.name)
+		r.Order = append(r.Order, s.name)
 	}
 	r.Settings = "three servers each on this machine, with default timing unless stated; leaderd uses mutual TLS, etcd plain HTTP"
 	if !b.quick && b.percent != 100 {
@@ -103,8 +117,8 @@ func (r *report) finish() {
 		}
 	}
 	for _, x := range r.Results {
-		i := slices.IndexFunc(r.Results, func(y *result) bool { return y.System == r.systems[0] && y.Row == x.Row && y.figure == x.figure })
-		if i < 0 || x.System == r.systems[0] || x.Median == 0 || r.Results[i].Median == 0 {
+		i := slices.IndexFunc(r.Results, func(y *result) bool { return y.System == r.Order[0] && y.Row == x.Row && y.figure == x.figure })
+		if i < 0 || x.System == r.Order[0] || x.Median == 0 || r.Results[i].Median == 0 {
 			continue
 		}
 		if x.Ratio = x.Median / r.Results[i].Median; x.Higher {
@@ -150,20 +164,25 @@ func (r *report) plotAll(out string) error {
 }
 
 func (r *report) print(to io.Writer) {
-	fmt.Fprintf(to, "%s, %s\n%s\n", r.Began.Format(time.RFC3339), r.Machine, r.Settings)
+	fmt.Fprintf(to, "%s, commit %s, %s\n%s\n", r.Began.Format(time.RFC3339), r.Commit, r.Machine, r.Settings)
 	for _, name := range slices.Sorted(maps.Keys(r.Systems)) {
 		fmt.Fprintf(to, "%s: %s\n", name, r.Systems[name])
 	}
-	fmt.Fprintf(to, "ratio: how many times better %s did; p99 of 100 samples or more\n\n", r.systems[0])
+	fmt.Fprintf(to, "ratio: how many times better %s did; p99 of 100 samples or more\n", r.Order[0])
 	table := tabwriter.NewWriter(to, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(table, "figure\tsystem\tratio\tmedian\tp99\trange\tn")
 	var last figure
+	var row string
 	for _, x := range r.inOrder() {
-		name := x.What
-		if x.By != "" {
-			name += fmt.Sprintf(", %v %s", x.At, x.By)
+		if x.Row != row {
+			row, last = x.Row, figure{}
+			fmt.Fprintln(table)
+			for _, settings := range r.Changed[row] {
+				fmt.Fprintf(table, "node settings of %s: %s\n", row, settings)
+			}
+			fmt.Fprintln(table, row+"\tsystem\tratio\tmedian\tp99\trange\tn")
 		}
-		if name += ", " + x.Unit; x.figure == last {
+		name := x.title()
+		if x.figure == last {
 			name = ""
 		}
 		last = x.figure
@@ -200,13 +219,13 @@ func (r *report) inOrder() (all []*result) {
 
 // place is a system's in the table. One that is a mode of another follows it.
 func (r *report) place(system string) int {
-	if i := slices.Index(r.systems, system); i >= 0 {
+	if i := slices.Index(r.Order, system); i >= 0 {
 		return 2 * i
 	}
-	if i := slices.IndexFunc(r.systems, func(s string) bool { return strings.HasPrefix(system, s) }); i >= 0 {
+	if i := slices.IndexFunc(r.Order, func(s string) bool { return strings.HasPrefix(system, s) }); i >= 0 {
 		return 2*i + 1
 	}
-	return 2 * len(r.systems)
+	return 2 * len(r.Order)
 }
 
 // known is short where there is something.
@@ -224,6 +243,8 @@ func short(x float64) string {
 		return fmt.Sprintf("%.0f", x)
 	case x >= 10:
 		return fmt.Sprintf("%.1f", x)
+	case x > 0 && x < 0.1:
+		return fmt.Sprintf("%.3f", x)
 	}
 	return fmt.Sprintf("%.2f", x)
 }

@@ -11,7 +11,7 @@ import (
 
 // A ratio above 1 is in favour of the first system, whether more is better or less.
 func TestRatio(t *testing.T) {
-	r := &report{systems: []string{"ours", "peer"}}
+	r := &report{Order: []string{"ours", "peer"}}
 	slow, many := figure{What: "slow", Unit: "ms"}, figure{What: "many", Unit: "per second", Higher: true}
 	r.add("ours", slow, 1, 3, 2)
 	r.add("peer", slow, 10, 6, 4)

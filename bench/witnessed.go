@@ -109,6 +109,6 @@ func (b *bench) killLockHolder(server *storeserver.Server) func(round int) {
 		var began, acts time.Time
 		together(func() { successor.take(); acts = time.Now() }, func() { rest(); began = time.Now(); holder.Kill() })
 		successor.release()
-		b.replaced("postgres, one server", killedFigure, began, acts)
+		b.replaced(advisory, killedFigure, began, acts)
 	}
 }
