@@ -1,4 +1,5 @@
-// Command omnirelay-direct is the part of omnirelay that the Python and Node.js packages ship for direct mode.
+// Command omnirelay-direct is the part of omnirelay that serves direct mode to the Python and Node.js packages.
+// They ship the whole of omnirelay; name this smaller program in OMNIRELAY_PROGRAM to use it instead.
 package main
 
 import (

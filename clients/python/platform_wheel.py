@@ -1,4 +1,4 @@
-"""Makes a platform's wheel from the pure one, by adding the program of direct mode.
+"""Makes a platform's wheel from the pure one, by adding omnirelay as its command and as the child of direct mode.
 
 usage: platform_wheel.py PURE-WHEEL GOOS/GOARCH PROGRAM-DIRECTORY
 """
@@ -10,15 +10,19 @@ import stat
 import sys
 import zipfile
 
-# The program is linked statically, so one wheel serves glibc and musl.
+# The program is linked statically, so one wheel serves glibc and musl. `pip --platform` compares tags literally, and would
+# take the pure wheel for a tag that is not listed.
+LINUX = ("manylinux2014", "manylinux_2_17", "manylinux_2_28", "manylinux_2_34", "musllinux_1_1", "musllinux_1_2")
 TAGS = {
-    "linux/amd64": "manylinux_2_17_x86_64.musllinux_1_1_x86_64",
-    "linux/arm64": "manylinux_2_17_aarch64.musllinux_1_1_aarch64",
+    "linux/amd64": ".".join(f"{tag}_x86_64" for tag in LINUX),
+    "linux/arm64": ".".join(f"{tag}_aarch64" for tag in LINUX),
     "darwin/amd64": "macosx_12_0_x86_64",
     "darwin/arm64": "macosx_12_0_arm64",
 }
 # It is inside the package, because the directory of scripts cannot be found after `pip install --target`.
 PROGRAM = "leadership/omnirelay-direct"
+# The pure wheel has no command, which would hide an omnirelay that was installed in another way.
+COMMAND = pathlib.Path(__file__).with_name("_omnirelay_command.py")
 
 
 def convert(pure: pathlib.Path, tags: str, built: pathlib.Path) -> None:
@@ -26,7 +30,8 @@ def convert(pure: pathlib.Path, tags: str, built: pathlib.Path) -> None:
         files = {name: source.read(name) for name in source.namelist()}
     (info,) = (name.removesuffix("/RECORD") for name in files if name.endswith(".dist-info/RECORD"))
     del files[f"{info}/RECORD"]
-    files = {PROGRAM: (built / "omnirelay-direct").read_bytes(), **files}
+    files = {PROGRAM: (built / "omnirelay-direct").read_bytes(), COMMAND.name: COMMAND.read_bytes(), **files}
+    files[f"{info}/entry_points.txt"] = f"[console_scripts]\nomnirelay = {COMMAND.stem}:main\n".encode()
     for licence in sorted(path for path in (built / "licences").rglob("*") if path.is_file()):
         files[f"{info}/licenses/{licence.relative_to(built / 'licences')}"] = licence.read_bytes()
     kept = [line for line in files[f"{info}/WHEEL"].decode().splitlines() if line and not line.startswith(("Tag:", "Root-Is-"))]

@@ -17,7 +17,7 @@ import (
 
 const (
 	version     = "v0.0.0-test"
-	maxDownload = 15_000_000 // bytes
+	maxDownload = 17_000_000 // bytes
 )
 
 func TestTheArchiveIsComplete(t *testing.T) {

@@ -20,6 +20,7 @@ from ._errors import (
     Superseded,
 )
 from ._lease import Lease, Outcome
+from ._migration import guard_sql
 from ._options import ClusterOptions, JobOptions, LeadOptions, Options, Scope
 from ._postgres import fenced
 from ._threads import lead, leader, once, once_per, run, watch
@@ -46,6 +47,7 @@ __all__ = [
     "StaleToken",
     "Superseded",
     "fenced",
+    "guard_sql",
     "lead",
     "leader",
     "once",
