@@ -93,14 +93,16 @@ type Member struct {
 	openRests     []string            // of the opening
 	unsentResigns []*logpb.Leadership // given up, but not yet in a request
 	resigning     []*resignation      // requests that are not yet answered
+	results       []*result           // not yet in a request
 	finishing     []*finishing
 	resignations  uint64 // number of the latest request
 
-	stands    []*standing
-	wishes    uint64 // number of the latest wish
-	repeating bool   // see RepeatStands
-	changes   []MemberChange
-	out       []core.MemberMessage
+	stands      []*standing
+	wishes      uint64 // number of the latest wish
+	lastOrdered uint64 // the highest of these numbers that a request has had
+	repeating   bool   // see RepeatStands
+	changes     []MemberChange
+	out         []core.MemberMessage
 }
 
 type sessionState uint8
@@ -116,17 +118,6 @@ const (
 type sentKeepalive struct {
 	number uint64
 	at     core.Time
-}
-
-// standing is a wish to stand, or to withdraw, that applies to all future sessions.
-type standing struct {
-	selector *logpb.Selector
-	priority int32
-	withdraw bool
-	drain    bool   // see Drain
-	number   uint64 // number of the wish, unique during the member's life
-	done     bool   // answered in this session
-	sendAt   core.Time
 }
 
 // ChangeKind is the type of a MemberChange.
@@ -224,9 +215,10 @@ func (m *Member) Stand(sel *logpb.Selector, priority int32) error {
 			return nil
 		}
 	}
+	next := standing{wish: wish{priority: priority}, selector: sel, size: proto.Size(sel)}
 	for _, s := range m.stands {
 		if s.withdraw && s.done { // reuse its place
-			*s = standing{selector: sel, priority: priority}
+			*s = next
 			m.wish(s)
 			return nil
 		}
@@ -234,9 +226,8 @@ func (m *Member) Stand(sel *logpb.Selector, priority int32) error {
 	if len(m.stands) >= core.MaxStands {
 		return core.OverLimit("stands", "at most %d selectors", core.MaxStands)
 	}
-	s := &standing{selector: sel, priority: priority}
-	m.wish(s)
-	m.stands = append(m.stands, s)
+	m.wish(&next)
+	m.stands = append(m.stands, &next)
 	return nil
 }
 
@@ -245,7 +236,7 @@ func (m *Member) standBytesWith(sel *logpb.Selector) int {
 	n := proto.Size(sel)
 	for _, s := range m.stands {
 		if !s.withdraw && !core.SameSelector(s.selector, sel) {
-			n += proto.Size(s.selector)
+			n += s.size
 		}
 	}
 	return n
@@ -262,24 +253,6 @@ func (m *Member) RepeatStands() {
 			m.wish(s)
 		}
 	}
-}
-
-// wish gives a wish the next number and makes it due.
-func (m *Member) wish(s *standing) {
-	m.wishes++
-	s.number, s.done, s.sendAt = m.wishes, false, m.now
-}
-
-// nextWish returns the earliest wish that the registry has not answered, nil if there is none.
-// Wishes are sent one at a time, or a delayed one could undo a later one.
-func (m *Member) nextWish() *standing {
-	var first *standing
-	for _, s := range m.stands {
-		if !s.done && (first == nil || s.number < first.number) {
-			first = s
-		}
-	}
-	return first
 }
 
 // Withdraw ends the stand with an equal selector. The member keeps leading its scopes until it
@@ -326,8 +299,8 @@ func (m *Member) Attached(now core.Time) {
 		}
 	}
 	for _, s := range m.stands {
-		if !s.done {
-			s.sendAt = now
+		if s.sent != nil {
+			s.sent.sendAt = now
 		}
 	}
 	for _, r := range m.resigning {

@@ -1,7 +1,6 @@
 package lease
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -9,11 +8,20 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 )
 
-// finishing is the result of a run that the registry has not answered yet. Unlike a resignation it outlives
-// the session, because the registry accepts it from a later one.
+// maxResults keeps a request below requestRoom, also with the longest scope ids and errors.
+const maxResults = requestRoom / (2*(core.MaxScopeID+entryBytes) + core.MaxRunError)
+
+// result is the result of a run. Unlike a resignation it outlives the session, because the registry accepts it from a later one.
+type result struct {
+	*logpb.RunOutcome
+	alone bool // a request with several results was refused, and that does not say for which
+}
+
+// finishing is a request with results that the registry has not answered yet.
 type finishing struct {
-	outcome *logpb.RunOutcome
-	sendAt  core.Time
+	name     string
+	outcomes []*logpb.RunOutcome
+	sendAt   core.Time
 }
 
 // Finish is like [Member.GiveUp], and also reports the result of the run that began under the fence: failure
@@ -26,63 +34,76 @@ func (m *Member) Finish(scope string, fence uint64, failure error) {
 	if failure != nil {
 		o.Error = core.RunError(failure.Error())
 	}
-	m.finishing = append(m.finishing, &finishing{outcome: o, sendAt: m.now})
-	if m.withdrawalQueued(scope) {
-		m.postponeStands()
+	m.results = append(m.results, &result{RunOutcome: o})
+}
+
+// bundleResults makes the next request, and reports whether there is one.
+func (m *Member) bundleResults() bool {
+	if len(m.results) == 0 || m.freeRequests() <= 0 {
+		return false
 	}
-}
-
-// withdrawalQueued reports whether the withdrawal from a scope waits behind another wish. The result of its run must wait
-// too, or the registry would elect the member again and again.
-func (m *Member) withdrawalQueued(scope string) bool {
-	i := slices.IndexFunc(m.stands, func(s *standing) bool { return s.withdraw && !s.done && s.selector.GetId() == scope })
-	return i >= 0 && m.stands[i] != m.nextWish()
-}
-
-// postponeStands moves the stands that have not been sent behind all withdrawals, so that a result is recorded soon.
-func (m *Member) postponeStands() {
-	sent := m.nextWish()
-	unsent := slices.DeleteFunc(slices.Clone(m.stands), func(s *standing) bool { return s.done || s.withdraw || s == sent })
-	slices.SortFunc(unsent, func(a, b *standing) int { return cmp.Compare(a.number, b.number) })
-	for _, s := range unsent {
-		m.wish(s)
+	f, waiting, full := &finishing{sendAt: m.now}, m.unsentWithdrawals(), false
+	m.results = slices.DeleteFunc(m.results, func(r *result) bool {
+		if full || waiting[r.Scope] || r.alone && len(f.outcomes) > 0 {
+			return false
+		}
+		f.outcomes = append(f.outcomes, r.RunOutcome)
+		full = r.alone || len(f.outcomes) == maxResults
+		return true
+	})
+	if len(f.outcomes) == 0 {
+		return false
 	}
+	f.name = fmt.Sprintf("finish-%d-%d", f.outcomes[0].Fence, len(f.outcomes))
+	m.finishing = append(m.finishing, f)
+	return true
 }
-
-func (f *finishing) name() string { return fmt.Sprintf("finish-%d", f.outcome.Fence) }
 
 func (m *Member) sendFinishes() {
+	for more := true; more; {
+		more = m.bundleResults()
+	}
 	for _, f := range m.finishing {
-		if m.now >= f.sendAt && !m.withdrawalQueued(f.outcome.Scope) {
-			f.sendAt = m.now.Add(m.retryAfter())
-			m.command(m.requestID(f.name()), &logpb.Command{Kind: &logpb.Command_Resign{Resign: &logpb.Resign{
-				Session: uint64(m.session), GivenUp: []*logpb.Leadership{{Scope: f.outcome.Scope, Fence: f.outcome.Fence}}, Finished: []*logpb.RunOutcome{f.outcome},
-			}}})
+		if m.now < f.sendAt {
+			continue
 		}
+		f.sendAt = m.now.Add(m.retryAfter())
+		resign := &logpb.Resign{Session: uint64(m.session), Finished: f.outcomes}
+		for _, o := range f.outcomes {
+			resign.GivenUp = append(resign.GivenUp, &logpb.Leadership{Scope: o.Scope, Fence: o.Fence})
+		}
+		m.command(m.requestID(f.name), &logpb.Command{Kind: &logpb.Command_Resign{Resign: resign}})
 	}
 }
 
-// finishDue is when to call sendFinishes next.
-func (m *Member) finishDue() core.Time {
+// finishDue is when to call sendFinishes next. waiting is the result of [Member.unsentWithdrawals].
+func (m *Member) finishDue(waiting map[string]bool) core.Time {
+	if slices.ContainsFunc(m.results, func(r *result) bool { return !waiting[r.Scope] }) && m.freeRequests() > 0 {
+		return m.now
+	}
 	due := core.Never
 	for _, f := range m.finishing {
-		if !m.withdrawalQueued(f.outcome.Scope) {
-			due = min(due, f.sendAt)
-		}
+		due = min(due, f.sendAt)
 	}
 	return due
 }
 
-// finished processes the answer to a result.
-func (m *Member) finished(name string, result *core.Result) {
-	i := slices.IndexFunc(m.finishing, func(f *finishing) bool { return f.name() == name })
-	if code := core.Code(result.Code); i < 0 || code != core.CodeOK && code != core.CodeNotLeader {
+// finished processes the answer to a request with results.
+func (m *Member) finished(name string, answer *core.Result) {
+	i, code := slices.IndexFunc(m.finishing, func(f *finishing) bool { return f.name == name }), core.Code(answer.Code)
+	if i < 0 || code != core.CodeOK && code != core.CodeNotLeader {
 		return // it will be sent again
 	}
-	o := m.finishing[i].outcome
+	outcomes := m.finishing[i].outcomes
 	m.finishing = slices.Delete(m.finishing, i, i+1)
-	if m.givenUp[o.Scope] == o.Fence {
-		delete(m.givenUp, o.Scope)
+	for _, o := range outcomes {
+		if code != core.CodeOK && len(outcomes) > 1 { // the registry confirms a result that it has recorded before
+			m.results = append(m.results, &result{RunOutcome: o, alone: true})
+			continue
+		}
+		if m.givenUp[o.Scope] == o.Fence {
+			delete(m.givenUp, o.Scope)
+		}
+		m.changed(MemberChange{Kind: ChangeFinished, Token: core.Token{Scope: o.Scope, Fence: o.Fence}, Reason: answer.Message})
 	}
-	m.changed(MemberChange{Kind: ChangeFinished, Token: core.Token{Scope: o.Scope, Fence: o.Fence}, Reason: result.Message})
 }

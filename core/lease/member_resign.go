@@ -42,7 +42,9 @@ func (m *Member) GiveUp(scope string, fence uint64) {
 func (m *Member) Resigning(scope string) bool { return m.givenUp[scope] != 0 }
 
 // resignationsWait reports whether resignations must wait for stands and withdrawals; see RepeatStands.
-func (m *Member) resignationsWait() bool { return m.repeating && m.nextWish() != nil }
+func (m *Member) resignationsWait() bool {
+	return m.repeating && slices.ContainsFunc(m.stands, func(s *standing) bool { return !s.done })
+}
 
 // sendResignations sends new resignations once all earlier ones are answered, and repeats those.
 func (m *Member) sendResignations() {
@@ -66,6 +68,11 @@ func (m *Member) sendResignations() {
 // bundleResignations makes the next requests. A request that changes rests is sent alone, because
 // requests may overtake each other. It has a base, because a late copy would undo the next change.
 func (m *Member) bundleResignations() {
+	if waiting := m.unsentWithdrawals(); waiting != nil {
+		later := slices.DeleteFunc(slices.Clone(m.unsentResigns), func(l *logpb.Leadership) bool { return !waiting[l.Scope] })
+		m.unsentResigns = slices.DeleteFunc(m.unsentResigns, func(l *logpb.Leadership) bool { return waiting[l.Scope] })
+		defer func() { m.unsentResigns = append(later, m.unsentResigns...) }()
+	}
 	if rests, ready := m.restChanges(); m.restsChanged {
 		r, left := m.newResignation()
 		m.addPrepared(r, &left)
@@ -124,10 +131,11 @@ func (m *Member) resignDue() core.Time {
 	if m.resignationsWait() {
 		return core.Never
 	}
-	if len(m.resigning) == 0 && (len(m.unsentResigns) > 0 || m.restsChanged) {
+	waiting := m.unsentWithdrawals()
+	if len(m.resigning) == 0 && (m.restsChanged || slices.ContainsFunc(m.unsentResigns, func(l *logpb.Leadership) bool { return !waiting[l.Scope] })) {
 		return m.now
 	}
-	due := m.finishDue()
+	due := m.finishDue(waiting)
 	for _, r := range m.resigning {
 		due = min(due, r.sendAt)
 	}

@@ -173,9 +173,9 @@ func (m *Member) reset() {
 	clear(m.told)
 	clear(m.preparing)
 	clear(m.prepared)
-	m.unsentResigns, m.resigning = nil, nil
+	m.unsentResigns, m.resigning, m.lastOrdered = nil, nil, 0
 	for _, s := range m.stands {
-		s.done, s.sendAt = s.withdraw, m.now
+		s.done, s.sent = s.withdraw, nil
 	}
 }
 
@@ -246,20 +246,4 @@ func (m *Member) opened(result *core.Result) {
 	m.openBare = false
 	m.keepaliveAt = m.now
 	m.changed(MemberChange{Kind: ChangeSessionOpened})
-}
-
-// stood processes the answer to a stand or withdrawal. If it was refused as too old, because the
-// replica lags far behind, it is sent again.
-func (m *Member) stood(what string, result *core.Result) {
-	if core.Code(result.Code) == core.CodeTooOld {
-		return
-	}
-	for _, s := range m.stands {
-		if what == standName(s) {
-			s.done, s.drain = true, result.Draining
-			if code := core.Code(result.Code); code != core.CodeOK && code != core.CodeSessionEnded && code != core.CodeNotFound {
-				m.changed(MemberChange{Kind: ChangeRefused, Reason: result.Code + ": " + result.Message})
-			}
-		}
-	}
 }

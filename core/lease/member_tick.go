@@ -53,10 +53,7 @@ func (m *Member) Deadline() core.Time {
 	if m.leased {
 		d = min(m.keepaliveAt, m.leaseUntil)
 	}
-	if s := m.nextWish(); s != nil {
-		d = min(d, s.sendAt)
-	}
-	return min(d, m.resignDue())
+	return min(d, m.wishesDue(), m.resignDue())
 }
 
 // retryAfter is the pause before an unanswered request is repeated. It is at most a second, so
@@ -97,10 +94,7 @@ func (m *Member) tickOpen() {
 	if m.now >= m.keepaliveAt {
 		m.sendKeepalive()
 	}
-	if s := m.nextWish(); s != nil && m.now >= s.sendAt {
-		s.sendAt = m.now.Add(m.retryAfter())
-		m.sendStand(s)
-	}
+	m.sendWishes()
 	m.sendResignations()
 }
 
@@ -128,23 +122,12 @@ func (m *Member) interval() time.Duration {
 	return d
 }
 
-func (m *Member) sendStand(s *standing) {
-	id := m.requestID(standName(s))
-	if s.withdraw {
-		m.command(id, &logpb.Command{Kind: &logpb.Command_Withdraw{Withdraw: &logpb.Withdraw{Session: uint64(m.session), Selector: s.selector, Number: s.number, Drain: s.drain}}})
-		return
-	}
-	m.command(id, &logpb.Command{Kind: &logpb.Command_Stand{
-		Stand: &logpb.Stand{Session: uint64(m.session), Selector: s.selector, Priority: s.priority, Number: s.number},
-	}})
-}
-
 // requestID returns the id of a request of this session; retries use the same one.
 func (m *Member) requestID(what string) string {
 	return fmt.Sprintf("%s/%d/%s", m.cfg.Instance, m.attempt, what)
 }
 
-// command sends a request. An opening and a change of rests need a base from the member. The other
+// command sends a request. An opening, a change of rests and a wish without a number need a base from the member. The other
 // requests name a session and a fence or wish number, so that a late copy has no second effect.
 func (m *Member) command(id string, c *logpb.Command) {
 	c.RequestId, c.Actor = id, m.cfg.MemberID
@@ -182,8 +165,4 @@ func (m *Member) backoff() time.Duration {
 	}
 	m.lostBefore = true
 	return pause
-}
-
-func standName(s *standing) string {
-	return fmt.Sprintf("stand-%d", s.number)
 }
