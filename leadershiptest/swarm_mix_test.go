@@ -17,6 +17,7 @@ const (
 	inDirectMode feature = "direct"
 
 	withServices feature = "services" // teams whose replicas lead their own scopes and write to a guarded ledger
+	withLocks    feature = "locks"    // services that take short locks, several at once
 	withShards   feature = "shards"   // workers, and a caller that routes to them
 	withPeriods  feature = "periods"  // a periodic job on several hosts
 	withKeys     feature = "keys"     // a job with named keys on several hosts
@@ -97,7 +98,7 @@ var odds = []chance{
 	{withDistance, 40, ""}, {withSkew, 50, ""}, {withPooler, 30, inDirectMode},
 	{withBlips, 30, ""}, {withQuickRestarts, 25, ""}, {withOutages, 30, ""}, {withRestarts, 25, ""},
 	{withLostWrites, 25, inDirectMode}, {withEmptyStore, 20, inDirectMode},
-	{withCapacity, 40, withShards}, {withStableNames, 50, withKills}, {withDrains, 50, withServices},
+	{withCapacity, 40, withShards}, {withStableNames, 50, withKills}, {withDrains, 50, withServices}, {withLocks, 50, withServices},
 }
 
 // A mix is what a seed has drawn.

@@ -114,6 +114,7 @@ func newWorld(t *testing.T, m mix, r *rand.Rand) *world {
 
 func (w *world) playMixed(r *rand.Rand) {
 	w.startServices(fork(r))
+	w.startLockers(fork(r))
 	w.startShards(fork(r))
 	w.startJobs(fork(r))
 	w.startFaults(fork(r))

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"slices"
 	"sync/atomic"
 
 	"github.com/omnirelay/leadership/adapters/clock"
@@ -11,10 +12,11 @@ import (
 
 // holder holds one lease, in one session after another. A client has its own, and in direct mode one for each [jobSession].
 type holder struct {
-	clock   clock.Source
-	member  *lease.Member // guarded by the client's mu
-	seen    seenLease     // guarded by the client's mu
-	lapsing []Token       // see giveUp; guarded by the client's mu
+	clock     clock.Source
+	member    *lease.Member // guarded by the client's mu
+	seen      seenLease     // guarded by the client's mu
+	lapsing   []Token       // see giveUp; guarded by the client's mu
+	resigning []resignation // guarded by the client's mu
 	// until is when the contexts of its leaderships end: the end of the lease less the margin.
 	until atomic.Int64
 	// transmit sends a message of the member. The client's mu is held.
@@ -38,4 +40,21 @@ func (c *Client) holders(yield func(*holder) bool) {
 func (h *holder) dated(t Token, now core.Time) Token {
 	t.ExpiresAtWall = wallclock.Now(h.clock).Add(h.member.Until(now).Sub(now)).UnixNano()
 	return t
+}
+
+// resignation is a wait for the registry to release a scope.
+type resignation struct {
+	scope     string
+	confirmed chan struct{}
+}
+
+// confirmResignations ends the waits that are over. The client's mu is held.
+func (h *holder) confirmResignations() {
+	h.resigning = slices.DeleteFunc(h.resigning, func(r resignation) bool {
+		over := !h.member.Resigning(r.scope)
+		if over {
+			close(r.confirmed)
+		}
+		return over
+	})
 }

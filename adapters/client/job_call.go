@@ -156,19 +156,22 @@ func (j *jobCall) awaitTurn(ctx context.Context) error {
 	if err := j.lookUp(ctx); err != nil {
 		return err
 	}
-	return j.whileDue(ctx, func(ctx context.Context, _ func()) error {
-		for other := j.tryTurn(); other != nil; other = j.tryTurn() {
-			if j.Scope.NoWait {
-				return fmt.Errorf("%w: this client is already running or waiting for %s", ErrBusy, j.Scope.ID)
-			}
-			select {
-			case <-other.over:
-			case <-ctx.Done():
-				return context.Cause(ctx)
-			}
+	return j.whileDue(ctx, func(ctx context.Context, _ func()) error { return j.queue(ctx) })
+}
+
+// queue is awaitTurn without regard to a key.
+func (j *jobCall) queue(ctx context.Context) error {
+	for other := j.tryTurn(); other != nil; other = j.tryTurn() {
+		if j.Scope.NoWait {
+			return fmt.Errorf("%w: this client is already running or waiting for %s", ErrBusy, j.Scope.ID)
 		}
-		return nil
-	})
+		select {
+		case <-other.over:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	return nil
 }
 
 // tryTurn returns nil if it has got the turn, and otherwise the call that has it.

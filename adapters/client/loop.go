@@ -70,6 +70,7 @@ func (c *Client) flushOf(h *holder, now core.Time) {
 	for _, change := range out.Changes {
 		c.changed(h, now, change)
 	}
+	h.confirmResignations()
 }
 
 // send gives a message to the nodes that the client is attached to. Without one
@@ -155,7 +156,7 @@ func (c *Client) replied(now core.Time, l *link, r *core.Reply) {
 	}
 	c.heard(now, l)
 	if answer.Code == core.CodeTooOld && c.asked[r.RequestID] == nil {
-		delete(c.asked, r.RequestID) // only a stand is certain to be repeated under this id
+		delete(c.asked, r.RequestID) // the stand of a run may be repeated under this id
 	}
 	if answer.Code == core.CodeUnsupported || answer.Code == core.CodeTooOld {
 		return // the member says it again
@@ -163,9 +164,12 @@ func (c *Client) replied(now core.Time, l *link, r *core.Reply) {
 	only, awaited := c.asked[r.RequestID]
 	delete(c.asked, r.RequestID)
 	switch {
-	case answer.Code == core.CodeLimit && only == nil:
+	case answer.Code == core.CodeLimit && only == nil && c.member.Session() == 0:
 		c.trouble = answer // there will be room for the session when another ends
-	case !awaited || !final(answer): // a command that was repeated, or went to two nodes, is answered twice
+		if awaited {       // otherwise one of the opening's stands may be the cause
+			c.failTryLocks(answer)
+		}
+	case !awaited || !final(answer) || answer.Code == core.CodeLimit && only == nil: // a command that was repeated, or went to two nodes, is answered twice
 	case only != nil:
 		only.fail(answer)
 	default:

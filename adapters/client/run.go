@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -21,7 +22,7 @@ import (
 // ends. The context carries the fencing token for [StampCalls] and [StampRequests].
 //
 // The function must stop all work before it returns. Run then releases the scope and campaigns again, so f may be
-// called again, although other members are elected first. Use [Client.Once] for work that ends.
+// called again, although other members are elected first. Use [Client.Lock] or [Client.Once] for work that ends.
 // An error from f is logged. If f fails or returns within 0.2 s while its context is live, the process backs off
 // from the scope, for about 0.1 s at first and up to 30 s. The scope is also released if f calls [runtime.Goexit]
 // or panics. Run does not recover from a panic.
@@ -68,7 +69,7 @@ func (r *run) wait() error {
 	return err
 }
 
-// run is one call of Run or Once. The client's mu guards what changes.
+// run is one call of Run, Lock or Once. The client's mu guards what changes.
 type run struct {
 	*holder
 	client    *Client
@@ -80,6 +81,7 @@ type run struct {
 	serving   sync.WaitGroup
 	over      chan struct{} // closed when Run returns
 	job       *jobCall      // nil unless the run belongs to Once
+	lock      bool          // the run belongs to Lock
 
 	// By scope.
 	calls     map[string]*leaseContext // of f, that have not returned
@@ -167,6 +169,7 @@ func (r *run) forget() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.runs = slices.DeleteFunc(c.runs, func(other *run) bool { return other == r })
+	maps.DeleteFunc(c.asked, func(_ string, asker *run) bool { return asker == r })
 	close(r.over)
 }
 

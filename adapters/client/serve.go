@@ -12,7 +12,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/fence"
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/lease"
-	"github.com/omnirelay/leadership/internal/base/backoff"
+	"github.com/omnirelay/leadership/internal/base/secret"
 )
 
 // The function of Run is called for a scope only while the member does not rest from that scope. A
@@ -92,28 +92,25 @@ func (r *run) release(l *leaseContext, began core.Time, err error) time.Duration
 	}
 	r.member.Ready(scope)
 	if r.job != nil && r.job.fence == l.token.Fence {
-		r.member.Finish(scope, l.token.Fence, err)
+		r.member.Finish(scope, l.token.Fence, secret.Error(err)) // an older node would store it unmasked
 	} else if l.held {
 		r.giveUp(l.token)
 	}
 	return 0
 }
 
-// awaitResignation delays a panic until the registry has confirmed the resignation of a scope, so
-// that the successor need not wait for the lease to expire. It waits no longer than Close would.
+// awaitResignation returns when the registry has confirmed the resignation of a scope. Before a panic, that spares
+// the successor the wait for the lease. It waits no longer than Close would.
 func (r *run) awaitResignation(scope string) {
-	c := r.client
-	ctx, cancel := context.WithTimeout(c.ctx, min(c.ttl(), closeWithin))
-	defer cancel()
-	pending := func() bool {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		return r.member.Resigning(scope)
-	}
-	for pending() {
-		if !backoff.Sleep(ctx, resignationPoll) {
-			return
-		}
+	c, confirmed := r.client, make(chan struct{})
+	c.mu.Lock()
+	r.resigning = append(r.resigning, resignation{scope, confirmed})
+	r.confirmResignations()
+	c.mu.Unlock()
+	select {
+	case <-confirmed:
+	case <-c.ctx.Done():
+	case <-time.After(min(c.ttl(), closeWithin)):
 	}
 }
 
@@ -131,7 +128,7 @@ func (c *Client) readyAfter(scope string, d time.Duration) {
 // f was not told to return.
 func (r *run) restAfter(l *leaseContext, lasted time.Duration, err error) time.Duration {
 	scope := l.token.Scope
-	if l.Context.Err() != nil && err != nil && r.job == nil && !onlySaysStop(l, err) {
+	if l.Context.Err() != nil && err != nil && r.job == nil && !r.lock && !onlySaysStop(l, err) {
 		r.client.logger.Warn("the leader's function failed while it was stopping", "scope", scope, "fence", l.token.Fence, "error", err)
 	}
 	if l.Context.Err() != nil || err == nil && lasted >= minRest {

@@ -24,7 +24,7 @@ const (
 	// maxRetryAfter bounds how long a node can keep the client away.
 	maxRetryAfter = 30 * time.Second
 
-	// resignationPoll is how often a panicking goroutine checks whether its scope has been released.
+	// resignationPoll is how often a drain checks whether its scopes have been released.
 	resignationPoll = 5 * time.Millisecond
 	// turnEvery bounds how late a client notices that the machine was suspended.
 	turnEvery = 250 * time.Millisecond
