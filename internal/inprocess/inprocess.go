@@ -18,7 +18,13 @@ import (
 // Endpoint stands in for an address.
 const Endpoint = "in-process:0"
 
-const bufferBytes = 64 << 10
+const (
+	bufferBytes = 64 << 10
+	// windowBytes is fixed, or gRPC would measure the bandwidth with a ping for each call.
+	windowBytes = 1 << 20
+	// workers keep their stacks between calls. Further calls get goroutines of their own.
+	workers = 4
+)
 
 // Caller returns an administrator that may also lead and assign every scope as the given member.
 func Caller(name, member string) access.Caller {
@@ -46,7 +52,9 @@ func New(a API, caller access.Caller) *Server {
 	identify := grpc.StreamInterceptor(func(server any, s grpc.ServerStream, _ *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
 		return handle(server, &stream{s, access.WithCaller(s.Context(), caller)})
 	})
-	s := &Server{bufconn.Listen(bufferBytes), grpc.NewServer(append(a.ServerOptions(), identify, grpc.WaitForHandlers(true))...)}
+	options := append(a.ServerOptions(), identify, grpc.WaitForHandlers(true), grpc.NumStreamWorkers(workers),
+		grpc.StaticStreamWindowSize(bufferBytes), grpc.StaticConnWindowSize(windowBytes))
+	s := &Server{bufconn.Listen(bufferBytes), grpc.NewServer(options...)}
 	a.Register(s.server)
 	return s
 }
@@ -62,6 +70,7 @@ func (s *Server) Stop() { s.server.Stop() }
 // Dial is a [client.Dialer].
 func (s *Server) Dial(endpoint string) (client.Conn, error) {
 	return grpc.NewClient("passthrough:///"+endpoint, grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithStaticStreamWindowSize(bufferBytes), grpc.WithStaticConnWindowSize(windowBytes),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return s.listener.DialContext(ctx) }))
 }
 

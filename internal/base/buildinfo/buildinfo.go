@@ -4,6 +4,7 @@ package buildinfo
 import (
 	"regexp"
 	"runtime/debug"
+	"sync"
 )
 
 // Number is the version of this source code. Its release is tagged "v" + Number. ci/release reads this line.
@@ -16,7 +17,11 @@ var release string
 
 // Version returns [Number]. If the build recorded its commit, the result also has the first 12 digits of the commit,
 // as in "0.6.0+0123456789ab", and ends with ".dirty" if there were uncommitted changes.
-func Version() string {
+func Version() string { return version() }
+
+var version = sync.OnceValue(readVersion) // each new session is labelled with it
+
+func readVersion() string {
 	if release != "" {
 		return release
 	}
