@@ -338,6 +338,9 @@ func (h *Host) Deliver(messages ...log.Message) {
 	h.delivered(h.inbox.offer(inputs...))
 }
 
+// Replan has a replica in direct mode consult its [log.Planner] without waiting for the next fetch. It does not block.
+func (h *Host) Replan() { h.inbox.offer(log.Input{Replan: true}) }
+
 // Unreachable reports that a message to another replica could not be sent.
 func (h *Host) Unreachable(n core.NodeID) { h.inbox.offer(log.Input{Unreachable: n}) }
 

@@ -22,6 +22,7 @@ type Input struct {
 	Taken       *CheckpointTaken // a checkpoint was taken: the result of its Take
 	Removed     bool             // another node says that this one was removed from the cluster
 	HandOver    bool             // give the log to another replica, before a shutdown
+	Replan      bool             // the [Planner] has news
 }
 
 // MemberInput is a message that came over a member's connection.

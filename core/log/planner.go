@@ -8,7 +8,9 @@ import (
 
 // Planner composes commands in direct mode that depend on the exact state of the registry, such as its next fencing token.
 type Planner interface {
-	// Plan is called after each fetch that has reached the end of the log. Its commands begin the very next entry, or are
-	// not appended at all. They must be valid, and fit into half an entry.
-	Plan(g *registry.Registry, wallNs int64, hints []store.Cell) []*logpb.Command
+	// Fetched is called after each fetch that has reached the end of the log.
+	Fetched(g *registry.Registry, wallNs int64, hints []store.Cell)
+	// Plan is called after that, after an append, and for [Input.Replan]. g may be stale: the commands begin the entry that follows
+	// g, or are not appended at all. They must be valid, and fit into three quarters of an entry. needsFetch asks for newer hints.
+	Plan(g *registry.Registry, wallNs int64) (commands []*logpb.Command, needsFetch bool)
 }

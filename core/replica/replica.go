@@ -235,7 +235,7 @@ func (r *Replica) step(in *log.Input) {
 	case in.Unreachable != 0:
 		r.nodeUnreachable(in.Unreachable)
 		r.stepLog(in)
-	case in.Store != nil, in.Taken != nil:
+	case in.Store != nil, in.Taken != nil, in.Replan && r.direct != nil:
 		r.stepLog(in)
 	case in.Removed:
 		r.toldRemoved()

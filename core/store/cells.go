@@ -61,14 +61,17 @@ type Change struct {
 	Server  string
 	Version uint64
 	Head    []byte // nil: cells are written and dropped whatever the head is, on that server
-	Write   []Cell
-	Drop    [][2]string // [from, to); none of Write
+	// Replaces, if not empty, is the content that the head must also have. A version alone can repeat after lost writes.
+	// Only direct mode sets it.
+	Replaces []byte
+	Write    []Cell
+	Drop     [][2]string // [from, to); none of Write
 	// Trail is not nil if the audit trail changes, for a store where people read it.
 	Trail *TrailChange
 	// TrimTrailTo is not 0 if the audit records up to this number are dropped. Drop already names their cells, so only
 	// a driver that keeps its own copy of the records needs this field.
 	TrimTrailTo uint64
-	// Notify asks the driver to tell the processes that watch the store. A driver may ignore it.
+	// Notify asks the driver to tell the other processes that watch the store. A driver may ignore it.
 	Notify bool
 	// Countdowns names cells of Write that a server without a [Clock] should drop by itself, each no sooner than after
 	// its duration. A driver may ignore it.

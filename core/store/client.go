@@ -58,7 +58,7 @@ func (client *Client) Do(s Server, c *Call) *Reply {
 	case c.Trail != nil:
 		r, err = l.trail(c.Trail)
 	case c.Publish != nil:
-		r, err = l.publish(*c.Publish)
+		r, err = l.publish(*c.Publish, c.Head)
 	case c.Confirm != nil && !c.Confirm.Beat:
 		r, err = l.confirm()
 	default:
@@ -101,7 +101,11 @@ func decodeHead(data []byte) (*Head, error) {
 }
 
 func reply(s Sight, h *Head) *Reply {
-	return &Reply{Status: OK, Identity: s.Server, Lead: h.Lead, Published: h.Published}
+	r := &Reply{Status: OK, Identity: s.Server, Lead: h.Lead, Published: h.Published}
+	if h.Lead.GetClusterId() == DirectCluster {
+		r.Head = &Sight{Server: s.Server, Version: s.Version, Head: s.Head}
+	}
+	return r
 }
 
 func (l *link) confirm() (*Reply, error) {

@@ -85,7 +85,7 @@ func composeDirect(change *Change, h *Head, c *Call) {
 	if c.Append != nil && c.Append.Adopt {
 		change.Write = append(change.Write, Cell{renewalsLast, []byte{1}})
 	}
-	if c.Publish != nil && h.Published > keepRecords {
+	if change.Trail != nil && c.Replace == nil && h.Published > keepRecords {
 		change.TrimTrailTo = h.Published - keepRecords
 	}
 }

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 )
@@ -42,7 +43,7 @@ func (m *Memory) Look(r Range) (Sight, error) {
 
 // Change is part of Server.
 func (m *Memory) Change(c *Change) (version uint64, err error) {
-	if c.Server != m.Identity || c.Head != nil && c.Version != m.version {
+	if c.Server != m.Identity || c.Head != nil && c.Version != m.version || len(c.Replaces) > 0 && !bytes.Equal(c.Replaces, m.head) {
 		return 0, nil
 	}
 	if c.Head != nil {

@@ -78,7 +78,10 @@ func appendTo(h *Head, server string, a *Append) (e Effect, refused string) {
 	beat := l.GetBeat()
 	h.Lead = proto.CloneOf(a.Lead)
 	h.Lead.Beat = beat
-	return Effect{Entries: a.Entries}, ""
+	if a.Publish != nil {
+		e, _ = publish(h, a.Publish)
+	}
+	return Effect{Entries: a.Entries, Records: e.Records}, ""
 }
 
 func attestedBy(h *Head, server string, round uint64, voters []core.NodeID) bool {

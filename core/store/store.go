@@ -42,7 +42,7 @@ type (
 // Schema is the newest layout of a store that this build reads and writes.
 const Schema uint32 = 1
 
-// Call is one call on the store. Exactly one of the pointers is set.
+// Call is one call on the store. Exactly one of the pointers before Head is set.
 type Call struct {
 	// ID is repeated in the reply.
 	ID uint64
@@ -64,6 +64,10 @@ type Call struct {
 	TrimTrail *TrimTrail
 	// Made only in direct mode:
 	Renew *Renew
+
+	// Head may accompany an Append or a Publish in direct mode. It comes from [Reply.Head], and saves the look before the
+	// change. If the store has another head by now, the call is refused, and its reply has no lead record.
+	Head *Sight
 }
 
 // Position is where a writer believes the log to end: its latest term and the index of its
@@ -95,6 +99,8 @@ type Append struct {
 	// round Lead.Round. Direct mode needs no attestations.
 	Adopt  bool
 	Voters []core.NodeID
+	// Publish, if not nil, is made in the same change, unless it would be refused. Its records count towards MaxAppendBytes.
+	Publish *Publish
 }
 
 // Confirm reads the lead record, with a proof: at some instant between call and answer it
@@ -230,6 +236,8 @@ type Reply struct {
 	// Lead is the lead record; nil when the store holds no log yet. It comes with every
 	// answer but Failed and Unfit.
 	Lead *Lead
+	// Head is the head that has this lead record, without cells. Only direct mode sets it.
+	Head *Sight
 
 	// Of Fetch:
 	Snapshot *Snapshot
@@ -277,4 +285,12 @@ func ChainEntry(prev []byte, index, term uint64, data []byte) []byte {
 	h.Write(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(make([]byte, 0, 16), index), term))
 	h.Write(data)
 	return h.Sum(nil)
+}
+
+// publication returns what a call adds to the audit trail, or nil.
+func (c *Call) publication() *Publish {
+	if c.Append != nil {
+		return c.Append.Publish
+	}
+	return c.Publish
 }

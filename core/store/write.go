@@ -13,14 +13,14 @@ import (
 )
 
 // publish adds audit records, with each change as many as fit into a cell.
-func (l *link) publish(p Publish) (r *Reply, err error) {
-	for rest := p.Records; ; p.After = r.Published {
+func (l *link) publish(p Publish, head *Sight) (r *Reply, err error) {
+	for rest := p.Records; ; p.After, head = r.Published, nil {
 		n := 0
 		for size := 0; n < len(rest) && size < pieceBytes; n++ {
 			size += proto.Size(rest[n])
 		}
 		p.Records, rest = rest[:n], rest[n:]
-		if r, err = l.change(&Call{Publish: &p}); err != nil || r.Status != OK || len(rest) == 0 {
+		if r, err = l.change(&Call{Publish: &p, Head: head}); err != nil || r.Status != OK || len(rest) == 0 {
 			return r, err
 		}
 	}
@@ -69,6 +69,9 @@ func (l *link) attempt(c *Call, up upload) (r *Reply, trim [][2]string, err erro
 	sight, remembered := l.seen, l.seen.Server != "" && up.at == nil && c.Replace == nil
 	var h *Head
 	switch {
+	case c.Head != nil:
+		sight, remembered = *c.Head, false
+		h, err = decodeHead(sight.Head)
 	case l.direct() && c.Replace == nil: // others change the head too, and no lease rests on this reply
 		remembered = false
 		sight, h, err = l.look(Range{})
@@ -89,6 +92,8 @@ func (l *link) attempt(c *Call, up upload) (r *Reply, trim [][2]string, err erro
 	first := h.First
 	effect, refused := Apply(h, sight.Server, c, up.at)
 	switch {
+	case c.Head != nil && (refused != "" || effect.None): // the store has not confirmed that
+		return outdatedHead(), nil, nil
 	case remembered && (refused != "" || effect.None):
 		l.seen = Sight{}
 		return nil, nil, nil
@@ -105,6 +110,9 @@ func (l *link) attempt(c *Call, up upload) (r *Reply, trim [][2]string, err erro
 	}
 	l.seen = Sight{} // until it is known what became of the change
 	version, err := l.Change(change)
+	if err == nil && version == 0 && c.Head != nil {
+		return outdatedHead(), nil, nil
+	}
 	if err != nil || version == 0 {
 		return nil, nil, err
 	}
@@ -115,8 +123,10 @@ func (l *link) attempt(c *Call, up upload) (r *Reply, trim [][2]string, err erro
 	case c.Replace != nil:
 		trim = trimmed(h, h.First) // the old entries have names of their own
 	}
-	return reply(sight, h), trim, nil
+	return reply(l.seen, h), trim, nil
 }
+
+func outdatedHead() *Reply { return &Reply{Status: Refused, Text: stoodElsewhere} }
 
 // own refuses what this log would not read again.
 func (l *link) own(c *Call) error {
@@ -155,12 +165,13 @@ func (l *link) compose(s Sight, h *Head, c *Call, e Effect) (*Change, error) {
 	}
 	if len(e.Records) > 0 {
 		add(recordsName(h.Published), &logpb.State{History: e.Records})
-		change.Trail = &TrailChange{After: c.Publish.After, Records: e.Records}
+		change.Trail = &TrailChange{After: c.publication().After, Records: e.Records}
 		if !l.KeepWholeTrail && h.Published > keepRecords { // not from the beginning: a server may go through all that it has dropped before
-			change.Drop = append(change.Drop, [2]string{recordsName(max(c.Publish.After, keepRecords) - keepRecords + 1), recordsName(h.Published - keepRecords + 1)})
+			change.Drop = append(change.Drop, [2]string{recordsName(max(c.publication().After, keepRecords) - keepRecords + 1), recordsName(h.Published - keepRecords + 1)})
 		}
 	}
 	if l.direct() {
+		change.Replaces = s.Head
 		composeDirect(change, h, c)
 	}
 	if c.TrimTrail != nil {

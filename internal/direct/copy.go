@@ -87,7 +87,7 @@ func Start(ctx context.Context, o Options) (_ *Copy, err error) {
 	m.TTL, m.Logger = cmp.Or(m.TTL, DefaultTTL), cmp.Or(m.Logger, slog.Default())
 	o.Logger = cmp.Or(o.Logger, m.Logger)
 	c := &Copy{logger: o.Logger, clock: m.Clock, jobsChanged: make(chan struct{}, 1)}
-	c.jobs = runqueue.New(m.Clock, c.wakeJobs)
+	c.jobs = runqueue.New(m.Clock, c.wakeJobs, func() { c.host.Replan() })
 	c.life, c.end = context.WithCancelCause(context.Background())
 	id := core.NodeID(rand.Uint64() | 1)
 	c.store = newWatchedStore(newConnection(o.Open, func() { c.host.Deliver(log.Message{From: id, To: id, Written: &log.Written{}}) }), o.Logger)
@@ -156,7 +156,11 @@ func (c *Copy) awaitReady(ctx context.Context) error {
 		case <-c.life.Done():
 			return context.Cause(c.life)
 		case <-ctx.Done():
-			return fmt.Errorf("%s: %w", cmp.Or(c.store.trouble(), c.status().NotReadyReason), ctx.Err())
+			var reason string
+			if c.host.Stalled() == nil { // until its first iteration, the loop counts the wait for a connection as a stall
+				reason = c.status().NotReadyReason
+			}
+			return fmt.Errorf("%s: %w", cmp.Or(c.store.trouble(), reason, "the store did not answer in time"), ctx.Err())
 		}
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -19,8 +20,11 @@ import (
 // advance. The registry still checks each command. If it refuses one, later takes of the entry name numbers that do not exist
 // yet, and are refused too.
 
-// maxPlanned leaves half of an entry to other commands.
-const maxPlanned = core.MaxBatch/2 - 4
+// maxPlanned leaves a quarter of an entry to other commands.
+const maxPlanned = core.MaxBatch*3/4 - 4
+
+// ticketsCountWithin is how long a copy may take a scope again after its own run without reading the tickets.
+const ticketsCountWithin = 100 * time.Millisecond
 
 // derivedID returns the request id of a further command of a request.
 func derivedID(id string, part any) string {
@@ -32,11 +36,18 @@ func (r *Request) opening(g *registry.Registry) string {
 	return derivedID(r.Open.RequestId, r.lease(g))
 }
 
-// Plan is part of log.Planner.
-func (q *Queue) Plan(g *registry.Registry, wallNs int64, hints []store.Cell) []*logpb.Command {
+// Fetched is part of log.Planner.
+func (q *Queue) Fetched(g *registry.Registry, wallNs int64, hints []store.Cell) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.readTickets(hints, wallNs)
+	q.readAt, q.readRevision = time.Now(), g.Revision()
+}
+
+// Plan is part of log.Planner.
+func (q *Queue) Plan(g *registry.Registry, wallNs int64) (_ []*logpb.Command, needsFetch bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
 	close(q.changed)
 	q.changed = make(chan struct{})
 
@@ -51,10 +62,16 @@ func (q *Queue) Plan(g *registry.Registry, wallNs int64, hints []store.Cell) []*
 	slices.SortStableFunc(takers, func(a, b *call) int {
 		return cmp.Or(cmp.Compare(a.Open.RequestId, b.Open.RequestId), cmp.Compare(a.lease(g), b.lease(g)))
 	})
+	// Tickets come without a notification. If another copy has freed a scope, the fetch of that entry has brought them.
+	unread := g.Revision() != q.readRevision && time.Since(q.readAt) > ticketsCountWithin
 	for _, c := range takers {
-		p.take(c)
+		if unread && c.fence != 0 && c.plannedAt != g.Revision() {
+			needsFetch = true
+		} else {
+			p.take(c)
+		}
 	}
-	return p.commands
+	return p.commands, needsFetch
 }
 
 // taker returns the caller of a scope that takes it now, or nil. It ends the takes that cannot succeed. mu is held.

@@ -29,32 +29,35 @@ const (
 
 // Queue is safe for concurrent use. Its methods never wait for the replica, so they may be called with a view of the registry.
 type Queue struct {
-	name  string // of this copy's hint
-	clock any    // see [wallclock.Now]
-	wake  func()
+	name         string // of this copy's hint
+	clock        any    // see [wallclock.Now]
+	wake, replan func()
 
 	// Only Publish uses these.
 	published   []ticket
 	publishedAt time.Time
 
-	mu        sync.Mutex
-	scopes    map[string][]*call
-	calls     int
-	sheets    map[string]*sheet
-	abandoned []string
-	changed   chan struct{}
+	mu           sync.Mutex
+	scopes       map[string][]*call
+	calls        int
+	sheets       map[string]*sheet
+	abandoned    []string
+	readAt       time.Time // when the sheets were read
+	readRevision uint64
+	changed      chan struct{}
 }
 
-// New returns an empty queue. It calls wake, which must not block, when [Queue.Publish] or [Queue.Demand] may have news.
-func New(clock any, wake func()) *Queue {
-	return &Queue{name: ticketsPrefix + rand.Text(), clock: clock, wake: wake, scopes: map[string][]*call{}, changed: make(chan struct{})}
+// New returns an empty queue. It calls wake when [Queue.Publish] or [Queue.Demand] may have news, and replan when
+// [Queue.Plan] may. Neither must block.
+func New(clock any, wake, replan func()) *Queue {
+	return &Queue{name: ticketsPrefix + rand.Text(), clock: clock, wake: wake, replan: replan, scopes: map[string][]*call{}, changed: make(chan struct{})}
 }
 
 func (q *Queue) wall() int64 { return wallclock.Now(q.clock).UnixNano() }
 
 // Visit is a request in progress.
 type Visit struct {
-	// Decided is closed when a take has been appended, or cannot be. The copy must fetch to get there.
+	// Decided is closed when a take has been appended, or cannot be as far as this copy knows.
 	Decided <-chan struct{}
 
 	q *Queue
@@ -83,11 +86,12 @@ func (q *Queue) Enter(r *Request, takes bool) (*Visit, error) {
 	c.Request, c.active = r, c.active+1
 	if takes && c.decided == nil {
 		c.decided = make(chan struct{})
+		q.replan()
 	}
 	return &Visit{c.decided, q, c}, nil
 }
 
-// Outlook says what the caller should do now. changed is closed after the next fetch.
+// Outlook says what the caller should do now. changed is closed after the next plan.
 func (v *Visit) Outlook(g *registry.Registry) (o Outlook, changed <-chan struct{}) {
 	q, c := v.q, v.c
 	q.mu.Lock()

@@ -52,9 +52,6 @@ func (s *Server) takeFromQueue(ctx context.Context, source JobSource, r *runqueu
 func (s *Server) take(ctx context.Context, source JobSource, r *runqueue.Request, visit *runqueue.Visit) (*controlpb.TakeRunResponse, error) {
 	ctx, cancel := s.bounded(ctx)
 	defer cancel()
-	if err := s.barrier(ctx); err != nil {
-		return nil, err
-	}
 	select {
 	case <-visit.Decided:
 	case <-ctx.Done():
@@ -72,7 +69,10 @@ func (s *Server) take(ctx context.Context, source JobSource, r *runqueue.Request
 		_, err = s.Resign(ctx, &controlpb.ResignRequest{Session: uint64(t.Session), GivenUp: []*controlpb.Claim{{Scope: t.Scope, FenceToken: t.Fence}}})
 	}
 	if t.Fence == 0 || taken.Attempts == 0 {
-		return nil, cmp.Or(taken.Refusal, err)
+		if err = cmp.Or(taken.Refusal, err); err == nil { // only an append proves that the copy was current
+			err = s.barrier(ctx)
+		}
+		return nil, err
 	}
 	pace := min(session.TTL, source.Taken(t.Session))
 	answer.FenceToken, answer.Attempts = t.Fence, taken.Attempts

@@ -11,6 +11,9 @@ import (
 func TestResumingASessionIsSafe(t *testing.T) { wantSafe(t, "direct.pml") }
 func TestResumingNeedsEveryRule(t *testing.T) { wantEveryRuleNeeded(t, "direct.pml") }
 
+func TestAppendingWithoutReadingIsSafe(t *testing.T)         { wantSafe(t, "append.pml") }
+func TestAppendingWithoutReadingNeedsEveryRule(t *testing.T) { wantEveryRuleNeeded(t, "append.pml") }
+
 func TestEndingAnOverdueLeaseIsSafe(t *testing.T)         { wantSafe(t, "overdue.pml") }
 func TestEndingAnOverdueLeaseNeedsEveryRule(t *testing.T) { wantEveryRuleNeeded(t, "overdue.pml") }
 

@@ -78,12 +78,15 @@ func (s *server) Change(ctx context.Context, c *store.Change) (version uint64, e
 		then = append(then, clientv3.OpDelete(s.cellKey(d[0]), clientv3.WithRange(s.cellKey(d[1]))))
 	}
 	if c.Notify {
-		then = append(then, clientv3.OpPut(s.cellKey(noticeCell), ""))
+		then = append(then, clientv3.OpPut(s.cellKey(noticeCell), s.name))
 	}
 	var when []clientv3.Cmp
 	if c.Head != nil {
 		when = []clientv3.Cmp{clientv3.Compare(clientv3.ModRevision(s.headKey()), "=", int64(c.Version))} //nolint:gosec // it came from there
 		then = append(then, clientv3.OpPut(s.headKey(), string(c.Head)))
+	}
+	if len(c.Replaces) > 0 {
+		when = append(when, clientv3.Compare(clientv3.Value(s.headKey()), "=", string(c.Replaces)))
 	}
 	t := txn{writes: true, server: c.Server, when: when, then: then}
 	got, err := s.transact(ctx, t)

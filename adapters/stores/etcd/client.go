@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -54,6 +55,7 @@ var (
 // etcd's client repeats writes that may have taken effect, and sends them to whoever answers by then.
 type server struct {
 	options  Options
+	name     string             // tells its own notifications from those of others
 	member   atomic.Uint32      // the endpoint that is asked until it fails, so that one that hangs costs a call or two
 	revision atomic.Int64       // of the latest answer
 	token    atomic.Value       // of the user, a string
@@ -72,7 +74,7 @@ func newServer(o Options) *server {
 	if o.Credentials == nil {
 		o.Credentials = stores.Secrets{Password: o.Password, TLS: o.TLS}
 	}
-	s := &server{options: o, connections: map[string]*connection{}}
+	s := &server{options: o, name: strconv.FormatUint(rand.Uint64(), 16), connections: map[string]*connection{}}
 	s.life, s.end = context.WithCancel(context.Background())
 	s.member.Store(rand.Uint32()) // the replicas spread over them
 	return s

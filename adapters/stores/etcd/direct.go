@@ -104,9 +104,12 @@ func (s *server) watchMember(ctx context.Context, changed func()) {
 		return
 	}
 	for {
-		if answer, err := stream.Recv(); err != nil || answer.Canceled {
+		answer, err := stream.Recv()
+		if err != nil || answer.Canceled {
 			return
 		}
-		changed()
+		if len(answer.Events) != 1 || string(answer.Events[0].Kv.Value) != s.name {
+			changed()
+		}
 	}
 }

@@ -17,8 +17,7 @@ const publishWithin = 10 * time.Second
 func (s *server) publish() {
 	for s.life.Err() == nil {
 		ctx, cancel := context.WithTimeout(s.life, publishWithin)
-		var more bool
-		err := s.call(ctx, "log_publish", nil, "a.a", &more)
+		more, err := s.publishNext(ctx)
 		cancel()
 		if trimmed := s.trim(s.life); more || trimmed {
 			continue
@@ -34,6 +33,15 @@ func (s *server) publish() {
 		case <-s.life.Done():
 		}
 	}
+}
+
+// byIndex keeps a publication from scanning the whole table audit, which the generic plans of its functions would do.
+const byIndex = `set_config('enable_seqscan', 'off', true) || set_config('jit', 'off', true)`
+
+// publishNext publishes the records that have waited longest, and reports whether there were any.
+func (s *server) publishNext(ctx context.Context) (found bool, err error) {
+	err = s.query(ctx, `SELECT `+byIndex+`, "`+s.options.Schema+`".log_publish()`, nil, nil, &found)
+	return found, err
 }
 
 // trim deletes some of the rows of the table audit that the retention has dropped, and reports whether it found any.

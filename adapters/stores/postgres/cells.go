@@ -56,21 +56,22 @@ func (s *server) Change(ctx context.Context, c *store.Change) (version uint64, e
 		head = []byte{} // not NULL
 	}
 	var changed int64
-	columns, into := "a.a", []any{&changed}
-	if c.Notify { // checkSchema allows no quotes
-		columns, into = "a.a, CASE WHEN a.a > 0 THEN pg_notify('"+s.options.Schema+"', '')::text END", append(into, nil)
+	args := []any{c.Server, int64(c.Version), head, names, values, lows, highs, after, trail} //nolint:gosec // it came from there
+	if s.direct() || c.Notify || len(c.Replaces) > 0 {
+		changed, err = s.changeDirect(ctx, c, args)
+	} else {
+		err = s.call(ctx, "log_change", args, "a.a", &changed)
 	}
-	err = s.call(ctx, "log_change", []any{c.Server, int64(c.Version), head, names, values, lows, highs, after, trail}, columns, into...) //nolint:gosec // it came from there
 	if err != nil {
 		return 0, s.explain(err)
 	}
-	if c.TrimTrailTo > 0 && changed > 0 {
-		s.trimTo.Store(int64(min(c.TrimTrailTo, math.MaxInt64))) //nolint:gosec // bounded
-	}
-	if c.Trail != nil && changed > 0 && s.direct() {
-		s.publishNow(ctx)
-	} else if c.Trail != nil || c.TrimTrailTo > 0 {
+	if !s.direct() && (c.Trail != nil || c.TrimTrailTo > 0) {
+		if c.TrimTrailTo > 0 && changed > 0 {
+			s.trimTo.Store(trimTarget(c))
+		}
 		signal(s.trail)
 	}
 	return uint64(changed), nil //nolint:gosec // not negative
 }
+
+func trimTarget(c *store.Change) int64 { return int64(min(c.TrimTrailTo, math.MaxInt64)) } //nolint:gosec // bounded

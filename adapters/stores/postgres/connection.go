@@ -43,24 +43,27 @@ func timeouts(ctx context.Context) []any {
 	return []any{strconv.FormatInt(ms, 10), strconv.FormatInt(max(ms*3/4, 1), 10)}
 }
 
-// call calls a function of the schema and reads columns of its answer. It is one transaction, in one
-// round trip: limits and call are sent together and commit together. It returns when the commit has
-// been answered, not before.
+// call calls a function of the schema and reads columns of its answer.
 func (s *server) call(ctx context.Context, function string, args []any, columns string, into ...any) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(s.life, cancel)()
 	places := make([]string, len(args))
 	for i := range args {
 		places[i] = fmt.Sprint("$", i+1)
 	}
+	return s.query(ctx, fmt.Sprintf(`SELECT %s FROM "%s".%s(%s) AS a`, columns, s.options.Schema, function, strings.Join(places, ", ")), args, into...)
+}
+
+// query reads one row. It is one transaction, in one round trip: limits and query are sent together and commit together. It
+// returns when the commit has been answered, not before.
+func (s *server) query(ctx context.Context, query string, args []any, into ...any) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(s.life, cancel)()
 	batch, settings := &pgx.Batch{}, limits
 	if s.direct() {
 		settings = directLimits
 	}
 	batch.Queue(readCommitted)
 	batch.Queue(settings, timeouts(ctx)...)
-	query := fmt.Sprintf(`SELECT %s FROM "%s".%s(%s) AS a`, columns, s.options.Schema, function, strings.Join(places, ", "))
 	var scanning sync.Mutex // the answer may arrive after this function has returned
 	defer func() {
 		scanning.Lock()
@@ -88,9 +91,30 @@ type scanner func(pgx.Rows) error
 
 func (s scanner) ScanRow(rows pgx.Rows) error { return s(rows) }
 
+const (
+	// usesKey holds how often a connection has sent each statement. A connection that may lead to a pooler does not have it.
+	usesKey = "leadership.uses"
+	// prepareAfter spares short-lived copies the round trip.
+	prepareAfter = 100
+)
+
+// prepareFrequent saves the server from parsing and planning the same statements for every call.
+func prepareFrequent(ctx context.Context, conn *pgx.Conn, batch *pgx.Batch) {
+	uses, unpooled := conn.PgConn().CustomData()[usesKey].(map[string]int)
+	if !unpooled {
+		return
+	}
+	for _, q := range batch.QueuedQueries {
+		if uses[q.SQL]++; uses[q.SQL] == prepareAfter {
+			_, _ = conn.Prepare(ctx, q.SQL, q.SQL) // the call reports the same error
+		}
+	}
+}
+
 func send(ctx context.Context, conn *pgx.Conn, batch *pgx.Batch) error {
 	notes := conn.PgConn().CustomData()
 	delete(notes, warningKey)
+	prepareFrequent(ctx, conn, batch)
 	err := conn.SendBatch(ctx, batch).Close()
 	if code := refusal(err).Code; code == codeStandby || code == codeReadOnly {
 		_ = conn.Close(ctx) // its pool must look for the primary

@@ -184,7 +184,8 @@ func explainDirect(e *pgconn.PgError, schema string) error {
 // publishNow updates the tables that people read before the copy can exit. What fails is left to the next publication.
 func (s *server) publishNow(ctx context.Context) {
 	for more := true; more; {
-		if s.call(ctx, "log_publish", nil, "a.a", &more) != nil {
+		var err error
+		if more, err = s.publishNext(ctx); err != nil {
 			return
 		}
 	}

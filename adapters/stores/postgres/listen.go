@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"context"
+	"crypto/rand"
 	"sync"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 // listener receives the notifications of direct mode. It borrows the pool's only connection between calls, so that 50
 // copies fit into PostgreSQL's default max_connections.
 type listener struct {
+	name     string        // is the payload of its own server's notifications
 	notified chan struct{} // holds a token after a notification
 	idle     chan struct{} // holds a token after a call has ended
 
@@ -23,7 +25,7 @@ type listener struct {
 }
 
 func newListener() *listener {
-	return &listener{notified: make(chan struct{}, 1), idle: make(chan struct{}, 1), interrupt: func() {}}
+	return &listener{name: rand.Text(), notified: make(chan struct{}, 1), idle: make(chan struct{}, 1), interrupt: func() {}}
 }
 
 func signal(c chan<- struct{}) {
@@ -36,8 +38,8 @@ func signal(c chan<- struct{}) {
 // connect returns a new connection that listens on a channel.
 func (l *listener) connect(ctx context.Context, hosts []*pgx.ConnConfig, channel string) (*pgx.Conn, error) {
 	for _, c := range hosts {
-		c.OnNotification = func(conn *pgconn.PgConn, n *pgconn.Notification) {
-			if n.PID != conn.PID() {
+		c.OnNotification = func(_ *pgconn.PgConn, n *pgconn.Notification) {
+			if n.Payload != l.name {
 				signal(l.notified)
 			}
 		}
@@ -53,6 +55,7 @@ func (l *listener) connect(ctx context.Context, hosts []*pgx.ConnConfig, channel
 	var standby bool
 	err = conn.QueryRow(ctx, "SELECT pg_backend_pid(), pg_is_in_recovery()", pgx.QueryExecModeExec).Scan(&backend, &standby)
 	if err == nil && !standby && backend == int64(conn.PgConn().PID()) {
+		conn.PgConn().CustomData()[usesKey] = map[string]int{}
 		_, err = conn.Exec(ctx, "LISTEN "+pgx.Identifier{channel}.Sanitize())
 		signal(l.notified) // for the changes that were missed
 	}

@@ -41,7 +41,11 @@ func (s *server) Look(ctx context.Context, r store.Range) (store.Sight, error) {
 
 // Change is part of stores.Cells.
 func (s *server) Change(ctx context.Context, c *store.Change) (version uint64, err error) {
-	args := []any{c.Server, strconv.FormatUint(c.Version, 10), c.Head, len(c.Drop)}
+	channel := ""
+	if c.Notify {
+		channel = s.channel()
+	}
+	args := []any{c.Server, strconv.FormatUint(c.Version, 10), c.Head, c.Replaces, channel, s.name, len(c.Drop)}
 	for _, d := range c.Drop {
 		args = append(args, d[0], d[1])
 	}
@@ -49,9 +53,6 @@ func (s *server) Change(ctx context.Context, c *store.Change) (version uint64, e
 		args = append(args, w.Name, w.Value)
 	}
 	after, err := s.run(ctx, changeScript[s.direct], args...)
-	if c.Notify && after.Version > 0 {
-		s.client.Publish(ctx, s.channel(), "") // without it the others read a little later
-	}
 	return after.Version, err
 }
 

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/core/store"
 )
@@ -58,7 +60,9 @@ func (s *server) MonotonicOnly() bool { return s.monotonic }
 func (s *server) Watch(ctx context.Context, changed func()) {
 	subscription := s.client.Subscribe(ctx, s.channel())
 	context.AfterFunc(ctx, func() { _ = subscription.Close() })
-	for range subscription.ChannelWithSubscriptions() {
-		changed()
+	for news := range subscription.ChannelWithSubscriptions() {
+		if m, ok := news.(*redis.Message); !ok || m.Payload != s.name {
+			changed()
+		}
 	}
 }

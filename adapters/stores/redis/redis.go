@@ -9,6 +9,7 @@ package redis
 
 import (
 	"context"
+	"crypto/rand"
 	"crypto/tls"
 	"errors"
 	"net"
@@ -53,6 +54,7 @@ type server struct {
 	client *redis.Client
 	keys   []string                    // the head (a hash), the names of all cells (a sorted set) and their values (a hash)
 	direct bool                        // the registry is in direct mode
+	name   string                      // tells its own notifications from those of others
 	passed atomic.Pointer[examination] // the latest one
 
 	monotonic bool
@@ -69,7 +71,7 @@ func Open(ctx context.Context, o Options) (*stores.Log, error) {
 	if o.Credentials == nil {
 		o.Credentials = stores.Secrets{Password: o.Password, TLS: o.TLS}
 	}
-	s := &server{keys: []string{o.Prefix + "head", o.Prefix + "names", o.Prefix + "cells"}, direct: o.ClusterID == store.DirectCluster, monotonic: o.monotonic}
+	s := &server{name: rand.Text(), keys: []string{o.Prefix + "head", o.Prefix + "names", o.Prefix + "cells"}, direct: o.ClusterID == store.DirectCluster, monotonic: o.monotonic}
 	s.client = redis.NewClient(&redis.Options{
 		Addr: o.Address, DB: o.DB, DialTimeout: deadAfter,
 		Dialer: func(ctx context.Context, network, address string) (net.Conn, error) {

@@ -1,6 +1,7 @@
 package direct
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/log"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/core/store"
 )
@@ -72,7 +74,7 @@ func (l *Log) wantsAppend() bool {
 	if l.latest == nil || l.fetchedAt < l.appendFrom {
 		return false
 	}
-	return l.recovery != nil || l.turns.heldUntil == core.MinTime && (len(l.decisions) > 0 || len(l.queue) > 0 && !l.trailLags())
+	return l.recovery != nil || l.turns.heldUntil == core.MinTime && (len(l.planned)+len(l.decisions) > 0 || len(l.queue) > 0 && !l.trailLags())
 }
 
 // appendCall returns the next entry. The store accepts it only right after the entry from which it was decided.
@@ -88,8 +90,13 @@ func (l *Log) appendCall() *store.Append {
 	}
 	e := &store.Entry{Index: l.end.index + 1, Term: term, Data: data}
 	e.Chain = store.ChainEntry(l.end.chain, e.Index, e.Term, e.Data)
+	var records *store.Publish
+	if l.recovery == nil && l.publishAt <= l.env.Now.Add(l.appendTook) { // otherwise they would only slow a handover down
+		records = l.publication(core.MaxBatchBytes - len(data))
+	}
+	l.sent = e
 	return &store.Append{
-		Guard: store.PositionOf(had), Entries: []*store.Entry{e}, Adopt: l.recovery != nil,
+		Guard: store.PositionOf(had), Entries: []*store.Entry{e}, Adopt: l.recovery != nil, Publish: records,
 		Lead: &store.Lead{
 			Schema: store.Schema, ClusterId: cfg.ClusterID, Term: term, Holder: uint64(cfg.ID), Last: e.Index, Chain: e.Chain,
 			AppendId: e.Chain[:16], Identity: l.latest.Identity, Generation: had.GetGeneration(),
@@ -99,7 +106,7 @@ func (l *Log) appendCall() *store.Append {
 
 // batch returns as many of the decisions and queued commands as fit into one entry.
 func (l *Log) batch() []*logpb.Command {
-	all, size := slices.Concat(l.decisions, l.queue), 0
+	all, size := slices.Concat(l.planned, l.decisions, l.queue), 0
 	for i, c := range all {
 		size += proto.Size(c)
 		if i > 0 && (i == core.MaxBatch || size > core.MaxBatchBytes) {
@@ -109,15 +116,18 @@ func (l *Log) batch() []*logpb.Command {
 	return all
 }
 
-// appended schedules the fetch that shows the result of an append.
+// appended handles the reply to an append. Unless that tells the result, the next append waits for a fetch.
 func (l *Log) appended(s *slot, r *store.Reply) {
-	l.appendFrom = l.env.Now
+	l.appendFrom, l.appendTook = l.env.Now, l.env.Now.Sub(s.began)
 	switch r.Status {
 	case store.OK:
 		l.conflicts, l.turns.own, l.turns.unsent = 0, turn{}, false
+		if l.takeOwnEntry(r) {
+			l.appendFrom = l.fetchedAt
+		}
 	case store.Refused:
 		l.conflicts++
-		took := min(max(l.env.Now.Sub(s.began), time.Millisecond), maxConflictPause)
+		took := min(max(l.appendTook, time.Millisecond), maxConflictPause)
 		if !l.askForTurn(took) && l.conflicts > 1 { // the first refusal often means only that this copy had not fetched for a while
 			l.appendFrom = l.env.Now.Add(l.random(min(took<<min(l.conflicts-1, 8), maxConflictPause)))
 		}
@@ -126,4 +136,32 @@ func (l *Log) appended(s *slot, r *store.Reply) {
 			l.dropQueue()
 		}
 	}
+}
+
+// takeOwnEntry passes an accepted entry on to the replica, and reports whether no fetch is needed. The store has compared the
+// head, so the log is the known one and this entry.
+func (l *Log) takeOwnEntry(r *store.Reply) (current bool) {
+	e := l.sent
+	if l.latest != nil && bytes.Equal(l.end.chain, e.Chain) { // a fetch was quicker
+		return true
+	}
+	if l.slots[callFetch].id != 0 || !l.follows(r, e.Chain) || !bytes.Equal(e.Chain, store.ChainEntry(l.end.chain, e.Index, e.Term, e.Data)) {
+		return false
+	}
+	l.learnHead(r)
+	l.staged, l.grown = append(l.staged, log.Entry{Index: e.Index, Term: e.Term, Data: e.Data}), true
+	l.end, l.logBytes = place{e.Index, e.Term, e.Chain}, l.logBytes+len(e.Data)
+	// The keeper decides only from renewals that were read after the latest entry.
+	current, l.decisions, l.planned = len(l.decisions) == 0, nil, nil
+	return current
+}
+
+// settleAppend follows an entry that this copy has applied without a fetch.
+func (l *Log) settleAppend() {
+	if len(l.keeper.watched) > len(l.env.Registry.State().Sessions) { // a session has ended, and has left cells or the stewardship
+		l.fetchAt = l.env.Now
+	}
+	l.grown, l.fetchAt = false, min(l.fetchAt, l.env.Now.Add(askAfter)) // a request for a turn comes without a notification
+	l.consultPlanner(false)
+	l.scheduleTidying()
 }

@@ -15,6 +15,7 @@ const (
 	callRenew callKind = iota
 	callAppend
 	callFetch
+	callPublish
 	callTidy
 	callCheckpoint
 	callKinds
@@ -35,7 +36,9 @@ const minRetryPause, maxRetryPause = 25 * time.Millisecond, 400 * time.Milliseco
 func (l *Log) due(kind callKind) core.Time {
 	at, usable := core.Never, l.latest != nil && l.recovery == nil
 	switch {
-	case l.slots[kind].id != 0:
+	case l.slots[kind].id != 0, (kind == callAppend || kind == callPublish) && l.changing():
+	case kind == callPublish && usable && l.fetchedAt >= l.appendFrom:
+		at = l.publishAt
 	case kind == callFetch:
 		at = l.nextFetch()
 	case kind == callRenew && usable:
@@ -61,6 +64,9 @@ func (l *Log) Deadline() core.Time {
 
 // plan makes the calls that are due.
 func (l *Log) plan() {
+	if l.replan && l.latest != nil && l.recovery == nil && l.fetchedAt >= l.appendFrom && !l.changing() {
+		l.consultPlanner(false)
+	}
 	for kind := range callKinds {
 		if l.env.Now < l.due(kind) {
 			continue
@@ -87,7 +93,9 @@ func (l *Log) compose(kind callKind) store.Call {
 	case callRenew:
 		return store.Call{Renew: l.renewCall()}
 	case callAppend:
-		return store.Call{Append: l.appendCall()}
+		return store.Call{Append: l.appendCall(), Head: l.knownHead()}
+	case callPublish:
+		return store.Call{Publish: l.publication(core.MaxBatchBytes), Head: l.knownHead()}
 	case callFetch:
 		return store.Call{Fetch: l.fetchCall()}
 	case callTidy:
@@ -120,6 +128,9 @@ func (l *Log) receive(r *store.Reply) error {
 		l.keeper.endWrite(r.Status == store.OK)
 	case callAppend:
 		l.appended(s, r)
+		return nil
+	case callPublish:
+		l.published(r)
 		return nil
 	case callCheckpoint:
 		l.checkpointed(s, r)

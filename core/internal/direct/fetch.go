@@ -39,7 +39,7 @@ func (l *Log) fetchCall() *store.Fetch {
 
 // fetched handles the reply to a fetch.
 func (l *Log) fetched(s *slot, r *store.Reply) error {
-	l.latest, l.decisions = nil, nil
+	l.latest, l.decisions, l.planned = nil, nil, nil
 	if r.Status != store.OK {
 		l.fetchAt = l.env.Now
 		if s.failures > 1 { // one failure is often just a connection that the server has closed
@@ -68,10 +68,13 @@ func (l *Log) fetched(s *slot, r *store.Reply) error {
 		l.fetchAt = l.env.Now
 		return nil
 	}
-	l.latest = &store.Reply{Identity: r.Identity, Lead: r.Lead, Published: r.Published, Renewals: r.Renewals, Exits: r.Exits, Hints: r.Hints, Clock: r.Clock}
+	l.latest = &store.Reply{Identity: r.Identity, Lead: r.Lead, Head: r.Head, Published: r.Published, Renewals: r.Renewals, Exits: r.Exits, Hints: r.Hints, Clock: r.Clock}
 	if l.recovery != nil && l.recovery.complete(r) {
 		l.keeper.compareWith(l.recovery)
 		l.restored, l.recovery = l.recovery.registry, nil
+	}
+	if l.sent != nil && bytes.Equal(end.chain, l.sent.Chain) { // it shows the result of the append, although it may have begun earlier
+		l.appendFrom = min(l.appendFrom, l.fetchedAt)
 	}
 	l.unjudged = l.recovery == nil
 	return nil

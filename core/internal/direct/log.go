@@ -15,8 +15,8 @@ import (
 	"github.com/omnirelay/leadership/core/store"
 )
 
-// Log is the log as one copy uses it. The copy learns every entry from a fetch, and makes one fetch at a time. A reply
-// that lacks a known entry therefore proves a loss.
+// Log is the log as one copy uses it. The copy makes one fetch at a time, and learns no entry in any other way while that is
+// in progress. A reply that lacks a known entry therefore proves a loss.
 type Log struct {
 	env    *log.Env
 	slots  [callKinds]slot
@@ -24,7 +24,7 @@ type Log struct {
 	lastID uint64
 
 	// The result of the fetches; see fetch.go.
-	end       place         // the newest entry that was fetched
+	end       place         // the newest entry that was fetched or appended
 	latest    *store.Reply  // of the latest fetch, without entries and snapshot; nil unless it reached the end of the log
 	fetchedAt core.Time     // when the latest successful fetch began
 	fetchAt   core.Time     // when to fetch next
@@ -36,6 +36,7 @@ type Log struct {
 	restored *registry.Registry
 	staged   []log.Entry
 	unjudged bool // the keeper has not seen the latest fetch
+	grown    bool // an append has added to staged
 
 	applied, term uint64
 	termSeenAt    core.Time
@@ -46,7 +47,11 @@ type Log struct {
 	readsWanted, readsAsked []uint64
 
 	// What to append; see append.go.
-	decisions  []*logpb.Command // valid only right after end
+	decisions  []*logpb.Command // from the latest fetch; valid only right after end
+	planned    []*logpb.Command // by the planner; valid only right after end
+	replan     bool             // the planner has news
+	sent       *store.Entry     // by the latest append
+	appendTook time.Duration
 	queue      []*logpb.Command
 	queued     map[string]bool // by request id
 	appendFrom core.Time       // the next append needs a fetch that began at or after this time
@@ -54,7 +59,7 @@ type Log struct {
 	turns      turns
 	openings   map[string]*opening // by request id; see planned.go
 
-	tidyAt            core.Time // see tidy.go
+	tidyAt, publishAt core.Time // see tidy.go
 	authorTidiesUntil core.Time // until then, that is left to the copy whose entry this one has seen arrive
 	logBytes          int       // of the entries fetched since the store last dropped any
 	first             uint64    // the oldest entry that the store keeps
@@ -65,7 +70,7 @@ type Log struct {
 func New(env *log.Env) *Log {
 	l := &Log{
 		env: env, recovery: &recovery{registry: registry.New(env.Config.MaxVersion)}, keeper: newKeeper(env), queued: map[string]bool{},
-		fetchAt: env.Now, fetchedAt: env.Now, appendFrom: env.Now, tidyAt: core.Never, authorTidiesUntil: env.Now,
+		fetchAt: env.Now, fetchedAt: env.Now, appendFrom: env.Now, tidyAt: core.Never, publishAt: core.Never, authorTidiesUntil: env.Now,
 		turns: turns{others: map[core.NodeID]granted{}, heldUntil: core.MinTime}, openings: map[string]*opening{},
 	}
 	for kind := range l.slots {
@@ -81,6 +86,8 @@ func (l *Log) Step(in *log.Input) (log.Progress, error) {
 		return log.Progress{}, l.receive(in.Store)
 	case in.Message != nil && in.Message.Written != nil:
 		l.fetchAt = l.env.Now
+	case in.Replan:
+		l.replan = true
 	}
 	return log.Progress{}, nil
 }
@@ -139,8 +146,11 @@ func (l *Log) Applied(index uint64, out *registry.Outcome) ([]*core.Record, erro
 	return out.Records, nil
 }
 
-// Settled draws the conclusions from a fetch, once the registry has its entries.
+// Settled draws the conclusions from a fetch or an append, once the registry has its entries.
 func (l *Log) Settled() (*log.Checkpoint, error) {
+	if l.grown {
+		l.settleAppend()
+	}
 	if !l.unjudged {
 		return nil, nil
 	}
@@ -151,7 +161,8 @@ func (l *Log) Settled() (*log.Checkpoint, error) {
 	}
 	l.termSeenAt = min(l.termSeenAt, l.sightedAt(theJump))
 	decisions, next := l.keeper.observe(l.fetchedAt, l.termSeenAt, l.latest.Renewals, l.sightedAt, l.endsByClocks)
-	l.decisions = slices.Concat(l.plannedCommands(), l.keeperCommands(decisions), l.exitCommands(), l.releaseCommands())
+	l.consultPlanner(true)
+	l.decisions = slices.Concat(l.keeperCommands(decisions), l.exitCommands(), l.releaseCommands())
 	l.fetchAt = min(l.fetchAt, next)
 	l.yieldTurns()
 	// Every copy times the wait after a jump, so that a change of steward does not restart it.

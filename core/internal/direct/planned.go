@@ -1,9 +1,6 @@
 package direct
 
-import (
-	"github.com/omnirelay/leadership/core"
-	"github.com/omnirelay/leadership/core/logpb"
-)
+import "github.com/omnirelay/leadership/core"
 
 // A planned session may hold a job under a long lease from its first entry on. If its caller has left before it learned of
 // the session, nobody would close it. So the copy does that, unless a keepalive arrives within the ordinary TTL.
@@ -14,15 +11,22 @@ type opening struct {
 	claimBy core.Time // [core.Never] until the session is known
 }
 
-// plannedCommands returns the commands of [log.Config.Planner] for the next entry.
-func (l *Log) plannedCommands() []*logpb.Command {
-	if l.env.Config.Planner == nil {
-		return nil
+// consultPlanner gets the commands of [log.Config.Planner] for the next entry.
+func (l *Log) consultPlanner(fetched bool) {
+	planner := l.env.Config.Planner
+	if l.planned, l.replan = nil, false; planner == nil {
+		return
 	}
-	l.releaseUnclaimed()
-	commands := l.env.Config.Planner.Plan(l.env.Registry, l.env.Wall, l.latest.Hints)
-	if len(commands) == 0 || l.trailLags() {
-		return nil
+	if fetched {
+		l.releaseUnclaimed()
+		planner.Fetched(l.env.Registry, l.env.Wall, l.latest.Hints)
+	}
+	commands, needsFetch := planner.Plan(l.env.Registry, l.env.Wall)
+	if needsFetch {
+		l.fetchAt = l.env.Now
+	}
+	if l.trailLags() {
+		return
 	}
 	for _, c := range commands {
 		if c.CorrelationId == "" {
@@ -32,7 +36,7 @@ func (l *Log) plannedCommands() []*logpb.Command {
 			l.openings[c.RequestId] = &opening{l.end.index, core.Never}
 		}
 	}
-	return commands
+	l.planned = commands
 }
 
 func (l *Log) releaseUnclaimed() {

@@ -1,6 +1,7 @@
 package direct
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -9,7 +10,7 @@ import (
 	"github.com/omnirelay/leadership/core/store"
 )
 
-// This file publishes audit records, writes and deletes hints, deletes the cells of ended sessions, and replaces old
+// This file schedules publications, writes and deletes hints, deletes the cells of ended sessions, and replaces old
 // entries by a snapshot.
 
 const (
@@ -34,24 +35,33 @@ func (l *Log) Busy() bool {
 		return false
 	}
 	calling := slices.ContainsFunc(l.slots[:], func(s slot) bool { return s.id != 0 })
-	return calling || len(l.decisions) > 0 || l.tidyAt != core.Never
+	return calling || len(l.planned)+len(l.decisions) > 0 || min(l.tidyAt, l.publishAt) != core.Never
 }
 
 func (l *Log) scheduleTidying() {
-	switch {
-	case len(l.newSightings()) > 0, len(l.unstamped()) > 0:
+	l.publishAt = l.tidyTime(l.publishAt, len(l.unpublished()) > 0)
+	if len(l.newSightings()) > 0 || len(l.unstamped()) > 0 {
 		l.tidyAt = min(l.tidyAt, l.env.Now.Add(tidyAfter))
-	case len(l.unpublished()) == 0 && l.leftovers() == nil:
-		l.tidyAt = core.Never
-	case l.latest.Lead.Holder == uint64(l.env.Config.ID), l.trailLags():
-		l.tidyAt = min(l.tidyAt, l.env.Now.Add(tidyAfter))
-	case len(l.keeper.own) == 0 && l.env.Now < l.authorTidiesUntil: // all copies that only watch a job may be stewards
-		l.tidyAt = core.Never
-	case l.steward && len(l.keeper.own) == 0: // it may be waiting to exit
-		l.tidyAt = min(l.tidyAt, l.env.Now.Add(tidyAfter))
-	case l.steward:
-		l.tidyAt = min(l.tidyAt, l.env.Now.Add(stewardTidiesAfter))
+	} else {
+		l.tidyAt = l.tidyTime(l.tidyAt, l.leftovers() != nil)
 	}
+}
+
+// tidyTime returns when this copy does work that any copy could do. at is the time so far.
+func (l *Log) tidyTime(at core.Time, needed bool) core.Time {
+	switch {
+	case !needed:
+		return core.Never
+	case l.latest.Lead.Holder == uint64(l.env.Config.ID), l.trailLags():
+		return min(at, l.env.Now.Add(tidyAfter))
+	case len(l.keeper.own) == 0 && l.env.Now < l.authorTidiesUntil: // all copies that only watch a job may be stewards
+		return core.Never
+	case l.steward && len(l.keeper.own) == 0: // it may be waiting to exit
+		return min(at, l.env.Now.Add(tidyAfter))
+	case l.steward:
+		return min(at, l.env.Now.Add(stewardTidiesAfter))
+	}
+	return at
 }
 
 // tidyCall does one step. The fetch after it schedules the next.
@@ -68,25 +78,8 @@ func (l *Log) tidyCall() store.Call {
 	if r := l.observerCall(); r != nil {
 		return store.Call{Renew: r}
 	}
-	if r := l.leftovers(); r != nil {
-		return store.Call{Renew: r}
-	}
-	records := l.unpublished()
-	records = slices.Clone(records[:min(len(records), core.MaxPublishRecords)])
-	return store.Call{Publish: &store.Publish{Term: l.term, After: l.latest.Published, Index: l.end.index, Records: records}}
+	return store.Call{Renew: cmp.Or(l.leftovers(), &store.Renew{Identity: l.latest.Identity})}
 }
-
-// unpublished returns the audit records that the store's trail lacks.
-func (l *Log) unpublished() []*core.Record {
-	h := l.env.Registry.History()
-	if records, complete := h.AfterSeq(l.latest.Published, core.MaxHistory); complete {
-		return records
-	}
-	return h.Records()
-}
-
-// trailLags reports whether commands must wait, or the registry could forget records before they are published.
-func (l *Log) trailLags() bool { return len(l.unpublished()) > core.MaxHistory/4 }
 
 // leftovers returns the call that deletes the cells of ended sessions and outdated hints, or nil if there are none.
 func (l *Log) leftovers() *store.Renew {

@@ -90,7 +90,7 @@ func (l *Log) served(t turn) bool {
 // yieldTurns works out from a fetch how long this copy must let others append.
 func (l *Log) yieldTurns() {
 	t := &l.turns
-	if len(l.decisions)+len(l.queue) == 0 {
+	if len(l.planned)+len(l.decisions)+len(l.queue) == 0 {
 		t.own, t.unsent, l.conflicts = turn{}, false, 0
 	}
 	// A fetch can miss a hint, so a request is remembered until it is too old to count.

@@ -37,12 +37,12 @@ type Store struct {
 	open      int           // links
 	reach     Reach
 	changed   chan struct{} // closed when a reach changes
-	watchers  map[chan struct{}]struct{}
+	watchers  map[chan struct{}]*Link
 }
 
 // New returns an empty store. Without notifications, it is like a database behind a pooler.
 func New(notifies bool) *Store {
-	s := &Store{notifies: notifies, changed: make(chan struct{}), watchers: map[chan struct{}]struct{}{}}
+	s := &Store{notifies: notifies, changed: make(chan struct{}), watchers: map[chan struct{}]*Link{}}
 	s.Restart(&store.Memory{})
 	return s
 }
@@ -154,7 +154,7 @@ func (l *Link) Look(ctx context.Context, r store.Range) (sight store.Sight, err 
 func (l *Link) Change(ctx context.Context, c *store.Change) (version uint64, err error) {
 	lost := l.call(ctx, func() {
 		if version, err = l.store.cells.Change(c); version > 0 && c.Notify && l.store.notifies {
-			l.store.notify()
+			l.store.notify(l)
 		}
 	})
 	if lost != nil {
@@ -163,8 +163,11 @@ func (l *Link) Change(ctx context.Context, c *store.Change) (version uint64, err
 	return version, err
 }
 
-func (s *Store) notify() {
-	for w := range s.watchers {
+func (s *Store) notify(writer *Link) {
+	for w, link := range s.watchers {
+		if link == writer {
+			continue
+		}
 		select {
 		case w <- struct{}{}:
 		default:
@@ -176,7 +179,7 @@ func (s *Store) notify() {
 func (l *Link) Watch(ctx context.Context, changed func()) {
 	s, notified := l.store, make(chan struct{}, 1)
 	s.mu.Lock()
-	s.watchers[notified] = struct{}{}
+	s.watchers[notified] = l
 	s.mu.Unlock()
 	for ctx.Err() == nil {
 		select {

@@ -23,7 +23,8 @@ type observed struct {
 	abandons bool // it closed a member that had no session, so one may still be opened or await its expiry
 
 	fetched, applied *entry
-	bySnapshot       bool // it has read a snapshot since it last applied an entry
+	written          *entry // its latest own entry that a reply has confirmed, which it may apply without a fetch
+	bySnapshot       bool   // it has read a snapshot since it last applied an entry
 	snapshots        int
 	confirmed        map[core.SessionID]uint64 // the highest renewal that it may acknowledge
 	calls            int                       // in the current idle period
@@ -76,6 +77,9 @@ func (w *World) noteReply(c *appCopy, r *store.Reply) {
 	if r == nil || r.Status != store.OK || r.Lead.GetClosed() != "" {
 		return
 	}
+	if e := w.history.entries[string(r.Lead.GetChain())]; e != nil && w.history.proposals[string(e.Chain)].by == c {
+		c.seen.written = e
+	}
 	if r.Snapshot != nil {
 		c.seen.snapshots++
 		c.seen.fetched, c.seen.bySnapshot = w.history.entries[string(r.Snapshot.Chain)], true
@@ -88,8 +92,12 @@ func (w *World) noteReply(c *appCopy, r *store.Reply) {
 // checkAgreement checks after a turn that a ready copy has the registry of the log that it has read, and that it leaves
 // a history only for one that has jumped over it.
 func (w *World) checkAgreement(c *appCopy) {
+	if own := c.seen.written; own != nil && own.parent == c.seen.fetched && c.replica.Registry().Revision() == own.state.Revision {
+		w.probe("entry applied without a fetch")
+		c.seen.fetched = own
+	}
 	had, e, bySnapshot := c.seen.applied, c.seen.fetched, c.seen.bySnapshot
-	if had == e || !c.replica.Status().Ready {
+	if had == e && (e == nil || c.replica.Registry().Revision() == e.state.Revision) || !c.replica.Status().Ready {
 		return
 	}
 	c.seen.applied, c.seen.bySnapshot = e, false

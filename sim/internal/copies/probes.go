@@ -37,7 +37,7 @@ func Missing(probes map[string]int) []string {
 		// The workload counts these.
 		"job completed", "job skipped", "STEPPED_DOWN transfer", "STEPPED_DOWN drain", "STEPPED_DOWN rebalance", "STEPPED_DOWN resigned",
 		"eviction", "zone drained", "elected as zone", "elected as spread", "invalid command",
-		"idle calls counted", "last copy left",
+		"idle calls counted", "last copy left", "entry applied without a fetch",
 		probeOverdue, probeWrongClocks, plainJob, oldJob, monotonicJob, longService, holderDies, holderCutOff, holderStays,
 		storeStays, storeRestarts, storeForgets, storeMoves, storeSleeps, probeOldProtocol,
 	}

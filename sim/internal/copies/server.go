@@ -87,13 +87,17 @@ func (w *World) change(v *server, c *store.Change) uint64 {
 		must(proto.Unmarshal(c.Head, v.head))
 	}
 	if c.Notify {
-		w.notify()
+		w.notify(c.Head != nil && v.head.Lead.GetClosed() == "", core.NodeID(v.head.Lead.GetHolder()))
 	}
 	return version
 }
 
-func (w *World) notify() {
+// notify tells the copies of a change. The author of an append hears of it only now and then, as after a new subscription.
+func (w *World) notify(appended bool, author core.NodeID) {
 	for _, c := range w.copies {
+		if appended && c.id == author && !chance(c.Rand, 10) {
+			continue
+		}
 		if chance(c.Rand, w.mix.notified) {
 			w.After(between(c.Rand, 0, w.mix.latency), func() {
 				c.receive(log.Input{Message: &log.Message{From: c.id, To: c.id, Written: &log.Written{}}})
