@@ -28,15 +28,18 @@ func raisesProtocol(change string) bool {
 // goAPIChanges returns the incompatible changes that apidiff finds.
 func goAPIChanges(t *testing.T, released, current *source) (changes []string) {
 	t.Helper()
+	tool := filepath.Join(today.dir, "tools/compat")
 	apidiff := today.once(t, "apidiff", func(path string) error {
-		_, err := run(filepath.Join(today.dir, "tools/compat"), "go", "build", "-trimpath", "-o", path, "tool")
+		_, err := run(tool, "go", "build", "-trimpath", "-ldflags=-s", "-o", path, "tool")
 		return err
 	})
 	exports := func(s *source) string {
 		return s.once(t, "exports", func(path string) error {
-			// The flags match those of the other builds, so that both use the same entries of the build cache.
-			_, err := run(s.dir, "env", "GOFLAGS=-trimpath -buildvcs=false", apidiff, "-m", "-w", path, module)
-			return err
+			return s.keep(path, []string{filepath.Join(tool, "go.mod"), "goapi_test.go"}, func(path string) error {
+				// The flags match those of the other builds, so that both use the same entries of the build cache.
+				_, err := run(s.dir, "env", "GOFLAGS=-trimpath -buildvcs=false", apidiff, "-m", "-w", path, module)
+				return err
+			})
 		})
 	}
 	for _, line := range contentLines(mustRun(t, ".", apidiff, "-m", "-incompatible", exports(released), exports(current))) {

@@ -28,19 +28,16 @@ func pythonNames(t *testing.T, dir string) []string {
 // TestNodeNames compares the exports of both module formats, and the members, arguments and options in the declarations.
 func TestNodeNames(t *testing.T) {
 	eachReleaseWithPlacement(t, func(t *testing.T, r *source) {
-		compare(t, r, checkNode, func(t *testing.T, s *source) []string { return nodeNames(t, r, s.nodePackage(t)) })
+		compare(t, r, checkNode, func(t *testing.T, s *source) []string { return nodeNames(t, s.nodePackage(t)) })
 	})
 }
 
-// nodeNames reads the built package in dir with the TypeScript compiler of release r.
-func nodeNames(t *testing.T, r *source, dir string) []string {
+// nodeNames reads the built package in dir with the TypeScript compiler of the working tree.
+func nodeNames(t *testing.T, dir string) []string {
 	t.Helper()
-	r.nodePackage(t)
-	modules, err := filepath.Glob(filepath.Join(r.dir, ".tools/clients-node/tools-*/node_modules"))
-	if err != nil || len(modules) == 0 {
-		t.Fatalf("the build of release %s left no node_modules: %v", r.name, err)
-	}
-	return contentLines(mustRun(t, ".", "node", "testdata/probe/names.mjs", dir, modules[0]))
+	today.nodePackage(t) // installs the tools once
+	tools := strings.TrimSpace(mustRun(t, today.dir, "ci/clients-node", "tools"))
+	return contentLines(mustRun(t, ".", "node", "testdata/probe/names.mjs", dir, filepath.Join(tools, "node_modules")))
 }
 
 // TestNameChecksFindBreaks renames some words in copies of a release's packages.
@@ -60,7 +57,7 @@ func TestNameChecksFindBreaks(t *testing.T) {
 		strings.NewReplacer("Superseded", "Late", "max_run_time", "limit", "patience: float = 5", "patience: float = 6", "self.headers", "self.fields"),
 		"leadership.Superseded", "leadership.once takes max_run_time", "leadership.Lease.headers",
 		"leadership.guard.WSGIGuard.__init__ has the default patience=5")
-	wantFound(func(dir string) []string { return nodeNames(t, r, dir) }, r.nodePackage(t),
+	wantFound(func(dir string) []string { return nodeNames(t, dir) }, r.nodePackage(t),
 		strings.NewReplacer("Superseded", "Late", "maxRunTime", "limit", "options?: GuardOptions", "options: GuardOptions", "middleware<", "use<"),
 		"import Superseded", "require Superseded", "once(3).maxRunTime", "Guard takes 1 arguments", "type Guard.middleware")
 }

@@ -5,8 +5,10 @@ package compat_test
 import (
 	"encoding/json"
 	"errors"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 )
@@ -71,32 +73,33 @@ func (s *source) buildPrograms(overlay string) error {
 	for path, file := range added {
 		files[filepath.Join(s.dir, path)] = filepath.Join(today.dir, "tests/compat/testdata", file)
 	}
-	if err := errors.Join(writeOverlay(overlay, files), os.MkdirAll(s.bin(), 0o700)); err != nil {
-		return err
-	}
-	for _, program := range programs {
-		// Unlike go build, go run keeps the linked program in the build cache, so a release is linked only once.
-		target := filepath.Join(s.bin(), filepath.Base(program))
-		if _, err := run(s.dir, "go", "run", "-trimpath", "-buildvcs=false", "-overlay", overlay, "-exec", "cp", program, target); err != nil {
+	return s.keep(s.bin(), append(slices.Sorted(maps.Values(files)), "source_test.go"), func(bin string) error {
+		if err := errors.Join(writeOverlay(overlay, files), os.MkdirAll(bin, 0o700)); err != nil {
 			return err
 		}
-	}
-	return nil
+		for _, program := range programs {
+			// Unlike go build, go run keeps the linked program in the build cache.
+			target := filepath.Join(bin, filepath.Base(program))
+			if _, err := run(s.dir, "go", "run", "-trimpath", "-buildvcs=false", "-overlay", overlay, "-exec", "cp", program, target); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }
 
 // nodePackage returns the directory of the built Node.js package, as the source's own script and tools build it.
 func (s *source) nodePackage(t *testing.T) string {
 	t.Helper()
-	return s.once(t, "package", func(string) error {
-		if s != today { // The script keeps its tools and its tarball in .tools, which must outlive the run.
-			kept := filepath.Join(today.dir, ".tools/compat", s.name, "tools")
-			if err := errors.Join(os.MkdirAll(kept, 0o700), os.Symlink(kept, filepath.Join(s.dir, ".tools"))); err != nil {
-				return err
-			}
-		}
-		_, err := run(s.dir, "sh", "-c", `ci/clients-node build "$0" && tar -C "$0" -xzf "$0"/*.tgz`, s.out)
-		return err
+	built := s.once(t, "node", func(path string) error {
+		return s.keep(path, nil, func(dir string) error {
+			_, err := run(s.dir, "sh", "-c", `ci/clients-node build "$0" && tar -C "$0" -xzf "$0"/*.tgz`, dir)
+			return err
+		})
 	})
+	dir, err := filepath.EvalSymlinks(filepath.Join(built, "package")) // names.mjs compares paths
+	must(t, err)
+	return dir
 }
 
 // writeOverlay writes a file for go build -overlay. The keys of files are the paths at which the values appear.
