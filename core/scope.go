@@ -52,6 +52,8 @@ func ParseScopeID(id string) error {
 func CheckScopePattern(pattern string) error {
 	prefix, open := strings.CutSuffix(pattern, "/*")
 	switch {
+	case strings.Contains(prefix, "*") && len(pattern) <= MaxScopeID:
+		return Invalid("scope", "invalid pattern %q; * must be the whole last segment after a prefix, as in billing/* or shard/orders/*", pattern)
 	case !open:
 		return ParseScopeID(pattern)
 	case prefix == KindShard:

@@ -388,7 +388,7 @@ func TestErrorsSayWhatToDo(t *testing.T) {
 		says("nobody leads it")(w.call("0s"))
 		says("is declared")(one.Leader(t.Context(), scope))
 		says("follow a pattern that matches")(one.Leader(t.Context(), "reports"))
-		says("has a byte that is no letter")(route.Follow(t.Context(), c, "bill*").Leader(t.Context(), scope))
+		says("must be the whole last segment")(route.Follow(t.Context(), c, "bill*").Leader(t.Context(), scope))
 		go func() {
 			_ = c.Run(t.Context(), []client.Scope{{ID: scope}, {ID: "billings/eu"}}, new(route.Gate).Serve)
 		}()

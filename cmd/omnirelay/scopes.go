@@ -165,7 +165,7 @@ func (a *asker) declared(ctx context.Context) ([]*controlpb.Scope, error) {
 // expandPatterns replaces the patterns among the arguments by the scopes that they match. which describes the listed scopes.
 func expandPatterns[T any](args []string, which string, list func() ([]T, error), id func(T) string) (ids []string, _ error) {
 	for _, arg := range args {
-		if !strings.HasSuffix(arg, "*") {
+		if !strings.Contains(arg, "*") {
 			ids = append(ids, arg)
 			continue
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/omnirelay/leadership/core/logpb"
 )
 
-// A shard remembers the process that lost it by leaving or failing, because that process may still have its state. The former
+// A shard remembers the process that lost it by leaving, failing or a cordon, because it may still have its state. The former
 // owner is preferred only among candidates that differ in nothing but load, and only as far as rebalancing tolerates.
 
 // standInFor is how long, beyond its TTL, another process must lead a shard before it replaces the former owner. When all
@@ -68,7 +68,9 @@ func (g *Registry) rememberOwner(sc *scope, kind core.EventKind) {
 	}
 	switch _, campaigns := g.candidacy(sc.leader, sc); {
 	case campaigns && kind == core.EventSteppedDown: // it was moved on purpose
-		sc.FormerOwner = 0
+		if sc.FormerOwner = 0; sc.cordoned { // it was only paused
+			sc.FormerOwner = sc.leader.owner
+		}
 	case sc.FormerOwner == 0 || apart(g.entry.WallNs, sc.IssuedWallNs) >= standInFor+time.Duration(sc.leader.TtlNs):
 		sc.FormerOwner = sc.leader.owner
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -193,6 +194,14 @@ func TestShardsReturnToTheirOwners(t *testing.T) {
 			all(s, "ttl=%ds")
 			s.pass(time.Second)
 		},
+		"all are cordoned": func(s *script) {
+			ids := strings.Join(slices.Sorted(maps.Keys(s.shardOwners())), " ")
+			s.ok("cordon-scopes " + ids)
+			s.releaseAsked()
+			s.wantShares("")
+			s.pass(time.Minute)
+			s.ok("uncordon-scopes " + ids)
+		},
 		"one restarts": func(s *script) {
 			s.ok("withdraw 3 kind=shard drain=1")
 			s.releaseAsked()
@@ -209,6 +218,17 @@ func TestShardsReturnToTheirOwners(t *testing.T) {
 		}
 		s.wantMoves(0)
 	}
+}
+
+func TestAFailoverWaitsOnlyIfAllSuccessorsAreNew(t *testing.T) {
+	s := established(t, "")
+	s.worker("d", "")
+	s.ok("close 2", "close 3")
+	s.wantShares("c:30 d:30")
+	s.ok("close 4")
+	s.wantShares("d:30")
+	s.pass(core.ColdStart)
+	s.wantShares("d:60")
 }
 
 func TestAFailoverDoesNotWaitForAProcessThatHasJustResumed(t *testing.T) {

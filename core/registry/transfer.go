@@ -282,7 +282,7 @@ func (g *Registry) resignScope(sc *scope, ballot *ballot) {
 	if sc.leader != nil {
 		g.holdAfterHandover(sc, leader, asked, hold)
 	}
-	if sc.leader != nil && asked != nil {
+	if sc.leader != nil && asked != nil || sc.cordoned && g.pooled(sc) {
 		sc.ResignedBy = 0 // it resigned on request, so it may be elected again
 	}
 	if continuesDrain(asked) && !g.follows(shardsInSteps) { // with small steps, that would sort the scopes again for each of them

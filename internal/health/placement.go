@@ -40,11 +40,11 @@ func (a Advisor) ledByNodeTroubles(status *controlpb.ReadStatusResponse) []Troub
 func (a Advisor) judgePlacement(v *Verdict, status *controlpb.ReadStatusResponse) {
 	if n := int(status.GetScopeCordonCount()); len(status.GetScopeCordons()) > 0 {
 		first := status.GetScopeCordons()[0]
-		what := first.GetScope() + " is cordoned" + cordonReason(first)
+		ids, what := each(status.GetScopeCordons(), (*controlpb.ScopeCordon).GetScope), first.GetScope()+" is cordoned"+cordonReason(first)
 		if n > 1 {
-			what = firstOf(n, "scopes", each(status.GetScopeCordons(), (*controlpb.ScopeCordon).GetScope)) + " are cordoned"
+			what = firstOf(n, "scopes", ids) + " are cordoned"
 		}
-		v.Notes = append(v.Notes, what+"; "+a.command("mesh", "scopes", "uncordon", first.GetScope())+" allows a leader again")
+		v.Notes = append(v.Notes, what+"; "+a.command(append([]string{"mesh", "scopes", "uncordon"}, asPatterns(ids)...)...)+" allows a leader again")
 	}
 	for _, z := range status.GetDrainedZones() {
 		undo := []string{"mesh", "zones", "undrain", z.GetName()}
@@ -80,6 +80,17 @@ func (a Advisor) judgePlacement(v *Verdict, status *controlpb.ReadStatusResponse
 				group[0].GetCoordinatorScope(), lists), "%s", what)
 		}
 	}
+}
+
+// asPatterns replaces the ids that differ only in their last segment by one pattern.
+func asPatterns(ids []string) (patterns []string) {
+	for _, group := range groupBy(ids, path.Dir) {
+		if prefix, _ := path.Split(group[0]); len(group) > 1 && prefix != "" {
+			group = []string{prefix + "*"}
+		}
+		patterns = append(patterns, group...)
+	}
+	return patterns
 }
 
 // cordonReason returns the operator's reason in parentheses, if there is one.
