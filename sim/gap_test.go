@@ -81,6 +81,7 @@ func drawSettings(rng *rand.Rand, log Log, near bool) (config.Config, Scenario) 
 	s.Replicas, s.Members, s.Scopes, s.Subscribers = len(c.Peers), 3, 3, 0
 	s.Duration, s.SafetyOnly, s.Workload, s.RebalanceInterval = Duration(24*time.Hour), true, Workload{}, -1
 	s.TTLs = []Duration{Duration(c.LeaseDuration)}
+	s.ViewBytes = core.MaxViewBytes // as in leaderd; each further part of a view takes a round trip
 	s.ElectionTimeout, s.HeartbeatInterval = Duration(c.ElectionTimeout), Duration(c.HeartbeatInterval)
 	s.Epsilon, s.Clocks = c.ClockDrift, Clocks{MaxPPM: 1000 * c.ClockDrift.Permille(), Edge: true}
 	// Broken connections are noticed, and gossip itself says nothing.

@@ -19,8 +19,9 @@ type slaRun struct {
 	rng     *rand.Rand
 	clients []sdkClient // by member
 
-	leaders  map[string]slaLeader // by scope: the member that last gained it
-	unproven map[string]uint64    // by scope: the fence of that member, until an effect is accepted under it
+	leaders  map[string]slaLeader     // by scope: the member that last gained it
+	unproven map[string]uint64        // by scope: the fence of that member, until an effect is accepted under it
+	seen     map[core.SessionID]int64 // when each session was first seen
 	injected int
 	deposed  int
 	// changedAt is when the latest fault began, or ended by itself. Every member must renew its lease after that.
@@ -56,7 +57,7 @@ func newSLARun(d *Deployment, seed uint64, out io.Writer) *slaRun {
 		w.traceClocks()
 	}
 	r := &slaRun{Deployment: d, w: w, rng: w.Source("sla"), clients: make([]sdkClient, d.Members),
-		leaders: map[string]slaLeader{}, unproven: map[string]uint64{}}
+		leaders: map[string]slaLeader{}, unproven: map[string]uint64{}, seen: map[core.SessionID]int64{}}
 	w.driver, w.checks.light = r, true
 	for i, m := range w.members {
 		m.standing = stands{}
@@ -172,7 +173,7 @@ func (r *slaRun) renewedSince(at int64) bool {
 // settle waits until all nodes are ready and every scope has a working leader, and then for a random time, so that
 // faults hit at any point between two keepalives and two heartbeats.
 func (r *slaRun) settle() bool {
-	healthy := func() bool { return r.renewedSince(r.changedAt) && r.nodesReady() && r.allLed() }
+	healthy := func() bool { return r.established() && r.renewedSince(r.changedAt) && r.nodesReady() && r.allLed() }
 	for range 10 {
 		if !r.await(healthy) {
 			return false
@@ -183,6 +184,19 @@ func (r *slaRun) settle() bool {
 		}
 	}
 	return false
+}
+
+// established reports whether any leader has a successor that is past its cold start, in which it takes shards in steps.
+func (r *slaRun) established() bool {
+	n := 0
+	for _, m := range r.w.members {
+		if since, known := r.seen[m.session]; !known {
+			r.seen[m.session] = r.w.Now
+		} else if m.session != 0 && r.w.Now-since >= int64(core.ColdStart) {
+			n++
+		}
+	}
+	return n >= 2
 }
 
 func (r *slaRun) nodesReady() bool {

@@ -63,7 +63,7 @@ func (c *Config) Gaps() []Gap {
 		c.gap("hand-over", "A scope is handed over (resign, transfer, drain) after its leader has stopped", 1, 2),
 	}
 	if c.WitnessedExits {
-		gaps = append(gaps, c.gap("member-exit-witnessed", "A member's process exits or is killed, and a witness reports it", 1, 5))
+		gaps = append(gaps, c.gap("member-exit-witnessed", "A member's process exits or is killed, and a witness reports it", 1, 4))
 	}
 	registrar := []Gap{
 		c.gap("registrar-killed", "The registrar is killed: commands wait", 2, 1, c.registrarKilled()...),
