@@ -16,7 +16,7 @@ func jobTrips(d *directBench) {
 	d.countProcessTrips(advisory, d.server.URL(), onceByLockProcess)
 	for _, l := range d.languages() {
 		d.countTrips(l.name, d.newURL(), func(url string) (jobBatch, func()) {
-			return d.startJobCaller(l, "BENCH_STORE="+url, "OMNIRELAY_PROGRAM="+d.child())
+			return d.startJobCaller(l, "BENCH_STORE="+url, "OMNIRELAY_PROGRAM="+d.system.omnirelay)
 		})
 	}
 }

@@ -64,17 +64,12 @@ func directPackages(d *directBench) {
 	}
 }
 
-// child returns the program that the packages start.
-func (d *directBench) child() string {
-	return filepath.Join(filepath.Dir(d.system.omnirelay), "omnirelay-direct")
-}
-
 func (d *directBench) startDirect(l language, url string) *packaged {
 	dir := value(os.MkdirTemp(d.dir, l.scope))
 	name := filepath.Base(dir)
 	m := &packaged{process: &process{name: name, log: filepath.Join(dir, "member.log"), command: append([]string{
 		"env", "-u", "OMNIRELAY_WITNESS", "BENCH_STORE=" + url, "OMNIRELAY_PROCESS=" + name,
-		"OMNIRELAY_PROGRAM=" + d.child(),
+		"OMNIRELAY_PROGRAM=" + d.system.omnirelay,
 	}, l.command...)}}
 	m.start()
 	d.cleanup = append(d.cleanup, m.Kill)
