@@ -41,9 +41,11 @@ func TestOtherTextStays(t *testing.T) {
 // Wherever a client has cut the text, no part of the password is left, and the result still fits.
 func FuzzCutText(f *testing.F) {
 	for _, password := range []string{"", "a:b", "p@ss", "'\" \\", "ä/?#", "token=1"} {
-		f.Add(password)
+		for limit := range uint8(80) {
+			f.Add(password, limit)
+		}
 	}
-	f.Fuzz(func(t *testing.T, password string) {
+	f.Fuzz(func(t *testing.T, password string, limit uint8) {
 		const marker = "7" // no form has it, and it could begin a port
 		password = fmt.Sprintf("%s%.6s%[1]s", marker, password)
 		encoded := url.QueryEscape(password)
@@ -56,11 +58,9 @@ func FuzzCutText(f *testing.F) {
 			texts = append(texts, fmt.Sprintf(form, encoded))
 		}
 		for _, text := range texts {
-			for limit := range len(text) + 6 {
-				cut := strings.ToValidUTF8(text[:min(limit, len(text))], "")
-				if got := Field(cut, limit); strings.Contains(got, marker) || len(got) > limit {
-					t.Fatalf("%s became %s", cut, got)
-				}
+			cut := strings.ToValidUTF8(text[:min(int(limit), len(text))], "")
+			if got := Field(cut, int(limit)); strings.Contains(got, marker) || len(got) > int(limit) {
+				t.Fatalf("%s became %s", cut, got)
 			}
 		}
 	})
