@@ -52,6 +52,9 @@ func TestColumnsThatTheTriggerCannotReadAreRefused(t *testing.T) {
 		db.do("SELECT guard('made', scope => 's', fence_column => 'token'); INSERT INTO made (id) VALUES (2)")
 		db.refuse(stale, "at least 4", "INSERT INTO made (id, token) VALUES (3, 3)")
 
+		if db.number("SELECT current_setting('server_version_num')::int") >= 160000 {
+			return // the server itself refuses the child table below
+		}
 		db.do("CREATE TABLE parent (id int, fence bigint)")
 		db.do("CREATE TABLE child (fence bigint GENERATED ALWAYS AS (id) STORED) INHERITS (parent)")
 		db.refuse(invalid, "child is generated", "SELECT guard('parent', scope => 's', fence_column => 'fence')")
