@@ -3,11 +3,11 @@ package access
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/lazy"
 )
 
 // The prefixes of names.
@@ -22,22 +22,22 @@ const (
 const wildcard = "*"
 
 var (
-	subject = regexp.MustCompile(`^subject:[A-Za-z0-9.]+=.+$`)
+	subject = lazy.Regexp(`^subject:[A-Za-z0-9.]+=.+$`)
 	// ownPath is what follows the cluster in a pattern for its own certificates.
-	ownPath = regexp.MustCompile(`^/(member|client)/([A-Za-z0-9._-]+\*?|\*)$`)
+	ownPath = lazy.Regexp(`^/(member|client)/([A-Za-z0-9._-]+\*?|\*)$`)
 	// ownForm matches the ids of this product's certificates, in any cluster.
-	ownForm  = regexp.MustCompile(`^spiffe://[^/]*/(node|member|client)(/|$)`)
-	spiffeID = regexp.MustCompile(`^spiffe://[a-z0-9._-]+(/[A-Za-z0-9._-]+)+$`)
+	ownForm  = lazy.Regexp(`^spiffe://[^/]*/(node|member|client)(/|$)`)
+	spiffeID = lazy.Regexp(`^spiffe://[a-z0-9._-]+(/[A-Za-z0-9._-]+)+$`)
 )
 
 // isSPIFFE reports whether id is the SPIFFE id of a workload, in its only valid spelling.
 func isSPIFFE(id string) bool {
-	return spiffeID.MatchString(id) && !strings.Contains(id+"/", "/./") && !strings.Contains(id+"/", "/../")
+	return spiffeID().MatchString(id) && !strings.Contains(id+"/", "/./") && !strings.Contains(id+"/", "/../")
 }
 
 // isForeign reports whether a SPIFFE id or pattern cannot be mistaken for one of this product's.
 func isForeign(id, cluster string) bool {
-	return !ownForm.MatchString(id) && !strings.HasPrefix(id, spiffeScheme+cluster+"/")
+	return !ownForm().MatchString(id) && !strings.HasPrefix(id, spiffeScheme+cluster+"/")
 }
 
 // separator returns what divides the segments of the entry's Match, or "" if it has none. A valid entry for the
@@ -108,7 +108,7 @@ func (e Entry) checkMatch(cluster string) error {
 	switch {
 	case e.Match == "":
 		return fmt.Errorf("match: is missing; write %s%s/member/NAME, or subject:CN=NAME", spiffeScheme, cluster)
-	case e.From == "" && inCluster && ownPath.MatchString(path), subject.MatchString(e.Match):
+	case e.From == "" && inCluster && ownPath().MatchString(path), subject().MatchString(e.Match):
 		return nil
 	case e.From == "" && e.namesToken():
 		return errors.New("from: is missing; name the entry of access.issuers that signs these tokens")

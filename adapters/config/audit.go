@@ -3,10 +3,11 @@ package config
 import (
 	"fmt"
 	"math"
-	"regexp"
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/omnirelay/leadership/internal/base/lazy"
 )
 
 const (
@@ -32,7 +33,7 @@ type Size int64
 
 var (
 	sizeUnits = []string{"B", "KiB", "MiB", "GiB", "TiB"}
-	sizeText  = regexp.MustCompile(`^(\d{1,18}) ?(B|[KMGT]iB)?$`)
+	sizeText  = lazy.Regexp(`^(\d{1,18}) ?(B|[KMGT]iB)?$`)
 )
 
 // String uses the largest unit that needs no fraction.
@@ -45,7 +46,7 @@ func (s Size) String() string {
 }
 
 func parseSize(text string) (Size, error) {
-	if m := sizeText.FindStringSubmatch(text); m != nil {
+	if m := sizeText().FindStringSubmatch(text); m != nil {
 		shift := 10 * max(0, slices.Index(sizeUnits, m[2]))
 		if n, err := strconv.ParseInt(m[1], 10, 64); err == nil && n <= math.MaxInt64>>shift {
 			return Size(n << shift), nil

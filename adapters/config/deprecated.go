@@ -1,20 +1,20 @@
 package config
 
 import (
-	"regexp"
 	"strconv"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/lazy"
 )
 
-var permilleText = regexp.MustCompile(`^(\d{1,4})(?:\.0)? ?(?:‰|permille)$`)
+var permilleText = lazy.Regexp(`^(\d{1,4})(?:\.0)? ?(?:‰|permille)$`)
 
 // parsePermille reads a clockDrift such as "5 permille" or "5‰".
 //
 // Deprecated: write a percentage.
 func parsePermille(text string) (drift core.Epsilon, ok bool) {
-	m := permilleText.FindStringSubmatch(text)
+	m := permilleText().FindStringSubmatch(text)
 	if m == nil {
 		return 0, false
 	}

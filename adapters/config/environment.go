@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode"
 
+	"github.com/omnirelay/leadership/internal/base/lazy"
 	"github.com/omnirelay/leadership/internal/base/strict"
 	"github.com/omnirelay/leadership/internal/base/strict/strictyaml"
 )
@@ -41,7 +41,7 @@ func (r *reader) environment(environ []string, mesh reflect.Value) {
 }
 
 // serviceLink matches the variables that Kubernetes sets for a Service whose name starts with mesh-leadership.
-var serviceLink = regexp.MustCompile(`^[A-Z0-9_]+_(SERVICE_HOST|SERVICE_PORT(_[A-Z0-9_]+)?|PORT(_\d+_[A-Z_]+)?)$`)
+var serviceLink = lazy.Regexp(`^[A-Z0-9_]+_(SERVICE_HOST|SERVICE_PORT(_[A-Z0-9_]+)?|PORT(_\d+_[A-Z_]+)?)$`)
 
 // stray reports a variable that starts like ours but has other separators. It is refused if it spells a setting that
 // the environment does not set otherwise. Any other variable may belong to a script, and only causes a warning.
@@ -50,7 +50,7 @@ func (r *reader) stray(mesh reflect.Type) {
 	switch right := variableOf(key); {
 	case key != "" && above(r.variables, key) == "":
 		r.problem(0, key, fmt.Sprintf("%+q is not the name of its variable", r.variable), "rename it to "+right+", or remove it")
-	case !serviceLink.MatchString(r.variable):
+	case !serviceLink().MatchString(r.variable):
 		r.warnings = append(r.warnings, Problem{Env: r.variable, What: "is ignored",
 			Want: "the variables for settings start with " + strings.Join(prefixes, " or ") + ", with two underscores"})
 	}

@@ -3,12 +3,12 @@ package config
 import (
 	"fmt"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/lazy"
 )
 
 // problems are all that is wrong with the settings. It changes nothing.
@@ -119,7 +119,7 @@ func (c *Config) Warnings() (found Problems) {
 }
 
 // unexpanded matches what a shell or an editor should have removed from a path.
-var unexpanded = regexp.MustCompile(`(^|[/\\])~[/\\]|\$[{(A-Za-z_]|%[A-Za-z_]+%|["\r\n]|\s$`)
+var unexpanded = lazy.Regexp(`(^|[/\\])~[/\\]|\$[{(A-Za-z_]|%[A-Za-z_]+%|["\r\n]|\s$`)
 
 // warnOfIneffective reports what was written but does not do what it seems to do. Nodes of earlier releases run with
 // such settings, so they are not refused.
@@ -130,7 +130,7 @@ func (c *Config) warnOfIneffective(j judge) {
 	j.refuseIf(c.written("tokens.lifetime") && c.Tokens.Keys == "" && c.Tokens.Lifetime != Default().Tokens.Lifetime,
 		"tokens.lifetime", "has no effect because tokens are not signed; set tokens.keys, or remove it")
 	// Any other path with such a mistake names a missing file, but this directory would be created.
-	odd := unexpanded.FindString(c.DataDir)
+	odd := unexpanded().FindString(c.DataDir)
 	j.refuseIf(odd != "", "dataDir", "contains %q, which is used as part of the directory's name; write the path in full, "+
 		"and move the directory if the node has already run", odd)
 }

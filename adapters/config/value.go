@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/access"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/lazy"
 )
 
 // setText reads the text that was written for a setting. Its own type says how, so a file and
@@ -59,12 +59,12 @@ func setPlain(v reflect.Value, text string) error {
 	return nil
 }
 
-var clockText = regexp.MustCompile(`^(\d{1,4}):([0-5]\d):([0-5]\d)(\.\d{1,9})?$`)
+var clockText = lazy.Regexp(`^(\d{1,4}):([0-5]\d):([0-5]\d)(\.\d{1,9})?$`)
 
 // parseDuration reads a Go duration or hh:mm:ss with an optional fraction.
 func parseDuration(text string) (time.Duration, error) {
 	written := text
-	if m := clockText.FindStringSubmatch(text); m != nil {
+	if m := clockText().FindStringSubmatch(text); m != nil {
 		text = m[1] + "h" + m[2] + "m" + m[3] + m[4] + "s"
 	}
 	d, err := time.ParseDuration(text)
@@ -85,14 +85,14 @@ func parseInterval(text string) (Interval, error) {
 	return Interval(d), nil
 }
 
-var driftText = regexp.MustCompile(`^(\d{1,4})(?:\.(\d))? ?%$`)
+var driftText = lazy.Regexp(`^(\d{1,4})(?:\.(\d))? ?%$`)
 
 // parseDrift reads 1% or 0.5%, as parts per thousand.
 func parseDrift(text string) (core.Epsilon, error) {
 	if drift, ok := parsePermille(text); ok {
 		return drift, nil
 	}
-	m := driftText.FindStringSubmatch(text)
+	m := driftText().FindStringSubmatch(text)
 	if m == nil {
 		return 0, fmt.Errorf("%q is not a valid clock drift; use a percentage with at most one decimal place, such as 1%% or 0.5%%", clip(text))
 	}
@@ -101,7 +101,7 @@ func parseDrift(text string) (core.Epsilon, error) {
 }
 
 // secret is what may hold a password in a list of key=value.
-var secret = regexp.MustCompile(`(?is)(password\s*[=:]\s*)\S+`)
+var secret = lazy.Regexp(`(?is)(password\s*[=:]\s*)\S+`)
 
 // clip keeps a message readable whatever was written, and passwords out of it.
 func clip(text string) string {
@@ -109,7 +109,7 @@ func clip(text string) string {
 	if at := strings.LastIndexByte(text, '@'); at >= 0 { // a URL may have a password before it
 		text = "***" + text[at+1:]
 	}
-	text = secret.ReplaceAllString(text, "$1***")
+	text = secret().ReplaceAllString(text, "$1***")
 	if len(text) <= most {
 		return text
 	}

@@ -53,6 +53,16 @@ func (s *Site) probe(attributes *syscall.SysProcAttr) error {
 	return (&exec.Cmd{Path: self, Args: []string{probeName, string(s.Isolation)}, SysProcAttr: attributes}).Run()
 }
 
+// probeClone tries whether a process can be created with these attributes, without the cost of loading a program. Only
+// execve, which is the last step, fails with ENOTDIR.
+func probeClone(attributes *syscall.SysProcAttr) error {
+	_, err := syscall.ForkExec(self+"/none", []string{probeName}, &syscall.ProcAttr{Sys: attributes})
+	if errors.Is(err, unix.ENOTDIR) {
+		return nil
+	}
+	return os.NewSyscallError("fork", err)
+}
+
 // answerProbe ends a process that probe started.
 func answerProbe() {
 	if os.Args[0] != probeName {
@@ -113,7 +123,7 @@ func surveyCgroup() (Site, error) {
 	if err == nil {
 		// The switch is not used here: some kernels then kill whatever is started in the cgroup later.
 		err = errors.Join(os.NewSyscallError(site.killFile(), unix.Access(site.killFile(), unix.W_OK)),
-			site.probe(attributes), unix.Close(attributes.CgroupFD))
+			probeClone(attributes), unix.Close(attributes.CgroupFD))
 	}
 	if err != nil {
 		return Site{}, fmt.Errorf("cannot use a cgroup: %w", err)

@@ -24,7 +24,22 @@ type Witness struct {
 
 // StartWitness starts a witness for the client that will be created with o, and adds a label to o. Endpoints and TLS.CA
 // must be set. It returns nil and no error where witnesses are not supported or are turned off.
-func StartWitness(o *client.Options) (*Witness, error) {
+func StartWitness(o *client.Options) (*Witness, error) { return newWitness(o, witness.Start) }
+
+// PrepareWitness is like [StartWitness], but leaves the helper process to [Witness.Start]. A job that has already
+// succeeded may never need one.
+func PrepareWitness(o *client.Options) (*Witness, error) { return newWitness(o, witness.Prepare) }
+
+// Start starts the helper process after [PrepareWitness]. Call it before the client can be elected, or a crash may go
+// unreported. It is safe for concurrent use, and does nothing if w is nil or it was called before.
+func (w *Witness) Start() error {
+	if w == nil || w.private == nil {
+		return nil
+	}
+	return w.private.Launch()
+}
+
+func newWitness(o *client.Options, newPrivate func() (*witness.Private, error)) (*Witness, error) {
 	off := cmp.Or(o.Witness, os.Getenv(witness.Variable)) == witness.Off
 	shared := witness.Find(o.Witness, "")
 	o.Witness = client.NoWitness
@@ -34,7 +49,7 @@ func StartWitness(o *client.Options) (*Witness, error) {
 	}
 	w, key := &Witness{unlink: new(func() {})}, witness.NewKey()
 	if !firstProcess {
-		private, err := witness.Start()
+		private, err := newPrivate()
 		if err != nil {
 			return nil, err
 		}
@@ -80,6 +95,7 @@ func (w *Witness) hold() (*os.File, error) {
 	if w == nil || w.private == nil {
 		return nil, nil
 	}
+	_ = w.Start() // without a witness the lease applies
 	if err := witness.Hold(w.private.Socket); err != nil {
 		return nil, errors.Join(errors.New("omnirelay-witness does not respond"), err)
 	}

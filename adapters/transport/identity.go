@@ -6,11 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/lazy"
 )
 
 // Kind says what a certificate lets its owner be. A node speaks for a replica of
@@ -113,16 +113,16 @@ func misspelt(uri *url.URL) error {
 
 // The names SPIFFE allows, and for nodes what is also a DNS label.
 var (
-	clusterName = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,127}$`)
-	nodeName    = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9.-]{0,61}[A-Za-z0-9])?$`)
+	clusterName = lazy.Regexp(`^[a-z0-9][a-z0-9._-]{0,127}$`)
+	nodeName    = lazy.Regexp(`^[A-Za-z0-9]([A-Za-z0-9.-]{0,61}[A-Za-z0-9])?$`)
 )
 
 func (i Identity) validate() error {
-	if !clusterName.MatchString(i.Cluster) {
+	if !clusterName().MatchString(i.Cluster) {
 		return fmt.Errorf("cluster: %q, want 1 to 128 of a-z 0-9 . _ -, beginning with a letter or digit", i.Cluster)
 	}
 	switch {
-	case i.Kind == KindNode && !nodeName.MatchString(i.Name):
+	case i.Kind == KindNode && !nodeName().MatchString(i.Name):
 		return fmt.Errorf("node: %q, want 1 to 63 letters, digits, dots and dashes, as in a host name", i.Name)
 	case i.Kind == KindClient && !slices.Contains(roles, i.Role):
 		return fmt.Errorf("role: %q, want admin, operate or read", i.Role)

@@ -37,7 +37,8 @@ const (
 var errTimedOut = errors.New("timed out")
 
 func main() {
-	witness.EnterWith(anystore.ReportExit)
+	postponeCollection()
+	witness.EnterWith(anystore.PrepareReport)
 	supervisor.Enter() // a helper process of omnirelay run goes no further
 	if len(os.Args) > 1 && os.Args[1] == child.Command {
 		os.Exit(child.Main(os.Args[1:], conform.Relay()))
@@ -49,7 +50,7 @@ func main() {
 func run(args []string, stdout, stderr io.Writer) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	root := newCommand()
+	root := commandFor(args)
 	root.SetArgs(args)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
@@ -73,7 +74,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	return exitFailed
 }
 
-func newCommand() *cobra.Command {
+func newRoot() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "omnirelay",
 		Short: "Run commands on one host at a time, and operate leader elections",
@@ -100,6 +101,11 @@ Exit codes: 0 done, 1 refused or failed, 2 timed out. omnirelay run has its own 
 	colour := &commandline.Choice{Of: []string{"auto", "always", "never"}}
 	root.PersistentFlags().Var(colour, "color", "when to use colours; auto uses them on a terminal unless NO_COLOR is set")
 	complete(root, "color", fixed(colour.Of))
+	return root
+}
+
+func newCommand() *cobra.Command {
+	root := newRoot()
 	meshRun := newRunCommand()
 	meshRun.Short = "The same as omnirelay run"
 	mesh := newGroup("mesh", "Work with leaders, scopes, members and nodes",

@@ -228,6 +228,7 @@ func (r *runCommand) stand(cmd *cobra.Command, note func(text string)) (*client.
 		return nil, errors.New("no member certificate: " + hint("cert", "issue", "member", "NAME") + " issues one; pass it as --cert and --key, or add it as clients.member to the cluster file; for a bearer token, pass --token-file")
 	}
 	r.completeMember(cmd, &o, cluster.Witness, note)
+	noteNoWitness(r.witness.Start(), note)
 	c, err := client.New(o)
 	if err == nil && c.MemberID() == "" && o.TokenFile == "" && isOwnCertificate(o.TLS) {
 		return nil, fmt.Errorf("the certificate in %s has no member id: pass --member-id if a grant allows one, or issue a member certificate with %s", o.TLS.Cert, hint("cert", "issue", "member", "NAME"))
@@ -241,7 +242,7 @@ func isOwnCertificate(files transport.Files) bool {
 	return err == nil && certificates.Identity().Kind != ""
 }
 
-// completeMember sets the options that do not depend on where the registry is, and starts the witness.
+// completeMember sets the options that do not depend on where the registry is, and prepares the witness.
 func (r *runCommand) completeMember(cmd *cobra.Command, o *client.Options, sharedWitness string, note func(text string)) {
 	o.Labels = r.labels()
 	*o = r.plan.Member(*o)
@@ -254,7 +255,11 @@ func (r *runCommand) completeMember(cmd *cobra.Command, o *client.Options, share
 		o.Witness = client.NoWitness
 	}
 	var err error
-	r.witness, err = supervisor.StartWitness(o)
+	r.witness, err = supervisor.PrepareWitness(o)
+	noteNoWitness(err, note)
+}
+
+func noteNoWitness(err error, note func(text string)) {
 	if err != nil {
 		note("if this process is killed, its successor waits for the lease, because no witness could be started: " + err.Error())
 	}

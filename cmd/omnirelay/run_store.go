@@ -25,7 +25,13 @@ func (r *runCommand) standInStore(cmd *cobra.Command, url string, note func(text
 	if !r.verbose {
 		options.Logger = slog.New(noteHandler{slog.DiscardHandler, note, (&runNotes{out: cmd.ErrOrStderr()}).print})
 	}
-	return r.plan.OpenStore(cmd.Context(), options, s.Start)
+	return r.plan.OpenStore(cmd.Context(), options, func(ctx context.Context, o direct.Options) (*direct.Copy, error) {
+		c, err := s.Start(ctx, o)
+		if err == nil { // only an append can open a session, so a start that skips its job needs no witness
+			c.BeforeAppend(func() { noteNoWitness(r.witness.Start(), note) })
+		}
+		return c, err
+	})
 }
 
 // noteHandler turns what a copy logs about its store into notes. Errors are printed even with --quiet.

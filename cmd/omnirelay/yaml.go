@@ -5,11 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"unicode"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/omnirelay/leadership/internal/base/lazy"
 )
 
 // yamlOf converts JSON to a YAML document, and keeps the order of keys. It does not use the YAML parser, which refuses
@@ -29,7 +30,7 @@ func yamlOf(text []byte) ([]byte, error) {
 }
 
 // ambiguous matches the texts that some parsers, especially those of YAML 1.1, read as a boolean, a number or a time.
-var ambiguous = regexp.MustCompile(`^(?i:=|<<|y|n|yes|no|on|off|[-+]?[0-9][0-9_]*(:[0-5]?[0-9])+(\.[0-9_]*)?|` +
+var ambiguous = lazy.Regexp(`^(?i:=|<<|y|n|yes|no|on|off|[-+]?[0-9][0-9_]*(:[0-5]?[0-9])+(\.[0-9_]*)?|` +
 	`[-+]?(0[box][0-9a-f_]+|([0-9][0-9_]*(\.[0-9_]*)?|\.[0-9_]+)(e[-+]?[0-9]+)?)|[0-9]{4}-[0-9]{1,2}-[0-9]{1,2}([t ].*)?)$`)
 
 // yamlNode reads the next JSON value.
@@ -45,7 +46,7 @@ func yamlNode(d *json.Decoder) (*yaml.Node, error) {
 	case string:
 		n.Tag = "!!str"
 		// Only this style can escape line separators and other invisible characters.
-		if ambiguous.MatchString(token) || strings.ContainsFunc(token, func(r rune) bool { return !unicode.IsPrint(r) }) {
+		if ambiguous().MatchString(token) || strings.ContainsFunc(token, func(r rune) bool { return !unicode.IsPrint(r) }) {
 			n.Style = yaml.DoubleQuotedStyle
 		}
 	case json.Delim:

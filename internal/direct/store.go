@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/store"
@@ -16,6 +17,8 @@ type watchedStore struct {
 	conn     *connection
 	logger   *slog.Logger
 	unusable chan error // holds the first reason why waiting cannot help
+
+	beforeAppend atomic.Pointer[func()]
 
 	mu            sync.Mutex
 	reads, writes failures
@@ -47,10 +50,16 @@ func newWatchedStore(conn *connection, logger *slog.Logger) *watchedStore {
 	return &watchedStore{conn: conn, logger: logger, unusable: make(chan error, 1)}
 }
 
+// BeforeAppend sets a function that is called before each later append to the log.
+func (c *Copy) BeforeAppend(call func()) { c.store.beforeAppend.Store(&call) }
+
 // Do is part of host.Store.
 func (s *watchedStore) Do(ctx context.Context, c *store.Call) *store.Reply {
 	if c.Renew != nil {
 		s.noteOwn(c.Renew.Renewals)
+	}
+	if before := s.beforeAppend.Load(); before != nil && c.Append != nil {
+		(*before)()
 	}
 	r := s.conn.Do(ctx, c)
 	if ctx.Err() == nil && (c.Fetch != nil || c.Append != nil || c.Renew != nil) {

@@ -48,7 +48,7 @@ func Discover(r *http.Request) (*Response, error) {
 		return nil, nil
 	}
 	name := r.PathValue("namespace")
-	if len(name) > core.MaxScopeSegment || !dnsLabel.MatchString(name) {
+	if len(name) > core.MaxScopeSegment || !dnsLabel().MatchString(name) {
 		return nil, namespaceNotFound(name)
 	}
 	return ok(object{"kind": "Namespace", "apiVersion": "v1", "metadata": object{"name": name}, "status": object{"phase": "Active"}}), nil

@@ -2,10 +2,11 @@ package leaseapi
 
 import (
 	"net/http"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/omnirelay/leadership/internal/base/lazy"
 )
 
 // selector is the part of a list or watch request that says which Leases it wants.
@@ -22,8 +23,8 @@ type requirement struct {
 
 var (
 	// labelTerm matches "!key", "key", "key OP value" or "key in (values)", and the comma after it.
-	labelTerm = regexp.MustCompile(`^\s*(?:!\s*([^\s,=!<>()]+)|([^\s,=!<>()]+)(?:\s*(==|!=|=|<|>)\s*([^\s,=!<>()]*)|\s+(in|notin)\s*\(([^()]*)\))?)\s*(,|$)`)
-	fieldTerm = regexp.MustCompile(`^(metadata\.name|metadata\.namespace)(==|!=|=)([^=]*)$`)
+	labelTerm = lazy.Regexp(`^\s*(?:!\s*([^\s,=!<>()]+)|([^\s,=!<>()]+)(?:\s*(==|!=|=|<|>)\s*([^\s,=!<>()]*)|\s+(in|notin)\s*\(([^()]*)\))?)\s*(,|$)`)
+	fieldTerm = lazy.Regexp(`^(metadata\.name|metadata\.namespace)(==|!=|=)([^=]*)$`)
 	operators = map[string]string{"": "exists", "=": "in", "==": "in", "!=": "notin", "<": "<", ">": ">", "in": "in", "notin": "notin"}
 )
 
@@ -37,7 +38,7 @@ func parseSelector(r *http.Request) (s selector, err error) {
 		s.fields = append(s.fields, requirement{"metadata.name", "in", []string{name}})
 	}
 	for term := range strings.SplitSeq(q.Get("fieldSelector"), ",") {
-		if m := fieldTerm.FindStringSubmatch(term); m != nil {
+		if m := fieldTerm().FindStringSubmatch(term); m != nil {
 			s.fields = append(s.fields, requirement{m[1], operators[m[2]], m[3:]})
 		} else if term != "" {
 			return s, badRequest("invalid fieldSelector %.80q; compare metadata.name or metadata.namespace with =, == or !=", term)
@@ -48,7 +49,7 @@ func parseSelector(r *http.Request) (s selector, err error) {
 
 func parseLabelSelector(text string) (all []requirement, err error) {
 	for rest, more := text, strings.TrimSpace(text) != ""; more; {
-		m := labelTerm.FindStringSubmatch(rest)
+		m := labelTerm().FindStringSubmatch(rest)
 		if m == nil {
 			return nil, badRequest("invalid labelSelector %.80q; write terms such as a=b, a!=b, a in (b,c), a or !a, joined by commas", text)
 		}

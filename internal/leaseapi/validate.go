@@ -2,12 +2,12 @@ package leaseapi
 
 import (
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/lazy"
 )
 
 const (
@@ -19,16 +19,16 @@ const (
 )
 
 var (
-	dnsLabel  = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`)
-	labelPart = regexp.MustCompile(`^[A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?$`)
+	dnsLabel  = lazy.Regexp(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`)
+	labelPart = lazy.Regexp(`^[A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?$`)
 )
 
 func isSubdomain(s string) bool {
-	return len(s) <= maxName && !slices.ContainsFunc(strings.Split(s, "."), func(part string) bool { return !dnsLabel.MatchString(part) })
+	return len(s) <= maxName && !slices.ContainsFunc(strings.Split(s, "."), func(part string) bool { return !dnsLabel().MatchString(part) })
 }
 
 func isLabelValue(s string) bool {
-	return s == "" || len(s) <= maxLabelPart && labelPart.MatchString(s)
+	return s == "" || len(s) <= maxLabelPart && labelPart().MatchString(s)
 }
 
 // isQualifiedName reports whether s is a name with an optional DNS prefix, such as example.com/team.

@@ -228,7 +228,7 @@ func (w *writeRequest) patched(c *current) (next *lease, err error) {
 func (w *writeRequest) checkPreconditions(c *current, next *lease) error {
 	m := &next.Metadata
 	switch {
-	case c.lease == nil && !dnsLabel.MatchString(w.namespace) || len(w.namespace) > core.MaxScopeSegment:
+	case c.lease == nil && !dnsLabel().MatchString(w.namespace) || len(w.namespace) > core.MaxScopeSegment:
 		return namespaceNotFound(w.namespace)
 	case w.Method == http.MethodPost && m.ResourceVersion != "":
 		return badRequest("metadata.resourceVersion must not be set when a Lease is created")

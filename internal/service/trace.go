@@ -2,17 +2,18 @@ package service
 
 import (
 	"context"
-	"regexp"
 	"strings"
 
 	"google.golang.org/grpc/metadata"
+
+	"github.com/omnirelay/leadership/internal/base/lazy"
 )
 
 // TraceHeader is the header of W3C Trace Context.
 const TraceHeader = "traceparent"
 
 // traceparent has a version, a trace id, a parent id and flags. Later versions may append fields.
-var traceparent = regexp.MustCompile(`^([0-9a-f]{2})-([0-9a-f]{32})-([0-9a-f]{16})-[0-9a-f]{2}(-|$)`)
+var traceparent = lazy.Regexp(`^([0-9a-f]{2})-([0-9a-f]{32})-([0-9a-f]{16})-[0-9a-f]{2}(-|$)`)
 
 type traceKey struct{}
 
@@ -30,7 +31,7 @@ func traceOf(ctx context.Context) string {
 	if len(values) != 1 {
 		return ""
 	}
-	m := traceparent.FindStringSubmatch(values[0])
+	m := traceparent().FindStringSubmatch(values[0])
 	if m == nil || m[1] == "ff" || m[1] == "00" && m[4] != "" || strings.Trim(m[2], "0") == "" || strings.Trim(m[3], "0") == "" {
 		return ""
 	}

@@ -28,12 +28,27 @@ type Private struct {
 	// Socket leads to the witness. The report waits until every process that has inherited it has closed it.
 	Socket *os.File
 
-	process *os.Process
+	theirs  *os.File // the other end of Socket
+	launch  sync.Once
+	process *os.Process // nil until it is launched
 	reaped  chan struct{}
 }
 
 // Start runs this program again as its own witness. The program must call [Enter] first in main.
 func Start() (*Private, error) {
+	p, err := Prepare()
+	if err != nil {
+		return nil, err
+	}
+	if err := p.Launch(); err != nil {
+		p.Close()
+		return nil, err
+	}
+	return p, nil
+}
+
+// Prepare is like [Start], but leaves the process to [Private.Launch]. Until then, lines wait in the socket.
+func Prepare() (*Private, error) {
 	if os.Getpid() == 1 {
 		return nil, errors.New("the kernel would kill a child of process 1 together with it; run a shared witness beside this container")
 	}
@@ -41,18 +56,29 @@ func Start() (*Private, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer theirs.Close()
-	p := &Private{Key: NewKey(), Socket: own, reaped: make(chan struct{})}
-	cmd := &exec.Cmd{Path: "/proc/self/exe", Args: []string{privateName}, Dir: "/", Stdin: theirs, SysProcAttr: detached()}
-	if err := errors.Join(greet(own, p.Key), cmd.Start()); err != nil {
-		return nil, errors.Join(err, own.Close())
+	p := &Private{Key: NewKey(), Socket: own, theirs: theirs, reaped: make(chan struct{})}
+	if err := greet(own, p.Key); err != nil {
+		p.Close()
+		return nil, err
 	}
-	p.process = cmd.Process
-	go func() {
-		defer close(p.reaped)
-		_ = cmd.Wait() // without a witness the lease applies
-	}()
 	return p, nil
+}
+
+// Launch starts the process. Only the first call has an effect or fails, and concurrent calls wait for it.
+func (p *Private) Launch() (err error) {
+	p.launch.Do(func() {
+		defer p.theirs.Close()
+		cmd := &exec.Cmd{Path: "/proc/self/exe", Args: []string{privateName}, Dir: "/", Stdin: p.theirs, SysProcAttr: detached()}
+		if err = cmd.Start(); err != nil {
+			return
+		}
+		p.process = cmd.Process
+		go func() {
+			defer close(p.reaped)
+			_ = cmd.Wait() // without a witness the lease applies
+		}()
+	})
+	return err
 }
 
 // SetCluster tells the witness where to report.
@@ -70,8 +96,11 @@ func (p *Private) SetCluster(c Cluster) (err error) {
 
 // Close ends the witness without a report. Call it after the session was closed in order.
 func (p *Private) Close() {
-	_ = p.process.Kill() // it may be dead already
-	<-p.reaped
+	p.launch.Do(func() { _ = p.theirs.Close() })
+	if p.process != nil {
+		_ = p.process.Kill() // it may be dead already
+		<-p.reaped
+	}
 	_ = p.Socket.Close()
 }
 
@@ -102,14 +131,24 @@ func EnterWith(toStore StoreReporter) {
 	cluster.Store(&Cluster{})
 	standby := &Standby{Cluster: func() Cluster { return *cluster.Load() }}
 	connect := sync.OnceFunc(func() { go standby.Run(context.Background()) })
+	connectStore := sync.OnceValue(func() func(context.Context, Key) error {
+		c := cluster.Load()
+		_ = os.Chdir(c.Dir) // most URLs name no file
+		return toStore(context.Background(), c.Endpoints[0])
+	})
+	hasStore := func() bool { return toStore != nil && cluster.Load().isStore() }
+	prepare := func() {
+		if hasStore() {
+			connectStore()
+		}
+	}
 	report := func(ctx context.Context, key Key) ([]uint64, error) {
-		if c := cluster.Load(); c.isStore() && toStore != nil {
-			_ = os.Chdir(c.Dir) // most URLs name no file
-			return nil, toStore(ctx, c.Endpoints[0], key)
+		if hasStore() {
+			return nil, connectStore()(ctx, key)
 		}
 		return standby.Report(ctx, key)
 	}
-	(&Server{Report: report, Logger: slog.New(slog.DiscardHandler)}).serve(context.Background(), socket, func(c Cluster) {
+	(&Server{Report: report, prepare: prepare, Logger: slog.New(slog.DiscardHandler)}).serve(context.Background(), socket, func(c Cluster) {
 		cluster.Store(&c)
 		if c.isStore() { // a waiting connection would double those of the database
 			return

@@ -36,8 +36,8 @@ type Cluster struct {
 	Dir string `json:",omitempty"`
 }
 
-// StoreReporter reveals a key to the registry in direct mode that a URL names.
-type StoreReporter func(ctx context.Context, url string, key Key) error
+// StoreReporter connects to the registry in direct mode that a URL names, and returns a function that reveals one key to it.
+type StoreReporter func(ctx context.Context, url string) func(context.Context, Key) error
 
 func (c Cluster) isStore() bool {
 	return len(c.Endpoints) == 1 && (strings.Contains(c.Endpoints[0], "://") || strings.Contains(c.Endpoints[0], "=")) // a URL, or libpq's keywords

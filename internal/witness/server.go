@@ -32,6 +32,8 @@ type Server struct {
 	// Report is called with the key of each process that has exited.
 	Report func(context.Context, Key) (sessions []uint64, err error)
 	Logger *slog.Logger
+
+	prepare func() // if not nil, it is called when the process has exited, while its descendants may still live
 }
 
 // Listener is the socket of a shared witness.
@@ -113,6 +115,14 @@ func (s *Server) serve(ctx context.Context, conn *net.UnixConn, setCluster func(
 		return
 	}
 	_, _ = io.WriteString(conn, lineOK) // the process may be dead already
+	if s.prepare != nil {
+		peer := w.processes[len(w.processes)-1]
+		go func() { // it ends when the pidfd is closed
+			if exited(ctx, peer) {
+				s.prepare()
+			}
+		}()
+	}
 	if err := w.awaitEOF(); err != nil {
 		refuse(conn, err)
 		return

@@ -5,10 +5,10 @@ import (
 	"database/sql"
 	"encoding/json"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/omnirelay/leadership/adapters/fence"
+	"github.com/omnirelay/leadership/internal/base/lazy"
 )
 
 // Schema names the schema that holds the guard: 1 to 40 lower-case letters, digits and underscores, starting with a
@@ -22,10 +22,10 @@ type Schema string
 // Deprecated: Use [Migration], [Statement], [Admit] and [Run].
 const DefaultSchema Schema = "leadership_fence"
 
-var schemaName = regexp.MustCompile(`^[a-z][a-z0-9_]{0,39}$`)
+var schemaName = lazy.Regexp(`^[a-z][a-z0-9_]{0,39}$`)
 
 func (s Schema) check() error {
-	if !schemaName.MatchString(string(s)) {
+	if !schemaName().MatchString(string(s)) {
 		return fmt.Errorf("sqlfence: invalid schema %q: want 1 to 40 lower-case letters, digits and underscores, starting with a letter", string(s))
 	}
 	return nil

@@ -112,7 +112,7 @@ func (s *server) openDirect(ctx context.Context, hosts func(context.Context) ([]
 	return stores.Open(ctx, s, store.DirectCluster, func(ctx context.Context) error { return s.explain(prepare(ctx)) })
 }
 
-// openUnchecked saves an exit report the dozen queries of prepareSchema, each of which is slow on a new connection.
+// openUnchecked saves an exit report the queries of prepareSchema, each of which is slow on a new connection.
 func (s *server) openUnchecked(hosts []*pgx.ConnConfig) (*stores.Log, error) {
 	if err := checkSchema(s.options.Schema); err != nil {
 		return nil, err
@@ -124,13 +124,16 @@ func (s *server) openUnchecked(hosts []*pgx.ConnConfig) (*stores.Log, error) {
 }
 
 func (s *server) prepareSchema(ctx context.Context, conn *pgx.Conn, existing bool) error {
-	if err := s.learnRoles(ctx, conn); err != nil {
+	installed, err := s.learnRoles(ctx, unprepared{conn})
+	if err != nil {
 		return err
 	}
-	if err := s.migrateIfDue(ctx, conn, existing); err != nil {
-		return err
+	if !installed || !isCurrent(ctx, unprepared{conn}, s.options.Schema) {
+		if err := s.migrateIfDue(ctx, conn, existing); err != nil {
+			return err
+		}
 	}
-	return s.checkTenant(ctx, conn)
+	return s.checkTenant(ctx, unprepared{conn})
 }
 
 // migrateIfDue takes the lock of migrations only if one is due and allowed. Copies start all the time, and one that is

@@ -70,7 +70,7 @@ function onPath(): string | undefined {
 
 function isProgram(path: string): boolean {
   try {
-    accessSync(path, constants.X_OK)
+    accessSync(/* turbopackIgnore: true */ path, constants.X_OK)
     return true
   } catch {
     return false

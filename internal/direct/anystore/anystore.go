@@ -88,16 +88,40 @@ func (s *Store) Start(ctx context.Context, o direct.Options) (*direct.Copy, erro
 
 // ReportExit leaves a witness's key in the registry at a [Store.URL]. The next copy that reads it ends the key's sessions.
 func ReportExit(ctx context.Context, url string, key witness.Key) error {
+	log, err := openUnchecked(ctx, url)
+	if err != nil {
+		return err
+	}
+	return reportAndClose(ctx, log, "", key)
+}
+
+// PrepareReport does the slow part of [ReportExit], which reveals nothing, and returns the rest. It is a [witness.StoreReporter].
+func PrepareReport(ctx context.Context, url string) func(context.Context, witness.Key) error {
+	var server string
+	log, err := openUnchecked(ctx, url)
+	if err == nil {
+		server = log.Do(ctx, &store.Call{Trail: &store.Trail{}}).Identity
+	}
+	return func(ctx context.Context, key witness.Key) error {
+		if err == nil && reportAndClose(ctx, log, server, key) == nil {
+			return nil
+		}
+		return ReportExit(ctx, url, key) // the store may have restarted meanwhile
+	}
+}
+
+func openUnchecked(ctx context.Context, url string) (*stores.Log, error) {
 	s, err := choose(url)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	log, err := s.driver(ctx, stores.DirectOptions{URL: url, Existing: true, Unchecked: true})
-	if err != nil {
-		return err
-	}
+	return s.driver(ctx, stores.DirectOptions{URL: url, Existing: true, Unchecked: true})
+}
+
+// reportAndClose first asks for the identity of the server if that is empty.
+func reportAndClose(ctx context.Context, log *stores.Log, server string, key witness.Key) error {
 	defer func() { _ = log.Close() }()
-	if r := log.Do(ctx, &store.Call{Renew: &store.Renew{Exit: string(key)}}); r.Status != store.OK {
+	if r := log.Do(ctx, &store.Call{Renew: &store.Renew{Identity: server, Exit: string(key)}}); r.Status != store.OK {
 		return errors.New(r.Text)
 	}
 	return nil

@@ -1,0 +1,36 @@
+package main
+
+import (
+	"os"
+	"runtime/debug"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/omnirelay/leadership/adapters/commandline"
+)
+
+// postponeCollection lets the heap grow to 16 MB during the first second, in which most starts end.
+func postponeCollection() {
+	if os.Getenv("GOGC") == "" {
+		usual := debug.SetGCPercent(400)
+		time.AfterFunc(time.Second, func() { debug.SetGCPercent(usual) })
+	}
+}
+
+// commandFor returns the root command. For omnirelay run, which schedulers start all the time, it builds no others.
+func commandFor(args []string) *cobra.Command {
+	var only *cobra.Command
+	switch {
+	case len(args) > 0 && args[0] == "run":
+		only = newRunCommand()
+	case len(args) > 1 && args[0] == "mesh" && args[1] == "run":
+		only = newGroup("mesh", "", newRunCommand())
+	default:
+		return newCommand()
+	}
+	root := newRoot()
+	root.AddCommand(only)
+	commandline.Complete(root, "")
+	return root
+}
