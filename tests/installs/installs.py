@@ -138,12 +138,13 @@ class Bundlers(Case):
                 self.assertRegex(self.sh(f"{NODE} ../alone/{name}"), "bundled.*OMNIRELAY_PROGRAM")
                 self.assertEqual(self.sh(f"OMNIRELAY_PROGRAM=../moved/node_modules/.bin/omnirelay {NODE} ../alone/{name}"), "locked")
 
-    def check_next(self, flag: str, settings: str = "") -> None:
+    def test_next_deploys_the_program(self) -> None:
+        (settings,) = re.findall("`(outputFileTracingIncludes: .*?)`", (ROOT / "docs/start/install.md").read_text())
         self.install_with_tools()
         self.write("unused.txt", "")
         self.write("next.config.mjs", f"export default {{ output: 'standalone', {settings} }}")
         self.write("app/route.js", f"{IMPORT}export const POST = async () => new Response(await {LOCK})")
-        self.sh(f"node_modules/.bin/next build {flag}; mv .next/standalone ..; rm -r node_modules; test ! -e ../standalone/unused.txt")
+        self.sh(f"node_modules/.bin/next build; mv .next/standalone ..; rm -r node_modules; test ! -e ../standalone/unused.txt")
         self.write(  # server.js takes port 0 for its default
             "ask.cjs",
             """const { Server } = require('node:net'), { listen } = Server.prototype
@@ -155,12 +156,6 @@ class Bundlers(Case):
             }""",
         )
         self.assertIn("answer: locked", self.sh(f"HOSTNAME=127.0.0.1 {NODE} -r ./ask.cjs ../standalone/server.js"))
-
-    def test_next_with_turbopack(self) -> None:
-        self.check_next("--turbopack")
-
-    def test_next_with_webpack(self) -> None:
-        self.check_next("--webpack")
 
 
 class Guard(Case):

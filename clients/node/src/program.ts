@@ -37,14 +37,7 @@ function shipped(): string | undefined {
     const found = resolveFrom(start, shippedFile) ?? resolveFrom(resolveFrom(start, '@omnirelay/leadership/package.json'), shippedFile)
     if (found) return found
   }
-  return traced()
-}
-
-/** Next.js deploys the files whose paths it can compute from the source, so this path must stay one expression. */
-function traced(): string | undefined {
-  if (!process.env.NEXT_RUNTIME) return undefined
-  const path = join(process.cwd(), `node_modules/@omnirelay/leadership-${process.platform}-${process.arch}/omnirelay-direct`)
-  return isProgram(path) ? path : undefined
+  return undefined
 }
 
 function mainScript(): string | undefined {
