@@ -21,6 +21,8 @@ const (
 	overSockets = "sockets-1"
 	overStream  = "stream-1"
 
+	quit = 'q' // the parent asks this process to close its stores and exit
+
 	streamDescriptor = 3
 	maxGreeting      = 128 // bytes
 )
@@ -29,6 +31,7 @@ const (
 type channel struct {
 	*net.UnixConn
 	stream net.Conn // the connection of overStream, until it is accepted
+	quits  bool
 }
 
 func openChannel(withStream bool) (*channel, error) {
@@ -63,15 +66,15 @@ func (c *channel) greet() (key witness.Key, pid int, err error) {
 	return key, pid, nil
 }
 
-// Accept fails once the other end of the channel is closed.
+// Accept fails once the other end of the channel is closed, or the parent has sent quit.
 func (c *channel) Accept() (net.Conn, error) {
 	if stream := c.stream; stream != nil {
 		c.stream = nil
 		return stream, nil
 	}
-	for rights := make([]byte, syscall.CmsgSpace(4)); ; {
-		n, size, _, _, err := c.ReadMsgUnix(make([]byte, 1), rights)
-		if err != nil || n == 0 {
+	for order, rights := make([]byte, 1), make([]byte, syscall.CmsgSpace(4)); ; {
+		n, size, _, _, err := c.ReadMsgUnix(order, rights)
+		if c.quits = order[0] == quit; err != nil || n == 0 || c.quits {
 			return nil, net.ErrClosed
 		}
 		// If this process has run out of descriptors, the parent sees its connection closed and tries again.

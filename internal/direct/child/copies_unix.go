@@ -48,8 +48,9 @@ type copies struct {
 	logger   *slog.Logger
 	stopping sync.WaitGroup
 
-	mu   sync.Mutex
-	byID map[copyID]*usedCopy
+	mu       sync.Mutex
+	byID     map[copyID]*usedCopy
+	memories memories
 }
 
 type usedCopy struct {
@@ -59,7 +60,7 @@ type usedCopy struct {
 }
 
 func newCopies(logger *slog.Logger) *copies {
-	return &copies{logger: logger, byID: map[copyID]*usedCopy{}}
+	return &copies{logger: logger, byID: map[copyID]*usedCopy{}, memories: memories{}}
 }
 
 func (cs *copies) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -99,20 +100,30 @@ func (cs *copies) acquire(id copyID) (*usedCopy, error) {
 	defer cs.mu.Unlock()
 	c := cs.byID[id]
 	if c == nil {
-		if len(cs.byID) >= maxCopies {
+		if !memoryURL.MatchString(id.url) && cs.connected() >= maxCopies {
 			return nil, core.Invalid("store", "this process already uses %d combinations of a store and a TTL; give its calls the same TTL", maxCopies)
 		}
-		served, err := startCopy(id, cs.logger)
+		s, err := cs.memories.storeAt(id.url)
 		if err != nil {
-			return nil, err
+			return nil, core.Invalid("store", "%v", err)
 		}
-		c = &usedCopy{servedCopy: served}
+		c = &usedCopy{servedCopy: startCopy(s, id.ttl, cs.logger)}
 		cs.byID[id] = c
 	}
 	if c.requests++; c.idle != nil {
 		c.idle.Stop()
 	}
 	return c, nil
+}
+
+// connected counts the copies on real stores. A test suite may use many more in memory. mu is held.
+func (cs *copies) connected() (n int) {
+	for id := range cs.byID {
+		if !memoryURL.MatchString(id.url) {
+			n++
+		}
+	}
+	return n
 }
 
 func (cs *copies) release(id copyID, c *usedCopy) {

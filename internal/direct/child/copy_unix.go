@@ -6,6 +6,7 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -18,7 +19,6 @@ import (
 	"github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/internal/base/backoff"
 	"github.com/omnirelay/leadership/internal/direct"
-	"github.com/omnirelay/leadership/internal/direct/anystore"
 	"github.com/omnirelay/leadership/internal/witness"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
@@ -41,23 +41,19 @@ type servedCopy struct {
 	handler http.Handler
 }
 
-func startCopy(id copyID, logger *slog.Logger) (*servedCopy, error) {
-	s, err := anystore.Parse(id.url)
-	if err != nil {
-		return nil, core.Invalid("store", "%v", err)
-	}
+func startCopy(s starter, ttl time.Duration, logger *slog.Logger) *servedCopy {
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &servedCopy{logger: logger, cancel: cancel, started: make(chan struct{})}
 	c.trouble.Store(unavailable(s.String() + " has not answered yet"))
 	go func() {
 		defer close(c.started)
-		if c.copy = c.open(ctx, s, id.ttl); c.copy != nil {
+		if c.copy = c.open(ctx, s, ttl); c.copy != nil {
 			c.trouble.Store(unavailable("waiting for old leases to end, because a copy was killed or the store restarted"))
 			c.copy.Settle(ctx)
-			c.api, c.handler = serveAPI(c.copy, id.ttl)
+			c.api, c.handler = serveAPI(c.copy, ttl)
 		}
 	}()
-	return c, nil
+	return c
 }
 
 func unavailable(why string) *core.Error {
@@ -65,7 +61,7 @@ func unavailable(why string) *core.Error {
 }
 
 // open returns nil if the settings are wrong, or ctx has ended.
-func (c *servedCopy) open(ctx context.Context, s *anystore.Store, ttl time.Duration) *direct.Copy {
+func (c *servedCopy) open(ctx context.Context, s starter, ttl time.Duration) *direct.Copy {
 	for {
 		opened, err := s.Start(ctx, direct.Options{Member: client.Options{TTL: ttl, Logger: c.logger, Witness: client.NoWitness}})
 		if err == nil {
@@ -104,7 +100,12 @@ func (c *servedCopy) reportExit(ctx context.Context, key witness.Key) {
 	}
 	var known bool
 	o, _ := c.copy.API()
-	o.Source.View(func(g *registry.Registry, _ replica.Status) { known = len(g.WitnessedSessions(string(key))) > 0 })
+	o.Source.View(func(g *registry.Registry, _ replica.Status) {
+		known = slices.ContainsFunc(g.WitnessedSessions(string(key)), func(id core.SessionID) bool {
+			s, _ := g.Session(id)
+			return s.Led+len(s.Stands) > 0 // an idle session blocks no scope
+		})
+	})
 	if !known { // a session may have been opening, but an orderly exit must not wait long for a store that is down
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, holdFor)

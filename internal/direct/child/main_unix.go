@@ -68,7 +68,7 @@ func serve(args []string, handler http.Handler) error {
 	server.Protocols.SetUnencryptedHTTP2(true)
 	_ = server.Serve(channel) // returns when the parent and all its forks have closed the channel
 	_ = server.Close()
-	if pid != parent || !awaitExit(parent) { // the exit of a wrapper proves nothing
+	if channel.quits || pid != parent || !awaitExit(parent) { // the exit of a wrapper proves nothing
 		key = ""
 	}
 	stores.close(key)

@@ -3,9 +3,13 @@
 package child
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
+	"io"
 	"maps"
 	"net/http"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -19,6 +23,8 @@ import (
 	"github.com/omnirelay/leadership/internal/service"
 )
 
+const maxTake = 1 << 20 // bytes
+
 // serveAPI returns the HTTP API of a copy, which renews only the sessions that this copy has opened. After a restart of the
 // store, a copy closes a session for which it has acknowledged nothing. That would end a lease from an earlier copy too soon.
 func serveAPI(c *direct.Copy, ttl time.Duration) (*api.Server, http.Handler) {
@@ -31,11 +37,19 @@ func serveAPI(c *direct.Copy, ttl time.Duration) (*api.Server, http.Handler) {
 	})
 	all, mux := server.Handler(), http.NewServeMux()
 	mux.Handle("/", all)
-	mux.HandleFunc("POST /control/sessions/{id}/keepalive", func(w http.ResponseWriter, r *http.Request) {
+	onlyOwn := func(w http.ResponseWriter, r *http.Request) {
 		if id, err := strconv.ParseUint(r.PathValue("id"), 10, 64); err == nil && !own.has(core.SessionID(id)) {
 			refuse(w, r, core.Refuse(core.CodeSessionEnded, "session %d has ended, or the child process has restarted; open a new session", id))
 			return
 		}
+		all.ServeHTTP(w, r)
+	}
+	mux.HandleFunc("POST /control/sessions/{id}/keepalive", onlyOwn)
+	mux.HandleFunc("POST /control/sessions/{id}/stand", onlyOwn)
+	mux.HandleFunc("POST /control/jobs/take", func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(io.LimitReader(r.Body, maxTake)) // the API refuses a body that is cut short
+		body = own.withoutOthers(body)
+		r.Body, r.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
 		all.ServeHTTP(w, r)
 	})
 	return server, mux
@@ -76,6 +90,19 @@ func (s *ownSessions) Do(ctx context.Context, c *logpb.Command) (*core.Result, e
 func (s *ownSessions) Taken(id core.SessionID) time.Duration {
 	s.add(id)
 	return s.ttl
+}
+
+// withoutOthers removes the sessions of earlier copies from a take, because a run under one of them could not be renewed.
+func (s *ownSessions) withoutOthers(take []byte) []byte {
+	var fields map[string]json.RawMessage
+	var offered []core.SessionID
+	isOther := func(id core.SessionID) bool { return !s.has(id) }
+	if json.Unmarshal(take, &fields) != nil || json.Unmarshal(fields["sessions"], &offered) != nil || !slices.ContainsFunc(offered, isOther) {
+		return take
+	}
+	fields["sessions"], _ = json.Marshal(slices.DeleteFunc(offered, isOther)) // both were just decoded
+	take, _ = json.Marshal(fields)
+	return take
 }
 
 func (s *ownSessions) add(id core.SessionID) {

@@ -1,5 +1,5 @@
 // Package memstore is a store in memory that the copies of a test share in virtual time. It can be away, restart, lose
-// writes and come back empty. Only tests use it.
+// writes and come back empty. It also serves users' tests, as the packages' memory:// and as leadershiptest.Memory.
 package memstore
 
 import (
