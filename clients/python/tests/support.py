@@ -29,6 +29,7 @@ import urllib.request
 from collections.abc import Callable
 from typing import Any, TypeVar
 
+import leadership
 from leadership._nodes import Nodes, Unavailable
 from leadership._store import Store
 
@@ -80,6 +81,7 @@ class Cluster:
             command = ["leaderd", "dev", "--nodes", "1", "--base-port", "0", "--dir", str(self.dir)]
             self.process = subprocess.Popen(command, stdout=output, stderr=output)
         atexit.register(self.stop)
+        atexit.register(leadership.close)
         until(self.path.exists, f"leaderd dev in {self.dir}")
         self.file = json.loads(self.path.read_text())
         self.url: str = self.file["nodes"][0]["http"]
@@ -138,6 +140,7 @@ class Registry(Cluster):
     def __init__(self) -> None:
         postgres = Postgres()
         atexit.register(postgres.stop)
+        atexit.register(leadership.close)
         self.dir, self.url, self.process = postgres.dir, postgres.url, postgres.process
         os.environ.update(OMNIRELAY_STORE=self.url, XDG_CONFIG_HOME=str(self.dir), OMNIRELAY_WITNESS="", OMNIRELAY_PROCESS="")
         os.environ.pop("OMNIRELAY_CLUSTER", None)

@@ -14,7 +14,7 @@ from typing import Any
 import leadership
 from leadership import aio
 
-from .support import DIRECT, LONG_TTL, PATIENCE, ClusterCase, background, needs_nodes, until
+from .support import LONG_TTL, PATIENCE, ClusterCase, background, needs_nodes, until
 
 
 class JobCase(ClusterCase):
@@ -25,10 +25,9 @@ class JobCase(ClusterCase):
         self.addCleanup(logging.getLogger("leadership").removeHandler, self.log)
 
     def await_waiters(self, count: int) -> None:
-        """In direct mode a waiter has no session, so only its log shows it."""
-        if DIRECT:
-            until(lambda: sum("has led it" in record.getMessage() for record in self.log.buffer) >= count, f"{count} waiters")
-        self.await_candidates(1 if DIRECT else count + 1)
+        """A waiter has no session of its own, so only its log shows it."""
+        until(lambda: sum(" led " in record.getMessage() for record in self.log.buffer) >= count, f"{count} waiters")
+        self.await_candidates(1)
 
     def once(self, work: Callable[[Any], object], key: str = "k", **options: Any) -> Any:
         return leadership.once(self.scope, key, work, **{"ttl": LONG_TTL, **options})

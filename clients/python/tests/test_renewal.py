@@ -6,8 +6,9 @@ import socket
 from typing import NamedTuple
 from unittest import mock
 
-from leadership import Scope, _clock, _resolver
+from leadership import Options, Scope, _clock, _resolver
 from leadership._campaign import Campaign
+from leadership._identity import identify
 from leadership._nodes import Nodes, Unavailable
 from leadership._options import Json
 
@@ -38,9 +39,8 @@ class RenewalTest(Case):
         ):
             self.enterContext(mock.patch.object(Nodes, name, autospec=True, side_effect=fake))
         endpoints = [f"https://127.0.0.1:{port}" for port in (1, 2, 3)]
-        self.campaign = Campaign(
-            [Scope("a")], {"endpoints": endpoints, "bearer": "b", "member": "m", "witness": "off", "ttl": 0.2}
-        )
+        options: Options = {"endpoints": endpoints, "bearer": "b", "member": "m", "witness": "off", "ttl": 0.2}
+        self.campaign = Campaign(identify([Scope("a")], options), options)
         self.campaign.start()
         self.addCleanup(until, lambda: self.campaign.is_closed() and not self.connected, "all connections to close")
         self.addCleanup(self.campaign.close, idle=True)

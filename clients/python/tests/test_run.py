@@ -213,7 +213,7 @@ class AsyncioTest(ClusterCase):
     def test_a_cancelled_wait_leaves_no_candidate(self) -> None:
         async def main() -> None:
             async with aio.lead(self.scope, ttl=LONG_TTL):
-                waiting = asyncio.create_task(aio.lead(self.scope, ttl=LONG_TTL).__aenter__())
+                waiting = asyncio.create_task(aio.lead(self.scope, ttl=LONG_TTL, process="second").__aenter__())
                 await asyncio.to_thread(self.await_candidates, 2)
                 waiting.cancel()
                 await asyncio.wait([waiting])

@@ -56,13 +56,15 @@ class TakeTest(ClusterCase):
             time.sleep(0.3)  # the caller begins to close meanwhile
 
         with self.before_the_answer(stop):
-            self.assertRaises(leadership.GaveUp, leadership.once, self.scope, "k", self.fail, ttl=LONG_TTL, stop=self.stop)
+            self.assertRaises(
+                leadership.GaveUp, leadership.once, self.scope, "k", self.fail, ttl=LONG_TTL, stop=self.stop, process="stops"
+            )
         until(lambda: self.last_run()["result"] == "interrupted")
         reasons = [record["reason"] for record in self.cluster.call(f"audit?scope={self.scope}")["records"]]
         self.assertIn("session-closed", reasons)
 
     def test_a_lost_session_is_followed_by_another_take(self) -> None:
-        options: leadership.Options = {"ttl": LONG_TTL}
+        options: leadership.Options = {"ttl": LONG_TTL, "process": "lost"}
 
         def close(answer: Json) -> None:
             with contextlib.closing(Nodes(route(options), 60)) as nodes:

@@ -23,6 +23,7 @@ from ._lease import Lease, Outcome
 from ._migration import guard_sql
 from ._options import ClusterOptions, JobOptions, LeadOptions, Options, Scope
 from ._postgres import fenced
+from ._testing import close, end_lease
 from ._threads import lead, leader, once, once_per, run, watch
 from ._watch import Event, Leader
 
@@ -46,6 +47,8 @@ __all__ = [
     "Scope",
     "StaleToken",
     "Superseded",
+    "close",
+    "end_lease",
     "fenced",
     "guard_sql",
     "lead",

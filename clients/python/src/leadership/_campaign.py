@@ -1,62 +1,63 @@
 """Drives the state machine from background threads, so that neither a busy event loop nor a cancellation interrupts it."""
 
-import atexit
 import contextlib
 import functools
 import logging
 import math
 import os
+import traceback
 from collections.abc import Callable, Iterator
 
 from . import _clock, _native
 from ._completion import UnfinishedWork
 from ._errors import LeadershipError, LeaseEnded, Refused, StaleToken
-from ._identity import open_request
+from ._identity import Identity
 from ._monitor import Monitor
-from ._nodes import Nodes, Overloaded, Unavailable, log
-from ._options import Json, Options, Scope, seconds
+from ._nodes import Connections, Nodes, Overloaded, Unavailable, log
+from ._options import Json, Options, seconds
 from ._renewal import CONNECT_WITHIN, SHORT_TTL, Renewal
 from ._safe_ttl import warn_of_short_ttl
+from ._secrets import masked
 from ._state import OVERDUE, Session, State, Tenure
-from ._store import DEFAULT_TTL, Store, route
-from ._witness import DEFAULT_SOCKET, witness_at
 
 LONG_POLL = 4  # seconds
+SESSION_IS_OVER = ("session-ended", "not-found")
 
 _TICK = 0.05  # seconds; bounds how late a stop event, or a lease that ended during a suspend, wakes the work
-_CLOSE_WITHIN, _RECORD_WITHIN, _EXIT_WITHIN = 5, 60, 5  # seconds
+_CLOSE_WITHIN = 5  # seconds
 _ASK_OLD_NODE_EVERY = 60  # seconds
-_SESSION_IS_OVER = ("session-ended", "not-found")
 
 _open_campaigns: set["Campaign"] = set()
 
 
 class Campaign:
-    """The sessions of one call, one after another. The monitor's lock protects all fields."""
+    """The sessions of one call of run, one after another. The monitor's lock protects all fields."""
 
-    def __init__(self, scopes: list[Scope], options: Options, *, is_job: bool = False) -> None:
-        self._cluster, self._stop, self._pid = route(options, is_job=is_job), options.get("stop"), os.getpid()
-        is_direct = isinstance(self._cluster, Store)
-        self.ttl = seconds("ttl", options.get("ttl", DEFAULT_TTL if is_direct else 5), 0.1, 3600)
-        self._record_within: float = _RECORD_WITHIN
-        self.monitor, self.state = Monitor(), State(self.ttl, seconds("grace", options.get("grace", 30)))
-        path = options.get("witness") or os.environ.get("OMNIRELAY_WITNESS") or self._cluster.witness or DEFAULT_SOCKET
-        self._witness = witness_at(os.fspath(path))
-        self.request = open_request(scopes, options, self._cluster, self._witness, self.ttl)
-        self._nodes = Nodes(self._cluster, min(max(self.ttl / 4, 1), 5))
+    def __init__(
+        self, identity: Identity, options: Options, monitor: Monitor | None = None, connections: Connections | None = None
+    ) -> None:
+        """In a pool, the connections and the monitor's lock are shared."""
+        self._cluster, self.ttl, self._witness, self.request = identity
+        self._stop, self._pid, self._connections = options.get("stop"), os.getpid(), connections
+        self.monitor, self.state = monitor or Monitor(), State(self.ttl, seconds("grace", options.get("grace", 30)))
+        self._cluster.prepare()
+        self._nodes = Nodes(self._cluster, min(max(self.ttl / 4, 1), 5), shared=connections)
         self._tick_every = min(_TICK, self.ttl / 20)
         self._renewal: Renewal | None = None
-        self.standing = not is_job  # whether to open sessions that campaign
         self.error: BaseException | None = None  # what has ended the campaign
-        self.result: Json | None = None  # of a job's run, until the cluster has answered
-        self.objection = "no node answered in time"  # why that result is not recorded; empty once it is
-        self._opening = self._closing = self._done = False
+        self._closing = self._done = False
+        self._is_gone = False  # the session needs no request to close it
         self._close_by = math.inf
 
     @property
     def forked(self) -> bool:
         """Whether this is a forked child. It has none of the threads, and must not touch the lock or the session."""
         return os.getpid() != self._pid
+
+    @property
+    def limit(self) -> str:
+        """The limit that keeps the call from campaigning, if there is one."""
+        return self._nodes.limit
 
     def start(self) -> None:
         _open_campaigns.add(self)
@@ -78,7 +79,7 @@ class Campaign:
 
     def connect(self, *, warns: bool = False) -> Nodes:
         """Return a connection for a further thread."""
-        return Nodes(self._cluster, 2, warns=warns)
+        return Nodes(self._cluster, 2, warns=warns, shared=self._connections)
 
     @contextlib.contextmanager
     def changing(self) -> Iterator[float]:
@@ -95,40 +96,16 @@ class Campaign:
             self.state.stopping = True
         return _clock.now()
 
-    @contextlib.contextmanager
-    def opening(self) -> Iterator[None]:
-        """Surround another thread's request that may open a session, so that a close waits for that session."""
-        self._witness.connect()
-        with self.changing():
-            self._opening = True
-        try:
-            yield
-        finally:
-            with self.changing():
-                self._opening = False
-
     def adopt(self, opened: Json, nodes: Nodes, rests: list[str]) -> None:
         """Start to renew a session that was opened through nodes."""
         self.request["memberId"] = self.request["memberId"] or opened.get("memberId", "")
         nodes.steer()
         with self.changing():
             session = self.state.opened(opened, rests)
-            if isinstance(self._cluster, Store):  # a long lease is meant to outlast an outage of the store
-                self._record_within = max(_RECORD_WITHIN, float(opened["ttl"].removesuffix("s")))
         if not self._closing:
             views = self.connect()
             self._renew(session, views)
             self.spawn(lambda: self._await_views(session, views))
-        warn_of_short_ttl(self.ttl, opened.get("safeTtl"))
-
-    def discard_session(self, nodes: Nodes, give_up: Callable[[], bool]) -> None:
-        """Close a session under which no work has started, because it may still hold a scope."""
-        with self.changing():
-            self.state.session.ended = True
-            self.state.working.clear()
-        with contextlib.suppress(Refused):
-            if not give_up():  # otherwise the end of the call closes it
-                nodes.command(f"/control/sessions/{self.state.session.id}/close", {}, give_up)
 
     def next_tenure(self) -> Tenure | bool:
         """Poll for a leadership. True means that there will be none."""
@@ -147,7 +124,7 @@ class Campaign:
             log.error("the work for %s failed: StaleToken: %s", tenure.scope, error)
         except Exception as error:
             if failed := not (_only_says_stop(error) and (tenure.reason or self.forked)):
-                log.exception("the work for %s failed", tenure.scope)
+                _log_failure(tenure.scope, error)
         finally:
             self.give_back(tenure, failed)
         if self.forked:
@@ -157,6 +134,12 @@ class Campaign:
         if not self.forked:
             with self.changing() as now:
                 self.state.give_back(tenure, failed, now)
+
+    def end_lease(self, scope: str) -> bool:
+        with self.changing() as now:
+            if tenure := self.state.working.get(scope):
+                tenure.end("end_lease was called", now)
+            return tenure is not None
 
     def log_losses(self) -> None:
         """Log the leaderships that were lost since the last call. The caller must not hold the lock."""
@@ -186,15 +169,20 @@ class Campaign:
         if not self._closing or self.state.working:
             return False
         if self._close_by == math.inf:
-            is_success = self.result and self.result["succeeded"]
-            self._close_by = _clock.now() + (self._record_within if is_success else min(max(self.ttl, 1), _CLOSE_WITHIN))
+            self._close_by = _clock.now() + self._close_within()
         return self._done or _clock.now() >= self._close_by
+
+    def _close_within(self) -> float:
+        return min(max(self.ttl, 1), _CLOSE_WITHIN)
+
+    def _next_tick(self) -> float:
+        return self._tick_every
 
     def _tick(self) -> None:
         closed = False
         while not closed:
-            _native.sleep(self._tick_every)
-            with self.changing() as now:
+            _native.sleep(self._next_tick())
+            with self.monitor.gate, self.changing() as now:
                 self.state.advance(now)
                 if self._renewal:
                     self._renewal.tick(now)
@@ -215,21 +203,17 @@ class Campaign:
                 except Unavailable:
                     pass  # a step gives up only when the campaign is ending
                 except Exception as error:
-                    with self.changing():
-                        self.stop(error)
-                        self.result, self.objection = None, str(error)
+                    self._fail(error)
+
+    def _fail(self, error: Exception) -> None:
+        self.stop(error)
 
     def _next_step(self) -> Callable[[], None] | None:
         state, now = self.state, self.now()
-        if self._opening:
-            return None
-        if self.is_closed() or (self._closing and not state.working and not self.result):
+        if self.is_closed() or (self._closing and not state.working):
             return self._close_session
         if state.session.ended:
-            wanted = self.result or (self.standing and not state.stopping)
-            return self._open_session if wanted and state.may_open(now) else None
-        if self.result:
-            return functools.partial(self._record, self.result)
+            return self._open_session if not state.stopping and state.may_open(now) else None
         if request := state.next_resignation(now):
             return functools.partial(self._resign, state.session, request)
         return self._nodes.keep_warm if self._nodes.is_cooling() else None  # a handover has no time for a handshake
@@ -245,13 +229,9 @@ class Campaign:
         with self.changing() as now:
             rests = self.state.resting(now)
             request = {**self.request, "replaces": self.state.session.id, "rests": rests, "base": self.state.session.cursor or 1}
-            if self.result:
-                request["stands"] = []
-
-        def give_up() -> bool:
-            return self._is_out_of_time() or (self.state.stopping and not self.result)
-
-        self.adopt(self._nodes.command("/control/sessions", request, give_up, optional=("process",)), self._nodes, rests)
+        opened = self._nodes.command("/control/sessions", request, lambda: self.state.stopping, optional=("process",))
+        self.adopt(opened, self._nodes, rests)
+        warn_of_short_ttl(self.ttl, opened.get("safeTtl"))
 
     def _resign(self, session: Session, request: Json) -> None:
         try:
@@ -260,35 +240,22 @@ class Campaign:
             )
         except Refused as refusal:
             if refusal.code != "not-leader":
-                self._end_session(session, refusal)
-
-    def _record(self, result: Json) -> None:
-        """Record the result of a run and release the scope, in one step. A new session can report it for an expired one."""
-        objection = ""
-        try:
-            self._command("resign", {"finished": [result], "rests": [result["scope"]]})
-        except Refused as refusal:
-            if refusal.code in _SESSION_IS_OVER:
-                self._end_session(self.state.session, refusal)
-                return
-            objection = str(refusal)
-        with self.changing():
-            self.result, self.objection = None, objection
+                self.end_session(session, refusal)
 
     def _close_session(self) -> None:
         with self.changing():
             self.state.session.ended = True
         with contextlib.suppress(Unavailable, Refused):  # the session then expires
-            if self.state.session.id:
+            if self.state.session.id and not self._is_gone:
                 self._command("close", {})
         with self.changing():
             self._done = True
 
-    def _end_session(self, session: Session, refusal: Refused) -> None:
+    def end_session(self, session: Session, refusal: Refused) -> None:
         with self.changing() as now:
             session.ended = True
             self.state.advance(now)
-            if refusal.code not in _SESSION_IS_OVER:
+            if refusal.code not in SESSION_IS_OVER:
                 self.stop(refusal)
 
     def _pause(self, session: Session, until: float) -> None:
@@ -297,7 +264,7 @@ class Campaign:
     def _renew(self, session: Session, views: Nodes) -> None:
         def failed(error: Exception) -> None:
             if isinstance(error, Refused):
-                self._end_session(session, error)
+                self.end_session(session, error)
             else:
                 self.stop(error)
 
@@ -332,7 +299,7 @@ class Campaign:
                         self._pause(session, _clock.now() + CONNECT_WITHIN)
                 except Refused as refusal:
                     if refusal.code == "session-ended":
-                        self._end_session(session, refusal)
+                        self.end_session(session, refusal)
                     pause = _ASK_OLD_NODE_EVERY if refusal.field == "path" else self.ttl / 5
                 self._pause(session, asked + pause)
 
@@ -343,11 +310,13 @@ def _only_says_stop(error: Exception) -> bool:
     return isinstance(error, LeaseEnded) and (not isinstance(behind, Exception) or _only_says_stop(behind))
 
 
-@atexit.register
-def _stop_at_exit() -> None:
-    """Give the calls in daemon threads a moment to stop their work and release their scopes."""
-    campaigns, deadline = [campaign for campaign in _open_campaigns.copy() if not campaign.forked], _clock.now() + _EXIT_WITHIN
-    for campaign in campaigns:
-        campaign.stop()
-    for campaign in campaigns:
-        campaign.monitor.wait(lambda: campaign.is_closed() or _clock.now() >= deadline)  # noqa: B023
+def _log_failure(scope: str, error: Exception) -> None:
+    text = "".join(traceback.format_exception(error))
+    if masked(text) == text:
+        log.error("the work for %s failed", scope, exc_info=error)
+    else:
+        log.error("the work for %s failed\n%s", scope, masked(text).rstrip())
+
+
+def open_campaigns() -> list[Campaign]:
+    return [campaign for campaign in _open_campaigns.copy() if not campaign.forked]

@@ -12,12 +12,15 @@ import shutil
 import signal
 import socket
 
-from . import _native
+from . import _clock, _native
 from ._errors import Refused
 from ._witness import exit_key
 
+REGISTRY_VARIABLE = "LEADERSHIP_REGISTRY"
+
 _ARGUMENTS = ("serve-package", "sockets-1")
-_GREET_WITHIN = 60  # seconds
+_GREET_WITHIN, _QUIT_WITHIN = 60, 10  # seconds
+_MAX_CHILDREN = 64
 _REMEDY = "install omnirelay-leadership from a wheel for this platform, or put omnirelay of the package's release on the PATH"
 
 
@@ -31,7 +34,8 @@ def find_program() -> str:
 
 
 class _Child:
-    def __init__(self) -> None:
+    def __init__(self, registry: str | None) -> None:
+        self._registry = registry
         self._lock, self._pid, self._has_served = _native.new_lock(), 0, False
         self._channel = -1  # not a socket object, which Python would close before the process has ended
 
@@ -48,6 +52,21 @@ class _Child:
                 near.close()
                 raise
             return near
+
+    def close(self) -> None:
+        """Return when the child has closed its connections and exited. Closing the channel would not do, if a fork has it too."""
+        with self._lock:
+            if not self._is_running():
+                return
+            pid, channel, self._pid = self._pid, self._channel, 0
+        with contextlib.suppress(OSError):
+            os.write(channel, b"q")
+        _socket.close(channel)
+        deadline = _clock.now() + _QUIT_WITHIN
+        while _exit_code(pid, os.WNOHANG) is None:
+            if _clock.now() >= deadline:
+                os.kill(pid, signal.SIGKILL)
+            _native.sleep(0.002)
 
     def _is_running(self) -> bool:
         if self._pid and _exit_code(self._pid, os.WNOHANG) is not None:
@@ -80,8 +99,11 @@ class _Child:
         import posix
 
         actions = [(os.POSIX_SPAWN_DUP2, channel.fileno(), 0), (os.POSIX_SPAWN_OPEN, 1, os.devnull, os.O_WRONLY, 0)]
+        environment = {**os.environ, REGISTRY_VARIABLE: self._registry or ""}
+        if self._registry is None:
+            del environment[REGISTRY_VARIABLE]
         try:
-            return posix.posix_spawn(program, [program, *_ARGUMENTS], dict(os.environ), file_actions=actions, setpgroup=0)
+            return posix.posix_spawn(program, [program, *_ARGUMENTS], environment, file_actions=actions, setpgroup=0)
         except OSError as error:
             if self._has_served or error.errno in (errno.EAGAIN, errno.ENOMEM):
                 raise
@@ -100,9 +122,19 @@ def _exit_code(pid: int, options: int) -> int | None:
 
 
 # A fork starts a child of its own. It keeps its parent's channel open, because it may be doing a part of the parent's work.
-_children: dict[int, _Child] = {}
+_children: dict[int, dict[str | None, _Child]] = {}
 
 
-def connect(program: str, timeout: float) -> _socket.socket:
-    """Return a new connection to this process's child, which is started first if it is not running."""
-    return _children.setdefault(os.getpid(), _Child()).connect(program, timeout)
+def connect(program: str, registry: str | None, timeout: float) -> _socket.socket:
+    """Return a new connection to this process's child for a registry, which is started first if it is not running."""
+    children = _children.setdefault(os.getpid(), {})
+    if registry not in children and len(children) >= _MAX_CHILDREN:
+        raise Refused(
+            "invalid", f"this process uses {_MAX_CHILDREN} registries, each with a child; call close() first", "registry"
+        )
+    return children.setdefault(registry, _Child(registry)).connect(program, timeout)
+
+
+def close() -> None:
+    for child in list(_children.pop(os.getpid(), {}).values()):
+        child.close()

@@ -10,11 +10,14 @@ import random
 import re
 import ssl
 import sys
+import types
 import urllib.parse
+from collections.abc import Hashable
 
 from . import _tls
 from ._options import ClusterOptions, Json, Path
 from ._resolver import look_up
+from ._secrets import masked
 
 _MAX_FILE = 1 << 20  # bytes
 _MAX_ENDPOINTS = 64
@@ -39,12 +42,21 @@ class Cluster:
             raise ValueError("no credential found; pass cert and cert_key, token_file or bearer, or add one to the cluster file")
         urls = options["endpoints"] if "endpoints" in options else found["endpoints"]
         if isinstance(urls, str) or not 0 < len(urls) <= _MAX_ENDPOINTS:
-            raise ValueError(f"invalid endpoints {urls!r:.200}; give a list of 1 to {_MAX_ENDPOINTS} https URLs")
+            raise ValueError(f"invalid endpoints {masked(repr(urls)):.200}; give a list of 1 to {_MAX_ENDPOINTS} https URLs")
         self.addresses = [_address(url) for url in urls]
         self.current = random.randrange(len(self.addresses))  # the node that all connections follow
-        self._tls = self._load_certificates()
-        for host, _ in self.addresses:  # a failover has no time for a slow name server
-            look_up(host)
+        self._tls: ssl.SSLContext | None = None
+        bearer = self._bearer.path if isinstance(self._bearer, _TokenFile) else self._bearer
+        bearer_key = bearer if isinstance(bearer, str | types.MethodType) else id(bearer)
+        self.key: Hashable = (*self.addresses, self._ca, self._cert, self._key, bearer_key)  # equal if connections can be shared
+
+    def prepare(self) -> ssl.SSLContext:
+        """Read the certificates unless that has been done, and raise an error if they are unusable."""
+        if not self._tls:
+            self._tls = self._load_certificates()
+            for host, _ in self.addresses:  # a failover has no time for a slow name server
+                look_up(host)
+        return self._tls
 
     def connect(self, index: int, timeout: float) -> tuple[_socket.socket, http.client.HTTPConnection]:
         """Return a connection to a node, and the socket that the caller must close."""
@@ -60,7 +72,7 @@ class Cluster:
         """Read the certificates. Each connection does this, so that renewed ones take effect (rule 14)."""
         with contextlib.suppress(OSError):  # the last good ones stay in use while the files are being replaced
             self._tls = self._load_certificates()
-        return self._tls
+        return self.prepare()
 
     def _load_certificates(self) -> ssl.SSLContext:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
@@ -84,7 +96,11 @@ class Cluster:
 
     def member(self) -> str:
         """Return the member that the credential names, or "" to let the nodes decide."""
-        name = _member_of_certificate(self._cert) if self._cert else ""
+        try:
+            name = _member_of_certificate(self._cert) if self._cert else ""
+        except (OSError, ValueError):
+            self.prepare()  # its error names all files
+            raise
         return "" if isinstance(self._bearer, _TokenFile) else name or _member_of_token(self.token())
 
     def awaits_renewal(self) -> bool:
@@ -96,7 +112,7 @@ class _TokenFile:
     """Returns a file's current token, or the last one while the file is being replaced."""
 
     def __init__(self, path: Path) -> None:
-        self._path = os.path.abspath(path)
+        self.path = os.path.abspath(path)
         self._token = self._read()
 
     def __call__(self) -> str:
@@ -105,17 +121,17 @@ class _TokenFile:
         return self._token
 
     def _read(self) -> str:
-        with open(self._path, encoding="utf-8-sig", errors="replace") as file:
+        with open(self.path, encoding="utf-8-sig", errors="replace") as file:
             token = file.read(_MAX_FILE).strip()
         if not re.fullmatch(r"[!-~]+", token):
-            raise ValueError(f"the token file {self._path} is empty, or contains more than the token")
+            raise ValueError(f"the token file {self.path} is empty, or contains more than the token")
         return token
 
 
 def _address(url: str) -> tuple[str, int]:
     parts = urllib.parse.urlsplit(url)
     if parts.scheme != "https" or not parts.hostname or parts.path.strip("/"):
-        raise ValueError(f"invalid endpoint {url!r:.200}; give a node's http address, such as https://10.0.0.1:7411")
+        raise ValueError(f"invalid endpoint {masked(repr(url)):.200}; give a node's http address, such as https://10.0.0.1:7411")
     return parts.hostname, parts.port or 443
 
 
@@ -137,6 +153,8 @@ def _read_file(given: Path | None) -> Json:
             "no cluster file found; pass a database URL as store=, start a cluster with `leaderd dev`, or set OMNIRELAY_CLUSTER"
         )
     path = os.path.abspath(given)
+    if masked(str(given)) != str(given) and not os.path.exists(path):
+        raise FileNotFoundError(f"the cluster file {masked(str(given)):.200} does not exist; pass a database URL as store=")
     if os.path.isdir(path):
         path = os.path.join(path, "cluster.json")
     with open(path, "rb") as file:

@@ -12,6 +12,8 @@ from collections.abc import Awaitable, Callable, Iterable, Iterator
 from types import AsyncGeneratorType, GeneratorType
 from typing import Any, TypeVar, cast
 
+from ._secrets import shortened
+
 T = TypeVar("T")
 
 _MAX_ERROR = 128  # bytes
@@ -137,4 +139,4 @@ def describe(error: BaseException) -> str:
         text = f"{type(error).__name__}: {error}".removesuffix(": ")
     except Exception:
         text = type(error).__name__
-    return _CONTROLS.sub(" ", text).encode(errors="replace")[:_MAX_ERROR].decode(errors="ignore")
+    return shortened(_CONTROLS.sub(" ", text), _MAX_ERROR)

@@ -36,7 +36,7 @@ class Busy(LeadershipError):
 
 
 class GaveUp(LeadershipError):
-    """The wait ended before the work began, or a cordoned process passed wait=False. Another process may still be running it."""
+    """The wait ended before the work began, or wait=False met a cordon or a limit. Another process may still be running it."""
 
 
 class Superseded(LeadershipError):

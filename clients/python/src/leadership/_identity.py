@@ -3,13 +3,29 @@
 import os
 import re
 import socket
+from typing import NamedTuple
 
-from ._options import Json, Options, Scope
-from ._store import Route
-from ._witness import Witness
+from ._options import Json, Options, Scope, seconds
+from ._store import DEFAULT_TTL, Route, Store, route
+from ._witness import DEFAULT_SOCKET, Witness, witness_at
 
 
-def open_request(scopes: list[Scope], options: Options, cluster: Route, witness: Witness, ttl: float) -> Json:
+class Identity(NamedTuple):
+    cluster: Route
+    ttl: float
+    witness: Witness
+    request: Json  # of OpenSession
+
+
+def identify(scopes: list[Scope], options: Options, *, is_job: bool = False) -> Identity:
+    cluster = route(options, is_job=is_job)
+    ttl = seconds("ttl", options.get("ttl", DEFAULT_TTL if isinstance(cluster, Store) else 5), 0.1, 3600)
+    path = options.get("witness") or os.environ.get("OMNIRELAY_WITNESS") or cluster.witness or DEFAULT_SOCKET
+    witness = witness_at(os.fspath(path))
+    return Identity(cluster, ttl, witness, _open_request(scopes, options, cluster, witness, ttl))
+
+
+def _open_request(scopes: list[Scope], options: Options, cluster: Route, witness: Witness, ttl: float) -> Json:
     host = socket.gethostname()
     stands = [
         {"selector": {"id": s.id, "kind": s.kind, "namespace": s.namespace, "labels": dict(s.labels)}, "priority": s.priority}

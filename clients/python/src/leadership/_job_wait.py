@@ -7,9 +7,10 @@ import secrets
 import time
 
 from . import _clock
+from ._call import TAKE
 from ._campaign import LONG_POLL
 from ._errors import Busy, GaveUp, Refused
-from ._key import Key, is_unsupported
+from ._key import Key, check_key, is_unsupported
 from ._native import deliver
 from ._nodes import Nodes, Overloaded, Unavailable, log
 from ._options import JobOptions, Json, Scope, check_names, seconds
@@ -17,9 +18,9 @@ from ._period import Period
 from ._state import Tenure
 from ._turn import Turn
 
-_TAKE = "/control/jobs/take"
 _POLL_EVERY, _REPORT_EVERY = 0.25, 2  # seconds
 _START_WITHIN = 5  # seconds after the timeout, for a run that may have begun
+_TURN_WITHIN = 1  # seconds; while the calls of this process follow each other faster, they need not watch
 _LONGEST = 1e9  # seconds
 _NEW_FIELDS = ("schedule", "since", "maxRunTime", "overdueAfter")  # an older node runs a job correctly without them
 _VACANT = "no leader has been elected yet"
@@ -43,6 +44,7 @@ class JobWait(Turn):
         self._limit = None if limit is None else seconds("max_run_time", limit, 0.001, _LONGEST)
         overdue = options.get("overdue_after")
         self._overdue = None if overdue is None else seconds("overdue_after", overdue, 1, _LONGEST)
+        check_key(work)
         super().__init__(scope, options, is_job=True)
         self.key, self.attempt = Key(self.scope, work, attempts), 0
         self._times = _durations(maxRunTime=self._limit, overdueAfter=self._overdue)
@@ -117,30 +119,29 @@ class JobWait(Turn):
                 self.pause(again - _clock.now())
 
     def _request(self) -> Json:
-        session = {**self.campaign.request, "base": self.key.fields.get("since") or 1}
-        (stand,) = session.pop("stands")
-        return {**self.key.fields, **self._times, **self._call, "stand": stand, "open": session}
+        return {**self.key.fields, **self._times, **self._call, "stand": self.campaign.stand}
 
-    def _watch_run(self) -> str:
-        request = {**self._request(), "requestId": secrets.token_hex(16), "wait": f"{LONG_POLL}s"}
-        return self._step_of(self._watcher.post(_TAKE, request, LONG_POLL))
+    def _watch_run(self, wait: float = LONG_POLL) -> str:
+        request = {**self._request(), **self.campaign.session_fields(1), "requestId": secrets.token_hex(16), "wait": f"{wait}s"}
+        return self._step_of(self._watcher.post(TAKE, request, wait))
 
     def _take_run(self, nodes: Nodes) -> str:
+        patience = _TURN_WITHIN if self.waits else 0
         self._enter(Phase.TAKING)
-        with self.campaign.opening():
-            if self._is_over():  # the caller may have left just before
+        if not (answer := self.campaign.take(nodes, self._request(), self._is_over, patience)):
+            if self._is_over():
                 return "stop"
-            answer = nodes.command(_TAKE, self._request(), self._is_over)
-            if opened := answer.get("session"):
-                self.campaign.adopt(opened, nodes, [])
+            self._enter(Phase.WATCHING)  # another call of this process has the turn
+            step = self._watch_run(0.001)
+            return "campaign" if step == "take" and not self.campaign.is_direct else step
         if (step := self._step_of(answer)) != "run":
             return step
         self._obstacle, session = "the run has begun, but its lease is not confirmed yet", self.campaign.state.session
-        self.campaign.monitor.wait(lambda: session.ended or session.has_view or self._is_over(_START_WITHIN))
+        self.campaign.monitor.wait(lambda: session.ended or (session.has_view and session.until) or self._is_over(_START_WITHIN))
         with self.campaign.changing() as now:
             tenure = self.campaign.state.take(now)
         if not (tenure and tenure.fence == answer["fenceToken"] and self._start(tenure, answer)):
-            self.campaign.discard_session(nodes, self._is_over)
+            self.campaign.discard_run(self._is_over)
         return "take"
 
     def _step_of(self, answer: Json) -> str:
@@ -150,7 +151,7 @@ class JobWait(Turn):
         self.key.note_due(answer)
         step, obstacle = str(answer["next"]), answer.get("obstacle", {})
         self._obstacle = obstacle.get("detail", _VACANT)
-        if not self.waits and obstacle.get("kind") in ("cordoned", "scope-cordoned"):
+        if not self.waits and obstacle.get("kind") in ("cordoned", "scope-cordoned", "limited"):
             raise self._gave_up(self._obstacle)
         if step == "stop":
             raise Busy(f"{self.scope} is busy: {obstacle.get('detail', 'another process leads it')}")
@@ -161,16 +162,20 @@ class JobWait(Turn):
     def _campaign(self, nodes: Nodes) -> None:
         """Campaign while the key is due, and ask for permission to run it."""
         self._limit_candidacy()
-        self.campaign.spawn(self._watch_key)
-        pause = _REPORT_EVERY / 2
+        # Aborting a watch costs its connection, so a caller that expects to be elected at once begins without one.
+        pause, watches = _REPORT_EVERY / 2, False
+        is_free = self._obstacle == _VACANT and not self.campaign.ahead()
         while self.is_waiting():
+            if not (watches or is_free):
+                self.campaign.spawn(self._watch_key)
+                watches = True
             if tenure := self._await_election(_clock.now() + pause):
                 if not self._begin(nodes, tenure):
                     self.campaign.give_back(tenure, failed=True)
                 self._enter(Phase.CAMPAIGNING)
             elif self.is_waiting():
                 self._find_obstacle(nodes)
-            pause = _REPORT_EVERY
+            pause, is_free = _REPORT_EVERY, False
 
     def _await_election(self, until: float) -> Tenure | None:
         def poll() -> Tenure | bool:
@@ -187,7 +192,7 @@ class JobWait(Turn):
                 leader = "/".join(filter(None, (token["leaderId"], token.get("process"))))
                 self._obstacle = f"it is led by {leader} under fence {token['fenceToken']}"
                 return
-            self._obstacle = self._cordon(nodes, self.campaign.state.session.id) or _VACANT
+            self._obstacle = self._cordon(nodes, self._session().id) or _VACANT
 
     def _watch_key(self) -> None:
         """End a candidate's wait as soon as the key must not run."""

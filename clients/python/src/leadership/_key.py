@@ -1,5 +1,6 @@
 """One piece of a job's work, and the cluster's verdict on it."""
 
+import re
 import time
 from datetime import datetime
 
@@ -16,6 +17,12 @@ class AlreadyDone(Exception):
 def is_unsupported(refusal: Refused) -> bool:
     """Report whether a node, or the protocol that the cluster runs, is too old for a call."""
     return refusal.code == "unsupported" or refusal.field == "path"
+
+
+def check_key(key: object) -> None:
+    """Refuse a key whose text would be the same for different work, or would differ between processes."""
+    if key is None or (not isinstance(key, str | Period) and re.search(r" at 0x[0-9a-fA-F]+>", str(key))):
+        raise TypeError(f"the key must name the piece of work, such as v42, but it is a {type(key).__name__}")
 
 
 class Key:

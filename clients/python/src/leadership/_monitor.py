@@ -1,13 +1,15 @@
 """A lock and a condition for which threads, greenlets and coroutines can wait."""
 
+import _thread
 import asyncio
 import contextlib
+import math
 import os
 import threading
 from collections.abc import Callable
 from typing import TypeVar
 
-from . import _native
+from . import _clock, _native
 
 T = TypeVar("T")
 
@@ -22,8 +24,10 @@ def longest_wait() -> float:
 
 
 class Monitor:
-    def __init__(self) -> None:
-        self.lock = _native.new_reentrant_lock()  # a signal handler may call Lease.held
+    def __init__(self, lock: _thread.RLock | None = None, gate: _thread.RLock | None = None) -> None:
+        """Waiters that share a gate queue there, so that hundreds of them do not delay the lock's other users."""
+        self.lock = lock or _native.new_reentrant_lock()  # a signal handler may call Lease.held
+        self.gate = gate or self.lock
         self._pid = os.getpid()
         self._wakers: set[Callable[[], None]] = set()
 
@@ -32,31 +36,35 @@ class Monitor:
             for wake in self._wakers:
                 wake()
 
-    def wait(self, poll: Callable[[], T | None]) -> T:
+    def wait(self, poll: Callable[[], T | None], due: float = math.inf) -> T:
         """Call poll under the lock after every notification, and return its first true result.
 
-        The caller must not hold the lock.
+        The caller must not hold the lock. With due, a background thread also polls at that time, and poll must only read,
+        because notifying threads call it too.
         """
         changed = _native.new_lock()
 
         def wake() -> None:
-            if changed.locked():
+            if changed.locked() and (due == math.inf or poll()):
                 changed.release()
 
         try:
             while True:
-                with self.lock:
+                with self.gate, self.lock:
                     if result := poll():
+                        self._wakers.discard(wake)
                         return result
                     changed.acquire(blocking=False)
                     self._wakers.add(wake)
                 if _native.in_greenlet():
                     while changed.locked() or os.getpid() != self._pid:  # unlike a thread, a greenlet survives a fork
                         _native.nap()
+                elif _native.in_background():
+                    changed.acquire(timeout=-1 if due == math.inf else min(max(due - _clock.now(), 0.001), 60))
                 else:
-                    changed.acquire(timeout=-1 if _native.in_background() else longest_wait())
+                    changed.acquire(timeout=longest_wait())
         finally:
-            if os.getpid() == self._pid:
+            if os.getpid() == self._pid and wake in self._wakers:
                 with self.lock:
                     self._wakers.discard(wake)
 

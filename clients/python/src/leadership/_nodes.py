@@ -1,6 +1,7 @@
 """HTTP calls to whichever node answers."""
 
 import _socket
+import collections
 import contextlib
 import http.client
 import json
@@ -12,6 +13,7 @@ import secrets
 import socket
 import urllib.parse
 from collections.abc import Callable, Iterator
+from typing import NamedTuple
 
 from . import _clock, _native
 from ._errors import Refused
@@ -22,6 +24,7 @@ log = logging.getLogger("leadership")
 
 _MAX_ANSWER = 16 << 20  # bytes
 _MAX_IDLE = 50  # seconds; a node closes a connection that is idle for a minute
+_MAX_KEPT = 128  # idle connections
 _CHILD_TIMEOUT = 6  # seconds; the child answers within 5, and direct mode has no other node to try
 _TEMPORARY = (None, "unavailable", "halted", "internal", "limit")
 
@@ -34,10 +37,58 @@ class Overloaded(Unavailable):
     """The node has too many calls from this caller."""
 
 
+class _Idle(NamedTuple):
+    node: int
+    socket: _socket.socket
+    connection: http.client.HTTPConnection
+    since: float
+
+    def close(self) -> None:
+        self.connection.close()
+        self.socket.close()
+
+
+class Connections:
+    """Idle connections, which any background thread may borrow. They are used in turn, which keeps them open for a handover."""
+
+    def __init__(self) -> None:
+        self._lock, self._room = _native.new_lock(), _MAX_KEPT
+        self._idle: collections.deque[_Idle] = collections.deque()
+
+    def borrow(self, node: int) -> _Idle | None:
+        with self._lock:
+            while self._idle:
+                if (idle := self._idle.popleft()).node == node and _clock.now() - idle.since < _MAX_IDLE:
+                    return idle
+                idle.close()
+        return None
+
+    def keep(self, idle: _Idle) -> None:
+        with self._lock:
+            self._idle.append(idle)
+            if len(self._idle) > self._room:
+                self._idle.popleft().close()
+
+    def clear(self) -> None:
+        self.borrow(-1)
+
+    def retire(self) -> None:
+        self._room = 0
+        self.clear()
+
+
 class Nodes:
     """A connection to one node at a time, for one thread. After a failure it moves on to the next node."""
 
-    def __init__(self, cluster: Route, timeout: float, *, warns: bool = True, start_at: int | None = None) -> None:
+    def __init__(
+        self,
+        cluster: Route,
+        timeout: float,
+        *,
+        warns: bool = True,
+        start_at: int | None = None,
+        shared: Connections | None = None,
+    ) -> None:
         """With start_at, the index of an address, the connection ignores where other connections steer."""
         self._cluster, self._timeout, self._warns = cluster, timeout, warns
         if isinstance(cluster, Store):
@@ -46,7 +97,8 @@ class Nodes:
         self._socket: _socket.socket | None = None
         self._follows, self._followed = start_at is None, cluster.current
         self.index = self._followed if start_at is None else start_at
-        self._failures = 0
+        self._shared, self._failures = shared, 0
+        self.limit = ""  # describes the limit that the latest request has met
         self._used = 0.0
         self._aborted = self._rejected = False
 
@@ -81,6 +133,7 @@ class Nodes:
     @contextlib.contextmanager
     def response(self, path: str, body: bytes | None, headers: dict[str, str], wait: float) -> Iterator[http.client.HTTPResponse]:
         """Yield a successful response. A failure, also while the caller reads, raises Unavailable or Refused."""
+        self.limit = ""
         try:
             response = self._send(path, body, headers, wait)
             if response.status != 200:
@@ -132,16 +185,27 @@ class Nodes:
         self._connection = self._socket = None
 
     def _call(self, path: str, body: bytes | None, wait: float) -> Json:
-        with self.response(path, body, {"Content-Type": "application/json"} if body else {}, wait) as response:
-            return _read_object(response)
+        try:
+            with self.response(path, body, {"Content-Type": "application/json"} if body else {}, wait) as response:
+                answer = _read_object(response)
+        except Refused:
+            self._give_back()
+            raise
+        self._give_back()
+        return answer
+
+    def _give_back(self) -> None:
+        if self._shared and self._socket and self._connection and self._connection.sock and not self._aborted:
+            idle, self._socket, self._connection = _Idle(self.index, self._socket, self._connection, self._used), None, None
+            self._shared.keep(idle)
 
     def _send(self, path: str, body: bytes | None, headers: dict[str, str], wait: float) -> http.client.HTTPResponse:
         try:
             headers = {**headers, **self._cluster.headers()}
         except Exception as error:
             raise Unavailable(f"cannot get a bearer token: {error!r}") from error
-        connection = self._connect()
-        if self._aborted:
+        connection = None if self._aborted else self._connect()
+        if not connection or self._aborted:
             raise Unavailable("the call was aborted")
         self.set_timeout(self._timeout + wait)
         connection.request("POST" if body else "GET", path, body, headers)
@@ -153,7 +217,10 @@ class Nodes:
         elif self._connection and self._connection.sock and _clock.now() - self._used < _MAX_IDLE:
             return self._connection
         self.close()
-        self._socket, self._connection = self._cluster.connect(self.index, self._timeout)
+        if self._shared and not self._failures and (idle := self._shared.borrow(self.index)):
+            self._socket, self._connection = idle.socket, idle.connection
+        else:
+            self._socket, self._connection = self._cluster.connect(self.index, self._timeout)
         return self._connection
 
     def _error_of(self, response: http.client.HTTPResponse) -> Exception:
@@ -161,6 +228,8 @@ class Nodes:
             problem = _read_object(response)
         except ValueError:  # a proxy's error page
             problem = {}
+        if problem.get("code") == "limit":
+            self.limit = problem.get("detail") or "a limit is reached"
         if problem.get("code") == "overloaded":
             return Overloaded(problem.get("detail"))
         is_late = not isinstance(self._cluster, Store) and self._cluster.awaits_renewal()
@@ -172,15 +241,21 @@ class Nodes:
         return Refused(problem["code"], problem.get("detail", ""), problem.get("field", ""))
 
     def _move_on(self, error: Exception) -> Unavailable:
+        if self._shared and isinstance(error, Overloaded) and self._failures % 8 < 7 and not self._aborted:
+            self._failures += 1  # it keeps its connection, because the handshakes of many calls would add to the load
+            _native.sleep(min(0.1 * self._failures, 1) * random.uniform(0.5, 1))
+            return error
         self.close()  # behind a load balancer, only a new connection reaches another node
         addresses, is_direct = self._cluster.addresses, isinstance(self._cluster, Store)
         kind = Overloaded if isinstance(error, Overloaded) else Unavailable
         failure = kind(str(error) if is_direct else "{}:{}: {}".format(*addresses[self.index], error))
         if self._aborted:
             return failure
+        if self._shared and kind is Unavailable and not self.limit:
+            self._shared.clear()
         self.index = (self.index + 1) % len(addresses)
         self._failures += 1
-        if self._warns and self._failures % 100 == 2 * len(addresses) % 100:
+        if self._warns and self._failures % 100 == (8 if self._shared and kind is Overloaded else 2 * len(addresses) % 100):
             problem = "the store is not ready" if is_direct else "no node serves this process"
             _native.deliver(log.warning, "%s; retrying: %s", problem, failure)
         _native.sleep(min(0.01 * (self._failures - 1), self._timeout / 2) * random.uniform(0.5, 1))

@@ -1,6 +1,7 @@
 """What callers pass in: scopes and options."""
 
 import dataclasses
+import logging
 import math
 import os
 import threading
@@ -27,12 +28,16 @@ class Scope:
     def __post_init__(self) -> None:
         if not (self.id or self.kind or self.namespace or self.labels):
             raise ValueError("the scope is empty; give an id such as billing/eu, a kind, a namespace or labels")
+        if None in (self.id, self.kind, self.namespace) and not self.id:
+            logging.getLogger("leadership").warning("%r has a field that is None, and so matches any value of it", self)
 
 
 class ClusterOptions(TypedDict, total=False):
     """How to reach the store or the cluster.
 
     store: The URL of a PostgreSQL, etcd or Redis. The default is OMNIRELAY_STORE, if no cluster is configured.
+        In tests, memory://NAME is a store that is private to this process.
+    registry: The name of the registry in the store. The default is LEADERSHIP_REGISTRY.
     cluster: The cluster file. The default is OMNIRELAY_CLUSTER, else that of leaderd dev, else /etc/omnirelay/cluster.json.
     endpoints: The nodes' https://host:port addresses. The default is the cluster file's.
     ca, cert, cert_key: PEM files, by default the cluster file's. They are read again for each connection, so a renewal keeps
@@ -42,6 +47,7 @@ class ClusterOptions(TypedDict, total=False):
     """
 
     store: str
+    registry: str
     cluster: Path
     endpoints: Sequence[str]
     ca: Path
@@ -66,8 +72,9 @@ class Options(ClusterOptions, total=False):
     weight: This process's relative share of balanced scopes, by default 1.
     witness: The socket of the witness, by default the host's, or "off".
 
-    Each call uses four background threads, and a waiting job three more. A slow keepalive takes up to two more threads and
-    connections. With a TTL below 0.5 s, one of those connections is kept open in advance.
+    Jobs and locks with equal options share their sessions and connections. A session uses four background threads, a lock
+    two more, and a waiting job up to five. A slow keepalive takes up to two more threads and connections. With a TTL below
+    0.5 s, one of those connections is kept open in advance.
     """
 
     ttl: float
@@ -86,9 +93,10 @@ class LeadOptions(Options, total=False):
     """The options of a call that waits for one leadership.
 
     wait: If false, raise Busy while another process leads, and GaveUp if the scope, this process, its member or its zone is
-        cordoned. The call still waits for an unreachable cluster.
+        cordoned, or a limit is reached. The call still waits for an unreachable cluster.
     timeout: Raise GaveUp if the work has not begun by then. The call spends up to 1 s more looking for a cordon to name.
         A job waits up to 6 s more for a pending request, and still runs if that has begun its run.
+        With 0, the call tries once, for up to 5 s.
     """
 
     wait: bool
@@ -124,6 +132,6 @@ def scope_list(scopes: str | Scope | Iterable[str | Scope], kind: str) -> list[S
     given = [scopes] if isinstance(scopes, str | Scope) else list(scopes)
     if not 0 < len(given) <= _MAX_SCOPES:
         raise ValueError(f"got {len(given)} scopes; give 1 to {_MAX_SCOPES}, or select more by kind or labels")
-    if "" in given:
+    if not all(given):
         raise ValueError("the scope is empty; give an id such as billing/eu")
     return [scope if isinstance(scope, Scope) else Scope(scope, kind=kind) for scope in given]

@@ -26,6 +26,7 @@ class Session:
     position: int = 0
     has_view: bool = False
     until: float | None = None  # when the work must stop; None before the first acknowledgement
+    renewed_at: float = -math.inf  # when the latest acknowledged keepalive was sent
     ended: bool = False
     grants: dict[str, Json] = dataclasses.field(default_factory=dict)
     rests: set[str] = dataclasses.field(default_factory=set)  # scopes for which the cluster may not elect this session
@@ -76,6 +77,10 @@ class State:
         in_use = any(tenure.session is old for tenure in self.working.values())
         return old.ended and not (in_use and now < (old.until or 0) + old.interval)
 
+    def has_ended(self, now: float) -> bool:
+        self._expire(now)
+        return self.session.ended
+
     def opened(self, answer: Json, rests: list[str]) -> Session:
         interval = float(answer.get("keepaliveInterval", "0s").removesuffix("s")) or self._ttl / 5
         self.session = Session(answer["session"], answer["revision"], interval, rests=set(rests))
@@ -84,6 +89,7 @@ class State:
     def acknowledged(self, session: Session, sent: float, lease: float, now: float) -> None:
         self.advance(now)  # rule 5: a late acknowledgement revives nothing
         if not session.ended:
+            session.renewed_at = max(session.renewed_at, sent)
             session.until = max(
                 session.until or -math.inf, sent + lease - session.interval
             )  # rule 3; answers can overtake each other

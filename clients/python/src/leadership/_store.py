@@ -9,12 +9,13 @@ import re
 import socket
 import sys
 import urllib.parse
-from collections.abc import Mapping
+from collections.abc import Hashable, Mapping
 from typing import cast
 
 from . import _child, _native
 from ._cluster import Cluster, find_file
 from ._options import ClusterOptions, seconds
+from ._secrets import masked
 from ._tls import Reader
 
 DEFAULT_TTL = 4  # seconds
@@ -23,7 +24,7 @@ _MIN_TTL, _MAX_TTL, _MAX_JOB_TTL = 1, 60, 600  # seconds, as in core/limits.go
 _MAX_URL = 8192  # characters
 
 log = logging.getLogger("leadership")
-_warned = _native.new_lock()  # the first warning takes it for good
+_warned, _warned_of_memory = _native.new_lock(), _native.new_lock()  # the first warning takes its lock for good
 
 
 class Store:
@@ -40,9 +41,16 @@ class Store:
             "Leadership-Member": urllib.parse.quote(self._member, safe=""),
             "Leadership-Ttl-Ms": f"{ttl * 1000:.0f}",
         }
+        self._registry = _registry_of(options)
+        self.key: Hashable = (self._registry, *self._headers.values())  # equal if connections can be shared
+        if re.match("[^:]*memory://", url, re.I) and _warned_of_memory.acquire(blocking=False):
+            log.warning("a memory:// store is private to this process and excludes no other process; use it only in tests")
+
+    def prepare(self) -> None:
+        """Do nothing, because the first connection starts the child."""
 
     def connect(self, index: int, timeout: float) -> tuple[_socket.socket, http.client.HTTPConnection]:
-        plain, connection = _child.connect(self._program, timeout), http.client.HTTPConnection("child")
+        plain, connection = _child.connect(self._program, self._registry, timeout), http.client.HTTPConnection("child")
         if _native.in_background():
             connection.sock = cast(socket.socket, _Stream(plain))
         else:  # a greenlet must let the others run while it waits
@@ -71,8 +79,18 @@ def route(options: ClusterOptions, *, is_job: bool = False) -> Route:
             return Store(url, options, is_job)
         if _warned.acquire(blocking=False):
             used = "the given endpoints" if "endpoints" in options else options.get("cluster") or find_file()
-            log.warning("using the cluster of %s, and ignoring OMNIRELAY_STORE; pass store= for direct mode", used)
+            log.warning("using the cluster of %s, and ignoring OMNIRELAY_STORE; pass store= for direct mode", masked(str(used)))
+    if "registry" in options:
+        raise ValueError("registry names a registry in a store, but this call uses a cluster; pass store= too, or leave it out")
     return Cluster(options)
+
+
+def _registry_of(options: Mapping[str, object]) -> str | None:
+    if "registry" not in options:
+        return os.environ.get(_child.REGISTRY_VARIABLE)
+    if not isinstance(name := options["registry"], str) or not name.strip() or "\0" in name or len(name) > _MAX_URL:
+        raise ValueError("the registry is empty or not text; give a name such as shop, or leave the option out")
+    return name
 
 
 def _program_name() -> str:

@@ -1,13 +1,17 @@
 """The calls for programs that use threads."""
 
 import contextlib
+import functools
+import inspect
 import threading
 from collections.abc import Callable, Generator, Iterable, Iterator
 from datetime import timedelta
-from typing import TypeVar, Unpack
+from types import TracebackType
+from typing import ParamSpec, TypeVar, Unpack
 
 from ._campaign import Campaign
-from ._completion import check_function, completed, finished
+from ._completion import UnfinishedWork, check_function, completed, finished
+from ._identity import identify
 from ._job import Job
 from ._key import AlreadyDone
 from ._lease import Lease, Outcome
@@ -17,7 +21,10 @@ from ._state import Tenure
 from ._turn import Turn
 from ._watch import Event, Leader, Stream, read_leader
 
+P = ParamSpec("P")
 T = TypeVar("T")
+
+_NEEDS_AIO = "an async function would run after the lock is released; decorate it with leadership.aio.lead"
 
 
 def run(scope: str | Scope | Iterable[str | Scope], work: Callable[[Lease], object], **options: Unpack[Options]) -> None:
@@ -30,7 +37,7 @@ def run(scope: str | Scope | Iterable[str | Scope], work: Callable[[Lease], obje
     check_names(options, Options)
     check_function(work, awaited=False)
     wanted = scope_list(scope, options.get("kind", ""))
-    campaign, inline = Campaign(wanted, options), len(wanted) == 1 and bool(wanted[0].id)
+    campaign, inline = Campaign(identify(wanted, options), options), len(wanted) == 1 and bool(wanted[0].id)
 
     def serve(tenure: Tenure) -> None:
         with campaign.serving(tenure):
@@ -47,13 +54,48 @@ def run(scope: str | Scope | Iterable[str | Scope], work: Callable[[Lease], obje
         raise campaign.error
 
 
-@contextlib.contextmanager
-def lead(scope: str | Scope, **options: Unpack[LeadOptions]) -> Iterator[Lease]:
+class Lock:
+    """What lead returns: a context manager, and a decorator that holds the scope during each call of a function."""
+
+    def __init__(self, scope: str | Scope, options: LeadOptions) -> None:
+        self._new_block = functools.partial(_leading, scope, options)
+        self._block = self._new_block()
+
+    def __enter__(self) -> Lease:
+        return self._block.__enter__()
+
+    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None) -> None:
+        self._block.__exit__(kind, error, trace)
+
+    def __call__(self, function: Callable[P, T]) -> Callable[P, T]:
+        if inspect.iscoroutinefunction(function):
+            raise UnfinishedWork(_NEEDS_AIO)
+        if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+            raise UnfinishedWork("a generator would run after the lock is released; use lead in a with statement inside it")
+
+        @functools.wraps(function)
+        def locked(*args: P.args, **kwargs: P.kwargs) -> T:
+            with self._new_block():
+                result = function(*args, **kwargs)
+                if inspect.iscoroutine(result):  # another decorator has hidden an async function
+                    result.close()
+                    raise UnfinishedWork(_NEEDS_AIO)
+                return result
+
+        return locked
+
+
+def lead(scope: str | Scope, **options: Unpack[LeadOptions]) -> Lock:
     """Wait until this process leads scope, and release it at the end of the with block.
 
     The block must end soon after lease.held() turns false. With wait=False, raise Busy if another process leads. Raise GaveUp
-    if timeout or stop ends the wait, or if wait=False and this process is cordoned.
+    if timeout or stop ends the wait, or if wait=False and this process is cordoned or a limit is reached.
     """
+    return Lock(scope, options)
+
+
+@contextlib.contextmanager
+def _leading(scope: str | Scope, options: LeadOptions) -> Iterator[Lease]:
     check_names(options, LeadOptions)
     turn = Turn(scope, options)
     with _closing(turn.campaign, idle=True):

@@ -4,13 +4,14 @@ import contextlib
 import math
 
 from . import _clock
-from ._campaign import Campaign
+from ._call import Call
 from ._errors import Busy, GaveUp, Refused
 from ._nodes import Nodes, Unavailable
 from ._options import LeadOptions, Scope, scope_list, seconds
-from ._state import Tenure
+from ._state import Session, Tenure
 
 _MIN_BUSY_PAUSE, _MAX_BUSY_PAUSE = 0.01, 1  # seconds
+_TRY_WITHIN = 5  # seconds for the one try of a call whose timeout is 0
 _EXPLAIN_WITHIN = 1  # seconds after the timeout
 
 
@@ -19,9 +20,10 @@ class Turn:
         if not isinstance(scope, str | Scope) or not (scope.id if isinstance(scope, Scope) else scope):
             raise ValueError(f"invalid scope {scope!r:.100}; this call needs one scope with an id, such as billing/eu")
         scopes, timeout = scope_list(scope, options.get("kind", "")), options.get("timeout")
-        self.scope, self.waits = scopes[0].id, options.get("wait", True)
-        self._deadline = math.inf if timeout is None else _clock.now() + seconds("timeout", timeout)
-        self.campaign = Campaign(scopes, options, is_job=is_job)
+        self.scope, self.waits = scopes[0].id, options.get("wait", True) and timeout != 0
+        self._raises_busy = not options.get("wait", True)
+        self._deadline = math.inf if timeout is None else _clock.now() + (seconds("timeout", timeout) or _TRY_WITHIN)
+        self.campaign = Call(scopes[0], options, is_job=is_job, waits=self.waits)
         self.tenure: Tenure | None = None
         self.verdict: Exception | None = None  # why the wait is pointless
 
@@ -41,9 +43,9 @@ class Turn:
         if tenure := self._take(now):
             return tenure
         if error := self.campaign.error or self.verdict:
-            raise error
+            raise self._gave_up(str(error)) if isinstance(error, Busy) and not self._raises_busy else error
         state = self.campaign.state
-        if state.stopping or now >= self._deadline + (0 if state.session.ended else _EXPLAIN_WITHIN):
+        if state.stopping or now >= self._deadline + (0 if self._session().ended else _EXPLAIN_WITHIN):
             raise self._gave_up("the timeout has passed" if now >= self._deadline else "the call was stopped")
         return None
 
@@ -53,7 +55,7 @@ class Turn:
     def pause(self, duration: float) -> bool:
         """Sleep in a background thread, and report whether the caller still waits."""
         until = _clock.now() + duration
-        self.campaign.monitor.wait(lambda: not self.is_waiting() or _clock.now() >= until)
+        self.campaign.monitor.wait(lambda: not self.is_waiting() or _clock.now() >= until, until)
         return self.is_waiting()
 
     def decide(self, verdict: Exception) -> None:
@@ -67,30 +69,45 @@ class Turn:
     def _gave_up(self, cause: str) -> GaveUp:
         return GaveUp(f"gave up waiting for {self.scope}: {cause}")
 
+    def _session(self) -> Session:
+        """Return the session in which this process campaigns for the scope."""
+        return (self.campaign.ahead() or self.campaign).state.session
+
     def _explain_timeout(self) -> None:
         if self.pause(self._deadline - _clock.now()):
-            session = self.campaign.state.session
+            session = self._session()
             with contextlib.closing(self.campaign.connect()) as nodes:
                 cordon = None if session.ended else self._cordon(nodes, session.id)
             self.decide(self._gave_up("the timeout has passed" + (f", and {cordon}" if cordon else "")))
 
     def _refuse_to_wait(self) -> None:
-        state, pause = self.campaign.state, _MIN_BUSY_PAUSE
-        self.campaign.monitor.wait(lambda: not self.is_waiting() or state.session.until is not None)
+        pause = _MIN_BUSY_PAUSE
+        self.campaign.monitor.wait(lambda: not self.is_waiting() or self.campaign.ahead() or self._session().until is not None)
         with contextlib.closing(self.campaign.connect()) as nodes:
             while self.is_waiting():
-                session = state.session
+                if (ahead := self.campaign.ahead()) and ahead.state.working:
+                    self.decide(Busy(f"another call of this process leads {self.scope}"))
+                elif ahead and ahead.limit:
+                    self.decide(self._gave_up(ahead.limit))
+                if not self.pause(pause):  # a free scope needs no look-up
+                    return
+                session = self._session()
                 with contextlib.suppress(Unavailable):
                     leader = None if session.ended or session.grants else self._other_leader(nodes, session.id)
                     if leader and not session.ended:
                         self.decide(Busy(f"{leader} leads {self.scope}"))
                     elif not (session.ended or session.grants) and (cordon := self._cordon(nodes, session.id)):
                         self.decide(self._gave_up(cordon))
-                self.pause(pause)
                 pause = min(2 * pause, _MAX_BUSY_PAUSE)
 
     def _other_leader(self, nodes: Nodes, own: int) -> str | None:
-        for token in nodes.get("/control/leaders", scope=self.scope, linearizable="true")["tokens"]:
+        try:
+            tokens = nodes.get("/control/leaders", scope=self.scope, linearizable="true")["tokens"]
+        except Refused as refusal:
+            if refusal.code != "not-found":  # the candidacy that declares the scope may be on its way
+                raise
+            return None
+        for token in tokens:
             member = str(token["leaderId"])
             if member != self.campaign.request["memberId"]:
                 return member

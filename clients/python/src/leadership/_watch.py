@@ -52,7 +52,8 @@ def _leader_of(token: Json) -> Leader:
 
 def _connect(options: ClusterOptions) -> Nodes:
     check_names(options, Options)  # a program may pass the same options to every call
-    return Nodes(route(options), _TIMEOUT)
+    (cluster := route(options)).prepare()
+    return Nodes(cluster, _TIMEOUT)
 
 
 def read_leader(scope: str, timeout: float, options: ClusterOptions) -> Leader | None:

@@ -8,9 +8,11 @@ from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, 
 from datetime import timedelta
 from typing import Any, TypeVar, Unpack, cast
 
+from . import _testing
 from ._campaign import Campaign
 from ._completion import check_function, completed_async, finished
 from ._errors import LeaseEnded
+from ._identity import identify
 from ._job import Job
 from ._key import AlreadyDone
 from ._lease import BaseLease, Outcome
@@ -21,7 +23,7 @@ from ._state import Tenure
 from ._turn import Turn
 from ._watch import Event, Leader, Stream, read_leader
 
-__all__ = ["Lease", "lead", "leader", "once", "once_per", "run", "watch"]
+__all__ = ["Lease", "close", "lead", "leader", "once", "once_per", "run", "watch"]
 
 T = TypeVar("T")
 
@@ -36,7 +38,7 @@ async def run(
     """Like leadership.run, with one task per scope. Cancelling run cancels those tasks and waits for them."""
     check_names(options, Options)
     check_function(work, awaited=True)
-    campaign = Campaign(scope_list(scope, options.get("kind", "")), options)
+    campaign = Campaign(identify(scope_list(scope, options.get("kind", "")), options), options)
     tasks: set[asyncio.Task[None]] = set()  # the event loop keeps only weak references
 
     async def serve(tenure: Tenure) -> None:
@@ -107,6 +109,11 @@ async def watch(pattern: str = "", **options: Unpack[ClusterOptions]) -> AsyncGe
         while True:
             stream.check_process()
             yield await stream.monitor.wait_async(stream.poll)
+
+
+async def close() -> None:
+    """Like leadership.close. The event loop keeps running, so that its calls can stop."""
+    await asyncio.to_thread(_testing.close)
 
 
 async def _run_job(job: Job, work: Callable[[Lease], Awaitable[T]]) -> Outcome[T]:

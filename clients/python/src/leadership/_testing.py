@@ -1,0 +1,38 @@
+"""The calls that tests need."""
+
+import atexit
+
+from . import _child, _clock
+from ._campaign import open_campaigns
+from ._errors import LeadershipError
+from ._pool import close_pools
+
+_STOP_WITHIN = 5  # seconds
+
+
+def close() -> None:
+    """Close this process's sessions, connections and child processes, which empties its memory:// stores.
+
+    Calls in progress are stopped, and get 5 s to return. End every watch first. A later call connects again.
+    """
+    _stop_calls()
+    _child.close()
+
+
+def end_lease(scope: str) -> None:
+    """End this process's lease on scope, so that a test can see its work stop. run then campaigns again."""
+    ended = [campaign.end_lease(scope) for campaign in open_campaigns()]
+    if not any(ended):
+        raise LeadershipError(f"no work in this process holds a lease on {scope!r:.100}; wait until the work has started")
+
+
+@atexit.register
+def _stop_calls() -> None:
+    """Give the calls in other threads a moment to stop their work and release their scopes."""
+    deadline = _clock.now() + _STOP_WITHIN
+    for _ in range(2):  # a call that is stopping may still open a session
+        for campaign in (campaigns := open_campaigns()):
+            campaign.stop()
+        for campaign in campaigns:
+            campaign.monitor.wait(lambda: campaign.is_closed() or _clock.now() >= deadline)  # noqa: B023
+    close_pools()

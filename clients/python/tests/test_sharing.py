@@ -1,0 +1,162 @@
+"""The jobs and locks of one process share a session and connections."""
+
+import asyncio
+import contextlib
+import functools
+import subprocess
+import threading
+import time
+from collections.abc import AsyncIterator, Iterator
+from typing import Any
+from unittest import mock
+
+import leadership
+from leadership import aio
+from leadership._nodes import Nodes, Unavailable
+from leadership._options import Json
+
+from .support import DIRECT, LONG_TTL, PATIENCE, ClusterCase, background, needs_nodes, until
+
+
+class SharingCase(ClusterCase):
+    def setUp(self) -> None:
+        super().setUp()
+        self.options: Any = {"ttl": LONG_TTL, "process": self.scope.replace("/", "-")}
+
+    def lock(self, name: str = "", **options: Any) -> Any:
+        return leadership.lead(self.scope + name, **self.options, **options)
+
+    def sessions(self) -> list[Any]:
+        return [s for s in self.cluster.call("sessions?linearizable=true")["sessions"] if s["process"] == self.options["process"]]
+
+
+class SharingTest(SharingCase):
+    def test_concurrent_jobs_open_one_session_which_closes_when_idle(self) -> None:
+        seen: list[int] = []
+        together = threading.Barrier(20, lambda: seen.append(len(self.sessions())), PATIENCE)
+        job = functools.partial(leadership.once, key="k", work=lambda _: together.wait(), **self.options)
+        for call in [background(functools.partial(job, f"{self.scope}/{n}")) for n in range(20)]:
+            call.result(PATIENCE)
+        self.assertEqual(seen, [1])
+        until(lambda: not self.sessions(), "the end of the session")
+
+    def test_a_warm_job_neither_opens_nor_closes_a_session(self) -> None:
+        with self.lock("/warm"), mock.patch.object(Nodes, "command", autospec=True, side_effect=Nodes.command) as command:
+            leadership.once(self.scope, "k", bool, **self.options)
+            own = f"/{self.sessions()[0]['id']}/"
+        paths = [call.args[1] for call in command.call_args_list]
+        verbs = [path.rpartition("/")[2] for path in paths if own in path or not path.endswith("/close")]
+        self.assertEqual(verbs, ["take", "resign"] if DIRECT else ["take", "stand", "begin", "withdraw", "resign"])
+
+    @needs_nodes
+    def test_later_calls_use_the_connections_of_earlier_ones(self) -> None:
+        relay, self.options["cluster"] = self.relay()
+        with self.lock("/warm"):
+            for _ in range(20):
+                with self.lock():
+                    pass
+        self.assertLess(len(relay.sockets) / 2, 10)
+
+    def test_jobs_and_locks_for_one_scope_exclude_each_other(self) -> None:
+        fences: list[int] = []
+
+        def work(lease: leadership.Lease) -> None:
+            fences.append(lease.fence)
+            time.sleep(0.005)
+            fences.append(lease.fence)
+
+        def call(n: int) -> None:
+            if n % 2:
+                leadership.once(self.scope, str(n), work, **self.options)
+            else:
+                with self.lock() as lease:
+                    work(lease)
+
+        for each in [background(functools.partial(call, n)) for n in range(10)]:
+            each.result(PATIENCE)
+        self.assertEqual((fences, len(set(fences))), (sorted(fences), 10))
+
+    def test_a_stuck_call_loses_only_its_own_scope(self) -> None:
+        with self.assertLogs("leadership"), self.lock("/other") as other, self.lock() as stuck:
+            self.cluster.call("transfer", {"scope": self.scope, "within": "0s"})
+            with self.lock() as successor:
+                self.assertEqual((stuck.held(), successor.held(), other.held()), (False, True, True))
+                self.assertEqual(len(self.sessions()), 1)
+
+    def test_a_scope_that_was_won_for_a_call_that_has_left_is_released(self) -> None:
+        real = Nodes.post
+
+        def post(nodes: Nodes, path: str, body: Json, wait: float = 0) -> Json:
+            if path.endswith("/stand"):
+                self.stop.set()
+            answer = {} if path.endswith("/withdraw") else real(nodes, path, body, wait)
+            if path.endswith("/stand") or answer.get("next") == "run":
+                self.stop.set()
+                raise Unavailable
+            return answer
+
+        with self.lock("/other") as other:
+            with mock.patch.object(Nodes, "post", post):
+                self.assertRaises(leadership.GaveUp, leadership.once, self.scope, "k", self.fail, stop=self.stop, **self.options)
+            with self.lock(timeout=PATIENCE) as lease:
+                self.assertEqual((lease.term > 1, other.held()), (True, True))
+
+    def test_a_process_closes_its_idle_session_when_it_exits(self) -> None:
+        program = self.python(f"import leadership; leadership.once('{self.scope}', 'k', id, witness='off', **{self.options})")
+        self.assertEqual((program.wait(), self.sessions()), (0, []))
+
+
+class SlipsTest(SharingCase):
+    def test_lead_decorates_only_functions_that_run_inside_it(self) -> None:
+        async def coroutine() -> object:
+            return await aio.leader(self.scope)
+
+        def generator() -> Iterator[None]:
+            yield
+
+        async def async_generator() -> AsyncIterator[None]:
+            yield
+
+        for function in coroutine, generator, async_generator:
+            self.assertRaisesRegex(TypeError, "after the lock is released", self.lock(), function)
+        self.assertRaisesRegex(TypeError, "aio.lead", self.lock()(lambda: coroutine()))
+        locked = self.lock()(leadership.leader)
+        self.assertLess(locked(self.scope).fence, locked(self.scope).fence)
+        self.assertTrue(asyncio.run(aio.lead(self.scope, **self.options)(coroutine)()))
+
+    def test_a_key_or_scope_must_name_something(self) -> None:
+        keys: list[Any] = [None, object(), lambda: "v1", (n for n in "v1"), 42]
+        for key in keys[:-1]:
+            self.assertRaisesRegex(TypeError, "the key must name", leadership.once, self.scope, key, self.fail)
+        self.assertEqual(leadership.once(self.scope, keys[-1], lambda lease: lease.key, **self.options), (True, "42"))
+        self.assertRaisesRegex(ValueError, "empty", leadership.run, [None], self.fail, kind="tenant")
+        with self.assertLogs("leadership"):
+            leadership.Scope(keys[0], kind="tenant")
+
+    def test_a_timeout_of_zero_tries_once(self) -> None:
+        self.enterContext(mock.patch("leadership._turn._TRY_WITHIN", 10 * PATIENCE))
+        self.assertTrue(leadership.once(self.scope, "a", bool, timeout=0, **self.options).ran)
+        with self.lock(timeout=0):
+            self.assertRaises(leadership.GaveUp, self.lock(timeout=0, weight=2).__enter__)
+            self.assertRaises(leadership.GaveUp, leadership.once, self.scope, "b", self.fail, timeout=0, **self.options)
+
+    def test_no_message_shows_a_password(self) -> None:
+        url = "postgres://app:hunter2hunter2@127.0.0.1/app"
+
+        def work(lease: object) -> None:
+            self.stop.set()
+            raise subprocess.CalledProcessError(1, ["x" * 68, url])  # the cut falls into the password
+
+        with self.assertLogs("leadership") as logs:
+            leadership.run(self.scope, work, stop=self.stop, **self.options)
+        with contextlib.suppress(subprocess.CalledProcessError):
+            leadership.once(self.scope, "k", work, **self.options)
+        texts = [logs.output[0], self.last_run()["error"]]
+        slips: list[Any] = [{"cluster": url}, {"endpoints": [url], "bearer": "b"}, {"endpoints": url, "bearer": "b"}]
+        for options in slips:
+            with self.assertRaises((ValueError, OSError)) as raised:
+                leadership.leader(self.scope, **options)
+            texts.append(str(raised.exception))
+        for text in texts:
+            self.assertIn("postgres:", text)
+            self.assertNotIn("hunt", text)
