@@ -84,7 +84,7 @@ export class Campaign {
     const { scope } = leadership.token, began = now()
     let failed = false
     try {
-      await perform(this.work, leaseOf(leadership).lease)
+      await perform(this.work, leaseOf(leadership).lease, this.settings.log)
     } catch (error) {
       failed = leadership.held() || !onlySaysStop(error)
       if (failed) this.settings.log(`the work for ${scope} failed`, error)

@@ -10,13 +10,14 @@ import { periodAt } from './period.js'
 import { checkScopeId, standFor, type OneScope, type Scope } from './scope.js'
 import { Settings } from './settings.js'
 import { checkServiceTtl } from './store.js'
+import { closable } from './testing.js'
 import { Turn } from './turn.js'
 import { events, type LeadershipEvent } from './watch.js'
 import { checkWork, perform } from './work.js'
 
 export type Scopes = string | Scope | readonly (string | Scope)[]
 
-/** Holds the options for several calls. It needs no closing, because each call has its own session and connections. */
+/** Holds the options for several calls. It needs no closing. Jobs and locks with equal options share a session and connections. */
 export class Client {
   readonly #settings: Settings
 
@@ -43,7 +44,7 @@ export class Client {
     checkWork(work)
     const stands = [scopes].flat().map(scope => standFor(scope, options.kind))
     if (stands.length === 0) throw new TypeError('the list of scopes is empty; give at least one, such as billing/eu')
-    await new Campaign(this.#settings, stands, work).run(options.signal)
+    await closable(options.signal, signal => new Campaign(this.#settings, stands, work).run(signal))
   }
 
   /** Uses a scope as a lock: waits to lead it, calls the work once, releases the scope, and settles as the work did. */
@@ -54,7 +55,7 @@ export class Client {
     const turn = new Turn(this.#settings, scope, options)
     return turn.take(async () => {
       const { leadership } = await turn.elect()
-      return turn.hold(leadership, perform(work, leaseOf(leadership).lease))
+      return turn.hold(leadership, perform(work, leaseOf(leadership).lease, this.#settings.log))
     })
   }
 

@@ -2,6 +2,7 @@ import { existsSync, readFileSync, statSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { messageOf } from './errors.js'
+import { masked } from './secrets.js'
 
 /** The content of a cluster file, with absolute paths. */
 export interface Cluster {
@@ -32,6 +33,9 @@ export function readCluster(path?: string): Cluster {
   if (!file) {
     throw new Error('no cluster file found; pass a database URL as store, start a cluster with `leaderd dev`, set OMNIRELAY_CLUSTER, ' +
       'or pass endpoints')
+  }
+  if (masked(file) !== file && !existsSync(file)) {
+    throw new Error(`the cluster file ${masked(file)} does not exist; pass a database URL as store`)
   }
   try {
     file = resolve(file, statSync(file).isDirectory() ? 'cluster.json' : '')

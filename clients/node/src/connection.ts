@@ -3,6 +3,7 @@ import type { Answer } from './answer.js'
 import { ask, child } from './child.js'
 import { lookupFor } from './lookup.js'
 import type { Settings } from './settings.js'
+import { retire, type Sockets } from './sockets.js'
 import type { Store } from './store.js'
 import { onAbort } from './time.js'
 
@@ -11,7 +12,7 @@ export interface Call {
   /** With a body the call is a POST, and otherwise a GET. */
   body?: object
   headers?: Record<string, string>
-  /** Uses a separate socket, so that other calls need no handshake while the node holds this one. */
+  /** Uses a separate socket, so that other calls need no handshake while the node holds this one. It keeps no process alive. */
   apart?: boolean
 }
 
@@ -20,7 +21,7 @@ export class Connection {
   readonly #left = new AbortController()
   #agents: Record<'shared' | 'apart', Agent> | undefined
 
-  constructor(private readonly settings: Settings, readonly url: URL) {}
+  constructor(private readonly settings: Settings, readonly url: URL, private readonly sockets?: Sockets) {}
 
   /** Aborted once new calls go to another node. */
   get left(): AbortSignal {
@@ -39,18 +40,14 @@ export class Connection {
       this.settings.bearer().then(bearer => {
         forget()
         signal.throwIfAborted()
-        if (!this.#agents) {
-          const options = { keepAlive: true, noDelay: true, lookup: lookupFor(this.settings.ttl), secureContext: this.settings.tls() }
-          this.#agents = { shared: new Agent(options), apart: new Agent(options) }
-        }
         request(new URL(path, this.url), {
-          agent: apart ? this.#agents.apart : this.#agents.shared,
+          agent: this.#agent(apart),
           signal,
           method: body ? 'POST' : 'GET',
           headers: { ...headers, ...body && { 'Content-Type': 'application/json' }, ...bearer && { Authorization: `Bearer ${bearer}` } },
         }, response => {
           resolve({ status: response.statusCode ?? 0, headers: response.headers, body: response })
-        }).on('error', reject).end(body && JSON.stringify(body))
+        }).on('socket', socket => { if (apart) socket.unref() }).on('error', reject).end(body && JSON.stringify(body))
         if (this.left.aborted) this.leave()
       }).catch(reject)
     })
@@ -59,18 +56,22 @@ export class Connection {
   /** Closes the idle connections, and each of the others when its call is done. */
   leave(): void {
     this.#left.abort()
-    for (const agent of Object.values<Agent>(this.#agents ?? {})) {
-      agent.keepSocketAlive = () => false
-      for (const socket of Object.values(agent.freeSockets).flat()) socket?.destroy()
-    }
+    Object.values<Agent>(this.#agents ?? {}).forEach(retire)
+  }
+
+  #agent(apart = false): Agent {
+    const create = (): Agent =>
+      new Agent({ keepAlive: true, noDelay: true, lookup: lookupFor(this.settings.ttl), secureContext: this.settings.tls() })
+    return this.sockets?.agent(this.url, create) ?? (this.#agents ??= { shared: create(), apart: create() })[apart ? 'apart' : 'shared']
   }
 }
 
 function sendToChild(store: Store, { path, body, headers }: Call, signal: AbortSignal): Promise<Answer> {
   const request = { ':path': path, ':method': body ? 'POST' : 'GET', ...body && { 'Content-Type': 'application/json' } }
   return new Promise((resolve, reject) => {
+    signal.throwIfAborted()
     const forget = onAbort(signal, () => { reject(signal.reason as Error) }) // the child may be slow to start
-    child(store.program).finally(forget).then(session => {
+    child(store.program, store.registry).finally(forget).then(session => {
       signal.throwIfAborted()
       return ask(session, { ...request, ...headers, ...store.headers }, body && JSON.stringify(body), signal)
     }).then(resolve, reject)

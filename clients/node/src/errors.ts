@@ -29,7 +29,7 @@ export class Busy extends LeadershipError {
 }
 
 /**
- * The caller's signal or timeout ended the wait, or `wait` is false and this process or the scope is cordoned.
+ * The caller's signal or timeout ended the wait, or `wait` is false and a cordon or a limit is in the way.
  * The work was not called, and may not have been done elsewhere either.
  */
 export class GaveUp extends LeadershipError {

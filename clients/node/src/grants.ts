@@ -8,6 +8,8 @@ const maxRemembered = 32_768
 export class Grants {
   /** The position of the last view that was applied. */
   position = 0
+  /** The revision of the last view that was applied with all its parts. */
+  known = 0
   readonly #held = new Map<string, Leadership>()
   readonly #fences = new Map<string, number>() // the latest of each scope, so that a resigned one is never led again
   #unseen = new Set<string>() // held scopes that the parts of a complete view have not listed yet
@@ -27,7 +29,9 @@ export class Grants {
     if (view.after === 0) this.#unseen = new Set(this.#held.keys())
     this.position = view.position
     const gained = view.grants.filter(grant => !grant.prepare).flatMap(grant => this.#take(grant) ?? [])
-    if (!view.more) for (const scope of this.#unseen) this.#drop(scope)
+    if (view.more) return gained
+    for (const scope of this.#unseen) this.#drop(scope)
+    this.known = view.revision
     return gained
   }
 

@@ -1,20 +1,21 @@
 // The wait for one run of a job. The service decides whether the caller takes, watches or campaigns (leadership_run.proto).
 import { randomUUID } from 'node:crypto'
 import type { Opened, Token } from './api.js'
-import { Busy, GaveUp, isRefused, isUnsupported, LeadershipError, Unavailable } from './errors.js'
+import { takePath, type Taken } from './caller.js'
+import { GaveUp, isRefused, isUnsupported, LeadershipError, Unavailable } from './errors.js'
 import type { Key, KeyAnswer } from './key.js'
 import { leaderOf, ledBy } from './leaders.js'
-import type { Leadership } from './leadership.js'
 import { longPoll } from './nodes.js'
 import type { JobOptions } from './options.js'
 import type { Settings } from './settings.js'
+import type { Seat } from './shared-session.js'
 import { now, onAbort, settled, sleep, toDuration } from './time.js'
 import type { Elected, Turn } from './turn.js'
 
 export const longestRun = 100 * 365 * 86_400_000
 
-const takePath = '/control/jobs/take'
 const pollEvery = 250, reportEvery = 2000
+const watchAfter = 1000 // a call that expects its run sooner does not watch, because cancelling that costs a connection
 const vacant = 'no leader has been elected yet'
 
 interface Permission {
@@ -27,10 +28,7 @@ interface BeginAnswer extends Permission {
   verdict?: string
 }
 
-interface TakeAnswer extends Permission, KeyAnswer {
-  next: string
-  session?: Opened
-  fenceToken: number
+interface TakeAnswer extends Permission, KeyAnswer, Taken {
   obstacle?: { kind: string, detail: string }
 }
 
@@ -42,7 +40,7 @@ export interface Begun extends Elected {
 type State =
   | { name: 'taking' } // the call has asked for the run, or waits for the lease of a run that has begun
   | { name: 'watching' } // it waits without a session
-  | { name: 'campaigning', opened?: Opened | undefined } // it waits as a candidate
+  | { name: 'campaigning' } // it waits as a candidate
   | { name: 'beginning' } // it was elected as a candidate, and asks whether the key may run
   | { name: 'running', begun: Begun }
 
@@ -67,12 +65,11 @@ export class JobWait {
       for (;;) {
         const before = this.#state, { obstacle } = turn, again = now() + pollEvery
         if (before.name === 'running') return before.begun
-        this.#state = before.name === 'campaigning' ? await this.#campaign(before.opened) : await this.#obey()
+        this.#state = before.name === 'campaigning' ? await this.#campaign() : await this.#obey()
         if (this.#state.name === before.name && turn.obstacle === obstacle) await sleep(again - now(), turn.waiting)
       }
     } finally {
       this.#ended.abort()
-      this.key.close()
     }
   }
 
@@ -82,73 +79,83 @@ export class JobWait {
     this.key.accept(answer)
     const { next, session, obstacle } = answer
     turn.obstacle = obstacle?.detail ?? vacant
-    if (next === 'run' && session) return this.#awaitLease(session, answer)
-    if (next === 'campaign') return { name: 'campaigning', opened: session }
-    if (this.options.wait === false && (obstacle?.kind === 'cordoned' || obstacle?.kind === 'scope-cordoned')) {
+    if (next === 'run' && session && turn.caller.seat) return this.#awaitLease(turn.caller.seat, session, answer)
+    if (next === 'campaign') return { name: 'campaigning' }
+    if (!turn.waits && obstacle && ['cordoned', 'scope-cordoned', 'limited'].includes(obstacle.kind)) {
       throw new GaveUp(`gave up on ${turn.scope}: ${obstacle.detail}`)
     }
     if (next === 'take') return { name: 'taking' }
     if (next === 'watch') return { name: 'watching' }
-    if (next === 'stop') throw new Busy(`${turn.scope} is busy: ${obstacle?.detail ?? 'another process leads it'}`)
+    if (next === 'stop') throw turn.busy(`${turn.scope} is busy: ${obstacle?.detail ?? 'another process leads it'}`)
     throw new LeadershipError(`the cluster tells this job to "${next.slice(0, 40)}"; upgrade this package`)
   }
 
   // Resolves to undefined if only a campaign can go on. That serves old nodes, and waits for a bearer token or for room for a session.
   async #ask(): Promise<TakeAnswer | undefined> {
-    const { turn: { waiting, stand, member: { nodes } }, key, settings, options } = this
+    const { turn: { waiting, stand, caller, waits }, key, settings, options } = this
     const identifying = settings.identity().catch(() => undefined)
     await sleep(Infinity, settled(identifying), waiting) // the bearer function may hang
     waiting.throwIfAborted()
     const identity = await identifying, since = key.due.revision
     if (!identity) return undefined
-    this.turn.member.memberId ||= identity.memberId
+    caller.memberId ||= identity.memberId
     const body = {
-      ...key.fields, ...this.#times, callId: this.#callId, since, stand, timeout: ifSet(options.timeout), noWait: options.wait === false,
+      ...key.fields, ...this.#times, callId: this.#callId, since, stand, timeout: ifSet(options.timeout), noWait: !waits,
       open: { ...identity, ttl: toDuration(settings.ttl), base: since || 1 }, fixedTtl: settings.fixedTtl,
     }
+    const watch = (wait: string): Promise<TakeAnswer> => caller.nodes.insist({
+      path: takePath, body: { ...body, sessions: caller.sessions, requestId: randomUUID(), wait },
+      timeout: longPoll.timeout, cancel: [waiting],
+    }, waiting)
     try {
-      if (this.#state.name === 'taking') return await nodes.command<TakeAnswer>(takePath, body, waiting)
-      const watch = { ...body, requestId: randomUUID(), wait: longPoll.wait }
-      return await nodes.insist<TakeAnswer>({ path: takePath, body: watch, timeout: longPoll.timeout, cancel: [waiting] }, waiting)
+      if (this.#state.name !== 'taking') return await watch(longPoll.wait)
+      const taken = await caller.take<TakeAnswer>(body, waits ? watchAfter : 0, waiting)
+      if (taken) return taken
+      const seen = await watch('0.001s') // another call of this process has the turn
+      return seen.next === 'take' && !settings.store ? { ...seen, next: 'campaign' } : seen
     } catch (error) {
       if (isUnsupported(error) || !settings.store && isRefused(error, 'limit')) return undefined
       throw error
     }
   }
 
-  async #awaitLease(opened: Opened, permission: TakeAnswer): Promise<State> {
-    const { turn } = this, granted: Leadership[] = []
-    const session = turn.member.adopt(opened, leadership => granted.push(leadership))
+  async #awaitLease(seat: Seat, { revision }: Opened, permission: TakeAnswer): Promise<State> {
+    const { turn } = this, { session } = seat.shared
     turn.obstacle = 'the run has begun, but its lease is not confirmed yet'
-    await sleep(Infinity, session.viewed, session.ended, turn.abandoned)
+    await sleep(Infinity, session.ready, session.ended, turn.abandoned)
+    await sleep(pollEvery, seat.won.signal, session.ended, turn.abandoned) // the view is on its way, unless the run was lost
     turn.abandoned.throwIfAborted()
+    if (seat.leadership?.token.fenceToken !== seat.taken) await session.catchUp(revision, turn.caller.nodes, turn.abandoned)
     if (session.failure) throw session.failure
-    const leadership = granted.find(({ token }) => token.fenceToken === permission.fenceToken)
+    const leadership = seat.leadership?.token.fenceToken === seat.taken ? seat.leadership : undefined
     if (leadership?.held()) return { name: 'running', begun: { leadership, session, permission } }
-    await turn.member.discard(turn.waiting)
+    await turn.caller.leave(turn.waiting)
     return { name: 'taking' }
   }
 
-  async #campaign(opened: Opened | undefined): Promise<State> {
+  async #campaign(): Promise<State> {
     const { turn, key } = this, { signal } = this.#ended
     try {
-      if (!opened) await key.check(turn.waiting)
+      if (key.due.revision === undefined) await key.check(turn.waiting)
       // A caller that does not wait must not supersede those that do.
-      if (this.options.wait !== false) {
-        key.watch(signal).catch((error: unknown) => { if (!signal.aborted) turn.endWait(error) })
+      if (turn.waits) {
+        sleep(turn.obstacle === vacant ? watchAfter : 0, signal).then(() => key.watch(signal))
+          .catch((error: unknown) => { if (!signal.aborted) turn.endWait(error) })
       } else if (key.due.crowded) {
-        throw new Busy(`a run of ${turn.scope} is in progress`)
+        throw turn.busy(`a run of ${turn.scope} is in progress`)
       }
       while (key.due.crowded && !turn.waiting.aborted) await sleep(1000, turn.waiting)
-      for (let elected = await turn.elect(opened); ; elected = await turn.elect()) {
+      for (;;) {
+        const elected = await turn.elect()
         this.#state = { name: 'beginning' }
         turn.obstacle = ''
         const permission = await this.#begin(elected)
         if (permission) return { name: 'running', begun: { ...elected, permission } }
         this.#state = { name: 'campaigning' }
+        await turn.caller.leave(turn.waiting)
       }
     } catch (error) {
-      if (error instanceof Busy) await key.check(turn.waiting) // the other leader may have completed the key
+      if (turn.isBusy(error)) await key.check(turn.waiting) // the other leader may have completed the key
       throw error
     }
   }
@@ -158,7 +165,7 @@ export class JobWait {
     const { turn, key } = this, body = { ...leadership.claim, ...key.fields, since: key.due.revision, ...this.#times }
     const forget = onAbort(turn.abandoned, () => { leadership.stop('the wait has ended') })
     try {
-      const answer = await turn.member.nodes
+      const answer = await turn.caller.nodes
         .command<BeginAnswer>(`${session.path}/begin`, body, leadership.stopped, ['schedule', 'since', 'maxRunTime', 'overdueAfter'])
       if (answer.completed) throw key.errorOf(answer.verdict || 'completed')
       return leadership.held() ? answer : undefined
@@ -184,9 +191,9 @@ export class JobWait {
   }
 
   async #findObstacle(): Promise<string> {
-    const { member, scope } = this.turn, { signal } = this.#ended, path = `/control/leaders?scope=${encodeURIComponent(scope)}`
-    const { tokens: [token] } = await member.nodes.call<{ tokens: Token[] }>({ path, cancel: [signal], expect: ['overloaded', 'denied'] })
-    return token ? `it is ${ledBy(leaderOf(token))}` : await member.cordon(scope, signal) ?? vacant
+    const { caller, scope } = this.turn, { signal } = this.#ended, path = `/control/leaders?scope=${encodeURIComponent(scope)}`
+    const { tokens: [token] } = await caller.nodes.call<{ tokens: Token[] }>({ path, cancel: [signal], expect: ['overloaded', 'denied'] })
+    return token ? `it is ${ledBy(leaderOf(token))}` : await caller.cordon(signal) ?? vacant
   }
 }
 

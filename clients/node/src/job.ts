@@ -9,7 +9,7 @@ import type { OneScope } from './scope.js'
 import type { Settings } from './settings.js'
 import { after, checkDuration, sleep, toDuration } from './time.js'
 import { Turn } from './turn.js'
-import { complete, perform } from './work.js'
+import { perform } from './work.js'
 
 /** `ran` is false only if the key has succeeded before or elsewhere. Every other reason not to run is an error. */
 export type JobResult<T> = { ran: true, result: T } | { ran: false, result?: undefined }
@@ -29,7 +29,7 @@ export class Job {
     if (overdueAfter !== undefined) checkDuration('overdueAfter', overdueAfter, 1000, longestRun)
     this.#turn = new Turn(settings, scope, options)
     const period = 'start' in piece ? { period: toDuration(piece.length), schedule: piece.schedule } : {}
-    this.#key = new Key(settings, { scope: this.#turn.scope, key: piece.key, ...period, maxAttempts: attempts })
+    this.#key = new Key(this.#turn.caller.nodes, { scope: this.#turn.scope, key: piece.key, ...period, maxAttempts: attempts })
     this.#periodStart = 'start' in piece ? new Date(piece.start) : undefined
   }
 
@@ -68,8 +68,8 @@ export class Job {
     const { maxRunTime = Infinity } = this.options, { lease, told } = leaseOf(leadership)
     const cancel = after(maxRunTime, () => { leadership.stop(`the run exceeded its maxRunTime of ${maxRunTime} ms`) })
     try {
-      const result = await perform(work, Object.assign(lease, { key: this.#key.fields.key, periodStart: this.#periodStart, attempt }))
-        .then(complete)
+      const jobLease = Object.assign(lease, { key: this.#key.fields.key, periodStart: this.#periodStart, attempt })
+      const result = await perform(work, jobLease, this.settings.log, { deep: true })
       if (told()) throw leadership.stopped.reason // `while (lease.held())` returns early, and must not complete the key
       return result
     } finally {

@@ -1,6 +1,5 @@
 import { HistoryLost, isUnsupported, LeadershipError, NoAttemptsLeft, Refused, Superseded } from './errors.js'
-import { longPoll, Nodes } from './nodes.js'
-import type { Settings } from './settings.js'
+import { longPoll, type Nodes } from './nodes.js'
 import { now, sleep } from './time.js'
 
 const pollEvery = 1000
@@ -30,8 +29,8 @@ export class Key {
   due: Omit<KeyAnswer, 'verdict'> = {}
   readonly #nodes: Nodes
 
-  constructor(settings: Settings, readonly fields: KeyFields) {
-    this.#nodes = new Nodes(settings)
+  constructor(nodes: Nodes, readonly fields: KeyFields) {
+    this.#nodes = nodes
   }
 
   /** Throws unless the key is due. With `wait`, the node holds the call until that changes, and so releases all waiters together. */
@@ -71,10 +70,6 @@ export class Key {
       case 'retired': return new Refused('retiring', `${skipped}: an administrator retired the scope during the wait`)
       default: return new LeadershipError(`${skipped}: the cluster's verdict "${verdict}" is unknown; upgrade this package`)
     }
-  }
-
-  close(): void {
-    this.#nodes.close()
   }
 
   // Before protocol 5, there is only the list of completed keys.

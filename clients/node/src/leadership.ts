@@ -8,15 +8,21 @@ export class Leadership {
   readonly claim: Claim
   readonly #stopped = new AbortController()
   readonly #revoked = new AbortController()
+  readonly #lost = new AbortController()
   #over = false // another process may lead; during a handover, that is later than the order to stop
 
-  constructor(readonly token: Token, private readonly leaseIsValid: () => boolean, private readonly log: Log) {
+  constructor(readonly token: Token, private readonly leaseIsValid: () => boolean, public log: Log) {
     this.claim = { scope: token.scope, fenceToken: token.fenceToken }
   }
 
   /** Aborted when the work must stop. */
   get stopped(): AbortSignal {
     return this.#stopped.signal
+  }
+
+  /** Aborted when the lease or the cluster has ended the leadership. */
+  get lost(): AbortSignal {
+    return this.#lost.signal
   }
 
   /** Reads the clock, because a timer fires late after a pause or a blocked event loop (check-first). */
@@ -33,6 +39,7 @@ export class Leadership {
     const known = this.#over
     this.#over = true
     this.stop(why)
+    this.#lost.abort(why)
     if (!known) this.log(`lost the lease of ${this.token.scope} under fencing token ${this.token.fenceToken}: ${why}`)
   }
 

@@ -1,5 +1,5 @@
 import type { Leadership } from './leadership.js'
-import { sleep } from './time.js'
+import { onAbort, sleep } from './time.js'
 
 /** The right to act as the leader of one scope. Once it has ended, it never resumes. */
 export interface Lease {
@@ -32,9 +32,14 @@ export interface JobLease extends Lease {
 /** What a leader does. The promise must settle only after all of the work has stopped. */
 export type Work<T = unknown, L extends Lease = Lease> = (lease: L) => T | PromiseLike<T>
 
+/** The leaderships whose work has started, and has not been told to stop. */
+export const working = new Set<Leadership>()
+
 /** Returns the lease of a leadership, and a function that reports whether the work was told to stop. */
 export function leaseOf(leadership: Leadership): { lease: Lease, told: () => boolean } {
   const { token: { scope, fenceToken: fence, term, leaderId }, stopped } = leadership
+  working.add(leadership)
+  onAbort(stopped, () => working.delete(leadership))
   let informed = false // the work has seen the lease end, or has the signal
   const held = (): boolean => {
     const valid = leadership.held()

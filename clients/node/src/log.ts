@@ -1,4 +1,6 @@
+import { inspect } from 'node:util'
 import { StaleToken } from './errors.js'
+import { masked } from './secrets.js'
 
 /** Receives a warning, and the error behind it if there is one. */
 export type Log = (message: string, error?: unknown) => void
@@ -8,9 +10,15 @@ function toConsole(message: string, error?: unknown): void {
   console.error('leadership: %s', message, ...error === undefined ? [] : [error])
 }
 
+function withoutPassword(error: unknown): unknown {
+  const text = inspect(error, { customInspect: false }), safe = masked(text)
+  return safe === text ? error : Object.assign(new Error(safe.split('\n', 1)[0]), { stack: safe })
+}
+
 /** Returns a log that never throws, because background tasks have no caller to take the error. */
 export function safeLog(log: Log = toConsole): Log {
-  return (message, error) => {
+  return (text, cause) => {
+    const message = masked(text), error = withoutPassword(cause)
     try {
       log(message, error)
     } catch {

@@ -1,6 +1,5 @@
 import type { Opened } from './api.js'
-import { readCordon, readScopeCordon } from './cordon.js'
-import { isRefused, Refused, Unavailable } from './errors.js'
+import { isRefused, Unavailable } from './errors.js'
 import type { Leadership } from './leadership.js'
 import { Nodes } from './nodes.js'
 import type { Stand } from './scope.js'
@@ -14,7 +13,7 @@ const openEvery = 100 // the shortest time between two sessions
 let warnedOfTtl = false
 
 /** Logs that the TTL is below what a node calls safe. It does so once per process, because each call may have its own client. */
-function warnOfShortTtl({ ttl, log }: Settings, { safeTtl }: Opened): void {
+export function warnOfShortTtl({ ttl, log }: Settings, { safeTtl }: Opened): void {
   const safe = Math.round(parseFloat(safeTtl ?? '0s') * 1000)
   if (ttl < safe && !warnedOfTtl) {
     warnedOfTtl = true
@@ -23,10 +22,9 @@ function warnOfShortTtl({ ttl, log }: Settings, { safeTtl }: Opened): void {
   }
 }
 
-/** The successive sessions of one call. */
+/** The successive sessions of one call of run. */
 export class Member {
   readonly nodes: Nodes
-  memberId = ''
   #session: Session | undefined
   #id = 0 // of the session that has not been closed
   #openedAt = -Infinity
@@ -45,32 +43,11 @@ export class Member {
     if (early > 0) await sleep(early, giveUp)
     const identity = await this.settings.identity()
     const opened = await this.#request({ ...identity, stands, replaces: this.#id, base: this.#session?.grants.cursor ?? 1 }, giveUp)
-    this.memberId = identity.memberId
-    return this.adopt(opened, elected)
-  }
-
-  /** Starts to renew a new session. The previous one must have ended. */
-  adopt(opened: Opened, elected: (leadership: Leadership, session: Session) => void): Session {
-    this.memberId ||= opened.memberId ?? ''
     this.#id = opened.session
     this.#openedAt = now()
     this.#session = new Session(this.settings, this.nodes, opened, elected)
     warnOfShortTtl(this.settings, opened)
     return this.#session
-  }
-
-  /** Describes the cordon that keeps the current session from being elected for a scope, if one is known. */
-  async cordon(scope: string, giveUp: AbortSignal): Promise<string | undefined> {
-    if (!this.#session?.valid()) return undefined
-    return await readScopeCordon(this.nodes, scope, giveUp) ?? readCordon(this.nodes, this.memberId, this.#id, giveUp)
-  }
-
-  /** Closes a session under which no work has started, because it may still hold a scope. */
-  async discard(giveUp: AbortSignal): Promise<void> {
-    this.#session?.end('the scope was released')
-    await this.nodes.command(`/control/sessions/${this.#id}/close`, {}, giveUp)
-      .catch((error: unknown) => { if (!(error instanceof Refused)) throw error })
-    this.#id = 0
   }
 
   /** Releases all scopes and connections. If no node confirms that, the session expires. */

@@ -2,7 +2,9 @@ import { randomInt, randomUUID } from 'node:crypto'
 import { readJson, type Answer } from './answer.js'
 import { Connection, type Call } from './connection.js'
 import { isRefused, messageOf, Refused, Unavailable } from './errors.js'
+import type { Log } from './log.js'
 import type { Settings } from './settings.js'
+import type { Sockets } from './sockets.js'
 import { after, jitter, onAbort, sleep } from './time.js'
 
 /** How long a node may hold a call that waits for a change. */
@@ -21,6 +23,14 @@ interface Attempt extends Call {
   expect?: string[]
 }
 
+interface Sharing {
+  /** The calls use these connections, and follow them from node to node. */
+  uses?: Sockets
+  /** The calls have their own connections, and take these along to another node. */
+  steers?: Sockets
+  log?: Log
+}
+
 /** Sends calls to one node at a time, and moves on to the next node after a failure (failover). */
 export class Nodes {
   #connection: Connection
@@ -29,10 +39,12 @@ export class Nodes {
   #failures = 0
   #lastFailure = ''
   #denials = 0
+  #steered: Connection | undefined
 
-  constructor(private readonly settings: Settings) {
-    this.#index = randomInt(settings.urls.length)
-    this.#connection = this.#next()
+  constructor(private readonly settings: Settings, private readonly sharing: Sharing = {}) {
+    const sockets = sharing.uses ?? sharing.steers, any = randomInt(settings.urls.length)
+    this.#index = (sockets ? sockets.preferred ??= any : any) - 1
+    this.#steered = this.#connection = this.#next()
   }
 
   get current(): Connection {
@@ -61,11 +73,12 @@ export class Nodes {
 
   /** Makes one attempt. It throws Refused or Unavailable. */
   async call<T>(attempt: Attempt): Promise<T> {
+    this.#follow()
     const connection = attempt.via ?? this.#connection, controller = new AbortController()
     const { store, ttl } = this.settings // direct mode has no other node to try
     const timeout = store ? longPoll.timeout : attempt.timeout ?? Math.min(Math.max(ttl / 4, 250), longPoll.timeout)
     const abort = (): void => { controller.abort() }
-    const cancels = [after(timeout, abort), ...attempt.cancel?.map(signal => onAbort(signal, abort)) ?? []]
+    const cancels = [after(timeout, abort, !attempt.apart), ...attempt.cancel?.map(signal => onAbort(signal, abort)) ?? []]
     try {
       const answer = await readJson(await accepted(await connection.send(attempt, controller.signal)))
       this.served()
@@ -124,6 +137,18 @@ export class Nodes {
   served(): void {
     this.#failures = this.#denials = 0
     this.settings.accepted = true
+    const { uses, steers } = this.sharing, sockets = uses ?? steers
+    if (!sockets || this.#steered === this.#connection) return
+    this.#steered = this.#connection
+    sockets.preferred = this.settings.urls.indexOf(this.#connection.url)
+    steers?.clear()
+  }
+
+  #follow(): void {
+    const preferred = this.sharing.uses?.preferred
+    if (preferred === undefined || preferred === this.#index || this.#failures > 0) return
+    this.#index = preferred - 1
+    this.#steered = this.#connection = this.#next()
   }
 
   /** Why the latest call failed. It is empty if a call has succeeded since. */
@@ -133,7 +158,7 @@ export class Nodes {
 
   /** Returns the error to throw for a failed call, and leaves the node unless the refusal is final. */
   failed(connection: Connection, error: unknown): Refused | Unavailable {
-    const { urls, log, store } = this.settings
+    const { urls, store } = this.settings, { uses, log = this.settings.log } = this.sharing
     // One node may have an outdated configuration, and a new connection may bring a renewed certificate (renewal).
     // All calls in flight on a connection are refused together, and the spare one may have the same certificate.
     const mayPass = isRefused(error, 'denied', 'unauthenticated') && (connection.left.aborted || this.#denials++ <= urls.length)
@@ -143,6 +168,7 @@ export class Nodes {
     const problem = store ? 'the store is not ready' : 'no node serves this process'
     this.#lastFailure = `${problem}: ${why}`
     if (++this.#failures === 2 * urls.length + 2) log(`${problem}; retrying: ${why}`)
+    if (!isRefused(error, 'overloaded')) uses?.clear()
     this.leave(connection)
     return new Unavailable(why)
   }
@@ -161,7 +187,7 @@ export class Nodes {
 
   #next(): Connection {
     this.#index = (this.#index + 1) % this.settings.urls.length
-    return new Connection(this.settings, this.settings.urls[this.#index] as URL)
+    return new Connection(this.settings, this.settings.urls[this.#index] as URL, this.sharing.uses)
   }
 }
 

@@ -4,6 +4,8 @@ import type { Log } from './log.js'
 export interface ClientOptions {
   /** The URL of a PostgreSQL, etcd or Redis, for direct mode. The default is `OMNIRELAY_STORE`, if no cluster is configured. */
   store?: string | undefined
+  /** The name of the registry in the store. The default is `LEADERSHIP_REGISTRY`. */
+  registry?: string | undefined
   /** The cluster file or its directory. The default is `OMNIRELAY_CLUSTER`, else that of `leaderd dev`, else `/etc/omnirelay`. */
   cluster?: string | undefined
   /** The nodes' URLs, such as `https://10.0.0.1:7411`. With these, no cluster file is read unless `cluster` names one. */
@@ -54,6 +56,7 @@ export interface LeadOptions extends RunOptions {
   /**
    * The call throws {@link GaveUp} if it has waited this long, and up to 1 s more to look for a cordon. It does not limit the work.
    * A job waits up to 6 s more for a pending request, and still runs if that has begun its run.
+   * With 0, the call tries once, for up to 5 s.
    */
   timeout?: number | undefined
 }
@@ -82,7 +85,7 @@ export type Names<T> = Record<keyof T, true>
 
 export const clientNames: Names<ClientOptions> = {
   store: true, cluster: true, endpoints: true, ca: true, cert: true, key: true, bearer: true, tokenFile: true, member: true, process: true,
-  labels: true, address: true, weight: true, ttl: true, grace: true, witness: true, log: true,
+  labels: true, address: true, weight: true, ttl: true, grace: true, witness: true, log: true, registry: true,
 }
 export const runNames: Names<RunOptions> = { signal: true, kind: true }
 export const leadNames: Names<LeadOptions> = { ...runNames, wait: true, timeout: true }

@@ -1,5 +1,6 @@
 import { inspect } from 'node:util'
-import { messageOf, NotRecorded, Refused } from './errors.js'
+import { messageOf, NotRecorded } from './errors.js'
+import { shortened } from './secrets.js'
 import { within } from './time.js'
 import type { Elected, Turn } from './turn.js'
 
@@ -8,7 +9,7 @@ const maxError = 128 // bytes
 
 export async function recordSuccess(turn: Turn, elected: Elected): Promise<void> {
   // A long lease is meant to outlast an outage of the store.
-  const patience = Math.max(successWithin, turn.member.settings.store ? elected.session.ttl : 0)
+  const patience = Math.max(successWithin, turn.caller.settings.store ? elected.session.ttl : 0)
   try {
     await within(patience, giveUp => record(turn, elected, { succeeded: true }, giveUp))
   } catch (cause) {
@@ -21,23 +22,14 @@ export async function recordFailure(turn: Turn, elected: Elected, error: unknown
   await within(failureWithin, giveUp => record(turn, elected, { succeeded: false, error: describe(error) }, giveUp)).catch(() => undefined)
 }
 
-// Records the result and releases the scope in one log entry.
-async function record({ member, scope }: Turn, { leadership, session }: Elected, outcome: object, giveUp: AbortSignal): Promise<void> {
-  const finished = [{ ...leadership.claim, ...outcome }]
-  try {
-    await member.nodes.command(`${session.path}/resign`, { finished, rests: [scope] }, giveUp)
-  } catch (error) {
-    if (!(error instanceof Refused)) throw error
-    // The session has ended. A new one may report the result until another run begins.
-    const { path } = await member.open([], giveUp, () => undefined)
-    await member.nodes.command(`${path}/resign`, { finished }, giveUp)
-  }
+function record({ caller }: Turn, { leadership }: Elected, outcome: object, giveUp: AbortSignal): Promise<void> {
+  return caller.record({ ...leadership.claim, ...outcome }, giveUp)
 }
 
 // Returns a thrown value as text that the cluster accepts: short, and without control characters.
 function describe(error: unknown): string {
   const text = (error instanceof Error ? String(error) : inspect(error)).replace(/[\p{Cc}\p{Bidi_Control}]/gu, ' ')
-  return new TextDecoder().decode(Buffer.from(text).subarray(0, maxError), { stream: true }) // drops a split character
+  return shortened(text, maxError)
 }
 
 const warnings = new Set<() => void>()

@@ -1,5 +1,7 @@
 import { LeadershipError, StaleToken } from './errors.js'
 import type { Lease } from './lease.js'
+import { safeLog } from './log.js'
+import { Queries } from './queries.js'
 import { complete } from './work.js'
 
 /** The part of a client of `pg` that {@link fenced} uses. */
@@ -74,7 +76,9 @@ export async function fenced(
   let outcome: { result: unknown } | undefined
   const attempt = (condition: string): Promise<unknown> => transact(async (selects, transaction) => {
     if (!await admit(selects, condition)) return
-    const result = await complete(await effect(transaction as never), { final: true })
+    const queries = new Queries(`the transaction for ${lease.scope}`, safeLog())
+    queries.observe(transaction)
+    const result = await complete(await queries.call(effect, transaction as never), queries)
     // This also fails after an error that the effect has swallowed, where the drivers would report a successful commit.
     if (!await selects(`SELECT 1 WHERE current_setting('${prefix}.fence', true) = $1`, fence)) throw endedEarly()
     outcome = { result }

@@ -1,4 +1,5 @@
 import { checkNames, type Names } from './options.js'
+import { masked } from './secrets.js'
 
 /** Selects the existing and future scopes that match all given fields. At least one field besides `priority` is required. */
 export interface Scope {
@@ -29,7 +30,7 @@ export function isScopeId(id: unknown): id is string {
 
 export function checkScopeId(id: unknown): string {
   if (isScopeId(id)) return id
-  throw new TypeError(`invalid scope "${String(id).slice(0, 80)}"; use up to 8 names joined by /, such as billing/eu`)
+  throw new TypeError(`invalid scope "${masked(String(id)).slice(0, 80)}"; use up to 8 names joined by /, such as billing/eu`)
 }
 
 export function standFor(scope: string | Scope | undefined, defaultKind?: string): Stand {

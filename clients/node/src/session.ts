@@ -5,12 +5,12 @@ import { Grants } from './grants.js'
 import { Leadership } from './leadership.js'
 import { longPoll, type Nodes } from './nodes.js'
 import type { Settings } from './settings.js'
-import { after, fromDuration, now, onAbort, settled, sleep } from './time.js'
+import { afterIdle, fromDuration, idle, now, onAbort, settled } from './time.js'
 
 const connectWithin = 100 // a TLS handshake on a busy machine can outlast the keepalive interval of a short TTL
 const warmEvery = 5000
 
-/** Renews one session, keeps its lease, and reports its elections. */
+/** Renews one session, keeps its lease, and reports its elections. Its calls keep the process alive, and it does not. */
 export class Session {
   readonly path: string
   readonly ttl: number
@@ -25,6 +25,8 @@ export class Session {
   readonly #short: boolean
   #acknowledged = false
   #number = 0
+  #renewedAt = Infinity // when the latest acknowledged keepalive was sent
+  #renewed = new AbortController()
   #cancelTimer: (() => void) | undefined
 
   constructor(
@@ -45,9 +47,28 @@ export class Session {
     return this.#ended.signal
   }
 
-  /** Aborted once a keepalive has been acknowledged, and a view has been applied. */
-  get viewed(): AbortSignal {
-    return this.#viewed.signal
+  /** Aborted once new work may start: a view has been applied, and no keepalive is overdue. */
+  get ready(): AbortSignal {
+    const isOverdue = this.#viewed.signal.aborted && now() - this.#renewedAt > 1.25 * this.#interval
+    return (isOverdue ? this.#renewed : this.#viewed).signal
+  }
+
+  /** Resolves when the elections up to a revision have been reported, or the session has ended. */
+  async catchUp(revision: number, nodes: Nodes, giveUp: AbortSignal): Promise<void> {
+    await idle(Infinity, this.#viewed.signal, this.ended, giveUp)
+    while (this.valid() && this.grants.known < revision) {
+      if (giveUp.aborted) throw new Unavailable('the call was cancelled')
+      try {
+        const body = { ...this.#viewRequest(), cursor: Math.max(revision, this.grants.cursor) }
+        const { view } = await nodes.insist<{ view?: View }>({ path: `${this.path}/await`, body, cancel: [giveUp] }, giveUp)
+        if (!view) return
+        this.#apply(view)
+      } catch (error) {
+        if (!(error instanceof Refused)) throw error
+        this.grants.saw(revision) // an old node has views only in keepalives
+        if (await this.keepalive()) return
+      }
+    }
   }
 
   /** The last keepalive interval of the lease is left for the work to stop, and for a clock that is being slewed. */
@@ -80,6 +101,9 @@ export class Session {
       })
       this.#extend(sent + fromDuration(lease)) // lease-length
       this.#apply(view)
+      this.#renewedAt = sent
+      this.#renewed.abort('renewed')
+      this.#renewed = new AbortController()
       return !view?.more || await this.keepalive(via)
     } catch (error) {
       if (!(error instanceof Unavailable)) this.fail(error)
@@ -105,10 +129,10 @@ export class Session {
     while (this.valid()) {
       const due = now() + this.#interval, connection = this.nodes.current
       const acknowledged = this.keepalive(), answered = settled(acknowledged)
-      await sleep(this.#interval, answered, this.ended)
+      await idle(this.#interval, answered, this.ended)
       if (this.ended.aborted) return
       if (!answered.aborted) await this.#tryNextNode(connection, acknowledged)
-      else await (await acknowledged ? sleep(due - now(), this.ended) : this.nodes.pause(this.ended))
+      else await (await acknowledged ? idle(due - now(), this.ended) : this.nodes.pause(this.ended))
     }
   }
 
@@ -118,7 +142,7 @@ export class Session {
     const { nodes } = this, next = nodes.current === slow ? nodes.spare() : nodes.current, decided = new AbortController()
     void first.then(acknowledged => { if (acknowledged) decided.abort(slow) })
     void this.keepalive(next).then(acknowledged => { decided.abort(acknowledged && next) })
-    await sleep(Math.max(this.#interval, connectWithin), decided.signal, this.ended)
+    await idle(Math.max(this.#interval, connectWithin), decided.signal, this.ended)
     if (decided.signal.reason === slow) {
       if (!this.#short) nodes.stay()
       return
@@ -143,17 +167,17 @@ export class Session {
     const { nodes, ended } = this
     onAbort(ended, () => { nodes.stay() })
     for (;;) {
-      await sleep(this.settings.ttl, ended) // the handshakes of a start or a failover go first
+      await idle(this.settings.ttl, ended) // the handshakes of a start or a failover go first
       if (!this.valid()) return
       const { left } = nodes.current
       await nodes.warm(ended)
-      await sleep(warmEvery, ended, left)
+      await idle(warmEvery, ended, left)
     }
   }
 
   #armTimer(): void {
     this.#cancelTimer?.()
-    this.#cancelTimer = after(this.expiry - this.#interval - now(), () => { if (this.valid()) this.#armTimer() })
+    this.#cancelTimer = afterIdle(this.expiry - this.#interval - now(), () => { if (this.valid()) this.#armTimer() })
   }
 
   // Keepalives carry views too, so this only makes them arrive sooner, and its failures are harmless.
@@ -173,11 +197,11 @@ export class Session {
         this.#apply(view)
       } catch (error) {
         if (isRefused(error, 'session-ended')) this.fail(error)
-        else if (error instanceof Refused) await sleep(isUnsupported(error) ? 60_000 : this.#interval, this.ended, left)
-        if (this.#short) await sleep(connectWithin, this.ended)
+        else if (error instanceof Refused) await idle(isUnsupported(error) ? 60_000 : this.#interval, this.ended, left)
+        if (this.#short) await idle(connectWithin, this.ended)
       }
       fruitless = this.grants.position !== position || now() - asked > 1000 ? 0 : fruitless + 1
-      if (fruitless > 1) await sleep(Math.min(2 ** fruitless, this.#interval), this.ended)
+      if (fruitless > 1) await idle(Math.min(2 ** fruitless, this.#interval), this.ended)
     }
   }
 

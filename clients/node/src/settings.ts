@@ -1,4 +1,4 @@
-import { X509Certificate } from 'node:crypto'
+import { randomUUID, X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { createSecureContext, type SecureContext } from 'node:tls'
@@ -7,6 +7,7 @@ import { messageOf } from './errors.js'
 import { safeLog, type Log } from './log.js'
 import { prefetch } from './lookup.js'
 import type { ClientOptions } from './options.js'
+import { masked } from './secrets.js'
 import { chooseStore, type Store } from './store.js'
 import { checkDuration } from './time.js'
 import { tokenFrom } from './token.js'
@@ -18,6 +19,9 @@ interface Credentials {
   context: SecureContext
   member: string | undefined
 }
+
+const bearerIds = new WeakMap<object, string>()
+let latest: { files: string, credentials: Credentials } | undefined // parsing them costs more than a job
 
 /** A client's options, checked and with their defaults. */
 export class Settings {
@@ -31,6 +35,8 @@ export class Settings {
   readonly process: string
   readonly log: Log
   readonly witness: Witness | undefined
+  /** It is equal for clients that can share their sessions and connections. */
+  readonly key: string
   /** Whether a node has accepted the credential. */
   accepted = false
   readonly #options: ClientOptions
@@ -55,7 +61,14 @@ export class Settings {
     const witness = options.witness || process.env.OMNIRELAY_WITNESS || cluster.witness
     this.witness = Witness.at(witness)
     this.#witnessed = this.store ? witness !== 'off' : this.witness !== undefined
+    const { bearer, member, labels, address, weight } = options
+    if (typeof bearer === 'function' && !bearerIds.has(bearer)) bearerIds.set(bearer, randomUUID())
+    const credential = [this.#files, tokenFile, typeof bearer === 'function' ? bearerIds.get(bearer) : bearer]
+    this.key = JSON.stringify([this.store, this.urls, credential, this.ttl, member, this.process, labels, address, weight, witness])
     if (this.store) return
+    if (options.registry !== undefined) {
+      throw new TypeError('registry names a registry in a store, but this call uses a cluster; pass store too, or leave it out')
+    }
     if (tokenFile) this.#options = { ...options, bearer: tokenFrom(tokenFile), member: options.member ?? '' }
     this.#credentials = this.#readCredentials()
     for (const url of this.urls) prefetch(url.hostname)
@@ -78,9 +91,11 @@ export class Settings {
       return path ? readFileSync(path) : undefined
     }
     try {
-      const ca = read('ca'), cert = read('cert'), key = read('key')
+      const ca = read('ca'), cert = read('cert'), key = read('key'), files = [ca, cert, key].map(String).join('\0')
+      if (latest?.files === files) return latest.credentials
       if (ca) new X509Certificate(ca) // createSecureContext accepts any text, and then trusts nobody
-      return { context: createSecureContext({ ca, cert, key }), member: cert && memberOfCertificate(cert) }
+      latest = { files, credentials: { context: createSecureContext({ ca, cert, key }), member: cert && memberOfCertificate(cert) } }
+      return latest.credentials
     } catch (cause) {
       throw new Error(`ca, cert and key must be the paths of PEM files: ${messageOf(cause)}`, { cause })
     }
@@ -110,7 +125,7 @@ function parseEndpoints(endpoints: readonly string[]): URL[] {
   }
   return endpoints.map((endpoint: string) => {
     if (URL.canParse(endpoint) && new URL(endpoint).protocol === 'https:') return new URL(endpoint)
-    throw new TypeError(`invalid endpoint "${endpoint}"; write it like https://10.0.0.1:7411`)
+    throw new TypeError(masked(`invalid endpoint "${endpoint}"; write it like https://10.0.0.1:7411`))
   })
 }
 

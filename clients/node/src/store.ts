@@ -8,11 +8,12 @@ import { checkDuration } from './time.js'
 const defaultTtl = 4000, minTtl = 1000, maxTtl = 60_000, maxJobTtl = 600_000 // as in core/limits.go
 const maxUrl = 8192
 
-let warned = false
+let warned = false, warnedOfMemory = false
 
 /** The settings of direct mode, in which the child process takes the place of a node. */
 export interface Store {
   program: string
+  registry: string | undefined
   member: string
   ttl: number
   headers: Record<string, string>
@@ -23,11 +24,11 @@ export function chooseStore(options: ClientOptions, log: Log): Store | undefined
   const named = options.cluster || options.endpoints && 'the given endpoints'
   if (options.store !== undefined) {
     if (named) throw new TypeError('store selects direct mode, and cluster or endpoints a cluster of nodes; give only one of them')
-    return storeAt(options.store, options)
+    return storeAt(options.store, options, log)
   }
   if (!process.env.OMNIRELAY_STORE) return undefined
   const cluster = named ?? findCluster()
-  if (!cluster) return storeAt(process.env.OMNIRELAY_STORE, options)
+  if (!cluster) return storeAt(process.env.OMNIRELAY_STORE, options, log)
   if (!warned) log(`using the cluster of ${cluster}, and ignoring OMNIRELAY_STORE; pass the option store for direct mode`)
   warned = true
   return undefined
@@ -44,7 +45,7 @@ function script(): string {
   return isAbsolute(path) ? path : ''
 }
 
-function storeAt(url: unknown, options: ClientOptions): Store {
+function storeAt(url: unknown, options: ClientOptions, log: Log): Store {
   if (typeof url !== 'string' || !url || url.length > maxUrl) { // never print it, because it may hold a password
     throw new TypeError('the store is empty or not a string; give a URL such as postgres://USER@HOST/DATABASE')
   }
@@ -53,5 +54,15 @@ function storeAt(url: unknown, options: ClientOptions): Store {
   const headers = {
     'Leadership-Store': encodeURIComponent(url), 'Leadership-Member': encodeURIComponent(member), 'Leadership-Ttl-Ms': ttl.toFixed(0),
   }
-  return { program: findProgram(), member, ttl, headers }
+  if (/^[^:]*memory:\/\//i.test(url) && !warnedOfMemory) {
+    warnedOfMemory = true
+    log('a memory:// store is private to this process and excludes no other process; use it only in tests')
+  }
+  return { program: findProgram(), registry: registryOf(options.registry), member, ttl, headers }
+}
+
+function registryOf(name: unknown): string | undefined {
+  if (name === undefined) return process.env.LEADERSHIP_REGISTRY
+  if (typeof name === 'string' && name.trim() && !name.includes('\0') && name.length <= maxUrl) return name
+  throw new TypeError('the registry is empty or not a string; give a name such as shop, or leave the option out')
 }

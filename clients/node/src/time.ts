@@ -17,13 +17,19 @@ export function now(): number {
 }
 
 /** Calls `expired` after a time of any length, and returns a function that cancels the timer. */
-export function after(ms: number, expired: () => void): () => void {
+export function after(ms: number, expired: () => void, keepsAlive = true): () => void {
   let timer: NodeJS.Timeout
   const arm = (left: number): void => {
     timer = left > longestTimer ? setTimeout(arm, longestTimer, left - longestTimer) : setTimeout(expired, Math.max(left, 0))
+    if (!keepsAlive && typeof timer === 'object') timer.unref() // jsdom's timers are numbers
   }
   arm(ms)
   return () => { clearTimeout(timer) }
+}
+
+/** Like {@link after}, but the timer does not keep the process alive. */
+export function afterIdle(ms: number, expired: () => void): () => void {
+  return after(ms, expired, false)
 }
 
 // AbortSignal.any() leaks in Node.js 20, and an eleventh listener prints a warning, so all waits share one listener.
@@ -43,10 +49,19 @@ export function onAbort(signal: AbortSignal | undefined, listener: () => void): 
 }
 
 /** Resolves when the time has passed or any signal is aborted, and leaves no timer or listener behind. */
-export async function sleep(ms: number, ...signals: (AbortSignal | undefined)[]): Promise<void> {
+export function sleep(ms: number, ...signals: (AbortSignal | undefined)[]): Promise<void> {
+  return wait(ms, signals, true)
+}
+
+/** Like {@link sleep}, but it does not keep the process alive. */
+export function idle(ms: number, ...signals: (AbortSignal | undefined)[]): Promise<void> {
+  return wait(ms, signals, false)
+}
+
+async function wait(ms: number, signals: (AbortSignal | undefined)[], keepsAlive: boolean): Promise<void> {
   let cancels: (() => void)[] = []
   await new Promise<void>(resolve => {
-    cancels = [after(ms, resolve), ...signals.map(signal => onAbort(signal, resolve))]
+    cancels = [after(ms, resolve, keepsAlive), ...signals.map(signal => onAbort(signal, resolve))]
   })
   for (const cancel of cancels) cancel()
 }

@@ -1,15 +1,18 @@
-import type { Opened } from './api.js'
+import { Caller } from './caller.js'
 import { Busy, GaveUp, Unavailable } from './errors.js'
-import { ledBy, readLeader } from './leaders.js'
+import { leaderOf, ledBy, readLeader } from './leaders.js'
 import type { Leadership } from './leadership.js'
-import { Member } from './member.js'
 import type { LeadOptions } from './options.js'
 import { checkScopeId, standFor, type OneScope, type Stand } from './scope.js'
 import type { Session } from './session.js'
 import type { Settings } from './settings.js'
-import { after, checkDuration, onAbort, sleep, within } from './time.js'
+import { closable } from './testing.js'
+import { after, checkDuration, now, onAbort, settled, sleep, within } from './time.js'
 
 const explainWithin = 1000
+const tryWithin = 5000 // for the one try of a call whose timeout is 0
+const standEvery = 100 // the shortest time between two candidacies
+const firstPause = 10
 const startWithin = 6000 // after the timeout, for a run that may have begun
 
 export interface Elected {
@@ -21,17 +24,23 @@ export interface Elected {
 export class Turn {
   readonly scope: string
   readonly stand: Stand
-  readonly member: Member
+  readonly caller: Caller
+  readonly waits: boolean
   /** What a job waits for, if that is known. */
   obstacle = ''
   readonly #waiting = new AbortController()
   readonly #abandoned = new AbortController()
   readonly #cancels: (() => void)[] = []
+  #signal: AbortSignal | undefined
+  #busy: Error | undefined
+  #stoodAt = -Infinity
 
   constructor(private readonly settings: Settings, scope: OneScope, private readonly options: LeadOptions) {
     this.stand = standFor(scope, options.kind)
     this.scope = checkScopeId(this.stand.selector.id)
-    this.member = new Member(settings)
+    const { timeout = Infinity, wait } = options
+    this.waits = checkDuration('timeout', timeout, 0) > 0 && wait !== false
+    this.caller = new Caller(settings, this.scope, this.stand, this.waits)
   }
 
   /** Aborted when the wait must end, with the error to throw. */
@@ -50,63 +59,86 @@ export class Turn {
   }
 
   /** Calls `steps` under the caller's signal and timeout, and then releases everything. */
-  async take<T>(steps: () => Promise<T>): Promise<T> {
-    const { signal, timeout = Infinity } = this.options
+  take<T>(steps: () => Promise<T>): Promise<T> {
+    return closable(this.options.signal, signal => this.#take(steps, signal))
+  }
+
+  async #take<T>(steps: () => Promise<T>, signal: AbortSignal): Promise<T> {
+    const timeout = (this.options.timeout ?? Infinity) || tryWithin
+    this.#signal = signal
     const timedOut = new GaveUp(`gave up on ${this.scope} after ${timeout} ms`)
     this.#cancels.push(
-      after(checkDuration('timeout', timeout, 0), () => { this.#waiting.abort(timedOut) }),
+      after(timeout, () => { this.#waiting.abort(timedOut) }),
       after(timeout + startWithin, () => { this.endWait(timedOut) }),
-      onAbort(signal, () => { this.endWait(new GaveUp(`gave up on ${this.scope}: the signal was aborted`, { cause: signal?.reason })) }),
+      onAbort(signal, () => { this.endWait(new GaveUp(`gave up on ${this.scope}: the signal was aborted`, { cause: signal.reason })) }),
     )
     try {
       this.waiting.throwIfAborted()
       return await steps()
     } catch (error) {
       const reason: unknown = error instanceof Unavailable && this.waiting.aborted ? this.waiting.reason : error
-      const trouble = this.member.nodes.trouble || this.obstacle
-      const why = reason === timedOut && (await within(explainWithin, giveUp => this.member.cordon(this.scope, giveUp)) || trouble)
+      const trouble = this.caller.nodes.trouble || this.caller.limit || this.obstacle
+      const why = reason === timedOut && (await within(explainWithin, giveUp => this.caller.cordon(giveUp)) || trouble)
       throw why ? new GaveUp(`${timedOut.message}: ${why}`) : reason
     } finally {
       for (const cancel of this.#cancels) cancel()
-      await this.member.close()
+      await this.caller.close()
     }
   }
 
-  /** Campaigns until this process holds a valid lease on the scope. `opened` is a session that campaigns already. */
-  async elect(opened?: Opened): Promise<Elected> {
-    for (; ; opened = undefined) {
-      if (!opened) this.waiting.throwIfAborted()
-      const won = new AbortController(), elected = (leadership: Leadership): void => { won.abort(leadership) }
-      const session = opened ? this.member.adopt(opened, elected) : await this.member.open([this.stand], this.waiting, elected)
-      if (this.options.wait === false) await this.#refuseToWait(session, won.signal)
-      await sleep(Infinity, won.signal, session.ended, this.waiting)
-      this.waiting.throwIfAborted()
+  /** Returns the error for a call that does not wait for another leader. */
+  busy(why: string): Error {
+    return this.#busy = this.options.wait === false ? new Busy(why) : new GaveUp(`gave up after 0 ms: ${why}`)
+  }
+
+  isBusy(error: unknown): boolean {
+    return error === this.#busy
+  }
+
+  /** Campaigns until this process holds a valid lease on the scope. If the call has a seat, it campaigns there already. */
+  async elect(): Promise<Elected> {
+    const { caller, waiting } = this
+    for (;;) {
+      if (now() < this.#stoodAt + standEvery) await sleep(this.#stoodAt + standEvery - now(), waiting)
+      await this.#await(caller.lineUp())
+      this.#stoodAt = now()
+      const { shared: { session }, won } = caller.seat ?? await caller.join(true, waiting)
+      await sleep(Infinity, session.ready, session.ended, waiting)
+      await sleep(firstPause, won.signal, session.ended, waiting) // a free scope needs no look-up
+      await this.#await(won.signal, session)
       if (session.failure) throw session.failure
       const leadership = won.signal.reason as Leadership | undefined
       if (leadership?.held()) return { leadership, session }
+      await caller.leave(waiting)
     }
   }
 
   /** Waits for the work. If the work does not stop in time, the scope is released meanwhile. */
   async hold<T>(leadership: Leadership, work: Promise<T>): Promise<T> {
-    this.#cancels.push(onAbort(this.options.signal, () => { leadership.stop('the signal was aborted') }))
-    if (!await leadership.outlast(work, this.settings.grace)) await this.member.close()
+    void this.caller.leaveWhenLost(leadership, settled(work))
+    this.#cancels.push(onAbort(this.#signal, () => { leadership.stop('the signal was aborted') }))
+    if (!await leadership.outlast(work, this.settings.grace)) await this.caller.leave()
     return work
   }
 
-  // Throws Busy if another session leads the scope, and GaveUp if this one or the scope is cordoned.
-  // Tokens do not name their session, so this session's view decides.
-  async #refuseToWait(session: Session, won: AbortSignal): Promise<void> {
-    const undecided = (): boolean => !won.aborted && !this.waiting.aborted && session.valid()
-    for (let pause = 10; undecided(); pause = Math.min(2 * pause, 1000)) {
-      const { leader, revision } = await readLeader(this.member.nodes, this.scope, this.waiting)
-      session.grants.saw(revision)
-      if (leader && undecided() && await session.keepalive() && undecided()) {
-        throw new Busy(`${this.scope} is ${ledBy(leader)}`)
-      }
-      const cordon = !leader && undecided() && await this.member.cordon(this.scope, this.waiting)
-      if (cordon && undecided()) throw new GaveUp(`gave up on ${this.scope}: ${cordon}`)
-      await sleep(pause, won, session.ended, this.waiting)
+  // Waits for the call's turn, or with a session for its election.
+  async #await(reached: AbortSignal, session?: Session): Promise<void> {
+    const undecided = (): boolean => !reached.aborted && !this.waiting.aborted && session?.valid() !== false
+    for (let pause = firstPause; undecided(); pause = Math.min(2 * pause, 1000)) {
+      if (!this.waits) await this.#refuseToWait(undecided, session)
+      await sleep(this.waits ? Infinity : pause, reached, session?.ended, this.waiting)
     }
+    this.waiting.throwIfAborted()
+  }
+
+  // Throws if another call leads the scope, or a cordon or limit is in the way. Tokens do not name their session, so its view decides.
+  async #refuseToWait(undecided: () => boolean, session?: Session): Promise<void> {
+    const { caller, waiting, scope } = this, local = caller.first?.seat?.leadership
+    if (local?.held()) throw this.busy(`${scope} is ${ledBy(leaderOf(local.token))}`)
+    const { leader, revision } = await readLeader(caller.nodes, scope, waiting)
+    if (leader && undecided()) await session?.catchUp(revision, caller.nodes, waiting)
+    if (leader && undecided()) throw this.busy(`${scope} is ${ledBy(leader)}`)
+    const obstacle = undecided() && (caller.first?.limit || await caller.cordon(waiting))
+    if (obstacle && undecided()) throw new GaveUp(`gave up on ${scope}: ${obstacle}`)
   }
 }

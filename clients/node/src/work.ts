@@ -2,8 +2,8 @@ import { ChildProcess } from 'node:child_process'
 import { Writable } from 'node:stream'
 import { inspect, types } from 'node:util'
 import type { Lease, Work } from './lease.js'
-
-const finished = new WeakSet<object>()
+import type { Log } from './log.js'
+import { isThenable, Queries } from './queries.js'
 
 /** Refuses a function whose return would not mean that its work has ended. */
 export function checkWork(work: unknown): void {
@@ -14,33 +14,30 @@ export function checkWork(work: unknown): void {
   }
 }
 
-/** Calls the work, and settles when it has run to its end. */
-export async function perform<T, L extends Lease>(work: Work<T, L>, lease: L): Promise<T> {
-  let result = await work(lease)
-  if (Array.isArray(result) && result.some(isPending)) { // as from items.map(async ...)
+/** Calls the work, and settles when it has run to its end. With `deep`, that includes {@link complete}. */
+export async function perform<T, L extends Lease>(work: Work<T, L>, lease: L, log: Log, { deep = false } = {}): Promise<T> {
+  const queries = new Queries(`the work for ${lease.scope}`, log)
+  let result = await queries.call(work, lease)
+  if (Array.isArray(result) && result.some(isThenable)) { // as from items.map(async ...)
     // A query builder runs each time that it is awaited, so the caller gets its promise instead.
-    const started = result.map((part: unknown) => isPending(part) ? Promise.resolve(part) : part)
-    await settle(started)
+    const started = result.map((part: unknown) => queries.start(part) ?? part)
+    await settle(started.filter(types.isPromise))
     if (result.some((part, i) => part !== started[i])) result = started as Awaited<T>
   }
   refuseUnfinished(result)
   if (result instanceof Writable && !result.writableFinished) {
     throw new TypeError('the work returned a stream that has not finished; await pipeline() from node:stream/promises')
   }
-  return result
+  return deep ? complete(result, queries) : result
 }
 
-/**
- * Awaits or refuses the unfinished work in the result of a job, within arrays, sets, maps and plain objects at any depth.
- * With `final`, no later call runs the queries again, although they stay in the result.
- */
-export async function complete<T>(result: T, { final = false } = {}): Promise<T> {
+/** Awaits or refuses the unfinished work in the result of a job, within arrays, sets, maps and plain objects at any depth. */
+export async function complete<T>(result: T, queries: Queries): Promise<T> {
   const seen = new Set<unknown>()
   for (let found: unknown[] = [result]; found.length > 0;) {
     const parts = [...partsOf(found, seen)]
-    found = await settle(parts.filter(part => isPending(part) && !isRejected(part)))
+    found = await settle(parts.filter(part => !isRejected(part)).flatMap(part => queries.start(part) ?? []))
     parts.forEach(refuseUnfinished)
-    if (final) parts.forEach(part => finished.add(part))
   }
   return result
 }
@@ -73,17 +70,13 @@ function mayHoldWork(value: unknown): value is object {
 
 function contentOf(value: object): object[] | undefined {
   if (Array.isArray(value) || value instanceof Set || value instanceof Map) return [...value as Iterable<unknown>].filter(mayHoldWork)
-  if (isPending(value) || !isPlain(value)) return undefined
+  if (isThenable(value) || !isPlain(value)) return undefined
   return Object.keys(value).map((key): unknown => Object.getOwnPropertyDescriptor(value, key)?.value).filter(mayHoldWork)
 }
 
 function isPlain(value: object): boolean {
   const prototype: unknown = Object.getPrototypeOf(value)
   return prototype === null || Object.getPrototypeOf(prototype) === null
-}
-
-function isPending(value: unknown): value is PromiseLike<unknown> {
-  return typeof value === 'object' && value !== null && !finished.has(value) && typeof Reflect.get(value, 'then') === 'function'
 }
 
 // The work may have handled the rejection. If it has not, Node.js reports that, unless a handler is added here.

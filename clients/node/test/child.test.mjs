@@ -95,6 +95,40 @@ export default function () {
     assert.match(app.said, /^ran main$.*^ran worker$/ms)
   })
 
+  it('runs the test of the manual, and has no child after close', async t => {
+    const app = application(t, `${printed('docs/build/node.md', 'memory://')}
+      test('idle', () => new Promise(resolve => process.stdin.on('end', resolve).resume() && console.error('closed')))`)
+    await app.line('closed')
+    assert.deepEqual(childrenOf(app), [])
+    app.stdin.end()
+    assert.equal(await app.exited, 0, app.said)
+    assert.equal(app.said.match(/excludes no other process/g).length, 1)
+  })
+
+  it('campaigns again after endLease, and stops at close', async t => {
+    const app = application(t, `
+      import { close, endLease, run } from '@omnirelay/leadership'
+      await run('billing', lease => {
+        lease.term === 1 ? endLease('billing') : close()
+        return lease.sleep()
+      }, { store: 'memory://a' })`)
+    assert.equal(await app.exited, 0, app.said)
+  })
+
+  it('names the registry by an option', async () => {
+    const ran = async registry => (await once('child/tenant', 'k', () => {}, { registry })).ran
+    assert.deepEqual([await ran('shop'), await ran('blog'), await ran('shop')], [true, true, false])
+    await assert.rejects(ran(''), /registry is empty/)
+  })
+
+  it('gives a caller that must not wait an error at the limit of sessions', async () => {
+    const options = { store: 'memory://full', ttl, wait: false, log() {} }, refused = { name: 'GaveUp', message: /limit/ }
+    const fill = n => n > 0 ? lead(`held/${n}`, () => fill(n - 1), { ...options, weight: n }) : Promise.all([
+      assert.rejects(lead('free/lock', () => {}, options), refused), assert.rejects(once('free/job', 'k', () => {}, options), refused),
+    ])
+    await fill(100)
+  })
+
   it('gives a job a long lease', async () => {
     const ttlOf = async ({ scope }) => (await api('sessions?linearizable=true')).sessions.find(({ leads }) => leads.includes(scope)).ttlMs
     assert.equal((await once('child/long', 'k', ttlOf)).result, 200_000)

@@ -61,6 +61,7 @@ export function candidates(scope, count) {
 /** Returns a route to the node. While `refuses` is set, it closes new connections. `reset` closes the existing ones. */
 export async function proxy(t) {
   const sockets = new Set(), route = { refuses: false, reset: () => sockets.forEach(socket => socket.destroy()) }
+  route.connections = () => sockets.size / 2
   const server = createServer(near => {
     if (route.refuses) return near.destroy()
     const far = connect(new URL(cluster.nodes[0].http).port, '127.0.0.1')

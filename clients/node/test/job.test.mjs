@@ -75,7 +75,7 @@ export default function () {
   it('waiters leave together, without a keepalive or an election', async () => {
     const scope = 'job/waiters', finish = await begin(scope, 'other')
     const waiters = await Promise.all(Array.from({ length: 5 }, () => waiting(scope)))
-    await candidates(scope, direct ? 0 : 6)
+    await candidates(scope, direct ? 0 : 1) // the calls of one process share a candidacy
     await api('jobs/complete', { scope, key: 'k' })
     assert.deepEqual(await Promise.all(waiters.map(({ call }) => call)), Array(5).fill({ ran: false }))
     await finish()

@@ -2,16 +2,17 @@
 // ci/clients-node starts it.
 import { readdirSync } from 'node:fs'
 import { after, describe } from 'node:test'
+import { close } from '@omnirelay/leadership'
 import { startCluster, startStore } from './cluster.mjs'
 import { direct, stopAll } from './support.mjs'
 
 const all = readdirSync(new URL('.', import.meta.url)).filter(name => name.endsWith('.test.mjs') && name.includes(process.argv[2] ?? ''))
 if (all.length === 0) throw new Error(`no test file matches ${process.argv[2]}`)
-const files = all.filter(name => direct ? /^(child|job|run|take)\./.test(name) : name !== 'child.test.mjs')
+const files = all.filter(name => direct ? /^(child|job|run|sharing|take)\./.test(name) : name !== 'child.test.mjs')
 if (files.length === 0) process.exit()
 const suites = await Promise.all(files.map(name => import(`./${name}`)))
 
 await (direct ? startStore() : startCluster())
 // A test that fails may leave its campaign running.
-after(() => stopAll().then(() => setTimeout(() => process.exit(1), 30_000).unref()))
+after(() => close().then(stopAll).then(() => setTimeout(() => process.exit(1), 30_000).unref()))
 suites.forEach((suite, i) => describe(files[i], { concurrency: 4, timeout: 900_000 }, suite.default))

@@ -42,6 +42,16 @@ export default function () {
     }
   }
 
+  it('runs exactly those returned queries of a knex transaction that have not run', async () => {
+    const { former, withdraw, balance } = await account('knex_mixed')
+    await fenced(builder, former, async transaction => {
+      const queries = [transaction.raw(withdraw), transaction('knex_mixed').decrement('balance', 1)]
+      await queries[0]
+      return queries
+    })
+    assert.equal(await balance(), 89)
+  })
+
   for (const [name, [db, query]] of Object.entries(drivers)) {
     describe(name, { concurrency: 1 }, () => {
       it('commits until the leader has a successor', async () => {

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { it } from 'node:test'
 import { setTimeout as delay } from 'node:timers/promises'
-import { once } from '@omnirelay/leadership'
+import { lead, once } from '@omnirelay/leadership'
 import knex from 'knex'
 import { cluster, lastRun } from './cluster.mjs'
 import { ttl } from './support.mjs'
@@ -30,13 +30,32 @@ export default function () {
     t.after(() => db.destroy())
     await db.schema.createTable(table, columns => columns.text('shape'))
     for (const [shape, wrap] of Object.entries(shapes)) {
-      const { result } = await once('results/knex', shape, () => wrap(db(table).insert({ shape })), { ttl })
+      const parts = wrap(db(table).insert({ shape })) // work that creates a promise may have started the query
+      const { result } = await once('results/knex', shape, async () => parts, { ttl })
       assert.equal((await db(table).where({ shape })).length, 1, shape)
       if (shape === 'array') await Promise.all(result)
     }
     assert.equal((await db(table)).length, Object.keys(shapes).length)
     await assert.rejects(once('results/knex', 'fails', () => ({ query: db('missing').del() }), { ttl }), /does not exist/)
     assert.equal((await lastRun('results/knex')).result, 'failed')
+  })
+
+  it('a query that may have run is left alone, with a warning', async t => {
+    const db = knex({ client: 'pg', connection: `postgres://postgres@${cluster.store.address}/postgres` }), table = 'awaited'
+    t.after(() => db.destroy())
+    await db.schema.createTable(table, columns => columns.text('shape'))
+    const warnings = [], options = { ttl, log: line => line.includes('left alone') && warnings.push(line) }
+    const work = (shape, wrap) => async () => {
+      const query = db(table).insert({ shape })
+      await query
+      return wrap(query)
+    }
+    for (const [shape, wrap] of Object.entries(shapes)) await once('results/awaited', shape, work(shape, wrap), options)
+    await lead('results/awaited', work('lock', shapes.array), options)
+    const query = db(table).insert({ shape: 'started' })
+    await once('results/awaited', 'started', () => [query.then(), query], options)
+    assert.deepEqual((await db(table).pluck('shape')).sort(), [...Object.keys(shapes), 'lock', 'started'].sort())
+    assert.equal(warnings.length, Object.keys(shapes).length + 2)
   })
 
   it(`queries like Prisma's run once, whether or not the work has awaited them`, async () => {

@@ -42,7 +42,7 @@ export default function () {
 
   it('a lost session is followed by another take', async () => {
     beforeTheAnswer.set('take/lost', ({ session }, nodes) => nodes.command(`/control/sessions/${session.session}/close`, {}))
-    assert.deepEqual(await once('take/lost', 'k', lease => lease.attempt, { ttl }), { ran: true, result: 2 })
+    assert.deepEqual(await once('take/lost', 'k', lease => lease.attempt, { ttl, process: 'lost' }), { ran: true, result: 2 })
   })
 
   it('a waiter says what it waits for on standard error', async () => {

@@ -1,0 +1,42 @@
+// The calls that tests need.
+import { closeChildren } from './child.js'
+import { LeadershipError } from './errors.js'
+import { working } from './lease.js'
+import { closePools } from './pool.js'
+import { onAbort, settled, sleep } from './time.js'
+
+const stopWithin = 5000
+
+const calls = new Map<AbortController, Promise<unknown>>()
+
+/** Makes a call with a signal that is aborted by the caller's own, and by {@link close}. */
+export async function closable<T>(signal: AbortSignal | undefined, call: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  const stop = new AbortController(), forget = onAbort(signal, () => { stop.abort(signal?.reason) })
+  try {
+    const pending = call(stop.signal)
+    calls.set(stop, pending)
+    return await pending
+  } finally {
+    calls.delete(stop)
+    forget()
+  }
+}
+
+/**
+ * Closes this thread's sessions, connections and child processes, which empties its `memory://` stores.
+ *
+ * Calls in progress are stopped, and get 5 s to settle. End every watch first. A later call connects again.
+ */
+export async function close(): Promise<void> {
+  for (const stop of calls.keys()) stop.abort(new LeadershipError('close() was called'))
+  await sleep(stopWithin, settled(Promise.allSettled(calls.values())))
+  await closePools()
+  await closeChildren()
+}
+
+/** Ends this process's lease on a scope, so that a test can see its work stop. `run` then campaigns again. */
+export function endLease(scope: string): void {
+  const held = [...working].filter(leadership => leadership.token.scope === scope)
+  if (held.length === 0) throw new LeadershipError(`no work in this process holds a lease on ${scope}; wait until the work has started`)
+  for (const leadership of held) leadership.stop('endLease was called')
+}
