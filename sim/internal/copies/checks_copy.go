@@ -77,7 +77,8 @@ func (w *World) noteReply(c *appCopy, r *store.Reply) {
 	if r == nil || r.Status != store.OK || r.Lead.GetClosed() != "" {
 		return
 	}
-	if e := w.history.entries[string(r.Lead.GetChain())]; e != nil && w.history.proposals[string(e.Chain)].by == c {
+	if e := w.history.entries[string(r.Lead.GetChain())]; e != nil && w.history.proposals[string(e.Chain)].by == c &&
+		(c.seen.written == nil || e.at >= c.seen.written.at) { // the reply to a checkpoint may be late
 		c.seen.written = e
 	}
 	if r.Snapshot != nil {
