@@ -45,6 +45,8 @@ type Job struct {
 	// OverdueAfter is how long the job may go without a success before the cluster reports it as overdue. It is at least a
 	// second, and 0 means one and a half periods. It needs protocol 6, and is ignored with a warning before that.
 	OverdueAfter time.Duration
+	// FailAtLimit returns a refusal at a limit on sessions. Without it the call waits for room, even with [Scope.NoWait].
+	FailAtLimit bool
 }
 
 func (j Job) check() error {

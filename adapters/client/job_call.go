@@ -129,6 +129,9 @@ func (j *jobCall) obey(ctx context.Context) (r *run, err error) {
 		case runqueue.Take:
 			r, answer, err = j.take(ctx, waiting)
 		case runqueue.Watch:
+			if o := answer.GetObstacle(); j.FailAtLimit && o.GetKind() == runqueue.Limited {
+				return nil, core.OverLimit("sessions", "%s", o.GetDetail())
+			}
 			answer, err = j.look(waiting, pollFor)
 		case runqueue.Campaign:
 			return nil, nil

@@ -54,10 +54,10 @@ func (r *run) holdOnce(scope Scope) error {
 	return err
 }
 
-// failTryLocks ends the calls of Lock that must not wait. mu is held.
-func (c *Client) failTryLocks(err error) {
+// failAtLimit ends the locks and jobs that must not wait for room for a session. mu is held.
+func (c *Client) failAtLimit(err error) {
 	for _, r := range c.runs {
-		if r.lock && len(r.impatient) > 0 {
+		if r.lock && len(r.impatient) > 0 || r.job != nil && r.job.FailAtLimit && r.job.state == jobCampaigning {
 			r.fail(err)
 		}
 	}

@@ -167,7 +167,7 @@ func (c *Client) replied(now core.Time, l *link, r *core.Reply) {
 	case answer.Code == core.CodeLimit && only == nil && c.member.Session() == 0:
 		c.trouble = answer // there will be room for the session when another ends
 		if awaited {       // otherwise one of the opening's stands may be the cause
-			c.failTryLocks(answer)
+			c.failAtLimit(answer)
 		}
 	case !awaited || !final(answer) || answer.Code == core.CodeLimit && only == nil: // a command that was repeated, or went to two nodes, is answered twice
 	case only != nil:

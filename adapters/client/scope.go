@@ -20,7 +20,8 @@ type Scope struct {
 	// exceed [core.MaxPriority].
 	Priority int32
 	// NoWait makes [Client.Run] and [Client.Once] return [ErrBusy] if another process leads the scope before this
-	// one has led it. It requires ID. They still wait for a cluster that is unreachable or has reached a limit.
+	// one has led it. It requires ID. They still wait for a cluster that is unreachable or has reached a limit;
+	// [Client.Lock] and [Job.FailAtLimit] return an error at a limit.
 	NoWait bool
 }
 

@@ -104,7 +104,7 @@ func TestAJobIsNotDecidedFromAnOutdatedRegistry(t *testing.T) {
 	})
 }
 
-func TestATryLockFailsAtTheLimitOnSessions(t *testing.T) {
+func TestACallerThatMustNotWaitFailsAtTheLimitOnSessions(t *testing.T) {
 	withFleet(t, func(f *fleet) {
 		p := f.near(client.Options{})
 		for range core.MaxDirectSessions {
@@ -113,8 +113,12 @@ func TestATryLockFailsAtTheLimitOnSessions(t *testing.T) {
 				f.Fatal(err)
 			}
 		}
-		if err := p.Lock(f.Context(), client.Scope{ID: "free", NoWait: true}, nothing); err == nil || core.AsRefusal(err).Code != core.CodeLimit {
-			f.Errorf("got %v, want the limit", err)
+		try := client.Scope{ID: "free", NoWait: true}
+		_, jobErr := p.RunJob(f.Context(), client.Job{Scope: try, Key: "k", FailAtLimit: true}, nothing)
+		for _, err := range []error{jobErr, p.Lock(f.Context(), try, nothing)} {
+			if err == nil || core.AsRefusal(err).Code != core.CodeLimit {
+				f.Errorf("got %v, want the limit", err)
+			}
 		}
 	})
 }
