@@ -8,22 +8,18 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// unprepared is a [querier] for statements that run once. It saves the round trip in which pgx asks for their types.
-type unprepared struct{ conn *pgx.Conn }
-
-func (u unprepared) QueryRow(ctx context.Context, sql string, args ...any) pgx.Row {
-	return u.conn.QueryRow(ctx, sql, append([]any{pgx.QueryExecModeExec}, args...)...)
-}
-
-// isCurrent reports, in one query, whether a schema has exactly the migrations of this program. If it has not, or the
-// query fails, [applied] finds out why.
-func isCurrent(ctx context.Context, conn querier, schema string) bool {
-	list := `(SELECT string_agg(version::text || ' ' || encode(checksum, 'hex'), ',' ORDER BY version) FROM "` + schema + `".`
+// readCurrent takes one round trip to learn the roles, the comment of the table head, and whether the schema has exactly
+// the migrations of this program. If it has not, or the query fails as it does without a schema, [applied] finds out why.
+func (s *server) readCurrent(ctx context.Context, conn querier) (comment string, current bool) {
+	const list = `(SELECT string_agg(version::text || ' ' || encode(checksum, 'hex'), ',' ORDER BY version) FROM @schema@.`
+	const query = `SELECT r.*, coalesce(obj_description(to_regclass('@schema@.head'), 'pg_class'), ''), ` +
+		list + `migration), ` + list + `compatible_migration) FROM (` + rolesQuery + `) AS r`
 	var want []string
 	for i, name := range migrations {
 		want = append(want, fmt.Sprintf("%d %s", i+1, checksum(name)))
 	}
 	var first, later string
-	err := conn.QueryRow(ctx, "SELECT "+list+"migration), "+list+"compatible_migration)").Scan(&first, &later)
-	return err == nil && first == strings.Join(want[:required], ",") && later == strings.Join(want[required:], ",")
+	row := conn.QueryRow(ctx, fill(query, s.options.Schema), pgx.QueryExecModeExec, s.options.Schema)
+	err := row.Scan(&s.user, &s.hasRuntimeRole, &comment, &first, &later)
+	return comment, err == nil && first == strings.Join(want[:required], ",") && later == strings.Join(want[required:], ",")
 }

@@ -124,16 +124,16 @@ func (s *server) openUnchecked(hosts []*pgx.ConnConfig) (*stores.Log, error) {
 }
 
 func (s *server) prepareSchema(ctx context.Context, conn *pgx.Conn, existing bool) error {
-	installed, err := s.learnRoles(ctx, unprepared{conn})
-	if err != nil {
+	if comment, current := s.readCurrent(ctx, conn); current {
+		return s.compareTenant(comment)
+	}
+	if err := s.learnRoles(ctx, conn); err != nil {
 		return err
 	}
-	if !installed || !isCurrent(ctx, unprepared{conn}, s.options.Schema) {
-		if err := s.migrateIfDue(ctx, conn, existing); err != nil {
-			return err
-		}
+	if err := s.migrateIfDue(ctx, conn, existing); err != nil {
+		return err
 	}
-	return s.checkTenant(ctx, unprepared{conn})
+	return s.checkTenant(ctx, conn)
 }
 
 // migrateIfDue takes the lock of migrations only if one is due and allowed. Copies start all the time, and one that is

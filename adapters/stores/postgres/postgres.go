@@ -77,7 +77,7 @@ func Open(ctx context.Context, o Options) (*stores.Log, error) {
 	s.pool = newPool(s.life, poolSize, func(ctx context.Context) (*pgx.Conn, error) { return connect(ctx, hosts()) })
 	log, err := stores.Open(ctx, s, o.ClusterID, func(ctx context.Context) error {
 		return s.explain(s.pool.hold(ctx, func(conn *pgx.Conn) error {
-			if _, err := s.learnRoles(ctx, conn); err != nil {
+			if err := s.learnRoles(ctx, conn); err != nil {
 				return err
 			}
 			return s.migrate(ctx, conn)
@@ -89,12 +89,12 @@ func Open(ctx context.Context, o Options) (*stores.Log, error) {
 	return log, err
 }
 
-// learnRoles prepares the advice about privileges, which must be given without a query. It also reports whether
-// the schema has the log's functions.
-func (s *server) learnRoles(ctx context.Context, conn querier) (installed bool, err error) {
-	err = conn.QueryRow(ctx, `SELECT quote_ident(current_user), coalesce(bool_or(has_function_privilege(to_regrole($1 || '_runtime'), oid, 'EXECUTE')), false), count(*) > 0
-		FROM pg_proc WHERE proname = 'log_look' AND pronamespace = to_regnamespace(quote_ident($1))`, s.options.Schema).Scan(&s.user, &s.hasRuntimeRole, &installed)
-	return installed, err
+const rolesQuery = `SELECT quote_ident(current_user), coalesce(bool_or(has_function_privilege(to_regrole($1 || '_runtime'), oid, 'EXECUTE')), false)
+	FROM pg_proc WHERE proname = 'log_look' AND pronamespace = to_regnamespace(quote_ident($1))`
+
+// learnRoles prepares the advice about privileges, which must be given without a query.
+func (s *server) learnRoles(ctx context.Context, conn querier) error {
+	return conn.QueryRow(ctx, rolesQuery, s.options.Schema).Scan(&s.user, &s.hasRuntimeRole)
 }
 
 // Addresses lets [stores.Open] resolve the hosts of the URL.

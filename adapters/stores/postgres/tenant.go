@@ -103,6 +103,14 @@ func (s *server) checkTenant(ctx context.Context, conn querier) error {
 	if err != nil {
 		return err
 	}
+	return s.compareTenant(comment)
+}
+
+// compareTenant is checkTenant for a caller that has read the comment of the table head.
+func (s *server) compareTenant(comment string) error {
+	if s.tenant == nil {
+		return nil
+	}
 	owner, noted := strings.CutPrefix(comment, tenantComment)
 	if !noted {
 		owner = defaultTenant
