@@ -151,7 +151,7 @@ chaos: ## Run the long versions of the store and cluster tests, and power failur
 
 .PHONY: bench bench-quick
 bench: ## Measure leaderd beside etcd (over half an hour; some rows need root); see bench/README.md
-	go build -o bin/ ./cmd/leaderd ./cmd/omnirelay ./clients/omnirelay-direct ./examples/coordinator
+	go build -o bin/ ./cmd/leaderd ./cmd/omnirelay ./examples/coordinator
 	ci/tools etcd
 	-ci/clients-node build bin
 	go -C bench run . $(QUICK) $(BENCH)
