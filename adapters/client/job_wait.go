@@ -74,14 +74,26 @@ func (j *jobCall) whileDue(ctx context.Context, wait func(ctx context.Context, s
 
 // watch ends the wait as soon as the key must not run. It returns when ctx ends.
 func (j *jobCall) watch(ctx context.Context, stopWaiting context.CancelCauseFunc) {
+	began := time.Now()
 	for pause := watchAfter; j.pause(ctx, pause); {
 		asked := time.Now()
+		if asked.Sub(began) < pollEvery && j.awaitsAnswer() { // on a busy cluster, every job would add a watch to the load
+			continue
+		}
 		if answer, err := j.ask(ctx, pollFor); err == nil && answer.GetVerdict() != core.KeyDue {
 			j.release(verdictError(answer.GetVerdict()), stopWaiting)
 			return
 		}
 		pause = pollEvery - time.Since(asked)
 	}
+}
+
+// awaitsAnswer reports whether a candidate may get its run from a request that is on its way.
+func (j *jobCall) awaitsAnswer() bool {
+	c := j.client
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return j.state == jobBeginning || j.state == jobCampaigning && c.member.Session() != 0 && c.member.Unanswered(j.Scope.ID)
 }
 
 // pause reports whether the call may go on after d.

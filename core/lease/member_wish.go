@@ -54,6 +54,11 @@ func (m *Member) wish(s *standing) {
 
 func (s *standing) unsent() bool { return !s.done && (s.sent == nil || s.sent.number != s.number) }
 
+// Unanswered reports whether the registry has yet to answer a stand or withdrawal that names a scope by its id.
+func (m *Member) Unanswered(scope string) bool {
+	return slices.ContainsFunc(m.stands, func(s *standing) bool { return !s.done && s.selector.GetId() == scope })
+}
+
 // freeRequests returns how many more wishes and results may be sent.
 func (m *Member) freeRequests() int {
 	free := maxRequests - len(m.finishing)

@@ -24,7 +24,7 @@ func TestDirectComparesTheWholeHead(t *testing.T) {
 		must(d, c.Close())
 		log, err := d.driver(d.Context(), stores.DirectOptions{URL: d.url})
 		must(d, err)
-		defer log.Close()
+		defer func() { _ = log.Close() }()
 
 		known := log.Do(d.Context(), &store.Call{Confirm: &store.Confirm{}})
 		lost, head := *known.Head, &store.Head{}
