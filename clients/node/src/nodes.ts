@@ -73,6 +73,17 @@ export class Nodes {
 
   /** Makes one attempt. It throws Refused or Unavailable. */
   async call<T>(attempt: Attempt): Promise<T> {
+    const throttle = this.settings.store ? undefined : this.sharing.uses?.throttle, { cancel = [] } = attempt
+    if (!throttle) return this.#send(attempt)
+    if (Reflect.get(attempt.body ?? {}, 'wait') === longPoll.wait) {
+      await throttle.giveWay(cancel)
+      return this.#send(attempt)
+    }
+    if (!await throttle.enter(cancel)) throw new Unavailable('too many requests of this process are waiting for a node')
+    return this.#send<T>(attempt).finally(() => { throttle.leave() })
+  }
+
+  async #send<T>(attempt: Attempt): Promise<T> {
     this.#follow()
     const connection = attempt.via ?? this.#connection, controller = new AbortController()
     const { store, ttl } = this.settings // direct mode has no other node to try

@@ -1,9 +1,11 @@
 import type { Agent } from 'node:https'
+import { Throttle } from './throttle.js'
 
 /** The HTTPS connections that several calls share. Idle ones do not keep the process alive. */
 export class Sockets {
   /** The index of the node that has most recently taken over. */
   preferred: number | undefined
+  readonly throttle = new Throttle()
   readonly #agents = new Map<string, Agent>()
 
   agent(url: URL, create: () => Agent): Agent {

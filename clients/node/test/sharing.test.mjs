@@ -47,6 +47,12 @@ export default function () {
     assert.ok(route.connections() < 10, `${route.connections()} connections`)
   })
 
+  it('a burst of calls needs few connections', needsNodes, async t => {
+    const route = await proxy(t), options = { ttl, ...route.options }
+    await lead('burst/warm', () => many(100, n => lead(`burst/${n}`, () => {}, options)), options)
+    assert.ok(route.connections() < 40, `${route.connections()} connections`)
+  })
+
   it('jobs and locks for one scope exclude each other', async () => {
     const fences = [], work = async ({ fence }) => fences.push(fence) && fences.push(await delay(5, fence))
     await many(10, n => n % 2 ? once('exclusive', `k${n}`, work, { ttl }) : lead('exclusive', work, { ttl }))

@@ -57,6 +57,21 @@ class SharingTest(SharingCase):
                     pass
         self.assertLess(len(relay.sockets) / 2, 10)
 
+    @needs_nodes
+    def test_a_burst_of_calls_needs_few_connections(self) -> None:
+        relay, self.options["cluster"] = self.relay()
+        together = threading.Barrier(100)
+
+        def call(n: int) -> None:
+            together.wait()
+            with self.lock(f"/{n}"):
+                together.wait()
+
+        with self.lock("/warm"):
+            for done in [background(functools.partial(call, n)) for n in range(100)]:
+                done.result(PATIENCE)
+        self.assertLess(len(relay.sockets) / 2, 40)
+
     def test_jobs_and_locks_for_one_scope_exclude_each_other(self) -> None:
         fences: list[int] = []
 

@@ -103,7 +103,7 @@ class Campaign:
         with self.changing():
             session = self.state.opened(opened, rests)
         if not self._closing:
-            views = self.connect()
+            views = Nodes(self._cluster, 2, warns=False, shared=self._connections, urgent=True)
             self._renew(session, views)
             self.spawn(lambda: self._await_views(session, views))
 

@@ -19,6 +19,7 @@ from . import _clock, _native
 from ._errors import Refused
 from ._options import Json
 from ._store import Route, Store
+from ._throttle import Throttle
 
 log = logging.getLogger("leadership")
 
@@ -54,6 +55,7 @@ class Connections:
     def __init__(self) -> None:
         self._lock, self._room = _native.new_lock(), _MAX_KEPT
         self._idle: collections.deque[_Idle] = collections.deque()
+        self.throttle = Throttle()
 
     def borrow(self, node: int) -> _Idle | None:
         with self._lock:
@@ -88,6 +90,7 @@ class Nodes:
         warns: bool = True,
         start_at: int | None = None,
         shared: Connections | None = None,
+        urgent: bool = False,
     ) -> None:
         """With start_at, the index of an address, the connection ignores where other connections steer."""
         self._cluster, self._timeout, self._warns = cluster, timeout, warns
@@ -98,6 +101,7 @@ class Nodes:
         self._follows, self._followed = start_at is None, cluster.current
         self.index = self._followed if start_at is None else start_at
         self._shared, self._failures = shared, 0
+        self._throttle = shared.throttle if shared and not urgent and not isinstance(cluster, Store) else None
         self.limit = ""  # describes the limit that the latest request has met
         self._used = 0.0
         self._aborted = self._rejected = False
@@ -185,6 +189,19 @@ class Nodes:
         self._connection = self._socket = None
 
     def _call(self, path: str, body: bytes | None, wait: float) -> Json:
+        if not self._throttle:
+            return self._exchange(path, body, wait)
+        if wait >= 1:
+            self._throttle.give_way(lambda: self._aborted)
+            return self._exchange(path, body, wait)
+        if not self._throttle.enter():
+            raise Unavailable("too many requests of this process are waiting for a node")
+        try:
+            return self._exchange(path, body, wait)
+        finally:
+            self._throttle.leave()
+
+    def _exchange(self, path: str, body: bytes | None, wait: float) -> Json:
         try:
             with self.response(path, body, {"Content-Type": "application/json"} if body else {}, wait) as response:
                 answer = _read_object(response)
