@@ -43,7 +43,6 @@ type oursCluster struct {
 
 // defaultLimits changes only what is needed for members to lead.
 const defaultLimits = `enabled: false
-formationMembers: 0
 access: {grants: [{match: "spiffe://bench/member/*", scopes: ["*"]}]}
 log: {level: warn}
 `

@@ -53,6 +53,12 @@ type Options struct {
 // The nodes use no gossip or HTTP/3, run no members of their own, and sign no tokens.
 func Start(t testing.TB, o Options) *Cluster {
 	t.Helper()
+	return startForming(t, o, 0)
+}
+
+// startForming is Start with a value for the setting formationMembers.
+func startForming(t testing.TB, o Options, members uint32) *Cluster {
+	t.Helper()
 	synctest.Wait() // panics outside a bubble, and says so
 	c := &Cluster{t: t, Network: newNetwork(cmp.Or(o.Latency, time.Millisecond)), logger: cmp.Or(o.Logger, slog.New(slog.DiscardHandler))}
 	t.Cleanup(c.end)
@@ -64,6 +70,7 @@ func Start(t testing.TB, o Options) *Cluster {
 	t.Cleanup(func() { powerOff(c.nodes) })
 	for _, n := range c.nodes {
 		n.configure(dir)
+		n.config.FormationMembers = members
 		n.start()
 	}
 	c.operator = c.connect("", pair(c.authority.IssueClient(transport.RoleAdmin)), client.Options{Clock: &clock{}})

@@ -46,6 +46,14 @@ type cordonedError struct{ scope string }
 func (e cordonedError) Error() string { return scopeCordoned + " " + e.scope }
 func (cordonedError) Unwrap() error   { return ErrBusy }
 
+// ownCallError is the [ErrBusy] of a scope for which another call of this client has the turn.
+type ownCallError struct{ scope string }
+
+func (e ownCallError) Error() string {
+	return "this client is already running or waiting for " + e.scope
+}
+func (ownCallError) Unwrap() error { return ErrBusy }
+
 // whyBusy returns an error that wraps ErrBusy, or nil if the scope may be free.
 func (r *run) whyBusy(scope string, own core.SessionID) error {
 	if leader := r.otherLeader(scope, own); leader != nil {

@@ -166,7 +166,7 @@ func (j *jobCall) awaitTurn(ctx context.Context) error {
 func (j *jobCall) queue(ctx context.Context) error {
 	for other := j.tryTurn(); other != nil; other = j.tryTurn() {
 		if j.Scope.NoWait {
-			return fmt.Errorf("%w: this client is already running or waiting for %s", ErrBusy, j.Scope.ID)
+			return ownCallError{j.Scope.ID}
 		}
 		select {
 		case <-other.over:

@@ -75,7 +75,7 @@ var descriptions = map[string]description{
 	},
 	"clockDrift":                         {meaning: "The largest error in the rate of any machine's clock, 0.1% to 10%. Leases are safe only within this bound."},
 	"formationMembers":                   {meaning: "How many members the first elections wait for, so that the first process to start does not get every scope. The registry keeps the value with which it was bootstrapped.", preset: "the number of `peers`"},
-	"formationWindow":                    {meaning: "The longest wait for `formationMembers`. The wait is repeated whenever no candidate is left. At the default value, a [short lease](../build/failover.md) cuts a repeated wait to a fifth of its TTL."},
+	"formationWindow":                    {meaning: "The longest wait for `formationMembers`. The wait is repeated whenever no candidate is left. At the default value, a [short lease](../build/failover.md) cuts a repeated wait to a fifth of its TTL, and a lock, a job or a candidate for a single scope skips it."},
 	"rebalanceInterval":                  {meaning: "The time between rounds of automatic rebalancing, 10ms to 1h."},
 	"snapshotEntries":                    {meaning: "How many log entries accumulate before a snapshot is taken. About 65,000 audit records also cause one."},
 	"audit.maxSize":                      {meaning: "The most space that the [audit trail](../operate/monitoring.md#audit-trail) takes, on each node or in the external store. The oldest records are dropped first.", preset: "`%v`; `64MiB` with etcd, Redis or S3"},

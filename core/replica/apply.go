@@ -231,6 +231,7 @@ func (r *Replica) take(term uint64, out *registry.Outcome) {
 	}
 	r.scheduleDrains()
 	r.scheduleCollection()
+	r.scheduleFormation()
 	if out.Nodes || slices.ContainsFunc(out.Commands, func(c *logpb.Command) bool { return c.GetAnnounceVersion() != nil }) {
 		r.nodeChanges++
 		r.watchAddresses()

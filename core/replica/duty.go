@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
@@ -14,20 +15,21 @@ import (
 type duties struct {
 	announceAt core.Time
 	// announcements counts those of the node's name, in a row, that had no effect yet.
-	announcements int
-	bootstrapAt   core.Time
-	activateAt    core.Time // when to check whether all nodes support a newer version
-	formAt        core.Time
-	formation     uint64    // the one that formAt ends
-	balance       sweep     // by PlanMoves
-	drains        sweep     // by PlanDrains
-	assignments   sweep     // by PlanAssignmentsAt
-	insistAt      core.Time // when to look for leaders whose time to let go is over
-	collectAt     core.Time // when to look for scopes that have been idle for too long
-	nodesAt       core.Time // when to look at the changes of nodes
-	electAt       core.Time // when to look for scopes that an entry left vacant
-	elections     int       // where that look goes on, by PlanElections
-	electAgain    bool      // and whether another one follows it
+	announcements  int
+	bootstrapAt    core.Time
+	activateAt     core.Time // when to check whether all nodes support a newer version
+	formAt         core.Time
+	formation      uint64         // the one that formAt ends
+	formedSessions core.SessionID // those with lower ids were open before the formation
+	balance        sweep          // by PlanMoves
+	drains         sweep          // by PlanDrains
+	assignments    sweep          // by PlanAssignmentsAt
+	insistAt       core.Time      // when to look for leaders whose time to let go is over
+	collectAt      core.Time      // when to look for scopes that have been idle for too long
+	nodesAt        core.Time      // when to look at the changes of nodes
+	electAt        core.Time      // when to look for scopes that an entry left vacant
+	elections      int            // where that look goes on, by PlanElections
+	electAgain     bool           // and whether another one follows it
 
 	checkedAt core.Time // when the latest check of this replica's lead began
 
@@ -128,16 +130,23 @@ func (r *Replica) form() {
 	d := &r.duties
 	forming, formation := r.env.Registry.Forming()
 	wait := r.env.Registry.Wait()
+	if !forming {
+		d.formedSessions = r.env.Registry.NextSession()
+	}
 	if !forming || (!r.env.Registry.Standing(1) && wait == 0) {
 		d.formAt, d.formation = core.Never, 0
 		return
 	}
+	c, ttl := &r.env.Config, r.env.Registry.ShortestTTL()
+	mayShorten := formation > 1 && wait == 0 && c.FormationWindow == core.DefaultFormationWindow
 	if d.formation != formation {
 		d.formation, d.formAt = formation, r.env.Now.Add(max(r.env.Config.FormationWindow, r.env.Config.Epsilon.Stretch(wait)))
+		if mayShorten && !slices.ContainsFunc(r.env.Registry.State().Sessions, d.sharesScopes) {
+			d.formAt = r.env.Now
+		}
 	}
 	// One pause can end all short leases. Their members return together, and must not wait for others much longer than a failover.
-	c, ttl := &r.env.Config, r.env.Registry.ShortestTTL()
-	if formation > 1 && wait == 0 && c.FormationWindow == core.DefaultFormationWindow && c.HeartbeatFor(ttl, 0) < c.HeartbeatInterval {
+	if mayShorten && c.HeartbeatFor(ttl, 0) < c.HeartbeatInterval {
 		d.formAt = min(d.formAt, r.env.Now.Add(core.KeepaliveInterval(ttl)))
 	}
 	if r.env.Now < d.formAt {
@@ -147,6 +156,21 @@ func (r *Replica) form() {
 	r.initiate(&logpb.Command{Kind: &logpb.Command_EndFormation{
 		EndFormation: &logpb.EndFormation{Formation: formation},
 	}})
+}
+
+// scheduleFormation has form look at a repeated formation as soon as that has a candidate.
+func (r *Replica) scheduleFormation() {
+	g, d := r.env.Registry, &r.duties
+	if forming, formation := g.Forming(); forming && formation > max(d.formation, 1) && r.env.TermOpen && g.Wait() == 0 && g.Standing(1) {
+		d.formAt = r.env.Now
+	}
+}
+
+// sharesScopes reports whether a session may be the first of several that should share scopes. Locks and jobs leave no candidate
+// between their calls, and must not wait each time. They name one scope, or use a session that was open before.
+func (d *duties) sharesScopes(s *logpb.Session) bool {
+	return len(s.Stands) > 1 && core.SessionID(s.Id) >= d.formedSessions ||
+		slices.ContainsFunc(s.Stands, func(st *logpb.Stand) bool { return st.Selector.GetId() == "" })
 }
 
 // electPause is how long the registrar waits between two entries that elect many leaders, so that
