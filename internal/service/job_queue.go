@@ -14,6 +14,9 @@ import (
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
+// newLeaderEvery is how often a waiter hears of another leader. Otherwise each short run would cost every waiter a request.
+const newLeaderEvery = time.Second
+
 // JobSource is the [Source] of a copy in direct mode.
 type JobSource interface {
 	Source
@@ -87,14 +90,15 @@ func (s *Server) take(ctx context.Context, source JobSource, r *runqueue.Request
 func (s *Server) watch(ctx context.Context, r *runqueue.Request, visit *runqueue.Visit, wait time.Duration) (answer *controlpb.TakeRunResponse, err error) {
 	waiting, stop := context.WithTimeout(s.members, min(wait, s.o.Window))
 	defer stop()
-	for first := (*runqueue.Obstacle)(nil); ; {
+	for first, began := (*runqueue.Obstacle)(nil), time.Now(); ; {
 		var o runqueue.Outlook
 		var changed <-chan struct{}
 		err = s.read(func(g *registry.Registry, _ replica.Status) {
 			o, changed = visit.Outlook(g)
 			answer = answerOf(g, r, o)
 		})
-		if first = cmp.Or(first, o.Obstacle); err != nil || o.Next != runqueue.Watch || *o.Obstacle != *first || waiting.Err() != nil {
+		if first = cmp.Or(first, o.Obstacle); err != nil || o.Next != runqueue.Watch || waiting.Err() != nil ||
+			*o.Obstacle != *first && (o.Obstacle.Kind != first.Kind || time.Since(began) >= newLeaderEvery) {
 			return answer, err
 		}
 		select {

@@ -122,3 +122,27 @@ func TestACallerThatMustNotWaitFailsAtTheLimitOnSessions(t *testing.T) {
 		}
 	})
 }
+
+func TestAWaiterIsNotToldOfEveryShortRun(t *testing.T) {
+	withFleet(t, func(f *fleet) {
+		_, first := f.holdKey("first")
+		for n := range 10 {
+			p := f.near(client.Options{})
+			f.tasks.Go(func() {
+				_, _ = p.Once(f.Context(), client.Scope{ID: "job", Priority: 1}, fmt.Sprint(n), func(context.Context, client.Token) error {
+					<-time.After(20 * time.Millisecond)
+					return nil
+				})
+			})
+		}
+		waiter := controlpb.NewLeadershipRunServiceClient(f.near(client.Options{}).Client)
+		time.AfterFunc(time.Second/10, func() { close(first.finish) })
+		answer, err := waiter.TakeRun(f.Context(), &controlpb.TakeRunRequest{
+			RequestId: "r", CallId: "c", Scope: "job", Key: "last", Wait: durationpb.New(4 * time.Second),
+			Open: &controlpb.OpenSessionRequest{MemberId: "app", Ttl: durationpb.New(4 * time.Second)},
+		})
+		if answer.GetNext() != "take" {
+			f.Errorf("the first answer is %v, %v", answer, err)
+		}
+	})
+}
