@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -121,6 +122,9 @@ func newWithDialer(o Options, defaultDialer func(o *Options, holdsLease func() b
 		return nil, fmt.Errorf("client: %w", err)
 	}
 	o = o.complete()
+	if o.Copy == nil && os.Getenv("LEADERSHIP_REGISTRY") != "" {
+		o.Logger.Warn("a cluster has only one registry, so LEADERSHIP_REGISTRY is ignored; give each tenant its own scopes")
+	}
 	exitKey, freeName := o.newExitKey(), o.nameProcess()
 	c := &Client{
 		holder: holder{clock: o.Clock, wake: make(chan struct{}, 1)}, o: o, logger: o.Logger, cluster: o.Cluster, freeName: freeName,

@@ -21,6 +21,7 @@ interface Credentials {
 }
 
 const bearerIds = new WeakMap<object, string>()
+let warnedOfRegistry = false
 let latest: { files: string, credentials: Credentials } | undefined // parsing them costs more than a job
 
 /** A client's options, checked and with their defaults. */
@@ -68,6 +69,10 @@ export class Settings {
     if (this.store) return
     if (options.registry !== undefined) {
       throw new TypeError('registry names a registry in a store, but this call uses a cluster; pass store too, or leave it out')
+    }
+    if (process.env.LEADERSHIP_REGISTRY && !warnedOfRegistry) {
+      warnedOfRegistry = true
+      this.log('a cluster has only one registry, so LEADERSHIP_REGISTRY is ignored; give each tenant its own scopes')
     }
     if (tokenFile) this.#options = { ...options, bearer: tokenFrom(tokenFile), member: options.member ?? '' }
     this.#credentials = this.#readCredentials()

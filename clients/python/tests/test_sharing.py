@@ -135,6 +135,8 @@ class SlipsTest(SharingCase):
         for function in coroutine, generator, async_generator:
             self.assertRaisesRegex(TypeError, "after the lock is released", self.lock(), function)
         self.assertRaisesRegex(TypeError, "aio.lead", self.lock()(lambda: coroutine()))
+        self.assertRaisesRegex(TypeError, "needs a scope", leadership.lead, print)
+        self.assertRaisesRegex(TypeError, "needs a scope", aio.lead, coroutine)
         locked = self.lock()(leadership.leader)
         self.assertLess(locked(self.scope).fence, locked(self.scope).fence)
         self.assertTrue(asyncio.run(aio.lead(self.scope, **self.options)(coroutine)()))

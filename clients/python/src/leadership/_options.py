@@ -135,3 +135,9 @@ def scope_list(scopes: str | Scope | Iterable[str | Scope], kind: str) -> list[S
     if not all(given):
         raise ValueError("the scope is empty; give an id such as billing/eu")
     return [scope if isinstance(scope, Scope) else Scope(scope, kind=kind) for scope in given]
+
+
+def refuse_bare_decorator(scope: object) -> None:
+    """Raise if lead was given the function in place of a scope. That function would never run."""
+    if callable(scope):
+        raise TypeError('lead needs a scope; write the decorator as @lead("SCOPE")')

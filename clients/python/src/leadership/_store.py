@@ -82,6 +82,8 @@ def route(options: ClusterOptions, *, is_job: bool = False) -> Route:
             log.warning("using the cluster of %s, and ignoring OMNIRELAY_STORE; pass store= for direct mode", masked(str(used)))
     if "registry" in options:
         raise ValueError("registry names a registry in a store, but this call uses a cluster; pass store= too, or leave it out")
+    if os.environ.get(_child.REGISTRY_VARIABLE) and _warned.acquire(blocking=False):
+        log.warning("a cluster has only one registry, so LEADERSHIP_REGISTRY is ignored; give each tenant its own scopes")
     return Cluster(options)
 
 

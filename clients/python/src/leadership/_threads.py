@@ -15,7 +15,7 @@ from ._identity import identify
 from ._job import Job
 from ._key import AlreadyDone
 from ._lease import Lease, Outcome
-from ._options import ClusterOptions, JobOptions, LeadOptions, Options, Scope, check_names, scope_list
+from ._options import ClusterOptions, JobOptions, LeadOptions, Options, Scope, check_names, refuse_bare_decorator, scope_list
 from ._period import parse_period
 from ._state import Tenure
 from ._turn import Turn
@@ -91,6 +91,7 @@ def lead(scope: str | Scope, **options: Unpack[LeadOptions]) -> Lock:
     The block must end soon after lease.held() turns false. With wait=False, raise Busy if another process leads. Raise GaveUp
     if timeout or stop ends the wait, or if wait=False and this process is cordoned or a limit is reached.
     """
+    refuse_bare_decorator(scope)
     return Lock(scope, options)
 
 

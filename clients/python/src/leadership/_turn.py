@@ -78,7 +78,9 @@ class Turn:
             session = self._session()
             with contextlib.closing(self.campaign.connect()) as nodes:
                 cordon = None if session.ended else self._cordon(nodes, session.id)
-            self.decide(self._gave_up("the timeout has passed" + (f", and {cordon}" if cordon else "")))
+            ahead = self.campaign.ahead()
+            cause = cordon or ("another call of this process leads it" if ahead and ahead.state.working else "")
+            self.decide(self._gave_up("the timeout has passed" + (f", and {cause}" if cause else "")))
 
     def _refuse_to_wait(self) -> None:
         pause = _MIN_BUSY_PAUSE

@@ -6,7 +6,7 @@ import functools
 import inspect
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterable
 from datetime import timedelta
-from typing import Any, TypeVar, Unpack, cast
+from typing import Any, ParamSpec, TypeVar, Unpack, cast
 
 from . import _testing
 from ._campaign import Campaign
@@ -17,7 +17,7 @@ from ._job import Job
 from ._key import AlreadyDone
 from ._lease import BaseLease, Outcome
 from ._monitor import in_this_loop
-from ._options import ClusterOptions, JobOptions, LeadOptions, Options, Scope, check_names, scope_list
+from ._options import ClusterOptions, JobOptions, LeadOptions, Options, Scope, check_names, refuse_bare_decorator, scope_list
 from ._period import parse_period
 from ._state import Tenure
 from ._turn import Turn
@@ -25,6 +25,7 @@ from ._watch import Event, Leader, Stream, read_leader
 
 __all__ = ["Lease", "close", "lead", "leader", "once", "once_per", "run", "watch"]
 
+P = ParamSpec("P")
 T = TypeVar("T")
 
 
@@ -67,6 +68,16 @@ async def run(
         raise campaign.error
 
 
+def _needs_scope(make: Callable[P, T]) -> Callable[P, T]:
+    @functools.wraps(make)
+    def checked(*args: P.args, **kwargs: P.kwargs) -> T:
+        refuse_bare_decorator(args[0] if args else None)
+        return make(*args, **kwargs)
+
+    return checked
+
+
+@_needs_scope
 @contextlib.asynccontextmanager
 async def lead(scope: str | Scope, **options: Unpack[LeadOptions]) -> AsyncIterator[Lease]:
     """Like leadership.lead. When the lease ends, the block is cancelled, and the with statement raises LeaseEnded."""
