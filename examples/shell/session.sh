@@ -15,8 +15,8 @@ post() { # post CLIENT PATH JSON: curl's retries reuse the idempotency key
   call "$1" "$2" -H 'Content-Type: application/json' -H "Idempotency-Key: $RANDOM-$RANDOM-$RANDOM" -d "$3"
 }
 
-# Open a session that campaigns for a scope, and renew it until it is elected.
-session=$(post member /control/sessions '{"memberId": "member-1", "ttl": "10s",
+# Open a session that campaigns for a scope, and renew it until it is elected. Its TTL must outlast the rest of this script.
+session=$(post member /control/sessions '{"memberId": "member-1", "ttl": "120s",
   "stands": [{"selector": {"kind": "custom", "id": "nightly-report"}}]}' | jq .session)
 number=0 fence=null
 while [ "$fence" = null ]; do
