@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 	"github.com/omnirelay/leadership/internal/base/backoff"
 )
@@ -40,11 +41,12 @@ func (c *Client) RunAndDrain(ctx context.Context, scopes []Scope, within time.Du
 	return nil
 }
 
-// drain stops campaigning, and waits until the registry has asked for every scope.
+// drain stops campaigning, and waits until every scope is handed over. That includes the answers to the resignations: if the
+// end of the session overtook them, the registry would elect without regard to who has prepared.
 func (r *run) drain(within time.Duration) {
 	c := r.client
 	c.mu.Lock()
-	selectors := r.selectors
+	selectors, led := r.selectors, core.SortedKeys(r.calls)
 	for _, sel := range selectors {
 		c.member.Drain(sel)
 	}
@@ -53,7 +55,7 @@ func (r *run) drain(within time.Duration) {
 	c.poke()
 	ctx, cancel := context.WithTimeout(r.ctx, within)
 	defer cancel()
-	for r.awaitsSuccessors(selectors) {
+	for r.awaitsSuccessors(selectors, led) {
 		if backoff.Sleep(ctx, resignationPoll) {
 			continue
 		}
@@ -64,8 +66,8 @@ func (r *run) drain(within time.Duration) {
 	}
 }
 
-func (r *run) awaitsSuccessors(selectors []*logpb.Selector) bool {
+func (r *run) awaitsSuccessors(selectors []*logpb.Selector, led []string) bool {
 	r.client.mu.Lock()
 	defer r.client.mu.Unlock()
-	return len(r.calls) > 0 && !slices.ContainsFunc(selectors, r.client.member.DrainIgnored)
+	return (len(r.calls) > 0 || slices.ContainsFunc(led, r.member.Resigning)) && !slices.ContainsFunc(selectors, r.client.member.DrainIgnored)
 }
