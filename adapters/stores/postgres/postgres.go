@@ -1,6 +1,6 @@
 // Package postgres stores the log in a schema of a PostgreSQL database, version 14 or later. Each call is one
-// transaction, and a conditional write locks the row of the head. No call depends on session state, so the driver works
-// through a connection pooler in transaction mode.
+// transaction, and a conditional write locks the row of the head. The driver works through a connection pooler in
+// transaction mode, because it listens and prepares statements only on a connection without one.
 //
 // Every acknowledged write was committed synchronously, and the settings for that are checked on every call. To prove
 // that a read is durable, the driver makes a WAL write that waits for the synchronous standbys. If the answer to a
