@@ -155,7 +155,7 @@ func sameNode(a, b *logpb.Node) bool {
 }
 
 func (g *Registry) addNode(c *logpb.AddNode) *core.Error {
-	known, err := g.admissible(c.Node)
+	known, err := g.admissible("node", c.Node)
 	if known != nil || err != nil {
 		return err
 	}
@@ -163,8 +163,11 @@ func (g *Registry) addNode(c *logpb.AddNode) *core.Error {
 }
 
 // admissible returns the existing node if it equals n, so that there is nothing to do, or an error
-// if n cannot be added.
-func (g *Registry) admissible(n *logpb.Node) (known *logpb.Node, err *core.Error) {
+// if n cannot be added. field names n in its command.
+func (g *Registry) admissible(field string, n *logpb.Node) (known *logpb.Node, err *core.Error) {
+	if n == nil { // no node proposes this, but any bytes in a log must have a result
+		return nil, core.Invalid(field, "missing; give the node's name and addresses")
+	}
 	if _, removed := g.state.RemovedNodes[n.Name]; removed {
 		return nil, core.Refuse(core.CodeConflict, g.worded("node %q was removed, and its name is never used again because its disk may have lost its votes; choose another name"), n.Name)
 	}
@@ -222,7 +225,7 @@ func (g *Registry) votersToBe() int {
 }
 
 func (g *Registry) replaceNode(c *logpb.ReplaceNode) *core.Error {
-	by, err := g.admissible(c.By)
+	by, err := g.admissible("by", c.By)
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,146 @@
+package registry
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/omnirelay/leadership/core/coretest"
+	"github.com/omnirelay/leadership/core/logpb"
+)
+
+// Mutating bytes rarely produces a given kind of command, so these tests build messages from the schema. Any field may be absent.
+
+func TestNoCommandOfTheSchemaPanics(t *testing.T) {
+	kinds := (&logpb.Command{}).ProtoReflect().Descriptor().Oneofs().ByName("kind").Fields()
+	for seed := range uint64(300) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		g := New(0)
+		if seed%4 > 0 {
+			populate(t, g, 4+uint32(seed/4)%(ProtocolVersion-3))
+		}
+		for _, i := range random.Perm(kinds.Len()) {
+			c := &logpb.Command{RequestId: fmt.Sprint("r", i)}
+			fillAtRandom(random, c.ProtoReflect().Mutable(kinds.Get(i)).Message())
+			var err error
+			mustNotPanic(t, seed, c, func() {
+				_, err = g.Apply(g.state.Revision+1, 1, coretest.MustMarshal(t, &logpb.Entry{Commands: []*logpb.Command{c}}))
+			})
+			if err != nil { // a replica stops here
+				g = New(0)
+			}
+		}
+	}
+}
+
+func TestNoSnapshotOfTheSchemaPanics(t *testing.T) {
+	g := New(0)
+	populate(t, g, ProtocolVersion)
+	valid := g.Snapshot()
+	fields := valid.ProtoReflect().Descriptor().Fields()
+	for seed := range uint64(100 * fields.Len()) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		s := proto.CloneOf(valid)
+		setAtRandom(random, s.ProtoReflect(), fields.Get(int(seed)%fields.Len()))
+		mustNotPanic(t, seed, s, func() {
+			if restored, err := Restore(s, 0); err == nil {
+				restored.Tokens()
+				restored.PlanRebalance()
+				restored.Snapshot()
+			}
+		})
+	}
+}
+
+func TestACommandWithoutItsNodeIsRefused(t *testing.T) {
+	for field, c := range map[string]*logpb.Command{
+		"node": {Kind: &logpb.Command_AddNode{AddNode: &logpb.AddNode{}}},
+		"by":   {Kind: &logpb.Command_ReplaceNode{ReplaceNode: &logpb.ReplaceNode{Name: "a"}}},
+	} {
+		if r := apply(t, New(0), c).Results[0]; r.Field != field {
+			t.Errorf("%v: got %v, want a refusal of the field %q", c, r, field)
+		}
+	}
+}
+
+func populate(t *testing.T, g *Registry, version uint32) {
+	t.Helper()
+	apply(t, g, coretest.Declare("declared", "s", "shard/x/1"))
+	for _, line := range []string{
+		"bootstrap", fmt.Sprint("announce 1 version=", version), fmt.Sprint("activate version=", version),
+		"open a stands=custom", "open b stands=shard",
+	} {
+		l := coretest.Parse(t, line)
+		c := coretest.Commands[l.Verb](l)
+		c.RequestId = line
+		if r := apply(t, g, c).Results[0]; r.Code != "" {
+			t.Fatalf("%s: %v", line, r)
+		}
+	}
+}
+
+func mustNotPanic(t *testing.T, seed uint64, input proto.Message, f func()) {
+	t.Helper()
+	defer func() {
+		if p := recover(); p != nil {
+			t.Errorf("seed %d: %v\ninput: %v", seed, p, input)
+		}
+	}()
+	f()
+}
+
+func fillAtRandom(random *rand.Rand, m protoreflect.Message) {
+	fields := m.Descriptor().Fields()
+	for i := range fields.Len() {
+		if random.IntN(3) > 0 {
+			setAtRandom(random, m, fields.Get(i))
+		}
+	}
+}
+
+func setAtRandom(random *rand.Rand, m protoreflect.Message, f protoreflect.FieldDescriptor) {
+	switch {
+	case f.IsMap():
+		entries := m.Mutable(f).Map()
+		entries.Set(randomValue(random, f.MapKey(), nil).MapKey(), randomValue(random, f.MapValue(), entries.NewValue))
+	case f.IsList():
+		list := m.Mutable(f).List()
+		for range 1 + random.IntN(2) {
+			list.Append(randomValue(random, f, list.NewElement))
+		}
+	default:
+		m.Set(f, randomValue(random, f, func() protoreflect.Value { return m.NewField(f) }))
+	}
+}
+
+// randomValue prefers the names and numbers that populate uses.
+func randomValue(random *rand.Rand, f protoreflect.FieldDescriptor, empty func() protoreflect.Value) protoreflect.Value {
+	words := []string{"", "a", "b", "s", "s", "shard/x/1", "custom", "shard", "lease/x/y", "zone=a", "24h"}
+	numbers := []int64{0, 1, 1, 2, 2, 3, 1e9, -1}
+	word, number := words[random.IntN(len(words))], numbers[random.IntN(len(numbers))]
+	switch f.Kind() {
+	case protoreflect.MessageKind:
+		v := empty()
+		fillAtRandom(random, v.Message())
+		return v
+	case protoreflect.EnumKind:
+		return protoreflect.ValueOfEnum(f.Enum().Values().Get(random.IntN(f.Enum().Values().Len())).Number())
+	case protoreflect.StringKind:
+		return protoreflect.ValueOfString(word)
+	case protoreflect.BytesKind:
+		return protoreflect.ValueOfBytes([]byte(word))
+	case protoreflect.BoolKind:
+		return protoreflect.ValueOfBool(number%2 == 0)
+	case protoreflect.Int32Kind:
+		return protoreflect.ValueOfInt32(int32(number))
+	case protoreflect.Uint32Kind:
+		return protoreflect.ValueOfUint32(uint32(number))
+	case protoreflect.Int64Kind:
+		return protoreflect.ValueOfInt64(number)
+	default:
+		return protoreflect.ValueOfUint64(uint64(number))
+	}
+}
