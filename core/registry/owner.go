@@ -57,6 +57,18 @@ func (g *Registry) missesOwner(sc *scope) bool {
 	return sc.leader == nil && sc.FormerOwner != 0 && g.formerOwner(sc) == nil
 }
 
+// awaitsOwnShards reports whether a process has restarted while its earlier session, which may be about to expire, still leads
+// shards like sc. Any other shard that it took now would displace one of those.
+func (g *Registry) awaitsOwnShards(s *session, sc *scope, wallNs int64) bool {
+	return g.pooled(sc) && slices.ContainsFunc(g.owners[s.owner], func(earlier *session) bool {
+		if earlier.Id >= s.Id || earlier.shards == 0 {
+			return false
+		}
+		_, campaigns := g.candidacy(earlier, sc)
+		return campaigns && (earlier.Noted || g.isNew(s, time.Duration(earlier.TtlNs), wallNs))
+	})
+}
+
 func (f *forecast) justResumed(s *session) bool {
 	return s.Resumed && age(s.Session, f.wallNs) < core.ColdStart
 }

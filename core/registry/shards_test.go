@@ -202,6 +202,12 @@ func TestShardsReturnToTheirOwners(t *testing.T) {
 			s.pass(time.Minute)
 			s.ok("uncordon-scopes " + ids)
 		},
+		"one is killed, and restarts within its lease": func(s *script) {
+			s.worker("b", "")
+			s.pass(time.Second)
+			s.takeStep()
+			s.expireSession(3)
+		},
 		"one restarts": func(s *script) {
 			s.ok("withdraw 3 kind=shard drain=1")
 			s.releaseAsked()
@@ -217,6 +223,15 @@ func TestShardsReturnToTheirOwners(t *testing.T) {
 			t.Errorf("%s: the owners were %v, and are %v", name, before, s.shardOwners())
 		}
 		s.wantMoves(0)
+	}
+}
+
+func TestTwoLiveProcessesWithOneNameBothGetShards(t *testing.T) {
+	s := established(t, "")
+	twin := s.worker("b", "")
+	s.pass(time.Minute)
+	if s.takeStep(); s.g.sessions[core.SessionID(twin)].shards == 0 {
+		t.Error("the second process still waits for the first one's shards")
 	}
 }
 

@@ -93,7 +93,7 @@ func (g *Registry) NextStep(plan []*logpb.Transfer, n int, wallNs int64) (moves 
 	taken := map[*session]int{}
 	for _, m := range plan {
 		s, sc := g.sessions[core.SessionID(m.ToSession)], g.scopes[m.Scope]
-		if len(moves) < n && taken[s] < min(g.step(s, sc, wallNs), g.mayPrepare(s, sc)) {
+		if len(moves) < n && taken[s] < min(g.step(s, sc, wallNs), g.mayPrepare(s, sc)) && !g.awaitsOwnShards(s, sc, wallNs) {
 			moves = append(moves, m)
 			taken[s]++
 		}
