@@ -15,6 +15,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/stores"
 	"github.com/omnirelay/leadership/core/store"
+	"github.com/omnirelay/leadership/internal/base/lazy"
 )
 
 // A warning during a call means that the commit may be less than was asked for:
@@ -139,9 +140,16 @@ const (
 	codeForbidden = "42501" // insufficient privilege
 )
 
+// userWithPassword matches a quoted name in which a wrong separator may have joined the user and the password.
+var userWithPassword = lazy.Regexp(`"[\w.@-]+[;,|][^"]`)
+
 // explain says what an error means to the caller. It is *store.UnfitError if an operator must act.
 func (s *server) explain(err error) error {
 	e, schema := refusal(err), s.options.Schema
+	if strings.HasPrefix(e.Code, "28") && userWithPassword().MatchString(e.Message) { // a refused login
+		return stores.Deniedf("the server refused a user whose name seems to include the password; write USER:PASSWORD@ in the URL, " +
+			"or check that user's password and pg_hba.conf")
+	}
 	if known := explainDirect(e, schema); s.direct() && known != nil {
 		return known
 	}

@@ -100,6 +100,8 @@ func maskLogin(url string, secretUser, cut bool) string {
 		return hidden
 	} else if secretUser && at > 0 {
 		user = hidden + user[at:]
+	} else if wrong := strings.IndexAny(user, ";,|"); wrong >= 0 && wrong < at { // in place of the colon
+		user = user[:wrong+1] + hidden + user[at:]
 	}
 	password, found := strings.CutPrefix(rest, ":")
 	switch at := strings.LastIndex(password, "@"); {

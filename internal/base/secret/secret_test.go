@@ -13,6 +13,7 @@ func TestCredentialsAreMasked(t *testing.T) {
 		"Command '['pg_dump', 'postgres://u:pw@db:5432/app']' failed": "Command '['pg_dump', 'postgres://u:***@db:5432/app']' failed",
 		"postgres://me@azure:p@s/s#'@db/app":                          "postgres://me@azure:***@db/app",
 		`["amqp://a:1@x","redis://:2@y","https://ghp@z/r"]`:           `["amqp://a:***@x","redis://:***@y","https://***@z/r"]`,
+		"postgres://u;pw@db:5432/app":                                 "postgres://u;***@db:5432/app",
 		"postgres://u:shorten... failed":                              "postgres://u:*** failed",
 		"postgres://u:secret=x@db/app":                                "postgres://u:***",
 		`host=db password='a \' b' user=u`:                            "host=db password=*** user=u",
