@@ -147,6 +147,7 @@ func measureAll(b *bench, only, etcd, out, page string) error {
 		os.Exit(1)
 	}()
 	b.report.describe(b)
+	b.report.AllRows = only == ""
 	failed := false
 	for _, r := range chosen {
 		began := time.Now()

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -12,6 +13,9 @@ import (
 
 // A page has a pair of markers for each row whose table it shows.
 const endMarker = "<!-- /bench -->"
+
+// methodMarker names the text that says once how a run of all rows was made.
+const methodMarker = "method"
 
 var beginMarker = regexp.MustCompile(`<!-- bench:(\S*) -->\n`)
 
@@ -45,7 +49,7 @@ func (r *report) fillFile(page string) (string, error) {
 	return r.fill(string(text))
 }
 
-// fill replaces what is between the markers of the finished rows, and keeps all other text.
+// fill replaces what is between the markers of the rows that have run, and keeps all other text.
 func (r *report) fill(page string) (string, error) {
 	var out strings.Builder
 	for {
@@ -54,20 +58,36 @@ func (r *report) fill(page string) (string, error) {
 			return out.String() + page, nil
 		}
 		name := page[at[2]:at[3]]
-		if !slices.ContainsFunc(rows, func(r row) bool { return r.name == name }) {
+		if name != methodMarker && !slices.ContainsFunc(rows, func(r row) bool { return r.name == name }) {
 			return "", fmt.Errorf("the page has a marker for the unknown row %q; -h lists the rows", name)
 		}
 		table, rest, closed := strings.Cut(page[at[1]:], endMarker)
 		if !closed || beginMarker.MatchString(table) {
 			return "", fmt.Errorf("the page's table of the row %s has no end; add %s", name, endMarker)
 		}
-		if results := r.of(name); slices.Contains(r.Finished, name) && len(results) > 0 {
-			systems := r.systemsIn(results)
-			table = "\n" + markdownTable(results, systems) + "\n" + r.caption(name, systems) + "\n"
+		if text := r.section(name); text != "" {
+			table = "\n" + text + "\n"
 		}
 		out.WriteString(page[:at[1]] + table + endMarker)
 		page = rest
 	}
+}
+
+// section returns the text for a marker, or nothing if the page keeps its own. After a run of all rows, no earlier table remains.
+func (r *report) section(name string) string {
+	results := r.of(name)
+	systems := r.systemsIn(results)
+	switch measured := slices.Contains(r.Finished, name) && len(results) > 0; {
+	case measured && r.AllRows:
+		return strings.TrimRight(markdownTable(results, systems)+"\n"+r.notes(name), "\n") + "\n"
+	case measured:
+		return markdownTable(results, systems) + "\n" + r.method(r.Flags+" -rows "+name, systems) + r.notes(name)
+	case !r.AllRows:
+		return ""
+	case name == methodMarker:
+		return r.method(r.Flags, slices.Sorted(maps.Keys(r.Systems)))
+	}
+	return "This run has no result.\n" + r.notes(name)
 }
 
 // of returns the results of a row, with those of each figure side by side.
@@ -98,20 +118,29 @@ func markdownTable(results []*result, systems []string) string {
 	return text
 }
 
-// caption says how a row was measured.
-func (r *report) caption(row string, systems []string) string {
-	text := fmt.Sprintf("Commit `%s`, flags `%s`; %s.\n", r.Commit, strings.TrimSpace(r.Flags+" -rows "+row), r.Machine)
+// method says how the run was made.
+func (r *report) method(flags string, systems []string) string {
+	text := fmt.Sprintf("Commit `%s`", r.Commit)
+	if flags != "" {
+		text += fmt.Sprintf(", flags `%s`", strings.TrimSpace(flags))
+	}
+	text += "; " + r.Machine + ".\n"
 	for _, system := range systems {
 		if version, known := r.Systems[system]; known && system != r.Order[0] {
 			version, _, _ = strings.Cut(version, ", sha256")
 			text += fmt.Sprintf("%s: %s.\n", system, version)
 		}
 	}
+	return text + r.notes(allRows)
+}
+
+// notes returns the settings that a row has changed, and the remarks on it.
+func (r *report) notes(row string) (text string) {
 	for _, settings := range r.Changed[row] {
 		text += "Node settings: `" + settings + "`.\n"
 	}
 	for _, remark := range r.Remarks {
-		if about, note, _ := strings.Cut(remark, ": "); about == row || about == allRows {
+		if about, note, _ := strings.Cut(remark, ": "); about == row {
 			text += "Note: " + note + ".\n"
 		}
 	}

@@ -24,6 +24,22 @@ func TestOnlyFinishedRowsReplaceTheirTables(t *testing.T) {
 	}
 }
 
+func TestARunOfAllRowsLeavesNoEarlierTable(t *testing.T) {
+	r := &report{
+		AllRows: true, Order: []string{"ours"}, Finished: []string{"jobs"}, Commit: "abc", Machine: "2 CPUs", row: "jobs",
+		Systems: map[string]string{"ours": "0.6", "peer": "1.0"}, Remarks: []string{"cron: FAILED: why", allRows + ": busy"},
+	}
+	r.add("ours", figure{What: "a", Unit: "ms"}, 2)
+	r.finish()
+	const page = "<!-- bench:method -->\nold\n<!-- /bench -->\n<!-- bench:jobs -->\nold\n<!-- /bench -->\n<!-- bench:cron -->\nold\n<!-- /bench -->\n"
+	const want = "<!-- bench:method -->\n\nCommit `abc`; 2 CPUs.\npeer: 1.0.\nNote: busy.\n\n<!-- /bench -->\n" +
+		"<!-- bench:jobs -->\n\nMeasurement | Samples | OmniRelay\n---|---|---\na, ms | 1 | 2\n\n<!-- /bench -->\n" +
+		"<!-- bench:cron -->\n\nThis run has no result.\nNote: FAILED: why.\n\n<!-- /bench -->\n"
+	if got, err := r.fill(page); got != want || err != nil {
+		t.Errorf("got %v and\n%s", err, got)
+	}
+}
+
 func TestMarkersAreChecked(t *testing.T) {
 	if _, err := new(report).fillFile("../docs/reference/performance.md"); err != nil {
 		t.Error(err)

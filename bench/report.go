@@ -50,6 +50,7 @@ type report struct {
 	Began    time.Time           `json:"began"`
 	Machine  string              `json:"machine"`
 	Quick    bool                `json:"quick,omitempty"`
+	AllRows  bool                `json:"allRows,omitempty"`
 	Systems  map[string]string   `json:"systems"` // their versions and settings
 	Settings string              `json:"settings"`
 	Commit   string              `json:"commit"`
