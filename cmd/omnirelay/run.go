@@ -91,7 +91,7 @@ Exit codes:
 	f.Int32Var(&r.plan.Job.Scope.Priority, "priority", 0, "election priority; the candidate with the highest priority wins")
 	f.DurationVar(&r.plan.Timeout, "timeout", 0, "how long to wait to be elected; 0, the default, means no limit, or 10s with --no-wait, after any wait for old leases in direct mode")
 	f.DurationVar(&r.member.TTL, "ttl", meshrun.DefaultTTL, "lease duration, at least 1s: another member can be elected this long after the last renewal; without this flag, at least the cluster's safe TTL, and 200s for a job in direct mode, which can have up to 10m")
-	f.DurationVar(&r.plan.Grace, "grace", 0, "time between SIGTERM and SIGKILL when the lease cannot be renewed; 0, the default, means a fifth of the TTL")
+	f.DurationVar(&r.plan.Grace, "grace", 0, "time between SIGTERM and SIGKILL when the lease cannot be renewed; 0, the default, means a fifth of --ttl, or 0.8s without --ttl or for a long lease in direct mode")
 	f.DurationVar(&r.plan.StopWithin, "stop-within", 10*time.Second, "time between SIGTERM and SIGKILL in a handover, unless the operator's --within ends sooner, and for processes that CMD leaves behind")
 	f.Var(&r.isolation, "isolation", "how to track CMD's descendants; auto is cgroup or none, and pidns hides other processes from CMD; see docs/build/mesh-run.md")
 	f.BoolVar(&r.noWitness, "no-witness", false, "if this process is killed, make the successor wait for the lease instead of only for CMD's death")
