@@ -90,9 +90,6 @@ func (o *outbox) answered(r *core.Reply) {
 	o.poke()
 }
 
-// take returns all that waits, and forgets it.
-func (o *outbox) take() []*controlpb.AttachResponse { return o.responses(o.empty()) }
-
 // responses converts messages for sending.
 func (o *outbox) responses(said []core.ReplicaMessage) []*controlpb.AttachResponse {
 	batch := make([]*controlpb.AttachResponse, 0, len(said))
@@ -105,6 +102,7 @@ func (o *outbox) responses(said []core.ReplicaMessage) []*controlpb.AttachRespon
 	return batch
 }
 
+// empty returns all that waits, and forgets it.
 func (o *outbox) empty() []core.ReplicaMessage {
 	o.mu.Lock()
 	defer o.mu.Unlock()

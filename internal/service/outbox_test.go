@@ -49,7 +49,7 @@ func TestOutboxAsksTheNodeWithoutItsLock(t *testing.T) {
 		t.Fatal("no place")
 	}
 	o.put(core.ReplicaMessage{View: &core.View{Session: 1, Live: true, Grants: []core.Grant{{}}}})
-	if batch := o.take(); !asked || len(batch) != 1 {
+	if batch := o.responses(o.empty()); !asked || len(batch) != 1 {
 		t.Errorf("took %v; the lock was free: %v", batch, asked)
 	}
 }
@@ -68,7 +68,7 @@ func TestOutboxIsBounded(t *testing.T) {
 		o.put(core.ReplicaMessage{Ack: &core.Ack{Session: 2, Number: n}}) // another's
 		o.put(core.ReplicaMessage{View: &core.View{Session: 2, Revision: n, Live: true}})
 	}
-	batch := o.take()
+	batch := o.responses(o.empty())
 	if len(batch) != maxReplies+1 || batch[maxReplies].GetAcknowledgement().GetNumber() != 1000 {
 		t.Errorf("took %v", batch)
 	}
@@ -77,7 +77,7 @@ func TestOutboxIsBounded(t *testing.T) {
 			t.Errorf("view %d is %v", i, m)
 		}
 	}
-	if len(o.take()) != 0 {
+	if len(o.empty()) != 0 {
 		t.Error("something is told twice")
 	}
 }
