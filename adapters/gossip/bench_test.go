@@ -234,12 +234,11 @@ func suspicion(b *testing.B, r role, hogs int) {
 		victim := len(all) - 1
 		at := all[victim].kill()
 		for _, c := range all[:victim] {
-			poll.Within(b, within, "the victim is suspect", func() bool {
-				_, ok := c.when(names[victim], core.HealthSuspect, at)
-				return ok
-			})
-			seen, _ := c.when(names[victim], core.HealthSuspect, at)
-			took = append(took, seen.Sub(at))
+			poll.Within(b, within, "the victim is suspect or dead", func() bool { return c.latest(names[victim]) != core.HealthAlive })
+			// A starved victim may have been suspected before the kill, and then gives no sample.
+			if seen, ok := c.when(names[victim], core.HealthSuspect, at); ok {
+				took = append(took, seen.Sub(at))
+			}
 		}
 		all[victim].stop()
 		if i == kills-1 {

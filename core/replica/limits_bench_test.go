@@ -36,7 +36,7 @@ func BenchmarkTurnsAtTheLimits(b *testing.B) {
 			b.Fatal(r)
 		}
 	}
-	x.run(time.Second)
+	x.run(core.ColdStart + time.Second)
 	if sessions, scopes, vacant := n.replica.Registry().Count(); sessions != core.MaxSessions || scopes != core.MaxScopes || vacant > 0 {
 		b.Fatalf("%d sessions, %d scopes, %d vacant", sessions, scopes, vacant)
 	}
