@@ -79,13 +79,13 @@ func (r *report) section(name string) string {
 	systems := r.systemsIn(results)
 	switch measured := slices.Contains(r.Finished, name) && len(results) > 0; {
 	case measured && r.AllRows:
-		return strings.TrimRight(markdownTable(results, systems)+"\n"+r.notes(name), "\n") + "\n"
+		return strings.TrimRight(markdownTable(name, results, systems)+"\n"+r.notes(name), "\n") + "\n"
 	case measured:
-		return markdownTable(results, systems) + "\n" + r.method(r.Flags+" -rows "+name, systems) + r.notes(name)
+		return markdownTable(name, results, systems) + "\n" + r.notes(name) + r.method(r.Flags+" -rows "+name, systems) + r.settings(name)
 	case !r.AllRows:
 		return ""
 	case name == methodMarker:
-		return r.method(r.Flags, slices.Sorted(maps.Keys(r.Systems)))
+		return r.method(r.Flags, slices.Sorted(maps.Keys(r.Systems))) + r.settings(r.Finished...)
 	}
 	return "This run has no result.\n" + r.notes(name)
 }
@@ -103,21 +103,6 @@ func (r *report) systemsIn(results []*result) (systems []string) {
 	return slices.Compact(systems)
 }
 
-// markdownTable has a line for each figure, and a column of medians for each system.
-func markdownTable(results []*result, systems []string) string {
-	heads := strings.ReplaceAll(strings.Join(systems, " | "), "ours", "OmniRelay")
-	text := "Measurement | Samples | " + heads + "\n---|---" + strings.Repeat("|---", len(systems)) + "\n"
-	for len(results) > 0 {
-		f, samples, cells := results[0].figure, len(results[0].Samples), slices.Repeat([]string{"-"}, len(systems))
-		for ; len(results) > 0 && results[0].figure == f; results = results[1:] {
-			x := results[0]
-			cells[slices.Index(systems, x.System)], samples = strings.TrimSuffix(short(x.Median), ".00"), min(samples, len(x.Samples))
-		}
-		text += fmt.Sprintf("%s | %d | %s\n", f.title(), samples, strings.Join(cells, " | "))
-	}
-	return text
-}
-
 // method says how the run was made.
 func (r *report) method(flags string, systems []string) string {
 	text := fmt.Sprintf("Commit `%s`", r.Commit)
@@ -125,20 +110,43 @@ func (r *report) method(flags string, systems []string) string {
 		text += fmt.Sprintf(", flags `%s`", strings.TrimSpace(flags))
 	}
 	text += "; " + r.Machine + ".\n"
+	var versions string
 	for _, system := range systems {
 		if version, known := r.Systems[system]; known && system != r.Order[0] {
 			version, _, _ = strings.Cut(version, ", sha256")
-			text += fmt.Sprintf("%s: %s.\n", system, version)
+			versions += fmt.Sprintf("- %s: %s\n", system, version)
 		}
 	}
-	return text + r.notes(allRows)
+	if text += r.notes(allRows); versions != "" {
+		text += "\n" + versions
+	}
+	return text
 }
 
-// notes returns the settings that a row has changed, and the remarks on it.
-func (r *report) notes(row string) (text string) {
-	for _, settings := range r.Changed[row] {
-		text += "Node settings: `" + settings + "`.\n"
+// settings returns a table with each kind of cluster that the rows have started.
+func (r *report) settings(rows ...string) string {
+	var kinds []string
+	users := map[string][]string{}
+	for _, row := range rows {
+		for _, kind := range r.Changed[row] {
+			if users[kind] == nil {
+				kinds = append(kinds, kind)
+			}
+			users[kind] = append(users[kind], row)
+		}
 	}
+	if len(kinds) == 0 {
+		return ""
+	}
+	text := "\nRows | Node settings\n---|---\n"
+	for _, kind := range kinds {
+		text += fmt.Sprintf("%s | `%s`\n", strings.Join(users[kind], ", "), kind)
+	}
+	return text
+}
+
+// notes returns the remarks on a row.
+func (r *report) notes(row string) (text string) {
 	for _, remark := range r.Remarks {
 		if about, note, _ := strings.Cut(remark, ": "); about == row {
 			text += "Note: " + note + ".\n"

@@ -15,8 +15,8 @@ func TestOnlyFinishedRowsReplaceTheirTables(t *testing.T) {
 	}
 	r.finish()
 	const kept = "<!-- /bench -->\ntext\n<!-- bench:cron -->\nfailed\n<!-- /bench -->\n<!-- bench:run -->\nskipped\n<!-- /bench -->\n"
-	const want = "<!-- bench:jobs -->\n\nMeasurement | Samples | OmniRelay | peer\n---|---|---|---\na, ms | 1 | 2 | 150\nb, ms | 1 | - | 0.50\n\n" +
-		"Commit `abc`, flags `-quick -rows jobs`; 2 CPUs.\nNode settings: `limits: {burst: 9}`.\n\n" + kept
+	const want = "<!-- bench:jobs -->\n\nRow `jobs` | Samples | OmniRelay | peer\n---|---|---|---\na, ms | 1 | 2 | 150\nb, ms | 1 | - | 0.50\n\n" +
+		"Commit `abc`, flags `-quick -rows jobs`; 2 CPUs.\n\nRows | Node settings\n---|---\njobs | `limits: {burst: 9}`\n\n" + kept
 	for _, page := range []string{"<!-- bench:jobs -->\nold\n" + kept, want} {
 		if got, err := r.fill(page); got != want || err != nil {
 			t.Errorf("got %v and\n%s", err, got)
@@ -26,17 +26,32 @@ func TestOnlyFinishedRowsReplaceTheirTables(t *testing.T) {
 
 func TestARunOfAllRowsLeavesNoEarlierTable(t *testing.T) {
 	r := &report{
-		AllRows: true, Order: []string{"ours"}, Finished: []string{"jobs"}, Commit: "abc", Machine: "2 CPUs", row: "jobs",
+		AllRows: true, Order: []string{"ours"}, Finished: []string{"jobs", "run"}, Commit: "abc", Machine: "2 CPUs", row: "jobs",
+		Changed: map[string][]string{"jobs": {"a: 1"}, "run": {"b: 2", "a: 1"}},
 		Systems: map[string]string{"ours": "0.6", "peer": "1.0"}, Remarks: []string{"cron: FAILED: why", allRows + ": busy"},
 	}
 	r.add("ours", figure{What: "a", Unit: "ms"}, 2)
 	r.finish()
 	const page = "<!-- bench:method -->\nold\n<!-- /bench -->\n<!-- bench:jobs -->\nold\n<!-- /bench -->\n<!-- bench:cron -->\nold\n<!-- /bench -->\n"
-	const want = "<!-- bench:method -->\n\nCommit `abc`; 2 CPUs.\npeer: 1.0.\nNote: busy.\n\n<!-- /bench -->\n" +
-		"<!-- bench:jobs -->\n\nMeasurement | Samples | OmniRelay\n---|---|---\na, ms | 1 | 2\n\n<!-- /bench -->\n" +
+	const want = "<!-- bench:method -->\n\nCommit `abc`; 2 CPUs.\nNote: busy.\n\n- peer: 1.0\n\n" +
+		"Rows | Node settings\n---|---\njobs, run | `a: 1`\nrun | `b: 2`\n\n<!-- /bench -->\n" +
+		"<!-- bench:jobs -->\n\nRow `jobs` | Samples | OmniRelay\n---|---|---\na, ms | 1 | 2\n\n<!-- /bench -->\n" +
 		"<!-- bench:cron -->\n\nThis run has no result.\nNote: FAILED: why.\n\n<!-- /bench -->\n"
 	if got, err := r.fill(page); got != want || err != nil {
 		t.Errorf("got %v and\n%s", err, got)
+	}
+}
+
+func TestATableNamesASharedSubjectOnce(t *testing.T) {
+	r := &report{Order: []string{"ours"}, row: "mass"}
+	r.add("ours", figure{What: "1,000 killed, until replaced", Unit: "ms", By: "members", At: 5}, 1)
+	r.add("ours", figure{What: "1,000 killed: deposed", Unit: "%", By: "members", At: 5}, 2)
+	r.add("ours", figure{What: "1,000 killed, until replaced", Unit: "ms", By: "members", At: 50}, 3)
+	r.finish()
+	const want = "Row `mass` | Samples | OmniRelay\n---|---|---\n**1,000 killed, 5 members** | | |\n" +
+		"↳ until replaced, ms | 1 | 1\n↳ deposed, % | 1 | 2\n1,000 killed, until replaced, 50 members, ms | 1 | 3\n"
+	if got := markdownTable("mass", r.of("mass"), r.Order); got != want {
+		t.Errorf("got\n%s", got)
 	}
 }
 
