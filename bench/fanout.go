@@ -28,17 +28,41 @@ func fanout(b *bench) {
 	}
 }
 
+// tellAll measures one system. Subscribers that share clients can be more than this machine sustains: if the CPU is full, their
+// connections time out, and the handshakes keep it full. That is a result, so it becomes a remark and the row continues.
 func (b *bench) tellAll(system string, c cluster, n int) {
+	var err error
+	func() {
+		defer recoverFailure(&err)
+		b.timeEvents(system, c, n)
+	}()
+	if n <= mostClients {
+		must(err)
+	} else if err != nil {
+		b.report.remark("fanout", fmt.Sprintf("%s has no result for %d subscribers: %v", displayName(system), n, err))
+	}
+	b.cleanUp()
+}
+
+func (b *bench) timeEvents(system string, c cluster, n int) {
+	deadline := time.Now().Add(2 * patience)
+	checkTime := func() {
+		if time.Now().After(deadline) {
+			must(fmt.Errorf("it did not finish within %v", 2*patience))
+		}
+	}
 	f := figure{What: "fan-out: from a campaign until the last subscriber knows the leader", Unit: "ms", By: "subscribers", At: float64(n)}
 	told := make(chan string, 2*n)
 	ctx, cancel := context.WithCancel(context.Background())
 	b.cleanup = append(b.cleanup, cancel)
 	clients := min(n, mostClients)
 	for range clients {
+		checkTime()
 		c.subscribe(ctx, n/clients, told)
 	}
 	m := b.join(c, "leader", 10*time.Second)
 	for round := range 1 + b.times(50, 5) {
+		checkTime()
 		began, scope := time.Now(), fmt.Sprint(subscribed, round)
 		m.stand(scope, newActs(1))
 		for range n {
@@ -50,5 +74,4 @@ func (b *bench) tellAll(system string, c cluster, n int) {
 		}
 		time.Sleep(50 * time.Millisecond)
 	}
-	b.cleanUp()
 }

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// firstClause matches the name of a figure, and captures its first clause and the others.
-var firstClause = regexp.MustCompile(`^(.*?)[,:] (.*)$`)
+// firstClause matches the name of a figure, and captures its first clause and the others. A parenthesis is never divided.
+var firstClause = regexp.MustCompile(`^((?:[^(]|\(.*?\))*?)[,:] (.*)$`)
 
 // tableLine is a figure with its number of samples and its medians.
 type tableLine struct {
@@ -19,7 +19,7 @@ type tableLine struct {
 // markdownTable has a line for each figure of a row, and a column of medians for each system. Neighbours that share a subject
 // stand below a line that names it.
 func markdownTable(row string, results []*result, systems []string) string {
-	heads := strings.ReplaceAll(strings.Join(systems, " | "), "ours", "OmniRelay")
+	heads := displayName(strings.Join(systems, " | "))
 	text := "Row `" + row + "` | Samples | " + heads + "\n---|---" + strings.Repeat("|---", len(systems)) + "\n"
 	for lines := tableLines(results, systems); len(lines) > 0; {
 		subject, _ := lines[0].split()
@@ -41,17 +41,28 @@ func markdownTable(row string, results []*result, systems []string) string {
 	return text
 }
 
+func displayName(system string) string { return strings.ReplaceAll(system, "ours", "OmniRelay") }
+
 // tableLines needs the results of each figure side by side. A line has the fewest samples of its systems.
 func tableLines(results []*result, systems []string) (lines []tableLine) {
 	for len(results) > 0 {
 		f, samples, cells := results[0].figure, len(results[0].Samples), slices.Repeat([]string{"-"}, len(systems))
 		for ; len(results) > 0 && results[0].figure == f; results = results[1:] {
 			x := results[0]
-			cells[slices.Index(systems, x.System)], samples = strings.TrimSuffix(short(x.Median), ".00"), min(samples, len(x.Samples))
+			cells[slices.Index(systems, x.System)], samples = x.cell(), min(samples, len(x.Samples))
 		}
 		lines = append(lines, tableLine{f, fmt.Sprintf("%d | %s", samples, strings.Join(cells, " | "))})
 	}
 	return lines
+}
+
+// cell returns the median. A percentage counts leaders that were lost, so a worse sample must not stay hidden.
+func (x *result) cell() string {
+	text := strings.TrimSuffix(short(x.Median), ".00")
+	if x.Unit == "%" && x.Max > x.Median {
+		text += " (worst " + strings.TrimSuffix(short(x.Max), ".00") + ")"
+	}
+	return text
 }
 
 // split divides the title into its subject, which is the first clause with the size, and the rest.

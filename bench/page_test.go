@@ -44,12 +44,12 @@ func TestARunOfAllRowsLeavesNoEarlierTable(t *testing.T) {
 
 func TestATableNamesASharedSubjectOnce(t *testing.T) {
 	r := &report{Order: []string{"ours"}, row: "mass"}
-	r.add("ours", figure{What: "1,000 killed, until replaced", Unit: "ms", By: "members", At: 5}, 1)
-	r.add("ours", figure{What: "1,000 killed: deposed", Unit: "%", By: "members", At: 5}, 2)
-	r.add("ours", figure{What: "1,000 killed, until replaced", Unit: "ms", By: "members", At: 50}, 3)
+	r.add("ours", figure{What: "1,000 (a: b) killed, until replaced", Unit: "ms", By: "members", At: 5}, 1)
+	r.add("ours", figure{What: "1,000 (a: b) killed: deposed", Unit: "%", By: "members", At: 5}, 0, 0, 20)
+	r.add("ours", figure{What: "1,000 (a: b) killed, until replaced", Unit: "ms", By: "members", At: 50}, 3)
 	r.finish()
-	const want = "Row `mass` | Samples | OmniRelay\n---|---|---\n**1,000 killed, 5 members** | | |\n" +
-		"↳ until replaced, ms | 1 | 1\n↳ deposed, % | 1 | 2\n1,000 killed, until replaced, 50 members, ms | 1 | 3\n"
+	const want = "Row `mass` | Samples | OmniRelay\n---|---|---\n**1,000 (a: b) killed, 5 members** | | |\n" +
+		"↳ until replaced, ms | 1 | 1\n↳ deposed, % | 3 | 0 (worst 20.0)\n1,000 (a: b) killed, until replaced, 50 members, ms | 1 | 3\n"
 	if got := markdownTable("mass", r.of("mass"), r.Order); got != want {
 		t.Errorf("got\n%s", got)
 	}
