@@ -163,6 +163,13 @@ func TestEachRuleOfTheSwarmCanBreak(t *testing.T) {
 		"endless grace":                {ruleGrace, func(s staged) { t := s.lead(s.a, "x", 1); t.told = 0; t.work(s.a.grace + 1) }},
 		"no progress":                  {ruleProgress, func(s staged) { t := s.lead(s.a, "x", 1); t.progressBy = 0; t.work(1) }},
 		"cold handover":                {ruleWarm, func(s staged) { time.Sleep(time.Minute); old, _ := s.succession(); old.cause = client.ErrHandOver }},
+		"cold assignee that was named in time": {ruleWarm, func(s staged) {
+			s.assignments = []*assignment{{span{0, 0}, "x", s.b.knownAs}}
+			s.preparations["x"] = []*preparation{{span{time.Second, 2 * time.Second}, s.a, 1}}
+			time.Sleep(time.Minute)
+			old, _ := s.succession()
+			old.cause = client.ErrHandOver
+		}},
 		"cold deployment": {ruleWarm, func(s staged) {
 			time.Sleep(time.Minute)
 			old, _ := s.succession()

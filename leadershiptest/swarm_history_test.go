@@ -29,7 +29,8 @@ type history struct {
 	wrongClocks  []*wrongClock
 	changes      int                       // commands of operators, and functions that ended by themselves
 	preparations map[string][]*preparation // by scope
-	orders       map[string]*order         // by body
+	assignments  []*assignment
+	orders       map[string]*order // by body
 }
 
 func newHistory(m mix) *history {
@@ -90,6 +91,12 @@ type preparation struct {
 	span
 	by    *proc
 	fence uint64 // of the leader
+}
+
+// An assignment is a call with which the coordinator gave a shard to a process.
+type assignment struct {
+	span
+	scope, process string
 }
 
 // A campaign is the time in which a process wanted to lead scopes.

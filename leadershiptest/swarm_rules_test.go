@@ -119,8 +119,14 @@ func (h *history) endedCold(t, next *tenure) bool {
 	stopped := func(p *proc) bool {
 		return slices.ContainsFunc(h.campaigns, func(c *campaign) bool { return c.by == p && c.to <= next.from })
 	}
+	// A leader that is stopping cannot wait for the process to which the coordinator has just redirected its handover.
+	redirectedAfter := func(p *preparation) bool {
+		return slices.ContainsFunc(h.assignments, func(a *assignment) bool {
+			return a.scope == t.scope && a.process == next.by.knownAs && a.meets(span{p.to, next.from})
+		})
+	}
 	return !slices.ContainsFunc(h.preparations[t.scope], func(p *preparation) bool {
-		return p.fence == t.fence && p.to <= t.told && (p.by == next.by || stopped(p.by))
+		return p.fence == t.fence && p.to <= t.told && (p.by == next.by || stopped(p.by) || redirectedAfter(p))
 	})
 }
 

@@ -148,13 +148,26 @@ func (s *shardedService) coordinate(p *proc) {
 				for err == nil {
 					var loads shards.Loads
 					if loads, err = co.Loads(ctx); err == nil {
-						err = co.Assign(ctx, shards.Balance(loads))
+						err = s.assign(ctx, co, shards.Balance(loads))
 					}
 				}
 				return err
 			})
 		})
 	})
+}
+
+// assign sends a plan, and records it.
+func (s *shardedService) assign(ctx context.Context, co *shards.Coordinator, plan map[int]string) error {
+	w, from := s.w, s.w.now()
+	err := co.Assign(ctx, plan)
+	w.with(func() {
+		for shard, process := range plan {
+			w.assignments = append(w.assignments, &assignment{span{from, w.now()}, shardScope(shard), process})
+			w.note("%s is assigned to %q", shardScope(shard), process)
+		}
+	})
+	return err
 }
 
 // judge checks where the shards are at the end.
