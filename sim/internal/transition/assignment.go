@@ -163,7 +163,11 @@ func (s *Step) checkAskServes(had, sc *logpb.Scope) {
 	}
 	if fresh && ask.Reason == core.AskAssign && len(s.Outcome.Commands) == 1 {
 		s.sound(to != nil && a.eligible(to, sc) && !to.Noted, id, "%s is to go to a session that cannot lead it: {%v}", id, ask)
-		if to != nil && s.beyondStep(to, sc) > 0 {
+		// A shard for which a process campaigns by its id ignores the steps, and may come later in the same command.
+		exempt := a.countShards(func(o *logpb.Scope) bool {
+			return !a.pooled(o) && receiver(o) == ask.ToSession && receiver(s.Before.scope(o.Spec.Id)) != ask.ToSession
+		})
+		if to != nil && s.beyondStep(to, sc) > exempt {
 			s.Fail(check.StepsProperty, id, "revision %d assigns more shards to the new session %d than it has served", a.Revision, to.Id)
 		}
 		s.sound(ask.Final || (ask.Preparing != 0) == to.GetPrepares(), id, "%s must wait for its assignee if and only if that prepares", id)

@@ -287,7 +287,10 @@ func (s *Step) checkSuccessor(had, sc *logpb.Scope) {
 		s.want(held(sc.Hold.GetRebalanceAfter(), s.WallNs), id, "lets rebalancing undo the transfer of %s at once", id)
 	}
 	former := s.Before.leader(had)
-	if had.Ask == nil && held(had.Hold.GetReelectBefore(), s.WallNs) && !former.Noted && s.Before.eligible(former, had) {
+	// A leader can be above its capacity with shards that it won under an earlier protocol.
+	most := s.Before.capacity(former, had)
+	over := most > 0 && s.Before.countShards(func(o *logpb.Scope) bool { return occupies(o, former) }) > most
+	if had.Ask == nil && held(had.Hold.GetReelectBefore(), s.WallNs) && !former.Noted && s.Before.eligible(former, had) && !over {
 		s.want(sc.Leader == former.Id, id, "moved %s although its handover was cancelled", id)
 	}
 }

@@ -252,16 +252,21 @@ func (s *Step) finishRuns(c *logpb.Resign) {
 			want = succeeded
 		}
 		open := run.GetResult() == running || run.GetResult() == logpb.Run_RESULT_INTERRUPTED
+		accepts := func(o *logpb.RunOutcome) bool {
+			return x != nil && open && run.Fence == o.Fence && run.MemberId == x.MemberId
+		}
 		switch {
 		case now == nil: // it was retired
-		case x != nil && open && run.Fence == o.Fence && run.MemberId == x.MemberId:
+		case accepts(o):
 			done := o.Succeeded || completed(had, run.Key, run.Period)
 			s.promise(now.LastRun.GetResult() == want && now.LastRun.Error == o.Error, check.RunOnceProperty, o.Scope, "has the run {%v}", now.LastRun)
 			s.promise(completed(now, run.Key, run.Period) == done || s.recordFor(o.Scope, core.ReasonHistoryShortened) != nil,
 				check.RunOnceProperty, o.Scope, "is wrong about whether %s is completed", run.Key)
 			s.want(len(c.Finished) > 1 || s.code() == core.CodeOK, o.Scope, "recorded the result, and should have said so")
 		default:
-			s.want(same(lastSuccess(had), lastSuccess(now)), o.Scope, "recorded a result that it must not accept")
+			// The same command may also report the last run, which its own turn of this loop checks.
+			alsoLast := slices.ContainsFunc(c.Finished, func(other *logpb.RunOutcome) bool { return other.Scope == o.Scope && accepts(other) })
+			s.want(alsoLast || same(lastSuccess(had), lastSuccess(now)), o.Scope, "recorded a result that it must not accept")
 			known := run.GetFence() == o.Fence && run.Result == want || o.Succeeded && had.GetEarlierSuccess().GetFence() == o.Fence
 			s.want(known || s.code() != core.CodeOK, o.Scope, "confirmed a result that is not recorded")
 		}
