@@ -324,6 +324,9 @@ func (h *history) starves(j *jobCall, others counter) bool {
 
 func (h *history) overtaken(j *jobCall, others counter) bool {
 	const tolerated = 2
+	if h.has(inDirectMode) && j.by.hasWrongDate() { // its ticket is dated by its own clock
+		return false
+	}
 	return others(func(o *jobCall) bool {
 		return o.from > j.from+j.by.needs()+time.Second && o.runs > 0 && o.work.from < j.waiting().to && h.calm(o.waiting())
 	}) > tolerated
