@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/omnirelay/leadership/adapters/disk"
 	"github.com/omnirelay/leadership/core"
@@ -82,6 +83,7 @@ func TestKeysAreRotatedWithoutLosingAMember(t *testing.T) {
 		o.KeyFile = filepath.Join(t.TempDir(), "keys")
 		write(t, o.KeyFile, old)
 		o.Logger = log.logger()
+		o.ProbeInterval = time.Hour // the test pings by itself, and a late probe on a busy machine would raise a suspicion
 		files[id] = o.KeyFile
 		if len(members) > 0 {
 			o.Seeds = []string{members[0].Address()}
