@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 
@@ -36,11 +37,18 @@ type operation struct {
 	examples []proto.Message
 }
 
+var (
+	// fuzzedFiles have the methods that any input may call.
+	fuzzedFiles = []protoreflect.FileDescriptor{
+		controlpb.File_leadership_member_proto, controlpb.File_leadership_registry_proto, controlpb.File_leadership_mesh_proto}
+	// allFiles add jobs and placement. With waits, periods and deadlines, their answers depend on the time of day.
+	allFiles = append(slices.Clone(fuzzedFiles), controlpb.File_leadership_placement_proto, controlpb.File_leadership_job_proto)
+)
+
 // operations reads the schema, so that a new method is tried as soon as it is there.
-func operations() (all []operation) {
+func operations(files []protoreflect.FileDescriptor) (all []operation) {
 	examples := exampleRequests()
-	for _, file := range []protoreflect.FileDescriptor{
-		controlpb.File_leadership_member_proto, controlpb.File_leadership_registry_proto, controlpb.File_leadership_mesh_proto} {
+	for _, file := range files {
 		for i := range file.Services().Len() {
 			service := file.Services().Get(i)
 			for j := range service.Methods().Len() {
@@ -101,6 +109,23 @@ func exampleRequests() map[protoreflect.FullName][]proto.Message {
 		&controlpb.ReplaceNodeRequest{RequestId: "g", Name: "node-1", By: &controlpb.NewNode{Name: "node-2", PeerAddress: "h:1"}, Why: "w"},
 		&controlpb.ReplaceNodeRequest{RequestId: "i", Name: " "},
 		&controlpb.MoveRegistrarRequest{RequestId: "h", Why: "w"},
+		&controlpb.AssignRequest{RequestId: "a", Placements: []*controlpb.Placement{{Scopes: []string{"a"}}}},
+		&controlpb.ListAssignmentsRequest{Scope: "shard/*"},
+		&controlpb.ListProcessesRequest{MemberId: "m"},
+		&controlpb.CordonProcessRequest{RequestId: "p", Process: "p", MemberId: "m"},
+		&controlpb.UncordonProcessRequest{RequestId: "q", Process: "p", MemberId: "m"},
+		&controlpb.DrainZoneRequest{RequestId: "z", Zone: "east"},
+		&controlpb.UndrainZoneRequest{RequestId: "y", Zone: "east"},
+		&controlpb.ListZonesRequest{},
+		&controlpb.ExplainScopeRequest{Scope: "a"},
+		&controlpb.CordonScopesRequest{RequestId: "v", Scopes: []string{"a"}},
+		&controlpb.UncordonScopesRequest{RequestId: "w", Scopes: []string{"a"}},
+		&controlpb.ListScopeCordonsRequest{},
+		&controlpb.BeginRunRequest{RequestId: "b", Session: 1, Scope: "a", FenceToken: 1, Key: "k"},
+		&controlpb.ListJobsRequest{},
+		&controlpb.AwaitKeyRequest{Scope: "a", Key: "k"},
+		&controlpb.CompleteKeyRequest{RequestId: "j", Scope: "a", Key: "k"},
+		&controlpb.ForgetKeyRequest{RequestId: "m", Scope: "a", Key: "k"},
 	} {
 		name := m.ProtoReflect().Descriptor().FullName()
 		examples[name] = append(examples[name], m)
@@ -112,7 +137,7 @@ func exampleRequests() map[protoreflect.FullName][]proto.Message {
 // answers over gRPC and as JSON, and leave the nodes in the same state.
 func FuzzSameAnswers(f *testing.F) {
 	s := newSite(f)
-	all := operations()
+	all := operations(fuzzedFiles)
 	for i, o := range all {
 		for _, m := range o.examples {
 			f.Add(o.caller(), uint8(i), marshal(f, m), uint8(i), marshal(f, m))
@@ -130,7 +155,7 @@ func FuzzSameAnswers(f *testing.F) {
 // TestSameAnswersToEverybody makes every example twice, as every kind of caller.
 func TestSameAnswersToEverybody(t *testing.T) {
 	s := newSite(t)
-	for _, o := range operations() {
+	for _, o := range operations(allFiles) {
 		if len(o.examples) == 0 {
 			t.Errorf("no example of %s", o.in.FullName())
 		}
@@ -148,9 +173,32 @@ func TestSameAnswersToEverybody(t *testing.T) {
 	}
 }
 
+// TestSameAnswersToOddText puts text that is no id, name or pattern into each text field of every example.
+func TestSameAnswersToOddText(t *testing.T) {
+	s := newSite(t)
+	for _, o := range operations(allFiles) {
+		for i := range o.in.Fields().Len() {
+			field := o.in.Fields().Get(i)
+			if field.Kind() != protoreflect.StringKind || field.IsList() {
+				continue
+			}
+			for _, text := range []string{"*", "a*", "a /*", "a/*", "shard/*", "a//b", "a\x03", strings.Repeat("a*", 200), strings.Repeat("a*", 600)} {
+				m := proto.Clone(o.examples[0])
+				m.ProtoReflect().Set(field, protoreflect.ValueOfString(text))
+				s.begin(t)
+				got, _ := s.compare(t, s.callers[o.caller()], o, marshal(t, m))
+				s.wantSameState(t)
+				if field.Name() == "scope" && text == "a*" && got.reason != "invalid" {
+					t.Errorf("%s accepts the scope %q: %+v", o.grpc, text, got)
+				}
+			}
+		}
+	}
+}
+
 // caller is who may call o: an administrator, or a member.
 func (o operation) caller() uint8 {
-	if strings.Contains(o.grpc, "MemberService") {
+	if strings.Contains(o.grpc, "MemberService") || strings.HasSuffix(o.grpc, "/BeginRun") {
 		return 1
 	}
 	return 0
@@ -173,6 +221,10 @@ func (o operation) refused(m proto.Message) bool {
 		return true // it was never added
 	case *controlpb.ReplaceNodeRequest:
 		return true // nobody has told its name yet
+	case *controlpb.CordonProcessRequest:
+		return true // no session has named its process
+	case *controlpb.ForgetKeyRequest:
+		return true // no job has run
 	}
 	return false
 }
@@ -269,6 +321,9 @@ func hasUnknown(m protoreflect.Message) (found bool) {
 	return found
 }
 
+// maxQuery is the most bytes that the HTTP API reads of a query. gRPC has no such limit.
+const maxQuery = 2048
+
 // jsonRequest says the same in JSON; nil when that cannot be said.
 func (s *site) jsonRequest(t *testing.T, who string, o operation, m *dynamicpb.Message) *http.Request {
 	t.Helper()
@@ -290,6 +345,9 @@ func (s *site) jsonRequest(t *testing.T, who string, o operation, m *dynamicpb.M
 		}
 	}
 	if o.method == http.MethodGet {
+		if len(query.Encode()) > maxQuery {
+			return nil
+		}
 		r, err := s.request(o.method, path+"?"+query.Encode(), who, nil)
 		if err != nil {
 			t.Fatal(err)

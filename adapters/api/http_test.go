@@ -270,7 +270,6 @@ func TestProblems(t *testing.T) {
 		field, says  string
 	}{
 		"unknown path":      {path: "/control/leader", status: 404, field: "path", says: "unknown path /control/leader"},
-		"malformed scope":   {path: "/control/leaders?scope=a%20b", status: 400, field: "scope", says: "has a byte that is no letter"},
 		"empty scope":       {path: "/control/leaders?scope=", status: 400, field: "scope"},
 		"unknown parameter": {path: "/control/leaders?scop=a", status: 400, field: "scop", says: "this endpoint takes: scope, linearizable"},
 		"nameless":          {path: "/control/leaders?=l", status: 400, field: "query", says: "this endpoint takes: scope, linearizable"},

@@ -107,10 +107,8 @@ func (r *request) fill(body []byte, m proto.Message) error {
 		if !given {
 			continue
 		}
-		if field.Name() == "scope" { // an empty one was not meant for all; operations that take no pattern refuse it themselves
-			if err := core.CheckScopePattern(text); err != nil {
-				return err
-			}
+		if field.Name() == "scope" && text == "" { // the service checks any other text, but would read this one as all scopes
+			return core.ParseScopeID(text)
 		}
 		if err := set(m, field, text); err != nil {
 			return err
