@@ -139,6 +139,13 @@ func TestEachRuleOfTheSwarmCanBreak(t *testing.T) {
 				s.run(s.b.call(named), false, errWork)
 			}
 		}},
+		"overtaken on a cluster, with a wrong date": {ruleInTurn, func(s staged) {
+			s.mix = s.drop(inDirectMode)
+			s.a.clock.Step(365 * 24 * time.Hour)
+			for s.a.call(periodic); s.now() < 2*s.recovery(); {
+				s.run(s.b.call(named), false, errWork)
+			}
+		}},
 		"failed call": {ruleRouted, func(s staged) { s.judgeOrder(&order{}, 0, route.ErrReplaced) }},
 		"leader of a cordoned scope": {ruleCordoned, func(s staged) {
 			s.cordons = []cordon{{span{0, time.Minute}, "x", s.b}}
