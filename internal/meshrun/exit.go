@@ -93,7 +93,7 @@ func (r *Run) howToForget(err error) string {
 
 // notElected returns the exit code for what kept this process from being elected within --timeout.
 func (r *Run) notElected(why client.Waiting) error {
-	code, advice := ExitUnavailable, "; "+r.Hint("status")+" checks the cluster"
+	code, advice := ExitUnavailable, "; "+r.Hint("status")+" shows what is wrong"
 	switch {
 	case why.Obstacle == client.Led && r.Job.Scope.NoWait:
 		code, advice = ExitBusy, ""
