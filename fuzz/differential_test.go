@@ -90,6 +90,7 @@ func exampleRequests() map[protoreflect.FullName][]proto.Message {
 		&controlpb.ListScopesRequest{},
 		&controlpb.ListSessionsRequest{MemberId: "m"},
 		&controlpb.ReadAuditRequest{Scope: "a", After: &after, Limit: &limit},
+		&controlpb.ReadAuditRequest{Since: &timestamppb.Timestamp{Seconds: 1}, Until: &timestamppb.Timestamp{Seconds: 1_900_000_000, Nanos: 1}},
 		&controlpb.DeclareScopesRequest{RequestId: "d", Scopes: []*controlpb.ScopeSpec{{Id: "c", Labels: map[string]string{"a": "b"}, Failover: 2}, {Id: "shard/x/2"}}},
 		&controlpb.RetireScopesRequest{RequestId: "x", Scopes: []string{"b"}},
 		&controlpb.TransferRequest{RequestId: "t", Scope: "a", ToMember: "other"},
@@ -341,6 +342,13 @@ func (s *site) jsonRequest(t *testing.T, who string, o operation, m *dynamicpb.M
 			path = strings.ReplaceAll(path, variable, url.PathEscape(text))
 			rest.Clear(field)
 		case o.method == http.MethodGet && rest.Has(field):
+			if field.Kind() == protoreflect.MessageKind { // a timestamp
+				quoted, err := protojson.Marshal(rest.Get(field).Message().Interface())
+				if err != nil {
+					return nil // a time beyond what JSON can say
+				}
+				text = strings.Trim(string(quoted), `"`)
+			}
 			query.Set(field.JSONName(), text)
 		}
 	}
