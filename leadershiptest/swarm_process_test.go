@@ -66,7 +66,6 @@ func (w *world) newProc(ctx context.Context, r *rand.Rand, member, name string) 
 	p := &proc{w: w, member: member, name: name, knownAs: name, r: fork(r), clock: procClock{clock: &clock{}, Stepped: &wallclock.Stepped{}}, exited: make(chan struct{})}
 	p.ctx, p.stop = context.WithCancel(ctx)
 	p.seed, p.ttl, p.grace, p.prepares = p.r.Uint64(), w.ttl, 5*time.Second, w.has(withPrepare)
-	p.drains = w.has(withDrains) && slices.Contains(teamIDs, member)
 	p.toLedger = oneOf(p.r, time.Millisecond, min(w.ttl, 8*time.Second))
 	p.roundTrip = within(p.r, time.Millisecond, 2*time.Millisecond)
 	if w.has(withDistance) && p.r.IntN(2) == 0 && member != busyID {

@@ -2,6 +2,7 @@ package leadershiptest
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/omnirelay/leadership/adapters/client"
@@ -32,6 +33,7 @@ func (p *proc) serve(ids []string, priority int32) {
 	for _, id := range ids {
 		scopes = append(scopes, client.Scope{ID: id, Priority: priority})
 	}
+	p.w.with(func() { p.drains = p.w.has(withDrains) && slices.Contains(teamIDs, p.member) })
 	p.campaigns(ids, func() error {
 		if p.drains {
 			return c.RunAndDrain(p.ctx, scopes, 10*time.Second, p.lead)
