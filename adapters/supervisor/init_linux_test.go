@@ -37,6 +37,7 @@ func finishLate(string) {
 func TestInitLivesUntilAllAreDead(t *testing.T) {
 	cmd := exec.Command(program(t))
 	cmd.Env = append(os.Environ(), finishingEnv+"=1")
+	cmd.SysProcAttr = &unix.SysProcAttr{Setsid: true} // init raises the priority of its session, which must not be the caller's
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("%v: %s", err, out)
 	}
