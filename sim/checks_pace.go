@@ -88,7 +88,7 @@ func (m *monitor) trackOpenPromise(got *log.Message) {
 		*o = openPromise{from: got.From, term: term, beat: got.Pace.Heartbeat, at: m.now}
 	case got.From == o.from:
 		*o = openPromise{}
-	case got.Raft.GetType() == raftpb.MsgPreVote && term == o.term+1 && o.from != 0 && m.startup.heeds(got.From):
+	case got.Raft.GetType() == raftpb.MsgPreVote && term == o.term+1 && o.from != 0 && !m.startup.awaits(got.From):
 		o.contested = true
 	}
 }

@@ -82,10 +82,15 @@ func (s *startup) tookFounding(from core.NodeID, f *log.Founding) {
 // heeds reports whether the replica may handle a node's Raft messages.
 func (s *startup) heeds(id core.NodeID) bool { return !s.hadState || s.answered&bitOf(id) != 0 }
 
+// awaits reports whether the replica drops a node's Raft messages until that node has answered. A replica that joins does so too.
+func (s *startup) awaits(id core.NodeID) bool {
+	return s.answered&bitOf(id) == 0 && (s.hadState || !s.bootstraps)
+}
+
 // tookRaft notes what a message proves about its sender's disk. before is the replica's status before the turn.
 func (s *startup) tookRaft(from core.NodeID, got *raftpb.Message, before *corereplica.Status) {
 	s.logExists, s.termSeen = true, max(s.termSeen, got.GetTerm())
-	if s.answered&bitOf(from) == 0 && (s.hadState || !s.bootstraps) {
+	if s.awaits(from) {
 		return
 	}
 	switch got.GetType() {

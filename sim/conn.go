@@ -110,6 +110,8 @@ func (c *conn) noteAnswer(m core.ReplicaMessage) {
 		c.acknowledged = *a
 	case m.Reply == nil:
 		return
+	case m.Reply.Result.GetCode() == string(core.CodeUnsupported) && c.member.core.Session() != 0:
+		return // a replica without a log answers so, and the SDK still leaves it for want of an acknowledgement
 	}
 	c.member.heardAt, c.member.tried = c.w.Now, 0
 }
