@@ -163,6 +163,13 @@ func TestEachRuleOfTheSwarmCanBreak(t *testing.T) {
 			}
 			s.judgeShards(2, 0, false)
 		}},
+		"shard that a broken worker gets again and again": {ruleAtRest, func(s staged) {
+			s.b.member = brokenID
+			for fence := range uint64(s.shardCount + 2) {
+				s.end(s.lead([]*proc{s.b, s.a}[fence%2], shardScope(0), fence+1), false, nil)
+			}
+			s.judgeShards(2, 0, false)
+		}},
 		"late effect":                  {ruleExclusive, func(s staged) { old, next := s.succession(); next.write(); old.write() }},
 		"leader beside one that stops": {ruleExclusive, func(s staged) { s.lead(s.a, "x", 1).told = 0; s.lead(s.b, "x", 2) }},
 		"second function":              {ruleOneCall, func(s staged) { s.lead(s.a, "x", 1); s.lead(s.a, "x", 2) }},

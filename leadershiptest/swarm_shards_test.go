@@ -187,7 +187,7 @@ func (h *history) judgeShards(workers, transfers int, byLoad bool) {
 	if byLoad {
 		weight = costOf
 	}
-	shares, total, moves, wasted := map[string]int{}, 0, 0, 0
+	shares, total, moves, wasted, tried := map[string]int{}, 0, 0, 0, map[int]bool{}
 	for shard := range h.shardCount {
 		total += weight(shard)
 		for _, t := range h.tenures[shardScope(shard)] {
@@ -196,7 +196,7 @@ func (h *history) judgeShards(workers, transfers int, byLoad bool) {
 			}
 			if t.from > h.now()-calmTail {
 				if moves++; t.by.member == brokenID {
-					wasted++
+					wasted, tried[shard] = wasted+1, true
 				}
 			}
 		}
@@ -206,8 +206,9 @@ func (h *history) judgeShards(workers, transfers int, byLoad bool) {
 			h.breach(ruleSpread, shardPrefix, "%d workers have the shares %v", workers, shares)
 		}
 	}
-	// By now, the cluster alone has all but given up on a broken worker.
-	if moves > h.shardCount || byLoad && wasted > 1 {
+	// The cluster alone offers a broken worker each shard once after that shard has moved, and the worker's back-off can delay
+	// those offers until now. The way back from such an offer is not a further move.
+	if moves-len(tried) > h.shardCount || byLoad && wasted > 1 {
 		h.breach(ruleAtRest, shardPrefix, "%d shards have moved in the last %v, %d of them to a broken worker", moves, calmTail, wasted)
 	}
 }
