@@ -222,6 +222,10 @@ func (s *Step) checkDrained(had, sc *logpb.Scope, within *int64) {
 			return !s.After.excluded(x) && !x.Noted && s.canFollow(x, had)
 		})
 		asked := sc.GetAsk().GetReason() == core.AskDrain
+		if asked && !movable && within != nil && *within == 0 { // such a drain ends the preparations, which frees their room
+			heirs, _ := s.heirs(s.After, sc)
+			movable = len(heirs) > 0
+		}
 		s.want(movable == asked || movable && s.drainMayWait(sc), id, "must ask for %s if and only if it can move", id)
 	}
 	if had.Ask != nil {
