@@ -174,7 +174,7 @@ func TestSameAnswersToEverybody(t *testing.T) {
 	}
 }
 
-// TestSameAnswersToOddText puts text that is no id, name or pattern into each text field of every example.
+// TestSameAnswersToOddText puts text that is no id, name or pattern into each text field of every request.
 func TestSameAnswersToOddText(t *testing.T) {
 	s := newSite(t)
 	for _, o := range operations(allFiles) {
