@@ -27,6 +27,7 @@ type watchedStore struct {
 	server        string           // the identity of the server that answered last
 	own           []core.SessionID // the sessions that this copy has renewed lately
 	renewals      map[core.SessionID]store.Renewal
+	exits         []string
 }
 
 // failures are those of the latest calls of one sort.
@@ -97,7 +98,7 @@ func (s *watchedStore) note(fetch bool, r *store.Reply) {
 			s.logger.Warn("the store restarted, failed over or lost writes; new elections wait until the leases that it may have lost have ended")
 		}
 		s.server = r.Identity
-		s.term, s.renewals = r.Lead.Term, r.Renewals
+		s.term, s.renewals, s.exits = r.Lead.Term, r.Renewals, r.Exits
 	}
 }
 
@@ -113,6 +114,13 @@ func (s *watchedStore) renewal(id core.SessionID) store.Renewal {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.renewals[id]
+}
+
+// exitKeys returns the keys that witnesses have reported, as of the latest fetch.
+func (s *watchedStore) exitKeys() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.exits
 }
 
 func (s *watchedStore) identity() string {

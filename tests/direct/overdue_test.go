@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"sync"
 	"testing"
 	"time"
 
@@ -11,8 +12,11 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/store"
 	"github.com/omnirelay/leadership/internal/base/wallclock"
 	"github.com/omnirelay/leadership/internal/direct"
+	"github.com/omnirelay/leadership/internal/direct/memstore"
+	"github.com/omnirelay/leadership/internal/witness"
 	"github.com/omnirelay/leadership/wire/controlpb"
 )
 
@@ -81,6 +85,36 @@ func TestANewMachineEndsALeaseThatIsOver(t *testing.T) {
 				})
 			})
 		}
+	}
+}
+
+func TestTheFirstToolsSeeAWitnessedExit(t *testing.T) {
+	for _, ttl := range []time.Duration{0, 4 * time.Second, 30 * time.Second} {
+		withFleet(t, func(f *fleet) {
+			key := witness.NewKey()
+			dead := f.near(client.Options{TTL: ttl, Labels: key.Label(nil)})
+			elected, _ := f.job(dead, "a")
+			within(f, time.Second, elected)
+			log, err := f.Link(time.Millisecond).Open(f.Context(), nil)
+			if err != nil {
+				f.Fatal(err)
+			}
+			defer log.Close()
+			dead.Set(memstore.Refusing)
+			if r := log.Do(f.Context(), &store.Call{Renew: &store.Renew{Exit: string(key)}}); r.Status != store.OK {
+				f.Fatal(r.Text)
+			}
+			var tools sync.WaitGroup
+			for range 3 {
+				tools.Go(func() {
+					began := time.Now()
+					if free := f.visit(0); !free || time.Since(began) > time.Second {
+						f.Errorf("TTL %v: the scope is free: %v, after %v", ttl, free, time.Since(began))
+					}
+				})
+			}
+			tools.Wait()
+		})
 	}
 }
 
