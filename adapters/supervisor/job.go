@@ -11,6 +11,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/client"
 	"github.com/omnirelay/leadership/adapters/clock"
+	"github.com/omnirelay/leadership/internal/base/jobcall"
 	"github.com/omnirelay/leadership/internal/base/runenv"
 	"github.com/omnirelay/leadership/internal/base/wallclock"
 )
@@ -157,6 +158,7 @@ func (j *Job) Run(ctx context.Context) (code int, err error) {
 	case l.interrupted != nil && j.once():
 		failure = &Interrupted{l.interrupted}
 		j.Note("the command was asked to stop, so its run does not count as a success")
+		jobcall.Stopped(ctx)
 	}
 	if unrecorded := c.finish(failure, j.Signals); failure == nil {
 		return 0, unrecorded

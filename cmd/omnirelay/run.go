@@ -19,6 +19,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/supervisor"
 	"github.com/omnirelay/leadership/adapters/transport"
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/jobcall"
 	"github.com/omnirelay/leadership/internal/meshrun"
 	"github.com/omnirelay/leadership/internal/witness"
 )
@@ -158,6 +159,7 @@ func (r *runCommand) run(cmd *cobra.Command, args []string) error {
 	job.OverdueAfter = r.job.overdueAfter
 	notes := &runNotes{out: cmd.ErrOrStderr(), quiet: r.plan.Quiet}
 	r.plan.Note, r.plan.Hint = notes.add, r.asker.hint
+	cmd.SetContext(jobcall.OnStopped(cmd.Context(), notes.flush))
 	err := r.supervise(cmd, args, notes.add)
 	if exit, settled := errors.AsType[*meshrun.Exit](err); settled {
 		if r.plan.Quiet && exit.Code == meshrun.ExitBusy && exit.Cause != nil {

@@ -68,7 +68,7 @@ func TestOnceRunsAKeyToSuccessOnce(t *testing.T) {
 	lastRun(scope, "v1", "failed", "exit code 7")
 
 	// A command that was stopped has not done its work, whatever its exit code is.
-	stopped := f.runCommand(with("--once", "v1"), "", "sh", "-c", "trap 'exit 0' TERM; echo up; while :; do sleep 0.05; done")
+	stopped := f.runCommand(with(quiet...), "", "sh", "-c", "trap 'exit 0' TERM; echo up; while :; do sleep 0.05; done")
 	stopped.awaitOutput("up\n")
 	lastRun("running")
 	stopped.signal(syscall.SIGTERM)

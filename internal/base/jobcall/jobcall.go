@@ -22,6 +22,21 @@ func Timeout(ctx context.Context) (d time.Duration, limited bool) {
 	return time.Until(deadline), limited
 }
 
+type stoppedKey struct{}
+
+// OnStopped asks the supervisor to call f if a run fails only because its command was asked to stop. Its result is
+// then the exit code 0 without an error, as for a success.
+func OnStopped(ctx context.Context, f func()) context.Context {
+	return context.WithValue(ctx, stoppedKey{}, f)
+}
+
+// Stopped calls the function of [OnStopped], if there is one.
+func Stopped(ctx context.Context) {
+	if f, ok := ctx.Value(stoppedKey{}).(func()); ok {
+		f()
+	}
+}
+
 // NotRun is the error of a call whose key must not run.
 type NotRun struct {
 	Scope, Key string
