@@ -57,7 +57,7 @@ func (ownCallError) Unwrap() error { return ErrBusy }
 // whyBusy returns an error that wraps ErrBusy, or nil if the scope may be free.
 func (r *run) whyBusy(scope string, own core.SessionID) error {
 	if leader := r.otherLeader(scope, own); leader != nil {
-		return fmt.Errorf("%w: %s has led %s since %s", ErrBusy, leader.GetLeaderId(), scope, leader.GetIssuedAt().AsTime().Local().Format(time.DateTime))
+		return fmt.Errorf("%w: %s has led %s since %s", ErrBusy, leader.GetLeaderId(), scope, leader.GetIssuedAt().AsTime().Local().Format(time.DateTime+" MST"))
 	}
 	if r.client.isCordoned(r.ctx, scope, true) {
 		return cordonedError{scope}

@@ -21,7 +21,7 @@ var (
 	// in time or the process was paused.
 	ErrLeaseLapsed = errors.New("the lease has run out")
 	// ErrTaken means that the cluster has ended the leadership, for example by an eviction.
-	ErrTaken = errors.New("the cluster has ended this leadership")
+	ErrTaken = errors.New("the registry has ended this leadership")
 	// ErrNoProgress means that [Progress] was not called in time.
 	ErrNoProgress = errors.New("the work did not report progress in time")
 	// ErrReturned means that the function of [Client.Run] has returned.

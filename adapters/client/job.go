@@ -14,7 +14,7 @@ import (
 // The errors of [Client.RunJob], [Client.Once] and [Client.OncePer].
 var (
 	// ErrNotRecorded means that the function succeeded, but the cluster did not confirm that. The key may run again.
-	ErrNotRecorded = errors.New("the work succeeded, but the cluster has not confirmed its record, so it may run again")
+	ErrNotRecorded = errors.New("the work succeeded, but the registry has not confirmed its record, so it may run again")
 	// ErrSuperseded means that the function was not called, because a later period of the job is waiting or has begun.
 	ErrSuperseded = errors.New("a later period of the job is waiting or has begun")
 	// ErrNoAttemptsLeft means that the function was not called, because [Job.Attempts] runs of the key have ended without

@@ -117,7 +117,7 @@ func (j *jobCall) whyStop(answer *controlpb.TakeRunResponse) error {
 	case o == nil:
 		return ErrBusy
 	default:
-		return fmt.Errorf("%w: %s has led %s since %s", ErrBusy, o.GetMemberId(), j.Scope.ID, o.GetSince().AsTime().Local().Format(time.DateTime))
+		return fmt.Errorf("%w: %s has led %s since %s", ErrBusy, o.GetMemberId(), j.Scope.ID, o.GetSince().AsTime().Local().Format(time.DateTime+" MST"))
 	}
 }
 

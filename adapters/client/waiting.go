@@ -250,7 +250,7 @@ func (c *Client) nameObstacle(ctx context.Context, l *link, s *controlpb.Scope, 
 	}
 	leader := s.GetLeader()
 	w := Waiting{Scope: s.GetId(), Obstacle: Led, Leader: leader.GetLeaderId(), Since: leader.GetIssuedAt().AsTime()}
-	since := " has led it since " + w.Since.Local().Format(time.DateTime)
+	since := " has led it since " + w.Since.Local().Format(time.DateTime+" MST")
 	if w.Detail = w.Leader + since; leader != nil && w.Leader != c.MemberID() {
 		return w
 	}

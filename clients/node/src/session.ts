@@ -211,7 +211,7 @@ export class Session {
 
   #apply(view: View | undefined): void {
     if (!view || !this.valid()) return
-    if (!view.live && view.revision >= this.grants.cursor) this.fail(new Refused('session-ended', 'the cluster has ended the session'))
+    if (!view.live && view.revision >= this.grants.cursor) this.fail(new Refused('session-ended', 'the registry has ended the session'))
     else for (const leadership of this.grants.apply(view)) this.elected(leadership, this)
     if (view.revision >= this.grants.cursor && !view.more) this.#viewed.abort()
   }

@@ -116,7 +116,7 @@ class State:
         if tenure.session.ended:
             self._lose(tenure, "the lease is over", now)
         elif not grant or grant["token"]["fenceToken"] != tenure.fence:
-            self._lose(tenure, "the cluster has ended the leadership", now)
+            self._lose(tenure, "the registry has ended the leadership", now)
         elif _is_asked(grant):
             tenure.end(f"the cluster asks for a handover ({grant['handOver'].get('reason')})", now)
             if grant["handOver"].get("final"):
