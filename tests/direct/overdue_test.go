@@ -99,7 +99,7 @@ func TestTheFirstToolsSeeAWitnessedExit(t *testing.T) {
 			if err != nil {
 				f.Fatal(err)
 			}
-			defer log.Close()
+			defer func() { _ = log.Close() }()
 			dead.Set(memstore.Refusing)
 			if r := log.Do(f.Context(), &store.Call{Renew: &store.Renew{Exit: string(key)}}); r.Status != store.OK {
 				f.Fatal(r.Text)
