@@ -62,8 +62,12 @@ func place(l Loads) map[int]string {
 	}
 	for _, w := range workers {
 		for _, s := range w.shards {
-			if wanted[s.number] = w.name; w.opening { // the moves to it wait for a later plan
-				wanted[s.number] = l.Shards[s.number].Worker
+			switch now := l.Shards[s.number]; {
+			case w.failing && now.Opening && now.assignee() != w.name: // a new assignment would be retried at short intervals again
+			case w.opening: // the moves to it wait for a later plan
+				wanted[s.number] = now.Worker
+			default:
+				wanted[s.number] = w.name
 			}
 		}
 	}

@@ -135,6 +135,10 @@ func TestBalanceRespectsWhatTheClusterKnows(t *testing.T) {
 		"an assignee that left": {[]Shard{on("a", 99), {Worker: "b", Assignee: "gone"}, on("mute", 9)}, Process{}, map[int]string{1: "", 2: ""}},
 		"a worker that failed": {append(four, Shard{Worker: "a", Load: 9, Assignee: "b", Failed: true}, Shard{Worker: "a", Load: 1, Assignee: "b", Failed: true}),
 			Process{}, map[int]string{4: "a"}},
+		"a worker that failed and opens": {append(four, Shard{Worker: "a", Load: 9, Assignee: "b", Failed: true}, Shard{Worker: "b", Load: 1, Opening: true}),
+			Process{}, nil},
+		"a worker that failed and serves": {append(four, Shard{Worker: "a", Load: 9, Assignee: "b", Failed: true}, Shard{Worker: "b", Load: 1}),
+			Process{}, map[int]string{5: "b"}},
 	} {
 		tt.b.Name = "b"
 		if got := Balance(Loads{Workers: []string{"a", "b"}, Shards: tt.shards, Processes: []Process{tt.b}}); !maps.Equal(got, tt.want) {
