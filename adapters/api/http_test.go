@@ -277,6 +277,7 @@ func TestProblems(t *testing.T) {
 		"twice":             {path: "/control/leaders?scope=job&scope=job", status: 400, field: "scope", says: "given 2 times"},
 		"malformed query":   {path: "/control/leaders?scope=%zz", status: 400, field: "query"},
 		"boolean":           {path: "/control/leaders?linearizable=1", status: 400, field: "linearizable", says: `invalid value for bool`},
+		"malformed pattern": {path: "/control/events/leadership?scope=a*", status: 400, field: "scope", says: "invalid pattern"},
 		"renewals":          {path: "/control/events/leadership?includeRenewals=yes", status: 400, field: "includeRenewals", says: `invalid value for bool`},
 		"cursor":            {path: "/control/events/leadership", header: map[string]string{"Last-Event-ID": "12"}, status: 400, field: "Last-Event-ID", says: "such as 1042.3"},
 		"cursor overflow":   {path: "/control/events/leadership", header: map[string]string{"Last-Event-ID": "99999999999999999999.1"}, status: 400, field: "Last-Event-ID"},

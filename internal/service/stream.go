@@ -64,6 +64,11 @@ func (s *Server) subscribe(ctx context.Context, r *Subscriber, carry func(contex
 
 // takePlace admits a subscriber. Its scope need not exist: the stream then begins with an empty snapshot.
 func (s *Server) takePlace(caller access.Caller, r *Subscriber) error {
+	if r.Scope != "" {
+		if err := core.CheckScopePattern(r.Scope); err != nil {
+			return err
+		}
+	}
 	switch err := stream.Doubt(s.o.Source); {
 	case err != nil && !r.Patient:
 		return err

@@ -20,11 +20,6 @@ import (
 // Subscribe streams events until the reader leaves or stops reading, or the server ends.
 func (s *Server) Subscribe(r *controlpb.LeadershipSubscribeRequest, out grpc.ServerStreamingServer[controlpb.LeadershipEvent]) error {
 	who := &Subscriber{API: APIGRPC, Protocol: transport.Protocol(out.Context()), Scope: r.GetScope(), Renewals: r.GetIncludeRenewals()}
-	if who.Scope != "" {
-		if err := core.CheckScopePattern(who.Scope); err != nil {
-			return err
-		}
-	}
 	switch {
 	case r.GetFromRevision() > 0:
 		who.Resume = &core.Cursor{Revision: r.GetFromRevision(), Ordinal: r.GetFromOrdinal()}
