@@ -104,6 +104,9 @@ func (w *World) owedSince(name string, s *declared, able []ableMember) (since in
 		if a.capacity() > 0 && s.spec.Kind == core.KindShard { // package transition knows whether it has room
 			continue
 		}
+		if a.deaf() && s.spec.Kind == core.KindShard { // an eviction ends its session, and the next one begins its steps again
+			a.since = max(a.since, a.sessionAt)
+		}
 		if a.since = max(a.since, a.app.readyAt[name]); a.since != never && a.due() < first.due() && a.standing.selects(s.spec) {
 			first = a
 		}
