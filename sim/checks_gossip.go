@@ -32,7 +32,8 @@ func (w *World) leaderSuspected(r *core.Record) {
 	}
 	for _, m := range w.members {
 		gossiped := w.Now-w.checks.causes.suspectedAt[m.gossiper()] < int64(m.ttl+500*ms)
-		if m.Up && m.session == core.SessionID(r.Session) && w.undisturbed(m) && !gossiped {
+		unlucky := w.network.lostRenewals(m.session, 1, core.NoteAfter(m.ttl))
+		if m.Up && m.session == core.SessionID(r.Session) && w.undisturbed(m) && !gossiped && !unlucky {
 			w.checks.kept.Replaced(w.Now, m.processName(), r.Scope)
 		}
 	}

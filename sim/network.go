@@ -62,6 +62,11 @@ func (n *network) abandoned(id core.SessionID) {
 
 // lostAllRenewals reports whether chance took all four renewals that a lease has time for.
 func (n *network) lostAllRenewals(id core.SessionID, ttl time.Duration) bool {
+	return n.lostRenewals(id, 4, ttl)
+}
+
+// lostRenewals reports whether chance took at least count of a session's renewals in the last d.
+func (n *network) lostRenewals(id core.SessionID, count int, d time.Duration) bool {
 	at := n.unlucky[id]
-	return len(at) >= 4 && at[len(at)-4] >= n.w.Now-int64(ttl)
+	return len(at) >= count && at[len(at)-count] >= n.w.Now-int64(d)
 }
