@@ -283,8 +283,19 @@ func (r *runner) supervisor() int {
 	return 0
 }
 
-// command returns the command's process.
-func (r *runner) command() int { return below(r.supervisor())[2] }
+// command returns the process of the main actor. It need not be init's first child: each thread has its own list of
+// children, and an orphan may be adopted by another thread than the one that started the command.
+func (r *runner) command() int {
+	r.f.t.Helper()
+	const helpers = 2 // they have the command's environment
+	for _, pid := range below(r.supervisor())[helpers:] {
+		if environment, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid)); strings.Contains(string(environment), actorEnv+"="+actorMain) {
+			return pid
+		}
+	}
+	r.f.t.Fatalf("runner %d has no command", r.group)
+	return 0
+}
 
 // cut takes the network away from the runner, both ways.
 func (r *runner) cut() {
