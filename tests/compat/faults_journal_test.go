@@ -1,0 +1,126 @@
+//go:build compat && linux
+
+package compat_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/omnirelay/leadership/tests/compat/judge"
+)
+
+// stuckAfter is how long a trial waits while nothing happens. It exceeds every wait that the judge allows.
+const stuckAfter = 18 * time.Second
+
+// A journal collects what happens in a trial.
+type journal struct {
+	mu       sync.Mutex
+	clock    judge.Clock
+	records  []*record // by the id of the order
+	faults   []judge.Fault
+	progress time.Time // of the latest order or event
+	log      strings.Builder
+}
+
+// A record is an order with its events: called, cancelled, began, ended and returned.
+type record struct {
+	order
+	player *player
+	events map[string]event
+}
+
+type event struct {
+	at     time.Time
+	detail string
+}
+
+func (j *journal) now() judge.Time {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.clock.At(time.Now())
+}
+
+func (j *journal) logf(format string, args ...any) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	fmt.Fprintf(&j.log, "%.3f %s\n", j.clock.At(time.Now()).Seconds(), fmt.Sprintf(format, args...))
+}
+
+// register gives the orders their ids, and returns the record of the first.
+func (j *journal) register(a *player, orders []order) *record {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for i := range orders {
+		orders[i].ID = len(j.records)
+		j.records = append(j.records, &record{orders[i], a, map[string]event{}})
+	}
+	j.progress = time.Now()
+	return j.records[orders[0].ID]
+}
+
+func (j *journal) note(id int, name string, e event) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if c := j.records[id]; name != "returned" || c.player.killed.IsZero() {
+		c.events[name], j.progress = e, time.Now()
+	}
+}
+
+// fault records that a fault applies while during runs.
+func (j *journal) fault(kind judge.Kind, scope string, during func()) {
+	from := j.now()
+	during()
+	j.faults = append(j.faults, judge.Fault{Kind: kind, Scope: scope, From: from, To: j.now() + judge.Tick})
+}
+
+// await waits until each call has had an event or has ended. It gives up on stuck calls, which the judge then reports.
+func (j *journal) await(name string, calls ...*record) {
+	pending := func(c *record) bool {
+		return c.events[name].at.IsZero() && c.events["returned"].at.IsZero() && c.player.killed.IsZero()
+	}
+	for since, waiting := j.now(), true; waiting; time.Sleep(judge.Tick) {
+		j.mu.Lock()
+		waiting = slices.ContainsFunc(calls, pending) && j.clock.At(time.Now()) < max(since, j.clock.At(j.progress))+stuckAfter
+		j.mu.Unlock()
+	}
+}
+
+// history returns what has happened so far, without the registry's keys.
+func (j *journal) history(direct bool) judge.History {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	h := judge.History{Faults: slices.Concat(j.faults, j.clock.Faults), End: j.clock.At(time.Now())}
+	for _, c := range j.records {
+		if _, called := c.events["called"]; called {
+			h.Calls = append(h.Calls, c.call(&j.clock, direct))
+		}
+	}
+	return h
+}
+
+func (r *record) call(clock *judge.Clock, direct bool) judge.Call {
+	at := func(name string) judge.Time { return clock.At(r.events[name].at) }
+	called, command := r.events["called"].at, r.player.language == meshRun
+	c := judge.Call{
+		ID: r.ID, Process: r.player.name, Scope: r.Scope, Key: r.Key, Attempts: r.Attempts, NoWait: r.NoWait,
+		Durable: direct && r.Key != "" && r.Work == forever, Signalled: at("cancelled") != judge.Never && (command || r.Style == "signal"),
+		Called: at("called"), Due: at("cancelled"), Began: at("began"), Ended: at("ended"), Returned: at("returned"),
+		Exited: judge.Never, Killed: clock.At(r.player.killed), Result: r.events["ended"].detail, Outcome: r.events["returned"].detail,
+	}
+	if deadline := called.Add(seconds(r.Timeout)); r.Timeout > 0 && deadline.Before(time.Now()) {
+		c.Due = min(c.Due, clock.At(deadline))
+	}
+	if command || r.Exit || r.Style == "fork" {
+		c.Process, c.Exited = fmt.Sprint(c.Process, ".", c.ID), c.Returned
+	}
+	if c.Returned != judge.Never {
+		c.Stalled = r.events["returned"].at.Sub(called) - (c.Returned - c.Called)
+		if c.Began != judge.Never && c.Ended == judge.Never { // a signal has ended the function
+			c.Ended, c.Result = c.Returned, judge.Stopped
+		}
+	}
+	return c
+}

@@ -1,0 +1,141 @@
+// Command player makes the calls that TestFaults orders, with the Go SDK of release 0.5 or later.
+//
+// Each line of its input is a JSON array of orders, which faults_players_test.go describes. The orders of a line run
+// one after another, and lines run concurrently. Each line of its output is "ID UNIX_SECONDS EVENT DETAIL".
+// player.py and player.mjs do the same.
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/omnirelay/leadership/adapters/client"
+	"github.com/omnirelay/leadership/adapters/direct/etcddirect"
+	"github.com/omnirelay/leadership/adapters/direct/pgdirect"
+	"github.com/omnirelay/leadership/adapters/direct/redisdirect"
+)
+
+type order struct {
+	ID, Attempts          int
+	Scope, Key            string
+	Timeout, Cancel, Work float64
+	NoWait, Fail, Exit    bool
+}
+
+type function = func(context.Context, client.Token) error
+
+// shared is opened by the first call, which must be the only one until its function has begun.
+var shared *client.Client
+
+func main() {
+	for input := json.NewDecoder(os.Stdin); ; {
+		var orders []order
+		if input.Decode(&orders) != nil {
+			return
+		}
+		go func() {
+			for _, o := range orders {
+				o.perform()
+			}
+		}()
+	}
+}
+
+func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
+
+func (o order) report(event string) {
+	fmt.Printf("%d %f %s\n", o.ID, float64(time.Now().UnixMicro())/1e6, strings.ReplaceAll(event, "\n", " "))
+}
+
+func (o order) perform() {
+	o.report("called")
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	if o.Cancel > 0 {
+		defer time.AfterFunc(seconds(o.Cancel), func() { o.report("cancelled"); cancel() }).Stop()
+	}
+	if o.Timeout > 0 {
+		limited, cancel := context.WithTimeout(ctx, seconds(o.Timeout))
+		defer cancel()
+		ctx = limited
+	}
+	switch ran, err := o.call(ctx); {
+	case errors.Is(err, client.ErrNoAttemptsLeft):
+		o.report("returned exhausted")
+	case err != nil:
+		o.report("returned " + err.Error())
+	case ran:
+		o.report("returned ran")
+	default:
+		o.report("returned skipped")
+	}
+	if o.Exit {
+		os.Exit(0)
+	}
+}
+
+func (o order) call(ctx context.Context) (ran bool, err error) {
+	if shared == nil {
+		if shared, err = open(ctx); err != nil {
+			return false, err
+		}
+	}
+	scope := client.Scope{ID: o.Scope, NoWait: o.NoWait}
+	if o.Key == "" {
+		return true, lock(ctx, scope, o.work)
+	}
+	return shared.RunJob(ctx, client.Job{Scope: scope, Key: o.Key, Attempts: o.Attempts}, o.work)
+}
+
+func (o order) work(ctx context.Context, _ client.Token) error {
+	o.report("began")
+	select {
+	case <-ctx.Done():
+		o.report("ended stopped")
+		return context.Cause(ctx)
+	case <-time.After(seconds(o.Work)):
+	}
+	if o.Fail {
+		o.report("ended failed")
+		return errors.New("the work failed")
+	}
+	o.report("ended succeeded")
+	return nil
+}
+
+func open(ctx context.Context) (*client.Client, error) {
+	url, options := os.Getenv("OMNIRELAY_STORE"), client.Options{MemberID: "caller"}
+	switch scheme, _, _ := strings.Cut(url, ":"); scheme {
+	case "":
+		return client.New(options)
+	case "etcd":
+		return etcddirect.Open(ctx, url, options)
+	case "redis":
+		return redisdirect.Open(ctx, url, options)
+	}
+	return pgdirect.Open(ctx, url, options)
+}
+
+// lock uses Run in release 0.5, which has no Lock.
+func lock(ctx context.Context, scope client.Scope, f function) error {
+	if c, ok := any(shared).(interface {
+		Lock(context.Context, client.Scope, function) error
+	}); ok {
+		return c.Lock(ctx, scope, f)
+	}
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	result := errors.New("gave up")
+	err := shared.Run(ctx, []client.Scope{scope}, func(ctx context.Context, t client.Token) error {
+		defer stop()
+		result = f(ctx, t)
+		return nil
+	})
+	return cmp.Or(err, result)
+}
