@@ -103,8 +103,10 @@ const (
 	MaxPrepare = 30 * time.Second
 	// ColdStart is how long a vacant shard may wait for more candidates after the first has begun to campaign.
 	ColdStart = 3 * time.Second
-	// Probation is how long a new process gets shards from other processes only in steps.
+	// Probation is how long a new process gets shards from other processes only in steps, if it reports nothing.
 	Probation = 10 * time.Second
+	// SlowOpening is how long a shard may be led without being open before operators are told.
+	SlowOpening = 10 * time.Second
 	// MaxIdle is how long an idle scope is kept.
 	MaxIdle = time.Hour
 	// MaxGone is how long the cordon of a process is kept after its last session has ended.

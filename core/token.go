@@ -75,6 +75,8 @@ type Grant struct {
 	// Prepare means that the session does not lead the scope yet. It should prepare to take over from the
 	// leader that Token names.
 	Prepare bool
+	// Opening means that the registry waits for the member's report that it serves the shard.
+	Opening bool
 }
 
 // Result is the reply to a command.

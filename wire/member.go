@@ -103,7 +103,7 @@ func AttachRequestOf(m core.MemberMessage) (*controlpb.AttachRequest, error) {
 		s := k.Stand
 		return &controlpb.AttachRequest{More: m.More, Kind: &controlpb.AttachRequest_Stand{Stand: &controlpb.StandRequest{
 			RequestId: c.RequestId, CorrelationId: c.CorrelationId, Base: c.Base, Session: s.GetSession(),
-			Selector: SelectorProto(s.GetSelector()), Priority: s.GetPriority(), Number: s.GetNumber()}}}, nil
+			Selector: SelectorProto(s.GetSelector()), Priority: s.GetPriority(), Number: s.GetNumber(), ReportsOpen: s.GetReports()}}}, nil
 	case *logpb.Command_Withdraw:
 		w := k.Withdraw
 		return &controlpb.AttachRequest{More: m.More, Kind: &controlpb.AttachRequest_Withdraw{Withdraw: &controlpb.WithdrawRequest{
@@ -114,6 +114,9 @@ func AttachRequestOf(m core.MemberMessage) (*controlpb.AttachRequest, error) {
 			Finished: outcomesProto(k.Resign.GetFinished())}
 		for _, l := range k.Resign.GetGivenUp() {
 			r.GivenUp = append(r.GivenUp, &controlpb.Claim{Scope: l.GetScope(), FenceToken: l.GetFence()})
+		}
+		for _, l := range k.Resign.GetOpened() {
+			r.Opened = append(r.Opened, &controlpb.Claim{Scope: l.GetScope(), FenceToken: l.GetFence()})
 		}
 		return &controlpb.AttachRequest{More: m.More, Kind: &controlpb.AttachRequest_Resign{Resign: r}}, nil
 	}
@@ -163,7 +166,7 @@ func SessionViewProto(v *core.View) *controlpb.SessionView {
 	p := &controlpb.SessionView{Session: uint64(v.Session), Revision: v.Revision, Live: v.Live, After: v.After, Position: v.Position, More: v.More}
 	for _, g := range v.Grants {
 		token := TokenOf(g.Token)
-		p.Grants = append(p.Grants, &controlpb.Grant{Token: token.Proto(), HandOver: handOverProto(g.Ask), FastFailover: g.Failover == core.FailoverFast, Prepare: g.Prepare})
+		p.Grants = append(p.Grants, &controlpb.Grant{Token: token.Proto(), HandOver: handOverProto(g.Ask), FastFailover: g.Failover == core.FailoverFast, Prepare: g.Prepare, Opening: g.Opening})
 	}
 	return p
 }
@@ -240,7 +243,7 @@ func grantFrom(p *controlpb.Grant, session core.SessionID) (core.Grant, error) {
 	if !issued.IsZero() {
 		g.IssuedAtWall = issued.UnixNano()
 	}
-	g.Prepare = p.GetPrepare()
+	g.Prepare, g.Opening = p.GetPrepare(), p.GetOpening()
 	if p.GetFastFailover() {
 		g.Failover = core.FailoverFast
 	}

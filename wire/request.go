@@ -102,7 +102,7 @@ func SelectorProto(s *logpb.Selector) *controlpb.Selector {
 
 // WishProto converts one candidacy of a session for the public API.
 func WishProto(s *logpb.Stand) *controlpb.Wish {
-	return &controlpb.Wish{Selector: SelectorProto(s.GetSelector()), Priority: s.GetPriority()}
+	return &controlpb.Wish{Selector: SelectorProto(s.GetSelector()), Priority: s.GetPriority(), ReportsOpen: s.GetReports()}
 }
 
 // OpenSessionCommand converts a request to open a session into a log command. The TTL defaults to [core.DefaultTTL].
@@ -128,7 +128,7 @@ func OpenSessionCommand(r *controlpb.OpenSessionRequest) (*logpb.Command, error)
 		if err != nil {
 			return nil, err
 		}
-		open.Stands = append(open.Stands, &logpb.Stand{Selector: sel, Priority: w.GetPriority()})
+		open.Stands = append(open.Stands, &logpb.Stand{Selector: sel, Priority: w.GetPriority(), Reports: w.GetReportsOpen()})
 	}
 	open.Rests, open.Prepares, open.Address = r.GetRests(), r.GetPrepares(), r.GetAddress()
 	open.Process = r.GetProcess()
@@ -157,7 +157,7 @@ func CloseSessionCommand(r *controlpb.CloseSessionRequest) (*logpb.Command, erro
 func StandCommand(r *controlpb.StandRequest) (*logpb.Command, error) {
 	c, err := ofSession(r)
 	sel, selErr := selectorOf("selector", r.GetSelector())
-	c.Kind = &logpb.Command_Stand{Stand: &logpb.Stand{Session: r.GetSession(), Selector: sel, Priority: r.GetPriority(), Number: r.GetNumber()}}
+	c.Kind = &logpb.Command_Stand{Stand: &logpb.Stand{Session: r.GetSession(), Selector: sel, Priority: r.GetPriority(), Number: r.GetNumber(), Reports: r.GetReportsOpen()}}
 	return c, cmp.Or(err, selErr, checkNumber("number", r.GetNumber()))
 }
 
@@ -179,7 +179,7 @@ func ResignCommand(r *controlpb.ResignRequest) (*logpb.Command, error) {
 	if err != nil {
 		return nil, err
 	}
-	if n := len(givenUp); n == 0 && len(r.GetRests())+len(r.GetReady())+len(r.GetFinished()) == 0 || n > core.MaxResigns {
+	if n := len(givenUp); n == 0 && len(r.GetRests())+len(r.GetReady())+len(r.GetFinished())+len(r.GetOpened()) == 0 || n > core.MaxResigns {
 		return nil, core.Invalid("givenUp", "has %d entries, want 1 to %d", n, core.MaxResigns)
 	}
 	resign := &logpb.Resign{Session: r.GetSession(), Rests: r.GetRests(), Ready: r.GetReady()}
@@ -188,6 +188,12 @@ func ResignCommand(r *controlpb.ResignRequest) (*logpb.Command, error) {
 			return nil, inList("givenUp", i, err)
 		}
 		resign.GivenUp = append(resign.GivenUp, &logpb.Leadership{Scope: l.GetScope(), Fence: l.GetFenceToken()})
+	}
+	for i, l := range r.GetOpened() {
+		if err := checkPositive("fenceToken", l.GetFenceToken()); err != nil {
+			return nil, inList("opened", i, err)
+		}
+		resign.Opened = append(resign.Opened, &logpb.Leadership{Scope: l.GetScope(), Fence: l.GetFenceToken()})
 	}
 	c.Kind = &logpb.Command_Resign{Resign: resign}
 	return c, addOutcomes(resign, r.GetFinished())

@@ -24,6 +24,8 @@ var (
 	ErrTaken = errors.New("the registry has ended this leadership")
 	// ErrNoProgress means that [Progress] was not called in time.
 	ErrNoProgress = errors.New("the work did not report progress in time")
+	// ErrOpenTimeout means that a shard was not opened within [Options.OpenTimeout].
+	ErrOpenTimeout = errors.New("the shard was not opened within OpenTimeout")
 	// ErrReturned means that the function of [Client.Run] has returned.
 	ErrReturned = errors.New("the function has returned")
 	// ErrClosed means that the client was closed. Its methods also return this error.

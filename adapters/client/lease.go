@@ -26,6 +26,7 @@ type leaseContext struct {
 	held     bool                // to be given up when the function returns
 	grace    *time.Timer         // runs since the context ended
 	progress *time.Timer         // runs since Progress was called last
+	opening  *time.Timer         // runs until Opened is called
 	reported bool                // its loss was logged
 	withheld bool                // see Withhold
 	unsent   *core.MemberMessage // the resignation that is withheld

@@ -77,6 +77,9 @@ type Options struct {
 	// Capacity is the most shards (scopes of the kind "shard") that this process leads and prepares for at a time, up to
 	// [core.MaxLeads]. Shards for which no process has room stay without a leader. By default there is no limit.
 	Capacity int
+	// OpenTimeout is how long this process may take to open a shard: to return from Gained in package shards, or to call
+	// [Opened]. The context then ends with [ErrOpenTimeout], and the shard goes to another process. By default there is no limit.
+	OpenTimeout time.Duration
 	// TTL is the length of the session's lease, from [core.MinTTL] to [core.MaxTTL]. It bounds how long the scopes
 	// of a dead leader wait for a successor. The default is [core.DefaultTTL]. In direct mode it is 4 s, and
 	// [core.DirectJobTTL] for jobs. It can be up to [core.MaxDirectTTL] there, or [core.MaxJobTTL] if the client runs only jobs.
@@ -187,6 +190,9 @@ func (o *Options) validate() error {
 	}
 	if o.Registry != "" && o.Copy == nil {
 		all = append(all, errors.New("registry: a cluster has only one registry; remove the option, or use direct mode"))
+	}
+	if o.OpenTimeout < 0 {
+		all = append(all, fmt.Errorf("openTimeout: got %v, want a positive duration, or 0 for no limit", o.OpenTimeout))
 	}
 	if o.Grace < 0 {
 		all = append(all, fmt.Errorf("grace: got %v, want a positive duration", o.Grace))

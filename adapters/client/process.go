@@ -55,6 +55,9 @@ type Process struct {
 	// Eligible is false while the process cannot be elected, for example because it or its zone is drained.
 	Eligible bool
 	Leads    int // the number of scopes that it leads
+	// HeldBack says why the cluster gives it no more of the selected shards: "failing", or "stalled" if it has long been
+	// opening others. It is empty if neither applies.
+	HeldBack string
 }
 
 // Processes lists the processes that campaign for a scope, or for any declared scope that matches a pattern such as
@@ -71,6 +74,7 @@ func (c *Client) Processes(ctx context.Context, pattern string) ([]Process, erro
 			all = append(all, Process{
 				Name: p.GetName(), Member: p.GetMemberId(), Address: p.GetAddress(), Labels: p.GetLabels(), Weight: p.GetWeight(),
 				Healthy: p.GetHealth() == core.HealthAlive.String(), Eligible: p.GetIneligible() == "", Leads: int(p.GetLeads()),
+				HeldBack: p.GetHeldBack(),
 			})
 		}
 		if r.After = page.GetNext(); r.After == "" {

@@ -78,6 +78,7 @@ type run struct {
 	err       error // why it ends, unless by the context of its caller
 	f         func(ctx context.Context, t Token) error
 	selectors []*logpb.Selector // that it still stands for
+	reporting []*logpb.Selector // those with ReportsOpen
 	serving   sync.WaitGroup
 	over      chan struct{} // closed when Run returns
 	job       *jobCall      // nil unless the run belongs to Once
@@ -104,7 +105,7 @@ func (r *run) begin(scopes []Scope) error {
 			err = errCampaignsAlready(sel)
 		}
 		if err == nil {
-			err = c.member.Stand(sel, s.Priority)
+			err = r.stand(sel, s)
 		}
 		if err != nil {
 			r.withdraw()

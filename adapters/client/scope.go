@@ -23,6 +23,9 @@ type Scope struct {
 	// one has led it. It requires ID. They still wait for a cluster that is unreachable or has reached a limit;
 	// [Client.Lock] and [Job.FailAtLimit] return an error at a limit.
 	NoWait bool
+	// ReportsOpen promises that the function of [Client.Run] calls [Opened] for each selected shard. The process then gets
+	// more shards only as it opens them. Package shards sets it.
+	ReportsOpen bool
 }
 
 func (s Scope) selector() (*logpb.Selector, error) {

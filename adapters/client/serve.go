@@ -33,6 +33,7 @@ func (r *run) gained(now core.Time, t Token) {
 	delete(r.impatient, t.Scope)
 	l := newLeaseContext(r.ctx, c, r.dated(t, now))
 	l.holder, r.calls[t.Scope] = r.holder, l
+	r.awaitOpening(l, now)
 	r.serving.Go(func() { r.serve(l, now) })
 }
 
@@ -76,6 +77,7 @@ func (r *run) release(l *leaseContext, began core.Time, err error) time.Duration
 	}
 	l.end(ErrReturned)
 	stopTimer(l.progress)
+	stopTimer(l.opening)
 	stopTimer(l.grace)
 	delete(r.calls, scope)
 	c.sendWithheld(l)
@@ -131,7 +133,9 @@ func (r *run) restAfter(l *leaseContext, lasted time.Duration, err error) time.D
 	if l.Context.Err() != nil && err != nil && r.job == nil && !r.lock && !onlySaysStop(l, err) {
 		r.client.logger.Warn("the leader's function failed while it was stopping", "scope", scope, "fence", l.token.Fence, "error", err)
 	}
-	if l.Context.Err() != nil || err == nil && lasted >= minRest {
+	if errors.Is(context.Cause(l.Context), ErrOpenTimeout) {
+		err, lasted = ErrOpenTimeout, 0
+	} else if l.Context.Err() != nil || err == nil && lasted >= minRest {
 		delete(r.failures, scope)
 		return 0
 	}

@@ -35,7 +35,8 @@ const (
 // or whose owners are not in l.Workers. It returns all shards if the service is nearly idle, or if a worker has not
 // reported for 30 s.
 //
-// A worker gets more shards only after it has opened the previous ones, and none beyond its capacity. It gets none while it
+// A shard returns to its [Shard.FormerOwner] if the loads stay even. A worker gets more shards only after it has opened the
+// previous ones, and none beyond its capacity or while the cluster holds it back. It gets none while it
 // is busier than the median worker and its calls take over twice as long, because its callers may be waiting for it. If it fails
 // to take shards, it keeps one assignment, which the cluster retries less and less often, and gets no others meanwhile.
 func Balance(l Loads) map[int]string {
@@ -57,6 +58,7 @@ func place(l Loads) map[int]string {
 		return nil
 	}
 	band := max(tolerance*mean, noise*math.Sqrt(mean))
+	returnToOwners(l, workers, band/2)
 	for limit := band; improve(workers, limit, band/2); {
 		limit = band / 2
 	}
@@ -84,13 +86,14 @@ func informed(l Loads, mean float64) bool {
 
 // bin is a worker in a plan.
 type bin struct {
-	name    string
-	weight  float64 // the mean is 1
-	load    float64
-	shards  []item // those that may move, by rising load
-	room    int    // how many shards it can be given
-	opening bool
-	failing bool
+	name     string
+	weight   float64 // the mean is 1
+	load     float64
+	shards   []item // those that may move, by rising load
+	room     int    // how many shards it can be given
+	opening  bool
+	failing  bool
+	heldBack bool // by the cluster
 }
 
 func (b *bin) level() float64 { return b.load / b.weight }
@@ -120,9 +123,10 @@ func emptyBins(l Loads) (workers []*bin, byName map[string]*bin) {
 	slow := slowAmong(l.Processes)
 	for _, p := range l.Processes {
 		if w := byName[p.Name]; w != nil {
-			if w.weight, w.room = float64(max(p.Weight, 1)), cmp.Or(core.CapacityOf(p.Labels), w.room); slow(p) {
+			if w.weight, w.room = float64(max(p.Weight, 1)), cmp.Or(core.CapacityOf(p.Labels), w.room); slow(p) || p.HeldBack != "" {
 				w.room = 0
 			}
+			w.heldBack = p.HeldBack != ""
 		}
 	}
 	sum := 0.0
@@ -167,7 +171,7 @@ func group(l Loads, kept map[int]string) (workers []*bin, mean float64) {
 		case s.Held:
 		case s.Failed && failed != nil && !failed.failing: // its smallest shard shows when the worker has recovered
 			kept[it.number], failed.failing, failed.room = s.Assignee, true, 0
-		case w == nil:
+		case w == nil, w.heldBack && s.Opening: // the cluster knows best what to do about a shard that is not being opened
 		case s.Load > 0:
 			w.shards = append(w.shards, it)
 		case s.assignee() == s.Worker: // a new coordinator may not know the load yet
@@ -175,6 +179,22 @@ func group(l Loads, kept map[int]string) (workers []*bin, mean float64) {
 		}
 	}
 	return workers, mean
+}
+
+// returnToOwners gives shards back to their former owners, as far as that leaves an owner at most limit above the giver.
+func returnToOwners(l Loads, workers []*bin, limit float64) {
+	byName := map[string]*bin{}
+	for _, w := range workers {
+		byName[w.name] = w
+	}
+	for _, from := range workers {
+		for _, s := range slices.Clone(from.shards) {
+			to := byName[l.Shards[s.number].FormerOwner]
+			if to != nil && to != from && to.room > 0 && (to.load+s.load)/to.weight-(from.load-s.load)/from.weight <= limit {
+				from.give(to, s)
+			}
+		}
+	}
 }
 
 // improve relieves the busiest worker that can be relieved and is more than limit above the idlest. It reports whether

@@ -66,6 +66,9 @@ type Shard struct {
 	// Held is true if an operator decides where the shard is, by a transfer, a cordon, a preferred member or zones.
 	// Assigning the shard would override a transfer or a preference.
 	Held bool
+	// FormerOwner is the live process that lost the shard by stopping or failing, and may still have its state. It is empty if
+	// there is none.
+	FormerOwner string
 }
 
 // assignee also accepts a Shard in which only Assigned is set.
@@ -259,6 +262,7 @@ func describe(scope *controlpb.Scope) Shard {
 	a := scope.GetAssignment()
 	s := Shard{
 		Worker: scope.GetLeader().GetProcess(), Assignee: cmp.Or(a.GetProcess(), a.GetMemberId()),
+		Opening: scope.GetOpening(), FormerOwner: scope.GetFormerOwner(),
 		Held: scope.GetHeld() || scope.GetCordon() != nil || scope.GetZones() != nil || scope.GetPreferredMember() != "",
 	}
 	switch a.GetReason() {

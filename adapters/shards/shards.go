@@ -1,7 +1,7 @@
 // Package shards spreads the keys of a service over its processes.
 //
 // Each key belongs permanently to one shard. Each shard is a scope, and its leader is the shard's owner. Every process
-// calls [Open] and then [Set.Run] to own its share of the shards. [Set.Handler] and [Set.Transport] send HTTP requests
+// calls [Open] and then [Set.RunAndDrain] to own its share of the shards. [Set.Handler] and [Set.Transport] send HTTP requests
 // to the owner of a key, and [Set.Do] runs other work only at the owner.
 //
 // The cluster gives every process the same number of shards. To place them by load instead, let the workers serve
@@ -115,7 +115,8 @@ func (s *Set) follow() *route.Table {
 // shards run concurrently. Either may be nil.
 type Callbacks struct {
 	// Gained runs before the first call for a shard is admitted. Its context is that of [client.Client.Run]. If it
-	// returns an error, the shard is released and Lost is not called.
+	// returns an error, the shard is released and Lost is not called. The process gets more shards only as Gained
+	// succeeds. [client.Options.OpenTimeout] limits its time.
 	Gained func(ctx context.Context, shard int, t client.Token) error
 	// Lost runs after the last call for a shard has returned. During a handover, the successor waits for it for at most
 	// [client.Options.Grace]. Use [client.Leading] to check whether the process still owns the shard.
@@ -150,7 +151,7 @@ func (s *Set) RunAndDrain(ctx context.Context, within time.Duration, on Callback
 }
 
 func (s *Set) own(ctx context.Context, within time.Duration, on Callbacks) error {
-	all := []client.Scope{{Kind: core.KindShard, Namespace: s.name, Labels: s.labels()}}
+	all := []client.Scope{{Kind: core.KindShard, Namespace: s.name, Labels: s.labels(), ReportsOpen: true}}
 	return s.client.RunAndDrain(ctx, all, within, func(ctx context.Context, t client.Token) error {
 		shard, _ := strconv.Atoi(t.Labels[core.LabelShardID])
 		if shard < 0 || shard >= s.count || s.Scope(shard) != t.Scope {
@@ -166,6 +167,7 @@ func (s *Set) own(ctx context.Context, within time.Duration, on Callbacks) error
 		if on.Lost != nil {
 			defer on.Lost(context.WithoutCancel(ctx), shard, t)
 		}
+		_ = client.Opened(ctx) // it fails only if the leadership has ended, which Serve notices too
 		return s.gate.Serve(ctx, t)
 	})
 }

@@ -1,8 +1,10 @@
 package telemetry
 
 import (
+	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/registry"
 	"github.com/omnirelay/leadership/core/replica"
+	"time"
 )
 
 // readView tells what a node has of the registry, and how it fares. It takes no more than counts
@@ -57,6 +59,11 @@ func (r *reading) counts(g *registry.Registry) {
 	r.by("state", "scopes", "Declared scopes. idle: nobody wants the scope, so it needs no leader. unled: any other scope without a leader.",
 		series{"led": uint64(scopes - vacant), "unled": uint64(vacant - g.IdleScopes()), "idle": uint64(g.IdleScopes())})
 	r.one("shards_without_room", "Shards that have no leader because their candidates have reached their capacities.", uint64(g.ShardsWithoutRoom()))
+	unopened := series{"": 0}
+	for _, w := range g.TroubledWorkers(20, time.Now().UnixNano()) {
+		unopened[core.ProcessID(w.MemberID, w.Process)] += uint64(len(w.Unopened))
+	}
+	r.by("worker", "shards_unopened", "Shards that a worker has led for 10 s or more without opening them, for up to 20 workers.", unopened)
 	r.by("state", "members", "Members excluded from elections: cordoned by an operator (which includes the draining ones), or ineligible according to gossip.",
 		series{"cordoned": uint64(len(g.Cordoned())), "draining": uint64(len(g.Draining())), "ineligible": uint64(len(g.Observed()))})
 	handovers := series{"asked": uint64(g.Asked()), "stuck": 0}

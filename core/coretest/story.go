@@ -188,7 +188,9 @@ var Commands = map[string]func(l Line) *logpb.Command{
 		}
 		if kinds := l.Str("stands", ""); kinds != "" {
 			for _, kind := range strings.Split(kinds, ",") {
-				open.Stands = append(open.Stands, &logpb.Stand{Selector: &logpb.Selector{Kind: kind}, Priority: int32(l.Num("priority", 0))})
+				open.Stands = append(open.Stands, &logpb.Stand{
+					Selector: &logpb.Selector{Kind: kind}, Priority: int32(l.Num("priority", 0)), Reports: l.Num("reports", 0) == 1,
+				})
 			}
 		}
 		return &logpb.Command{Kind: &logpb.Command_OpenSession{OpenSession: open}}
@@ -211,6 +213,9 @@ var Commands = map[string]func(l Line) *logpb.Command{
 		return &logpb.Command{Kind: &logpb.Command_Resign{Resign: &logpb.Resign{
 			Session: l.NumAt(0), GivenUp: l.leaderships(1), Rests: l.list("rests"), Ready: l.list("ready"),
 		}}}
+	},
+	"opened": func(l Line) *logpb.Command {
+		return &logpb.Command{Kind: &logpb.Command_Resign{Resign: &logpb.Resign{Session: l.NumAt(0), Opened: l.leaderships(1)}}}
 	},
 	"begin": func(l Line) *logpb.Command {
 		return &logpb.Command{Kind: &logpb.Command_BeginRun{BeginRun: &logpb.BeginRun{

@@ -97,6 +97,7 @@ type Member struct {
 	results       []*result           // not yet in a request
 	finishing     []*finishing
 	resignations  uint64 // number of the latest request
+	reports       reports
 
 	stands      []*standing
 	wishes      uint64 // number of the latest wish
@@ -203,6 +204,10 @@ func (m *Member) MemberID() string { return m.cfg.MemberID }
 // Stand declares which scopes the member wants to lead, in this and all future sessions. Calling
 // it again with an equal selector changes the priority.
 func (m *Member) Stand(sel *logpb.Selector, priority int32) error {
+	return m.stand(sel, priority, false)
+}
+
+func (m *Member) stand(sel *logpb.Selector, priority int32, reports bool) error {
 	if err := registry.ValidateStand(&logpb.Stand{Session: 1, Selector: sel, Priority: priority}); err != nil {
 		return err
 	}
@@ -211,12 +216,12 @@ func (m *Member) Stand(sel *logpb.Selector, priority int32) error {
 	}
 	for _, s := range m.stands {
 		if core.SameSelector(s.selector, sel) {
-			s.priority, s.withdraw, s.drain = priority, false, false
+			s.priority, s.reports, s.withdraw, s.drain = priority, reports, false, false
 			m.wish(s)
 			return nil
 		}
 	}
-	next := standing{wish: wish{priority: priority}, selector: sel, size: proto.Size(sel)}
+	next := standing{wish: wish{priority: priority, reports: reports}, selector: sel, size: proto.Size(sel)}
 	for _, s := range m.stands {
 		if s.withdraw && s.done { // reuse its place
 			*s = next
@@ -310,6 +315,7 @@ func (m *Member) Attached(now core.Time) {
 	for _, f := range m.finishing {
 		f.sendAt = now
 	}
+	m.reports.sendAt = now
 }
 
 // Holds returns the token under which this process leads the scope at now, which must be read for

@@ -169,7 +169,7 @@ func (m *Member) loseSession(reason string) {
 func (m *Member) reset() {
 	m.session, m.viewPosition, m.number, m.sent = 0, 0, 0, nil
 	m.leaseUntil, m.leased, m.keepaliveAt = 0, false, core.Never
-	m.grants = grants{}
+	m.grants, m.reports = grants{}, reports{}
 	clear(m.givenUp)
 	clear(m.told)
 	clear(m.preparing)
@@ -203,6 +203,8 @@ func (m *Member) replied(r *core.Reply) {
 		m.stood(what, r.Result)
 	case strings.HasPrefix(what, "resign-"):
 		m.resigned(r.RequestID, code)
+	case strings.HasPrefix(what, "report-"):
+		m.reported(r.RequestID, code)
 	case strings.HasPrefix(what, "finish-"):
 		m.finished(what, r.Result)
 	}

@@ -53,7 +53,7 @@ func (m *Member) Deadline() core.Time {
 	if m.leased {
 		d = min(m.keepaliveAt, m.leaseUntil)
 	}
-	return min(d, m.wishesDue(), m.resignDue())
+	return min(d, m.wishesDue(), m.resignDue(), m.reports.due())
 }
 
 // retryAfter is the pause before an unanswered request is repeated. It is at most a second, so
@@ -66,7 +66,7 @@ func (m *Member) open() {
 	m.openStands, m.openWish = nil, m.wishes
 	for _, s := range m.stands {
 		if !s.withdraw && !m.openBare && !m.awaitsLease(s) {
-			m.openStands = append(m.openStands, &logpb.Stand{Selector: s.selector, Priority: s.priority})
+			m.openStands = append(m.openStands, &logpb.Stand{Selector: s.selector, Priority: s.priority, Reports: s.reports})
 		}
 	}
 	left := room(requestRoom - proto.Size(&logpb.OpenSession{Labels: m.cfg.Labels, Stands: m.openStands}))
@@ -95,6 +95,7 @@ func (m *Member) tickOpen() {
 		m.sendKeepalive()
 	}
 	m.sendWishes()
+	m.sendReports()
 	m.sendResignations()
 }
 

@@ -33,6 +33,7 @@ type standing struct {
 type wish struct {
 	number   uint64 // unique during the member's life
 	priority int32
+	reports  bool // see StandAndReport
 	withdraw bool
 	drain    bool // see Drain
 }
@@ -132,7 +133,7 @@ func (m *Member) sendWish(selector *logpb.Selector, w *sentWish) {
 	if w.withdraw {
 		c.Kind = &logpb.Command_Withdraw{Withdraw: &logpb.Withdraw{Session: uint64(m.session), Selector: selector, Number: number, Drain: w.drain}}
 	} else {
-		c.Kind = &logpb.Command_Stand{Stand: &logpb.Stand{Session: uint64(m.session), Selector: selector, Priority: w.priority, Number: number}}
+		c.Kind = &logpb.Command_Stand{Stand: &logpb.Stand{Session: uint64(m.session), Selector: selector, Priority: w.priority, Number: number, Reports: w.reports}}
 	}
 	m.command(m.requestID(w.name), c)
 }

@@ -360,7 +360,7 @@ func (x WriteLease_Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WriteLease_Action.Descriptor instead.
 func (WriteLease_Action) EnumDescriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{55, 0}
+	return file_log_proto_rawDescGZIP(), []int{56, 0}
 }
 
 // Entry is the payload of one log entry: a batch of commands that take effect in order, at one
@@ -1679,7 +1679,9 @@ type Stand struct {
 	// stored in the state.
 	Declare bool `protobuf:"varint,5,opt,name=declare,proto3" json:"declare,omitempty"`
 	// Only in the state: the revision at which the session began to wait, if the selector named a job then. Since version 6.
-	Since         uint64 `protobuf:"varint,6,opt,name=since,proto3" json:"since,omitempty"`
+	Since uint64 `protobuf:"varint,6,opt,name=since,proto3" json:"since,omitempty"`
+	// The member reports when it has opened a selected shard; see Resign. Since version 8.
+	Reports       bool `protobuf:"varint,7,opt,name=reports,proto3" json:"reports,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1754,6 +1756,13 @@ func (x *Stand) GetSince() uint64 {
 		return x.Since
 	}
 	return 0
+}
+
+func (x *Stand) GetReports() bool {
+	if x != nil {
+		return x.Reports
+	}
+	return false
 }
 
 // Withdraw ends every stand of the session with this selector. The session keeps leading its scopes
@@ -1841,7 +1850,9 @@ type Resign struct {
 	// The scopes for which it is ready again, or has prepared. At most 200.
 	Ready []string `protobuf:"bytes,4,rep,name=ready,proto3" json:"ready,omitempty"`
 	// The results of runs, whose leaderships are also in given_up. Since version 4.
-	Finished      []*RunOutcome `protobuf:"bytes,5,rep,name=finished,proto3" json:"finished,omitempty"`
+	Finished []*RunOutcome `protobuf:"bytes,5,rep,name=finished,proto3" json:"finished,omitempty"`
+	// The shards that the session now serves. At most 200. Since version 8.
+	Opened        []*Leadership `protobuf:"bytes,6,rep,name=opened,proto3" json:"opened,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1907,6 +1918,13 @@ func (x *Resign) GetReady() []string {
 func (x *Resign) GetFinished() []*RunOutcome {
 	if x != nil {
 		return x.Finished
+	}
+	return nil
+}
+
+func (x *Resign) GetOpened() []*Leadership {
+	if x != nil {
+		return x.Opened
 	}
 	return nil
 }
@@ -4502,6 +4520,8 @@ type State struct {
 	GroupCordons map[string]*GroupCordon `protobuf:"bytes,37,rep,name=group_cordons,json=groupCordons,proto3" json:"group_cordons,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The cordons of scopes, by scope id. They are separate from the scopes, because they outlive them. Since version 6.
 	ScopeCordons map[string]*ScopeCordon `protobuf:"bytes,38,rep,name=scope_cordons,json=scopeCordons,proto3" json:"scope_cordons,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The workers that have recently ended in trouble, oldest first. Since version 8.
+	FailedWorkers []*FailedWorker `protobuf:"bytes,39,rep,name=failed_workers,json=failedWorkers,proto3" json:"failed_workers,omitempty"`
 	// The number of the latest change of any Lease. Since version 4.
 	LeaseVersion uint64 `protobuf:"varint,50,opt,name=lease_version,json=leaseVersion,proto3" json:"lease_version,omitempty"`
 	// The latest deleted Leases that had holders, oldest first. Since version 4.
@@ -4802,6 +4822,13 @@ func (x *State) GetGroupCordons() map[string]*GroupCordon {
 func (x *State) GetScopeCordons() map[string]*ScopeCordon {
 	if x != nil {
 		return x.ScopeCordons
+	}
+	return nil
+}
+
+func (x *State) GetFailedWorkers() []*FailedWorker {
+	if x != nil {
+		return x.FailedWorkers
 	}
 	return nil
 }
@@ -5217,7 +5244,13 @@ type Session struct {
 	// before version 7. Without it the first worker to start would get every shard.
 	JoinedNs int64 `protobuf:"varint,19,opt,name=joined_ns,json=joinedNs,proto3" json:"joined_ns,omitempty"`
 	// Its process had an earlier session. Since version 7.
-	Resumed       bool `protobuf:"varint,20,opt,name=resumed,proto3" json:"resumed,omitempty"`
+	Resumed bool `protobuf:"varint,20,opt,name=resumed,proto3" json:"resumed,omitempty"`
+	// How often in a row its process has failed at shards, and when the pause after the latest failure began, by the same
+	// clock. These fields and the next one are since version 8.
+	Failures uint32 `protobuf:"varint,21,opt,name=failures,proto3" json:"failures,omitempty"`
+	FailedNs int64  `protobuf:"varint,22,opt,name=failed_ns,json=failedNs,proto3" json:"failed_ns,omitempty"`
+	// The longest time that it has taken to open a shard since its latest failure; 0: it has opened none.
+	SlowestOpenNs int64 `protobuf:"varint,23,opt,name=slowest_open_ns,json=slowestOpenNs,proto3" json:"slowest_open_ns,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5392,6 +5425,99 @@ func (x *Session) GetResumed() bool {
 	return false
 }
 
+func (x *Session) GetFailures() uint32 {
+	if x != nil {
+		return x.Failures
+	}
+	return 0
+}
+
+func (x *Session) GetFailedNs() int64 {
+	if x != nil {
+		return x.FailedNs
+	}
+	return 0
+}
+
+func (x *Session) GetSlowestOpenNs() int64 {
+	if x != nil {
+		return x.SlowestOpenNs
+	}
+	return 0
+}
+
+// FailedWorker carries the failures of a process to its next session. Without it a worker that keeps dying would get
+// shards in every life. Since version 8.
+type FailedWorker struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A hash of what stays the same when the process restarts.
+	Lineage uint32 `protobuf:"fixed32,1,opt,name=lineage,proto3" json:"lineage,omitempty"`
+	EndedNs int64  `protobuf:"varint,2,opt,name=ended_ns,json=endedNs,proto3" json:"ended_ns,omitempty"`
+	// The failures of the next session if the process has only lost its lease, and if it has restarted.
+	IfResumed     uint32 `protobuf:"varint,3,opt,name=if_resumed,json=ifResumed,proto3" json:"if_resumed,omitempty"`
+	IfRestarted   uint32 `protobuf:"varint,4,opt,name=if_restarted,json=ifRestarted,proto3" json:"if_restarted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FailedWorker) Reset() {
+	*x = FailedWorker{}
+	mi := &file_log_proto_msgTypes[53]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FailedWorker) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FailedWorker) ProtoMessage() {}
+
+func (x *FailedWorker) ProtoReflect() protoreflect.Message {
+	mi := &file_log_proto_msgTypes[53]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FailedWorker.ProtoReflect.Descriptor instead.
+func (*FailedWorker) Descriptor() ([]byte, []int) {
+	return file_log_proto_rawDescGZIP(), []int{53}
+}
+
+func (x *FailedWorker) GetLineage() uint32 {
+	if x != nil {
+		return x.Lineage
+	}
+	return 0
+}
+
+func (x *FailedWorker) GetEndedNs() int64 {
+	if x != nil {
+		return x.EndedNs
+	}
+	return 0
+}
+
+func (x *FailedWorker) GetIfResumed() uint32 {
+	if x != nil {
+		return x.IfResumed
+	}
+	return 0
+}
+
+func (x *FailedWorker) GetIfRestarted() uint32 {
+	if x != nil {
+		return x.IfRestarted
+	}
+	return 0
+}
+
 // Scope is what one leader is elected for.
 type Scope struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
@@ -5429,6 +5555,12 @@ type Scope struct {
 	FormerOwner uint32 `protobuf:"fixed32,17,opt,name=former_owner,json=formerOwner,proto3" json:"former_owner,omitempty"`
 	// The leader is shutting down, and waits to be asked for the scope. Since version 7.
 	Leaving bool `protobuf:"varint,18,opt,name=leaving,proto3" json:"leaving,omitempty"`
+	// The leader is going to report that it serves the shard. This field and the next two are since version 8.
+	Opening bool `protobuf:"varint,19,opt,name=opening,proto3" json:"opening,omitempty"`
+	// A leader has failed to open the shard, and none has opened it since.
+	OpenFailed bool `protobuf:"varint,20,opt,name=open_failed,json=openFailed,proto3" json:"open_failed,omitempty"`
+	// From when the wait of a vacant shard for more candidates counts, in Unix nanoseconds; 0: it has not waited.
+	WaitingSinceNs int64 `protobuf:"varint,21,opt,name=waiting_since_ns,json=waitingSinceNs,proto3" json:"waiting_since_ns,omitempty"`
 	// Set if the id has the form lease/NAMESPACE/NAME. Since version 4.
 	Lease         *Lease `protobuf:"bytes,50,opt,name=lease,proto3" json:"lease,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -5437,7 +5569,7 @@ type Scope struct {
 
 func (x *Scope) Reset() {
 	*x = Scope{}
-	mi := &file_log_proto_msgTypes[53]
+	mi := &file_log_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5449,7 +5581,7 @@ func (x *Scope) String() string {
 func (*Scope) ProtoMessage() {}
 
 func (x *Scope) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[53]
+	mi := &file_log_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5462,7 +5594,7 @@ func (x *Scope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scope.ProtoReflect.Descriptor instead.
 func (*Scope) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{53}
+	return file_log_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Scope) GetSpec() *ScopeSpec {
@@ -5591,6 +5723,27 @@ func (x *Scope) GetLeaving() bool {
 	return false
 }
 
+func (x *Scope) GetOpening() bool {
+	if x != nil {
+		return x.Opening
+	}
+	return false
+}
+
+func (x *Scope) GetOpenFailed() bool {
+	if x != nil {
+		return x.OpenFailed
+	}
+	return false
+}
+
+func (x *Scope) GetWaitingSinceNs() int64 {
+	if x != nil {
+		return x.WaitingSinceNs
+	}
+	return 0
+}
+
 func (x *Scope) GetLease() *Lease {
 	if x != nil {
 		return x.Lease
@@ -5619,7 +5772,7 @@ type Assigned struct {
 
 func (x *Assigned) Reset() {
 	*x = Assigned{}
-	mi := &file_log_proto_msgTypes[54]
+	mi := &file_log_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5631,7 +5784,7 @@ func (x *Assigned) String() string {
 func (*Assigned) ProtoMessage() {}
 
 func (x *Assigned) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[54]
+	mi := &file_log_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5644,7 +5797,7 @@ func (x *Assigned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assigned.ProtoReflect.Descriptor instead.
 func (*Assigned) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{54}
+	return file_log_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Assigned) GetMemberId() string {
@@ -5715,7 +5868,7 @@ type WriteLease struct {
 
 func (x *WriteLease) Reset() {
 	*x = WriteLease{}
-	mi := &file_log_proto_msgTypes[55]
+	mi := &file_log_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5727,7 +5880,7 @@ func (x *WriteLease) String() string {
 func (*WriteLease) ProtoMessage() {}
 
 func (x *WriteLease) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[55]
+	mi := &file_log_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5740,7 +5893,7 @@ func (x *WriteLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteLease.ProtoReflect.Descriptor instead.
 func (*WriteLease) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{55}
+	return file_log_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *WriteLease) GetAction() WriteLease_Action {
@@ -5821,7 +5974,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_log_proto_msgTypes[56]
+	mi := &file_log_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5833,7 +5986,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[56]
+	mi := &file_log_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5846,7 +5999,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{56}
+	return file_log_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Lease) GetVersion() uint64 {
@@ -5944,7 +6097,7 @@ type DeletedLease struct {
 
 func (x *DeletedLease) Reset() {
 	*x = DeletedLease{}
-	mi := &file_log_proto_msgTypes[57]
+	mi := &file_log_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5956,7 +6109,7 @@ func (x *DeletedLease) String() string {
 func (*DeletedLease) ProtoMessage() {}
 
 func (x *DeletedLease) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[57]
+	mi := &file_log_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5969,7 +6122,7 @@ func (x *DeletedLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedLease.ProtoReflect.Descriptor instead.
 func (*DeletedLease) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{57}
+	return file_log_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *DeletedLease) GetScope() string {
@@ -6003,7 +6156,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_log_proto_msgTypes[58]
+	mi := &file_log_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6015,7 +6168,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[58]
+	mi := &file_log_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6028,7 +6181,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{58}
+	return file_log_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Hold) GetRebalanceAfter() uint64 {
@@ -6085,7 +6238,7 @@ type Ask struct {
 
 func (x *Ask) Reset() {
 	*x = Ask{}
-	mi := &file_log_proto_msgTypes[59]
+	mi := &file_log_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6097,7 +6250,7 @@ func (x *Ask) String() string {
 func (*Ask) ProtoMessage() {}
 
 func (x *Ask) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[59]
+	mi := &file_log_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6110,7 +6263,7 @@ func (x *Ask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ask.ProtoReflect.Descriptor instead.
 func (*Ask) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{59}
+	return file_log_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Ask) GetReason() string {
@@ -6216,7 +6369,7 @@ type Reply struct {
 
 func (x *Reply) Reset() {
 	*x = Reply{}
-	mi := &file_log_proto_msgTypes[60]
+	mi := &file_log_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6228,7 +6381,7 @@ func (x *Reply) String() string {
 func (*Reply) ProtoMessage() {}
 
 func (x *Reply) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[60]
+	mi := &file_log_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6241,7 +6394,7 @@ func (x *Reply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reply.ProtoReflect.Descriptor instead.
 func (*Reply) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{60}
+	return file_log_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Reply) GetRequestId() string {
@@ -6277,7 +6430,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_log_proto_msgTypes[61]
+	mi := &file_log_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6289,7 +6442,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[61]
+	mi := &file_log_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6302,7 +6455,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{61}
+	return file_log_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Snapshot) GetState() []byte {
@@ -6358,7 +6511,7 @@ type Lead struct {
 
 func (x *Lead) Reset() {
 	*x = Lead{}
-	mi := &file_log_proto_msgTypes[62]
+	mi := &file_log_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6370,7 +6523,7 @@ func (x *Lead) String() string {
 func (*Lead) ProtoMessage() {}
 
 func (x *Lead) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[62]
+	mi := &file_log_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6383,7 +6536,7 @@ func (x *Lead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lead.ProtoReflect.Descriptor instead.
 func (*Lead) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{62}
+	return file_log_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Lead) GetSchema() uint32 {
@@ -6503,7 +6656,7 @@ type StoredHead struct {
 
 func (x *StoredHead) Reset() {
 	*x = StoredHead{}
-	mi := &file_log_proto_msgTypes[63]
+	mi := &file_log_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6515,7 +6668,7 @@ func (x *StoredHead) String() string {
 func (*StoredHead) ProtoMessage() {}
 
 func (x *StoredHead) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[63]
+	mi := &file_log_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6528,7 +6681,7 @@ func (x *StoredHead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredHead.ProtoReflect.Descriptor instead.
 func (*StoredHead) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{63}
+	return file_log_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *StoredHead) GetLead() *Lead {
@@ -6601,7 +6754,7 @@ type StoredSnapshotPlace struct {
 
 func (x *StoredSnapshotPlace) Reset() {
 	*x = StoredSnapshotPlace{}
-	mi := &file_log_proto_msgTypes[64]
+	mi := &file_log_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6613,7 +6766,7 @@ func (x *StoredSnapshotPlace) String() string {
 func (*StoredSnapshotPlace) ProtoMessage() {}
 
 func (x *StoredSnapshotPlace) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[64]
+	mi := &file_log_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6626,7 +6779,7 @@ func (x *StoredSnapshotPlace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredSnapshotPlace.ProtoReflect.Descriptor instead.
 func (*StoredSnapshotPlace) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{64}
+	return file_log_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *StoredSnapshotPlace) GetIndex() uint64 {
@@ -6679,7 +6832,7 @@ type StoredEntry struct {
 
 func (x *StoredEntry) Reset() {
 	*x = StoredEntry{}
-	mi := &file_log_proto_msgTypes[65]
+	mi := &file_log_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6691,7 +6844,7 @@ func (x *StoredEntry) String() string {
 func (*StoredEntry) ProtoMessage() {}
 
 func (x *StoredEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[65]
+	mi := &file_log_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6704,7 +6857,7 @@ func (x *StoredEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredEntry.ProtoReflect.Descriptor instead.
 func (*StoredEntry) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{65}
+	return file_log_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *StoredEntry) GetIndex() uint64 {
@@ -6749,7 +6902,7 @@ type StoredSnapshot struct {
 
 func (x *StoredSnapshot) Reset() {
 	*x = StoredSnapshot{}
-	mi := &file_log_proto_msgTypes[66]
+	mi := &file_log_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6761,7 +6914,7 @@ func (x *StoredSnapshot) String() string {
 func (*StoredSnapshot) ProtoMessage() {}
 
 func (x *StoredSnapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[66]
+	mi := &file_log_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6774,7 +6927,7 @@ func (x *StoredSnapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredSnapshot.ProtoReflect.Descriptor instead.
 func (*StoredSnapshot) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{66}
+	return file_log_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *StoredSnapshot) GetIndex() uint64 {
@@ -6837,7 +6990,7 @@ type StoreMark struct {
 
 func (x *StoreMark) Reset() {
 	*x = StoreMark{}
-	mi := &file_log_proto_msgTypes[67]
+	mi := &file_log_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6849,7 +7002,7 @@ func (x *StoreMark) String() string {
 func (*StoreMark) ProtoMessage() {}
 
 func (x *StoreMark) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[67]
+	mi := &file_log_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6862,7 +7015,7 @@ func (x *StoreMark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreMark.ProtoReflect.Descriptor instead.
 func (*StoreMark) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{67}
+	return file_log_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *StoreMark) GetClusterId() string {
@@ -6961,7 +7114,7 @@ type StoredIndex struct {
 
 func (x *StoredIndex) Reset() {
 	*x = StoredIndex{}
-	mi := &file_log_proto_msgTypes[68]
+	mi := &file_log_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6973,7 +7126,7 @@ func (x *StoredIndex) String() string {
 func (*StoredIndex) ProtoMessage() {}
 
 func (x *StoredIndex) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[68]
+	mi := &file_log_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6986,7 +7139,7 @@ func (x *StoredIndex) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredIndex.ProtoReflect.Descriptor instead.
 func (*StoredIndex) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{68}
+	return file_log_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *StoredIndex) GetServer() string {
@@ -7041,7 +7194,7 @@ type StoredCell struct {
 
 func (x *StoredCell) Reset() {
 	*x = StoredCell{}
-	mi := &file_log_proto_msgTypes[69]
+	mi := &file_log_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7053,7 +7206,7 @@ func (x *StoredCell) String() string {
 func (*StoredCell) ProtoMessage() {}
 
 func (x *StoredCell) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[69]
+	mi := &file_log_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7066,7 +7219,7 @@ func (x *StoredCell) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredCell.ProtoReflect.Descriptor instead.
 func (*StoredCell) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{69}
+	return file_log_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *StoredCell) GetName() string {
@@ -7093,7 +7246,7 @@ type StoredCells struct {
 
 func (x *StoredCells) Reset() {
 	*x = StoredCells{}
-	mi := &file_log_proto_msgTypes[70]
+	mi := &file_log_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7105,7 +7258,7 @@ func (x *StoredCells) String() string {
 func (*StoredCells) ProtoMessage() {}
 
 func (x *StoredCells) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[70]
+	mi := &file_log_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7118,7 +7271,7 @@ func (x *StoredCells) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredCells.ProtoReflect.Descriptor instead.
 func (*StoredCells) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{70}
+	return file_log_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *StoredCells) GetCells() []*StoredCell {
@@ -7141,7 +7294,7 @@ type StoredBatch struct {
 
 func (x *StoredBatch) Reset() {
 	*x = StoredBatch{}
-	mi := &file_log_proto_msgTypes[71]
+	mi := &file_log_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7153,7 +7306,7 @@ func (x *StoredBatch) String() string {
 func (*StoredBatch) ProtoMessage() {}
 
 func (x *StoredBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[71]
+	mi := &file_log_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7166,7 +7319,7 @@ func (x *StoredBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredBatch.ProtoReflect.Descriptor instead.
 func (*StoredBatch) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{71}
+	return file_log_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *StoredBatch) GetObject() string {
@@ -7204,7 +7357,7 @@ type CordonScopes struct {
 
 func (x *CordonScopes) Reset() {
 	*x = CordonScopes{}
-	mi := &file_log_proto_msgTypes[72]
+	mi := &file_log_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7216,7 +7369,7 @@ func (x *CordonScopes) String() string {
 func (*CordonScopes) ProtoMessage() {}
 
 func (x *CordonScopes) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[72]
+	mi := &file_log_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7229,7 +7382,7 @@ func (x *CordonScopes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CordonScopes.ProtoReflect.Descriptor instead.
 func (*CordonScopes) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{72}
+	return file_log_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *CordonScopes) GetScopes() []string {
@@ -7265,7 +7418,7 @@ type ScopeCordon struct {
 
 func (x *ScopeCordon) Reset() {
 	*x = ScopeCordon{}
-	mi := &file_log_proto_msgTypes[73]
+	mi := &file_log_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7277,7 +7430,7 @@ func (x *ScopeCordon) String() string {
 func (*ScopeCordon) ProtoMessage() {}
 
 func (x *ScopeCordon) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[73]
+	mi := &file_log_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7290,7 +7443,7 @@ func (x *ScopeCordon) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScopeCordon.ProtoReflect.Descriptor instead.
 func (*ScopeCordon) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{73}
+	return file_log_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ScopeCordon) GetActor() string {
@@ -7326,7 +7479,7 @@ type Lease_Holder struct {
 
 func (x *Lease_Holder) Reset() {
 	*x = Lease_Holder{}
-	mi := &file_log_proto_msgTypes[88]
+	mi := &file_log_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7338,7 +7491,7 @@ func (x *Lease_Holder) String() string {
 func (*Lease_Holder) ProtoMessage() {}
 
 func (x *Lease_Holder) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[88]
+	mi := &file_log_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7351,7 +7504,7 @@ func (x *Lease_Holder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease_Holder.ProtoReflect.Descriptor instead.
 func (*Lease_Holder) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{56, 0}
+	return file_log_proto_rawDescGZIP(), []int{57, 0}
 }
 
 func (x *Lease_Holder) GetMemberId() string {
@@ -7379,7 +7532,7 @@ type Lease_Candidate struct {
 
 func (x *Lease_Candidate) Reset() {
 	*x = Lease_Candidate{}
-	mi := &file_log_proto_msgTypes[89]
+	mi := &file_log_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7391,7 +7544,7 @@ func (x *Lease_Candidate) String() string {
 func (*Lease_Candidate) ProtoMessage() {}
 
 func (x *Lease_Candidate) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[89]
+	mi := &file_log_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7404,7 +7557,7 @@ func (x *Lease_Candidate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease_Candidate.ProtoReflect.Descriptor instead.
 func (*Lease_Candidate) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{56, 1}
+	return file_log_proto_rawDescGZIP(), []int{57, 1}
 }
 
 func (x *Lease_Candidate) GetMemberId() string {
@@ -7434,7 +7587,7 @@ type Lease_Reservation struct {
 
 func (x *Lease_Reservation) Reset() {
 	*x = Lease_Reservation{}
-	mi := &file_log_proto_msgTypes[90]
+	mi := &file_log_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7446,7 +7599,7 @@ func (x *Lease_Reservation) String() string {
 func (*Lease_Reservation) ProtoMessage() {}
 
 func (x *Lease_Reservation) ProtoReflect() protoreflect.Message {
-	mi := &file_log_proto_msgTypes[90]
+	mi := &file_log_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7459,7 +7612,7 @@ func (x *Lease_Reservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease_Reservation.ProtoReflect.Descriptor instead.
 func (*Lease_Reservation) Descriptor() ([]byte, []int) {
-	return file_log_proto_rawDescGZIP(), []int{56, 2}
+	return file_log_proto_rawDescGZIP(), []int{57, 2}
 }
 
 func (x *Lease_Reservation) GetToMember() string {
@@ -7594,25 +7747,27 @@ const file_log_proto_rawDesc = "" +
 	"\x06labels\x18\x04 \x03(\v21.omnirelay.leadership.log.v1.Selector.LabelsEntryR\x06labels\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc8\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe2\x01\n" +
 	"\x05Stand\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12A\n" +
 	"\bselector\x18\x02 \x01(\v2%.omnirelay.leadership.log.v1.SelectorR\bselector\x12\x1a\n" +
 	"\bpriority\x18\x03 \x01(\x05R\bpriority\x12\x16\n" +
 	"\x06number\x18\x04 \x01(\x04R\x06number\x12\x18\n" +
 	"\adeclare\x18\x05 \x01(\bR\adeclare\x12\x14\n" +
-	"\x05since\x18\x06 \x01(\x04R\x05since\"\x95\x01\n" +
+	"\x05since\x18\x06 \x01(\x04R\x05since\x12\x18\n" +
+	"\areports\x18\a \x01(\bR\areports\"\x95\x01\n" +
 	"\bWithdraw\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12A\n" +
 	"\bselector\x18\x02 \x01(\v2%.omnirelay.leadership.log.v1.SelectorR\bselector\x12\x16\n" +
 	"\x06number\x18\x03 \x01(\x04R\x06number\x12\x14\n" +
-	"\x05drain\x18\x04 \x01(\bR\x05drain\"\xd7\x01\n" +
+	"\x05drain\x18\x04 \x01(\bR\x05drain\"\x98\x02\n" +
 	"\x06Resign\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12B\n" +
 	"\bgiven_up\x18\x02 \x03(\v2'.omnirelay.leadership.log.v1.LeadershipR\agivenUp\x12\x14\n" +
 	"\x05rests\x18\x03 \x03(\tR\x05rests\x12\x14\n" +
 	"\x05ready\x18\x04 \x03(\tR\x05ready\x12C\n" +
-	"\bfinished\x18\x05 \x03(\v2'.omnirelay.leadership.log.v1.RunOutcomeR\bfinished\"\xbd\x02\n" +
+	"\bfinished\x18\x05 \x03(\v2'.omnirelay.leadership.log.v1.RunOutcomeR\bfinished\x12?\n" +
+	"\x06opened\x18\x06 \x03(\v2'.omnirelay.leadership.log.v1.LeadershipR\x06opened\"\xbd\x02\n" +
 	"\bBeginRun\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x14\n" +
 	"\x05scope\x18\x02 \x01(\tR\x05scope\x12\x14\n" +
@@ -7836,7 +7991,7 @@ const file_log_proto_rawDesc = "" +
 	"\twanted_ns\x18\x18 \x01(\x03R\bwantedNs\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8a\x15\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xdc\x15\n" +
 	"\x05State\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x1d\n" +
 	"\n" +
@@ -7881,7 +8036,8 @@ const file_log_proto_rawDesc = "" +
 	"\vjob_horizon\x18$ \x01(\x04R\n" +
 	"jobHorizon\x12Y\n" +
 	"\rgroup_cordons\x18% \x03(\v24.omnirelay.leadership.log.v1.State.GroupCordonsEntryR\fgroupCordons\x12Y\n" +
-	"\rscope_cordons\x18& \x03(\v24.omnirelay.leadership.log.v1.State.ScopeCordonsEntryR\fscopeCordons\x12#\n" +
+	"\rscope_cordons\x18& \x03(\v24.omnirelay.leadership.log.v1.State.ScopeCordonsEntryR\fscopeCordons\x12P\n" +
+	"\x0efailed_workers\x18' \x03(\v2).omnirelay.leadership.log.v1.FailedWorkerR\rfailedWorkers\x12#\n" +
 	"\rlease_version\x182 \x01(\x04R\fleaseVersion\x12P\n" +
 	"\x0edeleted_leases\x183 \x03(\v2).omnirelay.leadership.log.v1.DeletedLeaseR\rdeletedLeases\x1a;\n" +
 	"\rCordonedEntry\x12\x10\n" +
@@ -7955,7 +8111,7 @@ const file_log_proto_rawDesc = "" +
 	"\x0eRESULT_RUNNING\x10\x01\x12\x14\n" +
 	"\x10RESULT_SUCCEEDED\x10\x02\x12\x11\n" +
 	"\rRESULT_FAILED\x10\x03\x12\x16\n" +
-	"\x12RESULT_INTERRUPTED\x10\x04\"\xb4\x05\n" +
+	"\x12RESULT_INTERRUPTED\x10\x04\"\x95\x06\n" +
 	"\aSession\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1b\n" +
 	"\tmember_id\x18\x02 \x01(\tR\bmemberId\x12H\n" +
@@ -7978,10 +8134,19 @@ const file_log_proto_rawDesc = "" +
 	"\x13responsive_since_ns\x18\x11 \x01(\x03R\x11responsiveSinceNs\x12!\n" +
 	"\fsuspended_at\x18\x12 \x01(\x04R\vsuspendedAt\x12\x1b\n" +
 	"\tjoined_ns\x18\x13 \x01(\x03R\bjoinedNs\x12\x18\n" +
-	"\aresumed\x18\x14 \x01(\bR\aresumed\x1a9\n" +
+	"\aresumed\x18\x14 \x01(\bR\aresumed\x12\x1a\n" +
+	"\bfailures\x18\x15 \x01(\rR\bfailures\x12\x1b\n" +
+	"\tfailed_ns\x18\x16 \x01(\x03R\bfailedNs\x12&\n" +
+	"\x0fslowest_open_ns\x18\x17 \x01(\x03R\rslowestOpenNs\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf2\x05\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x85\x01\n" +
+	"\fFailedWorker\x12\x18\n" +
+	"\alineage\x18\x01 \x01(\aR\alineage\x12\x19\n" +
+	"\bended_ns\x18\x02 \x01(\x03R\aendedNs\x12\x1d\n" +
+	"\n" +
+	"if_resumed\x18\x03 \x01(\rR\tifResumed\x12!\n" +
+	"\fif_restarted\x18\x04 \x01(\rR\vifRestarted\"\xd7\x06\n" +
 	"\x05Scope\x12:\n" +
 	"\x04spec\x18\x01 \x01(\v2&.omnirelay.leadership.log.v1.ScopeSpecR\x04spec\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x16\n" +
@@ -8003,7 +8168,11 @@ const file_log_proto_rawDesc = "" +
 	"\tabandoned\x18\x0f \x01(\bR\tabandoned\x12A\n" +
 	"\bassigned\x18\x10 \x01(\v2%.omnirelay.leadership.log.v1.AssignedR\bassigned\x12!\n" +
 	"\fformer_owner\x18\x11 \x01(\aR\vformerOwner\x12\x18\n" +
-	"\aleaving\x18\x12 \x01(\bR\aleaving\x128\n" +
+	"\aleaving\x18\x12 \x01(\bR\aleaving\x12\x18\n" +
+	"\aopening\x18\x13 \x01(\bR\aopening\x12\x1f\n" +
+	"\vopen_failed\x18\x14 \x01(\bR\n" +
+	"openFailed\x12(\n" +
+	"\x10waiting_since_ns\x18\x15 \x01(\x03R\x0ewaitingSinceNs\x128\n" +
 	"\x05lease\x182 \x01(\v2\".omnirelay.leadership.log.v1.LeaseR\x05lease\"\x89\x02\n" +
 	"\bAssigned\x12\x1b\n" +
 	"\tmember_id\x18\x01 \x01(\tR\bmemberId\x12\x18\n" +
@@ -8199,7 +8368,7 @@ func file_log_proto_rawDescGZIP() []byte {
 }
 
 var file_log_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 92)
+var file_log_proto_msgTypes = make([]protoimpl.MessageInfo, 93)
 var file_log_proto_goTypes = []any{
 	(KeeperDecision_Kind)(0),    // 0: omnirelay.leadership.log.v1.KeeperDecision.Kind
 	(ScopeSpec_Failover)(0),     // 1: omnirelay.leadership.log.v1.ScopeSpec.Failover
@@ -8260,45 +8429,46 @@ var file_log_proto_goTypes = []any{
 	(*JobKey)(nil),              // 56: omnirelay.leadership.log.v1.JobKey
 	(*Run)(nil),                 // 57: omnirelay.leadership.log.v1.Run
 	(*Session)(nil),             // 58: omnirelay.leadership.log.v1.Session
-	(*Scope)(nil),               // 59: omnirelay.leadership.log.v1.Scope
-	(*Assigned)(nil),            // 60: omnirelay.leadership.log.v1.Assigned
-	(*WriteLease)(nil),          // 61: omnirelay.leadership.log.v1.WriteLease
-	(*Lease)(nil),               // 62: omnirelay.leadership.log.v1.Lease
-	(*DeletedLease)(nil),        // 63: omnirelay.leadership.log.v1.DeletedLease
-	(*Hold)(nil),                // 64: omnirelay.leadership.log.v1.Hold
-	(*Ask)(nil),                 // 65: omnirelay.leadership.log.v1.Ask
-	(*Reply)(nil),               // 66: omnirelay.leadership.log.v1.Reply
-	(*Snapshot)(nil),            // 67: omnirelay.leadership.log.v1.Snapshot
-	(*Lead)(nil),                // 68: omnirelay.leadership.log.v1.Lead
-	(*StoredHead)(nil),          // 69: omnirelay.leadership.log.v1.StoredHead
-	(*StoredSnapshotPlace)(nil), // 70: omnirelay.leadership.log.v1.StoredSnapshotPlace
-	(*StoredEntry)(nil),         // 71: omnirelay.leadership.log.v1.StoredEntry
-	(*StoredSnapshot)(nil),      // 72: omnirelay.leadership.log.v1.StoredSnapshot
-	(*StoreMark)(nil),           // 73: omnirelay.leadership.log.v1.StoreMark
-	(*StoredIndex)(nil),         // 74: omnirelay.leadership.log.v1.StoredIndex
-	(*StoredCell)(nil),          // 75: omnirelay.leadership.log.v1.StoredCell
-	(*StoredCells)(nil),         // 76: omnirelay.leadership.log.v1.StoredCells
-	(*StoredBatch)(nil),         // 77: omnirelay.leadership.log.v1.StoredBatch
-	(*CordonScopes)(nil),        // 78: omnirelay.leadership.log.v1.CordonScopes
-	(*ScopeCordon)(nil),         // 79: omnirelay.leadership.log.v1.ScopeCordon
-	nil,                         // 80: omnirelay.leadership.log.v1.OpenSession.LabelsEntry
-	nil,                         // 81: omnirelay.leadership.log.v1.Selector.LabelsEntry
-	nil,                         // 82: omnirelay.leadership.log.v1.ScopeSpec.LabelsEntry
-	nil,                         // 83: omnirelay.leadership.log.v1.Record.LabelsEntry
-	nil,                         // 84: omnirelay.leadership.log.v1.State.CordonedEntry
-	nil,                         // 85: omnirelay.leadership.log.v1.State.DrainingEntry
-	nil,                         // 86: omnirelay.leadership.log.v1.State.DrainWithinNsEntry
-	nil,                         // 87: omnirelay.leadership.log.v1.State.ObservedEntry
-	nil,                         // 88: omnirelay.leadership.log.v1.State.NodesEntry
-	nil,                         // 89: omnirelay.leadership.log.v1.State.RemovedNodesEntry
-	nil,                         // 90: omnirelay.leadership.log.v1.State.VersionsEntry
-	nil,                         // 91: omnirelay.leadership.log.v1.State.GroupCordonsEntry
-	nil,                         // 92: omnirelay.leadership.log.v1.State.ScopeCordonsEntry
-	nil,                         // 93: omnirelay.leadership.log.v1.Session.LabelsEntry
-	(*Lease_Holder)(nil),        // 94: omnirelay.leadership.log.v1.Lease.Holder
-	(*Lease_Candidate)(nil),     // 95: omnirelay.leadership.log.v1.Lease.Candidate
-	(*Lease_Reservation)(nil),   // 96: omnirelay.leadership.log.v1.Lease.Reservation
-	nil,                         // 97: omnirelay.leadership.log.v1.StoredHead.AttestedEntry
+	(*FailedWorker)(nil),        // 59: omnirelay.leadership.log.v1.FailedWorker
+	(*Scope)(nil),               // 60: omnirelay.leadership.log.v1.Scope
+	(*Assigned)(nil),            // 61: omnirelay.leadership.log.v1.Assigned
+	(*WriteLease)(nil),          // 62: omnirelay.leadership.log.v1.WriteLease
+	(*Lease)(nil),               // 63: omnirelay.leadership.log.v1.Lease
+	(*DeletedLease)(nil),        // 64: omnirelay.leadership.log.v1.DeletedLease
+	(*Hold)(nil),                // 65: omnirelay.leadership.log.v1.Hold
+	(*Ask)(nil),                 // 66: omnirelay.leadership.log.v1.Ask
+	(*Reply)(nil),               // 67: omnirelay.leadership.log.v1.Reply
+	(*Snapshot)(nil),            // 68: omnirelay.leadership.log.v1.Snapshot
+	(*Lead)(nil),                // 69: omnirelay.leadership.log.v1.Lead
+	(*StoredHead)(nil),          // 70: omnirelay.leadership.log.v1.StoredHead
+	(*StoredSnapshotPlace)(nil), // 71: omnirelay.leadership.log.v1.StoredSnapshotPlace
+	(*StoredEntry)(nil),         // 72: omnirelay.leadership.log.v1.StoredEntry
+	(*StoredSnapshot)(nil),      // 73: omnirelay.leadership.log.v1.StoredSnapshot
+	(*StoreMark)(nil),           // 74: omnirelay.leadership.log.v1.StoreMark
+	(*StoredIndex)(nil),         // 75: omnirelay.leadership.log.v1.StoredIndex
+	(*StoredCell)(nil),          // 76: omnirelay.leadership.log.v1.StoredCell
+	(*StoredCells)(nil),         // 77: omnirelay.leadership.log.v1.StoredCells
+	(*StoredBatch)(nil),         // 78: omnirelay.leadership.log.v1.StoredBatch
+	(*CordonScopes)(nil),        // 79: omnirelay.leadership.log.v1.CordonScopes
+	(*ScopeCordon)(nil),         // 80: omnirelay.leadership.log.v1.ScopeCordon
+	nil,                         // 81: omnirelay.leadership.log.v1.OpenSession.LabelsEntry
+	nil,                         // 82: omnirelay.leadership.log.v1.Selector.LabelsEntry
+	nil,                         // 83: omnirelay.leadership.log.v1.ScopeSpec.LabelsEntry
+	nil,                         // 84: omnirelay.leadership.log.v1.Record.LabelsEntry
+	nil,                         // 85: omnirelay.leadership.log.v1.State.CordonedEntry
+	nil,                         // 86: omnirelay.leadership.log.v1.State.DrainingEntry
+	nil,                         // 87: omnirelay.leadership.log.v1.State.DrainWithinNsEntry
+	nil,                         // 88: omnirelay.leadership.log.v1.State.ObservedEntry
+	nil,                         // 89: omnirelay.leadership.log.v1.State.NodesEntry
+	nil,                         // 90: omnirelay.leadership.log.v1.State.RemovedNodesEntry
+	nil,                         // 91: omnirelay.leadership.log.v1.State.VersionsEntry
+	nil,                         // 92: omnirelay.leadership.log.v1.State.GroupCordonsEntry
+	nil,                         // 93: omnirelay.leadership.log.v1.State.ScopeCordonsEntry
+	nil,                         // 94: omnirelay.leadership.log.v1.Session.LabelsEntry
+	(*Lease_Holder)(nil),        // 95: omnirelay.leadership.log.v1.Lease.Holder
+	(*Lease_Candidate)(nil),     // 96: omnirelay.leadership.log.v1.Lease.Candidate
+	(*Lease_Reservation)(nil),   // 97: omnirelay.leadership.log.v1.Lease.Reservation
+	nil,                         // 98: omnirelay.leadership.log.v1.StoredHead.AttestedEntry
 }
 var file_log_proto_depIdxs = []int32{
 	7,   // 0: omnirelay.leadership.log.v1.Entry.commands:type_name -> omnirelay.leadership.log.v1.Command
@@ -8334,87 +8504,89 @@ var file_log_proto_depIdxs = []int32{
 	22,  // 30: omnirelay.leadership.log.v1.Command.edit_job:type_name -> omnirelay.leadership.log.v1.EditJob
 	27,  // 31: omnirelay.leadership.log.v1.Command.assign:type_name -> omnirelay.leadership.log.v1.Assign
 	30,  // 32: omnirelay.leadership.log.v1.Command.follow_assignments:type_name -> omnirelay.leadership.log.v1.FollowAssignments
-	78,  // 33: omnirelay.leadership.log.v1.Command.cordon_scopes:type_name -> omnirelay.leadership.log.v1.CordonScopes
-	61,  // 34: omnirelay.leadership.log.v1.Command.write_lease:type_name -> omnirelay.leadership.log.v1.WriteLease
+	79,  // 33: omnirelay.leadership.log.v1.Command.cordon_scopes:type_name -> omnirelay.leadership.log.v1.CordonScopes
+	62,  // 34: omnirelay.leadership.log.v1.Command.write_lease:type_name -> omnirelay.leadership.log.v1.WriteLease
 	45,  // 35: omnirelay.leadership.log.v1.AnnounceVersion.node:type_name -> omnirelay.leadership.log.v1.Node
-	80,  // 36: omnirelay.leadership.log.v1.OpenSession.labels:type_name -> omnirelay.leadership.log.v1.OpenSession.LabelsEntry
+	81,  // 36: omnirelay.leadership.log.v1.OpenSession.labels:type_name -> omnirelay.leadership.log.v1.OpenSession.LabelsEntry
 	16,  // 37: omnirelay.leadership.log.v1.OpenSession.stands:type_name -> omnirelay.leadership.log.v1.Stand
 	0,   // 38: omnirelay.leadership.log.v1.KeeperDecision.kind:type_name -> omnirelay.leadership.log.v1.KeeperDecision.Kind
-	81,  // 39: omnirelay.leadership.log.v1.Selector.labels:type_name -> omnirelay.leadership.log.v1.Selector.LabelsEntry
+	82,  // 39: omnirelay.leadership.log.v1.Selector.labels:type_name -> omnirelay.leadership.log.v1.Selector.LabelsEntry
 	15,  // 40: omnirelay.leadership.log.v1.Stand.selector:type_name -> omnirelay.leadership.log.v1.Selector
 	15,  // 41: omnirelay.leadership.log.v1.Withdraw.selector:type_name -> omnirelay.leadership.log.v1.Selector
 	25,  // 42: omnirelay.leadership.log.v1.Resign.given_up:type_name -> omnirelay.leadership.log.v1.Leadership
 	23,  // 43: omnirelay.leadership.log.v1.Resign.finished:type_name -> omnirelay.leadership.log.v1.RunOutcome
-	20,  // 44: omnirelay.leadership.log.v1.BeginRun.period:type_name -> omnirelay.leadership.log.v1.Period
-	20,  // 45: omnirelay.leadership.log.v1.AnnouncePeriod.period:type_name -> omnirelay.leadership.log.v1.Period
-	20,  // 46: omnirelay.leadership.log.v1.EditJob.period:type_name -> omnirelay.leadership.log.v1.Period
-	28,  // 47: omnirelay.leadership.log.v1.Assign.coordinator:type_name -> omnirelay.leadership.log.v1.Coordinator
-	29,  // 48: omnirelay.leadership.log.v1.Assign.assignments:type_name -> omnirelay.leadership.log.v1.Assignment
-	25,  // 49: omnirelay.leadership.log.v1.Insist.leaderships:type_name -> omnirelay.leadership.log.v1.Leadership
-	82,  // 50: omnirelay.leadership.log.v1.ScopeSpec.labels:type_name -> omnirelay.leadership.log.v1.ScopeSpec.LabelsEntry
-	1,   // 51: omnirelay.leadership.log.v1.ScopeSpec.failover:type_name -> omnirelay.leadership.log.v1.ScopeSpec.Failover
-	34,  // 52: omnirelay.leadership.log.v1.ScopeSpec.placement:type_name -> omnirelay.leadership.log.v1.Placement
-	33,  // 53: omnirelay.leadership.log.v1.DeclareScopes.scopes:type_name -> omnirelay.leadership.log.v1.ScopeSpec
-	42,  // 54: omnirelay.leadership.log.v1.ObserveMembers.members:type_name -> omnirelay.leadership.log.v1.Observation
-	2,   // 55: omnirelay.leadership.log.v1.Observation.health:type_name -> omnirelay.leadership.log.v1.Observation.Health
-	44,  // 56: omnirelay.leadership.log.v1.ReportSplitBrain.reports:type_name -> omnirelay.leadership.log.v1.SplitBrain
-	3,   // 57: omnirelay.leadership.log.v1.Node.stage:type_name -> omnirelay.leadership.log.v1.Node.Stage
-	45,  // 58: omnirelay.leadership.log.v1.AddNode.node:type_name -> omnirelay.leadership.log.v1.Node
-	45,  // 59: omnirelay.leadership.log.v1.ReplaceNode.by:type_name -> omnirelay.leadership.log.v1.Node
-	83,  // 60: omnirelay.leadership.log.v1.Record.labels:type_name -> omnirelay.leadership.log.v1.Record.LabelsEntry
-	58,  // 61: omnirelay.leadership.log.v1.State.sessions:type_name -> omnirelay.leadership.log.v1.Session
-	59,  // 62: omnirelay.leadership.log.v1.State.scopes:type_name -> omnirelay.leadership.log.v1.Scope
-	84,  // 63: omnirelay.leadership.log.v1.State.cordoned:type_name -> omnirelay.leadership.log.v1.State.CordonedEntry
-	85,  // 64: omnirelay.leadership.log.v1.State.draining:type_name -> omnirelay.leadership.log.v1.State.DrainingEntry
-	86,  // 65: omnirelay.leadership.log.v1.State.drain_within_ns:type_name -> omnirelay.leadership.log.v1.State.DrainWithinNsEntry
-	87,  // 66: omnirelay.leadership.log.v1.State.observed:type_name -> omnirelay.leadership.log.v1.State.ObservedEntry
-	66,  // 67: omnirelay.leadership.log.v1.State.replies:type_name -> omnirelay.leadership.log.v1.Reply
-	53,  // 68: omnirelay.leadership.log.v1.State.history:type_name -> omnirelay.leadership.log.v1.Record
-	88,  // 69: omnirelay.leadership.log.v1.State.nodes:type_name -> omnirelay.leadership.log.v1.State.NodesEntry
-	89,  // 70: omnirelay.leadership.log.v1.State.removed_nodes:type_name -> omnirelay.leadership.log.v1.State.RemovedNodesEntry
-	90,  // 71: omnirelay.leadership.log.v1.State.versions:type_name -> omnirelay.leadership.log.v1.State.VersionsEntry
-	55,  // 72: omnirelay.leadership.log.v1.State.jobs:type_name -> omnirelay.leadership.log.v1.Job
-	91,  // 73: omnirelay.leadership.log.v1.State.group_cordons:type_name -> omnirelay.leadership.log.v1.State.GroupCordonsEntry
-	92,  // 74: omnirelay.leadership.log.v1.State.scope_cordons:type_name -> omnirelay.leadership.log.v1.State.ScopeCordonsEntry
-	63,  // 75: omnirelay.leadership.log.v1.State.deleted_leases:type_name -> omnirelay.leadership.log.v1.DeletedLease
-	57,  // 76: omnirelay.leadership.log.v1.Job.last_run:type_name -> omnirelay.leadership.log.v1.Run
-	57,  // 77: omnirelay.leadership.log.v1.Job.earlier_success:type_name -> omnirelay.leadership.log.v1.Run
-	56,  // 78: omnirelay.leadership.log.v1.Job.keys:type_name -> omnirelay.leadership.log.v1.JobKey
-	20,  // 79: omnirelay.leadership.log.v1.JobKey.period:type_name -> omnirelay.leadership.log.v1.Period
-	4,   // 80: omnirelay.leadership.log.v1.JobKey.result:type_name -> omnirelay.leadership.log.v1.Run.Result
-	4,   // 81: omnirelay.leadership.log.v1.Run.result:type_name -> omnirelay.leadership.log.v1.Run.Result
-	20,  // 82: omnirelay.leadership.log.v1.Run.period:type_name -> omnirelay.leadership.log.v1.Period
-	93,  // 83: omnirelay.leadership.log.v1.Session.labels:type_name -> omnirelay.leadership.log.v1.Session.LabelsEntry
-	16,  // 84: omnirelay.leadership.log.v1.Session.stands:type_name -> omnirelay.leadership.log.v1.Stand
-	33,  // 85: omnirelay.leadership.log.v1.Scope.spec:type_name -> omnirelay.leadership.log.v1.ScopeSpec
-	65,  // 86: omnirelay.leadership.log.v1.Scope.ask:type_name -> omnirelay.leadership.log.v1.Ask
-	1,   // 87: omnirelay.leadership.log.v1.Scope.failover:type_name -> omnirelay.leadership.log.v1.ScopeSpec.Failover
-	64,  // 88: omnirelay.leadership.log.v1.Scope.hold:type_name -> omnirelay.leadership.log.v1.Hold
-	60,  // 89: omnirelay.leadership.log.v1.Scope.assigned:type_name -> omnirelay.leadership.log.v1.Assigned
-	62,  // 90: omnirelay.leadership.log.v1.Scope.lease:type_name -> omnirelay.leadership.log.v1.Lease
-	28,  // 91: omnirelay.leadership.log.v1.Assigned.coordinator:type_name -> omnirelay.leadership.log.v1.Coordinator
-	5,   // 92: omnirelay.leadership.log.v1.WriteLease.action:type_name -> omnirelay.leadership.log.v1.WriteLease.Action
-	94,  // 93: omnirelay.leadership.log.v1.Lease.holder:type_name -> omnirelay.leadership.log.v1.Lease.Holder
-	94,  // 94: omnirelay.leadership.log.v1.Lease.holders:type_name -> omnirelay.leadership.log.v1.Lease.Holder
-	95,  // 95: omnirelay.leadership.log.v1.Lease.candidates:type_name -> omnirelay.leadership.log.v1.Lease.Candidate
-	96,  // 96: omnirelay.leadership.log.v1.Lease.reservation:type_name -> omnirelay.leadership.log.v1.Lease.Reservation
-	94,  // 97: omnirelay.leadership.log.v1.DeletedLease.holders:type_name -> omnirelay.leadership.log.v1.Lease.Holder
-	52,  // 98: omnirelay.leadership.log.v1.Reply.result:type_name -> omnirelay.leadership.log.v1.Result
-	68,  // 99: omnirelay.leadership.log.v1.StoredHead.lead:type_name -> omnirelay.leadership.log.v1.Lead
-	70,  // 100: omnirelay.leadership.log.v1.StoredHead.snapshot:type_name -> omnirelay.leadership.log.v1.StoredSnapshotPlace
-	97,  // 101: omnirelay.leadership.log.v1.StoredHead.attested:type_name -> omnirelay.leadership.log.v1.StoredHead.AttestedEntry
-	75,  // 102: omnirelay.leadership.log.v1.StoredIndex.cells:type_name -> omnirelay.leadership.log.v1.StoredCell
-	77,  // 103: omnirelay.leadership.log.v1.StoredIndex.batches:type_name -> omnirelay.leadership.log.v1.StoredBatch
-	75,  // 104: omnirelay.leadership.log.v1.StoredCells.cells:type_name -> omnirelay.leadership.log.v1.StoredCell
-	42,  // 105: omnirelay.leadership.log.v1.State.ObservedEntry.value:type_name -> omnirelay.leadership.log.v1.Observation
-	45,  // 106: omnirelay.leadership.log.v1.State.NodesEntry.value:type_name -> omnirelay.leadership.log.v1.Node
-	38,  // 107: omnirelay.leadership.log.v1.State.GroupCordonsEntry.value:type_name -> omnirelay.leadership.log.v1.GroupCordon
-	79,  // 108: omnirelay.leadership.log.v1.State.ScopeCordonsEntry.value:type_name -> omnirelay.leadership.log.v1.ScopeCordon
-	109, // [109:109] is the sub-list for method output_type
-	109, // [109:109] is the sub-list for method input_type
-	109, // [109:109] is the sub-list for extension type_name
-	109, // [109:109] is the sub-list for extension extendee
-	0,   // [0:109] is the sub-list for field type_name
+	25,  // 44: omnirelay.leadership.log.v1.Resign.opened:type_name -> omnirelay.leadership.log.v1.Leadership
+	20,  // 45: omnirelay.leadership.log.v1.BeginRun.period:type_name -> omnirelay.leadership.log.v1.Period
+	20,  // 46: omnirelay.leadership.log.v1.AnnouncePeriod.period:type_name -> omnirelay.leadership.log.v1.Period
+	20,  // 47: omnirelay.leadership.log.v1.EditJob.period:type_name -> omnirelay.leadership.log.v1.Period
+	28,  // 48: omnirelay.leadership.log.v1.Assign.coordinator:type_name -> omnirelay.leadership.log.v1.Coordinator
+	29,  // 49: omnirelay.leadership.log.v1.Assign.assignments:type_name -> omnirelay.leadership.log.v1.Assignment
+	25,  // 50: omnirelay.leadership.log.v1.Insist.leaderships:type_name -> omnirelay.leadership.log.v1.Leadership
+	83,  // 51: omnirelay.leadership.log.v1.ScopeSpec.labels:type_name -> omnirelay.leadership.log.v1.ScopeSpec.LabelsEntry
+	1,   // 52: omnirelay.leadership.log.v1.ScopeSpec.failover:type_name -> omnirelay.leadership.log.v1.ScopeSpec.Failover
+	34,  // 53: omnirelay.leadership.log.v1.ScopeSpec.placement:type_name -> omnirelay.leadership.log.v1.Placement
+	33,  // 54: omnirelay.leadership.log.v1.DeclareScopes.scopes:type_name -> omnirelay.leadership.log.v1.ScopeSpec
+	42,  // 55: omnirelay.leadership.log.v1.ObserveMembers.members:type_name -> omnirelay.leadership.log.v1.Observation
+	2,   // 56: omnirelay.leadership.log.v1.Observation.health:type_name -> omnirelay.leadership.log.v1.Observation.Health
+	44,  // 57: omnirelay.leadership.log.v1.ReportSplitBrain.reports:type_name -> omnirelay.leadership.log.v1.SplitBrain
+	3,   // 58: omnirelay.leadership.log.v1.Node.stage:type_name -> omnirelay.leadership.log.v1.Node.Stage
+	45,  // 59: omnirelay.leadership.log.v1.AddNode.node:type_name -> omnirelay.leadership.log.v1.Node
+	45,  // 60: omnirelay.leadership.log.v1.ReplaceNode.by:type_name -> omnirelay.leadership.log.v1.Node
+	84,  // 61: omnirelay.leadership.log.v1.Record.labels:type_name -> omnirelay.leadership.log.v1.Record.LabelsEntry
+	58,  // 62: omnirelay.leadership.log.v1.State.sessions:type_name -> omnirelay.leadership.log.v1.Session
+	60,  // 63: omnirelay.leadership.log.v1.State.scopes:type_name -> omnirelay.leadership.log.v1.Scope
+	85,  // 64: omnirelay.leadership.log.v1.State.cordoned:type_name -> omnirelay.leadership.log.v1.State.CordonedEntry
+	86,  // 65: omnirelay.leadership.log.v1.State.draining:type_name -> omnirelay.leadership.log.v1.State.DrainingEntry
+	87,  // 66: omnirelay.leadership.log.v1.State.drain_within_ns:type_name -> omnirelay.leadership.log.v1.State.DrainWithinNsEntry
+	88,  // 67: omnirelay.leadership.log.v1.State.observed:type_name -> omnirelay.leadership.log.v1.State.ObservedEntry
+	67,  // 68: omnirelay.leadership.log.v1.State.replies:type_name -> omnirelay.leadership.log.v1.Reply
+	53,  // 69: omnirelay.leadership.log.v1.State.history:type_name -> omnirelay.leadership.log.v1.Record
+	89,  // 70: omnirelay.leadership.log.v1.State.nodes:type_name -> omnirelay.leadership.log.v1.State.NodesEntry
+	90,  // 71: omnirelay.leadership.log.v1.State.removed_nodes:type_name -> omnirelay.leadership.log.v1.State.RemovedNodesEntry
+	91,  // 72: omnirelay.leadership.log.v1.State.versions:type_name -> omnirelay.leadership.log.v1.State.VersionsEntry
+	55,  // 73: omnirelay.leadership.log.v1.State.jobs:type_name -> omnirelay.leadership.log.v1.Job
+	92,  // 74: omnirelay.leadership.log.v1.State.group_cordons:type_name -> omnirelay.leadership.log.v1.State.GroupCordonsEntry
+	93,  // 75: omnirelay.leadership.log.v1.State.scope_cordons:type_name -> omnirelay.leadership.log.v1.State.ScopeCordonsEntry
+	59,  // 76: omnirelay.leadership.log.v1.State.failed_workers:type_name -> omnirelay.leadership.log.v1.FailedWorker
+	64,  // 77: omnirelay.leadership.log.v1.State.deleted_leases:type_name -> omnirelay.leadership.log.v1.DeletedLease
+	57,  // 78: omnirelay.leadership.log.v1.Job.last_run:type_name -> omnirelay.leadership.log.v1.Run
+	57,  // 79: omnirelay.leadership.log.v1.Job.earlier_success:type_name -> omnirelay.leadership.log.v1.Run
+	56,  // 80: omnirelay.leadership.log.v1.Job.keys:type_name -> omnirelay.leadership.log.v1.JobKey
+	20,  // 81: omnirelay.leadership.log.v1.JobKey.period:type_name -> omnirelay.leadership.log.v1.Period
+	4,   // 82: omnirelay.leadership.log.v1.JobKey.result:type_name -> omnirelay.leadership.log.v1.Run.Result
+	4,   // 83: omnirelay.leadership.log.v1.Run.result:type_name -> omnirelay.leadership.log.v1.Run.Result
+	20,  // 84: omnirelay.leadership.log.v1.Run.period:type_name -> omnirelay.leadership.log.v1.Period
+	94,  // 85: omnirelay.leadership.log.v1.Session.labels:type_name -> omnirelay.leadership.log.v1.Session.LabelsEntry
+	16,  // 86: omnirelay.leadership.log.v1.Session.stands:type_name -> omnirelay.leadership.log.v1.Stand
+	33,  // 87: omnirelay.leadership.log.v1.Scope.spec:type_name -> omnirelay.leadership.log.v1.ScopeSpec
+	66,  // 88: omnirelay.leadership.log.v1.Scope.ask:type_name -> omnirelay.leadership.log.v1.Ask
+	1,   // 89: omnirelay.leadership.log.v1.Scope.failover:type_name -> omnirelay.leadership.log.v1.ScopeSpec.Failover
+	65,  // 90: omnirelay.leadership.log.v1.Scope.hold:type_name -> omnirelay.leadership.log.v1.Hold
+	61,  // 91: omnirelay.leadership.log.v1.Scope.assigned:type_name -> omnirelay.leadership.log.v1.Assigned
+	63,  // 92: omnirelay.leadership.log.v1.Scope.lease:type_name -> omnirelay.leadership.log.v1.Lease
+	28,  // 93: omnirelay.leadership.log.v1.Assigned.coordinator:type_name -> omnirelay.leadership.log.v1.Coordinator
+	5,   // 94: omnirelay.leadership.log.v1.WriteLease.action:type_name -> omnirelay.leadership.log.v1.WriteLease.Action
+	95,  // 95: omnirelay.leadership.log.v1.Lease.holder:type_name -> omnirelay.leadership.log.v1.Lease.Holder
+	95,  // 96: omnirelay.leadership.log.v1.Lease.holders:type_name -> omnirelay.leadership.log.v1.Lease.Holder
+	96,  // 97: omnirelay.leadership.log.v1.Lease.candidates:type_name -> omnirelay.leadership.log.v1.Lease.Candidate
+	97,  // 98: omnirelay.leadership.log.v1.Lease.reservation:type_name -> omnirelay.leadership.log.v1.Lease.Reservation
+	95,  // 99: omnirelay.leadership.log.v1.DeletedLease.holders:type_name -> omnirelay.leadership.log.v1.Lease.Holder
+	52,  // 100: omnirelay.leadership.log.v1.Reply.result:type_name -> omnirelay.leadership.log.v1.Result
+	69,  // 101: omnirelay.leadership.log.v1.StoredHead.lead:type_name -> omnirelay.leadership.log.v1.Lead
+	71,  // 102: omnirelay.leadership.log.v1.StoredHead.snapshot:type_name -> omnirelay.leadership.log.v1.StoredSnapshotPlace
+	98,  // 103: omnirelay.leadership.log.v1.StoredHead.attested:type_name -> omnirelay.leadership.log.v1.StoredHead.AttestedEntry
+	76,  // 104: omnirelay.leadership.log.v1.StoredIndex.cells:type_name -> omnirelay.leadership.log.v1.StoredCell
+	78,  // 105: omnirelay.leadership.log.v1.StoredIndex.batches:type_name -> omnirelay.leadership.log.v1.StoredBatch
+	76,  // 106: omnirelay.leadership.log.v1.StoredCells.cells:type_name -> omnirelay.leadership.log.v1.StoredCell
+	42,  // 107: omnirelay.leadership.log.v1.State.ObservedEntry.value:type_name -> omnirelay.leadership.log.v1.Observation
+	45,  // 108: omnirelay.leadership.log.v1.State.NodesEntry.value:type_name -> omnirelay.leadership.log.v1.Node
+	38,  // 109: omnirelay.leadership.log.v1.State.GroupCordonsEntry.value:type_name -> omnirelay.leadership.log.v1.GroupCordon
+	80,  // 110: omnirelay.leadership.log.v1.State.ScopeCordonsEntry.value:type_name -> omnirelay.leadership.log.v1.ScopeCordon
+	111, // [111:111] is the sub-list for method output_type
+	111, // [111:111] is the sub-list for method input_type
+	111, // [111:111] is the sub-list for extension type_name
+	111, // [111:111] is the sub-list for extension extendee
+	0,   // [0:111] is the sub-list for field type_name
 }
 
 func init() { file_log_proto_init() }
@@ -8463,16 +8635,16 @@ func file_log_proto_init() {
 	file_log_proto_msgTypes[30].OneofWrappers = []any{}
 	file_log_proto_msgTypes[31].OneofWrappers = []any{}
 	file_log_proto_msgTypes[32].OneofWrappers = []any{}
-	file_log_proto_msgTypes[54].OneofWrappers = []any{}
-	file_log_proto_msgTypes[59].OneofWrappers = []any{}
-	file_log_proto_msgTypes[72].OneofWrappers = []any{}
+	file_log_proto_msgTypes[55].OneofWrappers = []any{}
+	file_log_proto_msgTypes[60].OneofWrappers = []any{}
+	file_log_proto_msgTypes[73].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_log_proto_rawDesc), len(file_log_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   92,
+			NumMessages:   93,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -253,7 +253,7 @@ func (f *forecast) bestAssignee(sc *scope, except exclusion) (best candidate) {
 			continue
 		}
 		if c, ok := f.g.candidateFor(s, sc); ok {
-			c.load = f.loads.of(s) + 1
+			f.weigh(&c, sc, 1)
 			best = f.betterOf(best, c, sc)
 		}
 	}
@@ -266,7 +266,7 @@ func (f *forecast) readyAssignee(sc *scope) *session {
 		return nil
 	}
 	return f.bestAssignee(sc, func(s *session) bool {
-		return s.Noted || !settled(sc.Assigned, s, f.wallNs) || f.g.preparesEnough(s, sc) || sc.receiver() != s.Id && f.g.step(s, sc, f.wallNs) <= 0
+		return s.Noted || !settled(sc.Assigned, s, f.wallNs) || f.g.preparesEnough(s, sc) || sc.receiver() != s.Id && f.g.admit(s, sc, f.wallNs).more <= 0
 	}).session
 }
 

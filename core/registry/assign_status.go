@@ -85,6 +85,14 @@ func (g *Registry) whyUnmet(sc *scope, wallNs int64) (why Obstacle, retryWall in
 	case sc.leader != nil && f.readyAssignee(sc) == nil && !settled(sc.Assigned, best, wallNs):
 		return ObstacleSettling, max(sc.Assigned.LostNs, best.ResponsiveSinceNs) + int64(returnDelay(sc.Assigned))
 	}
+	if sc.leader != nil && f.readyAssignee(sc) == nil {
+		switch g.heldBack(best, sc, wallNs) {
+		case ObstacleFailing: // coordinators of every release take this reason for a failure
+			return ObstacleSettling, best.FailedNs + int64(pauseAfter(best.Failures))
+		case ObstacleStalled:
+			return ObstacleStalled, 0
+		}
+	}
 	return ObstacleQueued, 0
 }
 
@@ -121,10 +129,14 @@ func (g *Registry) OrphanedAssignments(n int, wallNs int64) (found []AssignmentS
 			orphans = append(orphans, sc)
 		}
 	}
-	ballot, failed, pinned, reported := g.forecast(wallNs).ballot(), g.newUnfit(), map[*session]uint64{}, map[string]bool{}
+	ballot, failed, pinned, reported := g.forecast(wallNs).ballot(), g.newUnfit(wallNs), map[loadKey]uint64{}, map[string]bool{}
 	for _, sc := range g.electionOrder(orphans) {
-		set, leader := sc.Spec.Labels[core.LabelNamespace], candidate{load: pinned[sc.leader], weight: sc.leader.weight()}
-		if pinned[sc.leader]++; reported[set] || len(found) == n {
+		key := loadKey{sc.leader, g.balancedSet(sc)}
+		set, leader := sc.set, candidate{load: pinned[key], weight: sc.leader.weight()}
+		if key.set != "" {
+			leader.share = leader.load
+		}
+		if pinned[key]++; reported[set] || len(found) == n {
 			continue
 		}
 		if taker := ballot.best(sc, failed.orLeader(sc)); taker.mayFollow() && taker.compareLoad(&leader) < 0 {

@@ -31,6 +31,7 @@ func (s *scope) receiver() uint64 {
 
 func (g *Registry) countIncoming(sc *scope, sign int) {
 	if id := sc.receiver(); id != 0 {
+		g.addShare(id, sc, share{incoming: sign})
 		if g.incoming[id] += sign; g.incoming[id] == 0 {
 			delete(g.incoming, id)
 		}

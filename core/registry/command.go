@@ -227,10 +227,10 @@ func validateResign(r *logpb.Resign) error {
 	if err := needSession(r.Session); err != nil {
 		return err
 	}
-	if n := len(r.GivenUp); n == 0 && len(r.Rests)+len(r.Ready) == 0 || n > core.MaxResigns {
+	if n := len(r.GivenUp); n == 0 && len(r.Rests)+len(r.Ready)+len(r.Opened) == 0 || n > core.MaxResigns {
 		return core.Invalid("givenUp", "%d scopes in one command; want 1 to %d", n, core.MaxResigns)
 	}
-	if err := cmp.Or(validateRests("rests", r.Rests), validateRests("ready", r.Ready)); err != nil {
+	if err := cmp.Or(validateRests("rests", r.Rests), validateRests("ready", r.Ready), validateOpened(r.Opened)); err != nil {
 		return err
 	}
 	for _, l := range r.GivenUp {

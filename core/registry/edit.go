@@ -20,6 +20,7 @@ func cloneScope(s *logpb.Scope) *logpb.Scope {
 		Ask: s.Ask, VacantSinceNs: s.VacantSinceNs, Failover: s.Failover, Changed: s.Changed, Rests: s.Rests,
 		DeclaredBy: s.DeclaredBy, Hold: s.Hold, OnDemand: s.OnDemand, Abandoned: s.Abandoned, Lease: s.Lease,
 		Assigned: s.Assigned, FormerOwner: s.FormerOwner, Leaving: s.Leaving,
+		Opening: s.Opening, OpenFailed: s.OpenFailed, WaitingSinceNs: s.WaitingSinceNs,
 	}
 }
 
@@ -36,12 +37,13 @@ func cloneSession(s *logpb.Session) *logpb.Session {
 		Id: s.Id, MemberId: s.MemberId, Labels: s.Labels, Weight: s.Weight, TtlNs: s.TtlNs, OpenedAt: s.OpenedAt, Anew: s.Anew,
 		Stands: s.Stands, Noted: s.Noted, NotedAgeNs: s.NotedAgeNs, NotedAt: s.NotedAt, Wish: s.Wish, Prepares: s.Prepares, Address: s.Address,
 		Renewals: s.Renewals, Process: s.Process, ResponsiveSinceNs: s.ResponsiveSinceNs, SuspendedAt: s.SuspendedAt,
-		JoinedNs: s.JoinedNs, Resumed: s.Resumed,
+		JoinedNs: s.JoinedNs, Resumed: s.Resumed, Failures: s.Failures, FailedNs: s.FailedNs, SlowestOpenNs: s.SlowestOpenNs,
 	}
 }
 
 func (g *Registry) addScope(sc *scope) {
 	sc.at, sc.cordoned = len(g.state.Scopes), g.state.ScopeCordons[sc.Spec.Id] != nil
+	sc.set = setOf(sc)
 	g.state.Scopes = append(g.state.Scopes, sc.Scope)
 	g.scopes[sc.Spec.Id] = sc
 	g.trackFast(sc)

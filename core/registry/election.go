@@ -20,14 +20,15 @@ import (
 //  5. the higher priority;
 //  6. with a placement that spreads: the zone that leads fewer scopes of the family;
 //  7. for a job: the session that has waited longer;
-//  8. fewer scopes led per weight, counting this one;
+//  8. fewer scopes led per weight, counting this one; for a shard, first fewer of its set;
 //  9. the member whose id comes first;
 //  10. the newer session, if both belong to the same member.
 //
 // A session that resigned on request comes before those noted silent, and one whose handover was
 // cancelled is re-elected; see staysWith.
 //
-// A shard may go to its former owner instead (owner.go), or wait for more candidates (steps.go).
+// A shard may go to its former owner instead (owner.go), or wait for more candidates (shard_wait.go). It passes over the
+// sessions that have not earned it (shard_admission.go).
 //
 // Cordoned sessions are not candidates, nor are those that the log holds to be dead, left or of an
 // unsupported version according to gossip, nor sessions that rest from the scope. A cordoned scope has no
@@ -42,6 +43,7 @@ type candidate struct {
 	merit   uint64 // see meritOf
 	since   uint64 // see logpb.Stand
 	load    uint64 // scopes led, counting the one to be elected for
+	share   uint64 // the same for the shards of its set; 0 if the scope is not balanced by set
 	weight  uint64
 	crowd   int // other scopes of the family that its zone leads, if the scope spreads
 }
@@ -95,7 +97,7 @@ func (c *candidate) compareWish(b *candidate) int {
 
 // compareLoad compares the scopes led per weight.
 func (c *candidate) compareLoad(b *candidate) int {
-	return cmp.Compare(c.load*b.weight, b.load*c.weight)
+	return cmp.Or(c.compareShare(b), cmp.Compare(c.load*b.weight, b.load*c.weight))
 }
 
 // candidateFor returns s as a candidate for sc, with the highest priority among its matching
@@ -109,7 +111,8 @@ func (g *Registry) candidateFor(s *session, sc *scope) (c candidate, ok bool) {
 
 // candidacy is like candidateFor, but ok is false only when s does not stand for sc.
 func (g *Registry) candidacy(s *session, sc *scope) (c candidate, ok bool) {
-	c = candidate{session: s, load: uint64(len(s.leads)) + 1, weight: s.weight()}
+	c = candidate{session: s, weight: s.weight()}
+	(&forecast{g: g}).weigh(&c, sc, 1)
 	for _, l := range g.slates.selecting(sc) {
 		for _, x := range l.of(s) {
 			c.consider(x.stand, sc)
@@ -202,7 +205,7 @@ func (f *forecast) betterOf(best, c candidate, sc *scope) candidate {
 // notice that one loses some.
 type ballot struct {
 	forecast
-	rankings map[*slate]ranking
+	rankings map[field]ranking
 	zoned    map[zoning][]ranking
 	examined int // see Registry
 	zoneWork int // see zoneWorkPerElection
@@ -212,15 +215,25 @@ type ballot struct {
 	handover bool
 }
 
+// field identifies the stands that a ranking holds, and the set of shards by which it weighs them.
+type field struct {
+	slate *slate
+	set   string
+}
+
 // newBallot returns a ballot for the current entry, which ignores pending handovers.
 func (g *Registry) newBallot() ballot { return forecast{g: g, wallNs: g.entry.WallNs}.ballot() }
 
-func (f forecast) ballot() ballot { return ballot{forecast: f, rankings: map[*slate]ranking{}} }
+func (f forecast) ballot() ballot { return ballot{forecast: f, rankings: map[field]ranking{}} }
 
 // exclusion says which sessions a ballot passes over.
 type exclusion func(*session) bool
 
 func nobody(*session) bool { return false }
+
+func (e exclusion) or(other exclusion) exclusion {
+	return func(s *session) bool { return e(s) || other(s) }
+}
 
 func (s *session) sameMember(other *session) bool { return other.MemberId == s.MemberId }
 
@@ -249,10 +262,10 @@ func (b *ballot) bestAmong(slates []*slate, sc *scope, except exclusion) (best c
 	}
 	for _, l := range slates {
 		if sc.Spec.Placement == nil {
-			best = b.betterOf(best, b.first(b.rankingOf(l), 0, sc, except), sc)
+			best = b.betterOf(best, b.first(b.rankingOf(l, sc), 0, sc, except), sc)
 			continue
 		}
-		for _, r := range b.rankingsByZone(l, sc.Spec.Placement) {
+		for _, r := range b.rankingsByZone(l, sc) {
 			b.zoneWork++
 			best = b.betterOf(best, b.first(r, 0, sc, except), sc)
 		}
@@ -308,23 +321,29 @@ func (b *ballot) choose(sc *scope) choice {
 // the candidate has been elected meanwhile.
 type ranking []candidate
 
-func (b *ballot) rankingOf(l *slate) ranking {
-	r := b.rankings[l]
+func (b *ballot) rankingOf(l *slate, sc *scope) ranking {
+	key := field{l, b.g.balancedSet(sc)}
+	r := b.rankings[key]
 	if r == nil {
+		if key.set != "" { // every shard may be of another set
+			b.zoneWork += len(l.stands)
+		}
 		b.examined += len(l.stands)
 		r = make(ranking, len(l.stands))
 		for i, x := range l.stands {
-			r[i] = b.candidateOf(x)
+			r[i] = b.candidateOf(x, sc)
 		}
 		r.order()
-		b.rankings[l] = r
+		b.rankings[key] = r
 	}
 	return r
 }
 
-func (b *ballot) candidateOf(x stander) candidate {
+func (b *ballot) candidateOf(x stander, sc *scope) candidate {
 	s := x.session
-	return candidate{session: s, merit: s.merit(x.stand.Priority), since: x.stand.Since, load: b.loads.of(s) + 1, weight: s.weight()}
+	c := candidate{session: s, merit: s.merit(x.stand.Priority), since: x.stand.Since, weight: s.weight()}
+	b.weigh(&c, sc, 1)
+	return c
 }
 
 // order makes a heap of the candidates.
@@ -340,11 +359,8 @@ func (b *ballot) first(r ranking, i int, sc *scope, except exclusion) candidate 
 	if i >= len(r) {
 		return candidate{}
 	}
-	// A load can be -1 and wrap around, if the session has lost a scope that it was planned to lose. Both sides therefore
-	// count the new scope; otherwise the loop would never end.
-	for r[i].load < b.loads.of(r[i].session)+1 { // it was elected since
+	for b.reweigh(&r[i], sc) { // it was elected since
 		b.examined++
-		r[i].load = b.loads.of(r[i].session) + 1
 		r.sink(i)
 	}
 	if s := r[i].session; s.Id != sc.ResignedBy && !except(s) && !b.g.full(s, sc) && !sc.passesOver(s) {
@@ -406,7 +422,8 @@ func (g *Registry) named(to successor, sc *scope) *session {
 			return s
 		}
 	}
-	return g.bestOf(to.member, sc, nobody).session
+	unearned := g.unearned(sc, g.entry.GetWallNs(), func(s *session) bool { return s.MemberId != to.member })
+	return g.bestOf(to.member, sc, unearned).session
 }
 
 // electNamed elects the successor named by a handover, if it can still lead and is responsive.
@@ -416,6 +433,9 @@ func (g *Registry) electNamed(sc *scope, asked *logpb.Ask) bool {
 	}
 	best := g.named(successorIn(asked), sc)
 	if best == nil || best.Noted && g.follows(responsiveSuccessorsOnly) {
+		return false
+	}
+	if best.Id != asked.ToSession && !asked.Named && g.unearned(sc, g.entry.WallNs, nobody)(best) {
 		return false
 	}
 	basis := core.BasisSuccessor
@@ -450,6 +470,8 @@ func (g *Registry) elect(sc *scope, chosen choice) {
 	g.vacant.remove(sc)
 	s.leads[sc.Spec.Id] = sc
 	sc.countShard(1)
+	sc.Opening, sc.WaitingSinceNs = s.reports(sc), 0
+	g.countShare(sc, 1)
 	g.markChanged(s, sc)
 	g.countSpread(sc, 1)
 	g.trackUnmet(sc)
@@ -470,6 +492,8 @@ func (g *Registry) vacate(sc *scope, kind core.EventKind, reason string) {
 	g.countLoss(sc, kind, reason)
 	g.countSpread(sc, -1)
 	sc.countShard(-1)
+	g.countShare(sc, -1)
+	sc.Opening = false
 	g.rememberOwner(sc, kind)
 	delete(g.leaving, sc.Spec.Id)
 	delete(leader.leads, sc.Spec.Id)

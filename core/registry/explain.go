@@ -21,6 +21,9 @@ const (
 	ObstacleAtCapacity     Obstacle = "at-capacity"     // it has as many shards as its capacity allows
 	ObstacleUnresponsive   Obstacle = "unresponsive"    // it is marked unresponsive
 	ObstacleUnprepared     Obstacle = "unprepared"      // it, or every successor of the scope, has just failed to prepare
+	ObstacleOpening        Obstacle = "opening"         // it must first open the shards that it has been given
+	ObstacleStalled        Obstacle = "stalled"         // the same, and it has taken [core.SlowOpening] or more
+	ObstacleFailing        Obstacle = "failing"         // it has failed at shards, or died with them, and waits for its next try
 )
 
 // The obstacles of a scope.
@@ -59,6 +62,8 @@ type Candidate struct {
 	Basis core.Basis
 	// Ahead means that it would beat the leader in an election now.
 	Ahead bool
+	// HeldBack is why its reports admit no further shard now. It is still elected if no other session is better off.
+	HeldBack Obstacle
 }
 
 // Explain ranks the candidates of a scope at wallNs, a time in Unix nanoseconds. ok is false if the scope is not declared.
@@ -77,6 +82,7 @@ func (g *Registry) Explain(scope string, wallNs int64) (e Explanation, ok bool) 
 		if other := &ranked[max(reference, 0)]; other.session != c.session {
 			described.Basis, described.Ahead = c.basisAgainst(other), c.better(other)
 		}
+		described.HeldBack = g.HeldBack(c.session.id(), scope, wallNs)
 		e.Candidates = append(e.Candidates, described)
 	}
 	e.Candidates = append(e.Candidates, excluded...)
@@ -96,7 +102,7 @@ func (g *Registry) rankAll(sc *scope, wallNs int64) (ranked []candidate, exclude
 			excluded = append(excluded, describeCandidate(candidate{session: s, merit: s.merit(0)}, sc, ObstacleNotCampaigning))
 		case !campaigns:
 		case s == sc.leader:
-			c.load-- // it has the scope already
+			f.weigh(&c, sc, 0) // it has the scope already
 			ranked = append(ranked, f.rate(c, sc))
 		case g.obstacleOf(s, sc) != "":
 			excluded = append(excluded, describeCandidate(c, sc, g.obstacleOf(s, sc)))

@@ -187,6 +187,9 @@ func (g *Registry) renewByWrite(s *session) {
 	}
 	g.editSession(s)
 	s.Renewals++
+	if s.Noted {
+		g.respondsAgain()
+	}
 	s.Noted, s.NotedAgeNs, s.NotedAt = false, 0, 0
 	g.touch(s)
 }

@@ -79,6 +79,7 @@ func (g *Registry) rememberOwner(sc *scope, kind core.EventKind) {
 		return
 	}
 	switch _, campaigns := g.candidacy(sc.leader, sc); {
+	case campaigns && kind == core.EventSteppedDown && g.movesBetweenSubstitutes(sc):
 	case campaigns && kind == core.EventSteppedDown: // it was moved on purpose
 		if sc.FormerOwner = 0; sc.cordoned { // it was only paused
 			sc.FormerOwner = sc.leader.owner
@@ -88,6 +89,24 @@ func (g *Registry) rememberOwner(sc *scope, kind core.EventKind) {
 	}
 }
 
+// movesBetweenSubstitutes reports whether a shard is being balanced, and neither its leader nor its successor is its former owner.
+func (g *Registry) movesBetweenSubstitutes(sc *scope) bool {
+	reason, to := sc.Ask.GetReason(), g.sessions[core.SessionID(sc.receiver())]
+	return g.follows(absentOwnersKept) && (reason == core.AskRebalance || reason == core.AskAssign) &&
+		to != nil && !sc.ownedBy(to) && !sc.ownedBy(sc.leader)
+}
+
+// FormerOwner returns the name of the live process to which a shard should return. It is empty if there is none, or if that
+// process leads the shard.
+func (g *Registry) FormerOwner(scope string) string {
+	if sc := g.scopes[scope]; sc != nil && (sc.leader == nil || !sc.ownedBy(sc.leader)) {
+		if s := g.formerOwner(sc); s != nil {
+			return s.name
+		}
+	}
+	return ""
+}
+
 // ownerAgainst returns the former owner of a shard as a candidate, if only its load can rank it behind a rated rival.
 func (f *forecast) ownerAgainst(rival candidate, sc *scope) (c candidate, ok bool) {
 	s := f.g.formerOwner(sc)
@@ -95,7 +114,7 @@ func (f *forecast) ownerAgainst(rival candidate, sc *scope) (c candidate, ok boo
 		return c, false
 	}
 	c, ok = f.g.candidateFor(s, sc)
-	c.load = f.loads.of(s) + 1
+	f.weigh(&c, sc, 1)
 	if c = f.rate(c, sc); s.Resumed && sc.leader == nil { // after an outage, only the sessions that are about to end look stable
 		c.merit |= rival.merit & meritStable
 	}
@@ -106,7 +125,10 @@ func (f *forecast) ownerAgainst(rival candidate, sc *scope) (c candidate, ok boo
 // Right after an outage the loads say nothing, because the others have not got their shards back yet.
 func (f *forecast) ownerInsteadOf(best candidate, sc *scope) *session {
 	owner, ok := f.ownerAgainst(best, sc)
-	if owner.load--; !ok || best.compareLoad(&owner) < 0 && !f.justResumed(owner.session) {
+	if !ok {
+		return nil
+	}
+	if f.weigh(&owner, sc, 0); best.compareWithinSet(&owner) < 0 && !f.justResumed(owner.session) {
 		return nil
 	}
 	return owner.session
@@ -114,19 +136,21 @@ func (f *forecast) ownerInsteadOf(best candidate, sc *scope) *session {
 
 // returnsToOwner makes the former owner the taker, and reports whether it would lead no more than the leader does now.
 func (l *leadership) returnsToOwner(f *forecast, failed unfit) (ok bool) {
-	l.leader.load = f.loads.of(l.leader.session)
+	f.weigh(&l.leader, l.scope, 0)
 	l.taker, ok = f.ownerAgainst(f.rate(l.leader, l.scope), l.scope)
 	return ok && !l.scope.ownedBy(l.leader.session) && !failed.orLeader(l.scope)(l.taker.session) &&
-		l.taker.compareWish(&l.leader) == 0 && l.taker.compareLoad(&l.leader) <= 0
+		l.taker.compareWish(&l.leader) == 0 && l.taker.compareWithinSet(&l.leader) <= 0
 }
 
 // ownersFirst puts the shards first whose former owners are back. The owners take turns, so that their loads rise together.
 func (g *Registry) ownersFirst(open []*scope) []*scope {
-	turns, given := map[*scope]int{}, map[*session]int{}
+	turns, f := map[*scope]int{}, forecast{g: g, loads: loads{}}
 	for _, sc := range open {
 		if s := g.formerOwner(sc); s != nil && turns[sc] == 0 {
-			given[s]++
-			turns[sc] = (len(s.leads) + given[s]) * core.MaxWeight / int(s.weight())
+			c := candidate{session: s}
+			f.loads.add(s, sc, 1)
+			f.weigh(&c, sc, 0)
+			turns[sc] = int(cmp.Or(c.share, c.load)) * core.MaxWeight / int(s.weight())
 		}
 	}
 	if len(turns) == 0 {

@@ -25,12 +25,14 @@ func (g *Registry) heir(sc *scope, to successor) (s *session) {
 	if to.member != "" {
 		s = g.named(to, sc)
 	} else if g.canMove(sc) {
-		s = g.heirsBallot().best(sc, sc.noHeir).session
-		if s != nil && g.busy(s, sc) && !g.heirsAreBusy(sc) {
-			s = g.heirsBallot().best(sc, func(x *session) bool { return sc.noHeir(x) || g.busy(x, sc) }).session
+		except := g.noHeirs(sc, g.entry.WallNs)
+		s = g.heirsBallot().best(sc, except).session
+		if s != nil && g.busy(s, sc) && !g.heirsAreBusy(sc, g.entry.WallNs) {
+			s = g.heirsBallot().best(sc, func(x *session) bool { return except(x) || g.busy(x, sc) }).session
 		}
 	} else if g.follows(siblingsPrepare) && !g.state.Forming {
-		s = g.heirsBallot().best(sc, func(x *session) bool { return x == sc.leader || x.Noted }).session
+		except := exclusion(func(x *session) bool { return x == sc.leader || x.Noted })
+		s = g.heirsBallot().best(sc, except.or(g.unearned(sc, g.entry.WallNs, except))).session
 	}
 	if s == sc.leader {
 		return nil
@@ -49,14 +51,14 @@ func (g *Registry) heirsBallot() *ballot {
 
 // prepare has the successor prepare, if it wants to, before the leader is asked.
 func (g *Registry) prepare(sc *scope, ask *logpb.Ask) {
-	if g.preparers == 0 && (g.limited == 0 || !g.follows(shardCapacities)) || ask.Final || sc.cordoned || ask.Reason == core.AskRetire {
+	if g.preparers+g.reporters == 0 && (g.limited == 0 || !g.follows(shardCapacities)) || ask.Final || sc.cordoned || ask.Reason == core.AskRetire {
 		return
 	}
 	switch s := g.heir(sc, successorIn(ask)); {
 	case s == nil:
 	case s.Prepares:
 		g.await(sc, s, ask)
-	case g.limits(s, sc): // the room must be kept for the shard, or more leaders would release theirs than fit
+	case g.limits(s, sc), g.drainsInSteps(s, sc, ask): // the room must be kept for the shard, or more leaders would release theirs than fit
 		g.plannedFor(sc, s)
 		ask.ToMember, ask.ToSession = s.MemberId, s.Id
 	}
@@ -72,7 +74,7 @@ func (g *Registry) await(sc *scope, s *session, ask *logpb.Ask) {
 // drain are spread.
 func (g *Registry) plannedFor(sc *scope, s *session) {
 	if g.heirs != nil {
-		g.heirs.loads[s]++
+		g.heirs.loads.add(s, sc, 1)
 		g.heirs.shift(sc, s)
 	}
 }
@@ -91,6 +93,7 @@ func (g *Registry) prepared(sc *scope, s *session) {
 
 // late looks for another successor, after one that failed to prepare or ran out of time.
 func (g *Registry) late(sc *scope) {
+	g.countFailedPrepare(sc)
 	if g.askBytes >= core.MaxAskBytes {
 		g.hold(sc, &logpb.Hold{RetryAfter: g.after(retryTime)})
 		g.withdrawAsk(sc)
@@ -117,7 +120,7 @@ func (g *Registry) unprepared(sc *scope) {
 		return
 	case s.Prepares:
 		g.await(sc, s, ask)
-	case len(ask.Late) > 0, g.limits(s, sc): // the election comes after the request, and would neither pass them over nor keep the room
+	case len(ask.Late) > 0, g.limits(s, sc), g.drainsInSteps(s, sc, ask): // the election comes after the request, and would neither pass them over nor keep the room
 		g.plannedFor(sc, s)
 		ask.ToMember, ask.ToSession = s.MemberId, s.Id
 		fallthrough

@@ -89,6 +89,7 @@ const (
 	VacantFull         = "full"          // those who stand for it lead as many scopes as one may
 	VacantAtCapacity   = "at-capacity"   // its candidates have as many shards as their capacities allow
 	VacantStarting     = "starting"      // its candidates are new, and take shards in steps
+	VacantUnresponsive = "unresponsive"  // all candidates of the shard are marked unresponsive
 
 	VacantScopeCordoned = "scope-cordoned" // an operator has cordoned the scope itself
 )
@@ -137,6 +138,9 @@ func (g *Registry) whyVacant(sc *scope, barred slates) Vacancy {
 	if among := g.slates.selecting(sc); len(among) > 0 {
 		if g.state.Forming {
 			return Vacancy{Reason: VacantForming}
+		}
+		if g.awaitsResponse(sc) && g.canBeLed(sc, nobody) {
+			return Vacancy{Reason: VacantUnresponsive}
 		}
 		if g.pooled(sc) && g.canBeLed(sc, nobody) {
 			return Vacancy{Reason: VacantStarting}

@@ -13,7 +13,7 @@ import (
 //
 //   - the scope prefers that member or its zone, or it stands with a higher priority than the leader, or
 //   - these are equal, and the move spreads the scope's family more evenly over the zones, or
-//   - that is equal too, and with the scope it would lead fewer per weight than the leader without it.
+//   - that is equal too, and the move evens out their loads; see relieves.
 //
 // A shard also returns to its former owner, once, if that leaves the loads no less even.
 //
@@ -30,10 +30,12 @@ import (
 func (g *Registry) PlanRebalance() []*logpb.Transfer { return g.PlanRebalanceAt(math.MaxInt64) }
 
 // PlanRebalanceAt is like [Registry.PlanRebalance], but skips the scopes for which no successor could
-// prepare shortly before wallNs, a time in Unix nanoseconds.
+// prepare shortly before wallNs, a time in Unix nanoseconds. It gives nothing to a worker that is still opening its first shards.
 func (g *Registry) PlanRebalanceAt(wallNs int64) []*logpb.Transfer {
 	scopes, _ := g.examine(0, len(g.state.Scopes), func(sc *scope) bool { return g.rebalances(sc) && !sc.awaitsRetry(wallNs) })
-	return g.plan(scopes, wallNs)
+	return slices.DeleteFunc(g.plan(scopes, wallNs), func(m *logpb.Transfer) bool { // these moves are not made in steps
+		return g.admit(g.sessions[core.SessionID(m.ToSession)], g.scopes[m.Scope], wallNs).standing > untried
+	})
 }
 
 // PlanMoves is PlanRebalance for planWindow scopes. from is 0 for the first ones; next is where to
@@ -73,11 +75,6 @@ func (g *Registry) examine(from, n int, wanted func(sc *scope) bool) (found []*s
 	return g.electionOrder(found), next
 }
 
-// loads says how many scopes sessions will lead more than now, or less if negative.
-type loads map[*session]int
-
-func (l loads) of(s *session) uint64 { return uint64(len(s.leads) + l[s]) }
-
 // forecast counts pending transfers as done.
 func (g *Registry) forecast(wallNs int64) forecast {
 	f := forecast{g: g, wallNs: wallNs, loads: loads{}, shifts: map[familyZone]int{}}
@@ -88,8 +85,8 @@ func (g *Registry) forecast(wallNs int64) forecast {
 			to = g.named(successorIn(sc.Ask), sc)
 		}
 		if to != nil {
-			f.loads[sc.leader]--
-			f.loads[to]++
+			f.loads.add(sc.leader, sc, -1)
+			f.loads.add(to, sc, 1)
 			f.shift(sc, to)
 		}
 	}
@@ -105,16 +102,20 @@ type leadership struct {
 // unfit finds the sessions to which one plan must not move a scope.
 type unfit struct {
 	g       *Registry
+	wallNs  int64
 	failing map[*session]bool // caches session.failing
-	shards  map[*session]int  // that the plan moves to the session
+	limits  map[loadKey]int   // caches planLimit
+	shards  loads             // that the plan moves to the session
 }
 
-func (g *Registry) newUnfit() unfit { return unfit{g, map[*session]bool{}, map[*session]int{}} }
+func (g *Registry) newUnfit(wallNs int64) unfit {
+	return unfit{g, wallNs, map[*session]bool{}, map[loadKey]int{}, loads{}}
+}
 
-// orLeader excludes the leader of a scope, and the sessions that are failing or would exceed their capacities.
+// orLeader excludes the leader of a scope, and the sessions that are failing or would exceed their limits.
 func (f unfit) orLeader(sc *scope) exclusion {
 	return func(s *session) bool {
-		if f.g.exceedsCapacity(s, sc, f.shards[s]+1) {
+		if f.g.exceedsCapacity(s, sc, f.shards[loadKey{session: s}]+1) || f.atLimit(s, sc) {
 			return true
 		}
 		if len(s.resting) == 0 {
@@ -127,40 +128,52 @@ func (f unfit) orLeader(sc *scope) exclusion {
 	}
 }
 
+func (f unfit) atLimit(s *session, sc *scope) bool {
+	if !f.g.onReports(s, sc) {
+		return false
+	}
+	key := loadKey{s, sc.set}
+	if _, known := f.limits[key]; !known {
+		f.limits[key] = f.g.planLimit(s, sc, f.wallNs)
+	}
+	return f.shards[key] >= f.limits[key]
+}
+
 // plan plans moves of the given scopes, at most one for each.
 func (g *Registry) plan(scopes []*scope, wallNs int64) (moves []*logpb.Transfer) {
 	if g.state.Forming {
 		return nil
 	}
-	f, failed := g.forecast(wallNs), g.newUnfit()
+	f, failed := g.forecast(wallNs), g.newUnfit(wallNs)
 	loads := f.loads
 	move := func(l leadership) {
-		loads[l.taker.session]++
+		loads.add(l.taker.session, l.scope, 1)
 		if l.scope.isShard() {
-			failed.shards[l.taker.session]++
+			failed.shards.add(l.taker.session, l.scope, 1)
 		}
 		f.shift(l.scope, l.taker.session)
 		moves = append(moves, &logpb.Transfer{
 			Scope: l.scope.Spec.Id, Fence: l.scope.Fence, ToMember: l.taker.session.MemberId, ToSession: l.taker.session.Id, Reason: core.AskRebalance,
 		})
 	}
+	scopes = f.rescue(scopes, failed, move)
 	// Scopes that are wanted more elsewhere must move in any case, so they go first.
 	wanted, others := g.leaderships(scopes, f, failed)
 	for _, l := range wanted {
-		loads[l.leader.session]--
+		loads.add(l.leader.session, l.scope, -1)
 	}
 	ballot := f.ballot()
 	for _, l := range wanted {
 		if l.taker = ballot.best(l.scope, failed.orLeader(l.scope)); l.taker.mayFollow() && l.taker.compareWish(&l.leader) > 0 {
 			move(l)
 		} else { // the better candidates have no room left
-			loads[l.leader.session]++
+			loads.add(l.leader.session, l.scope, 1)
 		}
 	}
 	others = slices.DeleteFunc(others, func(l leadership) bool {
 		returns := l.returnsToOwner(&f, failed)
 		if returns {
-			loads[l.leader.session]--
+			loads.add(l.leader.session, l.scope, -1)
 			move(l)
 		}
 		return returns
@@ -184,7 +197,7 @@ func (g *Registry) plan(scopes []*scope, wallNs int64) (moves []*logpb.Transfer)
 		g.sortByCrowd(leave)
 		for _, l := range leave {
 			if l.unbalanced(&ballot, failed) {
-				loads[l.leader.session]--
+				loads.add(l.leader.session, l.scope, -1)
 				move(l)
 			} else {
 				stay = append(stay, l)
@@ -219,24 +232,25 @@ func (g *Registry) leaderships(scopes []*scope, f forecast, failed unfit) (wante
 }
 
 // unbalanced finds the best taker and reports whether its zone leads fewer of the scope's family or, if that is equal,
-// whether it would lead less with the scope than the leader without it, for their weights.
+// whether the move evens out their loads.
 func (l *leadership) unbalanced(b *ballot, failed unfit) bool {
 	l.taker = b.best(l.scope, failed.orLeader(l.scope))
-	l.leader.load = b.loads.of(l.leader.session) - 1
+	b.weigh(&l.leader, l.scope, -1)
 	l.leader = b.rate(l.leader, l.scope)
 	return l.taker.mayFollow() && l.taker.compareWish(&l.leader) >= 0 &&
-		cmp.Or(cmp.Compare(l.taker.crowd, l.leader.crowd), l.taker.compareLoad(&l.leader)) < 0
+		(l.taker.crowd < l.leader.crowd || l.taker.crowd == l.leader.crowd && l.taker.relieves(&l.leader))
 }
 
 // sortByLoad puts the scopes of those first who lead most, counting each scope as given up before the
 // next one. Of one leader's scopes those come first whose takers lead least.
 func sortByLoad(all []leadership) {
 	slices.SortStableFunc(all, func(a, b leadership) int { return a.taker.compareLoad(&b.taker) })
-	given := map[*session]uint64{}
+	given := loads{}
 	for i := range all {
-		leader := &all[i].leader
-		leader.load -= given[leader.session]
-		given[leader.session]++
+		leader, sc := &all[i].leader, all[i].scope
+		leader.load -= uint64(given[loadKey{session: leader.session}])
+		leader.share -= min(leader.share, uint64(given[loadKey{leader.session, sc.set}]))
+		given.add(leader.session, sc, 1)
 	}
 	slices.SortStableFunc(all, func(a, b leadership) int { return b.leader.compareLoad(&a.leader) })
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // ProtocolVersion is the newest command schema this build understands.
-const ProtocolVersion uint32 = 7
+const ProtocolVersion uint32 = 8
 
 // Registry is the state machine that the log feeds: sessions, scopes, their leaders, and all
 // numbers that must be unique. Registries that applied the same entries are equal in every field.
@@ -40,6 +40,9 @@ type Registry struct {
 	owners     map[uint32][]*session       // live sessions by ownerKey, oldest first
 	leaving    map[string]*scope           // scopes whose leaders are shutting down
 	incoming   map[uint64]int              // by session id, the shards that are being handed over to it
+	shares     map[shareKey]share          // what each session has of each set of shards
+	opening    map[string]*scope           // shards whose leaders have yet to report them
+	reporters  int                         // number of live sessions that report shards
 	fast       map[string]*scope           // scopes declared with FAST failover
 	unmet      map[string]*scope           // assigned scopes that their assignees do not lead
 	spread     map[familyZone]int          // led scopes whose placement spreads, by zone
@@ -92,6 +95,9 @@ type session struct {
 	owner    uint32 // see ownerKey
 	shards   int    // how many of its scopes are shards
 	regained int    // how many of those name it as their former owner
+
+	reported [][]trait // what its reporting candidacies select
+	service  string    // the namespaces that its candidacies name
 }
 
 func newSession(p *logpb.Session) *session {
@@ -109,6 +115,7 @@ type scope struct {
 	made   uint64   // revision of the entry that made the message; see edit
 	at     int      // its index in the state's list, which is in no order
 	traits []trait  // from its specification; they never change
+	set    string   // the namespace of a shard; empty for other scopes
 	leader *session // nil: vacant
 	// cordoned means that nobody may be elected. If there is a leader, it has been asked to release the scope.
 	cordoned bool
@@ -162,7 +169,7 @@ func newRegistry(state *logpb.State, maxVersion uint32) *Registry {
 		removedIDs: map[core.NodeID]bool{}, declared: map[string]usage{}, ttls: map[int64]int{}, shortestTTL: int64(core.MaxTTL),
 		maxVersion: cmp.Or(maxVersion, ProtocolVersion), demand: newDemand(), jobs: newJobTable(state),
 		unmet: map[string]*scope{}, spread: map[familyZone]int{}, owners: map[uint32][]*session{}, leaving: map[string]*scope{},
-		incoming: map[uint64]int{},
+		incoming: map[uint64]int{}, shares: map[shareKey]share{}, opening: map[string]*scope{},
 	}
 	g.Limit(core.MaxViewBytes, Limits{})
 	return g
@@ -376,6 +383,7 @@ type ScopeStatus struct {
 	Ask         *core.Ask
 	Retiring    bool
 	Leaving     bool // the leader is shutting down
+	Opening     bool // the leader has yet to report that it serves the shard
 	// DueWall is when the leader's time to hand over ends, by the registrar's wall clock, in Unix
 	// nanoseconds. It is 0 if the leader has not been asked, or has no time limit.
 	DueWall int64
@@ -439,7 +447,7 @@ func statusOf(s *logpb.Scope, leader *logpb.Session) ScopeStatus {
 	st := ScopeStatus{Spec: s.Spec, Led: leader != nil, Term: s.Term, Fence: s.Fence, Ask: askOf(s), VacantSinceWall: s.VacantSinceNs, Retiring: retiring(s), Rests: s.Rests, Leaving: s.Leaving}
 	st.Successor, st.Assigned = core.SessionID(cmp.Or(s.Ask.GetPreparing(), s.Ask.GetToSession())), s.Assigned
 	if st.Led {
-		st.Leader = tokenOf(s, leader)
+		st.Leader, st.Opening = tokenOf(s, leader), s.Opening
 	}
 	if s.Ask.GetPreparing() == 0 {
 		st.DueWall = s.Ask.GetUntilNs()

@@ -117,5 +117,22 @@ const (
 	drainingWithdrawals rule = version7
 )
 
+// version8 is the protocol of release 0.7.
+const version8 = 8
+
+// The rules of protocol 8.
+const (
+	// reportedShards lets a session report the shards that it has opened, and admits more by those reports.
+	reportedShards rule = version8
+	// vacancyDeadlines counts the wait of a vacant shard from when it was first held back.
+	vacancyDeadlines rule = version8
+	// shardsAwaitResponse keeps a shard vacant while all its candidates are marked unresponsive.
+	shardsAwaitResponse rule = version8
+	// loadBySet balances each set of shards by itself.
+	loadBySet rule = version8
+	// absentOwnersKept keeps the former owner of a shard that moves between its substitutes.
+	absentOwnersKept rule = version8
+)
+
 // follows reports whether a rule is active.
 func (g *Registry) follows(r rule) bool { return g.state.RulesVersion >= uint32(r) }

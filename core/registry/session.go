@@ -35,7 +35,7 @@ func (g *Registry) openSession(c *logpb.OpenSession, result *core.Result) *core.
 	g.restartStability(s)
 	s.made = g.state.Revision
 	for _, st := range c.Stands {
-		s.Stands = append(s.Stands, &logpb.Stand{Session: s.Id, Selector: st.Selector, Priority: st.Priority, Since: g.waitingSince(st.Selector)})
+		s.Stands = append(s.Stands, &logpb.Stand{Session: s.Id, Selector: st.Selector, Priority: st.Priority, Since: g.waitingSince(st.Selector), Reports: st.Reports})
 	}
 	more := held(s.Session)
 	if replaced {
@@ -107,7 +107,7 @@ func (g *Registry) endSession(s *session, kind core.EventKind, reason string) {
 	g.end(s, kind, reason)
 	g.startFormation()
 	ballot := g.newBallot()
-	if reason == core.ReasonExpired {
+	if reason == core.ReasonExpired && len(s.reported) == 0 {
 		ballot.avoided = nextLives(s, g.entry.WallNs)
 	}
 	g.fillBy(&ballot)
@@ -125,6 +125,7 @@ func (g *Registry) addSession(s *session) {
 	}
 	g.limited += min(s.capacity, 1)
 	g.addOwner(s)
+	g.indexStands(s)
 	g.ttls[s.TtlNs]++
 	g.shortestTTL = min(g.shortestTTL, s.TtlNs)
 	g.members[s.MemberId] = append(slices.Clone(g.members[s.MemberId]), s.id())
@@ -141,6 +142,7 @@ func (g *Registry) removeSession(s *session) {
 	}
 	g.limited -= min(s.capacity, 1)
 	g.removeOwner(s)
+	g.reporters -= min(len(s.reported), 1)
 	if g.ttls[s.TtlNs]--; g.ttls[s.TtlNs] == 0 {
 		delete(g.ttls, s.TtlNs)
 		if s.TtlNs == g.shortestTTL {
@@ -159,6 +161,7 @@ func (g *Registry) end(s *session, kind core.EventKind, reason string) {
 		g.endRests(s)
 	}
 	g.removeSession(s)
+	g.bequeathFailures(s, reason)
 	g.trackGone(s)
 	if !s.barred {
 		g.removeStands(s, s.Stands...)
@@ -219,7 +222,7 @@ func (g *Registry) stand(c *logpb.Stand) *core.Error {
 	if !s.acceptWish(c.Number) {
 		return nil
 	}
-	st := &logpb.Stand{Session: c.Session, Selector: c.Selector, Priority: c.Priority, Since: g.waitingSince(c.Selector)}
+	st := &logpb.Stand{Session: c.Session, Selector: c.Selector, Priority: c.Priority, Since: g.waitingSince(c.Selector), Reports: c.Reports}
 	for i, old := range s.Stands {
 		if core.SameSelector(old.Selector, c.Selector) {
 			s.Stands, st.Since = slices.Clone(s.Stands), old.Since
@@ -227,6 +230,7 @@ func (g *Registry) stand(c *logpb.Stand) *core.Error {
 				g.removeStands(s, old)
 				g.slates.enter(s, st)
 			}
+			g.indexStands(s)
 			return nil
 		}
 	}
@@ -249,6 +253,7 @@ func (g *Registry) stand(c *logpb.Stand) *core.Error {
 	}
 	g.heldBytes += more
 	s.Stands = append(slices.Clip(s.Stands), st)
+	g.indexStands(s)
 	g.countNamed(1, st)
 	g.keepForUndeclaring(c)
 	g.stood(s, st)
@@ -294,6 +299,7 @@ func (s *session) acceptWish(number uint64) bool {
 // leaders.
 func (g *Registry) stood(s *session, latest ...*logpb.Stand) {
 	g.beginSteps(s, latest)
+	g.inheritFailures(s, latest)
 	if !s.barred {
 		g.addStands(s, latest...)
 	}
@@ -324,6 +330,7 @@ func (g *Registry) withdraw(c *logpb.Withdraw, result *core.Result) *core.Error 
 		return gone
 	})
 	g.heldBytes += held(s.Session) - before
+	g.indexStands(s)
 	if len(s.Stands) == n {
 		return core.Refuse(core.CodeNotFound, g.worded("session %d does not campaign with that selector"), c.Session)
 	}
@@ -370,6 +377,7 @@ func (g *Registry) decide(s *session, k *logpb.KeeperDecision) {
 	case logpb.KeeperDecision_KIND_CANCEL:
 		if s.Noted {
 			g.restartStability(s)
+			g.respondsAgain()
 		}
 		s.Noted, s.NotedAgeNs, s.NotedAt, s.SuspendedAt = false, 0, 0, 0
 		g.outcome.Sessions = append(g.outcome.Sessions, s.id())

@@ -108,7 +108,7 @@ func TestAShardThatIsNamedNeverWaits(t *testing.T) {
 func TestStepsGrowWhileAWorkerServes(t *testing.T) {
 	s := established(t, "")
 	s.worker("d", "")
-	for _, want := range []int{2, 2, 4, 4, 8, 8, 14} {
+	for _, want := range []int{2, 2, 4, 4, 8, 8, 15} {
 		if s.takeStep(); s.g.sessions[5].shards != want {
 			t.Fatalf("the new worker leads %d shards, want %d", s.g.sessions[5].shards, want)
 		}

@@ -211,6 +211,7 @@ func (g *Registry) restoreScope(p *logpb.Scope) error {
 	g.led++
 	sc.leader.leads[p.Spec.Id] = sc
 	sc.countShard(1)
+	g.countShare(sc, 1)
 	if p.Leaving {
 		g.leaving[p.Spec.Id] = sc
 	}

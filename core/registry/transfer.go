@@ -46,7 +46,7 @@ func (g *Registry) transfer(c *logpb.Transfer, result *core.Result) *core.Error 
 		// While the command was on its way, the cordon was lifted or the leader was asked already.
 		return core.Refuse(core.CodeConflict, g.worded("the leader of scope %q is not being drained, or a handover is already pending"), c.Scope)
 	}
-	if c.Reason == core.AskDrain && (g.drainWaits(sc) || g.follows(shardCapacities) && sc.isShard() && !g.canMove(sc)) {
+	if c.Reason == core.AskDrain && (g.drainWaits(sc, g.entry.WallNs) || g.follows(shardCapacities) && sc.isShard() && !g.canMove(sc)) {
 		return core.Refuse(core.CodeConflict, "no successor has room for shard %q now; the drain asks for it later", c.Scope)
 	}
 	if c.Reason == core.AskRebalance && sc.Ask != nil && sc.Ask.Reason != core.AskRebalance {
@@ -220,6 +220,7 @@ func (g *Registry) insist(c *logpb.Insist) {
 // that the session does not lead any more are skipped.
 func (g *Registry) resign(c *logpb.Resign, result *core.Result) *core.Error {
 	command, led := g.command, false
+	g.markOpened(c)
 	if s := g.sessions[core.SessionID(c.Session)]; s != nil && len(c.Rests)+len(c.Ready) > 0 {
 		g.rest(s, c.Rests)
 		g.ready(s, c.Ready)
@@ -262,6 +263,7 @@ func (g *Registry) resignScope(sc *scope, ballot *ballot) {
 		g.command = onBehalfOf(asked, g.command)
 	}
 	g.edit(sc)
+	g.countFailedOpen(sc)
 	sc.ResignedBy = leader.Id
 	g.vacate(sc, core.EventSteppedDown, reason)
 	switch {

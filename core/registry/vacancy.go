@@ -126,8 +126,8 @@ func (g *Registry) PlanElectionsAt(from int, wallNs int64) (scopes []string, nex
 			return scopes, i, waiting
 		}
 		switch sc := g.scopes[g.state.Scopes[i].Spec.Id]; {
-		case !g.canBeLed(sc, nobody):
-		case g.pooled(sc) && ballot.waits(sc, ballot.choose(sc).winner):
+		case !g.canBeLed(sc, nobody), g.awaitsResponse(sc):
+		case g.pooled(sc) && !g.lacksDeadline(sc, wallNs) && ballot.waits(sc, ballot.choose(sc).winner):
 			waiting = true
 		default:
 			scopes = append(scopes, sc.Spec.Id)
@@ -192,10 +192,11 @@ func (g *Registry) fillBy(ballot *ballot) {
 		if sc.leader != nil || g.scopes[sc.Spec.Id] != sc {
 			continue // elected or retired meanwhile
 		}
-		if !g.state.Forming && g.elected < g.mostElections {
+		if !g.state.Forming && g.elected < g.mostElections && !g.awaitsResponse(sc) {
 			before := ballot.zoneWork
 			if chosen := ballot.choose(sc); chosen.winner != nil {
 				if ballot.waits(sc, chosen.winner) {
+					g.setDeadline(sc)
 					g.vacant.add(sc)
 					g.outcome.Unfilled = true
 					continue

@@ -29,6 +29,8 @@ var CommandVersion = func(c *logpb.Command) uint32 {
 	switch {
 	case c.GetActivateVersion() != nil:
 		return max(c.GetActivateVersion().Version, version4)
+	case promisesReports(c), len(c.GetResign().GetOpened()) > 0:
+		return version8
 	case c.GetWithdraw().GetDrain(), c.GetOpenSession().GetAfterOutage():
 		return version7
 	case c.GetJumpFence().GetSuspend(), c.GetBeginRun().GetOverdueAfterNs() != 0, c.GetCordonScopes() != nil:
@@ -58,6 +60,9 @@ func places(c *logpb.Command) bool {
 // Compatible returns c without the optional fields that some replica may not understand yet. It
 // does not modify c.
 func (g *Registry) Compatible(c *logpb.Command) *logpb.Command {
+	if !g.follows(reportedShards) && promisesReports(c) {
+		c = withoutReports(c)
+	}
 	if w := c.GetWithdraw(); w.GetDrain() && !g.follows(drainingWithdrawals) {
 		w, c = shallowClone(w), shallowClone(c)
 		w.Drain = false

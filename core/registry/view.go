@@ -83,7 +83,7 @@ func (g *Registry) View(id core.SessionID, position uint64) (v *core.View, known
 		if !n.current(s) {
 			continue
 		}
-		grant := core.Grant{Token: n.scope.token(), Prepare: n.scope.leader != s}
+		grant := core.Grant{Token: n.scope.token(), Prepare: n.scope.leader != s, Opening: n.scope.Opening && n.scope.leader == s}
 		if n.scope.Ask.GetPreparing() == 0 {
 			grant.Ask = askOf(n.scope.Scope)
 		}

@@ -137,14 +137,15 @@ const (
 
 // zoning identifies the rankings into which placements divide a slate.
 type zoning struct {
-	slate  *slate
+	field  field
 	label  string
 	stable time.Duration
 }
 
 // rankingsByZone divides the stands of a slate into rankings whose candidates the placement rates alike.
-func (b *ballot) rankingsByZone(l *slate, p *logpb.Placement) []ranking {
-	key := zoning{l, p.Label, core.StableFor(p)}
+func (b *ballot) rankingsByZone(l *slate, sc *scope) []ranking {
+	p := sc.Spec.Placement
+	key := zoning{field{l, b.g.balancedSet(sc)}, p.Label, core.StableFor(p)}
 	if all := b.zoned[key]; all != nil {
 		return all
 	}
@@ -160,7 +161,7 @@ func (b *ballot) rankingsByZone(l *slate, p *logpb.Placement) []ranking {
 			index[c] = len(all)
 			all = append(all, nil)
 		}
-		all[index[c]] = append(all[index[c]], b.candidateOf(x))
+		all[index[c]] = append(all[index[c]], b.candidateOf(x, sc))
 	}
 	for _, r := range all {
 		r.order()
@@ -196,6 +197,9 @@ func (g *Registry) resolvePlacements(specs []*logpb.ScopeSpec) []*logpb.ScopeSpe
 // AnySettling reports whether the passing of time alone may let a scope move after wallNs, because it waits for a
 // session to become stable.
 func (g *Registry) AnySettling(wallNs int64) (found bool) {
+	if g.anyOnTrial(wallNs) {
+		return true
+	}
 	if g.placements == 0 && len(g.unmet) == 0 {
 		return false
 	}

@@ -26,7 +26,7 @@ func (a Advisor) scopeTroubles(status *controlpb.ReadStatusResponse, now time.Ti
 	} else if wait > 0 {
 		return []Trouble{{"no scope has a leader: " + recovering(wait), "wait; elections resume automatically"}}
 	}
-	return append(a.vacancyTroubles(status), a.handOverTroubles(status, now)...)
+	return slices.Concat(a.vacancyTroubles(status), a.workerTroubles(status), a.handOverTroubles(status, now))
 }
 
 // vacancyTroubles reports each cause of vacancies once, however many scopes it affects.
@@ -143,6 +143,8 @@ func WhyVacant(s *controlpb.Scope) string {
 		return "the candidates have as many shards as their capacities allow"
 	case registry.VacantStarting:
 		return "the candidates have just started, and take shards in steps"
+	case registry.VacantUnresponsive:
+		return "all candidates are unresponsive"
 	case registry.VacantFull:
 		return "candidate " + member + " already leads the maximum number of scopes"
 	case registry.VacantCordoned:

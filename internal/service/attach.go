@@ -218,12 +218,15 @@ func (a *attached) allow(c *logpb.Command) error {
 	return a.service.o.Gate.Limiter.Request(a.caller())
 }
 
-// askedFor reports whether the registry has asked the holder for any of what r gives up.
+// askedFor reports whether the registry has asked the holder for any of what r gives up or reports.
 func (a *attached) askedFor(r *logpb.Resign) (asked bool) {
 	a.service.o.Source.View(func(g *registry.Registry, _ replica.Status) {
 		asked = slices.ContainsFunc(r.GivenUp, func(l *logpb.Leadership) bool {
 			sc, there := g.Scope(l.Scope)
 			return there && sc.Led && sc.Ask != nil && uint64(sc.Leader.Session) == r.Session && sc.Leader.Fence == l.Fence
+		}) || slices.ContainsFunc(r.Opened, func(l *logpb.Leadership) bool {
+			sc, _ := g.Scope(l.Scope)
+			return sc.Opening && g.Leads(core.SessionID(r.Session), l.Scope, l.Fence)
 		})
 	})
 	return asked

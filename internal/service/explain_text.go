@@ -23,7 +23,7 @@ func (e *explanation) sentences() []string {
 	all := []string{e.whoLed(), e.howItBecameVacant(), e.howLongVacant(), e.whyElected(), e.past.missing}
 	if e.present {
 		all = append(all, e.whyAhead()...)
-		all = append(all, e.howLastRunEnded(), e.cordoned(), e.whyVacant(), e.handover(), e.unmetAssignment(), e.nodeLeads())
+		all = append(all, e.notOpen(), e.howLastRunEnded(), e.cordoned(), e.whyVacant(), e.handover(), e.unmetAssignment(), e.nodeLeads())
 		all = append(all, e.whyNotOthers()...)
 	}
 	return slices.DeleteFunc(all, func(s string) bool { return s == "" })
@@ -339,6 +339,8 @@ func (e *explanation) whyNot(c registry.Candidate) (reason, clause string) {
 	switch unmet := e.leader != nil && a.Assigned != nil && a.Unmet != ""; {
 	case c.Obstacle != "":
 		return string(c.Obstacle), e.obstacleText(c)
+	case c.HeldBack != "":
+		return string(c.HeldBack), describeObstacle(c.HeldBack)
 	case unmet && e.isAssignee(c):
 		return string(a.Unmet), e.whyUnmet()
 	case unmet:
@@ -364,6 +366,9 @@ var obstacles = map[registry.Obstacle]string{
 	"backing-off":     "it is backing off from the scope",
 	"full":            "it leads as many scopes as one process may",
 	"at-capacity":     "it has as many shards as its capacity allows",
+	"opening":         "it must first open the shards that it has been given",
+	"stalled":         "it has long been opening other shards",
+	"failing":         "it has recently failed to open a shard, or died with shards, and is tried again after a pause",
 	"unresponsive":    "it is unresponsive",
 	"forming":         "elections have not started yet",
 	"handover":        "another handover of the scope is pending",

@@ -34,7 +34,8 @@ func (s *Server) ListProcesses(ctx context.Context, r *controlpb.ListProcessesRe
 		return nil, err
 	}
 	answer := &controlpb.ListProcessesResponse{}
-	ids, err := s.selectSessions(r, answer)
+	scopes := s.matching(r.GetScope())
+	ids, err := s.selectSessions(r, scopes, answer)
 	if err != nil {
 		return nil, err
 	}
@@ -43,7 +44,7 @@ func (s *Server) ListProcesses(ctx context.Context, r *controlpb.ListProcessesRe
 		after, err := sessionCursor(p.after)
 		from, _ := slices.BinarySearch(ids, after+1)
 		page, next := pageOf(ids[from:], p.size)
-		return s.processes(page), next, err
+		return s.processes(page, scopes), next, err
 	})
 	if err != nil {
 		return nil, err
@@ -52,8 +53,7 @@ func (s *Server) ListProcesses(ctx context.Context, r *controlpb.ListProcessesRe
 }
 
 // selectSessions returns the sorted ids of the sessions that r asks for, and sets the revision in answer.
-func (s *Server) selectSessions(r *controlpb.ListProcessesRequest, answer *controlpb.ListProcessesResponse) (ids []core.SessionID, err error) {
-	scopes := s.matching(r.GetScope())
+func (s *Server) selectSessions(r *controlpb.ListProcessesRequest, scopes []string, answer *controlpb.ListProcessesResponse) (ids []core.SessionID, err error) {
 	var sessions []registry.SessionStatus
 	err = s.read(func(g *registry.Registry, _ replica.Status) {
 		if answer.Revision = g.Revision(); r.GetScope() == "" {
@@ -83,12 +83,12 @@ func (s *Server) matching(pattern string) []string {
 
 // processes describes the sessions with these ids, and skips those that have ended. It reads the registry once for
 // each, because a process that leads many scopes takes long to describe.
-func (s *Server) processes(ids []core.SessionID) (all []*controlpb.Process) {
+func (s *Server) processes(ids []core.SessionID, scopes []string) (all []*controlpb.Process) {
 	for _, id := range ids {
 		s.o.Source.View(func(g *registry.Registry, _ replica.Status) {
 			if session, live := g.Session(id); live {
 				p := s.processProto(g, session)
-				p.Scopes = g.LedBy(id, maxLeads)
+				p.Scopes, p.HeldBack = g.LedBy(id, maxLeads), heldBack(g, id, scopes)
 				all = append(all, p)
 			}
 		})

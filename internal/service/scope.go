@@ -14,13 +14,14 @@ import (
 // scopeDetails are the facts about a scope that its status lacks. They are read while the registry is held, and
 // converted later.
 type scopeDetails struct {
-	assignment registry.AssignmentStatus
-	ledByNode  *controlpb.NodeLeadership
-	successor  string // the process that the pending handover is for
-	blocked    string // the process that a vacancy's reason is about
-	lastHolder string
-	cordon     *controlpb.ScopeCordon
-	held       bool
+	assignment  registry.AssignmentStatus
+	ledByNode   *controlpb.NodeLeadership
+	successor   string // the process that the pending handover is for
+	blocked     string // the process that a vacancy's reason is about
+	lastHolder  string
+	cordon      *controlpb.ScopeCordon
+	held        bool
+	formerOwner string
 }
 
 // detailsOf reads the details of scopes whose vacancies are explained.
@@ -29,6 +30,7 @@ func detailsOf(g *registry.Registry, scopes []registry.ScopeStatus, byNodes *nod
 	for i, scope := range scopes {
 		d := &all[i]
 		d.cordon, d.held = scopeCordonOf(g, scope.Spec.Id), g.Held(scope.Spec.Id, now)
+		d.formerOwner = g.FormerOwner(scope.Spec.Id)
 		if scope.Assigned != nil {
 			d.assignment, _ = g.Assignment(scope.Spec.Id, now)
 		}
@@ -66,6 +68,7 @@ func scopeProtos(scopes []registry.ScopeStatus, details []scopeDetails) (all []*
 	for i, scope := range scopes {
 		p, d := wire.ScopeProto(scope), details[i]
 		p.LedByNode, p.Cordon, p.Held = d.ledByNode, d.cordon, d.held
+		p.Opening, p.FormerOwner = scope.Opening, d.formerOwner
 		if d.assignment.Assigned != nil {
 			p.Assignment = assignmentProto(d.assignment)
 		}

@@ -106,7 +106,9 @@ type Wish struct {
 	// The scopes to campaign for. Required.
 	Selector *Selector `protobuf:"bytes,1,opt,name=selector,proto3" json:"selector,omitempty"`
 	// From -1,000,000 to 1,000,000. A candidate with a higher priority is preferred.
-	Priority      int32 `protobuf:"varint,2,opt,name=priority,proto3" json:"priority,omitempty"`
+	Priority int32 `protobuf:"varint,2,opt,name=priority,proto3" json:"priority,omitempty"`
+	// See StandRequest.reports_open.
+	ReportsOpen   bool `protobuf:"varint,3,opt,name=reports_open,json=reportsOpen,proto3" json:"reports_open,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -153,6 +155,13 @@ func (x *Wish) GetPriority() int32 {
 		return x.Priority
 	}
 	return 0
+}
+
+func (x *Wish) GetReportsOpen() bool {
+	if x != nil {
+		return x.ReportsOpen
+	}
+	return false
 }
 
 type OpenSessionRequest struct {
@@ -801,7 +810,10 @@ type StandRequest struct {
 	Priority int32 `protobuf:"varint,6,opt,name=priority,proto3" json:"priority,omitempty"`
 	// Orders the Stand and Withdraw requests of one session. A request is ignored unless its number is higher than the
 	// last applied one. 0 disables this check.
-	Number        uint64 `protobuf:"varint,7,opt,name=number,proto3" json:"number,omitempty"`
+	Number uint64 `protobuf:"varint,7,opt,name=number,proto3" json:"number,omitempty"`
+	// If true, the member reports each selected shard that it has opened, and only that earns it more; see Grant.opening.
+	// It is ignored before protocol 8, and releases before 0.7 refuse it over HTTP.
+	ReportsOpen   bool `protobuf:"varint,8,opt,name=reports_open,json=reportsOpen,proto3" json:"reports_open,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -883,6 +895,13 @@ func (x *StandRequest) GetNumber() uint64 {
 		return x.Number
 	}
 	return 0
+}
+
+func (x *StandRequest) GetReportsOpen() bool {
+	if x != nil {
+		return x.ReportsOpen
+	}
+	return false
 }
 
 type StandResponse struct {
@@ -1113,7 +1132,9 @@ type ResignRequest struct {
 	// The results of runs that began with BeginRun, at most 200 together with given_up. Each scope is released in the log
 	// entry that records its result. If the leadership has ended already, any live session of the same member can still
 	// report the result until another run begins. The call fails with not-leader if a result was not recorded.
-	Finished      []*RunOutcome `protobuf:"bytes,10,rep,name=finished,proto3" json:"finished,omitempty"`
+	Finished []*RunOutcome `protobuf:"bytes,10,rep,name=finished,proto3" json:"finished,omitempty"`
+	// Shards that the member now serves and keeps, at most 200. List only those whose grants have opening set.
+	Opened        []*Claim `protobuf:"bytes,11,rep,name=opened,proto3" json:"opened,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1216,6 +1237,13 @@ func (x *ResignRequest) GetFenceToken() uint64 {
 func (x *ResignRequest) GetFinished() []*RunOutcome {
 	if x != nil {
 		return x.Finished
+	}
+	return nil
+}
+
+func (x *ResignRequest) GetOpened() []*Claim {
+	if x != nil {
+		return x.Opened
 	}
 	return nil
 }
@@ -1571,7 +1599,9 @@ type Grant struct {
 	// If true, the session does not lead the scope, and token belongs to the current leader. The member should prepare
 	// to take over, then call Resign with the scope in ready, or in rests if it cannot prepare. The leader is asked to
 	// hand over after that.
-	Prepare       bool `protobuf:"varint,4,opt,name=prepare,proto3" json:"prepare,omitempty"`
+	Prepare bool `protobuf:"varint,4,opt,name=prepare,proto3" json:"prepare,omitempty"`
+	// If true, the member should call Resign with the leadership in opened as soon as it serves the shard.
+	Opening       bool `protobuf:"varint,5,opt,name=opening,proto3" json:"opening,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1630,6 +1660,13 @@ func (x *Grant) GetFastFailover() bool {
 func (x *Grant) GetPrepare() bool {
 	if x != nil {
 		return x.Prepare
+	}
+	return false
+}
+
+func (x *Grant) GetOpening() bool {
+	if x != nil {
+		return x.Opening
 	}
 	return false
 }
@@ -2366,10 +2403,11 @@ const file_leadership_member_proto_rawDesc = "" +
 	"\x06labels\x18\x04 \x03(\v2/.omnirelay.mesh.control.v1.Selector.LabelsEntryR\x06labels\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"c\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x86\x01\n" +
 	"\x04Wish\x12?\n" +
 	"\bselector\x18\x01 \x01(\v2#.omnirelay.mesh.control.v1.SelectorR\bselector\x12\x1a\n" +
-	"\bpriority\x18\x02 \x01(\x05R\bpriority\"\xa9\x04\n" +
+	"\bpriority\x18\x02 \x01(\x05R\bpriority\x12!\n" +
+	"\freports_open\x18\x03 \x01(\bR\vreportsOpen\"\xa9\x04\n" +
 	"\x12OpenSessionRequest\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12%\n" +
@@ -2424,7 +2462,7 @@ const file_leadership_member_proto_rawDesc = "" +
 	"\x04base\x18\x03 \x01(\x04R\x04base\x12\x18\n" +
 	"\asession\x18\x04 \x01(\x04R\asession\"2\n" +
 	"\x14CloseSessionResponse\x12\x1a\n" +
-	"\brevision\x18\x01 \x01(\x04R\brevision\"\xf7\x01\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\"\x9a\x02\n" +
 	"\fStandRequest\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12%\n" +
@@ -2433,7 +2471,8 @@ const file_leadership_member_proto_rawDesc = "" +
 	"\asession\x18\x04 \x01(\x04R\asession\x12?\n" +
 	"\bselector\x18\x05 \x01(\v2#.omnirelay.mesh.control.v1.SelectorR\bselector\x12\x1a\n" +
 	"\bpriority\x18\x06 \x01(\x05R\bpriority\x12\x16\n" +
-	"\x06number\x18\a \x01(\x04R\x06number\"+\n" +
+	"\x06number\x18\a \x01(\x04R\x06number\x12!\n" +
+	"\freports_open\x18\b \x01(\bR\vreportsOpen\"+\n" +
 	"\rStandResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\"\xf4\x01\n" +
 	"\x0fWithdrawRequest\x12\x1d\n" +
@@ -2447,7 +2486,7 @@ const file_leadership_member_proto_rawDesc = "" +
 	"\x05drain\x18\a \x01(\bR\x05drain\"J\n" +
 	"\x10WithdrawResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x1a\n" +
-	"\bdraining\x18\x02 \x01(\bR\bdraining\"\xee\x02\n" +
+	"\bdraining\x18\x02 \x01(\bR\bdraining\"\xa8\x03\n" +
 	"\rResignRequest\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x12%\n" +
@@ -2461,7 +2500,8 @@ const file_leadership_member_proto_rawDesc = "" +
 	"\vfence_token\x18\t \x01(\x04B\x02\x18\x01R\n" +
 	"fenceToken\x12A\n" +
 	"\bfinished\x18\n" +
-	" \x03(\v2%.omnirelay.mesh.control.v1.RunOutcomeR\bfinished\"w\n" +
+	" \x03(\v2%.omnirelay.mesh.control.v1.RunOutcomeR\bfinished\x128\n" +
+	"\x06opened\x18\v \x03(\v2 .omnirelay.mesh.control.v1.ClaimR\x06opened\"w\n" +
 	"\n" +
 	"RunOutcome\x12\x14\n" +
 	"\x05scope\x18\x01 \x01(\tR\x05scope\x12\x1f\n" +
@@ -2487,12 +2527,13 @@ const file_leadership_member_proto_rawDesc = "" +
 	"\x06grants\x18\x04 \x03(\v2 .omnirelay.mesh.control.v1.GrantR\x06grants\x12\x14\n" +
 	"\x05after\x18\x05 \x01(\x04R\x05after\x12\x1a\n" +
 	"\bposition\x18\x06 \x01(\x04R\bposition\x12\x12\n" +
-	"\x04more\x18\a \x01(\bR\x04more\"\xca\x01\n" +
+	"\x04more\x18\a \x01(\bR\x04more\"\xe4\x01\n" +
 	"\x05Grant\x12@\n" +
 	"\x05token\x18\x01 \x01(\v2*.omnirelay.mesh.control.v1.LeadershipTokenR\x05token\x12@\n" +
 	"\thand_over\x18\x02 \x01(\v2#.omnirelay.mesh.control.v1.HandOverR\bhandOver\x12#\n" +
 	"\rfast_failover\x18\x03 \x01(\bR\ffastFailover\x12\x18\n" +
-	"\aprepare\x18\x04 \x01(\bR\aprepare\"\xeb\x01\n" +
+	"\aprepare\x18\x04 \x01(\bR\aprepare\x12\x18\n" +
+	"\aopening\x18\x05 \x01(\bR\aopening\"\xeb\x01\n" +
 	"\bHandOver\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x1b\n" +
 	"\tto_member\x18\x02 \x01(\tR\btoMember\x12%\n" +
@@ -2621,44 +2662,45 @@ var file_leadership_member_proto_depIdxs = []int32{
 	0,  // 15: omnirelay.mesh.control.v1.WithdrawRequest.selector:type_name -> omnirelay.mesh.control.v1.Selector
 	5,  // 16: omnirelay.mesh.control.v1.ResignRequest.given_up:type_name -> omnirelay.mesh.control.v1.Claim
 	14, // 17: omnirelay.mesh.control.v1.ResignRequest.finished:type_name -> omnirelay.mesh.control.v1.RunOutcome
-	30, // 18: omnirelay.mesh.control.v1.SignTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
-	19, // 19: omnirelay.mesh.control.v1.SessionView.grants:type_name -> omnirelay.mesh.control.v1.Grant
-	31, // 20: omnirelay.mesh.control.v1.Grant.token:type_name -> omnirelay.mesh.control.v1.LeadershipToken
-	20, // 21: omnirelay.mesh.control.v1.Grant.hand_over:type_name -> omnirelay.mesh.control.v1.HandOver
-	30, // 22: omnirelay.mesh.control.v1.HandOver.since:type_name -> google.protobuf.Timestamp
-	4,  // 23: omnirelay.mesh.control.v1.AttachRequest.keep_alive:type_name -> omnirelay.mesh.control.v1.KeepAliveRequest
-	2,  // 24: omnirelay.mesh.control.v1.AttachRequest.open_session:type_name -> omnirelay.mesh.control.v1.OpenSessionRequest
-	7,  // 25: omnirelay.mesh.control.v1.AttachRequest.close_session:type_name -> omnirelay.mesh.control.v1.CloseSessionRequest
-	9,  // 26: omnirelay.mesh.control.v1.AttachRequest.stand:type_name -> omnirelay.mesh.control.v1.StandRequest
-	11, // 27: omnirelay.mesh.control.v1.AttachRequest.withdraw:type_name -> omnirelay.mesh.control.v1.WithdrawRequest
-	13, // 28: omnirelay.mesh.control.v1.AttachRequest.resign:type_name -> omnirelay.mesh.control.v1.ResignRequest
-	23, // 29: omnirelay.mesh.control.v1.AttachResponse.welcome:type_name -> omnirelay.mesh.control.v1.Welcome
-	24, // 30: omnirelay.mesh.control.v1.AttachResponse.acknowledgement:type_name -> omnirelay.mesh.control.v1.Acknowledgement
-	18, // 31: omnirelay.mesh.control.v1.AttachResponse.view:type_name -> omnirelay.mesh.control.v1.SessionView
-	25, // 32: omnirelay.mesh.control.v1.AttachResponse.reply:type_name -> omnirelay.mesh.control.v1.Reply
-	26, // 33: omnirelay.mesh.control.v1.AttachResponse.farewell:type_name -> omnirelay.mesh.control.v1.Farewell
-	29, // 34: omnirelay.mesh.control.v1.Reply.retry_after:type_name -> google.protobuf.Duration
-	21, // 35: omnirelay.mesh.control.v1.LeadershipMemberService.Attach:input_type -> omnirelay.mesh.control.v1.AttachRequest
-	2,  // 36: omnirelay.mesh.control.v1.LeadershipMemberService.OpenSession:input_type -> omnirelay.mesh.control.v1.OpenSessionRequest
-	4,  // 37: omnirelay.mesh.control.v1.LeadershipMemberService.KeepAlive:input_type -> omnirelay.mesh.control.v1.KeepAliveRequest
-	7,  // 38: omnirelay.mesh.control.v1.LeadershipMemberService.CloseSession:input_type -> omnirelay.mesh.control.v1.CloseSessionRequest
-	9,  // 39: omnirelay.mesh.control.v1.LeadershipMemberService.Stand:input_type -> omnirelay.mesh.control.v1.StandRequest
-	11, // 40: omnirelay.mesh.control.v1.LeadershipMemberService.Withdraw:input_type -> omnirelay.mesh.control.v1.WithdrawRequest
-	13, // 41: omnirelay.mesh.control.v1.LeadershipMemberService.Resign:input_type -> omnirelay.mesh.control.v1.ResignRequest
-	16, // 42: omnirelay.mesh.control.v1.LeadershipMemberService.SignToken:input_type -> omnirelay.mesh.control.v1.SignTokenRequest
-	22, // 43: omnirelay.mesh.control.v1.LeadershipMemberService.Attach:output_type -> omnirelay.mesh.control.v1.AttachResponse
-	3,  // 44: omnirelay.mesh.control.v1.LeadershipMemberService.OpenSession:output_type -> omnirelay.mesh.control.v1.OpenSessionResponse
-	6,  // 45: omnirelay.mesh.control.v1.LeadershipMemberService.KeepAlive:output_type -> omnirelay.mesh.control.v1.KeepAliveResponse
-	8,  // 46: omnirelay.mesh.control.v1.LeadershipMemberService.CloseSession:output_type -> omnirelay.mesh.control.v1.CloseSessionResponse
-	10, // 47: omnirelay.mesh.control.v1.LeadershipMemberService.Stand:output_type -> omnirelay.mesh.control.v1.StandResponse
-	12, // 48: omnirelay.mesh.control.v1.LeadershipMemberService.Withdraw:output_type -> omnirelay.mesh.control.v1.WithdrawResponse
-	15, // 49: omnirelay.mesh.control.v1.LeadershipMemberService.Resign:output_type -> omnirelay.mesh.control.v1.ResignResponse
-	17, // 50: omnirelay.mesh.control.v1.LeadershipMemberService.SignToken:output_type -> omnirelay.mesh.control.v1.SignTokenResponse
-	43, // [43:51] is the sub-list for method output_type
-	35, // [35:43] is the sub-list for method input_type
-	35, // [35:35] is the sub-list for extension type_name
-	35, // [35:35] is the sub-list for extension extendee
-	0,  // [0:35] is the sub-list for field type_name
+	5,  // 18: omnirelay.mesh.control.v1.ResignRequest.opened:type_name -> omnirelay.mesh.control.v1.Claim
+	30, // 19: omnirelay.mesh.control.v1.SignTokenResponse.expires_at:type_name -> google.protobuf.Timestamp
+	19, // 20: omnirelay.mesh.control.v1.SessionView.grants:type_name -> omnirelay.mesh.control.v1.Grant
+	31, // 21: omnirelay.mesh.control.v1.Grant.token:type_name -> omnirelay.mesh.control.v1.LeadershipToken
+	20, // 22: omnirelay.mesh.control.v1.Grant.hand_over:type_name -> omnirelay.mesh.control.v1.HandOver
+	30, // 23: omnirelay.mesh.control.v1.HandOver.since:type_name -> google.protobuf.Timestamp
+	4,  // 24: omnirelay.mesh.control.v1.AttachRequest.keep_alive:type_name -> omnirelay.mesh.control.v1.KeepAliveRequest
+	2,  // 25: omnirelay.mesh.control.v1.AttachRequest.open_session:type_name -> omnirelay.mesh.control.v1.OpenSessionRequest
+	7,  // 26: omnirelay.mesh.control.v1.AttachRequest.close_session:type_name -> omnirelay.mesh.control.v1.CloseSessionRequest
+	9,  // 27: omnirelay.mesh.control.v1.AttachRequest.stand:type_name -> omnirelay.mesh.control.v1.StandRequest
+	11, // 28: omnirelay.mesh.control.v1.AttachRequest.withdraw:type_name -> omnirelay.mesh.control.v1.WithdrawRequest
+	13, // 29: omnirelay.mesh.control.v1.AttachRequest.resign:type_name -> omnirelay.mesh.control.v1.ResignRequest
+	23, // 30: omnirelay.mesh.control.v1.AttachResponse.welcome:type_name -> omnirelay.mesh.control.v1.Welcome
+	24, // 31: omnirelay.mesh.control.v1.AttachResponse.acknowledgement:type_name -> omnirelay.mesh.control.v1.Acknowledgement
+	18, // 32: omnirelay.mesh.control.v1.AttachResponse.view:type_name -> omnirelay.mesh.control.v1.SessionView
+	25, // 33: omnirelay.mesh.control.v1.AttachResponse.reply:type_name -> omnirelay.mesh.control.v1.Reply
+	26, // 34: omnirelay.mesh.control.v1.AttachResponse.farewell:type_name -> omnirelay.mesh.control.v1.Farewell
+	29, // 35: omnirelay.mesh.control.v1.Reply.retry_after:type_name -> google.protobuf.Duration
+	21, // 36: omnirelay.mesh.control.v1.LeadershipMemberService.Attach:input_type -> omnirelay.mesh.control.v1.AttachRequest
+	2,  // 37: omnirelay.mesh.control.v1.LeadershipMemberService.OpenSession:input_type -> omnirelay.mesh.control.v1.OpenSessionRequest
+	4,  // 38: omnirelay.mesh.control.v1.LeadershipMemberService.KeepAlive:input_type -> omnirelay.mesh.control.v1.KeepAliveRequest
+	7,  // 39: omnirelay.mesh.control.v1.LeadershipMemberService.CloseSession:input_type -> omnirelay.mesh.control.v1.CloseSessionRequest
+	9,  // 40: omnirelay.mesh.control.v1.LeadershipMemberService.Stand:input_type -> omnirelay.mesh.control.v1.StandRequest
+	11, // 41: omnirelay.mesh.control.v1.LeadershipMemberService.Withdraw:input_type -> omnirelay.mesh.control.v1.WithdrawRequest
+	13, // 42: omnirelay.mesh.control.v1.LeadershipMemberService.Resign:input_type -> omnirelay.mesh.control.v1.ResignRequest
+	16, // 43: omnirelay.mesh.control.v1.LeadershipMemberService.SignToken:input_type -> omnirelay.mesh.control.v1.SignTokenRequest
+	22, // 44: omnirelay.mesh.control.v1.LeadershipMemberService.Attach:output_type -> omnirelay.mesh.control.v1.AttachResponse
+	3,  // 45: omnirelay.mesh.control.v1.LeadershipMemberService.OpenSession:output_type -> omnirelay.mesh.control.v1.OpenSessionResponse
+	6,  // 46: omnirelay.mesh.control.v1.LeadershipMemberService.KeepAlive:output_type -> omnirelay.mesh.control.v1.KeepAliveResponse
+	8,  // 47: omnirelay.mesh.control.v1.LeadershipMemberService.CloseSession:output_type -> omnirelay.mesh.control.v1.CloseSessionResponse
+	10, // 48: omnirelay.mesh.control.v1.LeadershipMemberService.Stand:output_type -> omnirelay.mesh.control.v1.StandResponse
+	12, // 49: omnirelay.mesh.control.v1.LeadershipMemberService.Withdraw:output_type -> omnirelay.mesh.control.v1.WithdrawResponse
+	15, // 50: omnirelay.mesh.control.v1.LeadershipMemberService.Resign:output_type -> omnirelay.mesh.control.v1.ResignResponse
+	17, // 51: omnirelay.mesh.control.v1.LeadershipMemberService.SignToken:output_type -> omnirelay.mesh.control.v1.SignTokenResponse
+	44, // [44:52] is the sub-list for method output_type
+	36, // [36:44] is the sub-list for method input_type
+	36, // [36:36] is the sub-list for extension type_name
+	36, // [36:36] is the sub-list for extension extendee
+	0,  // [0:36] is the sub-list for field type_name
 }
 
 func init() { file_leadership_member_proto_init() }

@@ -116,6 +116,8 @@ type ReadStatusResponse struct {
 	UnmetAssignments []*Assignment `protobuf:"bytes,24,rep,name=unmet_assignments,json=unmetAssignments,proto3" json:"unmet_assignments,omitempty"`
 	// For up to 20 sets of shards, one of the assignments that keep the set unbalanced although their coordinator has stopped.
 	OrphanedAssignments []*Assignment `protobuf:"bytes,35,rep,name=orphaned_assignments,json=orphanedAssignments,proto3" json:"orphaned_assignments,omitempty"`
+	// The first 20 processes that have long been opening shards, or that keep failing at shards.
+	TroubledWorkers []*TroubledWorker `protobuf:"bytes,36,rep,name=troubled_workers,json=troubledWorkers,proto3" json:"troubled_workers,omitempty"`
 	// The zones that an operator has drained.
 	DrainedZones []*Zone `protobuf:"bytes,25,rep,name=drained_zones,json=drainedZones,proto3" json:"drained_zones,omitempty"`
 	// The names of removed nodes, which cannot be used again.
@@ -335,6 +337,13 @@ func (x *ReadStatusResponse) GetUnmetAssignments() []*Assignment {
 func (x *ReadStatusResponse) GetOrphanedAssignments() []*Assignment {
 	if x != nil {
 		return x.OrphanedAssignments
+	}
+	return nil
+}
+
+func (x *ReadStatusResponse) GetTroubledWorkers() []*TroubledWorker {
+	if x != nil {
+		return x.TroubledWorkers
 	}
 	return nil
 }
@@ -671,6 +680,97 @@ func (x *BulkQueue) GetDropped() uint64 {
 	return 0
 }
 
+// TroubledWorker is a process that does not open the shards that it is given.
+type TroubledWorker struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The member that the process belongs to.
+	MemberId string `protobuf:"bytes,1,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
+	// The name of the process.
+	Process string `protobuf:"bytes,2,opt,name=process,proto3" json:"process,omitempty"`
+	// The number of shards that it has led for 10 seconds or more without opening them.
+	UnopenedCount uint32 `protobuf:"varint,3,opt,name=unopened_count,json=unopenedCount,proto3" json:"unopened_count,omitempty"`
+	// The ids of the first 20 of those shards.
+	Unopened []string `protobuf:"bytes,4,rep,name=unopened,proto3" json:"unopened,omitempty"`
+	// How long it has led the oldest of them.
+	UnopenedFor *durationpb.Duration `protobuf:"bytes,5,opt,name=unopened_for,json=unopenedFor,proto3" json:"unopened_for,omitempty"`
+	// If it has failed repeatedly, the time until it is given shards again. Otherwise absent.
+	RetryIn       *durationpb.Duration `protobuf:"bytes,6,opt,name=retry_in,json=retryIn,proto3" json:"retry_in,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TroubledWorker) Reset() {
+	*x = TroubledWorker{}
+	mi := &file_leadership_mesh_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TroubledWorker) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TroubledWorker) ProtoMessage() {}
+
+func (x *TroubledWorker) ProtoReflect() protoreflect.Message {
+	mi := &file_leadership_mesh_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TroubledWorker.ProtoReflect.Descriptor instead.
+func (*TroubledWorker) Descriptor() ([]byte, []int) {
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *TroubledWorker) GetMemberId() string {
+	if x != nil {
+		return x.MemberId
+	}
+	return ""
+}
+
+func (x *TroubledWorker) GetProcess() string {
+	if x != nil {
+		return x.Process
+	}
+	return ""
+}
+
+func (x *TroubledWorker) GetUnopenedCount() uint32 {
+	if x != nil {
+		return x.UnopenedCount
+	}
+	return 0
+}
+
+func (x *TroubledWorker) GetUnopened() []string {
+	if x != nil {
+		return x.Unopened
+	}
+	return nil
+}
+
+func (x *TroubledWorker) GetUnopenedFor() *durationpb.Duration {
+	if x != nil {
+		return x.UnopenedFor
+	}
+	return nil
+}
+
+func (x *TroubledWorker) GetRetryIn() *durationpb.Duration {
+	if x != nil {
+		return x.RetryIn
+	}
+	return nil
+}
+
 // BusyCaller is a caller that causes bulk work.
 type BusyCaller struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -684,7 +784,7 @@ type BusyCaller struct {
 
 func (x *BusyCaller) Reset() {
 	*x = BusyCaller{}
-	mi := &file_leadership_mesh_proto_msgTypes[6]
+	mi := &file_leadership_mesh_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -696,7 +796,7 @@ func (x *BusyCaller) String() string {
 func (*BusyCaller) ProtoMessage() {}
 
 func (x *BusyCaller) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[6]
+	mi := &file_leadership_mesh_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -709,7 +809,7 @@ func (x *BusyCaller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BusyCaller.ProtoReflect.Descriptor instead.
 func (*BusyCaller) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{6}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *BusyCaller) GetName() string {
@@ -741,7 +841,7 @@ type ListPeersRequest struct {
 
 func (x *ListPeersRequest) Reset() {
 	*x = ListPeersRequest{}
-	mi := &file_leadership_mesh_proto_msgTypes[7]
+	mi := &file_leadership_mesh_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -753,7 +853,7 @@ func (x *ListPeersRequest) String() string {
 func (*ListPeersRequest) ProtoMessage() {}
 
 func (x *ListPeersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[7]
+	mi := &file_leadership_mesh_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -766,7 +866,7 @@ func (x *ListPeersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPeersRequest.ProtoReflect.Descriptor instead.
 func (*ListPeersRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{7}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ListPeersRequest) GetMemberId() string {
@@ -806,7 +906,7 @@ type ListPeersResponse struct {
 
 func (x *ListPeersResponse) Reset() {
 	*x = ListPeersResponse{}
-	mi := &file_leadership_mesh_proto_msgTypes[8]
+	mi := &file_leadership_mesh_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -818,7 +918,7 @@ func (x *ListPeersResponse) String() string {
 func (*ListPeersResponse) ProtoMessage() {}
 
 func (x *ListPeersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[8]
+	mi := &file_leadership_mesh_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -831,7 +931,7 @@ func (x *ListPeersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPeersResponse.ProtoReflect.Descriptor instead.
 func (*ListPeersResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{8}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ListPeersResponse) GetRevision() uint64 {
@@ -907,7 +1007,7 @@ type Peer struct {
 
 func (x *Peer) Reset() {
 	*x = Peer{}
-	mi := &file_leadership_mesh_proto_msgTypes[9]
+	mi := &file_leadership_mesh_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -919,7 +1019,7 @@ func (x *Peer) String() string {
 func (*Peer) ProtoMessage() {}
 
 func (x *Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[9]
+	mi := &file_leadership_mesh_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -932,7 +1032,7 @@ func (x *Peer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peer.ProtoReflect.Descriptor instead.
 func (*Peer) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{9}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Peer) GetId() string {
@@ -1062,7 +1162,7 @@ type ListNodesRequest struct {
 
 func (x *ListNodesRequest) Reset() {
 	*x = ListNodesRequest{}
-	mi := &file_leadership_mesh_proto_msgTypes[10]
+	mi := &file_leadership_mesh_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1074,7 +1174,7 @@ func (x *ListNodesRequest) String() string {
 func (*ListNodesRequest) ProtoMessage() {}
 
 func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[10]
+	mi := &file_leadership_mesh_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1087,7 +1187,7 @@ func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesRequest.ProtoReflect.Descriptor instead.
 func (*ListNodesRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{10}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{11}
 }
 
 type ListNodesResponse struct {
@@ -1106,7 +1206,7 @@ type ListNodesResponse struct {
 
 func (x *ListNodesResponse) Reset() {
 	*x = ListNodesResponse{}
-	mi := &file_leadership_mesh_proto_msgTypes[11]
+	mi := &file_leadership_mesh_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1118,7 +1218,7 @@ func (x *ListNodesResponse) String() string {
 func (*ListNodesResponse) ProtoMessage() {}
 
 func (x *ListNodesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[11]
+	mi := &file_leadership_mesh_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1131,7 +1231,7 @@ func (x *ListNodesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesResponse.ProtoReflect.Descriptor instead.
 func (*ListNodesResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{11}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListNodesResponse) GetRevision() uint64 {
@@ -1189,7 +1289,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_leadership_mesh_proto_msgTypes[12]
+	mi := &file_leadership_mesh_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1201,7 +1301,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[12]
+	mi := &file_leadership_mesh_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1214,7 +1314,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{12}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Node) GetName() string {
@@ -1297,7 +1397,7 @@ type NewNode struct {
 
 func (x *NewNode) Reset() {
 	*x = NewNode{}
-	mi := &file_leadership_mesh_proto_msgTypes[13]
+	mi := &file_leadership_mesh_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1309,7 +1409,7 @@ func (x *NewNode) String() string {
 func (*NewNode) ProtoMessage() {}
 
 func (x *NewNode) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[13]
+	mi := &file_leadership_mesh_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1322,7 +1422,7 @@ func (x *NewNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewNode.ProtoReflect.Descriptor instead.
 func (*NewNode) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{13}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *NewNode) GetName() string {
@@ -1371,7 +1471,7 @@ type AddNodeRequest struct {
 
 func (x *AddNodeRequest) Reset() {
 	*x = AddNodeRequest{}
-	mi := &file_leadership_mesh_proto_msgTypes[14]
+	mi := &file_leadership_mesh_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1383,7 +1483,7 @@ func (x *AddNodeRequest) String() string {
 func (*AddNodeRequest) ProtoMessage() {}
 
 func (x *AddNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[14]
+	mi := &file_leadership_mesh_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1396,7 +1496,7 @@ func (x *AddNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddNodeRequest.ProtoReflect.Descriptor instead.
 func (*AddNodeRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{14}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *AddNodeRequest) GetRequestId() string {
@@ -1444,7 +1544,7 @@ type AddNodeResponse struct {
 
 func (x *AddNodeResponse) Reset() {
 	*x = AddNodeResponse{}
-	mi := &file_leadership_mesh_proto_msgTypes[15]
+	mi := &file_leadership_mesh_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1456,7 +1556,7 @@ func (x *AddNodeResponse) String() string {
 func (*AddNodeResponse) ProtoMessage() {}
 
 func (x *AddNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[15]
+	mi := &file_leadership_mesh_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1469,7 +1569,7 @@ func (x *AddNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddNodeResponse.ProtoReflect.Descriptor instead.
 func (*AddNodeResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{15}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *AddNodeResponse) GetRevision() uint64 {
@@ -1497,7 +1597,7 @@ type RemoveNodeRequest struct {
 
 func (x *RemoveNodeRequest) Reset() {
 	*x = RemoveNodeRequest{}
-	mi := &file_leadership_mesh_proto_msgTypes[16]
+	mi := &file_leadership_mesh_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1509,7 +1609,7 @@ func (x *RemoveNodeRequest) String() string {
 func (*RemoveNodeRequest) ProtoMessage() {}
 
 func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[16]
+	mi := &file_leadership_mesh_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1522,7 +1622,7 @@ func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeRequest.ProtoReflect.Descriptor instead.
 func (*RemoveNodeRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{16}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RemoveNodeRequest) GetRequestId() string {
@@ -1570,7 +1670,7 @@ type RemoveNodeResponse struct {
 
 func (x *RemoveNodeResponse) Reset() {
 	*x = RemoveNodeResponse{}
-	mi := &file_leadership_mesh_proto_msgTypes[17]
+	mi := &file_leadership_mesh_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1582,7 +1682,7 @@ func (x *RemoveNodeResponse) String() string {
 func (*RemoveNodeResponse) ProtoMessage() {}
 
 func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[17]
+	mi := &file_leadership_mesh_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1595,7 +1695,7 @@ func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeResponse.ProtoReflect.Descriptor instead.
 func (*RemoveNodeResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{17}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RemoveNodeResponse) GetRevision() uint64 {
@@ -1625,7 +1725,7 @@ type ReplaceNodeRequest struct {
 
 func (x *ReplaceNodeRequest) Reset() {
 	*x = ReplaceNodeRequest{}
-	mi := &file_leadership_mesh_proto_msgTypes[18]
+	mi := &file_leadership_mesh_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1637,7 +1737,7 @@ func (x *ReplaceNodeRequest) String() string {
 func (*ReplaceNodeRequest) ProtoMessage() {}
 
 func (x *ReplaceNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[18]
+	mi := &file_leadership_mesh_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1650,7 +1750,7 @@ func (x *ReplaceNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceNodeRequest.ProtoReflect.Descriptor instead.
 func (*ReplaceNodeRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{18}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ReplaceNodeRequest) GetRequestId() string {
@@ -1705,7 +1805,7 @@ type ReplaceNodeResponse struct {
 
 func (x *ReplaceNodeResponse) Reset() {
 	*x = ReplaceNodeResponse{}
-	mi := &file_leadership_mesh_proto_msgTypes[19]
+	mi := &file_leadership_mesh_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1717,7 +1817,7 @@ func (x *ReplaceNodeResponse) String() string {
 func (*ReplaceNodeResponse) ProtoMessage() {}
 
 func (x *ReplaceNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[19]
+	mi := &file_leadership_mesh_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1730,7 +1830,7 @@ func (x *ReplaceNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceNodeResponse.ProtoReflect.Descriptor instead.
 func (*ReplaceNodeResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{19}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ReplaceNodeResponse) GetRevision() uint64 {
@@ -1758,7 +1858,7 @@ type MoveRegistrarRequest struct {
 
 func (x *MoveRegistrarRequest) Reset() {
 	*x = MoveRegistrarRequest{}
-	mi := &file_leadership_mesh_proto_msgTypes[20]
+	mi := &file_leadership_mesh_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1770,7 +1870,7 @@ func (x *MoveRegistrarRequest) String() string {
 func (*MoveRegistrarRequest) ProtoMessage() {}
 
 func (x *MoveRegistrarRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[20]
+	mi := &file_leadership_mesh_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1783,7 +1883,7 @@ func (x *MoveRegistrarRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveRegistrarRequest.ProtoReflect.Descriptor instead.
 func (*MoveRegistrarRequest) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{20}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *MoveRegistrarRequest) GetRequestId() string {
@@ -1831,7 +1931,7 @@ type MoveRegistrarResponse struct {
 
 func (x *MoveRegistrarResponse) Reset() {
 	*x = MoveRegistrarResponse{}
-	mi := &file_leadership_mesh_proto_msgTypes[21]
+	mi := &file_leadership_mesh_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1843,7 +1943,7 @@ func (x *MoveRegistrarResponse) String() string {
 func (*MoveRegistrarResponse) ProtoMessage() {}
 
 func (x *MoveRegistrarResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_leadership_mesh_proto_msgTypes[21]
+	mi := &file_leadership_mesh_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1856,7 +1956,7 @@ func (x *MoveRegistrarResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveRegistrarResponse.ProtoReflect.Descriptor instead.
 func (*MoveRegistrarResponse) Descriptor() ([]byte, []int) {
-	return file_leadership_mesh_proto_rawDescGZIP(), []int{21}
+	return file_leadership_mesh_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *MoveRegistrarResponse) GetRevision() uint64 {
@@ -1871,7 +1971,7 @@ var File_leadership_mesh_proto protoreflect.FileDescriptor
 const file_leadership_mesh_proto_rawDesc = "" +
 	"\n" +
 	"\x15leadership_mesh.proto\x12\x19omnirelay.mesh.control.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x14leadership_job.proto\x1a\x1aleadership_placement.proto\x1a\x19leadership_registry.proto\"\x13\n" +
-	"\x11ReadStatusRequest\"\x82\r\n" +
+	"\x11ReadStatusRequest\"\xd8\r\n" +
 	"\x12ReadStatusResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1d\n" +
 	"\n" +
@@ -1901,7 +2001,8 @@ const file_leadership_mesh_proto_rawDesc = "" +
 	"\vled_by_node\x18\x16 \x03(\v2).omnirelay.mesh.control.v1.NodeLeadershipR\tledByNode\x124\n" +
 	"\x16unmet_assignment_count\x18\x17 \x01(\rR\x14unmetAssignmentCount\x12R\n" +
 	"\x11unmet_assignments\x18\x18 \x03(\v2%.omnirelay.mesh.control.v1.AssignmentR\x10unmetAssignments\x12X\n" +
-	"\x14orphaned_assignments\x18# \x03(\v2%.omnirelay.mesh.control.v1.AssignmentR\x13orphanedAssignments\x12D\n" +
+	"\x14orphaned_assignments\x18# \x03(\v2%.omnirelay.mesh.control.v1.AssignmentR\x13orphanedAssignments\x12T\n" +
+	"\x10troubled_workers\x18$ \x03(\v2).omnirelay.mesh.control.v1.TroubledWorkerR\x0ftroubledWorkers\x12D\n" +
 	"\rdrained_zones\x18\x19 \x03(\v2\x1f.omnirelay.mesh.control.v1.ZoneR\fdrainedZones\x12\x18\n" +
 	"\aremoved\x18\x1a \x03(\tR\aremoved\x127\n" +
 	"\x04load\x182 \x01(\v2#.omnirelay.mesh.control.v1.NodeLoadR\x04load\x12,\n" +
@@ -1927,7 +2028,14 @@ const file_leadership_mesh_proto_rawDesc = "" +
 	"\tBulkQueue\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\awaiting\x18\x02 \x01(\rR\awaiting\x12\x18\n" +
-	"\adropped\x18\x03 \x01(\x04R\adropped\"C\n" +
+	"\adropped\x18\x03 \x01(\x04R\adropped\"\xfe\x01\n" +
+	"\x0eTroubledWorker\x12\x1b\n" +
+	"\tmember_id\x18\x01 \x01(\tR\bmemberId\x12\x18\n" +
+	"\aprocess\x18\x02 \x01(\tR\aprocess\x12%\n" +
+	"\x0eunopened_count\x18\x03 \x01(\rR\runopenedCount\x12\x1a\n" +
+	"\bunopened\x18\x04 \x03(\tR\bunopened\x12<\n" +
+	"\funopened_for\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\vunopenedFor\x124\n" +
+	"\bretry_in\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\aretryIn\"C\n" +
 	"\n" +
 	"BusyCaller\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12!\n" +
@@ -2051,7 +2159,7 @@ func file_leadership_mesh_proto_rawDescGZIP() []byte {
 	return file_leadership_mesh_proto_rawDescData
 }
 
-var file_leadership_mesh_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_leadership_mesh_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_leadership_mesh_proto_goTypes = []any{
 	(*ReadStatusRequest)(nil),     // 0: omnirelay.mesh.control.v1.ReadStatusRequest
 	(*ReadStatusResponse)(nil),    // 1: omnirelay.mesh.control.v1.ReadStatusResponse
@@ -2059,78 +2167,82 @@ var file_leadership_mesh_proto_goTypes = []any{
 	(*ReachedLimit)(nil),          // 3: omnirelay.mesh.control.v1.ReachedLimit
 	(*NodeLoad)(nil),              // 4: omnirelay.mesh.control.v1.NodeLoad
 	(*BulkQueue)(nil),             // 5: omnirelay.mesh.control.v1.BulkQueue
-	(*BusyCaller)(nil),            // 6: omnirelay.mesh.control.v1.BusyCaller
-	(*ListPeersRequest)(nil),      // 7: omnirelay.mesh.control.v1.ListPeersRequest
-	(*ListPeersResponse)(nil),     // 8: omnirelay.mesh.control.v1.ListPeersResponse
-	(*Peer)(nil),                  // 9: omnirelay.mesh.control.v1.Peer
-	(*ListNodesRequest)(nil),      // 10: omnirelay.mesh.control.v1.ListNodesRequest
-	(*ListNodesResponse)(nil),     // 11: omnirelay.mesh.control.v1.ListNodesResponse
-	(*Node)(nil),                  // 12: omnirelay.mesh.control.v1.Node
-	(*NewNode)(nil),               // 13: omnirelay.mesh.control.v1.NewNode
-	(*AddNodeRequest)(nil),        // 14: omnirelay.mesh.control.v1.AddNodeRequest
-	(*AddNodeResponse)(nil),       // 15: omnirelay.mesh.control.v1.AddNodeResponse
-	(*RemoveNodeRequest)(nil),     // 16: omnirelay.mesh.control.v1.RemoveNodeRequest
-	(*RemoveNodeResponse)(nil),    // 17: omnirelay.mesh.control.v1.RemoveNodeResponse
-	(*ReplaceNodeRequest)(nil),    // 18: omnirelay.mesh.control.v1.ReplaceNodeRequest
-	(*ReplaceNodeResponse)(nil),   // 19: omnirelay.mesh.control.v1.ReplaceNodeResponse
-	(*MoveRegistrarRequest)(nil),  // 20: omnirelay.mesh.control.v1.MoveRegistrarRequest
-	(*MoveRegistrarResponse)(nil), // 21: omnirelay.mesh.control.v1.MoveRegistrarResponse
-	nil,                           // 22: omnirelay.mesh.control.v1.Peer.LabelsEntry
-	(*Scope)(nil),                 // 23: omnirelay.mesh.control.v1.Scope
-	(*durationpb.Duration)(nil),   // 24: google.protobuf.Duration
-	(*JobProblem)(nil),            // 25: omnirelay.mesh.control.v1.JobProblem
-	(*Process)(nil),               // 26: omnirelay.mesh.control.v1.Process
-	(*NodeLeadership)(nil),        // 27: omnirelay.mesh.control.v1.NodeLeadership
-	(*Assignment)(nil),            // 28: omnirelay.mesh.control.v1.Assignment
-	(*Zone)(nil),                  // 29: omnirelay.mesh.control.v1.Zone
-	(*ScopeCordon)(nil),           // 30: omnirelay.mesh.control.v1.ScopeCordon
-	(*timestamppb.Timestamp)(nil), // 31: google.protobuf.Timestamp
+	(*TroubledWorker)(nil),        // 6: omnirelay.mesh.control.v1.TroubledWorker
+	(*BusyCaller)(nil),            // 7: omnirelay.mesh.control.v1.BusyCaller
+	(*ListPeersRequest)(nil),      // 8: omnirelay.mesh.control.v1.ListPeersRequest
+	(*ListPeersResponse)(nil),     // 9: omnirelay.mesh.control.v1.ListPeersResponse
+	(*Peer)(nil),                  // 10: omnirelay.mesh.control.v1.Peer
+	(*ListNodesRequest)(nil),      // 11: omnirelay.mesh.control.v1.ListNodesRequest
+	(*ListNodesResponse)(nil),     // 12: omnirelay.mesh.control.v1.ListNodesResponse
+	(*Node)(nil),                  // 13: omnirelay.mesh.control.v1.Node
+	(*NewNode)(nil),               // 14: omnirelay.mesh.control.v1.NewNode
+	(*AddNodeRequest)(nil),        // 15: omnirelay.mesh.control.v1.AddNodeRequest
+	(*AddNodeResponse)(nil),       // 16: omnirelay.mesh.control.v1.AddNodeResponse
+	(*RemoveNodeRequest)(nil),     // 17: omnirelay.mesh.control.v1.RemoveNodeRequest
+	(*RemoveNodeResponse)(nil),    // 18: omnirelay.mesh.control.v1.RemoveNodeResponse
+	(*ReplaceNodeRequest)(nil),    // 19: omnirelay.mesh.control.v1.ReplaceNodeRequest
+	(*ReplaceNodeResponse)(nil),   // 20: omnirelay.mesh.control.v1.ReplaceNodeResponse
+	(*MoveRegistrarRequest)(nil),  // 21: omnirelay.mesh.control.v1.MoveRegistrarRequest
+	(*MoveRegistrarResponse)(nil), // 22: omnirelay.mesh.control.v1.MoveRegistrarResponse
+	nil,                           // 23: omnirelay.mesh.control.v1.Peer.LabelsEntry
+	(*Scope)(nil),                 // 24: omnirelay.mesh.control.v1.Scope
+	(*durationpb.Duration)(nil),   // 25: google.protobuf.Duration
+	(*JobProblem)(nil),            // 26: omnirelay.mesh.control.v1.JobProblem
+	(*Process)(nil),               // 27: omnirelay.mesh.control.v1.Process
+	(*NodeLeadership)(nil),        // 28: omnirelay.mesh.control.v1.NodeLeadership
+	(*Assignment)(nil),            // 29: omnirelay.mesh.control.v1.Assignment
+	(*Zone)(nil),                  // 30: omnirelay.mesh.control.v1.Zone
+	(*ScopeCordon)(nil),           // 31: omnirelay.mesh.control.v1.ScopeCordon
+	(*timestamppb.Timestamp)(nil), // 32: google.protobuf.Timestamp
 }
 var file_leadership_mesh_proto_depIdxs = []int32{
-	12, // 0: omnirelay.mesh.control.v1.ReadStatusResponse.nodes:type_name -> omnirelay.mesh.control.v1.Node
-	23, // 1: omnirelay.mesh.control.v1.ReadStatusResponse.vacancies:type_name -> omnirelay.mesh.control.v1.Scope
-	9,  // 2: omnirelay.mesh.control.v1.ReadStatusResponse.ailing:type_name -> omnirelay.mesh.control.v1.Peer
-	23, // 3: omnirelay.mesh.control.v1.ReadStatusResponse.hand_overs:type_name -> omnirelay.mesh.control.v1.Scope
-	24, // 4: omnirelay.mesh.control.v1.ReadStatusResponse.election_wait:type_name -> google.protobuf.Duration
-	25, // 5: omnirelay.mesh.control.v1.ReadStatusResponse.job_problems:type_name -> omnirelay.mesh.control.v1.JobProblem
-	26, // 6: omnirelay.mesh.control.v1.ReadStatusResponse.ailing_processes:type_name -> omnirelay.mesh.control.v1.Process
-	27, // 7: omnirelay.mesh.control.v1.ReadStatusResponse.led_by_node:type_name -> omnirelay.mesh.control.v1.NodeLeadership
-	28, // 8: omnirelay.mesh.control.v1.ReadStatusResponse.unmet_assignments:type_name -> omnirelay.mesh.control.v1.Assignment
-	28, // 9: omnirelay.mesh.control.v1.ReadStatusResponse.orphaned_assignments:type_name -> omnirelay.mesh.control.v1.Assignment
-	29, // 10: omnirelay.mesh.control.v1.ReadStatusResponse.drained_zones:type_name -> omnirelay.mesh.control.v1.Zone
-	4,  // 11: omnirelay.mesh.control.v1.ReadStatusResponse.load:type_name -> omnirelay.mesh.control.v1.NodeLoad
-	30, // 12: omnirelay.mesh.control.v1.ReadStatusResponse.scope_cordons:type_name -> omnirelay.mesh.control.v1.ScopeCordon
-	3,  // 13: omnirelay.mesh.control.v1.ReadStatusResponse.reached_limits:type_name -> omnirelay.mesh.control.v1.ReachedLimit
-	2,  // 14: omnirelay.mesh.control.v1.ReadStatusResponse.trust_problems:type_name -> omnirelay.mesh.control.v1.TrustProblem
-	24, // 15: omnirelay.mesh.control.v1.NodeLoad.mean_renewal_wait:type_name -> google.protobuf.Duration
-	24, // 16: omnirelay.mesh.control.v1.NodeLoad.longest_renewal_wait:type_name -> google.protobuf.Duration
-	5,  // 17: omnirelay.mesh.control.v1.NodeLoad.queues:type_name -> omnirelay.mesh.control.v1.BulkQueue
-	6,  // 18: omnirelay.mesh.control.v1.NodeLoad.callers:type_name -> omnirelay.mesh.control.v1.BusyCaller
-	9,  // 19: omnirelay.mesh.control.v1.ListPeersResponse.peers:type_name -> omnirelay.mesh.control.v1.Peer
-	22, // 20: omnirelay.mesh.control.v1.Peer.labels:type_name -> omnirelay.mesh.control.v1.Peer.LabelsEntry
-	31, // 21: omnirelay.mesh.control.v1.Peer.last_seen:type_name -> google.protobuf.Timestamp
-	12, // 22: omnirelay.mesh.control.v1.ListNodesResponse.nodes:type_name -> omnirelay.mesh.control.v1.Node
-	13, // 23: omnirelay.mesh.control.v1.AddNodeRequest.node:type_name -> omnirelay.mesh.control.v1.NewNode
-	13, // 24: omnirelay.mesh.control.v1.ReplaceNodeRequest.by:type_name -> omnirelay.mesh.control.v1.NewNode
-	0,  // 25: omnirelay.mesh.control.v1.LeadershipMeshService.ReadStatus:input_type -> omnirelay.mesh.control.v1.ReadStatusRequest
-	7,  // 26: omnirelay.mesh.control.v1.LeadershipMeshService.ListPeers:input_type -> omnirelay.mesh.control.v1.ListPeersRequest
-	10, // 27: omnirelay.mesh.control.v1.LeadershipMeshService.ListNodes:input_type -> omnirelay.mesh.control.v1.ListNodesRequest
-	14, // 28: omnirelay.mesh.control.v1.LeadershipMeshService.AddNode:input_type -> omnirelay.mesh.control.v1.AddNodeRequest
-	16, // 29: omnirelay.mesh.control.v1.LeadershipMeshService.RemoveNode:input_type -> omnirelay.mesh.control.v1.RemoveNodeRequest
-	18, // 30: omnirelay.mesh.control.v1.LeadershipMeshService.ReplaceNode:input_type -> omnirelay.mesh.control.v1.ReplaceNodeRequest
-	20, // 31: omnirelay.mesh.control.v1.LeadershipMeshService.MoveRegistrar:input_type -> omnirelay.mesh.control.v1.MoveRegistrarRequest
-	1,  // 32: omnirelay.mesh.control.v1.LeadershipMeshService.ReadStatus:output_type -> omnirelay.mesh.control.v1.ReadStatusResponse
-	8,  // 33: omnirelay.mesh.control.v1.LeadershipMeshService.ListPeers:output_type -> omnirelay.mesh.control.v1.ListPeersResponse
-	11, // 34: omnirelay.mesh.control.v1.LeadershipMeshService.ListNodes:output_type -> omnirelay.mesh.control.v1.ListNodesResponse
-	15, // 35: omnirelay.mesh.control.v1.LeadershipMeshService.AddNode:output_type -> omnirelay.mesh.control.v1.AddNodeResponse
-	17, // 36: omnirelay.mesh.control.v1.LeadershipMeshService.RemoveNode:output_type -> omnirelay.mesh.control.v1.RemoveNodeResponse
-	19, // 37: omnirelay.mesh.control.v1.LeadershipMeshService.ReplaceNode:output_type -> omnirelay.mesh.control.v1.ReplaceNodeResponse
-	21, // 38: omnirelay.mesh.control.v1.LeadershipMeshService.MoveRegistrar:output_type -> omnirelay.mesh.control.v1.MoveRegistrarResponse
-	32, // [32:39] is the sub-list for method output_type
-	25, // [25:32] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	13, // 0: omnirelay.mesh.control.v1.ReadStatusResponse.nodes:type_name -> omnirelay.mesh.control.v1.Node
+	24, // 1: omnirelay.mesh.control.v1.ReadStatusResponse.vacancies:type_name -> omnirelay.mesh.control.v1.Scope
+	10, // 2: omnirelay.mesh.control.v1.ReadStatusResponse.ailing:type_name -> omnirelay.mesh.control.v1.Peer
+	24, // 3: omnirelay.mesh.control.v1.ReadStatusResponse.hand_overs:type_name -> omnirelay.mesh.control.v1.Scope
+	25, // 4: omnirelay.mesh.control.v1.ReadStatusResponse.election_wait:type_name -> google.protobuf.Duration
+	26, // 5: omnirelay.mesh.control.v1.ReadStatusResponse.job_problems:type_name -> omnirelay.mesh.control.v1.JobProblem
+	27, // 6: omnirelay.mesh.control.v1.ReadStatusResponse.ailing_processes:type_name -> omnirelay.mesh.control.v1.Process
+	28, // 7: omnirelay.mesh.control.v1.ReadStatusResponse.led_by_node:type_name -> omnirelay.mesh.control.v1.NodeLeadership
+	29, // 8: omnirelay.mesh.control.v1.ReadStatusResponse.unmet_assignments:type_name -> omnirelay.mesh.control.v1.Assignment
+	29, // 9: omnirelay.mesh.control.v1.ReadStatusResponse.orphaned_assignments:type_name -> omnirelay.mesh.control.v1.Assignment
+	6,  // 10: omnirelay.mesh.control.v1.ReadStatusResponse.troubled_workers:type_name -> omnirelay.mesh.control.v1.TroubledWorker
+	30, // 11: omnirelay.mesh.control.v1.ReadStatusResponse.drained_zones:type_name -> omnirelay.mesh.control.v1.Zone
+	4,  // 12: omnirelay.mesh.control.v1.ReadStatusResponse.load:type_name -> omnirelay.mesh.control.v1.NodeLoad
+	31, // 13: omnirelay.mesh.control.v1.ReadStatusResponse.scope_cordons:type_name -> omnirelay.mesh.control.v1.ScopeCordon
+	3,  // 14: omnirelay.mesh.control.v1.ReadStatusResponse.reached_limits:type_name -> omnirelay.mesh.control.v1.ReachedLimit
+	2,  // 15: omnirelay.mesh.control.v1.ReadStatusResponse.trust_problems:type_name -> omnirelay.mesh.control.v1.TrustProblem
+	25, // 16: omnirelay.mesh.control.v1.NodeLoad.mean_renewal_wait:type_name -> google.protobuf.Duration
+	25, // 17: omnirelay.mesh.control.v1.NodeLoad.longest_renewal_wait:type_name -> google.protobuf.Duration
+	5,  // 18: omnirelay.mesh.control.v1.NodeLoad.queues:type_name -> omnirelay.mesh.control.v1.BulkQueue
+	7,  // 19: omnirelay.mesh.control.v1.NodeLoad.callers:type_name -> omnirelay.mesh.control.v1.BusyCaller
+	25, // 20: omnirelay.mesh.control.v1.TroubledWorker.unopened_for:type_name -> google.protobuf.Duration
+	25, // 21: omnirelay.mesh.control.v1.TroubledWorker.retry_in:type_name -> google.protobuf.Duration
+	10, // 22: omnirelay.mesh.control.v1.ListPeersResponse.peers:type_name -> omnirelay.mesh.control.v1.Peer
+	23, // 23: omnirelay.mesh.control.v1.Peer.labels:type_name -> omnirelay.mesh.control.v1.Peer.LabelsEntry
+	32, // 24: omnirelay.mesh.control.v1.Peer.last_seen:type_name -> google.protobuf.Timestamp
+	13, // 25: omnirelay.mesh.control.v1.ListNodesResponse.nodes:type_name -> omnirelay.mesh.control.v1.Node
+	14, // 26: omnirelay.mesh.control.v1.AddNodeRequest.node:type_name -> omnirelay.mesh.control.v1.NewNode
+	14, // 27: omnirelay.mesh.control.v1.ReplaceNodeRequest.by:type_name -> omnirelay.mesh.control.v1.NewNode
+	0,  // 28: omnirelay.mesh.control.v1.LeadershipMeshService.ReadStatus:input_type -> omnirelay.mesh.control.v1.ReadStatusRequest
+	8,  // 29: omnirelay.mesh.control.v1.LeadershipMeshService.ListPeers:input_type -> omnirelay.mesh.control.v1.ListPeersRequest
+	11, // 30: omnirelay.mesh.control.v1.LeadershipMeshService.ListNodes:input_type -> omnirelay.mesh.control.v1.ListNodesRequest
+	15, // 31: omnirelay.mesh.control.v1.LeadershipMeshService.AddNode:input_type -> omnirelay.mesh.control.v1.AddNodeRequest
+	17, // 32: omnirelay.mesh.control.v1.LeadershipMeshService.RemoveNode:input_type -> omnirelay.mesh.control.v1.RemoveNodeRequest
+	19, // 33: omnirelay.mesh.control.v1.LeadershipMeshService.ReplaceNode:input_type -> omnirelay.mesh.control.v1.ReplaceNodeRequest
+	21, // 34: omnirelay.mesh.control.v1.LeadershipMeshService.MoveRegistrar:input_type -> omnirelay.mesh.control.v1.MoveRegistrarRequest
+	1,  // 35: omnirelay.mesh.control.v1.LeadershipMeshService.ReadStatus:output_type -> omnirelay.mesh.control.v1.ReadStatusResponse
+	9,  // 36: omnirelay.mesh.control.v1.LeadershipMeshService.ListPeers:output_type -> omnirelay.mesh.control.v1.ListPeersResponse
+	12, // 37: omnirelay.mesh.control.v1.LeadershipMeshService.ListNodes:output_type -> omnirelay.mesh.control.v1.ListNodesResponse
+	16, // 38: omnirelay.mesh.control.v1.LeadershipMeshService.AddNode:output_type -> omnirelay.mesh.control.v1.AddNodeResponse
+	18, // 39: omnirelay.mesh.control.v1.LeadershipMeshService.RemoveNode:output_type -> omnirelay.mesh.control.v1.RemoveNodeResponse
+	20, // 40: omnirelay.mesh.control.v1.LeadershipMeshService.ReplaceNode:output_type -> omnirelay.mesh.control.v1.ReplaceNodeResponse
+	22, // 41: omnirelay.mesh.control.v1.LeadershipMeshService.MoveRegistrar:output_type -> omnirelay.mesh.control.v1.MoveRegistrarResponse
+	35, // [35:42] is the sub-list for method output_type
+	28, // [28:35] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_leadership_mesh_proto_init() }
@@ -2141,15 +2253,15 @@ func file_leadership_mesh_proto_init() {
 	file_leadership_job_proto_init()
 	file_leadership_placement_proto_init()
 	file_leadership_registry_proto_init()
-	file_leadership_mesh_proto_msgTypes[8].OneofWrappers = []any{}
-	file_leadership_mesh_proto_msgTypes[12].OneofWrappers = []any{}
+	file_leadership_mesh_proto_msgTypes[9].OneofWrappers = []any{}
+	file_leadership_mesh_proto_msgTypes[13].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_leadership_mesh_proto_rawDesc), len(file_leadership_mesh_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   23,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

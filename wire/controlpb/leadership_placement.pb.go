@@ -602,7 +602,10 @@ type Process struct {
 	// The ids of the first 1,000 scopes that it leads, sorted. ReadStatus leaves them out.
 	Scopes []string `protobuf:"bytes,14,rep,name=scopes,proto3" json:"scopes,omitempty"`
 	// True if the process is a node's own member, and not an application.
-	Node          bool `protobuf:"varint,15,opt,name=node,proto3" json:"node,omitempty"`
+	Node bool `protobuf:"varint,15,opt,name=node,proto3" json:"node,omitempty"`
+	// Why it gets no more of the shards that the request selects: failing, or stalled if it has long been opening others.
+	// Empty if neither applies.
+	HeldBack      string `protobuf:"bytes,16,opt,name=held_back,json=heldBack,proto3" json:"held_back,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -740,6 +743,13 @@ func (x *Process) GetNode() bool {
 		return x.Node
 	}
 	return false
+}
+
+func (x *Process) GetHeldBack() string {
+	if x != nil {
+		return x.HeldBack
+	}
+	return ""
 }
 
 type CordonProcessRequest struct {
@@ -2152,7 +2162,7 @@ const file_leadership_placement_proto_rawDesc = "" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12@\n" +
 	"\tprocesses\x18\x02 \x03(\v2\".omnirelay.mesh.control.v1.ProcessR\tprocesses\x12\x17\n" +
 	"\x04next\x18\x03 \x01(\tH\x00R\x04next\x88\x01\x01B\a\n" +
-	"\x05_next\"\xf4\x03\n" +
+	"\x05_next\"\x91\x04\n" +
 	"\aProcess\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tmember_id\x18\x02 \x01(\tR\bmemberId\x12\x18\n" +
@@ -2171,7 +2181,8 @@ const file_leadership_placement_proto_rawDesc = "" +
 	"\fhanding_over\x18\f \x01(\rR\vhandingOver\x12\x14\n" +
 	"\x05stuck\x18\r \x01(\rR\x05stuck\x12\x16\n" +
 	"\x06scopes\x18\x0e \x03(\tR\x06scopes\x12\x12\n" +
-	"\x04node\x18\x0f \x01(\bR\x04node\x1a9\n" +
+	"\x04node\x18\x0f \x01(\bR\x04node\x12\x1b\n" +
+	"\theld_back\x18\x10 \x01(\tR\bheldBack\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x82\x02\n" +

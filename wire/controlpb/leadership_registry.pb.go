@@ -407,7 +407,11 @@ type Scope struct {
 	Cordon *ScopeCordon `protobuf:"bytes,14,opt,name=cordon,proto3" json:"cordon,omitempty"`
 	// True if an operator has transferred the scope, or is doing so. The rebalancer then leaves the scope alone, and a
 	// coordinator should too.
-	Held          bool `protobuf:"varint,15,opt,name=held,proto3" json:"held,omitempty"`
+	Held bool `protobuf:"varint,15,opt,name=held,proto3" json:"held,omitempty"`
+	// True if the leader of a shard has yet to report that it serves it.
+	Opening bool `protobuf:"varint,16,opt,name=opening,proto3" json:"opening,omitempty"`
+	// The live process to which the shard should return. Empty if there is none, or if it leads the shard.
+	FormerOwner   string `protobuf:"bytes,17,opt,name=former_owner,json=formerOwner,proto3" json:"former_owner,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -545,6 +549,20 @@ func (x *Scope) GetHeld() bool {
 		return x.Held
 	}
 	return false
+}
+
+func (x *Scope) GetOpening() bool {
+	if x != nil {
+		return x.Opening
+	}
+	return false
+}
+
+func (x *Scope) GetFormerOwner() string {
+	if x != nil {
+		return x.FormerOwner
+	}
+	return ""
 }
 
 // ScopeCordon keeps a scope without a leader.
@@ -3099,7 +3117,7 @@ const file_leadership_registry_proto_rawDesc = "" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x128\n" +
 	"\x06scopes\x18\x02 \x03(\v2 .omnirelay.mesh.control.v1.ScopeR\x06scopes\x12\x17\n" +
 	"\x04next\x18\x03 \x01(\tH\x00R\x04next\x88\x01\x01B\a\n" +
-	"\x05_next\"\xb3\x06\n" +
+	"\x05_next\"\xf0\x06\n" +
 	"\x05Scope\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12D\n" +
@@ -3118,7 +3136,9 @@ const file_leadership_registry_proto_rawDesc = "" +
 	"assignment\x12I\n" +
 	"\vled_by_node\x18\r \x01(\v2).omnirelay.mesh.control.v1.NodeLeadershipR\tledByNode\x12>\n" +
 	"\x06cordon\x18\x0e \x01(\v2&.omnirelay.mesh.control.v1.ScopeCordonR\x06cordon\x12\x12\n" +
-	"\x04held\x18\x0f \x01(\bR\x04held\x1a9\n" +
+	"\x04held\x18\x0f \x01(\bR\x04held\x12\x18\n" +
+	"\aopening\x18\x10 \x01(\bR\aopening\x12!\n" +
+	"\fformer_owner\x18\x11 \x01(\tR\vformerOwner\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"}\n" +

@@ -18,6 +18,8 @@ groups:
       # Nodes that are not ready may be stale, so they are left out.
       - record: leadership:scopes_unled:max
         expr: max by (job) (mesh_leadership_scopes{state="unled"} and on (job, instance) mesh_leadership_ready == 1)
+      - record: leadership:shards_unopened:max
+        expr: max by (job, worker) (mesh_leadership_shards_unopened and on (job, instance) mesh_leadership_ready == 1)
       - record: leadership:shards_without_room:max
         expr: max by (job) (mesh_leadership_shards_without_room and on (job, instance) mesh_leadership_ready == 1)
       - record: leadership:scopes_stuck:max
@@ -177,6 +179,14 @@ groups:
           summary: "{{ $value }} scopes have no leader"
           description: "They have no eligible candidate. Run omnirelay mesh leaders status to see which scopes, and why."
           runbook: docs/runbooks/alerts.md#leadershipscopesunled
+      - alert: LeadershipShardsNotOpen
+        expr: leadership:shards_unopened:max > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.worker }} leads {{ $value }} shards that it has not opened"
+          description: "Calls for them wait or fail. Run omnirelay status to see which shards, and read the worker's log."
+          runbook: docs/runbooks/alerts.md#leadershipshardsnotopen
       - alert: LeadershipShardsLackRoom
         expr: leadership:shards_without_room:max > 0
         for: 1m

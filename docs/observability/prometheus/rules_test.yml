@@ -365,6 +365,18 @@ tests:
         expr: ALERTS{alertname="LeadershipMembersSuspected"}
         exp_samples: [{labels: 'ALERTS{alertname="LeadershipMembersSuspected", alertstate="firing", job="leadership", severity="warning"}', value: 1}]
 
+  - name: LeadershipShardsNotOpen
+    interval: 15s
+    input_series:
+      - series: 'mesh_leadership_shards_unopened{job="leadership", instance="a", worker="orders/web-1"}'
+        values: '2x20'
+      - series: 'mesh_leadership_ready{job="leadership", instance="a"}'
+        values: '1x20'
+    promql_expr_test:
+      - eval_time: 3m
+        expr: ALERTS{alertname="LeadershipShardsNotOpen"}
+        exp_samples: [{labels: 'ALERTS{alertname="LeadershipShardsNotOpen", alertstate="firing", job="leadership", severity="warning", worker="orders/web-1"}', value: 1}]
+
   - name: LeadershipShardsLackRoom
     interval: 15s
     input_series:

@@ -1,0 +1,46 @@
+package client
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/logpb"
+)
+
+// Opened reports that this process now serves the shard that [Client.Run] made ctx for; see [Scope.ReportsOpen]. It does not
+// wait for the cluster, and returns the same error as [Leading].
+func Opened(ctx context.Context) error {
+	if err := Leading(ctx); err != nil {
+		return err
+	}
+	l := ctx.Value(leaseKey{}).(*leaseContext)
+	l.client.mu.Lock()
+	defer l.client.mu.Unlock()
+	if stopTimer(l.opening); l.Context.Err() == nil {
+		l.holder.member.Opened(l.client.clock.Now(), l.token.Scope, l.token.Fence)
+		l.holder.poke()
+	}
+	return nil
+}
+
+// stand campaigns with the selector of s. mu is held.
+func (r *run) stand(sel *logpb.Selector, s Scope) error {
+	if !s.ReportsOpen {
+		return r.client.member.Stand(sel, s.Priority)
+	}
+	r.reporting = append(r.reporting, sel)
+	return r.client.member.StandAndReport(sel, s.Priority)
+}
+
+// awaitOpening starts the time limit for opening a shard. mu is held.
+func (r *run) awaitOpening(l *leaseContext, now core.Time) {
+	switch limit := r.client.o.OpenTimeout; {
+	case l.token.ScopeKind != core.KindShard:
+	case !slices.ContainsFunc(r.reporting, func(sel *logpb.Selector) bool { return covers(sel, l.token) }):
+		r.member.Opened(now, l.token.Scope, l.token.Fence) // another run may have promised the report
+	case limit > 0:
+		l.opening = time.AfterFunc(limit, func() { l.end(ErrOpenTimeout) })
+	}
+}
