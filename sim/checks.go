@@ -61,6 +61,7 @@ type checks struct {
 
 	noStaleAssignment *check.NoStaleAssignment
 	owed              map[transition.Move]int64 // since when the registrar should have started each
+	vacant            vacancies
 }
 
 // expirySlack is what BoundedExpiry allows for network delay and commit in one term. Over an
@@ -80,7 +81,7 @@ func newChecks(w *World, stopAt []check.Property) *checks {
 		holders:     map[string][]*member{}, owners: map[core.SessionID]*member{},
 		mirrors: make([]mirror, w.scenario.Replicas+w.scenario.Spares)}
 	c.ahead, c.causes, c.silence = newWriteAhead(), newLossCauses(), newSilence()
-	c.renewals = newLeaseRenewals()
+	c.renewals, c.vacant = newLeaseRenewals(), vacancies{}
 	w.probe(probeRuns)
 	report := check.Report(c.violated)
 	c.fences = check.NewFenceMonotonic(report)
@@ -100,7 +101,7 @@ func newChecks(w *World, stopAt []check.Property) *checks {
 		c.holder = check.NewHolderIsLeader(report)
 		c.resurrection = check.NewNoResurrection(report)
 	}
-	if !w.scenario.Clocks.Beyond && !w.scenario.SafetyOnly {
+	if !w.scenario.exempt() {
 		c.bounded = check.NewBoundedExpiry(report, w.scenario.Epsilon, w.expirySlack())
 		c.stable = check.NewStableRegistrar(report)
 		c.sla = check.NewElectionSLA(report)

@@ -32,6 +32,7 @@ type health struct {
 	// opened that replaced a registrar in trouble: TTLs count from then.
 	registrar  core.NodeID
 	troubled   int64
+	oldStepsAt int64 // when the rules of protocol 7 were last active
 	handedOver int64 // when a hand-over of the log was last requested
 	stoodStill int64 // until when all replicas last stood still
 	overslept  int64 // when the registrar last woke from that clearly later than a follower
@@ -167,17 +168,7 @@ func (w *World) majorityHealthy(set uint) bool {
 // reachOf returns the set of replicas that a member can reach. It is empty if anything else in the world
 // keeps the member from leading.
 func (w *World) reachOf(m *member) (set uint) {
-	if !m.Up || m.Paused || m.slow > 0 || m.closing {
-		return 0
-	}
-	if most, live := w.scenario.Limits.Sessions, w.checks.reference.sessions; most > 0 && len(live) >= most && !live[m.session] {
-		return 0 // there is no room for it yet
-	}
-	if w.leadsMost(len(m.believed.grants)) {
-		return 0
-	}
-	// It does not matter whether gossip calls it dead, since its keepalives are heard.
-	if w.checks.reference.cordonsMember(m) || !w.gossip.untouched(m) {
+	if w.exempt(m) {
 		return 0
 	}
 	for i, r := range w.replicas {

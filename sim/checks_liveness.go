@@ -1,12 +1,10 @@
 package sim
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"time"
 
-	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/sim/check"
 )
 
@@ -24,7 +22,9 @@ func (w *World) checkLiveness() {
 			w.health.suspects = map[string]int64{}
 		}
 		w.checkHandOver()
+		w.sampleExemptions()
 		w.checkUnled()
+		w.checkVacancies()
 		w.checkDeadlines()
 		w.checkOwedMoves()
 	}
@@ -51,7 +51,7 @@ func (w *World) checkUnled() {
 	if len(h.suspects) == 0 {
 		return
 	}
-	window, able := int64(w.scenario.electionWindow()), w.ableMembers()
+	window := int64(w.scenario.electionWindow())
 	for _, name := range slices.Sorted(maps.Keys(h.suspects)) {
 		s := w.checks.reference.scopes[name]
 		if s == nil {
@@ -62,67 +62,23 @@ func (w *World) checkUnled() {
 		if led {
 			delete(h.suspects, name)
 		} else if h.suspects[name] = min(h.suspects[name], w.Now); w.Now-h.suspects[name] > window {
-			since, within = w.owedSince(name, s, able) // no election is due within the window
+			since, within = w.owedSince(s) // no election is due within the window
 		}
 		w.checks.sla.Sample(w.Now, name, led, since, within)
 	}
 }
 
-// ableMember is a member that is untouched and can reach an untouched majority.
-type ableMember struct {
-	*member
-	since  int64
-	within time.Duration // in which it can take a scope over
-}
-
-func (a ableMember) due() int64 { return a.since + int64(a.within) }
-
-// ableMembers lists the members that could lead, by how soon.
-func (w *World) ableMembers() (able []ableMember) {
+// owedSince returns since when a scope should have a leader, and within which time. The member that can lead it soonest decides.
+func (w *World) owedSince(s *declared) (since int64, within time.Duration) {
+	ref := &w.checks.reference
+	since, leaderTTL := never, ref.ttls[ref.leaders[s.spec.Id].Session]
 	for _, m := range w.members {
-		if since := w.memberWellSince(m); since != never {
-			able = append(able, ableMember{m, max(since, m.standsChangedAt), w.scenario.unledFor(m.ttl)})
+		from, takes := w.exemptUntil(m, s), w.scenario.unledFor(max(m.ttl, leaderTTL))
+		if from != never && from+int64(takes) < since+int64(within) {
+			since, within = from, takes
 		}
 	}
-	slices.SortStableFunc(able, func(a, b ableMember) int { return cmp.Compare(a.due(), b.due()) })
-	return able
-}
-
-// owedSince is since when the scope should have a leader, and within which time: since a
-// majority is untouched, and a member that can reach it stands for the scope. A leader that
-// is in trouble but still heard keeps the scope: the time counts from its last keepalive, or
-// from the end of its trouble.
-func (w *World) owedSince(name string, s *declared, able []ableMember) (since int64, within time.Duration) {
-	if s.retiring {
-		return never, 0
-	}
-	first := ableMember{since: never}
-	for _, a := range able {
-		if a.due() >= first.due() {
-			break
-		}
-		if a.capacity() > 0 && s.spec.Kind == core.KindShard { // package transition knows whether it has room
-			continue
-		}
-		if a.deaf() && s.spec.Kind == core.KindShard { // an eviction ends its session, and the next one begins its steps again
-			a.since = max(a.since, a.sessionAt)
-		}
-		if a.since = max(a.since, a.app.readyAt[name]); a.since != never && a.due() < first.due() && a.standing.selects(s.spec) {
-			first = a
-		}
-	}
-	if first.since == never {
-		return never, 0
-	}
-	since, within = first.since, first.within
-	if leader, led := w.checks.reference.leaders[name]; led {
-		well := w.wellSince(leader.Session)
-		if well == never {
-			well = w.checks.heardAt[leader.Session]
-		}
-		since, within = max(since, well), max(within, w.scenario.unledFor(w.checks.reference.ttls[leader.Session]))
-	}
-	return max(since, s.since, w.health.failedOver[name], w.health.troubled), within
+	return since, within
 }
 
 // checkStarted checks, at the end of a run, that the cluster has had a registrar. Without one no scope is declared, and no other

@@ -24,7 +24,7 @@ func (w *World) checkOwedMoves() {
 	}
 	before := c.owed
 	c.owed = nil
-	if h.term.replica == 0 || !w.reliable() || c.shadow.registry == nil || c.shadow.state.Revision != c.reference.revision {
+	if h.term.replica == 0 || !w.reliable() || w.currentState() == nil {
 		return
 	}
 	r := w.replicas[h.term.replica-1]

@@ -36,9 +36,10 @@ type reference struct {
 
 // declared is a scope that the registry knows.
 type declared struct {
-	spec     *logpb.ScopeSpec
-	since    int64 // true time at which it was first seen
-	retiring bool  // or cordoned: it is owed no leader
+	spec      *logpb.ScopeSpec
+	since     int64          // true time at which it was first seen
+	retiring  bool           // or cordoned: it is owed no leader
+	successor core.SessionID // of a pending handover
 }
 
 func newReference() reference {
@@ -294,7 +295,7 @@ func (w *World) declareScopes(g *registry.Registry, scopes []registry.ScopeStatu
 		if d == nil || d.retiring && !unwanted {
 			d = &declared{since: w.Now}
 		}
-		d.spec, d.retiring = s.Spec, unwanted
+		d.spec, d.retiring, d.successor = s.Spec, unwanted, s.Successor
 		ref.scopes[s.Spec.Id] = d
 	}
 }

@@ -37,6 +37,7 @@ type member struct {
 	app             app
 	standing        stands
 	standsChangedAt int64 // when that changed last
+	fullAt          int64 // when it last had as many shards as its capacity allows
 	believed        beliefs
 	entitled        entitlement
 	pauses          pauses

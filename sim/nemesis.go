@@ -7,10 +7,11 @@ import (
 
 // nemesis injects faults at random moments, and ends them all before the quiet part.
 type nemesis struct {
-	w    *World
-	rng  *rand.Rand
-	over bool // the quiet part has begun
-	undo []func()
+	w        *World
+	rng      *rand.Rand
+	over     bool // the quiet part has begun
+	undo     []func()
+	restarts int // of members in turn
 	triggers
 }
 

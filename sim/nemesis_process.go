@@ -116,6 +116,13 @@ func (n *nemesis) recover(slow *int, longest time.Duration) {
 
 func (n *nemesis) crashMember(time.Duration) { n.kill(n.anyMember()) }
 
+// restartNextMember kills the members in turn. Each starts again at once.
+func (n *nemesis) restartNextMember(time.Duration) {
+	m := n.w.members[n.restarts%len(n.w.members)]
+	n.restarts, n.hasty = n.restarts+1, m.Up
+	n.kill(m)
+}
+
 func (n *nemesis) kill(m *member) {
 	if m.Up {
 		n.w.stats.MemberCrashes++

@@ -43,7 +43,7 @@ var regressions = []struct {
 	{LogRaft, "default", 55000424, "a suspicion that late gossip caused was blamed on a pause of all replicas"},
 	{LogRaft, "default", 55001241, "a renewal was refused because its leadership began and ended within one turn of the registrar"},
 	{LogRaft, "default", 55300740, "a silence that a voter had measured was judged by the slower clock of the new registrar"},
-	{LogRaft, "default", 394124797, "a member that ignored evictions was expected to keep a session until the end of its steps"},
+	{LogRaft, "testdata/regressions/394124797.yaml", 394124797, "the wait of a vacant shard began again with each session of its only candidate"},
 
 	{LogCAS, "no-gossip", 134, "an append meant for a server that is gone was repeated on its successor, for ever"},
 	{LogCAS, "store-lost-writes", 1, "a replica that had told of what was lost did not tell of what the jump ended"},

@@ -52,6 +52,8 @@ type Scenario struct {
 	Selective bool
 	// Capacity is how many shards two of three members can hold; 0: any number.
 	Capacity int
+	// CapacityForAll gives the third member that capacity too.
+	CapacityForAll bool
 	// Twins is how many of the members are further processes of the first one, as if they shared its certificate.
 	Twins int
 	// Zones is over how many zones the members are spread. Scopes then prefer zones, or spread over them. 0 means none.

@@ -14,6 +14,7 @@ func mixShards(m *mix) {
 	m.ViewBytes = max(m.ViewBytes, 2_000)
 	if m.chance(50) {
 		m.Capacity = 1 + m.rng.IntN(m.Scopes/3)
+		m.CapacityForAll = m.chance(50)
 	}
 }
 
@@ -26,8 +27,23 @@ func shardedService() Scenario {
 	return s
 }
 
+func fullWorkers() Scenario {
+	s := shardedService()
+	s.Name, s.About = "full-workers", "every worker has a capacity, and the shards fit only while all workers run"
+	s.Capacity, s.CapacityForAll = 7, true
+	return s
+}
+
+func restartingWorkers() Scenario {
+	s := baseline("restarting-workers", "three workers restart in turn, so that every candidate of a shard is always new")
+	s.Members, s.Scopes, s.ViewBytes, s.Duration, s.Quiet = 3, 120, 0, Duration(22*sec), Duration(8*sec)
+	s.Workload = Workload{EffectEvery: Duration(sec)}
+	s.Faults = []FaultRate{{Fault: "members-restart-in-turn", Every: Duration(800 * ms), Steady: true}}
+	return s
+}
+
 func (m *member) capacity() int {
-	if m.index%3 == 2 {
+	if m.index%3 == 2 && !m.w.scenario.CapacityForAll {
 		return 0
 	}
 	return m.w.scenario.Capacity

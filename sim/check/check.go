@@ -100,6 +100,9 @@ const (
 	CapacityProperty Property = "Capacity"
 	// StepsProperty is broken when a new process is given too many shards at once.
 	StepsProperty Property = "Steps"
+	// VacancyDeadlineProperty is broken when a shard stays vacant for an election window, although it has candidates with room.
+	// They may come and go meanwhile.
+	VacancyDeadlineProperty Property = "VacancyDeadline"
 	// FormerOwnerProperty is broken when a shard forgets its former owner, or passes it over without a reason.
 	FormerOwnerProperty Property = "FormerOwner"
 	// ShutdownProperty is broken when a stopping process waits without a cause, or is asked before its successor has prepared.
@@ -127,7 +130,7 @@ const (
 func (p Property) Liveness() bool {
 	return p == BoundedExpiryProperty || p == ElectionSLAProperty || p == KeptSessionProperty || p == StableRegistrarProperty || p == SplitBrainReportedProperty ||
 		p == TimelyRequestProperty || p == CatchUpProperty || p == HeededHintProperty ||
-		p == MetAssignmentProperty || p == MetPlacementProperty
+		p == MetAssignmentProperty || p == MetPlacementProperty || p == VacancyDeadlineProperty
 }
 
 // Violation is one broken property, with a short explanation.
