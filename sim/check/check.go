@@ -100,6 +100,8 @@ const (
 	CapacityProperty Property = "Capacity"
 	// StepsProperty is broken when a new process is given too many shards at once.
 	StepsProperty Property = "Steps"
+	// AdmissionProperty is broken when a worker gets a shard that its reports have not earned, or its failures are miscounted.
+	AdmissionProperty Property = "Admission"
 	// VacancyDeadlineProperty is broken when a shard stays vacant for an election window, although it has candidates with room.
 	// They may come and go meanwhile.
 	VacancyDeadlineProperty Property = "VacancyDeadline"

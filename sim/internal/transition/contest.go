@@ -19,6 +19,7 @@ type contest struct {
 	leaders map[string]uint64 // by scope, where the entry has changed the leader so far
 	// incumbent is the leader if the scope still has one, as in a fast failover.
 	incumbent *logpb.Session
+	unearned  map[uint64]bool // by session; see findUnearned
 }
 
 // stable reports whether a session is stable. All are in the zone that a scope has not left yet.
@@ -49,6 +50,7 @@ func (c *contest) compare(x, y *logpb.Session) criterion {
 		{core.BasisPriority, cmp.Compare(py, px)},
 		{core.BasisSpread, cmp.Compare(c.familyIn(Zone(x, p)), c.familyIn(Zone(y, p)))},
 		{core.BasisWaited, cmp.Compare(waitingSince(x, px, sc), waitingSince(y, py, sc))},
+		{core.BasisLoad, cmp.Compare(c.share(x)*int(y.Weight), c.share(y)*int(x.Weight))},
 		{core.BasisLoad, cmp.Compare((c.led[x.Id]+1)*int(y.Weight), (c.led[y.Id]+1)*int(x.Weight))},
 		{core.BasisMemberID, cmp.Compare(x.MemberId, y.MemberId)},
 		{core.BasisNewerSession, cmp.Compare(y.Id, x.Id)},
@@ -106,8 +108,16 @@ func (c *contest) runnerUp(winner *logpb.Session, recorded core.Details) (best *
 // check checks that the winner ranks first, and that the record names the runner-up and what separates the two.
 func (c *contest) check(r *core.Record, winner *logpb.Session) {
 	d, want, over := core.DetailsOf(r), core.BasisOnlyCandidate, ""
-	if c.roomIsUnclear() {
+	if c.roomIsUnclear() || c.failureIsUnclear() {
 		return
+	}
+	if c.unearned = c.findUnearned(); c.unearned[winner.Id] {
+		c.Fail(check.AdmissionProperty, r.Scope, "revision %d gives %s to session %d, which has %+v, although a healthier one has room",
+			r.Revision, r.Scope, winner.Id, c.holding(winner))
+		return
+	}
+	if c.After.awaitsResponse(winner, c.scope) && !c.anyAble(func(*logpb.Session) bool { return true }) {
+		c.Fail(check.EligibleOnlyProperty, r.Scope, "revision %d passes %s on among unresponsive sessions", r.Revision, r.Scope)
 	}
 	c.checkColdStart(winner)
 	if c.checkFormerOwner(d, winner) {

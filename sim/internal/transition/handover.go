@@ -94,8 +94,10 @@ func (s *Step) checkAsked(c *logpb.Transfer, had, sc *logpb.Scope) {
 	if had.Ask != nil {
 		return
 	}
+	to := s.Before.session(ask.ToSession)
+	keepsRoom := s.Before.capacity(to, had) > 0 || c.Reason == core.AskDrain && reports(to, had)
 	s.want(ask.CorrelationId == s.command.CorrelationId && ask.Actor == s.command.Actor && ask.Why == s.command.Why &&
-		(c.ToProcess != "" || ask.ToSession == c.ToSession || s.Before.capacity(s.Before.session(ask.ToSession), had) > 0) && ask.SinceNs == s.WallNs &&
+		(c.ToProcess != "" || ask.ToSession == c.ToSession || keepsRoom) && ask.SinceNs == s.WallNs &&
 		ask.Named == (s.modern() && c.Reason == core.AskTransfer && c.ToMember != ""), c.Scope, "made the request {%v}", ask)
 	if ids := s.Before.sessionsOf(c.ToMember); len(ids) == 1 && !ask.Final {
 		x := s.Before.session(uint64(ids[0]))
@@ -267,7 +269,7 @@ func (s *Step) resign(c *logpb.Resign) {
 			s.checkSuccessor(had, sc)
 		}
 	}
-	if len(c.Finished) == 0 && len(c.Rests)+len(c.Ready) == 0 {
+	if len(c.Finished) == 0 && len(c.Rests)+len(c.Ready)+len(c.Opened) == 0 {
 		s.accepted("", refusal{!led, core.CodeNotLeader})
 	}
 	if b.session(c.Session) != nil {

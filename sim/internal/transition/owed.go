@@ -29,7 +29,9 @@ func OwedMoves(at *State, wallNs int64, limits registry.Limits, rebalances bool)
 			continue
 		case s.owesAssignee(sc):
 			move.Why, move.Property = "its assignee can lead it", check.MetAssignmentProperty
-		case at.drained(at.leader(sc)) && s.anyTaker(sc, func(x *logpb.Session) bool { return at.relieves(x, sc) && !at.preparesMost(x, sc) }):
+		case at.drained(at.leader(sc)) && s.anyTaker(sc, func(x *logpb.Session) bool {
+			return at.relieves(x, sc) && !at.preparesMost(x, sc) && s.doubtAt(at, x, sc) == noDoubt
+		}):
 			move.Why = "its leader is drained, and another session can lead it"
 		case rebalances && s.owesZone(sc):
 			move.Why = "a stable session in a better zone can lead it"

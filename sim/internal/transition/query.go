@@ -33,6 +33,7 @@ func (s *Step) CheckQueries(g *registry.Registry) {
 	q.assignments()
 	q.explanation()
 	q.shards()
+	q.workers()
 }
 
 // answer compares one answer with the truth.
@@ -151,7 +152,7 @@ func (q queries) plans() {
 			continue
 		}
 		allowed := sc.Ask == nil && a.eligible(to, sc) && !to.Noted && to != from && to.Id != sc.ResignedBy &&
-			!a.reserved(sc) && noWorse(to, from, sc)
+			!a.reserved(sc) && (noWorse(to, from, sc) || longUnopened(sc, q.WallNs) || i >= len(moves) && sc.Opening)
 		if i < len(moves) {
 			q.checkStable(sc, from, to, "plans to move")
 		}

@@ -1,6 +1,7 @@
 package transition
 
 import (
+	"cmp"
 	"hash/crc32"
 	"slices"
 	"time"
@@ -26,6 +27,18 @@ func (s *Step) checkOwnerKept(had, sc *logpb.Scope) {
 	}
 }
 
+// checkAbsentOwnerKept checks that a shard remembers its former owner while it is balanced among other processes.
+func (s *Step) checkAbsentOwnerKept(had, sc *logpb.Scope) {
+	from, to, reason := s.After.leader(had), s.After.session(receiver(had)), had.Ask.GetReason()
+	if s.Before.RulesVersion < ReportRules || len(s.Outcome.Commands) != 1 || s.Outcome.Commands[0].GetResign() == nil ||
+		reason != core.AskRebalance && reason != core.AskAssign || from == nil || to == nil {
+		return
+	}
+	if s.After.eligible(from, had) && !owns(from, had) && !owns(to, had) && sc.FormerOwner != had.FormerOwner {
+		s.Fail(check.FormerOwnerProperty, sc.Spec.Id, "revision %d turns {%v} into {%v}", s.After.Revision, had, sc)
+	}
+}
+
 // owner returns the newest session of the former owner that campaigns for the shard, or nil.
 func (c *contest) owner() (owner *logpb.Session) {
 	for _, x := range c.After.Sessions {
@@ -44,12 +57,12 @@ func (c *contest) checkFormerOwner(d core.Details, winner *logpb.Session) (decid
 	if c.incumbent != nil || owner.GetResumed() && c.scope.Spec.Placement != nil { // the owner, or its stability, is not the stored one
 		return decided
 	}
-	due := false
+	due, load := false, func(x *logpb.Session) int { return cmp.Or(c.share(x), c.led[x.Id]+1) }
 	if owner != nil && c.After.pooled(c.scope) && c.able(owner) && !c.avoids(owner) && !owner.Noted {
 		if rival := c.runnerUp(owner, d); rival != nil {
 			by := c.compare(rival, owner)
 			due = by.order < 0 && slices.Contains([]core.Basis{core.BasisLoad, core.BasisMemberID, core.BasisNewerSession}, by.basis) &&
-				((c.led[rival.Id]+1)*int(owner.Weight) >= c.led[owner.Id]*int(rival.Weight) || owner.Resumed && c.age(owner) < core.ColdStart)
+				(load(rival)*int(owner.Weight) >= (load(owner)-1)*int(rival.Weight) || owner.Resumed && c.age(owner) < core.ColdStart)
 		}
 	}
 	if due != decided || due && winner != owner {
@@ -66,7 +79,7 @@ func (s *Step) checkResumed(c *logpb.OpenSession, x *logpb.Session) {
 	}
 	for _, r := range s.Outcome.Records {
 		sc := s.After.scope(r.Scope)
-		if !isElection(r) || r.Session == x.Id || !s.After.pooled(sc) || !s.canTake(x, sc) {
+		if !isElection(r) || r.Session == x.Id || !s.After.pooled(sc) || !s.canTake(x, sc) || s.paused(x) {
 			continue
 		}
 		due := owns(x, sc) && s.After.led[x.Id] == 0 && sc.Spec.Placement == nil && sc.Assigned == nil && noWorse(x, s.After.leader(sc), sc)

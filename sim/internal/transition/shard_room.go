@@ -90,7 +90,10 @@ func (c *contest) atCapacity(x *logpb.Session) bool {
 
 // roomIsUnclear reports whether the entry changes the room of a session at a point that its records do not show.
 func (c *contest) roomIsUnclear() bool {
-	limited := func(id uint64) bool { return c.After.capacity(c.After.session(id), c.scope) > 0 }
+	limited := func(id uint64) bool {
+		x := c.After.session(id)
+		return c.After.capacity(x, c.scope) > 0 || reports(x, c.scope)
+	}
 	return slices.ContainsFunc(c.Before.Scopes, func(had *logpb.Scope) bool {
 		sc := c.After.scope(had.Spec.Id)
 		return sc == nil && limited(had.Leader) ||
@@ -123,10 +126,10 @@ func (c *contest) able(x *logpb.Session) bool {
 }
 
 // avoids reports whether a session is not needed, and may be the next life of a process that has expired on probation, or is
-// just back from an outage while the shard's owner is not.
+// just back from an outage while the shard's owner is not, or has not earned the shard.
 func (c *contest) avoids(x *logpb.Session) bool {
-	if c.incumbent != nil || !c.After.pooled(c.scope) {
-		return false
+	if c.unearned[x.Id] || c.incumbent != nil || !c.After.pooled(c.scope) {
+		return c.unearned[x.Id]
 	}
 	dead := c.Before.session(c.command.GetKeeper().GetSession())
 	ttl, foreign := time.Duration(dead.GetTtlNs()), c.scope.FormerOwner != 0 && c.owner() == nil
@@ -134,9 +137,9 @@ func (c *contest) avoids(x *logpb.Session) bool {
 		if x.Resumed {
 			return !foreign || c.age(x) >= core.ColdStart
 		}
-		return dead == nil || c.age(dead) >= core.Probation+ttl || x.Id < dead.Id || c.age(x) >= ttl
+		return dead == nil || reportsAny(dead) || c.age(dead) >= core.Probation+ttl || x.Id < dead.Id || c.age(x) >= ttl
 	}
-	return !other(x) && c.anyAble(other)
+	return !other(x) && c.anyAble(func(x *logpb.Session) bool { return other(x) && !c.unearned[x.Id] })
 }
 
 // checkColdStart checks that a vacant shard does not flood a new process.
@@ -145,9 +148,11 @@ func (c *contest) checkColdStart(x *logpb.Session) {
 	if c.avoids(x) {
 		c.Fail(check.StepsProperty, sc.Spec.Id, "revision %d gives %s to session %d, which has just come back", c.After.Revision, sc.Spec.Id, x.Id)
 	}
-	if !c.After.pooled(sc) || c.command.GetResign() != nil || c.incumbent != nil || x.Resumed && owns(x, sc) || c.age(x) >= core.ColdStart ||
-		c.anyAble(func(x *logpb.Session) bool { return c.age(x) >= core.ColdStart }) {
+	if !c.mayWait() || x.Resumed && owns(x, sc) || c.age(x) >= core.ColdStart {
 		return
+	}
+	if h := c.holding(x); reports(x, sc) && h.pending >= max(8, h.open) {
+		c.Fail(check.AdmissionProperty, sc.Spec.Id, "revision %d gives another shard to the new session %d, which has %+v", c.After.Revision, x.Id, h)
 	}
 	led := c.shardsOf(x, func(sc *logpb.Scope, x *logpb.Session) bool { return sc.GetLeader() == x.Id })
 	if led >= []int{8, 16, 32}[c.age(x)/time.Second] {
@@ -155,9 +160,12 @@ func (c *contest) checkColdStart(x *logpb.Session) {
 	}
 }
 
-// beyondStep returns by how many shards a session on probation exceeds its step. It is negative if sc may move there.
+// beyondStep returns by how many shards a session exceeds its step. It is negative if sc may move there.
 func (s *Step) beyondStep(x *logpb.Session, sc *logpb.Scope) int {
 	a := s.After
+	if a.pooled(sc) && reports(x, sc) {
+		return -s.allowance(x, a.holding(x, sc))
+	}
 	if !a.pooled(sc) || s.age(x) >= core.Probation || a.countShards(func(o *logpb.Scope) bool { return o.Leader == x.Id }) >= 32 {
 		return math.MinInt32
 	}
@@ -173,13 +181,14 @@ func (s *State) preparesMost(x *logpb.Session, sc *logpb.Scope) bool {
 		max(8, s.countShards(func(o *logpb.Scope) bool { return o.Leader == x.Id })/4)
 }
 
-// heirs lists the responsive sessions that can take a scope over, and reports whether there are some, all of them busy.
+// heirs lists the healthiest sessions that can take a scope over, and reports whether there are some, all of them busy.
 func (s *Step) heirs(at *State, sc *logpb.Scope) (all []*logpb.Session, busy bool) {
 	for _, x := range at.Sessions {
 		if !at.Forming && !x.Noted && at.relieves(x, sc) && at.eligible(x, sc) && s.hasRoom(at, x, sc) {
 			all = append(all, x)
 		}
 	}
+	all = s.leastDoubted(at, all, sc)
 	return all, len(all) > 0 && !slices.ContainsFunc(all, func(x *logpb.Session) bool { return !at.preparesMost(x, sc) })
 }
 
@@ -187,13 +196,15 @@ func (s *Step) heirs(at *State, sc *logpb.Scope) (all []*logpb.Session, busy boo
 func (s *Step) drainLacksRoom(sc *logpb.Scope) bool {
 	b := s.Before
 	all, busy := s.heirs(b, sc)
-	return b.isShard(sc) && (len(all) == 0 || busy && b.drainWithin(b.leader(sc)) == nil)
+	return b.isShard(sc) && (len(all) == 0 || (busy || s.onTrial(b, sc)) && b.drainWithin(b.leader(sc)) == nil)
 }
 
 // drainMayWait reports whether the successors of a scope, or of an earlier one of its leader, have no room after the entry.
 func (s *Step) drainMayWait(sc *logpb.Scope) bool {
 	all, _ := s.heirs(s.After, sc)
-	return len(all) == 0 || s.queued(sc)
+	return len(all) == 0 || s.queued(sc) || slices.ContainsFunc(s.After.Scopes, func(o *logpb.Scope) bool {
+		return o.Leader == sc.Leader && o.Ask == nil && o.Spec.Id <= sc.Spec.Id && s.onTrial(s.After, o)
+	})
 }
 
 // queued reports whether a scope, or an earlier one of its leader, waits for busy successors after the entry.
@@ -209,11 +220,13 @@ func (s *Step) queued(sc *logpb.Scope) bool {
 
 // shards checks the next step of rebalancing, and what operators are told about shards.
 func (q queries) shards() {
-	a, taken := q.After, map[uint64]int{}
+	a, taken := q.After, map[uint64][]*logpb.Scope{}
 	plan, _ := q.g.PlanMovesAt(0, q.WallNs)
 	for _, m := range q.g.NextStep(plan, len(plan), q.WallNs) {
 		x, sc := a.session(m.ToSession), a.scope(m.Scope)
-		if taken[x.Id]++; q.beyondStep(x, sc)+taken[x.Id] > 0 || a.preparesMost(x, sc) || !q.hasRoom(a, x, sc) {
+		taken[x.Id] = append(taken[x.Id], sc)
+		like := lists.Count(taken[x.Id], func(o *logpb.Scope) bool { return !reports(x, sc) || sameSet(o, sc) })
+		if q.beyondStep(x, sc)+like > 0 || a.preparesMost(x, sc) || !q.hasRoom(a, x, sc) {
 			q.Fail(check.StepsProperty, m.Scope, "at revision %d, rebalancing would flood session %d with {%v}", a.Revision, x.Id, m)
 		}
 	}

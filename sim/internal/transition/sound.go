@@ -45,7 +45,9 @@ func (s *Step) checkVacant(sc *logpb.Scope) {
 // fillable reports whether a scope is vacant although a session could be elected for it.
 func (s *Step) fillable(at *State, sc *logpb.Scope) bool {
 	return sc != nil && sc.Leader == 0 && !at.Forming &&
-		slices.ContainsFunc(at.Sessions, func(x *logpb.Session) bool { return at.eligible(x, sc) && s.hasRoom(at, x, sc) })
+		slices.ContainsFunc(at.Sessions, func(x *logpb.Session) bool {
+			return at.eligible(x, sc) && s.hasRoom(at, x, sc) && !at.awaitsResponse(x, sc)
+		})
 }
 
 func (s *Step) checkLed(sc *logpb.Scope) {
@@ -116,6 +118,8 @@ func (s *Step) checkChanged(had, sc *logpb.Scope) {
 	elections := s.recorded(id, core.EventElected)
 	s.sound(sc.Term == had.Term+uint64(elections), id, "the term of %s went from %d to %d in %d elections", id, had.Term, sc.Term, elections)
 	s.checkOwnerKept(had, sc)
+	s.checkAbsentOwnerKept(had, sc)
+	s.checkWait(had, sc)
 	s.sound(had.OnDemand || !sc.OnDemand, id, "%s was permanent, and is now on demand", id)
 	s.sound(!retiring(had) || retiring(sc), id, "%s was being retired, and no longer is", id)
 	switch {

@@ -54,6 +54,7 @@ func (s *Step) Check() {
 	}
 	s.checkCommand()
 	s.checkElections()
+	s.checkReports()
 }
 
 // executed reports whether the command was neither a retry nor held back by the version gate.
@@ -79,6 +80,7 @@ func (s *Step) checkCommand() {
 		s.keeper(k.Keeper)
 	case *logpb.Command_Resign:
 		s.resign(k.Resign)
+		s.checkFailures(k.Resign)
 		s.finishRuns(k.Resign)
 	case *logpb.Command_BeginRun:
 		s.beginRun(k.BeginRun)

@@ -1,0 +1,68 @@
+package transition
+
+import (
+	"slices"
+	"time"
+
+	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/core/logpb"
+	"github.com/omnirelay/leadership/sim/check"
+)
+
+// checkReports checks that a shard is opening from the election of a reporting leader until that leader's report.
+func (s *Step) checkReports() {
+	for _, sc := range s.After.Scopes {
+		had, opening := s.Before.scope(sc.Spec.Id), false
+		switch {
+		case sc.Leader == 0:
+		case sc.Fence != had.GetFence():
+			opening = reports(s.After.leader(sc), sc)
+		default:
+			opening = had.Opening && !s.reported(had)
+		}
+		s.want(sc.Opening == opening, sc.Spec.Id, "is wrong about whether %s is open", sc.Spec.Id)
+	}
+}
+
+// checkFailures checks that a resignation counts as a failure if and only if it shows one, and that the pauses grow.
+func (s *Step) checkFailures(c *logpb.Resign) {
+	had, x := s.Before.session(c.Session), s.After.session(c.Session)
+	if had == nil || x == nil {
+		return
+	}
+	failed := !s.paused(had) && slices.ContainsFunc(s.Before.Scopes, func(sc *logpb.Scope) bool { return reports(had, sc) && s.failsAt(c, sc) })
+	right := x.Failures == had.Failures && x.FailedNs == had.FailedNs
+	if failed {
+		right = x.FailedNs == s.WallNs && onRetry(x) && (x.Failures == min(had.Failures+1, 7) || x.Failures == 1 && !onRetry(had))
+	}
+	if !right {
+		s.Fail(check.AdmissionProperty, "", "at revision %d, {%v} turns the session {%v} into {%v}", s.After.Revision, c, had, x)
+	}
+}
+
+// failsAt reports whether a worker is the first that cannot prepare for a shard, or that gives it up unopened and unasked.
+func (s *Step) failsAt(c *logpb.Resign, sc *logpb.Scope) bool {
+	if sc.Ask.GetPreparing() == c.Session {
+		return slices.Contains(c.Rests, sc.Spec.Id) && len(sc.Ask.Late) == 0 && !s.Before.leader(sc).Noted
+	}
+	asked := sc.Ask != nil && sc.Ask.Preparing == 0 || held(sc.Hold.GetReelectBefore(), s.WallNs)
+	return sc.Leader == c.Session && includes(c.GivenUp, sc) && sc.Opening && !sc.OpenFailed && !asked
+}
+
+// longUnopened reports whether operators must be told about a shard at a wall time.
+func longUnopened(sc *logpb.Scope, wallNs int64) bool {
+	return sc.Opening && time.Duration(wallNs-sc.IssuedWallNs) >= core.SlowOpening
+}
+
+// workers checks what operators are told about workers that do not open their shards.
+func (q queries) workers() {
+	var named []string
+	for _, w := range q.g.TroubledWorkers(len(q.After.Sessions), q.WallNs) {
+		for _, id := range w.Unopened {
+			named = append(named, id)
+			q.answer("TroubledWorkers for "+id, w.MemberID, q.After.leader(q.After.scope(id)).GetMemberId())
+		}
+	}
+	slices.Sort(named)
+	q.answer("TroubledWorkers", named, q.After.scopesWhere(func(sc *logpb.Scope) bool { return longUnopened(sc, q.WallNs) }))
+}
