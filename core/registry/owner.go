@@ -113,12 +113,14 @@ func (f *forecast) ownerAgainst(rival candidate, sc *scope) (c candidate, ok boo
 	if s == nil || s == rival.session || !f.g.pooled(sc) {
 		return c, false
 	}
-	c, ok = f.g.candidateFor(s, sc)
+	if c, ok = f.g.candidateFor(s, sc); !ok {
+		return c, false
+	}
 	f.weigh(&c, sc, 1)
 	if c = f.rate(c, sc); s.Resumed && sc.leader == nil { // after an outage, only the sessions that are about to end look stable
 		c.merit |= rival.merit & meritStable
 	}
-	return c, ok && c.mayFollow() && c.merit >= rival.merit && c.crowd <= rival.crowd
+	return c, c.mayFollow() && c.merit >= rival.merit && c.crowd <= rival.crowd
 }
 
 // ownerInsteadOf returns the former owner of a shard, unless rebalancing would move the shard from it to the best candidate.
