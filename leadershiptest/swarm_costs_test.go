@@ -87,21 +87,11 @@ type episode struct {
 	deaths    int // of workers
 	nodesAway int
 	elections int // of shards
-	// toDead of those elections came while all workers were dead.
-	toDead int
-}
-
-// mostToDead bounds toDead. Each session that expires passes its share to the remaining ones, so the shares form a harmonic series.
-func (e episode) mostToDead() (sum int) {
-	for left := e.deaths; left > 0; left-- {
-		sum += e.affected/left + 1
-	}
-	return sum
 }
 
 // judgeElections allows each affected shard one election to be served, and one to be balanced. mu is held.
 func (h *history) judgeElections(e episode) {
-	if h.note("cost: %s: %d elections for %d shards", e.trigger, e.elections, e.affected); e.elections-e.toDead > 2*e.affected || e.toDead > e.mostToDead() {
+	if h.note("cost: %s: %d elections for %d shards", e.trigger, e.elections, e.affected); e.elections > 2*e.affected {
 		h.breach(ruleMoves, "cost", "%s affected %d shards, and took %d elections", e.trigger, e.affected, e.elections)
 	}
 }

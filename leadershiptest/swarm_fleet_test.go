@@ -137,9 +137,8 @@ func (f *fleet) restart() {
 	oneOf(f.r, p.stop, p.crash)()
 	f.w.awaitExit(settles/2, p)
 	f.workers[0] = f.hire(oneOf(f.r, 0, upTo(f.r, 2*f.w.ttl)), p.knownAs)
-	if time.Sleep(2*f.w.ttl + settles); !f.w.has(withCoordinator) { // which places by load alone
-		f.w.judgeReturn(before, f.w.placement(), p.knownAs)
-	}
+	time.Sleep(2*f.w.ttl + settles)
+	f.w.judgeReturn(before, f.w.placement(), p.knownAs)
 }
 
 // crashLoop adds a worker that dies soon after each start.

@@ -112,9 +112,7 @@ func (m *mesh) loseZone(e *episode) { m.killWorkers(e, len(m.workers)/3) }
 
 func (m *mesh) replaceWorkers(e *episode) {
 	m.killWorkers(e, len(m.workers))
-	before := m.w.listLeaders().lastFence
 	time.Sleep(within(m.r, m.w.ttl*5/4, 2*m.w.ttl))
-	e.toDead = int(m.w.listLeaders().lastFence - before)
 	m.hireAll(e)
 }
 

@@ -58,6 +58,8 @@ const (
 	ruleLinger    rule = "running calls get Linger in a handover, and no time after a lost lease"
 	ruleCapacity  rule = "a capacity is never exceeded"
 	ruleNoFlood   rule = "a new, crashing or slow worker is not flooded"
+	ruleContained rule = "a bad release costs only the calls for its workers' first steps"
+	ruleRarely    rule = "a worker that keeps failing is tried ever more rarely"
 	ruleReturn    rule = "after an outage or a restart, most shards return to their owners"
 	ruleSpread    rule = "shards end up spread over the healthy workers"
 	ruleAtRest    rule = "shards come to rest"

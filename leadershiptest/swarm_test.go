@@ -36,6 +36,7 @@ var worlds = []struct {
 	{"containers", 6, 12, drawContainers, (*world).playContainers},
 	{"rush", 2, 4, drawRush, (*world).playRush},
 	{"fleet", 2, 8, drawFleet, (*world).playFleet},
+	{"release", 3, 12, drawRelease, (*world).playRelease},
 	{"mesh", 2, 3, drawMesh, (*world).playMesh},
 	{"operators", 4, 20, drawOperators, (*world).playOperators},
 	{"bystanders", 4, 10, drawBystanders, (*world).playBystanders},

@@ -226,6 +226,7 @@ func (r *Replica) take(term uint64, out *registry.Outcome) {
 	if out.Unfilled && r.env.TermOpen {
 		r.duties.continueElections(r.env.Now)
 	}
+	r.followReports(out.Commands)
 	r.attached.caughtUp()
 	if len(out.Sessions) > 0 {
 		r.scheduleAdvice()

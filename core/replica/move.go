@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"slices"
 	"time"
 
 	"github.com/omnirelay/leadership/core"
@@ -100,6 +101,14 @@ func (r *Replica) followAssignments() {
 	}
 	if len(scopes) > 0 {
 		r.initiate(&logpb.Command{Kind: &logpb.Command_FollowAssignments{FollowAssignments: &logpb.FollowAssignments{Scopes: scopes}}})
+	}
+}
+
+// followReports has unmet assignments looked at soon after a worker has opened shards, which admits more.
+func (r *Replica) followReports(commands []*logpb.Command) {
+	reports := func(c *logpb.Command) bool { return len(c.GetResign().GetOpened()) > 0 }
+	if r.env.TermOpen && r.env.Registry.UnmetAssignments() > 0 && slices.ContainsFunc(commands, reports) {
+		r.duties.assignments.at = min(r.duties.assignments.at, r.env.Now.Add(electPause))
 	}
 }
 
