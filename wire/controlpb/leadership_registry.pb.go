@@ -938,7 +938,8 @@ type Vacancy struct {
 	// The time since which the scope has had no leader.
 	Since *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=since,proto3" json:"since,omitempty"`
 	// Either nobody-stands (there is no candidate), forming (elections are waiting for the first members), scope-cordoned,
-	// starting (new processes take shards in steps), or the reason why member_id cannot be elected: full (it leads the maximum
+	// starting (new processes take shards in steps), unresponsive (all candidates of a shard are),
+	// or the reason why member_id cannot be elected: full (it leads the maximum
 	// number of scopes), at-capacity (it has no room for another shard), rests (it is backing off), cordoned, dead, left or unsupported.
 	Reason string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
 	// A candidate that cannot be elected, if there is one.
