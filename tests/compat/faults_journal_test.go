@@ -20,7 +20,7 @@ type journal struct {
 	mu       sync.Mutex
 	clock    judge.Clock
 	records  []*record // by the id of the order
-	faults   []judge.Fault
+	faults   []fault
 	progress time.Time // of the latest order or event
 	log      strings.Builder
 }
@@ -30,6 +30,12 @@ type record struct {
 	order
 	player *player
 	events map[string]event
+}
+
+type fault struct {
+	kind     judge.Kind
+	scope    string
+	from, to time.Time
 }
 
 type event struct {
@@ -71,9 +77,9 @@ func (j *journal) note(id int, name string, e event) {
 
 // fault records that a fault applies while during runs.
 func (j *journal) fault(kind judge.Kind, scope string, during func()) {
-	from := j.now()
+	from := time.Now()
 	during()
-	j.faults = append(j.faults, judge.Fault{Kind: kind, Scope: scope, From: from, To: j.now() + judge.Tick})
+	j.faults = append(j.faults, fault{kind, scope, from, time.Now()})
 }
 
 // await waits until each call has had an event or has ended. It gives up on stuck calls, which the judge then reports.
@@ -92,7 +98,10 @@ func (j *journal) await(name string, calls ...*record) {
 func (j *journal) history(direct bool) judge.History {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	h := judge.History{Faults: slices.Concat(j.faults, j.clock.Faults), End: j.clock.At(time.Now())}
+	h := judge.History{Faults: slices.Clone(j.clock.Faults), End: j.clock.At(time.Now())}
+	for _, f := range j.faults {
+		h.Faults = append(h.Faults, judge.Fault{Kind: f.kind, Scope: f.scope, From: j.clock.At(f.from), To: j.clock.At(f.to)})
+	}
 	for _, c := range j.records {
 		if _, called := c.events["called"]; called {
 			h.Calls = append(h.Calls, c.call(&j.clock, direct))

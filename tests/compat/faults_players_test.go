@@ -11,6 +11,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -126,21 +128,20 @@ func (a *player) launch(cmd *exec.Cmd) (p *spawn.Process, output *os.File) {
 	return p, output
 }
 
+var eventLine = regexp.MustCompile(`(\d+) ([\d.]+) (called|cancelled|began|ended|returned) ?(.*)`)
+
 // follow records the events in the output of a process, and logs the rest.
 func (a *player) follow(output *os.File) {
 	defer output.Close()
 	for lines := bufio.NewScanner(output); lines.Scan(); {
-		var (
-			id   int
-			unix float64
-			name string
-		)
-		if _, err := fmt.Sscan(lines.Text(), &id, &unix, &name); err != nil {
+		m := eventLine.FindStringSubmatch(lines.Text())
+		if m == nil {
 			a.logf("%s: %s", a.name, lines.Text())
 			continue
 		}
-		_, detail, _ := strings.Cut(lines.Text(), name+" ")
-		a.note(id, name, event{time.UnixMicro(int64(unix * 1e6)), detail})
+		id, _ := strconv.Atoi(m[1])
+		unix, _ := strconv.ParseFloat(m[2], 64)
+		a.note(id, m[3], event{time.UnixMicro(int64(unix * 1e6)), m[4]})
 	}
 }
 

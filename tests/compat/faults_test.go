@@ -201,7 +201,7 @@ func (r *trial) report(h judge.History) {
 		r.t.Errorf("%s never made call %d:\n%s", r.records[i].player.name, i, &r.log)
 	}
 	if r.t.Failed() {
-		r.t.Logf("faults: %v", h.Faults)
+		r.t.Logf("faults: %v", slices.DeleteFunc(slices.Clone(h.Faults), func(f judge.Fault) bool { return f.Kind == judge.Overload }))
 	}
 	if *faultLogs != "" {
 		text := fmt.Appendf(nil, "faults: %v\nkeys: %v\n%s", h.Faults, h.Keys, &r.log)

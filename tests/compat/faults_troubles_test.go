@@ -28,7 +28,7 @@ var troubles = []struct {
 	{name: "cordons", play: (*trial).cordons},
 	{name: "kills", play: (*trial).kills},
 	{name: "contention", play: (*trial).contention},
-	{name: "limit", play: (*trial).limit, settings: fmt.Sprintf("limits: {sessionsPerMember: %d, memberFactor: 16}\n", clusterSessions)},
+	{name: "limit", play: (*trial).limit, settings: fmt.Sprintf("limits: {sessionsPerMember: %d}\n", clusterSessions)},
 }
 
 const (
@@ -188,8 +188,8 @@ func (r *trial) cordons() {
 
 // outage takes the registry away. Meanwhile, in each language, a job fails, one starts, and two calls time out.
 func (r *trial) outage(kind judge.Kind, set func(on bool)) {
-	length := pick(r, 15.0, 25, 5, 1)
-	crew := r.crew("", "", "", "long")
+	length := pick(r, 25.0, 25, 8, 1)
+	crew := r.crew(pick(r, "", "", "", "long"))
 	r.traffic(crew, 10)
 	var failing []*record
 	for _, a := range crew {
@@ -201,8 +201,8 @@ func (r *trial) outage(kind judge.Kind, set func(on bool)) {
 	}
 	r.await("began", failing...)
 	r.traffic(crew, 3)
+	r.fault(judge.Silent, "", func() { set(true) })
 	r.fault(kind, "", func() {
-		set(true)
 		r.pause(r.between(0.3, 1))
 		for _, a := range crew {
 			a.do(order{Scope: a.name + "/single", Key: "k", Attempts: 1, Timeout: patient})

@@ -135,8 +135,8 @@ func (h History) miscounted(c Call) string {
 func (h History) doubtfulAttempts(c Call) (n int) {
 	wait := h.wait(c)
 	for _, f := range h.Faults {
-		struck := f.Kind != Cordon && f.Kind != Overload && wait.overlaps(span{f.From, f.From + jitter})
-		if f.concerns(c) && (struck || (f.Kind == Silent || f.Kind == Drain) && wait.overlaps(span{f.From, f.To})) {
+		during := wait.overlaps(span{f.From, f.To})
+		if f.concerns(c) && during && (f.Kind == Silent || f.Kind == Drain || f.Kind == Down && c.Called <= f.From) {
 			n++
 		}
 	}

@@ -122,7 +122,7 @@ func open(ctx context.Context) (*client.Client, error) {
 	return pgdirect.Open(ctx, url, options)
 }
 
-// lock uses Run in release 0.5, which has no Lock.
+// lock uses Run in release 0.5, which has no Lock. That release therefore refuses concurrent locks of one scope.
 func lock(ctx context.Context, scope client.Scope, f function) error {
 	if c, ok := any(shared).(interface {
 		Lock(context.Context, client.Scope, function) error
