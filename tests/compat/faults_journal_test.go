@@ -126,7 +126,9 @@ func (r *record) call(clock *judge.Clock, direct bool) judge.Call {
 		c.Process, c.Exited = fmt.Sprint(c.Process, ".", c.ID), c.Returned
 	}
 	if c.Returned != judge.Never {
-		c.Stalled = r.events["returned"].at.Sub(called) - (c.Returned - c.Called)
+		returned := r.events["returned"].at
+		last := min(returned.Sub(called), time.Second)
+		c.Stalled = last - (c.Returned - clock.At(returned.Add(-last)))
 		if c.Began != judge.Never && c.Ended == judge.Never { // a signal has ended the function
 			c.Ended, c.Result = c.Returned, judge.Stopped
 		}

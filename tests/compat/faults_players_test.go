@@ -94,6 +94,13 @@ func (r *trial) newPlayer(l language, newMachine bool) *player {
 	return a
 }
 
+// readyPlayer is like [trial.newPlayer], but waits for a first call.
+func (r *trial) readyPlayer(l language, newMachine bool) *player {
+	a := r.newPlayer(l, newMachine)
+	r.await("returned", a.do(order{Scope: a.name}))
+	return a
+}
+
 func (a *player) command(args ...string) *exec.Cmd {
 	var line []string
 	if a.newMachine {

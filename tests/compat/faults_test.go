@@ -38,7 +38,7 @@ var faultRegistries = []storeserver.Kind{storeserver.Postgres, storeserver.Redis
 // calls and faults, but not how the processes interleave.
 func TestFaults(t *testing.T) {
 	if *faultSeeds == "" {
-		t.Skip("needs -seeds")
+		t.Skip("needs -seeds; the CI step faults passes them")
 	}
 	s := today
 	if *faultRelease != "" {
@@ -159,8 +159,8 @@ func (r *trial) finite() []*record {
 func (r *trial) lockEveryScope() {
 	calls := r.finite()
 	r.await("returned", calls...)
-	a, first := r.newPlayer(goSDK, true), len(r.records)
-	r.await("returned", a.do(order{Scope: a.name}))
+	a := r.readyPlayer(goSDK, true)
+	first := len(r.records)
 	for _, scope := range scopesOf(calls) {
 		a.do(order{Scope: scope})
 		r.pause(0.01)

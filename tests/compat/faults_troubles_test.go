@@ -22,7 +22,7 @@ var troubles = []struct {
 	{name: "exits", play: (*trial).exits},
 	{name: "failover", play: (*trial).failover},
 	{name: "cancellations", play: (*trial).cancellations},
-	{name: "hang", play: func(r *trial) { r.outage(judge.Silent, r.network((*storeserver.Proxy).Hold)) }},
+	{name: "hang", play: func(r *trial) { r.outage(judge.Down, r.network((*storeserver.Proxy).Hold)) }},
 	{name: "restart", play: func(r *trial) { r.outage(judge.Down, r.setDown) }},
 	{name: "lost-answers", play: func(r *trial) { r.outage(judge.Silent, r.network((*storeserver.Proxy).Swallow)) }},
 	{name: "cordons", play: (*trial).cordons},
@@ -156,8 +156,7 @@ func (r *trial) kills() {
 	for _, i := range r.Perm(len(crew)) {
 		r.traffic(crew, 15)
 		crew[i].kill()
-		crew[i] = r.newPlayer(crew[i].language, crew[i].newMachine)
-		r.await("returned", crew[i].do(order{Scope: crew[i].name}))
+		crew[i] = r.readyPlayer(crew[i].language, crew[i].newMachine)
 	}
 }
 
@@ -190,9 +189,11 @@ func (r *trial) cordons() {
 func (r *trial) outage(kind judge.Kind, set func(on bool)) {
 	length := pick(r, 25.0, 25, 8, 1)
 	crew := r.crew(pick(r, "", "", "", "long"))
+	// Other calls can hide a lost release, so these processes make none.
+	loners := []*player{r.readyPlayer(pythonPackage, false), r.readyPlayer(nodePackage, false)}
 	r.traffic(crew, 10)
 	var failing []*record
-	for _, a := range crew {
+	for _, a := range slices.Concat(crew, loners) {
 		job := order{Scope: a.name + "/failing", Key: "k", Work: 1.5, Fail: true}
 		if a.language == meshRun { // it exits in the outage, so nobody could release a long lease
 			job.Timeout = patient

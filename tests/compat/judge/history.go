@@ -31,7 +31,7 @@ type Call struct {
 	NoWait    bool
 	Durable   bool          // its lease outlasts every outage of the test
 	Signalled bool          // a signal cancels it, which can strike just before the function's first instruction
-	Stalled   time.Duration // how much time the machine lost during the call
+	Stalled   time.Duration // how much time the machine lost in the last second of the call
 
 	Called   Time
 	Due      Time // its deadline or cancellation
@@ -72,7 +72,7 @@ type Kind string
 
 // The kinds of faults.
 const (
-	Down       Kind = "down"        // no request arrives
+	Down       Kind = "down"        // no request arrives before it is over
 	Silent     Kind = "silent"      // requests may take effect, but get no answer
 	LostWrites Kind = "lost writes" // the registry later forgets this time
 	Overload   Kind = "overload"    // the machine is so slow that an ordinary lease may lapse
