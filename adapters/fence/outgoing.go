@@ -7,6 +7,8 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
+
+	"github.com/omnirelay/leadership/internal/base/webproxy"
 )
 
 // HeldBy returns nil while the caller still holds the authority in ctx, and otherwise the reason. It runs before each
@@ -99,10 +101,7 @@ func (s *stampedStream) SendMsg(m any) error {
 // [http.DefaultTransport] if base is nil. It does not add the authority after a redirect to another host or from HTTPS
 // to HTTP.
 func Transport(base http.RoundTripper, held ...HeldBy) http.RoundTripper {
-	if base == nil {
-		base = http.DefaultTransport
-	}
-	return &stampedTransport{base: base, held: held}
+	return &stampedTransport{base: webproxy.Transport(base), held: held}
 }
 
 type stampedTransport struct {

@@ -95,11 +95,14 @@ func (s *servedStream) unlessEnded(transfer func(any) error, m any) error {
 //
 // TLS verifies the name from [grpc.WithAuthority] or tls.Config.ServerName. Without either, it verifies the host of the
 // leader's address.
+//
+// If HTTPS_PROXY is set, the options include a default service config that tries a direct connection before the proxy. Pass
+// your own [grpc.WithDefaultServiceConfig] after them, and add [grpc.WithNoProxy] unless you need the proxy.
 func (t *Table) DialOptions() []grpc.DialOption {
 	d := &dialer{table: t}
 	// A leader may come back at its address, and gRPC would wait up to two minutes to find out.
 	redial := grpc.ConnectParams{Backoff: backoff.Config{BaseDelay: maxPause, Multiplier: 2, Jitter: 0.2, MaxDelay: time.Second}, MinConnectTimeout: patience}
-	return []grpc.DialOption{grpc.WithResolvers(d), grpc.WithConnectParams(redial), grpc.WithChainUnaryInterceptor(d.unary), grpc.WithChainStreamInterceptor(d.stream)}
+	return []grpc.DialOption{grpc.WithResolvers(d), preferDirect(), grpc.WithConnectParams(redial), grpc.WithChainUnaryInterceptor(d.unary), grpc.WithChainStreamInterceptor(d.stream)}
 }
 
 // dialer resolves the targets of some connections, and routes their calls.
@@ -147,7 +150,7 @@ func (r *leaderResolver) update() {
 	defer r.mu.Unlock()
 	if to, _, _ := r.dialer.table.look(r.scope); to != nil && to.Address != "" && to.Address != r.address {
 		r.address = to.Address
-		_ = r.cc.UpdateState(resolver.State{Addresses: []resolver.Address{{Addr: to.Address, ServerName: cmp.Or(r.serverName, to.Address)}}}) // calls tell what fails
+		_ = r.cc.UpdateState(resolvedTo(resolver.Address{Addr: to.Address, ServerName: cmp.Or(r.serverName, to.Address)})) // calls tell what fails
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/omnirelay/leadership/internal/base/webproxy"
 )
 
 // maxKeptBody is the longest body, in bytes, that is copied so that it can be sent again.
@@ -47,17 +49,15 @@ func (g *Gate) DoRequest(w http.ResponseWriter, r *http.Request, scope string, f
 }
 
 // Transport returns a round tripper that sends every request to the leader of a scope, whatever host the URL names. It
-// uses base, or [http.DefaultTransport] if base is nil.
+// uses base, or [http.DefaultTransport] if base is nil. If that is an [http.Transport] with [http.ProxyFromEnvironment], a
+// copy without the proxy is used for every leader that accepts a direct connection.
 //
 // A request waits for a leader until its context ends, or for 10 seconds if it has no deadline. It is retried if it was
 // misrouted or got no connection, unless its body has no GetBody and is larger than 1 MiB or of unknown length. A
 // request that a leader may have handled is not retried; see [ErrReplaced]. However, net/http itself retries idempotent
 // requests such as GET when a connection breaks.
 func (t *Table) Transport(scope string, base http.RoundTripper) http.RoundTripper {
-	if base == nil {
-		base = http.DefaultTransport
-	}
-	return &transport{t, scope, base}
+	return &transport{t, scope, webproxy.Transport(base)}
 }
 
 type transport struct {
@@ -107,7 +107,7 @@ func keepBody(r *http.Request) error {
 func (t *transport) send(r *http.Request, to *row) (_ *http.Response, again bool, err error) {
 	ctx, release := to.bound(r.Context())
 	var connecting atomic.Bool
-	r = r.Clone(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+	r = r.Clone(httptrace.WithClientTrace(webproxy.ToPeer(ctx, to.Address), &httptrace.ClientTrace{
 		GetConn: func(string) { connecting.Store(true) },
 		GotConn: func(httptrace.GotConnInfo) { connecting.Store(false) },
 	}))

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/omnirelay/leadership/internal/base/webproxy"
 )
 
 // maxReport is the size limit of a load report in bytes. It leaves room for [Max] shards.
@@ -89,7 +91,9 @@ func (s *Set) readReport(ctx context.Context, web *http.Client, url string) (*lo
 	if err != nil {
 		return nil, err
 	}
-	answer, err := web.Do(request)
+	direct := *web
+	direct.Transport = webproxy.Transport(web.Transport)
+	answer, err := direct.Do(request.WithContext(webproxy.ToPeer(ctx, request.URL.Host)))
 	if err != nil {
 		return nil, err
 	}
