@@ -58,8 +58,10 @@ such as 'shard/orders/*'.`,
 	long: `Asks each scope's leader to finish its work and release the scope, and waits until the scopes are deleted.
 This cannot be cancelled. If any of the scopes does not exist, nothing is retired. A scope in a node's
 configuration is declared again when that node starts, and members can also declare it again. Retiring a
-job's scope also deletes its history, so its completed keys can run again.`,
-	example: "  omnirelay mesh scopes retire billing/nightly",
+job's scope also deletes its history, so its completed keys can run again.
+
+SCOPE may be a pattern such as 'shard/orders/*', which selects the declared scopes and the jobs below that prefix.`,
+	example: "  omnirelay mesh scopes retire billing/nightly\n  omnirelay mesh scopes retire 'shard/orders/*'",
 	roles:   adminRoles, timeout: handOverTimeout, until: "the scopes are deleted",
 	flags: "within no-wait", names: (*asker).scopes, run: (*asker).retire,
 }}
@@ -159,7 +161,11 @@ func (a *asker) declare(ctx context.Context) error {
 // declared reads which of the scopes on the command line there are.
 func (a *asker) declared(ctx context.Context) ([]*controlpb.Scope, error) {
 	answer, err := a.current(ctx, "")
-	return slices.DeleteFunc(answer.GetScopes(), func(s *controlpb.Scope) bool { return !slices.Contains(a.args, s.GetId()) }), err
+	named := map[string]bool{}
+	for _, id := range a.args {
+		named[id] = true
+	}
+	return slices.DeleteFunc(answer.GetScopes(), func(s *controlpb.Scope) bool { return !named[s.GetId()] }), err
 }
 
 // expandPatterns replaces the patterns among the arguments by the scopes that they match. which describes the listed scopes.
@@ -234,34 +240,4 @@ func needsScopeCordons(err error) error {
 		return fmt.Errorf("cordoning a scope needs protocol 6; upgrade all nodes to release 0.5 or later, or in direct mode run %s", hint("store", "upgrade"))
 	}
 	return err
-}
-
-func (a *asker) retire(ctx context.Context) error {
-	there, err := a.declared(ctx)
-	if err != nil {
-		return err
-	}
-	for _, id := range a.args {
-		if !slices.ContainsFunc(there, func(s *controlpb.Scope) bool { return s.GetId() == id }) && !a.isJob(ctx, id) {
-			if _, err := a.current(ctx, id); err != nil { // the refusal suggests similar names
-				return err
-			}
-		}
-	}
-	asked, err := a.RetireScopes(ctx, &controlpb.RetireScopesRequest{RequestId: a.requestID, Scopes: a.args, Why: a.why, Within: a.deadline})
-	if err != nil || a.noWait {
-		return a.resultOr(err, asked, "retiring %s; %s shows the progress", some(a.args), a.hint("mesh", "scopes", "list"))
-	}
-	return a.await(ctx, func(ctx context.Context) error {
-		left, err := a.declared(ctx)
-		switch {
-		case err != nil:
-			return err
-		case len(left) == 0:
-			return a.result(asked, "%s: retired", some(a.args))
-		case !left[0].GetRetiring():
-			return fmt.Errorf("%s was retired, but a node's configuration or another caller has declared it again", left[0].GetId())
-		}
-		return a.pending("%s is finishing its work on %s", health.Leader(left[0].GetLeader()), left[0].GetId())
-	})
 }
