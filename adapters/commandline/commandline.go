@@ -15,6 +15,7 @@ import (
 
 	"github.com/omnirelay/leadership/internal/base/buildinfo"
 	"github.com/omnirelay/leadership/internal/base/duration"
+	"github.com/omnirelay/leadership/internal/base/repeated"
 )
 
 // UsageError is a command line that makes no sense.
@@ -38,6 +39,7 @@ func Complete(root *cobra.Command, more string) {
 	root.InitDefaultCompletionCmd() // to be explained like the others
 	explain(root)
 	duration.ExtendFlags(root)
+	repeated.Warn(root)
 }
 
 // explain makes cmd, and all below it, answer arguments that it does not take with what it

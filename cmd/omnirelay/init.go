@@ -25,7 +25,7 @@ import (
 type initCommand struct {
 	dir     string
 	members []string
-	sharded string
+	sharded []string
 	hosts   []string
 }
 
@@ -46,6 +46,8 @@ With --sharded NAME, it also creates a certificate and a cluster file for each r
   NAME-worker.json       may lead those shards
   NAME-client.json       may only read, which is enough to route calls
 
+The coordinator of each further --sharded service leads NAME/coordinator instead of global-control.
+
 Existing files are never overwritten. Keep tls/ca-key.pem private, and use omnirelay cert to issue and renew
 certificates later. docs/operate/deploy.md shows how to start the nodes.`,
 		"  omnirelay init production a.example.com b.example.com c.example.com --member billing\n"+
@@ -54,7 +56,7 @@ certificates later. docs/operate/deploy.md shows how to start the nodes.`,
 	cmd.Args = cobra.MinimumNArgs(2)
 	cmd.Flags().StringVar(&c.dir, "dir", ".", "directory for the files; it is created if needed")
 	cmd.Flags().StringArrayVar(&c.members, "member", nil, "id of a member, which may then lead the scopes ID/*; may be repeated")
-	cmd.Flags().StringVar(&c.sharded, "sharded", "", "name of a sharded service, whose coordinator, workers and clients get grants and cluster files")
+	cmd.Flags().StringArrayVar(&c.sharded, "sharded", nil, "name of a sharded service, whose coordinator, workers and clients get grants and cluster files; may be repeated")
 	cmd.Flags().StringArrayVar(&c.hosts, "host", nil, "another name or IP address for every node's certificate, such as a load balancer's; may be repeated")
 	cmd.Flags().String("valid", fmt.Sprintf("%dd", transport.CertificateValidity/day), "lifetime of all certificates but the CA's, such as 30d or 12h")
 	return cmd
@@ -98,6 +100,11 @@ func (c *initCommand) run(cmd *cobra.Command, args []string) error {
 		"To start a node by hand, check dataDir and listeners in its ID.yaml, and run: leaderd serve --config ID.yaml\n",
 		filepath.Clean(c.dir)+string(filepath.Separator), strings.Join(slices.Sorted(maps.Keys(clusterFiles)), ", "),
 		plural(len(nodes), "node"), stamp(until), hint("cert", "key", "rotate"))
+	if services := c.services(); len(services) > 1 {
+		for _, name := range services {
+			fmt.Fprintf(cmd.OutOrStdout(), "The coordinator of %s must campaign for %s.\n", name, c.coordinatorScope(name))
+		}
+	}
 	return err
 }
 

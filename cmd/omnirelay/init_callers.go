@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/omnirelay/leadership/adapters/client"
@@ -28,19 +29,36 @@ func (c *initCommand) callers() (all []initCaller, _ error) {
 		}
 		all = append(all, initCaller{Identity: member(id), grant: fmt.Sprintf("%q", id+"/*")})
 	}
-	name := c.sharded
-	if name == "" {
-		return all, nil
+	for _, name := range c.services() {
+		leads, shards := c.coordinatorScope(name), fmt.Sprintf("%q", "shard/"+name+"/*")
+		if err := cmp.Or(core.CheckMemberID("--sharded", name+"-coordinator"), core.ParseScopeID("shard/"+name+"/0000"), core.ParseScopeID(leads)); err != nil {
+			return nil, fmt.Errorf("--sharded %q must be valid at the start of a member id and as a part of a scope id: %w", name, err)
+		}
+		all = append(all,
+			initCaller{member(name + "-coordinator"), fmt.Sprintf("{id: %s, assigns: [%s]}", leads, shards)},
+			initCaller{member(name + "-worker"), shards},
+			initCaller{transport.Identity{Kind: transport.KindClient, Name: name + "-client", Role: transport.RoleRead}, ""},
+		)
 	}
-	if err := cmp.Or(core.CheckMemberID("--sharded", name+"-coordinator"), core.ParseScopeID("shard/"+name+"/0000")); err != nil {
-		return nil, fmt.Errorf("--sharded %q must be valid at the start of a member id and as a part of a scope id: %w", name, err)
+	return all, nil
+}
+
+// services returns the distinct names of --sharded, in order.
+func (c *initCommand) services() (names []string) {
+	for _, name := range c.sharded {
+		if name != "" && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
 	}
-	shards := fmt.Sprintf("%q", "shard/"+name+"/*")
-	return append(all,
-		initCaller{member(name + "-coordinator"), fmt.Sprintf("{id: %s, assigns: [%s]}", core.GlobalControl, shards)},
-		initCaller{member(name + "-worker"), shards},
-		initCaller{transport.Identity{Kind: transport.KindClient, Name: name + "-client", Role: transport.RoleRead}, ""},
-	), nil
+	return names
+}
+
+// coordinatorScope returns the scope that a service's coordinator leads. If services shared one, only one would be coordinated.
+func (c *initCommand) coordinatorScope(service string) string {
+	if service == c.services()[0] {
+		return core.GlobalControl
+	}
+	return service + "/coordinator"
 }
 
 // clusterFiles returns the certificates of each cluster file, by file name.

@@ -66,7 +66,7 @@ func TestInitWritesAClusterFileForEachMember(t *testing.T) {
 
 func TestInitGivesEachRoleOfAShardedServiceItsOwnRights(t *testing.T) {
 	dir := t.TempDir()
-	if err := runInit(dir, "demo a --sharded orders"); err != nil {
+	if err := runInit(dir, "demo a --sharded orders --sharded search --sharded orders --sharded="); err != nil {
 		t.Fatal(err)
 	}
 	c, err := config.Load(filepath.Join(dir, "a.yaml"), nil)
@@ -78,11 +78,14 @@ func TestInitGivesEachRoleOfAShardedServiceItsOwnRights(t *testing.T) {
 		grants[entry.Match] = entry.Grants
 	}
 	for role, want := range map[string][]access.Grant{
-		"coordinator": {{ID: "global-control", Assigns: []string{"shard/orders/*"}}},
-		"worker":      {{ID: "shard/orders/*"}},
-		"client":      nil,
+		"orders-coordinator": {{ID: "global-control", Assigns: []string{"shard/orders/*"}}},
+		"orders-worker":      {{ID: "shard/orders/*"}},
+		"orders-client":      nil,
+		"search-coordinator": {{ID: "search/coordinator", Assigns: []string{"shard/search/*"}}},
+		"search-worker":      {{ID: "shard/search/*"}},
+		"search-client":      nil,
 	} {
-		cluster, err := client.ReadCluster(filepath.Join(dir, "orders-"+role+".json"))
+		cluster, err := client.ReadCluster(filepath.Join(dir, role+".json"))
 		if err != nil {
 			t.Fatal(err)
 		}

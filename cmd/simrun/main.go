@@ -14,6 +14,7 @@ import (
 
 	"github.com/omnirelay/leadership/internal/base/buildinfo"
 	"github.com/omnirelay/leadership/internal/base/duration"
+	"github.com/omnirelay/leadership/internal/base/repeated"
 	"github.com/omnirelay/leadership/internal/tool/manpages"
 )
 
@@ -91,5 +92,6 @@ func newCommand() *cobra.Command {
 		Run: func(cmd *cobra.Command, _ []string) { fmt.Fprintln(cmd.OutOrStdout(), root.Name(), root.Version) },
 	})
 	duration.ExtendFlags(root)
+	repeated.Warn(root)
 	return root
 }
