@@ -74,15 +74,22 @@ func TestAColdStartDeclaresEachShardAtMostOnceForEachNode(t *testing.T) {
 
 func TestOldAndNewNodesJudgeShardsAlike(t *testing.T) {
 	for declared, want := range map[string]string{
-		"":                        "",
-		"0001=3":                  "",
-		"0000= 0001= 0002=":       "",
-		"0000=3 1=3 0007=3 x=3":   "",
-		"0000= 0001=":             "0000 lacks the label",
-		"0000= 0001= 2=":          "0000 lacks the label",
-		"0000= 0001= 0002= x=":    "0000 lacks the label",
-		"0000=3 x=":               "x lacks the label",
-		"0000=3 d=7 c=6 b=5 a=40": "a is one of 40 shards",
+		"":                              "",
+		"0001=3":                        "",
+		"0000= 0001= 0002=":             "",
+		"0000=3 1=3 0007=3 x=3":         "",
+		"0000= 0001= 0002= x=":          "",
+		"0000= 0001= 0002= 0004=":       "",
+		"0001= 0002=":                   "",
+		"0001=":                         "",
+		"0000=3 x= 0003= 0009=5":        "",
+		"0000=3 0001= 0002=many":        "",
+		"0000=3 d=7 c=6 b=5 a=40":       "",
+		"0000= 0001=":                   "has 2 shards, not 3",
+		"0000= 0001= 2=":                "has 2 shards, not 3",
+		"0000= 0001= 0002= 0003=":       "has 4 shards, not 3",
+		"0000= 0001= 0002= 0004= 0005=": "has 6 shards, not 3",
+		"0000= 0001=3 0002=40 0003=5":   "0002 is one of 40 shards",
 	} {
 		for release, fault := range map[string]func(string) error{"0.6": asRelease06, "current": nil} {
 			virtual.Run(t, release+" "+declared, func(t *testing.T) {

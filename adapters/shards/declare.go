@@ -98,29 +98,16 @@ func (s *Set) undeclared(ctx context.Context) ([]int, error) {
 
 // missingFrom returns the shards that are missing, in order, if all others agree with this set.
 func (s *Set) missingFrom(summary *controlpb.ShardSummary) ([]int, error) {
-	missing, declared, counts := shardset.Missing(summary, s.count), int(summary.GetScopes()), summary.GetCounts()
-	if declared == s.count && len(missing) == 0 && len(counts) == 1 && counts[0].GetLabel() == "" {
+	if err := shardset.Check(summary, s.name, s.count, s.unlabelled.Load()); err != nil {
+		return nil, err
+	}
+	if summary.GetScopes() > 0 && shardset.Unlabelled(summary) {
 		s.unlabelled.Store(true)
 	}
-	if s.unlabelled.Load() && declared > s.count {
-		return nil, fmt.Errorf("shards: %s now has %d shards, not %d; use that count", s.name, declared, s.count)
-	}
-	for _, c := range counts {
-		if err := s.agrees(c.GetScope(), c.GetLabel()); err != nil {
-			return nil, err
+	for _, c := range summary.GetCounts() {
+		if shard, _ := shardset.Number(c.GetScope()); c.GetLabel() == "" && shard < s.count {
+			s.adopts.Store(true)
 		}
 	}
-	return missing, nil
-}
-
-// agrees refuses a shard of another count: a key would have two owners.
-func (s *Set) agrees(scope, count string) error {
-	switch {
-	case shardset.Agrees(count, s.count, s.unlabelled.Load()):
-		return nil
-	case count == "":
-		return fmt.Errorf("shards: %s lacks the label %s=%d, and the declared shards are not exactly %s to %s; "+
-			"correct the count or the nodes' configuration, and retire the other shards", scope, labelCount, s.count, s.Scope(0), s.Scope(s.count-1))
-	}
-	return fmt.Errorf("shards: %s is one of %s shards, not of %d; use that count or another name, or retire all of them first", scope, count, s.count)
+	return shardset.Missing(summary, s.count), nil
 }

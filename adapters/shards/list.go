@@ -3,8 +3,6 @@ package shards
 import (
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 
 	"github.com/omnirelay/leadership/internal/shardset"
@@ -33,5 +31,9 @@ func (s *Set) list(ctx context.Context) (map[string]*controlpb.Scope, error) {
 // summarizeList builds the summary that a node before 0.7 cannot give.
 func (s *Set) summarizeList(ctx context.Context) (*controlpb.ShardSummary, error) {
 	declared, err := s.list(ctx)
-	return shardset.Summarize(slices.Collect(maps.Values(declared))), err
+	var scopes []shardset.Declared
+	for id, scope := range declared { // the list reveals that a member has declared a scope only while the scope is idle
+		scopes = append(scopes, shardset.Declared{ID: id, Label: scope.GetLabels()[labelCount], ByMember: scope.GetIdle() && scope.GetCordon() == nil})
+	}
+	return shardset.Summarize(scopes), err
 }

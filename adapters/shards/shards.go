@@ -15,7 +15,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math/bits"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -43,6 +42,7 @@ type Set struct {
 	gate   route.Gate
 	// unlabelled means that the shards were found complete but without labelCount, as the nodes' configuration declares them.
 	unlabelled atomic.Bool
+	adopts     atomic.Bool     // at least one shard was found without labelCount
 	totals     []atomic.Uint64 // from AddLoad, by shard
 	meters     []meter         // by shard
 	opening    []atomic.Bool   // by shard: Gained is running or has failed
@@ -92,7 +92,7 @@ func (s *Set) Owner(ctx context.Context, key string) (route.Leader, error) {
 	if err != nil {
 		return route.Leader{}, err
 	}
-	return owner, s.agrees(owner.Scope, owner.Labels[labelCount])
+	return owner, s.checkOwner(ctx, owner)
 }
 
 // Table returns the routing table that tracks the owners of all shards. The set starts the table when it first needs an
@@ -151,11 +151,11 @@ func (s *Set) RunAndDrain(ctx context.Context, within time.Duration, on Callback
 }
 
 func (s *Set) own(ctx context.Context, within time.Duration, on Callbacks) error {
-	all := []client.Scope{{Kind: core.KindShard, Namespace: s.name, Labels: s.labels(), ReportsOpen: true}}
+	all := []client.Scope{{Kind: core.KindShard, Namespace: s.name, Labels: s.selectorLabels(), ReportsOpen: true}}
 	return s.client.RunAndDrain(ctx, all, within, func(ctx context.Context, t client.Token) error {
-		shard, _ := strconv.Atoi(t.Labels[core.LabelShardID])
-		if shard < 0 || shard >= s.count || s.Scope(shard) != t.Scope {
-			return fmt.Errorf("%s is not one of the %d shards of %s; retire it", t.Scope, s.count, s.name)
+		shard, ok := s.shardOf(t)
+		if !ok {
+			return s.holdStray(ctx, t)
 		}
 		if on.Gained != nil {
 			s.opening[shard].Store(true)

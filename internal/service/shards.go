@@ -85,10 +85,8 @@ func (s *shardSets) awaitTurn(ctx context.Context, name string) (release func(),
 // nextShards picks the missing shards for one command. It picks at random, so that other nodes, and other copies in direct
 // mode, rarely declare the same ones.
 func nextShards(r *controlpb.DeclareShardsRequest, summary *controlpb.ShardSummary) []int {
-	for _, c := range summary.GetCounts() {
-		if !shardset.Agrees(c.GetLabel(), int(r.GetCount()), r.GetUnlabelled()) {
-			return nil
-		}
+	if shardset.Check(summary, r.GetName(), int(r.GetCount()), r.GetUnlabelled()) != nil {
+		return nil
 	}
 	parts := slices.Collect(slices.Chunk(shardset.Missing(summary, int(r.GetCount())), shardset.PerRequest))
 	if len(parts) == 0 {

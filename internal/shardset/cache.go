@@ -74,10 +74,10 @@ func (c *Cache) catchUp(state *logpb.State) {
 
 // rebuild summarizes the outdated sets.
 func (c *Cache) rebuild(scopes []*logpb.Scope) {
-	specs := map[string][]*logpb.ScopeSpec{}
+	specs := map[string][]Declared{}
 	for _, scope := range scopes {
 		if name, _, ok := split(scope.Spec.Id); ok && (c.sets == nil || c.outdated[name]) {
-			specs[name] = append(specs[name], scope.Spec)
+			specs[name] = append(specs[name], Declared{scope.Spec.Id, scope.Spec.Labels[LabelCount], scope.OnDemand || scope.DeclaredBy != ""})
 		}
 	}
 	if c.sets == nil {
@@ -86,8 +86,11 @@ func (c *Cache) rebuild(scopes []*logpb.Scope) {
 	for name := range c.outdated {
 		delete(c.sets, name)
 	}
-	for name, set := range specs {
-		c.sets[name] = Summarize(set)
-	}
 	c.outdated = map[string]bool{}
+	for name, set := range specs {
+		s := Summarize(set)
+		if c.sets[name] = s; Unlabelled(s) && s.Scopes != extent(s.Ranges) {
+			c.outdated[name] = true // the count rises if the configuration takes a stray over, and no record shows that
+		}
+	}
 }

@@ -60,3 +60,16 @@ func TestAReplacedRegistryDiscardsTheSummaries(t *testing.T) {
 		wantMissing(t, c, other, "a", 0, 1, 2)
 	}
 }
+
+func TestAStrayThatBecomesPermanentRaisesTheCount(t *testing.T) {
+	c, s := &Cache{}, &logpb.State{}
+	for shard := range 4 {
+		record(s, core.EventScopeDeclared, Scope("a", shard))
+	}
+	for _, want := range []uint32{3, 4} {
+		s.Scopes[3].OnDemand = want == 3
+		if got := wantMissing(t, c, s, "a").GetScopes(); got != want {
+			t.Errorf("the count is %d, want %d", got, want)
+		}
+	}
+}

@@ -3,7 +3,9 @@
 package shardset
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -46,32 +48,78 @@ func split(scope string) (name, shard string, ok bool) {
 	return strings.Cut(rest, "/")
 }
 
-// Declared is a declared scope.
-type Declared interface {
-	GetId() string
-	GetLabels() map[string]string
+// Declared is a declared scope below the prefix of a set.
+type Declared struct {
+	ID       string
+	Label    string // the value of [LabelCount]
+	ByMember bool   // a member has declared it, and neither the nodes' configuration nor an administrator
+}
+
+// Number returns the shard that a scope id names, or false if the id does not end in four digits.
+func Number(scope string) (int, bool) {
+	_, shard, _ := split(scope)
+	n, err := strconv.ParseUint(shard, 10, 16)
+	return int(n), err == nil && len(shard) == digits
+}
+
+// StatedCount returns the count in a scope's label, or 0 if no worker can have given that label to that scope.
+func StatedCount(scope, label string) int {
+	shard, ok := Number(scope)
+	if count, _ := strconv.Atoi(label); ok && shard < count && count <= Max && strconv.Itoa(count) == label {
+		return count
+	}
+	return 0
 }
 
 // Summarize describes the scopes of one set, which may be in any order.
-func Summarize[S Declared](scopes []S) *controlpb.ShardSummary {
+func Summarize(scopes []Declared) *controlpb.ShardSummary {
 	var numbers []uint32
-	first := map[string]string{} // by label
+	first, byMember := map[int]string{}, map[uint32]bool{} // by stated count; by shard
 	for _, scope := range scopes {
-		id, label := scope.GetId(), scope.GetLabels()[LabelCount]
-		if other, seen := first[label]; !seen || id < other {
-			first[label] = id
+		n, ok := Number(scope.ID)
+		if !ok {
+			continue
 		}
-		_, shard, _ := split(id)
-		if n, err := strconv.ParseUint(shard, 10, 32); err == nil && len(shard) == digits {
-			numbers = append(numbers, uint32(n))
+		numbers, byMember[uint32(n)] = append(numbers, uint32(n)), scope.ByMember
+		if count := StatedCount(scope.ID, scope.Label); first[count] == "" || scope.ID < first[count] {
+			first[count] = scope.ID
 		}
 	}
-	var counts []*controlpb.ShardCount
-	for label, id := range first {
-		counts = append(counts, &controlpb.ShardCount{Label: label, Scope: id})
+	s := &controlpb.ShardSummary{Ranges: rangesOf(numbers)}
+	counts := slices.SortedFunc(maps.Keys(first), func(a, b int) int { return strings.Compare(first[a], first[b]) })
+	for _, count := range counts[:min(len(counts), maxCounts)] {
+		s.Counts = append(s.Counts, &controlpb.ShardCount{Label: Labels(count, count == 0)[LabelCount], Scope: first[count]})
+		s.Scopes = cmp.Or(s.Scopes, uint32(count))
 	}
-	slices.SortFunc(counts, func(a, b *controlpb.ShardCount) int { return strings.Compare(a.Scope, b.Scope) })
-	return &controlpb.ShardSummary{Scopes: uint32(len(scopes)), Ranges: rangesOf(numbers), Counts: counts[:min(len(counts), maxCounts)]}
+	if s.Scopes == 0 {
+		s.Scopes = impliedCount(s.Ranges, byMember)
+	}
+	return s
+}
+
+// impliedCount returns the count of a set without labels. It leaves out the last scope if a member has added only that one.
+func impliedCount(ranges []*controlpb.ShardRange, byMember map[uint32]bool) uint32 {
+	n := extent(ranges)
+	if n > 0 && byMember[n-1] && (n == 1 || !byMember[n-2]) {
+		return n - 1
+	}
+	return n
+}
+
+// extent returns how far the numbers reach from 0. A range that is longer than the gap before it continues the set, because the
+// gap is then taken for retired shards. Other ranges are strays.
+func extent(ranges []*controlpb.ShardRange) (end uint32) {
+	for _, r := range ranges {
+		if r.Last+1-r.First > r.First-end {
+			end = r.Last + 1
+		}
+	}
+	return end
+}
+
+// Unlabelled reports whether no shard states the count.
+func Unlabelled(s *controlpb.ShardSummary) bool {
+	return !slices.ContainsFunc(s.GetCounts(), func(c *controlpb.ShardCount) bool { return c.GetLabel() != "" })
 }
 
 func rangesOf(numbers []uint32) (ranges []*controlpb.ShardRange) {
@@ -100,7 +148,32 @@ func Missing(s *controlpb.ShardSummary, count int) (missing []int) {
 	return missing
 }
 
-// Agrees reports whether a scope with that value of [LabelCount] may belong to a set.
-func Agrees(label string, count int, unlabelled bool) bool {
-	return label == "" && unlabelled || label == strconv.Itoa(count)
+// CheckLabel returns an error if a scope states another count, because a key would then have two owners.
+func CheckLabel(scope, label string, count int) error {
+	if stated := StatedCount(scope, label); stated != 0 && stated != count {
+		return fmt.Errorf("shards: %s is one of %d shards, not of %d; use that count or another name, or retire all of them first", scope, stated, count)
+	}
+	return nil
+}
+
+// Check returns an error if the set has another count. unlabelled means that the caller has found the set without labels
+// and with its own count before, so a smaller set has only lost shards.
+func Check(s *controlpb.ShardSummary, name string, count int, unlabelled bool) error {
+	for _, c := range s.GetCounts() {
+		if err := CheckLabel(c.GetScope(), c.GetLabel(), count); err != nil {
+			return err
+		}
+	}
+	if Unlabelled(s) && int(extent(s.GetRanges())) == count {
+		return nil // also if a member has added the last scope, as a worker does after that shard was retired
+	}
+	switch has := int(s.GetScopes()); {
+	case unlabelled && has > count:
+		return fmt.Errorf("shards: %s now has %d shards, not %d; use that count, or retire the scopes from %s on", name, has, count, Scope(name, count))
+	case !unlabelled && has != 0 && has != count:
+		return fmt.Errorf("shards: %s lacks the label %s=%d, and the declared shards are not exactly %s to %s; the set has %d shards, not %d, so "+
+			"correct the count or the nodes' configuration, and retire the other shards",
+			Scope(name, has-1), LabelCount, count, Scope(name, 0), Scope(name, count-1), has, count)
+	}
+	return nil
 }

@@ -120,7 +120,7 @@ type DeclareShardsRequest struct {
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The number of shards, from 1 to 10,000.
 	Count uint32 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
-	// If true, new shards do not get the count as their label "shards", and existing ones need not have that label.
+	// If true, new shards do not get the count as their label "shards", and a smaller set without that label is extended.
 	Unlabelled    bool `protobuf:"varint,3,opt,name=unlabelled,proto3" json:"unlabelled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -222,10 +222,10 @@ func (x *DeclareShardsResponse) GetSummary() *ShardSummary {
 	return nil
 }
 
-// ShardSummary describes the scopes whose ids begin with shard/NAME/.
+// ShardSummary describes the scopes whose ids are shard/NAME/ and four digits.
 type ShardSummary struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The number of these scopes, including those whose ids do not end in four digits.
+	// The number of scopes in the complete set, as their labels state it or their numbers imply it. It is 0 if there are only strays.
 	Scopes uint32 `protobuf:"varint,1,opt,name=scopes,proto3" json:"scopes,omitempty"`
 	// The declared shard numbers, in ascending order.
 	Ranges []*ShardRange `protobuf:"bytes,2,rep,name=ranges,proto3" json:"ranges,omitempty"`
@@ -344,7 +344,7 @@ func (x *ShardRange) GetLast() uint32 {
 // ShardCount is one value of the label "shards".
 type ShardCount struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The value. It is empty for scopes without the label.
+	// The value. It is empty for scopes without a valid label.
 	Label string `protobuf:"bytes,1,opt,name=label,proto3" json:"label,omitempty"`
 	// The first scope with this value.
 	Scope         string `protobuf:"bytes,2,opt,name=scope,proto3" json:"scope,omitempty"`
