@@ -20,6 +20,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/omnirelay/leadership/core"
+	"github.com/omnirelay/leadership/internal/base/loopbacktest"
 	"github.com/omnirelay/leadership/internal/base/poll"
 	"github.com/omnirelay/leadership/wire/nodepb"
 )
@@ -239,7 +240,7 @@ func TestSilentConnectionsMakeRoom(t *testing.T) {
 	m := newMesh(t)
 	a, b := m.start(m.options("a")), m.start(m.options("b"))
 	for i := range 4 * maxStreams {
-		stranger := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, byte(10+i%8))}}
+		stranger := loopbacktest.Dialer(byte(10 + i%8))
 		conn := must[net.Conn](t)(stranger.Dial("tcp", a.Address()))
 		defer func() { _ = conn.Close() }()
 	}

@@ -10,6 +10,7 @@ import (
 
 	testpb "google.golang.org/grpc/interop/grpc_testing"
 
+	"github.com/omnirelay/leadership/internal/base/loopbacktest"
 	"github.com/omnirelay/leadership/internal/base/poll"
 )
 
@@ -119,7 +120,7 @@ func say(t *testing.T, stream testpb.TestService_FullDuplexCallClient) {
 // openSilent opens connections from an address of their own that say nothing.
 func openSilent(t *testing.T, address string, n int) []net.Conn {
 	t.Helper()
-	stranger := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 9)}}
+	stranger := loopbacktest.Dialer(9)
 	all := make([]net.Conn, n)
 	for i := range all {
 		conn, err := stranger.DialContext(patient(t), "tcp", address)

@@ -3,11 +3,11 @@ package cluster_test
 import (
 	"context"
 	"io"
-	"net"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/omnirelay/leadership/internal/base/loopbacktest"
 	"github.com/omnirelay/leadership/tests/cluster/harness"
 )
 
@@ -19,7 +19,7 @@ func silent(t *testing.T, addresses []string, each int) {
 	t.Cleanup(func() { cancel(); all.Wait() })
 	for _, address := range addresses {
 		for i := range each {
-			stranger := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, byte(8+i%2))}}
+			stranger := loopbacktest.Dialer(byte(8 + i%2))
 			all.Go(func() {
 				again := time.NewTicker(100 * time.Millisecond)
 				defer again.Stop()
