@@ -16,6 +16,7 @@ import (
 	"github.com/omnirelay/leadership/internal/base/buildinfo"
 	"github.com/omnirelay/leadership/internal/base/duration"
 	"github.com/omnirelay/leadership/internal/base/repeated"
+	"github.com/omnirelay/leadership/internal/base/shellword"
 )
 
 // UsageError is a command line that makes no sense.
@@ -150,19 +151,11 @@ func line(self, program string, args []string) string {
 	return Quote(append([]string{program}, args...)...)
 }
 
-// Quote writes words as a shell reads them.
+// Quote writes words as a POSIX shell reads them, or cmd on Windows.
 func Quote(words ...string) string {
 	quoted := make([]string, len(words))
 	for i, word := range words {
-		if word == "" || strings.ContainsFunc(word, special) {
-			word = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-		}
-		quoted[i] = word
+		quoted[i] = shellword.Quote(word)
 	}
 	return strings.Join(quoted, " ")
-}
-
-// special reports whether r may mean something to a shell.
-func special(r rune) bool {
-	return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("-_./:=,@%+"+string(filepath.Separator), r))
 }

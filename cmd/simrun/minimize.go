@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/omnirelay/leadership/cmd/simrun/internal/minimize"
+	"github.com/omnirelay/leadership/internal/base/shellword"
 	"github.com/omnirelay/leadership/sim"
 	"github.com/omnirelay/leadership/sim/check"
 )
@@ -89,7 +90,7 @@ func (f *minimizeFlags) run(cmd *cobra.Command) error {
 		if err := saveRun(f.out, small, &search.Report, &replay, &verdict); err != nil {
 			return err
 		}
-		fmt.Fprintf(w, "again: %s run --scenario %s\n", quoted(os.Args[0]), quoted(filepath.Join(f.out, "minimized.yaml")))
+		fmt.Fprintf(w, "again: %s run --scenario %s\n", shellword.Quote(os.Args[0]), shellword.Quote(filepath.Join(f.out, "minimized.yaml")))
 	}
 	from, to := o.Played(), &small.Scenario
 	fmt.Fprintf(w, "seed=%d property=%s faults=%d->%d members=%d->%d scopes=%d->%d duration=%v->%v\n", small.Seed, failure.property,

@@ -9,10 +9,10 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/spf13/cobra"
 
+	"github.com/omnirelay/leadership/internal/base/shellword"
 	"github.com/omnirelay/leadership/sim"
 	"github.com/omnirelay/leadership/sim/plants"
 )
@@ -79,26 +79,16 @@ func (f *worldFlags) saved(o *sim.Options) *sim.SavedRun {
 
 // again is the command that repeats one run.
 func (f *worldFlags) again(seed uint64) string {
-	line := fmt.Sprintf("%s run --seed %d --log %s", quoted(os.Args[0]), seed, f.log)
+	line := fmt.Sprintf("%s run --seed %d --log %s", shellword.Quote(os.Args[0]), seed, f.log)
 	for _, flag := range []struct{ name, value string }{{"scenario", f.scenario}, {"plant", f.plant}} {
 		if flag.value != "" {
-			line += " --" + flag.name + " " + quoted(flag.value)
+			line += " --" + flag.name + " " + shellword.Quote(flag.value)
 		}
 	}
 	if f.length != 0 {
 		line += " --for " + f.length.String()
 	}
 	return line
-}
-
-// quoted is a word as a shell takes it.
-func quoted(word string) string {
-	if strings.ContainsFunc(word, func(r rune) bool {
-		return !strings.ContainsRune("/.-_", r) && !unicode.IsLetter(r) && !unicode.IsDigit(r)
-	}) {
-		return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
-	}
-	return word
 }
 
 // setPlant also aims the run at the property that must catch the plant.
