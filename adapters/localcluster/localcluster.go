@@ -19,6 +19,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/gossip"
 	"github.com/omnirelay/leadership/adapters/spawn"
 	"github.com/omnirelay/leadership/adapters/transport"
+	"github.com/omnirelay/leadership/internal/base/lifeline"
 )
 
 // Cluster is some nodes, and the folder with all that is theirs.
@@ -193,10 +194,14 @@ func (n *Node) Command(leaderd ...string) []string {
 	return append(slices.Clone(leaderd), "serve", "--config", n.Config)
 }
 
-// Start runs the node's Command.
+// Start runs the node's Command. The node exits when this process ends.
 func (n *Node) Start(leaderd ...string) (err error) {
 	line := n.Command(leaderd...)
-	if n.Process, err = spawn.StartLogged(exec.Command(line[0], line[1:]...), n.Log); err != nil {
+	cmd := exec.Command(line[0], line[1:]...)
+	if err = lifeline.Attach(cmd); err == nil {
+		n.Process, err = spawn.StartLogged(cmd, n.Log)
+	}
+	if err != nil {
 		return fmt.Errorf("starting %s: %w", n.ID, err)
 	}
 	return nil

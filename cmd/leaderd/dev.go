@@ -5,6 +5,7 @@ import (
 
 	"github.com/omnirelay/leadership/adapters/commandline"
 	"github.com/omnirelay/leadership/adapters/config"
+	"github.com/omnirelay/leadership/internal/base/lifeline"
 	"github.com/omnirelay/leadership/internal/tool/devcluster"
 )
 
@@ -22,7 +23,9 @@ func newDevCommand() *cobra.Command {
 				o.BasePort = o.FreeBasePort()
 			}
 			o.Default = !cmd.Flags().Changed("dir")
-			return devcluster.Run(cmd.Context(), &o, cmd.OutOrStdout())
+			ctx, stop := lifeline.UntilHangup(cmd.Context()) // the server of --store does not watch its parent
+			defer stop()
+			return devcluster.Run(ctx, &o, cmd.OutOrStdout())
 		},
 	}
 	cmd.Flags().IntVar(&o.Nodes, "nodes", 3, "number of nodes")

@@ -18,6 +18,7 @@ import (
 	"github.com/omnirelay/leadership/adapters/node"
 	"github.com/omnirelay/leadership/adapters/node/allstores"
 	"github.com/omnirelay/leadership/adapters/telemetry"
+	"github.com/omnirelay/leadership/internal/base/lifeline"
 	"github.com/omnirelay/leadership/internal/base/logqueue"
 	"github.com/omnirelay/leadership/internal/node/heaptrim"
 	"github.com/omnirelay/leadership/internal/node/nodeenv"
@@ -41,6 +42,8 @@ other nodes.`,
 			reload := make(chan os.Signal, 1)
 			signal.Notify(reload, syscall.SIGHUP) // from the first moment on it ends nothing
 			signal.Ignore(syscall.SIGPIPE)        // Go ends a process whose standard error has no reader
+			// All nodes of leaderd dev lose their parent together, so none could take a handover.
+			lifeline.Watch(func() { os.Exit(exitFailed) })
 			c, err := config.Load(path, os.Environ())
 			if err != nil {
 				return err

@@ -17,7 +17,11 @@ func main() {
 	bin := flag.String("bin", filepath.Dir(os.Args[0]), "directory of the programs coordinator and leaderd")
 	from := flag.String("from", "", "directory of \"omnirelay init --sharded orders\", whose cluster is running (default: start a cluster)")
 	flag.Parse()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ending := []os.Signal{os.Interrupt, syscall.SIGTERM}
+	if !signal.Ignored(syscall.SIGHUP) { // outside Linux, the children would outlive a closed terminal
+		ending = append(ending, syscall.SIGHUP)
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), ending...)
 	err := run(ctx, *bin, *from, play)
 	stop()
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -95,6 +96,11 @@ func (c *devCluster) run(ctx context.Context, out io.Writer, usual bool) error {
 	}
 	exits := make(chan *localcluster.Node, len(c.Nodes))
 	for _, n := range c.Nodes {
+		if err := checkStopped(n); err != nil {
+			return err
+		}
+	}
+	for _, n := range c.Nodes {
 		if err := n.Start(self); err != nil {
 			return err
 		}
@@ -136,6 +142,15 @@ func (c *devCluster) run(ctx context.Context, out io.Writer, usual bool) error {
 		}
 	}
 	return nil
+}
+
+// checkStopped refuses a node whose address is taken. A node of an earlier start would answer that the cluster is ready.
+func checkStopped(n *localcluster.Node) error {
+	l, err := net.Listen("tcp", n.HTTP)
+	if err != nil {
+		return fmt.Errorf("%s cannot start: %w; stop the process that has the port, or choose another --base-port", n.ID, err)
+	}
+	return l.Close()
 }
 
 func (c *devCluster) print(out io.Writer, page string) {

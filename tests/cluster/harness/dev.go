@@ -90,11 +90,20 @@ func (d *Dev) Output() string {
 // Stop ends it by SIGTERM and returns its exit code.
 func (d *Dev) Stop() int {
 	d.t.Helper()
-	d.process.Signal(syscall.SIGTERM)
+	return d.StopBy(syscall.SIGTERM)
+}
+
+// StopBy ends it by a signal and returns its exit code.
+func (d *Dev) StopBy(s os.Signal) int {
+	d.t.Helper()
+	d.process.Signal(s)
 	code, err := d.process.AwaitExit(devStopWithin)
 	must(d.t, err)
 	return code
 }
+
+// Program returns the path of its leaderd.
+func (d *Dev) Program() string { return leaderd() }
 
 // Kill ends it by SIGKILL.
 func (d *Dev) Kill() { d.process.Kill() }
