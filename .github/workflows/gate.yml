@@ -1,4 +1,4 @@
-# Runs each step of ci/full in a job of its own, and the README's examples on macOS. See CONTRIBUTING.md.
+# Runs each step of ci/full in a job of its own, and shorter checks on macOS, Windows and arm64. See CONTRIBUTING.md.
 name: gate
 
 on:
@@ -59,7 +59,7 @@ jobs:
 
   macos:
     runs-on: macos-15
-    timeout-minutes: 30
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v5
         with:
@@ -74,4 +74,44 @@ jobs:
           bin=$(brew --prefix postgresql@17)/bin
           "$bin/initdb" --username postgres --auth trust "$RUNNER_TEMP/postgres"
           "$bin/pg_ctl" --pgdata "$RUNNER_TEMP/postgres" --log "$RUNNER_TEMP/postgres.log" start
+          echo "$bin" >>"$GITHUB_PATH"
       - run: ci/readme postgres://postgres@127.0.0.1/postgres
+      - run: make test
+        if: ${{ !cancelled() }}
+      # These tools come last, so that the steps above see only what a Mac has.
+      - name: Install the tools of the packages' scripts
+        if: ${{ !cancelled() }}
+        run: |
+          brew install bash coreutils flock micromamba
+          echo "$(brew --prefix coreutils)/libexec/gnubin" >>"$GITHUB_PATH"
+      - uses: actions/setup-node@v4
+        if: ${{ !cancelled() }}
+        with:
+          node-version: 20
+      - run: ci/clients-python cluster direct
+        if: ${{ !cancelled() }}
+      - run: ci/clients-node cluster direct
+        if: ${{ !cancelled() }}
+
+  smoke:
+    strategy:
+      fail-fast: false
+      matrix:
+        system: [windows-2025, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.system }}
+    timeout-minutes: 20
+    defaults:
+      run:
+        shell: bash
+    steps:
+      - run: git config --global core.autocrlf false
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          check-latest: true
+      - run: ci/smoke
+      - run: make test-short
+        if: runner.os == 'Linux'
