@@ -91,13 +91,13 @@ func (s *service) route(ctx context.Context, base http.RoundTripper) error {
 	if s.hidden {
 		r.Host = "" // a proxy goes by the Host header
 	}
-	return wantEcho(s.caller.Transport(key, base).RoundTrip(r)) //nolint:bodyclose // wantEcho does
+	return wantEcho(s.caller.Transport(key, base).RoundTrip(r))
 }
 
 func (s *service) forward(ctx context.Context) error {
 	w := httptest.NewRecorder()
 	s.caller.Handler(key, s.base, nil).ServeHTTP(w, httptest.NewRequestWithContext(ctx, http.MethodPost, s.scheme+"://orders/", strings.NewReader("tea")))
-	return wantEcho(w.Result(), nil) //nolint:bodyclose // wantEcho does
+	return wantEcho(w.Result(), nil)
 }
 
 func (s *service) readLoad(ctx context.Context) error {
