@@ -1,6 +1,6 @@
 // Command coordinator is a sharded order service. Its argument selects the role: coordinator, worker, ledger or client.
 //
-// Start `make run`, and then one ledger, one client, and several workers and coordinators, each in its own terminal. The
+// docs/start/tutorial.md starts one ledger, one client, and several workers and coordinators beside `make run`. The
 // ledger keeps its high-water marks in ledger.marks; delete that file if you switch clusters.
 //
 // On several machines, give each worker a reachable -listen address, and give the ledger and the workers the same -ledger.
@@ -33,6 +33,7 @@ import (
 var (
 	listen   = flag.String("listen", "127.0.0.1:0", "address of this worker")
 	ledgerAt = flag.String("ledger", "127.0.0.1:7400", "address of the ledger")
+	broken   = flag.Bool("broken", false, "hang while opening a shard, as a bad release might")
 	confirm  = flag.Bool("confirm", false, "wait for Enter before each assignment, and then send it even if the lease has ended")
 )
 
@@ -100,9 +101,17 @@ func worker(ctx context.Context) {
 		fmt.Fprint(w, c.Process())
 	})))
 	go func() { check(http.Serve(listener, mux)) }()
-	check(orders.RunAndDrain(ctx, 20*time.Second, shards.Callbacks{}))
+	check(orders.RunAndDrain(ctx, 20*time.Second, shards.Callbacks{Gained: load}))
 	check(c.Close())
 	time.Sleep(time.Second) // callers that do not know the new owners yet need an answer, so that they can retry
+}
+
+// load is where a real worker reads the state of a shard.
+func load(ctx context.Context, _ int, _ client.Token) error {
+	if *broken {
+		<-ctx.Done()
+	}
+	return ctx.Err()
 }
 
 // ledger is the guarded resource. It prints each write, and refuses those of a shard's former owners.
