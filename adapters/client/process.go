@@ -58,6 +58,8 @@ type Process struct {
 	// HeldBack says why the cluster gives it no more of the selected shards: "failing", or "stalled" if it has long been
 	// opening others. It is empty if neither applies.
 	HeldBack string
+	// Unproven is true if it reports the shards that it opens, and has none of the selected ones open.
+	Unproven bool
 }
 
 // Processes lists the processes that campaign for a scope, or for any declared scope that matches a pattern such as
@@ -74,7 +76,7 @@ func (c *Client) Processes(ctx context.Context, pattern string) ([]Process, erro
 			all = append(all, Process{
 				Name: p.GetName(), Member: p.GetMemberId(), Address: p.GetAddress(), Labels: p.GetLabels(), Weight: p.GetWeight(),
 				Healthy: p.GetHealth() == core.HealthAlive.String(), Eligible: p.GetIneligible() == "", Leads: int(p.GetLeads()),
-				HeldBack: p.GetHeldBack(),
+				HeldBack: p.GetHeldBack(), Unproven: p.GetUnproven(),
 			})
 		}
 		if r.After = page.GetNext(); r.After == "" {

@@ -35,6 +35,7 @@ const (
 // or whose owners are not in l.Workers. It returns all shards if the service is nearly idle, or if a worker has not
 // reported for 30 s.
 //
+// A new worker first gets two small shards, in case it is broken.
 // A shard returns to its [Shard.FormerOwner] if the loads stay even. A worker gets more shards only after it has opened the
 // previous ones, and none beyond its capacity or while the cluster holds it back. It gets none while it
 // is busier than the median worker and its calls take over twice as long, because its callers may be waiting for it. If it fails
@@ -58,6 +59,7 @@ func place(l Loads) map[int]string {
 		return nil
 	}
 	band := max(tolerance*mean, noise*math.Sqrt(mean))
+	tryUnproven(l, workers, band)
 	returnToOwners(l, workers, band/2)
 	for limit := band; improve(workers, limit, band/2); {
 		limit = band / 2
@@ -93,6 +95,7 @@ type bin struct {
 	room     int    // how many shards it can be given
 	opening  bool
 	failing  bool
+	unproven bool
 	heldBack bool // by the cluster
 }
 
@@ -126,7 +129,7 @@ func emptyBins(l Loads) (workers []*bin, byName map[string]*bin) {
 			if w.weight, w.room = float64(max(p.Weight, 1)), cmp.Or(core.CapacityOf(p.Labels), w.room); slow(p) || p.HeldBack != "" {
 				w.room = 0
 			}
-			w.heldBack = p.HeldBack != ""
+			w.heldBack, w.unproven = p.HeldBack != "", p.Unproven
 		}
 	}
 	sum := 0.0
@@ -179,22 +182,6 @@ func group(l Loads, kept map[int]string) (workers []*bin, mean float64) {
 		}
 	}
 	return workers, mean
-}
-
-// returnToOwners gives shards back to their former owners, as far as that leaves an owner at most limit above the giver.
-func returnToOwners(l Loads, workers []*bin, limit float64) {
-	byName := map[string]*bin{}
-	for _, w := range workers {
-		byName[w.name] = w
-	}
-	for _, from := range workers {
-		for _, s := range slices.Clone(from.shards) {
-			to := byName[l.Shards[s.number].FormerOwner]
-			if to != nil && to != from && to.room > 0 && (to.load+s.load)/to.weight-(from.load-s.load)/from.weight <= limit {
-				from.give(to, s)
-			}
-		}
-	}
 }
 
 // improve relieves the busiest worker that can be relieved and is more than limit above the idlest. It reports whether

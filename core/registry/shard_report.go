@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/omnirelay/leadership/core"
 	"github.com/omnirelay/leadership/core/logpb"
 )
 
@@ -57,6 +58,12 @@ func (g *Registry) indexStands(s *session) {
 // reports says whether a session has promised to report a shard.
 func (s *session) reports(sc *scope) bool {
 	return sc.isShard() && slices.ContainsFunc(s.reported, func(asked []trait) bool { return hasAll(sc.Spec, asked) })
+}
+
+// Unproven reports whether a session has promised to report a shard, and has no shard of that set open.
+func (g *Registry) Unproven(id core.SessionID, scope string) bool {
+	s, sc := g.sessions[id], g.scopes[scope]
+	return s != nil && sc != nil && s.reports(sc) && g.shareOf(s, sc).open() == 0
 }
 
 func (g *Registry) markOpened(c *logpb.Resign) {

@@ -88,7 +88,8 @@ func (s *Server) processes(ids []core.SessionID, scopes []string) (all []*contro
 		s.o.Source.View(func(g *registry.Registry, _ replica.Status) {
 			if session, live := g.Session(id); live {
 				p := s.processProto(g, session)
-				p.Scopes, p.HeldBack = g.LedBy(id, maxLeads), heldBack(g, id, scopes)
+				p.Scopes = g.LedBy(id, maxLeads)
+				addAdmission(p, g, scopes)
 				all = append(all, p)
 			}
 		})

@@ -28,15 +28,17 @@ func troubledWorkers(g *registry.Registry) (all []*controlpb.TroubledWorker) {
 	return all
 }
 
-// heldBack returns the lasting reason why a session gets no more of some shards. The middle one stands for them all, because
-// a stray scope below a set's prefix usually sorts first or last.
-func heldBack(g *registry.Registry, id core.SessionID, scopes []string) string {
-	if len(scopes) > 0 {
-		if why := g.HeldBack(id, scopes[len(scopes)/2], time.Now().UnixNano()); why != registry.ObstacleOpening {
-			return string(why)
-		}
+// addAdmission says how a process is admitted to some shards. The middle one stands for them all, because a stray scope below
+// a set's prefix usually sorts first or last.
+func addAdmission(p *controlpb.Process, g *registry.Registry, scopes []string) {
+	if len(scopes) == 0 {
+		return
 	}
-	return ""
+	id, scope := core.SessionID(p.Session), scopes[len(scopes)/2]
+	p.Unproven = g.Unproven(id, scope)
+	if why := g.HeldBack(id, scope, time.Now().UnixNano()); why != registry.ObstacleOpening {
+		p.HeldBack = string(why)
+	}
 }
 
 func (e *explanation) notOpen() string {

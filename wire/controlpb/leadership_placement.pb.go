@@ -605,7 +605,9 @@ type Process struct {
 	Node bool `protobuf:"varint,15,opt,name=node,proto3" json:"node,omitempty"`
 	// Why it gets no more of the shards that the request selects: failing, or stalled if it has long been opening others.
 	// Empty if neither applies.
-	HeldBack      string `protobuf:"bytes,16,opt,name=held_back,json=heldBack,proto3" json:"held_back,omitempty"`
+	HeldBack string `protobuf:"bytes,16,opt,name=held_back,json=heldBack,proto3" json:"held_back,omitempty"`
+	// True if it reports the shards that it opens, and has none of the selected ones open.
+	Unproven      bool `protobuf:"varint,17,opt,name=unproven,proto3" json:"unproven,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -750,6 +752,13 @@ func (x *Process) GetHeldBack() string {
 		return x.HeldBack
 	}
 	return ""
+}
+
+func (x *Process) GetUnproven() bool {
+	if x != nil {
+		return x.Unproven
+	}
+	return false
 }
 
 type CordonProcessRequest struct {
@@ -2162,7 +2171,7 @@ const file_leadership_placement_proto_rawDesc = "" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12@\n" +
 	"\tprocesses\x18\x02 \x03(\v2\".omnirelay.mesh.control.v1.ProcessR\tprocesses\x12\x17\n" +
 	"\x04next\x18\x03 \x01(\tH\x00R\x04next\x88\x01\x01B\a\n" +
-	"\x05_next\"\x91\x04\n" +
+	"\x05_next\"\xad\x04\n" +
 	"\aProcess\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tmember_id\x18\x02 \x01(\tR\bmemberId\x12\x18\n" +
@@ -2182,7 +2191,8 @@ const file_leadership_placement_proto_rawDesc = "" +
 	"\x05stuck\x18\r \x01(\rR\x05stuck\x12\x16\n" +
 	"\x06scopes\x18\x0e \x03(\tR\x06scopes\x12\x12\n" +
 	"\x04node\x18\x0f \x01(\bR\x04node\x12\x1b\n" +
-	"\theld_back\x18\x10 \x01(\tR\bheldBack\x1a9\n" +
+	"\theld_back\x18\x10 \x01(\tR\bheldBack\x12\x1a\n" +
+	"\bunproven\x18\x11 \x01(\bR\bunproven\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x82\x02\n" +
